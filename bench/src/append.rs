@@ -1,8 +1,10 @@
-//! Appends to three local log nodes: throughput and latency by entry size and number of entries in flight. The baseline is one
-//! preallocated file, written and synced in batches of the same size. The peer is etcd, if installed.
+//! Appends to three local log nodes: throughput and latency by entry size and number of entries in
+//! flight. The baseline is one preallocated file, written and synced in batches of the same size.
+//! The peer is etcd, if installed.
 //!
-//! Both systems run with fsync over loopback, and this process sends all requests to the leader. An append is acknowledged when a majority
-//! has it on disk; a put of etcd, when the leader has applied it, too.
+//! Both systems run with fsync over loopback, and this process sends all requests to the leader. An
+//! append is acknowledged when a majority has it on disk; a put of etcd, when the leader has
+//! applied it, too.
 
 use crate::etcd::{Connection, Etcd};
 use crate::figures::Figures;
@@ -56,7 +58,11 @@ pub fn run(args: Args) -> Result<Figures> {
     }
     for size in &args.sizes {
         for in_flight in &args.in_flight {
-            let cell = Cell { size: *size, in_flight: *in_flight, measured: Duration::from_secs_f64(args.seconds) };
+            let cell = Cell {
+                size: *size,
+                in_flight: *in_flight,
+                measured: Duration::from_secs_f64(args.seconds),
+            };
             let ours = runtime.block_on(cell.ours())?;
             let floor = cell.floor()?;
             let theirs = if peer { Some(runtime.block_on(cell.theirs(&args.etcd))?) } else { None };
@@ -88,7 +94,8 @@ impl Cell {
         let append = |stream: usize| {
             let (appender, body, env) = (appenders[stream].clone(), body.clone(), env.clone());
             move || {
-                let (appender, body, deadline) = (appender.clone(), body.clone(), env.now() + PATIENCE);
+                let (appender, body, deadline) =
+                    (appender.clone(), body.clone(), env.now() + PATIENCE);
                 async move { Ok(appender.append(body, deadline).await.map(drop)?) }
             }
         };
@@ -105,9 +112,11 @@ impl Cell {
             connections.push(Connection::open(&env, leader).await?);
         }
         let put = |stream: usize| {
-            let (connection, body, env) = (connections[stream].0.clone(), body.clone(), env.clone());
+            let (connection, body, env) =
+                (connections[stream].0.clone(), body.clone(), env.clone());
             move || {
-                let (connection, body, key) = (connection.clone(), body.clone(), env.random_u64() % KEYS);
+                let (connection, body, key) =
+                    (connection.clone(), body.clone(), env.random_u64() % KEYS);
                 async move { connection.put(key, &body).await }
             }
         };
@@ -152,7 +161,8 @@ impl Cell {
         let tasks: Vec<_> = (0..streams)
             .map(|stream| {
                 let (send, in_flight) = (sender(stream), self.in_flight / streams);
-                env.tasks().spawn_raw(async move { keep_sending(send, in_flight, begin, end).await })
+                env.tasks()
+                    .spawn_raw(async move { keep_sending(send, in_flight, begin, end).await })
             })
             .collect();
         let mut latency_us = histogram();
@@ -160,7 +170,10 @@ impl Cell {
             latency_us.add(task.await??)?;
         }
         ensure!(!latency_us.is_empty(), "nothing was acknowledged");
-        Ok(Measured { per_second: latency_us.len() as f64 / self.measured.as_secs_f64(), latency_us })
+        Ok(Measured {
+            per_second: latency_us.len() as f64 / self.measured.as_secs_f64(),
+            latency_us,
+        })
     }
 }
 
@@ -194,7 +207,13 @@ fn histogram() -> Histogram<u64> {
 }
 
 impl Cell {
-    fn report(&self, figures: &mut Figures, ours: &Measured, floor: f64, theirs: Option<&Measured>) {
+    fn report(
+        &self,
+        figures: &mut Figures,
+        ours: &Measured,
+        floor: f64,
+        theirs: Option<&Measured>,
+    ) {
         let name = |what: &str| format!("{} B, {} in flight: {what}", self.size, self.in_flight);
         let peer = |value: f64| ("etcd", value);
         figures.add_compared(

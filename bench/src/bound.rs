@@ -1,6 +1,8 @@
-//! Look-ups with a bound variable, and deletes that name no graph, from one client of the SDK. All cases take turns.
+//! Look-ups with a bound variable, and deletes that name no graph, from one client of the SDK. All
+//! cases take turns.
 //!
-//! The floor of a look-up is the text with the IRI in it. The floor of a delete is one that names its graph.
+//! The floor of a look-up is the text with the IRI in it. The floor of a delete is one that names
+//! its graph.
 
 use crate::figures::Figures;
 use crate::loaded::Beam;
@@ -64,7 +66,10 @@ async fn measure(args: &Args, partitions: u32, figures: &mut Figures) -> Result<
     let mut facts = Builder::new();
     for subject in (0..args.resources).flat_map(|number| [iri(number), blank(number)]) {
         for predicate in ["urn:a", "urn:b"] {
-            facts.insert([subject.clone(), Term::Iri(predicate.into()), Term::string(predicate)], None)?;
+            facts.insert(
+                [subject.clone(), Term::Iri(predicate.into()), Term::string(predicate)],
+                None,
+            )?;
         }
     }
     beam.client.write(facts).await?;
@@ -83,7 +88,12 @@ async fn measure(args: &Args, partitions: u32, figures: &mut Figures) -> Result<
         let [rates] = in_turns(cases, args.turns, rate).await?;
         for ((name, _), rate) in cases.iter().zip(&rates).skip(1) {
             let floor = (cases[0].0, rates[0].median());
-            figures.add_beside(format!("{name}, {partitions} partitions"), rate.median(), "requests/s", floor);
+            figures.add_beside(
+                format!("{name}, {partitions} partitions"),
+                rate.median(),
+                "requests/s",
+                floor,
+            );
         }
     }
     Ok(())
@@ -92,7 +102,9 @@ async fn measure(args: &Args, partitions: u32, figures: &mut Figures) -> Result<
 async fn send(client: &Client, request: Request, number: u32) -> Result<()> {
     // An insert beside the delete makes each update commit an entry, whatever it finds.
     let delete = |triples: &str| {
-        Statement::new(format!("DELETE DATA {{ {triples} }} ; INSERT DATA {{ <urn:n> <urn:n> {number} }}"))
+        Statement::new(format!(
+            "DELETE DATA {{ {triples} }} ; INSERT DATA {{ <urn:n> <urn:n> {number} }}"
+        ))
     };
     let triple = format!("<urn:s:{number}> <urn:c> 1");
     let statement = match request {

@@ -1,13 +1,17 @@
-//! Updates of any size: a graph is copied, deleted fact by fact, and cleared, while queries are sent at a fixed rate.
+//! Updates of any size: a graph is copied, deleted fact by fact, and cleared, while queries are
+//! sent at a fixed rate.
 //!
-//! Each update is measured beside one that finds nothing to change, and the queries beside those of an idle cluster.
+//! Each update is measured beside one that finds nothing to change, and the queries beside those of
+//! an idle cluster.
 
 use crate::cluster::{Cluster, Measured, PATIENCE, send_at_rate};
 use crate::facts::terms;
 use crate::figures::Figures;
 use crate::usage::peak_mib;
 use anyhow::{Result, ensure};
-use beam_client::{Client, ClientError, FACTS_PER_TRANSACTION, LOADS_IN_FLIGHT, Position, Term, batches};
+use beam_client::{
+    Client, ClientError, FACTS_PER_TRANSACTION, LOADS_IN_FLIGHT, Position, Term, batches,
+};
 use beam_wire::Name;
 use futures::future::try_join;
 use futures::stream;
@@ -52,7 +56,8 @@ pub fn run(args: Args) -> Result<Figures> {
         cluster.start().await?;
         let (api, view) = (Name::new(API)?, Name::new(VIEW)?);
         let client = cluster.client().await?;
-        let facts = stream::iter((0..args.facts).map(|number| Ok::<_, ClientError>((terms(number), None))));
+        let facts =
+            stream::iter((0..args.facts).map(|number| Ok::<_, ClientError>((terms(number), None))));
         client.load(batches(facts, FACTS_PER_TRANSACTION), LOADS_IN_FLIGHT, |_| ()).await?;
         cluster.wait_until_applied(UPDATE_WITHIN).await?;
 
@@ -72,7 +77,14 @@ pub fn run(args: Args) -> Result<Figures> {
             let querying = async {
                 let mut measured = Measured::start(began, UPDATE_WITHIN)?;
                 let ended = |outcome, sent| measured.add(outcome, sent, cluster.env.now());
-                send_at_rate(&cluster.env, args.rate, |_| !over.get(), || cluster.query(&api), ended).await?;
+                send_at_rate(
+                    &cluster.env,
+                    args.rate,
+                    |_| !over.get(),
+                    || cluster.query(&api),
+                    ended,
+                )
+                .await?;
                 anyhow::Ok(measured)
             };
             let ((acknowledged, applied), queries) = try_join(updating, querying).await?;
@@ -89,15 +101,28 @@ pub fn run(args: Args) -> Result<Figures> {
             figures.add_to_row(name, "peak memory of the api node", peak_of(&api)?, "MiB", None);
             let expected = if name.starts_with("copy") { args.facts } else { 0 };
             let found = count(&client, graph).await?;
-            ensure!(found >= expected && (expected > 0 || found == 0), "after {name:?} there are {found} facts");
+            ensure!(
+                found >= expected && (expected > 0 || found == 0),
+                "after {name:?} there are {found} facts"
+            );
         }
         Ok(figures)
     })
 }
 
 async fn count(client: &Client, graph: &str) -> Result<u64> {
-    let query = format!("SELECT (COUNT(*) AS ?n) {{ GRAPH <{graph}> {{ ?s <http://example.com/predicate/1> ?o }} }}");
-    match client.within(PATIENCE).query_all(&query, Position::Latest).await?.rows.pop().and_then(|mut row| row.pop()) {
+    let query = format!(
+        "SELECT (COUNT(*) AS ?n) {{ GRAPH <{graph}> {{ ?s <http://example.com/predicate/1> ?o }} \
+         }}"
+    );
+    match client
+        .within(PATIENCE)
+        .query_all(&query, Position::Latest)
+        .await?
+        .rows
+        .pop()
+        .and_then(|mut row| row.pop())
+    {
         Some(Some(Term::Literal { lexical, .. })) => Ok(lexical.parse::<u64>()? * 8),
         other => anyhow::bail!("a count returned {other:?}"),
     }

@@ -1,5 +1,6 @@
-//! A log node catches up over a link with low bandwidth and high latency. The baseline is the bandwidth. The cluster runs in this process,
-//! and the link is emulated, with a queue that drops packets when it is full.
+//! A log node catches up over a link with low bandwidth and high latency. The baseline is the
+//! bandwidth. The cluster runs in this process, and the link is emulated, with a queue that drops
+//! packets when it is full.
 
 use crate::figures::Figures;
 use crate::logs::{fill, three_logs};
@@ -39,13 +40,20 @@ async fn measure(args: Args) -> Result<Figures> {
     let home = tempfile::tempdir()?;
     // The third datacenter is far from the other two, which are near each other.
     let round_trip = args.round_trip_ms;
-    let topology = three_logs().link("a", "c", round_trip).link("b", "c", round_trip).build_on_loopback()?;
+    let topology =
+        three_logs().link("a", "c", round_trip).link("b", "c", round_trip).build_on_loopback()?;
     let one_way = Duration::from_millis(round_trip) / 2;
-    let far = Link { one_way, bytes_per_second: Some(f64::from(args.mbit) * 125_000.0), ..Link::default() };
+    let far = Link {
+        one_way,
+        bytes_per_second: Some(f64::from(args.mbit) * 125_000.0),
+        ..Link::default()
+    };
     let linked = topology.clone();
-    let emulated = EmulatedWan::start(move |from: &Name, to: &Name| linked.link(from, to).map(|_| far))?;
+    let emulated =
+        EmulatedWan::start(move |from: &Name, to: &Name| linked.link(from, to).map(|_| far))?;
     let wan = Wan::with_sockets(move |datacenter, _| emulated.sockets(datacenter.clone()));
-    let mut cluster = Local::start(topology.clone(), home.path(), topology.dns.servers[0], wan).await?;
+    let mut cluster =
+        Local::start(topology.clone(), home.path(), topology.dns.servers[0], wan).await?;
     let env = cluster.env(&name("a")).child("bench");
     let operator = Operator { env: env.clone(), certs: cluster.certs(), topology };
     let log = operator.log(0)?;
@@ -68,14 +76,21 @@ async fn measure(args: Args) -> Result<Figures> {
     caught_up.sees(matched, |matched| *matched >= last).await?;
     let took = (env.now() - began).as_secs_f64();
     // When the first entries had arrived.
-    let from =
-        stretches.iter().find(|(_, matched)| matched.0 > stretches[0].1.0).map_or(0.0, |(at, _)| at.as_secs_f64());
+    let from = stretches
+        .iter()
+        .find(|(_, matched)| matched.0 > stretches[0].1.0)
+        .map_or(0.0, |(at, _)| at.as_secs_f64());
     cluster.stop().await;
 
     let mbit = |seconds: f64| (args.mib << 20) as f64 * 8.0 / 1e6 / seconds;
     let mut figures = Figures::new("catch-up");
     let link = ("the link's bandwidth", f64::from(args.mbit));
-    figures.add_beside(format!("caught up {} MiB, including the restart", args.mib), mbit(took), "Mbit/s", link);
+    figures.add_beside(
+        format!("caught up {} MiB, including the restart", args.mib),
+        mbit(took),
+        "Mbit/s",
+        link,
+    );
     figures.add("time to the first entries", from, "s");
     figures.add("total time", took, "s");
     Ok(figures)

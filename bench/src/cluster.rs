@@ -1,5 +1,5 @@
-//! A local cluster with one process per node: three log nodes, and in the first datacenter two partitions with two replicas each, and api
-//! nodes.
+//! A local cluster with one process per node: three log nodes, and in the first datacenter two
+//! partitions with two replicas each, and api nodes.
 
 use crate::cores::Cores;
 use crate::logs::three_logs;
@@ -30,7 +30,8 @@ const HEALTHY_WITHIN: Duration = Duration::from_secs(90);
 pub const PATIENCE: Duration = Duration::from_secs(20);
 
 /// The views of the cluster, with their partitions: two of each.
-pub const VIEWS: [(&str, u32); 4] = [("view-1a", 1), ("view-1b", 1), ("view-2a", 2), ("view-2b", 2)];
+pub const VIEWS: [(&str, u32); 4] =
+    [("view-1a", 1), ("view-1b", 1), ("view-2a", 2), ("view-2b", 2)];
 
 /// The cluster.
 pub struct Cluster {
@@ -57,7 +58,8 @@ pub struct Measured {
     pub refused: u64,
     /// Failed otherwise.
     pub failed: u64,
-    /// Queries that were sent, and answered, before the end of the measurement. Rates do not include later ones.
+    /// Queries that were sent, and answered, before the end of the measurement. Rates do not
+    /// include later ones.
     pub sent_in_time: u64,
     answered_in_time: u64,
     time: Duration,
@@ -65,19 +67,24 @@ pub struct Measured {
 }
 
 impl Cluster {
-    /// Creates topology, certificates and DNS without starting nodes. With `fronts`, DNS has another address for each view, where a proxy must
-    /// listen. `apis` are the names of api nodes, with the settings of each.
+    /// Creates topology, certificates and DNS without starting nodes. With `fronts`, DNS has
+    /// another address for each view, where a proxy must listen. `apis` are the names of api nodes,
+    /// with the settings of each.
     pub async fn prepare(apis: &[(&str, Query)], fronts: bool) -> Result<Cluster> {
         let mut builder = three_logs();
         for (view, partition) in VIEWS {
             builder = builder.node(view, "a", &[Role::View]).partition(partition, 2);
         }
-        let add_api = |builder: TopologyBuilder, (api, _): &(&str, Query)| builder.node(api, "a", &[Role::Api]);
+        let add_api = |builder: TopologyBuilder, (api, _): &(&str, Query)| {
+            builder.node(api, "a", &[Role::Api])
+        };
         let mut topology = apis.iter().fold(builder, add_api).build_on_loopback()?;
         for view in topology.nodes.iter_mut().filter(|node| fronts && node.has_role(Role::View)) {
             view.bind = Some(free_address()?);
         }
-        let apis = apis.iter().map(|(api, query)| (name(api), Topology { query: query.clone(), ..topology.clone() }));
+        let apis = apis
+            .iter()
+            .map(|(api, query)| (name(api), Topology { query: query.clone(), ..topology.clone() }));
         let apis = apis.collect();
         let processes = Processes::prepare(std::env::current_exe()?, topology).await?;
         let env = processes.env.clone();
@@ -90,12 +97,16 @@ impl Cluster {
         for node in self.processes.topology.nodes.clone() {
             self.run(&node.name)?;
         }
-        Operator::of(&self.processes).wait_for_first_leader().await.with_context(|| self.processes.describe())?;
+        Operator::of(&self.processes)
+            .wait_for_first_leader()
+            .await
+            .with_context(|| self.processes.describe())?;
         self.wait_until_healthy().await?;
         let client = self.client().await?;
         for first in (0..SUBJECTS).step_by(SUBJECTS_AT_ONCE) {
-            let facts: String =
-                (first..first + SUBJECTS_AT_ONCE).map(|i| format!("<urn:s:{i}> <urn:p> {i} .\n")).collect();
+            let facts: String = (first..first + SUBJECTS_AT_ONCE)
+                .map(|i| format!("<urn:s:{i}> <urn:p> {i} .\n"))
+                .collect();
             client.update(&format!("INSERT DATA {{ {facts} }}")).await?;
         }
         self.wait_until_healthy().await
@@ -134,8 +145,11 @@ impl Cluster {
     /// As [`Cluster::wait_until_healthy`], after writes that take longer to apply.
     pub async fn wait_until_applied(&self, within: Duration) -> Result<()> {
         for (name, _) in &self.apis {
-            let healthy = eventually(format!("{name} reports a healthy cluster")).within(within).every_ms(20);
-            healthy.sees(async || Ok(self.is_healthy(name).await), |seen| matches!(seen, Ok(true))).await??;
+            let healthy =
+                eventually(format!("{name} reports a healthy cluster")).within(within).every_ms(20);
+            healthy
+                .sees(async || Ok(self.is_healthy(name).await), |seen| matches!(seen, Ok(true)))
+                .await??;
         }
         Ok(())
     }
@@ -145,7 +159,10 @@ impl Cluster {
         let status = peer.ask(&ApiStatus, self.env.now() + PATIENCE).await?;
         let views: Vec<_> = status.views.iter().filter_map(|v| v.status.as_ref().ok()).collect();
         let newest = views.iter().map(|v| v.committed).max();
-        let serving = views.iter().filter(|v| v.state == ViewState::Serving && Some(v.applied) == newest).count();
+        let serving = views
+            .iter()
+            .filter(|v| v.state == ViewState::Serving && Some(v.applied) == newest)
+            .count();
         if serving < VIEWS.len() {
             return Ok(false);
         }
@@ -168,16 +185,22 @@ impl Cluster {
         let subject = self.env.random_below(SUBJECTS);
         let sparql = format!("SELECT ?o {{ <urn:s:{subject}> <urn:p> ?o }}");
         let request = ApiQuery { sparql, base_iri: None, position: Position::Recent };
-        let target = self.target(api).map_err(|e| CallError::never(Code::Invalid, e.to_string()))?;
+        let target =
+            self.target(api).map_err(|e| CallError::never(Code::Invalid, e.to_string()))?;
         let peer = self.peers.peer(&target, Lane::Calls).await?;
-        let mut call = peer.call(&request, CallOptions { deadline: Some(self.env.now() + PATIENCE) }).await?;
+        let mut call =
+            peer.call(&request, CallOptions { deadline: Some(self.env.now() + PATIENCE) }).await?;
         let mut rows = 0;
         while let Some(reply) = call.next().await? {
             if let QueryReply::Rows(more) = reply {
                 rows += more.len();
             }
         }
-        if rows == 1 { Ok(()) } else { Err(CallError::never(Code::Internal, format!("{rows} rows, expected 1"))) }
+        if rows == 1 {
+            Ok(())
+        } else {
+            Err(CallError::never(Code::Internal, format!("{rows} rows, expected 1")))
+        }
     }
 
     /// Sends queries at a fixed rate, independent of earlier answers, and waits for the last one.
@@ -191,12 +214,17 @@ impl Cluster {
 
     fn target(&self, api: &Name) -> Result<Target> {
         let node = self.processes.topology.node(api).with_context(|| format!("no node {api}"))?;
-        Ok(Target { node: Some(api.clone()), datacenter: None, role: None, addresses: vec![node.address] })
+        Ok(Target {
+            node: Some(api.clone()),
+            datacenter: None,
+            role: None,
+            addresses: vec![node.address],
+        })
     }
 }
 
-/// Sends requests at a fixed rate, independent of earlier answers, as long as `go_on` accepts the number of the next. Waits for the last one.
-/// `ended` receives each outcome with its start time.
+/// Sends requests at a fixed rate, independent of earlier answers, as long as `go_on` accepts the
+/// number of the next. Waits for the last one. `ended` receives each outcome with its start time.
 pub async fn send_at_rate<T, F: Future<Output = T>>(
     env: &Env,
     rate: f64,
@@ -245,7 +273,12 @@ impl Measured {
     }
 
     /// Adds a query that was sent at `sent` and has ended `now`.
-    pub fn add(&mut self, outcome: Result<(), CallError>, sent: Instant, now: Instant) -> Result<()> {
+    pub fn add(
+        &mut self,
+        outcome: Result<(), CallError>,
+        sent: Instant,
+        now: Instant,
+    ) -> Result<()> {
         self.sent_in_time += u64::from(sent < self.until);
         let took_us = (now - sent).as_micros() as u64;
         match outcome {

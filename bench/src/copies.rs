@@ -1,4 +1,5 @@
-//! The text of a [`Dataset`](crate::dataset::Dataset) as a stream, for more copies than fit on a disk.
+//! The text of a [`Dataset`](crate::dataset::Dataset) as a stream, for more copies than fit on a
+//! disk.
 
 use crate::dataset::{Texts, for_copies};
 use anyhow::Result;
@@ -68,10 +69,17 @@ mod tests {
     #[test]
     fn the_stream_is_the_file_of_a_dataset() {
         let file = tempfile::NamedTempFile::with_suffix(".nt").unwrap();
-        std::fs::write(&file, "<x:a> <x:p> _:b .\n_:b <x:p> \"one\\n\" .\n<x:a> <x:p> <x:class> .\n").unwrap();
+        std::fs::write(
+            &file,
+            "<x:a> <x:p> _:b .\n_:b <x:p> \"one\\n\" .\n<x:a> <x:p> <x:class> .\n",
+        )
+        .unwrap();
         let (stream, facts) = Copies::of(file.path(), 12, Texts::Shared).unwrap();
         let dataset = Dataset::write(file.path(), 12).unwrap();
-        assert_eq!(io::read_to_string(stream).unwrap(), std::fs::read_to_string(dataset.file()).unwrap());
+        assert_eq!(
+            io::read_to_string(stream).unwrap(),
+            std::fs::read_to_string(dataset.file()).unwrap()
+        );
         assert_eq!(facts, 36);
     }
 
@@ -81,7 +89,8 @@ mod tests {
         let kinds = String::from_iter((0..100).map(|i| format!("<x:{i}> <x:kind> 'noun' . ")));
         std::fs::write(&file, format!("{kinds} <x:a> <x:p> 'dog'@en, 7 .")).unwrap();
         let text = io::read_to_string(Copies::of(file.path(), 3, Texts::Own).unwrap().0).unwrap();
-        let counts = [r#""noun""#, r#""7""#, r#""dog"@en"#, r#""-2 dog"@en"#].map(|term| text.matches(term).count());
+        let counts = [r#""noun""#, r#""7""#, r#""dog"@en"#, r#""-2 dog"@en"#]
+            .map(|term| text.matches(term).count());
         assert_eq!(counts, [300, 3, 1, 1]);
     }
 }

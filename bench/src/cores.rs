@@ -16,7 +16,9 @@ impl Cores {
     pub fn apart() -> Result<Option<Cores>> {
         let all = sched_getaffinity(None)?;
         let mut cores = Cores { nodes: all, callers: CpuSet::new() };
-        for core in (0..CpuSet::MAX_CPU).filter(|core| all.is_set(*core)).take(all.count() as usize / 2) {
+        for core in
+            (0..CpuSet::MAX_CPU).filter(|core| all.is_set(*core)).take(all.count() as usize / 2)
+        {
             cores.nodes.unset(core);
             cores.callers.set(core);
         }

@@ -1,4 +1,5 @@
-//! The facts of a file as N-Triples, which every peer reads, multiplied if the file is too small, or sampled.
+//! The facts of a file as N-Triples, which every peer reads, multiplied if the file is too small,
+//! or sampled.
 
 use anyhow::Result;
 use beam_rdf::read::{Format, Quad, open};
@@ -24,7 +25,8 @@ const VOCABULARY_FACTS_MIN: usize = 100;
 pub enum Texts {
     /// A join by a text then grows with the square of the copies.
     Shared,
-    /// Each further copy puts its suffix before its strings, except those of the vocabulary. It has many more terms then.
+    /// Each further copy puts its suffix before its strings, except those of the vocabulary. It has
+    /// many more terms then.
     Own,
 }
 
@@ -37,8 +39,8 @@ pub struct Dataset {
 }
 
 impl Dataset {
-    /// The default graph of a file. In each further copy, the resources that are subjects have other names; vocabulary and
-    /// literals are shared.
+    /// The default graph of a file. In each further copy, the resources that are subjects have
+    /// other names; vocabulary and literals are shared.
     pub fn write(file: &Path, copies: u32) -> Result<Dataset> {
         Dataset::write_only(file, copies, |_| true)
     }
@@ -52,7 +54,11 @@ impl Dataset {
     }
 
     /// As [`Dataset::write`], with the facts of some subjects.
-    pub fn write_only(file: &Path, copies: u32, is_kept: impl Fn(&Term) -> bool) -> Result<Dataset> {
+    pub fn write_only(
+        file: &Path,
+        copies: u32,
+        is_kept: impl Fn(&Term) -> bool,
+    ) -> Result<Dataset> {
         let mut dataset = Dataset::named("facts.nt")?;
         dataset.fill(file, copies, is_kept, File::create(dataset.file())?)?.sync_all()?;
         Ok(dataset)
@@ -62,7 +68,13 @@ impl Dataset {
         Ok(Dataset { facts: 0, samples: Vec::new(), name, home: tempfile::tempdir()? })
     }
 
-    fn fill<W: Write>(&mut self, file: &Path, copies: u32, is_kept: impl Fn(&Term) -> bool, out: W) -> Result<W> {
+    fn fill<W: Write>(
+        &mut self,
+        file: &Path,
+        copies: u32,
+        is_kept: impl Fn(&Term) -> bool,
+        out: W,
+    ) -> Result<W> {
         let mut triples = Triples::start(Format::NTriples, BufWriter::with_capacity(1 << 20, out));
         let suffixes = Vec::from_iter((1..copies).map(|copy| format!("-{copy}")));
         for_copies(file, &suffixes, Texts::Shared, is_kept, |fact| {
@@ -81,7 +93,8 @@ impl Dataset {
     }
 }
 
-/// Calls `each` with the facts of a file's default graph, and then with a copy of them for each suffix of names.
+/// Calls `each` with the facts of a file's default graph, and then with a copy of them for each
+/// suffix of names.
 pub fn for_copies(
     file: &Path,
     suffixes: &[String],

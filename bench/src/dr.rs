@@ -1,6 +1,8 @@
-//! A continuous backup: how long a restore takes compared with the load, how far the backup lags, and what it costs appends.
+//! A continuous backup: how long a restore takes compared with the load, how far the backup lags,
+//! and what it costs appends.
 //!
-//! Nodes, writer and client share the machine, so the writer's processor time is taken from the appends.
+//! Nodes, writer and client share the machine, so the writer's processor time is taken from the
+//! appends.
 
 use crate::dataset::Dataset;
 use crate::facts::terms;
@@ -24,7 +26,8 @@ use std::time::Duration;
 const PATIENCE: Duration = Duration::from_secs(3600);
 /// How long appends are counted with a writer, and without one. It has several chunks.
 const TURN: Duration = Duration::from_secs(4);
-/// The time between two writes whose lag is measured. It is no divisor of the second after which a chunk is closed.
+/// The time between two writes whose lag is measured. It is no divisor of the second after which a
+/// chunk is closed.
 const SAMPLE_EVERY: Duration = Duration::from_millis(37);
 
 #[derive(clap::Args)]
@@ -81,7 +84,12 @@ pub fn run(args: Args) -> Result<Figures> {
             Ok([site.write_for(TURN).await?])
         })
         .await?;
-        figures.add_beside("appends with a writer", rates[1].median(), "/s", ("without", rates[0].median()));
+        figures.add_beside(
+            "appends with a writer",
+            rates[1].median(),
+            "/s",
+            ("without", rates[0].median()),
+        );
         figures.add(
             "the same, as the median of the ratios of the turns",
             rates[1].relative_to(&rates[0]).median(),
@@ -107,7 +115,9 @@ pub fn run(args: Args) -> Result<Figures> {
 impl Site {
     /// Starts `beam backup --follow`, and waits until the backup has everything.
     async fn start_writer(&self) -> Result<Process> {
-        let writer = Process::spawn(self.beam.nodes.home.command(&["backup", "--follow"]).args(&self.backup))?;
+        let writer = Process::spawn(
+            self.beam.nodes.home.command(&["backup", "--follow"]).args(&self.backup),
+        )?;
         self.archived().await?;
         Ok(writer)
     }
@@ -116,10 +126,15 @@ impl Site {
         let client = &self.beam.client;
         let version = client.version_of(Position::Latest).await?.version;
         let archived = async || Ok(client.archived(version).await);
-        eventually("the backup has everything").within(PATIENCE).sees(archived, Result::is_ok).await.map(drop)
+        eventually("the backup has everything")
+            .within(PATIENCE)
+            .sees(archived, Result::is_ok)
+            .await
+            .map(drop)
     }
 
-    /// Destroys all nodes, and restores them. Returns the seconds until all facts can be counted, and the log has its three voters.
+    /// Destroys all nodes, and restores them. Returns the seconds until all facts can be counted,
+    /// and the log has its three voters.
     async fn restore(&mut self, facts: u64) -> Result<f64> {
         let nodes = &mut self.beam.nodes;
         let names: Vec<_> = nodes.topology.nodes.iter().map(|node| node.name.clone()).collect();
@@ -130,14 +145,21 @@ impl Site {
         let began = now();
         for name in &names {
             let mut command = nodes.home.command(&[]);
-            nodes.spawn(name, command.args(nodes.node_arguments(name)).arg("--restore-from").args(&self.backup))?;
+            nodes.spawn(
+                name,
+                command.args(nodes.node_arguments(name)).arg("--restore-from").args(&self.backup),
+            )?;
         }
         let connecting = async || Ok(operator::client(nodes, PATIENCE).await.map(drop));
         eventually("a client connects").every_ms(20).sees(connecting, Result::is_ok).await??;
         self.beam.client = operator::client(nodes, PATIENCE).await?;
         let client = self.beam.client.within(Duration::from_secs(1));
         let serves = async || Ok(serves(&client).await.unwrap_or(false));
-        eventually("the cluster serves").within(PATIENCE).every_ms(20).sees(serves, |serves| *serves).await?;
+        eventually("the cluster serves")
+            .within(PATIENCE)
+            .every_ms(20)
+            .sees(serves, |serves| *serves)
+            .await?;
         self.beam.expect_facts(facts).await?;
         Ok(began.elapsed().as_secs_f64())
     }
@@ -161,7 +183,8 @@ impl Site {
         Ok((self.written.get() - before) as f64 / began.elapsed().as_secs_f64())
     }
 
-    /// The seconds from the acknowledgement of some writes until the cluster knows that the bucket has them.
+    /// The seconds from the acknowledgement of some writes until the cluster knows that the bucket
+    /// has them.
     async fn sample_lags(&self, time: Duration) -> Result<Vec<f64>> {
         let client = &self.beam.client;
         let sample = async |number: u32| {
@@ -171,7 +194,8 @@ impl Site {
             client.archived(version).await?;
             anyhow::Ok(acknowledged.elapsed().as_secs_f64())
         };
-        let samples: FuturesUnordered<_> = (0..time.div_duration_f64(SAMPLE_EVERY) as u32).map(sample).collect();
+        let samples: FuturesUnordered<_> =
+            (0..time.div_duration_f64(SAMPLE_EVERY) as u32).map(sample).collect();
         let lags: Vec<f64> = samples.try_collect().await?;
         ensure!(!lags.is_empty(), "--seconds must be at least 1");
         Ok(lags)

@@ -29,7 +29,8 @@ impl Appended {
     /// Opens the log in a directory, to append bodies of this size.
     pub async fn open(directory: &Path, body_bytes: usize) -> Result<Self> {
         let disk = Arc::new(Directory::open(directory)?);
-        let store = LogStore::open(&Env::current(), disk, StoreOptions::new("bench".parse()?)).await?;
+        let store =
+            LogStore::open(&Env::current(), disk, StoreOptions::new("bench".parse()?)).await?;
         let last = store.state().last;
         let (next, term) = last.map_or((0, 1), |last| (last.index + 1, last.leader_id.term));
         let origin = Origin { node: "bench".parse()?, boot: 1, sequence: 0 };
@@ -39,10 +40,14 @@ impl Appended {
     /// Appends entries as one group, and returns when they are on disk.
     pub async fn append(&mut self, count: usize) -> Result<()> {
         let (flushed, is_flushed) = LogTypes::oneshot();
-        let entries: Vec<Entry> = (self.next..).take(count).map(|index| self.entry(index)).collect();
+        let entries: Vec<Entry> =
+            (self.next..).take(count).map(|index| self.entry(index)).collect();
         self.next += count as u64;
         self.store.append(entries, IoFlushed::signal(flushed)).await?;
-        is_flushed.await.map_err(|_| anyhow!("the log writer has stopped"))?.context("the log writer failed")
+        is_flushed
+            .await
+            .map_err(|_| anyhow!("the log writer has stopped"))?
+            .context("the log writer failed")
     }
 
     fn entry(&self, index: u64) -> Entry {

@@ -1,4 +1,5 @@
-//! A local etcd cluster of three processes, for comparison with the log. The client uses gRPC over HTTP/2 on many connections.
+//! A local etcd cluster of three processes, for comparison with the log. The client uses gRPC over
+//! HTTP/2 on many connections.
 
 use crate::http_client::metrics;
 use anyhow::{Context, Result, bail, ensure};
@@ -35,17 +36,32 @@ impl Etcd {
         Etcd::start_behind(env, binary, &peers, &peers).await
     }
 
-    /// As [`Etcd::start`]. Members listen for each other at `peers`, and connect to each other at `relays`.
-    pub async fn start_behind(env: &Env, binary: &Path, peers: &[SocketAddr], relays: &[SocketAddr]) -> Result<Etcd> {
+    /// As [`Etcd::start`]. Members listen for each other at `peers`, and connect to each other at
+    /// `relays`.
+    pub async fn start_behind(
+        env: &Env,
+        binary: &Path,
+        peers: &[SocketAddr],
+        relays: &[SocketAddr],
+    ) -> Result<Etcd> {
         let home = tempfile::tempdir()?;
         let clients = member_addresses()?;
-        let cluster: Vec<String> = relays.iter().enumerate().map(|(i, at)| format!("m{i}=http://{at}")).collect();
+        let cluster: Vec<String> =
+            relays.iter().enumerate().map(|(i, at)| format!("m{i}=http://{at}")).collect();
         let mut members = Vec::new();
         for i in 0..MEMBERS {
-            let [client, peer, relay] = [clients[i], peers[i], relays[i]].map(|at| format!("http://{at}"));
+            let [client, peer, relay] =
+                [clients[i], peers[i], relays[i]].map(|at| format!("http://{at}"));
             let mut command = Command::new(binary);
             command
-                .args(["--name", &format!("m{i}"), "--log-level", "error", "--quota-backend-bytes", "8589934592"])
+                .args([
+                    "--name",
+                    &format!("m{i}"),
+                    "--log-level",
+                    "error",
+                    "--quota-backend-bytes",
+                    "8589934592",
+                ])
                 .args(["--data-dir".into(), home.path().join(format!("m{i}"))])
                 .args(["--listen-client-urls", &client, "--advertise-client-urls", &client])
                 .args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &relay])
@@ -59,7 +75,8 @@ impl Etcd {
     pub async fn leader(&self) -> Result<SocketAddr> {
         let leader = async || {
             for client in &self.clients {
-                if metrics(*client).await.is_ok_and(|text| text.contains("etcd_server_is_leader 1")) {
+                if metrics(*client).await.is_ok_and(|text| text.contains("etcd_server_is_leader 1"))
+                {
                     return Ok(Some(*client));
                 }
             }
@@ -73,7 +90,9 @@ impl Etcd {
         let target = self.clients[member];
         let leader = self.leader().await?;
         let text = metrics(target).await?;
-        let id = text.lines().find_map(|line| line.strip_prefix("etcd_server_id{server_id=\"")?.split('"').next());
+        let id = text
+            .lines()
+            .find_map(|line| line.strip_prefix("etcd_server_id{server_id=\"")?.split('"').next());
         let id = u64::from_str_radix(id.context("a member does not report its id")?, 16)?;
         if leader != target {
             let (connection, _task) = Connection::open(&self.env, leader).await?;
@@ -158,7 +177,8 @@ impl Connection {
         while let Some(part) = answer.data().await {
             answer.flow_control().release_capacity(part?.len())?;
         }
-        let status = answer.trailers().await?.and_then(|t| t.get("grpc-status").cloned()).or(status);
+        let status =
+            answer.trailers().await?.and_then(|t| t.get("grpc-status").cloned()).or(status);
         match status.as_ref().and_then(|s| s.to_str().ok()) {
             Some("0") => Ok(()),
             other => bail!("etcd refused {method}: {other:?}"),

@@ -9,9 +9,9 @@ pub const PER_SUBJECT: u64 = 8;
 /// The number of the fact with the long text.
 const TEXT: u64 = 6;
 
-/// The terms of a fact, by number. Each subject has eight facts: a class (four subjects in five have the same
-/// one, so that a tenth of all facts have this object), a number, a short name, three links to other subjects, a
-/// long text and a date.
+/// The terms of a fact, by number. Each subject has eight facts: a class (four subjects in five
+/// have the same one, so that a tenth of all facts have this object), a number, a short name, three
+/// links to other subjects, a long text and a date.
 pub fn terms(number: u64) -> [Term; 3] {
     let (subject, which) = (number / PER_SUBJECT, number % PER_SUBJECT);
     let chance = mix(number);

@@ -1,5 +1,6 @@
-//! The change feed over HTTP, compared with the SDK's `Watch`. Both read the same past changes as fast as they can, in
-//! [turns](crate::turns). The HTTP client counts the rows, and parses no terms.
+//! The change feed over HTTP, compared with the SDK's `Watch`. Both read the same past changes as
+//! fast as they can, in [turns](crate::turns). The HTTP client counts the rows, and parses no
+//! terms.
 
 use crate::facts::terms;
 use crate::figures::Figures;
@@ -8,7 +9,9 @@ use crate::logs::three_logs;
 use crate::turns::in_turns;
 use crate::usage::{now, peak_mib, resident_mib};
 use anyhow::{Context, Result, ensure};
-use beam_client::{Client, ClientError, FACTS_PER_TRANSACTION, LOADS_IN_FLIGHT, Position, Term, Version, batches};
+use beam_client::{
+    Client, ClientError, FACTS_PER_TRANSACTION, LOADS_IN_FLIGHT, Position, Term, Version, batches,
+};
 use futures::stream;
 use std::net::SocketAddr;
 use std::ops::Range;
@@ -53,12 +56,15 @@ pub fn run(args: Args) -> Result<Figures> {
         let mut figures = Figures::echoed("feed");
         let newest = async || anyhow::Ok(beam.client.version_of(Position::Latest).await?.version);
 
-        let small = Case { name: "small transactions", after: newest().await?, changes: args.small };
+        let small =
+            Case { name: "small transactions", after: newest().await?, changes: args.small };
         load(&beam.client, 0..args.small, None, 1, SMALL_IN_FLIGHT).await?;
         measure(&beam, &small, args.turns, &mut figures).await?;
 
-        let large = Case { name: "large transactions", after: newest().await?, changes: args.facts };
-        load(&beam.client, 0..args.facts, Some(GRAPH), FACTS_PER_TRANSACTION, LOADS_IN_FLIGHT).await?;
+        let large =
+            Case { name: "large transactions", after: newest().await?, changes: args.facts };
+        load(&beam.client, 0..args.facts, Some(GRAPH), FACTS_PER_TRANSACTION, LOADS_IN_FLIGHT)
+            .await?;
         measure(&beam, &large, args.turns, &mut figures).await?;
 
         let drop = Case { name: "one DROP", after: newest().await?, changes: args.facts };
@@ -68,8 +74,15 @@ pub fn run(args: Args) -> Result<Figures> {
     })
 }
 
-async fn load(client: &Client, numbers: Range<u64>, graph: Option<&str>, each: usize, in_flight: usize) -> Result<()> {
-    let quad = |number| Ok::<_, ClientError>((terms(number), graph.map(|iri| Term::Iri(iri.into()))));
+async fn load(
+    client: &Client,
+    numbers: Range<u64>,
+    graph: Option<&str>,
+    each: usize,
+    in_flight: usize,
+) -> Result<()> {
+    let quad =
+        |number| Ok::<_, ClientError>((terms(number), graph.map(|iri| Term::Iri(iri.into()))));
     client.load(batches(stream::iter(numbers.map(quad)), each), in_flight, |_| ()).await?;
     Ok(())
 }
@@ -88,7 +101,12 @@ async fn measure(beam: &Beam, case: &Case, turns: u16, figures: &mut Figures) ->
             Way::Events => events(gateway.address, case).await?,
             Way::Pages => pages(gateway.address, case).await?,
         };
-        ensure!(read == case.changes, "{} have {read} changes instead of {}", case.name, case.changes);
+        ensure!(
+            read == case.changes,
+            "{} have {read} changes instead of {}",
+            case.name,
+            case.changes
+        );
         Ok([read as f64 / began.elapsed().as_secs_f64()])
     };
     let [rates] = in_turns(&[Way::Sdk, Way::Events, Way::Pages], turns, rate).await?;
@@ -97,7 +115,12 @@ async fn measure(beam: &Beam, case: &Case, turns: u16, figures: &mut Figures) ->
     figures.add_beside(format!("{}, as events", case.name), rates[1].median(), "facts/s", sdk);
     figures.add_beside(format!("{}, as pages", case.name), rates[2].median(), "facts/s", sdk);
     let peak = peak_mib(&gateway.process)?;
-    figures.add_beside(format!("{}, peak of the gateway", case.name), peak, "MiB", ("an idle one", idle_mib));
+    figures.add_beside(
+        format!("{}, peak of the gateway", case.name),
+        peak,
+        "MiB",
+        ("an idle one", idle_mib),
+    );
     Ok(())
 }
 
@@ -117,7 +140,10 @@ async fn events(gateway: SocketAddr, case: &Case) -> Result<u64> {
     let mut read = 0;
     while read < case.changes || line != b"data: TC .\n" {
         line.clear();
-        ensure!(lines.read_until(b'\n', &mut line).await? > 0, "the events have ended after {read} changes");
+        ensure!(
+            lines.read_until(b'\n', &mut line).await? > 0,
+            "the events have ended after {read} changes"
+        );
         read += u64::from(line.strip_prefix(b"data: ").is_some_and(is_change));
     }
     Ok(read)
@@ -139,7 +165,8 @@ async fn pages(gateway: SocketAddr, case: &Case) -> Result<u64> {
     Ok(read)
 }
 
-/// Counts the rows of a body that ends with its connection. Only the framing of chunks has carriage returns, and it may divide a row.
+/// Counts the rows of a body that ends with its connection. Only the framing of chunks has carriage
+/// returns, and it may divide a row.
 async fn changes_in_body(mut body: BufReader<TcpStream>, is_chunked: bool) -> Result<u64> {
     let mut size = Vec::new();
     if is_chunked {
@@ -165,10 +192,17 @@ fn is_change(row: &[u8]) -> bool {
 }
 
 /// Sends a request for changes, and reads the status line of its response.
-async fn get(gateway: SocketAddr, http: &str, after: &str, accepted: &str) -> Result<BufReader<TcpStream>> {
+async fn get(
+    gateway: SocketAddr,
+    http: &str,
+    after: &str,
+    accepted: &str,
+) -> Result<BufReader<TcpStream>> {
     let mut socket = TcpStream::connect(gateway).await?;
     let headers = format!("Host: localhost\r\nConnection: close\r\nAccept: {accepted}");
-    socket.write_all(format!("GET /changes?after={after} {http}\r\n{headers}\r\n\r\n").as_bytes()).await?;
+    socket
+        .write_all(format!("GET /changes?after={after} {http}\r\n{headers}\r\n\r\n").as_bytes())
+        .await?;
 
     let mut response = BufReader::with_capacity(128 << 10, socket);
     let mut status = String::new();

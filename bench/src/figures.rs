@@ -52,7 +52,8 @@ impl Figures {
         Figures { version: 1, bench, figures: vec![], is_echoed: false }
     }
 
-    /// The same for a benchmark that may take hours: it shows each figure as soon as it is measured.
+    /// The same for a benchmark that may take hours: it shows each figure as soon as it is
+    /// measured.
     pub fn echoed(bench: &'static str) -> Figures {
         Figures { is_echoed: true, ..Figures::new(bench) }
     }
@@ -63,7 +64,13 @@ impl Figures {
     }
 
     /// Adds a figure with its baseline.
-    pub fn add_beside(&mut self, name: impl Into<String>, value: f64, unit: &'static str, floor: (&'static str, f64)) {
+    pub fn add_beside(
+        &mut self,
+        name: impl Into<String>,
+        value: f64,
+        unit: &'static str,
+        floor: (&'static str, f64),
+    ) {
         self.add_compared(name, value, unit, Some(floor), None);
     }
 
@@ -98,7 +105,8 @@ impl Figures {
         self.figures.last_mut().expect("it was just added").row = Some(row.to_owned());
     }
 
-    /// Writes the figures to standard output. A child process has none, because its parent prints them.
+    /// Writes the figures to standard output. A child process has none, because its parent prints
+    /// them.
     pub fn print(&self, json: bool) -> anyhow::Result<()> {
         if !self.figures.is_empty() {
             println!("{}", if json { serde_json::to_string_pretty(self)? } else { self.table() });
@@ -108,7 +116,8 @@ impl Figures {
 
     /// The figures as text.
     pub fn table(&self) -> String {
-        let (rows, others): (Vec<_>, Vec<_>) = self.figures.iter().partition(|figure| figure.row.is_some());
+        let (rows, others): (Vec<_>, Vec<_>) =
+            self.figures.iter().partition(|figure| figure.row.is_some());
         table_of(&rows) + &others.into_iter().map(Figure::line).collect::<String>()
     }
 }
@@ -117,7 +126,8 @@ impl Figure {
     fn line(&self) -> String {
         let mut line = format!("{:44} {:>14.1} {:10}", self.name, self.value, self.unit);
         for other in self.floor.iter().chain(&self.peer) {
-            write!(line, " {:.3} of {} ({:.1})", other.ratio, other.name, other.value).expect("text grows");
+            write!(line, " {:.3} of {} ({:.1})", other.ratio, other.name, other.value)
+                .expect("text grows");
         }
         line + "\n"
     }
@@ -136,7 +146,8 @@ fn table_of(figures: &[&Figure]) -> String {
         });
         lines.push(row[0].row.iter().cloned().chain(cells).collect());
     }
-    let width = |column: usize| lines.iter().map(|line| line[column].len()).max().unwrap_or_default();
+    let width =
+        |column: usize| lines.iter().map(|line| line[column].len()).max().unwrap_or_default();
     let widths: Vec<usize> = (0..lines[0].len()).map(width).collect();
     let mut text = String::new();
     for line in &lines {

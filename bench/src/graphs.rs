@@ -67,7 +67,8 @@ pub fn run(args: Args) -> Result<Figures> {
     for graphs in args.graphs {
         let mut file = BufWriter::new(tempfile::Builder::new().suffix(".nq").tempfile()?);
         for graph in 0..graphs {
-            triples(graph, 0).try_for_each(|triple| writeln!(file, "{triple} <urn:graph:{graph}> ."))?;
+            triples(graph, 0)
+                .try_for_each(|triple| writeln!(file, "{triple} <urn:graph:{graph}> ."))?;
         }
         let file = file.into_inner()?;
         for partitions in &args.partitions {
@@ -77,16 +78,20 @@ pub fn run(args: Args) -> Result<Figures> {
                 let gateway = beam.start_gateway()?;
                 let socket = TcpStream::connect(gateway.address).await?;
                 socket.set_nodelay(true)?;
-                measure(&mut HttpClient::new(socket, "/sparql?at=recent"), graphs, &mut figures).await
+                measure(&mut HttpClient::new(socket, "/sparql?at=recent"), graphs, &mut figures)
+                    .await
             })?;
             let case = format!("{graphs} in {partitions}");
-            figures.figures[first..].iter_mut().for_each(|figure| figure.name = format!("{case}: {}", figure.name));
+            figures.figures[first..]
+                .iter_mut()
+                .for_each(|figure| figure.name = format!("{case}: {}", figure.name));
         }
     }
     Ok(figures)
 }
 
-/// A revision of the facts of a graph. They have several subjects, so they lie in several partitions.
+/// A revision of the facts of a graph. They have several subjects, so they lie in several
+/// partitions.
 fn triples(graph: u64, revision: u64) -> impl Iterator<Item = String> {
     (0..FACTS as u64).map(move |i| {
         let value = mix(graph * 1000 + revision * 100 + i) % 1_000_000;
@@ -94,11 +99,16 @@ fn triples(graph: u64, revision: u64) -> impl Iterator<Item = String> {
     })
 }
 
-async fn measure(http: &mut HttpClient<TcpStream>, graphs: u64, figures: &mut Figures) -> Result<()> {
+async fn measure(
+    http: &mut HttpClient<TcpStream>,
+    graphs: u64,
+    figures: &mut Figures,
+) -> Result<()> {
     let mut times = Vec::new();
     for _ in 0..LISTINGS {
         let began = now();
-        let count = http.query("SELECT (COUNT(DISTINCT ?g) AS ?n) { GRAPH ?g { ?s ?p ?o } }", TSV).await?;
+        let count =
+            http.query("SELECT (COUNT(DISTINCT ?g) AS ?n) { GRAPH ?g { ?s ?p ?o } }", TSV).await?;
         times.push(began.elapsed().as_secs_f64() * 1e6 / graphs as f64);
         ensure!(count == format!("?n\n{graphs}\n"), "there are {count:?} graphs");
     }
@@ -107,7 +117,8 @@ async fn measure(http: &mut HttpClient<TcpStream>, graphs: u64, figures: &mut Fi
         let mut times = vec![Vec::new(); requests.len()];
         for turn in 0..TURNS {
             for (number, (_, request)) in requests.iter().enumerate() {
-                let (graph, began) = ((turn * 4 + number as u64 % 4) * (graphs / (4 * TURNS)), now());
+                let (graph, began) =
+                    ((turn * 4 + number as u64 % 4) * (graphs / (4 * TURNS)), now());
                 send(http, *request, graph).await?;
                 times[number].push(began.elapsed().as_secs_f64() * 1e6);
             }
@@ -129,7 +140,9 @@ async fn send(http: &mut HttpClient<TcpStream>, request: Request, graph: u64) ->
     let lines = |body: &[u8]| body.iter().filter(|byte| **byte == b'\n').count();
     let (found, expected) = match request {
         Request::LookUp => {
-            let query = format!("SELECT ?o {{ GRAPH {name} {{ <urn:thing:{graph}:0> <urn:property:0> ?o }} }}");
+            let query = format!(
+                "SELECT ?o {{ GRAPH {name} {{ <urn:thing:{graph}:0> <urn:property:0> ?o }} }}"
+            );
             (lines(&http.query(&query, TSV).await?), 2)
         }
         Request::Select => (lines(&http.query(&format!("SELECT * {all}"), TSV).await?), 1 + FACTS),
@@ -137,15 +150,22 @@ async fn send(http: &mut HttpClient<TcpStream>, request: Request, graph: u64) ->
             let query = format!("SELECT (COUNT(*) AS ?n) {all} HAVING (COUNT(*) = {FACTS})");
             (lines(&http.query(&query, TSV).await?), 2)
         }
-        Request::Get => {
-            (lines(&http.send("GET", &format!("{store}&at=recent"), N_TRIPLES, N_TRIPLES, "").await?), FACTS)
-        }
+        Request::Get => (
+            lines(
+                &http.send("GET", &format!("{store}&at=recent"), N_TRIPLES, N_TRIPLES, "").await?,
+            ),
+            FACTS,
+        ),
         Request::Insert => {
-            http.update(&format!("INSERT DATA {{ GRAPH {name} {{ <urn:a> <urn:b> <urn:c> }} }}")).await?;
+            http.update(&format!("INSERT DATA {{ GRAPH {name} {{ <urn:a> <urn:b> <urn:c> }} }}"))
+                .await?;
             (latest_facts(http, &all).await?, FACTS + 1)
         }
         Request::Replace => {
-            http.update(&format!("DROP SILENT GRAPH {name}; INSERT DATA {{ GRAPH {name} {{ {revised} }} }}")).await?;
+            http.update(&format!(
+                "DROP SILENT GRAPH {name}; INSERT DATA {{ GRAPH {name} {{ {revised} }} }}"
+            ))
+            .await?;
             (latest_facts(http, &all).await?, FACTS)
         }
         Request::Put => {
@@ -167,6 +187,7 @@ async fn send(http: &mut HttpClient<TcpStream>, request: Request, graph: u64) ->
 
 async fn latest_facts(http: &mut HttpClient<TcpStream>, pattern: &str) -> Result<usize> {
     let query = format!("SELECT ?p {pattern}");
-    let rows = http.send("POST", "/sparql?at=latest", "application/sparql-query", TSV, &query).await?;
+    let rows =
+        http.send("POST", "/sparql?at=latest", "application/sparql-query", TSV, &query).await?;
     Ok(rows.iter().filter(|byte| **byte == b'\n').count() - 1)
 }

@@ -1,7 +1,9 @@
-//! What one more view server costs: the CPU time and the bytes from its start until all views rest again.
+//! What one more view server costs: the CPU time and the bytes from its start until all views rest
+//! again.
 //!
-//! Each partitioning gets a cluster of its own, with default settings and each node in a process. The floor is what the views have
-//! spent on loading the same facts. With many copies of a file, and with queries, this is the life of a large database.
+//! Each partitioning gets a cluster of its own, with default settings and each node in a process.
+//! The floor is what the views have spent on loading the same facts. With many copies of a file,
+//! and with queries, this is the life of a large database.
 
 use crate::copies::Copies;
 use crate::dataset::Texts;
@@ -34,7 +36,8 @@ pub struct Args {
     /// The partitionings to reach from one partition less. With 1, no server is added
     #[arg(long, value_delimiter = ',', default_value = "5,4+1")]
     to: Vec<Partitioning>,
-    /// The size to measure, in copies of the file's default graph. Each copy has its own names and texts
+    /// The size to measure, in copies of the file's default graph. Each copy has its own names and
+    /// texts
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     copies: u32,
     /// A directory of .rq files to run before the server is added
@@ -62,10 +65,19 @@ pub fn run(args: Args) -> Result<Figures> {
     Ok(figures)
 }
 
-async fn measure(args: &Args, to: Partitioning, queries: &[Query], figures: &mut Figures) -> Result<()> {
+async fn measure(
+    args: &Args,
+    to: Partitioning,
+    queries: &[Query],
+    figures: &mut Figures,
+) -> Result<()> {
     let mut beam = start(args, to).await?;
     let empty = Spent::so_far(&beam)?;
-    let row = if to.count() > 1 { format!("from {} to {to}", to.count() - 1) } else { "one view".to_owned() };
+    let row = if to.count() > 1 {
+        format!("from {} to {to}", to.count() - 1)
+    } else {
+        "one view".to_owned()
+    };
     load(&beam, args, &row, figures).await?;
     let loaded = Spent::so_far(&beam)?;
     for query in queries {
@@ -86,7 +98,10 @@ async fn measure(args: &Args, to: Partitioning, queries: &[Query], figures: &mut
     wait_until_all_rest(&beam).await?;
     let after = Spent::so_far(&beam)?;
 
-    ensure!(beam.client.query_all(COUNT, Position::Latest).await?.rows == expected, "the facts have changed");
+    ensure!(
+        beam.client.query_all(COUNT, Position::Latest).await?.rows == expected,
+        "the facts have changed"
+    );
     let load_seconds = loaded.cpu_seconds - empty.cpu_seconds;
     figures.add_to_row(
         &row,
@@ -96,7 +111,13 @@ async fn measure(args: &Args, to: Partitioning, queries: &[Query], figures: &mut
         Some((FLOOR, load_seconds)),
     );
     let load_megabytes = loaded.megabytes - empty.megabytes;
-    figures.add_to_row(&row, "sent", after.megabytes - before.megabytes, "MB", Some((FLOOR, load_megabytes)));
+    figures.add_to_row(
+        &row,
+        "sent",
+        after.megabytes - before.megabytes,
+        "MB",
+        Some((FLOOR, load_megabytes)),
+    );
     Ok(())
 }
 
@@ -105,7 +126,11 @@ async fn load(beam: &Beam, args: &Args, row: &str, figures: &mut Figures) -> Res
     let began = now();
     load_quads(&beam.client, read(text, "the copies", Format::NTriples, 1)?).await?;
     beam.applied().await?;
-    figures.add(format!("{row}, loaded and applied"), facts as f64 / began.elapsed().as_secs_f64(), "facts/s");
+    figures.add(
+        format!("{row}, loaded and applied"),
+        facts as f64 / began.elapsed().as_secs_f64(),
+        "facts/s",
+    );
 
     wait_until_all_rest(beam).await?;
     figures.add(format!("{row}, loaded and merged after"), began.elapsed().as_secs_f64(), "s");
@@ -124,7 +149,11 @@ async fn time_query(client: &Client, query: &Query, figures: &mut Figures) {
         Ok(()) => figures.add(&query.name, began.elapsed().as_secs_f64(), "s"),
         Err(error) => {
             eprintln!("{}: {error}", query.name);
-            figures.add(format!("{}, not answered after", query.name), began.elapsed().as_secs_f64(), "s");
+            figures.add(
+                format!("{}, not answered after", query.name),
+                began.elapsed().as_secs_f64(),
+                "s",
+            );
         }
     }
 }
@@ -133,8 +162,11 @@ async fn time_query(client: &Client, query: &Query, figures: &mut Figures) {
 fn add_sizes(beam: &Beam, row: &str, figures: &mut Figures) -> Result<()> {
     for role in [Role::Log, Role::Api, Role::View] {
         let (mut disk_mb, mut memory_mib) = (0.0f64, 0.0f64);
-        for node in beam.nodes.topology.nodes_with(role).filter(|node| node.name.as_str() != NEW_NODE) {
-            disk_mb = disk_mb.max(allocated_bytes(&beam.nodes.home.data_of(node.name.as_str()))? as f64 / 1e6);
+        for node in
+            beam.nodes.topology.nodes_with(role).filter(|node| node.name.as_str() != NEW_NODE)
+        {
+            disk_mb = disk_mb
+                .max(allocated_bytes(&beam.nodes.home.data_of(node.name.as_str()))? as f64 / 1e6);
             memory_mib = memory_mib.max(peak_mib(beam.nodes.process(&node.name)?)?);
         }
         figures.add(format!("{row}, disk of a {role} node"), disk_mb, "MB");
@@ -164,14 +196,17 @@ async fn start(args: &Args, to: Partitioning) -> Result<Beam> {
     // Among equal partitions, the one in the middle leaves the most data where it is.
     let new_partition = if to.added() == 0 { to.count().div_ceil(2) } else { to.count() };
 
-    let mut topology = TopologyBuilder::new(&["a"]).node("log", "a", &[Role::Log]).node("api", "a", &[Role::Api]);
+    let mut topology =
+        TopologyBuilder::new(&["a"]).node("log", "a", &[Role::Log]).node("api", "a", &[Role::Api]);
     for number in 1..=from.count() {
-        topology = topology.node(&format!("view-{number}"), "a", &[Role::View]).partition_of(number, from);
+        topology =
+            topology.node(&format!("view-{number}"), "a", &[Role::View]).partition_of(number, from);
     }
     topology = topology.node(NEW_NODE, "a", &[Role::View]).partition_of(new_partition, to);
 
     let program = args.program.clone().map_or_else(std::env::current_exe, Ok)?;
-    Beam::of(logs::start_program(program, topology, |node| node.name.as_str() != NEW_NODE).await?).await
+    Beam::of(logs::start_program(program, topology, |node| node.name.as_str() != NEW_NODE).await?)
+        .await
 }
 
 async fn wait_until_all_rest(beam: &Beam) -> Result<()> {
@@ -179,7 +214,10 @@ async fn wait_until_all_rest(beam: &Beam) -> Result<()> {
 }
 
 fn running_views(beam: &Beam) -> impl Iterator<Item = &Process> {
-    beam.nodes.topology.nodes_with(Role::View).filter_map(|node| beam.nodes.process(&node.name).ok())
+    beam.nodes
+        .topology
+        .nodes_with(Role::View)
+        .filter_map(|node| beam.nodes.process(&node.name).ok())
 }
 
 impl Spent {

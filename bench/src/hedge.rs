@@ -1,7 +1,9 @@
-//! Latency and cost of small queries while one of two replicas has a fault, with and without hedging, compared with healthy replicas.
+//! Latency and cost of small queries while one of two replicas has a fault, with and without
+//! hedging, compared with healthy replicas.
 //!
-//! Each node is a local process. Every view is behind a [`proxy`], which counts bytes and can add loss and delay. To delay single replies,
-//! every view is behind a [`relay`] as well. Queries are sent at a fixed rate, independent of earlier answers.
+//! Each node is a local process. Every view is behind a [`proxy`], which counts bytes and can add
+//! loss and delay. To delay single replies, every view is behind a [`relay`] as well. Queries are
+//! sent at a fixed rate, independent of earlier answers.
 
 mod proxy;
 mod relay;
@@ -125,7 +127,8 @@ impl Cost {
 impl Bench {
     async fn start(args: Args) -> Result<Bench> {
         let plain = Query { hedge: Some(false), ..Query::default() };
-        let mut cluster = Cluster::prepare(&[(HEDGED, Query::default()), (PLAIN, plain)], true).await?;
+        let mut cluster =
+            Cluster::prepare(&[(HEDGED, Query::default()), (PLAIN, plain)], true).await?;
         let mut proxies = Vec::new();
         for (name, _) in VIEWS {
             let node = cluster.processes.topology.node(&Name::new(name)?).context("a view")?;
@@ -140,7 +143,8 @@ impl Bench {
             let (env, processes) = (&self.cluster.env, &self.cluster.processes);
             for ((name, _), proxy) in VIEWS.iter().zip(&self.proxies) {
                 let node = processes.topology.node(&Name::new(*name)?).context("a view")?;
-                let relay = Relay::start(env, &processes.home.certs(), &node.name, node.bind()).await?;
+                let relay =
+                    Relay::start(env, &processes.home.certs(), &node.name, node.bind()).await?;
                 proxy.redirect(relay.address());
                 self.relays.push(relay);
             }
@@ -158,7 +162,10 @@ impl Bench {
             self.inject(case)?;
             faulty.push(self.measure(api, seconds).await?);
             self.recover(case)?;
-            self.cluster.wait_until_healthy().await.with_context(|| format!("after {}", case.name()))?;
+            self.cluster
+                .wait_until_healthy()
+                .await
+                .with_context(|| format!("after {}", case.name()))?;
         }
         let healthy = healthy.and(self.measure(&hedged, seconds / 2.0).await?)?;
         report(case, &healthy, &faulty[0], &faulty[1], figures);
@@ -167,8 +174,12 @@ impl Bench {
 
     fn inject(&self, case: Case) -> Result<()> {
         match case {
-            Case::Paused => self.cluster.processes.process(&Name::new(FAULTY)?)?.signal(Signal::STOP)?,
-            Case::Slow => self.proxies[0].set(Fault { delay: Duration::from_millis(100), ..Fault::default() }),
+            Case::Paused => {
+                self.cluster.processes.process(&Name::new(FAULTY)?)?.signal(Signal::STOP)?
+            }
+            Case::Slow => {
+                self.proxies[0].set(Fault { delay: Duration::from_millis(100), ..Fault::default() })
+            }
             Case::Lossy => self.proxies[0].set(Fault { loss: 0.05, ..Fault::default() }),
             Case::Late => self.relays[0].set_late(0.01),
         }
@@ -177,7 +188,9 @@ impl Bench {
 
     fn recover(&self, case: Case) -> Result<()> {
         match case {
-            Case::Paused => self.cluster.processes.process(&Name::new(FAULTY)?)?.signal(Signal::CONT)?,
+            Case::Paused => {
+                self.cluster.processes.process(&Name::new(FAULTY)?)?.signal(Signal::CONT)?
+            }
             Case::Slow | Case::Lossy => self.proxies[0].set(Fault::default()),
             Case::Late => self.relays[0].set_late(0.0),
         }
@@ -187,7 +200,10 @@ impl Bench {
     async fn measure(&self, api: &Name, seconds: f64) -> Result<Cost> {
         let bytes = || self.proxies.iter().map(Proxy::bytes).sum::<u64>();
         let (before, bytes_before) = (self.cluster.load(api).await?, bytes());
-        let measured = self.cluster.query_at_rate(api, self.args.rate, Duration::from_secs_f64(seconds)).await?;
+        let measured = self
+            .cluster
+            .query_at_rate(api, self.args.rate, Duration::from_secs_f64(seconds))
+            .await?;
         let (after, bytes) = (self.cluster.load(api).await?, bytes() - bytes_before);
         let extra = after.hedges + after.probes - before.hedges - before.probes;
         Ok(Cost { measured, requests: after.requests - before.requests, extra, bytes })
@@ -198,11 +214,26 @@ fn report(case: Case, healthy: &Cost, hedged: &Cost, plain: &Cost, figures: &mut
     let case = case.name();
     for percent in [50.0, 99.0, 99.9] {
         let floor = ("all healthy", healthy.measured.percentile(percent));
-        figures.add_beside(format!("{case}: p{percent}"), hedged.measured.percentile(percent), "ms", floor);
+        figures.add_beside(
+            format!("{case}: p{percent}"),
+            hedged.measured.percentile(percent),
+            "ms",
+            floor,
+        );
         figures.add_beside("  without hedging", plain.measured.percentile(percent), "ms", floor);
     }
-    figures.add_beside("  extra requests", hedged.extra_percent(), "%", ("all healthy", healthy.extra_percent()));
-    figures.add_beside("  bytes per query", hedged.bytes_a_query(), "B", ("all healthy", healthy.bytes_a_query()));
+    figures.add_beside(
+        "  extra requests",
+        hedged.extra_percent(),
+        "%",
+        ("all healthy", healthy.extra_percent()),
+    );
+    figures.add_beside(
+        "  bytes per query",
+        hedged.bytes_a_query(),
+        "B",
+        ("all healthy", healthy.bytes_a_query()),
+    );
     figures.add(
         "  failed with and without hedging",
         (hedged.measured.failed + plain.measured.failed) as f64,

@@ -1,7 +1,8 @@
-//! The same queries on the same data through the gateway, through the SDK, and by oxigraph's server.
+//! The same queries on the same data through the gateway, through the SDK, and by oxigraph's
+//! server.
 //!
-//! The cluster has three log nodes, and one node that is view and api node. All three ways make the text of each result, as JSON.
-//! Figures are medians of [turns](crate::turns).
+//! The cluster has three log nodes, and one node that is view and api node. All three ways make the
+//! text of each result, as JSON. Figures are medians of [turns](crate::turns).
 
 use crate::dataset::Dataset;
 use crate::figures::Figures;
@@ -42,13 +43,17 @@ pub struct Args {
 
 pub fn run(args: Args) -> Result<Figures> {
     let queries = lookups(&args.file)?;
-    let oxigraph =
-        args.oxigraph.as_deref().map(|binary| Peer::oxigraph(binary, &Dataset::write(&args.file, 1)?)).transpose()?;
+    let oxigraph = args
+        .oxigraph
+        .as_deref()
+        .map(|binary| Peer::oxigraph(binary, &Dataset::write(&args.file, 1)?))
+        .transpose()?;
     // One thread, as each client of a server would have.
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
         let beam = Beam::start(&args.file, 1, three_logs()).await?;
         let gateway = beam.start_gateway()?;
-        let mut ways = vec![Way::Http(gateway.address, "/sparql?at=recent"), Way::Sdk(beam.client.clone())];
+        let mut ways =
+            vec![Way::Http(gateway.address, "/sparql?at=recent"), Way::Sdk(beam.client.clone())];
         ways.extend(oxigraph.iter().map(Peer::way));
         try_join_all(ways.iter().map(|way| way.warm_up(&queries))).await?;
         compare(&ways, &queries).await?;
@@ -63,19 +68,28 @@ async fn compare(ways: &[Way], queries: &[String]) -> Result<()> {
         let mut rows = Vec::new();
         for connection in &mut connections {
             let result: serde_json::Value = serde_json::from_slice(&connection.ask(query).await?)?;
-            rows.push(result["results"]["bindings"].as_array().context("a result has no bindings")?.len());
+            rows.push(
+                result["results"]["bindings"].as_array().context("a result has no bindings")?.len(),
+            );
         }
-        ensure!(rows.iter().all(|count| *count == rows[0] && *count > 0), "{query} has {rows:?} rows");
+        ensure!(
+            rows.iter().all(|count| *count == rows[0] && *count > 0),
+            "{query} has {rows:?} rows"
+        );
     }
     Ok(())
 }
 
 async fn measure(env: &Env, args: &Args, ways: &[Way], queries: &[String]) -> Result<Figures> {
     let mut figures = Figures::new("http");
-    let small = async |(in_flight, way): &(u16, &Way)| way.rate(env, queries, *in_flight, RATE_TURN).await;
-    let cases: Vec<_> = args.in_flight.iter().flat_map(|count| ways.iter().map(|way| (*count, way))).collect();
+    let small =
+        async |(in_flight, way): &(u16, &Way)| way.rate(env, queries, *in_flight, RATE_TURN).await;
+    let cases: Vec<_> =
+        args.in_flight.iter().flat_map(|count| ways.iter().map(|way| (*count, way))).collect();
     let [rates, p99] = in_turns(&cases, args.turns, small).await?;
-    for ((in_flight, rates), p99) in args.in_flight.iter().zip(rates.chunks(ways.len())).zip(p99.chunks(ways.len())) {
+    for ((in_flight, rates), p99) in
+        args.in_flight.iter().zip(rates.chunks(ways.len())).zip(p99.chunks(ways.len()))
+    {
         add(&mut figures, &format!("small queries, {in_flight} in flight"), "queries/s", rates);
         add(&mut figures, &format!("their p99, {in_flight} in flight"), "us", p99);
     }
@@ -86,7 +100,8 @@ async fn measure(env: &Env, args: &Args, ways: &[Way], queries: &[String]) -> Re
         own.max_by(|(_, a), (_, b)| a.median().total_cmp(&b.median())).map(|(case, _)| *case)
     };
     let best: Vec<_> = (0..ways.len()).filter_map(best_of).collect();
-    best.iter().for_each(|(in_flight, way)| eprintln!("{way} is fastest with {in_flight} in flight"));
+    best.iter()
+        .for_each(|(in_flight, way)| eprintln!("{way} is fastest with {in_flight} in flight"));
     let [rates, _] = in_turns(&best, args.turns.saturating_mul(BEST_TURNS), small).await?;
     add(&mut figures, "small queries, each way at its best", "queries/s", &rates);
     for (other, unit) in rates[1..].iter().zip(["% of the SDK", "% of oxigraph"]) {
@@ -104,6 +119,7 @@ async fn measure(env: &Env, args: &Args, ways: &[Way], queries: &[String]) -> Re
 }
 
 fn add(figures: &mut Figures, name: &str, unit: &'static str, by_way: &[Series]) {
-    let (floor, peer) = (("the SDK", by_way[1].median()), by_way.get(2).map(|peer| ("oxigraph", peer.median())));
+    let (floor, peer) =
+        (("the SDK", by_way[1].median()), by_way.get(2).map(|peer| ("oxigraph", peer.median())));
     figures.add_compared(name, by_way[0].median(), unit, Some(floor), peer);
 }

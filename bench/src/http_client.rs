@@ -1,5 +1,6 @@
-//! A client of HTTP/1.1 that does little more than write and read: it shares the cores with the servers that it measures.
-//! A response with a body must have a length or be chunked, without trailers.
+//! A client of HTTP/1.1 that does little more than write and read: it shares the cores with the
+//! servers that it measures. A response with a body must have a length or be chunked, without
+//! trailers.
 
 use anyhow::{Context, Result, anyhow, ensure};
 use bytes::{Buf, Bytes, BytesMut};
@@ -27,14 +28,21 @@ pub struct HttpClient<S> {
 
 impl<S: AsyncRead + AsyncWrite + Unpin> HttpClient<S> {
     pub fn new(socket: S, path: &'static str) -> Self {
-        HttpClient { socket, path, authorization: String::new(), received: BytesMut::new(), location: None }
+        HttpClient {
+            socket,
+            path,
+            authorization: String::new(),
+            received: BytesMut::new(),
+            location: None,
+        }
     }
 
     pub fn with_token(self, secret: &str) -> Self {
         HttpClient { authorization: format!("Authorization: Bearer {secret}\r\n"), ..self }
     }
 
-    /// Posts a query as a form, and returns the result. Virtuoso 7.2.5 never answers a query that is the body itself.
+    /// Posts a query as a form, and returns the result. Virtuoso 7.2.5 never answers a query that
+    /// is the body itself.
     pub async fn query(&mut self, query: &str, accepted: &str) -> Result<Bytes> {
         self.post("query=", query, accepted).await
     }
@@ -68,7 +76,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> HttpClient<S> {
             None if status == 204 => BytesMut::new(),
             None => self.chunks().await?,
         };
-        ensure!(matches!(status, 200 | 201 | 204), "status {status}: {}", String::from_utf8_lossy(&body));
+        ensure!(
+            matches!(status, 200 | 201 | 204),
+            "status {status}: {}",
+            String::from_utf8_lossy(&body)
+        );
         Ok(body.freeze())
     }
 
@@ -82,8 +94,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> HttpClient<S> {
         length: usize,
     ) -> Result<()> {
         let request = format!(
-            "{method} {path} HTTP/1.1\r\nHost: localhost\r\n{}Content-Type: {media_type}\r\nAccept: {accepted}\r\n\
-             Content-Length: {length}\r\n\r\n{body}",
+            "{method} {path} HTTP/1.1\r\nHost: localhost\r\n{}Content-Type: \
+             {media_type}\r\nAccept: {accepted}\r\nContent-Length: {length}\r\n\r\n{body}",
             self.authorization
         );
         Ok(self.socket.write_all(request.as_bytes()).await?)
@@ -92,9 +104,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> HttpClient<S> {
     async fn chunks(&mut self) -> Result<BytesMut> {
         let mut body = BytesMut::new();
         loop {
-            let size = self.parse(|bytes| parse_chunk_size(bytes).map_err(|error| anyhow!("{error}"))).await?;
+            let size = self
+                .parse(|bytes| parse_chunk_size(bytes).map_err(|error| anyhow!("{error}")))
+                .await?;
             let chunk = self.take(usize::try_from(size)? + 2).await?;
-            body.extend_from_slice(chunk.strip_suffix(b"\r\n").context("a chunk is longer than its size")?);
+            body.extend_from_slice(
+                chunk.strip_suffix(b"\r\n").context("a chunk is longer than its size")?,
+            );
             if size == 0 {
                 return Ok(body);
             }
@@ -102,7 +118,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> HttpClient<S> {
     }
 
     /// Reads until a parser has enough, and drops the bytes that it has used.
-    async fn parse<T>(&mut self, parser: impl Fn(&[u8]) -> Result<Status<(usize, T)>>) -> Result<T> {
+    async fn parse<T>(
+        &mut self,
+        parser: impl Fn(&[u8]) -> Result<Status<(usize, T)>>,
+    ) -> Result<T> {
         loop {
             if !self.received.is_empty()
                 && let Status::Complete((used, parsed)) = parser(&self.received)?
@@ -123,7 +142,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> HttpClient<S> {
 
     async fn read(&mut self, room: usize) -> Result<()> {
         self.received.reserve(room);
-        ensure!(self.socket.read_buf(&mut self.received).await? > 0, "the server has closed the connection");
+        ensure!(
+            self.socket.read_buf(&mut self.received).await? > 0,
+            "the server has closed the connection"
+        );
         Ok(())
     }
 }
@@ -145,13 +167,20 @@ fn head(bytes: &[u8]) -> Result<Status<(usize, Head)>> {
     };
     let length = header("content-length")?.map(str::parse).transpose()?;
     let location = header("location")?.map(str::to_owned);
-    Ok(Status::Complete((used, Head { status: response.code.context("a response has no status")?, length, location })))
+    Ok(Status::Complete((
+        used,
+        Head { status: response.code.context("a response has no status")?, length, location },
+    )))
 }
 
 /// The response to `GET /metrics`, with its head.
 pub async fn metrics(at: SocketAddr) -> Result<String> {
     let mut stream = TcpStream::connect(at).await?;
-    stream.write_all(format!("GET /metrics HTTP/1.1\r\nhost: {at}\r\nconnection: close\r\n\r\n").as_bytes()).await?;
+    stream
+        .write_all(
+            format!("GET /metrics HTTP/1.1\r\nhost: {at}\r\nconnection: close\r\n\r\n").as_bytes(),
+        )
+        .await?;
     let mut text = String::new();
     stream.read_to_string(&mut text).await?;
     Ok(text)
@@ -164,16 +193,18 @@ mod tests {
 
     #[tokio::test]
     async fn responses_are_read_however_they_are_cut() {
-        let responses = "HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\none\
-            HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nt\r\nb\r\nwo\r\nchunks!\r\n0\r\n\r\n\
-            HTTP/1.1 429 Too Many Requests\r\ncontent-length: 4\r\n\r\nbusy\
-            HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\ncut";
+        let responses = "HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\noneHTTP/1.1 200 \
+                         OK\r\nTransfer-Encoding: \
+                         chunked\r\n\r\n1\r\nt\r\nb\r\nwo\r\nchunks!\r\n0\r\n\r\nHTTP/1.1 429 Too \
+                         Many Requests\r\ncontent-length: 4\r\n\r\nbusyHTTP/1.1 200 \
+                         OK\r\nContent-Length: 9\r\n\r\ncut";
         for bytes_at_once in [1, 7, 1000] {
             let (mut server, reader) = duplex(bytes_at_once);
             let serve = async move { server.write_all(responses.as_bytes()).await.unwrap() };
             let ask = async {
                 let mut client = HttpClient::new(join(reader, sink()), "/");
-                let mut ask = async || client.query("ASK {}", "*/*").await.map_err(|error| error.to_string());
+                let mut ask =
+                    async || client.query("ASK {}", "*/*").await.map_err(|error| error.to_string());
                 assert_eq!(ask().await.unwrap(), "one");
                 assert_eq!(ask().await.unwrap(), "two\r\nchunks!");
                 assert_eq!(ask().await.unwrap_err(), "status 429: busy");

@@ -1,7 +1,8 @@
-//! One file as a load, and as one large transaction, which is then replaced, deleted fact by fact, and dropped. The loaded
-//! facts are dropped, too, and brought back by a revert.
+//! One file as a load, and as one large transaction, which is then replaced, deleted fact by fact,
+//! and dropped. The loaded facts are dropped, too, and brought back by a revert.
 //!
-//! Meanwhile a client writes one fact and reads it at `Latest`, again and again. The figure of its waits is the longest one.
+//! Meanwhile a client writes one fact and reads it at `Latest`, again and again. The figure of its
+//! waits is the longest one.
 
 use crate::dataset::Dataset;
 use crate::facts::mix;
@@ -52,7 +53,8 @@ struct Seen {
 
 pub fn run(args: Args) -> Result<Figures> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    let (dataset, mut figures) = (Dataset::write(&args.file, args.copies)?, Figures::echoed("large"));
+    let (dataset, mut figures) =
+        (Dataset::write(&args.file, args.copies)?, Figures::echoed("large"));
     runtime.block_on(async {
         let beam = Beam::empty(args.partitions, three_logs()).await?;
         let load = observe(&beam, beam.load(&dataset.file())).await?;
@@ -82,7 +84,10 @@ pub fn run(args: Args) -> Result<Figures> {
         ];
         for (row, change) in changes {
             let facts = Cell::new(0);
-            let seen = observe(&beam, async { transact(&beam, &dataset, change).await.map(|n| facts.set(n)) }).await?;
+            let seen = observe(&beam, async {
+                transact(&beam, &dataset, change).await.map(|n| facts.set(n))
+            })
+            .await?;
             report(row, &seen, facts.get());
             left -= if matches!(change, Change::Delete(_)) { facts.get() } else { 0 };
             beam.expect_facts(left).await?;
@@ -98,7 +103,8 @@ pub fn run(args: Args) -> Result<Figures> {
 async fn drop_and_revert(beam: &Beam) -> Result<Seen> {
     let until = beam.client.update("DROP DEFAULT").await?.version;
     let after = Version { index: LogIndex(until.index.0 - 1), ..until };
-    let revert = Revert { after, until, subset: Subset::default(), on_conflict: OnConflict::Refuse };
+    let revert =
+        Revert { after, until, subset: Subset::default(), on_conflict: OnConflict::Refuse };
     observe(beam, async { Ok(beam.client.revert(&revert, drop).await.map(drop)?) }).await
 }
 
@@ -140,18 +146,22 @@ async fn observe(beam: &Beam, change: impl Future<Output = Result<()>>) -> Resul
     let probing = async {
         let mut longest = [Duration::ZERO; 2];
         while !over.get() {
-            let (fact, sent) =
-                (format!("GRAPH <urn:small> {{ <urn:at> <urn:ns> {} }}", began.elapsed().as_nanos()), now());
+            let (fact, sent) = (
+                format!("GRAPH <urn:small> {{ <urn:at> <urn:ns> {} }}", began.elapsed().as_nanos()),
+                now(),
+            );
             beam.client.update(&format!("INSERT DATA {{ {fact} }}")).await?;
             let written = now();
-            let found = beam.client.query_all(&format!("SELECT * {{ {fact} }}"), Position::Latest).await?;
+            let found =
+                beam.client.query_all(&format!("SELECT * {{ {fact} }}"), Position::Latest).await?;
             ensure!(found.rows.len() == 1, "a read at Latest has missed {fact}");
             longest = [longest[0].max(written - sent), longest[1].max(written.elapsed())];
             beam.client.env().sleep(PAUSE).await;
         }
         Ok(longest.map(|time| time.as_secs_f64() * 1e3))
     };
-    let (readable_seconds, [longest_write_ms, longest_read_ms]) = try_join(changing, probing).await?;
+    let (readable_seconds, [longest_write_ms, longest_read_ms]) =
+        try_join(changing, probing).await?;
     let bytes = beam.rest().await? as f64 - bytes_before as f64;
     Ok(Seen { readable_seconds, longest_write_ms, longest_read_ms, bytes })
 }

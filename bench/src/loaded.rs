@@ -1,5 +1,5 @@
-//! A cluster of processes with the facts of one file: three log nodes, and one view of each partition. The first view is also the
-//! api node.
+//! A cluster of processes with the facts of one file: three log nodes, and one view of each
+//! partition. The first view is also the api node.
 
 use crate::peers::Server;
 use crate::usage::{allocated_bytes, now, wait_for_rest};
@@ -67,7 +67,9 @@ impl Beam {
 
     /// Fails unless the default graph has so many facts.
     pub async fn expect_facts(&self, facts: u64) -> Result<()> {
-        let query = format!("SELECT ?n {{ {{ SELECT (COUNT(*) AS ?n) {{ ?s ?p ?o }} }} FILTER(?n != {facts}) }}");
+        let query = format!(
+            "SELECT ?n {{ {{ SELECT (COUNT(*) AS ?n) {{ ?s ?p ?o }} }} FILTER(?n != {facts}) }}"
+        );
         let other = self.client.query_all(&query, Position::Latest).await?.rows;
         ensure!(other.is_empty(), "there are {other:?} facts instead of {facts}");
         Ok(())
@@ -79,7 +81,10 @@ impl Beam {
             wait_for_rest(self.nodes.process(&view.name)?).await?;
             allocated_bytes(&self.nodes.home.data_of(view.name.as_str()).join("view"))
         };
-        Ok(try_join_all(self.nodes.topology.nodes_with(Role::View).map(rested)).await?.into_iter().sum())
+        Ok(try_join_all(self.nodes.topology.nodes_with(Role::View).map(rested))
+            .await?
+            .into_iter()
+            .sum())
     }
 
     pub fn start_gateway(&self) -> Result<Server> {

@@ -31,7 +31,10 @@ pub async fn start(topology: TopologyBuilder) -> Result<Processes> {
 }
 
 /// As [`start`], for some of the nodes.
-pub async fn start_only(topology: TopologyBuilder, is_started: impl Fn(&Node) -> bool) -> Result<Processes> {
+pub async fn start_only(
+    topology: TopologyBuilder,
+    is_started: impl Fn(&Node) -> bool,
+) -> Result<Processes> {
     start_program(std::env::current_exe()?, topology, is_started).await
 }
 
@@ -43,7 +46,11 @@ pub async fn start_program(
 ) -> Result<Processes> {
     let topology = topology.build_on_loopback()?;
     let mut processes = Processes::prepare(program, topology.clone()).await?;
-    topology.nodes.iter().filter(|node| is_started(node)).try_for_each(|node| processes.run(&node.name))?;
+    topology
+        .nodes
+        .iter()
+        .filter(|node| is_started(node))
+        .try_for_each(|node| processes.run(&node.name))?;
     Operator::of(&processes).wait_for_first_leader().await.with_context(|| processes.describe())?;
     Ok(processes)
 }
@@ -52,8 +59,10 @@ pub async fn start_program(
 pub async fn fill(env: &Env, log: &RemoteLog, bytes: u64, size: usize) -> Result<LogIndex> {
     let body = body(env, size);
     let appender = log.appender();
-    let appends = (0..bytes / size as u64).map(|_| appender.append(body.clone(), env.now() + FILLED_WITHIN));
-    let mut appends = futures::stream::iter(appends).buffer_unordered(FILL_BYTES_IN_FLIGHT.div_ceil(size));
+    let appends =
+        (0..bytes / size as u64).map(|_| appender.append(body.clone(), env.now() + FILLED_WITHIN));
+    let mut appends =
+        futures::stream::iter(appends).buffer_unordered(FILL_BYTES_IN_FLIGHT.div_ceil(size));
     let mut last = LogIndex(0);
     while let Some(version) = appends.next().await {
         last = last.max(version?.index);
@@ -63,6 +72,7 @@ pub async fn fill(env: &Env, log: &RemoteLog, bytes: u64, size: usize) -> Result
 
 /// Incompressible bytes.
 pub fn body(env: &Env, size: usize) -> Bytes {
-    let bytes: Vec<u8> = (0..size.div_ceil(8)).flat_map(|_| env.random_u64().to_le_bytes()).collect();
+    let bytes: Vec<u8> =
+        (0..size.div_ceil(8)).flat_map(|_| env.random_u64().to_le_bytes()).collect();
     Bytes::from(bytes).slice(..size)
 }

@@ -1,6 +1,8 @@
-//! The same queries through the tool `query` of `/mcp` and through `/sparql`, and the time of the other tools.
+//! The same queries through the tool `query` of `/mcp` and through `/sparql`, and the time of the
+//! other tools.
 //!
-//! One client asks one gateway, and both ways read the recent version. Figures are medians of [turns](crate::turns).
+//! One client asks one gateway, and both ways read the recent version. Figures are medians of
+//! [turns](crate::turns).
 
 use crate::figures::Figures;
 use crate::http_client::HttpClient;
@@ -42,7 +44,9 @@ enum Route {
 
 pub fn run(args: Args) -> Result<Figures> {
     let small = lookups(&args.file)?;
-    let small = Vec::from_iter(small.iter().step_by(small.len().div_ceil(QUERIES)).cloned().cycle().take(QUERIES));
+    let small = Vec::from_iter(
+        small.iter().step_by(small.len().div_ceil(QUERIES)).cloned().cycle().take(QUERIES),
+    );
     let long = vec!["SELECT * { ?s ?p ?o } LIMIT 100".to_owned(); QUERIES];
 
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
@@ -55,8 +59,17 @@ pub fn run(args: Args) -> Result<Figures> {
             compare(address, queries).await?;
             let measure = async |route: &Route| Ok([time_us(env, address, *route, queries).await?]);
             let [times] = in_turns(&[Route::Mcp, Route::Sparql], args.turns, measure).await?;
-            figures.add_beside(format!("query: {name}"), times[0].median(), "us", ("/sparql", times[1].median()));
-            figures.add("the same, turn by turn", 100.0 * times[0].relative_to(&times[1]).median(), "% of /sparql");
+            figures.add_beside(
+                format!("query: {name}"),
+                times[0].median(),
+                "us",
+                ("/sparql", times[1].median()),
+            );
+            figures.add(
+                "the same, turn by turn",
+                100.0 * times[0].relative_to(&times[1]).median(),
+                "% of /sparql",
+            );
         }
 
         let subject = small[0].split(['<', '>']).nth(1).context("a look-up has no subject")?;
@@ -72,7 +85,10 @@ pub fn run(args: Args) -> Result<Figures> {
             Ok([(env.now() - began).as_secs_f64() * 1e3])
         };
         let [times] = in_turns(&calls, TOOL_TURNS, measure).await?;
-        calls.iter().zip(times).for_each(|((tool, _), time)| figures.add(*tool, time.median(), "ms"));
+        calls
+            .iter()
+            .zip(times)
+            .for_each(|((tool, _), time)| figures.add(*tool, time.median(), "ms"));
         Ok(figures)
     })
 }
@@ -82,9 +98,11 @@ async fn compare(address: SocketAddr, queries: &[String]) -> Result<()> {
     let mut client = connect(address).await?;
     for query in queries {
         let result: Value = serde_json::from_slice(&ask(&mut client, Route::Sparql, query).await?)?;
-        let rows = result["results"]["bindings"].as_array().context("a result has no bindings")?.len();
+        let rows =
+            result["results"]["bindings"].as_array().context("a result has no bindings")?.len();
         let text = text_of(&ask(&mut client, Route::Mcp, query).await?)?;
-        let is_same = text.contains(&format!("\n{rows} row")) || text.contains("This result is truncated");
+        let is_same =
+            text.contains(&format!("\n{rows} row")) || text.contains("This result is truncated");
         ensure!(rows > 0 && is_same, "{query} has {rows} rows, and the tool returns\n{text}");
     }
     Ok(())
@@ -115,12 +133,18 @@ async fn ask(client: &mut HttpClient<TcpStream>, route: Route, query: &str) -> R
 
 async fn call(client: &mut HttpClient<TcpStream>, tool: &str, arguments: &Value) -> Result<Bytes> {
     let parameters = format!(r#"{{"name":"{tool}","arguments":{arguments}}}"#);
-    let message = format!(r#"{{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{parameters}}}"#);
-    client.send("POST", "/mcp", "application/json", "application/json, text/event-stream", &message).await
+    let message =
+        format!(r#"{{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{parameters}}}"#);
+    client
+        .send("POST", "/mcp", "application/json", "application/json, text/event-stream", &message)
+        .await
 }
 
 fn text_of(response: &[u8]) -> Result<String> {
     let response: Value = serde_json::from_slice(response)?;
     ensure!(response["result"]["isError"] == false, "a tool has failed: {response}");
-    Ok(response["result"]["content"][0]["text"].as_str().context("a result has no text")?.to_owned())
+    Ok(response["result"]["content"][0]["text"]
+        .as_str()
+        .context("a result has no text")?
+        .to_owned())
 }

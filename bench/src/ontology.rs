@@ -1,7 +1,9 @@
-//! All facts and all types of one resource under a published ontology, compared with a cluster that stores them.
+//! All facts and all types of one resource under a published ontology, compared with a cluster that
+//! stores them.
 //!
-//! Each generated individual has a random class of the ontology, and two random properties that lead to others of its
-//! group of ten. The floor stores what one query for all individuals has inferred, and the answers are compared.
+//! Each generated individual has a random class of the ontology, and two random properties that
+//! lead to others of its group of ten. The floor stores what one query for all individuals has
+//! inferred, and the answers are compared.
 
 use crate::facts::mix;
 use crate::figures::Figures;
@@ -47,7 +49,11 @@ async fn measure(files: &[PathBuf], partitions: u32, figures: &mut Figures) -> R
     let all = String::from_iter((0..INDIVIDUALS).map(|number| format!("<{}> ", name(number))));
     let closure = format!("CONSTRUCT {{ ?s ?p ?o }} {{ VALUES ?s {{ {all} }} ?s ?p ?o }}");
     let closure = inferring.client.query_all(&closure, Position::Latest).await?.triples;
-    figures.add(format!("closure in {partitions}"), closure.len() as f64 / INDIVIDUALS as f64, "facts each");
+    figures.add(
+        format!("closure in {partitions}"),
+        closure.len() as f64 / INDIVIDUALS as f64,
+        "facts each",
+    );
     let stored = with_ontology(files, partitions).await?;
     insert(&stored, closure).await?;
     futures::future::try_join(inferring.rest(), stored.rest()).await?;
@@ -57,7 +63,10 @@ async fn measure(files: &[PathBuf], partitions: u32, figures: &mut Figures) -> R
         for turn in 0..TURNS {
             let pattern = format!("<{}> {rest}", name(7 * turn));
             let expected = ask(&stored, &pattern, &mut floor).await?;
-            ensure!(ask(&inferring, &pattern, &mut own).await? == expected, "the answers to {pattern} differ");
+            ensure!(
+                ask(&inferring, &pattern, &mut own).await? == expected,
+                "the answers to {pattern} differ"
+            );
         }
         figures.add_beside(
             format!("<x> {rest} in {partitions}"),
@@ -88,10 +97,18 @@ async fn individuals(beam: &Beam) -> Result<Vec<[Term; 3]>> {
 
     let mut facts = Vec::new();
     for number in 0..INDIVIDUALS {
-        facts.push([Term::Iri(name(number)), Term::Iri(RDF_TYPE.into()), classes[below(classes.len())].clone()]);
+        facts.push([
+            Term::Iri(name(number)),
+            Term::Iri(RDF_TYPE.into()),
+            classes[below(classes.len())].clone(),
+        ]);
         for _ in 0..2 {
             let other = number / GROUP * GROUP + below(GROUP as usize) as u64;
-            facts.push([Term::Iri(name(number)), properties[below(properties.len())].clone(), Term::Iri(name(other))]);
+            facts.push([
+                Term::Iri(name(number)),
+                properties[below(properties.len())].clone(),
+                Term::Iri(name(other)),
+            ]);
         }
     }
     Ok(facts)
@@ -99,7 +116,9 @@ async fn individuals(beam: &Beam) -> Result<Vec<[Term; 3]>> {
 
 /// The named instances of a class of OWL.
 async fn declared(beam: &Beam, class: &str) -> Result<Vec<Term>> {
-    let query = format!("SELECT ?x {{ ?x a <http://www.w3.org/2002/07/owl#{class}> FILTER isIRI(?x) }} ORDER BY ?x");
+    let query = format!(
+        "SELECT ?x {{ ?x a <http://www.w3.org/2002/07/owl#{class}> FILTER isIRI(?x) }} ORDER BY ?x"
+    );
     let rows = beam.client.query_all(&query, Position::Latest).await?.rows;
     ensure!(!rows.is_empty(), "the ontology declares no owl:{class}");
     Ok(rows.into_iter().flatten().flatten().collect())

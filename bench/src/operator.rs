@@ -24,13 +24,22 @@ pub struct Operator {
 
 impl Operator {
     pub fn of(processes: &Processes) -> Operator {
-        Operator { env: processes.env.clone(), certs: processes.home.certs(), topology: processes.topology.clone() }
+        Operator {
+            env: processes.env.clone(),
+            certs: processes.home.certs(),
+            topology: processes.topology.clone(),
+        }
     }
 
     /// The log, from the datacenter at this position.
     pub fn log(&self, datacenter: usize) -> Result<RemoteLog> {
         let (peers, directory) = self.nodes(Role::Log)?;
-        Ok(RemoteLog::new(&self.env, peers, directory, self.topology.datacenters[datacenter].clone()))
+        Ok(RemoteLog::new(
+            &self.env,
+            peers,
+            directory,
+            self.topology.datacenters[datacenter].clone(),
+        ))
     }
 
     /// All views, from the first datacenter.
@@ -42,24 +51,35 @@ impl Operator {
     /// All nodes of a role.
     pub fn nodes(&self, role: Role) -> Result<(Peers, Directory)> {
         let Topology { zone, datacenters, .. } = &self.topology;
-        let directory = Directory::start(&self.env, zone, datacenters.clone(), &[role], DirectoryOptions::default());
+        let directory = Directory::start(
+            &self.env,
+            zone,
+            datacenters.clone(),
+            &[role],
+            DirectoryOptions::default(),
+        );
         Ok((peers(&self.env, &self.certs)?, directory))
     }
 
     /// Waits until the first log node leads, and returns its name.
     pub async fn wait_for_first_leader(&self) -> Result<Name> {
-        let first = &self.topology.nodes_with(Role::Log).next().context("there are log nodes")?.name;
+        let first =
+            &self.topology.nodes_with(Role::Log).next().context("there are log nodes")?.name;
         let log = self.log(0)?;
         let info = async || Ok(log.info(first, self.env.now() + Duration::from_secs(1)).await);
         let leads = |info: &LogInfoReply| info.leader.as_ref() == Some(first);
-        eventually(format!("{first} leads")).sees(info, |info| info.as_ref().is_ok_and(leads)).await??;
+        eventually(format!("{first} leads"))
+            .sees(info, |info| info.as_ref().is_ok_and(leads))
+            .await??;
         Ok(first.clone())
     }
 }
 
 /// An SDK client with the certificate `admin`.
 pub async fn client(processes: &Processes, timeout: Duration) -> Result<Client> {
-    let builder = Client::builder().topology(processes.home.path().join("topology.toml")).certs(processes.home.certs());
+    let builder = Client::builder()
+        .topology(processes.home.path().join("topology.toml"))
+        .certs(processes.home.certs());
     Ok(builder.client("admin").timeout(timeout).open().await?)
 }
 

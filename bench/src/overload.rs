@@ -1,11 +1,12 @@
-//! Query load beyond the capacity of the cluster. The capacity is the highest throughput of closed-loop clients. Then queries are sent at
-//! multiples of it, at a fixed rate independent of answers: how many are answered, their latency, and how the rest is refused.
+//! Query load beyond the capacity of the cluster. The capacity is the highest throughput of
+//! closed-loop clients. Then queries are sent at multiples of it, at a fixed rate independent of
+//! answers: how many are answered, their latency, and how the rest is refused.
 //!
-//! The speed of a shared machine varies, so measurements alternate in short rounds, and each load is a multiple of the capacity in the same
-//! round.
+//! The speed of a shared machine varies, so measurements alternate in short rounds, and each load
+//! is a multiple of the capacity in the same round.
 //!
-//! Nodes and clients have half of the cores each, so that generating load does not slow down the nodes. Rates include only queries that were
-//! answered while others were sent.
+//! Nodes and clients have half of the cores each, so that generating load does not slow down the
+//! nodes. Rates include only queries that were answered while others were sent.
 
 use crate::cluster::{Cluster, Measured};
 use crate::cores::{self, Cores};
@@ -78,7 +79,11 @@ pub fn run(args: Args) -> Result<Figures> {
             }
         }
         for (callers, measured) in args.callers.iter().zip(closed.iter().flatten()) {
-            figures.add(format!("{callers} closed-loop clients"), measured.per_second(), "queries/s");
+            figures.add(
+                format!("{callers} closed-loop clients"),
+                measured.per_second(),
+                "queries/s",
+            );
             figures.add("  p99", measured.percentile(99.0), "ms");
         }
         let most = closed.iter().flatten().max_by(|a, b| a.per_second().total_cmp(&b.per_second()));
@@ -101,16 +106,30 @@ fn add(all: &mut Option<Measured>, more: Measured) -> Result<()> {
 /// The results of one load, compared with the capacity.
 fn report(load: f64, loaded: &Measured, most: &Measured, figures: &mut Figures) {
     let floor = ("the capacity", most.per_second());
-    figures.add_beside(format!("{load} times the capacity: answered"), loaded.per_second(), "queries/s", floor);
+    figures.add_beside(
+        format!("{load} times the capacity: answered"),
+        loaded.per_second(),
+        "queries/s",
+        floor,
+    );
     figures.add_beside("  offered", loaded.offered_per_second(), "queries/s", floor);
     for percent in [50.0, 99.0, 100.0] {
         let floor = ("p99 at capacity", most.percentile(99.0));
-        figures.add_beside(format!("  p{percent} of answers"), loaded.percentile(percent), "ms", floor);
+        figures.add_beside(
+            format!("  p{percent} of answers"),
+            loaded.percentile(percent),
+            "ms",
+            floor,
+        );
     }
     let all = (loaded.answered + loaded.refused + loaded.failed) as f64;
     figures.add("  refused", 100.0 * loaded.refused as f64 / all, "%");
     if loaded.refused > 0 {
-        figures.add("  p99 of refusals", loaded.refusal_us.value_at_percentile(99.0) as f64 / 1e3, "ms");
+        figures.add(
+            "  p99 of refusals",
+            loaded.refusal_us.value_at_percentile(99.0) as f64 / 1e3,
+            "ms",
+        );
     }
     figures.add("  failed otherwise", 100.0 * loaded.failed as f64 / all, "%");
 }

@@ -1,6 +1,7 @@
 //! RDF Patch over HTTP, compared with an upload of the same facts as N-Triples.
 //!
-//! Each request is one transaction in a new database, and is timed until a query sees its facts. The kinds take turns.
+//! Each request is one transaction in a new database, and is timed until a query sees its facts.
+//! The kinds take turns.
 
 use crate::facts::mix;
 use crate::figures::Figures;
@@ -30,9 +31,12 @@ pub struct Args {
 
 pub fn run(args: Args) -> Result<Figures> {
     let triples = Vec::from_iter((0..args.facts).map(triple));
-    let rows = |triples: &[String]| String::from_iter(triples.iter().map(|triple| format!("A {triple}")));
+    let rows =
+        |triples: &[String]| String::from_iter(triples.iter().map(|triple| format!("A {triple}")));
     // The last delete makes the reader check every insert against later rows.
-    let blocks = String::from_iter(triples.chunks(BLOCK_ROWS).map(|block| format!("TX .\n{}TC .\n", rows(block))));
+    let blocks = String::from_iter(
+        triples.chunks(BLOCK_ROWS).map(|block| format!("TX .\n{}TC .\n", rows(block))),
+    );
     let requests = [
         ("upload", "application/n-triples", triples.concat()),
         ("patch", PATCH, format!("TX .\n{}TC .\n", rows(&triples))),
@@ -47,17 +51,34 @@ pub fn run(args: Args) -> Result<Figures> {
             for (kind, (_, media_type, body)) in requests.iter().enumerate() {
                 let database = format!("d{turn}-{kind}");
                 beam.client.create_database(&database).await?;
-                let mut http = HttpClient::new(TcpStream::connect(gateway.address).await?, "/sparql");
+                let mut http =
+                    HttpClient::new(TcpStream::connect(gateway.address).await?, "/sparql");
 
                 let began = now();
-                http.send("POST", &format!("/db/{database}/store?default"), media_type, "*/*", body).await?;
+                http.send(
+                    "POST",
+                    &format!("/db/{database}/store?default"),
+                    media_type,
+                    "*/*",
+                    body,
+                )
+                .await?;
                 let count = "SELECT (COUNT(*) AS ?n) { ?s ?p ?o }";
                 let count = http
-                    .send("POST", &format!("/db/{database}/sparql"), "application/sparql-query", TSV, count)
+                    .send(
+                        "POST",
+                        &format!("/db/{database}/sparql"),
+                        "application/sparql-query",
+                        TSV,
+                        count,
+                    )
                     .await?;
                 rates[kind].push(args.facts as f64 / began.elapsed().as_secs_f64());
 
-                ensure!(count == format!("?n\n{}\n", args.facts), "the database has {count:?} facts");
+                ensure!(
+                    count == format!("?n\n{}\n", args.facts),
+                    "the database has {count:?} facts"
+                );
                 beam.rest().await?;
             }
         }
@@ -79,5 +100,9 @@ fn triple(number: u64) -> String {
         0 => format!("<http://example.org/thing/{value}>"),
         _ => format!("\"the value {value} of a thing\""),
     };
-    format!("<http://example.org/thing/{}> <http://example.org/property/{}> {object} .\n", number / 10, number % 10)
+    format!(
+        "<http://example.org/thing/{}> <http://example.org/property/{}> {object} .\n",
+        number / 10,
+        number % 10
+    )
 }

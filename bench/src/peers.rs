@@ -30,7 +30,9 @@ impl Programs {
     pub fn start(&self, dataset: &Dataset) -> impl Iterator<Item = Result<Peer>> {
         let virtuoso = self.virtuoso.iter().map(|binary| Peer::virtuoso(binary, &dataset.file()));
         let oxigraph = self.oxigraph.iter().map(|binary| Peer::oxigraph(binary, dataset));
-        virtuoso.chain(oxigraph).chain(self.fuseki.iter().map(|libraries| Peer::fuseki(libraries, &dataset.file())))
+        virtuoso
+            .chain(oxigraph)
+            .chain(self.fuseki.iter().map(|libraries| Peer::fuseki(libraries, &dataset.file())))
     }
 }
 
@@ -67,34 +69,45 @@ impl Peer {
         Ok(Peer { name: "oxigraph", server, path: "/query", load_seconds, disk_bytes, _home: home })
     }
 
-    /// Starts Fuseki on TDB2 with its default settings, and the heap of its own script. Its endpoint also accepts updates.
+    /// Starts Fuseki on TDB2 with its default settings, and the heap of its own script. Its
+    /// endpoint also accepts updates.
     pub fn fuseki(libraries: &Path, file: &Path) -> Result<Peer> {
         let home = tempfile::tempdir()?;
         let program = home.path().join("Fuseki.java");
         std::fs::write(&program, include_str!("../../tests/clients/Fuseki.java"))?;
         let command = |name| {
             let mut command = Command::new("java");
-            command.args(["-Xmx4G", "-cp"]).arg(libraries.join("*")).arg(&program).arg(name).arg(home.path());
+            command
+                .args(["-Xmx4G", "-cp"])
+                .arg(libraries.join("*"))
+                .arg(&program)
+                .arg(name)
+                .arg(home.path());
             command
         };
-        let load_seconds =
-            run(command("load").arg(file))?.trim().parse().context("Fuseki's loader has printed no time")?;
+        let load_seconds = run(command("load").arg(file))?
+            .trim()
+            .parse()
+            .context("Fuseki's loader has printed no time")?;
         let disk_bytes = allocated_bytes(home.path())?;
         let server = Server::start(&mut command("serve"))?;
         Ok(Peer { name: "Fuseki", server, path: "/ds", load_seconds, disk_bytes, _home: home })
     }
 
-    /// Starts Virtuoso with a file of N-Triples or N-Quads, whose path is absolute. Its endpoint also accepts updates.
+    /// Starts Virtuoso with a file of N-Triples or N-Quads, whose path is absolute. Its endpoint
+    /// also accepts updates.
     pub fn virtuoso(binary: &Path, file: &Path) -> Result<Peer> {
         let (home, sql, http) = (tempfile::tempdir()?, free_address()?, free_address()?);
         let directory = file.parent().context("a file is in a directory")?.display();
         let cores = std::thread::available_parallelism()?;
         // The buffers are those that its manual recommends for 4 GB.
         let settings = format!(
-            "[Database]\nDatabaseFile = facts.db\n[Parameters]\nServerPort = {sql}\nDisableUnixSocket = 1\n\
-             NumberOfBuffers = 340000\nMaxDirtyBuffers = 250000\nMaxQueryMem = 2G\nThreadsPerQuery = {cores}\n\
-             DirsAllowed = {directory}\nCheckpointInterval = 0\nCaseMode = 2\n[HTTPServer]\nServerPort = {http}\nServerThreads = 10\nMaxKeepAlives = 10\nKeepAliveTimeout = 3600\n\
-             [SPARQL]\nResultSetMaxRows = 100000000\nMaxQueryExecutionTime = 0\n"
+            "[Database]\nDatabaseFile = facts.db\n[Parameters]\nServerPort = \
+             {sql}\nDisableUnixSocket = 1\nNumberOfBuffers = 340000\nMaxDirtyBuffers = \
+             250000\nMaxQueryMem = 2G\nThreadsPerQuery = {cores}\nDirsAllowed = \
+             {directory}\nCheckpointInterval = 0\nCaseMode = 2\n[HTTPServer]\nServerPort = \
+             {http}\nServerThreads = 10\nMaxKeepAlives = 10\nKeepAliveTimeout = \
+             3600\n[SPARQL]\nResultSetMaxRows = 100000000\nMaxQueryExecutionTime = 0\n"
         );
         std::fs::write(home.path().join("virtuoso.ini"), settings)?;
         let mut command = Command::new(binary);
@@ -111,11 +124,16 @@ impl Peer {
             ]))
         };
         execute("grant SPARQL_UPDATE to \"SPARQL\";")?;
-        execute(&format!("ld_add('{}', '{GRAPH}');", file.display().to_string().replace('\'', "''")))?;
+        execute(&format!(
+            "ld_add('{}', '{GRAPH}');",
+            file.display().to_string().replace('\'', "''")
+        ))?;
         let began = now();
         execute("rdf_loader_run(); checkpoint;")?;
         let load_seconds = began.elapsed().as_secs_f64();
-        let errors = execute("select ll_error from DB.DBA.load_list where ll_error is not null or ll_state <> 2;")?;
+        let errors = execute(
+            "select ll_error from DB.DBA.load_list where ll_error is not null or ll_state <> 2;",
+        )?;
         ensure!(errors.contains("\n0 Rows"), "Virtuoso has not loaded the file: {errors}");
         Ok(Peer {
             name: "Virtuoso",

@@ -1,5 +1,5 @@
-//! Reads the log of a restarted node, first with its files in the page cache, then without. Baselines: reading the same files
-//! sequentially, and one raw QUIC stream over loopback.
+//! Reads the log of a restarted node, first with its files in the page cache, then without.
+//! Baselines: reading the same files sequentially, and one raw QUIC stream over loopback.
 
 use crate::figures::Figures;
 use crate::logs::{self, fill, three_logs};
@@ -51,10 +51,13 @@ async fn measure(args: &Args, size: usize, figures: &mut Figures) -> Result<()> 
         processes.run(&node)?;
         let log = operator.log(datacenter)?;
         // This also establishes the connection.
-        let committed =
-            async || Ok(log.info(&node, env.now() + Duration::from_secs(1)).await.map(|info| info.committed));
+        let committed = async || {
+            Ok(log.info(&node, env.now() + Duration::from_secs(1)).await.map(|info| info.committed))
+        };
         let caught_up = eventually(format!("{node} has {last}")).every_ms(50);
-        caught_up.sees(committed, |seen| seen.as_ref().is_ok_and(|committed| *committed >= Some(last))).await??;
+        caught_up
+            .sees(committed, |seen| seen.as_ref().is_ok_and(|committed| *committed >= Some(last)))
+            .await??;
         let began = env.now();
         let mut reader = log.read(None, LogIndex(0), true);
         let mut read = 0;
@@ -73,7 +76,12 @@ async fn measure(args: &Args, size: usize, figures: &mut Figures) -> Result<()> 
         let floor = rate(file_bytes as f64, (env.now() - began).as_secs_f64());
         processes.run(&node)?;
         let what = if cold { "from disk" } else { "from the page cache" };
-        figures.add_beside(format!("{size} B entries, {what}"), ours, "MB/s", ("reading the files", floor));
+        figures.add_beside(
+            format!("{size} B entries, {what}"),
+            ours,
+            "MB/s",
+            ("reading the files", floor),
+        );
     }
     let floor = raw_quic(&processes, bytes.min(1 << 30)).await?;
     figures.add("one stream of raw QUIC, both ends in one process", floor, "MB/s");
@@ -88,8 +96,9 @@ fn body_bytes(entry: &Entry) -> usize {
 }
 
 fn files(directory: &Path) -> Result<Vec<PathBuf>> {
-    let mut files: Vec<PathBuf> =
-        std::fs::read_dir(directory)?.map(|file| file.map(|f| f.path())).collect::<Result<_, _>>()?;
+    let mut files: Vec<PathBuf> = std::fs::read_dir(directory)?
+        .map(|file| file.map(|f| f.path()))
+        .collect::<Result<_, _>>()?;
     files.sort();
     Ok(files)
 }
@@ -129,7 +138,8 @@ pub async fn raw_quic(processes: &Processes, bytes: u64) -> Result<f64> {
     let env = &processes.env;
     let tls = Credentials::load(&processes.home.certs(), "log-a")?.tls(env)?;
     let server = tls.server.as_ref().context("a node's certificate serves")?;
-    let mut server = quinn::ServerConfig::with_crypto(Arc::new(QuicServerConfig::try_from((**server).clone())?));
+    let mut server =
+        quinn::ServerConfig::with_crypto(Arc::new(QuicServerConfig::try_from((**server).clone())?));
     let mut transport = quinn::TransportConfig::default();
     let mut discovery = quinn::MtuDiscoveryConfig::default();
     discovery.upper_bound(6000);
@@ -141,13 +151,19 @@ pub async fn raw_quic(processes: &Processes, bytes: u64) -> Result<f64> {
         .send_window(connection.into());
     let transport = Arc::new(transport);
     server.transport_config(transport.clone());
-    let mut client = quinn::ClientConfig::new(Arc::new(QuicClientConfig::try_from((*tls.client).clone())?));
+    let mut client =
+        quinn::ClientConfig::new(Arc::new(QuicClientConfig::try_from((*tls.client).clone())?));
     client.transport_config(transport);
     let open = |server: Option<quinn::ServerConfig>| -> Result<quinn::Endpoint> {
         let mut config = quinn::EndpointConfig::default();
         config.max_udp_payload_size(6000)?;
         let socket = env.bind("127.0.0.1:0".parse()?)?;
-        Ok(quinn::Endpoint::new_with_abstract_socket(config, server, socket, Arc::new(quinn::TokioRuntime))?)
+        Ok(quinn::Endpoint::new_with_abstract_socket(
+            config,
+            server,
+            socket,
+            Arc::new(quinn::TokioRuntime),
+        )?)
     };
     let (from, to) = (open(Some(server))?, open(None)?);
     let address = from.local_addr()?;

@@ -36,7 +36,8 @@ pub fn run(args: Args) -> Result<Figures> {
     runtime.block_on(async {
         let mut processes = start().await?;
         let client = operator::client(&processes, PATIENCE).await?;
-        let facts = stream::iter((0..args.facts).map(|number| Ok::<_, ClientError>((terms(number), None))));
+        let facts =
+            stream::iter((0..args.facts).map(|number| Ok::<_, ClientError>((terms(number), None))));
         client.load(batches(facts, 5000), 2, |_| ()).await?;
 
         let mut figures = Figures::new("repairs");
@@ -57,12 +58,14 @@ async fn start() -> Result<Processes> {
         builder = builder.node(&format!("{datacenter}-1"), datacenter, &[Role::View, Role::Api]);
         builder = builder.node(&format!("{datacenter}-2"), datacenter, &[Role::View]);
     }
-    let builder = builder.node("spare-log", "a", &[Role::Log]).spare("spare-view", "a").with(|topology| {
-        topology.log.preferred = Some(name("a"));
-        topology.view.spare_after = Some(SPARE_AFTER);
-    });
+    let builder =
+        builder.node("spare-log", "a", &[Role::Log]).spare("spare-view", "a").with(|topology| {
+            topology.log.preferred = Some(name("a"));
+            topology.view.spare_after = Some(SPARE_AFTER);
+        });
 
-    let mut processes = Processes::prepare(std::env::current_exe()?, builder.build_on_loopback()?).await?;
+    let mut processes =
+        Processes::prepare(std::env::current_exe()?, builder.build_on_loopback()?).await?;
     compare_every(&processes, Duration::from_secs(24 * 3600))?;
     for node in processes.topology.nodes.clone() {
         processes.run(&node.name)?;
@@ -86,10 +89,17 @@ async fn until_healthy(processes: &Processes, replaced: Option<&str>) -> Result<
         Ok(serde_json::from_slice::<Value>(&output.stdout)?)
     };
     let is_repaired = |status: &Value| {
-        let names = |node| status["replaced"].as_array().is_some_and(|all| all.iter().any(|one| one == node));
+        let names = |node| {
+            status["replaced"].as_array().is_some_and(|all| all.iter().any(|one| one == node))
+        };
         status["health"] == "healthy" && replaced.is_none_or(names)
     };
-    eventually("it is healthy").within(HEALTHY_WITHIN).every_ms(500).sees(status, is_repaired).await.map(drop)
+    eventually("it is healthy")
+        .within(HEALTHY_WITHIN)
+        .every_ms(500)
+        .sees(status, is_repaired)
+        .await
+        .map(drop)
 }
 
 /// The CPU time of one view while all six compare themselves, scaled to the default interval.
@@ -139,6 +149,11 @@ async fn replacement(processes: &mut Processes, client: &Client, node: &str) -> 
     };
 
     let (written, took) = futures::join!(writing, replacing);
-    ensure!(failed.is_empty(), "{} writes have failed, the first with: {}", failed.len(), failed[0]);
+    ensure!(
+        failed.is_empty(),
+        "{} writes have failed, the first with: {}",
+        failed.len(),
+        failed[0]
+    );
     written.and(took)
 }

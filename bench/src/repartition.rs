@@ -38,7 +38,12 @@ pub fn run(args: Args) -> Result<Figures> {
         let traffic = Traffic::load(&cluster, args.traffic, at_once).await?;
         let (api, mut figures) = (Name::new(API)?, Figures::new("repartition"));
         let refused_before = cluster.load(&api).await?.refused;
-        traffic.during(repartition_and_back(&cluster, Duration::from_secs_f64(args.seconds)), &mut figures).await?;
+        traffic
+            .during(
+                repartition_and_back(&cluster, Duration::from_secs_f64(args.seconds)),
+                &mut figures,
+            )
+            .await?;
         let refused = cluster.load(&api).await?.refused - refused_before;
         figures.add("refused as overloaded, and retried", refused as f64, "calls");
         all_agree(&cluster, false).await?;
@@ -46,13 +51,14 @@ pub fn run(args: Args) -> Result<Figures> {
     })
 }
 
-/// Facts per transaction, chosen so that the log has enough entries: with a short log, new views read it instead of bootstrapping from
-/// replicas.
+/// Facts per transaction, chosen so that the log has enough entries: with a short log, new views
+/// read it instead of bootstrapping from replicas.
 fn facts_at_once(facts: u64) -> Result<usize> {
     let short = ViewOptions::new(Name::new("bench")?, vec![], "").copy_entries;
     ensure!(
         facts > short,
-        "--facts must be above {short}: with fewer, views read the log instead of bootstrapping from replicas"
+        "--facts must be above {short}: with fewer, views read the log instead of bootstrapping \
+         from replicas"
     );
     Ok((facts / short) as usize)
 }
@@ -67,7 +73,9 @@ async fn repartition_and_back(cluster: &Cluster, calm: Duration) -> Result<Begun
     let mut begun = vec![("before".to_owned(), env.now())];
     env.sleep(calm).await;
     for partitions in PARTITIONS {
-        repartition(&nodes, partitions, &mut begun).await.with_context(|| format!("into {partitions} partitions"))?;
+        repartition(&nodes, partitions, &mut begun)
+            .await
+            .with_context(|| format!("into {partitions} partitions"))?;
     }
     begun.push(("after".to_owned(), env.now()));
     env.sleep(calm).await;
@@ -89,7 +97,10 @@ async fn repartition(nodes: &Nodes, partitions: u32, begun: &mut Begun) -> Resul
         // Old views are removed once all new ones serve.
         if copying && progress.serving == progress.wanted {
             copying = false;
-            begun.push((format!("into {partitions} partitions: removal of old views"), nodes.env.now()));
+            begun.push((
+                format!("into {partitions} partitions: removal of old views"),
+                nodes.env.now(),
+            ));
         }
     };
     Ok(nodes.carry_out(wanted, &plan.targets, STILL_MAX, on_progress).await?)

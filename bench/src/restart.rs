@@ -1,8 +1,9 @@
 //! Restart time of a log store after kill -9, for logs of different sizes.
 //!
-//! A process appends entries of 16 KiB until it is killed. The measured time is from the start of the next process until it has opened the
-//! store, read the first and the last entry, and made a new one durable. The baseline is a process that only reads the last segment. Both
-//! are measured with and without the files in the page cache.
+//! A process appends entries of 16 KiB until it is killed. The measured time is from the start of
+//! the next process until it has opened the store, read the first and the last entry, and made a
+//! new one durable. The baseline is a process that only reads the last segment. Both are measured
+//! with and without the files in the page cache.
 
 use crate::entries::Appended;
 use crate::figures::Figures;
@@ -52,7 +53,8 @@ enum Part {
     Start,
     /// Reads the last segment
     Floor,
-    /// Opens the log, and finds the entries at which leaders changed, as openraft does at each start
+    /// Opens the log, and finds the entries at which leaders changed, as openraft does at each
+    /// start
     Leaders,
 }
 
@@ -83,7 +85,11 @@ pub fn run(args: Args) -> Result<Figures> {
                 "ms",
                 ("reading the last segment", median(&mut floor)),
             );
-            figures.add(format!("{gib} GiB ({segments} segments), {cache}: longest"), ours[ours.len() - 1], "ms");
+            figures.add(
+                format!("{gib} GiB ({segments} segments), {cache}: longest"),
+                ours[ours.len() - 1],
+                "ms",
+            );
         }
     }
     if let Some(leaders) = args.leaders {
@@ -91,8 +97,9 @@ pub fn run(args: Args) -> Result<Figures> {
         let log = home.path().join("log");
         LogTypes::run(fill_with_leaders(&log, args.entries, leaders))?;
         for (cache, cached) in [("cached", true), ("not cached", false)] {
-            let mut took =
-                (0..args.times).map(|_| until_done(&log, Part::Leaders, cached)).collect::<Result<Vec<_>>>()?;
+            let mut took = (0..args.times)
+                .map(|_| until_done(&log, Part::Leaders, cached))
+                .collect::<Result<Vec<_>>>()?;
             figures.add(
                 format!("{} entries of {leaders} leaders, {cache}: median", args.entries),
                 median(&mut took),
@@ -181,7 +188,10 @@ fn play(part: Part, log: &Path) -> Result<()> {
             let mut appended = Appended::open(log, BODY_BYTES).await?;
             let last = appended.store.state().last.context("the log is empty")?.index;
             for index in [0, last] {
-                ensure!(appended.store.read(index, index, 0).await?.len() == 1, "entry {index} is missing");
+                ensure!(
+                    appended.store.read(index, index, 0).await?.len() == 1,
+                    "entry {index} is missing"
+                );
             }
             appended.append(1).await?;
             say_done()
@@ -209,8 +219,11 @@ fn say_done() -> Result<()> {
 
 /// The files of all segments, in order.
 fn segments(log: &Path) -> Result<Vec<PathBuf>> {
-    let paths = std::fs::read_dir(log)?.map(|entry| Ok(entry?.path())).collect::<Result<Vec<_>>>()?;
-    let named = |path: &PathBuf| path.file_name().is_some_and(|n| n.to_string_lossy().starts_with("segment-"));
+    let paths =
+        std::fs::read_dir(log)?.map(|entry| Ok(entry?.path())).collect::<Result<Vec<_>>>()?;
+    let named = |path: &PathBuf| {
+        path.file_name().is_some_and(|n| n.to_string_lossy().starts_with("segment-"))
+    };
     let mut segments: Vec<_> = paths.into_iter().filter(named).collect();
     segments.sort();
     Ok(segments)

@@ -1,6 +1,7 @@
-//! How fast a replica bootstraps from one view, which serves it by a shared scan. The received data is discarded. The view is a process of
-//! its own; the baseline is one raw QUIC stream over loopback with both ends in one process. Before and during the copy, a client looks up
-//! 250 pairs of subject and predicate at a time; then the same during a copy with limited rate.
+//! How fast a replica bootstraps from one view, which serves it by a shared scan. The received data
+//! is discarded. The view is a process of its own; the baseline is one raw QUIC stream over
+//! loopback with both ends in one process. Before and during the copy, a client looks up 250 pairs
+//! of subject and predicate at a time; then the same during a copy with limited rate.
 
 use crate::facts::{PER_SUBJECT, fact, mix, predicate, terms};
 use crate::figures::Figures;
@@ -62,7 +63,8 @@ async fn measure(args: &Args, limit: Option<u32>, figures: &mut Figures) -> Resu
     let env = processes.env.clone();
     let last = fill(&operator, args.facts).await?;
     let views = operator.views()?;
-    let asked = Asked { view: applied(&env, &views, last.index).await?, views, env: env.clone(), at: last };
+    let asked =
+        Asked { view: applied(&env, &views, last.index).await?, views, env: env.clone(), at: last };
 
     let lasts = Duration::from_secs(args.seconds);
     let alone = asked.look_up(args.facts, u64::MAX, lasts).await?;
@@ -71,30 +73,52 @@ async fn measure(args: &Args, limit: Option<u32>, figures: &mut Figures) -> Resu
         let again = asked.look_up(args.facts, REPEAT_AFTER, lasts).await?;
         for (name, q) in [("p50", 0.5), ("p99", 0.99)] {
             figures.add(format!("{KEYS} new keys: {name}"), ms(&alone, q), "ms");
-            figures.add(format!("{KEYS} keys, repeated from {}: {name}", KEYS * REPEAT_AFTER), ms(&again, q), "ms");
+            figures.add(
+                format!("{KEYS} keys, repeated from {}: {name}", KEYS * REPEAT_AFTER),
+                ms(&again, q),
+                "ms",
+            );
         }
         let began = env.now();
         let copied = asked.copy().await?;
         let seconds = (env.now() - began).as_secs_f64();
         let floor = raw_quic(&processes, 1 << 30).await?;
         let rate = copied.bytes as f64 / 1e6 / seconds;
-        figures.add_beside("bootstrap from one view", rate, "MB/s", ("one stream of raw QUIC", floor));
-        figures.add("bootstrap from one view: facts and terms", copied.records as f64 / seconds, "per s");
+        figures.add_beside(
+            "bootstrap from one view",
+            rate,
+            "MB/s",
+            ("one stream of raw QUIC", floor),
+        );
+        figures.add(
+            "bootstrap from one view: facts and terms",
+            copied.records as f64 / seconds,
+            "per s",
+        );
     }
     // Repeats the copy for as long as look-ups are measured.
     let copying = async {
         let mut bytes = 0;
         let (began, until) = (env.now(), env.now() + lasts);
         while env.now() < until {
-            bytes += env.timeout_at(until, asked.copy()).await.map_or(Ok(0), |copied| copied.map(|c| c.bytes))?;
+            bytes += env
+                .timeout_at(until, asked.copy())
+                .await
+                .map_or(Ok(0), |copied| copied.map(|c| c.bytes))?;
         }
         anyhow::Ok(bytes as f64 / 1e6 / (env.now() - began).as_secs_f64())
     };
-    let (beside, _) = futures::future::try_join(asked.look_up(args.facts, u64::MAX, lasts), copying).await?;
+    let (beside, _) =
+        futures::future::try_join(asked.look_up(args.facts, u64::MAX, lasts), copying).await?;
     let what = limit.map_or("a copy".to_owned(), |mib| format!("a copy at {mib} MiB/s"));
     for (name, q) in [("p50", 0.5), ("p99", 0.99)] {
         let without = ("without a copy", ms(&alone, q));
-        figures.add_beside(format!("{KEYS} keys during {what}: {name}"), ms(&beside, q), "ms", without);
+        figures.add_beside(
+            format!("{KEYS} keys during {what}: {name}"),
+            ms(&beside, q),
+            "ms",
+            without,
+        );
     }
     Ok(())
 }
@@ -149,12 +173,15 @@ impl Asked {
         for space in Space::ALL {
             let wanted = vec![KeyInterval { from: Bytes::new(), to: None }];
             let request = ViewCopy { at: self.at, space, range: Range::ALL, wanted };
-            let mut chunks = self.views.call(&self.view, Asking::Copy, request, self.env.now() + PATIENCE);
+            let mut chunks =
+                self.views.call(&self.view, Asking::Copy, request, self.env.now() + PATIENCE);
             while let Some(chunk) = chunks.next().await {
                 let chunk = chunk?;
                 copied.records += (chunk.facts.len() + chunk.terms.len()) as u64;
-                copied.bytes += chunk.facts.iter().map(|fact| fact.rest.len() as u64 + 4).sum::<u64>();
-                copied.bytes += chunk.terms.iter().map(|term| term.text.len() as u64 + 17).sum::<u64>();
+                copied.bytes +=
+                    chunk.facts.iter().map(|fact| fact.rest.len() as u64 + 4).sum::<u64>();
+                copied.bytes +=
+                    chunk.terms.iter().map(|term| term.text.len() as u64 + 17).sum::<u64>();
             }
         }
         Ok(copied)
@@ -187,7 +214,11 @@ async fn applied(env: &Env, views: &RemoteViews, last: LogIndex) -> Result<View>
         let reached = |view: &&View| view.status.applied >= last && view.status.state.answers();
         match views.table().iter().find(reached) {
             Some(view) => return Ok(view.clone()),
-            None => env.timeout_at(until, changed).await.ok().context("the view has not applied all facts")?,
+            None => env
+                .timeout_at(until, changed)
+                .await
+                .ok()
+                .context("the view has not applied all facts")?,
         }
     }
 }

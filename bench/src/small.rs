@@ -1,4 +1,5 @@
-//! Small requests of one client to `beam serve`, with its default settings, and to other servers. All take turns.
+//! Small requests of one client to `beam serve`, with its default settings, and to other servers.
+//! All take turns.
 
 use crate::dataset::Dataset;
 use crate::figures::Figures;
@@ -13,8 +14,8 @@ use std::path::{Path, PathBuf};
 
 /// The conditional writes of one turn.
 const WRITES: u32 = 100;
-const INCREMENT: &str = "DELETE { <urn:counter> <urn:is> ?old } INSERT { <urn:counter> <urn:is> ?new } \
-                         WHERE { <urn:counter> <urn:is> ?old BIND(?old + 1 AS ?new) }";
+const INCREMENT: &str = "DELETE { <urn:counter> <urn:is> ?old } INSERT { <urn:counter> <urn:is> \
+                         ?new } WHERE { <urn:counter> <urn:is> ?old BIND(?old + 1 AS ?new) }";
 const OTHER: &str = "the other release";
 
 #[derive(clap::Args)]
@@ -40,9 +41,11 @@ struct Served {
 
 pub fn run(args: Args) -> Result<Figures> {
     let dataset = Dataset::write(&args.file, 1)?;
-    let oxigraph = args.oxigraph.as_deref().map(|binary| Peer::oxigraph(binary, &dataset)).transpose()?;
+    let oxigraph =
+        args.oxigraph.as_deref().map(|binary| Peer::oxigraph(binary, &dataset)).transpose()?;
     let programs = [std::env::current_exe()?].into_iter().chain(args.program.clone());
-    let beams: Vec<Served> = programs.map(|program| Served::start(program, &dataset.file())).collect::<Result<_>>()?;
+    let beams: Vec<Served> =
+        programs.map(|program| Served::start(program, &dataset.file())).collect::<Result<_>>()?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(measure(&args, &beams, oxigraph.as_ref()))
 }
@@ -59,14 +62,29 @@ async fn measure(args: &Args, beams: &[Served], oxigraph: Option<&Peer>) -> Resu
     }
 
     let asked = Cell::new(0);
-    let [rates] = in_turns(&ways, args.turns, async |way| Ok([rate(way, &queries, &asked).await?])).await?;
-    let [cpu_us] = in_turns(beams, args.turns, async |beam| Ok([beam.cpu_us_of_write().await?])).await?;
+    let [rates] =
+        in_turns(&ways, args.turns, async |way| Ok([rate(way, &queries, &asked).await?])).await?;
+    let [cpu_us] =
+        in_turns(beams, args.turns, async |beam| Ok([beam.cpu_us_of_write().await?])).await?;
 
-    let of_other = |series: &[Series]| series[..beams.len()].get(1).map(|other| (OTHER, other.median()));
+    let of_other =
+        |series: &[Series]| series[..beams.len()].get(1).map(|other| (OTHER, other.median()));
     let of_oxigraph = rates.get(beams.len()).map(|rates| ("oxigraph", rates.median()));
     let mut figures = Figures::new("small");
-    figures.add_compared("point queries", rates[0].median(), "queries/s", of_other(&rates), of_oxigraph);
-    figures.add_compared("CPU time of a conditional write", cpu_us[0].median(), "us", of_other(&cpu_us), None);
+    figures.add_compared(
+        "point queries",
+        rates[0].median(),
+        "queries/s",
+        of_other(&rates),
+        of_oxigraph,
+    );
+    figures.add_compared(
+        "CPU time of a conditional write",
+        cpu_us[0].median(),
+        "us",
+        of_other(&cpu_us),
+        None,
+    );
     Ok(figures)
 }
 

@@ -1,8 +1,9 @@
 //! Text search beside tantivy, on the strings of an RDF file.
 //!
-//! Strings of a few words become labels, and the others texts. Queries have the words of random texts, so frequent words are asked often.
-//! Tantivy is a library, and is timed inside its process. Beam is timed twice: its index in this process, and whole SPARQL queries on a
-//! cluster, which also parse, cross the network, check the facts and return the terms.
+//! Strings of a few words become labels, and the others texts. Queries have the words of random
+//! texts, so frequent words are asked often. Tantivy is a library, and is timed inside its process.
+//! Beam is timed twice: its index in this process, and whole SPARQL queries on a cluster, which
+//! also parse, cross the network, check the facts and return the terms.
 
 use crate::facts::mix;
 use crate::figures::Figures;
@@ -53,7 +54,8 @@ pub fn run(args: Args) -> Result<Figures> {
         let mut quad = quad?;
         if let Some(text) = string_of(&quad.fact[2]) {
             let is_label = text.split(' ').count() <= LABEL_WORDS_MAX;
-            let (predicate, list) = if is_label { (LABEL, &mut labels) } else { (TEXT, &mut texts) };
+            let (predicate, list) =
+                if is_label { (LABEL, &mut labels) } else { (TEXT, &mut texts) };
             list.push(text.replace(['\n', '\r'], " "));
             quad.fact[1] = Term::Iri(predicate.into());
         }
@@ -68,13 +70,21 @@ pub fn run(args: Args) -> Result<Figures> {
         let beam = load_in_turns(file.path(), &mut figures).await?;
         let bytes = total(&beam, |index| index.bytes).await?;
         let plain: usize = labels.iter().chain(&texts).map(String::len).sum();
-        figures.add_beside("both indexes", bytes as f64 / 1e6, "MB", ("their strings", plain as f64 / 1e6));
+        figures.add_beside(
+            "both indexes",
+            bytes as f64 / 1e6,
+            "MB",
+            ("their strings", plain as f64 / 1e6),
+        );
         compare(&beam, &texts, &args.tantivy, &mut figures).await?;
         let mut times = Vec::new();
         for number in 0..QUERIES {
             let began = now();
             beam.client
-                .query_all(&format!("SELECT ?s {{ ?s <{TEXT}> [] }} OFFSET {number} LIMIT {BEST}"), Position::Recent)
+                .query_all(
+                    &format!("SELECT ?s {{ ?s <{TEXT}> [] }} OFFSET {number} LIMIT {BEST}"),
+                    Position::Recent,
+                )
                 .await?;
             times.push(began.elapsed().as_secs_f64() * 1e6);
         }
@@ -84,8 +94,16 @@ pub fn run(args: Args) -> Result<Figures> {
             for [word, _] in pairs(&labels)? {
                 times.push(ask(&beam, LABEL, &format!("{word:.letters$}*")).await?.0);
             }
-            figures.add(format!("prefix of {letters} in the labels, median"), median(&mut times), "µs");
-            figures.add(format!("prefix of {letters} in the labels, p99"), times[times.len() * 99 / 100], "µs");
+            figures.add(
+                format!("prefix of {letters} in the labels, median"),
+                median(&mut times),
+                "µs",
+            );
+            figures.add(
+                format!("prefix of {letters} in the labels, p99"),
+                times[times.len() * 99 / 100],
+                "µs",
+            );
         }
         Ok(figures)
     })
@@ -137,10 +155,24 @@ async fn load(file: &Path, indexed: &[&str]) -> Result<Beam> {
 
 /// The sum of a figure of all indexes.
 async fn total(beam: &Beam, figure: fn(&IndexProgress) -> u64) -> Result<u64> {
-    Ok(beam.client.text_indexes().await?.nodes.iter().flat_map(|(_, own)| own).flatten().map(figure).sum())
+    Ok(beam
+        .client
+        .text_indexes()
+        .await?
+        .nodes
+        .iter()
+        .flat_map(|(_, own)| own)
+        .flatten()
+        .map(figure)
+        .sum())
 }
 
-async fn compare(beam: &Beam, texts: &[String], tantivy: &Path, figures: &mut Figures) -> Result<()> {
+async fn compare(
+    beam: &Beam,
+    texts: &[String],
+    tantivy: &Path,
+    figures: &mut Figures,
+) -> Result<()> {
     let mut peer = Tantivy::start(tantivy, texts)?;
     let own = OwnIndex::of(texts);
     for (name, kind) in KINDS {
@@ -151,11 +183,26 @@ async fn compare(beam: &Beam, texts: &[String], tantivy: &Path, figures: &mut Fi
         for query in &queries {
             in_cluster.push(ask(beam, TEXT, query).await?);
         }
-        let typical = |answers: &[Answer]| median(&mut Vec::from_iter(answers.iter().map(|(micros, _)| *micros)));
+        let typical = |answers: &[Answer]| {
+            median(&mut Vec::from_iter(answers.iter().map(|(micros, _)| *micros)))
+        };
         figures.add_to_row(name, "tantivy", typical(&theirs), "µs", None);
-        figures.add_to_row(name, "index", typical(&in_index), "µs", Some(("tantivy", typical(&theirs))));
-        figures.add_to_row(name, "SPARQL", typical(&in_cluster), "µs", Some(("tantivy", typical(&theirs))));
-        let other = theirs.iter().zip(&in_cluster).filter(|(theirs, ours)| theirs.1 != ours.1).count();
+        figures.add_to_row(
+            name,
+            "index",
+            typical(&in_index),
+            "µs",
+            Some(("tantivy", typical(&theirs))),
+        );
+        figures.add_to_row(
+            name,
+            "SPARQL",
+            typical(&in_cluster),
+            "µs",
+            Some(("tantivy", typical(&theirs))),
+        );
+        let other =
+            theirs.iter().zip(&in_cluster).filter(|(theirs, ours)| theirs.1 != ours.1).count();
         figures.add_to_row(name, "other number of hits", other as f64, "queries", None);
     }
     Ok(peer.child.wait().map(drop)?)
@@ -164,9 +211,13 @@ async fn compare(beam: &Beam, texts: &[String], tantivy: &Path, figures: &mut Fi
 /// Neighbouring words of random texts.
 fn pairs(texts: &[String]) -> Result<Vec<[&str; 2]>> {
     let pair = |number: u64| {
-        let words = Vec::from_iter(texts.get(mix(number).checked_rem(texts.len() as u64)? as usize)?.split(' '));
+        let words = Vec::from_iter(
+            texts.get(mix(number).checked_rem(texts.len() as u64)? as usize)?.split(' '),
+        );
         let pair = *words[mix(!number) as usize % words.len()..].first_chunk::<2>()?;
-        pair.iter().all(|word| word.len() >= 3 && word.bytes().all(|byte| byte.is_ascii_lowercase())).then_some(pair)
+        pair.iter()
+            .all(|word| word.len() >= 3 && word.bytes().all(|byte| byte.is_ascii_lowercase()))
+            .then_some(pair)
     };
     let pairs = Vec::from_iter((0..1000 * QUERIES).filter_map(pair).take(QUERIES as usize));
     ensure!(!pairs.is_empty(), "the file needs short and long English strings");
@@ -177,8 +228,10 @@ fn pairs(texts: &[String]) -> Result<Vec<[&str; 2]>> {
 type Answer = (f64, usize);
 
 async fn ask(beam: &Beam, predicate: &str, query: &str) -> Result<Answer> {
-    let sparql =
-        format!("SELECT * {{ (?s ?score) <http://jena.apache.org/text#query> (<{predicate}> '{query}' {BEST}) }}");
+    let sparql = format!(
+        "SELECT * {{ (?s ?score) <http://jena.apache.org/text#query> (<{predicate}> '{query}' \
+         {BEST}) }}"
+    );
     let began = now();
     let hits = beam.client.query_all(&sparql, Position::Recent).await?.rows.len();
     Ok((began.elapsed().as_secs_f64() * 1e6, hits))
@@ -205,7 +258,11 @@ impl OwnIndex<'_> {
         let query = &Query::parse(text, Analyzer::Words)?;
         let weights = &query.weights(&self.index.statistics(query, &self.counts));
         let profile = |key| anyhow::Ok(query.profile(&self.texts[key as usize], ""));
-        let hits = self.index.best(&Ranking { query, weights, language: None, limit: BEST }, &self.counts, profile)?;
+        let hits = self.index.best(
+            &Ranking { query, weights, language: None, limit: BEST },
+            &self.counts,
+            profile,
+        )?;
         Ok((began.elapsed().as_secs_f64() * 1e6, hits.len()))
     }
 }
@@ -220,7 +277,11 @@ impl Tantivy {
     fn start(program: &Path, texts: &[String]) -> Result<Tantivy> {
         let file = tempfile::NamedTempFile::new()?;
         std::fs::write(&file, texts.join("\n"))?;
-        let child = Command::new(program).arg(file.path()).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
+        let child = Command::new(program)
+            .arg(file.path())
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn();
         let mut child = child.with_context(|| format!("{} does not start", program.display()))?;
         let mut lines = BufReader::new(child.stdout.take().context("no output")?).lines();
         lines.next().context("tantivy has built no index")??;

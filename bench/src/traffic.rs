@@ -1,7 +1,8 @@
 //! What clients notice of an operation on the cluster.
 //!
-//! Queries are sent at a fixed rate, and a few writers write one fact at a time, all through the SDK with its retries. Results are reported by
-//! phase, compared with the first one. Each answer is compared with the loaded data. At the end, every acknowledged write must be found.
+//! Queries are sent at a fixed rate, and a few writers write one fact at a time, all through the
+//! SDK with its retries. Results are reported by phase, compared with the first one. Each answer is
+//! compared with the loaded data. At the end, every acknowledged write must be found.
 
 use crate::cluster::{Cluster, Measured, send_at_rate};
 use crate::facts::{PER_SUBJECT, query_by_text, terms};
@@ -78,19 +79,28 @@ impl Traffic {
     /// Loads the facts that it queries, so many in each transaction.
     pub async fn load(cluster: &Cluster, args: Args, at_once: usize) -> Result<Traffic> {
         let client = cluster.client().await?;
-        let facts = stream::iter((0..args.facts).map(|number| Ok::<_, ClientError>((terms(number), None))));
+        let facts =
+            stream::iter((0..args.facts).map(|number| Ok::<_, ClientError>((terms(number), None))));
         client.load(batches(facts, at_once), LOADS_IN_FLIGHT, |_| ()).await?;
         cluster.wait_until_healthy().await?;
         Ok(Traffic { env: cluster.env.clone(), client, args, over: Cell::new(false) })
     }
 
-    /// Runs while an operation does, and reports each of its phases. Fails if a call fails, an answer is wrong or a write is lost.
-    pub async fn during(&self, operation: impl Future<Output = Result<Begun>>, figures: &mut Figures) -> Result<()> {
+    /// Runs while an operation does, and reports each of its phases. Fails if a call fails, an
+    /// answer is wrong or a write is lost.
+    pub async fn during(
+        &self,
+        operation: impl Future<Output = Result<Begun>>,
+        figures: &mut Figures,
+    ) -> Result<()> {
         let operating = async {
             let begun = operation.await?;
             self.over.set(true);
-            let ends: Vec<Instant> = begun.iter().skip(1).map(|(_, from)| *from).chain([self.env.now()]).collect();
-            anyhow::Ok(Vec::from_iter(begun.into_iter().zip(ends).map(|((name, from), to)| Phase { name, from, to })))
+            let ends: Vec<Instant> =
+                begun.iter().skip(1).map(|(_, from)| *from).chain([self.env.now()]).collect();
+            anyhow::Ok(Vec::from_iter(
+                begun.into_iter().zip(ends).map(|((name, from), to)| Phase { name, from, to }),
+            ))
         };
         let writing = try_join_all((0..self.args.writers).map(|writer| self.write(writer)));
         let (phases, asked, written) = try_join3(operating, self.query(), writing).await?;
@@ -120,16 +130,20 @@ impl Traffic {
         Ok(asked)
     }
 
-    /// Queries all facts of a subject by its text: this looks up views by object, then by subject, then terms.
+    /// Queries all facts of a subject by its text: this looks up views by object, then by subject,
+    /// then terms.
     async fn ask(&self) -> Outcome {
         let subject = self.env.random_below((self.args.facts / PER_SUBJECT) as usize) as u64;
         let facts = (subject * PER_SUBJECT..).take(PER_SUBJECT as usize).map(terms);
-        let mut expected: Vec<_> = facts.map(|[_, predicate, object]| vec![Some(predicate), Some(object)]).collect();
+        let mut expected: Vec<_> =
+            facts.map(|[_, predicate, object]| vec![Some(predicate), Some(object)]).collect();
         expected.sort_unstable();
-        let answer = self.client.query_all(&query_by_text(subject), Position::Recent).await.map(|mut answer| {
-            answer.rows.sort_unstable();
-            answer.rows
-        });
+        let answer = self.client.query_all(&query_by_text(subject), Position::Recent).await.map(
+            |mut answer| {
+                answer.rows.sort_unstable();
+                answer.rows
+            },
+        );
         match answer {
             Ok(rows) if rows == expected => Outcome::Right,
             Ok(rows) => {
@@ -150,7 +164,11 @@ impl Traffic {
                 break;
             }
             let subject = format!("urn:written:{writer}:{number}");
-            match self.client.update(&format!("INSERT DATA {{ <{subject}> <urn:by> {writer} }}")).await {
+            match self
+                .client
+                .update(&format!("INSERT DATA {{ <{subject}> <urn:by> {writer} }}"))
+                .await
+            {
                 Ok(_) => written.acknowledged.push((subject, self.env.now())),
                 Err(error) => {
                     eprintln!("beam-bench: a write failed: {error}");
@@ -163,7 +181,8 @@ impl Traffic {
 
     /// The number of acknowledged writes that are missing.
     async fn lost(&self, written: &[WriterResults]) -> Result<usize> {
-        let found = self.client.query_all("SELECT ?s { ?s <urn:by> ?writer }", Position::Latest).await?;
+        let found =
+            self.client.query_all("SELECT ?s { ?s <urn:by> ?writer }", Position::Latest).await?;
         let found: BTreeSet<_> = found.rows.into_iter().flatten().flatten().collect();
         let acknowledged = written.iter().flat_map(|written| &written.acknowledged);
         Ok(acknowledged.filter(|(subject, _)| !found.contains(&Term::Iri(subject.clone()))).count())
@@ -189,7 +208,12 @@ struct Seen {
     pause_ms: f64,
 }
 
-fn report(phases: &[Phase], asked: &[Asked], written: &[WriterResults], figures: &mut Figures) -> Result<()> {
+fn report(
+    phases: &[Phase],
+    asked: &[Asked],
+    written: &[WriterResults],
+    figures: &mut Figures,
+) -> Result<()> {
     let acknowledged = written.iter().flat_map(|written| &written.acknowledged);
     let mut acknowledged: Vec<Instant> = acknowledged.map(|(_, at)| *at).collect();
     acknowledged.sort_unstable();
@@ -217,11 +241,18 @@ fn report(phases: &[Phase], asked: &[Asked], written: &[WriterResults], figures:
 fn look(phase: &Phase, asked: &[Asked], acknowledged: &[Instant]) -> Result<Seen> {
     let (during, lasted) = (phase.from..phase.to, phase.to - phase.from);
     let mut queries = Measured::start(phase.from, lasted)?;
-    for asked in asked.iter().filter(|asked| asked.outcome != Outcome::Failed && during.contains(&asked.sent)) {
+    for asked in asked
+        .iter()
+        .filter(|asked| asked.outcome != Outcome::Failed && during.contains(&asked.sent))
+    {
         queries.add(Ok(()), asked.sent, asked.ended)?;
     }
     let writes = acknowledged.iter().filter(|at| during.contains(*at)).count();
     let pauses = acknowledged.windows(2).filter(|pair| pair[0] < phase.to && pair[1] > phase.from);
     let pause = pauses.map(|pair| pair[1] - pair[0]).max().unwrap_or(lasted);
-    Ok(Seen { queries, writes_per_second: writes as f64 / lasted.as_secs_f64(), pause_ms: pause.as_secs_f64() * 1e3 })
+    Ok(Seen {
+        queries,
+        writes_per_second: writes as f64 / lasted.as_secs_f64(),
+        pause_ms: pause.as_secs_f64() * 1e3,
+    })
 }

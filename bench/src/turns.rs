@@ -39,10 +39,14 @@ pub async fn in_turns<C, const N: usize>(
     turns: u16,
     measure: impl AsyncFn(&C) -> Result<[f64; N]>,
 ) -> Result<[Vec<Series>; N]> {
-    let mut figures = std::array::from_fn(|_| Vec::from_iter(cases.iter().map(|_| Series(Vec::new()))));
+    let mut figures =
+        std::array::from_fn(|_| Vec::from_iter(cases.iter().map(|_| Series(Vec::new()))));
     for _ in 0..turns {
         for (i, case) in cases.iter().enumerate() {
-            figures.iter_mut().zip(measure(case).await?).for_each(|(series, value)| series[i].0.push(value));
+            figures
+                .iter_mut()
+                .zip(measure(case).await?)
+                .for_each(|(series, value)| series[i].0.push(value));
         }
     }
     Ok(figures)
@@ -57,8 +61,9 @@ mod tests {
     #[test]
     fn a_machine_that_slows_down_between_two_cases_spoils_one_ratio_only() {
         let measured = Cell::new(0);
-        let measure =
-            async |rate: &f64| Ok([if measured.replace(measured.get() + 1) < 5 { *rate } else { rate / 4.0 }]);
+        let measure = async |rate: &f64| {
+            Ok([if measured.replace(measured.get() + 1) < 5 { *rate } else { rate / 4.0 }])
+        };
         let [rates] = in_turns(&[40.0, 80.0], 5, measure).now_or_never().unwrap().unwrap();
         assert_eq!([rates[0].median(), rates[1].median(), rates[1].max()], [40.0, 20.0, 80.0]);
         assert_eq!(rates[0].relative_to(&rates[1]).median(), 0.5);

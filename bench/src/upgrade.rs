@@ -1,7 +1,9 @@
-//! Upgrades a cluster of an earlier release node by node, as docs/operate/upgrade.md says, under the [traffic](crate::traffic) of clients.
+//! Upgrades a cluster of an earlier release node by node, as docs/operate/upgrade.md says, under
+//! the [traffic](crate::traffic) of clients.
 //!
-//! The old program writes named graphs, deletes facts and drops a graph, so its views have a past. After each step, a summary of the
-//! numbers in named graphs must be as it was: at the newest version, and at one before the deletions.
+//! The old program writes named graphs, deletes facts and drops a graph, so its views have a past.
+//! After each step, a summary of the numbers in named graphs must be as it was: at the newest
+//! version, and at one before the deletions.
 
 use crate::cluster::Cluster;
 use crate::figures::Figures;
@@ -30,16 +32,21 @@ const STEP_WITHIN: Duration = Duration::from_secs(600);
 const COPIES: &str = "PREFIX p: <http://example.com/predicate/>
     INSERT { GRAPH <urn:kept> { ?s p:1 ?o } GRAPH <urn:dropped> { ?s p:1 ?o } } WHERE { ?s p:1 ?o }";
 const DELETIONS: [&str; 2] = [
-    "DELETE { GRAPH <urn:kept> { ?s ?p ?o } } WHERE { GRAPH <urn:kept> { ?s ?p ?o } FILTER(?o < 300000) }",
+    "DELETE { GRAPH <urn:kept> { ?s ?p ?o } } WHERE { GRAPH <urn:kept> { ?s ?p ?o } FILTER(?o < \
+     300000) }",
     "DROP GRAPH <urn:dropped>",
 ];
-const SUMMARY: &str = "SELECT ?g (COUNT(*) AS ?facts) (SUM(?o) AS ?sum) { GRAPH ?g { ?s ?p ?o } FILTER(isNumeric(?o)) } GROUP BY ?g ORDER BY ?g";
+const SUMMARY: &str = "SELECT ?g (COUNT(*) AS ?facts) (SUM(?o) AS ?sum) { GRAPH ?g { ?s ?p ?o } \
+                       FILTER(isNumeric(?o)) } GROUP BY ?g ORDER BY ?g";
 
 pub fn run(args: Args) -> Result<Figures> {
-    let old = args.from.canonicalize().with_context(|| format!("cannot find {}", args.from.display()))?;
+    let old =
+        args.from.canonicalize().with_context(|| format!("cannot find {}", args.from.display()))?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async {
-        let mut cluster = Cluster::prepare(&["api-1", "api-2"].map(|api| (api, Default::default())), false).await?;
+        let mut cluster =
+            Cluster::prepare(&["api-1", "api-2"].map(|api| (api, Default::default())), false)
+                .await?;
         cluster.processes.home.set_program(&old);
         cluster.start().await?;
         let traffic = Traffic::load(&cluster, args.traffic, FACTS_PER_TRANSACTION).await?;
@@ -56,7 +63,9 @@ async fn upgrade(cluster: &mut Cluster, old: &Path, summaries: &Summaries) -> Re
     let (env, topology) = (cluster.env.clone(), cluster.processes.topology.clone());
     let mut begun = vec![("before".to_owned(), env.now())];
     env.sleep(CALM).await;
-    for node in [Role::View, Role::Log, Role::Api].into_iter().flat_map(|role| topology.nodes_with(role)) {
+    for node in
+        [Role::View, Role::Log, Role::Api].into_iter().flat_map(|role| topology.nodes_with(role))
+    {
         begun.push((node.name.to_string(), env.now()));
         restart(cluster, old, &node.name).await.with_context(|| cluster.processes.describe())?;
         summaries.compare().await.with_context(|| format!("after the upgrade of {}", node.name))?;
@@ -73,7 +82,8 @@ async fn upgrade(cluster: &mut Cluster, old: &Path, summaries: &Summaries) -> Re
     }
     for view in topology.nodes_with(Role::View) {
         let rest = cluster.processes.home.data_of(view.name.as_str()).join("view/facts");
-        let converted = eventually(format!("{} has converted its files", view.name)).within(STEP_WITHIN);
+        let converted =
+            eventually(format!("{} has converted its files", view.name)).within(STEP_WITHIN);
         converted.sees(async || Ok(rest.exists()), |exists| !exists).await?;
     }
     summaries.compare().await.context("after the conversion")?;
@@ -82,19 +92,25 @@ async fn upgrade(cluster: &mut Cluster, old: &Path, summaries: &Summaries) -> Re
     Ok(begun)
 }
 
-/// Stops a node, starts it with the new program, and waits until `beam status` of the old program is content.
+/// Stops a node, starts it with the new program, and waits until `beam status` of the old program
+/// is content.
 async fn restart(cluster: &mut Cluster, old: &Path, node: &Name) -> Result<()> {
     let mut process = cluster.processes.take(node)?;
     cluster.env.blocking(move || process.stop()).await?;
     cluster.processes.run(node)?;
     cluster.wait_until_applied(STEP_WITHIN).await?;
-    let status = async || Ok(succeeds(cluster, cluster.processes.home.command_of(old, &["status"])).await);
+    let status =
+        async || Ok(succeeds(cluster, cluster.processes.home.command_of(old, &["status"])).await);
     eventually("the cluster is healthy").within(STEP_WITHIN).sees(status, Result::is_ok).await?
 }
 
 async fn succeeds(cluster: &Cluster, mut command: Command) -> Result<()> {
     let output = cluster.env.blocking(move || command.output()).await?;
-    ensure!(output.status.success(), "{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
+    ensure!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&[output.stdout, output.stderr].concat())
+    );
     Ok(())
 }
 
@@ -112,17 +128,26 @@ impl Summaries {
             client.update(deletion).await?;
         }
         let after = client.query_all(SUMMARY, Position::Latest).await?;
-        ensure!([before.rows.len(), after.rows.len()] == [2, 1], "the old program has other graphs");
+        ensure!(
+            [before.rows.len(), after.rows.len()] == [2, 1],
+            "the old program has other graphs"
+        );
         Ok(Summaries {
             client,
-            answers: vec![(Position::Exact(before.version), before.rows), (Position::Latest, after.rows)],
+            answers: vec![
+                (Position::Exact(before.version), before.rows),
+                (Position::Latest, after.rows),
+            ],
         })
     }
 
     async fn compare(&self) -> Result<()> {
         for (position, expected) in &self.answers {
             let found = self.client.query_all(SUMMARY, *position).await?.rows;
-            ensure!(found == *expected, "at {position:?}, the answer is {found:?} instead of {expected:?}");
+            ensure!(
+                found == *expected,
+                "at {position:?}, the answer is {found:?} instead of {expected:?}"
+            );
         }
         Ok(())
     }

@@ -12,14 +12,16 @@ pub fn allocated_bytes(directory: &Path) -> Result<u64> {
     for entry in std::fs::read_dir(directory).with_context(|| directory.display().to_string())? {
         let entry = entry?;
         let found = entry.metadata()?;
-        bytes += if found.is_dir() { allocated_bytes(&entry.path())? } else { found.blocks() * 512 };
+        bytes +=
+            if found.is_dir() { allocated_bytes(&entry.path())? } else { found.blocks() * 512 };
     }
     Ok(bytes)
 }
 
 /// CPU time of a process, on all cores.
 pub fn cpu_seconds(process: &Process) -> Result<f64> {
-    let clock = nix::time::clock_getcpuclockid(nix::unistd::Pid::from_raw(process.id().try_into()?))?;
+    let clock =
+        nix::time::clock_getcpuclockid(nix::unistd::Pid::from_raw(process.id().try_into()?))?;
     Ok(Duration::from(clock.now()?).as_secs_f64())
 }
 
@@ -40,7 +42,8 @@ pub fn written_bytes(process: &Process) -> Result<f64> {
     Ok(bytes.context("the kernel does not report written bytes")?.parse()?)
 }
 
-/// The bytes that all processes of the machine have sent over the loopback interface, with their headers.
+/// The bytes that all processes of the machine have sent over the loopback interface, with their
+/// headers.
 pub fn loopback_bytes() -> Result<f64> {
     let interfaces = std::fs::read_to_string("/proc/net/dev")?;
     let counters = interfaces.lines().find_map(|line| line.trim_start().strip_prefix("lo:"));

@@ -20,7 +20,8 @@ use tokio::net::TcpStream;
 
 /// Every so manyth fact of the file gives a query.
 const SAMPLE_EVERY: usize = 97;
-/// A rate is measured after this time, in which the server accepts the connections and its queues fill.
+/// A rate is measured after this time, in which the server accepts the connections and its queues
+/// fill.
 const RAMP_UP: Duration = Duration::from_millis(50);
 
 pub enum Way {
@@ -58,7 +59,13 @@ impl Way {
     }
 
     /// Queries a second, and their p99 in microseconds.
-    pub async fn rate(&self, env: &Env, queries: &[String], in_flight: u16, time: Duration) -> Result<[f64; 2]> {
+    pub async fn rate(
+        &self,
+        env: &Env,
+        queries: &[String],
+        in_flight: u16,
+        time: Duration,
+    ) -> Result<[f64; 2]> {
         let connections = try_join_all((0..in_flight).map(|_| self.connect())).await?;
         let (began, latency_us) = (env.now(), RefCell::new(Histogram::<u64>::new(3)?));
         let measured = began + RAMP_UP..began + RAMP_UP + time;
@@ -130,7 +137,8 @@ impl Connection {
 }
 
 fn media_type(query: &str, format: RowFormat) -> &'static str {
-    let is_graph = query.split_ascii_whitespace().any(|word| ["CONSTRUCT", "DESCRIBE"].contains(&word));
+    let is_graph =
+        query.split_ascii_whitespace().any(|word| ["CONSTRUCT", "DESCRIBE"].contains(&word));
     match format {
         _ if is_graph => "application/n-triples",
         RowFormat::Tsv => "text/tab-separated-values",
@@ -146,6 +154,10 @@ pub fn lookups(file: &Path) -> Result<Vec<String>> {
             queries.push(format!("SELECT ?o {{ <{subject}> <{predicate}> ?o }}"));
         }
     }
-    ensure!(!queries.is_empty(), "{} has too few facts about IRIs in its default graph", file.display());
+    ensure!(
+        !queries.is_empty(),
+        "{} has too few facts about IRIs in its default graph",
+        file.display()
+    );
     Ok(queries)
 }

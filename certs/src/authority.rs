@@ -10,8 +10,8 @@ use beam_wire::env::Env;
 use beam_wire::quic::principal::{ALL_DATABASES_UNIT, AUTHORITY_NAME_PREFIX};
 use beam_wire::{Identity, Name};
 use rcgen::{
-    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose, PKCS_ED25519, PublicKeyData, SanType,
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
+    Issuer, KeyPair, KeyUsagePurpose, PKCS_ED25519, PublicKeyData, SanType,
 };
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use std::path::Path;
@@ -73,7 +73,8 @@ impl Authority {
         };
         let mut roots = files::read_certificates(&dir.join(CA_PEM), MAKE)?;
         let file = dir.join(CA_PEM).display().to_string();
-        let public_key = key_pair(&key, &dir.join(CA_KEY).display().to_string())?.der_bytes().to_vec();
+        let public_key =
+            key_pair(&key, &dir.join(CA_KEY).display().to_string())?.der_bytes().to_vec();
         for at in 0..roots.len() {
             let root = Certificate::read(&roots[at], &file)?;
             if root.public_key != public_key {
@@ -106,15 +107,20 @@ impl Authority {
         self.write(dir)
     }
 
-    /// Adds the root certificates of another authority of the same cluster, for a rotation: nodes with the new `ca.pem` accept
-    /// certificates of both. Nothing is written until [`Authority::replace`].
+    /// Adds the root certificates of another authority of the same cluster, for a rotation: nodes
+    /// with the new `ca.pem` accept certificates of both. Nothing is written until
+    /// [`Authority::replace`].
     ///
     /// # Errors
     /// If the other authority is of another cluster.
     pub fn trust_also(&mut self, other: &Authority) -> Result<(), CertError> {
         if other.cluster != self.cluster {
             let what = "the existing certificate authority".into();
-            return Err(CertError::OtherCluster { what, theirs: other.cluster.clone(), ours: self.cluster.clone() });
+            return Err(CertError::OtherCluster {
+                what,
+                theirs: other.cluster.clone(),
+                ours: self.cluster.clone(),
+            });
         }
         for root in &other.roots {
             if !self.roots.contains(root) {
@@ -136,14 +142,23 @@ impl Authority {
         // The roots first: after a crash in between, the old key still matches one of them.
         let roots: String = self.roots.iter().map(files::certificate_pem).collect();
         files::write(&dir.join(CA_PEM), &roots, Readers::Everybody)?;
-        files::write(&dir.join(CA_KEY), &files::key_pem(&self.key.clone_key().into()), Readers::Owner)
+        files::write(
+            &dir.join(CA_KEY),
+            &files::key_pem(&self.key.clone_key().into()),
+            Readers::Owner,
+        )
     }
 
     /// Issues a certificate with a new key. `lifetime` starts now.
     ///
     /// # Errors
     /// If the certificate would outlive the authority, or is for another cluster.
-    pub fn issue(&self, env: &Env, identity: &Identity, lifetime: Duration) -> Result<Credentials, CertError> {
+    pub fn issue(
+        &self,
+        env: &Env,
+        identity: &Identity,
+        lifetime: Duration,
+    ) -> Result<Credentials, CertError> {
         self.issue_to(env, &identity.into(), lifetime)
     }
 
@@ -151,7 +166,12 @@ impl Authority {
     ///
     /// # Errors
     /// As [`Authority::issue`], and if the names of the databases do not fit into a certificate.
-    pub fn issue_to(&self, env: &Env, principal: &Principal, lifetime: Duration) -> Result<Credentials, CertError> {
+    pub fn issue_to(
+        &self,
+        env: &Env,
+        principal: &Principal,
+        lifetime: Duration,
+    ) -> Result<Credentials, CertError> {
         self.issue_until(env, principal, env.unix_time() + lifetime)
     }
 
@@ -174,8 +194,10 @@ impl Authority {
         }
         let key = new_key(env);
         let mut params = leaf_params(principal)?;
-        let revoked = self.revocations.of_name(identity.name()).map(|at| Duration::from_secs(at + 1));
-        (params.not_before, params.not_after) = validity(env.unix_time().max(revoked.unwrap_or_default()), not_after)?;
+        let revoked =
+            self.revocations.of_name(identity.name()).map(|at| Duration::from_secs(at + 1));
+        (params.not_before, params.not_after) =
+            validity(env.unix_time().max(revoked.unwrap_or_default()), not_after)?;
         params.serial_number = Some(serial::of_new_key(env));
         let certificate = self.sign(params, &key)?;
         let layout = Layout::of_beam(identity.name().as_str());
@@ -186,7 +208,10 @@ impl Authority {
     pub(crate) fn checked_end(&self, end: Duration) -> Result<Duration, CertError> {
         let not_after = whole_seconds(end);
         if not_after > self.not_after {
-            return Err(CertError::OutlivesAuthority { until: not_after, authority: self.not_after });
+            return Err(CertError::OutlivesAuthority {
+                until: not_after,
+                authority: self.not_after,
+            });
         }
         Ok(not_after)
     }
@@ -233,11 +258,13 @@ impl Authority {
 
 /// The cluster of a root certificate.
 pub(crate) fn cluster_of_root(root: &Certificate, what: &str) -> Result<Name, CertError> {
-    let cluster = |uri: &String| uri.strip_prefix("spiffe://").and_then(|cluster| Name::new(cluster).ok());
+    let cluster =
+        |uri: &String| uri.strip_prefix("spiffe://").and_then(|cluster| Name::new(cluster).ok());
     match &root.uris[..] {
         [] => Err(CertError::NoIdentity { what: what.into() }),
-        [uri] => cluster(uri)
-            .ok_or_else(|| CertError::malformed(what, format!("{uri:?} is not of the form spiffe://<cluster>"))),
+        [uri] => cluster(uri).ok_or_else(|| {
+            CertError::malformed(what, format!("{uri:?} is not of the form spiffe://<cluster>"))
+        }),
         many => Err(CertError::ManyIdentities { what: what.into(), count: many.len() }),
     }
 }
@@ -245,8 +272,10 @@ pub(crate) fn cluster_of_root(root: &Certificate, what: &str) -> Result<Name, Ce
 /// The parameters of a root certificate that identify it as an issuer. They only depend on its key.
 fn root_params(key: &KeyPair) -> CertificateParams {
     let mut params = CertificateParams::default();
-    // Authorities of the same cluster need different names, so that a verifier can distinguish them.
-    let id: String = params.key_identifier(key).iter().take(4).map(|byte| format!("{byte:02x}")).collect();
+    // Authorities of the same cluster need different names, so that a verifier can distinguish
+    // them.
+    let id: String =
+        params.key_identifier(key).iter().take(4).map(|byte| format!("{byte:02x}")).collect();
     params.distinguished_name = common_name(&format!("{AUTHORITY_NAME_PREFIX}{id}"));
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
@@ -266,9 +295,15 @@ pub(crate) fn leaf_params(principal: &Principal) -> Result<CertificateParams, Ce
     Ok(params)
 }
 
-pub(crate) fn params_with_uri(identity: &Identity, text: &str) -> Result<CertificateParams, CertError> {
+pub(crate) fn params_with_uri(
+    identity: &Identity,
+    text: &str,
+) -> Result<CertificateParams, CertError> {
     if text.len() > URI_BYTES_MAX {
-        return Err(CertError::TooManyDatabases { name: identity.name().clone(), bytes: text.len() });
+        return Err(CertError::TooManyDatabases {
+            name: identity.name().clone(),
+            bytes: text.len(),
+        });
     }
     let mut params = CertificateParams::default();
     params.distinguished_name = common_name(identity.name().as_str());
@@ -278,7 +313,9 @@ pub(crate) fn params_with_uri(identity: &Identity, text: &str) -> Result<Certifi
     params.extended_key_usages = match identity {
         // The certificate of a client must not be usable as that of a node.
         Identity::Client { .. } => vec![ExtendedKeyUsagePurpose::ClientAuth],
-        Identity::Node { .. } => vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth],
+        Identity::Node { .. } => {
+            vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth]
+        }
     };
     params.use_authority_key_identifier_extension = true;
     Ok(params)
@@ -294,7 +331,10 @@ pub(crate) fn uri(text: &str) -> Result<SanType, CertError> {
     text.try_into().map(SanType::URI).map_err(cannot_make)
 }
 
-pub(crate) fn validity(issued: Duration, not_after: Duration) -> Result<(OffsetDateTime, OffsetDateTime), CertError> {
+pub(crate) fn validity(
+    issued: Duration,
+    not_after: Duration,
+) -> Result<(OffsetDateTime, OffsetDateTime), CertError> {
     let at = |unix: Duration| {
         i64::try_from(unix.as_secs())
             .ok()
@@ -321,7 +361,10 @@ pub(crate) fn key_pair(key: &PrivatePkcs8KeyDer<'_>, what: &str) -> Result<KeyPa
 }
 
 fn not_ed25519(what: &str) -> CertError {
-    CertError::malformed(what, "it is not an Ed25519 key. For another certificate authority, use `beam cert request`")
+    CertError::malformed(
+        what,
+        "it is not an Ed25519 key. For another certificate authority, use `beam cert request`",
+    )
 }
 
 pub(crate) fn cannot_make(e: rcgen::Error) -> CertError {

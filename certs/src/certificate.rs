@@ -54,7 +54,8 @@ impl Certificate {
     /// Parses a certificate. `what` is its name in errors.
     pub(crate) fn read(der: &CertificateDer<'_>, what: &str) -> Result<Certificate, CertError> {
         let malformed = |why: String| CertError::malformed(what, why);
-        let (rest, parsed) = X509Certificate::from_der(der).map_err(|e| malformed(e.to_string()))?;
+        let (rest, parsed) =
+            X509Certificate::from_der(der).map_err(|e| malformed(e.to_string()))?;
         if !rest.is_empty() {
             return Err(malformed(format!("{} trailing bytes", rest.len())));
         }
@@ -63,12 +64,13 @@ impl Certificate {
             GeneralName::URI(uri) => Some((*uri).to_owned()),
             _ => None,
         };
-        let uris: Vec<_> =
-            names.map(|san| san.value.general_names.iter().filter_map(uri).collect()).unwrap_or_default();
+        let uris: Vec<_> = names
+            .map(|san| san.value.general_names.iter().filter_map(uri).collect())
+            .unwrap_or_default();
         let issuer_name = parsed.issuer().iter_common_name().find_map(|name| name.as_str().ok());
         // Any authority can have such a name, but Beam's own issues no trust domains.
-        let is_of_beam =
-            issuer_name.is_some_and(|name| name.starts_with(AUTHORITY_NAME_PREFIX)) && trust_domain(&uris).is_none();
+        let is_of_beam = issuer_name.is_some_and(|name| name.starts_with(AUTHORITY_NAME_PREFIX))
+            && trust_domain(&uris).is_none();
         let unix = |seconds: i64| Duration::from_secs(seconds.max(0) as u64);
         let principal = match &uris[..] {
             [uri] => Some(uri.parse().map(|of_uri| principal_of(&parsed, of_uri))),
@@ -88,15 +90,19 @@ impl Certificate {
 
     /// The certificate that an endpoint shows to its peers.
     pub(crate) fn of_tls(tls: &Tls) -> Option<Certificate> {
-        let schemes = tls.client.crypto_provider().signature_verification_algorithms.supported_schemes();
+        let schemes =
+            tls.client.crypto_provider().signature_verification_algorithms.supported_schemes();
         let own = tls.client.client_auth_cert_resolver.resolve(&[], &schemes)?;
         Certificate::read(own.cert.first()?, "the certificate in use").ok()
     }
 
-    /// When its key was first certified, in Unix time. A renewal of the same key does not change that.
+    /// When its key was first certified, in Unix time. A renewal of the same key does not change
+    /// that.
     pub(crate) fn first_issued(&self) -> Duration {
         match self.issuer {
-            Issuer::Beam => serial::first_issued(&self.serial).unwrap_or(self.not_before + BACKDATED),
+            Issuer::Beam => {
+                serial::first_issued(&self.serial).unwrap_or(self.not_before + BACKDATED)
+            }
             Issuer::Outside => self.not_before,
         }
     }
@@ -113,7 +119,9 @@ impl Certificate {
     /// The identity and the databases of the holder.
     pub(crate) fn principal(&self, what: &str) -> Result<Principal, CertError> {
         match &self.principal {
-            Some(read) => read.clone().map_err(|source| CertError::Identity { what: what.into(), source }),
+            Some(read) => {
+                read.clone().map_err(|source| CertError::Identity { what: what.into(), source })
+            }
             None if self.uris.is_empty() => Err(CertError::NoIdentity { what: what.into() }),
             None => Err(CertError::ManyIdentities { what: what.into(), count: self.uris.len() }),
         }
@@ -130,9 +138,12 @@ fn trust_domain(uris: &[String]) -> Option<&str> {
     path.starts_with("beam/").then_some(domain)
 }
 
-/// Splits concatenated certificates into the first one and the others. Bytes that are no certificate stay in one piece.
+/// Splits concatenated certificates into the first one and the others. Bytes that are no
+/// certificate stay in one piece.
 pub(crate) fn split_chain(bytes: &[u8]) -> (CertificateDer<'_>, Vec<CertificateDer<'_>>) {
-    let length = |bytes: &[u8]| bytes.len() - X509Certificate::from_der(bytes).map_or(0, |(rest, _)| rest.len());
+    let length = |bytes: &[u8]| {
+        bytes.len() - X509Certificate::from_der(bytes).map_or(0, |(rest, _)| rest.len())
+    };
     let (first, mut rest) = bytes.split_at(length(bytes));
     let mut others = Vec::new();
     while !rest.is_empty() {

@@ -49,12 +49,22 @@ impl Credentials {
         }
         let Principal { identity, grant } = parsed.principal(&what)?;
         let revocations = Revocations::default();
-        Ok(Credentials { layout, identity, grant, roots, chain, parsed, key: Arc::new(key), revocations })
+        Ok(Credentials {
+            layout,
+            identity,
+            grant,
+            roots,
+            chain,
+            parsed,
+            key: Arc::new(key),
+            revocations,
+        })
     }
 
-    /// Reads `NAME.pem`, `NAME.key`, `ca.pem` and, if it exists, `revoked.txt` from a directory. Without `NAME.pem`, it reads
-    /// `tls.crt`, `tls.key` and `ca.crt` from the folder `NAME`, or from the directory itself if they are those of `NAME`.
-    /// [`Credentials::tls`] checks whether the certificate is currently valid.
+    /// Reads `NAME.pem`, `NAME.key`, `ca.pem` and, if it exists, `revoked.txt` from a directory.
+    /// Without `NAME.pem`, it reads `tls.crt`, `tls.key` and `ca.crt` from the folder `NAME`, or
+    /// from the directory itself if they are those of `NAME`. [`Credentials::tls`] checks whether
+    /// the certificate is currently valid.
     ///
     /// # Errors
     /// If a file is missing or invalid.
@@ -79,17 +89,22 @@ impl Credentials {
 
     /// Takes the renewal of its key if that is newer, unless only the present certificate is valid.
     pub(crate) fn renewed(self, env: &Env, renewals: &Renewals) -> Credentials {
-        let newer = renewals.find(&self.identity, &self.parsed.public_key).and_then(|certificate| {
-            let parsed = Certificate::read(certificate, "the renewal").ok()?;
-            let is_newer = self.parsed.issuer == Issuer::Beam && parsed.not_before > self.parsed.not_before;
-            let is_for_same_databases = parsed.principal("the renewal").ok()?.grant == self.grant;
-            let renewed = || Credentials { chain: vec![certificate.clone()], parsed, ..self.clone() };
-            (is_newer && is_for_same_databases).then(renewed)
-        });
+        let newer =
+            renewals.find(&self.identity, &self.parsed.public_key).and_then(|certificate| {
+                let parsed = Certificate::read(certificate, "the renewal").ok()?;
+                let is_newer = self.parsed.issuer == Issuer::Beam
+                    && parsed.not_before > self.parsed.not_before;
+                let is_for_same_databases =
+                    parsed.principal("the renewal").ok()?.grant == self.grant;
+                let renewed =
+                    || Credentials { chain: vec![certificate.clone()], parsed, ..self.clone() };
+                (is_newer && is_for_same_databases).then(renewed)
+            });
         newer.filter(|newer| newer.tls(env).is_ok() || self.tls(env).is_err()).unwrap_or(self)
     }
 
-    /// Writes `NAME.pem` and `NAME.key` to a directory, replacing existing ones, and `ca.pem` if it does not exist.
+    /// Writes `NAME.pem` and `NAME.key` to a directory, replacing existing ones, and `ca.pem` if it
+    /// does not exist.
     ///
     /// # Errors
     /// If a file cannot be written.
@@ -109,7 +124,8 @@ impl Credentials {
     /// Creates the TLS configuration of an endpoint.
     ///
     /// # Errors
-    /// If the certificate is expired, not valid yet, or not signed by a trusted root, so that peers would reject it.
+    /// If the certificate is expired, not valid yet, or not signed by a trusted root, so that peers
+    /// would reject it.
     pub fn tls(&self, env: &Env) -> Result<Tls, CertError> {
         let (crypto, clock) = (env.crypto(), env.time_provider());
         let verifier = self.verifier(env)?;
@@ -120,7 +136,10 @@ impl Credentials {
         let check = Arc::new(move |chain: &CertificateDer<'_>, dialled: bool| {
             let usage = if dialled { Usage::Node } else { Usage::Caller };
             let (certificate, intermediates) = split_chain(chain);
-            again.check(&certificate, &intermediates, env.unix_time(), usage).map(drop).map_err(|e| e.to_string())
+            again
+                .check(&certificate, &intermediates, env.unix_time(), usage)
+                .map(drop)
+                .map_err(|e| e.to_string())
         });
         let chain = || self.chain.clone();
         let key = || self.key.clone_key();
@@ -158,12 +177,17 @@ impl Credentials {
 
     /// Accepts the certificates of its peers.
     pub(crate) fn verifier(&self, env: &Env) -> Result<Verifier, CertError> {
-        let verifier = Verifier::new(&self.roots, self.identity.cluster().clone(), &self.revocations, &env.crypto())?;
+        let verifier = Verifier::new(
+            &self.roots,
+            self.identity.cluster().clone(),
+            &self.revocations,
+            &env.crypto(),
+        )?;
         Ok(verifier.for_peers_of(self.parsed.clone()))
     }
 
-    /// Adds revocations that a trusted authority has signed, and ignores others. Returns whether any was new. They apply to the
-    /// next TLS configuration.
+    /// Adds revocations that a trusted authority has signed, and ignores others. Returns whether
+    /// any was new. They apply to the next TLS configuration.
     ///
     /// # Errors
     /// If a root certificate is malformed.
@@ -202,19 +226,24 @@ impl Credentials {
         self.parsed.issuer
     }
 
-    /// When the last of the trusted root certificates expires, in Unix time. Only those of the same [`Issuer`] count.
+    /// When the last of the trusted root certificates expires, in Unix time. Only those of the same
+    /// [`Issuer`] count.
     pub fn authority_expiry(&self) -> Duration {
         self.last_root().map(|root| root.not_after).unwrap_or_default()
     }
 
-    /// The expiry of the authority that an operator must watch, in Unix time. Other authorities may have short lives and renew
-    /// themselves, so their root or intermediate counts only when its renewal is overdue.
+    /// The expiry of the authority that an operator must watch, in Unix time. Other authorities may
+    /// have short lives and renew themselves, so their root or intermediate counts only when its
+    /// renewal is overdue.
     pub fn watched_authority_expiry(&self, now: Duration) -> Option<Duration> {
         if self.issuer() == Issuer::Beam {
             return Some(self.authority_expiry());
         }
-        let intermediates = self.chain[1..].iter().filter_map(|der| Certificate::read(der, "an intermediate").ok());
-        let overdue = intermediates.chain(self.last_root()).filter(|authority| authority.validity().is_overdue(now));
+        let intermediates =
+            self.chain[1..].iter().filter_map(|der| Certificate::read(der, "an intermediate").ok());
+        let overdue = intermediates
+            .chain(self.last_root())
+            .filter(|authority| authority.validity().is_overdue(now));
         overdue.map(|authority| authority.not_after).min()
     }
 

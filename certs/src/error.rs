@@ -49,12 +49,13 @@ pub enum CertError {
     )]
     OutlivesAuthority { until: Duration, authority: Duration },
     #[error(
-        "{name} is the name of several nodes or clients, and their certificates would replace one another: rename the node"
+        "{name} is the name of several nodes or clients, and their certificates would replace one \
+         another: rename the node"
     )]
     SameName { name: Name },
     #[error(
-        "the identity of {name} with its databases has {bytes} bytes, and a certificate takes {}: name fewer databases, or use \
-         --all-databases",
+        "the identity of {name} with its databases has {bytes} bytes, and a certificate takes {}: \
+         name fewer databases, or use --all-databases",
         crate::authority::URI_BYTES_MAX
     )]
     TooManyDatabases { name: Name, bytes: usize },

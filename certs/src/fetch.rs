@@ -16,8 +16,9 @@ const FETCH_TIMEOUT: Duration = Duration::from_secs(5);
 const FETCHES_MIN: u32 = 20;
 
 impl CredentialFiles {
-    /// As [`CredentialFiles::keep_current`], for a client that also fetches what `beam cert renew --publish` has given to the
-    /// nodes. It uses a renewal only after it has stored it: otherwise all would look well until the next start, which would fail.
+    /// As [`CredentialFiles::keep_current`], for a client that also fetches what
+    /// `beam cert renew --publish` has given to the nodes. It uses a renewal only after it has
+    /// stored it: otherwise all would look well until the next start, which would fail.
     ///
     /// # Errors
     /// If the files are missing or invalid now.
@@ -59,7 +60,10 @@ impl Fetcher {
             let stored = self.env.blocking(move || store(&env, &files, certificate)).await;
             let failure = stored.err().unwrap_or_default();
             if !failure.is_empty() && failure != reported {
-                tracing::warn!("the renewed certificate of {} is not used: {failure}", self.files.name);
+                tracing::warn!(
+                    "the renewed certificate of {} is not used: {failure}",
+                    self.files.name
+                );
             }
             reported = failure;
         }
@@ -67,12 +71,17 @@ impl Fetcher {
 
     /// A certificate that is newer than the one in use.
     async fn fetch(&self, turn: usize) -> Option<Vec<u8>> {
-        let own = Certificate::of_tls(&self.peers.endpoint().tls()).filter(|own| own.issuer == Issuer::Beam)?;
+        let own = Certificate::of_tls(&self.peers.endpoint().tls())
+            .filter(|own| own.issuer == Issuer::Beam)?;
         let node = self.node(&own, turn).await?;
         let request = NodeOwnRenewal { public_key: own.public_key.clone() };
         let reply = node.ask(&request, self.env.now() + FETCH_TIMEOUT).await;
-        let found = reply.inspect_err(|error| tracing::debug!("no renewal was fetched: {error}")).ok()?.certificate?;
-        let is_newer = Certificate::read(&found[..].into(), "the renewal").ok()?.not_before > own.not_before;
+        let found = reply
+            .inspect_err(|error| tracing::debug!("no renewal was fetched: {error}"))
+            .ok()?
+            .certificate?;
+        let is_newer =
+            Certificate::read(&found[..].into(), "the renewal").ok()?.not_before > own.not_before;
         is_newer.then_some(found)
     }
 
@@ -97,7 +106,8 @@ fn in_turn<T>(all: Vec<T>, turn: usize) -> Option<T> {
 /// The error is a reason for people.
 fn store(env: &Env, files: &CredentialFiles, certificate: Vec<u8>) -> Result<(), String> {
     let mut renewals = Renewals::default();
-    let added = files.load(env).and_then(|credentials| renewals.add(env, &credentials, vec![certificate]));
+    let added =
+        files.load(env).and_then(|credentials| renewals.add(env, &credentials, vec![certificate]));
     if let Some(refusal) = added.map_err(|error| error.to_string())?.first() {
         return Err(refusal.to_string());
     }
@@ -105,5 +115,7 @@ fn store(env: &Env, files: &CredentialFiles, certificate: Vec<u8>) -> Result<(),
     if renewals == Renewals::default() {
         return Ok(());
     }
-    files.store(&renewals).map_err(|error| format!("{error}. Set --state or BEAM_STATE to a writable directory"))
+    files
+        .store(&renewals)
+        .map_err(|error| format!("{error}. Set --state or BEAM_STATE to a writable directory"))
 }

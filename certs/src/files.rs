@@ -19,7 +19,10 @@ pub(crate) enum Readers {
 }
 
 /// Reads all certificates of a file, at least one.
-pub(crate) fn read_certificates(path: &Path, make: &str) -> Result<Vec<CertificateDer<'static>>, CertError> {
+pub(crate) fn read_certificates(
+    path: &Path,
+    make: &str,
+) -> Result<Vec<CertificateDer<'static>>, CertError> {
     let certificates = read_all_certificates(path, make)?;
     match certificates.is_empty() {
         true => Err(CertError::malformed(path.display().to_string(), "it contains no CERTIFICATE")),
@@ -28,7 +31,10 @@ pub(crate) fn read_certificates(path: &Path, make: &str) -> Result<Vec<Certifica
 }
 
 /// As [`read_certificates`], for a file that may have none.
-pub(crate) fn read_all_certificates(path: &Path, make: &str) -> Result<Vec<CertificateDer<'static>>, CertError> {
+pub(crate) fn read_all_certificates(
+    path: &Path,
+    make: &str,
+) -> Result<Vec<CertificateDer<'static>>, CertError> {
     let text = read(path, make)?;
     let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
     certificates.map_err(|e| CertError::malformed(path.display().to_string(), format!("{e:?}")))
@@ -41,10 +47,12 @@ pub(crate) fn read_key(path: &Path, make: &str) -> Result<PrivateKeyDer<'static>
     if text.contains("BEGIN ENCRYPTED PRIVATE KEY") || text.contains("Proc-Type: 4,ENCRYPTED") {
         return Err(malformed("it is encrypted: remove its passphrase with `openssl pkey`".into()));
     }
-    PrivateKeyDer::from_pem_slice(text.as_bytes()).map_err(|e| malformed(format!("it contains no PRIVATE KEY ({e:?})")))
+    PrivateKeyDer::from_pem_slice(text.as_bytes())
+        .map_err(|e| malformed(format!("it contains no PRIVATE KEY ({e:?})")))
 }
 
-/// Reads the text of a PEM file. PEM is ASCII, so dropping all other bytes removes byte order marks, and decodes UTF-16.
+/// Reads the text of a PEM file. PEM is ASCII, so dropping all other bytes removes byte order
+/// marks, and decodes UTF-16.
 fn read(path: &Path, make: &str) -> Result<String, CertError> {
     let bytes = fs::read(path).map_err(|source| match source.kind() {
         io::ErrorKind::NotFound => CertError::Missing { path: path.into(), make: make.into() },
@@ -52,7 +60,8 @@ fn read(path: &Path, make: &str) -> Result<String, CertError> {
     })?;
     let is_der = matches!(bytes[..], [0x30, 0x81 | 0x82, ..]);
     if is_der {
-        let why = "it is in DER, not in PEM: convert it with `openssl x509 -inform der`, or `openssl pkey` for a key";
+        let why = "it is in DER, not in PEM: convert it with `openssl x509 -inform der`, or \
+                   `openssl pkey` for a key";
         return Err(CertError::malformed(path.display().to_string(), why));
     }
     Ok(bytes.into_iter().filter(|byte| byte.is_ascii() && *byte != 0).map(char::from).collect())

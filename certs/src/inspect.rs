@@ -19,11 +19,14 @@ use std::time::Duration;
 /// A certificate, and whether it is usable.
 #[derive(Debug)]
 pub struct CertificateReport {
-    /// The file of the certificate, relative to the directory. For a renewal in a state directory, this is the whole path.
+    /// The file of the certificate, relative to the directory. For a renewal in a state directory,
+    /// this is the whole path.
     pub file: String,
-    /// The SPIFFE URI of its identity; for Beam's certificate authority, that of the cluster. Without a URI, its subject.
+    /// The SPIFFE URI of its identity; for Beam's certificate authority, that of the cluster.
+    /// Without a URI, its subject.
     pub names: String,
-    /// The holder of the certificate, with its databases; none for an authority, or if the URI is invalid.
+    /// The holder of the certificate, with its databases; none for an authority, or if the URI is
+    /// invalid.
     pub principal: Option<Principal>,
     /// Whether it is the root or an intermediate certificate of a certificate authority.
     pub is_authority: bool,
@@ -52,7 +55,11 @@ impl CertificateReport {
         self.issuer == Issuer::Beam && serial::first_issued(&self.serial).is_some()
     }
 
-    fn new(file: &str, der: &CertificateDer<'_>, usable: Result<(), CertError>) -> Result<Self, CertError> {
+    fn new(
+        file: &str,
+        der: &CertificateDer<'_>,
+        usable: Result<(), CertError>,
+    ) -> Result<Self, CertError> {
         let read = Certificate::read(der, file)?;
         Ok(CertificateReport {
             file: file.to_owned(),
@@ -74,7 +81,8 @@ impl CertificateReport {
     }
 }
 
-/// Inspects all certificates of a directory: the roots first, then `*.pem` by name, then the files of Secrets.
+/// Inspects all certificates of a directory: the roots first, then `*.pem` by name, then the files
+/// of Secrets.
 ///
 /// # Errors
 /// If the directory cannot be read, or a file is not a certificate.
@@ -82,18 +90,25 @@ pub fn inspect(env: &Env, dir: &Path) -> Result<Vec<CertificateReport>, CertErro
     inspect_renewed(env, dir, None)
 }
 
-/// As [`inspect`]. A certificate whose owner uses a renewal from the directory `state` is replaced by that.
+/// As [`inspect`]. A certificate whose owner uses a renewal from the directory `state` is replaced
+/// by that.
 ///
 /// # Errors
 /// As [`inspect`].
-pub fn inspect_renewed(env: &Env, dir: &Path, state: Option<&Path>) -> Result<Vec<CertificateReport>, CertError> {
-    let mut layouts: Vec<Layout> = pem_names(dir)?.iter().map(|name| Layout::of_beam(name)).collect();
+pub fn inspect_renewed(
+    env: &Env,
+    dir: &Path,
+    state: Option<&Path>,
+) -> Result<Vec<CertificateReport>, CertError> {
+    let mut layouts: Vec<Layout> =
+        pem_names(dir)?.iter().map(|name| Layout::of_beam(name)).collect();
     let secrets = layout::secrets(dir);
     layouts.extend(secrets.iter().map(|folder| Layout::of_secret(folder)));
 
     // A directory may have nothing but roots.
     let of_nobody = Layout::of_beam("");
-    let root_files = BTreeSet::from_iter(layouts.iter().chain([&of_nobody]).map(|layout| layout.root_file(dir)));
+    let root_files =
+        BTreeSet::from_iter(layouts.iter().chain([&of_nobody]).map(|layout| layout.root_file(dir)));
     let mut found = Vec::new();
     for file in root_files.iter().filter(|file| layout::has_content(&dir.join(file))) {
         for root in files::read_certificates(&dir.join(file), "`beam cert ca`")? {
@@ -117,7 +132,8 @@ fn pem_names(dir: &Path) -> Result<Vec<String>, CertError> {
     let mut names = Vec::new();
     for entry in std::fs::read_dir(dir).map_err(unreadable)? {
         let file = entry.map_err(unreadable)?.file_name();
-        let name = file.to_str().filter(|file| *file != CA_PEM).and_then(|file| file.strip_suffix(".pem"));
+        let name =
+            file.to_str().filter(|file| *file != CA_PEM).and_then(|file| file.strip_suffix(".pem"));
         names.extend(name.map(str::to_owned));
     }
     names.sort();
@@ -154,7 +170,10 @@ fn authority(env: &Env, root: &Certificate, file: &str) -> Result<(), CertError>
         Issuer::Outside => root.subject.clone(),
     };
     match env.unix_time() > root.not_after {
-        true => Err(CertError::Expired { who: format!("the certificate authority of {name}"), since: root.not_after }),
+        true => Err(CertError::Expired {
+            who: format!("the certificate authority of {name}"),
+            since: root.not_after,
+        }),
         false => Ok(()),
     }
 }
@@ -169,7 +188,8 @@ fn leaf(
     let of_file = |usable| CertificateReport::new(&layout.certificate, &chain[0], usable);
     let copied = match Credentials::read(dir, layout, "`beam cert`") {
         Ok(credentials) => credentials,
-        // Without the key, only the certificate is checked: some directories collect certificates of other machines.
+        // Without the key, only the certificate is checked: some directories collect certificates
+        // of other machines.
         Err(CertError::Missing { path, .. }) if path == dir.join(&layout.key) => {
             return of_file(check_without_key(env, dir, layout, chain));
         }
@@ -177,20 +197,31 @@ fn leaf(
     };
 
     if let Some(state) = state {
-        let name = layout.certificate.strip_suffix(".pem").unwrap_or(copied.identity().name().as_str());
+        let name =
+            layout.certificate.strip_suffix(".pem").unwrap_or(copied.identity().name().as_str());
         let stored = renewals_file(state, name);
         let used = copied.clone().renewed(env, &Renewals::load(&stored)?);
         if used.certificate() != copied.certificate() {
-            return CertificateReport::new(&stored.display().to_string(), used.certificate(), used.tls(env).map(drop));
+            return CertificateReport::new(
+                &stored.display().to_string(),
+                used.certificate(),
+                used.tls(env).map(drop),
+            );
         }
     }
     of_file(copied.tls(env).map(drop))
 }
 
-fn check_without_key(env: &Env, dir: &Path, layout: &Layout, chain: &[CertificateDer<'_>]) -> Result<(), CertError> {
+fn check_without_key(
+    env: &Env,
+    dir: &Path,
+    layout: &Layout,
+    chain: &[CertificateDer<'_>],
+) -> Result<(), CertError> {
     let file = &layout.certificate;
     let cluster = Certificate::read(&chain[0], file)?.identity(file)?.cluster().clone();
-    let verifier = Verifier::new(&layout.roots(dir)?, cluster, &Revocations::load(dir)?, &env.crypto())?;
+    let verifier =
+        Verifier::new(&layout.roots(dir)?, cluster, &Revocations::load(dir)?, &env.crypto())?;
     verifier.check_own(&chain[0], &chain[1..], env.unix_time()).map(drop)
 }
 

@@ -32,14 +32,16 @@ pub(crate) struct PublicKey {
 impl Key {
     /// Parses a key. `what` is its name in errors.
     pub(crate) fn read(der: &PrivateKeyDer<'_>, what: &str) -> Result<Key, CertError> {
-        let why = "it is damaged, or not of a supported kind: Ed25519, P-256, P-384, or RSA with 2048 to 4096 bits";
+        let why = "it is damaged, or not of a supported kind: Ed25519, P-256, P-384, or RSA with \
+                   2048 to 4096 bits";
         Key::parse(der).ok_or_else(|| CertError::malformed(what, why))
     }
 
     fn parse(der: &PrivateKeyDer<'_>) -> Option<Key> {
         let key = any_supported_type(der).ok()?;
-        let (signer, algorithm) =
-            ALGORITHMS.iter().find_map(|(scheme, algorithm)| Some((key.choose_scheme(&[*scheme])?, *algorithm)))?;
+        let (signer, algorithm) = ALGORITHMS
+            .iter()
+            .find_map(|(scheme, algorithm)| Some((key.choose_scheme(&[*scheme])?, *algorithm)))?;
         let encoded = key.public_key()?;
         let (_, public) = SubjectPublicKeyInfo::from_der(&encoded).ok()?;
         let bytes = public.subject_public_key.data.to_vec();

@@ -1,6 +1,7 @@
 //! Finds the files of a node or client in a directory.
 //!
-//! They have Beam's names, or those of a Kubernetes Secret that cert-manager has filled. The first layout that exists is used:
+//! They have Beam's names, or those of a Kubernetes Secret that cert-manager has filled. The first
+//! layout that exists is used:
 //!
 //! ```text
 //! NAME.pem        NAME.key        ca.pem (or ca.crt)
@@ -31,7 +32,8 @@ impl Layout {
     pub(crate) fn find(dir: &Path, name: &str) -> Result<Layout, CertError> {
         let own = Layout::of_beam(name);
         // A file that cannot be accessed counts as present, so that reading it reports the reason.
-        let is_present = |layout: &Layout| dir.join(&layout.certificate).try_exists().unwrap_or(true);
+        let is_present =
+            |layout: &Layout| dir.join(&layout.certificate).try_exists().unwrap_or(true);
         if is_present(&own) {
             return Ok(own);
         }
@@ -46,16 +48,25 @@ impl Layout {
 
         let path = dir.join(TLS_CRT);
         let what = path.display().to_string();
-        let identity = Certificate::read(&files::read_certificates(&path, &make(name))?[0], &what)?.identity(&what)?;
+        let identity = Certificate::read(&files::read_certificates(&path, &make(name))?[0], &what)?
+            .identity(&what)?;
         if identity.name().as_str() != name {
-            let make = format!("{}. {what} is the certificate of {}, not of {name}", make(name), identity.name());
+            let make = format!(
+                "{}. {what} is the certificate of {}, not of {name}",
+                make(name),
+                identity.name()
+            );
             return Err(CertError::Missing { path: dir.join(own.certificate), make });
         }
         Ok(direct)
     }
 
     pub(crate) fn of_beam(name: &str) -> Layout {
-        Layout { certificate: format!("{name}.pem"), key: format!("{name}.key"), bundled_roots: None }
+        Layout {
+            certificate: format!("{name}.pem"),
+            key: format!("{name}.key"),
+            bundled_roots: None,
+        }
     }
 
     /// `folder` is empty, or ends with a slash.
@@ -67,8 +78,9 @@ impl Layout {
         }
     }
 
-    /// The file with its trusted roots. The operator names them in `ca.pem`, and then that of a Secret does not count: it may have a
-    /// root that serves others, too. So an empty `ca.pem` trusts nobody.
+    /// The file with its trusted roots. The operator names them in `ca.pem`, and then that of a
+    /// Secret does not count: it may have a root that serves others, too. So an empty `ca.pem`
+    /// trusts nobody.
     pub(crate) fn root_file(&self, dir: &Path) -> &str {
         if dir.join(CA_PEM).try_exists().unwrap_or(true) {
             return CA_PEM;
@@ -81,7 +93,8 @@ impl Layout {
     /// Reads its trusted roots.
     pub(crate) fn roots(&self, dir: &Path) -> Result<Vec<CertificateDer<'static>>, CertError> {
         let file = self.root_file(dir);
-        let make = if file == CA_PEM { "`beam cert ca`" } else { "the root certificate of the issuer" };
+        let make =
+            if file == CA_PEM { "`beam cert ca`" } else { "the root certificate of the issuer" };
         files::read_certificates(&dir.join(file), make)
     }
 }

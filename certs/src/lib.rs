@@ -1,9 +1,10 @@
 //! Certificates and mutual TLS for Beam clusters.
 //!
-//! Each cluster has a certificate authority ([`Authority`]), which issues [`Credentials`] to nodes and clients: an Ed25519 key,
-//! and a certificate with one SPIFFE URI as identity ([`beam_wire::Identity`]). That of a client may also name its
-//! databases ([`beam_wire::database::Principal`]). [`Credentials::tls`] creates the TLS configuration of an endpoint. A directory
-//! has these files:
+//! Each cluster has a certificate authority ([`Authority`]), which issues [`Credentials`] to nodes
+//! and clients: an Ed25519 key, and a certificate with one SPIFFE URI as identity
+//! ([`beam_wire::Identity`]). That of a client may also name its databases
+//! ([`beam_wire::database::Principal`]). [`Credentials::tls`] creates the TLS configuration of an
+//! endpoint. A directory has these files:
 //!
 //! ```text
 //! ca.pem        the trusted root certificates; more than one during a rotation
@@ -13,17 +14,22 @@
 //! revoked.txt   revoked certificates, if there are any
 //! ```
 //!
-//! Certificates of another authority work as well, with other kinds of keys, with intermediates, and under the file names of
-//! cert-manager. [`Request`] asks for one. Beam's own are renewed through the cluster: see [`Renewals`] and [`CredentialFiles`].
+//! Certificates of another authority work as well, with other kinds of keys, with intermediates,
+//! and under the file names of cert-manager. [`Request`] asks for one. Beam's own are renewed
+//! through the cluster: see [`Renewals`] and [`CredentialFiles`].
 //!
 //! Guarantees:
-//! - TLS 1.3 only. Both sides present a certificate, which is verified for every connection: there is no session resumption.
-//! - The certificate of a peer is currently valid, signed by a trusted root for this usage, and has exactly one identity, of the
-//!   same cluster. The side that connects also checks that it is the expected node. Host names and addresses are not checked.
+//! - TLS 1.3 only. Both sides present a certificate, which is verified for every connection: there
+//!   is no session resumption.
+//! - The certificate of a peer is currently valid, signed by a trusted root for this usage, and has
+//!   exactly one identity, of the same cluster. The side that connects also checks that it is the
+//!   expected node. Host names and addresses are not checked.
 //! - If both certificates are of another authority, they have the same trust domain.
-//! - It was not revoked. That, and the roots, are checked again for open connections when they change.
+//! - It was not revoked. That, and the roots, are checked again for open connections when they
+//!   change.
 //! - Private keys are only readable by their owner.
-//! - Random numbers and time come from a [`beam_wire::env::Env`], so that certificates in a simulation are reproducible.
+//! - Random numbers and time come from a [`beam_wire::env::Env`], so that certificates in a
+//!   simulation are reproducible.
 //!
 //! ```
 //! # use beam_wire::{ClientRole, Identity, Name};

@@ -8,15 +8,16 @@ use beam_wire::quic::{Endpoint, Tls};
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// How often the files are checked. Certificates last much longer than this, and reading three small files is cheap.
+/// How often the files are checked. Certificates last much longer than this, and reading three
+/// small files is cheap.
 pub const RELOAD_INTERVAL: Duration = Duration::from_secs(30);
 
 /// How often the files are checked when the certificate in use has expired, or is about to.
 pub(crate) const URGENT_INTERVAL: Duration = Duration::from_secs(1);
 
 impl CredentialFiles {
-    /// Returns a future that gives an endpoint each new certificate, root and revocation, without end. It logs files that cannot
-    /// be used, and once a day that a renewal is overdue.
+    /// Returns a future that gives an endpoint each new certificate, root and revocation, without
+    /// end. It logs files that cannot be used, and once a day that a renewal is overdue.
     ///
     /// # Errors
     /// If the files are missing or invalid now.
@@ -30,10 +31,15 @@ impl CredentialFiles {
         let env = env.clone();
         Ok(async move {
             let install = |found: Result<Credentials, CertError>| {
-                let found = found.and_then(|credentials| credentials.tls(&env)).map_err(|error| error.to_string());
-                match found.and_then(|tls| endpoint.set_tls(tls).map_err(|error| error.to_string())) {
+                let found = found
+                    .and_then(|credentials| credentials.tls(&env))
+                    .map_err(|error| error.to_string());
+                match found.and_then(|tls| endpoint.set_tls(tls).map_err(|error| error.to_string()))
+                {
                     Ok(()) => tracing::info!("{what} and the roots are reloaded"),
-                    Err(why) => tracing::warn!("{what} is not reloaded, and the old one stays in use: {why}"),
+                    Err(why) => tracing::warn!(
+                        "{what} is not reloaded, and the old one stays in use: {why}"
+                    ),
                 }
             };
             // The certificate may have been renewed since the endpoint was opened.
@@ -47,15 +53,17 @@ impl CredentialFiles {
         })
     }
 
-    /// Watches the files, without end. Calls `found` whenever the certificate, key, root certificates or revocations change. Errors
-    /// are also passed to `found`, each once, for logging; keep the old credentials then.
+    /// Watches the files, without end. Calls `found` whenever the certificate, key, root
+    /// certificates or revocations change. Errors are also passed to `found`, each once, for
+    /// logging; keep the old credentials then.
     pub async fn watch(
         self,
         env: Env,
         current: Credentials,
         mut found: impl FnMut(Result<Credentials, CertError>) + Send,
     ) {
-        let content = |of: &Credentials| (of.chain().to_vec(), of.roots().to_vec(), of.revocations().clone());
+        let content =
+            |of: &Credentials| (of.chain().to_vec(), of.roots().to_vec(), of.revocations().clone());
         let (mut used, mut reported) = (content(&current), String::new());
         let mut expiry = current.not_after();
         let mut stored = self.stored.version();
@@ -68,7 +76,8 @@ impl CredentialFiles {
             let (files, reader) = (self.clone(), env.clone());
             match env.blocking(move || files.load(&reader)).await {
                 Ok(read) if content(&read) == used => reported.clear(),
-                // Invalid files are reported once, and read again later: others may still be on their way.
+                // Invalid files are reported once, and read again later: others may still be on
+                // their way.
                 Ok(read) => match read.tls(&env) {
                     Ok(_) => {
                         used = content(&read);
@@ -106,14 +115,18 @@ async fn warn_of_expiry(env: &Env, endpoint: &Endpoint, what: &str) {
         let now = env.unix_time();
         let days = validity.days_left(now);
         if validity.is_overdue(now) && reported.replace(days) != Some(days) {
-            tracing::warn!("{what} is valid only until {}: {}", utc(own.not_after), own.issuer.how_to_renew());
+            tracing::warn!(
+                "{what} is valid only until {}: {}",
+                utc(own.not_after),
+                own.issuer.how_to_renew()
+            );
         }
     }
 }
 
-/// Watches the credentials `name` in the directory `dir`, without end. Calls `found` with a new TLS configuration whenever the
-/// certificate, key, root certificates or revocations change. Errors are also passed to `found`, each once, for logging; keep the
-/// old configuration then.
+/// Watches the credentials `name` in the directory `dir`, without end. Calls `found` with a new TLS
+/// configuration whenever the certificate, key, root certificates or revocations change. Errors are
+/// also passed to `found`, each once, for logging; keep the old configuration then.
 pub async fn watch(
     env: Env,
     dir: PathBuf,
@@ -139,7 +152,11 @@ pub async fn watch_credentials(
     CredentialFiles::new(dir, &name, None).watch(env, current, found).await
 }
 
-fn report(e: CertError, reported: &mut String, found: &mut impl FnMut(Result<Credentials, CertError>)) {
+fn report(
+    e: CertError,
+    reported: &mut String,
+    found: &mut impl FnMut(Result<Credentials, CertError>),
+) {
     let message = e.to_string();
     if message != *reported {
         *reported = message;

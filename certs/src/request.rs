@@ -28,15 +28,22 @@ pub struct Request {
 }
 
 impl Request {
-    /// Creates a request for the key `NAME.key` of a directory. If there is no such file, creates a P-256 key, which more
-    /// authorities accept than Ed25519.
+    /// Creates a request for the key `NAME.key` of a directory. If there is no such file, creates a
+    /// P-256 key, which more authorities accept than Ed25519.
     ///
     /// # Errors
-    /// If the key is invalid or cannot be written, or if the names of the databases do not fit into a certificate.
-    pub fn create(dir: &Path, principal: &Principal, domain: Option<&TrustDomain>) -> Result<Request, CertError> {
+    /// If the key is invalid or cannot be written, or if the names of the databases do not fit into
+    /// a certificate.
+    pub fn create(
+        dir: &Path,
+        principal: &Principal,
+        domain: Option<&TrustDomain>,
+    ) -> Result<Request, CertError> {
         let identity = &principal.identity;
         let name = match domain {
-            Some(TrustDomain(domain)) => principal.to_string().replacen("://", &format!("://{domain}/beam/"), 1),
+            Some(TrustDomain(domain)) => {
+                principal.to_string().replacen("://", &format!("://{domain}/beam/"), 1)
+            }
             None => principal.to_string(),
         };
         let mut params = params_with_uri(identity, &name)?;
@@ -52,13 +59,20 @@ impl Request {
         let key = Key::read(&key, &key_file.display().to_string())?;
 
         let request = params.serialize_request(&key).map_err(cannot_make)?;
-        Ok(Request { uri: name, key_file, is_key_new, pem: files::encode("CERTIFICATE REQUEST", request.der()) })
+        Ok(Request {
+            uri: name,
+            key_file,
+            is_key_new,
+            pem: files::encode("CERTIFICATE REQUEST", request.der()),
+        })
     }
 }
 
-/// ring makes such keys only from the random numbers of the operating system. No simulation needs one.
+/// ring makes such keys only from the random numbers of the operating system. No simulation needs
+/// one.
 fn create_key(path: &Path) -> Result<PrivateKeyDer<'static>, CertError> {
-    let key = PrivateKeyDer::from(KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(cannot_make)?);
+    let key =
+        PrivateKeyDer::from(KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(cannot_make)?);
     files::write(path, &files::key_pem(&key), Readers::Owner)?;
     Ok(key)
 }
@@ -68,9 +82,11 @@ impl FromStr for TrustDomain {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || ".-_".contains(c);
+        let is_allowed =
+            |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || ".-_".contains(c);
         if !(1..=255).contains(&text.len()) || !text.chars().all(is_allowed) {
-            return Err("a trust domain has 1 to 255 characters of a-z, 0-9, '.', '-' and '_', such as example.org");
+            return Err("a trust domain has 1 to 255 characters of a-z, 0-9, '.', '-' and '_', \
+                        such as example.org");
         }
         Ok(TrustDomain(text.to_owned()))
     }

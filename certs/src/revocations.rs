@@ -1,16 +1,18 @@
 //! Revoked certificates.
 //!
-//! The certificate authority signs each revocation by itself, so a list of them needs no protection: any node may pass it on, a
-//! lost entry does no harm to the others, and lists of several machines are merged by joining them. `revoked.txt` has one a line:
+//! The certificate authority signs each revocation by itself, so a list of them needs no
+//! protection: any node may pass it on, a lost entry does no harm to the others, and lists of
+//! several machines are merged by joining them. `revoked.txt` has one a line:
 //!
 //! ```text
 //! name=alice 1767225600 <signature>
 //! serial=4f0e3b… 1767225600 <signature>
 //! ```
 //!
-//! A name revokes all certificates for that name that were issued until then (in Unix seconds), also those of which no copy is
-//! left. Later ones are valid, so a node or client whose key was stolen keeps its name. A serial number revokes one certificate.
-//! Both also revoke all other certificates for the same keys: see `serial.rs`.
+//! A name revokes all certificates for that name that were issued until then (in Unix seconds),
+//! also those of which no copy is left. Later ones are valid, so a node or client whose key was
+//! stolen keeps its name. A serial number revokes one certificate. Both also revoke all other
+//! certificates for the same keys: see `serial.rs`.
 
 use crate::authority::key_pair;
 use crate::certificate::{Certificate, Issuer};
@@ -77,7 +79,9 @@ impl Revocations {
     pub fn load(dir: &Path) -> Result<Revocations, CertError> {
         let path = dir.join(REVOKED_TXT);
         match std::fs::read_to_string(&path) {
-            Ok(text) => text.parse().map_err(|why| CertError::malformed(path.display().to_string(), why)),
+            Ok(text) => {
+                text.parse().map_err(|why| CertError::malformed(path.display().to_string(), why))
+            }
             Err(e) if e.kind() == std::io::ErrorKind::NotFound => Ok(Revocations::default()),
             Err(source) => Err(CertError::Unreadable { path, source }),
         }
@@ -108,14 +112,17 @@ impl Revocations {
         self.all.is_empty()
     }
 
-    /// Returns the revocations that a trusted authority of the cluster has signed. Of several for one name, only the newest one matters.
+    /// Returns the revocations that a trusted authority of the cluster has signed. Of several for
+    /// one name, only the newest one matters.
     pub fn signed_by(
         &self,
         roots: &[CertificateDer<'_>],
         cluster: &Name,
         crypto: &CryptoProvider,
     ) -> Result<Revocations, CertError> {
-        let roots = roots.iter().map(|root| Ok(Certificate::read(root, "a root certificate in ca.pem")?.public_key));
+        let roots = roots
+            .iter()
+            .map(|root| Ok(Certificate::read(root, "a root certificate in ca.pem")?.public_key));
         let keys = roots.collect::<Result<Vec<_>, CertError>>()?;
         let algorithms = &crypto.signature_verification_algorithms;
         let mut signed: Vec<&Revocation> =
@@ -126,13 +133,18 @@ impl Revocations {
         Ok(Revocations { all: signed.into_iter().cloned().collect() })
     }
 
-    /// When a certificate was revoked, in Unix seconds; none if it was not. The signatures must have been checked.
+    /// When a certificate was revoked, in Unix seconds; none if it was not. The signatures must
+    /// have been checked.
     pub(crate) fn find(&self, certificate: &Certificate, identity: &Identity) -> Option<u64> {
         let applies = |one: &&Revocation| match &one.what {
-            Revoked::Name(name) => name == identity.name() && certificate.first_issued().as_secs() <= one.at,
+            Revoked::Name(name) => {
+                name == identity.name() && certificate.first_issued().as_secs() <= one.at
+            }
             Revoked::Serial(revoked) => match certificate.issuer {
                 Issuer::Beam => serial::are_of_one_key(revoked, &certificate.serial),
-                Issuer::Outside => revoked.trim_start_matches('0') == certificate.serial.trim_start_matches('0'),
+                Issuer::Outside => {
+                    revoked.trim_start_matches('0') == certificate.serial.trim_start_matches('0')
+                }
             },
         };
         self.all.iter().find(applies).map(|one| one.at)
@@ -140,7 +152,8 @@ impl Revocations {
 
     /// The newest revocation of a name, in Unix seconds.
     pub(crate) fn of_name(&self, name: &Name) -> Option<u64> {
-        let of_name = |one: &&Revocation| matches!(&one.what, Revoked::Name(revoked) if revoked == name);
+        let of_name =
+            |one: &&Revocation| matches!(&one.what, Revoked::Name(revoked) if revoked == name);
         self.all.iter().filter(of_name).map(|one| one.at).max()
     }
 }
@@ -155,16 +168,25 @@ impl IntoIterator for Revocations {
 }
 
 impl Revocation {
-    fn is_signed(&self, keys: &[Vec<u8>], cluster: &Name, algorithms: &WebPkiSupportedAlgorithms) -> bool {
+    fn is_signed(
+        &self,
+        keys: &[Vec<u8>],
+        cluster: &Name,
+        algorithms: &WebPkiSupportedAlgorithms,
+    ) -> bool {
         let message = message(cluster, &self.what, self.at);
         let verifies = |key: &Vec<u8>| {
-            algorithms.all.iter().any(|algorithm| algorithm.verify_signature(key, &message, &self.signature).is_ok())
+            algorithms
+                .all
+                .iter()
+                .any(|algorithm| algorithm.verify_signature(key, &message, &self.signature).is_ok())
         };
         keys.iter().any(verifies)
     }
 }
 
-/// What is signed. No certificate starts with these bytes, so neither signature can stand for the other.
+/// What is signed. No certificate starts with these bytes, so neither signature can stand for the
+/// other.
 fn message(cluster: &Name, what: &Revoked, at: u64) -> Vec<u8> {
     format!("beam revocation\n{cluster}\n{what} {at}\n").into_bytes()
 }
@@ -192,16 +214,22 @@ impl FromStr for Revocations {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let lines = text.lines().enumerate().filter(|(_, line)| !line.trim().is_empty() && !line.starts_with('#'));
+        let lines = text
+            .lines()
+            .enumerate()
+            .filter(|(_, line)| !line.trim().is_empty() && !line.starts_with('#'));
         let read = |(i, line): (usize, &str)| {
-            revocation(line).ok_or_else(|| format!("line {} is not a revocation: copy the file again", i + 1))
+            revocation(line)
+                .ok_or_else(|| format!("line {} is not a revocation: copy the file again", i + 1))
         };
         Ok(Revocations { all: lines.map(read).collect::<Result<_, _>>()? })
     }
 }
 
 fn revocation(line: &str) -> Option<Revocation> {
-    let [what, at, signature] = line.split_whitespace().collect::<Vec<_>>()[..] else { return None };
+    let [what, at, signature] = line.split_whitespace().collect::<Vec<_>>()[..] else {
+        return None;
+    };
     let what = match what.split_once('=')? {
         ("name", name) => Revoked::Name(Name::new(name).ok()?),
         ("serial", serial) => Revoked::Serial(serial_number(serial)?),
@@ -210,10 +238,12 @@ fn revocation(line: &str) -> Option<Revocation> {
     Some(Revocation { what, at: at.parse().ok()?, signature: unhex(signature)? })
 }
 
-/// A serial number as people write it: in either case, with or without colons. None if it is not one.
+/// A serial number as people write it: in either case, with or without colons. None if it is not
+/// one.
 pub fn serial_number(text: &str) -> Option<String> {
     let digits: String = text.chars().filter(|c| *c != ':').collect::<String>().to_lowercase();
-    let is_serial = !digits.is_empty() && digits.len() <= 40 && digits.chars().all(|c| c.is_ascii_hexdigit());
+    let is_serial =
+        !digits.is_empty() && digits.len() <= 40 && digits.chars().all(|c| c.is_ascii_hexdigit());
     is_serial.then_some(digits)
 }
 

@@ -5,8 +5,9 @@
 //! a renewal     20 bytes:  key mark (10, copied) | when the key was first certified (5, Unix seconds) | random (5)
 //! ```
 //!
-//! All certificates of one key share the mark and the time. So a revocation, whether by serial number or by name, also applies to
-//! the renewals of that key, even to those that a machine has signed without knowing of the revocation.
+//! All certificates of one key share the mark and the time. So a revocation, whether by serial
+//! number or by name, also applies to the renewals of that key, even to those that a machine has
+//! signed without knowing of the revocation.
 
 use crate::certificate::Certificate;
 use crate::revocations::unhex;
@@ -31,7 +32,8 @@ pub(crate) fn of_new_key(env: &Env) -> SerialNumber {
 pub(crate) fn of_renewal(env: &Env, old: &Certificate) -> Option<SerialNumber> {
     let time = old.first_issued().as_secs().to_be_bytes();
     let random: [u8; RENEWAL_BYTES - MARK_BYTES - TIME_BYTES] = env.random();
-    let bytes = [&unhex(mark(&old.serial)?)?[..], &time[time.len() - TIME_BYTES..], &random[..]].concat();
+    let bytes =
+        [&unhex(mark(&old.serial)?)?[..], &time[time.len() - TIME_BYTES..], &random[..]].concat();
     Some(SerialNumber::from_slice(&bytes))
 }
 

@@ -1,12 +1,13 @@
-//! Where a process gets its credentials: from the operator's files, and from the renewals that it has stored.
+//! Where a process gets its credentials: from the operator's files, and from the renewals that it
+//! has stored.
 
 use crate::{CertError, Credentials, Renewals};
 use beam_wire::env::{Env, Watched};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// The files of a node or client. The certificate directory may be read-only, so renewals that come from the cluster are stored in
-/// a state directory, as `NAME.renewed`.
+/// The files of a node or client. The certificate directory may be read-only, so renewals that come
+/// from the cluster are stored in a state directory, as `NAME.renewed`.
 #[derive(Clone)]
 pub struct CredentialFiles {
     pub(crate) certs: PathBuf,
@@ -17,7 +18,8 @@ pub struct CredentialFiles {
 }
 
 impl CredentialFiles {
-    /// The files of `name`. Without a state directory, renewals are stored in the certificate directory.
+    /// The files of `name`. Without a state directory, renewals are stored in the certificate
+    /// directory.
     pub fn new(certs: PathBuf, name: &str, state: Option<PathBuf>) -> CredentialFiles {
         let state = state.unwrap_or_else(|| certs.clone());
         CredentialFiles { certs, name: name.to_owned(), state, stored: Arc::default() }
@@ -26,7 +28,8 @@ impl CredentialFiles {
     /// As [`Credentials::load`], with the stored renewal if that is newer.
     ///
     /// # Errors
-    /// If a file is missing or invalid. Damaged renewals are an error only if they are needed, because the cluster sends them again.
+    /// If a file is missing or invalid. Damaged renewals are an error only if they are needed,
+    /// because the cluster sends them again.
     pub fn load(&self, env: &Env) -> Result<Credentials, CertError> {
         let copied = Credentials::load(&self.certs, &self.name)?;
         match self.renewals() {

@@ -49,7 +49,10 @@ impl TimeProvider for Ahead {
 }
 
 /// Performs a handshake, and returns the result of each side.
-fn shake(client: Arc<ClientConfig>, server: Arc<ServerConfig>) -> (Result<(), String>, Result<(), String>) {
+fn shake(
+    client: Arc<ClientConfig>,
+    server: Arc<ServerConfig>,
+) -> (Result<(), String>, Result<(), String>) {
     let mut client = ClientConnection::new(client, ServerName::try_from("beam").unwrap()).unwrap();
     let mut server = ServerConnection::new(server).unwrap();
     let (mut from_client, mut from_server) = (Ok(()), Ok(()));
@@ -72,7 +75,10 @@ fn shake(client: Arc<ClientConfig>, server: Arc<ServerConfig>) -> (Result<(), St
         }
     }
     if from_client.is_ok() && from_server.is_ok() {
-        assert!(!client.is_handshaking() && !server.is_handshaking(), "the handshake did not complete");
+        assert!(
+            !client.is_handshaking() && !server.is_handshaking(),
+            "the handshake did not complete"
+        );
         assert_eq!(client.alpn_protocol(), Some(ALPN));
         assert_eq!(client.protocol_version(), Some(rustls::ProtocolVersion::TLSv1_3));
         assert_eq!(client.handshake_kind(), Some(rustls::HandshakeKind::Full));
@@ -126,7 +132,11 @@ fn both_sides_reject_certificates_of_another_authority() {
 #[test]
 fn a_client_without_certificate_is_rejected() {
     let env = env();
-    let ours = authority(&env, "beam").issue(&env, &node("beam", "a"), days(30)).unwrap().tls(&env).unwrap();
+    let ours = authority(&env, "beam")
+        .issue(&env, &node("beam", "a"), days(30))
+        .unwrap()
+        .tls(&env)
+        .unwrap();
     let mut nobody = ClientConfig::builder_with_provider(env.crypto())
         .with_protocol_versions(&[&rustls::version::TLS13])
         .unwrap()
@@ -147,7 +157,8 @@ fn both_sides_reject_expired_certificates() {
     let tls = credentials.tls(&env).unwrap();
     let at = |ahead: Duration| {
         let clock: Arc<dyn TimeProvider> = Arc::new(Ahead(ahead));
-        let (mut client, mut server) = ((*tls.client).clone(), (**tls.server.as_ref().unwrap()).clone());
+        let (mut client, mut server) =
+            ((*tls.client).clone(), (**tls.server.as_ref().unwrap()).clone());
         client.time_provider = clock.clone();
         server.time_provider = clock;
         (Arc::new(client), Arc::new(server))
@@ -186,10 +197,14 @@ fn invalid_credentials_are_rejected_locally() {
         )
     );
 
-    let verifier = verify::Verifier::new(soon.roots(), name("beam"), &Revocations::default(), &env.crypto()).unwrap();
+    let verifier =
+        verify::Verifier::new(soon.roots(), name("beam"), &Revocations::default(), &env.crypto())
+            .unwrap();
     let early = soon.not_before() - Duration::from_secs(1);
     let error = verifier.check(soon.certificate(), &[], early, verify::Usage::Node).unwrap_err();
-    assert!(matches!(error, CertError::NotYetValid { from, now, .. } if from == soon.not_before() && now == early));
+    assert!(
+        matches!(error, CertError::NotYetValid { from, now, .. } if from == soon.not_before() && now == early)
+    );
     assert!(error.to_string().contains("check the clocks"));
 }
 
@@ -200,14 +215,23 @@ fn certificates_are_limited_to_the_lifetime_and_cluster_of_their_authority() {
     let error = authority.issue(&env, &node("beam", "a"), days(366)).unwrap_err();
     assert!(matches!(error, CertError::OutlivesAuthority { .. }), "{error}");
     let error = authority.issue(&env, &node("other", "a"), days(1)).unwrap_err();
-    assert_eq!(error.to_string(), "spiffe://other/dc/va/node/a/role/log is of cluster other, expected beam");
+    assert_eq!(
+        error.to_string(),
+        "spiffe://other/dc/va/node/a/role/log is of cluster other, expected beam"
+    );
 }
 
 /// Signs a certificate that no command would issue.
-fn forged(env: &Env, authority: &Authority, identity: &Identity, change: impl Fn(&mut CertificateParams)) -> Tls {
+fn forged(
+    env: &Env,
+    authority: &Authority,
+    identity: &Identity,
+    change: impl Fn(&mut CertificateParams),
+) -> Tls {
     let good = authority.issue(env, identity, days(1)).unwrap();
     let mut params = leaf_params(&identity.into()).unwrap();
-    let at = |unix: Duration| time::OffsetDateTime::from_unix_timestamp(unix.as_secs() as i64).unwrap();
+    let at =
+        |unix: Duration| time::OffsetDateTime::from_unix_timestamp(unix.as_secs() as i64).unwrap();
     (params.not_before, params.not_after) = (at(good.not_before()), at(good.not_after()));
     change(&mut params);
     let key = new_key(env);
@@ -263,17 +287,28 @@ fn a_valid_signature_is_not_enough() {
             assert!(said.contains(expected), "{said:?} does not contain {expected:?}");
         }
     }
-    // The certificate of a client cannot be used as that of a node: because of its key usage, and of its identity.
+    // The certificate of a client cannot be used as that of a node: because of its key usage, and
+    // of its identity.
     let posing = forged(&env, &authority, &client("beam"), |_| {});
     assert_eq!(shake_tls(&posing, &ours).1, Ok(()));
-    assert!(accepting(&posing).contains("Extended Key Usage") || accepting(&posing).contains("is invalid"));
+    assert!(
+        accepting(&posing).contains("Extended Key Usage")
+            || accepting(&posing).contains("is invalid")
+    );
     let usages = leaf_params(&(&b).into()).unwrap().extended_key_usages;
-    let posing = forged(&env, &authority, &client("beam"), |params| params.extended_key_usages = usages.clone());
+    let posing = forged(&env, &authority, &client("beam"), |params| {
+        params.extended_key_usages = usages.clone()
+    });
     assert!(accepting(&posing).contains("is of a client, expected a node"));
     // A root certificate cannot be used as that of a node.
     let as_root = authority.issue(&env, &b, days(1)).unwrap();
-    let verifier =
-        verify::Verifier::new(as_root.roots(), name("beam"), &Revocations::default(), &env.crypto()).unwrap();
+    let verifier = verify::Verifier::new(
+        as_root.roots(),
+        name("beam"),
+        &Revocations::default(),
+        &env.crypto(),
+    )
+    .unwrap();
     let root = &as_root.roots()[0];
     assert!(
         verifier.check(root, &[], env.unix_time(), verify::Usage::Node).is_err(),
@@ -298,19 +333,29 @@ fn credentials_round_trip_through_files() {
     let other = again.issue(&env, &node("beam", "b"), days(30)).unwrap().tls(&env).unwrap();
     assert_eq!(shake_tls(&read.tls(&env).unwrap(), &other), GOOD);
 
-    // Keys are only readable by their owner, and an existing certificate authority is not overwritten.
+    // Keys are only readable by their owner, and an existing certificate authority is not
+    // overwritten.
     #[cfg(unix)]
-    for (file, expected) in [(CA_KEY, 0o600), ("log-va.key", 0o600), (CA_PEM, 0o644), ("log-va.pem", 0o644)] {
+    for (file, expected) in
+        [(CA_KEY, 0o600), ("log-va.key", 0o600), (CA_PEM, 0o644), ("log-va.pem", 0o644)]
+    {
         use std::os::unix::fs::PermissionsExt;
         let mode = fs::metadata(dir.join(file)).unwrap().permissions().mode() & 0o777;
         assert_eq!(mode & !expected, 0, "{file} has mode {mode:o}");
     }
     let key = fs::read(dir.join(CA_KEY)).unwrap();
     let error = self::authority(&env, "beam").save(dir).unwrap_err().to_string();
-    assert_eq!(error, format!("{} already exists, and was not overwritten", dir.join(CA_KEY).display()));
+    assert_eq!(
+        error,
+        format!("{} already exists, and was not overwritten", dir.join(CA_KEY).display())
+    );
     assert_eq!(fs::read(dir.join(CA_KEY)).unwrap(), key);
     assert!(
-        fs::read_dir(dir).unwrap().all(|file| !file.unwrap().file_name().to_string_lossy().ends_with(".unfinished"))
+        fs::read_dir(dir).unwrap().all(|file| !file
+            .unwrap()
+            .file_name()
+            .to_string_lossy()
+            .ends_with(".unfinished"))
     );
 }
 
@@ -329,7 +374,9 @@ fn each_fault_of_a_file_is_reported() {
             fs::copy(whole.path().join(file), dir.path().join(file)).unwrap();
         }
         change(dir.path());
-        let error = Credentials::load(dir.path(), "a").and_then(|read| read.tls(&env).map(drop)).unwrap_err();
+        let error = Credentials::load(dir.path(), "a")
+            .and_then(|read| read.tls(&env).map(drop))
+            .unwrap_err();
         error.to_string().replace(&format!("{}/", dir.path().display()), "")
     };
     let copy = |from: &'static str, to: &'static str| {
@@ -338,18 +385,24 @@ fn each_fault_of_a_file_is_reported() {
         }
     };
     let remove = |file: &'static str| move |dir: &Path| fs::remove_file(dir.join(file)).unwrap();
-    let write = |file: &'static str, text: &'static str| move |dir: &Path| fs::write(dir.join(file), text).unwrap();
+    let write = |file: &'static str, text: &'static str| {
+        move |dir: &Path| fs::write(dir.join(file), text).unwrap()
+    };
     assert_eq!(
         fault(&remove("a.pem")),
-        "a.pem does not exist; create it with `beam cert client a`, or `beam cert node a` for a node"
+        "a.pem does not exist; create it with `beam cert client a`, or `beam cert node a` for a \
+         node"
     );
     assert_eq!(
         fault(&remove("a.key")),
-        "a.key does not exist; create it with `beam cert client a`, or `beam cert node a` for a node"
+        "a.key does not exist; create it with `beam cert client a`, or `beam cert node a` for a \
+         node"
     );
     assert_eq!(fault(&remove("ca.pem")), "ca.pem does not exist; create it with `beam cert ca`");
     assert_eq!(fault(&write("a.pem", "hello")), "a.pem is invalid: it contains no CERTIFICATE");
-    assert!(fault(&write("a.key", "hello")).starts_with("a.key is invalid: it contains no PRIVATE KEY"));
+    assert!(
+        fault(&write("a.key", "hello")).starts_with("a.key is invalid: it contains no PRIVATE KEY")
+    );
     assert_eq!(fault(&copy("b.key", "a.key")), "a.pem does not match its private key");
     assert_eq!(
         fault(&|dir| {
@@ -358,12 +411,19 @@ fn each_fault_of_a_file_is_reported() {
             fs::remove_file(dir.join(CA_KEY)).unwrap();
             other.save(dir).unwrap();
         }),
-        "the certificate of spiffe://beam/dc/va/node/a/role/log is signed by a certificate authority that is not in ca.pem"
+        "the certificate of spiffe://beam/dc/va/node/a/role/log is signed by a certificate \
+         authority that is not in ca.pem"
     );
     assert_eq!(fault(&copy("ca.pem", "a.pem")), "a.pem does not match its private key");
     let dir = tempfile::tempdir().unwrap();
     let error = Authority::load(dir.path()).unwrap_err().to_string();
-    assert_eq!(error, format!("{} does not exist; create it with `beam cert ca`", dir.path().join(CA_KEY).display()));
+    assert_eq!(
+        error,
+        format!(
+            "{} does not exist; create it with `beam cert ca`",
+            dir.path().join(CA_KEY).display()
+        )
+    );
 }
 
 #[test]
@@ -463,15 +523,18 @@ async fn new_certificates_are_reloaded() {
     let dir = tempfile::tempdir().unwrap();
     let authority = authority(&env, "beam");
     authority.save(dir.path()).unwrap();
-    let issue = |lifetime| authority.issue(&env, &node("beam", "a"), lifetime).unwrap().save(dir.path()).unwrap();
+    let issue = |lifetime| {
+        authority.issue(&env, &node("beam", "a"), lifetime).unwrap().save(dir.path()).unwrap()
+    };
     issue(days(1));
     let (found, mut finds) = tokio::sync::mpsc::unbounded_channel();
     let current = Credentials::load(dir.path(), "a").unwrap();
     let tell = move |tls: Result<Tls, CertError>| {
         found.send(tls.map(|tls| tls.not_after).map_err(|e| e.to_string())).unwrap();
     };
-    let _following =
-        env.tasks().serve("certs.follow", watch(env.clone(), dir.path().into(), "a".into(), current, tell));
+    let _following = env
+        .tasks()
+        .serve("certs.follow", watch(env.clone(), dir.path().into(), "a".into(), current, tell));
     env.sleep(RELOAD_INTERVAL * 3).await;
     assert!(finds.try_recv().is_err(), "nothing changed");
 

@@ -7,8 +7,8 @@ use beam_wire::internal::PeerInternals;
 use beam_wire::quic::{Peer, Tls};
 use std::time::Duration;
 
-/// A certificate authority should be replaced in its last 180 days. That leaves 90 days until it can no longer issue
-/// certificates of the default lifetime.
+/// A certificate authority should be replaced in its last 180 days. That leaves 90 days until it
+/// can no longer issue certificates of the default lifetime.
 const AUTHORITY_WARNING_DAYS: u64 = 180;
 
 const SECONDS_PER_DAY: u64 = 24 * 60 * 60;
@@ -17,16 +17,19 @@ const SECONDS_PER_DAY: u64 = 24 * 60 * 60;
 pub const ROLL_AUTHORITY: &str =
     "run `beam cert ca --roll` where ca.key is, and copy the new ca.pem to all nodes and clients";
 
-/// The whole days that a certificate authority has left, if it is time to replace it. Both arguments are Unix times.
+/// The whole days that a certificate authority has left, if it is time to replace it. Both
+/// arguments are Unix times.
 pub fn authority_days_left(expiry: Duration, now: Duration) -> Option<u64> {
-    Some(expiry.saturating_sub(now).as_secs() / SECONDS_PER_DAY).filter(|days| *days < AUTHORITY_WARNING_DAYS)
+    Some(expiry.saturating_sub(now).as_secs() / SECONDS_PER_DAY)
+        .filter(|days| *days < AUTHORITY_WARNING_DAYS)
 }
 
 /// The time that decides when a certificate is renewed, in Unix time.
 ///
-/// Beam's own certificates are overdue in the last third of their lifetime. cert-manager only begins to renew then, so those of
-/// other authorities are overdue in their last fifth. For them, the lifetime here is the last three fifths of the real one. Nodes
-/// report these two times, so that every reader of a report applies one rule to all.
+/// Beam's own certificates are overdue in the last third of their lifetime. cert-manager only
+/// begins to renew then, so those of other authorities are overdue in their last fifth. For them,
+/// the lifetime here is the last three fifths of the real one. Nodes report these two times, so
+/// that every reader of a report applies one rule to all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Validity {
     /// An hour before the lifetime starts. In Beam's own certificates, this is their start.
@@ -60,7 +63,9 @@ impl Validity {
 
     /// Returns the validity of the certificate with which a peer has opened its connection.
     pub fn of_peer(peer: &Peer) -> Validity {
-        let read = peer.certificate().and_then(|chain| Certificate::read(&split_chain(&chain).0, "it").ok());
+        let read = peer
+            .certificate()
+            .and_then(|chain| Certificate::read(&split_chain(&chain).0, "it").ok());
         let issuer = read.map_or(Issuer::Beam, |certificate| certificate.issuer);
         Validity::new(issuer, peer.info().not_before, peer.info().not_after)
     }
@@ -70,8 +75,8 @@ impl Validity {
         self.not_after.saturating_sub(self.not_before + BACKDATED)
     }
 
-    /// Whether to renew it: two fifths of its lifetime are left, or less. A job that runs once a week does so before anybody is
-    /// warned.
+    /// Whether to renew it: two fifths of its lifetime are left, or less. A job that runs once a
+    /// week does so before anybody is warned.
     pub fn is_due(&self, now: Duration) -> bool {
         self.left(now) * 5 <= self.lifetime() * 2
     }
@@ -120,7 +125,10 @@ mod tests {
         for unit in [days(1), Duration::from_secs(6)] {
             let at = |hundredths: u32| days(1000) + unit * hundredths;
             let validity = Validity::new(Issuer::Outside, at(0), at(100));
-            assert_eq!([67, 79, 80].map(|time| validity.is_overdue(at(time))), [false, false, true]);
+            assert_eq!(
+                [67, 79, 80].map(|time| validity.is_overdue(at(time))),
+                [false, false, true]
+            );
         }
     }
 }

@@ -9,7 +9,8 @@ use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, verify_tls13_sig
 use rustls::pki_types::{CertificateDer, ServerName, TrustAnchor, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{
-    CertificateError, DigitallySignedStruct, DistinguishedName, Error, OtherError, PeerIncompatible, SignatureScheme,
+    CertificateError, DigitallySignedStruct, DistinguishedName, Error, OtherError,
+    PeerIncompatible, SignatureScheme,
 };
 use std::fmt;
 use std::sync::Arc;
@@ -25,7 +26,8 @@ pub(crate) enum Usage {
     Caller,
 }
 
-/// Accepts certificates that are currently valid, signed by a trusted root for the usage, and have one identity of the cluster.
+/// Accepts certificates that are currently valid, signed by a trusted root for the usage, and have
+/// one identity of the cluster.
 #[derive(Debug)]
 pub(crate) struct Verifier {
     roots: Vec<TrustAnchor<'static>>,
@@ -47,7 +49,13 @@ impl Verifier {
         let anchor = |root| anchor_from_trusted_cert(root).map(|anchor| anchor.to_owned());
         let roots: Result<Vec<_>, _> = roots.iter().map(anchor).collect();
         let roots = roots.map_err(|e| CertError::malformed("a root certificate in ca.pem", e))?;
-        Ok(Verifier { roots, cluster, revocations, algorithms: crypto.signature_verification_algorithms, own: None })
+        Ok(Verifier {
+            roots,
+            cluster,
+            revocations,
+            algorithms: crypto.signature_verification_algorithms,
+            own: None,
+        })
     }
 
     pub(crate) fn for_peers_of(self, own: Certificate) -> Verifier {
@@ -88,16 +96,27 @@ impl Verifier {
         EndEntityCert::try_from(certificate)
             .and_then(|parsed| {
                 parsed
-                    .verify_for_usage(self.algorithms.all, &self.roots, intermediates, time, key_usage, None, None)
+                    .verify_for_usage(
+                        self.algorithms.all,
+                        &self.roots,
+                        intermediates,
+                        time,
+                        key_usage,
+                        None,
+                        None,
+                    )
                     .map(drop)
             })
             .map_err(|fault| match fault {
-                webpki::Error::CertExpired { not_after, .. } => {
-                    CertError::Expired { who: who.clone(), since: Duration::from_secs(not_after.as_secs()) }
-                }
-                webpki::Error::CertNotValidYet { not_before, .. } => {
-                    CertError::NotYetValid { who: who.clone(), from: Duration::from_secs(not_before.as_secs()), now }
-                }
+                webpki::Error::CertExpired { not_after, .. } => CertError::Expired {
+                    who: who.clone(),
+                    since: Duration::from_secs(not_after.as_secs()),
+                },
+                webpki::Error::CertNotValidYet { not_before, .. } => CertError::NotYetValid {
+                    who: who.clone(),
+                    from: Duration::from_secs(not_before.as_secs()),
+                    now,
+                },
                 webpki::Error::UnknownIssuer => CertError::OtherAuthority { who: who.clone() },
                 other => CertError::Unusable { who: who.clone(), why: explain(&other, usage) },
             })?;
@@ -119,14 +138,19 @@ impl Verifier {
         Ok(identity)
     }
 
-    /// Beam's own certificates have no trust domain. They fit any, so that a running cluster can change its authority.
+    /// Beam's own certificates have no trust domain. They fit any, so that a running cluster can
+    /// change its authority.
     fn check_trust_domain(&self, peer: &Certificate) -> Result<(), String> {
         let Some(own) = &self.own else { return Ok(()) };
         let (theirs, ours) = (peer.trust_domain(), own.trust_domain());
         if theirs == ours || [own.issuer, peer.issuer].contains(&Issuer::Beam) {
             return Ok(());
         }
-        Err(format!("its trust domain is {}, expected {}", theirs.unwrap_or("none"), ours.unwrap_or("none")))
+        Err(format!(
+            "its trust domain is {}, expected {}",
+            theirs.unwrap_or("none"),
+            ours.unwrap_or("none")
+        ))
     }
 
     fn verify(
@@ -150,9 +174,12 @@ fn explain(fault: &webpki::Error, usage: Usage) -> String {
         (webpki::Error::RequiredEkuNotFoundContext(_), Usage::Caller) => {
             "its Extended Key Usage lacks clientAuth, which nodes and clients need".into()
         }
-        (webpki::Error::CaUsedAsEndEntity, _) => "it is that of a certificate authority: issue it with CA:FALSE".into(),
+        (webpki::Error::CaUsedAsEndEntity, _) => {
+            "it is that of a certificate authority: issue it with CA:FALSE".into()
+        }
         (webpki::Error::NameConstraintViolation, _) => {
-            "it violates a name constraint of its authority. Constraints on URIs are not supported".into()
+            "it violates a name constraint of its authority. Constraints on URIs are not supported"
+                .into()
         }
         (webpki::Error::UnsupportedSignatureAlgorithmContext(_), _) => {
             "a signature in its chain has an unsupported algorithm: use SHA-256 or SHA-384".into()
@@ -165,12 +192,15 @@ fn explain(fault: &webpki::Error, usage: Usage) -> String {
 fn explain_chain(error: CertError, certificate: &Certificate) -> CertError {
     match error {
         CertError::OtherAuthority { who } => {
-            let why = "no chain leads from it to a root in ca.pem, or without that file in ca.crt. Append its intermediate \
-                       certificates to its file, or add its root";
+            let why = "no chain leads from it to a root in ca.pem, or without that file in \
+                       ca.crt. Append its intermediate certificates to its file, or add its root";
             CertError::Unusable { who, why: why.into() }
         }
         CertError::Expired { who, since } if since != certificate.not_after => {
-            CertError::Unusable { who, why: format!("an intermediate certificate expired at {}", utc(since)) }
+            CertError::Unusable {
+                who,
+                why: format!("an intermediate certificate expired at {}", utc(since)),
+            }
         }
         other => other,
     }
@@ -185,7 +215,8 @@ fn who(certificate: &CertificateDer<'_>) -> String {
     }
 }
 
-/// Converts an error for rustls, which derives the TLS alert for the peer from it. The message is only used locally.
+/// Converts an error for rustls, which derives the TLS alert for the peer from it. The message is
+/// only used locally.
 fn tls_error(e: CertError, now: Duration) -> Error {
     let unix = UnixTime::since_unix_epoch;
     Error::InvalidCertificate(match e {
@@ -229,7 +260,8 @@ impl ServerCertVerifier for Verifier {
         _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        self.verify(end_entity, intermediates, now, Usage::Node).map(|()| ServerCertVerified::assertion())
+        self.verify(end_entity, intermediates, now, Usage::Node)
+            .map(|()| ServerCertVerified::assertion())
     }
 
     fn verify_tls12_signature(
@@ -266,7 +298,8 @@ impl ClientCertVerifier for Verifier {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        self.verify(end_entity, intermediates, now, Usage::Caller).map(|()| ClientCertVerified::assertion())
+        self.verify(end_entity, intermediates, now, Usage::Caller)
+            .map(|()| ClientCertVerified::assertion())
     }
 
     fn verify_tls12_signature(

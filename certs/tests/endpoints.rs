@@ -1,5 +1,5 @@
-//! Certificates between QUIC endpoints, in simulation: invalid ones are rejected within seconds, with a specific error on both
-//! sides, and valid ones expire and are renewed.
+//! Certificates between QUIC endpoints, in simulation: invalid ones are rejected within seconds,
+//! with a specific error on both sides, and valid ones expire and are renewed.
 
 use beam_certs::{Authority, Credentials, Revocations, Revoked, days};
 use beam_wire::database::Grant;
@@ -28,7 +28,9 @@ impl Service for Greeter {
     }
 
     fn serve(&self, call: Incoming) -> Pin<Box<dyn Future<Output = Result<(), CallError>> + Send>> {
-        Box::pin(async move { Err(CallError::never(Code::UnknownKind, format!("{:?} is not served", call.kind))) })
+        Box::pin(async move {
+            Err(CallError::never(Code::UnknownKind, format!("{:?} is not served", call.kind)))
+        })
     }
 }
 
@@ -51,7 +53,12 @@ impl Host {
 
     /// Connects to `to`, and expects the node `wanted`.
     async fn dial(&self, to: &Host, wanted: &str) -> Result<beam_wire::quic::Peer, CallError> {
-        let target = Target { node: Some(name(wanted)), datacenter: None, role: None, addresses: vec![to.address] };
+        let target = Target {
+            node: Some(name(wanted)),
+            datacenter: None,
+            role: None,
+            addresses: vec![to.address],
+        };
         let before = self.env.now();
         let dialled = self.peers.peer(&target, Lane::Calls).await;
         assert!(self.env.now() - before < AT_ONCE, "it took {:?}", self.env.now() - before);
@@ -94,13 +101,16 @@ fn host(world: &SimWorld, authority: &Authority, who: &str, lifetime: Duration) 
 fn valid_certificates_are_accepted_for_their_node_only() {
     SimWorld::run(1, async |world| {
         let authority = authority(&world, "beam");
-        let (a, b) = (host(&world, &authority, "a", days(1)), host(&world, &authority, "b", days(1)));
+        let (a, b) =
+            (host(&world, &authority, "a", days(1)), host(&world, &authority, "b", days(1)));
         let peer = a.dial(&b, "b").await.unwrap();
         assert_eq!(peer.info().identity, node("beam", "b"));
         // DNS returned the address of a for c.
         let error = b.dial(&a, "c").await.unwrap_err();
         assert!(
-            error.message.contains("wrong node: found spiffe://beam/dc/va/node/a/role/log, expected node c"),
+            error
+                .message
+                .contains("wrong node: found spiffe://beam/dc/va/node/a/role/log, expected node c"),
             "{error}"
         );
     });
@@ -138,7 +148,11 @@ fn another_cluster_is_rejected_even_if_its_root_is_trusted() {
             let dir = dir.path().join(who);
             issue(&world, authority, who, days(1)).save(&dir).unwrap();
             std::fs::write(dir.join("ca.pem"), roots).unwrap();
-            Host::start(&world, who, Credentials::load(&dir, who).unwrap().tls(&world.env(who)).unwrap())
+            Host::start(
+                &world,
+                who,
+                Credentials::load(&dir, who).unwrap().tls(&world.env(who)).unwrap(),
+            )
         };
         let (ours, theirs) = (authority(&world, "beam"), authority(&world, "other"));
         let root = |authority: &Authority| {
@@ -148,8 +162,12 @@ fn another_cluster_is_rejected_even_if_its_root_is_trusted() {
         };
         let roots = root(&ours) + &root(&theirs);
         let (good, bad) = (both(&ours, "good", &roots), both(&theirs, "bad", &roots));
-        good.rejected(&bad, "bad", &["the certificate of the peer was rejected", "is of cluster other, expected beam"])
-            .await;
+        good.rejected(
+            &bad,
+            "bad",
+            &["the certificate of the peer was rejected", "is of cluster other, expected beam"],
+        )
+        .await;
         bad.rejected(
             &good,
             "good",
@@ -163,7 +181,8 @@ fn another_cluster_is_rejected_even_if_its_root_is_trusted() {
 fn connections_end_when_the_certificate_expires() {
     SimWorld::run(5, async |world| {
         let authority = authority(&world, "beam");
-        let (a, b) = (host(&world, &authority, "a", days(5)), host(&world, &authority, "b", 10 * MINUTE));
+        let (a, b) =
+            (host(&world, &authority, "a", days(5)), host(&world, &authority, "b", 10 * MINUTE));
         let peer = a.dial(&b, "b").await.unwrap();
         a.env.sleep(9 * MINUTE).await;
         assert!(!peer.is_closed());
@@ -197,7 +216,8 @@ fn certificates_are_reproducible_in_simulation() {
 fn a_connection_is_replaced_once_a_certificate_is_newer() {
     SimWorld::run(8, async |world| {
         let authority = authority(&world, "beam");
-        let (a, b) = (host(&world, &authority, "a", days(5)), host(&world, &authority, "b", 30 * MINUTE));
+        let (a, b) =
+            (host(&world, &authority, "a", days(5)), host(&world, &authority, "b", 30 * MINUTE));
         let old = a.dial(&b, "b").await.unwrap();
         let ends = |peer: &beam_wire::quic::Peer| peer.info().not_after;
         a.env.sleep(21 * MINUTE).await;
@@ -205,7 +225,10 @@ fn a_connection_is_replaced_once_a_certificate_is_newer() {
         assert_eq!(ends(&a.dial(&b, "b").await.unwrap()), ends(&old));
         a.env.sleep(MINUTE).await;
         assert_eq!(a.peers.connections().len(), 1);
-        b.peers.endpoint().set_tls(issue(&world, &authority, "b", days(1)).tls(&b.env).unwrap()).unwrap();
+        b.peers
+            .endpoint()
+            .set_tls(issue(&world, &authority, "b", days(1)).tls(&b.env).unwrap())
+            .unwrap();
         for _ in 0..7 {
             a.dial(&b, "b").await.unwrap();
             a.env.sleep(MINUTE).await;
@@ -224,13 +247,18 @@ fn a_withdrawn_root_ends_its_connections() {
         let (old, mut new) = (authority(&world, "beam"), authority(&world, "beam"));
         let alone = issue(&world, &new, "a", days(1));
         new.trust_also(&old).unwrap();
-        // Has both roots, and a certificate of the new one; b and c have certificates of the old one and the new one.
+        // Has both roots, and a certificate of the new one; b and c have certificates of the old
+        // one and the new one.
         let a = host(&world, &new, "a", days(1));
         let with_both = |who: &str, authority: &Authority| {
             let dir = directory.path().join(who);
             issue(&world, &new, who, days(1)).save(&dir).unwrap();
             issue(&world, authority, who, days(1)).save(&dir).unwrap();
-            Host::start(&world, who, Credentials::load(&dir, who).unwrap().tls(&world.env(who)).unwrap())
+            Host::start(
+                &world,
+                who,
+                Credentials::load(&dir, who).unwrap().tls(&world.env(who)).unwrap(),
+            )
         };
         let (b, c) = (with_both("b", &old), with_both("c", &new));
         let (to_b, to_c) = (a.dial(&b, "b").await.unwrap(), a.dial(&c, "c").await.unwrap());
@@ -246,7 +274,8 @@ fn a_revoked_certificate_ends_its_connections_and_gets_no_new_ones() {
         let authority = authority(&world, "beam");
         let mut credentials = issue(&world, &authority, "a", days(1));
         let a = Host::start(&world, "a", credentials.tls(&world.env("a")).unwrap());
-        let (b, c) = (host(&world, &authority, "b", days(1)), host(&world, &authority, "c", days(1)));
+        let (b, c) =
+            (host(&world, &authority, "b", days(1)), host(&world, &authority, "c", days(1)));
         let (from_b, to_c) = (b.dial(&a, "a").await.unwrap(), a.dial(&c, "c").await.unwrap());
         let revoke = |authority: &Authority, who: &str| {
             let mut list = Revocations::default();
@@ -254,15 +283,23 @@ fn a_revoked_certificate_ends_its_connections_and_gets_no_new_ones() {
             list
         };
         // Somebody else signed that c is revoked.
-        assert!(!credentials.revoke(&a.env, &revoke(&self::authority(&world, "beam"), "c")).unwrap());
+        assert!(
+            !credentials.revoke(&a.env, &revoke(&self::authority(&world, "beam"), "c")).unwrap()
+        );
         assert!(credentials.revoke(&a.env, &revoke(&authority, "b")).unwrap());
         a.peers.endpoint().set_tls(credentials.tls(&a.env).unwrap()).unwrap();
         a.env.sleep(Duration::from_secs(1)).await;
         assert!(from_b.is_closed() && !to_c.is_closed());
         let error = b.dial(&a, "a").await.unwrap_err();
-        assert!(error.message.contains("the peer rejected our certificate: it was revoked"), "{error}");
+        assert!(
+            error.message.contains("the peer rejected our certificate: it was revoked"),
+            "{error}"
+        );
         // The owner of the name gets a new certificate.
-        b.peers.endpoint().set_tls(issue(&world, &authority, "b", days(1)).tls(&b.env).unwrap()).unwrap();
+        b.peers
+            .endpoint()
+            .set_tls(issue(&world, &authority, "b", days(1)).tls(&b.env).unwrap())
+            .unwrap();
         b.env.sleep(Duration::from_secs(1)).await;
         b.dial(&a, "a").await.unwrap();
     });
@@ -272,11 +309,15 @@ fn a_revoked_certificate_ends_its_connections_and_gets_no_new_ones() {
 fn a_new_certificate_must_be_of_the_same_identity() {
     SimWorld::run(11, async |world| {
         let authority = authority(&world, "beam");
-        let (a, b) = (host(&world, &authority, "a", days(1)), host(&world, &authority, "b", days(1)));
+        let (a, b) =
+            (host(&world, &authority, "a", days(1)), host(&world, &authority, "b", days(1)));
         let identity = Identity::node(name("beam"), name("va"), name("a"), vec![Role::View]);
         let view = authority.issue(&a.env, &identity, days(1)).unwrap().tls(&a.env).unwrap();
         let refused = a.peers.endpoint().set_tls(view).unwrap_err().to_string();
-        assert!(refused.contains("is for spiffe://beam/dc/va/node/a/role/view, but this is"), "{refused}");
+        assert!(
+            refused.contains("is for spiffe://beam/dc/va/node/a/role/view, but this is"),
+            "{refused}"
+        );
         a.dial(&b, "b").await.unwrap();
     });
 }
@@ -287,19 +328,23 @@ fn a_node_sees_the_databases_of_a_client_and_of_its_next_certificate() {
         let authority = authority(&world, "beam");
         let node = host(&world, &authority, "a", days(1));
         let tls = |databases: &str, lifetime| {
-            let principal = format!("spiffe://beam/client/c/role/admin{databases}").parse().unwrap();
+            let principal =
+                format!("spiffe://beam/client/c/role/admin{databases}").parse().unwrap();
             authority.issue_to(&node.env, &principal, lifetime).unwrap().tls(&node.env).unwrap()
         };
         let client = Host::start(&world, "c", tls("/databases/shop", days(2)));
         let ask = async || {
             let peer = client.dial(&node, "a").await.unwrap();
-            peer.ask(&LogTail { linearizable: false, forwarded: false }, client.env.now() + AT_ONCE).await.unwrap_err()
+            peer.ask(&LogTail { linearizable: false, forwarded: false }, client.env.now() + AT_ONCE)
+                .await
+                .unwrap_err()
         };
         let denied = ask().await;
         assert_eq!(denied.code, Code::Denied);
         assert!(denied.message.contains("its certificate is only for database `shop`"), "{denied}");
 
-        // The new certificate ends earlier, so only its databases are a reason for a new connection.
+        // The new certificate ends earlier, so only its databases are a reason for a new
+        // connection.
         client.peers.endpoint().set_tls(tls("", days(1))).unwrap();
         assert_eq!(*client.peers.endpoint().grant(), Grant::All);
         client.env.sleep(Duration::from_secs(1)).await;

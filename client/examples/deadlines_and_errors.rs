@@ -1,5 +1,5 @@
-//! Timeouts and errors: short timeouts for single calls, errors by category, and a write that is retried safely although its
-//! response was lost.
+//! Timeouts and errors: short timeouts for single calls, errors by category, and a write that is
+//! retried safely although its response was lost.
 //!
 //! ```text
 //! beam dev --wan us-eu        # in another terminal
@@ -18,9 +18,11 @@ const SHORT: Duration = Duration::from_millis(16);
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let config = Client::builder().args(std::env::args())?.load()?;
-    // The api nodes of the preferred datacenter are used first, and those of the others if they fail or are slow.
+    // The api nodes of the preferred datacenter are used first, and those of the others if they
+    // fail or are slow.
     for datacenter in &config.topology.datacenters {
-        let client = Client::connect(config.env.clone(), config.options.clone().prefer(datacenter)).await?;
+        let client =
+            Client::connect(config.env.clone(), config.options.clone().prefer(datacenter)).await?;
         println!("with preferred datacenter {datacenter}, {} answers", client.api_load().await?.0);
         client.close().await;
     }
@@ -34,8 +36,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
         other => return Err(format!("invalid SPARQL was not rejected: {other:?}").into()),
     }
 
-    // The timeout includes all retries within a call. The client limits the rate of retries over all calls, so this loop needs no
-    // pause.
+    // The timeout includes all retries within a call. The client limits the rate of retries over
+    // all calls, so this loop needs no pause.
     let mut timeout = SHORT;
     let version = loop {
         match client.within(timeout).query_all("ASK {}", Position::Latest).await {
@@ -47,11 +49,12 @@ async fn main() -> Result<(), Box<dyn Error>> {
     };
     println!("the log is at {version}; the query took less than {timeout:?}");
 
-    // If the response to a write is lost, it may or may not be committed. With an idempotency key, a retry is safe.
+    // If the response to a write is lost, it may or may not be committed. With an idempotency key,
+    // a retry is safe.
     let counter = format!("urn:beam:example:count:{:032x}", client.env().random_u128());
     let increment = format!(
-        "DELETE {{ <{counter}> <urn:is> ?n }} INSERT {{ <{counter}> <urn:is> ?next }} \
-         WHERE {{ OPTIONAL {{ <{counter}> <urn:is> ?n }} BIND(COALESCE(?n, 0) + 1 AS ?next) }}"
+        "DELETE {{ <{counter}> <urn:is> ?n }} INSERT {{ <{counter}> <urn:is> ?next }} WHERE {{ \
+         OPTIONAL {{ <{counter}> <urn:is> ?n }} BIND(COALESCE(?n, 0) + 1 AS ?next) }}"
     );
     let (_, id) = client.new_id().await?;
     let mut timeout = SHORT;
@@ -61,7 +64,9 @@ async fn main() -> Result<(), Box<dyn Error>> {
             Err(error @ ClientError::OutcomeUnknown { .. }) if error.may_be_known_later() => {
                 println!("may be committed within {timeout:?}: {error}");
             }
-            Err(error) if error.is_retryable() => println!("not committed within {timeout:?}: {error}"),
+            Err(error) if error.is_retryable() => {
+                println!("not committed within {timeout:?}: {error}")
+            }
             Err(error) => return Err(error.into()),
         }
         timeout *= 2;
@@ -69,9 +74,17 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let when = if outcome.attempts == 0 { "by an earlier call" } else { "by this call" };
     println!("committed {when}, at version {}", outcome.version);
 
-    let result = client.query_all(&format!("SELECT ?n {{ <{counter}> <urn:is> ?n }}"), Position::Latest).await?;
+    let result = client
+        .query_all(&format!("SELECT ?n {{ <{counter}> <urn:is> ?n }}"), Position::Latest)
+        .await?;
     client.close().await;
-    let one =
-        Term::Literal { lexical: "1".to_owned(), datatype: "http://www.w3.org/2001/XMLSchema#integer".to_owned() };
-    if result.rows == [vec![Some(one)]] { Ok(()) } else { Err(format!("the counter is {:?}", result.rows).into()) }
+    let one = Term::Literal {
+        lexical: "1".to_owned(),
+        datatype: "http://www.w3.org/2001/XMLSchema#integer".to_owned(),
+    };
+    if result.rows == [vec![Some(one)]] {
+        Ok(())
+    } else {
+        Err(format!("the counter is {:?}", result.rows).into())
+    }
 }

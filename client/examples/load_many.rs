@@ -21,12 +21,22 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let predicate = Term::Iri(measured.clone());
     let facts = (0..FACTS).map(move |number| {
         let place = Term::Iri(format!("urn:beam:example:place:{number}"));
-        Ok::<_, Box<dyn Error>>(([place, predicate.clone(), Term::string(number.to_string())], None))
+        Ok::<_, Box<dyn Error>>((
+            [place, predicate.clone(), Term::string(number.to_string())],
+            None,
+        ))
     });
     let start = client.env().now();
     let batches = batches(stream::iter(facts), FACTS_PER_TRANSACTION);
-    let loaded = client.load(batches, LOADS_IN_FLIGHT, |progress| println!("{} facts", progress.facts)).await?;
-    println!("{} facts in {} transactions, {:?}", loaded.facts, loaded.transactions, client.env().now() - start);
+    let loaded = client
+        .load(batches, LOADS_IN_FLIGHT, |progress| println!("{} facts", progress.facts))
+        .await?;
+    println!(
+        "{} facts in {} transactions, {:?}",
+        loaded.facts,
+        loaded.transactions,
+        client.env().now() - start
+    );
 
     // This version includes all of them.
     let version = loaded.version.ok_or("nothing was loaded")?;

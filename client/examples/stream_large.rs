@@ -24,7 +24,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
     let start = env.now();
     let writes = (0..FACTS).step_by(FACTS_PER_WRITE).map(|from| write(&client, &measurement, from));
-    let versions: Vec<_> = stream::iter(writes).buffer_unordered(CONCURRENT_WRITES).try_collect().await?;
+    let versions: Vec<_> =
+        stream::iter(writes).buffer_unordered(CONCURRENT_WRITES).try_collect().await?;
     let version = versions.into_iter().max().ok_or("nothing was written")?;
     println!("wrote {FACTS} facts in {:?}, up to version {version}", env.now() - start);
 
@@ -44,7 +45,11 @@ async fn main() -> Result<(), Box<dyn Error>> {
     if rows == FACTS { Ok(()) } else { Err(format!("{rows} rows instead of {FACTS}").into()) }
 }
 
-async fn write(client: &Client, measurement: &str, from: usize) -> Result<beam_client::Version, ClientError> {
+async fn write(
+    client: &Client,
+    measurement: &str,
+    from: usize,
+) -> Result<beam_client::Version, ClientError> {
     let mut facts = Builder::new();
     for number in from..from + FACTS_PER_WRITE {
         let place = Term::Iri(format!("urn:beam:example:place:{number}"));

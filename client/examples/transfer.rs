@@ -1,4 +1,5 @@
-//! Transactions: transfers money between accounts concurrently. The total stays the same, whatever conflicts.
+//! Transactions: transfers money between accounts concurrently. The total stays the same, whatever
+//! conflicts.
 //!
 //! ```text
 //! beam dev                    # in another terminal
@@ -32,8 +33,10 @@ async fn main() -> Result<(), Box<dyn Error>> {
         })
         .await?;
 
-    let transfers = (0..TRANSFERS).map(|n| transfer(&client, &bank, n % ACCOUNTS, (n + 1) % ACCOUNTS, n as i64));
-    let attempts: Vec<u32> = stream::iter(transfers).buffer_unordered(CONCURRENT_TRANSFERS).try_collect().await?;
+    let transfers = (0..TRANSFERS)
+        .map(|n| transfer(&client, &bank, n % ACCOUNTS, (n + 1) % ACCOUNTS, n as i64));
+    let attempts: Vec<u32> =
+        stream::iter(transfers).buffer_unordered(CONCURRENT_TRANSFERS).try_collect().await?;
     println!("{TRANSFERS} transfers took {} attempts", attempts.iter().sum::<u32>());
 
     let total = format!("SELECT (SUM(?balance) AS ?total) {{ ?account <{bank}> ?balance }}");
@@ -47,15 +50,24 @@ async fn main() -> Result<(), Box<dyn Error>> {
     }
 }
 
-/// Transfers money with an idempotency key, so that it can be retried safely when the response is lost.
-async fn transfer(client: &Client, bank: &str, from: usize, to: usize, amount: i64) -> Result<u32, ClientError> {
+/// Transfers money with an idempotency key, so that it can be retried safely when the response is
+/// lost.
+async fn transfer(
+    client: &Client,
+    bank: &str,
+    from: usize,
+    to: usize,
+    amount: i64,
+) -> Result<u32, ClientError> {
     let (_, id) = client.new_id().await?;
     let attempt = |tx: Transaction| async move {
         for (account, change) in [(from, -amount), (to, amount)] {
             let account = iri(&format!("{bank}:{account}"));
             let Term::Iri(text) = &account else { unreachable!("created above") };
-            let found = tx.query(&format!("SELECT ?balance {{ <{text}> <{bank}> ?balance }}")).await?;
-            let Some([Some(Term::Literal { lexical, .. })]) = found.rows.first().map(Vec::as_slice) else {
+            let found =
+                tx.query(&format!("SELECT ?balance {{ <{text}> <{bank}> ?balance }}")).await?;
+            let Some([Some(Term::Literal { lexical, .. })]) = found.rows.first().map(Vec::as_slice)
+            else {
                 continue;
             };
             let balance: i64 = lexical.parse().unwrap_or_default();

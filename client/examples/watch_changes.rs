@@ -1,4 +1,5 @@
-//! Change streams: follows the changes that this program makes, stops in the middle, and resumes with another client.
+//! Change streams: follows the changes that this program makes, stops in the middle, and resumes
+//! with another client.
 //!
 //! ```text
 //! beam dev                    # in another terminal
@@ -42,18 +43,31 @@ async fn main() -> Result<(), Box<dyn Error>> {
     seen.extend(follow(&mut watch, &counter, CHANGES - CHANGES / 2).await?);
     near.close().await;
     far.close().await;
-    if seen == written { Ok(()) } else { Err(format!("received {seen:?} instead of {written:?}").into()) }
+    if seen == written {
+        Ok(())
+    } else {
+        Err(format!("received {seen:?} instead of {written:?}").into())
+    }
 }
 
 /// The next versions that changed the counter.
-async fn follow(watch: &mut Watch, counter: &str, count: usize) -> Result<Vec<Version>, Box<dyn Error>> {
+async fn follow(
+    watch: &mut Watch,
+    counter: &str,
+    count: usize,
+) -> Result<Vec<Version>, Box<dyn Error>> {
     let mut versions = Vec::new();
     while versions.len() < count {
         let changes = watch.next().await?;
         let is_counter = |term: &beam_client::Term| matches!(term, beam_client::Term::Iri(iri) if iri == counter);
         if changes.facts.iter().any(|change| is_counter(&change.fact[0])) {
             for change in &changes.facts {
-                println!("{} {} {:?}", changes.version, if change.inserted { "+" } else { "-" }, change.fact[2]);
+                println!(
+                    "{} {} {:?}",
+                    changes.version,
+                    if change.inserted { "+" } else { "-" },
+                    change.fact[2]
+                );
             }
             versions.push(changes.version);
         }

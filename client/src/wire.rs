@@ -1,13 +1,13 @@
 //! The data model, the transport and the messages on which the SDK rests.
 //!
-//! These are the items that earlier versions have exported. Each is named here, so that no new internal of the protocol becomes part
-//! of the SDK.
+//! These are the items that earlier versions have exported. Each is named here, so that no new
+//! internal of the protocol becomes part of the SDK.
 
 #![allow(deprecated, reason = "released programs use the old names")]
 
 pub use beam_wire::{
-    CallError, ClientRole, Code, Epoch, Fact, Identity, LogIndex, Name, Origin, Point, Position, Range, Retry, Role,
-    SetHash, Space, Sum, Term, TermId, Timestamp, TransactionId, Version,
+    CallError, ClientRole, Code, Epoch, Fact, Identity, LogIndex, Name, Origin, Point, Position,
+    Range, Retry, Role, SetHash, Space, Sum, Term, TermId, Timestamp, TransactionId, Version,
 };
 
 /// Encoding with postcard.
@@ -18,9 +18,10 @@ pub mod codec {
 /// Commands.
 pub mod command {
     pub use beam_wire::command::{
-        AccessPath, BULK_FORMAT, Begin, Builder, Bulk, CLEARS_MAX, Command, CommandError, FACT_BYTES_MAX, FACTS_MAX,
-        FORMAT, FactRef, Fence, Genesis, JOINED_BYTES_MAX, LIMITS_FORMAT, NewEpoch, PARTS_MAX, PIECES_MAX, Part,
-        PartBuilder, Piece, READS_MAX, Rejection, SHORT_FACT_BYTES_MAX, SLOTS_LOG2, STAMP_FORMAT, Stamp, TERMS_MAX,
+        AccessPath, BULK_FORMAT, Begin, Builder, Bulk, CLEARS_MAX, Command, CommandError,
+        FACT_BYTES_MAX, FACTS_MAX, FORMAT, FactRef, Fence, Genesis, JOINED_BYTES_MAX,
+        LIMITS_FORMAT, NewEpoch, PARTS_MAX, PIECES_MAX, Part, PartBuilder, Piece, READS_MAX,
+        Rejection, SHORT_FACT_BYTES_MAX, SLOTS_LOG2, STAMP_FORMAT, Stamp, TERMS_MAX,
         TRIPLE_TERMS_MAX, TooLarge, Transact, Verdict, Writer,
     };
 }
@@ -28,20 +29,23 @@ pub mod command {
 /// The environment of a node or client.
 pub mod env {
     pub use beam_wire::env::{
-        Control, Dns, DnsError, Ended, Env, HostError, Size, Sizes, Sockets, SrvAnswer, SrvTarget, Task, TaskExit,
-        Tasks, UdpSockets, Watched,
+        Control, Dns, DnsError, Ended, Env, HostError, Size, Sizes, Sockets, SrvAnswer, SrvTarget,
+        Task, TaskExit, Tasks, UdpSockets, Watched,
     };
 
     /// DNS: resolving SRV records and host names.
     pub mod dns {
-        pub use beam_wire::env::dns::{Dns, DnsError, Resolver, ResolverError, SrvAnswer, SrvTarget};
+        pub use beam_wire::env::dns::{
+            Dns, DnsError, Resolver, ResolverError, SrvAnswer, SrvTarget,
+        };
     }
 
     /// Deterministic simulation.
     #[cfg(feature = "sim")]
     pub mod sim {
         pub use beam_wire::env::sim::{
-            BEGINNING, Bottleneck, Link, Pause, Seeds, SimDns, SimHost, SimNet, SimWorld, Trace, Work, seeds,
+            BEGINNING, Bottleneck, Link, Pause, Seeds, SimDns, SimHost, SimNet, SimWorld, Trace,
+            Work, seeds,
         };
     }
 
@@ -73,12 +77,16 @@ pub mod fact {
 
 /// The identity of a node or client.
 pub mod identity {
-    pub use beam_wire::identity::{ClientRole, Identity, IdentityError, IdentityFault, Role, RoleError};
+    pub use beam_wire::identity::{
+        ClientRole, Identity, IdentityError, IdentityFault, Role, RoleError,
+    };
 }
 
 /// Identifiers.
 pub mod ids {
-    pub use beam_wire::ids::{Epoch, LogIndex, Name, NameError, Origin, Position, TransactionId, Version};
+    pub use beam_wire::ids::{
+        Epoch, LogIndex, Name, NameError, Origin, Position, TransactionId, Version,
+    };
 }
 
 /// The calls of version 0.1.0, which every later node serves.
@@ -93,21 +101,23 @@ pub mod message {
     /// Calls that api nodes answer.
     pub mod api {
         pub use beam_wire::message::api::{
-            ApiCommitted, ApiGraph, ApiLoad, ApiLoadReply, ApiPlace, ApiQuery, ApiRead, ApiStatus, ApiStatusReply,
-            ApiTransact, ApiUpdate, ApiUpdateCounted, ApiWatch, ApiWatchFrom, CommittedReply, CountedOutcome, Effect,
-            FactChange, NodeStatus, Outcome, QueryReply, Shape, TransactReply, WatchReply, Watched,
+            ApiCommitted, ApiGraph, ApiLoad, ApiLoadReply, ApiPlace, ApiQuery, ApiRead, ApiStatus,
+            ApiStatusReply, ApiTransact, ApiUpdate, ApiUpdateCounted, ApiWatch, ApiWatchFrom,
+            CommittedReply, CountedOutcome, Effect, FactChange, NodeStatus, Outcome, QueryReply,
+            Shape, TransactReply, WatchReply, Watched,
         };
     }
 
     /// What a cluster knows of its continuous backups.
     pub mod backup {
         pub use beam_wire::message::backup::{
-            ApiBackups, BACKUPS_MAX, BackupReport, BackupStatus, Backups, DrillReport, LogBackupNote, LogBackups,
-            Period, REPORT_EVERY,
+            ApiBackups, BACKUPS_MAX, BackupReport, BackupStatus, Backups, DrillReport,
+            LogBackupNote, LogBackups, Period, REPORT_EVERY,
         };
     }
 
-    /// Writes that depend on what their caller has read before, and the calls with which a caller learns a version.
+    /// Writes that depend on what their caller has read before, and the calls with which a caller
+    /// learns a version.
     pub mod condition {
         pub use beam_wire::message::condition::{ApiVersion, Condition, Receipt};
     }
@@ -115,8 +125,9 @@ pub mod message {
     /// Calls that limit how many nodes one query can end, if it meets a bug.
     pub mod contain {
         pub use beam_wire::message::contain::{
-            ApiProgress, ApiProgressReply, ApiQuarantine, ApiRetry, ApiRetryReply, ClaimReply, ClientClaim, Incident,
-            Involvement, NODES_MAX, NodeRequest, NodeSuspects, QueryText, Suspect, ViewPieceOf, nodes_lost,
+            ApiProgress, ApiProgressReply, ApiQuarantine, ApiRetry, ApiRetryReply, ClaimReply,
+            ClientClaim, Incident, Involvement, NODES_MAX, NodeRequest, NodeSuspects, QueryText,
+            Suspect, ViewPieceOf, nodes_lost,
         };
     }
 
@@ -140,51 +151,56 @@ pub mod message {
     /// The past of the database.
     pub mod history {
         pub use beam_wire::message::history::{
-            ApiDifference, ApiHistory, ApiPast, ApiRevert, ApiTransactFor, ApiVersionAt, CONFLICTS_LISTED_MAX,
-            DifferenceReply, HISTORY_MAX, History, OnConflict, Past, Revert, RevertReply, Reverted, Subset,
-            TransactionRecord,
+            ApiDifference, ApiHistory, ApiPast, ApiRevert, ApiTransactFor, ApiVersionAt,
+            CONFLICTS_LISTED_MAX, DifferenceReply, HISTORY_MAX, History, OnConflict, Past, Revert,
+            RevertReply, Reverted, Subset, TransactionRecord,
         };
     }
 
     /// Calls that log nodes answer.
     pub mod log {
         pub use beam_wire::message::log::{
-            Appended, AppendedMarked, Apply, BODY_BYTES_MAX, Base, CONTACT_EVERY, Change, DAMAGED_LOG, Entries, Entry,
-            EpochBegan, EpochStart, Followed, LeaderId, Lineage, LogAppend, LogAppendMarked, LogChange, LogChangeReply,
-            LogClock, LogContact, LogContactReply, LogDiscard, LogEnd, LogFollow, LogIdentity, LogInfo, LogInfoReply,
-            LogPlace, LogProve, LogProveReply, LogRead, LogRecover, LogRecoverReply, LogSeal, LogStamps, LogStatus,
-            LogStatusReply, LogTail, LogWitness, LogWitnessReply, Member, MemberName, OLDER_DISK, PLACES_MAX, Place,
-            Plan, Promised, Proposal, Proposals, Proposed, RecoverOrder, RecoverPart, RoundTrip, SCAN_FOUND_DAMAGE,
-            STAMPS_MAX, Stamps, Standing, shared_up_to,
+            Appended, AppendedMarked, Apply, BODY_BYTES_MAX, Base, CONTACT_EVERY, Change,
+            DAMAGED_LOG, Entries, Entry, EpochBegan, EpochStart, Followed, LeaderId, Lineage,
+            LogAppend, LogAppendMarked, LogChange, LogChangeReply, LogClock, LogContact,
+            LogContactReply, LogDiscard, LogEnd, LogFollow, LogIdentity, LogInfo, LogInfoReply,
+            LogPlace, LogProve, LogProveReply, LogRead, LogRecover, LogRecoverReply, LogSeal,
+            LogStamps, LogStatus, LogStatusReply, LogTail, LogWitness, LogWitnessReply, Member,
+            MemberName, OLDER_DISK, PLACES_MAX, Place, Plan, Promised, Proposal, Proposals,
+            Proposed, RecoverOrder, RecoverPart, RoundTrip, SCAN_FOUND_DAMAGE, STAMPS_MAX, Stamps,
+            Standing, shared_up_to,
         };
     }
 
     /// The state and the counters of nodes, for monitoring.
     pub mod metrics {
         pub use beam_wire::message::metrics::{
-            ApiMetrics, ApiMetricsReply, BOUNDS_US, CallMetrics, Histogram, NodeMetrics, NodeMetricsReply,
+            ApiMetrics, ApiMetricsReply, BOUNDS_US, CallMetrics, Histogram, NodeMetrics,
+            NodeMetricsReply,
         };
     }
 
     /// Calls that every node answers, whatever its roles.
     pub mod node {
-        pub use beam_wire::message::node::{NodeKinds, NodeKindsReply, NodeRevocations, NodeRevocationsReply};
+        pub use beam_wire::message::node::{
+            NodeKinds, NodeKindsReply, NodeRevocations, NodeRevocationsReply,
+        };
     }
 
     /// Queries and updates with options, and the other calls of the release that has settings.
     pub mod options {
         pub use beam_wire::message::options::{
-            ApiAddPrefixes, ApiExplainWith, ApiQueryWith, ApiUpdateWith, Purpose, RequestOptions, ViewQueryWith,
-            ViewTraverseWith,
+            ApiAddPrefixes, ApiExplainWith, ApiQueryWith, ApiUpdateWith, Purpose, RequestOptions,
+            ViewQueryWith, ViewTraverseWith,
         };
     }
 
     /// Queries that run inside views, their plans, and the queries of an api node.
     pub mod query {
         pub use beam_wire::message::query::{
-            AdjacencyLists, ApiExplain, ApiQueries, Estimate, Operator, Piece, PieceRows, QueryPlan, QueryRecord,
-            ResultChunk, Traffic, Transition, Traversal, ViewEstimate, ViewNext, ViewPiece, ViewQuery, ViewScan,
-            ViewTraverse, Wanted, add_traffic,
+            AdjacencyLists, ApiExplain, ApiQueries, Estimate, Operator, Piece, PieceRows,
+            QueryPlan, QueryRecord, ResultChunk, Traffic, Transition, Traversal, ViewEstimate,
+            ViewNext, ViewPiece, ViewQuery, ViewScan, ViewTraverse, Wanted, add_traffic,
         };
     }
 
@@ -195,30 +211,35 @@ pub mod message {
         };
     }
 
-    /// Queries and updates that a client makes for somebody with fewer rights than its own, or over a dataset that their text does not name.
+    /// Queries and updates that a client makes for somebody with fewer rights than its own, or over
+    /// a dataset that their text does not name.
     pub mod scope {
-        pub use beam_wire::message::scope::{ApiQueryScoped, ApiUpdateScoped, Dataset, GRAPHS_MAX, GraphSet, Scope};
+        pub use beam_wire::message::scope::{
+            ApiQueryScoped, ApiUpdateScoped, Dataset, GRAPHS_MAX, GraphSet, Scope,
+        };
     }
 
     /// Searches in text indexes, and the progress of building these.
     pub mod search {
         pub use beam_wire::message::search::{
-            ApiIndexes, Hit, IndexProgress, Indexes, Search, SearchReply, TextQuery, TextStatistics, ViewIndexes,
-            ViewSearch,
+            ApiIndexes, Hit, IndexProgress, Indexes, Search, SearchReply, TextQuery,
+            TextStatistics, ViewIndexes, ViewSearch,
         };
     }
 
     /// Calls that views answer.
     pub mod view {
         pub use beam_wire::message::view::{
-            Changed, CheckpointChunk, CopiedFact, CopiedTerm, CopyChunk, Counts, DifferenceChunk, Effects, EntryEffect,
-            Erased, FileBlock, FileHashes, GraphChoice, INTERVALS_MAX, ImageChunk, Instance, KEYS_MAX, KeyInterval,
-            LastWrite, LookupChunk, Mark, MarkKey, Marks, RANGES_MAX, RangeChecksum, RangeSum, Rollback, ScanReport,
-            Scanned, Served, Span, TermsChunk, VERDICTS_MAX, VerdictsChunk, ViewBlock, ViewCheckpoint, ViewCopy,
-            ViewCount, ViewDifference, ViewDrop, ViewEffects, ViewErase, ViewHold, ViewImage, ViewInstances,
-            ViewInstancesReply, ViewLastWrite, ViewLoad, ViewLoadReply, ViewLookup, ViewMarks, ViewPlace, ViewPlaces,
-            ViewProblem, ViewProblems, ViewProblemsReply, ViewRules, ViewRulesReply, ViewSave, ViewState, ViewStatus,
-            ViewStatusReply, ViewTerms, ViewVerdict, ViewVerdicts, ViewVerify, ViewVerifyReply,
+            Changed, CheckpointChunk, CopiedFact, CopiedTerm, CopyChunk, Counts, DifferenceChunk,
+            Effects, EntryEffect, Erased, FileBlock, FileHashes, GraphChoice, INTERVALS_MAX,
+            ImageChunk, Instance, KEYS_MAX, KeyInterval, LastWrite, LookupChunk, Mark, MarkKey,
+            Marks, RANGES_MAX, RangeChecksum, RangeSum, Rollback, ScanReport, Scanned, Served,
+            Span, TermsChunk, VERDICTS_MAX, VerdictsChunk, ViewBlock, ViewCheckpoint, ViewCopy,
+            ViewCount, ViewDifference, ViewDrop, ViewEffects, ViewErase, ViewHold, ViewImage,
+            ViewInstances, ViewInstancesReply, ViewLastWrite, ViewLoad, ViewLoadReply, ViewLookup,
+            ViewMarks, ViewPlace, ViewPlaces, ViewProblem, ViewProblems, ViewProblemsReply,
+            ViewRules, ViewRulesReply, ViewSave, ViewState, ViewStatus, ViewStatusReply, ViewTerms,
+            ViewVerdict, ViewVerdicts, ViewVerify, ViewVerifyReply,
         };
     }
 }
@@ -226,9 +247,10 @@ pub mod message {
 /// The transport.
 pub mod quic {
     pub use beam_wire::quic::{
-        CallOptions, Caller, CheckAgain, Directory, DirectoryOptions, DiscoveryError, Endpoint, EndpointError,
-        EndpointOptions, FRAME_BYTES_MAX, Handle, Incoming, ItemReader, ItemWriter, Lane, NobodyKnown, NodeAddress,
-        Peer, PeerInfo, Peers, REPLY_BYTES_MAX, ReplyReader, ReplyWriter, Service, Target, Tls, TraceContext,
+        CallOptions, Caller, CheckAgain, Directory, DirectoryOptions, DiscoveryError, Endpoint,
+        EndpointError, EndpointOptions, FRAME_BYTES_MAX, Handle, Incoming, ItemReader, ItemWriter,
+        Lane, NobodyKnown, NodeAddress, Peer, PeerInfo, Peers, REPLY_BYTES_MAX, ReplyReader,
+        ReplyWriter, Service, Target, Tls, TraceContext,
     };
 
     /// The client side of a call.
@@ -238,7 +260,9 @@ pub mod quic {
 
     /// Discovery of nodes by DNS.
     pub mod directory {
-        pub use beam_wire::quic::directory::{Directory, DirectoryOptions, DiscoveryError, NobodyKnown, NodeAddress};
+        pub use beam_wire::quic::directory::{
+            Directory, DirectoryOptions, DiscoveryError, NobodyKnown, NodeAddress,
+        };
     }
 
     /// A UDP port for QUIC connections.
@@ -265,8 +289,8 @@ pub mod quic {
 /// How callers handle peers that are slow, failing or dead.
 pub mod resilience {
     pub use beam_wire::resilience::{
-        Backoff, Budget, BudgetOptions, Ejector, HealthOptions, HedgePolicy, Latency, LatencyOptions, Outcome,
-        SlowOptions,
+        Backoff, Budget, BudgetOptions, Ejector, HealthOptions, HedgePolicy, Latency,
+        LatencyOptions, Outcome, SlowOptions,
     };
 }
 
@@ -275,16 +299,19 @@ pub mod set_hash {
     pub use beam_wire::set_hash::SetHash;
 }
 
-/// The names of graphs that have a meaning of their own, and the facts in which a database keeps its settings.
+/// The names of graphs that have a meaning of their own, and the facts in which a database keeps
+/// its settings.
 pub mod settings {
     use beam_wire::fact::{Fact, Pattern};
     pub use beam_wire::settings::{
-        ALLOW_WARNINGS, Analyzer, DEFAULT_GRAPH, INFERENCE, Inference, ONTOLOGY_GRAPH, PREFIX, PREFIXES_MAX,
-        PrefixError, RESERVED, Reserved, SETTINGS_GRAPH, SHAPES_GRAPH, SPATIAL_INDEX, SPATIAL_RELATIONS, TextIndex,
-        UNION_DEFAULT_GRAPH, UNION_GRAPH, check_prefix, check_prefix_name,
+        ALLOW_WARNINGS, Analyzer, DEFAULT_GRAPH, INFERENCE, Inference, ONTOLOGY_GRAPH, PREFIX,
+        PREFIXES_MAX, PrefixError, RESERVED, Reserved, SETTINGS_GRAPH, SHAPES_GRAPH, SPATIAL_INDEX,
+        SPATIAL_RELATIONS, TextIndex, UNION_DEFAULT_GRAPH, UNION_GRAPH, check_prefix,
+        check_prefix_name,
     };
 
-    /// The settings that change the answer of any query in version 0.1.0. [`Settings`](crate::Settings) has all of today's.
+    /// The settings that change the answer of any query in version 0.1.0.
+    /// [`Settings`](crate::Settings) has all of today's.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
     pub struct QuerySettings {
         /// See [`UNION_DEFAULT_GRAPH`].
@@ -311,7 +338,9 @@ pub mod settings {
 
 /// Reports of SHACL validations, and the error of a write that would break the shapes.
 pub mod shacl {
-    pub use beam_wire::shacl::{RESULTS_MAX, SH, SKIPPED, ValidationReport, ValidationResult, Violation, shown};
+    pub use beam_wire::shacl::{
+        RESULTS_MAX, SH, SKIPPED, ValidationReport, ValidationResult, Violation, shown,
+    };
 }
 
 /// Partitioning.
@@ -327,8 +356,8 @@ pub mod sum {
 /// RDF terms, and their ids of fixed size.
 pub mod term {
     pub use beam_wire::term::{
-        DEPTH_MAX, Direction, Family, InlineValue, LOWEST_LITERAL, Term, TermError, TermId, Timestamp, XSD, XSD_STRING,
-        is_label,
+        DEPTH_MAX, Direction, Family, InlineValue, LOWEST_LITERAL, Term, TermError, TermId,
+        Timestamp, XSD, XSD_STRING, is_label,
     };
 }
 
@@ -347,8 +376,9 @@ pub mod time {
 /// The topology.
 pub mod topology {
     pub use beam_wire::topology::{
-        Address, AddressRecord, Credential, Dns, Fault, Federation, InvalidAddress, Link, LiveTopology, Log, Node,
-        NotReloaded, Query, RETAINED, Reloaded, SPARE_AFTER, SrvRecord, TTL, Topology, TopologyDns, TopologyError,
-        TopologyFile, Verdicts, View, host_name, node_of_host, service_name,
+        Address, AddressRecord, Credential, Dns, Fault, Federation, InvalidAddress, Link,
+        LiveTopology, Log, Node, NotReloaded, Query, RETAINED, Reloaded, SPARE_AFTER, SrvRecord,
+        TTL, Topology, TopologyDns, TopologyError, TopologyFile, Verdicts, View, host_name,
+        node_of_host, service_name,
     };
 }

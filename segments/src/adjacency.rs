@@ -17,7 +17,11 @@ impl Adjacency {
     }
 
     /// The same, but it asks between two passes over the pairs whether it should give up.
-    pub fn unless_stopped(keys: &[u32], values: &[u32], is_stopped: impl Fn() -> bool) -> Option<Adjacency> {
+    pub fn unless_stopped(
+        keys: &[u32],
+        values: &[u32],
+        is_stopped: impl Fn() -> bool,
+    ) -> Option<Adjacency> {
         let ranks = Ranks::new(keys, usize::MAX).expect("any span is allowed");
         let numbers = ranks.find(keys);
         if is_stopped() {

@@ -16,7 +16,8 @@ const ALL_ROWS: Range<u64> = 0..u64::MAX;
 
 /// The number of a table, the length of a prefix, and its local ids.
 pub(crate) type Prefix = (u8, u8, [u32; 4]);
-/// The position of the first row with a prefix, and all such rows with the indexes of their insertion.
+/// The position of the first row with a prefix, and all such rows with the indexes of their
+/// insertion.
 type KeyRows = (u64, Box<[([u32; 4], u64)]>);
 
 /// Reads rows a page at a time.
@@ -99,7 +100,9 @@ impl Segment {
         // The page before one that begins with a fact may end with earlier versions of it.
         let after = first.partition_point(|row| join(*row) < low);
         let more = match first.get(after) {
-            Some(next) if join(*next) <= high => first[after..].partition_point(|row| join(*row) <= high),
+            Some(next) if join(*next) <= high => {
+                first[after..].partition_point(|row| join(*row) <= high)
+            }
             _ => 0,
         };
         after.saturating_sub(1)..after + more
@@ -121,7 +124,8 @@ impl Blocks {
 
     fn confine_pages(&mut self) {
         self.skip_to_position(self.rows.start);
-        self.pages.end = (self.pages.end as u64).min(self.rows.end.div_ceil(PAGE_ROWS as u64)) as usize;
+        self.pages.end =
+            (self.pages.end as u64).min(self.rows.end.div_ceil(PAGE_ROWS as u64)) as usize;
     }
 
     /// The segment that it reads.
@@ -146,15 +150,16 @@ impl Blocks {
         }
         let index = self.segment.table(self.table);
         let inserted = self.segment.inserted_in(self.table);
-        let lifetimes_of_pages = if inserted.is_some() { &[] } else { &index.lifetimes_of_pages[..] };
+        let lifetimes_of_pages =
+            if inserted.is_some() { &[] } else { &index.lifetimes_of_pages[..] };
         for number in self.pages.by_ref() {
             if lifetimes_of_pages.get(number).is_some_and(|page| !page.overlap(&self.wanted)) {
                 continue;
             }
             let rows = (index.rows as usize - number * PAGE_ROWS).min(PAGE_ROWS);
             let first = (number * PAGE_ROWS) as u64;
-            let [start, end] =
-                [self.rows.start, self.rows.end].map(|row| row.saturating_sub(first).min(rows as u64) as usize);
+            let [start, end] = [self.rows.start, self.rows.end]
+                .map(|row| row.saturating_sub(first).min(rows as u64) as usize);
             let page = PageOfTable { table: self.table, number, rows, wanted: start..end };
             let decode = |content: &[u8]| self.block.decode(content, page, &self.prefix);
             self.reader.read(&*self.segment.file, &index.section, number, decode)?;
@@ -175,7 +180,8 @@ impl Blocks {
         self.confine_pages();
     }
 
-    /// As [`Blocks::seek`], through the cache of rows: for keys that are likely to be asked for again.
+    /// As [`Blocks::seek`], through the cache of rows: for keys that are likely to be asked for
+    /// again.
     pub fn seek_cached(&mut self, prefix: &[u32]) -> Result<()> {
         if self.table.is_past() || self.wanted != Lifetimes::ALL || self.rows != ALL_ROWS {
             self.seek(prefix);
@@ -195,9 +201,14 @@ impl Blocks {
             let count = self.read()?.map_or(0, Block::len);
             self.is_ahead = count > 0;
             if count <= KEY_ROWS_MAX {
-                let rows: Box<[_]> = (0..count).map(|i| (self.block.row(i), self.block.inserted[i])).collect();
+                let rows: Box<[_]> =
+                    (0..count).map(|i| (self.block.row(i), self.block.inserted[i])).collect();
                 let bytes = size_of_val(&*rows);
-                self.segment.account.keep::<KeyRows>(key, Arc::new((self.block.first, rows)), bytes);
+                self.segment.account.keep::<KeyRows>(
+                    key,
+                    Arc::new((self.block.first, rows)),
+                    bytes,
+                );
             }
         }
         Ok(())

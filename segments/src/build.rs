@@ -56,7 +56,9 @@ impl Builder {
         let orders = orders.iter().copied().filter(|order| order.has_graph(&fact.graph));
         match deleted {
             NEVER => self.live.add(numbers, orders, inserted),
-            _ => orders.for_each(|order| self.past[order as usize].push((order.permute(numbers), inserted, deleted))),
+            _ => orders.for_each(|order| {
+                self.past[order as usize].push((order.permute(numbers), inserted, deleted))
+            }),
         }
     }
 
@@ -66,7 +68,8 @@ impl Builder {
         self.set_term(number, term);
     }
 
-    /// Adds an encoded term that was lacking, unless it was added since. That needs no search for its id.
+    /// Adds an encoded term that was lacking, unless it was added since. That needs no search for
+    /// its id.
     pub fn fill(&mut self, gap: Gap, term: &[u8]) {
         if !self.is_filled(gap) {
             self.set_term(gap.0, term);
@@ -102,7 +105,11 @@ impl Builder {
         let renumber = |ids: [u32; 4]| ids.map(|theirs| numbers[theirs as usize]);
         self.live.absorb(other.live, renumber);
         for (ours, theirs) in self.past.iter_mut().zip(other.past) {
-            ours.extend(theirs.into_iter().map(|(ids, inserted, deleted)| (renumber(ids), inserted, deleted)));
+            ours.extend(
+                theirs
+                    .into_iter()
+                    .map(|(ids, inserted, deleted)| (renumber(ids), inserted, deleted)),
+            );
         }
         self.pins.extend(other.pins.iter().map(|theirs| numbers[*theirs as usize]));
     }
@@ -169,18 +176,23 @@ impl Builder {
         index.texts = texts::write(pages, threads, compression, stored)?;
         drop(terms);
 
-        let mut write_table = |table: Table, rows: &mut dyn Iterator<Item = NewRow>| -> Result<()> {
+        let mut write_table = |table: Table,
+                               rows: &mut dyn Iterator<Item = NewRow>|
+         -> Result<()> {
             index.tables[table.number()] = TableWriter::new(table, threads).write(pages, rows)?;
             Ok(())
         };
-        self.live.for_each_order(&locals, threads, |order, rows| write_table(Table::Live(order), rows))?;
+        self.live.for_each_order(&locals, threads, |order, rows| {
+            write_table(Table::Live(order), rows)
+        })?;
         for (order, mut rows) in Order::ALL.into_iter().zip(self.past) {
             rows.iter_mut().for_each(|(ids, ..)| *ids = localize(*ids));
             rows.sort_unstable_by_key(|(ids, inserted, _)| (join(*ids), *inserted));
             rows.dedup();
             write_table(Table::Past(order), &mut rows.into_iter())?;
         }
-        let mut pins: Vec<[u32; 4]> = self.pins.iter().map(|number| localize([*number; 4])).collect();
+        let mut pins: Vec<[u32; 4]> =
+            self.pins.iter().map(|number| localize([*number; 4])).collect();
         pins.sort_unstable();
         pins.dedup();
         write_table(Table::Pins, &mut pins.into_iter().map(|ids| (ids, 0, NEVER)))?;
@@ -188,14 +200,19 @@ impl Builder {
     }
 }
 
-/// Ids are first sorted as small numbers: their first bits, and their positions. That leaves few ties among hashes.
+/// Ids are first sorted as small numbers: their first bits, and their positions. That leaves few
+/// ties among hashes.
 fn sorted_ids(numbers: HashMap<TermId, u32>) -> Vec<(TermId, u32)> {
     let unsorted: Vec<(TermId, u32)> = numbers.into_iter().collect();
     let position_mask = unsorted.len().next_power_of_two() as u64 - 1;
-    let start = |TermId(bytes): &TermId| u64::from_be_bytes(std::array::from_fn(|i| bytes[i])) & !position_mask;
-    let mut keys: Vec<u64> = (0..).zip(&unsorted).map(|(position, (id, _))| start(id) | position).collect();
+    let start = |TermId(bytes): &TermId| {
+        u64::from_be_bytes(std::array::from_fn(|i| bytes[i])) & !position_mask
+    };
+    let mut keys: Vec<u64> =
+        (0..).zip(&unsorted).map(|(position, (id, _))| start(id) | position).collect();
     keys.sort_unstable();
-    let mut ids: Vec<(TermId, u32)> = keys.iter().map(|key| unsorted[(key & position_mask) as usize]).collect();
+    let mut ids: Vec<(TermId, u32)> =
+        keys.iter().map(|key| unsorted[(key & position_mask) as usize]).collect();
     ids.chunk_by_mut(|(a, _), (b, _)| start(a) == start(b)).for_each(<[_]>::sort_unstable);
     ids
 }

@@ -1,4 +1,5 @@
-//! Columns of up to 256 numbers, each in the shortest of four encodings. The reader knows how many there are.
+//! Columns of up to 256 numbers, each in the shortest of four encodings. The reader knows how many
+//! there are.
 //!
 //! ```text
 //! offsets   0  packed(values)
@@ -33,7 +34,8 @@ pub fn encode(values: &[u64], out: &mut Vec<u8>) {
         out.push(OFFSETS);
         return pack(&values[..1], out);
     }
-    let (mut heads, mut starts, mut runs, mut previous) = ([0; VALUES_MAX], [0u8; VALUES_MAX / 8], 0, !values[0]);
+    let (mut heads, mut starts, mut runs, mut previous) =
+        ([0; VALUES_MAX], [0u8; VALUES_MAX / 8], 0, !values[0]);
     for (eight, starts) in values.chunks(8).zip(&mut starts) {
         *starts = eight.iter().enumerate().fold(0, |starts, (i, value)| {
             let starts_run = std::mem::replace(&mut previous, *value) != *value;
@@ -73,13 +75,15 @@ struct Distinct {
 
 impl Distinct {
     fn of(values: &[u64]) -> Option<Distinct> {
-        let mut distinct = Distinct { values: Vec::with_capacity(CODES_MAX), by_low_byte: [None; 256] };
+        let mut distinct =
+            Distinct { values: Vec::with_capacity(CODES_MAX), by_low_byte: [None; 256] };
         for value in values {
             if distinct.position(*value).is_none() {
                 if distinct.values.len() == CODES_MAX {
                     return None;
                 }
-                distinct.by_low_byte[usize::from(*value as u8)].get_or_insert(distinct.values.len() as u8);
+                distinct.by_low_byte[usize::from(*value as u8)]
+                    .get_or_insert(distinct.values.len() as u8);
                 distinct.values.push(*value);
             }
         }
@@ -95,16 +99,24 @@ impl Distinct {
 
 impl Shape {
     fn of(values: &[u64]) -> Shape {
-        let largest_step = values.windows(2).try_fold(0, |most, pair| Some(pair[1].checked_sub(pair[0])?.max(most)));
+        let largest_step = values
+            .windows(2)
+            .try_fold(0, |most, pair| Some(pair[1].checked_sub(pair[0])?.max(most)));
         let (lowest, bits_of_offsets) = frame(values);
-        Shape { lowest, bits: bits_of_offsets, delta_bits: largest_step.map(bits), distinct: Distinct::of(values) }
+        Shape {
+            lowest,
+            bits: bits_of_offsets,
+            delta_bits: largest_step.map(bits),
+            distinct: Distinct::of(values),
+        }
     }
 
     /// The estimated size in bits, and the encoding that has it.
     fn best(&self, count: usize) -> (usize, u8) {
         let deltas = self.delta_bits.map(|bits| (8 + count * bits, DELTAS));
         let codes = self.distinct.as_ref().map(|distinct| distinct.values.len() - 1);
-        let codes = codes.map(|last| (24 + (last + 1) * self.bits + count * bits(last as u64), CODES));
+        let codes =
+            codes.map(|last| (24 + (last + 1) * self.bits + count * bits(last as u64), CODES));
         deltas.into_iter().chain(codes).fold((count * self.bits, OFFSETS), Ord::min)
     }
 
@@ -118,7 +130,8 @@ impl Shape {
             (CODES, Some(distinct)) => {
                 out.push(distinct.values.len() as u8);
                 pack(&distinct.values, out);
-                let code = |value: &u64| distinct.position(*value).expect("all values are listed") as u64;
+                let code =
+                    |value: &u64| distinct.position(*value).expect("all values are listed") as u64;
                 pack(&values.iter().map(code).collect::<Vec<_>>(), out);
             }
             _ => pack_in((self.lowest, self.bits), values, out),
@@ -158,9 +171,14 @@ fn pack_in((lowest, bits): (u64, usize), values: &[u64], out: &mut Vec<u8>) {
     out.extend_from_slice(&word.to_le_bytes()[..filled.div_ceil(8)]);
 }
 
-/// Takes a column of `count` values from `input`, and replaces `out` by those at the `wanted` positions, at least one. None if
-/// the column is invalid.
-pub fn decode(input: &mut &[u8], count: usize, wanted: Range<usize>, out: &mut Vec<u64>) -> Option<()> {
+/// Takes a column of `count` values from `input`, and replaces `out` by those at the `wanted`
+/// positions, at least one. None if the column is invalid.
+pub fn decode(
+    input: &mut &[u8],
+    count: usize,
+    wanted: Range<usize>,
+    out: &mut Vec<u64>,
+) -> Option<()> {
     out.clear();
     if input.first() != Some(&RUNS) {
         return decode_flat(input, count, wanted, out);
@@ -169,9 +187,12 @@ pub fn decode(input: &mut &[u8], count: usize, wanted: Range<usize>, out: &mut V
     let mut bytes = [[0; 8]; VALUES_MAX / 64];
     bytes.as_flattened_mut()[..starts.len()].copy_from_slice(starts);
     let starts = bytes.map(u64::from_le_bytes);
-    let below = |word: usize, end: usize| starts[word] & !u64::MAX.unbounded_shl(end.saturating_sub(64 * word) as u32);
-    let runs_before =
-        |end: usize| (0..end.div_ceil(64)).map(|word| below(word, end).count_ones() as usize).sum::<usize>();
+    let below = |word: usize, end: usize| {
+        starts[word] & !u64::MAX.unbounded_shl(end.saturating_sub(64 * word) as u32)
+    };
+    let runs_before = |end: usize| {
+        (0..end.div_ceil(64)).map(|word| below(word, end).count_ones() as usize).sum::<usize>()
+    };
     let runs = runs_before(wanted.start + 1).checked_sub(1)?..runs_before(wanted.end);
     decode_flat(input, runs_before(count), runs, out)?;
     // Backwards, so that no run is overwritten before it is expanded.
@@ -195,7 +216,12 @@ pub fn decode(input: &mut &[u8], count: usize, wanted: Range<usize>, out: &mut V
     Some(())
 }
 
-fn decode_flat(input: &mut &[u8], count: usize, wanted: Range<usize>, out: &mut Vec<u64>) -> Option<()> {
+fn decode_flat(
+    input: &mut &[u8],
+    count: usize,
+    wanted: Range<usize>,
+    out: &mut Vec<u64>,
+) -> Option<()> {
     match *input.split_off_first()? {
         OFFSETS => unpack(input, count, wanted, out)?,
         DELTAS => {
@@ -241,15 +267,18 @@ fn unpack(input: &mut &[u8], count: usize, wanted: Range<usize>, out: &mut Vec<u
         None => bytes[at..].iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte)),
     };
     let mut next = wanted.start;
-    // Eight values take `bits` whole bytes, so the words of each eight are at the same places. Within a window, those need no checks.
-    // `% 64` changes no place, but shows the compiler that each word ends within the 72 bytes.
+    // Eight values take `bits` whole bytes, so the words of each eight are at the same places.
+    // Within a window, those need no checks. `% 64` changes no place, but shows the compiler that
+    // each word ends within the 72 bytes.
     let places: [(usize, usize); 8] = std::array::from_fn(|i| (i * bits / 8 % 64, i * bits % 8));
     out.reserve(wanted.len());
     while next.is_multiple_of(8)
         && next + 8 <= wanted.end
         && let Some(window) = bytes[next / 8 * bits..].first_chunk::<72>()
     {
-        let word = |at: usize| u64::from_le_bytes(*window[at..].first_chunk().expect("the window is long enough"));
+        let word = |at: usize| {
+            u64::from_le_bytes(*window[at..].first_chunk().expect("the window is long enough"))
+        };
         out.extend(places.map(|(at, shift)| value(word(at), shift)));
         next += 8;
     }
@@ -324,10 +353,13 @@ mod tests {
     fn any_part_of_a_column_is_read_back() {
         let (mut chance, mut encodings) = (StdRng::seed_from_u64(1), BTreeSet::new());
         for _ in 0..5000 {
-            let (count, bits) = (chance.random_range(1..=VALUES_MAX), chance.random_range(0..=BITS_MAX));
-            let pool: Vec<u64> =
-                (0..1 << chance.random_range(0..10)).map(|_| chance.random_range(0..1 << bits)).collect();
-            let mut values: Vec<u64> = (0..count).map(|_| pool[chance.random_range(0..pool.len())]).collect();
+            let (count, bits) =
+                (chance.random_range(1..=VALUES_MAX), chance.random_range(0..=BITS_MAX));
+            let pool: Vec<u64> = (0..1 << chance.random_range(0..10))
+                .map(|_| chance.random_range(0..1 << bits))
+                .collect();
+            let mut values: Vec<u64> =
+                (0..count).map(|_| pool[chance.random_range(0..pool.len())]).collect();
             values.chunks_mut(1 << chance.random_range(0..10)).for_each(<[u64]>::sort_unstable);
             let bytes = encoded(&values);
             encodings.insert(bytes[0]);

@@ -8,7 +8,9 @@
 
 use crate::error::Result;
 use crate::filter::FilterWriter;
-use crate::page::{PREFETCHED_PAGES, PREFETCHED_PAGES_MIN, PageReader, PageWriter, Section, damaged};
+use crate::page::{
+    PREFETCHED_PAGES, PREFETCHED_PAGES_MIN, PageReader, PageWriter, Section, damaged,
+};
 use crate::segment::{Index, Segment};
 use beam_model::TermId;
 use serde::{Deserialize, Serialize};
@@ -17,7 +19,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 pub(crate) const PAGE_IDS: usize = 128;
-/// Binary searches that take their steps in turn, so that the processor waits for their memory at once.
+/// Binary searches that take their steps in turn, so that the processor waits for their memory at
+/// once.
 const SEARCHES: usize = 32;
 const ID_BYTES: usize = size_of::<TermId>();
 const PAGE_BYTES: usize = PAGE_IDS * ID_BYTES;
@@ -72,7 +75,8 @@ pub(crate) fn write(
     loop {
         let page: Vec<Entry> = entries.by_ref().take(PAGE_IDS).collect::<Result<_>>()?;
         let (Some((first, _)), Some((last, _))) = (page.first(), page.last()) else { break };
-        let shared = first.0.iter().zip(&last.0).take(ID_BYTES - 1).take_while(|(a, b)| a == b).count();
+        let shared =
+            first.0.iter().zip(&last.0).take(ID_BYTES - 1).take_while(|(a, b)| a == b).count();
         let mut content = vec![0; PAGE_IDS / 8];
         content.reserve(1 + PAGE_IDS * ID_BYTES);
         content.push(shared as u8);
@@ -96,7 +100,11 @@ impl Segment {
     pub fn term_id(&self, local: u32) -> Result<TermId> {
         self.check_local(local)?;
         let position = local as usize % PAGE_IDS;
-        self.with_page(local as usize / PAGE_IDS, |page| page.ids[position], |page| page.id(position))
+        self.with_page(
+            local as usize / PAGE_IDS,
+            |page| page.ids[position],
+            |page| page.id(position),
+        )
     }
 
     /// The local id of a term id; none if the segment does not have it.
@@ -141,16 +149,21 @@ impl Segment {
     #[inline]
     pub fn is_stored(&self, local: u32) -> Result<bool> {
         self.check_local(local)?;
-        let stored = self.with_page(local as usize / PAGE_IDS, |page| page.stored, |page| page.stored)?;
+        let stored =
+            self.with_page(local as usize / PAGE_IDS, |page| page.stored, |page| page.stored)?;
         Ok(has_bit(&stored, local as usize % PAGE_IDS))
     }
 
-    /// As [`Segment::term_id`] for many. Local ids beyond the dictionary give the id of the default graph.
+    /// As [`Segment::term_id`] for many. Local ids beyond the dictionary give the id of the default
+    /// graph.
     pub fn term_ids(&self, locals: &[u32]) -> Result<Vec<TermId>> {
         let cached = self.dictionary.snapshot();
-        let place_of = |local: &u32| cached.get(*local as usize / PAGE_IDS)?.ids.get(*local as usize % PAGE_IDS);
+        let place_of = |local: &u32| {
+            cached.get(*local as usize / PAGE_IDS)?.ids.get(*local as usize % PAGE_IDS)
+        };
         let places: Vec<Option<&TermId>> = locals.iter().map(place_of).collect();
-        let mut ids: Vec<TermId> = places.iter().map(|place| *place.unwrap_or(&TermId::DEFAULT_GRAPH)).collect();
+        let mut ids: Vec<TermId> =
+            places.iter().map(|place| *place.unwrap_or(&TermId::DEFAULT_GRAPH)).collect();
         let mut missing: Vec<_> =
             (0..locals.len()).filter(|i| places[*i].is_none() && locals[*i] < self.ids()).collect();
         drop(cached);
@@ -164,8 +177,8 @@ impl Segment {
         Ok(ids)
     }
 
-    /// Writes the term id of each local id to the next place. The ids of cached pages are first read in a loop that does nothing
-    /// else, so that the processor waits for many of them at once.
+    /// Writes the term id of each local id to the next place. The ids of cached pages are first
+    /// read in a loop that does nothing else, so that the processor waits for many of them at once.
     #[inline]
     pub(crate) fn translate<'a>(
         &self,
@@ -173,15 +186,25 @@ impl Segment {
         places: impl Iterator<Item = &'a mut TermId>,
     ) -> Result<()> {
         let cached = self.dictionary.snapshot();
-        let cached_id = |local: u32| cached.get(local as usize / PAGE_IDS)?.ids.get(local as usize % PAGE_IDS);
+        let cached_id =
+            |local: u32| cached.get(local as usize / PAGE_IDS)?.ids.get(local as usize % PAGE_IDS);
         std::hint::black_box(
-            locals.clone().filter_map(cached_id).fold(0, |all, id| all | id.0[0] | id.0[ID_BYTES - 1]),
+            locals
+                .clone()
+                .filter_map(cached_id)
+                .fold(0, |all, id| all | id.0[0] | id.0[ID_BYTES - 1]),
         );
         let mut last = None;
         for (local, place) in locals.zip(places) {
             *place = match last {
                 Some((same, id)) if same == local => id,
-                _ => last.insert((local, cached_id(local).map_or_else(|| self.term_id(local), |id| Ok(*id))?)).1,
+                _ => {
+                    last.insert((
+                        local,
+                        cached_id(local).map_or_else(|| self.term_id(local), |id| Ok(*id))?,
+                    ))
+                    .1
+                }
             };
         }
         Ok(())
@@ -201,9 +224,15 @@ impl Segment {
             for (i, position) in search_together(&pages, PAGE_IDS, ids).into_iter().enumerate() {
                 found.push(match pages[i].get(position) {
                     Some(near) if prefix(near) != prefix(&ids[i]) => None,
-                    Some(near) if *near == ids[i] => Some((numbers[i] * PAGE_IDS + position) as u32),
-                    None if first.get(numbers[i]).is_some_and(|first| prefix(first) < prefix(&ids[i])) => {
-                        postponed.extend(self.may_have(&ids[i])?.then_some((numbers[i], found.len())));
+                    Some(near) if *near == ids[i] => {
+                        Some((numbers[i] * PAGE_IDS + position) as u32)
+                    }
+                    None if first
+                        .get(numbers[i])
+                        .is_some_and(|first| prefix(first) < prefix(&ids[i])) =>
+                    {
+                        postponed
+                            .extend(self.may_have(&ids[i])?.then_some((numbers[i], found.len())));
                         None
                     }
                     _ => self.local_id(&ids[i])?,
@@ -215,33 +244,47 @@ impl Segment {
         Ok(found)
     }
 
-    /// Searches the ids at some positions, each in the page with a given number. It reads each page once, in the order of the file.
-    fn search_by_page(&self, mut wanted: Vec<(usize, usize)>, ids: &[TermId], found: &mut [Option<u32>]) -> Result<()> {
+    /// Searches the ids at some positions, each in the page with a given number. It reads each page
+    /// once, in the order of the file.
+    fn search_by_page(
+        &self,
+        mut wanted: Vec<(usize, usize)>,
+        ids: &[TermId],
+        found: &mut [Option<u32>],
+    ) -> Result<()> {
         wanted.sort_unstable();
         self.fetch_pages(
             &wanted,
             |(number, _)| *number,
             |number, page, of_page| {
                 for (_, i) in of_page {
-                    found[*i] = page.search(&ids[*i]).ok().map(|position| (number * PAGE_IDS + position) as u32);
+                    found[*i] = page
+                        .search(&ids[*i])
+                        .ok()
+                        .map(|position| (number * PAGE_IDS + position) as u32);
                 }
             },
         )
     }
 
-    /// Reads each page that some items need, which are sorted by their pages. `read` gets its number, the page, and its items.
+    /// Reads each page that some items need, which are sorted by their pages. `read` gets its
+    /// number, the page, and its items.
     fn fetch_pages<T>(
         &self,
         items: &[T],
         page_of: impl Fn(&T) -> usize,
         mut read: impl FnMut(usize, &EncodedPage<'_>, &[T]),
     ) -> Result<()> {
-        let by_page =
-            Vec::from_iter(items.chunk_by(|a, b| page_of(a) == page_of(b)).map(|own| (page_of(&own[0]), own)));
+        let by_page = Vec::from_iter(
+            items.chunk_by(|a, b| page_of(a) == page_of(b)).map(|own| (page_of(&own[0]), own)),
+        );
         let mut reader = PageReader::default();
         for pages in by_page.chunks(PREFETCHED_PAGES) {
             if pages.len() >= PREFETCHED_PAGES_MIN {
-                self.index.dictionary.section.prefetch(&*self.file, pages.iter().map(|(number, _)| *number));
+                self.index
+                    .dictionary
+                    .section
+                    .prefetch(&*self.file, pages.iter().map(|(number, _)| *number));
             }
             for (number, own) in pages {
                 self.fetch_page(&mut reader, *number, |page| read(*number, page, own))?;
@@ -252,16 +295,23 @@ impl Segment {
 
     #[inline]
     pub(crate) fn check_local(&self, local: u32) -> Result<()> {
-        if local < self.ids() { Ok(()) } else { Err(damaged(&*self.file, "a local id is not in the dictionary")) }
+        if local < self.ids() {
+            Ok(())
+        } else {
+            Err(damaged(&*self.file, "a local id is not in the dictionary"))
+        }
     }
 
     /// The local id of a term id, or else that of the next higher one.
     pub fn search(&self, id: &TermId) -> Result<std::result::Result<u32, u32>> {
-        let Some(number) = self.index.dictionary.first.partition_point(|first| first <= id).checked_sub(1) else {
+        let Some(number) =
+            self.index.dictionary.first.partition_point(|first| first <= id).checked_sub(1)
+        else {
             return Ok(Err(0));
         };
         let local = |i| (number * PAGE_IDS + i) as u32;
-        let found = self.with_page(number, |page| page.ids.binary_search(id), |page| page.search(id))?;
+        let found =
+            self.with_page(number, |page| page.ids.binary_search(id), |page| page.search(id))?;
         Ok(found.map(local).map_err(local))
     }
 
@@ -298,13 +348,16 @@ impl Segment {
         })
     }
 
-    /// The term ids of ascending local ids of the dictionary. It reads the file in order, past the cache.
+    /// The term ids of ascending local ids of the dictionary. It reads the file in order, past the
+    /// cache.
     pub(crate) fn read_term_ids(&self, locals: &[u32]) -> Result<Vec<TermId>> {
         let (mut reader, mut ids) = (PageReader::default(), Vec::with_capacity(locals.len()));
         for of_page in locals.chunk_by(|a, b| *a as usize / PAGE_IDS == *b as usize / PAGE_IDS) {
             let positions = of_page.iter().map(|local| *local as usize % PAGE_IDS);
             let number = of_page[0] as usize / PAGE_IDS;
-            self.read_encoded_page(&mut reader, number, |page| ids.extend(positions.map(|i| page.id(i))))?;
+            self.read_encoded_page(&mut reader, number, |page| {
+                ids.extend(positions.map(|i| page.id(i)))
+            })?;
         }
         Ok(ids)
     }
@@ -341,7 +394,14 @@ impl EncodedPage<'_> {
         let (stored, rest) = content.split_first_chunk()?;
         let own = ID_BYTES.checked_sub(usize::from(*rest.first()?)).filter(|own| *own > 0)?;
         let own_bits = u128::MAX << (8 * (ID_BYTES - 1).saturating_sub(own));
-        (rest.len() == 1 + count * own).then_some(EncodedPage { content, first, count, stored: *stored, own, own_bits })
+        (rest.len() == 1 + count * own).then_some(EncodedPage {
+            content,
+            first,
+            count,
+            stored: *stored,
+            own,
+            own_bits,
+        })
     }
 
     fn decode(&self) -> DictionaryPage {
@@ -364,11 +424,14 @@ impl EncodedPage<'_> {
 
     #[inline]
     fn id(&self, position: usize) -> TermId {
-        // The 17 bytes that end with an id's own ones are read at once. The header is long enough to precede the first.
-        let [kind, rest @ ..]: [u8; ID_BYTES] =
-            *self.content[(position + 1) * self.own..].first_chunk().expect("the length is checked");
+        // The 17 bytes that end with an id's own ones are read at once. The header is long enough
+        // to precede the first.
+        let [kind, rest @ ..]: [u8; ID_BYTES] = *self.content[(position + 1) * self.own..]
+            .first_chunk()
+            .expect("the length is checked");
         let TermId([first_kind, first_rest @ ..]) = self.first;
-        let rest = u128::from_le_bytes(rest) & self.own_bits | u128::from_le_bytes(first_rest) & !self.own_bits;
+        let rest = u128::from_le_bytes(rest) & self.own_bits
+            | u128::from_le_bytes(first_rest) & !self.own_bits;
         let mut id = [if self.own == ID_BYTES { kind } else { first_kind }; ID_BYTES];
         id[1..].copy_from_slice(&rest.to_le_bytes());
         TermId(id)
@@ -381,13 +444,21 @@ fn prefix(TermId([prefix @ .., _]): &TermId) -> u128 {
 }
 
 /// For each id, the last position in its list whose prefix is not higher, or 0.
-fn search_together(lists: &[&[TermId]; SEARCHES], longest: usize, ids: &[TermId; SEARCHES]) -> [usize; SEARCHES] {
+fn search_together(
+    lists: &[&[TermId]; SEARCHES],
+    longest: usize,
+    ids: &[TermId; SEARCHES],
+) -> [usize; SEARCHES] {
     let (mut positions, mut left, wanted) = ([0; SEARCHES], longest, ids.each_ref().map(prefix));
     while left > 1 {
         let half = left / 2;
         for ((position, list), wanted) in positions.iter_mut().zip(lists).zip(&wanted) {
             if let Some(middle) = list.get(*position + half) {
-                *position = std::hint::select_unpredictable(prefix(middle) <= *wanted, *position + half, *position);
+                *position = std::hint::select_unpredictable(
+                    prefix(middle) <= *wanted,
+                    *position + half,
+                    *position,
+                );
             }
         }
         left -= half;
@@ -409,7 +480,8 @@ impl DictionaryReader {
     pub fn entry(&mut self, segment: &Segment, local: u32) -> Result<Entry> {
         let number = local as usize / PAGE_IDS;
         if self.number != Some(number) {
-            self.page = segment.read_encoded_page(&mut self.reader, number, |page| page.decode())?;
+            self.page =
+                segment.read_encoded_page(&mut self.reader, number, |page| page.decode())?;
             self.number = Some(number);
         }
         Ok(self.page.entry(local as usize % PAGE_IDS))

@@ -1,5 +1,6 @@
-//! A *digest* is a term id that a reader derives from the text of a term, such as its language, or the canonical form of its number.
-//! Digests are computed for a page of the dictionary at a time, and are cached as that page is.
+//! A *digest* is a term id that a reader derives from the text of a term, such as its language, or
+//! the canonical form of its number. Digests are computed for a page of the dictionary at a time,
+//! and are cached as that page is.
 
 use crate::dictionary::PAGE_IDS;
 use crate::error::Result;
@@ -8,13 +9,15 @@ use crate::texts::TextReader;
 use beam_model::TermId;
 use std::sync::Arc;
 
-/// After so many bytes of texts, the further terms of a page get no digest. That bounds the work for a page.
+/// After so many bytes of texts, the further terms of a page get no digest. That bounds the work
+/// for a page.
 const TEXT_BYTES_MAX: usize = 256 << 10;
 const PAGE_BYTES: usize = PAGE_IDS * size_of::<TermId>();
 
 impl Segment {
-    /// Appends the digests of some local ids. One is none if the term has none, or if its page is not in memory and either `pages_left`
-    /// is used up or the page would not be kept. All callers must derive digests from encoded terms in the same way.
+    /// Appends the digests of some local ids. One is none if the term has none, or if its page is
+    /// not in memory and either `pages_left` is used up or the page would not be kept. All callers
+    /// must derive digests from encoded terms in the same way.
     pub fn digests(
         &self,
         locals: impl Iterator<Item = u32>,
@@ -28,7 +31,12 @@ impl Segment {
             let is_missing = cached.get(number).is_none() && number < self.digests.len();
             if is_missing && *pages_left > 0 && self.account.admits(PAGE_BYTES) {
                 *pages_left -= 1;
-                self.digests.keep(&self.account, number, self.derive_digests(number, derive)?, PAGE_BYTES);
+                self.digests.keep(
+                    &self.account,
+                    number,
+                    self.derive_digests(number, derive)?,
+                    PAGE_BYTES,
+                );
                 cached = self.digests.snapshot();
             }
             let digest = cached.get(number).map(|page| page[local as usize % PAGE_IDS]);
@@ -37,7 +45,11 @@ impl Segment {
         Ok(())
     }
 
-    fn derive_digests(&self, page: usize, derive: fn(&[u8]) -> Option<TermId>) -> Result<Arc<[TermId]>> {
+    fn derive_digests(
+        &self,
+        page: usize,
+        derive: fn(&[u8]) -> Option<TermId>,
+    ) -> Result<Arc<[TermId]>> {
         let mut digests = vec![TermId::DEFAULT_GRAPH; PAGE_IDS];
         let mut reader = TextReader::default();
         let mut bytes = 0;

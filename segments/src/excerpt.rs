@@ -1,13 +1,15 @@
 //! Translates the rows of a scan into term ids, also if the dictionary is larger than memory.
 //!
-//! The local ids in a table are spread over the whole dictionary, so a scan would read a page of it for almost every row. Instead, a
-//! table is divided into *stretches* of up to four rows for each page of the dictionary. The *excerpt* of a stretch has the term ids of
-//! just its rows, and is made in one pass over the dictionary. So the cost of a row grows with the segment only
-//! once the limit on memory shortens the stretches.
+//! The local ids in a table are spread over the whole dictionary, so a scan would read a page of it
+//! for almost every row. Instead, a table is divided into *stretches* of up to four rows for each
+//! page of the dictionary. The *excerpt* of a stretch has the term ids of just its rows, and is
+//! made in one pass over the dictionary. So the cost of a row grows with the segment only once the
+//! limit on memory shortens the stretches.
 //!
-//! It is not known how far a reader will read. So it reads single pages until these have cost about as much as the pass would (the rule
-//! of ski rental), unless it comes from a stretch with an excerpt. Excerpts and that count are in the cache, so a scan that
-//! is divided into many calls gets them, too.
+//! It is not known how far a reader will read. So it reads single pages until these have cost about
+//! as much as the pass would (the rule of ski rental), unless it comes from a stretch with an
+//! excerpt. Excerpts and that count are in the cache, so a scan that is divided into many calls
+//! gets them, too.
 
 use crate::blocks::Blocks;
 use crate::column::VALUES_MAX as PAGE_ROWS;
@@ -22,7 +24,8 @@ use std::sync::{Arc, Mutex};
 
 /// So many rows share the cost of each page of the pass. With more, an excerpt takes more memory.
 const ROWS_PER_DICTIONARY_PAGE: usize = 4;
-/// A stretch has at most one row for so many bytes of the limit. Its excerpt then fits the cache even if no two rows share a term.
+/// A stretch has at most one row for so many bytes of the limit. Its excerpt then fits the cache
+/// even if no two rows share a term.
 const LIMIT_BYTES_PER_ROW: u64 = 512;
 /// Reading so many pages in order takes as long as reading one by itself.
 const PAGES_PER_READ: usize = 8;
@@ -46,7 +49,8 @@ struct Excerpt {
 }
 
 impl Blocks {
-    /// Translates some rows of the current block. The terms of each go to the place that `terms_in` finds in the next item of `out`.
+    /// Translates some rows of the current block. The terms of each go to the place that `terms_in`
+    /// finds in the next item of `out`.
     #[inline]
     pub fn translate<T>(
         &self,
@@ -57,7 +61,8 @@ impl Blocks {
         let (segment, block) = (self.segment(), self.current());
         let misses_before = segment.dictionary_misses.load(Relaxed);
         let may_need_excerpt = misses_before > 0 && block.len() >= SCANNED_ROWS_MIN;
-        let stretch = may_need_excerpt.then(|| segment.stretch_at(self.table(), block.first)).flatten();
+        let stretch =
+            may_need_excerpt.then(|| segment.stretch_at(self.table(), block.first)).flatten();
         let excerpt = stretch.and_then(|stretch| segment.excerpt(stretch));
         for (column, ids) in block.ids.iter().enumerate() {
             let locals = rows.iter().map(|i| ids[*i] as u32);
@@ -84,10 +89,12 @@ impl Stretch {
 }
 
 impl Segment {
-    /// The rows in a stretch. None if the limit allows so few that the pass would skip most pages, and so be no faster.
+    /// The rows in a stretch. None if the limit allows so few that the pass would skip most pages,
+    /// and so be no faster.
     fn stretch_rows(&self) -> Option<usize> {
         let allowed = (self.account.limit() / LIMIT_BYTES_PER_ROW) as usize;
-        let rows = allowed.min(ROWS_PER_DICTIONARY_PAGE * self.dictionary.len()) / PAGE_ROWS * PAGE_ROWS;
+        let rows =
+            allowed.min(ROWS_PER_DICTIONARY_PAGE * self.dictionary.len()) / PAGE_ROWS * PAGE_ROWS;
         (2 * rows > self.dictionary.len()).then_some(rows)
     }
 
@@ -96,7 +103,8 @@ impl Segment {
         Some(Stretch { table: table.number(), number: position as usize / self.stretch_rows()? })
     }
 
-    /// Whether a position is in the first page of its stretch, and the stretch before has an excerpt.
+    /// Whether a position is in the first page of its stretch, and the stretch before has an
+    /// excerpt.
     fn is_entered_by_scan(&self, stretch: Stretch, position: u64) -> bool {
         self.stretch_rows().is_some_and(|rows| position as usize % rows < PAGE_ROWS)
             && stretch.previous().is_some_and(|previous| self.excerpt(previous).is_some())
@@ -106,15 +114,23 @@ impl Segment {
         self.account.get(&Key::Excerpt(stretch))
     }
 
-    /// Counts pages of the dictionary that were read for rows at a position, and makes the excerpt once these have cost a pass. Of
-    /// several callers at once, one makes it, and the others wait.
-    fn count_misses(self: &Arc<Self>, table: Table, stretch: Stretch, position: u64, misses: u64) -> Result<()> {
+    /// Counts pages of the dictionary that were read for rows at a position, and makes the excerpt
+    /// once these have cost a pass. Of several callers at once, one makes it, and the others wait.
+    fn count_misses(
+        self: &Arc<Self>,
+        table: Table,
+        stretch: Stretch,
+        position: u64,
+        misses: u64,
+    ) -> Result<()> {
         // The count of a stretch that is read only now and then is evicted.
         let count = self.account.get_or_keep(Key::Misses(stretch), 0, || Ok(Mutex::new(0u64)))?;
         let mut count = lock(&count);
         *count += misses;
         let is_enough = *count >= (self.dictionary.len() / PAGES_PER_READ) as u64;
-        if self.excerpt(stretch).is_some() || !(is_enough || self.is_entered_by_scan(stretch, position)) {
+        if self.excerpt(stretch).is_some()
+            || !(is_enough || self.is_entered_by_scan(stretch, position))
+        {
             return Ok(());
         }
         *count = 0;
@@ -152,7 +168,11 @@ impl Excerpt {
     }
 
     /// As [`Segment::translate`], for local ids of its stretch.
-    fn translate<'a>(&self, locals: impl Iterator<Item = u32>, places: impl Iterator<Item = &'a mut TermId>) {
+    fn translate<'a>(
+        &self,
+        locals: impl Iterator<Item = u32>,
+        places: impl Iterator<Item = &'a mut TermId>,
+    ) {
         for (rank, place) in self.locals.find(&Vec::from_iter(locals)).into_iter().zip(places) {
             *place = self.ids[rank as usize];
         }

@@ -1,6 +1,8 @@
-//! A Bloom filter of a segment's dictionary, so that a look-up skips the segments that lack one of its terms.
+//! A Bloom filter of a segment's dictionary, so that a look-up skips the segments that lack one of
+//! its terms.
 //!
-//! Each id sets five bits in one word of 64, so a test reads one word. With 12.8 bits an id, about 1 % of absent ids pass.
+//! Each id sets five bits in one word of 64, so a test reads one word. With 12.8 bits an id, about
+//! 1 % of absent ids pass.
 
 use crate::error::Result;
 use crate::page::{PageReader, PageWriter, Section};
@@ -32,8 +34,10 @@ impl FilterWriter {
     pub fn write(self, pages: &mut PageWriter<'_>) -> Result<Section> {
         let mut section = Section::default();
         for words in self.0.chunks(PAGE_WORDS) {
-            pages
-                .write(&mut section, words.iter().map(|word| word.to_le_bytes()).collect::<Vec<_>>().as_flattened())?;
+            pages.write(
+                &mut section,
+                words.iter().map(|word| word.to_le_bytes()).collect::<Vec<_>>().as_flattened(),
+            )?;
         }
         Ok(section)
     }
@@ -54,14 +58,19 @@ impl Holders {
     ) -> Result<Vec<Holders>> {
         let hashes: Vec<u64> = ids.map(|id| xxh3_64(&id.0)).collect();
         let mut marks = vec![Holders::NONE; hashes.len()];
-        segments.enumerate().try_for_each(|(i, segment)| segment.mark(&hashes, &mut marks, 1 << (i % 64)))?;
+        segments
+            .enumerate()
+            .try_for_each(|(i, segment)| segment.mark(&hashes, &mut marks, 1 << (i % 64)))?;
         Ok(marks)
     }
 
     /// These segments of the same list.
     pub fn among<T>(self, segments: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
         let positions = (0..).take_while(move |_| self != Holders::NONE);
-        positions.zip(segments).filter(move |(i, _)| self.0 >> (i % 64) & 1 == 1).map(|(_, segment)| segment)
+        positions
+            .zip(segments)
+            .filter(move |(i, _)| self.0 >> (i % 64) & 1 == 1)
+            .map(|(_, segment)| segment)
     }
 }
 
@@ -86,8 +95,8 @@ impl Segment {
         Ok(())
     }
 
-    /// False if the dictionary does not have the id. It does not ask a page that would have to be read each time, because the page
-    /// of the dictionary costs no more.
+    /// False if the dictionary does not have the id. It does not ask a page that would have to be
+    /// read each time, because the page of the dictionary costs no more.
     #[inline]
     pub(crate) fn may_have(&self, id: &TermId) -> Result<bool> {
         let hash = xxh3_64(&id.0);
@@ -101,7 +110,8 @@ impl Segment {
     }
 
     fn would_keep_filter(&self) -> bool {
-        self.account.has_room() || (PAGE_BYTES * self.filter.len()) as u64 <= self.account.limit() / SMALL_ONE_IN
+        self.account.has_room()
+            || (PAGE_BYTES * self.filter.len()) as u64 <= self.account.limit() / SMALL_ONE_IN
     }
 
     /// A page is kept even if memory is full: applying reads these for every fact.
@@ -111,9 +121,19 @@ impl Segment {
             return Ok(page.clone());
         }
         let length = (words(self.ids()) - number * PAGE_WORDS).min(PAGE_WORDS);
-        let page: FilterPage = PageReader::default().read(&*self.file, &self.index.filter, number, |content| {
-            Some(content.as_chunks().0.get(..length)?.iter().copied().map(u64::from_le_bytes).collect())
-        })?;
+        let page: FilterPage =
+            PageReader::default().read(&*self.file, &self.index.filter, number, |content| {
+                Some(
+                    content
+                        .as_chunks()
+                        .0
+                        .get(..length)?
+                        .iter()
+                        .copied()
+                        .map(u64::from_le_bytes)
+                        .collect(),
+                )
+            })?;
         self.filter.keep(&self.account, number, page.clone(), 8 * length);
         Ok(page)
     }

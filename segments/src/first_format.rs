@@ -1,7 +1,8 @@
 //! The first format of segments. Backups have it, and views of layout 2 had it.
 //!
-//! Its pages are those of today's format. It has only live tables, of three orders, and the last column of a row is a [`Value`].
-//! Views stacked such segments, and the newest row of a fact counted.
+//! Its pages are those of today's format. It has only live tables, of three orders, and the last
+//! column of a row is a [`Value`]. Views stacked such segments, and the newest row of a fact
+//! counted.
 
 use crate::Order;
 use crate::blocks::Blocks;
@@ -61,12 +62,22 @@ pub fn write<'a>(
     out: &mut dyn Write,
 ) -> Result<()> {
     let (mut builder, mut pages) = (Builder::default(), PageWriter::new(out));
-    facts.for_each(|(fact, inserted)| builder.add_fact(fact, &[Order::Spog], inserted.0 + FIRST_LIVE, NEVER));
+    facts.for_each(|(fact, inserted)| {
+        builder.add_fact(fact, &[Order::Spog], inserted.0 + FIRST_LIVE, NEVER)
+    });
     terms.for_each(|(id, term)| builder.add_term(id, term));
     let Index { dictionary, filter, texts, tables: [spog, posg, opsg, ..] } =
         builder.write_pages(&mut pages, &Threads::default(), Compression::ZstdOnly)?;
-    let table = |TableIndex { rows, section, first, .. }| FirstTable { rows, deleted_rows: 0, section, first };
-    pages.finish(&FirstIndex { dictionary, filter, texts, tables: [spog, posg, opsg].map(table) }, MAGIC)
+    let table = |TableIndex { rows, section, first, .. }| FirstTable {
+        rows,
+        deleted_rows: 0,
+        section,
+        first,
+    };
+    pages.finish(
+        &FirstIndex { dictionary, filter, texts, tables: [spog, posg, opsg].map(table) },
+        MAGIC,
+    )
 }
 
 /// Opens such a segment. Its terms are read as those of any other, and its rows with [`rows`].
@@ -74,15 +85,22 @@ pub fn open(file: impl ReadAt, memory: &Memory) -> Result<Arc<Segment>> {
     let FirstIndex { dictionary, filter, texts, tables } = read_index(&file, MAGIC)?;
     let mut index = Index { dictionary, filter, texts, ..Index::default() };
     for (table, FirstTable { rows, section, first, .. }) in index.tables.iter_mut().zip(tables) {
-        *table = TableIndex { rows, section, first, lifetimes: Lifetimes::ALL, ..TableIndex::default() };
+        *table =
+            TableIndex { rows, section, first, lifetimes: Lifetimes::ALL, ..TableIndex::default() };
     }
     Segment::with_index(Box::new(file), index, memory)
 }
 
 /// The rows that begin with `prefix`, from the terms `from` on.
-pub fn rows(segment: &Arc<Segment>, order: Order, prefix: &[TermId], from: &[TermId; 4]) -> Result<Option<Rows>> {
+pub fn rows(
+    segment: &Arc<Segment>,
+    order: Order,
+    prefix: &[TermId],
+    from: &[TermId; 4],
+) -> Result<Option<Rows>> {
     let Some(ids) = segment.local_ids(prefix)? else { return Ok(None) };
-    let (mut blocks, from) = (segment.blocks(Table::Live(order), &ids[..prefix.len()]), segment.lower_bound(from)?);
+    let (mut blocks, from) =
+        (segment.blocks(Table::Live(order), &ids[..prefix.len()]), segment.lower_bound(from)?);
     blocks.skip_to(from);
     Ok(Some(Rows { blocks, from, next: 0 }))
 }
@@ -123,8 +141,11 @@ impl Iterator for Rows {
     }
 }
 
-/// Reads the file in which a view of layout 2 kept its write history: each chunk, as little-endian indexes.
+/// Reads the file in which a view of layout 2 kept its write history: each chunk, as little-endian
+/// indexes.
 pub fn history_chunks(file: impl ReadAt) -> Result<impl Iterator<Item = Result<Vec<u8>>>> {
-    let (section, mut reader): (Section, _) = (read_index(&file, HISTORY_MAGIC)?, PageReader::default());
-    Ok((0..section.pages()).map(move |number| reader.read(&file, &section, number, integers_as_bytes)))
+    let (section, mut reader): (Section, _) =
+        (read_index(&file, HISTORY_MAGIC)?, PageReader::default());
+    Ok((0..section.pages())
+        .map(move |number| reader.read(&file, &section, number, integers_as_bytes)))
 }

@@ -1,7 +1,8 @@
 //! A rising map from the local ids of a merge's input to merged ids, in 1.3 bytes for each id.
 
 const GROUP_IDS: usize = 12;
-/// Set in the start of a group whose ids are too far apart for its offsets. The other bits are then its position in `wide`.
+/// Set in the start of a group whose ids are too far apart for its offsets. The other bits are then
+/// its position in `wide`.
 const WIDE: u32 = 1 << 31;
 
 /// The merged ids of consecutive local ids, as distances from the first.
@@ -64,7 +65,8 @@ mod tests {
     #[test]
     fn near_and_far_ids_are_read_back() {
         let steps = (0..1000).map(|i| [1, 2, 23, 255, 256, 70_000][i * i / 97 % 6]);
-        let merged: Vec<u32> = steps.scan(0, |sum, step| Some(std::mem::replace(sum, *sum + step))).collect();
+        let merged: Vec<u32> =
+            steps.scan(0, |sum, step| Some(std::mem::replace(sum, *sum + step))).collect();
         let mut map = IdMap::default();
         merged.iter().for_each(|id| map.push(*id));
         assert!((0..1000).map(|local| map.get(local)).eq(merged));

@@ -4,8 +4,8 @@
 //! key   a(17) b(17) c(17) [graph(17)]
 //! ```
 //!
-//! `a b c` are the fact's terms, arranged by an order that ends with the graph. The default graph is omitted: most facts are in
-//! it, and its 17 bytes would be a quarter of each key.
+//! `a b c` are the fact's terms, arranged by an order that ends with the graph. The default graph
+//! is omitted: most facts are in it, and its 17 bytes would be a quarter of each key.
 
 pub use crate::Order;
 use beam_model::{Fact, Space, TermId};
@@ -36,7 +36,10 @@ impl Key {
     /// The prefix of all keys that begin with up to four terms.
     pub fn prefix(terms: &[TermId]) -> Key {
         let mut bytes = [0; KEY_BYTES_MAX];
-        bytes.chunks_mut(ID_BYTES).zip(terms).for_each(|(bytes, term)| bytes.copy_from_slice(&term.0));
+        bytes
+            .chunks_mut(ID_BYTES)
+            .zip(terms)
+            .for_each(|(bytes, term)| bytes.copy_from_slice(&term.0));
         Key { bytes, length: terms.len() * ID_BYTES }
     }
 
@@ -97,7 +100,12 @@ mod tests {
     use super::*;
 
     const fn fact(graph: TermId) -> Fact {
-        Fact { subject: TermId([0x11; 17]), predicate: TermId([0x22; 17]), object: TermId([0x33; 17]), graph }
+        Fact {
+            subject: TermId([0x11; 17]),
+            predicate: TermId([0x22; 17]),
+            object: TermId([0x33; 17]),
+            graph,
+        }
     }
 
     /// If this test has to change, views can no longer copy from older ones.

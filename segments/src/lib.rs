@@ -1,14 +1,16 @@
 //! Column segments: immutable files of facts and terms, in which views keep their data.
 //!
-//! A segment has a sorted *dictionary* of term ids. The position of an id in it is its *local id*, so local ids compare as
-//! term ids do. Versions of facts are rows of local ids, in up to four [`Order`]s, stored as bit-packed columns. Each order has a
-//! [`Table`] of live facts and one of past versions. `docs/internals/formats.md` describes the file.
+//! A segment has a sorted *dictionary* of term ids. The position of an id in it is its *local id*,
+//! so local ids compare as term ids do. Versions of facts are rows of local ids, in up to four
+//! [`Order`]s, stored as bit-packed columns. Each order has a [`Table`] of live facts and one of
+//! past versions. `docs/internals/formats.md` describes the file.
 //!
 //! ```
-//! use beam_segments::{Builder, Memory, NEVER, Order, Segment, Table, Threads};
 //! use beam_model::{Fact, Term, TermId};
+//! use beam_segments::{Builder, Memory, NEVER, Order, Segment, Table, Threads};
 //!
-//! let [subject, predicate, object] = ["urn:s", "urn:p", "urn:o"].map(|iri| TermId::of(&Term::Iri(iri.into())));
+//! let [subject, predicate, object] =
+//!     ["urn:s", "urn:p", "urn:o"].map(|iri| TermId::of(&Term::Iri(iri.into())));
 //! let fact = Fact { subject, predicate, object, graph: TermId::DEFAULT_GRAPH };
 //! let (mut builder, mut file) = (Builder::default(), Vec::new());
 //! builder.add_fact(&fact, &Order::ALL, 7, NEVER);
@@ -18,12 +20,16 @@
 //! let local = segment.local_id(&predicate)?.expect("a fact has it");
 //! let mut blocks = segment.blocks(Table::Live(Order::Posg), &[local]);
 //! let block = blocks.read()?.expect("there is a row");
-//! assert_eq!((segment.terms_of_row(block.row(0))?, block.inserted[0]), (Order::Posg.arrange(&fact), 7));
+//! assert_eq!(
+//!     (segment.terms_of_row(block.row(0))?, block.inserted[0]),
+//!     (Order::Posg.arrange(&fact), 7)
+//! );
 //! # Ok::<(), beam_segments::SegmentError>(())
 //! ```
 //!
-//! A live row that is deleted later gets a [`Tombstone`] in another file. [`merge`] replaces any segments by one. The same
-//! content always gives the same bytes, whether it was built at once or merged, and on any number of [`Threads`]. [`cut`] writes a part of some segments.
+//! A live row that is deleted later gets a [`Tombstone`] in another file. [`merge`] replaces any
+//! segments by one. The same content always gives the same bytes, whether it was built at once or
+//! merged, and on any number of [`Threads`]. [`cut`] writes a part of some segments.
 //!
 //! Every page is checked whenever it is read from its file. This crate opens no files.
 

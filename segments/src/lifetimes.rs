@@ -7,9 +7,11 @@ use serde::{Deserialize, Serialize};
 /// The index at which a live fact is deleted: later than any entry.
 pub const NEVER: u64 = VALUE_MAX;
 
-/// The versions that were inserted in one range of indexes, and deleted in another. Both ends are included.
+/// The versions that were inserted in one range of indexes, and deleted in another. Both ends are
+/// included.
 ///
-/// A reader selects versions with it. A table and its pages describe their rows with it, so that most are skipped unread.
+/// A reader selects versions with it. A table and its pages describe their rows with it, so that
+/// most are skipped unread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lifetimes {
     /// The first and the last index of insertion.
@@ -57,7 +59,10 @@ impl Lifetimes {
     /// The smallest ranges that have the versions of both.
     pub fn union(&self, other: &Lifetimes) -> Lifetimes {
         let union = |a: [u64; 2], b: [u64; 2]| [a[0].min(b[0]), a[1].max(b[1])];
-        Lifetimes { inserted: union(self.inserted, other.inserted), deleted: union(self.deleted, other.deleted) }
+        Lifetimes {
+            inserted: union(self.inserted, other.inserted),
+            deleted: union(self.deleted, other.deleted),
+        }
     }
 }
 

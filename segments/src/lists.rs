@@ -1,6 +1,8 @@
-//! Finds values by local id in a few instructions, and in so little memory that the processor's caches hold most of it.
+//! Finds values by local id in a few instructions, and in so little memory that the processor's
+//! caches hold most of it.
 
-/// A set of ids that numbers them in ascending order. It takes two bits for each id between its lowest and its highest.
+/// A set of ids that numbers them in ascending order. It takes two bits for each id between its
+/// lowest and its highest.
 pub struct Ranks {
     lowest: u32,
     /// For 32 ids each: the members before them, and a bit for each member.
@@ -12,12 +14,17 @@ impl Ranks {
     /// The number of an id that is not in the set.
     pub const ABSENT: u32 = u32::MAX;
 
-    /// Returns the set of some ids, or none if the lowest and the highest id are further apart than `span_max`.
+    /// Returns the set of some ids, or none if the lowest and the highest id are further apart than
+    /// `span_max`.
     pub fn new(ids: &[u32], span_max: usize) -> Option<Ranks> {
-        let (lowest, highest) = ids.iter().fold((u32::MAX, 0), |(low, high), id| (low.min(*id), high.max(*id)));
-        let span = Some(highest.saturating_sub(lowest) as usize).filter(|span| *span <= span_max)?;
+        let (lowest, highest) =
+            ids.iter().fold((u32::MAX, 0), |(low, high), id| (low.min(*id), high.max(*id)));
+        let span =
+            Some(highest.saturating_sub(lowest) as usize).filter(|span| *span <= span_max)?;
         let (mut words, mut members) = (vec![[0u32; 2]; span / 32 + 1], 0);
-        ids.iter().map(|id| id - lowest).for_each(|bit| words[bit as usize / 32][1] |= 1 << (bit % 32));
+        ids.iter()
+            .map(|id| id - lowest)
+            .for_each(|bit| words[bit as usize / 32][1] |= 1 << (bit % 32));
         for [before, bits] in &mut words {
             *before = members;
             members += bits.count_ones();
@@ -47,7 +54,8 @@ impl Ranks {
         let rank = |id: &u32| {
             let bit = id.wrapping_sub(self.lowest);
             let [before, bits] = self.words.get(bit as usize / 32).copied().unwrap_or_default();
-            (before + (bits & !(u32::MAX << (bit % 32))).count_ones()) | (bits >> (bit % 32) & 1).wrapping_sub(1)
+            (before + (bits & !(u32::MAX << (bit % 32))).count_ones())
+                | (bits >> (bit % 32) & 1).wrapping_sub(1)
         };
         ids.iter().map(rank).collect()
     }
@@ -114,12 +122,19 @@ impl Lists {
         }
     }
 
-    /// For each value of some lists, the position of its list in `numbers` and the value itself: two columns of `rows_max` at a time.
-    pub fn expand(&self, numbers: &[u32], rows_max: usize) -> impl Iterator<Item = [Vec<u32>; 2]> + Send + use<'_> {
+    /// For each value of some lists, the position of its list in `numbers` and the value itself:
+    /// two columns of `rows_max` at a time.
+    pub fn expand(
+        &self,
+        numbers: &[u32],
+        rows_max: usize,
+    ) -> impl Iterator<Item = [Vec<u32>; 2]> + Send + use<'_> {
         // Each read at random has a loop of its own, in which the processor waits for many at once.
-        let (mut spans, mut next): (Vec<_>, _) = (numbers.iter().map(|number| self.span(*number)).collect(), 0);
+        let (mut spans, mut next): (Vec<_>, _) =
+            (numbers.iter().map(|number| self.span(*number)).collect(), 0);
         std::iter::from_fn(move || {
-            let [mut positions, mut values] = [(); 2].map(|()| Vec::with_capacity(spans.len() - next));
+            let [mut positions, mut values] =
+                [(); 2].map(|()| Vec::with_capacity(spans.len() - next));
             while let Some([start, end]) = spans.get_mut(next) {
                 while start < end && values.len() < rows_max {
                     positions.push(next as u32);
@@ -151,7 +166,8 @@ mod tests {
         assert!(Ranks::new(&ids, 62).is_none());
         let ranks = Ranks::new(&ids, 63).unwrap();
         let lists = Lists::new(ranks.members(), &ranks.find(&ids), &[10, 11, 12, 13, 14]);
-        let found: Vec<_> = lists.expand(&ranks.find(&[0, 39, 8, 7, 70, 71, u32::MAX]), 2).collect();
+        let found: Vec<_> =
+            lists.expand(&ranks.find(&[0, 39, 8, 7, 70, 71, u32::MAX]), 2).collect();
         assert_eq!(found, [[[1, 3], [14, 11]], [[3, 4], [13, 10]]]);
         assert_eq!(Ranks::new(&[], 0).unwrap().find(&[0, u32::MAX]), [Ranks::ABSENT; 2]);
     }

@@ -1,11 +1,11 @@
 //! Merges segments into one.
 //!
-//! Merging the dictionaries gives each input a rising map from its local ids to the new ones. So rows keep their order, and are
-//! merged without sorting. Only these maps and the new filter are held in memory: [`MERGE_BYTES_PER_ID`]. Ranges of
-//! keys are merged on several cores.
+//! Merging the dictionaries gives each input a rising map from its local ids to the new ones. So
+//! rows keep their order, and are merged without sorting. Only these maps and the new filter are
+//! held in memory: [`MERGE_BYTES_PER_ID`]. Ranges of keys are merged on several cores.
 //!
-//! Live rows that were deleted since their segment was written move to the tables of past versions. A merge that *sweeps* drops
-//! old versions, and then the ids and terms that no row has any more.
+//! Live rows that were deleted since their segment was written move to the tables of past versions.
+//! A merge that *sweeps* drops old versions, and then the ids and terms that no row has any more.
 
 mod cut;
 mod rows;
@@ -37,20 +37,28 @@ pub trait Surroundings: Sync {
     /// Whether any row of an input's live table was deleted since.
     fn has_deleted(&self, input: usize, order: Order) -> bool;
 
-    /// Replaces `deleted` by the index of deletion of each row in a block of that table, or empties it if all are live.
-    fn read_deleted(&self, input: usize, order: Order, block: &Block, deleted: &mut Vec<u64>) -> Result<()>;
+    /// Replaces `deleted` by the index of deletion of each row in a block of that table, or empties
+    /// it if all are live.
+    fn read_deleted(
+        &self,
+        input: usize,
+        order: Order,
+        block: &Block,
+        deleted: &mut Vec<u64>,
+    ) -> Result<()>;
 
     /// Whether a term must stay although no row of the result has it.
     fn needs_term(&self, id: &TermId) -> Result<bool>;
 
-    /// The pairs of object and predicate whose rows in [`Order::Opsg`] are dropped, as local ids of an input.
+    /// The pairs of object and predicate whose rows in [`Order::Opsg`] are dropped, as local ids of
+    /// an input.
     fn dropped_pairs(&self, _input: usize) -> &[[u32; 2]] {
         &[]
     }
 }
 
-/// Writes one segment with the rows and terms of `inputs`. With `sweep_until`, it drops the versions that were deleted at or
-/// before that index.
+/// Writes one segment with the rows and terms of `inputs`. With `sweep_until`, it drops the
+/// versions that were deleted at or before that index.
 ///
 /// # Panics
 /// If there are more than 256 inputs, or they have 2³¹ ids together.
@@ -68,7 +76,8 @@ pub fn merge(
     let mut pages = PageWriter::new(out);
     let mut index = merged.write_terms(&mut pages)?;
     for table in Table::all() {
-        index.tables[table.number()] = merged.write_table(&mut pages, table, None, kept_ids.as_ref())?;
+        index.tables[table.number()] =
+            merged.write_table(&mut pages, table, None, kept_ids.as_ref())?;
     }
     index.write(pages)
 }
@@ -79,7 +88,8 @@ struct Merged<'a> {
     surroundings: &'a dyn Surroundings,
     threads: &'a Threads,
     kept_versions: Lifetimes,
-    /// Rows that were inserted after this index are dropped, and those that were deleted after it are live.
+    /// Rows that were inserted after this index are dropped, and those that were deleted after it
+    /// are live.
     as_of: u64,
     /// For each input, the merged id of each local id.
     maps: Vec<IdMap>,
@@ -112,8 +122,10 @@ impl<'a> Merged<'a> {
     ) -> Result<Self> {
         let ids: u64 = inputs.iter().map(|input| u64::from(input.ids())).sum();
         assert!(inputs.len() <= 256 && ids <= i32::MAX as u64, "too much for one segment");
-        let mut maps: Vec<IdMap> = inputs.iter().map(|input| IdMap::with_capacity(input.ids() as usize)).collect();
-        let mut readers: Vec<DictionaryReader> = inputs.iter().map(|_| Default::default()).collect();
+        let mut maps: Vec<IdMap> =
+            inputs.iter().map(|input| IdMap::with_capacity(input.ids() as usize)).collect();
+        let mut readers: Vec<DictionaryReader> =
+            inputs.iter().map(|_| Default::default()).collect();
         let mut read = |input: usize, local: usize| -> Result<_> {
             if local == inputs[input].ids() as usize {
                 return Ok(None);
@@ -121,7 +133,9 @@ impl<'a> Merged<'a> {
             let (id, stored) = readers[input].entry(&inputs[input], local as u32)?;
             Ok(Some(Reverse((id, input as u8, stored))))
         };
-        let mut heads = (0..inputs.len()).filter_map(|i| read(i, 0).transpose()).collect::<Result<BinaryHeap<_>>>()?;
+        let mut heads = (0..inputs.len())
+            .filter_map(|i| read(i, 0).transpose())
+            .collect::<Result<BinaryHeap<_>>>()?;
         let (mut origins, mut previous) = (Vec::new(), None);
         while let Some(mut head) = heads.peek_mut() {
             let Reverse((id, input, stored)) = *head;
@@ -146,7 +160,8 @@ impl<'a> Merged<'a> {
     fn write_terms(&self, pages: &mut PageWriter<'_>) -> Result<Index> {
         let inputs = self.inputs;
         let mut index = Index::default();
-        let mut readers: Vec<(DictionaryReader, TextReader)> = inputs.iter().map(|_| Default::default()).collect();
+        let mut readers: Vec<(DictionaryReader, TextReader)> =
+            inputs.iter().map(|_| Default::default()).collect();
         let kept = || self.sources().filter(|(.., keep)| *keep != Keep::Nothing);
 
         let entries = kept().map(|(input, local, keep)| {
@@ -157,7 +172,8 @@ impl<'a> Merged<'a> {
         dictionary::write(pages, &mut index, count as u32, entries)?;
 
         let stored = (0..).zip(kept()).filter(|(_, (.., keep))| *keep == Keep::Term);
-        let terms = stored.map(|(id, (input, local, _))| Ok((id, readers[input].1.term(&inputs[input], local)?)));
+        let terms = stored
+            .map(|(id, (input, local, _))| Ok((id, readers[input].1.term(&inputs[input], local)?)));
         index.texts = texts::write(pages, self.threads, texts::Compression::WithSymbols, terms)?;
         Ok(index)
     }
@@ -171,7 +187,8 @@ impl<'a> Merged<'a> {
             }
         }
 
-        let mut readers: Vec<DictionaryReader> = self.inputs.iter().map(|_| Default::default()).collect();
+        let mut readers: Vec<DictionaryReader> =
+            self.inputs.iter().map(|_| Default::default()).collect();
         for (id, (input, local, keep)) in (0..).zip(self.sources()) {
             if keep == Keep::Term && !used.contains(id) {
                 let (term, _) = readers[input].entry(&self.inputs[input], local)?;
@@ -190,7 +207,10 @@ impl<'a> Merged<'a> {
             }
         }
         let IdBits(bits) = kept;
-        let before = bits.iter().scan(0, |sum, word| Some(std::mem::replace(sum, *sum + word.count_ones()))).collect();
+        let before = bits
+            .iter()
+            .scan(0, |sum, word| Some(std::mem::replace(sum, *sum + word.count_ones())))
+            .collect();
         KeptIds { bits, before }
     }
 
@@ -236,6 +256,7 @@ struct KeptIds {
 impl KeptIds {
     /// The number of members below an id: its local id in the new segment.
     fn rank(&self, id: u32) -> u32 {
-        self.before[id as usize / 64] + (self.bits[id as usize / 64] & ((1 << (id % 64)) - 1)).count_ones()
+        self.before[id as usize / 64]
+            + (self.bits[id as usize / 64] & ((1 << (id % 64)) - 1)).count_ones()
     }
 }

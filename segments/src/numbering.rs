@@ -7,8 +7,8 @@ pub const ABSENT: u32 = Ranks::ABSENT;
 /// Keys whose slots are loaded together, before any of them is needed.
 const TOGETHER: usize = 128;
 
-/// Linear probing. A slot has a hash and, unless it is free, a number plus one. Slots are nearly sorted by hash, so growing reads
-/// and writes them in order.
+/// Linear probing. A slot has a hash and, unless it is free, a number plus one. Slots are nearly
+/// sorted by hash, so growing reads and writes them in order.
 #[derive(Default)]
 pub struct Numbering {
     slots: Vec<[u32; 2]>,
@@ -26,7 +26,8 @@ impl Numbering {
         size_of_val(&*self.slots)
     }
 
-    /// Replaces each hash by the number of its key. `is` compares the key at a position with a numbered one; `add` keeps a new one.
+    /// Replaces each hash by the number of its key. `is` compares the key at a position with a
+    /// numbered one; `add` keeps a new one.
     #[inline]
     pub fn insert<K>(
         &mut self,
@@ -69,7 +70,9 @@ impl Numbering {
         let slots = self.slots_for(more);
         if slots > self.slots.len() {
             let larger = vec![[0; 2]; slots];
-            for used in std::mem::replace(&mut self.slots, larger).into_iter().filter(|slot| slot[1] != 0) {
+            for used in
+                std::mem::replace(&mut self.slots, larger).into_iter().filter(|slot| slot[1] != 0)
+            {
                 let slot = self.probe(used[0], |_| false);
                 self.slots[slot] = used;
             }
@@ -93,7 +96,9 @@ impl Numbering {
     }
 
     fn load(&self, hashes: &[u32]) {
-        std::hint::black_box(hashes.iter().fold(0, |all, hash| all ^ self.slots[self.home(*hash)][0]));
+        std::hint::black_box(
+            hashes.iter().fold(0, |all, hash| all ^ self.slots[self.home(*hash)][0]),
+        );
     }
 
     /// The slot of a key, or the free one for it.

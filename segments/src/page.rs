@@ -5,7 +5,8 @@
 //! page   content  checksum(4)
 //! ```
 //!
-//! The checksum is the low half of XXH3-64, seeded with the offset of the page, so a page at the wrong place is noticed too.
+//! The checksum is the low half of XXH3-64, seeded with the offset of the page, so a page at the
+//! wrong place is noticed too.
 
 use crate::error::{Result, SegmentError};
 use beam_model::codec;
@@ -18,9 +19,11 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The most that a sequential reader reads at once. More is not faster from the page cache.
 const READ_AHEAD_BYTES_MAX: u64 = 64 << 10;
-/// A reader that skips so few bytes counts as sequential: copying them takes no longer than another system call.
+/// A reader that skips so few bytes counts as sequential: copying them takes no longer than another
+/// system call.
 const GAP_BYTES_MAX: u64 = 4 << 10;
-/// A disk gets so many pages to read at once. One after the other, each would wait for the whole latency of the disk.
+/// A disk gets so many pages to read at once. One after the other, each would wait for the whole
+/// latency of the disk.
 pub(crate) const PREFETCHED_PAGES: usize = 512;
 /// Fewer pages are not worth a further system call.
 pub(crate) const PREFETCHED_PAGES_MIN: usize = 8;
@@ -36,7 +39,8 @@ pub trait ReadAt: Send + Sync + 'static {
     /// Fills `out` with the bytes from `offset` on.
     fn read_at(&self, offset: u64, out: &mut [u8]) -> io::Result<()>;
 
-    /// Says that some bytes will be read soon, in this order. It changes no result, and need not look at all of them.
+    /// Says that some bytes will be read soon, in this order. It changes no result, and need not
+    /// look at all of them.
     fn prefetch(&self, _ranges: &mut dyn Iterator<Item = Range<u64>>) {}
 }
 
@@ -87,9 +91,11 @@ impl Section {
         self.0[page + 1] - self.0[page]
     }
 
-    /// Announces the reads of some ascending pages. Those that a [`PageReader`] would read together become one range.
+    /// Announces the reads of some ascending pages. Those that a [`PageReader`] would read together
+    /// become one range.
     pub fn prefetch(&self, file: &dyn ReadAt, pages: impl Iterator<Item = usize>) {
-        let mut ranges = pages.filter_map(|page| Some(*self.0.get(page)?..*self.0.get(page + 1)?)).peekable();
+        let mut ranges =
+            pages.filter_map(|page| Some(*self.0.get(page)?..*self.0.get(page + 1)?)).peekable();
         let mut joined = std::iter::from_fn(|| {
             let Range { start, mut end } = ranges.next()?;
             while end - start < READ_AHEAD_BYTES_MAX
@@ -133,7 +139,11 @@ impl PageWriter<'_> {
         if section.0.is_empty() {
             section.0.push(self.offset);
         }
-        assert_eq!(section.0.last(), Some(&self.offset), "sections are written one after the other");
+        assert_eq!(
+            section.0.last(),
+            Some(&self.offset),
+            "sections are written one after the other"
+        );
         self.out.write_all(content)?;
         self.out.write_all(&checksum(content, self.offset))?;
         self.offset += content.len() as u64 + 4;
@@ -164,7 +174,9 @@ impl PageReader {
         number: usize,
         decode: impl FnOnce(&[u8]) -> Option<T>,
     ) -> Result<T> {
-        let Some(&[start, end]) = section.0.get(number..number + 2).filter(|page| page[1] <= file.bytes()) else {
+        let Some(&[start, end]) =
+            section.0.get(number..number + 2).filter(|page| page[1] <= file.bytes())
+        else {
             return Err(damaged(file, "it refers to a page that it does not have"));
         };
         let buffered = self.offset..=self.offset + self.buffer.len() as u64;
@@ -176,10 +188,11 @@ impl PageReader {
             self.buffer.resize((until - start) as usize, 0);
             file.read_at(start, &mut self.buffer).inspect_err(|_| self.buffer.clear())?;
         }
-        match self.buffer[(start - self.offset) as usize..(end - self.offset) as usize].split_last_chunk() {
-            Some((content, stored)) if *stored == checksum(content, start) => {
-                decode(content).ok_or_else(|| damaged(file, &format!("the page at byte {start} is invalid")))
-            }
+        match self.buffer[(start - self.offset) as usize..(end - self.offset) as usize]
+            .split_last_chunk()
+        {
+            Some((content, stored)) if *stored == checksum(content, start) => decode(content)
+                .ok_or_else(|| damaged(file, &format!("the page at byte {start} is invalid"))),
             _ => Err(damaged(file, &format!("the page at byte {start} has a wrong checksum"))),
         }
     }
@@ -194,7 +207,8 @@ pub(crate) fn read_index<T: DeserializeOwned>(file: &dyn ReadAt, magic: &[u8; 8]
     if footer[1] != *magic || start > end {
         return Err(damaged(file, "its footer is invalid"));
     }
-    PageReader::default().read(file, &Section(vec![start, end]), 0, |content| codec::decode(content).ok())
+    PageReader::default()
+        .read(file, &Section(vec![start, end]), 0, |content| codec::decode(content).ok())
 }
 
 /// Whether a file ends with this magic.

@@ -1,4 +1,5 @@
-//! A file of *pieces*: byte strings with keys, one a page. A view keeps its verdict checkpoint in such files.
+//! A file of *pieces*: byte strings with keys, one a page. A view keeps its verdict checkpoint in
+//! such files.
 //!
 //! ```text
 //! piece   0  bytes
@@ -66,7 +67,9 @@ impl Packed {
 
 /// Decodes an array to little-endian integers of eight bytes.
 pub(crate) fn integers_as_bytes(array: &[u8]) -> Option<Vec<u8>> {
-    Some(decode_array(array)?.into_iter().map(u64::to_le_bytes).collect::<Vec<_>>().into_flattened())
+    Some(
+        decode_array(array)?.into_iter().map(u64::to_le_bytes).collect::<Vec<_>>().into_flattened(),
+    )
 }
 
 /// An open file of pieces.
@@ -78,8 +81,12 @@ pub struct Pieces {
 
 impl Pieces {
     /// Writes pieces with their keys. They are numbered from 0.
-    pub fn write(pieces: &mut dyn Iterator<Item = Result<(Vec<u8>, Packed)>>, out: &mut dyn Write) -> Result<()> {
-        let (mut pages, mut section, mut keys) = (PageWriter::new(out), Section::default(), Vec::new());
+    pub fn write(
+        pieces: &mut dyn Iterator<Item = Result<(Vec<u8>, Packed)>>,
+        out: &mut dyn Write,
+    ) -> Result<()> {
+        let (mut pages, mut section, mut keys) =
+            (PageWriter::new(out), Section::default(), Vec::new());
         for piece in pieces {
             let (key, Packed(content)) = piece?;
             pages.write(&mut section, &content)?;
@@ -109,6 +116,7 @@ impl Pieces {
 
     /// Reads a piece.
     pub fn read(&self, number: usize) -> Result<Packed> {
-        PageReader::default().read(&*self.file, &self.section, number, |content| Some(Packed(content.to_vec())))
+        PageReader::default()
+            .read(&*self.file, &self.section, number, |content| Some(Packed(content.to_vec())))
     }
 }

@@ -16,7 +16,8 @@ use std::any::{Any, TypeId};
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 
-/// The last bytes of a segment without tables of symbols, and of one whose index is followed by those.
+/// The last bytes of a segment without tables of symbols, and of one whose index is followed by
+/// those.
 const MAGIC: &[u8; 8] = b"BEAMSEG2";
 const CODED_MAGIC: &[u8; 8] = b"BEAMSEG3";
 
@@ -70,11 +71,19 @@ impl Segment {
         Segment::with_index(Box::new(file), index, memory)
     }
 
-    pub(crate) fn with_index(file: Box<dyn ReadAt>, index: Index, memory: &Memory) -> Result<Arc<Segment>> {
-        if !(index.dictionary.is_valid() && index.texts.is_valid() && index.tables.iter().all(TableIndex::is_valid)) {
+    pub(crate) fn with_index(
+        file: Box<dyn ReadAt>,
+        index: Index,
+        memory: &Memory,
+    ) -> Result<Arc<Segment>> {
+        if !(index.dictionary.is_valid()
+            && index.texts.is_valid()
+            && index.tables.iter().all(TableIndex::is_valid))
+        {
             return Err(damaged(&*file, "its index is invalid"));
         }
-        let (dictionary_pages, text_pages) = (index.dictionary.section.pages(), index.texts.section.pages());
+        let (dictionary_pages, text_pages) =
+            (index.dictionary.section.pages(), index.texts.section.pages());
         let tables: usize = index.tables.iter().map(TableIndex::bytes).sum();
         let symbols: usize = index.texts.symbols.iter().map(Symbols::bytes).sum();
         // An offset and a first key for each page.
@@ -133,13 +142,16 @@ impl Segment {
     pub fn lifetimes(&self, table: Table) -> Lifetimes {
         let stored = self.table(table).lifetimes;
         match self.inserted_in(table) {
-            Some(index) if stored != Lifetimes::NONE => Lifetimes { inserted: [index; 2], ..stored },
+            Some(index) if stored != Lifetimes::NONE => {
+                Lifetimes { inserted: [index; 2], ..stored }
+            }
             _ => stored,
         }
     }
 
-    /// Makes all live rows count as inserted at an index, whatever the file says. So a segment can be written before that index is
-    /// known. It must be called before anything is cached of the rows, and only the first call counts.
+    /// Makes all live rows count as inserted at an index, whatever the file says. So a segment can
+    /// be written before that index is known. It must be called before anything is cached of the
+    /// rows, and only the first call counts.
     pub fn set_inserted(&self, index: u64) {
         self.inserted.get_or_init(|| index);
     }

@@ -1,7 +1,7 @@
 //! Compresses terms one by one with a table of symbols: FSST (Boncz, Neumann and Leis, VLDB 2020).
 //!
-//! Each byte of a compressed term is the number of a symbol of up to eight bytes, or 255 before a byte that stands for
-//! itself. So a term is read without its neighbours, at the speed of copying.
+//! Each byte of a compressed term is the number of a symbol of up to eight bytes, or 255 before a
+//! byte that stands for itself. So a term is read without its neighbours, at the speed of copying.
 
 use fsst::{Compressor, ESCAPE_CODE};
 use serde::{Deserialize, Serialize};
@@ -20,7 +20,8 @@ pub(crate) struct Symbols {
 impl Symbols {
     pub fn of(compressor: &Compressor, pages: Range<usize>) -> Symbols {
         let symbols = compressor.symbol_table().iter().map(|symbol| symbol.to_u64().to_le_bytes());
-        let table = symbols.zip(compressor.symbol_lengths().iter().copied()).take(compressor.n_symbols());
+        let table =
+            symbols.zip(compressor.symbol_lengths().iter().copied()).take(compressor.n_symbols());
         Symbols { pages, table: table.collect() }
     }
 
@@ -29,7 +30,8 @@ impl Symbols {
         size_of_val(&*self.table)
     }
 
-    /// Appends a term; none if its codes are invalid. The library's decoder would panic then, and allocate for each term.
+    /// Appends a term; none if its codes are invalid. The library's decoder would panic then, and
+    /// allocate for each term.
     #[inline]
     pub fn decode(&self, codes: &[u8], out: &mut Vec<u8>) -> Option<()> {
         let mut end = out.len();

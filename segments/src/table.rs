@@ -1,5 +1,5 @@
-//! The rows of one table, 256 a page: four [columns](crate::column) of local ids, one with the indexes of insertion, and in
-//! a table of past versions one with the indexes of deletion.
+//! The rows of one table, 256 a page: four [columns](crate::column) of local ids, one with the
+//! indexes of insertion, and in a table of past versions one with the indexes of deletion.
 
 use crate::Order;
 use crate::column::{self, VALUES_MAX as PAGE_ROWS};
@@ -13,9 +13,11 @@ use std::ops::Range;
 pub enum Table {
     /// The facts that were live when the segment was written, each once.
     Live(Order),
-    /// The versions that were deleted by then. Those of one fact are sorted by the index of their insertion.
+    /// The versions that were deleted by then. Those of one fact are sorted by the index of their
+    /// insertion.
     Past(Order),
-    /// The terms that stay although no fact of the segment has them. Each row has one id four times.
+    /// The terms that stay although no fact of the segment has them. Each row has one id four
+    /// times.
     Pins,
 }
 
@@ -24,7 +26,11 @@ impl Table {
 
     /// All tables, as they follow each other in a file.
     pub(crate) fn all() -> impl Iterator<Item = Table> {
-        Order::ALL.map(Table::Live).into_iter().chain(Order::ALL.map(Table::Past)).chain([Table::Pins])
+        Order::ALL
+            .map(Table::Live)
+            .into_iter()
+            .chain(Order::ALL.map(Table::Past))
+            .chain([Table::Pins])
     }
 
     pub(crate) fn number(self) -> usize {
@@ -39,7 +45,8 @@ impl Table {
         matches!(self, Table::Past(_))
     }
 
-    /// Whether the index has the lifetimes of each page. With those of one live table, the facts of an entry are found.
+    /// Whether the index has the lifetimes of each page. With those of one live table, the facts of
+    /// an entry are found.
     pub(crate) fn has_lifetimes_of_pages(self) -> bool {
         self.is_past() || self == Table::Live(Order::Spog)
     }
@@ -74,7 +81,14 @@ pub(crate) struct TableIndex {
 impl Default for TableIndex {
     fn default() -> TableIndex {
         let (section, first, lifetimes_of_pages) = Default::default();
-        TableIndex { rows: 0, rows_ending_in_0: 0, section, first, lifetimes: Lifetimes::NONE, lifetimes_of_pages }
+        TableIndex {
+            rows: 0,
+            rows_ending_in_0: 0,
+            section,
+            first,
+            lifetimes: Lifetimes::NONE,
+            lifetimes_of_pages,
+        }
     }
 }
 
@@ -85,7 +99,9 @@ impl TableIndex {
 
     /// Returns the size of the index in memory.
     pub fn bytes(&self) -> usize {
-        8 * self.section.pages() + size_of_val(&*self.first) + size_of_val(&*self.lifetimes_of_pages)
+        8 * self.section.pages()
+            + size_of_val(&*self.first)
+            + size_of_val(&*self.lifetimes_of_pages)
     }
 }
 
@@ -123,7 +139,8 @@ impl Block {
 
     /// The position of a row with these local ids, if it has one.
     pub fn position_of(&self, row: [u32; 4]) -> Option<usize> {
-        Some(self.rows_below(row)).filter(|position| *position < self.len() && self.row(*position) == row)
+        Some(self.rows_below(row))
+            .filter(|position| *position < self.len() && self.row(*position) == row)
     }
 
     /// The number of its rows that are lower than one.
@@ -131,7 +148,8 @@ impl Block {
         let mut same = 0..self.len();
         for (column, id) in self.ids.iter().zip(row.map(u64::from)) {
             let values = &column[same.clone()];
-            same = same.start + values.partition_point(|v| *v < id)..same.start + values.partition_point(|v| *v <= id);
+            same = same.start + values.partition_point(|v| *v < id)
+                ..same.start + values.partition_point(|v| *v <= id);
         }
         same.start
     }
@@ -143,11 +161,20 @@ impl Block {
     }
 
     pub(crate) fn columns(&mut self, table: Table) -> impl Iterator<Item = &mut Vec<u64>> {
-        self.ids.iter_mut().chain([&mut self.inserted]).chain(table.is_past().then_some(&mut self.deleted))
+        self.ids
+            .iter_mut()
+            .chain([&mut self.inserted])
+            .chain(table.is_past().then_some(&mut self.deleted))
     }
 
-    /// Decodes the rows of a page that begin with `prefix`. Each column narrows down what is decoded of the next.
-    pub(crate) fn decode(&mut self, mut content: &[u8], page: PageOfTable, prefix: &[u32]) -> Option<()> {
+    /// Decodes the rows of a page that begin with `prefix`. Each column narrows down what is
+    /// decoded of the next.
+    pub(crate) fn decode(
+        &mut self,
+        mut content: &[u8],
+        page: PageOfTable,
+        prefix: &[u32],
+    ) -> Option<()> {
         let mut wanted = page.wanted;
         for (number, values) in self.columns(page.table).enumerate() {
             if wanted.is_empty() {
@@ -156,7 +183,8 @@ impl Block {
             }
             column::decode(&mut content, page.rows, wanted.clone(), values)?;
             if let Some(id) = prefix.get(number).copied().map(u64::from) {
-                let (below, up_to) = (values.partition_point(|v| *v < id), values.partition_point(|v| *v <= id));
+                let (below, up_to) =
+                    (values.partition_point(|v| *v < id), values.partition_point(|v| *v <= id));
                 wanted = wanted.start + below..wanted.start + up_to;
             }
         }

@@ -7,7 +7,8 @@ use crate::page::PageWriter;
 use crate::table::{Block, Table, TableIndex};
 use crate::threads::Threads;
 
-/// The local ids of a row, and the indexes of its insertion and deletion. Only a table of past versions stores the last.
+/// The local ids of a row, and the indexes of its insertion and deletion. Only a table of past
+/// versions stores the last.
 pub(crate) type NewRow = ([u32; 4], u64, u64);
 
 /// Writes ascending rows.
@@ -31,12 +32,20 @@ impl<'a> TableWriter<'a> {
     }
 
     /// Writes a whole table.
-    pub fn write(mut self, pages: &mut PageWriter<'_>, rows: impl Iterator<Item = NewRow>) -> Result<TableIndex> {
+    pub fn write(
+        mut self,
+        pages: &mut PageWriter<'_>,
+        rows: impl Iterator<Item = NewRow>,
+    ) -> Result<TableIndex> {
         self.add(pages, rows)?;
         self.finish(pages)
     }
 
-    pub fn add(&mut self, pages: &mut PageWriter<'_>, mut rows: impl Iterator<Item = NewRow>) -> Result<()> {
+    pub fn add(
+        &mut self,
+        pages: &mut PageWriter<'_>,
+        mut rows: impl Iterator<Item = NewRow>,
+    ) -> Result<()> {
         let round_rows = self.task_rows() * self.threads.round_tasks();
         loop {
             self.waiting.extend(rows.by_ref().take(round_rows - self.waiting.len()));

@@ -25,7 +25,11 @@ struct Model {
 /// One of `n` ids, hashed or inline.
 fn id(chance: &mut StdRng, n: u32) -> TermId {
     let number = chance.random_range(0..n);
-    TermId::of(&if number % 3 == 0 { Term::string(number.to_string()) } else { Term::Iri(format!("urn:{number}")) })
+    TermId::of(&if number % 3 == 0 {
+        Term::string(number.to_string())
+    } else {
+        Term::Iri(format!("urn:{number}"))
+    })
 }
 
 fn fact(chance: &mut StdRng, n: u32) -> Fact {
@@ -40,9 +44,10 @@ impl Model {
         for _ in 0..facts {
             let (fact, inserted) = (fact(chance, n), chance.random_range(0..1 << 40));
             let is_live = chance.random_bool(0.6) && live.insert(fact);
-            model
-                .versions
-                .insert((fact, inserted), if is_live { NEVER } else { chance.random_range(inserted..1 << 40) });
+            model.versions.insert(
+                (fact, inserted),
+                if is_live { NEVER } else { chance.random_range(inserted..1 << 40) },
+            );
         }
         let term = |id: TermId| (id, id.0.repeat(usize::from(id.0[1] % 9)));
         model.terms = (0..facts / 4).map(|_| term(id(chance, n))).collect();
@@ -61,7 +66,10 @@ impl Model {
         for (((fact, inserted), deleted), part) in self.versions.iter().zip(&mut turns) {
             parts[part].add_fact(fact, &Order::ALL, *inserted, *deleted);
         }
-        self.terms.iter().zip(&mut turns).for_each(|((id, term), part)| parts[part].add_term(id, term));
+        self.terms
+            .iter()
+            .zip(&mut turns)
+            .for_each(|((id, term), part)| parts[part].add_term(id, term));
         self.pins.iter().zip(&mut turns).for_each(|(id, part)| parts[part].pin(id));
 
         let (mut builder, mut file) = (Builder::default(), Vec::new());
@@ -74,10 +82,9 @@ impl Model {
         let (Table::Live(order) | Table::Past(order)) = table else {
             return self.pins.iter().map(|id| ([*id; 4], 0, NEVER)).collect();
         };
-        let rows = self
-            .versions
-            .iter()
-            .filter(|((fact, _), deleted)| order.has_graph(&fact.graph) && table.is_past() == (**deleted != NEVER));
+        let rows = self.versions.iter().filter(|((fact, _), deleted)| {
+            order.has_graph(&fact.graph) && table.is_past() == (**deleted != NEVER)
+        });
         rows.map(|((fact, inserted), deleted)| (order.arrange(fact), *inserted, *deleted)).collect()
     }
 }
@@ -103,7 +110,8 @@ fn all_rows(blocks: &mut Blocks) -> Vec<(u64, Row)> {
     rows
 }
 
-/// Deletes each live row with an even index of insertion in the next entry, and needs the terms whose ids end evenly.
+/// Deletes each live row with an even index of insertion in the next entry, and needs the terms
+/// whose ids end evenly.
 struct EveryOther;
 
 impl EveryOther {
@@ -117,7 +125,13 @@ impl Surroundings for EveryOther {
         true
     }
 
-    fn read_deleted(&self, _: usize, _: Order, block: &Block, deleted: &mut Vec<u64>) -> Result<()> {
+    fn read_deleted(
+        &self,
+        _: usize,
+        _: Order,
+        block: &Block,
+        deleted: &mut Vec<u64>,
+    ) -> Result<()> {
         *deleted = block.inserted.iter().copied().map(EveryOther::deleted).collect();
         Ok(())
     }
@@ -130,8 +144,11 @@ impl Surroundings for EveryOther {
 #[test]
 fn a_segment_has_what_was_added_whatever_memory_it_gets() {
     let mut chance = StdRng::seed_from_u64(1);
-    for (facts, n, limit) in [(0, 9, 1 << 20), (1, 9, 0), (9000, 2, 1 << 20), (3000, 9000, 64 << 10), (900, 300, 0)] {
-        let (model, memory) = (Model::random(&mut chance, facts, n, &mut BTreeSet::new()), Memory::new(limit));
+    for (facts, n, limit) in
+        [(0, 9, 1 << 20), (1, 9, 0), (9000, 2, 1 << 20), (3000, 9000, 64 << 10), (900, 300, 0)]
+    {
+        let (model, memory) =
+            (Model::random(&mut chance, facts, n, &mut BTreeSet::new()), Memory::new(limit));
         let segment = Segment::open(model.file(), &memory).unwrap();
         let index_bytes = memory.used();
         for table in Table::all() {
@@ -145,7 +162,8 @@ fn a_segment_has_what_was_added_whatever_memory_it_gets() {
                 assert_eq!(rows.iter().filter(|row| local(row) >= from).count(), first.len());
 
                 let prefix = &key[..chance.random_range(1..=4)];
-                let expected: Vec<_> = rows.iter().copied().filter(|(_, row)| row.0.starts_with(prefix)).collect();
+                let expected: Vec<_> =
+                    rows.iter().copied().filter(|(_, row)| row.0.starts_with(prefix)).collect();
                 let Some(ids) = segment.local_ids(prefix).unwrap() else {
                     assert_eq!(expected, []);
                     continue;
@@ -173,12 +191,23 @@ fn a_segment_has_what_was_added_whatever_memory_it_gets() {
             .unwrap();
         assert_eq!(terms, model.terms);
         for id in (0..100).map(|_| id(&mut chance, n)) {
-            assert_eq!(segment.term(&id).unwrap().as_deref(), model.terms.get(&id).map(Vec::as_slice));
+            assert_eq!(
+                segment.term(&id).unwrap().as_deref(),
+                model.terms.get(&id).map(Vec::as_slice)
+            );
             assert_eq!(segment.has_term(&id).unwrap(), model.terms.contains_key(&id));
-            let from = segment.terms_from(&id).unwrap().map(Result::unwrap).map(|(id, term)| (id, term.to_vec()));
+            let from = segment
+                .terms_from(&id)
+                .unwrap()
+                .map(Result::unwrap)
+                .map(|(id, term)| (id, term.to_vec()));
             assert!(from.eq(model.terms.range(id..).map(|(id, term)| (*id, term.clone()))));
         }
-        assert!(memory.used() <= limit.max(index_bytes + limit / 2), "{} of {limit} bytes", memory.used());
+        assert!(
+            memory.used() <= limit.max(index_bytes + limit / 2),
+            "{} of {limit} bytes",
+            memory.used()
+        );
         drop(segment);
         assert_eq!(memory.used(), 0);
     }
@@ -205,7 +234,8 @@ impl ReadAt for Counted {
 #[test]
 fn a_scan_in_many_calls_reads_a_dictionary_that_does_not_fit_in_long_runs() {
     const LIMIT: u64 = 1 << 20;
-    let model = Model::random(&mut StdRng::seed_from_u64(7), 40_000, u32::MAX, &mut BTreeSet::new());
+    let model =
+        Model::random(&mut StdRng::seed_from_u64(7), 40_000, u32::MAX, &mut BTreeSet::new());
     let (file, memory) = (Arc::new(Counted(model.file(), AtomicU64::new(0))), Memory::new(LIMIT));
     let segment = Segment::open(file.clone(), &memory).unwrap();
     assert!(u64::from(segment.ids()) * 17 > LIMIT);
@@ -215,7 +245,8 @@ fn a_scan_in_many_calls_reads_a_dictionary_that_does_not_fit_in_long_runs() {
             let mut blocks = segment.blocks(table, &[]);
             blocks.skip_to_position(found.len() as u64);
             let block = blocks.read().unwrap().unwrap();
-            let rows: Vec<usize> = (found.len() - block.first as usize..block.len()).take(50).collect();
+            let rows: Vec<usize> =
+                (found.len() - block.first as usize..block.len()).take(50).collect();
             let mut translated = vec![[TermId::DEFAULT_GRAPH; 4]; rows.len()];
             blocks.translate(&rows, &mut translated, |terms| terms).unwrap();
             found.extend(translated);
@@ -232,7 +263,9 @@ fn long_terms_are_decompressed_only_when_they_are_read() {
     const LONG: usize = 2 << 20;
     let ids = BTreeSet::from_iter((0..16).map(|i| TermId::of(&Term::Iri(format!("urn:{i}")))));
     let (mut builder, mut file) = (Builder::default(), Vec::new());
-    (0..).zip(&ids).for_each(|(local, id)| builder.add_term(id, &vec![7; if local % 2 == 0 { 9 } else { LONG }]));
+    (0..).zip(&ids).for_each(|(local, id)| {
+        builder.add_term(id, &vec![7; if local % 2 == 0 { 9 } else { LONG }])
+    });
     builder.write(&Threads::default(), &mut file).unwrap();
     let memory = Memory::new(1 << 30);
     let segment = Segment::open(Arc::new(file), &memory).unwrap();
@@ -241,7 +274,10 @@ fn long_terms_are_decompressed_only_when_they_are_read() {
     assert!(memory.used() < LONG as u64, "a short term has brought its neighbour");
     let locals = Vec::from_iter(0..16);
     segment.terms_at(&locals[1..], &mut |_, _| ControlFlow::Break(())).unwrap();
-    assert!(memory.used() < 2 * LONG as u64, "a read that ends at the first long term has brought others");
+    assert!(
+        memory.used() < 2 * LONG as u64,
+        "a read that ends at the first long term has brought others"
+    );
 
     let mut lengths = Vec::new();
     let mut keep = |_, term: &[u8]| {
@@ -263,7 +299,8 @@ fn many_terms(memory: &Memory) -> (Arc<Segment>, Arc<Counted>) {
     (Segment::open(file.clone(), memory).unwrap(), file)
 }
 
-/// Reads terms one by one, so that each page that is not cached is a read of the file. Returns the number of these.
+/// Reads terms one by one, so that each page that is not cached is a read of the file. Returns the
+/// number of these.
 fn reads_for(segment: &Segment, file: &Counted, locals: impl Iterator<Item = u32>) -> u64 {
     let before = file.1.load(Relaxed);
     for local in locals {
@@ -304,7 +341,9 @@ impl ReadAt for Announced {
 #[test]
 fn the_disk_learns_of_scattered_pages_before_they_are_read() {
     let (_, written) = many_terms(&Memory::new(0));
-    for locals in [Vec::from_iter((0..40_000).step_by(30)), Vec::from_iter((0..40_000).step_by(4000))] {
+    for locals in
+        [Vec::from_iter((0..40_000).step_by(30)), Vec::from_iter((0..40_000).step_by(4000))]
+    {
         let file = Arc::new(Announced { bytes: written.0.clone(), ..Announced::default() });
         let segment = Segment::open(file.clone(), &Memory::new(0)).unwrap();
         let before = file.surprises.load(Relaxed);
@@ -319,8 +358,12 @@ fn the_disk_learns_of_scattered_pages_before_they_are_read() {
         assert_eq!(file.surprises.load(Relaxed), before);
 
         // Pages between them are announced only if they are few.
-        let announced: u64 = file.ranges.lock().unwrap().iter().map(|range| range.end - range.start).sum();
-        assert!(announced < (locals.len() as u64 * (8 << 10)).min(2 * file.bytes()), "{announced} bytes");
+        let announced: u64 =
+            file.ranges.lock().unwrap().iter().map(|range| range.end - range.start).sum();
+        assert!(
+            announced < (locals.len() as u64 * (8 << 10)).min(2 * file.bytes()),
+            "{announced} bytes"
+        );
     }
 }
 
@@ -339,12 +382,16 @@ fn the_pages_in_use_are_cached_although_their_segment_does_not_fit() {
 
 #[test]
 fn a_repeated_scan_of_more_than_fits_finds_many_pages_in_the_cache() {
-    // The scan reads a page of the dictionary and one of terms for each id. Together they take 2 MiB.
+    // The scan reads a page of the dictionary and one of terms for each id. Together they take 2
+    // MiB.
     let scan = || (0..40_000).step_by(128);
     let (segment, file) = many_terms(&Memory::new(3 << 19));
     let reads = [(); 11].map(|()| reads_for(&segment, &file, scan()));
     let pages = 2 * scan().count() as u64;
-    assert!(reads[1..].iter().sum::<u64>() < 10 * pages * 2 / 3, "{reads:?} reads of {pages} pages");
+    assert!(
+        reads[1..].iter().sum::<u64>() < 10 * pages * 2 / 3,
+        "{reads:?} reads of {pages} pages"
+    );
 }
 
 #[test]
@@ -386,14 +433,22 @@ fn many_ids_are_found_in_fewer_reads_than_the_dictionary_has_pages() {
 
 #[test]
 fn one_of_many_versions_of_a_fact_is_found_in_one_page() {
-    let (fact, mut builder, mut file) = (fact(&mut StdRng::seed_from_u64(5), 9), Builder::default(), Vec::new());
+    let (fact, mut builder, mut file) =
+        (fact(&mut StdRng::seed_from_u64(5), 9), Builder::default(), Vec::new());
     (0..100_000).for_each(|i| builder.add_fact(&fact, &[Order::Spog], 2 * i, 2 * i + 1));
     builder.write(&Threads::default(), &mut file).unwrap();
     let segment = Segment::open(file, &Memory::new(1 << 20)).unwrap();
     let ids = segment.local_ids(&Order::Spog.arrange(&fact)).unwrap().unwrap();
     for index in [0, 510, 512, 199_998] {
-        let rows = all_rows(&mut segment.blocks(Table::Past(Order::Spog), &ids).only(Lifetimes::at(LogIndex(index))));
-        assert!(rows.len() <= 256 && rows.iter().any(|(_, (_, inserted, _))| *inserted == index), "at {index}");
+        let rows = all_rows(
+            &mut segment
+                .blocks(Table::Past(Order::Spog), &ids)
+                .only(Lifetimes::at(LogIndex(index))),
+        );
+        assert!(
+            rows.len() <= 256 && rows.iter().any(|(_, (_, inserted, _))| *inserted == index),
+            "at {index}"
+        );
     }
 }
 
@@ -402,11 +457,15 @@ fn a_merged_segment_equals_one_that_is_built_at_once() {
     let (mut chance, memory) = (StdRng::seed_from_u64(2), Memory::new(1 << 20));
     let all_threads = all_threads();
     for n in [3, 20, 2000].repeat(20) {
-        let sizes: Vec<usize> = (0..chance.random_range(1..7)).map(|_| (1 << chance.random_range(0..11)) - 1).collect();
+        let sizes: Vec<usize> =
+            (0..chance.random_range(1..7)).map(|_| (1 << chance.random_range(0..11)) - 1).collect();
         let live = &mut BTreeSet::new();
-        let models: Vec<Model> = sizes.iter().map(|facts| Model::random(&mut chance, *facts, n, live)).collect();
-        let segments: Vec<Arc<Segment>> = models.iter().map(|m| Segment::open(m.file(), &memory).unwrap()).collect();
-        let sweep_until = chance.random_bool(0.7).then(|| LogIndex(chance.random_range(0..1 << 40)));
+        let models: Vec<Model> =
+            sizes.iter().map(|facts| Model::random(&mut chance, *facts, n, live)).collect();
+        let segments: Vec<Arc<Segment>> =
+            models.iter().map(|m| Segment::open(m.file(), &memory).unwrap()).collect();
+        let sweep_until =
+            chance.random_bool(0.7).then(|| LogIndex(chance.random_range(0..1 << 40)));
 
         let mut expected = Model::default();
         for model in models {
@@ -414,7 +473,9 @@ fn a_merged_segment_equals_one_that_is_built_at_once() {
             expected.terms.extend(model.terms);
             expected.pins.extend(model.pins);
         }
-        for ((_, inserted), deleted) in expected.versions.iter_mut().filter(|(_, deleted)| **deleted == NEVER) {
+        for ((_, inserted), deleted) in
+            expected.versions.iter_mut().filter(|(_, deleted)| **deleted == NEVER)
+        {
             *deleted = EveryOther::deleted(*inserted);
         }
         if let Some(until) = sweep_until {
@@ -447,7 +508,10 @@ fn damage_to_any_byte_is_reported() {
         let mut flipped = file.clone();
         flipped[at] ^= 1 << (at % 8);
         assert!(matches!(read_all(flipped), Err(SegmentError::Damaged(_))), "byte {at}");
-        assert!(matches!(read_all(file[..at].to_vec()), Err(SegmentError::Damaged(_))), "{at} bytes");
+        assert!(
+            matches!(read_all(file[..at].to_vec()), Err(SegmentError::Damaged(_))),
+            "{at} bytes"
+        );
     }
 }
 
@@ -456,7 +520,8 @@ fn few_absent_ids_pass_the_filter() {
     let mut chance = StdRng::seed_from_u64(4);
     let file = Model::random(&mut chance, 5000, u32::MAX, &mut BTreeSet::new()).file();
     let segment = Segment::open(file, &Memory::new(1 << 20)).unwrap();
-    let passed = (0..10_000).filter(|_| segment.may_have(&id(&mut chance, u32::MAX)).unwrap()).count();
+    let passed =
+        (0..10_000).filter(|_| segment.may_have(&id(&mut chance, u32::MAX)).unwrap()).count();
     assert!(passed < 150, "{passed} of 10,000");
 }
 
@@ -469,14 +534,19 @@ fn tombstones_are_read_from_any_position_and_take_few_bytes() {
         position: chance.random_range(0..3_000_000),
         deleted: chance.random_range(5_000_000..6_000_000),
     };
-    let (all, mut file): (BTreeSet<Tombstone>, _) = ((0..30_000).map(tombstone).collect(), Vec::new());
-    Tombstones::write(&mut all.iter().flat_map(|twice| [Ok(*twice), Ok(*twice)]), &mut file).unwrap();
+    let (all, mut file): (BTreeSet<Tombstone>, _) =
+        ((0..30_000).map(tombstone).collect(), Vec::new());
+    Tombstones::write(&mut all.iter().flat_map(|twice| [Ok(*twice), Ok(*twice)]), &mut file)
+        .unwrap();
     assert!(file.len() <= 4 * all.len(), "{} bytes", file.len());
     let read = Tombstones::open(file, &Memory::new(1 << 20)).unwrap();
     assert_eq!(read.groups().iter().map(|group| group.count).sum::<u64>(), all.len() as u64);
     for target in targets.into_iter().chain([(3, Order::Posg)]) {
-        for position in all.iter().step_by(2560).flat_map(|t| [t.position, t.position + 1]).chain([0, u64::MAX]) {
-            let expected = all.iter().filter(|t| t.target == target && t.position >= position).copied();
+        for position in
+            all.iter().step_by(2560).flat_map(|t| [t.position, t.position + 1]).chain([0, u64::MAX])
+        {
+            let expected =
+                all.iter().filter(|t| t.target == target && t.position >= position).copied();
             assert!(read.read_from(target, position).map(Result::unwrap).eq(expected));
         }
     }
@@ -487,7 +557,8 @@ fn pieces_are_read_back() {
     let indexes: Vec<u8> = (0..700u64).flat_map(|i| (i * i % 999).to_le_bytes()).collect();
     let (pieces, mut file) = ([vec![], vec![0xff; 16], vec![1, 2, 3], indexes], Vec::new());
     let packed = pieces.iter().flat_map(|piece| [Packed::bytes(piece), Packed::integers(piece)]);
-    Pieces::write(&mut (0..).zip(packed).map(|(key, piece)| Ok((vec![key], piece))), &mut file).unwrap();
+    Pieces::write(&mut (0..).zip(packed).map(|(key, piece)| Ok((vec![key], piece))), &mut file)
+        .unwrap();
     let read = Pieces::open(file).unwrap();
     for number in 0..8 {
         assert_eq!(read.keys()[number], [number as u8]);
@@ -503,15 +574,23 @@ fn terms_with_symbols_are_read_and_merged_as_they_were_added() {
         0 => Term::Blank(format!("b{i}")),
         1..4 => Term::Iri(format!("https://example.org/a/rather/long/namespace/of/things#{i}")),
         // Rare characters have no symbols.
-        _ => Term::string(format!("text {i} with {} and {}", chance.random::<char>(), "é".repeat(i as usize % 90))),
+        _ => Term::string(format!(
+            "text {i} with {} and {}",
+            chance.random::<char>(),
+            "é".repeat(i as usize % 90)
+        )),
     };
     let terms = BTreeMap::from_iter(
-        (0..60_000).map(&mut term).map(|term| (TermId::of(&term), beam_model::codec::encode(&term))),
+        (0..60_000)
+            .map(&mut term)
+            .map(|term| (TermId::of(&term), beam_model::codec::encode(&term))),
     );
     let is_stored = |local: usize| !local.is_multiple_of(7);
     let file_of = |parts: std::ops::Range<usize>| {
         let mut builder = Builder::default();
-        for (local, (id, term)) in terms.iter().enumerate().filter(|(local, _)| parts.contains(&(local % 2))) {
+        for (local, (id, term)) in
+            terms.iter().enumerate().filter(|(local, _)| parts.contains(&(local % 2)))
+        {
             builder.pin(id);
             if is_stored(local) {
                 builder.add_term(id, term);
@@ -542,8 +621,13 @@ fn terms_with_symbols_are_read_and_merged_as_they_were_added() {
             assert!(step == 1 || segment.term_at(local).unwrap().as_deref() == found.as_deref());
         }
 
-        let cached = (0..segment.texts.len()).filter(|page| segment.texts.snapshot().get(*page).is_some()).count();
-        assert!(limit != tight || (1..segment.texts.len()).contains(&cached), "{cached} pages are cached");
+        let cached = (0..segment.texts.len())
+            .filter(|page| segment.texts.snapshot().get(*page).is_some())
+            .count();
+        assert!(
+            limit != tight || (1..segment.texts.len()).contains(&cached),
+            "{cached} pages are cached"
+        );
         drop(segment);
         assert_eq!(memory.used(), 0);
     }

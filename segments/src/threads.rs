@@ -1,11 +1,13 @@
 //! How writing a file is spread over cores.
 //!
-//! Work goes in *rounds*: some tasks run on idle cores, and then the writer appends their results in order. So the bytes of a file do
-//! not depend on the cores, and a writer holds only one round in memory.
+//! Work goes in *rounds*: some tasks run on idle cores, and then the writer appends their results
+//! in order. So the bytes of a file do not depend on the cores, and a writer holds only one round
+//! in memory.
 
 use beam_cores::Cores;
 
-/// More tasks in a round would take much memory, and the writer's own part would not let them gain anything.
+/// More tasks in a round would take much memory, and the writer's own part would not let them gain
+/// anything.
 const ROUND_TASKS_MAX: usize = 32;
 
 /// Who writes a file. By default, only the calling thread does.

@@ -65,7 +65,10 @@ pub struct Tombstones {
 
 impl Tombstones {
     /// Writes ascending tombstones. Equal ones are written once.
-    pub fn write(tombstones: &mut dyn Iterator<Item = Result<Tombstone>>, out: &mut dyn Write) -> Result<()> {
+    pub fn write(
+        tombstones: &mut dyn Iterator<Item = Result<Tombstone>>,
+        out: &mut dyn Write,
+    ) -> Result<()> {
         let (mut pages, mut index) = (PageWriter::new(out), Index::default());
         let (mut page, mut previous) = (Page::default(), None::<Tombstone>);
         for tombstone in tombstones {
@@ -91,10 +94,17 @@ impl Tombstones {
     /// Reads the index of a file.
     pub fn open(file: impl ReadAt, memory: &Memory) -> Result<Arc<Tombstones>> {
         let index: Index = read_index(&file, MAGIC)?;
-        if index.groups.iter().any(|group| group.last.len() != (group.count as usize).div_ceil(PAGE_ROWS)) {
+        if index
+            .groups
+            .iter()
+            .any(|group| group.last.len() != (group.count as usize).div_ceil(PAGE_ROWS))
+        {
             return Err(damaged(&file, "its index is invalid"));
         }
-        let account = Account::open(memory, (16 * index.section.pages() + size_of_val(&*index.groups)) as u64);
+        let account = Account::open(
+            memory,
+            (16 * index.section.pages() + size_of_val(&*index.groups)) as u64,
+        );
         Ok(Arc::new(Tombstones { file: Box::new(file), index, account }))
     }
 
@@ -105,15 +115,21 @@ impl Tombstones {
 
     /// What it has for one table.
     pub fn group(&self, target: LiveTable) -> Option<&TombstoneGroup> {
-        let position = self.index.groups.binary_search_by_key(&target, |group| group.target).ok()?;
+        let position =
+            self.index.groups.binary_search_by_key(&target, |group| group.target).ok()?;
         Some(&self.index.groups[position])
     }
 
     /// The tombstones of a table from a position on, ascending.
-    pub fn read_from(&self, target: LiveTable, position: u64) -> impl Iterator<Item = Result<Tombstone>> {
+    pub fn read_from(
+        &self,
+        target: LiveTable,
+        position: u64,
+    ) -> impl Iterator<Item = Result<Tombstone>> {
         let group = self.group(target);
-        let mut pages =
-            group.map_or(0..0, |group| group.last.partition_point(|last| *last < position)..group.last.len());
+        let mut pages = group.map_or(0..0, |group| {
+            group.last.partition_point(|last| *last < position)..group.last.len()
+        });
         let (mut page, mut next) = (None::<Arc<Page>>, 0);
         std::iter::from_fn(move || {
             if page.as_ref().is_none_or(|page| next == page[0].len()) {
@@ -126,17 +142,24 @@ impl Tombstones {
             }
             let [positions, deleted] = &**page.as_ref()?;
             next += 1;
-            Some(Ok(Tombstone { target, position: *positions.get(next - 1)?, deleted: deleted[next - 1] }))
+            Some(Ok(Tombstone {
+                target,
+                position: *positions.get(next - 1)?,
+                deleted: deleted[next - 1],
+            }))
         })
     }
 
     fn page(&self, group: &TombstoneGroup, of_group: usize) -> Result<Arc<Page>> {
-        let (number, rows) =
-            (group.first_page + of_group, (group.count as usize - of_group * PAGE_ROWS).min(PAGE_ROWS));
+        let (number, rows) = (
+            group.first_page + of_group,
+            (group.count as usize - of_group * PAGE_ROWS).min(PAGE_ROWS),
+        );
         self.account.get_or_keep(Key::Tombstones(number), 16 * rows, || {
             PageReader::default().read(&*self.file, &self.index.section, number, |mut content| {
                 let mut page = Page::default();
-                page.iter_mut().try_for_each(|values| column::decode(&mut content, rows, 0..rows, values))?;
+                page.iter_mut()
+                    .try_for_each(|values| column::decode(&mut content, rows, 0..rows, values))?;
                 Some(page)
             })
         })
@@ -144,11 +167,22 @@ impl Tombstones {
 }
 
 impl Index {
-    fn write_page(&mut self, pages: &mut PageWriter<'_>, target: LiveTable, page: Page) -> Result<()> {
+    fn write_page(
+        &mut self,
+        pages: &mut PageWriter<'_>,
+        target: LiveTable,
+        page: Page,
+    ) -> Result<()> {
         let deleted = span(&page[1]).expect("a page has a tombstone");
         if self.groups.last().is_none_or(|group| group.target != target) {
             let first_page = self.section.pages();
-            self.groups.push(TombstoneGroup { target, count: 0, deleted, first_page, last: Vec::new() });
+            self.groups.push(TombstoneGroup {
+                target,
+                count: 0,
+                deleted,
+                first_page,
+                last: Vec::new(),
+            });
         }
         let group = self.groups.last_mut().expect("it was just added");
         group.count += page[0].len() as u64;

@@ -1,13 +1,15 @@
 //! A tree of losers, which finds the lowest head of several sorted inputs.
 //!
-//! Each inner node remembers the input that has lost there. When the winner gets its next head, it plays only against the losers on its
-//! way to the root. Unlike that of a heap, this way does not depend on the results, so the processor has no branch to guess.
+//! Each inner node remembers the input that has lost there. When the winner gets its next head, it
+//! plays only against the losers on its way to the root. Unlike that of a heap, this way does not
+//! depend on the results, so the processor has no branch to guess.
 
 use std::hint::select_unpredictable;
 
 pub(crate) struct Tournament<K> {
     heads: Vec<K>,
-    /// Node `n` has the children `2n` and `2n + 1`, and the inputs follow the inner nodes. Node 0 is not used.
+    /// Node `n` has the children `2n` and `2n + 1`, and the inputs follow the inner nodes. Node 0
+    /// is not used.
     losers: Vec<usize>,
     winner: usize,
 }
@@ -19,7 +21,8 @@ impl<K: Ord + Copy> Tournament<K> {
         let mut winners: Vec<usize> = losers.iter().copied().chain(0..heads.len()).collect();
         for node in (1..heads.len()).rev() {
             let (left, right) = (winners[2 * node], winners[2 * node + 1]);
-            (winners[node], losers[node]) = if heads[right] < heads[left] { (right, left) } else { (left, right) };
+            (winners[node], losers[node]) =
+                if heads[right] < heads[left] { (right, left) } else { (left, right) };
         }
         Some(Tournament { winner: *winners.get(1)?, heads, losers })
     }
@@ -53,7 +56,8 @@ mod tests {
     #[test]
     fn any_number_of_inputs_is_merged_in_order() {
         for count in 1..20 {
-            let mut inputs: Vec<_> = (0..count).map(|input| (input % 3..100).step_by(1 + input * 7 % 11)).collect();
+            let mut inputs: Vec<_> =
+                (0..count).map(|input| (input % 3..100).step_by(1 + input * 7 % 11)).collect();
             let mut expected: Vec<usize> = inputs.iter().cloned().flatten().collect();
             expected.sort_unstable();
             let mut head = |input: usize| inputs[input].next().unwrap_or(usize::MAX);

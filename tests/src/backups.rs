@@ -35,7 +35,12 @@ impl SimCluster {
     }
 
     /// Runs a writer until the task is dropped.
-    pub fn start_writer(&self, source: &Arc<Source<RemoteViews>>, store: &Arc<Memory>, options: WriterOptions) -> Task {
+    pub fn start_writer(
+        &self,
+        source: &Arc<Source<RemoteViews>>,
+        store: &Arc<Memory>,
+        options: WriterOptions,
+    ) -> Task {
         let (env, source, bucket) = (self.env(), source.clone(), bucket(store));
         self.env().tasks().serve("backup", async move {
             let error = Box::pin(follow(&env, &source, &bucket, &options)).await;
@@ -43,7 +48,8 @@ impl SimCluster {
         })
     }
 
-    /// Makes this a second cluster in its world: its clients get other names, and its views a directory whose name is the same in each run.
+    /// Makes this a second cluster in its world: its clients get other names, and its views a
+    /// directory whose name is the same in each run.
     pub fn stand_apart(&mut self, directory: &str) {
         self.clients = 100;
         self.views_at = Some(directory.into());
@@ -65,7 +71,8 @@ impl SimCluster {
         Scratch { directory: self.views.path().join("drills"), store: self.store_options() }
     }
 
-    /// Destroys all nodes with their disks. The topology may then lose nodes, or get other partitions.
+    /// Destroys all nodes with their disks. The topology may then lose nodes, or get other
+    /// partitions.
     pub async fn lose_everything(&mut self, change: impl FnOnce(&mut Topology)) -> Result<()> {
         for datacenter in self.topology.datacenters.clone() {
             self.lose_datacenter(&datacenter, Loss::Unsynced).await;

@@ -1,7 +1,8 @@
 //! Continuous writes and reads, whose answers are all checked afterwards.
 //!
-//! Each writer changes facts of its own, one change at a time. So the versions of the acknowledged changes determine the content of
-//! the database at every version, and each answer is compared with the content at its version.
+//! Each writer changes facts of its own, one change at a time. So the versions of the acknowledged
+//! changes determine the content of the database at every version, and each answer is compared with
+//! the content at its version.
 
 use anyhow::{Result, ensure};
 use beam_client::{Client, Position, Version};
@@ -16,7 +17,8 @@ use tokio::time::Instant;
 
 /// Pause between two calls of one writer.
 const WRITE_PAUSE: Duration = Duration::from_millis(25);
-/// Pause between two calls of one reader. Six readers then ask several times during the shortest fault.
+/// Pause between two calls of one reader. Six readers then ask several times during the shortest
+/// fault.
 const READ_PAUSE: Duration = Duration::from_millis(150);
 /// Facts that each writer replaces in turn, which creates history.
 const THINGS: u64 = 12;
@@ -103,7 +105,8 @@ impl Checked {
         Checked { env: env.clone(), record, tasks }
     }
 
-    /// The longest time without an acknowledged change since the last call, including the current one.
+    /// The longest time without an acknowledged change since the last call, including the current
+    /// one.
     pub fn take_gap(&self) -> Duration {
         let mut written = self.record.written();
         let running = written.last_at.map_or(Duration::ZERO, |last| self.env.now() - last);
@@ -117,13 +120,19 @@ impl Checked {
         let before = read();
         let is_failed = || !self.record.failed.lock().expect("not poisoned").is_empty();
         let fewest = async || Ok(read().iter().map(|(reader, ended)| ended - before[reader]).min());
-        let done = eventually(format!("each reader has made {calls} calls")).within(Duration::from_secs(600));
-        done.every_ms(25).sees(fewest, |fewest| fewest.is_none_or(|made| made >= calls) || is_failed()).await.map(drop)
+        let done = eventually(format!("each reader has made {calls} calls"))
+            .within(Duration::from_secs(600));
+        done.every_ms(25)
+            .sees(fewest, |fewest| fewest.is_none_or(|made| made >= calls) || is_failed())
+            .await
+            .map(drop)
     }
 
-    /// Forgets the calls so far that have failed because two views ended while they ran them. Such a call is not sent to a third.
+    /// Forgets the calls so far that have failed because two views ended while they ran them. Such
+    /// a call is not sent to a third.
     pub fn excuse_suspects(&self) {
-        let is_suspect = |failure: &str| failure.contains("stopped responding while they ran this request");
+        let is_suspect =
+            |failure: &str| failure.contains("stopped responding while they ran this request");
         self.record.failed.lock().expect("not poisoned").retain(|failure| !is_suspect(failure));
     }
 
@@ -139,7 +148,9 @@ impl Checked {
         let mut model = Model::default();
         let mut changes = written.changes.iter().peekable();
         for answer in answers.iter() {
-            while let Some((_, change)) = changes.next_if(|(index, _)| **index <= answer.version.index) {
+            while let Some((_, change)) =
+                changes.next_if(|(index, _)| **index <= answer.version.index)
+            {
                 model.change(*change);
             }
             let Answer { asked, least, version, rows, count } = answer;
@@ -183,14 +194,18 @@ impl Model {
 
     fn rows(&self, asked: Asked) -> BTreeSet<Vec<String>> {
         match asked {
-            Asked::Counts => self.counts.iter().map(|(w, n)| vec![writer_iri(*w), n.to_string()]).collect(),
+            Asked::Counts => {
+                self.counts.iter().map(|(w, n)| vec![writer_iri(*w), n.to_string()]).collect()
+            }
             Asked::First => {
-                let numbers = self.counts.iter().flat_map(|(w, n)| (1..=FIRST.min(*n)).map(|n| (*w, n)));
+                let numbers =
+                    self.counts.iter().flat_map(|(w, n)| (1..=FIRST.min(*n)).map(|n| (*w, n)));
                 numbers.map(|(w, n)| vec![first_iri(w, n), n.to_string()]).collect()
             }
             Asked::Things { writer } => {
                 let mine = self.things.range((writer, 0)..(writer + 1, 0));
-                mine.map(|((w, thing), number)| vec![thing_iri(*w, *thing), said(*w, *number)]).collect()
+                mine.map(|((w, thing), number)| vec![thing_iri(*w, *thing), said(*w, *number)])
+                    .collect()
             }
         }
     }
@@ -216,15 +231,17 @@ async fn write(env: Env, record: Arc<Record>, client: Client, writer: usize) {
     let mut number = 0;
     while !record.stop.load(Relaxed) {
         number += 1;
-        let (me, thing, text) = (writer_iri(writer), thing_iri(writer, number % THINGS), said(writer, number));
+        let (me, thing, text) =
+            (writer_iri(writer), thing_iri(writer, number % THINGS), said(writer, number));
         let first = match number <= FIRST {
             true => format!(" . <{}> <urn:was> {number}", first_iri(writer, number)),
             false => String::new(),
         };
         let update = format!(
-            "DELETE {{ <{me}> <urn:count> ?n . <{thing}> <urn:says> ?said }} \
-             INSERT {{ <{me}> <urn:count> {number} . <{thing}> <urn:of> <{me}> ; <urn:says> \"{text}\"{first} }} \
-             WHERE {{ OPTIONAL {{ <{me}> <urn:count> ?n }} OPTIONAL {{ <{thing}> <urn:says> ?said }} }}"
+            "DELETE {{ <{me}> <urn:count> ?n . <{thing}> <urn:says> ?said }} INSERT {{ <{me}> \
+             <urn:count> {number} . <{thing}> <urn:of> <{me}> ; <urn:says> \"{text}\"{first} }} \
+             WHERE {{ OPTIONAL {{ <{me}> <urn:count> ?n }} OPTIONAL {{ <{thing}> <urn:says> ?said \
+             }} }}"
         );
         match client.update(&update).await {
             Ok(outcome) => {
@@ -240,7 +257,9 @@ async fn write(env: Env, record: Arc<Record>, client: Client, writer: usize) {
                 }
             }
             // Its outcome is unknown, so later answers could not be checked.
-            Err(error) => return record.fail(format!("change {number} of writer {writer}: {error}")),
+            Err(error) => {
+                return record.fail(format!("change {number} of writer {writer}: {error}"));
+            }
         }
         env.sleep(WRITE_PAUSE).await;
     }
@@ -252,7 +271,10 @@ async fn read(env: Env, record: Arc<Record>, client: Client, reader: usize, writ
         let (position, least) = match (env.random_below(4), newest) {
             (0, Some(newest)) => {
                 let back = env.random_below(60) as u64;
-                let exact = Version { index: LogIndex(newest.index.0.saturating_sub(back).max(1)), ..newest };
+                let exact = Version {
+                    index: LogIndex(newest.index.0.saturating_sub(back).max(1)),
+                    ..newest
+                };
                 (Position::Exact(exact), None)
             }
             (1, _) => (Position::Recent, None),
@@ -267,13 +289,18 @@ async fn read(env: Env, record: Arc<Record>, client: Client, reader: usize, writ
             Asked::Counts => "SELECT ?w ?n { ?w <urn:count> ?n }".to_owned(),
             Asked::First => "SELECT ?f ?n { ?f <urn:was> ?n }".to_owned(),
             Asked::Things { writer } => {
-                format!("SELECT ?t ?says {{ ?t <urn:of> <{}> . ?t <urn:says> ?says }}", writer_iri(writer))
+                format!(
+                    "SELECT ?t ?says {{ ?t <urn:of> <{}> . ?t <urn:says> ?says }}",
+                    writer_iri(writer)
+                )
             }
         };
         match client.query_all(&sparql, position).await {
             Ok(found) => {
                 let text = |term: &Option<Term>| match term {
-                    Some(Term::Iri(text)) | Some(Term::Literal { lexical: text, .. }) => text.clone(),
+                    Some(Term::Iri(text)) | Some(Term::Literal { lexical: text, .. }) => {
+                        text.clone()
+                    }
                     other => format!("{other:?}"),
                 };
                 let rows = found.rows.iter().map(|row| row.iter().map(text).collect()).collect();

@@ -1,7 +1,8 @@
 //! Whole clusters for tests: every node real, the world around them simulated.
 //!
-//! [`SimCluster`] runs the nodes of a topology in one thread on virtual time. Its network is in memory, with latency and packet
-//! loss; its logs, and the tiny segments of its views, lose unsynced writes when they crash.
+//! [`SimCluster`] runs the nodes of a topology in one thread on virtual time. Its network is in
+//! memory, with latency and packet loss; its logs, and the tiny segments of its views, lose
+//! unsynced writes when they crash.
 
 pub mod backups;
 pub mod checked;
@@ -23,7 +24,9 @@ use beam_wire::database::{Grant, Principal};
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::env::{DnsError, Env, Size, Sizes, SrvAnswer, SrvTarget, Task};
 use beam_wire::internal::LiveTopologyInternals;
-use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, NodeAddress, Peers, Target};
+use beam_wire::quic::{
+    Directory, DirectoryOptions, Endpoint, EndpointOptions, NodeAddress, Peers, Target,
+};
 use beam_wire::topology::{self, LiveTopology, Topology, service_name};
 use beam_wire::{ClientRole, Identity, LogIndex, Name, Role};
 use futures::FutureExt;
@@ -59,7 +62,8 @@ pub struct SimCluster {
     pub lifetime: Duration,
     /// The databases that the certificates of new clients name; none for those of their role.
     pub grant: Option<Grant>,
-    /// Where each node has a directory with its certificate, which it watches; none if certificates don't change.
+    /// Where each node has a directory with its certificate, which it watches; none if certificates
+    /// don't change.
     pub certs: Option<PathBuf>,
     /// The newest command format that a node reads, where it differs from [`FORMAT`].
     pub formats: BTreeMap<Name, u16>,
@@ -80,9 +84,13 @@ pub struct SimCluster {
 }
 
 impl SimCluster {
-    /// Starts every node of [`TopologyBuilder::standard`], after `change` was applied to it. Links have the topology's round trips and
-    /// lose this share of packets.
-    pub async fn start(world: SimWorld, loss: f64, change: impl FnOnce(&mut Topology)) -> Result<SimCluster> {
+    /// Starts every node of [`TopologyBuilder::standard`], after `change` was applied to it. Links
+    /// have the topology's round trips and lose this share of packets.
+    pub async fn start(
+        world: SimWorld,
+        loss: f64,
+        change: impl FnOnce(&mut Topology),
+    ) -> Result<SimCluster> {
         let mut cluster = SimCluster::prepare(world, loss, change)?;
         for node in cluster.topology.clone().nodes.iter() {
             cluster.start_node(&node.name).await?;
@@ -91,10 +99,16 @@ impl SimCluster {
     }
 
     /// As [`SimCluster::start`], without starting any node.
-    pub fn prepare(world: SimWorld, loss: f64, change: impl FnOnce(&mut Topology)) -> Result<SimCluster> {
+    pub fn prepare(
+        world: SimWorld,
+        loss: f64,
+        change: impl FnOnce(&mut Topology),
+    ) -> Result<SimCluster> {
         let mut topology = TopologyBuilder::standard().with(change).build();
         let datacenters = topology.datacenters.clone();
-        let place = |dc: &Name| datacenters.iter().position(|d| d == dc).expect("checked by the topology") as u8 + 1;
+        let place = |dc: &Name| {
+            datacenters.iter().position(|d| d == dc).expect("checked by the topology") as u8 + 1
+        };
         for (number, node) in topology.nodes.iter_mut().enumerate() {
             node.address = address(place(&node.datacenter), 0, number as u8 + 1);
             node.bind = None;
@@ -134,19 +148,26 @@ impl SimCluster {
         for node in cluster.topology.clone().nodes.iter() {
             if node.has_role(Role::Log) {
                 let nature = cluster.world.env(&format!("disk-{}", node.name));
-                cluster.disks.insert(node.name.clone(), Arc::new(SimDisk::new(&nature, SimDiskOptions::default())));
+                cluster.disks.insert(
+                    node.name.clone(),
+                    Arc::new(SimDisk::new(&nature, SimDiskOptions::default())),
+                );
             }
         }
         Ok(cluster)
     }
 
     fn place(&self, datacenter: &Name) -> u8 {
-        self.all_datacenters().position(|d| d == datacenter).expect("a datacenter of the topology") as u8 + 1
+        self.all_datacenters().position(|d| d == datacenter).expect("a datacenter of the topology")
+            as u8
+            + 1
     }
 
     /// Returns the datacenters of the topology, and those that were removed from it.
     fn all_datacenters(&self) -> impl Iterator<Item = &Name> {
-        self.numbered.iter().chain(self.topology.datacenters.iter().filter(|name| !self.numbered.contains(name)))
+        self.numbered
+            .iter()
+            .chain(self.topology.datacenters.iter().filter(|name| !self.numbered.contains(name)))
     }
 
     /// Removes a datacenter from the topology and from DNS. It stops no node.
@@ -181,7 +202,11 @@ impl SimCluster {
     pub fn publish_dns(&self) {
         let mut answers: BTreeMap<String, Vec<SrvTarget>> = BTreeMap::new();
         for record in self.topology.srv_records() {
-            let node = self.topology.nodes.iter().find(|n| record.target.starts_with(&format!("{}.", n.name)));
+            let node = self
+                .topology
+                .nodes
+                .iter()
+                .find(|n| record.target.starts_with(&format!("{}.", n.name)));
             let node = node.expect("records come from nodes");
             answers.entry(record.service.clone()).or_default().push(SrvTarget {
                 priority: record.priority,
@@ -221,7 +246,8 @@ impl SimCluster {
         for (byte, letter) in reset_key.iter_mut().zip(name.as_str().bytes().cycle()) {
             *byte = letter;
         }
-        let credentials = self.authority.issue(issuer, &self.topology.identity(node), self.lifetime)?;
+        let credentials =
+            self.authority.issue(issuer, &self.topology.identity(node), self.lifetime)?;
         let certs = self.certs.as_ref().map(|certs| certs.join(name.as_str()));
         if let Some(certs) = &certs {
             credentials.save(certs)?;
@@ -253,7 +279,8 @@ impl SimCluster {
         &self.authority
     }
 
-    /// Issues all further certificates with a new authority of this lifetime, which running nodes do not trust.
+    /// Issues all further certificates with a new authority of this lifetime, which running nodes
+    /// do not trust.
     pub fn replace_authority(&mut self, lifetime: Duration) -> Result<()> {
         self.authority = Authority::create(&self.env(), &self.topology.cluster, lifetime)?;
         Ok(())
@@ -279,12 +306,19 @@ impl SimCluster {
         let tiny = StoreOptions::tiny();
         let budget = self.room.map_or(tiny.budget.clone(), Budget::new);
         // With tiny blocks, some megabytes would take minutes between datacenters.
-        StoreOptions { disks: self.segments.clone(), block_bytes: 16 << 10, budget, sizes: self.world.sizes(), ..tiny }
+        StoreOptions {
+            disks: self.segments.clone(),
+            block_bytes: 16 << 10,
+            budget,
+            sizes: self.world.sizes(),
+            ..tiny
+        }
     }
 
     /// The disks with the segments of a node's views.
     pub fn segment_disks(&self, name: &Name) -> Vec<SimDisk> {
-        // A view deletes the real directory of the files that it has set aside, which leaves their simulated disk.
+        // A view deletes the real directory of the files that it has set aside, which leaves their
+        // simulated disk.
         let aside = self.view_directory(name).join("aside");
         if !aside.exists() {
             self.segments.remove_below(&aside);
@@ -315,7 +349,8 @@ impl SimCluster {
         }
     }
 
-    /// Adds a node that is in DNS but not in the topology of running nodes. Its address is assigned here.
+    /// Adds a node that is in DNS but not in the topology of running nodes. Its address is assigned
+    /// here.
     pub async fn join_node(&mut self, node: topology::Node, loss: f64) -> Result<()> {
         let name = node.name.clone();
         self.add_node(node, loss);
@@ -329,7 +364,10 @@ impl SimCluster {
         self.joined += 1;
         let address = address(self.place(&node.datacenter), 2, self.joined);
         if node.has_role(Role::Log) {
-            self.set_disk(&name, SimDisk::new(&self.world.env(&format!("disk-{name}")), SimDiskOptions::default()));
+            self.set_disk(
+                &name,
+                SimDisk::new(&self.world.env(&format!("disk-{name}")), SimDiskOptions::default()),
+            );
         }
         topology.nodes.push(topology::Node { address, bind: None, ..node });
         self.topology = Arc::new(topology);
@@ -337,11 +375,13 @@ impl SimCluster {
         self.publish_dns();
     }
 
-    /// Gives the topology to all running nodes and their direct callers, as if it were copied to their files.
+    /// Gives the topology to all running nodes and their direct callers, as if it were copied to
+    /// their files.
     pub fn reload_topology(&self) -> Result<()> {
         self.of_clients.iter().for_each(|topology| topology.set(Topology::clone(&self.topology)));
         for (name, node) in &self.running {
-            let reloaded = node.topology().get().reload(&self.topology, std::slice::from_ref(name))?;
+            let reloaded =
+                node.topology().get().reload(&self.topology, std::slice::from_ref(name))?;
             node.topology().set(reloaded.topology);
             node.topology().set_additions(self.additions.clone());
         }
@@ -351,9 +391,15 @@ impl SimCluster {
     /// Lets a running node follow a topology file, as `beam node` does.
     pub fn follow_file(&self, name: &Name, path: PathBuf) -> Result<()> {
         let node = self.running.get(name).with_context(|| format!("{name} does not run"))?;
-        let file = topology::TopologyFile { path, topology: node.topology().clone(), own: vec![name.clone()] };
+        let file = topology::TopologyFile {
+            path,
+            topology: node.topology().clone(),
+            own: vec![name.clone()],
+        };
         let env = self.env();
-        env.tasks().serve("topology.follow", file.follow(env.clone(), futures::stream::empty())).detach();
+        env.tasks()
+            .serve("topology.follow", file.follow(env.clone(), futures::stream::empty()))
+            .detach();
         Ok(())
     }
 
@@ -376,7 +422,10 @@ impl SimCluster {
 
     /// Restarts the nodes that have requested it. Fails if a node has failed.
     pub async fn restart_requested(&mut self) -> Result<()> {
-        let ended = self.running.iter().filter_map(|(name, node)| Some((name.clone(), node.ended().now_or_never()?)));
+        let ended = self
+            .running
+            .iter()
+            .filter_map(|(name, node)| Some((name.clone(), node.ended().now_or_never()?)));
         for (name, ending) in ended.collect::<Vec<_>>() {
             match ending {
                 Ending::Restart(_) => {
@@ -467,8 +516,14 @@ impl SimCluster {
         self.segments.set_size(&self.view_directory(name), bytes);
     }
 
-    /// A client in a datacenter. It uses api nodes of the `allowed` datacenters only, in this order, and allows each call 30 s.
-    pub async fn client(&mut self, datacenter: &Name, allowed: &[Name], role: ClientRole) -> Result<Client> {
+    /// A client in a datacenter. It uses api nodes of the `allowed` datacenters only, in this
+    /// order, and allows each call 30 s.
+    pub async fn client(
+        &mut self,
+        datacenter: &Name,
+        allowed: &[Name],
+        role: ClientRole,
+    ) -> Result<Client> {
         self.client_within(datacenter, allowed, role, Duration::from_secs(30)).await
     }
 
@@ -484,23 +539,30 @@ impl SimCluster {
         let env = self.world.env(&format!("client-{}", self.clients));
         let name = Name::new(format!("client-{}", self.clients))?;
         let identity = Identity::client(self.topology.cluster.clone(), name, role);
-        let principal = Principal { identity, grant: self.grant.clone().unwrap_or(Grant::of_role(role)) };
+        let principal =
+            Principal { identity, grant: self.grant.clone().unwrap_or(Grant::of_role(role)) };
         let credentials = self.authority.issue_to(&env, &principal, self.lifetime)?;
-        let options = ClientOptions::new(&self.topology.zone, allowed.to_vec(), credentials.tls(&env)?);
+        let options =
+            ClientOptions::new(&self.topology.zone, allowed.to_vec(), credentials.tls(&env)?);
         // An address of its own, on the links of its datacenter.
         let number = (self.clients - 1) % CLIENTS_MAX + 1;
-        let options =
-            options.timeout(limit).bind(SocketAddr::new(address(self.place(datacenter), 1, number).ip(), CLIENT_PORT));
+        let options = options
+            .timeout(limit)
+            .bind(SocketAddr::new(address(self.place(datacenter), 1, number).ip(), CLIENT_PORT));
         Ok(env.scope(Client::connect(env.clone(), options)).await?)
     }
 
-    /// A writer in each datacenter that uses the api nodes there only. Returns once all ranges are served.
+    /// A writer in each datacenter that uses the api nodes there only. Returns once all ranges are
+    /// served.
     pub async fn clients(&mut self, patience: Duration) -> Result<BTreeMap<Name, Client>> {
         self.clients_asking(patience, |_, home| vec![home.clone()]).await
     }
 
     /// As [`SimCluster::clients`], with failover to other datacenters.
-    pub async fn clients_everywhere(&mut self, patience: Duration) -> Result<BTreeMap<Name, Client>> {
+    pub async fn clients_everywhere(
+        &mut self,
+        patience: Duration,
+    ) -> Result<BTreeMap<Name, Client>> {
         let order = |all: &[Name], home: &Name| {
             let mut order = all.to_vec();
             order.sort_by_key(|datacenter| datacenter != home);
@@ -524,9 +586,15 @@ impl SimCluster {
         Ok(clients)
     }
 
-    /// Truncates the log up to the oldest verdict checkpoint, once all views have one at or after `least`. A view without data must
-    /// then bootstrap from a replica. Returns the first entry that all log nodes still have.
-    pub async fn truncate_log(&mut self, client: &Client, least: u64, patience: Duration) -> Result<LogIndex> {
+    /// Truncates the log up to the oldest verdict checkpoint, once all views have one at or after
+    /// `least`. A view without data must then bootstrap from a replica. Returns the first entry
+    /// that all log nodes still have.
+    pub async fn truncate_log(
+        &mut self,
+        client: &Client,
+        least: u64,
+        patience: Duration,
+    ) -> Result<LogIndex> {
         let env = self.env();
         let log = self.log(&self.topology.datacenters[0].clone())?;
         let deadline = env.now() + patience;
@@ -534,15 +602,23 @@ impl SimCluster {
         let before = log.info(&log.nodes()[0].node, deadline).await?.first;
         let oldest = async || {
             let status = client.status().await?;
-            let checkpoints = status.views.iter().map(|v| v.status.as_ref().map_or(LogIndex(0), |s| s.checkpoint));
+            let checkpoints = status
+                .views
+                .iter()
+                .map(|v| v.status.as_ref().map_or(LogIndex(0), |s| s.checkpoint));
             Ok(checkpoints.min().unwrap_or(LogIndex(0)))
         };
-        let checkpointed = eventually(format!("all views have a checkpoint at or after {least}")).within(patience);
-        let oldest = checkpointed.sees(oldest, |oldest| oldest.0 >= least && *oldest > before).await?;
+        let checkpointed =
+            eventually(format!("all views have a checkpoint at or after {least}")).within(patience);
+        let oldest =
+            checkpointed.sees(oldest, |oldest| oldest.0 >= least && *oldest > before).await?;
         log.discard(epoch, oldest, deadline).await?;
         for node in log.nodes() {
             let first = async || Ok(log.info(&node.node, deadline).await?.first);
-            eventually("the log is truncated").within(patience).sees(first, |first| *first >= oldest).await?;
+            eventually("the log is truncated")
+                .within(patience)
+                .sees(first, |first| *first >= oldest)
+                .await?;
         }
         Ok(oldest)
     }
@@ -553,36 +629,50 @@ impl SimCluster {
     }
 }
 
-/// The roles of a node and its connections refer to each other until it is gone. A test program would keep every cluster's disks.
+/// The roles of a node and its connections refer to each other until it is gone. A test program
+/// would keep every cluster's disks.
 impl Drop for SimCluster {
     fn drop(&mut self) {
         for node in std::mem::take(&mut self.running).into_values() {
             node.kill();
-            // It drops its roles before it waits for its tasks, which end with the runtime at the latest.
+            // It drops its roles before it waits for its tasks, which end with the runtime at the
+            // latest.
             node.gone().now_or_never();
         }
     }
 }
 
 /// Waits until a directory knows a node of this role that `is_it` accepts.
-pub async fn discover(directory: &Directory, role: Role, is_it: impl Fn(&NodeAddress) -> bool) -> Result<Target> {
+pub async fn discover(
+    directory: &Directory,
+    role: Role,
+    is_it: impl Fn(&NodeAddress) -> bool,
+) -> Result<Target> {
     let nodes = async || Ok(directory.nodes_everywhere(role));
-    let nodes = eventually("DNS names the node").every_ms(10).sees(nodes, |nodes| nodes.iter().any(&is_it)).await?;
+    let nodes = eventually("DNS names the node")
+        .every_ms(10)
+        .sees(nodes, |nodes| nodes.iter().any(&is_it))
+        .await?;
     Ok(nodes.into_iter().find(is_it).context("it was seen")?.target())
 }
 
 /// Waits until all tasks have ended, for ten minutes at most.
 pub async fn all_finished(tasks: &[Task]) -> Result<()> {
     let running = async || Ok(tasks.iter().filter(|task| !task.is_finished()).count());
-    eventually("no task runs").within(Duration::from_secs(600)).sees(running, |count| *count == 0).await.map(drop)
+    eventually("no task runs")
+        .within(Duration::from_secs(600))
+        .sees(running, |count| *count == 0)
+        .await
+        .map(drop)
 }
 
 /// A text of random letters and digits, which hardly compresses. The same seed gives the same text.
 pub fn noise(seed: u64, bytes: usize) -> String {
     const LETTERS: &[u8; 62] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
     // Knuth's linear congruential generator, whose upper bits are good enough.
-    let next =
-        |state: &u64| Some(state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407));
+    let next = |state: &u64| {
+        Some(state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407))
+    };
     let states = std::iter::successors(Some(seed), next).skip(2).take(bytes);
     states.map(|state| char::from(LETTERS[(state >> 40) as usize % LETTERS.len()])).collect()
 }
@@ -597,11 +687,13 @@ pub const fn seconds(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-/// Runs a test on a thread with a larger stack: without optimisation, the future of a whole cluster overflows that of a test.
+/// Runs a test on a thread with a larger stack: without optimisation, the future of a whole cluster
+/// overflows that of a test.
 pub fn with_large_stack(test: impl FnOnce() -> Result<()> + Send + 'static) {
     // A failed seed names its test by the thread.
     let name = std::thread::current().name().unwrap_or_default().to_owned();
-    let thread = std::thread::Builder::new().name(name).stack_size(STACK_BYTES).spawn(|| test().unwrap());
+    let thread =
+        std::thread::Builder::new().name(name).stack_size(STACK_BYTES).spawn(|| test().unwrap());
     thread.expect("a thread starts").join().expect("the test passes");
 }
 

@@ -10,16 +10,25 @@ use std::pin::pin;
 use std::time::Duration;
 
 /// The plan that `beam log recover` shows in a datacenter.
-pub async fn plan_recovery(cluster: &mut SimCluster, from: &Name) -> Result<Result<Plan, NoRecovery>> {
+pub async fn plan_recovery(
+    cluster: &mut SimCluster,
+    from: &Name,
+) -> Result<Result<Plan, NoRecovery>> {
     let (env, log) = (cluster.env(), cluster.log(from)?);
     // Time for DNS to name the nodes.
     env.sleep(Duration::from_secs(1)).await;
-    let nodes: Vec<Name> = cluster.topology.nodes_with(Role::Log).map(|node| node.name.clone()).collect();
+    let nodes: Vec<Name> =
+        cluster.topology.nodes_with(Role::Log).map(|node| node.name.clone()).collect();
     Ok(plan(&cluster.topology.cluster, &survey(&env, &log, &nodes).await))
 }
 
 /// Does what `beam log recover --apply` does, and restarts the nodes that request it.
-pub async fn apply_plan(cluster: &mut SimCluster, from: &Name, plan: &Plan, patience: Duration) -> Result<()> {
+pub async fn apply_plan(
+    cluster: &mut SimCluster,
+    from: &Name,
+    plan: &Plan,
+    patience: Duration,
+) -> Result<()> {
     let (env, log) = (cluster.env(), cluster.log(from)?);
     env.sleep(Duration::from_secs(1)).await;
     println!("{plan}");
@@ -29,7 +38,9 @@ pub async fn apply_plan(cluster: &mut SimCluster, from: &Name, plan: &Plan, pati
         Ok::<_, CallError>(())
     });
     loop {
-        if let Either::Left((result, _)) = select(&mut applying, pin!(env.sleep(Duration::from_millis(20)))).await {
+        if let Either::Left((result, _)) =
+            select(&mut applying, pin!(env.sleep(Duration::from_millis(20)))).await
+        {
             return Ok(result?);
         }
         cluster.restart_requested().await?;

@@ -32,7 +32,8 @@ struct State {
 }
 
 impl ViewDisks {
-    /// `env` decides what a torn write leaves. A directory of segments that exists, as after a restore, stays a real one.
+    /// `env` decides what a torn write leaves. A directory of segments that exists, as after a
+    /// restore, stays a real one.
     pub fn new(env: Env) -> ViewDisks {
         ViewDisks { env, moves_real_files: false, state: Mutex::default() }
     }
@@ -45,8 +46,14 @@ impl ViewDisks {
     /// The disks of all segments below a directory.
     pub fn below(&self, directory: &Path) -> Vec<SimDisk> {
         let state = self.state();
-        let is_in_use = |path: &Path| path.starts_with(directory) && path.iter().all(|part| part != "damaged");
-        state.segments.iter().filter(|(path, _)| is_in_use(path)).map(|(_, disk)| disk.clone()).collect()
+        let is_in_use =
+            |path: &Path| path.starts_with(directory) && path.iter().all(|part| part != "damaged");
+        state
+            .segments
+            .iter()
+            .filter(|(path, _)| is_in_use(path))
+            .map(|(_, disk)| disk.clone())
+            .collect()
     }
 
     /// Forgets everything below a directory. The caller removes the real files.
@@ -54,22 +61,29 @@ impl ViewDisks {
         self.state().segments.retain(|path, _| !path.starts_with(directory));
     }
 
-    /// Copies a directory to a new one: its real files, and the durable contents of the disks below it.
+    /// Copies a directory to a new one: its real files, and the durable contents of the disks below
+    /// it.
     pub fn copy(&self, from: &Path, to: &Path) -> io::Result<()> {
-        let copied = |(path, disk): (&PathBuf, &SimDisk)| Some((to.join(path.strip_prefix(from).ok()?), disk.copy()));
+        let copied = |(path, disk): (&PathBuf, &SimDisk)| {
+            Some((to.join(path.strip_prefix(from).ok()?), disk.copy()))
+        };
         let copies = Vec::from_iter(self.state().segments.iter().filter_map(copied));
         self.state().segments.extend(copies);
         copy_directory(from, to)
     }
 
-    /// Fills the disk of a directory, or frees it. Segments can't grow meanwhile, and views see no free space.
+    /// Fills the disk of a directory, or frees it. Segments can't grow meanwhile, and views see no
+    /// free space.
     pub fn set_full(&self, directory: &Path, is_full: bool) {
         self.state().full.retain(|full| full != directory);
         self.state().full.extend(is_full.then(|| directory.to_owned()));
-        self.below(directory).iter().for_each(|disk| disk.set_capacity(is_full.then(|| disk.used())));
+        self.below(directory)
+            .iter()
+            .for_each(|disk| disk.set_capacity(is_full.then(|| disk.used())));
     }
 
-    /// Gives the disk of a node's one view a size, or takes that away. The view must have opened its files.
+    /// Gives the disk of a node's one view a size, or takes that away. The view must have opened
+    /// its files.
     pub fn set_size(&self, directory: &Path, bytes: Option<u64>) {
         self.state().sized.retain(|sized| sized != directory);
         self.state().sized.extend(bytes.map(|_| directory.to_owned()));
@@ -117,7 +131,10 @@ impl Disks for ViewDisks {
                 .min_by_key(|space| space.free_bytes);
         }
         let is_full = self.state().full.iter().any(|full| directory.starts_with(full));
-        Some(DiskSpace { free_bytes: if is_full { 0 } else { TOTAL_BYTES / 2 }, total_bytes: TOTAL_BYTES })
+        Some(DiskSpace {
+            free_bytes: if is_full { 0 } else { TOTAL_BYTES / 2 },
+            total_bytes: TOTAL_BYTES,
+        })
     }
 }
 

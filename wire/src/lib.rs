@@ -1,10 +1,11 @@
 //! Beam's network protocol: its messages and its transport.
 //!
-//! Start at [`message`], which has every call with its request and replies. [`quic`] is the transport, and [`topology`]
-//! reads `topology.toml`. `docs/internals/wire.md` specifies the bytes, and `wire/golden/` has examples of each type.
+//! Start at [`message`], which has every call with its request and replies. [`quic`] is the
+//! transport, and [`topology`] reads `topology.toml`. `docs/internals/wire.md` specifies the bytes,
+//! and `wire/golden/` has examples of each type.
 //!
-//! The protocol rests on two crates, and exports their items: `beam-model` has the data model, and `beam-env` has the
-//! clock, random numbers, sockets and tasks.
+//! The protocol rests on two crates, and exports their items: `beam-model` has the data model, and
+//! `beam-env` has the clock, random numbers, sockets and tasks.
 //!
 //! The message modules do not depend on tokio or sockets; `tests/tests/it/tidy.rs` checks that.
 
@@ -23,13 +24,13 @@ pub mod text;
 pub mod topology;
 
 pub use beam_model::{
-    CallError, ClientRole, Code, Epoch, Fact, Identity, LogIndex, Name, Origin, Point, Position, Range, Retry, Role,
-    SetHash, Space, Term, TermId, Timestamp, TransactionId, Version,
+    CallError, ClientRole, Code, Epoch, Fact, Identity, LogIndex, Name, Origin, Point, Position,
+    Range, Retry, Role, SetHash, Space, Term, TermId, Timestamp, TransactionId, Version,
 };
 pub use beam_model::{DatabaseId, DatabaseName, InvalidPartitioning, Partitioning};
 pub use beam_model::{
-    codec, command, database, error, fact, failure, graphs, identity, ids, own, set_hash, settings, shacl, space, term,
-    time,
+    codec, command, database, error, fact, failure, graphs, identity, ids, own, set_hash, settings,
+    shacl, space, term, time,
 };
 
 /// The old name of [`SetHash`].

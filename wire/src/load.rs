@@ -6,8 +6,9 @@
 //! <urn:beam:loads> <urn:beam:receipt:1> "load-4711-9f3a61c2 5b0e17aa90c4d3e8 2000 people.ttl"
 //! ```
 //!
-//! So no failure commits the facts without their receipt. The loader deletes its receipts when it ends. Views keep deleted facts for
-//! as long as their history, and there an api node finds which entries have inserted them.
+//! So no failure commits the facts without their receipt. The loader deletes its receipts when it
+//! ends. Views keep deleted facts for as long as their history, and there an api node finds which
+//! entries have inserted them.
 
 use crate::message::condition::Receipt;
 use crate::message::loads::LoadId;
@@ -38,14 +39,16 @@ pub struct LoadReceipt {
 }
 
 impl LoadReceipt {
-    /// The fact for [`Receipt::graph`]. Gateways delete old receipts by their shelf, also those that a killed loader has left.
+    /// The fact for [`Receipt::graph`]. Gateways delete old receipts by their shelf, also those
+    /// that a killed loader has left.
     pub fn to_fact(&self, shelf: u8) -> [Term; 3] {
         let LoadReceipt { load, nonce, facts, file } = self;
         let text = format!("{load} {nonce:016x} {facts} {}", printable(file));
         [Term::Iri(SUBJECT.into()), Receipt::predicate(shelf), Term::string(text)]
     }
 
-    /// The receipt with this object. None if it is malformed, because any writer may insert such a fact.
+    /// The receipt with this object. None if it is malformed, because any writer may insert such a
+    /// fact.
     pub fn parse(object: &Term) -> Option<LoadReceipt> {
         let Term::Literal { lexical, .. } = object else { return None };
         let mut words = lexical.splitn(4, ' ');
@@ -82,12 +85,18 @@ mod tests {
     fn a_receipt_keeps_a_printable_end_of_its_name() {
         let text = "load-4711-9f3a61c2 0000000000000007 2000 my people.ttl";
         let receipt = LoadReceipt::parse(&Term::string(text)).unwrap();
-        assert_eq!((receipt.load.born.0, receipt.facts, receipt.file.as_str()), (4711, 2000, "my people.ttl"));
+        assert_eq!(
+            (receipt.load.born.0, receipt.facts, receipt.file.as_str()),
+            (4711, 2000, "my people.ttl")
+        );
         assert_eq!(receipt.to_fact(1)[2], Term::string(text));
 
         let long = LoadReceipt { file: format!("{}\u{1b}\n.nt", "é".repeat(300)), ..receipt };
         let file = LoadReceipt::parse(&long.to_fact(1)[2]).unwrap().file;
-        assert!(file.len() <= NAME_BYTES_MAX && file.starts_with("…é") && file.ends_with("é??.nt"), "{file}");
+        assert!(
+            file.len() <= NAME_BYTES_MAX && file.starts_with("…é") && file.ends_with("é??.nt"),
+            "{file}"
+        );
         for malformed in ["", "load-1-2 3 4", "load-1 0 0 a", "load-1-00000002 0 many a"] {
             assert_eq!(LoadReceipt::parse(&Term::string(malformed)), None);
         }

@@ -1,7 +1,9 @@
-//! Planted bugs that ordinary tests must find. They lie where the simulator, which finds those of [`probe`](crate::probe), hardly looks.
+//! Planted bugs that ordinary tests must find. They lie where the simulator, which finds those of
+//! [`probe`](crate::probe), hardly looks.
 //!
-//! `BEAM_MUTANT=NAME` switches one on, in a test and in the nodes that it starts. `.ci/long bugs` names a test for each, which must
-//! then fail. Only a test build has their code: it needs both the feature `probe` and assertions.
+//! `BEAM_MUTANT=NAME` switches one on, in a test and in the nodes that it starts. `.ci/long bugs`
+//! names a test for each, which must then fail. Only a test build has their code: it needs both the
+//! feature `probe` and assertions.
 
 use crate::probe::{IS_ON, listed};
 use std::sync::LazyLock;
@@ -17,7 +19,8 @@ listed! {
         MorselOvertakes,
         /// A split query is finished without the rows of its last range.
         LastRangeLost,
-        /// When several threads note the writes of an entry, only the first share reaches the hash of the verdicts.
+        /// When several threads note the writes of an entry, only the first share reaches the hash
+        /// of the verdicts.
         DividedWritesUnhashed,
         /// A merge drops a term that the rows of another segment need.
         LentTermDropped,

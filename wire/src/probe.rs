@@ -1,7 +1,9 @@
-//! What the simulator (`tests/sim/`) sees inside nodes and clients, and the bugs that it can plant there.
+//! What the simulator (`tests/sim/`) sees inside nodes and clients, and the bugs that it can plant
+//! there.
 //!
-//! Without the feature `probe`, which only the simulator and tests turn on, all functions here do nothing, and the compiler removes the code
-//! of the bugs. With it, they still do nothing until a thread sets its [`Observer`].
+//! Without the feature `probe`, which only the simulator and tests turn on, all functions here do
+//! nothing, and the compiler removes the code of the bugs. With it, they still do nothing until a
+//! thread sets its [`Observer`].
 
 use crate::message::log::Entry;
 use crate::{Epoch, LogIndex};
@@ -29,11 +31,13 @@ listed! {
     Bug {
         /// A recovery does not look at the views, and they cannot go back to an earlier version.
         RecoveryIgnoresViews,
-        /// After a recovery, a reader continues inside the survivor's uncommitted entries, although it has read others there.
+        /// After a recovery, a reader continues inside the survivor's uncommitted entries, although
+        /// it has read others there.
         RecoveryKeepsOtherReaders,
         /// Empty log nodes begin a new log although views have data, and the views follow it.
         NewLogUnderOldViews,
-        /// A voter does not notice that its disk is an older copy, and the status does not notice that it lags.
+        /// A voter does not notice that its disk is an older copy, and the status does not notice
+        /// that it lags.
         OlderDiskUnnoticed,
         /// The leader acknowledges an entry that it still holds.
         AckBeforeRelease,
@@ -87,7 +91,8 @@ listed! {
         RoleUnchecked,
         /// An api node leaves a task behind for each transaction.
         TaskLeaked,
-        /// The log accepts voters that would not survive the loss of a datacenter, and the status does not report them.
+        /// The log accepts voters that would not survive the loss of a datacenter, and the status
+        /// does not report them.
         StatusIgnoresVoters,
         /// A session reads any recent version.
         SessionForgets,
@@ -95,23 +100,29 @@ listed! {
         WatchSkips,
         /// A transaction is checked for conflicts with its first query only.
         ReadSetIncomplete,
-        /// A transaction or an update that commits nothing does not check that it has read the latest version.
+        /// A transaction or an update that commits nothing does not check that it has read the
+        /// latest version.
         SnapshotUnconfirmed,
         /// The SDK reports a write whose response was lost as not committed.
         UnknownTakenForFailed,
         /// The SDK goes on trying after the deadline of a call.
         DeadlineIgnored,
-        /// Pruning a backup spares only the files of pins, and deletes those of the bases that it keeps.
+        /// Pruning a backup spares only the files of pins, and deletes those of the bases that it
+        /// keeps.
         PruneIgnoresBases,
-        /// A backup writer goes on confirming entries although another cluster has taken the backup over.
+        /// A backup writer goes on confirming entries although another cluster has taken the backup
+        /// over.
         WriterIgnoresOwner,
-        /// A recovery of the log does not count the backup as a copy, and gives up archived entries.
+        /// A recovery of the log does not count the backup as a copy, and gives up archived
+        /// entries.
         RecoveryIgnoresBackup,
         /// The writers of two copies of one directory both add their entries to the same backup.
         ClonesShareBackup,
-        /// A backup writer reports the newest entry of the bucket as archived before it has found it in its own log.
+        /// A backup writer reports the newest entry of the bucket as archived before it has found
+        /// it in its own log.
         UnprovedPlaceArchived,
-        /// A write does not conflict with changes of the facts that its validation against shapes has read.
+        /// A write does not conflict with changes of the facts that its validation against shapes
+        /// has read.
         ValidationReadsLost,
         /// A revert does not bring deleted facts back.
         RevertOnlyDeletes,
@@ -125,7 +136,8 @@ listed! {
         LogStaysClosed,
         /// Api nodes accept inserts until the disks of the views are full.
         InsertsFillViews,
-        /// A damaged log node gives up its log although no majority of the others confirms a leader.
+        /// A damaged log node gives up its log although no majority of the others confirms a
+        /// leader.
         RebuildWithoutMajority,
         /// The leader replaces a dead voter by a spare of another datacenter.
         SpareFromAnywhere,
@@ -139,7 +151,8 @@ listed! {
     Branch {
         /// A follower has removed entries that a new leader does not have.
         LogTailReplaced,
-        /// A log node has continued from a snapshot, because the entries that it lacked were truncated.
+        /// A log node has continued from a snapshot, because the entries that it lacked were
+        /// truncated.
         LogSnapshotInstalled,
         /// The writer of the log has waited for disk space.
         LogDiskFull,
@@ -185,7 +198,8 @@ listed! {
         ViewCopiedRows,
         /// A view continues in a log that was recovered from its version.
         ViewRebased,
-        /// A view has set its files aside, because a recovery or a restore has not kept its last entries.
+        /// A view has set its files aside, because a recovery or a restore has not kept its last
+        /// entries.
         ViewSetAside,
         /// A node uses a renewed certificate.
         CertificateReplaced,

@@ -1,4 +1,5 @@
-//! The limit of the text of a query or an update. Only requests with such a text may be larger than a usual frame.
+//! The limit of the text of a query or an update. Only requests with such a text may be larger than
+//! a usual frame.
 
 use crate::codec;
 use crate::error::{CallError, Code};
@@ -29,16 +30,22 @@ impl From<TextTooLong> for CallError {
     }
 }
 
-/// The size of the text in an encoded request, in bytes; 0 if it has none. The text is at the beginning of its request.
+/// The size of the text in an encoded request, in bytes; 0 if it has none. The text is at the
+/// beginning of its request.
 pub(crate) fn text_bytes(kind: Option<Kind>, request: &[u8]) -> usize {
     use Kind::*;
     match kind {
         Some(
-            ApiQuery | ApiQueryScoped | ApiRead | ApiExplain | ApiUpdate | ApiUpdateCounted | ApiUpdateScoped
-            | ApiQueryWith | ApiExplainWith | ApiUpdateWith | ApiModify,
+            ApiQuery | ApiQueryScoped | ApiRead | ApiExplain | ApiUpdate | ApiUpdateCounted
+            | ApiUpdateScoped | ApiQueryWith | ApiExplainWith | ApiUpdateWith | ApiModify,
         ) => codec::take_borrowed::<&[u8]>(request).map_or(0, |(text, _)| text.len()),
         Some(ApiEvaluate | ApiPlan) => match codec::take_borrowed::<LongBody<'_>>(request) {
-            Ok((LongBody::Sparql(text) | LongBody::Validate(text) | LongBody::ValidateTemplate(text), _)) => text.len(),
+            Ok((
+                LongBody::Sparql(text)
+                | LongBody::Validate(text)
+                | LongBody::ValidateTemplate(text),
+                _,
+            )) => text.len(),
             Err(_) => 0,
         },
         Some(ApiStep) => match codec::take_borrowed::<(Opened, Option<&[u8]>)>(request) {
@@ -79,7 +86,12 @@ mod tests {
         let id = TransactionId { born: LogIndex(1), random: 2 };
         let update = || ApiUpdate { sparql: sparql(), base_iri: None, id, at_least: None };
         let (scope, options) = (Scope::default, RequestOptions::default);
-        let with = || ApiQueryWith { query: query(), scope: scope(), options: options(), in_transaction: false };
+        let with = || ApiQueryWith {
+            query: query(),
+            scope: scope(),
+            options: options(),
+            in_transaction: false,
+        };
         let all = [
             found(with()),
             found(ApiExplainWith { query: with(), analyze: true }),
@@ -101,10 +113,16 @@ mod tests {
         assert_eq!(all, [300; 10]);
         assert_eq!(found(ApiModify { sparql: sparql(), id, options: Default::default() }), 300);
         let validation = QueryBody::Validate(Validation { shapes: sparql().into(), graph: None });
-        for body in
-            [QueryBody::Sparql(sparql()), validation, QueryBody::ValidateTemplate(sparql()), QueryBody::CheckAxioms]
-        {
-            assert_eq!(body.content().len(), found(ApiEvaluate { body, position, options: Default::default() }));
+        for body in [
+            QueryBody::Sparql(sparql()),
+            validation,
+            QueryBody::ValidateTemplate(sparql()),
+            QueryBody::CheckAxioms,
+        ] {
+            assert_eq!(
+                body.content().len(),
+                found(ApiEvaluate { body, position, options: Default::default() })
+            );
         }
         assert_eq!(text_bytes(Some(Kind::ApiTransact), &codec::encode(&query())), 0);
     }

@@ -14,8 +14,19 @@ const ONE_WAY: Duration = Duration::from_millis(40);
 fn far_apart(world: &SimWorld, loss: f64) -> (Node, Node) {
     world.net().set_default_link(Link { loss, ..Link::of(ONE_WAY) });
     let cluster = Cluster::new(&world.env("authority"));
-    let log = cluster.node(&world.env("log"), "10.0.1.1:7100", "spiffe://beam/dc/va/node/log-va/role/log");
-    (log, cluster.node(&world.env("api"), "10.0.2.1:7100", "spiffe://beam/dc/ie/node/api-ie/role/api"))
+    let log = cluster.node(
+        &world.env("log"),
+        "10.0.1.1:7100",
+        "spiffe://beam/dc/va/node/log-va/role/log",
+    );
+    (
+        log,
+        cluster.node(
+            &world.env("api"),
+            "10.0.2.1:7100",
+            "spiffe://beam/dc/ie/node/api-ie/role/api",
+        ),
+    )
 }
 
 /// The 99th percentile of small calls, in round trips.
@@ -26,7 +37,10 @@ fn slow_calls(loss: f64) -> f64 {
         let mut took = Vec::new();
         for _ in 0..2000 {
             let asked = api.env.now();
-            assert_eq!(peer.ask(&LogTail { linearizable: true, forwarded: false }, api.soon()).await, Ok(version(7)));
+            assert_eq!(
+                peer.ask(&LogTail { linearizable: true, forwarded: false }, api.soon()).await,
+                Ok(version(7))
+            );
             took.push(api.env.now() - asked);
             api.env.sleep(Duration::from_millis(20)).await;
         }
@@ -48,7 +62,10 @@ fn random_loss_does_not_limit_the_rate() {
     let rate = SimWorld::run(2, |world| async move {
         let (log, api) = far_apart(&world, 0.005);
         let peer = api.dial(&log).await.unwrap();
-        let call = peer.call(&LogAppend { epoch: None, forwarded: false }, CallOptions::default()).await.unwrap();
+        let call = peer
+            .call(&LogAppend { epoch: None, forwarded: false }, CallOptions::default())
+            .await
+            .unwrap();
         let (mut items, mut replies) = call.split();
         let began = api.env.now();
         let sending = async {

@@ -59,9 +59,12 @@ async fn calls_go_both_ways_on_one_connection() {
     assert_eq!(to_log.ask(&tail(), api.soon()).await, Ok(version(7)));
     assert_eq!(to_log.info().identity, log.identity);
     assert_eq!(to_log.info().hello, Hello::of(&log.identity, to_log.info().hello.boot));
-    // The log reuses the connection that the api node has opened, also if DNS has another address than its packets.
-    let elsewhere =
-        Target { addresses: vec![SocketAddr::from(([127, 0, 0, 2], api.address().port()))], ..api.target() };
+    // The log reuses the connection that the api node has opened, also if DNS has another address
+    // than its packets.
+    let elsewhere = Target {
+        addresses: vec![SocketAddr::from(([127, 0, 0, 2], api.address().port()))],
+        ..api.target()
+    };
     log.until(|| !log.peers.connections().is_empty()).await;
     for target in [api.target(), elsewhere] {
         let to_api = log.peers.peer(&target, Lane::Calls).await.unwrap();
@@ -112,8 +115,10 @@ async fn cancelling_stops_the_handler() {
     let peer = api.dial(&log).await.unwrap();
     // One handler waits without end, and one writes without end.
     let hangs = peer.call(&ViewStatus { watch: true }, CallOptions::default()).await.unwrap();
-    let mut follows =
-        peer.call(&LogRead { epoch: None, from: LogIndex(5), follow: true }, CallOptions::default()).await.unwrap();
+    let mut follows = peer
+        .call(&LogRead { epoch: None, from: LogIndex(5), follow: true }, CallOptions::default())
+        .await
+        .unwrap();
     assert_eq!(follows.next().await.unwrap().unwrap().first, LogIndex(5));
     assert_eq!(follows.next().await.unwrap().unwrap().first, LogIndex(6));
     log.until(|| log.seen.running.load(Ordering::SeqCst) == 2).await;
@@ -128,12 +133,14 @@ async fn cancelling_stops_the_handler() {
 async fn cancelled_calls_release_their_streams() {
     let (log, api) = pair();
     let peer = api.dial(&log).await.unwrap();
-    // Together more than twice the maximum of concurrent streams. quinn announces released streams in steps of an eighth, so not
-    // all of them are available again.
+    // Together more than twice the maximum of concurrent streams. quinn announces released streams
+    // in steps of an eighth, so not all of them are available again.
     for _ in 0..3 {
         let mut open = Vec::new();
         for _ in 0..800 {
-            open.push(peer.call(&ViewStatus { watch: true }, CallOptions::default()).await.unwrap());
+            open.push(
+                peer.call(&ViewStatus { watch: true }, CallOptions::default()).await.unwrap(),
+            );
         }
     }
     assert_eq!(peer.ask(&tail(), api.soon()).await, Ok(version(7)));
@@ -204,7 +211,8 @@ async fn a_certificate_for_another_cluster_is_rejected() {
     let authority = Authority::create(&env, &name("other"), days(30)).unwrap();
     let other = Cluster { authority };
     let log = Cluster::new(&env).node(&env.child("log"), ANY, LOG_VA);
-    let other_peer = other.node(&env.child("other_peer"), ANY, "spiffe://other/dc/va/node/api-va/role/api");
+    let other_peer =
+        other.node(&env.child("other_peer"), ANY, "spiffe://other/dc/va/node/api-va/role/api");
     assert_eq!(other_peer.dial(&log).await.unwrap_err().code, Code::Denied);
     assert!(log.peers.connections().is_empty());
 }
@@ -219,8 +227,13 @@ async fn the_certificate_must_match_the_target() {
     assert!(error.message.contains("log-va"), "{error}");
     let mismatch = Target { datacenter: Some(name("or")), ..log.target() };
     assert_eq!(api.peers.peer(&mismatch, Lane::Calls).await.unwrap_err().code, Code::Unavailable);
-    // DNS lists an api node among the log nodes: its certificate has that name and datacenter, but another role.
-    let other = log.peers.peer(&Target { role: Some(Role::Log), ..api.target() }, Lane::Calls).await.unwrap_err();
+    // DNS lists an api node among the log nodes: its certificate has that name and datacenter, but
+    // another role.
+    let other = log
+        .peers
+        .peer(&Target { role: Some(Role::Log), ..api.target() }, Lane::Calls)
+        .await
+        .unwrap_err();
     assert!(other.message.contains("expected a node with the role log"), "{other}");
     assert!(api.peers.connections().is_empty());
     // A target without a name matches any node.
@@ -273,7 +286,8 @@ async fn a_node_can_connect_to_itself() {
 #[tokio::test]
 async fn calls_of_a_node_to_itself_need_no_packets_and_end_as_others_do() {
     let (_, api) = pair();
-    let (peer, running) = (api.dial(&api).await.unwrap(), || api.seen.running.load(Ordering::SeqCst));
+    let (peer, running) =
+        (api.dial(&api).await.unwrap(), || api.seen.running.load(Ordering::SeqCst));
 
     let mut call = api.peers.call(&peer, &open_append(), api.soon()).await.unwrap();
     for index in (1..=20).map(LogIndex) {
@@ -285,15 +299,22 @@ async fn calls_of_a_node_to_itself_need_no_packets_and_end_as_others_do() {
 
     // One handler waits without end, and one writes without end.
     let hangs = api.peers.call(&peer, &ViewStatus { watch: true }, api.soon()).await.unwrap();
-    let follows =
-        api.peers.call(&peer, &LogRead { epoch: None, from: LogIndex(5), follow: true }, api.soon()).await.unwrap();
+    let follows = api
+        .peers
+        .call(&peer, &LogRead { epoch: None, from: LogIndex(5), follow: true }, api.soon())
+        .await
+        .unwrap();
     api.until(|| running() == 2).await;
     drop((hangs, follows));
-    api.env.timeout(Duration::from_secs(10), api.until(|| running() == 0)).await.expect("before their deadlines");
+    api.env
+        .timeout(Duration::from_secs(10), api.until(|| running() == 0))
+        .await
+        .expect("before their deadlines");
 
     let mut late = api.peers.call(&peer, &ViewStatus { watch: true }, api.env.now()).await.unwrap();
     assert_eq!(late.next().await.unwrap_err().code, Code::Deadline);
-    let mut panics = api.peers.call(&peer, &ViewVerdict { at: version(1) }, api.soon()).await.unwrap();
+    let mut panics =
+        api.peers.call(&peer, &ViewVerdict { at: version(1) }, api.soon()).await.unwrap();
     assert_eq!(panics.next().await.unwrap_err().code, Code::Internal);
     assert!(peer.packets_acknowledged() < 100);
 }
@@ -332,7 +353,11 @@ async fn a_call_in_memory_begins_on_its_caller_unless_it_may_be_hedged() {
     let started = || log.seen.started.load(Ordering::SeqCst);
     let _plain = peer.call(&ViewStatus { watch: true }, CallOptions::default()).await.unwrap();
     assert_eq!(started(), 1);
-    let _hedged = peer.for_hedged_calls().call(&ViewStatus { watch: true }, CallOptions::default()).await.unwrap();
+    let _hedged = peer
+        .for_hedged_calls()
+        .call(&ViewStatus { watch: true }, CallOptions::default())
+        .await
+        .unwrap();
     assert_eq!(started(), 1);
     log.until(|| started() == 2).await;
 }
@@ -340,8 +365,11 @@ async fn a_call_in_memory_begins_on_its_caller_unless_it_may_be_hedged() {
 #[tokio::test]
 async fn a_node_has_no_more_permissions_in_memory() {
     let (log, _) = pair();
-    let mut call =
-        log.peers.call(&log.dial(&log).await.unwrap(), &ViewVerdict { at: version(1) }, log.soon()).await.unwrap();
+    let mut call = log
+        .peers
+        .call(&log.dial(&log).await.unwrap(), &ViewVerdict { at: version(1) }, log.soon())
+        .await
+        .unwrap();
     assert_eq!(call.next().await.unwrap_err().code, Code::Denied);
 }
 
@@ -460,7 +488,8 @@ mod raw {
     impl Raw {
         pub async fn hello(self) -> Raw {
             let hello = Hello::of(&identity(API_VA), 1);
-            let (sent, _) = self.call(&open(Kind::Hello as u16, &Greeting { lane: Lane::Calls, hello })).await;
+            let (sent, _) =
+                self.call(&open(Kind::Hello as u16, &Greeting { lane: Lane::Calls, hello })).await;
             assert_eq!(sent, 4, "the handshake failed");
             self
         }
@@ -514,7 +543,8 @@ async fn malformed_calls_get_an_error_and_the_connection_stays_open() {
     assert_eq!(error.code, Code::Invalid, "{error}");
 
     let hello = Hello::of(&identity(API_VA), 1);
-    let error = raw.error(&raw::open(Kind::Hello as u16, &Greeting { lane: Lane::Calls, hello })).await;
+    let error =
+        raw.error(&raw::open(Kind::Hello as u16, &Greeting { lane: Lane::Calls, hello })).await;
     assert_eq!(error.code, Code::Invalid, "{error}");
 
     // An item above the limit, after a valid request.
@@ -534,10 +564,15 @@ async fn malformed_calls_get_an_error_and_the_connection_stays_open() {
 async fn long_texts_of_a_peer_count_until_their_calls_end() {
     let env = env();
     let cluster = Cluster::new(&env);
-    let (api, client) = (cluster.node(&env.child("api"), ANY, API_VA), cluster.node(&env.child("ann"), ANY, READER));
+    let (api, client) = (
+        cluster.node(&env.child("api"), ANY, API_VA),
+        cluster.node(&env.child("ann"), ANY, READER),
+    );
     let peer = client.dial(&api).await.unwrap();
-    let query = |bytes| ApiQuery { sparql: " ".repeat(bytes), base_iri: None, position: Position::Latest };
-    let running = async |count| api.until(|| api.seen.running.load(Ordering::SeqCst) == count).await;
+    let query =
+        |bytes| ApiQuery { sparql: " ".repeat(bytes), base_iri: None, position: Position::Latest };
+    let running =
+        async |count| api.until(|| api.seen.running.load(Ordering::SeqCst) == count).await;
     let (longest, mut calls) = (query(TEXT_BYTES_MAX), Vec::new());
     for _ in 0..4 {
         calls.push(peer.call(&longest, CallOptions::default()).await.unwrap());
@@ -567,7 +602,10 @@ async fn a_partial_request_is_not_served() {
     let (mut send, mut receive) = raw.connection.open_bi().await.unwrap();
     send.write_all(&whole[..whole.len() - 1]).await.unwrap();
     send.finish().unwrap();
-    assert!(matches!(receive.read_to_end(100).await, Err(quinn::ReadToEndError::Read(quinn::ReadError::Reset(_)))));
+    assert!(matches!(
+        receive.read_to_end(100).await,
+        Err(quinn::ReadToEndError::Read(quinn::ReadError::Reset(_)))
+    ));
     assert_eq!(log.seen.started.load(Ordering::SeqCst), 0);
 }
 
@@ -586,7 +624,12 @@ async fn no_call_is_served_without_a_valid_handshake() {
     let raw = raw::connect(&cluster, &env, &log).await;
     let mismatch = Hello { name: name("api-or"), ..Hello::of(&identity(API_VA), 1) };
     let (mut send, _receive) = raw.connection.open_bi().await.unwrap();
-    send.write_all(&raw::open(Kind::Hello as u16, &Greeting { lane: Lane::Calls, hello: mismatch })).await.unwrap();
+    send.write_all(&raw::open(
+        Kind::Hello as u16,
+        &Greeting { lane: Lane::Calls, hello: mismatch },
+    ))
+    .await
+    .unwrap();
     let closed = raw.connection.closed().await.to_string();
     assert!(closed.contains("api-or"), "{closed}");
     assert!(log.peers.connections().is_empty());

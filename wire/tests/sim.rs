@@ -1,5 +1,5 @@
-//! Simulated peers: real QUIC and TLS over links that lose and duplicate packets, with hosts that crash. The same seed must give
-//! the same packets.
+//! Simulated peers: real QUIC and TLS over links that lose and duplicate packets, with hosts that
+//! crash. The same seed must give the same packets.
 
 mod common;
 
@@ -25,7 +25,10 @@ fn tail() -> LogTail {
 }
 
 fn pair(world: &SimWorld, cluster: &Cluster) -> (Node, Node) {
-    (cluster.node(&world.env("log"), AT_LOG, LOG_VA), cluster.node(&world.env("api"), AT_API, API_IE))
+    (
+        cluster.node(&world.env("log"), AT_LOG, LOG_VA),
+        cluster.node(&world.env("api"), AT_API, API_IE),
+    )
 }
 
 fn bad_link() -> Link {
@@ -87,7 +90,8 @@ fn a_dead_host_is_detected_without_a_deadline() {
         let cluster = Cluster::new(&world.env("authority"));
         let (log, api) = pair(&world, &cluster);
         let peer = api.dial(&log).await.unwrap();
-        let mut hangs = peer.call(&ViewStatus { watch: true }, CallOptions::default()).await.unwrap();
+        let mut hangs =
+            peer.call(&ViewStatus { watch: true }, CallOptions::default()).await.unwrap();
         log.until(|| log.seen.running.load(Ordering::SeqCst) == 1).await;
         let killed = api.env.now();
         world.kill("log");
@@ -113,7 +117,8 @@ fn silent_addresses_hardly_delay_a_connection() {
     SimWorld::run(4, |world| async move {
         let cluster = Cluster::new(&world.env("authority"));
         let (log, api) = pair(&world, &cluster);
-        let silent = ["10.0.1.2:7100", "10.0.1.3:7100", "[fd00::1]:7100"].map(|at| at.parse().unwrap());
+        let silent =
+            ["10.0.1.2:7100", "10.0.1.3:7100", "[fd00::1]:7100"].map(|at| at.parse().unwrap());
         let target = Target { addresses: [&silent[..], &[log.address()]].concat(), ..log.target() };
         let asked = api.env.now();
         let peer = api.peers.peer(&target, Lane::Calls).await.unwrap();
@@ -127,7 +132,10 @@ fn a_restarted_host_resets_its_old_connections() {
     SimWorld::run(4, |world| async move {
         let cluster = Cluster::new(&world.env("authority"));
         let reset_key = [9; 64];
-        let start = || cluster.node_with(&world.env("log"), AT_LOG, LOG_VA, days(1), |o| o.reset_key = reset_key);
+        let start = || {
+            cluster
+                .node_with(&world.env("log"), AT_LOG, LOG_VA, days(1), |o| o.reset_key = reset_key)
+        };
         let first = start();
         let api = cluster.node(&world.env("api"), AT_API, API_IE);
         let peer = api.dial(&first).await.unwrap();
@@ -167,8 +175,12 @@ fn a_connection_ends_when_the_certificate_of_the_peer_expires() {
         let begun = world.elapsed();
         peer.closed().await;
         let lived = world.elapsed() - begun;
-        assert!(lived <= hour + Duration::from_secs(1) && lived > hour - Duration::from_secs(60), "{lived:?}");
-        // New connections need a new certificate. The old one is valid until the end of its last second.
+        assert!(
+            lived <= hour + Duration::from_secs(1) && lived > hour - Duration::from_secs(60),
+            "{lived:?}"
+        );
+        // New connections need a new certificate. The old one is valid until the end of its last
+        // second.
         api.env.sleep(Duration::from_secs(1)).await;
         assert_eq!(api.dial(&log).await.unwrap_err().code, Code::Denied);
         api.peers.endpoint().set_tls(cluster.tls(&world.env("authority"), API_IE, hour)).unwrap();
@@ -177,12 +189,15 @@ fn a_connection_ends_when_the_certificate_of_the_peer_expires() {
     });
 }
 
-/// One program must not take the memory of a node. Others, and its own older connections, are not affected.
+/// One program must not take the memory of a node. Others, and its own older connections, are not
+/// affected.
 #[test]
 fn an_identity_opens_a_limited_number_of_connections() {
     SimWorld::run(10, |world| async move {
         let cluster = Cluster::new(&world.env("authority"));
-        let log = cluster.node_with(&world.env("log"), AT_LOG, LOG_VA, days(1), |options| options.connections_max = 2);
+        let log = cluster.node_with(&world.env("log"), AT_LOG, LOG_VA, days(1), |options| {
+            options.connections_max = 2
+        });
         let client = |i: u8, name: &str| {
             let uri = format!("spiffe://beam/client/{name}/role/admin");
             cluster.node(&world.env(&format!("client-{i}")), &format!("10.0.8.{i}:7000"), &uri)
@@ -191,7 +206,10 @@ fn an_identity_opens_a_limited_number_of_connections() {
             [(1, "alice"), (2, "alice"), (3, "alice"), (4, "bob")].map(|(i, n)| client(i, n));
         let open = [first.dial(&log).await.unwrap(), second.dial(&log).await.unwrap()];
         let refused = third.dial(&log).await.unwrap_err();
-        assert!(refused.message.contains("client/alice/role/admin has 2 connections to this node"), "{refused}");
+        assert!(
+            refused.message.contains("client/alice/role/admin has 2 connections to this node"),
+            "{refused}"
+        );
         assert_ne!(refused.code, Code::Denied, "it may try again, or another node");
         other.dial(&log).await.unwrap();
         for peer in &open {
@@ -236,7 +254,8 @@ fn killing_a_host_ends_all_of_its_tasks_and_children() {
     });
 }
 
-/// The silent dialler would take all places if it could. Without a share for each address, none of the 20 clients gets in.
+/// The silent dialler would take all places if it could. Without a share for each address, none of
+/// the 20 clients gets in.
 #[test]
 fn silent_dialers_at_one_address_keep_nobody_out() {
     SimWorld::run(9, |world| async move {
@@ -250,8 +269,10 @@ fn silent_dialers_at_one_address_keep_nobody_out() {
         let socket = env.bind("10.0.9.9:9000".parse().unwrap()).unwrap();
         let config = quinn::EndpointConfig::default();
         let mut endpoint =
-            quinn::Endpoint::new_with_abstract_socket(config, None, socket, env.quinn_runtime()).unwrap();
-        let crypto = quinn::crypto::rustls::QuicClientConfig::try_from((*tls.client).clone()).unwrap();
+            quinn::Endpoint::new_with_abstract_socket(config, None, socket, env.quinn_runtime())
+                .unwrap();
+        let crypto =
+            quinn::crypto::rustls::QuicClientConfig::try_from((*tls.client).clone()).unwrap();
         endpoint.set_default_client_config(quinn::ClientConfig::new(Arc::new(crypto)));
         let (at, pause) = (log.address(), env.clone());
         let dialling = async move {
@@ -266,7 +287,11 @@ fn silent_dialers_at_one_address_keep_nobody_out() {
 
         let clients = (1..=20).map(|i| {
             let env = world.env(&format!("client-{i}"));
-            cluster.node(&env, &format!("10.0.8.{i}:7000"), &format!("spiffe://beam/client/c{i}/role/reader"))
+            cluster.node(
+                &env,
+                &format!("10.0.8.{i}:7000"),
+                &format!("spiffe://beam/client/c{i}/role/reader"),
+            )
         });
         let clients: Vec<_> = clients.collect();
         let dials = futures::future::join_all(clients.iter().map(|client| client.dial(&log))).await;

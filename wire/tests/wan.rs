@@ -55,7 +55,12 @@ async fn a_network_partition_breaks_connections_until_it_ends() {
     assert!(api.dial(&log).await.is_err());
     wan.heal();
     let dial = async || Ok(api.dial(&log).await.map(drop));
-    eventually("the log node answers").every_ms(50).sees(dial, Result::is_ok).await.unwrap().unwrap();
+    eventually("the log node answers")
+        .every_ms(50)
+        .sees(dial, Result::is_ok)
+        .await
+        .unwrap()
+        .unwrap();
     let peer = api.dial(&log).await.unwrap();
     assert_eq!(peer.ask(&tail(), api.soon()).await, Ok(version(7)));
 }

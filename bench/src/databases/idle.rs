@@ -1,4 +1,5 @@
-//! What it takes to create many databases, and what they cost while they are idle. The floor is a cluster with `default` alone.
+//! What it takes to create many databases, and what they cost while they are idle. The floor is a
+//! cluster with `default` alone.
 
 use super::Args;
 use crate::figures::Figures;
@@ -44,7 +45,9 @@ pub async fn measure(args: &Args, figures: &mut Figures) -> Result<()> {
 
     // The mean, because a median would hide the turns in which a view saves its state.
     for in_flight in IN_FLIGHT {
-        let [rates] = in_turns(&clusters, args.turns, async |cluster| Ok([cluster.rate(in_flight).await?])).await?;
+        let [rates] =
+            in_turns(&clusters, args.turns, async |cluster| Ok([cluster.rate(in_flight).await?]))
+                .await?;
         let name = format!("{} idle: writes, {in_flight} in flight", args.idle);
         figures.add_beside(name, rates[0].mean(), "writes/s", (FLOOR, rates[1].mean()));
     }
@@ -58,7 +61,12 @@ fn database(number: u16) -> String {
 }
 
 /// Creates the databases one by one. After each, the other cluster takes one small write.
-async fn create(args: &Args, crowded: &Cluster, plain: &Cluster, figures: &mut Figures) -> Result<()> {
+async fn create(
+    args: &Args,
+    crowded: &Cluster,
+    plain: &Cluster,
+    figures: &mut Figures,
+) -> Result<()> {
     let (crowded_before, plain_before) = (crowded.last_entry().await?, plain.last_entry().await?);
     let (mut creation_ms, mut write_ms) = (Vec::new(), Vec::new());
     for number in 0..args.idle {
@@ -74,27 +82,49 @@ async fn create(args: &Args, crowded: &Cluster, plain: &Cluster, figures: &mut F
     let for_each = |entries: u64| entries as f64 / f64::from(args.idle);
     let of_creation = for_each(crowded.last_entry().await? - crowded_before);
     let of_write = for_each(plain.last_entry().await? - plain_before);
-    figures.add_beside("creating a database: log entries", of_creation, "entries", ("a small write", of_write));
+    figures.add_beside(
+        "creating a database: log entries",
+        of_creation,
+        "entries",
+        ("a small write", of_write),
+    );
     let floor = ("a small write", median(&mut write_ms));
     figures.add_beside("creating a database: time", median(&mut creation_ms), "ms", floor);
     Ok(())
 }
 
-/// Writes to each database and reads it once, so that the nodes have made whatever they keep for it.
+/// Writes to each database and reads it once, so that the nodes have made whatever they keep for
+/// it.
 async fn fill(args: &Args, beam: &Beam) -> Result<()> {
     let fill_one = async |number| {
         let client = beam.client.database(&database(number));
-        let fact = |subject| format!("<urn:s:{subject}> <urn:label> 'number {subject} of database {number}' .\n");
-        client.update(&format!("INSERT DATA {{ {} }}", String::from_iter((0..args.idle_facts).map(fact)))).await?;
+        let fact = |subject| {
+            format!("<urn:s:{subject}> <urn:label> 'number {subject} of database {number}' .\n")
+        };
+        client
+            .update(&format!(
+                "INSERT DATA {{ {} }}",
+                String::from_iter((0..args.idle_facts).map(fact))
+            ))
+            .await?;
 
         let rows = client.query_all("SELECT * { ?s ?p ?o }", Position::Latest).await?.rows.len();
-        ensure!(rows == usize::from(args.idle_facts), "{} has {rows} facts", client.database_name());
+        ensure!(
+            rows == usize::from(args.idle_facts),
+            "{} has {rows} facts",
+            client.database_name()
+        );
         Ok(())
     };
     stream::iter(0..args.idle).map(fill_one).buffer_unordered(FILLED_AT_ONCE).try_collect().await
 }
 
-async fn at_rest(args: &Args, crowded: &Cluster, plain: &Cluster, figures: &mut Figures) -> Result<()> {
+async fn at_rest(
+    args: &Args,
+    crowded: &Cluster,
+    plain: &Cluster,
+    figures: &mut Figures,
+) -> Result<()> {
     let name = |what: &str| format!("{} idle: {what}", args.idle);
     for (node, role) in [("a view with api", Role::View), ("a log node", Role::Log)] {
         let (with, without) = (crowded.most(role, resident_mib)?, plain.most(role, resident_mib)?);
@@ -102,7 +132,12 @@ async fn at_rest(args: &Args, crowded: &Cluster, plain: &Cluster, figures: &mut 
         figures.add(name(&format!("added memory of {node}")), with - without, "MiB");
     }
     let floor = (FLOOR, plain.most(Role::View, open_files)?);
-    figures.add_beside(name("open files of a view"), crowded.most(Role::View, open_files)?, "files", floor);
+    figures.add_beside(
+        name("open files of a view"),
+        crowded.most(Role::View, open_files)?,
+        "files",
+        floor,
+    );
 
     let (crowded_before, plain_before) = (crowded.cpu_seconds()?, plain.cpu_seconds()?);
     crowded.beam.client.env().sleep(REST).await;
@@ -119,7 +154,10 @@ async fn at_rest(args: &Args, crowded: &Cluster, plain: &Cluster, figures: &mut 
 
 impl Cluster {
     async fn start(args: &Args) -> Result<Cluster> {
-        let cluster = Cluster { beam: Beam::empty(args.partitions, three_logs()).await?, writes: Cell::new(0) };
+        let cluster = Cluster {
+            beam: Beam::empty(args.partitions, three_logs()).await?,
+            writes: Cell::new(0),
+        };
         // A new cluster appends entries of its own before it takes the first write.
         cluster.write().await?;
         Ok(cluster)
@@ -127,7 +165,10 @@ impl Cluster {
 
     async fn write(&self) -> Result<()> {
         let number = self.writes.replace(self.writes.get() + 1);
-        self.beam.client.update(&format!("INSERT DATA {{ <urn:s:{number}> <urn:p> {number} }}")).await?;
+        self.beam
+            .client
+            .update(&format!("INSERT DATA {{ <urn:s:{number}> <urn:p> {number} }}"))
+            .await?;
         Ok(())
     }
 
@@ -153,7 +194,10 @@ impl Cluster {
     /// The highest figure among the nodes of a role.
     fn most(&self, role: Role, figure: fn(&Process) -> Result<f64>) -> Result<f64> {
         let nodes = &self.beam.nodes;
-        nodes.topology.nodes_with(role).try_fold(0.0, |most, node| Ok(figure(nodes.process(&node.name)?)?.max(most)))
+        nodes
+            .topology
+            .nodes_with(role)
+            .try_fold(0.0, |most, node| Ok(figure(nodes.process(&node.name)?)?.max(most)))
     }
 
     fn cpu_seconds(&self) -> Result<f64> {

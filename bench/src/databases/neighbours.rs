@@ -1,6 +1,8 @@
-//! The queries of `broad` in a database that shares its cluster, compared with the same facts in a cluster of their own.
+//! The queries of `broad` in a database that shares its cluster, compared with the same facts in a
+//! cluster of their own.
 //!
-//! The neighbours are generated from other seeds, so they have other facts about the same IRIs. A leak would change the answers.
+//! The neighbours are generated from other seeds, so they have other facts about the same IRIs. A
+//! leak would change the answers.
 
 use super::Args;
 use crate::figures::Figures;
@@ -36,8 +38,10 @@ pub async fn measure(args: &Args, figures: &mut Figures) -> Result<()> {
     load_with_neighbours(&shared.client, population, args.neighbours).await?;
     futures::try_join!(own.rest(), shared.rest())?;
 
-    let mut connections =
-        [Way::Sdk(shared.client.database(QUERIED)).connect().await?, Way::Sdk(own.client.clone()).connect().await?];
+    let mut connections = [
+        Way::Sdk(shared.client.database(QUERIED)).connect().await?,
+        Way::Sdk(own.client.clone()).connect().await?,
+    ];
     let mut all = Vec::new();
     for template in Template::all().filter(|template| !template.is_update()) {
         let times = time(&template, population, args.turns, &mut connections).await;
@@ -46,9 +50,17 @@ pub async fn measure(args: &Args, figures: &mut Figures) -> Result<()> {
     report(&all, figures)
 }
 
-/// `default` is the first neighbour, and the queried database is neither the oldest nor, with several neighbours, the newest.
-async fn load_with_neighbours(client: &Client, population: Population, neighbours: u16) -> Result<()> {
-    let other = |number: u16| Population { seed: population.seed.wrapping_add(number.into()), ..population };
+/// `default` is the first neighbour, and the queried database is neither the oldest nor, with
+/// several neighbours, the newest.
+async fn load_with_neighbours(
+    client: &Client,
+    population: Population,
+    neighbours: u16,
+) -> Result<()> {
+    let other = |number: u16| Population {
+        seed: population.seed.wrapping_add(number.into()),
+        ..population
+    };
     load(client, other(1)).await?;
 
     client.create_database(QUERIED).await?;
@@ -70,7 +82,8 @@ async fn load(client: &Client, population: Population) -> Result<()> {
     Ok(())
 }
 
-/// `connections` lead to the shared cluster and to the other one. Both get the same constants, which are new in each turn.
+/// `connections` lead to the shared cluster and to the other one. Both get the same constants,
+/// which are new in each turn.
 async fn time(
     template: &Template,
     population: Population,
@@ -108,10 +121,23 @@ fn report(all: &[Times], figures: &mut Figures) -> Result<()> {
         "ms",
         (FLOOR, geometric_mean(&own)),
     );
-    figures.add_beside(format!("{count} queries together"), shared.iter().sum(), "ms", (FLOOR, own.iter().sum()));
+    figures.add_beside(
+        format!("{count} queries together"),
+        shared.iter().sum(),
+        "ms",
+        (FLOOR, own.iter().sum()),
+    );
 
     let ratio = |times: &Times| times.shared_ms / times.own_ms;
-    let worst = all.iter().max_by(|a, b| ratio(a).total_cmp(&ratio(b))).context("there are no templates")?;
-    figures.add_beside(format!("worst ratio: {}", worst.template), worst.shared_ms, "ms", (FLOOR, worst.own_ms));
+    let worst = all
+        .iter()
+        .max_by(|a, b| ratio(a).total_cmp(&ratio(b)))
+        .context("there are no templates")?;
+    figures.add_beside(
+        format!("worst ratio: {}", worst.template),
+        worst.shared_ms,
+        "ms",
+        (FLOOR, worst.own_ms),
+    );
     Ok(())
 }

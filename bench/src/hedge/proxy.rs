@@ -1,4 +1,5 @@
-//! A UDP proxy between api nodes and one view. It can drop packets in both directions, and delay those from the view.
+//! A UDP proxy between api nodes and one view. It can drop packets in both directions, and delay
+//! those from the view.
 
 use anyhow::Result;
 use beam_wire::env::{Env, Task};

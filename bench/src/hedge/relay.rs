@@ -1,4 +1,5 @@
-//! A relay that forwards calls to a view, and delays some replies. Delayed packets would be retransmitted, so a network proxy cannot do this.
+//! A relay that forwards calls to a view, and delays some replies. Delayed packets would be
+//! retransmitted, so a network proxy cannot do this.
 
 use crate::operator;
 use anyhow::Result;
@@ -6,9 +7,13 @@ use beam_certs::Credentials;
 use beam_wire::env::Env;
 use beam_wire::message::hello::Hello;
 use beam_wire::message::support::Support;
-use beam_wire::message::view::{ViewCount, ViewInstances, ViewLoad, ViewLookup, ViewStatus, ViewTerms, ViewVerdict};
+use beam_wire::message::view::{
+    ViewCount, ViewInstances, ViewLoad, ViewLookup, ViewStatus, ViewTerms, ViewVerdict,
+};
 use beam_wire::message::{Call, Kind};
-use beam_wire::quic::{CallOptions, Endpoint, EndpointOptions, Incoming, Lane, Peers, Service, Target};
+use beam_wire::quic::{
+    CallOptions, Endpoint, EndpointOptions, Incoming, Lane, Peers, Service, Target,
+};
 use beam_wire::{CallError, Code, Name};
 use futures::future::{BoxFuture, FutureExt};
 use std::net::SocketAddr;
@@ -42,10 +47,17 @@ impl Relay {
         let hello = Hello::of(&tls.identity, env.random_u64());
         let here = SocketAddr::new(at.ip(), 0);
         let endpoint = Endpoint::open(env, here, tls, EndpointOptions::wan(env.random()).at(here))?;
-        let view = Target { node: Some(view.clone()), datacenter: None, role: None, addresses: vec![at] };
+        let view =
+            Target { node: Some(view.clone()), datacenter: None, role: None, addresses: vec![at] };
         // No view may ask another for facts.
         let peers = operator::peers(env, certs)?;
-        let forwarder = Arc::new(Forwarder { env: env.clone(), hello, view, late_ppm: AtomicU32::new(0), peers });
+        let forwarder = Arc::new(Forwarder {
+            env: env.clone(),
+            hello,
+            view,
+            late_ppm: AtomicU32::new(0),
+            peers,
+        });
         let address = endpoint.local_addr();
         Peers::start(env.clone(), endpoint, Arc::new(Answering(forwarder.clone())));
         Ok(Relay { address, forwarder })
@@ -67,8 +79,13 @@ impl Forwarder {
         let mut call = call.open::<C>()?;
         let peer = self.peers.peer(&self.view, Lane::Calls).await?;
         let mut passed = peer.call(&call.request, CallOptions { deadline: call.deadline }).await?;
-        let is_asked = matches!(C::KIND, Kind::ViewLookup | Kind::ViewTerms | Kind::ViewVerdict | Kind::ViewCount);
-        if is_asked && self.env.random_below(1_000_000) < self.late_ppm.load(Ordering::Relaxed) as usize {
+        let is_asked = matches!(
+            C::KIND,
+            Kind::ViewLookup | Kind::ViewTerms | Kind::ViewVerdict | Kind::ViewCount
+        );
+        if is_asked
+            && self.env.random_below(1_000_000) < self.late_ppm.load(Ordering::Relaxed) as usize
+        {
             self.env.sleep(LATE).await;
         }
         while let Some(reply) = passed.next().await? {
@@ -86,7 +103,10 @@ impl Forwarder {
             Kind::ViewTerms => self.pass::<ViewTerms>(call).await,
             Kind::ViewVerdict => self.pass::<ViewVerdict>(call).await,
             Kind::ViewCount => self.pass::<ViewCount>(call).await,
-            other => Err(CallError::never(Code::UnknownKind, format!("the relay does not forward {other:?}"))),
+            other => Err(CallError::never(
+                Code::UnknownKind,
+                format!("the relay does not forward {other:?}"),
+            )),
         }
     }
 }

@@ -5,7 +5,8 @@ use anyhow::Result;
 use beam_wire::Term;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
-/// Without the order of rows and of GROUP_CONCAT, the labels of blank nodes, and the datatypes of selected literals.
+/// Without the order of rows and of GROUP_CONCAT, the labels of blank nodes, and the datatypes of
+/// selected literals.
 #[derive(Debug, Default, PartialEq)]
 pub struct Content {
     pub rows: u64,
@@ -15,14 +16,17 @@ pub struct Content {
 impl Content {
     /// Returns the content of a result in JSON or N-Triples.
     pub fn of(query: &str, result: &[u8]) -> Result<Content> {
-        let (mut content, concatenates) = (Content::default(), query.to_uppercase().contains("GROUP_CONCAT"));
+        let (mut content, concatenates) =
+            (Content::default(), query.to_uppercase().contains("GROUP_CONCAT"));
         let document = Document::read(result)?;
         for triple in document.triples {
-            content.add(triple.map(|term| Some(term).filter(|term| !matches!(term, Term::Blank(_)))));
+            content
+                .add(triple.map(|term| Some(term).filter(|term| !matches!(term, Term::Blank(_)))));
         }
         document.boolean.into_iter().for_each(|answer| content.add(answer));
         let comparable = |(name, term): (String, Value)| {
-            let mut text = if term.r#type == "bnode" { Vec::new() } else { term.value.into_bytes() };
+            let mut text =
+                if term.r#type == "bnode" { Vec::new() } else { term.value.into_bytes() };
             if concatenates {
                 text.sort_unstable();
             }
@@ -36,7 +40,9 @@ impl Content {
 
     fn add(&mut self, row: impl Hash) {
         self.rows += 1;
-        self.sum_of_hashes = self.sum_of_hashes.wrapping_add(BuildHasherDefault::<DefaultHasher>::new().hash_one(row));
+        self.sum_of_hashes = self
+            .sum_of_hashes
+            .wrapping_add(BuildHasherDefault::<DefaultHasher>::new().hash_one(row));
     }
 }
 
@@ -47,10 +53,21 @@ mod tests {
     #[test]
     fn only_order_and_labels_are_ignored() {
         let of = |terms: [(&str, &str); 2]| {
-            let rows = terms.map(|(kind, value)| serde_json::json!({ "x": { "type": kind, "value": value } }));
-            Content::of("", serde_json::json!({ "results": { "bindings": rows } }).to_string().as_bytes()).unwrap()
+            let rows = terms
+                .map(|(kind, value)| serde_json::json!({ "x": { "type": kind, "value": value } }));
+            Content::of(
+                "",
+                serde_json::json!({ "results": { "bindings": rows } }).to_string().as_bytes(),
+            )
+            .unwrap()
         };
-        assert_eq!(of([("literal", "ab"), ("bnode", "1")]), of([("bnode", "2"), ("literal", "ab")]));
-        assert_ne!(of([("literal", "ab"), ("bnode", "1")]), of([("literal", "ba"), ("bnode", "1")]));
+        assert_eq!(
+            of([("literal", "ab"), ("bnode", "1")]),
+            of([("bnode", "2"), ("literal", "ab")])
+        );
+        assert_ne!(
+            of([("literal", "ab"), ("bnode", "1")]),
+            of([("literal", "ba"), ("bnode", "1")])
+        );
     }
 }

@@ -1,7 +1,8 @@
-//! What more cores gain in one view. Two clusters take turns: the view of one is bound to a single core, and that of the other has all.
+//! What more cores gain in one view. Two clusters take turns: the view of one is bound to a single
+//! core, and that of the other has all.
 //!
-//! The *serial share* is the part of the view's CPU time that no other core could have taken. It bounds the gain on any machine, also on
-//! one with more cores than this.
+//! The *serial share* is the part of the view's CPU time that no other core could have taken. It
+//! bounds the gain on any machine, also on one with more cores than this.
 
 use super::geometric_mean;
 use super::workload::{Case, Workload};
@@ -82,9 +83,16 @@ async fn measure(workload: &Workload, file: &Path, cases: &[Case]) -> Result<Fig
     }
 
     if !large.is_empty() {
-        let mean = |figure: fn(&[Spent; 2]) -> f64| geometric_mean(&Vec::from_iter(large.iter().map(figure)));
+        let mean = |figure: fn(&[Spent; 2]) -> f64| {
+            geometric_mean(&Vec::from_iter(large.iter().map(figure)))
+        };
         let floor = (FLOOR, mean(|[floor, _]| floor.elapsed));
-        figures.add_beside("these queries, geometric mean", mean(|[_, own]| own.elapsed), "ms", floor);
+        figures.add_beside(
+            "these queries, geometric mean",
+            mean(|[_, own]| own.elapsed),
+            "ms",
+            floor,
+        );
         let mut shares = Vec::from_iter(large.iter().map(|[_, own]| own.serial_percent()));
         figures.add("their serial share, median", median(&mut shares), "%");
     }
@@ -103,13 +111,22 @@ async fn run_case(clusters: [&Cluster; 2], case: &Case) -> Result<[Spent; 2]> {
     for text in &case.texts {
         let mut rows = [0; 2];
         for ((cluster, runs), rows) in clusters.iter().zip(&mut runs).zip(&mut rows) {
-            runs.push(cluster.timed(async || cluster.count_rows(text).await.map(|count| *rows = count)).await?);
+            runs.push(
+                cluster
+                    .timed(async || cluster.count_rows(text).await.map(|count| *rows = count))
+                    .await?,
+            );
         }
         ensure!(rows[0] == rows[1], "one core returns {} rows, and all cores {}", rows[0], rows[1]);
     }
     Ok(runs.map(|runs| {
-        let of = |figure: fn(&Spent) -> f64| median(&mut Vec::from_iter(runs[1..].iter().map(figure)));
-        Spent { elapsed: of(|run| run.elapsed), cpu: of(|run| run.cpu), parallel: of(|run| run.parallel) }
+        let of =
+            |figure: fn(&Spent) -> f64| median(&mut Vec::from_iter(runs[1..].iter().map(figure)));
+        Spent {
+            elapsed: of(|run| run.elapsed),
+            cpu: of(|run| run.cpu),
+            parallel: of(|run| run.parallel),
+        }
     }))
 }
 
@@ -121,7 +138,8 @@ impl Cluster {
             .node("view", "a", &[Role::View])
             .partition(1, 1);
         let (view, metrics): (Name, _) = ("view".parse()?, free_address()?);
-        let mut nodes = logs::start_program(workload.program()?, topology, |node| node.name != view).await?;
+        let mut nodes =
+            logs::start_program(workload.program()?, topology, |node| node.name != view).await?;
 
         let mut command = nodes.home.command(&[]);
         command.args(nodes.node_arguments(&view)).arg("--metrics").arg(metrics.to_string());
@@ -171,11 +189,13 @@ impl Cluster {
         Ok(Spent { elapsed: 1e3 * elapsed, cpu: 1e3 * cpu, parallel: 1e3 * parallel })
     }
 
-    /// The CPU time so far of each stage of a load. Of the other processes, only an upper bound of their serial time is known.
+    /// The CPU time so far of each stage of a load. Of the other processes, only an upper bound of
+    /// their serial time is known.
     async fn stage_seconds(&self) -> Result<[(&'static str, f64); 5]> {
         let of_node = |node: &str| cpu_seconds(self.beam.nodes.process(&node.parse()?)?);
-        let serial =
-            async |stage: &str| self.metric("beam_serial_cpu_seconds_total", &format!("stage=\"{stage}\"")).await;
+        let serial = async |stage: &str| {
+            self.metric("beam_serial_cpu_seconds_total", &format!("stage=\"{stage}\"")).await
+        };
         Ok([
             ("the thread of the client that sends", thread_cpu_seconds()?),
             ("all threads of the api node", of_node("api")?),

@@ -37,7 +37,8 @@ impl Document {
         }
         let file = tempfile::NamedTempFile::with_suffix(".nt")?;
         std::fs::write(&file, result)?;
-        let triples = open(file.path(), None, 1)?.map(|quad| Ok(quad?.fact)).collect::<Result<_>>()?;
+        let triples =
+            open(file.path(), None, 1)?.map(|quad| Ok(quad?.fact)).collect::<Result<_>>()?;
         Ok(Document { triples, ..Document::default() })
     }
 }

@@ -1,6 +1,8 @@
-//! The same facts in one segment, and in about eight equal ones, as a view has them that is too large to be merged.
+//! The same facts in one segment, and in about eight equal ones, as a view has them that is too
+//! large to be merged.
 //!
-//! No setting keeps a small view from merging. So both nodes run in this process, and one has a lower limit on merges.
+//! No setting keeps a small view from merging. So both nodes run in this process, and one has a
+//! lower limit on merges.
 
 use super::strained::time_all;
 use super::{Query, ask_all, geometric_mean};
@@ -27,9 +29,12 @@ pub fn compare(dataset: &Dataset, queries: &[Query], figures: &mut Figures) -> R
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let home = tempfile::tempdir()?;
     runtime.block_on(async {
-        let limited = Sizes::default().with(Size::MergedIds, dataset.facts.div_ceil(FACTS_PER_MERGED_ID) as usize);
-        let (merged, floor, _) = start(dataset, &home.path().join("merged"), Sizes::default()).await?;
-        let (layered, way, segments) = start(dataset, &home.path().join("layered"), limited).await?;
+        let limited = Sizes::default()
+            .with(Size::MergedIds, dataset.facts.div_ceil(FACTS_PER_MERGED_ID) as usize);
+        let (merged, floor, _) =
+            start(dataset, &home.path().join("merged"), Sizes::default()).await?;
+        let (layered, way, segments) =
+            start(dataset, &home.path().join("layered"), limited).await?;
         eprintln!("segments of {segments:?} bytes");
         ensure!(
             ask_all(&way, queries).await?.contents == ask_all(&floor, queries).await?.contents,
@@ -37,8 +42,14 @@ pub fn compare(dataset: &Dataset, queries: &[Query], figures: &mut Figures) -> R
         );
 
         let times = time_all(&[floor, way], queries).await?;
-        let [floor, own] = [0, 1].map(|way| geometric_mean(&Vec::from_iter(times.iter().map(|ms| ms[way]))));
-        figures.add_beside(format!("{} segments, geometric mean", segments.len()), own, "ms", ("one segment", floor));
+        let [floor, own] =
+            [0, 1].map(|way| geometric_mean(&Vec::from_iter(times.iter().map(|ms| ms[way]))));
+        figures.add_beside(
+            format!("{} segments, geometric mean", segments.len()),
+            own,
+            "ms",
+            ("one segment", floor),
+        );
         merged.stop().await;
         layered.stop().await;
         Ok(())
@@ -46,7 +57,11 @@ pub fn compare(dataset: &Dataset, queries: &[Query], figures: &mut Figures) -> R
 }
 
 /// Starts a node with all roles, and loads the facts. Also returns the sizes of its segments.
-async fn start(dataset: &Dataset, directory: &Path, sizes: Sizes) -> Result<(Local, Way, Vec<u64>)> {
+async fn start(
+    dataset: &Dataset,
+    directory: &Path,
+    sizes: Sizes,
+) -> Result<(Local, Way, Vec<u64>)> {
     let topology = TopologyBuilder::new(&["a"]).node("all", "a", &Role::ALL).build_on_loopback()?;
     let wan = Wan::new(Lab::None, &topology)?;
     let local = Local::start_with(

@@ -1,5 +1,5 @@
-//! A database in use. It has the same facts as one at rest, so that the answers can be compared, but some of them
-//! have come late, and others are written again and again.
+//! A database in use. It has the same facts as one at rest, so that the answers can be compared,
+//! but some of them have come late, and others are written again and again.
 
 use super::{Memory, start};
 use crate::loaded::Beam;
@@ -13,7 +13,8 @@ use std::io::{BufRead, BufReader, BufWriter, Write};
 use std::path::Path;
 use std::time::Duration;
 
-/// One in so many subjects comes late, which adds 8 % to the others. A view at rest does not merge so few.
+/// One in so many subjects comes late, which adds 8 % to the others. A view at rest does not merge
+/// so few.
 const LATE_ONE_IN: usize = 13;
 /// Small writes take one in so many facts of the file.
 const WRITTEN_ONE_IN: usize = 331;
@@ -64,14 +65,15 @@ pub struct SmallWrites {
 impl SmallWrites {
     /// Takes facts from all over a file, in an order that mixes their predicates.
     pub fn of(file: &Path) -> Result<SmallWrites> {
-        let mut facts: Vec<Quad> = open(file, None, 1)?.step_by(WRITTEN_ONE_IN).collect::<Result<_, _>>()?;
+        let mut facts: Vec<Quad> =
+            open(file, None, 1)?.step_by(WRITTEN_ONE_IN).collect::<Result<_, _>>()?;
         ensure!(!facts.is_empty(), "{} has no facts", file.display());
         facts.sort_by_cached_key(|quad| beam_wire::TermId::of(&quad.fact[0]));
         Ok(SmallWrites { facts, next: Cell::new(0) })
     }
 
-    /// Makes 100 writes a second for as long as `goes_on` accepts their number. Afterwards all facts are there.
-    /// Returns the writes of a second that it has reached.
+    /// Makes 100 writes a second for as long as `goes_on` accepts their number. Afterwards all
+    /// facts are there. Returns the writes of a second that it has reached.
     pub async fn run_while(&self, beam: &Beam, goes_on: impl Fn(usize) -> bool) -> Result<f64> {
         let env = beam.client.env();
         let began = env.now();

@@ -1,6 +1,7 @@
-//! The same queries on the same data by Beam over QUIC, at several sizes and numbers of partitions, and by other servers over HTTP.
-//! The servers take turns, so that a busy second of the machine favours none. A time includes the text of the result: TSV, or
-//! N-Triples for a graph. Results are compared as JSON, which takes Virtuoso up to ten times as long.
+//! The same queries on the same data by Beam over QUIC, at several sizes and numbers of partitions,
+//! and by other servers over HTTP. The servers take turns, so that a busy second of the machine
+//! favours none. A time includes the text of the result: TSV, or N-Triples for a graph. Results are
+//! compared as JSON, which takes Virtuoso up to ten times as long.
 
 pub mod broad;
 mod content;
@@ -46,7 +47,8 @@ pub struct Args {
     file: PathBuf,
     /// A directory of .rq files
     queries: PathBuf,
-    /// The sizes to measure, in copies of the file. Below 1: a sample around the strings in the queries
+    /// The sizes to measure, in copies of the file. Below 1: a sample around the strings in the
+    /// queries
     #[arg(long, value_delimiter = ',', default_values_t = [1.0])]
     copies: Vec<f64>,
     /// The numbers of partitions to measure
@@ -55,10 +57,12 @@ pub struct Args {
     /// Also run each query in this many other wordings
     #[arg(long, default_value_t = 0)]
     variants: u64,
-    /// Instead of other servers, measure the union of this many named graphs, which have the same facts
+    /// Instead of other servers, measure the union of this many named graphs, which have the same
+    /// facts
     #[arg(long, value_name = "GRAPHS", value_parser = clap::value_parser!(u32).range(1..))]
     union: Option<u32>,
-    /// Instead of other servers, measure a cache of 16 MiB, 8 % of new facts, 100 small writes a second, and several equal segments
+    /// Instead of other servers, measure a cache of 16 MiB, 8 % of new facts, 100 small writes a
+    /// second, and several equal segments
     #[arg(long, conflicts_with = "union")]
     strained: bool,
     #[command(flatten)]
@@ -97,11 +101,19 @@ struct Baseline {
 
 pub fn run(args: Args) -> Result<Figures> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let (queries, lookups, mut figures) = (read_queries(&args.queries)?, lookups(&args.file)?, Figures::new("query"));
+    let (queries, lookups, mut figures) =
+        (read_queries(&args.queries)?, lookups(&args.file)?, Figures::new("query"));
     for copies in &args.copies {
         let dataset = dataset(&args.file, *copies, &queries)?;
         if let Some(graphs) = args.union {
-            runtime.block_on(union::compare(&args, &dataset, graphs, &queries, &lookups, &mut figures))?;
+            runtime.block_on(union::compare(
+                &args,
+                &dataset,
+                graphs,
+                &queries,
+                &lookups,
+                &mut figures,
+            ))?;
             continue;
         }
         if args.strained {
@@ -112,7 +124,10 @@ pub fn run(args: Args) -> Result<Figures> {
         let mut baselines = Vec::new();
         for peer in args.programs.start(&dataset) {
             let peer = peer?;
-            baselines.push(Baseline { measured: runtime.block_on(ask_all(&peer.way(), &queries))?, peer });
+            baselines.push(Baseline {
+                measured: runtime.block_on(ask_all(&peer.way(), &queries))?,
+                peer,
+            });
         }
         for partitions in args.partitions.iter().copied() {
             let (first, facts) = (figures.figures.len(), dataset.facts as f64);
@@ -123,7 +138,13 @@ pub fn run(args: Args) -> Result<Figures> {
                 let mut own = ask_all(&way, &queries).await?;
                 time_all(&way, &mut own, &mut baselines, &queries).await?;
                 let [a, b] = of_each(&baselines, |other| facts / other.peer.load_seconds);
-                figures.add_compared("loaded and applied", facts / beam.load_seconds, "facts/s", a, b);
+                figures.add_compared(
+                    "loaded and applied",
+                    facts / beam.load_seconds,
+                    "facts/s",
+                    a,
+                    b,
+                );
                 compare(&queries, &own, &baselines, &mut figures);
                 small(&beam, &way, &lookups, &mut figures).await?;
                 for query in queries.iter().filter(|_| args.variants > 0) {
@@ -133,7 +154,9 @@ pub fn run(args: Args) -> Result<Figures> {
                 anyhow::Ok(())
             })?;
             let size = format!("{:.1} M in {partitions}", facts / 1e6);
-            figures.figures[first..].iter_mut().for_each(|figure| figure.name = format!("{size}: {}", figure.name));
+            figures.figures[first..]
+                .iter_mut()
+                .for_each(|figure| figure.name = format!("{size}: {}", figure.name));
         }
     }
     Ok(figures)
@@ -148,16 +171,25 @@ async fn start(memory: Memory, file: &Path, partitions: u32) -> Result<Beam> {
 }
 
 fn dataset(file: &Path, copies: f64, queries: &[Query]) -> Result<Dataset> {
-    ensure!(copies > 0.0 && (copies < 1.0 || copies.fract() == 0.0), "--copies takes whole numbers, or shares below 1");
+    ensure!(
+        copies > 0.0 && (copies < 1.0 || copies.fract() == 0.0),
+        "--copies takes whole numbers, or shares below 1"
+    );
     match copies < 1.0 {
-        true => sample::sample(file, copies, &queries.iter().map(|query| &*query.text).collect::<String>()),
+        true => sample::sample(
+            file,
+            copies,
+            &queries.iter().map(|query| &*query.text).collect::<String>(),
+        ),
         false => Dataset::write(file, copies as u32),
     }
 }
 
 pub fn read_queries(directory: &Path) -> Result<Vec<Query>> {
     let mut queries = Vec::new();
-    for entry in directory.read_dir().with_context(|| format!("cannot read {}", directory.display()))? {
+    for entry in
+        directory.read_dir().with_context(|| format!("cannot read {}", directory.display()))?
+    {
         let entry = entry?;
         if let Some(name) = entry.file_name().to_string_lossy().strip_suffix(".rq") {
             queries.push(Query { name: name.into(), text: std::fs::read_to_string(entry.path())? });
@@ -169,7 +201,12 @@ pub fn read_queries(directory: &Path) -> Result<Vec<Query>> {
 }
 
 async fn content(way: &Way, query: &str) -> Result<Content> {
-    let result = way.connect().await?.ask(query).await.with_context(|| format!("{way} has not answered {query}"))?;
+    let result = way
+        .connect()
+        .await?
+        .ask(query)
+        .await
+        .with_context(|| format!("{way} has not answered {query}"))?;
     Content::of(query, &result)
 }
 
@@ -182,10 +219,16 @@ async fn ask_all(way: &Way, queries: &[Query]) -> Result<Measured> {
     Ok(Measured { contents, ms: vec![0.0; queries.len()] })
 }
 
-async fn time_all(beam: &Way, own: &mut Measured, baselines: &mut [Baseline], queries: &[Query]) -> Result<()> {
+async fn time_all(
+    beam: &Way,
+    own: &mut Measured,
+    baselines: &mut [Baseline],
+    queries: &[Query],
+) -> Result<()> {
     let others: Vec<Way> = baselines.iter().map(|other| other.peer.way()).collect();
     for (i, query) in queries.iter().enumerate() {
-        let cases: Vec<_> = [beam].into_iter().chain(&others).map(|way| (way, &*query.text)).collect();
+        let cases: Vec<_> =
+            [beam].into_iter().chain(&others).map(|way| (way, &*query.text)).collect();
         let times = time(&cases).await.with_context(|| query.name.clone())?;
         eprintln!("{}: {times:.1?} ms", query.name);
         own.ms[i] = times[0];
@@ -203,10 +246,14 @@ async fn time(cases: &[(&Way, &str)]) -> Result<Vec<f64>> {
     for _ in 0..TURNS {
         for (way, connection, query, times) in &mut running {
             let (began, total) = (now(), times.iter().sum::<Duration>());
-            let has_enough = ENOUGH.iter().any(|(runs, time)| times.len() >= *runs && total >= *time);
+            let has_enough =
+                ENOUGH.iter().any(|(runs, time)| times.len() >= *runs && total >= *time);
             while !has_enough && began.elapsed() < TURN {
                 let sent = now();
-                connection.ask_as(query, RowFormat::Tsv).await.with_context(|| format!("{way} has not answered"))?;
+                connection
+                    .ask_as(query, RowFormat::Tsv)
+                    .await
+                    .with_context(|| format!("{way} has not answered"))?;
                 times.push(sent.elapsed());
             }
         }
@@ -223,7 +270,10 @@ pub fn geometric_mean(times: &[f64]) -> f64 {
     (times.iter().map(|ms| ms.ln()).sum::<f64>() / times.len() as f64).exp()
 }
 
-fn of_each(baselines: &[Baseline], value: impl Fn(&Baseline) -> f64) -> [Option<(&'static str, f64)>; 2] {
+fn of_each(
+    baselines: &[Baseline],
+    value: impl Fn(&Baseline) -> f64,
+) -> [Option<(&'static str, f64)>; 2] {
     [0, 1].map(|i| baselines.get(i).map(|other| (other.peer.name, value(other))))
 }
 
@@ -235,10 +285,16 @@ fn compare(queries: &[Query], own: &Measured, baselines: &[Baseline], figures: &
     let [a, b] = of_each(baselines, |other| geometric_mean(&other.measured.ms));
     figures.add_compared("geometric mean", geometric_mean(&own.ms), "ms", a, b);
     for Baseline { peer, measured } in baselines {
-        let differing: Vec<usize> = (0..queries.len()).filter(|i| own.contents[*i] != measured.contents[*i]).collect();
-        figures.add(format!("results equal to {}'s", peer.name), (queries.len() - differing.len()) as f64, "queries");
+        let differing: Vec<usize> =
+            (0..queries.len()).filter(|i| own.contents[*i] != measured.contents[*i]).collect();
+        figures.add(
+            format!("results equal to {}'s", peer.name),
+            (queries.len() - differing.len()) as f64,
+            "queries",
+        );
         for i in differing {
-            let (name, rows) = (format!("{} differs", queries[i].name), measured.contents[i].rows as f64);
+            let (name, rows) =
+                (format!("{} differs", queries[i].name), measured.contents[i].rows as f64);
             figures.add_beside(name, own.contents[i].rows as f64, "rows", (peer.name, rows));
         }
     }
@@ -247,17 +303,29 @@ fn compare(queries: &[Query], own: &Measured, baselines: &[Baseline], figures: &
 /// Look-ups, a query that reads nothing, and the first row of all facts.
 async fn small(beam: &Beam, way: &Way, lookups: &[String], figures: &mut Figures) -> Result<()> {
     way.warm_up(lookups).await?;
-    let rate = async |in_flight: &u16| way.rate(beam.client.env(), lookups, *in_flight, RATE_TURN).await;
+    let rate =
+        async |in_flight: &u16| way.rate(beam.client.env(), lookups, *in_flight, RATE_TURN).await;
     let in_flight = [1, 64];
     let [rates, _] = in_turns(&in_flight, LOOKUP_TURNS, rate).await?;
     for (in_flight, rates) in in_flight.iter().zip(rates) {
         figures.add(format!("look-ups, {in_flight} in flight"), rates.median(), "queries/s");
-        figures.add(format!("look-ups, {in_flight} in flight, best turn"), rates.max(), "queries/s");
+        figures.add(
+            format!("look-ups, {in_flight} in flight, best turn"),
+            rates.max(),
+            "queries/s",
+        );
     }
     let empty = async || Ok(beam.client.query_all("ASK {}", Position::Recent).await.map(drop)?);
     figures.add("a query without patterns", median_of(1000, empty).await?, "ms");
-    let first =
-        async || Ok(beam.client.query("SELECT * { ?s ?p ?o }", Position::Recent).await?.next().await.map(drop)?);
+    let first = async || {
+        Ok(beam
+            .client
+            .query("SELECT * { ?s ?p ?o }", Position::Recent)
+            .await?
+            .next()
+            .await
+            .map(drop)?)
+    };
     figures.add("first row of all facts", median_of(FIRST_ROW_RUNS, first).await?, "ms");
     Ok(())
 }
@@ -275,7 +343,8 @@ async fn median_of(runs: usize, run: impl AsyncFn() -> Result<()>) -> Result<f64
 
 /// The time of the slowest wording, divided by that of the fastest.
 async fn spread(way: &Way, query: &Query, variants: u64) -> Result<f64> {
-    let others: Vec<_> = (0..variants).map(|seed| variants::variant(&query.text, seed)).collect::<Result<_>>()?;
+    let others: Vec<_> =
+        (0..variants).map(|seed| variants::variant(&query.text, seed)).collect::<Result<_>>()?;
     let original = content(way, &query.text).await?;
     for text in &others {
         let content = content(way, text).await?;

@@ -1,6 +1,8 @@
-//! What idle replicas gain for one large query. Two clusters take turns: one has a single view, and the other has several.
+//! What idle replicas gain for one large query. Two clusters take turns: one has a single view, and
+//! the other has several.
 //!
-//! All views are bound to one core, as on machines of one core each. They have to share that core here, so the figures are CPU times.
+//! All views are bound to one core, as on machines of one core each. They have to share that core
+//! here, so the figures are CPU times.
 
 use super::geometric_mean;
 use super::workload::{Case, Workload};
@@ -54,7 +56,8 @@ async fn measure(args: &Args, file: &Path, cases: &[Case]) -> Result<Figures> {
 
     let mut large = Vec::new();
     for case in cases {
-        let [floor, own] = run_case([&one, &several], case).await.with_context(|| case.name.clone())?;
+        let [floor, own] =
+            run_case([&one, &several], case).await.with_context(|| case.name.clone())?;
         if floor.busiest_view >= LARGE_MS && floor.rows <= ROWS_MAX {
             add_row(&mut figures, &case.name, own, floor);
             large.push([floor, own]);
@@ -65,7 +68,11 @@ async fn measure(args: &Args, file: &Path, cases: &[Case]) -> Result<Figures> {
             let mean = |figure: fn(&Spent) -> f64| {
                 geometric_mean(&Vec::from_iter(large.iter().map(|pair| figure(&pair[cluster]))))
             };
-            Spent { busiest_view: mean(|spent| spent.busiest_view), all: mean(|spent| spent.all), rows: 0 }
+            Spent {
+                busiest_view: mean(|spent| spent.busiest_view),
+                all: mean(|spent| spent.all),
+                rows: 0,
+            }
         });
         add_row(&mut figures, "these queries, geometric mean", own, floor);
     }
@@ -73,16 +80,25 @@ async fn measure(args: &Args, file: &Path, cases: &[Case]) -> Result<Figures> {
 }
 
 fn add_row(figures: &mut Figures, row: &str, own: Spent, floor: Spent) {
-    figures.add_to_row(row, "CPU of the busiest view", own.busiest_view, "ms", Some((FLOOR, floor.busiest_view)));
+    figures.add_to_row(
+        row,
+        "CPU of the busiest view",
+        own.busiest_view,
+        "ms",
+        Some((FLOOR, floor.busiest_view)),
+    );
     figures.add_to_row(row, "CPU of all nodes", own.all, "ms", Some((FLOOR, floor.all)));
 }
 
 async fn loaded(workload: &Workload, replicas: u8, file: &Path) -> Result<Beam> {
-    let mut topology = TopologyBuilder::new(&["a"]).node("log", "a", &[Role::Log]).node("api", "a", &[Role::Api]);
+    let mut topology =
+        TopologyBuilder::new(&["a"]).node("log", "a", &[Role::Log]).node("api", "a", &[Role::Api]);
     for number in 1..=replicas {
         topology = topology.node(&format!("view-{number}"), "a", &[Role::View]);
     }
-    let mut nodes = logs::start_program(workload.program()?, topology, |node| !node.has_role(Role::View)).await?;
+    let mut nodes =
+        logs::start_program(workload.program()?, topology, |node| !node.has_role(Role::View))
+            .await?;
     for view in nodes.topology.clone().nodes_with(Role::View) {
         on_one_core(|| nodes.run(&view.name))??;
     }
@@ -102,18 +118,29 @@ async fn run_case(clusters: [&Beam; 2], case: &Case) -> Result<[Spent; 2]> {
     let mut runs = Vec::new();
     for text in &case.texts {
         let [floor, own] = [timed(clusters[0], text).await?, timed(clusters[1], text).await?];
-        ensure!(floor.rows == own.rows, "one view returns {} rows, and several {}", floor.rows, own.rows);
+        ensure!(
+            floor.rows == own.rows,
+            "one view returns {} rows, and several {}",
+            floor.rows,
+            own.rows
+        );
         runs.push([floor, own]);
     }
     Ok([0, 1].map(|cluster| {
-        let of =
-            |figure: fn(&Spent) -> f64| median(&mut Vec::from_iter(runs[1..].iter().map(|run| figure(&run[cluster]))));
-        Spent { busiest_view: of(|run| run.busiest_view), all: of(|run| run.all), rows: runs[1][cluster].rows }
+        let of = |figure: fn(&Spent) -> f64| {
+            median(&mut Vec::from_iter(runs[1..].iter().map(|run| figure(&run[cluster]))))
+        };
+        Spent {
+            busiest_view: of(|run| run.busiest_view),
+            all: of(|run| run.all),
+            rows: runs[1][cluster].rows,
+        }
     }))
 }
 
 async fn timed(beam: &Beam, query: &str) -> Result<Spent> {
-    let nodes = Vec::from_iter(beam.nodes.topology.nodes.iter().filter(|node| !node.has_role(Role::Log)));
+    let nodes =
+        Vec::from_iter(beam.nodes.topology.nodes.iter().filter(|node| !node.has_role(Role::Log)));
     let milliseconds = |node: &Node| Ok(1e3 * cpu_seconds(beam.nodes.process(&node.name)?)?);
     let before = nodes.iter().copied().map(milliseconds).collect::<Result<Vec<_>>>()?;
 

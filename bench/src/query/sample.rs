@@ -1,4 +1,5 @@
-//! A part of a file in which queries still have results. Subjects that are drawn at random would hardly join.
+//! A part of a file in which queries still have results. Subjects that are drawn at random would
+//! hardly join.
 
 use crate::dataset::Dataset;
 use anyhow::Result;
@@ -18,7 +19,8 @@ struct Node {
     links: Vec<TermId>,
 }
 
-/// This share of the facts, by snowball sampling: breadth first from the subjects of the strings that `queries` quote.
+/// This share of the facts, by snowball sampling: breadth first from the subjects of the strings
+/// that `queries` quote.
 pub fn sample(file: &Path, share: f64, queries: &str) -> Result<Dataset> {
     let quoted: HashSet<&str> = queries.split('"').collect();
     let (mut nodes, mut seeds) = (HashMap::<TermId, Node>::new(), Vec::new());
@@ -30,11 +32,14 @@ pub fn sample(file: &Path, share: f64, queries: &str) -> Result<Dataset> {
             Term::Literal { lexical, .. } | Term::LangLiteral { lexical, .. } => {
                 seeds.extend(quoted.contains(&*lexical).then_some((to, from)));
             }
-            _ => [(from, to), (to, from)].into_iter().for_each(|(a, b)| nodes.entry(a).or_default().links.push(b)),
+            _ => [(from, to), (to, from)]
+                .into_iter()
+                .for_each(|(a, b)| nodes.entry(a).or_default().links.push(b)),
         }
     }
     seeds.sort_unstable();
-    let rare = seeds.chunk_by(|a, b| a.0 == b.0).filter(|subjects| subjects.len() <= LINKS_MAX).flatten();
+    let rare =
+        seeds.chunk_by(|a, b| a.0 == b.0).filter(|subjects| subjects.len() <= LINKS_MAX).flatten();
     let mut queue: VecDeque<TermId> = rare.map(|(_, subject)| *subject).collect();
     let wanted = (share * nodes.values().map(|node| node.facts).sum::<usize>() as f64) as usize;
     let (mut kept, mut facts) = (HashSet::new(), 0);
@@ -47,6 +52,9 @@ pub fn sample(file: &Path, share: f64, queries: &str) -> Result<Dataset> {
             queue.extend(&node.links);
         }
     }
-    anyhow::ensure!(facts >= wanted, "the strings in the queries lead to only {facts} facts: use --copies 1 or more");
+    anyhow::ensure!(
+        facts >= wanted,
+        "the strings in the queries lead to only {facts} facts: use --copies 1 or more"
+    );
     Dataset::write_only(file, 1, |subject| kept.contains(&TermId::of(subject)))
 }

@@ -1,8 +1,9 @@
-//! What more view servers gain. One log node, one api node and each view run in a process of their own.
+//! What more view servers gain. One log node, one api node and each view run in a process of their
+//! own.
 //!
-//! With a machine for each process, the busiest one sets the pace. So this measures CPU time, which says that even if
-//! the processes share two cores. All clusters run at once and take turns. The first one is the floor of the others,
-//! and their answers must have as many rows as its own.
+//! With a machine for each process, the busiest one sets the pace. So this measures CPU time, which
+//! says that even if the processes share two cores. All clusters run at once and take turns. The
+//! first one is the floor of the others, and their answers must have as many rows as its own.
 
 use super::geometric_mean;
 use super::workload::{Case, Workload};
@@ -19,7 +20,8 @@ use beam_wire::Role;
 use std::path::Path;
 
 const FLOOR: &str = "the first cluster";
-/// A query is counted as slow if its busiest process takes more than this many times as long as in the first cluster.
+/// A query is counted as slow if its busiest process takes more than this many times as long as in
+/// the first cluster.
 const RATIO_MAX: f64 = 2.0;
 
 #[derive(clap::Args)]
@@ -83,7 +85,8 @@ async fn measure(args: &Args, file: &Path, cases: &[Case]) -> Result<Figures> {
 }
 
 async fn start(args: &Args, partitions: u32) -> Result<Beam> {
-    let mut topology = TopologyBuilder::new(&["a"]).node("log", "a", &[Role::Log]).node("api", "a", &[Role::Api]);
+    let mut topology =
+        TopologyBuilder::new(&["a"]).node("log", "a", &[Role::Log]).node("api", "a", &[Role::Api]);
     for i in 1..=partitions {
         topology = topology.node(&format!("view-{i}"), "a", &[Role::View]).partition(i, partitions);
     }
@@ -104,7 +107,9 @@ async fn load(beam: &Beam, file: &Path) -> Result<Load> {
         nodes: Spent::so_far(beam)?.with(&before, |now, before| now - before),
         client_ms,
         reader_ms: 1e3 * (before_loading - before_reading),
-        written_bytes: views.map(|view| written_bytes(beam.nodes.process(&view.name)?)).sum::<Result<_>>()?,
+        written_bytes: views
+            .map(|view| written_bytes(beam.nodes.process(&view.name)?))
+            .sum::<Result<_>>()?,
         kept_bytes,
     })
 }
@@ -116,7 +121,12 @@ fn add_loads(figures: &mut Figures, args: &Args, loads: &[Load]) {
         let name = format!("load in {partitions}, all with the client");
         figures.add_beside(name, all_ms, "ms", ("the reader alone", load.reader_ms));
         let name = format!("load in {partitions}, written by views");
-        figures.add_beside(name, load.written_bytes / 1e6, "MB", ("their size", load.kept_bytes / 1e6));
+        figures.add_beside(
+            name,
+            load.written_bytes / 1e6,
+            "MB",
+            ("their size", load.kept_bytes / 1e6),
+        );
     }
 }
 
@@ -128,7 +138,10 @@ async fn run_case(clusters: &[Beam], case: &Case) -> Result<Vec<Spent>> {
         for (beam, runs) in clusters.iter().zip(&mut runs) {
             let (rows, spent) = ask(beam, text).await?;
             let expected = *expected.get_or_insert(rows);
-            ensure!(rows == expected, "one cluster returns {rows} rows, and the first one {expected}");
+            ensure!(
+                rows == expected,
+                "one cluster returns {rows} rows, and the first one {expected}"
+            );
             runs.push(spent);
         }
     }
@@ -154,9 +167,21 @@ fn add_rows(figures: &mut Figures, args: &Args, name: &str, spent: &[Spent]) {
     for (partitions, own) in args.partitions.iter().zip(spent) {
         let row = format!("{name} in {partitions}");
         let floor = &spent[0];
-        figures.add_to_row(&row, "busiest", own.busiest_ms(), "ms", Some((FLOOR, floor.busiest_ms())));
+        figures.add_to_row(
+            &row,
+            "busiest",
+            own.busiest_ms(),
+            "ms",
+            Some((FLOOR, floor.busiest_ms())),
+        );
         figures.add_to_row(&row, "api node", own.cpu_ms[1], "ms", None);
-        figures.add_to_row(&row, "busiest view", own.busiest_view_ms(), "ms", Some((FLOOR, floor.busiest_view_ms())));
+        figures.add_to_row(
+            &row,
+            "busiest view",
+            own.busiest_view_ms(),
+            "ms",
+            Some((FLOOR, floor.busiest_view_ms())),
+        );
         figures.add_to_row(&row, "all", own.all_ms(), "ms", Some((FLOOR, floor.all_ms())));
         figures.add_to_row(&row, "sent", own.bytes / 1e3, "kB", None);
         figures.add_to_row(&row, "to views", own.requests, "requests", None);
@@ -167,7 +192,12 @@ fn add_rows(figures: &mut Figures, args: &Args, name: &str, spent: &[Spent]) {
 fn add_totals(figures: &mut Figures, args: &Args, by_case: &[Vec<Spent>]) {
     let of_cluster = |cluster: usize| by_case.iter().map(move |spent| spent[cluster].clone());
     let sum = |cluster| of_cluster(cluster).reduce(|sum, spent| sum.with(&spent, |a, b| a + b));
-    add_rows(figures, args, "all queries", &Vec::from_iter((0..args.partitions.len()).filter_map(sum)));
+    add_rows(
+        figures,
+        args,
+        "all queries",
+        &Vec::from_iter((0..args.partitions.len()).filter_map(sum)),
+    );
 
     let busiest = |cluster| Vec::from_iter(of_cluster(cluster).map(|spent| spent.busiest_ms()));
     let floors = busiest(0);
@@ -175,7 +205,8 @@ fn add_totals(figures: &mut Figures, args: &Args, by_case: &[Vec<Spent>]) {
         let own = busiest(cluster);
         let name = format!("busiest in {partitions}, geometric mean");
         figures.add_beside(name, geometric_mean(&own), "ms", (FLOOR, geometric_mean(&floors)));
-        let slow = own.iter().zip(&floors).filter(|(own, floor)| **own > RATIO_MAX * **floor).count();
+        let slow =
+            own.iter().zip(&floors).filter(|(own, floor)| **own > RATIO_MAX * **floor).count();
         figures.add(format!("busiest in {partitions}, above {RATIO_MAX}"), slow as f64, "queries");
     }
 }
@@ -184,22 +215,34 @@ impl Spent {
     fn so_far(beam: &Beam) -> Result<Spent> {
         let nodes = beam.nodes.topology.nodes.iter();
         let cpu_ms = nodes.map(|node| Ok(1e3 * cpu_seconds(beam.nodes.process(&node.name)?)?));
-        Ok(Spent { cpu_ms: cpu_ms.collect::<Result<_>>()?, bytes: loopback_bytes()?, requests: 0.0 })
+        Ok(Spent {
+            cpu_ms: cpu_ms.collect::<Result<_>>()?,
+            bytes: loopback_bytes()?,
+            requests: 0.0,
+        })
     }
 
     /// Combines each of its figures with that of another.
     fn with(&self, other: &Spent, combine: fn(f64, f64) -> f64) -> Spent {
         Spent {
-            cpu_ms: self.cpu_ms.iter().zip(&other.cpu_ms).map(|(own, other)| combine(*own, *other)).collect(),
+            cpu_ms: self
+                .cpu_ms
+                .iter()
+                .zip(&other.cpu_ms)
+                .map(|(own, other)| combine(*own, *other))
+                .collect(),
             bytes: combine(self.bytes, other.bytes),
             requests: combine(self.requests, other.requests),
         }
     }
 
     fn median(runs: &[Spent]) -> Spent {
-        let of = |figure: &dyn Fn(&Spent) -> f64| median(&mut Vec::from_iter(runs.iter().map(figure)));
+        let of =
+            |figure: &dyn Fn(&Spent) -> f64| median(&mut Vec::from_iter(runs.iter().map(figure)));
         Spent {
-            cpu_ms: (0..runs[0].cpu_ms.len()).map(|process| of(&|run| run.cpu_ms[process])).collect(),
+            cpu_ms: (0..runs[0].cpu_ms.len())
+                .map(|process| of(&|run| run.cpu_ms[process]))
+                .collect(),
             bytes: of(&|run| run.bytes),
             requests: of(&|run| run.requests),
         }

@@ -1,5 +1,6 @@
-//! The same facts in the default graph of one cluster, and spread over the named graphs of another, whose setting makes their union
-//! the default graph. The clusters take turns. Each triple gets its graphs by a hash, so that graphs change from row to row.
+//! The same facts in the default graph of one cluster, and spread over the named graphs of another,
+//! whose setting makes their union the default graph. The clusters take turns. Each triple gets its
+//! graphs by a hash, so that graphs change from row to row.
 
 use super::{Args, LOOKUP_TURNS, Query, ask_all, start, time};
 use crate::dataset::Dataset;
@@ -29,23 +30,42 @@ pub async fn compare(
         let plain = start(args.memory, &dataset.file(), partitions).await?;
         let union = start(args.memory, &quads, partitions).await?;
         union.client.set_union_default_graph(true).await?;
-        ensure!(union.client.settings(Position::Latest).await?.union_default_graph, "the setting is off");
+        ensure!(
+            union.client.settings(Position::Latest).await?.union_default_graph,
+            "the setting is off"
+        );
         let ways = [&plain, &union].map(|beam| Way::Sdk(beam.client.clone()));
-        let (expected, found) = (ask_all(&ways[0], queries).await?, ask_all(&ways[1], queries).await?);
+        let (expected, found) =
+            (ask_all(&ways[0], queries).await?, ask_all(&ways[1], queries).await?);
         let size = format!("{:.1} M in {partitions}", dataset.facts as f64 / 1e6);
         let mut ratios = Vec::new();
         for (i, query) in queries.iter().enumerate() {
             let (expected, found) = (&expected.contents[i], &found.contents[i]);
             // Which rows are within a limit may be open.
             let is_limited = query.text.contains("LIMIT") && expected.rows == found.rows;
-            ensure!(expected == found || is_limited, "{} has another result in the union", query.name);
-            let ms = time(&ways.each_ref().map(|way| (way, &*query.text))).await.with_context(|| query.name.clone())?;
-            figures.add_beside(format!("{size}: {}", query.name), ms[1], "ms", ("default graph", ms[0]));
+            ensure!(
+                expected == found || is_limited,
+                "{} has another result in the union",
+                query.name
+            );
+            let ms = time(&ways.each_ref().map(|way| (way, &*query.text)))
+                .await
+                .with_context(|| query.name.clone())?;
+            figures.add_beside(
+                format!("{size}: {}", query.name),
+                ms[1],
+                "ms",
+                ("default graph", ms[0]),
+            );
             ratios.push(ms[1] / ms[0]);
         }
         let mean = (ratios.iter().map(|ratio| ratio.ln()).sum::<f64>() / ratios.len() as f64).exp();
         figures.add(format!("{size}: geometric mean"), mean, "x the default graph");
-        figures.add(format!("{size}: slowest query"), ratios.into_iter().fold(0.0, f64::max), "x the default graph");
+        figures.add(
+            format!("{size}: slowest query"),
+            ratios.into_iter().fold(0.0, f64::max),
+            "x the default graph",
+        );
         for way in &ways {
             way.warm_up(lookups).await?;
         }

@@ -1,5 +1,5 @@
-//! Other wordings of a query with the same result: patterns, unions and OPTIONALs in another order, constants as VALUES, paths from
-//! their other end, and some of it in sub-selects.
+//! Other wordings of a query with the same result: patterns, unions and OPTIONALs in another order,
+//! constants as VALUES, paths from their other end, and some of it in sub-selects.
 
 use anyhow::Result;
 use rand::rngs::StdRng;
@@ -68,15 +68,22 @@ fn vary(pattern: &mut P, chance: &mut StdRng) {
 /// Takes a join apart.
 fn split(pattern: P, parts: &mut Vec<P>, chance: &mut StdRng) {
     match pattern {
-        P::Join { left, right } => [left, right].into_iter().for_each(|part| split(*part, parts, chance)),
+        P::Join { left, right } => {
+            [left, right].into_iter().for_each(|part| split(*part, parts, chance))
+        }
         P::Bgp { patterns } => {
             for TriplePattern { subject, predicate, mut object } in patterns {
                 if let Some(constant) = constant(&object).filter(|_| chance.random_bool(0.3)) {
-                    let variable = Variable::new_unchecked(format!("value{}", chance.random::<u32>()));
+                    let variable =
+                        Variable::new_unchecked(format!("value{}", chance.random::<u32>()));
                     object = variable.clone().into();
-                    parts.push(P::Values { variables: vec![variable], bindings: vec![vec![Some(constant)]] });
+                    parts.push(P::Values {
+                        variables: vec![variable],
+                        bindings: vec![vec![Some(constant)]],
+                    });
                 }
-                let triple = TriplePattern { subject: named(subject), predicate, object: named(object) };
+                let triple =
+                    TriplePattern { subject: named(subject), predicate, object: named(object) };
                 parts.push(P::Bgp { patterns: vec![triple] });
             }
         }
@@ -106,7 +113,9 @@ fn constant(term: &TermPattern) -> Option<GroundTerm> {
 /// A blank node may not be used in two groups.
 fn named(term: TermPattern) -> TermPattern {
     match term {
-        TermPattern::BlankNode(node) => Variable::new_unchecked(format!("blank{}", node.as_str())).into(),
+        TermPattern::BlankNode(node) => {
+            Variable::new_unchecked(format!("blank{}", node.as_str())).into()
+        }
         other => other,
     }
 }

@@ -11,12 +11,14 @@ use std::path::{Path, PathBuf};
 
 #[derive(clap::Args)]
 pub struct Workload {
-    /// RDF: .nt .nq .ttl .trig .rdf, also .gz and .zst. Without it, the facts and queries are those of `broad`
+    /// RDF: .nt .nq .ttl .trig .rdf, also .gz and .zst. Without it, the facts and queries are those
+    /// of `broad`
     #[arg(requires = "queries")]
     file: Option<PathBuf>,
     /// A directory of .rq files
     queries: Option<PathBuf>,
-    /// The size to measure, in copies of the file's default graph. Each copy has its own names and texts
+    /// The size to measure, in copies of the file's default graph. Each copy has its own names and
+    /// texts
     #[arg(long, default_value_t = 1, requires = "file", value_parser = clap::value_parser!(u32).range(1..))]
     copies: u32,
     /// The size of the generated facts
@@ -46,15 +48,22 @@ impl Workload {
         let turns = usize::from(self.turns) + 1;
         if let (Some(file), Some(queries)) = (&self.file, &self.queries) {
             let queries = read_queries(queries)?.into_iter();
-            let cases = queries.map(|query| Case { name: query.name, texts: vec![query.text; turns] });
-            let file = if self.copies > 1 { write_copies(file, self.copies, directory)? } else { file.clone() };
+            let cases =
+                queries.map(|query| Case { name: query.name, texts: vec![query.text; turns] });
+            let file = if self.copies > 1 {
+                write_copies(file, self.copies, directory)?
+            } else {
+                file.clone()
+            };
             return Ok((file, cases.collect()));
         }
 
         let population = Population { millions: self.facts, seed: self.seed };
         let mut cases = Vec::new();
         for template in Template::all().filter(|template| !template.is_update()) {
-            let texts = (0..turns).map(|turn| Ok(template.draw(population, turn)?.text)).collect::<Result<_>>()?;
+            let texts = (0..turns)
+                .map(|turn| Ok(template.draw(population, turn)?.text))
+                .collect::<Result<_>>()?;
             cases.push(Case { name: template.name, texts });
         }
         Ok((write_facts(directory, population)?, cases))
@@ -68,6 +77,10 @@ impl Workload {
 
 fn write_copies(file: &Path, copies: u32, directory: &Path) -> Result<PathBuf> {
     let written = directory.join("copies.nt.zst");
-    zstd::stream::copy_encode(Copies::of(file, copies, Texts::Own)?.0, std::fs::File::create(&written)?, 1)?;
+    zstd::stream::copy_encode(
+        Copies::of(file, copies, Texts::Own)?.0,
+        std::fs::File::create(&written)?,
+        1,
+    )?;
     Ok(written)
 }

@@ -1,4 +1,5 @@
-//! One view with real facts, at several sizes: loading beside other servers, size on disk, restart, bootstrap and reading.
+//! One view with real facts, at several sizes: loading beside other servers, size on disk, restart,
+//! bootstrap and reading.
 
 mod nodes;
 mod reads;
@@ -40,7 +41,9 @@ pub fn run(args: Args) -> Result<Figures> {
         let (nodes, loaded) = runtime.block_on(async {
             let mut nodes = Nodes::start().await?;
             let loaded = nodes.load(&dataset, &mut figures).await?;
-            nodes.bootstrap(&dataset, Duration::from_secs(60 * args.bootstrap_minutes), &mut figures).await?;
+            nodes
+                .bootstrap(&dataset, Duration::from_secs(60 * args.bootstrap_minutes), &mut figures)
+                .await?;
             nodes.restart(&dataset, &mut figures).await?;
             anyhow::Ok((nodes, loaded))
         })?;
@@ -55,9 +58,17 @@ pub fn run(args: Args) -> Result<Figures> {
                 None,
                 Some((peer.name, rate)),
             );
-            figures.add_compared("on disk", loaded.disk_bytes as f64 / facts, "B/fact", None, Some((peer.name, bytes)));
+            figures.add_compared(
+                "on disk",
+                loaded.disk_bytes as f64 / facts,
+                "B/fact",
+                None,
+                Some((peer.name, bytes)),
+            );
         }
-        figures.figures[first..].iter_mut().for_each(|figure| figure.name = format!("{size}: {}", figure.name));
+        figures.figures[first..]
+            .iter_mut()
+            .for_each(|figure| figure.name = format!("{size}: {}", figure.name));
         stopped.push(reads::View { size, samples: dataset.samples, stopped: view });
     }
     let _entered = runtime.enter();

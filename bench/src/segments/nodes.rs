@@ -57,22 +57,36 @@ impl Nodes {
             .node("half", "a", &[Role::View])
             .partition(1, 2)
             .with(|topology| topology.view.copy_mib_per_second = Some(UNLIMITED_MIB))
-            // The daily scan begins at a random time. It would take processor time, and keep merged files on the disk.
+            // The daily scan begins at a random time. It would take processor time, and keep merged
+            // files on the disk.
             .with(|topology| topology.view.scan_hours = Some(0));
-        let processes = start_only(topology, |node| !["same", "half"].contains(&node.name.as_str())).await?;
+        let processes =
+            start_only(topology, |node| !["same", "half"].contains(&node.name.as_str())).await?;
         Ok(Nodes { processes, view: name("view"), last: LogIndex(0) })
     }
 
     pub async fn load(&mut self, dataset: &Dataset, figures: &mut Figures) -> Result<Loaded> {
-        let (client, log, facts) =
-            (client(&self.processes, PATIENCE).await?, Operator::of(&self.processes).log(0)?, dataset.facts as f64);
+        let (client, log, facts) = (
+            client(&self.processes, PATIENCE).await?,
+            Operator::of(&self.processes).log(0)?,
+            dataset.facts as f64,
+        );
         client.query_all("ASK { ?s ?p ?o }", beam_client::Position::Latest).await?;
         let began = now();
-        load(&client, batches(open(&dataset.file(), None, 1)?, FACTS_PER_TRANSACTION), LOADS_IN_FLIGHT, |_| ()).await?;
+        load(
+            &client,
+            batches(open(&dataset.file(), None, 1)?, FACTS_PER_TRANSACTION),
+            LOADS_IN_FLIGHT,
+            |_| (),
+        )
+        .await?;
         self.last = log.tail(true, self.processes.env.now() + PATIENCE).await?.index;
         let applied = self.until_serving(&self.view).await?;
         let seconds = began.elapsed().as_secs_f64();
-        ensure!(applied == dataset.facts, "{applied} of {facts} facts were applied: has the file duplicates?");
+        ensure!(
+            applied == dataset.facts,
+            "{applied} of {facts} facts were applied: has the file duplicates?"
+        );
         figures.add("loaded and applied", facts / seconds, "facts/s");
 
         let process = self.processes.process(&self.view)?;
@@ -84,8 +98,14 @@ impl Nodes {
         Ok(Loaded { seconds, disk_bytes })
     }
 
-    /// From the start of an empty view until it serves: with the same ranges, and with half of them.
-    pub async fn bootstrap(&mut self, dataset: &Dataset, within: Duration, figures: &mut Figures) -> Result<()> {
+    /// From the start of an empty view until it serves: with the same ranges, and with half of
+    /// them.
+    pub async fn bootstrap(
+        &mut self,
+        dataset: &Dataset,
+        within: Duration,
+        figures: &mut Figures,
+    ) -> Result<()> {
         for (name, how) in [("same", "files"), ("half", "rows")] {
             let (name, began) = (Name::new(name)?, now());
             self.processes.run(&name)?;
@@ -106,14 +126,17 @@ impl Nodes {
         Ok(())
     }
 
-    /// At rest, and right after some seconds of loading the file again. That goes to the replica, so that the first view stays as it was loaded.
+    /// At rest, and right after some seconds of loading the file again. That goes to the replica,
+    /// so that the first view stays as it was loaded.
     pub async fn restart(&mut self, dataset: &Dataset, figures: &mut Figures) -> Result<()> {
         let (view, replica) = (self.view.clone(), Name::new("same")?);
         figures.add("serving after kill -9", self.restart_ms(&view).await?, "ms");
         self.processes.kill(&view)?;
         self.restart_ms(&replica).await?;
-        let (client, more) =
-            (client(&self.processes, PATIENCE).await?, batches(open(&dataset.file(), None, 2)?, FACTS_PER_TRANSACTION));
+        let (client, more) = (
+            client(&self.processes, PATIENCE).await?,
+            batches(open(&dataset.file(), None, 2)?, FACTS_PER_TRANSACTION),
+        );
         self.processes
             .env
             .timeout(KILLED_AFTER, load(&client, more, LOADS_IN_FLIGHT, |_| ()))
@@ -127,7 +150,11 @@ impl Nodes {
     /// Until a view serves all that the log has.
     async fn restart_ms(&mut self, view: &Name) -> Result<f64> {
         self.processes.kill(view)?;
-        self.last = Operator::of(&self.processes).log(0)?.tail(true, self.processes.env.now() + PATIENCE).await?.index;
+        self.last = Operator::of(&self.processes)
+            .log(0)?
+            .tail(true, self.processes.env.now() + PATIENCE)
+            .await?
+            .index;
         let began = now();
         self.processes.run(view)?;
         self.until_serving(view).await?;
@@ -137,28 +164,41 @@ impl Nodes {
     pub fn stop(mut self) -> Result<Stopped> {
         let topology = self.processes.topology.clone();
         topology.nodes.iter().try_for_each(|node| self.processes.kill(&node.name))?;
-        let (directory, node) = (self.view_directory(&self.view), topology.node(&self.view).context("the view")?);
-        let store = Store::open(&directory, &topology.cluster, &node.serves, &StoreOptions::default())?;
+        let (directory, node) =
+            (self.view_directory(&self.view), topology.node(&self.view).context("the view")?);
+        let store =
+            Store::open(&directory, &topology.cluster, &node.serves, &StoreOptions::default())?;
         Ok(Stopped { store, env: self.processes.env.clone(), _directory: self.processes })
     }
 
     /// Waits until a view serves all that was loaded. Returns the number of its facts.
     async fn until_serving(&self, view: &Name) -> Result<u64> {
-        let (env, node) = (&self.processes.env, self.processes.topology.node(view).context("the view")?);
-        let target = Target { node: Some(view.clone()), datacenter: None, role: None, addresses: vec![node.address] };
+        let (env, node) =
+            (&self.processes.env, self.processes.topology.node(view).context("the view")?);
+        let target = Target {
+            node: Some(view.clone()),
+            datacenter: None,
+            role: None,
+            addresses: vec![node.address],
+        };
         let (deadline, certs) = (env.now() + PATIENCE, self.processes.home.certs());
         let mut connections = peers(env, &certs)?;
         let status = async || {
-            let Ok(Ok(peer)) = env.timeout(DIAL_WITHIN, connections.peer(&target, Lane::Calls)).await else {
+            let Ok(Ok(peer)) =
+                env.timeout(DIAL_WITHIN, connections.peer(&target, Lane::Calls)).await
+            else {
                 // Without the back-off of the failed dial.
                 connections = peers(env, &certs)?;
                 return Ok(None);
             };
             Ok(peer.ask(&ViewStatus { watch: false }, deadline).await.ok())
         };
-        let serving = eventually(format!("{view} serves {}", self.last)).within(PATIENCE).every_ms(10);
+        let serving =
+            eventually(format!("{view} serves {}", self.last)).within(PATIENCE).every_ms(10);
         let seen = serving.sees(status, |seen| {
-            seen.as_ref().is_some_and(|status| status.state == ViewState::Serving && status.applied >= self.last)
+            seen.as_ref().is_some_and(|status| {
+                status.state == ViewState::Serving && status.applied >= self.last
+            })
         });
         Ok(seen.await?.context("it was seen")?.facts)
     }

@@ -1,7 +1,9 @@
-//! Windows, radii, the nearest ten and a join, on generated places and real countries, by Beam and by PostGIS.
+//! Windows, radii, the nearest ten and a join, on generated places and real countries, by Beam and
+//! by PostGIS.
 //!
-//! Both servers get the same WKT, are asked over loopback by one client, and take turns at each query. Beam is asked through the SDK,
-//! which is its counterpart of PostgreSQL's protocol, and over HTTP. Every answer is compared, and a difference ends the benchmark.
+//! Both servers get the same WKT, are asked over loopback by one client, and take turns at each
+//! query. Beam is asked through the SDK, which is its counterpart of PostgreSQL's protocol, and
+//! over HTTP. Every answer is compared, and a difference ends the benchmark.
 
 mod postgis;
 mod protocol;
@@ -31,7 +33,8 @@ const TURNS_MIN: usize = 3;
 pub struct Args {
     /// GeoJSON with polygons, such as Natural Earth's ne_10m_admin_0_countries.geojson
     countries: PathBuf,
-    /// The directory with `initdb` and `postgres` (Debian: postgresql-15-postgis-3, in /usr/lib/postgresql/15/bin)
+    /// The directory with `initdb` and `postgres` (Debian: postgresql-15-postgis-3, in
+    /// /usr/lib/postgresql/15/bin)
     #[arg(long, value_name = "BINDIR")]
     postgis: PathBuf,
     /// The number of places
@@ -49,7 +52,8 @@ pub struct Args {
     /// A rate of loading is the median of this many loads
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..))]
     loads: u16,
-    /// Measure only these: load, window-100, window-10000, radius-100, radius-10000, nearest, country, join
+    /// Measure only these: load, window-100, window-10000, radius-100, radius-10000, nearest,
+    /// country, join
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     only: Vec<String>,
 }
@@ -76,8 +80,13 @@ pub fn run(args: Args) -> Result<Figures> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
         let mut postgis = Postgis::start(&args.postgis, &world).await?;
         for partitions in args.partitions.iter().copied() {
-            let mut contest =
-                Contest { args: &args, world: &world, partitions, postgis: &mut postgis, figures: &mut figures };
+            let mut contest = Contest {
+                args: &args,
+                world: &world,
+                partitions,
+                postgis: &mut postgis,
+                figures: &mut figures,
+            };
             let beam = contest.load(facts.path()).await?;
             contest.query(&beam).await?;
         }
@@ -114,7 +123,8 @@ impl Pair {
 }
 
 impl Contest<'_> {
-    /// Loads clusters with and without the index in turns. Returns the last one, which has the index.
+    /// Loads clusters with and without the index in turns. Returns the last one, which has the
+    /// index.
     async fn load(&mut self, facts: &Path) -> Result<Beam> {
         if !self.args.selects("load") {
             return load_with_index(facts, self.partitions).await;
@@ -134,17 +144,30 @@ impl Contest<'_> {
         let rate = |seconds: f64| self.world.places.len() as f64 / seconds;
         let plain = rate(median(&mut plain));
         let peer = Some((POSTGIS, rate(self.postgis.copy_seconds)));
-        self.figures.add_compared(self.name("load without the index"), plain, "places/s", None, peer);
+        self.figures.add_compared(
+            self.name("load without the index"),
+            plain,
+            "places/s",
+            None,
+            peer,
+        );
 
         let indexed = rate(median(&mut indexed));
         let floor = Some(("the load without it", plain));
         let peer = Some((POSTGIS, rate(self.postgis.copy_seconds + self.postgis.index_seconds)));
-        self.figures.add_compared(self.name("load with the index"), indexed, "places/s", floor, peer);
+        self.figures.add_compared(
+            self.name("load with the index"),
+            indexed,
+            "places/s",
+            floor,
+            peer,
+        );
         Ok(beam)
     }
 
     async fn query(&mut self, beam: &Beam) -> Result<()> {
-        let kinds = Vec::from_iter(Kind::ALL.into_iter().filter(|kind| self.args.selects(&kind.name())));
+        let kinds =
+            Vec::from_iter(Kind::ALL.into_iter().filter(|kind| self.args.selects(&kind.name())));
         if kinds.is_empty() {
             return Ok(());
         }
@@ -156,14 +179,18 @@ impl Contest<'_> {
             self.ask_both(&mut sdk, &tile).await?;
         }
 
-        let mut ways = [("SDK", sdk), ("HTTP", Way::Http(gateway.address, "/sparql?at=recent").connect().await?)];
+        let mut ways = [
+            ("SDK", sdk),
+            ("HTTP", Way::Http(gateway.address, "/sparql?at=recent").connect().await?),
+        ];
         let mut medians = Vec::new();
         for kind in kinds {
             medians.push((kind, self.time(kind, &mut ways).await?));
         }
 
         for (position, (way, _)) in ways.iter().enumerate() {
-            let of_way = Vec::from_iter(medians.iter().map(|(kind, pairs)| (*kind, pairs[position])));
+            let of_way =
+                Vec::from_iter(medians.iter().map(|(kind, pairs)| (*kind, pairs[position])));
             if let Some(mean) = overall_mean(&of_way) {
                 self.add_time(&format!("geometric mean, {way}"), mean);
             }
@@ -171,7 +198,8 @@ impl Contest<'_> {
         Ok(())
     }
 
-    /// Returns the median times on each way. The ways get different draws, so that neither prepares a query for the other.
+    /// Returns the median times on each way. The ways get different draws, so that neither prepares
+    /// a query for the other.
     async fn time(&mut self, kind: Kind, ways: &mut [(&str, Connection)]) -> Result<Vec<Pair>> {
         let mut draws = Draws::new(kind, self.world, self.args.seed);
         self.postgis.tune(kind, &mut draws).await?;
@@ -179,7 +207,9 @@ impl Contest<'_> {
         let mut times = vec![Vec::new(); ways.len()];
         let mut rows = 0;
         let began = now();
-        while times[0].len() < TURNS_MIN || began.elapsed() < Duration::from_secs(self.args.seconds.into()) {
+        while times[0].len() < TURNS_MIN
+            || began.elapsed() < Duration::from_secs(self.args.seconds.into())
+        {
             for ((_, connection), times) in ways.iter_mut().zip(&mut times) {
                 let (micros, found) = self.ask_both(connection, &draws.draw()).await?;
                 times.push(micros);
@@ -196,22 +226,37 @@ impl Contest<'_> {
         Ok(medians)
     }
 
-    /// Returns the microseconds until each server's last row has arrived, and the number of rows. Fails if the rows differ.
+    /// Returns the microseconds until each server's last row has arrived, and the number of rows.
+    /// Fails if the rows differ.
     async fn ask_both(&mut self, beam: &mut Connection, query: &Query) -> Result<(Pair, usize)> {
         let began = now();
         let theirs = self.postgis.ask(&query.sql).await?;
         let postgis = began.elapsed().as_secs_f64() * 1e6;
 
         let began = now();
-        let ours = beam.ask_as(&query.sparql, RowFormat::Tsv).await.with_context(|| query.sparql.clone())?;
+        let ours = beam
+            .ask_as(&query.sparql, RowFormat::Tsv)
+            .await
+            .with_context(|| query.sparql.clone())?;
         let micros = Pair { beam: began.elapsed().as_secs_f64() * 1e6, postgis };
 
         let rows = count_equal_rows(str::from_utf8(&ours)?, str::from_utf8(&theirs)?, query.order);
-        Ok((micros, rows.with_context(|| format!("the answers differ:\n{}\n{}\n", query.sparql, query.sql))?))
+        Ok((
+            micros,
+            rows.with_context(|| {
+                format!("the answers differ:\n{}\n{}\n", query.sparql, query.sql)
+            })?,
+        ))
     }
 
     fn add_time(&mut self, what: &str, micros: Pair) {
-        self.figures.add_compared(self.name(what), micros.beam, "µs", None, Some((POSTGIS, micros.postgis)));
+        self.figures.add_compared(
+            self.name(what),
+            micros.beam,
+            "µs",
+            None,
+            Some((POSTGIS, micros.postgis)),
+        );
     }
 
     fn name(&self, what: &str) -> String {
@@ -250,12 +295,18 @@ async fn is_indexed(beam: &Beam) -> Result<bool> {
     Ok(list.indexes.first().context("the index is not defined")?.percent == Some(100))
 }
 
-/// The geometric mean in which windows, radii and the join have a third each. There is none if one of them was not measured.
+/// The geometric mean in which windows, radii and the join have a third each. There is none if one
+/// of them was not measured.
 fn overall_mean(medians: &[(Kind, Pair)]) -> Option<Pair> {
     let of = |kind: Kind| medians.iter().find(|(own, _)| *own == kind).map(|(_, pair)| *pair);
-    let of_both_sizes =
-        |kind: fn(u32) -> Kind| Some(Pair::geometric_mean(&[of(kind(queries::FEW))?, of(kind(queries::MANY))?]));
-    Some(Pair::geometric_mean(&[of_both_sizes(Kind::Window)?, of_both_sizes(Kind::Radius)?, of(Kind::Join)?]))
+    let of_both_sizes = |kind: fn(u32) -> Kind| {
+        Some(Pair::geometric_mean(&[of(kind(queries::FEW))?, of(kind(queries::MANY))?]))
+    };
+    Some(Pair::geometric_mean(&[
+        of_both_sizes(Kind::Window)?,
+        of_both_sizes(Kind::Radius)?,
+        of(Kind::Join)?,
+    ]))
 }
 
 /// Compares Beam's TSV, which has a header and brackets around IRIs, with the rows of PostGIS.
@@ -286,7 +337,8 @@ mod tests {
 
     #[test]
     fn missing_repeated_and_misplaced_rows_are_differences() {
-        let compare = |postgis, order| count_equal_rows("?s\t?n\n<a>\t1\n<b>\t2\n", postgis, order).ok();
+        let compare =
+            |postgis, order| count_equal_rows("?s\t?n\n<a>\t1\n<b>\t2\n", postgis, order).ok();
         assert_eq!(compare("b\t2\na\t1\n", RowOrder::Any), Some(2));
         assert_eq!(compare("b\t2\na\t1\n", RowOrder::Fixed), None);
         for other in ["a\t1\n", "a\t1\nb\t3\n", "a\t1\nb\t2\nb\t2\n"] {

@@ -1,4 +1,5 @@
-//! PostgreSQL with PostGIS, in a temporary directory and on a free port of loopback, tuned for data that fits into memory.
+//! PostgreSQL with PostGIS, in a temporary directory and on a free port of loopback, tuned for data
+//! that fits into memory.
 
 use super::protocol::{Session, USER};
 use super::queries::{Draws, Kind};
@@ -47,7 +48,8 @@ const TABLES: &str = "CREATE EXTENSION postgis; CREATE EXTENSION pg_prewarm;
 const INDEXES: &str = "CREATE INDEX countries_geom ON countries USING gist (geom);
     CREATE INDEX places_geom ON places USING gist (geom);
     CREATE INDEX places_geog ON places USING gist (geog)";
-const PREWARM: &str = "SELECT pg_prewarm('places'), pg_prewarm('places_geom'), pg_prewarm('places_geog')";
+const PREWARM: &str =
+    "SELECT pg_prewarm('places'), pg_prewarm('places_geom'), pg_prewarm('places_geog')";
 
 /// A server that has the data, and one connection to it.
 pub struct Postgis {
@@ -79,15 +81,16 @@ impl Postgis {
         let index_seconds = began.elapsed().as_secs_f64();
 
         // The table of countries has too few pages to get parallel workers by itself.
-        let parallel = format!("ALTER TABLE countries SET (parallel_workers = {})", available_parallelism()?);
+        let parallel =
+            format!("ALTER TABLE countries SET (parallel_workers = {})", available_parallelism()?);
         for statement in [parallel.as_str(), "VACUUM (FREEZE, ANALYZE)", "CHECKPOINT", PREWARM] {
             session.ask(statement).await?;
         }
         Ok(Postgis { copy_seconds, index_seconds, session, _server: server })
     }
 
-    /// Allows parallel workers if they make a kind of query faster. The planner alone also starts them for small queries.
-    /// The join always gains from them, and is too slow for trials.
+    /// Allows parallel workers if they make a kind of query faster. The planner alone also starts
+    /// them for small queries. The join always gains from them, and is too slow for trials.
     pub async fn tune(&mut self, kind: Kind, draws: &mut Draws<'_>) -> Result<()> {
         let cores = available_parallelism()?.get();
         if kind == Kind::Join {
@@ -122,7 +125,10 @@ impl Postgis {
 }
 
 fn rows(features: &[Feature]) -> String {
-    features.iter().flat_map(|Feature { iri, wkt }| [iri.as_str(), "\tSRID=4326;", wkt.as_str(), "\n"]).collect()
+    features
+        .iter()
+        .flat_map(|Feature { iri, wkt }| [iri.as_str(), "\tSRID=4326;", wkt.as_str(), "\n"])
+        .collect()
 }
 
 /// The processes of PostgreSQL. They end when this is dropped.
@@ -152,7 +158,8 @@ impl Server {
             command
         };
 
-        let options = ["--username", USER, "--auth=password", "--encoding=UTF8", "--no-sync", "--pwfile"];
+        let options =
+            ["--username", USER, "--auth=password", "--encoding=UTF8", "--no-sync", "--pwfile"];
         run(command("initdb").args(options).arg(password_file.path()))?;
 
         let address = free_address()?;
@@ -160,13 +167,16 @@ impl Server {
         postgres.args(["-h", &address.ip().to_string(), "-p", &address.port().to_string()]);
         postgres.args(SETTINGS.into_iter().flat_map(|setting| ["-c", setting]));
         let mut server = Server { address, process: Process::spawn(&mut postgres)?, _home: home };
-        server.process.wait_until("PostgreSQL is ready", |output| output.contains("ready to accept connections"))?;
+        server.process.wait_until("PostgreSQL is ready", |output| {
+            output.contains("ready to accept connections")
+        })?;
         Ok(server)
     }
 }
 
 impl Drop for Server {
-    /// After SIGKILL, PostgreSQL would leave its shared memory behind. SIGQUIT ends it at once, without a checkpoint.
+    /// After SIGKILL, PostgreSQL would leave its shared memory behind. SIGQUIT ends it at once,
+    /// without a checkpoint.
     fn drop(&mut self) {
         if self.process.exit_status().is_none()
             && let Err(error) = self.process.signal(Signal::QUIT).and_then(|()| self.process.stop())

@@ -1,5 +1,6 @@
-//! A client of PostgreSQL's simple query protocol, version 3.0. It does little more than write and read, because it shares the cores
-//! with the servers. The chapter "Frontend/Backend Protocol" of PostgreSQL's manual specifies the messages.
+//! A client of PostgreSQL's simple query protocol, version 3.0. It does little more than write and
+//! read, because it shares the cores with the servers. The chapter "Frontend/Backend Protocol" of
+//! PostgreSQL's manual specifies the messages.
 
 use anyhow::{Context, Result, bail, ensure};
 use bytes::{Buf, BytesMut};
@@ -33,12 +34,17 @@ pub struct Session {
 impl Session {
     /// Logs in with a password in clear text.
     pub async fn open(address: SocketAddr, password: &str) -> Result<Session> {
-        let mut session = Session { socket: TcpStream::connect(address).await?, received: BytesMut::new() };
+        let mut session =
+            Session { socket: TcpStream::connect(address).await?, received: BytesMut::new() };
         session.socket.set_nodelay(true)?;
 
-        let startup = [&PROTOCOL_VERSION.to_be_bytes()[..], format!("user\0{USER}\0\0").as_bytes()].concat();
+        let startup =
+            [&PROTOCOL_VERSION.to_be_bytes()[..], format!("user\0{USER}\0\0").as_bytes()].concat();
         session.send(&[], &startup).await?;
-        ensure!(session.receive().await?.0 == AUTHENTICATION, "PostgreSQL does not ask for a password");
+        ensure!(
+            session.receive().await?.0 == AUTHENTICATION,
+            "PostgreSQL does not ask for a password"
+        );
         session.send(&[PASSWORD], format!("{password}\0").as_bytes()).await?;
         session.rows().await?;
         Ok(session)
@@ -82,13 +88,17 @@ impl Session {
     async fn receive(&mut self) -> Result<(u8, BytesMut)> {
         self.fill(5).await?;
         let tag = self.received.get_u8();
-        let length = (self.received.get_u32() as usize).checked_sub(4).context("a message has no length")?;
+        let length =
+            (self.received.get_u32() as usize).checked_sub(4).context("a message has no length")?;
 
         self.fill(length).await?;
         let body = self.received.split_to(length);
         if tag == ERROR {
             let fields = String::from_utf8_lossy(&body);
-            bail!("PostgreSQL: {}", fields.split('\0').find_map(|field| field.strip_prefix('M')).unwrap_or(&fields));
+            bail!(
+                "PostgreSQL: {}",
+                fields.split('\0').find_map(|field| field.strip_prefix('M')).unwrap_or(&fields)
+            );
         }
         Ok((tag, body))
     }
@@ -96,7 +106,10 @@ impl Session {
     async fn fill(&mut self, length: usize) -> Result<()> {
         while self.received.len() < length {
             self.received.reserve(CHUNK_BYTES);
-            ensure!(self.socket.read_buf(&mut self.received).await? > 0, "PostgreSQL has closed the connection");
+            ensure!(
+                self.socket.read_buf(&mut self.received).await? > 0,
+                "PostgreSQL has closed the connection"
+            );
         }
         Ok(())
     }

@@ -11,12 +11,14 @@ pub const FEW: u32 = 100;
 pub const MANY: u32 = 10_000;
 
 const BEAM_RADIUS_METRES: f64 = 6_371_008.8;
-/// The mean radius of WGS 84. PostGIS gets each distance scaled to this sphere, so that both servers search the same circle.
+/// The mean radius of WGS 84. PostGIS gets each distance scaled to this sphere, so that both
+/// servers search the same circle.
 const POSTGIS_RADIUS_METRES: f64 = 6_371_008.771_415_06;
 const TILE_DEGREES: i16 = 30;
 
 const PLACES: &str = "?place a ex:Place ; geo:hasGeometry ?geometry . ?geometry geo:asWKT ?point";
-const PLACES_IN_COUNTRIES: &str = "countries JOIN places ON ST_Contains(countries.geom, places.geom)";
+const PLACES_IN_COUNTRIES: &str =
+    "countries JOIN places ON ST_Contains(countries.geom, places.geom)";
 
 #[derive(Clone, Copy, PartialEq)]
 pub enum Kind {
@@ -78,7 +80,8 @@ impl Query {
     }
 }
 
-/// Queries of one kind at random positions. Each kind has its own sequence, whichever others are run.
+/// Queries of one kind at random positions. Each kind has its own sequence, whichever others are
+/// run.
 pub struct Draws<'a> {
     kind: Kind,
     world: &'a World,
@@ -98,7 +101,9 @@ impl Draws<'_> {
             Kind::Window(rows) => window(any_rectangle(random, share_of(rows))),
             Kind::Radius(rows) => radius(&any_point(random), share_of(rows)),
             Kind::Nearest => nearest(&any_point(random)),
-            Kind::Country => country(&world.countries[random.random_range(0..world.countries.len())].iri),
+            Kind::Country => {
+                country(&world.countries[random.random_range(0..world.countries.len())].iri)
+            }
             Kind::Join => join(),
         }
     }
@@ -107,7 +112,9 @@ impl Draws<'_> {
 /// Windows that together cover the world. They warm the caches.
 pub fn tiles() -> impl Iterator<Item = Query> {
     let starts = |limit: i16| (-limit..limit).step_by(TILE_DEGREES as usize);
-    let tile = |west, south| window([west, south, west + TILE_DEGREES, south + TILE_DEGREES].map(f64::from));
+    let tile = |west, south| {
+        window([west, south, west + TILE_DEGREES, south + TILE_DEGREES].map(f64::from))
+    };
     starts(180).flat_map(move |west| starts(90).map(move |south| tile(west, south)))
 }
 
@@ -123,11 +130,17 @@ fn any_rectangle(random: &mut SmallRng, share: f64) -> [f64; 4] {
 
 fn window(rectangle: [f64; 4]) -> Query {
     let [west, south, east, north] = rectangle.map(|degrees| format!("{degrees:.6}"));
-    let polygon = format!("POLYGON(({west} {south},{east} {south},{east} {north},{west} {north},{west} {south}))");
+    let polygon = format!(
+        "POLYGON(({west} {south},{east} {south},{east} {north},{west} {north},{west} {south}))"
+    );
     Query::new(
-        format!("SELECT ?place {{ {PLACES} FILTER(geof:sfWithin(?point, '{polygon}'^^geo:wktLiteral)) }}"),
         format!(
-            "SELECT iri FROM places WHERE ST_Within(geom, ST_MakeEnvelope({west}, {south}, {east}, {north}, 4326))"
+            "SELECT ?place {{ {PLACES} FILTER(geof:sfWithin(?point, '{polygon}'^^geo:wktLiteral)) \
+             }}"
+        ),
+        format!(
+            "SELECT iri FROM places WHERE ST_Within(geom, ST_MakeEnvelope({west}, {south}, \
+             {east}, {north}, 4326))"
         ),
     )
 }
@@ -138,13 +151,18 @@ fn radius(center: &str, share: f64) -> Query {
     let scaled = metres * POSTGIS_RADIUS_METRES / BEAM_RADIUS_METRES;
     Query::new(
         format!("SELECT ?place {{ {PLACES} FILTER({} <= {metres}) }}", distance_to(center)),
-        format!("SELECT iri FROM places WHERE ST_DWithin(geog, '{center}'::geography, {scaled}, false)"),
+        format!(
+            "SELECT iri FROM places WHERE ST_DWithin(geog, '{center}'::geography, {scaled}, false)"
+        ),
     )
 }
 
 fn nearest(center: &str) -> Query {
     let query = Query::new(
-        format!("SELECT ?place {{ {PLACES} BIND({} AS ?metres) }} ORDER BY ?metres LIMIT 10", distance_to(center)),
+        format!(
+            "SELECT ?place {{ {PLACES} BIND({} AS ?metres) }} ORDER BY ?metres LIMIT 10",
+            distance_to(center)
+        ),
         format!("SELECT iri FROM places ORDER BY geog <-> '{center}'::geography LIMIT 10"),
     );
     Query { order: RowOrder::Fixed, ..query }
@@ -167,8 +185,9 @@ fn country(iri: &str) -> Query {
 fn join() -> Query {
     Query::new(
         format!(
-            "SELECT ?country (COUNT(*) AS ?places) {{ ?country a ex:Country ; geo:hasGeometry/geo:asWKT ?border . {PLACES} \
-             FILTER(geof:sfContains(?border, ?point)) }} GROUP BY ?country"
+            "SELECT ?country (COUNT(*) AS ?places) {{ ?country a ex:Country ; \
+             geo:hasGeometry/geo:asWKT ?border . {PLACES} FILTER(geof:sfContains(?border, \
+             ?point)) }} GROUP BY ?country"
         ),
         format!("SELECT countries.iri, count(*) FROM {PLACES_IN_COUNTRIES} GROUP BY countries.iri"),
     )

@@ -1,4 +1,5 @@
-//! The data of both servers: places that are spread evenly over the sphere, and the countries of a GeoJSON file.
+//! The data of both servers: places that are spread evenly over the sphere, and the countries of a
+//! GeoJSON file.
 
 use anyhow::{Context, Result, ensure};
 use rand::rngs::SmallRng;
@@ -26,12 +27,14 @@ pub struct Feature {
 
 impl World {
     pub fn new(countries: &Path, points: u32, seed: u64) -> Result<World> {
-        let borders = read_borders(countries)
-            .with_context(|| format!("cannot read {} as a GeoJSON collection of polygons", countries.display()))?;
+        let borders = read_borders(countries).with_context(|| {
+            format!("cannot read {} as a GeoJSON collection of polygons", countries.display())
+        })?;
         let country = |(number, wkt)| Feature { iri: format!("{EX}country/{number}"), wkt };
 
         let mut random = SmallRng::seed_from_u64(seed);
-        let place = |number| Feature { iri: format!("{EX}place/{number}"), wkt: any_point(&mut random) };
+        let place =
+            |number| Feature { iri: format!("{EX}place/{number}"), wkt: any_point(&mut random) };
         Ok(World {
             places: (0..points).map(place).collect(),
             countries: borders.into_iter().enumerate().map(country).collect(),

@@ -18,8 +18,8 @@ const CONNECTIONS: usize = 40;
 const SETTLING: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(2);
 const RETRY_AFTER: Duration = Duration::from_secs(1);
-const ENDLESS: &str =
-    "ASK { ?a <urn:p> ?c FILTER EXISTS { ?d <urn:p> ?f FILTER EXISTS { ?g <urn:p> ?i FILTER(?c + ?f + ?i < 0) } } }";
+const ENDLESS: &str = "ASK { ?a <urn:p> ?c FILTER EXISTS { ?d <urn:p> ?f FILTER EXISTS { ?g \
+                       <urn:p> ?i FILTER(?c + ?f + ?i < 0) } } }";
 
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 pub enum Resource {
@@ -38,8 +38,14 @@ pub enum Resource {
 }
 
 impl Resource {
-    pub const ALL: [Resource; 6] =
-        [Resource::Cores, Resource::Memory, Resource::Files, Resource::Parts, Resource::Downloads, Resource::Feeds];
+    pub const ALL: [Resource; 6] = [
+        Resource::Cores,
+        Resource::Memory,
+        Resource::Files,
+        Resource::Parts,
+        Resource::Downloads,
+        Resource::Feeds,
+    ];
 }
 
 /// The times of small requests, in microseconds.
@@ -49,7 +55,12 @@ struct Timed {
     failed: u32,
 }
 
-pub async fn measure(shared: &Shared, resource: Resource, requests: u32, figures: &mut Figures) -> Result<()> {
+pub async fn measure(
+    shared: &Shared,
+    resource: Resource,
+    requests: u32,
+    figures: &mut Figures,
+) -> Result<()> {
     prepare(shared).await?;
     let alone = time_requests(shared, requests).await?;
 
@@ -87,10 +98,17 @@ pub async fn measure(shared: &Shared, resource: Resource, requests: u32, figures
 /// Stores small facts, a long literal, and a graph that no socket's buffers hold.
 async fn prepare(shared: &Shared) -> Result<()> {
     let mut connection = shared.connect(&shared.modest).await?;
-    let numbers = String::from_iter((0..FACTS).map(|number| format!("<urn:s:{number}> <urn:p> {number} .\n")));
+    let numbers = String::from_iter(
+        (0..FACTS).map(|number| format!("<urn:s:{number}> <urn:p> {number} .\n")),
+    );
     let facts = format!("{numbers} <urn:long> <urn:text> '{}' .", "x".repeat(1_000_000));
     connection.send("POST", "/store?default", "text/turtle", "*/*", &facts).await?;
-    connection.update("INSERT { GRAPH <urn:large> { ?s <urn:q> ?text } } WHERE { ?s <urn:p> ?n FILTER(?n < 30) ?l <urn:text> ?text }").await
+    connection
+        .update(
+            "INSERT { GRAPH <urn:large> { ?s <urn:q> ?text } } WHERE { ?s <urn:p> ?n FILTER(?n < \
+             30) ?l <urn:text> ?text }",
+        )
+        .await
 }
 
 async fn time_requests(shared: &Shared, requests: u32) -> Result<Timed> {
@@ -99,11 +117,13 @@ async fn time_requests(shared: &Shared, requests: u32) -> Result<Timed> {
     for subject in (0..requests).map(|number| format!("<urn:s:{}>", number % FACTS)) {
         sleep(PAUSE).await;
         let began = now();
-        let answered = connection.query(&format!("SELECT ?n {{ {subject} <urn:p> ?n }}"), "text/csv").await;
+        let answered =
+            connection.query(&format!("SELECT ?n {{ {subject} <urn:p> ?n }}"), "text/csv").await;
         timed.queries.record(began.elapsed().as_micros() as u64)?;
 
         let increment = format!(
-            "DELETE {{ {subject} <urn:p> ?n }} INSERT {{ {subject} <urn:p> ?m }} WHERE {{ {subject} <urn:p> ?n BIND(?n + 1 AS ?m) }}"
+            "DELETE {{ {subject} <urn:p> ?n }} INSERT {{ {subject} <urn:p> ?m }} WHERE {{ \
+             {subject} <urn:p> ?n BIND(?n + 1 AS ?m) }}"
         );
         let began = now();
         let committed = connection.update(&increment).await;
@@ -113,13 +133,14 @@ async fn time_requests(shared: &Shared, requests: u32) -> Result<Timed> {
     Ok(timed)
 }
 
-/// Opens transactions until the server refuses more, with steps that get smaller after each refusal.
+/// Opens transactions until the server refuses more, with steps that get smaller after each
+/// refusal.
 async fn fill_transactions(shared: &Shared) -> Result<()> {
     let mut connection = shared.connect(&shared.greedy).await?;
     for literals in [100, 12, 1] {
         let insert = format!(
-            "INSERT {{ ?s <urn:q> ?new }} WHERE {{ {{ SELECT ?s {{ ?s <urn:p> ?n }} LIMIT {literals} }} ?l <urn:text> ?text \
-             BIND(CONCAT(STR(?s), ?text) AS ?new) }}"
+            "INSERT {{ ?s <urn:q> ?new }} WHERE {{ {{ SELECT ?s {{ ?s <urn:p> ?n }} LIMIT \
+             {literals} }} ?l <urn:text> ?text BIND(CONCAT(STR(?s), ?text) AS ?new) }}"
         );
         while let Ok(transaction) = begin(&mut connection, "").await
             && step(&mut connection, &transaction, &insert).await.is_ok()
@@ -138,22 +159,31 @@ async fn hold(shared: &Shared, resource: Resource) -> Result<()> {
         },
         Resource::Memory => {}
         Resource::Files => {
-            let rows = String::from_iter((0..20_000).map(|number| format!("D p:a p:b p:{number} .\n")));
+            let rows =
+                String::from_iter((0..20_000).map(|number| format!("D p:a p:b p:{number} .\n")));
             let patch = format!("PA \"p\" <urn:{}> .\n{rows}", "x".repeat(2000));
             leave_open(&mut connection, "PATCH", "application/rdf-patch", &patch).await;
         }
         Resource::Parts => {
-            let facts =
-                String::from_iter((0..100_000).map(|number| format!("<urn:part:{number}> <urn:q> {number} .\n")));
+            let facts = String::from_iter(
+                (0..100_000).map(|number| format!("<urn:part:{number}> <urn:q> {number} .\n")),
+            );
             leave_open(&mut connection, "POST", "text/turtle", &facts).await;
         }
-        Resource::Downloads => connection.begin("GET", "/store?graph=urn:large", ["", "*/*"], "", 0).await?,
-        Resource::Feeds => connection.begin("GET", "/changes", ["", "text/event-stream"], "", 0).await?,
+        Resource::Downloads => {
+            connection.begin("GET", "/store?graph=urn:large", ["", "*/*"], "", 0).await?
+        }
+        Resource::Feeds => {
+            connection.begin("GET", "/changes", ["", "text/event-stream"], "", 0).await?
+        }
     }
     pending().await
 }
 
-/// Sends all of a body but its last byte, or as much as the server takes before it refuses the request.
+/// Sends all of a body but its last byte, or as much as the server takes before it refuses the
+/// request.
 async fn leave_open(connection: &mut Connection, method: &str, media_type: &str, body: &str) {
-    _ = connection.begin(method, "/store?graph=urn:greedy", [media_type, "*/*"], body, body.len() + 1).await;
+    _ = connection
+        .begin(method, "/store?graph=urn:greedy", [media_type, "*/*"], body, body.len() + 1)
+        .await;
 }

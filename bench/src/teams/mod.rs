@@ -1,4 +1,5 @@
-//! Teams that share one `beam serve`, each with a token: what a greedy one costs the others, and whether their transactions conflict.
+//! Teams that share one `beam serve`, each with a token: what a greedy one costs the others, and
+//! whether their transactions conflict.
 
 mod greedy;
 mod transactions;
@@ -42,7 +43,12 @@ pub fn run(args: Args) -> Result<Figures> {
     let mut figures = Figures::new("teams");
     runtime.block_on(transactions::measure(&Shared::start(program.clone())?, &mut figures))?;
     for resource in args.resources {
-        runtime.block_on(greedy::measure(&Shared::start(program.clone())?, resource, args.requests, &mut figures))?;
+        runtime.block_on(greedy::measure(
+            &Shared::start(program.clone())?,
+            resource,
+            args.requests,
+            &mut figures,
+        ))?;
     }
     Ok(figures)
 }
@@ -51,13 +57,16 @@ impl Shared {
     fn start(program: PathBuf) -> Result<Shared> {
         let home = Home::empty(program)?;
         let token = |name| {
-            let created = home.command(&["token", "create", name, "--role", "writer", "--timeout", "600"]).output()?;
+            let created = home
+                .command(&["token", "create", name, "--role", "writer", "--timeout", "600"])
+                .output()?;
             ensure!(created.status.success(), "{}", String::from_utf8_lossy(&created.stderr));
             Ok(String::from_utf8(created.stdout)?.trim().to_owned())
         };
         let (greedy, modest) = (token("greedy")?, token("modest")?);
 
-        let mut server = Server::start(&mut home.command(&["serve", "--tokens", "tokens.json", "--listen"]))?;
+        let mut server =
+            Server::start(&mut home.command(&["serve", "--tokens", "tokens.json", "--listen"]))?;
         server.process.wait_until("it serves", |output| output.contains("Ready."))?;
         Ok(Shared { server, greedy, modest, _home: home })
     }
@@ -79,5 +88,8 @@ async fn begin(connection: &mut Connection, parameters: &str) -> Result<String> 
 
 /// Adds an update to a transaction.
 async fn step(connection: &mut Connection, transaction: &str, update: &str) -> Result<()> {
-    connection.send("PUT", &format!("{transaction}?action=UPDATE"), UPDATE, "*/*", update).await.map(drop)
+    connection
+        .send("PUT", &format!("{transaction}?action=UPDATE"), UPDATE, "*/*", update)
+        .await
+        .map(drop)
 }

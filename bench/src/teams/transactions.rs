@@ -13,9 +13,16 @@ const STEP_FACTS: u32 = 100;
 
 pub async fn measure(shared: &Shared, figures: &mut Figures) -> Result<()> {
     for level in LEVELS {
-        let failed: u32 = try_join_all((0..TEAMS).map(|team| failed_commits(shared, team, level))).await?.iter().sum();
+        let failed: u32 = try_join_all((0..TEAMS).map(|team| failed_commits(shared, team, level)))
+            .await?
+            .iter()
+            .sum();
         let name = if level.is_empty() { "no level" } else { level };
-        figures.add(format!("failed of {} commits, {name}", TEAMS * TRANSACTIONS_OF_TEAM), failed.into(), "commits");
+        figures.add(
+            format!("failed of {} commits, {name}", TEAMS * TRANSACTIONS_OF_TEAM),
+            failed.into(),
+            "commits",
+        );
     }
 
     let (few_us, many_us) = (step_us(shared, 200).await?, step_us(shared, 2000).await?);
@@ -31,11 +38,16 @@ async fn failed_commits(shared: &Shared, team: u32, level: &str) -> Result<u32> 
     for order in 0..TRANSACTIONS_OF_TEAM {
         let transaction = begin(&mut connection, &format!("isolation-level={level}")).await?;
         let mut send = async |action: &str, body: &str| {
-            connection.send("PUT", &format!("{transaction}?action={action}"), "text/turtle", "*/*", body).await
+            connection
+                .send("PUT", &format!("{transaction}?action={action}"), "text/turtle", "*/*", body)
+                .await
         };
         send(&format!("GET&pred=%3Curn:type%3E&obj=%3Curn:Order%3E&{context}"), "").await?;
-        send(&format!("ADD&{context}"), &format!("<urn:order:{level}:{team}:{order}> <urn:type> <urn:Order> ."))
-            .await?;
+        send(
+            &format!("ADD&{context}"),
+            &format!("<urn:order:{level}:{team}:{order}> <urn:type> <urn:Order> ."),
+        )
+        .await?;
         failed += u32::from(send("COMMIT", "").await.is_err());
     }
     Ok(failed)
@@ -47,7 +59,9 @@ async fn step_us(shared: &Shared, steps: u32) -> Result<f64> {
     let transaction = begin(&mut connection, "").await?;
     let began = now();
     for number in 0..steps {
-        let facts = String::from_iter((0..STEP_FACTS).map(|value| format!("<urn:s:{number}> <urn:p> {value} . ")));
+        let facts = String::from_iter(
+            (0..STEP_FACTS).map(|value| format!("<urn:s:{number}> <urn:p> {value} . ")),
+        );
         step(&mut connection, &transaction, &format!("INSERT DATA {{ {facts} }}")).await?;
     }
     Ok(1e6 * began.elapsed().as_secs_f64() / f64::from(steps))

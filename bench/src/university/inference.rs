@@ -1,6 +1,8 @@
-//! The fourteen kinds of LUBM's queries with inference, beside the same queries on a cluster that stores the closure.
+//! The fourteen kinds of LUBM's queries with inference, beside the same queries on a cluster that
+//! stores the closure.
 //!
-//! The closure is computed by queries that apply the rules of OWL 2 RL without inference. All answers are compared.
+//! The closure is computed by queries that apply the rules of OWL 2 RL without inference. All
+//! answers are compared.
 
 use super::{DEPARTMENTS, PREFIX, count_facts, generate};
 use crate::figures::Figures;
@@ -12,8 +14,7 @@ use anyhow::{Result, ensure};
 use beam_client::{Inference, Position, Row};
 
 const TURNS: u64 = 21;
-const VOCABULARY: &str =
-    "PREFIX rdfs: <http://www.w3.org/2000/01/rdf-schema#> PREFIX owl: <http://www.w3.org/2002/07/owl#>";
+const VOCABULARY: &str = "PREFIX rdfs: <http://www.w3.org/2000/01/rdf-schema#> PREFIX owl: <http://www.w3.org/2002/07/owl#>";
 /// Conclusions and premises.
 const RULES: [(&str, &str); 8] = [
     ("?x ?q ?y", "?p rdfs:subPropertyOf+ ?q . ?x ?p ?y"),
@@ -28,7 +29,8 @@ const RULES: [(&str, &str); 8] = [
 /// `%` is a department and `@` its university, which are others in each turn.
 const QUERIES: [&str; 14] = [
     "?x a :Graduate ; :takes %s0",
-    "?x a :Graduate ; :memberOf ?d ; :bachelorFrom ?u . ?d a :Department ; :partOf ?u . ?u a :University",
+    "?x a :Graduate ; :memberOf ?d ; :bachelorFrom ?u . ?d a :Department ; :partOf ?u . ?u a \
+     :University",
     "?x a :Publication ; :author %f1",
     "?x a :Professor ; :worksFor % ; :name ?n ; :email ?e ; :age ?a",
     "?x a :Person ; :memberOf %",
@@ -58,7 +60,8 @@ pub fn run(args: Args) -> Result<Figures> {
         let mut figures = Figures::new("inference");
         let file = generate(args.universities, "")?;
         let inferring = Beam::start(file.path(), args.partitions, three_logs()).await?;
-        let stored = closure(&Beam::start(file.path(), 1, three_logs()).await?, args.partitions).await?;
+        let stored =
+            closure(&Beam::start(file.path(), 1, three_logs()).await?, args.partitions).await?;
         figures.add_beside(
             "closure",
             count_facts(&stored.client).await?,
@@ -76,11 +79,20 @@ pub fn run(args: Args) -> Result<Figures> {
                     .replace('%', &format!(":d{department}"))
                     .replace('@', &format!(":u{}", department / DEPARTMENTS));
                 let expected = ask(&stored, &pattern, &mut times[0]).await?;
-                ensure!(ask(&inferring, &pattern, &mut times[1]).await? == expected, "the answers to {pattern} differ");
+                ensure!(
+                    ask(&inferring, &pattern, &mut times[1]).await? == expected,
+                    "the answers to {pattern} differ"
+                );
             }
             let [floor, own] = times.map(|mut times| median(&mut times));
             figures.add_to_row(&format!("query {number}"), "closure", floor, "µs", None);
-            figures.add_to_row(&format!("query {number}"), "inference", own, "µs", Some(("the closure", floor)));
+            figures.add_to_row(
+                &format!("query {number}"),
+                "inference",
+                own,
+                "µs",
+                Some(("the closure", floor)),
+            );
             product *= own / floor;
         }
         figures.add("geometric mean", 100.0 * product.powf(1.0 / QUERIES.len() as f64), "%");
@@ -93,7 +105,9 @@ async fn closure(beam: &Beam, partitions: u32) -> Result<Beam> {
     let mut before = 0.0;
     while std::mem::replace(&mut before, count_facts(&beam.client).await?) < before {
         for (then, given) in RULES {
-            let new = format!("{VOCABULARY} CONSTRUCT {{ {then} }} {{ {given} FILTER NOT EXISTS {{ {then} }} }}");
+            let new = format!(
+                "{VOCABULARY} CONSTRUCT {{ {then} }} {{ {given} FILTER NOT EXISTS {{ {then} }} }}"
+            );
             let mut transaction = beam.client.bulk().await?;
             for triple in beam.client.query_all(&new, Position::Latest).await?.triples {
                 transaction.insert(triple, None).await?;
@@ -102,8 +116,10 @@ async fn closure(beam: &Beam, partitions: u32) -> Result<Beam> {
         }
     }
     let file = tempfile::Builder::new().suffix(".nt").tempfile()?;
-    let mut triples =
-        beam_rdf::write::Triples::start(beam_rdf::format::Format::NTriples, std::io::BufWriter::new(file));
+    let mut triples = beam_rdf::write::Triples::start(
+        beam_rdf::format::Format::NTriples,
+        std::io::BufWriter::new(file),
+    );
     let mut all = beam.client.graph(None, Position::Latest).await?;
     while let Some(row) = all.next().await? {
         triples.write_row(row)?;
@@ -114,7 +130,11 @@ async fn closure(beam: &Beam, partitions: u32) -> Result<Beam> {
 /// Returns the sorted rows of a pattern, and adds its time to a list.
 pub async fn ask(beam: &Beam, pattern: &str, micros: &mut Vec<f64>) -> Result<Vec<Row>> {
     let began = now();
-    let mut rows = beam.client.query_all(&format!("{PREFIX} SELECT * {{ {pattern} }}"), Position::Recent).await?.rows;
+    let mut rows = beam
+        .client
+        .query_all(&format!("{PREFIX} SELECT * {{ {pattern} }}"), Position::Recent)
+        .await?
+        .rows;
     micros.push(began.elapsed().as_secs_f64() * 1e6);
     rows.sort_unstable();
     Ok(rows)

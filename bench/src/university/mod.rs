@@ -1,4 +1,5 @@
-//! Universities with departments, people, courses and articles, after the kind of LUBM (Guo, Pan and Heflin, 2005).
+//! Universities with departments, people, courses and articles, after the kind of LUBM (Guo, Pan
+//! and Heflin, 2005).
 
 pub mod inference;
 pub mod shacl;
@@ -25,7 +26,8 @@ fn generate(universities: u64, more: &str) -> Result<NamedTempFile> {
     for number in 0..universities {
         writeln!(out, ":u{number} a :University ; :name 'University {number}' .")?;
     }
-    (0..universities * DEPARTMENTS).try_for_each(|number| department(&mut out, number, universities))?;
+    (0..universities * DEPARTMENTS)
+        .try_for_each(|number| department(&mut out, number, universities))?;
     Ok(out.into_inner()?)
 }
 
@@ -37,7 +39,10 @@ fn department(out: &mut impl Write, number: u64, universities: u64) -> Result<()
         mix(drawn) % limit
     };
     let person = |name: String, age| {
-        format!("{d}{name} :name 'Person {name}' ; :email '{name}@department{number}.example' ; :age {age}")
+        format!(
+            "{d}{name} :name 'Person {name}' ; :email '{name}@department{number}.example' ; :age \
+             {age}"
+        )
     };
     writeln!(
         out,
@@ -48,22 +53,36 @@ fn department(out: &mut impl Write, number: u64, universities: u64) -> Result<()
         writeln!(out, "{d}g{n} a :Group ; :name 'Group {n}' ; :partOf {d} .")?;
     }
     for n in 0..FACULTY {
-        let rank =
-            ["FullProfessor", "AssociateProfessor", "AssistantProfessor", "Lecturer"][(4 * n / FACULTY) as usize];
+        let rank = ["FullProfessor", "AssociateProfessor", "AssistantProfessor", "Lecturer"]
+            [(4 * n / FACULTY) as usize];
         writeln!(
             out,
             "{} ; a :{rank} ; :worksFor {d} ; :teaches {d}c{n}, {d}s{n} ;",
             person(format!("f{n}"), 30 + below(40))
         )?;
-        writeln!(out, ":bachelorFrom :u{} ; :doctorFrom :u{} .", below(universities), below(universities))?;
-        writeln!(out, "{d}c{n} a :Course ; :name 'Course {n}' . {d}s{n} a :Seminar ; :name 'Seminar {n}' .")?;
+        writeln!(
+            out,
+            ":bachelorFrom :u{} ; :doctorFrom :u{} .",
+            below(universities),
+            below(universities)
+        )?;
+        writeln!(
+            out,
+            "{d}c{n} a :Course ; :name 'Course {n}' . {d}s{n} a :Seminar ; :name 'Seminar {n}' ."
+        )?;
     }
     for n in 0..STUDENTS {
         let (class, course) = if n % 4 == 0 { ("Graduate", 's') } else { ("Undergraduate", 'c') };
         write!(out, "{} ; a :{class} ; :memberOf {d}", person(format!("p{n}"), 18 + below(12)))?;
-        (0..1 + below(3)).try_for_each(|_| write!(out, " ; :takes {d}{course}{}", below(FACULTY)))?;
+        (0..1 + below(3))
+            .try_for_each(|_| write!(out, " ; :takes {d}{course}{}", below(FACULTY)))?;
         if n % 4 == 0 {
-            write!(out, " ; :bachelorFrom :u{} ; :advisor {d}f{}", below(universities), below(3 * FACULTY / 4))?;
+            write!(
+                out,
+                " ; :bachelorFrom :u{} ; :advisor {d}f{}",
+                below(universities),
+                below(3 * FACULTY / 4)
+            )?;
         }
         writeln!(out, " .")?;
     }
@@ -79,8 +98,15 @@ fn department(out: &mut impl Write, number: u64, universities: u64) -> Result<()
 }
 
 async fn count_facts(client: &Client) -> Result<f64> {
-    let row = client.query_all("SELECT (COUNT(*) AS ?n) { ?s ?p ?o }", Position::Latest).await?.rows.pop();
-    let count =
-        if let Some([Some(Term::Literal { lexical, .. })]) = row.as_deref() { lexical.parse().ok() } else { None };
+    let row = client
+        .query_all("SELECT (COUNT(*) AS ?n) { ?s ?p ?o }", Position::Latest)
+        .await?
+        .rows
+        .pop();
+    let count = if let Some([Some(Term::Literal { lexical, .. })]) = row.as_deref() {
+        lexical.parse().ok()
+    } else {
+        None
+    };
     count.context("the count is no number")
 }

@@ -1,6 +1,7 @@
 //! Validation beside pySHACL, and small writes with and without shapes over an emulated WAN.
 //!
-//! pySHACL gets one university. Neither time includes reading the data. Beam's is that of its first validation after the load.
+//! pySHACL gets one university. Neither time includes reading the data. Beam's is that of its first
+//! validation after the load.
 
 use super::{PREFIX, count_facts, generate};
 use crate::figures::Figures;
@@ -11,7 +12,10 @@ use crate::usage::now;
 use crate::wan::cluster::{Cluster, LEADER_RETURNS_WITHIN, LogNodes};
 use crate::wan::profile::Profile;
 use anyhow::{Result, ensure};
-use beam_client::{Builder, Client, FACTS_PER_TRANSACTION, LOADS_IN_FLIGHT, Position, SHAPES_GRAPH, Statement, Term};
+use beam_client::{
+    Builder, Client, FACTS_PER_TRANSACTION, LOADS_IN_FLIGHT, Position, SHAPES_GRAPH, Statement,
+    Term,
+};
 use beam_rdf::format::Format;
 use beam_rdf::read::{open, read};
 use std::path::{Path, PathBuf};
@@ -46,14 +50,20 @@ pub fn run(args: Args) -> Result<Figures> {
         .map(|quad| Ok(quad?.fact))
         .collect::<Result<Vec<_>>>()?;
     let [their_facts, results, seconds] = pyshacl(&args.python)?;
-    let runtime = tokio::runtime::Builder::new_multi_thread().thread_stack_size(16 << 20).enable_all().build()?;
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .thread_stack_size(16 << 20)
+        .enable_all()
+        .build()?;
     runtime.block_on(async {
         let mut figures = Figures::echoed("shacl");
         let file = generate(args.universities, MISTAKES)?;
         for partitions in [1, 2] {
             let beam = Beam::start(file.path(), partitions, three_logs()).await?;
             let (facts, began) = (count_facts(&beam.client).await?, now());
-            let report = beam.client.validate(&Statement::validation(&shapes, None)?, Position::Latest).await?;
+            let report = beam
+                .client
+                .validate(&Statement::validation(&shapes, None)?, Position::Latest)
+                .await?;
             let rate = facts / began.elapsed().as_secs_f64();
             ensure!(
                 report.results().len() as f64 == results,
@@ -77,10 +87,18 @@ pub fn run(args: Args) -> Result<Figures> {
 
 fn pyshacl(python: &Path) -> Result<[f64; 3]> {
     let file = generate(1, MISTAKES)?;
-    let output = std::process::Command::new(python).args(["-c", PYSHACL]).arg(file.path()).arg(SHAPES).output()?;
-    let numbers =
-        String::from_utf8(output.stdout)?.split_whitespace().map(str::parse).collect::<Result<Vec<f64>, _>>()?;
-    numbers.try_into().map_err(|_| anyhow::anyhow!("pySHACL has failed: {}", String::from_utf8_lossy(&output.stderr)))
+    let output = std::process::Command::new(python)
+        .args(["-c", PYSHACL])
+        .arg(file.path())
+        .arg(SHAPES)
+        .output()?;
+    let numbers = String::from_utf8(output.stdout)?
+        .split_whitespace()
+        .map(str::parse)
+        .collect::<Result<Vec<f64>, _>>()?;
+    numbers.try_into().map_err(|_| {
+        anyhow::anyhow!("pySHACL has failed: {}", String::from_utf8_lossy(&output.stderr))
+    })
 }
 
 async fn writes(universities: u64, shapes: &[[Term; 3]], figures: &mut Figures) -> Result<()> {
@@ -97,7 +115,9 @@ async fn writes(universities: u64, shapes: &[[Term; 3]], figures: &mut Figures) 
     cluster.wait_for_preferred_leader(&sites, LEADER_RETURNS_WITHIN).await?;
 
     let mut builder = Builder::new();
-    shapes.iter().try_for_each(|triple| builder.insert(triple.clone(), Some(Term::Iri(SHAPES_GRAPH.into()))))?;
+    shapes.iter().try_for_each(|triple| {
+        builder.insert(triple.clone(), Some(Term::Iri(SHAPES_GRAPH.into())))
+    })?;
     admin.write(builder).await?;
     let mut validated = Vec::new();
     for site in &sites {
@@ -120,9 +140,15 @@ async fn writes(universities: u64, shapes: &[[Term; 3]], figures: &mut Figures) 
 async fn enrol(client: &Client) -> Result<f64> {
     let mut times = Vec::new();
     for _ in 0..WRITES {
-        let student = "a :Graduate ; :name 'New' ; :email 'new@department0.example' ; :age 25 ; :memberOf :d0 ; :takes :d0s1 ; :advisor :d0f1";
+        let student = "a :Graduate ; :name 'New' ; :email 'new@department0.example' ; :age 25 ; \
+                       :memberOf :d0 ; :takes :d0s1 ; :advisor :d0f1";
         let began = now();
-        client.update(&format!("{PREFIX} INSERT DATA {{ :new{} {student} }}", client.env().random_u64())).await?;
+        client
+            .update(&format!(
+                "{PREFIX} INSERT DATA {{ :new{} {student} }}",
+                client.env().random_u64()
+            ))
+            .await?;
         times.push(began.elapsed().as_secs_f64() * 1e3);
     }
     Ok(median(&mut times))

@@ -30,9 +30,14 @@ pub struct FigureRatio {
 pub fn read(file: &Path) -> Result<Run> {
     let name = file.display();
     let text = std::fs::read_to_string(file).with_context(|| format!("cannot read {name}"))?;
-    let document: serde_json::Value = serde_json::from_str(&text).with_context(|| format!("{name} is not JSON"))?;
+    let document: serde_json::Value =
+        serde_json::from_str(&text).with_context(|| format!("{name} is not JSON"))?;
     ensure!(document["bench"] == "wan", "{name} is not a run of `beam-bench wan --json`");
-    ensure!(document["version"] == VERSION, "{name} has version {}, expected {VERSION}", document["version"]);
+    ensure!(
+        document["version"] == VERSION,
+        "{name} has version {}, expected {VERSION}",
+        document["version"]
+    );
     serde_json::from_value(document).with_context(|| format!("{name} is damaged"))
 }
 
@@ -55,7 +60,8 @@ impl Comparison {
         ratios.sort_by(f64::total_cmp);
         match ratios.get(ratios.len() / 2) {
             Some(median) => format!(
-                "Of {} figures, half are below {} times the earlier ones; the extremes are {} and {}.",
+                "Of {} figures, half are below {} times the earlier ones; the extremes are {} and \
+                 {}.",
                 ratios.len(),
                 short(*median),
                 short(ratios[0]),
@@ -70,19 +76,38 @@ impl Comparison {
 fn figures(run: &Run) -> Vec<(String, f64)> {
     let mut figures = Vec::new();
     let mut add = |latency: &Latency, more: &str| {
-        let call =
-            format!("{} from {}, {} in flight{more}", latency.operation.name(), latency.datacenter, latency.in_flight);
-        let known = latency.percentiles.all().into_iter().filter_map(|(name, value)| Some((name, value?.ms)));
+        let call = format!(
+            "{} from {}, {} in flight{more}",
+            latency.operation.name(),
+            latency.datacenter,
+            latency.in_flight
+        );
+        let known = latency
+            .percentiles
+            .all()
+            .into_iter()
+            .filter_map(|(name, value)| Some((name, value?.ms)));
         figures.extend(known.map(|(name, ms)| (format!("{call}: {name}, ms"), ms)));
     };
     run.latencies.iter().for_each(|latency| add(latency, ""));
     for loss in &run.losses {
-        loss.latencies.iter().for_each(|latency| add(latency, &format!(", {} % loss", loss.loss_percent)));
+        loss.latencies
+            .iter()
+            .for_each(|latency| add(latency, &format!(", {} % loss", loss.loss_percent)));
     }
     for cost in &run.positions {
-        let known = ["look-up, p50", "look-up, p99", "page, p50", "write, p50"].into_iter().zip(cost.figures());
-        let read = format!("{} from {}, {} writes a second", cost.name(), cost.datacenter, cost.writes_per_second);
-        figures.extend(known.filter_map(|(name, value)| Some((format!("{read}: {name}, ms"), value?.ms))));
+        let known = ["look-up, p50", "look-up, p99", "page, p50", "write, p50"]
+            .into_iter()
+            .zip(cost.figures());
+        let read = format!(
+            "{} from {}, {} writes a second",
+            cost.name(),
+            cost.datacenter,
+            cost.writes_per_second
+        );
+        figures.extend(
+            known.filter_map(|(name, value)| Some((format!("{read}: {name}, ms"), value?.ms))),
+        );
     }
     for failover in &run.failovers {
         for writers in failover.clients.iter().filter(|writers| writers.survives) {

@@ -1,4 +1,5 @@
-//! A cluster in this process: in each of three datacenters a log node, two views and an api node, on emulated links.
+//! A cluster in this process: in each of three datacenters a log node, two views and an api node,
+//! on emulated links.
 
 use super::operation::Site;
 use super::profile::Profile;
@@ -61,7 +62,11 @@ pub struct Cluster {
 
 impl Cluster {
     /// Starts all nodes.
-    pub async fn start(profile: &Profile, wan: EmulatedWan<usize>, log_nodes: LogNodes) -> Result<Cluster> {
+    pub async fn start(
+        profile: &Profile,
+        wan: EmulatedWan<usize>,
+        log_nodes: LogNodes,
+    ) -> Result<Cluster> {
         Cluster::start_with(profile, wan, log_nodes, Reads::Default).await
     }
 
@@ -74,22 +79,37 @@ impl Cluster {
     ) -> Result<Cluster> {
         let (emulated, datacenters) = (wan.clone(), profile.datacenters.clone());
         let places = Wan::with_sockets(move |datacenter, roles| {
-            let at = datacenters.iter().position(|other| other == datacenter).expect("it is in the profile");
-            emulated.sockets(if roles.contains(&Role::Log) { log_nodes.place(at, datacenters.len()) } else { at })
+            let at = datacenters
+                .iter()
+                .position(|other| other == datacenter)
+                .expect("it is in the profile");
+            emulated.sockets(if roles.contains(&Role::Log) {
+                log_nodes.place(at, datacenters.len())
+            } else {
+                at
+            })
         });
         let home = tempfile::tempdir()?;
         let (mut topology, mut options) = (topology(profile)?, LocalOptions::default());
         if let Reads::Local { clock_error } = reads {
             (topology.log.read_lease, options.additions.clock_error) = (true, clock_error);
         }
-        let nodes = Local::start_with(topology.clone(), home.path(), topology.dns.servers[0], places, options).await?;
+        let nodes = Local::start_with(
+            topology.clone(),
+            home.path(),
+            topology.dns.servers[0],
+            places,
+            options,
+        )
+        .await?;
         Ok(Cluster { nodes, wan, topology, log_nodes, _home: home })
     }
 
     /// Drops all packets between this datacenter and the others.
     pub fn isolate(&self, datacenter: &Name) {
         let place = self.position(datacenter);
-        let others: Vec<usize> = (0..self.topology.datacenters.len()).filter(|other| *other != place).collect();
+        let others: Vec<usize> =
+            (0..self.topology.datacenters.len()).filter(|other| *other != place).collect();
         self.wan.part(&[place], &others);
     }
 
@@ -106,7 +126,11 @@ impl Cluster {
 
     /// The position of a datacenter in the profile.
     pub fn position(&self, datacenter: &Name) -> usize {
-        self.topology.datacenters.iter().position(|other| other == datacenter).expect("it is in the topology")
+        self.topology
+            .datacenters
+            .iter()
+            .position(|other| other == datacenter)
+            .expect("it is in the topology")
     }
 
     /// Clients in each datacenter.
@@ -120,8 +144,13 @@ impl Cluster {
         Ok(sites)
     }
 
-    /// Waits until the log is led from the first datacenter, which its topology prefers. After `patience`, orders it.
-    pub async fn wait_for_preferred_leader(&self, sites: &[Site], patience: Duration) -> Result<()> {
+    /// Waits until the log is led from the first datacenter, which its topology prefers. After
+    /// `patience`, orders it.
+    pub async fn wait_for_preferred_leader(
+        &self,
+        sites: &[Site],
+        patience: Duration,
+    ) -> Result<()> {
         let (site, preferred) = (&sites[0], &self.topology.datacenters[0]);
         let began = site.env.now();
         let look = async || {
@@ -132,8 +161,9 @@ impl Cluster {
             }
             Ok((leads, order))
         };
-        let led =
-            eventually(format!("the log is led from {preferred}")).within(HEALTHY_WITHIN).every_ms(CHECK_EVERY_MS);
+        let led = eventually(format!("the log is led from {preferred}"))
+            .within(HEALTHY_WITHIN)
+            .every_ms(CHECK_EVERY_MS);
         led.sees(look, |(leads, _)| leads.as_ref() == Some(preferred)).await.map(drop)
     }
 
@@ -148,7 +178,9 @@ impl Cluster {
     /// Waits until the api node of each datacenter reports no problem.
     pub async fn wait_until_healthy(&self, sites: &[Site]) -> Result<()> {
         let waiting = sites.iter().map(async |site| {
-            let healthy = eventually("the cluster is healthy").within(HEALTHY_WITHIN).every_ms(CHECK_EVERY_MS);
+            let healthy = eventually("the cluster is healthy")
+                .within(HEALTHY_WITHIN)
+                .every_ms(CHECK_EVERY_MS);
             healthy.sees(async || Ok(self.is_healthy(site).await), Result::is_ok).await?
         });
         futures::future::try_join_all(waiting).await?;
@@ -156,7 +188,8 @@ impl Cluster {
     }
 
     async fn is_healthy(&self, site: &Site) -> Result<()> {
-        let (status, (node, load)) = tokio::try_join!(site.client.status(), site.client.api_load())?;
+        let (status, (node, load)) =
+            tokio::try_join!(site.client.status(), site.client.api_load())?;
         let reports = Reports {
             past: None,
             backups: Ok(&[]),
@@ -176,7 +209,11 @@ impl Cluster {
         }
         let expected = self.topology.nodes.len() - self.topology.nodes_with(Role::Api).count();
         let found = status.log.len() + status.views.len();
-        anyhow::ensure!(found == expected, "{} has found {found} of {expected} nodes", site.datacenter);
+        anyhow::ensure!(
+            found == expected,
+            "{} has found {found} of {expected} nodes",
+            site.datacenter
+        );
         Ok(())
     }
 }
@@ -191,7 +228,11 @@ fn topology(profile: &Profile) -> Result<Topology> {
         .with(|topology| topology.log.preferred = profile.datacenters.first().cloned())
         .with(|topology| topology.verdicts.slots_log2 = 20);
     for link in &profile.links {
-        builder = builder.link(link.between.0.as_str(), link.between.1.as_str(), link.round_trip_ms.ceil() as u64);
+        builder = builder.link(
+            link.between.0.as_str(),
+            link.between.1.as_str(),
+            link.round_trip_ms.ceil() as u64,
+        );
     }
     builder.build_on_loopback()
 }

@@ -1,8 +1,9 @@
 //! How long cuts that leave a majority connected interrupt the calls of a single client.
 //!
-//! Each datacenter has an HTTP gateway, and one caller for each kind of call, which makes one call after the other. Its interruption is
-//! the longest time between two of its successes, from the last one before the cut to the end of the cut. So it includes the usual
-//! time of a call, and a call that fails lengthens it.
+//! Each datacenter has an HTTP gateway, and one caller for each kind of call, which makes one call
+//! after the other. Its interruption is the longest time between two of its successes, from the
+//! last one before the cut to the end of the cut. So it includes the usual time of a call, and a
+//! call that fails lengthens it.
 
 use super::cluster::{Cluster, LogNodes};
 use super::failover::{PAUSE_MAX_MS, gap};
@@ -67,10 +68,16 @@ struct Sample {
 type Samples = BTreeMap<(usize, Call, usize), Vec<Sample>>;
 
 /// Makes each cut `count` times.
-pub(super) async fn measure(profile: &Profile, args: &Args, count: usize, json: bool) -> Result<Run> {
+pub(super) async fn measure(
+    profile: &Profile,
+    args: &Args,
+    count: usize,
+    json: bool,
+) -> Result<Run> {
     let name = |shape: &Shape| shape.name(&profile.datacenters);
-    let is_wanted =
-        |shape: &Shape| args.only.is_empty() || args.only.iter().any(|text| name(shape).contains(text.as_str()));
+    let is_wanted = |shape: &Shape| {
+        args.only.is_empty() || args.only.iter().any(|text| name(shape).contains(text.as_str()))
+    };
     let mut shapes = Shape::all();
     let names: Vec<String> = shapes.iter().map(name).collect();
     ensure!(shapes.iter().any(is_wanted), "--only matches none of the cuts: {}", names.join("; "));
@@ -78,9 +85,14 @@ pub(super) async fn measure(profile: &Profile, args: &Args, count: usize, json: 
 
     let progress = Progress::new(shapes.len() * count, json)?;
     let mut run = emulation(profile, &profile.emulate()?, args).await?;
-    progress.print(&format!("Emulated networks: {}\n\n{}\n", profile.name, table::networks(&run.networks)));
+    progress.print(&format!(
+        "Emulated networks: {}\n\n{}\n",
+        profile.name,
+        table::networks(&run.networks)
+    ));
     // The shapes take turns, so that other load on the machine affects them alike.
-    let left: RefCell<VecDeque<usize>> = RefCell::new((0..count).flat_map(|_| 0..shapes.len()).collect());
+    let left: RefCell<VecDeque<usize>> =
+        RefCell::new((0..count).flat_map(|_| 0..shapes.len()).collect());
     let samples = RefCell::new(Samples::new());
     let work = async |_| {
         let mut stage = Stage::start(profile).await?;
@@ -88,7 +100,9 @@ pub(super) async fn measure(profile: &Profile, args: &Args, count: usize, json: 
         while let Some(number) = next() {
             let shape = shapes[number];
             progress.begin(name(&shape));
-            for (call, datacenter, sample) in stage.cut(shape).await.with_context(|| name(&shape))? {
+            for (call, datacenter, sample) in
+                stage.cut(shape).await.with_context(|| name(&shape))?
+            {
                 samples.borrow_mut().entry((number, call, datacenter)).or_default().push(sample);
             }
             progress.end();
@@ -125,7 +139,8 @@ fn ascending_ms(times: impl Iterator<Item = Duration>) -> Vec<f64> {
 struct Stage {
     cluster: Cluster,
     sites: Vec<Site>,
-    /// The clients that ask for the cluster's state. Those calls are slow, and would teach the others to hedge late.
+    /// The clients that ask for the cluster's state. Those calls are slow, and would teach the
+    /// others to hedge late.
     operators: Vec<Site>,
     gateways: Vec<(SocketAddr, Server)>,
 }
@@ -144,14 +159,18 @@ impl Stage {
         Ok(Stage { cluster, sites, operators, gateways })
     }
 
-    /// Waits for a healthy cluster, makes one cut, and repairs it. Returns what each caller has seen that was not cut off.
+    /// Waits for a healthy cluster, makes one cut, and repairs it. Returns what each caller has
+    /// seen that was not cut off.
     async fn cut(&mut self, shape: Shape) -> Result<Vec<(Call, usize, Sample)>> {
         let env = self.sites[0].env.clone();
         self.cluster.wait_until_healthy(&self.operators).await?;
         self.cluster.wait_for_preferred_leader(&self.operators, Duration::ZERO).await?;
         let mut callers = Vec::new();
-        for (datacenter, (site, (gateway, _))) in self.sites.iter().zip(&self.gateways).enumerate() {
-            callers.extend(Call::ALL.map(|call| (call, datacenter, Calling::start(site, *gateway, call))));
+        for (datacenter, (site, (gateway, _))) in self.sites.iter().zip(&self.gateways).enumerate()
+        {
+            callers.extend(
+                Call::ALL.map(|call| (call, datacenter, Calling::start(site, *gateway, call))),
+            );
         }
         env.sleep(CALM).await;
 
@@ -160,7 +179,9 @@ impl Stage {
         env.sleep_until(from + CUT).await;
         let until = env.now();
         callers.retain(|(_, datacenter, _)| !shape.cuts_off(*datacenter));
-        let sample = |(call, datacenter, calling): (_, _, Calling)| (call, datacenter, calling.sample(from, until));
+        let sample = |(call, datacenter, calling): (_, _, Calling)| {
+            (call, datacenter, calling.sample(from, until))
+        };
         let samples = callers.into_iter().map(sample).collect();
         self.cluster.wan.heal();
         self.cluster.nodes.start_missing().await?;
@@ -196,7 +217,9 @@ impl Calling {
                     Ok(()) => lock(&noted).successes.push(site.env.now()),
                     Err(_) => lock(&noted).failed += 1,
                 }
-                site.env.sleep(Duration::from_millis(site.env.random_below(PAUSE_MAX_MS) as u64)).await;
+                site.env
+                    .sleep(Duration::from_millis(site.env.random_below(PAUSE_MAX_MS) as u64))
+                    .await;
             }
         });
         Calling { ledger, _task: task }
@@ -205,7 +228,11 @@ impl Calling {
     fn sample(&self, from: Instant, until: Instant) -> Sample {
         let Ledger { successes, failed } = &*lock(&self.ledger);
         let last = successes.iter().rev().find(|at| **at <= from).copied().unwrap_or(from - CALM);
-        Sample { before: gap(successes, from - CALM / 2, from), during: gap(successes, last, until), failed: *failed }
+        Sample {
+            before: gap(successes, from - CALM / 2, from),
+            during: gap(successes, last, until),
+            failed: *failed,
+        }
     }
 }
 
@@ -233,10 +260,15 @@ async fn make(
     };
     let subject = format!("<urn:w:{:016x}>", site.env.random_u64());
     if call == Call::HttpWrite {
-        http.update(&format!("INSERT DATA {{ GRAPH <{GRAPH}> {{ {subject} <urn:p> 1 }} }}")).await?;
+        http.update(&format!("INSERT DATA {{ GRAPH <{GRAPH}> {{ {subject} <urn:p> 1 }} }}"))
+            .await?;
     } else {
         // Queries over HTTP read the latest version by default.
-        http.query(&format!("SELECT ?o {{ GRAPH <{GRAPH}> {{ {subject} <urn:p> ?o }} }}"), "text/csv").await?;
+        http.query(
+            &format!("SELECT ?o {{ GRAPH <{GRAPH}> {{ {subject} <urn:p> ?o }} }}"),
+            "text/csv",
+        )
+        .await?;
     }
     *connection = Some(http);
     Ok(())

@@ -1,4 +1,5 @@
-//! The accuracy of the emulation: round trips and losses of UDP datagrams between two emulated sockets.
+//! The accuracy of the emulation: round trips and losses of UDP datagrams between two emulated
+//! sockets.
 
 use super::run::{Measured, Network};
 use anyhow::{Result, ensure};
@@ -37,7 +38,8 @@ pub async fn measure(from: &Env, to: &Env, time: Duration) -> Result<Measured> {
     };
     let answering = receive(&answerer, |datagram, back| send(&answerer, datagram, back));
     let timing = receive(&caller, |datagram, _| {
-        let number = datagram.try_into().map_or(usize::MAX, |bytes| u64::from_le_bytes(bytes) as usize);
+        let number =
+            datagram.try_into().map_or(usize::MAX, |bytes| u64::from_le_bytes(bytes) as usize);
         if let Some(at) = sent.borrow_mut().get_mut(number).and_then(Option::take) {
             round_trips_us.saturating_record((from.now() - at).as_micros() as u64);
         }
@@ -58,7 +60,9 @@ pub async fn measure(from: &Env, to: &Env, time: Duration) -> Result<Measured> {
 
 /// Measures all networks at the same time. `sites` are the datacenters of a profile, in its order.
 pub async fn measure_all(networks: &mut [Network], sites: &[Env], time: Duration) -> Result<()> {
-    let measuring = networks.iter().map(|network| measure(&sites[network.sites.0], &sites[network.sites.1], time));
+    let measuring = networks
+        .iter()
+        .map(|network| measure(&sites[network.sites.0], &sites[network.sites.1], time));
     let measured = futures::future::try_join_all(measuring).await?;
     for (network, measured) in networks.iter_mut().zip(measured) {
         network.measured = measured;
@@ -68,16 +72,27 @@ pub async fn measure_all(networks: &mut [Network], sites: &[Env], time: Duration
 
 /// A datagram that cannot be sent is lost.
 fn send(socket: &Arc<dyn AsyncUdpSocket>, contents: &[u8], destination: SocketAddr) {
-    let _ = socket.try_send(&Transmit { destination, ecn: None, contents, segment_size: None, src_ip: None });
+    let _ = socket.try_send(&Transmit {
+        destination,
+        ecn: None,
+        contents,
+        segment_size: None,
+        src_ip: None,
+    });
 }
 
 /// Passes on datagrams until receiving fails.
-async fn receive(socket: &Arc<dyn AsyncUdpSocket>, mut each: impl FnMut(&[u8], SocketAddr)) -> io::Result<()> {
+async fn receive(
+    socket: &Arc<dyn AsyncUdpSocket>,
+    mut each: impl FnMut(&[u8], SocketAddr),
+) -> io::Result<()> {
     let mut buffer = vec![0; 64 << 10];
     loop {
         let mut meta = [RecvMeta::default()];
-        let count =
-            std::future::poll_fn(|cx| socket.poll_recv(cx, &mut [IoSliceMut::new(&mut buffer)], &mut meta)).await?;
+        let count = std::future::poll_fn(|cx| {
+            socket.poll_recv(cx, &mut [IoSliceMut::new(&mut buffer)], &mut meta)
+        })
+        .await?;
         for received in &meta[..count] {
             // The kernel may join several datagrams of one sender.
             for datagram in buffer[..received.len].chunks(received.stride.max(1)) {

@@ -1,5 +1,5 @@
-//! etcd on the same emulated links, for comparison: a member in each datacenter, led from where the log is led. Clients call the member of
-//! their datacenter.
+//! etcd on the same emulated links, for comparison: a member in each datacenter, led from where the
+//! log is led. Clients call the member of their datacenter.
 
 use super::latency;
 use super::operation::Operation;
@@ -44,7 +44,12 @@ pub struct EtcdSite {
 
 impl Peer {
     /// Starts the members.
-    pub async fn start(env: &Env, binary: &Path, profile: &Profile, wan: &EmulatedWan<usize>) -> Result<Peer> {
+    pub async fn start(
+        env: &Env,
+        binary: &Path,
+        profile: &Profile,
+        wan: &EmulatedWan<usize>,
+    ) -> Result<Peer> {
         let members = member_addresses()?;
         let relays = Relays::start(env, wan, &members).await?;
         let etcd = Etcd::start_behind(env, binary, &members, &relays.addresses).await?;

@@ -1,4 +1,5 @@
-//! Measures an existing cluster from here. Nothing fails, and all writes go to a graph of their own, which is cleared at the end.
+//! Measures an existing cluster from here. Nothing fails, and all writes go to a graph of their
+//! own, which is cleared at the end.
 
 use super::operation::Site;
 use super::profile::Link;
@@ -13,7 +14,8 @@ use hdrhistogram::Histogram;
 use std::path::Path;
 use std::time::Duration;
 
-/// Requests from which a round trip is estimated, and those before, because the first estimate includes the handshake.
+/// Requests from which a round trip is estimated, and those before, because the first estimate
+/// includes the handshake.
 const REQUESTS: usize = 30;
 const WARM_UP: usize = 20;
 /// The timeout of one of them.
@@ -24,14 +26,20 @@ const CALLS_END_WITHIN: Duration = Duration::from_secs(2);
 /// Measures the cluster of a topology.
 pub async fn measure(topology: &Path, args: &Args, json: bool) -> Result<Run> {
     let builder = Client::builder().topology(topology).certs(&args.certs).client(&args.client);
-    let builder = args.datacenter.iter().fold(builder, |builder, name| builder.datacenter(name.as_str()));
+    let builder =
+        args.datacenter.iter().fold(builder, |builder, name| builder.datacenter(name.as_str()));
     let ClientConfig { topology, env, tls, .. } = builder.load()?;
-    let here = args.datacenter.as_ref().or(topology.datacenters.first()).context("the topology has no datacenter")?;
+    let here = args
+        .datacenter
+        .as_ref()
+        .or(topology.datacenters.first())
+        .context("the topology has no datacenter")?;
     let graph = format!("urn:beam:bench:wan:{:032x}", env.random_u128());
     let site = Site::connect(env.clone(), tls, &topology, here, &graph).await?;
 
     let progress = Progress::new(1 + args.measurements(), json)?;
-    progress.print(&format!("All writes go to the graph <{graph}>, which is cleared at the end.\n"));
+    progress
+        .print(&format!("All writes go to the graph <{graph}>, which is cleared at the end.\n"));
     let measuring = async {
         let mut run = round_trips(&site, args, topology.cluster.as_str()).await?;
         progress.begin("loading facts");
@@ -69,7 +77,13 @@ async fn round_trips(site: &Site, args: &Args, name: &str) -> Result<Run> {
         } else if !datacenters.contains(&node.datacenter) {
             datacenters.push(node.datacenter.clone());
             let between = (site.datacenter.clone(), node.datacenter.clone());
-            let link = Link { between, round_trip_ms: measured.p50_ms, jitter_ms: 0.0, loss_percent: 0.0, mbit: 0.0 };
+            let link = Link {
+                between,
+                round_trip_ms: measured.p50_ms,
+                jitter_ms: 0.0,
+                loss_percent: 0.0,
+                mbit: 0.0,
+            };
             networks.push(Network { link, sites: (0, datacenters.len() - 1), measured });
         }
     }
@@ -105,5 +119,10 @@ async fn round_trip(site: &Site, node: &NodeAddress) -> Result<Measured> {
         round_trips_us.saturating_record(peer.rtt().as_micros() as u64);
     }
     let ms = |quantile| round_trips_us.value_at_quantile(quantile) as f64 / 1e3;
-    Ok(Measured { p50_ms: ms(0.5), p99_ms: ms(0.99), loss_percent: 0.0, datagrams: REQUESTS as u64 })
+    Ok(Measured {
+        p50_ms: ms(0.5),
+        p99_ms: ms(0.99),
+        loss_percent: 0.0,
+        datagrams: REQUESTS as u64,
+    })
 }

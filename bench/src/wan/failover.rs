@@ -1,4 +1,5 @@
-//! Faults while clients write from every datacenter: the longest time without an acknowledged write, and the time until full health.
+//! Faults while clients write from every datacenter: the longest time without an acknowledged
+//! write, and the time until full health.
 
 use super::cluster::{Cluster, LEADER_RETURNS_WITHIN};
 use super::operation::Site;
@@ -13,9 +14,11 @@ use tokio::time::Instant;
 
 /// Writers in each datacenter. Each waits for its acknowledgement before it writes again.
 pub const WRITERS: usize = 16;
-/// The longest pause of a writer between two writes. Pauses are random, so that writers do not run in step.
+/// The longest pause of a writer between two writes. Pauses are random, so that writers do not run
+/// in step.
 pub const PAUSE_MAX_MS: usize = 50;
-/// The time before a fault, for comparison; and between the end of a fault and the end of the writers, at least.
+/// The time before a fault, for comparison; and between the end of a fault and the end of the
+/// writers, at least.
 const CALM: Duration = Duration::from_secs(3);
 /// The duration of a fault.
 const FAULT: Duration = Duration::from_secs(6);
@@ -62,7 +65,9 @@ pub async fn measure(cluster: &mut Cluster, sites: &[Site], fault: Fault) -> Res
     let home = leader_datacenter(&sites[0].client).await?;
     let node = cluster.log_node(cluster.position(&home)).clone();
     let followers = || cluster.topology.datacenters.iter().filter(|other| **other != home);
-    let datacenter = if fault == Fault::FollowerCut { followers().next_back().expect("three") } else { &home }.clone();
+    let datacenter =
+        if fault == Fault::FollowerCut { followers().next_back().expect("three") } else { &home }
+            .clone();
     let began = env.now();
     let writing: Vec<Writing> = sites.iter().map(Writing::start).collect();
     env.sleep(CALM).await;
@@ -89,7 +94,8 @@ pub async fn measure(cluster: &mut Cluster, sites: &[Site], fault: Fault) -> Res
         .iter()
         .zip(&writing)
         .map(|(site, writing)| {
-            let times = writing.ledger.acknowledged.lock().expect("no panic while it is locked").clone();
+            let times =
+                writing.ledger.acknowledged.lock().expect("no panic while it is locked").clone();
             let gap = |from, until| gap(&times, from, until).as_secs_f64() * 1e3;
             let last = times.iter().rev().find(|time| **time <= from).copied().unwrap_or(from);
             Writers {
@@ -127,11 +133,17 @@ impl Writing {
                 loop {
                     match site.write().await {
                         Ok(()) => {
-                            ledger.acknowledged.lock().expect("no panic while it is locked").push(site.env.now());
+                            ledger
+                                .acknowledged
+                                .lock()
+                                .expect("no panic while it is locked")
+                                .push(site.env.now());
                         }
                         Err(_) => _ = ledger.failed.fetch_add(1, Relaxed),
                     }
-                    site.env.sleep(Duration::from_millis(site.env.random_below(PAUSE_MAX_MS) as u64)).await;
+                    site.env
+                        .sleep(Duration::from_millis(site.env.random_below(PAUSE_MAX_MS) as u64))
+                        .await;
                 }
             })
         };
@@ -167,7 +179,11 @@ mod tests {
         let times = [10, 20, 90, 100, 300].map(at);
         assert_eq!(gap(&times, at(0), at(95)), Duration::from_millis(70));
         assert_eq!(gap(&times, at(95), at(99)), Duration::from_millis(4));
-        assert_eq!(gap(&times, at(200), at(1000)), Duration::from_millis(700), "there is none after 300 ms");
+        assert_eq!(
+            gap(&times, at(200), at(1000)),
+            Duration::from_millis(700),
+            "there is none after 300 ms"
+        );
         assert_eq!(counts(&times, start, at(310)), [3, 1, 0, 1]);
     }
 }

@@ -1,4 +1,5 @@
-//! `beam load` of a directory with one small file for each record, compared with one file that has the same facts.
+//! `beam load` of a directory with one small file for each record, compared with one file that has
+//! the same facts.
 
 use super::cluster::{Cluster, LEADER_RETURNS_WITHIN, LogNodes};
 use super::profile::Profile;
@@ -16,10 +17,12 @@ use std::time::Duration;
 /// How often each load runs. The two kinds take turns.
 const TURNS: usize = 3;
 
-/// The names of one record. With them, a record has 55 facts, as those of a published thesaurus have.
+/// The names of one record. With them, a record has 55 facts, as those of a published thesaurus
+/// have.
 const LABELS: usize = 50;
 
-const NAMESPACES: &str = r#"xmlns:rdf="http://www.w3.org/1999/02/22-rdf-syntax-ns#" xmlns:e="http://example.org/""#;
+const NAMESPACES: &str =
+    r#"xmlns:rdf="http://www.w3.org/1999/02/22-rdf-syntax-ns#" xmlns:e="http://example.org/""#;
 
 /// How long a load waits while the cluster cannot commit.
 const PATIENCE: Duration = Duration::from_secs(300);
@@ -70,23 +73,34 @@ impl Format {
     fn document(self, records: &[String]) -> String {
         match self {
             Format::RdfXml => format!("<rdf:RDF {NAMESPACES}>\n{}</rdf:RDF>\n", records.join("\n")),
-            Format::Turtle => format!("@prefix e: <http://example.org/> .\n{}\n", records.join("\n")),
-            Format::JsonLd => format!(r#"{{"@context": "https://schema.org", "@graph": [{}]}}"#, records.join(",\n")),
+            Format::Turtle => {
+                format!("@prefix e: <http://example.org/> .\n{}\n", records.join("\n"))
+            }
+            Format::JsonLd => format!(
+                r#"{{"@context": "https://schema.org", "@graph": [{}]}}"#,
+                records.join(",\n")
+            ),
         }
     }
 }
 
-/// Loads so many records in each format, in the last datacenter, until queries see them. Each load has a new cluster.
+/// Loads so many records in each format, in the last datacenter, until queries see them. Each load
+/// has a new cluster.
 pub async fn measure(profile: Profile, files: usize) -> Result<Figures> {
     let mut figures = Figures::new("wan");
     for format in [Format::RdfXml, Format::Turtle, Format::JsonLd] {
         let home = tempfile::tempdir()?;
-        let (directory, whole) = (home.path().join("records"), home.path().join(format!("all.{}", format.extension())));
-        let records = Vec::from_iter((0..files).map(|number| format.record(&format!("place:{number}"))));
+        let (directory, whole) =
+            (home.path().join("records"), home.path().join(format!("all.{}", format.extension())));
+        let records =
+            Vec::from_iter((0..files).map(|number| format.record(&format!("place:{number}"))));
         std::fs::write(&whole, format.document(&records))?;
         std::fs::create_dir(&directory)?;
         for (number, record) in records.chunks(1).enumerate() {
-            std::fs::write(directory.join(format!("{number:06}.{}", format.extension())), format.document(record))?;
+            std::fs::write(
+                directory.join(format!("{number:06}.{}", format.extension())),
+                format.document(record),
+            )?;
         }
 
         let [mut of_many, mut of_one] = [Vec::new(), Vec::new()];
@@ -111,9 +125,17 @@ async fn seconds_on_new_cluster(profile: &Profile, path: &Path) -> Result<f64> {
 }
 
 async fn seconds_of_load(client: &Client, path: &Path) -> Result<f64> {
-    let reading =
-        Reading { options: Options::default(), skipped: None, repaired: List::new(None, Path::new(REPAIRED)) };
-    let job = Job { files: vec![path.into()], reading, settings: Settings::new(PATIENCE), observer: Arc::new(Stderr) };
+    let reading = Reading {
+        options: Options::default(),
+        skipped: None,
+        repaired: List::new(None, Path::new(REPAIRED)),
+    };
+    let job = Job {
+        files: vec![path.into()],
+        reading,
+        settings: Settings::new(PATIENCE),
+        observer: Arc::new(Stderr),
+    };
     let began = client.env().now();
     Load::new(client, job).run(std::future::pending()).await?;
     Ok((client.env().now() - began).as_secs_f64())

@@ -26,7 +26,8 @@ struct Calls {
     error: Option<String>,
 }
 
-/// Measures all datacenters at the same time. `in_flight` is their sum, but each has at least one call in flight.
+/// Measures all datacenters at the same time. `in_flight` is their sum, but each has at least one
+/// call in flight.
 pub async fn measure(
     run: &Run,
     sites: &[Site],
@@ -34,7 +35,8 @@ pub async fn measure(
     in_flight: usize,
     time: Duration,
 ) -> Result<Vec<Latency>> {
-    let callers = futures::future::try_join_all(sites.iter().map(|site| site.caller(operation))).await?;
+    let callers =
+        futures::future::try_join_all(sites.iter().map(|site| site.caller(operation))).await?;
     let callers = callers.into_iter().map(|caller| {
         let (datacenter, caller) = (caller.site.datacenter.clone(), Arc::new(caller));
         let call = move || {
@@ -96,7 +98,8 @@ where
     Ok(latencies)
 }
 
-/// Keeps this many calls in flight until `end`, and waits for the last answers. Only calls after `begin` are recorded.
+/// Keeps this many calls in flight until `end`, and waits for the last answers. Only calls after
+/// `begin` are recorded.
 async fn keep_calling<F: Future<Output = Result<()>>>(
     env: Env,
     call: impl Fn() -> F,

@@ -1,7 +1,8 @@
 //! What commits, reads and fail-overs cost when the log is replicated over three datacenters.
 //!
-//! All nodes run in this process, on UDP sockets that delay and drop packets as the networks of a profile would. The emulation is measured
-//! first. From the measured round trips follows the floor of each call: the round trips that it cannot do without.
+//! All nodes run in this process, on UDP sockets that delay and drop packets as the networks of a
+//! profile would. The emulation is measured first. From the measured round trips follows the floor
+//! of each call: the round trips that it cannot do without.
 
 mod against;
 pub mod cluster;
@@ -46,7 +47,8 @@ pub struct Args {
     /// The networks between the datacenters: us-eu, us, global, or a file
     #[arg(long, default_value = "us-eu", value_name = "PROFILE")]
     profile: String,
-    /// Duration of each measurement. Single calls that need the log are measured four times as long, because they are few
+    /// Duration of each measurement. Single calls that need the log are measured four times as
+    /// long, because they are few
     #[arg(long, default_value_t = 5.0, value_name = "SECONDS")]
     seconds: f64,
     /// Calls in flight, of all datacenters together
@@ -64,23 +66,26 @@ pub struct Args {
     /// Measure only how long cuts of all shapes interrupt calls, and repeat each cut this often
     #[arg(long, value_name = "COUNT", conflicts_with_all = ["topology", "etcd", "against", "html", "faults"])]
     cuts: Option<usize>,
-    /// With --cuts: only the cuts whose name contains this text, and the loss of the leader's datacenter. May be repeated
+    /// With --cuts: only the cuts whose name contains this text, and the loss of the leader's
+    /// datacenter. May be repeated
     #[arg(long, value_name = "TEXT", requires = "cuts")]
     only: Vec<String>,
     /// With --cuts: the clusters that share the work. They run at once, on the same cores
     #[arg(long, default_value_t = 1, value_name = "COUNT", requires = "cuts")]
     clusters: usize,
-    /// Measure only bulk writers, and small calls beside them, on links with this capacity in each direction
+    /// Measure only bulk writers, and small calls beside them, on links with this capacity in each
+    /// direction
     #[arg(long, value_name = "MBIT", conflicts_with_all = ["cuts", "topology", "etcd", "against", "html", "faults"])]
     mbit: Option<f64>,
     /// With --mbit: what each writer writes
     #[arg(long, default_value_t = 40, value_name = "MIB", requires = "mbit")]
     mib: usize,
-    /// Measure only `beam load` of this many small files, compared with one file that has their facts
+    /// Measure only `beam load` of this many small files, compared with one file that has their
+    /// facts
     #[arg(long, value_name = "COUNT", conflicts_with_all = ["mbit", "cuts", "topology", "etcd", "against", "html", "faults"])]
     files: Option<usize>,
-    /// Measure the existing cluster of this topology from here. Nothing fails, and all writes go to a graph of their own, which is
-    /// cleared at the end
+    /// Measure the existing cluster of this topology from here. Nothing fails, and all writes go to
+    /// a graph of their own, which is cleared at the end
     #[arg(long, value_name = "FILE", conflicts_with = "profile")]
     topology: Option<PathBuf>,
     /// With --topology: the directory with ca.pem and the client certificate
@@ -142,17 +147,26 @@ pub fn run(args: Args, json: bool) -> Result<()> {
     if let Some(mbit) = args.mbit {
         ensure!((1.0..=100_000.0).contains(&mbit), "--mbit must be 1 to 100000");
         ensure!((1..=4096).contains(&args.mib), "--mib must be 1 to 4096");
-        let figures = runtime.block_on(thin::measure(Profile::load(&args.profile)?, mbit, args.mib))?;
+        let figures =
+            runtime.block_on(thin::measure(Profile::load(&args.profile)?, mbit, args.mib))?;
         return figures.print(json);
     }
     let mut run = match (&args.topology, args.cuts) {
         (Some(topology), _) => runtime.block_on(existing::measure(topology, &args, json))?,
-        (None, Some(count)) => runtime.block_on(cuts::measure(&Profile::load(&args.profile)?, &args, count, json))?,
+        (None, Some(count)) => {
+            runtime.block_on(cuts::measure(&Profile::load(&args.profile)?, &args, count, json))?
+        }
         (None, None) => runtime.block_on(measure(&Profile::load(&args.profile)?, &args, json))?,
     };
-    run.against = args.against.iter().zip(&earlier).map(|(file, earlier)| Comparison::of(&run, earlier, file)).next();
+    run.against = args
+        .against
+        .iter()
+        .zip(&earlier)
+        .map(|(file, earlier)| Comparison::of(&run, earlier, file))
+        .next();
     if let Some(file) = &args.html {
-        std::fs::write(file, html::page(&run)).with_context(|| format!("cannot write {}", file.display()))?;
+        std::fs::write(file, html::page(&run))
+            .with_context(|| format!("cannot write {}", file.display()))?;
     }
     if json {
         println!("{}", serde_json::to_string_pretty(&run)?);
@@ -194,13 +208,20 @@ impl Progress {
 async fn measure(profile: &Profile, args: &Args, json: bool) -> Result<Run> {
     let time = Duration::from_secs_f64(args.seconds);
     let etcd = if args.etcd.is_some() { args.loads().len() * etcd::OPERATIONS.len() } else { 0 };
-    let faults = if args.positions { 0 } else { Fault::ALL.len() * args.faults + loss::PERCENT.len() };
-    let progress =
-        Progress::new(2 + args.measurements() + etcd + faults + Positions::steps(args.etcd.is_some()), json)?;
+    let faults =
+        if args.positions { 0 } else { Fault::ALL.len() * args.faults + loss::PERCENT.len() };
+    let progress = Progress::new(
+        2 + args.measurements() + etcd + faults + Positions::steps(args.etcd.is_some()),
+        json,
+    )?;
     progress.begin("emulated networks");
     let wan = profile.emulate()?;
     let mut run = emulation(profile, &wan, args).await?;
-    progress.print(&format!("Emulated networks: {}\n\n{}\n", profile.name, table::networks(&run.networks)));
+    progress.print(&format!(
+        "Emulated networks: {}\n\n{}\n",
+        profile.name,
+        table::networks(&run.networks)
+    ));
     progress.end();
 
     progress.begin("starting three datacenters");
@@ -222,7 +243,8 @@ async fn measure(profile: &Profile, args: &Args, json: bool) -> Result<Run> {
         for in_flight in args.loads().iter().copied() {
             for operation in etcd::OPERATIONS {
                 progress.begin(format!("etcd: {}, {in_flight} in flight", operation.name()));
-                run.etcd.extend(etcd::measure(&run, &peer.sites, operation, in_flight, time).await?);
+                run.etcd
+                    .extend(etcd::measure(&run, &peer.sites, operation, in_flight, time).await?);
                 progress.end();
             }
         }
@@ -248,7 +270,10 @@ async fn faults_of(
 ) -> Result<()> {
     for percent in loss::PERCENT {
         progress.begin(format!("{percent} % packet loss"));
-        run.losses.push(loss::measure(cluster, run, sites, percent, Duration::from_secs_f64(args.seconds)).await?);
+        run.losses.push(
+            loss::measure(cluster, run, sites, percent, Duration::from_secs_f64(args.seconds))
+                .await?,
+        );
         progress.end();
     }
 
@@ -273,7 +298,8 @@ async fn latencies(run: &mut Run, sites: &[Site], args: &Args, progress: &Progre
         for operation in Operation::ALL {
             progress.begin(format!("{}, {in_flight} in flight", operation.name()));
             let longer = if in_flight == 1 && operation.needs_quorum() { 4 } else { 1 };
-            run.latencies.extend(latency::measure(run, sites, operation, in_flight, time * longer).await?);
+            run.latencies
+                .extend(latency::measure(run, sites, operation, in_flight, time * longer).await?);
             progress.end();
         }
     }
@@ -284,8 +310,11 @@ async fn latencies(run: &mut Run, sites: &[Site], args: &Args, progress: &Progre
 async fn emulation(profile: &Profile, wan: &EmulatedWan<usize>, args: &Args) -> Result<Run> {
     let resolver = Arc::new(Resolver::new(&[])?);
     let places = 0..profile.datacenters.len();
-    let envs: Vec<Env> = places.map(|place| Env::with_sockets(resolver.clone(), wan.sockets(place))).collect();
-    let place = |name: &Name| profile.datacenters.iter().position(|other| other == name).expect("it is in the profile");
+    let envs: Vec<Env> =
+        places.map(|place| Env::with_sockets(resolver.clone(), wan.sockets(place))).collect();
+    let place = |name: &Name| {
+        profile.datacenters.iter().position(|other| other == name).expect("it is in the profile")
+    };
     let network = |link: &profile::Link| Network {
         link: link.clone(),
         sites: (place(&link.between.0), place(&link.between.1)),

@@ -3,8 +3,8 @@
 use crate::operator::peers_from;
 use anyhow::{Result, ensure};
 use beam_client::{
-    Builder, Client, ClientError, ClientOptions, FACTS_PER_TRANSACTION, LOADS_IN_FLIGHT, Position, Term, TransactionId,
-    Version, batches,
+    Builder, Client, ClientError, ClientOptions, FACTS_PER_TRANSACTION, LOADS_IN_FLIGHT, Position,
+    Term, TransactionId, Version, batches,
 };
 use beam_remote::log::{Appender, RemoteLog};
 use beam_wire::env::Env;
@@ -18,7 +18,8 @@ use std::time::Duration;
 
 /// Subjects that queries look up.
 const SUBJECTS: usize = 10_000;
-/// The timeout of one call. Overloaded nodes refuse calls, which the client then repeats until this time.
+/// The timeout of one call. Overloaded nodes refuse calls, which the client then repeats until this
+/// time.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// The greatest age of [`Operation::Bounded`].
@@ -78,7 +79,11 @@ impl Operation {
     pub fn needs_quorum(self) -> bool {
         !matches!(
             self,
-            Operation::Bounded | Operation::Recent | Operation::AtLeast | Operation::Exact | Operation::Join
+            Operation::Bounded
+                | Operation::Recent
+                | Operation::AtLeast
+                | Operation::Exact
+                | Operation::Join
         )
     }
 }
@@ -99,7 +104,13 @@ pub struct Site {
 
 impl Site {
     /// Connects to the nodes of a datacenter first.
-    pub async fn connect(env: Env, tls: Tls, topology: &Topology, datacenter: &Name, graph: &str) -> Result<Site> {
+    pub async fn connect(
+        env: Env,
+        tls: Tls,
+        topology: &Topology,
+        datacenter: &Name,
+        graph: &str,
+    ) -> Result<Site> {
         let options = ClientOptions::of(topology, tls.clone()).prefer(datacenter).timeout(PATIENCE);
         let client = Client::connect(env.clone(), options).await?;
         let any: IpAddr = match topology.nodes.iter().all(|node| node.address.is_ipv6()) {
@@ -108,7 +119,13 @@ impl Site {
         };
         let peers = peers_from(&env, tls, (any, 0).into())?;
         let datacenters = topology.datacenters.clone();
-        let directory = Directory::start(&env, &topology.zone, datacenters, &[Role::Log], DirectoryOptions::default());
+        let directory = Directory::start(
+            &env,
+            &topology.zone,
+            datacenters,
+            &[Role::Log],
+            DirectoryOptions::default(),
+        );
         directory.ready(&env, PATIENCE).await?;
         let log = RemoteLog::new(&env, peers.clone(), directory, datacenter.clone());
         let (datacenter, graph, appender) = (datacenter.clone(), graph.to_owned(), log.appender());
@@ -120,11 +137,14 @@ impl Site {
         let graph = iri(&self.graph);
         let facts = (0..SUBJECTS).flat_map(|number| {
             let next = subject((number + 1) % SUBJECTS);
-            let name = [subject(number), iri("urn:name"), Term::string(format!("subject {number}"))];
+            let name =
+                [subject(number), iri("urn:name"), Term::string(format!("subject {number}"))];
             [name, [subject(number), iri("urn:knows"), next]]
                 .map(|fact| Ok::<_, ClientError>((fact, Some(graph.clone()))))
         });
-        self.client.load(batches(stream::iter(facts), FACTS_PER_TRANSACTION), LOADS_IN_FLIGHT, |_| ()).await?;
+        self.client
+            .load(batches(stream::iter(facts), FACTS_PER_TRANSACTION), LOADS_IN_FLIGHT, |_| ())
+            .await?;
         Ok(())
     }
 
@@ -149,9 +169,11 @@ impl Site {
 
     /// Copies the name of a subject to a new one.
     fn update(&self) -> String {
-        let (graph, number, new) = (&self.graph, self.env.random_below(SUBJECTS), self.env.random_u64());
+        let (graph, number, new) =
+            (&self.graph, self.env.random_below(SUBJECTS), self.env.random_u64());
         format!(
-            "WITH <{graph}> INSERT {{ <urn:w:{new:016x}> <urn:copies> ?name }} WHERE {{ <urn:s:{number}> <urn:name> ?name }}"
+            "WITH <{graph}> INSERT {{ <urn:w:{new:016x}> <urn:copies> ?name }} WHERE {{ \
+             <urn:s:{number}> <urn:name> ?name }}"
         )
     }
 
@@ -202,7 +224,8 @@ impl Caller {
         match self.operation {
             Operation::Append => {
                 let id = TransactionId::new(self.version.index, site.env.random_u128());
-                let command = site.fact()?.build(self.version.epoch, id, self.version.index, Vec::new());
+                let command =
+                    site.fact()?.build(self.version.epoch, id, self.version.index, Vec::new());
                 site.appender.append(command.into_body()?, site.env.now() + PATIENCE).await?;
                 Ok(())
             }
@@ -218,10 +241,16 @@ impl Caller {
             Operation::Update => Ok(site.client.update(&site.update()).await.map(drop)?),
             Operation::Open => site.open_transaction().await,
             Operation::Latest => one_row(&site.client, &site.look_up(), Position::Latest).await,
-            Operation::Bounded => one_row(&site.client.with_max_age(MAX_AGE), &site.look_up(), Position::Recent).await,
+            Operation::Bounded => {
+                one_row(&site.client.with_max_age(MAX_AGE), &site.look_up(), Position::Recent).await
+            }
             Operation::Recent => one_row(&site.client, &site.look_up(), Position::Recent).await,
-            Operation::AtLeast => one_row(&site.client, &site.look_up(), Position::AtLeast(self.version)).await,
-            Operation::Exact => one_row(&site.client, &site.look_up(), Position::Exact(self.version)).await,
+            Operation::AtLeast => {
+                one_row(&site.client, &site.look_up(), Position::AtLeast(self.version)).await
+            }
+            Operation::Exact => {
+                one_row(&site.client, &site.look_up(), Position::Exact(self.version)).await
+            }
             Operation::Join => one_row(&site.client, &site.join(), Position::Recent).await,
         }
     }

@@ -1,7 +1,8 @@
-//! What each position costs under steady writes: a look-up, a page of look-ups one after the other, and the writes themselves.
+//! What each position costs under steady writes: a look-up, a page of look-ups one after the other,
+//! and the writes themselves.
 //!
-//! Calls begin at random times, whether earlier ones have ended or not. A client that waited for each answer would mostly sample the
-//! moments in which reads are quick.
+//! Calls begin at random times, whether earlier ones have ended or not. A client that waited for
+//! each answer would mostly sample the moments in which reads are quick.
 
 use super::Progress;
 use super::cluster::{Cluster, LEADER_RETURNS_WITHIN, LogNodes, Reads};
@@ -27,11 +28,17 @@ const PAGES_PER_SECOND: f64 = 3.0;
 /// Calls are recorded after this time.
 const WARM_UP: Duration = Duration::from_secs(1);
 
-/// The error that log nodes are told with [`Setting::SynchronizedClocks`]. All of them have the clock of this machine.
+/// The error that log nodes are told with [`Setting::SynchronizedClocks`]. All of them have the
+/// clock of this machine.
 const CLOCK_ERROR: Duration = Duration::from_millis(1);
 
-const OF_BEAM: [Operation; 5] =
-    [Operation::Latest, Operation::Bounded, Operation::Recent, Operation::AtLeast, Operation::Exact];
+const OF_BEAM: [Operation; 5] = [
+    Operation::Latest,
+    Operation::Bounded,
+    Operation::Recent,
+    Operation::AtLeast,
+    Operation::Exact,
+];
 const OF_ETCD: [Operation; 2] = [Operation::Latest, Operation::Recent];
 const WITH_LOCAL_READS: [(Setting, Reads); 2] = [
     (Setting::SynchronizedClocks, Reads::Local { clock_error: Some(CLOCK_ERROR) }),
@@ -64,7 +71,9 @@ impl Positions<'_> {
     pub async fn of_local_reads(&self, run: &mut Run, profile: &Profile) -> Result<()> {
         for (setting, reads) in WITH_LOCAL_READS {
             self.progress.begin(format!("starting three datacenters: {}", setting.name()));
-            let cluster = Cluster::start_with(profile, profile.emulate()?, LogNodes::WithOthers, reads).await?;
+            let cluster =
+                Cluster::start_with(profile, profile.emulate()?, LogNodes::WithOthers, reads)
+                    .await?;
             let sites = cluster.sites("urn:beam:bench:wan").await?;
             cluster.wait_until_healthy(&sites).await?;
             cluster.wait_for_preferred_leader(&sites, LEADER_RETURNS_WITHIN).await?;
@@ -80,8 +89,19 @@ impl Positions<'_> {
         for operation in OF_ETCD {
             self.progress.begin(format!("etcd under writes: {}", operation.name()));
             let from = async |site: &EtcdSite| {
-                let (read, write) = (async || site.call(operation).await, async || site.call(Operation::Write).await);
-                self.measure(run, (Setting::Etcd, operation), &site.env, &site.datacenter, read, write).await
+                let (read, write) = (
+                    async || site.call(operation).await,
+                    async || site.call(Operation::Write).await,
+                );
+                self.measure(
+                    run,
+                    (Setting::Etcd, operation),
+                    &site.env,
+                    &site.datacenter,
+                    read,
+                    write,
+                )
+                .await
             };
             let costs = try_join_all(sites.iter().map(from)).await?;
             run.positions.extend(costs);
@@ -90,7 +110,13 @@ impl Positions<'_> {
         Ok(())
     }
 
-    async fn of_sites(&self, run: &mut Run, sites: &[Site], setting: Setting, operation: Operation) -> Result<()> {
+    async fn of_sites(
+        &self,
+        run: &mut Run,
+        sites: &[Site],
+        setting: Setting,
+        operation: Operation,
+    ) -> Result<()> {
         self.progress.begin(format!("{} under writes: {}", setting.name(), operation.name()));
         let from = async |site: &Site| {
             let caller = site.caller(operation).await?;
@@ -127,7 +153,8 @@ impl Positions<'_> {
         .await?;
 
         let is_local = matches!(setting, Setting::LocalReads | Setting::SynchronizedClocks);
-        let floor_ms = run.floor_ms(if is_local { Operation::Recent } else { operation }, datacenter);
+        let floor_ms =
+            run.floor_ms(if is_local { Operation::Recent } else { operation }, datacenter);
         Ok(PositionCost {
             setting,
             operation,
@@ -149,7 +176,9 @@ impl Positions<'_> {
     ) -> Result<Histogram<u64>> {
         let pause = || {
             let uniform = (env.random_below(1 << 30) + 1) as f64 / f64::from(1 << 30);
-            Duration::try_from_secs_f64(-uniform.ln() / per_second).unwrap_or(Duration::MAX).min(WARM_UP + self.time)
+            Duration::try_from_secs_f64(-uniform.ln() / per_second)
+                .unwrap_or(Duration::MAX)
+                .min(WARM_UP + self.time)
         };
         let begin = env.now() + WARM_UP;
         let (mut next, end) = (env.now() + pause(), begin + self.time);

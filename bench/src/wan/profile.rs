@@ -85,7 +85,8 @@ impl Profile {
             let known = BUILT_IN.map(|(known, _)| known).join(", ");
             format!("cannot read the profile {name}: use a file or one of {known}")
         })?;
-        let file: File = toml::from_str(&text).with_context(|| format!("{name} is not a profile"))?;
+        let file: File =
+            toml::from_str(&text).with_context(|| format!("{name} is not a profile"))?;
         let stem = Path::new(name).file_stem().map_or(name.into(), |stem| stem.to_string_lossy());
         Profile::new(&stem, file.link).with_context(|| format!("{name} is not a profile"))
     }
@@ -97,7 +98,8 @@ impl Profile {
                 datacenters.push(name.clone());
             }
         }
-        let mut pairs: Vec<_> = links.iter().map(|Link { between: (a, b), .. }| (a.min(b), a.max(b))).collect();
+        let mut pairs: Vec<_> =
+            links.iter().map(|Link { between: (a, b), .. }| (a.min(b), a.max(b))).collect();
         pairs.sort();
         pairs.dedup();
         let complete = pairs.len() == DATACENTERS && pairs.iter().all(|(a, b)| a != b);
@@ -106,9 +108,15 @@ impl Profile {
             "it must have three datacenters and one [[link]] between each two of them"
         );
         for Link { between: (a, b), round_trip_ms, jitter_ms, loss_percent, mbit } in &links {
-            ensure!((0.1..=10_000.0).contains(round_trip_ms), "{a}–{b}: round_trip_ms must be 0.1 to 10000");
+            ensure!(
+                (0.1..=10_000.0).contains(round_trip_ms),
+                "{a}–{b}: round_trip_ms must be 0.1 to 10000"
+            );
             let slowest = round_trip_ms.min(JITTER_MS_MAX);
-            ensure!((0.0..=slowest).contains(jitter_ms), "{a}–{b}: jitter_ms must be 0 to {slowest}");
+            ensure!(
+                (0.0..=slowest).contains(jitter_ms),
+                "{a}–{b}: jitter_ms must be 0 to {slowest}"
+            );
             ensure!((0.0..=50.0).contains(loss_percent), "{a}–{b}: loss_percent must be 0 to 50");
             ensure!((1.0..=100_000.0).contains(mbit), "{a}–{b}: mbit must be 1 to 100000");
         }
@@ -118,10 +126,13 @@ impl Profile {
     /// The network between two datacenters; none within one.
     pub fn link(&self, a: usize, b: usize) -> Option<&Link> {
         let (a, b) = (&self.datacenters[a], &self.datacenters[b]);
-        self.links.iter().find(|Link { between: (one, other), .. }| (one, other) == (a, b) || (one, other) == (b, a))
+        self.links.iter().find(|Link { between: (one, other), .. }| {
+            (one, other) == (a, b) || (one, other) == (b, a)
+        })
     }
 
-    /// Emulates the networks. A datacenter's place is its position. Further places are in the datacenters in turn.
+    /// Emulates the networks. A datacenter's place is its position. Further places are in the
+    /// datacenters in turn.
     pub fn emulate(&self) -> Result<EmulatedWan<usize>> {
         let profile = self.clone();
         let emulated = EmulatedWan::start(move |from: &usize, to: &usize| {
@@ -150,14 +161,26 @@ mod tests {
 
     #[test]
     fn a_profile_needs_a_network_between_each_two_of_three_datacenters() -> Result<()> {
-        let link = |a: &str, b: &str| format!("[[link]]\nbetween = [\"{a}\", \"{b}\"]\nround_trip_ms = 20\n");
-        let profile = parse(&(link("x", "y") + &link("y", "z") + &link("z", "x") + "loss_percent = 1\n"))?;
-        assert_eq!(profile.datacenters.iter().map(Name::as_str).collect::<Vec<_>>(), ["x", "y", "z"]);
+        let link = |a: &str, b: &str| {
+            format!("[[link]]\nbetween = [\"{a}\", \"{b}\"]\nround_trip_ms = 20\n")
+        };
+        let profile =
+            parse(&(link("x", "y") + &link("y", "z") + &link("z", "x") + "loss_percent = 1\n"))?;
+        assert_eq!(
+            profile.datacenters.iter().map(Name::as_str).collect::<Vec<_>>(),
+            ["x", "y", "z"]
+        );
         assert_eq!(profile.link(0, 2).map(|link| link.loss_percent), Some(1.0));
         assert!(profile.link(1, 1).is_none());
         assert!(parse(&(link("x", "y") + &link("y", "z"))).is_err(), "one is missing");
-        assert!(parse(&(link("x", "y") + &link("y", "z") + &link("y", "x"))).is_err(), "one is there twice");
-        assert!(parse(&(link("x", "y") + &link("y", "z") + &link("z", "x") + "jitter_ms = 21\n")).is_err());
+        assert!(
+            parse(&(link("x", "y") + &link("y", "z") + &link("y", "x"))).is_err(),
+            "one is there twice"
+        );
+        assert!(
+            parse(&(link("x", "y") + &link("y", "z") + &link("z", "x") + "jitter_ms = 21\n"))
+                .is_err()
+        );
         Ok(())
     }
 

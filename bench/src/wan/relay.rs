@@ -1,6 +1,7 @@
 //! TCP connections between the members of etcd, with the delays of the emulated links.
 //!
-//! Each member is reached through a relay of its own. Which member has connected follows from its requests: they have its URL in a header.
+//! Each member is reached through a relay of its own. Which member has connected follows from its
+//! requests: they have its URL in a header.
 
 use anyhow::Result;
 use beam_wire::env::wan::EmulatedWan;
@@ -29,14 +30,20 @@ pub struct Relays {
 
 impl Relays {
     /// Starts a relay to each member; member 0 is in the first datacenter.
-    pub async fn start(env: &Env, wan: &EmulatedWan<usize>, members: &[SocketAddr]) -> Result<Relays> {
+    pub async fn start(
+        env: &Env,
+        wan: &EmulatedWan<usize>,
+        members: &[SocketAddr],
+    ) -> Result<Relays> {
         let mut listeners = Vec::new();
         for _ in members {
             listeners.push(TcpListener::bind("127.0.0.1:0").await?);
         }
-        let addresses: Vec<SocketAddr> = listeners.iter().map(TcpListener::local_addr).collect::<Result<_, _>>()?;
+        let addresses: Vec<SocketAddr> =
+            listeners.iter().map(TcpListener::local_addr).collect::<Result<_, _>>()?;
         let relay = |(place, (listener, member)): (usize, (TcpListener, &SocketAddr))| {
-            let relay = Relay { wan: wan.clone(), addresses: addresses.clone(), place, member: *member };
+            let relay =
+                Relay { wan: wan.clone(), addresses: addresses.clone(), place, member: *member };
             env.tasks().serve("relay.accept", accept(env.clone(), Arc::new(relay), listener))
         };
         let tasks = listeners.into_iter().zip(members).enumerate().map(relay).collect();
@@ -99,14 +106,18 @@ impl Relay {
         mut to: OwnedWriteHalf,
         path: impl Fn(&[u8]) -> (usize, usize),
     ) -> Result<()> {
-        let (sent, mut in_flight) = mpsc::channel::<(oneshot::Receiver<()>, Vec<u8>)>(IN_FLIGHT_MAX);
+        let (sent, mut in_flight) =
+            mpsc::channel::<(oneshot::Receiver<()>, Vec<u8>)>(IN_FLIGHT_MAX);
         let sending = async move {
             let mut buffer = vec![0; CHUNK_BYTES];
             loop {
                 let count = from.read(&mut buffer).await?;
                 let (here, there) = path(&buffer[..count]);
                 if count == 0
-                    || sent.send((self.wan.send_bytes(&here, &there, count), buffer[..count].to_vec())).await.is_err()
+                    || sent
+                        .send((self.wan.send_bytes(&here, &there, count), buffer[..count].to_vec()))
+                        .await
+                        .is_err()
                 {
                     return anyhow::Ok(());
                 }

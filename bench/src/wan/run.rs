@@ -1,4 +1,5 @@
-//! The document of a run: `--json` prints it, and `--against` reads it. Its keys are in docs/internals/benchmarks.md.
+//! The document of a run: `--json` prints it, and `--against` reads it. Its keys are in
+//! docs/internals/benchmarks.md.
 
 use super::against::Comparison;
 use super::cuts::Call;
@@ -183,7 +184,8 @@ pub struct Writers {
     pub before_ms: f64,
     pub during_ms: f64,
     pub after_ms: f64,
-    /// That during the fault in each repetition, if there were several. `during_ms` is their median.
+    /// That during the fault in each repetition, if there were several. `during_ms` is their
+    /// median.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub repetitions_ms: Vec<f64>,
     pub failed: u64,
@@ -219,16 +221,22 @@ pub struct Loss {
 impl Failover {
     /// The longest pause that clients saw which the fault did not cut off.
     pub fn longest_pause_ms(&self) -> f64 {
-        self.clients.iter().filter(|writers| writers.survives).map(|writers| writers.during_ms).fold(0.0, f64::max)
+        self.clients
+            .iter()
+            .filter(|writers| writers.survives)
+            .map(|writers| writers.during_ms)
+            .fold(0.0, f64::max)
     }
 
-    /// The repetition with the median of the longest pauses, with the median pause of each datacenter. There must be at least one.
+    /// The repetition with the median of the longest pauses, with the median pause of each
+    /// datacenter. There must be at least one.
     pub fn median(mut repetitions: Vec<Failover>) -> Failover {
         repetitions.sort_by(|a, b| a.longest_pause_ms().total_cmp(&b.longest_pause_ms()));
         let mut median = repetitions[repetitions.len() / 2].clone();
         if repetitions.len() > 1 {
             for (place, writers) in median.clients.iter_mut().enumerate() {
-                let mut pauses: Vec<f64> = repetitions.iter().map(|one| one.clients[place].during_ms).collect();
+                let mut pauses: Vec<f64> =
+                    repetitions.iter().map(|one| one.clients[place].during_ms).collect();
                 pauses.sort_by(f64::total_cmp);
                 writers.during_ms = pauses[pauses.len() / 2];
                 writers.repetitions_ms = pauses;
@@ -246,7 +254,12 @@ impl Percentiles {
             let ms = latency_us.value_at_percentile(percent) as f64 / 1e3;
             (beyond >= 0.999).then_some(Percentile { ms, ratio: ms / floor_ms })
         };
-        Percentiles { p50: percentile(50.0), p95: percentile(95.0), p99: percentile(99.0), p99_9: percentile(99.9) }
+        Percentiles {
+            p50: percentile(50.0),
+            p95: percentile(95.0),
+            p99: percentile(99.0),
+            p99_9: percentile(99.9),
+        }
     }
 
     /// With their names.
@@ -258,7 +271,8 @@ impl Percentiles {
 impl Run {
     /// The numbers of calls in flight that were measured.
     pub fn loads(&self) -> Vec<usize> {
-        let mut loads: Vec<usize> = self.latencies.iter().map(|latency| latency.in_flight).collect();
+        let mut loads: Vec<usize> =
+            self.latencies.iter().map(|latency| latency.in_flight).collect();
         loads.dedup();
         loads
     }
@@ -285,7 +299,10 @@ impl Run {
             let (one, other) = &network.link.between;
             (one, other) == (a, b) || (one, other) == (b, a)
         };
-        self.networks.iter().find(is_between).map_or(self.local.p50_ms, |network| network.measured.p50_ms)
+        self.networks
+            .iter()
+            .find(is_between)
+            .map_or(self.local.p50_ms, |network| network.measured.p50_ms)
     }
 
     /// The least that a call from a datacenter can take.
@@ -294,7 +311,8 @@ impl Run {
             let others = self.datacenters.iter().filter(|other| *other != from);
             others.map(|other| self.round_trip_ms(from, other)).fold(f64::INFINITY, f64::min)
         };
-        let quorum = if *from == self.leader { nearest() } else { self.round_trip_ms(from, &self.leader) };
+        let quorum =
+            if *from == self.leader { nearest() } else { self.round_trip_ms(from, &self.leader) };
         match operation {
             // One round trip finds the version to read, and another one commits.
             Operation::Open => 2.0 * quorum,

@@ -31,7 +31,9 @@ pub fn figures(run: &Run) -> String {
         let load = match in_flight {
             1 if !run.emulated => "One call at a time".to_owned(),
             1 => "One call at a time from each datacenter".to_owned(),
-            count if run.emulated => format!("{count} calls in flight, a third of them from each datacenter"),
+            count if run.emulated => {
+                format!("{count} calls in flight, a third of them from each datacenter")
+            }
             count => format!("{count} calls in flight"),
         };
         let latencies = run.latencies.iter().filter(|latency| latency.in_flight == in_flight);
@@ -58,12 +60,20 @@ pub fn figures(run: &Run) -> String {
         let count = run.cuts[0].repetitions_ms.len();
         line(
             &mut text,
-            &format!("{}: the longest time without a success, median / worst of {count}, in ms", call.name()),
+            &format!(
+                "{}: the longest time without a success, median / worst of {count}, in ms",
+                call.name()
+            ),
         );
         line(&mut text, &cuts(run, call));
     }
     if !run.losses.is_empty() {
-        line(&mut text, &format!("Packet loss between datacenters in each direction, {IN_FLIGHT} calls in flight"));
+        line(
+            &mut text,
+            &format!(
+                "Packet loss between datacenters in each direction, {IN_FLIGHT} calls in flight"
+            ),
+        );
         line(&mut text, &losses(run));
     }
     if let Some(comparison) = &run.against {
@@ -75,18 +85,25 @@ pub fn figures(run: &Run) -> String {
         let count: u64 = failed.iter().map(|latency| latency.failed).sum();
         line(
             &mut text,
-            &format!("{count} calls failed, the first with: {}", first.error.as_deref().unwrap_or_default()),
+            &format!(
+                "{count} calls failed, the first with: {}",
+                first.error.as_deref().unwrap_or_default()
+            ),
         );
     }
     text
 }
 
 fn latency_table<'a>(latencies: impl Iterator<Item = &'a Latency>) -> String {
-    let header = ["CALL", "FROM", "FLOOR, MS", "P50, MS", "P95", "P99", "P99.9", "CALLS/S", "FAILED"];
+    let header =
+        ["CALL", "FROM", "FLOOR, MS", "P50, MS", "P95", "P99", "P99.9", "CALLS/S", "FAILED"];
     let mut table = new(&header);
     for latency in latencies {
-        let mut row =
-            vec![latency.operation.name().to_owned(), latency.datacenter.to_string(), short(latency.floor_ms)];
+        let mut row = vec![
+            latency.operation.name().to_owned(),
+            latency.datacenter.to_string(),
+            short(latency.floor_ms),
+        ];
         row.extend(latency.percentiles.all().map(|(_, percentile)| compared(percentile)));
         row.extend([format!("{:.0}", latency.per_second), latency.failed.to_string()]);
         table.add_row(row);
@@ -95,7 +112,15 @@ fn latency_table<'a>(latencies: impl Iterator<Item = &'a Latency>) -> String {
 }
 
 fn positions(run: &Run) -> String {
-    let mut table = new(&["POSITION", "FROM", "LOOK-UP, P50", "P99", "PAGE, P50", "WRITE, P50", "LOOK-UP, MEAN"]);
+    let mut table = new(&[
+        "POSITION",
+        "FROM",
+        "LOOK-UP, P50",
+        "P99",
+        "PAGE, P50",
+        "WRITE, P50",
+        "LOOK-UP, MEAN",
+    ]);
     for cost in &run.positions {
         let mut row = vec![cost.name(), cost.datacenter.to_string()];
         row.extend(cost.figures().map(plain));
@@ -106,12 +131,28 @@ fn positions(run: &Run) -> String {
 }
 
 fn beside_etcd(run: &Run) -> String {
-    let header = ["CALL", "IN FLIGHT", "FROM", "P50, MS", "ETCD", "P99", "ETCD", "CALLS/S", "ETCD", "ETCD FAILED"];
+    let header = [
+        "CALL",
+        "IN FLIGHT",
+        "FROM",
+        "P50, MS",
+        "ETCD",
+        "P99",
+        "ETCD",
+        "CALLS/S",
+        "ETCD",
+        "ETCD FAILED",
+    ];
     let mut table = new(&header);
     for (ours, theirs) in run.beside_etcd() {
-        let mut row = vec![ours.operation.name().to_owned(), ours.in_flight.to_string(), ours.datacenter.to_string()];
+        let mut row = vec![
+            ours.operation.name().to_owned(),
+            ours.in_flight.to_string(),
+            ours.datacenter.to_string(),
+        ];
         let [p50, _, p99, _] = ours.percentiles.all().map(|(_, percentile)| plain(percentile));
-        let [their_p50, _, their_p99, _] = theirs.percentiles.all().map(|(_, percentile)| plain(percentile));
+        let [their_p50, _, their_p99, _] =
+            theirs.percentiles.all().map(|(_, percentile)| plain(percentile));
         let rates = [ours.per_second, theirs.per_second].map(|rate| format!("{rate:.0}"));
         row.extend([p50, their_p50, p99, their_p99]);
         row.extend(rates);
@@ -122,7 +163,16 @@ fn beside_etcd(run: &Run) -> String {
 }
 
 fn failovers(failovers: &[Failover]) -> String {
-    let mut table = new(&["FAULT", "IN", "SEEN FROM", "BEFORE", "DURING", "AFTER", "HEALTHY AFTER", "LEADER BACK"]);
+    let mut table = new(&[
+        "FAULT",
+        "IN",
+        "SEEN FROM",
+        "BEFORE",
+        "DURING",
+        "AFTER",
+        "HEALTHY AFTER",
+        "LEADER BACK",
+    ]);
     for failover in failovers {
         for writers in &failover.clients {
             table.add_row([
@@ -130,7 +180,11 @@ fn failovers(failovers: &[Failover]) -> String {
                 failover.datacenter.to_string(),
                 writers.datacenter.to_string(),
                 format!("{:.0}", writers.before_ms),
-                if writers.survives { format!("{:.0}", writers.during_ms) } else { "cut off".into() },
+                if writers.survives {
+                    format!("{:.0}", writers.during_ms)
+                } else {
+                    "cut off".into()
+                },
                 format!("{:.0}", writers.after_ms),
                 format!("{:.1} s", failover.healthy_after_s),
                 format!("{:.1} s", failover.leader_back_after_s),
@@ -141,16 +195,24 @@ fn failovers(failovers: &[Failover]) -> String {
 }
 
 fn cuts(run: &Run, call: Call) -> String {
-    let from: Vec<String> = run.datacenters.iter().map(|datacenter| format!("FROM {datacenter}")).collect();
-    let header: Vec<&str> =
-        ["CUT"].into_iter().chain(from.iter().map(String::as_str)).chain(["BEFORE", "FAILED"]).collect();
+    let from: Vec<String> =
+        run.datacenters.iter().map(|datacenter| format!("FROM {datacenter}")).collect();
+    let header: Vec<&str> = ["CUT"]
+        .into_iter()
+        .chain(from.iter().map(String::as_str))
+        .chain(["BEFORE", "FAILED"])
+        .collect();
     let mut table = new(&header);
     let all: Vec<&Interruption> = run.cuts.iter().filter(|one| one.call == call).collect();
     for same in all.chunk_by(|a, b| a.cut == b.cut) {
         let mut row = vec![same[0].cut.clone()];
         for datacenter in &run.datacenters {
             let seen = same.iter().find(|one| one.datacenter == *datacenter);
-            row.push(seen.map_or("–".into(), |one| format!("{:.0} / {:.0}", one.median_ms, one.worst_ms)));
+            row.push(
+                seen.map_or("–".into(), |one| {
+                    format!("{:.0} / {:.0}", one.median_ms, one.worst_ms)
+                }),
+            );
         }
         row.push(format!("{:.0}", same.iter().map(|one| one.before_ms).fold(0.0, f64::max)));
         row.push(same.iter().map(|one| one.failed).sum::<u64>().to_string());
@@ -160,10 +222,12 @@ fn cuts(run: &Run, call: Call) -> String {
 }
 
 fn losses(run: &Run) -> String {
-    let mut table = new(&["LOSS", "MEASURED", "CALL", "FROM", "P50, MS", "P95", "P99", "CALLS/S", "FAILED"]);
+    let mut table =
+        new(&["LOSS", "MEASURED", "CALL", "FROM", "P50, MS", "P95", "P99", "CALLS/S", "FAILED"]);
     for loss in &run.losses {
         for latency in &loss.latencies {
-            let [p50, p95, p99, _] = latency.percentiles.all().map(|(_, percentile)| compared(percentile));
+            let [p50, p95, p99, _] =
+                latency.percentiles.all().map(|(_, percentile)| compared(percentile));
             table.add_row([
                 format!("{} %", loss.loss_percent),
                 format!("{:.2} %", loss.measured_percent),
@@ -190,7 +254,9 @@ fn compared_with(comparison: &Comparison) -> String {
 
 /// A latency, and how many times its floor it is.
 fn compared(percentile: Option<Percentile>) -> String {
-    percentile.map_or("–".to_owned(), |Percentile { ms, ratio }| format!("{} ({})", short(ms), short(ratio)))
+    percentile.map_or("–".to_owned(), |Percentile { ms, ratio }| {
+        format!("{} ({})", short(ms), short(ratio))
+    })
 }
 
 /// A latency alone.

@@ -16,7 +16,8 @@ use rand::rngs::StdRng;
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
-/// The length of each literal. They are random, so that nothing on their way can compress them much.
+/// The length of each literal. They are random, so that nothing on their way can compress them
+/// much.
 const TEXT_BYTES: usize = 500;
 /// The pause between two small calls of one client.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -25,7 +26,8 @@ const ALONE: Duration = Duration::from_secs(10);
 /// The limit of each call of a bulk writer.
 const PATIENCE: Duration = Duration::from_secs(600);
 
-const SMALL_CALLS: [(Operation, &str); 2] = [(Operation::Write, "write p99"), (Operation::Latest, "Latest p99")];
+const SMALL_CALLS: [(Operation, &str); 2] =
+    [(Operation::Write, "write p99"), (Operation::Latest, "Latest p99")];
 
 #[derive(Clone, Copy)]
 enum Writer {
@@ -47,7 +49,8 @@ impl Writer {
         let (client, graph) = (site.client.within(PATIENCE), Some(Term::Iri(site.graph.clone())));
         match self {
             Writer::Load => {
-                let facts = facts.into_iter().map(|fact| Ok::<_, ClientError>((fact, graph.clone())));
+                let facts =
+                    facts.into_iter().map(|fact| Ok::<_, ClientError>((fact, graph.clone())));
                 let batches = batches(futures::stream::iter(facts), FACTS_PER_TRANSACTION);
                 client.load(batches, LOADS_IN_FLIGHT, |_| ()).await?;
             }
@@ -63,7 +66,8 @@ impl Writer {
     }
 }
 
-/// Writes `mib` with each writer, in the leader's datacenter and in the last one, over links of `mbit`.
+/// Writes `mib` with each writer, in the leader's datacenter and in the last one, over links of
+/// `mbit`.
 pub async fn measure(mut profile: Profile, mbit: f64, mib: usize) -> Result<Figures> {
     profile.links.iter_mut().for_each(|link| link.mbit = mbit);
     let cluster = Cluster::start(&profile, profile.emulate()?, LogNodes::WithOthers).await?;
@@ -93,10 +97,24 @@ pub async fn measure(mut profile: Profile, mbit: f64, mib: usize) -> Result<Figu
 
             let row = format!("{} in {}", writer.name(), site.datacenter);
             let time_of_bytes = bytes as f64 / (mbit * 125_000.0);
-            figures.add_to_row(&row, "time", took.get().as_secs_f64(), "s", Some(("its bytes", time_of_bytes)));
+            figures.add_to_row(
+                &row,
+                "time",
+                took.get().as_secs_f64(),
+                "s",
+                Some(("its bytes", time_of_bytes)),
+            );
             let in_log = log_bytes(site, first).await? as f64;
-            figures.add_to_row(&row, "in the log", in_log / 1e6, "MB", Some(("its bytes", bytes as f64 / 1e6)));
-            for ((_, name), (beside, alone)) in SMALL_CALLS.into_iter().zip(beside.into_iter().zip(alone)) {
+            figures.add_to_row(
+                &row,
+                "in the log",
+                in_log / 1e6,
+                "MB",
+                Some(("its bytes", bytes as f64 / 1e6)),
+            );
+            for ((_, name), (beside, alone)) in
+                SMALL_CALLS.into_iter().zip(beside.into_iter().zip(alone))
+            {
                 figures.add_to_row(&row, name, beside, "ms", Some(("alone", alone)));
             }
         }
@@ -112,13 +130,18 @@ fn facts(seed: u64, bytes: usize) -> (Vec<[Term; 3]>, usize) {
     let subject = || format!("urn:{}", text(12));
     let bytes_of_each = subject().len() + TEXT_BYTES;
 
-    let fact = |_| [Term::Iri(subject()), Term::Iri("urn:text".into()), Term::string(text(TEXT_BYTES))];
+    let fact =
+        |_| [Term::Iri(subject()), Term::Iri("urn:text".into()), Term::string(text(TEXT_BYTES))];
     let count = bytes / bytes_of_each;
     ((0..count).map(fact).collect(), count * bytes_of_each)
 }
 
-/// Does the work while each datacenter makes each of the [`SMALL_CALLS`] again and again. Returns their p99 in ms.
-async fn beside_small_calls(sites: &[Site], work: impl Future<Output = Result<()>>) -> Result<[f64; 2]> {
+/// Does the work while each datacenter makes each of the [`SMALL_CALLS`] again and again. Returns
+/// their p99 in ms.
+async fn beside_small_calls(
+    sites: &[Site],
+    work: impl Future<Output = Result<()>>,
+) -> Result<[f64; 2]> {
     let micros = [RefCell::new(Histogram::<u64>::new(3)?), RefCell::new(Histogram::<u64>::new(3)?)];
     let is_done = Cell::new(false);
 
@@ -127,14 +150,19 @@ async fn beside_small_calls(sites: &[Site], work: impl Future<Output = Result<()
         let caller = site.caller(operation).await?;
         while !is_done.get() {
             let began = site.env.now();
-            caller.call().await.with_context(|| format!("{} in {}", operation.name(), site.datacenter))?;
+            caller
+                .call()
+                .await
+                .with_context(|| format!("{} in {}", operation.name(), site.datacenter))?;
             micros.borrow_mut().record((site.env.now() - began).as_micros() as u64)?;
             site.env.sleep(PAUSE).await;
         }
         anyhow::Ok(())
     };
     let kinds = || SMALL_CALLS.iter().zip(&micros);
-    let calls = sites.iter().flat_map(|site| kinds().map(|((operation, _), micros)| call(site, *operation, micros)));
+    let calls = sites
+        .iter()
+        .flat_map(|site| kinds().map(|((operation, _), micros)| call(site, *operation, micros)));
     let work = async {
         let result = work.await;
         is_done.set(true);

@@ -1,5 +1,6 @@
-//! The peer of `beam-bench text`. It indexes each line of a file in memory, as one segment, and prints the size of the index.
-//! For each query on its standard input, it then prints the nanoseconds for the best ten, and how many it has found.
+//! The peer of `beam-bench text`. It indexes each line of a file in memory, as one segment, and
+//! prints the size of the index. For each query on its standard input, it then prints the
+//! nanoseconds for the best ten, and how many it has found.
 
 #![allow(clippy::disallowed_methods, reason = "it is no part of Beam, and has no `Env`")]
 

@@ -17,7 +17,8 @@ fn alice(rest: &str) -> Principal {
 fn every_kind_of_renewal_keeps_the_databases() {
     let env = env();
     let authority = authority(&env, "beam");
-    // The second value says whether earlier releases, which parse the URI as an identity, accept the certificate.
+    // The second value says whether earlier releases, which parse the URI as an identity, accept
+    // the certificate.
     for (rest, is_accepted) in [
         ("writer", true),
         ("writer/all-databases", true),
@@ -42,10 +43,17 @@ fn every_kind_of_renewal_keeps_the_databases() {
         let renewed = check();
         assert_ne!(renewed, issued);
 
-        ensure(&env, dir.path(), &Name::new("beam").unwrap(), std::slice::from_ref(&principal.identity)).unwrap();
+        ensure(
+            &env,
+            dir.path(),
+            &Name::new("beam").unwrap(),
+            std::slice::from_ref(&principal.identity),
+        )
+        .unwrap();
         assert_ne!(check(), renewed);
 
-        let request = Request::create(dir.path(), &principal, Some(&"example.org".parse().unwrap())).unwrap();
+        let request =
+            Request::create(dir.path(), &principal, Some(&"example.org".parse().unwrap())).unwrap();
         assert_eq!(request.uri, format!("spiffe://example.org/beam/beam/client/alice/role/{rest}"));
     }
 }
@@ -63,5 +71,8 @@ fn the_subject_grants_nothing_under_another_authority() {
     let signed = params.signed_by(&new_pair(), &company).unwrap();
     let certificate = Certificate::read(signed.der(), "it").unwrap();
     assert!(certificate.subject.contains("OU=all-databases"), "{}", certificate.subject);
-    assert_eq!(certificate.principal("it").unwrap().grant, Grant::Only([Default::default()].into()));
+    assert_eq!(
+        certificate.principal("it").unwrap().grant,
+        Grant::Only([Default::default()].into())
+    );
 }

@@ -63,8 +63,11 @@ fn a_revoked_key_is_not_renewed_even_by_a_machine_that_does_not_know() {
             unaware.save(dir.path()).unwrap();
             let first = unaware.issue(&env, &client("beam"), days(1)).unwrap();
             first.save(dir.path()).unwrap();
-            let what =
-                if by_name { Revoked::Name(name("alice")) } else { Revoked::Serial(first.parsed.serial.clone()) };
+            let what = if by_name {
+                Revoked::Name(name("alice"))
+            } else {
+                Revoked::Serial(first.parsed.serial.clone())
+            };
             let mut list = Revocations::default();
             list.add([unaware.revoke(&env, what).unwrap()]);
 
@@ -99,19 +102,27 @@ fn only_certificates_of_a_trusted_authority_are_renewed_and_stored() {
     let ours = authority(&env, "beam");
     let foreign = authority(&env, "beam").issue(&env, &client("beam"), days(1)).unwrap();
     foreign.save(dir.path()).unwrap();
-    assert!(matches!(ours.renew(&env, &dir.path().join("alice.pem")), Err(CertError::OtherAuthority { .. })));
+    assert!(matches!(
+        ours.renew(&env, &dir.path().join("alice.pem")),
+        Err(CertError::OtherAuthority { .. })
+    ));
 
     let server = ours.issue(&env, &node("beam", "a"), days(1)).unwrap();
     let mut renewals = Renewals::default();
-    let refused = renewals.add(&env, &server, vec![der(&foreign), b"hello".to_vec(), Vec::new()]).unwrap();
-    assert!(matches!(refused[..], [CertError::OtherAuthority { .. }, CertError::Malformed { .. }, _]), "{refused:?}");
+    let refused =
+        renewals.add(&env, &server, vec![der(&foreign), b"hello".to_vec(), Vec::new()]).unwrap();
+    assert!(
+        matches!(refused[..], [CertError::OtherAuthority { .. }, CertError::Malformed { .. }, _]),
+        "{refused:?}"
+    );
     assert!(renewals.certificates().is_empty());
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_root_of_a_secret_counts_only_without_named_authorities() {
     let env = env();
-    let [company, named] = [(), ()].map(|()| authority(&env, "beam").issue(&env, &node("beam", "a"), days(1)).unwrap());
+    let [company, named] = [(), ()]
+        .map(|()| authority(&env, "beam").issue(&env, &node("beam", "a"), days(1)).unwrap());
     for folder in ["", "a"] {
         let (dir, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let secret = dir.path().join(folder);
@@ -153,10 +164,14 @@ async fn a_secret_is_reloaded_after_a_switch_of_its_links() {
         }
         let current = read(dir.path(), "a");
         assert_eq!(der(&current), first);
-        assert_eq!(inspect(&env, dir.path()).unwrap().iter().filter(|found| found.usable.is_ok()).count(), 2);
+        assert_eq!(
+            inspect(&env, dir.path()).unwrap().iter().filter(|found| found.usable.is_ok()).count(),
+            2
+        );
 
         let (found, mut finds) = tokio::sync::mpsc::unbounded_channel();
-        let tell = move |read: Result<Credentials, CertError>| found.send(der(&read.unwrap())).unwrap();
+        let tell =
+            move |read: Result<Credentials, CertError>| found.send(der(&read.unwrap())).unwrap();
         let watching = watch_credentials(env.clone(), dir.path().into(), "a".into(), current, tell);
         let _watching = env.tasks().serve("certs.watch", watching);
         let second = mount("..2");

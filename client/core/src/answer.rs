@@ -14,7 +14,8 @@ use futures::stream::{self, Stream};
 use std::collections::BTreeSet;
 use tokio::time::Instant;
 
-/// A row of a SELECT: one term for each variable in [`Answer::variables`]; none for an unbound variable.
+/// A row of a SELECT: one term for each variable in [`Answer::variables`]; none for an unbound
+/// variable.
 pub type Row = Vec<Option<Term>>;
 
 /// The result of a query, as a stream. Dropping it cancels the query.
@@ -48,7 +49,8 @@ pub struct Summary {
     pub facts_fetched: u64,
     /// Requests that were sent to views.
     pub requests: u32,
-    /// Hedged requests among them: duplicates sent because the first replica exceeded the hedge delay.
+    /// Hedged requests among them: duplicates sent because the first replica exceeded the hedge
+    /// delay.
     pub hedges: u32,
 }
 
@@ -72,7 +74,8 @@ pub struct QueryResult {
 pub type Everything = QueryResult;
 
 impl Answer {
-    /// Receives the head and the first item after it. Until then, the query can be retried on another node.
+    /// Receives the head and the first item after it. Until then, the query can be retried on
+    /// another node.
     pub(crate) async fn begin(
         node: Name,
         env: Env,
@@ -80,11 +83,28 @@ impl Answer {
         deadline: Instant,
     ) -> Result<Answer, CallError> {
         let no_head = || CallError::elsewhere(Code::Internal, "the result has no head");
-        let head = replies.receive().await?.map(|head| Noticed::decode(&head)).transpose()?.map(|head| head.reply);
+        let head = replies
+            .receive()
+            .await?
+            .map(|head| Noticed::decode(&head))
+            .transpose()?
+            .map(|head| head.reply);
         let Some(QueryReply::Head { version, shape }) = head else { return Err(no_head()) };
-        let (ready, reads, summary, notice) = (EncodedRows::default(), Reads::default(), None, None);
-        let mut answer =
-            Answer { node, version, shape, replies, env, deadline, ready, reads, summary, notice, _client: None };
+        let (ready, reads, summary, notice) =
+            (EncodedRows::default(), Reads::default(), None, None);
+        let mut answer = Answer {
+            node,
+            version,
+            shape,
+            replies,
+            env,
+            deadline,
+            ready,
+            reads,
+            summary,
+            notice,
+            _client: None,
+        };
         answer.fill().await?;
         Ok(answer)
     }
@@ -125,17 +145,20 @@ impl Answer {
         }
     }
 
-    /// The next row of a SELECT; none after the last one. A CONSTRUCT or DESCRIBE returns its triples as rows of three terms.
+    /// The next row of a SELECT; none after the last one. A CONSTRUCT or DESCRIBE returns its
+    /// triples as rows of three terms.
     ///
     /// # Errors
-    /// [`ClientError::BrokenOff`] if the stream was interrupted. The rows so far are correct, but not complete.
+    /// [`ClientError::BrokenOff`] if the stream was interrupted. The rows so far are correct, but
+    /// not complete.
     pub async fn next(&mut self) -> Result<Option<Row>, ClientError> {
         let mut row = Row::new();
         Ok(self.next_into(&mut row).await?.then_some(row))
     }
 
-    /// As [`Answer::next`], but it overwrites a row, and returns false after the last one. It reuses the memory of the terms in
-    /// that row, which is quicker for a program that writes each row somewhere and then forgets it.
+    /// As [`Answer::next`], but it overwrites a row, and returns false after the last one. It
+    /// reuses the memory of the terms in that row, which is quicker for a program that writes each
+    /// row somewhere and then forgets it.
     ///
     /// # Errors
     /// As [`Answer::next`].
@@ -143,7 +166,10 @@ impl Answer {
         if self.ready.is_empty() && !self.has_next().await? {
             return Ok(false);
         }
-        let broken_off = |error| ClientError::BrokenOff { node: self.node.clone(), error: CallError::from(error) };
+        let broken_off = |error| ClientError::BrokenOff {
+            node: self.node.clone(),
+            error: CallError::from(error),
+        };
         self.ready.read_into(row).map_err(broken_off)?;
         Ok(true)
     }
@@ -154,10 +180,16 @@ impl Answer {
     /// As [`Answer::next`].
     pub async fn has_next(&mut self) -> Result<bool, ClientError> {
         while self.ready.is_empty() && self.summary.is_none() {
-            let too_late =
-                || CallError::elsewhere(Code::Deadline, "the time limit was exceeded before the result was complete");
+            let too_late = || {
+                CallError::elsewhere(
+                    Code::Deadline,
+                    "the time limit was exceeded before the result was complete",
+                )
+            };
             let filled = match self.env.clone().timeout_at(self.deadline, self.fill()).await {
-                Ok(Err(error)) if error.code == Code::Deadline => Err(CallError { retry: error.retry, ..too_late() }),
+                Ok(Err(error)) if error.code == Code::Deadline => {
+                    Err(CallError { retry: error.retry, ..too_late() })
+                }
                 Ok(filled) => filled,
                 Err(_) => Err(too_late()),
             };
@@ -166,7 +198,8 @@ impl Answer {
         Ok(!self.ready.is_empty())
     }
 
-    /// The rows as a [`Stream`], which ends after an error. They are fetched as the stream is polled.
+    /// The rows as a [`Stream`], which ends after an error. They are fetched as the stream is
+    /// polled.
     ///
     /// ```no_run
     /// use beam_client::Position;
@@ -196,7 +229,8 @@ impl Answer {
         self.summary.filter(|_| self.ready.is_empty())
     }
 
-    /// Why rows may be missing. It comes with the end of the result, so ask after [`Answer::next`] has returned none.
+    /// Why rows may be missing. It comes with the end of the result, so ask after [`Answer::next`]
+    /// has returned none.
     pub fn notice(&self) -> Option<&Notice> {
         self.notice.as_deref()
     }
@@ -236,7 +270,13 @@ impl Answer {
             Shape::Solutions { .. } | Shape::Boolean(_) => Vec::new(),
         };
         let shape = std::mem::replace(&mut self.shape, Shape::Graph);
-        Ok(QueryResult { version: self.version, shape, rows, triples, summary: self.summary.unwrap_or_default() })
+        Ok(QueryResult {
+            version: self.version,
+            shape,
+            rows,
+            triples,
+            summary: self.summary.unwrap_or_default(),
+        })
     }
 
     /// Receives one reply.
@@ -263,7 +303,12 @@ impl Answer {
                 return Err(CallError::elsewhere(Code::Internal, "the result has two heads"));
             }
             // Without a summary, the result is incomplete.
-            None => return Err(CallError::elsewhere(Code::Internal, "the result ended before its summary")),
+            None => {
+                return Err(CallError::elsewhere(
+                    Code::Internal,
+                    "the result ended before its summary",
+                ));
+            }
         }
         Ok(())
     }

@@ -7,7 +7,8 @@ use beam_wire::message::backup::BackupStatus;
 use beam_wire::message::ownership::{ApiBackupDetails, BackupDetails};
 
 impl Client {
-    /// Waits until a version is in a continuous backup. It then survives the loss of all datacenters.
+    /// Waits until a version is in a continuous backup. It then survives the loss of all
+    /// datacenters.
     ///
     /// ```no_run
     /// # async fn example(client: beam_client::Client) -> Result<(), beam_client::ClientError> {
@@ -18,8 +19,9 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`beam_wire::Code::Unsupported`] if the cluster owns no continuous backup, and [`beam_wire::Code::Deadline`] if none has the
-    /// version within the timeout. The version stays committed in both cases. Otherwise as [`Client::api_load`].
+    /// [`beam_wire::Code::Unsupported`] if the cluster owns no continuous backup, and
+    /// [`beam_wire::Code::Deadline`] if none has the version within the timeout. The version stays
+    /// committed in both cases. Otherwise as [`Client::api_load`].
     pub async fn archived(&self, version: Version) -> Result<(), ClientError> {
         self.ask_any(&ApiBackupDetails { archived: Some(version) }).await.map(drop)
     }
@@ -37,7 +39,8 @@ impl Client {
 #[easy_ext::ext(BackupCalls)]
 #[allow(async_fn_in_trait, reason = "it has one implementation")]
 pub impl Client {
-    /// As [`Client::backups`], with whether the cluster owns each backup, and with what its writer is doing.
+    /// As [`Client::backups`], with whether the cluster owns each backup, and with what its writer
+    /// is doing.
     ///
     /// # Errors
     /// As [`Client::api_load`].

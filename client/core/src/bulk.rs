@@ -20,11 +20,12 @@ use std::time::Duration;
 /// Shapes of this size fit into the entry that commits them, beside its other content.
 const SHAPES_BYTES: usize = BODY_BYTES_MAX - (65 << 10);
 
-/// A transaction of any size, which reads nothing. Its facts are sent while they are added, and become readable together when it is
-/// committed. If it is dropped instead, nothing has changed, and the views free what it has sent.
+/// A transaction of any size, which reads nothing. Its facts are sent while they are added, and
+/// become readable together when it is committed. If it is dropped instead, nothing has changed,
+/// and the views free what it has sent.
 ///
-/// The facts travel in parts. A part that fails temporarily is retried for up to 5 minutes, so any call may take that long. The
-/// timeout of a commit begins when all parts are in the log.
+/// The facts travel in parts. A part that fails temporarily is retried for up to 5 minutes, so any
+/// call may take that long. The timeout of a commit begins when all parts are in the log.
 ///
 /// ```no_run
 /// use beam_client::Term;
@@ -35,7 +36,8 @@ const SHAPES_BYTES: usize = BODY_BYTES_MAX - (65 << 10);
 /// // Replaces the whole graph.
 /// bulk.clear_graph(Some(&graph));
 /// for n in 0..1_000_000 {
-///     let fact = [iri(format!("urn:place:{n}")), iri("urn:number".into()), Term::string(n.to_string())];
+///     let fact =
+///         [iri(format!("urn:place:{n}")), iri("urn:number".into()), Term::string(n.to_string())];
 ///     bulk.insert(fact, Some(graph.clone())).await?;
 /// }
 /// let version = bulk.commit().await?;
@@ -49,15 +51,15 @@ pub struct BulkTransaction {
     clears: Vec<GraphPattern>,
     /// All its facts once more, while they are so few that they need no part.
     small: Option<Builder>,
-    /// The transaction's facts in the shapes graph, up to [`SHAPES_BYTES`]. They travel in the commit, because an api
-    /// node of 0.1.0 refuses shapes in a part.
+    /// The transaction's facts in the shapes graph, up to [`SHAPES_BYTES`]. They travel in the
+    /// commit, because an api node of 0.1.0 refuses shapes in a part.
     shapes: Builder,
     parts: Parts,
 }
 
 impl Client {
-    /// Starts a transaction of any size. It must be committed before about a million other log entries follow (`window` in
-    /// `[verdicts]` of `topology.toml`).
+    /// Starts a transaction of any size. It must be committed before about a million other log
+    /// entries follow (`window` in `[verdicts]` of `topology.toml`).
     ///
     /// # Errors
     /// [`ClientError::Unavailable`] if no api node answers within the timeout.
@@ -66,8 +68,9 @@ impl Client {
         Ok(self.bulk_as(id, at))
     }
 
-    /// As [`Client::bulk`], with an idempotency key and a version of the current epoch, such as those of [`Client::new_id`]. Of all
-    /// transactions with one key, at most one is committed, and the others return its version.
+    /// As [`Client::bulk`], with an idempotency key and a version of the current epoch, such as
+    /// those of [`Client::new_id`]. Of all transactions with one key, at most one is committed, and
+    /// the others return its version.
     pub fn bulk_as(&self, id: TransactionId, at: Version) -> BulkTransaction {
         BulkTransaction {
             client: self.clone(),
@@ -80,29 +83,43 @@ impl Client {
         }
     }
 
-    /// The command of a transaction. If it does not fit into one log entry, its facts are sent first.
-    pub(crate) fn command_of(&self, transact: Transact) -> BoxFuture<'_, Result<Bytes, ClientError>> {
+    /// The command of a transaction. If it does not fit into one log entry, its facts are sent
+    /// first.
+    pub(crate) fn command_of(
+        &self,
+        transact: Transact,
+    ) -> BoxFuture<'_, Result<Bytes, ClientError>> {
         Box::pin(async move {
             // Most transactions are small, and need no copy.
             let bytes: usize = transact.terms.iter().map(Builder::bytes_of_term).sum();
-            let whole = (bytes + (transact.deletes.len() + transact.inserts.len()) * 13 > BODY_BYTES_MAX)
+            let whole = (bytes + (transact.deletes.len() + transact.inserts.len()) * 13
+                > BODY_BYTES_MAX)
                 .then(|| transact.clone());
             match (transact.into_body(), whole) {
                 (Ok(body), _) => Ok(body),
                 (Err(error), Some(whole)) if error.can_be_split() => {
                     let ids = whole.term_ids();
-                    let terms: HashMap<TermId, &Term> = ids.iter().copied().zip(&whole.terms).collect();
+                    let terms: HashMap<TermId, &Term> =
+                        ids.iter().copied().zip(&whole.terms).collect();
                     let mut parts = Parts::new(self, whole.id);
                     for (facts, insert) in [(&whole.deletes, false), (&whole.inserts, true)] {
                         for fact in facts {
-                            parts.builder.add(insert, &fact.fact(&ids), |id| terms.get(id).copied());
+                            parts
+                                .builder
+                                .add(insert, &fact.fact(&ids), |id| terms.get(id).copied());
                             parts.send_if_full().await?;
                         }
                     }
-                    let own = Transact { terms: Vec::new(), deletes: Vec::new(), inserts: Vec::new(), ..whole };
+                    let own = Transact {
+                        terms: Vec::new(),
+                        deletes: Vec::new(),
+                        inserts: Vec::new(),
+                        ..whole
+                    };
                     let entries = parts.finish().await?;
                     parts.set_may_commit(true);
-                    Ok(Command::Bulk(Bulk { transact: own, clears: Vec::new(), parts: entries }).encode())
+                    Ok(Command::Bulk(Bulk { transact: own, clears: Vec::new(), parts: entries })
+                        .encode())
                 }
                 (Err(error), _) => Err(error.into()),
             }
@@ -111,24 +128,32 @@ impl Client {
 }
 
 impl BulkTransaction {
-    /// Deletes all facts that a graph has when the transaction is committed; none is the default graph. Facts that the transaction
-    /// inserts into the graph stay, whatever the order of the calls.
+    /// Deletes all facts that a graph has when the transaction is committed; none is the default
+    /// graph. Facts that the transaction inserts into the graph stay, whatever the order of the
+    /// calls.
     pub fn clear_graph(&mut self, graph: Option<&Term>) {
-        self.clears.push(graph.map_or(GraphPattern::Default, |graph| GraphPattern::Named(TermId::of(graph))));
+        self.clears.push(
+            graph.map_or(GraphPattern::Default, |graph| GraphPattern::Named(TermId::of(graph))),
+        );
     }
 
-    /// Deletes all facts of all graphs, as [`BulkTransaction::clear_graph`] does for one. The settings stay.
+    /// Deletes all facts of all graphs, as [`BulkTransaction::clear_graph`] does for one. The
+    /// settings stay.
     pub fn clear_all(&mut self) {
         self.clears.push(GraphPattern::Any);
     }
 
-    /// Adds an insert. `fact` is subject, predicate and object; the default graph is used if `graph` is none. Waits while much is on
-    /// its way.
+    /// Adds an insert. `fact` is subject, predicate and object; the default graph is used if
+    /// `graph` is none. Waits while much is on its way.
     ///
     /// # Errors
-    /// [`ClientError::Term`] if a term is invalid: then nothing was added. All other errors end the transaction, and nothing has
-    /// changed.
-    pub async fn insert(&mut self, fact: [Term; 3], graph: Option<Term>) -> Result<(), ClientError> {
+    /// [`ClientError::Term`] if a term is invalid: then nothing was added. All other errors end the
+    /// transaction, and nothing has changed.
+    pub async fn insert(
+        &mut self,
+        fact: [Term; 3],
+        graph: Option<Term>,
+    ) -> Result<(), ClientError> {
         self.add(true, fact, graph).await
     }
 
@@ -136,11 +161,16 @@ impl BulkTransaction {
     ///
     /// # Errors
     /// As [`BulkTransaction::insert`].
-    pub async fn delete(&mut self, fact: [Term; 3], graph: Option<Term>) -> Result<(), ClientError> {
+    pub async fn delete(
+        &mut self,
+        fact: [Term; 3],
+        graph: Option<Term>,
+    ) -> Result<(), ClientError> {
         self.add(false, fact, graph).await
     }
 
-    /// Sends all facts that were added so far, without waiting for more. Their sending then overlaps with what follows.
+    /// Sends all facts that were added so far, without waiting for more. Their sending then
+    /// overlaps with what follows.
     ///
     /// # Errors
     /// As [`BulkTransaction::insert`], except for invalid terms.
@@ -152,7 +182,8 @@ impl BulkTransaction {
         self.parts.send().await
     }
 
-    /// As [`BulkTransaction::commit`], with another timeout: for transactions that views take long to judge.
+    /// As [`BulkTransaction::commit`], with another timeout: for transactions that views take long
+    /// to judge.
     ///
     /// # Errors
     /// As [`Client::write`].
@@ -169,29 +200,48 @@ impl BulkTransaction {
         self.commit_with(client, None).await
     }
 
-    /// As [`BulkTransaction::commit_within`], with a condition. After a conflict, the same facts can be committed with another
-    /// condition, and are not sent again.
+    /// As [`BulkTransaction::commit_within`], with a condition. After a conflict, the same facts
+    /// can be committed with another condition, and are not sent again.
     ///
     /// # Errors
-    /// As [`Client::write`]; [`beam_wire::Code::Conflict`] if what the condition names was written after [`Condition::since`].
-    pub async fn commit_if(&mut self, condition: &Condition, timeout: Duration) -> Result<Version, ClientError> {
+    /// As [`Client::write`]; [`beam_wire::Code::Conflict`] if what the condition names was written
+    /// after [`Condition::since`].
+    pub async fn commit_if(
+        &mut self,
+        condition: &Condition,
+        timeout: Duration,
+    ) -> Result<Version, ClientError> {
         self.commit_with(self.client.within(timeout), Some(condition)).await
     }
 
-    /// As [`BulkTransaction::commit_within`], for an admin who validates the stored data afterwards.
-    pub(crate) async fn commit_unvalidated(mut self, timeout: Duration) -> Result<Version, ClientError> {
+    /// As [`BulkTransaction::commit_within`], for an admin who validates the stored data
+    /// afterwards.
+    pub(crate) async fn commit_unvalidated(
+        mut self,
+        timeout: Duration,
+    ) -> Result<Version, ClientError> {
         self.client.skips_validation = true;
         self.commit_within(timeout).await
     }
 
-    /// A transaction with the same id and the same facts, which are not sent again. At most one of the two is committed.
+    /// A transaction with the same id and the same facts, which are not sent again. At most one of
+    /// the two is committed.
     pub(crate) async fn fork(&mut self) -> Result<BulkTransaction, ClientError> {
         if self.small.is_none() {
             self.parts.finish().await?;
         }
         let parts = self.parts.fork();
-        let (clears, small, shapes) = (self.clears.clone(), self.small.clone(), self.shapes.clone());
-        Ok(BulkTransaction { client: self.client.clone(), at: self.at, id: self.id, clears, small, shapes, parts })
+        let (clears, small, shapes) =
+            (self.clears.clone(), self.small.clone(), self.shapes.clone());
+        Ok(BulkTransaction {
+            client: self.client.clone(),
+            at: self.at,
+            id: self.id,
+            clears,
+            small,
+            shapes,
+            parts,
+        })
     }
 
     fn commit_with<'a>(
@@ -219,17 +269,26 @@ impl BulkTransaction {
             }
             match appended {
                 // The recovery may have kept an earlier request of this call.
-                Err(error @ ClientError::EpochChanged { .. }) => {
-                    client.committed_before_recovery(self.id, Some(read.epoch), &error).await?.1.ok_or(error)
-                }
+                Err(error @ ClientError::EpochChanged { .. }) => client
+                    .committed_before_recovery(self.id, Some(read.epoch), &error)
+                    .await?
+                    .1
+                    .ok_or(error),
                 appended => Ok(appended?.version),
             }
         })
     }
 
-    async fn add(&mut self, is_insert: bool, fact: [Term; 3], graph: Option<Term>) -> Result<(), ClientError> {
+    async fn add(
+        &mut self,
+        is_insert: bool,
+        fact: [Term; 3],
+        graph: Option<Term>,
+    ) -> Result<(), ClientError> {
         let add_to = if is_insert { Builder::insert } else { Builder::delete };
-        if matches!(&graph, Some(Term::Iri(iri)) if iri == SHAPES_GRAPH) && self.shapes.bytes() < SHAPES_BYTES {
+        if matches!(&graph, Some(Term::Iri(iri)) if iri == SHAPES_GRAPH)
+            && self.shapes.bytes() < SHAPES_BYTES
+        {
             add_to(&mut self.shapes, fact.clone(), graph.clone())?;
         } else {
             self.parts.builder.add_terms(is_insert, &fact, graph.as_ref())?;

@@ -17,7 +17,8 @@ use beam_wire::message::contain::ClientClaim;
 use beam_wire::message::hello::Hello;
 use beam_wire::message::request::Bounded;
 use beam_wire::quic::{
-    Directory, DirectoryOptions, Endpoint, EndpointOptions, Incoming, NodeAddress, Peers, Service, Tls,
+    Directory, DirectoryOptions, Endpoint, EndpointOptions, Incoming, NodeAddress, Peers, Service,
+    Tls,
 };
 use beam_wire::topology::{LiveTopology, Topology};
 use beam_wire::{CallError, Code, Name, Position, Role, Version};
@@ -28,7 +29,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The options of a [`Client`]. [`Client::builder`] creates them from files and environment variables.
+/// The options of a [`Client`]. [`Client::builder`] creates them from files and environment
+/// variables.
 #[derive(Clone)]
 pub struct ClientOptions {
     zone: String,
@@ -40,15 +42,16 @@ pub struct ClientOptions {
 }
 
 impl ClientOptions {
-    /// Options for the cluster in a DNS zone. `datacenters` is in order of preference, and `tls` has the certificate of the client.
+    /// Options for the cluster in a DNS zone. `datacenters` is in order of preference, and `tls`
+    /// has the certificate of the client.
     pub fn new(zone: &str, datacenters: Vec<Name>, tls: Tls) -> ClientOptions {
         let timeout = DEFAULT_TIMEOUT;
         let directory = DirectoryOptions::default();
         ClientOptions { zone: zone.to_owned(), datacenters, tls, timeout, bind: None, directory }
     }
 
-    /// Options for the cluster of a topology. Its datacenters are preferred in the order of the file: see
-    /// [`ClientOptions::prefer`].
+    /// Options for the cluster of a topology. Its datacenters are preferred in the order of the
+    /// file: see [`ClientOptions::prefer`].
     pub fn of(topology: &Topology, tls: Tls) -> ClientOptions {
         ClientOptions::new(&topology.zone, topology.datacenters.clone(), tls)
     }
@@ -79,10 +82,12 @@ impl ClientOptions {
     }
 }
 
-/// A client of a Beam cluster. It connects to the api nodes when needed, and retries on others when one fails.
+/// A client of a Beam cluster. It connects to the api nodes when needed, and retries on others when
+/// one fails.
 ///
-/// Clones share the connections, so one client per process is enough. Create it with [`Client::open`], [`Client::builder`] or
-/// [`Client::connect`]. It uses the database `default`; [`Client::database`] returns a client for another one.
+/// Clones share the connections, so one client per process is enough. Create it with
+/// [`Client::open`], [`Client::builder`] or [`Client::connect`]. It uses the database `default`;
+/// [`Client::database`] returns a client for another one.
 #[derive(Clone)]
 pub struct Client {
     inner: Arc<Inner>,
@@ -95,7 +100,8 @@ pub struct Client {
     pub(crate) calls_out: bool,
     /// Whether its writes are the batches of a load, which api nodes hold back on purpose.
     pub(crate) is_loading: bool,
-    /// Whether this client sends or commits parts without inserts, which api nodes admit also at a full disk.
+    /// Whether this client sends or commits parts without inserts, which api nodes admit also at a
+    /// full disk.
     pub(crate) only_deletes: bool,
     /// Whether its commits are those of a copy that is validated afterwards.
     pub(crate) skips_validation: bool,
@@ -133,27 +139,35 @@ pub(crate) struct Inner {
 /// The default of [`ClientOptions::timeout`].
 pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The bytes of a result that are fetched before they are read: enough for 35 MB/s from an api node that is 60 ms away.
+/// The bytes of a result that are fetched before they are read: enough for 35 MB/s from an api node
+/// that is 60 ms away.
 const RESULT_WINDOW: u32 = 2 << 20;
 
 /// The timeout for discovering the first api node.
 const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The maximum age of the version at which ids are created: much less than the window in which the cluster knows ids.
+/// The maximum age of the version at which ids are created: much less than the window in which the
+/// cluster knows ids.
 const NEWEST_AGE_MAX: Duration = Duration::from_secs(5);
 
 impl Client {
-    /// Creates a client with these options, and discovers the api nodes. [`Client::open`] and [`Client::builder`] do the same
-    /// from files.
+    /// Creates a client with these options, and discovers the api nodes. [`Client::open`] and
+    /// [`Client::builder`] do the same from files.
     ///
     /// # Errors
-    /// [`ClientError::Endpoint`] if no UDP socket can be opened or the certificate is unusable; [`ClientError::NoApiNode`] if no
-    /// api node is found.
+    /// [`ClientError::Endpoint`] if no UDP socket can be opened or the certificate is unusable;
+    /// [`ClientError::NoApiNode`] if no api node is found.
     pub async fn connect(env: Env, options: ClientOptions) -> Result<Client, ClientError> {
-        let directory =
-            Directory::start(&env, &options.zone, options.datacenters.clone(), &[Role::Api], options.directory.clone());
+        let directory = Directory::start(
+            &env,
+            &options.zone,
+            options.datacenters.clone(),
+            &[Role::Api],
+            options.directory.clone(),
+        );
         directory.ready(&env, DISCOVERY_TIMEOUT.min(options.timeout)).await?;
-        let bind = options.bind.unwrap_or_else(|| any_address(&directory.nodes_everywhere(Role::Api)));
+        let bind =
+            options.bind.unwrap_or_else(|| any_address(&directory.nodes_everywhere(Role::Api)));
         let endpoint = Endpoint::open(&env, bind, options.tls.clone(), endpoint_options(&env))?;
         let requests = Arc::<Requests>::default();
         let hello = Hello::of(&options.tls.identity, env.random_u64());
@@ -161,7 +175,8 @@ impl Client {
         let peers = Peers::start(env.clone(), endpoint.clone(), service);
         peers.report_failures_to(&directory);
         let (began, timeout) = (env.now(), options.timeout);
-        let (nodes, pace, newest) = (Mutex::new(ApiNodes::new(began)), Mutex::new(Pace::new()), Mutex::default());
+        let (nodes, pace, newest) =
+            (Mutex::new(ApiNodes::new(began)), Mutex::new(Pace::new()), Mutex::default());
         let inner = Inner {
             env,
             began,
@@ -194,7 +209,8 @@ impl Client {
         })
     }
 
-    /// The same client with another timeout per call, which includes all retries. It shares the connections.
+    /// The same client with another timeout per call, which includes all retries. It shares the
+    /// connections.
     ///
     /// ```no_run
     /// use beam_client::Position;
@@ -209,11 +225,12 @@ impl Client {
         Client { timeout, ..self.clone() }
     }
 
-    /// The same client with a greatest age for its reads at [`Position::Recent`] and [`Position::AtLeast`], and for those of its
-    /// sessions. It shares the connections.
+    /// The same client with a greatest age for its reads at [`Position::Recent`] and
+    /// [`Position::AtLeast`], and for those of its sessions. It shares the connections.
     ///
-    /// Such a read sees every write that was acknowledged more than `max_age` before it began. If the api node cannot tell that, the read
-    /// waits and fails as one at [`Position::Latest`] does. An age of two round trips to the leader is enough for local answers.
+    /// Such a read sees every write that was acknowledged more than `max_age` before it began. If
+    /// the api node cannot tell that, the read waits and fails as one at [`Position::Latest`] does.
+    /// An age of two round trips to the leader is enough for local answers.
     ///
     /// ```no_run
     /// use beam_client::Position;
@@ -228,7 +245,8 @@ impl Client {
         Client { max_age: Some(max_age), ..self.clone() }
     }
 
-    /// The position that a request names for a read of this clone, and the option that allows an older version.
+    /// The position that a request names for a read of this clone, and the option that allows an
+    /// older version.
     pub(crate) fn bounded(&self, position: Position) -> (Position, Option<Bounded>) {
         match (position, self.max_age) {
             (Position::Recent | Position::AtLeast(_), Some(max_age)) => {
@@ -243,14 +261,14 @@ impl Client {
         self.bounded(position).0
     }
 
-    /// The same client for the writes of one user. The [history](Client::history) names that user beside the client's certificate. It
-    /// shares the connections.
+    /// The same client for the writes of one user. The [history](Client::history) names that user
+    /// beside the client's certificate. It shares the connections.
     pub fn on_behalf_of(&self, user: Name) -> Client {
         Client { user: Some(user), is_user_admin: false, ..self.clone() }
     }
 
-    /// As [`Client::on_behalf_of`], for a user who is an admin. If the client is an admin too, its transactions may then change
-    /// a graph that `sh:shapesGraph` names.
+    /// As [`Client::on_behalf_of`], for a user who is an admin. If the client is an admin too, its
+    /// transactions may then change a graph that `sh:shapesGraph` names.
     pub fn on_behalf_of_admin(&self, user: Name) -> Client {
         Client { is_user_admin: true, ..self.on_behalf_of(user) }
     }
@@ -260,9 +278,11 @@ impl Client {
         self.ending(self.deadline())
     }
 
-    /// A clone for the calls that send one query or update. They share a limit to the nodes that its text may reach.
+    /// A clone for the calls that send one query or update. They share a limit to the nodes that
+    /// its text may reach.
     pub(crate) fn for_one_request(&self) -> Client {
-        let request = self.request.clone().unwrap_or_else(|| Arc::new(self.inner.requests.begin(self.env())));
+        let request =
+            self.request.clone().unwrap_or_else(|| Arc::new(self.inner.requests.begin(self.env())));
         Client { request: Some(request), ..self.clone() }
     }
 
@@ -278,7 +298,11 @@ impl Client {
     /// A clone for the calls that send this text, if it is not too long.
     pub(crate) fn for_text(&self, sparql: &str) -> Result<Client, ClientError> {
         crate::TextTooLong::check(sparql.len())?;
-        Ok(Client { text_bytes: sparql.len(), calls_out: crate::statement::may_call_out(sparql), ..self.clone() })
+        Ok(Client {
+            text_bytes: sparql.len(),
+            calls_out: crate::statement::may_call_out(sparql),
+            ..self.clone()
+        })
     }
 
     /// A clone for calls that may outlive the current one, each with this timeout.
@@ -332,7 +356,9 @@ impl Client {
     /// The newest known version, if it is recent enough for a new id.
     pub(crate) fn recent_version(&self) -> Option<Version> {
         let now = self.inner.env.now();
-        lock(&self.inner.newest).filter(|(_, received)| now - *received < NEWEST_AGE_MAX).map(|(version, _)| version)
+        lock(&self.inner.newest)
+            .filter(|(_, received)| now - *received < NEWEST_AGE_MAX)
+            .map(|(version, _)| version)
     }
 
     /// The clock and random numbers of the client.
@@ -340,26 +366,35 @@ impl Client {
         &self.inner.env
     }
 
-    /// Uses each new certificate, root and revocation that is written to a directory, from 30 s later on, for as long as the client
-    /// exists. `name` is that of the client's files. [`Client::open`] and [`crate::ClientBuilder::open`] do so by themselves.
+    /// Uses each new certificate, root and revocation that is written to a directory, from 30 s
+    /// later on, for as long as the client exists. `name` is that of the client's files.
+    /// [`Client::open`] and [`crate::ClientBuilder::open`] do so by themselves.
     ///
     /// # Errors
-    /// [`ClientError::Config`] if the files are missing or invalid now. Later, the old certificate stays in use.
-    pub fn watch_certificate(&self, directory: impl Into<PathBuf>, name: &str) -> Result<(), ClientError> {
+    /// [`ClientError::Config`] if the files are missing or invalid now. Later, the old certificate
+    /// stays in use.
+    pub fn watch_certificate(
+        &self,
+        directory: impl Into<PathBuf>,
+        name: &str,
+    ) -> Result<(), ClientError> {
         let env = self.env();
         let endpoint = self.inner.endpoint.clone();
-        let watching = beam_certs::keep_current(env, directory.into(), name, endpoint).map_err(ConfigError::from)?;
+        let watching = beam_certs::keep_current(env, directory.into(), name, endpoint)
+            .map_err(ConfigError::from)?;
         *lock(&self.inner.certificate) = Some(env.tasks().serve("client.certificate", watching));
         Ok(())
     }
 
-    /// Logs a warning with `tracing` when attempts to connect to a node have failed for 3 s, and then every 10 minutes.
+    /// Logs a warning with `tracing` when attempts to connect to a node have failed for 3 s, and
+    /// then every 10 minutes.
     pub fn log_connection_failures(&self) {
         self.inner.peers.log_failures();
     }
 
-    /// Uses the api nodes of all datacenters that this topology has after each of its changes. Datacenters that the client's options do
-    /// not name are tried last. [`Client::open`] and [`crate::ClientBuilder::open`] follow their topology file by themselves.
+    /// Uses the api nodes of all datacenters that this topology has after each of its changes.
+    /// Datacenters that the client's options do not name are tried last. [`Client::open`] and
+    /// [`crate::ClientBuilder::open`] follow their topology file by themselves.
     ///
     /// The client keeps its api nodes until one of the changed topology answers.
     pub fn follow_topology(&self, topology: &LiveTopology) {
@@ -371,11 +406,12 @@ impl Client {
         self.inner.directory.topology().map(|topology| topology.get())
     }
 
-    /// Replaces the certificate, the trusted roots and the revocations. Long-running programs must do so before their certificate
-    /// expires, unless they use [`Client::watch_certificate`].
+    /// Replaces the certificate, the trusted roots and the revocations. Long-running programs must
+    /// do so before their certificate expires, unless they use [`Client::watch_certificate`].
     ///
     /// # Errors
-    /// [`ClientError::Endpoint`] if it is unusable, or of another client or role. The old one stays in use.
+    /// [`ClientError::Endpoint`] if it is unusable, or of another client or role. The old one stays
+    /// in use.
     pub fn set_tls(&self, tls: Tls) -> Result<(), ClientError> {
         Ok(self.inner.endpoint.set_tls(tls)?)
     }
@@ -385,8 +421,9 @@ impl Client {
         self.inner.endpoint.tls().not_after
     }
 
-    /// Closes all connections, and waits until the nodes are notified. Calls in progress fail. Without this call, the connections
-    /// are closed when the last clone of the client is dropped, with all of its results and sessions.
+    /// Closes all connections, and waits until the nodes are notified. Calls in progress fail.
+    /// Without this call, the connections are closed when the last clone of the client is dropped,
+    /// with all of its results and sessions.
     pub async fn close(&self) {
         self.inner.endpoint.close("the client was closed").await;
     }
@@ -412,18 +449,21 @@ impl Client {
 /// Methods of [`Client`] that are not part of the SDK.
 #[easy_ext::ext(ClientInternals)]
 pub impl Client {
-    /// As [`Client::watch_certificate`]. It also fetches the renewals that the cluster has, and stores them.
+    /// As [`Client::watch_certificate`]. It also fetches the renewals that the cluster has, and
+    /// stores them.
     ///
     /// # Errors
     /// As [`Client::watch_certificate`].
     fn keep_renewed(&self, files: CredentialFiles) -> Result<(), ClientError> {
         let Inner { env, peers, directory, certificate, .. } = self.inner();
-        let renewing = files.keep_renewed(env, peers.clone(), directory.clone()).map_err(ConfigError::from)?;
+        let renewing =
+            files.keep_renewed(env, peers.clone(), directory.clone()).map_err(ConfigError::from)?;
         *lock(certificate) = Some(env.tasks().serve("client.certificate", renewing));
         Ok(())
     }
 
-    /// Keeps its calls to a node of this process in memory. It must be called before the first call.
+    /// Keeps its calls to a node of this process in memory. It must be called before the first
+    /// call.
     fn share_process_with(&self, node: beam_wire::quic::OwnNode) {
         self.inner.peers.share_process_with(node);
     }
@@ -439,7 +479,8 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().expect("no panic while it is locked")
 }
 
-/// The window of a connection has room for all of its streams, so that results which are not read hold up no other call.
+/// The window of a connection has room for all of its streams, so that results which are not read
+/// hold up no other call.
 fn endpoint_options(env: &Env) -> EndpointOptions {
     let usual = EndpointOptions::wan(env.random());
     EndpointOptions {
@@ -473,7 +514,10 @@ impl Service for Claims {
         let requests = self.requests.clone();
         Box::pin(async move {
             if call.kind != Kind::ClientClaim {
-                return Err(CallError::never(Code::UnknownKind, format!("clients do not serve {:?}", call.kind)));
+                return Err(CallError::never(
+                    Code::UnknownKind,
+                    format!("clients do not serve {:?}", call.kind),
+                ));
             }
             let mut call = call.open::<ClientClaim>()?;
             let reply = requests.claim(&call.peer.hello.name, &call.request);

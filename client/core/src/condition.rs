@@ -1,7 +1,9 @@
-//! Writes that depend on what the caller has read before, and receipts, by which programs that share no state apply a write once.
+//! Writes that depend on what the caller has read before, and receipts, by which programs that
+//! share no state apply a write once.
 //!
-//! A writer looks for the receipt of its key at the latest version. If there is none, it sends its write with a [`Condition`] that
-//! has the receipt. Of all writes with one key, the first is committed and the others have a conflict, after which they look again.
+//! A writer looks for the receipt of its key at the latest version. If there is none, it sends its
+//! write with a [`Condition`] that has the receipt. Of all writes with one key, the first is
+//! committed and the others have a conflict, after which they look again.
 
 use crate::client::Client;
 use crate::copies::Copies;
@@ -20,8 +22,8 @@ use beam_wire::{Code, Position, Term, TransactionId, Version};
 const DELETED_AT_ONCE: usize = 4096;
 
 impl Client {
-    /// The version that a position means now, with the identity of its log. The call does not wait behind queries. A quorum confirms
-    /// the latest version, also with `[log] local_reads`.
+    /// The version that a position means now, with the identity of its log. The call does not wait
+    /// behind queries. A quorum confirms the latest version, also with `[log] local_reads`.
     ///
     /// # Errors
     /// As [`Client::query`].
@@ -29,18 +31,28 @@ impl Client {
         self.ask_for_version(position, VersionOptions::default()).await
     }
 
-    /// As [`Client::version_of`], for a version that is only read at. It is the one that a query would get, so it may be local.
+    /// As [`Client::version_of`], for a version that is only read at. It is the one that a query
+    /// would get, so it may be local.
     ///
     /// # Errors
     /// As [`Client::query`].
     pub async fn version_to_read(&self, position: Position) -> Result<Place, ClientError> {
-        self.ask_for_version(position, VersionOptions { trusts_clocks: true, ..VersionOptions::default() }).await
+        self.ask_for_version(
+            position,
+            VersionOptions { trusts_clocks: true, ..VersionOptions::default() },
+        )
+        .await
     }
 
-    async fn ask_for_version(&self, position: Position, options: VersionOptions) -> Result<Place, ClientError> {
+    async fn ask_for_version(
+        &self,
+        position: Position,
+        options: VersionOptions,
+    ) -> Result<Place, ClientError> {
         let client = self.for_one_call();
         let (named, bounded) = self.bounded(position);
-        let request = VersionRequest { position: named, options: VersionOptions { bounded, ..options } };
+        let request =
+            VersionRequest { position: named, options: VersionOptions { bounded, ..options } };
         let place = match client.ask_any(&request).await {
             Err(ClientError::NodeTooOld { .. }) => {
                 Place::of(Box::pin(client.query("ASK {}", position)).await?.version())
@@ -51,12 +63,12 @@ impl Client {
         Ok(place)
     }
 
-    /// As [`Client::update_statement`], with an id and a condition. It is not retried after a conflict, and it uses up its id even
-    /// if it has nothing to change.
+    /// As [`Client::update_statement`], with an id and a condition. It is not retried after a
+    /// conflict, and it uses up its id even if it has nothing to change.
     ///
     /// # Errors
-    /// As [`Client::update_statement`]; [`beam_wire::Code::Conflict`] if what the condition names, or what the update reads, was
-    /// written after [`Condition::since`].
+    /// As [`Client::update_statement`]; [`beam_wire::Code::Conflict`] if what the condition names,
+    /// or what the update reads, was written after [`Condition::since`].
     pub async fn update_if(
         &self,
         id: TransactionId,
@@ -112,12 +124,16 @@ impl Client {
         }))
     }
 
-    /// The version that committed a transaction which the version `seen` is known to include. If the id has expired, that is `seen`.
-    /// It appends an empty log entry.
+    /// The version that committed a transaction which the version `seen` is known to include. If
+    /// the id has expired, that is `seen`. It appends an empty log entry.
     ///
     /// # Errors
     /// [`ClientError::OutcomeUnknown`] if the cluster does not answer within the timeout.
-    pub async fn version_of_commit(&self, id: TransactionId, seen: Version) -> Result<Version, ClientError> {
+    pub async fn version_of_commit(
+        &self,
+        id: TransactionId,
+        seen: Version,
+    ) -> Result<Version, ClientError> {
         match self.for_one_call().first_copy(id, seen).await {
             Err(error) if !error.may_be_known_later() => Ok(seen),
             found => found,
@@ -130,7 +146,8 @@ impl Client {
     /// As [`Client::write`].
     pub async fn delete_receipts(&self, shelf: u8) -> Result<(), ClientError> {
         let predicate = in_sparql(&Receipt::predicate(shelf));
-        self.delete_receipts_where(&format!("?key {predicate} ?text BIND ({predicate} AS ?shelf)")).await
+        self.delete_receipts_where(&format!("?key {predicate} ?text BIND ({predicate} AS ?shelf)"))
+            .await
     }
 
     /// Deletes the receipts that a pattern binds to `?key ?shelf ?text`.
@@ -142,7 +159,8 @@ impl Client {
             let mut receipts = Builder::new();
             for row in self.query_all(&own_statement(&sparql), Position::Latest).await?.rows {
                 if let [Some(key), Some(shelf), Some(text)] = &row[..] {
-                    receipts.delete([key.clone(), shelf.clone(), text.clone()], Some(graph.clone()))?;
+                    receipts
+                        .delete([key.clone(), shelf.clone(), text.clone()], Some(graph.clone()))?;
                 }
             }
             if receipts.is_empty() {

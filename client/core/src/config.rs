@@ -1,4 +1,5 @@
-//! The configuration of a client: topology, certificate and datacenter, from files, environment variables and command line options.
+//! The configuration of a client: topology, certificate and datacenter, from files, environment
+//! variables and command line options.
 //!
 //! The `beam` command line uses the same code, and so has the same defaults.
 
@@ -35,7 +36,8 @@ const DEFAULT_TOPOLOGY: &str = "topology.toml";
 const DEFAULT_CERTS: [&str; 2] = ["beam-data/certs", "certs"];
 const DEFAULT_CLIENT: &str = "admin";
 
-/// Configures and opens a [`Client`]. What is not set comes from an environment variable, and else has a default:
+/// Configures and opens a [`Client`]. What is not set comes from an environment variable, and else
+/// has a default:
 ///
 /// | setting | variable | default |
 /// | --- | --- | --- |
@@ -51,7 +53,12 @@ const DEFAULT_CLIENT: &str = "admin";
 /// use std::time::Duration;
 ///
 /// # async fn example() -> Result<(), beam_client::ClientError> {
-/// let client = Client::builder().client("writer").datacenter("va").timeout(Duration::from_secs(5)).open().await?;
+/// let client = Client::builder()
+///     .client("writer")
+///     .datacenter("va")
+///     .timeout(Duration::from_secs(5))
+///     .open()
+///     .await?;
 /// # Ok(())
 /// # }
 /// ```
@@ -66,8 +73,8 @@ pub struct ClientBuilder {
 }
 
 impl Client {
-    /// Opens a client for the cluster of a `topology.toml`. Certificate and datacenter come from environment variables, or have
-    /// the defaults of [`ClientBuilder`].
+    /// Opens a client for the cluster of a `topology.toml`. Certificate and datacenter come from
+    /// environment variables, or have the defaults of [`ClientBuilder`].
     ///
     /// ```no_run
     /// # async fn example() -> Result<(), beam_client::ClientError> {
@@ -107,7 +114,8 @@ impl ClientBuilder {
         self
     }
 
-    /// A writable directory, in which the client keeps the certificate that `beam cert renew --publish` has renewed for it.
+    /// A writable directory, in which the client keeps the certificate that
+    /// `beam cert renew --publish` has renewed for it.
     pub fn state(mut self, directory: impl Into<PathBuf>) -> ClientBuilder {
         self.state = Some(directory.into());
         self
@@ -125,22 +133,29 @@ impl ClientBuilder {
         self
     }
 
-    /// Reads the options `--topology FILE`, `--certs DIR`, `--client NAME` and `--datacenter NAME` from a command line, as the
-    /// `beam` command does: for small programs. Other arguments are ignored.
+    /// Reads the options `--topology FILE`, `--certs DIR`, `--client NAME` and `--datacenter NAME`
+    /// from a command line, as the `beam` command does: for small programs. Other arguments are
+    /// ignored.
     ///
     /// # Errors
     /// [`ConfigError::MissingValue`] if an option has no value.
-    pub fn args(mut self, args: impl IntoIterator<Item = String>) -> Result<ClientBuilder, ConfigError> {
+    pub fn args(
+        mut self,
+        args: impl IntoIterator<Item = String>,
+    ) -> Result<ClientBuilder, ConfigError> {
         let mut args = args.into_iter();
         while let Some(arg) = args.next() {
             let (option, value) = match arg.split_once('=') {
                 Some((option, value)) => (option, Some(value.to_owned())),
                 None => (arg.as_str(), None),
             };
-            if [TOPOLOGY, CERTS, CLIENT, DATACENTER].iter().all(|setting| setting.option != option) {
+            if [TOPOLOGY, CERTS, CLIENT, DATACENTER].iter().all(|setting| setting.option != option)
+            {
                 continue;
             }
-            let value = value.or_else(|| args.next()).ok_or_else(|| ConfigError::MissingValue(option.to_owned()))?;
+            let value = value
+                .or_else(|| args.next())
+                .ok_or_else(|| ConfigError::MissingValue(option.to_owned()))?;
             self = match option {
                 option if option == TOPOLOGY.option => self.topology(value),
                 option if option == CERTS.option => self.certs(value),
@@ -151,26 +166,32 @@ impl ClientBuilder {
         Ok(self)
     }
 
-    /// Reads the configuration, without connecting: for programs that need the topology, or several clients.
+    /// Reads the configuration, without connecting: for programs that need the topology, or several
+    /// clients.
     ///
     /// # Errors
     /// If a file is missing or invalid, or the datacenter unknown.
     pub fn load(&self) -> Result<ClientConfig, ConfigError> {
         let settings = self.with_environment();
         let files = settings.certificate();
-        let topology = read_topology(&settings.topology.unwrap_or_else(|| DEFAULT_TOPOLOGY.into()))?;
-        let datacenter = settings.datacenter.map(|name| known_datacenter(&topology, &name)).transpose()?;
+        let topology =
+            read_topology(&settings.topology.unwrap_or_else(|| DEFAULT_TOPOLOGY.into()))?;
+        let datacenter =
+            settings.datacenter.map(|name| known_datacenter(&topology, &name)).transpose()?;
         let env = Env::real(resolver(&topology)?);
         let tls = files.load(&env).and_then(|credentials| credentials.tls(&env))?;
-        let options = ClientOptions::of(&topology, tls.clone()).timeout(settings.timeout.unwrap_or(DEFAULT_TIMEOUT));
+        let options = ClientOptions::of(&topology, tls.clone())
+            .timeout(settings.timeout.unwrap_or(DEFAULT_TIMEOUT));
         let options = datacenter.iter().fold(options, ClientOptions::prefer);
         Ok(ClientConfig { topology, env, tls, options })
     }
 
-    /// Reads the configuration, and opens the client. It uses a renewed certificate and a changed topology file without a restart.
+    /// Reads the configuration, and opens the client. It uses a renewed certificate and a changed
+    /// topology file without a restart.
     ///
     /// # Errors
-    /// [`ClientError::Config`] if the configuration is missing or invalid; otherwise as [`Client::connect`].
+    /// [`ClientError::Config`] if the configuration is missing or invalid; otherwise as
+    /// [`Client::connect`].
     pub async fn open(&self) -> Result<Client, ClientError> {
         let config = self.load()?;
         let client = Client::connect(config.env, config.options).await?;
@@ -182,8 +203,10 @@ impl ClientBuilder {
         let path = settings.topology.unwrap_or_else(|| DEFAULT_TOPOLOGY.into());
         // The program may change its directory.
         let path = std::path::absolute(&path).unwrap_or(path);
-        let following = TopologyFile { path, topology, own: Vec::new() }.follow(client.env().clone(), stream::empty());
-        *lock(&client.inner().topology_file) = Some(client.env().tasks().serve("client.topology", following));
+        let following = TopologyFile { path, topology, own: Vec::new() }
+            .follow(client.env().clone(), stream::empty());
+        *lock(&client.inner().topology_file) =
+            Some(client.env().tasks().serve("client.topology", following));
         Ok(client)
     }
 
@@ -195,7 +218,11 @@ impl ClientBuilder {
     fn certificate(&self) -> CredentialFiles {
         let topology = self.topology.as_deref().unwrap_or(Path::new(DEFAULT_TOPOLOGY));
         let directory = self.certs.clone().unwrap_or_else(|| default_certs(topology));
-        CredentialFiles::new(directory, self.client.as_deref().unwrap_or(DEFAULT_CLIENT), self.state.clone())
+        CredentialFiles::new(
+            directory,
+            self.client.as_deref().unwrap_or(DEFAULT_CLIENT),
+            self.state.clone(),
+        )
     }
 
     /// Adds the environment variables for what is not set.
@@ -220,7 +247,8 @@ impl ClientBuilder {
 /// # async fn example() -> Result<(), beam_client::ClientError> {
 /// let config = Client::builder().load()?;
 /// for datacenter in &config.topology.datacenters {
-///     let client = Client::connect(config.env.clone(), config.options.clone().prefer(datacenter)).await?;
+///     let client =
+///         Client::connect(config.env.clone(), config.options.clone().prefer(datacenter)).await?;
 ///     println!("{datacenter}: {}", client.api_load().await?.0);
 /// }
 /// # Ok(())
@@ -230,7 +258,8 @@ impl ClientBuilder {
 pub struct ClientConfig {
     /// The topology of the cluster.
     pub topology: Topology,
-    /// The clock, sockets and DNS resolver: that of the topology's DNS servers, or of the operating system.
+    /// The clock, sockets and DNS resolver: that of the topology's DNS servers, or of the operating
+    /// system.
     pub env: Env,
     /// The certificate of the client, and the trusted roots.
     pub tls: Tls,
@@ -246,14 +275,14 @@ pub fn read_topology(file: &Path) -> Result<Topology, ConfigError> {
     Ok(Topology::load(file)?)
 }
 
-/// The directory of a client's certificate if none is set: `beam-data/certs` or `certs`, beside the topology file or in the current
-/// directory.
+/// The directory of a client's certificate if none is set: `beam-data/certs` or `certs`, beside the
+/// topology file or in the current directory.
 pub fn default_certs(topology: &Path) -> PathBuf {
     beam_certs::directory_for(topology, &DEFAULT_CERTS)
 }
 
-/// The DNS resolver for a cluster: the DNS servers of its topology, or those of the operating system if it has none. Until they name
-/// nodes, those of the topology are used.
+/// The DNS resolver for a cluster: the DNS servers of its topology, or those of the operating
+/// system if it has none. Until they name nodes, those of the topology are used.
 ///
 /// # Errors
 /// [`ConfigError::Resolver`] if the resolver cannot be configured.
@@ -302,19 +331,30 @@ mod tests {
         assert_eq!(from_variables.certs, Some("value of BEAM_CERTS".into()));
         assert_eq!(from_variables.client.as_deref(), Some("value of BEAM_CLIENT"));
         assert_eq!(from_variables.datacenter.as_deref(), Some("value of BEAM_DATACENTER"));
-        let explicit =
-            Client::builder().topology("t").certs("c").client("me").datacenter("va").with_variables(variable);
+        let explicit = Client::builder()
+            .topology("t")
+            .certs("c")
+            .client("me")
+            .datacenter("va")
+            .with_variables(variable);
         assert_eq!((explicit.topology, explicit.certs), (Some("t".into()), Some("c".into())));
-        assert_eq!((explicit.client.as_deref(), explicit.datacenter.as_deref()), (Some("me"), Some("va")));
+        assert_eq!(
+            (explicit.client.as_deref(), explicit.datacenter.as_deref()),
+            (Some("me"), Some("va"))
+        );
     }
 
     #[test]
     fn command_line_options_are_read_and_others_ignored() {
         let args = |text: &str| Client::builder().args(text.split(' ').map(str::to_owned));
-        let read = args("program --verbose --topology t.toml file --client=me --datacenter va").unwrap();
+        let read =
+            args("program --verbose --topology t.toml file --client=me --datacenter va").unwrap();
         assert_eq!((read.topology, read.certs), (Some("t.toml".into()), None));
         assert_eq!((read.client.as_deref(), read.datacenter.as_deref()), (Some("me"), Some("va")));
-        assert_eq!(args("program --certs").unwrap_err().to_string(), "the option --certs needs a value");
+        assert_eq!(
+            args("program --certs").unwrap_err().to_string(),
+            "the option --certs needs a value"
+        );
     }
 
     #[tokio::test]
@@ -323,7 +363,12 @@ mod tests {
         let config = Client::builder().topology(EXAMPLE).certs(certs.path()).load().unwrap();
         assert_eq!(config.tls.identity.to_string(), "spiffe://beam/client/admin/role/admin");
         assert_eq!(config.options.datacenters, config.topology.datacenters);
-        let preferred = Client::builder().topology(EXAMPLE).certs(certs.path()).datacenter("ie").load().unwrap();
+        let preferred = Client::builder()
+            .topology(EXAMPLE)
+            .certs(certs.path())
+            .datacenter("ie")
+            .load()
+            .unwrap();
         let names: Vec<&str> = preferred.options.datacenters.iter().map(Name::as_str).collect();
         assert_eq!(names, ["ie", "va", "or"]);
     }
@@ -332,18 +377,26 @@ mod tests {
     async fn errors_say_what_to_do() {
         let certs = certs();
         let missing = error(Client::builder().topology("/nowhere/topology.toml"));
-        assert!(missing.starts_with("cannot read the topology /nowhere/topology.toml: "), "{missing}");
         assert!(
-            missing.ends_with("; set --topology or BEAM_TOPOLOGY to the topology.toml of the cluster"),
+            missing.starts_with("cannot read the topology /nowhere/topology.toml: "),
+            "{missing}"
+        );
+        assert!(
+            missing
+                .ends_with("; set --topology or BEAM_TOPOLOGY to the topology.toml of the cluster"),
             "{missing}"
         );
         let example = || Client::builder().topology(EXAMPLE).certs(certs.path());
         let missing = error(example().client("nobody"));
-        assert!(missing.contains("nobody.pem does not exist; create it with `beam cert client nobody`"), "{missing}");
+        assert!(
+            missing.contains("nobody.pem does not exist; create it with `beam cert client nobody`"),
+            "{missing}"
+        );
         assert!(missing.contains("BEAM_CERTS") && missing.contains("BEAM_CLIENT"), "{missing}");
         assert_eq!(
             error(example().datacenter("vs")),
-            "unknown datacenter \"vs\": the topology has va, or, ie; set --datacenter or BEAM_DATACENTER to one of them"
+            "unknown datacenter \"vs\": the topology has va, or, ie; set --datacenter or \
+             BEAM_DATACENTER to one of them"
         );
     }
 }

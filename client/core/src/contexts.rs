@@ -1,4 +1,5 @@
-//! The JSON-LD contexts that a database stores, so that documents can refer to them without a connection.
+//! The JSON-LD contexts that a database stores, so that documents can refer to them without a
+//! connection.
 
 use crate::client::Client;
 use crate::error::ClientError;
@@ -17,7 +18,10 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::query_all`].
-    pub async fn contexts(&self, position: Position) -> Result<BTreeMap<String, String>, ClientError> {
+    pub async fn contexts(
+        &self,
+        position: Position,
+    ) -> Result<BTreeMap<String, String>, ClientError> {
         let sparql = format!("SELECT ?url ?text {{ {} }}", context("?text"));
         let statement = Statement::new(own_statement(&sparql)).infer(false);
         let rows = self.query_statement(&statement, position).await?.all().await?.rows;
@@ -28,15 +32,22 @@ impl Client {
         Ok(contexts.collect())
     }
 
-    /// Stores the text of a JSON-LD context under its URL, in the place of an earlier one. The text is not checked.
+    /// Stores the text of a JSON-LD context under its URL, in the place of an earlier one. The text
+    /// is not checked.
     ///
     /// # Errors
-    /// As [`Client::update`]; [`beam_wire::Code::Denied`] unless the client is an admin; [`ClientError::Term`] if the URL is no IRI.
+    /// As [`Client::update`]; [`beam_wire::Code::Denied`] unless the client is an admin;
+    /// [`ClientError::Term`] if the URL is no IRI.
     pub async fn set_context(&self, url: &str, text: &str) -> Result<Version, ClientError> {
         let (old, new) = (context("?old"), context("?text"));
-        let sparql = format!("DELETE {{ {old} }} INSERT {{ {new} }} WHERE {{ OPTIONAL {{ {old} }} }}");
+        let sparql =
+            format!("DELETE {{ {old} }} INSERT {{ {new} }} WHERE {{ OPTIONAL {{ {old} }} }}");
         // The text is a part of the statement, because bound terms have a smaller limit.
-        let escaped = text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n").replace('\r', "\\r");
+        let escaped = text
+            .replace('\\', "\\\\")
+            .replace('"', "\\\"")
+            .replace('\n', "\\n")
+            .replace('\r', "\\r");
         let statement = of_url(&sparql.replace("?text", &format!("\"{escaped}\"")), url)?;
         Ok(self.update_statement(&statement, None, false).await?.0.version)
     }
@@ -55,7 +66,8 @@ impl Client {
 #[easy_ext::ext(ContextCalls)]
 #[allow(async_fn_in_trait, reason = "it has one implementation")]
 pub impl Client {
-    /// As [`Client::contexts`], for a load, which must not wait long for views that are behind or down. The error is a message.
+    /// As [`Client::contexts`], for a load, which must not wait long for views that are behind or
+    /// down. The error is a message.
     ///
     /// # Errors
     /// If no view answers in time.

@@ -1,7 +1,8 @@
 //! Whether a write may be in the log more than once.
 //!
-//! A write takes effect at its first copy. An api node answers a write without conditions as soon as it has appended it, with the
-//! index of its own copy. So a client that may have caused another one has to ask where the first is ([`crate::write`]).
+//! A write takes effect at its first copy. An api node answers a write without conditions as soon
+//! as it has appended it, with the index of its own copy. So a client that may have caused another
+//! one has to ask where the first is ([`crate::write`]).
 
 use beam_wire::{CallError, Code, TransactionId};
 use std::collections::HashSet;
@@ -16,10 +17,16 @@ pub(crate) struct Copies(AtomicU32);
 
 impl Copies {
     /// Sends a request. It counts unless its node has refused it before doing anything.
-    pub async fn send<T>(&self, request: impl Future<Output = Result<T, CallError>>) -> Result<T, CallError> {
+    pub async fn send<T>(
+        &self,
+        request: impl Future<Output = Result<T, CallError>>,
+    ) -> Result<T, CallError> {
         self.0.fetch_add(1, Ordering::Relaxed);
         let answer = request.await;
-        if answer.as_ref().is_err_and(|error| matches!(error.code, Code::Overloaded | Code::UnknownKind)) {
+        if answer
+            .as_ref()
+            .is_err_and(|error| matches!(error.code, Code::Overloaded | Code::UnknownKind))
+        {
             self.0.fetch_sub(1, Ordering::Relaxed);
         }
         answer
@@ -30,7 +37,8 @@ impl Copies {
     }
 }
 
-/// The newest ids that a client has created and not yet sent. Any other id may be in the log already.
+/// The newest ids that a client has created and not yet sent. Any other id may be in the log
+/// already.
 #[derive(Default)]
 pub(crate) struct UnsentIds {
     newer: HashSet<TransactionId>,

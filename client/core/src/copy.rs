@@ -1,11 +1,13 @@
 //! Copies a database into another one, as one large transaction.
 //!
-//! [`Client::facts`] reads all facts of a version, and [`Client::copy_facts`] writes those of any stream. Settings, prefixes, shapes and
-//! the definitions of indexes are facts, so they need no step of their own.
+//! [`Client::facts`] reads all facts of a version, and [`Client::copy_facts`] writes those of any
+//! stream. Settings, prefixes, shapes and the definitions of indexes are facts, so they need no
+//! step of their own.
 //!
-//! An api node validates a transaction with shapes in its memory. If it refuses a copy as too large for that, the same parts are
-//! committed without validation, together with the shapes, which are then committed once more to validate the stored data. So the
-//! target has shapes at every version, whenever the copy ends.
+//! An api node validates a transaction with shapes in its memory. If it refuses a copy as too large
+//! for that, the same parts are committed without validation, together with the shapes, which are
+//! then committed once more to validate the stored data. So the target has shapes at every version,
+//! whenever the copy ends.
 
 use crate::answer::Answer;
 use crate::bulk::BulkTransaction;
@@ -48,14 +50,15 @@ impl CopyOptions {
         self
     }
 
-    /// Whether the target may exist. The copy then deletes all its facts, settings and shapes, also those that are written meanwhile.
+    /// Whether the target may exist. The copy then deletes all its facts, settings and shapes, also
+    /// those that are written meanwhile.
     pub fn replace(mut self, replaces: bool) -> CopyOptions {
         self.replaces = replaces;
         self
     }
 
-    /// The time for reading the source, and that for the commit. The default is 24 hours. The short calls of a copy have the timeout
-    /// of the client.
+    /// The time for reading the source, and that for the commit. The default is 24 hours. The short
+    /// calls of a copy have the timeout of the client.
     pub fn timeout(mut self, timeout: Duration) -> CopyOptions {
         self.timeout = timeout;
         self
@@ -66,7 +69,8 @@ impl CopyOptions {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Copied {
-    /// The version of the copy's first transaction. It is `version`, unless the copy was too large to be validated in one transaction.
+    /// The version of the copy's first transaction. It is `version`, unless the copy was too large
+    /// to be validated in one transaction.
     pub first: Version,
     /// The version from which the target has the whole copy, validated.
     pub version: Version,
@@ -77,13 +81,14 @@ pub struct Copied {
 }
 
 impl Client {
-    /// Copies the database `source` to `target`, with its blank nodes, graphs, settings, prefixes, shapes and indexes, but without its
-    /// history. Idempotency keys stay with the facts that they have written. It needs an admin's certificate, and takes about as long
-    /// as a load. Its memory is bounded.
+    /// Copies the database `source` to `target`, with its blank nodes, graphs, settings, prefixes,
+    /// shapes and indexes, but without its history. Idempotency keys stay with the facts that they
+    /// have written. It needs an admin's certificate, and takes about as long as a load. Its memory
+    /// is bounded.
     ///
-    /// The copy is one transaction, so readers see all of it or nothing, and [`Client::revert`] undoes it. Only if either database has
-    /// shapes, and the facts do not fit into the memory of a query, are they validated by a second transaction: see
-    /// [`Copied::first`].
+    /// The copy is one transaction, so readers see all of it or nothing, and [`Client::revert`]
+    /// undoes it. Only if either database has shapes, and the facts do not fit into the memory of a
+    /// query, are they validated by a second transaction: see [`Copied::first`].
     ///
     /// ```no_run
     /// use beam_client::{CopyOptions, Position};
@@ -93,17 +98,30 @@ impl Client {
     ///
     /// // Rolls a database back by an hour.
     /// let then = client.version_at(client.now().before(Duration::from_secs(3600))).await?;
-    /// client.copy_database("shop", "shop", CopyOptions::default().at(Position::Exact(then)).replace(true)).await?;
+    /// client
+    ///     .copy_database(
+    ///         "shop",
+    ///         "shop",
+    ///         CopyOptions::default().at(Position::Exact(then)).replace(true),
+    ///     )
+    ///     .await?;
     /// # Ok(())
     /// # }
     /// ```
     ///
     /// # Errors
-    /// [`crate::ErrorKind::NoDatabase`] if the source does not exist at the version; otherwise as [`Client::facts`] and
-    /// [`Client::copy_facts`].
-    pub async fn copy_database(&self, source: &str, target: &str, options: CopyOptions) -> Result<Copied, ClientError> {
+    /// [`crate::ErrorKind::NoDatabase`] if the source does not exist at the version; otherwise as
+    /// [`Client::facts`] and [`Client::copy_facts`].
+    pub async fn copy_database(
+        &self,
+        source: &str,
+        target: &str,
+        options: CopyOptions,
+    ) -> Result<Copied, ClientError> {
         if source == target && !matches!(options.at, Position::Exact(_)) {
-            let message = format!("`{source}` is both source and target: name another target, or a past version");
+            let message = format!(
+                "`{source}` is both source and target: name another target, or a past version"
+            );
             return Err(ClientError::Database(CallError::never(Code::Invalid, message)));
         }
         let source = self.database(source);
@@ -112,12 +130,17 @@ impl Client {
         self.copy_facts(facts, target, options).await
     }
 
-    /// All facts that this client's database has at a version, each with its graph. That includes the graphs of settings and shapes,
-    /// and the receipts of idempotency keys, but no inferred facts. The timeout is for all of them: see [`Client::within`].
+    /// All facts that this client's database has at a version, each with its graph. That includes
+    /// the graphs of settings and shapes, and the receipts of idempotency keys, but no inferred
+    /// facts. The timeout is for all of them: see [`Client::within`].
     ///
     /// # Errors
-    /// As [`Client::graph`]. A missing database and a version before its history show here, before the stream is read.
-    pub async fn facts(&self, at: Version) -> Result<BoxStream<'static, Result<Quad, ClientError>>, ClientError> {
+    /// As [`Client::graph`]. A missing database and a version before its history show here, before
+    /// the stream is read.
+    pub async fn facts(
+        &self,
+        at: Version,
+    ) -> Result<BoxStream<'static, Result<Quad, ClientError>>, ClientError> {
         let (client, position) = (self.for_one_call(), Position::Exact(at));
         let settings = client.facts_of_graph(Some(SETTINGS_GRAPH), position).await?;
 
@@ -126,7 +149,8 @@ impl Client {
             let client = client.clone();
             stream::once(async move { client.facts_of_graph(graph, position).await }).try_flatten()
         });
-        let of_named = stream::once(async move { client.facts_of_named_graphs(position).await }).try_flatten();
+        let of_named =
+            stream::once(async move { client.facts_of_named_graphs(position).await }).try_flatten();
 
         let all = settings.chain(of_shapes).chain(of_named).chain(of_default);
         Ok(all.try_filter(|quad| std::future::ready(!is_of_load(quad))).boxed())
@@ -142,7 +166,8 @@ impl Client {
         Ok(facts.map_ok(move |(fact, _)| (fact, graph.clone())).boxed())
     }
 
-    /// One query, because there may be millions of graphs. It leaves out those of settings and shapes.
+    /// One query, because there may be millions of graphs. It leaves out those of settings and
+    /// shapes.
     async fn facts_of_named_graphs(
         &self,
         position: Position,
@@ -152,15 +177,16 @@ impl Client {
         Ok(quads(self.query_statement(&statement, position).await?))
     }
 
-    /// As [`Client::copy_database`], for facts from anywhere, such as a backup. The receipts of loads are skipped.
-    /// [`CopyOptions::at`] has no effect.
+    /// As [`Client::copy_database`], for facts from anywhere, such as a backup. The receipts of
+    /// loads are skipped. [`CopyOptions::at`] has no effect.
     ///
-    /// If the copy fails, it drops a target that it has created. It cannot do so if its future is dropped: to cancel a copy, let the
-    /// stream return an error.
+    /// If the copy fails, it drops a target that it has created. It cannot do so if its future is
+    /// dropped: to cancel a copy, let the stream return an error.
     ///
     /// # Errors
-    /// The error of the stream; [`crate::ErrorKind::DatabaseExists`] if the target exists and may not be replaced; otherwise as
-    /// [`Client::create_database`] and [`BulkTransaction::commit`]. If the target is not left as it was, the message says so.
+    /// The error of the stream; [`crate::ErrorKind::DatabaseExists`] if the target exists and may
+    /// not be replaced; otherwise as [`Client::create_database`] and [`BulkTransaction::commit`].
+    /// If the target is not left as it was, the message says so.
     pub async fn copy_facts<E: From<ClientError> + Display>(
         &self,
         facts: impl Stream<Item = Result<Quad, E>>,
@@ -172,8 +198,12 @@ impl Client {
         let created = match target.has_database(name).await? {
             true if options.replaces => None,
             true => {
-                let message = format!("the database `{name}` exists already: name another target, or replace it");
-                return Err(ClientError::Database(CallError::never(Code::DatabaseExists, message)).into());
+                let message = format!(
+                    "the database `{name}` exists already: name another target, or replace it"
+                );
+                return Err(
+                    ClientError::Database(CallError::never(Code::DatabaseExists, message)).into()
+                );
             }
             false => Some(self.create_database(name.as_str()).await?),
         };
@@ -186,8 +216,10 @@ impl Client {
         match target.drop_if_created_at(name, created).await {
             Ok(()) => Err(error),
             Err(cause) => {
-                let left =
-                    format!("{error}. The new database `{name}` is left, so drop it with `beam database drop {name}`");
+                let left = format!(
+                    "{error}. The new database `{name}` is left, so drop it with `beam database \
+                     drop {name}`"
+                );
                 Err(with_consequence(&left, &cause).into())
             }
         }
@@ -198,8 +230,16 @@ impl Client {
     }
 
     /// Another admin may have dropped the target, and created a database of the same name.
-    async fn drop_if_created_at(&self, name: &DatabaseName, created: Version) -> Result<(), ClientError> {
-        if self.find_database(name, Position::Latest).await?.is_some_and(|found| found.created == created.index) {
+    async fn drop_if_created_at(
+        &self,
+        name: &DatabaseName,
+        created: Version,
+    ) -> Result<(), ClientError> {
+        if self
+            .find_database(name, Position::Latest)
+            .await?
+            .is_some_and(|found| found.created == created.index)
+        {
             self.drop_database(name.as_str()).await?;
         }
         Ok(())
@@ -260,16 +300,20 @@ impl Client {
         replace_shapes(&mut data, &shapes.old, &shapes.new).await?;
         let is_validated = !shapes.old.is_empty() || !shapes.new.is_empty();
         match data.fork().await?.commit_within(timeout).await {
-            Err(error) if is_validated && matches!(error.code(), Some(Code::TooLarge | Code::QueryTooLarge)) => {}
+            Err(error)
+                if is_validated
+                    && matches!(error.code(), Some(Code::TooLarge | Code::QueryTooLarge)) => {}
             committed => return committed.map(|version| (version, version)),
         }
 
-        let filled = data.commit_unvalidated(timeout).await.map_err(|error| match error.code() {
-            Some(Code::TooLarge | Code::QueryTooLarge) => {
-                with_consequence("api nodes of 0.2.0 cannot copy so much with shapes, so upgrade them", &error)
-            }
-            _ => error,
-        })?;
+        let filled =
+            data.commit_unvalidated(timeout).await.map_err(|error| match error.code() {
+                Some(Code::TooLarge | Code::QueryTooLarge) => with_consequence(
+                    "api nodes of 0.2.0 cannot copy so much with shapes, so upgrade them",
+                    &error,
+                ),
+                _ => error,
+            })?;
         if shapes.new.is_empty() {
             return Ok((filled, filled));
         }
@@ -279,7 +323,10 @@ impl Client {
             replace_shapes(&mut again, &[], &shapes.new).await?;
             again.commit_within(timeout).await
         };
-        let left = format!("the facts and the shapes were copied at version {filled}, but their validation has failed");
+        let left = format!(
+            "the facts and the shapes were copied at version {filled}, but their validation has \
+             failed"
+        );
         let validated = validating.await;
         self.confirm(Some(filled), timeout).await?;
         Ok((filled, validated.map_err(|cause| with_consequence(&left, &cause))?))
@@ -292,8 +339,13 @@ struct ShapesChange {
     new: Vec<Quad>,
 }
 
-/// A clear of the shapes would make the api node read the whole transaction, so a target without shapes gets none.
-async fn replace_shapes(transaction: &mut BulkTransaction, old: &[Quad], new: &[Quad]) -> Result<(), ClientError> {
+/// A clear of the shapes would make the api node read the whole transaction, so a target without
+/// shapes gets none.
+async fn replace_shapes(
+    transaction: &mut BulkTransaction,
+    old: &[Quad],
+    new: &[Quad],
+) -> Result<(), ClientError> {
     if !old.is_empty() {
         transaction.clear_graph(Some(&Term::Iri(SHAPES_GRAPH.into())));
     }
@@ -312,7 +364,9 @@ fn quads(answer: Answer) -> BoxStream<'static, Result<Quad, ClientError>> {
     let quad = move |row: Vec<Option<Term>>| {
         let mut terms = row.into_iter();
         match [(); 4].map(|()| terms.next().flatten()) {
-            [Some(subject), Some(predicate), Some(object), graph] => Ok(([subject, predicate, object], graph)),
+            [Some(subject), Some(predicate), Some(object), graph] => {
+                Ok(([subject, predicate, object], graph))
+            }
             _ => {
                 let error = CallError::never(Code::Internal, "a fact lacks a term");
                 Err(ClientError::BrokenOff { node: node.clone(), error })
@@ -328,11 +382,13 @@ fn is_in((_, graph): &Quad, name: &str) -> bool {
 
 /// The receipt of a load would make the history take the copy for a part of that load.
 fn is_of_load(quad: &Quad) -> bool {
-    is_in(quad, SETTINGS_GRAPH) && matches!(&quad.0[0], Term::Iri(subject) if subject == beam_wire::load::SUBJECT)
+    is_in(quad, SETTINGS_GRAPH)
+        && matches!(&quad.0[0], Term::Iri(subject) if subject == beam_wire::load::SUBJECT)
 }
 
 fn governs_validation(quad: &Quad) -> bool {
-    let is_of_validation = matches!(&quad.0[1], Term::Iri(predicate) if OF_VALIDATION.contains(&predicate.as_str()));
+    let is_of_validation =
+        matches!(&quad.0[1], Term::Iri(predicate) if OF_VALIDATION.contains(&predicate.as_str()));
     is_in(quad, SHAPES_GRAPH) || (is_in(quad, SETTINGS_GRAPH) && is_of_validation)
 }
 

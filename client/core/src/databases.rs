@@ -1,7 +1,8 @@
-//! The databases of a cluster: which one a client uses, and the calls that list, create and drop them.
+//! The databases of a cluster: which one a client uses, and the calls that list, create and drop
+//! them.
 //!
-//! A client knows its database by name alone, and api nodes resolve the name for each call. So a client outlives a drop, and then uses
-//! the next database of that name.
+//! A client knows its database by name alone, and api nodes resolve the name for each call. So a
+//! client outlives a drop, and then uses the next database of that name.
 
 use crate::client::Client;
 use crate::error::ClientError;
@@ -38,10 +39,12 @@ pub struct DatabaseList {
 }
 
 impl Client {
-    /// The same client for another database. It shares the connections, and sends nothing, so make one whenever you need it.
+    /// The same client for another database. It shares the connections, and sends nothing, so make
+    /// one whenever you need it.
     ///
-    /// If the name is invalid, each call fails with [`ClientError::Database`]. If there is no such database, or the certificate does
-    /// not name it, calls for its data fail with [`crate::ErrorKind::NoDatabase`].
+    /// If the name is invalid, each call fails with [`ClientError::Database`]. If there is no such
+    /// database, or the certificate does not name it, calls for its data fail with
+    /// [`crate::ErrorKind::NoDatabase`].
     ///
     /// ```no_run
     /// # async fn example(client: beam_client::Client) -> Result<(), beam_client::ClientError> {
@@ -56,7 +59,8 @@ impl Client {
         client
     }
 
-    /// The name of the database that this client reads and writes. It is `default` unless [`Client::database`] has chosen another.
+    /// The name of the database that this client reads and writes. It is `default` unless
+    /// [`Client::database`] has chosen another.
     pub fn database_name(&self) -> &str {
         match &self.database {
             Ok(name) => name.as_str(),
@@ -64,7 +68,8 @@ impl Client {
         }
     }
 
-    /// The databases that exist now and that the caller may use, by name. A cluster of an older release has `default` alone.
+    /// The databases that exist now and that the caller may use, by name. A cluster of an older
+    /// release has `default` alone.
     ///
     /// # Errors
     /// [`ClientError::Unavailable`] if no api node answers within the timeout.
@@ -74,18 +79,21 @@ impl Client {
         Ok(databases)
     }
 
-    /// As [`Client::databases`], at any position. An admin of all databases also gets the last 1,000 dropped ones.
+    /// As [`Client::databases`], at any position. An admin of all databases also gets the last
+    /// 1,000 dropped ones.
     ///
     /// # Errors
     /// As [`Client::version_of`].
     pub async fn database_list(&self, position: Position) -> Result<DatabaseList, ClientError> {
         let Listed { version, databases } = self.catalog(position).await?;
-        let without_id = |catalog::Database { name, created, dropped, .. }| Database { name, created, dropped };
+        let without_id =
+            |catalog::Database { name, created, dropped, .. }| Database { name, created, dropped };
         Ok(DatabaseList { version, databases: databases.into_iter().map(without_id).collect() })
     }
 
-    /// The size of this client's database in bytes, as its [quota](crate::Settings::quota_bytes) counts it: one replica of its current
-    /// facts on disk, with the parts of uncommitted transactions.
+    /// The size of this client's database in bytes, as its [quota](crate::Settings::quota_bytes)
+    /// counts it: one replica of its current facts on disk, with the parts of uncommitted
+    /// transactions.
     ///
     /// # Errors
     /// As [`Client::api_load`]; [`ClientError::NodeTooOld`] until an api node runs version 0.3.0.
@@ -93,38 +101,46 @@ impl Client {
         self.ask_any(&ApiSize).await
     }
 
-    /// Creates an empty database, and returns the first version that has it. It needs the certificate of an admin of all databases.
+    /// Creates an empty database, and returns the first version that has it. It needs the
+    /// certificate of an admin of all databases.
     ///
     /// # Errors
-    /// [`crate::ErrorKind::DatabaseExists`] if the name is in use; [`ClientError::Database`] if it is invalid; [`Code::TooLarge`] if
-    /// the cluster has 1,000 databases beside `default`; [`ClientError::NodeTooOld`] or [`Code::Unsupported`] until all nodes are
-    /// upgraded; otherwise as [`Client::update`].
+    /// [`crate::ErrorKind::DatabaseExists`] if the name is in use; [`ClientError::Database`] if it
+    /// is invalid; [`Code::TooLarge`] if the cluster has 1,000 databases beside `default`;
+    /// [`ClientError::NodeTooOld`] or [`Code::Unsupported`] until all nodes are upgraded; otherwise
+    /// as [`Client::update`].
     pub async fn create_database(&self, name: &str) -> Result<Version, ClientError> {
         self.for_one_call().change_database(name.parse()?, DatabaseChange::Create).await
     }
 
-    /// Deletes a database with its settings, frees its name, and returns the first version without it. While the history has
-    /// the version before, [`Client::copy_database`] can bring it back.
+    /// Deletes a database with its settings, frees its name, and returns the first version without
+    /// it. While the history has the version before, [`Client::copy_database`] can bring it back.
     ///
     /// # Errors
-    /// [`crate::ErrorKind::NoDatabase`] if there is none of this name; [`Code::Invalid`] for `default`; otherwise as
-    /// [`Client::create_database`].
+    /// [`crate::ErrorKind::NoDatabase`] if there is none of this name; [`Code::Invalid`] for
+    /// `default`; otherwise as [`Client::create_database`].
     pub async fn drop_database(&self, name: &str) -> Result<Version, ClientError> {
         self.for_one_call().change_database(name.parse()?, DatabaseChange::Drop).await
     }
 
-    async fn change_database(&self, name: DatabaseName, change: DatabaseChange) -> Result<Version, ClientError> {
+    async fn change_database(
+        &self,
+        name: DatabaseName,
+        change: DatabaseChange,
+    ) -> Result<Version, ClientError> {
         // `generate_id` would ask this client's own database, which need not exist.
         let now = self.ask_catalog(Position::Latest, Some(&name)).await?.version;
         let id = TransactionId::new(now.index, self.env().random_u128());
 
         let request = &ApiChangeDatabase { id, name, change, user: self.user.clone() };
-        let changing = self.anywhere(Kind::ApiChangeDatabase, Changes::Planned(id), |peer, deadline| {
-            Box::pin(async move { peer.ask(request, deadline).await })
-        });
+        let changing =
+            self.anywhere(Kind::ApiChangeDatabase, Changes::Planned(id), |peer, deadline| {
+                Box::pin(async move { peer.ask(request, deadline).await })
+            });
         let version = changing.await.map_err(|error| match error {
             ClientError::Refused { node, error } if error.code == Code::Denied => {
-                let message = "permission denied: only an admin of all databases may create or drop a database";
+                let message = "permission denied: only an admin of all databases may create or \
+                               drop a database";
                 ClientError::Refused { node, error: CallError::never(Code::Denied, message) }
             }
             other => other,
@@ -140,7 +156,9 @@ impl Client {
         position: Position,
     ) -> Result<Option<catalog::Database>, ClientError> {
         let Listed { version, databases } = self.ask_catalog(position, Some(name)).await?;
-        let is_meant = |database: &catalog::Database| database.name == *name && database.exists_at(version.index);
+        let is_meant = |database: &catalog::Database| {
+            database.name == *name && database.exists_at(version.index)
+        };
         Ok(databases.into_iter().find(is_meant))
     }
 
@@ -152,7 +170,11 @@ impl Client {
         }
     }
 
-    async fn ask_catalog(&self, position: Position, name: Option<&DatabaseName>) -> Result<Listed, ClientError> {
+    async fn ask_catalog(
+        &self,
+        position: Position,
+        name: Option<&DatabaseName>,
+    ) -> Result<Listed, ClientError> {
         let position = self.fresh_enough(position);
         let list = self.ask_any(&ApiDatabases { position, name: name.cloned() }).await?;
         self.observe_read(position, list.version);

@@ -14,7 +14,8 @@ const COUNTED_MAX: u64 = 1_000_000;
 const TIMEOUT: Duration = Duration::from_secs(5);
 const NAMES_MAX: usize = 3;
 
-/// The facts in named graphs, for a caller whose default graph is empty. It prints as `30,291 facts are in 2 named graphs`.
+/// The facts in named graphs, for a caller whose default graph is empty. It prints as
+/// `30,291 facts are in 2 named graphs`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct FactsElsewhere {
@@ -29,9 +30,10 @@ pub struct FactsElsewhere {
 }
 
 impl Client {
-    /// Where the facts are, for a statement that had an empty result at a version. Only its rights and options count, not its text.
-    /// None if its default graph has facts, if no named graph has any, or if its scope names a dataset. It takes one small query if
-    /// the default graph has facts, and at most 5 s.
+    /// Where the facts are, for a statement that had an empty result at a version. Only its rights
+    /// and options count, not its text. None if its default graph has facts, if no named graph has
+    /// any, or if its scope names a dataset. It takes one small query if the default graph has
+    /// facts, and at most 5 s.
     ///
     /// # Errors
     /// As [`Client::query_statement`].
@@ -52,7 +54,8 @@ impl Client {
             return Ok(None);
         }
         let some = format!("SELECT ?g {{ GRAPH ?g {{ ?s ?p ?o }} }} LIMIT {}", COUNTED_MAX + 1);
-        let counts = format!("SELECT ?g (COUNT(*) AS ?n) {{ {some} }} GROUP BY ?g ORDER BY DESC(?n) ?g");
+        let counts =
+            format!("SELECT ?g (COUNT(*) AS ?n) {{ {some} }} GROUP BY ?g ORDER BY DESC(?n) ?g");
         asked.sparql = own_statement(&counts);
         let mut rows = client.query_statement(&asked, position).await?;
         let (mut facts, mut graphs, mut largest) = (0, 0, Vec::new());
@@ -65,22 +68,37 @@ impl Client {
             }
         }
         let is_exact = facts <= COUNTED_MAX;
-        Ok((facts > 0).then(|| FactsElsewhere { facts: facts.min(COUNTED_MAX), graphs, is_exact, largest }))
+        Ok((facts > 0).then(|| FactsElsewhere {
+            facts: facts.min(COUNTED_MAX),
+            graphs,
+            is_exact,
+            largest,
+        }))
     }
 }
 
 impl fmt::Display for FactsElsewhere {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (more_than, at_least) = if self.is_exact { ("", "") } else { ("more than ", "at least ") };
+        let (more_than, at_least) =
+            if self.is_exact { ("", "") } else { ("more than ", "at least ") };
         let facts_are = if self.facts == 1 { "fact is" } else { "facts are" };
         let graphs = if self.graphs == 1 { "graph" } else { "graphs" };
-        write!(f, "{more_than}{} {facts_are} in {at_least}{} named {graphs}", grouped(self.facts), grouped(self.graphs))
+        write!(
+            f,
+            "{more_than}{} {facts_are} in {at_least}{} named {graphs}",
+            grouped(self.facts),
+            grouped(self.graphs)
+        )
     }
 }
 
 /// A number with commas between its thousands.
 fn grouped(number: u64) -> String {
-    if number < 1000 { number.to_string() } else { format!("{},{:03}", grouped(number / 1000), number % 1000) }
+    if number < 1000 {
+        number.to_string()
+    } else {
+        format!("{},{:03}", grouped(number / 1000), number % 1000)
+    }
 }
 
 #[cfg(test)]
@@ -89,9 +107,14 @@ mod tests {
 
     #[test]
     fn it_is_a_sentence() {
-        let text = |facts, graphs, is_exact| FactsElsewhere { facts, graphs, is_exact, largest: vec![] }.to_string();
+        let text = |facts, graphs, is_exact| {
+            FactsElsewhere { facts, graphs, is_exact, largest: vec![] }.to_string()
+        };
         assert_eq!(text(1, 1, true), "1 fact is in 1 named graph");
         assert_eq!(text(30_091, 2, true), "30,091 facts are in 2 named graphs");
-        assert_eq!(text(COUNTED_MAX, 1200, false), "more than 1,000,000 facts are in at least 1,200 named graphs");
+        assert_eq!(
+            text(COUNTED_MAX, 1200, false),
+            "more than 1,000,000 facts are in at least 1,200 named graphs"
+        );
     }
 }

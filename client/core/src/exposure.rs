@@ -1,10 +1,13 @@
-//! Counts the nodes that one query or update has reached, so that a text which ends nodes ends two at most. No I/O.
+//! Counts the nodes that one query or update has reached, so that a text which ends nodes ends two
+//! at most. No I/O.
 //!
-//! An api node that gets the text may run it on one node, which may be itself. Until more is known, the api node stands for that one.
-//! Before it uses a second one, it claims both from the client. So the count is right even if the api node dies with them.
+//! An api node that gets the text may run it on one node, which may be itself. Until more is known,
+//! the api node stands for that one. Before it uses a second one, it claims both from the client.
+//! So the count is right even if the api node dies with them.
 //!
-//! A node that was lost under the request counts for the rest of it. When the count is full and no api node works on the request any
-//! more, the next api node checks the counted nodes: those that are alive and idle are dropped, and a lost datacenter counts once.
+//! A node that was lost under the request counts for the rest of it. When the count is full and no
+//! api node works on the request any more, the next api node checks the counted nodes: those that
+//! are alive and idle are dropped, and a lost datacenter counts once.
 
 use beam_wire::Name;
 use beam_wire::message::contain::{ApiRetryReply, ClaimReply, Involvement, NODES_MAX};
@@ -54,7 +57,8 @@ impl Exposure {
     }
 
     fn count(&self) -> usize {
-        let running = self.attempts.iter().map(|attempt| attempt.running.len() + attempt.lost.len());
+        let running =
+            self.attempts.iter().map(|attempt| attempt.running.len() + attempt.lost.len());
         running.sum::<usize>() + self.unknown.len() + self.lost.len()
     }
 
@@ -68,13 +72,22 @@ impl Exposure {
     pub(crate) fn begin(&mut self, api: &Name) -> bool {
         let has_room = !self.is_full();
         if has_room {
-            self.attempts.push(Attempt { api: api.clone(), running: vec![api.clone()], lost: Vec::new() });
+            self.attempts.push(Attempt {
+                api: api.clone(),
+                running: vec![api.clone()],
+                lost: Vec::new(),
+            });
         }
         has_room
     }
 
     /// Decides whether an api node may run the request on these nodes. None if it has no attempt.
-    pub(crate) fn claim(&mut self, api: &Name, running: &[Name], lost: &[Name]) -> Option<ClaimReply> {
+    pub(crate) fn claim(
+        &mut self,
+        api: &Name,
+        running: &[Name],
+        lost: &[Name],
+    ) -> Option<ClaimReply> {
         let position = self.attempts.iter().position(|attempt| attempt.api == *api)?;
         self.attempts[position].lost = lost.to_vec();
         if let Some(lost) = self.too_many_lost() {
@@ -92,24 +105,31 @@ impl Exposure {
 
     /// The attempt of an api node has failed.
     pub(crate) fn end(&mut self, api: &Name, end: End) {
-        let Some(position) = self.attempts.iter().position(|attempt| attempt.api == *api) else { return };
+        let Some(position) = self.attempts.iter().position(|attempt| attempt.api == *api) else {
+            return;
+        };
         let Attempt { api, running, lost } = self.attempts.remove(position);
         if end == End::Lost {
-            self.unknown.extend(running.into_iter().filter(|node| *node != api && !lost.contains(node)));
+            self.unknown
+                .extend(running.into_iter().filter(|node| *node != api && !lost.contains(node)));
             self.lost.push(api);
         }
         self.lost.extend(lost);
     }
 
-    /// An api node has begun to answer. The other attempts are cancelled, without a sign of life from their nodes.
+    /// An api node has begun to answer. The other attempts are cancelled, without a sign of life
+    /// from their nodes.
     pub(crate) fn answered(&mut self, api: &Name) {
-        for Attempt { running, lost, .. } in self.attempts.extract_if(.., |attempt| attempt.api != *api) {
+        for Attempt { running, lost, .. } in
+            self.attempts.extract_if(.., |attempt| attempt.api != *api)
+        {
             self.unknown.extend(running.into_iter().filter(|node| !lost.contains(node)));
             self.lost.extend(lost);
         }
     }
 
-    /// The nodes that the next api node should check. A check takes time if a node is dead, so there are none while there is room.
+    /// The nodes that the next api node should check. A check takes time if a node is dead, so
+    /// there are none while there is room.
     pub(crate) fn to_check(&self) -> Vec<Name> {
         match self.is_full() && self.attempts.is_empty() {
             true => self.lost.iter().chain(&self.unknown).cloned().collect(),
@@ -160,9 +180,15 @@ mod tests {
         exposure.claim(&name(api), &names(running), &names(lost)).unwrap()
     }
 
-    fn check(exposure: &mut Exposure, nodes: &str, found: &[Involvement], is_datacenter_lost: bool) {
+    fn check(
+        exposure: &mut Exposure,
+        nodes: &str,
+        found: &[Involvement],
+        is_datacenter_lost: bool,
+    ) {
         assert_eq!(exposure.to_check(), names(nodes));
-        exposure.checked(&names(nodes), &ApiRetryReply { nodes: found.to_vec(), is_datacenter_lost });
+        exposure
+            .checked(&names(nodes), &ApiRetryReply { nodes: found.to_vec(), is_datacenter_lost });
     }
 
     /// Api node `a` has run the request on itself and on `v`, and is lost.

@@ -1,4 +1,5 @@
-//! The past of the database: versions by time, who changed what, and the difference of two versions.
+//! The past of the database: versions by time, who changed what, and the difference of two
+//! versions.
 
 use crate::client::Client;
 use crate::error::ClientError;
@@ -6,7 +7,9 @@ use crate::reach::Changes;
 use beam_wire::message::Call;
 use beam_wire::message::api::FactChange;
 use beam_wire::message::database::InDatabase;
-use beam_wire::message::history::{ApiDifference, ApiHistory, ApiPast, ApiVersionAt, History, Past, Subset};
+use beam_wire::message::history::{
+    ApiDifference, ApiHistory, ApiPast, ApiVersionAt, History, Past, Subset,
+};
 use beam_wire::message::loads::{ApiHistoryRows, HistoryRows, LoadId};
 use beam_wire::message::request::HistoryOptions;
 use beam_wire::message::request::{ChangesOptions, DifferenceRequest};
@@ -31,7 +34,8 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`Code::TooOld`] before the history, and [`Code::Ahead`] in the future; otherwise as [`Client::query`].
+    /// [`Code::TooOld`] before the history, and [`Code::Ahead`] in the future; otherwise as
+    /// [`Client::query`].
     pub async fn version_at(&self, time: Timestamp) -> Result<Version, ClientError> {
         self.ask_any(&ApiVersionAt { time }).await
     }
@@ -66,7 +70,8 @@ impl Client {
         Ok(self.version_to_read(self.position_of(when).await?).await?.version)
     }
 
-    /// The same as the beginning of a [history](Client::history): none for a time before the history.
+    /// The same as the beginning of a [history](Client::history): none for a time before the
+    /// history.
     ///
     /// # Errors
     /// As [`Client::version_at`].
@@ -77,16 +82,19 @@ impl Client {
         }
     }
 
-    /// How far back the database can be read. It is a part of the status, so it waits for two seconds at most.
+    /// How far back the database can be read. It is a part of the status, so it waits for two
+    /// seconds at most.
     ///
     /// # Errors
-    /// [`ClientError::Refused`] at once if some data has no view; otherwise as [`Client::api_load`].
+    /// [`ClientError::Refused`] at once if some data has no view; otherwise as
+    /// [`Client::api_load`].
     pub async fn past(&self) -> Result<Past, ClientError> {
         self.ending(self.deadline_after(PAST_WITHIN)).ask_any(&ApiPast).await
     }
 
-    /// The newest transactions that have changed some facts, at most 1,000: those after one version, or as far back as the history
-    /// goes, up to another. It takes about as long as they are large.
+    /// The newest transactions that have changed some facts, at most 1,000: those after one
+    /// version, or as far back as the history goes, up to another. It takes about as long as they
+    /// are large.
     ///
     /// # Errors
     /// As [`Client::query`].
@@ -97,20 +105,32 @@ impl Client {
         subset: &Subset,
         limit: u32,
     ) -> Result<History, ClientError> {
-        let history = ApiHistory { after, until: self.fresh_enough(until), subset: subset.clone(), limit };
-        let request = ApiHistoryRows { history, listed: Vec::new(), options: HistoryOptions { splits_loads: true } };
+        let history =
+            ApiHistory { after, until: self.fresh_enough(until), subset: subset.clone(), limit };
+        let request = ApiHistoryRows {
+            history,
+            listed: Vec::new(),
+            options: HistoryOptions { splits_loads: true },
+        };
         self.ask_any(&request).await.map(History::from)
     }
 
-    /// The facts that only one of two versions has, as a stream. The timeout is for all of them: see [`Client::within`].
+    /// The facts that only one of two versions has, as a stream. The timeout is for all of them:
+    /// see [`Client::within`].
     ///
     /// # Errors
     /// As [`Client::query`]; [`Code::Invalid`] if `after` is the later version.
-    pub async fn difference(&self, after: Version, until: Version, subset: &Subset) -> Result<Difference, ClientError> {
+    pub async fn difference(
+        &self,
+        after: Version,
+        until: Version,
+        subset: &Subset,
+    ) -> Result<Difference, ClientError> {
         self.difference_of(None, after, until, subset).await
     }
 
-    /// Begins a call with many replies at the first api node that sends one. Returns that node, the call and the reply.
+    /// Begins a call with many replies at the first api node that sends one. Returns that node, the
+    /// call and the reply.
     pub(crate) async fn open_stream<C: Call>(
         &self,
         request: C,
@@ -119,7 +139,8 @@ impl Client {
         let request = &self.in_database(request)?;
         self.anywhere(C::KIND, changes, |peer, deadline| {
             Box::pin(async move {
-                let mut replies = peer.call(request, CallOptions { deadline: Some(deadline) }).await?;
+                let mut replies =
+                    peer.call(request, CallOptions { deadline: Some(deadline) }).await?;
                 let first = replies.next().await?.ok_or_else(ended_early)?;
                 Ok((peer.info().hello.name.clone(), replies, first))
             })
@@ -132,8 +153,9 @@ impl Client {
 #[easy_ext::ext(HistoryCalls)]
 #[allow(async_fn_in_trait, reason = "it has one implementation")]
 pub impl Client {
-    /// As [`Client::history`], but all transactions of a [named load](crate::NamedLoad) are one row. For the next page, take
-    /// `until` and `listed` from [`HistoryRows::next`]. Api nodes of a release that knows no loads list each transaction.
+    /// As [`Client::history`], but all transactions of a [named load](crate::NamedLoad) are one
+    /// row. For the next page, take `until` and `listed` from [`HistoryRows::next`]. Api nodes of a
+    /// release that knows no loads list each transaction.
     ///
     /// # Errors
     /// As [`Client::query`].
@@ -145,11 +167,18 @@ pub impl Client {
         subset: &Subset,
         limit: u32,
     ) -> Result<HistoryRows, ClientError> {
-        let history = ApiHistory { after, until: self.fresh_enough(until), subset: subset.clone(), limit };
-        self.ask_any(&ApiHistoryRows { history, listed: listed.to_vec(), options: HistoryOptions::default() }).await
+        let history =
+            ApiHistory { after, until: self.fresh_enough(until), subset: subset.clone(), limit };
+        self.ask_any(&ApiHistoryRows {
+            history,
+            listed: listed.to_vec(),
+            options: HistoryOptions::default(),
+        })
+        .await
     }
 
-    /// As [`Client::difference`]. With a load, it has only the changes that the transactions of that load have made.
+    /// As [`Client::difference`]. With a load, it has only the changes that the transactions of
+    /// that load have made.
     ///
     /// # Errors
     /// As [`Client::difference`].
@@ -163,7 +192,12 @@ pub impl Client {
         let difference = ApiDifference { after, until, subset: subset.clone() };
         let request = DifferenceRequest { difference, options: ChangesOptions { load } };
         let (node, replies, first) = self.open_stream(request, Changes::Nothing).await?;
-        Ok(Difference { node, replies: Some(replies), ready: first.changes.into_iter(), _client: self.clone() })
+        Ok(Difference {
+            node,
+            replies: Some(replies),
+            ready: first.changes.into_iter(),
+            _client: self.clone(),
+        })
     }
 }
 
@@ -190,7 +224,11 @@ impl Difference {
         while self.ready.len() == 0
             && let Some(replies) = &mut self.replies
         {
-            match replies.next().await.map_err(|error| ClientError::BrokenOff { node: self.node.clone(), error })? {
+            match replies
+                .next()
+                .await
+                .map_err(|error| ClientError::BrokenOff { node: self.node.clone(), error })?
+            {
                 Some(reply) => self.ready = reply.changes.into_iter(),
                 None => self.replies = None,
             }

@@ -1,4 +1,5 @@
-//! Text indexes, which make `text:query` fast, and spatial indexes, which do that for the functions of GeoSPARQL.
+//! Text indexes, which make `text:query` fast, and spatial indexes, which do that for the functions
+//! of GeoSPARQL.
 
 use crate::client::Client;
 use crate::error::ClientError;
@@ -11,7 +12,8 @@ use beam_wire::own::own_statement;
 use beam_wire::settings::{Analyzer, IndexDefinition, SPATIAL_INDEX, TextIndex};
 use beam_wire::{Name, Position, Term, TermId, Version};
 
-/// No distance is negative, so an index proposes hardly more than the objects that cannot be measured.
+/// No distance is negative, so an index proposes hardly more than the objects that cannot be
+/// measured.
 const MEETS_NOTHING: &str = "SELECT (COUNT(*) AS ?n) { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } \
     FILTER(<http://www.opengis.net/def/function/geosparql/metricDistance>(?o, \
     'POINT(-123.4 -48.9)'^^<http://www.opengis.net/ont/geosparql#wktLiteral>) < 0) }";
@@ -36,7 +38,8 @@ pub struct IndexStatus {
     pub kind: IndexKind,
     /// The predicate whose objects the index has.
     pub predicate: String,
-    /// How far the slowest view has built the index. The index is ready at 100. None if no view has reported it.
+    /// How far the slowest view has built the index. The index is ready at 100. None if no view has
+    /// reported it.
     pub percent: Option<u64>,
     /// The size of the index's files in all views together.
     pub bytes: u64,
@@ -53,8 +56,9 @@ pub enum IndexKind {
 }
 
 impl Client {
-    /// Defines the text index of a predicate, gives it another analyzer, or with none drops it. Searches use that analyzer from the
-    /// returned version on. Views build the index in the background: see [`Client::text_indexes`].
+    /// Defines the text index of a predicate, gives it another analyzer, or with none drops it.
+    /// Searches use that analyzer from the returned version on. Views build the index in the
+    /// background: see [`Client::text_indexes`].
     ///
     /// # Errors
     /// As [`Client::set_union_default_graph`]; [`ClientError::Term`] if the predicate is no IRI.
@@ -71,7 +75,8 @@ impl Client {
         Ok(self.update(&own_statement(&sparql)).await?.version)
     }
 
-    /// How far each view node has built each text index. Views that did not know of an index yet begin with it now.
+    /// How far each view node has built each text index. Views that did not know of an index yet
+    /// begin with it now.
     ///
     /// # Errors
     /// As [`Client::api_load`].
@@ -79,31 +84,42 @@ impl Client {
         self.ask_any(&ApiAllIndexes).await.map(AllIndexes::of_text_indexes)
     }
 
-    /// Defines or drops the spatial index of a predicate, such as `geo:asWKT`. No answer depends on the index. Views build it in the
-    /// background: see [`Client::indexes`].
+    /// Defines or drops the spatial index of a predicate, such as `geo:asWKT`. No answer depends on
+    /// the index. Views build it in the background: see [`Client::indexes`].
     ///
     /// # Errors
     /// As [`Client::set_text_index`].
-    pub async fn set_spatial_index(&self, predicate: &str, is_on: bool) -> Result<Version, ClientError> {
+    pub async fn set_spatial_index(
+        &self,
+        predicate: &str,
+        is_on: bool,
+    ) -> Result<Version, ClientError> {
         Term::Iri(predicate.into()).check()?;
         let verb = if is_on { "INSERT" } else { "DELETE" };
-        let sparql = format!("{verb} DATA {{ {} }}", setting(&format!("<{SPATIAL_INDEX}> <{predicate}>")));
+        let sparql =
+            format!("{verb} DATA {{ {} }}", setting(&format!("<{SPATIAL_INDEX}> <{predicate}>")));
         Ok(self.update(&own_statement(&sparql)).await?.version)
     }
 
-    /// The objects of a predicate that no window in degrees can find, because they are no geometries, or have no place on the earth.
-    /// The notice has their number and one of them. None if there is none in the graphs that the caller may read.
+    /// The objects of a predicate that no window in degrees can find, because they are no
+    /// geometries, or have no place on the earth. The notice has their number and one of them. None
+    /// if there is none in the graphs that the caller may read.
     ///
     /// Without a spatial index, this reads all facts of the predicate.
     ///
     /// # Errors
     /// As [`Client::query_statement`].
-    pub async fn unusable_geometries(&self, predicate: &str) -> Result<Option<Notice>, ClientError> {
-        let statement = Statement::new(MEETS_NOTHING).bind("p", Term::Iri(predicate.into())).infer(false);
+    pub async fn unusable_geometries(
+        &self,
+        predicate: &str,
+    ) -> Result<Option<Notice>, ClientError> {
+        let statement =
+            Statement::new(MEETS_NOTHING).bind("p", Term::Iri(predicate.into())).infer(false);
         Ok(self.query_statement(&statement, Position::Recent).await?.all_with_notice().await?.1)
     }
 
-    /// The indexes of all kinds, with their progress. Views that did not know of an index yet begin with it now.
+    /// The indexes of all kinds, with their progress. Views that did not know of an index yet begin
+    /// with it now.
     ///
     /// # Errors
     /// As [`Client::api_load`] and [`Client::settings`].
@@ -111,17 +127,23 @@ impl Client {
         let client = self.for_one_call();
         let reported = client.ask_any(&ApiAllIndexes).await?;
         let settings = client.settings(Position::Exact(reported.at)).await?;
-        let texts =
-            settings.text_indexes.into_iter().map(|(predicate, analyzer)| (IndexKind::Text(analyzer), predicate));
-        let spatial = settings.spatial_indexes.into_iter().map(|predicate| (IndexKind::Spatial, predicate));
-        let indexes =
-            Vec::from_iter(texts.chain(spatial).map(|(kind, predicate)| status_of(&reported, kind, predicate)));
+        let texts = settings
+            .text_indexes
+            .into_iter()
+            .map(|(predicate, analyzer)| (IndexKind::Text(analyzer), predicate));
+        let spatial =
+            settings.spatial_indexes.into_iter().map(|predicate| (IndexKind::Spatial, predicate));
+        let indexes = Vec::from_iter(
+            texts.chain(spatial).map(|(kind, predicate)| status_of(&reported, kind, predicate)),
+        );
 
         let mut unknown = Vec::new();
         for (node, progress) in reported.nodes {
             match progress {
                 Err(why) => unknown.push((node, why)),
-                Ok(progress) if progress.len() < indexes.len() => unknown.push((node, OLDER_RELEASE.into())),
+                Ok(progress) if progress.len() < indexes.len() => {
+                    unknown.push((node, OLDER_RELEASE.into()))
+                }
                 Ok(_) => {}
             }
         }
@@ -129,7 +151,8 @@ impl Client {
     }
 }
 
-const OLDER_RELEASE: &str = "the view or the api node runs a release without spatial indexes, so spatial filters scan";
+const OLDER_RELEASE: &str =
+    "the view or the api node runs a release without spatial indexes, so spatial filters scan";
 
 fn status_of(reported: &AllIndexes, kind: IndexKind, predicate: String) -> IndexStatus {
     let id = TermId::of(&Term::Iri(predicate.clone()));
@@ -140,7 +163,9 @@ fn status_of(reported: &AllIndexes, kind: IndexKind, predicate: String) -> Index
     let all = reported.nodes.iter().flat_map(|(_, answer)| answer).flatten();
     let own = all.filter(|progress| progress.index == index);
     let percent = |progress: &BuildProgress| {
-        100u64.saturating_sub(progress.missing_rows.saturating_mul(100).div_ceil(progress.rows.max(1)))
+        100u64.saturating_sub(
+            progress.missing_rows.saturating_mul(100).div_ceil(progress.rows.max(1)),
+        )
     };
     IndexStatus {
         kind,

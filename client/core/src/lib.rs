@@ -1,4 +1,5 @@
-//! The client of a cluster: all that the SDK `beam-client` exports, and the calls that only Beam's own programs make.
+//! The client of a cluster: all that the SDK `beam-client` exports, and the calls that only Beam's
+//! own programs make.
 //!
 //! Those are in the traits of [`internal`].
 
@@ -54,7 +55,10 @@ pub use empty_result::FactsElsewhere;
 pub use error::{ClientError, ConfigError, ErrorKind};
 pub use history::Difference;
 pub use indexes::{IndexKind, IndexList, IndexStatus};
-pub use load::{FACTS_PER_TRANSACTION, LOADS_IN_FLIGHT, LoadError, LoadEvent, LoadOptions, LoadProgress, batches};
+pub use load::{
+    FACTS_PER_TRANSACTION, LOADS_IN_FLIGHT, LoadError, LoadEvent, LoadOptions, LoadProgress,
+    batches,
+};
 pub use named_load::NamedLoad;
 pub use not_undone::NotUndone;
 pub use open::OpenTransaction;
@@ -65,7 +69,9 @@ pub use settings::Settings;
 pub use source::Advance;
 pub use statement::Statement;
 pub use transaction::{Committed, Done, Transaction, TransactionOutcome};
-pub use watch::{After, ChangeEvent, ChangePart, ChangeSet, ChangeSetKind, ChangeStream, FeedOptions, Watch};
+pub use watch::{
+    After, ChangeEvent, ChangePart, ChangeSet, ChangeSetKind, ChangeStream, FeedOptions, Watch,
+};
 
 #[allow(deprecated, reason = "released programs use the old names")]
 pub use self::{answer::Everything, load::Loaded, watch::Changed};
@@ -73,14 +79,20 @@ pub use self::{answer::Everything, load::Loaded, watch::Changed};
 pub use beam_wire::command::{Builder, TooLarge, Writer};
 pub use beam_wire::database::DatabaseName;
 pub use beam_wire::ids::{Epoch, LogIndex, Position, TransactionId, Version};
-pub use beam_wire::message::api::{ApiLoadReply, ApiStatusReply, Effect, FactChange, Outcome, Shape, TransactReply};
+pub use beam_wire::message::api::{
+    ApiLoadReply, ApiStatusReply, Effect, FactChange, Outcome, Shape, TransactReply,
+};
 pub use beam_wire::message::backup::BackupStatus;
 pub use beam_wire::message::condition::{Condition, Receipt};
 pub use beam_wire::message::config::ConfigReport;
 pub use beam_wire::message::contain::{Incident, QueryText, Suspect};
 pub use beam_wire::message::health::ApiHealthReply;
-pub use beam_wire::message::history::{History, OnConflict, Past, Revert, Reverted, Subset, TransactionRecord};
-pub use beam_wire::message::loads::{HistoryPage, HistoryRow, HistoryRows, LoadId, LoadRecord, LoadSpan};
+pub use beam_wire::message::history::{
+    History, OnConflict, Past, Revert, Reverted, Subset, TransactionRecord,
+};
+pub use beam_wire::message::loads::{
+    HistoryPage, HistoryRow, HistoryRows, LoadId, LoadRecord, LoadSpan,
+};
 pub use beam_wire::message::log::Place;
 pub use beam_wire::message::open::OpenRecord;
 pub use beam_wire::message::open::{Edit, Graphs, TransactionKey, TransactionKeyError};
@@ -91,7 +103,8 @@ pub use beam_wire::message::scope::{Dataset, GraphSet, Scope};
 pub use beam_wire::quic::TraceContext;
 pub use beam_wire::settings::Isolation;
 pub use beam_wire::settings::{
-    DEFAULT_GRAPH, Inference, LanguageTags, PrefixError, Ruleset, SETTINGS_GRAPH, SHAPES_GRAPH, UNION_GRAPH,
+    DEFAULT_GRAPH, Inference, LanguageTags, PrefixError, Ruleset, SETTINGS_GRAPH, SHAPES_GRAPH,
+    UNION_GRAPH,
 };
 pub use beam_wire::shacl::{ValidationReport, ValidationResult, Violation};
 pub use beam_wire::term::Term;

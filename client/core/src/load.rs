@@ -1,8 +1,9 @@
 //! Bulk loading, with many transactions in flight.
 //!
-//! A load is paced by credit: it may send one more transaction for each that was acknowledged, and api nodes hold writes back while
-//! the views or the links are behind. A window limits the bytes in flight to what commits in two seconds, so that no transaction waits
-//! until it is hedged or timed out.
+//! A load is paced by credit: it may send one more transaction for each that was acknowledged, and
+//! api nodes hold writes back while the views or the links are behind. A window limits the bytes in
+//! flight to what commits in two seconds, so that no transaction waits until it is hedged or timed
+//! out.
 
 mod same_database;
 
@@ -24,19 +25,20 @@ use std::pin::{Pin, pin};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The recommended number of transactions in flight: enough to use the pipeline of the log over a WAN, and few enough to keep the
-/// queues of the views short.
+/// The recommended number of transactions in flight: enough to use the pipeline of the log over a
+/// WAN, and few enough to keep the queues of the views short.
 pub const LOADS_IN_FLIGHT: usize = 16;
 
-/// The recommended number of facts per transaction: enough to amortize the cost of a log entry, and few enough that a view
-/// applies it within milliseconds.
+/// The recommended number of facts per transaction: enough to amortize the cost of a log entry, and
+/// few enough that a view applies it within milliseconds.
 pub const FACTS_PER_TRANSACTION: usize = 2000;
 
-/// The maximum size of the terms and facts of a transaction, in bytes before compression. The rest of the entry is its format,
-/// epoch, id, index and lengths.
+/// The maximum size of the terms and facts of a transaction, in bytes before compression. The rest
+/// of the entry is its format, epoch, id, index and lengths.
 const BATCH_BYTES_MAX: usize = BODY_BYTES_MAX - 128;
 
-/// The window of a load has the bytes that commit within this time. That is longer than the windows of the nodes, so it keeps them full.
+/// The window of a load has the bytes that commit within this time. That is longer than the windows
+/// of the nodes, so it keeps them full.
 const HORIZON: Duration = Duration::from_secs(2);
 /// The first window of a load holds four of the largest transactions.
 const FIRST_WINDOW_BYTES: usize = 3 << 20;
@@ -45,8 +47,8 @@ const FIRST_WINDOW_BYTES: usize = 3 << 20;
 pub(crate) const PATIENCE: Duration = Duration::from_secs(300);
 /// The pause between two attempts.
 pub(crate) const BATCH_PAUSE: Duration = Duration::from_secs(1);
-/// After this time without a commit, a small request finds out whether the cluster can commit at all. Transactions may also take long because
-/// of a slow link.
+/// After this time without a commit, a small request finds out whether the cluster can commit at
+/// all. Transactions may also take long because of a slow link.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 /// The timeout of that request. Log nodes without a quorum answer after 5 s.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(8);
@@ -97,12 +99,12 @@ pub enum LoadEvent<'a> {
     Committed {
         /// The progress.
         loaded: LoadProgress,
-        /// The number of transactions from the first one on that are all committed. After an interruption, the load can go on with
-        /// the next one.
+        /// The number of transactions from the first one on that are all committed. After an
+        /// interruption, the load can go on with the next one.
         complete: u64,
     },
-    /// No transaction was committed for some seconds, and the cluster can't commit now: for example, the log has no majority. The load
-    /// waits, and the event is repeated meanwhile.
+    /// No transaction was committed for some seconds, and the cluster can't commit now: for
+    /// example, the log has no majority. The load waits, and the event is repeated meanwhile.
     Waiting {
         /// The reason.
         error: &'a ClientError,
@@ -113,8 +115,8 @@ pub enum LoadEvent<'a> {
 #[deprecated(note = "renamed to `LoadProgress`")]
 pub type Loaded = LoadProgress;
 
-/// A load failed. Committed transactions stay in the database. The whole load can be repeated, because inserting an existing fact
-/// has no effect.
+/// A load failed. Committed transactions stay in the database. The whole load can be repeated,
+/// because inserting an existing fact has no effect.
 #[derive(Debug, thiserror::Error)]
 pub enum LoadError<E> {
     /// The input stream returned an error. Everything before it was loaded.
@@ -137,9 +139,10 @@ pub enum LoadError<E> {
 }
 
 impl Client {
-    /// Writes each batch as one transaction, with up to `in_flight` transactions at a time, in no guaranteed order. The input
-    /// stream is read no faster than the cluster commits. `progress` is called after each commit. A transaction that fails
-    /// temporarily is retried for up to 5 minutes, with the same idempotency key.
+    /// Writes each batch as one transaction, with up to `in_flight` transactions at a time, in no
+    /// guaranteed order. The input stream is read no faster than the cluster commits. `progress` is
+    /// called after each commit. A transaction that fails temporarily is retried for up to 5
+    /// minutes, with the same idempotency key.
     ///
     /// ```no_run
     /// use beam_client::{Client, ClientError, FACTS_PER_TRANSACTION, LOADS_IN_FLIGHT, Term, batches};
@@ -147,19 +150,22 @@ impl Client {
     /// # async fn example(client: Client) -> Result<(), Box<dyn std::error::Error>> {
     /// let iri = |text: String| Term::Iri(text);
     /// let facts = (0..1_000_000).map(move |n| {
-    ///     let fact = [iri(format!("urn:place:{n}")), iri("urn:number".into()), Term::string(n.to_string())];
+    ///     let fact =
+    ///         [iri(format!("urn:place:{n}")), iri("urn:number".into()), Term::string(n.to_string())];
     ///     Ok::<_, ClientError>((fact, None))
     /// });
     /// let batches = batches(stream::iter(facts), FACTS_PER_TRANSACTION);
-    /// let loaded = client.load(batches, LOADS_IN_FLIGHT, |so_far| println!("{}", so_far.facts)).await?;
+    /// let loaded =
+    ///     client.load(batches, LOADS_IN_FLIGHT, |so_far| println!("{}", so_far.facts)).await?;
     /// println!("{} facts in {} transactions", loaded.facts, loaded.transactions);
     /// # Ok(())
     /// # }
     /// ```
     ///
     /// # Errors
-    /// [`LoadError::Source`] if the input stream returns an error; [`LoadError::Write`] if a transaction fails, or if the database
-    /// was dropped meanwhile, even if another one has taken its name.
+    /// [`LoadError::Source`] if the input stream returns an error; [`LoadError::Write`] if a
+    /// transaction fails, or if the database was dropped meanwhile, even if another one has taken
+    /// its name.
     pub async fn load<E>(
         &self,
         batches: impl Stream<Item = Result<Builder, E>>,
@@ -174,7 +180,8 @@ impl Client {
         self.load_with(batches, LoadOptions::default().in_flight(in_flight), report).await
     }
 
-    /// As [`Client::load`], for programs that show why a load waits, or continue it after an interruption.
+    /// As [`Client::load`], for programs that show why a load waits, or continue it after an
+    /// interruption.
     ///
     /// # Errors
     /// As [`Client::load`].
@@ -202,9 +209,11 @@ impl Client {
         let mut refused = None;
         let (mut started, mut complete) = (0, Complete::default());
         let mut probe_at = self.env().now() + SILENCE_MAX;
-        let (began, mut window, mut bytes_in_flight) = (self.env().now(), Window::new(FIRST_WINDOW_BYTES), 0);
+        let (began, mut window, mut bytes_in_flight) =
+            (self.env().now(), Window::new(FIRST_WINDOW_BYTES), 0);
         loop {
-            let has_room = writes.len() < options.in_flight && bytes_in_flight < window.bytes(self.env().now() - began);
+            let has_room = writes.len() < options.in_flight
+                && bytes_in_flight < window.bytes(self.env().now() - began);
             let reads = !ended && failed.is_none() && refused.is_none() && has_room;
             // Writes continue while the input stream waits.
             tokio::select! {
@@ -263,15 +272,22 @@ impl Client {
             (None, None) => {
                 let deadline = self.env().now() + options.patience;
                 let checked = self.retry_until(deadline, || database.check(self)).await;
-                checked.map(|()| loaded).map_err(|error| LoadError::Write { loaded, error: Box::new(error) })
+                checked
+                    .map(|()| loaded)
+                    .map_err(|error| LoadError::Write { loaded, error: Box::new(error) })
             }
         }
     }
 
     /// Checks that no restore or recovery has lost a version.
-    pub(crate) async fn confirm(&self, known: Option<Version>, patience: Duration) -> Result<(), ClientError> {
+    pub(crate) async fn confirm(
+        &self,
+        known: Option<Version>,
+        patience: Duration,
+    ) -> Result<(), ClientError> {
         let deadline = self.env().now() + patience;
-        let latest = self.retry_until(deadline, || self.version_of(Position::Latest)).await?.version;
+        let latest =
+            self.retry_until(deadline, || self.version_of(Position::Latest)).await?.version;
         self.still_has(known, latest, patience).await
     }
 
@@ -283,14 +299,21 @@ impl Client {
     }
 
     /// Checks that a recovery during the load has not lost committed transactions.
-    async fn still_has(&self, known: Option<Version>, version: Version, patience: Duration) -> Result<(), ClientError> {
+    async fn still_has(
+        &self,
+        known: Option<Version>,
+        version: Version,
+        patience: Duration,
+    ) -> Result<(), ClientError> {
         let Some(known) = known.filter(|known| known.epoch != version.epoch) else { return Ok(()) };
-        let (before, deadline) = (Position::AtLeast(known.min(version)), self.env().now() + patience);
+        let (before, deadline) =
+            (Position::AtLeast(known.min(version)), self.env().now() + patience);
         self.retry_until(deadline, || self.query_all("ASK {}", before)).await?;
         Ok(())
     }
 
-    /// Writes a batch. Retries tolerate elections, restarts and overload, which are likely during long loads.
+    /// Writes a batch. Retries tolerate elections, restarts and overload, which are likely during
+    /// long loads.
     async fn write_batch(
         &self,
         number: u64,
@@ -303,15 +326,19 @@ impl Client {
         let client = self.for_load().ending(deadline);
         if let Some((load, files)) = files {
             for (name, facts) in files {
-                let receipt = self.retry_until(deadline, || client.load_receipt(load, &name, facts)).await?;
-                receipt.into_iter().try_for_each(|receipt| batch.insert(receipt, Some(Receipt::graph())))?;
+                let receipt =
+                    self.retry_until(deadline, || client.load_receipt(load, &name, facts)).await?;
+                receipt
+                    .into_iter()
+                    .try_for_each(|receipt| batch.insert(receipt, Some(Receipt::graph())))?;
             }
         }
         let mut write = if batch.bytes() <= BATCH_BYTES_MAX {
             let id = self.retry_until(deadline, || client.generate_id()).await?;
             client.prepare_as(id, batch).await?
         } else {
-            // The parts of a larger batch are sent while it is prepared, so that may fail temporarily, too.
+            // The parts of a larger batch are sent while it is prepared, so that may fail
+            // temporarily, too.
             self.retry_until(deadline, || client.prepare(batch.clone())).await?
         };
         loop {
@@ -326,7 +353,8 @@ impl Client {
         }
     }
 
-    /// Repeats a call after temporary errors, until the deadline. With an async closure, the caller's future would not be `Send`.
+    /// Repeats a call after temporary errors, until the deadline. With an async closure, the
+    /// caller's future would not be `Send`.
     async fn retry_until<T, F: Future<Output = Result<T, ClientError>>>(
         &self,
         deadline: Instant,
@@ -340,7 +368,8 @@ impl Client {
         }
     }
 
-    /// Waits before the next attempt. Returns the error if it is final, or if there is no time for another.
+    /// Waits before the next attempt. Returns the error if it is final, or if there is no time for
+    /// another.
     async fn pause_after(&self, error: ClientError, deadline: Instant) -> Result<(), ClientError> {
         if !is_temporary(&error) || self.env().now() + BATCH_PAUSE >= deadline {
             return Err(error);
@@ -354,7 +383,8 @@ impl Client {
 #[easy_ext::ext(FileLoadCalls)]
 #[allow(async_fn_in_trait, reason = "it has one implementation")]
 pub impl Client {
-    /// As [`Client::load_with`], for the facts of one file of a load that the [history](Client::history_rows) lists as one row.
+    /// As [`Client::load_with`], for the facts of one file of a load that the
+    /// [history](Client::history_rows) lists as one row.
     ///
     /// # Errors
     /// As [`Client::load`].
@@ -373,7 +403,8 @@ pub impl Client {
         self.load_files(load, batches, options, report).await
     }
 
-    /// As [`Client::load_file`]. Each batch comes with the names of its files, and the number of its facts from each.
+    /// As [`Client::load_file`]. Each batch comes with the names of its files, and the number of
+    /// its facts from each.
     ///
     /// # Errors
     /// As [`Client::load`].
@@ -390,7 +421,8 @@ pub impl Client {
     /// Checks that the database has all that a load has committed so far.
     ///
     /// # Errors
-    /// [`ClientError::EpochChanged`] if a restore or a recovery has lost some of it; otherwise as [`Client::query_all`].
+    /// [`ClientError::EpochChanged`] if a restore or a recovery has lost some of it; otherwise as
+    /// [`Client::query_all`].
     async fn confirm_load(&self, load: &NamedLoad, patience: Duration) -> Result<(), ClientError> {
         self.confirm(load.reached(), patience).await
     }
@@ -428,8 +460,8 @@ pub(crate) fn is_temporary(error: &ClientError) -> bool {
     (error.may_be_known_later() || error.is_retryable()) && !error.is_repeated_panic()
 }
 
-/// Splits a stream of facts, each with its graph, into transactions of at most `facts_max` facts, which also respect the size
-/// limit of a transaction.
+/// Splits a stream of facts, each with its graph, into transactions of at most `facts_max` facts,
+/// which also respect the size limit of a transaction.
 ///
 /// ```
 /// use beam_client::{ClientError, Term, batches};
@@ -439,10 +471,12 @@ pub(crate) fn is_temporary(error: &ClientError) -> bool {
 /// # async fn main() {
 /// let iri = |text: String| Term::Iri(text);
 /// let facts = (0..25).map(|n| {
-///     let fact = [iri(format!("urn:place:{n}")), iri("urn:number".into()), Term::string(n.to_string())];
+///     let fact =
+///         [iri(format!("urn:place:{n}")), iri("urn:number".into()), Term::string(n.to_string())];
 ///     Ok::<_, ClientError>((fact, None))
 /// });
-/// let sizes: Vec<usize> = batches(stream::iter(facts), 10).map(|batch| batch.map_or(0, |b| b.len())).collect().await;
+/// let sizes: Vec<usize> =
+///     batches(stream::iter(facts), 10).map(|batch| batch.map_or(0, |b| b.len())).collect().await;
 /// assert_eq!(sizes, [10, 10, 5]);
 /// # }
 /// ```
@@ -450,9 +484,17 @@ pub fn batches<E: From<ClientError>>(
     facts: impl Stream<Item = Result<([Term; 3], Option<Term>), E>>,
     facts_max: usize,
 ) -> impl Stream<Item = Result<Builder, E>> {
-    let batcher =
-        Batcher { facts: Box::pin(facts), facts_max: facts_max.max(1), next: None, error: None, ended: false };
-    futures::stream::unfold(batcher, |mut batcher| async move { Some((batcher.next().await?, batcher)) })
+    let batcher = Batcher {
+        facts: Box::pin(facts),
+        facts_max: facts_max.max(1),
+        next: None,
+        error: None,
+        ended: false,
+    };
+    futures::stream::unfold(
+        batcher,
+        |mut batcher| async move { Some((batcher.next().await?, batcher)) },
+    )
 }
 
 type Quad = ([Term; 3], Option<Term>);
@@ -483,7 +525,10 @@ impl<S: Stream<Item = Result<Quad, E>>, E: From<ClientError>> Batcher<S, E> {
                         self.next = Some((fact, graph));
                         break;
                     }
-                    self.error = batch.insert(fact, graph).err().map(|error| ClientError::from(error).into());
+                    self.error = batch
+                        .insert(fact, graph)
+                        .err()
+                        .map(|error| ClientError::from(error).into());
                 }
                 Some(Err(error)) => self.error = Some(error),
                 None => self.ended = true,
@@ -509,24 +554,35 @@ mod tests {
         Ok(([iri(format!("urn:s:{n}")), iri("urn:p".into()), Term::string(text)], None))
     }
 
-    async fn sizes(facts: Vec<Result<Quad, ClientError>>, facts_max: usize) -> Vec<Result<usize, String>> {
+    async fn sizes(
+        facts: Vec<Result<Quad, ClientError>>,
+        facts_max: usize,
+    ) -> Vec<Result<usize, String>> {
         let batches = batches(stream::iter(facts), facts_max);
         batches.map(|batch| batch.map(|b| b.len()).map_err(|e| e.to_string())).collect().await
     }
 
     #[tokio::test]
     async fn batches_have_a_maximum_number_of_facts_and_bytes() {
-        assert_eq!(sizes((0..25).map(|n| fact(n, "x")).collect(), 10).await, [Ok(10), Ok(10), Ok(5)]);
+        assert_eq!(
+            sizes((0..25).map(|n| fact(n, "x")).collect(), 10).await,
+            [Ok(10), Ok(10), Ok(5)]
+        );
         assert_eq!(sizes(vec![], 10).await, []);
         let large = "x".repeat(BODY_BYTES_MAX / 2);
         let facts = (0..3).map(|n| fact(n, &format!("{large}{n}"))).collect();
-        assert_eq!(sizes(facts, 10).await, [Ok(1), Ok(1), Ok(1)], "two of them exceed the size of an entry");
+        assert_eq!(
+            sizes(facts, 10).await,
+            [Ok(1), Ok(1), Ok(1)],
+            "two of them exceed the size of an entry"
+        );
     }
 
     #[test]
     fn commits_count_once_all_before_them_are_there() {
         let mut complete = Complete::default();
-        let below: Vec<u64> = [1, 2, 0, 4, 3].into_iter().map(|number| complete.add(number)).collect();
+        let below: Vec<u64> =
+            [1, 2, 0, 4, 3].into_iter().map(|number| complete.add(number)).collect();
         assert_eq!(below, [0, 0, 3, 3, 5]);
     }
 
@@ -535,7 +591,8 @@ mod tests {
         let wrong = || Err(ClientError::Over);
         let facts = vec![fact(1, "x"), fact(2, "x"), wrong(), fact(3, "x")];
         assert_eq!(sizes(facts, 10).await, [Ok(2), Err(ClientError::Over.to_string())]);
-        let relative = Ok(([Term::Iri("s".into()), Term::Iri("urn:p".into()), Term::string("o")], None));
+        let relative =
+            Ok(([Term::Iri("s".into()), Term::Iri("urn:p".into()), Term::string("o")], None));
         let found = sizes(vec![fact(1, "x"), relative], 10).await;
         assert!(matches!(&found[..], [Ok(1), Err(_)]), "{found:?}");
     }

@@ -1,4 +1,5 @@
-//! Loads that are one row of the history, and are reverted as one. [`beam_wire::load`] says how their transactions are marked.
+//! Loads that are one row of the history, and are reverted as one. [`beam_wire::load`] says how
+//! their transactions are marked.
 
 use crate::client::{Client, lock};
 use crate::error::ClientError;
@@ -19,11 +20,12 @@ use std::sync::{Mutex, OnceLock};
 /// The receipts that one transaction deletes: they fit into one log entry.
 const DELETED_AT_ONCE: usize = 2048;
 
-/// Transactions that belong together. Write them with [`Client::load_file`], or add [`Client::load_receipt`] to each, and then call
-/// [`Client::end_load`].
+/// Transactions that belong together. Write them with [`Client::load_file`], or add
+/// [`Client::load_receipt`] to each, and then call [`Client::end_load`].
 #[derive(Debug, Default)]
 pub struct NamedLoad {
-    /// The name of the load, set by its first transaction. The name is `None` if the api nodes do not support named loads.
+    /// The name of the load, set by its first transaction. The name is `None` if the api nodes do
+    /// not support named loads.
     id: OnceLock<Option<LoadId>>,
     /// The receipts that may be in the database.
     receipts: Mutex<Vec<[Term; 3]>>,
@@ -55,7 +57,8 @@ impl NamedLoad {
         *lock(&self.reached)
     }
 
-    /// Returns the name of the load. Returns none before its first transaction, and if the api nodes are of a release that knows no loads.
+    /// Returns the name of the load. Returns none before its first transaction, and if the api
+    /// nodes are of a release that knows no loads.
     pub fn id(&self) -> Option<LoadId> {
         self.id.get().copied().flatten()
     }
@@ -79,33 +82,44 @@ impl Client {
 #[easy_ext::ext(NamedLoadCalls)]
 #[allow(async_fn_in_trait, reason = "it has one implementation")]
 pub impl Client {
-    /// The fact that a transaction must insert into [`Receipt::graph`] to belong to a load. `facts` is the number of its facts from
-    /// `file`. None if the api nodes are of a release that knows no loads.
+    /// The fact that a transaction must insert into [`Receipt::graph`] to belong to a load. `facts`
+    /// is the number of its facts from `file`. None if the api nodes are of a release that knows no
+    /// loads.
     ///
     /// # Errors
     /// As [`Client::version_of`].
-    async fn load_receipt(&self, load: &NamedLoad, file: &str, facts: u64) -> Result<Option<[Term; 3]>, ClientError> {
+    async fn load_receipt(
+        &self,
+        load: &NamedLoad,
+        file: &str,
+        facts: u64,
+    ) -> Result<Option<[Term; 3]>, ClientError> {
         if load.id.get().is_none() {
             let id = self.new_load_id().await?;
             load.id.get_or_init(|| id);
         }
         let Some(id) = load.id() else { return Ok(None) };
 
-        let receipt = LoadReceipt { load: id, nonce: self.env().random_u64(), facts, file: file.into() };
+        let receipt =
+            LoadReceipt { load: id, nonce: self.env().random_u64(), facts, file: file.into() };
         let fact = receipt.to_fact(Receipt::shelf_at(self.env().unix_time()));
         lock(&load.receipts).push(fact.clone());
         Ok(Some(fact))
     }
 
-    /// Deletes the receipts that a load has written so far, which only the history needs. The load may go on afterwards.
+    /// Deletes the receipts that a load has written so far, which only the history needs. The load
+    /// may go on afterwards.
     ///
     /// # Errors
-    /// As [`Client::write`]. The load is intact, and a gateway deletes the receipts within two days.
+    /// As [`Client::write`]. The load is intact, and a gateway deletes the receipts within two
+    /// days.
     async fn end_load(&self, load: &NamedLoad) -> Result<(), ClientError> {
         let receipts = std::mem::take(&mut *lock(&load.receipts));
         let delete = |some: &[[Term; 3]]| {
             let mut deletes = Builder::new();
-            let added = some.iter().try_for_each(|fact| deletes.delete(fact.clone(), Some(Receipt::graph())));
+            let added = some
+                .iter()
+                .try_for_each(|fact| deletes.delete(fact.clone(), Some(Receipt::graph())));
             async move {
                 added?;
                 self.write(deletes).await.map(drop)
@@ -115,15 +129,18 @@ pub impl Client {
         stream::iter(deletes).buffer_unordered(LOADS_IN_FLIGHT).try_collect::<()>().await?;
 
         let Some(id) = lock(&load.resumed).take() else { return Ok(()) };
-        let of_load = format!("VALUES ?key {{ <{SUBJECT}> }} ?key ?shelf ?text FILTER STRSTARTS(?text, '{id} ')");
+        let of_load = format!(
+            "VALUES ?key {{ <{SUBJECT}> }} ?key ?shelf ?text FILTER STRSTARTS(?text, '{id} ')"
+        );
         self.delete_receipts_where(&of_load).await
     }
 
-    /// The versions between which a load has committed, for [`Client::revert_of`] and [`Client::difference_of`].
+    /// The versions between which a load has committed, for [`Client::revert_of`] and
+    /// [`Client::difference_of`].
     ///
     /// # Errors
-    /// [`beam_wire::Code::TooOld`] if it began before the history, and [`beam_wire::Code::Invalid`] if the history has none of its
-    /// transactions; otherwise as [`Client::history`].
+    /// [`beam_wire::Code::TooOld`] if it began before the history, and [`beam_wire::Code::Invalid`]
+    /// if the history has none of its transactions; otherwise as [`Client::history`].
     async fn find_load(&self, id: LoadId) -> Result<LoadSpan, ClientError> {
         self.ask_any(&ApiFindLoad { id }).await
     }

@@ -1,8 +1,9 @@
 //! The order in which a client tries the api nodes, computed without I/O.
 //!
-//! Nodes of the preferred datacenters come first. Within a datacenter, the SRV records determine the order (RFC 2782): by priority,
-//! then at random by weight. A failed node is ejected for a while, and comes after all others. So does a node that does not support
-//! a call, for calls of that kind.
+//! Nodes of the preferred datacenters come first. Within a datacenter, the SRV records determine
+//! the order (RFC 2782): by priority, then at random by weight. A failed node is ejected for a
+//! while, and comes after all others. So does a node that does not support a call, for calls of
+//! that kind.
 
 use beam_wire::Name;
 use beam_wire::message::Kind;
@@ -12,8 +13,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// One failure ejects an api node, because any other can answer, and one response readmits it. Its probes are ordinary requests
-/// after the pause. Each failed probe doubles the pause.
+/// One failure ejects an api node, because any other can answer, and one response readmits it. Its
+/// probes are ordinary requests after the pause. Each failed probe doubles the pause.
 const HEALTH: HealthOptions = HealthOptions {
     failures: 1,
     slow: None,
@@ -24,8 +25,8 @@ const HEALTH: HealthOptions = HealthOptions {
     relapse: 0,
 };
 
-/// For this long, a node that does not support a call comes last for calls of that kind. An upgrade restarts a node within seconds,
-/// and other nodes can answer meanwhile.
+/// For this long, a node that does not support a call comes last for calls of that kind. An upgrade
+/// restarts a node within seconds, and other nodes can answer meanwhile.
 const UPGRADE: Duration = Duration::from_secs(60);
 
 /// The state of the api nodes.
@@ -81,16 +82,20 @@ impl ApiNodes {
     ) -> Vec<NodeAddress> {
         let elapsed = now - self.started;
         let rank = |node: &NodeAddress| preference.iter().position(|dc| *dc == node.datacenter);
-        let unknown_until = |node: &NodeAddress| self.too_old.get(&node.node).and_then(|unknown| unknown.get(&kind));
+        let unknown_until = |node: &NodeAddress| {
+            self.too_old.get(&node.node).and_then(|unknown| unknown.get(&kind))
+        };
         let too_old = |node: &NodeAddress| unknown_until(node).is_some_and(|until| *until > now);
-        let ejected_until = |node: &NodeAddress| self.ejector.probe_at(&node.node).filter(|until| *until > elapsed);
+        let ejected_until =
+            |node: &NodeAddress| self.ejector.probe_at(&node.node).filter(|until| *until > elapsed);
         let last = |node: &NodeAddress| (too_old(node), ejected_until(node));
         nodes.sort_by_key(|n| (last(n), rank(n).unwrap_or(usize::MAX), n.priority, n.node.clone()));
         let class = |n: &NodeAddress| (last(n), rank(n), n.priority);
         for group in nodes.chunk_by_mut(|a, b| class(a) == class(b)) {
             for placed in 0..group.len() {
                 let left = &mut group[placed..];
-                let next = by_weight(left.iter().map(|node| usize::from(node.weight)), random_below);
+                let next =
+                    by_weight(left.iter().map(|node| usize::from(node.weight)), random_below);
                 left[..=next].rotate_right(1);
             }
         }
@@ -98,8 +103,12 @@ impl ApiNodes {
     }
 }
 
-/// A random position: the higher its weight, the more likely. Weight 0 has a small chance (RFC 2782).
-fn by_weight(mut weights: impl Iterator<Item = usize> + Clone, random_below: &mut dyn FnMut(usize) -> usize) -> usize {
+/// A random position: the higher its weight, the more likely. Weight 0 has a small chance (RFC
+/// 2782).
+fn by_weight(
+    mut weights: impl Iterator<Item = usize> + Clone,
+    random_below: &mut dyn FnMut(usize) -> usize,
+) -> usize {
     let weight = |w: usize| w * 16 + 1;
     let mut ticket = random_below(weights.clone().map(weight).sum());
     weights
@@ -120,9 +129,17 @@ mod tests {
 
     fn node(name: &str, priority: u16, weight: u16) -> NodeAddress {
         let (_, datacenter) = name.split_once('-').unwrap();
-        let datacenter = Name::new(datacenter.trim_end_matches(|c: char| c.is_ascii_digit())).unwrap();
+        let datacenter =
+            Name::new(datacenter.trim_end_matches(|c: char| c.is_ascii_digit())).unwrap();
         let addresses = vec!["127.0.0.1:1".parse().unwrap()];
-        NodeAddress { node: Name::new(name).unwrap(), datacenter, role: Role::Api, priority, weight, addresses }
+        NodeAddress {
+            node: Name::new(name).unwrap(),
+            datacenter,
+            role: Role::Api,
+            priority,
+            weight,
+            addresses,
+        }
     }
 
     fn names(order: &[NodeAddress]) -> Vec<&str> {
@@ -134,10 +151,13 @@ mod tests {
     fn near_nodes_come_first_and_failed_ones_last() {
         let now = Instant::now();
         let preference = ["or", "va"].map(|n| Name::new(n).unwrap());
-        let addresses = || vec![node("a-va", 0, 1), node("b-or1", 1, 1), node("c-or2", 0, 1), node("d-ie", 0, 1)];
+        let addresses = || {
+            vec![node("a-va", 0, 1), node("b-or1", 1, 1), node("c-or2", 0, 1), node("d-ie", 0, 1)]
+        };
         let mut nodes = ApiNodes::new(now);
-        let order =
-            |nodes: &ApiNodes, now| names(&nodes.order(KIND, addresses(), &preference, now, &mut |_| 0)).join(" ");
+        let order = |nodes: &ApiNodes, now| {
+            names(&nodes.order(KIND, addresses(), &preference, now, &mut |_| 0)).join(" ")
+        };
         assert_eq!(order(&nodes, now), "c-or2 b-or1 a-va d-ie");
         let [c, a] = ["c-or2", "a-va"].map(|n| Name::new(n).unwrap());
         assert!(!nodes.is_ejected(&c));
@@ -152,8 +172,8 @@ mod tests {
         assert!(!nodes.is_ejected(&c));
         assert_eq!(order(&nodes, now), "c-or2 b-or1 a-va d-ie");
 
-        // A node that does not support one call is still used for others, and is tried again for this one when it may have been
-        // upgraded.
+        // A node that does not support one call is still used for others, and is tried again for
+        // this one when it may have been upgraded.
         nodes.is_too_old(&c, Kind::ApiUpdate, now);
         assert_eq!(order(&nodes, now), "c-or2 b-or1 a-va d-ie");
         nodes.is_too_old(&c, KIND, now);

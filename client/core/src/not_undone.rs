@@ -1,13 +1,17 @@
 //! The changes of shapes and settings that a revert leaves in effect.
 
 use crate::internal::HistoryCalls;
-use crate::{Client, ClientError, LoadId, Position, Revert, SETTINGS_GRAPH, SHAPES_GRAPH, Subset, Term, Version};
+use crate::{
+    Client, ClientError, LoadId, Position, Revert, SETTINGS_GRAPH, SHAPES_GRAPH, Subset, Term,
+    Version,
+};
 use beam_wire::internal::SubsetInternals;
 use beam_wire::settings::PREFIX;
 use beam_wire::{ClientRole, TermId};
 use std::collections::BTreeMap;
 
-/// Changes of the shapes or of the settings that are still in effect. An admin's revert of their graph undoes them.
+/// Changes of the shapes or of the settings that are still in effect. An admin's revert of their
+/// graph undoes them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct NotUndone {
@@ -20,15 +24,16 @@ pub struct NotUndone {
 }
 
 impl Client {
-    /// Whether this client's revert undoes shapes and settings, too. That takes an admin's certificate; for a client
-    /// that acts [for a user](Client::on_behalf_of), see [`Subset::reverts_settings`].
+    /// Whether this client's revert undoes shapes and settings, too. That takes an admin's
+    /// certificate; for a client that acts [for a user](Client::on_behalf_of), see
+    /// [`Subset::reverts_settings`].
     pub fn reverts_settings(&self, revert: &Revert) -> bool {
         let role = self.inner().peers.endpoint().tls().identity.client_role();
         role == Some(ClientRole::Admin) && revert.subset.reverts_settings(self.user.as_ref())
     }
 
-    /// Lists the changes of shapes and settings in the range of a revert that are still in effect. The list is empty if the
-    /// revert names a graph.
+    /// Lists the changes of shapes and settings in the range of a revert that are still in effect.
+    /// The list is empty if the revert names a graph.
     ///
     /// # Errors
     /// As [`Client::difference`].
@@ -74,13 +79,18 @@ pub impl Client {
     ///
     /// # Errors
     /// As [`Client::difference`].
-    async fn not_undone_of(&self, load: Option<LoadId>, revert: &Revert) -> Result<Vec<NotUndone>, ClientError> {
+    async fn not_undone_of(
+        &self,
+        load: Option<LoadId>,
+        revert: &Revert,
+    ) -> Result<Vec<NotUndone>, ClientError> {
         if revert.subset.only_graph().is_some() {
             return Ok(Vec::new());
         }
         let now = self.version_of(Position::Latest).await?.version;
         let subject = &revert.subset.subject;
-        let mut found = Vec::from_iter(self.in_effect(load, revert, SHAPES_GRAPH, subject.clone(), now).await?);
+        let mut found =
+            Vec::from_iter(self.in_effect(load, revert, SHAPES_GRAPH, subject.clone(), now).await?);
 
         // Receipts have other subjects.
         let settings = Term::Iri(SETTINGS_GRAPH.into());

@@ -3,13 +3,18 @@
 use beam_wire::resilience::{Budget, BudgetOptions, HedgePolicy, Latency, LatencyOptions};
 use std::time::Duration;
 
-/// Until 8 responses are measured, the assumed latency gives a hedge delay of 800 ms: longer than a round trip around the world
-/// with a query. Only 64 responses are remembered, because a client may send few requests.
-const LATENCY: LatencyOptions =
-    LatencyOptions { assumed: Duration::from_millis(190), assumed_weight: 1, assumed_until: 8, samples_max: 64 };
+/// Until 8 responses are measured, the assumed latency gives a hedge delay of 800 ms: longer than a
+/// round trip around the world with a query. Only 64 responses are remembered, because a client may
+/// send few requests.
+const LATENCY: LatencyOptions = LatencyOptions {
+    assumed: Duration::from_millis(190),
+    assumed_weight: 1,
+    assumed_until: 8,
+    samples_max: 64,
+};
 
-/// The hedge delay is 4 × p90. The minimum covers short delays, such as a lost packet or an election of the log. The maximum is for
-/// heavy queries, which should not be sent twice too early.
+/// The hedge delay is 4 × p90. The minimum covers short delays, such as a lost packet or an
+/// election of the log. The maximum is for heavy queries, which should not be sent twice too early.
 const HEDGE: HedgePolicy = HedgePolicy {
     percentile: 90,
     factor: 4.0,
@@ -18,25 +23,29 @@ const HEDGE: HedgePolicy = HedgePolicy {
     max: Duration::from_secs(5),
 };
 
-/// Retries: 10 % of all calls, plus 5 per second. Unlimited retries would keep an overloaded cluster down.
+/// Retries: 10 % of all calls, plus 5 per second. Unlimited retries would keep an overloaded
+/// cluster down.
 const RETRIES: BudgetOptions = BudgetOptions { per_thousand: 100, per_second: 5, reserve: 50 };
 
-/// Hedged requests: 10 % of all calls, plus a reserve of 20 for the moment when a node fails. Time earns none: otherwise, if
-/// overload slows down all nodes, every request would be sent twice.
+/// Hedged requests: 10 % of all calls, plus a reserve of 20 for the moment when a node fails. Time
+/// earns none: otherwise, if overload slows down all nodes, every request would be sent twice.
 const HEDGES: BudgetOptions = BudgetOptions { per_thousand: 100, per_second: 0, reserve: 20 };
 
 /// The interval for checking whether other calls have earned a hedged request.
 const LOOK_AGAIN: Duration = Duration::from_millis(200);
 
-/// The time that sending and parsing one MiB of a text may take without a hedged request: a link of 20 Mbit/s.
+/// The time that sending and parsing one MiB of a text may take without a hedged request: a link of
+/// 20 Mbit/s.
 const DELAY_PER_MIB: Duration = Duration::from_millis(500);
 
-/// What a text of this size adds to the hedge delay. That time is no part of the usual latency. Zero below 64 KiB.
+/// What a text of this size adds to the hedge delay. That time is no part of the usual latency.
+/// Zero below 64 KiB.
 pub(crate) fn text_delay(text_bytes: usize) -> Duration {
     DELAY_PER_MIB / 16 * (text_bytes >> 16) as u32
 }
 
-/// The measured latencies, and the remaining budgets. Times are durations since the start of the client.
+/// The measured latencies, and the remaining budgets. Times are durations since the start of the
+/// client.
 #[derive(Debug)]
 pub(crate) struct Pace {
     reads: Latency,
@@ -101,7 +110,10 @@ mod tests {
 
     /// A percentile of the histogram may be 20 % too high.
     fn assert_about(found: Duration, expected: Duration) {
-        assert!(found >= expected && found <= expected.mul_f64(1.2), "{found:?} is not about {expected:?}");
+        assert!(
+            found >= expected && found <= expected.mul_f64(1.2),
+            "{found:?} is not about {expected:?}"
+        );
     }
 
     #[test]
@@ -128,11 +140,19 @@ mod tests {
     #[test]
     fn retries_come_back_with_time_and_hedges_only_with_calls() {
         let mut pace = Pace::new();
-        let spent = |pace: &mut Pace, extra, at| (0..1000).take_while(|_| pace.spend(extra, ms(at)).is_ok()).count();
-        assert_eq!((spent(&mut pace, Extra::Retry, 0), spent(&mut pace, Extra::Hedge, 0)), (50, 20));
+        let spent = |pace: &mut Pace, extra, at| {
+            (0..1000).take_while(|_| pace.spend(extra, ms(at)).is_ok()).count()
+        };
+        assert_eq!(
+            (spent(&mut pace, Extra::Retry, 0), spent(&mut pace, Extra::Hedge, 0)),
+            (50, 20)
+        );
         assert_eq!(pace.spend(Extra::Retry, ms(0)), Err(ms(200)));
         assert_eq!(pace.spend(Extra::Hedge, ms(100_000)), Err(ms(100_200)));
         (0..30).for_each(|_| pace.called());
-        assert_eq!((spent(&mut pace, Extra::Retry, 1000), spent(&mut pace, Extra::Hedge, 1000)), (8, 3));
+        assert_eq!(
+            (spent(&mut pace, Extra::Retry, 1000), spent(&mut pace, Extra::Hedge, 1000)),
+            (8, 3)
+        );
     }
 }

@@ -22,17 +22,19 @@ use beam_wire::quic::Peer;
 use beam_wire::{Code, Name, Position, Term};
 use futures::future::BoxFuture;
 
-/// How often a query is sent whose result stream is interrupted before the caller has received any row.
+/// How often a query is sent whose result stream is interrupted before the caller has received any
+/// row.
 const ATTEMPTS_MAX: u32 = 3;
 
 impl Client {
-    /// Runs a SPARQL query, and returns its result as a stream: it returns when the first rows have arrived, and the others are
-    /// fetched as they are read. `position` is the consistency level.
+    /// Runs a SPARQL query, and returns its result as a stream: it returns when the first rows have
+    /// arrived, and the others are fetched as they are read. `position` is the consistency level.
     ///
     /// ```no_run
     /// use beam_client::Position;
     /// # async fn example(client: beam_client::Client) -> Result<(), beam_client::ClientError> {
-    /// let mut answer = client.query("SELECT ?who { <urn:alice> <urn:knows> ?who }", Position::Latest).await?;
+    /// let mut answer =
+    ///     client.query("SELECT ?who { <urn:alice> <urn:knows> ?who }", Position::Latest).await?;
     /// while let Some(row) = answer.next().await? {
     ///     println!("{row:?}");
     /// }
@@ -41,8 +43,9 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`ClientError::Refused`] if the query is invalid or quarantined, exceeds a limit, reads a version that is not available, or
-    /// if two nodes were lost while they ran it; [`ClientError::EpochChanged`] if that version was lost in a recovery;
+    /// [`ClientError::Refused`] if the query is invalid or quarantined, exceeds a limit, reads a
+    /// version that is not available, or if two nodes were lost while they ran it;
+    /// [`ClientError::EpochChanged`] if that version was lost in a recovery;
     /// [`ClientError::Unavailable`] if there is no answer within the timeout.
     pub async fn query(&self, sparql: &str, position: Position) -> Result<Answer, ClientError> {
         self.query_statement(&Statement::new(sparql), position).await
@@ -51,8 +54,13 @@ impl Client {
     /// As [`Client::query`], with a base IRI, a dataset, restrictions or options.
     ///
     /// # Errors
-    /// As [`Client::query`]; [`ClientError::NodeTooOld`] if it has a scope or reads the union, and no api node supports that.
-    pub async fn query_statement(&self, statement: &Statement, position: Position) -> Result<Answer, ClientError> {
+    /// As [`Client::query`]; [`ClientError::NodeTooOld`] if it has a scope or reads the union, and
+    /// no api node supports that.
+    pub async fn query_statement(
+        &self,
+        statement: &Statement,
+        position: Position,
+    ) -> Result<Answer, ClientError> {
         let client = self.for_text(&statement.sparql)?.for_one_call();
         client.answer(Encoded::of(&self.request_for(statement, position)), position).await
     }
@@ -64,18 +72,26 @@ impl Client {
         request
     }
 
-    /// All triples of a graph, as a CONSTRUCT returns them, but of any number; none is the default graph. The timeout is for all of
-    /// them: see [`Client::within`].
+    /// All triples of a graph, as a CONSTRUCT returns them, but of any number; none is the default
+    /// graph. The timeout is for all of them: see [`Client::within`].
     ///
     /// # Errors
     /// As [`Client::query`]; [`ClientError::NodeTooOld`] if no api node supports the call.
-    pub async fn graph(&self, graph: Option<&Term>, position: Position) -> Result<Answer, ClientError> {
+    pub async fn graph(
+        &self,
+        graph: Option<&Term>,
+        position: Position,
+    ) -> Result<Answer, ClientError> {
         let position = self.fresh_enough(position);
         self.answer(Encoded::of(&ApiGraph { graph: graph.cloned(), position }), position).await
     }
 
     /// Sends a request whose replies are those of a query.
-    pub(crate) fn answer(&self, request: Encoded, position: Position) -> BoxFuture<'_, Result<Answer, ClientError>> {
+    pub(crate) fn answer(
+        &self,
+        request: Encoded,
+        position: Position,
+    ) -> BoxFuture<'_, Result<Answer, ClientError>> {
         Box::pin(async move {
             let request = self.with_database(request)?;
             let client = self.for_one_request();
@@ -83,7 +99,13 @@ impl Client {
                 let request = request.clone();
                 Box::pin(async move {
                     let replies = Box::new(peer.call_encoded(request, deadline).await?);
-                    Answer::begin(peer.info().hello.name.clone(), self.env().clone(), replies, deadline).await
+                    Answer::begin(
+                        peer.info().hello.name.clone(),
+                        self.env().clone(),
+                        replies,
+                        deadline,
+                    )
+                    .await
                 })
             });
             let answer = answering.await?;
@@ -95,14 +117,21 @@ impl Client {
     /// As [`Client::query`], and returns the whole result: for results that fit into memory.
     ///
     /// # Errors
-    /// As [`Client::query`]; [`ClientError::BrokenOff`] if the result stream was interrupted 3 times.
-    pub async fn query_all(&self, sparql: &str, position: Position) -> Result<QueryResult, ClientError> {
-        let query = |client: Client| async move { client.query(sparql, position).await?.all().await };
+    /// As [`Client::query`]; [`ClientError::BrokenOff`] if the result stream was interrupted 3
+    /// times.
+    pub async fn query_all(
+        &self,
+        sparql: &str,
+        position: Position,
+    ) -> Result<QueryResult, ClientError> {
+        let query =
+            |client: Client| async move { client.query(sparql, position).await?.all().await };
         self.for_one_call().until_complete(query).await
     }
 
-    /// Runs a query again if its result stream is interrupted. Only for results of which the caller has not received any row.
-    /// `query` must use the client that it is given, so that all runs count as one request.
+    /// Runs a query again if its result stream is interrupted. Only for results of which the caller
+    /// has not received any row. `query` must use the client that it is given, so that all runs
+    /// count as one request.
     pub(crate) async fn until_complete<T, F: Future<Output = Result<T, ClientError>>>(
         &self,
         query: impl Fn(Client) -> F,
@@ -116,7 +145,10 @@ impl Client {
                 Err(ClientError::BrokenOff { node, error }) => (node, request.panics.count(error)),
                 outcome => return outcome,
             };
-            if !error.is_retryable() || attempts == ATTEMPTS_MAX || self.env().now() >= self.deadline() {
+            if !error.is_retryable()
+                || attempts == ATTEMPTS_MAX
+                || self.env().now() >= self.deadline()
+            {
                 return Err(ClientError::BrokenOff { node, error });
             }
             let end = if error.code == Code::Disconnected { End::Lost } else { End::Refused };
@@ -128,20 +160,30 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::query`]; [`ClientError::NodeTooOld`] if no api node supports the call.
-    pub async fn explain(&self, sparql: &str, position: Position) -> Result<QueryPlan, ClientError> {
+    pub async fn explain(
+        &self,
+        sparql: &str,
+        position: Position,
+    ) -> Result<QueryPlan, ClientError> {
         self.explain_statement(&Statement::new(sparql), position, false).await
     }
 
-    /// Runs a query, discards its result, and returns its plan with the rows, time and calls of each operator.
+    /// Runs a query, discards its result, and returns its plan with the rows, time and calls of
+    /// each operator.
     ///
     /// # Errors
     /// As [`Client::explain`].
-    pub async fn analyze(&self, sparql: &str, position: Position) -> Result<QueryPlan, ClientError> {
+    pub async fn analyze(
+        &self,
+        sparql: &str,
+        position: Position,
+    ) -> Result<QueryPlan, ClientError> {
         self.explain_statement(&Statement::new(sparql), position, true).await
     }
 
-    /// As [`Client::explain`], or with `analyze` as [`Client::analyze`], for a statement. If it may read only some
-    /// graphs, the plan is the one that their facts suggest, and only its first operator is measured.
+    /// As [`Client::explain`], or with `analyze` as [`Client::analyze`], for a statement. If it may
+    /// read only some graphs, the plan is the one that their facts suggest, and only its first
+    /// operator is measured.
     ///
     /// # Errors
     /// As [`Client::explain`].
@@ -164,7 +206,8 @@ impl Client {
         self.ask_any(&ApiStatus).await
     }
 
-    /// Which nodes do not follow the log, and what nodes report to be wrong with them. It takes up to four seconds if some do not.
+    /// Which nodes do not follow the log, and what nodes report to be wrong with them. It takes up
+    /// to four seconds if some do not.
     ///
     /// # Errors
     /// As [`Client::api_load`].
@@ -172,8 +215,8 @@ impl Client {
         self.ask_any(&ApiHealth).await
     }
 
-    /// The queries that the cluster refuses, because nodes have ended or hung twice while they ran them. Only an admin gets their
-    /// texts.
+    /// The queries that the cluster refuses, because nodes have ended or hung twice while they ran
+    /// them. Only an admin gets their texts.
     ///
     /// # Errors
     /// As [`Client::api_load`].
@@ -189,14 +232,17 @@ impl Client {
         self.ask_any(&ApiMetrics).await
     }
 
-    /// The load of an api node, its counters, and the views that it has ejected, with the name of the node that answered.
+    /// The load of an api node, its counters, and the views that it has ejected, with the name of
+    /// the node that answered.
     ///
     /// # Errors
-    /// [`ClientError::Unavailable`] if no api node answers within the timeout; [`ClientError::NodeTooOld`] if none supports the
-    /// call.
+    /// [`ClientError::Unavailable`] if no api node answers within the timeout;
+    /// [`ClientError::NodeTooOld`] if none supports the call.
     pub async fn api_load(&self) -> Result<(Name, ApiLoadReply), ClientError> {
         let ask = |peer: Peer, deadline| -> BoxFuture<'_, _> {
-            Box::pin(async move { Ok((peer.info().hello.name.clone(), peer.ask(&ApiLoad, deadline).await?)) })
+            Box::pin(async move {
+                Ok((peer.info().hello.name.clone(), peer.ask(&ApiLoad, deadline).await?))
+            })
         };
         self.anywhere(Kind::ApiLoad, Changes::Nothing, ask).await
     }
@@ -206,8 +252,8 @@ impl Client {
 #[easy_ext::ext(StatusCalls)]
 #[allow(async_fn_in_trait, reason = "it has one implementation")]
 pub impl Client {
-    /// What each node has observed of its disks, its links and its process. Nodes that do not respond are missing, and so are those
-    /// of a release without such reports.
+    /// What each node has observed of its disks, its links and its process. Nodes that do not
+    /// respond are missing, and so are those of a release without such reports.
     ///
     /// # Errors
     /// [`ClientError::Unavailable`] if no api node answers within the timeout.
@@ -218,7 +264,8 @@ pub impl Client {
         }
     }
 
-    /// What the cluster has done by itself. It is empty if the nodes are of a release without that record.
+    /// What the cluster has done by itself. It is empty if the nodes are of a release without that
+    /// record.
     ///
     /// # Errors
     /// [`ClientError::Unavailable`] if no api node answers within the timeout.
@@ -232,13 +279,14 @@ pub impl Client {
     /// Succeeds if such a request would be served now.
     ///
     /// # Errors
-    /// The errors that the request would get; [`ClientError::NodeTooOld`] if no api node supports the check.
+    /// The errors that the request would get; [`ClientError::NodeTooOld`] if no api node supports
+    /// the check.
     async fn check_ready(&self, request: ApiReady) -> Result<(), ClientError> {
         self.ask_any(&request).await
     }
 
-    /// What each node knows of its topology file and of certificates. Nodes that do not respond are missing, and so are
-    /// those of a release without such reports.
+    /// What each node knows of its topology file and of certificates. Nodes that do not respond are
+    /// missing, and so are those of a release without such reports.
     ///
     /// # Errors
     /// [`ClientError::Unavailable`] if no api node answers within the timeout.

@@ -18,18 +18,21 @@ pub struct UpdateReport {
     pub notice: Option<Notice>,
 }
 
-/// A remark on a query or an update that has succeeded. It is displayed as a sentence with a remedy.
+/// A remark on a query or an update that has succeeded. It is displayed as a sentence with a
+/// remedy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Notice {
-    /// The default graph is the union, and the update deletes triples without naming a graph. That reaches only the stored
-    /// default graph, so queries still find them in a named graph. See [`crate::Statement::delete_from_all_graphs`].
+    /// The default graph is the union, and the update deletes triples without naming a graph. That
+    /// reaches only the stored default graph, so queries still find them in a named graph. See
+    /// [`crate::Statement::delete_from_all_graphs`].
     KeptInNamedGraph {
         /// One of the graphs that keep them. The caller may read it.
         graph: Term,
     },
-    /// A spatial function has met values that are no geometries, or that it cannot compare or measure. A FILTER has dropped their rows,
-    /// a BIND has left its variable unbound, or an aggregate has skipped them.
+    /// A spatial function has met values that are no geometries, or that it cannot compare or
+    /// measure. A FILTER has dropped their rows, a BIND has left its variable unbound, or an
+    /// aggregate has skipped them.
     UnusableGeometries {
         /// The number of different values. At most 100,000 are counted.
         count: u64,
@@ -47,9 +50,15 @@ impl Notice {
         }
     }
 
-    /// The notice of an update. Dropped rows matter more than kept facts, which a later query shows.
-    pub(crate) fn of_update(unusable: Option<UnusableGeometries>, kept_in: Option<Term>) -> Option<Notice> {
-        unusable.map(Notice::of_unusable).or(kept_in.map(|graph| Notice::KeptInNamedGraph { graph }))
+    /// The notice of an update. Dropped rows matter more than kept facts, which a later query
+    /// shows.
+    pub(crate) fn of_update(
+        unusable: Option<UnusableGeometries>,
+        kept_in: Option<Term>,
+    ) -> Option<Notice> {
+        unusable
+            .map(Notice::of_unusable)
+            .or(kept_in.map(|graph| Notice::KeptInNamedGraph { graph }))
     }
 
     pub(crate) fn of_unusable(UnusableGeometries { count, example }: UnusableGeometries) -> Notice {
@@ -66,18 +75,24 @@ impl fmt::Display for Notice {
                     _ => f.write_str("Matching facts in a named graph were not deleted")?,
                 }
                 f.write_str(
-                    ": a DELETE without GRAPH changes only the stored default graph. \
-                     Write GRAPH ?g { ... } around its triples and its pattern, or use the option delete-from-all-graphs.",
+                    ": a DELETE without GRAPH changes only the stored default graph. Write GRAPH \
+                     ?g { ... } around its triples and its pattern, or use the option \
+                     delete-from-all-graphs.",
                 )
             }
             Notice::UnusableGeometries { count: 1, example } => {
-                write!(f, "Rows may be missing, because a spatial function could not use 1 value. It is {example}.")
+                write!(
+                    f,
+                    "Rows may be missing, because a spatial function could not use 1 value. It is \
+                     {example}."
+                )
             }
             Notice::UnusableGeometries { count, example } => {
                 let least = if *count >= UNUSABLE_COUNT_MAX { "at least " } else { "" };
                 write!(
                     f,
-                    "Rows may be missing, because a spatial function could not use {least}{count} values. One is {example}."
+                    "Rows may be missing, because a spatial function could not use {least}{count} \
+                     values. One is {example}."
                 )
             }
         }
@@ -86,7 +101,11 @@ impl fmt::Display for Notice {
 
 impl UpdateReport {
     pub(crate) fn of(Noticed { reply, notice }: Noticed<UpdateReply>) -> UpdateReport {
-        UpdateReport { outcome: reply.outcome, effect: reply.effect, notice: Notice::of_update(notice, reply.kept_in) }
+        UpdateReport {
+            outcome: reply.outcome,
+            effect: reply.effect,
+            notice: Notice::of_update(notice, reply.kept_in),
+        }
     }
 }
 

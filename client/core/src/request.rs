@@ -1,4 +1,5 @@
-//! The queries and updates that a client has under way, so that it can answer when an api node claims a further node for one.
+//! The queries and updates that a client has under way, so that it can answer when an api node
+//! claims a further node for one.
 
 use crate::client::lock;
 use crate::exposure::Exposure;
@@ -34,19 +35,23 @@ pub(crate) struct Request {
 impl Requests {
     /// A new request, which belongs to the current trace if there is one.
     pub(crate) fn begin(self: &Arc<Self>, env: &Env) -> Request {
-        let trace = TraceContext::current().unwrap_or_else(|| TraceContext { trace: env.random_u128(), span: 0 });
+        let trace = TraceContext::current()
+            .unwrap_or_else(|| TraceContext { trace: env.random_u128(), span: 0 });
         let key = (trace.trace, trace.span, self.next_serial.fetch_add(1, Ordering::Relaxed));
         let exposure = Arc::<Mutex<Exposure>>::default();
         lock(&self.under_way).insert(key, exposure.clone());
         Request { trace, panics: Panics::default(), key, exposure, requests: self.clone() }
     }
 
-    /// Decides on the claim of an api node. One for a request that is over must wait, until it learns that.
+    /// Decides on the claim of an api node. One for a request that is over must wait, until it
+    /// learns that.
     pub(crate) fn claim(&self, api: &Name, claim: &ClientClaim) -> ClaimReply {
         let ClientClaim { trace, span, running, lost } = claim;
         let under_way = lock(&self.under_way);
         let mut of_span = under_way.range((*trace, *span, 0)..=(*trace, *span, u64::MAX));
-        of_span.find_map(|(_, exposure)| lock(exposure).claim(api, running, lost)).unwrap_or(ClaimReply::Wait)
+        of_span
+            .find_map(|(_, exposure)| lock(exposure).claim(api, running, lost))
+            .unwrap_or(ClaimReply::Wait)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Undoes transactions.
 //!
-//! An api node does the work. If it fails on the way, another one begins again under the same idempotency key, so the revert is committed
-//! at most once.
+//! An api node does the work. If it fails on the way, another one begins again under the same
+//! idempotency key, so the revert is committed at most once.
 
 use crate::client::Client;
 use crate::error::ClientError;
@@ -28,10 +28,12 @@ impl Client {
         self.plan_revert_of(None, revert).await
     }
 
-    /// Undoes the changes between two versions as one new transaction, and keeps later work. The result has no version if there was
-    /// nothing to undo, or if conflicts have refused it. `progress` gets the number of facts so far, once a second.
+    /// Undoes the changes between two versions as one new transaction, and keeps later work. The
+    /// result has no version if there was nothing to undo, or if conflicts have refused it.
+    /// `progress` gets the number of facts so far, once a second.
     ///
-    /// Only an admin's revert undoes settings and shapes: see [`Client::reverts_settings`] and [`Client::not_undone`].
+    /// Only an admin's revert undoes settings and shapes: see [`Client::reverts_settings`] and
+    /// [`Client::not_undone`].
     ///
     /// A large revert takes about as long as loading its facts: see [`Client::within`].
     ///
@@ -40,7 +42,8 @@ impl Client {
     /// # async fn example(client: beam_client::Client) -> Result<(), beam_client::ClientError> {
     /// let until = client.update("DROP ALL").await?.version;
     /// let after = Version { index: LogIndex(until.index.0 - 1), ..until };
-    /// let revert = Revert { after, until, subset: Subset::default(), on_conflict: OnConflict::Refuse };
+    /// let revert =
+    ///     Revert { after, until, subset: Subset::default(), on_conflict: OnConflict::Refuse };
     /// let reverted = client.revert(&revert, |facts| println!("{facts} facts so far")).await?;
     /// assert!(reverted.version.is_some() || reverted.conflicts > 0);
     /// # Ok(())
@@ -48,8 +51,13 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// As [`Client::difference`]; [`ClientError::OutcomeUnknown`] if api nodes have failed on the way. It is safe to revert again.
-    pub async fn revert(&self, revert: &Revert, progress: impl FnMut(u64)) -> Result<Reverted, ClientError> {
+    /// As [`Client::difference`]; [`ClientError::OutcomeUnknown`] if api nodes have failed on the
+    /// way. It is safe to revert again.
+    pub async fn revert(
+        &self,
+        revert: &Revert,
+        progress: impl FnMut(u64),
+    ) -> Result<Reverted, ClientError> {
         self.revert_of(None, revert, progress).await
     }
 
@@ -61,23 +69,32 @@ impl Client {
         mut progress: impl FnMut(u64),
     ) -> Result<Reverted, ClientError> {
         let revert = ApiRevert { revert: revert.clone(), id, user: self.user.clone() };
-        let request = RevertRequest { revert, options: RevertOptions { load, is_user_admin: self.is_user_admin } };
-        // Once an attempt has ended without a result, no later error shows that nothing was changed.
+        let request = RevertRequest {
+            revert,
+            options: RevertOptions { load, is_user_admin: self.is_user_admin },
+        };
+        // Once an attempt has ended without a result, no later error shows that nothing was
+        // changed.
         let mut unknown = None;
         let panics = Panics::default();
         for attempt in 1.. {
             let (node, error) = match self.follow_revert(&request, &mut progress).await {
                 Ok(Ok(reverted)) => return self.with_earlier_commit(reverted, unknown).await,
                 Ok(Err(failure)) => failure,
-                Err(error) => return Err(unknown.map(|id| error.outcome_unknown(id)).unwrap_or(error)),
+                Err(error) => {
+                    return Err(unknown.map(|id| error.outcome_unknown(id)).unwrap_or(error));
+                }
             };
-            let is_interrupted = error.is_retryable() || matches!(error.code, Code::Deadline | Code::OutcomeUnknown);
+            let is_interrupted =
+                error.is_retryable() || matches!(error.code, Code::Deadline | Code::OutcomeUnknown);
             unknown = unknown.or(id.filter(|_| is_interrupted));
             let error = panics.count(error);
             let may_succeed = is_interrupted && !error.is_repeated_panic();
             if !may_succeed || attempt == ATTEMPTS_MAX || self.env().now() >= self.deadline() {
                 return Err(match unknown {
-                    Some(id) => ClientError::OutcomeUnknown { id, last: Some(Box::new((node, error))) },
+                    Some(id) => {
+                        ClientError::OutcomeUnknown { id, last: Some(Box::new((node, error))) }
+                    }
                     None => ClientError::refused(node, error),
                 });
             }
@@ -98,8 +115,12 @@ impl Client {
                 RevertReply::Progress(facts) => progress(facts),
                 RevertReply::Done(reverted) => return Ok(Ok(reverted)),
             }
-            let silent =
-                |_| Err(CallError::elsewhere(Code::Unavailable, "the api node has stopped reporting its progress"));
+            let silent = |_| {
+                Err(CallError::elsewhere(
+                    Code::Unavailable,
+                    "the api node has stopped reporting its progress",
+                ))
+            };
             let next = self.env().timeout(SILENCE_MAX, replies.next()).await.unwrap_or_else(silent);
             match next.and_then(|next| next.ok_or_else(ended_early)) {
                 Ok(next) => reply = next,
@@ -128,12 +149,16 @@ pub impl Client {
     ///
     /// # Errors
     /// As [`Client::plan_revert`].
-    async fn plan_revert_of(&self, load: Option<LoadId>, revert: &Revert) -> Result<Reverted, ClientError> {
+    async fn plan_revert_of(
+        &self,
+        load: Option<LoadId>,
+        revert: &Revert,
+    ) -> Result<Reverted, ClientError> {
         self.for_one_call().send_revert(load, revert, None, drop).await
     }
 
-    /// As [`Client::revert`]. With a load, it undoes only the transactions of that load, and keeps those between them.
-    /// [`Client::find_load`] returns the versions for it.
+    /// As [`Client::revert`]. With a load, it undoes only the transactions of that load, and keeps
+    /// those between them. [`Client::find_load`] returns the versions for it.
     ///
     /// # Errors
     /// As [`Client::revert`].

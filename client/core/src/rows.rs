@@ -5,7 +5,8 @@ use beam_wire::codec::{self, DecodeError};
 use beam_wire::term::Term;
 use bytes::{Buf, Bytes};
 
-/// The numbers of the variants `Rows` and `Triples` of [`QueryReply`](beam_wire::message::api::QueryReply).
+/// The numbers of the variants `Rows` and `Triples` of
+/// [`QueryReply`](beam_wire::message::api::QueryReply).
 const ROWS: u32 = 1;
 const TRIPLES: u32 = 2;
 
@@ -22,7 +23,11 @@ impl EncodedRows {
     pub fn of(reply: &Bytes) -> Option<EncodedRows> {
         let ((variant, count), rest): ((u32, usize), _) = codec::take(reply).ok()?;
         let has_rows = matches!(variant, ROWS | TRIPLES) && count > 0;
-        has_rows.then(|| EncodedRows { bytes: reply.slice_ref(rest), count, are_triples: variant == TRIPLES })
+        has_rows.then(|| EncodedRows {
+            bytes: reply.slice_ref(rest),
+            count,
+            are_triples: variant == TRIPLES,
+        })
     }
 
     pub fn is_empty(&self) -> bool {
@@ -31,7 +36,8 @@ impl EncodedRows {
 
     /// Replaces a row by the next one, which must exist.
     pub fn read_into(&mut self, row: &mut Row) -> Result<(), DecodeError> {
-        let (width, mut rest) = if self.are_triples { (3, &self.bytes[..]) } else { codec::take(&self.bytes)? };
+        let (width, mut rest) =
+            if self.are_triples { (3, &self.bytes[..]) } else { codec::take(&self.bytes)? };
         row.truncate(width);
         // The row grows with the bytes that are there, so a wrong width takes no memory.
         row.reserve(width.min(rest.len()).saturating_sub(row.len()));
@@ -61,7 +67,8 @@ mod tests {
     use beam_wire::message::api::QueryReply;
 
     fn read_all(reply: &[u8]) -> Result<Vec<Row>, DecodeError> {
-        let (mut encoded, mut row) = (EncodedRows::of(&Bytes::copy_from_slice(reply)).unwrap(), Row::new());
+        let (mut encoded, mut row) =
+            (EncodedRows::of(&Bytes::copy_from_slice(reply)).unwrap(), Row::new());
         (0..encoded.count).map(|_| encoded.read_into(&mut row).map(|()| row.clone())).collect()
     }
 
@@ -79,10 +86,13 @@ mod tests {
         assert!(read_all(&reply[..reply.len() - 1]).is_err());
 
         let triples = vec![[a.clone(), a.clone(), b], [a.clone(), a.clone(), a]];
-        let expected = Vec::from_iter(triples.iter().map(|triple| triple.clone().map(Some).to_vec()));
+        let expected =
+            Vec::from_iter(triples.iter().map(|triple| triple.clone().map(Some).to_vec()));
         assert_eq!(read_all(&codec::encode(&QueryReply::Triples(triples))), Ok(expected));
 
-        for other in [QueryReply::Rows(Vec::new()), QueryReply::Reads { fine: vec![1], coarse: vec![] }] {
+        for other in
+            [QueryReply::Rows(Vec::new()), QueryReply::Reads { fine: vec![1], coarse: vec![] }]
+        {
             assert!(EncodedRows::of(&codec::encode(&other).into()).is_none());
         }
     }

@@ -16,10 +16,12 @@ use beam_wire::{Code, Epoch, Position, Version};
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-/// A session guarantees that you read your writes, and that reads are monotonic: each call reads a version at least as new as
-/// those that the session has read or written, whichever api node or datacenter answers. Each call is followed by a short request, in which
-/// the nearest log node confirms that it has the session's very entry. An update or a transaction is also preceded by one.
-/// Unlike [`Position::Latest`], it needs no round trip to a quorum. All requests of a call share the client's timeout.
+/// A session guarantees that you read your writes, and that reads are monotonic: each call reads a
+/// version at least as new as those that the session has read or written, whichever api node or
+/// datacenter answers. Each call is followed by a short request, in which the nearest log node
+/// confirms that it has the session's very entry. An update or a transaction is also preceded by
+/// one. Unlike [`Position::Latest`], it needs no round trip to a quorum. All requests of a call
+/// share the client's timeout.
 ///
 /// ```no_run
 /// # async fn example(client: beam_client::Client) -> Result<(), beam_client::ClientError> {
@@ -39,13 +41,14 @@ pub struct Session {
 struct Seen {
     /// The newest version, and what is proved of it or of an earlier one.
     newest: Option<Place>,
-    /// The newest version of each older epoch, until it is checked that the newest epoch includes it.
+    /// The newest version of each older epoch, until it is checked that the newest epoch includes
+    /// it.
     unchecked: BTreeMap<Epoch, Place>,
 }
 
 impl Seen {
-    /// Notes a write in another epoch than that of the newest version. It may be the older one: log nodes that a recovery has left
-    /// behind accept writes until they notice it.
+    /// Notes a write in another epoch than that of the newest version. It may be the older one: log
+    /// nodes that a recovery has left behind accept writes until they notice it.
     fn note_write(&mut self, version: Version) {
         let older = match self.newest {
             Some(newest) if newest.version.epoch < version.epoch => newest,
@@ -69,13 +72,15 @@ impl Client {
         Session::new(self.clone(), None)
     }
 
-    /// Continues a session at the version that [`Session::seen`] has returned, possibly in another process. A version does
-    /// not name its log: the session takes it for one of the database that answers first. [`Client::resume_session`] does not.
+    /// Continues a session at the version that [`Session::seen`] has returned, possibly in another
+    /// process. A version does not name its log: the session takes it for one of the database that
+    /// answers first. [`Client::resume_session`] does not.
     pub fn session_from(&self, seen: Version) -> Session {
         self.resume_session(Place::of(seen))
     }
 
-    /// Continues a session at the place that [`Session::place`] has returned, possibly in another process.
+    /// Continues a session at the place that [`Session::place`] has returned, possibly in another
+    /// process.
     pub fn resume_session(&self, place: Place) -> Session {
         Session::new(self.clone(), Some(place))
     }
@@ -100,13 +105,14 @@ impl Session {
         Session { client, seen: Mutex::new(Seen { newest, unchecked: BTreeMap::new() }) }
     }
 
-    /// The newest version that the session has read or written; none before the first call. Another session can continue from it:
-    /// [`Client::session_from`].
+    /// The newest version that the session has read or written; none before the first call. Another
+    /// session can continue from it: [`Client::session_from`].
     pub fn seen(&self) -> Option<Version> {
         self.newest().map(|place| place.version)
     }
 
-    /// As [`Session::seen`], with the proof that [`Client::resume_session`] needs. It can be stored with serde.
+    /// As [`Session::seen`], with the proof that [`Client::resume_session`] needs. It can be stored
+    /// with serde.
     pub fn place(&self) -> Option<Place> {
         // A write after a recovery must not hide what that recovery has lost.
         let seen = lock(&self.seen);
@@ -117,12 +123,14 @@ impl Session {
         lock(&self.seen).newest
     }
 
-    /// Resets the session, so that the next call may read any version: after [`ClientError::EpochChanged`].
+    /// Resets the session, so that the next call may read any version: after
+    /// [`ClientError::EpochChanged`].
     pub fn forget(&self) {
         *lock(&self.seen) = Seen::default();
     }
 
-    /// The session's place if it had seen this version, too. Its last proved entry with data stays, for the log to check.
+    /// The session's place if it had seen this version, too. Its last proved entry with data stays,
+    /// for the log to check.
     fn advanced_to(&self, version: Version) -> Place {
         match self.newest() {
             Some(place) if place.version >= version => place,
@@ -149,7 +157,8 @@ impl Session {
         lock(&self.seen).note_write(version);
         let place = self.advanced_to(version);
         self.keep(place);
-        // The write has succeeded whatever these find. The next read repeats what has failed, and returns the error.
+        // The write has succeeded whatever these find. The next read repeats what has failed, and
+        // returns the error.
         if self.check(client).await.is_ok() {
             let _ = self.prove(client, place).await;
         }
@@ -158,10 +167,14 @@ impl Session {
     /// Fails if a recovery has lost a version that the session has read or written.
     async fn check(&self, client: &Client) -> Result<(), ClientError> {
         loop {
-            let Some(Place { version, .. }) = lock(&self.seen).first_unchecked() else { return Ok(()) };
-            let answered_in = client.query_all("ASK {}", Position::AtLeast(version)).await?.version.epoch;
+            let Some(Place { version, .. }) = lock(&self.seen).first_unchecked() else {
+                return Ok(());
+            };
+            let answered_in =
+                client.query_all("ASK {}", Position::AtLeast(version)).await?.version.epoch;
             match self.newest().filter(|newest| newest.version.epoch > answered_in) {
-                // Nodes that were left behind still have the version. They refuse the newest place, so the client goes to others.
+                // Nodes that were left behind still have the version. They refuse the newest place,
+                // so the client goes to others.
                 Some(newest) => self.prove(client, newest).await?,
                 None => lock(&self.seen).unchecked.retain(|_, place| place.version != version),
             }
@@ -189,11 +202,13 @@ impl Session {
         self.seen().map_or(Position::Recent, Position::AtLeast)
     }
 
-    /// As [`Client::query`], at a version that is at least as new as all that the session has read or written.
+    /// As [`Client::query`], at a version that is at least as new as all that the session has read
+    /// or written.
     ///
     /// # Errors
-    /// As [`Client::query`]; [`ClientError::EpochChanged`] if a recovery or restore has lost such a version, or the log was
-    /// replaced by another or by an earlier copy. The error persists until [`Session::forget`].
+    /// As [`Client::query`]; [`ClientError::EpochChanged`] if a recovery or restore has lost such a
+    /// version, or the log was replaced by another or by an earlier copy. The error persists until
+    /// [`Session::forget`].
     pub async fn query(&self, sparql: &str) -> Result<Answer, ClientError> {
         self.query_statement(&Statement::new(sparql)).await
     }
@@ -206,7 +221,11 @@ impl Session {
         self.query_with(&self.client.for_one_call(), statement).await
     }
 
-    async fn query_with(&self, client: &Client, statement: &Statement) -> Result<Answer, ClientError> {
+    async fn query_with(
+        &self,
+        client: &Client,
+        statement: &Statement,
+    ) -> Result<Answer, ClientError> {
         self.check(client).await?;
         let answer = client.query_statement(statement, self.position()).await;
         // The version may be ahead because the database was replaced by a shorter one.
@@ -224,11 +243,13 @@ impl Session {
     /// As [`Session::query`].
     pub async fn query_all(&self, sparql: &str) -> Result<QueryResult, ClientError> {
         let statement = &Statement::new(sparql);
-        let query = |client: Client| async move { self.query_with(&client, statement).await?.all().await };
+        let query =
+            |client: Client| async move { self.query_with(&client, statement).await?.all().await };
         self.client.for_one_call().until_complete(query).await
     }
 
-    /// As [`Client::update`]. Its conditions read a version that is at least as new as all that the session has read or written.
+    /// As [`Client::update`]. Its conditions read a version that is at least as new as all that the
+    /// session has read or written.
     ///
     /// # Errors
     /// As [`Client::update`].
@@ -236,11 +257,16 @@ impl Session {
         Ok(self.update_with_report(&Statement::new(sparql), false).await?.outcome)
     }
 
-    /// As [`Session::update`], with bindings or other options. With `counted`, the report says how many facts have changed.
+    /// As [`Session::update`], with bindings or other options. With `counted`, the report says how
+    /// many facts have changed.
     ///
     /// # Errors
     /// As [`Client::update_statement`].
-    pub async fn update_with_report(&self, statement: &Statement, counted: bool) -> Result<UpdateReport, ClientError> {
+    pub async fn update_with_report(
+        &self,
+        statement: &Statement,
+        counted: bool,
+    ) -> Result<UpdateReport, ClientError> {
         let client = &self.client.for_one_call();
         self.check_place(client).await?;
         self.check(client).await?;
@@ -268,7 +294,9 @@ impl Session {
                 let value = attempting.await?;
                 let (seen, read) = (self.seen(), transaction.version().await);
                 // A recovery may have lost data on which the caller has based this transaction.
-                if let Some(seen) = seen.filter(|seen| read.is_some_and(|read| read.epoch > seen.epoch)) {
+                if let Some(seen) =
+                    seen.filter(|seen| read.is_some_and(|read| read.epoch > seen.epoch))
+                {
                     client.query_all("ASK {}", Position::AtLeast(seen)).await?;
                 }
                 Ok::<T, E>(value)
@@ -310,7 +338,11 @@ mod tests {
         ] {
             let mut seen = Seen { newest: Some(Place::of(version(7, 50))), ..Seen::default() };
             writes.iter().for_each(|write| seen.note_write(*write));
-            assert_eq!(Vec::from_iter(seen.unchecked.values().map(|place| place.version)), unchecked, "{writes:?}");
+            assert_eq!(
+                Vec::from_iter(seen.unchecked.values().map(|place| place.version)),
+                unchecked,
+                "{writes:?}"
+            );
         }
     }
 }

@@ -10,7 +10,8 @@ use beam_wire::term::XSD;
 use beam_wire::{Position, SetHash, Term};
 
 impl Statement {
-    /// A query whose triples are the SHACL report on a graph, or on all graphs together. [`crate::DEFAULT_GRAPH`] names the default graph.
+    /// A query whose triples are the SHACL report on a graph, or on all graphs together.
+    /// [`crate::DEFAULT_GRAPH`] names the default graph.
     ///
     /// # Errors
     /// [`ClientError::Term`] if a term is not valid RDF.
@@ -25,18 +26,23 @@ impl Statement {
         Ok(statement.union_default_graph(true).infer(false).forbid_federation())
     }
 
-    /// As [`Statement::validation`], but the constraints and targets that cannot run are skipped, whatever
-    /// [the setting](crate::Settings::skip_unusable_shapes) says. [`ValidationReport::skipped`] lists them.
+    /// As [`Statement::validation`], but the constraints and targets that cannot run are skipped,
+    /// whatever [the setting](crate::Settings::skip_unusable_shapes) says.
+    /// [`ValidationReport::skipped`] lists them.
     ///
     /// # Errors
     /// As [`Statement::validation`].
-    pub fn validation_skipping_unusable(shapes: &[[Term; 3]], graph: Option<&str>) -> Result<Statement, ClientError> {
+    pub fn validation_skipping_unusable(
+        shapes: &[[Term; 3]],
+        graph: Option<&str>,
+    ) -> Result<Statement, ClientError> {
         let is_on = Term::Literal { lexical: "true".into(), datatype: format!("{XSD}boolean") };
         let setting = [Term::Iri(SETTINGS_GRAPH.into()), Term::Iri(SKIP_UNUSABLE.into()), is_on];
         Statement::validation(&[shapes, &[setting]].concat(), graph)
     }
 
-    /// A query whose rows are the axioms that inference ignores: `subject`, `axiom`, `about` and `reason`.
+    /// A query whose rows are the axioms that inference ignores: `subject`, `axiom`, `about` and
+    /// `reason`.
     pub fn ignored_axioms() -> Statement {
         let mut statement = Statement::new(axioms_text());
         statement.options.purpose = Purpose::CheckAxioms;
@@ -48,14 +54,21 @@ impl Client {
     /// Runs a [`Statement::validation`], and returns its whole report.
     ///
     /// # Errors
-    /// As [`Client::query_all`]; [`beam_wire::Code::Invalid`] if a shape is ill-formed, or the graph is missing.
-    pub async fn validate(&self, validation: &Statement, position: Position) -> Result<ValidationReport, ClientError> {
-        let query = |client: Client| async move { client.query_statement(validation, position).await?.all().await };
+    /// As [`Client::query_all`]; [`beam_wire::Code::Invalid`] if a shape is ill-formed, or the
+    /// graph is missing.
+    pub async fn validate(
+        &self,
+        validation: &Statement,
+        position: Position,
+    ) -> Result<ValidationReport, ClientError> {
+        let query = |client: Client| async move {
+            client.query_statement(validation, position).await?.all().await
+        };
         Ok(ValidationReport { triples: self.for_one_call().until_complete(query).await?.triples })
     }
 
-    /// As [`Client::validate`], but returns a notice instead of logging it: the queries of the shapes have met geometries that they
-    /// could not use, so the report may lack results.
+    /// As [`Client::validate`], but returns a notice instead of logging it: the queries of the
+    /// shapes have met geometries that they could not use, so the report may lack results.
     ///
     /// # Errors
     /// As [`Client::validate`].
@@ -64,8 +77,9 @@ impl Client {
         validation: &Statement,
         position: Position,
     ) -> Result<(ValidationReport, Option<crate::Notice>), ClientError> {
-        let query =
-            |client: Client| async move { client.query_statement(validation, position).await?.all_with_notice().await };
+        let query = |client: Client| async move {
+            client.query_statement(validation, position).await?.all_with_notice().await
+        };
         let (result, notice) = self.for_one_call().until_complete(query).await?;
         Ok((ValidationReport { triples: result.triples }, notice))
     }

@@ -1,7 +1,8 @@
 //! The position up to which a database has applied the changes of another system, its *source*.
 //!
-//! The position is a receipt that no gateway deletes. Each batch of changes replaces it in the same transaction, on the condition
-//! that it is unchanged. So no crash, retry or second writer applies a batch twice or skips one.
+//! The position is a receipt that no gateway deletes. Each batch of changes replaces it in the same
+//! transaction, on the condition that it is unchanged. So no crash, retry or second writer applies
+//! a batch twice or skips one.
 
 use crate::bulk::BulkTransaction;
 use crate::client::Client;
@@ -16,7 +17,8 @@ const SHELF: u8 = 255;
 /// The pause after a conflict that was not about the position.
 const AFTER_CONFLICT: Duration = Duration::from_millis(50);
 
-/// A step from one position of a source to another. Positions are texts that only the reader of the source understands.
+/// A step from one position of a source to another. Positions are texts that only the reader of the
+/// source understands.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Advance {
     /// The name of the source.
@@ -35,16 +37,20 @@ pub impl Client {
     ///
     /// # Errors
     /// As [`Client::query_all`].
-    async fn source_position(&self, source: &str) -> Result<(Version, Option<String>), ClientError> {
+    async fn source_position(
+        &self,
+        source: &str,
+    ) -> Result<(Version, Option<String>), ClientError> {
         let now = self.version_of(Position::Latest).await?.version;
         Ok((now, self.receipt(key_of(source), now).await?))
     }
 
-    /// Commits a transaction together with a new position. Returns none if the source is not at [`Advance::from`]: then this call
-    /// has changed nothing.
+    /// Commits a transaction together with a new position. Returns none if the source is not at
+    /// [`Advance::from`]: then this call has changed nothing.
     ///
     /// # Errors
-    /// As [`BulkTransaction::commit_within`]. After an unknown outcome, go on from [`Client::source_position`].
+    /// As [`BulkTransaction::commit_within`]. After an unknown outcome, go on from
+    /// [`Client::source_position`].
     async fn commit_advance(
         &self,
         mut transaction: BulkTransaction,
@@ -66,7 +72,9 @@ pub impl Client {
             let receipt = Receipt { key, shelf: SHELF, text: advance.to.clone() };
             let condition = Condition { since, reads: Vec::new(), receipt: Some(receipt) };
             match transaction.commit_if(&condition, timeout).await {
-                Err(error) if error.code() == Some(Code::Conflict) && self.env().now() < deadline => {
+                Err(error)
+                    if error.code() == Some(Code::Conflict) && self.env().now() < deadline =>
+                {
                     self.env().sleep(AFTER_CONFLICT).await;
                 }
                 committed => return committed.map(Some),

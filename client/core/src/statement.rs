@@ -9,8 +9,9 @@ use beam_wire::own::own_statement;
 use beam_wire::{Name, Position, SetHash, Term, TransactionId, Version};
 use std::collections::BTreeMap;
 
-/// SPARQL with a base IRI, a dataset, bound variables or restrictions: for [`crate::Client::query_statement`] and
-/// [`crate::Client::update_statement`]. Api nodes enforce the restrictions, whatever the text says.
+/// SPARQL with a base IRI, a dataset, bound variables or restrictions: for
+/// [`crate::Client::query_statement`] and [`crate::Client::update_statement`]. Api nodes enforce
+/// the restrictions, whatever the text says.
 ///
 /// ```no_run
 /// use beam_client::{GraphSet, Position, Scope, Statement};
@@ -46,7 +47,8 @@ impl Statement {
     /// The text alone.
     pub fn new(sparql: impl Into<String>) -> Statement {
         let sparql = sparql.into();
-        let options = RequestOptions { federates: may_call_out(&sparql), ..RequestOptions::default() };
+        let options =
+            RequestOptions { federates: may_call_out(&sparql), ..RequestOptions::default() };
         Statement {
             sparql,
             base_iri: None,
@@ -62,19 +64,24 @@ impl Statement {
     /// An ASK that is true if a graph has a stated fact. A named graph exists only then.
     pub fn graph_exists(iri: impl Into<String>) -> Statement {
         let dataset = Some(Dataset { default: vec![iri.into()], named: Vec::new() });
-        Statement::new(own_statement("ASK { ?s ?p ?o }")).infer(false).scope(Scope { dataset, ..Scope::default() })
+        Statement::new(own_statement("ASK { ?s ?p ?o }"))
+            .infer(false)
+            .scope(Scope { dataset, ..Scope::default() })
     }
 
-    /// Puts a term in the place of a variable, everywhere in a query or an update. The term never becomes text, so it needs
-    /// no escaping, and a blank node means that node of the database. A selected variable has the term in every row.
+    /// Puts a term in the place of a variable, everywhere in a query or an update. The term never
+    /// becomes text, so it needs no escaping, and a blank node means that node of the database. A
+    /// selected variable has the term in every row.
     ///
-    /// The name may begin with `?` or `$`. A name that the text lacks is ignored, and a second term replaces the first. The
-    /// api node refuses an invalid name or term with [`beam_wire::Code::Invalid`].
+    /// The name may begin with `?` or `$`. A name that the text lacks is ignored, and a second term
+    /// replaces the first. The api node refuses an invalid name or term with
+    /// [`beam_wire::Code::Invalid`].
     ///
     /// ```
     /// use beam_client::{Statement, Term};
     ///
-    /// let statement = Statement::new("SELECT ?person { ?person <urn:name> ?name }").bind("name", Term::string("O'Hara"));
+    /// let statement = Statement::new("SELECT ?person { ?person <urn:name> ?name }")
+    ///     .bind("name", Term::string("O'Hara"));
     /// assert_eq!(statement.bindings["name"], Term::string("O'Hara"));
     /// ```
     pub fn bind(mut self, name: &str, term: Term) -> Statement {
@@ -82,9 +89,10 @@ impl Statement {
         self
     }
 
-    /// Makes an update delete a triple from every graph that it may read, if neither GRAPH nor WITH names a graph for the
-    /// triple. RDF4J and GraphDB do that. The settings and the shapes stay, and the update is refused if it may not write one
-    /// of the graphs that have the triple. Without this option, such a triple is deleted from the stored default graph only.
+    /// Makes an update delete a triple from every graph that it may read, if neither GRAPH nor WITH
+    /// names a graph for the triple. RDF4J and GraphDB do that. The settings and the shapes stay,
+    /// and the update is refused if it may not write one of the graphs that have the triple.
+    /// Without this option, such a triple is deleted from the stored default graph only.
     pub fn delete_from_all_graphs(self, is_on: bool) -> Statement {
         Statement { deletes_from_all_graphs: is_on, ..self }
     }
@@ -105,34 +113,38 @@ impl Statement {
         Statement { scope, ..self }
     }
 
-    /// Makes all graphs together its default graph, or only the stored default graph. With none, the
-    /// [setting](crate::Settings::union_default_graph) of the database decides. FROM, USING, WITH and a dataset take precedence.
+    /// Makes all graphs together its default graph, or only the stored default graph. With none,
+    /// the [setting](crate::Settings::union_default_graph) of the database decides. FROM, USING,
+    /// WITH and a dataset take precedence.
     pub fn union_default_graph(mut self, is_on: impl Into<Option<bool>>) -> Statement {
         self.options.union_default_graph = is_on.into();
         self
     }
 
-    /// Lets it see inferred facts, or only stated ones. With none, the [setting](crate::Settings::inference) of the database decides.
+    /// Lets it see inferred facts, or only stated ones. With none, the
+    /// [setting](crate::Settings::inference) of the database decides.
     pub fn infer(mut self, is_on: impl Into<Option<bool>>) -> Statement {
         self.options.infer = is_on.into();
         self
     }
 
-    /// Refuses it if it would change the settings or the shapes. For an admin's client that runs the text of a user who is no admin.
+    /// Refuses it if it would change the settings or the shapes. For an admin's client that runs
+    /// the text of a user who is no admin.
     pub fn protect_settings(mut self) -> Statement {
         self.options.protects_settings = true;
         self
     }
 
-    /// Names the user for whom it is run. The statements of one tenant get only a share of each api node, and the history names
-    /// it as the writer.
+    /// Names the user for whom it is run. The statements of one tenant get only a share of each api
+    /// node, and the history names it as the writer.
     pub fn tenant(mut self, tenant: Name) -> Statement {
         self.options.tenant = Some(tenant);
         self
     }
 
     pub(crate) fn as_query(&self, position: Position) -> ApiEvaluate {
-        let RequestOptions { union_default_graph, infer, tenant, federates, .. } = self.options.clone();
+        let RequestOptions { union_default_graph, infer, tenant, federates, .. } =
+            self.options.clone();
         let options = QueryOptions {
             base_iri: self.base_iri.clone(),
             scope: self.scope.clone(),
@@ -151,7 +163,9 @@ impl Statement {
         match (self.options.purpose, &self.validation) {
             (Purpose::Answer, _) => QueryBody::Sparql(self.sparql.clone()),
             (Purpose::CheckAxioms, _) => QueryBody::CheckAxioms,
-            (Purpose::Validate, Some((validation, text))) if *text == SetHash::of(self.sparql.as_bytes()) => {
+            (Purpose::Validate, Some((validation, text)))
+                if *text == SetHash::of(self.sparql.as_bytes()) =>
+            {
                 QueryBody::Validate(validation.clone())
             }
             // The caller has written or changed the text.
@@ -159,9 +173,15 @@ impl Statement {
         }
     }
 
-    pub(crate) fn as_update(&self, id: TransactionId, at_least: Option<Version>, counted: bool) -> ApiModify {
-        let RequestOptions { union_default_graph, infer, tenant, federates, protects_settings, .. } =
-            self.options.clone();
+    pub(crate) fn as_update(
+        &self,
+        id: TransactionId,
+        at_least: Option<Version>,
+        counted: bool,
+    ) -> ApiModify {
+        let RequestOptions {
+            union_default_graph, infer, tenant, federates, protects_settings, ..
+        } = self.options.clone();
         let options = UpdateOptions {
             base_iri: self.base_iri.clone(),
             scope: self.scope.clone(),
@@ -182,12 +202,15 @@ impl Statement {
     }
 }
 
-/// Whether a text seems to have SERVICE or LOAD. In a string or a comment, that costs only the hedging of its request.
+/// Whether a text seems to have SERVICE or LOAD. In a string or a comment, that costs only the
+/// hedging of its request.
 pub(crate) fn may_call_out(sparql: &str) -> bool {
-    let is_in_name = |byte: &u8| byte.is_ascii_alphabetic() || matches!(byte, b':' | b'/' | b'_' | b'-');
+    let is_in_name =
+        |byte: &u8| byte.is_ascii_alphabetic() || matches!(byte, b':' | b'/' | b'_' | b'-');
     let bytes = sparql.as_bytes();
     let is_call_at = |start: usize, keyword: &[u8]| {
-        let (before, Some((word, after))) = (bytes[..start].last(), bytes[start..].split_at_checked(keyword.len()))
+        let (before, Some((word, after))) =
+            (bytes[..start].last(), bytes[start..].split_at_checked(keyword.len()))
         else {
             return false;
         };
@@ -197,7 +220,8 @@ pub(crate) fn may_call_out(sparql: &str) -> bool {
             && may_begin_url(after)
     };
     let has = |keyword: &[u8]| {
-        memchr::memchr2_iter(keyword[0], keyword[0].to_ascii_lowercase(), bytes).any(|at| is_call_at(at, keyword))
+        memchr::memchr2_iter(keyword[0], keyword[0].to_ascii_lowercase(), bytes)
+            .any(|at| is_call_at(at, keyword))
     };
     has(b"SERVICE") || has(b"LOAD")
 }
@@ -205,7 +229,8 @@ pub(crate) fn may_call_out(sparql: &str) -> bool {
 /// Whether SILENT, an IRI, a variable or a comment comes next.
 fn may_begin_url(rest: &[u8]) -> bool {
     let rest = rest.trim_ascii_start();
-    let is_in_prefix = |byte: &&u8| byte.is_ascii_alphanumeric() || !byte.is_ascii() || b"_-.".contains(byte);
+    let is_in_prefix =
+        |byte: &&u8| byte.is_ascii_alphanumeric() || !byte.is_ascii() || b"_-.".contains(byte);
     let (word, after) = rest.split_at(rest.iter().take(256).take_while(is_in_prefix).count());
     matches!((word, after), ([], [b'<' | b'?' | b'$' | b'#', ..]) | (_, [b':', ..]))
         || word.eq_ignore_ascii_case(b"SILENT")

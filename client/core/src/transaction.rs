@@ -24,9 +24,10 @@ use std::time::Duration;
 const PAUSE_FIRST: Duration = Duration::from_millis(10);
 const PAUSE_MAX: Duration = Duration::from_millis(640);
 
-/// One attempt of a transaction. All queries read the same snapshot, the newest version that the api node knows when the first
-/// query starts. An attempt that has missed a write counts only if that made no difference. Queries do not see the writes of this
-/// transaction, which are buffered until the commit. Clones are the same attempt.
+/// One attempt of a transaction. All queries read the same snapshot, the newest version that the
+/// api node knows when the first query starts. An attempt that has missed a write counts only if
+/// that made no difference. Queries do not see the writes of this transaction, which are buffered
+/// until the commit. Clones are the same attempt.
 #[derive(Clone)]
 pub struct Transaction {
     inner: Arc<Inner>,
@@ -54,21 +55,22 @@ struct Work {
 pub struct Committed<T> {
     /// The value that the committed attempt returned.
     pub value: T,
-    /// The version at which the transaction was committed. A transaction without writes creates no log entry, so for it this is
-    /// the version that it read, or, without reads, a recent version. With an idempotency key ([`Client::transaction_as`]), there
-    /// always is a log entry.
+    /// The version at which the transaction was committed. A transaction without writes creates no
+    /// log entry, so for it this is the version that it read, or, without reads, a recent version.
+    /// With an idempotency key ([`Client::transaction_as`]), there always is a log entry.
     pub version: Version,
     /// The number of attempts: 1, and 1 more for each conflict, outdated snapshot or recovery.
     pub attempts: u32,
 }
 
-/// How a transaction with an idempotency key ended ([`Client::transaction_as`]). [`Done::outcome`] gives the same as a
-/// [`TransactionOutcome`].
+/// How a transaction with an idempotency key ended ([`Client::transaction_as`]). [`Done::outcome`]
+/// gives the same as a [`TransactionOutcome`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Done<T> {
     /// Committed by this call: [`TransactionOutcome::Committed`].
     Now(Committed<T>),
-    /// Already committed by an earlier call, at this version: [`TransactionOutcome::AlreadyCommitted`].
+    /// Already committed by an earlier call, at this version:
+    /// [`TransactionOutcome::AlreadyCommitted`].
     Before(Version),
 }
 
@@ -81,15 +83,17 @@ pub enum Done<T> {
 /// let done = Done::Now(Committed { value: "booked", version, attempts: 1 });
 /// match done.outcome() {
 ///     TransactionOutcome::Committed(committed) => assert_eq!(committed.value, "booked"),
-///     TransactionOutcome::AlreadyCommitted(version) => println!("committed earlier, at version {version}"),
+///     TransactionOutcome::AlreadyCommitted(version) => {
+///         println!("committed earlier, at version {version}")
+///     }
 /// }
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TransactionOutcome<T> {
     /// Committed by this call.
     Committed(Committed<T>),
-    /// Already committed by an earlier call with the same idempotency key, at this version. The value that it returned then
-    /// is not stored.
+    /// Already committed by an earlier call with the same idempotency key, at this version. The
+    /// value that it returned then is not stored.
     AlreadyCommitted(Version),
 }
 
@@ -110,15 +114,18 @@ impl<T> From<Done<T>> for TransactionOutcome<T> {
 }
 
 impl Client {
-    /// Runs an interactive transaction: `attempt` reads and writes through its argument, and all of its writes are committed
-    /// atomically when it returns `Ok`. If it returns an error, the transaction is rolled back.
+    /// Runs an interactive transaction: `attempt` reads and writes through its argument, and all of
+    /// its writes are committed atomically when it returns `Ok`. If it returns an error, the
+    /// transaction is rolled back.
     ///
-    /// Transactions are strictly serializable. After a conflict with another transaction, `attempt` runs again, until the timeout
-    /// of this client. So it may run several times, and must not have other side effects that cannot be repeated. It also runs
-    /// again if the database is recovered or restored meanwhile, unless the earlier attempt was committed.
+    /// Transactions are strictly serializable. After a conflict with another transaction, `attempt`
+    /// runs again, until the timeout of this client. So it may run several times, and must not have
+    /// other side effects that cannot be repeated. It also runs again if the database is recovered
+    /// or restored meanwhile, unless the earlier attempt was committed.
     ///
-    /// To save a round trip, `attempt` may read a snapshot that lacks the last writes of other clients. If it has read what those have
-    /// changed, that is a conflict. If it writes nothing, fails or panics, it runs again unless its snapshot is known to be the latest.
+    /// To save a round trip, `attempt` may read a snapshot that lacks the last writes of other
+    /// clients. If it has read what those have changed, that is a conflict. If it writes nothing,
+    /// fails or panics, it runs again unless its snapshot is known to be the latest.
     ///
     /// ```no_run
     /// use beam_client::{Client, ClientError, Term};
@@ -140,9 +147,10 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// The error of `attempt`; [`ClientError::Conflicts`] if conflicts continued until the timeout; [`ClientError::TooLarge`] if
-    /// the writes exceed the size limit; [`ClientError::OutcomeUnknown`] if the commit was sent, but the response was lost;
-    /// otherwise as [`Client::query`].
+    /// The error of `attempt`; [`ClientError::Conflicts`] if conflicts continued until the timeout;
+    /// [`ClientError::TooLarge`] if the writes exceed the size limit;
+    /// [`ClientError::OutcomeUnknown`] if the commit was sent, but the response was lost; otherwise
+    /// as [`Client::query`].
     pub async fn transaction<T, E, F, Fut>(&self, attempt: F) -> Result<Committed<T>, E>
     where
         F: Fn(Transaction) -> Fut,
@@ -152,23 +160,32 @@ impl Client {
         Ok(self.for_one_call().attempts(&mut None, attempt).await?.0)
     }
 
-    /// As [`Client::transaction`], with an idempotency key from [`Client::new_id`]. After an unknown outcome or a crash, call it
-    /// again with the same key: the transaction is committed at most once. If an earlier call has committed it, `attempt` does
-    /// not run, and [`Done::outcome`] is [`TransactionOutcome::AlreadyCommitted`].
+    /// As [`Client::transaction`], with an idempotency key from [`Client::new_id`]. After an
+    /// unknown outcome or a crash, call it again with the same key: the transaction is committed at
+    /// most once. If an earlier call has committed it, `attempt` does not run, and
+    /// [`Done::outcome`] is [`TransactionOutcome::AlreadyCommitted`].
     ///
-    /// Keys expire after about a million log entries (`window` in `[verdicts]` of `topology.toml`), so retry within minutes.
+    /// Keys expire after about a million log entries (`window` in `[verdicts]` of `topology.toml`),
+    /// so retry within minutes.
     ///
     /// # Errors
-    /// As [`Client::transaction`]. [`ClientError::OutcomeUnknown`] also if no api node answers, because an earlier call may have
-    /// succeeded, and if the key has expired; [`ClientError::BornAhead`].
-    pub async fn transaction_as<T, E, F, Fut>(&self, id: TransactionId, attempt: F) -> Result<Done<T>, E>
+    /// As [`Client::transaction`]. [`ClientError::OutcomeUnknown`] also if no api node answers,
+    /// because an earlier call may have succeeded, and if the key has expired;
+    /// [`ClientError::BornAhead`].
+    pub async fn transaction_as<T, E, F, Fut>(
+        &self,
+        id: TransactionId,
+        attempt: F,
+    ) -> Result<Done<T>, E>
     where
         F: Fn(Transaction) -> Fut,
         Fut: Future<Output = Result<T, E>>,
         E: From<ClientError>,
     {
         let client = self.for_one_call();
-        if let Some(before) = client.already_committed(id).await.map_err(|error| error.with_provided_key(id))? {
+        if let Some(before) =
+            client.already_committed(id).await.map_err(|error| error.with_provided_key(id))?
+        {
             return Ok(Done::Before(before));
         }
         let attempt_failed = AtomicBool::new(false);
@@ -184,16 +201,20 @@ impl Client {
             // A duplicate: of an earlier request of this call, or of one that was still in flight.
             Ok((committed, true)) => Ok(Done::Before(committed.version)),
             Ok((committed, false)) => Ok(Done::Now(committed)),
-            // An earlier request may have been committed, and its writes may be the reason why this attempt failed.
+            // An earlier request may have been committed, and its writes may be the reason why this
+            // attempt failed.
             Err(error) => match client.committed(id).await {
                 Ok((_, Some(before))) => Ok(Done::Before(before)),
-                Err(unknown) if attempt_failed.load(Ordering::Relaxed) => Err(unknown.outcome_unknown(id).into()),
+                Err(unknown) if attempt_failed.load(Ordering::Relaxed) => {
+                    Err(unknown.outcome_unknown(id).into())
+                }
                 _ => Err(error),
             },
         }
     }
 
-    /// Runs attempts until one is committed. Also returns whether the commit was a duplicate of an earlier request.
+    /// Runs attempts until one is committed. Also returns whether the commit was a duplicate of an
+    /// earlier request.
     async fn attempts<T, E, F, Fut>(
         &self,
         id: &mut Option<TransactionId>,
@@ -209,17 +230,18 @@ impl Client {
         let mut snapshot = Snapshot::default();
         for attempts in 1.. {
             let transaction = Transaction::begin(self, std::mem::take(&mut snapshot));
-            // A panic counts as an error: a program may insist on a fact that it knows to be there. Errors need not be `Send`, so they
-            // cannot wait here until the snapshot is confirmed.
-            let mut value = match AssertUnwindSafe(attempt(transaction.clone())).catch_unwind().await {
-                Ok(Ok(value)) => Some(value),
-                _ if !transaction.is_failure_final() => None,
-                Ok(Err(error)) => {
-                    transaction.rollback();
-                    return Err(error);
-                }
-                Err(panic) => resume_unwind(panic),
-            };
+            // A panic counts as an error: a program may insist on a fact that it knows to be there.
+            // Errors need not be `Send`, so they cannot wait here until the snapshot is confirmed.
+            let mut value =
+                match AssertUnwindSafe(attempt(transaction.clone())).catch_unwind().await {
+                    Ok(Ok(value)) => Some(value),
+                    _ if !transaction.is_failure_final() => None,
+                    Ok(Err(error)) => {
+                        transaction.rollback();
+                        return Err(error);
+                    }
+                    Err(panic) => resume_unwind(panic),
+                };
             let gets_verdict = value.is_some() && (provided || transaction.has_writes());
             if !gets_verdict {
                 let used = transaction.inner.snapshot.lock().await;
@@ -235,12 +257,16 @@ impl Client {
                     None
                 }
                 Some(value) => match transaction.clone().commit(id, provided).await {
-                    Ok((version, duplicate)) => return Ok((Committed { value, version, attempts }, duplicate)),
+                    Ok((version, duplicate)) => {
+                        return Ok((Committed { value, version, attempts }, duplicate));
+                    }
                     Err(error @ ClientError::EpochChanged { .. }) => {
-                        // An earlier request with this id may have been committed before the recovery.
+                        // An earlier request with this id may have been committed before the
+                        // recovery.
                         if let Some(sent) = *id {
                             let epoch = transaction.version().await.map(|at| at.epoch);
-                            let (now, made) = self.committed_before_recovery(sent, epoch, &error).await?;
+                            let (now, made) =
+                                self.committed_before_recovery(sent, epoch, &error).await?;
                             if let Some(version) = made {
                                 return Ok((Committed { value, version, attempts }, provided));
                             }
@@ -284,7 +310,12 @@ impl Transaction {
     fn begin(client: &Client, snapshot: Snapshot) -> Transaction {
         let (snapshot, work) = (snapshot.into(), Mutex::new(Some(Work::default())));
         Transaction {
-            inner: Arc::new(Inner { client: client.clone(), snapshot, work, snapshot_lost: AtomicBool::new(false) }),
+            inner: Arc::new(Inner {
+                client: client.clone(),
+                snapshot,
+                work,
+                snapshot_lost: AtomicBool::new(false),
+            }),
         }
     }
 
@@ -337,10 +368,19 @@ impl Transaction {
     ) -> Result<(QueryResult, Reads), ClientError> {
         let position = snapshot.position(&self.inner.client);
         let read = self.read(statement, position).await;
-        // A recovery may have lost the version that this client has seen last, and a write may have removed what is too large.
+        // A recovery may have lost the version that this client has seen last, and a write may have
+        // removed what is too large.
         let code = read.as_ref().err().and_then(ClientError::code);
-        let depends_on_version =
-            matches!(code, Some(Code::WrongEpoch | Code::Ahead | Code::TooOld | Code::QueryTooLarge | Code::TooLarge));
+        let depends_on_version = matches!(
+            code,
+            Some(
+                Code::WrongEpoch
+                    | Code::Ahead
+                    | Code::TooOld
+                    | Code::QueryTooLarge
+                    | Code::TooLarge
+            )
+        );
         if position == Position::Latest || !depends_on_version {
             return read;
         }
@@ -348,8 +388,15 @@ impl Transaction {
         self.read(statement, Position::Latest).await
     }
 
-    async fn read(&self, statement: &Statement, position: Position) -> Result<(QueryResult, Reads), ClientError> {
-        self.inner.client.until_complete(|client| Self::read_once(client, statement, position)).await
+    async fn read(
+        &self,
+        statement: &Statement,
+        position: Position,
+    ) -> Result<(QueryResult, Reads), ClientError> {
+        self.inner
+            .client
+            .until_complete(|client| Self::read_once(client, statement, position))
+            .await
     }
 
     async fn read_once(
@@ -359,19 +406,23 @@ impl Transaction {
     ) -> Result<(QueryResult, Reads), ClientError> {
         let mut request = statement.as_query(position);
         request.options.in_transaction = true;
-        let answer = client.for_text(&statement.sparql)?.answer(Encoded::of(&request), position).await?;
+        let answer =
+            client.for_text(&statement.sparql)?.answer(Encoded::of(&request), position).await?;
         answer.all_and_reads().await
     }
 
-    /// Adds an insert to the transaction. `fact` is subject, predicate and object; the default graph is used if `graph` is none.
+    /// Adds an insert to the transaction. `fact` is subject, predicate and object; the default
+    /// graph is used if `graph` is none.
     ///
     /// # Errors
-    /// [`ClientError::Term`] if a term is invalid; [`ClientError::Over`] after the end of the attempt.
+    /// [`ClientError::Term`] if a term is invalid; [`ClientError::Over`] after the end of the
+    /// attempt.
     pub fn insert(&self, fact: [Term; 3], graph: Option<Term>) -> Result<(), ClientError> {
         self.at_work(|work| Ok(work.facts.insert(fact, graph)?))
     }
 
-    /// Adds a delete to the transaction. Deletes are applied before inserts, in whatever order they are added.
+    /// Adds a delete to the transaction. Deletes are applied before inserts, in whatever order they
+    /// are added.
     ///
     /// # Errors
     /// As [`Transaction::insert`].
@@ -384,7 +435,8 @@ impl Transaction {
         self.inner.snapshot.lock().await.version
     }
 
-    /// Whether an error of the program's code ends the transaction. Otherwise it may be due to the snapshot.
+    /// Whether an error of the program's code ends the transaction. Otherwise it may be due to the
+    /// snapshot.
     fn is_failure_final(&self) -> bool {
         let client = &self.inner.client;
         if self.is_snapshot_lost() {
@@ -401,7 +453,10 @@ impl Transaction {
         lock(&self.inner.work).as_ref().is_some_and(|work| !work.facts.is_empty())
     }
 
-    fn at_work(&self, with: impl FnOnce(&mut Work) -> Result<(), ClientError>) -> Result<(), ClientError> {
+    fn at_work(
+        &self,
+        with: impl FnOnce(&mut Work) -> Result<(), ClientError>,
+    ) -> Result<(), ClientError> {
         with(lock(&self.inner.work).as_mut().ok_or(ClientError::Over)?)
     }
 
@@ -410,13 +465,17 @@ impl Transaction {
         *lock(&self.inner.work) = None;
     }
 
-    /// Commits the writes, with the read set. All attempts use the same id. An attempt that had a conflict can never be committed
-    /// later, because the conflicting write stays in the log. So at most one of the attempts is committed, also if responses are
-    /// lost.
+    /// Commits the writes, with the read set. All attempts use the same id. An attempt that had a
+    /// conflict can never be committed later, because the conflicting write stays in the log. So at
+    /// most one of the attempts is committed, also if responses are lost.
     ///
-    /// A transaction without writes needs no log entry, unless the caller has provided the id: another call with the same id may
-    /// write.
-    async fn commit(self, id: &mut Option<TransactionId>, provided: bool) -> Result<(Version, bool), ClientError> {
+    /// A transaction without writes needs no log entry, unless the caller has provided the id:
+    /// another call with the same id may write.
+    async fn commit(
+        self,
+        id: &mut Option<TransactionId>,
+        provided: bool,
+    ) -> Result<(Version, bool), ClientError> {
         let work = lock(&self.inner.work).take().ok_or(ClientError::Over)?;
         let read = self.version().await;
         let needs_no_entry = work.facts.is_empty() && !provided;
@@ -430,9 +489,11 @@ impl Transaction {
         }
         let id = *id.get_or_insert(fresh);
         let at = *self.inner.snapshot.lock().await.version.get_or_insert(known);
-        let reads = if work.read { work.reads.within_bounds(client.env().sizes()) } else { Vec::new() };
+        let reads =
+            if work.read { work.reads.within_bounds(client.env().sizes()) } else { Vec::new() };
         let transact = work.facts.build(at.epoch, id, at.index, reads);
-        // With a provided id, wait for the verdict: another call may have committed first, and its value is unknown.
+        // With a provided id, wait for the verdict: another call may have committed first, and its
+        // value is unknown.
         let reply = client.transact(transact, provided).await?;
         Ok((reply.version, matches!(reply.verdict, Some(Verdict::Duplicate { .. }))))
     }
@@ -441,7 +502,12 @@ impl Transaction {
 impl Reads {
     /// The most precise read set within the size limit.
     fn within_bounds(self, sizes: &Sizes) -> Vec<u64> {
-        let fits = [self.fine, self.coarse].into_iter().find(|reads| !sizes.is_exceeded(Size::ReadPaths, reads.len()));
-        fits.map_or_else(|| vec![AccessPath::Everything.hash()], |reads| reads.into_iter().collect())
+        let fits = [self.fine, self.coarse]
+            .into_iter()
+            .find(|reads| !sizes.is_exceeded(Size::ReadPaths, reads.len()));
+        fits.map_or_else(
+            || vec![AccessPath::Everything.hash()],
+            |reads| reads.into_iter().collect(),
+        )
     }
 }

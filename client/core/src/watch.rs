@@ -1,4 +1,5 @@
-//! Change streams: every change of facts, in commit order. A [`Watch`] returns whole versions, and a [`ChangeStream`] their parts.
+//! Change streams: every change of facts, in commit order. A [`Watch`] returns whole versions, and
+//! a [`ChangeStream`] their parts.
 
 mod options;
 mod parts;
@@ -15,8 +16,9 @@ use futures::stream::{self, Stream};
 
 /// A change stream: every change of facts after a version, in commit order.
 ///
-/// If an api node fails, the stream continues on another one, without gaps or duplicates. For exactly-once processing, store
-/// [`Watch::place`] atomically with the effects of the changes, and [resume](Client::resume_watch) from there after a crash.
+/// If an api node fails, the stream continues on another one, without gaps or duplicates. For
+/// exactly-once processing, store [`Watch::place`] atomically with the effects of the changes, and
+/// [resume](Client::resume_watch) from there after a crash.
 ///
 /// All changes of a version are held in memory. [`Client::changes`] streams versions of any size.
 ///
@@ -29,7 +31,12 @@ use futures::stream::{self, Stream};
 /// loop {
 ///     let changed = watch.next().await?;
 ///     for change in &changed.facts {
-///         println!("{} {} {:?}", changed.version, if change.inserted { "+" } else { "-" }, change.fact);
+///         println!(
+///             "{} {} {:?}",
+///             changed.version,
+///             if change.inserted { "+" } else { "-" },
+///             change.fact
+///         );
 ///     }
 /// }
 /// # }
@@ -54,27 +61,33 @@ pub struct ChangeSet {
 pub type Changed = ChangeSet;
 
 impl Client {
-    /// Starts a change stream after a version: that of a query result ([`crate::Answer::version`]), or of the last processed
-    /// change set. No request is sent before the first [`Watch::next`].
+    /// Starts a change stream after a version: that of a query result ([`crate::Answer::version`]),
+    /// or of the last processed change set. No request is sent before the first [`Watch::next`].
     pub fn watch(&self, after: Version) -> Watch {
         self.resume_watch(Place::of(after))
     }
 
-    /// Continues a change stream after the place that [`Watch::place`] has returned, possibly in another process. Unlike a version, a
-    /// place names its very entry, so the stream does not continue in a database that has replaced the first one.
+    /// Continues a change stream after the place that [`Watch::place`] has returned, possibly in
+    /// another process. Unlike a version, a place names its very entry, so the stream does not
+    /// continue in a database that has replaced the first one.
     pub fn resume_watch(&self, after: Place) -> Watch {
-        Watch { changes: ChangeStream::new(self.clone(), after, FeedOptions::default()), partial: Vec::new() }
+        Watch {
+            changes: ChangeStream::new(self.clone(), after, FeedOptions::default()),
+            partial: Vec::new(),
+        }
     }
 }
 
 impl Watch {
-    /// Waits for the next change set, without a timeout. Cancel-safe: no change is lost or repeated.
+    /// Waits for the next change set, without a timeout. Cancel-safe: no change is lost or
+    /// repeated.
     ///
     /// # Errors
-    /// [`ClientError::Refused`] with [`Code::TooOld`](beam_wire::Code::TooOld) if the history is no longer retained back to this version: take a new
-    /// snapshot, and watch from there. [`ClientError::EpochChanged`] if a recovery or restore has lost the version of the last
-    /// change set, or the log was replaced by another. [`ClientError::Unavailable`] if no api node could serve the stream within the timeout of the client; call
-    /// again to continue.
+    /// [`ClientError::Refused`] with [`Code::TooOld`](beam_wire::Code::TooOld) if the history is no
+    /// longer retained back to this version: take a new snapshot, and watch from there.
+    /// [`ClientError::EpochChanged`] if a recovery or restore has lost the version of the last
+    /// change set, or the log was replaced by another. [`ClientError::Unavailable`] if no api node
+    /// could serve the stream within the timeout of the client; call again to continue.
     pub async fn next(&mut self) -> Result<ChangeSet, ClientError> {
         loop {
             match self.changes.next().await? {
@@ -90,12 +103,14 @@ impl Watch {
         }
     }
 
-    /// The version up to which all changes were returned. It also advances while there are no changes.
+    /// The version up to which all changes were returned. It also advances while there are no
+    /// changes.
     pub fn reached(&self) -> Version {
         self.place().version
     }
 
-    /// As [`Watch::reached`], with the proof that [`Client::resume_watch`] needs. It can be stored with serde.
+    /// As [`Watch::reached`], with the proof that [`Client::resume_watch`] needs. It can be stored
+    /// with serde.
     pub fn place(&self) -> Place {
         self.changes.after()
     }

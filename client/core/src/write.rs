@@ -1,15 +1,18 @@
-//! Writes: updates, batches of facts, and transactions that the caller has encoded. Each has an idempotency key, and is committed
-//! at most once.
+//! Writes: updates, batches of facts, and transactions that the caller has encoded. Each has an
+//! idempotency key, and is committed at most once.
 //!
-//! Each api node that receives an update plans it on its own, and again after each conflict. So if one finds nothing to change,
-//! another one may still commit a change. Before the caller gets a result, an empty transaction then claims the idempotency key,
-//! and later attempts with the same key are duplicates.
+//! Each api node that receives an update plans it on its own, and again after each conflict. So if
+//! one finds nothing to change, another one may still commit a change. Before the caller gets a
+//! result, an empty transaction then claims the idempotency key, and later attempts with the same
+//! key are duplicates.
 //!
-//! A write that may be in the log twice ([`crate::copies`]) returns the version of its first copy: the verdict on a later one names it.
+//! A write that may be in the log twice ([`crate::copies`]) returns the version of its first copy:
+//! the verdict on a later one names it.
 //!
-//! A recovery can remove the newest entries of the log. Requests from before it are rejected, but may have been committed and
-//! retained, so that is checked first. A key that was created at a removed index is rejected until the log has reached that index
-//! again: a generated key is then replaced by a new one, because no other client knows it.
+//! A recovery can remove the newest entries of the log. Requests from before it are rejected, but
+//! may have been committed and retained, so that is checked first. A key that was created at a
+//! removed index is rejected until the log has reached that index again: a generated key is then
+//! replaced by a new one, because no other client knows it.
 
 use crate::client::{Client, lock};
 use crate::copies::Copies;
@@ -31,33 +34,39 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 
 impl Client {
-    /// Runs a SPARQL update as one transaction, however many operations it has. After a conflict with another transaction, it is
-    /// retried with the new data.
+    /// Runs a SPARQL update as one transaction, however many operations it has. After a conflict
+    /// with another transaction, it is retried with the new data.
     ///
     /// # Errors
-    /// [`ClientError::Refused`] if the update is invalid or exceeds a limit, and with [`beam_wire::Code::Conflict`] if conflicts
-    /// continued until the timeout; [`ClientError::Unavailable`] if no api node answers. In these cases nothing was committed.
-    /// [`ClientError::OutcomeUnknown`] if the update was sent, but the response was lost: it may be committed.
+    /// [`ClientError::Refused`] if the update is invalid or exceeds a limit, and with
+    /// [`beam_wire::Code::Conflict`] if conflicts continued until the timeout;
+    /// [`ClientError::Unavailable`] if no api node answers. In these cases nothing was committed.
+    /// [`ClientError::OutcomeUnknown`] if the update was sent, but the response was lost: it may be
+    /// committed.
     pub async fn update(&self, sparql: &str) -> Result<Outcome, ClientError> {
         Ok(self.update_with_report(&Statement::new(sparql), None, false).await?.outcome)
     }
 
-    /// As [`Client::update`], and returns how many facts the update changed. None if that is unknown: a retry has found
-    /// nothing left to change, or the api nodes are older than this client.
+    /// As [`Client::update`], and returns how many facts the update changed. None if that is
+    /// unknown: a retry has found nothing left to change, or the api nodes are older than this
+    /// client.
     ///
     /// # Errors
     /// As [`Client::update`].
-    pub async fn update_counted(&self, sparql: &str) -> Result<(Outcome, Option<Effect>), ClientError> {
+    pub async fn update_counted(
+        &self,
+        sparql: &str,
+    ) -> Result<(Outcome, Option<Effect>), ClientError> {
         self.update_statement(&Statement::new(sparql), None, true).await
     }
 
-    /// As [`Client::update`], with a base IRI, a dataset, bindings or restrictions; with `counted`, as [`Client::update_counted`]. `at_least`
-    /// is a version that the caller has seen.
+    /// As [`Client::update`], with a base IRI, a dataset, bindings or restrictions; with `counted`,
+    /// as [`Client::update_counted`]. `at_least` is a version that the caller has seen.
     ///
     /// # Errors
-    /// As [`Client::update`]; [`beam_wire::Code::Denied`] if it would change a graph outside of its scope;
-    /// [`ClientError::EpochChanged`] if a recovery has lost `at_least`; [`ClientError::NodeTooOld`] if it has a scope or bindings, and
-    /// no api node supports that.
+    /// As [`Client::update`]; [`beam_wire::Code::Denied`] if it would change a graph outside of its
+    /// scope; [`ClientError::EpochChanged`] if a recovery has lost `at_least`;
+    /// [`ClientError::NodeTooOld`] if it has a scope or bindings, and no api node supports that.
     pub async fn update_statement(
         &self,
         statement: &Statement,
@@ -68,8 +77,9 @@ impl Client {
         Ok((report.outcome, report.effect))
     }
 
-    /// As [`Client::update_statement`], and also returns a [notice](crate::Notice) if the update has left facts in named graphs
-    /// that it seems to delete, or has met geometries that it cannot use.
+    /// As [`Client::update_statement`], and also returns a [notice](crate::Notice) if the update
+    /// has left facts in named graphs that it seems to delete, or has met geometries that it cannot
+    /// use.
     ///
     /// # Errors
     /// As [`Client::update_statement`].
@@ -84,12 +94,13 @@ impl Client {
         client.update_with(Key::Generated(id), statement, at_least, counted).await
     }
 
-    /// As [`Client::update`], with an idempotency key from [`Client::new_id`]. After an unknown outcome or a crash, call it again
-    /// with the same key: the update is committed at most once. If an earlier call has committed it, [`Outcome::attempts`] is 0.
+    /// As [`Client::update`], with an idempotency key from [`Client::new_id`]. After an unknown
+    /// outcome or a crash, call it again with the same key: the update is committed at most once.
+    /// If an earlier call has committed it, [`Outcome::attempts`] is 0.
     ///
     /// # Errors
-    /// As [`Client::update`]. [`ClientError::OutcomeUnknown`] also if no api node answers, because an earlier call may have
-    /// succeeded, and if the key has expired; [`ClientError::BornAhead`].
+    /// As [`Client::update`]. [`ClientError::OutcomeUnknown`] also if no api node answers, because
+    /// an earlier call may have succeeded, and if the key has expired; [`ClientError::BornAhead`].
     pub async fn update_as(&self, id: TransactionId, sparql: &str) -> Result<Outcome, ClientError> {
         lock(&self.inner().unsent_ids).take(id);
         let client = self.for_one_call();
@@ -120,9 +131,14 @@ impl Client {
                     outcome => return outcome,
                 };
                 // An update fails like this only if none of its requests is still under way.
-                let (now, committed) = self.committed_before_recovery(key.id(), None, &error).await?;
+                let (now, committed) =
+                    self.committed_before_recovery(key.id(), None, &error).await?;
                 if let Some(version) = committed {
-                    return Ok(UpdateReport { outcome: Outcome { version, attempts: 1 }, effect: None, notice: None });
+                    return Ok(UpdateReport {
+                        outcome: Outcome { version, attempts: 1 },
+                        effect: None,
+                        notice: None,
+                    });
                 }
                 // The recovery has lost the version that the session requires.
                 if retried {
@@ -144,8 +160,11 @@ impl Client {
         let copies = Copies::default();
         let mut request = self.as_update(statement, key.id(), at_least, counted);
         let reply = match self.send_update(&request, &copies).await {
-            // If no api node knows these options, the cluster has neither settings to protect nor servers to call.
-            Err(ClientError::NodeTooOld { .. }) if request.options.protects_settings || request.options.federates => {
+            // If no api node knows these options, the cluster has neither settings to protect nor
+            // servers to call.
+            Err(ClientError::NodeTooOld { .. })
+                if request.options.protects_settings || request.options.federates =>
+            {
                 request.options.protects_settings = false;
                 request.options.federates = false;
                 self.send_update(&request, &copies).await?
@@ -156,27 +175,35 @@ impl Client {
         self.observe(outcome.version);
         if outcome.attempts > 0 {
             let version = match key {
-                _ if copies.count() > 1 => Box::pin(self.first_copy(key.id(), outcome.version)).await?,
+                _ if copies.count() > 1 => {
+                    Box::pin(self.first_copy(key.id(), outcome.version)).await?
+                }
                 // A request of an earlier call may have arrived after this call has looked for one.
                 Key::Provided(id) => {
-                    let (_, first) = Box::pin(self.committed(id)).await.map_err(|error| error.outcome_unknown(id))?;
-                    first.filter(|first| first.index < outcome.version.index).unwrap_or(outcome.version)
+                    let (_, first) = Box::pin(self.committed(id))
+                        .await
+                        .map_err(|error| error.outcome_unknown(id))?;
+                    first
+                        .filter(|first| first.index < outcome.version.index)
+                        .unwrap_or(outcome.version)
                 }
                 Key::Generated(_) => outcome.version,
             };
             let effect = effect.filter(|_| version == outcome.version);
             return Ok(UpdateReport { outcome: Outcome { version, ..outcome }, effect, notice });
         }
-        // This node found nothing to change. Another one that received the request, now or in an earlier call, may still commit a
-        // change.
+        // This node found nothing to change. Another one that received the request, now or in an
+        // earlier call, may still commit a change.
         let only_request = matches!(key, Key::Generated(_)) && copies.count() == 1;
-        let committed = if only_request { None } else { self.claim(key.id(), outcome.version).await? };
+        let committed =
+            if only_request { None } else { self.claim(key.id(), outcome.version).await? };
         let effect = effect.filter(|_| committed.is_none());
         let outcome = Outcome { version: committed.unwrap_or(outcome.version), attempts: 1 };
         Ok(UpdateReport { outcome, effect, notice })
     }
 
-    /// The request for an update. Unless the statement names a tenant, that is the user of this client.
+    /// The request for an update. Unless the statement names a tenant, that is the user of this
+    /// client.
     pub(crate) fn as_update(
         &self,
         statement: &Statement,
@@ -190,38 +217,52 @@ impl Client {
     }
 
     /// Sends an update to api nodes until one answers.
-    pub(crate) async fn send_update(&self, request: &ApiModify, copies: &Copies) -> Result<UpdateReport, ClientError> {
+    pub(crate) async fn send_update(
+        &self,
+        request: &ApiModify,
+        copies: &Copies,
+    ) -> Result<UpdateReport, ClientError> {
         let client = self.for_text(&request.sparql)?.for_one_request();
         let (id, request) = (request.id, &self.with_database(Encoded::of(request))?);
         client
             .anywhere(Kind::ApiModify, Changes::Planned(id), |peer, deadline| {
                 let asking = async move {
-                    Ok(UpdateReport::of(Noticed::decode(&peer.ask_encoded(request.clone(), deadline).await?)?))
+                    Ok(UpdateReport::of(Noticed::decode(
+                        &peer.ask_encoded(request.clone(), deadline).await?,
+                    )?))
                 };
                 Box::pin(copies.send(asking))
             })
             .await
     }
 
-    /// Commits an empty transaction with an idempotency key, so that no later request with this key can commit. If one has
-    /// already committed, returns its version.
+    /// Commits an empty transaction with an idempotency key, so that no later request with this key
+    /// can commit. If one has already committed, returns its version.
     async fn claim(&self, id: TransactionId, at: Version) -> Result<Option<Version>, ClientError> {
-        let mut write =
-            Write { key: Key::Provided(id), epoch: at.epoch, command: empty_transaction(id, at)?, is_sent: false };
+        let mut write = Write {
+            key: Key::Provided(id),
+            epoch: at.epoch,
+            command: empty_transaction(id, at)?,
+            is_sent: false,
+        };
         let claimed = self.send(&mut write, true).await;
         let reply = claimed.map_err(|error| error.outcome_unknown(id))?;
         Ok(matches!(reply.verdict, Some(Verdict::Duplicate { .. })).then_some(reply.version))
     }
 
-    /// The version at which a write took effect that has a committed copy at `copy`. An empty transaction with its key is a
-    /// duplicate, and its verdict names the first copy.
-    pub(crate) async fn first_copy(&self, id: TransactionId, copy: Version) -> Result<Version, ClientError> {
+    /// The version at which a write took effect that has a committed copy at `copy`. An empty
+    /// transaction with its key is a duplicate, and its verdict names the first copy.
+    pub(crate) async fn first_copy(
+        &self,
+        id: TransactionId,
+        copy: Version,
+    ) -> Result<Version, ClientError> {
         let reply = self.append(id, empty_transaction(id, copy)?, true).await;
         Ok(reply.map_err(|error| error.outcome_unknown(id))?.version.min(copy))
     }
 
-    /// Deletes and inserts facts in one transaction, without conditions. It is faster than [`Client::update`], and keeps terms
-    /// exactly as given.
+    /// Deletes and inserts facts in one transaction, without conditions. It is faster than
+    /// [`Client::update`], and keeps terms exactly as given.
     ///
     /// ```no_run
     /// use beam_client::{Builder, Term};
@@ -254,13 +295,18 @@ impl Client {
         (version, id): (Version, TransactionId),
         facts: Builder,
     ) -> Result<Write, ClientError> {
-        let command = self.command_of(facts.build(version.epoch, id, version.index, Vec::new())).await?;
+        let command =
+            self.command_of(facts.build(version.epoch, id, version.index, Vec::new())).await?;
         Ok(Write { key: Key::Generated(id), epoch: version.epoch, command, is_sent: false })
     }
 
-    /// Sends a write, which is committed at most once, however often it is sent. With `wait`, the reply says whether it is a
-    /// duplicate.
-    pub(crate) async fn send(&self, write: &mut Write, wait: bool) -> Result<TransactReply, ClientError> {
+    /// Sends a write, which is committed at most once, however often it is sent. With `wait`, the
+    /// reply says whether it is a duplicate.
+    pub(crate) async fn send(
+        &self,
+        write: &mut Write,
+        wait: bool,
+    ) -> Result<TransactReply, ClientError> {
         let client = self.for_one_call();
         let wait = std::mem::replace(&mut write.is_sent, true) || wait;
         loop {
@@ -281,14 +327,19 @@ impl Client {
         }
     }
 
-    /// Commits a transaction that the caller has built, with its idempotency key and read set. With `wait`, it returns after
-    /// views have applied the transaction. It also does so unless this is the first use of an id from this client's
-    /// [`Client::new_id`]: only the views know where a repeated transaction took effect. Set `wait` if you have passed such an id on.
+    /// Commits a transaction that the caller has built, with its idempotency key and read set. With
+    /// `wait`, it returns after views have applied the transaction. It also does so unless this is
+    /// the first use of an id from this client's [`Client::new_id`]: only the views know where a
+    /// repeated transaction took effect. Set `wait` if you have passed such an id on.
     ///
     /// # Errors
-    /// As [`Client::update`]; [`beam_wire::Code::Conflict`] if data in its read set was written since;
-    /// [`ClientError::TooLarge`] if a single fact is too large.
-    pub async fn transact(&self, transact: Transact, wait: bool) -> Result<TransactReply, ClientError> {
+    /// As [`Client::update`]; [`beam_wire::Code::Conflict`] if data in its read set was written
+    /// since; [`ClientError::TooLarge`] if a single fact is too large.
+    pub async fn transact(
+        &self,
+        transact: Transact,
+        wait: bool,
+    ) -> Result<TransactReply, ClientError> {
         let id = transact.id;
         let command = self.command_of(transact).await?;
         let is_first_use = lock(&self.inner().unsent_ids).take(id);
@@ -304,13 +355,15 @@ impl Client {
     ) -> BoxFuture<'_, Result<TransactReply, ClientError>> {
         Box::pin(async move {
             let copies = Copies::default();
-            let reply = self.send_command(id, command, &copies, || wait || copies.count() > 0).await?;
+            let reply =
+                self.send_command(id, command, &copies, || wait || copies.count() > 0).await?;
             if reply.verdict.is_some() || copies.count() == 1 {
                 return Ok(reply);
             }
             // The first request was answered, but a later one may have overtaken it.
             let version = Box::pin(self.first_copy(id, reply.version)).await?;
-            let verdict = (version != reply.version).then_some(Verdict::Duplicate { of: version.index });
+            let verdict =
+                (version != reply.version).then_some(Verdict::Duplicate { of: version.index });
             Ok(TransactReply { version, verdict })
         })
     }
@@ -354,9 +407,10 @@ impl Client {
         Ok(reply)
     }
 
-    /// Creates an idempotency key for [`Client::update_as`] and [`Client::transaction_as`]. Store it before the call if you want
-    /// to repeat the call after a crash. It expires after about a million log entries (`window` in `[verdicts]` of
-    /// `topology.toml`). The returned version is the one at which the key was created, at most 5 s old.
+    /// Creates an idempotency key for [`Client::update_as`] and [`Client::transaction_as`]. Store
+    /// it before the call if you want to repeat the call after a crash. It expires after about a
+    /// million log entries (`window` in `[verdicts]` of `topology.toml`). The returned version is
+    /// the one at which the key was created, at most 5 s old.
     ///
     /// # Errors
     /// [`ClientError::Unavailable`] if no api node answers within the timeout.
@@ -370,20 +424,25 @@ impl Client {
     pub(crate) async fn generate_id(&self) -> Result<(Version, TransactionId), ClientError> {
         let version = match self.recent_version() {
             Some(version) => version,
-            // Not `Recent`: the views of an isolated datacenter may be so old that the key would expire soon.
+            // Not `Recent`: the views of an isolated datacenter may be so old that the key would
+            // expire soon.
             None => self.query("ASK {}", Position::Latest).await?.version(),
         };
         Ok((version, TransactionId::new(version.index, self.env().random_u128())))
     }
 
-    /// Checks whether a transaction was committed: for example after [`ClientError::OutcomeUnknown`]. Returns the version of the
-    /// check, and the version at which the transaction was committed, if it was. A request that is still in flight may be
-    /// committed after the check; to be sure, repeat the call with the same key.
+    /// Checks whether a transaction was committed: for example after
+    /// [`ClientError::OutcomeUnknown`]. Returns the version of the check, and the version at which
+    /// the transaction was committed, if it was. A request that is still in flight may be committed
+    /// after the check; to be sure, repeat the call with the same key.
     ///
     /// # Errors
-    /// [`ClientError::OutcomeUnknown`] if the idempotency key has expired; [`ClientError::Unavailable`] if no api node answers
-    /// within the timeout.
-    pub async fn committed(&self, id: TransactionId) -> Result<(Version, Option<Version>), ClientError> {
+    /// [`ClientError::OutcomeUnknown`] if the idempotency key has expired;
+    /// [`ClientError::Unavailable`] if no api node answers within the timeout.
+    pub async fn committed(
+        &self,
+        id: TransactionId,
+    ) -> Result<(Version, Option<Version>), ClientError> {
         match self.ask_any(&ApiCommitted { id }).await {
             Ok(CommittedReply { at, committed }) => {
                 self.observe(at);
@@ -396,8 +455,12 @@ impl Client {
         }
     }
 
-    /// The version at which an earlier call with a provided key was committed. If there is none, checks that the key can be used.
-    pub(crate) async fn already_committed(&self, id: TransactionId) -> Result<Option<Version>, ClientError> {
+    /// The version at which an earlier call with a provided key was committed. If there is none,
+    /// checks that the key can be used.
+    pub(crate) async fn already_committed(
+        &self,
+        id: TransactionId,
+    ) -> Result<Option<Version>, ClientError> {
         let (now, committed) = self.committed(id).await?;
         if committed.is_none() {
             Key::Provided(id).valid_at(now, self.env())?;
@@ -405,11 +468,12 @@ impl Client {
         Ok(committed)
     }
 
-    /// Checks whether a request from before a recovery was committed and retained. Returns the current version, and that of the
-    /// request. If it was not committed, it cannot be committed later, because its epoch is over.
+    /// Checks whether a request from before a recovery was committed and retained. Returns the
+    /// current version, and that of the request. If it was not committed, it cannot be committed
+    /// later, because its epoch is over.
     ///
-    /// `valid_in` is the epoch of requests that may still be under way. The outcome is unknown unless a later epoch answers, and
-    /// the error then names `refusal` as its cause.
+    /// `valid_in` is the epoch of requests that may still be under way. The outcome is unknown
+    /// unless a later epoch answers, and the error then names `refusal` as its cause.
     pub(crate) fn committed_before_recovery<'a>(
         &'a self,
         id: TransactionId,
@@ -418,9 +482,10 @@ impl Client {
     ) -> BoxFuture<'a, Result<(Version, Option<Version>), ClientError>> {
         Box::pin(async move {
             // If the check fails, the request may have been committed.
-            let (now, committed) = self.committed(id).await.map_err(|error| error.outcome_unknown(id))?;
-            // While the majority of an old epoch still runs, one api node may refuse the request, and another may answer the check from a
-            // log that can still commit it.
+            let (now, committed) =
+                self.committed(id).await.map_err(|error| error.outcome_unknown(id))?;
+            // While the majority of an old epoch still runs, one api node may refuse the request,
+            // and another may answer the check from a log that can still commit it.
             if committed.is_none() && valid_in.is_some_and(|epoch| now.epoch <= epoch) {
                 return Err(refusal.outcome_unknown(id));
             }
@@ -449,11 +514,14 @@ impl Key {
         id
     }
 
-    /// The key to use after a recovery, if nothing was committed with this one and the log is now at version `now`.
+    /// The key to use after a recovery, if nothing was committed with this one and the log is now
+    /// at version `now`.
     pub(crate) fn valid_at(self, now: Version, env: &Env) -> Result<Key, ClientError> {
         match self {
             key if key.id().born <= now.index => Ok(key),
-            Key::Generated(_) => Ok(Key::Generated(TransactionId::new(now.index, env.random_u128()))),
+            Key::Generated(_) => {
+                Ok(Key::Generated(TransactionId::new(now.index, env.random_u128())))
+            }
             Key::Provided(id) => Err(ClientError::BornAhead { id, now }),
         }
     }
@@ -474,11 +542,18 @@ impl Write {
     fn renew(&mut self, now: Version, env: &Env) -> Result<(), ClientError> {
         self.key = self.key.valid_at(now, env)?;
         self.epoch = now.epoch;
-        let renewed = |transact| Transact { epoch: now.epoch, id: self.key.id(), read_index: now.index, ..transact };
+        let renewed = |transact| Transact {
+            epoch: now.epoch,
+            id: self.key.id(),
+            read_index: now.index,
+            ..transact
+        };
         self.command = match Command::decode(&self.command)? {
             Command::Transact(transact) => renewed(transact).into_body()?,
             // If the recovery has lost its parts, it is rejected, and nothing has changed.
-            Command::Bulk(bulk) => Command::Bulk(Bulk { transact: renewed(bulk.transact), ..bulk }).encode(),
+            Command::Bulk(bulk) => {
+                Command::Bulk(Bulk { transact: renewed(bulk.transact), ..bulk }).encode()
+            }
             _ => unreachable!("the command is a transaction"),
         };
         Ok(())

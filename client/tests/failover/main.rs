@@ -23,7 +23,9 @@ fn the_preferred_datacenter_answers() {
 #[test]
 fn a_query_that_fails_before_its_first_row_is_retried_on_another_node() {
     play(|stage| async move {
-        for step in [Fails(Code::Unavailable), Fails(Code::Overloaded), Fails(Code::NoQuorum), Breaks(0)] {
+        for step in
+            [Fails(Code::Unavailable), Fails(Code::Overloaded), Fails(Code::NoQuorum), Breaks(0)]
+        {
             stage.will("api-va", &[step]);
             assert_eq!(stage.query().await.unwrap().rows.len(), 1, "{step:?}");
             assert_eq!(stage.asked(), "api-va api-or", "{step:?}");
@@ -86,16 +88,30 @@ fn after_the_timeout_the_outcome_of_a_write_is_unknown() {
         assert!(matches!(error, ClientError::OutcomeUnknown { id, .. } if id == ids[0]), "{error}");
         assert!(!error.is_retryable());
         let error = stage.query().await.unwrap_err();
-        assert!(matches!(error, ClientError::Unavailable { .. }) && error.code() == Some(Code::NoQuorum), "{error}");
+        assert!(
+            matches!(error, ClientError::Unavailable { .. })
+                && error.code() == Some(Code::NoQuorum),
+            "{error}"
+        );
         assert!(stage.client.env().now() - started <= Duration::from_secs(41), "twice the timeout");
 
         // An overloaded node has not processed the request, so the outcome is known.
         stage.client.env().sleep(Duration::from_secs(60)).await;
         stage.will("api-va", &[Answers(1), Fails(Code::Overloaded)]);
         stage.will("api-or", &[Fails(Code::Overloaded); 100]);
-        stage.shared.lock().unwrap().steps.get_mut(&name("api-va")).unwrap().extend([Fails(Code::Overloaded); 100]);
+        stage
+            .shared
+            .lock()
+            .unwrap()
+            .steps
+            .get_mut(&name("api-va"))
+            .unwrap()
+            .extend([Fails(Code::Overloaded); 100]);
         let error = stage.client.update("INSERT DATA {}").await.unwrap_err();
-        assert!(matches!(error, ClientError::Unavailable { .. }) && error.is_retryable(), "{error}");
+        assert!(
+            matches!(error, ClientError::Unavailable { .. }) && error.is_retryable(),
+            "{error}"
+        );
     });
 }
 
@@ -107,7 +123,8 @@ fn a_session_reads_at_least_what_it_has_seen() {
         session.update("INSERT DATA {}").await.unwrap();
         session.query_all("SELECT ?x {}").await.unwrap();
         let positions = stage.shared.lock().unwrap().positions.clone();
-        // Ids are created at the end of the log, and not at the version of views that may be isolated.
+        // Ids are created at the end of the log, and not at the version of views that may be
+        // isolated.
         assert_eq!(positions, [Position::Recent, Position::Latest, Position::AtLeast(AT)]);
         assert_eq!(stage.client.session_from(AT).seen(), Some(AT));
         assert_eq!(stage.peers.len(), 2);
@@ -118,12 +135,17 @@ fn a_session_reads_at_least_what_it_has_seen() {
 fn slow_nodes_are_hedged() {
     play(|stage| async move {
         let env = stage.client.env().clone();
-        // The request is also sent to another node, long before the client could detect that the first one is dead.
+        // The request is also sent to another node, long before the client could detect that the
+        // first one is dead.
         for _ in 0..2 {
             stage.will("api-va", &[Hangs]);
             let began = env.now();
             stage.query().await.unwrap();
-            assert!(env.now() - began < Duration::from_millis(1500), "it took {:?}", env.now() - began);
+            assert!(
+                env.now() - began < Duration::from_millis(1500),
+                "it took {:?}",
+                env.now() - began
+            );
             assert_eq!(stage.asked(), "api-va api-or");
             stage.query().await.unwrap();
             assert_eq!(stage.asked(), "api-or", "the slow node is avoided for a while");
@@ -136,7 +158,11 @@ fn slow_nodes_are_hedged() {
         let began = env.now();
         stage.client.update("INSERT DATA {}").await.unwrap();
         assert!(env.now() - began < Duration::from_millis(1500), "it took {:?}", env.now() - began);
-        assert_eq!(stage.asked(), "api-va api-or api-or", "the last call asks which copy was the first");
+        assert_eq!(
+            stage.asked(),
+            "api-va api-or api-or",
+            "the last call asks which copy was the first"
+        );
         let ids = stage.ids();
         assert_eq!(ids, [ids[0]; 3], "the same id at both nodes");
     });
@@ -156,7 +182,8 @@ fn a_call_can_have_its_own_timeout() {
     });
 }
 
-/// A slow node that still answers first does not discredit the node that received the hedged request.
+/// A slow node that still answers first does not discredit the node that received the hedged
+/// request.
 #[test]
 fn the_target_of_a_hedged_request_is_not_blamed() {
     play_with(&["va", "or", "ie"], |stage| async move {
@@ -188,7 +215,10 @@ fn a_request_under_which_two_nodes_are_lost_goes_to_no_third() {
         };
         let error = futures::join!(stage.query(), crashes).0.unwrap_err();
         assert_eq!(stage.asked(), "api-va api-or");
-        assert!(error.to_string().contains("not sent to another node") && !error.is_retryable(), "{error}");
+        assert!(
+            error.to_string().contains("not sent to another node") && !error.is_retryable(),
+            "{error}"
+        );
     });
 }
 
@@ -230,7 +260,10 @@ fn the_timeout_includes_all_requests_of_a_call() {
         stage.will("api-or", &[Hangs; 9]);
         let began = env.now();
         let made = impatient.transaction_as(TransactionId::new(AT.index, 8), |tx| async move {
-            tx.insert([Term::Iri("urn:a".into()), Term::Iri("urn:b".into()), Term::string("c")], None)?;
+            tx.insert(
+                [Term::Iri("urn:a".into()), Term::Iri("urn:b".into()), Term::string("c")],
+                None,
+            )?;
             // The commit needs a recent version for the id.
             Ok::<_, ClientError>(())
         });
@@ -273,7 +306,10 @@ fn nodes_that_do_not_support_a_call_are_skipped() {
         let began = env.now();
         let error = stage.query().await.unwrap_err();
         assert!(env.now() - began < Duration::from_millis(10), "there is no reason to wait");
-        assert!(matches!(error, ClientError::NodeTooOld { .. }) && !error.is_retryable(), "{error}");
+        assert!(
+            matches!(error, ClientError::NodeTooOld { .. }) && !error.is_retryable(),
+            "{error}"
+        );
         assert_eq!(error.code(), Some(Code::UnknownKind));
         assert!(error.to_string().contains("api-or runs an older release"), "{error}");
         assert_eq!(stage.asked(), "api-va api-or");
@@ -306,7 +342,10 @@ fn retries_are_limited() {
         let answers = futures::future::join_all(calls).await;
         assert!(answers.iter().all(Result::is_err));
         let asked = stage.asked().split(' ').count();
-        assert!((200..=200 + 50 + 10 + 20 * 5 + 20).contains(&asked), "{asked} requests for 100 calls");
+        assert!(
+            (200..=200 + 50 + 10 + 20 * 5 + 20).contains(&asked),
+            "{asked} requests for 100 calls"
+        );
     });
 }
 

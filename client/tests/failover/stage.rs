@@ -7,11 +7,14 @@ use beam_wire::env::sim::SimWorld;
 use beam_wire::env::{Env, SrvAnswer, SrvTarget};
 use beam_wire::message::Kind;
 use beam_wire::message::api::{
-    ApiCommitted, ApiQuery, ApiTransact, ApiUpdate, CommittedReply, Outcome, QueryReply, Shape, TransactReply,
+    ApiCommitted, ApiQuery, ApiTransact, ApiUpdate, CommittedReply, Outcome, QueryReply, Shape,
+    TransactReply,
 };
 use beam_wire::message::hello::Hello;
 use beam_wire::quic::{Endpoint, EndpointOptions, Incoming, Peers, Service};
-use beam_wire::{CallError, ClientRole, Code, Epoch, Identity, LogIndex, Name, Role, TransactionId, Version};
+use beam_wire::{
+    CallError, ClientRole, Code, Epoch, Identity, LogIndex, Name, Role, TransactionId, Version,
+};
 use futures::future::BoxFuture;
 use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
@@ -21,7 +24,8 @@ use std::time::Duration;
 /// The behaviour of an api node for one call.
 #[derive(Clone, Copy, Debug)]
 pub enum Behaviour {
-    /// Answers with this number of rows, or of attempts for an update: 0 means that it had no effect.
+    /// Answers with this number of rows, or of attempts for an update: 0 means that it had no
+    /// effect.
     Answers(usize),
     /// Answers after this many milliseconds.
     Late(u64),
@@ -69,7 +73,8 @@ impl Script {
     fn step(&self) -> Behaviour {
         let mut shared = self.shared.lock().unwrap();
         shared.asked.push(self.node.to_string());
-        let step = shared.steps.get_mut(&self.node).and_then(VecDeque::pop_front).unwrap_or(Answers(1));
+        let step =
+            shared.steps.get_mut(&self.node).and_then(VecDeque::pop_front).unwrap_or(Answers(1));
         let Recovers = step else { return step };
         let now = shared.now.get_or_insert(AT);
         now.epoch = Epoch(now.epoch.0 + 1);
@@ -88,14 +93,16 @@ impl Script {
             Answers(rows) => {
                 call.reply(&head).await?;
                 for row in 0..rows {
-                    call.reply(&QueryReply::Rows(vec![vec![Some(Term::string(row.to_string()))]])).await?;
+                    call.reply(&QueryReply::Rows(vec![vec![Some(Term::string(row.to_string()))]]))
+                        .await?;
                 }
                 call.reply(&QueryReply::Summary { facts_fetched: 3, requests: 2, hedges: 1 }).await
             }
             Breaks(rows) => {
                 call.reply(&head).await?;
                 for row in 0..rows {
-                    call.reply(&QueryReply::Rows(vec![vec![Some(Term::string(row.to_string()))]])).await?;
+                    call.reply(&QueryReply::Rows(vec![vec![Some(Term::string(row.to_string()))]]))
+                        .await?;
                 }
                 // So that the rows arrive before the error.
                 self.env.sleep(Duration::from_millis(100)).await;
@@ -109,7 +116,9 @@ impl Script {
         self.shared.lock().unwrap().ids.push(call.request.id);
         match self.late(self.step()).await {
             Fails(code) => Err(fault(code)),
-            Answers(changes) => call.reply(&Outcome { version: self.now(), attempts: changes as u32 }).await,
+            Answers(changes) => {
+                call.reply(&Outcome { version: self.now(), attempts: changes as u32 }).await
+            }
             Hangs | Late(_) | Recovers | Breaks(_) => std::future::pending().await,
         }
     }
@@ -158,9 +167,12 @@ impl Script {
 fn fault(code: Code) -> CallError {
     let message = format!("{code:?}");
     match code {
-        Code::WrongEpoch | Code::Invalid | Code::Conflict | Code::Denied | Code::QueryTooLarge | Code::UnknownKind => {
-            CallError::never(code, message)
-        }
+        Code::WrongEpoch
+        | Code::Invalid
+        | Code::Conflict
+        | Code::Denied
+        | Code::QueryTooLarge
+        | Code::UnknownKind => CallError::never(code, message),
         Code::Overloaded | Code::NoQuorum => CallError::later(code, 100, message),
         _ => CallError::elsewhere(code, message),
     }
@@ -213,7 +225,8 @@ pub struct Stage {
 
 impl Stage {
     async fn new(world: SimWorld, datacenters: &[&str]) -> Stage {
-        let authority = Authority::create(&world.env("authority"), &name("beam"), days(30)).unwrap();
+        let authority =
+            Authority::create(&world.env("authority"), &name("beam"), days(30)).unwrap();
         let shared = Arc::<Mutex<Shared>>::default();
         let mut peers = Vec::new();
         for (number, datacenter) in datacenters.iter().copied().enumerate() {
@@ -228,7 +241,8 @@ impl Stage {
             let credentials = authority.issue(&world.env("authority"), &identity, days(1)).unwrap();
             let address = format!("10.0.{number}.1:7100").parse().unwrap();
             let options = EndpointOptions::wan([7; 64]);
-            let endpoint = Endpoint::open(&env, address, credentials.tls(&env).unwrap(), options).unwrap();
+            let endpoint =
+                Endpoint::open(&env, address, credentials.tls(&env).unwrap(), options).unwrap();
             let script = Script { env: env.clone(), node: node.clone(), shared: shared.clone() };
             peers.push(Peers::start(env, endpoint, Arc::new(script)));
             let target = SrvTarget {
@@ -241,15 +255,22 @@ impl Stage {
             let answer = SrvAnswer { targets: vec![target], ttl: Duration::from_secs(60) };
             world.dns().set(&format!("_beam-api._udp.{datacenter}.beam.test"), Ok(answer));
         }
-        let identity = Identity::Client { cluster: name("beam"), name: name("app"), role: ClientRole::Writer };
-        let credentials: Credentials = authority.issue(&world.env("authority"), &identity, days(1)).unwrap();
+        let identity =
+            Identity::Client { cluster: name("beam"), name: name("app"), role: ClientRole::Writer };
+        let credentials: Credentials =
+            authority.issue(&world.env("authority"), &identity, days(1)).unwrap();
         let env = world.env("app");
         // In reverse order, to test `prefer`.
         let backwards = datacenters.iter().rev().map(|datacenter| name(datacenter)).collect();
         let options = ClientOptions::new("beam.test", backwards, credentials.tls(&env).unwrap());
-        let options = datacenters.iter().rev().fold(options, |options, datacenter| options.prefer(&name(datacenter)));
+        let options = datacenters
+            .iter()
+            .rev()
+            .fold(options, |options, datacenter| options.prefer(&name(datacenter)));
         let options = options.timeout(Duration::from_secs(20));
-        let client = Client::connect(env, options.clone().bind("10.0.9.1:0".parse().unwrap())).await.unwrap();
+        let client = Client::connect(env, options.clone().bind("10.0.9.1:0".parse().unwrap()))
+            .await
+            .unwrap();
         Stage { world, shared, client, peers, authority, options }
     }
 
@@ -262,7 +283,8 @@ impl Stage {
     /// Writes a new certificate of a client to a directory.
     pub fn issue(&self, directory: &Path, lifetime: Duration) {
         let identity = Identity::client(name("beam"), name("another"), ClientRole::Writer);
-        let issued = self.authority.issue(&self.world.env("authority"), &identity, lifetime).unwrap();
+        let issued =
+            self.authority.issue(&self.world.env("authority"), &identity, lifetime).unwrap();
         issued.save(directory).unwrap();
     }
 
@@ -270,7 +292,8 @@ impl Stage {
     pub async fn watching_client(&self, directory: &Path) -> Client {
         let env = self.world.env("another");
         let tls = Credentials::load(directory, "another").unwrap().tls(&env).unwrap();
-        let options = ClientOptions::new("beam.test", vec![name("va")], tls).bind("10.0.9.2:0".parse().unwrap());
+        let options = ClientOptions::new("beam.test", vec![name("va")], tls)
+            .bind("10.0.9.2:0".parse().unwrap());
         let client = Client::connect(env, options).await.unwrap();
         client.watch_certificate(directory, "another").unwrap();
         client

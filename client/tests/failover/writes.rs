@@ -21,12 +21,16 @@ fn a_retried_write_keeps_its_id() {
         let ids = stage.ids();
         assert_eq!(ids, [ids[0]; 3]);
         assert_eq!(ids[0].born, AT.index, "created at an index that the client has seen");
-        assert_eq!(stage.asked(), "api-va api-va api-or api-or", "the last call asks which copy was the first");
+        assert_eq!(
+            stage.asked(),
+            "api-va api-va api-or api-or",
+            "the last call asks which copy was the first"
+        );
     });
 }
 
-/// If the response of one node is lost, the write may be committed, even if another node rejects it for a reason that only
-/// concerns its own attempt.
+/// If the response of one node is lost, the write may be committed, even if another node rejects it
+/// for a reason that only concerns its own attempt.
 #[test]
 fn a_rejection_does_not_cover_other_attempts() {
     play(|stage| async move {
@@ -66,11 +70,17 @@ fn with_an_idempotency_key_a_timeout_means_an_unknown_outcome() {
     play(|stage| async move {
         let impatient = stage.client.within(Duration::from_millis(700));
         let id = TransactionId::new(AT.index, 7);
-        ["api-va", "api-or"].iter().for_each(|node| stage.will(node, &[Fails(Code::Unavailable); 100]));
+        ["api-va", "api-or"]
+            .iter()
+            .for_each(|node| stage.will(node, &[Fails(Code::Unavailable); 100]));
         let update = impatient.update_as(id, "INSERT DATA {}").await.unwrap_err();
-        let transaction = impatient.transaction_as(id, async |_| Ok::<_, ClientError>(())).await.unwrap_err();
+        let transaction =
+            impatient.transaction_as(id, async |_| Ok::<_, ClientError>(())).await.unwrap_err();
         for error in [update, transaction] {
-            assert!(matches!(error, ClientError::OutcomeUnknown { id: of, .. } if of == id), "{error}");
+            assert!(
+                matches!(error, ClientError::OutcomeUnknown { id: of, .. } if of == id),
+                "{error}"
+            );
         }
     });
 }
@@ -85,16 +95,26 @@ fn a_transaction_that_is_too_large_is_not_sent() {
         let iri = |text: &str| Term::Iri(text.to_owned());
         facts.insert([iri("urn:a"), iri("urn:b"), Term::string(text)], None).unwrap();
         let error = stage.client.write(facts.clone()).await.unwrap_err();
-        assert!(matches!(error, ClientError::TooLarge(TooLarge { what: "bytes in one fact", .. })), "{error}");
+        assert!(
+            matches!(error, ClientError::TooLarge(TooLarge { what: "bytes in one fact", .. })),
+            "{error}"
+        );
         assert_eq!((error.code(), error.is_retryable()), (Some(Code::TooLarge), false));
         // The writes of a failed attempt are not sent, and it cannot be used after its end.
         let kept = Mutex::new(None);
         let failed = stage.client.transaction(|tx| {
             tx.insert([iri("urn:a"), iri("urn:b"), Term::string("c")], None).unwrap();
             *kept.lock().unwrap() = Some(tx);
-            async { Err::<(), _>(ClientError::Command(beam_wire::command::CommandError::Malformed("as asked".into()))) }
+            async {
+                Err::<(), _>(ClientError::Command(beam_wire::command::CommandError::Malformed(
+                    "as asked".into(),
+                )))
+            }
         });
-        assert!(matches!(failed.await, Err(ClientError::Command(_))), "the error of the attempt is returned");
+        assert!(
+            matches!(failed.await, Err(ClientError::Command(_))),
+            "the error of the attempt is returned"
+        );
         let kept = kept.into_inner().unwrap().unwrap();
         let late = kept.insert([iri("urn:a"), iri("urn:b"), Term::string("c")], None);
         assert!(matches!(late, Err(ClientError::Over)), "{late:?}");
@@ -102,8 +122,9 @@ fn a_transaction_that_is_too_large_is_not_sent() {
     });
 }
 
-/// The response of the first node is lost, and the next node is already in a new epoch. If the first request was committed and
-/// retained, its value is returned; otherwise it can never be committed, and the transaction is attempted again.
+/// The response of the first node is lost, and the next node is already in a new epoch. If the
+/// first request was committed and retained, its value is returned; otherwise it can never be
+/// committed, and the transaction is attempted again.
 #[test]
 fn a_transaction_during_a_recovery_is_committed_once() {
     play(|stage| async move {
@@ -128,7 +149,10 @@ fn a_transaction_during_a_recovery_is_committed_once() {
             let (ids, now) = (stage.ids(), stage.shared.lock().unwrap().now.unwrap());
             match kept {
                 Some(index) => {
-                    assert_eq!((done.value, done.attempts, done.version), (1, 1, Version { index, ..now }));
+                    assert_eq!(
+                        (done.value, done.attempts, done.version),
+                        (1, 1, Version { index, ..now })
+                    );
                     assert!(ids.len() == 2 && ids[0] == ids[1], "{ids:?}");
                 }
                 None => {
@@ -150,7 +174,8 @@ fn a_transaction_during_a_recovery_is_committed_once() {
     });
 }
 
-/// One node is in a new epoch, but the old majority still runs and answers the check. It may yet commit the first request.
+/// One node is in a new epoch, but the old majority still runs and answers the check. It may yet
+/// commit the first request.
 #[test]
 fn a_request_that_an_old_epoch_may_still_commit_is_not_made_again() {
     for is_transaction in [false, true] {
@@ -162,11 +187,17 @@ fn a_request_that_an_old_epoch_may_still_commit_is_not_made_again() {
             let mut facts = Builder::new();
             facts.insert(fact.clone(), None).unwrap();
             let error = match is_transaction {
-                true => stage.client.transaction(async |tx| tx.insert(fact.clone(), None)).await.unwrap_err(),
+                true => stage
+                    .client
+                    .transaction(async |tx| tx.insert(fact.clone(), None))
+                    .await
+                    .unwrap_err(),
                 false => stage.client.write(facts).await.unwrap_err(),
             };
             assert!(error.may_be_known_later());
-            let ClientError::OutcomeUnknown { id, last: Some(last) } = error else { panic!("{error}") };
+            let ClientError::OutcomeUnknown { id, last: Some(last) } = error else {
+                panic!("{error}")
+            };
             assert_eq!((last.0.as_str(), last.1.code), ("api-or", Code::WrongEpoch));
             assert_eq!(stage.ids(), [id, id]);
         });
@@ -185,8 +216,8 @@ fn a_transaction_without_reads_and_writes_sends_nothing() {
     });
 }
 
-/// One api node is still processing an update, and another one finds nothing to change. The first one must not commit after the
-/// caller has received the result.
+/// One api node is still processing an update, and another one finds nothing to change. The first
+/// one must not commit after the caller has received the result.
 #[test]
 fn an_update_without_effect_claims_its_id() {
     play(|stage| async move {
@@ -202,7 +233,10 @@ fn an_update_without_effect_claims_its_id() {
             assert_eq!((outcome.version, outcome.attempts), (version, 1));
             let (ids, taken) = (stage.ids(), stage.transacts());
             assert!(ids.len() == 3 && ids.iter().all(|id| *id == ids[0]), "{ids:?}");
-            assert!(taken.len() == 1 && taken[0].inserts.is_empty() && taken[0].reads.is_empty(), "{taken:?}");
+            assert!(
+                taken.len() == 1 && taken[0].inserts.is_empty() && taken[0].reads.is_empty(),
+                "{taken:?}"
+            );
             stage.rest().await;
         }
 
@@ -211,7 +245,10 @@ fn an_update_without_effect_claims_its_id() {
         stage.will("api-va", &[Hangs; 9]);
         stage.will("api-or", &[Answers(0), Fails(Code::Denied)]);
         let error = stage.client.update("DELETE WHERE { ?s ?p ?o }").await.unwrap_err();
-        assert!(matches!(error, ClientError::OutcomeUnknown { id, .. } if id == stage.ids()[0]), "{error}");
+        assert!(
+            matches!(error, ClientError::OutcomeUnknown { id, .. } if id == stage.ids()[0]),
+            "{error}"
+        );
         assert!(error.may_be_known_later());
         stage.rest().await;
 
@@ -241,7 +278,8 @@ fn with_an_idempotency_key_the_id_is_always_claimed() {
     });
 }
 
-/// A request from before a recovery may have been committed and retained. Until that is checked, the outcome is unknown.
+/// A request from before a recovery may have been committed and retained. Until that is checked,
+/// the outcome is unknown.
 #[test]
 fn after_a_recovery_the_outcome_is_checked() {
     play(|stage| async move {
@@ -258,15 +296,21 @@ fn after_a_recovery_the_outcome_is_checked() {
                     facts.insert(fact(), None).unwrap();
                     client.write(facts).await.unwrap_err()
                 }
-                "transaction" => client.transaction(async |tx| tx.insert(fact(), None)).await.unwrap_err(),
+                "transaction" => {
+                    client.transaction(async |tx| tx.insert(fact(), None)).await.unwrap_err()
+                }
                 _ => client.update("INSERT DATA {}").await.unwrap_err(),
             };
-            assert!(matches!(error, ClientError::OutcomeUnknown { id, .. } if id == stage.ids()[0]), "{call}: {error}");
+            assert!(
+                matches!(error, ClientError::OutcomeUnknown { id, .. } if id == stage.ids()[0]),
+                "{call}: {error}"
+            );
             assert!(!error.is_retryable() && error.may_be_known_later(), "{call}: {error}");
             stage.rest().await;
         }
 
-        // One node may have committed an update before, or may plan it again: the error of the other does not cover that.
+        // One node may have committed an update before, or may plan it again: the error of the
+        // other does not cover that.
         stage.query().await.unwrap();
         stage.will("api-va", &[Fails(Code::Unavailable)]);
         stage.will("api-or", &[Fails(Code::WrongEpoch)]);
@@ -275,7 +319,8 @@ fn after_a_recovery_the_outcome_is_checked() {
     });
 }
 
-/// A recovery has removed the index at which an id was created. Views reject the id until the log has reached that index again.
+/// A recovery has removed the index at which an id was created. Views reject the id until the log
+/// has reached that index again.
 #[test]
 fn a_generated_id_ahead_of_the_log_is_replaced_and_a_provided_one_is_not() {
     play(|stage| async move {
@@ -293,7 +338,9 @@ fn a_generated_id_ahead_of_the_log_is_replaced_and_a_provided_one_is_not() {
             stage.will("api-va", &[Fails(Code::WrongEpoch)]);
             let version = match call {
                 "write" => client.write(facts.clone()).await.unwrap(),
-                "transaction" => client.transaction(async |tx| tx.insert(fact(), None)).await.unwrap().version,
+                "transaction" => {
+                    client.transaction(async |tx| tx.insert(fact(), None)).await.unwrap().version
+                }
                 _ => client.update("INSERT DATA {}").await.unwrap().version,
             };
             client.close().await;
@@ -301,12 +348,16 @@ fn a_generated_id_ahead_of_the_log_is_replaced_and_a_provided_one_is_not() {
             let born: Vec<LogIndex> = stage.ids().iter().map(|id| id.born).collect();
             assert_eq!(born, [AT.index, now.index], "{call}");
             let last = stage.transacts().pop();
-            assert!(last.is_none_or(|last| last.epoch == now.epoch && last.read_index == now.index), "{call}");
+            assert!(
+                last.is_none_or(|last| last.epoch == now.epoch && last.read_index == now.index),
+                "{call}"
+            );
         }
 
         let id = TransactionId::new(AT.index, 7);
         let update = stage.client.update_as(id, "INSERT DATA {}").await.unwrap_err();
-        let transaction = stage.client.transaction_as(id, async |tx| tx.insert(fact(), None)).await.unwrap_err();
+        let transaction =
+            stage.client.transaction_as(id, async |tx| tx.insert(fact(), None)).await.unwrap_err();
         for error in [update, transaction] {
             assert!(
                 matches!(error, ClientError::BornAhead { id: told, now: at } if (told, at) == (id, now)),
@@ -329,7 +380,9 @@ fn reading_an_old_version_does_not_affect_new_ids() {
         stage.client.env().sleep(Duration::from_secs(4)).await;
         let old = Version { index: LogIndex(3), ..AT };
         stage.shared.lock().unwrap().now = Some(old);
-        let exactly = async |version| stage.client.query_all("ASK {}", Position::Exact(version)).await.unwrap();
+        let exactly = async |version| {
+            stage.client.query_all("ASK {}", Position::Exact(version)).await.unwrap()
+        };
         exactly(old).await;
         stage.shared.lock().unwrap().now = None;
         exactly(AT).await;

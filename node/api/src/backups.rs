@@ -1,7 +1,7 @@
 //! Reports the continuous backups, and waits until one of them has a version.
 //!
-//! While a backup's writer is down, each wait lasts until its deadline. So waits have limits of their own, and take neither the permits
-//! nor the streams that reads, writes and the status need.
+//! While a backup's writer is down, each wait lasts until its deadline. So waits have limits of
+//! their own, and take neither the permits nor the streams that reads, writes and the status need.
 
 use crate::admit::Limit;
 use beam_remote::log::RemoteLog;
@@ -14,7 +14,8 @@ use tokio::time::Instant;
 
 /// All log nodes know the same backups, so a slow one is not worth a long wait.
 const LIST_WITHIN: Duration = Duration::from_millis(700);
-/// Calls of each kind at once: half of the streams of one connection, since all may come from one gateway.
+/// Calls of each kind at once: half of the streams of one connection, since all may come from one
+/// gateway.
 const CALLS_MAX: usize = 512;
 /// The waits that have a stream to every log node. The others queue here.
 const ASKING_MAX: usize = 64;
@@ -34,13 +35,21 @@ impl BackupCalls {
             env: env.clone(),
             log: log.clone(),
             lists: Limit::new(CALLS_MAX, "calls already list the backups on this node", 250),
-            waits: Limit::new(CALLS_MAX, "committed writes already wait for a backup on this node", 250),
+            waits: Limit::new(
+                CALLS_MAX,
+                "committed writes already wait for a backup on this node",
+                250,
+            ),
             asking: Semaphore::new(ASKING_MAX),
         }
     }
 
     /// The continuous backups; with a version, once one of them has it.
-    pub async fn answer(&self, archived: Option<Version>, deadline: Instant) -> Result<DetailedBackups, CallError> {
+    pub async fn answer(
+        &self,
+        archived: Option<Version>,
+        deadline: Instant,
+    ) -> Result<DetailedBackups, CallError> {
         match archived {
             Some(version) => self.wait(version, self.shortly_before(deadline)).await,
             None => self.list(deadline).await,
@@ -51,8 +60,12 @@ impl BackupCalls {
     async fn list(&self, deadline: Instant) -> Result<DetailedBackups, CallError> {
         let deadline = self.shortly_before(deadline).min(self.env.now() + LIST_WITHIN);
         let _admitted = self.lists.enter()?;
-        // All log nodes were asked. Retries would only hold up the status of a cluster that has none.
-        self.log.backup_details(deadline).await.map_err(|error| CallError::never(error.code, error.message))
+        // All log nodes were asked. Retries would only hold up the status of a cluster that has
+        // none.
+        self.log
+            .backup_details(deadline)
+            .await
+            .map_err(|error| CallError::never(error.code, error.message))
     }
 
     /// The caller is to get the reason, and not only its own timeout.
@@ -61,7 +74,11 @@ impl BackupCalls {
         now + deadline.saturating_duration_since(now).mul_f64(0.9)
     }
 
-    async fn wait(&self, version: Version, deadline: Instant) -> Result<DetailedBackups, CallError> {
+    async fn wait(
+        &self,
+        version: Version,
+        deadline: Instant,
+    ) -> Result<DetailedBackups, CallError> {
         let _admitted = self.waits.enter()?;
         let waiting = async {
             let _asking = self.asking.acquire().await.expect("it is never closed");
@@ -70,7 +87,9 @@ impl BackupCalls {
         match self.env.timeout_at(deadline, waiting).await {
             Ok(outcome) if outcome.is_ok() || self.env.now() < deadline => outcome,
             _ => {
-                let message = format!("version {version} is committed, but no backup has it yet: see `beam status`");
+                let message = format!(
+                    "version {version} is committed, but no backup has it yet: see `beam status`"
+                );
                 Err(CallError::never(Code::Deadline, message))
             }
         }

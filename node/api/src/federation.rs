@@ -1,11 +1,13 @@
 //! Calls other servers for SERVICE and LOAD, within the limits of `[federation]`.
 //!
-//! A response is received whole, and then parsed on threads that may block. Both its bytes and its rows count
-//! against the memory of its request.
+//! A response is received whole, and then parsed on threads that may block. Both its bytes and its
+//! rows count against the memory of its request.
 
 use crate::admit::{Turn, Turns};
 use async_fn_stream::{TryStreamEmitter, try_fn_stream};
-use beam_engine::{Held, Memory, QueryError, Select, Selected, Solutions, UPSTREAM_FAILURE, Variable};
+use beam_engine::{
+    Held, Memory, QueryError, Select, Selected, Solutions, UPSTREAM_FAILURE, Variable,
+};
 use beam_rdf::read::{Allowance, Quad};
 use beam_rdf::solutions::{self, Document};
 use beam_web::{Method, Query, Response, Web, WebError, listed};
@@ -25,7 +27,8 @@ use tokio::time::Instant;
 
 type Result<T> = std::result::Result<T, QueryError>;
 
-/// A call leaves this share of its request's time, so that a query can go on after a silent timeout.
+/// A call leaves this share of its request's time, so that a query can go on after a silent
+/// timeout.
 const TIME_LEFT: f64 = 0.2;
 /// A compressed document may grow by this factor beyond the limit of responses.
 const EXPANSION_MAX: u64 = 4;
@@ -33,7 +36,8 @@ const EXPANSION_MAX: u64 = 4;
 const PART_BYTES: usize = 256 << 10;
 /// A server that asks for a pause gets a call so many more times.
 const RETRIES_MAX: usize = 3;
-/// The size of a query in a URL. Common servers refuse a request line of 8 KiB, not all of them with 414.
+/// The size of a query in a URL. Common servers refuse a request line of 8 KiB, not all of them
+/// with 414.
 const GET_BYTES_MAX: usize = 7000;
 
 /// What the requests of an api node share.
@@ -54,7 +58,12 @@ struct Allowed {
 
 impl Outside {
     pub fn new(env: &Env, topology: Option<LiveTopology>, slots: usize) -> Outside {
-        Outside { env: env.clone(), topology, current: Mutex::default(), turns: Turns::new(slots.div_ceil(2)) }
+        Outside {
+            env: env.clone(),
+            topology,
+            current: Mutex::default(),
+            turns: Turns::new(slots.div_ceil(2)),
+        }
     }
 
     /// Waits for the turn of a request that has SERVICE or LOAD.
@@ -64,14 +73,25 @@ impl Outside {
         tenant: Option<&Name>,
         deadline: Instant,
     ) -> std::result::Result<Arc<dyn beam_engine::Web>, CallError> {
-        let busy =
-            |_| CallError::later(Code::Overloaded, 500, "too many requests with SERVICE or LOAD run on this node");
+        let busy = |_| {
+            CallError::later(
+                Code::Overloaded,
+                500,
+                "too many requests with SERVICE or LOAD run on this node",
+            )
+        };
         let turn = self.env.timeout_at(deadline, self.turns.enter(tenant)).await.map_err(busy)?;
         let mut current = self.current.lock().expect("no holder panics");
-        if let Some(topology) =
-            self.topology.as_ref().map(LiveTopology::get).filter(|new| new.federation != *current.policy)
+        if let Some(topology) = self
+            .topology
+            .as_ref()
+            .map(LiveTopology::get)
+            .filter(|new| new.federation != *current.policy)
         {
-            *current = Arc::new(Allowed { policy: Arc::new(topology.federation.clone()), web: OnceCell::new() });
+            *current = Arc::new(Allowed {
+                policy: Arc::new(topology.federation.clone()),
+                web: OnceCell::new(),
+            });
         }
         Ok(Arc::new(Calls {
             env: self.env.clone(),
@@ -127,7 +147,8 @@ type Fetched = std::result::Result<Received, FetchError>;
 impl beam_engine::Web for Calls {
     fn check(&self, url: &str) -> Result<()> {
         if !self.has_right && !self.allowed.policy.allow.is_empty() {
-            let advice = "an operator gives that right with `beam token create --federate`. Programs and gateways need this release";
+            let advice = "an operator gives that right with `beam token create --federate`. \
+                          Programs and gateways need this release";
             return Err(CallError::never(
                 Code::Denied,
                 format!("permission denied: this caller may not reach other servers: {advice}"),
@@ -137,12 +158,20 @@ impl beam_engine::Web for Calls {
         listed(&self.allowed.policy, url).map(drop).map_err(refusal)
     }
 
-    fn select<'a>(&'a self, url: &'a str, select: Select, memory: Arc<Memory>) -> BoxFuture<'a, Result<Selected>> {
+    fn select<'a>(
+        &'a self,
+        url: &'a str,
+        select: Select,
+        memory: Arc<Memory>,
+    ) -> BoxFuture<'a, Result<Selected>> {
         Box::pin(async move {
             let received = match self.ask(url, &select, &memory).await {
                 Err(FetchError::Web(WebError::TooLarge(why))) => {
-                    let advice = "make the clause more selective, bind its variables before it, or give it a LIMIT";
-                    return Ok(Selected::TooLarge(failure(format!("{why}. The request cannot be split: {advice}"))));
+                    let advice = "make the clause more selective, bind its variables before it, \
+                                  or give it a LIMIT";
+                    return Ok(Selected::TooLarge(failure(format!(
+                        "{why}. The request cannot be split: {advice}"
+                    ))));
                 }
                 outcome => outcome?,
             };
@@ -168,19 +197,29 @@ impl beam_engine::Web for Calls {
             let mut options = response.options(url);
             options.graph = graph.map(|iri| Term::Iri(iri.into()));
             options.contexts.stored = Arc::new(contexts);
-            let allowance = Allowance::new(EXPANSION_MAX * self.allowed.policy.response_bytes, memory.max as u64)
-                .holding_little_text();
+            let allowance = Allowance::new(
+                EXPANSION_MAX * self.allowed.policy.response_bytes,
+                memory.max as u64,
+            )
+            .holding_little_text();
             let _cancel = Cancel(allowance.clone());
             let (number, released) = (self.env.random_u64(), allowance.clone());
             let quads = self
                 .env
-                .blocking(move || options.read_body(Cursor::new(body), "the document", None, number, allowance))
+                .blocking(move || {
+                    options.read_body(Cursor::new(body), "the document", None, number, allowance)
+                })
                 .await;
             let sized = move |quad: Quad| {
                 released.release();
                 (beam_wire::command::Builder::bytes_of(&quad.fact, quad.graph.as_ref()), quad)
             };
-            in_parts(&self.env, quads.map_err(failure)?.map(move |quad| quad.map(&sized).map_err(failure)), out).await
+            in_parts(
+                &self.env,
+                quads.map_err(failure)?.map(move |quad| quad.map(&sized).map_err(failure)),
+                out,
+            )
+            .await
         }))
     }
 }
@@ -198,20 +237,23 @@ impl Calls {
         }
 
         if query.encoded().len() > GET_BYTES_MAX {
-            let why =
-                format!("the server refuses POST, and the query has more than the {GET_BYTES_MAX} bytes of a URL");
+            let why = format!(
+                "the server refuses POST, and the query has more than the {GET_BYTES_MAX} bytes \
+                 of a URL"
+            );
             return Err(FetchError::Web(WebError::TooLarge(why)));
         }
         self.fetch(url, Some(Query { method: Method::Get, ..query }), memory).await
     }
 
-    /// Makes a call, and repeats it after each pause that the server asks for and that the request has time for.
+    /// Makes a call, and repeats it after each pause that the server asks for and that the request
+    /// has time for.
     async fn fetch(&self, url: &str, query: Option<Query<'_>>, memory: &Arc<Memory>) -> Fetched {
         for _ in 0..RETRIES_MAX {
             match self.call(url, query, memory).await {
-                Err(FetchError::Web(WebError::Unavailable { retry_after: Some(pause), .. }))
-                    if pause < self.time_left().min(self.allowed.policy.timeout) =>
-                {
+                Err(FetchError::Web(WebError::Unavailable {
+                    retry_after: Some(pause), ..
+                })) if pause < self.time_left().min(self.allowed.policy.timeout) => {
                     self.env.sleep(pause).await;
                 }
                 outcome => return outcome,
@@ -232,12 +274,19 @@ impl Calls {
                 policy.calls
             ))));
         }
-        let (time, limit) =
-            (policy.timeout, "[federation] timeout_ms").min((self.time_left(), "the timeout of the request"));
+        let (time, limit) = (policy.timeout, "[federation] timeout_ms")
+            .min((self.time_left(), "the timeout of the request"));
         let late = |_| {
-            failure(format!("no complete answer within {:.1} s: ask for less, or raise {limit}", time.as_secs_f64()))
+            failure(format!(
+                "no complete answer within {:.1} s: ask for less, or raise {limit}",
+                time.as_secs_f64()
+            ))
         };
-        self.env.timeout(time, self.receive(url, query, memory)).await.map_err(late).map_err(FetchError::Limit)?
+        self.env
+            .timeout(time, self.receive(url, query, memory))
+            .await
+            .map_err(late)
+            .map_err(FetchError::Limit)?
     }
 
     async fn receive(&self, url: &str, query: Option<Query<'_>>, memory: &Arc<Memory>) -> Fetched {
@@ -257,7 +306,8 @@ impl Calls {
             let received = self.bytes.fetch_add(chunk.len() as u64, Relaxed) + chunk.len() as u64;
             if received.max(announced) > bytes_max {
                 return Err(FetchError::Limit(QueryError::Limit(format!(
-                    "its responses have more than {} MiB; ask for less, or raise [federation] response_mib",
+                    "its responses have more than {} MiB; ask for less, or raise [federation] \
+                     response_mib",
                     bytes_max >> 20
                 ))));
             }
@@ -343,7 +393,9 @@ fn refusal(error: WebError) -> QueryError {
     match error {
         WebError::Refused(why) => QueryError::Unsupported(why),
         WebError::Unavailable { why, .. } => failure(format!("{why}. {UPSTREAM_FAILURE}")),
-        WebError::Failed(why) | WebError::WrongMethod(why) | WebError::TooLarge(why) => failure(why),
+        WebError::Failed(why) | WebError::WrongMethod(why) | WebError::TooLarge(why) => {
+            failure(why)
+        }
     }
 }
 

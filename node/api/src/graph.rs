@@ -20,7 +20,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Graphs of one database that are read at once. Each has the batches and the term cache of an export.
+/// Graphs of one database that are read at once. Each has the batches and the term cache of an
+/// export.
 const GRAPHS_MAX: usize = 16;
 /// A graph within these sizes takes so little that it is read even while those places are taken.
 const SMALL_BYTES_MAX: usize = 256 << 10;
@@ -41,7 +42,11 @@ pub(super) fn limit_within(of_node: &Arc<Limit>) -> DatabaseLimit {
 }
 
 pub(super) fn small_limit() -> Limit {
-    Limit::new(SMALL_GRAPHS_MAX, "small graphs of this database are already being read on this node", 100)
+    Limit::new(
+        SMALL_GRAPHS_MAX,
+        "small graphs of this database are already being read on this node",
+        100,
+    )
 }
 
 /// What readers of whole graphs need.
@@ -55,13 +60,20 @@ pub(crate) struct Graphs {
 
 impl Graphs {
     /// Answers with a head, triples and a summary.
-    pub(super) async fn graph(&self, call: &mut Handle<ApiGraph>, deadline: Instant) -> Result<(), CallError> {
+    pub(super) async fn graph(
+        &self,
+        call: &mut Handle<ApiGraph>,
+        deadline: Instant,
+    ) -> Result<(), CallError> {
         let admitted = self.limit.enter();
         let _small = admitted.is_err().then(|| self.small_limit.enter()).transpose()?;
         let version = self.versions.resolve(call.request.position, deadline).await?;
         self.sources.confirm(version, deadline).await?;
-        let graphs =
-            call.request.graph.as_ref().map_or(GraphPattern::Default, |graph| GraphPattern::Named(TermId::of(graph)));
+        let graphs = call
+            .request
+            .graph
+            .as_ref()
+            .map_or(GraphPattern::Default, |graph| GraphPattern::Named(TermId::of(graph)));
         let _admitted = match admitted {
             Err(_) if Box::pin(self.is_small(graphs, version, deadline)).await? => None,
             admitted => Some(admitted?),
@@ -79,23 +91,35 @@ impl Graphs {
         call.reply(&QueryReply::Summary { facts_fetched, requests: 0, hedges: 0 }).await
     }
 
-    async fn is_small(&self, graphs: GraphPattern, at: Version, deadline: Instant) -> Result<bool, CallError> {
+    async fn is_small(
+        &self,
+        graphs: GraphPattern,
+        at: Version,
+        deadline: Instant,
+    ) -> Result<bool, CallError> {
         let source = self.sources.at(at, deadline);
         let found = source.lookup(whole_graphs(&[graphs]), SMALL_GRAPH_FACTS_MAX).await?;
         if !found.complete || found.facts.len() > SMALL_GRAPH_FACTS_MAX {
             return Ok(false);
         }
-        let ids = BTreeSet::from_iter(found.facts.iter().flat_map(|fact| [fact.subject, fact.predicate, fact.object]));
+        let ids = BTreeSet::from_iter(
+            found.facts.iter().flat_map(|fact| [fact.subject, fact.predicate, fact.object]),
+        );
         let with_text = ids.into_iter().filter(|id| id.inline().is_none());
         Ok(source.terms_within(with_text.collect(), SMALL_BYTES_MAX).await?.is_some())
     }
 
     /// Sends the head and the triples of a copy. Returns their number.
-    async fn send_copied(&self, call: &mut Handle<ApiGraph>, wanted: Wanted) -> Result<u64, CallError> {
+    async fn send_copied(
+        &self,
+        call: &mut Handle<ApiGraph>,
+        wanted: Wanted,
+    ) -> Result<u64, CallError> {
         let (version, views) = (wanted.at, self.sources.fanout.views().clone());
         let (reading, mut batches) = snapshot::read(&self.env, views, wanted, drop).await?;
         call.reply(&QueryReply::Head { version, shape: Shape::Graph }).await?;
-        // The first triple may take a scan, which the client should not start on other api nodes, too.
+        // The first triple may take a scan, which the client should not start on other api nodes,
+        // too.
         call.reply(&QueryReply::Triples(Vec::new())).await?;
         let sending = async {
             let mut sent = 0;

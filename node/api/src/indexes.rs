@@ -1,9 +1,11 @@
 //! Tells the views which indexes to build. The definitions are facts, which only one partition has.
 //!
-//! That happens when a client asks for the progress, when a view has come or changed, when a search has missed an index, and from time
-//! to time. No answer depends on it: a view that has not heard of an index is scanned.
+//! That happens when a client asks for the progress, when a view has come or changed, when a search
+//! has missed an index, and from time to time. No answer depends on it: a view that has not heard
+//! of an index is scanned.
 //!
-//! One look at the catalog shows which databases were written. An idle one without indexes costs no further call.
+//! One look at the catalog shows which databases were written. An idle one without indexes costs no
+//! further call.
 
 use crate::database::Databases;
 use crate::source::Sources;
@@ -31,7 +33,8 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 /// The databases whose indexes are announced at a time.
 const DATABASES_AT_ONCE: usize = 8;
 
-/// For each database that was announced: the index at which all views have heard that it has no indexes; else 0.
+/// For each database that was announced: the index at which all views have heard that it has no
+/// indexes; else 0.
 type Told = BTreeMap<DatabaseId, LogIndex>;
 
 /// What announcing needs.
@@ -44,16 +47,27 @@ pub(crate) struct Announcer {
 
 impl Announcer {
     /// Answers [`ApiAllIndexes`](beam_wire::message::indexes::ApiAllIndexes).
-    pub(crate) async fn announce_latest(&self, sources: &Sources, deadline: Instant) -> Result<AllIndexes, CallError> {
+    pub(crate) async fn announce_latest(
+        &self,
+        sources: &Sources,
+        deadline: Instant,
+    ) -> Result<AllIndexes, CallError> {
         let at = self.versions.resolve(Position::Latest, deadline).await?;
         self.announce(sources, at, deadline).await
     }
 
-    async fn announce(&self, sources: &Sources, at: Version, deadline: Instant) -> Result<AllIndexes, CallError> {
+    async fn announce(
+        &self,
+        sources: &Sources,
+        at: Version,
+        deadline: Instant,
+    ) -> Result<AllIndexes, CallError> {
         let indexes = sources.at(at, deadline).indexes(true).await?;
         let request = ViewAllIndexes { at, indexes, options: Default::default() };
-        let nodes = BTreeSet::from_iter(sources.views.all().into_iter().map(|(address, _)| address.node));
-        let answers = join_all(nodes.iter().map(|node| self.tell(sources, node, request.clone()))).await;
+        let nodes =
+            BTreeSet::from_iter(sources.views.all().into_iter().map(|(address, _)| address.node));
+        let answers =
+            join_all(nodes.iter().map(|node| self.tell(sources, node, request.clone()))).await;
         Ok(AllIndexes { at, nodes: nodes.into_iter().zip(answers).collect() })
     }
 
@@ -66,9 +80,9 @@ impl Announcer {
         let views = sources.fanout.views();
         let view = views.find(node).ok_or("it does not answer")?;
         if !has_indexes(&view) {
-            return Err(
-                "it runs an older release, or holds different ranges of the three spaces, so searches scan".into()
-            );
+            return Err("it runs an older release, or holds different ranges of the three \
+                        spaces, so searches scan"
+                .into());
         }
         let deadline = self.env.now() + TIMEOUT;
         let replies = views.call(&view, Asking::Count, request, deadline);
@@ -87,29 +101,41 @@ impl Announcer {
             self.databases.close_idle();
 
             let table = sources.fanout.views().table();
-            let views = Vec::from_iter(
-                table.iter().map(|view| (view.node.clone(), view.status.serves.clone(), view.status.state)),
-            );
+            let views =
+                Vec::from_iter(table.iter().map(|view| {
+                    (view.node.clone(), view.status.serves.clone(), view.status.state)
+                }));
             let now = self.env.now();
-            let is_due = last_round.as_ref().is_none_or(|(known, then)| *known != views || now - *then >= TELL_EVERY);
+            let is_due = last_round
+                .as_ref()
+                .is_none_or(|(known, then)| *known != views || now - *then >= TELL_EVERY);
             let missed = missed.take();
             if is_due || !missed.is_empty() {
                 match self.round(&mut told, &missed, is_due).await {
                     Ok(()) if is_due => last_round = Some((views, now)),
                     Ok(()) => {}
-                    Err(error) => tracing::debug!("cannot read the definitions of indexes now: {error}"),
+                    Err(error) => {
+                        tracing::debug!("cannot read the definitions of indexes now: {error}")
+                    }
                 }
                 self.env.sleep(TIMEOUT).await;
             }
         }
     }
 
-    /// Announces the indexes of the databases with a miss; if it is due, also those of all others that need it.
-    async fn round(&self, told: &mut Told, missed: &BTreeSet<DatabaseId>, is_due: bool) -> Result<(), CallError> {
+    /// Announces the indexes of the databases with a miss; if it is due, also those of all others
+    /// that need it.
+    async fn round(
+        &self,
+        told: &mut Told,
+        missed: &BTreeSet<DatabaseId>,
+        is_due: bool,
+    ) -> Result<(), CallError> {
         let sources = &self.databases.default.sources;
         let deadline = self.env.now() + TIMEOUT;
         let at = self.versions.resolve(Position::Recent, deadline).await?;
-        let database::Databases { catalog, written, .. } = sources.fanout.databases(at, None, deadline).await?;
+        let database::Databases { catalog, written, .. } =
+            sources.fanout.databases(at, None, deadline).await?;
         self.follow(&catalog, told);
 
         let written = BTreeMap::from_iter(written);
@@ -126,7 +152,12 @@ impl Announcer {
         let mut announced = stream::iter(announcing).buffered(DATABASES_AT_ONCE);
         while let Some((id, outcome)) = announced.next().await {
             match outcome {
-                Ok(indexes) if indexes.nodes.iter().all(|(_, progress)| progress.as_ref().is_ok_and(Vec::is_empty)) => {
+                Ok(indexes)
+                    if indexes
+                        .nodes
+                        .iter()
+                        .all(|(_, progress)| progress.as_ref().is_ok_and(Vec::is_empty)) =>
+                {
                     told.insert(id, at.index);
                 }
                 Ok(_) => drop(told.insert(id, LogIndex(0))),
@@ -145,12 +176,17 @@ impl Announcer {
         for dropped in catalog.all().filter(|entry| entry.dropped.is_some()) {
             self.databases.close_dropped(dropped);
         }
-        let is_live = |id: &DatabaseId| catalog.get(*id).is_some_and(|entry| entry.dropped.is_none());
+        let is_live =
+            |id: &DatabaseId| catalog.get(*id).is_some_and(|entry| entry.dropped.is_none());
         told.keys().filter(|id| !is_live(id)).for_each(|id| estimates.forget(*id));
         told.retain(|id, _| is_live(id));
     }
 
-    async fn announce_in(&self, entry: Database, at: Version) -> (DatabaseId, Result<AllIndexes, CallError>) {
+    async fn announce_in(
+        &self,
+        entry: Database,
+        at: Version,
+    ) -> (DatabaseId, Result<AllIndexes, CallError>) {
         let sources = self.databases.default.sources.of(entry);
         (sources.database.id, self.announce(&sources, at, self.env.now() + TIMEOUT).await)
     }

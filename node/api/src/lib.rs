@@ -1,29 +1,38 @@
-//! Answers clients: appends their writes to the log, and answers their queries with facts from views.
+//! Answers clients: appends their writes to the log, and answers their queries with facts from
+//! views.
 //!
-//! An api node holds no data. It learns from DNS which log nodes and views there are, and from the views what they serve and
-//! how far they have applied the log. A query reads one version ([`version`]). A view runs it, or it becomes questions: fragments, facts and terms
-//! ([`source`]), and each question is asked of the views that serve its points ([`beam_fanout`]): of another replica when one fails or is slow.
-//! Encoded transactions ([`transact`]), updates ([`update`]), [`open`] transactions and reverts all commit through one pipeline ([`mod@write`]).
-//! [`settings`] reads the settings of a database. [`watch`] streams the changes of each version, [`graph`] a whole graph.
-//! [`history`] finds versions by their time, says who changed what, and undoes it. [`backups`] waits until a write is archived.
-//! [`federation`] calls other servers, and [`indexes`] tells the views which text indexes there are.
+//! An api node holds no data. It learns from DNS which log nodes and views there are, and from the
+//! views what they serve and how far they have applied the log. A query reads one version
+//! ([`version`]). A view runs it, or it becomes questions: fragments, facts and terms ([`source`]),
+//! and each question is asked of the views that serve its points ([`beam_fanout`]): of another
+//! replica when one fails or is slow. Encoded transactions ([`transact`]), updates ([`update`]),
+//! [`open`] transactions and reverts all commit through one pipeline ([`mod@write`]). [`settings`]
+//! reads the settings of a database. [`watch`] streams the changes of each version, [`graph`] a
+//! whole graph. [`history`] finds versions by their time, says who changed what, and undoes it.
+//! [`backups`] waits until a write is archived. [`federation`] calls other servers, and [`indexes`]
+//! tells the views which text indexes there are.
 //!
-//! The way in is [`ApiRole::start`]. [`serve`] hands each call to its operation. Each [`database`] has its own
-//! operations, and that module shows which parts they get.
+//! The way in is [`ApiRole::start`]. [`serve`] hands each call to its operation. Each [`database`]
+//! has its own operations, and that module shows which parts they get.
 //!
 //! What it promises:
-//! - an answer is complete and of one version, which it names. When a part fails on all views, the whole query fails;
+//! - an answer is complete and of one version, which it names. When a part fails on all views, the
+//!   whole query fails;
 //! - a write is acknowledged when it is in the log and every view will commit it, and not before;
 //! - nothing of one database shows in an answer about another;
-//! - slow views are hidden by hedges, which add 5 % to the requests at most, and the slower request is cancelled at once;
-//! - a request under which two nodes were lost goes to no third ([`beam_fanout::exposure`]), and a [quarantined](beam_quarantine) one to none;
-//! - work beyond its capacity is refused at once with `Overloaded` ([`admit`]), and writes that the views could not follow wait
-//!   ([`version`]);
-//! - inserts are refused before a disk is full or a quota is exceeded, and the parts of failed transactions are freed ([`space`]).
+//! - slow views are hidden by hedges, which add 5 % to the requests at most, and the slower request
+//!   is cancelled at once;
+//! - a request under which two nodes were lost goes to no third ([`beam_fanout::exposure`]), and a
+//!   [quarantined](beam_quarantine) one to none;
+//! - work beyond its capacity is refused at once with `Overloaded` ([`admit`]), and writes that the
+//!   views could not follow wait ([`version`]);
+//! - inserts are refused before a disk is full or a quota is exceeded, and the parts of failed
+//!   transactions are freed ([`space`]).
 //!
 //! Api nodes also truncate the log, as far as [`beam_control::truncation`] allows ([`truncate`]).
 //!
-//! What it never does: it needs no disk, it does not decide the order of writes, and it knows of a view's state only what that reports.
+//! What it never does: it needs no disk, it does not decide the order of writes, and it knows of a
+//! view's state only what that reports.
 
 mod admit;
 mod backups;
@@ -63,7 +72,8 @@ use beam_wire::quic::{Directory, Peers};
 use beam_wire::topology::LiveTopology;
 use std::sync::Arc;
 
-/// Concurrent inquiries about requests: each of them asks up to all views. The loss of a node causes one for each request that it had hedged.
+/// Concurrent inquiries about requests: each of them asks up to all views. The loss of a node
+/// causes one for each request that it had hedged.
 const INQUIRIES_MAX: usize = 64;
 
 /// What an api node may use, and how it treats slow views.
@@ -91,7 +101,8 @@ impl ApiOptions {
     }
 }
 
-/// The api role of a node: the operations of each database, and what decides whether a call is admitted.
+/// The api role of a node: the operations of each database, and what decides whether a call is
+/// admitted.
 pub struct ApiRole {
     env: Env,
     databases: Arc<database::Databases>,
@@ -113,8 +124,8 @@ pub struct ApiRole {
 }
 
 impl ApiRole {
-    /// Starts to follow the views that DNS names. Calls can be served at once; the first ones wait a moment for the views. From time to
-    /// time the node checks whether the log can be truncated.
+    /// Starts to follow the views that DNS names. Calls can be served at once; the first ones wait
+    /// a moment for the views. From time to time the node checks whether the log can be truncated.
     pub fn start(
         env: &Env,
         options: ApiOptions,
@@ -129,10 +140,18 @@ impl ApiRole {
         let requests = Requests::new(env, peers.clone(), directory.clone(), guard);
         let outside = federation::Outside::new(env, options.topology, options.admit.running_max);
         let admission = Arc::new(Admission::new(env, options.admit));
-        let fanout = Arc::new(Fanout::new(env.clone(), views.clone(), options.hedging).on(node.clone()));
+        let fanout =
+            Arc::new(Fanout::new(env.clone(), views.clone(), options.hedging).on(node.clone()));
         let log_keep = options.truncate.keep;
-        let space = Arc::new(space::Space::new(env, peers.clone(), directory.clone(), datacenter.clone()));
-        let writes = Arc::new(write::WriteShared::new(env, node.clone(), views.clone(), log.clone(), space.clone()));
+        let space =
+            Arc::new(space::Space::new(env, peers.clone(), directory.clone(), datacenter.clone()));
+        let writes = Arc::new(write::WriteShared::new(
+            env,
+            node.clone(),
+            views.clone(),
+            log.clone(),
+            space.clone(),
+        ));
         let watching_space = [
             env.tasks().serve("api.space", space.clone().ask_regularly()),
             env.tasks().serve("api.uncommitted", writes.sweeper.clone().sweep_regularly()),
@@ -146,8 +165,13 @@ impl ApiRole {
             options.truncate,
         );
         let truncation = env.tasks().serve("api.truncate", truncating);
-        let versions =
-            Arc::new(version::Versions::new(env, datacenter.clone(), log.clone(), views.clone(), admission.clone()));
+        let versions = Arc::new(version::Versions::new(
+            env,
+            datacenter.clone(),
+            log.clone(),
+            views.clone(),
+            admission.clone(),
+        ));
         let sources = Arc::new(source::Sources {
             database: Default::default(),
             fanout: fanout.clone(),
@@ -174,12 +198,18 @@ impl ApiRole {
             watch_limit: Arc::new(watch::limit()),
             history_limit: Arc::new(history::limit()),
         }));
-        let indexes = indexes::Announcer { env: env.clone(), versions: versions.clone(), databases: databases.clone() };
+        let indexes = indexes::Announcer {
+            env: env.clone(),
+            versions: versions.clone(),
+            databases: databases.clone(),
+        };
         let transactions = Arc::new(open::Transactions::new(env, node.clone()));
         Arc::new(ApiRole {
             env: env.clone(),
             databases,
-            _sweeping: env.tasks().serve("api.transactions", transactions.clone().sweep_regularly()),
+            _sweeping: env
+                .tasks()
+                .serve("api.transactions", transactions.clone().sweep_regularly()),
             transactions,
             versions: versions.clone(),
             _asking_for_ends: env.tasks().serve("api.ends", versions.clone().ask_for_ends()),
@@ -201,7 +231,11 @@ impl ApiRole {
             quarantine,
             admission,
             status_calls: status::limit(),
-            inquiries: Limit::new(INQUIRIES_MAX, "inquiries about requests already run on this node", 250),
+            inquiries: Limit::new(
+                INQUIRIES_MAX,
+                "inquiries about requests already run on this node",
+                250,
+            ),
             _announcing: env.tasks().serve("api.indexes", indexes.clone().announce_regularly()),
             indexes,
             _truncation: truncation,

@@ -8,10 +8,15 @@ use beam_wire::{CallError, Position, Term, TermId};
 use tokio::time::Instant;
 
 /// Succeeds if such a request would be served now.
-pub(crate) async fn check(database: &Database, request: &ApiReady, deadline: Instant) -> Result<(), CallError> {
+pub(crate) async fn check(
+    database: &Database,
+    request: &ApiReady,
+    deadline: Instant,
+) -> Result<(), CallError> {
     match request {
         ApiReady::Read(position) => read(database, *position, deadline).await,
-        // The latest version shows that the leader commits, and most writes need a verdict of the views.
+        // The latest version shows that the leader commits, and most writes need a verdict of the
+        // views.
         ApiReady::Write => {
             let (reading, writing) =
                 (read(database, Position::Latest, deadline), database.writes.check_ready(deadline));

@@ -13,7 +13,8 @@ use beam_wire::{CallError, Name, Version};
 use std::sync::Arc;
 use tokio::time::Instant;
 
-/// What all readers of a database share on this node: the views, what is cached of their answers, and the limits of a query.
+/// What all readers of a database share on this node: the views, what is cached of their answers,
+/// and the limits of a query.
 pub(crate) struct Sources {
     /// The catalog entry of the database, as it was read.
     pub database: Database,
@@ -41,8 +42,8 @@ impl Sources {
         }
     }
 
-    /// Fails with `NoDatabase` unless a version has the database. It asks a view only if none has answered for that version, or a
-    /// later one.
+    /// Fails with `NoDatabase` unless a version has the database. It asks a view only if none has
+    /// answered for that version, or a later one.
     pub async fn confirm(&self, at: Version, deadline: Instant) -> Result<(), CallError> {
         let Database { id, name, created, .. } = &self.database;
         if at.index < *created {
@@ -52,7 +53,8 @@ impl Sources {
             return Ok(());
         }
 
-        let catalog = Box::pin(self.fanout.databases(at, Some(name.clone()), deadline)).await?.catalog;
+        let catalog =
+            Box::pin(self.fanout.databases(at, Some(name.clone()), deadline)).await?.catalog;
         if !catalog.has(*id, at.index) {
             return Err(name.not_found());
         }
@@ -97,7 +99,8 @@ impl Sources {
         deadline: Instant,
     ) -> Result<Limits, CallError> {
         let own = &self.limits;
-        let memory_bytes_max = scope.memory_bytes.unwrap_or(u64::MAX).min(own.memory_bytes_max as u64) as usize;
+        let memory_bytes_max =
+            scope.memory_bytes.unwrap_or(u64::MAX).min(own.memory_bytes_max as u64) as usize;
         let control = control.clone();
         let pool = own.resources.pool.charging(self.database.id, tenant);
         Ok(Limits {

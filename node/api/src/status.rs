@@ -1,5 +1,5 @@
-//! The state of the cluster, as this node sees it: what each node reports, which nodes do not follow the log ([`health`]), and the
-//! [`metrics`] of all.
+//! The state of the cluster, as this node sees it: what each node reports, which nodes do not
+//! follow the log ([`health`]), and the [`metrics`] of all.
 
 mod health;
 mod metrics;
@@ -51,17 +51,26 @@ pub(crate) struct Status {
 
 impl Status {
     pub(crate) async fn repairs(&self) -> Result<Repairs, CallError> {
-        let Exchanged { mut repairs, answers, shortfall } = self.log.exchange_repairs(Repairs::default()).await;
+        let Exchanged { mut repairs, answers, shortfall } =
+            self.log.exchange_repairs(Repairs::default()).await;
         // A standby and the log nodes of an earlier release keep no record.
-        if let Some(error) = shortfall.filter(|error| answers == 0 && error.code != Code::UnknownKind) {
-            return Err(CallError::elsewhere(Code::Unavailable, format!("no log node responds: {}", error.message)));
+        if let Some(error) =
+            shortfall.filter(|error| answers == 0 && error.code != Code::UnknownKind)
+        {
+            return Err(CallError::elsewhere(
+                Code::Unavailable,
+                format!("no log node responds: {}", error.message),
+            ));
         }
-        repairs.switch.paused_until.take_if(|until| *until <= Timestamp::from_unix(self.env.unix_time()));
+        repairs
+            .switch
+            .paused_until
+            .take_if(|until| *until <= Timestamp::from_unix(self.env.unix_time()));
         Ok(repairs)
     }
 
-    /// Asks every log node and every view that DNS names for its state. What a view reported last counts only if it responds or
-    /// reports again.
+    /// Asks every log node and every view that DNS names for its state. What a view reported last
+    /// counts only if it responds or reports again.
     pub(super) async fn status(&self) -> ApiStatusReply {
         let deadline = self.env.now() + STATUS_TIMEOUT;
         let (log, views) = join(self.log_status(deadline), self.view_status(deadline)).await;
@@ -90,24 +99,34 @@ impl Status {
     }
 
     async fn log_nodes(&self, deadline: Instant) -> Vec<NodeStatus<LogInfoReply>> {
-        let asked = self.directory.nodes_everywhere(Role::Log).into_iter().map(|address| async move {
-            let status = self.within(deadline, self.log.info(&address.node, deadline)).await;
-            NodeStatus { node: address.node, datacenter: address.datacenter, status: status.map_err(|e| e.to_string()) }
-        });
+        let asked =
+            self.directory.nodes_everywhere(Role::Log).into_iter().map(|address| async move {
+                let status = self.within(deadline, self.log.info(&address.node, deadline)).await;
+                NodeStatus {
+                    node: address.node,
+                    datacenter: address.datacenter,
+                    status: status.map_err(|e| e.to_string()),
+                }
+            });
         join_all(asked).await
     }
 
     async fn view_status(&self, deadline: Instant) -> Vec<NodeStatus<ViewStatusReply>> {
         let all = self.views.all();
-        let nodes: BTreeMap<Name, NodeAddress> =
-            all.iter().filter(|(_, status)| status.is_ok()).map(|(at, _)| (at.node.clone(), at.clone())).collect();
+        let nodes: BTreeMap<Name, NodeAddress> = all
+            .iter()
+            .filter(|(_, status)| status.is_ok())
+            .map(|(at, _)| (at.node.clone(), at.clone()))
+            .collect();
         let asked = nodes.into_values().map(|at| async move {
             let error = self.within(deadline, self.views.load(&at, deadline)).await.err()?;
             // An answer all the same, if the node is old or busy.
-            let is_silent = matches!(error.code, Code::Unavailable | Code::Disconnected | Code::Deadline);
+            let is_silent =
+                matches!(error.code, Code::Unavailable | Code::Disconnected | Code::Deadline);
             is_silent.then_some((at.node, error))
         });
-        let silent: BTreeMap<Name, CallError> = join_all(asked).await.into_iter().flatten().collect();
+        let silent: BTreeMap<Name, CallError> =
+            join_all(asked).await.into_iter().flatten().collect();
         // A busy view may not answer in time, and yet report that it works.
         let reported = |status: &Arc<ViewStatusReply>| {
             let before = all.iter().filter_map(|(_, status)| status.as_ref().ok());
@@ -140,11 +159,19 @@ impl Status {
     pub(super) async fn load(&self) -> ApiLoadReply {
         let deadline = self.env.now() + STATUS_TIMEOUT;
         // Free spares have no view, and are listed all the same.
-        let nodes: BTreeMap<Name, NodeAddress> =
-            self.directory.nodes_everywhere(Role::View).into_iter().map(|at| (at.node.clone(), at)).collect();
+        let nodes: BTreeMap<Name, NodeAddress> = self
+            .directory
+            .nodes_everywhere(Role::View)
+            .into_iter()
+            .map(|at| (at.node.clone(), at))
+            .collect();
         let views = nodes.into_values().map(|address| async move {
             let status = self.within(deadline, self.views.load(&address, deadline)).await;
-            NodeStatus { node: address.node, datacenter: address.datacenter, status: status.map_err(|e| e.to_string()) }
+            NodeStatus {
+                node: address.node,
+                datacenter: address.datacenter,
+                status: status.map_err(|e| e.to_string()),
+            }
         });
         let own = self.own_load();
         ApiLoadReply { views: join_all(views).await, ..own }
@@ -153,7 +180,16 @@ impl Status {
     /// Only the ejected views. The numbers of requests are those of all databases together.
     pub(super) fn load_without_counts(&self) -> ApiLoadReply {
         let out = self.fanout.ejected();
-        ApiLoadReply { requests: 0, hedges: 0, probes: 0, out, running: 0, waiting: 0, refused: 0, views: Vec::new() }
+        ApiLoadReply {
+            requests: 0,
+            hedges: 0,
+            probes: 0,
+            out,
+            running: 0,
+            waiting: 0,
+            refused: 0,
+            views: Vec::new(),
+        }
     }
 
     /// The load of this node alone.
@@ -172,7 +208,8 @@ impl Status {
     }
 }
 
-/// The state of the nodes, without the numbers of facts and requests. Those are of all databases together.
+/// The state of the nodes, without the numbers of facts and requests. Those are of all databases
+/// together.
 pub(super) fn without_counts(mut status: ApiStatusReply) -> ApiStatusReply {
     for view in status.views.iter_mut().flat_map(|view| &mut view.status) {
         view.facts = 0;

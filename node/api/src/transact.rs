@@ -2,8 +2,8 @@
 
 use crate::write::verdict::{check_triple_terms, still_known, too_large, wrong_epoch};
 use crate::write::{
-    AwaitVerdict, CommittedWrite, Growth, Order, Plan, PlannedWrite, Replan, Route, Sender, SettingsWrite, Writes,
-    own_envelope,
+    AwaitVerdict, CommittedWrite, Growth, Order, Plan, PlannedWrite, Replan, Route, Sender,
+    SettingsWrite, Writes, own_envelope,
 };
 use beam_wire::command::{BULK_FORMAT, Bulk, Command, Release, STAMP_FORMAT, Stamp, Transact};
 use beam_wire::database::Envelope;
@@ -42,7 +42,8 @@ pub(crate) async fn transact(
         Err(error) if error.code == Code::Invalid => {
             let mut bulk = Bulk::with_repeated_entries(&request.command).ok_or(error)?;
             let Transact { epoch, id, .. } = bulk.transact;
-            Box::pin(writes.name_entries_once(epoch, id, &mut bulk.parts, of_pieces, deadline)).await?;
+            Box::pin(writes.name_entries_once(epoch, id, &mut bulk.parts, of_pieces, deadline))
+                .await?;
             check(&Command::Bulk(bulk).encode())
         }
         checked => checked,
@@ -56,7 +57,10 @@ pub(crate) async fn transact(
         }
         Checked::Release(release) => {
             let recent = writes.versions.recent(deadline).await?;
-            Ok(TransactReply { version: writes.release(release, recent.epoch).await?, verdict: None })
+            Ok(TransactReply {
+                version: writes.release(release, recent.epoch).await?,
+                verdict: None,
+            })
         }
         Checked::Part(id, settings, growth) => {
             let growth = growth.unwrap_or(of_pieces);
@@ -64,8 +68,9 @@ pub(crate) async fn transact(
             writes.charge_parts(id, sender);
             let recent = writes.versions.recent(deadline).await?;
             check_id(writes, id, recent)?;
-            let (version, verdict) =
-                writes.append_part(recent.epoch, id, request.command.clone(), growth, wait, deadline).await?;
+            let (version, verdict) = writes
+                .append_part(recent.epoch, id, request.command.clone(), growth, wait, deadline)
+                .await?;
             Ok(TransactReply { version, verdict })
         }
     }
@@ -101,7 +106,10 @@ fn check_id(writes: &Writes, id: TransactionId, recent: Version) -> Result<(), C
 
 fn check(body: &Bytes) -> Result<Checked, CallError> {
     if Stamp::split(body).is_some() {
-        return Err(CallError::never(Code::Denied, "only the cluster stamps a transaction with its time and writer"));
+        return Err(CallError::never(
+            Code::Denied,
+            "only the cluster stamps a transaction with its time and writer",
+        ));
     }
     if Envelope::is_on(body) {
         return Err(own_envelope());
@@ -110,12 +118,18 @@ fn check(body: &Bytes) -> Result<Checked, CallError> {
         return Ok(Checked::Release(release));
     }
     check_triple_terms(body)?;
-    // Only pieces hold a body of a later format. Views reject any other while its format is not in force.
+    // Only pieces hold a body of a later format. Views reject any other while its format is not in
+    // force.
     if Command::format_of(body).is_ok_and(|format| format > STAMP_FORMAT) {
-        return Err(CallError::never(Code::Invalid, "a command must be written in the oldest format that has it"));
+        return Err(CallError::never(
+            Code::Invalid,
+            "a command must be written in the oldest format that has it",
+        ));
     }
 
-    match Command::decode(body).map_err(|error| CallError::never(Code::Invalid, error.to_string()))? {
+    match Command::decode(body)
+        .map_err(|error| CallError::never(Code::Invalid, error.to_string()))?
+    {
         Command::Transact(transact) => {
             let bulk = Bulk { transact, clears: Vec::new(), parts: Vec::new() };
             PlannedWrite::encoded(&bulk, body.clone()).map(Checked::Commit)
@@ -124,9 +138,16 @@ fn check(body: &Bytes) -> Result<Checked, CallError> {
         Command::Part(part) => {
             part.check_size().map_err(too_large)?;
             if part.format() > BULK_FORMAT {
-                return Err(CallError::never(Code::TooLarge, "a part with so long a fact must be written in pieces"));
+                return Err(CallError::never(
+                    Code::TooLarge,
+                    "a part with so long a fact must be written in pieces",
+                ));
             }
-            Ok(Checked::Part(part.id, SettingsWrite::of_part(&part)?, Some(Growth::of(&part.terms, &part.inserts))))
+            Ok(Checked::Part(
+                part.id,
+                SettingsWrite::of_part(&part)?,
+                Some(Growth::of(&part.terms, &part.inserts)),
+            ))
         }
         Command::Piece(piece) => {
             piece.check_size().map_err(too_large)?;
@@ -146,13 +167,18 @@ mod tests {
     #[test]
     fn a_body_is_a_transaction_or_refused() {
         let id = TransactionId::new(LogIndex(7), 1);
-        let body = Command::Transact(Builder::new().build(Epoch(2), id, LogIndex(8), vec![3])).encode();
+        let body =
+            Command::Transact(Builder::new().build(Epoch(2), id, LogIndex(8), vec![3])).encode();
         let Ok(Checked::Commit(write)) = check(&body) else { panic!("it is a transaction") };
-        assert_eq!((write.epoch, write.id, write.reads.index, write.reads.paths), (Epoch(2), id, LogIndex(8), vec![3]));
+        assert_eq!(
+            (write.epoch, write.id, write.reads.index, write.reads.paths),
+            (Epoch(2), id, LogIndex(8), vec![3])
+        );
         let part = Command::Part(PartBuilder::new().build(id));
         assert!(matches!(check(&part.encode()), Ok(Checked::Part(of, ..)) if of == id));
 
-        let refusal = |body: &[u8]| check(&Bytes::copy_from_slice(body)).err().map(|error| error.code);
+        let refusal =
+            |body: &[u8]| check(&Bytes::copy_from_slice(body)).err().map(|error| error.code);
         let forged = Stamp::untimed(Writer { client: "another".parse().unwrap(), user: None });
         assert_eq!(refusal(&Command::Upgrade(1).encode()), Some(Code::Denied));
         assert_eq!(refusal(&forged.put_on(&body)), Some(Code::Denied));
@@ -167,7 +193,12 @@ mod tests {
         // A long term compresses well on disk, but is sent uncompressed to readers.
         let mut long = PartBuilder::new();
         let iri = |text: &str| Term::Iri(text.into());
-        long.add_terms(true, &[iri("x:s"), iri("x:p"), Term::string("x".repeat(SHORT_FACT_BYTES_MAX))], None).unwrap();
+        long.add_terms(
+            true,
+            &[iri("x:s"), iri("x:p"), Term::string("x".repeat(SHORT_FACT_BYTES_MAX))],
+            None,
+        )
+        .unwrap();
         assert_eq!(refusal(&Command::Part(long.build(id)).encode()), Some(Code::TooLarge));
     }
 }

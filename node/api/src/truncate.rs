@@ -1,6 +1,7 @@
 //! Truncates the log from time to time, as far as [`beam_control::truncation`] allows.
 //!
-//! Every api node checks at random times. The first to find something to truncate does it; truncating again changes nothing.
+//! Every api node checks at random times. The first to find something to truncate does it;
+//! truncating again changes nothing.
 
 use crate::space::Space;
 use beam_control::coverage::ViewReport;
@@ -42,10 +43,15 @@ pub(super) async fn truncate_regularly(
         match truncate(&env, &log, &views, &fanout, &space, &options).await {
             Ok(None) => {}
             Ok(Some((before, truncation))) if truncation.despite.is_empty() => {
-                tracing::info!("truncated the log before entry {before}: no view needs these entries");
+                tracing::info!(
+                    "truncated the log before entry {before}: no view needs these entries"
+                );
             }
             Ok(Some((before, truncation))) => {
-                tracing::warn!("truncated the log before entry {before}: {}", truncation.sentence(&options));
+                tracing::warn!(
+                    "truncated the log before entry {before}: {}",
+                    truncation.sentence(&options)
+                );
             }
             Err(error) => tracing::info!("cannot truncate the log now: {error}"),
         }
@@ -61,21 +67,34 @@ async fn truncate(
     space: &Space,
     options: &TruncateOptions,
 ) -> Result<Option<(LogIndex, Truncation)>, CallError> {
-    let (nodes, backups) = try_join(log_reports(env, log), log.backups(env.now() + INFO_TIMEOUT)).await?;
+    let (nodes, backups) =
+        try_join(log_reports(env, log), log.backups(env.now() + INFO_TIMEOUT)).await?;
     let all = views.all();
     let reports = all.iter().filter_map(|(address, status)| {
         let status = status.as_ref().ok()?;
         Some(ViewReport { node: &address.node, datacenter: &address.datacenter, status })
     });
     let topology = log.network().1.topology();
-    let options = topology.map_or_else(|| options.clone(), |topology| options.in_topology(&topology.get()));
-    let options = options.with(all.iter().map(|(address, _)| &address.datacenter)).with_backups(&backups.backups);
+    let options =
+        topology.map_or_else(|| options.clone(), |topology| options.in_topology(&topology.get()));
+    let options = options
+        .with(all.iter().map(|(address, _)| &address.datacenter))
+        .with_backups(&backups.backups);
     let options = match space.is_log_short() {
-        // Entries that no view and no backup needs are not worth a full disk. No truncation removes the last one.
-        true => TruncateOptions { keep: None, keep_from: None, keep_entries: 1, min_bytes: 0, ..options },
+        // Entries that no view and no backup needs are not worth a full disk. No truncation removes
+        // the last one.
+        true => TruncateOptions {
+            keep: None,
+            keep_from: None,
+            keep_entries: 1,
+            min_bytes: 0,
+            ..options
+        },
         false => TruncateOptions { keep_from: fanout.kept_from(options.keep).await, ..options },
     };
-    let Some(truncation) = decide(&options, &reports.collect::<Vec<_>>(), &nodes) else { return Ok(None) };
+    let Some(truncation) = decide(&options, &reports.collect::<Vec<_>>(), &nodes) else {
+        return Ok(None);
+    };
     let epoch = nodes.iter().filter_map(|info| info.epoch).max();
     let (Some(before), Some(epoch)) = (truncation.before, epoch) else { return Ok(None) };
     log.discard(epoch, before, env.now() + TRUNCATE_TIMEOUT).await?;
@@ -88,12 +107,14 @@ async fn log_reports(env: &Env, log: &RemoteLog) -> Result<Vec<LogInfoReply>, Ca
     let nodes = log.nodes();
     let asked = nodes.iter().map(|node| async {
         let timed_out = |_| {
-            let message = format!("{} did not respond within {} s", node.node, INFO_TIMEOUT.as_secs());
+            let message =
+                format!("{} did not respond within {} s", node.node, INFO_TIMEOUT.as_secs());
             Err(CallError::elsewhere(Code::Unavailable, message))
         };
         env.timeout_at(deadline, log.info(&node.node, deadline)).await.unwrap_or_else(timed_out)
     });
-    let (mut reports, mut last) = (Vec::new(), CallError::later(Code::Unavailable, 500, "DNS names no log node"));
+    let (mut reports, mut last) =
+        (Vec::new(), CallError::later(Code::Unavailable, 500, "DNS names no log node"));
     for answer in join_all(asked).await {
         match answer {
             Ok(info) => reports.push(info),

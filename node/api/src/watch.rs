@@ -1,14 +1,17 @@
 //! Streams each change of facts to watchers, in the order of the log.
 //!
-//! The log has what was written and in which order; views have the verdict on each entry, and know which of the facts that it touches
-//! existed before. All three are read by index. So every watcher gets the same changes from any index on, whichever nodes answer and
-//! however the data is partitioned.
+//! The log has what was written and in which order; views have the verdict on each entry, and know
+//! which of the facts that it touches existed before. All three are read by index. So every watcher
+//! gets the same changes from any index on, whichever nodes answer and however the data is
+//! partitioned.
 //!
-//! Entries are processed in runs. One question gets the verdicts of a run, another finds which of its facts existed before it. From these
-//! the changes of each entry are computed in order. Large transactions are processed one by one ([`bulk`]).
+//! Entries are processed in runs. One question gets the verdicts of a run, another finds which of
+//! its facts existed before it. From these the changes of each entry are computed in order. Large
+//! transactions are processed one by one ([`bulk`]).
 //!
-//! A feed is of one database. It passes over the entries of the others, and ends at the drop of its own. A watcher may
-//! want only some graphs ([`filter`]), and may begin with a change set that views compute ([`catch_up`]).
+//! A feed is of one database. It passes over the entries of the others, and ends at the drop of its
+//! own. A watcher may want only some graphs ([`filter`]), and may begin with a change set that
+//! views compute ([`catch_up`]).
 
 mod bulk;
 mod catch_up;
@@ -42,7 +45,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 use watcher::Watcher;
 
-/// Watchers of one database on an api node. Each has its own stream of the log, and its own questions to views.
+/// Watchers of one database on an api node. Each has its own stream of the log, and its own
+/// questions to views.
 const WATCHERS_MAX: usize = 256;
 
 /// The limit of the node, which has a reserve for other databases.
@@ -53,14 +57,19 @@ pub(super) fn limit() -> Limit {
 pub(super) fn limit_within(of_node: &Arc<Limit>) -> DatabaseLimit {
     DatabaseLimit::of(
         of_node,
-        Limit::new(WATCHERS_MAX, "watchers of this database are already connected to this node", 1000),
+        Limit::new(
+            WATCHERS_MAX,
+            "watchers of this database are already connected to this node",
+            1000,
+        ),
     )
 }
 
 /// How long one step may take: an answer from views, or finding the position in the log.
 const STEP_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A run ends when its entries touch more facts than this. They take about four look-ups, which run at once.
+/// A run ends when its entries touch more facts than this. They take about four look-ups, which run
+/// at once.
 const RUN_FACTS: usize = 4 * BATCH_MAX;
 const LOOKUPS_IN_FLIGHT: usize = 4;
 
@@ -81,7 +90,8 @@ impl Watches {
         let _admitted = self.limit.enter()?;
         let filter = &Filter::of(&call.request.options)?;
         let catch_up = call.request.options.catch_up;
-        let reading_graphs = (catch_up == Some(CatchUp::Snapshot)).then(|| self.graph_limit.enter()).transpose()?;
+        let reading_graphs =
+            (catch_up == Some(CatchUp::Snapshot)).then(|| self.graph_limit.enter()).transpose()?;
 
         let deadline = self.env.now() + STEP_TIMEOUT;
         let place = self.versions.in_this_log(call.request.place).await?;
@@ -92,7 +102,9 @@ impl Watches {
 
         match catch_up {
             Some(CatchUp::Snapshot) => Box::pin(self.send_snapshot(&mut watcher, filter)).await?,
-            Some(CatchUp::Difference) => Box::pin(self.send_difference(&mut watcher, filter)).await?,
+            Some(CatchUp::Difference) => {
+                Box::pin(self.send_difference(&mut watcher, filter)).await?
+            }
             None => {}
         }
         drop(reading_graphs);
@@ -105,7 +117,10 @@ impl Watches {
         let mut reader = self.log.resume(watcher.reached, after.index.next(), true);
         loop {
             let Some(frame) = watcher.meanwhile(reader.next()).await?.map_err(too_old)? else {
-                return Err(CallError::elsewhere(Code::Unavailable, "a log node ended the stream of entries"));
+                return Err(CallError::elsewhere(
+                    Code::Unavailable,
+                    "a log node ended the stream of entries",
+                ));
             };
             if frame.epoch != after.epoch {
                 return Err(recovered(watcher.reached.version));
@@ -115,13 +130,18 @@ impl Watches {
                 let last = run.end;
                 let version = Version { epoch: after.epoch, index: last };
                 match &run.alone {
-                    Some(Alone::Bulk(bulk)) => {
-                        self.watch_bulk(&mut watcher, filter, version, bulk).await.map_err(too_old)?
+                    Some(Alone::Bulk(bulk)) => self
+                        .watch_bulk(&mut watcher, filter, version, bulk)
+                        .await
+                        .map_err(too_old)?,
+                    Some(Alone::Drop) => {
+                        watcher.meanwhile(self.end_if_dropped(version)).await?.map_err(too_old)?
                     }
-                    Some(Alone::Drop) => watcher.meanwhile(self.end_if_dropped(version)).await?.map_err(too_old)?,
                     None => {}
                 }
-                for (version, changes) in watcher.meanwhile(self.changes(after.epoch, run)).await?.map_err(too_old)? {
+                for (version, changes) in
+                    watcher.meanwhile(self.changes(after.epoch, run)).await?.map_err(too_old)?
+                {
                     watcher.send(version, changes).await?;
                 }
                 // A watcher that reconnects needs none of these entries any more.
@@ -132,10 +152,13 @@ impl Watches {
 
     /// Fails if the drop at a version was committed.
     async fn end_if_dropped(&self, at: Version) -> Result<(), CallError> {
-        if verdict(&self.sources.fanout, at, self.env.now() + STEP_TIMEOUT).await? != Verdict::Committed {
+        if verdict(&self.sources.fanout, at, self.env.now() + STEP_TIMEOUT).await?
+            != Verdict::Committed
+        {
             return Ok(());
         }
-        let message = format!("database `{}` was dropped at version {at}", self.sources.database.name);
+        let message =
+            format!("database `{}` was dropped at version {at}", self.sources.database.name);
         Err(CallError::never(Code::NoDatabase, message))
     }
 
@@ -146,10 +169,15 @@ impl Watches {
         let at = Version { epoch, index: last };
         let question = Verdicts { after: LogIndex(run.first.0 - 1), at };
         let verdicts = self.sources.fanout.ask(&question, deadline, &Tally::default()).await?.found;
-        let committed: HashSet<LogIndex> =
-            verdicts.iter().filter(|(_, verdict)| *verdict == Verdict::Committed).map(|(index, _)| *index).collect();
+        let committed: HashSet<LogIndex> = verdicts
+            .iter()
+            .filter(|(_, verdict)| *verdict == Verdict::Committed)
+            .map(|(index, _)| *index)
+            .collect();
         if let Some(index) = run.unread.iter().find(|index| committed.contains(index)) {
-            let message = format!("entry {index} has a format that this node cannot read: upgrade beam on this node");
+            let message = format!(
+                "entry {index} has a format that this node cannot read: upgrade beam on this node"
+            );
             return Err(CallError::elsewhere(Code::Unsupported, message));
         }
         let written: Vec<WatchedTransaction> =
@@ -157,7 +185,8 @@ impl Watches {
         let Some(first) = written.first() else { return Ok(Vec::new()) };
         let before = Version { epoch, index: LogIndex(first.index.0 - 1) };
         let mut live = self.live(&written, before, deadline).await?;
-        let changes = written.into_iter().map(|w| (Version { epoch, index: w.index }, w.changes(&mut live)));
+        let changes =
+            written.into_iter().map(|w| (Version { epoch, index: w.index }, w.changes(&mut live)));
         Ok(changes.filter(|(_, changes)| changes.facts.len() > 0).collect())
     }
 
@@ -168,7 +197,8 @@ impl Watches {
         at: Version,
         deadline: Instant,
     ) -> Result<HashSet<Fact>, CallError> {
-        let mut touched: Vec<Fact> = written.iter().flat_map(|w| w.facts().map(|(fact, _)| fact)).collect();
+        let mut touched: Vec<Fact> =
+            written.iter().flat_map(|w| w.facts().map(|(fact, _)| fact)).collect();
         touched.sort_unstable();
         touched.dedup();
         let source = self.sources.at(at, deadline);
@@ -191,12 +221,18 @@ fn only(fact: &Fact) -> Pattern {
         TermId::DEFAULT_GRAPH => GraphPattern::Default,
         graph => GraphPattern::Named(graph),
     };
-    Pattern { subject: Some(fact.subject), predicate: Some(fact.predicate), object: Some(fact.object), graph }
+    Pattern {
+        subject: Some(fact.subject),
+        predicate: Some(fact.predicate),
+        object: Some(fact.object),
+        graph,
+    }
 }
 
 /// The watcher's version may be lost in the new epoch. A new call checks that, and translates it.
 fn recovered(reached: Version) -> CallError {
-    let message = format!("the database was recovered or restored after {reached}: watch again from there");
+    let message =
+        format!("the database was recovered or restored after {reached}: watch again from there");
     CallError { code: Code::Unavailable, message, retry: Retry::Later { after_ms: 500 } }
 }
 
@@ -204,8 +240,10 @@ fn recovered(reached: Version) -> CallError {
 fn too_old(error: CallError) -> CallError {
     match error.code {
         Code::Discarded | Code::OutcomeUnknown => {
-            let message =
-                format!("changes this old are no longer kept. Read the newest version and watch from there ({error})");
+            let message = format!(
+                "changes this old are no longer kept. Read the newest version and watch from \
+                 there ({error})"
+            );
             CallError::never(Code::TooOld, message)
         }
         _ => error,
@@ -219,8 +257,8 @@ struct Run {
     first: LogIndex,
     end: LogIndex,
     written: Vec<WatchedTransaction>,
-    /// Entries that this node cannot decode. Views reject them too, unless this node is too old: then their verdicts show that they are
-    /// committed.
+    /// Entries that this node cannot decode. Views reject them too, unless this node is too old:
+    /// then their verdicts show that they are committed.
     unread: Vec<LogIndex>,
     facts: usize,
     /// The entry of which alone it consists.
@@ -254,7 +292,8 @@ impl Run {
     }
 }
 
-/// Groups entries into runs. A frame without entries only reports where the log ends, and gives no run.
+/// Groups entries into runs. A frame without entries only reports where the log ends, and gives no
+/// run.
 fn runs(frame: Entries, database: DatabaseId, filter: &Filter) -> Vec<Run> {
     let mut runs: Vec<Run> = Vec::new();
     for (index, entry) in (frame.first.0..).map(LogIndex).zip(frame.entries) {
@@ -263,14 +302,18 @@ fn runs(frame: Entries, database: DatabaseId, filter: &Filter) -> Vec<Run> {
                 runs.push(Run { alone: Some(Alone::Drop), ..Run::from(index) });
                 continue;
             }
-            Entry::Data { body, .. } if !is_of_another(body, database) => Some(Command::decode_with_ids(body)),
+            Entry::Data { body, .. } if !is_of_another(body, database) => {
+                Some(Command::decode_with_ids(body))
+            }
             Entry::Data { .. } | Entry::Skip => None,
         };
         if let Some(Ok((Command::Bulk(bulk), _))) = decoded {
             runs.push(Run { alone: Some(Alone::Bulk(Box::new(bulk))), ..Run::from(index) });
             continue;
         }
-        let is_full = |run: &Run| run.alone.is_some() || run.facts > RUN_FACTS || index.0 - run.first.0 >= VERDICTS_MAX;
+        let is_full = |run: &Run| {
+            run.alone.is_some() || run.facts > RUN_FACTS || index.0 - run.first.0 >= VERDICTS_MAX
+        };
         if runs.last().is_none_or(is_full) {
             runs.push(Run::from(index));
         }
@@ -294,9 +337,11 @@ fn runs(frame: Entries, database: DatabaseId, filter: &Filter) -> Vec<Run> {
     runs
 }
 
-/// Whether an entry is certainly not for a database. One in a newer format may name its database in another way.
+/// Whether an entry is certainly not for a database. One in a newer format may name its database in
+/// another way.
 fn is_of_another(body: &[u8], database: DatabaseId) -> bool {
-    Envelope::of(body).database() != database && Command::format_of(bare(body)).is_ok_and(|format| format <= FORMAT)
+    Envelope::of(body).database() != database
+        && Command::format_of(bare(body)).is_ok_and(|format| format <= FORMAT)
 }
 
 impl WatchedTransaction {
@@ -306,9 +351,11 @@ impl WatchedTransaction {
         deletes.iter().chain(inserts).map(|written| (written.fact(&self.ids), *written))
     }
 
-    /// What it changes, given the facts that exist before it. Updates them to those that exist after it.
+    /// What it changes, given the facts that exist before it. Updates them to those that exist
+    /// after it.
     fn changes(self, live: &mut HashSet<Fact>) -> Changes {
-        let inserts: HashSet<Fact> = self.transact.inserts.iter().map(|f| f.fact(&self.ids)).collect();
+        let inserts: HashSet<Fact> =
+            self.transact.inserts.iter().map(|f| f.fact(&self.ids)).collect();
         let touched: BTreeMap<Fact, FactRef> = self.facts().collect();
         let (mut deleted, mut inserted) = (Vec::new(), Vec::new());
         for (fact, written) in touched {
@@ -330,7 +377,8 @@ impl WatchedTransaction {
     }
 }
 
-/// The changes of one transaction. Each gets its terms only when it is sent: thousands of facts may share one long term.
+/// The changes of one transaction. Each gets its terms only when it is sent: thousands of facts may
+/// share one long term.
 struct Changes {
     terms: Vec<Term>,
     /// Each with whether it is inserted.
@@ -366,7 +414,11 @@ impl Question for Verdicts {
         ViewVerdicts { after: self.after, at: self.at }
     }
 
-    fn take(&self, _: &ViewVerdicts, reply: VerdictsChunk) -> Result<Vec<(LogIndex, Verdict)>, CallError> {
+    fn take(
+        &self,
+        _: &ViewVerdicts,
+        reply: VerdictsChunk,
+    ) -> Result<Vec<(LogIndex, Verdict)>, CallError> {
         Ok(reply.verdicts)
     }
 }

@@ -1,7 +1,8 @@
 //! Backups of a cluster: taken while it runs, extended later, verified, and restored.
 //!
-//! A [`continuous`] backup follows the log into a [`bucket`]. A [`directory`] backup is the older form, which a command extends. A node
-//! can [`restore`] either. [`export`] writes one version as an RDF file instead. None of them changes the data of the cluster.
+//! A [`continuous`] backup follows the log into a [`bucket`]. A [`directory`] backup is the older
+//! form, which a command extends. A node can [`restore`] either. [`export`] writes one version as
+//! an RDF file instead. None of them changes the data of the cluster.
 
 pub mod bucket;
 pub mod continuous;

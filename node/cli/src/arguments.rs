@@ -161,7 +161,10 @@ impl Command {
 }
 
 /// Runs a server within its memory, and exports its traces if that is configured.
-fn as_server(service: &'static str, serve: impl FnOnce() -> anyhow::Result<()>) -> anyhow::Result<()> {
+fn as_server(
+    service: &'static str,
+    serve: impl FnOnce() -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
     allocator::fit_into_limit();
     let _exporter = Exporter::start(service)?;
     serve()
@@ -182,7 +185,9 @@ pub mod tests {
         use crate::client::DatabaseCommand;
 
         let beam = command();
-        for (name, options) in [("load", load::Args::NEED_NODES), ("query", query::Args::NEED_NODES)] {
+        for (name, options) in
+            [("load", load::Args::NEED_NODES), ("query", query::Args::NEED_NODES)]
+        {
             let arguments = beam.find_subcommand(name).unwrap().get_arguments();
             let known: Vec<&str> = arguments.filter_map(clap::Arg::get_long).collect();
             for option in options {
@@ -194,7 +199,8 @@ pub mod tests {
     /// A command that reads other files than the others works on the wrong cluster.
     #[test]
     fn all_commands_read_the_same_files() {
-        /// Options with their variables, and their defaults. That of the certificates depends on the topology.
+        /// Options with their variables, and their defaults. That of the certificates depends on
+        /// the topology.
         const OPTIONS: [(&str, &str, &[&str]); 3] = [
             ("topology", "BEAM_TOPOLOGY", &["topology.toml"]),
             ("certs", "BEAM_CERTS", &[]),
@@ -202,17 +208,25 @@ pub mod tests {
         ];
         fn check(command: &clap::Command, found: &mut [usize; 3]) {
             let name = command.get_name();
-            for argument in command.get_arguments().filter(|argument| argument.get_long() != Some("help")) {
+            for argument in
+                command.get_arguments().filter(|argument| argument.get_long() != Some("help"))
+            {
                 let names = argument.get_long_and_visible_aliases().unwrap_or_default();
                 let is_directory = argument.get_id() == "dir";
-                let is_meant = |(option, _, _): &(&str, _, _)| names.contains(option) || argument.get_id() == *option;
+                let is_meant = |(option, _, _): &(&str, _, _)| {
+                    names.contains(option) || argument.get_id() == *option
+                };
                 let Some(at) = OPTIONS.iter().position(is_meant) else {
                     assert!(!is_directory, "{name}: --dir is not that of the certificates");
                     continue;
                 };
                 let (option, variable, defaults) = OPTIONS[at];
                 assert!(names.contains(&option), "{name}");
-                assert_eq!(argument.get_env().and_then(|env| env.to_str()), Some(variable), "{name}");
+                assert_eq!(
+                    argument.get_env().and_then(|env| env.to_str()),
+                    Some(variable),
+                    "{name}"
+                );
                 let default = argument.get_default_values();
                 assert_eq!(default, defaults, "{name}");
                 found[at] += 1;
@@ -227,7 +241,9 @@ pub mod tests {
     /// Command lines of the first release.
     #[test]
     fn former_names_of_commands_still_work() {
-        let parse = |line: &str| Arguments::try_parse_from(line.split(' ')).map(|arguments| arguments.command);
+        let parse = |line: &str| {
+            Arguments::try_parse_from(line.split(' ')).map(|arguments| arguments.command)
+        };
         assert!(matches!(parse("beam log discard 7"), Ok(Command::Log(_))));
         assert!(matches!(parse("beam topology check other.toml"), Ok(Command::Topology(_))));
     }
@@ -246,7 +262,10 @@ pub mod tests {
             command().try_get_matches_from(format!("beam {line} {former}").split(' ')).unwrap();
             let name = line.split(' ').next().unwrap();
             let help = command().find_subcommand_mut(name).unwrap().render_long_help().to_string();
-            assert!(help.contains(visible) && !help.contains(former.split(' ').next().unwrap()), "{help}");
+            assert!(
+                help.contains(visible) && !help.contains(former.split(' ').next().unwrap()),
+                "{help}"
+            );
         }
     }
 
@@ -255,8 +274,9 @@ pub mod tests {
         let mut open = vec![(String::new(), command())];
         let mut found = Vec::new();
         while let Some((path, command)) = open.pop() {
-            let below =
-                |below: &clap::Command| (format!("{path} {}", below.get_name()).trim().to_owned(), below.clone());
+            let below = |below: &clap::Command| {
+                (format!("{path} {}", below.get_name()).trim().to_owned(), below.clone())
+            };
             open.extend(command.get_subcommands().map(below));
             // `beam backup` has subcommands, and also runs without one.
             if !command.has_subcommands() || command.get_positionals().next().is_some() {
@@ -271,9 +291,15 @@ pub mod tests {
         for (path, command) in all_commands() {
             for option in command.get_arguments() {
                 let name = format!("beam {path} --{}", option.get_long().unwrap_or_default());
-                assert!(option.get_visible_aliases().unwrap_or_default().is_empty(), "{name} has two spellings");
+                assert!(
+                    option.get_visible_aliases().unwrap_or_default().is_empty(),
+                    "{name} has two spellings"
+                );
                 let values = option.get_value_names().unwrap_or_default();
-                assert!(!values.iter().any(|value| value == "SECONDS"), "{name}: use duration::parse");
+                assert!(
+                    !values.iter().any(|value| value == "SECONDS"),
+                    "{name}: use duration::parse"
+                );
             }
         }
     }

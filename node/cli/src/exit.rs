@@ -91,7 +91,8 @@ pub fn is_broken_pipe(error: &anyhow::Error) -> bool {
     })
 }
 
-/// The error with its causes. Many messages include that of their cause, which is then not repeated.
+/// The error with its causes. Many messages include that of their cause, which is then not
+/// repeated.
 pub fn causes(error: &anyhow::Error) -> String {
     let mut text = String::new();
     for cause in error.chain().map(ToString::to_string).filter(|cause| !cause.is_empty()) {
@@ -119,8 +120,9 @@ mod tests {
     #[test]
     fn a_cause_is_named_once_with_its_remedy() {
         let in_use = || std::io::Error::from(rustix::io::Errno::ADDRINUSE);
-        let error =
-            anyhow::Error::new(in_use()).context(format!("cannot open port 7: {}", in_use())).context("no node");
+        let error = anyhow::Error::new(in_use())
+            .context(format!("cannot open port 7: {}", in_use()))
+            .context("no node");
         let text = "no node: cannot open port 7: Address already in use (os error 98)";
         assert_eq!(causes(&error), text);
         assert_eq!(causes(&with_port_hint(error, "Stop it")), format!("{text}. Stop it"));

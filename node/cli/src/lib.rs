@@ -1,7 +1,8 @@
 //! The command line of the program `beam`.
 //!
-//! `commands/` has a module for each command. They share the `options/`, the `output/`, and the `client/`, which reaches a database
-//! through its nodes or through a gateway. `process/` has what concerns a whole process, such as its signals.
+//! `commands/` has a module for each command. They share the `options/`, the `output/`, and the
+//! `client/`, which reaches a database through its nodes or through a gateway. `process/` has what
+//! concerns a whole process, such as its signals.
 //!
 //! Data goes to stdout, and everything else to stderr. `exit.rs` has the exit codes.
 
@@ -27,7 +28,8 @@ pub fn run() -> std::process::ExitCode {
     let mut beam = arguments::command();
     let matches = beam.try_get_matches_from_mut(std::env::args_os());
     let matches = matches.unwrap_or_else(|error| help::suggest(error, &beam).exit());
-    let Arguments { command, log_format } = Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+    let Arguments { command, log_format } =
+        Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     options::database::note_choice(&matches);
     logging::start(log_format);
 

@@ -21,18 +21,31 @@ pub struct Expiring {
 }
 
 impl Expiring {
-    /// Returns the node as expiring if a certificate with this validity should have been renewed by now, and none otherwise. All times are Unix times.
-    pub fn of(node: &Name, not_before: Duration, not_after: Duration, now: Duration) -> Option<Expiring> {
+    /// Returns the node as expiring if a certificate with this validity should have been renewed by
+    /// now, and none otherwise. All times are Unix times.
+    pub fn of(
+        node: &Name,
+        not_before: Duration,
+        not_after: Duration,
+        now: Duration,
+    ) -> Option<Expiring> {
         let validity = Validity { not_before, not_after };
-        validity.is_overdue(now).then(|| Expiring { node: node.clone(), days: validity.days_left(now) })
+        validity
+            .is_overdue(now)
+            .then(|| Expiring { node: node.clone(), days: validity.days_left(now) })
     }
 }
 
-/// Connects to every node that DNS names, and looks at its certificate. That needs no permission. `peers` must be new: an existing
-/// connection shows the certificate that the node had when it was opened.
+/// Connects to every node that DNS names, and looks at its certificate. That needs no permission.
+/// `peers` must be new: an existing connection shows the certificate that the node had when it was
+/// opened.
 pub async fn survey(env: &Env, peers: &Peers, directory: &Directory) -> Vec<Expiring> {
     let looking = directory.all_nodes().into_iter().map(|node| async move {
-        let peer = env.timeout(CONNECT_TIMEOUT, peers.peer(&node.target(), Lane::Calls)).await.ok()?.ok()?;
+        let peer = env
+            .timeout(CONNECT_TIMEOUT, peers.peer(&node.target(), Lane::Calls))
+            .await
+            .ok()?
+            .ok()?;
         let Validity { not_before, not_after } = Validity::of_peer(&peer);
         Expiring::of(&node.node, not_before, not_after, env.unix_time())
     });

@@ -1,7 +1,8 @@
 //! Judges a whole cluster, and changes it.
 //!
-//! Each module collects what nodes report, decides without I/O, and only then gives orders. So the command line, the gateway and api
-//! nodes all come to the same conclusion, and stories test it without a cluster.
+//! Each module collects what nodes report, decides without I/O, and only then gives orders. So the
+//! command line, the gateway and api nodes all come to the same conclusion, and stories test it
+//! without a cluster.
 //!
 //! | module | its question |
 //! | --- | --- |

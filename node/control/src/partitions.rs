@@ -18,10 +18,11 @@ pub fn describe(serves: &[Served]) -> String {
     for (space, ranges) in &by_space {
         by_ranges.entry(ranges).or_default().push(space.as_str());
     }
-    let described = by_ranges.into_iter().map(|(ranges, spaces)| match spaces.len() == Space::ALL.len() {
-        true => names(ranges).join(", "),
-        false => format!("{} {}", spaces.join("+"), names(ranges).join(", ")),
-    });
+    let described =
+        by_ranges.into_iter().map(|(ranges, spaces)| match spaces.len() == Space::ALL.len() {
+            true => names(ranges).join(", "),
+            false => format!("{} {}", spaces.join("+"), names(ranges).join(", ")),
+        });
     described.collect::<Vec<_>>().join("; ")
 }
 
@@ -38,7 +39,8 @@ pub fn topology_lines(serves: &[Served]) -> Option<String> {
         more => format!("partition = [{}]", more.join(", ")),
     };
     if by_space.len() < Space::ALL.len() {
-        let spaces: Vec<String> = by_space.keys().map(|space| format!("{:?}", space.as_str())).collect();
+        let spaces: Vec<String> =
+            by_space.keys().map(|space| format!("{:?}", space.as_str())).collect();
         lines += &format!("\nspaces = [{}]", spaces.join(", "));
     }
     Some(lines)
@@ -53,7 +55,8 @@ pub fn differ(a: &[Served], b: &[Served]) -> bool {
         for served in serves {
             match merged.last_mut() {
                 Some(last)
-                    if last.space == served.space && last.range.last.0.saturating_add(1) >= served.range.first.0 =>
+                    if last.space == served.space
+                        && last.range.last.0.saturating_add(1) >= served.range.first.0 =>
                 {
                     last.range.last = last.range.last.max(served.range.last);
                 }
@@ -69,9 +72,12 @@ pub fn differ(a: &[Served], b: &[Served]) -> bool {
 pub fn covers<'a>(held: impl IntoIterator<Item = &'a Served>, wanted: &[Served]) -> bool {
     let held = Vec::from_iter(held);
     wanted.iter().all(|wanted| {
-        let of_space =
-            Vec::from_iter(held.iter().filter(|held| held.space == wanted.space).map(|held| (held.range, ())));
-        overlay(&of_space).iter().all(|(part, holders)| !holders.is_empty() || part.intersect(&wanted.range).is_none())
+        let of_space = Vec::from_iter(
+            held.iter().filter(|held| held.space == wanted.space).map(|held| (held.range, ())),
+        );
+        overlay(&of_space)
+            .iter()
+            .all(|(part, holders)| !holders.is_empty() || part.intersect(&wanted.range).is_none())
     })
 }
 
@@ -101,21 +107,25 @@ fn by_space(serves: &[Served]) -> BTreeMap<Space, BTreeSet<Range>> {
 
 /// The smallest number of partitions that has all these ranges.
 fn common_count(ranges: &BTreeSet<Range>) -> Option<u32> {
-    (1..=PARTITIONS_SHOWN_MAX).find(|n| ranges.iter().all(|range| partition_of(*range, *n).is_some()))
+    (1..=PARTITIONS_SHOWN_MAX)
+        .find(|n| ranges.iter().all(|range| partition_of(*range, *n).is_some()))
 }
 
-/// The partitionings of which these ranges are some partitions: one of equal partitions if there is any, and then those with added ones.
+/// The partitionings of which these ranges are some partitions: one of equal partitions if there is
+/// any, and then those with added ones.
 fn partitionings(ranges: &BTreeSet<Range>) -> Vec<Partitioning> {
     let listed = Vec::from_iter(ranges.iter().copied());
     let equal = common_count(ranges).and_then(|count| Partitioning::new(count, 0).ok());
     // No added partition has all points, and the search for one would try every partitioning.
-    let with_added = (listed != [Range::ALL]).then(|| Partitioning::added_with(&listed)).into_iter().flatten();
+    let with_added =
+        (listed != [Range::ALL]).then(|| Partitioning::added_with(&listed)).into_iter().flatten();
     let mut all = Vec::from_iter(equal.into_iter().chain(with_added.take(CANDIDATES_MAX)));
     all.sort_by_key(|partitioning| (partitioning.count(), partitioning.added()));
     all
 }
 
-/// The partitioning that most of some views have. `rank` decides between those that equally many views have.
+/// The partitioning that most of some views have. `rank` decides between those that equally many
+/// views have.
 pub fn prevailing<'a, R: Ord>(
     views: impl Iterator<Item = &'a [Served]>,
     rank: impl Fn(Partitioning) -> R,
@@ -126,14 +136,19 @@ pub fn prevailing<'a, R: Ord>(
         match candidates.first().map(|fewest| fewest.count()) {
             Some(count) => candidates.retain(|candidate| candidate.count() == count),
             // The view mixes partitionings, and counts for each of them.
-            None => {
-                candidates.extend(ranges.iter().filter_map(|range| Partitioning::new(partition_count(range)?, 0).ok()))
-            }
+            None => candidates.extend(
+                ranges
+                    .iter()
+                    .filter_map(|range| Partitioning::new(partition_count(range)?, 0).ok()),
+            ),
         }
-        BTreeSet::from_iter(candidates).into_iter().for_each(|candidate| *votes.entry(candidate).or_default() += 1);
+        BTreeSet::from_iter(candidates)
+            .into_iter()
+            .for_each(|candidate| *votes.entry(candidate).or_default() += 1);
     }
-    let best =
-        votes.into_iter().max_by_key(|(found, votes)| (*votes, rank(*found), found.count(), Reverse(found.added())));
+    let best = votes
+        .into_iter()
+        .max_by_key(|(found, votes)| (*votes, rank(*found), found.count(), Reverse(found.added())));
     best.map(|(partitioning, _)| partitioning)
 }
 
@@ -141,9 +156,14 @@ fn names(ranges: &BTreeSet<Range>) -> Vec<String> {
     if let Some(partitioning) = partitionings(ranges).first()
         && let Some(numbers) = partitioning.partitions_with(&Vec::from_iter(ranges.iter().copied()))
     {
-        return numbers.into_iter().map(|number| format!("{}/{partitioning}", number + 1)).collect();
+        return numbers
+            .into_iter()
+            .map(|number| format!("{}/{partitioning}", number + 1))
+            .collect();
     }
-    let name = |range: &Range| match partition_count(range).and_then(|n| Some((partition_of(*range, n)?, n))) {
+    let name = |range: &Range| match partition_count(range)
+        .and_then(|n| Some((partition_of(*range, n)?, n)))
+    {
         Some((i, n)) => format!("{}/{n}", i + 1),
         None => range.to_string(),
     };
@@ -164,8 +184,12 @@ mod tests {
         assert_eq!(topology_lines(&serves("2/2", None).unwrap()).unwrap(), "partition = \"2/2\"");
         let subjects = serves("1/2", Some("subject+term")).unwrap();
         assert_eq!(describe(&subjects), "subject+term 1/2");
-        assert_eq!(topology_lines(&subjects).unwrap(), "partition = \"1/2\"\nspaces = [\"subject\", \"term\"]");
-        let free = vec![Served { space: Space::Object, range: Range { first: Point(1), last: Point(7) } }];
+        assert_eq!(
+            topology_lines(&subjects).unwrap(),
+            "partition = \"1/2\"\nspaces = [\"subject\", \"term\"]"
+        );
+        let free =
+            vec![Served { space: Space::Object, range: Range { first: Point(1), last: Point(7) } }];
         assert_eq!(describe(&free), "object 0000000000000001..=0000000000000007");
         assert_eq!(topology_lines(&free), None);
     }
@@ -174,9 +198,9 @@ mod tests {
     fn added_partitions_are_named_and_recognised_together() {
         let partitioning: Partitioning = "4+1".parse().unwrap();
         let in_all_spaces = |ranges: Vec<Range>| {
-            Vec::from_iter(
-                Space::ALL.iter().flat_map(|space| ranges.iter().map(|range| Served { space: *space, range: *range })),
-            )
+            Vec::from_iter(Space::ALL.iter().flat_map(|space| {
+                ranges.iter().map(|range| Served { space: *space, range: *range })
+            }))
         };
         let views = Vec::from_iter(partitioning.ranges().into_iter().map(in_all_spaces));
         assert_eq!(describe(&views[1]), "2/4+1");

@@ -22,7 +22,10 @@ pub fn sentence(Record { node, action, reason, outcome, .. }: &Record) -> String
     match outcome {
         Outcome::Begun => format!("{what}: {reason}"),
         Outcome::GivenUp => {
-            format!("Beam does not {what} again, after {times} times within {} h: {reason}", within.as_secs() / 3600)
+            format!(
+                "Beam does not {what} again, after {times} times within {} h: {reason}",
+                within.as_secs() / 3600
+            )
         }
     }
 }

@@ -1,6 +1,8 @@
-//! Whether the cluster can do without a node now. Pure: what the others say of themselves in, the reason to wait out.
+//! Whether the cluster can do without a node now. Pure: what the others say of themselves in, the
+//! reason to wait out.
 //!
-//! A node waits only for what the topology can give. So the only replica of a partition, or one of two voters, never waits.
+//! A node waits only for what the topology can give. So the only replica of a partition, or one of
+//! two voters, never waits.
 
 use crate::coverage::text::list;
 use crate::partitions::{covers, describe};
@@ -25,16 +27,23 @@ impl Duties {
     /// The other nodes that could do these duties.
     pub fn deputies(&self, own: &Node, topology: &Topology) -> BTreeSet<Name> {
         let voters = self.voters.iter().filter(|voter| **voter != own.name);
-        voters.chain(self.replicas(own, topology).into_iter().map(|node| &node.name)).cloned().collect()
+        voters
+            .chain(self.replicas(own, topology).into_iter().map(|node| &node.name))
+            .cloned()
+            .collect()
     }
 
     /// Why the node must not stop yet, as a clause.
     pub fn obstacle(&self, own: &Node, topology: &Topology, staying: &Staying) -> Option<String> {
         let majority = self.voters.len() / 2 + 1;
         let others = self.voters.iter().filter(|voter| **voter != own.name);
-        let (sound, unsound): (Vec<&Name>, Vec<&Name>) = others.partition(|voter| staying.contains_key(*voter));
+        let (sound, unsound): (Vec<&Name>, Vec<&Name>) =
+            others.partition(|voter| staying.contains_key(*voter));
         if self.voters.len() > majority && sound.len() < majority {
-            return Some(format!("the log would have no quorum until {} is ready", list(&unsound, "or")));
+            return Some(format!(
+                "the log would have no quorum until {} is ready",
+                list(&unsound, "or")
+            ));
         }
 
         let replicas = self.replicas(own, topology);
@@ -45,17 +54,21 @@ impl Duties {
         Some(format!("no other replica of partition {} is ready", describe(&self.serves)))
     }
 
-    /// The view nodes that a stopping view relies on: those of its datacenter, or those of the cluster if its datacenter has no other
-    /// replica. None if the cluster has no other either. Spares are among them, because they may have taken over.
+    /// The view nodes that a stopping view relies on: those of its datacenter, or those of the
+    /// cluster if its datacenter has no other replica. None if the cluster has no other either.
+    /// Spares are among them, because they may have taken over.
     fn replicas<'t>(&self, own: &Node, topology: &'t Topology) -> Vec<&'t Node> {
         if self.serves.is_empty() {
             return Vec::new();
         }
-        let others = topology.nodes_with(beam_wire::Role::View).filter(|node| node.name != own.name);
+        let others =
+            topology.nodes_with(beam_wire::Role::View).filter(|node| node.name != own.name);
         let everywhere = Vec::from_iter(others);
-        let near = everywhere.iter().copied().filter(|node| node.datacenter == own.datacenter).collect();
+        let near =
+            everywhere.iter().copied().filter(|node| node.datacenter == own.datacenter).collect();
 
-        let have_replica = |nodes: &Vec<&Node>| covers(nodes.iter().flat_map(|node| &node.serves), &self.serves);
+        let have_replica =
+            |nodes: &Vec<&Node>| covers(nodes.iter().flat_map(|node| &node.serves), &self.serves);
         [near, everywhere].into_iter().find(have_replica).unwrap_or_default()
     }
 }
@@ -83,9 +96,13 @@ mod tests {
             ("", "", None),
         ];
         for (voters, staying, awaited) in table {
-            let duties = Duties { voters: voters.split_whitespace().map(name).collect(), serves: Vec::new() };
+            let duties = Duties {
+                voters: voters.split_whitespace().map(name).collect(),
+                serves: Vec::new(),
+            };
             let staying = staying.split_whitespace().map(|node| (name(node), Vec::new())).collect();
-            let expected = awaited.map(|nodes| format!("the log would have no quorum until {nodes} is ready"));
+            let expected =
+                awaited.map(|nodes| format!("the log would have no quorum until {nodes} is ready"));
             assert_eq!(duties.obstacle(&own, &topology, &staying), expected, "{voters}");
         }
     }
@@ -107,7 +124,10 @@ mod tests {
         assert!(!may_stop(&topology, "view-or-1a", &own.serves), "that is another datacenter");
 
         topology.nodes.retain(|node| node.name != name("view-va-1b"));
-        assert!(may_stop(&topology, "view-or-1a", &own.serves), "its datacenter has no other replica");
+        assert!(
+            may_stop(&topology, "view-or-1a", &own.serves),
+            "its datacenter has no other replica"
+        );
         assert!(!may_stop(&topology, "view-or-1a", &[]));
         topology.nodes.retain(|node| node.datacenter == own.datacenter);
         assert!(may_stop(&topology, "spare", &[]), "the cluster has no other replica");

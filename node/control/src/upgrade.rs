@@ -1,8 +1,9 @@
 //! Upgrades the command format of a running cluster, once every node can read the new one.
 //!
-//! An entry of the log puts a format in force, at the same index for all views; a view that cannot read it stops there. So first every node
-//! that DNS names, and every member of the log, is asked for the newest format that it reads. Nodes report it in the hello of each new
-//! connection. The views know the format in force, because they read it in the log.
+//! An entry of the log puts a format in force, at the same index for all views; a view that cannot
+//! read it stops there. So first every node that DNS names, and every member of the log, is asked
+//! for the newest format that it reads. Nodes report it in the hello of each new connection. The
+//! views know the format in force, because they read it in the log.
 
 mod text;
 
@@ -61,7 +62,9 @@ pub enum UpgradeRefused {
 pub async fn survey(env: &Env, peers: &Peers, directory: &Directory, log: &RemoteLog) -> Survey {
     let mut addresses = BTreeMap::new();
     for role in [Role::Log, Role::View, Role::Api] {
-        addresses.extend(directory.nodes_everywhere(role).into_iter().map(|node| (node.node.clone(), node)));
+        addresses.extend(
+            directory.nodes_everywhere(role).into_iter().map(|node| (node.node.clone(), node)),
+        );
     }
     let mut survey = Survey::default();
     let deadline = env.now() + NODE_TIMEOUT;
@@ -76,10 +79,11 @@ pub async fn survey(env: &Env, peers: &Peers, directory: &Directory, log: &Remot
         let asking = async {
             let peer = peers.peer(&node.target(), Lane::Calls).await?;
             let hello = &peer.info().hello;
-            let rules: Option<ViewRulesReply> = match hello.roles.iter().any(|role| *role == Role::View.to_string()) {
-                true => Some(peer.ask(&ViewRules, deadline).await?),
-                false => None,
-            };
+            let rules: Option<ViewRulesReply> =
+                match hello.roles.iter().any(|role| *role == Role::View.to_string()) {
+                    true => Some(peer.ask(&ViewRules, deadline).await?),
+                    false => None,
+                };
             Ok::<_, CallError>((hello.format, rules))
         };
         (name, env.timeout_at(deadline, asking).await.unwrap_or_else(|_| Err(timed_out())))
@@ -116,14 +120,22 @@ pub fn decide(survey: &Survey, wanted: u16) -> Result<(), UpgradeRefused> {
     if wanted - in_force > 1 {
         return Err(UpgradeRefused::Skips { in_force });
     }
-    let known = survey.reads.iter().filter_map(|(name, reads)| Some((name.clone(), *reads.as_ref().ok()?)));
+    let known =
+        survey.reads.iter().filter_map(|(name, reads)| Some((name.clone(), *reads.as_ref().ok()?)));
     let older: Vec<(Name, u16)> = known.filter(|(_, reads)| *reads < wanted).collect();
     if !older.is_empty() {
         return Err(UpgradeRefused::Older { nodes: older });
     }
-    let unknown = survey.reads.iter().filter_map(|(name, reads)| Some((name.clone(), reads.as_ref().err()?.clone())));
+    let unknown = survey
+        .reads
+        .iter()
+        .filter_map(|(name, reads)| Some((name.clone(), reads.as_ref().err()?.clone())));
     let unreachable: Vec<(Name, String)> = unknown.collect();
-    if unreachable.is_empty() { Ok(()) } else { Err(UpgradeRefused::Unreachable { nodes: unreachable }) }
+    if unreachable.is_empty() {
+        Ok(())
+    } else {
+        Err(UpgradeRefused::Unreachable { nodes: unreachable })
+    }
 }
 
 impl UpgradeRefused {
@@ -133,11 +145,13 @@ impl UpgradeRefused {
     }
 }
 
-/// The size of the largest body that is checked, in bytes. An upgrade, an epoch or an erasure takes less, compressed or not.
+/// The size of the largest body that is checked, in bytes. An upgrade, an epoch or an erasure takes
+/// less, compressed or not.
 const CHECKED_BYTES_MAX: usize = 64;
 
-/// Whether a log node that reads formats up to `reads` accepts an entry from a caller. Views read nothing but the log, so they
-/// cannot know who proposed an upgrade. An epoch is begun by the log itself, and never proposed.
+/// Whether a log node that reads formats up to `reads` accepts an entry from a caller. Views read
+/// nothing but the log, so they cannot know who proposed an upgrade. An epoch is begun by the log
+/// itself, and never proposed.
 ///
 /// # Errors
 /// If the entry must not be proposed, or not by this caller.
@@ -145,24 +159,32 @@ pub fn may_propose(caller: &Identity, body: &[u8], reads: u16) -> Result<(), Cal
     if body.len() > CHECKED_BYTES_MAX {
         return Ok(());
     }
-    let denied = |why: String| Err(CallError::never(Code::Denied, format!("permission denied: {why}")));
+    let denied =
+        |why: String| Err(CallError::never(Code::Denied, format!("permission denied: {why}")));
     if Erasure::of(body).is_some() && caller.client_role() != Some(ClientRole::Admin) {
         return denied(format!("{caller} may not erase, only an admin"));
     }
     match Command::decode(body) {
-        Ok(Command::Begin(_)) => denied("only a recovery or a restore of the log begins an epoch".into()),
+        Ok(Command::Begin(_)) => {
+            denied("only a recovery or a restore of the log begins an epoch".into())
+        }
         Ok(Command::Upgrade(_)) if caller.client_role() != Some(ClientRole::Admin) => {
             denied(format!("{caller} may not upgrade the command format, only an admin"))
         }
         Ok(Command::Upgrade(format)) if format > reads => denied(format!(
-            "this log node reads command formats up to {reads}, not {format}: install a newer beam on it first"
+            "this log node reads command formats up to {reads}, not {format}: install a newer \
+             beam on it first"
         )),
         _ => Ok(()),
     }
 }
 
 /// Puts a format in force. Doing so twice changes nothing.
-pub async fn upgrade(log: &RemoteLog, wanted: u16, deadline: Instant) -> Result<Version, CallError> {
+pub async fn upgrade(
+    log: &RemoteLog,
+    wanted: u16,
+    deadline: Instant,
+) -> Result<Version, CallError> {
     let versions = log.append(vec![Command::Upgrade(wanted).encode()], deadline).await?;
     Ok(versions[0])
 }
@@ -200,17 +222,23 @@ mod tests {
         let code = |who: &str, command: &Command| {
             may_propose(&who.parse().unwrap(), &command.encode(), 2).map_err(|denied| denied.code)
         };
-        let (api, admin) = ("spiffe://beam/dc/va/node/api-va/role/api", "spiffe://beam/client/ann/role/admin");
+        let (api, admin) =
+            ("spiffe://beam/dc/va/node/api-va/role/api", "spiffe://beam/client/ann/role/admin");
         assert_eq!(code(admin, &Command::Upgrade(2)), Ok(()));
         assert_eq!(code(admin, &Command::Upgrade(3)), Err(Code::Denied));
         assert_eq!(code(api, &Command::Upgrade(2)), Err(Code::Denied));
         let begin = Command::Begin(NewEpoch { epoch: Epoch(u64::MAX), kept: LogIndex(u64::MAX) });
-        assert_eq!((code(api, &begin), code(admin, &begin)), (Err(Code::Denied), Err(Code::Denied)));
+        assert_eq!(
+            (code(api, &begin), code(admin, &begin)),
+            (Err(Code::Denied), Err(Code::Denied))
+        );
         assert!(begin.encode().len() <= CHECKED_BYTES_MAX);
         // Other entries are not the log's concern.
         assert_eq!(may_propose(&api.parse().unwrap(), b"anything", 2), Ok(()));
         for erasure in [Erasure::All, Erasure::Only(DatabaseId(u64::MAX))] {
-            let code = |who: &str| may_propose(&who.parse().unwrap(), &erasure.body(), 4).map_err(|denied| denied.code);
+            let code = |who: &str| {
+                may_propose(&who.parse().unwrap(), &erasure.body(), 4).map_err(|denied| denied.code)
+            };
             assert_eq!((code(api), code(admin)), (Err(Code::Denied), Ok(())));
         }
     }

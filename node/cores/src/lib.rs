@@ -1,8 +1,9 @@
 //! The cores of a process, and the one pool of threads through which large work uses the idle ones.
 //!
-//! All work has a thread of its own, its *leader*, and never waits for a core. A leader with more to do than one thread can
-//! [recruits](team) *helpers* from the pool, as long as there are idle cores. Helpers take short steps, and leave as soon as their core
-//! is needed: by a new leader, or by a team that has less than its share. So a small query does not wait behind large ones.
+//! All work has a thread of its own, its *leader*, and never waits for a core. A leader with more
+//! to do than one thread can [recruits](team) *helpers* from the pool, as long as there are idle
+//! cores. Helpers take short steps, and leave as soon as their core is needed: by a new leader, or
+//! by a team that has less than its share. So a small query does not wait behind large ones.
 //!
 //! No result may depend on how many helpers have come. A simulation has none.
 
@@ -18,15 +19,17 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, OnceLock, PoisonError};
 
-/// The stack of threads that run queries. The engine recurses as deep as the parser lets brackets nest, and without optimisation its
-/// frames are several times larger.
+/// The stack of threads that run queries. The engine recurses as deep as the parser lets brackets
+/// nest, and without optimisation its frames are several times larger.
 pub const STACK_BYTES: usize = if cfg!(debug_assertions) { 64 << 20 } else { 16 << 20 };
 
-/// The nice value of helpers in the background. Next to a busy normal thread, they get a tenth of a core.
+/// The nice value of helpers in the background. Next to a busy normal thread, they get a tenth of a
+/// core.
 #[cfg(target_os = "linux")]
 const NICE: i32 = 10;
 
-/// Some cores, and who uses them. Clones share that. By default, all work stays on the thread of its leader.
+/// Some cores, and who uses them. Clones share that. By default, all work stays on the thread of
+/// its leader.
 #[derive(Clone, Debug, Default)]
 pub struct Cores(Option<Arc<Shared>>);
 
@@ -35,7 +38,8 @@ struct Shared {
     count: usize,
     /// The same cores for helpers with a low priority. None if these are they.
     background: Option<Cores>,
-    /// The threads of helpers, which start when the first is needed. None if the system has refused to start them.
+    /// The threads of helpers, which start when the first is needed. None if the system has refused
+    /// to start them.
     pool: OnceLock<Option<ThreadPool>>,
     leaders: AtomicUsize,
     helpers: AtomicUsize,
@@ -52,14 +56,23 @@ impl Cores {
 
     /// The cores that this process may use. Each call returns the same pool.
     pub fn of_process() -> Cores {
-        static ALL: LazyLock<Cores> =
-            LazyLock::new(|| Cores::new(std::thread::available_parallelism().map_or(1, usize::from)));
+        static ALL: LazyLock<Cores> = LazyLock::new(|| {
+            Cores::new(std::thread::available_parallelism().map_or(1, usize::from))
+        });
         ALL.clone()
     }
 
     fn with(count: usize, background: Option<Cores>) -> Cores {
         let (pool, leaders, helpers, teams, short_teams) = Default::default();
-        Cores(Some(Arc::new(Shared { count: count.max(1), background, pool, leaders, helpers, teams, short_teams })))
+        Cores(Some(Arc::new(Shared {
+            count: count.max(1),
+            background,
+            pool,
+            leaders,
+            helpers,
+            teams,
+            short_teams,
+        })))
     }
 
     /// The same cores for work that may take only the time which all other work leaves.
@@ -84,7 +97,9 @@ impl Cores {
 
     /// Whether other work than that of the calling leader takes less than half of the cores.
     pub fn are_idle(&self) -> bool {
-        let others = |shared: &Shared| shared.leaders.load(Relaxed).saturating_sub(1) + shared.helpers.load(Relaxed);
+        let others = |shared: &Shared| {
+            shared.leaders.load(Relaxed).saturating_sub(1) + shared.helpers.load(Relaxed)
+        };
         self.0.as_ref().is_none_or(|shared| 2 * others(shared) < shared.count)
     }
 
@@ -93,10 +108,16 @@ impl Cores {
         self.0.as_ref().map(|shared| Counted::of(&shared.leaders))
     }
 
-    /// Calls a function for each item, on this thread and on idle cores. The results have the order of the items.
+    /// Calls a function for each item, on this thread and on idle cores. The results have the order
+    /// of the items.
     ///
-    /// Waking a helper takes some 50 µs, so an item should be more work than that. A panic propagates to the caller.
-    pub fn map<I: Send, T: Send>(&self, items: impl IntoIterator<Item = I>, each: impl Fn(I) -> T + Sync) -> Vec<T> {
+    /// Waking a helper takes some 50 µs, so an item should be more work than that. A panic
+    /// propagates to the caller.
+    pub fn map<I: Send, T: Send>(
+        &self,
+        items: impl IntoIterator<Item = I>,
+        each: impl Fn(I) -> T + Sync,
+    ) -> Vec<T> {
         let items = Vec::from_iter(items);
         if items.len() <= 1 {
             return items.into_iter().map(each).collect();
@@ -122,7 +143,8 @@ impl Cores {
         results.into_iter().map(|result| result.expect("each item was taken")).collect()
     }
 
-    /// As [`Cores::map`], for a function that may fail. It returns the error of the first item that has failed.
+    /// As [`Cores::map`], for a function that may fail. It returns the error of the first item that
+    /// has failed.
     pub fn try_map<I: Send, T: Send, E: Send>(
         &self,
         items: impl IntoIterator<Item = I>,
@@ -138,25 +160,33 @@ impl Shared {
         self.count.saturating_sub(self.leaders.load(Relaxed).max(1))
     }
 
-    /// A helper leads no team. While it waited for that, the pool would give it the work of other teams.
+    /// A helper leads no team. While it waited for that, the pool would give it the work of other
+    /// teams.
     fn is_helper(&self) -> bool {
         matches!(self.pool.get(), Some(Some(pool)) if pool.current_thread_index().is_some())
     }
 
     fn pool(&self) -> Option<&ThreadPool> {
         let start = || {
-            let builder = ThreadPoolBuilder::new().num_threads(self.count - 1).stack_size(STACK_BYTES);
+            let builder =
+                ThreadPoolBuilder::new().num_threads(self.count - 1).stack_size(STACK_BYTES);
             let builder = match self.background {
                 Some(_) => builder.thread_name(|_| "beam-helper".into()),
-                None => builder.thread_name(|_| "beam-background".into()).start_handler(|_| lower_priority()),
+                None => builder
+                    .thread_name(|_| "beam-background".into())
+                    .start_handler(|_| lower_priority()),
             };
-            builder.build().inspect_err(|error| tracing::warn!("large work uses only one core each: {error}")).ok()
+            builder
+                .build()
+                .inspect_err(|error| tracing::warn!("large work uses only one core each: {error}"))
+                .ok()
         };
         self.pool.get_or_init(start).as_ref()
     }
 }
 
-/// Lowers the priority of this thread. On other systems than Linux, that would affect the whole process.
+/// Lowers the priority of this thread. On other systems than Linux, that would affect the whole
+/// process.
 fn lower_priority() {
     #[cfg(target_os = "linux")]
     if let Err(error) = rustix::process::setpriority_process(None, NICE) {

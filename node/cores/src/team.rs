@@ -1,7 +1,7 @@
 //! A leader and its helpers.
 //!
-//! A team gets any idle core while no other team is short of helpers. Otherwise each team has an equal share of the cores, and the
-//! helpers beyond that leave after their current step.
+//! A team gets any idle core while no other team is short of helpers. Otherwise each team has an
+//! equal share of the cores, and the helpers beyond that leave after their current step.
 
 use crate::{Cores, Counted, Shared, lock};
 use rayon_core::Scope;
@@ -15,8 +15,8 @@ type HelperJob<'a> = &'a (dyn Fn() -> bool + Sync);
 impl Cores {
     /// Runs `leader` on this thread, and returns once all its helpers have left, too.
     ///
-    /// The leader gets a function with which it asks for so many further helpers. It must not depend on any of them. A panic
-    /// propagates to the caller.
+    /// The leader gets a function with which it asks for so many further helpers. It must not
+    /// depend on any of them. A panic propagates to the caller.
     pub fn lead<T>(&self, step: HelperJob<'_>, leader: impl FnOnce(&dyn Fn(usize)) -> T) -> T {
         let with_pool = self.0.as_deref().filter(|cores| cores.count > 1 && !cores.is_helper());
         let Some((cores, pool)) = with_pool.and_then(|cores| Some((cores, cores.pool()?))) else {
@@ -54,15 +54,21 @@ impl Team<'_> {
     }
 
     fn take_idle_core(&self) -> Option<Counted<'_>> {
-        let one_more = |helpers: usize| (helpers < self.cores.cores_for_helpers()).then_some(helpers + 1);
-        self.cores.helpers.fetch_update(Relaxed, Relaxed, one_more).ok().map(|_| Counted(&self.cores.helpers))
+        let one_more =
+            |helpers: usize| (helpers < self.cores.cores_for_helpers()).then_some(helpers + 1);
+        self.cores
+            .helpers
+            .fetch_update(Relaxed, Relaxed, one_more)
+            .ok()
+            .map(|_| Counted(&self.cores.helpers))
     }
 
     fn must_leave(&self) -> bool {
         self.cores.helpers.load(Relaxed) > self.cores.cores_for_helpers() || self.must_give_way(0)
     }
 
-    /// Whether it would have more than its share with so many further helpers, while another team has less.
+    /// Whether it would have more than its share with so many further helpers, while another team
+    /// has less.
     fn must_give_way(&self, further: usize) -> bool {
         self.cores.short_teams.load(Relaxed) > 0 && self.threads() + further > self.share()
     }

@@ -14,7 +14,8 @@ struct Greedy {
 impl Greedy {
     fn start(cores: &Cores) -> Greedy {
         let mut greedy = Greedy { helpers: Arc::default(), is_done: Arc::default(), thread: None };
-        let (cores, helpers, is_done) = (cores.clone(), greedy.helpers.clone(), greedy.is_done.clone());
+        let (cores, helpers, is_done) =
+            (cores.clone(), greedy.helpers.clone(), greedy.is_done.clone());
         let lead = move || {
             let _core = cores.occupy();
             let step = || {
@@ -74,10 +75,21 @@ fn teams_share_the_cores_that_no_leader_needs() {
 
 #[test]
 fn results_keep_their_order_with_any_number_of_cores() {
-    for cores in [Cores::default(), Cores::new(1), Cores::new(2), Cores::new(16), Cores::new(4).in_background()] {
-        let squares = cores.map(0..1000u64, |number| cores.map([number, number], |same| same).iter().product::<u64>());
+    for cores in [
+        Cores::default(),
+        Cores::new(1),
+        Cores::new(2),
+        Cores::new(16),
+        Cores::new(4).in_background(),
+    ] {
+        let squares = cores.map(0..1000u64, |number| {
+            cores.map([number, number], |same| same).iter().product::<u64>()
+        });
         assert!(squares.into_iter().eq((0..1000).map(|number| number * number)));
-        assert_eq!(cores.try_map(0..1000, |number| if number % 300 == 299 { Err(number) } else { Ok(()) }), Err(299));
+        assert_eq!(
+            cores.try_map(0..1000, |number| if number % 300 == 299 { Err(number) } else { Ok(()) }),
+            Err(299)
+        );
     }
 }
 
@@ -88,5 +100,12 @@ fn all_cores_work_at_once_and_a_panic_frees_them() {
     assert!(std::panic::catch_unwind(std::panic::AssertUnwindSafe(failing)).is_err());
 
     let all_four = Barrier::new(4);
-    assert_eq!(cores.map(0..4, |_| all_four.wait().is_leader()).into_iter().filter(|is_last| *is_last).count(), 1);
+    assert_eq!(
+        cores
+            .map(0..4, |_| all_four.wait().is_leader())
+            .into_iter()
+            .filter(|is_last| *is_last)
+            .count(),
+        1
+    );
 }

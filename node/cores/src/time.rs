@@ -1,5 +1,5 @@
-//! Counts the CPU time of the work that any core could have done. The rest of a process's time is its *serial share*, which more
-//! cores cannot shorten.
+//! Counts the CPU time of the work that any core could have done. The rest of a process's time is
+//! its *serial share*, which more cores cannot shorten.
 
 use crate::Cores;
 use rustix::time::{ClockId, clock_gettime};
@@ -12,13 +12,15 @@ static PARALLEL_NANOS: AtomicU64 = AtomicU64::new(0);
 static SERIAL_NANOS: [AtomicU64; 2] = [const { AtomicU64::new(0) }; 2];
 
 thread_local! {
-    /// The CPU time at which this thread has begun parallel work, in nanoseconds. None during serial work.
+    /// The CPU time at which this thread has begun parallel work, in nanoseconds. None during
+    /// serial work.
     static PARALLEL_SINCE: Cell<Option<u64>> = const { Cell::new(None) };
     /// The CPU time of all parallel work that this thread has ended.
     static OWN_PARALLEL_NANOS: Cell<u64> = const { Cell::new(0) };
 }
 
-/// Work that has one leader at a time. So its serial time bounds the rate of a load, with any number of cores.
+/// Work that has one leader at a time. So its serial time bounds the rate of a load, with any
+/// number of cores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
     /// A view judges entries, and writes their segments.

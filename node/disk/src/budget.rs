@@ -1,8 +1,9 @@
-//! One limit for all that a node keeps on its disk only for a while: temporary files of queries, and parts of large transactions that
-//! are not committed yet.
+//! One limit for all that a node keeps on its disk only for a while: temporary files of queries,
+//! and parts of large transactions that are not committed yet.
 //!
-//! Together they may take half of the room that there would be without them. The other half stays for the database. The room is
-//! measured at each request, so the budget shrinks as the database grows, or as other programs fill the disk.
+//! Together they may take half of the room that there would be without them. The other half stays
+//! for the database. The room is measured at each request, so the budget shrinks as the database
+//! grows, or as other programs fill the disk.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -36,7 +37,8 @@ impl Budget {
 }
 
 impl Share {
-    /// Adds bytes that are about to be written, unless they would exceed the budget. Returns whether it did.
+    /// Adds bytes that are about to be written, unless they would exceed the budget. Returns
+    /// whether it did.
     #[must_use]
     pub fn grow(&mut self, bytes: u64) -> bool {
         self.grow_within(bytes, [])
@@ -89,7 +91,8 @@ mod tests {
         let mut share = Budget::new(|_| 1200).share(Path::new(""));
         share.set(800);
         assert_eq!(
-            [800, 700].map(|held_bytes| share.grow_within(10, [Portion { held_bytes, eighths: 6 }])),
+            [800, 700]
+                .map(|held_bytes| share.grow_within(10, [Portion { held_bytes, eighths: 6 }])),
             [false, true]
         );
     }

@@ -1,10 +1,13 @@
-//! The directory of a log's files, or of a view's segments: a real one, or one in memory that simulates crashes ([`sim`]).
+//! The directory of a log's files, or of a view's segments: a real one, or one in memory that
+//! simulates crashes ([`sim`]).
 //!
-//! The way in is the trait [`Disk`], which [`Directory::open`] gives for a real path. [`budget`] limits the space that temporary
-//! data may take, and [`private`] creates files that only their owner can read.
+//! The way in is the trait [`Disk`], which [`Directory::open`] gives for a real path. [`budget`]
+//! limits the space that temporary data may take, and [`private`] creates files that only their
+//! owner can read.
 //!
-//! A directory is open in one process at a time, and a failed sync is never mistaken for a full disk. Nothing is durable before its
-//! caller has synced it. This crate never looks at the content of a file.
+//! A directory is open in one process at a time, and a failed sync is never mistaken for a full
+//! disk. Nothing is durable before its caller has synced it. This crate never looks at the content
+//! of a file.
 
 pub mod budget;
 mod plain;
@@ -64,13 +67,14 @@ pub trait Disk: Debug + Send + Sync + 'static {
     fn allocate(&self, name: &str, bytes: u64) -> io::Result<()> {
         self.open(name)?.set_len(bytes)
     }
-    /// Makes a file read as it would after a power failure. What a killed process has written is synced. What a failed
-    /// sync has left in the page cache is dropped: Linux keeps such pages, and never writes them.
+    /// Makes a file read as it would after a power failure. What a killed process has written is
+    /// synced. What a failed sync has left in the page cache is dropped: Linux keeps such pages,
+    /// and never writes them.
     fn reload(&self, name: &str) -> io::Result<()> {
         self.open(name)?.sync_data()
     }
-    /// Waits until all earlier syncs are complete. On a real disk this is immediate, because a sync blocks. In
-    /// simulation a sync returns at once, and this waits for its virtual duration.
+    /// Waits until all earlier syncs are complete. On a real disk this is immediate, because a sync
+    /// blocks. In simulation a sync returns at once, and this waits for its virtual duration.
     fn settled(&self) -> BoxFuture<'_, io::Result<()>>;
 }
 
@@ -87,11 +91,14 @@ impl DiskFile {
         Self { backend: Box::new(file), plain: None }
     }
 
-    /// Has the disk read some ranges at once, which are needed next. If the first one is in memory, the others are taken to be there, too.
+    /// Has the disk read some ranges at once, which are needed next. If the first one is in memory,
+    /// the others are taken to be there, too.
     pub fn prefetch(&self, mut ranges: impl Iterator<Item = Range<u64>>) {
         let Some((file, first)) = self.plain.as_ref().zip(ranges.next()) else { return };
         if !file.read_cached(first.start, &mut [0]) {
-            beam_wire::env::off_network(|| [first].into_iter().chain(ranges).for_each(|bytes| file.prefetch(bytes)));
+            beam_wire::env::off_network(|| {
+                [first].into_iter().chain(ranges).for_each(|bytes| file.prefetch(bytes))
+            });
         }
     }
 }
@@ -123,11 +130,19 @@ impl Directory {
         let path = path.as_ref().to_path_buf();
         let at = |e: io::Error| io::Error::new(e.kind(), format!("{}: {e}", path.display()));
         fs::create_dir_all(&path).map_err(at)?;
-        let lock = OpenOptions::new().create(true).truncate(false).write(true).open(path.join(LOCK)).map_err(at)?;
+        let lock = OpenOptions::new()
+            .create(true)
+            .truncate(false)
+            .write(true)
+            .open(path.join(LOCK))
+            .map_err(at)?;
         match lock.try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => {
-                let message = format!("{} is in use by another process: one log node per directory", path.display());
+                let message = format!(
+                    "{} is in use by another process: one log node per directory",
+                    path.display()
+                );
                 return Err(io::Error::new(io::ErrorKind::ResourceBusy, message));
             }
             Err(TryLockError::Error(e)) => return Err(at(e)),
@@ -147,7 +162,9 @@ impl Directory {
     }
 
     fn at<T>(&self, name: &str, result: io::Result<T>) -> io::Result<T> {
-        result.map_err(|e| io::Error::new(e.kind(), format!("{}: {e}", self.path.join(name).display())))
+        result.map_err(|e| {
+            io::Error::new(e.kind(), format!("{}: {e}", self.path.join(name).display()))
+        })
     }
 
     fn file(&self, name: &str, options: &OpenOptions) -> io::Result<DiskFile> {
@@ -231,7 +248,11 @@ impl Disk for Directory {
     fn reload(&self, name: &str) -> io::Result<()> {
         let file = self.at(name, File::open(self.path.join(name)))?;
         self.at(name, file.sync_data())?;
-        self.at(name, rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed).map_err(io::Error::from))
+        self.at(
+            name,
+            rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed)
+                .map_err(io::Error::from),
+        )
     }
 
     fn settled(&self) -> BoxFuture<'_, io::Result<()>> {
@@ -253,10 +274,12 @@ impl StorageBackend for DiskFile {
     fn set_len(&self, len: u64) -> io::Result<()> {
         self.backend.set_len(len)
     }
-    /// After a failed sync, written data may be lost without a later sync failing too. So its error is never treated
-    /// as a full disk, from which the log recovers.
+    /// After a failed sync, written data may be lost without a later sync failing too. So its error
+    /// is never treated as a full disk, from which the log recovers.
     fn sync_data(&self) -> io::Result<()> {
-        self.backend.sync_data().map_err(|e| io::Error::other(format!("sync failed, written data may be lost: {e}")))
+        self.backend
+            .sync_data()
+            .map_err(|e| io::Error::other(format!("sync failed, written data may be lost: {e}")))
     }
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         self.backend.write(offset, data)
@@ -267,7 +290,11 @@ impl StorageBackend for DiskFile {
     fn try_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
         self.backend.try_lock_range(start, end)
     }
-    fn try_lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
+    fn try_lock_shared_range(
+        &self,
+        start: Bound<u64>,
+        end: Bound<u64>,
+    ) -> Result<bool, BackendError> {
         self.backend.try_lock_shared_range(start, end)
     }
     fn lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {

@@ -1,4 +1,5 @@
-//! Files and directories that only their owner may read: the data of a node, and the keys beside it.
+//! Files and directories that only their owner may read: the data of a node, and the keys beside
+//! it.
 
 use beam_wire::env::files::{self, Writers};
 use std::fs::{self, DirBuilder, Permissions};
@@ -6,7 +7,8 @@ use std::io::{self};
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::Path;
 
-/// Creates a directory, with its parents, for its owner only. An existing one keeps its permissions.
+/// Creates a directory, with its parents, for its owner only. An existing one keeps its
+/// permissions.
 pub fn create_directory(path: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(path)
 }
@@ -16,7 +18,8 @@ pub fn write(path: &Path, content: &[u8]) -> io::Result<()> {
     files::replace(path, content, files::PRIVATE, Writers::One)
 }
 
-/// Reads a secret. None if there is no file, or if it was readable by others, who may know the secret.
+/// Reads a secret. None if there is no file, or if it was readable by others, who may know the
+/// secret.
 pub fn read(path: &Path) -> io::Result<Option<Vec<u8>>> {
     match fs::metadata(path) {
         Ok(found) if found.permissions().mode() & 0o077 != 0 => Ok(None),
@@ -26,14 +29,19 @@ pub fn read(path: &Path) -> io::Result<Option<Vec<u8>>> {
     }
 }
 
-/// Closes an existing directory, which an older version has created, to all but its owner and group.
+/// Closes an existing directory, which an older version has created, to all but its owner and
+/// group.
 pub fn close_directory(path: &Path) -> io::Result<()> {
     let mode = match fs::metadata(path) {
         Ok(found) => found.permissions().mode(),
         Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(()),
         Err(e) => return Err(e),
     };
-    if mode & 0o007 == 0 { Ok(()) } else { fs::set_permissions(path, Permissions::from_mode(mode & !0o007)) }
+    if mode & 0o007 == 0 {
+        Ok(())
+    } else {
+        fs::set_permissions(path, Permissions::from_mode(mode & !0o007))
+    }
 }
 
 #[cfg(test)]

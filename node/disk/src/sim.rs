@@ -1,8 +1,9 @@
-//! A simulated disk in memory. A crash loses unsynced changes, all of them or random 512-byte sectors; syncs take
-//! virtual time and stall; the disk fills up, or its syncs fail or hang.
+//! A simulated disk in memory. A crash loses unsynced changes, all of them or random 512-byte
+//! sectors; syncs take virtual time and stall; the disk fills up, or its syncs fail or hang.
 //!
-//! A sync returns at once, and the writer calls [`Disk::settled`] before it reports anything as durable. A crash during
-//! a sync therefore also undoes everything written after it: on a real machine the writer would still be waiting.
+//! A sync returns at once, and the writer calls [`Disk::settled`] before it reports anything as
+//! durable. A crash during a sync therefore also undoes everything written after it: on a real
+//! machine the writer would still be waiting.
 
 mod state;
 
@@ -81,8 +82,8 @@ impl SimDisk {
         Self { booted_after: Some(self.lock().crashes), ..self.clone() }
     }
 
-    /// Power fails, and returns at once. Call this before the node's tasks are killed: otherwise files that they drop
-    /// would still be written to.
+    /// Power fails, and returns at once. Call this before the node's tasks are killed: otherwise
+    /// files that they drop would still be written to.
     pub fn crash(&self, loss: Loss) {
         let now = self.now();
         self.lock().crash(loss, now);
@@ -134,8 +135,8 @@ impl SimDisk {
         state.hangs_after.is_some_and(|syncs| state.syncs > syncs)
     }
 
-    /// Makes syncs fail, or succeed again. As on Linux, what a failed sync has not written can still be read until power
-    /// fails, but no later sync writes it.
+    /// Makes syncs fail, or succeed again. As on Linux, what a failed sync has not written can
+    /// still be read until power fails, but no later sync writes it.
     pub fn fail_syncs(&self, fail: bool) {
         self.lock().syncs_fail = fail;
     }
@@ -150,13 +151,15 @@ impl SimDisk {
         self.lock().capacity = bytes;
     }
 
-    /// Makes it a disk of this size, or of none. Unlike with a mere capacity, reserves shrink to their share of that.
+    /// Makes it a disk of this size, or of none. Unlike with a mere capacity, reserves shrink to
+    /// their share of that.
     pub fn set_size(&self, bytes: Option<u64>) {
         let mut state = self.lock();
         (state.capacity, state.total_bytes) = (bytes, bytes.unwrap_or(u64::MAX));
     }
 
-    /// Makes opening and creating files fail, as without free file descriptors, or succeed again. Open files work.
+    /// Makes opening and creating files fail, as without free file descriptors, or succeed again.
+    /// Open files work.
     pub fn fail_opens(&self, fail: bool) {
         self.lock().opens_fail = fail;
     }
@@ -165,8 +168,8 @@ impl SimDisk {
         if state.opens_fail { Err(rustix::io::Errno::MFILE.into()) } else { Ok(()) }
     }
 
-    /// From the n-th operation from now (the first is 1), this many operations that need space fail, as if another
-    /// program filled the disk for a while. A crash ends it.
+    /// From the n-th operation from now (the first is 1), this many operations that need space
+    /// fail, as if another program filled the disk for a while. A crash ends it.
     pub fn full_before(&self, n: u64, times: u64) {
         let mut state = self.lock();
         state.full = Some((state.operations + n, times));
@@ -200,7 +203,8 @@ impl SimDisk {
             let (from, mut to) = (self.lock(), copy.lock());
             to.next_file = from.next_file;
             (to.names, to.durable_names) = (from.durable_names.clone(), from.durable_names.clone());
-            let content = |c: &Content| Content { live: c.durable.clone(), durable: c.durable.clone() };
+            let content =
+                |c: &Content| Content { live: c.durable.clone(), durable: c.durable.clone() };
             to.files = from.files.iter().map(|(file, c)| (*file, content(c))).collect();
         }
         copy
@@ -223,7 +227,8 @@ impl SimDisk {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the current time, or none for a disk without delays: that needs no clock, so it also works outside of a runtime.
+    /// Returns the current time, or none for a disk without delays: that needs no clock, so it also
+    /// works outside of a runtime.
     fn now(&self) -> Option<Instant> {
         let timed = self.options.sync > Duration::ZERO || self.options.stall_one_in > 0;
         timed.then(|| self.env.now())
@@ -250,10 +255,14 @@ impl SimDisk {
             }
             Some(now) => {
                 state.settle(now);
-                let unlucky = self.options.stall_one_in > 0 && state.draw().is_multiple_of(self.options.stall_one_in);
+                let unlucky = self.options.stall_one_in > 0
+                    && state.draw().is_multiple_of(self.options.stall_one_in);
                 let stall = if unlucky { self.options.stall.as_micros() as u64 } else { 0 };
                 let stall = Duration::from_micros(if stall > 0 { state.draw() % stall } else { 0 });
-                let ends = state.busy_until.unwrap_or(now).max(now) + self.options.sync + state.slower + stall;
+                let ends = state.busy_until.unwrap_or(now).max(now)
+                    + self.options.sync
+                    + state.slower
+                    + stall;
                 state.busy_until = Some(ends);
                 state.journal.push(Op::Sync { target, ends });
             }
@@ -296,8 +305,8 @@ impl Disk for SimDisk {
         self.check_process(&state)?;
         state.operate()?;
         let file = state.find(from)?;
-        // Two steps, so that a torn crash may leave both names, or neither if `to` did not exist. Journaling file
-        // systems do better.
+        // Two steps, so that a torn crash may leave both names, or neither if `to` did not exist.
+        // Journaling file systems do better.
         state.apply(Op::Name { name: to.to_owned(), file });
         state.apply(Op::Unname { name: from.to_owned() });
         Ok(())
@@ -323,7 +332,10 @@ impl Disk for SimDisk {
         let state = self.lock();
         self.check_process(&state)?;
         let capacity = state.capacity.unwrap_or(u64::MAX);
-        Ok(DiskSpace { free_bytes: capacity.saturating_sub(state.used()), total_bytes: state.total_bytes })
+        Ok(DiskSpace {
+            free_bytes: capacity.saturating_sub(state.used()),
+            total_bytes: state.total_bytes,
+        })
     }
 
     fn len(&self, name: &str) -> io::Result<u64> {
@@ -349,7 +361,8 @@ impl Disk for SimDisk {
             }
             let (crashes, until) = {
                 let state = self.lock();
-                let slowed_until = (state.slower > Duration::ZERO).then(|| self.env.now() + state.slower);
+                let slowed_until =
+                    (state.slower > Duration::ZERO).then(|| self.env.now() + state.slower);
                 (state.crashes, if self.now().is_some() { state.busy_until } else { slowed_until })
             };
             if let Some(until) = until {
@@ -357,7 +370,11 @@ impl Disk for SimDisk {
             }
             let state = self.lock();
             self.check_process(&state)?;
-            if state.crashes == crashes { Ok(()) } else { Err(io::Error::other("the machine crashed")) }
+            if state.crashes == crashes {
+                Ok(())
+            } else {
+                Err(io::Error::other("the machine crashed"))
+            }
         })
     }
 }
@@ -420,7 +437,10 @@ impl StorageBackend for SimFile {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.change(Op::Write { file: self.file, at: offset, data: data.to_vec() }, offset + data.len() as u64)
+        self.change(
+            Op::Write { file: self.file, at: offset, data: data.to_vec() },
+            offset + data.len() as u64,
+        )
     }
 }
 

@@ -1,4 +1,5 @@
-//! A directory that could not be opened because of its disk: one that is full, fails, or has become read-only.
+//! A directory that could not be opened because of its disk: one that is full, fails, or has become
+//! read-only.
 
 use super::{Directory, Disk, DiskFile, DiskSpace};
 use futures::future::BoxFuture;
@@ -6,13 +7,19 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
-/// As [`Directory::open`]. If the disk is at fault, and not the node's setup, each use of the result tries again, and fails until the
-/// disk works: that takes the role out of service, and lets the node start.
+/// As [`Directory::open`]. If the disk is at fault, and not the node's setup, each use of the
+/// result tries again, and fails until the disk works: that takes the role out of service, and lets
+/// the node start.
 pub fn open_or_unavailable(path: &Path) -> io::Result<Arc<dyn Disk>> {
     use ErrorKind::{AlreadyExists, NotADirectory, NotFound, PermissionDenied, ResourceBusy};
     match Directory::open(path) {
         Ok(directory) => Ok(Arc::new(directory)),
-        Err(e) if matches!(e.kind(), AlreadyExists | NotADirectory | NotFound | PermissionDenied | ResourceBusy) => {
+        Err(e)
+            if matches!(
+                e.kind(),
+                AlreadyExists | NotADirectory | NotFound | PermissionDenied | ResourceBusy
+            ) =>
+        {
             Err(e)
         }
         Err(_) => Ok(Arc::new(Unopened { path: path.to_owned(), directory: OnceLock::new() })),

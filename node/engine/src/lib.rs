@@ -4,25 +4,33 @@
 //! SELECT ?name { ?person :knows/:name ?name FILTER(?person = :alice) } ORDER BY ?name LIMIT 3
 //! ```
 //!
-//! 1. **Text to algebra** ([`algebra`]). [`Text::query`] has `beam-sparql` parse the text, and applies the [rewrites](algebra::rewrite)
-//!    that the standard demands: the path becomes two triple patterns. Before that, the terms of a request's
-//!    [bindings](algebra::bindings) replace their variables. The resulting [`Query`] does not depend on any data, so it can be cached.
-//! 2. **Algebra to plan** ([`compile`]). [`execute`] numbers the variables and the constants, and builds a [`plan`]: a limit, above a
-//!    sort, above a join. The steps of the join are the two patterns, the filter, and a table with `:alice`, which an
-//!    [`Optimization`] has added. They have no order yet.
-//! 3. **Plan to rows** ([`operators`]). The consumer pulls [batches](rows::batch) through the plan. A batch has a column of [ids](rows::ids)
-//!    for each variable. For each batch, the join chooses its next step by [cost](plan::cost): here the table, and then the patterns.
-//! 4. **Facts** come from [`Data`]. In a view these are its segments. In an api node it is [`Remote`], which asks the views: it looks up
-//!    keys, sends patterns with one subject as a [fragment](operators::fragment), or fetches what is near a few nodes by a
-//!    [traversal](operators::traversal). The [site](data::site) says which ways exist, and [`plan::access`] chooses one.
-//! 5. **Rows to bytes** ([`run`]). Terms are read as late as possible: for expressions, for sorting, and for the rows that are returned.
-//!    The caller gets [`Event`]s: a head, encoded rows, and a [`Summary`].
+//! 1. **Text to algebra** ([`algebra`]). [`Text::query`] has `beam-sparql` parse the text, and
+//!    applies the [rewrites](algebra::rewrite) that the standard demands: the path becomes two
+//!    triple patterns. Before that, the terms of a request's [bindings](algebra::bindings) replace
+//!    their variables. The resulting [`Query`] does not depend on any data, so it can be cached.
+//! 2. **Algebra to plan** ([`compile`]). [`execute`] numbers the variables and the constants, and
+//!    builds a [`plan`]: a limit, above a sort, above a join. The steps of the join are the two
+//!    patterns, the filter, and a table with `:alice`, which an [`Optimization`] has added. They
+//!    have no order yet.
+//! 3. **Plan to rows** ([`operators`]). The consumer pulls [batches](rows::batch) through the plan.
+//!    A batch has a column of [ids](rows::ids) for each variable. For each batch, the join chooses
+//!    its next step by [cost](plan::cost): here the table, and then the patterns.
+//! 4. **Facts** come from [`Data`]. In a view these are its segments. In an api node it is
+//!    [`Remote`], which asks the views: it looks up keys, sends patterns with one subject as a
+//!    [fragment](operators::fragment), or fetches what is near a few nodes by a
+//!    [traversal](operators::traversal). The [site](data::site) says which ways exist, and
+//!    [`plan::access`] chooses one.
+//! 5. **Rows to bytes** ([`run`]). Terms are read as late as possible: for expressions, for
+//!    sorting, and for the rows that are returned. The caller gets [`Event`]s: a head, encoded
+//!    rows, and a [`Summary`].
 //!
-//! An [`update`] is parsed in the same way. [`plan_update`] runs its WHERE as a query, and returns the facts that it deletes and inserts,
-//! with the access paths that it has read. The engine writes nothing itself.
+//! An [`update`] is parsed in the same way. [`plan_update`] runs its WHERE as a query, and returns
+//! the facts that it deletes and inserts, with the access paths that it has read. The engine writes
+//! nothing itself.
 //!
-//! A result is that of all facts of one version, or ends with an error. [`Limits`] bound the memory and the time of a query from its first
-//! token on. The only clock is that of the `Env`. The engine opens no connections: SERVICE and LOAD go through a [`Web`].
+//! A result is that of all facts of one version, or ends with an error. [`Limits`] bound the memory
+//! and the time of a query from its first token on. The only clock is that of the `Env`. The engine
+//! opens no connections: SERVICE and LOAD go through a [`Web`].
 //!
 //! Each directory is a floor, and uses only itself and those below it. From the top:
 //!
@@ -98,7 +106,8 @@ pub use run::output::{Event, Summary, execute};
 pub use run::traversal::execute_traversal;
 pub use schema::schemas::Schemas;
 pub use update::{
-    BLIND_CLEARS_MAX, Change, ChangedFacts, Changes, Large, StreamedMap, WholeViews, plan_update, plan_update_in,
+    BLIND_CLEARS_MAX, Change, ChangedFacts, Changes, Large, StreamedMap, WholeViews, plan_update,
+    plan_update_in,
 };
 pub use update::{ChangesSoFar, Draft, DraftInput, Unwritten, edit_reads};
 

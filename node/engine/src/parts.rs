@@ -1,4 +1,5 @@
-//! What a crate above the engine needs to run patterns of its own, with the limits and the read set of a query.
+//! What a crate above the engine needs to run patterns of its own, with the limits and the read set
+//! of a query.
 
 pub use crate::algebra::parse::{Footprint, empty_query, given_dataset, metered, refusal};
 pub use crate::algebra::rewrite::{Rewriter, graphs_meant_by};

@@ -1,5 +1,5 @@
-//! Chooses one of several replicas. Near ones that are up to date come first. Among those the choice is random, and fast and idle ones get
-//! more requests.
+//! Chooses one of several replicas. Near ones that are up to date come first. Among those the
+//! choice is random, and fast and idle ones get more requests.
 
 use super::hedge::DELAY;
 use beam_wire::Name;
@@ -12,7 +12,8 @@ pub struct Candidate {
     pub view: Name,
     /// The view is in our own datacenter.
     pub home: bool,
-    /// The priority of the view's SRV record (RFC 2782). Of several views in the same state, those with the lowest value are asked.
+    /// The priority of the view's SRV record (RFC 2782). Of several views in the same state, those
+    /// with the lowest value are asked.
     pub priority: u16,
     /// The view's share of requests, also from its SRV record.
     pub weight: u16,
@@ -24,7 +25,8 @@ pub struct Candidate {
     pub ejected: bool,
     /// Our own requests that it has not answered yet.
     pub in_flight: u32,
-    /// The mean latency of its recent answers of this kind. A single slow answer hardly changes it; several do.
+    /// The mean latency of its recent answers of this kind. A single slow answer hardly changes it;
+    /// several do.
     pub latency: Duration,
     /// Without an answer after this time, another view is asked as well.
     pub hedge_delay: Duration,
@@ -32,13 +34,14 @@ pub struct Candidate {
     pub round_trip: Duration,
 }
 
-/// A view of our own datacenter that lacks more entries than this is asked after up-to-date ones elsewhere: catching up takes longer
-/// than a round trip.
+/// A view of our own datacenter that lacks more entries than this is asked after up-to-date ones
+/// elsewhere: catching up takes longer than a round trip.
 const BEHIND_MAX: u64 = 5_000;
 
-/// The index of the candidate to ask. Takes two candidates of the best tier at random, and prefers the one that should answer sooner ("the
-/// power of two choices", Mitzenmacher 2001). The chance falls with the square of the expected latency. So a slow view gets few requests,
-/// but enough to notice when it recovers. It grows with the weight in DNS.
+/// The index of the candidate to ask. Takes two candidates of the best tier at random, and prefers
+/// the one that should answer sooner ("the power of two choices", Mitzenmacher 2001). The chance
+/// falls with the square of the expected latency. So a slow view gets few requests, but enough to
+/// notice when it recovers. It grows with the weight in DNS.
 ///
 /// # Panics
 /// If there is no candidate.
@@ -61,15 +64,16 @@ pub fn choose(candidates: &[&Candidate], random_below: &mut dyn FnMut(usize) -> 
 
 const CHANCES: usize = 1 << 16;
 
-/// The hedge delay for a request to the chosen candidate: the shortest of all candidates in its tier. Its own delay grows when it becomes
-/// slow, and would postpone the hedge just then.
+/// The hedge delay for a request to the chosen candidate: the shortest of all candidates in its
+/// tier. Its own delay grows when it becomes slow, and would postpone the hedge just then.
 ///
-/// The delay of a nearer candidate is extended by the difference of the distances. Otherwise a healthy view would lose every race against a
-/// replica in this process, and be ejected.
+/// The delay of a nearer candidate is extended by the difference of the distances. Otherwise a
+/// healthy view would lose every race against a replica in this process, and be ejected.
 pub fn hedge_delay(chosen: usize, candidates: &[&Candidate]) -> Duration {
     let chosen = candidates[chosen];
     let others = candidates.iter().filter(|other| tier(other) == tier(chosen));
-    let delays = others.map(|other| other.hedge_delay + farther_by(chosen.round_trip, other.round_trip));
+    let delays =
+        others.map(|other| other.hedge_delay + farther_by(chosen.round_trip, other.round_trip));
     delays.min().unwrap_or(chosen.hedge_delay)
 }
 
@@ -81,7 +85,8 @@ pub fn farther_by(round_trip: Duration, of_other: Duration) -> Duration {
 /// The views that could have been chosen instead.
 pub fn rivals(chosen: usize, candidates: &[&Candidate]) -> Vec<Name> {
     let chosen = candidates[chosen];
-    let others = candidates.iter().filter(|other| tier(other) == tier(chosen) && other.view != chosen.view);
+    let others =
+        candidates.iter().filter(|other| tier(other) == tier(chosen) && other.view != chosen.view);
     others.map(|other| other.view.clone()).collect()
 }
 
@@ -108,10 +113,11 @@ fn srv_weight(candidate: &Candidate) -> u128 {
     u128::from(candidate.weight) * 16 + 1
 }
 
-/// The expected time until an answer, in microseconds: the mean latency, for this request and for each one in flight, and 20 µs for each
-/// entry that the view must apply first.
+/// The expected time until an answer, in microseconds: the mean latency, for this request and for
+/// each one in flight, and 20 µs for each entry that the view must apply first.
 fn expected_us(candidate: &Candidate) -> u128 {
-    let answers = candidate.latency.as_micros().clamp(1, 60_000_000) * (1 + u128::from(candidate.in_flight));
+    let answers =
+        candidate.latency.as_micros().clamp(1, 60_000_000) * (1 + u128::from(candidate.in_flight));
     answers + u128::from(candidate.behind.min(1 << 32)) * 20
 }
 
@@ -188,7 +194,8 @@ pub(crate) mod tests {
         let ejected = candidate("ejected", |c| c.ejected = true);
         let ejected_behind = candidate("ejected-behind", |c| (c.ejected, c.behind) = (true, 1));
         let draining = candidate("draining", |c| c.draining = true);
-        let order = [&ready, &spare, &behind, &away, &far_behind, &ejected, &ejected_behind, &draining];
+        let order =
+            [&ready, &spare, &behind, &away, &far_behind, &ejected, &ejected_behind, &draining];
         for first in 0..order.len() {
             let left: Vec<&Candidate> = order[first..].iter().rev().copied().collect();
             let chosen = choose(&left, &mut |n| n - 1);
@@ -208,11 +215,16 @@ pub(crate) mod tests {
     fn a_slow_view_has_the_hedge_delay_of_its_quick_replica() {
         let quick = candidate("quick", |_| ());
         let slow = candidate("slow", |c| c.hedge_delay = Duration::from_millis(300));
-        let away = candidate("away", |c| (c.home, c.hedge_delay) = (false, Duration::from_millis(5)));
+        let away =
+            candidate("away", |c| (c.home, c.hedge_delay) = (false, Duration::from_millis(5)));
         let all = [&quick, &slow, &away];
         assert_eq!(hedge_delay(1, &all), Duration::from_millis(20));
         assert_eq!(hedge_delay(2, &all), Duration::from_millis(5));
-        assert_eq!(hedge_delay(0, &all[1..]), Duration::from_millis(300), "it is the only one here");
+        assert_eq!(
+            hedge_delay(0, &all[1..]),
+            Duration::from_millis(300),
+            "it is the only one here"
+        );
         assert_eq!(rivals(1, &all), std::slice::from_ref(&quick.view));
     }
 }

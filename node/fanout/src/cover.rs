@@ -1,5 +1,5 @@
-//! Which views to ask, so that every wanted point is asked for exactly once, however the views are partitioned. Plain data in, plain
-//! data out.
+//! Which views to ask, so that every wanted point is asked for exactly once, however the views are
+//! partitioned. Plain data in, plain data out.
 
 use super::choose::{Candidate, hedge_delay, rivals, tier};
 use beam_wire::{Name, Point, Range};
@@ -48,11 +48,13 @@ impl Part {
 /// Makes one part of those in which a view is asked for all its `ranges`, if it has several.
 pub fn join_parts(parts: &mut Vec<Part>, view: &Name, ranges: Vec<Range>) {
     let is_own = |part: &Part, range: &Range| part.view == *view && part.range == *range;
-    if ranges.len() < 2 || !ranges.iter().all(|range| parts.iter().any(|part| is_own(part, range))) {
+    if ranges.len() < 2 || !ranges.iter().all(|range| parts.iter().any(|part| is_own(part, range)))
+    {
         return;
     }
     parts.retain(|part| !ranges[1..].iter().any(|range| is_own(part, range)));
-    let first = parts.iter_mut().find(|part| is_own(part, &ranges[0])).expect("each range has a part");
+    let first =
+        parts.iter_mut().find(|part| is_own(part, &ranges[0])).expect("each range has a part");
     first.all_ranges = ranges;
 }
 
@@ -60,9 +62,11 @@ pub fn join_parts(parts: &mut Vec<Part>, view: &Name, ranges: Vec<Range>) {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Uncovered(pub Range);
 
-/// Covers `wanted` (ascending, disjoint) by the offers. At the lowest point that is not covered yet, `choose` picks one of the offers that
-/// contain the point and reach at least half as far as the longest. This needs few requests, and does not always pick the view with the
-/// largest range. Several near and healthy views are preferred to one that serves everything but is far away, ejected or draining.
+/// Covers `wanted` (ascending, disjoint) by the offers. At the lowest point that is not covered
+/// yet, `choose` picks one of the offers that contain the point and reach at least half as far as
+/// the longest. This needs few requests, and does not always pick the view with the largest range.
+/// Several near and healthy views are preferred to one that serves everything but is far away,
+/// ejected or draining.
 pub fn cover(
     wanted: &[Range],
     offers: &[Offer],
@@ -156,7 +160,9 @@ mod tests {
         let offers: Vec<Offer> = halves
             .into_iter()
             .chain(thirds)
-            .map(|(v, i, n)| offer(v, Range::partition(i, n).first.0, Range::partition(i, n).last.0))
+            .map(|(v, i, n)| {
+                offer(v, Range::partition(i, n).first.0, Range::partition(i, n).last.0)
+            })
             .collect();
         let mut longest = |c: &[&Candidate]| c.len() - 1;
         let parts = cover(&[Range::ALL], &offers, &mut longest).unwrap();
@@ -168,12 +174,15 @@ mod tests {
 
     #[test]
     fn several_near_views_are_preferred_to_one_that_is_far_ejected_or_draining() {
-        let thirds =
-            (0..3).map(|i| offer(i, Range::partition(i as u32, 3).first.0, Range::partition(i as u32, 3).last.0));
+        let thirds = (0..3).map(|i| {
+            offer(i, Range::partition(i as u32, 3).first.0, Range::partition(i as u32, 3).last.0)
+        });
         let mut offers: Vec<Offer> = thirds.chain([offer(3, 0, u64::MAX)]).collect();
-        let asked = |offers: &[Offer]| cover(&[Range::ALL], offers, &mut |c| c.len() - 1).unwrap().len();
+        let asked =
+            |offers: &[Offer]| cover(&[Range::ALL], offers, &mut |c| c.len() - 1).unwrap().len();
         assert_eq!(asked(&offers), 1);
-        let spoils: [fn(&mut Candidate); 3] = [|c| c.home = false, |c| c.draining = true, |c| c.ejected = true];
+        let spoils: [fn(&mut Candidate); 3] =
+            [|c| c.home = false, |c| c.draining = true, |c| c.ejected = true];
         for spoil in spoils {
             let healthy = offers[3].candidate.clone();
             spoil(&mut offers[3].candidate);
@@ -188,7 +197,10 @@ mod tests {
         let mut first = |_: &[&Candidate]| 0;
         let offers = [offer(0, 0, 99), offer(1, 200, 299)];
         assert_eq!(cover(&[range(50, 250)], &offers, &mut first), Err(Uncovered(range(100, 199))));
-        assert_eq!(cover(&[range(50, 60), range(300, 310)], &offers, &mut first), Err(Uncovered(range(300, 310))));
+        assert_eq!(
+            cover(&[range(50, 60), range(300, 310)], &offers, &mut first),
+            Err(Uncovered(range(300, 310)))
+        );
         assert_eq!(cover(&[range(5, 5)], &[], &mut first), Err(Uncovered(range(5, 5))));
         assert_eq!(cover(&[], &[], &mut first), Ok(vec![]));
     }
@@ -211,8 +223,8 @@ mod tests {
     }
 
     proptest! {
-        /// Every wanted point is in exactly one part, whose view serves all of its range; or a wanted range is named that no view
-        /// serves.
+        /// Every wanted point is in exactly one part, whose view serves all of its range; or a
+        /// wanted range is named that no view serves.
         #[test]
         fn every_wanted_point_is_asked_for_once(
             partitionings in proptest::collection::vec(partitioning(), 1..4),

@@ -20,8 +20,8 @@ pub(crate) struct Asks {
 }
 
 impl Fanout {
-    /// The same for a database. It shares the health of the views, the budget for hedges and the totals. Calls through its
-    /// [`views`](Fanout::views) name the database, too.
+    /// The same for a database. It shares the health of the views, the budget for hedges and the
+    /// totals. Calls through its [`views`](Fanout::views) name the database, too.
     pub fn of(&self, id: DatabaseId) -> Fanout {
         let cluster = self.cluster.clone();
         let views: Arc<dyn Views> = match id.is_default() {
@@ -46,9 +46,11 @@ impl Fanout {
         self.database.id
     }
 
-    /// Whether it is known that the database was not dropped at or before a version. Each answer about the database shows that.
+    /// Whether it is known that the database was not dropped at or before a version. Each answer
+    /// about the database shows that.
     pub fn is_undropped_at(&self, at: Version) -> bool {
-        self.database().is_default() || self.seen_at().is_some_and(|seen| seen.epoch == at.epoch && at <= seen)
+        self.database().is_default()
+            || self.seen_at().is_some_and(|seen| seen.epoch == at.epoch && at <= seen)
     }
 
     /// Notes that a version has the database.
@@ -69,8 +71,8 @@ impl Fanout {
         self.database.seen_at.lock().expect("no holder panics")
     }
 
-    /// The catalog of a version; with a name, only `default` and the databases that have had that name. While no view knows the
-    /// call, there is only `default`.
+    /// The catalog of a version; with a name, only `default` and the databases that have had that
+    /// name. While no view knows the call, there is only `default`.
     pub async fn databases(
         &self,
         at: Version,
@@ -86,8 +88,9 @@ impl Fanout {
         answer.ok_or_else(|| CallError::elsewhere(Code::Internal, "the view returned no catalog"))
     }
 
-    /// The oldest readable index of the database, which has this name, if its history is shorter than that of the cluster.
-    /// Each partition is asked, because each shortens its history by itself.
+    /// The oldest readable index of the database, which has this name, if its history is shorter
+    /// than that of the cluster. Each partition is asked, because each shortens its history by
+    /// itself.
     pub async fn own_oldest(
         &self,
         at: Version,
@@ -105,10 +108,13 @@ impl Fanout {
     }
 }
 
-/// Whether only views of older releases could answer for a version. These stop before the first entry that could create a database.
+/// Whether only views of older releases could answer for a version. These stop before the first
+/// entry that could create a database.
 fn predates_databases(table: &[View], at: Version) -> bool {
-    let (new, old): (Vec<&View>, Vec<&View>) = table.iter().partition(|view| view.supports(Kind::ViewDatabases));
-    let has_applied = |view: &&View| view.status.epoch == Some(at.epoch) && view.status.applied >= at.index;
+    let (new, old): (Vec<&View>, Vec<&View>) =
+        table.iter().partition(|view| view.supports(Kind::ViewDatabases));
+    let has_applied =
+        |view: &&View| view.status.epoch == Some(at.epoch) && view.status.applied >= at.index;
     if new.is_empty() {
         return !old.is_empty();
     }
@@ -134,7 +140,13 @@ impl Views for ViewsOf {
         self.cluster.changed()
     }
 
-    fn call_encoded(&self, view: &View, asking: Asking, request: Encoded, deadline: Instant) -> EncodedReplies {
+    fn call_encoded(
+        &self,
+        view: &View,
+        asking: Asking,
+        request: Encoded,
+        deadline: Instant,
+    ) -> EncodedReplies {
         self.cluster.call_encoded(view, asking, request.in_database(&self.database), deadline)
     }
 }
@@ -150,7 +162,12 @@ impl Question for CatalogAt {
     type Found = Databases;
 
     fn topic(&self) -> Topic<'_> {
-        Topic { asking: Asking::Verdict, at: self.request.at, space: self.space, wanted: &[Range::ALL] }
+        Topic {
+            asking: Asking::Verdict,
+            at: self.request.at,
+            space: self.space,
+            wanted: &[Range::ALL],
+        }
     }
 
     fn accepts(&self, view: &View) -> bool {

@@ -1,4 +1,5 @@
-//! Which views get no requests for now: the policy of api nodes for the [`Ejector`](beam_wire::resilience::Ejector).
+//! Which views get no requests for now: the policy of api nodes for the
+//! [`Ejector`](beam_wire::resilience::Ejector).
 
 use beam_wire::resilience::{HealthOptions, Outcome, SlowOptions};
 use beam_wire::{CallError, Code};
@@ -17,8 +18,8 @@ pub const HEALTH: HealthOptions = HealthOptions {
     relapse: 20,
 };
 
-/// A view is slow when one in eight of its outcomes is bad. An answer is bad if it takes more than twice the hedge delay. That is far above
-/// the p95, so healthy views have several times fewer.
+/// A view is slow when one in eight of its outcomes is bad. An answer is bad if it takes more than
+/// twice the hedge delay. That is far above the p95, so healthy views have several times fewer.
 const SLOW: SlowOptions = SlowOptions {
     outcomes_min: 16,
     one_in: 8,
@@ -29,7 +30,8 @@ const SLOW: SlowOptions = SlowOptions {
     lasting: Duration::from_millis(100),
 };
 
-/// What an error shows about the health of the view that returned it; none if the request is at fault.
+/// What an error shows about the health of the view that returned it; none if the request is at
+/// fault.
 pub fn is_blamed(error: &CallError) -> Option<Outcome> {
     use Code::*;
     match error.code {
@@ -60,7 +62,8 @@ mod tests {
         type Command = Command;
 
         fn run(&mut self, command: &Command, _: &Context) -> Result<String, Box<dyn Error>> {
-            let [sick, healthy] = ["sick", "healthy"].map(|view| Name::new(view).expect("it is a name"));
+            let [sick, healthy] =
+                ["sick", "healthy"].map(|view| Name::new(view).expect("it is a name"));
             let mut args = command.consume_args();
             let mut number = |key: &str, default: u64| -> Result<u64, Box<dyn Error>> {
                 Ok(args.take_key(key).map(|value| value.parse()).transpose()?.unwrap_or(default))
@@ -69,7 +72,8 @@ mod tests {
             let ms = Duration::from_millis;
             let ejector = &mut self.0;
             let output = match command.name.as_str() {
-                // sick|healthy|alone OUTCOME at=MS sent=MS times=N: requests to one view; `alone` is `sick` without a replica
+                // sick|healthy|alone OUTCOME at=MS sent=MS times=N: requests to one view; `alone`
+                // is `sick` without a replica
                 view @ ("sick" | "healthy" | "alone") => {
                     let sent = number("sent", at)?;
                     let outcome = outcome(args.next_pos())?;
@@ -78,25 +82,41 @@ mod tests {
                         "healthy" => (healthy, vec![sick]),
                         _ => (sick, vec![]),
                     };
-                    let ejected = (0..times).any(|_| ejector.record(&view, outcome, ms(sent), &rivals, ms(at)));
+                    let ejected = (0..times)
+                        .any(|_| ejector.record(&view, outcome, ms(sent), &rivals, ms(at)));
                     format!("{view} is {}", if ejected { "ejected" } else { "not ejected" })
                 }
-                // both SICK HEALTHY good=N bad=N rounds=N at=MS: in each round of 10 ms, `good` answers in time from both, then `bad` such
-                // outcomes
+                // both SICK HEALTHY good=N bad=N rounds=N at=MS: in each round of 10 ms, `good`
+                // answers in time from both, then `bad` such outcomes
                 "both" => {
-                    let (good, bad, rounds) = (number("good", 0)?, number("bad", 1)?, number("rounds", 1)?);
+                    let (good, bad, rounds) =
+                        (number("good", 0)?, number("bad", 1)?, number("rounds", 1)?);
                     let outcomes = [outcome(args.next_pos())?, outcome(args.next_pos())?];
                     for round in 0..rounds {
                         let now = ms(at + 10 * round);
                         for request in 0..good + bad {
-                            let [of_sick, of_healthy] = if request < good { [Outcome::Ok; 2] } else { outcomes };
-                            ejector.record(&sick, of_sick, now, std::slice::from_ref(&healthy), now);
-                            ejector.record(&healthy, of_healthy, now, std::slice::from_ref(&sick), now);
+                            let [of_sick, of_healthy] =
+                                if request < good { [Outcome::Ok; 2] } else { outcomes };
+                            ejector.record(
+                                &sick,
+                                of_sick,
+                                now,
+                                std::slice::from_ref(&healthy),
+                                now,
+                            );
+                            ejector.record(
+                                &healthy,
+                                of_healthy,
+                                now,
+                                std::slice::from_ref(&sick),
+                                now,
+                            );
                         }
                     }
                     ejected(ejector)
                 }
-                // probe OUTCOME at=MS times=N every=MS: a `lost` probe gets no answer, an `unpaid` one has no budget
+                // probe OUTCOME at=MS times=N every=MS: a `lost` probe gets no answer, an `unpaid`
+                // one has no budget
                 "probe" => {
                     let every = number("every", 0)?;
                     let what = args.next_pos();
@@ -128,6 +148,10 @@ mod tests {
 
     fn ejected(ejector: &Ejector) -> String {
         let ejected: Vec<&str> = ejector.ejected().map(Name::as_str).collect();
-        if ejected.is_empty() { "none ejected".to_owned() } else { format!("ejected: {}", ejected.join(", ")) }
+        if ejected.is_empty() {
+            "none ejected".to_owned()
+        } else {
+            format!("ejected: {}", ejected.join(", "))
+        }
     }
 }

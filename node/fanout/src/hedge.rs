@@ -1,17 +1,20 @@
-//! Whether to ask another view now, to wait, or to give up: decided here, without I/O and without a clock.
+//! Whether to ask another view now, to wait, or to give up: decided here, without I/O and without a
+//! clock.
 //!
-//! A [`Hedge`] decides for one part of a question. It asks one view. If that is slower than its hedge delay, and the budget allows it,
-//! another view is asked as well, and a further one whenever all that were asked are slow. The first answer is used. When a view fails,
-//! another is asked at once. When none is left, all that failed are tried again after a pause, a few times. Times are durations since an
-//! arbitrary fixed moment.
+//! A [`Hedge`] decides for one part of a question. It asks one view. If that is slower than its
+//! hedge delay, and the budget allows it, another view is asked as well, and a further one whenever
+//! all that were asked are slow. The first answer is used. When a view fails, another is asked at
+//! once. When none is left, all that failed are tried again after a pause, a few times. Times are
+//! durations since an arbitrary fixed moment.
 
 use beam_wire::Name;
 use beam_wire::resilience::{Backoff, Budget, BudgetOptions, HedgePolicy};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// The hedge delay is 1.5 × the p95 of a view: with less, hedges would use up their budget while all views are healthy. Timers
-/// have a resolution of 1 ms. After 2 s interactive users have given up.
+/// The hedge delay is 1.5 × the p95 of a view: with less, hedges would use up their budget while
+/// all views are healthy. Timers have a resolution of 1 ms. After 2 s interactive users have given
+/// up.
 pub const DELAY: HedgePolicy = HedgePolicy {
     percentile: 95,
     factor: 1.5,
@@ -20,11 +23,12 @@ pub const DELAY: HedgePolicy = HedgePolicy {
     max: Duration::from_secs(2),
 };
 
-/// One extra request for 20 ordinary ones, so 5 % at most. When a view stops, all requests that wait for it should be hedged until it is
-/// ejected: the reserve of 25 pays for that.
+/// One extra request for 20 ordinary ones, so 5 % at most. When a view stops, all requests that
+/// wait for it should be hedged until it is ejected: the reserve of 25 pays for that.
 pub const BUDGET: BudgetOptions = BudgetOptions { per_thousand: 50, per_second: 0, reserve: 25 };
 
-/// Requests to send together, which cover the part: one, unless no single view serves all of its points.
+/// Requests to send together, which cover the part: one, unless no single view serves all of its
+/// points.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Attempt<P> {
     /// What to send.
@@ -66,7 +70,8 @@ pub enum GiveUp {
 #[derive(Debug)]
 pub struct Hedge {
     deadline: Duration,
-    /// The decisions are for one part of an attempt that was split over several views. The attempt's requests have already added to the budget.
+    /// The decisions are for one part of an attempt that was split over several views. The
+    /// attempt's requests have already added to the budget.
     within: bool,
     attempts: Vec<Running>,
     failed: BTreeSet<Name>,
@@ -86,19 +91,21 @@ struct Running {
     hedge_at: Duration,
 }
 
-/// How often failed views are tried again. With the pauses below this takes about three seconds, which a view needs to restart after a
-/// crash.
+/// How often failed views are tried again. With the pauses below this takes about three seconds,
+/// which a view needs to restart after a crash.
 const ROUNDS_MAX: u32 = 6;
 
 /// The pause between two rounds over all views.
-const BETWEEN_ROUNDS: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_millis(1600));
+const BETWEEN_ROUNDS: Backoff =
+    Backoff::new(Duration::from_millis(50), Duration::from_millis(1600));
 
-/// Attempts that run at once. When all replicas of a datacenter stop together, a view elsewhere must be asked before QUIC notices the loss.
-/// More attempts would only add load to views that are already slow.
+/// Attempts that run at once. When all replicas of a datacenter stop together, a view elsewhere
+/// must be asked before QUIC notices the loss. More attempts would only add load to views that are
+/// already slow.
 const ATTEMPTS_MAX: usize = 4;
 
-/// The shortest hedge delay after a chunk: a scan may find nothing for a while, so chunks may be further apart than the request and the
-/// first one.
+/// The shortest hedge delay after a chunk: a scan may find nothing for a while, so chunks may be
+/// further apart than the request and the first one.
 const BETWEEN_CHUNKS_MIN: Duration = Duration::from_millis(250);
 
 /// Without budget for a hedge, the shortest pause before the budget is checked again.
@@ -121,13 +128,15 @@ impl Hedge {
         }
     }
 
-    /// For one part of an attempt that was split over several views. Its requests have added to the budget when the attempt was sent, and
-    /// do not add again. Only the hedge of the whole attempt tries failed views again.
+    /// For one part of an attempt that was split over several views. Its requests have added to the
+    /// budget when the attempt was sent, and do not add again. Only the hedge of the whole attempt
+    /// tries failed views again.
     pub fn within(deadline: Duration) -> Hedge {
         Hedge { within: true, rounds_left: 0, ..Hedge::new(deadline) }
     }
 
-    /// Whether it decides for a part of the question itself, and not for one of an attempt that was split.
+    /// Whether it decides for a part of the question itself, and not for one of an attempt that was
+    /// split.
     pub fn is_whole(&self) -> bool {
         !self.within
     }
@@ -138,7 +147,12 @@ impl Hedge {
     }
 
     /// What to do at `now`.
-    pub fn next<P>(&mut self, now: Duration, budget: &mut Budget, find: &mut Find<'_, P>) -> Next<P> {
+    pub fn next<P>(
+        &mut self,
+        now: Duration,
+        budget: &mut Budget,
+        find: &mut Find<'_, P>,
+    ) -> Next<P> {
         if now >= self.deadline {
             return Next::GiveUp(GiveUp::Deadline);
         }
@@ -148,7 +162,12 @@ impl Hedge {
         }
     }
 
-    fn next_first<P>(&mut self, now: Duration, budget: &mut Budget, find: &mut Find<'_, P>) -> Next<P> {
+    fn next_first<P>(
+        &mut self,
+        now: Duration,
+        budget: &mut Budget,
+        find: &mut Find<'_, P>,
+    ) -> Next<P> {
         match self.pause_until {
             Some(until) if now < until => return Next::WaitUntil(until.min(self.deadline)),
             Some(_) => {
@@ -173,7 +192,13 @@ impl Hedge {
     }
 
     /// One or more attempts are running; `latest` is the one whose hedge delay ends last.
-    fn next_hedge<P>(&mut self, latest: usize, now: Duration, budget: &mut Budget, find: &mut Find<'_, P>) -> Next<P> {
+    fn next_hedge<P>(
+        &mut self,
+        latest: usize,
+        now: Duration,
+        budget: &mut Budget,
+        find: &mut Find<'_, P>,
+    ) -> Next<P> {
         let hedge_at = self.attempts[latest].hedge_at;
         if now < hedge_at {
             return Next::WaitUntil(hedge_at.min(self.deadline));
@@ -183,7 +208,9 @@ impl Hedge {
         }
         let attempt = find(&self.excluded());
         let wait = match attempt {
-            Some(attempt) if budget.spend(attempt.parts.len()) => return self.send(attempt, now, true),
+            Some(attempt) if budget.spend(attempt.parts.len()) => {
+                return self.send(attempt, now, true);
+            }
             Some(_) => self.attempts[latest].hedge_delay.max(LOOK_AGAIN),
             None => self.attempts[latest].hedge_delay.max(BETWEEN_CHUNKS_MIN),
         };
@@ -193,7 +220,13 @@ impl Hedge {
 
     fn send<P>(&mut self, attempt: Attempt<P>, now: Duration, hedge: bool) -> Next<P> {
         let Attempt { parts, views, hedge_delay } = attempt;
-        self.attempts.push(Running { views, running: true, since: now, hedge_delay, hedge_at: now + hedge_delay });
+        self.attempts.push(Running {
+            views,
+            running: true,
+            since: now,
+            hedge_delay,
+            hedge_at: now + hedge_delay,
+        });
         Next::Send { attempt: self.attempts.len() - 1, parts, hedge }
     }
 
@@ -224,7 +257,11 @@ impl Hedge {
 
     /// The views that failed or are being asked.
     pub fn excluded(&self) -> BTreeSet<Name> {
-        let asked = self.attempts.iter().filter(|attempt| attempt.running).flat_map(|attempt| &attempt.views);
+        let asked = self
+            .attempts
+            .iter()
+            .filter(|attempt| attempt.running)
+            .flat_map(|attempt| &attempt.views);
         self.failed.iter().chain(asked).cloned().collect()
     }
 
@@ -282,7 +319,9 @@ mod tests {
                     }
                 }
                 // deadline MS
-                "deadline" => self.hedge = Hedge::new(ms(args.next_pos().ok_or("when?")?.parse()?)),
+                "deadline" => {
+                    self.hedge = Hedge::new(ms(args.next_pos().ok_or("when?")?.parse()?))
+                }
                 // hedges COUNT: what the budget allows from now on
                 "hedges" => {
                     while self.budget.spend(1) {}
@@ -311,8 +350,11 @@ mod tests {
                         }
                         _ => {
                             self.log(format!("← {view}"));
-                            let losers: Vec<usize> = self.hedge.running().filter(|other| *other != attempt).collect();
-                            losers.into_iter().for_each(|loser| self.log(format!("{} reset", self.sent[loser])));
+                            let losers: Vec<usize> =
+                                self.hedge.running().filter(|other| *other != attempt).collect();
+                            losers
+                                .into_iter()
+                                .for_each(|loser| self.log(format!("{} reset", self.sent[loser])));
                             self.over = true;
                         }
                     }
@@ -348,7 +390,8 @@ mod tests {
             while !self.over && self.wake.is_none() {
                 let views = &self.views;
                 let mut find = |avoid: &BTreeSet<Name>| {
-                    let (view, hedge_delay) = views.iter().find(|(view, _)| !avoid.contains(view))?.clone();
+                    let (view, hedge_delay) =
+                        views.iter().find(|(view, _)| !avoid.contains(view))?.clone();
                     Some(Attempt { parts: vec![view.clone()], views: vec![view], hedge_delay })
                 };
                 match self.hedge.next(self.now, &mut self.budget, &mut find) {

@@ -1,15 +1,20 @@
-//! Asks views: assigns the points of a question to views, follows each part until it is answered, and collects the answers.
+//! Asks views: assigns the points of a question to views, follows each part until it is answered,
+//! and collects the answers.
 //!
-//! The way in is [`Fanout::ask`], with a [`Question`]. A new [`Fanout`] asks about the database `default`, and [`Fanout::of`] about another.
+//! The way in is [`Fanout::ask`], with a [`Question`]. A new [`Fanout`] asks about the database
+//! `default`, and [`Fanout::of`] about another.
 //!
-//! [`cover`] decides which view is asked for what, [`choose`] which of several replicas, [`hedge`] when another one is asked as well, and
-//! [`eject`] which views get no requests for now. These four do no I/O. [`part`] sends and cancels requests as they decide, and
-//! [`outcomes`] reports the results back to them. At most one answer is used for each part.
+//! [`cover`] decides which view is asked for what, [`choose`] which of several replicas, [`hedge`]
+//! when another one is asked as well, and [`eject`] which views get no requests for now. These four
+//! do no I/O. [`part`] sends and cancels requests as they decide, and [`outcomes`] reports the
+//! results back to them. At most one answer is used for each part.
 //!
-//! On top of that, [`lookup`] is the source of facts and terms for one query, and [`snapshot`] reads a whole version. [`position`] tells
-//! which versions the views have, and [`exposure`] limits the views that the text of one query may reach.
+//! On top of that, [`lookup`] is the source of facts and terms for one query, and [`snapshot`]
+//! reads a whole version. [`position`] tells which versions the views have, and [`exposure`] limits
+//! the views that the text of one query may reach.
 //!
-//! It never writes, asks no log node, and never returns a part of an answer as if it were the whole.
+//! It never writes, asks no log node, and never returns a part of an answer as if it were the
+//! whole.
 
 mod choose;
 mod cover;
@@ -72,7 +77,8 @@ pub trait Question: Send + Sync {
     fn prefers(&self) -> Option<&Name> {
         None
     }
-    /// Whether a view that is asked for all its ranges gets one request, and not one for each range.
+    /// Whether a view that is asked for all its ranges gets one request, and not one for each
+    /// range.
     fn joins_ranges(&self, _view: &View) -> bool {
         false
     }
@@ -92,9 +98,13 @@ pub trait Question: Send + Sync {
     /// Lets a result note which view has sent it.
     fn came_from(&self, _view: &Name, _found: &mut Self::Found) {}
     /// Checks a reply and extracts what was asked for.
-    fn take(&self, request: &Self::Call, reply: <Self::Call as Call>::Reply) -> Result<Vec<Self::Found>, CallError>;
-    /// The number of results that a view should return, if that is known; else 0. With fewer, other views are asked, too. If none has more,
-    /// the rest does not exist.
+    fn take(
+        &self,
+        request: &Self::Call,
+        reply: <Self::Call as Call>::Reply,
+    ) -> Result<Vec<Self::Found>, CallError>;
+    /// The number of results that a view should return, if that is known; else 0. With fewer, other
+    /// views are asked, too. If none has more, the rest does not exist.
     fn expects(&self, _request: &Self::Call) -> usize {
         0
     }
@@ -146,9 +156,11 @@ struct ViewHealth {
 }
 
 impl Fanout {
-    /// Without `hedging`, a request goes to a second view only when the first has failed, and no view is ejected.
+    /// Without `hedging`, a request goes to a second view only when the first has failed, and no
+    /// view is ejected.
     pub fn new(env: Env, views: impl Views, hedging: bool) -> Fanout {
-        let health = ViewHealth { ejector: Ejector::new(eject::HEALTH), hedges: Budget::new(hedge::BUDGET) };
+        let health =
+            ViewHealth { ejector: Ejector::new(eject::HEALTH), hedges: Budget::new(hedge::BUDGET) };
         let (started, health) = (env.now(), Arc::new(Mutex::new(health)));
         let views: Arc<dyn Views> = Arc::new(views);
         Fanout {
@@ -184,31 +196,36 @@ impl Fanout {
         self.views.table().iter().all(|view| view.supports(kind))
     }
 
-    /// The ejected views, without those that DNS no longer names. Probes are copies of requests, so an idle node cannot tell
-    /// whether a view has recovered, and does not name it.
+    /// The ejected views, without those that DNS no longer names. Probes are copies of requests, so
+    /// an idle node cannot tell whether a view has recovered, and does not name it.
     pub fn ejected(&self) -> Vec<Name> {
         let ejector = &mut self.health().ejector;
         ejector.retain(|view| self.views.names(view));
         let now = self.env.now() - self.started;
-        let is_probed =
-            |view: &&Name| ejector.probe_at(view).is_some_and(|due| now < due + eject::HEALTH.probe_after_max);
+        let is_probed = |view: &&Name| {
+            ejector.probe_at(view).is_some_and(|due| now < due + eject::HEALTH.probe_after_max)
+        };
         ejector.ejected().filter(is_probed).cloned().collect()
     }
 
-    /// The healthy views of this datacenter that can read a version now, and have no request of this node. Spares are not among them.
+    /// The healthy views of this datacenter that can read a version now, and have no request of
+    /// this node. Spares are not among them.
     pub fn idle_views(&self, at: Version, accepts: impl Fn(&View) -> bool) -> Vec<Name> {
         let (table, health) = (self.views.table(), self.health());
         let is_ready = |view: &&View| {
             let status = &view.status;
             let has_version = status.epoch == Some(at.epoch) && status.oldest <= at.index;
             let is_close = at.index.0.saturating_sub(status.applied.0) <= IDLE_BEHIND_MAX;
-            let is_healthy =
-                status.state.answers() && status.state != ViewState::Draining && !health.ejector.is_ejected(&view.node);
+            let is_healthy = status.state.answers()
+                && status.state != ViewState::Draining
+                && !health.ejector.is_ejected(&view.node);
             view.home && has_version && is_close && is_healthy && accepts(view)
         };
         let ready = Vec::from_iter(table.iter().filter(is_ready));
         let priority = ready.iter().map(|view| view.priority).min();
-        let idle = ready.into_iter().filter(|view| Some(view.priority) == priority && view.record.in_flight() == 0);
+        let idle = ready
+            .into_iter()
+            .filter(|view| Some(view.priority) == priority && view.record.in_flight() == 0);
         idle.map(|view| view.node.clone()).collect()
     }
 

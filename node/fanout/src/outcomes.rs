@@ -13,15 +13,16 @@ use std::time::Duration;
 /// How long an ejected view may take to answer a probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A view that lags by this many entries or fewer has applied them when a request arrives, or soon after, so its latency counts. On a busy
-/// log every view lags a little, and slow ones must still be found.
+/// A view that lags by this many entries or fewer has applied them when a request arrives, or soon
+/// after, so its latency counts. On a busy log every view lags a little, and slow ones must still
+/// be found.
 const ABOUT_TO_APPLY: u64 = 100;
 
 /// An answer is slow if it takes longer than this multiple of the hedge delay.
 const SLOW: u32 = 2;
 
-/// A sent attempt, as far as its view is judged by it. `part` is none if the attempt was split over several views: then each part is judged
-/// by itself.
+/// A sent attempt, as far as its view is judged by it. `part` is none if the attempt was split over
+/// several views: then each part is judged by itself.
 pub(super) struct Sent {
     part: Option<Part>,
     at: Duration,
@@ -68,8 +69,9 @@ impl Fanout {
         }
     }
 
-    /// Whether the probe of a view is due. Only its pauses limit probes: they go to a view that this node otherwise avoids. The budget
-    /// would starve them, because hedges use it up just while a replica is missing.
+    /// Whether the probe of a view is due. Only its pauses limit probes: they go to a view that
+    /// this node otherwise avoids. The budget would starve them, because hedges use it up just
+    /// while a replica is missing.
     fn may_probe(&self, view: &Name, now: Duration) -> bool {
         self.health().ejector.probe(view, now, || true)
     }
@@ -93,23 +95,27 @@ impl Asked<'_> {
         }
     }
 
-    /// Sends the same request to ejected views that can answer some of it, if a probe is due. The query does not wait for the answer.
+    /// Sends the same request to ejected views that can answer some of it, if a probe is due. The
+    /// query does not wait for the answer.
     pub(super) fn probe(&self, part: &Part) {
         let fanout = self.fanout;
         let now = self.now();
-        let due: Vec<Name> = fanout.health().ejector.due(now).filter(|view| **view != part.view).cloned().collect();
+        let due: Vec<Name> =
+            fanout.health().ejector.due(now).filter(|view| **view != part.view).cloned().collect();
         for view in due.iter().filter_map(|view| fanout.views.find(view)) {
             let shared = self.offers(&view, true).into_iter().find_map(|offer| {
                 let shared = offer.range.intersect(&part.range)?;
                 let is_wanted = !within(self.topic.wanted, shared).is_empty();
-                (offer.candidate.behind <= ABOUT_TO_APPLY && is_wanted).then_some((shared, offer.candidate))
+                (offer.candidate.behind <= ABOUT_TO_APPLY && is_wanted)
+                    .then_some((shared, offer.candidate))
             });
             let Some((shared, candidate)) = shared else { continue };
             if !fanout.may_probe(&view.node, now) {
                 continue;
             }
             fanout.total.add_probe();
-            let (env, started, health) = (fanout.env.clone(), fanout.started, fanout.health.clone());
+            let (env, started, health) =
+                (fanout.env.clone(), fanout.started, fanout.health.clone());
             let mut answer = fanout.views.call_encoded(
                 &view,
                 self.topic.asking,
@@ -125,13 +131,15 @@ impl Asked<'_> {
                 tracing::debug!(view = %view.node, ?took, ?hedge_delay, lags, "a probe has ended");
                 let outcome = match first {
                     Ok(None | Some(Ok(_))) if took <= hedge_delay * SLOW => Outcome::Ok,
-                    // Requests avoid a view while it lags. So its wait for the log does not show how it would answer them.
+                    // Requests avoid a view while it lags. So its wait for the log does not show
+                    // how it would answer them.
                     Ok(None | Some(Ok(_))) if lags => return,
                     Ok(None | Some(Ok(_))) => Outcome::Slow,
                     Ok(Some(Err(_))) | Err(_) => Outcome::Failed,
                 };
                 let now = env.now() - started;
-                if health.lock().expect("no holder panics").ejector.probed(&view.node, outcome, now) {
+                if health.lock().expect("no holder panics").ejector.probed(&view.node, outcome, now)
+                {
                     readmitted(&view, hedge_delay);
                 }
             };

@@ -17,7 +17,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::sync::Notify;
 
-/// A part fails after this many refusals by overloaded views: asking all views in turn would only add load.
+/// A part fails after this many refusals by overloaded views: asking all views in turn would only
+/// add load.
 const REFUSED_MAX: u32 = 2;
 
 /// One question under way.
@@ -40,8 +41,8 @@ pub(super) struct Failed {
     /// The view that is to blame.
     pub view: Option<Name>,
     pub error: CallError,
-    /// The view has answered, but found fewer results than were asked for. It is to blame only if another view finds more: otherwise the
-    /// question asked for what does not exist.
+    /// The view has answered, but found fewer results than were asked for. It is to blame only if
+    /// another view finds more: otherwise the question asked for what does not exist.
     pub incomplete: bool,
 }
 
@@ -51,7 +52,8 @@ impl Failed {
     }
 }
 
-/// The views that have refused a version as too old. Their status does not show that if it is so for one database alone.
+/// The views that have refused a version as too old. Their status does not show that if it is so
+/// for one database alone.
 #[derive(Default)]
 struct TooOld {
     views: BTreeSet<Name>,
@@ -60,15 +62,19 @@ struct TooOld {
 }
 
 impl TooOld {
-    /// Whether a view refuses for the second time. It is asked again only after all others have failed.
+    /// Whether a view refuses for the second time. It is asked again only after all others have
+    /// failed.
     fn is_confirmed_by(&mut self, failed: &Failed) -> bool {
         self.has_other_failures |= failed.error.code != Code::TooOld;
-        !self.has_other_failures && failed.view.as_ref().is_some_and(|view| !self.views.insert(view.clone()))
+        !self.has_other_failures
+            && failed.view.as_ref().is_some_and(|view| !self.views.insert(view.clone()))
     }
 }
 
 fn no_longer_kept(at: Version) -> Failed {
-    let message = format!("version {at} of this database is no longer kept: it was erased, or is before its history");
+    let message = format!(
+        "version {at} of this database is no longer kept: it was erased, or is before its history"
+    );
     Failed::new(None, CallError::never(Code::TooOld, message))
 }
 
@@ -83,7 +89,12 @@ pub(super) enum Event {
 pub(super) type Events<'a> = BoxStream<'a, (usize, Event)>;
 
 impl<'a> Asked<'a> {
-    pub fn new(fanout: &'a Fanout, q: &'a dyn AnyQuestion, tally: &'a Tally, deadline: Duration) -> Asked<'a> {
+    pub fn new(
+        fanout: &'a Fanout,
+        q: &'a dyn AnyQuestion,
+        tally: &'a Tally,
+        deadline: Duration,
+    ) -> Asked<'a> {
         Asked {
             fanout,
             q,
@@ -116,10 +127,13 @@ impl<'a> Asked<'a> {
 
     async fn all_parts(&self) -> Result<Results, Failed> {
         let (wanted, none) = (self.topic.wanted, &BTreeSet::new());
-        // The views for all parts are chosen together. A view that fails later is replaced for its part alone.
+        // The views for all parts are chosen together. A view that fails later is replaced for its
+        // part alone.
         let assigned = self.assign(wanted, none, &self.fanout.health().ejector);
         let parts = match assigned {
-            Ok(mut parts) if parts.len() == 1 => return self.part(wanted, parts.pop(), none, true).await,
+            Ok(mut parts) if parts.len() == 1 => {
+                return self.part(wanted, parts.pop(), none, true).await;
+            }
             Ok(parts) => parts,
             // No view serves some of the points now: the whole is one part, until one does.
             Err(_) => return self.part(wanted, None, none, true).await,
@@ -135,9 +149,10 @@ impl<'a> Asked<'a> {
         Ok(Results::concat(try_join_all(asked).await?))
     }
 
-    /// The answer for one part: first from the view that was chosen for it, then from others as the hedge decides, but never from those in
-    /// `avoid`. `whole` is false for a part of an attempt that was itself split over several views: then its hedge does not try failed
-    /// views again, and its results are not counted twice.
+    /// The answer for one part: first from the view that was chosen for it, then from others as the
+    /// hedge decides, but never from those in `avoid`. `whole` is false for a part of an attempt
+    /// that was itself split over several views: then its hedge does not try failed views again,
+    /// and its results are not counted twice.
     pub async fn part(
         &self,
         wanted: &[Range],
@@ -145,7 +160,8 @@ impl<'a> Asked<'a> {
         avoid: &BTreeSet<Name>,
         whole: bool,
     ) -> Result<Results, Failed> {
-        let mut hedge = if whole { Hedge::new(self.deadline) } else { Hedge::within(self.deadline) };
+        let mut hedge =
+            if whole { Hedge::new(self.deadline) } else { Hedge::within(self.deadline) };
         avoid.iter().for_each(|view| hedge.avoid(view.clone()));
         let mut events: SelectAll<Events<'_>> = SelectAll::new();
         let mut found: Vec<Results> = Vec::new();
@@ -162,8 +178,8 @@ impl<'a> Asked<'a> {
             let mut uncovered = None;
             let next = {
                 // A hedge that would only wait for a place is not worth its budget.
-                let is_full =
-                    hedge.running().next().is_some() && self.q.exposure().is_some_and(|exposure| !exposure.has_room());
+                let is_full = hedge.running().next().is_some()
+                    && self.q.exposure().is_some_and(|exposure| !exposure.has_room());
                 let health = &mut *self.fanout.health();
                 let mut find = |avoid: &BTreeSet<Name>| match chosen.take() {
                     Some(part) => Some(attempt(vec![part])),
@@ -186,7 +202,9 @@ impl<'a> Asked<'a> {
                 Next::WaitUntil(at) => self.fanout.started + at,
                 Next::GiveUp(why) => return Err(self.gave_up(why, last_error, uncovered)),
             };
-            if let Some(error) = uncovered.take_if(|error| is_final(error) && hedge.running().next().is_none()) {
+            if let Some(error) =
+                uncovered.take_if(|error| is_final(error) && hedge.running().next().is_none())
+            {
                 return Err(Failed::new(None, error));
             }
             last_error = last_error.or_else(|| uncovered.map(|error| Failed::new(None, error)));
@@ -196,7 +214,11 @@ impl<'a> Asked<'a> {
                 event = events.next(), if !events.is_empty() => event,
                 () = self.fanout.env.sleep_until(wake) => None,
             };
-            debug_assert!(event.as_ref().is_none_or(|(number, _)| hedge.running().any(|running| running == *number)));
+            debug_assert!(
+                event
+                    .as_ref()
+                    .is_none_or(|(number, _)| hedge.running().any(|running| running == *number))
+            );
             match event {
                 Some((number, Event::Chunk(chunk))) => {
                     self.heard(&mut sent[number]);
@@ -207,10 +229,13 @@ impl<'a> Asked<'a> {
                     self.heard(&mut sent[number]);
                     let now = self.now();
                     // Attempts that began later and lose do not count against their views.
-                    let losers = hedge.running().filter(|other| *other < number && hedge.is_slow(*other, now));
+                    let losers = hedge
+                        .running()
+                        .filter(|other| *other < number && hedge.is_slow(*other, now));
                     losers.for_each(|loser| self.record(&sent[loser], Outcome::Failed));
                     self.blame_incomplete(&incomplete, number, &found, &sent);
-                    if let Some(part) = sent[number].part().filter(|_| self.q.exposure().is_some()) {
+                    if let Some(part) = sent[number].part().filter(|_| self.q.exposure().is_some())
+                    {
                         self.probe(part);
                     }
                     return Ok(std::mem::take(&mut found[number]));
@@ -232,9 +257,15 @@ impl<'a> Asked<'a> {
                     }
                     only_incomplete &= failed.incomplete;
                     let is_last = whole && only_incomplete && hedge.running().next().is_none();
-                    if is_last && self.assign(wanted, &hedge.excluded(), &self.fanout.health().ejector).is_err() {
+                    if is_last
+                        && self
+                            .assign(wanted, &hedge.excluded(), &self.fanout.health().ejector)
+                            .is_err()
+                    {
                         // No view has the rest, so it does not exist.
-                        if let Some(most) = incomplete.iter().copied().max_by_key(|number| found[*number].len()) {
+                        if let Some(most) =
+                            incomplete.iter().copied().max_by_key(|number| found[*number].len())
+                        {
                             self.blame_incomplete(&incomplete, most, &found, &sent);
                             return Ok(std::mem::take(&mut found[most]));
                         }
@@ -257,7 +288,13 @@ impl<'a> Asked<'a> {
     }
 
     /// Records a failure of each view whose answer lacked what another one has found.
-    fn blame_incomplete(&self, incomplete: &[usize], answer: usize, found: &[Results], sent: &[Sent]) {
+    fn blame_incomplete(
+        &self,
+        incomplete: &[usize],
+        answer: usize,
+        found: &[Results],
+        sent: &[Sent],
+    ) {
         let blamed = incomplete.iter().filter(|number| found[**number].len() < found[answer].len());
         blamed.for_each(|number| self.record(&sent[*number], Outcome::Failed));
     }
@@ -276,18 +313,22 @@ impl<'a> Asked<'a> {
         let at = self.topic.at;
         match (why, last) {
             (GiveUp::NoViewLeft, Some(Failed { view: Some(view), error, incomplete })) => {
-                let message = format!("no view could answer at version {at}; the last error, from {view}: {error}");
+                let message = format!(
+                    "no view could answer at version {at}; the last error, from {view}: {error}"
+                );
                 let error = CallError { message, ..error };
                 Failed { view: Some(view), error, incomplete }
             }
             (GiveUp::NoViewLeft, Some(failed)) => failed,
             (GiveUp::NoViewLeft, None) => {
-                let unknown = || CallError::later(Code::Unavailable, 500, "no view is connected".to_owned());
+                let unknown =
+                    || CallError::later(Code::Unavailable, 500, "no view is connected".to_owned());
                 Failed::new(None, uncovered.unwrap_or_else(unknown))
             }
             (GiveUp::Deadline, last) => {
                 let last = last.map_or(String::new(), |f| format!("; the last error: {}", f.error));
-                let message = format!("the views did not answer at version {at} before the deadline{last}");
+                let message =
+                    format!("the views did not answer at version {at} before the deadline{last}");
                 Failed::new(None, CallError::later(Code::Deadline, 500, message))
             }
         }
@@ -304,7 +345,8 @@ fn attempt(parts: Vec<Part>) -> Attempt<Part> {
 pub fn is_final(error: &CallError) -> bool {
     use Code::*;
     match error.code {
-        Invalid | Unsupported | TooLarge | WrongEpoch | QueryTooLarge | OutcomeUnknown | Rejected | NoDatabase => true,
+        Invalid | Unsupported | TooLarge | WrongEpoch | QueryTooLarge | OutcomeUnknown
+        | Rejected | NoDatabase => true,
         // A retryable one is about this view alone: others may keep the version.
         TooOld => !error.is_retryable(),
         _ => error.is_repeated_panic(),

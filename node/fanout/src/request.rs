@@ -29,10 +29,13 @@ impl Asked<'_> {
                 self.probe(part);
             }
             let is_first = attempt == 0 && hedge.is_whole();
-            return self.exposed_request(part.clone(), is_hedge, is_first).map(move |event| (attempt, event)).boxed();
+            return self
+                .exposed_request(part.clone(), is_hedge, is_first)
+                .map(move |event| (attempt, event))
+                .boxed();
         }
-        // No single view serves the whole part. Several are asked, and each of their parts has a hedge of its own, which counts its
-        // requests.
+        // No single view serves the whole part. Several are asked, and each of their parts has a
+        // hedge of its own, which counts its requests.
         for tally in [self.tally, &*self.fanout.total] {
             tally.add_hedges(if is_hedge { parts.len() } else { 0 });
         }
@@ -61,7 +64,9 @@ impl Asked<'_> {
         Box::pin(fn_stream(move |out| async move {
             let pass = match exposure.enter(&part.view, || is_first && self.q.is_harmless()).await {
                 Ok(pass) => pass,
-                Err(error) => return out.emit(Event::Failed(Failed::new(Some(part.view), error))).await,
+                Err(error) => {
+                    return out.emit(Event::Failed(Failed::new(Some(part.view), error))).await;
+                }
             };
             let mut events = self.request(part, is_hedge);
             while let Some(event) = events.next().await {
@@ -77,7 +82,10 @@ impl Asked<'_> {
     /// One request to one view.
     fn request(&self, part: Part, is_hedge: bool) -> BoxStream<'_, Event> {
         let Some(view) = self.fanout.views.find(&part.view) else {
-            let error = CallError::elsewhere(Code::Unavailable, format!("{} is no longer connected", part.view));
+            let error = CallError::elsewhere(
+                Code::Unavailable,
+                format!("{} is no longer connected", part.view),
+            );
             return stream::iter([Event::Failed(Failed::new(Some(part.view), error))]).boxed();
         };
         let Request { encoded, expected, take } = self.q.request(part.range, &part.all_ranges);
@@ -98,7 +106,9 @@ impl Asked<'_> {
                         found += chunk.len();
                         Event::Chunk(chunk)
                     }
-                    Some(Err(error)) => Event::Failed(Failed::new(view, self.panics().count(error))),
+                    Some(Err(error)) => {
+                        Event::Failed(Failed::new(view, self.panics().count(error)))
+                    }
                     None if found < expected => {
                         let message = format!("the view found {found} of {expected}");
                         let error = CallError::elsewhere(Code::Internal, message);

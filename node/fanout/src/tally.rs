@@ -30,7 +30,10 @@ impl Tally {
     pub(super) fn add_traffic(&self, view: &View, counts: impl FnOnce() -> (u32, u32, u64)) {
         if let Some(mut traffic) = self.traffic() {
             let ((calls, hedges, bytes), datacenter) = (counts(), view.datacenter.clone());
-            add_traffic(&mut traffic, Traffic { view: view.node.clone(), datacenter, calls, hedges, bytes });
+            add_traffic(
+                &mut traffic,
+                Traffic { view: view.node.clone(), datacenter, calls, hedges, bytes },
+            );
         }
     }
 
@@ -43,12 +46,14 @@ impl Tally {
         self.requests.load(Ordering::Relaxed)
     }
 
-    /// Returns the number of requests that were sent because another was slower than the hedge delay.
+    /// Returns the number of requests that were sent because another was slower than the hedge
+    /// delay.
     pub fn hedges(&self) -> u64 {
         self.hedges.load(Ordering::Relaxed)
     }
 
-    /// Returns the number of requests that were sent only to see whether an ejected view has recovered.
+    /// Returns the number of requests that were sent only to see whether an ejected view has
+    /// recovered.
     pub fn probes(&self) -> u64 {
         self.probes.load(Ordering::Relaxed)
     }

@@ -1,4 +1,5 @@
-//! Questions to views in memory, which answer, are slow or fail as a test says, and record what was asked of them.
+//! Questions to views in memory, which answer, are slow or fail as a test says, and record what was
+//! asked of them.
 
 use super::*;
 use crate::lookup::{Estimates, HarmlessPieces, Lookups, TermCache};
@@ -68,17 +69,34 @@ impl FakeViews {
     fn add(&self, names: &str, (i, n): (u32, u32), home: bool, behavior: Behavior) {
         let serves = Space::ALL.map(|space| (space, Range::partition(i, n)));
         for name in names.split(' ') {
-            let view = View { home, record: Arc::new(Record::new(home)), ..view(name, &serves, 10) };
-            self.shared.fakes.lock().unwrap().insert(view.node.clone(), Fake { view, behavior: behavior.clone() });
+            let view =
+                View { home, record: Arc::new(Record::new(home)), ..view(name, &serves, 10) };
+            self.shared
+                .fakes
+                .lock()
+                .unwrap()
+                .insert(view.node.clone(), Fake { view, behavior: behavior.clone() });
         }
     }
 
     fn set(&self, name: &str, behavior: Behavior) {
-        self.shared.fakes.lock().unwrap().get_mut(&Name::new(name).unwrap()).unwrap().behavior = behavior;
+        self.shared.fakes.lock().unwrap().get_mut(&Name::new(name).unwrap()).unwrap().behavior =
+            behavior;
     }
 
-    fn change(&self, name: &str, change: impl FnOnce(&mut beam_wire::message::view::ViewStatusReply)) {
-        self.shared.fakes.lock().unwrap().get_mut(&Name::new(name).unwrap()).unwrap().view.set(change);
+    fn change(
+        &self,
+        name: &str,
+        change: impl FnOnce(&mut beam_wire::message::view::ViewStatusReply),
+    ) {
+        self.shared
+            .fakes
+            .lock()
+            .unwrap()
+            .get_mut(&Name::new(name).unwrap())
+            .unwrap()
+            .view
+            .set(change);
     }
 
     fn asked(&self) -> String {
@@ -99,11 +117,18 @@ impl Views for FakeViews {
         Box::pin(std::future::pending())
     }
 
-    fn call_encoded(&self, view: &View, asking: Asking, request: Encoded, _: Instant) -> EncodedReplies {
+    fn call_encoded(
+        &self,
+        view: &View,
+        asking: Asking,
+        request: Encoded,
+        _: Instant,
+    ) -> EncodedReplies {
         let behavior = self.shared.fakes.lock().unwrap()[&view.node].behavior.clone();
         self.shared.asked.lock().unwrap().push(view.node.to_string());
         let mut waiting = Waiting::start(&self.env, view, asking);
-        let mut running = Running { shared: self.shared.clone(), view: view.node.clone(), over: false };
+        let mut running =
+            Running { shared: self.shared.clone(), view: view.node.clone(), over: false };
         let (env, shared) = (self.env.clone(), self.shared.clone());
         let answer = async move {
             let result = match behavior {
@@ -166,13 +191,18 @@ impl Shared {
                 let here = self.facts.iter().filter(|f| range.contains(f.point(space)));
                 let found = here.flat_map(|fact| {
                     let numbers = (0..patterns.len()).filter(|i| patterns[*i].matches(fact));
-                    numbers.map(|number| LookupChunk { facts: vec![(number as u32, *fact)] }).collect::<Vec<_>>()
+                    numbers
+                        .map(|number| LookupChunk { facts: vec![(number as u32, *fact)] })
+                        .collect::<Vec<_>>()
                 });
                 found.map(|chunk| codec::encode(&chunk)).collect()
             }
             Kind::ViewTerms => {
                 let ViewTerms { ids, .. } = request.decode().unwrap();
-                let known = ids.iter().enumerate().filter_map(|(i, id)| Some((i as u32, self.terms.get(id)?.clone())));
+                let known = ids
+                    .iter()
+                    .enumerate()
+                    .filter_map(|(i, id)| Some((i as u32, self.terms.get(id)?.clone())));
                 vec![codec::encode(&TermsChunk { terms: known.collect() })]
             }
             other => panic!("{other:?} is not asked here"),
@@ -196,7 +226,8 @@ fn id(text: &str) -> TermId {
 
 fn facts() -> Vec<Fact> {
     let fact = |s: usize, p: usize| {
-        let [subject, predicate, object] = [format!("s{s}"), format!("p{p}"), format!("o{}", s % 7)].map(|t| id(&t));
+        let [subject, predicate, object] =
+            [format!("s{s}"), format!("p{p}"), format!("o{}", s % 7)].map(|t| id(&t));
         Fact { subject, predicate, object, graph: TermId::DEFAULT_GRAPH }
     };
     (0..40).flat_map(|s| (0..3).map(move |p| fact(s, p))).collect()
@@ -260,7 +291,8 @@ impl Asker {
 }
 
 fn matching(patterns: &[Pattern]) -> Vec<Fact> {
-    let mut matching: Vec<Fact> = facts().into_iter().filter(|f| patterns.iter().any(|p| p.matches(f))).collect();
+    let mut matching: Vec<Fact> =
+        facts().into_iter().filter(|f| patterns.iter().any(|p| p.matches(f))).collect();
     matching.sort_unstable();
     matching
 }

@@ -1,4 +1,5 @@
-//! Questions and results without their types, so that choosing, hedging and retrying are compiled once for all of them.
+//! Questions and results without their types, so that choosing, hedging and retrying are compiled
+//! once for all of them.
 
 use crate::exposure::Exposure;
 use crate::{Question, Topic};
@@ -61,8 +62,11 @@ impl<Q: Question> AnyQuestion for Q {
     }
 
     fn request(&self, range: Range, all_ranges: &[Range]) -> Request<'_> {
-        let request =
-            if all_ranges.is_empty() { Question::request(self, range) } else { self.joined_request(all_ranges) };
+        let request = if all_ranges.is_empty() {
+            Question::request(self, range)
+        } else {
+            self.joined_request(all_ranges)
+        };
         Request {
             encoded: Encoded::of(&request),
             expected: self.expects(&request),

@@ -4,23 +4,26 @@ use oxiri::Iri;
 use oxrdf::BlankNode;
 use std::time::Duration;
 
-/// The size of a computed term: a little more than the largest that can be stored, so that every stored text can be worked on.
+/// The size of a computed term: a little more than the largest that can be stored, so that every
+/// stored text can be worked on.
 pub const TERM_BYTES_MAX: usize = 49 << 20;
 
 /// How deep triple terms can be nested. Deeper ones can be neither stored nor sent.
 pub const TRIPLE_DEPTH_MAX: usize = 64;
 
-/// The bytes of a text that are worked on between two calls of [`Budget::work`]: 2 ms for the slowest functions.
+/// The bytes of a text that are worked on between two calls of [`Budget::work`]: 2 ms for the
+/// slowest functions.
 const CHUNK_BYTES: usize = 64 << 10;
 
 /// The memory and the time of a query.
 pub trait Budget {
-    /// Called before that much is allocated for results, scratch space or compiled patterns. It may be released when the call of this
-    /// crate returns, except for what [`Function::prepare`](crate::Function::prepare) and [`List::new`](crate::List::new) reserve.
+    /// Called before that much is allocated for results, scratch space or compiled patterns. It may
+    /// be released when the call of this crate returns, except for what
+    /// [`Function::prepare`](crate::Function::prepare) and [`List::new`](crate::List::new) reserve.
     fn reserve(&self, bytes: usize) -> Result<(), Stopped>;
 
-    /// Called before that much work is done; a step is about a nanosecond. Long loops call it every few milliseconds. A call that it
-    /// stops leaves nothing behind, and can be repeated.
+    /// Called before that much work is done; a step is about a nanosecond. Long loops call it every
+    /// few milliseconds. A call that it stops leaves nothing behind, and can be repeated.
     fn work(&self, steps: usize) -> Result<(), Stopped>;
 
     /// The size of a table that only saves time. Several threads may each have a few of them.
@@ -28,7 +31,8 @@ pub trait Budget {
         usize::MAX
     }
 
-    /// Learns of a value that a function cannot use. Its row gets an error of SPARQL, and the answer a notice.
+    /// Learns of a value that a function cannot use. Its row gets an error of SPARQL, and the
+    /// answer a notice.
     fn note_unusable(&self, _: Unusable) {}
 }
 
@@ -80,7 +84,8 @@ pub enum Error {
     /// The [`Budget`] has refused.
     #[error("the computation was stopped")]
     Stopped,
-    /// A constant argument is invalid, or an argument is valid and not supported. The query fails with this reason.
+    /// A constant argument is invalid, or an argument is valid and not supported. The query fails
+    /// with this reason.
     #[error("{0}")]
     Refused(String),
     /// A pattern or a computed term is beyond a limit. The query fails with this reason.
@@ -112,7 +117,9 @@ pub fn check_term(bytes: usize) -> Result<(), Error> {
         return Ok(());
     }
     let limit = TERM_BYTES_MAX >> 20;
-    Err(Error::TooLarge(format!("a computed term would be larger than the limit of {limit} MiB; compute it in parts")))
+    Err(Error::TooLarge(format!(
+        "a computed term would be larger than the limit of {limit} MiB; compute it in parts"
+    )))
 }
 
 /// Reserves the memory of a new term, if it is not too large.
@@ -131,7 +138,8 @@ pub fn append(text: &mut String, more: &str, budget: &dyn Budget) -> Result<(), 
     Ok(())
 }
 
-/// Lets the text of a new term hold that many more bytes. It grows by half at least, so that appending takes linear time.
+/// Lets the text of a new term hold that many more bytes. It grows by half at least, so that
+/// appending takes linear time.
 pub fn make_room(text: &mut String, more: usize, budget: &dyn Budget) -> Result<(), Error> {
     let needed = text.len().saturating_add(more);
     check_term(needed)?;
@@ -143,7 +151,8 @@ pub fn make_room(text: &mut String, more: usize, budget: &dyn Budget) -> Result<
     Ok(())
 }
 
-/// The parts of a text, with their offsets. The work for each part is asked for before it is returned.
+/// The parts of a text, with their offsets. The work for each part is asked for before it is
+/// returned.
 pub fn chunks<'t>(
     text: &'t str,
     steps_per_byte: usize,
@@ -152,8 +161,11 @@ pub fn chunks<'t>(
     let mut next = 0;
     std::iter::from_fn(move || {
         let start = next;
-        next = (start + CHUNK_BYTES..text.len()).find(|end| text.is_char_boundary(*end)).unwrap_or(text.len());
+        next = (start + CHUNK_BYTES..text.len())
+            .find(|end| text.is_char_boundary(*end))
+            .unwrap_or(text.len());
         let chunk = &text[start..next];
-        (!chunk.is_empty()).then(|| budget.work(chunk.len() * steps_per_byte).map(|()| (start, chunk)))
+        (!chunk.is_empty())
+            .then(|| budget.work(chunk.len() * steps_per_byte).map(|()| (start, chunk)))
     })
 }

@@ -50,7 +50,8 @@ pub enum Volatility {
     Volatile,
 }
 
-/// Computes the result. The number of arguments has been checked, and the work of reading each of them once has been asked for.
+/// Computes the result. The number of arguments has been checked, and the work of reading each of
+/// them once has been asked for.
 pub(crate) type Evaluate = for<'a> fn(&[Cell<'a>], &dyn Context) -> Result<Cell<'a>, Error>;
 
 #[derive(Clone, Copy)]
@@ -72,7 +73,14 @@ impl Function {
         summary: &'static str,
         implementation: Implementation,
     ) -> Self {
-        Self { name, arity, volatility: Volatility::Immutable, summary, implementation, kernel: None }
+        Self {
+            name,
+            arity,
+            volatility: Volatility::Immutable,
+            summary,
+            implementation,
+            kernel: None,
+        }
     }
 
     pub(crate) const fn with_volatility(self, volatility: Volatility) -> Self {
@@ -95,11 +103,15 @@ impl Function {
 
     /// How many of the first arguments are geometries.
     pub fn geometries(&self) -> usize {
-        if let Implementation::Spatial(operation) = self.implementation { operation.geometries() } else { 0 }
+        if let Implementation::Spatial(operation) = self.implementation {
+            operation.geometries()
+        } else {
+            0
+        }
     }
 
-    /// What the result says about the places of two geometries. `rest` has an element for each argument after them: its term, if that
-    /// is the same in all rows.
+    /// What the result says about the places of two geometries. `rest` has an element for each
+    /// argument after them: its term, if that is the same in all rows.
     pub fn reach(&self, rest: &[Option<&Term>]) -> Option<Reach> {
         let Implementation::Spatial(operation) = self.implementation else { return None };
         let is_accepted = self.accepted_arity().contains(&(2 + rest.len()));
@@ -114,29 +126,48 @@ impl Function {
         }
     }
 
-    /// Prepares one use of the function. `constants` has an element for each argument: its term, if that is the same in all rows.
+    /// Prepares one use of the function. `constants` has an element for each argument: its term, if
+    /// that is the same in all rows.
     ///
-    /// Constant patterns are compiled here. [`Error::Refused`] and [`Error::TooLarge`] say what is wrong with a constant. Geometries
-    /// are not read: see [`constant_geometry`](crate::constant_geometry).
+    /// Constant patterns are compiled here. [`Error::Refused`] and [`Error::TooLarge`] say what is
+    /// wrong with a constant. Geometries are not read: see
+    /// [`constant_geometry`](crate::constant_geometry).
     ///
     /// BNODE with a text takes the blank node of the solution as a second argument.
-    pub fn prepare(&'static self, constants: &[Option<&Term>], cx: &dyn Context) -> Result<Call, Error> {
+    pub fn prepare(
+        &'static self,
+        constants: &[Option<&Term>],
+        cx: &dyn Context,
+    ) -> Result<Call, Error> {
         let has_solution = self.name == Name::Keyword("BNODE") && constants.len() == 2;
         if !self.arity.contains(&constants.len()) && !has_solution {
-            return Err(Error::Refused(format!("{} does not take {} arguments", self.name, constants.len())));
+            return Err(Error::Refused(format!(
+                "{} does not take {} arguments",
+                self.name,
+                constants.len()
+            )));
         }
         let prepared = match self.implementation {
             Implementation::Engine => {
-                return Err(Error::Refused(format!("{} can't be called with the values of its arguments", self.name)));
+                return Err(Error::Refused(format!(
+                    "{} can't be called with the values of its arguments",
+                    self.name
+                )));
             }
             Implementation::Plain(evaluate) => Prepared::Plain(evaluate),
             Implementation::Cast => Prepared::Cast(self.name.as_str()),
-            Implementation::Pattern(purpose) => Prepared::Pattern(PatternCall::new(purpose, constants, cx)?),
+            Implementation::Pattern(purpose) => {
+                Prepared::Pattern(PatternCall::new(purpose, constants, cx)?)
+            }
             Implementation::Collation => Prepared::Collation(CollationCall::new(constants[0], cx)?),
-            Implementation::Spatial(operation) => Prepared::Spatial(SpatialCall::new(self.name, operation, constants)?),
+            Implementation::Spatial(operation) => {
+                Prepared::Spatial(SpatialCall::new(self.name, operation, constants)?)
+            }
         };
         let kernel = match (&prepared, self.kernel) {
-            (Prepared::Pattern(call), _) => call.constant_test().map(|regex| Kernel::Test(Test::Matches(regex))),
+            (Prepared::Pattern(call), _) => {
+                call.constant_test().map(|regex| Kernel::Test(Test::Matches(regex)))
+            }
             (_, Some(kind)) => Kernel::new(kind, constants, cx)?,
             (_, None) => None,
         };
@@ -163,8 +194,16 @@ enum Prepared {
 
 impl Call {
     /// The result for one row. `arguments` has the values of all arguments, constants included.
-    pub fn evaluate<'a>(&self, arguments: Arguments<'a>, cx: &dyn Context) -> Result<Cell<'a>, Error> {
-        assert_eq!(arguments.len(), self.arguments, "a call gets the arguments that it was prepared for");
+    pub fn evaluate<'a>(
+        &self,
+        arguments: Arguments<'a>,
+        cx: &dyn Context,
+    ) -> Result<Cell<'a>, Error> {
+        assert_eq!(
+            arguments.len(),
+            self.arguments,
+            "a call gets the arguments that it was prepared for"
+        );
         cx.work(CALL_STEPS + arguments.iter().map(Cell::steps).sum::<usize>())?;
         match &self.prepared {
             Prepared::Plain(evaluate) => evaluate(&arguments, cx),

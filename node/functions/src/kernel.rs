@@ -1,7 +1,7 @@
 //! Calls that work on the bytes of a string, so that no term has to be decoded or made.
 //!
-//! In `CONTAINS(LCASE(?title), "ship")`, a [`Rewrite`] hands its bytes to a [`Test`]. Languages are lost on the way, so
-//! the outermost call must be a test, whose result does not depend on them.
+//! In `CONTAINS(LCASE(?title), "ship")`, a [`Rewrite`] hands its bytes to a [`Test`]. Languages are
+//! lost on the way, so the outermost call must be a test, whose result does not depend on them.
 
 use crate::budget::{Budget, Error};
 use crate::library::rewrite::LOOKUP_STEPS;
@@ -32,7 +32,8 @@ pub(crate) enum KernelKind {
     UpperCase,
 }
 
-/// A faster form of a call whose first argument is a string, and whose other arguments are constants.
+/// A faster form of a call whose first argument is a string, and whose other arguments are
+/// constants.
 pub enum Kernel {
     Test(Test),
     Rewrite(Rewrite),
@@ -65,18 +66,25 @@ impl Kernel {
         budget: &dyn Budget,
     ) -> Result<Option<Kernel>, Error> {
         if let KernelKind::Substring = kind {
-            return Ok(positions(&constants[1..]).map(|positions| Kernel::Rewrite(Rewrite::Substring(positions))));
+            return Ok(positions(&constants[1..])
+                .map(|positions| Kernel::Rewrite(Rewrite::Substring(positions))));
         }
         // With a language in the second argument, the result depends on the language of the first.
         let part = match constants.get(1) {
             None => &[][..],
-            Some(Some(Term::Literal(part))) if part.datatype() == xsd::STRING => part.value().as_bytes(),
+            Some(Some(Term::Literal(part))) if part.datatype() == xsd::STRING => {
+                part.value().as_bytes()
+            }
             Some(_) => return Ok(None),
         };
         budget.reserve(part.len())?;
         budget.work(part.len() * SEARCH_STEPS)?;
 
-        let finder = || budget.reserve(size_of::<Finder<'_>>()).map(|()| Box::new(Finder::new(part).into_owned()));
+        let finder = || {
+            budget
+                .reserve(size_of::<Finder<'_>>())
+                .map(|()| Box::new(Finder::new(part).into_owned()))
+        };
         Ok(Some(match kind {
             KernelKind::Length => Kernel::Test(Test::Length),
             KernelKind::Contains => Kernel::Test(Test::Contains(finder()?)),
@@ -93,8 +101,9 @@ impl Kernel {
 
 /// What the start and the length of SUBSTR select, if they are small integers.
 fn positions(constants: &[Option<&Term>]) -> Option<Range<usize>> {
-    let integer =
-        |term: &Option<&Term>| i32::try_from(Cell::Borrowed((*term)?.as_ref()).integer()?).ok().map(i64::from);
+    let integer = |term: &Option<&Term>| {
+        i32::try_from(Cell::Borrowed((*term)?.as_ref()).integer()?).ok().map(i64::from)
+    };
     let first = integer(&constants[0])? - 1;
     let end = match constants.get(1) {
         Some(length) => first + integer(length)?,
@@ -104,7 +113,8 @@ fn positions(constants: &[Option<&Term>]) -> Option<Range<usize>> {
 }
 
 impl Test {
-    /// The result for a first argument that is a string, with or without a language. `lexical` is its text in UTF-8.
+    /// The result for a first argument that is a string, with or without a language. `lexical` is
+    /// its text in UTF-8.
     #[inline]
     pub fn evaluate(&self, lexical: &[u8], budget: &dyn Budget) -> Result<Cell<'static>, Error> {
         Ok(match self {
@@ -129,7 +139,11 @@ impl Test {
 impl Rewrite {
     /// The text of the result, in UTF-8 like `lexical`. None if the plain form must compute it.
     #[inline]
-    pub fn evaluate<'t>(&self, lexical: Cow<'t, [u8]>, budget: &dyn Budget) -> Result<Option<Cow<'t, [u8]>>, Error> {
+    pub fn evaluate<'t>(
+        &self,
+        lexical: Cow<'t, [u8]>,
+        budget: &dyn Budget,
+    ) -> Result<Option<Cow<'t, [u8]>>, Error> {
         if lexical.len() > REWRITTEN_BYTES_MAX {
             return Ok(None);
         }
@@ -141,9 +155,15 @@ impl Rewrite {
                 let found = search(&lexical, part, budget)?;
                 found.map_or(0..0, |start| start + part.needle().len()..lexical.len())
             }
-            Rewrite::Substring(positions) => offset(&lexical, positions.start)..offset(&lexical, positions.end),
-            Rewrite::LowerCase => return in_case(&lexical, <[u8]>::to_ascii_lowercase, str::to_lowercase, budget),
-            Rewrite::UpperCase => return in_case(&lexical, <[u8]>::to_ascii_uppercase, str::to_uppercase, budget),
+            Rewrite::Substring(positions) => {
+                offset(&lexical, positions.start)..offset(&lexical, positions.end)
+            }
+            Rewrite::LowerCase => {
+                return in_case(&lexical, <[u8]>::to_ascii_lowercase, str::to_lowercase, budget);
+            }
+            Rewrite::UpperCase => {
+                return in_case(&lexical, <[u8]>::to_ascii_uppercase, str::to_uppercase, budget);
+            }
         };
         Ok(Some(match lexical {
             Cow::Borrowed(whole) => Cow::Borrowed(&whole[kept]),

@@ -25,7 +25,8 @@ pub fn by_keyword(word: &str) -> Option<&'static Function> {
     static KEYWORDS: LazyLock<HashMap<(Key, usize), &Function>> = LazyLock::new(|| {
         let key = |word| key(word).expect("keywords are short");
         let keywords = all().filter(|function| matches!(function.name, Name::Keyword(_)));
-        let mut keywords: HashMap<_, _> = keywords.map(|function| (key(function.name.as_str()), function)).collect();
+        let mut keywords: HashMap<_, _> =
+            keywords.map(|function| (key(function.name.as_str()), function)).collect();
         for (alias, keyword) in ALIASES {
             keywords.insert(key(alias), keywords[&key(keyword)]);
         }
@@ -53,14 +54,17 @@ pub fn by_iri(iri: &str) -> Option<&'static Function> {
         }
         #[cfg(feature = "faults")]
         iris.extend(
-            crate::library::faults::FUNCTIONS.iter().map(|function| (function.name.as_str().to_owned(), function)),
+            crate::library::faults::FUNCTIONS
+                .iter()
+                .map(|function| (function.name.as_str().to_owned(), function)),
         );
         iris
     });
     IRIS.get(iri).copied()
 }
 
-/// All functions as Markdown: a table of the prefixes, and one for each group. Neighbours with the same description share a row.
+/// All functions as Markdown: a table of the prefixes, and one for each group. Neighbours with the
+/// same description share a row.
 pub fn manual() -> String {
     let mut text = String::from("| prefix | namespace |\n| --- | --- |\n");
     for (prefix, namespace) in PREFIXES {
@@ -70,8 +74,14 @@ pub fn manual() -> String {
     for (title, functions) in GROUPS {
         text += &format!("\n| {title} | arguments | result |\n| --- | --- | --- |\n");
         for row in functions.chunk_by(|a, b| a.summary == b.summary && a.arity == b.arity) {
-            let names: Vec<String> = row.iter().flat_map(spellings).map(|name| format!("`{name}`")).collect();
-            text += &format!("| {} | {} | {} |\n", names.join(", "), arity(&row[0].accepted_arity()), row[0].summary);
+            let names: Vec<String> =
+                row.iter().flat_map(spellings).map(|name| format!("`{name}`")).collect();
+            text += &format!(
+                "| {} | {} | {} |\n",
+                names.join(", "),
+                arity(&row[0].accepted_arity()),
+                row[0].summary
+            );
         }
     }
     text
@@ -85,7 +95,8 @@ fn spellings(function: &Function) -> impl Iterator<Item = String> {
 /// The keyword, or the IRI with its usual prefix.
 fn short_name(function: &Function) -> String {
     let name = function.name.as_str();
-    let prefixed = |(prefix, namespace)| Some(format!("{prefix}:{}", name.strip_prefix::<&str>(namespace)?));
+    let prefixed =
+        |(prefix, namespace)| Some(format!("{prefix}:{}", name.strip_prefix::<&str>(namespace)?));
     PREFIXES.into_iter().find_map(prefixed).unwrap_or_else(|| name.to_owned())
 }
 

@@ -1,4 +1,5 @@
-//! Who makes a request: the holder of a token, the user of an identity provider, or an anonymous visitor.
+//! Who makes a request: the holder of a token, the user of an identity provider, or an anonymous
+//! visitor.
 
 mod account;
 mod caller;
@@ -43,7 +44,11 @@ pub(crate) struct Sender {
 
 impl Sender {
     pub fn new(headers: &HeaderMap, certificate: Option<&Credential>, address: IpAddr) -> Sender {
-        Sender { authorization: headers.get(AUTHORIZATION).cloned(), certificate: certificate.cloned(), address }
+        Sender {
+            authorization: headers.get(AUTHORIZATION).cloned(),
+            certificate: certificate.cloned(),
+            address,
+        }
     }
 }
 
@@ -56,7 +61,8 @@ pub(crate) enum Access {
 /// Admits the callers of a file of tokens.
 pub(crate) struct Guard {
     env: Env,
-    /// The directory of tokens; none while the file is unusable: it may revoke a token, so all are refused.
+    /// The directory of tokens; none while the file is unusable: it may revoke a token, so all are
+    /// refused.
     directory: watch::Receiver<Option<Arc<Directory>>>,
     users: Users,
     visitors: Visitors,
@@ -65,13 +71,25 @@ pub(crate) struct Guard {
 
 impl Access {
     /// Follows a file of tokens. Without one, every request may do everything.
-    pub fn start(env: &Env, tokens: Option<TokenOptions>, limits: Limits) -> Result<Access, TokensError> {
-        let Some(options) = tokens else { return Ok(Access::Open(Arc::new(Caller::unrestricted(limits)))) };
+    pub fn start(
+        env: &Env,
+        tokens: Option<TokenOptions>,
+        limits: Limits,
+    ) -> Result<Access, TokensError> {
+        let Some(options) = tokens else {
+            return Ok(Access::Open(Arc::new(Caller::unrestricted(limits))));
+        };
         let (reader, first) = Reader::open(env, options, limits)?;
         let (sender, directory) = watch::channel(Some(first));
         let _reading = env.tasks().serve("http.tokens", reader.follow(sender));
         let (users, visitors) = Default::default();
-        Ok(Access::Tokens(Box::new(Guard { env: env.clone(), directory, users, visitors, _reading })))
+        Ok(Access::Tokens(Box::new(Guard {
+            env: env.clone(),
+            directory,
+            users,
+            visitors,
+            _reading,
+        })))
     }
 
     pub fn has_tokens(&self) -> bool {
@@ -86,11 +104,15 @@ impl Access {
         }
     }
 
-    /// Whether a request has no credential, and is served nevertheless. Any page may send such a request, and read its response.
+    /// Whether a request has no credential, and is served nevertheless. Any page may send such a
+    /// request, and read its response.
     pub fn is_public(&self, sender: &Sender) -> bool {
         let Access::Tokens(guard) = self else { return false };
         let has_credential = sender.authorization.is_some() || sender.certificate.is_some();
-        !has_credential && guard.directory().is_ok_and(|directory| directory.get(&Credential::Anonymous).is_some())
+        !has_credential
+            && guard
+                .directory()
+                .is_ok_and(|directory| directory.get(&Credential::Anonymous).is_some())
     }
 
     /// The first issuer at which a browser can sign in.
@@ -106,14 +128,16 @@ impl Access {
         let Access::Tokens(guard) = self else { return Ok(Vec::new()) };
         let mut urls = Vec::new();
         for listed in &guard.directory()?.issuers {
-            if check_provider_url(&listed.issuer.url).is_ok() && !urls.contains(&listed.issuer.url) {
+            if check_provider_url(&listed.issuer.url).is_ok() && !urls.contains(&listed.issuer.url)
+            {
                 urls.push(listed.issuer.url.clone());
             }
         }
         Ok(urls)
     }
 
-    /// The caller with the token in the headers, or else with the certificate. An anonymous caller waits for its turn here.
+    /// The caller with the token in the headers, or else with the certificate. An anonymous caller
+    /// waits for its turn here.
     pub async fn identify(&self, sender: &Sender) -> Result<Arc<Caller>, Problem> {
         let guard = match self {
             Access::Open(caller) => return Ok(caller.clone()),
@@ -125,7 +149,8 @@ impl Access {
         }
     }
 
-    /// Fails if the sender of a running request would no longer get the rights with which that has begun.
+    /// Fails if the sender of a running request would no longer get the rights with which that has
+    /// begun.
     pub async fn confirm(
         &self,
         sender: &Sender,
@@ -146,7 +171,9 @@ impl Access {
 
 impl Guard {
     fn directory(&self) -> Result<Arc<Directory>, Problem> {
-        let unusable = || Problem::of_code(Code::Unavailable, "the gateway cannot read its tokens: see its log");
+        let unusable = || {
+            Problem::of_code(Code::Unavailable, "the gateway cannot read its tokens: see its log")
+        };
         self.directory.borrow().clone().ok_or_else(unusable)
     }
 
@@ -163,7 +190,11 @@ impl Guard {
         }
     }
 
-    async fn bearer(&self, directory: &Directory, authorization: &str) -> Result<Arc<Caller>, Problem> {
+    async fn bearer(
+        &self,
+        directory: &Directory,
+        authorization: &str,
+    ) -> Result<Arc<Caller>, Problem> {
         let refused = || unknown("the token is unknown or revoked");
         let secret = secret_in(authorization).ok_or_else(refused)?;
         let credential = Credential::of_secret(&secret);
@@ -171,10 +202,12 @@ impl Guard {
             return Ok(caller);
         }
 
-        let may_be_foreign = !directory.issuers.is_empty() && !secret.starts_with(SECRET_PREFIX.as_bytes());
-        let jwt =
-            Jwt::parse(&secret).ok_or_else(|| if may_be_foreign { refusal::of_opaque_token() } else { refused() })?;
-        let caller = Arc::new(Box::pin(self.users.identify(&self.env, &directory.issuers, &jwt)).await?);
+        let may_be_foreign =
+            !directory.issuers.is_empty() && !secret.starts_with(SECRET_PREFIX.as_bytes());
+        let jwt = Jwt::parse(&secret)
+            .ok_or_else(|| if may_be_foreign { refusal::of_opaque_token() } else { refused() })?;
+        let caller =
+            Arc::new(Box::pin(self.users.identify(&self.env, &directory.issuers, &jwt)).await?);
         directory.remember(credential, caller.clone());
         Ok(caller)
     }
@@ -196,12 +229,16 @@ fn unknown(why: &str) -> Problem {
     Problem::unauthenticated(format!("{why}. An operator makes one with `beam token create`"))
 }
 
-/// A bearer token, or the password of any user: many clients know only that. GraphDB's clients have a scheme of their own.
+/// A bearer token, or the password of any user: many clients know only that. GraphDB's clients have
+/// a scheme of their own.
 fn secret_in(authorization: &str) -> Option<Vec<u8>> {
     let (scheme, value) = authorization.split_once(' ')?;
     if scheme.eq_ignore_ascii_case("basic") {
         let pair = BASE64_STANDARD.decode(value.trim()).ok()?;
         return pair.splitn(2, |byte| *byte == b':').nth(1).map(<[u8]>::to_vec);
     }
-    ["bearer", "gdb"].iter().any(|known| scheme.eq_ignore_ascii_case(known)).then(|| value.trim().into())
+    ["bearer", "gdb"]
+        .iter()
+        .any(|known| scheme.eq_ignore_ascii_case(known))
+        .then(|| value.trim().into())
 }

@@ -1,5 +1,5 @@
-//! How a server stops without failing requests: first its health check fails, then its port closes, then its requests end.
-//! Change feeds have no end, so they are ended with the first step.
+//! How a server stops without failing requests: first its health check fails, then its port closes,
+//! then its requests end. Change feeds have no end, so they are ended with the first step.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -14,9 +14,11 @@ const CHECKED_WITHIN: Duration = Duration::from_secs(60);
 /// The times of a stop.
 #[derive(Clone, Copy, Debug)]
 pub struct DrainOptions {
-    /// How long new requests are still served while `/health` fails. By default 7 s, or none if nothing checks `/health`.
+    /// How long new requests are still served while `/health` fails. By default 7 s, or none if
+    /// nothing checks `/health`.
     pub delay: Option<Duration>,
-    /// How long running requests may take after that. The default, 60 s, ends before systemd kills a service.
+    /// How long running requests may take after that. The default, 60 s, ends before systemd kills
+    /// a service.
     pub timeout: Duration,
 }
 
@@ -54,7 +56,11 @@ impl Drain {
 
     /// Waits until the server begins to stop.
     pub async fn begun(&self) {
-        self.has_begun.subscribe().wait_for(|has_begun| *has_begun).await.expect("this has the sender");
+        self.has_begun
+            .subscribe()
+            .wait_for(|has_begun| *has_begun)
+            .await
+            .expect("this has the sender");
     }
 
     fn checked_at(&self) -> MutexGuard<'_, Option<Instant>> {

@@ -98,15 +98,22 @@ impl GatewayOptions {
 #[derive(Clone)]
 pub struct Upstream {
     topology: Topology,
-    /// For data, status, metrics and the health check. A status waits seconds for dead nodes, which would teach a shared client to
-    /// hedge late, and a health check must not wait for the streams or the retries of queries.
+    /// For data, status, metrics and the health check. A status waits seconds for dead nodes, which
+    /// would teach a shared client to hedge late, and a health check must not wait for the streams
+    /// or the retries of queries.
     clients: [Client; 4],
 }
 
 impl Upstream {
     /// Opens the clients that a gateway needs.
-    pub async fn connect<E>(topology: Topology, open: impl AsyncFn() -> Result<Client, E>) -> Result<Upstream, E> {
-        Ok(Upstream { topology, clients: futures::try_join!(open(), open(), open(), open())?.into() })
+    pub async fn connect<E>(
+        topology: Topology,
+        open: impl AsyncFn() -> Result<Client, E>,
+    ) -> Result<Upstream, E> {
+        Ok(Upstream {
+            topology,
+            clients: futures::try_join!(open(), open(), open(), open())?.into(),
+        })
     }
 
     /// The environment in which the gateway runs.
@@ -120,12 +127,16 @@ impl Upstream {
 pub enum GatewayError {
     /// Other machines could use it without a token, or read tokens on the way.
     #[error(
-        "{0} is not a loopback address, so it needs TLS and tokens: run `beam serve` or `beam http` with --tls-cert and --tls-key \
-         (or --behind-proxy, if a proxy has the certificate), and with --tokens or --public"
+        "{0} is not a loopback address, so it needs TLS and tokens: run `beam serve` or `beam \
+         http` with --tls-cert and --tls-key (or --behind-proxy, if a proxy has the certificate), \
+         and with --tokens or --public"
     )]
     Exposed(SocketAddr),
     /// Every client of a proxy could use it without a token.
-    #[error("--behind-proxy needs --tokens or --public: otherwise all who reach the proxy could change the database")]
+    #[error(
+        "--behind-proxy needs --tokens or --public: otherwise all who reach the proxy could \
+         change the database"
+    )]
     OpenProxy,
     /// The file of tokens is unusable.
     #[error(transparent)]
@@ -137,8 +148,12 @@ pub enum GatewayError {
 
 /// Starts a gateway.
 ///
-/// The future is boxed, so that the gateway's routes are compiled in this crate, and not in the caller's.
-pub fn start(upstream: Upstream, options: GatewayOptions) -> BoxFuture<'static, Result<Server, GatewayError>> {
+/// The future is boxed, so that the gateway's routes are compiled in this crate, and not in the
+/// caller's.
+pub fn start(
+    upstream: Upstream,
+    options: GatewayOptions,
+) -> BoxFuture<'static, Result<Server, GatewayError>> {
     Box::pin(listen(upstream, options))
 }
 
@@ -161,12 +176,16 @@ async fn listen(upstream: Upstream, options: GatewayOptions) -> Result<Server, G
     let drain = Arc::new(Drain::new(drain));
     let Upstream { topology, clients: [client, status, metrics, health] } = upstream;
     let (env, tls) = (client.env().clone(), site.tls.clone());
-    let (access, monitor) = (Arc::new(Access::start(&env, tokens, limits)?), Monitor::new(status, metrics, topology));
+    let (access, monitor) =
+        (Arc::new(Access::start(&env, tokens, limits)?), Monitor::new(status, metrics, topology));
     let running = Running::default();
     let gateway = Arc::new(Gateway {
         _tasks: [
             env.tasks().serve("http.receipts", key::sweep(client.clone())),
-            env.tasks().serve("http.requests", running.clone().check_regularly(env.clone(), access.clone())),
+            env.tasks().serve(
+                "http.requests",
+                running.clone().check_regularly(env.clone(), access.clone()),
+            ),
         ],
         client,
         site,
@@ -189,8 +208,12 @@ async fn listen(upstream: Upstream, options: GatewayOptions) -> Result<Server, G
         databases: InUse::default(),
         started: env.unix_time(),
     });
-    let handler = Arc::new(move |request, connection| admit::answer(gateway.clone(), request, connection).boxed());
-    Server::start(&env, listen, tls, drain, handler).await.map_err(|error| GatewayError::Listen(listen, error))
+    let handler = Arc::new(move |request, connection| {
+        admit::answer(gateway.clone(), request, connection).boxed()
+    });
+    Server::start(&env, listen, tls, drain, handler)
+        .await
+        .map_err(|error| GatewayError::Listen(listen, error))
 }
 
 /// What all requests share.

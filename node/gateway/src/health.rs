@@ -1,7 +1,8 @@
 //! The health checks for load balancers. They need no token and no Host, so they return no details.
 //!
-//! An api node tries what a request would need: it reads from a replica of each partition, and for writes asks the log and the disks.
-//! That takes no slot of a query, so busy gateways do not all leave their pool at once.
+//! An api node tries what a request would need: it reads from a replica of each partition, and for
+//! writes asks the log and the disks. That takes no slot of a query, so busy gateways do not all
+//! leave their pool at once.
 
 use crate::access::Access;
 use crate::drain::Drain;
@@ -32,7 +33,11 @@ pub struct Health {
 }
 
 impl Health {
-    pub fn new(client: Client, drain: Arc<Drain>, needs_restart: Arc<Watched<Option<String>>>) -> Health {
+    pub fn new(
+        client: Client,
+        drain: Arc<Drain>,
+        needs_restart: Arc<Watched<Option<String>>>,
+    ) -> Health {
         let (latest, recent, write) = Default::default();
         Health { client: client.within(TIMEOUT), drain, needs_restart, latest, recent, write }
     }
@@ -50,7 +55,9 @@ impl Health {
         let mut parameters = Parameters::default();
         parameters.add(head.uri.query().unwrap_or_default().as_bytes(), Charset::Utf8)?;
         let (position, last, failure) = match parameters.one("at")? {
-            None | Some("latest") => (Position::Latest, &self.latest, "the latest version cannot be read"),
+            None | Some("latest") => {
+                (Position::Latest, &self.latest, "the latest version cannot be read")
+            }
             Some("recent") => (Position::Recent, &self.recent, "the cluster cannot be read"),
             Some(_) => return Err(Problem::invalid("`at` of /health must be latest or recent")),
         };
@@ -71,7 +78,10 @@ impl Health {
     ) -> Result<Response, Problem> {
         let env = self.client.env();
         if !self.drain.check(env.now()) {
-            return Err(Problem::of_code(Code::Unavailable, "the gateway is draining, and will stop"));
+            return Err(Problem::of_code(
+                Code::Unavailable,
+                "the gateway is draining, and will stop",
+            ));
         }
         access.check()?;
         let asking = async {
@@ -92,7 +102,9 @@ impl Health {
         };
         match self.client.version_of(position).await {
             // The gateway's certificate need not include `default`.
-            Err(error) if error.code() == Some(Code::NoDatabase) => self.client.database_list(position).await.map(drop),
+            Err(error) if error.code() == Some(Code::NoDatabase) => {
+                self.client.database_list(position).await.map(drop)
+            }
             read => read.map(drop),
         }
     }

@@ -18,5 +18,7 @@ pub const NAMES: [&str; 13] = [
 ];
 
 /// The properties with further names, by which a resource is only found.
-pub const SYNONYMS: [&str; 2] =
-    ["http://www.w3.org/2004/02/skos/core#altLabel", "http://www.w3.org/2004/02/skos/core#hiddenLabel"];
+pub const SYNONYMS: [&str; 2] = [
+    "http://www.w3.org/2004/02/skos/core#altLabel",
+    "http://www.w3.org/2004/02/skos/core#hiddenLabel",
+];

@@ -1,7 +1,7 @@
 //! How the web page signs in at an identity provider: by authorization code with PKCE.
 //!
-//! As a public client, the page does all of that by itself, and the gateway only tells it where. If the provider demands a secret, the
-//! page gets its tokens through the [`relay`].
+//! As a public client, the page does all of that by itself, and the gateway only tells it where. If
+//! the provider demands a secret, the page gets its tokens through the [`relay`].
 
 pub(crate) mod relay;
 
@@ -20,7 +20,8 @@ const SCOPES: [&str; 3] = ["openid", "profile", "email"];
 pub struct Login {
     /// The client id of the page.
     pub client: String,
-    /// The file with its client secret. It is read for each request, so that the secret can be replaced.
+    /// The file with its client secret. It is read for each request, so that the secret can be
+    /// replaced.
     pub secret: Option<PathBuf>,
     /// Further parameters of the authorization request, such as another `scope`.
     pub parameters: Vec<(String, String)>,
@@ -34,10 +35,12 @@ impl Login {
 
     fn describe(&self, gateway: &Gateway) -> Option<Value> {
         let (issuer, endpoints) = gateway.access.sign_in()?;
-        let further = gateway.scopes.iter().map(String::as_str).filter(|scope| !SCOPES.contains(scope));
+        let further =
+            gateway.scopes.iter().map(String::as_str).filter(|scope| !SCOPES.contains(scope));
         let scope = Vec::from_iter(SCOPES.into_iter().chain(further)).join(" ");
         let mut parameters = BTreeMap::from([("scope", scope.as_str())]);
-        parameters.extend(self.parameters.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+        parameters
+            .extend(self.parameters.iter().map(|(name, value)| (name.as_str(), value.as_str())));
 
         // With some providers, the ID token is the only JWT. Its audience is the client.
         let takes_id_token = issuer.audience == self.client && issuer.audience_claim.is_none();
@@ -53,14 +56,17 @@ impl Login {
     }
 }
 
-/// Answers `/api/login`, which needs no token. The document is null if the page cannot sign in at a provider.
+/// Answers `/api/login`, which needs no token. The document is null if the page cannot sign in at a
+/// provider.
 pub(super) fn respond(gateway: &Gateway) -> Response {
     json(&gateway.login.as_ref().and_then(|login| login.describe(gateway)).unwrap_or_default())
 }
 
 /// The client secret in a file.
 pub fn read_secret(file: &Path) -> Result<String, String> {
-    let failed = |why: &dyn std::fmt::Display| format!("cannot use the client secret in {}: {why}", file.display());
+    let failed = |why: &dyn std::fmt::Display| {
+        format!("cannot use the client secret in {}: {why}", file.display())
+    };
     let bytes = std::fs::read(file).map_err(|error| failed(&error))?;
     match Vec::from_iter(encoding_rs::UTF_8.decode(&bytes).0.trim().lines())[..] {
         [secret] => Ok(secret.to_owned()),

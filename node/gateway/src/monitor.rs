@@ -7,7 +7,9 @@ use crate::http::problem::Problem;
 use crate::pipeline::exchange::Exchange;
 use crate::rights::Right;
 use crate::tls::Tls;
-use beam_client::{ApiHealthReply, ApiLoadReply, ApiStatusReply, Client, ClientError, Past, Suspect};
+use beam_client::{
+    ApiHealthReply, ApiLoadReply, ApiStatusReply, Client, ClientError, Past, Suspect,
+};
 use beam_client_core::BackupDetails;
 use beam_client_core::internal::BackupCalls;
 use beam_client_core::internal::StatusCalls;
@@ -33,7 +35,8 @@ use tokio::time::Instant;
 
 /// Longer than api nodes wait for dead nodes, and shorter than Prometheus waits by default.
 const TIMEOUT: Duration = Duration::from_secs(6);
-/// For how long a report is used again: the cluster is not asked more often for many pages than for one.
+/// For how long a report is used again: the cluster is not asked more often for many pages than for
+/// one.
 const FRESH_FOR: Duration = Duration::from_millis(300);
 
 /// How long a report waits for the list of databases. Without that list, it has no counts of facts.
@@ -43,7 +46,14 @@ const DATABASES_WITHIN: Duration = Duration::from_secs(2);
 const FACTS_METRIC: &str = "beam_view_facts";
 
 /// What api nodes report for the findings.
-type Status = (ApiStatusReply, (Name, ApiLoadReply), Option<ApiHealthReply>, Vec<Suspect>, Option<Past>, Backups);
+type Status = (
+    ApiStatusReply,
+    (Name, ApiLoadReply),
+    Option<ApiHealthReply>,
+    Vec<Suspect>,
+    Option<Past>,
+    Backups,
+);
 type Backups = Result<Vec<BackupDetails>, ClientError>;
 
 /// See the top of this file.
@@ -70,7 +80,9 @@ pub struct Errors(Mutex<BTreeMap<Failure, u64>>);
 impl Default for Errors {
     /// The series of the alert exists from the start, so that its first rise is seen.
     fn default() -> Errors {
-        Errors(Mutex::new([(Failure { route: "/sparql", cause: "unavailable", is_aborted: false }, 0)].into()))
+        Errors(Mutex::new(
+            [(Failure { route: "/sparql", cause: "unavailable", is_aborted: false }, 0)].into(),
+        ))
     }
 }
 
@@ -119,7 +131,12 @@ impl Monitor {
 
     /// Counts a response.
     pub fn count(&self, route: &'static str, status: u16, took: Duration) {
-        self.responses.lock().unwrap_or_else(PoisonError::into_inner).entry((route, status)).or_default().record(took);
+        self.responses
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .entry((route, status))
+            .or_default()
+            .record(took);
     }
 
     /// All metrics. That the cluster does not answer is one of them.
@@ -134,7 +151,8 @@ impl Monitor {
         let (health, nodes, vitals, shows_facts) =
             futures::join!(health, self.metrics(), self.vitals(), self.shows_facts(caller));
         let mut exposition = Exposition::new(&self.topology.cluster);
-        let unknown = |problem: &Problem| tracing::warn!("metrics of the cluster are missing: {problem}");
+        let unknown =
+            |problem: &Problem| tracing::warn!("metrics of the cluster are missing: {problem}");
         metrics::of_cluster(&mut exposition, health.inspect_err(unknown).ok().as_ref());
         if let Ok(nodes) = nodes.inspect_err(unknown) {
             metrics::of_nodes(&mut exposition, &nodes.1.nodes);
@@ -150,7 +168,10 @@ impl Monitor {
         if let Some(audit) = audit {
             metrics::of_audit(&mut exposition, audit.lost_lines());
         }
-        metrics::of_gateway(&mut exposition, &self.responses.lock().unwrap_or_else(PoisonError::into_inner));
+        metrics::of_gateway(
+            &mut exposition,
+            &self.responses.lock().unwrap_or_else(PoisonError::into_inner),
+        );
         metrics::of_failures(&mut exposition, &self.errors.counts());
 
         let mut text = exposition.to_string();
@@ -162,8 +183,9 @@ impl Monitor {
 
     /// The document of `beam status --output json`.
     pub async fn status(&self, caller: &Caller) -> Result<Value, Problem> {
-        let describing = self
-            .health(caller, |reports, health| beam_control::health::document(reports.status, reports.load, &health));
+        let describing = self.health(caller, |reports, health| {
+            beam_control::health::document(reports.status, reports.load, &health)
+        });
         let (document, shows_facts) = futures::join!(describing, self.shows_facts(caller));
         let mut document = document?;
         if !shows_facts {
@@ -172,16 +194,23 @@ impl Monitor {
         Ok(document)
     }
 
-    /// Whether the caller sees how many facts the views have. A caller of `default` alone does so while there is no other database.
+    /// Whether the caller sees how many facts the views have. A caller of `default` alone does so
+    /// while there is no other database.
     async fn shows_facts(&self, caller: &Caller) -> bool {
         if caller.has(Right::CountAllFacts) {
             return true;
         }
         let asking = async {
             let list = self.client.within(DATABASES_WITHIN).database_list(Position::Recent).await?;
-            Ok(list.databases.iter().all(|database| database.name.is_default() || database.dropped.is_some()))
+            Ok(list
+                .databases
+                .iter()
+                .all(|database| database.name.is_default() || database.dropped.is_some()))
         };
-        self.has_only_default.get(self.client.env(), asking).await.is_ok_and(|has_only_default| *has_only_default)
+        self.has_only_default
+            .get(self.client.env(), asking)
+            .await
+            .is_ok_and(|has_only_default| *has_only_default)
     }
 
     /// Nodes, round trips and counters.
@@ -210,7 +239,11 @@ impl Monitor {
         self.metrics.get(env, asking).await
     }
 
-    async fn health<T>(&self, caller: &Caller, then: impl FnOnce(&Reports<'_>, Health) -> T) -> Result<T, Problem> {
+    async fn health<T>(
+        &self,
+        caller: &Caller,
+        then: impl FnOnce(&Reports<'_>, Health) -> T,
+    ) -> Result<T, Problem> {
         let quarantined = async {
             match self.client.quarantined().await {
                 Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
@@ -227,22 +260,40 @@ impl Monitor {
         let past = async { Ok(self.client.past().await.ok()) };
         let backups = async { Ok(self.client.backup_details().await) };
         let asking = async {
-            Ok(futures::try_join!(self.client.status(), self.client.api_load(), checks, quarantined, past, backups)?)
+            Ok(futures::try_join!(
+                self.client.status(),
+                self.client.api_load(),
+                checks,
+                quarantined,
+                past,
+                backups
+            )?)
         };
-        let configs = self.configs.get(self.client.env(), async { Ok(self.client.config_reports().await?) });
+        let configs =
+            self.configs.get(self.client.env(), async { Ok(self.client.config_reports().await?) });
         // If no log node tells of repairs, the findings say why.
-        let repairs =
-            self.repairs.get(self.client.env(), async { Ok(self.client.repairs().await.unwrap_or_default()) });
-        let (status, metrics, configs, vitals, repairs) =
-            futures::join!(self.status.get(self.client.env(), asking), self.metrics(), configs, self.vitals(), repairs);
+        let repairs = self
+            .repairs
+            .get(self.client.env(), async { Ok(self.client.repairs().await.unwrap_or_default()) });
+        let (status, metrics, configs, vitals, repairs) = futures::join!(
+            self.status.get(self.client.env(), asking),
+            self.metrics(),
+            configs,
+            self.vitals(),
+            repairs
+        );
         let (status, (node, load), checks, quarantined, past, backups) = &*status?;
-        // Api nodes of earlier releases have no metrics. Findings about disks and certificates are missing then.
+        // Api nodes of earlier releases have no metrics. Findings about disks and certificates are
+        // missing then.
         let nodes = metrics.iter().flat_map(|metrics| &metrics.1.nodes);
         let nodes = nodes.filter_map(|node| Some((&node.node, node.status.as_ref().ok()?)));
         let log: Vec<_> = nodes.clone().filter_map(|(_, report)| report.log.clone()).collect();
         let now = self.client.env().unix_time();
-        let expiring: Vec<_> =
-            nodes.filter_map(|(node, report)| Expiring::of(node, report.not_before, report.not_after, now)).collect();
+        let expiring: Vec<_> = nodes
+            .filter_map(|(node, report)| {
+                Expiring::of(node, report.not_before, report.not_after, now)
+            })
+            .collect();
         let mut quarantined = quarantined.clone();
         if !caller.has(Right::Operate) {
             quarantined.iter_mut().for_each(|suspect| suspect.query.beginning.clear());
@@ -277,9 +328,15 @@ impl<T> Default for Latest<T> {
 }
 
 impl<T> Latest<T> {
-    pub async fn get(&self, env: &Env, asking: impl Future<Output = Result<T, Problem>>) -> Shared<T> {
+    pub async fn get(
+        &self,
+        env: &Env,
+        asking: impl Future<Output = Result<T, Problem>>,
+    ) -> Shared<T> {
         let mut latest = self.0.lock().await;
-        if let Some((_, report)) = latest.as_ref().filter(|(arrived, _)| env.now() < *arrived + FRESH_FOR) {
+        if let Some((_, report)) =
+            latest.as_ref().filter(|(arrived, _)| env.now() < *arrived + FRESH_FOR)
+        {
             return report.clone();
         }
         let report = asking.await.map(Arc::new);

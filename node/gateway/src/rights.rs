@@ -31,7 +31,8 @@ pub enum Right {
     Monitor,
     /// To see there how many facts all databases have together.
     CountAllFacts,
-    /// To see and cancel the queries of others, whose texts may quote any graph, and to stop datacenters.
+    /// To see and cancel the queries of others, whose texts may quote any graph, and to stop
+    /// datacenters.
     Operate,
     /// To create and drop databases.
     ManageDatabases,
@@ -46,7 +47,9 @@ impl Caller {
         let graph = |iri: &str| Term::Iri(iri.to_owned());
         match right {
             Right::ReadAll => self.check_all("read", self.read.as_ref()),
-            Right::ReadPrefixes => self.check_graph("read", self.read.as_ref(), Some(&graph(SETTINGS_GRAPH))),
+            Right::ReadPrefixes => {
+                self.check_graph("read", self.read.as_ref(), Some(&graph(SETTINGS_GRAPH)))
+            }
             Right::Write => {
                 self.check_role(ClientRole::Writer)?;
                 let is_empty = |graphs: &GraphSet| *graphs == GraphSet::default();
@@ -81,8 +84,8 @@ impl Caller {
         }
     }
 
-    /// Refuses a database as if it did not exist. An anonymous caller is asked for a token instead, also if it does not exist: some
-    /// clients send theirs only then.
+    /// Refuses a database as if it did not exist. An anonymous caller is asked for a token instead,
+    /// also if it does not exist: some clients send theirs only then.
     pub fn may_use(&self, database: &DatabaseName) -> Result<(), Problem> {
         if self.databases.allows(database) {
             return Ok(());
@@ -93,11 +96,13 @@ impl Caller {
         Err(Problem::no_database(database))
     }
 
-    /// The graph of the settings also has the receipts of recent writes, with the names of their files. So it is not among "all
-    /// graphs" for an anonymous caller.
+    /// The graph of the settings also has the receipts of recent writes, with the names of their
+    /// files. So it is not among "all graphs" for an anonymous caller.
     pub fn check_settings(&self) -> Result<(), Problem> {
         if self.is_anonymous() && self.read.is_none() {
-            return Err(Problem::denied(format!("{self} may not read the graph <{SETTINGS_GRAPH}>")));
+            return Err(Problem::denied(format!(
+                "{self} may not read the graph <{SETTINGS_GRAPH}>"
+            )));
         }
         Ok(())
     }
@@ -117,7 +122,8 @@ impl Caller {
             && [SETTINGS_GRAPH, SHAPES_GRAPH].contains(&iri.as_str())
             && self.role < ClientRole::Admin
         {
-            let detail = format!("{self} may not write <{iri}>: only admins change settings and shapes");
+            let detail =
+                format!("{self} may not write <{iri}>: only admins change settings and shapes");
             return Err(Problem::denied(detail));
         }
         self.check_role(ClientRole::Writer)?;
@@ -138,7 +144,9 @@ impl Caller {
     fn check_all_databases(&self) -> Result<(), Problem> {
         match &self.databases {
             Grant::All => Ok(()),
-            some => Err(Problem::denied(format!("this concerns all databases, and {self} has only the {some}"))),
+            some => Err(Problem::denied(format!(
+                "this concerns all databases, and {self} has only the {some}"
+            ))),
         }
     }
 
@@ -156,11 +164,18 @@ impl Caller {
     fn check_all(&self, verb: &str, allowed: Option<&GraphSet>) -> Result<(), Problem> {
         match allowed {
             None => Ok(()),
-            Some(_) => Err(Problem::denied(format!("this concerns all graphs, and {self} may not {verb} them all"))),
+            Some(_) => Err(Problem::denied(format!(
+                "this concerns all graphs, and {self} may not {verb} them all"
+            ))),
         }
     }
 
-    fn check_graph(&self, verb: &str, allowed: Option<&GraphSet>, graph: Option<&Term>) -> Result<(), Problem> {
+    fn check_graph(
+        &self,
+        verb: &str,
+        allowed: Option<&GraphSet>,
+        graph: Option<&Term>,
+    ) -> Result<(), Problem> {
         if allowed.is_none_or(|allowed| allowed.contains(graph)) {
             return Ok(());
         }

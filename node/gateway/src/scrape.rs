@@ -18,7 +18,8 @@ pub trait Source: Send + Sync + 'static {
     /// Returns the metrics of the node, in the text format of Prometheus.
     fn metrics(&self) -> BoxFuture<'_, String>;
 
-    /// Whether it has caught up, or else why not. It does not wait, because probes have short timeouts.
+    /// Whether it has caught up, or else why not. It does not wait, because probes have short
+    /// timeouts.
     fn readiness(&self) -> Result<(), String>;
 
     /// Fails if only a restart cures the node, and says why. It does not wait either.
@@ -26,7 +27,11 @@ pub trait Source: Send + Sync + 'static {
 }
 
 /// Serves `/metrics`, `/health` and `/health/live`.
-pub async fn start(env: &Env, address: SocketAddr, source: Arc<dyn Source>) -> std::io::Result<Server> {
+pub async fn start(
+    env: &Env,
+    address: SocketAddr,
+    source: Arc<dyn Source>,
+) -> std::io::Result<Server> {
     let handler = move |request, _| {
         let answering = answer(request, address, source.clone()).map(|answered| {
             let mut response = answered.unwrap_or_else(Problem::into_response);
@@ -38,7 +43,11 @@ pub async fn start(env: &Env, address: SocketAddr, source: Arc<dyn Source>) -> s
     Server::start(env, address, None, Arc::default(), Arc::new(handler)).await
 }
 
-async fn answer(request: Request, address: SocketAddr, source: Arc<dyn Source>) -> Result<Response, Problem> {
+async fn answer(
+    request: Request,
+    address: SocketAddr,
+    source: Arc<dyn Source>,
+) -> Result<Response, Problem> {
     let (head, _) = request.into_parts();
     // On other addresses, its names are unknown.
     let check_host = || match address.ip().is_loopback() {
@@ -58,8 +67,8 @@ async fn answer(request: Request, address: SocketAddr, source: Arc<dyn Source>) 
             check_host()?;
             Coding::accepted(&head.headers).respond(MEDIA_TYPE, source.metrics().await.into())
         }
-        _ => {
-            Err(Problem::not_found("a node serves only /metrics, /health and /health/live. `beam http` serves SPARQL"))
-        }
+        _ => Err(Problem::not_found(
+            "a node serves only /metrics, /health and /health/live. `beam http` serves SPARQL",
+        )),
     }
 }

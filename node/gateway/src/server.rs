@@ -25,10 +25,12 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
-/// How long a connection that is to close may take to deliver its last response. Also, how long requests outlive a dropped server.
+/// How long a connection that is to close may take to deliver its last response. Also, how long
+/// requests outlive a dropped server.
 const CLOSE_WITHIN: Duration = Duration::from_secs(10);
-/// How long the rest of a refused body is discarded. A socket that is closed with unread data is reset, and the response is lost.
-/// Browsers read the response only after they have sent everything.
+/// How long the rest of a refused body is discarded. A socket that is closed with unread data is
+/// reset, and the response is lost. Browsers read the response only after they have sent
+/// everything.
 const LINGER: Duration = Duration::from_secs(30);
 /// How long the next bytes of a body that will not be used are awaited.
 const SILENCE_MAX: Duration = Duration::from_secs(2);
@@ -40,7 +42,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_secs(1);
 const HEADER_BYTES_MAX: u32 = 80 << 10;
 
 /// Answers requests.
-pub(super) type Handler = dyn Fn(Request, Arc<Connection>) -> BoxFuture<'static, Response> + Send + Sync;
+pub(super) type Handler =
+    dyn Fn(Request, Arc<Connection>) -> BoxFuture<'static, Response> + Send + Sync;
 
 /// A running server. It stops when it is dropped, but only [`Server::stop`] drains it.
 pub struct Server {
@@ -62,10 +65,16 @@ impl Server {
         handler: Arc<Handler>,
     ) -> io::Result<Server> {
         let listener = TcpListener::from_std(beam_wire::env::sockets::listen_tcp(address)?)?;
-        let url = format!("{}://{}", if tls.is_some() { "https" } else { "http" }, listener.local_addr()?);
+        let url = format!(
+            "{}://{}",
+            if tls.is_some() { "https" } else { "http" },
+            listener.local_addr()?
+        );
         let connections = Connections::new(env);
         let (closing, stop) = watch::channel(());
-        let mut tasks = Vec::from_iter(tls.clone().map(|tls| env.tasks().serve("http.tls", tls.follow(env.clone()))));
+        let mut tasks = Vec::from_iter(
+            tls.clone().map(|tls| env.tasks().serve("http.tls", tls.follow(env.clone()))),
+        );
         let serving = Serving { env: env.clone(), tls, handler, stop };
         tasks.push(env.tasks().serve("http.accept", serving.accept(listener, connections.clone())));
         Ok(Server { env: env.clone(), url, connections, drain, closing, tasks })
@@ -76,12 +85,16 @@ impl Server {
         &self.url
     }
 
-    /// Fails its health check, closes its port after the drain delay, and waits for running requests until the drain timeout.
+    /// Fails its health check, closes its port after the drain delay, and waits for running
+    /// requests until the drain timeout.
     pub async fn stop(self) {
         let Server { env, connections, drain, closing, tasks, .. } = self;
         let delay = drain.begin(env.now());
         if !delay.is_zero() {
-            tracing::info!("draining: /health fails, and the port closes in {} s", delay.as_secs_f64());
+            tracing::info!(
+                "draining: /health fails, and the port closes in {} s",
+                delay.as_secs_f64()
+            );
             env.sleep(delay).await;
         }
         drop(tasks);
@@ -92,7 +105,10 @@ impl Server {
         }
         let has_ended = env.timeout(drain.options.timeout, connections.ended()).await.is_ok();
         if !has_ended && let running @ 1.. = connections.requests() {
-            tracing::warn!("requests cut off after {timeout} s: {running}. --drain-timeout gives them more time");
+            tracing::warn!(
+                "requests cut off after {timeout} s: {running}. --drain-timeout gives them more \
+                 time"
+            );
         }
     }
 }
@@ -140,7 +156,8 @@ impl Serving {
         match &self.tls {
             None => self.speak(socket, connection).await?,
             Some(tls) => {
-                let stream = self.env.timeout(FIRST_REQUEST_WITHIN, tls.acceptor().accept(socket)).await??;
+                let stream =
+                    self.env.timeout(FIRST_REQUEST_WITHIN, tls.acceptor().accept(socket)).await??;
                 if let Some(der) = stream.get_ref().1.peer_certificates().and_then(<[_]>::first) {
                     connection.certificate.get_or_init(|| Credential::of_certificate(der));
                 }
@@ -155,8 +172,11 @@ impl Serving {
         stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
         connection: Arc<Connection>,
     ) -> io::Result<()> {
-        let service =
-            Answering { env: self.env.clone(), handler: self.handler.clone(), connection: connection.clone() };
+        let service = Answering {
+            env: self.env.clone(),
+            handler: self.handler.clone(),
+            connection: connection.clone(),
+        };
         let mut builder = auto::Builder::new(Spawner(self.env.clone()));
         builder.http2().max_header_list_size(HEADER_BYTES_MAX);
         let mut speaking = pin!(builder.serve_connection(TokioIo::new(stream), service));
@@ -223,29 +243,38 @@ impl Answering {
             return self.answer_or_close(request);
         }
         let is_small = matches!(request.body().size_hint().exact(), Some(1..=FRAME_BYTES));
-        if request.version() != hyper::Version::HTTP_2 || !is_small || request.headers().contains_key("expect") {
+        if request.version() != hyper::Version::HTTP_2
+            || !is_small
+            || request.headers().contains_key("expect")
+        {
             return (self.handler)(request.map(BoxBody::new), self.connection.clone());
         }
-        // A response before the end of its request resets the stream, and curl 7 then loses the response. Small bodies are awaited.
-        let (env, handler, connection) = (self.env.clone(), self.handler.clone(), self.connection.clone());
+        // A response before the end of its request resets the stream, and curl 7 then loses the
+        // response. Small bodies are awaited.
+        let (env, handler, connection) =
+            (self.env.clone(), self.handler.clone(), self.connection.clone());
         Box::pin(async move {
             let (head, mut body) = request.into_parts();
             let first = env.timeout(SILENCE_MAX, body.frame()).await.ok().flatten();
-            let frames = futures::StreamExt::chain(futures::stream::iter(first), BodyStream::new(body));
-            handler(Request::from_parts(head, BoxBody::new(StreamBody::new(frames))), connection).await
+            let frames =
+                futures::StreamExt::chain(futures::stream::iter(first), BodyStream::new(body));
+            handler(Request::from_parts(head, BoxBody::new(StreamBody::new(frames))), connection)
+                .await
         })
     }
 
-    /// In HTTP/1, a body that is not read ends its connection. The response says so, or the client would send its next request there.
+    /// In HTTP/1, a body that is not read ends its connection. The response says so, or the client
+    /// would send its next request there.
     fn answer_or_close(&self, request: hyper::Request<Incoming>) -> BoxFuture<'static, Response> {
         let is_read = Arc::new(AtomicBool::new(false));
         let request = request.map(|body| BoxBody::new(Watched { body, is_read: is_read.clone() }));
-        let answering = (self.handler)(request, self.connection.clone()).map(move |mut response| {
-            if !is_read.load(Relaxed) {
-                response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
-            }
-            response
-        });
+        let answering =
+            (self.handler)(request, self.connection.clone()).map(move |mut response| {
+                if !is_read.load(Relaxed) {
+                    response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+                }
+                response
+            });
         answering.boxed()
     }
 }

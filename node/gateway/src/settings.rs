@@ -59,10 +59,14 @@ pub enum SettingError {
 }
 
 impl Key {
-    /// The value that [`set`] takes for its default. None for a setting that [`remove`] takes away instead.
+    /// The value that [`set`] takes for its default. None for a setting that [`remove`] takes away
+    /// instead.
     pub fn default_value(&self) -> Option<&'static str> {
         match self {
-            Key::UnionDefaultGraph | Key::AllowWarnings | Key::SkipUnusable | Key::SpatialRelations => Some("false"),
+            Key::UnionDefaultGraph
+            | Key::AllowWarnings
+            | Key::SkipUnusable
+            | Key::SpatialRelations => Some("false"),
             Key::OntologyGraphs => Some(ALL_GRAPHS),
             Key::Inference | Key::Quota => Some("none"),
             Key::Isolation => Some(Isolation::default().name()),
@@ -72,9 +76,13 @@ impl Key {
     }
 }
 
-/// The keys that a database has set, or that most users want to see, with their values. Contexts are not among them.
+/// The keys that a database has set, or that most users want to see, with their values. Contexts
+/// are not among them.
 pub fn values(settings: Settings) -> Vec<(Key, Value)> {
-    let prefixes = settings.prefixes.into_iter().map(|(name, namespace)| (Key::Prefix(name), json!(namespace)));
+    let prefixes = settings
+        .prefixes
+        .into_iter()
+        .map(|(name, namespace)| (Key::Prefix(name), json!(namespace)));
     let case = Some(settings.language_tags).filter(|case| *case != LanguageTags::Lower);
     let graphs = Vec::from_iter(settings.ontology_graphs).join(" ");
     [
@@ -94,8 +102,8 @@ pub fn values(settings: Settings) -> Vec<(Key, Value)> {
     .collect()
 }
 
-/// Changes a setting, and returns the version from which that holds. Graphs are absolute IRIs with spaces between them, and the value
-/// of a context is its text.
+/// Changes a setting, and returns the version from which that holds. Graphs are absolute IRIs with
+/// spaces between them, and the value of a context is its text.
 ///
 /// # Errors
 /// If the key takes no such value, or as [`Client::update`].
@@ -108,20 +116,38 @@ pub async fn set(client: &Client, key: &Key, value: &str) -> Result<Version, Set
         Key::SkipUnusable => client.set_skip_unusable_shapes(is_on()?).await?,
         Key::SpatialRelations => client.set_spatial_relations(is_on()?).await?,
         Key::Isolation => {
-            let level = Isolation::ALL.into_iter().find(|level| level.name().eq_ignore_ascii_case(value));
-            client.set_isolation(level.ok_or_else(|| wrong("serializable, snapshot or read-committed"))?).await?
+            let level =
+                Isolation::ALL.into_iter().find(|level| level.name().eq_ignore_ascii_case(value));
+            client
+                .set_isolation(
+                    level.ok_or_else(|| wrong("serializable, snapshot or read-committed"))?,
+                )
+                .await?
         }
         Key::Quota if value == "none" => client.set_quota(None).await?,
-        Key::Quota => client.set_quota(Some(size::parse(value).map_err(SettingError::Invalid)?)).await?,
+        Key::Quota => {
+            client.set_quota(Some(size::parse(value).map_err(SettingError::Invalid)?)).await?
+        }
         Key::OntologyGraphs if value == ALL_GRAPHS => client.set_ontology_graphs(&[]).await?,
-        Key::OntologyGraphs if value.trim().is_empty() => return Err(wrong("at least one graph, or all")),
-        Key::OntologyGraphs => client.set_ontology_graphs(&Vec::from_iter(value.split_whitespace())).await?,
+        Key::OntologyGraphs if value.trim().is_empty() => {
+            return Err(wrong("at least one graph, or all"));
+        }
+        Key::OntologyGraphs => {
+            client.set_ontology_graphs(&Vec::from_iter(value.split_whitespace())).await?
+        }
         Key::Inference => {
-            let ruleset = Ruleset::ALL.iter().find(|ruleset| ruleset.name().eq_ignore_ascii_case(value));
-            client.set_ruleset(*ruleset.ok_or_else(|| wrong("none, rdfs, rdfs-plus or owl"))?).await?
+            let ruleset =
+                Ruleset::ALL.iter().find(|ruleset| ruleset.name().eq_ignore_ascii_case(value));
+            client
+                .set_ruleset(*ruleset.ok_or_else(|| wrong("none, rdfs, rdfs-plus or owl"))?)
+                .await?
         }
         Key::LanguageTags => {
-            client.set_language_tags(LanguageTags::of_name(value).ok_or_else(|| wrong("lower or usual"))?).await?
+            client
+                .set_language_tags(
+                    LanguageTags::of_name(value).ok_or_else(|| wrong("lower or usual"))?,
+                )
+                .await?
         }
         Key::Title => client.set_title(Some(value)).await?,
         Key::Context(url) => set_context(client, url, value.into(), "the value").await?,
@@ -135,22 +161,32 @@ pub async fn set(client: &Client, key: &Key, value: &str) -> Result<Version, Set
 /// Stores the content of a file as the context at a URL. Errors name the file as `origin`.
 ///
 /// # Errors
-/// If it is no context, if all contexts would exceed [`CONTEXTS_BYTES_MAX`], or as [`Client::update`].
-pub async fn set_context(client: &Client, url: &str, content: Vec<u8>, origin: &str) -> Result<Version, SettingError> {
+/// If it is no context, if all contexts would exceed [`CONTEXTS_BYTES_MAX`], or as
+/// [`Client::update`].
+pub async fn set_context(
+    client: &Client,
+    url: &str,
+    content: Vec<u8>,
+    origin: &str,
+) -> Result<Version, SettingError> {
     let others = client.contexts(Position::Latest).await?;
-    let others_bytes: usize = others.iter().filter(|(own, _)| *own != url).map(|(_, text)| text.len()).sum();
+    let others_bytes: usize =
+        others.iter().filter(|(own, _)| *own != url).map(|(_, text)| text.len()).sum();
     if others_bytes + content.len() > CONTEXTS_BYTES_MAX {
         let limit = CONTEXTS_BYTES_MAX >> 20;
         return Err(SettingError::Invalid(format!(
-            "the contexts of a database may have {limit} MiB together: unset one, or load with `--context URL=FILE`"
+            "the contexts of a database may have {limit} MiB together: unset one, or load with \
+             `--context URL=FILE`"
         )));
     }
 
-    let text = check_context(content).map_err(|why| SettingError::Invalid(format!("{origin}: {why}")))?;
+    let text =
+        check_context(content).map_err(|why| SettingError::Invalid(format!("{origin}: {why}")))?;
     Ok(client.set_context(url, &text).await?)
 }
 
-/// Takes a setting away, or returns it to its default. Returns false if a setting without a default was not set.
+/// Takes a setting away, or returns it to its default. Returns false if a setting without a default
+/// was not set.
 ///
 /// # Errors
 /// As [`Client::update`].
@@ -165,7 +201,9 @@ pub async fn remove(client: &Client, key: &Key) -> Result<bool, SettingError> {
             let was_set = client.contexts(Position::Latest).await?.contains_key(url);
             client.remove_context(url).await.map(|_| was_set)?
         }
-        _ => set(client, key, key.default_value().expect("all other keys have one")).await.map(|_| true)?,
+        _ => set(client, key, key.default_value().expect("all other keys have one"))
+            .await
+            .map(|_| true)?,
     })
 }
 
@@ -175,8 +213,8 @@ impl FromStr for Key {
     fn from_str(text: &str) -> Result<Key, String> {
         if let Some(url) = text.strip_prefix(CONTEXT) {
             let example = "context.https://example.org/context.jsonld";
-            let checked =
-                check_iri(url).map_err(|_| format!("{url:?} is not an absolute URL: write it as in {example}"));
+            let checked = check_iri(url)
+                .map_err(|_| format!("{url:?} is not an absolute URL: write it as in {example}"));
             return checked.map(|_| Key::Context(url.to_owned()));
         }
         if let Some(name) = text.strip_prefix(PREFIX) {
@@ -186,7 +224,8 @@ impl FromStr for Key {
         let names = NAMED.map(|(name, _)| name).join(", ");
         let unknown = || {
             format!(
-                "the keys are {names}, {CONTEXT}URL and {PREFIX}NAME, such as {PREFIX}ex. Settings of nodes are in topology.toml"
+                "the keys are {names}, {CONTEXT}URL and {PREFIX}NAME, such as {PREFIX}ex. \
+                 Settings of nodes are in topology.toml"
             )
         };
         NAMED.into_iter().find(|(name, _)| *name == text).map(|(_, key)| key).ok_or_else(unknown)
@@ -198,7 +237,13 @@ impl fmt::Display for Key {
         match self {
             Key::Prefix(name) => write!(f, "{PREFIX}{name}"),
             Key::Context(url) => write!(f, "{CONTEXT}{url}"),
-            _ => f.write_str(NAMED.into_iter().find(|(_, key)| key == self).expect("all other keys are listed").0),
+            _ => f.write_str(
+                NAMED
+                    .into_iter()
+                    .find(|(_, key)| key == self)
+                    .expect("all other keys are listed")
+                    .0,
+            ),
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Work of which a gateway does only so much at once, and the shares of it that one database and one token get.
+//! Work of which a gateway does only so much at once, and the shares of it that one database and
+//! one token get.
 
 use crate::access::Account;
 use std::sync::Arc;
@@ -11,21 +12,33 @@ pub enum Work {
     Upload,
     /// The read of a whole graph. An api node runs 16 for all gateways together.
     Download,
-    /// The same for a graph with few facts, once the other places are taken. Its terms may still be long.
+    /// The same for a graph with few facts, once the other places are taken. Its terms may still be
+    /// long.
     SmallDownload,
-    /// A query or an update above 1 MiB. It holds its text several times, and an api node takes no more of the longest from one gateway.
+    /// A query or an update above 1 MiB. It holds its text several times, and an api node takes no
+    /// more of the longest from one gateway.
     LongText,
-    /// Parsing SPARQL to explain a mistake. The memory of all such parses suffices for four of the largest.
+    /// Parsing SPARQL to explain a mistake. The memory of all such parses suffices for four of the
+    /// largest.
     Parse,
-    /// A list of transactions, a difference, a revert, or the search for a key. An api node runs 16 for all gateways.
+    /// A list of transactions, a difference, a revert, or the search for a key. An api node runs 16
+    /// for all gateways.
     History,
-    /// A stream or a page of changes. An api node serves 256 for all gateways, and each may buffer 2 MiB from there.
+    /// A stream or a page of changes. An api node serves 256 for all gateways, and each may buffer
+    /// 2 MiB from there.
     Feed,
 }
 
 impl Work {
-    const ALL: [Work; 7] =
-        [Work::Upload, Work::Download, Work::SmallDownload, Work::LongText, Work::Parse, Work::History, Work::Feed];
+    const ALL: [Work; 7] = [
+        Work::Upload,
+        Work::Download,
+        Work::SmallDownload,
+        Work::LongText,
+        Work::Parse,
+        Work::History,
+        Work::Feed,
+    ];
 
     /// How many run at once on a gateway that has enough memory.
     pub fn in_all(self) -> usize {

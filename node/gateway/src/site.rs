@@ -1,7 +1,8 @@
 //! Keeps pages of other sites out, unless the operator has allowed them.
 //!
-//! A browser lets any page send requests to this machine. It names that page in `Origin`, or at least its relation to us in
-//! `Sec-Fetch-Site`. A page whose own DNS name was pointed here counts as ours for the browser, but has that name in `Host`.
+//! A browser lets any page send requests to this machine. It names that page in `Origin`, or at
+//! least its relation to us in `Sec-Fetch-Site`. A page whose own DNS name was pointed here counts
+//! as ours for the browser, but has that name in `Host`.
 
 use crate::http::body::{Response, empty, header};
 use crate::http::problem::Problem;
@@ -23,7 +24,8 @@ pub struct Site {
     pub origins: Vec<String>,
     /// The certificate of the gateway, whose names the gateway accepts.
     pub tls: Option<Arc<Tls>>,
-    /// How many proxies each request has passed. With any, the gateway believes what they say of its host, scheme and sender.
+    /// How many proxies each request has passed. With any, the gateway believes what they say of
+    /// its host, scheme and sender.
     pub proxies: u8,
 }
 
@@ -35,35 +37,52 @@ pub(super) enum Readers {
 }
 
 impl Site {
-    /// The address of the client. Each proxy appends its own client to `X-Forwarded-For`, so entries before theirs may be lies.
+    /// The address of the client. Each proxy appends its own client to `X-Forwarded-For`, so
+    /// entries before theirs may be lies.
     pub(super) fn client_address(&self, headers: &HeaderMap, peer: IpAddr) -> IpAddr {
         let Some(later_entries) = self.proxies.checked_sub(1) else { return peer };
         let lines = headers.get_all("x-forwarded-for").iter().rev();
-        let entry = lines.flat_map(|line| line.as_bytes().rsplit(|byte| *byte == b',')).nth(later_entries.into());
-        let parse = |text: &str| text.parse().ok().or_else(|| Some(text.parse::<SocketAddr>().ok()?.ip()));
+        let entry = lines
+            .flat_map(|line| line.as_bytes().rsplit(|byte| *byte == b','))
+            .nth(later_entries.into());
+        let parse =
+            |text: &str| text.parse().ok().or_else(|| Some(text.parse::<SocketAddr>().ok()?.ip()));
         entry.and_then(|entry| parse(str::from_utf8(entry).ok()?.trim())).unwrap_or(peer)
     }
 
     fn scheme(&self, headers: &HeaderMap) -> &'static str {
         let is_forwarded_https =
             || header(headers, "x-forwarded-proto").is_some_and(|first| first.starts_with("https"));
-        if self.tls.is_some() || (self.proxies > 0 && is_forwarded_https()) { "https" } else { "http" }
+        if self.tls.is_some() || (self.proxies > 0 && is_forwarded_https()) {
+            "https"
+        } else {
+            "http"
+        }
     }
 
-    /// Checks the host that a request names, and returns the URL of that host. `first` keeps that of a connection's first request.
+    /// Checks the host that a request names, and returns the URL of that host. `first` keeps that
+    /// of a connection's first request.
     ///
-    /// nginx sends the name of its `upstream` block, such as `beam`. A name without a dot is accepted where it cannot serve another
-    /// page: no browser speaks HTTP/1.0, and that page has no token.
+    /// nginx sends the name of its `upstream` block, such as `beam`. A name without a dot is
+    /// accepted where it cannot serve another page: no browser speaks HTTP/1.0, and that page has
+    /// no token.
     pub(super) fn check_host<'c>(
         &self,
         head: &Parts,
         first: &'c OnceLock<Url>,
         has_tokens: bool,
     ) -> Result<Cow<'c, Url>, Problem> {
-        let host = head.uri.authority().map(|authority| authority.as_str()).or(header(&head.headers, header::HOST));
-        let is_plain = |host: &&str| host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_:[]".contains(&byte));
+        let host = head
+            .uri
+            .authority()
+            .map(|authority| authority.as_str())
+            .or(header(&head.headers, header::HOST));
+        let is_plain = |host: &&str| {
+            host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_:[]".contains(&byte))
+        };
         let scheme = self.scheme(&head.headers);
-        let parse = || Url::parse(&format!("{scheme}://{}", host.filter(is_plain)?)).ok().map(Cow::Owned);
+        let parse =
+            || Url::parse(&format!("{scheme}://{}", host.filter(is_plain)?)).ok().map(Cow::Owned);
         let is_same = |url: &&Url| Some(url.authority()) == host && url.scheme() == scheme;
         let url = first.get().filter(is_same).map(Cow::Borrowed).or_else(parse);
         let url = url.ok_or_else(|| Problem::invalid("the Host header is missing or invalid"))?;
@@ -74,8 +93,9 @@ impl Site {
             _ if self.proxies > 0 => Ok(url),
             Some(Host::Domain(name)) if may_be_upstream && !name.contains('.') => Ok(url),
             Some(Host::Domain(name)) if !self.has_name(name) => Err(Problem::denied(format!(
-                "{name} is not a name of this server. Use its IP address, or start the gateway with --url and its public URL. \
-                 A proxy must pass on the client's Host (in nginx: `proxy_set_header Host $http_host`)"
+                "{name} is not a name of this server. Use its IP address, or start the gateway \
+                 with --url and its public URL. A proxy must pass on the client's Host (in nginx: \
+                 `proxy_set_header Host $http_host`)"
             ))),
             _ => Ok(url),
         }
@@ -89,20 +109,28 @@ impl Site {
 
     /// Checks the page that has caused a request to the host `own`, if any.
     pub(super) fn check_origin(&self, headers: &HeaderMap, own: &Url) -> Result<(), Problem> {
-        let is_own = |origin| self.url.iter().chain([own]).any(|url| url.origin().ascii_serialization() == origin);
+        let is_own = |origin| {
+            self.url.iter().chain([own]).any(|url| url.origin().ascii_serialization() == origin)
+        };
         match (header(headers, header::ORIGIN), header(headers, "sec-fetch-site")) {
             (None, None | Some("same-origin" | "none")) => Ok(()),
-            (None, Some(_)) => Err(Problem::denied("another site has caused this request. Enter its URL yourself")),
+            (None, Some(_)) => {
+                Err(Problem::denied("another site has caused this request. Enter its URL yourself"))
+            }
             (Some(origin), _) if is_own(origin) || self.allowed_origin(headers).is_some() => Ok(()),
             (Some(origin), _) => Err(Problem::denied(format!(
-                "pages of {origin} may not use this gateway. --allow-origin lets them. If that is its own address behind a proxy, name it with --url"
+                "pages of {origin} may not use this gateway. --allow-origin lets them. If that is \
+                 its own address behind a proxy, name it with --url"
             ))),
         }
     }
 
     /// The origin of a request from another page that is allowed.
     fn allowed_origin(&self, headers: &HeaderMap) -> Option<HeaderValue> {
-        headers.get(header::ORIGIN).filter(|origin| self.origins.iter().any(|allowed| allowed == *origin)).cloned()
+        headers
+            .get(header::ORIGIN)
+            .filter(|origin| self.origins.iter().any(|allowed| allowed == *origin))
+            .cloned()
     }
 
     /// Which other pages may read the response to a request.
@@ -133,12 +161,14 @@ pub(super) fn preflight(readers: &Readers) -> Response {
     response
 }
 
-/// Adds what browsers and caches must know of every response: that it is data unless it says otherwise, on which headers it may
-/// depend, and which other page may read it.
+/// Adds what browsers and caches must know of every response: that it is data unless it says
+/// otherwise, on which headers it may depend, and which other page may read it.
 pub(super) fn protect(headers: &mut HeaderMap, readers: Readers) {
     let value = HeaderValue::from_static;
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, value("nosniff"));
-    headers.entry(header::CONTENT_SECURITY_POLICY).or_insert(value("default-src 'none'; frame-ancestors 'none'"));
+    headers
+        .entry(header::CONTENT_SECURITY_POLICY)
+        .or_insert(value("default-src 'none'; frame-ancestors 'none'"));
     headers.entry(header::CACHE_CONTROL).or_insert(value("no-store"));
     headers.insert(header::VARY, value("Accept, Accept-Encoding, Beam-At, Beam-Session, Origin"));
     let origin = match readers {
@@ -151,7 +181,7 @@ pub(super) fn protect(headers: &mut HeaderMap, readers: Readers) {
         header::ACCESS_CONTROL_EXPOSE_HEADERS,
         value(
             "Beam-Version, Beam-Session, Beam-Time, Beam-Notice, Beam-Place, Beam-Latest, ETag, \
-               Idempotent-Replayed, Link, Location, Preference-Applied, Retry-After",
+             Idempotent-Replayed, Link, Location, Preference-Applied, Retry-After",
         ),
     );
 }
@@ -175,7 +205,8 @@ mod tests {
         for (proxies, lines, expected) in table {
             let mut headers = HeaderMap::new();
             for line in lines {
-                headers.append("x-forwarded-for", HeaderValue::from_bytes(line.as_bytes()).unwrap());
+                headers
+                    .append("x-forwarded-for", HeaderValue::from_bytes(line.as_bytes()).unwrap());
             }
             let address = Site { proxies, ..Site::default() }.client_address(&headers, peer);
             assert_eq!(address.to_string(), expected, "{proxies} {lines:?}");

@@ -70,7 +70,9 @@ impl Tls {
     pub(super) fn has_name(&self, name: &str) -> bool {
         let current = self.current.borrow();
         match (ParsedCertificate::try_from(&current.chain[0]), ServerName::try_from(name)) {
-            (Ok(certificate), Ok(name)) => rustls::client::verify_server_name(&certificate, &name).is_ok(),
+            (Ok(certificate), Ok(name)) => {
+                rustls::client::verify_server_name(&certificate, &name).is_ok()
+            }
             _ => false,
         }
     }
@@ -90,7 +92,9 @@ impl Tls {
                         *old = new;
                     }
                 }),
-                Err(error) if !had_failed => tracing::warn!("the old certificate stays in use: {error}"),
+                Err(error) if !had_failed => {
+                    tracing::warn!("the old certificate stays in use: {error}")
+                }
                 Err(_) => {}
             }
         }
@@ -101,28 +105,38 @@ impl Tls {
 pub fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let all = CertificateDer::pem_file_iter(file).and_then(Iterator::collect::<Result<Vec<_>, _>>);
     let all = all.map_err(unusable(file, "a certificate"))?;
-    if all.is_empty() { Err(unusable(file, "a certificate")("it has no line BEGIN CERTIFICATE")) } else { Ok(all) }
+    if all.is_empty() {
+        Err(unusable(file, "a certificate")("it has no line BEGIN CERTIFICATE"))
+    } else {
+        Ok(all)
+    }
 }
 
 fn load(env: &Env, files: &TlsFiles) -> Result<Loaded, TlsError> {
     let chain = certificates(&files.certificate)?;
-    let (_, own) =
-        x509_parser::parse_x509_certificate(&chain[0]).map_err(unusable(&files.certificate, "a certificate"))?;
+    let (_, own) = x509_parser::parse_x509_certificate(&chain[0])
+        .map_err(unusable(&files.certificate, "a certificate"))?;
     let expiry = Duration::from_secs(own.validity().not_after.timestamp().max(0) as u64);
-    let key = PrivateKeyDer::from_pem_file(&files.key).map_err(unusable(&files.key, "a private key in PEM"))?;
+    let key = PrivateKeyDer::from_pem_file(&files.key)
+        .map_err(unusable(&files.key, "a private key in PEM"))?;
     let (authorities, verifier) = match &files.client_ca {
         None => (Vec::new(), WebPkiClientVerifier::no_client_auth()),
         Some(file) => {
             let (authorities, mut roots) = (certificates(file)?, RootCertStore::empty());
-            authorities.iter().try_for_each(|root| roots.add(root.clone())).map_err(unusable(file, "an authority"))?;
-            let verifier =
-                WebPkiClientVerifier::builder_with_provider(roots.into(), env.crypto()).allow_unauthenticated();
+            authorities
+                .iter()
+                .try_for_each(|root| roots.add(root.clone()))
+                .map_err(unusable(file, "an authority"))?;
+            let verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), env.crypto())
+                .allow_unauthenticated();
             (authorities, verifier.build().map_err(unusable(file, "an authority"))?)
         }
     };
     let mut config = ServerConfig::builder_with_provider(env.crypto())
         .with_safe_default_protocol_versions()
-        .and_then(|builder| builder.with_client_cert_verifier(verifier).with_single_cert(chain.clone(), key))
+        .and_then(|builder| {
+            builder.with_client_cert_verifier(verifier).with_single_cert(chain.clone(), key)
+        })
         .map_err(unusable(&files.key, "the key of the certificate"))?;
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     Ok(Loaded { chain, authorities, expiry, config: Arc::new(config) })

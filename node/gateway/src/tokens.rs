@@ -30,8 +30,9 @@ pub struct Token {
     pub credential: Credential,
     /// The role of the holder.
     pub role: ClientRole,
-    /// The databases in which it has its rights; none for [those of its role](Token::grant). Earlier releases refuse a file with this
-    /// key, so they cannot mistake the token for one of `default`.
+    /// The databases in which it has its rights; none for [those of its role](Token::grant).
+    /// Earlier releases refuse a file with this key, so they cannot mistake the token for one of
+    /// `default`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub databases: Option<Databases>,
     /// The graphs that it may read; none for all.
@@ -41,7 +42,8 @@ pub struct Token {
     /// The holder may use SERVICE and LOAD. Earlier releases refuse a file with this key.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub federate: bool,
-    /// The holder sees the state of the cluster, whatever it may read. Earlier releases refuse a file with this key.
+    /// The holder sees the state of the cluster, whatever it may read. Earlier releases refuse a
+    /// file with this key.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub monitor: bool,
     /// Limits instead of those of the gateway.
@@ -49,7 +51,8 @@ pub struct Token {
 }
 
 impl Token {
-    /// The databases that it may use. If it names none, an admin has all, and any other token has `default`.
+    /// The databases that it may use. If it names none, an admin has all, and any other token has
+    /// `default`.
     pub fn grant(&self) -> Grant {
         match &self.databases {
             Some(Databases::All) => Grant::All,
@@ -117,12 +120,14 @@ pub struct Issuer {
     pub url: String,
     /// The audience of the JWTs, or a member of it.
     pub audience: String,
-    /// The claim that has the audience, if that is not `aud`. Earlier releases refuse a file with this key.
+    /// The claim that has the audience, if that is not `aud`. Earlier releases refuse a file with
+    /// this key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub audience_claim: Option<String>,
     /// The JWTs have all of these claims.
     pub claims: Vec<Claim>,
-    /// A file with the keys of the issuer, relative to the file of tokens. Without one, the issuer is asked.
+    /// A file with the keys of the issuer, relative to the file of tokens. Without one, the issuer
+    /// is asked.
     pub jwks: Option<PathBuf>,
 }
 
@@ -147,21 +152,29 @@ impl FromStr for Claim {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Claim, Self::Err> {
-        let parts = text.split_once('=').filter(|(pointer, value)| pointer.starts_with('/') && !value.is_empty());
-        let (pointer, value) = parts.ok_or("write a JSON pointer and a value, such as /groups=editors")?;
+        let parts = text
+            .split_once('=')
+            .filter(|(pointer, value)| pointer.starts_with('/') && !value.is_empty());
+        let (pointer, value) =
+            parts.ok_or("write a JSON pointer and a value, such as /groups=editors")?;
         Ok(Claim { pointer: pointer.to_owned(), value: value.to_owned() })
     }
 }
 
-/// Parses a URL of an identity provider. Anybody on the way could replace keys that come without TLS.
+/// Parses a URL of an identity provider. Anybody on the way could replace keys that come without
+/// TLS.
 pub fn check_provider_url(text: &str) -> Result<Url, &'static str> {
     let is_loopback = |url: &Url| match url.host() {
         Some(Host::Ipv4(address)) => address.is_loopback(),
         Some(Host::Ipv6(address)) => address.is_loopback(),
         host => host == Some(Host::Domain("localhost")),
     };
-    let is_safe = |url: &Url| url.scheme() == "https" || (url.scheme() == "http" && is_loopback(url));
-    Url::parse(text).ok().filter(is_safe).ok_or("an identity provider needs an https:// URL, or http:// on loopback")
+    let is_safe =
+        |url: &Url| url.scheme() == "https" || (url.scheme() == "http" && is_loopback(url));
+    Url::parse(text)
+        .ok()
+        .filter(is_safe)
+        .ok_or("an identity provider needs an https:// URL, or http:// on loopback")
 }
 
 /// The place of a file that the file of tokens names.
@@ -173,7 +186,8 @@ pub fn beside(tokens: &Path, named: &Path) -> PathBuf {
 pub fn read_keys(file: &Path) -> Result<serde_json::Value, String> {
     let failed = |why: &dyn std::fmt::Display| format!("cannot use {}: {why}", file.display());
     let bytes = fs::read(file).map_err(|error| failed(&error))?;
-    let set = serde_json::from_str(&encoding_rs::UTF_8.decode(&bytes).0).map_err(|error| failed(&error))?;
+    let set = serde_json::from_str(&encoding_rs::UTF_8.decode(&bytes).0)
+        .map_err(|error| failed(&error))?;
     if Keys::of(&set).map_err(|why| failed(&why))?.is_empty() {
         return Err(failed(&"it has no RSA, EC or Ed25519 key for signatures"));
     }
@@ -200,14 +214,16 @@ pub struct TokenLimits {
     pub queries: Option<NonZero<u32>>,
     /// The time of a query or an update.
     pub timeout_ms: Option<NonZero<u32>>,
-    /// The time in which a whole graph is read or written. Earlier releases refuse a file with this key.
+    /// The time in which a whole graph is read or written. Earlier releases refuse a file with this
+    /// key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub transfer_timeout_ms: Option<NonZero<u32>>,
     /// The memory of a query on its api node.
     pub memory_bytes: Option<NonZero<u64>>,
     /// The size of a body.
     pub body_bytes: Option<NonZero<u64>>,
-    /// The greatest age of what a request reads, unless it names an age or a version. Earlier releases refuse a file with this key.
+    /// The greatest age of what a request reads, unless it names an age or a version. Earlier
+    /// releases refuse a file with this key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_age_ms: Option<NonZero<u32>>,
 }
@@ -257,7 +273,8 @@ pub fn read(path: &Path) -> Result<Vec<Token>, TokensError> {
     }
 }
 
-/// Changes the tokens of a file, which is created if missing. Concurrent changes take turns, and readers see all of one or nothing.
+/// Changes the tokens of a file, which is created if missing. Concurrent changes take turns, and
+/// readers see all of one or nothing.
 pub fn change<E: From<TokensError>>(
     path: &Path,
     change: impl FnOnce(&mut Vec<Token>) -> Result<(), E>,
@@ -294,7 +311,8 @@ mod tests {
 
     #[test]
     fn the_stored_sample_names_all_kinds_of_holders() {
-        let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/compat/holders/tokens.json");
+        let sample =
+            Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/compat/holders/tokens.json");
         let [public, editors, monitor] = read(&sample).unwrap().try_into().unwrap();
         assert_eq!(public.credential, Credential::Anonymous);
         assert_eq!(Vec::from_iter(public.read.unwrap().named), ["urn:catalog"]);
@@ -308,13 +326,17 @@ mod tests {
             claims,
             jwks: None,
         };
-        assert_eq!((editors.credential, editors.role), (Credential::Issuer(issuer), ClientRole::Writer));
+        assert_eq!(
+            (editors.credential, editors.role),
+            (Credential::Issuer(issuer), ClientRole::Writer)
+        );
         assert!(monitor.monitor);
     }
 
     #[test]
     fn databases_are_a_key_that_only_some_tokens_have() {
-        let stored = |databases| serde_json::to_value(Token { databases, ..Token::public() }).unwrap();
+        let stored =
+            |databases| serde_json::to_value(Token { databases, ..Token::public() }).unwrap();
         let shop = Databases::Only(["shop".parse().unwrap()].into());
         assert_eq!(stored(Some(shop))["databases"], serde_json::json!({ "only": ["shop"] }));
         assert_eq!(stored(Some(Databases::All))["databases"], "all");

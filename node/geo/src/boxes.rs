@@ -1,7 +1,9 @@
-//! Bounding boxes, and a packed Hilbert R-tree of them (Kamel and Faloutsos, "On packing R-trees", 1993).
+//! Bounding boxes, and a packed Hilbert R-tree of them (Kamel and Faloutsos, "On packing R-trees",
+//! 1993).
 //!
-//! The boxes are sorted along a Hilbert curve through their centres. Each 16 neighbours get a parent, and so on up to the root. A subtree
-//! is therefore a slice of the sorted boxes, and the tree needs no pointers.
+//! The boxes are sorted along a Hilbert curve through their centres. Each 16 neighbours get a
+//! parent, and so on up to the root. A subtree is therefore a slice of the sorted boxes, and the
+//! tree needs no pointers.
 
 use std::ops::Range;
 
@@ -25,10 +27,14 @@ impl Bounds {
     /// The whole plane.
     pub const ALL: Bounds = Bounds { min: [f32::NEG_INFINITY; 2], max: [f32::INFINITY; 2] };
 
-    /// The smallest box around the least x and y and the greatest x and y. A side that is too far, or no number, is at infinity.
+    /// The smallest box around the least x and y and the greatest x and y. A side that is too far,
+    /// or no number, is at infinity.
     #[inline]
     pub fn around([min_x, min_y, max_x, max_y]: [f64; 4]) -> Bounds {
-        Bounds { min: [round_down(min_x), round_down(min_y)], max: [-round_down(-max_x), -round_down(-max_y)] }
+        Bounds {
+            min: [round_down(min_x), round_down(min_y)],
+            max: [-round_down(-max_x), -round_down(-max_y)],
+        }
     }
 
     /// Whether two boxes have a point in common.
@@ -90,7 +96,8 @@ fn round_down(value: f64) -> f32 {
 /// Boxes with a value each. The tree does not change once it is built.
 #[derive(Clone, Debug)]
 pub struct BoxTree {
-    /// The boxes of the values, and then each level of parents. The last level has at most [`CHILDREN`] boxes.
+    /// The boxes of the values, and then each level of parents. The last level has at most
+    /// [`CHILDREN`] boxes.
     levels: Vec<Vec<Bounds>>,
     values: Vec<u32>,
 }
@@ -103,7 +110,9 @@ impl BoxTree {
         }
 
         let [x, y] = [0, 1].map(|axis| Grid::of(&items, axis));
-        let place = |(bounds, _): &(Bounds, u32)| hilbert(x.cell(bounds.centre(0)), y.cell(bounds.centre(1)));
+        let place = |(bounds, _): &(Bounds, u32)| {
+            hilbert(x.cell(bounds.centre(0)), y.cell(bounds.centre(1)))
+        };
         let mut order: Vec<(u64, usize)> = items.iter().map(place).zip(0..).collect();
         order.sort_unstable_by_key(|(place, _)| *place);
         BoxTree::of_sorted(order.into_iter().map(|(_, position)| items[position]))
@@ -113,7 +122,9 @@ impl BoxTree {
         let (boxes, values): (Vec<_>, _) = items.unzip();
         let mut levels = vec![boxes];
         while let Some(level) = levels.last().filter(|level| level.len() > CHILDREN) {
-            let parent = |children: &[Bounds]| children.iter().fold(children[0], |all, child| all.union(child));
+            let parent = |children: &[Bounds]| {
+                children.iter().fold(children[0], |all, child| all.union(child))
+            };
             levels.push(level.chunks(CHILDREN).map(parent).collect());
         }
         BoxTree { levels, values }
@@ -131,13 +142,20 @@ impl BoxTree {
         count
     }
 
-    /// Calls `found` with ascending ranges of [`BoxTree::values`], whose boxes are those that meet a window.
+    /// Calls `found` with ascending ranges of [`BoxTree::values`], whose boxes are those that meet
+    /// a window.
     pub fn search_runs(&self, window: &Bounds, mut found: impl FnMut(Range<usize>)) {
         self.visit(self.levels.len() - 1, 0, window, &mut found);
     }
 
     /// Visits the siblings from `first` on. The recursion is at most eight levels deep.
-    fn visit(&self, level: usize, first: usize, window: &Bounds, found: &mut impl FnMut(Range<usize>)) {
+    fn visit(
+        &self,
+        level: usize,
+        first: usize,
+        window: &Bounds,
+        found: &mut impl FnMut(Range<usize>),
+    ) {
         for (node, bounds) in (first..first + CHILDREN).zip(&self.levels[level][first..]) {
             if !window.meets(bounds) {
                 continue;
@@ -159,7 +177,9 @@ impl BoxTree {
     /// Cuts the curve into trees of so many boxes. The last tree may have fewer.
     pub fn split(&self, boxes: usize) -> impl Iterator<Item = BoxTree> {
         let stretches = self.boxes().chunks(boxes).zip(self.values.chunks(boxes));
-        stretches.map(|(boxes, values)| BoxTree::of_sorted(boxes.iter().copied().zip(values.iter().copied())))
+        stretches.map(|(boxes, values)| {
+            BoxTree::of_sorted(boxes.iter().copied().zip(values.iter().copied()))
+        })
     }
 
     /// All values, along the curve.
@@ -174,10 +194,12 @@ impl BoxTree {
 
     /// The memory that the tree takes.
     pub fn bytes(&self) -> usize {
-        size_of_val(&*self.values) + self.levels.iter().map(|level| size_of_val(&**level)).sum::<usize>()
+        size_of_val(&*self.values)
+            + self.levels.iter().map(|level| size_of_val(&**level)).sum::<usize>()
     }
 
-    /// For each box along the curve: its [bits](Bounds::to_bits) and its value, in five little-endian numbers of four bytes.
+    /// For each box along the curve: its [bits](Bounds::to_bits) and its value, in five
+    /// little-endian numbers of four bytes.
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(self.values.len() * ITEM_BYTES);
         for (bounds, value) in self.boxes().iter().zip(&self.values) {
@@ -190,8 +212,9 @@ impl BoxTree {
     /// The inverse of [`BoxTree::encode`]; none if the bytes end inside of a box.
     pub fn decode(bytes: &[u8]) -> Option<BoxTree> {
         let item = |item: &[u8]| {
-            let number =
-                |i: usize| u32::from_le_bytes([item[4 * i], item[4 * i + 1], item[4 * i + 2], item[4 * i + 3]]);
+            let number = |i: usize| {
+                u32::from_le_bytes([item[4 * i], item[4 * i + 1], item[4 * i + 2], item[4 * i + 3]])
+            };
             (Bounds::from_bits([0, 1, 2, 3].map(number)), number(4))
         };
         let items = bytes.chunks_exact(ITEM_BYTES);
@@ -206,7 +229,8 @@ struct Grid {
 }
 
 impl Grid {
-    /// The grid spans the middle of a sample, and as much again on each side. So a few boxes far away do not put all others into one cell.
+    /// The grid spans the middle of a sample, and as much again on each side. So a few boxes far
+    /// away do not put all others into one cell.
     fn of(items: &[(Bounds, u32)], axis: usize) -> Grid {
         let sample = items.iter().step_by(items.len().div_ceil(SAMPLE));
         let mut centres = Vec::from_iter(sample.map(|(bounds, _)| bounds.centre(axis)));
@@ -236,8 +260,8 @@ fn hilbert(x: u32, y: u32) -> u64 {
     place
 }
 
-/// For a turn of the curve and four bits of x and of y: the next turn, and eight bits of the place. The low bit of a turn swaps the axes,
-/// and its high bit mirrors both.
+/// For a turn of the curve and four bits of x and of y: the next turn, and eight bits of the place.
+/// The low bit of a turn swaps the axes, and its high bit mirrors both.
 static STEPS: [u16; 1024] = {
     let mut steps = [0; 1024];
     let mut i = 0;
@@ -281,7 +305,11 @@ mod tests {
     fn the_curve_goes_from_each_cell_to_a_neighbour() {
         let mut cells = Vec::from_iter((0..64 * 64).map(|i| [i / 64, i % 64]));
         cells.sort_by_key(|[x, y]| hilbert(x << 26, y << 26));
-        assert!(cells.windows(2).all(|pair| pair[0][0].abs_diff(pair[1][0]) + pair[0][1].abs_diff(pair[1][1]) == 1));
+        assert!(
+            cells
+                .windows(2)
+                .all(|pair| pair[0][0].abs_diff(pair[1][0]) + pair[0][1].abs_diff(pair[1][1]) == 1)
+        );
     }
 
     #[test]

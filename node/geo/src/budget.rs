@@ -5,8 +5,8 @@ pub trait Budget {
     /// Called before that much is allocated.
     fn reserve(&self, bytes: usize) -> Result<()>;
 
-    /// Called before that much work is done; a step is about a nanosecond. Long loops call it every few milliseconds. A call that it
-    /// stops leaves nothing behind, and can be repeated.
+    /// Called before that much work is done; a step is about a nanosecond. Long loops call it every
+    /// few milliseconds. A call that it stops leaves nothing behind, and can be repeated.
     fn work(&self, steps: usize) -> Result<()>;
 }
 

@@ -1,14 +1,17 @@
-//! Geometries as GeoSPARQL 1.1 has them: how they are written, related, measured, combined and found by their boxes.
+//! Geometries as GeoSPARQL 1.1 has them: how they are written, related, measured, combined and
+//! found by their boxes.
 //!
-//! [`Geometry::read`] is the way in, and [`Geometry::write`] the way out. A [`Relation`] or a [`Pattern`] tells how two geometries lie
-//! to each other. Measures and constructions are methods of [`Geometry`]. A [`BoxTree`] of [`Bounds`] proposes the geometries near a
-//! window.
+//! [`Geometry::read`] is the way in, and [`Geometry::write`] the way out. A [`Relation`] or a
+//! [`Pattern`] tells how two geometries lie to each other. Measures and constructions are methods
+//! of [`Geometry`]. A [`BoxTree`] of [`Bounds`] proposes the geometries near a window.
 //!
-//! Relations are planar and exact. Metres are on a sphere, or in the plane of a national grid. Every machine computes the same bits,
-//! because all functions beyond arithmetic come from `libm`, and projections are rounded. No input may panic, or take time or memory that its [`Budget`] has not granted.
+//! Relations are planar and exact. Metres are on a sphere, or in the plane of a national grid.
+//! Every machine computes the same bits, because all functions beyond arithmetic come from `libm`,
+//! and projections are rounded. No input may panic, or take time or memory that its [`Budget`] has
+//! not granted.
 //!
-//! The crate knows nothing of RDF terms or queries. It leaves out KML, curves, and transformations that need files of corrections.
-//! Z and M are read and written, and ignored otherwise.
+//! The crate knows nothing of RDF terms or queries. It leaves out KML, curves, and transformations
+//! that need files of corrections. Z and M are read and written, and ignored otherwise.
 
 mod boxes;
 mod budget;

@@ -1,6 +1,7 @@
 //! Resolves relative IRIs as RFC 3986, section 5.2, says. Nothing here checks that an IRI is valid.
 //!
-//! `oxiri` does those checks. Its own resolution keeps the dot segments of the base, and those of a reference that begins with `//`.
+//! `oxiri` does those checks. Its own resolution keeps the dot segments of the base, and those of a
+//! reference that begins with `//`.
 
 #![deny(missing_docs)]
 
@@ -15,7 +16,8 @@ struct Parts<'a> {
 
 impl<'a> Parts<'a> {
     fn of(reference: &'a str) -> Parts<'a> {
-        let split_before = |text: &'a str, delimiter| text.split_at(text.find(delimiter).unwrap_or(text.len()));
+        let split_before =
+            |text: &'a str, delimiter| text.split_at(text.find(delimiter).unwrap_or(text.len()));
         let (rest, fragment) = split_before(reference, '#');
         let (rest, query) = split_before(rest, '?');
         let (scheme, rest) = rest.split_at(scheme_bytes(rest));
@@ -27,7 +29,8 @@ impl<'a> Parts<'a> {
 /// The length of the scheme with its colon, or 0.
 fn scheme_bytes(reference: &str) -> usize {
     let bytes = reference.as_bytes();
-    let end = bytes.iter().position(|c| !c.is_ascii_alphanumeric() && !matches!(c, b'+' | b'-' | b'.'));
+    let end =
+        bytes.iter().position(|c| !c.is_ascii_alphanumeric() && !matches!(c, b'+' | b'-' | b'.'));
     end.filter(|end| bytes[*end] == b':' && bytes[0].is_ascii_alphabetic()).map_or(0, |end| end + 1)
 }
 
@@ -36,7 +39,8 @@ pub fn is_absolute(reference: &str) -> bool {
     scheme_bytes(reference) > 0
 }
 
-/// The IRI that a reference stands for. An absolute one stays as it is written, because RDF compares IRIs by their characters.
+/// The IRI that a reference stands for. An absolute one stays as it is written, because RDF
+/// compares IRIs by their characters.
 pub fn resolve(base: &str, reference: &str) -> String {
     if is_absolute(reference) {
         return reference.to_owned();

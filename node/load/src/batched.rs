@@ -1,4 +1,5 @@
-//! A load in many transactions, each of which may have the facts of many files. Errors and interruptions still go by file.
+//! A load in many transactions, each of which may have the facts of many files. Errors and
+//! interruptions still go by file.
 
 use crate::findings::Findings;
 use crate::job::{HOW_TO_SKIP, Job, Start, Summary, name_in_history};
@@ -37,10 +38,11 @@ pub struct Load<'a> {
     summary: Summary,
     findings: Findings,
     journal: Journal,
-    /// The shapes in the files so far. They are committed last, because a part of the data would not conform.
+    /// The shapes in the files so far. They are committed last, because a part of the data would
+    /// not conform.
     shapes: Builder,
-    /// The first and the last file that had shapes. The journal does not pass the first, so that a load that goes on after an
-    /// interruption reads them again.
+    /// The first and the last file that had shapes. The journal does not pass the first, so that a
+    /// load that goes on after an interruption reads them again.
     files_of_shapes: Option<(usize, usize)>,
 }
 
@@ -50,7 +52,8 @@ struct OpenFile {
     number: FileNumber,
     /// The number of the file's facts so far that are committed, or are shapes.
     facts: u64,
-    /// The file is not empty, even if an interrupted load or another file has loaded all of its facts.
+    /// The file is not empty, even if an interrupted load or another file has loaded all of its
+    /// facts.
     has_facts: bool,
 }
 
@@ -112,7 +115,8 @@ impl<'a> Load<'a> {
         }
 
         if let Err(error) = self.client.end_load(&self.named).await {
-            let warning = "warning: the facts are loaded, but the receipts of the load were not deleted";
+            let warning =
+                "warning: the facts are loaded, but the receipts of the load were not deleted";
             self.job.observer.note(&format!("{warning}: {error}"));
         }
         Ok(Summary { load: self.named.id(), ..std::mem::take(&mut self.summary) })
@@ -127,7 +131,8 @@ impl<'a> Load<'a> {
         }
     }
 
-    /// Forgets the first files, which are loaded, because the next job will leave them out. Returns their number.
+    /// Forgets the first files, which are loaded, because the next job will leave them out. Returns
+    /// their number.
     pub fn hand_over_files(&mut self) -> usize {
         self.journal.hand_over_files()
     }
@@ -154,8 +159,10 @@ impl<'a> Load<'a> {
         self.findings.note_rest();
         self.findings.keep_prefixes(self.client).await;
         if !self.shapes.is_empty() {
-            let version =
-                self.write_shapes().await.context("the data is loaded, but not the shapes that came with it")?;
+            let version = self
+                .write_shapes()
+                .await
+                .context("the data is loaded, but not the shapes that came with it")?;
             self.confirm().await?;
             self.named.reach(version);
             self.summary.graphs.insert(Term::Iri(SHAPES_GRAPH.into()));
@@ -173,7 +180,10 @@ impl<'a> Load<'a> {
         let (all, applied) = (self.summary.facts(), (env.now() - began).as_secs_f64());
         let rate = HumanCount((all as f64 / took.max(0.001)) as u64);
         let facts = count(all, "fact") + &self.findings.of_unlisted_files();
-        let line = format!("loaded {facts} in {took:.1} s ({rate} facts/s); visible to queries after {applied:.1} s");
+        let line = format!(
+            "loaded {facts} in {took:.1} s ({rate} facts/s); visible to queries after \
+             {applied:.1} s"
+        );
         self.job.observer.note(&line);
         Ok(())
     }
@@ -181,15 +191,20 @@ impl<'a> Load<'a> {
     /// Fails if a restore or a recovery has lost some of the facts.
     async fn confirm(&mut self) -> Result<()> {
         let confirmed = self.client.confirm_load(&self.named, self.job.settings.patience).await;
-        confirmed
-            .map_err(|error| self.explain(LoadError::Write { loaded: LoadProgress::default(), error: error.into() }))
+        confirmed.map_err(|error| {
+            self.explain(LoadError::Write { loaded: LoadProgress::default(), error: error.into() })
+        })
     }
 
     async fn write_shapes(&mut self) -> Result<Version, ClientError> {
         let mut shapes = std::mem::take(&mut self.shapes);
-        let name = self.files_of_shapes.map(|(_, last)| name_in_history(&file_name(&self.job.files[last])));
-        if let Some(receipt) =
-            self.client.load_receipt(&self.named, &name.unwrap_or_default(), shapes.len() as u64).await?
+        let name = self
+            .files_of_shapes
+            .map(|(_, last)| name_in_history(&file_name(&self.job.files[last])));
+        if let Some(receipt) = self
+            .client
+            .load_receipt(&self.named, &name.unwrap_or_default(), shapes.len() as u64)
+            .await?
         {
             shapes.insert(receipt, Some(Receipt::graph()))?;
         }
@@ -199,11 +214,15 @@ impl<'a> Load<'a> {
     /// Loads the files that an interrupted load has left, or else all.
     async fn write_rest(&mut self) -> Result<()> {
         let (batches, mut rest) = self.open_rest().await?;
-        let names = Vec::from_iter(self.job.files[rest.first..].iter().map(|path| name_in_history(&file_name(path))));
-        let (client, named, observer) = (self.client, self.named.clone(), self.job.observer.clone());
+        let names = Vec::from_iter(
+            self.job.files[rest.first..].iter().map(|path| name_in_history(&file_name(path))),
+        );
+        let (client, named, observer) =
+            (self.client, self.named.clone(), self.job.observer.clone());
         let history = History { load: &named, names: &names };
         let (began, patience) = (client.env().now(), self.job.settings.patience);
-        let options = LoadOptions::default().in_flight(self.job.settings.in_flight).patience(patience);
+        let options =
+            LoadOptions::default().in_flight(self.job.settings.in_flight).patience(patience);
 
         let (mut waits, mut noted) = (false, Ok(()));
         let report = |event: Event<'_>| match event {
@@ -211,8 +230,13 @@ impl<'a> Load<'a> {
                 if std::mem::take(&mut waits) {
                     observer.note("the cluster commits again");
                 }
-                let rate = loaded.facts as f64 / (client.env().now() - began).as_secs_f64().max(0.001);
-                observer.set_state(format!("{}, {}/s", count(loaded.facts, "fact"), HumanCount(rate as u64)));
+                let rate =
+                    loaded.facts as f64 / (client.env().now() - began).as_secs_f64().max(0.001);
+                observer.set_state(format!(
+                    "{}, {}/s",
+                    count(loaded.facts, "fact"),
+                    HumanCount(rate as u64)
+                ));
                 if noted.is_ok() {
                     noted = self.note_commit(&mut rest, loaded, complete);
                 }
@@ -220,7 +244,9 @@ impl<'a> Load<'a> {
             Event::Waiting(error) if !waits => {
                 waits = true;
                 let limit = patience.as_secs_f64();
-                observer.note(&format!("the cluster can't commit now: {error}. Waiting, at most {limit} s"));
+                observer.note(&format!(
+                    "the cluster can't commit now: {error}. Waiting, at most {limit} s"
+                ));
             }
             Event::Waiting(_) => {}
         };
@@ -237,10 +263,13 @@ impl<'a> Load<'a> {
             }
             Err(LoadError::Write { loaded, error }) if error.is_refusal() => {
                 self.journal.save();
-                let (name, kept) = (file_name(&self.job.files[rest.done]), count(loaded.facts, "fact"));
-                let others = if rest.done + 1 < self.job.files.len() { ", or a file after it" } else { "" };
-                Err(anyhow!(*error)
-                    .context(format!("{name}{others}: a batch was refused; the load has committed {kept}")))
+                let (name, kept) =
+                    (file_name(&self.job.files[rest.done]), count(loaded.facts, "fact"));
+                let others =
+                    if rest.done + 1 < self.job.files.len() { ", or a file after it" } else { "" };
+                Err(anyhow!(*error).context(format!(
+                    "{name}{others}: a batch was refused; the load has committed {kept}"
+                )))
             }
             Err(error) => Err(self.explain(error)),
         }
@@ -262,10 +291,17 @@ impl<'a> Load<'a> {
             let file = rest.first + end.file;
             self.end_files(rest, file)?;
             if self.files_of_shapes.is_none_or(|(first, _)| file <= first) {
-                self.journal.reach(end, loaded.version, rest.file(end.file).number.get(), self.client.env().now());
+                self.journal.reach(
+                    end,
+                    loaded.version,
+                    rest.file(end.file).number.get(),
+                    self.client.env().now(),
+                );
             }
         }
-        self.job.observer.set_bytes(rest.done_bytes + rest.open.front().map_or(0, |open| open.progress.bytes()));
+        self.job
+            .observer
+            .set_bytes(rest.done_bytes + rest.open.front().map_or(0, |open| open.progress.bytes()));
         Ok(())
     }
 
@@ -275,7 +311,8 @@ impl<'a> Load<'a> {
             self.shapes.insert(fact, graph)?;
             rest.file(number).facts += 1;
             let file = rest.first + number;
-            self.files_of_shapes = Some((self.files_of_shapes.map_or(file, |(first, _)| first), file));
+            self.files_of_shapes =
+                Some((self.files_of_shapes.map_or(file, |(first, _)| first), file));
         }
 
         rest.open.extend(rest.opened.try_iter());
@@ -288,7 +325,9 @@ impl<'a> Load<'a> {
             self.summary.files.push((name, facts));
         }
         rest.done = end;
-        self.journal.complete(&self.job.files[..self.files_of_shapes.map_or(end, |(first, _)| first.min(end))]);
+        self.journal.complete(
+            &self.job.files[..self.files_of_shapes.map_or(end, |(first, _)| first.min(end))],
+        );
         Ok(())
     }
 
@@ -305,7 +344,9 @@ impl<'a> Load<'a> {
             [only] => file_name(only),
             all => count(all.len() as u64, "file"),
         };
-        self.job.observer.begin_step(&title, self.job.files[first..].iter().map(|path| size(path)).sum());
+        self.job
+            .observer
+            .begin_step(&title, self.job.files[first..].iter().map(|path| size(path)).sum());
 
         let (to_shapes, shapes) = channel();
         let (batches, open) = self.open_first(to_shapes).await?;
@@ -319,20 +360,33 @@ impl<'a> Load<'a> {
             Ok(quads)
         });
         let open = OpenFile { has_facts: self.journal.place().is_some(), ..open };
-        let rest = RemainingFiles { first, done: first, open: [open].into(), opened, shapes, done_bytes: 0 };
+        let rest = RemainingFiles {
+            first,
+            done: first,
+            open: [open].into(),
+            opened,
+            shapes,
+            done_bytes: 0,
+        };
         Ok((batches.followed_by(others), rest))
     }
 
     /// Opens a file at the place where an interrupted load has stopped.
-    async fn open_first(&mut self, to_shapes: Sender<(usize, Quad)>) -> Result<(Batches, OpenFile)> {
+    async fn open_first(
+        &mut self,
+        to_shapes: Sender<(usize, Quad)>,
+    ) -> Result<(Batches, OpenFile)> {
         if let Some((facts, hash)) = self.journal.place() {
             // The shapes count only if the file is still the same.
             let (to_passed, passed) = channel();
             let (batches, open) = self.open_next(self.journal.file_number())?;
             let mut batches = batches.divert_shapes(to_passed);
             self.job.observer.set_state(format!("skipping the first {}", count(facts, "fact")));
-            let (is_same, batches) = self.client.env().blocking(move || (batches.skip_to(facts, &hash), batches)).await;
-            if is_same.map_err(|error| self.explain(LoadError::Source { loaded: LoadProgress::default(), error }))? {
+            let (is_same, batches) =
+                self.client.env().blocking(move || (batches.skip_to(facts, &hash), batches)).await;
+            if is_same.map_err(|error| {
+                self.explain(LoadError::Source { loaded: LoadProgress::default(), error })
+            })? {
                 for shape in passed.try_iter() {
                     to_shapes.send(shape)?;
                 }
@@ -340,14 +394,16 @@ impl<'a> Load<'a> {
             }
             let name = file_name(&self.job.files[self.journal.files()]);
             self.job.observer.note(&format!(
-                "{name}: has changed since the interruption, and is loaded from its beginning. {OLD_FACTS_STAY}"
+                "{name}: has changed since the interruption, and is loaded from its beginning. \
+                 {OLD_FACTS_STAY}"
             ));
             self.journal.restart_file();
         }
         self.open_next(None).map(|(batches, open)| (batches.divert_shapes(to_shapes), open))
     }
 
-    /// Opens the first file that is not loaded yet. `number` is that of its blank nodes in an interrupted load.
+    /// Opens the first file that is not loaded yet. `number` is that of its blank nodes in an
+    /// interrupted load.
     fn open_next(&self, number: Option<u64>) -> Result<(Batches, OpenFile)> {
         let (path, options) = (&self.job.files[self.journal.files()], &self.job.reading.options);
         let quads = options.open(path, number.or(self.numbers.of(path)))?;
@@ -363,7 +419,10 @@ impl<'a> Load<'a> {
         self.findings.note_rest();
         self.findings.keep_prefixes(&self.client.within(END_AFTER_FAILURE)).await;
         if let Err(error) = self.client.within(END_AFTER_FAILURE).end_load(&self.named).await {
-            tracing::debug!("the receipts of the load stay until it goes on, or a gateway deletes them: {error}");
+            tracing::debug!(
+                "the receipts of the load stay until it goes on, or a gateway deletes them: \
+                 {error}"
+            );
         }
     }
 
@@ -373,8 +432,8 @@ impl<'a> Load<'a> {
         Interrupted(format!("interrupted after {so_far}{go_on}")).into()
     }
 
-    /// Waits until the views near the api node have applied all that is in the log now. Before, a query of the latest version would
-    /// wait as long.
+    /// Waits until the views near the api node have applied all that is in the log now. Before, a
+    /// query of the latest version would wait as long.
     async fn until_applied(&self) -> Result<()> {
         self.job.observer.begin_step("applying", None);
         let target = self.client.query_all("ASK {}", Position::Latest).await?.version;
@@ -385,7 +444,9 @@ impl<'a> Load<'a> {
                 self.job.observer.end_step();
                 return Ok(());
             }
-            self.job.observer.set_state(format!("{} left", count(target.index.0 - covered, "entry")));
+            self.job
+                .observer
+                .set_state(format!("{} left", count(target.index.0 - covered, "entry")));
             self.client.env().sleep(Duration::from_millis(200)).await;
         }
     }
@@ -395,16 +456,24 @@ impl<'a> Load<'a> {
         self.journal.save();
         let (so_far, go_on) = (self.journal.so_far(), self.journal.how_to_go_on());
         match error {
-            LoadError::Source { error, .. } if error.cause.skipped.is_some() && self.job.reading.skipped.is_none() => {
+            LoadError::Source { error, .. }
+                if error.cause.skipped.is_some() && self.job.reading.skipped.is_none() =>
+            {
                 anyhow!("{error}. {HOW_TO_SKIP}{go_on}")
             }
             LoadError::Source { error, .. } => anyhow!("{error}{go_on}"),
-            LoadError::Write { error, .. } if error.code() == Some(Code::WrongEpoch) => anyhow!(*error)
-                .context("a restore or a recovery has lost facts of this load: run the same command again, which loads all of them"),
+            LoadError::Write { error, .. } if error.code() == Some(Code::WrongEpoch) => {
+                anyhow!(*error).context(
+                    "a restore or a recovery has lost facts of this load: run the same command \
+                     again, which loads all of them",
+                )
+            }
             LoadError::Write { error, .. } if is_temporary(&error) => {
                 Temporary(format!("stopped after {so_far}: {error}{go_on}")).into()
             }
-            LoadError::Write { error, .. } => anyhow!(*error).context(format!("stopped after {so_far}")),
+            LoadError::Write { error, .. } => {
+                anyhow!(*error).context(format!("stopped after {so_far}"))
+            }
         }
     }
 }

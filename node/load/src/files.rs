@@ -16,15 +16,17 @@ pub struct Files {
     pub others: Vec<PathBuf>,
 }
 
-/// Finds all files before any is loaded, so that a missing one or an unknown format is noticed at once. Hidden files in directories are
-/// ignored.
+/// Finds all files before any is loaded, so that a missing one or an unknown format is noticed at
+/// once. Hidden files in directories are ignored.
 ///
 /// # Errors
 /// If a file can't be found, or its format is unknown.
 pub fn find(paths: &[PathBuf], options: &Options) -> Result<Files, ReadError> {
     let (mut files, mut visited) = (Files::default(), HashSet::new());
     for path in paths {
-        if is_stdin(path) || !fs::metadata(options.file_of(path)).map_err(|error| failed(path, &error))?.is_dir() {
+        if is_stdin(path)
+            || !fs::metadata(options.file_of(path)).map_err(|error| failed(path, &error))?.is_dir()
+        {
             check(path, options)?;
             files.found.push(path.clone());
         } else {
@@ -40,7 +42,8 @@ fn check(path: &Path, options: &Options) -> Result<(), ReadError> {
     if is_regular { options.open(path, Some(0)).map(drop) } else { Ok(()) }
 }
 
-/// Whether a file in a directory is loaded. A directory may hold copies and notes that begin like RDF, so the name counts here.
+/// Whether a file in a directory is loaded. A directory may hold copies and notes that begin like
+/// RDF, so the name counts here.
 fn has_facts(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
     let (name, _) = Compression::of_name(&name);
@@ -52,22 +55,35 @@ fn failed(path: &Path, error: &io::Error) -> ReadError {
     let is_url = path.to_string_lossy().contains("://");
     ReadError::of_file(
         path,
-        if is_url { "only `beam load` takes URLs, and only those of http and https".into() } else { error.to_string() },
+        if is_url {
+            "only `beam load` takes URLs, and only those of http and https".into()
+        } else {
+            error.to_string()
+        },
     )
 }
 
 impl Files {
-    fn search(&mut self, directory: &Path, visited: &mut HashSet<PathBuf>) -> Result<(), ReadError> {
+    fn search(
+        &mut self,
+        directory: &Path,
+        visited: &mut HashSet<PathBuf>,
+    ) -> Result<(), ReadError> {
         let failed = |error: io::Error| failed(directory, &error);
         // A link may lead back to a directory above.
         if !visited.insert(directory.canonicalize().map_err(failed)?) {
             return Ok(());
         }
-        let entries = fs::read_dir(directory).and_then(Iterator::collect::<io::Result<Vec<_>>>).map_err(failed)?;
+        let entries = fs::read_dir(directory)
+            .and_then(Iterator::collect::<io::Result<Vec<_>>>)
+            .map_err(failed)?;
         let is_file = |entry: &fs::DirEntry| entry.file_type().is_ok_and(|kind| kind.is_file());
-        let mut names: Vec<_> = entries.iter().map(|entry| (entry.file_name(), is_file(entry))).collect();
+        let mut names: Vec<_> =
+            entries.iter().map(|entry| (entry.file_name(), is_file(entry))).collect();
         names.sort_unstable();
-        for (name, is_file) in names.iter().filter(|(name, _)| !name.as_encoded_bytes().starts_with(b".")) {
+        for (name, is_file) in
+            names.iter().filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"."))
+        {
             let path = directory.join(name);
             if !is_file && path.is_dir() {
                 self.search(&path, visited)?;
@@ -90,16 +106,33 @@ mod tests {
         let home = tempfile::tempdir().unwrap();
         let at = |name: &str| home.path().join(name);
         fs::create_dir_all(at("data/b/c")).unwrap();
-        for name in ["data/z.nt.gz", "data/a.ttl", "data/b/c/1.rdf", "data/b/notes.txt", "data/.hidden.nt", "one.dat"] {
+        for name in [
+            "data/z.nt.gz",
+            "data/a.ttl",
+            "data/b/c/1.rdf",
+            "data/b/notes.txt",
+            "data/.hidden.nt",
+            "one.dat",
+        ] {
             fs::write(at(name), "").unwrap();
         }
         std::os::unix::fs::symlink(at("data"), at("data/b/up")).unwrap();
         let options = Options { format: Some(Format::Turtle), ..Options::default() };
         let files = find(&[at("one.dat"), at("data")], &options).unwrap();
-        assert_eq!(files.found, ["one.dat", "data/a.ttl", "data/b/c/1.rdf", "data/z.nt.gz"].map(at));
+        assert_eq!(
+            files.found,
+            ["one.dat", "data/a.ttl", "data/b/c/1.rdf", "data/z.nt.gz"].map(at)
+        );
         assert_eq!(files.others, [at("data/b/notes.txt")]);
-        assert!(find(&[at("one.dat")], &Options::default()).unwrap_err().message.contains("--format"));
-        assert!(find(&[at("none.nt")], &Options::default()).unwrap_err().to_string().contains("none.nt: No such file"));
+        assert!(
+            find(&[at("one.dat")], &Options::default()).unwrap_err().message.contains("--format")
+        );
+        assert!(
+            find(&[at("none.nt")], &Options::default())
+                .unwrap_err()
+                .to_string()
+                .contains("none.nt: No such file")
+        );
         let error = find(&["ftp://example.org/a.ttl".into()], &Options::default()).unwrap_err();
         assert!(error.message.contains("only those of http and https"), "{error}");
     }

@@ -1,4 +1,5 @@
-//! What files have apart from their facts: prefixes to keep, and things that their user should know.
+//! What files have apart from their facts: prefixes to keep, and things that their user should
+//! know.
 
 use crate::job::Observer;
 use crate::plural::count;
@@ -28,7 +29,13 @@ pub struct Findings {
 impl Findings {
     /// For a load of so many files.
     pub fn new(files: usize, observer: Arc<dyn Observer>) -> Findings {
-        Findings { files, prefixes: BTreeMap::new(), warned: HashSet::new(), unprinted: 0, observer }
+        Findings {
+            files,
+            prefixes: BTreeMap::new(),
+            warned: HashSet::new(),
+            unprinted: 0,
+            observer,
+        }
     }
 
     /// Notes a file that is loaded. `has_earlier_facts`: it has facts, even if it has added none.
@@ -39,14 +46,21 @@ impl Findings {
             }
         }
         if self.lists_files() {
-            self.observer.note(&format!("{name}: {}, {}", count(facts, "fact"), HumanBytes(file.bytes())));
+            self.observer.note(&format!(
+                "{name}: {}, {}",
+                count(facts, "fact"),
+                HumanBytes(file.bytes())
+            ));
         }
 
         let is_empty = facts == 0 && !has_earlier_facts && !file.is_only_context();
-        let all = warnings(name, file).into_iter().chain(is_empty.then(|| format!("warning: {name} has no facts")));
+        let all = warnings(name, file)
+            .into_iter()
+            .chain(is_empty.then(|| format!("warning: {name} has no facts")));
         let mut has_unprinted = false;
         for warning in all {
-            let is_new = self.warned.len() < WARNINGS_MAX && self.warned.insert(warning.replace(name, ""));
+            let is_new =
+                self.warned.len() < WARNINGS_MAX && self.warned.insert(warning.replace(name, ""));
             if is_new || self.lists_files() {
                 self.observer.note(&warning);
             } else {
@@ -62,20 +76,27 @@ impl Findings {
 
     /// Follows the number of facts in the last line of a load.
     pub fn of_unlisted_files(&self) -> String {
-        if self.lists_files() { String::new() } else { format!(" from {}", count(self.files as u64, "file")) }
+        if self.lists_files() {
+            String::new()
+        } else {
+            format!(" from {}", count(self.files as u64, "file"))
+        }
     }
 
     /// Says how many warnings were left out.
     pub fn note_rest(&mut self) {
         if let unprinted @ 1.. = std::mem::take(&mut self.unprinted) {
-            self.observer.note(&format!("warning: and the like for {}", count(unprinted, "other file")));
+            self.observer
+                .note(&format!("warning: and the like for {}", count(unprinted, "other file")));
         }
     }
 
     /// Adds the prefixes to those of the database.
     pub async fn keep_prefixes(&mut self, client: &Client) {
         if let Err(error) = client.add_prefixes(std::mem::take(&mut self.prefixes)).await {
-            self.observer.note(&format!("warning: the facts are loaded, but their prefixes were not kept: {error}"));
+            self.observer.note(&format!(
+                "warning: the facts are loaded, but their prefixes were not kept: {error}"
+            ));
         }
     }
 }
@@ -83,16 +104,23 @@ impl Findings {
 /// What a user should know about a file that is loaded.
 fn warnings(name: &str, file: &Progress) -> Vec<String> {
     let others = file.other_members();
-    let mut all = Vec::from_iter(others.names.iter().map(|member| format!("{member}: not loaded, it is no RDF file")));
+    let mut all = Vec::from_iter(
+        others.names.iter().map(|member| format!("{member}: not loaded, it is no RDF file")),
+    );
     if let more @ 1.. = others.count - others.names.len() as u64 {
         all.push(format!("and {more} other files of {name} are not loaded"));
     }
     if file.has_relative_iris() {
-        all.push(format!("{name}: relative IRIs are relative to the URL of the file; `--base IRI` changes that"));
+        all.push(format!(
+            "{name}: relative IRIs are relative to the URL of the file; `--base IRI` changes that"
+        ));
     }
     let keys = Vec::from_iter(file.ignored_keys().iter().map(|key| format!("{key:?}"))).join(", ");
     if !keys.is_empty() {
-        all.push(format!("warning: {name}: keys and names that have no meaning in this JSON-LD were skipped with their values: {keys}"));
+        all.push(format!(
+            "warning: {name}: keys and names that have no meaning in this JSON-LD were skipped \
+             with their values: {keys}"
+        ));
     }
     all.extend(file.warnings().iter().map(|warning| format!("warning: {name}: {warning}")));
     all

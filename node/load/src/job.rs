@@ -98,7 +98,8 @@ pub trait Observer: Send + Sync {
     fn end_step(&self) {}
 }
 
-/// How the files of one command are read, and the lists of what that has skipped and repaired. Clones share the lists.
+/// How the files of one command are read, and the lists of what that has skipped and repaired.
+/// Clones share the lists.
 #[derive(Clone)]
 pub struct Reading {
     /// The options of the parsers.
@@ -124,10 +125,18 @@ impl Reading {
     /// Completes the lists, and says where they are.
     pub fn name_lists(&self, observer: &dyn Observer) -> Result<()> {
         if let Some((repaired, path)) = self.finish_repaired()? {
-            observer.note(&format!("repaired {}, listed in {}", count(repaired, "odd term"), path.display()));
+            observer.note(&format!(
+                "repaired {}, listed in {}",
+                count(repaired, "odd term"),
+                path.display()
+            ));
         }
         if let Some((skipped, path)) = self.finish_skipped()? {
-            observer.note(&format!("skipped {}, listed in {}", count(skipped, "invalid part"), path.display()));
+            observer.note(&format!(
+                "skipped {}, listed in {}",
+                count(skipped, "invalid part"),
+                path.display()
+            ));
         }
         Ok(())
     }
@@ -155,7 +164,8 @@ impl Summary {
     }
 }
 
-/// The name of a file in the history. Every reader of the history sees it, so a URL loses its password and its parameters.
+/// The name of a file in the history. Every reader of the history sees it, so a URL loses its
+/// password and its parameters.
 pub fn name_in_history(name: &str) -> String {
     let Some((scheme, rest)) = name.split_once("://") else { return name.to_owned() };
     let rest = rest.split(['?', '#']).next().unwrap_or_default();
@@ -170,7 +180,10 @@ mod tests {
 
     #[test]
     fn the_history_gets_no_secret_of_a_url() {
-        assert_eq!(name_in_history("https://ann:p@ss@example.org/a@b.ttl?key=1#x"), "https://example.org/a@b.ttl");
+        assert_eq!(
+            name_in_history("https://ann:p@ss@example.org/a@b.ttl?key=1#x"),
+            "https://example.org/a@b.ttl"
+        );
         assert_eq!(name_in_history("data/what?.ttl"), "data/what?.ttl");
     }
 }

@@ -18,15 +18,17 @@ use tokio::time::Instant;
 const SAVE_EVERY: Duration = Duration::from_secs(1);
 
 /// Follows the note that a load cannot go on, because a file has changed.
-pub const OLD_FACTS_STAY: &str = "What was loaded stays, so the blank nodes of a changed file may be there twice: \
-    `beam load --compare` prints the patch that removes them";
+pub const OLD_FACTS_STAY: &str = "What was loaded stays, so the blank nodes of a changed file may \
+                                  be there twice: `beam load --compare` prints the patch that \
+                                  removes them";
 
 pub struct Journal {
     /// The file of the record; none if the load can't go on after an interruption.
     file: Option<RecordFile>,
     record: Record,
     files_hash: FilesHash,
-    /// When the next commit is saved. The first one is saved at once, so that the rest of a load gets its name.
+    /// When the next commit is saved. The first one is saved at once, so that the rest of a load
+    /// gets its name.
     save_at: Instant,
     observer: Arc<dyn Observer>,
 }
@@ -34,7 +36,10 @@ pub struct Journal {
 impl Journal {
     pub fn new(job: &Job, now: Instant) -> Journal {
         // A pipe can't be read again.
-        let can_resume = job.files.iter().all(|file| std::fs::metadata(file).is_ok_and(|metadata| metadata.is_file()));
+        let can_resume = job
+            .files
+            .iter()
+            .all(|file| std::fs::metadata(file).is_ok_and(|metadata| metadata.is_file()));
         Journal {
             file: if can_resume { job.settings.record.clone() } else { None },
             record: Record::default(),
@@ -51,18 +56,22 @@ impl Journal {
             Some(Ok(Some(found))) => found,
             Some(Err(error)) => {
                 self.observer.note(&format!(
-                    "warning: the record of an interrupted load can't be read ({error}): loading everything"
+                    "warning: the record of an interrupted load can't be read ({error}): loading \
+                     everything"
                 ));
                 return Ok(());
             }
         };
         if !found.begins(files) {
             self.observer.note(&format!(
-                "an interrupted load can't go on, because its files have changed: loading everything. {OLD_FACTS_STAY}"
+                "an interrupted load can't go on, because its files have changed: loading \
+                 everything. {OLD_FACTS_STAY}"
             ));
         } else if !found.is_in(client).await? {
-            self.observer
-                .note("an interrupted load can't go on, because its facts are not in the database: loading everything");
+            self.observer.note(
+                "an interrupted load can't go on, because its facts are not in the database: \
+                 loading everything",
+            );
         } else {
             self.record = found;
             self.observer.note(&format!(
@@ -78,7 +87,8 @@ impl Journal {
         self.record.files
     }
 
-    /// The number of facts of the next file that are loaded, and their hash; none at the beginning of a file.
+    /// The number of facts of the next file that are loaded, and their hash; none at the beginning
+    /// of a file.
     pub fn place(&self) -> Option<(u64, String)> {
         Some((self.record.facts, self.record.facts_hash.clone())).filter(|(facts, _)| *facts > 0)
     }
@@ -90,7 +100,9 @@ impl Journal {
 
     /// A version that includes all that is loaded.
     pub fn version(&self) -> Option<Version> {
-        self.record.version.map(|(epoch, index)| Version { epoch: Epoch(epoch), index: LogIndex(index) })
+        self.record
+            .version
+            .map(|(epoch, index)| Version { epoch: Epoch(epoch), index: LogIndex(index) })
     }
 
     /// The name of the load in the history.
@@ -103,7 +115,13 @@ impl Journal {
     }
 
     /// All facts of the file before `mark` are loaded.
-    pub fn reach(&mut self, mark: &FactPosition, version: Option<Version>, file_number: Option<u64>, now: Instant) {
+    pub fn reach(
+        &mut self,
+        mark: &FactPosition,
+        version: Option<Version>,
+        file_number: Option<u64>,
+        now: Instant,
+    ) {
         self.record.reach(mark, version);
         self.record.file_number = file_number;
         if now >= self.save_at {
@@ -121,7 +139,8 @@ impl Journal {
             let noted = self.record.complete(files, &mut self.files_hash);
             self.check(noted);
         }
-        // Also without a record on disk, the next file must not be searched for the place of this one.
+        // Also without a record on disk, the next file must not be searched for the place of this
+        // one.
         self.restart_file();
         self.record.files = files.len();
     }
@@ -132,7 +151,8 @@ impl Journal {
         self.record = Record { files, files_hash, version, ask, load, ..Record::default() };
     }
 
-    /// Forgets the files that are loaded, because the next command will leave them out. Returns their number.
+    /// Forgets the files that are loaded, because the next command will leave them out. Returns
+    /// their number.
     pub fn hand_over_files(&mut self) -> usize {
         (self.record.files_hash, self.files_hash) = Default::default();
         std::mem::take(&mut self.record.files)
@@ -156,8 +176,9 @@ impl Journal {
     /// The load doesn't need the record, so an error is only a warning.
     fn check(&mut self, done: io::Result<()>) {
         if let Err(error) = done {
-            self.observer
-                .note(&format!("warning: after an interruption, this load will not go on where it was: {error}"));
+            self.observer.note(&format!(
+                "warning: after an interruption, this load will not go on where it was: {error}"
+            ));
             self.file = None;
         }
     }
@@ -167,7 +188,11 @@ impl Journal {
         let Record { files, facts, .. } = self.record;
         match files {
             0 => count(facts, "fact"),
-            _ => format!("{} and {} of the next one", count(files as u64, "file"), count(facts, "fact")),
+            _ => format!(
+                "{} and {} of the next one",
+                count(files as u64, "file"),
+                count(facts, "fact")
+            ),
         }
     }
 

@@ -1,8 +1,9 @@
 //! Loads RDF files into a database, and follows sources of RDF Patch.
 //!
-//! This crate knows no command line and no terminal: it tells an [`Observer`] what happens. A [`Load`] takes a [`Job`] to the api nodes,
-//! in many transactions or in one, and resumes after an interruption. [`whole::send`] gives a job to any other [`Bulk`] transaction.
-//! [`patch`] applies each patch of a source exactly once.
+//! This crate knows no command line and no terminal: it tells an [`Observer`] what happens. A
+//! [`Load`] takes a [`Job`] to the api nodes, in many transactions or in one, and resumes after an
+//! interruption. [`whole::send`] gives a job to any other [`Bulk`] transaction. [`patch`] applies
+//! each patch of a source exactly once.
 
 mod batched;
 pub mod files;
@@ -19,7 +20,9 @@ mod transaction;
 pub mod whole;
 
 pub use batched::Load;
-pub use job::{HOW_TO_SKIP, Job, Mode, Observer, Reading, Settings, Start, Summary, name_in_history};
+pub use job::{
+    HOW_TO_SKIP, Job, Mode, Observer, Reading, Settings, Start, Summary, name_in_history,
+};
 pub use numbers::Numbers;
 pub use pipeline::load;
 pub use record::RecordFile;

@@ -1,5 +1,6 @@
-//! The list of what a load has skipped or repaired: for each entry its place and its message as a comment, then the text that was skipped.
-//! Lines of N-Triples and N-Quads can be corrected there, and loaded from there.
+//! The list of what a load has skipped or repaired: for each entry its place and its message as a
+//! comment, then the text that was skipped. Lines of N-Triples and N-Quads can be corrected there,
+//! and loaded from there.
 
 use beam_rdf::read::ReadError;
 use std::fs::{File, OpenOptions};
@@ -25,9 +26,15 @@ struct Inner {
 }
 
 impl List {
-    /// Without a path, a new file is created at `default`, with a number in its name if that exists.
+    /// Without a path, a new file is created at `default`, with a number in its name if that
+    /// exists.
     pub fn new(path: Option<PathBuf>, default: &Path) -> List {
-        List(Arc::new(Mutex::new(Inner { path, default: default.to_owned(), file: None, count: 0 })))
+        List(Arc::new(Mutex::new(Inner {
+            path,
+            default: default.to_owned(),
+            file: None,
+            count: 0,
+        })))
     }
 
     /// Adds an entry.
@@ -46,7 +53,8 @@ impl List {
         }
     }
 
-    /// Writes everything to disk. Returns the number of entries and the file; none if the list is empty.
+    /// Writes everything to disk. Returns the number of entries and the file; none if the list is
+    /// empty.
     ///
     /// # Errors
     /// If the file can't be written.

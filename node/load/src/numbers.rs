@@ -1,7 +1,8 @@
 //! The numbers that keep the blank nodes of files apart.
 //!
-//! The reader takes the hash of a file for its number, so that loading it again describes the same nodes. That does not work for a
-//! pipe, which cannot be read twice, nor for a file with the same bytes as an earlier one of its load.
+//! The reader takes the hash of a file for its number, so that loading it again describes the same
+//! nodes. That does not work for a pipe, which cannot be read twice, nor for a file with the same
+//! bytes as an earlier one of its load.
 
 use beam_rdf::read::Options;
 use beam_wire::env::Env;
@@ -24,7 +25,9 @@ impl Numbers {
 
     /// Gives numbers to the pipes and the copies among some files.
     pub fn new(files: &[PathBuf], options: &Options, env: &Env) -> Numbers {
-        let size = |path: &Path| options.file_of(path).metadata().ok().filter(|own| own.is_file()).map(|own| own.len());
+        let size = |path: &Path| {
+            options.file_of(path).metadata().ok().filter(|own| own.is_file()).map(|own| own.len())
+        };
         // A file that cannot be read fails when it is loaded.
         let hash = |path: &Path, bytes| {
             let file = File::open(options.file_of(path)).ok()?;
@@ -34,13 +37,19 @@ impl Numbers {
         let mut numbers = BTreeMap::from_iter(pipes.map(|path| (path.clone(), env.random_u64())));
 
         let of_one_size = alike(BTreeSet::from_iter(files), size);
-        let with_one_beginning = of_one_size.flat_map(|(_, group)| alike(group, |path| hash(path, BEGINNING_BYTES)));
-        for (content, copies) in with_one_beginning.flat_map(|(_, group)| alike(group, |path| hash(path, u64::MAX))) {
+        let with_one_beginning =
+            of_one_size.flat_map(|(_, group)| alike(group, |path| hash(path, BEGINNING_BYTES)));
+        for (content, copies) in
+            with_one_beginning.flat_map(|(_, group)| alike(group, |path| hash(path, u64::MAX)))
+        {
             for (place, path) in copies.into_iter().enumerate().skip(1) {
-                let hash = blake3::keyed_hash(&content, format!("{place} {:?}", options.graph).as_bytes());
+                let hash =
+                    blake3::keyed_hash(&content, format!("{place} {:?}", options.graph).as_bytes());
                 numbers.insert(
                     path.clone(),
-                    u64::from_be_bytes(*hash.as_bytes().first_chunk().expect("a hash has 32 bytes")),
+                    u64::from_be_bytes(
+                        *hash.as_bytes().first_chunk().expect("a hash has 32 bytes"),
+                    ),
                 );
             }
         }

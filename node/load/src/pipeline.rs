@@ -36,8 +36,8 @@ pub struct History<'a> {
     pub names: &'a [String],
 }
 
-/// Writes each batch as one transaction. `progress` is called after each acknowledged one. If a batch can't be read, those before it are
-/// still written.
+/// Writes each batch as one transaction. `progress` is called after each acknowledged one. If a
+/// batch can't be read, those before it are still written.
 pub async fn load(
     client: &Client,
     batches: Batches,
@@ -61,17 +61,26 @@ pub async fn load_with(
     mut report: impl FnMut(Event<'_>),
 ) -> Result<LoadProgress, LoadError<BatchError>> {
     let (sender, in_flight) = std::sync::mpsc::channel();
-    let stream = batches.in_parallel(client.env()).map_ok(move |Batch { builder, files, end, .. }| {
-        let named = history
-            .map(|history| Vec::from_iter(files.iter().map(|(file, facts)| (history.names[*file].clone(), *facts))));
-        sender.send(WrittenBatch { files, end }).expect("the receiver lives as long as the load");
-        (builder, named.unwrap_or_default())
-    });
+    let stream =
+        batches.in_parallel(client.env()).map_ok(move |Batch { builder, files, end, .. }| {
+            let named = history.map(|history| {
+                Vec::from_iter(
+                    files.iter().map(|(file, facts)| (history.names[*file].clone(), *facts)),
+                )
+            });
+            sender
+                .send(WrittenBatch { files, end })
+                .expect("the receiver lives as long as the load");
+            (builder, named.unwrap_or_default())
+        });
     let mut before = 0;
     let report = move |event: LoadEvent<'_>| match event {
         LoadEvent::Committed { loaded, complete } => {
             let further = complete - std::mem::replace(&mut before, complete);
-            report(Event::Committed { loaded, complete: &Vec::from_iter(in_flight.try_iter().take(further as usize)) });
+            report(Event::Committed {
+                loaded,
+                complete: &Vec::from_iter(in_flight.try_iter().take(further as usize)),
+            });
         }
         LoadEvent::Waiting { error } => report(Event::Waiting(error)),
         _ => {}

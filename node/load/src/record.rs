@@ -1,9 +1,11 @@
 //! Remembers how far a load is, so that the same command goes on there after an interruption.
 //!
-//! The record is a small file for each command in the user's state directory, replaced at least every second and removed when all is loaded. It
-//! is a hint, never needed for correctness: blank nodes keep their labels when a file is loaded again, so that facts that are sent twice
-//! are stored once. Before a record is used, two checks protect from skipping facts that are missing: the database still has the version that
-//! the facts are in, and one of them; and the file still begins with the same facts.
+//! The record is a small file for each command in the user's state directory, replaced at least
+//! every second and removed when all is loaded. It is a hint, never needed for correctness: blank
+//! nodes keep their labels when a file is loaded again, so that facts that are sent twice are
+//! stored once. Before a record is used, two checks protect from skipping facts that are missing:
+//! the database still has the version that the facts are in, and one of them; and the file still
+//! begins with the same facts.
 
 use beam_client::{Client, ClientError};
 use beam_client_core::LoadId;
@@ -48,7 +50,8 @@ impl Record {
         self.ask = ask(mark).or(self.ask.take());
     }
 
-    /// Notes that the first files are loaded completely. `known` has some of them from the call before, and gets the others.
+    /// Notes that the first files are loaded completely. `known` has some of them from the call
+    /// before, and gets the others.
     pub fn complete(&mut self, files: &[PathBuf], known: &mut FilesHash) -> io::Result<()> {
         let (version, ask) = (self.version, self.ask.take());
         let (files, files_hash) = (files.len(), known.extend_to(files)?);
@@ -60,11 +63,14 @@ impl Record {
     pub fn begins(&self, files: &[PathBuf]) -> bool {
         let first = files.get(..self.files);
         first.is_some_and(|first| {
-            FilesHash::default().extend_to(first).is_ok_and(|hash| hash == self.files_hash || first.is_empty())
+            FilesHash::default()
+                .extend_to(first)
+                .is_ok_and(|hash| hash == self.files_hash || first.is_empty())
         })
     }
 
-    /// Whether the database still has what was loaded. It has not after a recovery that lost it, or if this is another database.
+    /// Whether the database still has what was loaded. It has not after a recovery that lost it, or
+    /// if this is another database.
     ///
     /// # Errors
     /// If the cluster can't answer.
@@ -106,7 +112,9 @@ impl FilesHash {
             let metadata = fs::metadata(file)?;
             let changed = metadata.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
             self.hasher.update(file.as_os_str().as_encoded_bytes()).update(&[0]);
-            self.hasher.update(&metadata.len().to_le_bytes()).update(&changed.as_nanos().to_le_bytes());
+            self.hasher
+                .update(&metadata.len().to_le_bytes())
+                .update(&changed.as_nanos().to_le_bytes());
             self.count += 1;
         }
         Ok(self.hasher.finalize().to_hex().to_string())
@@ -118,7 +126,8 @@ impl FilesHash {
 pub struct RecordFile(PathBuf);
 
 impl RecordFile {
-    /// The record of the command with these arguments, in the state directory of the user. None if the user has no such directory.
+    /// The record of the command with these arguments, in the state directory of the user. None if
+    /// the user has no such directory.
     pub fn of_command(arguments: &str) -> Option<RecordFile> {
         Some(RecordFile::new(&directory()?, arguments))
     }
@@ -146,7 +155,12 @@ impl RecordFile {
     /// If it can't be written. The old one stays.
     pub(crate) fn write(&self, record: &Record) -> io::Result<()> {
         fs::create_dir_all(files::directory_of(&self.0))?;
-        files::replace(&self.0, &serde_json::to_vec_pretty(record)?, files::PRIVATE, Writers::Several)
+        files::replace(
+            &self.0,
+            &serde_json::to_vec_pretty(record)?,
+            files::PRIVATE,
+            Writers::Several,
+        )
     }
 
     /// Removes the record.
@@ -163,8 +177,10 @@ impl RecordFile {
 
 /// The directory of the records: `$XDG_STATE_HOME/beam/loads`, by default below `~/.local/state`.
 fn directory() -> Option<PathBuf> {
-    let absolute = |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
-    let state = absolute("XDG_STATE_HOME").or_else(|| Some(absolute("HOME")?.join(".local/state")))?;
+    let absolute =
+        |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
+    let state =
+        absolute("XDG_STATE_HOME").or_else(|| Some(absolute("HOME")?.join(".local/state")))?;
     Some(state.join("beam/loads"))
 }
 
@@ -189,7 +205,11 @@ mod tests {
         record.reach(&mark(2000, Term::string("a\"b"), None), version(9));
         record.reach(&mark(4000, Term::string("x".repeat(5000)), None), version(7));
         assert_eq!((record.facts, record.version), (4000, Some((1, 9))));
-        assert_eq!(record.ask.as_deref(), Some("ASK { _:0f-1 <x:p> \"a\\\"b\" }"), "a short fact is kept");
+        assert_eq!(
+            record.ask.as_deref(),
+            Some("ASK { _:0f-1 <x:p> \"a\\\"b\" }"),
+            "a short fact is kept"
+        );
         file.write(&record).unwrap();
         assert_eq!(file.read().unwrap(), Some(record));
         assert_eq!(RecordFile::new(home.path(), "b.nt").read().unwrap(), None);

@@ -1,4 +1,5 @@
-//! Makes a graph what files say, or adds their facts, in one transaction: readers see the old facts or the new ones, never a mixture.
+//! Makes a graph what files say, or adds their facts, in one transaction: readers see the old facts
+//! or the new ones, never a mixture.
 
 use beam_rdf::read::{Progress, Quad, Quads, ReadError};
 use beam_rdf::write::text;
@@ -15,7 +16,11 @@ pub trait Bulk: Sized {
     fn clear(&mut self, graph: Option<Term>) -> impl Future<Output = Result<(), Self::Error>>;
 
     /// Inserts a fact.
-    fn insert(&mut self, fact: [Term; 3], graph: Option<Term>) -> impl Future<Output = Result<(), Self::Error>>;
+    fn insert(
+        &mut self,
+        fact: [Term; 3],
+        graph: Option<Term>,
+    ) -> impl Future<Output = Result<(), Self::Error>>;
 
     /// Commits all changes, which have come from these files.
     fn commit(self, files: &[ReadFile]) -> impl Future<Output = Result<Self::Commit, Self::Error>>;
@@ -55,18 +60,23 @@ pub enum ReplaceError<E> {
     #[error("{0}; nothing was changed")]
     Read(#[from] ReadError),
     /// No fact was read, but the files do not say that the graph is empty.
-    #[error("the files have no valid fact; nothing was changed. To empty the graph, replace it by an empty .nt file")]
+    #[error(
+        "the files have no valid fact; nothing was changed. To empty the graph, replace it by an \
+         empty .nt file"
+    )]
     NoFacts,
     /// The transaction failed.
     #[error("{0}")]
     Write(E),
 }
 
-/// Replaces a graph; `None` is the default graph. `skip_invalid` is called for each invalid part of a file. If it returns an error, as for the
-/// first one when nothing may be skipped, nothing is changed.
+/// Replaces a graph; `None` is the default graph. `skip_invalid` is called for each invalid part of
+/// a file. If it returns an error, as for the first one when nothing may be skipped, nothing is
+/// changed.
 ///
 /// # Errors
-/// If a file is invalid or has facts of another graph, no fact is left of files that are not empty, or the transaction fails.
+/// If a file is invalid or has facts of another graph, no fact is left of files that are not empty,
+/// or the transaction fails.
 pub async fn replace<B: Bulk>(
     mut bulk: B,
     graph: Option<Term>,
@@ -108,7 +118,8 @@ async fn commit_files<B: Bulk>(
                     facts += 1;
                 }
                 Ok(other) => {
-                    let error = file.refuse(format!("it has facts of {}", name(other.graph.as_ref())));
+                    let error =
+                        file.refuse(format!("it has facts of {}", name(other.graph.as_ref())));
                     return Err(ReadError { skipped: None, ..error }.into());
                 }
                 Err(error) if error.skipped.is_some() => {
@@ -179,18 +190,27 @@ mod tests {
 
     #[tokio::test]
     async fn a_graph_becomes_what_the_files_say_or_stays() {
-        let old: Facts = file("<x:a> <x:p> \"1\" <x:g> .\n<x:a> <x:p> \"2\" .").map(|quad| quad.unwrap()).collect();
+        let old: Facts = file("<x:a> <x:p> \"1\" <x:g> .\n<x:a> <x:p> \"2\" .")
+            .map(|quad| quad.unwrap())
+            .collect();
         let database = RefCell::new(old.clone());
         let graph = Some(Term::Iri("x:g".into()));
         let begin = || Memory { database: &database, facts: database.borrow().clone() };
 
-        for (text, says) in [("<x:b> <x:p> \"3\" <x:g> .\noops", "data:2:1"), ("<x:b> <x:p> \"3\" .", "default graph")]
-        {
-            let error = replace(begin(), graph.clone(), [Ok(file(text))], Err).await.err().unwrap().to_string();
+        for (text, says) in [
+            ("<x:b> <x:p> \"3\" <x:g> .\noops", "data:2:1"),
+            ("<x:b> <x:p> \"3\" .", "default graph"),
+        ] {
+            let error = replace(begin(), graph.clone(), [Ok(file(text))], Err)
+                .await
+                .err()
+                .unwrap()
+                .to_string();
             assert!(error.contains(says), "{error}");
             assert_eq!(*database.borrow(), old);
         }
-        let context = read(Cursor::new(r#"{"@context": {}}"#), "context", Format::JsonLd, 1).unwrap();
+        let context =
+            read(Cursor::new(r#"{"@context": {}}"#), "context", Format::JsonLd, 1).unwrap();
         for without_facts in [file("<html>Not found</html>"), context] {
             let refused = replace(begin(), graph.clone(), [Ok(without_facts)], |_| Ok(())).await;
             assert!(matches!(refused, Err(ReplaceError::NoFacts)) && *database.borrow() == old);
@@ -198,9 +218,13 @@ mod tests {
         let files = [file("<x:b> <x:p> \"3\" <x:g> .\noops"), file("<x:b> <x:p> \"4\" <x:g> .")];
         let (read, ()) = replace(begin(), graph.clone(), files.map(Ok), |_| Ok(())).await.unwrap();
         assert_eq!(Vec::from_iter(read.iter().map(|file| file.facts)), [1, 1]);
-        let new: Vec<(Option<Term>, Term)> =
-            database.borrow().iter().map(|quad| (quad.graph.clone(), quad.fact[2].clone())).collect();
-        let expected = [(None, "2"), (graph.clone(), "3"), (graph, "4")].map(|(g, text)| (g, Term::string(text)));
+        let new: Vec<(Option<Term>, Term)> = database
+            .borrow()
+            .iter()
+            .map(|quad| (quad.graph.clone(), quad.fact[2].clone()))
+            .collect();
+        let expected = [(None, "2"), (graph.clone(), "3"), (graph, "4")]
+            .map(|(g, text)| (g, Term::string(text)));
         assert_eq!(new, expected);
     }
 }

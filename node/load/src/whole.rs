@@ -1,4 +1,5 @@
-//! A load in one transaction: one that replaces a graph, one through a gateway, or one under shapes, which the files must keep as a whole.
+//! A load in one transaction: one that replaces a graph, one through a gateway, or one under
+//! shapes, which the files must keep as a whole.
 
 use crate::findings::Findings;
 use crate::job::{HOW_TO_SKIP, Job, Mode, Summary, name_in_history};
@@ -27,7 +28,12 @@ where
 }
 
 /// `verb` says what is done to facts that are added.
-async fn send_and_find<B>(job: &Job, numbers: &Numbers, bulk: B, verb: &str) -> Result<(Summary, Findings)>
+async fn send_and_find<B>(
+    job: &Job,
+    numbers: &Numbers,
+    bulk: B,
+    verb: &str,
+) -> Result<(Summary, Findings)>
 where
     B: Bulk<Error = anyhow::Error, Commit = Summary>,
 {
@@ -48,12 +54,16 @@ where
 
     observer.begin_step("sending", None);
     let (sent, verb) = match job.settings.mode {
-        Mode::Replace => (replace(bulk, reading.options.graph.clone(), files, skip).await, "replaced the graph by"),
+        Mode::Replace => (
+            replace(bulk, reading.options.graph.clone(), files, skip).await,
+            "replaced the graph by",
+        ),
         Mode::Add => (add(bulk, files, skip).await, verb),
     };
     observer.end_step();
     if let Some(why) = unwritten {
-        return Err(why).context("the list of what was skipped cannot be written; nothing was changed");
+        return Err(why)
+            .context("the list of what was skipped cannot be written; nothing was changed");
     }
     let (files, mut summary) = match sent {
         Err(ReplaceError::Read(error)) if error.skipped.is_some() && reading.skipped.is_none() => {
@@ -75,7 +85,8 @@ where
     Ok((summary, findings))
 }
 
-/// Whether a load is one transaction. One that begins while no view answers goes in batches, which can wait for the cluster.
+/// Whether a load is one transaction. One that begins while no view answers goes in batches, which
+/// can wait for the cluster.
 pub(crate) async fn is_needed(job: &Job, client: &Client) -> bool {
     if job.settings.mode == Mode::Replace {
         return true;
@@ -99,15 +110,24 @@ pub(crate) async fn is_needed(job: &Job, client: &Client) -> bool {
 }
 
 /// Loads a job through the api nodes.
-pub(crate) async fn run(job: &Job, numbers: &Numbers, client: &Client, load: &NamedLoad) -> Result<Summary> {
-    let bulk = NamedBulk { client, load, transaction: client.bulk().await?, graphs: BTreeSet::new() };
-    let is_too_large = |error: &anyhow::Error| error.downcast_ref().and_then(ClientError::code) == Some(Code::TooLarge);
-    let (summary, mut findings) = match send_and_find(job, numbers, bulk, "validated and loaded").await {
-        Err(error) if job.settings.mode == Mode::Add && is_too_large(&error) => {
-            bail!("{error}. With --batch, each batch is committed and validated by itself")
-        }
-        sent => sent?,
+pub(crate) async fn run(
+    job: &Job,
+    numbers: &Numbers,
+    client: &Client,
+    load: &NamedLoad,
+) -> Result<Summary> {
+    let bulk =
+        NamedBulk { client, load, transaction: client.bulk().await?, graphs: BTreeSet::new() };
+    let is_too_large = |error: &anyhow::Error| {
+        error.downcast_ref().and_then(ClientError::code) == Some(Code::TooLarge)
     };
+    let (summary, mut findings) =
+        match send_and_find(job, numbers, bulk, "validated and loaded").await {
+            Err(error) if job.settings.mode == Mode::Add && is_too_large(&error) => {
+                bail!("{error}. With --batch, each batch is committed and validated by itself")
+            }
+            sent => sent?,
+        };
     findings.keep_prefixes(client).await;
     Ok(summary)
 }
@@ -145,7 +165,9 @@ impl Bulk for NamedBulk<'_> {
 
     async fn commit(mut self, files: &[ReadFile]) -> Result<Summary> {
         for ReadFile { name, facts, .. } in files {
-            if let Some(receipt) = self.client.load_receipt(self.load, &name_in_history(name), *facts).await? {
+            if let Some(receipt) =
+                self.client.load_receipt(self.load, &name_in_history(name), *facts).await?
+            {
                 self.transaction.insert(receipt, Some(Receipt::graph())).await?;
             }
         }

@@ -1,12 +1,14 @@
 //! Appends.
 //!
-//! A proposal waits in the [queue] of the node that accepted it until a leader is known. If this node leads, the queue
-//! goes to openraft in batches; otherwise it is forwarded to the leader over one long-lived stream ([`forward`]).
-//! Proposals left undecided by a leader change are proposed again under the same origin, so appends are at-least-once.
-//! Every proposal is answered within its deadline, with its index or with an error.
+//! A proposal waits in the [queue] of the node that accepted it until a leader is known. If this
+//! node leads, the queue goes to openraft in batches; otherwise it is forwarded to the leader over
+//! one long-lived stream ([`forward`]). Proposals left undecided by a leader change are proposed
+//! again under the same origin, so appends are at-least-once. Every proposal is answered within its
+//! deadline, with its index or with an error.
 //!
-//! Small entries and bulk entries take this way apart, each [`Class`] on its own streams. The leader's [`backlog`] admits bulk entries
-//! only as fast as a majority takes them, so a small entry finds little in front of it.
+//! Small entries and bulk entries take this way apart, each [`Class`] on its own streams. The
+//! leader's [`backlog`] admits bulk entries only as fast as a majority takes them, so a small entry
+//! finds little in front of it.
 
 pub(crate) mod backlog;
 mod forward;
@@ -41,11 +43,11 @@ use tokio::time::Instant;
 
 /// Backpressure: while this many bytes of a call are unanswered, its next item is not read.
 const CALL_BYTES_MAX: usize = 8 << 20;
-/// While the log has a leader and a quorum, a stream of bulk entries may be without an answer for this long. The largest entry takes
-/// that time at 250 kbit/s.
+/// While the log has a leader and a quorum, a stream of bulk entries may be without an answer for
+/// this long. The largest entry takes that time at 250 kbit/s.
 const BULK_SILENCE_MAX: Duration = Duration::from_secs(30);
-/// The pause after openraft refuses proposals. A new leader does so until a majority has answered it. Shorter than any
-/// round trip between datacenters.
+/// The pause after openraft refuses proposals. A new leader does so until a majority has answered
+/// it. Shorter than any round trip between datacenters.
 const REFUSED_PAUSE: Duration = Duration::from_millis(10);
 
 /// The dependencies of the appends of one class. Cheap to clone.
@@ -66,12 +68,18 @@ pub(super) struct Appends {
 }
 
 /// Serves one stream of appends.
-pub(super) async fn append(appends: &Appends, mut call: Handle<LogAppendMarked>) -> Result<(), CallError> {
+pub(super) async fn append(
+    appends: &Appends,
+    mut call: Handle<LogAppendMarked>,
+) -> Result<(), CallError> {
     let LogAppend { epoch, forwarded } = call.request.append;
     let Appends { group, readiness, queue, .. } = appends;
     readiness.check_epoch(epoch)?;
     if forwarded && !call.peer.identity.has_role(Role::Log) {
-        return Err(CallError::never(Code::Denied, "permission denied: only log nodes forward entries"));
+        return Err(CallError::never(
+            Code::Denied,
+            "permission denied: only log nodes forward entries",
+        ));
     }
     let mut pending: VecDeque<PendingAnswer> = VecDeque::new();
     let mut pending_bytes = 0;
@@ -86,7 +94,8 @@ pub(super) async fn append(appends: &Appends, mut call: Handle<LogAppendMarked>)
                 silent_since = group.env.now();
                 let mut indexes = vec![first?];
                 pending_bytes -= pending.pop_front().map_or(0, |p| p.bytes);
-                // Include all other answers that are available. A channel that is closed without one must stay for `first_answer`.
+                // Include all other answers that are available. A channel that is closed without
+                // one must stay for `first_answer`.
                 while let Some(next) = pending.front_mut().filter(|next| !next.answer.is_empty()) {
                     let Ok(answer) = next.answer.try_recv() else { break };
                     indexes.push(answer?);
@@ -94,7 +103,8 @@ pub(super) async fn append(appends: &Appends, mut call: Handle<LogAppendMarked>)
                 }
                 let epoch = readiness.epoch()?;
                 indexes.iter().for_each(|index| probe::released(epoch, *index));
-                // This node has the entries up to an answer, unless the leader has given that, with a mark of its own.
+                // This node has the entries up to an answer, unless the leader has given that, with
+                // a mark of its own.
                 let newest_mark = LogIndex(readiness.store.newest_mark().max(queue.mark_of_leaders()));
                 call.reply(&AppendedMarked { appended: Appended { epoch, indexes }, newest_mark }).await?;
             }
@@ -102,7 +112,8 @@ pub(super) async fn append(appends: &Appends, mut call: Handle<LogAppendMarked>)
                 None => more = false,
                 Some(Proposals { proposals }) => {
                     readiness.superseded.check()?;
-                    // A refusal says that nothing was written, so the accepted proposals are answered first.
+                    // A refusal says that nothing was written, so the accepted proposals are
+                    // answered first.
                     if !forwarded && let Err(fenced) = appends.backups.check_fence(readiness) {
                         outcome = Err(fenced);
                         more = false;
@@ -142,11 +153,16 @@ pub(super) async fn run(appends: Appends) -> Result<(), LogCallError> {
         }
         changes.mark_seen();
         match transfers.proposals_go_to() {
-            Leader::ThisNode if appends.has_just_lost_majority() => group.env.sleep(REFUSED_PAUSE).await,
-            Leader::ThisNode if readiness.bootstrap.is_initialized() => match full_disks.blocking() {
+            Leader::ThisNode if appends.has_just_lost_majority() => {
+                group.env.sleep(REFUSED_PAUSE).await
+            }
+            Leader::ThisNode if readiness.bootstrap.is_initialized() => match full_disks.blocking()
+            {
                 None if readiness.store.is_behind() => group.env.sleep(REFUSED_PAUSE).await,
                 None => appends.propose().await?,
-                Some(nodes) => queue.refuse(|_| true, &LogCallError::DiskFull { nodes: names(&nodes) }),
+                Some(nodes) => {
+                    queue.refuse(|_| true, &LogCallError::DiskFull { nodes: names(&nodes) })
+                }
             },
             Leader::ThisNode => {
                 tokio::select! { biased;
@@ -161,7 +177,10 @@ pub(super) async fn run(appends: Appends) -> Result<(), LogCallError> {
                     Ok(runs) => check_runs(runs)?,
                     Err(e) => {
                         if e.code == Code::Storage {
-                            queue.refuse(|_| true, &LogCallError::RefusedByLeader { why: e.message.clone() });
+                            queue.refuse(
+                                |_| true,
+                                &LogCallError::RefusedByLeader { why: e.message.clone() },
+                            );
                         }
                         tracing::debug!("forwarding appends to {node} failed: {e}");
                         // Do not redial at once, but follow a new leader at once.
@@ -192,7 +211,8 @@ impl Appends {
         self.queue.line(self.class)
     }
 
-    /// Waits for the oldest answer, at most until its deadline. That of a bulk entry moves while the log works. Safe to cancel.
+    /// Waits for the oldest answer, at most until its deadline. That of a bulk entry moves while
+    /// the log works. Safe to cancel.
     async fn first_answer(
         &self,
         pending: &mut VecDeque<PendingAnswer>,
@@ -208,14 +228,17 @@ impl Appends {
             }
             let may_wait = self.class == Class::Bulk && env.now() < silent_since + BULK_SILENCE_MAX;
             match self.timed_out().await {
-                LogCallError::Slow { .. } if may_wait => oldest.deadline = env.now() + Duration::from_secs(1),
+                LogCallError::Slow { .. } if may_wait => {
+                    oldest.deadline = env.now() + Duration::from_secs(1)
+                }
                 error => return Err(error.into()),
             }
         }
     }
 
-    /// Whether this leader has stopped hearing a majority, and openraft would still accept proposals. Its entries may still reach the
-    /// voters, which cannot agree on the newest log, and so on a successor, while their logs grow.
+    /// Whether this leader has stopped hearing a majority, and openraft would still accept
+    /// proposals. Its entries may still reach the voters, which cannot agree on the newest log, and
+    /// so on a successor, while their logs grow.
     fn has_just_lost_majority(&self) -> bool {
         let (now, options) = (self.group.env.now(), &self.group.options);
         let answers = self.leadership.answers();
@@ -241,11 +264,18 @@ impl Appends {
         let is_led = !quorum.is_lost() && self.has_working_leader();
         match self.group.leader() {
             // A node still names its last leader when the quorum is lost.
-            Leader::Other { node, .. } if !quorum.is_lost() && !self.line().is_connected_to(&node.node) => {
-                LogCallError::LeaderUnreachable { me: self.group.options.node.clone(), leader: node.node }
+            Leader::Other { node, .. }
+                if !quorum.is_lost() && !self.line().is_connected_to(&node.node) =>
+            {
+                LogCallError::LeaderUnreachable {
+                    me: self.group.options.node.clone(),
+                    leader: node.node,
+                }
             }
             Leader::Other { node, .. } if is_led => LogCallError::Slow { leader: node.node },
-            Leader::ThisNode if is_led => LogCallError::Slow { leader: self.group.options.node.clone() },
+            Leader::ThisNode if is_led => {
+                LogCallError::Slow { leader: self.group.options.node.clone() }
+            }
             leader => {
                 let elsewhere = quorum.is_lost() && matches!(leader, Leader::Other { .. });
                 LogCallError::NoQuorum { quorum: quorum.to_string(), elsewhere }
@@ -253,8 +283,8 @@ impl Appends {
         }
     }
 
-    /// Refuses the proposals that other nodes forwarded here. Nothing is forwarded twice: those nodes must find the
-    /// leader themselves.
+    /// Refuses the proposals that other nodes forwarded here. Nothing is forwarded twice: those
+    /// nodes must find the leader themselves.
     fn refuse_forwarded(&self, leader: Option<Name>) {
         let me = self.group.options.node.clone();
         self.line().refuse(|proposal| proposal.forwarded, &LogCallError::NotLeader { me, leader });

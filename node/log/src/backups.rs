@@ -1,6 +1,7 @@
 //! What the writers of continuous backups have reported to this node.
 //!
-//! The reports are kept in the file `backups`, so that a backup whose writer has died is still missed after a restart.
+//! The reports are kept in the file `backups`, so that a backup whose writer has died is still
+//! missed after a restart.
 
 pub(crate) mod fence;
 mod table;
@@ -12,7 +13,9 @@ use beam_disk::Disk;
 use beam_wire::env::{Env, Watched};
 use beam_wire::message::backup::BackupReport;
 use beam_wire::message::log::{Place, shared_up_to};
-use beam_wire::message::ownership::{DetailedBackups, LogBackupDetails, LogBackupUpdate, Ownership, WriterActivity};
+use beam_wire::message::ownership::{
+    DetailedBackups, LogBackupDetails, LogBackupUpdate, Ownership, WriterActivity,
+};
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{CallError, Code, LogIndex, Timestamp, Version};
 use serde::de::DeserializeOwned;
@@ -22,7 +25,8 @@ use table::{Now, Save, Table, restores};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-const FILE: MarkerFile = MarkerFile { name: "backups", temporary_name: "backups.new", format: 1, if_damaged: "" };
+const FILE: MarkerFile =
+    MarkerFile { name: "backups", temporary_name: "backups.new", format: 1, if_damaged: "" };
 
 /// How often progress is saved while it goes on.
 const SAVE_EVERY: Duration = Duration::from_secs(30);
@@ -47,7 +51,10 @@ impl KnownBackups {
     /// Reads the files.
     pub async fn open(env: &Env, disk: Arc<dyn Disk>) -> KnownBackups {
         let files = disk.clone();
-        let read_both = move || Table { reports: read(&FILE, &*files), ownerships: read(&fence::FILE, &*files) };
+        let read_both = move || Table {
+            reports: read(&FILE, &*files),
+            ownerships: read(&fence::FILE, &*files),
+        };
         let mut table = env.blocking(read_both).await;
 
         let now = Now { time: Timestamp::from_unix(env.unix_time()), uptime: Duration::ZERO };
@@ -55,11 +62,21 @@ impl KnownBackups {
             table.adopt(url, ownership, now);
         }
         let known = Watched::new(table);
-        KnownBackups { env: env.clone(), disk, opened: env.now(), known, saved: Mutex::new(env.now()) }
+        KnownBackups {
+            env: env.clone(),
+            disk,
+            opened: env.now(),
+            known,
+            saved: Mutex::new(env.now()),
+        }
     }
 
     /// Answers [`LogBackupDetails`].
-    pub async fn get(&self, readiness: &Readiness, request: &LogBackupDetails) -> Result<DetailedBackups, CallError> {
+    pub async fn get(
+        &self,
+        readiness: &Readiness,
+        request: &LogBackupDetails,
+    ) -> Result<DetailedBackups, CallError> {
         if let Some(version) = request.archived {
             self.until_archived(readiness, version).await?;
         }
@@ -67,13 +84,23 @@ impl KnownBackups {
     }
 
     /// Answers [`LogBackupUpdate`].
-    pub async fn update(&self, places: &Places, update: LogBackupUpdate) -> Result<DetailedBackups, CallError> {
+    pub async fn update(
+        &self,
+        places: &Places,
+        update: LogBackupUpdate,
+    ) -> Result<DetailedBackups, CallError> {
         let before = self.details(&places.readiness);
         match update {
-            LogBackupUpdate::Report(report, place, activity) => self.report(places, report, place, activity).await?,
-            LogBackupUpdate::Ownership(url, ownership) => self.adopt(&places.readiness, url, ownership).await?,
+            LogBackupUpdate::Report(report, place, activity) => {
+                self.report(places, report, place, activity).await?
+            }
+            LogBackupUpdate::Ownership(url, ownership) => {
+                self.adopt(&places.readiness, url, ownership).await?
+            }
             LogBackupUpdate::Drill(url, drill) => {
-                self.known.update(|table| table.reports.get_mut(&url).map(|known| known.note_drill(drill)));
+                self.known.update(|table| {
+                    table.reports.get_mut(&url).map(|known| known.note_drill(drill))
+                });
                 self.save(Save::Now).await?;
             }
             LogBackupUpdate::Forget(url) => {
@@ -88,22 +115,31 @@ impl KnownBackups {
     pub fn details(&self, readiness: &Readiness) -> DetailedBackups {
         let now = self.now();
         let ownerships = self.ownerships(readiness);
-        let backups = self
-            .known
-            .read(|table| table.reports.iter().map(|(url, known)| known.details(ownerships.get(url), now)).collect());
+        let backups = self.known.read(|table| {
+            table
+                .reports
+                .iter()
+                .map(|(url, known)| known.details(ownerships.get(url), now))
+                .collect()
+        });
         let committed = readiness.epoch().ok().zip(readiness.store.state().committed);
         let committed = committed.map(|(epoch, id)| Version { epoch, index: LogIndex(id.index) });
         DetailedBackups { backups, ownerships, committed }
     }
 
-    /// Saves the last progress of a writer that is idle or has stopped. Once the log is truncated, only this file shows a later
-    /// writer that the backup's newest entry is of this cluster.
+    /// Saves the last progress of a writer that is idle or has stopped. Once the log is truncated,
+    /// only this file shows a later writer that the backup's newest entry is of this cluster.
     pub async fn save_settled_progress(self: Arc<Self>) {
         let of_report = |report: &BackupReport| (report.archived, report.restorable.is_some());
-        let progress = |table: &Table| Vec::from_iter(table.reports.values().map(|known| of_report(&known.report)));
+        let progress = |table: &Table| {
+            Vec::from_iter(table.reports.values().map(|known| of_report(&known.report)))
+        };
         let mut saved = self.known.read(progress);
         loop {
-            let newer = self.known.wait_for(|table| Some(progress(table)).filter(|now| *now != saved)).await;
+            let newer = self
+                .known
+                .wait_for(|table| Some(progress(table)).filter(|now| *now != saved))
+                .await;
             self.env.sleep(SETTLED_AFTER).await;
             if self.known.read(progress) == newer {
                 saved = newer;
@@ -112,10 +148,15 @@ impl KnownBackups {
         }
     }
 
-    async fn until_archived(&self, readiness: &Readiness, version: Version) -> Result<(), CallError> {
+    async fn until_archived(
+        &self,
+        readiness: &Readiness,
+        version: Version,
+    ) -> Result<(), CallError> {
         let epochs = readiness.epochs()?;
         if shared_up_to(&epochs, version.epoch).is_none_or(|kept| version.index > kept) {
-            let message = format!("the log was recovered or restored, and does not have version {version}");
+            let message =
+                format!("the log was recovered or restored, and does not have version {version}");
             return Err(CallError::never(Code::WrongEpoch, message));
         }
 
@@ -128,11 +169,13 @@ impl KnownBackups {
             if backups.iter().all(|backup| backup.refusal.is_some()) {
                 let message = match backups.first() {
                     Some(backup) => format!(
-                        "version {version} is committed, but cannot be archived, because this cluster does not own the \
-                         backup in {}: see `beam status`",
+                        "version {version} is committed, but cannot be archived, because this \
+                         cluster does not own the backup in {}: see `beam status`",
                         backup.status.report.url
                     ),
-                    None => "the cluster has no continuous backup: start one with `beam backup URL --follow`".into(),
+                    None => "the cluster has no continuous backup: start one with `beam backup \
+                             URL --follow`"
+                        .into(),
                 };
                 return Err(CallError::never(Code::Unsupported, message));
             }
@@ -140,7 +183,8 @@ impl KnownBackups {
         }
     }
 
-    /// A writer may outlive the disks whose entries it has archived. So its progress counts only if this log has them.
+    /// A writer may outlive the disks whose entries it has archived. So its progress counts only if
+    /// this log has them.
     async fn report(
         &self,
         places: &Places,
@@ -165,7 +209,12 @@ impl KnownBackups {
         matches!(self.env.timeout(PROVED_WITHIN, Box::pin(places.check(place))).await, Ok(Ok(())))
     }
 
-    async fn adopt(&self, readiness: &Readiness, url: String, ownership: Ownership) -> Result<(), CallError> {
+    async fn adopt(
+        &self,
+        readiness: &Readiness,
+        url: String,
+        ownership: Ownership,
+    ) -> Result<(), CallError> {
         if readiness.store.epoch() != Some(ownership.epoch) {
             return Ok(());
         }
@@ -193,19 +242,27 @@ impl KnownBackups {
             }
             FILE.write(&*disk, &table.reports)
         };
-        let failed = |why| CallError::elsewhere(Code::Storage, format!("cannot save the list of backups: {why}"));
+        let failed = |why| {
+            CallError::elsewhere(Code::Storage, format!("cannot save the list of backups: {why}"))
+        };
         self.env.blocking(write).await.map_err(failed)
     }
 
     fn now(&self) -> Now {
-        Now { time: Timestamp::from_unix(self.env.unix_time()), uptime: self.env.now() - self.opened }
+        Now {
+            time: Timestamp::from_unix(self.env.unix_time()),
+            uptime: self.env.now() - self.opened,
+        }
     }
 }
 
 /// A damaged file is ignored, since the other log nodes and the writers know the same.
 fn read<T: DeserializeOwned + Default>(file: &MarkerFile, disk: &dyn Disk) -> T {
     let found = file.read(disk).unwrap_or_else(|error| {
-        tracing::warn!("this node knows less of its backups until their writers report again: {}", error.finding());
+        tracing::warn!(
+            "this node knows less of its backups until their writers report again: {}",
+            error.finding()
+        );
         None
     });
     found.unwrap_or_default()

@@ -1,7 +1,9 @@
-//! Reports whether this node is in contact with the majority, so that appenders and readers leave it when it is not.
+//! Reports whether this node is in contact with the majority, so that appenders and readers leave
+//! it when it is not.
 //!
-//! A log node that is cut from the leader keeps its connections to its own datacenter, and to a reader it looks like an idle log. The
-//! reports are repeated, so that callers also notice a node that is dead or paused.
+//! A log node that is cut from the leader keeps its connections to its own datacenter, and to a
+//! reader it looks like an idle log. The reports are repeated, so that callers also notice a node
+//! that is dead or paused.
 
 use super::readiness::Readiness;
 use crate::consensus::group::{Group, Leader};
@@ -31,7 +33,9 @@ impl Contact {
     pub async fn run(self) {
         for check in (0..CHECKS).cycle() {
             let in_contact = self.is_in_contact();
-            self.reports.send_if_modified(|last| std::mem::replace(last, in_contact) != in_contact || check == 0);
+            self.reports.send_if_modified(|last| {
+                std::mem::replace(last, in_contact) != in_contact || check == 0
+            });
             self.group.env.sleep(CONTACT_EVERY / CHECKS).await;
         }
     }
@@ -39,18 +43,26 @@ impl Contact {
     fn is_in_contact(&self) -> bool {
         let Contact { group, readiness, leadership, transfers, .. } = self;
         let has_leader = match group.leader() {
-            Leader::ThisNode => leadership.answers().has_majority(group.env.now(), group.options.unheard_after()),
+            Leader::ThisNode => {
+                leadership.answers().has_majority(group.env.now(), group.options.unheard_after())
+            }
             Leader::Other { .. } => {
-                leadership.silence() < group.options.missed_after() && leadership.hearing() == Hearing::Heard
+                leadership.silence() < group.options.missed_after()
+                    && leadership.hearing() == Hearing::Heard
             }
             Leader::Unknown => false,
         };
-        (has_leader || transfers.is_under_way()) && readiness.superseded.check().is_ok() && !readiness.store.hangs()
+        (has_leader || transfers.is_under_way())
+            && readiness.superseded.check().is_ok()
+            && !readiness.store.hangs()
     }
 }
 
 /// Sends the reports to one caller.
-pub(super) async fn report(mut reports: Watch<bool>, mut call: Handle<LogContact>) -> Result<(), CallError> {
+pub(super) async fn report(
+    mut reports: Watch<bool>,
+    mut call: Handle<LogContact>,
+) -> Result<(), CallError> {
     loop {
         let in_contact = *reports.borrow_and_update();
         call.reply(&LogContactReply { in_contact }).await?;

@@ -69,7 +69,8 @@ pub(super) struct Log {
     pub disk: Arc<dyn Disk>,
     /// Why the node must restart, once it must. Only the node itself waits for it.
     pub restart: watch::Sender<Option<String>>,
-    /// The tasks that act while this node leads. They must end before Raft does, whose last state still names this node as the leader.
+    /// The tasks that act while this node leads. They must end before Raft does, whose last state
+    /// still names this node as the leader.
     pub leader_tasks: Mutex<Vec<Task>>,
 }
 
@@ -118,7 +119,11 @@ impl Log {
     }
 
     pub fn spares(&self) -> Spares {
-        Spares { changes: self.changes(), leadership: self.leadership.clone(), remote: self.remote.clone() }
+        Spares {
+            changes: self.changes(),
+            leadership: self.leadership.clone(),
+            remote: self.remote.clone(),
+        }
     }
 
     pub fn truncation(&self) -> Truncation {

@@ -17,8 +17,8 @@ pub enum LogCallError {
     #[error("append timed out: {quorum}; the entry may still commit")]
     NoQuorum { quorum: String, elsewhere: bool },
     #[error(
-        "append timed out: the leader {leader} has a quorum, but commits slowly; the entry may still commit. `beam status` names \
-         slow links and disks"
+        "append timed out: the leader {leader} has a quorum, but commits slowly; the entry may \
+         still commit. `beam status` names slow links and disks"
     )]
     Slow { leader: Name },
     #[error("append timed out: {me} cannot reach the leader {leader}; the entry may still commit")]
@@ -26,8 +26,8 @@ pub enum LogCallError {
     #[error("the log is not initialized: {blocker}")]
     NotInitialized { blocker: String },
     #[error(
-        "the log accepts no writes: disk full on {nodes}. Free space there, or truncate the log (beam log truncate); writes \
-         then resume by themselves"
+        "the log accepts no writes: disk full on {nodes}. Free space there, or truncate the log \
+         (beam log truncate); writes then resume by themselves"
     )]
     DiskFull { nodes: String },
     /// The message of the leader, to which the call was forwarded.
@@ -42,14 +42,20 @@ impl From<LogCallError> for CallError {
         let (code, retry) = match &e {
             LogCallError::TooLarge { .. } => (Code::TooLarge, Retry::Never),
             LogCallError::QueueFull { .. } => (Code::Overloaded, Retry::Later { after_ms: 100 }),
-            LogCallError::NotLeader { leader: Some(leader), .. } => (Code::NotLeader, Retry::At(leader.clone())),
-            LogCallError::NotLeader { leader: None, .. } => (Code::NotLeader, Retry::Later { after_ms: 50 }),
+            LogCallError::NotLeader { leader: Some(leader), .. } => {
+                (Code::NotLeader, Retry::At(leader.clone()))
+            }
+            LogCallError::NotLeader { leader: None, .. } => {
+                (Code::NotLeader, Retry::Later { after_ms: 50 })
+            }
             LogCallError::NoQuorum { elsewhere: true, .. } => (Code::NoQuorum, Retry::Elsewhere),
             LogCallError::NoQuorum { elsewhere: false, .. } | LogCallError::Slow { .. } => {
                 (Code::NoQuorum, Retry::Later { after_ms: 500 })
             }
             LogCallError::LeaderUnreachable { .. } => (Code::Unavailable, Retry::Elsewhere),
-            LogCallError::NotInitialized { .. } => (Code::Unavailable, Retry::Later { after_ms: 500 }),
+            LogCallError::NotInitialized { .. } => {
+                (Code::Unavailable, Retry::Later { after_ms: 500 })
+            }
             LogCallError::DiskFull { .. } | LogCallError::RefusedByLeader { .. } => {
                 (Code::Storage, Retry::Later { after_ms: 1000 })
             }

@@ -16,7 +16,8 @@ use tokio::time::Instant;
 
 /// The pause between attempts while there is no leader, or the leader is not confirmed yet.
 const RETRY_EVERY: Duration = Duration::from_millis(20);
-/// A call that cannot succeed fails this long before its deadline, so that the reason still reaches the caller.
+/// A call that cannot succeed fails this long before its deadline, so that the reason still reaches
+/// the caller.
 const REASON_BEFORE: Duration = Duration::from_millis(100);
 
 /// A call that only the leader can answer.
@@ -66,8 +67,8 @@ pub(super) struct Forwarder {
 }
 
 impl Forwarder {
-    /// Answers a call with `lead` if this node is the leader, else forwards it, until the deadline. `lead` returns none if
-    /// this node turns out not to lead, or cannot prove it yet.
+    /// Answers a call with `lead` if this node is the leader, else forwards it, until the deadline.
+    /// `lead` returns none if this node turns out not to lead, or cannot prove it yet.
     pub async fn at_leader<C: ForLeader, F>(
         &self,
         call: &C,
@@ -80,7 +81,8 @@ impl Forwarder {
         let Group { env, options, .. } = &self.group;
         let latest = env.now() + options.append_timeout;
         // At its deadline a call is dropped without an answer: the reason must be sent before.
-        let deadline = deadline.map_or(latest, |d| d.checked_sub(REASON_BEFORE).unwrap_or(d).min(latest));
+        let deadline =
+            deadline.map_or(latest, |d| d.checked_sub(REASON_BEFORE).unwrap_or(d).min(latest));
         match env.timeout_at(deadline, self.keep_asking(call, deadline, lead)).await {
             Ok(answer) => answer,
             Err(_) => {
@@ -90,7 +92,8 @@ impl Forwarder {
                         CallError::elsewhere(Code::NoQuorum, quorum.to_string())
                     }
                     Leader::Other { node, .. } => {
-                        let message = format!("{} cannot reach the leader {}", options.node, node.node);
+                        let message =
+                            format!("{} cannot reach the leader {}", options.node, node.node);
                         CallError::elsewhere(Code::Unavailable, message)
                     }
                     _ => CallError::later(Code::NoQuorum, 500, quorum.to_string()),
@@ -117,7 +120,9 @@ impl Forwarder {
                     None if call.is_forwarded() => return Err(self.not_leader(None)),
                     None => {}
                 },
-                Leader::Other { node, .. } if call.is_forwarded() => return Err(self.not_leader(Some(node.node))),
+                Leader::Other { node, .. } if call.is_forwarded() => {
+                    return Err(self.not_leader(Some(node.node)));
+                }
                 Leader::Unknown if call.is_forwarded() => return Err(self.not_leader(None)),
                 Leader::Other { id, node } => tokio::select! { biased;
                     goes_on = self.replaced(id) => if !goes_on {
@@ -135,7 +140,12 @@ impl Forwarder {
         }
     }
 
-    async fn ask<C: ForLeader>(&self, leader: &Name, call: &C, deadline: Instant) -> Result<C::Reply, CallError> {
+    async fn ask<C: ForLeader>(
+        &self,
+        leader: &Name,
+        call: &C,
+        deadline: Instant,
+    ) -> Result<C::Reply, CallError> {
         self.network.peer(leader, Lane::Calls).await?.ask(&call.forward(), deadline).await
     }
 
@@ -155,8 +165,8 @@ impl Forwarder {
     }
 }
 
-/// Whether to try again here: the leader, or its successor, may answer in a moment. If the leader asks for a later
-/// retry, the caller decides.
+/// Whether to try again here: the leader, or its successor, may answer in a moment. If the leader
+/// asks for a later retry, the caller decides.
 fn is_transient(e: &CallError) -> bool {
     e.code == Code::NotLeader || matches!(e.retry, Retry::Elsewhere | Retry::At(_))
 }

@@ -1,16 +1,21 @@
-//! The identity of the log, which all members learn without an operator, and without an entry that older nodes could not read.
+//! The identity of the log, which all members learn without an operator, and without an entry that
+//! older nodes could not read.
 //!
 //! A member that does not know it takes the first of these that exists:
 //!
-//! 1. the random number in the origin of the log's first entry with data, if the log was never truncated;
+//! 1. the random number in the origin of the log's first entry with data, if the log was never
+//!    truncated;
 //! 2. the identity that another member knows;
-//! 3. a hash of the id of the entry that made the members what they are, if all members are at that entry, and none has 1 or 2.
+//! 3. a hash of the id of the entry that made the members what they are, if all members are at that
+//!    entry, and none has 1 or 2.
 //!
-//! A new member of a truncated log [gets the leader's](Identity::learn) with the snapshot, and saves it first. Otherwise it could be the
-//! only survivor before it has asked anybody, and would make up another.
+//! A new member of a truncated log [gets the leader's](Identity::learn) with the snapshot, and
+//! saves it first. Otherwise it could be the only survivor before it has asked anybody, and would
+//! make up another.
 //!
-//! A log comes to 3 if it was truncated before any member had saved the identity, as by an older release. A node decides and answers
-//! others under one lock, so two members that decide at the same time have the same members, and compute the same hash.
+//! A log comes to 3 if it was truncated before any member had saved the identity, as by an older
+//! release. A node decides and answers others under one lock, so two members that decide at the
+//! same time have the same members, and compute the same hash.
 
 use super::readiness::Readiness;
 use crate::consensus::group::Group;
@@ -45,7 +50,8 @@ pub(super) type MembersAt = Option<(LeaderId, LogIndex)>;
 
 /// A lineage that is not saved yet.
 enum Found {
-    /// From the log or from another member. A new member must keep it at once: as the only survivor, it would make up another.
+    /// From the log or from another member. A new member must keep it at once: as the only
+    /// survivor, it would make up another.
     Known(Lineage),
     /// From the entry that made the members what they are.
     MadeUp(Lineage, MembersAt),
@@ -59,7 +65,11 @@ pub(super) struct Identity {
 }
 
 impl Identity {
-    pub async fn open(env: &Env, disk: Arc<dyn Disk>, store: &LogStore) -> Result<Identity, StoreError> {
+    pub async fn open(
+        env: &Env,
+        disk: Arc<dyn Disk>,
+        store: &LogStore,
+    ) -> Result<Identity, StoreError> {
         let (files, is_empty) = (disk.clone(), store.is_pristine());
         let read = move || match is_empty {
             // The file of a log that was rebuilt. This one may become another.
@@ -86,7 +96,8 @@ impl Identity {
 
     /// Makes the lineage of another member durable, unless this node has one.
     pub async fn learn(self: &Arc<Self>, group: &Group, lineage: Lineage) -> Result<(), CallError> {
-        // In a task: a caller that gives up must not release the lock while the file is being written.
+        // In a task: a caller that gives up must not release the lock while the file is being
+        // written.
         let (done, saved) = oneshot::channel();
         let (identity, of_task) = (self.clone(), group.clone());
         let save = async move {
@@ -95,11 +106,16 @@ impl Identity {
             done.send(result).ok();
         };
         group.env.tasks().serve("log.identity.learn", save).detach();
-        let saved = saved.await.map_err(|_| CallError::elsewhere(Code::Unavailable, "the node is shutting down"))?;
-        saved.map_err(|e| CallError::elsewhere(Code::Storage, format!("cannot save the identity of the log: {e}")))
+        let saved = saved
+            .await
+            .map_err(|_| CallError::elsewhere(Code::Unavailable, "the node is shutting down"))?;
+        saved.map_err(|e| {
+            CallError::elsewhere(Code::Storage, format!("cannot save the identity of the log: {e}"))
+        })
     }
 
-    /// Makes the first lineage durable, and then known. One that was made up from members that have changed since is dropped.
+    /// Makes the first lineage durable, and then known. One that was made up from members that have
+    /// changed since is dropped.
     async fn decide(&self, group: &Group, found: Found) -> Result<(), StoreError> {
         let _deciding = self.deciding.lock().await;
         let lineage = match found {
@@ -117,12 +133,19 @@ impl Identity {
 }
 
 /// Runs until this node knows the identity.
-pub(super) async fn find(identity: Arc<Identity>, group: Group, network: Network, readiness: Readiness) {
+pub(super) async fn find(
+    identity: Arc<Identity>,
+    group: Group,
+    network: Network,
+    readiness: Readiness,
+) {
     readiness.bootstrap.initialized().await;
     while identity.get().is_none() {
         let (at, others) = members(&group);
         let found = match first_data(&group, &readiness.store).await {
-            Some((origin, _)) => Some(Found::Known(Lineage { log: LogIdentity(origin.boot), base: None })),
+            Some((origin, _)) => {
+                Some(Found::Known(Lineage { log: LogIdentity(origin.boot), base: None }))
+            }
             None => of_members(&network, &readiness.store, at, others).await,
         };
         if let Some(found) = found
@@ -145,7 +168,8 @@ fn members(group: &Group) -> (MembersAt, Vec<(u64, Name)>) {
     (at, others.map(|(id, node)| (*id, node.node.clone())).collect())
 }
 
-/// The log's first entry with data. None if the log was truncated, which also makes reading it fail.
+/// The log's first entry with data. None if the log was truncated, which also makes reading it
+/// fail.
 pub(super) async fn first_data(group: &Group, store: &LogStore) -> Option<(Origin, Bytes)> {
     let committed = group.committed()?.index;
     let mut from = 0;
@@ -161,7 +185,12 @@ pub(super) async fn first_data(group: &Group, store: &LogStore) -> Option<(Origi
     None
 }
 
-async fn of_members(network: &Network, store: &LogStore, at: MembersAt, others: Vec<(u64, Name)>) -> Option<Found> {
+async fn of_members(
+    network: &Network,
+    store: &LogStore,
+    at: MembersAt,
+    others: Vec<(u64, Name)>,
+) -> Option<Found> {
     let ask = |(id, node): (u64, Name)| async move {
         let reply = network.ask(&node, &LogProve { places: Vec::new() }, REPLY_TIMEOUT).await;
         // A node with another Raft id has lost its disk, and may have any log.
@@ -171,7 +200,9 @@ async fn of_members(network: &Network, store: &LogStore, at: MembersAt, others: 
     let mut all_agree = store.state().first > 0;
     while let Some(reply) = replies.next().await {
         match reply {
-            Some(LogProveReply { lineage: Some(lineage), .. }) => return Some(Found::Known(lineage)),
+            Some(LogProveReply { lineage: Some(lineage), .. }) => {
+                return Some(Found::Known(lineage));
+            }
             Some(reply) => all_agree &= reply.members_at == at && reply.first > LogIndex(0),
             None => all_agree = false,
         }

@@ -33,7 +33,10 @@ pub(super) fn info(group: &Group, store: &LogStore) -> LogInfoReply {
         committed: state.committed.map(|id| LogIndex(id.index)),
         bytes: state.bytes,
         term: metrics.current_term,
-        leader: metrics.current_leader.and_then(|id| membership.get_node(&id)).map(|n| n.node.clone()),
+        leader: metrics
+            .current_leader
+            .and_then(|id| membership.get_node(&id))
+            .map(|n| n.node.clone()),
         members: members.collect(),
     }
 }

@@ -1,40 +1,49 @@
-//! The log: one sequence of entries, replicated by Raft over the log nodes of three or more datacenters.
+//! The log: one sequence of entries, replicated by Raft over the log nodes of three or more
+//! datacenters.
 //!
-//! Every change to the database is an entry. Any log node accepts appends and brings them to the leader
-//! ([`append`]), and serves committed entries from its own disk ([`read`]). Raft itself is openraft, with our store,
-//! [network](consensus::network), and [clock, random numbers and tasks](runtime). The way in is [`LogRole::start`]; [`start`] shows all
-//! tasks of a log node, and [`contexts`] the parts that each depends on.
+//! Every change to the database is an entry. Any log node accepts appends and brings them to the
+//! leader ([`append`]), and serves committed entries from its own disk ([`read`]). Raft itself is
+//! openraft, with our store, [network](consensus::network), and [clock, random numbers and
+//! tasks](runtime). The way in is [`LogRole::start`]; [`start`] shows all tasks of a log node, and
+//! [`contexts`] the parts that each depends on.
 //!
 //! Guarantees:
 //! - an index that was returned to a writer names an entry on the disks of a majority;
 //! - readers see committed entries only, and all readers see the same ones;
 //! - a reader continues only if the log has its very last entry ([`place`], [`identity`]);
 //! - every proposal is answered within its deadline, with its index or with an error;
-//! - a message for another node, or from a sender that does not match its certificate, never reaches openraft
-//!   ([`envelope`](consensus::envelope));
+//! - a message for another node, or from a sender that does not match its certificate, never
+//!   reaches openraft ([`envelope`](consensus::envelope));
 //! - a node that has lost its disk does not vote ([`bootstrap`](consensus::bootstrap));
-//! - a disk that fails, hangs or is damaged takes this role out of service, and not its process ([`outage`]);
-//! - a leader whose entries reach no majority is replaced if another voter has better links ([`stall`](consensus::stall));
-//! - a node whose disk has gone back in time stops voting as soon as another node shows that ([`witness`](membership::witness));
-//! - a full disk loses nothing: proposals are refused, replication waits ([`free_space`](storage::free_space),
-//!   [`full_disks`](consensus::full_disks)).
+//! - a disk that fails, hangs or is damaged takes this role out of service, and not its process
+//!   ([`outage`]);
+//! - a leader whose entries reach no majority is replaced if another voter has better links
+//!   ([`stall`](consensus::stall));
+//! - a node whose disk has gone back in time stops voting as soon as another node shows that
+//!   ([`witness`](membership::witness));
+//! - a full disk loses nothing: proposals are refused, replication waits
+//!   ([`free_space`](storage::free_space), [`full_disks`](consensus::full_disks)).
 //!
 //! The log never decodes the body of an entry, and does not know views or api nodes.
 //!
-//! Members are changed while the log runs ([`change`](membership::change) acts, [`members`](membership::members) plans), the
-//! leader stays where it should be ([`leader_placement`](consensus::leader_placement)), timers are derived from measured round
-//! trips ([`timers`](consensus::timers)), and old entries are removed on all nodes together ([`truncate`]). When a disk has
-//! lost data or is [damaged](recovery::damage), its log is archived ([`rebuild`](recovery::rebuild)) and its node rejoins
-//! ([`rejoin`](membership::rejoin)). A dead voter is replaced by a learner of its datacenter ([`spares`](membership::spares)).
+//! Members are changed while the log runs ([`change`](membership::change) acts,
+//! [`members`](membership::members) plans), the leader stays where it should be
+//! ([`leader_placement`](consensus::leader_placement)), timers are derived from measured round
+//! trips ([`timers`](consensus::timers)), and old entries are removed on all nodes together
+//! ([`truncate`]). When a disk has lost data or is [damaged](recovery::damage), its log is archived
+//! ([`rebuild`](recovery::rebuild)) and its node rejoins ([`rejoin`](membership::rejoin)). A dead
+//! voter is replaced by a learner of its datacenter ([`spares`](membership::spares)).
 //!
-//! A log that has lost its majority continues in a new epoch: [`plan`](recovery::plan) chooses the node whose log is
-//! kept, [`recover`](recovery::recover) accepts the orders, [`pending_order`](recovery::pending_order) keeps them over
-//! a restart, [`startup`](recovery::startup) carries them out on the disk, and a node of the old epoch detects that it
-//! was replaced ([`superseded`](recovery::superseded)).
+//! A log that has lost its majority continues in a new epoch: [`plan`](recovery::plan) chooses the
+//! node whose log is kept, [`recover`](recovery::recover) accepts the orders,
+//! [`pending_order`](recovery::pending_order) keeps them over a restart,
+//! [`startup`](recovery::startup) carries them out on the disk, and a node of the old epoch detects
+//! that it was replaced ([`superseded`](recovery::superseded)).
 //!
-//! A follower acknowledges an append after one round trip to the leader, because the voters tell one another what they have
-//! flushed ([`commits`](consensus::commits)). A new leader knows at once where the log of each voter ends that has elected
-//! it ([`search`](consensus::search)). With [`local_reads`], a linearizable read needs no round trip.
+//! A follower acknowledges an append after one round trip to the leader, because the voters tell
+//! one another what they have flushed ([`commits`](consensus::commits)). A new leader knows at once
+//! where the log of each voter ends that has elected it ([`search`](consensus::search)). With
+//! [`local_reads`], a linearizable read needs no round trip.
 
 mod append;
 mod backups;
@@ -86,9 +95,11 @@ pub struct LogRole {
 }
 
 impl LogRole {
-    /// Opens the log and connects to the other log nodes. `first_entry` is the first entry of a new log.
+    /// Opens the log and connects to the other log nodes. `first_entry` is the first entry of a new
+    /// log.
     ///
-    /// The future is boxed, so that the role's tasks are compiled in this crate, and not in the caller's.
+    /// The future is boxed, so that the role's tasks are compiled in this crate, and not in the
+    /// caller's.
     pub fn start(
         env: &Env,
         options: LogOptions,
@@ -110,7 +121,8 @@ impl LogRole {
                     return Err(error);
                 }
             };
-            let supervising = outage::supervise(role, log.readiness.store.clone(), log.outage.clone());
+            let supervising =
+                outage::supervise(role, log.readiness.store.clone(), log.outage.clone());
             env.tasks().own("log", supervising).detach();
             Ok(Arc::new(Self { log: Arc::new(log) }))
         })
@@ -159,8 +171,9 @@ impl LogRole {
         self.log.readiness.store.write_times()
     }
 
-    /// Waits until an error of its disk has taken the role out of service, and its tasks have ended. Returns its answer to all calls.
-    /// Once the role is dropped, a new one may open the log. Damaged files must be [rebuilt](recovery::damage) first.
+    /// Waits until an error of its disk has taken the role out of service, and its tasks have
+    /// ended. Returns its answer to all calls. Once the role is dropped, a new one may open the
+    /// log. Damaged files must be [rebuilt](recovery::damage) first.
     pub async fn failed(&self) -> CallError {
         let refusal = self.log.outage.until_failed().await;
         self.log.group.env.tasks().join().await;

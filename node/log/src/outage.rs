@@ -1,11 +1,14 @@
-//! A log role that its disk has taken out of service. The process goes on, with the node's other roles.
+//! A log role that its disk has taken out of service. The process goes on, with the node's other
+//! roles.
 //!
-//! - A disk that **fails**, or is found damaged, ends all tasks of the role: what it has kept is unknown until the log is
-//!   opened again. The node does that by itself, and [rebuilds](crate::recovery::damage) damaged files first.
-//! - A disk that **hangs** stops openraft as soon as that has to save a vote. The role returns when the write ends
-//!   ([`hung_disk`](super::consensus::hung_disk)).
+//! - A disk that **fails**, or is found damaged, ends all tasks of the role: what it has kept is
+//!   unknown until the log is opened again. The node does that by itself, and
+//!   [rebuilds](crate::recovery::damage) damaged files first.
+//! - A disk that **hangs** stops openraft as soon as that has to save a vote. The role returns when
+//!   the write ends ([`hung_disk`](super::consensus::hung_disk)).
 //!
-//! Meanwhile the role refuses calls, so that its clients use other log nodes, and its status says why.
+//! Meanwhile the role refuses calls, so that its clients use other log nodes, and its status says
+//! why.
 
 use crate::storage::store::LogStore;
 use crate::types::{LogTypes, WatchSender};
@@ -61,7 +64,8 @@ impl Outage {
     pub fn set_hangs(&self, hangs: bool) {
         self.cause.send_if_modified(|cause| {
             let wanted = hangs.then_some(Cause::Hangs);
-            !matches!(cause, Some(Cause::Failed(_))) && std::mem::replace(cause, wanted.clone()) != wanted
+            !matches!(cause, Some(Cause::Failed(_)))
+                && std::mem::replace(cause, wanted.clone()) != wanted
         });
     }
 
@@ -69,14 +73,18 @@ impl Outage {
     pub async fn refusal(&self, kind: Kind) -> CallError {
         use Kind::*;
         // A disk that is merely slow must still get to vote and to acknowledge.
-        let is_raft = matches!(kind, RaftPipe | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat);
+        let is_raft =
+            matches!(kind, RaftPipe | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat);
         let mut causes = self.cause.subscribe();
         loop {
             let cause = causes.borrow_and_update().clone();
             match cause.filter(|_| kind != LogStatus) {
                 Some(Cause::Failed(error)) => return error,
                 Some(Cause::Hangs) if !is_raft => {
-                    return CallError::elsewhere(Code::Unavailable, "the disk of this log node hangs");
+                    return CallError::elsewhere(
+                        Code::Unavailable,
+                        "the disk of this log node hangs",
+                    );
                 }
                 Some(Cause::Hangs) | None => {}
             }
@@ -85,9 +93,13 @@ impl Outage {
     }
 }
 
-/// Waits until a task of the role that owns state has ended. If the disk is the cause, it takes the role out of service;
-/// otherwise it fails, and the node stops.
-pub(super) async fn supervise(role: Env, store: LogStore, outage: Arc<Outage>) -> Result<(), String> {
+/// Waits until a task of the role that owns state has ended. If the disk is the cause, it takes the
+/// role out of service; otherwise it fails, and the node stops.
+pub(super) async fn supervise(
+    role: Env,
+    store: LogStore,
+    outage: Arc<Outage>,
+) -> Result<(), String> {
     let ended = role.tasks().ended().await;
     let Some(why) = store.failure() else { return Err(format!("{}: {}", ended.name, ended.why)) };
     let refusal = out_of_service(why);
@@ -106,9 +118,11 @@ pub(super) async fn supervise(role: Env, store: LogStore, outage: Arc<Outage>) -
 pub(super) fn out_of_service(why: impl Display) -> CallError {
     let why = why.to_string();
     // Opening the log again cures no damage, whose error has its own remedy.
-    let remedy = if why.contains(DAMAGED_LOG) { "" } else { ". It returns by itself when its disk works" };
+    let remedy =
+        if why.contains(DAMAGED_LOG) { "" } else { ". It returns by itself when its disk works" };
     let message = format!(
-        "the log role is out of service: {why}. This node neither votes nor serves the log; its other roles go on{remedy}"
+        "the log role is out of service: {why}. This node neither votes nor serves the log; its \
+         other roles go on{remedy}"
     );
     CallError::elsewhere(Code::Unavailable, message)
 }

@@ -1,9 +1,11 @@
 //! Whether the log has the very entry that a reader has.
 //!
-//! A leader appends one entry at each index, and Raft ids are random. So an entry with the reader's leader at the reader's index proves
-//! everything before it. Where there is no such proof, because the entry was truncated or the reader does not know its leader, the
-//! log's identity and the starts of its epochs decide. A view that an older release has written knows no identity either. But command
-//! formats only rise, so it cannot have read a log that began with a newer format than its own.
+//! A leader appends one entry at each index, and Raft ids are random. So an entry with the reader's
+//! leader at the reader's index proves everything before it. Where there is no such proof, because
+//! the entry was truncated or the reader does not know its leader, the log's identity and the
+//! starts of its epochs decide. A view that an older release has written knows no identity either.
+//! But command formats only rise, so it cannot have read a log that began with a newer format than
+//! its own.
 
 use super::identity::{Identity, first_data};
 use super::readiness::Readiness;
@@ -14,8 +16,8 @@ use crate::types::{Entry, content, leader_of};
 use beam_wire::error::{CallError, Code};
 use beam_wire::ids::{Epoch, LogIndex, Version};
 use beam_wire::message::log::{
-    EpochStart, LeaderId, LogIdentity, LogProve, LogProveReply, LogTail, PLACES_MAX, Place, Proposed, Standing,
-    shared_up_to,
+    EpochStart, LeaderId, LogIdentity, LogProve, LogProveReply, LogTail, PLACES_MAX, Place,
+    Proposed, Standing, shared_up_to,
 };
 use beam_wire::probe::{Bug, is_planted};
 use openraft::async_runtime::WatchReceiver;
@@ -25,10 +27,12 @@ use std::time::Duration;
 
 /// How long a quorum may take to say where the log ends.
 const TAIL_WITHIN: Duration = Duration::from_secs(2);
-/// A reader is usually ahead of a node by entries that are on their way. A quorum is asked only if they take longer than this.
+/// A reader is usually ahead of a node by entries that are on their way. A quorum is asked only if
+/// they take longer than this.
 const ARRIVES_WITHIN: Duration = Duration::from_millis(100);
 
-/// How far back a place's last entry with data is looked for. Entries without data are those of elections and of changes of members.
+/// How far back a place's last entry with data is looked for. Entries without data are those of
+/// elections and of changes of members.
 const SKIPPED_MAX: u64 = 64;
 
 /// The dependencies of a proof.
@@ -50,9 +54,11 @@ struct Held {
     committed: Option<LogIndex>,
     /// The leader of its entry at the place's index, if it has one.
     leader: Option<LeaderId>,
-    /// The log node has an entry where the reader has its last one with data, and that entry is another.
+    /// The log node has an entry where the reader has its last one with data, and that entry is
+    /// another.
     has_other_proposal: bool,
-    /// The command format that the log began with, if the proof needs it and the log still has its first entry.
+    /// The command format that the log began with, if the proof needs it and the log still has its
+    /// first entry.
     first_format: Option<u16>,
 }
 
@@ -72,7 +78,11 @@ impl Places {
                 Standing::Newer => return self.readiness.check_epoch(Some(place.version.epoch)),
                 Standing::Foreign => {
                     // Without a quorum, it may be this node that has the wrong disk.
-                    let refuse = if self.end().await.is_ok() { CallError::never } else { CallError::elsewhere };
+                    let refuse = if self.end().await.is_ok() {
+                        CallError::never
+                    } else {
+                        CallError::elsewhere
+                    };
                     return Err(refuse(Code::WrongEpoch, foreign(&place, &held)));
                 }
                 Standing::NotYet => {}
@@ -108,7 +118,10 @@ impl Places {
     /// Answers [`LogProve`].
     pub async fn prove(&self, call: &LogProve) -> Result<LogProveReply, CallError> {
         if call.places.len() > PLACES_MAX {
-            let message = format!("{} places are too many for one call: the limit is {PLACES_MAX}", call.places.len());
+            let message = format!(
+                "{} places are too many for one call: the limit is {PLACES_MAX}",
+                call.places.len()
+            );
             return Err(CallError::never(Code::TooLarge, message));
         }
         let mut standings = Vec::new();
@@ -132,8 +145,8 @@ impl Places {
         })
     }
 
-    /// The end of the log, once a quorum confirms that it is before an index. A reader's entry was committed before it asked, so an
-    /// intact log never ends before it.
+    /// The end of the log, once a quorum confirms that it is before an index. A reader's entry was
+    /// committed before it asked, so an intact log never ends before it.
     async fn end_before(&self, index: LogIndex) -> Version {
         loop {
             self.group.env.sleep(ARRIVES_WITHIN).await;
@@ -147,20 +160,27 @@ impl Places {
 
     async fn end(&self) -> Result<Version, CallError> {
         let deadline = self.group.env.now() + TAIL_WITHIN;
-        Box::pin(self.tail.get(&LogTail { linearizable: true, forwarded: false }, Proof::Quorum, Some(deadline))).await
+        Box::pin(self.tail.get(
+            &LogTail { linearizable: true, forwarded: false },
+            Proof::Quorum,
+            Some(deadline),
+        ))
+        .await
     }
 
     async fn held(&self, place: &Place) -> Result<Held, CallError> {
         let (epoch, epochs) = (self.readiness.epoch()?, self.readiness.epochs()?);
-        // Read first: an entry that is found afterwards, and is not beyond this, is the committed one.
+        // Read first: an entry that is found afterwards, and is not beyond this, is the committed
+        // one.
         let committed = self.commits.newest().map(LogIndex);
         let index = place.version.index;
         let entry = if place.leader.is_some() { self.entry(index).await? } else { None };
         let mut has_other_proposal = false;
         if let Some(proposed) = place.proposed {
             let found = self.entry(proposed.index).await?;
-            has_other_proposal =
-                found.is_some_and(|found| Proposed::of(proposed.index, &content(&found)) != Some(proposed));
+            has_other_proposal = found.is_some_and(|found| {
+                Proposed::of(proposed.index, &content(&found)) != Some(proposed)
+            });
         }
         let mut first_format = None;
         if place.leader.is_none() && place.format.is_some() {
@@ -168,10 +188,21 @@ impl Places {
             first_format = first.and_then(|(_, body)| (self.group.options.first_format)(&body));
         }
         let state = self.readiness.store.state();
-        let id = entry.map(|entry| entry.log_id).or(state.purged.filter(|purged| purged.index == index.0));
+        let id = entry
+            .map(|entry| entry.log_id)
+            .or(state.purged.filter(|purged| purged.index == index.0));
         let log = self.identity.get().map(|lineage| lineage.log);
         let first = LogIndex(state.first);
-        Ok(Held { log, epoch, epochs, first, committed, leader: id.map(leader_of), has_other_proposal, first_format })
+        Ok(Held {
+            log,
+            epoch,
+            epochs,
+            first,
+            committed,
+            leader: id.map(leader_of),
+            has_other_proposal,
+            first_format,
+        })
     }
 
     async fn entry(&self, index: LogIndex) -> Result<Option<Entry>, CallError> {
@@ -200,7 +231,8 @@ fn standing(place: &Place, held: &Held) -> Standing {
     }
     let is_committed = Some(index) <= held.committed;
     if index > shared {
-        // Only the entry itself could show that the old epoch had committed what the recovery has kept.
+        // Only the entry itself could show that the old epoch had committed what the recovery has
+        // kept.
         let may_arrive = place.leader.is_some() && !is_committed;
         return if may_arrive { Standing::NotYet } else { Standing::Lost };
     }
@@ -209,7 +241,8 @@ fn standing(place: &Place, held: &Held) -> Standing {
     }
     // A restore gives the entries of earlier epochs another leader.
     let may_be_restored = held.epochs.iter().any(|start| index <= start.kept);
-    let is_other_entry = held.has_other_proposal || (same_leader == Some(false) && !may_be_restored);
+    let is_other_entry =
+        held.has_other_proposal || (same_leader == Some(false) && !may_be_restored);
     match (is_committed, is_other_entry) {
         (false, _) => Standing::NotYet,
         (true, false) => Standing::Holds,
@@ -225,8 +258,8 @@ fn lost(place: &Place, held: &Held) -> CallError {
     let (version, mine) = (place.version, held.epoch);
     let kept = shared_up_to(&held.epochs, version.epoch).unwrap_or_default();
     let message = format!(
-        "the log was recovered or restored: it is in epoch {mine}, which has kept the entries of epoch {} up to {kept}. A reader \
-         at {version} has read entries that are no longer in it",
+        "the log was recovered or restored: it is in epoch {mine}, which has kept the entries of \
+         epoch {} up to {kept}. A reader at {version} has read entries that are no longer in it",
         version.epoch
     );
     CallError::never(Code::WrongEpoch, message)
@@ -236,26 +269,31 @@ fn foreign(place: &Place, held: &Held) -> String {
     let version = place.version;
     match place.log.zip(held.log) {
         Some((theirs, ours)) if theirs != ours => {
-            format!("this is log {ours}, and version {version} is of log {theirs}: it is another log")
+            format!(
+                "this is log {ours}, and version {version} is of log {theirs}: it is another log"
+            )
         }
         _ if is_older_than_log(place, held) => {
-            format!("this log began with a newer command format than version {version} has: it is another log")
+            format!(
+                "this log began with a newer command format than version {version} has: it is \
+                 another log"
+            )
         }
         _ if shared_up_to(&held.epochs, version.epoch).is_none() => format!(
             "this log is in epoch {}, which does not descend from epoch {}: it is another log",
             held.epoch, version.epoch
         ),
         _ => format!(
-            "this log has another entry at {version} than the reader: it is another log, or its disks were put back to an \
-             earlier state"
+            "this log has another entry at {version} than the reader: it is another log, or its \
+             disks were put back to an earlier state"
         ),
     }
 }
 
 fn ahead(place: &Place, end: Version) -> String {
     format!(
-        "this log ends at {end}, and the reader has read up to {}: it is another log, or its disks were put back to an earlier \
-         state",
+        "this log ends at {end}, and the reader has read up to {}: it is another log, or its \
+         disks were put back to an earlier state",
         place.version
     )
 }
@@ -270,24 +308,33 @@ mod tests {
 
     #[test]
     fn a_reader_continues_only_where_the_log_has_its_entry() {
-        // Log 7 is in epoch 90, which shares entries up to 50 with epoch 1. It has entries from 20 on, committed up to 70.
-        let check = |what: &str, (log, epoch, index, leader), at_index, has_other_proposal, expected| {
-            let version = Version { epoch: Epoch(epoch), index: LogIndex(index) };
-            let place = Place { log: Option::map(log, LogIdentity), leader, ..Place::of(version) };
-            let held = Held {
-                log: Some(LogIdentity(7)),
-                epoch: Epoch(90),
-                epochs: vec![EpochStart { epoch: Epoch(90), kept: LogIndex(50) }],
-                first: LogIndex(20),
-                committed: Some(LogIndex(70)),
-                leader: at_index,
-                has_other_proposal,
-                first_format: None,
+        // Log 7 is in epoch 90, which shares entries up to 50 with epoch 1. It has entries from 20
+        // on, committed up to 70.
+        let check =
+            |what: &str, (log, epoch, index, leader), at_index, has_other_proposal, expected| {
+                let version = Version { epoch: Epoch(epoch), index: LogIndex(index) };
+                let place =
+                    Place { log: Option::map(log, LogIdentity), leader, ..Place::of(version) };
+                let held = Held {
+                    log: Some(LogIdentity(7)),
+                    epoch: Epoch(90),
+                    epochs: vec![EpochStart { epoch: Epoch(90), kept: LogIndex(50) }],
+                    first: LogIndex(20),
+                    committed: Some(LogIndex(70)),
+                    leader: at_index,
+                    has_other_proposal,
+                    first_format: None,
+                };
+                assert_eq!(standing(&place, &held), expected, "{what}");
             };
-            assert_eq!(standing(&place, &held), expected, "{what}");
-        };
         check("the same entry", (Some(7), 90, 60, A), A, false, Holds);
-        check("the same entry, not known to be committed here", (Some(7), 90, 71, A), A, false, Holds);
+        check(
+            "the same entry, not known to be committed here",
+            (Some(7), 90, 71, A),
+            A,
+            false,
+            Holds,
+        );
         check("a version alone", (None, 90, 70, None), None, false, Holds);
         check("ahead of this node", (Some(7), 90, 71, A), None, false, NotYet);
         check("this node has the tail of a deposed leader", (Some(7), 90, 71, A), B, false, NotYet);
@@ -298,7 +345,13 @@ mod tests {
             false,
             Foreign,
         );
-        check("disks were put back, and the same leader followed", (Some(7), 90, 60, A), A, true, Foreign);
+        check(
+            "disks were put back, and the same leader followed",
+            (Some(7), 90, 60, A),
+            A,
+            true,
+            Foreign,
+        );
         check("another log", (Some(8), 1, 10, A), None, false, Foreign);
         check("another log, ahead of this one", (Some(8), 90, 500, A), None, false, Foreign);
         check("an entry says more than an identity", (Some(8), 90, 60, A), A, false, Holds);

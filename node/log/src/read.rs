@@ -15,15 +15,16 @@ use std::io::ErrorKind;
 use std::pin::pin;
 use std::time::Duration;
 
-/// The bytes of bodies in one frame, unless a single one is larger. A reader can use a frame only when it is complete,
-/// and a link that loses a fifth of its packets transfers some 25 KB/s: larger frames would stall the reader, and lose
-/// more when the stream breaks.
+/// The bytes of bodies in one frame, unless a single one is larger. A reader can use a frame only
+/// when it is complete, and a link that loses a fifth of its packets transfers some 25 KB/s: larger
+/// frames would stall the reader, and lose more when the stream breaks.
 const FRAME_BYTES_MAX: usize = 64 << 10;
 /// The entries in one frame: the limit of bytes does not bound skips, which have none.
 const FRAME_ENTRIES_MAX: u64 = 4096;
 
-/// How long a reader that is ahead of this node gets nothing, while a quorum is asked whether it is ahead of the log. Without a
-/// quorum it then gets the entries up to its place: a view needs those to answer for the version that it has.
+/// How long a reader that is ahead of this node gets nothing, while a quorum is asked whether it is
+/// ahead of the log. Without a quorum it then gets the entries up to its place: a view needs those
+/// to answer for the version that it has.
 const PROOF_WITHIN: Duration = Duration::from_secs(1);
 
 /// Serves one stream of entries.
@@ -47,11 +48,13 @@ pub(super) async fn follow(places: &Places, mut call: Handle<LogFollow>) -> Resu
         let committed = newest.borrow_and_update().map(LogIndex);
         let log = lineage.borrow_and_update().map(|lineage| lineage.log);
         let unproved = place.filter(|_| !proof.is_terminated()).map(|place| place.version.index);
-        let last = committed.map(|committed| unproved.map_or(committed, |unproved| committed.min(unproved)));
+        let last = committed
+            .map(|committed| unproved.map_or(committed, |unproved| committed.min(unproved)));
         let (first, committed) = (next, committed.unwrap_or_default());
         if let Some(last) = last.filter(|last| next <= *last) {
             readiness.superseded.check()?;
-            let (leader, entries) = entries(store, next, last.0.min(next.0 + FRAME_ENTRIES_MAX - 1)).await?;
+            let (leader, entries) =
+                entries(store, next, last.0.min(next.0 + FRAME_ENTRIES_MAX - 1)).await?;
             probe::served(epoch, first, &entries);
             next = LogIndex(next.0 + entries.len() as u64);
             sent = Some(log);
@@ -80,7 +83,11 @@ pub(super) async fn follow(places: &Places, mut call: Handle<LogFollow>) -> Resu
 }
 
 /// Consecutive entries of one leader from `from` on, at least one.
-async fn entries(store: &LogStore, from: LogIndex, to: u64) -> Result<(LeaderId, Vec<EntryContent>), CallError> {
+async fn entries(
+    store: &LogStore,
+    from: LogIndex,
+    to: u64,
+) -> Result<(LeaderId, Vec<EntryContent>), CallError> {
     check_first(store, from)?;
     let read = store.entries(from.0, to, FRAME_BYTES_MAX).await;
     let why = match &read {

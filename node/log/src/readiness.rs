@@ -1,5 +1,5 @@
-//! Whether a log node may answer for the log: the cluster is initialized, the node is still a member, and no recovery has
-//! replaced its epoch.
+//! Whether a log node may answer for the log: the cluster is initialized, the node is still a
+//! member, and no recovery has replaced its epoch.
 
 use super::error::LogCallError;
 use crate::consensus::bootstrap::Bootstrap;
@@ -25,7 +25,10 @@ impl Readiness {
     pub fn epoch(&self) -> Result<Epoch, CallError> {
         self.superseded.check()?;
         self.store.epoch().ok_or_else(|| {
-            let blocker = self.bootstrap.blocker().map_or("no leader yet".into(), |blocker| blocker.to_string());
+            let blocker = self
+                .bootstrap
+                .blocker()
+                .map_or("no leader yet".into(), |blocker| blocker.to_string());
             LogCallError::NotInitialized { blocker }.into()
         })
     }
@@ -48,20 +51,26 @@ impl Readiness {
     /// Refuses a call for another epoch.
     pub fn check_epoch(&self, asked: Option<Epoch>) -> Result<(), CallError> {
         self.superseded.check()?;
-        let message = |mine, asked| format!("this log is in epoch {mine}, the call is for epoch {asked}");
+        let message =
+            |mine, asked| format!("this log is in epoch {mine}, the call is for epoch {asked}");
         match (asked, self.store.epoch()) {
             // A recovery may have replaced the epoch of this node, which does not know it yet.
             (Some(asked), Some(mine)) if asked > mine => {
                 Err(CallError::elsewhere(Code::WrongEpoch, message(mine, asked)))
             }
-            (Some(asked), Some(mine)) if asked < mine => Err(CallError::never(Code::WrongEpoch, message(mine, asked))),
+            (Some(asked), Some(mine)) if asked < mine => {
+                Err(CallError::never(Code::WrongEpoch, message(mine, asked)))
+            }
             _ => Ok(()),
         }
     }
 
-    /// Refuses a reader without a place that has read entries of an earlier epoch which this one may not have kept.
+    /// Refuses a reader without a place that has read entries of an earlier epoch which this one
+    /// may not have kept.
     pub fn check_reader(&self, asked: Option<Epoch>, from: LogIndex) -> Result<(), CallError> {
-        let (Some(asked), Some(mine)) = (asked, self.store.epoch()) else { return self.check_epoch(asked) };
+        let (Some(asked), Some(mine)) = (asked, self.store.epoch()) else {
+            return self.check_epoch(asked);
+        };
         if asked >= mine {
             return self.check_epoch(Some(asked));
         }
@@ -70,13 +79,17 @@ impl Readiness {
             Some(kept) => Err(CallError::never(
                 Code::WrongEpoch,
                 format!(
-                    "the log was recovered or restored: it is in epoch {mine}, which has kept the entries of epoch {asked} up \
-                     to {kept}. A reader at {from} has read entries that are no longer in it"
+                    "the log was recovered or restored: it is in epoch {mine}, which has kept the \
+                     entries of epoch {asked} up to {kept}. A reader at {from} has read entries \
+                     that are no longer in it"
                 ),
             )),
             None => Err(CallError::never(
                 Code::WrongEpoch,
-                format!("this log is in epoch {mine}, which does not descend from epoch {asked}: it is another log"),
+                format!(
+                    "this log is in epoch {mine}, which does not descend from epoch {asked}: it \
+                     is another log"
+                ),
             )),
         }
     }

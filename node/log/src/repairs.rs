@@ -10,9 +10,11 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Mutex, oneshot};
 
-const FILE: MarkerFile = MarkerFile { name: "repairs", temporary_name: "repairs.new", format: 1, if_damaged: "" };
+const FILE: MarkerFile =
+    MarkerFile { name: "repairs", temporary_name: "repairs.new", format: 1, if_damaged: "" };
 
-/// How often a node compares its copy with those of the others. It may have been down, or slower than the majority.
+/// How often a node compares its copy with those of the others. It may have been down, or slower
+/// than the majority.
 const EXCHANGE_EVERY: Duration = Duration::from_secs(15);
 
 /// See the top of this file.
@@ -27,16 +29,29 @@ pub(crate) struct KnownRepairs {
 impl KnownRepairs {
     pub async fn open(env: &Env, disk: Arc<dyn Disk>) -> KnownRepairs {
         let files = disk.clone();
-        let found: Option<Repairs> = env.blocking(move || FILE.read(&*files)).await.unwrap_or_else(|error| {
-            tracing::warn!("this node learns the record of repairs from the others again: {}", error.finding());
-            None
-        });
+        let found: Option<Repairs> =
+            env.blocking(move || FILE.read(&*files)).await.unwrap_or_else(|error| {
+                tracing::warn!(
+                    "this node learns the record of repairs from the others again: {}",
+                    error.finding()
+                );
+                None
+            });
         let found = found.unwrap_or_default();
-        KnownRepairs { env: env.clone(), disk, known: Watched::new(found.clone()), saved: Mutex::new(found) }
+        KnownRepairs {
+            env: env.clone(),
+            disk,
+            known: Watched::new(found.clone()),
+            saved: Mutex::new(found),
+        }
     }
 
     /// Answers `LogRepairs`.
-    pub async fn answer(self: &Arc<Self>, caller: &Identity, mut news: Repairs) -> Result<Repairs, CallError> {
+    pub async fn answer(
+        self: &Arc<Self>,
+        caller: &Identity,
+        mut news: Repairs,
+    ) -> Result<Repairs, CallError> {
         if matches!(caller, Identity::Node { .. }) && !caller.has_role(Role::Log) {
             news.switch = Switch::default();
         }
@@ -50,12 +65,20 @@ impl KnownRepairs {
     async fn learn(self: &Arc<Self>, news: Repairs) -> Result<(), CallError> {
         self.known.update(|known| known.merge(news));
 
-        // In a task: a caller that gives up must not release the lock while the file is being written.
+        // In a task: a caller that gives up must not release the lock while the file is being
+        // written.
         let (done, saved) = oneshot::channel();
         let this = self.clone();
-        self.env.tasks().serve("log.repairs.save", async move { drop(done.send(this.save().await)) }).detach();
-        let saved = saved.await.map_err(|_| CallError::elsewhere(Code::Unavailable, "the node is shutting down"))?;
-        saved.map_err(|why| CallError::elsewhere(Code::Storage, format!("cannot save the record of repairs: {why}")))
+        self.env
+            .tasks()
+            .serve("log.repairs.save", async move { drop(done.send(this.save().await)) })
+            .detach();
+        let saved = saved
+            .await
+            .map_err(|_| CallError::elsewhere(Code::Unavailable, "the node is shutting down"))?;
+        saved.map_err(|why| {
+            CallError::elsewhere(Code::Storage, format!("cannot save the record of repairs: {why}"))
+        })
     }
 
     async fn save(&self) -> Result<(), crate::storage::error::StoreError> {

@@ -1,7 +1,11 @@
-//! openraft's runtime, based on [`Env`]: tasks that end with their node, seeded random numbers, and a watch channel that
-//! wakes its waiters in the order in which they came. Its time is that of the node's [`raft_clock`].
+//! openraft's runtime, based on [`Env`]: tasks that end with their node, seeded random numbers, and
+//! a watch channel that wakes its waiters in the order in which they came. Its time is that of the
+//! node's [`raft_clock`].
 
-#![allow(clippy::disallowed_methods, reason = "openraft passes no `Env`, and the clock of `Env` is that of tokio")]
+#![allow(
+    clippy::disallowed_methods,
+    reason = "openraft passes no `Env`, and the clock of `Env` is that of tokio"
+)]
 
 use crate::consensus::raft_clock::{self, RaftInstant};
 use beam_wire::env::Env;
@@ -53,11 +57,17 @@ impl AsyncRuntime for Runtime {
         tokio::time::sleep_until(raft_clock::real_deadline(deadline))
     }
 
-    fn timeout<R, F: Future<Output = R> + OptionalSend>(duration: Duration, future: F) -> Self::Timeout<R, F> {
+    fn timeout<R, F: Future<Output = R> + OptionalSend>(
+        duration: Duration,
+        future: F,
+    ) -> Self::Timeout<R, F> {
         tokio::time::timeout(raft_clock::real_duration(duration), future)
     }
 
-    fn timeout_at<R, F: Future<Output = R> + OptionalSend>(deadline: Self::Instant, future: F) -> Self::Timeout<R, F> {
+    fn timeout_at<R, F: Future<Output = R> + OptionalSend>(
+        deadline: Self::Instant,
+        future: F,
+    ) -> Self::Timeout<R, F> {
         tokio::time::timeout_at(raft_clock::real_deadline(deadline), future)
     }
 
@@ -126,9 +136,9 @@ impl TryRng for Random {
 const fn _is_infallible<R: Rng>() {}
 const _: () = _is_infallible::<Random>();
 
-/// A watch channel that wakes its waiters in the order in which they came. tokio's wakes them in random order, so that
-/// two replication tasks would run in another order in every simulation. So signals with several waiters use this one,
-/// and those with a single waiter use tokio's.
+/// A watch channel that wakes its waiters in the order in which they came. tokio's wakes them in
+/// random order, so that two replication tasks would run in another order in every simulation. So
+/// signals with several waiters use this one, and those with a single waiter use tokio's.
 pub struct Watch;
 
 struct Shared<T> {

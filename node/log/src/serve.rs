@@ -7,8 +7,8 @@ use crate::membership::change;
 use crate::recovery::recover;
 use beam_remote::log::pipeline::Class;
 use beam_wire::message::log::{
-    LogAppendMarked, LogChange, LogClock, LogContact, LogDiscard, LogFollow, LogInfo, LogPlace, LogProve, LogRecover,
-    LogSeal, LogStamps, LogStatus, LogWitness,
+    LogAppendMarked, LogChange, LogClock, LogContact, LogDiscard, LogFollow, LogInfo, LogPlace,
+    LogProve, LogRecover, LogSeal, LogStamps, LogStatus, LogWitness,
 };
 use beam_wire::message::ownership::{LogBackupDetails, LogBackupUpdate};
 use beam_wire::message::raft::{RaftHeartbeat, RaftPipe, RaftSnapshot, RaftTransfer, RaftVote};
@@ -99,7 +99,8 @@ async fn stamps(log: &Log, call: &mut Handle<LogStamps>) -> Reply<LogStamps> {
 }
 
 async fn seal(log: &Log, _: &mut Handle<LogSeal>) -> Reply<LogSeal> {
-    let failed = |why| CallError::elsewhere(Code::Storage, format!("cannot end the segment: {why}"));
+    let failed =
+        |why| CallError::elsewhere(Code::Storage, format!("cannot end the segment: {why}"));
     log.readiness.store.seal().await.map_err(failed)
 }
 
@@ -122,7 +123,8 @@ async fn witness(log: &Log, call: &mut Handle<LogWitness>) -> Reply<LogWitness> 
 async fn repairs(log: &Log, call: &mut Handle<LogRepairs>) -> Reply<LogRepairs> {
     let repairs = log.repairs.answer(&call.peer.identity, call.request.news.clone()).await?;
     let members = info::info(&log.group, &log.readiness.store).members;
-    let voters = members.into_iter().filter(|member| member.voter).map(|member| member.node).collect();
+    let voters =
+        members.into_iter().filter(|member| member.voter).map(|member| member.node).collect();
     Ok(LogRepairsReply { repairs, voters })
 }
 

@@ -1,4 +1,5 @@
-//! The start of a log node: it opens the store, starts openraft, and starts the tasks around it, each with what it needs.
+//! The start of a log node: it opens the store, starts openraft, and starts the tasks around it,
+//! each with what it needs.
 
 use super::append::{self, backlog::Backlog, queue::Queue};
 use super::backups::{KnownBackups, fence};
@@ -59,7 +60,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// Version 0.1.0 has not recorded its promises. They lasted half its election timeout, which this covers up to 4 s.
+/// Version 0.1.0 has not recorded its promises. They lasted half its election timeout, which this
+/// covers up to 4 s.
 const UNRECORDED_PROMISES: Duration = Duration::from_secs(2);
 
 /// Why a log node does not start.
@@ -83,8 +85,8 @@ impl From<StoreError> for LogError {
 }
 
 impl LogError {
-    /// What the node answers in place of its log role, if the disk is the cause and the node may run without the role.
-    /// Damaged files count only with `despite_damage`.
+    /// What the node answers in place of its log role, if the disk is the cause and the node may
+    /// run without the role. Damaged files count only with `despite_damage`.
     pub fn outage(&self, despite_damage: bool) -> Option<CallError> {
         let Self::Store(error) = self else { return None };
         let is_outage = if error.is_damage() { despite_damage } else { error.is_disk_failure() };
@@ -116,7 +118,8 @@ pub(super) async fn start(
     let truncated = machine.truncated();
     let (cluster, node) = (options.cluster.clone(), options.node.clone());
     let remote = RemoteLog::new(&env, peers.clone(), directory.clone(), options.datacenter.clone());
-    let network = Network::new(env.clone(), cluster, node, peers, directory, store.clone(), identity.watch());
+    let network =
+        Network::new(env.clone(), cluster, node, peers, directory, store.clone(), identity.watch());
     network.witness().load(disk.clone()).await;
     let round_trips = match options.timer_settings.is_complete() {
         true => BTreeMap::new(),
@@ -126,9 +129,13 @@ pub(super) async fn start(
     options.keepalive = fitting.keepalive;
     let (config, clock) = configure_raft(&env, &options, fitting)?;
     let unrecorded = clock.timers().election_max / 2;
-    let unrecorded = if options.local_reads { unrecorded.max(UNRECORDED_PROMISES) } else { unrecorded };
+    let unrecorded =
+        if options.local_reads { unrecorded.max(UNRECORDED_PROMISES) } else { unrecorded };
     store
-        .outlast_earlier_promises(&disk, Start { at: started, unrecorded, gives_promises: options.local_reads })
+        .outlast_earlier_promises(
+            &disk,
+            Start { at: started, unrecorded, gives_promises: options.local_reads },
+        )
         .await?;
     let raft = Raft::new(store.raft_id(), config, network.clone(), store.clone(), machine);
     let raft = clock.scope(raft).await.map_err(|e| match store.failure() {
@@ -146,8 +153,10 @@ pub(super) async fn start(
         committed: store.watch_committed(),
     };
     let (removed, superseded) = (Arc::new(Removed::new()), Arc::new(Superseded::new()));
-    let (leadership, transfers) =
-        (Arc::new(Leadership::new(env.clone(), group.timers().election_max)), Arc::new(Transfers::new(group.clone())));
+    let (leadership, transfers) = (
+        Arc::new(Leadership::new(env.clone(), group.timers().election_max)),
+        Arc::new(Transfers::new(group.clone())),
+    );
     let succession = Succession::new(
         group.clone(),
         network.clone(),
@@ -199,10 +208,16 @@ pub(super) async fn start(
 
 /// Returns the configuration and the clock that together give openraft the `fitting` timers.
 ///
-/// Long timers that may shrink later come from a slow clock. If they were configured, the clock would later have to run
-/// fast, and would cut openraft's other time limits short, such as that of a snapshot.
-fn configure_raft(env: &Env, options: &LogOptions, fitting: Timers) -> Result<(Arc<Config>, RaftClock), LogError> {
-    let may_shrink = options.timer_settings.is_automatic() && fitting.election_max > Timers::default().election_max;
+/// Long timers that may shrink later come from a slow clock. If they were configured, the clock
+/// would later have to run fast, and would cut openraft's other time limits short, such as that of
+/// a snapshot.
+fn configure_raft(
+    env: &Env,
+    options: &LogOptions,
+    fitting: Timers,
+) -> Result<(Arc<Config>, RaftClock), LogError> {
+    let may_shrink = options.timer_settings.is_automatic()
+        && fitting.election_max > Timers::default().election_max;
     let configured = if may_shrink { Timers::default() } else { fitting };
     let config = options.openraft(configured).map_err(|e| LogError::Options(e.to_string()))?;
 
@@ -221,7 +236,8 @@ fn start_tasks(
 ) {
     let Log { group, network, leadership, full_disks, disk, .. } = log;
     let Readiness { store, removed, superseded, .. } = &log.readiness;
-    let (group, network, leadership) = (|| group.clone(), || network.clone(), || leadership.clone());
+    let (group, network, leadership) =
+        (|| group.clone(), || network.clone(), || leadership.clone());
     let store = || store.clone();
 
     let tasks = log.group.env.tasks();
@@ -237,27 +253,51 @@ fn start_tasks(
     tasks.serve("log.tell", commits::tell(group(), network())).detach();
     tasks.serve("log.heartbeat", heartbeat::run(log.keepalives())).detach();
     tasks.serve("log.contact", log.contact().run()).detach();
-    tasks.serve("log.election", election::run(group(), leadership(), store(), superseded.clone())).detach();
+    tasks
+        .serve("log.election", election::run(group(), leadership(), store(), superseded.clone()))
+        .detach();
     tasks.serve("log.succession", succession::run(log.succession.clone())).detach();
-    tasks.serve("log.removed", removed::watch(group(), network(), store(), leadership(), removed.clone())).detach();
+    tasks
+        .serve(
+            "log.removed",
+            removed::watch(group(), network(), store(), leadership(), removed.clone()),
+        )
+        .detach();
     tasks.serve("log.tuning", log.tuning().run(round_trips)).detach();
     tasks.serve("log.clocks", read_clocks(group(), network(), log.clocks.clone())).detach();
     tasks.serve("log.backups", log.backups.clone().save_settled_progress()).detach();
-    tasks.serve("log.fence", fence::spread(log.backups.clone(), group(), network(), log.readiness.clone())).detach();
-    tasks.serve("log.repairs", log.repairs.clone().follow_others(log.remote.clone())).detach();
-    tasks.serve("log.superseded", superseded::watch(group(), network(), store(), superseded.clone())).detach();
     tasks
-        .serve("log.identity", identity::find(log.identity.clone(), group(), network(), log.readiness.clone()))
+        .serve(
+            "log.fence",
+            fence::spread(log.backups.clone(), group(), network(), log.readiness.clone()),
+        )
+        .detach();
+    tasks.serve("log.repairs", log.repairs.clone().follow_others(log.remote.clone())).detach();
+    tasks
+        .serve("log.superseded", superseded::watch(group(), network(), store(), superseded.clone()))
+        .detach();
+    tasks
+        .serve(
+            "log.identity",
+            identity::find(log.identity.clone(), group(), network(), log.readiness.clone()),
+        )
         .detach();
     tasks.serve("log.connections", connections::run(group(), network())).detach();
     tasks.serve("log.full_disks", full_disks::run(full_disks.clone(), network())).detach();
-    tasks.serve("log.hung_disk", hung_disk::run(group(), store(), leadership(), log.outage.clone())).detach();
+    tasks
+        .serve("log.hung_disk", hung_disk::run(group(), store(), leadership(), log.outage.clone()))
+        .detach();
     tasks.serve("log.scan", store().scan_regularly(log.group.options.store.scan_every)).detach();
     tasks.serve("log.release", log.local_reads.member.clone().keep_releasing()).detach();
     if log.group.options.local_reads {
         tasks.serve("log.lead", log.local_reads.leader.clone().run()).detach();
         if probe::is_observed() {
-            tasks.serve("log.show", log.local_reads.clone().show_to_simulator(log.group.env.clone(), store())).detach();
+            tasks
+                .serve(
+                    "log.show",
+                    log.local_reads.clone().show_to_simulator(log.group.env.clone(), store()),
+                )
+                .detach();
         }
     }
     tasks.serve("log.rejoin", log.rejoin().run(rejoins)).detach();
@@ -268,13 +308,17 @@ fn start_tasks(
         tasks.serve("log.step_down", step_down::run(group(), leadership())),
         tasks.serve("log.stalls", log.stalls().run()),
         tasks.serve("log.leader_placement", log.leader_placement().run()),
-        tasks.serve("log.demand", demand::run(group(), network(), log.requests.clone(), log.demands.clone())),
+        tasks.serve(
+            "log.demand",
+            demand::run(group(), network(), log.requests.clone(), log.demands.clone()),
+        ),
         tasks.serve("log.spares", log.spares().run()),
         tasks.serve("log.finish_change", change::finish(log.changes())),
     ]);
 }
 
-/// Archives the log if its rebuild has begun. Returns whether the node has to rejoin after a rebuild.
+/// Archives the log if its rebuild has begun. Returns whether the node has to rejoin after a
+/// rebuild.
 async fn complete_rebuild(env: &Env, disk: &Arc<dyn Disk>) -> Result<bool, StoreError> {
     let files = disk.clone();
     let marker = env.blocking(move || rejoin_marker::read(&*files)).await?;
@@ -282,16 +326,24 @@ async fn complete_rebuild(env: &Env, disk: &Arc<dyn Disk>) -> Result<bool, Store
         let files = disk.clone();
         let archived = env.blocking(move || rebuild(&*files, false)).await?.archived;
         disk.settled().await?;
-        tracing::warn!("the old log is archived, and this node rejoins with an empty one: {}", archived.join(", "));
+        tracing::warn!(
+            "the old log is archived, and this node rejoins with an empty one: {}",
+            archived.join(", ")
+        );
     }
     Ok(marker.is_some())
 }
 
 /// Carries out the order that a recovery has left for this start.
-async fn carry_out_pending(env: &Env, disk: &Arc<dyn Disk>, options: &LogOptions) -> Result<(), StoreError> {
+async fn carry_out_pending(
+    env: &Env,
+    disk: &Arc<dyn Disk>,
+    options: &LogOptions,
+) -> Result<(), StoreError> {
     let (files, store, body) = (disk.clone(), options.store.clone(), options.begin_body);
     let node = LogNode { node: options.node.clone(), datacenter: options.datacenter.clone() };
-    let outcome = env.blocking(move || startup::carry_out_pending(files, &store, &node, body)).await?;
+    let outcome =
+        env.blocking(move || startup::carry_out_pending(files, &store, &node, body)).await?;
     disk.settled().await?;
     match outcome {
         None => {}

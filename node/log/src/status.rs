@@ -1,4 +1,5 @@
-//! The status of a log node: what it knows of the log, its disk and timers, and what is wrong with it.
+//! The status of a log node: what it knows of the log, its disk and timers, and what is wrong with
+//! it.
 
 use super::info::info;
 use super::outage::Outage;
@@ -52,7 +53,11 @@ impl fmt::Display for Warning {
             Self::NotInitialized(blocker) => write!(f, "not initialized: {blocker}"),
             Self::OlderDisk(loss) => loss.fmt(f),
             Self::Removed { me } => {
-                write!(f, "no longer a member: run beam log add {me}, or stop the node and remove it from DNS")
+                write!(
+                    f,
+                    "no longer a member: run beam log add {me}, or stop the node and remove it \
+                     from DNS"
+                )
             }
             Self::Timer(warning) => warning.fmt(f),
             Self::Clock(skew) => skew.fmt(f),
@@ -87,11 +92,19 @@ impl Status {
     fn warnings(&self) -> Vec<Warning> {
         let blocker = self.readiness.bootstrap.blocker().map(Warning::NotInitialized);
         let older_disk = self.network.witness().loss().map(Warning::OlderDisk);
-        let removed = self.readiness.removed.is_so().then(|| Warning::Removed { me: self.group.options.node.clone() });
+        let removed = self
+            .readiness
+            .removed
+            .is_so()
+            .then(|| Warning::Removed { me: self.group.options.node.clone() });
         let timers = self.timer_warnings.get().into_iter().map(Warning::Timer);
         let clock = self.clocks.skew(&self.group.env).map(Warning::Clock);
         let store = &self.readiness.store;
-        let disk = self.outage.failure().or_else(|| hung_disk::warning(store)).or_else(|| store.scan_warning());
+        let disk = self
+            .outage
+            .failure()
+            .or_else(|| hung_disk::warning(store))
+            .or_else(|| store.scan_warning());
         disk.map(Warning::Disk)
             .into_iter()
             .chain(self.leadership.fitness().warning().map(Warning::Links))

@@ -1,8 +1,10 @@
-//! The newest index of the log: as this node knows it, or including everything that was acknowledged before the call.
+//! The newest index of the log: as this node knows it, or including everything that was
+//! acknowledged before the call.
 //!
-//! The second asks all voters at once ([`read_index`]), which takes one round trip to the leader. If they don't agree, as during an
-//! election, or while some run an earlier version, the leader itself is asked to confirm that it leads. With
-//! [local reads](crate::local_reads), a caller that trusts the clocks mostly needs neither.
+//! The second asks all voters at once ([`read_index`]), which takes one round trip to the leader.
+//! If they don't agree, as during an election, or while some run an earlier version, the leader
+//! itself is asked to confirm that it leads. With [local reads](crate::local_reads), a caller that
+//! trusts the clocks mostly needs neither.
 
 use super::error::stopped;
 use super::forward::Forwarder;
@@ -45,18 +47,25 @@ pub(super) struct Tail {
 }
 
 impl Tail {
-    pub async fn get(&self, call: &LogTail, proof: Proof, deadline: Option<Instant>) -> Result<Version, CallError> {
+    pub async fn get(
+        &self,
+        call: &LogTail,
+        proof: Proof,
+        deadline: Option<Instant>,
+    ) -> Result<Version, CallError> {
         let Forwarder { group, readiness, .. } = &self.forwarder;
         if !call.linearizable {
             return readiness.version(self.commits.newest().unwrap_or(0));
         }
-        // Both attempts together take no longer than one, and the second leaves time to say why it fails.
+        // Both attempts together take no longer than one, and the second leaves time to say why it
+        // fails.
         let began = group.env.now();
         let latest = began + group.options.append_timeout;
         let deadline = deadline.map_or(latest, |deadline| deadline.min(latest));
         let within = (deadline.saturating_duration_since(began) / 2).min(CONFIRM_WITHIN);
         if !call.forwarded
-            && let Ok(Some(index)) = group.env.timeout(within, self.newest_of_any_leader(proof)).await
+            && let Ok(Some(index)) =
+                group.env.timeout(within, self.newest_of_any_leader(proof)).await
         {
             return readiness.version(index);
         }
@@ -64,7 +73,8 @@ impl Tail {
         Box::pin(self.forwarder.at_leader(call, deadline, || self.confirmed())).await
     }
 
-    /// As [`Tail::newest`], with a further attempt whenever the leader changes: the earlier ones may wait for a leader that is lost.
+    /// As [`Tail::newest`], with a further attempt whenever the leader changes: the earlier ones
+    /// may wait for a leader that is lost.
     async fn newest_of_any_leader(&self, proof: Proof) -> Option<u64> {
         let mut changes = self.forwarder.group.changes();
         let mut attempts = FuturesUnordered::new();
@@ -89,14 +99,16 @@ impl Tail {
         }
 
         // The next statements may come sooner than the answers of the voters.
-        let stated = async { self.released(self.local_reads.member.wait_for_read_index(began).await).await };
+        let stated =
+            async { self.released(self.local_reads.member.wait_for_read_index(began).await).await };
         tokio::select! { biased;
             index = stated => index,
             index = Box::pin(self.agreed()) => index,
         }
     }
 
-    /// The index of a local read, once it is released: a later read elsewhere might otherwise get an older one.
+    /// The index of a local read, once it is released: a later read elsewhere might otherwise get
+    /// an older one.
     async fn released(&self, index: u64) -> Option<u64> {
         probe::reached(Branch::ReadLocally);
         if !is_planted(Bug::ReadBeforeRelease) && !self.commits.reach(index).await {
@@ -115,9 +127,13 @@ impl Tail {
         let voters = group.other_voters().into_iter().map(|(id, node)| (id, node.node));
         let mut answers: FuturesUnordered<_> = voters.map(ask).collect();
         loop {
-            // This node may have been elected meanwhile. A leader keeps its first position, or it would wait for newer entries.
+            // This node may have been elected meanwhile. A leader keeps its first position, or it
+            // would wait for newer entries.
             let own = position(group, &readiness.store, &self.leadership)?;
-            if positions.get(&group.id()).is_none_or(|first| first.leads.is_none() || first.vote != own.vote) {
+            if positions
+                .get(&group.id())
+                .is_none_or(|first| first.leads.is_none() || first.vote != own.vote)
+            {
                 positions.insert(group.id(), own);
             }
             if let Some(index) = read_index(&positions) {
@@ -149,12 +165,14 @@ impl Tail {
         // Only answers to requests sent after this call prove that the node still leads.
         network.require_new_answers();
         let mut changes = group.changes();
-        let confirm = LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(CONFIRM_WITHIN);
+        let confirm =
+            LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(CONFIRM_WITHIN);
         match group.raft.get_read_linearizer(confirm).await {
             Ok(read) => {
                 probe::reached(Branch::ReadConfirmedByLeader);
                 let index = read.read_log_id().index().max(last);
-                // Another attempt would wait for a later entry. On a link that bulk data keeps full, none would ever end.
+                // Another attempt would wait for a later entry. On a link that bulk data keeps
+                // full, none would ever end.
                 tokio::select! { biased;
                     true = self.commits.reach(index) => readiness.version(index).map(Some),
                     _ = changes.changed() => Ok(None),

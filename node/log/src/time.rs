@@ -1,8 +1,9 @@
 //! The time of the log: the leader sets it in the [stamp](Stamp) of each transaction.
 //!
-//! The timeline of a view never goes back, so a single clock that is a year ahead would spoil it for a year. Each member therefore knows
-//! the clocks of the voters, and a leader whose own clock is far from their median takes the median. A member whose
-//! clock is far from those of most other voters reports that in its status.
+//! The timeline of a view never goes back, so a single clock that is a year ahead would spoil it
+//! for a year. Each member therefore knows the clocks of the voters, and a leader whose own clock
+//! is far from their median takes the median. A member whose clock is far from those of most other
+//! voters reports that in its status.
 
 use crate::consensus::commits::Commits;
 use crate::consensus::group::Group;
@@ -30,7 +31,8 @@ const RETRY_EVERY: Duration = Duration::from_secs(1);
 /// An existing connection is available at once.
 const CONNECTED_WITHIN: Duration = Duration::from_millis(1);
 
-/// What the clocks of the other voters showed, and when. The monotonic clock of this node carries these times forward.
+/// What the clocks of the other voters showed, and when. The monotonic clock of this node carries
+/// these times forward.
 #[derive(Default)]
 pub(crate) struct Clocks(Mutex<BTreeMap<Name, (Timestamp, Instant)>>);
 
@@ -45,7 +47,8 @@ impl Clocks {
         ClockSkew::of(Timestamp::from_unix(env.unix_time()), self.others(env))
     }
 
-    /// Refuses a body whose stamp has a time in the future: views would take their whole history for expired.
+    /// Refuses a body whose stamp has a time in the future: views would take their whole history
+    /// for expired.
     pub fn check(&self, env: &Env, body: &[u8]) -> Result<(), CallError> {
         let time = Stamp::time_of(body).filter(|time| *time != Timestamp::default());
         match time.filter(|time| *time > self.now(env).after(SKEW_MAX)) {
@@ -53,7 +56,8 @@ impl Clocks {
             Some(time) => Err(CallError::never(
                 Code::Invalid,
                 format!(
-                    "the body begins with a stamp of the future time {time}: give it the time 0, and the log sets it"
+                    "the body begins with a stamp of the future time {time}: give it the time 0, \
+                     and the log sets it"
                 ),
             )),
         }
@@ -69,19 +73,23 @@ impl Clocks {
     }
 }
 
-/// Waits until the [steady clock](Env::steady_time) has reached a time. Timers follow a clock that may run faster.
+/// Waits until the [steady clock](Env::steady_time) has reached a time. Timers follow a clock that
+/// may run faster.
 pub(crate) async fn outlast(env: &Env, until: Duration) {
     while let Some(left) = until.checked_sub(env.steady_time()).filter(|left| !left.is_zero()) {
         env.sleep(left).await;
     }
 }
 
-/// Whether a clock was set back between two times. Smaller steps are those between two leaders on either side of the median.
+/// Whether a clock was set back between two times. Smaller steps are those between two leaders on
+/// either side of the median.
 pub fn is_setback(earlier: Timestamp, later: Timestamp) -> bool {
     later.after(SKEW_MAX * 2) < earlier
 }
 
-/// Returns the node's own time if it is near the median of all clocks, or else the median. With an even number of clocks, the earlier one in the middle is the median: the log can catch up with a time, but not go back.
+/// Returns the node's own time if it is near the median of all clocks, or else the median. With an
+/// even number of clocks, the earlier one in the middle is the median: the log can catch up with a
+/// time, but not go back.
 fn trusted(own: Timestamp, mut times: Vec<Timestamp>) -> Timestamp {
     times.push(own);
     times.sort_unstable();
@@ -89,7 +97,8 @@ fn trusted(own: Timestamp, mut times: Vec<Timestamp>) -> Timestamp {
     if (median.before(SKEW_MAX)..=median.after(SKEW_MAX)).contains(&own) { own } else { median }
 }
 
-/// The clock of this node is far from those of most other voters. Two voters that disagree both report it.
+/// The clock of this node is far from those of most other voters. Two voters that disagree both
+/// report it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ClockSkew {
     own: Timestamp,
@@ -100,7 +109,8 @@ pub(crate) struct ClockSkew {
 impl ClockSkew {
     fn of(own: Timestamp, others: Vec<Timestamp>) -> Option<ClockSkew> {
         let tolerated = own.before(SKEW_MAX)..=own.after(SKEW_MAX);
-        let (near, mut far): (Vec<_>, Vec<_>) = others.into_iter().partition(|time| tolerated.contains(time));
+        let (near, mut far): (Vec<_>, Vec<_>) =
+            others.into_iter().partition(|time| tolerated.contains(time));
         far.sort_unstable();
         (far.len() > near.len()).then(|| ClockSkew { own, theirs: far[far.len() / 2] })
     }
@@ -112,8 +122,9 @@ impl fmt::Display for ClockSkew {
         let direction = if own > theirs { "ahead of" } else { "behind" };
         write!(
             f,
-            "its clock is {direction} the other voters: it shows {own}, and theirs {theirs}. If most clocks are wrong, \
-             so are the times in the history and in backups. Correct the wrong clock, and run NTP"
+            "its clock is {direction} the other voters: it shows {own}, and theirs {theirs}. If \
+             most clocks are wrong, so are the times in the history and in backups. Correct the \
+             wrong clock, and run NTP"
         )
     }
 }
@@ -122,12 +133,15 @@ impl fmt::Display for ClockSkew {
 pub(crate) async fn read_clocks(group: Group, network: Network, clocks: Arc<Clocks>) {
     let env = &group.env;
     loop {
-        let voters: Vec<Name> = group.other_voters().into_values().map(|voter| voter.node).collect();
+        let voters: Vec<Name> =
+            group.other_voters().into_values().map(|voter| voter.node).collect();
         let deadline = env.now() + RETRY_EVERY;
         let read = async |voter: &Name| {
-            let peer = env.timeout(CONNECTED_WITHIN, network.peer(voter, QUICK)).await.ok()?.ok()?;
+            let peer =
+                env.timeout(CONNECTED_WITHIN, network.peer(voter, QUICK)).await.ok()?.ok()?;
             let time = env.timeout_at(deadline, peer.ask(&LogClock, deadline)).await.ok()?.ok()?;
-            // If this process was paused meanwhile, the answer is old, and the clock would seem to be behind.
+            // If this process was paused meanwhile, the answer is old, and the clock would seem to
+            // be behind.
             (env.now() <= deadline).then(|| (voter.clone(), (time, env.now())))
         };
         let answers = join_all(voters.iter().map(read)).await;
@@ -143,10 +157,17 @@ pub(crate) async fn read_clocks(group: Group, network: Network, clocks: Arc<Cloc
 }
 
 /// The stamps of entries that the caller knows to be committed.
-pub(crate) async fn stamps(readiness: &Readiness, commits: &Commits, request: &LogStamps) -> Result<Stamps, CallError> {
+pub(crate) async fn stamps(
+    readiness: &Readiness,
+    commits: &Commits,
+    request: &LogStamps,
+) -> Result<Stamps, CallError> {
     let LogStamps { epoch, indexes } = request;
     if indexes.len() > STAMPS_MAX {
-        return Err(CallError::never(Code::TooLarge, format!("at most {STAMPS_MAX} stamps are read at once")));
+        return Err(CallError::never(
+            Code::TooLarge,
+            format!("at most {STAMPS_MAX} stamps are read at once"),
+        ));
     }
     readiness.check_epoch(Some(*epoch))?;
     let committed = commits.newest();
@@ -159,7 +180,9 @@ pub(crate) async fn stamps(readiness: &Readiness, commits: &Commits, request: &L
             ));
         }
         stamps.push(match readiness.store.read(index.0, index.0, 0).await.as_deref() {
-            Ok([(_, EntryContent::Data { body, .. })]) => Stamp::split(body).map(|(stamp, _)| stamp),
+            Ok([(_, EntryContent::Data { body, .. })]) => {
+                Stamp::split(body).map(|(stamp, _)| stamp)
+            }
             Err(error) if error.kind() != ErrorKind::NotFound => {
                 return Err(CallError::elsewhere(Code::Storage, error.to_string()));
             }
@@ -175,7 +198,8 @@ mod tests {
 
     #[test]
     fn a_clock_far_from_most_others_is_reported() {
-        // Seconds on this node's clock and on those of the other voters, and whether this node reports its clock.
+        // Seconds on this node's clock and on those of the other voters, and whether this node
+        // reports its clock.
         let cases: [(u64, &[u64], bool); 8] = [
             (100, &[], false),
             (105, &[100, 100], false),

@@ -1,8 +1,10 @@
-//! Truncation: one committed command, which every log node then carries out on its own, in whole segments.
+//! Truncation: one committed command, which every log node then carries out on its own, in whole
+//! segments.
 //!
-//! A member that lacks entries before the truncation point gets a Raft snapshot of that point instead, and continues
-//! from there. That loses nothing that is still needed, but its log begins later than the others'. So the leader
-//! refuses to truncate entries that a responding member lacks, until the log exceeds its limit or fills the leader's disk.
+//! A member that lacks entries before the truncation point gets a Raft snapshot of that point
+//! instead, and continues from there. That loses nothing that is still needed, but its log begins
+//! later than the others'. So the leader refuses to truncate entries that a responding member
+//! lacks, until the log exceeds its limit or fills the leader's disk.
 
 use super::error::stopped;
 use super::forward::Forwarder;
@@ -24,8 +26,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A member that has not answered for this long no longer delays truncation. A restart or a short network failure takes
-/// less; waiting for a lost member would fill the disks of all others.
+/// A member that has not answered for this long no longer delays truncation. A restart or a short
+/// network failure takes less; waiting for a lost member would fill the disks of all others.
 const WAIT_FOR_SILENT: Duration = Duration::from_secs(60);
 
 /// Removes all entries before an index, on every log node.
@@ -53,12 +55,17 @@ async fn commit(
     // The command follows all entries that it removes, so it is committed after them.
     let last = readiness.store.state().last.map_or(0, |id| id.index);
     if before.0 > last {
-        return Err(CallError::never(Code::Ahead, format!("cannot truncate before {before}: the log ends at {last}")));
+        return Err(CallError::never(
+            Code::Ahead,
+            format!("cannot truncate before {before}: the log ends at {last}"),
+        ));
     }
-    let waits = readiness.store.state().bytes <= group.options.hold_bytes && !readiness.store.is_full();
+    let waits =
+        readiness.store.state().bytes <= group.options.hold_bytes && !readiness.store.is_full();
     let mut members = members(group, leadership);
     for member in &mut members {
-        member.matched = member.matched.max(matched_at_election(network, &readiness.store, member.id).await);
+        member.matched =
+            member.matched.max(matched_at_election(network, &readiness.store, member.id).await);
     }
     if let Some(catching_up) = needed(before, &members).filter(|_| waits) {
         return Err(CallError::later(Code::Ahead, 500, catching_up.to_string()));
@@ -71,14 +78,15 @@ async fn commit(
             Ok(Some(readiness.version(written.log_id.index)?))
         }
         Err(RaftError::Fatal(e)) => Err(stopped(e).into()),
-        Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_))) => {
-            Ok(None)
-        }
+        Err(RaftError::APIError(
+            ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_),
+        )) => Ok(None),
         Err(RaftError::APIError(e)) => Err(CallError::never(Code::Internal, e.to_string())),
     }
 }
 
-/// The newest entry that a voter shared with this leader when it elected it. A voter with a full disk answers nothing since.
+/// The newest entry that a voter shared with this leader when it elected it. A voter with a full
+/// disk answers nothing since.
 async fn matched_at_election(network: &Network, store: &LogStore, id: u64) -> Option<LogIndex> {
     let end = network.log_ended(id, &store.vote()?)??;
     let shared = store.log_id(end.index).await.ok()? == Some(end);
@@ -109,9 +117,9 @@ impl fmt::Display for CatchingUp {
         let Self { node, next, before } = self;
         write!(
             f,
-            "log truncation before {before} blocked: {node} is catching up and has the entries before {next}. Truncate before \
-             {next}, or wait (a member that has not answered for {WAIT_FOR_SILENT:?} is ignored, and so are all once the log \
-             exceeds hold_gib)"
+            "log truncation before {before} blocked: {node} is catching up and has the entries \
+             before {next}. Truncate before {next}, or wait (a member that has not answered for \
+             {WAIT_FOR_SILENT:?} is ignored, and so are all once the log exceeds hold_gib)"
         )
     }
 }
@@ -133,7 +141,12 @@ fn members(group: &Group, leadership: &Leadership) -> Vec<Member> {
         let matched = metrics.replication.as_ref().and_then(|r| r.get(id)).and_then(|m| m.as_ref());
         let answered = metrics.heartbeat.as_ref().and_then(|h| h.get(id)).and_then(|at| *at);
         let silent_for = answered.map_or(leading_for, |at| at.elapsed());
-        Member { id: *id, node: node.node.clone(), matched: matched.map(|m| LogIndex(m.index)), silent_for }
+        Member {
+            id: *id,
+            node: node.node.clone(),
+            matched: matched.map(|m| LogIndex(m.index)),
+            silent_for,
+        }
     });
     members.collect()
 }
@@ -154,7 +167,8 @@ pub(super) struct Truncation {
 }
 
 impl Truncation {
-    /// Removes entries up to each truncation point: there must be a snapshot at that point before openraft purges.
+    /// Removes entries up to each truncation point: there must be a snapshot at that point before
+    /// openraft purges.
     pub async fn run(self, mut truncated: Watch<Option<LogId>>) -> Result<(), String> {
         let Self { group, store, .. } = &self;
         let stopped = |e: Fatal<LogTypes>| e.to_string();
@@ -163,9 +177,13 @@ impl Truncation {
             if let Some(upto) = upto.filter(|upto| store.state().purged < Some(*upto)) {
                 let mut snapshots = group.raft.watch_snapshot_progress();
                 while snapshots.get() < Some(upto) {
-                    // A snapshot that is being built already may be of an earlier point: then ask once more.
+                    // A snapshot that is being built already may be of an earlier point: then ask
+                    // once more.
                     group.raft.trigger().snapshot().await.map_err(stopped)?;
-                    let built = group.env.timeout(SNAPSHOT_WITHIN, snapshots.wait_until_ge(&Some(upto))).await;
+                    let built = group
+                        .env
+                        .timeout(SNAPSHOT_WITHIN, snapshots.wait_until_ge(&Some(upto)))
+                        .await;
                     if let Ok(built) = built {
                         built.map_err(|_| "Raft has stopped".to_string())?;
                     }
@@ -180,8 +198,9 @@ impl Truncation {
         }
     }
 
-    /// While its disk is full, this node receives no entries, and hears of no truncation that would make room. So it asks the others
-    /// where their logs begin: entries that none of them has any more were truncated.
+    /// While its disk is full, this node receives no entries, and hears of no truncation that would
+    /// make room. So it asks the others where their logs begin: entries that none of them has any
+    /// more were truncated.
     async fn truncated_elsewhere(&self) -> LogId {
         loop {
             self.group.env.sleep(ASK_EVERY).await;
@@ -202,27 +221,39 @@ impl Truncation {
         let before = infos.iter().map(|info| info.first.0).min().filter(|_| same_epoch)?;
         let state = store.state();
         let upto = before.checked_sub(1)?.min(store.machine().applied?.index);
-        // While a snapshot is installed, the state machine is ahead of entries that were never committed.
+        // While a snapshot is installed, the state machine is ahead of entries that were never
+        // committed.
         let upto = upto.min(state.committed?.index).min(state.flushed?);
         let known = state.purged.max(store.truncated_elsewhere()).map(|id| id.index);
         if known >= Some(upto) { None } else { store.log_id(upto).await.ok().flatten() }
     }
 
-    /// openraft keeps the entries that its leader is sending to a member. So if they are not purged in time, the connection is
-    /// closed: replication then starts over at the truncation point.
+    /// openraft keeps the entries that its leader is sending to a member. So if they are not purged
+    /// in time, the connection is closed: replication then starts over at the truncation point.
     async fn stop_sending(&self, upto: LogId) {
         let Self { group, network, .. } = self;
         let mut metrics = group.raft.metrics();
-        let purged =
-            async { while metrics.borrow_and_update().purged < Some(upto) && metrics.changed().await.is_ok() {} };
+        let purged = async {
+            while metrics.borrow_and_update().purged < Some(upto) && metrics.changed().await.is_ok()
+            {
+            }
+        };
         if group.env.timeout(PURGED_WITHIN, purged).await.is_ok() || !group.is_leader() {
             return;
         }
         let members = members(group, &self.leadership);
-        for member in members.into_iter().filter(|member| member.matched < Some(LogIndex(upto.index))) {
+        for member in
+            members.into_iter().filter(|member| member.matched < Some(LogIndex(upto.index)))
+        {
             // Nothing is sent to a member that is not connected.
-            if let Ok(Ok(peer)) = group.env.timeout(PURGED_WITHIN, network.peer(&member.node, Lane::Raft)).await {
-                tracing::warn!("replication to {} restarts at entry {}: log truncated", member.node, upto.index + 1);
+            if let Ok(Ok(peer)) =
+                group.env.timeout(PURGED_WITHIN, network.peer(&member.node, Lane::Raft)).await
+            {
+                tracing::warn!(
+                    "replication to {} restarts at entry {}: log truncated",
+                    member.node,
+                    upto.index + 1
+                );
                 peer.close("the entries being sent were truncated");
             }
         }
@@ -242,8 +273,8 @@ mod tests {
             matched: matched.map(LogIndex),
             silent_for: Duration::from_secs(silent_s),
         };
-        /// The truncation point, the members, and the expected member that delays it, with the first entry that it
-        /// lacks.
+        /// The truncation point, the members, and the expected member that delays it, with the
+        /// first entry that it lacks.
         type Case = (u64, Vec<Member>, Option<(&'static str, u64)>);
         let table: [Case; 7] = [
             (100, vec![], None),
@@ -256,13 +287,18 @@ mod tests {
         ];
         for (before, members, expected) in table {
             let before = LogIndex(before);
-            let expected = expected.map(|(node, next)| CatchingUp { node: name(node), next: LogIndex(next), before });
+            let expected = expected.map(|(node, next)| CatchingUp {
+                node: name(node),
+                next: LogIndex(next),
+                before,
+            });
             assert_eq!(needed(before, &members), expected);
         }
         let blocked = needed(LogIndex(100), &[member("a", Some(41), 0)]).unwrap().to_string();
         assert!(
             blocked.starts_with(
-                "log truncation before 100 blocked: a is catching up and has the entries before 42. Truncate before 42, or"
+                "log truncation before 100 blocked: a is catching up and has the entries before \
+                 42. Truncate before 42, or"
             ),
             "{blocked}"
         );

@@ -48,8 +48,8 @@ pub enum LogCommand {
     Discard { before: u64 },
     /// From now on these datacenters are drained, and only these: the leader stays out of them.
     Drain { datacenters: BTreeSet<Name> },
-    /// Begins a new epoch, which has the same entries as the epoch before up to `kept`. The body is for readers: it
-    /// informs the views.
+    /// Begins a new epoch, which has the same entries as the epoch before up to `kept`. The body is
+    /// for readers: it informs the views.
     Begin { epoch: Epoch, kept: LogIndex, origin: Origin, body: Bytes },
 }
 
@@ -57,14 +57,27 @@ impl fmt::Display for LogCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Data { origin, body } => {
-                write!(f, "{} bytes from {}/{:x}/{}", body.len(), origin.node, origin.boot, origin.sequence)
+                write!(
+                    f,
+                    "{} bytes from {}/{:x}/{}",
+                    body.len(),
+                    origin.node,
+                    origin.boot,
+                    origin.sequence
+                )
             }
             Self::Discard { before } => write!(f, "truncate before {before}"),
             Self::Drain { datacenters } => {
                 let names: Vec<_> = datacenters.iter().map(Name::as_str).collect();
-                write!(f, "drained: {}", if names.is_empty() { "none".into() } else { names.join(", ") })
+                write!(
+                    f,
+                    "drained: {}",
+                    if names.is_empty() { "none".into() } else { names.join(", ") }
+                )
             }
-            Self::Begin { epoch, kept, .. } => write!(f, "epoch {epoch} begins, entries up to {kept} are kept"),
+            Self::Begin { epoch, kept, .. } => {
+                write!(f, "epoch {epoch} begins, entries up to {kept} are kept")
+            }
         }
     }
 }
@@ -91,13 +104,14 @@ pub struct Course {
     pub epochs: Vec<EpochStart>,
 }
 
-/// All that a Raft snapshot carries beside its metadata (the truncation point and the membership there): entries are
-/// never copied by snapshot.
+/// All that a Raft snapshot carries beside its metadata (the truncation point and the membership
+/// there): entries are never copied by snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotData {
     /// The epoch; none before the cluster is initialised.
     pub epoch: Option<Epoch>,
-    /// As of the sender, which may be ahead of the snapshot: applying entries again changes nothing.
+    /// As of the sender, which may be ahead of the snapshot: applying entries again changes
+    /// nothing.
     pub course: Course,
 }
 
@@ -122,9 +136,9 @@ pub fn is_marked(entry: &Entry) -> bool {
 /// What readers get for an entry: Raft's own entries and the log's own commands are skips.
 pub fn content(entry: &Entry) -> EntryContent {
     match &entry.payload {
-        openraft::EntryPayload::Normal(LogCommand::Data { origin, body } | LogCommand::Begin { origin, body, .. }) => {
-            EntryContent::Data { origin: origin.clone(), body: body.clone() }
-        }
+        openraft::EntryPayload::Normal(
+            LogCommand::Data { origin, body } | LogCommand::Begin { origin, body, .. },
+        ) => EntryContent::Data { origin: origin.clone(), body: body.clone() },
         openraft::EntryPayload::Normal(LogCommand::Discard { .. } | LogCommand::Drain { .. })
         | openraft::EntryPayload::Blank
         | openraft::EntryPayload::Membership(_) => EntryContent::Skip,

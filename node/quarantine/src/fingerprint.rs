@@ -1,8 +1,9 @@
 //! Which requests count as the same query.
 //!
-//! One text may be a look-up in one graph, and hours of inference over all of them. So a fingerprint also covers the
-//! database, the dataset, the rights, the bindings and the options. It leaves out what differs between repetitions of the same work: the version,
-//! the limits, and the base IRI, which is the address of a gateway. An api node and its view must find the same one.
+//! One text may be a look-up in one graph, and hours of inference over all of them. So a
+//! fingerprint also covers the database, the dataset, the rights, the bindings and the options. It
+//! leaves out what differs between repetitions of the same work: the version, the limits, and the
+//! base IRI, which is the address of a gateway. An api node and its view must find the same one.
 
 use super::running::beginning_bytes;
 use beam_wire::message::contain::QueryText;
@@ -12,7 +13,8 @@ use beam_wire::own::is_own_statement;
 use beam_wire::{DatabaseId, Term, codec};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-/// The fingerprints of [Beam's own statements](beam_wire::own) have these bits, which their fragments carry to views.
+/// The fingerprints of [Beam's own statements](beam_wire::own) have these bits, which their
+/// fragments carry to views.
 const OWN: u64 = 0xffff_ffff << 32;
 
 /// The fingerprint and the beginning of a query.
@@ -21,7 +23,9 @@ pub fn request_text(body: &QueryBody, options: &QueryOptions) -> QueryText {
     let hash = with_bindings(hash(body.content(), &options.scope, choices), &options.bindings);
     let fingerprint = match body {
         QueryBody::Sparql(_) => hash,
-        QueryBody::Validate(validation) => xxh3_64_with_seed(&codec::encode(&validation.graph), hash),
+        QueryBody::Validate(validation) => {
+            xxh3_64_with_seed(&codec::encode(&validation.graph), hash)
+        }
         QueryBody::ValidateTemplate(_) => xxh3_64_with_seed(b"template", hash),
         QueryBody::CheckAxioms => hash | OWN,
     };
@@ -32,7 +36,10 @@ pub fn request_text(body: &QueryBody, options: &QueryOptions) -> QueryText {
 pub fn update_text(ApiModify { sparql, options, .. }: &ApiModify) -> QueryText {
     let choices = [options.union_default_graph, options.infer];
     let hash = with_bindings(hash(sparql.as_bytes(), &options.scope, choices), &options.bindings);
-    with_beginning(if options.deletes_from_all_graphs { xxh3_64_with_seed(b"all graphs", hash) } else { hash }, sparql)
+    with_beginning(
+        if options.deletes_from_all_graphs { xxh3_64_with_seed(b"all graphs", hash) } else { hash },
+        sparql,
+    )
 }
 
 /// The same for a text without options.
@@ -45,7 +52,10 @@ pub fn in_database(text: QueryText, database: DatabaseId) -> QueryText {
     if database.is_default() || is_own(text.fingerprint) {
         return text;
     }
-    QueryText { fingerprint: xxh3_64_with_seed(&text.fingerprint.to_le_bytes(), database.0), ..text }
+    QueryText {
+        fingerprint: xxh3_64_with_seed(&text.fingerprint.to_le_bytes(), database.0),
+        ..text
+    }
 }
 
 /// A plain request has the hash of its text, as in the lists that version 0.1.0 has stored.
@@ -107,7 +117,11 @@ mod tests {
     #[test]
     fn a_changed_copy_of_an_own_statement_is_an_ordinary_one() {
         let own = own_statement(TEXT);
-        let texts = [&own, "ASK {}", TEXT, &own.replace("?o", "?x"), &format!("{}a", "é".repeat(20))];
-        assert_eq!(texts.map(|text| is_own(query_text(text).fingerprint)), [true, true, false, false, false]);
+        let texts =
+            [&own, "ASK {}", TEXT, &own.replace("?o", "?x"), &format!("{}a", "é".repeat(20))];
+        assert_eq!(
+            texts.map(|text| is_own(query_text(text).fingerprint)),
+            [true, true, false, false, false]
+        );
     }
 }

@@ -5,8 +5,9 @@
 //! slot 1, 2, …: u32 length | postcard (trace: u128, query: QueryText)          length 0 if the slot is free
 //! ```
 //!
-//! A slot is one page, which one `pwrite` fills or frees in less than a microsecond. Nothing is synced: the page cache outlives the
-//! process. It does not outlive the machine, so a file of another boot is ignored.
+//! A slot is one page, which one `pwrite` fills or frees in less than a microsecond. Nothing is
+//! synced: the page cache outlives the process. It does not outlive the machine, so a file of
+//! another boot is ignored.
 
 use beam_wire::codec;
 use beam_wire::env::Env;
@@ -23,8 +24,8 @@ use std::time::{Duration, UNIX_EPOCH};
 
 const SLOT_BYTES: usize = 4096;
 
-/// The slots that are allocated at the start, so that they can be written when the disk is full. Steps take
-/// them at random, so they are several for each thread of a view.
+/// The slots that are allocated at the start, so that they can be written when the disk is full.
+/// Steps take them at random, so they are several for each thread of a view.
 const SLOTS_ALLOCATED: usize = 96;
 
 /// Identifies this process. The nodes of `beam dev` share it, so its end counts once.
@@ -45,7 +46,8 @@ pub(super) struct Crash {
     pub entries: Vec<Entry>,
 }
 
-/// Reads the crash that a journal records. Returns none if there is no readable journal from this boot of the machine.
+/// Reads the crash that a journal records. Returns none if there is no readable journal from this
+/// boot of the machine.
 pub(super) fn read(path: &Path) -> Option<Crash> {
     let at = fs::metadata(path).ok()?.modified().ok()?.duration_since(UNIX_EPOCH).ok()?;
     let content = fs::read(path).ok()?;
@@ -63,7 +65,8 @@ pub(super) struct Journal {
 impl Journal {
     /// Replaces the file with an empty journal.
     pub fn create(env: &Env, path: &Path) -> io::Result<Journal> {
-        let file = OpenOptions::new().write(true).create(true).truncate(false).mode(0o600).open(path)?;
+        let file =
+            OpenOptions::new().write(true).create(true).truncate(false).mode(0o600).open(path)?;
         let process = *PROCESS.get_or_init(|| env.random_u64());
         let mut content = encode(&(process, boot_id()));
         content.resize((1 + SLOTS_ALLOCATED) * SLOT_BYTES, 0);
@@ -91,7 +94,10 @@ impl Journal {
         if let Err(error) = self.file.write_all_at(bytes, (page * SLOT_BYTES) as u64)
             && !self.has_warned.swap(true, Ordering::Relaxed)
         {
-            tracing::warn!("cannot record the running queries, so one that ends this node may not be known: {error}");
+            tracing::warn!(
+                "cannot record the running queries, so one that ends this node may not be known: \
+                 {error}"
+            );
         }
     }
 }

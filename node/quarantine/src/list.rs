@@ -1,7 +1,8 @@
-//! The suspects that a node knows: in memory, in the file `quarantine` of its data directory, and on their way to other nodes.
+//! The suspects that a node knows: in memory, in the file `quarantine` of its data directory, and
+//! on their way to other nodes.
 //!
-//! Every node passes the list on to those that it is connected with, whatever its roles. So a new or restarted node learns it from
-//! any other, and it is lost only with all disks.
+//! Every node passes the list on to those that it is connected with, whatever its roles. So a new
+//! or restarted node learns it from any other, and it is lost only with all disks.
 
 use super::suspects::{ERASURE, Suspects, is_quarantined};
 use beam_disk::private;
@@ -25,7 +26,8 @@ const SPREAD_INTERVAL: Duration = Duration::from_millis(500);
 /// How long a node may take to receive the list.
 const SPREAD_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// After its start, a node looks this often for another one to learn the list from, and queries wait that long at most.
+/// After its start, a node looks this often for another one to learn the list from, and queries
+/// wait that long at most.
 const FIRST_INTERVAL: Duration = Duration::from_millis(10);
 const FIRST_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -70,10 +72,18 @@ impl Quarantine {
         }
         let is_waiting = Watched::new(file.is_some());
         let (state, changed, saved) = (ShardedLock::new(state), Notify::new(), Mutex::new(0));
-        Arc::new(Quarantine { file, state, changed, saved, is_waiting, has_waited: AtomicBool::new(false) })
+        Arc::new(Quarantine {
+            file,
+            state,
+            changed,
+            saved,
+            is_waiting,
+            has_waited: AtomicBool::new(false),
+        })
     }
 
-    /// Refuses a quarantined query. Right after the start of the node, it first waits for the list of another one.
+    /// Refuses a quarantined query. Right after the start of the node, it first waits for the list
+    /// of another one.
     pub async fn check(&self, fingerprint: u64) -> Result<(), CallError> {
         if !self.has_waited.load(Relaxed) {
             Box::pin(self.is_waiting.wait_for(|is_waiting| (!is_waiting).then_some(()))).await;
@@ -97,7 +107,8 @@ impl Quarantine {
         self.state().suspects.erased_at()
     }
 
-    /// A query has run to its end. With `remember`, that also voids crashes before now that are not known yet.
+    /// A query has run to its end. With `remember`, that also voids crashes before now that are not
+    /// known yet.
     pub fn completed(&self, env: &Env, fingerprint: u64, remember: bool) {
         if !remember && self.state().suspects.get(fingerprint).is_none() {
             return;
@@ -131,10 +142,15 @@ impl Quarantine {
     }
 
     /// Receives a list, and replies with the merged one once that is saved.
-    pub async fn serve(self: &Arc<Self>, env: &Env, mut call: Handle<NodeSuspects>) -> Result<(), CallError> {
+    pub async fn serve(
+        self: &Arc<Self>,
+        env: &Env,
+        mut call: Handle<NodeSuspects>,
+    ) -> Result<(), CallError> {
         let received = std::mem::take(&mut call.request.suspects);
         let is_from_client = call.peer.identity.client_role().is_some();
-        let is_erasing = is_from_client && received.iter().any(|suspect| suspect.query.fingerprint == ERASURE);
+        let is_erasing =
+            is_from_client && received.iter().any(|suspect| suspect.query.fingerprint == ERASURE);
         self.change(env.unix_time(), |suspects, now| suspects.merge(received, now));
         // An erasure is the only change that is lost if the old file stays.
         if is_erasing {
@@ -162,14 +178,23 @@ impl Quarantine {
                 (NodeSuspects { suspects: state.suspects.to_vec() }, state.revision)
             };
             if !list.suspects.is_empty() || is_waiting {
-                let has = |peer: &Peer| (peer.info().hello.name.clone(), (peer.info().hello.boot, revision));
+                let has = |peer: &Peer| {
+                    (peer.info().hello.name.clone(), (peer.info().hello.boot, revision))
+                };
                 let lacks = |peer: &Peer| {
                     let (name, has) = has(peer);
                     name != node && told.get(&name) != Some(&has)
                 };
                 let lacking: Vec<Peer> = peers.nodes().into_iter().filter(lacks).collect();
-                let received = join_all(lacking.iter().map(|peer| self.tell(env, peer, &list))).await;
-                told.extend(lacking.iter().zip(received).filter(|(_, received)| *received).map(|(peer, _)| has(peer)));
+                let received =
+                    join_all(lacking.iter().map(|peer| self.tell(env, peer, &list))).await;
+                told.extend(
+                    lacking
+                        .iter()
+                        .zip(received)
+                        .filter(|(_, received)| *received)
+                        .map(|(peer, _)| has(peer)),
+                );
             }
             self.save(env).await;
             let interval = if is_waiting { FIRST_INTERVAL } else { SPREAD_INTERVAL };
@@ -189,7 +214,10 @@ impl Quarantine {
             // An older release, or a tool that uses the certificate of a node.
             Err(error) if error.code == Code::UnknownKind => true,
             Err(error) => {
-                tracing::debug!("{} has not received the suspected queries yet: {error}", peer.info().hello.name);
+                tracing::debug!(
+                    "{} has not received the suspected queries yet: {error}",
+                    peer.info().hello.name
+                );
                 false
             }
         }
@@ -204,7 +232,8 @@ impl Quarantine {
         }
     }
 
-    /// As [`Quarantine::save`], on this thread. After a failure, the list is still in memory and on other nodes.
+    /// As [`Quarantine::save`], on this thread. After a failure, the list is still in memory and on
+    /// other nodes.
     pub(super) fn save_here(&self) {
         if let Err(error) = self.write() {
             tracing::warn!("{error}");
@@ -219,7 +248,9 @@ impl Quarantine {
             *saved = state.revision;
             NodeSuspects { suspects: state.suspects.to_vec() }
         };
-        let failed = |error| CallError::never(Code::Storage, format!("cannot write {}: {error}", file.display()));
+        let failed = |error| {
+            CallError::never(Code::Storage, format!("cannot write {}: {error}", file.display()))
+        };
         private::write(file, &codec::encode(&list)).map_err(failed)
     }
 

@@ -1,6 +1,7 @@
 //! The queries that a node runs, and the steps of them that its threads are computing now.
 //!
-//! Only steps are written to the [journal](super::journal), so a crash leaves no more suspects than there are busy threads.
+//! Only steps are written to the [journal](super::journal), so a crash leaves no more suspects than
+//! there are busy threads.
 
 use super::journal::{self, Entry, Journal};
 use super::watchdog::ThreadClock;
@@ -14,7 +15,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, MutexGuard, OnceLock, Weak};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// As much of a text is kept: enough to recognize it after its prefixes, and half a slot of the journal.
+/// As much of a text is kept: enough to recognize it after its prefixes, and half a slot of the
+/// journal.
 const BEGINNING_BYTES_MAX: usize = 2000;
 
 /// How many completed texts are remembered, each in the place that its hash selects.
@@ -50,7 +52,8 @@ pub(super) struct Shared {
 struct Shard {
     /// The amount of work for each request, by its trace id.
     requests: HashMap<u128, u32>,
-    /// The shards take turns in the slots of the journal, so the step at position `i` has slot `i * SHARDS` plus that of its shard.
+    /// The shards take turns in the slots of the journal, so the step at position `i` has slot
+    /// `i * SHARDS` plus that of its shard.
     steps: Vec<Option<Computation>>,
     steps_begun: u64,
 }
@@ -76,7 +79,8 @@ pub(super) struct Computation {
 pub enum Thread {
     /// On a thread that serves the network. The step must be short.
     Network,
-    /// On a thread that may block. The step may take long, but must end soon after its [`Work`] was dropped.
+    /// On a thread that may block. The step may take long, but must end soon after its [`Work`] was
+    /// dropped.
     Blocking,
 }
 
@@ -106,18 +110,31 @@ impl Running {
         Running(Arc::new(Shared { journal, ended, ..Shared::default() }))
     }
 
-    /// Begins work on a query for the request with this trace id. `piece` is the text that runs, if that is not the query itself.
-    pub fn begin(&self, trace: u128, mut query: QueryText, piece: Option<&str>, control: Control) -> Work {
+    /// Begins work on a query for the request with this trace id. `piece` is the text that runs, if
+    /// that is not the query itself.
+    pub fn begin(
+        &self,
+        trace: u128,
+        mut query: QueryText,
+        piece: Option<&str>,
+        control: Control,
+    ) -> Work {
         query.beginning.truncate(beginning_bytes(&query.beginning));
         let text = piece.map_or(query.fingerprint, |piece| xxh3_64(piece.as_bytes()));
         *self.0.shard(trace).requests.entry(trace).or_default() += 1;
         // An earlier batch of the same request proves nothing about the data of this one.
-        let is_harmless = self.0.completed.of(text).get(&(text % COMPLETED_MAX)).is_some_and(|completed| {
-            let age = self.0.ticks.load(Relaxed).saturating_sub(completed.tick);
-            completed.text == text && completed.trace != trace && age < HARMLESS_TICKS
+        let is_harmless =
+            self.0.completed.of(text).get(&(text % COMPLETED_MAX)).is_some_and(|completed| {
+                let age = self.0.ticks.load(Relaxed).saturating_sub(completed.tick);
+                completed.text == text && completed.trace != trace && age < HARMLESS_TICKS
+            });
+        let subject = Arc::new(Subject {
+            entry: Entry { trace, query },
+            text,
+            is_harmless,
+            control,
+            encoded: OnceLock::new(),
         });
-        let subject =
-            Arc::new(Subject { entry: Entry { trace, query }, text, is_harmless, control, encoded: OnceLock::new() });
         Work(Steps { running: self.clone(), subject })
     }
 
@@ -128,7 +145,11 @@ impl Running {
         }
         let shard = self.0.shard(trace);
         let has_step = shard.steps.iter().flatten().any(|step| step.work.entry.trace == trace);
-        if has_step || shard.requests.contains_key(&trace) { Involvement::Running } else { Involvement::Idle }
+        if has_step || shard.requests.contains_key(&trace) {
+            Involvement::Running
+        } else {
+            Involvement::Idle
+        }
     }
 
     /// The node stops for a reason of its own: no query is to blame if its process ends now.
@@ -158,7 +179,9 @@ impl Shared {
         let mut all = Vec::new();
         for (first, shard) in self.shards.each().enumerate() {
             let slots = (first..).step_by(SHARDS);
-            all.extend(slots.zip(&shard.steps).filter_map(|(slot, step)| Some((slot, step.clone()?))));
+            all.extend(
+                slots.zip(&shard.steps).filter_map(|(slot, step)| Some((slot, step.clone()?))),
+            );
         }
         all
     }
@@ -181,10 +204,13 @@ impl Work {
         &self.0
     }
 
-    /// Runs a future of which each poll is a step. It may [move](Control::supervise) to a thread of its own.
+    /// Runs a future of which each poll is a step. It may [move](Control::supervise) to a thread of
+    /// its own.
     pub async fn polling<F: Future>(&self, future: F) -> F::Output {
         let mut future = pin!(future);
-        let thread = || if self.0.subject.control.is_on_network() { Thread::Network } else { Thread::Blocking };
+        let thread = || {
+            if self.0.subject.control.is_on_network() { Thread::Network } else { Thread::Blocking }
+        };
         poll_fn(|cx| self.0.run(thread(), || future.as_mut().poll(cx))).await
     }
 
@@ -192,7 +218,8 @@ impl Work {
     pub fn completed(&self) {
         let Subject { text, entry, .. } = &*self.0.subject;
         let shared = &self.0.running.0;
-        let completed = Completed { text: *text, trace: entry.trace, tick: shared.ticks.load(Relaxed) };
+        let completed =
+            Completed { text: *text, trace: entry.trace, tick: shared.ticks.load(Relaxed) };
         shared.completed.of(*text).insert(text % COMPLETED_MAX, completed);
     }
 }
@@ -252,7 +279,8 @@ impl Drop for Taken<'_> {
             free();
         }
         self.shared.at_slot(self.slot, |step| {
-            let was_added_by_watchdog = step.take().is_some_and(|step| step.is_in_journal) && !self.is_in_journal;
+            let was_added_by_watchdog =
+                step.take().is_some_and(|step| step.is_in_journal) && !self.is_in_journal;
             if was_added_by_watchdog {
                 free();
             }
@@ -266,12 +294,14 @@ mod tests {
     use crate::query_text;
     use beam_wire::env::sim::SimWorld;
 
-    /// Runs a story with a node's queries, and with a function that returns those that a crash now would leave behind.
+    /// Runs a story with a node's queries, and with a function that returns those that a crash now
+    /// would leave behind.
     fn with_journal(story: impl FnOnce(Running, &dyn Fn() -> Vec<String>)) {
         SimWorld::run(1, |world| async move {
             let directory = tempfile::tempdir().unwrap();
             let path = directory.path().join("running");
-            let running = Running::new(Some(Journal::create(&world.env("node"), &path).unwrap()), vec![99]);
+            let running =
+                Running::new(Some(Journal::create(&world.env("node"), &path).unwrap()), vec![99]);
             let entries = || journal::read(&path).into_iter().flat_map(|crash| crash.entries);
             story(running, &|| entries().map(|entry| entry.query.beginning).collect());
         });
@@ -280,9 +310,12 @@ mod tests {
     #[test]
     fn only_queries_in_a_step_are_suspects() {
         with_journal(|running, suspects| {
-            let [a, b, _waiting] =
-                ["a", "b", "c"].map(|text| running.begin(1, query_text(text), None, Control::default()));
-            assert_eq!(a.steps().run(Thread::Blocking, || b.steps().run(Thread::Network, suspects)), ["a", "b"]);
+            let [a, b, _waiting] = ["a", "b", "c"]
+                .map(|text| running.begin(1, query_text(text), None, Control::default()));
+            assert_eq!(
+                a.steps().run(Thread::Blocking, || b.steps().run(Thread::Network, suspects)),
+                ["a", "b"]
+            );
             assert_eq!(b.steps().run(Thread::Blocking, suspects), ["b"]);
             assert!(suspects().is_empty());
             running.close();
@@ -294,13 +327,16 @@ mod tests {
     fn the_steps_of_all_shards_have_slots_of_their_own() {
         fn nested(works: &[Work], innermost: &dyn Fn()) {
             match works {
-                [first, rest @ ..] => first.steps().run(Thread::Blocking, || nested(rest, innermost)),
+                [first, rest @ ..] => {
+                    first.steps().run(Thread::Blocking, || nested(rest, innermost))
+                }
                 [] => innermost(),
             }
         }
         with_journal(|running, suspects| {
-            let begin =
-                |trace: u128| running.begin(trace * 3, query_text(&trace.to_string()), None, Control::default());
+            let begin = |trace: u128| {
+                running.begin(trace * 3, query_text(&trace.to_string()), None, Control::default())
+            };
             nested(&Vec::from_iter((0..100).map(begin)), &|| {
                 assert_eq!(std::collections::BTreeSet::from_iter(suspects()).len(), 100);
                 let is_own = |(slot, step): &(usize, Computation)| {
@@ -320,7 +356,10 @@ mod tests {
                 !work.steps().run(Thread::Network, suspects).is_empty()
             };
             running.begin(1, query_text("a"), None, Control::default()).completed();
-            assert_eq!([is_suspect(2, None), is_suspect(1, None), is_suspect(2, Some("b"))], [false, true, true]);
+            assert_eq!(
+                [is_suspect(2, None), is_suspect(1, None), is_suspect(2, Some("b"))],
+                [false, true, true]
+            );
             running.0.ticks.fetch_add(HARMLESS_TICKS, Relaxed);
             assert!(is_suspect(2, None));
         });
@@ -333,8 +372,14 @@ mod tests {
             let steps = work.steps().clone();
             assert_eq!(running.involvement(1), Involvement::Running);
             drop(work);
-            assert_eq!(steps.run(Thread::Blocking, || running.involvement(1)), Involvement::Running);
-            assert_eq!([1, 99].map(|trace| running.involvement(trace)), [Involvement::Idle, Involvement::Ended]);
+            assert_eq!(
+                steps.run(Thread::Blocking, || running.involvement(1)),
+                Involvement::Running
+            );
+            assert_eq!(
+                [1, 99].map(|trace| running.involvement(trace)),
+                [Involvement::Idle, Involvement::Ended]
+            );
         });
     }
 }

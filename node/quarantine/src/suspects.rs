@@ -1,10 +1,12 @@
 //! Which queries are quarantined, from what nodes have recorded. No I/O and no clock.
 //!
-//! Two lists are merged by uniting the incidents of each query and taking the later of its times, so the order of merges does not
-//! matter. Allowing a query voids its incidents up to that time, also those that a node which is down now will report later.
+//! Two lists are merged by uniting the incidents of each query and taking the later of its times,
+//! so the order of merges does not matter. Allowing a query voids its incidents up to that time,
+//! also those that a node which is down now will report later.
 //!
-//! A text may quote data, so it is kept only while the query has an incident that is newer than the last `beam erase`.
-//! The time of that erasure is a record of the list. So nodes of any release store it, and pass it on.
+//! A text may quote data, so it is kept only while the query has an incident that is newer than the
+//! last `beam erase`. The time of that erasure is a record of the list. So nodes of any release
+//! store it, and pass it on.
 
 use super::fingerprint::is_own;
 use super::running::beginning_bytes;
@@ -24,7 +26,8 @@ const FORGOTTEN_AFTER: Duration = Duration::from_secs(7 * 24 * 3600);
 const SUSPECTS_MAX: usize = 128;
 const INCIDENTS_MAX: usize = 4;
 
-/// The fingerprint of the record whose `allowed_at` is the time of the last erasure. No suspect can have it.
+/// The fingerprint of the record whose `allowed_at` is the time of the last erasure. No suspect can
+/// have it.
 pub(super) const ERASURE: u64 = u64::MAX;
 
 /// Whether nodes refuse the query.
@@ -34,7 +37,8 @@ pub fn is_quarantined(suspect: &Suspect) -> bool {
 
 /// The nodes of the incidents of a query, as in "view-1 and view-2" or "view-1 twice".
 pub fn nodes_of(suspect: &Suspect) -> String {
-    let nodes: Vec<&str> = suspect.incidents.iter().map(|incident| incident.node.as_str()).collect();
+    let nodes: Vec<&str> =
+        suspect.incidents.iter().map(|incident| incident.node.as_str()).collect();
     match &nodes[..] {
         [first, second] if first == second => format!("{first} twice"),
         [before @ .., last] if !before.is_empty() => format!("{} and {last}", before.join(", ")),
@@ -66,7 +70,8 @@ impl Suspects {
         self.erased_at
     }
 
-    /// The record that erases all these texts wherever it is merged, even those that a clock dates after `now`.
+    /// The record that erases all these texts wherever it is merged, even those that a clock dates
+    /// after `now`.
     pub fn erasure(&self, now: Duration) -> Suspect {
         let earliest = now.max(self.erased_at + Duration::from_nanos(1));
         erasure_at(self.queries.values().map(last_event).fold(earliest, Duration::max))
@@ -74,10 +79,12 @@ impl Suspects {
 
     /// Refuses a quarantined query.
     pub fn check(&self, fingerprint: u64) -> Result<(), CallError> {
-        let Some(suspect) = self.get(fingerprint).filter(|suspect| is_quarantined(suspect)) else { return Ok(()) };
+        let Some(suspect) = self.get(fingerprint).filter(|suspect| is_quarantined(suspect)) else {
+            return Ok(());
+        };
         let message = format!(
-            "this query is quarantined, because it was running when nodes ended or hung: {}. \
-             An administrator can allow it again: beam allow {fingerprint:016x}",
+            "this query is quarantined, because it was running when nodes ended or hung: {}. An \
+             administrator can allow it again: beam allow {fingerprint:016x}",
             nodes_of(suspect)
         );
         Err(CallError::never(Code::Rejected, message))
@@ -86,7 +93,10 @@ impl Suspects {
     /// Adds an incident that has just become known.
     pub fn record(&mut self, query: QueryText, incident: Incident, now: Duration) {
         let (allowed_at, completed_at) = (Duration::ZERO, Duration::ZERO);
-        self.merge(vec![Suspect { query, incidents: vec![incident], allowed_at, completed_at }], now);
+        self.merge(
+            vec![Suspect { query, incidents: vec![incident], allowed_at, completed_at }],
+            now,
+        );
     }
 
     /// Voids the incidents of a query so far, even those that a clock dates after `now`.
@@ -98,10 +108,12 @@ impl Suspects {
         }
     }
 
-    /// Voids the crashes before a time at which the query has run to its end. Returns whether there were any.
+    /// Voids the crashes before a time at which the query has run to its end. Returns whether there
+    /// were any.
     pub fn completed(&mut self, fingerprint: u64, at: Duration) -> bool {
         let Some(suspect) = self.queries.get_mut(&fingerprint) else { return false };
-        let voids_any = suspect.incidents.iter().any(|incident| !incident.is_hang && incident.at <= at);
+        let voids_any =
+            suspect.incidents.iter().any(|incident| !incident.is_hang && incident.at <= at);
         if voids_any {
             suspect.completed_at = at;
             drop_void_incidents(suspect);
@@ -114,12 +126,14 @@ impl Suspects {
     pub fn merge(&mut self, others: Vec<Suspect>, now: Duration) {
         self.queries.values_mut().for_each(|suspect| forget_single_incident(suspect, now));
         let erasures = others.iter().filter(|other| other.query.fingerprint == ERASURE);
-        self.erased_at = erasures.map(|erasure| erasure.allowed_at).fold(self.erased_at, Duration::max);
+        self.erased_at =
+            erasures.map(|erasure| erasure.allowed_at).fold(self.erased_at, Duration::max);
         for mut other in others.into_iter().filter(|other| !is_own(other.query.fingerprint)) {
             forget_single_incident(&mut other, now);
             let Suspect { mut query, incidents, allowed_at, completed_at } = other;
             query.beginning.truncate(beginning_bytes(&query.beginning));
-            let new = Suspect { query: query.clone(), incidents: Vec::new(), allowed_at, completed_at };
+            let new =
+                Suspect { query: query.clone(), incidents: Vec::new(), allowed_at, completed_at };
             let own = self.queries.entry(new.query.fingerprint).or_insert(new);
             if own.query.beginning.is_empty() {
                 own.query = query;
@@ -136,7 +150,8 @@ impl Suspects {
         self.queries.values_mut().for_each(|suspect| drop_void_text(suspect, self.erased_at));
         self.queries.retain(|_, suspect| !last_event(suspect).is_zero());
         if self.queries.len() > SUSPECTS_MAX {
-            let mut all: Vec<(u64, Suspect)> = std::mem::take(&mut self.queries).into_iter().collect();
+            let mut all: Vec<(u64, Suspect)> =
+                std::mem::take(&mut self.queries).into_iter().collect();
             all.sort_by_key(|(_, suspect)| Reverse((is_quarantined(suspect), last_event(suspect))));
             self.queries.extend(all.into_iter().take(SUSPECTS_MAX));
         }
@@ -150,7 +165,8 @@ fn erasure_at(at: Duration) -> Suspect {
 
 /// Whether a record still has a text that an erasure at this time removes.
 pub fn has_void_text(suspect: &Suspect, erased_at: Duration) -> bool {
-    !suspect.query.beginning.is_empty() && suspect.incidents.iter().all(|incident| incident.at <= erased_at)
+    !suspect.query.beginning.is_empty()
+        && suspect.incidents.iter().all(|incident| incident.at <= erased_at)
 }
 
 fn drop_void_text(suspect: &mut Suspect, erased_at: Duration) {
@@ -161,8 +177,11 @@ fn drop_void_text(suspect: &mut Suspect, erased_at: Duration) {
 
 fn drop_void_incidents(suspect: &mut Suspect) {
     let Suspect { incidents, allowed_at, completed_at, .. } = suspect;
-    // A hang is observed, while a crash is only near the query. So only a crash is outweighed by a success.
-    incidents.retain(|incident| incident.at > *allowed_at && (incident.is_hang || incident.at > *completed_at));
+    // A hang is observed, while a crash is only near the query. So only a crash is outweighed by a
+    // success.
+    incidents.retain(|incident| {
+        incident.at > *allowed_at && (incident.is_hang || incident.at > *completed_at)
+    });
 }
 
 fn forget_single_incident(suspect: &mut Suspect, now: Duration) {
@@ -188,8 +207,13 @@ mod tests {
     }
 
     fn incident(list: &mut Suspects, query: u64, node: &str, seconds: u64, is_hang: bool) {
-        let incident = Incident { id: seconds, node: Name::new(node).unwrap(), at: at(seconds), is_hang };
-        list.record(QueryText { fingerprint: query, beginning: "ASK {}".into() }, incident, at(seconds));
+        let incident =
+            Incident { id: seconds, node: Name::new(node).unwrap(), at: at(seconds), is_hang };
+        list.record(
+            QueryText { fingerprint: query, beginning: "ASK {}".into() },
+            incident,
+            at(seconds),
+        );
     }
 
     /// The list of a node that has crashed at these times.
@@ -212,7 +236,11 @@ mod tests {
         assert_eq!(merged(&[&a, &crashed("same-process", &[1])]).check(QUERY), Ok(()));
         assert_eq!(merged(&[&a, &b]), merged(&[&b, &a, &b]));
         let refusal = merged(&[&a, &b]).check(QUERY).unwrap_err();
-        assert!(refusal.message.contains("a and b. An administrator can allow it again: beam allow 0000000000000bad"));
+        assert!(
+            refusal.message.contains(
+                "a and b. An administrator can allow it again: beam allow 0000000000000bad"
+            )
+        );
         assert!(!refusal.is_retryable());
         assert!(crashed("a", &[1, 2]).check(QUERY).unwrap_err().message.contains("a twice"));
     }
@@ -264,7 +292,8 @@ mod tests {
         let later = 1 + FORGOTTEN_AFTER.as_secs();
         assert_eq!(crashed("a", &[1, later]).check(QUERY), Ok(()));
         let mut list = crashed("a", &[1, 2]);
-        (0..2 * SUSPECTS_MAX as u64).for_each(|other| incident(&mut list, other, "a", later + 9 + other, false));
+        (0..2 * SUSPECTS_MAX as u64)
+            .for_each(|other| incident(&mut list, other, "a", later + 9 + other, false));
         assert!(list.check(QUERY).is_err());
         assert_eq!(list.to_vec().len(), SUSPECTS_MAX);
     }

@@ -1,11 +1,12 @@
 //! A thread that finds steps of queries which do not stop.
 //!
-//! A step is *overdue* on a thread that serves the network from its start, and on other threads from when its work was dropped. It
-//! *hangs* once it has used [`WatchOptions::hung_after`] of processor time while overdue. Processor time, because a slow disk, a busy
-//! machine or a suspended process is no fault of a query.
+//! A step is *overdue* on a thread that serves the network from its start, and on other threads
+//! from when its work was dropped. It *hangs* once it has used [`WatchOptions::hung_after`] of
+//! processor time while overdue. Processor time, because a slow disk, a busy machine or a suspended
+//! process is no fault of a query.
 //!
-//! No thread can be ended from outside. So the process ends itself, and its supervisor starts it again. A process with a voter does so
-//! only if it must, and one without a supervisor never.
+//! No thread can be ended from outside. So the process ends itself, and its supervisor starts it
+//! again. A process with a voter does so only if it must, and one without a supervisor never.
 
 use super::list::Quarantine;
 use super::running::{Computation, Running, Shared, Thread};
@@ -19,16 +20,18 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use std::{fs, io};
 
-/// The default of [`WatchOptions::hung_after`]. The longest steps that cannot be interrupted, such as reading the longest literal,
-/// take far less.
+/// The default of [`WatchOptions::hung_after`]. The longest steps that cannot be interrupted, such
+/// as reading the longest literal, take far less.
 pub const HUNG_AFTER: Duration = Duration::from_secs(10);
 
 const TICK: Duration = Duration::from_millis(250);
 
-/// A step that uses this much processor time is written to the journal even if its text counts as harmless.
+/// A step that uses this much processor time is written to the journal even if its text counts as
+/// harmless.
 const LONG_STEP: Duration = Duration::from_secs(1);
 
-/// A process with a voter ends when this many threads hang: a quarter of those that a view reads with.
+/// A process with a voter ends when this many threads hang: a quarter of those that a view reads
+/// with.
 const HUNG_THREADS_MAX: usize = 4;
 
 /// How long a process that ends itself waits, so that other nodes learn why.
@@ -37,7 +40,8 @@ const LAST_WORDS: Duration = Duration::from_millis(500);
 /// How a node watches its queries.
 #[derive(Clone, Debug)]
 pub struct WatchOptions {
-    /// Where its journal is. The directory must outlive the process, but need not outlive the machine.
+    /// Where its journal is. The directory must outlive the process, but need not outlive the
+    /// machine.
     pub directory: PathBuf,
     /// The processor time after which a step that should have stopped counts as hung.
     pub hung_after: Duration,
@@ -48,7 +52,8 @@ pub struct WatchOptions {
 }
 
 impl WatchOptions {
-    /// Whether the process ends when a step hangs on this kind of thread, and `hung_threads` hang with it included.
+    /// Whether the process ends when a step hangs on this kind of thread, and `hung_threads` hang
+    /// with it included.
     fn exits(&self, thread: Thread, hung_threads: usize) -> bool {
         // The log's own tasks may be waiting behind a step on the network's threads.
         let is_impaired = thread == Thread::Network || hung_threads >= HUNG_THREADS_MAX;
@@ -65,7 +70,8 @@ pub(super) fn start(
     quarantine: Arc<Quarantine>,
 ) -> io::Result<()> {
     let running = running.downgrade();
-    let mut watchdog = Watchdog { env: env.clone(), node, options, quarantine, watched: BTreeMap::new() };
+    let mut watchdog =
+        Watchdog { env: env.clone(), node, options, quarantine, watched: BTreeMap::new() };
     env.tasks().thread("query.watchdog", move || {
         while running.upgrade().is_some_and(|running| watchdog.look(&running)) {
             std::thread::sleep(TICK);
@@ -137,9 +143,12 @@ impl Watchdog {
     fn hangs(&self, running: &Shared, slot: usize, step: &Computation) {
         let (node, query) = (&self.node, &step.work.entry.query);
         let now = self.env.unix_time();
-        let incident = Incident { id: self.env.random_u64(), node: node.clone(), at: now, is_hang: true };
+        let incident =
+            Incident { id: self.env.random_u64(), node: node.clone(), at: now, is_hang: true };
         // The journal must not report the same incident again.
-        while_in_slot(running, slot, step, |_| running.journal.iter().for_each(|journal| journal.free(slot)));
+        while_in_slot(running, slot, step, |_| {
+            running.journal.iter().for_each(|journal| journal.free(slot))
+        });
         self.quarantine.record(query.clone(), incident, now);
         self.quarantine.save_here();
 
@@ -163,8 +172,15 @@ impl Watchdog {
 }
 
 /// Changes a step and its slot, unless it has ended meanwhile.
-fn while_in_slot(running: &Shared, slot: usize, step: &Computation, change: impl FnOnce(&mut Computation)) {
-    running.at_slot(slot, |current| current.as_mut().filter(|current| current.number == step.number).map(change));
+fn while_in_slot(
+    running: &Shared,
+    slot: usize,
+    step: &Computation,
+    change: impl FnOnce(&mut Computation),
+) {
+    running.at_slot(slot, |current| {
+        current.as_mut().filter(|current| current.number == step.number).map(change)
+    });
 }
 
 /// Reads the processor time of one thread, from any thread.
@@ -183,7 +199,8 @@ impl ThreadClock {
         CURRENT.with(ThreadClock::clone)
     }
 
-    /// Fields 14 and 15 of `stat` are the time in user and in kernel mode, in hundredths of a second. Field 2 ends with `)`.
+    /// Fields 14 and 15 of `stat` are the time in user and in kernel mode, in hundredths of a
+    /// second. Field 2 ends with `)`.
     fn read(&self) -> Option<Duration> {
         let stat = fs::read_to_string(self.0.as_ref()?).ok()?;
         let times = stat.rsplit_once(')')?.1.split_whitespace().skip(11).take(2);
@@ -199,8 +216,11 @@ mod tests {
     #[test]
     fn only_processor_time_after_the_stop_counts() {
         let mut watched = Watched::default();
-        // The thread has run other steps before. It computes for 30 s, is told to stop, waits for the disk, and computes for 1 s.
-        for (seconds, is_overdue) in [(500, false), (530, false), (530, true), (530, true), (531, true)] {
+        // The thread has run other steps before. It computes for 30 s, is told to stop, waits for
+        // the disk, and computes for 1 s.
+        for (seconds, is_overdue) in
+            [(500, false), (530, false), (530, true), (530, true), (531, true)]
+        {
             watched.advance(Some(Duration::from_secs(seconds)), is_overdue);
         }
         assert_eq!((watched.used.as_secs(), watched.used_overdue.as_secs()), (31, 1));
@@ -209,8 +229,14 @@ mod tests {
     #[test]
     fn a_voter_ends_only_if_it_must() {
         let exits = |may_exit, is_voter| {
-            let options = WatchOptions { directory: PathBuf::new(), hung_after: HUNG_AFTER, may_exit, is_voter };
-            let cases = [(Thread::Blocking, 1), (Thread::Blocking, HUNG_THREADS_MAX), (Thread::Network, 1)];
+            let options = WatchOptions {
+                directory: PathBuf::new(),
+                hung_after: HUNG_AFTER,
+                may_exit,
+                is_voter,
+            };
+            let cases =
+                [(Thread::Blocking, 1), (Thread::Blocking, HUNG_THREADS_MAX), (Thread::Network, 1)];
             cases.map(|(thread, hung_threads)| options.exits(thread, hung_threads))
         };
         assert_eq!(exits(true, false), [true; 3]);

@@ -1,8 +1,8 @@
 //! Splits the facts of files into transactions, and recognises the facts of an earlier load.
 //!
-//! One thread cuts the files into chunks, and joins those of small files. Any thread makes such a load of chunks into batches
-//! (`batch/fill.rs`), and parses those that consist of lines. The results are taken in the order of the files, so neither batches nor
-//! errors depend on threads.
+//! One thread cuts the files into chunks, and joins those of small files. Any thread makes such a
+//! load of chunks into batches (`batch/fill.rs`), and parses those that consist of lines. The
+//! results are taken in the order of the files, so neither batches nor errors depend on threads.
 
 mod fill;
 
@@ -32,7 +32,8 @@ pub struct Batch {
     pub end: FactPosition,
 }
 
-/// A place in a file, by the facts before it: so it is found again in a file that was compressed anew, or corrected after this place.
+/// A place in a file, by the facts before it: so it is found again in a file that was compressed
+/// anew, or corrected after this place.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FactPosition {
     /// The number of the file, counted from 0.
@@ -65,7 +66,8 @@ fn loaded_before(facts: u64) -> String {
     }
 }
 
-/// The batches of some files. Ends after the first error, and drops the facts of its file since the last batch.
+/// The batches of some files. Ends after the first error, and drops the facts of its file since the
+/// last batch.
 ///
 /// As an iterator it works on the calling thread. [`Batches::in_parallel`] uses all cores.
 pub struct Batches {
@@ -99,13 +101,15 @@ struct Tally {
 
 type Report = Box<dyn FnMut(&ReadError) -> io::Result<()> + Send>;
 
-/// Splits a file into batches of about `facts_max` facts that fit into a log entry. Only the links of quoted triples exceed that number.
+/// Splits a file into batches of about `facts_max` facts that fit into a log entry. Only the links
+/// of quoted triples exceed that number.
 ///
 /// # Panics
 /// If `facts_max` is 0.
 pub fn batches(quads: Quads, facts_max: usize) -> Batches {
     assert!(facts_max > 0, "batches of no facts");
-    let files = Files { current: Some(quads), number: 0, others: Box::new(std::iter::empty()), env: None };
+    let files =
+        Files { current: Some(quads), number: 0, others: Box::new(std::iter::empty()), env: None };
     Batches { files, facts_max, tally: Tally::default() }
 }
 
@@ -118,21 +122,25 @@ impl Iterator for Batches {
 }
 
 impl Batches {
-    /// Goes on after invalid parts of the files, and reports each. An error of `report` ends the stream.
-    pub fn skip_invalid(mut self, report: impl FnMut(&ReadError) -> io::Result<()> + Send + 'static) -> Batches {
+    /// Goes on after invalid parts of the files, and reports each. An error of `report` ends the
+    /// stream.
+    pub fn skip_invalid(
+        mut self,
+        report: impl FnMut(&ReadError) -> io::Result<()> + Send + 'static,
+    ) -> Batches {
         self.tally.report = Some(Box::new(report));
         self
     }
 
-    /// Sends the facts of the shapes graph elsewhere, each with the number of its file. They are in no batch. That holds for those
-    /// that [`Batches::skip_to`] passes, too.
+    /// Sends the facts of the shapes graph elsewhere, each with the number of its file. They are in
+    /// no batch. That holds for those that [`Batches::skip_to`] passes, too.
     pub fn divert_shapes(mut self, to: Sender<(usize, Quad)>) -> Batches {
         self.tally.shapes = Some(to);
         self
     }
 
-    /// Skips the facts before a mark of an earlier load. Returns false if the file begins with other facts now: then open it again.
-    /// Call this before [`Batches::followed_by`].
+    /// Skips the facts before a mark of an earlier load. Returns false if the file begins with
+    /// other facts now: then open it again. Call this before [`Batches::followed_by`].
     ///
     /// # Errors
     /// If the file can't be read up to there.
@@ -146,14 +154,21 @@ impl Batches {
         Ok(self.tally.hash_text() == hash)
     }
 
-    /// Goes on with further files, each of which is opened when the one before it has ended. A batch may have facts of many.
-    pub fn followed_by(mut self, files: impl Iterator<Item = Result<Quads, ReadError>> + Send + 'static) -> Batches {
+    /// Goes on with further files, each of which is opened when the one before it has ended. A
+    /// batch may have facts of many.
+    pub fn followed_by(
+        mut self,
+        files: impl Iterator<Item = Result<Quads, ReadError>> + Send + 'static,
+    ) -> Batches {
         self.files.others = Box::new(files);
         self
     }
 
     /// The same batches, made on blocking threads. It reads a few chunks ahead of its caller.
-    pub fn in_parallel(self, env: &Env) -> impl Stream<Item = Result<Batch, BatchError>> + Send + use<> {
+    pub fn in_parallel(
+        self,
+        env: &Env,
+    ) -> impl Stream<Item = Result<Batch, BatchError>> + Send + use<> {
         let Batches { mut files, facts_max, tally } = self;
         files.current.iter_mut().for_each(|quads| quads.use_cores(env));
         files.env = Some(env.clone());
@@ -208,9 +223,11 @@ impl Files {
                     (facts, bytes) = (facts + own_facts, bytes + own_bytes);
                     pieces.push(Piece { file: self.number, content: Ok((chunk, source)) });
                 }
-                None => {
-                    pieces.extend(self.open_next().err().map(|error| Piece { file: self.number, content: Err(error) }))
-                }
+                None => pieces.extend(
+                    self.open_next()
+                        .err()
+                        .map(|error| Piece { file: self.number, content: Err(error) }),
+                ),
             }
         }
         Some(pieces).filter(|pieces| !pieces.is_empty())
@@ -264,8 +281,13 @@ impl Tally {
             self.hash = self.hash.wrapping_add(part.hash);
         }
         let ends = parts.iter().skip(1).map(|part| part.facts_before).chain([builder.len()]);
-        let files = parts.iter().zip(ends).map(|(part, end)| (part.file, (end - part.facts_before) as u64)).collect();
-        let end = FactPosition { file: self.file, facts: self.taken, hash: self.hash_text(), sample };
+        let files = parts
+            .iter()
+            .zip(ends)
+            .map(|(part, end)| (part.file, (end - part.facts_before) as u64))
+            .collect();
+        let end =
+            FactPosition { file: self.file, facts: self.taken, hash: self.hash_text(), sample };
         Batch { builder, read: parts.iter().map(|part| part.read).sum(), files, end }
     }
 

@@ -1,7 +1,8 @@
 //! The bytes of RDF4J's binary RDF, which its reader and its writer share.
 //!
-//! A document is [`MAGIC`], the version in four bytes, and records up to [`record::END`]. Version 2 has the name of a charset after
-//! the version. A record or a value is one byte for its kind, followed by its parts.
+//! A document is [`MAGIC`], the version in four bytes, and records up to [`record::END`]. Version 2
+//! has the name of a charset after the version. A record or a value is one byte for its kind,
+//! followed by its parts.
 //!
 //! | version | a number | a string |
 //! | --- | --- | --- |
@@ -19,7 +20,8 @@ pub mod record {
     pub const STATEMENT: u8 = 1;
     /// A string.
     pub const COMMENT: u8 = 2;
-    /// A number and the value that it stands for from now on. A later declaration may use the number again.
+    /// A number and the value that it stands for from now on. A later declaration may use the
+    /// number again.
     pub const DECLARATION: u8 = 3;
     pub const END: u8 = 127;
 }

@@ -3,8 +3,8 @@
 use super::read::Quad;
 use beam_wire::term::{DEPTH_MAX, Direction, Term, TermError, XSD_STRING};
 use oxrdf::{
-    BaseDirection, BlankNode, BlankNodeRef, GraphName, Literal, LiteralRef, NamedNode, NamedNodeRef, NamedOrBlankNode,
-    TermRef, Triple,
+    BaseDirection, BlankNode, BlankNodeRef, GraphName, Literal, LiteralRef, NamedNode,
+    NamedNodeRef, NamedOrBlankNode, TermRef, Triple,
 };
 
 /// Converts a parsed term to Beam's.
@@ -24,7 +24,11 @@ fn from_oxrdf_below(term: oxrdf::Term, depth: usize) -> Result<Term, TermError> 
             let depth = depth.checked_sub(1).ok_or(TermError::Depth)?;
             let Triple { subject, predicate, object } = *triple;
             let predicate = Term::Iri(predicate.into_string());
-            Term::Triple(Box::new([from_node(subject), predicate, from_oxrdf_below(object, depth)?]))
+            Term::Triple(Box::new([
+                from_node(subject),
+                predicate,
+                from_oxrdf_below(object, depth)?,
+            ]))
         }
     })
 }
@@ -51,18 +55,25 @@ fn from_literal(literal: Literal) -> Term {
 /// # Errors
 /// A message, if it is not an absolute IRI.
 pub fn check_iri(iri: &str) -> Result<NamedNode, String> {
-    NamedNode::new(iri)
-        .map_err(|error| format!("the name of a graph must be an absolute IRI, without < and >, not {iri:?}: {error}"))
+    NamedNode::new(iri).map_err(|error| {
+        format!(
+            "the name of a graph must be an absolute IRI, without < and >, not {iri:?}: {error}"
+        )
+    })
 }
 
-/// The IRI or language tag of a term that RFC 3987 or BCP 47 does not allow, and a message that says why. JSON-LD skips such terms.
+/// The IRI or language tag of a term that RFC 3987 or BCP 47 does not allow, and a message that
+/// says why. JSON-LD skips such terms.
 pub(crate) fn ill_formed(term: TermRef<'_>) -> Option<(&str, String)> {
     let iri = match term {
         TermRef::NamedNode(node) => node.as_str(),
         TermRef::Literal(literal) => match literal.language() {
             Some(tag) => {
                 let error = Literal::new_language_tagged_literal("", tag).err()?;
-                return Some((tag, format!("{:?} is not a valid language tag: {error}", beginning(tag))));
+                return Some((
+                    tag,
+                    format!("{:?} is not a valid language tag: {error}", beginning(tag)),
+                ));
             }
             None => literal.datatype().as_str(),
         },
@@ -126,7 +137,10 @@ pub fn as_oxrdf(term: &Term) -> Option<TermRef<'_>> {
                 Direction::Ltr => BaseDirection::Ltr,
                 Direction::Rtl => BaseDirection::Rtl,
             };
-            LiteralRef::new_directional_language_tagged_literal_unchecked(lexical, language, direction).into()
+            LiteralRef::new_directional_language_tagged_literal_unchecked(
+                lexical, language, direction,
+            )
+            .into()
         }
         Term::Triple(_) => return None,
     })
@@ -137,7 +151,11 @@ pub fn as_oxrdf(term: &Term) -> Option<TermRef<'_>> {
 /// # Errors
 /// If RDF does not allow a term at its position.
 pub fn to_triple(subject: &Term, predicate: &Term, object: &Term) -> Result<Triple, TermError> {
-    Ok(Triple { subject: to_node(subject)?, predicate: to_predicate(predicate)?, object: to_oxrdf(object)? })
+    Ok(Triple {
+        subject: to_node(subject)?,
+        predicate: to_predicate(predicate)?,
+        object: to_oxrdf(object)?,
+    })
 }
 
 /// Converts a fact to the library's quad.
@@ -184,11 +202,26 @@ mod tests {
             iri(),
             Term::Blank("b1".into()),
             Term::string("plain"),
-            Term::Literal { lexical: "01".into(), datatype: "http://www.w3.org/2001/XMLSchema#integer".into() },
+            Term::Literal {
+                lexical: "01".into(),
+                datatype: "http://www.w3.org/2001/XMLSchema#integer".into(),
+            },
             Term::LangLiteral { lexical: "text".into(), language: "en-gb".into(), direction: None },
-            Term::LangLiteral { lexical: "نص".into(), language: "ar".into(), direction: Some(Direction::Rtl) },
-            Term::LangLiteral { lexical: "text".into(), language: "en".into(), direction: Some(Direction::Ltr) },
-            Term::Triple(Box::new([Term::Blank("b".into()), iri(), Term::Triple(Box::new([iri(), iri(), iri()]))])),
+            Term::LangLiteral {
+                lexical: "نص".into(),
+                language: "ar".into(),
+                direction: Some(Direction::Rtl),
+            },
+            Term::LangLiteral {
+                lexical: "text".into(),
+                language: "en".into(),
+                direction: Some(Direction::Ltr),
+            },
+            Term::Triple(Box::new([
+                Term::Blank("b".into()),
+                iri(),
+                Term::Triple(Box::new([iri(), iri(), iri()])),
+            ])),
         ] {
             assert_eq!(from_oxrdf(to_oxrdf(&term).unwrap()), Ok(term));
         }
@@ -200,14 +233,19 @@ mod tests {
         let text = Term::string("text");
         assert!(to_triple(&text, &iri, &iri).is_err());
         assert!(to_triple(&iri, &Term::Blank("b".into()), &iri).is_err());
-        assert!(to_quad(&Quad { fact: [iri.clone(), iri.clone(), iri.clone()], graph: Some(text) }).is_err());
+        assert!(
+            to_quad(&Quad { fact: [iri.clone(), iri.clone(), iri.clone()], graph: Some(text) })
+                .is_err()
+        );
     }
 
     #[test]
     fn nesting_beyond_the_limit_is_refused() {
         let iri = || NamedNode::new_unchecked("x:y");
-        let nest =
-            |depth| (0..depth).fold(oxrdf::Term::from(iri()), |inner, _| Triple::new(iri(), iri(), inner).into());
+        let nest = |depth| {
+            (0..depth)
+                .fold(oxrdf::Term::from(iri()), |inner, _| Triple::new(iri(), iri(), inner).into())
+        };
         assert!(from_oxrdf(nest(DEPTH_MAX)).is_ok());
         assert_eq!(from_oxrdf(nest(DEPTH_MAX + 1)), Err(TermError::Depth));
     }

@@ -1,4 +1,5 @@
-//! The names of formats and compressions: the same in options and file extensions, for reading and writing.
+//! The names of formats and compressions: the same in options and file extensions, for reading and
+//! writing.
 
 use std::path::Path;
 
@@ -61,10 +62,14 @@ impl Format {
         Some(match name.to_ascii_lowercase().as_str() {
             "nts" => Format::NTriples,
             "nqs" => Format::NQuads,
-            "ttls" | "turtlestar" | "application/x-turtlestar" | "text/x-turtlestar" | "text/turtle-star" => {
-                Format::Turtle
+            "ttls"
+            | "turtlestar"
+            | "application/x-turtlestar"
+            | "text/x-turtlestar"
+            | "text/turtle-star" => Format::Turtle,
+            "trigs" | "trigstar" | "application/x-trigstar" | "application/trig-star" => {
+                Format::TriG
             }
-            "trigs" | "trigstar" | "application/x-trigstar" | "application/trig-star" => Format::TriG,
             _ => return None,
         })
     }
@@ -81,7 +86,8 @@ impl Format {
     }
 }
 
-/// A format that only the programs of another store exchange. No content shows it, so it needs its extension or its media type.
+/// A format that only the programs of another store exchange. No content shows it, so it needs its
+/// extension or its media type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PeerFormat {
     /// RDF Thrift, of Jena.
@@ -115,7 +121,8 @@ pub enum Compression {
 }
 
 impl Compression {
-    const ALL: [Compression; 4] = [Compression::Gzip, Compression::Zstandard, Compression::Bzip2, Compression::Xz];
+    const ALL: [Compression; 4] =
+        [Compression::Gzip, Compression::Zstandard, Compression::Bzip2, Compression::Xz];
 
     /// The file extension, without a dot.
     pub fn extension(self) -> &'static str {
@@ -130,7 +137,8 @@ impl Compression {
     /// Splits the extension of a compression from a file name.
     pub fn of_name(name: &str) -> (&str, Option<Compression>) {
         let Some((rest, extension)) = name.rsplit_once('.') else { return (name, None) };
-        let found = Compression::ALL.into_iter().find(|c| c.extension().eq_ignore_ascii_case(extension));
+        let found =
+            Compression::ALL.into_iter().find(|c| c.extension().eq_ignore_ascii_case(extension));
         (if found.is_some() { rest } else { name }, found)
     }
 
@@ -159,8 +167,15 @@ mod tests {
         assert_eq!(of("a.trig.zst"), Some(Format::TriG));
         assert_eq!(of("a.owl.BZ2"), Some(Format::RdfXml));
         assert_eq!(of("a.jsonld.xz"), Some(Format::JsonLd));
-        assert_eq!((of("a.csv"), of("nt"), of("nt.gz"), of("package.json")), (None, None, None, None));
-        assert!(Format::NAMES.iter().all(|name| Format::from_name(name).map(Format::name) == Some(name)));
+        assert_eq!(
+            (of("a.csv"), of("nt"), of("nt.gz"), of("package.json")),
+            (None, None, None, None)
+        );
+        assert!(
+            Format::NAMES
+                .iter()
+                .all(|name| Format::from_name(name).map(Format::name) == Some(name))
+        );
     }
 
     #[test]

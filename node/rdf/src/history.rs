@@ -1,4 +1,5 @@
-//! The history of a database as JSON documents, for the command line and for HTTP. Terms are written as in N-Triples.
+//! The history of a database as JSON documents, for the command line and for HTTP. Terms are
+//! written as in N-Triples.
 
 use crate::write::text;
 use beam_wire::message::api::FactChange;
@@ -14,7 +15,9 @@ use serde_json::{Value, json};
 /// If it is neither an absolute IRI nor a label.
 pub fn parse_node(text: &str) -> Result<Term, String> {
     let iri = text.strip_prefix('<').and_then(|text| text.strip_suffix('>')).unwrap_or(text);
-    let term = text.strip_prefix("_:").map_or_else(|| Term::Iri(iri.to_owned()), |label| Term::Blank(label.to_owned()));
+    let term = text
+        .strip_prefix("_:")
+        .map_or_else(|| Term::Iri(iri.to_owned()), |label| Term::Blank(label.to_owned()));
     term.check().map_err(|error| error.to_string())?;
     Ok(term)
 }
@@ -34,7 +37,9 @@ pub fn list(history: &History, rows: &HistoryRows) -> Value {
     })
 }
 
-fn transaction(TransactionRecord { version, time, writer, inserted, deleted }: &TransactionRecord) -> Value {
+fn transaction(
+    TransactionRecord { version, time, writer, inserted, deleted }: &TransactionRecord,
+) -> Value {
     json!({
         "version": version.to_string(),
         "time": time.map(|time| time.to_string()),
@@ -92,7 +97,8 @@ pub fn reverted(reverted: &Reverted) -> Result<Value, TermError> {
     }))
 }
 
-/// The changes that a revert leaves in effect in the graph of the shapes, or in that of the settings.
+/// The changes that a revert leaves in effect in the graph of the shapes, or in that of the
+/// settings.
 pub fn not_undone(graph: &str, changes: u64) -> Value {
     json!({ "graph": format!("<{graph}>"), "changes": changes })
 }

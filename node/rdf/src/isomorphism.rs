@@ -1,7 +1,8 @@
 //! Finds the facts that two sets have in common up to the labels of their blank nodes.
 //!
-//! The facts that blank nodes connect form a *component*. Two components are equal if their facts are, with the same labels or with the
-//! canonical ones that `isomorphism/colouring.rs` computes. Only hashes are kept: about 100 bytes for each fact with a blank node.
+//! The facts that blank nodes connect form a *component*. Two components are equal if their facts
+//! are, with the same labels or with the canonical ones that `isomorphism/colouring.rs` computes.
+//! Only hashes are kept: about 100 bytes for each fact with a blank node.
 
 mod colouring;
 
@@ -11,7 +12,8 @@ use colouring::{Colouring, Component, mix};
 use foldhash::HashMap;
 use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128};
 
-/// The facts that the search among very symmetric components may copy, in all. That takes a few seconds.
+/// The facts that the search among very symmetric components may copy, in all. That takes a few
+/// seconds.
 const SEARCH_FACTS_MAX: usize = 20_000_000;
 
 /// The facts with blank nodes of one set.
@@ -44,13 +46,17 @@ pub struct Matching {
 }
 
 impl BlankFacts {
-    /// Notes a fact if it has a blank node, also within a triple term or a quoted triple. Returns whether it has.
+    /// Notes a fact if it has a blank node, also within a triple term or a quoted triple. Returns
+    /// whether it has.
     pub fn add(&mut self, fact: &[Term; 3], graph: Option<&Term>) -> bool {
         if !has_blank_node(fact, graph) {
             return false;
         }
         let mut nodes = Vec::new();
-        let shape = fact.iter().chain(graph).fold(0, |shape, term| mix(shape, self.shape_of(term, &mut nodes)));
+        let shape = fact
+            .iter()
+            .chain(graph)
+            .fold(0, |shape, term| mix(shape, self.shape_of(term, &mut nodes)));
         for node in &nodes[1..] {
             let (first, other) = (self.root(nodes[0]), self.root(*node));
             self.parents[first.max(other) as usize] = first.min(other);
@@ -60,8 +66,9 @@ impl BlankFacts {
     }
 
     fn shape_of(&mut self, term: &Term, nodes: &mut Vec<u32>) -> u64 {
-        let mut of_triple =
-            |seed, triple: &[Term; 3]| triple.iter().fold(seed, |all, part| mix(all, self.shape_of(part, nodes)));
+        let mut of_triple = |seed, triple: &[Term; 3]| {
+            triple.iter().fold(seed, |all, part| mix(all, self.shape_of(part, nodes)))
+        };
         match (term, star::quoted(term)) {
             (Term::Triple(triple), _) => of_triple(1, triple),
             (_, Some(triple)) => of_triple(2, &triple),
@@ -94,7 +101,8 @@ impl BlankFacts {
         node
     }
 
-    /// After [`match_up`]: whether the node with this label has a counterpart, and so have all its facts.
+    /// After [`match_up`]: whether the node with this label has a counterpart, and so have all its
+    /// facts.
     pub fn is_matched(&self, label: &str) -> bool {
         let node = self.numbers.get(&xxh3_128(label.as_bytes()));
         node.is_some_and(|node| self.is_matched[self.parents[*node as usize] as usize])
@@ -120,7 +128,9 @@ impl BlankFacts {
 
     /// The hash of a component with its labels.
     fn labelled(&self, span: &Span) -> u64 {
-        let hash = |fact: &Fact| fact.nodes.iter().fold(fact.shape, |all, node| mix(all, self.labels[*node as usize]));
+        let hash = |fact: &Fact| {
+            fact.nodes.iter().fold(fact.shape, |all, node| mix(all, self.labels[*node as usize]))
+        };
         self.facts[span.clone()].iter().map(hash).fold(0, u64::wrapping_add)
     }
 
@@ -142,18 +152,26 @@ struct Side<'f> {
     open: Vec<Span>,
 }
 
-/// Gives as many components of one set as possible an equal one of the other. See [`BlankFacts::is_matched`].
+/// Gives as many components of one set as possible an equal one of the other. See
+/// [`BlankFacts::is_matched`].
 pub fn match_up(one: &mut BlankFacts, other: &mut BlankFacts) -> Matching {
     let mut sides = [one, other].map(|facts| Side { open: facts.components(), facts });
     pair(&mut sides, BlankFacts::labelled, |_, _| true);
-    let mut relabelled =
-        pair(&mut sides, |facts, span| Colouring::new(&facts.component(span)).canonical(), |_, _| true);
+    let mut relabelled = pair(
+        &mut sides,
+        |facts, span| Colouring::new(&facts.component(span)).canonical(),
+        |_, _| true,
+    );
 
     let mut budget = SEARCH_FACTS_MAX;
     let is_equal = |(one, own): (&BlankFacts, &Span), (other, its): (&BlankFacts, &Span)| {
         budget > 0 && colouring::search(&one.component(own), &other.component(its), &mut budget)
     };
-    relabelled += pair(&mut sides, |facts, span| Colouring::new(&facts.component(span)).invariant(), is_equal);
+    relabelled += pair(
+        &mut sides,
+        |facts, span| Colouring::new(&facts.component(span)).invariant(),
+        is_equal,
+    );
     Matching { relabelled, has_given_up: budget == 0 }
 }
 
@@ -167,12 +185,17 @@ fn pair(
         return 0;
     }
     let mut by_key: HashMap<u64, Vec<Span>> = HashMap::default();
-    other.open.drain(..).for_each(|span| by_key.entry(key(other.facts, &span)).or_default().push(span));
+    other
+        .open
+        .drain(..)
+        .for_each(|span| by_key.entry(key(other.facts, &span)).or_default().push(span));
 
     let before = one.open.len();
     one.open.retain(|own| {
         let Some(candidates) = by_key.get_mut(&key(one.facts, own)) else { return true };
-        let Some(found) = candidates.iter().position(|its| is_equal((one.facts, own), (other.facts, its))) else {
+        let Some(found) =
+            candidates.iter().position(|its| is_equal((one.facts, own), (other.facts, its)))
+        else {
             return true;
         };
         other.facts.set_matched(&candidates.swap_remove(found));
@@ -206,7 +229,9 @@ pub fn relabel(term: &mut Term, change: &impl Fn(&mut String)) -> Result<(), Str
     let quoted = star::quoted(term);
     match (&mut *term, quoted) {
         (Term::Blank(label), _) => change(label),
-        (Term::Triple(triple), _) => triple.iter_mut().try_for_each(|part| relabel(part, change))?,
+        (Term::Triple(triple), _) => {
+            triple.iter_mut().try_for_each(|part| relabel(part, change))?
+        }
         (_, Some(mut triple)) => {
             triple.iter_mut().try_for_each(|part| relabel(part, change))?;
             *term = star::reifier(&triple)?;

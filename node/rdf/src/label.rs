@@ -1,7 +1,9 @@
-//! Labels of blank nodes that other systems have chosen, and that must name the same node in every file and request.
+//! Labels of blank nodes that other systems have chosen, and that must name the same node in every
+//! file and request.
 //!
-//! Beam allows only a few ASCII characters in a label, while Jena and RDF4J allow any text. A label that Beam allows stays as it is.
-//! Any other is stored as `escaped_`, followed by its bytes in hexadecimal digits: `a:b` becomes `escaped_613a62`.
+//! Beam allows only a few ASCII characters in a label, while Jena and RDF4J allow any text. A label
+//! that Beam allows stays as it is. Any other is stored as `escaped_`, followed by its bytes in
+//! hexadecimal digits: `a:b` becomes `escaped_613a62`.
 
 use beam_wire::term::is_label;
 use std::borrow::Cow;
@@ -20,7 +22,8 @@ pub enum LabelEncoding {
 }
 
 impl LabelEncoding {
-    /// The label that was written as this text. A text that the encoding cannot have made stays as it is.
+    /// The label that was written as this text. A text that the encoding cannot have made stays as
+    /// it is.
     pub fn decode(self, text: &str) -> Cow<'_, str> {
         match self {
             LabelEncoding::Plain => text.into(),
@@ -38,7 +41,8 @@ pub fn from_foreign(label: &str) -> String {
     format!("{ESCAPED}{digits}")
 }
 
-/// The label that another system knows a stored blank node by. [`from_foreign`] turns the result into the stored label again.
+/// The label that another system knows a stored blank node by. [`from_foreign`] turns the result
+/// into the stored label again.
 pub fn to_foreign(label: &str) -> Cow<'_, str> {
     let foreign = label.strip_prefix(ESCAPED).and_then(|digits| {
         let bytes: Option<Vec<u8>> = digits.as_bytes().chunks(2).map(byte_of).collect();
@@ -47,7 +51,8 @@ pub fn to_foreign(label: &str) -> Cow<'_, str> {
     foreign.filter(|foreign| from_foreign(foreign) == label).map_or(label.into(), Cow::Owned)
 }
 
-/// Jena puts a `B` first, doubles each `X`, and writes a character other than a letter or digit as `X` and two hexadecimal digits.
+/// Jena puts a `B` first, doubles each `X`, and writes a character other than a letter or digit as
+/// `X` and two hexadecimal digits.
 fn decode_jena(text: &str) -> Option<String> {
     let mut rest = text.strip_prefix('B')?.as_bytes();
     let mut label = String::with_capacity(rest.len());
@@ -88,8 +93,14 @@ mod tests {
 
     #[test]
     fn only_what_jena_has_encoded_is_decoded() {
-        let table =
-            [("BaX2Db", "a-b"), ("BXX2DX3A", "X2D:"), ("BXE9", "é"), ("b0", "b0"), ("BX2", "BX2"), ("B_", "B_")];
+        let table = [
+            ("BaX2Db", "a-b"),
+            ("BXX2DX3A", "X2D:"),
+            ("BXE9", "é"),
+            ("b0", "b0"),
+            ("BX2", "BX2"),
+            ("B_", "B_"),
+        ];
         for (text, label) in table {
             assert_eq!(LabelEncoding::Jena.decode(text), label);
         }

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 /// The namespace of RDF's own terms.
 pub(crate) const RDF: &str = "http://www.w3.org/1999/02/22-rdf-syntax-ns#";
 
-/// The most used prefixes of prefix.cc and those of functions, with their namespaces. The command line knows them without a declaration. If two stand for the
-/// same namespace, results are written with the first.
+/// The most used prefixes of prefix.cc and those of functions, with their namespaces. The command
+/// line knows them without a declaration. If two stand for the same namespace, results are written
+/// with the first.
 pub const COMMON: &[(&str, &str)] = &[
     ("rdf", RDF),
     ("rdfs", "http://www.w3.org/2000/01/rdf-schema#"),
@@ -49,10 +50,13 @@ pub const COMMON: &[(&str, &str)] = &[
     ("uom", "http://www.opengis.net/def/uom/OGC/1.0/"),
 ];
 
-/// Usual schemes of IRIs without `//`, apart from `urn`. Any other word before a colon is more likely a prefix.
-pub const SCHEMES: [&str; 9] = ["ark", "did", "doi", "file", "info", "mailto", "tag", "tel", "uuid"];
+/// Usual schemes of IRIs without `//`, apart from `urn`. Any other word before a colon is more
+/// likely a prefix.
+pub const SCHEMES: [&str; 9] =
+    ["ark", "did", "doi", "file", "info", "mailto", "tag", "tel", "uuid"];
 
-/// Prefixes that are known without a declaration, or with which IRIs are written for people. Names are unique.
+/// Prefixes that are known without a declaration, or with which IRIs are written for people. Names
+/// are unique.
 #[derive(Clone, Debug, Default)]
 pub struct Prefixes(Vec<(String, String)>);
 
@@ -65,7 +69,8 @@ impl Prefixes {
     /// The prefixes of a database, and the [`COMMON`] ones whose names it does not use.
     pub fn of_database(own: &BTreeMap<String, String>) -> Prefixes {
         let mut prefixes = Prefixes::common();
-        // The last declaration wins when several names have one namespace, and the empty name says least.
+        // The last declaration wins when several names have one namespace, and the empty name says
+        // least.
         let (unnamed, named): (Vec<_>, Vec<_>) = own.iter().partition(|(name, _)| name.is_empty());
         for (name, namespace) in unnamed.iter().chain(named.iter().rev()) {
             prefixes.declare(name, namespace);
@@ -86,8 +91,12 @@ impl Prefixes {
 
     /// The IRI as a prefixed name; none if no prefix fits, or if the name would need escapes.
     pub fn shorten(&self, iri: &str) -> Option<String> {
-        let fitting = self.0.iter().filter_map(|(name, namespace)| Some((name, iri.strip_prefix(namespace.as_str())?)));
-        let (name, local) = fitting.filter(|(_, local)| is_local(local)).min_by_key(|(_, local)| local.len())?;
+        let fitting = self
+            .0
+            .iter()
+            .filter_map(|(name, namespace)| Some((name, iri.strip_prefix(namespace.as_str())?)));
+        let (name, local) =
+            fitting.filter(|(_, local)| is_local(local)).min_by_key(|(_, local)| local.len())?;
         Some(format!("{name}:{local}"))
     }
 
@@ -100,28 +109,44 @@ impl Prefixes {
 /// Whether Turtle and SPARQL can declare this name, which may be empty, for this namespace.
 pub(super) fn is_prefix(name: &str, namespace: &str) -> bool {
     let has_ends = name.starts_with(is_letter) && !name.ends_with('.');
-    let is_name = name.is_empty() || (has_ends && name.chars().all(|c| c == '.' || is_name_char(c)));
+    let is_name =
+        name.is_empty() || (has_ends && name.chars().all(|c| c == '.' || is_name_char(c)));
     is_name && oxiri::Iri::parse(namespace).is_ok()
 }
 
 /// Whether this can follow a prefix as it is.
 pub(super) fn is_local(text: &str) -> bool {
-    text.starts_with(|c| c == '_' || char::is_ascii_digit(&c) || is_letter(c)) && text.chars().all(is_name_char)
+    text.starts_with(|c| c == '_' || char::is_ascii_digit(&c) || is_letter(c))
+        && text.chars().all(is_name_char)
 }
 
-/// Whether a name in SPARQL and Turtle may begin with this character (`PN_CHARS_BASE`). Full-width punctuation is left out: it is typed by
-/// mistake.
+/// Whether a name in SPARQL and Turtle may begin with this character (`PN_CHARS_BASE`). Full-width
+/// punctuation is left out: it is typed by mistake.
 pub(super) fn is_letter(c: char) -> bool {
     match c {
-        '\u{FF01}'..='\u{FF0F}' | '\u{FF1A}'..='\u{FF20}' | '\u{FF3B}'..='\u{FF40}' | '\u{FF5B}'..='\u{FF65}' => false,
-        'A'..='Z' | 'a'..='z' | '\u{C0}'..='\u{D6}' | '\u{D8}'..='\u{F6}' | '\u{F8}'..='\u{2FF}' => true,
-        '\u{370}'..='\u{37D}' | '\u{37F}'..='\u{1FFF}' | '\u{200C}'..='\u{200D}' | '\u{2070}'..='\u{218F}' => true,
-        '\u{2C00}'..='\u{2FEF}' | '\u{3001}'..='\u{D7FF}' | '\u{F900}'..='\u{FDCF}' | '\u{FDF0}'..='\u{FFFD}' => true,
+        '\u{FF01}'..='\u{FF0F}'
+        | '\u{FF1A}'..='\u{FF20}'
+        | '\u{FF3B}'..='\u{FF40}'
+        | '\u{FF5B}'..='\u{FF65}' => false,
+        'A'..='Z'
+        | 'a'..='z'
+        | '\u{C0}'..='\u{D6}'
+        | '\u{D8}'..='\u{F6}'
+        | '\u{F8}'..='\u{2FF}' => true,
+        '\u{370}'..='\u{37D}'
+        | '\u{37F}'..='\u{1FFF}'
+        | '\u{200C}'..='\u{200D}'
+        | '\u{2070}'..='\u{218F}' => true,
+        '\u{2C00}'..='\u{2FEF}'
+        | '\u{3001}'..='\u{D7FF}'
+        | '\u{F900}'..='\u{FDCF}'
+        | '\u{FDF0}'..='\u{FFFD}' => true,
         _ => false,
     }
 }
 
-/// Whether a name may contain this character (`PN_CHARS`). A name may also contain dots, but not end with one.
+/// Whether a name may contain this character (`PN_CHARS`). A name may also contain dots, but not
+/// end with one.
 pub(super) fn is_name_char(c: char) -> bool {
     let inside = |c| matches!(c, '-' | '_' | '0'..='9' | '\u{B7}' | '\u{300}'..='\u{36F}' | '\u{203F}'..='\u{2040}');
     inside(c) || is_letter(c)
@@ -134,9 +159,11 @@ mod tests {
     #[test]
     fn iris_are_shortened_where_the_name_can_be_read_again() {
         let mut prefixes = Prefixes::common();
-        for (name, iri) in
-            [("ex", "http://example.org/"), ("people", "http://example.org/people/"), ("dc", "http://example.net/dc#")]
-        {
+        for (name, iri) in [
+            ("ex", "http://example.org/"),
+            ("people", "http://example.org/people/"),
+            ("dc", "http://example.net/dc#"),
+        ] {
             prefixes.declare(name, iri);
         }
         for (iri, name) in [
@@ -162,8 +189,14 @@ mod tests {
     #[test]
     fn common_prefixes_have_one_namespace_each() {
         for (i, (name, namespace)) in COMMON.iter().enumerate() {
-            assert!(COMMON[i + 1..].iter().all(|(other, _)| other != name), "{name} is there twice");
-            assert!(oxrdf::NamedNode::new(*namespace).is_ok() && namespace.ends_with(['#', '/']), "{namespace}");
+            assert!(
+                COMMON[i + 1..].iter().all(|(other, _)| other != name),
+                "{name} is there twice"
+            );
+            assert!(
+                oxrdf::NamedNode::new(*namespace).is_ok() && namespace.ends_with(['#', '/']),
+                "{namespace}"
+            );
         }
     }
 }

@@ -73,13 +73,14 @@ pub enum QuadsError {
     Term(#[from] TermError),
     /// The format has no graphs.
     #[error(
-        "this format has no named graphs, but there are facts in graph {0}: choose one graph with --graph or \
-         --default-graph, or a format with graphs, nq, trig or jsonld"
+        "this format has no named graphs, but there are facts in graph {0}: choose one graph with \
+         --graph or --default-graph, or a format with graphs, nq, trig or jsonld"
     )]
     NamedGraph(String),
     /// The format cannot express a term.
     #[error(
-        "a fact about {subject} can't be written: {why}. Choose another format: nq and trig can express every fact"
+        "a fact about {subject} can't be written: {why}. Choose another format: nq and trig can \
+         express every fact"
     )]
     Inexpressible {
         /// The subject of the fact, as N-Triples writes it.
@@ -97,13 +98,16 @@ pub struct Quads<W: Write> {
 }
 
 impl<W: Write> Quads<W> {
-    /// Writes nothing yet. `one_graph`: all facts will be of one graph, whose name only N-Quads and TriG then write.
+    /// Writes nothing yet. `one_graph`: all facts will be of one graph, whose name only N-Quads and
+    /// TriG then write.
     pub fn new(format: QuadFormat, one_graph: bool, output: W) -> Quads<W> {
-        Quads { format, one_graph, document: Document::new(format.syntax(), output) }.with_prefixes(BTreeMap::new())
+        Quads { format, one_graph, document: Document::new(format.syntax(), output) }
+            .with_prefixes(BTreeMap::new())
     }
 
-    /// Declares all of these names and namespaces, if the format has prefixes, and writes IRIs with them. They take precedence over the
-    /// [common](super::prefixes::COMMON) ones, which are declared if the first facts use them.
+    /// Declares all of these names and namespaces, if the format has prefixes, and writes IRIs with
+    /// them. They take precedence over the [common](super::prefixes::COMMON) ones, which are
+    /// declared if the first facts use them.
     ///
     /// # Panics
     /// If a fact was written before.
@@ -115,8 +119,8 @@ impl<W: Write> Quads<W> {
     /// Writes facts. `terms` has all of their terms; it is ignored for [`TermId::DEFAULT_GRAPH`].
     ///
     /// # Errors
-    /// If the format has no graphs and a fact is in a named one, a fact is not valid RDF, the format cannot express it, or the output
-    /// fails.
+    /// If the format has no graphs and a fact is in a named one, a fact is not valid RDF, the
+    /// format cannot express it, or the output fails.
     ///
     /// # Panics
     /// If a term is missing.
@@ -170,10 +174,18 @@ mod tests {
 
     /// Facts with every kind of term, and the text that is hardest to escape.
     fn quads(graphs: &[Option<Term>]) -> Vec<Quad> {
-        let of = |lexical: &str, datatype: &str| Term::Literal { lexical: lexical.into(), datatype: datatype.into() };
-        let language = |direction| Term::LangLiteral { lexical: "نص".into(), language: "ar".into(), direction };
+        let of = |lexical: &str, datatype: &str| Term::Literal {
+            lexical: lexical.into(),
+            datatype: datatype.into(),
+        };
+        let language = |direction| Term::LangLiteral {
+            lexical: "نص".into(),
+            language: "ar".into(),
+            direction,
+        };
         let xsd = "http://www.w3.org/2001/XMLSchema#";
-        let triple = |inner| Term::Triple(Box::new([Term::Blank("x.y-z".into()), iri("http://a/p"), inner]));
+        let triple =
+            |inner| Term::Triple(Box::new([Term::Blank("x.y-z".into()), iri("http://a/p"), inner]));
         let objects = [
             iri("http://a/é#/x?y=(1)&z='2'"),
             iri("http://www.w3.org/1999/02/22-rdf-syntax-ns#type"),
@@ -191,10 +203,13 @@ mod tests {
             triple(triple(Term::string("deep"))),
         ];
         let facts = objects.iter().flat_map(|object| {
-            [iri("http://a/s"), Term::Blank("b1".into())].map(|subject| [subject, iri("http://a/p.q"), object.clone()])
+            [iri("http://a/s"), Term::Blank("b1".into())]
+                .map(|subject| [subject, iri("http://a/p.q"), object.clone()])
         });
         facts
-            .flat_map(|fact| graphs.iter().map(move |graph| Quad { fact: fact.clone(), graph: graph.clone() }))
+            .flat_map(|fact| {
+                graphs.iter().map(move |graph| Quad { fact: fact.clone(), graph: graph.clone() })
+            })
             .collect()
     }
 
@@ -242,8 +257,9 @@ mod tests {
             let mut quads = quads(graphs);
             let text = written(format, false, &quads).unwrap();
             let back = read(io::Cursor::new(text.clone()), "export", as_read, 7).unwrap();
-            let mut back: Vec<Quad> =
-                back.map(|quad| as_written(quad.unwrap_or_else(|e| panic!("{e}\n{text}")))).collect();
+            let mut back: Vec<Quad> = back
+                .map(|quad| as_written(quad.unwrap_or_else(|e| panic!("{e}\n{text}"))))
+                .collect();
             back.sort_unstable();
             quads.sort_unstable();
             assert_eq!(back, quads, "{text}");
@@ -267,7 +283,10 @@ mod tests {
         let of = |name: &str| QuadFormat::of_path(Path::new(name));
         assert_eq!(of("a/b.nq.gz"), Some(QuadFormat::NQuads));
         assert_eq!(of("b.TTL"), Some(QuadFormat::Turtle));
-        assert_eq!((of("b.owl"), of("b.jsonld.zst")), (Some(QuadFormat::RdfXml), Some(QuadFormat::JsonLd)));
+        assert_eq!(
+            (of("b.owl"), of("b.jsonld.zst")),
+            (Some(QuadFormat::RdfXml), Some(QuadFormat::JsonLd))
+        );
         assert_eq!((of("b.csv"), of("b"), of("b.gz")), (None, None, None));
     }
 }

@@ -1,10 +1,11 @@
 //! Reads facts from files as a stream, whatever program has saved them.
 //!
-//! A file is one document, or an archive of several (`read/documents.rs`, `archive.rs`). A document is decompressed (`compression.rs`),
-//! recognised (`content.rs`), decoded (`encoding.rs`) and parsed in parts:
-//! lines (`lines.rs`), statements
-//! (`turtle.rs`), elements (`xml.rs`) or nodes (`jsonld.rs`). So an invalid part costs only itself, and memory is bounded by the
-//! largest part; `budget.rs` bounds what a part expands to. Then blank nodes get new labels (`labels.rs`), and quoted triples their
+//! A file is one document, or an archive of several (`read/documents.rs`, `archive.rs`). A document
+//! is decompressed (`compression.rs`), recognised (`content.rs`), decoded (`encoding.rs`) and
+//! parsed in parts:
+//! lines (`lines.rs`), statements (`turtle.rs`), elements (`xml.rs`) or nodes (`jsonld.rs`). So an
+//! invalid part costs only itself, and memory is bounded by the largest part; `budget.rs` bounds
+//! what a part expands to. Then blank nodes get new labels (`labels.rs`), and quoted triples their
 //! reifiers (`source.rs`).
 
 use super::convert;
@@ -92,7 +93,8 @@ pub struct ReadError {
     pub column: Option<u64>,
     /// The error message.
     pub message: String,
-    /// The invalid part of the text, which may be empty, if reading can go on after it. `None` if it can't.
+    /// The invalid part of the text, which may be empty, if reading can go on after it. `None` if
+    /// it can't.
     pub skipped: Option<String>,
 }
 
@@ -114,11 +116,13 @@ fn position(line: Option<u64>, column: Option<u64>) -> String {
 /// How to read a file. The default recognises all that the file shows.
 #[derive(Clone, Debug, Default)]
 pub struct Options {
-    /// The format, whatever the file's name and content are. The members of an archive have their own.
+    /// The format, whatever the file's name and content are. The members of an archive have their
+    /// own.
     pub format: Option<Format>,
     /// The same for the formats of other stores.
     pub peer_format: Option<PeerFormat>,
-    /// The format that a media type suggests. It takes the place of the file's name, so the content may overrule it.
+    /// The format that a media type suggests. It takes the place of the file's name, so the content
+    /// may overrule it.
     pub expected: Option<Format>,
     /// The encoding, if it is not UTF-8 and the file doesn't show it.
     pub encoding: Option<Encoding>,
@@ -128,7 +132,8 @@ pub struct Options {
     pub graph: Option<Term>,
     /// That graph is not for N-Quads and TriG, whose triples stay in the default graph.
     pub keeps_default_graph: bool,
-    /// Blank nodes keep their labels, and so name the nodes that the database has exported under these labels.
+    /// Blank nodes keep their labels, and so name the nodes that the database has exported under
+    /// these labels.
     pub keeps_labels: bool,
     /// How the file writes the labels that are kept.
     pub label_encoding: LabelEncoding,
@@ -138,21 +143,26 @@ pub struct Options {
     pub odd_terms: OddTerms,
     /// Is told of the terms that [`OddTerms::Repair`] has changed.
     pub repairs: Repairs,
-    /// Turtle and TriG are RDF-star, unless they declare a version. Other formats show that themselves.
+    /// Turtle and TriG are RDF-star, unless they declare a version. Other formats show that
+    /// themselves.
     pub is_rdf_star: bool,
-    /// The facts are to be deleted. So quoted triples bring no `rdf:reifies`, which their other annotations still need.
+    /// The facts are to be deleted. So quoted triples bring no `rdf:reifies`, which their other
+    /// annotations still need.
     pub is_for_deleting: bool,
     /// Where the contexts of JSON-LD come from.
     pub contexts: Contexts,
-    /// By URL: a downloaded file, and what its response has said about it. The options above take precedence.
+    /// By URL: a downloaded file, and what its response has said about it. The options above take
+    /// precedence.
     pub downloads: BTreeMap<PathBuf, (PathBuf, Options)>,
     /// The limits of a fact and of a part of the text.
     pub sizes: Sizes,
 }
 
-/// The facts of one file, in its order, and the errors in between. After an error without [`ReadError::skipped`] it ends.
+/// The facts of one file, in its order, and the errors in between. After an error without
+/// [`ReadError::skipped`] it ends.
 ///
-/// The members of an archive follow one another in the order of their names. Each has its own blank nodes.
+/// The members of an archive follow one another in the order of their names. Each has its own blank
+/// nodes.
 pub struct Quads {
     file: String,
     /// The source of the document that is being read.
@@ -182,8 +192,8 @@ pub(crate) enum Chunk {
     Parsed(Vec<Result<Quad, ReadError>>),
 }
 
-/// Opens a file, or stdin for `-`, with default [`Options`] except for the format. `load` distinguishes the blank nodes of this file from all
-/// others.
+/// Opens a file, or stdin for `-`, with default [`Options`] except for the format. `load`
+/// distinguishes the blank nodes of this file from all others.
 ///
 /// # Errors
 /// As [`Options::open`].
@@ -195,15 +205,20 @@ pub fn open(path: &Path, format: Option<Format>, load: u64) -> Result<Quads, Rea
 ///
 /// # Errors
 /// If the first bytes cannot be read.
-pub fn read(input: impl Read + Send + 'static, file: &str, format: Format, load: u64) -> Result<Quads, ReadError> {
+pub fn read(
+    input: impl Read + Send + 'static,
+    file: &str,
+    format: Format,
+    load: u64,
+) -> Result<Quads, ReadError> {
     let options = Options { format: Some(format), ..Options::default() };
     options.read(Input::Stream(Box::new(input)), file, Origin::Stream, Labels::new(load.into()))
 }
 
 impl Options {
-    /// Opens a file, or stdin for `-`. Archives, compressions, encodings and formats are recognised by their first bytes. `load`
-    /// distinguishes the blank nodes of this file from all others. Without it, the file's content does, and the graph: it must be a
-    /// regular file.
+    /// Opens a file, or stdin for `-`. Archives, compressions, encodings and formats are recognised
+    /// by their first bytes. `load` distinguishes the blank nodes of this file from all others.
+    /// Without it, the file's content does, and the graph: it must be a regular file.
     ///
     /// # Errors
     /// If the file doesn't exist, or is no RDF.
@@ -214,7 +229,12 @@ impl Options {
             None => Labels::of_content(self.file_of(path).to_owned(), format!("{:?}", self.graph)),
         };
         if is_stdin(path) {
-            return self.clone().read(Input::Stream(Box::new(io::stdin())), &file_name(path), Origin::Stream, labels);
+            return self.clone().read(
+                Input::Stream(Box::new(io::stdin())),
+                &file_name(path),
+                Origin::Stream,
+                labels,
+            );
         }
         let file = File::open(self.file_of(path)).map_err(error)?;
         let metadata = file.metadata().map_err(error)?;
@@ -222,7 +242,8 @@ impl Options {
             return Err(failure(&file_name(path), "is a directory".into()));
         }
 
-        let input = if metadata.is_file() { Input::File(file) } else { Input::Stream(Box::new(file)) };
+        let input =
+            if metadata.is_file() { Input::File(file) } else { Input::Stream(Box::new(file)) };
         let mut quads = match self.downloads.get(path) {
             Some((_, said)) => {
                 let options = Options {
@@ -234,14 +255,19 @@ impl Options {
                 };
                 options.read(input, &file_name(path), Origin::Stream, labels)?
             }
-            None => self.clone().read(input, &file_name(path), Origin::File(absolute(path).map_err(error)?), labels)?,
+            None => self.clone().read(
+                input,
+                &file_name(path),
+                Origin::File(absolute(path).map_err(error)?),
+                labels,
+            )?,
         };
         quads.size = metadata.is_file().then_some(metadata.len());
         Ok(quads)
     }
 
-    /// Reads the body of an HTTP request; `name` is for messages. No file is read for it. Without a format, its name and its
-    /// content decide.
+    /// Reads the body of an HTTP request; `name` is for messages. No file is read for it. Without a
+    /// format, its name and its content decide.
     ///
     /// # Errors
     /// If the first bytes cannot be read, or are no RDF.
@@ -254,7 +280,12 @@ impl Options {
         allowance: Allowance,
     ) -> Result<Quads, ReadError> {
         let options = Options { format: format.into(), ..self.clone() };
-        options.read(Input::Stream(Box::new(input)), name, Origin::Body(allowance), Labels::new(load.into()))
+        options.read(
+            Input::Stream(Box::new(input)),
+            name,
+            Origin::Body(allowance),
+            Labels::new(load.into()),
+        )
     }
 
     /// The file that has the content of a path or of a downloaded URL.
@@ -262,10 +293,18 @@ impl Options {
         self.downloads.get(path).map_or(path, |(file, _)| file)
     }
 
-    fn read(self, input: Input, file: &str, origin: Origin, labels: Labels) -> Result<Quads, ReadError> {
-        let labels = Arc::new(if self.keeps_labels { labels.keeping(self.label_encoding) } else { labels });
+    fn read(
+        self,
+        input: Input,
+        file: &str,
+        origin: Origin,
+        labels: Labels,
+    ) -> Result<Quads, ReadError> {
+        let labels =
+            Arc::new(if self.keeps_labels { labels.keeping(self.label_encoding) } else { labels });
         let progress = Progress::default();
-        let (documents, first) = Documents::open(self, input, file, origin, labels, progress.clone())?;
+        let (documents, first) =
+            Documents::open(self, input, file, origin, labels, progress.clone())?;
         let Document { source, parser, directory } = first;
         Ok(Quads {
             file: file.into(),
@@ -284,19 +323,28 @@ impl Options {
     }
 }
 
-/// Whether a file is RDF by its content, or an archive with RDF. That holds for a damaged archive, too, so that its load says
-/// what is wrong.
+/// Whether a file is RDF by its content, or an archive with RDF. That holds for a damaged archive,
+/// too, so that its load says what is wrong.
 pub fn may_be_rdf(path: &Path) -> bool {
     let Ok(file) = File::open(path) else { return true };
     let (labels, progress) = (Arc::new(Labels::new(0.into())), Progress::default());
     // Under a name without an extension, only the content counts.
-    let opened = Documents::open(Options::default(), Input::File(file), "", Origin::Stream, labels, progress.clone());
+    let opened = Documents::open(
+        Options::default(),
+        Input::File(file),
+        "",
+        Origin::Stream,
+        labels,
+        progress.clone(),
+    );
     opened.is_ok() || !progress.is_no_rdf()
 }
 
-/// The path without links and `..` in its directory, so that IRIs relative to it are always the same.
+/// The path without links and `..` in its directory, so that IRIs relative to it are always the
+/// same.
 fn absolute(path: &Path) -> io::Result<PathBuf> {
-    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let directory =
+        path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     Ok(directory.canonicalize()?.join(path.file_name().unwrap_or_default()))
 }
 
@@ -355,7 +403,11 @@ impl Invalid {
     }
 
     fn part(place: LineAndColumn, message: String, text: &[u8]) -> Invalid {
-        Invalid { place: Some(place), message, fate: Fate::Skippable(String::from_utf8_lossy(text).trim().to_owned()) }
+        Invalid {
+            place: Some(place),
+            message,
+            fate: Fate::Skippable(String::from_utf8_lossy(text).trim().to_owned()),
+        }
     }
 
     /// For a part whose text is of no use to the user.
@@ -376,20 +428,35 @@ impl Invalid {
 /// Converts a fact, and checks all that views require, except for labels of blank nodes.
 fn check(quad: oxrdf::Quad, sizes: &Sizes) -> Result<Quad, String> {
     let quad = convert::from_quad(quad).map_err(|error| error.to_string())?;
-    quad.fact.iter().chain(&quad.graph).try_for_each(check_term).map_err(|error| error.to_string())?;
+    quad.fact
+        .iter()
+        .chain(&quad.graph)
+        .try_for_each(check_term)
+        .map_err(|error| error.to_string())?;
     check_size(quad, sizes)
 }
 
-/// As [`check`], for a fact of a lenient parser. `repairs` gets a message for each term that is changed.
-fn admit(quad: oxrdf::Quad, odd_terms: OddTerms, sizes: &Sizes, repairs: &mut Vec<String>) -> Result<Quad, String> {
+/// As [`check`], for a fact of a lenient parser. `repairs` gets a message for each term that is
+/// changed.
+fn admit(
+    quad: oxrdf::Quad,
+    odd_terms: OddTerms,
+    sizes: &Sizes,
+    repairs: &mut Vec<String>,
+) -> Result<Quad, String> {
     let mut quad = convert::from_quad(quad).map_err(|error| error.to_string())?;
-    quad.fact.iter_mut().chain(&mut quad.graph).try_for_each(|term| odd_terms.admit(term, repairs))?;
+    quad.fact
+        .iter_mut()
+        .chain(&mut quad.graph)
+        .try_for_each(|term| odd_terms.admit(term, repairs))?;
     check_size(quad, sizes)
 }
 
 fn check_size(quad: Quad, sizes: &Sizes) -> Result<Quad, String> {
     match Builder::bytes_of(&quad.fact, quad.graph.as_ref()) {
-        bytes if sizes.is_exceeded(Size::FileFactBytes, bytes) => Err(fact_too_large(&quad, bytes, sizes)),
+        bytes if sizes.is_exceeded(Size::FileFactBytes, bytes) => {
+            Err(fact_too_large(&quad, bytes, sizes))
+        }
         _ => Ok(quad),
     }
 }
@@ -402,23 +469,32 @@ fn check_term(term: &Term) -> Result<(), TermError> {
     }
 }
 
-/// Checks the IRIs and the language tag of a term as the parsers of texts do, which is stricter than [`Term::check`].
+/// Checks the IRIs and the language tag of a term as the parsers of texts do, which is stricter
+/// than [`Term::check`].
 ///
 /// # Errors
 /// A message, if RFC 3987 or BCP 47 does not allow one of them.
 pub fn check_well_formed(term: &Term) -> Result<(), String> {
     match term {
         Term::Triple(parts) => parts.iter().try_for_each(check_well_formed),
-        Term::Iri(iri) | Term::Literal { datatype: iri, .. } if plain::is_web_address(iri) => Ok(()),
-        term => convert::as_oxrdf(term).and_then(convert::ill_formed).map_or(Ok(()), |(_, message)| Err(message)),
+        Term::Iri(iri) | Term::Literal { datatype: iri, .. } if plain::is_web_address(iri) => {
+            Ok(())
+        }
+        term => convert::as_oxrdf(term)
+            .and_then(convert::ill_formed)
+            .map_or(Ok(()), |(_, message)| Err(message)),
     }
 }
 
 /// The message for a fact above the limit.
 pub(crate) fn fact_too_large(quad: &Quad, bytes: usize, sizes: &Sizes) -> String {
-    let subject = convert::to_oxrdf(&quad.fact[0]).map_or_else(|_| "a subject".into(), |term| term.to_string());
+    let subject = convert::to_oxrdf(&quad.fact[0])
+        .map_or_else(|_| "a subject".into(), |term| term.to_string());
     let subject: String = subject.chars().take(EXCERPT_BYTES).collect();
-    format!("a fact about {subject} has {bytes} bytes; the limit is {}", sizes.get(Size::FileFactBytes))
+    format!(
+        "a fact about {subject} has {bytes} bytes; the limit is {}",
+        sizes.get(Size::FileFactBytes)
+    )
 }
 
 /// The message for a part above the limit.
@@ -484,7 +560,8 @@ impl Quads {
         Ok(())
     }
 
-    /// The next piece of the file, with up to so many facts, and the document in which it ends; none at the end of the file.
+    /// The next piece of the file, with up to so many facts, and the document in which it ends;
+    /// none at the end of the file.
     pub(crate) fn chunk(&mut self, facts_max: usize) -> Option<(Chunk, Arc<Source>)> {
         let is_drained = |quads: &Quads| quads.found.len() == 0 && quads.placed.is_empty();
         while is_drained(self)
@@ -508,7 +585,8 @@ impl Quads {
         (!found.is_empty()).then(|| (Chunk::Parsed(found), self.source.clone()))
     }
 
-    /// Lets the parser find more, or begins the next document. Returns false at the end of the file.
+    /// Lets the parser find more, or begins the next document. Returns false at the end of the
+    /// file.
     fn find_more(&mut self) -> Result<bool, ReadError> {
         let Some(parser) = &mut self.parser else { return Ok(false) };
         match parser.next().map_err(|invalid| self.source.error(invalid))? {
@@ -533,7 +611,8 @@ impl Quads {
             self.quotations.convert(&mut quad.fact).map_err(|message| self.refuse(message))?;
         }
         if let Some(directory) = &self.directory {
-            let is_relative = |term: &Term| matches!(term, Term::Iri(iri) if iri.starts_with(directory));
+            let is_relative =
+                |term: &Term| matches!(term, Term::Iri(iri) if iri.starts_with(directory));
             if quad.fact.iter().chain(&quad.graph).any(is_relative) {
                 self.progress.found_relative_iris();
                 self.directory = None;
@@ -542,9 +621,15 @@ impl Quads {
 
         let Quads { source, placed, links, .. } = self;
         let (quad, own_links) = source.place(quad)?;
-        let is_wanted =
-            |quad: &Quad| !(source.is_for_deleting && source.is_rdf_star && crate::star::is_link(&quad.fact));
-        placed.extend([quad].into_iter().chain(own_links).filter(|quad| is_wanted(quad) && !links.repeats(quad)));
+        let is_wanted = |quad: &Quad| {
+            !(source.is_for_deleting && source.is_rdf_star && crate::star::is_link(&quad.fact))
+        };
+        placed.extend(
+            [quad]
+                .into_iter()
+                .chain(own_links)
+                .filter(|quad| is_wanted(quad) && !links.repeats(quad)),
+        );
         Ok(())
     }
 
@@ -573,7 +658,8 @@ impl Iterator for Quads {
 }
 
 impl Chunk {
-    /// The most facts that it may have, without the links of quoted triples in lines, and its size in bytes.
+    /// The most facts that it may have, without the links of quoted triples in lines, and its size
+    /// in bytes.
     pub(crate) fn size(&self) -> (usize, usize) {
         match self {
             Chunk::Lines(lines) => lines.size(),

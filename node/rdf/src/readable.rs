@@ -1,7 +1,8 @@
-//! Terms as people read them: `42`, `Ada`, `Ada@en`, `foaf:name`. The formats for programs are in [`super::write`].
+//! Terms as people read them: `42`, `Ada`, `Ada@en`, `foaf:name`. The formats for programs are in
+//! [`super::write`].
 //!
-//! Two different terms never look the same: a string that could be taken for something else is in quotes. What a terminal would obey or
-//! hide is written as an escape.
+//! Two different terms never look the same: a string that could be taken for something else is in
+//! quotes. What a terminal would obey or hide is written as an escape.
 
 use super::prefixes::Prefixes;
 use beam_wire::term::{Direction, Term, XSD, XSD_STRING};
@@ -40,17 +41,17 @@ fn write(term: &Term, prefixes: &Prefixes, inside: bool) -> String {
             format!("{}@{language}{direction}", text(lexical))
         }
         Term::Triple(parts) => {
-            let [subject, predicate, object] = parts.each_ref().map(|part| write(part, prefixes, true));
+            let [subject, predicate, object] =
+                parts.each_ref().map(|part| write(part, prefixes, true));
             format!("<<( {subject} {predicate} {object} )>>")
         }
     }
 }
 
-/// Whether a terminal would obey this character, or show nothing: control characters, line ends, marks that change the direction of the
-/// text, and blanks without width.
+/// Whether a terminal would obey this character, or show nothing: control characters, line ends,
+/// marks that change the direction of the text, and blanks without width.
 pub fn is_invisible(c: char) -> bool {
-    let hidden =
-        |c| matches!(c, '\u{200B}' | '\u{2028}'..='\u{202E}' | '\u{2060}' | '\u{2066}'..='\u{2069}' | '\u{FEFF}');
+    let hidden = |c| matches!(c, '\u{200B}' | '\u{2028}'..='\u{202E}' | '\u{2060}' | '\u{2066}'..='\u{2069}' | '\u{FEFF}');
     c.is_control() || hidden(c)
 }
 
@@ -58,11 +59,15 @@ fn name(iri: &str, prefixes: &Prefixes) -> String {
     prefixes.shorten(iri).unwrap_or_else(|| format!("<{}>", escaped(iri)))
 }
 
-/// A lexical form, in quotes where it would be taken for an IRI, a blank node or a quoted text, or where its ends would not be seen.
+/// A lexical form, in quotes where it would be taken for an IRI, a blank node or a quoted text, or
+/// where its ends would not be seen.
 fn text(lexical: &str, prefixes: &Prefixes) -> String {
-    let is_name = lexical.split_once(':').is_some_and(|(prefix, _)| prefix == "_" || prefixes.contains(prefix));
+    let is_name = lexical
+        .split_once(':')
+        .is_some_and(|(prefix, _)| prefix == "_" || prefixes.contains(prefix));
     let has_ends = !lexical.is_empty() && lexical.trim() == lexical;
-    let is_plain = has_ends && !is_name && !lexical.starts_with(['"', '<']) && !lexical.contains(is_invisible);
+    let is_plain =
+        has_ends && !is_name && !lexical.starts_with(['"', '<']) && !lexical.contains(is_invisible);
     if is_plain { lexical.to_owned() } else { quoted(lexical) }
 }
 
@@ -84,14 +89,17 @@ fn escaped(text: &str) -> String {
             '\n' => out += "\\n",
             '\r' => out += "\\r",
             '\t' => out += "\\t",
-            c if is_invisible(c) => write!(out, "\\u{:04X}", u32::from(c)).expect("a string takes everything"),
+            c if is_invisible(c) => {
+                write!(out, "\\u{:04X}", u32::from(c)).expect("a string takes everything")
+            }
             c => out.push(c),
         }
     }
     out
 }
 
-/// The datatype of XML Schema that a text without quotes stands for: that of numbers and booleans in SPARQL, and dates.
+/// The datatype of XML Schema that a text without quotes stands for: that of numbers and booleans
+/// in SPARQL, and dates.
 fn type_of(text: &str) -> Option<&'static str> {
     if matches!(text, "true" | "false") {
         return Some("boolean");
@@ -108,9 +116,11 @@ fn type_of(text: &str) -> Option<&'static str> {
         };
     }
     let number = shape.strip_prefix(['+', '-']).unwrap_or(&shape);
-    let (mantissa, exponent) = number.split_once(['e', 'E']).map_or((number, None), |(m, e)| (m, Some(e)));
-    let (whole, decimals) =
-        mantissa.split_once('.').map_or((mantissa, None), |(whole, decimals)| (whole, Some(decimals)));
+    let (mantissa, exponent) =
+        number.split_once(['e', 'E']).map_or((number, None), |(m, e)| (m, Some(e)));
+    let (whole, decimals) = mantissa
+        .split_once('.')
+        .map_or((mantissa, None), |(whole, decimals)| (whole, Some(decimals)));
     let is_digits = |text: &str| text.bytes().all(|c| c == b'0');
     let has_digits = is_digits(whole) && decimals.is_none_or(is_digits) && mantissa.contains('0');
     match (exponent, decimals) {
@@ -195,7 +205,10 @@ mod tests {
         let prefixes = Prefixes::common();
         for (i, (term, text)) in cases.iter().enumerate() {
             assert_eq!(readable(term, &prefixes), *text, "{term:?}");
-            assert!(cases[..i].iter().all(|(_, other)| other != text), "{text} stands for two terms");
+            assert!(
+                cases[..i].iter().all(|(_, other)| other != text),
+                "{text} stands for two terms"
+            );
         }
     }
 }

@@ -1,4 +1,5 @@
-//! The nearest valid spelling of an IRI or a language tag. Equal texts get equal spellings, so links between facts survive.
+//! The nearest valid spelling of an IRI or a language tag. Equal texts get equal spellings, so
+//! links between facts survive.
 
 use oxrdf::{Literal, NamedNodeRef};
 use std::borrow::Cow;
@@ -17,12 +18,15 @@ pub fn is_forbidden_in_iri(c: char) -> bool {
 /// Makes an IRI with a scheme valid by RFC 3987, by percent-encoding.
 pub fn iri(iri: &str) -> String {
     let fragment = iri.find('#');
-    let is_escape =
-        |at: usize| iri.as_bytes().get(at + 1..at + 3).is_some_and(|two| two.iter().all(u8::is_ascii_hexdigit));
+    let is_escape = |at: usize| {
+        iri.as_bytes().get(at + 1..at + 3).is_some_and(|two| two.iter().all(u8::is_ascii_hexdigit))
+    };
     let nearest = percent_encoded(iri, |at, c| match c {
         '%' => !is_escape(at),
         '#' => Some(at) != fragment,
-        _ => is_forbidden_in_iri(c) || matches!(c, '[' | ']') || c.is_control() || is_unassignable(c),
+        _ => {
+            is_forbidden_in_iri(c) || matches!(c, '[' | ']') || c.is_control() || is_unassignable(c)
+        }
     });
     if NamedNodeRef::new(&nearest).is_ok() {
         return nearest;
@@ -30,7 +34,9 @@ pub fn iri(iri: &str) -> String {
 
     // The fault is a rare one, such as a port with letters.
     let colon = iri.find(':');
-    percent_encoded(iri, |at, c| Some(at) > colon && !c.is_ascii_alphanumeric() && !matches!(c, '-' | '.' | '_'))
+    percent_encoded(iri, |at, c| {
+        Some(at) > colon && !c.is_ascii_alphanumeric() && !matches!(c, '-' | '.' | '_')
+    })
 }
 
 /// Whether a character is for private use, or one of the specials, such as U+FFFD.
@@ -51,19 +57,24 @@ pub fn percent_encoded(text: &str, is_chosen: impl Fn(usize, char) -> bool) -> S
     encoded
 }
 
-/// Makes a language tag valid by BCP 47. `en_US` becomes `en-us`, and what remains invalid becomes private: `zh-classical` is
-/// `zh-x-classica-l`. None if the text has no letter or digit.
+/// Makes a language tag valid by BCP 47. `en_US` becomes `en-us`, and what remains invalid becomes
+/// private: `zh-classical` is `zh-x-classica-l`. None if the text has no letter or digit.
 pub fn language_tag(text: &str) -> Option<String> {
     let text = text.to_ascii_lowercase();
-    let parts = Vec::from_iter(text.split(|c: char| !c.is_ascii_alphanumeric()).filter(|part| !part.is_empty()));
+    let parts = Vec::from_iter(
+        text.split(|c: char| !c.is_ascii_alphanumeric()).filter(|part| !part.is_empty()),
+    );
     let is_valid = |tag: &str| Literal::new_language_tagged_literal("", tag).is_ok();
     if parts.is_empty() || is_valid(&parts.join("-")) {
         return Some(parts.join("-")).filter(|tag| !tag.is_empty());
     }
 
-    let public = (1..parts.len().min(PUBLIC_SUBTAGS_MAX)).rfind(|count| is_valid(&parts[..*count].join("-")));
+    let public = (1..parts.len().min(PUBLIC_SUBTAGS_MAX))
+        .rfind(|count| is_valid(&parts[..*count].join("-")));
     let mut tag = public.map_or("und".to_owned(), |count| parts[..count].join("-")) + "-x";
-    let private = parts[public.unwrap_or(0)..].iter().flat_map(|part| part.as_bytes().chunks(SUBTAG_BYTES_MAX));
+    let private = parts[public.unwrap_or(0)..]
+        .iter()
+        .flat_map(|part| part.as_bytes().chunks(SUBTAG_BYTES_MAX));
     for subtag in private {
         tag.push('-');
         tag.extend(subtag.iter().map(|c| char::from(*c)));
@@ -71,7 +82,8 @@ pub fn language_tag(text: &str) -> Option<String> {
     Some(tag)
 }
 
-/// The text with `\uFFFD` for each `\uXXXX` that is half of a character and lacks its other half. Every byte keeps its offset.
+/// The text with `\uFFFD` for each `\uXXXX` that is half of a character and lacks its other half.
+/// Every byte keeps its offset.
 pub fn without_lone_surrogates(text: &[u8]) -> Cow<'_, [u8]> {
     let unit = |at: usize| {
         let digits = text.get(at..at + 6)?.strip_prefix(b"\\u")?;

@@ -1,12 +1,14 @@
-//! Converts the quoted triples of RDF-star to the reifiers of RDF 1.2. Every reader and the updates of SPARQL-star use this conversion.
+//! Converts the quoted triples of RDF-star to the reifiers of RDF 1.2. Every reader and the updates
+//! of SPARQL-star use this conversion.
 //!
 //! ```text
 //! << :a :p 1 >> :by :me .     becomes     R :by :me .
 //!                                         R rdf:reifies <<( :a :p 1 )>> .
 //! ```
 //!
-//! `R` is the IRI under which RDF4J and GraphDB write that triple in formats without RDF-star: [`PREFIX`], and the triple's text in
-//! Base64. So a triple always gets the same reifier, and the clients of those systems read a reifier as the quoted triple again.
+//! `R` is the IRI under which RDF4J and GraphDB write that triple in formats without RDF-star:
+//! [`PREFIX`], and the triple's text in Base64. So a triple always gets the same reifier, and the
+//! clients of those systems read a reifier as the quoted triple again.
 //!
 //! Within this module, a [`Term::Triple`] is a quoted triple, whose subject may be one, too.
 
@@ -24,7 +26,8 @@ pub const PREFIX: &str = "urn:rdf4j:triple:";
 pub(crate) const DEPTH_MAX: usize = 16;
 pub(crate) const TEXT_BYTES_MAX: usize = 1 << 20;
 
-/// The reifier of a quoted triple. Its subject and its object may be quoted triples, or their reifiers.
+/// The reifier of a quoted triple. Its subject and its object may be quoted triples, or their
+/// reifiers.
 ///
 /// # Errors
 /// A message, if RDF-star does not allow a term in its place, or the triple exceeds the limits.
@@ -34,7 +37,8 @@ pub fn reifier(triple: &[Term; 3]) -> Result<Term, String> {
     Ok(Term::Iri(format!("{PREFIX}{}", URL_SAFE.encode(text))))
 }
 
-/// Replaces the triples in a fact by their reifiers. The object of `rdf:reifies` stays a triple term, because it shows RDF 1.2.
+/// Replaces the triples in a fact by their reifiers. The object of `rdf:reifies` stays a triple
+/// term, because it shows RDF 1.2.
 pub(crate) fn replace_quoted([subject, predicate, object]: &mut [Term; 3]) -> Result<(), String> {
     let stays = is_reifies(predicate) && object.check().is_ok();
     for term in [Some(subject), Some(object).filter(|_| !stays)].into_iter().flatten() {
@@ -49,7 +53,8 @@ pub(crate) fn replace_quoted([subject, predicate, object]: &mut [Term; 3]) -> Re
 pub fn quoted(term: &Term) -> Option<[Term; 3]> {
     let Term::Iri(iri) = term else { return None };
     let digits = iri.strip_prefix(PREFIX).filter(|digits| digits.len() <= 2 * TEXT_BYTES_MAX)?;
-    let text = String::from_utf8(URL_SAFE_NO_PAD.decode(digits.trim_end_matches('=')).ok()?).ok()?;
+    let text =
+        String::from_utf8(URL_SAFE_NO_PAD.decode(digits.trim_end_matches('=')).ok()?).ok()?;
     parse(&text).ok()
 }
 
@@ -71,8 +76,8 @@ pub(crate) fn has_prefix(term: &Term) -> bool {
     }
 }
 
-/// Gives each reifier in a term its one spelling, after `prepare` has changed its triple. `links` gets the facts with `rdf:reifies`
-/// for that triple and for those in it.
+/// Gives each reifier in a term its one spelling, after `prepare` has changed its triple. `links`
+/// gets the facts with `rdf:reifies` for that triple and for those in it.
 pub(crate) fn convert(
     term: &mut Term,
     prepare: &mut impl FnMut(&mut Term) -> Result<(), String>,
@@ -122,7 +127,8 @@ fn write(triple: &[Term; 3], depth: usize, text: &mut String) -> Result<(), Stri
 }
 
 fn check_places([subject, predicate, _]: &[Term; 3]) -> Result<(), String> {
-    let subject = if matches!(subject, Term::Triple(_)) { Ok(()) } else { subject.can_be_subject() };
+    let subject =
+        if matches!(subject, Term::Triple(_)) { Ok(()) } else { subject.can_be_subject() };
     subject.and(predicate.can_be_predicate()).map_err(|error| error.to_string())
 }
 
@@ -134,7 +140,8 @@ pub(crate) fn too_long() -> String {
     format!("a quoted triple has more than {} MiB", TEXT_BYTES_MAX >> 20)
 }
 
-/// The reifier of a quoted triple in the syntax of N-Triples-star, whose labels name the blank nodes of the database.
+/// The reifier of a quoted triple in the syntax of N-Triples-star, whose labels name the blank
+/// nodes of the database.
 ///
 /// # Errors
 /// A message, if the text is something else.
@@ -144,7 +151,8 @@ pub fn parse_reifier(text: &str) -> Result<Term, String> {
     reifier(&triple)
 }
 
-/// Gives the blank nodes of a quoted triple the labels under which those of another system are stored.
+/// Gives the blank nodes of a quoted triple the labels under which those of another system are
+/// stored.
 pub(crate) fn keep_labels(term: &mut Term) {
     match term {
         Term::Blank(label) => *label = crate::label::from_foreign(label),
@@ -162,7 +170,8 @@ fn parse(text: &str) -> Result<[Term; 3], String> {
     }
 }
 
-/// Takes a term of N-Triples-star from the beginning of a text. The term may be odd. After an error, the text begins with its cause.
+/// Takes a term of N-Triples-star from the beginning of a text. The term may be odd. After an
+/// error, the text begins with its cause.
 pub(crate) fn take_term(rest: &mut &str) -> Result<Term, String> {
     take_below(rest, DEPTH_MAX)
 }
@@ -173,7 +182,8 @@ fn take_below(rest: &mut &str, depth: usize) -> Result<Term, String> {
         let (word, after) = rest.split_at(word_bytes(rest));
         let term = match word.strip_prefix("_:") {
             Some(label) if !label.is_empty() => Term::Blank(label.into()),
-            _ => parse_term(word).ok_or("an IRI, a blank node, a literal or a quoted triple is expected here")?,
+            _ => parse_term(word)
+                .ok_or("an IRI, a blank node, a literal or a quoted triple is expected here")?,
         };
         *rest = after;
         return Ok(term);
@@ -185,7 +195,9 @@ fn take_below(rest: &mut &str, depth: usize) -> Result<Term, String> {
     let triple = [take_below(rest, depth)?, take_below(rest, depth)?, take_below(rest, depth)?];
     check_places(&triple)?;
     *rest = rest.trim_start();
-    *rest = rest.strip_prefix(close).ok_or_else(|| format!("`{close}` is expected here, after three terms"))?;
+    *rest = rest
+        .strip_prefix(close)
+        .ok_or_else(|| format!("`{close}` is expected here, after three terms"))?;
     Ok(Term::Triple(Box::new(triple)))
 }
 
@@ -193,7 +205,9 @@ fn take_below(rest: &mut &str, depth: usize) -> Result<Term, String> {
 fn word_bytes(text: &str) -> usize {
     let iri_end = |from: usize| text[from..].find('>').map_or(text.len(), |at| from + at + 1);
     let name_end = |from: usize| {
-        let name = text[from..].split(|c: char| c.is_whitespace() || matches!(c, '<' | '>' | ')' | '#')).next();
+        let name = text[from..]
+            .split(|c: char| c.is_whitespace() || matches!(c, '<' | '>' | ')' | '#'))
+            .next();
         from + name.unwrap_or_default().trim_end_matches('.').len()
     };
     if text.starts_with('<') {

@@ -1,7 +1,8 @@
 //! The form that Jena's TDB2 gives the literals that it stores by value.
 //!
-//! Fuseki logs an insert as it was sent, and a delete as TDB2 has stored the fact. So a copy must give each literal that form, or its
-//! deletes find nothing. A value that does not fit into TDB2's 8 bytes stays as it is written, and so does an invalid one.
+//! Fuseki logs an insert as it was sent, and a delete as TDB2 has stored the fact. So a copy must
+//! give each literal that form, or its deletes find nothing. A value that does not fit into TDB2's
+//! 8 bytes stays as it is written, and so does an invalid one.
 
 use beam_wire::term::{Term, XSD};
 use oxsdatatypes::{Date, DateTime};
@@ -58,13 +59,16 @@ fn stored(written: &str, datatype: &str) -> Option<String> {
         "dateTimeStamp" => text.parse::<DateTime>().ok()?.timezone().and_then(|_| date_time(text)),
         _ => {
             let (range, value) = (range_of(datatype)?, text.parse().ok()?);
-            (range.contains(&value) && INTEGERS.contains(&value) && written.len() <= INTEGER_BYTES_MAX)
+            (range.contains(&value)
+                && INTEGERS.contains(&value)
+                && written.len() <= INTEGER_BYTES_MAX)
                 .then(|| value.to_string())
         }
     }
 }
 
-/// Returns the range of a datatype, or none unless the datatype is `xsd:integer` or derived from it.
+/// Returns the range of a datatype, or none unless the datatype is `xsd:integer` or derived from
+/// it.
 fn range_of(datatype: &str) -> Option<RangeInclusive<i64>> {
     let signed = |bits: u32| -(1 << (bits - 1))..=(1 << (bits - 1)) - 1;
     Some(match datatype {
@@ -86,10 +90,14 @@ fn range_of(datatype: &str) -> Option<RangeInclusive<i64>> {
 fn decimal(text: &str) -> Option<String> {
     let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
     let digits: i64 = [whole, fraction].concat().parse().ok()?;
-    if !DECIMAL_DIGITS.contains(&digits) || fraction.len() > DECIMAL_PLACES_MAX || fraction.starts_with(['+', '-']) {
+    if !DECIMAL_DIGITS.contains(&digits)
+        || fraction.len() > DECIMAL_PLACES_MAX
+        || fraction.starts_with(['+', '-'])
+    {
         return None;
     }
-    let [whole, fraction] = [whole.trim_start_matches(['+', '-', '0']), fraction.trim_end_matches('0')];
+    let [whole, fraction] =
+        [whole.trim_start_matches(['+', '-', '0']), fraction.trim_end_matches('0')];
     Some(format!("{}{whole:0>1}.{fraction:0>1}", if digits < 0 { "-" } else { "" }))
 }
 
@@ -103,16 +111,20 @@ fn double(value: f64) -> Option<String> {
     let exponent = (value.to_bits() >> 52 & 0x7ff) as i64 - 1023;
     let text = java_text(value);
     let has_exponent = !value.is_finite() || text.contains('E');
-    (!value.is_normal() || EXPONENTS.contains(&exponent)).then(|| if has_exponent { text } else { text + "e0" })
+    (!value.is_normal() || EXPONENTS.contains(&exponent))
+        .then(|| if has_exponent { text } else { text + "e0" })
 }
 
 /// The shortest text of a double or a float, in the layout of Java's `toString`.
 pub(crate) fn java_text(value: impl LowerExp + ToString) -> String {
     let scientific = format!("{value:e}");
-    let with_point = |text: &str| if text.contains('.') { text.to_owned() } else { format!("{text}.0") };
+    let with_point =
+        |text: &str| if text.contains('.') { text.to_owned() } else { format!("{text}.0") };
     match scientific.split_once('e') {
         None => scientific.replace("inf", "INF"),
-        Some((_, exponent)) if exponent.parse().is_ok_and(|exponent: i32| (-3..7).contains(&exponent)) => {
+        Some((_, exponent))
+            if exponent.parse().is_ok_and(|exponent: i32| (-3..7).contains(&exponent)) =>
+        {
             with_point(&value.to_string())
         }
         Some((digits, exponent)) => format!("{}E{exponent}", with_point(digits)),
@@ -136,7 +148,8 @@ fn date_time(text: &str) -> Option<String> {
     Some(format!("{to_seconds}{fraction}{}", stored_zone(zone)?))
 }
 
-/// TDB2 counts quarters of an hour, and uses the two numbers just below zero for `Z` and for no zone.
+/// TDB2 counts quarters of an hour, and uses the two numbers just below zero for `Z` and for no
+/// zone.
 fn stored_zone(zone: &str) -> Option<&str> {
     match zone {
         "-00:00" => Some("+00:00"),
@@ -177,7 +190,11 @@ mod tests {
             ("2026-12-31T24:00:00.000", "dateTime", "2026-12-31T24:00:00"),
             ("007", "string", "007"),
         ] {
-            assert_eq!(stored(written, datatype).as_deref().unwrap_or(written), expected, "{datatype}");
+            assert_eq!(
+                stored(written, datatype).as_deref().unwrap_or(written),
+                expected,
+                "{datatype}"
+            );
         }
     }
 }

@@ -1,8 +1,9 @@
-//! RDF Thrift, in which Jena's client for Fuseki sends and receives graphs and results: a sequence of structs in Thrift's compact
-//! protocol.
+//! RDF Thrift, in which Jena's client for Fuseki sends and receives graphs and results: a sequence
+//! of structs in Thrift's compact protocol.
 //!
-//! A struct is a list of fields that ends with a zero. A field begins with one byte, whose upper half is the difference between its
-//! number and that of the field before it, and whose lower half is its type. A union is a struct with one field.
+//! A struct is a list of fields that ends with a zero. A field begins with one byte, whose upper
+//! half is the difference between its number and that of the field before it, and whose lower half
+//! is its type. A union is a struct with one field.
 
 /// The types of fields.
 pub mod kind {

@@ -1,7 +1,8 @@
 //! Streams results: rows in the SPARQL result formats, triples in the RDF formats.
 //!
-//! What is written, a reader that follows the format's specification reads as the same terms. A term that the format cannot express is
-//! an error. Only CSV loses something by design: it has no datatypes and languages.
+//! What is written, a reader that follows the format's specification reads as the same terms. A
+//! term that the format cannot express is an error. Only CSV loses something by design: it has no
+//! datatypes and languages.
 
 mod binary;
 mod csv;
@@ -43,8 +44,8 @@ pub enum RowFormat {
     Json,
     /// Values only, as the standard has them.
     Csv,
-    /// CSV for people to open. A cell that a spreadsheet would run as a formula begins with an apostrophe, and numbers stay as they
-    /// are. The file begins with a byte-order mark.
+    /// CSV for people to open. A cell that a spreadsheet would run as a formula begins with an
+    /// apostrophe, and numbers stay as they are. The file begins with a byte-order mark.
     Spreadsheet,
     /// Terms as in Turtle.
     Tsv,
@@ -88,7 +89,9 @@ pub fn boolean<W: Write>(format: RowFormat, mut output: W, value: bool) -> Resul
         RowFormat::Csv | RowFormat::Spreadsheet => QueryResultsFormat::Csv,
         RowFormat::Tsv => QueryResultsFormat::Tsv,
         RowFormat::Xml => QueryResultsFormat::Xml,
-        RowFormat::Table => return Ok(writeln!(output, "{}", if value { "yes" } else { "no" }).map(|()| output)?),
+        RowFormat::Table => {
+            return Ok(writeln!(output, "{}", if value { "yes" } else { "no" }).map(|()| output)?);
+        }
         RowFormat::Thrift => return Err(WriteError::Row("Thrift has no booleans".into())),
     };
     Ok(QueryResultsSerializer::from_format(format).serialize_boolean_to_writer(output, value)?)
@@ -115,13 +118,16 @@ impl<W: Write> Rows<W> {
     /// # Errors
     /// If a variable has no name that SPARQL allows, or the output fails.
     pub fn start(format: RowFormat, output: W, names: &[String]) -> Result<Self, WriteError> {
-        let variable =
-            |name: &String| Variable::new(name).map_err(|e| WriteError::Row(format!("variable {name:?}: {e}")));
+        let variable = |name: &String| {
+            Variable::new(name).map_err(|e| WriteError::Row(format!("variable {name:?}: {e}")))
+        };
         let variables: Vec<Variable> = names.iter().map(variable).collect::<Result<_, _>>()?;
         let is_xml = format == RowFormat::Xml;
         let library = |format, output| {
             let serializer = QueryResultsSerializer::from_format(format);
-            serializer.serialize_solutions_to_writer(Escaping { output, is_xml }, variables.clone()).map(Box::new)
+            serializer
+                .serialize_solutions_to_writer(Escaping { output, is_xml }, variables.clone())
+                .map(Box::new)
         };
         let output = match format {
             RowFormat::Csv => RowOutput::Csv(Csv::start(output, names, false)?),
@@ -142,7 +148,8 @@ impl<W: Write> Rows<W> {
     /// Writes rows: for each variable of the head, a term or nothing.
     ///
     /// # Errors
-    /// If a row has another number of terms than there are variables, the format cannot express a term, or the output fails.
+    /// If a row has another number of terms than there are variables, the format cannot express a
+    /// term, or the output fails.
     pub fn write(&mut self, rows: &[Vec<Option<Term>>]) -> Result<(), WriteError> {
         rows.iter().try_for_each(|row| self.write_row(row))
     }
@@ -153,7 +160,11 @@ impl<W: Write> Rows<W> {
     /// As [`Rows::write`].
     pub fn write_row(&mut self, row: &[Option<Term>]) -> Result<(), WriteError> {
         if row.len() != self.variables.len() {
-            return Err(WriteError::Row(format!("{} terms for {} variables", row.len(), self.variables.len())));
+            return Err(WriteError::Row(format!(
+                "{} terms for {} variables",
+                row.len(),
+                self.variables.len()
+            )));
         }
         let output = match &mut self.output {
             RowOutput::Json(output) => return output.write(row),
@@ -165,12 +176,20 @@ impl<W: Write> Rows<W> {
         if self.is_xml {
             row.iter().flatten().try_for_each(check_xml)?;
         }
-        let bound = || self.variables.iter().zip(row).filter_map(|(variable, term)| Some((variable, term.as_ref()?)));
+        let bound = || {
+            self.variables
+                .iter()
+                .zip(row)
+                .filter_map(|(variable, term)| Some((variable, term.as_ref()?)))
+        };
         if bound().any(|(_, term)| matches!(term, Term::Triple(_))) {
-            let copies: Vec<_> = bound().map(|(_, term)| convert::to_oxrdf(term)).collect::<Result<_, _>>()?;
+            let copies: Vec<_> =
+                bound().map(|(_, term)| convert::to_oxrdf(term)).collect::<Result<_, _>>()?;
             output.serialize(bound().map(|(variable, _)| variable).zip(&copies))?;
         } else {
-            output.serialize(bound().filter_map(|(variable, term)| Some((variable, convert::as_oxrdf(term)?))))?;
+            output.serialize(
+                bound().filter_map(|(variable, term)| Some((variable, convert::as_oxrdf(term)?))),
+            )?;
         }
         Ok(())
     }
@@ -199,13 +218,18 @@ impl<W: Write> Triples<W> {
         Triples(Document::new(format, output))
     }
 
-    /// In Turtle, TriG and RDF/XML, writes IRIs with these names and namespaces, and with the [common](super::prefixes::COMMON) ones. It
-    /// declares those that the first 64 KiB of the text use.
+    /// In Turtle, TriG and RDF/XML, writes IRIs with these names and namespaces, and with the
+    /// [common](super::prefixes::COMMON) ones. It declares those that the first 64 KiB of the text
+    /// use.
     ///
     /// # Panics
     /// If a triple was written before.
-    pub fn with_prefixes(mut self, prefixes: impl IntoIterator<Item = (impl Into<String>, impl Into<String>)>) -> Self {
-        let prefixes = prefixes.into_iter().map(|(name, namespace)| (name.into(), namespace.into()));
+    pub fn with_prefixes(
+        mut self,
+        prefixes: impl IntoIterator<Item = (impl Into<String>, impl Into<String>)>,
+    ) -> Self {
+        let prefixes =
+            prefixes.into_iter().map(|(name, namespace)| (name.into(), namespace.into()));
         self.0.set_prefixes(prefixes.collect(), Declare::Used);
         self
     }
@@ -213,7 +237,8 @@ impl<W: Write> Triples<W> {
     /// Writes triples: subject, predicate, object.
     ///
     /// # Errors
-    /// If RDF does not allow a term at its position, the format cannot express it, or the output fails.
+    /// If RDF does not allow a term at its position, the format cannot express it, or the output
+    /// fails.
     pub fn write(&mut self, triples: &[[Term; 3]]) -> Result<(), WriteError> {
         triples.iter().try_for_each(|triple| self.0.write(triple.each_ref(), None))
     }
@@ -222,7 +247,11 @@ impl<W: Write> Triples<W> {
     ///
     /// # Errors
     /// As [`Triples::write`].
-    pub fn write_in_graph(&mut self, triple: &[Term; 3], graph: Option<&Term>) -> Result<(), WriteError> {
+    pub fn write_in_graph(
+        &mut self,
+        triple: &[Term; 3],
+        graph: Option<&Term>,
+    ) -> Result<(), WriteError> {
         self.0.write(triple.each_ref(), graph)
     }
 

@@ -1,9 +1,12 @@
-//! Typed calls to the other roles: the only way in which log, view and api speak to one another, also within one process.
+//! Typed calls to the other roles: the only way in which log, view and api speak to one another,
+//! also within one process.
 //!
-//! [`log::RemoteLog`] appends, reads and asks, at whichever log node answers. [`view::RemoteViews`] keeps the table of all views and their
-//! reports, and calls one of them. [`copy`] receives all rows of some ranges from views, for a new replica, a backup or an export.
+//! [`log::RemoteLog`] appends, reads and asks, at whichever log node answers. [`view::RemoteViews`]
+//! keeps the table of all views and their reports, and calls one of them. [`copy`] receives all
+//! rows of some ranges from views, for a new replica, a backup or an export.
 //!
-//! A call that fails says whether to try it elsewhere, later or never. This crate never serves a call. Hedged questions to many views are in `beam-fanout`.
+//! A call that fails says whether to try it elsewhere, later or never. This crate never serves a
+//! call. Hedged questions to many views are in `beam-fanout`.
 
 pub mod copy;
 pub mod log;

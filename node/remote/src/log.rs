@@ -1,9 +1,10 @@
 //! Typed calls to log nodes.
 //!
-//! Any log node answers every call, so a call goes to those of the caller's datacenter first, and to others when these fail. A node that
-//! does not respond is ejected until it answers again: a dead node delays the calls that are under way, and none after them. When a stream
-//! of entries breaks it continues at the next index from another node: it never goes back, repeats or skips. Streams also leave a
-//! node that falls silent or is cut off from the majority ([`contact`]).
+//! Any log node answers every call, so a call goes to those of the caller's datacenter first, and
+//! to others when these fail. A node that does not respond is ejected until it answers again: a
+//! dead node delays the calls that are under way, and none after them. When a stream of entries
+//! breaks it continues at the next index from another node: it never goes back, repeats or skips.
+//! Streams also leave a node that falls silent or is cut off from the majority ([`contact`]).
 
 mod append;
 mod ask;
@@ -27,8 +28,9 @@ use beam_wire::identity::Role;
 use beam_wire::ids::{Epoch, LogIndex, Name, Version};
 use beam_wire::message::Call;
 use beam_wire::message::log::{
-    Apply, Change, EpochStart, LogChange, LogChangeReply, LogDiscard, LogInfo, LogInfoReply, LogProve, LogProveReply,
-    LogRecover, LogRecoverReply, LogSeal, LogStamps, LogStatus, LogStatusReply, LogTail, Place,
+    Apply, Change, EpochStart, LogChange, LogChangeReply, LogDiscard, LogInfo, LogInfoReply,
+    LogProve, LogProveReply, LogRecover, LogRecoverReply, LogSeal, LogStamps, LogStatus,
+    LogStatusReply, LogTail, Place,
 };
 use beam_wire::message::log::{LogAppend, LogAppendMarked, Proposals};
 use beam_wire::message::request::{TailOptions, TailRequest};
@@ -66,7 +68,15 @@ impl RemoteLog {
     /// `datacenter` is the caller's own: its log nodes are asked first.
     pub fn new(env: &Env, peers: Peers, directory: Directory, datacenter: Name) -> Self {
         let known = Arc::new(Mutex::new(LogNodes::new(env.now(), peers.endpoint().local_addr())));
-        Self { env: env.clone(), peers, directory, datacenter, only: None, known, watched: Arc::default() }
+        Self {
+            env: env.clone(),
+            peers,
+            directory,
+            datacenter,
+            only: None,
+            known,
+            watched: Arc::default(),
+        }
     }
 
     /// The log as this one node has it: no other is asked.
@@ -78,22 +88,31 @@ impl RemoteLog {
     pub fn nodes(&self) -> Vec<NodeAddress> {
         let mut nodes = self.directory.nodes_everywhere(Role::Log);
         nodes.retain(|node| self.only.as_ref().is_none_or(|only| *only == node.node));
-        nodes.sort_by_key(|n| (n.datacenter != self.datacenter, n.datacenter.clone(), n.node.clone()));
+        nodes.sort_by_key(|n| {
+            (n.datacenter != self.datacenter, n.datacenter.clone(), n.node.clone())
+        });
         nodes
     }
 
-    /// The entries from `from` on; when `follow`, without end. Refused if the log is in another epoch.
+    /// The entries from `from` on; when `follow`, without end. Refused if the log is in another
+    /// epoch.
     pub fn read(&self, epoch: Option<Epoch>, from: LogIndex, follow: bool) -> Reader {
         Reader::new(self.clone(), epoch, from, follow, Trail::default())
     }
 
-    /// As [`RemoteLog::read`], for a reader that has read before. Refused unless the log has the very entry of its place.
+    /// As [`RemoteLog::read`], for a reader that has read before. Refused unless the log has the
+    /// very entry of its place.
     pub fn resume(&self, place: Place, from: LogIndex, follow: bool) -> Reader {
         Reader::new(self.clone(), Some(place.version.epoch), from, follow, Trail::at(place, from))
     }
 
     /// Where the log of one node comes from, and what it says of some places.
-    pub async fn prove(&self, node: &Name, places: Vec<Place>, deadline: Instant) -> Result<LogProveReply, CallError> {
+    pub async fn prove(
+        &self,
+        node: &Name,
+        places: Vec<Place>,
+        deadline: Instant,
+    ) -> Result<LogProveReply, CallError> {
         self.ask_one(node, &LogProve { places }, deadline).await
     }
 
@@ -102,9 +121,13 @@ impl RemoteLog {
         (&self.peers, &self.directory)
     }
 
-    /// Appends bodies in this order, and waits until all are in the log. At least once: when this fails, some may be in it. (After a change of
-    /// leader, some may come after later ones.)
-    pub async fn append(&self, bodies: Vec<Bytes>, deadline: Instant) -> Result<Vec<Version>, CallError> {
+    /// Appends bodies in this order, and waits until all are in the log. At least once: when this
+    /// fails, some may be in it. (After a change of leader, some may come after later ones.)
+    pub async fn append(
+        &self,
+        bodies: Vec<Bytes>,
+        deadline: Instant,
+    ) -> Result<Vec<Version>, CallError> {
         self.appender().append_all(bodies, deadline).await
     }
 
@@ -113,17 +136,23 @@ impl RemoteLog {
         Appender::new(self.clone(), pipeline::Class::Small)
     }
 
-    /// As [`RemoteLog::appender`], for large entries. They follow the speed of the links, and other appends pass them.
+    /// As [`RemoteLog::appender`], for large entries. They follow the speed of the links, and other
+    /// appends pass them.
     pub fn bulk_appender(&self) -> Appender {
         Appender::new(self.clone(), pipeline::Class::Bulk)
     }
 
-    /// Succeeds if a log node would take an entry now: it is neither fenced nor a standby. Nothing is appended.
+    /// Succeeds if a log node would take an entry now: it is neither fenced nor a standby. Nothing
+    /// is appended.
     pub async fn check_takes_entries(&self, deadline: Instant) -> Result<(), CallError> {
         let check = |node: NodeAddress| -> BoxFuture<'_, Result<(), CallError>> {
             Box::pin(async move {
                 let open = LogAppendMarked { append: LogAppend { epoch: None, forwarded: false } };
-                let call = self.peer(&node).await?.call(&open, CallOptions { deadline: Some(deadline) }).await?;
+                let call = self
+                    .peer(&node)
+                    .await?
+                    .call(&open, CallOptions { deadline: Some(deadline) })
+                    .await?;
                 let (mut items, mut replies) = call.split();
                 let sending = async {
                     items.send(&Proposals { proposals: Vec::new() }).await?;
@@ -145,26 +174,40 @@ impl RemoteLog {
         outcome
     }
 
-    /// The newest version: with everything that was acknowledged before if `linearizable`, else as one log node knows it.
-    pub fn tail(&self, linearizable: bool, deadline: Instant) -> BoxFuture<'_, Result<Version, CallError>> {
-        Box::pin(async move { self.ask_tail(&LogTail { linearizable, forwarded: false }.into(), deadline).await })
+    /// The newest version: with everything that was acknowledged before if `linearizable`, else as
+    /// one log node knows it.
+    pub fn tail(
+        &self,
+        linearizable: bool,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<Version, CallError>> {
+        Box::pin(async move {
+            self.ask_tail(&LogTail { linearizable, forwarded: false }.into(), deadline).await
+        })
     }
 
-    /// As a linearizable [`RemoteLog::tail`], which `[log] local_reads` makes local. It is then as right as the clocks of the log nodes.
+    /// As a linearizable [`RemoteLog::tail`], which `[log] local_reads` makes local. It is then as
+    /// right as the clocks of the log nodes.
     pub fn tail_for_reads(&self, deadline: Instant) -> BoxFuture<'_, Result<Version, CallError>> {
         let tail = LogTail { linearizable: true, forwarded: false };
         let request = TailRequest { tail, options: TailOptions { trusts_clocks: true } };
         Box::pin(async move { self.ask_tail(&request, deadline).await })
     }
 
-    /// Whether a majority confirms a leader now. Each log node names the last leader that it followed, dead or alive.
+    /// Whether a majority confirms a leader now. Each log node names the last leader that it
+    /// followed, dead or alive.
     pub async fn has_leader(&self) -> bool {
         let deadline = self.env.now() + LEADER_TIMEOUT;
         matches!(self.env.timeout_at(deadline, self.tail(true, deadline)).await, Ok(Ok(_)))
     }
 
     /// Truncates the log before an index.
-    pub async fn discard(&self, epoch: Epoch, before: LogIndex, deadline: Instant) -> Result<Version, CallError> {
+    pub async fn discard(
+        &self,
+        epoch: Epoch,
+        before: LogIndex,
+        deadline: Instant,
+    ) -> Result<Version, CallError> {
         self.ask_any(&LogDiscard { epoch, before, forwarded: false }, deadline).await
     }
 
@@ -189,7 +232,11 @@ impl RemoteLog {
     }
 
     /// The state of one log node.
-    pub async fn status(&self, node: &Name, deadline: Instant) -> Result<LogStatusReply, CallError> {
+    pub async fn status(
+        &self,
+        node: &Name,
+        deadline: Instant,
+    ) -> Result<LogStatusReply, CallError> {
         self.ask_one(node, &LogStatus, deadline).await
     }
 
@@ -200,7 +247,9 @@ impl RemoteLog {
             let tail = self.tail(false, deadline).await?;
             for node in self.healthy() {
                 let share = deadline.min(self.env.now() + DIAL_TIMEOUT);
-                let Ok(Ok(status)) = self.env.timeout_at(share, self.ask(&node, &LogStatus, share)).await else {
+                let Ok(Ok(status)) =
+                    self.env.timeout_at(share, self.ask(&node, &LogStatus, share)).await
+                else {
                     continue;
                 };
                 let known = status.epochs.last().map_or(Epoch(1), |last| last.epoch);
@@ -226,9 +275,17 @@ impl RemoteLog {
         self.ask_one(node, call, deadline).await
     }
 
-    async fn ask_one<C: Call>(&self, node: &Name, call: &C, deadline: Instant) -> Result<C::Reply, CallError> {
+    async fn ask_one<C: Call>(
+        &self,
+        node: &Name,
+        call: &C,
+        deadline: Instant,
+    ) -> Result<C::Reply, CallError> {
         let Some(address) = self.directory.find(node) else {
-            return Err(CallError::never(Code::Unavailable, format!("DNS has no address for log node {node}")));
+            return Err(CallError::never(
+                Code::Unavailable,
+                format!("DNS has no address for log node {node}"),
+            ));
         };
         match self.env.timeout_at(deadline, self.ask(&address, call, deadline)).await {
             Ok(answer) => answer,
@@ -236,15 +293,19 @@ impl RemoteLog {
         }
     }
 
-    /// Plans a change of the log's members, leader or drained datacenters, and applies it if `apply` says so. When that fails, the plan may
-    /// have been applied all the same.
+    /// Plans a change of the log's members, leader or drained datacenters, and applies it if
+    /// `apply` says so. When that fails, the plan may have been applied all the same.
     pub async fn change(
         &self,
         change: &Change,
         apply: Option<Apply>,
         deadline: Instant,
     ) -> Result<LogChangeReply, CallError> {
-        self.ask_any(&LogChange { epoch: None, change: change.clone(), apply, forwarded: false }, deadline).await
+        self.ask_any(
+            &LogChange { epoch: None, change: change.clone(), apply, forwarded: false },
+            deadline,
+        )
+        .await
     }
 }
 
@@ -252,7 +313,11 @@ impl RemoteLog {
 const LEADER_TIMEOUT: Duration = Duration::from_secs(4);
 
 fn no_log_node() -> CallError {
-    CallError::later(Code::Unavailable, 500, "no log node is known: neither DNS nor topology.toml names one")
+    CallError::later(
+        Code::Unavailable,
+        500,
+        "no log node is known: neither DNS nor topology.toml names one",
+    )
 }
 
 fn not_responding(node: &NodeAddress) -> CallError {

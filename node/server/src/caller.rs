@@ -1,4 +1,5 @@
-//! The connections of a program that calls nodes directly and serves no calls itself, such as an administrator's command.
+//! The connections of a program that calls nodes directly and serves no calls itself, such as an
+//! administrator's command.
 
 use beam_wire::env::Env;
 use beam_wire::message::hello::Hello;

@@ -1,8 +1,9 @@
 //! One node: its endpoint, its peers and its roles. No other module depends on two roles.
 //!
-//! A node starts its transport first, then its roles. Roles reach one another and other nodes by name through `remote`, even within the
-//! same node. If a task that owns state ends, the whole node stops, and its replicas take over. A log disk that fails takes
-//! only the log role out of service, until it works again.
+//! A node starts its transport first, then its roles. Roles reach one another and other nodes by
+//! name through `remote`, even within the same node. If a task that owns state ends, the whole node
+//! stops, and its replicas take over. A log disk that fails takes only the log role out of service,
+//! until it works again.
 
 mod audit;
 mod calls;
@@ -63,7 +64,8 @@ pub struct NodeOptions {
     pub name: Name,
     /// The certificate of the node.
     pub credentials: Credentials,
-    /// The newest command format that it reads, which it announces. Older than [`FORMAT`] only in tests of upgrades.
+    /// The newest command format that it reads, which it announces. Older than [`FORMAT`] only in
+    /// tests of upgrades.
     pub format: u16,
     /// Where it listens.
     pub listen: SocketAddr,
@@ -79,11 +81,13 @@ pub struct NodeOptions {
     pub memory: Option<MemoryPlan>,
     /// The directory that is watched for a renewed certificate; `None` if there won't be one.
     pub certs: Option<PathBuf>,
-    /// The directory for revocations, renewals and quarantined queries that come from other nodes; `None` to forget them at the next start.
+    /// The directory for revocations, renewals and quarantined queries that come from other nodes;
+    /// `None` to forget them at the next start.
     pub data: Option<PathBuf>,
     /// How it finds queries that end it or hang; `None` if it runs none, and in a simulation.
     pub watch: Option<WatchOptions>,
-    /// QUIC's stateless reset key, kept over restarts, so that peers notice at once that their old connections are gone.
+    /// QUIC's stateless reset key, kept over restarts, so that peers notice at once that their old
+    /// connections are gone.
     pub reset_key: [u8; 64],
     /// The backup that it is restored from, or that it follows.
     pub backup: Option<FromBackup>,
@@ -100,7 +104,8 @@ impl NodeOptions {
         certs: &Path,
         directory: &Path,
     ) -> Result<NodeOptions> {
-        let node = topology.node(&name).with_context(|| format!("the topology has no node {name}"))?;
+        let node =
+            topology.node(&name).with_context(|| format!("the topology has no node {name}"))?;
         private::create_directory(directory)
             .with_context(|| format!("can't create the data directory {}", directory.display()))?;
         for data in ["log", "view"].map(|role| directory.join(role)) {
@@ -149,7 +154,9 @@ impl NodeOptions {
     pub fn beside_gateway(mut self) -> NodeOptions {
         let (root, node) = (Path::new("/"), self.topology.node(&self.name));
         let gateway_bytes = GatewayPlace::BesideNode.memory_bytes(root).unwrap_or(0);
-        if let Some(memory) = node.and_then(|node| MemoryPlan::beside(gateway_bytes, root, &self.topology, node)) {
+        if let Some(memory) =
+            node.and_then(|node| MemoryPlan::beside(gateway_bytes, root, &self.topology, node))
+        {
             (self.memory, self.view_store.cache_bytes) = (Some(memory), memory.cache_bytes);
         }
         self
@@ -161,7 +168,11 @@ fn reset_key(env: &Env, path: &Path) -> Result<[u8; 64]> {
     match found.map(<[u8; 64]>::try_from) {
         Some(Ok(key)) => return Ok(key),
         Some(Err(bytes)) => {
-            tracing::warn!("{} has {} bytes instead of 64, and is replaced", path.display(), bytes.len())
+            tracing::warn!(
+                "{} has {} bytes instead of 64, and is replaced",
+                path.display(),
+                bytes.len()
+            )
         }
         None => {}
     }
@@ -192,51 +203,75 @@ pub struct Node {
 }
 
 impl Node {
-    /// Starts the node's transport, then its roles. Returns when they run, before they have caught up. With a backup, it returns before
-    /// the roles run.
+    /// Starts the node's transport, then its roles. Returns when they run, before they have caught
+    /// up. With a backup, it returns before the roles run.
     pub async fn start(env: Env, options: NodeOptions) -> Result<Node> {
         let topology = LiveTopology::new(options.topology.clone());
         Self::start_following(env, options, topology).await
     }
 
-    /// As [`Node::start`], for a node that follows the changes which [`Topology::reload`] makes to the topology of its options.
-    pub async fn start_following(env: Env, options: NodeOptions, live: LiveTopology) -> Result<Node> {
+    /// As [`Node::start`], for a node that follows the changes which [`Topology::reload`] makes to
+    /// the topology of its options.
+    pub async fn start_following(
+        env: Env,
+        options: NodeOptions,
+        live: LiveTopology,
+    ) -> Result<Node> {
         let scope = env.clone();
         scope.scope(Self::start_in_scope(env, options, live)).await
     }
 
     async fn start_in_scope(env: Env, options: NodeOptions, live: LiveTopology) -> Result<Node> {
         let topology = options.topology;
-        let node =
-            topology.node(&options.name).with_context(|| format!("the topology has no node {}", options.name))?;
+        let node = topology
+            .node(&options.name)
+            .with_context(|| format!("the topology has no node {}", options.name))?;
         let tls = options.credentials.tls(&env)?;
         let expected = topology.identity(node);
         anyhow::ensure!(
             tls.identity == expected,
-            "the certificate is for {}, but the topology has {expected}: issue a new one with `beam cert node`",
+            "the certificate is for {}, but the topology has {expected}: issue a new one with \
+             `beam cert node`",
             tls.identity
         );
         let endpoint_options = EndpointOptions::wan(options.reset_key).at(options.listen);
         let endpoint = Endpoint::open(&env, options.listen, tls, endpoint_options)
             .with_context(|| format!("node {} can't listen on {}", node.name, options.listen))?;
-        let guard = quarantine::start(&env, &node.name, options.data.as_deref(), options.watch).await;
+        let guard =
+            quarantine::start(&env, &node.name, options.data.as_deref(), options.watch).await;
         let scratch_directory = options.data.clone().unwrap_or_else(std::env::temp_dir);
-        let trust = Trust::start(&env, endpoint.clone(), options.credentials, options.certs, options.data);
-        let roles = Roles::new(&env, &topology, node, options.format, trust.clone(), guard.clone(), options.audit);
+        let trust =
+            Trust::start(&env, endpoint.clone(), options.credentials, options.certs, options.data);
+        let roles = Roles::new(
+            &env,
+            &topology,
+            node,
+            options.format,
+            trust.clone(),
+            guard.clone(),
+            options.audit,
+        );
         let peers = Peers::start(env.clone(), endpoint.clone(), roles.clone());
         roles.start(|running| running.peers = Some(peers.clone()));
-        env.tasks().serve("node.vitals", vitals::watch(env.clone(), roles.clone(), options.memory)).detach();
+        env.tasks()
+            .serve("node.vitals", vitals::watch(env.clone(), roles.clone(), options.memory))
+            .detach();
         env.tasks().serve("trust.spread", trust.clone().spread(peers.clone())).detach();
         if topology.nodes.len() == 1 {
             guard.quarantine.stop_waiting();
         }
-        let spreading = guard.quarantine.clone().spread(env.clone(), node.name.clone(), peers.clone());
+        let spreading =
+            guard.quarantine.clone().spread(env.clone(), node.name.clone(), peers.clone());
         env.tasks().serve("quarantine.spread", spreading).detach();
         let datacenters = topology.datacenters.clone();
         // Api nodes collect the metrics of one another.
-        let known: &[Role] =
-            if node.has_role(Role::Api) { &[Role::Log, Role::View, Role::Api] } else { &[Role::Log, Role::View] };
-        let directory = Directory::start(&env, &topology.zone, datacenters, known, DirectoryOptions::default());
+        let known: &[Role] = if node.has_role(Role::Api) {
+            &[Role::Log, Role::View, Role::Api]
+        } else {
+            &[Role::Log, Role::View]
+        };
+        let directory =
+            Directory::start(&env, &topology.zone, datacenters, known, DirectoryOptions::default());
         directory.follow(&live);
         peers.report_failures_to(&directory);
         let checks = Arc::new(ConfigChecks {
@@ -272,7 +307,10 @@ impl Node {
             scratch_directory,
             view_directory: options.view_directory,
             view_store: options.view_store,
-            pool: options.memory.map(|memory| Pool::limited(memory.queries_bytes as usize)).unwrap_or_default(),
+            pool: options
+                .memory
+                .map(|memory| Pool::limited(memory.queries_bytes as usize))
+                .unwrap_or_default(),
         };
         match options.backup {
             None => start.all().await?,
@@ -302,11 +340,16 @@ impl Node {
     /// A function that returns the node's metrics. It does not keep the node alive.
     pub fn metrics(
         &self,
-    ) -> impl Fn() -> BoxFuture<'static, Result<NodeMetricsReply, CallError>> + Send + Sync + use<> {
+    ) -> impl Fn() -> BoxFuture<'static, Result<NodeMetricsReply, CallError>> + Send + Sync + use<>
+    {
         let roles = Arc::downgrade(&self.roles);
         move || match roles.upgrade() {
             Some(roles) => roles.metrics().boxed(),
-            None => std::future::ready(Err(CallError::elsewhere(Code::Unavailable, "the node has stopped"))).boxed(),
+            None => std::future::ready(Err(CallError::elsewhere(
+                Code::Unavailable,
+                "the node has stopped",
+            )))
+            .boxed(),
         }
     }
 
@@ -318,7 +361,8 @@ impl Node {
 
     /// Keeps up to date why the process must be restarted, if only that cures the node.
     pub fn report_liveness(&self, needs_restart: Arc<Watched<Option<String>>>) {
-        let watching = readiness::watch_liveness(self.env.clone(), self.roles.clone(), needs_restart);
+        let watching =
+            readiness::watch_liveness(self.env.clone(), self.roles.clone(), needs_restart);
         self.env.tasks().serve("node.liveness", watching).detach();
     }
 
@@ -328,7 +372,8 @@ impl Node {
         move || roles.upgrade()?.restoring()
     }
 
-    /// Starts to watch whether the node has caught up, and returns a function that reports it without waiting.
+    /// Starts to watch whether the node has caught up, and returns a function that reports it
+    /// without waiting.
     pub fn readiness(&self) -> impl Fn() -> Result<(), NotReady> + Send + Sync + use<> {
         let state = Arc::new(Watched::new(Err(NotReady::Starting)));
         let monitor = readiness::Monitor {
@@ -345,7 +390,8 @@ impl Node {
 
     /// Lets other nodes stop in reliance on this one, whenever it has been ready for `settle`.
     pub fn take_turns(&self, readiness: Readiness, settle: Duration) {
-        let following = turns::follow_readiness(self.env.clone(), self.roles.clone(), readiness, settle);
+        let following =
+            turns::follow_readiness(self.env.clone(), self.roles.clone(), readiness, settle);
         self.env.tasks().serve("node.turns", following).detach();
     }
 
@@ -391,9 +437,15 @@ pub fn begin_body(epoch: Epoch, kept: LogIndex) -> bytes::Bytes {
 
 /// Log settings of the topology, else the log's defaults.
 pub fn log_options(topology: &Topology, node: &topology::Node) -> LogOptions {
-    let member = |n: &topology::Node| LogNode { node: n.name.clone(), datacenter: n.datacenter.clone() };
+    let member =
+        |n: &topology::Node| LogNode { node: n.name.clone(), datacenter: n.datacenter.clone() };
     let members = topology.voters().map(member).collect();
-    let mut options = LogOptions::new(topology.cluster.clone(), node.name.clone(), node.datacenter.clone(), members);
+    let mut options = LogOptions::new(
+        topology.cluster.clone(),
+        node.name.clone(),
+        node.datacenter.clone(),
+        members,
+    );
     options.hold_bytes = TruncateOptions::of(topology).hold_bytes;
     options.begin_body = begin_body;
     options.first_format = |body| match Command::decode(body) {

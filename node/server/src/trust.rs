@@ -1,8 +1,10 @@
-//! What a node trusts while it runs: its certificate, the root certificates and the revocations. All of them may change.
+//! What a node trusts while it runs: its certificate, the root certificates and the revocations.
+//! All of them may change.
 //!
-//! An operator changes the files in the certificate directory. Revocations and renewed certificates also come from other nodes:
-//! each node passes on what it has, so it is enough that a single node gets them. They are kept in the data directory, because the
-//! other may be read-only. If the certificate directory has `ca.key`, as on a machine that runs a whole cluster, the node renews
+//! An operator changes the files in the certificate directory. Revocations and renewed certificates
+//! also come from other nodes: each node passes on what it has, so it is enough that a single node
+//! gets them. They are kept in the data directory, because the other may be read-only. If the
+//! certificate directory has `ca.key`, as on a machine that runs a whole cluster, the node renews
 //! its own certificate.
 
 mod renewals;
@@ -11,8 +13,8 @@ pub use renewals::deliver_renewals;
 
 use anyhow::Result;
 use beam_certs::{
-    Authority, CertError, CredentialFiles, Credentials, Issuer, RELOAD_INTERVAL, ROLL_AUTHORITY, Revocations, Validity,
-    authority_days_left, days,
+    Authority, CertError, CredentialFiles, Credentials, Issuer, RELOAD_INTERVAL, ROLL_AUTHORITY,
+    Revocations, Validity, authority_days_left, days,
 };
 use beam_wire::env::Env;
 use beam_wire::message::node::{NodeRevocations, NodeRevocationsReply};
@@ -26,8 +28,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-/// How often revocations and renewals are passed on to nodes that have not received them. With [`RELOAD_INTERVAL`], all nodes have a new file
-/// within a minute.
+/// How often revocations and renewals are passed on to nodes that have not received them. With
+/// [`RELOAD_INTERVAL`], all nodes have a new file within a minute.
 const SPREAD_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How long a node may take to receive them.
@@ -46,9 +48,11 @@ pub struct Trust {
     renewals: tokio::sync::Mutex<Stored>,
 }
 
-/// The credentials of a node, with the renewal and the revocations that it has received from others before it was restarted.
+/// The credentials of a node, with the renewal and the revocations that it has received from others
+/// before it was restarted.
 pub fn load(env: &Env, certs: &Path, name: &Name, data: &Path) -> Result<Credentials, CertError> {
-    let mut credentials = CredentialFiles::new(certs.into(), name.as_str(), Some(data.into())).load(env)?;
+    let mut credentials =
+        CredentialFiles::new(certs.into(), name.as_str(), Some(data.into())).load(env)?;
     credentials.revoke(env, &Revocations::load(data)?)?;
     Ok(credentials)
 }
@@ -74,7 +78,8 @@ impl Trust {
         });
         if let Some((certs, files)) = certs.zip(files) {
             let changed = trust.clone();
-            let watching = files.watch(env.clone(), credentials, move |found| changed.replace(found));
+            let watching =
+                files.watch(env.clone(), credentials, move |found| changed.replace(found));
             env.tasks().serve("trust.watch", watching).detach();
             env.tasks().serve("trust.renew", trust.clone().renew(certs)).detach();
             env.tasks().serve("trust.authority", trust.clone().warn_of_authority()).detach();
@@ -86,7 +91,8 @@ impl Trust {
         self.credentials.lock().expect("nothing panics while it holds this")
     }
 
-    /// When the certificate authority expires, in Unix time, as a [`ConfigReport`](beam_wire::message::config::ConfigReport) has it.
+    /// When the certificate authority expires, in Unix time, as a
+    /// [`ConfigReport`](beam_wire::message::config::ConfigReport) has it.
     pub fn authority_expiry(&self) -> Duration {
         self.credentials().watched_authority_expiry(self.env.unix_time()).unwrap_or(Duration::MAX)
     }
@@ -97,7 +103,9 @@ impl Trust {
             if let Some(left) = authority_days_left(self.authority_expiry(), self.env.unix_time()) {
                 let remedy = match self.credentials().issuer() {
                     Issuer::Beam => ROLL_AUTHORITY,
-                    Issuer::Outside => "renew its root or intermediate certificate, and then that of this node",
+                    Issuer::Outside => {
+                        "renew its root or intermediate certificate, and then that of this node"
+                    }
                 };
                 tracing::warn!("the certificate authority expires in {left} days: {remedy}");
             }
@@ -125,7 +133,8 @@ impl Trust {
         }
     }
 
-    /// Adds revocations, and closes the connections that they apply to. Those without a valid signature are ignored.
+    /// Adds revocations, and closes the connections that they apply to. Those without a valid
+    /// signature are ignored.
     async fn revoke(&self, list: &Revocations) -> Result<()> {
         let all = {
             let mut credentials = self.credentials();
@@ -146,15 +155,24 @@ impl Trust {
     }
 
     /// Receives revocations, and returns all that this node has.
-    pub async fn serve_revocations(&self, mut call: Handle<NodeRevocations>) -> Result<(), CallError> {
-        let list: Revocations =
-            call.request.list.parse().map_err(|why: String| CallError::never(Code::Invalid, why))?;
-        self.revoke(&list).await.map_err(|e| CallError::elsewhere(Code::Internal, format!("{e:#}")))?;
+    pub async fn serve_revocations(
+        &self,
+        mut call: Handle<NodeRevocations>,
+    ) -> Result<(), CallError> {
+        let list: Revocations = call
+            .request
+            .list
+            .parse()
+            .map_err(|why: String| CallError::never(Code::Invalid, why))?;
+        self.revoke(&list)
+            .await
+            .map_err(|e| CallError::elsewhere(Code::Internal, format!("{e:#}")))?;
         let list = self.credentials().revocations().to_string();
         call.reply(&NodeRevocationsReply { list }).await
     }
 
-    /// Passes revocations and renewals on to every connected node, without end. Each of them does the same.
+    /// Passes revocations and renewals on to every connected node, without end. Each of them does
+    /// the same.
     pub async fn spread(self: Arc<Self>, peers: Peers) {
         let mut revocations = BTreeMap::new();
         let mut renewals = BTreeMap::new();
@@ -199,7 +217,8 @@ impl Trust {
         }
     }
 
-    /// Renews the certificate of this node in time, if the authority is beside it. Otherwise, an operator must: says so.
+    /// Renews the certificate of this node in time, if the authority is beside it. Otherwise, an
+    /// operator must: says so.
     async fn renew(self: Arc<Self>, certs: PathBuf) {
         let mut reported = None;
         loop {
@@ -215,7 +234,10 @@ impl Trust {
             let (env, directory) = (self.env.clone(), certs.clone());
             let renewing = move || match Authority::load(&directory) {
                 _ if issuer == Issuer::Outside => Ok(false),
-                Ok(authority) => authority.issue(&env, &identity, validity.lifetime())?.save(&directory).map(|()| true),
+                Ok(authority) => authority
+                    .issue(&env, &identity, validity.lifetime())?
+                    .save(&directory)
+                    .map(|()| true),
                 Err(CertError::Missing { .. }) => Ok(false),
                 Err(e) => Err(e),
             };

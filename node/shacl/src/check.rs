@@ -1,4 +1,5 @@
-//! Checks constraints, for many focus nodes at a time. A value is tested once, however many of them have it.
+//! Checks constraints, for many focus nodes at a time. A value is tested once, however many of them
+//! have it.
 
 use super::model::{ConstraintId, Direction, PatternId, ShapeId, Sparql, Test, ValueTest};
 use super::sets::{Nodes, Pairs, column, group, has, pairs_of, values_in, without};
@@ -27,9 +28,11 @@ pub struct Finding {
 /// Each with the node that was checked. In a nested property shape, that is not its focus node.
 pub type Findings = Vec<(Id, Finding)>;
 
-/// A report follows `sh:property` so deep at a time, because a recursive one is as deep as the data.
+/// A report follows `sh:property` so deep at a time, because a recursive one is as deep as the
+/// data.
 const REPORT_DEPTH_MAX: usize = 16;
-/// A report repeats the results of a shared property shape for one node only so often, or they could be exponentially many.
+/// A report repeats the results of a shared property shape for one node only so often, or they
+/// could be exponentially many.
 const REPEATS_MAX: u8 = 16;
 
 /// What a check is for.
@@ -49,7 +52,12 @@ impl Validator<'_, '_> {
     }
 
     /// Checks all constraints of a shape.
-    pub fn check<'f>(&'f self, shape: ShapeId, nodes: &'f [Id], purpose: Purpose) -> BoxFuture<'f, Result<Findings>> {
+    pub fn check<'f>(
+        &'f self,
+        shape: ShapeId,
+        nodes: &'f [Id],
+        purpose: Purpose,
+    ) -> BoxFuture<'f, Result<Findings>> {
         Box::pin(async move {
             let own = &self.shapes.all[shape];
             let mut findings = Vec::new();
@@ -57,8 +65,13 @@ impl Validator<'_, '_> {
                 return Ok(findings);
             }
 
-            let needs_values = own.constraints.iter().any(|constraint| constraint.test.needs_values());
-            let pairs = if needs_values { self.values(own.path.as_ref(), nodes).await? } else { Vec::new() };
+            let needs_values =
+                own.constraints.iter().any(|constraint| constraint.test.needs_values());
+            let pairs = if needs_values {
+                self.values(own.path.as_ref(), nodes).await?
+            } else {
+                Vec::new()
+            };
             self.prefetch_properties(own, &pairs).await?;
             for source in self.shapes.constraints_of(shape) {
                 findings.extend(self.check_constraint(source, nodes, &pairs, purpose).await?);
@@ -77,8 +90,8 @@ impl Validator<'_, '_> {
         purpose: Purpose,
     ) -> Result<Findings> {
         let constraint = self.shapes.constraint(source);
-        let passes_anyway =
-            matches!(purpose, Purpose::Report { warnings: Warnings::Pass, .. }) && constraint.is_warning();
+        let passes_anyway = matches!(purpose, Purpose::Report { warnings: Warnings::Pass, .. })
+            && constraint.is_warning();
         if passes_anyway || (pairs.is_empty() && constraint.test.is_of_single_values()) {
             return Ok(Vec::new());
         }
@@ -96,19 +109,32 @@ impl Validator<'_, '_> {
                     counted.retain(|(_, value)| !has(&failing, value));
                 }
                 let mut groups = counted.chunk_by(|a, b| a.0 == b.0).peekable();
-                let mut count = |node: Id| groups.next_if(|own| own[0].0 == node).map_or(0, <[_]>::len);
-                nodes.iter().filter(|node| !range.contains(&count(**node))).map(|node| (*node, UNBOUND)).collect()
+                let mut count =
+                    |node: Id| groups.next_if(|own| own[0].0 == node).map_or(0, <[_]>::len);
+                nodes
+                    .iter()
+                    .filter(|node| !range.contains(&count(**node)))
+                    .map(|node| (*node, UNBOUND))
+                    .collect()
             }
             Test::UniqueLanguages(pattern) => self.repeated_languages(*pattern, pairs).await?,
             Test::Equals(path) => {
                 let others = self.values(Some(path), nodes).await?;
                 [without(pairs, &others), without(&others, pairs)].concat()
             }
-            Test::Disjoint(path) => without(pairs, &without(pairs, &self.values(Some(path), nodes).await?)),
-            Test::Less(path, pattern) => self.not_less(*pattern, pairs, &self.values(Some(path), nodes).await?).await?,
-            Test::Property(inner) => return self.check_property(source, *inner, pairs, purpose).await,
+            Test::Disjoint(path) => {
+                without(pairs, &without(pairs, &self.values(Some(path), nodes).await?))
+            }
+            Test::Less(path, pattern) => {
+                self.not_less(*pattern, pairs, &self.values(Some(path), nodes).await?).await?
+            }
+            Test::Property(inner) => {
+                return self.check_property(source, *inner, pairs, purpose).await;
+            }
             Test::Closed(allowed) => return self.check_closed(source, allowed, pairs).await,
-            Test::Sparql(sparql) => return Box::pin(self.check_query(source, sparql, nodes, pairs)).await,
+            Test::Sparql(sparql) => {
+                return Box::pin(self.check_query(source, sparql, nodes, pairs)).await;
+            }
         };
         Ok(findings_of(source, faults))
     }
@@ -123,7 +149,10 @@ impl Validator<'_, '_> {
         let mut values = values_in(pairs);
         let Purpose::Report { depth, warnings } = purpose else {
             let failing = self.nonconforming(inner, &values).await?;
-            return Ok(findings_of(source, pairs.iter().copied().filter(|(_, value)| has(&failing, value)).collect()));
+            return Ok(findings_of(
+                source,
+                pairs.iter().copied().filter(|(_, value)| has(&failing, value)).collect(),
+            ));
         };
 
         let own = &self.shapes.all[inner];
@@ -152,7 +181,12 @@ impl Validator<'_, '_> {
         Ok(findings)
     }
 
-    async fn check_closed(&self, source: ConstraintId, allowed: &BTreeSet<TermId>, pairs: &Pairs) -> Result<Findings> {
+    async fn check_closed(
+        &self,
+        source: ConstraintId,
+        allowed: &BTreeSet<TermId>,
+        pairs: &Pairs,
+    ) -> Result<Findings> {
         let allowed = sorted(self.cx.ids.number(allowed.iter().copied())?);
         let mut others = self.all_facts(Direction::Forward, &values_in(pairs)).await?;
         others.retain(|(_, (predicate, _))| !has(&allowed, predicate));
@@ -160,8 +194,9 @@ impl Validator<'_, '_> {
 
         let mut findings = Vec::new();
         for &(focus, node) in pairs {
-            let finding =
-                |&(_, (path, value)): &(Id, (Id, Id))| (focus, Finding { source, focus, value, path, row: Vec::new() });
+            let finding = |&(_, (path, value)): &(Id, (Id, Id))| {
+                (focus, Finding { source, focus, value, path, row: Vec::new() })
+            };
             findings.extend(group(&others, node).iter().map(finding));
         }
         Ok(findings)
@@ -182,19 +217,31 @@ impl Validator<'_, '_> {
                         .column(self.value)
                         .into_owned(),
                 );
-                if matches!(test, ValueTest::Filter(_)) { kept } else { without(&kept, &self.ill_formed(&kept).await?) }
+                if matches!(test, ValueTest::Filter(_)) {
+                    kept
+                } else {
+                    without(&kept, &self.ill_formed(&kept).await?)
+                }
             }
             ValueTest::Conforms(range, shapes) => {
-                // A value is not checked further once it has enough shapes, and cannot get too many.
+                // A value is not checked further once it has enough shapes, and cannot get too
+                // many.
                 let is_open = |count: usize| count < *range.start() || *range.end() < shapes.len();
                 let mut counts = Vec::from_iter(values.iter().map(|value| (*value, 0)));
                 for shape in shapes {
-                    let open =
-                        Vec::from_iter(counts.iter().filter(|(_, count)| is_open(*count)).map(|(value, _)| *value));
+                    let open = Vec::from_iter(
+                        counts.iter().filter(|(_, count)| is_open(*count)).map(|(value, _)| *value),
+                    );
                     let conforming = without(&open, &self.nonconforming(*shape, &open).await?);
-                    counts.iter_mut().for_each(|(value, count)| *count += usize::from(has(&conforming, value)));
+                    counts
+                        .iter_mut()
+                        .for_each(|(value, count)| *count += usize::from(has(&conforming, value)));
                 }
-                counts.into_iter().filter(|(_, count)| range.contains(count)).map(|(value, _)| value).collect()
+                counts
+                    .into_iter()
+                    .filter(|(_, count)| range.contains(count))
+                    .map(|(value, _)| value)
+                    .collect()
             }
         };
         Ok(without(values, &passing))
@@ -202,41 +249,59 @@ impl Validator<'_, '_> {
 
     /// A fault for each language that a node has more than once.
     async fn repeated_languages(&self, pattern: PatternId, pairs: &Pairs) -> Result<Pairs> {
-        let several = Vec::from_iter(pairs.chunk_by(|a, b| a.0 == b.0).filter(|own| own.len() > 1).flatten().copied());
+        let several = Vec::from_iter(
+            pairs.chunk_by(|a, b| a.0 == b.0).filter(|own| own.len() > 1).flatten().copied(),
+        );
         let vars = [self.value, self.this];
-        let mut languages = pairs_of(&self.run(pattern, column(self.value, &values_in(&several)), &vars).await?, vars);
+        let mut languages = pairs_of(
+            &self.run(pattern, column(self.value, &values_in(&several)), &vars).await?,
+            vars,
+        );
         let none = [UNBOUND, self.cx.ids.add(Literal::from(""))?];
         languages.retain(|(_, language)| !none.contains(language));
         let mut used = Vec::from_iter(
-            several.iter().filter_map(|(node, value)| Some((*node, group(&languages, *value).first()?.1))),
+            several
+                .iter()
+                .filter_map(|(node, value)| Some((*node, group(&languages, *value).first()?.1))),
         );
         used.sort_unstable();
-        Ok(used.chunk_by(|a, b| a == b).filter(|same| same.len() > 1).map(|same| (same[0].0, UNBOUND)).collect())
+        Ok(used
+            .chunk_by(|a, b| a == b)
+            .filter(|same| same.len() > 1)
+            .map(|same| (same[0].0, UNBOUND))
+            .collect())
     }
 
     /// A fault for each value and each other value of the same node that fail a comparison.
     async fn not_less(&self, pattern: PatternId, pairs: &Pairs, others: &Pairs) -> Result<Pairs> {
         self.check_room(pairs.iter().map(|(node, _)| group(others, *node).len()).sum())?;
-        let all = Vec::from_iter(
-            pairs
-                .iter()
-                .flat_map(|&(node, value)| group(others, node).iter().map(move |(_, other)| (node, (*other, value)))),
-        );
+        let all = Vec::from_iter(pairs.iter().flat_map(|&(node, value)| {
+            group(others, node).iter().map(move |(_, other)| (node, (*other, value)))
+        }));
         let vars = [self.this, self.value];
         let compared = self.bindings(&sorted(all.iter().map(|(_, pair)| *pair)));
         let passing = pairs_of(&self.run(pattern, compared, &vars).await?, vars);
-        Ok(all.into_iter().filter(|(_, pair)| !has(&passing, pair)).map(|(node, (_, value))| (node, value)).collect())
+        Ok(all
+            .into_iter()
+            .filter(|(_, pair)| !has(&passing, pair))
+            .map(|(node, (_, value))| (node, value))
+            .collect())
     }
 
     /// Gives each node the findings of its values.
     fn for_each_pair(&self, pairs: &Pairs, mut of_values: Findings) -> Result<Findings> {
         of_values.sort_by_key(|(value, _)| *value);
-        let of_pair =
-            |&(node, value): &(Id, Id)| group(&of_values, value).iter().map(move |(_, own)| (node, own.clone()));
+        let of_pair = |&(node, value): &(Id, Id)| {
+            group(&of_values, value).iter().map(move |(_, own)| (node, own.clone()))
+        };
         // Nested property shapes multiply their findings, of which a report holds only so many.
         let count_max = of_values.len().max(RESULTS_MAX);
         self.check_room(
-            2 * pairs.iter().map(|(_, value)| group(&of_values, *value).len()).sum::<usize>().min(count_max),
+            2 * pairs
+                .iter()
+                .map(|(_, value)| group(&of_values, *value).len())
+                .sum::<usize>()
+                .min(count_max),
         )?;
         Ok(pairs.iter().flat_map(of_pair).take(count_max).collect())
     }
@@ -257,21 +322,37 @@ impl Validator<'_, '_> {
             let valid = pairs_of(&rows, [self.this, self.value]);
             rows = bindings.filter(|row| !has(&valid, &pairs[row]));
         }
-        if let Some(failure) = sparql.outputs.iter().position(|variable| variable.as_str() == "failure")
+        if let Some(failure) =
+            sparql.outputs.iter().position(|variable| variable.as_str() == "failure")
             && rows.column(outputs[failure]).contains(&self.cx.ids.add(Literal::from(true))?)
         {
-            return Err(QueryError::Invalid(format!("the query of the shape {} reports a failure", shape.name)));
+            return Err(QueryError::Invalid(format!(
+                "the query of the shape {} reports a failure",
+                shape.name
+            )));
         }
         let finding = |row: usize| {
             let (focus, finding) = self.finding_in(source, &rows, row);
-            let value = if finding.value == UNBOUND && shape.path.is_none() { focus } else { finding.value };
-            (focus, Finding { value, row: outputs.iter().map(|var| rows.cell(*var, row)).collect(), ..finding })
+            let value = if finding.value == UNBOUND && shape.path.is_none() {
+                focus
+            } else {
+                finding.value
+            };
+            (
+                focus,
+                Finding {
+                    value,
+                    row: outputs.iter().map(|var| rows.cell(*var, row)).collect(),
+                    ..finding
+                },
+            )
         };
         Ok((0..rows.len).map(finding).collect())
     }
 
     fn finding_in(&self, source: ConstraintId, rows: &Batch, row: usize) -> (Id, Finding) {
-        let [focus, value, path] = [self.this, self.value, self.path].map(|var| rows.cell(var, row));
+        let [focus, value, path] =
+            [self.this, self.value, self.path].map(|var| rows.cell(var, row));
         (focus, Finding { source, focus, value, path, row: Vec::new() })
     }
 
@@ -285,6 +366,8 @@ impl Validator<'_, '_> {
 fn findings_of(source: ConstraintId, faults: Pairs) -> Findings {
     faults
         .into_iter()
-        .map(|(focus, value)| (focus, Finding { source, focus, value, path: UNBOUND, row: Vec::new() }))
+        .map(|(focus, value)| {
+            (focus, Finding { source, focus, value, path: UNBOUND, row: Vec::new() })
+        })
         .collect()
 }

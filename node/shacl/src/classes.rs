@@ -1,4 +1,5 @@
-//! Instances of classes: a type, and any number of `rdfs:subClassOf`, in the data or in the [vocabulary](super::vocabulary).
+//! Instances of classes: a type, and any number of `rdfs:subClassOf`, in the data or in the
+//! [vocabulary](super::vocabulary).
 
 use super::model::Direction;
 use super::sets::{Nodes, Pairs, has, nodes_in, values_in, with_themselves, without};
@@ -16,7 +17,8 @@ pub type KnownClasses = HashMap<(Direction, Id), Nodes>;
 impl Validator<'_, '_> {
     /// Returns the given nodes that pass `sh:class` for one of the classes.
     pub async fn instances_among(&self, nodes: &[Id], classes: &[TermId]) -> Result<Nodes> {
-        self.with_class(self.step(&rdf::TYPE.into(), Direction::Forward, nodes).await?, classes).await
+        self.with_class(self.step(&rdf::TYPE.into(), Direction::Forward, nodes).await?, classes)
+            .await
     }
 
     /// The types that the data gives to some nodes. Only these make targets.
@@ -27,7 +29,8 @@ impl Validator<'_, '_> {
     /// Returns the nodes whose type is one of the classes, or a subclass.
     pub async fn with_class(&self, mut types: Pairs, classes: &[TermId]) -> Result<Nodes> {
         let mut fitting = sorted(self.cx.ids.number(classes.iter().copied())?);
-        let mut above = self.hierarchy(&without(&values_in(&types), &fitting), Direction::Forward).await?;
+        let mut above =
+            self.hierarchy(&without(&values_in(&types), &fitting), Direction::Forward).await?;
         above.retain(|(_, class)| has(&fitting, class));
         fitting = sorted([fitting, nodes_in(&above)].concat());
 
@@ -61,8 +64,11 @@ impl Validator<'_, '_> {
             self.cx.work(frontier.len()).await;
 
             let known = lock(&self.classes);
-            let next = |(origin, class)| known[&(direction, class)].iter().map(move |next| (origin, *next));
-            frontier = frontier.into_iter().flat_map(next).filter(|pair| seen.insert(*pair)).collect();
+            let next = |(origin, class)| {
+                known[&(direction, class)].iter().map(move |next| (origin, *next))
+            };
+            frontier =
+                frontier.into_iter().flat_map(next).filter(|pair| seen.insert(*pair)).collect();
             self.check_room(seen.len())?;
         }
         Ok(sorted(seen))
@@ -91,10 +97,19 @@ impl Validator<'_, '_> {
         self.remember(edges.len())
     }
 
-    /// A blank class that the data repeats under another label does no harm, so no look-up for a copy is needed.
-    fn in_shapes_graph(&self, property: NamedNodeRef<'_>, direction: Direction, nodes: &[Id]) -> Result<Pairs> {
+    /// A blank class that the data repeats under another label does no harm, so no look-up for a
+    /// copy is needed.
+    fn in_shapes_graph(
+        &self,
+        property: NamedNodeRef<'_>,
+        direction: Direction,
+        nodes: &[Id],
+    ) -> Result<Pairs> {
         let keys = self.vocabulary_keys(Some(&property.into()), direction, nodes)?;
         let facts = self.shapes.vocabulary.all_facts(&self.cx.ids, &keys)?;
-        Ok(facts.into_iter().map(|[subject, _, object]| direction.orient((subject, object))).collect())
+        Ok(facts
+            .into_iter()
+            .map(|[subject, _, object]| direction.orient((subject, object)))
+            .collect())
     }
 }

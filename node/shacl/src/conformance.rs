@@ -1,8 +1,9 @@
 //! Decides whether nodes conform to nested shapes. A shared shape is checked once for each node.
 //!
-//! In a cycle of shapes, a node is assumed to conform until its own check fails. That check waits in a queue, so a list of
-//! any length needs no deep recursion. If it fails, the checks that have relied on it run again. A check covers many
-//! nodes, and runs again as two halves, so that one failure after another does not repeat it all each time.
+//! In a cycle of shapes, a node is assumed to conform until its own check fails. That check waits
+//! in a queue, so a list of any length needs no deep recursion. If it fails, the checks that have
+//! relied on it run again. A check covers many nodes, and runs again as two halves, so that one
+//! failure after another does not repeat it all each time.
 
 use super::check::Purpose;
 use super::model::ShapeId;
@@ -35,7 +36,11 @@ struct Cycle {
 
 impl Validator<'_, '_> {
     /// Returns the given nodes that do not conform to a shape.
-    pub fn nonconforming<'f>(&'f self, shape: ShapeId, nodes: &'f [Id]) -> BoxFuture<'f, Result<Nodes>> {
+    pub fn nonconforming<'f>(
+        &'f self,
+        shape: ShapeId,
+        nodes: &'f [Id],
+    ) -> BoxFuture<'f, Result<Nodes>> {
         Box::pin(async move {
             let structure = &self.shapes.all[shape].structure;
             let mut nodes = without(nodes, &self.checked_as_targets(shape, nodes).await?);
@@ -63,7 +68,8 @@ impl Validator<'_, '_> {
         Ok(nodes_in(&self.check(shape, nodes, Purpose::Verdict).await?))
     }
 
-    /// A write is refused anyway unless all targets conform. So a link to one need not check all that lies behind it.
+    /// A write is refused anyway unless all targets conform. So a link to one need not check all
+    /// that lies behind it.
     async fn checked_as_targets(&self, shape: ShapeId, nodes: &[Id]) -> Result<Nodes> {
         let structure = &self.shapes.all[shape].structure;
         let is_enforced = structure.is_strict || self.warnings == Warnings::Count;
@@ -75,7 +81,8 @@ impl Validator<'_, '_> {
 
     /// Inside of a check of the same cycle, this only notes that the check relies on the nodes.
     async fn solve(&self, number: usize, shape: ShapeId, nodes: &[Id], new: Nodes) -> Result<()> {
-        let is_inside = lock(&self.verdicts).cycles.entry(number).or_default().add(shape, nodes, new);
+        let is_inside =
+            lock(&self.verdicts).cycles.entry(number).or_default().add(shape, nodes, new);
         if is_inside {
             return self.remember(2 * nodes.len());
         }
@@ -94,7 +101,9 @@ impl Validator<'_, '_> {
 impl Verdicts {
     /// Lets the nodes without a verdict conform, and returns them.
     fn assume(&mut self, shape: ShapeId, nodes: &[Id]) -> Nodes {
-        let new = Vec::from_iter(nodes.iter().copied().filter(|node| !self.conforms.contains_key(&(shape, *node))));
+        let new = Vec::from_iter(
+            nodes.iter().copied().filter(|node| !self.conforms.contains_key(&(shape, *node))),
+        );
         self.conforms.extend(new.iter().map(|node| ((shape, *node), true)));
         new
     }
@@ -103,7 +112,8 @@ impl Verdicts {
         self.conforms.extend(nodes.iter().map(|node| ((shape, *node), false)));
     }
 
-    /// Begins the next check of a cycle. Without one, the cycle is solved, and its assumptions hold.
+    /// Begins the next check of a cycle. Without one, the cycle is solved, and its assumptions
+    /// hold.
     fn next_check(&mut self, number: usize, nodes_max: usize) -> Option<(ShapeId, Nodes)> {
         let mut cycle = self.cycles.remove(&number)?;
         let (shape, mut nodes) = cycle.unchecked.pop_first().or_else(|| cycle.outdated.pop())?;
@@ -131,9 +141,13 @@ impl Cycle {
     }
 
     fn outdate(&mut self, shape: ShapeId, refuted: &[Id]) {
-        for check in refuted.iter().filter_map(|node| self.relying.remove(&(shape, *node))).flatten() {
+        for check in
+            refuted.iter().filter_map(|node| self.relying.remove(&(shape, *node))).flatten()
+        {
             let (user, nodes) = std::mem::take(&mut self.checks[check]);
-            self.outdated.extend(nodes.chunks(nodes.len().div_ceil(2).max(1)).map(|half| (user, half.to_vec())));
+            self.outdated.extend(
+                nodes.chunks(nodes.len().div_ceil(2).max(1)).map(|half| (user, half.to_vec())),
+            );
         }
     }
 }

@@ -1,7 +1,8 @@
 //! Reads the facts of single properties, in the data and in the [vocabulary](super::vocabulary).
 //!
-//! A whole validation runs a pattern for each, which can use adjacency lists. That of a write needs few facts, and each
-//! read is a round trip. So it reads the properties of a shape together, without compiling anything, and keeps them.
+//! A whole validation runs a pattern for each, which can use adjacency lists. That of a write needs
+//! few facts, and each read is a round trip. So it reads the properties of a shape together,
+//! without compiling anything, and keeps them.
 
 use super::model::{ANY_FACT, Direction, Shape, Test, single_step};
 use super::sets::{Nodes, Pairs, column, has, pairs_of, values_in};
@@ -21,7 +22,12 @@ pub type KnownFacts = HashMap<(Direction, Id, Id), Nodes>;
 
 impl Validator<'_, '_> {
     /// The facts of a property from some nodes.
-    pub async fn step(&self, property: &NamedNode, direction: Direction, from: &[Id]) -> Result<Pairs> {
+    pub async fn step(
+        &self,
+        property: &NamedNode,
+        direction: Direction,
+        from: &[Id],
+    ) -> Result<Pairs> {
         let stated = self.stated_step(property, direction, from).await?;
         let published = self.in_vocabulary(Some(property), direction, from).await?;
         if published.is_empty() {
@@ -31,7 +37,12 @@ impl Validator<'_, '_> {
     }
 
     /// The same in the data alone.
-    pub async fn stated_step(&self, property: &NamedNode, direction: Direction, from: &[Id]) -> Result<Pairs> {
+    pub async fn stated_step(
+        &self,
+        property: &NamedNode,
+        direction: Direction,
+        from: &[Id],
+    ) -> Result<Pairs> {
         if from.is_empty() {
             return Ok(Vec::new());
         }
@@ -45,7 +56,9 @@ impl Validator<'_, '_> {
         let known = lock(&self.facts);
         Ok(from
             .iter()
-            .flat_map(|&node| known[&(direction, predicate, node)].iter().map(move |value| (node, *value)))
+            .flat_map(|&node| {
+                known[&(direction, predicate, node)].iter().map(move |value| (node, *value))
+            })
             .collect())
     }
 
@@ -54,21 +67,36 @@ impl Validator<'_, '_> {
         self.run_step(property, direction, Batch::of(1)).await
     }
 
-    async fn run_step(&self, property: &NamedNode, direction: Direction, bindings: Batch) -> Result<Pairs> {
+    async fn run_step(
+        &self,
+        property: &NamedNode,
+        direction: Direction,
+        bindings: Batch,
+    ) -> Result<Pairs> {
         let vars: [_; 2] = direction.orient((self.this, self.value)).into();
-        Ok(pairs_of(&self.run(self.shapes.properties[property].pattern, bindings, &vars).await?, vars))
+        Ok(pairs_of(
+            &self.run(self.shapes.properties[property].pattern, bindings, &vars).await?,
+            vars,
+        ))
     }
 
-    /// Each of some nodes with the predicate and the other end of each of its facts, in ascending order.
-    pub async fn all_facts(&self, direction: Direction, from: &[Id]) -> Result<Vec<(Id, (Id, Id))>> {
+    /// Each of some nodes with the predicate and the other end of each of its facts, in ascending
+    /// order.
+    pub async fn all_facts(
+        &self,
+        direction: Direction,
+        from: &[Id],
+    ) -> Result<Vec<(Id, (Id, Id))>> {
         let (here, there) = direction.orient((self.this, self.value));
-        let rows = Box::pin(self.run(ANY_FACT, column(here, from), &[here, self.path, there])).await?;
-        let stated =
-            (0..rows.len).map(|row| (rows.cell(here, row), (rows.cell(self.path, row), rows.cell(there, row))));
+        let rows =
+            Box::pin(self.run(ANY_FACT, column(here, from), &[here, self.path, there])).await?;
+        let stated = (0..rows.len)
+            .map(|row| (rows.cell(here, row), (rows.cell(self.path, row), rows.cell(there, row))));
         Ok(sorted(self.in_vocabulary(None, direction, from).await?.into_iter().chain(stated)))
     }
 
-    /// As [`Validator::all_facts`], for the vocabulary's facts of a property or of any, in no order.
+    /// As [`Validator::all_facts`], for the vocabulary's facts of a property or of any, in no
+    /// order.
     async fn in_vocabulary(
         &self,
         property: Option<&NamedNode>,
@@ -83,11 +111,20 @@ impl Validator<'_, '_> {
             let (node, value) = direction.orient((subject, object));
             (node, (predicate, value))
         };
-        Ok(Box::pin(self.vocabulary().facts(self.cx, &keys)).await?.into_iter().map(from_node).collect())
+        Ok(Box::pin(self.vocabulary().facts(self.cx, &keys))
+            .await?
+            .into_iter()
+            .map(from_node)
+            .collect())
     }
 
     /// The keys that may have facts in the vocabulary, for a step along a property or along any.
-    pub fn vocabulary_keys(&self, property: Option<&NamedNode>, direction: Direction, from: &[Id]) -> Result<Vec<Key>> {
+    pub fn vocabulary_keys(
+        &self,
+        property: Option<&NamedNode>,
+        direction: Direction,
+        from: &[Id],
+    ) -> Result<Vec<Key>> {
         let vocabulary = &self.shapes.vocabulary;
         let predicate = property.map(|property| self.shapes.properties[property].id);
         if predicate.is_some_and(|predicate| !vocabulary.has_predicate(&predicate)) {
@@ -97,7 +134,14 @@ impl Validator<'_, '_> {
             let (subject, object) = direction.orient((Some(node), None));
             [subject, predicate, object]
         };
-        Ok(self.cx.ids.term_ids(from)?.into_iter().filter(|node| vocabulary.mentions(node)).map(key).collect())
+        Ok(self
+            .cx
+            .ids
+            .term_ids(from)?
+            .into_iter()
+            .filter(|node| vocabulary.mentions(node))
+            .map(key)
+            .collect())
     }
 
     /// Reads what the property shapes of a shape will need of its values.
@@ -108,7 +152,8 @@ impl Validator<'_, '_> {
         let mut predicates = Vec::new();
         for constraint in &shape.constraints {
             if let Test::Property(inner) = constraint.test
-                && let Some((property, Direction::Forward)) = self.shapes.all[inner].path.as_ref().and_then(single_step)
+                && let Some((property, Direction::Forward)) =
+                    self.shapes.all[inner].path.as_ref().and_then(single_step)
             {
                 predicates.push(self.predicate(property)?);
             }
@@ -116,8 +161,8 @@ impl Validator<'_, '_> {
         self.fetch(Direction::Forward, &predicates, &values_in(pairs)).await
     }
 
-    /// Whether the data gives a node so many values besides some others. If it does, only these join the read set, so that
-    /// the writer of a further value causes no conflict.
+    /// Whether the data gives a node so many values besides some others. If it does, only these
+    /// join the read set, so that the writer of a further value causes no conflict.
     pub async fn has_values(
         &self,
         (property, direction): (&NamedNode, Direction),
@@ -138,7 +183,12 @@ impl Validator<'_, '_> {
             found = sorted(found.into_iter().chain(values).filter(|value| !has(besides, value)));
         }
 
-        let keys = found.iter().rev().take(count).map(|value| key(direction, node, predicate, *value)).collect();
+        let keys = found
+            .iter()
+            .rev()
+            .take(count)
+            .map(|value| key(direction, node, predicate, *value))
+            .collect();
         self.record(&Read { given: [true; 3], ..self.read_of(direction, keys) }).map(|()| true)
     }
 
@@ -149,7 +199,8 @@ impl Validator<'_, '_> {
         };
         let predicate = self.predicate(property)?;
         let read = |pairs: &Pairs| {
-            let keys = pairs.iter().map(|(subject, object)| [*subject, predicate, *object]).collect();
+            let keys =
+                pairs.iter().map(|(subject, object)| [*subject, predicate, *object]).collect();
             Read { given: [true; 3], ..self.read_of(Direction::Forward, keys) }
         };
 
@@ -172,7 +223,9 @@ impl Validator<'_, '_> {
     /// Reads what is not known yet of some predicates and nodes.
     async fn fetch(&self, direction: Direction, predicates: &[Id], nodes: &[Id]) -> Result<()> {
         let mut keys = Vec::new();
-        for (&predicate, &node) in predicates.iter().flat_map(|predicate| std::iter::repeat(predicate).zip(nodes)) {
+        for (&predicate, &node) in
+            predicates.iter().flat_map(|predicate| std::iter::repeat(predicate).zip(nodes))
+        {
             lock(&self.facts).entry((direction, predicate, node)).or_insert_with(|| {
                 keys.push(key(direction, node, predicate, 0));
                 Vec::new()
@@ -191,7 +244,9 @@ impl Validator<'_, '_> {
             self.remember(subjects.len())?;
             self.cx.work(subjects.len()).await;
             found.extend(
-                predicates.into_iter().zip(subjects.into_iter().zip(objects).map(|ends| direction.orient(ends))),
+                predicates
+                    .into_iter()
+                    .zip(subjects.into_iter().zip(objects).map(|ends| direction.orient(ends))),
             );
         }
 

@@ -1,4 +1,5 @@
-//! A shapes graph in memory. Its order does not depend on that of its triples, so every node reads the same shapes from it.
+//! A shapes graph in memory. Its order does not depend on that of its triples, so every node reads
+//! the same shapes from it.
 
 use beam_engine::{QueryError, Result};
 use beam_wire::Term;
@@ -22,19 +23,29 @@ impl ShapesGraph {
         graph
     }
 
-    pub fn objects<'g>(&'g self, subject: &Term, predicate: &str) -> impl Iterator<Item = &'g Term> + use<'g> {
+    pub fn objects<'g>(
+        &'g self,
+        subject: &Term,
+        predicate: &str,
+    ) -> impl Iterator<Item = &'g Term> + use<'g> {
         self.0.get(subject).and_then(|own| own.get(predicate)).into_iter().flatten()
     }
 
     /// The values of a property of SHACL.
-    pub fn all<'g>(&'g self, subject: &Term, name: &str) -> impl Iterator<Item = &'g Term> + use<'g> {
+    pub fn all<'g>(
+        &'g self,
+        subject: &Term,
+        name: &str,
+    ) -> impl Iterator<Item = &'g Term> + use<'g> {
         self.objects(subject, &[SH, name].concat())
     }
 
     /// The same for a property that has one value at most.
     pub fn one(&self, subject: &Term, name: &str) -> Result<Option<&Term>> {
         match Vec::from_iter(self.all(subject, name).take(2))[..] {
-            [_, _] => Err(self.wrong(subject, format!("it has several values of sh:{name}: keep one"))),
+            [_, _] => {
+                Err(self.wrong(subject, format!("it has several values of sh:{name}: keep one")))
+            }
             ref values => Ok(values.first().copied()),
         }
     }
@@ -48,7 +59,10 @@ impl ShapesGraph {
     }
 
     /// The subject, the predicate and the object of each triple that a node reifies.
-    pub fn reified_by<'g>(&'g self, node: &Term) -> impl Iterator<Item = (&'g Term, &'g str, &'g Term)> + use<'g> {
+    pub fn reified_by<'g>(
+        &'g self,
+        node: &Term,
+    ) -> impl Iterator<Item = (&'g Term, &'g str, &'g Term)> + use<'g> {
         self.objects(node, rdf::REIFIES.as_str()).filter_map(|reified| {
             let Term::Triple(triple) = reified else { return None };
             let [subject, Term::Iri(predicate), object] = &**triple else { return None };
@@ -57,7 +71,11 @@ impl ShapesGraph {
     }
 
     /// Some nodes, and all that a predicate leads to from them.
-    pub fn reach<'g>(&'g self, nodes: impl Iterator<Item = &'g Term>, predicate: &str) -> BTreeSet<&'g Term> {
+    pub fn reach<'g>(
+        &'g self,
+        nodes: impl Iterator<Item = &'g Term>,
+        predicate: &str,
+    ) -> BTreeSet<&'g Term> {
         let (mut open, mut reached) = (Vec::from_iter(nodes), BTreeSet::new());
         while let Some(node) = open.pop() {
             if reached.insert(node) {
@@ -72,13 +90,17 @@ impl ShapesGraph {
         own.iter().any(|class| matches!(class, Term::Iri(iri) if classes.contains(&iri.as_str())))
     }
 
-    /// Returns the items of the list that begins at a cell, or none unless it is a well-formed list.
+    /// Returns the items of the list that begins at a cell, or none unless it is a well-formed
+    /// list.
     pub fn list<'g>(&'g self, mut cell: &'g Term) -> Option<Vec<&'g Term>> {
         let mut items = Vec::new();
         while !matches!(cell, Term::Iri(iri) if iri == rdf::NIL.as_str()) {
-            let [first, rest] =
-                [rdf::FIRST, rdf::REST].map(|predicate| Vec::from_iter(self.objects(cell, predicate.as_str())));
-            let (&[item], &[next], true) = (&first[..], &rest[..], items.len() < self.0.len()) else { return None };
+            let [first, rest] = [rdf::FIRST, rdf::REST]
+                .map(|predicate| Vec::from_iter(self.objects(cell, predicate.as_str())));
+            let (&[item], &[next], true) = (&first[..], &rest[..], items.len() < self.0.len())
+            else {
+                return None;
+            };
             items.push(item);
             cell = next;
         }
@@ -115,7 +137,11 @@ pub fn boolean(value: bool) -> Term {
 
 /// The text of a literal.
 pub fn lexical(term: &Term) -> Option<&str> {
-    if let Term::Literal { lexical, .. } | Term::LangLiteral { lexical, .. } = term { Some(lexical) } else { None }
+    if let Term::Literal { lexical, .. } | Term::LangLiteral { lexical, .. } = term {
+        Some(lexical)
+    } else {
+        None
+    }
 }
 
 pub fn to_oxrdf(term: &Term) -> Result<oxrdf::Term> {

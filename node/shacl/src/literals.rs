@@ -11,7 +11,10 @@ use oxrdf::{Literal, Term};
 impl Validator<'_, '_> {
     /// The literals without a value. One that lies in its id has one.
     pub async fn ill_formed(&self, literals: &[Id]) -> Result<Nodes> {
-        let hashed = literals.iter().zip(self.cx.ids.term_ids(literals)?).filter(|(_, term)| !term.is_inline());
+        let hashed = literals
+            .iter()
+            .zip(self.cx.ids.term_ids(literals)?)
+            .filter(|(_, term)| !term.is_inline());
         let hashed = Vec::from_iter(hashed.map(|(id, _)| *id));
         let terms = terms_with(self.cx, hashed.clone()).await?;
 
@@ -35,7 +38,8 @@ impl Validator<'_, '_> {
     }
 }
 
-/// A geometry that Beam does not support, or that is beyond its limits, is not known to be ill-formed.
+/// A geometry that Beam does not support, or that is beyond its limits, is not known to be
+/// ill-formed.
 fn may_be_geometry(literal: &Literal, meter: &Meter<'_>) -> Result<bool> {
     match Geometry::read(literal.value(), literal.datatype().as_str(), &Metered(meter)) {
         Err(beam_geo::Error::Invalid(_)) => Ok(false),

@@ -208,7 +208,8 @@ impl Shape {
             for test in tests {
                 if let ValueTest::Conforms(range, shapes) = test {
                     let is_negative = has_maximum || *range.end() < shapes.len();
-                    let polarity = if is_negative { Polarity::Negative } else { Polarity::Positive };
+                    let polarity =
+                        if is_negative { Polarity::Negative } else { Polarity::Positive };
                     all.extend(shapes.iter().map(|inner| (user, *inner, polarity)));
                 }
             }
@@ -218,7 +219,8 @@ impl Shape {
 }
 
 impl Constraint {
-    /// Whether its results are warnings or information. Those of `sh:property` have the severity of the nested shape.
+    /// Whether its results are warnings or information. Those of `sh:property` have the severity of
+    /// the nested shape.
     pub fn is_warning(&self) -> bool {
         !matches!(self.test, Test::Property(_)) && is_warning(&self.severity)
     }
@@ -267,7 +269,11 @@ impl Direction {
 
     /// The parts of a sequence in the order in which they are passed.
     pub fn order(self, parts: &[Path]) -> Vec<&Path> {
-        if self == Direction::Forward { parts.iter().collect() } else { parts.iter().rev().collect() }
+        if self == Direction::Forward {
+            parts.iter().collect()
+        } else {
+            parts.iter().rev().collect()
+        }
     }
 }
 
@@ -276,10 +282,13 @@ pub fn properties_of(path: &Path) -> Vec<Option<&NamedNode>> {
     match path {
         Path::Iri(property) => vec![Some(property)],
         Path::Except(_) => vec![None],
-        Path::Sequence(parts) | Path::Alternative(parts) => parts.iter().flat_map(properties_of).collect(),
-        Path::Reverse(inner) | Path::ZeroOrMore(inner) | Path::OneOrMore(inner) | Path::ZeroOrOne(inner) => {
-            properties_of(inner)
+        Path::Sequence(parts) | Path::Alternative(parts) => {
+            parts.iter().flat_map(properties_of).collect()
         }
+        Path::Reverse(inner)
+        | Path::ZeroOrMore(inner)
+        | Path::OneOrMore(inner)
+        | Path::ZeroOrOne(inner) => properties_of(inner),
     }
 }
 
@@ -287,7 +296,9 @@ pub fn properties_of(path: &Path) -> Vec<Option<&NamedNode>> {
 pub fn single_step(path: &Path) -> Option<(&NamedNode, Direction)> {
     match path {
         Path::Iri(property) => Some((property, Direction::Forward)),
-        Path::Reverse(inner) => single_step(inner).map(|(property, direction)| (property, direction.reversed())),
+        Path::Reverse(inner) => {
+            single_step(inner).map(|(property, direction)| (property, direction.reversed()))
+        }
         _ => None,
     }
 }

@@ -1,7 +1,8 @@
 //! Follows paths from many nodes at a time.
 //!
-//! A closure inside of another one is entered again in each round of the outer one. It remembers its pairs for the whole
-//! [`Walk`], and passes each of them on once. Otherwise `(:p/(:p/:p*)*)*` would multiply its rounds with each level.
+//! A closure inside of another one is entered again in each round of the outer one. It remembers
+//! its pairs for the whole [`Walk`], and passes each of them on once. Otherwise `(:p/(:p/:p*)*)*`
+//! would multiply its rounds with each level.
 
 use super::model::Direction;
 use super::sets::{Nodes, Pairs, group, swapped, values_in, with_themselves};
@@ -15,7 +16,8 @@ use futures::future::BoxFuture;
 /// One search along a path.
 struct Walk<'a> {
     validator: &'a Validator<'a, 'a>,
-    /// The pairs that have reached each closure. The address of its inner path stands for the closure.
+    /// The pairs that have reached each closure. The address of its inner path stands for the
+    /// closure.
     visited: HashSet<(usize, (Id, Id))>,
 }
 
@@ -37,11 +39,15 @@ impl Validator<'_, '_> {
 
     /// All that a path leads to from any of some nodes.
     pub async fn reach(&self, nodes: Nodes, path: &Path, direction: Direction) -> Result<Nodes> {
-        Ok(values_in(&self.follow(nodes.into_iter().map(|node| (0, node)).collect(), path, direction).await?))
+        Ok(values_in(
+            &self
+                .follow(nodes.into_iter().map(|node| (0, node)).collect(), path, direction)
+                .await?,
+        ))
     }
 
-    /// Moves the value of each pair along a path. A negated set of properties counts as any property, because only the
-    /// search for affected nodes meets one.
+    /// Moves the value of each pair along a path. A negated set of properties counts as any
+    /// property, because only the search for affected nodes meets one.
     pub async fn follow(&self, pairs: Pairs, path: &Path, direction: Direction) -> Result<Pairs> {
         Walk::new(self).follow(pairs, path, direction).await
     }
@@ -53,9 +59,9 @@ impl Validator<'_, '_> {
 
     pub fn joined(&self, first: &Pairs, second: &Pairs) -> Result<Pairs> {
         self.check_room(first.iter().map(|(_, node)| group(second, *node).len()).sum())?;
-        Ok(sorted(
-            first.iter().flat_map(|(origin, node)| group(second, *node).iter().map(|(_, next)| (*origin, *next))),
-        ))
+        Ok(sorted(first.iter().flat_map(|(origin, node)| {
+            group(second, *node).iter().map(|(_, next)| (*origin, *next))
+        })))
     }
 }
 
@@ -81,7 +87,10 @@ impl<'a> Walk<'a> {
                 }
                 Path::Except(_) => {
                     let facts = validator.all_facts(direction, &values_in(&pairs)).await?;
-                    validator.joined(&pairs, &sorted(facts.into_iter().map(|(node, (_, value))| (node, value))))
+                    validator.joined(
+                        &pairs,
+                        &sorted(facts.into_iter().map(|(node, (_, value))| (node, value))),
+                    )
                 }
                 Path::Reverse(inner) => self.follow(pairs, inner, direction.reversed()).await,
                 Path::Sequence(parts) => {
@@ -112,7 +121,12 @@ impl<'a> Walk<'a> {
     }
 
     /// Returns only the pairs that this closure has not returned before.
-    async fn repeat(&mut self, mut pairs: Pairs, path: &Path, direction: Direction) -> Result<Pairs> {
+    async fn repeat(
+        &mut self,
+        mut pairs: Pairs,
+        path: &Path,
+        direction: Direction,
+    ) -> Result<Pairs> {
         let closure = std::ptr::from_ref(path).addr();
         let mut reached = Vec::new();
         while !pairs.is_empty() {

@@ -1,4 +1,5 @@
-//! The error of a write that would break the shapes: a short report, and the part of it that any writer may see.
+//! The error of a write that would break the shapes: a short report, and the part of it that any
+//! writer may see.
 
 use super::report::{self, Outcome};
 use beam_engine::parts::Planned;
@@ -14,7 +15,10 @@ const VALUE_BYTES_MAX: usize = 2048;
 
 pub fn violation(mut results: Vec<Outcome<'_>>, write: &Planned) -> Violation {
     drop_long_values(&mut results);
-    Violation { restricted: short_report(own_parts(results.clone(), write)), report: short_report(results) }
+    Violation {
+        restricted: short_report(own_parts(results.clone(), write)),
+        report: short_report(results),
+    }
 }
 
 fn drop_long_values(results: &mut [Outcome<'_>]) {
@@ -28,7 +32,8 @@ fn drop_long_values(results: &mut [Outcome<'_>]) {
 fn own_parts<'s>(results: Vec<Outcome<'s>>, write: &Planned) -> Vec<Outcome<'s>> {
     let mut own: Vec<Outcome<'s>> = Vec::new();
     for result in results.into_iter().filter_map(|result| own_part(result, write)) {
-        let key = |of: &Outcome<'_>| (of.source, of.focus.clone(), of.value.clone(), of.path.clone());
+        let key =
+            |of: &Outcome<'_>| (of.source, of.focus.clone(), of.value.clone(), of.path.clone());
         if own.iter().all(|other| key(other) != key(&result)) {
             own.push(result);
         }
@@ -36,15 +41,24 @@ fn own_parts<'s>(results: Vec<Outcome<'s>>, write: &Planned) -> Vec<Outcome<'s>>
     own
 }
 
-/// A value counts only if the write inserts it on the path of the result. If any mention did, a writer could list
-/// guesses, and see which of them is the hidden value.
+/// A value counts only if the write inserts it on the path of the result. If any mention did, a
+/// writer could list guesses, and see which of them is the hidden value.
 fn own_part<'s>(mut result: Outcome<'s>, write: &Planned) -> Option<Outcome<'s>> {
     let focus = TermId::of(&result.focus);
-    if !write.deletes.iter().chain(&write.inserts).any(|fact| [fact.subject, fact.object].contains(&focus)) {
+    if !write
+        .deletes
+        .iter()
+        .chain(&write.inserts)
+        .any(|fact| [fact.subject, fact.object].contains(&focus))
+    {
         return None;
     }
-    let is_inserted =
-        |wanted| write.inserts.iter().any(|fact: &Fact| [fact.subject, fact.predicate, fact.object] == wanted);
+    let is_inserted = |wanted| {
+        write
+            .inserts
+            .iter()
+            .any(|fact: &Fact| [fact.subject, fact.predicate, fact.object] == wanted)
+    };
     if !result.fact().is_some_and(is_inserted) {
         let is_about_focus = result.path.take().is_none() && result.shape().path.is_none();
         result.value.take_if(|value| !is_about_focus || *value != result.focus);
@@ -63,7 +77,8 @@ fn own_part<'s>(mut result: Outcome<'s>, write: &Planned) -> Option<Outcome<'s>>
 
 fn short_report(mut results: Vec<Outcome<'_>>) -> ValidationReport {
     loop {
-        let report = ValidationReport { triples: report::triples(false, results.clone()).collect() };
+        let report =
+            ValidationReport { triples: report::triples(false, results.clone()).collect() };
         if codec::encode(&report).len() <= REPORT_BYTES_MAX || results.is_empty() {
             return report;
         }

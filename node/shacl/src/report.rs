@@ -59,14 +59,19 @@ impl Outcome<'_> {
     pub fn bytes(&self) -> usize {
         let terms = self.messages.iter().chain([&self.focus]).chain(&self.value).chain(&self.path);
         size_of::<Outcome>()
-            + terms.map(Builder::bytes_of_term).chain(self.details.iter().map(Outcome::bytes)).sum::<usize>()
+            + terms
+                .map(Builder::bytes_of_term)
+                .chain(self.details.iter().map(Outcome::bytes))
+                .sum::<usize>()
     }
 }
 
 impl<'s> Validator<'_, 's> {
     /// The first of some findings, with their details.
     pub async fn outcomes(&self, findings: Findings, count_max: usize) -> Result<Vec<Outcome<'s>>> {
-        let first = self.first(findings.into_iter().map(|(_, finding)| finding).collect(), count_max).await?;
+        let first = self
+            .first(findings.into_iter().map(|(_, finding)| finding).collect(), count_max)
+            .await?;
         let detailed_max = DETAILED_RESULTS_MAX.min(DETAILED_PER_RESULT * count_max);
         self.with_details(first, 0, detailed_max).await
     }
@@ -95,7 +100,8 @@ impl<'s> Validator<'_, 's> {
             }
 
             let causes = self.causes(&findings, detailed_max).await?;
-            let mut details = self.with_details(causes.concat(), depth + 1, detailed_max).await?.into_iter();
+            let mut details =
+                self.with_details(causes.concat(), depth + 1, detailed_max).await?.into_iter();
             for (outcome, own) in outcomes.iter_mut().zip(&causes) {
                 outcome.details.extend(details.by_ref().take(own.len()));
             }
@@ -107,7 +113,8 @@ impl<'s> Validator<'_, 's> {
     async fn causes(&self, findings: &[Finding], detailed_max: usize) -> Result<Vec<Vec<Finding>>> {
         let mut positions: BTreeMap<ShapeId, Vec<usize>> = BTreeMap::new();
         for (position, finding) in findings.iter().enumerate() {
-            if let Test::Each(ValueTest::Conforms(_, shapes)) = &self.shapes.constraint(finding.source).test
+            if let Test::Each(ValueTest::Conforms(_, shapes)) =
+                &self.shapes.constraint(finding.source).test
                 && self.detailed_results.fetch_add(1, Relaxed) < detailed_max
             {
                 shapes.iter().for_each(|shape| positions.entry(*shape).or_default().push(position));
@@ -120,7 +127,10 @@ impl<'s> Validator<'_, 's> {
             let mut inner = self.check(shape, &values, self.for_report(Warnings::Count)).await?;
             inner.sort_by_key(|(value, _)| *value);
             for position in positions {
-                let own = group(&inner, findings[position].value).iter().map(|(_, cause)| cause.clone()).collect();
+                let own = group(&inner, findings[position].value)
+                    .iter()
+                    .map(|(_, cause)| cause.clone())
+                    .collect();
                 let room = DETAILS_MAX - causes[position].len();
                 causes[position].extend(self.first(own, room).await?);
             }
@@ -137,9 +147,12 @@ impl<'s> Validator<'_, 's> {
         let outcome = |Finding { source, focus, value, path, row }: &Finding| {
             let of_shape = &self.shapes.all[source.shape].messages;
             let messages = match &self.shapes.constraint(*source).test {
-                Test::Sparql(sparql) => {
-                    messages(sparql, of_shape, &Vec::from_iter(row.iter().map(term)), term(value).as_ref())
-                }
+                Test::Sparql(sparql) => messages(
+                    sparql,
+                    of_shape,
+                    &Vec::from_iter(row.iter().map(term)),
+                    term(value).as_ref(),
+                ),
                 _ => Vec::new(),
             };
             let outcome = Outcome {
@@ -161,8 +174,14 @@ fn ids_of(Finding { focus, value, path, row, .. }: &Finding) -> Vec<Id> {
     [focus, value, path].into_iter().chain(row).copied().filter(|id| *id != UNBOUND).collect()
 }
 
-/// `?message`, or else the templates with the values of a row. A value is never taken for a template.
-fn messages(sparql: &Sparql, of_shape: &[Term], row: &[Option<Term>], at_fault: Option<&Term>) -> Vec<Term> {
+/// `?message`, or else the templates with the values of a row. A value is never taken for a
+/// template.
+fn messages(
+    sparql: &Sparql,
+    of_shape: &[Term],
+    row: &[Option<Term>],
+    at_fault: Option<&Term>,
+) -> Vec<Term> {
     let value = |name: &str| match name {
         VALUE => at_fault,
         _ => row[sparql.outputs.iter().position(|variable| variable.as_str() == name)?].as_ref(),
@@ -175,22 +194,33 @@ fn messages(sparql: &Sparql, of_shape: &[Term], row: &[Option<Term>], at_fault: 
         let value = value(variable.strip_prefix(['?', '$'])?)?;
         Some(format!("{before}{:.200}", lexical(value).map_or_else(|| shown(value), String::from)))
     };
-    let mut messages = if sparql.messages.is_empty() { of_shape } else { &sparql.messages }.to_vec();
+    let mut messages =
+        if sparql.messages.is_empty() { of_shape } else { &sparql.messages }.to_vec();
     for message in &mut messages {
         if let Term::Literal { lexical, .. } | Term::LangLiteral { lexical, .. } = message {
-            *lexical =
-                lexical.split_inclusive('}').map(|piece| filled(piece).unwrap_or_else(|| piece.into())).collect();
+            *lexical = lexical
+                .split_inclusive('}')
+                .map(|piece| filled(piece).unwrap_or_else(|| piece.into()))
+                .collect();
         }
     }
     messages
 }
 
 /// The triples of a report.
-pub fn triples(conforms: bool, results: Vec<Outcome<'_>>) -> Box<dyn Iterator<Item = [Term; 3]> + Send + '_> {
+pub fn triples(
+    conforms: bool,
+    results: Vec<Outcome<'_>>,
+) -> Box<dyn Iterator<Item = [Term; 3]> + Send + '_> {
     let node = |number: usize| Term::Blank(format!("result{number}"));
-    let head = [about_report(iri(rdf::TYPE), sh("ValidationReport")), about_report(sh("conforms"), boolean(conforms))];
+    let head = [
+        about_report(iri(rdf::TYPE), sh("ValidationReport")),
+        about_report(sh("conforms"), boolean(conforms)),
+    ];
     let links = (1..=results.len()).map(move |number| about_report(sh("result"), node(number)));
-    let results = (1..).zip(results).flat_map(|(number, result)| result_triples(format!("result{number}"), result));
+    let results = (1..)
+        .zip(results)
+        .flat_map(|(number, result)| result_triples(format!("result{number}"), result));
     Box::new(head.into_iter().chain(links).chain(results))
 }
 
@@ -229,7 +259,10 @@ fn properties(result: Outcome<'_>, paths: &mut PathTriples) -> Vec<(Term, Term)>
         ("resultSeverity", Some(constraint.severity.clone())),
         ("sourceConstraintComponent", Some(constraint.component.clone())),
         ("sourceShape", Some(shape.node.clone())),
-        ("sourceConstraint", if let Test::Sparql(sparql) = &constraint.test { sparql.source.clone() } else { None }),
+        (
+            "sourceConstraint",
+            if let Test::Sparql(sparql) = &constraint.test { sparql.source.clone() } else { None },
+        ),
     ];
     let messages = [&result.messages, &constraint.messages, &shape.messages];
     let messages = messages.into_iter().find(|messages| !messages.is_empty()).cloned();
@@ -272,7 +305,8 @@ impl PathTriples {
     fn node<const N: usize>(&mut self, properties: [(Term, Term); N]) -> Term {
         self.nodes += 1;
         let node = Term::Blank(format!("{}path{}", self.label, self.nodes));
-        self.triples.extend(properties.map(|(predicate, object)| [node.clone(), predicate, object]));
+        self.triples
+            .extend(properties.map(|(predicate, object)| [node.clone(), predicate, object]));
         node
     }
 }

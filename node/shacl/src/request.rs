@@ -7,7 +7,8 @@ use super::scopes::{Links, ScopedShapes};
 use super::validator::{Extent, Validator, Warnings};
 use async_fn_stream::try_fn_stream;
 use beam_engine::parts::{
-    Context, Dataset, Footprint, count_up_to, empty_query, given_dataset, look_up, metered, readable, terms_with,
+    Context, Dataset, Footprint, count_up_to, empty_query, given_dataset, look_up, metered,
+    readable, terms_with,
 };
 use beam_engine::{CHUNK_BYTES, Data, Event, Limits, Options, Query, QueryError, Result, Summary};
 use beam_rdf::convert::{check_iri, from_oxrdf};
@@ -44,7 +45,8 @@ impl Validation {
         limits: &Limits,
         env: &Env,
     ) -> Result<Validation> {
-        let invalid = |why: String| QueryError::Invalid(format!("the shapes are not valid RDF: {why}"));
+        let invalid =
+            |why: String| QueryError::Invalid(format!("the shapes are not valid RDF: {why}"));
         let decoding = metered(limits, env, |meter| {
             let mut shapes = Vec::new();
             for triple in request.triples() {
@@ -52,7 +54,10 @@ impl Validation {
                 let bytes = Builder::bytes_of(&triple, None);
                 meter.take(size_of_val(&triple) + bytes)?;
                 meter.spend(BYTE_STEPS * bytes)?;
-                triple.iter().try_for_each(Term::check).map_err(|error| invalid(error.to_string()))?;
+                triple
+                    .iter()
+                    .try_for_each(Term::check)
+                    .map_err(|error| invalid(error.to_string()))?;
                 triple[1].can_be_predicate().map_err(|error| invalid(error.to_string()))?;
                 shapes.push(triple);
             }
@@ -60,8 +65,10 @@ impl Validation {
         });
         let ((shapes, given), footprint) = decoding.await?;
 
-        let graph = request.graph.as_deref().map(check_iri).transpose().map_err(QueryError::Invalid)?;
-        let own = graph.map(|graph| algebra::Dataset { default: vec![graph], named: Some(Vec::new()) });
+        let graph =
+            request.graph.as_deref().map(check_iri).transpose().map_err(QueryError::Invalid)?;
+        let own =
+            graph.map(|graph| algebra::Dataset { default: vec![graph], named: Some(Vec::new()) });
         Ok(Validation { shapes, dataset: given.or(own), footprint })
     }
 
@@ -69,18 +76,30 @@ impl Validation {
     pub fn of_template(query: Query) -> Result<Validation> {
         let (algebra, footprint) = query.into_algebra();
         let Form::Construct(template) = &algebra.form else {
-            return Err(QueryError::Invalid("a validation needs a CONSTRUCT whose template has the shapes".into()));
+            return Err(QueryError::Invalid(
+                "a validation needs a CONSTRUCT whose template has the shapes".into(),
+            ));
         };
-        Ok(Validation { shapes: template.iter().filter_map(stated).collect(), dataset: algebra.dataset, footprint })
+        Ok(Validation {
+            shapes: template.iter().filter_map(stated).collect(),
+            dataset: algebra.dataset,
+            footprint,
+        })
     }
 }
 
 /// Streams the report.
-pub fn validate<'a>(validation: &'a Validation, data: &'a dyn Data, options: Options) -> BoxStream<'a, Result<Event>> {
+pub fn validate<'a>(
+    validation: &'a Validation,
+    data: &'a dyn Data,
+    options: Options,
+) -> BoxStream<'a, Result<Event>> {
     Box::pin(try_fn_stream(move |out| async move {
         // Any data conforms to a wrong file.
         if !validation.shapes.iter().any(is_of_shacl) {
-            return Err(QueryError::Invalid(format!("there are no shapes: give a document with terms of <{SH}>")));
+            return Err(QueryError::Invalid(format!(
+                "there are no shapes: give a document with terms of <{SH}>"
+            )));
         }
 
         let query = &empty_query(validation.dataset.clone());
@@ -89,15 +108,19 @@ pub fn validate<'a>(validation: &'a Validation, data: &'a dyn Data, options: Opt
         cx.resources.memory.include(2 * validation.footprint.bytes);
         check_graph_exists(&cx, query).await?;
 
-        let links =
-            Links::in_triples(&validation.shapes).for_dataset(validation.dataset.as_ref().map(|_| &whole.default));
+        let links = Links::in_triples(&validation.shapes)
+            .for_dataset(validation.dataset.as_ref().map(|_| &whole.default));
         let linked = linked_shapes(&cx, &links).await?;
         let unusable = setting_for_unusable(&cx).await?;
         let graphs = || linked.iter().chain([(&RESERVED.shapes, &validation.shapes)]);
         let mut meter = cx.meter("its shapes");
-        meter.prepare_for(TRIPLE_STEPS * graphs().map(|(_, triples)| triples.len()).sum::<usize>()).await?;
+        meter
+            .prepare_for(TRIPLE_STEPS * graphs().map(|(_, triples)| triples.len()).sum::<usize>())
+            .await?;
         let parsing = meter.run(|meter| {
-            let graphs = graphs().map(|(name, triples)| (*name, ShapesGraph::of(triples.iter().cloned()))).collect();
+            let graphs = graphs()
+                .map(|(name, triples)| (*name, ShapesGraph::of(triples.iter().cloned())))
+                .collect();
             ScopedShapes::parse(&graphs, &links, Usage::OneValidation, unusable, meter)
         });
         let scoped = parsing.await?;
@@ -107,8 +130,13 @@ pub fn validate<'a>(validation: &'a Validation, data: &'a dyn Data, options: Opt
         for (shapes, scope) in scoped.each() {
             // The report has an order of its own, so rows need none.
             let Options { env, limits, version, cores, .. } = &cx.options;
-            let options = Options { version: *version, cores: cores.clone(), ..Options::new(env, limits.clone()) };
-            let own = Validator::context(shapes, data, options, scope.dataset(&whole, &limits.rights));
+            let options = Options {
+                version: *version,
+                cores: cores.clone(),
+                ..Options::new(env, limits.clone())
+            };
+            let own =
+                Validator::context(shapes, data, options, scope.dataset(&whole, &limits.rights));
             own.resources.memory.include(cx.resources.memory.used());
 
             let validator = Validator::new(&own, shapes, Extent::AllTargets, Warnings::Count);
@@ -118,27 +146,43 @@ pub fn validate<'a>(validation: &'a Validation, data: &'a dyn Data, options: Opt
 
         out.emit(Event::Head(Shape::Graph)).await;
         let (mut chunk, mut bytes) = (Vec::new(), 0);
-        let mut triples =
-            report::triples(results.is_empty(), results).chain(report::skipped(scoped.skipped())).peekable();
+        let mut triples = report::triples(results.is_empty(), results)
+            .chain(report::skipped(scoped.skipped()))
+            .peekable();
         while let Some(triple) = triples.next() {
             bytes += Builder::bytes_of(&triple, None);
             chunk.push(triple);
             if bytes >= CHUNK_BYTES || triples.peek().is_none() {
                 cx.work(std::mem::take(&mut bytes) / 16).await;
-                out.emit(Event::Rows(codec::encode(&QueryReply::Triples(std::mem::take(&mut chunk))).into())).await;
+                out.emit(Event::Rows(
+                    codec::encode(&QueryReply::Triples(std::mem::take(&mut chunk))).into(),
+                ))
+                .await;
             }
         }
-        out.emit(Event::End(Summary { facts: cx.state.facts.load(Relaxed), ..Summary::default() })).await;
+        out.emit(Event::End(Summary { facts: cx.state.facts.load(Relaxed), ..Summary::default() }))
+            .await;
         Ok(())
     }))
 }
 
 /// The facts of the graphs that some shapes link to, as far as the caller may read them.
-async fn linked_shapes(cx: &Context<'_>, links: &Links) -> Result<BTreeMap<TermId, Vec<[Term; 3]>>> {
+async fn linked_shapes(
+    cx: &Context<'_>,
+    links: &Links,
+) -> Result<BTreeMap<TermId, Vec<[Term; 3]>>> {
     let mut graphs = BTreeMap::new();
     for graph in links.other_graphs() {
-        let facts = look_up(cx, &[[None; 3]], &readable(vec![graph], &cx.options.limits.rights), usize::MAX).await?;
-        let ids = cx.ids.number(facts.iter().flat_map(|fact| [fact.subject, fact.predicate, fact.object]))?;
+        let facts = look_up(
+            cx,
+            &[[None; 3]],
+            &readable(vec![graph], &cx.options.limits.rights),
+            usize::MAX,
+        )
+        .await?;
+        let ids = cx
+            .ids
+            .number(facts.iter().flat_map(|fact| [fact.subject, fact.predicate, fact.object]))?;
         let term = |term| from_oxrdf(term).map_err(|error| QueryError::Invalid(error.to_string()));
         let terms = terms_with(cx, ids).await?.into_iter().map(term).collect::<Result<Vec<_>>>()?;
         graphs.insert(graph, terms.as_chunks().0.to_vec());
@@ -149,19 +193,25 @@ async fn linked_shapes(cx: &Context<'_>, links: &Links) -> Result<BTreeMap<TermI
 /// What the setting `skip-unusable-shapes` says, whatever the caller may read.
 async fn setting_for_unusable(cx: &Context<'_>) -> Result<Unusable> {
     let Fact { subject, predicate, object, graph } = *UNUSABLE_SKIPPED;
-    let found = look_up(cx, &[[subject, predicate, object].map(Some)], &Graphs::Only(vec![graph]), 1).await?;
+    let found =
+        look_up(cx, &[[subject, predicate, object].map(Some)], &Graphs::Only(vec![graph]), 1)
+            .await?;
     Ok(if found.is_empty() { Unusable::Refuse } else { Unusable::Skip })
 }
 
 /// A misspelt graph has no facts, and would conform to most shapes.
 async fn check_graph_exists(cx: &Context<'_>, query: &algebra::Query) -> Result<()> {
-    let Some([graph]) = query.dataset.as_ref().map(|dataset| &dataset.default[..]) else { return Ok(()) };
+    let Some([graph]) = query.dataset.as_ref().map(|dataset| &dataset.default[..]) else {
+        return Ok(());
+    };
     if [DEFAULT_GRAPH, UNION_GRAPH].contains(&graph.as_str()) {
         return Ok(());
     }
     let is_empty = count_up_to(cx, [None; 3], &cx.setup.dataset.default, 0).await?.is_some();
     if is_empty {
-        let message = format!("the graph {graph} does not exist: it has no facts to validate. Check its name");
+        let message = format!(
+            "the graph {graph} does not exist: it has no facts to validate. Check its name"
+        );
         return Err(QueryError::Invalid(message));
     }
     Ok(())

@@ -1,7 +1,8 @@
 //! To which graphs shapes apply.
 //!
-//! As in RDF4J, a fact `:data sh:shapesGraph :shapes` in the reserved graph has `:data` validated by itself against the
-//! shapes in `:shapes`. The shapes of the reserved graph apply to all graphs together, unless such a link names it.
+//! As in RDF4J, a fact `:data sh:shapesGraph :shapes` in the reserved graph has `:data` validated
+//! by itself against the shapes in `:shapes`. The shapes of the reserved graph apply to all graphs
+//! together, unless such a link names it.
 
 use super::graph::{ShapesGraph, boolean, sh};
 use super::model::Shapes;
@@ -44,12 +45,20 @@ impl ScopedShapes {
         meter: &Meter<'_>,
     ) -> Result<ScopedShapes> {
         let asks_to_skip = |graph: &ShapesGraph| {
-            graph.objects(&Term::Iri(SETTINGS_GRAPH.into()), SKIP_UNUSABLE).any(|value| *value == boolean(true))
+            graph
+                .objects(&Term::Iri(SETTINGS_GRAPH.into()), SKIP_UNUSABLE)
+                .any(|value| *value == boolean(true))
         };
-        let unusable = if graphs.get(&RESERVED.shapes).is_some_and(asks_to_skip) { Unusable::Skip } else { unusable };
+        let unusable = if graphs.get(&RESERVED.shapes).is_some_and(asks_to_skip) {
+            Unusable::Skip
+        } else {
+            unusable
+        };
 
         let mut scoped = ScopedShapes { linked: links.other_graphs(), ..ScopedShapes::default() };
-        for (graph, scopes) in links.0.iter().filter_map(|(name, scopes)| Some((graphs.get(name)?, scopes))) {
+        for (graph, scopes) in
+            links.0.iter().filter_map(|(name, scopes)| Some((graphs.get(name)?, scopes)))
+        {
             let shapes = parse::shapes(graph, usage, unusable, meter)?;
             if !shapes.all.is_empty() {
                 scoped.sets.push((shapes, scopes.clone()));
@@ -58,7 +67,8 @@ impl ScopedShapes {
         Ok(scoped)
     }
 
-    /// Whether any write may pass unseen, because no shape has a target, and no graph of data could get such a shape.
+    /// Whether any write may pass unseen, because no shape has a target, and no graph of data could
+    /// get such a shape.
     pub fn is_empty(&self) -> bool {
         self.sets.is_empty() && self.linked.is_empty()
     }
@@ -69,7 +79,10 @@ impl ScopedShapes {
     }
 
     pub(super) fn each(&self) -> Vec<(&Shapes, Scope)> {
-        self.sets.iter().flat_map(|(shapes, scopes)| scopes.iter().map(move |scope| (shapes, *scope))).collect()
+        self.sets
+            .iter()
+            .flat_map(|(shapes, scopes)| scopes.iter().map(move |scope| (shapes, *scope)))
+            .collect()
     }
 }
 
@@ -86,7 +99,9 @@ impl Links {
     /// Only facts of the reserved graph count.
     pub fn in_facts(facts: &[Fact]) -> Links {
         let predicate = TermId::of(&sh("shapesGraph"));
-        let links = facts.iter().filter(|fact| fact.graph == RESERVED.shapes && fact.predicate == predicate);
+        let links = facts
+            .iter()
+            .filter(|fact| fact.graph == RESERVED.shapes && fact.predicate == predicate);
         Links::of(links.map(|fact| [fact.subject, fact.object]))
     }
 
@@ -100,10 +115,17 @@ impl Links {
     fn of(pairs: impl Iterator<Item = [TermId; 2]>) -> Links {
         let mut links: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
         let is_link = |[data, shapes]: &[TermId; 2]| {
-            data.is_iri() && shapes.is_iri() && !RESERVED.is_system(data) && *shapes != RESERVED.settings
+            data.is_iri()
+                && shapes.is_iri()
+                && !RESERVED.is_system(data)
+                && *shapes != RESERVED.settings
         };
         for [data, shapes] in pairs.filter(is_link) {
-            let scope = if let [graph] = graphs_meant_by(data)[..] { Scope::Graph(graph) } else { Scope::Whole };
+            let scope = if let [graph] = graphs_meant_by(data)[..] {
+                Scope::Graph(graph)
+            } else {
+                Scope::Whole
+            };
             links.entry(shapes).or_default().insert(scope);
         }
         links.entry(RESERVED.shapes).or_insert_with(|| [Scope::Whole].into());
@@ -115,7 +137,9 @@ impl Links {
         let Some(graphs) = graphs else { return self };
         self.0.retain(|_, scopes| {
             scopes.retain(|scope| match scope {
-                Scope::Graph(name) if *name == RESERVED.default => graphs.contains(&TermId::DEFAULT_GRAPH),
+                Scope::Graph(name) if *name == RESERVED.default => {
+                    graphs.contains(&TermId::DEFAULT_GRAPH)
+                }
                 Scope::Graph(name) => graphs.contains(name),
                 Scope::Whole => true,
             });

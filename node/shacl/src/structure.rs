@@ -1,7 +1,8 @@
 //! How shapes use one another: which of them are recursive, negated or shared.
 //!
-//! SHACL leaves recursion undefined. Without a negation in the cycle, it has a greatest fixed point: a node conforms unless
-//! some finite chain of reasons shows that it does not. With one it may have none, so such shapes are refused.
+//! SHACL leaves recursion undefined. Without a negation in the cycle, it has a greatest fixed
+//! point: a node conforms unless some finite chain of reasons shows that it does not. With one it
+//! may have none, so such shapes are refused.
 
 use super::model::{ConstraintId, Polarity, Shape, ShapeId, Test};
 use std::collections::BTreeSet;
@@ -20,11 +21,13 @@ pub struct Structure {
     pub cycle: Option<usize>,
     /// A node that begins to conform to it can thereby break another shape.
     pub is_negated: bool,
-    /// Whether the shape has nested shapes and several users, so that checking it for each use could take exponential time.
+    /// Whether the shape has nested shapes and several users, so that checking it for each use
+    /// could take exponential time.
     pub is_shared: bool,
     /// All its results are violations, also those of its property shapes.
     pub is_strict: bool,
-    /// The shapes whose targets are the only nodes that it is checked for. None if a path leads to it.
+    /// The shapes whose targets are the only nodes that it is checked for. None if a path leads to
+    /// it.
     pub owners: Option<BTreeSet<ShapeId>>,
 }
 
@@ -57,7 +60,8 @@ pub fn analyse(shapes: &mut [Shape]) -> Vec<Flaw> {
             let owners = if cycle.is_some() { None } else { owners(shapes, shape) };
             let structure = &mut shapes[shape].structure;
             let is_shared = structure.users.len() > 1 && !nested[shape].is_empty();
-            *structure = Structure { cycle, is_negated, is_shared, owners, ..std::mem::take(structure) };
+            *structure =
+                Structure { cycle, is_negated, is_shared, owners, ..std::mem::take(structure) };
             if depth == DEPTH_MAX + 1 {
                 flaws.push(Flaw {
                     shape,
@@ -70,9 +74,14 @@ pub fn analyse(shapes: &mut [Shape]) -> Vec<Flaw> {
             shapes[inner].structure.is_negated |= is_negated || polarity == Polarity::Negative;
             depths[inner] = depths[inner].max(depth + 1);
             if polarity == Polarity::Negative && members.contains(&inner) {
-                let why = "it refers to itself through sh:not, sh:xone, sh:qualifiedMaxCount or disjoint qualified shapes, \
-                           so no verdict may fit: use sh:class and a target instead";
-                flaws.push(Flaw { shape: user.shape, position: Some(user.position), why: why.into() });
+                let why = "it refers to itself through sh:not, sh:xone, sh:qualifiedMaxCount or \
+                           disjoint qualified shapes, so no verdict may fit: use sh:class and a \
+                           target instead";
+                flaws.push(Flaw {
+                    shape: user.shape,
+                    position: Some(user.position),
+                    why: why.into(),
+                });
             }
         }
     }
@@ -81,12 +90,16 @@ pub fn analyse(shapes: &mut [Shape]) -> Vec<Flaw> {
 }
 
 /// The strongly connected components, each before those that it refers to (Kosaraju's algorithm).
-fn components(shapes: &[Shape], nested: &[Vec<(ConstraintId, ShapeId, Polarity)>]) -> Vec<BTreeSet<ShapeId>> {
+fn components(
+    shapes: &[Shape],
+    nested: &[Vec<(ConstraintId, ShapeId, Polarity)>],
+) -> Vec<BTreeSet<ShapeId>> {
     let mut finished = Vec::new();
     let mut is_waiting = vec![false; shapes.len()];
     for root in 0..shapes.len() {
-        let mut stack =
-            Vec::from_iter((!std::mem::replace(&mut is_waiting[root], true)).then(|| (root, nested[root].iter())));
+        let mut stack = Vec::from_iter(
+            (!std::mem::replace(&mut is_waiting[root], true)).then(|| (root, nested[root].iter())),
+        );
         while let Some((shape, edges)) = stack.last_mut() {
             match edges.find(|(_, inner, _)| !std::mem::replace(&mut is_waiting[*inner], true)) {
                 Some((_, inner, _)) => stack.push((*inner, nested[*inner].iter())),
@@ -124,13 +137,18 @@ fn owners(shapes: &[Shape], shape: ShapeId) -> Option<BTreeSet<ShapeId>> {
 
 fn mark_strict(shapes: &mut [Shape]) {
     shapes.iter_mut().for_each(|shape| shape.structure.is_strict = true);
-    let has_warning = |shape: &ShapeId| shapes[*shape].constraints.iter().any(|constraint| constraint.is_warning());
+    let has_warning = |shape: &ShapeId| {
+        shapes[*shape].constraints.iter().any(|constraint| constraint.is_warning())
+    };
     let mut open = Vec::from_iter((0..shapes.len()).filter(has_warning));
     while let Some(shape) = open.pop() {
         if std::mem::take(&mut shapes[shape].structure.is_strict) {
-            let is_property =
-                |user: &&ConstraintId| matches!(shapes[user.shape].constraints[user.position].test, Test::Property(_));
-            open.extend(shapes[shape].structure.users.iter().filter(is_property).map(|user| user.shape));
+            let is_property = |user: &&ConstraintId| {
+                matches!(shapes[user.shape].constraints[user.position].test, Test::Property(_))
+            };
+            open.extend(
+                shapes[shape].structure.users.iter().filter(is_property).map(|user| user.shape),
+            );
         }
     }
 }

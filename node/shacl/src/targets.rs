@@ -1,8 +1,9 @@
 //! The focus nodes of shapes.
 //!
-//! The [vocabulary](super::vocabulary) need not conform. So the type or the property that makes a node a target must be a fact
-//! of the data, while the subclasses may be anywhere. A query sees both. What it would also select in the vocabulary alone is a
-//! target only if the data gives it a type, or if the query selects it in the data alone.
+//! The [vocabulary](super::vocabulary) need not conform. So the type or the property that makes a
+//! node a target must be a fact of the data, while the subclasses may be anywhere. A query sees
+//! both. What it would also select in the vocabulary alone is a target only if the data gives it a
+//! type, or if the query selects it in the data alone.
 
 use super::model::{CANDIDATE, PatternId, ShapeId, ShapeTarget, TargetQuery};
 use super::sets::{Nodes, column, nodes_in, without};
@@ -19,11 +20,14 @@ impl Validator<'_, '_> {
         let mut all = Vec::new();
         for target in &self.shapes.all[shape].targets {
             all.extend(match target {
-                ShapeTarget::Nodes(nodes) => {
-                    nodes.values().map(|node| self.cx.ids.add(node.clone())).collect::<Result<_>>()?
-                }
+                ShapeTarget::Nodes(nodes) => nodes
+                    .values()
+                    .map(|node| self.cx.ids.add(node.clone()))
+                    .collect::<Result<_>>()?,
                 ShapeTarget::Class(class) => self.instances(&self.cx.ids.number([*class])?).await?,
-                ShapeTarget::Having(property, direction) => nodes_in(&self.all_steps(property, *direction).await?),
+                ShapeTarget::Having(property, direction) => {
+                    nodes_in(&self.all_steps(property, *direction).await?)
+                }
                 ShapeTarget::Query(query) => {
                     let selected = self.selected(query, query.all, Batch::of(1)).await?;
                     self.without_vocabulary(query, selected).await?
@@ -48,13 +52,22 @@ impl Validator<'_, '_> {
         match target {
             ShapeTarget::Nodes(listed) => {
                 let terms = nodes.iter().zip(self.cx.ids.term_ids(nodes)?);
-                Ok(terms.filter(|(_, term)| listed.contains_key(term)).map(|(node, _)| *node).collect())
+                Ok(terms
+                    .filter(|(_, term)| listed.contains_key(term))
+                    .map(|(node, _)| *node)
+                    .collect())
             }
-            ShapeTarget::Class(class) => self.with_class(self.stated_types(nodes).await?, &[*class]).await,
+            ShapeTarget::Class(class) => {
+                self.with_class(self.stated_types(nodes).await?, &[*class]).await
+            }
             ShapeTarget::Having(property, direction) if nodes.len() <= SINGLE_NODES_MAX => {
                 let mut having = Vec::new();
                 for node in nodes {
-                    having.extend(self.has_values((property, *direction), *node, 1, &[]).await?.then_some(*node));
+                    having.extend(
+                        self.has_values((property, *direction), *node, 1, &[])
+                            .await?
+                            .then_some(*node),
+                    );
                 }
                 Ok(having)
             }
@@ -62,7 +75,11 @@ impl Validator<'_, '_> {
                 Ok(nodes_in(&self.stated_step(property, *direction, nodes).await?))
             }
             ShapeTarget::Query(query) => {
-                self.without_vocabulary(query, self.selected_among(query, query.among, nodes).await?).await
+                self.without_vocabulary(
+                    query,
+                    self.selected_among(query, query.among, nodes).await?,
+                )
+                .await
             }
         }
     }
@@ -79,15 +96,28 @@ impl Validator<'_, '_> {
     /// The given nodes that occur in a fact of the vocabulary.
     pub fn in_vocabulary_among(&self, nodes: &[Id]) -> Result<Nodes> {
         let terms = nodes.iter().zip(self.cx.ids.term_ids(nodes)?);
-        Ok(terms.filter(|(_, term)| self.shapes.vocabulary.mentions(term)).map(|(node, _)| *node).collect())
+        Ok(terms
+            .filter(|(_, term)| self.shapes.vocabulary.mentions(term))
+            .map(|(node, _)| *node)
+            .collect())
     }
 
-    async fn selected_among(&self, query: &TargetQuery, pattern: PatternId, nodes: &[Id]) -> Result<Nodes> {
+    async fn selected_among(
+        &self,
+        query: &TargetQuery,
+        pattern: PatternId,
+        nodes: &[Id],
+    ) -> Result<Nodes> {
         let candidate = self.vars(&[Variable::new_unchecked(CANDIDATE)]).await[0];
         Box::pin(self.selected(query, pattern, column(candidate, nodes))).await
     }
 
-    async fn selected(&self, query: &TargetQuery, pattern: PatternId, bindings: Batch) -> Result<Nodes> {
+    async fn selected(
+        &self,
+        query: &TargetQuery,
+        pattern: PatternId,
+        bindings: Batch,
+    ) -> Result<Nodes> {
         let bindings = self.with_arguments(bindings, &query.arguments).await?;
         let rows = self.run(pattern, bindings, &[self.this]).await?;
         Ok(sorted(rows.column(self.this).iter().copied()))

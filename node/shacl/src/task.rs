@@ -34,30 +34,37 @@ impl Task {
         Box::pin(async move {
             let dataset = options.scope.dataset.as_ref();
             let base = options.base_iri.as_deref();
-            let text = |sparql| Text { base, dataset, bindings: &options.bindings, ..Text::new(sparql) };
+            let text =
+                |sparql| Text { base, dataset, bindings: &options.bindings, ..Text::new(sparql) };
             let work = match body {
                 QueryBody::Sparql(sparql) if options.solves_update => {
                     Work::Query(Box::pin(text(sparql).solutions(limits, env)).await?.into())
                 }
-                QueryBody::Sparql(sparql) => Work::Query(text(sparql).cached_query(limits, env).await?),
-                QueryBody::Validate(request) => {
-                    Work::Validate(Box::pin(Validation::decode(request, dataset, limits, env)).await?.into())
+                QueryBody::Sparql(sparql) => {
+                    Work::Query(text(sparql).cached_query(limits, env).await?)
                 }
-                QueryBody::ValidateTemplate(sparql) => {
-                    Work::Validate(Validation::of_template(text(sparql).query(limits, env).await?)?.into())
-                }
-                QueryBody::CheckAxioms => {
-                    Work::CheckAxioms(metered(limits, env, |meter| given_dataset(dataset, meter)).await?.0)
-                }
+                QueryBody::Validate(request) => Work::Validate(
+                    Box::pin(Validation::decode(request, dataset, limits, env)).await?.into(),
+                ),
+                QueryBody::ValidateTemplate(sparql) => Work::Validate(
+                    Validation::of_template(text(sparql).query(limits, env).await?)?.into(),
+                ),
+                QueryBody::CheckAxioms => Work::CheckAxioms(
+                    metered(limits, env, |meter| given_dataset(dataset, meter)).await?.0,
+                ),
             };
 
             let union = options.union_default_graph;
             let choices = match &work {
                 Work::Query(query) => query.choices(union, options.infer),
-                Work::Validate(_) => {
-                    Choices { union: union.or(Some(false)), infer: Some(false), names_relation: false }
+                Work::Validate(_) => Choices {
+                    union: union.or(Some(false)),
+                    infer: Some(false),
+                    names_relation: false,
+                },
+                Work::CheckAxioms(_) => {
+                    Choices { union, infer: options.infer, names_relation: false }
                 }
-                Work::CheckAxioms(_) => Choices { union, infer: options.infer, names_relation: false },
             };
             Ok(Task { choices, work })
         })
@@ -69,7 +76,11 @@ impl Task {
     }
 
     /// Runs it on one version.
-    pub fn execute<'a>(&'a self, data: &'a dyn Data, options: Options) -> BoxStream<'a, Result<Event>> {
+    pub fn execute<'a>(
+        &'a self,
+        data: &'a dyn Data,
+        options: Options,
+    ) -> BoxStream<'a, Result<Event>> {
         match &self.work {
             Work::Query(query) => execute(query, data, options),
             Work::Validate(validation) => validate(validation, data, options),

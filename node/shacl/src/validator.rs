@@ -1,4 +1,5 @@
-//! One validation of some graphs against one set of shapes: its state, and the patterns that it runs.
+//! One validation of some graphs against one set of shapes: its state, and the patterns that it
+//! runs.
 
 use super::classes::KnownClasses;
 use super::conformance::Verdicts;
@@ -7,7 +8,8 @@ use super::graph::obstacle;
 use super::model::{Arguments, PATH, PatternId, ShapeId, ShapeTarget, Shapes, THIS, VALUE};
 use super::report::Outcome;
 use beam_engine::parts::{
-    Batch, Bits, Context, Cx, Dataset, Join, Prepared, Releaser, Var, VocabularyReader, lock, rows_for, sorted,
+    Batch, Bits, Context, Cx, Dataset, Join, Prepared, Releaser, Var, VocabularyReader, lock,
+    rows_for, sorted,
 };
 use beam_engine::{Data, Held, Id, Options, QueryError, Result};
 use foldhash::HashMap;
@@ -22,12 +24,14 @@ const ROW_BYTES: usize = 32;
 const USUAL_COLUMNS: usize = 8;
 /// The list of obstacles ends at this size, so that it fits into an error.
 const OBSTACLES_BYTES_MAX: usize = 32 << 10;
-const HOW_TO_SKIP: &str = "To skip what cannot be used, run `beam config set skip-unusable-shapes true`";
+const HOW_TO_SKIP: &str =
+    "To skip what cannot be used, run `beam config set skip-unusable-shapes true`";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Extent {
     AllTargets,
-    /// What a change can affect. Facts are then on other nodes, so they are kept once they are read.
+    /// What a change can affect. Facts are then on other nodes, so they are kept once they are
+    /// read.
     Affected,
 }
 
@@ -39,7 +43,8 @@ pub enum Warnings {
     Pass,
 }
 
-/// One validation, whose methods run one at a time. The locks only let their futures move between threads.
+/// One validation, whose methods run one at a time. The locks only let their futures move between
+/// threads.
 pub struct Validator<'a, 's> {
     pub cx: Cx<'a>,
     pub shapes: &'s Shapes,
@@ -64,7 +69,12 @@ pub struct Validator<'a, 's> {
 
 impl<'a, 's> Validator<'a, 's> {
     /// The context in which some shapes validate the default graph of a dataset.
-    pub fn context(shapes: &Shapes, data: &'a dyn Data, options: Options, dataset: Dataset) -> Box<Context<'a>> {
+    pub fn context(
+        shapes: &Shapes,
+        data: &'a dyn Data,
+        options: Options,
+        dataset: Dataset,
+    ) -> Box<Context<'a>> {
         let mut cx = Box::new(Context::new(data, options, dataset));
         cx.setup.vocabulary = Some(VocabularyReader::new(shapes.vocabulary.clone()));
         cx.setup.batch_rows = rows_for(&cx, USUAL_COLUMNS);
@@ -72,9 +82,15 @@ impl<'a, 's> Validator<'a, 's> {
         cx
     }
 
-    pub fn new(cx: Cx<'a>, shapes: &'s Shapes, extent: Extent, warnings: Warnings) -> Validator<'a, 's> {
+    pub fn new(
+        cx: Cx<'a>,
+        shapes: &'s Shapes,
+        extent: Extent,
+        warnings: Warnings,
+    ) -> Validator<'a, 's> {
         let mut prepared = Prepared::new();
-        let [this, value, path] = [THIS, VALUE, PATH].map(|name| prepared.var(&Variable::new_unchecked(name)));
+        let [this, value, path] =
+            [THIS, VALUE, PATH].map(|name| prepared.var(&Variable::new_unchecked(name)));
         Validator {
             cx,
             shapes,
@@ -99,11 +115,13 @@ impl<'a, 's> Validator<'a, 's> {
         self.cx.setup.vocabulary.as_ref().expect("the context of a validator has one")
     }
 
-    /// The first results of all targets. They are the same on every node, because batches follow the order of the terms.
+    /// The first results of all targets. They are the same on every node, because batches follow
+    /// the order of the terms.
     pub async fn check_all(&self, results_max: usize) -> Result<Vec<Outcome<'s>>> {
         let cx = self.cx;
         self.compile(&Vec::from_iter(0..self.shapes.patterns.len())).await?;
-        // The data may not have the texts of target nodes, so they must be among the ids that are never released.
+        // The data may not have the texts of target nodes, so they must be among the ids that are
+        // never released.
         for target in self.shapes.all.iter().flat_map(|shape| &shape.targets) {
             if let ShapeTarget::Nodes(nodes) = target {
                 nodes.values().try_for_each(|node| cx.ids.add(node.clone()).map(drop))?;
@@ -114,7 +132,9 @@ impl<'a, 's> Validator<'a, 's> {
         let mut results = Vec::new();
         let mut of_targets = cx.resources.memory.hold("its targets");
         let mut of_results = cx.resources.memory.hold("its results");
-        for shape in (0..self.shapes.all.len()).filter(|shape| !self.shapes.all[*shape].constraints.is_empty()) {
+        for shape in (0..self.shapes.all.len())
+            .filter(|shape| !self.shapes.all[*shape].constraints.is_empty())
+        {
             let mut targets = cx.ids.term_ids(&self.targets(shape).await?)?;
             targets.sort_unstable();
             of_targets.resize(size_of_val(&*targets))?;
@@ -141,16 +161,18 @@ impl<'a, 's> Validator<'a, 's> {
 
     /// Compiles some patterns. Fails with all obstacles that the shapes are then known to have.
     pub async fn compile(&self, patterns: &[PatternId]) -> Result<()> {
-        let texts = Vec::from_iter(patterns.iter().map(|pattern| &self.shapes.patterns[*pattern].0));
+        let texts =
+            Vec::from_iter(patterns.iter().map(|pattern| &self.shapes.patterns[*pattern].0));
         let joins = self.prepared.lock().await.add(self.cx, &texts).await?;
 
         let mut obstacles = self.shapes.obstacles.clone();
         for (pattern, join) in patterns.iter().zip(joins) {
             match join {
                 Ok(join) => lock(&self.joins).extend([(*pattern, Arc::new(join))]),
-                Err(mistake) => {
-                    obstacles.push(obstacle(&self.shapes.all[self.shapes.patterns[*pattern].1].name, mistake))
-                }
+                Err(mistake) => obstacles.push(obstacle(
+                    &self.shapes.all[self.shapes.patterns[*pattern].1].name,
+                    mistake,
+                )),
             }
         }
         refuse(obstacles)
@@ -180,7 +202,11 @@ impl<'a, 's> Validator<'a, 's> {
         variables.iter().map(|variable| prepared.var(variable)).collect()
     }
 
-    pub async fn with_arguments(&self, mut bindings: Batch, arguments: &Arguments) -> Result<Batch> {
+    pub async fn with_arguments(
+        &self,
+        mut bindings: Batch,
+        arguments: &Arguments,
+    ) -> Result<Batch> {
         let mut prepared = self.prepared.lock().await;
         for (variable, term) in arguments {
             let same = vec![self.cx.ids.add(term.clone())?; bindings.len];
@@ -191,7 +217,11 @@ impl<'a, 's> Validator<'a, 's> {
 
     /// Fails unless so many rows fit into the memory for a moment.
     pub fn check_room(&self, rows: usize) -> Result<()> {
-        self.cx.resources.memory.hold("the values of its shapes").resize(rows.saturating_mul(ROW_BYTES))
+        self.cx
+            .resources
+            .memory
+            .hold("the values of its shapes")
+            .resize(rows.saturating_mul(ROW_BYTES))
     }
 
     /// Counts so many more rows among what it remembers.

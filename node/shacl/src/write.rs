@@ -7,8 +7,12 @@ use super::refusal::{RESULTS_MAX, violation};
 use super::report::Outcome;
 use super::scopes::{Links, ScopedShapes};
 use super::validator::{Extent, Validator, Warnings};
-use beam_engine::parts::{Dataset, FACT_BYTES, INDEXED_BYTES, Meter, Overlay, Planned, empty_query, lock};
-use beam_engine::{BATCH_MAX, Held, Limits, Memory, Options, QueryError, Reads, Remote, Result, Source, includes};
+use beam_engine::parts::{
+    Dataset, FACT_BYTES, INDEXED_BYTES, Meter, Overlay, Planned, empty_query, lock,
+};
+use beam_engine::{
+    BATCH_MAX, Held, Limits, Memory, Options, QueryError, Reads, Remote, Result, Source, includes,
+};
 use beam_wire::command::{AccessPath, Builder, FactRef};
 use beam_wire::env::Env;
 use beam_wire::fact::{GraphPattern, Pattern};
@@ -35,38 +39,55 @@ pub enum Affected {
     All,
     /// What the inserts and deletes of the write can affect. The data conforms without them.
     ByWrite,
-    /// What these other facts can affect. The data with the write has conformed before they were inserted or deleted.
+    /// What these other facts can affect. The data with the write has conformed before they were
+    /// inserted or deleted.
     By(Vec<Fact>),
 }
 
 impl Write {
     /// A write that clears these graphs first.
     pub fn clearing(graphs: &[GraphPattern], limits: &Limits) -> Write {
-        let held = Memory::new(limits.memory_bytes_max, limits.resources.pool.clone()).hold("its facts");
-        let mut write = Write { data: Planned::default(), shapes: Planned::default(), bytes: 0, held };
+        let held =
+            Memory::new(limits.memory_bytes_max, limits.resources.pool.clone()).hold("its facts");
+        let mut write =
+            Write { data: Planned::default(), shapes: Planned::default(), bytes: 0, held };
         write.data.add_to_index(&[]);
         for graphs in graphs {
-            let is_system = matches!(graphs, GraphPattern::Named(graph) if RESERVED.is_system(graph));
+            let is_system =
+                matches!(graphs, GraphPattern::Named(graph) if RESERVED.is_system(graph));
             if is_system { write.shapes.clear(*graphs) } else { write.data.clear(*graphs) }
         }
         write
     }
 
-    /// Adds the facts of an entry. `ids` is its whole table of terms. All inserts count after all deletes.
-    pub fn add(&mut self, terms: &[Term], ids: &[TermId], deletes: &[FactRef], inserts: &[FactRef]) -> Result<()> {
+    /// Adds the facts of an entry. `ids` is its whole table of terms. All inserts count after all
+    /// deletes.
+    pub fn add(
+        &mut self,
+        terms: &[Term],
+        ids: &[TermId],
+        deletes: &[FactRef],
+        inserts: &[FactRef],
+    ) -> Result<()> {
         for (id, term) in ids.iter().zip(terms).filter(|(id, _)| !id.is_inline()) {
             if self.data.terms.insert(*id, term.clone()).is_none() {
                 self.bytes += size_of::<(TermId, Term)>() + Builder::bytes_of_term(term);
             }
         }
-        self.add_facts(deletes.iter().map(|fact| fact.fact(ids)), inserts.iter().map(|fact| fact.fact(ids)))
+        self.add_facts(
+            deletes.iter().map(|fact| fact.fact(ids)),
+            inserts.iter().map(|fact| fact.fact(ids)),
+        )
     }
 
     /// The changes of an update or of an open transaction.
     pub fn of_planned(planned: &Planned, limits: &Limits) -> Result<Write> {
         let mut write = Write::clearing(&planned.clears, limits);
-        write.bytes =
-            planned.terms.values().map(|term| size_of::<(TermId, Term)>() + Builder::bytes_of_term(term)).sum();
+        write.bytes = planned
+            .terms
+            .values()
+            .map(|term| size_of::<(TermId, Term)>() + Builder::bytes_of_term(term))
+            .sum();
         write.add_facts(planned.deletes.iter().copied(), planned.inserts.iter().copied())?;
         write.data.terms.clone_from(&planned.terms);
         Ok(write)
@@ -80,13 +101,20 @@ impl Write {
         self.bytes += deletes.len() * FACT_BYTES + inserts.len() * (FACT_BYTES + INDEXED_BYTES);
         self.held.resize(self.bytes).map_err(|error| match error {
             QueryError::TooLarge { what, .. } => {
-                let advice = "split it, raise [query] memory_mib, or have an admin drop the shapes and load them again afterwards";
-                CallError::never(beam_wire::Code::TooLarge, format!("the write is too large to be validated: {what}; {advice}")).into()
+                let advice = "split it, raise [query] memory_mib, or have an admin drop the \
+                              shapes and load them again afterwards";
+                CallError::never(
+                    beam_wire::Code::TooLarge,
+                    format!("the write is too large to be validated: {what}; {advice}"),
+                )
+                .into()
             }
             other => other,
         })?;
         for fact in deletes {
-            if let Some(planned) = self.changes_of(&fact).filter(|planned| !planned.inserts.contains(&fact)) {
+            if let Some(planned) =
+                self.changes_of(&fact).filter(|planned| !planned.inserts.contains(&fact))
+            {
                 planned.delete(fact);
             }
         }
@@ -124,24 +152,33 @@ impl Write {
 
     /// All facts that decide after it how writes are validated, in ascending order.
     pub async fn shape_facts(&self, source: &dyn Source) -> Result<Vec<Fact>> {
-        let whole = |graph| Pattern { subject: None, predicate: None, object: None, graph: GraphPattern::Named(graph) };
+        let whole = |graph| Pattern {
+            subject: None,
+            predicate: None,
+            object: None,
+            graph: GraphPattern::Named(graph),
+        };
         let setting = |Fact { subject, predicate, graph, .. }| Pattern {
             subject: Some(subject),
             predicate: Some(predicate),
             ..whole(graph)
         };
-        let patterns = vec![whole(RESERVED.shapes), setting(*WARNINGS_PASS), setting(*UNUSABLE_SKIPPED)];
+        let patterns =
+            vec![whole(RESERVED.shapes), setting(*WARNINGS_PASS), setting(*UNUSABLE_SKIPPED)];
         let reserved = Overlay::new(source, &self.shapes);
         let mut facts = reserved.lookup(patterns, SHAPE_FACTS_MAX + 1).await?.facts;
 
         let linked = Vec::from_iter(Links::in_facts(&facts).other_graphs().into_iter().map(whole));
         for graphs in linked.chunks(BATCH_MAX) {
             let room = (SHAPE_FACTS_MAX + 1).saturating_sub(facts.len()).max(1);
-            facts.extend(Overlay::new(source, &self.data).lookup(graphs.to_vec(), room).await?.facts);
+            facts.extend(
+                Overlay::new(source, &self.data).lookup(graphs.to_vec(), room).await?.facts,
+            );
         }
         if facts.len() > SHAPE_FACTS_MAX {
             return Err(QueryError::Invalid(format!(
-                "the graphs of the shapes may have {SHAPE_FACTS_MAX} facts together: keep data in other graphs"
+                "the graphs of the shapes may have {SHAPE_FACTS_MAX} facts together: keep data in \
+                 other graphs"
             )));
         }
         facts.sort_unstable();
@@ -149,7 +186,13 @@ impl Write {
     }
 
     /// The shapes that those facts state.
-    pub async fn shapes(&self, facts: &[Fact], source: &dyn Source, limits: Limits, env: &Env) -> Result<ScopedShapes> {
+    pub async fn shapes(
+        &self,
+        facts: &[Fact],
+        source: &dyn Source,
+        limits: Limits,
+        env: &Env,
+    ) -> Result<ScopedShapes> {
         if facts.is_empty() {
             return Ok(ScopedShapes::default());
         }
@@ -168,8 +211,8 @@ impl Write {
         env.blocking(parse).await
     }
 
-    /// Returns the read set within which the result holds. The error for data that does not conform is a
-    /// [`Violation`](beam_wire::shacl::Violation).
+    /// Returns the read set within which the result holds. The error for data that does not conform
+    /// is a [`Violation`](beam_wire::shacl::Violation).
     pub fn validate<'a>(
         &'a self,
         shapes: &'a ScopedShapes,
@@ -218,7 +261,12 @@ impl Write {
                 continue;
             }
 
-            let cx = Validator::context(shapes, &data, Options { reads, ..Options::new(env, limits.clone()) }, dataset);
+            let cx = Validator::context(
+                shapes,
+                &data,
+                Options { reads, ..Options::new(env, limits.clone()) },
+                dataset,
+            );
             if let Some(own) = &change
                 && Box::pin(own.may_change_vocabulary(&cx)).await?
             {
@@ -226,7 +274,11 @@ impl Write {
             }
             let room = RESULTS_MAX - results.len();
             results.extend(match &change {
-                None => Validator::new(&cx, shapes, Extent::AllTargets, scoped.warnings).check_all(room).await?,
+                None => {
+                    Validator::new(&cx, shapes, Extent::AllTargets, scoped.warnings)
+                        .check_all(room)
+                        .await?
+                }
                 Some(change) => {
                     let validator = Validator::new(&cx, shapes, Extent::Affected, scoped.warnings);
                     validator.outcomes(check_affected(&validator, change).await?, room).await?
@@ -238,19 +290,33 @@ impl Write {
     }
 }
 
-fn parse_stored(facts: &[Fact], terms: &BTreeMap<TermId, Term>, meter: &Meter<'_>) -> Result<ScopedShapes> {
+fn parse_stored(
+    facts: &[Fact],
+    terms: &BTreeMap<TermId, Term>,
+    meter: &Meter<'_>,
+) -> Result<ScopedShapes> {
     let term = |id: TermId| {
-        let term = id.inline().or_else(|| terms.get(&id).cloned()).ok_or_else(QueryError::term_missing)?;
+        let term =
+            id.inline().or_else(|| terms.get(&id).cloned()).ok_or_else(QueryError::term_missing)?;
         meter.take(Builder::bytes_of_term(&term)).map(|()| term)
     };
     let mut triples: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for fact in facts.iter().filter(|fact| fact.graph != RESERVED.settings) {
-        triples.entry(fact.graph).or_default().push([term(fact.subject)?, term(fact.predicate)?, term(fact.object)?]);
+        triples.entry(fact.graph).or_default().push([
+            term(fact.subject)?,
+            term(fact.predicate)?,
+            term(fact.object)?,
+        ]);
     }
 
-    let graphs = triples.into_iter().map(|(name, triples)| (name, ShapesGraph::of(triples.into_iter()))).collect();
-    let unusable = if facts.contains(&UNUSABLE_SKIPPED) { Unusable::Skip } else { Unusable::Refuse };
-    let mut shapes = ScopedShapes::parse(&graphs, &Links::in_facts(facts), Usage::Stored, unusable, meter)?;
+    let graphs = triples
+        .into_iter()
+        .map(|(name, triples)| (name, ShapesGraph::of(triples.into_iter())))
+        .collect();
+    let unusable =
+        if facts.contains(&UNUSABLE_SKIPPED) { Unusable::Skip } else { Unusable::Refuse };
+    let mut shapes =
+        ScopedShapes::parse(&graphs, &Links::in_facts(facts), Usage::Stored, unusable, meter)?;
     if facts.contains(&WARNINGS_PASS) {
         shapes.warnings = Warnings::Pass;
     }

@@ -1,6 +1,8 @@
-//! What a text means: the algebra of SPARQL 1.1 Query, section 18, with lists where the standard nests binary operators.
+//! What a text means: the algebra of SPARQL 1.1 Query, section 18, with lists where the standard
+//! nests binary operators.
 //!
-//! Variables and blank nodes that the parser makes have a `#` in their names, which no text can have.
+//! Variables and blank nodes that the parser makes have a `#` in their names, which no text can
+//! have.
 
 use crate::Peer;
 pub use beam_functions::{Function, Operator};
@@ -15,7 +17,8 @@ pub struct Query {
     pub form: Form,
     /// FROM and FROM NAMED.
     pub dataset: Option<Dataset>,
-    /// The rows, with all modifiers. That of SELECT and DESCRIBE has a [projection](Pattern::projected).
+    /// The rows, with all modifiers. That of SELECT and DESCRIBE has a
+    /// [projection](Pattern::projected).
     pub pattern: Pattern,
     /// What the function IRI resolves against.
     pub base: Option<Arc<Iri<String>>>,
@@ -64,7 +67,8 @@ pub enum Pattern {
     Graph(Name, Box<Pattern>),
     /// SERVICE.
     Service(Name, Box<Pattern>, Box<Service>),
-    /// One row for each value of the keys, with the aggregates of its rows. Without keys, one row in all.
+    /// One row for each value of the keys, with the aggregates of its rows. Without keys, one row
+    /// in all.
     Group(Box<Pattern>, Vec<Variable>, Vec<(Variable, Aggregate)>),
     /// ORDER BY.
     OrderBy(Box<Pattern>, Vec<OrderKey>),
@@ -89,8 +93,8 @@ pub struct Service {
     pub group: String,
     /// The variables that its rows may bind, and whether all rows do. The parser leaves this empty.
     pub variables: Vec<(Variable, bool)>,
-    /// The variables for which a constant means more than a join, and whether [`Service::with_terms`] can replace
-    /// them. The parser leaves this empty, too.
+    /// The variables for which a constant means more than a join, and whether
+    /// [`Service::with_terms`] can replace them. The parser leaves this empty, too.
     pub noticed: Vec<(Variable, bool)>,
     /// The LIMIT of its group, if that is a sub-select.
     pub limit: Option<usize>,
@@ -226,7 +230,8 @@ pub enum AggregateFunction {
     Sample,
     /// GROUP_CONCAT, with its separator.
     GroupConcat(String),
-    /// A statistic such as MEDIAN, an aggregate of GeoSPARQL, or any other IRI with DISTINCT before its argument.
+    /// A statistic such as MEDIAN, an aggregate of GeoSPARQL, or any other IRI with DISTINCT before
+    /// its argument.
     Named(NamedNode),
 }
 
@@ -257,7 +262,8 @@ pub enum Expression {
     In(Box<Expression>, Vec<Expression>),
     /// EXISTS.
     Exists(Box<Pattern>),
-    /// A function of the table, with a number of arguments that it takes. That of BOUND is a variable.
+    /// A function of the table, with a number of arguments that it takes. That of BOUND is a
+    /// variable.
     Call(&'static Function, Vec<Expression>),
     /// An IRI that names no function with so many arguments. The text is valid all the same.
     Unknown(NamedNode, Vec<Expression>),
@@ -325,7 +331,8 @@ pub enum Operation {
         /// The graph that is written.
         to: Option<NamedNode>,
     },
-    /// Fails unless a graph has facts. In Fuseki's dialect, it stands before an ADD, COPY or MOVE from that graph.
+    /// Fails unless a graph has facts. In Fuseki's dialect, it stands before an ADD, COPY or MOVE
+    /// from that graph.
     Require {
         /// The graph.
         graph: NamedNode,
@@ -420,7 +427,9 @@ impl Pattern {
     pub fn projected(&self) -> &[Variable] {
         match self {
             Pattern::Project(_, variables) => variables,
-            Pattern::Distinct(inner) | Pattern::Reduced(inner) | Pattern::Slice(inner, ..) => inner.projected(),
+            Pattern::Distinct(inner) | Pattern::Reduced(inner) | Pattern::Slice(inner, ..) => {
+                inner.projected()
+            }
             _ => &[],
         }
     }
@@ -450,7 +459,8 @@ impl TermPattern {
             TermPattern::Iri(iri) => iri.as_str().len(),
             TermPattern::Blank(node) => node.as_str().len(),
             TermPattern::Literal(literal) => {
-                literal.value().len() + literal.language().unwrap_or(literal.datatype().as_str()).len()
+                literal.value().len()
+                    + literal.language().unwrap_or(literal.datatype().as_str()).len()
             }
             TermPattern::Triple(triple) => triple.bytes(),
         }
@@ -498,11 +508,14 @@ impl Path {
     pub fn bytes(&self) -> usize {
         let below = match self {
             Path::Iri(iri) => iri.as_str().len(),
-            Path::Except(iris) => iris.iter().map(|iri| size_of::<NamedNode>() + iri.as_str().len()).sum(),
-            Path::Sequence(parts) | Path::Alternative(parts) => parts.iter().map(Path::bytes).sum(),
-            Path::Reverse(inner) | Path::ZeroOrMore(inner) | Path::OneOrMore(inner) | Path::ZeroOrOne(inner) => {
-                inner.bytes()
+            Path::Except(iris) => {
+                iris.iter().map(|iri| size_of::<NamedNode>() + iri.as_str().len()).sum()
             }
+            Path::Sequence(parts) | Path::Alternative(parts) => parts.iter().map(Path::bytes).sum(),
+            Path::Reverse(inner)
+            | Path::ZeroOrMore(inner)
+            | Path::OneOrMore(inner)
+            | Path::ZeroOrOne(inner) => inner.bytes(),
         };
         size_of::<Path>() + below
     }
@@ -525,7 +538,10 @@ impl Expression {
     /// # Panics
     /// If the table has no such function.
     pub fn call(keyword: &str, arguments: Vec<Expression>) -> Expression {
-        Expression::Call(beam_functions::by_keyword(keyword).expect("the table has the keyword"), arguments)
+        Expression::Call(
+            beam_functions::by_keyword(keyword).expect("the table has the keyword"),
+            arguments,
+        )
     }
 
     /// The name and the arguments of a function of the table.
@@ -542,12 +558,13 @@ impl Expression {
     }
 }
 
-/// What the name of a node ends with that the parser has made for a quoted triple. No name in a text has this character.
+/// What the name of a node ends with that the parser has made for a quoted triple. No name in a
+/// text has this character.
 pub(crate) const QUOTED: &str = "*";
 
 impl TermPattern {
-    /// Whether this stands for the reifier of a quoted triple, in SPARQL-star. The triple with `rdf:reifies` precedes all
-    /// others that have the term.
+    /// Whether this stands for the reifier of a quoted triple, in SPARQL-star. The triple with
+    /// `rdf:reifies` precedes all others that have the term.
     pub fn is_quoted(&self) -> bool {
         match self {
             TermPattern::Blank(node) => node.as_str().ends_with(QUOTED),
@@ -560,7 +577,8 @@ impl TermPattern {
 impl TriplePattern {
     /// The quoted triple, if this triple links a [reifier](TermPattern::is_quoted) to one.
     pub fn quoted(&self) -> Option<&TriplePattern> {
-        let is_link = matches!(&self.predicate, Name::Iri(iri) if *iri == oxrdf::vocab::rdf::REIFIES);
+        let is_link =
+            matches!(&self.predicate, Name::Iri(iri) if *iri == oxrdf::vocab::rdf::REIFIES);
         match &self.object {
             TermPattern::Triple(triple) if is_link && self.subject.is_quoted() => Some(triple),
             _ => None,
@@ -568,7 +586,8 @@ impl TriplePattern {
     }
 }
 
-/// The label, if a variable or a blank node with this name stands for `<_:label>` in Fuseki's dialect.
+/// The label, if a variable or a blank node with this name stands for `<_:label>` in Fuseki's
+/// dialect.
 pub fn stored_label(name: &str) -> Option<&str> {
     name.strip_prefix("_:")?.strip_suffix('>')
 }

@@ -1,7 +1,8 @@
 //! The meaning that another store gives a text.
 //!
-//! A gateway puts a mark before the text, so that no call needs an option for it. The mark is valid SPARQL: an api node of release 0.2.0
-//! reads it as declarations, and keeps Beam's meaning. The places in errors are counted from its end.
+//! A gateway puts a mark before the text, so that no call needs an option for it. The mark is valid
+//! SPARQL: an api node of release 0.2.0 reads it as declarations, and keeps Beam's meaning. The
+//! places in errors are counted from its end.
 
 use crate::tokens::{Kind, tokens};
 use std::borrow::Cow;
@@ -20,11 +21,12 @@ pub(crate) const RDF4J_PREFIXES: [(&str, &str); 7] = [
 /// The words of a dialect stand between these two.
 const MARK: [&str; 2] = ["VERSION \"beam:", "\" "];
 
-/// A store whose programs Beam serves. In both, `=` and IN ignore the case of the tags that LANG returns.
+/// A store whose programs Beam serves. In both, `=` and IN ignore the case of the tags that LANG
+/// returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Peer {
-    /// DESCRIBE reads all graphs, CONSTRUCT takes GRAPH, and `<_:label>` is a stored blank node. ADD, COPY and MOVE need a source with
-    /// facts, and CREATE never fails.
+    /// DESCRIBE reads all graphs, CONSTRUCT takes GRAPH, and `<_:label>` is a stored blank node.
+    /// ADD, COPY and MOVE need a source with facts, and CREATE never fails.
     Fuseki,
     /// DESCRIBE adds incoming facts, and `rdf4j:nil` names the default graph everywhere.
     Rdf4j,
@@ -46,8 +48,10 @@ pub struct Dialect {
 impl Dialect {
     /// The text after the mark of this dialect.
     pub fn mark(self, text: &str) -> Cow<'_, str> {
-        let is_used = |(name, _): &&(&str, &str)| self.has_prefixes && text.contains(&format!("{name}:"));
-        let declarations = String::from_iter(RDF4J_PREFIXES.iter().filter(is_used).map(declaration));
+        let is_used =
+            |(name, _): &&(&str, &str)| self.has_prefixes && text.contains(&format!("{name}:"));
+        let declarations =
+            String::from_iter(RDF4J_PREFIXES.iter().filter(is_used).map(declaration));
         let words = [
             ("fuseki", self.peer == Some(Peer::Fuseki)),
             ("rdf4j", self.peer == Some(Peer::Rdf4j)),
@@ -55,7 +59,8 @@ impl Dialect {
             ("star", self.is_star),
             ("case", self.has_usual_case),
         ];
-        let words = Vec::from_iter(words.into_iter().filter_map(|(word, is_on)| is_on.then_some(word)));
+        let words =
+            Vec::from_iter(words.into_iter().filter_map(|(word, is_on)| is_on.then_some(word)));
         if words.is_empty() {
             return text.into();
         }
@@ -67,24 +72,36 @@ impl Dialect {
     pub fn of(marked: &str) -> (Dialect, &str) {
         let mut rest = marked;
         if rest.starts_with("PREFIX") {
-            rest = RDF4J_PREFIXES.iter().fold(rest, |rest, prefix| after_declaration(rest, prefix).unwrap_or(rest));
+            rest = RDF4J_PREFIXES
+                .iter()
+                .fold(rest, |rest, prefix| after_declaration(rest, prefix).unwrap_or(rest));
         }
         let found = rest.strip_prefix(MARK[0]).and_then(|rest| rest.split_once(MARK[1]));
-        let is_words = |words: &str| words.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b',');
+        let is_words =
+            |words: &str| words.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b',');
         let Some((words, text)) = found.filter(|(words, _)| is_words(words)) else {
             return (Dialect::default(), marked);
         };
 
         let has = |word| words.split(',').any(|own| own == word);
         let peer = has("fuseki").then_some(Peer::Fuseki).or(has("rdf4j").then_some(Peer::Rdf4j));
-        (Dialect { peer, has_prefixes: has("prefixes"), is_star: has("star"), has_usual_case: has("case") }, text)
+        (
+            Dialect {
+                peer,
+                has_prefixes: has("prefixes"),
+                is_star: has("star"),
+                has_usual_case: has("case"),
+            },
+            text,
+        )
     }
 }
 
 /// The names of the variables that may stand for `<_:label>` in the algebra of a marked text.
 pub fn stored_blanks(marked: &str) -> impl Iterator<Item = &str> {
     let (dialect, text) = Dialect::of(marked);
-    let searched = if dialect.peer == Some(Peer::Fuseki) && text.contains("<_:") { text } else { "" };
+    let searched =
+        if dialect.peer == Some(Peer::Fuseki) && text.contains("<_:") { text } else { "" };
     tokens(searched)
         .filter(|token| token.kind == Kind::Iri && token.text.starts_with("<_:"))
         .map(|token| &token.text[1..])
@@ -95,7 +112,9 @@ fn declaration((name, namespace): &(&str, &str)) -> String {
 }
 
 fn after_declaration<'t>(text: &'t str, (name, namespace): &(&str, &str)) -> Option<&'t str> {
-    ["PREFIX ", name, ": <", namespace, "> "].into_iter().try_fold(text, |rest, part| rest.strip_prefix(part))
+    ["PREFIX ", name, ": <", namespace, "> "]
+        .into_iter()
+        .try_fold(text, |rest, part| rest.strip_prefix(part))
 }
 
 #[cfg(test)]
@@ -103,7 +122,12 @@ mod tests {
     use super::*;
     use crate::{Options, parse_query};
 
-    const RDF4J: Dialect = Dialect { peer: Some(Peer::Rdf4j), has_prefixes: true, is_star: true, has_usual_case: true };
+    const RDF4J: Dialect = Dialect {
+        peer: Some(Peer::Rdf4j),
+        has_prefixes: true,
+        is_star: true,
+        has_usual_case: true,
+    };
 
     #[test]
     fn a_mark_is_found_again_and_shifts_no_place() {
@@ -114,12 +138,18 @@ mod tests {
         assert!(error.starts_with("line 1, column 44: `FILTR`"), "{error}");
 
         let declared = declaration(&RDF4J_PREFIXES[0]) + "ASK {}";
-        assert_eq!(Dialect::of(&Dialect::default().mark(&declared)), (Dialect::default(), declared.as_str()));
+        assert_eq!(
+            Dialect::of(&Dialect::default().mark(&declared)),
+            (Dialect::default(), declared.as_str())
+        );
     }
 
     #[test]
     fn a_declaration_of_the_text_replaces_a_predeclared_prefix() {
         let parse = |text: &str| parse_query(text, &Options::default()).unwrap();
-        assert_eq!(parse(&RDF4J.mark("PREFIX xsd: <urn:> ASK { ?s ?p xsd:a }")), parse("ASK { ?s ?p <urn:a> }"));
+        assert_eq!(
+            parse(&RDF4J.mark("PREFIX xsd: <urn:> ASK { ?s ?p xsd:a }")),
+            parse("ASK { ?s ?p <urn:a> }")
+        );
     }
 }

@@ -31,7 +31,8 @@ pub enum Error {
 /// The result of reading a part of the text.
 pub type Read<T = ()> = Result<T, Fault>;
 
-/// An [`Error`] whose place is not worked out yet. It is boxed, so that results and stack frames stay small.
+/// An [`Error`] whose place is not worked out yet. It is boxed, so that results and stack frames
+/// stay small.
 #[derive(Debug)]
 pub struct Fault(Box<Cause>);
 

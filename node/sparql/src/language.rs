@@ -1,4 +1,5 @@
-//! The case of language tags in expressions. Beam stores tags in lower case, and other stores keep `en-GB`.
+//! The case of language tags in expressions. Beam stores tags in lower case, and other stores keep
+//! `en-GB`.
 
 use crate::algebra::{Element, Expression, Operator, Pattern};
 use crate::tokens::{Kind, Token, tokens};
@@ -23,8 +24,11 @@ pub enum TagUse<'t> {
 
 /// Judges a text by its tokens.
 pub fn tag_use(text: &str) -> TagUse<'_> {
-    let is_word_at =
-        |at: usize| text.as_bytes()[at..].first_chunk::<4>().is_some_and(|word| word.eq_ignore_ascii_case(b"lang"));
+    let is_word_at = |at: usize| {
+        text.as_bytes()[at..]
+            .first_chunk::<4>()
+            .is_some_and(|word| word.eq_ignore_ascii_case(b"lang"))
+    };
     if !memchr::memchr2_iter(b'l', b'L', text.as_bytes()).any(is_word_at) {
         return TagUse::Indifferent;
     }
@@ -38,16 +42,28 @@ pub fn tag_use(text: &str) -> TagUse<'_> {
     let mut variables = HashSet::new();
     for at in 0..tokens.len() {
         let length = match &tokens[at..] {
-            [word, _, Token { kind: Kind::Variable, .. }, Token { text: ")", .. }, ..] if word.is_word("LANG") => 4,
+            [word, _, Token { kind: Kind::Variable, .. }, Token { text: ")", .. }, ..]
+                if word.is_word("LANG") =>
+            {
+                4
+            }
             [word, ..] if word.is_word("LANG") => {
                 found = TagUse::Other;
                 continue;
             }
-            [variable, ..] if variable.kind == Kind::Variable && variables.contains(variable.text) => 1,
+            [variable, ..]
+                if variable.kind == Kind::Variable && variables.contains(variable.text) =>
+            {
+                1
+            }
             _ => continue,
         };
         let (before, after) = match (&tokens[..at], &tokens[at + length..]) {
-            ([before @ .., word, _], [Token { text: ")", .. }, after @ ..]) if word.is_word("STR") => (before, after),
+            ([before @ .., word, _], [Token { text: ")", .. }, after @ ..])
+                if word.is_word("STR") =>
+            {
+                (before, after)
+            }
             around => around,
         };
         if let [word, variable, ..] = after
@@ -56,7 +72,8 @@ pub fn tag_use(text: &str) -> TagUse<'_> {
             variables.insert(variable.text);
         }
 
-        let has_capitals = |string: &&Token<'_>| string.text.bytes().any(|c| c.is_ascii_uppercase());
+        let has_capitals =
+            |string: &&Token<'_>| string.text.bytes().any(|c| c.is_ascii_uppercase());
         match compared_strings(before, after).map(|strings| strings.iter().find(has_capitals)) {
             None => found = TagUse::Other,
             Some(Some(string)) => return TagUse::Capitals(string.text),
@@ -67,15 +84,23 @@ pub fn tag_use(text: &str) -> TagUse<'_> {
 }
 
 /// The strings with which the tag between these tokens is compared. None if it has another use.
-fn compared_strings<'a, 't>(before: &'a [Token<'t>], after: &'a [Token<'t>]) -> Option<&'a [Token<'t>]> {
+fn compared_strings<'a, 't>(
+    before: &'a [Token<'t>],
+    after: &'a [Token<'t>],
+) -> Option<&'a [Token<'t>]> {
     let is_comparison = |token: &Token<'_>| matches!(token.text, "=" | "!=");
-    let after = after.split_first().filter(|(first, _)| first.is_word("NOT")).map_or(after, |(_, rest)| rest);
+    let after = after
+        .split_first()
+        .filter(|(first, _)| first.is_word("NOT"))
+        .map_or(after, |(_, rest)| rest);
 
     let strings = match (before, after) {
         ([.., function, _], _) if function.is_word("LANGMATCHES") => &[],
         (_, [sign, string, ..]) if is_comparison(sign) => std::slice::from_ref(string),
         ([.., string, sign], _) if is_comparison(sign) => std::slice::from_ref(string),
-        (_, [word, _, list @ ..]) if word.is_word("IN") => list.split(|token| token.text == ")").next()?,
+        (_, [word, _, list @ ..]) if word.is_word("IN") => {
+            list.split(|token| token.text == ")").next()?
+        }
         _ => return None,
     };
     strings.iter().all(|token| token.kind == Kind::String || token.text == ",").then_some(strings)
@@ -125,7 +150,9 @@ impl Tags {
 
     fn rewrite(&self, node: Child<&mut Pattern, &mut Expression, &mut Variable>) {
         let expression = match node {
-            Child::Pattern(pattern) => return pattern.children_mut(&mut |child| self.rewrite(child)),
+            Child::Pattern(pattern) => {
+                return pattern.children_mut(&mut |child| self.rewrite(child));
+            }
             Child::Expression(expression) => expression,
             Child::Variable(_) => return,
         };
@@ -133,13 +160,16 @@ impl Tags {
         let operands: Vec<&mut Expression> = match expression {
             Expression::Compare(Operator::Equal, operands) => operands.iter_mut().collect(),
             Expression::In(operand, list) => [&mut **operand].into_iter().chain(list).collect(),
-            Expression::Call(_, operands) if matches!(function, Some("sameTerm" | "LANGMATCHES")) => {
+            Expression::Call(_, operands)
+                if matches!(function, Some("sameTerm" | "LANGMATCHES")) =>
+            {
                 operands.iter_mut().collect()
             }
             _ => {
                 self.rewrite_below(expression);
                 if self.has_usual_case && function == Some("LANG") {
-                    let usual_case = beam_functions::by_iri(beam_functions::USUAL_CASE).expect("the table has it");
+                    let usual_case = beam_functions::by_iri(beam_functions::USUAL_CASE)
+                        .expect("the table has it");
                     wrap(expression, |tag| Expression::Call(usual_case, vec![tag]));
                 }
                 return;
@@ -148,7 +178,11 @@ impl Tags {
 
         let compares_tags = operands.iter().any(|operand| self.is_tag(operand));
         for operand in operands {
-            if compares_tags { self.lower(operand) } else { self.rewrite(Child::Expression(operand)) }
+            if compares_tags {
+                self.lower(operand)
+            } else {
+                self.rewrite(Child::Expression(operand))
+            }
         }
     }
 
@@ -165,9 +199,9 @@ impl Tags {
             }
             Expression::Literal(_) | Expression::Iri(_) => {}
             // LCASE would make an error of any other term.
-            Expression::Variable(_) => {
-                wrap(operand, |own| Expression::call("COALESCE", vec![lower_case(own.clone()), own]))
-            }
+            Expression::Variable(_) => wrap(operand, |own| {
+                Expression::call("COALESCE", vec![lower_case(own.clone()), own])
+            }),
             _ if matches!(operand.as_call(), Some(("LANG", _))) => self.rewrite_below(operand),
             _ => {
                 self.rewrite(Child::Expression(operand));
@@ -189,7 +223,10 @@ mod tests {
     fn the_tokens_show_whether_case_matters() {
         for (condition, expected) in [
             ("?lang = 'LANG(?l)'", TagUse::Indifferent),
-            ("lang(?l) = 'en' || 'de' != LANG(?l) || LANGMATCHES(LANG(?l), 'en-GB')", TagUse::Indifferent),
+            (
+                "lang(?l) = 'en' || 'de' != LANG(?l) || LANGMATCHES(LANG(?l), 'en-GB')",
+                TagUse::Indifferent,
+            ),
             ("LANG(?l) NOT IN ('en', 'de')", TagUse::Indifferent),
             ("LANG(?l) IN ('en', \"de-CH\")", TagUse::Capitals("\"de-CH\"")),
             ("STRLEN(LANG(?l)) > 2 && 'EN' = LANG(?l)", TagUse::Capitals("'EN'")),

@@ -1,8 +1,11 @@
-//! For tests: the same algebra in the types of spargebra, whose parser and evaluator serve as oracles.
+//! For tests: the same algebra in the types of spargebra, whose parser and evaluator serve as
+//! oracles.
 
 use crate::algebra::*;
 use oxrdf::{Term, Variable};
-use spargebra::algebra::{self as theirs, Expression as E, Function as F, GraphPattern as P, PropertyPathExpression};
+use spargebra::algebra::{
+    self as theirs, Expression as E, Function as F, GraphPattern as P, PropertyPathExpression,
+};
 use spargebra::term::{self as terms, GroundTerm, NamedNodePattern};
 
 /// The functions of spargebra that have a keyword and are not operators.
@@ -80,7 +83,10 @@ pub fn query(query: &Query) -> spargebra::Query {
         Form::Describe(resources, _) => {
             let variables = vec![Variable::new_unchecked("#resource")];
             let bindings = resources.iter().map(|iri| vec![Some(iri.clone().into())]).collect();
-            let pattern = P::Union { left: Box::new(pattern), right: Box::new(P::Values { variables, bindings }) };
+            let pattern = P::Union {
+                left: Box::new(pattern),
+                right: Box::new(P::Values { variables, bindings }),
+            };
             spargebra::Query::Describe { dataset, pattern, base_iri }
         }
     }
@@ -96,24 +102,35 @@ pub fn pattern(ours: &Pattern) -> P {
     let boxed = |inner: &Pattern| Box::new(pattern(inner));
     match ours {
         Pattern::Triples(triples) => P::Bgp { patterns: triples.iter().map(triple).collect() },
-        Pattern::Path(way) => P::Path { subject: term(&way.subject), path: path(&way.path), object: term(&way.object) },
+        Pattern::Path(way) => P::Path {
+            subject: term(&way.subject),
+            path: path(&way.path),
+            object: term(&way.object),
+        },
         Pattern::Values(Values { variables, rows, cells }) => {
-            let ground =
-                |cell: &Option<Term>| cell.clone().map(|term| GroundTerm::try_from(term).expect("no blank node"));
-            let row = |row: usize| cells[row * variables.len()..][..variables.len()].iter().map(ground).collect();
+            let ground = |cell: &Option<Term>| {
+                cell.clone().map(|term| GroundTerm::try_from(term).expect("no blank node"))
+            };
+            let row = |row: usize| {
+                cells[row * variables.len()..][..variables.len()].iter().map(ground).collect()
+            };
             P::Values { variables: variables.clone(), bindings: (0..*rows).map(row).collect() }
         }
         Pattern::Sequence(elements) => elements.iter().fold(P::default(), element),
-        Pattern::Union(branches) => nested(branches.iter().map(pattern), |left, right| P::Union { left, right }),
-        Pattern::Filter(inner, conditions) => {
-            P::Filter { expr: nested(conditions.iter().map(expression), E::And), inner: boxed(inner) }
+        Pattern::Union(branches) => {
+            nested(branches.iter().map(pattern), |left, right| P::Union { left, right })
         }
+        Pattern::Filter(inner, conditions) => P::Filter {
+            expr: nested(conditions.iter().map(expression), E::And),
+            inner: boxed(inner),
+        },
         Pattern::Graph(graph, inner) => P::Graph { name: name(graph), inner: boxed(inner) },
         Pattern::Service(endpoint, inner, service) => {
             P::Service { name: name(endpoint), inner: boxed(inner), silent: service.is_silent }
         }
         Pattern::Group(inner, keys, aggregates) => {
-            let aggregates = aggregates.iter().map(|(result, ours)| (result.clone(), aggregate(ours))).collect();
+            let aggregates =
+                aggregates.iter().map(|(result, ours)| (result.clone(), aggregate(ours))).collect();
             P::Group { inner: boxed(inner), variables: keys.clone(), aggregates }
         }
         Pattern::OrderBy(inner, keys) => {
@@ -123,10 +140,14 @@ pub fn pattern(ours: &Pattern) -> P {
             };
             P::OrderBy { inner: boxed(inner), expression: keys.iter().map(key).collect() }
         }
-        Pattern::Project(inner, variables) => P::Project { inner: boxed(inner), variables: variables.clone() },
+        Pattern::Project(inner, variables) => {
+            P::Project { inner: boxed(inner), variables: variables.clone() }
+        }
         Pattern::Distinct(inner) => P::Distinct { inner: boxed(inner) },
         Pattern::Reduced(inner) => P::Reduced { inner: boxed(inner) },
-        Pattern::Slice(inner, start, length) => P::Slice { inner: boxed(inner), start: *start, length: *length },
+        Pattern::Slice(inner, start, length) => {
+            P::Slice { inner: boxed(inner), start: *start, length: *length }
+        }
     }
 }
 
@@ -136,7 +157,8 @@ fn element(before: P, element: &Element) -> P {
         Element::Join(right) if *left == P::default() => pattern(right),
         Element::Join(right) => P::Join { left, right: Box::new(pattern(right)) },
         Element::Optional(right, conditions) => {
-            let expression = (!conditions.is_empty()).then(|| nested(conditions.iter().map(expression), E::And));
+            let expression =
+                (!conditions.is_empty()).then(|| nested(conditions.iter().map(expression), E::And));
             P::LeftJoin { left, right: Box::new(pattern(right)), expression }
         }
         Element::Lateral(_) => unreachable!("the other parser refuses LATERAL"),
@@ -203,13 +225,15 @@ fn aggregate(aggregate: &Aggregate) -> theirs::AggregateExpression {
         AggregateFunction::Min => Theirs::Min,
         AggregateFunction::Max => Theirs::Max,
         AggregateFunction::Sample => Theirs::Sample,
-        AggregateFunction::GroupConcat(separator) => {
-            Theirs::GroupConcat { separator: Some(separator.clone()).filter(|separator| separator != " ") }
-        }
+        AggregateFunction::GroupConcat(separator) => Theirs::GroupConcat {
+            separator: Some(separator.clone()).filter(|separator| separator != " "),
+        },
         AggregateFunction::Named(iri) => Theirs::Custom(iri.clone()),
     };
     match &aggregate.argument {
-        Some(argument) => theirs::AggregateExpression::FunctionCall { name, expr: expression(argument), distinct },
+        Some(argument) => {
+            theirs::AggregateExpression::FunctionCall { name, expr: expression(argument), distinct }
+        }
         None => theirs::AggregateExpression::CountSolutions { distinct },
     }
 }
@@ -226,21 +250,32 @@ fn expression(ours: &Expression) -> E {
         Expression::Not(operand) => E::Not(boxed(operand)),
         Expression::Plus(operand) => E::UnaryPlus(boxed(operand)),
         Expression::Minus(operand) => E::UnaryMinus(boxed(operand)),
-        Expression::Compare(sign, operands) => operator(*sign)(boxed(&operands[0]), boxed(&operands[1])),
+        Expression::Compare(sign, operands) => {
+            operator(*sign)(boxed(&operands[0]), boxed(&operands[1]))
+        }
         Expression::Arithmetic(first, rest) => {
-            rest.iter().fold(expression(first), |left, (sign, right)| operator(*sign)(Box::new(left), boxed(right)))
+            rest.iter().fold(expression(first), |left, (sign, right)| {
+                operator(*sign)(Box::new(left), boxed(right))
+            })
         }
         Expression::In(operand, values) => E::In(boxed(operand), list(values)),
         Expression::Exists(inner) => E::Exists(Box::new(pattern(inner))),
-        Expression::Unknown(iri, arguments) => E::FunctionCall(F::Custom(iri.clone()), list(arguments)),
+        Expression::Unknown(iri, arguments) => {
+            E::FunctionCall(F::Custom(iri.clone()), list(arguments))
+        }
         Expression::Call(function, arguments) => match (function.name.as_str(), &arguments[..]) {
             ("BOUND", [Expression::Variable(variable)]) => E::Bound(variable.clone()),
-            ("IF", [condition, then, otherwise]) => E::If(boxed(condition), boxed(then), boxed(otherwise)),
+            ("IF", [condition, then, otherwise]) => {
+                E::If(boxed(condition), boxed(then), boxed(otherwise))
+            }
             ("sameTerm", [a, b]) => E::SameTerm(boxed(a), boxed(b)),
             ("COALESCE", _) => E::Coalesce(list(arguments)),
             (name, _) => {
-                let keyword = FUNCTIONS.into_iter().find(|theirs| theirs.to_string().eq_ignore_ascii_case(name));
-                let function = keyword.unwrap_or_else(|| F::Custom(oxrdf::NamedNode::new_unchecked(name)));
+                let keyword = FUNCTIONS
+                    .into_iter()
+                    .find(|theirs| theirs.to_string().eq_ignore_ascii_case(name));
+                let function =
+                    keyword.unwrap_or_else(|| F::Custom(oxrdf::NamedNode::new_unchecked(name)));
                 E::FunctionCall(function, list(arguments))
             }
         },

@@ -7,11 +7,13 @@ use unicode_width::UnicodeWidthChar;
 /// The widest part of a line that is shown on either side of the beginning of a mistake.
 const SIDE_MAX: usize = 60;
 
-/// Line and column of a byte, both counted from 1. A column is one character, also a tab. Lines end with LF, CR LF or CR.
+/// Line and column of a byte, both counted from 1. A column is one character, also a tab. Lines end
+/// with LF, CR LF or CR.
 pub fn line_column(text: &str, at: usize) -> (usize, usize) {
     let start = line_start(text, at);
     let before = &text.as_bytes()[..start];
-    let ends = |i: usize| before[i] == b'\n' || before[i] == b'\r' && before.get(i + 1) != Some(&b'\n');
+    let ends =
+        |i: usize| before[i] == b'\n' || before[i] == b'\r' && before.get(i + 1) != Some(&b'\n');
     ((0..before.len()).filter(|i| ends(*i)).count() + 1, text[start..at].chars().count() + 1)
 }
 
@@ -21,8 +23,8 @@ fn line_start(text: &str, at: usize) -> usize {
     before.unwrap_or(&text[..at]).rfind(['\n', '\r']).map_or(0, |i| i + 1)
 }
 
-/// The line of a mistake, with a marker below. Long lines are cut on both sides. Tabs, control characters and wide characters don't shift
-/// the marker.
+/// The line of a mistake, with a marker below. Long lines are cut on both sides. Tabs, control
+/// characters and wide characters don't shift the marker.
 pub fn excerpt(text: &str, at: &Range<usize>, line: usize) -> String {
     let start = line_start(text, at.start);
     let end = text[at.start..].find(['\n', '\r']).map_or(text.len(), |n| at.start + n);
@@ -36,7 +38,8 @@ pub fn excerpt(text: &str, at: &Range<usize>, line: usize) -> String {
     format!("\n{line:>gutter$} | {before}{inside}{after}\n{:gutter$} | {:width$}{marker}", "", "")
 }
 
-/// As much of these characters as is at most this wide, and its width. What a terminal would obey is replaced.
+/// As much of these characters as is at most this wide, and its width. What a terminal would obey
+/// is replaced.
 fn visible(chars: impl Iterator<Item = char>, width_max: usize) -> (String, usize) {
     let (mut shown, mut width) = (String::new(), 0);
     for c in chars {
@@ -57,7 +60,8 @@ fn visible(chars: impl Iterator<Item = char>, width_max: usize) -> (String, usiz
     (shown, width)
 }
 
-/// Whether a terminal would obey or hide a character: controls, and those that change lines or the direction of writing.
+/// Whether a terminal would obey or hide a character: controls, and those that change lines or the
+/// direction of writing.
 pub fn is_invisible(c: char) -> bool {
     c.is_control() || matches!(c, '\u{2028}'..='\u{202E}' | '\u{2066}'..='\u{2069}')
 }
@@ -94,7 +98,10 @@ mod tests {
             let at = text.find(marked).unwrap();
             excerpt(text, &(at..at + marked.len()), line_column(text, at).0)
         };
-        assert_eq!(excerpt("ASK {\r\n\t?s oops ?o\r\n}", "oops"), "\n  2 |     ?s oops ?o\n    |        ^^^^");
+        assert_eq!(
+            excerpt("ASK {\r\n\t?s oops ?o\r\n}", "oops"),
+            "\n  2 |     ?s oops ?o\n    |        ^^^^"
+        );
         assert_eq!(excerpt("'日本' oops", "oops"), "\n  1 | '日本' oops\n    |        ^^^^");
         assert_eq!(excerpt("\u{1b}[2J oops", "oops"), "\n  1 | \u{FFFD}[2J oops\n    |      ^^^^");
         assert_eq!(excerpt("one\ntwo", "ne\ntwo"), "\n  1 | one\n    |  ^^");
@@ -102,7 +109,15 @@ mod tests {
         let long = format!("{} oops {}", "a".repeat(500), "b".repeat(500));
         let lines = excerpt(&long, "oops");
         let lines: Vec<&str> = lines.lines().skip(1).collect();
-        assert!(lines[0].chars().count() < 140 && lines[0].contains("…aaa") && lines[0].ends_with("bbb…"), "{lines:?}");
-        assert_eq!(lines[0].chars().position(|c| c == 'o'), lines[1].chars().position(|c| c == '^'));
+        assert!(
+            lines[0].chars().count() < 140
+                && lines[0].contains("…aaa")
+                && lines[0].ends_with("bbb…"),
+            "{lines:?}"
+        );
+        assert_eq!(
+            lines[0].chars().position(|c| c == 'o'),
+            lines[1].chars().position(|c| c == '^')
+        );
     }
 }

@@ -12,7 +12,8 @@ pub struct PrefixUse<'t> {
     pub undeclared: BTreeSet<&'t str>,
 }
 
-/// Finds the prefixes of a text that need not be valid. It looks at tokens only, up to the first that is malformed.
+/// Finds the prefixes of a text that need not be valid. It looks at tokens only, up to the first
+/// that is malformed.
 pub fn prefix_use(text: &str) -> PrefixUse<'_> {
     let mut lexer = Lexer::new(text);
     let mut end = 0;

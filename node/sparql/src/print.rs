@@ -3,7 +3,8 @@
 use crate::algebra::{Expression, Operator, Path};
 use std::fmt::{self, Display, Formatter};
 
-/// The parser reads the text as the same expression, unless it has EXISTS, whose pattern is left out.
+/// The parser reads the text as the same expression, unless it has EXISTS, whose pattern is left
+/// out.
 impl Display for Expression {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self {
@@ -20,7 +21,9 @@ impl Display for Expression {
             }
             Expression::Arithmetic(first, rest) => {
                 write!(f, "({first}")?;
-                rest.iter().try_for_each(|(operator, operand)| write!(f, " {} {operand}", sign(*operator)))?;
+                rest.iter().try_for_each(|(operator, operand)| {
+                    write!(f, " {} {operand}", sign(*operator))
+                })?;
                 f.write_str(")")
             }
             Expression::In(operand, values) => {
@@ -62,7 +65,9 @@ impl Display for Path {
 
 fn unary(f: &mut Formatter<'_>, sign: char, operand: &Expression) -> fmt::Result {
     match operand {
-        Expression::Not(_) | Expression::Plus(_) | Expression::Minus(_) => write!(f, "{sign}({operand})"),
+        Expression::Not(_) | Expression::Plus(_) | Expression::Minus(_) => {
+            write!(f, "{sign}({operand})")
+        }
         _ => write!(f, "{sign}{operand}"),
     }
 }

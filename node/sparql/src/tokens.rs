@@ -56,16 +56,18 @@ impl Token<'_> {
     }
 }
 
-/// Signs, longer ones before those that they begin with. `==` isn't SPARQL, but it is written often.
+/// Signs, longer ones before those that they begin with. `==` isn't SPARQL, but it is written
+/// often.
 const SIGNS: [&str; 35] = [
-    "<<(", ")>>", "<<", ">>", "{|", "|}", "^^", "||", "&&", "!=", "<=", ">=", "==", "(", ")", "{", "}", "[", "]", ".",
-    ";", ",", "|", "/", "^", "*", "+", "-", "?", "!", "=", "<", ">", "~", "$",
+    "<<(", ")>>", "<<", ">>", "{|", "|}", "^^", "||", "&&", "!=", "<=", ">=", "==", "(", ")", "{",
+    "}", "[", "]", ".", ";", ",", "|", "/", "^", "*", "+", "-", "?", "!", "=", "<", ">", "~", "$",
 ];
 
 /// Finds the tokens of a text.
 pub struct Lexer<'t> {
     text: &'t str,
-    /// No prefix begins before this byte: the search for its colon has failed. Without it, `true-true-true…` would take quadratic time.
+    /// No prefix begins before this byte: the search for its colon has failed. Without it,
+    /// `true-true-true…` would take quadratic time.
     no_prefix_until: usize,
 }
 
@@ -79,7 +81,9 @@ impl<'t> Lexer<'t> {
         let text = self.text;
         let at = from + blanks(&text[from..]);
         let rest = &text[at..];
-        let Some(first) = rest.chars().next() else { return Ok(Token { kind: Kind::End, text: "", at }) };
+        let Some(first) = rest.chars().next() else {
+            return Ok(Token { kind: Kind::End, text: "", at });
+        };
         let after = rest[first.len_utf8()..].chars().next();
         let (kind, length) = match first {
             '"' | '\'' => (Kind::String, string(rest, at)?),
@@ -87,10 +91,13 @@ impl<'t> Lexer<'t> {
                 end if rest[end..].starts_with('>') => (Kind::Iri, end + 1),
                 _ => return sign(text, at),
             },
-            '?' | '$' if after.is_some_and(begins_label) => (Kind::Variable, 1 + run(&rest[1..], is_variable_char)),
-            '@' if after.is_some_and(|c| c.is_ascii_alphabetic()) => {
-                (Kind::Language, 1 + run(&rest[1..], |c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_')))
+            '?' | '$' if after.is_some_and(begins_label) => {
+                (Kind::Variable, 1 + run(&rest[1..], is_variable_char))
             }
+            '@' if after.is_some_and(|c| c.is_ascii_alphabetic()) => (
+                Kind::Language,
+                1 + run(&rest[1..], |c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_')),
+            ),
             '_' if after == Some(':') => (Kind::Blank, blank(rest, at)?),
             '+' | '-' if begins_number(&rest[1..]) => (Kind::Number, 1 + number(&rest[1..])),
             _ if begins_number(rest) => (Kind::Number, number(rest)),
@@ -122,8 +129,8 @@ impl<'t> Lexer<'t> {
     }
 }
 
-/// The length of the keyword with which a word begins, if the rest is more keywords or a number. The grammar needs no space in `ORDERBY`
-/// and `LIMIT10`.
+/// The length of the keyword with which a word begins, if the rest is more keywords or a number.
+/// The grammar needs no space in `ORDERBY` and `LIMIT10`.
 fn first_keyword(word: &str) -> Option<usize> {
     if is_keyword(word) {
         return Some(word.len());
@@ -138,7 +145,8 @@ fn first_keyword(word: &str) -> Option<usize> {
         (start + 1..=word.len()).rev().find(|end| splits[*end] && is_keyword(&word[start..*end]))
     };
     for start in (1..word.len()).rev() {
-        splits[start] = word.as_bytes()[start].is_ascii_digit() || keyword_at(start, &splits).is_some();
+        splits[start] =
+            word.as_bytes()[start].is_ascii_digit() || keyword_at(start, &splits).is_some();
     }
     // `a1` is rather a name without its prefix, and gets a better message as such.
     keyword_at(0, &splits).filter(|length| *length > 1)
@@ -146,7 +154,10 @@ fn first_keyword(word: &str) -> Option<usize> {
 
 fn sign(text: &str, at: usize) -> Result<Token<'_>, Fault> {
     let rest = &text.as_bytes()[at..];
-    match SIGNS.iter().find(|sign| sign.as_bytes()[0] == rest[0] && rest.starts_with(sign.as_bytes())) {
+    match SIGNS
+        .iter()
+        .find(|sign| sign.as_bytes()[0] == rest[0] && rest.starts_with(sign.as_bytes()))
+    {
         Some(sign) => Ok(Token { kind: Kind::Sign, text: &text[at..at + sign.len()], at }),
         None => Err(stray(text, at)),
     }
@@ -156,7 +167,8 @@ fn sign(text: &str, at: usize) -> Result<Token<'_>, Fault> {
 fn blanks(text: &str) -> usize {
     let mut length = 0;
     loop {
-        length += run(&text[length..], |c| matches!(c, ' ' | '\t' | '\n' | '\r') || is_odd_blank(c));
+        length +=
+            run(&text[length..], |c| matches!(c, ' ' | '\t' | '\n' | '\r') || is_odd_blank(c));
         if !text[length..].starts_with('#') {
             return length;
         }
@@ -164,9 +176,11 @@ fn blanks(text: &str) -> usize {
     }
 }
 
-/// Blanks that SPARQL doesn't know and that editors and web pages insert, such as no-break spaces. They count as spaces.
+/// Blanks that SPARQL doesn't know and that editors and web pages insert, such as no-break spaces.
+/// They count as spaces.
 pub fn is_odd_blank(c: char) -> bool {
-    matches!(c, '\u{0B}' | '\u{0C}' | '\u{200B}' | '\u{2060}' | '\u{FEFF}') || !c.is_ascii() && c.is_whitespace()
+    matches!(c, '\u{0B}' | '\u{0C}' | '\u{200B}' | '\u{2060}' | '\u{FEFF}')
+        || !c.is_ascii() && c.is_whitespace()
 }
 
 /// The length of the longest beginning of such characters.
@@ -184,7 +198,9 @@ fn is_letter(c: char) -> bool {
         ..0x80 => c.is_ascii_alphabetic(),
         0xC0..=0x2FF => !matches!(c, '×' | '÷'),
         0x370..=0x1FFF => !matches!(c, '\u{37E}' | '\u{1680}'),
-        0x200C..=0x200D | 0x2070..=0x218F | 0x2C00..=0x2FEF | 0x3001..=0xD7FF | 0xF900..=0xFDCF => true,
+        0x200C..=0x200D | 0x2070..=0x218F | 0x2C00..=0x2FEF | 0x3001..=0xD7FF | 0xF900..=0xFDCF => {
+            true
+        }
         0xFDF0..=0xFFFD => c != '\u{FEFF}',
         code => (0x1_0000..=0xE_FFFF).contains(&code),
     }
@@ -207,7 +223,10 @@ fn is_iri_char(c: char) -> bool {
 /// The length of `_:label`.
 fn blank(rest: &str, at: usize) -> Result<usize, Fault> {
     if !rest[2..].starts_with(begins_label) {
-        return Err(Fault::new(at..at + 2, "a blank node has a label, as in _:b1, or is written []"));
+        return Err(Fault::new(
+            at..at + 2,
+            "a blank node has a label, as in _:b1, or is written []",
+        ));
     }
     let label = run(&rest[2..], |c| is_name_char(c) || c == '.');
     Ok(2 + rest[2..2 + label].trim_end_matches('.').len())
@@ -218,7 +237,11 @@ fn local(text: &str) -> usize {
     let (mut length, mut end) = (0, 0);
     while let Some(c) = text[length..].chars().next() {
         let part = match c {
-            '%' if text[length + 1..].bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2 => 3,
+            '%' if text[length + 1..].bytes().take(2).filter(u8::is_ascii_hexdigit).count()
+                == 2 =>
+            {
+                3
+            }
             '\\' if text[length + 1..].starts_with(|c| "_~.-!$&'()*+,;=/?#@%".contains(c)) => 2,
             ':' => 1,
             c if length == 0 && !begins_label(c) => break,
@@ -264,12 +287,14 @@ pub fn broken_iri(text: &str, at: usize) -> Option<Fault> {
     }
     let rest_of_line = inside[end..].split(['\n', '\r', '<']).next().unwrap_or_default();
     Some(match rest_of_line.chars().next() {
-        Some(' ') if rest_of_line.contains('>') => {
-            Fault::new(at + 1 + end..at + 2 + end, "an IRI can't contain a space: write %20, or end the IRI with `>`")
-        }
-        Some(c) if rest_of_line.contains('>') => {
-            Fault::new(at + 1 + end..at + 2 + end, format!("an IRI can't contain `{}`", c.escape_default()))
-        }
+        Some(' ') if rest_of_line.contains('>') => Fault::new(
+            at + 1 + end..at + 2 + end,
+            "an IRI can't contain a space: write %20, or end the IRI with `>`",
+        ),
+        Some(c) if rest_of_line.contains('>') => Fault::new(
+            at + 1 + end..at + 2 + end,
+            format!("an IRI can't contain `{}`", c.escape_default()),
+        ),
         _ => Fault::new(at..at + 1 + end, "the `>` of this IRI is missing"),
     })
 }
@@ -293,7 +318,8 @@ fn string(rest: &str, at: usize) -> Result<usize, Fault> {
         }
     }
     let line = run(rest, |c| !matches!(c, '\n' | '\r'));
-    let advice = if is_long { String::new() } else { format!("; a text of several lines stands in {long}") };
+    let advice =
+        if is_long { String::new() } else { format!("; a text of several lines stands in {long}") };
     Err(Fault::new(at..at + line, format!("the closing {close} of this string is missing{advice}")))
 }
 
@@ -302,8 +328,10 @@ pub fn escape(rest: &str, at: usize) -> Result<(char, usize), Fault> {
     let code = |digits: usize| {
         let found = 2 + rest[2..].bytes().take(digits).take_while(u8::is_ascii_hexdigit).count();
         let code = Some(&rest[2..found]).filter(|code| code.len() == digits);
-        let code = code.and_then(|code| u32::from_str_radix(code, 16).ok()).and_then(char::from_u32);
-        let message = || format!("\\{} needs {digits} hexadecimal digits of a character", &rest[1..2]);
+        let code =
+            code.and_then(|code| u32::from_str_radix(code, 16).ok()).and_then(char::from_u32);
+        let message =
+            || format!("\\{} needs {digits} hexadecimal digits of a character", &rest[1..2]);
         code.map(|c| (c, 2 + digits)).ok_or_else(|| Fault::new(at..at + found, message()))
     };
     match rest[1..].chars().next() {
@@ -316,7 +344,9 @@ pub fn escape(rest: &str, at: usize) -> Result<(char, usize), Fault> {
         Some('u') => code(4),
         Some('U') => code(8),
         Some(c) if !c.is_control() => {
-            let message = format!("`\\{c}` is no escape in a string: write `\\\\` for a backslash, so `\\\\{c}`");
+            let message = format!(
+                "`\\{c}` is no escape in a string: write `\\\\` for a backslash, so `\\\\{c}`"
+            );
             Err(Fault::new(at..at + 1 + c.len_utf8(), message))
         }
         _ => Err(Fault::new(at..at + 1, "a backslash in a string is written `\\\\`")),
@@ -330,7 +360,9 @@ fn stray(text: &str, at: usize) -> Fault {
         '“' | '”' | '„' | '‟' | '«' | '»' => {
             format!("`{c}` is a typographic quotation mark: strings stand in \"…\"")
         }
-        '‘' | '’' | '‚' | '‛' | '´' => format!("`{c}` is a typographic quotation mark: strings stand in '…'"),
+        '‘' | '’' | '‚' | '‛' | '´' => {
+            format!("`{c}` is a typographic quotation mark: strings stand in '…'")
+        }
         '‐'..='―' | '−' => format!("`{c}` is a typographic dash: write `-`"),
         // Full-width forms have the order of ASCII.
         '\u{FF01}'..='\u{FF5E}' => {
@@ -352,23 +384,27 @@ fn stray(text: &str, at: usize) -> Fault {
 pub fn tokens(text: &str) -> impl Iterator<Item = Token<'_>> {
     let mut lexer = Lexer::new(text);
     let first = lexer.token(0).ok();
-    std::iter::successors(first, move |last| lexer.token(last.end()).ok()).take_while(|token| token.kind != Kind::End)
+    std::iter::successors(first, move |last| lexer.token(last.end()).ok())
+        .take_while(|token| token.kind != Kind::End)
 }
 
 /// The service of Wikibase that finds labels. Beam answers it from its own facts.
 pub const LABEL_SERVICE: &str = "http://wikiba.se/ontology#label";
 
-/// Whether a text has the keyword LOAD, or a SERVICE other than [`LABEL_SERVICE`]. It does not parse the text.
+/// Whether a text has the keyword LOAD, or a SERVICE other than [`LABEL_SERVICE`]. It does not
+/// parse the text.
 pub fn calls_out(text: &str) -> bool {
     let has_letters = |keyword: &str| {
         let bytes = text.as_bytes();
         let keyword = keyword.as_bytes();
-        let begins_at =
-            |at: usize| bytes.get(at..at + keyword.len()).is_some_and(|own| own.eq_ignore_ascii_case(keyword));
+        let begins_at = |at: usize| {
+            bytes.get(at..at + keyword.len()).is_some_and(|own| own.eq_ignore_ascii_case(keyword))
+        };
         memchr::memchr2_iter(keyword[0], keyword[0].to_ascii_lowercase(), bytes).any(begins_at)
     };
     let all = || tokens(text.trim_start_matches('\u{FEFF}'));
-    has_letters("LOAD") && all().any(|token| token.is_word("LOAD")) || has_letters("SERVICE") && has_endpoint(all())
+    has_letters("LOAD") && all().any(|token| token.is_word("LOAD"))
+        || has_letters("SERVICE") && has_endpoint(all())
 }
 
 /// Whether a SERVICE may name another server.
@@ -379,9 +415,9 @@ fn has_endpoint<'t>(mut tokens: impl Iterator<Item = Token<'t>>) -> bool {
         if token.is_word("SERVICE") {
             let Some(name) = tokens.find(|next| !next.is_word("SILENT")) else { return true };
             let is_labels = match name.text.split_once(':') {
-                Some((prefix, local)) if name.kind == Kind::Name => {
-                    prefixes.get(prefix).is_some_and(|namespace| LABEL_SERVICE.strip_suffix(local) == Some(*namespace))
-                }
+                Some((prefix, local)) if name.kind == Kind::Name => prefixes
+                    .get(prefix)
+                    .is_some_and(|namespace| LABEL_SERVICE.strip_suffix(local) == Some(*namespace)),
                 _ => iri(&name) == Some(LABEL_SERVICE),
             };
             if !is_labels {
@@ -416,15 +452,24 @@ mod tests {
     #[test]
     fn tokens_end_where_the_standard_ends_them() {
         for (text, expected) in [
-            ("SELECT*{?s foaf:knows+ ?o.}#}", &["SELECT", "*", "{", "?s", "foaf:knows", "+", "?o", ".", "}"][..]),
+            (
+                "SELECT*{?s foaf:knows+ ?o.}#}",
+                &["SELECT", "*", "{", "?s", "foaf:knows", "+", "?o", ".", "}"][..],
+            ),
             ("ex:a.b. :c", &["ex:a.b", ".", ":c"]),
             ("1.5.2 1. 2e3 .5 7.e1", &["1.5", ".2", "1", ".", "2e3", ".5", "7.e1"]),
             ("?a<?b", &["?a", "<", "?b"]),
             ("?a <= 5", &["?a", "<=", "5"]),
             ("<<( <a:b> a _:c )>>", &["<<(", "<a:b>", "a", "_:c", ")>>"]),
-            ("'a\\'b' \"\"\"c\n\"d\"\"\" \"\"@en-GB", &["'a\\'b'", "\"\"\"c\n\"d\"\"\"", "\"\"", "@en-GB"]),
+            (
+                "'a\\'b' \"\"\"c\n\"d\"\"\" \"\"@en-GB",
+                &["'a\\'b'", "\"\"\"c\n\"d\"\"\"", "\"\"", "@en-GB"],
+            ),
             ("x-1 ex:x-1 ex:\\-%41", &["x", "-1", "ex:x-1", "ex:\\-%41"]),
-            ("ORDERBY?x LIMIT10OFFSET 2 Person", &["ORDER", "BY", "?x", "LIMIT", "10", "OFFSET", "2", "Person"]),
+            (
+                "ORDERBY?x LIMIT10OFFSET 2 Person",
+                &["ORDER", "BY", "?x", "LIMIT", "10", "OFFSET", "2", "Person"],
+            ),
             ("code:2.7.11. :東京（曖昧）\u{A0}?𝒳", &["code:2.7.11", ".", ":東京（曖昧）", "?𝒳"]),
         ] {
             assert_eq!(tokens(text), expected, "{text}");

@@ -4,7 +4,8 @@ use crate::algebra::{Element, Expression, Name, Pattern, TermPattern, TriplePatt
 use beam_functions::{Function, Volatility};
 use oxrdf::Variable;
 
-/// What a pattern or an expression has directly below it. The three are all shared references, or all mutable ones.
+/// What a pattern or an expression has directly below it. The three are all shared references, or
+/// all mutable ones.
 pub enum Child<P, E, V> {
     /// A smaller pattern, or that of EXISTS.
     Pattern(P),
@@ -66,7 +67,8 @@ macro_rules! walks {
                 }
             }
 
-            /// Visits each place in it that names a variable, also inside of EXISTS and sub-selects.
+            /// Visits each place in it that names a variable, also inside of EXISTS and
+            /// sub-selects.
             pub fn $variables<'a>(&'a $($mutable)? self, visit: &mut dyn FnMut(&'a $($mutable)? Variable)) {
                 self.$children(&mut |child| match child {
                     Child::Pattern(pattern) => pattern.$variables(visit),
@@ -175,8 +177,12 @@ impl Child<&Pattern, &Expression, &Variable> {
         let mut is_found = false;
         match self {
             Child::Expression(Expression::Call(function, _)) if is_wanted(function) => return true,
-            Child::Expression(expression) => expression.children(&mut |child| is_found |= child.calls(is_wanted)),
-            Child::Pattern(pattern) => pattern.children(&mut |child| is_found |= child.calls(is_wanted)),
+            Child::Expression(expression) => {
+                expression.children(&mut |child| is_found |= child.calls(is_wanted))
+            }
+            Child::Pattern(pattern) => {
+                pattern.children(&mut |child| is_found |= child.calls(is_wanted))
+            }
             Child::Variable(_) => {}
         }
         is_found

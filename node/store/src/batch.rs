@@ -20,7 +20,8 @@ use std::sync::Arc;
 
 /// Writes that are committed together. Clears and deletions only concern what the store had before.
 ///
-/// Facts, terms and counters go to the database of its store, until [`Batch::select`] names another.
+/// Facts, terms and counters go to the database of its store, until [`Batch::select`] names
+/// another.
 pub struct Batch<'a> {
     store: &'a Store,
     database: DatabaseId,
@@ -53,7 +54,16 @@ impl Store {
     /// An empty batch.
     pub fn batch(&self) -> Batch<'_> {
         let (writes, others, catalog, checksums, pieces, progress) = Default::default();
-        Batch { store: self, database: self.database(), writes, others, catalog, checksums, pieces, progress }
+        Batch {
+            store: self,
+            database: self.database(),
+            writes,
+            others,
+            catalog,
+            checksums,
+            pieces,
+            progress,
+        }
     }
 }
 
@@ -61,7 +71,10 @@ impl Batch<'_> {
     /// Directs the following writes to a database.
     pub fn select(&mut self, database: DatabaseId) {
         if database != self.database {
-            let before = std::mem::replace(&mut self.writes, self.others.remove(&database).unwrap_or_default());
+            let before = std::mem::replace(
+                &mut self.writes,
+                self.others.remove(&database).unwrap_or_default(),
+            );
             self.others.insert(std::mem::replace(&mut self.database, database), before);
         }
     }
@@ -71,7 +84,8 @@ impl Batch<'_> {
         self.writes.builder.reserve_ids(ids);
     }
 
-    /// Adds the versions, terms and deletions of another batch for the same database, which must have no other writes.
+    /// Adds the versions, terms and deletions of another batch for the same database, which must
+    /// have no other writes.
     pub fn absorb(&mut self, other: Batch<'_>) {
         self.writes.builder.absorb(other.writes.builder);
         self.writes.deletions.extend(other.writes.deletions);
@@ -83,16 +97,29 @@ impl Batch<'_> {
     }
 
     /// Deletes a live fact in some orders, given the index of its insertion.
-    pub fn delete(&mut self, orders: &'static [Order], fact: &Fact, inserted: LogIndex, deleted: LogIndex) {
+    pub fn delete(
+        &mut self,
+        orders: &'static [Order],
+        fact: &Fact,
+        inserted: LogIndex,
+        deleted: LogIndex,
+    ) {
         self.writes.deletions.push(Deletion { fact: *fact, orders, inserted, deleted });
     }
 
-    /// Adds a version that the store does not have, in some orders. Its terms must follow: [`Batch::gap_of`].
+    /// Adds a version that the store does not have, in some orders. Its terms must follow:
+    /// [`Batch::gap_of`].
     pub fn put_version(&mut self, orders: &[Order], (fact, inserted, deleted): &FactVersion) {
-        self.writes.builder.add_fact(fact, orders, inserted.0, deleted.map_or(NEVER, |deleted| deleted.0));
+        self.writes.builder.add_fact(
+            fact,
+            orders,
+            inserted.0,
+            deleted.map_or(NEVER, |deleted| deleted.0),
+        );
     }
 
-    /// Adds the facts of a draft, as inserted at an index. None of them may be live after the clears of this batch.
+    /// Adds the facts of a draft, as inserted at an index. None of them may be live after the
+    /// clears of this batch.
     pub fn adopt(&mut self, draft: Draft, inserted: LogIndex) {
         for layer in draft.into_layers() {
             layer.segment().set_inserted(inserted.0);
@@ -110,7 +137,8 @@ impl Batch<'_> {
         self.writes.builder.pin(id);
     }
 
-    /// Where the term of an id belongs, if a version or a pin of this batch has the id and its term was not added.
+    /// Where the term of an id belongs, if a version or a pin of this batch has the id and its term
+    /// was not added.
     pub fn gap_of(&self, id: &TermId) -> Option<Gap> {
         self.writes.builder.gap_of(id)
     }
@@ -135,7 +163,8 @@ impl Batch<'_> {
         self.writes.counters.push(((*predicate, named), count));
     }
 
-    /// Sets what a progress says of the database: its facts, its frequent objects, and what is unsettled in it.
+    /// Sets what a progress says of the database: its facts, its frequent objects, and what is
+    /// unsettled in it.
     pub fn put_own_progress(&mut self, progress: Progress) {
         self.writes.progress = Some(progress);
     }
@@ -150,7 +179,8 @@ impl Batch<'_> {
         self.catalog = Some(catalog);
     }
 
-    /// Sets how far the log is applied with this batch, the rules, and the oldest index of all databases.
+    /// Sets how far the log is applied with this batch, the rules, and the oldest index of all
+    /// databases.
     pub fn put_progress(&mut self, progress: &Progress) {
         self.progress = Some(progress.clone());
     }
@@ -179,7 +209,8 @@ impl Batch<'_> {
     pub fn commit(mut self) -> Result<()> {
         let store = self.store;
         self.others.insert(self.database, self.writes);
-        let mut all = Vec::from_iter(self.others.into_iter().filter(|(_, writes)| !writes.is_empty()));
+        let mut all =
+            Vec::from_iter(self.others.into_iter().filter(|(_, writes)| !writes.is_empty()));
         let mut sizes = Vec::new();
         for (_, writes) in &mut all {
             sizes.push((writes.rows(), writes.deletions.len()));
@@ -215,12 +246,18 @@ impl Batch<'_> {
 impl Writes {
     fn is_empty(&self) -> bool {
         let has_rows = !self.builder.is_empty() || !self.adopted.is_empty();
-        let has_deletions = !self.clears.is_empty() || !self.deletions.is_empty() || self.tombstones.is_some();
-        !has_rows && !has_deletions && self.counters.is_empty() && self.progress.is_none() && self.oldest == LogIndex(0)
+        let has_deletions =
+            !self.clears.is_empty() || !self.deletions.is_empty() || self.tombstones.is_some();
+        !has_rows
+            && !has_deletions
+            && self.counters.is_empty()
+            && self.progress.is_none()
+            && self.oldest == LogIndex(0)
     }
 
     fn rows(&self) -> usize {
-        self.builder.rows() + self.adopted.iter().map(|layer| layer.segment().rows() as usize).sum::<usize>()
+        self.builder.rows()
+            + self.adopted.iter().map(|layer| layer.segment().rows() as usize).sum::<usize>()
     }
 
     /// Applies the writes to a state. Their new layer must be among the adopted ones.
@@ -237,7 +274,8 @@ impl Writes {
             };
         }
         if let Some(Progress { facts, unsettled, frequent, .. }) = self.progress.take() {
-            (state.progress.facts, state.progress.unsettled, state.progress.frequent) = (facts, unsettled, frequent);
+            (state.progress.facts, state.progress.unsettled, state.progress.frequent) =
+                (facts, unsettled, frequent);
         }
         state.progress.oldest = state.progress.oldest.max(self.oldest);
         state.limit_memory(store, false)

@@ -1,8 +1,9 @@
 //! Opens the directory of a stopped view without changing it.
 //!
-//! Opening a store removes files that it does not know, and the engine of earlier layouts also repairs its journal and compacts. After a
-//! disaster, the directory may be the last copy of the data, on a disk that is full or mounted read-only. So the store is opened in a
-//! temporary directory, which has links to the files that never change, and copies of the others.
+//! Opening a store removes files that it does not know, and the engine of earlier layouts also
+//! repairs its journal and compacts. After a disaster, the directory may be the last copy of the
+//! data, on a disk that is full or mounted read-only. So the store is opened in a temporary
+//! directory, which has links to the files that never change, and copies of the others.
 
 use super::error::OpenError;
 use super::open::{self, ENGINE, IDENTITY, SEGMENTS, not_locked};
@@ -47,25 +48,43 @@ impl BorrowedStore {
     pub fn open(directory: &Path) -> Result<BorrowedStore, OpenError> {
         let io = |why| OpenError::Io { directory: directory.into(), why };
         // Programs of earlier layouts take the second.
-        let paths =
-            [directory.join(open::LOCK), directory.join(ENGINE).join(LOCK)].into_iter().filter(|path| path.exists());
+        let paths = [directory.join(open::LOCK), directory.join(ENGINE).join(LOCK)]
+            .into_iter()
+            .filter(|path| path.exists());
         let locks = paths.map(File::open).collect::<io::Result<Vec<_>>>().map_err(io)?;
-        locks.iter().try_for_each(File::try_lock_shared).map_err(|error| not_locked(directory, error))?;
+        locks
+            .iter()
+            .try_for_each(File::try_lock_shared)
+            .map_err(|error| not_locked(directory, error))?;
         let identity = fs::read_to_string(directory.join(IDENTITY)).map_err(io)?;
-        let invalid =
-            || io(io::Error::other(format!("{IDENTITY} is damaged, or was written by a newer version of Beam")));
+        let invalid = || {
+            io(io::Error::other(format!(
+                "{IDENTITY} is damaged, or was written by a newer version of Beam"
+            )))
+        };
         let (cluster, serves) = read_identity(&identity).ok_or_else(invalid)?;
 
         let temporary = mirror_view(directory).map_err(|why| {
             let place = std::env::temp_dir();
-            io(io::Error::new(why.kind(), format!("linking its files in {} (TMPDIR) failed: {why}", place.display())))
+            io(io::Error::new(
+                why.kind(),
+                format!("linking its files in {} (TMPDIR) failed: {why}", place.display()),
+            ))
         })?;
-        let options = StoreOptions { cache_bytes: CACHE_BYTES, disks: Arc::new(ReadOnly), ..StoreOptions::default() };
-        let store = Store::open(temporary.path(), &cluster, &serves, &options).map_err(|error| match error {
-            OpenError::OtherView { .. } => invalid(),
-            OpenError::Storage { why, .. } => OpenError::Storage { directory: directory.into(), why },
-            error => error,
-        })?;
+        let options = StoreOptions {
+            cache_bytes: CACHE_BYTES,
+            disks: Arc::new(ReadOnly),
+            ..StoreOptions::default()
+        };
+        let store = Store::open(temporary.path(), &cluster, &serves, &options).map_err(
+            |error| match error {
+                OpenError::OtherView { .. } => invalid(),
+                OpenError::Storage { why, .. } => {
+                    OpenError::Storage { directory: directory.into(), why }
+                }
+                error => error,
+            },
+        )?;
         Ok(BorrowedStore { cluster, serves, store, _temporary: temporary, _locks: locks })
     }
 }

@@ -1,7 +1,8 @@
-//! The pieces of the verdict checkpoint: byte strings by key. The view's module `verdicts` gives them their meaning.
+//! The pieces of the verdict checkpoint: byte strings by key. The view's module `verdicts` gives
+//! them their meaning.
 //!
-//! New pieces are in memory until they are written to a file together. A file is rewritten when a quarter of it was replaced or
-//! removed, or when it is small.
+//! New pieces are in memory until they are written to a file together. A file is rewritten when a
+//! quarter of it was replaced or removed, or when it is small.
 
 use super::Result;
 use super::files::{Held, StoredFile};
@@ -79,7 +80,11 @@ impl Checkpoint {
     }
 
     /// Adds some pieces of a file, by their numbers. None if it lacks one of them.
-    pub fn add_file(&mut self, file: Held<Pieces>, numbers: impl IntoIterator<Item = usize>) -> Option<()> {
+    pub fn add_file(
+        &mut self,
+        file: Held<Pieces>,
+        numbers: impl IntoIterator<Item = usize>,
+    ) -> Option<()> {
         for number in numbers {
             let key = Bytes::copy_from_slice(file.content.keys().get(number)?);
             self.pieces.insert_cow(key, Piece::InFile(file.content.clone(), number));
@@ -98,26 +103,39 @@ impl Checkpoint {
             let is_used = |(number, key): &(usize, &Vec<u8>)| {
                 self.pieces.get(&key[..]).and_then(|piece| piece.number_in(file)) == Some(*number)
             };
-            (file, file.content.keys().iter().enumerate().filter(is_used).map(|(number, _)| number).collect())
+            (
+                file,
+                file.content
+                    .keys()
+                    .iter()
+                    .enumerate()
+                    .filter(is_used)
+                    .map(|(number, _)| number)
+                    .collect(),
+            )
         })
     }
 
     /// Writes the pieces in memory to a file if they are many, or the state `is_saved`.
     pub fn limit_memory(&mut self, store: &Store, is_saved: bool) -> Result<()> {
-        let is_due = store.sizes().is_reached(Size::CheckpointMemoryBytes, self.memory_bytes) || is_saved;
+        let is_due =
+            store.sizes().is_reached(Size::CheckpointMemoryBytes, self.memory_bytes) || is_saved;
         if is_due { self.write(store, false) } else { Ok(()) }
     }
 
-    /// Writes the pieces in memory to a file, with those of files that are due. With `is_thorough`, these are all files that have
-    /// an unused piece.
+    /// Writes the pieces in memory to a file, with those of files that are due. With `is_thorough`,
+    /// these are all files that have an unused piece.
     pub fn write(&mut self, store: &Store, is_thorough: bool) -> Result<()> {
-        let (mut bytes, mut rewritten, mut kept) = (self.memory_bytes as u64, Vec::new(), Vec::new());
+        let (mut bytes, mut rewritten, mut kept) =
+            (self.memory_bytes as u64, Vec::new(), Vec::new());
         let free_bytes = store.files.disk.space()?.free_bytes;
         // The newest files are the smallest.
         for (file, numbers) in self.used().collect::<Vec<_>>().into_iter().rev() {
-            let size_of =
-                |numbers: &mut dyn Iterator<Item = usize>| numbers.map(|n| file.content.bytes_of(n)).sum::<u64>();
-            let (used, all) = (size_of(&mut numbers.into_iter()), size_of(&mut (0..file.content.keys().len())));
+            let size_of = |numbers: &mut dyn Iterator<Item = usize>| {
+                numbers.map(|n| file.content.bytes_of(n)).sum::<u64>()
+            };
+            let (used, all) =
+                (size_of(&mut numbers.into_iter()), size_of(&mut (0..file.content.keys().len())));
             let is_wasteful = (all - used) * UNUSED_ONE_IN >= all || is_thorough && used < all;
             let is_small = used <= bytes && used < FILE_BYTES_MIN;
             // A thorough pass must fail on a full disk, and not leave a file as it is.
@@ -130,13 +148,19 @@ impl Checkpoint {
             }
         }
         let is_written = |piece: &Piece| {
-            matches!(piece, Piece::InMemory(_)) || rewritten.iter().any(|file| piece.number_in(file).is_some())
+            matches!(piece, Piece::InMemory(_))
+                || rewritten.iter().any(|file| piece.number_in(file).is_some())
         };
-        let written: Vec<_> = self.pieces.into_iter().filter(|(_, piece)| is_written(piece)).collect();
+        let written: Vec<_> =
+            self.pieces.into_iter().filter(|(_, piece)| is_written(piece)).collect();
         let mut pieces = written.iter().map(|(key, piece)| Ok((key.to_vec(), piece.packed()?)));
         let file = match written.len() {
             0 => None,
-            _ => Some(store.files.hold::<Pieces>(Some(&|| false), |out| Pieces::write(&mut pieces, out))?),
+            _ => Some(
+                store
+                    .files
+                    .hold::<Pieces>(Some(&|| false), |out| Pieces::write(&mut pieces, out))?,
+            ),
         };
         let numbers = 0..written.len();
         (self.files, self.memory_bytes) = (kept, 0);
@@ -167,8 +191,11 @@ impl Snapshot {
 
     /// The pieces whose keys have a prefix.
     pub fn checkpoint_pieces(&self, prefix: &[u8]) -> CheckpointPieces {
-        let pieces = self.whole.checkpoint.pieces.into_iter().filter(|(key, _)| key.starts_with(prefix));
-        CheckpointPieces(pieces.map(|(key, piece)| (key.clone(), piece.clone())).collect::<Vec<_>>().into_iter())
+        let pieces =
+            self.whole.checkpoint.pieces.into_iter().filter(|(key, _)| key.starts_with(prefix));
+        CheckpointPieces(
+            pieces.map(|(key, piece)| (key.clone(), piece.clone())).collect::<Vec<_>>().into_iter(),
+        )
     }
 }
 
@@ -186,7 +213,11 @@ impl CheckpointPieces {
         self.chunk_of(bytes_min, |piece| Ok(piece.packed()?.into_stored().into()))
     }
 
-    fn chunk_of(&mut self, bytes_min: usize, read: fn(&Piece) -> Result<Bytes>) -> Result<Vec<(Bytes, Bytes)>> {
+    fn chunk_of(
+        &mut self,
+        bytes_min: usize,
+        read: fn(&Piece) -> Result<Bytes>,
+    ) -> Result<Vec<(Bytes, Bytes)>> {
         let (mut chunk, mut bytes) = (Vec::new(), 0);
         while bytes < bytes_min
             && let Some((key, piece)) = self.0.next()

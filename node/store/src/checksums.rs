@@ -1,14 +1,15 @@
-//! Checksums of a view's data, kept up to date while entries are applied. They are compared with those of other views,
-//! and with the data on the view's own disk.
+//! Checksums of a view's data, kept up to date while entries are applied. They are compared with
+//! those of other views, and with the data on the view's own disk.
 //!
-//! Each range that the view holds is divided at every boundary that partitioning a space into up to [`PARTITIONS_MAX`]
-//! equal parts would have. So views of different partitionings have checksums of the same ranges. The checksum of a
-//! range is the number and the set hash of its live facts, each with its database and the index of its insertion. One more hash covers the
-//! state that verdicts depend on. Terms have no checksums, because replicas drop unused ones at different times: the id of a term
-//! is its hash.
+//! Each range that the view holds is divided at every boundary that partitioning a space into up to
+//! [`PARTITIONS_MAX`] equal parts would have. So views of different partitionings have checksums of
+//! the same ranges. The checksum of a range is the number and the set hash of its live facts, each
+//! with its database and the index of its insertion. One more hash covers the state that verdicts
+//! depend on. Terms have no checksums, because replicas drop unused ones at different times: the id
+//! of a term is its hash.
 //!
-//! The changes by recent entries are kept as well. So the checksums can also be returned as of a slightly older index,
-//! which all replicas have applied.
+//! The changes by recent entries are kept as well. So the checksums can also be returned as of a
+//! slightly older index, which all replicas have applied.
 
 use super::Snapshot;
 use super::held::HeldRanges;
@@ -18,7 +19,8 @@ use beam_wire::{DatabaseId, Fact, LogIndex, Point, Range, SetHash, Space, TermId
 use foldhash::HashMap;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// Views that are partitioned into more parts, or at other boundaries, have shorter ranges of their own at their ends.
+/// Views that are partitioned into more parts, or at other boundaries, have shorter ranges of their
+/// own at their ends.
 pub const PARTITIONS_MAX: u32 = 32;
 
 /// The hash of a live fact.
@@ -27,11 +29,17 @@ pub fn hash_fact(database: DatabaseId, fact: &Fact, inserted: LogIndex) -> SetHa
 }
 
 /// The hash of a past version of a fact.
-pub fn hash_past_version(database: DatabaseId, fact: &Fact, inserted: LogIndex, deleted: LogIndex) -> SetHash {
+pub fn hash_past_version(
+    database: DatabaseId,
+    fact: &Fact,
+    inserted: LogIndex,
+    deleted: LogIndex,
+) -> SetHash {
     SetHash::of(FactBytes::new(2, database, fact, &[inserted, deleted]).as_slice())
 }
 
-/// What a view reports beside its checksums for each frequent pair of any database: no facts at the object's point, and a hash of the pair.
+/// What a view reports beside its checksums for each frequent pair of any database: no facts at the
+/// object's point, and a hash of the pair.
 pub fn of_frequent(snapshot: &Snapshot) -> Vec<RangeChecksum> {
     let entry = |database, referral: Fact| {
         let point = referral.object.point();
@@ -40,17 +48,19 @@ pub fn of_frequent(snapshot: &Snapshot) -> Vec<RangeChecksum> {
     };
     let mut entries = Vec::new();
     for (database, state) in snapshot.whole.stored() {
-        entries.extend(state.progress.frequent.referrals().map(|referral| entry(database, referral)));
+        entries
+            .extend(state.progress.frequent.referrals().map(|referral| entry(database, referral)));
     }
     entries
 }
 
-/// The bytes of a fact that are hashed, on the stack. Those of a live fact in the default graph fit one block of the
-/// hash.
+/// The bytes of a fact that are hashed, on the stack. Those of a live fact in the default graph fit
+/// one block of the hash.
 ///
-/// They are the kind (1 for a live fact, 2 for a past version), the ids of subject, predicate and object, the graph
-/// unless it is the default graph, the index of the insertion, that of the deletion of a past version, and the id of
-/// the database unless it is `default`. Numbers have 8 bytes, big-endian.
+/// They are the kind (1 for a live fact, 2 for a past version), the ids of subject, predicate and
+/// object, the graph unless it is the default graph, the index of the insertion, that of the
+/// deletion of a past version, and the id of the database unless it is `default`. Numbers have 8
+/// bytes, big-endian.
 struct FactBytes {
     bytes: [u8; 1 + 4 * 17 + 3 * 8],
     length: usize,
@@ -98,7 +108,8 @@ impl Checksum {
     }
 }
 
-/// The ranges of a view that have a checksum each. Those of the term space stay empty, except in scans.
+/// The ranges of a view that have a checksum each. Those of the term space stay empty, except in
+/// scans.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChecksumRanges {
     served: Vec<Served>,
@@ -109,13 +120,16 @@ pub struct ChecksumRanges {
 impl ChecksumRanges {
     /// Divides all ranges that a view holds.
     pub fn of(held: &HeldRanges) -> ChecksumRanges {
-        let boundaries: BTreeSet<u64> =
-            (1..=PARTITIONS_MAX).flat_map(|n| (0..n).map(move |i| Range::partition(i, n).first.0)).collect();
+        let boundaries: BTreeSet<u64> = (1..=PARTITIONS_MAX)
+            .flat_map(|n| (0..n).map(move |i| Range::partition(i, n).first.0))
+            .collect();
         let (mut served, mut spaces) = (Vec::new(), [0; 4]);
         for space in Space::ALL {
             for range in held.ranges(space) {
                 let mut first = range.first;
-                let inside = boundaries.range(range.first.0..=range.last.0).filter(|start| **start > range.first.0);
+                let inside = boundaries
+                    .range(range.first.0..=range.last.0)
+                    .filter(|start| **start > range.first.0);
                 for start in inside {
                     served.push(Served { space, range: Range { first, last: Point(start - 1) } });
                     first = Point(*start);
@@ -162,8 +176,12 @@ impl ChecksumRanges {
     /// The checksums of one space, as they are sent to other nodes.
     pub fn to_message(&self, space: Space, checksums: &[Checksum]) -> Vec<RangeChecksum> {
         let each = self.served.iter().zip(checksums).filter(|(served, _)| served.space == space);
-        each.map(|(served, Checksum { count, hash })| RangeChecksum { served: *served, count: *count, sum: *hash })
-            .collect()
+        each.map(|(served, Checksum { count, hash })| RangeChecksum {
+            served: *served,
+            count: *count,
+            sum: *hash,
+        })
+        .collect()
     }
 }
 
@@ -250,7 +268,8 @@ pub struct Checksums {
     newest: ChecksumsAt,
     /// Facts and terms are included up to this entry.
     applied: LogIndex,
-    /// Verdicts are included up to this entry. Lower than `applied` while a restarted view catches up.
+    /// Verdicts are included up to this entry. Lower than `applied` while a restarted view catches
+    /// up.
     judged: LogIndex,
     /// Recent changes, oldest first.
     changes: VecDeque<Change>,
@@ -292,7 +311,16 @@ impl Checksums {
         sizes: Sizes,
     ) -> Checksums {
         let complete_after = applied.max(judged);
-        Checksums { ranges, newest, applied, judged, changes: VecDeque::new(), complete_after, settled, sizes }
+        Checksums {
+            ranges,
+            newest,
+            applied,
+            judged,
+            changes: VecDeque::new(),
+            complete_after,
+            settled,
+            sizes,
+        }
     }
 
     /// The ranges that have checksums.
@@ -306,9 +334,19 @@ impl Checksums {
     }
 
     /// Adds the changes of entries up to `applied` and `judged`.
-    /// While the rows are not `settled`, they are of no single index, so there are no checksums as of any.
-    pub fn add(&mut self, changes: ChecksumChanges, applied: LogIndex, judged: LogIndex, settled: bool) {
-        debug_assert!(applied >= self.applied && judged >= self.judged, "checksums go back to an earlier entry");
+    /// While the rows are not `settled`, they are of no single index, so there are no checksums as
+    /// of any.
+    pub fn add(
+        &mut self,
+        changes: ChecksumChanges,
+        applied: LogIndex,
+        judged: LogIndex,
+        settled: bool,
+    ) {
+        debug_assert!(
+            applied >= self.applied && judged >= self.judged,
+            "checksums go back to an earlier entry"
+        );
         for change in changes.by_index() {
             match self.newest.ranges.get_mut(change.range as usize) {
                 None => self.newest.verdicts += change.hash,
@@ -367,7 +405,8 @@ mod tests {
     use super::*;
 
     fn ranges(serves: &[(Space, Range)]) -> ChecksumRanges {
-        let serves: Vec<Served> = serves.iter().map(|(space, range)| Served { space: *space, range: *range }).collect();
+        let serves: Vec<Served> =
+            serves.iter().map(|(space, range)| Served { space: *space, range: *range }).collect();
         ChecksumRanges::of(&HeldRanges::new(&serves))
     }
 
@@ -375,7 +414,8 @@ mod tests {
     fn up_to_32_partitions_have_the_ranges_of_an_undivided_space() {
         let whole = ranges(&[(Space::Object, Range::ALL)]);
         for n in 1..=PARTITIONS_MAX {
-            let parts = (0..n).flat_map(|i| ranges(&[(Space::Object, Range::partition(i, n))]).served);
+            let parts =
+                (0..n).flat_map(|i| ranges(&[(Space::Object, Range::partition(i, n))]).served);
             assert_eq!(parts.collect::<Vec<_>>(), whole.served, "{n} partitions");
         }
     }
@@ -383,10 +423,17 @@ mod tests {
     #[test]
     fn each_point_is_in_one_range() {
         let odd = Range { first: Point(5), last: Point(u64::MAX / 3) };
-        let ranges = ranges(&[(Space::Subject, Range::partition(1, 3)), (Space::Subject, odd), (Space::Term, odd)]);
+        let ranges = ranges(&[
+            (Space::Subject, Range::partition(1, 3)),
+            (Space::Subject, odd),
+            (Space::Term, odd),
+        ]);
         assert_eq!(ranges.of_space(Space::Object).len(), 0);
         assert_eq!(ranges.find(Space::Object, Point(5)), None);
-        assert_eq!([4, 5].map(|point| ranges.find(Space::Term, Point(point)).is_some()), [false, true]);
+        assert_eq!(
+            [4, 5].map(|point| ranges.find(Space::Term, Point(point)).is_some()),
+            [false, true]
+        );
         for (position, served) in ranges.served().iter().enumerate() {
             let Range { first, last } = served.range;
             for point in [first, last, Point(first.0 + (last.0 - first.0) / 2)] {
@@ -403,7 +450,8 @@ mod tests {
         let at = |ranges: &[Checksum], verdicts| ChecksumsAt { ranges: ranges.to_vec(), verdicts };
         let start = at(&ranges.empty(), hash(10));
         let changes_max = Sizes::tiny().get(Size::ChecksumChanges);
-        let mut checksums = Checksums::new(ranges.clone(), start, LogIndex(10), LogIndex(7), true, Sizes::tiny());
+        let mut checksums =
+            Checksums::new(ranges.clone(), start, LogIndex(10), LogIndex(7), true, Sizes::tiny());
         // A restarted view first judges entries again that it has applied.
         let judged = |index: LogIndex, before: u64, after: u64| {
             let mut changes = ChecksumChanges::default();
@@ -417,7 +465,11 @@ mod tests {
             let mut changes = judged(index, index.0 + 1, index.0 + 2);
             changes.add(index, index.0 as usize % count, hash(index.0));
             if index.0 % 3 == 0 {
-                changes.remove(index, index.0 as usize % count, Checksum { count: 1, hash: hash(index.0) });
+                changes.remove(
+                    index,
+                    index.0 as usize % count,
+                    Checksum { count: 1, hash: hash(index.0) },
+                );
             }
             checksums.add(changes, index, index, true);
             expected.push((index, at(checksums.newest(), hash(index.0 + 2))));
@@ -430,7 +482,9 @@ mod tests {
         for (index, expected) in expected {
             match checksums.as_of(index) {
                 Ok(found) => assert_eq!(found, expected, "at {index}"),
-                Err(error) => assert_eq!((error, index < oldest), (Unavailable::TooOld(oldest), true)),
+                Err(error) => {
+                    assert_eq!((error, index < oldest), (Unavailable::TooOld(oldest), true))
+                }
             }
         }
         assert_ne!(checksums.newest.verdicts, zero);

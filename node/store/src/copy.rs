@@ -1,4 +1,5 @@
-//! Filling a store with data copied from other views, from a backup or from its old files, instead of from the log.
+//! Filling a store with data copied from other views, from a backup or from its old files, instead
+//! of from the log.
 
 use super::Result;
 use super::error::StorageError;
@@ -21,17 +22,26 @@ use std::sync::Arc;
 
 impl Store {
     /// Adds copied versions of facts to the orders of a space, and their terms.
-    pub fn put(&self, space: Space, facts: &[FactVersion], terms: Vec<(TermId, Bytes)>) -> Result<()> {
+    pub fn put(
+        &self,
+        space: Space,
+        facts: &[FactVersion],
+        terms: Vec<(TermId, Bytes)>,
+    ) -> Result<()> {
         reached(Branch::ViewCopiedRows);
         let referrals = facts.iter().filter(|(fact, ..)| fact.is_referral());
-        self.inherit_frequent(&Vec::from_iter(referrals.map(|(fact, ..)| [fact.object, fact.predicate])))?;
+        self.inherit_frequent(&Vec::from_iter(
+            referrals.map(|(fact, ..)| [fact.object, fact.predicate]),
+        ))?;
         let versions = facts.iter().filter(|(fact, ..)| !fact.is_referral());
         self.ingest(versions.map(|version| (orders(space), version)), &terms)
     }
 
     /// The state of a copy in progress, as it was saved; none if no copy is in progress.
     pub fn unfinished_copy<T: DeserializeOwned>(&self) -> Result<Option<T>> {
-        let (Origin::UnfinishedCopy(saved) | Origin::UnfinishedCuts(saved)) = self.origin() else { return Ok(None) };
+        let (Origin::UnfinishedCopy(saved) | Origin::UnfinishedCuts(saved)) = self.origin() else {
+            return Ok(None);
+        };
         codec::decode(&saved).map(Some).map_err(|e| StorageError::Damaged(e.to_string()))
     }
 
@@ -50,13 +60,18 @@ impl Store {
         let saved = codec::encode(state).into();
         self.change_notes(|notes| {
             let has_rows = matches!(notes.origin, Origin::UnfinishedCopy(_));
-            notes.origin = if has_rows { Origin::UnfinishedCopy(saved) } else { Origin::UnfinishedCuts(saved) };
+            notes.origin = if has_rows {
+                Origin::UnfinishedCopy(saved)
+            } else {
+                Origin::UnfinishedCuts(saved)
+            };
         });
         self.persist()?;
         self.remove_unused()
     }
 
-    /// Adds versions of facts, each to some orders, and terms. What is there already may be added again.
+    /// Adds versions of facts, each to some orders, and terms. What is there already may be added
+    /// again.
     pub fn ingest<'a>(
         &self,
         versions: impl Iterator<Item = (&'a [Order], &'a FactVersion)> + Clone,
@@ -65,16 +80,27 @@ impl Store {
         let (snapshot, mut builder) = (self.snapshot(), Builder::default());
         builder.reserve_ids(versions.size_hint().0 / 2 + terms.len());
         let near = snapshot.tables_near(versions.clone())?;
-        // The last first term, and whether the store has rows that begin with it. Mostly it has none.
+        // The last first term, and whether the store has rows that begin with it. Mostly it has
+        // none.
         let mut known = None;
         for (orders, version) in versions {
-            let (Some(order), (fact, inserted, deleted)) = (orders.first().copied(), version) else { continue };
+            let (Some(order), (fact, inserted, deleted)) = (orders.first().copied(), version)
+            else {
+                continue;
+            };
             let first = (order, order.arrange(fact)[0]);
             if known.is_none_or(|(last, _)| last != first) {
                 known = Some((first, has_row(&near, order, &[first.1], None)?));
             }
-            if known == Some((first, false)) || !has_row(&near, order, &order.arrange(fact), Some(*inserted))? {
-                builder.add_fact(fact, orders, inserted.0, deleted.map_or(NEVER, |deleted| deleted.0));
+            if known == Some((first, false))
+                || !has_row(&near, order, &order.arrange(fact), Some(*inserted))?
+            {
+                builder.add_fact(
+                    fact,
+                    orders,
+                    inserted.0,
+                    deleted.map_or(NEVER, |deleted| deleted.0),
+                );
             }
         }
         drop(snapshot);
@@ -108,7 +134,8 @@ impl Store {
         batch.commit()
     }
 
-    /// Notes that the copy of its database may lack the versions that were deleted at or before an index.
+    /// Notes that the copy of its database may lack the versions that were deleted at or before an
+    /// index.
     pub fn put_oldest(&self, oldest: LogIndex) -> Result<()> {
         if oldest <= self.state().progress.oldest {
             return Ok(());
@@ -119,14 +146,23 @@ impl Store {
     }
 
     /// Adds a term of which it is not known which facts have it.
-    pub(super) fn add_copied_term(&self, builder: &mut Builder, id: &TermId, text: &[u8]) -> Result<()> {
+    pub(super) fn add_copied_term(
+        &self,
+        builder: &mut Builder,
+        id: &TermId,
+        text: &[u8],
+    ) -> Result<()> {
         builder.add_term(id, text);
         // A literal of another partition is only the copy that a subject has.
         if self.held().has_all_facts() || !self.held().contains(Space::Term, id.point()) {
             return Ok(());
         }
-        let term = codec::decode::<Term>(text).map_err(|e| StorageError::Damaged(format!("a term: {e}")))?;
-        if self.held().must_pin(id.point(), term.can_be_predicate().is_ok() || term.can_be_graph().is_ok()) {
+        let term = codec::decode::<Term>(text)
+            .map_err(|e| StorageError::Damaged(format!("a term: {e}")))?;
+        if self
+            .held()
+            .must_pin(id.point(), term.can_be_predicate().is_ok() || term.can_be_graph().is_ok())
+        {
             builder.pin(id);
         }
         Ok(())
@@ -146,13 +182,14 @@ impl Store {
         batch.commit()
     }
 
-    /// Ends a copy, durably. From now on the store is as if it had applied the log, except that it has no counters and
-    /// checksums yet.
+    /// Ends a copy, durably. From now on the store is as if it had applied the log, except that it
+    /// has no counters and checksums yet.
     pub fn finish_copy(&self, progress: &Progress) -> Result<()> {
         self.finish_filling(progress, Origin::Rows)
     }
 
-    /// Marks an empty store as one that is filled from the view's old files. If that is interrupted, it must be discarded.
+    /// Marks an empty store as one that is filled from the view's old files. If that is
+    /// interrupted, it must be discarded.
     pub fn begin_rollback(&self) {
         self.change_notes(|notes| notes.origin = Origin::UnfinishedRollback);
     }
@@ -172,7 +209,8 @@ impl Store {
         matches!(self.origin(), Origin::Rows | Origin::Image)
     }
 
-    /// Whether its checksums came with an image, too, so that they must first be compared with its data.
+    /// Whether its checksums came with an image, too, so that they must first be compared with its
+    /// data.
     pub fn awaits_scan(&self) -> bool {
         self.origin() == Origin::Image
     }
@@ -188,10 +226,14 @@ impl Store {
             whole.notes.origin = origin;
             whole.checksums = None;
             let forget_counts = |state: &mut State| {
-                (state.counters, state.progress.facts, state.progress.unsettled) = Default::default();
+                (state.counters, state.progress.facts, state.progress.unsettled) =
+                    Default::default();
                 Ok(())
             };
-            whole.databases().into_iter().try_for_each(|database| whole.change(database, forget_counts))
+            whole
+                .databases()
+                .into_iter()
+                .try_for_each(|database| whole.change(database, forget_counts))
         })?;
         self.persist()?;
         self.remove_unused()
@@ -206,14 +248,17 @@ impl Store {
 type TableOf<'a> = (&'a Arc<Segment>, Table, Order);
 
 impl Snapshot {
-    /// The tables that have rows between the lowest and the highest of some versions, by their first terms in their first orders.
-    /// A copy arrives in the order of its keys, so these are few.
+    /// The tables that have rows between the lowest and the highest of some versions, by their
+    /// first terms in their first orders. A copy arrives in the order of its keys, so these are
+    /// few.
     fn tables_near<'a>(
         &self,
         versions: impl Iterator<Item = (&'a [Order], &'a FactVersion)>,
     ) -> Result<Vec<TableOf<'_>>> {
         let mut spans: [Option<[TermId; 2]>; 4] = [None; 4];
-        for (order, (fact, ..)) in versions.filter_map(|(orders, version)| Some((*orders.first()?, version))) {
+        for (order, (fact, ..)) in
+            versions.filter_map(|(orders, version)| Some((*orders.first()?, version)))
+        {
             let term = order.arrange(fact)[0];
             let [lowest, highest] = spans[order as usize].get_or_insert([term; 2]);
             (*lowest, *highest) = (term.min(*lowest), term.max(*highest));
@@ -236,9 +281,16 @@ impl Snapshot {
     }
 }
 
-/// Whether one of some tables has a row of an order that begins with some terms, and has this index of insertion.
-fn has_row(tables: &[TableOf<'_>], order: Order, prefix: &[TermId], inserted: Option<LogIndex>) -> Result<bool> {
-    let wanted = inserted.map_or(Lifetimes::ALL, |at| Lifetimes { inserted: [at.0; 2], ..Lifetimes::ALL });
+/// Whether one of some tables has a row of an order that begins with some terms, and has this index
+/// of insertion.
+fn has_row(
+    tables: &[TableOf<'_>],
+    order: Order,
+    prefix: &[TermId],
+    inserted: Option<LogIndex>,
+) -> Result<bool> {
+    let wanted =
+        inserted.map_or(Lifetimes::ALL, |at| Lifetimes { inserted: [at.0; 2], ..Lifetimes::ALL });
     for (segment, table, _) in tables.iter().filter(|(.., of)| *of == order) {
         let Some(ids) = segment.local_ids(prefix)? else { continue };
         let mut blocks = segment.blocks(*table, &ids[..prefix.len()]).only(wanted);

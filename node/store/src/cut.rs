@@ -1,7 +1,9 @@
-//! Cuts: segments with some ranges of all databases of a store, as of one version. A store with other ranges adopts them as layers.
+//! Cuts: segments with some ranges of all databases of a store, as of one version. A store with
+//! other ranges adopts them as layers.
 //!
-//! A cut has the past of its facts, and no deletions beside its rows. Its receiver computes counters and checksums
-//! from the rows, so that a comparison with the replicas shows any difference.
+//! A cut has the past of its facts, and no deletions beside its rows. Its receiver computes
+//! counters and checksums from the rows, so that a comparison with the replicas shows any
+//! difference.
 
 use super::Result;
 use super::download::Download;
@@ -42,17 +44,23 @@ pub struct DatabaseCut<F> {
 }
 
 impl Snapshot {
-    /// Whether it can be cut, and its disk has room for the result. Data of an earlier layout cannot.
+    /// Whether it can be cut, and its disk has room for the result. Data of an earlier layout
+    /// cannot.
     pub fn can_cut(&self, order: &CutOrder) -> Result<bool> {
         let share = order.wanted.size() / self.store.held().size();
-        let segments = || self.whole.stored().flat_map(|(_, state)| &state.layers).map(Layer::segment);
+        let segments =
+            || self.whole.stored().flat_map(|(_, state)| &state.layers).map(Layer::segment);
         let bytes = segments().map(|segment| segment.bytes()).sum::<u64>() as f64 * share;
         let rows = segments().map(|segment| segment.rows()).sum::<u64>();
-        let has_too_many = self.store.sizes().is_exceeded(Size::CutRows, usize::try_from(rows).unwrap_or(usize::MAX));
+        let has_too_many = self
+            .store
+            .sizes()
+            .is_exceeded(Size::CutRows, usize::try_from(rows).unwrap_or(usize::MAX));
         Ok(!has_too_many && !self.whole.has_released() && self.store.has_room_for(bytes as u64)?)
     }
 
-    /// Writes a cut beside its own files, which no manifest names. `is_cancelled` is called for each block.
+    /// Writes a cut beside its own files, which no manifest names. `is_cancelled` is called for
+    /// each block.
     pub fn write_cut(
         &self,
         order: &CutOrder,
@@ -83,7 +91,8 @@ impl Snapshot {
 
     fn cut_summary(&self, order: &CutOrder) -> CutSummary {
         let progress = self.progress();
-        let is_wanted = |[object, _]: &[TermId; 2]| order.wanted.contains(Space::Object, object.point());
+        let is_wanted =
+            |[object, _]: &[TermId; 2]| order.wanted.contains(Space::Object, object.point());
         // An index is built from the rows by object, and needs their terms.
         let has_terms = order.wanted.ranges(Space::Object) == order.wanted.ranges(Space::Term);
         CutSummary {
@@ -94,7 +103,12 @@ impl Snapshot {
     }
 
     /// Cuts as many layers together as a merge could take.
-    fn cut_into(&self, target: &Store, order: &CutOrder, is_cancelled: Cancelled<'_>) -> Result<Vec<Held<Segment>>> {
+    fn cut_into(
+        &self,
+        target: &Store,
+        order: &CutOrder,
+        is_cancelled: Cancelled<'_>,
+    ) -> Result<Vec<Held<Segment>>> {
         let state = &self.state;
         let placement = |term: &TermId| self.placement(order, term);
         let cut = Cut { at: order.at, oldest: state.progress.oldest, placement: &placement };
@@ -105,13 +119,15 @@ impl Snapshot {
         while let Some(together) = candidates.longest_from(first) {
             first = together.end;
             let inputs = &state.layers[together];
-            let frequent = |input: &Layer| local_pairs(input.segment(), state.progress.frequent.pairs().iter());
+            let frequent = |input: &Layer| {
+                local_pairs(input.segment(), state.progress.frequent.pairs().iter())
+            };
             let around = state.around(inputs, frequent)?;
             let inputs = Vec::from_iter(inputs.iter().map(|input| input.segment().clone()));
             let threads = self.store.background_threads();
-            let segment: Held<Segment> = target
-                .files
-                .hold(Some(is_cancelled), |out| beam_segments::cut(&inputs, &around, &cut, &threads, out))?;
+            let segment: Held<Segment> = target.files.hold(Some(is_cancelled), |out| {
+                beam_segments::cut(&inputs, &around, &cut, &threads, out)
+            })?;
             segments.extend((segment.content.ids() > 0).then_some(segment));
         }
         Ok(segments)
@@ -138,18 +154,27 @@ impl Snapshot {
 
 impl Store {
     /// Adds a cut that another view has written, and saves the state of the copy with it, durably.
-    pub fn adopt_cut(&self, downloaded: Vec<DatabaseCut<Download>>, copy: &impl Serialize) -> Result<()> {
+    pub fn adopt_cut(
+        &self,
+        downloaded: Vec<DatabaseCut<Download>>,
+        copy: &impl Serialize,
+    ) -> Result<()> {
         let open = |file: &Download| self.files.content_of(file.finish(Segment::KIND)?);
         let mut cuts = Vec::new();
         for DatabaseCut { database, files, summary } in downloaded {
-            cuts.push(DatabaseCut { database, files: files.iter().map(open).collect::<Result<_>>()?, summary });
+            cuts.push(DatabaseCut {
+                database,
+                files: files.iter().map(open).collect::<Result<_>>()?,
+                summary,
+            });
         }
         self.files.disk.sync_dir()?;
         self.add_cuts(cuts, Origin::UnfinishedCuts(codec::encode(copy).into()))?;
         self.persist().map(drop)
     }
 
-    /// Adds a cut of another store on this machine, with the catalog. [`Store::begin_rollback`] must have been called.
+    /// Adds a cut of another store on this machine, with the catalog. [`Store::begin_rollback`]
+    /// must have been called.
     pub fn add_cut_of(&self, source: &Snapshot, order: &CutOrder) -> Result<()> {
         self.put_catalog(source.catalog().as_of(order.at))?;
         self.add_cuts(source.cut_all_into(self, order, &|| false)?, Origin::UnfinishedRollback)
@@ -179,10 +204,15 @@ impl Store {
         Ok(())
     }
 
-    /// Makes layers of a cut's segments, with their indexes, so that the view can search as soon as it serves.
+    /// Makes layers of a cut's segments, with their indexes, so that the view can search as soon as
+    /// it serves.
     fn indexed_layers(&self, segments: Vec<Held<Segment>>, summary: &CutSummary) -> Result<State> {
         // Any definitions that the view hears of later replace these.
-        self.define_indexes(Version { epoch: Epoch(0), index: LogIndex(0) }, &IndexKind::ALL, &summary.indexes);
+        self.define_indexes(
+            Version { epoch: Epoch(0), index: LogIndex(0) },
+            &IndexKind::ALL,
+            &summary.indexes,
+        );
         let layer = |segment| Layer { lends: true, ..Layer::new(self.new_layer_number(), segment) };
         let layers = Vec::from_iter(segments.into_iter().map(layer));
 

@@ -1,4 +1,5 @@
-//! `damaged/`: the files of a view that was rebuilt because they were damaged, or differed from its replicas. Beam never reads them.
+//! `damaged/`: the files of a view that was rebuilt because they were damaged, or differed from its
+//! replicas. Beam never reads them.
 //!
 //! They stay until the next such rebuild or erase, or until the disk runs short.
 
@@ -16,14 +17,17 @@ const ROOM_FACTOR: u64 = 2;
 const RESERVE_ONE_IN: u64 = 10;
 
 impl Store {
-    /// Moves the data of a directory there, unless the disk has no room for them beside a new copy. Refused while it is open.
+    /// Moves the data of a directory there, unless the disk has no room for them beside a new copy.
+    /// Refused while it is open.
     pub fn keep_damaged(directory: &Path, disks: &dyn Disks) -> Result<(), OpenError> {
         let _locked = lock_directory(directory)?;
         let kept = directory.join(DAMAGED);
         let keep = || {
             remove_if_present(&kept)?;
             if !has_room(disks, directory) {
-                tracing::warn!("the damaged files of this view are deleted: the disk has no room to keep them");
+                tracing::warn!(
+                    "the damaged files of this view are deleted: the disk has no room to keep them"
+                );
                 return Ok(());
             }
             fs::create_dir(&kept)?;

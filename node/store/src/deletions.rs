@@ -4,24 +4,28 @@ use super::Result;
 use super::layer::Layer;
 use super::progress::{Clear, ClearedGraphs};
 use super::state::State;
-use beam_segments::{Block, Lifetimes, LiveTable, NEVER, Order, Segment, SegmentError, Table, Tombstones};
+use beam_segments::{
+    Block, Lifetimes, LiveTable, NEVER, Order, Segment, SegmentError, Table, Tombstones,
+};
 use beam_wire::settings::RESERVED;
 use beam_wire::{LogIndex, TermId};
 use immutable_chunkmap::map::MapS;
 use smallvec::SmallVec;
 use std::sync::Arc;
 
-/// The graphs of a layer that were cleared. All of its rows are older than any of these clears, so only the first clear of a graph
-/// counts. Cheap to clone.
+/// The graphs of a layer that were cleared. All of its rows are older than any of these clears, so
+/// only the first clear of a graph counts. Cheap to clone.
 #[derive(Clone, Default)]
 pub(super) struct Clears {
     /// When the default graph was cleared.
     pub default: Option<LogIndex>,
     /// When the named graphs were cleared that are neither in `named` nor in `spared`.
     pub all_named: Option<LogIndex>,
-    /// When single named graphs were cleared, by their local ids. Only a spared graph can follow `all_named`.
+    /// When single named graphs were cleared, by their local ids. Only a spared graph can follow
+    /// `all_named`.
     pub named: MapS<u32, LogIndex>,
-    /// The local ids of the system graphs that `all_named` has spared, and that were not cleared since.
+    /// The local ids of the system graphs that `all_named` has spared, and that were not cleared
+    /// since.
     pub spared: SmallVec<[u32; 2]>,
     /// The first and the last of all these indexes.
     pub span: Option<[LogIndex; 2]>,
@@ -62,7 +66,8 @@ impl Layer {
             ClearedGraphs::Named(graph) => self.clear_named(&graph, at),
             ClearedGraphs::NamedData | ClearedGraphs::AllData => self.clear_named_data(at),
             ClearedGraphs::AllNamed | ClearedGraphs::All => {
-                // The system graphs are cleared by name, so that `clears_after` need not know the kind of this clear.
+                // The system graphs are cleared by name, so that `clears_after` need not know the
+                // kind of this clear.
                 for graph in RESERVED.system() {
                     self.clear_named(&graph, at)?;
                 }
@@ -114,11 +119,13 @@ impl Layer {
         Ok(())
     }
 
-    /// The local id of a named graph that is not cleared, and its facts in the subject space. Even if that number is 0,
-    /// the graph may have facts in the object space.
+    /// The local id of a named graph that is not cleared, and its facts in the subject space. Even
+    /// if that number is 0, the graph may have facts in the object space.
     fn uncleared(&self, graph: &TermId) -> Result<Option<(u32, u64)>> {
         let local = self.segment().local_id(graph)?;
-        let Some(local) = local.filter(|local| self.clears.of_named(*local).is_none()) else { return Ok(None) };
+        let Some(local) = local.filter(|local| self.clears.of_named(*local).is_none()) else {
+            return Ok(None);
+        };
         Ok(Some((local, self.segment().count(Table::Live(Order::Gspo), &[local])?)))
     }
 
@@ -127,12 +134,14 @@ impl Layer {
         self.end_of_rows(self.main_order(), self.clears.all_named)
     }
 
-    /// The index by which all rows of a live table were cleared, or [`NEVER`], given that index for the named graphs.
+    /// The index by which all rows of a live table were cleared, or [`NEVER`], given that index for
+    /// the named graphs.
     fn end_of_rows(&self, order: Order, end_of_named: Option<LogIndex>) -> u64 {
         let in_default = self.segment().rows_in_default_graph(order);
         let in_named = self.segment().rows_in(Table::Live(order)) - in_default;
-        let end_of =
-            |rows: u64, cleared: Option<LogIndex>| if rows == 0 { 0 } else { cleared.map_or(NEVER, |at| at.0) };
+        let end_of = |rows: u64, cleared: Option<LogIndex>| {
+            if rows == 0 { 0 } else { cleared.map_or(NEVER, |at| at.0) }
+        };
         end_of(in_default, self.clears.default).max(end_of(in_named, end_of_named))
     }
 
@@ -140,11 +149,16 @@ impl Layer {
     pub(super) fn clears_after(&self, index: LogIndex) -> Result<Vec<Clear>> {
         let Clears { default, all_named, named, .. } = &self.clears;
         let mut clears = Vec::new();
-        for (graphs, at) in [(ClearedGraphs::Default, *default), (ClearedGraphs::NamedData, *all_named)] {
+        for (graphs, at) in
+            [(ClearedGraphs::Default, *default), (ClearedGraphs::NamedData, *all_named)]
+        {
             clears.extend(at.filter(|at| *at > index).map(|at| Clear { graphs, at }));
         }
         for (local, at) in named.into_iter().filter(|(_, at)| **at > index) {
-            clears.push(Clear { graphs: ClearedGraphs::Named(self.segment().term_id(*local)?), at: *at });
+            clears.push(Clear {
+                graphs: ClearedGraphs::Named(self.segment().term_id(*local)?),
+                at: *at,
+            });
         }
         clears.sort_by_key(|clear| clear.at);
         Ok(clears)
@@ -152,7 +166,9 @@ impl Layer {
 }
 
 fn has_named_graphs(segment: &Segment) -> bool {
-    Order::ALL.into_iter().any(|order| segment.rows_in(Table::Live(order)) > segment.rows_in_default_graph(order))
+    Order::ALL
+        .into_iter()
+        .any(|order| segment.rows_in(Table::Live(order)) > segment.rows_in_default_graph(order))
 }
 
 /// The deleted rows of one live table of a layer.
@@ -170,13 +186,18 @@ pub struct Deletions {
 impl State {
     /// About how many facts in the live tables of a layer were deleted since it was written.
     pub(super) fn deleted_facts(&self, layer: &Layer) -> u64 {
-        let groups = self.tombstones.iter().filter_map(|file| file.content.group((layer.number, layer.main_order())));
+        let groups = self
+            .tombstones
+            .iter()
+            .filter_map(|file| file.content.group((layer.number, layer.main_order())));
         layer.clears.facts + groups.map(|group| group.count).sum::<u64>()
     }
 
     pub(super) fn deletions(&self, layer: &Layer, order: Order) -> Deletions {
-        let (target, segment, clears) = ((layer.number, order), layer.segment(), layer.clears.clone());
-        let (mut files, mut first) = (SmallVec::new(), clears.span.map_or(NEVER, |[first, _]| first.0));
+        let (target, segment, clears) =
+            ((layer.number, order), layer.segment(), layer.clears.clone());
+        let (mut files, mut first) =
+            (SmallVec::new(), clears.span.map_or(NEVER, |[first, _]| first.0));
         for file in &self.tombstones {
             if let Some(group) = file.content.group(target) {
                 first = first.min(group.deleted[0]);
@@ -184,8 +205,15 @@ impl State {
             }
         }
         let last = layer.end_of_rows(order, clears.end_of_named());
-        let lifetimes = Lifetimes { deleted: [first, last], ..segment.lifetimes(Table::Live(order)) };
-        Deletions { target, clears, default_graph: segment.has_default_graph().then_some(0), files, lifetimes }
+        let lifetimes =
+            Lifetimes { deleted: [first, last], ..segment.lifetimes(Table::Live(order)) };
+        Deletions {
+            target,
+            clears,
+            default_graph: segment.has_default_graph().then_some(0),
+            files,
+            lifetimes,
+        }
     }
 }
 
@@ -202,7 +230,8 @@ impl Deletions {
 
     /// The last index at which a row was deleted, or 0.
     pub(super) fn last(&self) -> u64 {
-        let of_files = self.files.iter().filter_map(|file| Some(file.group(self.target)?.deleted[1]));
+        let of_files =
+            self.files.iter().filter_map(|file| Some(file.group(self.target)?.deleted[1]));
         of_files.chain(self.clears.span.map(|[_, last]| last.0)).max().unwrap_or(0)
     }
 
@@ -220,7 +249,10 @@ impl Deletions {
     pub(super) fn next_tombstone(&self, from: u64, [first, last]: [u64; 2]) -> Result<Option<u64>> {
         let mut next = None;
         for file in &self.files {
-            if file.group(self.target).is_some_and(|group| group.deleted[0] > last || group.deleted[1] < first) {
+            if file
+                .group(self.target)
+                .is_some_and(|group| group.deleted[0] > last || group.deleted[1] < first)
+            {
                 continue;
             }
             for tombstone in file.read_from(self.target, from) {
@@ -237,8 +269,13 @@ impl Deletions {
         Ok(next)
     }
 
-    /// Replaces `deleted` by the index of deletion of each row in a block of the table, or empties it if all are live.
-    pub fn read(&self, block: &Block, deleted: &mut Vec<u64>) -> std::result::Result<(), SegmentError> {
+    /// Replaces `deleted` by the index of deletion of each row in a block of the table, or empties
+    /// it if all are live.
+    pub fn read(
+        &self,
+        block: &Block,
+        deleted: &mut Vec<u64>,
+    ) -> std::result::Result<(), SegmentError> {
         deleted.clear();
         let mut delete = |row: usize, at: u64| {
             deleted.resize(block.len(), NEVER);

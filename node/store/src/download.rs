@@ -1,7 +1,8 @@
 //! Files of an image while their blocks arrive, in any order.
 //!
-//! A download is named by the hash of its content, and its blocks are recognized by theirs. So it needs no record of its progress
-//! and no syncs: after any crash, and for any later image with the same file, the intact blocks are kept.
+//! A download is named by the hash of its content, and its blocks are recognized by theirs. So it
+//! needs no record of its progress and no syncs: after any crash, and for any later image with the
+//! same file, the intact blocks are kept.
 
 use super::error::StorageError;
 use super::files::{FileRecord, StoredFile, UNSYNCED_BLOCKS_MAX, is_block, read_block};
@@ -43,7 +44,11 @@ impl Store {
             // Two segments of a view can be equal.
             let equal = files[..position].iter().filter(|other| *other == hashes).count();
             let name = format!("{}-{equal}{SUFFIX}", blake3::Hash::from(hashes.id()));
-            let file = Arc::new(if found.contains(&name) { disk.open(&name)? } else { disk.create(&name)? });
+            let file = Arc::new(if found.contains(&name) {
+                disk.open(&name)?
+            } else {
+                disk.create(&name)?
+            });
             let record = Arc::new(FileRecord { name, hashes: hashes.clone() });
             downloads.push(Download { record, file, store: self.clone() });
         }
@@ -61,7 +66,9 @@ impl Download {
     pub fn missing(&self) -> Result<Vec<usize>, StorageError> {
         let (bytes, mut missing) = (self.file.len()?, Vec::new());
         for number in 0..self.hashes().blocks.len() {
-            if self.hashes().block(number).end > bytes || read_block(&self.file, self.hashes(), number)?.is_none() {
+            if self.hashes().block(number).end > bytes
+                || read_block(&self.file, self.hashes(), number)?.is_none()
+            {
                 missing.push(number);
             }
         }

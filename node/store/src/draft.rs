@@ -1,7 +1,9 @@
-//! Drafts: layers that are written before it is known whether, and by which entry, their facts are inserted.
+//! Drafts: layers that are written before it is known whether, and by which entry, their facts are
+//! inserted.
 //!
-//! No reader of the store sees a draft, and no manifest names its files, so a restart loses it. Its layers are merged in the
-//! background like all others. [`Batch::adopt`](super::Batch::adopt) moves them into the store without rewriting them.
+//! No reader of the store sees a draft, and no manifest names its files, so a restart loses it. Its
+//! layers are merged in the background like all others. [`Batch::adopt`](super::Batch::adopt) moves
+//! them into the store without rewriting them.
 
 use super::Result;
 use super::layer::Layer;
@@ -47,9 +49,13 @@ impl Draft {
         if builder.is_empty() {
             return Ok(());
         }
-        let segment = store.files.hold(Some(&|| false), |out| builder.write(&store.threads(), out))?;
+        let segment =
+            store.files.hold(Some(&|| false), |out| builder.write(&store.threads(), out))?;
         let layer = Layer::new(store.new_layer_number(), segment);
-        lock(&store.drafts).get_mut(&self.number).expect("it is not dropped").replace_layers(&[], [layer]);
+        lock(&store.drafts)
+            .get_mut(&self.number)
+            .expect("it is not dropped")
+            .replace_layers(&[], [layer]);
         while self.snapshot().segments().count() > LAYERS_MAX
             && let Some(job) = store.draft_job(self.number)?
         {

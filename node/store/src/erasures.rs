@@ -1,7 +1,7 @@
 //! The erasures whose data may still be in the files of a store.
 //!
-//! Each one is an empty file, `INDEX.erasure`. That file is durable before the entry is applied, so a crash cannot make
-//! a view forget to rewrite its files. Older releases ignore it.
+//! Each one is an empty file, `INDEX.erasure`. That file is durable before the entry is applied, so
+//! a crash cannot make a view forget to rewrite its files. Older releases ignore it.
 
 use super::Result;
 use super::store::{Store, lock};

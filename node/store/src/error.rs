@@ -23,12 +23,14 @@ impl StorageError {
         matches!(self, StorageError::Io(e) if matches!(e.kind(), StorageFull | QuotaExceeded))
     }
 
-    /// Whether the data on disk is not what was written. Otherwise the disk itself has failed or is full, and
-    /// rebuilding the view on it would not help.
+    /// Whether the data on disk is not what was written. Otherwise the disk itself has failed or is
+    /// full, and rebuilding the view on it would not help.
     pub fn is_damage(&self) -> bool {
         match self {
             StorageError::Damaged(_) => true,
-            StorageError::Io(e) => matches!(e.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::InvalidData),
+            StorageError::Io(e) => {
+                matches!(e.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::InvalidData)
+            }
         }
     }
 }

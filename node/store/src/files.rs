@@ -1,7 +1,8 @@
 //! The immutable files of a view: segments, tombstones, and pieces of the verdict checkpoint.
 //!
-//! A file is synced before a manifest names it, and removed once no state has it any more, not even the durable one. It is hashed
-//! in *blocks*, the unit in which it is scanned for damage and sent to replicas.
+//! A file is synced before a manifest names it, and removed once no state has it any more, not even
+//! the durable one. It is hashed in *blocks*, the unit in which it is scanned for damage and sent
+//! to replicas.
 
 use super::error::StorageError;
 use super::indexes::IndexFile;
@@ -17,11 +18,14 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// A long file is synced after this many blocks, so that other syncs on the disk never wait for all of it.
+/// A long file is synced after this many blocks, so that other syncs on the disk never wait for all
+/// of it.
 pub(super) const UNSYNCED_BLOCKS_MAX: usize = 32;
 
-/// What the names of files end with. Layout 3 has `text` for its indexes, and layout 2 has `history`.
-const KINDS: [&str; 6] = [Segment::KIND, Tombstones::KIND, Pieces::KIND, IndexFile::KIND, "text", "history"];
+/// What the names of files end with. Layout 3 has `text` for its indexes, and layout 2 has
+/// `history`.
+const KINDS: [&str; 6] =
+    [Segment::KIND, Tombstones::KIND, Pieces::KIND, IndexFile::KIND, "text", "history"];
 
 /// Says whether the writing of a file is to be given up.
 pub(super) type Cancelled<'a> = &'a dyn Fn() -> bool;
@@ -99,7 +103,13 @@ pub struct StoredFile {
 impl Files {
     pub fn open(disk: Arc<dyn Disk>, memory: Memory, block_bytes: u32) -> io::Result<Files> {
         let last = disk.list()?.iter().filter_map(|name| number_of(name)).max();
-        Ok(Files { disk, memory, block_bytes, next: AtomicU64::new(last.unwrap_or(0) + 1), open: Mutex::default() })
+        Ok(Files {
+            disk,
+            memory,
+            block_bytes,
+            next: AtomicU64::new(last.unwrap_or(0) + 1),
+            open: Mutex::default(),
+        })
     }
 
     pub fn new_name(&self, kind: &str) -> String {
@@ -119,7 +129,8 @@ impl Files {
         };
         let name = self.new_name(T::KIND);
         let hashes = FileHashes { bytes: 0, block_bytes: self.block_bytes, blocks: Vec::new() };
-        let mut writer = BlockWriter { file: self.disk.create(&name)?, hashes, block: Vec::new(), is_cancelled };
+        let mut writer =
+            BlockWriter { file: self.disk.create(&name)?, hashes, block: Vec::new(), is_cancelled };
         if let Err(error) = write(&mut writer).and_then(|()| Ok(writer.write_block()?)) {
             if let Err(why) = self.disk.remove(&name) {
                 tracing::warn!("an incomplete file stays until the view is next opened: {why}");
@@ -142,27 +153,42 @@ impl Files {
         })?;
         match file.len()? {
             bytes if bytes == hashes.bytes => Ok(self.add(record, file, true)),
-            bytes => Err(StorageError::Damaged(format!("{name} has {bytes} bytes instead of {}", hashes.bytes))),
+            bytes => Err(StorageError::Damaged(format!(
+                "{name} has {bytes} bytes instead of {}",
+                hashes.bytes
+            ))),
         }
     }
 
     fn add(&self, record: FileRecord, file: DiskFile, is_synced: bool) -> Arc<StoredFile> {
-        let file = Arc::new(StoredFile { id: record.hashes.id(), record, file, is_synced: is_synced.into() });
+        let file = Arc::new(StoredFile {
+            id: record.hashes.id(),
+            record,
+            file,
+            is_synced: is_synced.into(),
+        });
         lock(&self.open).push(file.clone());
         file
     }
 
     /// Removes the files that nothing has open any more.
     pub fn remove_unused(&self) -> io::Result<()> {
-        let unused: Vec<_> = lock(&self.open).extract_if(.., |file| Arc::strong_count(file) == 1).collect();
+        let unused: Vec<_> =
+            lock(&self.open).extract_if(.., |file| Arc::strong_count(file) == 1).collect();
         unused.iter().try_for_each(|file| self.disk.remove(&file.record.name))
     }
 
     /// Removes the files that a crash has left. No file may be written meanwhile.
     pub fn remove_unknown(&self) -> io::Result<()> {
         let open = lock(&self.open);
-        let is_unknown = |name: &String| number_of(name).is_some() && open.iter().all(|file| file.record.name != *name);
-        self.disk.list()?.into_iter().filter(is_unknown).try_for_each(|name| self.disk.remove(&name))
+        let is_unknown = |name: &String| {
+            number_of(name).is_some() && open.iter().all(|file| file.record.name != *name)
+        };
+        self.disk
+            .list()?
+            .into_iter()
+            .filter(is_unknown)
+            .try_for_each(|name| self.disk.remove(&name))
     }
 
     /// All that are open.
@@ -182,7 +208,8 @@ fn number_of(name: &str) -> Option<u64> {
 }
 
 impl StoredFile {
-    /// Makes its content durable. Returns whether it was not before: its directory must then be synced.
+    /// Makes its content durable. Returns whether it was not before: its directory must then be
+    /// synced.
     pub(super) fn sync(&self) -> io::Result<bool> {
         if self.is_synced.load(Ordering::Relaxed) {
             return Ok(false);
@@ -206,13 +233,22 @@ impl StoredFile {
 
     /// Reads one of its blocks from the disk, and checks it.
     pub fn block(&self, number: usize) -> Result<Vec<u8>, StorageError> {
-        let damaged = || StorageError::Damaged(format!("{}: block {number} has a wrong checksum", self.record.name));
+        let damaged = || {
+            StorageError::Damaged(format!(
+                "{}: block {number} has a wrong checksum",
+                self.record.name
+            ))
+        };
         read_block(&self.file, self.hashes(), number)?.ok_or_else(damaged)
     }
 }
 
 /// Reads a block; none if it does not have its hash.
-pub(super) fn read_block(file: &DiskFile, hashes: &FileHashes, number: usize) -> io::Result<Option<Vec<u8>>> {
+pub(super) fn read_block(
+    file: &DiskFile,
+    hashes: &FileHashes,
+    number: usize,
+) -> io::Result<Option<Vec<u8>>> {
     let bytes = hashes.block(number);
     let mut block = vec![0; (bytes.end - bytes.start) as usize];
     file.read(bytes.start, &mut block)?;
@@ -233,7 +269,9 @@ impl ReadAt for StoredFile {
     }
 
     fn read_at(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.file.read(offset, out).map_err(|e| io::Error::new(e.kind(), format!("{}: {e}", self.record.name)))
+        self.file
+            .read(offset, out)
+            .map_err(|e| io::Error::new(e.kind(), format!("{}: {e}", self.record.name)))
     }
 
     fn prefetch(&self, ranges: &mut dyn Iterator<Item = std::ops::Range<u64>>) {
@@ -257,7 +295,11 @@ impl BlockWriter<'_> {
         self.hashes.bytes += self.block.len() as u64;
         self.hashes.blocks.push(xxh3_64(&self.block));
         self.block.clear();
-        if self.hashes.blocks.len().is_multiple_of(UNSYNCED_BLOCKS_MAX) { self.file.sync_data() } else { Ok(()) }
+        if self.hashes.blocks.len().is_multiple_of(UNSYNCED_BLOCKS_MAX) {
+            self.file.sync_data()
+        } else {
+            Ok(())
+        }
     }
 }
 

@@ -1,11 +1,13 @@
 //! Frequent objects, whose facts a view leaves out of its object space.
 //!
-//! A class with a tenth of all facts would make its partition several times as large as the others. So a view gives up
-//! the rows of an object and a predicate once they are too many. The subject space has the same facts, evenly spread and
-//! sorted by predicate and object. Whoever asks for them gets a [referral](Fact::referral), for any version.
+//! A class with a tenth of all facts would make its partition several times as large as the others.
+//! So a view gives up the rows of an object and a predicate once they are too many. The subject
+//! space has the same facts, evenly spread and sorted by predicate and object. Whoever asks for
+//! them gets a [referral](Fact::referral), for any version.
 //!
-//! Each view decides that by itself, and for ever. A copy inherits the decisions of its sources. The rows stay in the
-//! files until a merge drops them, but they are no longer kept up to date, and no reader may use them.
+//! Each view decides that by itself, and for ever. A copy inherits the decisions of its sources.
+//! The rows stay in the files until a merge drops them, but they are no longer kept up to date, and
+//! no reader may use them.
 
 use super::state::State;
 use super::{Layer, Result, Snapshot};
@@ -80,10 +82,15 @@ pub(super) fn local_pairs<'a>(
 }
 
 impl State {
-    /// The local ids of the pairs whose rows a merge drops. Rows that are still in the checksums must stay.
+    /// The local ids of the pairs whose rows a merge drops. Rows that are still in the checksums
+    /// must stay.
     pub(super) fn dropped_pairs(&self, layer: &Layer) -> Result<Vec<[u32; 2]>> {
-        let unsettled = self.progress.unsettled.given_up.as_ref().map_or(&[][..], |(_, new)| new.pairs());
-        local_pairs(layer.segment(), self.progress.frequent.pairs().iter().filter(|pair| !unsettled.contains(pair)))
+        let unsettled =
+            self.progress.unsettled.given_up.as_ref().map_or(&[][..], |(_, new)| new.pairs());
+        local_pairs(
+            layer.segment(),
+            self.progress.frequent.pairs().iter().filter(|pair| !unsettled.contains(pair)),
+        )
     }
 
     /// The number of those rows.
@@ -99,7 +106,8 @@ impl State {
 }
 
 impl Snapshot {
-    /// The pairs that have at least so many rows in the object space, and are not frequent yet. It samples the rows.
+    /// The pairs that have at least so many rows in the object space, and are not frequent yet. It
+    /// samples the rows.
     pub fn find_frequent(&self, rows_min: u64) -> Result<Frequent> {
         let mut candidates = BTreeSet::new();
         for segment in self.segments() {
@@ -118,7 +126,8 @@ impl Snapshot {
         let mut found = Vec::new();
         for pair @ [object, _] in candidates {
             let is_new = !self.progress().frequent.pairs().contains(&pair);
-            if is_new && can_be_frequent(&object) && self.rows_with(Order::Opsg, &pair)? >= rows_min {
+            if is_new && can_be_frequent(&object) && self.rows_with(Order::Opsg, &pair)? >= rows_min
+            {
                 found.push(pair);
             }
         }
@@ -126,7 +135,9 @@ impl Snapshot {
     }
 }
 
-/// Text indexes find the facts of a string in the object space. And only the term of an IRI may be pinned for ever.
+/// Text indexes find the facts of a string in the object space. And only the term of an IRI may be
+/// pinned for ever.
 fn can_be_frequent(object: &TermId) -> bool {
-    object.is_iri() || object.is_inline() && !matches!(object.family(), Family::String | Family::LangString)
+    object.is_iri()
+        || object.is_inline() && !matches!(object.family(), Family::String | Family::LangString)
 }

@@ -1,7 +1,8 @@
 //! Counts the facts of each named graph without reading most of them.
 //!
-//! In the order by graph, the rows of a graph are neighbours, and the index of a segment has the first row of each page. So the pages
-//! inside a graph are counted, or skipped, by their positions. Only the pages at the ends of a graph are read, and those with tombstones.
+//! In the order by graph, the rows of a graph are neighbours, and the index of a segment has the
+//! first row of each page. So the pages inside a graph are counted, or skipped, by their positions.
+//! Only the pages at the ends of a graph are read, and those with tombstones.
 
 use super::Result;
 use super::deletions::Deletions;
@@ -27,9 +28,14 @@ pub struct GraphCounts {
 }
 
 impl Snapshot {
-    /// For the facts of a version that have some subjects, or any: the counts of each layer that may have such facts in its live
-    /// table, and the versions in all past tables. It needs [`Snapshot::has_graph_order`].
-    pub fn graph_counts(&self, at: LogIndex, subjects: Option<Range<TermId>>) -> Result<(Vec<GraphCounts>, Versions)> {
+    /// For the facts of a version that have some subjects, or any: the counts of each layer that
+    /// may have such facts in its live table, and the versions in all past tables. It needs
+    /// [`Snapshot::has_graph_order`].
+    pub fn graph_counts(
+        &self,
+        at: LogIndex,
+        subjects: Option<Range<TermId>>,
+    ) -> Result<(Vec<GraphCounts>, Versions)> {
         let visible = Lifetimes::at(at);
         let of_layer = |layer: &Layer| {
             let (segment, deletions) = (layer.segment(), self.deletions(layer, Order::Gspo));
@@ -38,10 +44,18 @@ impl Snapshot {
                 Some(subjects) => rank(&subjects.start)?..rank(&subjects.end)?,
                 None => 0..u32::MAX,
             };
-            Ok(GraphCounts { blocks: segment.blocks(TABLE, &[]), deletions, visible, subjects, deleted: Vec::new() })
+            Ok(GraphCounts {
+                blocks: segment.blocks(TABLE, &[]),
+                deletions,
+                visible,
+                subjects,
+                deleted: Vec::new(),
+            })
         };
-        let has_any = |layer: &&Layer| self.deletions(layer, Order::Gspo).lifetimes().overlap(&visible);
-        let counts = self.state.layers.iter().filter(has_any).map(of_layer).collect::<Result<_>>()?;
+        let has_any =
+            |layer: &&Layer| self.deletions(layer, Order::Gspo).lifetimes().overlap(&visible);
+        let counts =
+            self.state.layers.iter().filter(has_any).map(of_layer).collect::<Result<_>>()?;
         Ok((counts, self.past_versions(&Selection::of(Order::Gspo, visible))?))
     }
 }
@@ -52,13 +66,15 @@ impl GraphCounts {
         self.blocks.segment()
     }
 
-    /// Reads one page, and passes graphs with numbers of their facts to `add`. A graph may come several times. Returns false at the end.
+    /// Reads one page, and passes graphs with numbers of their facts to `add`. A graph may come
+    /// several times. Returns false at the end.
     pub fn step(&mut self, mut add: impl FnMut(u32, u64)) -> Result<bool> {
         let Some(block) = self.blocks.read()? else { return Ok(false) };
         self.deletions.read(block, &mut self.deleted)?;
         let is_counted = |row: &usize| {
             let deleted = self.deleted.get(*row).copied().unwrap_or(NEVER);
-            self.visible.contain(block.inserted[*row], deleted) && self.subjects.contains(&(block.ids[1][*row] as u32))
+            self.visible.contain(block.inserted[*row], deleted)
+                && self.subjects.contains(&(block.ids[1][*row] as u32))
         };
         let mut first = 0;
         for graph in block.ids[0].chunk_by(|a, b| a == b) {
@@ -76,9 +92,13 @@ impl GraphCounts {
         Ok(true)
     }
 
-    /// Skips the pages after a row that need not be read. Returns how many facts of the row's graph they have.
+    /// Skips the pages after a row that need not be read. Returns how many facts of the row's graph
+    /// they have.
     fn skip_after(&mut self, graph: u32, subject: u32) -> Result<u64> {
-        let is_cleared = self.deletions.cleared_at(graph.into()).is_some_and(|at| at.0 < self.visible.deleted[0]);
+        let is_cleared = self
+            .deletions
+            .cleared_at(graph.into())
+            .is_some_and(|at| at.0 < self.visible.deleted[0]);
         if is_cleared || subject >= self.subjects.end {
             self.blocks.skip_to([graph + 1, 0, 0, 0]);
             return Ok(0);

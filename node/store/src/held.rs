@@ -14,7 +14,8 @@ impl HeldRanges {
     /// Merges ranges that touch or overlap.
     pub fn new(serves: &[Served]) -> HeldRanges {
         let ranges = Space::ALL.map(|space| {
-            let mut ranges: Vec<Range> = serves.iter().filter(|s| s.space == space).map(|s| s.range).collect();
+            let mut ranges: Vec<Range> =
+                serves.iter().filter(|s| s.space == space).map(|s| s.range).collect();
             ranges.sort_unstable();
             let mut merged: Vec<Range> = Vec::new();
             for range in ranges {
@@ -50,10 +51,12 @@ impl HeldRanges {
         self.ranges(space).iter().any(|held| held.first <= range.first && range.last <= held.last)
     }
 
-    /// Whether the view can answer a fragment: it holds the range, or exactly the ranges that the fragment lists.
+    /// Whether the view can answer a fragment: it holds the range, or exactly the ranges that the
+    /// fragment lists.
     pub fn fits(&self, request: &FragmentRequest) -> bool {
         let fits_in = |space: &Space| {
-            let listed = request.options.ranges.iter().map(|range| Served { space: *space, range: *range });
+            let listed =
+                request.options.ranges.iter().map(|range| Served { space: *space, range: *range });
             match Vec::from_iter(listed) {
                 listed if listed.is_empty() => self.covers(*space, &request.range),
                 listed => HeldRanges::new(&listed).ranges(*space) == self.ranges(*space),
@@ -62,22 +65,26 @@ impl HeldRanges {
         request.spaces().iter().all(fits_in)
     }
 
-    /// Whether the view holds every fact. The object space does not count, because it may lack frequent objects.
+    /// Whether the view holds every fact. The object space does not count, because it may lack
+    /// frequent objects.
     pub fn has_all_facts(&self) -> bool {
         self.covers(Space::Subject, &Range::ALL)
     }
 
     /// Whether the view holds the same points in all spaces, and not all points.
     pub fn is_one_of_several(&self) -> bool {
-        !self.has_all_facts() && self.ranges.iter().all(|ranges| ranges == self.ranges(Space::Subject))
+        !self.has_all_facts()
+            && self.ranges.iter().all(|ranges| ranges == self.ranges(Space::Subject))
     }
 
-    /// Whether the view must keep a term for ever, because it would not notice when the last fact with it is gone.
+    /// Whether the view must keep a term for ever, because it would not notice when the last fact
+    /// with it is gone.
     ///
-    /// Facts are placed by their subjects and objects. So a view has all facts with a term if it holds the term's point in both of
-    /// these spaces, unless the term is a predicate or a graph.
+    /// Facts are placed by their subjects and objects. So a view has all facts with a term if it
+    /// holds the term's point in both of these spaces, unless the term is a predicate or a graph.
     pub fn must_pin(&self, point: Point, is_predicate_or_graph: bool) -> bool {
-        let has_its_facts = || self.contains(Space::Subject, point) && self.contains(Space::Object, point);
+        let has_its_facts =
+            || self.contains(Space::Subject, point) && self.contains(Space::Object, point);
         !self.has_all_facts() && (is_predicate_or_graph || !has_its_facts())
     }
 }

@@ -1,4 +1,5 @@
-//! `view.txt`, which says what view a directory has, and `view.copy`, which tells damage to that file from the directory of another view.
+//! `view.txt`, which says what view a directory has, and `view.copy`, which tells damage to that
+//! file from the directory of another view.
 
 use super::error::{OpenError, StorageError};
 use super::open::{IDENTITY, LAYOUT};
@@ -34,13 +35,22 @@ impl Identity {
 
     /// The ranges of the view, unless a file is damaged, or there is none.
     pub fn serves(&self) -> Option<Vec<Served>> {
-        let text = self.text.as_ref().filter(|text| self.copy.as_ref().is_none_or(|copy| copy == *text))?;
+        let text = self
+            .text
+            .as_ref()
+            .filter(|text| self.copy.as_ref().is_none_or(|copy| copy == *text))?;
         parse(text)
     }
 
     /// Refuses the directory of another view, and one whose `view.txt` is damaged.
-    pub(super) fn check(&self, directory: &Path, cluster: &Name, serves: &[Served]) -> Result<(), OpenError> {
-        let is_wanted = |text: &String| (1..=LAYOUT).any(|layout| *text == text_of(layout, cluster, serves));
+    pub(super) fn check(
+        &self,
+        directory: &Path,
+        cluster: &Name,
+        serves: &[Served],
+    ) -> Result<(), OpenError> {
+        let is_wanted =
+            |text: &String| (1..=LAYOUT).any(|layout| *text == text_of(layout, cluster, serves));
         let Some(found) = self.text.clone().filter(|text| !is_wanted(text)) else { return Ok(()) };
         let directory = directory.into();
         if parse(&found).is_none() || self.copy.as_ref().is_some_and(is_wanted) {
@@ -51,11 +61,21 @@ impl Identity {
     }
 
     /// Writes the files that are not those of this view in the current layout.
-    pub(super) fn update(&self, directory: &Path, cluster: &Name, serves: &[Served]) -> io::Result<()> {
+    pub(super) fn update(
+        &self,
+        directory: &Path,
+        cluster: &Name,
+        serves: &[Served],
+    ) -> io::Result<()> {
         let wanted = text_of(LAYOUT, cluster, serves);
         for (name, found) in [(COPY, &self.copy), (IDENTITY, &self.text)] {
             if found.as_ref() != Some(&wanted) {
-                files::replace(&directory.join(name), wanted.as_bytes(), files::ORDINARY, Writers::One)?;
+                files::replace(
+                    &directory.join(name),
+                    wanted.as_bytes(),
+                    files::ORDINARY,
+                    Writers::One,
+                )?;
             }
         }
         Ok(())
@@ -97,11 +117,15 @@ mod tests {
     #[test]
     fn no_flipped_bit_and_no_cut_makes_a_directory_that_of_another_view() {
         let cluster = Name::new("beam").unwrap();
-        let half = |number| Vec::from(Space::ALL.map(|space| Served { space, range: Range::partition(number, 2) }));
+        let half = |number| {
+            Vec::from(Space::ALL.map(|space| Served { space, range: Range::partition(number, 2) }))
+        };
         let right = text_of(LAYOUT, &cluster, &half(0));
         let check = |text: &[u8], serves: &[Served]| {
-            let identity =
-                Identity { text: Some(String::from_utf8_lossy(text).into_owned()), copy: Some(right.clone()) };
+            let identity = Identity {
+                text: Some(String::from_utf8_lossy(text).into_owned()),
+                copy: Some(right.clone()),
+            };
             identity.check(Path::new("view"), &cluster, serves)
         };
         assert!(matches!(check(right.as_bytes(), &half(1)), Err(OpenError::OtherView { .. })));
@@ -109,7 +133,10 @@ mod tests {
             let mut flipped = right.clone().into_bytes();
             flipped[at] ^= 1 << bit;
             for damaged in [&flipped[..], &flipped[..at]] {
-                assert!(matches!(check(damaged, &half(0)), Err(OpenError::Storage { .. })), "{at} {bit}");
+                assert!(
+                    matches!(check(damaged, &half(0)), Err(OpenError::Storage { .. })),
+                    "{at} {bit}"
+                );
             }
         }
     }

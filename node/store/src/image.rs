@@ -1,4 +1,5 @@
-//! The *image* of a store: its durable state. A store that receives one is then as its source would be after a crash.
+//! The *image* of a store: its durable state. A store that receives one is then as its source would
+//! be after a crash.
 
 use super::Result;
 use super::download::Download;
@@ -18,15 +19,21 @@ pub struct Image {
 }
 
 impl Store {
-    /// Returns the durable state of the store; none if that has no entry, or is of an earlier layout.
+    /// Returns the durable state of the store; none if that has no entry, or is of an earlier
+    /// layout.
     pub fn saved_snapshot(&self) -> Option<Snapshot> {
         let whole = lock(&self.saved).clone();
-        (!whole.has_released() && whole.progress().applied > LogIndex(0)).then(|| self.snapshot_of(whole))
+        (!whole.has_released() && whole.progress().applied > LogIndex(0))
+            .then(|| self.snapshot_of(whole))
     }
 
     /// Replaces the state of an empty store by an image with these files, durably.
     pub fn finish_image(&self, Image { outline, .. }: Image, files: &[Download]) -> Result<()> {
-        let stored = files.iter().zip(outline.kinds()).map(|(file, kind)| file.finish(kind)).collect::<Result<_>>()?;
+        let stored = files
+            .iter()
+            .zip(outline.kinds())
+            .map(|(file, kind)| file.finish(kind))
+            .collect::<Result<_>>()?;
         self.files.disk.sync_dir()?;
         let mut whole = outline.open(&self.files, stored)?;
         whole.notes = Notes { origin: Origin::Image, ..self.whole().notes.clone() };
@@ -36,15 +43,17 @@ impl Store {
 }
 
 impl Image {
-    /// The bytes of the image of a [saved snapshot](Store::saved_snapshot). Its files are [`Snapshot::files`].
+    /// The bytes of the image of a [saved snapshot](Store::saved_snapshot). Its files are
+    /// [`Snapshot::files`].
     pub fn encode(saved: &Snapshot) -> Vec<u8> {
         Outline::of(&saved.whole).encode()
     }
 
     /// Decodes an image. Returns none unless the bytes are an image with the given number of files.
     pub fn decode(bytes: &[u8], files: usize) -> Option<Image> {
-        let outline =
-            Outline::decode(bytes).ok().filter(|outline| outline.kinds().nth(files) == Some(IndexFile::KIND))?;
+        let outline = Outline::decode(bytes)
+            .ok()
+            .filter(|outline| outline.kinds().nth(files) == Some(IndexFile::KIND))?;
         Some(Image { progress: outline.progress(), outline })
     }
 

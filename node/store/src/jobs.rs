@@ -1,7 +1,7 @@
 //! Merges in the background, and the pass that removes versions which are too old.
 //!
-//! No job changes what a reader finds. A [`Job`] writes its file without a lock, for as long as that takes; then the state is
-//! switched. A crash leaves a file that the next start removes.
+//! No job changes what a reader finds. A [`Job`] writes its file without a lock, for as long as
+//! that takes; then the state is switched. A crash leaves a file that the next start removes.
 
 use super::Result;
 use super::activity::Activity;
@@ -23,9 +23,11 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// With more layers or files of tombstones, the thread that adds one also merges: the background has not kept up.
+/// With more layers or files of tombstones, the thread that adds one also merges: the background
+/// has not kept up.
 const FILES_MAX: usize = 48;
-/// A layer is rewritten when this fraction of its live rows is deleted, or so many of its graphs were cleared one by one.
+/// A layer is rewritten when this fraction of its live rows is deleted, or so many of its graphs
+/// were cleared one by one.
 const WORN_ONE_IN: u64 = 4;
 const CLEARS_MAX: usize = 4096;
 /// At rest, a layer is rewritten when this fraction of its rows belongs to frequent objects.
@@ -88,11 +90,13 @@ enum Output {
     Released(Converted),
 }
 
-/// A pass that rewrites all layers with versions that are too old, and then those that may have lent terms to them.
+/// A pass that rewrites all layers with versions that are too old, and then those that may have
+/// lent terms to them.
 pub struct Pruning {
     until: LogIndex,
     has_dropped: bool,
-    /// Set once no layer has such versions: the number of the first layer that was begun afterwards.
+    /// Set once no layer has such versions: the number of the first layer that was begun
+    /// afterwards.
     first_clean: Option<u64>,
 }
 
@@ -116,8 +120,14 @@ impl Store {
                 self.sizes().note_reached(Size::SmallSegmentRows);
             }
             let similar = || match activity {
-                Activity::Resting => candidates.resting(self.take_loaded_rows()).or_else(|| candidates.similar()),
-                Activity::Loading if !self.sizes().is_reached(Size::LoadLayers, candidates.layers.len()) => None,
+                Activity::Resting => {
+                    candidates.resting(self.take_loaded_rows()).or_else(|| candidates.similar())
+                }
+                Activity::Loading
+                    if !self.sizes().is_reached(Size::LoadLayers, candidates.layers.len()) =>
+                {
+                    None
+                }
                 Activity::Loading | Activity::Writing => candidates.similar(),
             };
             candidates.small(small).or_else(similar).or_else(|| candidates.worn())
@@ -146,8 +156,8 @@ impl Store {
         self.layer_job(|_, _| true, |candidates| candidates.layers.first().map(|_| 0..1))
     }
 
-    /// Begins a pass that removes all versions that are too old by now. With `is_thorough`, it also looks for unused terms if there
-    /// are no such versions.
+    /// Begins a pass that removes all versions that are too old by now. With `is_thorough`, it also
+    /// looks for unused terms if there are no such versions.
     pub fn begin_pruning(&self, is_thorough: bool) -> Result<Pruning> {
         let until = self.state().expired_until();
         // Jobs only read files.
@@ -163,7 +173,8 @@ impl Store {
         // The rows of frequent objects get no tombstones, so any of them may be of an erased fact.
         let with_frequent = self.layers_with_dropped_rows(|_| 0)?;
         let has_expired = |state: &State, layer: &Layer| {
-            with_frequent.contains(&layer.number) || state.first_deletion(layer).is_some_and(|first| first <= until)
+            with_frequent.contains(&layer.number)
+                || state.first_deletion(layer).is_some_and(|first| first <= until)
         };
         if state.released.is_some() {
             return Ok(PruneStep::Wait);
@@ -180,7 +191,9 @@ impl Store {
         if !state.layers.iter().any(|layer| is_due(&state, layer)) {
             return Ok(PruneStep::Done);
         }
-        Ok(self.layer_job(is_due, |candidates| candidates.longest_from(0))?.map_or(PruneStep::Wait, PruneStep::Job))
+        Ok(self
+            .layer_job(is_due, |candidates| candidates.longest_from(0))?
+            .map_or(PruneStep::Wait, PruneStep::Job))
     }
 
     /// Removes all that is left of the dropped databases whose history has ended.
@@ -198,14 +211,17 @@ impl Store {
         Ok(())
     }
 
-    /// Does all jobs that are due in any database on this thread, and saves the result. A `resting` store is pruned, too.
+    /// Does all jobs that are due in any database on this thread, and saves the result. A `resting`
+    /// store is pruned, too.
     pub fn merge_all(&self, resting: bool) -> Result<()> {
         self.persist()?;
         if resting {
             self.remove_expired_databases()?;
         }
         for store in self.databases().into_iter().map(|database| self.of(database)) {
-            while let Some(job) = store.next_job(if resting { Activity::Resting } else { Activity::Writing })? {
+            while let Some(job) =
+                store.next_job(if resting { Activity::Resting } else { Activity::Writing })?
+            {
                 job.write(&|| false)?.switch()?;
             }
             if resting {
@@ -251,15 +267,17 @@ impl Store {
         let candidate = |layer: &Layer| {
             let deleted = state.deleted_facts(layer);
             // Readers skip a layer whose graphs were all cleared.
-            let is_read =
-                state.deletions(layer, layer.main_order()).lifetimes().deleted[1] > state.progress.written().0;
-            let has_many =
-                deleted > 0 && deleted * WORN_ONE_IN >= layer.facts() || layer.clears.named.len() > CLEARS_MAX;
+            let is_read = state.deletions(layer, layer.main_order()).lifetimes().deleted[1]
+                > state.progress.written().0;
+            let has_many = deleted > 0 && deleted * WORN_ONE_IN >= layer.facts()
+                || layer.clears.named.len() > CLEARS_MAX;
             let (ids, bytes) = (layer.segment().ids().into(), layer.segment().bytes());
             Candidate { size: layer.size(), ids, bytes, is_worn: is_read && has_many }
         };
-        let ids_max =
-            self.sizes().limit(Size::MergedIds, (self.options.cache_bytes / MERGE_BYTES_PER_ID) as usize) as u64;
+        let ids_max = self
+            .sizes()
+            .limit(Size::MergedIds, (self.options.cache_bytes / MERGE_BYTES_PER_ID) as usize)
+            as u64;
         let space = self.options.disks.space(&self.directory);
         let bytes_max = space.map_or(u64::MAX, |space| space.total_bytes / SEGMENT_ONE_IN);
         Candidates { layers: layers.iter().map(candidate).collect(), ids_max, bytes_max }
@@ -272,39 +290,62 @@ impl Store {
     ) -> Result<Option<Job>> {
         let mut busy = lock(&self.busy);
         let state = self.state();
-        let is_free = |layer: &&Layer| layer.segment.file.is_some() && !busy.layers.contains(&layer.number);
-        let layers: Vec<Layer> =
-            state.layers.iter().filter(is_free).filter(|l| is_candidate(&state, l)).cloned().collect();
-        let Some(inputs) = choose(&self.candidates(&state, &layers)).map(|chosen| layers[chosen].to_vec()) else {
+        let is_free =
+            |layer: &&Layer| layer.segment.file.is_some() && !busy.layers.contains(&layer.number);
+        let layers: Vec<Layer> = state
+            .layers
+            .iter()
+            .filter(is_free)
+            .filter(|l| is_candidate(&state, l))
+            .cloned()
+            .collect();
+        let Some(inputs) =
+            choose(&self.candidates(&state, &layers)).map(|chosen| layers[chosen].to_vec())
+        else {
             return Ok(None);
         };
-        // A layer of which only settings and shapes are left takes hardly any space, and may be what frees the disk.
-        let is_left = |layer: &&Layer| layer.end_of_data() > state.expired_until().0 || layer.facts() == 0;
+        // A layer of which only settings and shapes are left takes hardly any space, and may be
+        // what frees the disk.
+        let is_left =
+            |layer: &&Layer| layer.end_of_data() > state.expired_until().0 || layer.facts() == 0;
         let bytes: u64 = inputs.iter().filter(is_left).map(|input| input.segment().bytes()).sum();
         if bytes > 0 && !self.has_room_for(bytes)? {
             return Ok(None);
         }
         busy.layers.extend(inputs.iter().map(|input| input.number));
-        Ok(Some(Job { work: Work::Layers(inputs, self.new_layer_number()), state, store: self.clone() }))
+        Ok(Some(Job {
+            work: Work::Layers(inputs, self.new_layer_number()),
+            state,
+            store: self.clone(),
+        }))
     }
 
     pub(super) fn draft_job(&self, draft: u64) -> Result<Option<Job>> {
         let mut busy = lock(&self.busy);
         let Some(mut state) = lock(&self.drafts).get(&draft).cloned() else { return Ok(None) };
         state.layers.retain(|layer| !busy.layers.contains(&layer.number));
-        let Some(chosen) = self.candidates(&state, &state.layers).similar() else { return Ok(None) };
+        let Some(chosen) = self.candidates(&state, &state.layers).similar() else {
+            return Ok(None);
+        };
         let inputs = state.layers[chosen].to_vec();
         if !self.has_room_for(inputs.iter().map(|input| input.segment().bytes()).sum())? {
             return Ok(None);
         }
         busy.layers.extend(inputs.iter().map(|input| input.number));
-        Ok(Some(Job { work: Work::Draft(inputs, draft), state: Arc::default(), store: self.clone() }))
+        Ok(Some(Job {
+            work: Work::Draft(inputs, draft),
+            state: Arc::default(),
+            store: self.clone(),
+        }))
     }
 
     /// Writes a layer again that has many rows of frequent objects.
     fn frequent_job(&self) -> Result<Option<Job>> {
         let due = self.layers_with_dropped_rows(|layer| layer.segment().rows() / DROPPED_ONE_IN)?;
-        self.layer_job(|_, layer| due.contains(&layer.number), |candidates| candidates.longest_from(0))
+        self.layer_job(
+            |_, layer| due.contains(&layer.number),
+            |candidates| candidates.longest_from(0),
+        )
     }
 
     /// The numbers of the layers that have more rows of frequent objects than are `tolerated`.
@@ -324,9 +365,15 @@ impl Store {
         let mut busy = lock(&self.busy);
         let state = self.state();
         for layer in state.layers.iter().filter(|layer| !busy.layers.contains(&layer.number)) {
-            if !self.missing_indexes(&state, layer)?.is_empty() && self.has_room_for(layer.segment().bytes() / 2)? {
+            if !self.missing_indexes(&state, layer)?.is_empty()
+                && self.has_room_for(layer.segment().bytes() / 2)?
+            {
                 busy.layers.push(layer.number);
-                return Ok(Some(Job { work: Work::Indexes(layer.clone()), state: state.clone(), store: self.clone() }));
+                return Ok(Some(Job {
+                    work: Work::Indexes(layer.clone()),
+                    state: state.clone(),
+                    store: self.clone(),
+                }));
             }
         }
         Ok(None)
@@ -335,16 +382,31 @@ impl Store {
     fn tombstone_job(&self) -> Result<Option<Job>> {
         let mut busy = lock(&self.busy);
         let state = self.state();
-        let files: Vec<_> = state.tombstones.iter().filter(|tombstones| tombstones.file.is_some()).cloned().collect();
-        let sizes: Vec<u64> = files.iter().map(|file| state.needed_tombstones(&file.content)).collect();
-        let all = |file: &Held<Tombstones>| file.content.groups().iter().map(|group| group.count).sum::<u64>();
-        let mostly_unneeded = files.iter().zip(&sizes).position(|(file, needed)| 2 * needed < all(file));
-        let Some(first) = tail(&sizes).or(mostly_unneeded).filter(|_| !busy.tombstones) else { return Ok(None) };
+        let files: Vec<_> = state
+            .tombstones
+            .iter()
+            .filter(|tombstones| tombstones.file.is_some())
+            .cloned()
+            .collect();
+        let sizes: Vec<u64> =
+            files.iter().map(|file| state.needed_tombstones(&file.content)).collect();
+        let all = |file: &Held<Tombstones>| {
+            file.content.groups().iter().map(|group| group.count).sum::<u64>()
+        };
+        let mostly_unneeded =
+            files.iter().zip(&sizes).position(|(file, needed)| 2 * needed < all(file));
+        let Some(first) = tail(&sizes).or(mostly_unneeded).filter(|_| !busy.tombstones) else {
+            return Ok(None);
+        };
         if !self.has_room_for(0)? {
             return Ok(None);
         }
         busy.tombstones = true;
-        Ok(Some(Job { work: Work::Tombstones(files[first..].to_vec()), state, store: self.clone() }))
+        Ok(Some(Job {
+            work: Work::Tombstones(files[first..].to_vec()),
+            state,
+            store: self.clone(),
+        }))
     }
 
     fn conversion_job(&self) -> Result<Option<Job>> {
@@ -370,7 +432,8 @@ impl Job {
     /// Writes its files. It fails soon after it `is_cancelled`.
     pub fn write(self, is_cancelled: &dyn Fn() -> bool) -> Result<FinishedJob> {
         let Job { work, state, store } = &self;
-        let index = |layer: &Layer| store.reader_of(state.clone()).write_index_files(layer, is_cancelled);
+        let index =
+            |layer: &Layer| store.reader_of(state.clone()).write_index_files(layer, is_cancelled);
         let output = match work {
             Work::Indexes(layer) => Output::Indexes(index(layer)?),
             Work::Layers(inputs, number) => {
@@ -386,7 +449,12 @@ impl Job {
             }
             Work::Draft(inputs, draft) => {
                 let is_gone = || !lock(&store.drafts).contains_key(draft);
-                match state.merge(store, inputs, store.new_layer_number(), Some(&|| is_gone() || is_cancelled())) {
+                match state.merge(
+                    store,
+                    inputs,
+                    store.new_layer_number(),
+                    Some(&|| is_gone() || is_cancelled()),
+                ) {
                     _ if is_gone() => Output::Draft(None),
                     merged => Output::Draft(merged?),
                 }
@@ -429,7 +497,9 @@ impl FinishedJob {
             }
             (Output::Layers(merged, indexes), _) => {
                 reached(Branch::SegmentsMerged);
-                store.change(|state| merged.switch(store, state).map(|()| state.indexes.extend(indexes)))?;
+                store.change(|state| {
+                    merged.switch(store, state).map(|()| state.indexes.extend(indexes))
+                })?;
             }
             (Output::Draft(merged), Work::Draft(inputs, draft)) => {
                 if let Some(state) = lock(&store.drafts).get_mut(draft) {
@@ -442,8 +512,12 @@ impl FinishedJob {
                     Ok(())
                 })?;
             }
-            (Output::Draft(_) | Output::Tombstones(_), _) => unreachable!("only that work has this output"),
-            (Output::Released(converted), _) => store.change(|state| converted.switch(store, state))?,
+            (Output::Draft(_) | Output::Tombstones(_), _) => {
+                unreachable!("only that work has this output")
+            }
+            (Output::Released(converted), _) => {
+                store.change(|state| converted.switch(store, state))?
+            }
         }
         Ok(())
     }

@@ -49,7 +49,8 @@ impl Layer {
         self.segment().rows_in(Table::Live(self.main_order()))
     }
 
-    /// Counts the facts that were live when the layer was written and whose graphs were not cleared since, as far as that is known.
+    /// Counts the facts that were live when the layer was written and whose graphs were not cleared
+    /// since, as far as that is known.
     pub(super) fn uncleared_facts(&self) -> u64 {
         self.facts().saturating_sub(self.clears.facts)
     }
@@ -63,7 +64,9 @@ impl Store {
         }
         let size = builder.rows() + builder.term_bytes() / TERM_BYTES_PER_ROW as usize;
         let is_large = self.sizes().is_reached(Size::DirectRows, size);
-        let segment = self.files.hold(is_large.then_some(&|| false), |out| builder.write(&self.threads(), out))?;
+        let segment = self
+            .files
+            .hold(is_large.then_some(&|| false), |out| builder.write(&self.threads(), out))?;
         Ok(Some(Layer { lends, ..Layer::new(self.new_layer_number(), segment) }))
     }
 }

@@ -1,23 +1,26 @@
 //! A view's data: immutable files, and a manifest that names them.
 //!
-//! A [`Store`] holds the versions of facts in each [`Order`](beam_segments::Order) of terms; the terms; the number of facts per
-//! predicate; range checksums ([`checksums`]); the newest verdict checkpoint; and how far the view has applied the log
-//! ([`Progress`]). All of that is one immutable [`whole`], which each change replaces.
+//! A [`Store`] holds the versions of facts in each [`Order`](beam_segments::Order) of terms; the
+//! terms; the number of facts per predicate; range checksums ([`checksums`]); the newest verdict
+//! checkpoint; and how far the view has applied the log ([`Progress`]). All of that is one
+//! immutable [`whole`], which each change replaces.
 //!
 //! - All writes of a [`Batch`] become readable at the same moment.
-//! - [`Store::persist`] makes a state durable ([`manifest`]). After a crash the store has the last such state, and the view reads
-//!   the later entries from the log again.
+//! - [`Store::persist`] makes a state durable ([`manifest`]). After a crash the store has the last
+//!   such state, and the view reads the later entries from the log again.
 //! - A [`Snapshot`] reads one state, whatever is written or removed meanwhile.
 //!
 //! # Databases
 //!
-//! Each database has a [`state`] of its own, with its layers, tombstones, indexes and counters. A [`Store`] and a [`Snapshot`] are
-//! handles for one database, and reach no facts or terms of another: [`Store::of`] makes the handle for another one. The databases share
-//! the manifest, the applied index, the verdict checkpoint and the checksums.
+//! Each database has a [`state`] of its own, with its layers, tombstones, indexes and counters. A
+//! [`Store`] and a [`Snapshot`] are handles for one database, and reach no facts or terms of
+//! another: [`Store::of`] makes the handle for another one. The databases share the manifest, the
+//! applied index, the verdict checkpoint and the checksums.
 //!
 //! # Facts
 //!
-//! Each version of a fact is one row of each order, in exactly one [`layer`]. So layers have no order, and none hides another.
+//! Each version of a fact is one row of each order, in exactly one [`layer`]. So layers have no
+//! order, and none hides another.
 //!
 //! ```text
 //! inserted    a row in a live table of the batch's new layer
@@ -26,20 +29,22 @@
 //! too old     dropped by a later merge, with the terms that only it had            (jobs)
 //! ```
 //!
-//! Small layers are in memory until the state is saved. [`versions`] reads all layers at once. The layers of a large
-//! transaction are written before it is committed, as a [`draft`].
+//! Small layers are in memory until the state is saved. [`versions`] reads all layers at once. The
+//! layers of a large transaction are written before it is committed, as a [`draft`].
 //!
 //! # Terms
 //!
-//! A batch stores the terms of its facts in its own layer, even if other layers have them. So a merge can drop a term that none of
-//! its rows has, whatever is applied meanwhile. There are two exceptions. A term that facts of other partitions may have is
-//! *pinned* ([`HeldRanges`]). And a copy receives facts and terms apart, so one of its layers may *lend* terms to another.
+//! A batch stores the terms of its facts in its own layer, even if other layers have them. So a
+//! merge can drop a term that none of its rows has, whatever is applied meanwhile. There are two
+//! exceptions. A term that facts of other partitions may have is *pinned* ([`HeldRanges`]). And a
+//! copy receives facts and terms apart, so one of its layers may *lend* terms to another.
 //!
 //! # Damage
 //!
-//! All files go through [`beam_disk`], which tests simulate, and each page has a checksum. No such checksum shows that rows are
-//! missing or are not those that were applied. A scan of all data finds these: once a day, and on `beam verify`.
-//! `docs/internals/formats.md` has the format, and the order of syncs.
+//! All files go through [`beam_disk`], which tests simulate, and each page has a checksum. No such
+//! checksum shows that rows are missing or are not those that were applied. A scan of all data
+//! finds these: once a day, and on `beam verify`. `docs/internals/formats.md` has the format, and
+//! the order of syncs.
 
 mod activity;
 mod batch;

@@ -1,4 +1,5 @@
-//! The manifest: a state of the store on the disk. It names the files, and has everything else itself.
+//! The manifest: a state of the store on the disk. It names the files, and has everything else
+//! itself.
 //!
 //! ```text
 //! manifest   "BEAMMAN1"  postcard: files, notes, outline  XXH3-64 of all that(8)
@@ -38,11 +39,14 @@ pub(super) fn read(files: &Files) -> Result<Option<Whole>> {
     };
     let mut bytes = vec![0; file.len()? as usize];
     file.read(0, &mut bytes)?;
-    let content = bytes.split_last_chunk().filter(|(content, hash)| xxh3_64(content) == u64::from_le_bytes(**hash));
+    let content = bytes
+        .split_last_chunk()
+        .filter(|(content, hash)| xxh3_64(content) == u64::from_le_bytes(**hash));
     let content = content.and_then(|(content, _)| content.strip_prefix(MAGIC));
     let content = content.ok_or_else(|| damaged("it has a wrong checksum"))?;
     let malformed = |error: codec::DecodeError| damaged(&error.to_string());
-    let ((records, notes), rest) = codec::take::<(Vec<FileRecord>, Notes)>(content).map_err(malformed)?;
+    let ((records, notes), rest) =
+        codec::take::<(Vec<FileRecord>, Notes)>(content).map_err(malformed)?;
     let outline = Outline::decode(rest).map_err(malformed)?;
     let stored = records.into_iter().map(|record| files.read(record)).collect::<Result<_>>()?;
     let mut whole = outline.open(files, stored)?;
@@ -50,15 +54,17 @@ pub(super) fn read(files: &Files) -> Result<Option<Whole>> {
     Ok(Some(whole))
 }
 
-/// Makes a state that has nothing in memory the durable one. Unless the disk is full, an error leaves open what a crash would find.
-/// Returns the size of the manifest.
+/// Makes a state that has nothing in memory the durable one. Unless the disk is full, an error
+/// leaves open what a crash would find. Returns the size of the manifest.
 pub(super) fn write(files: &Files, state: &Whole) -> Result<usize> {
     let mut has_new_files = false;
     for file in state.files() {
         has_new_files |= file.sync()?;
     }
     let records: Vec<&FileRecord> = state.files().map(|file| &file.record).collect();
-    let mut bytes = [&MAGIC[..], &codec::encode(&(records, &state.notes)), &Outline::of(state).encode()].concat();
+    let mut bytes =
+        [&MAGIC[..], &codec::encode(&(records, &state.notes)), &Outline::of(state).encode()]
+            .concat();
     bytes.extend(xxh3_64(&bytes).to_le_bytes());
     let file = files.disk.create(NEW_NAME)?;
     file.write(0, &bytes)?;
@@ -82,9 +88,11 @@ pub(super) fn damaged(what: &str) -> StorageError {
 }
 
 impl Store {
-    /// Makes all committed batches durable. Returns the last entry that a crash cannot take from the store.
+    /// Makes all committed batches durable. Returns the last entry that a crash cannot take from
+    /// the store.
     ///
-    /// While the data of an earlier layout is converted, nothing is saved, and the result is 0: a crash leaves that data as it was.
+    /// While the data of an earlier layout is converted, nothing is saved, and the result is 0: a
+    /// crash leaves that data as it was.
     pub fn persist(&self) -> Result<LogIndex> {
         let _one_at_a_time = lock(&self.saving);
         if self.is_broken() {
@@ -102,7 +110,8 @@ impl Store {
         Ok(self.durable())
     }
 
-    /// Waits until the syncs of a simulated disk have ended. Those of a real one end within their call.
+    /// Waits until the syncs of a simulated disk have ended. Those of a real one end within their
+    /// call.
     pub async fn settled(&self) -> Result<()> {
         Ok(self.files.disk.settled().await?)
     }
@@ -113,7 +122,8 @@ impl Store {
         !whole.has_released() && !Arc::ptr_eq(&whole, &lock(&self.saved))
     }
 
-    /// The work of the next [`Store::persist`], in multiples of what a store with a few databases has. It is at least 1.
+    /// The work of the next [`Store::persist`], in multiples of what a store with a few databases
+    /// has. It is at least 1.
     pub fn saving_effort(&self) -> u32 {
         let of_files = self.whole().databases_in_memory() / FILES_PER_EFFORT;
         let of_manifest = self.manifest_bytes.load(Ordering::Relaxed) / MANIFEST_BYTES_PER_EFFORT;
@@ -126,7 +136,8 @@ impl Store {
         if saved.has_released() { LogIndex(0) } else { saved.progress().applied }
     }
 
-    /// Whether nothing can be saved until the store is opened again: a sync has failed, so written data may be lost.
+    /// Whether nothing can be saved until the store is opened again: a sync has failed, so written
+    /// data may be lost.
     pub fn is_broken(&self) -> bool {
         self.is_broken.load(Ordering::Relaxed)
     }
@@ -136,13 +147,15 @@ impl Store {
         self.files.all()
     }
 
-    /// Whether one of some files is still on the disk, although neither the current state nor a draft has it.
+    /// Whether one of some files is still on the disk, although neither the current state nor a
+    /// draft has it.
     pub fn has_unused(&self, files: &[Weak<StoredFile>]) -> bool {
         let whole = self.whole();
         let mut used: BTreeSet<_> = whole.files().map(Arc::as_ptr).collect();
         used.extend(lock(&self.drafts).values().flat_map(State::fact_files).map(Arc::as_ptr));
         let is_unused = |file: &Weak<StoredFile>| !used.contains(&file.as_ptr());
-        files.iter().any(|file| file.strong_count() > 0 && is_unused(file)) || lock(&self.released).is_some()
+        files.iter().any(|file| file.strong_count() > 0 && is_unused(file))
+            || lock(&self.released).is_some()
     }
 
     /// Removes the files that were replaced, and that nothing reads any more.

@@ -27,7 +27,8 @@ impl State {
         Order::ALL.into_iter().map(first).min().filter(|first| *first != NEVER).map(LogIndex)
     }
 
-    /// Writes one layer with all that is still needed of several; none if nothing is. Without `on_disk` it stays in memory.
+    /// Writes one layer with all that is still needed of several; none if nothing is. Without
+    /// `on_disk` it stays in memory.
     pub fn merge(
         &self,
         store: &Store,
@@ -35,12 +36,20 @@ impl State {
         number: u64,
         on_disk: Option<Cancelled<'_>>,
     ) -> Result<Option<Layer>> {
-        let until = if is_planted(Bug::PastDroppedEarly) { self.progress.applied } else { self.expired_until() };
-        let has_expired = inputs.iter().any(|input| self.first_deletion(input).is_some_and(|first| first <= until));
+        let until = if is_planted(Bug::PastDroppedEarly) {
+            self.progress.applied
+        } else {
+            self.expired_until()
+        };
+        let has_expired = inputs
+            .iter()
+            .any(|input| self.first_deletion(input).is_some_and(|first| first <= until));
         let has_lender = inputs.iter().any(|input| input.lends);
-        let dropped_rows: u64 = inputs.iter().map(|input| self.dropped_rows(input)).sum::<Result<_>>()?;
+        let dropped_rows: u64 =
+            inputs.iter().map(|input| self.dropped_rows(input)).sum::<Result<_>>()?;
         // Until a copy is finished, the facts that have a term may be still to come.
-        let sweeps = (has_expired || has_lender || dropped_rows > 0) && self.progress.applied > LogIndex(0);
+        let sweeps =
+            (has_expired || has_lender || dropped_rows > 0) && self.progress.applied > LogIndex(0);
         let around = self.around(inputs, |input| self.dropped_pairs(input))?;
         around.lends.store(has_lender && !sweeps, Relaxed);
         let segments: Vec<_> = inputs.iter().map(|input| input.segment().clone()).collect();
@@ -56,15 +65,22 @@ impl State {
         Ok(Some(layer).filter(|layer| layer.segment().ids() > 0))
     }
 
-    /// What a merge or a cut of some layers must know. `dropped_pairs` returns the frequent objects that it leaves out.
+    /// What a merge or a cut of some layers must know. `dropped_pairs` returns the frequent objects
+    /// that it leaves out.
     pub fn around(
         &self,
         inputs: &[Layer],
         dropped_pairs: impl Fn(&Layer) -> Result<Vec<[u32; 2]>>,
     ) -> Result<Around<'_>> {
-        let others = self.layers.iter().filter(|layer| inputs.iter().all(|input| input.number != layer.number));
+        let others = self
+            .layers
+            .iter()
+            .filter(|layer| inputs.iter().all(|input| input.number != layer.number));
         Ok(Around {
-            deletions: inputs.iter().map(|input| Order::ALL.map(|order| self.deletions(input, order))).collect(),
+            deletions: inputs
+                .iter()
+                .map(|input| Order::ALL.map(|order| self.deletions(input, order)))
+                .collect(),
             dropped_pairs: inputs.iter().map(dropped_pairs).collect::<Result<_>>()?,
             others: others.collect(),
             lends: AtomicBool::new(false),
@@ -125,7 +141,8 @@ pub(super) struct Merged {
     result: State,
     /// For the rows of that layer that were deleted in the inputs since.
     tombstones: Vec<Tombstone>,
-    /// All tombstones up to this entry are carried over. Those of a large transaction after it may be in part.
+    /// All tombstones up to this entry are carried over. Those of a large transaction after it may
+    /// be in part.
     applied: LogIndex,
     /// The newest entry whose clears the merge has seen.
     written: LogIndex,
@@ -141,9 +158,14 @@ impl Merged {
 
     /// Carries over the tombstones that a later state has for the inputs. Returns their number.
     pub fn catch_up(&mut self, state: &State) -> Result<usize> {
-        let (before, since) = (self.tombstones.len(), Lifetimes::deleted_between(self.applied, LogIndex(NEVER)));
-        for (input, orders) in self.inputs.iter().flat_map(|input| Order::ALL.chunks(1).map(move |one| (input, one))) {
-            let Some(mut cursor) = Cursor::of_tombstones(state, input, &Selection::of(orders[0], since))? else {
+        let (before, since) =
+            (self.tombstones.len(), Lifetimes::deleted_between(self.applied, LogIndex(NEVER)));
+        for (input, orders) in
+            self.inputs.iter().flat_map(|input| Order::ALL.chunks(1).map(move |one| (input, one)))
+        {
+            let Some(mut cursor) =
+                Cursor::of_tombstones(state, input, &Selection::of(orders[0], since))?
+            else {
                 continue;
             };
             let mut deletions = Vec::new();
@@ -153,7 +175,8 @@ impl Merged {
                     deletions.push(Deletion { fact, orders, inserted, deleted });
                 }
                 if deletions.len() == DELETIONS_TOGETHER || matches!(step, ScanStep::End) {
-                    // Some may have no row: the merge has seen them, and has made them past versions.
+                    // Some may have no row: the merge has seen them, and has made them past
+                    // versions.
                     self.result.find_rows(&std::mem::take(&mut deletions), &mut self.tombstones)?;
                 }
                 if matches!(step, ScanStep::End) {
@@ -169,7 +192,11 @@ impl Merged {
     pub fn switch(mut self, store: &Store, state: &mut State) -> Result<()> {
         self.catch_up(state)?;
         let mut clears = Vec::new();
-        for layer in state.layers.iter().filter(|layer| self.inputs.iter().any(|input| input.number == layer.number)) {
+        for layer in state
+            .layers
+            .iter()
+            .filter(|layer| self.inputs.iter().any(|input| input.number == layer.number))
+        {
             clears.extend(layer.clears_after(self.written)?);
         }
         clears.sort_by_key(|clear| clear.at);
@@ -180,6 +207,10 @@ impl Merged {
             clears.into_iter().try_for_each(|clear| self.result.clear(clear))?;
         }
         state.replace_layers(&self.inputs, self.result.layers);
-        if is_planted(Bug::TombstoneLost) { Ok(()) } else { state.add_tombstones(store, self.tombstones) }
+        if is_planted(Bug::TombstoneLost) {
+            Ok(())
+        } else {
+            state.add_tombstones(store, self.tombstones)
+        }
     }
 }

@@ -1,4 +1,5 @@
-//! The old files of a view that a recovery has left behind. They stay until the view serves again from new ones.
+//! The old files of a view that a recovery has left behind. They stay until the view serves again
+//! from new ones.
 //!
 //! ```text
 //! aside/           a whole view directory
@@ -22,8 +23,9 @@ impl Store {
     /// Moves the data of a directory aside, in place of what is there. Refused while it is open.
     pub fn set_aside(directory: &Path, disks: &dyn Disks) -> Result<(), OpenError> {
         let _locked = lock_directory(directory)?;
-        let moved =
-            remove(directory).and_then(|()| fs::create_dir(directory.join(MOVING))).and_then(|()| sync(directory));
+        let moved = remove(directory)
+            .and_then(|()| fs::create_dir(directory.join(MOVING)))
+            .and_then(|()| sync(directory));
         moved
             .and_then(|()| finish_moving(directory, disks))
             .map_err(|why| OpenError::Io { directory: directory.into(), why })

@@ -10,7 +10,8 @@
 //! damaged/   its old files, after they were found damaged
 //! ```
 //!
-//! `view.txt` is written last and removed first: without it, the other files are incomplete or discarded.
+//! `view.txt` is written last and removed first: without it, the other files are incomplete or
+//! discarded.
 
 use super::error::{OpenError, StorageError};
 use super::files::Files;
@@ -27,7 +28,8 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self};
 use std::path::Path;
 
-/// The version of the disk format. Layouts 1 and 2 are [converted](released), and layout 3 is read as it is.
+/// The version of the disk format. Layouts 1 and 2 are [converted](released), and layout 3 is read
+/// as it is.
 pub const LAYOUT: u16 = 4;
 /// The layouts whose images can be opened.
 pub const IMAGE_LAYOUTS: std::ops::RangeInclusive<u16> = 3..=LAYOUT;
@@ -68,7 +70,8 @@ impl Store {
         Ok(store)
     }
 
-    /// Opens the durable state, and removes all else. A store that `is_new` may have the files of a discarded one.
+    /// Opens the durable state, and removes all else. A store that `is_new` may have the files of a
+    /// discarded one.
     fn load(&self, is_new: bool) -> Result<(), StorageError> {
         // A killed process may have replaced the manifest without a sync.
         self.files.disk.sync_dir()?;
@@ -107,7 +110,8 @@ impl Store {
         File::open(directory).and_then(|directory| directory.sync_all()).map_err(io)
     }
 
-    /// Deletes the data of a directory; with `whole`, the directory itself, too. Refused while it is open.
+    /// Deletes the data of a directory; with `whole`, the directory itself, too. Refused while it
+    /// is open.
     pub fn remove(directory: &Path, whole: bool) -> Result<(), OpenError> {
         if !directory.exists() {
             return Ok(());
@@ -119,7 +123,9 @@ impl Store {
         super::damaged::remove_damaged(directory).map_err(io)?;
         let removed = match whole {
             true => fs::remove_dir_all(directory),
-            false => [ENGINE, SEGMENTS].iter().try_for_each(|name| remove_if_present(&directory.join(name))),
+            false => [ENGINE, SEGMENTS]
+                .iter()
+                .try_for_each(|name| remove_if_present(&directory.join(name))),
         };
         removed.map_err(io)
     }
@@ -128,7 +134,12 @@ impl Store {
 /// Locks a directory until the result is dropped. Fails while a store has it open.
 pub(super) fn lock_directory(directory: &Path) -> Result<File, OpenError> {
     let io = |why| OpenError::Io { directory: directory.into(), why };
-    let file = File::options().create(true).truncate(false).write(true).open(directory.join(LOCK)).map_err(io)?;
+    let file = File::options()
+        .create(true)
+        .truncate(false)
+        .write(true)
+        .open(directory.join(LOCK))
+        .map_err(io)?;
     file.try_lock().map_err(|error| not_locked(directory, error))?;
     Ok(file)
 }

@@ -28,7 +28,8 @@ pub struct StoreOptions {
 }
 
 impl Default for StoreOptions {
-    /// Memory is taken only as the data grows, so a dozen views can share one process on a developer's machine.
+    /// Memory is taken only as the data grows, so a dozen views can share one process on a
+    /// developer's machine.
     fn default() -> Self {
         StoreOptions {
             cache_bytes: 512 << 20,
@@ -42,9 +43,15 @@ impl Default for StoreOptions {
 }
 
 impl StoreOptions {
-    /// For tests: a few dozen facts are in several files, which are merged, and sent in several blocks.
+    /// For tests: a few dozen facts are in several files, which are merged, and sent in several
+    /// blocks.
     pub fn tiny() -> StoreOptions {
-        StoreOptions { cache_bytes: 1 << 20, sizes: Sizes::tiny(), block_bytes: 512, ..StoreOptions::default() }
+        StoreOptions {
+            cache_bytes: 1 << 20,
+            sizes: Sizes::tiny(),
+            block_bytes: 512,
+            ..StoreOptions::default()
+        }
     }
 }
 
@@ -53,7 +60,8 @@ pub trait Disks: Debug + Send + Sync {
     /// Opens a directory of segments, and creates it if it is missing.
     fn open(&self, directory: &Path) -> io::Result<Arc<dyn Disk>>;
 
-    /// Renames a file or a directory, with all segments below it. Does nothing if it does not exist.
+    /// Renames a file or a directory, with all segments below it. Does nothing if it does not
+    /// exist.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         if from.exists() { std::fs::rename(from, to) } else { Ok(()) }
     }

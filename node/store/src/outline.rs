@@ -1,7 +1,9 @@
-//! The outline of a store: all that it has, without its notes and the content of its files. Manifests and images consist of it.
+//! The outline of a store: all that it has, without its notes and the content of its files.
+//! Manifests and images consist of it.
 //!
-//! Its files are in this order: the layers and then the tombstones of `default`; the checkpoint; the layers and then the tombstones of
-//! each other database. Any further ones are indexes, which name their layers themselves.
+//! Its files are in this order: the layers and then the tombstones of `default`; the checkpoint;
+//! the layers and then the tombstones of each other database. Any further ones are indexes, which
+//! name their layers themselves.
 
 use super::Result;
 use super::checksums::Checksum;
@@ -23,7 +25,8 @@ use std::collections::BTreeMap;
 use std::iter::{repeat, repeat_n};
 use std::sync::Arc;
 
-/// The index at which a spared graph counts as cleared. No manifest has it before command format 4 is in force.
+/// The index at which a spared graph counts as cleared. No manifest has it before command format 4
+/// is in force.
 const SPARED: LogIndex = LogIndex(NEVER);
 
 /// Layout 3 has only the first part, and layout 4 ends after the last part that is needed.
@@ -77,7 +80,11 @@ impl LayerOutline {
     fn clears(&self) -> Clears {
         let named = self.named_cleared.iter().copied().filter(|(_, at)| *at != SPARED);
         let spared = self.named_cleared.iter().filter(|(_, at)| *at == SPARED);
-        let indexes = named.clone().map(|(_, at)| at).chain(self.default_cleared).chain(self.all_named_cleared);
+        let indexes = named
+            .clone()
+            .map(|(_, at)| at)
+            .chain(self.default_cleared)
+            .chain(self.all_named_cleared);
         Clears {
             default: self.default_cleared,
             all_named: self.all_named_cleared,
@@ -106,9 +113,16 @@ impl DatabaseOutline {
             named_cleared: named_cleared(clears),
             cleared_facts: clears.facts,
         };
-        let counters = state.counters.into_iter().map(|((predicate, named), count)| (*predicate, *named, *count));
+        let counters = state
+            .counters
+            .into_iter()
+            .map(|((predicate, named), count)| (*predicate, *named, *count));
         DatabaseOutline {
-            progress: Progress { oldest: state.progress.oldest, facts: state.progress.facts, ..Progress::default() },
+            progress: Progress {
+                oldest: state.progress.oldest,
+                facts: state.progress.facts,
+                ..Progress::default()
+            },
             unsettled: state.progress.unsettled.clone(),
             layers: state.layers.iter().map(layer).collect(),
             tombstone_files: state.tombstones.len(),
@@ -127,7 +141,11 @@ impl DatabaseOutline {
     fn open(self, frequent: FrequentOutline, files: &mut NextFiles<'_>) -> Result<State> {
         let unsettled = Unsettled { given_up: frequent.given_up, ..self.unsettled };
         let mut state = State {
-            counters: self.counters.into_iter().map(|(predicate, named, count)| ((predicate, named), count)).collect(),
+            counters: self
+                .counters
+                .into_iter()
+                .map(|(predicate, named, count)| ((predicate, named), count))
+                .collect(),
             progress: Progress { unsettled, frequent: frequent.pairs, ..self.progress },
             ..State::default()
         };
@@ -136,7 +154,12 @@ impl DatabaseOutline {
             if let Some(index) = layer.inserted {
                 segment.content.set_inserted(index);
             }
-            state.layers.push(Layer { number: layer.number, segment, clears: layer.clears(), lends: layer.lends });
+            state.layers.push(Layer {
+                number: layer.number,
+                segment,
+                clears: layer.clears(),
+                lends: layer.lends,
+            });
         }
         for _ in 0..self.tombstone_files {
             state.tombstones.push(files.next()?);
@@ -147,7 +170,10 @@ impl DatabaseOutline {
 
 impl FrequentOutline {
     fn of(State { progress, .. }: &State) -> FrequentOutline {
-        FrequentOutline { pairs: progress.frequent.clone(), given_up: progress.unsettled.given_up.clone() }
+        FrequentOutline {
+            pairs: progress.frequent.clone(),
+            given_up: progress.unsettled.given_up.clone(),
+        }
     }
 }
 
@@ -167,22 +193,34 @@ impl Outline {
     /// Returns the outline of a store that has nothing in memory.
     pub fn of(whole: &Whole) -> Outline {
         let state = whole.state(DatabaseId::DEFAULT);
-        let checksum =
-            |checksum: &Checksum| (*checksum != Checksum::default()).then_some((checksum.count, checksum.hash));
+        let checksum = |checksum: &Checksum| {
+            (*checksum != Checksum::default()).then_some((checksum.count, checksum.hash))
+        };
         let default = DatabaseOutline {
             progress: state.progress.clone(),
             checkpoint: whole.checkpoint.used().map(|(_, numbers)| numbers).collect(),
-            checksums: whole.checksums.as_ref().map(|checksums| checksums.iter().map(checksum).collect()),
+            checksums: whole
+                .checksums
+                .as_ref()
+                .map(|checksums| checksums.iter().map(checksum).collect()),
             ..DatabaseOutline::of(&state)
         };
 
         let others = whole.stored().filter(|(database, _)| !database.is_default());
         let databases: Vec<_> = others
-            .map(|(database, state)| (database, DatabaseOutline::of(state), FrequentOutline::of(state)))
+            .map(|(database, state)| {
+                (database, DatabaseOutline::of(state), FrequentOutline::of(state))
+            })
             .collect();
         let oldest = whole.progress().oldest;
-        let has_others = !whole.catalog.has_only_default() || !databases.is_empty() || oldest != state.progress.oldest;
-        let others = has_others.then(|| Others { oldest, catalog: Catalog::clone(&whole.catalog), databases });
+        let has_others = !whole.catalog.has_only_default()
+            || !databases.is_empty()
+            || oldest != state.progress.oldest;
+        let others = has_others.then(|| Others {
+            oldest,
+            catalog: Catalog::clone(&whole.catalog),
+            databases,
+        });
         Outline { default, default_frequent: FrequentOutline::of(&state), others }
     }
 
@@ -200,7 +238,8 @@ impl Outline {
     /// The inverse of [`Outline::encode`].
     pub fn decode(bytes: &[u8]) -> std::result::Result<Outline, DecodeError> {
         let (default, rest) = codec::take(bytes)?;
-        let (default_frequent, rest) = if rest.is_empty() { Default::default() } else { codec::take(rest)? };
+        let (default_frequent, rest) =
+            if rest.is_empty() { Default::default() } else { codec::take(rest)? };
         let others = (!rest.is_empty()).then(|| codec::decode(rest)).transpose()?;
         Ok(Outline { default, default_frequent, others })
     }
@@ -212,7 +251,8 @@ impl Outline {
 
     /// The progress of all databases together, without what is unsettled.
     pub fn progress(&self) -> Progress {
-        let oldest = self.others.as_ref().map_or(self.default.progress.oldest, |others| others.oldest);
+        let oldest =
+            self.others.as_ref().map_or(self.default.progress.oldest, |others| others.oldest);
         let facts = self.databases().map(|outline| outline.progress.facts).sum();
         Progress { oldest, facts, ..self.default.progress.clone() }
     }
@@ -232,11 +272,18 @@ impl Outline {
         let mut files = NextFiles { files, stored: stored.into_iter() };
         let mut whole = Whole::default();
         whole.set_progress(&self.progress());
-        let checksum = |stored: Option<_>| stored.map_or(Checksum::default(), |(count, hash)| Checksum { count, hash });
-        whole.checksums = self.default.checksums.take().map(|checksums| checksums.into_iter().map(checksum).collect());
+        let checksum = |stored: Option<_>| {
+            stored.map_or(Checksum::default(), |(count, hash)| Checksum { count, hash })
+        };
+        whole.checksums = self
+            .default
+            .checksums
+            .take()
+            .map(|checksums| checksums.into_iter().map(checksum).collect());
 
         let checkpoint = std::mem::take(&mut self.default.checkpoint);
-        let mut states = vec![(DatabaseId::DEFAULT, self.default.open(self.default_frequent, &mut files)?)];
+        let mut states =
+            vec![(DatabaseId::DEFAULT, self.default.open(self.default_frequent, &mut files)?)];
         for numbers in checkpoint {
             let added = whole.checkpoint.add_file(files.next()?, numbers);
             added.ok_or_else(|| damaged("it names a piece that no file has"))?;

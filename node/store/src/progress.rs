@@ -27,7 +27,8 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// The newest entry that has changed rows: the last one applied, or the large transaction after it.
+    /// The newest entry that has changed rows: the last one applied, or the large transaction after
+    /// it.
     pub fn written(&self) -> LogIndex {
         self.unsettled.applying.unwrap_or_default().max(self.applied)
     }
@@ -42,9 +43,11 @@ pub struct Unsettled {
     pub applying: Option<LogIndex>,
     /// The clears whose facts are only in the checksums of the object space any more, oldest first.
     pub object_clears: Vec<Clear>,
-    /// The entries that have adopted a draft, oldest first. None of the facts that they have inserted is in the checksums yet.
+    /// The entries that have adopted a draft, oldest first. None of the facts that they have
+    /// inserted is in the checksums yet.
     pub unhashed: Vec<LogIndex>,
-    /// The pairs that have become frequent after an entry. Their facts of that version are still in the checksums.
+    /// The pairs that have become frequent after an entry. Their facts of that version are still in
+    /// the checksums.
     #[serde(skip)]
     pub given_up: Option<(LogIndex, Frequent)>,
 }
@@ -60,7 +63,8 @@ pub struct Clear {
 
 /// The graphs that a clear empties. The *system graphs* are those of the settings and the shapes.
 ///
-/// Manifests store this type. Programs without [`SPARING_FORMAT`] read the first four variants as a [`GraphPattern`].
+/// Manifests store this type. Programs without [`SPARING_FORMAT`] read the first four variants as a
+/// [`GraphPattern`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ClearedGraphs {
     /// The default graph.
@@ -107,7 +111,10 @@ impl ClearedGraphs {
 impl Unsettled {
     /// Whether rows, counters and checksums are all of the last applied entry.
     pub fn is_empty(&self) -> bool {
-        self.are_counted() && self.object_clears.is_empty() && self.unhashed.is_empty() && self.given_up.is_none()
+        self.are_counted()
+            && self.object_clears.is_empty()
+            && self.unhashed.is_empty()
+            && self.given_up.is_none()
     }
 
     /// Whether rows and counters are.

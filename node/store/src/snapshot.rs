@@ -19,7 +19,8 @@ use bytes::Bytes;
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-/// One state of a store, in which it reads one database. Cheap to clone. Its files stay on the disk for as long as it exists.
+/// One state of a store, in which it reads one database. Cheap to clone. Its files stay on the disk
+/// for as long as it exists.
 #[derive(Clone)]
 pub struct Snapshot {
     pub(super) whole: Arc<Whole>,
@@ -72,7 +73,8 @@ impl Snapshot {
         self.whole.progress()
     }
 
-    /// The databases whose history is shorter than that of the whole store, with their oldest indexes.
+    /// The databases whose history is shorter than that of the whole store, with their oldest
+    /// indexes.
     pub fn shortened_histories(&self) -> impl Iterator<Item = (DatabaseId, LogIndex)> {
         let all = self.whole.stored().map(|(database, state)| (database, state.progress.oldest));
         all.filter(|(_, oldest)| *oldest > self.overall_progress().oldest)
@@ -80,7 +82,10 @@ impl Snapshot {
 
     /// The oldest index at which every database can be read.
     pub fn oldest_of_all(&self) -> LogIndex {
-        self.shortened_histories().map(|(_, oldest)| oldest).max().unwrap_or(self.overall_progress().oldest)
+        self.shortened_histories()
+            .map(|(_, oldest)| oldest)
+            .max()
+            .unwrap_or(self.overall_progress().oldest)
     }
 
     /// The sizes of its store.
@@ -98,12 +103,14 @@ impl Snapshot {
         self.state.expired_until()
     }
 
-    /// The checksum of each range, for all databases together; none after a copy, until they are computed.
+    /// The checksum of each range, for all databases together; none after a copy, until they are
+    /// computed.
     pub fn checksums(&self) -> Option<&[Checksum]> {
         self.whole.checksums.as_deref()
     }
 
-    /// The number of live facts in the subject space with a predicate, in the default graph or in named graphs.
+    /// The number of live facts in the subject space with a predicate, in the default graph or in
+    /// named graphs.
     pub fn count(&self, predicate: &TermId, named: bool) -> u64 {
         self.state.counters.get(&(*predicate, named)).copied().unwrap_or(0)
     }
@@ -145,13 +152,14 @@ impl Snapshot {
         self.state.deletions(layer, order)
     }
 
-    /// Whether all facts of named graphs have rows in [`Order::Gspo`], and segments have all facts. Earlier layouts have neither.
+    /// Whether all facts of named graphs have rows in [`Order::Gspo`], and segments have all facts.
+    /// Earlier layouts have neither.
     pub fn has_graph_order(&self) -> bool {
         self.state.released.is_none()
     }
 
-    /// The number of rows in live tables that begin with some terms, with those that were deleted since. It reads two pages of each
-    /// segment at most.
+    /// The number of rows in live tables that begin with some terms, with those that were deleted
+    /// since. It reads two pages of each segment at most.
     pub fn rows_with(&self, order: Order, prefix: &[TermId]) -> Result<u64> {
         let mut rows = 0;
         for segment in self.segments().filter(|segment| segment.rows_in(Table::Live(order)) > 0) {
@@ -166,17 +174,25 @@ impl Snapshot {
     pub fn term(&self, id: &TermId) -> Result<Option<Bytes>> {
         match self.segments().find_map(|segment| segment.term(id).transpose()).transpose()? {
             Some(text) => Ok(Some(Bytes::from_owner(text))),
-            None => self.state.released.as_ref().map_or(Ok(None), |released| released.data.term(id)),
+            None => {
+                self.state.released.as_ref().map_or(Ok(None), |released| released.data.term(id))
+            }
         }
     }
 
-    /// As [`Snapshot::term`] for many ids. They are searched together, and each term is read when its turn comes.
-    pub fn terms<'a>(&'a self, ids: &'a [TermId]) -> Result<impl Iterator<Item = Result<Option<Bytes>>>> {
+    /// As [`Snapshot::term`] for many ids. They are searched together, and each term is read when
+    /// its turn comes.
+    pub fn terms<'a>(
+        &'a self,
+        ids: &'a [TermId],
+    ) -> Result<impl Iterator<Item = Result<Option<Bytes>>>> {
         let mut places: Vec<Option<(&Segment, u32)>> = vec![None; ids.len()];
         let mut missing: Vec<usize> = (0..ids.len()).filter(|i| !ids[*i].is_inline()).collect();
         for segment in self.segments().filter(|segment| segment.terms() > 0) {
             let wanted: Vec<TermId> = missing.iter().map(|i| ids[*i]).collect();
-            for (i, local) in std::mem::take(&mut missing).into_iter().zip(segment.search_all(&wanted)?) {
+            for (i, local) in
+                std::mem::take(&mut missing).into_iter().zip(segment.search_all(&wanted)?)
+            {
                 match local {
                     Some(local) if segment.is_stored(local)? => places[i] = Some((segment, local)),
                     _ => missing.push(i),
@@ -185,7 +201,9 @@ impl Snapshot {
         }
         Ok(ids.iter().zip(places).map(|(id, place)| match place {
             Some((segment, local)) => Ok(segment.term_at(local)?.map(Bytes::from_owner)),
-            None => self.state.released.as_ref().map_or(Ok(None), |released| released.data.term(id)),
+            None => {
+                self.state.released.as_ref().map_or(Ok(None), |released| released.data.term(id))
+            }
         }))
     }
 
@@ -196,20 +214,30 @@ impl Snapshot {
                 return Ok(true);
             }
         }
-        self.state.released.as_ref().map_or(Ok(false), |released| Ok(released.data.term(id)?.is_some()))
+        self.state
+            .released
+            .as_ref()
+            .map_or(Ok(false), |released| Ok(released.data.term(id)?.is_some()))
     }
 
     /// The stored terms whose ids are in an interval. Some may be of no fact any more.
     pub fn terms_in(&self, KeyInterval { from, to }: KeyInterval) -> Result<TermScan> {
         let [first, ..] = keys::padded(&from);
-        let mut scans =
-            self.state.released.as_ref().map_or(Ok(Vec::new()), |released| released.data.terms_from(&first))?;
+        let mut scans = self
+            .state
+            .released
+            .as_ref()
+            .map_or(Ok(Vec::new()), |released| released.data.terms_from(&first))?;
         for segment in self.segments() {
             scans.push(terms_of(segment, &first)?);
         }
-        let is_below = |term: &Result<(TermId, _)>, key: &Bytes| term.as_ref().is_ok_and(|(id, _)| id.0[..] < key[..]);
+        let is_below = |term: &Result<(TermId, _)>, key: &Bytes| {
+            term.as_ref().is_ok_and(|(id, _)| id.0[..] < key[..])
+        };
         let terms = Sorted::of(scans)?.distinct().skip_while(move |term| is_below(term, &from));
-        Ok(Box::new(terms.take_while(move |term| term.is_err() || to.as_ref().is_none_or(|to| is_below(term, to)))))
+        Ok(Box::new(terms.take_while(move |term| {
+            term.is_err() || to.as_ref().is_none_or(|to| is_below(term, to))
+        })))
     }
 }
 

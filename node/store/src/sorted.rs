@@ -1,10 +1,11 @@
 //! Merges sorted iterators.
 
-/// The keys and values of several ascending iterators. Of equal keys, that of the first iterator comes first.
+/// The keys and values of several ascending iterators. Of equal keys, that of the first iterator
+/// comes first.
 pub(super) struct Sorted<I, K, V> {
     inputs: Vec<I>,
-    /// The next item of each input that has one, and the number of the input; descending. The largest input has most items, and
-    /// each of these takes one comparison.
+    /// The next item of each input that has one, and the number of the input; descending. The
+    /// largest input has most items, and each of these takes one comparison.
     heads: Vec<(K, usize, V)>,
 }
 
@@ -23,7 +24,9 @@ impl<I: Iterator<Item = Result<(K, V), E>>, K: Ord, V, E> Sorted<I, K, V> {
         K: Copy,
     {
         let mut previous = None;
-        self.filter(move |item| item.as_ref().map_or(true, |(key, _)| previous.replace(*key) != Some(*key)))
+        self.filter(move |item| {
+            item.as_ref().map_or(true, |(key, _)| previous.replace(*key) != Some(*key))
+        })
     }
 
     fn advance(&mut self, input: usize) -> Result<(), E> {

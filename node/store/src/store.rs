@@ -25,8 +25,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The open store of one view, as a handle for one of its databases. Cheap to clone. It closes when the last handle is dropped, and
-/// what was not saved is then lost.
+/// The open store of one view, as a handle for one of its databases. Cheap to clone. It closes when
+/// the last handle is dropped, and what was not saved is then lost.
 #[derive(Clone)]
 pub struct Store {
     open: Arc<OpenStore>,
@@ -74,14 +74,21 @@ impl Deref for Store {
     }
 }
 
-/// Takes a lock, also after its holder has panicked: states are replaced as a whole, so none is ever half changed.
+/// Takes a lock, also after its holder has panicked: states are replaced as a whole, so none is
+/// ever half changed.
 pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Store {
     /// An empty store. The caller gives it its state by [`Store::set_saved`].
-    pub(super) fn new(directory: &Path, held: HeldRanges, options: &StoreOptions, files: Files, locked: File) -> Store {
+    pub(super) fn new(
+        directory: &Path,
+        held: HeldRanges,
+        options: &StoreOptions,
+        files: Files,
+        locked: File,
+    ) -> Store {
         let open = Arc::new(OpenStore {
             options: options.clone(),
             directory: directory.to_owned(),
@@ -135,7 +142,11 @@ impl Store {
     /// Replaces the state by one that does not follow from it.
     pub(super) fn replace(&self, new: Whole) -> Result<Arc<Whole>> {
         for (_, state) in new.stored() {
-            let targets = state.tombstones.iter().flat_map(|file| file.content.groups()).map(|group| group.target.0);
+            let targets = state
+                .tombstones
+                .iter()
+                .flat_map(|file| file.content.groups())
+                .map(|group| group.target.0);
             let last = state.layers.iter().map(|layer| layer.number).chain(targets).max();
             self.next_layer.fetch_max(last.map_or(0, |last| last + 1), Ordering::Relaxed);
         }
@@ -154,13 +165,20 @@ impl Store {
         self.whole().state(self.database)
     }
 
-    /// Changes a copy of all that it has, shows that to new snapshots, and returns it. After an error, nothing has changed.
-    pub(super) fn change_whole(&self, change: impl FnOnce(&mut Whole) -> Result<()>) -> Result<Arc<Whole>> {
+    /// Changes a copy of all that it has, shows that to new snapshots, and returns it. After an
+    /// error, nothing has changed.
+    pub(super) fn change_whole(
+        &self,
+        change: impl FnOnce(&mut Whole) -> Result<()>,
+    ) -> Result<Arc<Whole>> {
         let _one_at_a_time = lock(&self.changing);
         let before = self.whole();
         let mut next = Whole::clone(&before);
         change(&mut next)?;
-        debug_assert!(next.progress().applied >= before.progress().applied, "the applied index of snapshots falls");
+        debug_assert!(
+            next.progress().applied >= before.progress().applied,
+            "the applied index of snapshots falls"
+        );
 
         let changed = std::mem::take(&mut next.changed);
         let next = Arc::new(next);
@@ -200,8 +218,9 @@ impl Store {
         self.state().progress.clone()
     }
 
-    /// The same for all databases together. It has the sum of their facts, and the oldest index that any of them can have. Of what is
-    /// unsettled, it has only the transaction that is being applied.
+    /// The same for all databases together. It has the sum of their facts, and the oldest index
+    /// that any of them can have. Of what is unsettled, it has only the transaction that is being
+    /// applied.
     pub fn overall_progress(&self) -> Progress {
         self.whole().progress().clone()
     }
@@ -255,7 +274,8 @@ impl Store {
 
     /// The size on disk, in bytes.
     pub fn disk_bytes(&self) -> Result<u64> {
-        let engine_bytes = lock(&self.released).as_ref().map(|released| released.engine_bytes()).transpose()?;
+        let engine_bytes =
+            lock(&self.released).as_ref().map(|released| released.engine_bytes()).transpose()?;
         Ok(self.files.bytes() + engine_bytes.unwrap_or(0))
     }
 }

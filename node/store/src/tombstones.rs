@@ -29,17 +29,26 @@ impl State {
     pub fn delete(&mut self, store: &Store, deletions: &[Deletion]) -> Result<()> {
         let mut tombstones = Vec::new();
         let missing = self.find_rows(deletions, &mut tombstones)?;
-        for (deletion, order) in
-            deletions.iter().zip(&missing).flat_map(|(d, orders)| orders.iter().map(move |o| (d, *o)))
+        for (deletion, order) in deletions
+            .iter()
+            .zip(&missing)
+            .flat_map(|(d, orders)| orders.iter().map(move |o| (d, *o)))
         {
-            let damaged = || StorageError::Damaged(format!("a fact has no row in the order {}", order.name()));
+            let damaged = || {
+                StorageError::Damaged(format!("a fact has no row in the order {}", order.name()))
+            };
             self.released.as_mut().ok_or_else(damaged)?.delete(order, deletion);
         }
         self.add_tombstones(store, tombstones)
     }
 
-    /// Adds the tombstones for some deletions to a list. Returns for each deletion the orders in which no layer has its row.
-    pub fn find_rows(&self, deletions: &[Deletion], tombstones: &mut Vec<Tombstone>) -> Result<Vec<Orders>> {
+    /// Adds the tombstones for some deletions to a list. Returns for each deletion the orders in
+    /// which no layer has its row.
+    pub fn find_rows(
+        &self,
+        deletions: &[Deletion],
+        tombstones: &mut Vec<Tombstone>,
+    ) -> Result<Vec<Orders>> {
         let orders_of = |Deletion { fact, orders, .. }: &Deletion| -> Orders {
             orders.iter().copied().filter(|order| order.has_graph(&fact.graph)).collect()
         };
@@ -55,16 +64,23 @@ impl State {
                     .any(|[first, last]| (first..=last).contains(&inserted))
             };
             let candidates = (0..deletions.len()).filter(may_have).collect();
-            let rows = local_rows(segment, candidates, |number| Order::Spog.arrange(&deletions[number].fact))?;
+            let rows = local_rows(segment, candidates, |number| {
+                Order::Spog.arrange(&deletions[number].fact)
+            })?;
             for order in Order::ALL {
                 let wanted = rows.iter().filter(|(_, number)| missing[*number].contains(&order));
                 let wanted = wanted.map(|(ids, number)| (order.permute(*ids), *number)).collect();
                 read_rows(segment, order, wanted, |block, matches| {
                     for (row, number) in matches.iter().copied() {
-                        let Deletion { inserted, deleted: LogIndex(deleted), .. } = deletions[number];
+                        let Deletion { inserted, deleted: LogIndex(deleted), .. } =
+                            deletions[number];
                         if block.inserted[row] == inserted.0 {
                             let position = block.first + row as u64;
-                            tombstones.push(Tombstone { target: (layer.number, order), position, deleted });
+                            tombstones.push(Tombstone {
+                                target: (layer.number, order),
+                                position,
+                                deleted,
+                            });
                             missing[number].retain(|other| *other != order);
                         }
                     }
@@ -83,14 +99,21 @@ impl State {
         tombstones.sort_unstable();
         let is_large = store.sizes().is_reached(Size::DirectRows, tombstones.len());
         let mut tombstones = tombstones.into_iter().map(Ok);
-        self.tombstones
-            .push(store.files.hold(is_large.then_some(&|| false), |out| Tombstones::write(&mut tombstones, out))?);
+        self.tombstones.push(
+            store.files.hold(is_large.then_some(&|| false), |out| {
+                Tombstones::write(&mut tombstones, out)
+            })?,
+        );
         Ok(())
     }
 
     /// The number of tombstones in a file whose layers still exist.
     pub fn needed_tombstones(&self, file: &Tombstones) -> u64 {
-        file.groups().iter().filter(|group| self.has_layer(group.target.0)).map(|group| group.count).sum()
+        file.groups()
+            .iter()
+            .filter(|group| self.has_layer(group.target.0))
+            .map(|group| group.count)
+            .sum()
     }
 
     /// Writes one file with the needed tombstones of several. Without `on_disk` it stays in memory.
@@ -101,11 +124,13 @@ impl State {
         on_disk: Option<Cancelled<'_>>,
     ) -> Result<Held<Tombstones>> {
         let needed = inputs.iter().map(|input| {
-            let groups = input.content.groups().iter().filter(|group| self.has_layer(group.target.0));
+            let groups =
+                input.content.groups().iter().filter(|group| self.has_layer(group.target.0));
             let tombstones = groups.flat_map(|group| input.content.read_from(group.target, 0));
             tombstones.map(|tombstone| tombstone.map(|tombstone| (tombstone, ())))
         });
-        let mut sorted = Sorted::of(needed.collect())?.map(|next| next.map(|(tombstone, ())| tombstone));
+        let mut sorted =
+            Sorted::of(needed.collect())?.map(|next| next.map(|(tombstone, ())| tombstone));
         store.files.hold(on_disk, |out| Tombstones::write(&mut sorted, out))
     }
 }

@@ -23,7 +23,8 @@ pub fn facts_at(index: LogIndex) -> Lifetimes {
     lifetimes
 }
 
-/// Rows that are translated together. The processor then waits for their dictionary entries at the same time.
+/// Rows that are translated together. The processor then waits for their dictionary entries at the
+/// same time.
 const TRANSLATED: usize = 64;
 
 /// Which versions are read, and in which order.
@@ -31,7 +32,8 @@ const TRANSLATED: usize = 64;
 pub struct Selection {
     pub(super) order: Order,
     pub(super) lifetimes: Lifetimes,
-    /// The lowest terms, as the order arranges them. All versions begin with the first `prefix` of them.
+    /// The lowest terms, as the order arranges them. All versions begin with the first `prefix` of
+    /// them.
     pub(super) from: [TermId; 4],
     pub(super) prefix: usize,
     /// Versions whose first terms are at other points may be left out.
@@ -80,7 +82,11 @@ impl Snapshot {
     }
 
     /// The same without some layers, which the caller reads by itself.
-    pub fn versions_beside(&self, is_left_out: impl Fn(&Layer) -> bool, selection: &Selection) -> Result<Versions> {
+    pub fn versions_beside(
+        &self,
+        is_left_out: impl Fn(&Layer) -> bool,
+        selection: &Selection,
+    ) -> Result<Versions> {
         Versions::of(self.cursors_of(|layer, _| !is_left_out(layer), selection)?)
     }
 
@@ -89,8 +95,8 @@ impl Snapshot {
         Versions::of(self.cursors_of(|_, table| matches!(table, Table::Past(_)), selection)?)
     }
 
-    /// The versions whose [keys] are in an interval. Other views send its bounds, which need not be keys. Versions whose first
-    /// terms are not at the `points` may be left out.
+    /// The versions whose [keys] are in an interval. Other views send its bounds, which need not be
+    /// keys. Versions whose first terms are not at the `points` may be left out.
     pub fn versions_in(
         &self,
         order: Order,
@@ -104,28 +110,39 @@ impl Snapshot {
         let selection = Selection { points, ..Selection::of(order, lifetimes) };
         let versions = self.versions(&selection.beginning_at(keys::padded(&from)))?;
         let versions = versions.skip_while(move |version| is_below(version, &from));
-        Ok(versions.take_while(move |version| version.is_err() || to.as_ref().is_none_or(|to| is_below(version, to))))
+        Ok(versions.take_while(move |version| {
+            version.is_err() || to.as_ref().is_none_or(|to| is_below(version, to))
+        }))
     }
 
-    /// A cursor for each table that may have selected versions: for readers that need no order, and must be able to pause.
+    /// A cursor for each table that may have selected versions: for readers that need no order, and
+    /// must be able to pause.
     pub fn cursors(&self, selection: &Selection) -> Result<Vec<Cursor>> {
         self.cursors_of(|_, _| true, selection)
     }
 
     /// The same for only the tables that it `reads`.
-    pub fn cursors_of(&self, reads: impl Fn(&Layer, Table) -> bool, selection: &Selection) -> Result<Vec<Cursor>> {
+    pub fn cursors_of(
+        &self,
+        reads: impl Fn(&Layer, Table) -> bool,
+        selection: &Selection,
+    ) -> Result<Vec<Cursor>> {
         let (mut cursors, Selection { order, lifetimes, .. }) = (Vec::new(), *selection);
         for layer in &self.state.layers {
-            let has_past =
-                reads(layer, Table::Past(order)) && layer.segment().lifetimes(Table::Past(order)).overlap(&lifetimes);
-            let has_live = reads(layer, Table::Live(order)) && layer.segment().rows_in(Table::Live(order)) > 0;
-            let Some(mut ids) = (has_live || has_past).then(|| Start::of(layer, selection)).transpose()?.flatten()
+            let has_past = reads(layer, Table::Past(order))
+                && layer.segment().lifetimes(Table::Past(order)).overlap(&lifetimes);
+            let has_live =
+                reads(layer, Table::Live(order)) && layer.segment().rows_in(Table::Live(order)) > 0;
+            let Some(mut ids) =
+                (has_live || has_past).then(|| Start::of(layer, selection)).transpose()?.flatten()
             else {
                 continue;
             };
             if order == Order::Opsg && selection.hides_frequent {
                 let pairs = self.progress().frequent.pairs().iter();
-                let near = pairs.filter(|[object, _]| selection.prefix().first().is_none_or(|first| first == object));
+                let near = pairs.filter(|[object, _]| {
+                    selection.prefix().first().is_none_or(|first| first == object)
+                });
                 ids.hidden = local_pairs(layer.segment(), near)?;
             }
             if has_live {
@@ -136,7 +153,12 @@ impl Snapshot {
             }
         }
         if let Some(released) = &self.state.released {
-            cursors.extend(released.versions(selection)?.into_iter().map(|rows| Cursor(order, Source::Released(rows))));
+            cursors.extend(
+                released
+                    .versions(selection)?
+                    .into_iter()
+                    .map(|rows| Cursor(order, Source::Released(rows))),
+            );
         }
         Ok(cursors)
     }
@@ -151,25 +173,38 @@ struct Start {
 }
 
 impl Start {
-    /// Returns where a selection begins in a layer, or none if the layer lacks a term of the prefix.
+    /// Returns where a selection begins in a layer, or none if the layer lacks a term of the
+    /// prefix.
     fn of(layer: &Layer, selection: &Selection) -> Result<Option<Start>> {
         let Some(prefix) = layer.segment().local_ids(selection.prefix())? else { return Ok(None) };
-        let is_whole = selection.from[selection.prefix..].iter().all(|term| *term == TermId::DEFAULT_GRAPH);
+        let is_whole =
+            selection.from[selection.prefix..].iter().all(|term| *term == TermId::DEFAULT_GRAPH);
         let from = if is_whole { prefix } else { layer.segment().lower_bound(&selection.from)? };
         Ok(Some(Start { prefix, from, hidden: Vec::new() }))
     }
 
     fn live(&self, layer: &Layer, deletions: Deletions, selection: &Selection) -> Option<Cursor> {
         let has_any = deletions.lifetimes().overlap(&selection.lifetimes);
-        has_any.then(|| self.cursor(layer, Table::Live(selection.order), Some(deletions), selection))
+        has_any
+            .then(|| self.cursor(layer, Table::Live(selection.order), Some(deletions), selection))
     }
 
-    fn cursor(&self, layer: &Layer, table: Table, deletions: Option<Deletions>, selection: &Selection) -> Cursor {
+    fn cursor(
+        &self,
+        layer: &Layer,
+        table: Table,
+        deletions: Option<Deletions>,
+        selection: &Selection,
+    ) -> Cursor {
         let wanted = selection.lifetimes;
         // The pages of a live table do not know what was deleted since.
-        let of_pages =
-            if deletions.is_some() { Lifetimes { inserted: wanted.inserted, ..Lifetimes::ALL } } else { wanted };
-        let mut blocks = layer.segment().blocks(table, &self.prefix[..selection.prefix]).only(of_pages);
+        let of_pages = if deletions.is_some() {
+            Lifetimes { inserted: wanted.inserted, ..Lifetimes::ALL }
+        } else {
+            wanted
+        };
+        let mut blocks =
+            layer.segment().blocks(table, &self.prefix[..selection.prefix]).only(of_pages);
         if self.from != self.prefix {
             blocks.skip_to(self.from);
         }
@@ -205,11 +240,16 @@ impl Iterator for Versions {
 
     #[inline]
     fn next(&mut self) -> Option<Self::Item> {
-        Some(self.0.next()?.map(|((terms, inserted), deleted)| (self.1.restore(terms), inserted, deleted)))
+        Some(
+            self.0
+                .next()?
+                .map(|((terms, inserted), deleted)| (self.1.restore(terms), inserted, deleted)),
+        )
     }
 }
 
-/// The terms of a version as its order arranges them, and the indexes of its insertion and deletion.
+/// The terms of a version as its order arranges them, and the indexes of its insertion and
+/// deletion.
 pub(super) type Row = (([TermId; 4], LogIndex), Option<LogIndex>);
 pub(super) type Rows = Box<dyn Iterator<Item = Result<Row>> + Send>;
 
@@ -232,8 +272,13 @@ pub enum ScanStep<T = FactVersion> {
 }
 
 impl Cursor {
-    /// The selected versions in the live table of a layer that tombstones have deleted; none if there are none.
-    pub(super) fn of_tombstones(state: &State, layer: &Layer, selection: &Selection) -> Result<Option<Cursor>> {
+    /// The selected versions in the live table of a layer that tombstones have deleted; none if
+    /// there are none.
+    pub(super) fn of_tombstones(
+        state: &State,
+        layer: &Layer,
+        selection: &Selection,
+    ) -> Result<Option<Cursor>> {
         let deletions = state.deletions(layer, selection.order).only_tombstones();
         if deletions.is_empty() {
             return Ok(None);
@@ -241,7 +286,8 @@ impl Cursor {
         Ok(Start::of(layer, selection)?.and_then(|start| start.live(layer, deletions, selection)))
     }
 
-    /// Reads at most one page of rows, unless it makes an excerpt of a dictionary that does not fit in memory.
+    /// Reads at most one page of rows, unless it makes an excerpt of a dictionary that does not fit
+    /// in memory.
     pub fn step(&mut self) -> Result<ScanStep> {
         Ok(match self.next_row()? {
             ScanStep::Found(((terms, inserted), deleted)) => {
@@ -256,7 +302,9 @@ impl Cursor {
     fn next_row(&mut self) -> Result<ScanStep<Row>> {
         match &mut self.1 {
             Source::Table(rows) => rows.step(),
-            Source::Released(rows) => Ok(rows.next().transpose()?.map_or(ScanStep::End, ScanStep::Found)),
+            Source::Released(rows) => {
+                Ok(rows.next().transpose()?.map_or(ScanStep::End, ScanStep::Found))
+            }
         }
     }
 }
@@ -287,7 +335,8 @@ struct TableRows {
     hidden: Vec<[u32; 2]>,
     /// For each row of the current block; empty if all are live.
     deleted: Vec<u64>,
-    /// The wanted rows of the current block that are not translated yet, and those that are. The next one is last in both.
+    /// The wanted rows of the current block that are not translated yet, and those that are. The
+    /// next one is last in both.
     selected: Vec<usize>,
     translated: Vec<Row>,
 }
@@ -307,9 +356,13 @@ impl TableRows {
     /// Reads the next block, and finds its wanted rows. Returns false at the end.
     fn select(&mut self) -> Result<bool> {
         let range = self.wanted.deleted;
-        if let Some(deletions) = self.deletions.as_ref().filter(|d| range[1] != NEVER && !d.has_clears_in(range)) {
+        if let Some(deletions) =
+            self.deletions.as_ref().filter(|d| range[1] != NEVER && !d.has_clears_in(range))
+        {
             // Only rows with tombstones are wanted.
-            let Some(position) = deletions.next_tombstone(self.blocks.position(), range)? else { return Ok(false) };
+            let Some(position) = deletions.next_tombstone(self.blocks.position(), range)? else {
+                return Ok(false);
+            };
             self.blocks.skip_to_position(position);
         }
         let Some(block) = self.blocks.read()? else { return Ok(false) };
@@ -318,8 +371,9 @@ impl TableRows {
             None => self.deleted.clone_from(&block.deleted),
         }
         let first = (0..block.len()).take_while(|i| block.row(*i) < self.from).count();
-        let is_wanted =
-            |i: &usize| self.wanted.contain(block.inserted[*i], self.deleted.get(*i).copied().unwrap_or(NEVER));
+        let is_wanted = |i: &usize| {
+            self.wanted.contain(block.inserted[*i], self.deleted.get(*i).copied().unwrap_or(NEVER))
+        };
         self.selected.extend((first..block.len()).rev().filter(is_wanted));
         if !self.hidden.is_empty() {
             self.selected.retain(|i| !block.begins_with_any(*i, &self.hidden));
@@ -334,11 +388,13 @@ impl TableRows {
         Ok(true)
     }
 
-    /// Keeps the selected rows whose first terms are at the wanted points, and skips the further pages of a term that is not.
+    /// Keeps the selected rows whose first terms are at the wanted points, and skips the further
+    /// pages of a term that is not.
     fn select_points(&mut self) -> Result<()> {
         let (block, segment) = (self.blocks.current(), self.blocks.segment());
         let first_id = |i: &usize| block.ids[0][*i] as u32;
-        let is_wanted = |local| segment.term_id(local).map(|term| self.points.contains(term.point()));
+        let is_wanted =
+            |local| segment.term_id(local).map(|term| self.points.contains(term.point()));
         for same in std::mem::take(&mut self.selected).chunk_by(|a, b| first_id(a) == first_id(b)) {
             if is_wanted(first_id(&same[0]))? {
                 self.selected.extend(same);
@@ -356,7 +412,8 @@ impl TableRows {
         let first = self.selected.len().saturating_sub(TRANSLATED);
         let rows = &self.selected[first..];
         self.translated.extend(rows.iter().map(|i| {
-            let deleted = self.deleted.get(*i).copied().filter(|deleted| *deleted != NEVER).map(LogIndex);
+            let deleted =
+                self.deleted.get(*i).copied().filter(|deleted| *deleted != NEVER).map(LogIndex);
             (([TermId::DEFAULT_GRAPH; 4], LogIndex(block.inserted[*i])), deleted)
         }));
         self.blocks.translate(rows, &mut self.translated, |((terms, _), _)| terms)?;

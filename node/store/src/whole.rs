@@ -1,6 +1,8 @@
-//! All that a store has at one moment: the [`State`] of each database, and what they share. A change clones it, which copies no data.
+//! All that a store has at one moment: the [`State`] of each database, and what they share. A
+//! change clones it, which copies no data.
 //!
-//! The state of a database is only replaced when that database changes. So an idle one costs nothing while entries are applied.
+//! The state of a database is only replaced when that database changes. So an idle one costs
+//! nothing while entries are applied.
 
 use super::Result;
 use super::checkpoint::Checkpoint;
@@ -21,7 +23,8 @@ use std::sync::Arc;
 
 #[derive(Clone, Default)]
 pub(super) struct Whole {
-    /// A database without data may have none. In each, the index that is applied and the rules are those of its last change.
+    /// A database without data may have none. In each, the index that is applied and the rules are
+    /// those of its last change.
     states: MapS<DatabaseId, Arc<State>>,
     /// The databases that have layers or tombstones in memory.
     in_memory: SetS<DatabaseId>,
@@ -32,7 +35,8 @@ pub(super) struct Whole {
     /// As of the last applied entry.
     pub catalog: Arc<Catalog>,
     pub checkpoint: Checkpoint,
-    /// The checksum of each range, for all databases together. None after a copy, until they are computed together with the counters.
+    /// The checksum of each range, for all databases together. None after a copy, until they are
+    /// computed together with the counters.
     pub checksums: Option<Arc<[Checksum]>>,
     pub notes: Notes,
 }
@@ -72,13 +76,16 @@ impl Whole {
 
     /// Sets what all databases share: the applied index, the oldest one, and the rules.
     pub fn set_progress(&mut self, Progress { applied, oldest, rules, .. }: &Progress) {
-        (self.progress.applied, self.progress.oldest, self.progress.rules) = (*applied, *oldest, rules.clone());
+        (self.progress.applied, self.progress.oldest, self.progress.rules) =
+            (*applied, *oldest, rules.clone());
     }
 
     /// The state of a database, as of the last applied entry.
     pub fn state(&self, database: DatabaseId) -> Arc<State> {
         let Progress { applied, oldest, rules, .. } = &self.progress;
-        let is_current = |own: &Progress| own.applied == *applied && own.oldest >= *oldest && own.rules == *rules;
+        let is_current = |own: &Progress| {
+            own.applied == *applied && own.oldest >= *oldest && own.rules == *rules
+        };
         match self.states.get(&database) {
             Some(state) if is_current(&state.progress) => state.clone(),
             _ => Arc::new(self.copy_of(database)),
@@ -86,7 +93,8 @@ impl Whole {
     }
 
     fn copy_of(&self, database: DatabaseId) -> State {
-        let mut state = self.states.get(&database).map(|state| State::clone(state)).unwrap_or_default();
+        let mut state =
+            self.states.get(&database).map(|state| State::clone(state)).unwrap_or_default();
         state.progress.applied = self.progress.applied;
         state.progress.oldest = state.progress.oldest.max(self.progress.oldest);
         state.progress.rules = self.progress.rules.clone();
@@ -100,12 +108,17 @@ impl Whole {
 
     /// `default`, and the other databases of which it has anything.
     pub fn databases(&self) -> Vec<DatabaseId> {
-        let others = self.stored().map(|(database, _)| database).filter(|database| !database.is_default());
+        let others =
+            self.stored().map(|(database, _)| database).filter(|database| !database.is_default());
         [DatabaseId::DEFAULT].into_iter().chain(others).collect()
     }
 
     /// Changes the state of a database.
-    pub fn change(&mut self, database: DatabaseId, change: impl FnOnce(&mut State) -> Result<()>) -> Result<()> {
+    pub fn change(
+        &mut self,
+        database: DatabaseId,
+        change: impl FnOnce(&mut State) -> Result<()>,
+    ) -> Result<()> {
         let mut state = self.copy_of(database);
         change(&mut state)?;
         self.put(database, state);
@@ -115,7 +128,8 @@ impl Whole {
     /// Replaces the state of a database.
     pub fn put(&mut self, database: DatabaseId, state: State) {
         let before = self.states.get(&database).map(|before| &before.progress);
-        self.progress.facts = self.progress.facts - before.map_or(0, |before| before.facts) + state.progress.facts;
+        self.progress.facts =
+            self.progress.facts - before.map_or(0, |before| before.facts) + state.progress.facts;
         let was_applying = before.is_some_and(|before| before.unsettled.applying.is_some());
         if was_applying || state.progress.unsettled.applying.is_some() {
             self.progress.unsettled.applying = state.progress.unsettled.applying;
@@ -130,13 +144,15 @@ impl Whole {
         self.changed.push(database);
     }
 
-    /// Removes the dropped databases whose history has ended. Only their pinned terms would stay otherwise. One with a layer that a job
-    /// reads is left, because the result of that job would lack the clear.
+    /// Removes the dropped databases whose history has ended. Only their pinned terms would stay
+    /// otherwise. One with a layer that a job reads is left, because the result of that job would
+    /// lack the clear.
     pub fn remove_expired(&mut self, busy_layers: &[u64]) {
         for database in self.databases() {
             let state = self.state(database);
             // The catalog forgets old drops.
-            let dropped = self.catalog.get(database).map_or(Some(LogIndex(0)), |listed| listed.dropped);
+            let dropped =
+                self.catalog.get(database).map_or(Some(LogIndex(0)), |listed| listed.dropped);
             let is_in_use = busy_layers.iter().any(|number| state.has_layer(*number));
             if is_in_use
                 || !state.progress.unsettled.is_empty()
@@ -172,7 +188,8 @@ impl Whole {
 
     /// Returns the store's files on the disk, in the order of an [outline](super::outline).
     pub fn files(&self) -> impl Iterator<Item = &Arc<StoredFile>> {
-        let default = self.states.get(&DatabaseId::DEFAULT).into_iter().flat_map(|state| state.fact_files());
+        let default =
+            self.states.get(&DatabaseId::DEFAULT).into_iter().flat_map(|state| state.fact_files());
         let others = self.stored().filter(|(database, _)| !database.is_default());
         default
             .chain(self.checkpoint.files())

@@ -7,7 +7,8 @@ use serde_json::Value;
 impl Site {
     pub fn has_in(&self, database: &str, values: &str) {
         let mut query = self.command(&format!("query --format csv --database {database}"));
-        let found = succeeds(&query.arg("SELECT ?o { ?s <urn:p> ?o } ORDER BY ?o").output().unwrap());
+        let found =
+            succeeds(&query.arg("SELECT ?o { ?s <urn:p> ?o } ORDER BY ?o").output().unwrap());
         assert_eq!(Vec::from_iter(found.lines().skip(1)).join(" "), values, "in {database}");
     }
 
@@ -39,14 +40,20 @@ fn one_database_is_exported_restored_and_erased_while_the_others_stay() {
     succeeds(&site.run(&format!("backup {url}")));
     succeeds(&site.run("backup directory"));
     let last = site.insert_in("shop", 3);
-    assert_eq!([site.exported("--database shop"), site.exported("--database default")], ["2 3", "1"]);
-    assert!(succeeds(&site.run("verify --checksum --database shop")).contains("  2 facts at version"));
+    assert_eq!(
+        [site.exported("--database shop"), site.exported("--database default")],
+        ["2 3", "1"]
+    );
+    assert!(
+        succeeds(&site.run("verify --checksum --database shop")).contains("  2 facts at version")
+    );
     fails(&site.run("export --database blog"), 1, &["there is no database `blog`"]);
 
     succeeds(&site.run("database drop shop --yes"));
     assert_eq!(site.exported(&format!("--database shop --at {first}")), "2");
     let entries = succeeds(&site.run("log read --from 1"));
-    let words = ["creation of database ", "with the name `shop`", "in database ", "drop of database "];
+    let words =
+        ["creation of database ", "with the name `shop`", "in database ", "drop of database "];
     assert!(words.iter().all(|words| entries.contains(words)), "{entries}");
 
     // Both kinds of backup bring it back.
@@ -54,7 +61,11 @@ fn one_database_is_exported_restored_and_erased_while_the_others_stay() {
     assert!(succeeds(&site.run("backup directory")).contains(", 2 databases, "));
     site.insert_in("default", 4);
     let advice = format!("last existed at version {last}");
-    fails(&site.run(&format!("database copy shop shop --from {url}")), 1, &["only `default`", &advice]);
+    fails(
+        &site.run(&format!("database copy shop shop --from {url}")),
+        1,
+        &["only `default`", &advice],
+    );
     succeeds(&site.run(&format!("database copy shop shop --from {url} --at {last}")));
     site.has_in("shop", "2 3");
     site.has_in("default", "1 4");
@@ -72,12 +83,19 @@ fn one_database_is_exported_restored_and_erased_while_the_others_stay() {
     assert_eq!(patch.lines().filter(|row| row.starts_with("A <urn:s>")).count(), 2);
 
     assert!(succeeds(&site.run("erase --database shop --plan")).contains("of the database `shop`"));
-    assert!(succeeds(&site.run("erase --database shop --yes")).contains("in the database `shop` up to version"));
+    assert!(
+        succeeds(&site.run("erase --database shop --yes"))
+            .contains("in the database `shop` up to version")
+    );
     assert!(!site.run(&format!("export --database shop --at {first}")).status.success());
     assert_eq!(site.exported(&format!("--at {first}")), "1");
 
     site.node = None;
     assert_eq!(site.exported("--data data --database shop"), "2 3");
     assert_eq!(site.exported(&format!("--data data --at {first}")), "1");
-    fails(&site.run("export --data data --database blog"), 1, &["no database `blog`, only `default`, `shop`"]);
+    fails(
+        &site.run("export --data data --database blog"),
+        1,
+        &["no database `blog`, only `default`, `shop`"],
+    );
 }

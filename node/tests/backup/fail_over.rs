@@ -23,7 +23,8 @@ fn a_fail_over_and_back_loses_no_write() {
     let mut first = Site::new(&variables);
     first.start("");
     let writer = first.start_writer("beam backup $URL --follow");
-    let address = "GRAPH <urn:people> { <urn:ann> <urn:address> [ <urn:city> 'Cork' ; <urn:zip> 1 ] }";
+    let address =
+        "GRAPH <urn:people> { <urn:ann> <urn:address> [ <urn:city> 'Cork' ; <urn:zip> 1 ] }";
     succeeds(&first.update("--archived", &format!("INSERT DATA {{ [] <urn:p> 1 . {address} }}")));
     let mut second = Site::new(&variables);
     second.start_by(follow);
@@ -69,17 +70,20 @@ fn a_fail_over_and_back_loses_no_write() {
 
 /// Changes an old blank node, the settings and the shapes, and adds more than fits into one entry.
 fn write_while_cut_off(site: &Site) {
-    let relocate = "WITH <urn:people> DELETE { ?a <urn:city> ?c } INSERT { ?a <urn:city> 'Os\\nlo'@no } \
-                    WHERE { ?a <urn:city> ?c }";
+    let relocate = "WITH <urn:people> DELETE { ?a <urn:city> ?c } INSERT { ?a <urn:city> \
+                    'Os\\nlo'@no } WHERE { ?a <urn:city> ?c }";
     succeeds(&site.update("", "INSERT DATA { [] <urn:p> 2 }"));
     succeeds(&site.update("", relocate));
     succeeds(&site.run("config set prefix.ex http://example.org/"));
 
-    let lines = Vec::from_iter((0..3000).map(|number| format!("_:n{number} <urn:text> \"{number:0>500}\" _:graph .")));
+    let lines = Vec::from_iter(
+        (0..3000).map(|number| format!("_:n{number} <urn:text> \"{number:0>500}\" _:graph .")),
+    );
     fs::write(site.home.path().join("large.nq"), lines.join("\n")).unwrap();
     succeeds(&site.run("load large.nq"));
 
-    let shape = "ex:S sh:targetNode <urn:ann> ; sh:property [ sh:path <urn:address> ; sh:maxCount 1 ]";
+    let shape =
+        "ex:S sh:targetNode <urn:ann> ; sh:property [ sh:path <urn:address> ; sh:maxCount 1 ]";
     succeeds(&site.update("", &format!("INSERT DATA {{ GRAPH <{SHAPES_GRAPH}> {{ {shape} }} }}")));
 }
 
@@ -99,9 +103,14 @@ fn without_history(old: &Site, variables: &[(&'static str, String)]) {
     old.send("old.nq", &past);
     succeeds(&past.shell(&comparison.join("\n")));
     // An export writes a blank node without angle brackets.
-    let as_exported = |word: &str| word.trim_matches(|c| word.starts_with("<_:") && "<>".contains(c)).to_owned();
-    let rows = patch.lines().skip(1).map(|row| Vec::from_iter(row.split(' ').map(as_exported)).join(" "));
-    assert!(BTreeSet::from_iter(past.read(PATCH).lines().map(String::from)) == rows.collect(), "the patches differ");
+    let as_exported =
+        |word: &str| word.trim_matches(|c| word.starts_with("<_:") && "<>".contains(c)).to_owned();
+    let rows =
+        patch.lines().skip(1).map(|row| Vec::from_iter(row.split(' ').map(as_exported)).join(" "));
+    assert!(
+        BTreeSet::from_iter(past.read(PATCH).lines().map(String::from)) == rows.collect(),
+        "the patches differ"
+    );
 }
 
 /// The commands under a heading of the page.
@@ -123,9 +132,15 @@ impl Site {
         let [node, writer] = commands("2. Fence the old site");
         self.start_by(node);
         let mut writer = self.spawn(writer);
-        eventually("the old writer exits").sees_blocking(|| writer.exit_status(), Option::is_some).unwrap();
+        eventually("the old writer exits")
+            .sees_blocking(|| writer.exit_status(), Option::is_some)
+            .unwrap();
         let refused = self.update("", "INSERT DATA { [] <urn:p> 9 }");
-        assert!(!refused.status.success() && text(&refused).contains("fenced"), "{}", text(&refused));
+        assert!(
+            !refused.status.success() && text(&refused).contains("fenced"),
+            "{}",
+            text(&refused)
+        );
     }
 
     fn start_by(&mut self, line: &str) {
@@ -136,13 +151,18 @@ impl Site {
 
     fn start_writer(&self, line: &str) -> Process {
         let writer = self.spawn(line);
-        self.until("status", |output| output.status.success() && text(output).contains("restorable from 2"));
+        self.until("status", |output| {
+            output.status.success() && text(output).contains("restorable from 2")
+        });
         writer
     }
 
     /// The data, the shapes and the settings, with the labels of their blank nodes.
     fn facts(&self) -> BTreeSet<String> {
-        let exports = format!("beam export; beam export --graph '{SHAPES_GRAPH}'; beam export --graph urn:beam:config");
+        let exports = format!(
+            "beam export; beam export --graph '{SHAPES_GRAPH}'; beam export --graph \
+             urn:beam:config"
+        );
         succeeds(&self.shell(&exports)).lines().map(str::to_owned).collect()
     }
 

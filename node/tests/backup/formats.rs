@@ -11,11 +11,20 @@ use std::process::Command;
 fn site_with(sample: &str) -> Site {
     let site = Site::new(&[]);
     let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/compat").join(sample);
-    assert!(Command::new("cp").arg("-r").arg(sample).arg(site.home.path().join("sample")).status().unwrap().success());
+    assert!(
+        Command::new("cp")
+            .arg("-r")
+            .arg(sample)
+            .arg(site.home.path().join("sample"))
+            .status()
+            .unwrap()
+            .success()
+    );
     site
 }
 
-/// `continuous` has format 1, is encrypted, and has two epochs. `continuous2` continues it in format 2.
+/// `continuous` has format 1, is encrypted, and has two epochs. `continuous2` continues it in
+/// format 2.
 #[test]
 fn the_samples_of_both_formats_are_restored() {
     for (sample, goal, values) in [
@@ -24,7 +33,10 @@ fn the_samples_of_both_formats_are_restored() {
         ("continuous2", "latest", "1 2 4 5 6"),
     ] {
         let mut site = site_with(sample);
-        assert!(succeeds(&site.run("verify-backup sample/bucket --key sample/sample.key")).contains("intact"));
+        assert!(
+            succeeds(&site.run("verify-backup sample/bucket --key sample/sample.key"))
+                .contains("intact")
+        );
         site.start(&format!("--restore-from sample/bucket --key sample/sample.key --to {goal}"));
         site.has(values);
     }
@@ -45,10 +57,18 @@ fn a_first_epoch_of_format_1_is_restored_without_its_record() {
 fn a_reader_must_choose_where_two_clusters_have_shared_a_url() {
     let site = site_with("unowned");
     for command in ["list sample/two-branches", "prune sample/two-branches --keep 0s"] {
-        fails(&site.run(&format!("backup {command}")), 1, &["versions 1.6 and 2402350.9", "--take-over"]);
+        fails(
+            &site.run(&format!("backup {command}")),
+            1,
+            &["versions 1.6 and 2402350.9", "--take-over"],
+        );
     }
 
-    fails(&site.run("backup list sample/two-databases"), 1, &["--log 04e27108bfe8b4e8 or --log c9edd9ecc403103b"]);
+    fails(
+        &site.run("backup list sample/two-databases"),
+        1,
+        &["--log 04e27108bfe8b4e8 or --log c9edd9ecc403103b"],
+    );
     let verified = succeeds(&site.run("verify-backup sample/two-databases --log 04e27108bfe8b4e8"));
     assert!(verified.contains("versions 1.4 to 1.4, from 2027-01-01T02:27:01.080Z"), "{verified}");
 }
@@ -58,7 +78,11 @@ fn the_sample_of_a_fence_holds_until_its_backup_is_forgotten() {
     let mut site = site_with("markers");
     site.start("");
     site.node = None;
-    fs::copy(site.home.path().join("sample/ownership"), site.home.path().join("data/log/ownership")).unwrap();
+    fs::copy(
+        site.home.path().join("sample/ownership"),
+        site.home.path().join("data/log/ownership"),
+    )
+    .unwrap();
     site.node = Some(Process::spawn(&mut site.command("node --name db --data data")).unwrap());
     site.until("query SELECT*{?s?p?o}", |output| output.status.success());
 

@@ -1,4 +1,5 @@
-//! Commands that run while their database is restored, and the writes of an old site in several databases.
+//! Commands that run while their database is restored, and the writes of an old site in several
+//! databases.
 
 use super::Site;
 use beam_testbed::output::{fails, succeeds};
@@ -32,20 +33,38 @@ fn a_load_of_several_files_fails_if_a_restore_has_taken_some() {
     let mut site = Site::new(&[]);
     site.start("");
     let url = site.back_up();
-    (0..FILES).for_each(|n| site.write_file(&format!("files/{n:04}.nt"), &format!("<urn:s{n}> <urn:q> \"{n}\" .\n")));
+    (0..FILES).for_each(|n| {
+        site.write_file(&format!("files/{n:04}.nt"), &format!("<urn:s{n}> <urn:q> \"{n}\" .\n"))
+    });
 
-    let mut load =
-        Process::spawn(site.command("load files --batch 1 --in-flight 1").env("HOME", site.home.path())).unwrap();
-    let has_some = || succeeds(&site.command("query").arg("ASK { <urn:s3> ?p ?o }").output().unwrap()).contains("true");
+    let mut load = Process::spawn(
+        site.command("load files --batch 1 --in-flight 1").env("HOME", site.home.path()),
+    )
+    .unwrap();
+    let has_some = || {
+        succeeds(&site.command("query").arg("ASK { <urn:s3> ?p ?o }").output().unwrap())
+            .contains("true")
+    };
     load.wait_until("some files are loaded", |_| has_some()).unwrap();
     load.signal(Signal::STOP).unwrap();
     site.lose_and_restore(&url);
     load.signal(Signal::CONT).unwrap();
-    let ended = eventually("the load ends").sees_blocking(|| load.exit_status(), Option::is_some).unwrap().unwrap();
-    assert!(!ended.success() && load.output().contains("has lost facts of this load"), "{}", load.output());
+    let ended = eventually("the load ends")
+        .sees_blocking(|| load.exit_status(), Option::is_some)
+        .unwrap()
+        .unwrap();
+    assert!(
+        !ended.success() && load.output().contains("has lost facts of this load"),
+        "{}",
+        load.output()
+    );
 
     succeeds(&site.command("load files").env("HOME", site.home.path()).output().unwrap());
-    let count = site.command("query --format csv").arg("SELECT (COUNT(*) AS ?n) { ?s <urn:q> ?o }").output().unwrap();
+    let count = site
+        .command("query --format csv")
+        .arg("SELECT (COUNT(*) AS ?n) { ?s <urn:q> ?o }")
+        .output()
+        .unwrap();
     assert_eq!(succeeds(&count).lines().last(), Some(FILES.to_string().as_str()));
 }
 
@@ -94,16 +113,24 @@ fn one_command_saves_the_writes_of_all_databases_and_one_applies_them() {
     fails(&site.run(&save), 1, &["saved is not empty"]);
 
     site.lose_and_restore(&url);
-    fails(&site.run("backup apply saved --yes"), 1, &["erased.rdfp is missing, so nothing was changed"]);
+    fails(
+        &site.run("backup apply saved --yes"),
+        1,
+        &["erased.rdfp is missing, so nothing was changed"],
+    );
     site.write_file("saved/erased.rdfp", "TX .\nA <urn:s> <urn:p> \"2\" .\nTC .\n");
     assert!(!site.run("backup apply saved").status.success(), "a drop needs consent");
     for _ in 0..2 {
         // The second restore loses what was applied.
         site.lose_and_restore(&url);
         succeeds(&site.run("backup apply saved --yes"));
-        for (name, values) in
-            [("default", "1 2"), ("written", "1 2"), ("replaced", "2"), ("created", "2"), ("quiet", "1")]
-        {
+        for (name, values) in [
+            ("default", "1 2"),
+            ("written", "1 2"),
+            ("replaced", "2"),
+            ("created", "2"),
+            ("quiet", "1"),
+        ] {
             site.has_in(name, values);
         }
         let list = succeeds(&site.run("database list"));

@@ -6,7 +6,8 @@ use beam_testbed::{Process, eventually};
 use std::fs;
 use std::process::{Command, Output};
 
-/// Starts a node whose log is empty, and returns the first output of the command that has found its view.
+/// Starts a node whose log is empty, and returns the first output of the command that has found its
+/// view.
 fn start_and_plan(site: &mut Site) -> Output {
     site.node = Some(Process::spawn(&mut site.command("node --name db --data data")).unwrap());
     let has_plan = |output: &Output| String::from_utf8_lossy(&output.stdout).contains(" backup ");
@@ -23,10 +24,18 @@ fn a_recovery_gives_up_no_archived_write_unless_it_is_told_to() {
     succeeds(&site.update("", "INSERT DATA { [] <urn:p> 1 }"));
     site.has("1");
     site.node.take().unwrap().stop().unwrap();
-    assert!(Command::new("cp").args(["-a", "data/view", "old-view"]).current_dir(&home).status().unwrap().success());
+    assert!(
+        Command::new("cp")
+            .args(["-a", "data/view", "old-view"])
+            .current_dir(&home)
+            .status()
+            .unwrap()
+            .success()
+    );
 
     site.start("");
-    let writer = Process::spawn(&mut site.command(&format!("backup {url} --key secret --follow"))).unwrap();
+    let writer =
+        Process::spawn(&mut site.command(&format!("backup {url} --key secret --follow"))).unwrap();
     site.until("status", |output| text(output).contains("restorable from 2"));
     succeeds(&site.update("--archived", "INSERT DATA { [] <urn:p> 2 }"));
     drop(writer);
@@ -42,7 +51,11 @@ fn a_recovery_gives_up_no_archived_write_unless_it_is_told_to() {
     let forced = succeeds(&site.run(&format!("log recover --without-backup {url}/")));
     assert!(forced.contains("--take-over"), "{forced}");
     let token = forced.split_whitespace().next_back().unwrap();
-    fails(&site.run(&format!("log recover --apply {token}")), 1, &["nothing was changed", &restore]);
+    fails(
+        &site.run(&format!("log recover --apply {token}")),
+        1,
+        &["nothing was changed", &restore],
+    );
     fails(&site.run("log recover --backup misspelt"), 1, &["misspelt cannot be used: it is empty"]);
 
     // Now the node knows of no backup.

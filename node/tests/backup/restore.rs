@@ -19,7 +19,9 @@ impl Site {
 
     /// Starts `beam serve`. Returns what it has printed until it was ready.
     fn serve_until_ready(&mut self, flags: &str) -> String {
-        let mut process = Process::spawn(&mut self.command(&format!("serve --listen 127.0.0.1:0 {flags}"))).unwrap();
+        let mut process =
+            Process::spawn(&mut self.command(&format!("serve --listen 127.0.0.1:0 {flags}")))
+                .unwrap();
         process.wait_until("it is ready", |output| output.contains("Ready.")).unwrap();
         self.node.insert(process).output()
     }
@@ -57,7 +59,11 @@ fn a_directory_backup_is_listed_and_restored_like_a_continuous_one() {
 
     let mut successor = Site::empty_folder();
     let flags = format!("--restore-from {backup}");
-    fails(&successor.run(&format!("serve --follow {backup}")), 1, &["needs a continuous backup", "--copy"]);
+    fails(
+        &successor.run(&format!("serve --follow {backup}")),
+        1,
+        &["needs a continuous backup", "--copy"],
+    );
     fails(&successor.run(&format!("serve {flags} --to -1m")), 1, &["give --to a version"]);
     fails(&successor.run(&format!("serve {flags} --to 1.999")), 1, &["It has versions 1."]);
     assert!(successor.serve_until_ready(&flags).contains("as the successor"));
@@ -92,13 +98,17 @@ fn a_database_whose_parts_are_damaged_is_never_called_ready() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_nodes_of_a_cluster_take_other_flags_after_a_refusal_and_ask_their_peers_first() {
     let builder = TopologyBuilder::new(&["va"]).node("db", "va", &Role::ALL).partition(1, 1);
-    let mut topology = builder.node("view", "va", &[Role::View]).partition(1, 1).build_on_loopback().unwrap();
+    let mut topology =
+        builder.node("view", "va", &[Role::View]).partition(1, 1).build_on_loopback().unwrap();
     topology.cluster = name("sample");
     let mut cluster = Processes::prepare(BEAM, topology).await.unwrap();
     copy_sample(&cluster.home);
     let command = |cluster: &Processes, node: &str, flags: &str| {
         let mut command = cluster.home.command(&[]);
-        command.args(cluster.node_arguments(&name(node))).args(SAMPLE.split(' ')).args(flags.split(' '));
+        command
+            .args(cluster.node_arguments(&name(node)))
+            .args(SAMPLE.split(' '))
+            .args(flags.split(' '));
         command
     };
 

@@ -1,7 +1,9 @@
 //! Several databases in one cluster, through the commands and through the SDK.
 
 use crate::{BEAM, Cluster, serving};
-use beam_client::{Builder, Client, ClientError, CopyOptions, ErrorKind, LoadError, Position, SHAPES_GRAPH, Term};
+use beam_client::{
+    Builder, Client, ClientError, CopyOptions, ErrorKind, LoadError, Position, SHAPES_GRAPH, Term,
+};
 use beam_testbed::output::{fails, succeeds};
 use beam_testbed::{Home, TopologyBuilder};
 use beam_wire::Role;
@@ -27,7 +29,8 @@ const BREAKS_SHAPES: &str = "INSERT DATA { <urn:x:nameless> a <urn:x:Item> }";
 fn commands_and_programs_keep_databases_apart_and_copy_them() {
     let nodes = TopologyBuilder::new(&["va"]).node("all", "va", &Role::ALL).partition(1, 2);
     let nodes = nodes.node("view", "va", &[Role::View]).partition(2, 2);
-    let topology = nodes.with(|it| (it.query.memory_mib, it.verdicts.slots_log2) = (Some(QUERY_MEMORY_MIB), 16));
+    let topology = nodes
+        .with(|it| (it.query.memory_mib, it.verdicts.slots_log2) = (Some(QUERY_MEMORY_MIB), 16));
     let home = Home::new(BEAM, &topology.build_on_loopback().unwrap()).unwrap();
     let cluster = Cluster { process: serving(&home), home };
 
@@ -56,18 +59,28 @@ fn json(cluster: &Cluster, line: &str) -> Value {
 
 fn names(cluster: &Cluster) -> Vec<String> {
     let listed = json(cluster, "database list");
-    listed["databases"].as_array().unwrap().iter().map(|it| it["name"].as_str().unwrap().to_owned()).collect()
+    listed["databases"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|it| it["name"].as_str().unwrap().to_owned())
+        .collect()
 }
 
 /// Runs the command that another one has printed to undo itself.
 fn undo(cluster: &Cluster, done: &Value) {
-    succeeds(&beam(cluster, &format!("{} --yes", done["undo"].as_str().unwrap().strip_prefix("beam ").unwrap())));
+    succeeds(&beam(
+        cluster,
+        &format!("{} --yes", done["undo"].as_str().unwrap().strip_prefix("beam ").unwrap()),
+    ));
 }
 
-/// The data, the shapes and the settings, each fact on a line. An export does not read as a copy does.
+/// The data, the shapes and the settings, each fact on a line. An export does not read as a copy
+/// does.
 fn content(cluster: &Cluster, database: &str) -> Vec<String> {
     let system = format!("SELECT * FROM <{SHAPES_GRAPH}> FROM <urn:beam:config> {{ ?s ?p ?o }}");
-    let system = succeeds(&cluster.beam(&["query", &system, "--output", "tsv", "--database", database]));
+    let system =
+        succeeds(&cluster.beam(&["query", &system, "--output", "tsv", "--database", database]));
     let data = succeeds(&cluster.beam(&["export", "--database", database]));
     let mut lines = Vec::from_iter(data.lines().chain(system.lines().skip(1)).map(str::to_owned));
     lines.sort();
@@ -76,7 +89,9 @@ fn content(cluster: &Cluster, database: &str) -> Vec<String> {
 
 fn mistakes_create_nothing(cluster: &Cluster) {
     cluster.file("data.trig", DATA);
-    for line in ["query ASK{}", "load data.trig", "history", "config list", "shell", "database drop"] {
+    for line in
+        ["query ASK{}", "load data.trig", "history", "config list", "shell", "database drop"]
+    {
         let option = if line == "database drop" { "" } else { " --database" };
         fails(&beam(cluster, &format!("{line}{option} shop")), 1, &["there is no database `shop`"]);
     }
@@ -85,7 +100,11 @@ fn mistakes_create_nothing(cluster: &Cluster) {
     fails(&beam(cluster, "database create shop --client writer"), 5, &["admin"]);
     fails(&beam(cluster, "database create default"), 1, &["exists"]);
     fails(&beam(cluster, "database drop default --yes"), 1, &["cannot be dropped"]);
-    fails(&beam(cluster, "database copy default default --replace"), 1, &["both source and target"]);
+    fails(
+        &beam(cluster, "database copy default default --replace"),
+        1,
+        &["both source and target"],
+    );
     fails(&beam(cluster, "status --database shop"), 2, &["--database"]);
     assert_eq!(names(cluster), ["default"]);
 }
@@ -108,7 +127,11 @@ fn fill_shop(cluster: &Cluster) -> Vec<String> {
     }
 
     assert_eq!(content(cluster, "default"), [""; 0]);
-    fails(&beam(cluster, "query ASK{} --database shop --client reader"), 1, &["there is no database `shop`"]);
+    fails(
+        &beam(cluster, "query ASK{} --database shop --client reader"),
+        1,
+        &["there is no database `shop`"],
+    );
     let shop = content(cluster, "shop");
     assert_eq!(shop.len(), 7 + 4 + 6, "{shop:#?}");
     shop
@@ -116,12 +139,31 @@ fn fill_shop(cluster: &Cluster) -> Vec<String> {
 
 fn a_copy_has_everything_and_can_be_undone(cluster: &Cluster, shop: &[String]) {
     let receipt = "GRAPH <urn:beam:config> { <urn:beam:key:1> <urn:beam:receipt:0> 'of shop' }";
-    succeeds(&cluster.beam(&["update", &format!("INSERT DATA {{ {receipt} }}"), "--database", "shop"]));
-    assert_eq!(json(cluster, "database copy shop staging")["facts"], shop.len() + 1, "a retry would be applied twice");
-    succeeds(&cluster.beam(&["update", &format!("DELETE DATA {{ {receipt} }}"), "--database", "staging"]));
+    succeeds(&cluster.beam(&[
+        "update",
+        &format!("INSERT DATA {{ {receipt} }}"),
+        "--database",
+        "shop",
+    ]));
+    assert_eq!(
+        json(cluster, "database copy shop staging")["facts"],
+        shop.len() + 1,
+        "a retry would be applied twice"
+    );
+    succeeds(&cluster.beam(&[
+        "update",
+        &format!("DELETE DATA {{ {receipt} }}"),
+        "--database",
+        "staging",
+    ]));
     assert_eq!(content(cluster, "staging"), shop);
     fails(&cluster.beam(&["update", BREAKS_SHAPES, "--database", "staging"]), 1, &["at least 1"]);
-    succeeds(&cluster.beam(&["update", &format!("DELETE DATA {{ {receipt} }}"), "--database", "shop"]));
+    succeeds(&cluster.beam(&[
+        "update",
+        &format!("DELETE DATA {{ {receipt} }}"),
+        "--database",
+        "shop",
+    ]));
 
     succeeds(&cluster.beam(&["update", BREAKS_SHAPES]));
     succeeds(&beam(cluster, "config set prefix.old urn:old:"));
@@ -139,7 +181,12 @@ fn a_copy_has_everything_and_can_be_undone(cluster: &Cluster, shop: &[String]) {
     }
 
     let then = json(cluster, "database list")["at"].as_str().unwrap().to_owned();
-    succeeds(&cluster.beam(&["update", "DROP ALL ; INSERT DATA { <urn:a> <urn:b> 1 }", "--database", "staging"]));
+    succeeds(&cluster.beam(&[
+        "update",
+        "DROP ALL ; INSERT DATA { <urn:a> <urn:b> 1 }",
+        "--database",
+        "staging",
+    ]));
     succeeds(&beam(cluster, &format!("database copy staging staging --at {then} --replace --yes")));
     assert_eq!(content(cluster, "staging"), shop);
 }
@@ -154,13 +201,20 @@ fn a_drop_is_undone_from_the_history_or_a_backup(cluster: &Cluster, shop: &[Stri
     let last = listed["databases"][1]["last_version"].as_str().unwrap();
     assert_eq!(dropped["undo"], format!("beam database copy shop shop --at {last}"));
     let index = last.split_once('.').unwrap().1;
-    assert_eq!(succeeds(&beam(cluster, &format!("query ASK{{ex:a?p?o}} --database shop --at {index}"))), "true\n");
+    assert_eq!(
+        succeeds(&beam(cluster, &format!("query ASK{{ex:a?p?o}} --database shop --at {index}"))),
+        "true\n"
+    );
     undo(cluster, &dropped);
     assert_eq!(content(cluster, "shop"), shop);
 
     let scratch = cluster.home.path().join("scratch");
     std::fs::create_dir(&scratch).unwrap();
-    fails(&beam(cluster, "database copy other restored --from saved --scratch scratch"), 1, &["other", "shop"]);
+    fails(
+        &beam(cluster, "database copy other restored --from saved --scratch scratch"),
+        1,
+        &["other", "shop"],
+    );
     assert_eq!(names(cluster), ["default", "shop", "staging"]);
     succeeds(&beam(cluster, "database copy shop restored --from saved --scratch scratch"));
     assert_eq!(content(cluster, "restored"), shop);
@@ -168,14 +222,17 @@ fn a_drop_is_undone_from_the_history_or_a_backup(cluster: &Cluster, shop: &[Stri
 }
 
 fn a_copy_with_shapes_may_exceed_the_memory_of_a_query(cluster: &Cluster) {
-    let line = |n| format!("<urn:s{n}> <urn:p> \"value {n}\" {} .\n", if n % 2 == 0 { "" } else { "<urn:g>" });
+    let line = |n| {
+        format!("<urn:s{n}> <urn:p> \"value {n}\" {} .\n", if n % 2 == 0 { "" } else { "<urn:g>" })
+    };
     cluster.file("many.nq", &String::from_iter((0..MANY_FACTS).map(line)));
     succeeds(&beam(cluster, "load many.nq --batch 500 --database shop"));
 
     let copied = beam(cluster, "database copy shop staging --replace --yes");
     fails(&copied, 0, &["and validated afterwards"]);
     let said = String::from_utf8_lossy(&copied.stderr);
-    let first = said.split("committed at version ").nth(1).and_then(|rest| rest.split(',').next()).unwrap();
+    let first =
+        said.split("committed at version ").nth(1).and_then(|rest| rest.split(',').next()).unwrap();
     let has_shapes = "ASK { GRAPH <http://rdf4j.org/schema/rdf4j#SHACLShapeGraph> { ?s ?p ?o } }";
     let guarded = cluster.beam(&["query", has_shapes, "--database", "staging", "--at", first]);
     assert_eq!(succeeds(&guarded).trim(), "true", "a copy that is killed here leaves the shapes");
@@ -214,7 +271,10 @@ async fn a_failed_copy_leaves_nothing(client: &Client) {
 async fn loads_and_feeds_end_with_their_database(client: &Client) {
     let own = client.database("own");
     let created = own.create_database("own").await.unwrap();
-    assert_eq!(own.query_all("ASK { ?s ?p ?o }", Position::Recent).await.unwrap().boolean(), Some(false));
+    assert_eq!(
+        own.query_all("ASK { ?s ?p ?o }", Position::Recent).await.unwrap().boolean(),
+        Some(false)
+    );
 
     // With one transaction in flight, the second batch is asked for when the first is committed.
     let batches = stream::iter([1, 2]).then(async |number| {
@@ -224,7 +284,9 @@ async fn loads_and_feeds_end_with_their_database(client: &Client) {
         }
         Ok::<_, ClientError>(batch(number))
     });
-    let Err(LoadError::Write { error, .. }) = own.load(batches, 1, |_| {}).await else { panic!("it has gone on") };
+    let Err(LoadError::Write { error, .. }) = own.load(batches, 1, |_| {}).await else {
+        panic!("it has gone on")
+    };
     assert_eq!(error.kind(), ErrorKind::NoDatabase, "{error}");
 
     own.write(batch(3)).await.unwrap();
@@ -232,10 +294,16 @@ async fn loads_and_feeds_end_with_their_database(client: &Client) {
     assert_eq!(feed.next().await.unwrap().facts[0].fact, fact(1));
     let error = loop {
         match feed.next().await {
-            Ok(changes) => assert!(changes.facts.iter().all(|change| !change.inserted), "{changes:?}"),
+            Ok(changes) => {
+                assert!(changes.facts.iter().all(|change| !change.inserted), "{changes:?}")
+            }
             Err(error) => break error,
         }
     };
     assert_eq!(error.kind(), ErrorKind::NoDatabase, "{error}");
-    assert_eq!(feed.next().await.unwrap_err().kind(), ErrorKind::NoDatabase, "a retry stays in the old database");
+    assert_eq!(
+        feed.next().await.unwrap_err().kind(),
+        ErrorKind::NoDatabase,
+        "a retry stays in the old database"
+    );
 }

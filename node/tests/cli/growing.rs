@@ -1,4 +1,5 @@
-//! Follows docs/deploy/growing.md while a client writes. Each machine is a folder, with three ports of loopback.
+//! Follows docs/deploy/growing.md while a client writes. Each machine is a folder, with three ports
+//! of loopback.
 
 use crate::BEAM;
 use crate::serve::serve;
@@ -15,7 +16,8 @@ use std::time::Duration;
 const PAGE: &str = include_str!("../../../docs/deploy/growing.md");
 
 /// The comments with which the page says where commands are typed.
-const PLACES: [&str; 3] = ["# On the first machine", "# On the second machine", "# On the third machine"];
+const PLACES: [&str; 3] =
+    ["# On the first machine", "# On the second machine", "# On the third machine"];
 
 struct Machine {
     /// The processes are declared first, so that they end before their folder is deleted.
@@ -35,7 +37,8 @@ fn a_single_node_grows_to_three_datacenters_without_losing_a_write() {
         http: free_address().unwrap().to_string(),
     });
     let first = &mut machines[0];
-    std::fs::write(first.home.path().join("data.nq"), "_:b <urn:loaded> \"once\" <urn:g> .\n").unwrap();
+    std::fs::write(first.home.path().join("data.nq"), "_:b <urn:loaded> \"once\" <urn:g> .\n")
+        .unwrap();
     first.processes.push(serve(&first.home, &["data.nq", "--listen", &first.http]));
 
     let (acknowledged, endpoint) = (Mutex::new(BTreeSet::new()), first.http.clone());
@@ -64,7 +67,8 @@ fn a_single_node_grows_to_three_datacenters_without_losing_a_write() {
     let client = plain_http().no_proxy().build().unwrap();
     let rows = |machine: &Machine, query: &str| {
         let ask = || post(&client, &machine.http, "query", query.to_owned());
-        let csv = eventually("the gateway answers").sees_blocking(ask, Result::is_ok).unwrap().unwrap();
+        let csv =
+            eventually("the gateway answers").sees_blocking(ask, Result::is_ok).unwrap().unwrap();
         csv.lines().skip(1).map(str::to_owned).collect::<Vec<_>>()
     };
     let acknowledged = acknowledged.into_inner().unwrap();
@@ -81,14 +85,19 @@ fn follow_page(machines: &mut [Machine; 3], until_next_write: impl Fn()) {
     for block in PAGE.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next()) {
         let mut lines = block.lines();
         let comment = lines.next().unwrap();
-        let place = PLACES.iter().position(|place| comment.starts_with(place)).expect("each block names its machine");
+        let place = PLACES
+            .iter()
+            .position(|place| comment.starts_with(place))
+            .expect("each block names its machine");
         for line in lines {
             let line = on_loopback(line, machines);
             let machine = &mut machines[place];
             match line.as_str() {
                 "beam status" => {
                     let look = || text(&machine.home.run(&["status"]));
-                    let says = |status: &String| status.contains("HEALTHY      any one datacenter may be lost now");
+                    let says = |status: &String| {
+                        status.contains("HEALTHY      any one datacenter may be lost now")
+                    };
                     eventually("it is healthy").every_ms(300).sees_blocking(look, says).unwrap();
                     is_healthy = true;
                 }
@@ -104,7 +113,8 @@ fn follow_page(machines: &mut [Machine; 3], until_next_write: impl Fn()) {
 fn on_loopback(line: &str, machines: &[Machine; 3]) -> String {
     let mut line = line.replacen("scp ", "cp ", 1);
     for (number, machine) in (1..).zip(machines) {
-        line = line.replace(&format!("192.0.2.{number}:beam/"), machine.home.path().to_str().unwrap());
+        line =
+            line.replace(&format!("192.0.2.{number}:beam/"), machine.home.path().to_str().unwrap());
         line = line.replace(&format!("192.0.2.{number}"), &machine.nodes.to_string());
     }
     line
@@ -125,11 +135,19 @@ impl Machine {
                     command.args(listen);
                 }
                 let mut process = Process::spawn(&mut command).unwrap();
-                let listens = |output: &str| output.contains("listens on") || output.contains("SPARQL endpoint");
+                let listens = |output: &str| {
+                    output.contains("listens on") || output.contains("SPARQL endpoint")
+                };
                 process.wait_until("it listens", listens).unwrap();
                 self.processes.push(process);
             }
-            _ => drop(succeeds(&self.home.script(&format!("beam() {{ \"$0\" \"$@\"; }}; {line}")).output().unwrap())),
+            _ => drop(succeeds(
+                &self
+                    .home
+                    .script(&format!("beam() {{ \"$0\" \"$@\"; }}; {line}"))
+                    .output()
+                    .unwrap(),
+            )),
         }
     }
 }
@@ -137,6 +155,8 @@ impl Machine {
 /// Sends a query or an update. Returns the body of a successful response.
 fn post(client: &Client, address: &str, kind: &str, sparql: String) -> reqwest::Result<String> {
     let request = client.post(format!("http://{address}/sparql")).body(sparql);
-    let request = request.header("content-type", format!("application/sparql-{kind}")).header("accept", "text/csv");
+    let request = request
+        .header("content-type", format!("application/sparql-{kind}"))
+        .header("accept", "text/csv");
     request.send()?.error_for_status()?.text()
 }

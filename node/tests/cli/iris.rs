@@ -5,7 +5,8 @@ use crate::serve::serve;
 use beam_testbed::Home;
 use beam_testbed::output::{fails, succeeds, text};
 
-const SHAPES: &str = "PREFIX sh: <http://www.w3.org/ns/shacl#> [] sh:targetObjectsOf <urn:p> ; sh:maxInclusive 0 .";
+const SHAPES: &str =
+    "PREFIX sh: <http://www.w3.org/ns/shacl#> [] sh:targetObjectsOf <urn:p> ; sh:maxInclusive 0 .";
 
 #[test]
 fn a_prefixed_name_is_the_same_graph_in_all_commands() {
@@ -23,9 +24,13 @@ fn a_prefixed_name_is_the_same_graph_in_all_commands() {
     succeeds(&run("config set prefix.ex http://example.org/"));
 
     succeeds(&run("load --graph ex:people --base ex: a.ttl"));
-    assert_eq!(succeeds(&home.run(&["query", "ASK { GRAPH ex:people { ex:ann ?p ?o } }"])), "true\n");
+    assert_eq!(
+        succeeds(&home.run(&["query", "ASK { GRAPH ex:people { ex:ann ?p ?o } }"])),
+        "true\n"
+    );
     let people = "http://example.org/people";
-    let names = [("ex:people", people), ("<http://example.org/people>", people), ("ex:old", "ex:old")];
+    let names =
+        [("ex:people", people), ("<http://example.org/people>", people), ("ex:old", "ex:old")];
     for (name, iri) in names {
         prints(&format!("export --graph {name}"), &format!("<{iri}> ."));
         prints(&format!("history --graph {name} --json"), "\"inserted\": 1");
@@ -34,13 +39,21 @@ fn a_prefixed_name_is_the_same_graph_in_all_commands() {
         assert_eq!(succeeds(&run("token list")).matches(iri).count(), 2);
         succeeds(&run("token revoke t"));
     }
-    fails(&run("validate --shapes s.ttl --graph ex:staff"), 1, &["<http://example.org/staff> does not exist"]);
+    fails(
+        &run("validate --shapes s.ttl --graph ex:staff"),
+        1,
+        &["<http://example.org/staff> does not exist"],
+    );
     fails(&run("export --graph ex:a|b"), 2, &["IRI"]);
     fails(&run("index add --no-wait --predicate ex:name"), 0, &["<http://example.org/name>"]);
     fails(&run("index add --predicate exx:name"), 1, &["no known prefix"]);
 
     succeeds(&run("load --graph <ex:people> a.ttl"));
-    fails(&run("export --graph ex:people"), 0, &["<http://example.org/people> .", "write '<ex:people>'"]);
+    fails(
+        &run("export --graph ex:people"),
+        0,
+        &["<http://example.org/people> .", "write '<ex:people>'"],
+    );
     prints("export --graph <ex:people>", "<ex:people> .");
     fails(&run("load --replace --graph ex:people a.ttl"), 1, &["two graphs"]);
 
@@ -51,7 +64,10 @@ fn a_prefixed_name_is_the_same_graph_in_all_commands() {
     an_error_does_not_control_the_terminal(&home);
     server.stop().unwrap();
     for (name, iri) in names {
-        prints(&format!("export --data beam-data/nodes/dc1-1 --graph {name}"), &format!("<{iri}> ."));
+        prints(
+            &format!("export --data beam-data/nodes/dc1-1 --graph {name}"),
+            &format!("<{iri}> ."),
+        );
     }
 }
 

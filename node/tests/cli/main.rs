@@ -1,5 +1,5 @@
-//! The binary as users run it: a real cluster on this machine, SIGKILL, and invalid input. Every failure names the cause, the place and
-//! what to do, and has its exit code.
+//! The binary as users run it: a real cluster on this machine, SIGKILL, and invalid input. Every
+//! failure names the cause, the place and what to do, and has its exit code.
 
 mod databases;
 mod datacenters;
@@ -87,11 +87,16 @@ fn a_cluster_keeps_acknowledged_writes_and_refuses_invalid_input() {
     succeeds(&cluster.beam(&["load", "facts.nt"]));
     assert_eq!(count(&cluster), "500");
 
-    // An invalid line: the error has file and line, and the number of facts that were loaded before. Nothing of its batch is.
+    // An invalid line: the error has file and line, and the number of facts that were loaded
+    // before. Nothing of its batch is.
     let broken: String = (0..25)
-        .map(
-            |i| if i == 17 { "<urn:x> <urn:p> oops .\n".to_owned() } else { format!("<urn:y{i}> <urn:p> \"{i}\" .\n") },
-        )
+        .map(|i| {
+            if i == 17 {
+                "<urn:x> <urn:p> oops .\n".to_owned()
+            } else {
+                format!("<urn:y{i}> <urn:p> \"{i}\" .\n")
+            }
+        })
         .collect();
     cluster.file("broken.nt", &broken);
     let output = cluster.beam(&["load", "broken.nt", "--batch", "10"]);
@@ -106,7 +111,11 @@ fn a_cluster_keeps_acknowledged_writes_and_refuses_invalid_input() {
         1,
         &["line 1, column 8: ", "write ?nonsense", "\n    |        ^^^^^^^^\n"],
     );
-    fails(&cluster.beam(&["update", "INSERT nonsense"]), 1, &["line 1, column 8: ", "INSERT DATA { … }"]);
+    fails(
+        &cluster.beam(&["update", "INSERT nonsense"]),
+        1,
+        &["line 1, column 8: ", "INSERT DATA { … }"],
+    );
     fails(&cluster.beam(&["query", "CLEAR ALL"]), 1, &["beam update"]);
     fails(&cluster.beam(&["update", "ASK {}"]), 1, &["beam query"]);
     fails(&cluster.beam(&["query", "ASK {}", "--at", "999999999"]), 1, &["999999999"]);
@@ -124,7 +133,11 @@ fn a_cluster_keeps_acknowledged_writes_and_refuses_invalid_input() {
     let stranger = cluster.beam(&["query", "ASK {}", "--certs", "other", "--timeout", "5"]);
     assert!(!stranger.status.success());
     assert!(text(&stranger).contains("certificate"), "{}", text(&stranger));
-    fails(&cluster.beam(&["query", "ASK {}", "--client", "nobody"]), 1, &["nobody", "beam cert client"]);
+    fails(
+        &cluster.beam(&["query", "ASK {}", "--client", "nobody"]),
+        1,
+        &["nobody", "beam cert client"],
+    );
 
     // The whole cluster is killed at once, and returns with all acknowledged writes.
     succeeds(&cluster.beam(&["update", "INSERT DATA { <urn:last> <urn:p> \"word\" }"]));
@@ -133,11 +146,14 @@ fn a_cluster_keeps_acknowledged_writes_and_refuses_invalid_input() {
     fails(&gone, 4, &[]);
     cluster.run();
     assert_eq!(count(&cluster), "511");
-    assert_eq!(succeeds(&cluster.beam(&["query", "ASK { <urn:last> <urn:p> \"word\" }"])), "true\n");
+    assert_eq!(
+        succeeds(&cluster.beam(&["query", "ASK { <urn:last> <urn:p> \"word\" }"])),
+        "true\n"
+    );
 }
 
-/// A flipped bit in the log of one node is reported with its place. After `beam log rebuild` the node copies the log from the other nodes, as
-/// a new member.
+/// A flipped bit in the log of one node is reported with its place. After `beam log rebuild` the
+/// node copies the log from the other nodes, as a new member.
 #[test]
 fn a_damaged_log_is_reported_and_rebuilt_from_the_other_nodes() {
     let mut cluster = Cluster::start();
@@ -146,14 +162,25 @@ fn a_damaged_log_is_reported_and_rebuilt_from_the_other_nodes() {
     succeeds(&cluster.beam(&["update", "INSERT DATA { <urn:s> <urn:p> \"kept\" }"]));
     let data = cluster.home.path().join("beam-data/nodes/log-or");
     let data_text = data.to_str().unwrap();
-    fails(&cluster.beam(&["log", "verify", "--data", data_text]), 1, &["in use by another process"]);
-    fails(&cluster.beam(&["log", "rebuild", "--data", data_text]), 1, &["in use by another process"]);
+    fails(
+        &cluster.beam(&["log", "verify", "--data", data_text]),
+        1,
+        &["in use by another process"],
+    );
+    fails(
+        &cluster.beam(&["log", "rebuild", "--data", data_text]),
+        1,
+        &["in use by another process"],
+    );
     let members = |cluster: &Cluster| -> serde_json::Value {
-        serde_json::from_str(&succeeds(&cluster.beam(&["log", "members", "--output", "json"]))).unwrap()
+        serde_json::from_str(&succeeds(&cluster.beam(&["log", "members", "--output", "json"])))
+            .unwrap()
     };
     let raft_id = |members: &serde_json::Value| {
         let all = members["members"].as_array().unwrap();
-        all.iter().find(|m| m["node"] == "log-or" && m["role"] != "learner").map(|m| m["raft_id"].clone())
+        all.iter()
+            .find(|m| m["node"] == "log-or" && m["role"] != "learner")
+            .map(|m| m["raft_id"].clone())
     };
     let before = raft_id(&members(&cluster)).expect("it votes");
     cluster.kill();
@@ -162,7 +189,11 @@ fn a_damaged_log_is_reported_and_rebuilt_from_the_other_nodes() {
     assert!(fine.contains("intact"), "{fine}");
     let segment = flip(&data.join("log"), words.as_bytes());
     let segment = segment.file_name().unwrap().to_str().unwrap();
-    fails(&cluster.beam(&["log", "verify", "--data", data_text]), 3, &[segment, "damaged", "beam log rebuild"]);
+    fails(
+        &cluster.beam(&["log", "verify", "--data", data_text]),
+        3,
+        &[segment, "damaged", "beam log rebuild"],
+    );
     let rebuilt = succeeds(&cluster.beam(&["log", "rebuild", "--data", data_text]));
     assert!(rebuilt.contains("aside-rebuilt-"), "{rebuilt}");
     fails(&cluster.beam(&["log", "verify", "--data", data_text]), 1, &["no log"]);
@@ -173,13 +204,18 @@ fn a_damaged_log_is_reported_and_rebuilt_from_the_other_nodes() {
     assert_eq!(count(&cluster), "1");
     cluster.kill();
     succeeds(&cluster.beam(&["log", "verify", "--data", data_text]));
-    assert!(segments(&data.join("log")).iter().any(|(_, bytes)| find(bytes, words.as_bytes()).is_some()));
+    assert!(
+        segments(&data.join("log"))
+            .iter()
+            .any(|(_, bytes)| find(bytes, words.as_bytes()).is_some())
+    );
 }
 
 /// The files of a log, without archived ones.
 fn segments(log: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     let paths = std::fs::read_dir(log).unwrap().map(|entry| entry.unwrap().path());
-    let of_the_log = paths.filter(|path| !path.file_name().unwrap().to_str().unwrap().starts_with("aside"));
+    let of_the_log =
+        paths.filter(|path| !path.file_name().unwrap().to_str().unwrap().starts_with("aside"));
     of_the_log.map(|path| (path.clone(), std::fs::read(&path).unwrap())).collect()
 }
 
@@ -217,10 +253,15 @@ fn a_topology_with_a_mistake_is_refused_with_line_and_suggestion() {
 #[test]
 fn every_command_reads_the_topology_of_the_variable() {
     let home = home();
-    let other = Topology { cluster: "other".parse().unwrap(), zone: "other.test".to_owned(), ..topology() };
+    let other =
+        Topology { cluster: "other".parse().unwrap(), zone: "other.test".to_owned(), ..topology() };
     std::fs::write(home.path().join("other.toml"), to_toml(&other).unwrap()).unwrap();
-    let run = |arguments: &[&str]| text(&home.command(arguments).env("BEAM_TOPOLOGY", "other.toml").output().unwrap());
-    assert!(run(&["topology", "check"]).contains("other.toml: cluster other, 3 datacenters, 18 nodes"));
+    let run = |arguments: &[&str]| {
+        text(&home.command(arguments).env("BEAM_TOPOLOGY", "other.toml").output().unwrap())
+    };
+    assert!(
+        run(&["topology", "check"]).contains("other.toml: cluster other, 3 datacenters, 18 nodes")
+    );
     assert!(run(&["topology", "zone"]).contains("$ORIGIN other.test."));
     assert!(run(&["cert", "ca"]).contains("cluster other"));
     assert!(run(&["topology", "check", "--topology", "topology.toml"]).contains("cluster beam"));
@@ -241,7 +282,8 @@ fn a_cluster_goes_on_when_nobody_reads_its_log() {
     let home = home();
     let (reader, writer) = std::io::pipe().unwrap();
     drop(reader);
-    let mut process = Process::spawn_into(home.command(&["dev"]).env("BEAM_LOG", "info"), writer).unwrap();
+    let mut process =
+        Process::spawn_into(home.command(&["dev"]).env("BEAM_LOG", "info"), writer).unwrap();
     home.run_until_success(&["status"]).unwrap();
     assert_eq!(process.exit_status(), None);
 }
@@ -257,11 +299,13 @@ fn a_port_in_use_is_named_once_with_a_remedy() {
     assert_eq!(text(&output).matches("Address already in use").count(), 1, "{}", text(&output));
 }
 
-/// A command for admins must say which certificate it needs. It would otherwise look as if no node answered.
+/// A command for admins must say which certificate it needs. It would otherwise look as if no node
+/// answered.
 #[test]
 fn commands_for_admins_say_which_certificate_they_need() {
     let home = home();
-    let run = |arguments: &[&str]| home.command(arguments).env("BEAM_CERTS", "certs").output().unwrap();
+    let run =
+        |arguments: &[&str]| home.command(arguments).env("BEAM_CERTS", "certs").output().unwrap();
     succeeds(&run(&["cert", "ca"]));
     succeeds(&run(&["cert", "client", "--role", "writer", "alice"]));
     for command in [&["log", "info"][..], &["views", "list"], &["log", "lead", "log-va"]] {
@@ -269,14 +313,25 @@ fn commands_for_admins_say_which_certificate_they_need() {
         fails(
             &output,
             5,
-            &["needs an admin's certificate", "alice has the role writer", "beam cert client --role admin"],
+            &[
+                "needs an admin's certificate",
+                "alice has the role writer",
+                "beam cert client --role admin",
+            ],
         );
     }
 
     succeeds(&run(&["cert", "client", "--role", "admin", "--database", "shop", "bob"]));
-    fails(&run(&["log", "info", "--client", "bob"]), 5, &["its certificate is only for database `shop`"]);
+    fails(
+        &run(&["log", "info", "--client", "bob"]),
+        5,
+        &["its certificate is only for database `shop`"],
+    );
     let shown = text(&run(&["cert", "show"]));
-    assert!(shown.lines().any(|row| row.contains("bob.pem") && row.trim_end().ends_with(" shop")), "{shown}");
+    assert!(
+        shown.lines().any(|row| row.contains("bob.pem") && row.trim_end().ends_with(" shop")),
+        "{shown}"
+    );
 }
 
 /// Repartitioning a running cluster. Plans and refused commands change nothing.
@@ -309,7 +364,10 @@ fn views_are_repartitioned_by_one_command() {
         serde_json::from_str(&succeeds(&cluster.beam(&["status", "--output", "json"]))).unwrap();
     assert_eq!(status["health"], "degraded");
     assert_eq!(status["findings"][0]["cause"]["kind"], "topology_outdated", "{status}");
-    assert_eq!(status["findings"][0]["message"], status["weaknesses"][0]["what"], "the key of the first release");
+    assert_eq!(
+        status["findings"][0]["message"], status["weaknesses"][0]["what"],
+        "the key of the first release"
+    );
     let again = cluster.beam(&["views", "repartition", "3", "--yes"]);
     assert!(again.status.success() && text(&again).contains("nothing to do"), "{}", text(&again));
 }
@@ -319,11 +377,17 @@ fn completions_and_man_pages_cover_every_command() {
     let home = Home::empty(BEAM).unwrap();
     for shell in ["bash", "zsh", "fish"] {
         let script = succeeds(&home.run(&["completions", shell]));
-        assert!(script.contains("verify-backup") && script.contains("default-graph"), "{shell}: {script}");
+        assert!(
+            script.contains("verify-backup") && script.contains("default-graph"),
+            "{shell}: {script}"
+        );
     }
     succeeds(&home.run(&["man", "pages"]));
     let page = |name: &str| std::fs::read_to_string(home.path().join("pages").join(name)).unwrap();
-    assert!(page("beam.1").contains("export") && page("beam-log-members.1").contains("beam log members"));
+    assert!(
+        page("beam.1").contains("export")
+            && page("beam-log-members.1").contains("beam log members")
+    );
     assert!(page("beam-export.1").contains("all.nq.zst"), "{}", page("beam-export.1"));
     assert!(succeeds(&home.run(&["man"])).starts_with(".ie"));
 }

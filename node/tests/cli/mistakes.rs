@@ -17,14 +17,20 @@ fn a_gateway_keeps_its_nodes_until_a_new_one_answers() {
     gateway.wait_until("it listens", |output| output.contains("SPARQL endpoint")).unwrap();
     let client = plain_http().no_proxy().build().unwrap();
     let write = || {
-        let request = client.post(format!("http://{http}/sparql")).header("content-type", "application/sparql-update");
+        let request = client
+            .post(format!("http://{http}/sparql"))
+            .header("content-type", "application/sparql-update");
         request.body("INSERT DATA { <urn:a> <urn:p> 1 }").send().unwrap().status()
     };
 
     let file = home.path().join("topology.toml");
     let original = fs::read_to_string(&file).unwrap();
     fs::write(&file, original.replace("dc1-1", "dc1-l")).unwrap();
-    gateway.wait_until("it warns", |output| output.contains("no api node of the changed topology answers")).unwrap();
+    gateway
+        .wait_until("it warns", |output| {
+            output.contains("no api node of the changed topology answers")
+        })
+        .unwrap();
     assert_eq!(write(), 204);
 
     // The node moves only after the gateway has read its new address.

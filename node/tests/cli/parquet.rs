@@ -32,10 +32,15 @@ fn duckdb_reads_each_kind_of_term() {
     }
     let cluster = Cluster::start();
     succeeds(&cluster.beam(&["export", "empty.parquet"]));
-    assert_eq!(duckdb(&cluster, "SELECT count(number) FROM 'empty.parquet/*.parquet'"), json!([[0]]));
+    assert_eq!(
+        duckdb(&cluster, "SELECT count(number) FROM 'empty.parquet/*.parquet'"),
+        json!([[0]])
+    );
 
     let padding = "x".repeat(16_000);
-    let long = String::from_iter((0..LONG_TEXTS).map(|i| format!("<urn:{i}> <urn:long> '{i}{padding}' .\n")));
+    let long = String::from_iter(
+        (0..LONG_TEXTS).map(|i| format!("<urn:{i}> <urn:long> '{i}{padding}' .\n")),
+    );
     let kinds = format!(
         r#"<urn:s> <urn:1> <urn:o> ; <urn:2> "a\t\"b\"\n=ü" ; <urn:3> "Tag"@de-AT ; <urn:4> "نص"@ar--rtl ; <urn:5> 007 ;
             <urn:6> "1e3"^^<{XSD}float> ; <urn:7> "300"^^<{XSD}byte> ; <urn:8> <<( <urn:a> <urn:b> "c" )>> ; <urn:9> "" .
@@ -45,7 +50,8 @@ fn duckdb_reads_each_kind_of_term() {
     succeeds(&cluster.beam(&["load", "facts.trig"]));
     fails(&cluster.beam(&["export", "--format", "parquet", "facts"]), 0, &["2,211 facts"]);
 
-    let objects = "SELECT graph, kind, text, datatype, language, direction, number FROM 'facts/*.parquet'
+    let objects =
+        "SELECT graph, kind, text, datatype, language, direction, number FROM 'facts/*.parquet'
         WHERE subject = 'urn:s' AND graph IS NULL ORDER BY predicate";
     let expected = json!([
         [null, "iri", "urn:o", null, null, null, null],
@@ -59,12 +65,17 @@ fn duckdb_reads_each_kind_of_term() {
         [null, "literal", "", format!("{XSD}string"), null, null, null],
     ]);
     assert_eq!(duckdb(&cluster, objects), expected);
-    let joined =
-        "SELECT a.graph, a.kind, b.number FROM 'facts/*.parquet' a JOIN 'facts/*.parquet' b ON a.text = b.subject";
+    let joined = "SELECT a.graph, a.kind, b.number FROM 'facts/*.parquet' a JOIN \
+                  'facts/*.parquet' b ON a.text = b.subject";
     assert_eq!(duckdb(&cluster, joined), json!([["urn:g", "blank", 1.5]]));
-    let long = "SELECT count(*), count(DISTINCT text) FROM 'facts/*.parquet' WHERE subject[5:] || 'x' = text[:len(subject) - 3]";
+    let long = "SELECT count(*), count(DISTINCT text) FROM 'facts/*.parquet' WHERE subject[5:] || \
+                'x' = text[:len(subject) - 3]";
     assert_eq!(duckdb(&cluster, long), json!([[LONG_TEXTS, LONG_TEXTS]]));
 
-    fails(&cluster.beam(&["export", "--format", "parquet", "facts"]), 1, &["facts", "exists already"]);
+    fails(
+        &cluster.beam(&["export", "--format", "parquet", "facts"]),
+        1,
+        &["facts", "exists already"],
+    );
     fails(&cluster.beam(&["export", "--format", "parquet"]), 1, &["a directory of files"]);
 }

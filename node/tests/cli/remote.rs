@@ -1,4 +1,5 @@
-//! `beam query`, `update` and `load` with `--url`, from a folder without a topology or a certificate.
+//! `beam query`, `update` and `load` with `--url`, from a folder without a topology or a
+//! certificate.
 
 use crate::BEAM;
 use crate::serve::serve;
@@ -17,7 +18,8 @@ const ZOO: &str = r#"@prefix zoo: <http://zoo.example/> .
         zoo:says <<( zoo:tom zoo:age 7 )>> .
     zoo:mice { zoo:jerry zoo:flees zoo:tom }"#;
 
-/// A database with TLS and tokens, and a colleague who knows only its URL, its certificate and a token.
+/// A database with TLS and tokens, and a colleague who knows only its URL, its certificate and a
+/// token.
 struct Site {
     server: Home,
     colleague: Home,
@@ -27,7 +29,11 @@ struct Site {
 
 impl Site {
     fn remote(&self, arguments: &[&str]) -> Output {
-        let variables = [("BEAM_URL", self.url.as_str()), ("BEAM_TOKEN", &self.token), ("BEAM_TLS_CA", "https.pem")];
+        let variables = [
+            ("BEAM_URL", self.url.as_str()),
+            ("BEAM_TOKEN", &self.token),
+            ("BEAM_TLS_CA", "https.pem"),
+        ];
         self.colleague.command(arguments).envs(variables).output().unwrap()
     }
 
@@ -37,7 +43,11 @@ impl Site {
 
     fn count(&self, graph: &str) -> String {
         let query = format!("SELECT (COUNT(*) AS ?n) {{ GRAPH {graph} {{ ?s ?p ?o }} }}");
-        succeeds(&self.remote(&["query", &query, "--output", "csv"])).lines().nth(1).unwrap().to_owned()
+        succeeds(&self.remote(&["query", &query, "--output", "csv"]))
+            .lines()
+            .nth(1)
+            .unwrap()
+            .to_owned()
     }
 }
 
@@ -49,20 +59,34 @@ fn a_url_and_a_token_are_enough() {
     for home in [&server, &colleague] {
         fs::write(home.path().join("https.pem"), certified.cert.pem()).unwrap();
     }
-    let create = |line: &str| succeeds(&server.run(&Vec::from_iter(line.split(' ')))).trim().to_owned();
+    let create =
+        |line: &str| succeeds(&server.run(&Vec::from_iter(line.split(' ')))).trim().to_owned();
     let token = create("token create ann --role writer");
     let reader = create("token create bob");
     let small = create("token create small --role writer --body-mib 0.01");
     let address = free_address().unwrap().to_string();
-    let tls = ["--tls-cert", "https.pem", "--tls-key", "https.key", "--tokens", "tokens.json", "--listen", &address];
+    let tls = [
+        "--tls-cert",
+        "https.pem",
+        "--tls-key",
+        "https.key",
+        "--tokens",
+        "tokens.json",
+        "--listen",
+        &address,
+    ];
     let _process = serve(&server, &tls);
     let site = Site { server, colleague, url: format!("https://{address}/sparql"), token };
 
     site.file("zoo.trig", ZOO);
-    let loaded: Value = serde_json::from_str(&succeeds(&site.remote(&["load", "zoo.trig", "--json"]))).unwrap();
+    let loaded: Value =
+        serde_json::from_str(&succeeds(&site.remote(&["load", "zoo.trig", "--json"]))).unwrap();
     assert_eq!(loaded["files"], serde_json::json!([{ "name": "zoo.trig", "facts": 8 }]));
     let history = succeeds(&site.server.run(&["history"]));
-    assert!(history.contains("zoo.trig") && history.contains(loaded["load"].as_str().unwrap()), "{history}");
+    assert!(
+        history.contains("zoo.trig") && history.contains(loaded["load"].as_str().unwrap()),
+        "{history}"
+    );
     results_and_errors_are_those_of_quic(&site);
     updates_say_what_they_have_changed(&site);
     a_load_changes_all_or_nothing(&site, &small);
@@ -87,27 +111,42 @@ fn results_and_errors_are_those_of_quic(site: &Site) {
     ];
     for case in cases {
         let (remote, direct) = (site.remote(case), site.server.run(case));
-        assert_eq!((remote.status.code(), text(&remote)), (direct.status.code(), text(&direct)), "{case:?}");
+        assert_eq!(
+            (remote.status.code(), text(&remote)),
+            (direct.status.code(), text(&direct)),
+            "{case:?}"
+        );
     }
-    assert!(succeeds(&site.remote(cases[0])).contains("zoo:tom"), "the load has kept the prefixes of its file");
+    assert!(
+        succeeds(&site.remote(cases[0])).contains("zoo:tom"),
+        "the load has kept the prefixes of its file"
+    );
 }
 
 fn updates_say_what_they_have_changed(site: &Site) {
     let insert = "INSERT DATA { GRAPH zoo:mice { zoo:nibbles zoo:flees zoo:tom } }";
-    assert!(succeeds(&site.remote(&["update", insert])).ends_with(": 1 fact inserted, 0 deleted\n"));
-    let again: Value = serde_json::from_str(&succeeds(&site.remote(&["update", insert, "--json"]))).unwrap();
+    assert!(
+        succeeds(&site.remote(&["update", insert])).ends_with(": 1 fact inserted, 0 deleted\n")
+    );
+    let again: Value =
+        serde_json::from_str(&succeeds(&site.remote(&["update", insert, "--json"]))).unwrap();
     assert_eq!((&again["inserted"], &again["epoch"]), (&0.into(), &1.into()), "{again}");
     assert_eq!(site.count("zoo:mice"), "2");
 }
 
 fn a_load_changes_all_or_nothing(site: &Site, small: &str) {
     // The facts take several chunks, so the request is on its way when the mistake is found.
-    let facts: String = (0..600).map(|i| format!("<urn:s{i}> <urn:p> \"{}\" .\n", "x".repeat(4000))).collect();
+    let facts: String =
+        (0..600).map(|i| format!("<urn:s{i}> <urn:p> \"{}\" .\n", "x".repeat(4000))).collect();
     site.file("broken.nt", facts + "<urn:a> <urn:p> oops .\n");
     let load = ["load", "broken.nt", "--graph", "zoo:mice"];
     fails(&site.remote(&load), 1, &["broken.nt:601:", "nothing was changed", "--skip-invalid"]);
     let skipping = [&load[..], &["--skip-invalid"]].concat();
-    fails(&site.remote(&[&skipping[..], &["--token", small]].concat()), 1, &["--body-mib", "Nothing was changed"]);
+    fails(
+        &site.remote(&[&skipping[..], &["--token", small]].concat()),
+        1,
+        &["--body-mib", "Nothing was changed"],
+    );
     assert_eq!(site.count("zoo:mice"), "2");
     assert!(text(&site.remote(&skipping)).contains("skipped 1 invalid part"));
     assert_eq!(site.count("zoo:mice"), "602");
@@ -115,8 +154,19 @@ fn a_load_changes_all_or_nothing(site: &Site, small: &str) {
     let utf16 = "\u{FEFF}<a> <p> \"é\" .\r\n".encode_utf16().flat_map(u16::to_le_bytes);
     site.file("one.ttl", Vec::from_iter(utf16));
     fails(&site.remote(&["load", "zoo.trig", "--replace"]), 1, &["only one graph can be replaced"]);
-    succeeds(&site.remote(&["load", "one.ttl", "--graph", "zoo:mice", "--base", "zoo:", "--replace"]));
-    assert_eq!(succeeds(&site.remote(&["query", "SELECT ?s ?o { GRAPH ?g { ?s ?p ?o } }"])), "?s     ?o\nzoo:a  é\n");
+    succeeds(&site.remote(&[
+        "load",
+        "one.ttl",
+        "--graph",
+        "zoo:mice",
+        "--base",
+        "zoo:",
+        "--replace",
+    ]));
+    assert_eq!(
+        succeeds(&site.remote(&["query", "SELECT ?s ?o { GRAPH ?g { ?s ?p ?o } }"])),
+        "?s     ?o\nzoo:a  é\n"
+    );
     site.file("empty.nt", "");
     succeeds(&site.remote(&["load", "empty.nt", "--graph", "zoo:mice", "--replace"]));
     assert_eq!(site.count("zoo:mice"), "0");
@@ -129,21 +179,31 @@ fn wrong_credentials_are_named(site: &Site, reader: &str) {
     fails(&site.remote(&["load", "zoo.trig", "--token", "beam_0"]), 5, &["unknown or revoked"]);
     let query = ["query", "ASK {}", "--url", &site.url];
     fails(&site.colleague.run(&query), 1, &["is not trusted", "--tls-ca"]);
-    fails(&site.colleague.run(&[&query[..], &["--tls-ca", "https.pem"]].concat()), 5, &["BEAM_TOKEN"]);
+    fails(
+        &site.colleague.run(&[&query[..], &["--tls-ca", "https.pem"]].concat()),
+        5,
+        &["BEAM_TOKEN"],
+    );
 
     for arguments in [&["query", "--help"][..], &["query", "ASK {}", "--token-file", &site.token]] {
         assert!(!text(&site.remote(arguments)).contains(&site.token), "{arguments:?}");
     }
-    fails(&site.remote(&["query", "ASK {}", "--stats"]), 2, &["--stats does not work through a gateway", "BEAM_URL"]);
+    fails(
+        &site.remote(&["query", "ASK {}", "--stats"]),
+        2,
+        &["--stats does not work through a gateway", "BEAM_URL"],
+    );
     fails(&site.remote(&["load", "zoo.trig", "--keep-labels"]), 2, &["--keep-labels"]);
     fails(&site.remote(&[&query[..], &["--client", "ann"]].concat()), 2, &["--client"]);
     fails(&site.server.run(&["query", "ASK {}", "--token", "x"]), 2, &["--token is for a gateway"]);
     let topology = site.server.path().join("topology.toml");
-    let direct = site.remote(&["query", "ASK {}", "--stats", "--topology", topology.to_str().unwrap()]);
+    let direct =
+        site.remote(&["query", "ASK {}", "--stats", "--topology", topology.to_str().unwrap()]);
     assert_eq!(succeeds(&direct), "true\n", "an option takes precedence over BEAM_URL");
 }
 
-/// A server that sends these responses, each on a connection of its own. Returns its URL, and the heads of the requests.
+/// A server that sends these responses, each on a connection of its own. Returns its URL, and the
+/// heads of the requests.
 #[allow(clippy::disallowed_methods, reason = "a test's own server needs no Env")]
 fn mock(responses: Vec<String>) -> (String, Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -152,9 +212,11 @@ fn mock(responses: Vec<String>) -> (String, Receiver<String>) {
     std::thread::spawn(move || {
         for (response, connection) in responses.into_iter().zip(listener.incoming()) {
             let mut connection = BufReader::new(connection.unwrap());
-            let lines = connection.by_ref().lines().map(Result::unwrap).take_while(|line| !line.is_empty());
+            let lines =
+                connection.by_ref().lines().map(Result::unwrap).take_while(|line| !line.is_empty());
             let head = Vec::from_iter(lines).join("\n");
-            let length = header(&head, "content-length").map_or(0, |length| length.parse().unwrap());
+            let length =
+                header(&head, "content-length").map_or(0, |length| length.parse().unwrap());
             connection.read_exact(&mut vec![0; length]).unwrap();
             drop(heads.send(head));
             connection.get_mut().write_all(response.as_bytes()).unwrap();
@@ -174,19 +236,29 @@ fn response(status: &str, headers: &str, body: &str) -> String {
 #[test]
 fn a_result_that_is_cut_off_is_a_failure() {
     let home = Home::empty(BEAM).unwrap();
-    let rows = r#"{"head":{"vars":["s"]},"results":{"bindings":[{"s":{"type":"uri","value":"urn:a"}}"#;
+    let rows =
+        r#"{"head":{"vars":["s"]},"results":{"bindings":[{"s":{"type":"uri","value":"urn:a"}}"#;
     let triple = "<urn:a> <urn:p> <urn:b> .\n";
     let chunk = format!("{:x}\r\n{triple}\r\n", triple.len());
     let cases = [
         ("application/sparql-results+json", rows, 4, "the result is incomplete"),
-        ("application/n-triples\r\ntransfer-encoding: chunked", &chunk, 4, "the result is incomplete"),
+        (
+            "application/n-triples\r\ntransfer-encoding: chunked",
+            &chunk,
+            4,
+            "the result is incomplete",
+        ),
         ("application/n-triples\r\ncontent-length: 1000", triple, 4, "the result is incomplete"),
         ("application/n-triples", triple, 1, "does not mark its end"),
         ("text/html", "<p>Sign in</p>", 1, "check the URL"),
     ];
     for (headers, body, code, says) in cases {
         let (url, _) = mock(vec![response("200 OK", &format!("content-type: {headers}"), body)]);
-        fails(&home.run(&["query", "DESCRIBE <urn:a>", "--output", "json", "--url", &url]), code, &[says]);
+        fails(
+            &home.run(&["query", "DESCRIBE <urn:a>", "--output", "json", "--url", &url]),
+            code,
+            &[says],
+        );
     }
 }
 
@@ -194,10 +266,18 @@ fn a_result_that_is_cut_off_is_a_failure() {
 fn the_token_follows_no_redirect() {
     let home = Home::empty(BEAM).unwrap();
     let (elsewhere, requests) = mock(vec![response("200 OK", "content-length: 0", "")]);
-    let (url, _) = mock(vec![response("307 Temporary Redirect", &format!("location: {elsewhere}/?t=beam_secret"), "")]);
+    let (url, _) = mock(vec![response(
+        "307 Temporary Redirect",
+        &format!("location: {elsewhere}/?t=beam_secret"),
+        "",
+    )]);
     let output = home.run(&["update", "CLEAR ALL", "--url", &url, "--token", "beam_secret"]);
     fails(&output, 1, &["redirects to", &elsewhere]);
-    assert!(!text(&output).contains("beam_secret") && requests.try_recv().is_err(), "{}", text(&output));
+    assert!(
+        !text(&output).contains("beam_secret") && requests.try_recv().is_err(),
+        "{}",
+        text(&output)
+    );
 }
 
 #[test]
@@ -205,12 +285,19 @@ fn an_update_whose_answer_is_lost_is_repeated_with_its_key() {
     let home = Home::empty(BEAM).unwrap();
     let replayed = r#"{"version":"1.7","inserted":null,"deleted":null,"exact":false}"#;
     let bad_gateway = response("502 Bad Gateway", "content-length: 0", "");
-    let (url, requests) = mock(vec![String::new(), bad_gateway, response("200 OK", "server: mock", replayed)]);
+    let (url, requests) =
+        mock(vec![String::new(), bad_gateway, response("200 OK", "server: mock", replayed)]);
     let output = home.run(&["update", "CLEAR ALL", "--url", &url]);
     assert_eq!(succeeds(&output), "committed at version 1.7 (facts not counted)\n");
-    let keys = Vec::from_iter(requests.try_iter().map(|head| header(&head, "idempotency-key").unwrap().to_owned()));
+    let keys = Vec::from_iter(
+        requests.try_iter().map(|head| header(&head, "idempotency-key").unwrap().to_owned()),
+    );
     assert_eq!(keys, [keys[0].as_str(); 3]);
 
     let (url, _) = mock(vec![String::new(), response("403 Forbidden", "content-length: 0", "")]);
-    fails(&home.run(&["update", "CLEAR ALL", "--url", &url]), 1, &["it may be committed", "/outcome?key="]);
+    fails(
+        &home.run(&["update", "CLEAR ALL", "--url", &url]),
+        1,
+        &["it may be committed", "/outcome?key="],
+    );
 }

@@ -31,7 +31,11 @@ impl Site {
     fn start() -> Site {
         let mut builder = TopologyBuilder::new(&["va", "or", "ie"]);
         for datacenter in ["va", "or", "ie"] {
-            builder = builder.node(&format!("{datacenter}-1"), datacenter, &[Role::Log, Role::View, Role::Api]);
+            builder = builder.node(
+                &format!("{datacenter}-1"),
+                datacenter,
+                &[Role::Log, Role::View, Role::Api],
+            );
             builder = builder.node(&format!("{datacenter}-2"), datacenter, &[Role::View]);
         }
         let builder = builder.with(|topology| {
@@ -39,7 +43,11 @@ impl Site {
             topology.view.checkpoint = Some(8);
         });
         let topology = builder.build_on_loopback().unwrap();
-        let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(1)
+            .enable_all()
+            .build()
+            .unwrap();
         let mut processes = runtime.block_on(Processes::prepare(BEAM, topology.clone())).unwrap();
         topology.nodes.iter().for_each(|node| processes.run(&node.name).unwrap());
 
@@ -54,17 +62,25 @@ impl Site {
     }
 
     fn json(&self, line: &str) -> Value {
-        serde_json::from_slice(&self.beam(&format!("{line} --output json")).stdout).unwrap_or_default()
+        serde_json::from_slice(&self.beam(&format!("{line} --output json")).stdout)
+            .unwrap_or_default()
     }
 
     fn write(&self, number: usize) {
-        succeeds(&self.processes.home.run(&["update", &format!("INSERT DATA {{ <urn:s{number}> <urn:p> {number} }}")]));
+        succeeds(
+            &self
+                .processes
+                .home
+                .run(&["update", &format!("INSERT DATA {{ <urn:s{number}> <urn:p> {number} }}")]),
+        );
     }
 
     fn until_healthy(&mut self, when: &str) {
         let findings = || self.json("status")["findings"].clone();
         let are_none = |findings: &Value| findings.as_array().is_some_and(Vec::is_empty);
-        if let Err(error) = eventually(format!("it is healthy {when}")).every_ms(300).sees_blocking(findings, are_none)
+        if let Err(error) = eventually(format!("it is healthy {when}"))
+            .every_ms(300)
+            .sees_blocking(findings, are_none)
         {
             panic!("{error}\n{}", self.processes.describe());
         }
@@ -101,7 +117,9 @@ fn kinds_of_files(data: &Path) -> BTreeMap<String, PathBuf> {
         }
         match fs::read_dir(&path) {
             Ok(entries) => unvisited.extend(entries.flatten().map(|entry| entry.path())),
-            Err(_) if path.metadata().is_ok_and(|file| file.len() > 0) => drop(kinds.insert(kind, path)),
+            Err(_) if path.metadata().is_ok_and(|file| file.len() > 0) => {
+                drop(kinds.insert(kind, path))
+            }
             Err(_) => {}
         }
     }
@@ -117,10 +135,15 @@ fn a_repair_waits_for_the_end_of_a_pause_and_is_listed() {
 
     site.damage(|data| Some(data.join("log/meta")), Damage::Halved);
     let output = || site.processes.process(&name(VICTIM)).unwrap().output();
-    let waits = |output: &String| output.contains("keeps its damaged log for now: automatic repairs are paused");
+    let waits = |output: &String| {
+        output.contains("keeps its damaged log for now: automatic repairs are paused")
+    };
     eventually("the node waits").sees_blocking(output, waits).unwrap();
     let status = site.json("status");
-    assert!(status["repairs"]["paused_until"].is_string() && status["health"] == "degraded", "{status}");
+    assert!(
+        status["repairs"]["paused_until"].is_string() && status["health"] == "degraded",
+        "{status}"
+    );
 
     succeeds(&site.beam("repairs resume"));
     site.until_healthy("after the pause");
@@ -128,7 +151,8 @@ fn a_repair_waits_for_the_end_of_a_pause_and_is_listed() {
     assert_eq!([&record["action"], &record["node"]], ["rebuild_log", VICTIM], "{record}");
     let status = succeeds(&site.beam("status"));
     assert!(status.contains("rebuild the log of ie-1: its log is damaged: meta"), "{status}");
-    let names = fs::read_dir(site.data().join("log")).unwrap().map(|entry| entry.unwrap().file_name());
+    let names =
+        fs::read_dir(site.data().join("log")).unwrap().map(|entry| entry.unwrap().file_name());
     assert!(names.into_iter().any(|file| file.to_string_lossy().starts_with("aside-rebuilt-")));
 }
 
@@ -136,8 +160,11 @@ fn a_repair_waits_for_the_end_of_a_pause_and_is_listed() {
 #[ignore = ".ci/long large"]
 fn a_node_returns_by_itself_whichever_file_is_damaged() {
     let mut site = Site::start();
-    let has_segment = |kinds: &BTreeMap<String, PathBuf>| kinds.keys().any(|kind| kind.ends_with("manifest"));
-    let kinds = eventually("the view has saved").sees_blocking(|| kinds_of_files(&site.data()), has_segment).unwrap();
+    let has_segment =
+        |kinds: &BTreeMap<String, PathBuf>| kinds.keys().any(|kind| kind.ends_with("manifest"));
+    let kinds = eventually("the view has saved")
+        .sees_blocking(|| kinds_of_files(&site.data()), has_segment)
+        .unwrap();
 
     let mut written = 10;
     for kind in kinds.keys() {

@@ -41,15 +41,24 @@ fn reports_are_json_and_every_backup_is_listed_and_restored() {
     for backup in [&directory, &continuous] {
         let written = json(&home, &format!("backup {backup}"));
         assert!(written["restorable"][0]["last"].is_string(), "{written}");
-        assert_eq!(json(&home, &format!("backup list {backup}"))["restorable"], written["restorable"]);
+        assert_eq!(
+            json(&home, &format!("backup list {backup}"))["restorable"],
+            written["restorable"]
+        );
         assert_eq!(json(&home, &format!("verify-backup {backup}"))["intact"], true);
     }
-    assert_eq!(json(&home, &format!("backup prune {continuous} --keep 1h --plan"))["applied"], false);
+    assert_eq!(
+        json(&home, &format!("backup prune {continuous} --keep 1h --plan"))["applied"],
+        false
+    );
     server.stop().unwrap();
 
     for backup in [&directory, &continuous] {
         let restored = Home::empty(BEAM).unwrap();
         let _server = serve(&restored, &["--restore-from", backup]);
-        assert_eq!(succeeds(&restored.run(&["query", "ASK { <urn:b> <urn:p> \"too\" }"])), "true\n");
+        assert_eq!(
+            succeeds(&restored.run(&["query", "ASK { <urn:b> <urn:p> \"too\" }"])),
+            "true\n"
+        );
     }
 }

@@ -58,7 +58,8 @@ fn an_empty_folder_becomes_a_healthy_database_that_loads_each_file_once() {
     }
     assert_eq!(objects(&home, &["--client", "alice"]), "1 2 3");
 
-    // Neither a deleted fact nor a changed setting comes back, although the process is killed and its port is taken.
+    // Neither a deleted fact nor a changed setting comes back, although the process is killed and
+    // its port is taken.
     succeeds(&home.run(&["update", "DELETE DATA { <urn:s> <urn:p> 2 }"]));
     succeeds(&home.run(&["config", "set", "union-default-graph", "false"]));
     server.kill().unwrap();
@@ -73,7 +74,8 @@ fn an_empty_folder_becomes_a_healthy_database_that_loads_each_file_once() {
     write(&home, "a.trig", "[] <urn:p> 1, 5 .");
     fs::remove_file(home.path().join("b.nt")).unwrap();
     let [a, b] = ["a.trig", "b.nt"].map(|name| home.path().join(name));
-    let server = serve(&elsewhere, &[a.to_str().unwrap(), b.to_str().unwrap(), topology[0], topology[1]]);
+    let server =
+        serve(&elsewhere, &[a.to_str().unwrap(), b.to_str().unwrap(), topology[0], topology[1]]);
     assert!(server.output().contains("a.trig has changed since it was loaded"), "{server}");
     assert_eq!(objects(&home, &[]), "1 4");
 }
@@ -99,10 +101,14 @@ fn settings_are_shown_and_changed() {
     assert_eq!(succeeds(&config("get union-default-graph")), "true\n");
     succeeds(&config("set prefix.ex <urn:example:>"));
     succeeds(&config("unset union-default-graph"));
-    let defaults = "union-default-graph = false\ninference = none\nontology-graphs = all\nallow-shacl-warnings = false";
+    let defaults = "union-default-graph = false\ninference = none\nontology-graphs = \
+                    all\nallow-shacl-warnings = false";
     assert_eq!(
         succeeds(&config("list")),
-        format!("{defaults}\nskip-unusable-shapes = false\nspatial-relations = false\nprefix.ex = urn:example:\n")
+        format!(
+            "{defaults}\nskip-unusable-shapes = false\nspatial-relations = false\nprefix.ex = \
+             urn:example:\n"
+        )
     );
 
     fails(&config("set union true"), 2, &["union-default-graph, inference", "prefix.NAME"]);
@@ -140,7 +146,10 @@ fn mistakes_leave_nothing_behind_and_a_corrected_file_is_loaded() {
     fails(&home.run(&["serve", "good.ttl", "a.ttl", "--listen", "127.0.0.1:0"]), 1, &["a.ttl:2:"]);
     write(&home, "a.ttl", "[] <urn:p> 1 .\n<urn:s> <urn:p> 2 .\n");
     let mut server = serve(&home, &["."]);
-    assert!(server.output().contains("Skipped 1 file that an earlier start has loaded"), "{server}");
+    assert!(
+        server.output().contains("Skipped 1 file that an earlier start has loaded"),
+        "{server}"
+    );
     assert_eq!(objects(&home, &[]), "0 1 2");
 
     // An export into the directory that is served is not taken for new data.
@@ -157,7 +166,12 @@ fn a_database_that_exists_keeps_its_default_graph_and_takes_tokens() {
     succeeds(&home.run(&["topology", "init"]));
     let mut dev = Process::spawn(&mut home.command(&["dev", "--no-http"])).unwrap();
     dev.wait_until("it runs", |output| output.contains("Ctrl-C stops it")).unwrap();
-    succeeds(&home.run(&["update", "INSERT DATA { <urn:s> <urn:p> 1 GRAPH <urn:g> { <urn:s> <urn:p> 2 } }"]));
+    succeeds(
+        &home.run(&[
+            "update",
+            "INSERT DATA { <urn:s> <urn:p> 1 GRAPH <urn:g> { <urn:s> <urn:p> 2 } }",
+        ]),
+    );
     dev.stop().unwrap();
 
     let token = succeeds(&home.run(&["token", "create", "alice"]));
@@ -183,15 +197,23 @@ fn a_cluster_on_this_machine_needs_no_topology() {
 #[test]
 fn machines_that_cannot_form_a_cluster_are_refused() {
     let home = Home::empty(BEAM).unwrap();
-    let init = |line: &str| home.run(&format!("topology init {line}").split(' ').collect::<Vec<_>>());
+    let init =
+        |line: &str| home.run(&format!("topology init {line}").split(' ').collect::<Vec<_>>());
     fails(&init("192.0.2.300"), 2, &["four numbers from 0 to 255"]);
-    fails(&init("db.example.org DB.example.org:7102"), 1, &["db.example.org:7102 would share ports"]);
+    fails(
+        &init("db.example.org DB.example.org:7102"),
+        1,
+        &["db.example.org:7102 would share ports"],
+    );
     fails(&init("db.example.org localhost"), 1, &["cannot reach one another"]);
     fails(&init("192.0.2.1 192.0.2.1:7102"), 1, &["would share ports"]);
     fails(&init("192.0.2.1 127.0.0.1"), 1, &["cannot reach one another"]);
     fails(&init("dc2=192.0.2.1 192.0.2.2"), 1, &["two machines are named `dc2`"]);
     succeeds(&init("va=192.0.2.1 or=192.0.2.2 ie=192.0.2.3:8100"));
-    assert_eq!(text(&home.run(&["topology", "check"])), "topology.toml: cluster beam, 3 datacenters, 9 nodes\n");
+    assert_eq!(
+        text(&home.run(&["topology", "check"])),
+        "topology.toml: cluster beam, 3 datacenters, 9 nodes\n"
+    );
 }
 
 #[test]
@@ -202,7 +224,13 @@ fn a_topology_has_host_names_and_may_be_in_utf_16() {
         let output = home.run(&["topology", "check", "--output", "json"]);
         (output.status.code(), serde_json::from_slice::<Value>(&output.stdout).unwrap())
     };
-    succeeds(&home.run(&["topology", "init", "va=DB1.example", "or=db2.example:8100", "ie=192.0.2.3"]));
+    succeeds(&home.run(&[
+        "topology",
+        "init",
+        "va=DB1.example",
+        "or=db2.example:8100",
+        "ie=192.0.2.3",
+    ]));
     let marked = format!("\u{FEFF}{}", fs::read_to_string(&file).unwrap());
     let saved = Vec::from_iter(marked.encode_utf16().flat_map(u16::to_le_bytes));
     fs::write(&file, &saved).unwrap();
@@ -211,7 +239,8 @@ fn a_topology_has_host_names_and_may_be_in_utf_16() {
 
     let (code, report) = check();
     assert_eq!((code, &report["valid"], &report["warnings"]), (Some(0), &json!(true), &json!([])));
-    let places = [1, 5, 6, 9].map(|index| ["address", "bind"].map(|key| &report["nodes"][index][key]));
+    let places =
+        [1, 5, 6, 9].map(|index| ["address", "bind"].map(|key| &report["nodes"][index][key]));
     let expected = [
         ["db1.example:7101", "[::]:7101"],
         ["db2.example:8102", "[::]:8102"],
@@ -220,10 +249,17 @@ fn a_topology_has_host_names_and_may_be_in_utf_16() {
     ];
     assert_eq!(json!(places), json!(expected));
 
-    fs::write(&file, fs::read_to_string(&file).unwrap().replace("db4.example:7100", "db1.example:7100")).unwrap();
+    fs::write(
+        &file,
+        fs::read_to_string(&file).unwrap().replace("db4.example:7100", "db1.example:7100"),
+    )
+    .unwrap();
     let (code, report) = check();
     assert_eq!((code, &report["valid"]), (Some(1), &json!(false)));
-    assert_eq!(report["errors"][0]["message"], "nodes va-log and fr-log have the same address db1.example:7100");
+    assert_eq!(
+        report["errors"][0]["message"],
+        "nodes va-log and fr-log have the same address db1.example:7100"
+    );
 }
 
 #[test]

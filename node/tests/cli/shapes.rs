@@ -39,7 +39,11 @@ fn a_load_says_which_shapes_and_terms_have_an_effect() {
     succeeds(&load(":x a :C", &[]));
     fails(&cluster.beam(&["validate"]), 0, &["lets 1 result pass"]);
 
-    fails(&cluster.beam(&["config", "set", "inference", "owl"]), 0, &["every writer", "ontology-graphs"]);
+    fails(
+        &cluster.beam(&["config", "set", "inference", "owl"]),
+        0,
+        &["every writer", "ontology-graphs"],
+    );
     fails(
         &cluster.beam(&["config", "set", "ontology-graphs", "urn:x:terms"]),
         0,
@@ -55,13 +59,18 @@ fn a_load_says_which_shapes_and_terms_have_an_effect() {
 #[test]
 fn what_cannot_run_is_skipped_with_a_warning() {
     let cluster = Cluster::start();
-    let shapes = ":S sh:targetClass :C ; sh:property [ sh:path :p ; sh:minCount 1 ; sh:pattern '(?<=a)b' ]";
+    let shapes =
+        ":S sh:targetClass :C ; sh:property [ sh:path :p ; sh:minCount 1 ; sh:pattern '(?<=a)b' ]";
     cluster.file("shapes.ttl", &format!("{PREFIXES} {shapes} ."));
     let load = || cluster.beam(&["load", "--graph", SHAPES_GRAPH, "shapes.ttl"]);
     let warning = ["is skipped, because the shape with the path <urn:x:p> cannot be used"];
 
     fails(&load(), 1, &["beam config set skip-unusable-shapes true"]);
-    fails(&cluster.beam(&["validate", "--shapes", "shapes.ttl", "--skip-unusable-shapes"]), 0, &warning);
+    fails(
+        &cluster.beam(&["validate", "--shapes", "shapes.ttl", "--skip-unusable-shapes"]),
+        0,
+        &warning,
+    );
     succeeds(&cluster.beam(&["config", "set", "skip-unusable-shapes", "true"]));
     fails(&load(), 0, &warning);
     fails(&cluster.beam(&["validate"]), 0, &warning);
@@ -70,13 +79,17 @@ fn what_cannot_run_is_skipped_with_a_warning() {
 #[test]
 fn a_load_that_is_refused_for_a_special_graph_counts_all_that_it_has_committed() {
     let cluster = Cluster::start();
-    let plain =
-        |numbers: std::ops::Range<u32>| String::from_iter(numbers.map(|n| format!("<urn:s> <urn:p> <urn:o{n}> .\n")));
+    let plain = |numbers: std::ops::Range<u32>| {
+        String::from_iter(numbers.map(|n| format!("<urn:s> <urn:p> <urn:o{n}> .\n")))
+    };
     let special = "<urn:s> <urn:p> <urn:o> <http://www.openrdf.org/schema/sesame#nil> .\n";
     cluster.file("dump.nq", &(plain(0..50) + special + &plain(50..100)));
     let load = cluster.beam(&["load", "--batch", "10", "dump.nq"]);
 
-    let facts = succeeds(&cluster.beam(&["query", "--format", "csv", "SELECT ?o { ?s ?p ?o }"])).lines().count() - 1;
+    let facts = succeeds(&cluster.beam(&["query", "--format", "csv", "SELECT ?o { ?s ?p ?o }"]))
+        .lines()
+        .count()
+        - 1;
     let committed = format!("dump.nq: a batch was refused; the load has committed {facts} facts");
     fails(&load, 1, &[&committed, "sesame#nil", "another graph, or none"]);
 }

@@ -12,23 +12,31 @@ const VOTERS: [&str; 3] = ["log-1", "log-2", "log-3"];
 const VIEWS: [&str; 2] = ["view-1", "view-2"];
 
 fn home() -> Home {
-    let mut topology = "cluster = \"beam\"\n[verdicts]\nslots_log2 = 14\n[[datacenter]]\nname = \"va\"\n".to_owned();
+    let mut topology = "cluster = \"beam\"\n[verdicts]\nslots_log2 = 14\n[[datacenter]]\nname = \
+                        \"va\"\n"
+        .to_owned();
     for node in VOTERS.iter().chain(&VIEWS) {
         let roles: &[&str] = if VOTERS.contains(node) { &["log"] } else { &["view", "api"] };
         let address = free_address().unwrap();
-        topology +=
-            &format!("[[node]]\nname = {node:?}\ndatacenter = \"va\"\nroles = {roles:?}\naddress = \"{address}\"\n");
+        topology += &format!(
+            "[[node]]\nname = {node:?}\ndatacenter = \"va\"\nroles = {roles:?}\naddress = \
+             \"{address}\"\n"
+        );
     }
     let home = Home::empty(BEAM).unwrap();
     std::fs::write(home.path().join("topology.toml"), topology).unwrap();
-    for arguments in [&["cert", "ca"][..], &["cert", "node"], &["cert", "client", "--role", "admin", "admin"]] {
+    for arguments in
+        [&["cert", "ca"][..], &["cert", "node"], &["cert", "client", "--role", "admin", "admin"]]
+    {
         succeeds(&home.run(arguments));
     }
     home
 }
 
 fn start(home: &Home, node: &str, options: &[&str]) -> Process {
-    let mut process = Process::spawn(home.command(&["node", "--name", node, "--data", node]).args(options)).unwrap();
+    let mut process =
+        Process::spawn(home.command(&["node", "--name", node, "--data", node]).args(options))
+            .unwrap();
     process.wait_until("it listens", |output| output.contains("listens on")).unwrap();
     process
 }
@@ -37,17 +45,24 @@ fn start(home: &Home, node: &str, options: &[&str]) -> Process {
 fn nodes_that_are_all_told_to_stop_take_turns() {
     let home = home();
     let start = |node| start(&home, node, &["--stop-in-turn", "1h", "--settle", "1s"]);
-    let mut told = BTreeMap::from_iter(VOTERS.into_iter().chain(VIEWS).map(|node| (node, start(node))));
+    let mut told =
+        BTreeMap::from_iter(VOTERS.into_iter().chain(VIEWS).map(|node| (node, start(node))));
     home.run_until_success(&["update", "INSERT DATA { <urn:a> <urn:p> 0 }"]).unwrap();
     told.values().for_each(|process| process.signal(Signal::TERM).unwrap());
 
     let mut restarted = Vec::new();
     while !told.is_empty() {
-        let expected = [&VOTERS[..], &VIEWS].map(|group| group.iter().any(|node| told.contains_key(node)).into());
-        let mut ended =
-            || Vec::from_iter(told.iter_mut().filter_map(|(node, process)| process.exit_status().and(Some(*node))));
+        let expected = [&VOTERS[..], &VIEWS]
+            .map(|group| group.iter().any(|node| told.contains_key(node)).into());
+        let mut ended = || {
+            Vec::from_iter(
+                told.iter_mut()
+                    .filter_map(|(node, process)| process.exit_status().and(Some(*node))),
+            )
+        };
         let count = |ended: &[&str]| {
-            [&VOTERS[..], &VIEWS].map(|group| group.iter().filter(|node| ended.contains(node)).count())
+            [&VOTERS[..], &VIEWS]
+                .map(|group| group.iter().filter(|node| ended.contains(node)).count())
         };
         eventually("a voter and a view have stopped")
             .sees_blocking(&mut ended, |ended| {
@@ -70,7 +85,10 @@ fn nodes_that_are_all_told_to_stop_take_turns() {
     restarted.retain(|(node, _)| *node == VOTERS[0]);
     let (_, last) = &mut restarted[0];
     last.signal(Signal::TERM).unwrap();
-    last.wait_until("it waits", |output| output.contains("no quorum until log-2 or log-3 is ready")).unwrap();
+    last.wait_until("it waits", |output| {
+        output.contains("no quorum until log-2 or log-3 is ready")
+    })
+    .unwrap();
     last.stop().unwrap();
 }
 
@@ -78,7 +96,8 @@ fn nodes_that_are_all_told_to_stop_take_turns() {
 fn a_later_option_counts_and_one_listener_serves_both_families() {
     let home = home();
     let port = free_address().unwrap().port();
-    let _node = start(&home, VOTERS[0], &["--metrics=127.0.0.1:1", &format!("--metrics=[::]:{port}")]);
+    let _node =
+        start(&home, VOTERS[0], &["--metrics=127.0.0.1:1", &format!("--metrics=[::]:{port}")]);
     TcpStream::connect(("127.0.0.1", port)).unwrap();
     if TcpListener::bind("[::1]:0").is_ok() {
         TcpStream::connect(("::1", port)).unwrap();

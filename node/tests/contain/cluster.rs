@@ -1,4 +1,5 @@
-//! A cluster of one datacenter whose nodes are processes on loopback. Nothing restarts them unless a test does.
+//! A cluster of one datacenter whose nodes are processes on loopback. Nothing restarts them unless
+//! a test does.
 
 use beam_control::telemetry::traces::plain_http;
 use beam_server::local::ports::free_address;
@@ -37,14 +38,24 @@ impl Cluster {
                 builder = builder.partition(i, n);
             }
         }
-        let topology = builder.with(|topology| topology.verdicts.slots_log2 = 16).build_on_loopback().unwrap();
-        let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
-        let processes = runtime.block_on(Processes::prepare(env!("CARGO_BIN_EXE_beam"), topology.clone())).unwrap();
+        let topology =
+            builder.with(|topology| topology.verdicts.slots_log2 = 16).build_on_loopback().unwrap();
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(1)
+            .enable_all()
+            .build()
+            .unwrap();
+        let processes = runtime
+            .block_on(Processes::prepare(env!("CARGO_BIN_EXE_beam"), topology.clone()))
+            .unwrap();
         let gateway = free_address().unwrap();
         let mut cluster = Cluster { processes, gateway, _dns_runtime: runtime };
         topology.nodes.iter().for_each(|node| cluster.run(node.name.as_str()));
         let mut command = cluster.limited();
-        cluster.processes.spawn(&name("gateway"), command.args(["http", "--listen", &gateway.to_string()])).unwrap();
+        cluster
+            .processes
+            .spawn(&name("gateway"), command.args(["http", "--listen", &gateway.to_string()]))
+            .unwrap();
         cluster.await_views();
         let facts: String = (0..200).map(|n| format!("<urn:s:{n}> <urn:p> {n} . ")).collect();
         succeeds(&cluster.beam(&["update", &format!("INSERT DATA {{ {facts} }}")]));
@@ -64,8 +75,12 @@ impl Cluster {
 
     /// Waits until every view serves.
     pub fn await_views(&self) {
-        let all_serve = |views: &Value| views.as_array().is_some_and(|all| all.iter().all(|v| v["state"] == "serving"));
-        eventually("all views serve").sees_blocking(|| self.status()["views"].clone(), all_serve).unwrap();
+        let all_serve = |views: &Value| {
+            views.as_array().is_some_and(|all| all.iter().all(|v| v["state"] == "serving"))
+        };
+        eventually("all views serve")
+            .sees_blocking(|| self.status()["views"].clone(), all_serve)
+            .unwrap();
     }
 
     /// SIGKILL.
@@ -95,14 +110,18 @@ impl Cluster {
 
     /// Null if no api node answers.
     pub fn status(&self) -> Value {
-        serde_json::from_slice(&self.beam(&["status", "--output", "json"]).stdout).unwrap_or_default()
+        serde_json::from_slice(&self.beam(&["status", "--output", "json"]).stdout)
+            .unwrap_or_default()
     }
 
     /// The causes of the findings about quarantined queries.
     pub fn quarantined(&self) -> Vec<Value> {
         let status = self.status();
-        let causes =
-            status["findings"].as_array().expect("an api node answers").iter().map(|finding| &finding["cause"]);
+        let causes = status["findings"]
+            .as_array()
+            .expect("an api node answers")
+            .iter()
+            .map(|finding| &finding["cause"]);
         causes.filter(|cause| cause["kind"] == "query_quarantined").cloned().collect()
     }
 
@@ -111,7 +130,8 @@ impl Cluster {
         post(self.gateway, operation, text, timeout_seconds)
     }
 
-    /// Kills a node while a query is sent to the gateway again and again, once that has been answered a few times.
+    /// Kills a node while a query is sent to the gateway again and again, once that has been
+    /// answered a few times.
     pub fn kill_under_load(&mut self, name: &str, query: &str) {
         let (gateway, answers, is_over) = (self.gateway, AtomicU32::new(0), AtomicBool::new(false));
         std::thread::scope(|scope| {
@@ -121,7 +141,9 @@ impl Cluster {
                 }
             });
             let answered = eventually("the query is answered three times");
-            answered.sees_blocking(|| answers.load(Relaxed), |count| *count >= 3 || load.is_finished()).unwrap();
+            answered
+                .sees_blocking(|| answers.load(Relaxed), |count| *count >= 3 || load.is_finished())
+                .unwrap();
             is_over.store(true, Relaxed);
             self.kill(name);
         });
@@ -134,7 +156,12 @@ impl Cluster {
     }
 
     pub fn metrics(&self) -> String {
-        http_client().get(format!("http://{}/metrics", self.gateway)).send().unwrap().text().unwrap()
+        http_client()
+            .get(format!("http://{}/metrics", self.gateway))
+            .send()
+            .unwrap()
+            .text()
+            .unwrap()
     }
 }
 

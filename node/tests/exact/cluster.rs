@@ -1,4 +1,5 @@
-//! A small cluster in this process: a log node that is also the api node, and one view of each partition.
+//! A small cluster in this process: a log node that is also the api node, and one view of each
+//! partition.
 
 use anyhow::Result;
 use beam_client::{Builder, Client, ClientError, Position, QueryResult, Shape, Statement, Version};
@@ -24,7 +25,10 @@ pub struct Cluster {
 
 /// Runs a test on threads with the stack of a node.
 pub fn run(test: impl Future<Output = Result<()>>) {
-    let runtime = tokio::runtime::Builder::new_multi_thread().thread_stack_size(STACK_BYTES).enable_all().build();
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .thread_stack_size(STACK_BYTES)
+        .enable_all()
+        .build();
     runtime.unwrap().block_on(Box::pin(test)).unwrap();
 }
 
@@ -33,10 +37,16 @@ impl Cluster {
         Cluster::with_cache(partitions, sizes, None).await
     }
 
-    pub async fn with_cache(partitions: u32, sizes: Sizes, cache_mib: Option<u32>) -> Result<Cluster> {
+    pub async fn with_cache(
+        partitions: u32,
+        sizes: Sizes,
+        cache_mib: Option<u32>,
+    ) -> Result<Cluster> {
         let mut builder = TopologyBuilder::new(&["a"]).node("log", "a", &[Role::Log, Role::Api]);
         for partition in 1..=partitions {
-            builder = builder.node(&format!("view-{partition}"), "a", &[Role::View]).partition(partition, partitions);
+            builder = builder
+                .node(&format!("view-{partition}"), "a", &[Role::View])
+                .partition(partition, partitions);
         }
         let mut topology = builder.build_on_loopback()?;
         topology.verdicts.slots_log2 = 14;
@@ -54,7 +64,8 @@ impl Cluster {
             LocalOptions { sizes, ..LocalOptions::default() },
         ))
         .await?;
-        let client = local.connect(&datacenters[0], &datacenters).await?.within(Duration::from_secs(120));
+        let client =
+            local.connect(&datacenters[0], &datacenters).await?.within(Duration::from_secs(120));
         Ok(Cluster { client, local, _directory: directory })
     }
 
@@ -62,7 +73,8 @@ impl Cluster {
         self.local.stop().await;
     }
 
-    /// Inserts facts in one transaction, and waits until the views have them. So they are a segment of their own.
+    /// Inserts facts in one transaction, and waits until the views have them. So they are a segment
+    /// of their own.
     pub async fn insert(&self, quads: &[Quad]) -> Result<()> {
         let mut builder = Builder::new();
         for quad in quads {
@@ -82,7 +94,11 @@ impl Cluster {
         self.ask(&statement(text), Position::Latest).await
     }
 
-    pub async fn ask(&self, statement: &Statement, position: Position) -> Result<Table, ClientError> {
+    pub async fn ask(
+        &self,
+        statement: &Statement,
+        position: Position,
+    ) -> Result<Table, ClientError> {
         Ok(table(Box::pin(self.client.query_statement(statement, position)).await?.all().await?))
     }
 
@@ -99,7 +115,9 @@ impl Cluster {
     /// The number of the solutions of a pattern.
     pub async fn count(&self, pattern: &str) -> Result<usize> {
         let table = self.query(&format!("SELECT (COUNT(*) AS ?count) {{ {pattern} }}")).await?;
-        let Some(oxrdf::Term::Literal(count)) = &table[0][0] else { anyhow::bail!("{table:?} is no count") };
+        let Some(oxrdf::Term::Literal(count)) = &table[0][0] else {
+            anyhow::bail!("{table:?} is no count")
+        };
         Ok(count.value().parse()?)
     }
 }

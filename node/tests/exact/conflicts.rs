@@ -1,4 +1,5 @@
-//! The WHERE of an update stays serializable wherever it runs: if a later write changes its rows, its transaction cannot commit.
+//! The WHERE of an update stays serializable wherever it runs: if a later write changes its rows,
+//! its transaction cannot commit.
 
 use crate::cluster::{Cluster, run};
 use anyhow::{Result, ensure};
@@ -29,7 +30,9 @@ const SHORTCUTS: [&str; 7] = [
 /// Whether a transaction with an update has a conflict with one that commits before it.
 async fn has_conflict(cluster: &Cluster, update: &str, other: &str) -> Result<bool> {
     let transaction = cluster.client.begin().await?;
-    transaction.update(&format!("{PREFIX} {update} ; DELETE DATA {{ :absent :absent :absent }}")).await?;
+    transaction
+        .update(&format!("{PREFIX} {update} ; DELETE DATA {{ :absent :absent :absent }}"))
+        .await?;
     // A transaction that has shown no result would be planned again instead.
     transaction.query("ASK {}").await?;
     cluster.update(other).await?;
@@ -47,7 +50,11 @@ fn change_for(query: &str, model: &Model, generator: &mut Generator) -> Option<(
             0 => ("INSERT", generator.facts(1, 8).remove(0)),
             _ => ("DELETE", model.quads.choose(&mut generator.chance)?.clone()),
         };
-        let graph = if graph_name.is_default_graph() { String::new() } else { format!("GRAPH {graph_name}") };
+        let graph = if graph_name.is_default_graph() {
+            String::new()
+        } else {
+            format!("GRAPH {graph_name}")
+        };
         let triple = format!("{subject} {predicate} {object}");
         if triple.contains("_:") {
             return None;
@@ -70,7 +77,8 @@ fn a_write_that_changes_the_rows_of_a_where_is_a_conflict() {
             let mut generator = Generator::new(seed);
             let mut model = Model { quads: generator.facts(120, 8), ..Model::default() };
             // With few paths in a read set, views run stars and ordered scans for it.
-            let sizes = if seed % 2 == 0 { Sizes::tiny().with(Size::ReadPaths, 4) } else { Sizes::tiny() };
+            let sizes =
+                if seed % 2 == 0 { Sizes::tiny().with(Size::ReadPaths, 4) } else { Sizes::tiny() };
             let cluster = Cluster::start(partitions, sizes).await?;
             cluster.insert(&model.quads).await?;
 
@@ -79,7 +87,9 @@ fn a_write_that_changes_the_rows_of_a_where_is_a_conflict() {
             for pattern in SHORTCUTS.into_iter().chain(generated.iter().map(String::as_str)) {
                 let template = ":absent :first ?a . :absent :second ?b";
                 let query = format!("CONSTRUCT {{ {template} }} {{ {pattern} }}");
-                let Some((other, changed)) = change_for(&query, &model, &mut generator) else { continue };
+                let Some((other, changed)) = change_for(&query, &model, &mut generator) else {
+                    continue;
+                };
 
                 let update = format!("DELETE {{ {template} }} WHERE {{ {pattern} }}");
                 ensure!(
@@ -104,26 +114,39 @@ fn a_where_conflicts_only_with_its_keys_and_sees_earlier_operations() {
 fn with_accounts(partitions: u32) {
     run(async {
         let cluster = Cluster::start(partitions, Sizes::default()).await?;
-        let accounts =
-            String::from_iter((0..500).map(|n| format!(":a{n} :mail 'm{n}' ; :team :t{} ; :balance {n} . ", n / 20)));
+        let accounts = String::from_iter(
+            (0..500).map(|n| format!(":a{n} :mail 'm{n}' ; :team :t{} ; :balance {n} . ", n / 20)),
+        );
         cluster.update(&format!("INSERT DATA {{ {accounts} }}")).await?;
 
-        let raise = "DELETE { ?a :balance ?old } INSERT { ?a :balance ?new } WHERE { ?a :team :t0 ; :balance ?old BIND(?old + 1 AS ?new) }";
+        let raise = "DELETE { ?a :balance ?old } INSERT { ?a :balance ?new } WHERE { ?a :team :t0 \
+                     ; :balance ?old BIND(?old + 1 AS ?new) }";
         assert!(!has_conflict(&cluster, raise, "INSERT DATA { :a99 :balance -1 }").await?);
         assert!(has_conflict(&cluster, raise, "INSERT DATA { :a99 :team :t0 }").await?);
 
-        let richest = "INSERT { ?a :is :rich } WHERE { SELECT ?a { ?a :balance ?sum } ORDER BY DESC(?sum) LIMIT 1 }";
+        let richest = "INSERT { ?a :is :rich } WHERE { SELECT ?a { ?a :balance ?sum } ORDER BY \
+                       DESC(?sum) LIMIT 1 }";
         assert!(has_conflict(&cluster, richest, "INSERT DATA { :new :balance 1000 }").await?);
 
-        // Each operation has the declarations before it, its own blank nodes, and the changes so far.
+        // Each operation has the declarations before it, its own blank nodes, and the changes so
+        // far.
         let mark = "INSERT { ?a x:mark ?b } WHERE { ?a :mail 'm7' BIND(BNODE() AS ?b) }";
         let copy = "INSERT { ?b :marks ?a } WHERE { ?a x:mark ?b FILTER(isBLANK(?b)) }";
         cluster
-            .update(&format!("PREFIX x: <x:> {mark} ; {mark} ; PREFIX x: <x:other> {mark} ; PREFIX x: <x:> {copy}"))
+            .update(&format!(
+                "PREFIX x: <x:> {mark} ; {mark} ; PREFIX x: <x:other> {mark} ; PREFIX x: <x:> \
+                 {copy}"
+            ))
             .await?;
-        assert_eq!([cluster.count("?b :marks :a7").await?, cluster.count(":a7 :othermark ?b").await?], [2, 1]);
+        assert_eq!(
+            [cluster.count("?b :marks :a7").await?, cluster.count(":a7 :othermark ?b").await?],
+            [2, 1]
+        );
         cluster
-            .update("DELETE DATA { :a7 :mail 'm7' } ; INSERT { ?a :is :found } WHERE { ?a :mail 'm7' ; :team ?t }")
+            .update(
+                "DELETE DATA { :a7 :mail 'm7' } ; INSERT { ?a :is :found } WHERE { ?a :mail 'm7' \
+                 ; :team ?t }",
+            )
             .await?;
         assert_eq!(cluster.count("?a :is :found").await?, 0);
         cluster.stop().await;

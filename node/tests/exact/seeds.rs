@@ -1,8 +1,10 @@
-//! Generated requests have the results of the model on all clusters. `BEAM_SEEDS=100..200` runs other seeds.
+//! Generated requests have the results of the model on all clusters. `BEAM_SEEDS=100..200` runs
+//! other seeds.
 //!
-//! Each seed starts four clusters: with one partition and with three, each with the usual sizes and with tiny ones.
-//! The usual ones get their first facts as one segment, and the tiny ones as several. A query is asked at the latest
-//! version, at an exact one, with little memory, or in a transaction.
+//! Each seed starts four clusters: with one partition and with three, each with the usual sizes and
+//! with tiny ones. The usual ones get their first facts as one segment, and the tiny ones as
+//! several. A query is asked at the latest version, at an exact one, with little memory, or in a
+//! transaction.
 
 use crate::cluster::{Cluster, run, statement, table};
 use anyhow::{Context, Result, bail, ensure};
@@ -30,10 +32,12 @@ const SCANS: usize = 4;
 const FIRST_QUERIES: usize = 40;
 const ENGINE_QUERIES: usize = 300;
 const UPDATES: usize = 12;
-/// With this memory, a query over a few hundred facts spills, releases ids and does without hash tables.
+/// With this memory, a query over a few hundred facts spills, releases ids and does without hash
+/// tables.
 const LITTLE_MEMORY_BYTES: u64 = 64 << 10;
 
-/// Without a cluster, many more queries take the same time. That finds the rare faults of the compiler.
+/// Without a cluster, many more queries take the same time. That finds the rare faults of the
+/// compiler.
 #[test]
 fn the_engine_alone_has_the_results_of_the_model() {
     let mut failures = 0;
@@ -82,7 +86,10 @@ fn clusters_have_the_results_of_the_model() {
 
     assert_eq!(totals.failures, 0, "the output above has the requests");
     assert!(totals.queries_with_rows * 2 > totals.queries, "most queries have no rows: {totals:?}");
-    assert!(totals.out_of_memory * 4 < totals.with_little_memory, "too many queries lack memory: {totals:?}");
+    assert!(
+        totals.out_of_memory * 4 < totals.with_little_memory,
+        "too many queries lack memory: {totals:?}"
+    );
     let has_usual_seeds = Vec::from_iter(seeds(SEEDS)) == Vec::from_iter(SEEDS);
     assert!(!has_usual_seeds || unreached.is_empty(), "no request has reached {unreached:?}");
 }
@@ -125,7 +132,8 @@ enum Way {
 impl<'t> Trial<'t> {
     async fn start(seed: u64, totals: &'t mut Totals) -> Result<Trial<'t>> {
         let mut generator = Generator::new(seed);
-        // Each portion is too small to be merged with the one before at once, and has nodes that it lacks.
+        // Each portion is too small to be merged with the one before at once, and has nodes that it
+        // lacks.
         let portions = match seed % 2 {
             0 => [generator.facts(110, 8), generator.facts(24, 20), generator.facts(6, 30)],
             _ => [ballast(330), generator.facts(80, 24), generator.facts(20, 30)],
@@ -148,7 +156,11 @@ impl<'t> Trial<'t> {
             for portion in portions {
                 cluster.insert(portion).await?;
             }
-            anyhow::Ok(Candidate { name: format!("{kind} sizes, {partitions} partitions"), sizes, cluster })
+            anyhow::Ok(Candidate {
+                name: format!("{kind} sizes, {partitions} partitions"),
+                sizes,
+                cluster,
+            })
         });
         let candidates = try_join_all(starting).await?;
         Ok(Trial { seed, generator, model, candidates, totals })
@@ -167,7 +179,9 @@ impl<'t> Trial<'t> {
         }
         for _ in 0..UPDATES {
             let before = self.model.clone();
-            let versions = try_join_all(self.candidates.iter().map(|candidate| candidate.cluster.version())).await?;
+            let versions =
+                try_join_all(self.candidates.iter().map(|candidate| candidate.cluster.version()))
+                    .await?;
             self.update(&versions).await?;
             self.query().await;
 
@@ -191,7 +205,9 @@ impl<'t> Trial<'t> {
         loop {
             let query = self.generator.query();
             match self.model.query(&query) {
-                Ok(rows) if !rows.is_empty() || self.generator.chance.random_ratio(1, 3) => return (query, rows),
+                Ok(rows) if !rows.is_empty() || self.generator.chance.random_ratio(1, 3) => {
+                    return (query, rows);
+                }
                 Ok(_) | Err(_) => {}
             }
         }
@@ -199,7 +215,14 @@ impl<'t> Trial<'t> {
 
     async fn query(&mut self) {
         let (query, expected) = self.next_query();
-        let ways = [Way::Latest, Way::Latest, Way::Latest, Way::ExactVersion, Way::LittleMemory, Way::Transaction];
+        let ways = [
+            Way::Latest,
+            Way::Latest,
+            Way::Latest,
+            Way::ExactVersion,
+            Way::LittleMemory,
+            Way::Transaction,
+        ];
         self.check_query(&query, &expected, &ways).await;
     }
 
@@ -208,12 +231,18 @@ impl<'t> Trial<'t> {
         self.totals.queries += 1;
         self.totals.queries_with_rows += usize::from(!expected.is_empty());
 
-        let ways = Vec::from_iter(self.candidates.iter().map(|_| *choices.choose(&mut self.generator.chance).unwrap()));
-        let asked = self.candidates.iter().zip(&ways).map(|(candidate, way)| candidate.ask(query, *way));
+        let ways = Vec::from_iter(
+            self.candidates.iter().map(|_| *choices.choose(&mut self.generator.chance).unwrap()),
+        );
+        let asked =
+            self.candidates.iter().zip(&ways).map(|(candidate, way)| candidate.ask(query, *way));
         for (i, answer) in join_all(asked).await.into_iter().enumerate() {
             self.totals.with_little_memory += usize::from(ways[i] == Way::LittleMemory);
             let outcome = match answer {
-                Err(error) if ways[i] == Way::LittleMemory && error.code() == Some(Code::QueryTooLarge) => {
+                Err(error)
+                    if ways[i] == Way::LittleMemory
+                        && error.code() == Some(Code::QueryTooLarge) =>
+                {
                     self.totals.out_of_memory += 1;
                     continue;
                 }
@@ -227,8 +256,9 @@ impl<'t> Trial<'t> {
         }
     }
 
-    /// Runs an update between the query of a transaction and its commit. If the update changes the result of the
-    /// query, the transaction must have a conflict and ask again, however its read set was widened.
+    /// Runs an update between the query of a transaction and its commit. If the update changes the
+    /// result of the query, the transaction must have a conflict and ask again, however its read
+    /// set was widened.
     async fn update(&mut self, versions_before: &[Version]) -> Result<()> {
         let (query, rows_before) = self.next_query();
         let (operations, updated) = loop {
@@ -253,13 +283,19 @@ impl<'t> Trial<'t> {
             let updates = if i == 0 { &operations[..] } else { &together[..] };
             let found = candidate.query_around(&query, updates).await?;
             candidate.has_facts_of(&self.model).await?;
-            compare(&query, &found, &rows_after).with_context(|| format!("the transaction of {query}"))?;
+            compare(&query, &found, &rows_after)
+                .with_context(|| format!("the transaction of {query}"))?;
 
-            let past = candidate.cluster.ask(&statement(&query), Position::Exact(versions_before[i])).await?;
+            let past = candidate
+                .cluster
+                .ask(&statement(&query), Position::Exact(versions_before[i]))
+                .await?;
             compare(&query, &past, &rows_before).with_context(|| format!("the past of {query}"))
         };
-        for (outcome, candidate) in
-            join_all((0..self.candidates.len()).map(|i| Box::pin(check(i)))).await.into_iter().zip(&self.candidates)
+        for (outcome, candidate) in join_all((0..self.candidates.len()).map(|i| Box::pin(check(i))))
+            .await
+            .into_iter()
+            .zip(&self.candidates)
         {
             outcome.with_context(|| format!("{}: {}", candidate.name, together[0]))?;
         }
@@ -276,15 +312,21 @@ impl<'t> Trial<'t> {
 
     async fn revert(&mut self, before: Model, versions: &[Version]) -> Result<()> {
         self.model = before;
-        let reverts = self.candidates.iter().zip(versions).map(|(Candidate { cluster, .. }, after)| async move {
-            let until = cluster.version().await?;
-            if until != *after {
-                let revert =
-                    Revert { after: *after, until, subset: Default::default(), on_conflict: Default::default() };
-                cluster.client.revert(&revert, drop).await?;
-            }
-            anyhow::Ok(())
-        });
+        let reverts = self.candidates.iter().zip(versions).map(
+            |(Candidate { cluster, .. }, after)| async move {
+                let until = cluster.version().await?;
+                if until != *after {
+                    let revert = Revert {
+                        after: *after,
+                        until,
+                        subset: Default::default(),
+                        on_conflict: Default::default(),
+                    };
+                    cluster.client.revert(&revert, drop).await?;
+                }
+                anyhow::Ok(())
+            },
+        );
         try_join_all(reverts).await?;
         self.check_facts().await
     }
@@ -294,7 +336,8 @@ impl<'t> Trial<'t> {
         let graph_name = self.generator.graph();
         let count = *[3, 7, 30, 50].choose(&mut self.generator.chance).unwrap();
         let facts = self.generator.facts(count, 12).into_iter();
-        let quads = Vec::from_iter(facts.map(|quad| Quad { graph_name: graph_name.clone(), ..quad }));
+        let quads =
+            Vec::from_iter(facts.map(|quad| Quad { graph_name: graph_name.clone(), ..quad }));
         self.model.clear(&graph_name);
         self.model.insert(quads.clone());
 
@@ -312,7 +355,9 @@ impl<'t> Trial<'t> {
     }
 
     async fn check_facts(&self) -> Result<()> {
-        try_join_all(self.candidates.iter().map(|candidate| candidate.has_facts_of(&self.model))).await.map(drop)
+        try_join_all(self.candidates.iter().map(|candidate| candidate.has_facts_of(&self.model)))
+            .await
+            .map(drop)
     }
 }
 
@@ -321,7 +366,9 @@ impl Candidate {
         let cluster = &self.cluster;
         match way {
             Way::Latest => cluster.query(query).await,
-            Way::ExactVersion => cluster.ask(&statement(query), Position::Exact(cluster.version().await?)).await,
+            Way::ExactVersion => {
+                cluster.ask(&statement(query), Position::Exact(cluster.version().await?)).await
+            }
             Way::LittleMemory => {
                 let scope = Scope { memory_bytes: Some(LITTLE_MEMORY_BYTES), ..Scope::default() };
                 cluster.ask(&statement(query).scope(scope), Position::Latest).await
@@ -339,14 +386,16 @@ impl Candidate {
                 self.cluster.update(update).await?;
             }
             // Only a transaction that writes can have a conflict.
-            transaction.delete(["absent"; 3].map(|name| Term::Iri(iri(name).into_string())), None)?;
+            transaction
+                .delete(["absent"; 3].map(|name| Term::Iri(iri(name).into_string())), None)?;
             Ok::<_, ClientError>(result)
         });
         Ok(table(Box::pin(committed).await?.value))
     }
 
     async fn has_facts_of(&self, model: &Model) -> Result<()> {
-        match difference(&sorted_lines(&self.cluster.facts().await?), &sorted_lines(&model.facts())) {
+        match difference(&sorted_lines(&self.cluster.facts().await?), &sorted_lines(&model.facts()))
+        {
             Some(difference) => bail!("the facts differ with {}: {difference}", self.name),
             None => Ok(()),
         }
@@ -354,7 +403,8 @@ impl Candidate {
 }
 
 fn compare(query: &str, found: &Table, expected: &Table) -> Result<()> {
-    let is_ordered = query.rsplit('}').next().is_some_and(|modifiers| modifiers.contains("ORDER BY"));
+    let is_ordered =
+        query.rsplit('}').next().is_some_and(|modifiers| modifiers.contains("ORDER BY"));
     let [found, expected] = [found, expected].map(if is_ordered { lines } else { sorted_lines });
     match difference(&found, &expected) {
         Some(difference) => bail!(difference),

@@ -17,8 +17,8 @@ async fn reset(cluster: &Cluster, facts: usize) -> Result<()> {
 fn operations_take_effect_in_their_order() {
     const IN_H: &str = "GRAPH :h { ?s ?p ?o }";
     const DELETE_ONE: &str = "DELETE DATA { GRAPH :g { :s1 :p 1 } }";
-    const RENAME: &str =
-        "DELETE { GRAPH :g { ?s :p ?o } } INSERT { GRAPH :g { ?s :q ?o } } WHERE { GRAPH :g { ?s :p ?o } }";
+    const RENAME: &str = "DELETE { GRAPH :g { ?s :p ?o } } INSERT { GRAPH :g { ?s :q ?o } } WHERE \
+                          { GRAPH :g { ?s :p ?o } }";
     const SUBTRACT: &str = "DELETE { GRAPH :h { ?s ?p ?o } } WHERE { GRAPH :g { ?s ?p ?o } }";
     const INSERT_ONE: &str = "INSERT DATA { GRAPH :h { :s1 :p 1 } }";
     let cases: [(&[&str], &str, usize); 8] = [
@@ -42,7 +42,12 @@ fn operations_take_effect_in_their_order() {
         // Each of the two graphs is small, and together they are large.
         reset(&cluster, 10).await?;
         cluster.update("INSERT { GRAPH :h { ?s :q ?o } } WHERE { GRAPH :g { ?s :p ?o } }").await?;
-        cluster.update("INSERT { ?s ?p ?o } WHERE { GRAPH ?g { ?s ?p ?o } } ; DROP GRAPH :g ; DROP GRAPH :h").await?;
+        cluster
+            .update(
+                "INSERT { ?s ?p ?o } WHERE { GRAPH ?g { ?s ?p ?o } } ; DROP GRAPH :g ; DROP GRAPH \
+                 :h",
+            )
+            .await?;
         assert_eq!([cluster.count("?s ?p ?o").await?, cluster.facts().await?.len()], [20, 20]);
         cluster.stop().await;
         Ok(())
@@ -60,16 +65,26 @@ fn an_update_that_cannot_be_ordered_changes_nothing() {
             cluster.client.update_statement(&statement(text).scope(scope), None, false).await
         };
 
-        let error = with_little_memory("MOVE :g TO :between ; MOVE :between TO :h").await.unwrap_err();
-        ensure!(error.code() == Some(Code::QueryTooLarge) && error.to_string().contains("separate updates"), error);
+        let error =
+            with_little_memory("MOVE :g TO :between ; MOVE :between TO :h").await.unwrap_err();
+        ensure!(
+            error.code() == Some(Code::QueryTooLarge)
+                && error.to_string().contains("separate updates"),
+            error
+        );
 
-        let union = "INSERT DATA { GRAPH <urn:beam:config> { <urn:beam:config> <urn:beam:union-default-graph> true } }";
-        let error = cluster.update(&format!("{union} ; INSERT {{ ?s :q ?o }} WHERE {{ ?s :p ?o }}")).await.unwrap_err();
+        let union = "INSERT DATA { GRAPH <urn:beam:config> { <urn:beam:config> \
+                     <urn:beam:union-default-graph> true } }";
+        let error = cluster
+            .update(&format!("{union} ; INSERT {{ ?s :q ?o }} WHERE {{ ?s :p ?o }}"))
+            .await
+            .unwrap_err();
         ensure!(error.to_string().contains("`union-default-graph`, and a later WHERE"), error);
         assert_eq!(cluster.version().await?, before);
 
         // Operations that do not read each other's changes need no memory for them.
-        with_little_memory("COPY :g TO :h ; MOVE :g TO :i ; DELETE DATA { GRAPH :i { :s1 :p 1 } }").await?;
+        with_little_memory("COPY :g TO :h ; MOVE :g TO :i ; DELETE DATA { GRAPH :i { :s1 :p 1 } }")
+            .await?;
         assert_eq!(cluster.count("GRAPH ?g { ?s ?p ?o }").await?, 1999);
         cluster.stop().await;
         Ok(())

@@ -26,7 +26,10 @@ fn pages_of_other_sites_neither_read_nor_write() {
             beam.request(Method::OPTIONS, "/store"),
         ] {
             assert_eq!(
-                request.header(name, value).refused(403, "permission denied").header("access-control-allow-origin"),
+                request
+                    .header(name, value)
+                    .refused(403, "permission denied")
+                    .header("access-control-allow-origin"),
                 ""
             );
         }
@@ -34,17 +37,26 @@ fn pages_of_other_sites_neither_read_nor_write() {
     assert_eq!(beam.query(EVERYTHING).header("origin", &beam.url).rows(), "");
     beam.get("/").header("sec-fetch-site", "cross-site").expect(200);
     beam.get("/sparql").header("host", "localhost/\"><").refused(400, "Host");
-    for (request, status) in
-        [(beam.request(Method::OPTIONS, "/sparql"), 204), (beam.query("ASK {}"), 200), (beam.query("ASK"), 400)]
-    {
+    for (request, status) in [
+        (beam.request(Method::OPTIONS, "/sparql"), 204),
+        (beam.query("ASK {}"), 200),
+        (beam.query("ASK"), 400),
+    ] {
         assert_eq!(
-            request.header("origin", "https://app.test").expect(status).header("access-control-allow-origin"),
+            request
+                .header("origin", "https://app.test")
+                .expect(status)
+                .header("access-control-allow-origin"),
             "https://app.test"
         );
     }
 
     home.token("alice");
-    for line in ["http --listen 0.0.0.0:0", "http --listen [::]:0 --tokens tokens.json", "dev --http 0.0.0.0:0"] {
+    for line in [
+        "http --listen 0.0.0.0:0",
+        "http --listen [::]:0 --tokens tokens.json",
+        "dev --http 0.0.0.0:0",
+    ] {
         assert!(home.run(line).unwrap_err().contains("needs TLS and tokens"), "{line}");
     }
 }
@@ -53,13 +65,17 @@ fn pages_of_other_sites_neither_read_nor_write() {
 fn tokens_have_roles_and_limits_until_they_are_revoked() {
     let home = Home::small();
     let (reader, writer) = (home.token("alice"), home.token("bob --role writer"));
-    let (small, hasty) =
-        (home.token("small --role writer --memory-mib 0.1 --body-mib 0.01"), home.token("hasty --timeout 0.5"));
+    let (small, hasty) = (
+        home.token("small --role writer --memory-mib 0.1 --body-mib 0.01"),
+        home.token("hasty --timeout 0.5"),
+    );
     assert!(home.run("token create bob").unwrap_err().contains("exists already"));
     assert!(!std::fs::read_to_string(home.path("tokens.json")).unwrap().contains(&reader[5..]));
     let (_cluster, beam) = (home.dev(), home.gateway("--tokens tokens.json"));
     for path in ["/sparql", "/store?default", "/metrics", "/api/status", "/api/info"] {
-        assert!(beam.get(path).refused(401, "Bearer").header("www-authenticate").contains("Bearer"));
+        assert!(
+            beam.get(path).refused(401, "Bearer").header("www-authenticate").contains("Bearer")
+        );
         beam.get(path).bearer_auth("beam_0").refused(401, "unknown");
         beam.get(path).basic_auth("any", Some(&reader)).expect(200);
     }
@@ -76,11 +92,16 @@ fn tokens_have_roles_and_limits_until_they_are_revoked() {
     let concatenated = "SELECT (GROUP_CONCAT(SHA512(STR(?o))) AS ?all) { ?s ?p ?o }";
     beam.query(concatenated).bearer_auth(&reader).expect(200);
     beam.query(concatenated).bearer_auth(&small).refused(413, "too large");
-    assert_eq!(beam.query(EVERYTHING).bearer_auth(&reader).expect(200).header("cache-control"), "private, no-cache");
+    assert_eq!(
+        beam.query(EVERYTHING).bearer_auth(&reader).expect(200).header("cache-control"),
+        "private, no-cache"
+    );
     beam.put("default", numbers(2000)).bearer_auth(&small).refused(413, "10485 bytes");
     let inflates = zstd::encode_all(&b"\n".repeat(1 << 20)[..], 1).unwrap();
     beam.put("default", inflates).bearer_auth(&small).refused(413, "10485 bytes");
-    beam.post("/sparql?timeout=1000", "application/sparql-query", ENDLESS).bearer_auth(&hasty).refused(503, "0.5 s");
+    beam.post("/sparql?timeout=1000", "application/sparql-query", ENDLESS)
+        .bearer_auth(&hasty)
+        .refused(503, "0.5 s");
 
     home.run("token revoke alice").unwrap();
     let status = |token| beam.query("ASK {}").bearer_auth(token).reply().status;
@@ -95,7 +116,10 @@ fn tokens_have_roles_and_limits_until_they_are_revoked() {
     beam.get("/health").refused(503, "tokens");
     assert!(home.run("token create carol").unwrap_err().contains("line 1"));
     std::fs::copy(source("tests/compat/tokens/tokens.json"), home.path("tokens.json")).unwrap();
-    let stored = std::fs::read_to_string(source("tests/compat/tokens/secret.txt")).unwrap().trim().to_owned();
+    let stored = std::fs::read_to_string(source("tests/compat/tokens/secret.txt"))
+        .unwrap()
+        .trim()
+        .to_owned();
     // A file of format 1 is read.
     becomes(200, || status(&stored));
     beam.put("graph=urn:orders", numbers(1)).bearer_auth(&stored).expect(201);
@@ -112,37 +136,56 @@ fn what_an_upload_expands_to_counts_against_the_limits_of_its_token() {
     let list = format!("{prefix}<urn:s> <urn:p> ({}) .", "p:a ".repeat(10_000));
     beam.put("default", list).bearer_auth(&small).refused(413, "8 MiB of memory");
     let statements = format!("{prefix}{}", "p:a p:a p:a .\n".repeat(1000));
-    beam.put("default", statements).bearer_auth(&small).refused(413, "100 times the limit of the body");
-    let query = format!("PREFIX p: <urn:{}> ASK {{ VALUES ?x {{ {} }} }}", "x".repeat(8000), "p:a ".repeat(10_000));
+    beam.put("default", statements)
+        .bearer_auth(&small)
+        .refused(413, "100 times the limit of the body");
+    let query = format!(
+        "PREFIX p: <urn:{}> ASK {{ VALUES ?x {{ {} }} }}",
+        "x".repeat(8000),
+        "p:a ".repeat(10_000)
+    );
     for path in ["/sparql", "/api/check"] {
-        beam.post(path, "application/sparql-query", &*query).bearer_auth(&small).refused(413, "8 MiB");
+        beam.post(path, "application/sparql-query", &*query)
+            .bearer_auth(&small)
+            .refused(413, "8 MiB");
     }
     let form = "multipart/form-data; boundary=b";
-    beam.post("/store?default", form, "x".repeat(2_200_000)).bearer_auth(&other).refused(413, "outside of its files");
+    beam.post("/store?default", form, "x".repeat(2_200_000))
+        .bearer_auth(&other)
+        .refused(413, "outside of its files");
     assert_eq!(beam.query(EVERYTHING).bearer_auth(&other).rows(), "");
     let file = format!("<urn:s> <urn:p> 1 .{}", format!("#{}\n", "x".repeat(99)).repeat(50_000));
-    let body = format!("--b\r\nContent-Disposition: form-data; name=f; filename=a.ttl\r\n\r\n{file}\r\n--b--\r\n");
+    let body = format!(
+        "--b\r\nContent-Disposition: form-data; name=f; filename=a.ttl\r\n\r\n{file}\r\n--b--\r\n"
+    );
     beam.post("/store?default", form, body).bearer_auth(&other).expect(204);
 }
 
 #[test]
 fn the_memory_of_a_token_bounds_what_an_upload_holds_and_not_its_size() {
     let home = Home::small();
-    let (small, other) = (home.token("small --role writer --memory-mib 1"), home.token("other --role writer"));
+    let (small, other) =
+        (home.token("small --role writer --memory-mib 1"), home.token("other --role writer"));
     let (_cluster, beam) = (home.dev(), home.gateway("--tokens tokens.json"));
     let documents = |count: usize, bytes: usize| {
         let texts: Vec<String> = (0..count).map(|n| format!("{n}{}", "x".repeat(bytes))).collect();
         let each = |fact: fn(&String) -> String| texts.iter().map(fact).collect::<String>();
-        let properties =
-            each(|text| format!("<r:Description r:about='urn:s'><r:value>{text}</r:value></r:Description>"));
+        let properties = each(|text| {
+            format!("<r:Description r:about='urn:s'><r:value>{text}</r:value></r:Description>")
+        });
         [
             ("application/n-triples", each(|text| format!("<urn:s> <urn:p> \"{text}\" .\n"))),
             ("text/turtle", each(|text| format!("<urn:s> <urn:p> '{text}' .\n"))),
             (
                 "application/rdf+xml",
-                format!("<r:RDF xmlns:r='http://www.w3.org/1999/02/22-rdf-syntax-ns#'>{properties}</r:RDF>"),
+                format!(
+                    "<r:RDF xmlns:r='http://www.w3.org/1999/02/22-rdf-syntax-ns#'>{properties}</r:RDF>"
+                ),
             ),
-            ("application/ld+json", serde_json::json!({ "@id": "urn:s", "urn:p": texts }).to_string()),
+            (
+                "application/ld+json",
+                serde_json::json!({ "@id": "urn:s", "urn:p": texts }).to_string(),
+            ),
         ]
     };
     let post = |(media_type, text): &(&str, String), token| {
@@ -163,8 +206,10 @@ fn the_memory_of_a_token_bounds_what_an_upload_holds_and_not_its_size() {
 fn rights_on_graphs_hold_whatever_the_text_says() {
     let home = Home::small();
     let token = home.token("shop --role writer --read urn:shared --write urn:own");
-    let (sees_all, tenant) =
-        (home.token("audit --role writer --write urn:own"), home.token("tenant --role writer --read urn:own"));
+    let (sees_all, tenant) = (
+        home.token("audit --role writer --write urn:own"),
+        home.token("tenant --role writer --read urn:own"),
+    );
     let (all, beam) = (home.dev(), home.gateway("--tokens tokens.json"));
     for (graph, value) in [
         ("default", "hidden"),
@@ -192,7 +237,13 @@ fn rights_on_graphs_hold_whatever_the_text_says() {
             .rows(),
         ""
     );
-    for path in ["/store?default", "/store?graph=urn:secret", "/store?graph=urn:absent", "/metrics", "/api/activity"] {
+    for path in [
+        "/store?default",
+        "/store?graph=urn:secret",
+        "/store?graph=urn:absent",
+        "/metrics",
+        "/api/activity",
+    ] {
         beam.get(path).bearer_auth(&token).refused(403, "shop");
     }
 
@@ -217,7 +268,9 @@ fn rights_on_graphs_hold_whatever_the_text_says() {
     beam.update("COPY <urn:secret> TO <urn:own>").bearer_auth(&token).refused(403, "may not read");
     assert_eq!(all.query(EVERYTHING).rows(), "hidden own secret shared");
 
-    beam.update("ADD <urn:secret> TO <urn:own>; ADD <urn:shared> TO <urn:own>").bearer_auth(&token).expect(204);
+    beam.update("ADD <urn:secret> TO <urn:own>; ADD <urn:shared> TO <urn:own>")
+        .bearer_auth(&token)
+        .expect(204);
     assert_eq!(beam.query(EVERYTHING).bearer_auth(&tenant).rows(), "own shared");
     beam.update("CLEAR ALL").bearer_auth(&tenant).expect(204);
     assert_eq!(all.query(EVERYTHING).rows(), "hidden secret shared");
@@ -233,15 +286,21 @@ fn tls_has_both_http_versions_client_certificates_and_renewal() {
     home.certify();
     let (_cluster, token) = (home.dev(), home.token("alice"));
     home.token("machine --certificate beam-data/certs/reader.pem");
-    let beam = home
-        .gateway("--tls-cert https.pem --tls-key https.key --tokens tokens.json --client-ca beam-data/certs/ca.pem");
+    let beam = home.gateway(
+        "--tls-cert https.pem --tls-key https.key --tokens tokens.json --client-ca \
+         beam-data/certs/ca.pem",
+    );
     let curl = |arguments: &str| {
         let line = format!(
-            "-s --noproxy * --cacert https.pem -o out -w %{{http_version}}:%{{http_code}} {arguments} {}/sparql",
+            "-s --noproxy * --cacert https.pem -o out -w %{{http_version}}:%{{http_code}} \
+             {arguments} {}/sparql",
             beam.url
         );
-        let output =
-            Command::new("curl").current_dir(home.path("")).args(line.split(' ')).args(["-d", "query=ASK{}"]).output();
+        let output = Command::new("curl")
+            .current_dir(home.path(""))
+            .args(line.split(' '))
+            .args(["-d", "query=ASK{}"])
+            .output();
         String::from_utf8(output.unwrap().stdout).unwrap()
     };
     assert_eq!(curl(&format!("--http2 -u :{token}")), "2:200");
@@ -251,13 +310,20 @@ fn tls_has_both_http_versions_client_certificates_and_renewal() {
     assert_eq!(curl("--cert beam-data/certs/reader.pem --key beam-data/certs/reader.key"), "2:200");
     assert_eq!(curl("--cert beam-data/certs/admin.pem --key beam-data/certs/admin.key"), "2:401");
     let head = |path: &str| {
-        let line = format!("-sI --noproxy * --cacert https.pem --http2 -u :{token} {}{path}", beam.url);
-        let output = Command::new("curl").current_dir(home.path("")).args(line.split(' ')).output().unwrap();
+        let line =
+            format!("-sI --noproxy * --cacert https.pem --http2 -u :{token} {}{path}", beam.url);
+        let output =
+            Command::new("curl").current_dir(home.path("")).args(line.split(' ')).output().unwrap();
         let text = String::from_utf8(output.stdout).unwrap();
-        assert!(output.status.success() && text.contains("content-length: "), "{path}: {}\n{text}", output.status);
+        assert!(
+            output.status.success() && text.contains("content-length: "),
+            "{path}: {}\n{text}",
+            output.status
+        );
         text[..10].to_owned()
     };
-    let heads = ["/health/live", "/", "/sparql?query=ASK%7B%7D", "/store?graph=urn:absent"].map(head);
+    let heads =
+        ["/health/live", "/", "/sparql?query=ASK%7B%7D", "/store?graph=urn:absent"].map(head);
     assert_eq!(heads, ["HTTP/2 200", "HTTP/2 200", "HTTP/2 200", "HTTP/2 404"]);
     home.certify();
     becomes("2:401".to_owned(), || curl("--http2"));

@@ -1,4 +1,5 @@
-//! The routes of the admin page: settings, indexes, databases, and uploads from a URL. `routes.rs` checks their rights and limits.
+//! The routes of the admin page: settings, indexes, databases, and uploads from a URL. `routes.rs`
+//! checks their rights and limits.
 
 use crate::audit::recorded;
 use crate::cluster::{Expect, Home, Server, becomes, numbers};
@@ -23,7 +24,9 @@ fn delete(beam: &Server, path: &str) -> RequestBuilder {
 fn settings_have_the_keys_and_values_of_the_command_line() {
     let home = Home::small();
     let beam = home.dev();
-    let set = |key: &str, value: &str| post(&beam, &with("/api/settings", &[("setting", key), ("value", value)]));
+    let set = |key: &str, value: &str| {
+        post(&beam, &with("/api/settings", &[("setting", key), ("value", value)]))
+    };
     let changes = [
         ("union-default-graph", "true"),
         ("inference", "owl"),
@@ -54,7 +57,8 @@ fn settings_have_the_keys_and_values_of_the_command_line() {
 
     let context = "/api/settings?setting=context.https://example.org/c";
     beam.post(context, "application/json", "{").refused(400, "the file");
-    beam.post(context, "application/json", "\u{feff}{\"@context\": {\"p\": \"urn:p\"}}").expect(200);
+    beam.post(context, "application/json", "\u{feff}{\"@context\": {\"p\": \"urn:p\"}}")
+        .expect(200);
     let document = r#"{"@context": "https://example.org/c", "@id": "urn:s", "p": 1}"#;
     beam.post("/store?default", "application/ld+json", document).expect(204);
 
@@ -68,16 +72,23 @@ fn settings_have_the_keys_and_values_of_the_command_line() {
 fn only_admins_see_the_values_of_settings_and_each_change_is_audited() {
     let home = Home::small();
     let (admin, writer) = (home.token("ann --role admin"), home.token("will --role writer"));
-    let beam = Server::start(&mut home.command("serve --listen 127.0.0.1:0 --public --audit audit.jsonl")).serving();
+    let beam =
+        Server::start(&mut home.command("serve --listen 127.0.0.1:0 --public --audit audit.jsonl"))
+            .serving();
     let audit = &home.path("audit.jsonl");
 
-    post(&beam, "/api/settings?setting=ontology-graphs&value=urn:secret").bearer_auth(&admin).expect(200);
+    post(&beam, "/api/settings?setting=ontology-graphs&value=urn:secret")
+        .bearer_auth(&admin)
+        .expect(200);
     recorded(
         audit,
         &json!({ "user": "ann", "selection": { "setting": ["ontology-graphs"], "value": ["urn:secret"] } }),
     );
     post(&beam, "/api/indexes?kind=spatial&predicate=urn:p").bearer_auth(&admin).expect(200);
-    recorded(audit, &json!({ "user": "ann", "selection": { "kind": ["spatial"], "predicate": ["urn:p"] } }));
+    recorded(
+        audit,
+        &json!({ "user": "ann", "selection": { "kind": ["spatial"], "predicate": ["urn:p"] } }),
+    );
     post(&beam, "/api/copy?from=default&to=copy").bearer_auth(&admin).expect(200);
     recorded(
         audit,
@@ -98,8 +109,11 @@ fn indexes_are_added_listed_and_dropped() {
     let beam = home.dev();
     beam.put("default", "<urn:s> <urn:p> 'running dogs' .").expect(204);
     let listed = || {
-        let indexes = beam.get("/api/indexes").expect(200).json()["indexes"].as_array().unwrap().clone();
-        Value::from_iter(indexes.iter().map(|index| json!([index["kind"], index["analyzer"], index["percent"]])))
+        let indexes =
+            beam.get("/api/indexes").expect(200).json()["indexes"].as_array().unwrap().clone();
+        Value::from_iter(
+            indexes.iter().map(|index| json!([index["kind"], index["analyzer"], index["percent"]])),
+        )
     };
 
     post(&beam, "/api/indexes?kind=text&predicate=urn:p&analyzer=stemmed").expect(200);
@@ -108,7 +122,8 @@ fn indexes_are_added_listed_and_dropped() {
 
     post(&beam, "/api/indexes?kind=text&predicate=p").refused(400, "`predicate`");
     post(&beam, "/api/indexes?kind=text&predicate=urn:p&analyzer=fuzzy").refused(400, "stemmed");
-    post(&beam, "/api/indexes?kind=spatial&predicate=urn:p&analyzer=words").refused(400, "no `analyzer`");
+    post(&beam, "/api/indexes?kind=spatial&predicate=urn:p&analyzer=words")
+        .refused(400, "no `analyzer`");
     delete(&beam, "/api/indexes?kind=text&predicate=urn:other").refused(404, "no such index");
     delete(&beam, "/api/indexes?kind=text&predicate=urn:p").expect(200);
     assert_eq!(listed(), json!([["spatial", null, 100]]));
@@ -124,7 +139,12 @@ fn a_database_has_a_size_and_comes_back_after_its_drop() {
 
     let empty = bytes("shop");
     beam.post("/db/shop/store?default", "text/turtle", numbers(5000)).expect(204);
-    assert!(bytes("shop") > empty + 5000 && bytes("default") < 5000, "{} and {}", bytes("shop"), bytes("default"));
+    assert!(
+        bytes("shop") > empty + 5000 && bytes("default") < 5000,
+        "{} and {}",
+        bytes("shop"),
+        bytes("default")
+    );
     post(&beam, "/db/shop/api/settings?setting=quota&value=1MiB").expect(200);
     assert_eq!(size("shop")["quota_bytes"], 1 << 20);
 
@@ -134,8 +154,11 @@ fn a_database_has_a_size_and_comes_back_after_its_drop() {
     beam.get("/db/shop/api/size").refused(404, "shop");
 
     let listed = beam.get("/api/databases").expect(200).json();
-    let [_default, dropped] = &listed["databases"].as_array().unwrap()[..] else { panic!("{listed}") };
-    let undo = format!("/api/copy?from=shop&to=shop&at={}", dropped["last_version"].as_str().unwrap());
+    let [_default, dropped] = &listed["databases"].as_array().unwrap()[..] else {
+        panic!("{listed}")
+    };
+    let undo =
+        format!("/api/copy?from=shop&to=shop&at={}", dropped["last_version"].as_str().unwrap());
     post(&beam, &undo).expect(200);
     assert_eq!(beam.post("/db/shop/sparql", "application/sparql-query", COUNT).rows(), "5000");
     assert_eq!(size("shop")["quota"], "1MiB");
@@ -146,7 +169,10 @@ fn an_upload_from_a_url_has_all_options_and_reaches_only_what_is_allowed() {
     let (other, unlisted) = (OtherStore::with(""), OtherStore::with(""));
     let (home, beam) = allowing(&[&other.url], "");
     let load = |beam: &Server, url: &str, options: &str| {
-        beam.request(Method::PUT, &format!("{}&default{options}", with("/store", &[("source-url", url)])))
+        beam.request(
+            Method::PUT,
+            &format!("{}&default{options}", with("/store", &[("source-url", url)])),
+        )
     };
     let url = format!("{}/data/a.nt", other.url);
 
@@ -161,14 +187,18 @@ fn an_upload_from_a_url_has_all_options_and_reaches_only_what_is_allowed() {
     assert_eq!(load(&beam, &url, "&format=nt&skip-invalid").expect(200).json()["skipped"], 1);
 
     load(&beam, &format!("{}/a.ttl", unlisted.url), "").refused(400, "[federation]");
-    load(&beam, &format!("{}/to?{}/a.ttl", other.url, unlisted.url), "").refused(400, "it redirects to");
+    load(&beam, &format!("{}/to?{}/a.ttl", other.url, unlisted.url), "")
+        .refused(400, "it redirects to");
     load(&beam, &format!("{}/none", other.url), "").refused(502, "404");
     other.respond_once("200 OK\r\ncontent-length: 100", "<urn:s> <urn:p> 1 .");
     load(&beam, &url, "&format=ttl").refused(502, "Nothing was changed");
     load(&beam, &url, "").body("<urn:s> <urn:p> 4 .").refused(400, "only one");
     assert!(unlisted.take_requests().is_empty());
 
-    let (plain, small) = (home.token("plain --role writer"), home.token("small --role writer --federate --body-mib 1"));
+    let (plain, small) = (
+        home.token("plain --role writer"),
+        home.token("small --role writer --federate --body-mib 1"),
+    );
     let guarded = home.gateway("--tokens tokens.json");
     other.take_requests();
     load(&guarded, &url, "").bearer_auth(&plain).refused(403, "--federate");

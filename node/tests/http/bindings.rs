@@ -6,13 +6,18 @@ use crate::other_store::OtherStore;
 use reqwest::blocking::RequestBuilder;
 
 const NAMES: &str = "SELECT ?n { ?s <urn:name> ?n }";
-const RENAME: &str = "DELETE { ?s <urn:name> ?old } INSERT { ?s <urn:name> ?new } WHERE { ?s <urn:name> ?old }";
+const RENAME: &str =
+    "DELETE { ?s <urn:name> ?old } INSERT { ?s <urn:name> ?new } WHERE { ?s <urn:name> ?old }";
 
 #[test]
 fn parameters_and_flags_bind_variables_and_delete_from_all_graphs() {
     let other = OtherStore::with(&numbers(3));
     let (home, beam) = allowing(&[&other.url], "");
-    beam.put("default", "<urn:a> <urn:name> 'Ann' . <urn:b> <urn:name> 'Bob' . [] <urn:name> 'Nn' .").expect(204);
+    beam.put(
+        "default",
+        "<urn:a> <urn:name> 'Ann' . <urn:b> <urn:name> 'Bob' . [] <urn:name> 'Nn' .",
+    )
+    .expect(204);
 
     queries_take_parameters(&beam);
     updates_take_parameters(&beam);
@@ -28,7 +33,10 @@ fn queries_take_parameters(beam: &Server) {
     let node = with(beam.query("SELECT ?s { ?s <urn:name> ?n }"), "$n", "\"Nn\"").rows();
     assert_eq!(with(beam.query(NAMES), "$s", &node).rows(), "Nn");
     let form = "query=SELECT+?n+%7B?s+?p+?n%7D&%24s=%3Curn:b%3E";
-    assert_eq!(beam.post("/db/default/query", "application/x-www-form-urlencoded", form).rows(), "Bob");
+    assert_eq!(
+        beam.post("/db/default/query", "application/x-www-form-urlencoded", form).rows(),
+        "Bob"
+    );
 
     let of = |subject| with(beam.query(NAMES), "$s", subject);
     let tag = of("<urn:a>").expect(200).header("etag").to_owned();
@@ -38,7 +46,8 @@ fn queries_take_parameters(beam: &Server) {
     of("urn:a").refused(400, "the parameter `$s`: `urn:a` is not a term");
     with(of("<urn:a>"), "$s", "<urn:b>").refused(400, "more than one `$s`");
     let long = format!("query=ASK%7B%7D&%24s=%22{}%22", "a".repeat(1 << 20));
-    beam.post("/sparql", "application/x-www-form-urlencoded", long).refused(413, "write long terms into the text");
+    beam.post("/sparql", "application/x-www-form-urlencoded", long)
+        .refused(413, "write long terms into the text");
     with(beam.query(NAMES), "$no name", "1").refused(400, "cannot bind the variable `no name`");
 }
 
@@ -51,7 +60,10 @@ fn updates_take_parameters(beam: &Server) {
 
     beam.put("graph=urn:g", "<urn:b> <urn:name> 'Old' .").expect(201);
     let in_union = |request| with(request, "union-default-graph", "true");
-    assert_eq!(in_union(rename("\"New\"")).expect(204).header("beam-notice"), "kept_in_named_graph");
+    assert_eq!(
+        in_union(rename("\"New\"")).expect(204).header("beam-notice"),
+        "kept_in_named_graph"
+    );
     let keyed = in_union(rename("\"New\"")).header("idempotency-key", "k2");
     let notice = &keyed.header("prefer", "return=representation").expect(200).json()["notice"];
     assert!(notice["message"].as_str().unwrap().contains("<urn:g> were not deleted"), "{notice}");
@@ -67,7 +79,10 @@ fn a_service_gets_the_terms(beam: &Server, url: &str) {
         with(with(query, "$endpoint", &format!("<{url}>")), name, term)
     };
     assert_eq!(ask("?s ?p ?o FILTER(?o > ?least)", "$least", "1").rows(), "urn:s:2,2");
-    assert_eq!(ask("SELECT ?o { ?s ?p ?o } ORDER BY ?o LIMIT 1", "$s", "<urn:s:1>").rows(), "urn:s:1,1");
+    assert_eq!(
+        ask("SELECT ?o { ?s ?p ?o } ORDER BY ?o LIMIT 1", "$s", "<urn:s:1>").rows(),
+        "urn:s:1,1"
+    );
     assert_eq!(ask("SELECT ?s ?o { ?s ?p ?o }", "$s", "<urn:s:1>").rows(), "urn:s:1,1");
     assert_eq!(ask("?s ?p ?o MINUS { ?s ?q 1 }", "$s", "<urn:s:1>").rows(), "");
     assert_eq!(ask("?s ?p ?o", "$s", "_:b").rows(), "");
@@ -90,8 +105,12 @@ fn commands_take_flags(home: &Home, beam: &Server) {
         beam.put("graph=urn:g", "<urn:c> <urn:name> 'C' . <urn:d> <urn:name> 'D' .").reply();
         let delete = "DELETE WHERE { ?s ?p ?o }";
         let said = run("update --union-default-graph --bind s=<urn:c>", delete);
-        assert!(said.contains("nothing changed") && said.contains("<urn:g> were not deleted"), "{said}");
-        let said = run("update --union-default-graph --bind s=<urn:c> --delete-from-all-graphs", delete);
+        assert!(
+            said.contains("nothing changed") && said.contains("<urn:g> were not deleted"),
+            "{said}"
+        );
+        let said =
+            run("update --union-default-graph --bind s=<urn:c> --delete-from-all-graphs", delete);
         assert!(said.ends_with("0 facts inserted, 1 deleted\n"), "{said}");
     }
 }

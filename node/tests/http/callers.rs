@@ -1,4 +1,5 @@
-//! Who calls: rights that change during a request, what a request cannot choose, and what each caller holds.
+//! Who calls: rights that change during a request, what a request cannot choose, and what each
+//! caller holds.
 
 use crate::audit::recorded;
 use crate::cluster::{Expect, Home, Server, becomes, head_of, numbers};
@@ -13,8 +14,8 @@ const ALL: &str = "SELECT DISTINCT ?o { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o
 /// Begins a request with a chunked body, whose first chunk is a comment.
 fn open_body(beam: &Server, token: &str, target: &str, media_type: &str) -> TcpStream {
     beam.send(&format!(
-        "{target} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {token}\r\nContent-Type: {media_type}\r\n\
-         Transfer-Encoding: chunked\r\n\r\n2\r\n#\n\r\n"
+        "{target} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {token}\r\nContent-Type: \
+         {media_type}\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n#\n\r\n"
     ))
 }
 
@@ -33,7 +34,8 @@ fn a_revocation_ends_the_requests_that_have_begun() {
         ("POST /sparql", "application/sparql-update", "INSERT DATA { <urn:a> <urn:p> 3 }"),
         ("PATCH /store", "application/rdf-patch", "A <urn:a> <urn:p> 4 ."),
     ];
-    let open = requests.map(|(target, media_type, rest)| (open_body(&beam, &writer, target, media_type), rest));
+    let open = requests
+        .map(|(target, media_type, rest)| (open_body(&beam, &writer, target, media_type), rest));
     becomes(requests.len(), || listed(&beam, &root, "requests").len());
 
     home.run("token revoke ann").unwrap();
@@ -54,7 +56,8 @@ fn a_request_survives_a_copy_of_the_tokens_that_adds_rights() {
     let mut upload = open_body(&beam, &ann, "POST /store?graph=urn:a", "text/turtle");
     becomes(1, || listed(&beam, &ann, "requests").len());
 
-    let (file, status) = (home.path("tokens.json"), || beam.query("ASK {}").bearer_auth(&ann).reply().status);
+    let (file, status) =
+        (home.path("tokens.json"), || beam.query("ASK {}").bearer_auth(&ann).reply().status);
     let tokens = std::fs::read_to_string(&file).unwrap();
     std::fs::write(&file, "").unwrap();
     becomes(503, status);
@@ -71,7 +74,8 @@ fn a_commit_has_the_rights_of_its_moment() {
     let home = Home::small();
     let (root, wide) = (home.token("root --role admin"), home.token("ann --role admin"));
     let beam = home.serve_for(&root, "");
-    let many_graphs = String::from_iter((0..300).map(|n| format!("GRAPH <urn:g:{n}> {{ <urn:a> <urn:p> 4 }} ")));
+    let many_graphs =
+        String::from_iter((0..300).map(|n| format!("GRAPH <urn:g:{n}> {{ <urn:a> <urn:p> 4 }} ")));
     let updates = [
         ("INSERT DATA { <urn:a> <urn:p> 1 }", 403),
         ("INSERT { GRAPH <urn:a> { ?s ?p ?o } } WHERE { GRAPH <urn:b> { ?s ?p ?o } }", 403),
@@ -102,16 +106,19 @@ fn only_an_admin_reverts_linked_shapes() {
     let home = Home::small();
     let (root, writer) = (home.token("root --role admin"), home.token("ann --role writer"));
     let beam = home.serve_for(&root, "");
-    let insert =
-        |facts: &str| beam.update(&format!("PREFIX sh: <http://www.w3.org/ns/shacl#> INSERT DATA {{ {facts} }}"));
-    let link = "GRAPH <http://rdf4j.org/schema/rdf4j#SHACLShapeGraph> { <urn:d> sh:shapesGraph <urn:ls> }";
+    let insert = |facts: &str| {
+        beam.update(&format!("PREFIX sh: <http://www.w3.org/ns/shacl#> INSERT DATA {{ {facts} }}"))
+    };
+    let link =
+        "GRAPH <http://rdf4j.org/schema/rdf4j#SHACLShapeGraph> { <urn:d> sh:shapesGraph <urn:ls> }";
     let linked = insert(link).bearer_auth(&root).expect(204);
-    let shape =
-        "GRAPH <urn:ls> { <urn:s> sh:targetClass <urn:Bike> ; sh:property [ sh:path <urn:p> ; sh:minCount 1 ] }";
+    let shape = "GRAPH <urn:ls> { <urn:s> sh:targetClass <urn:Bike> ; sh:property [ sh:path \
+                 <urn:p> ; sh:minCount 1 ] }";
     insert(shape).bearer_auth(&root).expect(204);
 
     let path = format!("/api/revert?after={}&graph=urn:ls", linked.header("beam-version"));
-    let bike = || insert("GRAPH <urn:d> { <urn:b> a <urn:Bike> }").bearer_auth(&writer).reply().status;
+    let bike =
+        || insert("GRAPH <urn:d> { <urn:b> a <urn:Bike> }").bearer_auth(&writer).reply().status;
     beam.request(Method::POST, &path).bearer_auth(&writer).expect(403);
     assert_eq!(bike(), 422);
     beam.request(Method::POST, &path).bearer_auth(&root).expect(200);
@@ -123,9 +130,11 @@ fn odd_terms_need_an_option_and_then_survive_an_export() {
     let home = Home::small();
     let (root, writer) = (home.token("root --role admin"), home.token("ann --role writer"));
     let beam = home.serve_for(&root, "");
-    let rows =
-        "TX .\n# transaction 1.1\nA <http://ex.org/%zz[> <urn:p> \"1\"@a-b .\nA <urn:s> <urn:p> <urn:\u{85}> .\nTC .\n";
-    let patch = |parameters: &str| beam.post(&format!("/db/default/patch{parameters}"), "application/rdf-patch", rows);
+    let rows = "TX .\n# transaction 1.1\nA <http://ex.org/%zz[> <urn:p> \"1\"@a-b .\nA <urn:s> \
+                <urn:p> <urn:\u{85}> .\nTC .\n";
+    let patch = |parameters: &str| {
+        beam.post(&format!("/db/default/patch{parameters}"), "application/rdf-patch", rows)
+    };
     patch("").bearer_auth(&root).refused(400, "or to keep if Beam has exported the term");
     patch("?odd-terms=keep").bearer_auth(&writer).expect(403);
     patch("?odd-terms=keep").bearer_auth(&root).expect(204);
@@ -134,7 +143,14 @@ fn odd_terms_need_an_option_and_then_survive_an_export() {
     let stored = export();
     assert_eq!(stored.len(), 2);
     let gateway = format!("--url {} --token {root}", beam.url);
-    for (file, way) in [("a.nq", ""), ("a.nt", ""), ("a.ttl", ""), ("a.trig", ""), ("a.rdf", ""), ("b.nq", &gateway)] {
+    for (file, way) in [
+        ("a.nq", ""),
+        ("a.nt", ""),
+        ("a.ttl", ""),
+        ("a.trig", ""),
+        ("a.rdf", ""),
+        ("b.nq", &gateway),
+    ] {
         home.run(&format!("export {file}")).unwrap();
         beam.update("DROP ALL").bearer_auth(&root).expect(204);
         home.run(&format!("load {file} {way}")).unwrap_err();
@@ -146,7 +162,8 @@ fn odd_terms_need_an_option_and_then_survive_an_export() {
 #[test]
 fn transactions_and_long_requests_are_listed_and_cancelled() {
     let home = Home::small();
-    let [root, ann, bob] = ["root --role admin", "ann --role writer", "bob --role writer"].map(|line| home.token(line));
+    let [root, ann, bob] = ["root --role admin", "ann --role writer", "bob --role writer"]
+        .map(|line| home.token(line));
     let beam = home.serve_for(&root, "");
     let cancel = |found: &serde_json::Value, token: &str| {
         let path = format!("/api/queries/{}", found["id"].as_str().unwrap());
@@ -159,7 +176,12 @@ fn transactions_and_long_requests_are_listed_and_cancelled() {
     assert_eq!([&found["token"], &found["database"]], ["ann", "default"]);
     assert_eq!((listed(&beam, &bob, "transactions").len(), cancel(&found, &bob)), (0, 404));
     let id = found["id"].as_str().unwrap();
-    assert!(home.run("status --queries").unwrap().lines().any(|line| line.contains(id) && line.contains("ann")));
+    assert!(
+        home.run("status --queries")
+            .unwrap()
+            .lines()
+            .any(|line| line.contains(id) && line.contains("ann"))
+    );
     assert!(home.run(&format!("cancel {id}")).unwrap().contains("the transaction of ann"));
     assert_eq!(transaction.commit(), 404);
 
@@ -188,12 +210,18 @@ fn inferred_statements_end_at_the_time_limit_of_queries() {
     let home = Home::small();
     let (root, hasty) = (home.token("root --role admin"), home.token("ann --timeout 0.5"));
     let beam = home.serve_for(&root, "");
-    let chain = String::from_iter((0..6000).map(|n| format!("<urn:n:{n}> <urn:next> <urn:n:{}> .\n", n + 1)));
+    let chain = String::from_iter(
+        (0..6000).map(|n| format!("<urn:n:{n}> <urn:next> <urn:n:{}> .\n", n + 1)),
+    );
     let transitive = "<urn:next> a <http://www.w3.org/2002/07/owl#TransitiveProperty> .";
     beam.put("default", chain + transitive).bearer_auth(&root).expect(204);
     home.run("config set inference owl").unwrap();
 
-    let response = beam.get("/repositories/default/statements?pred=%3Curn:next%3E").bearer_auth(&hasty).send().unwrap();
+    let response = beam
+        .get("/repositories/default/statements?pred=%3Curn:next%3E")
+        .bearer_auth(&hasty)
+        .send()
+        .unwrap();
     assert!(response.status() == 503 || response.bytes().is_err(), "18 million facts have arrived");
 }
 
@@ -205,12 +233,19 @@ fn the_audit_file_has_the_selection_the_transaction_and_the_version() {
     let file = &home.path("audit.jsonl");
     let before = beam.put("graph=urn:pay", numbers(2)).bearer_auth(&root).expect(201);
 
-    let path = "/repositories/default/statements?context=%3Curn:pay%3E&context=%3Curn:misc%3E&pred=%3Curn:p%3E";
+    let path = "/repositories/default/statements?context=%3Curn:pay%3E&context=%3Curn:misc%3E&\
+                pred=%3Curn:p%3E";
     let deleted = beam.request(Method::DELETE, path).bearer_auth(&root).expect(204);
-    let line = recorded(file, &json!({ "method": "DELETE", "version": deleted.header("beam-version") }));
-    assert_eq!(line["selection"], json!({ "context": ["<urn:pay>", "<urn:misc>"], "pred": ["<urn:p>"] }));
+    let line =
+        recorded(file, &json!({ "method": "DELETE", "version": deleted.header("beam-version") }));
+    assert_eq!(
+        line["selection"],
+        json!({ "context": ["<urn:pay>", "<urn:misc>"], "pred": ["<urn:p>"] })
+    );
 
-    beam.get("/sparql?query=ASK%7B%7D&default-graph-uri=urn:pay&graph=urn:misc").bearer_auth(&root).expect(200);
+    beam.get("/sparql?query=ASK%7B%7D&default-graph-uri=urn:pay&graph=urn:misc")
+        .bearer_auth(&root)
+        .expect(200);
     recorded(file, &json!({ "selection": { "default-graph-uri": ["urn:pay"] }, "graph": null }));
 
     let revert = format!("/api/revert?after={}", before.header("beam-version"));
@@ -223,10 +258,16 @@ fn the_audit_file_has_the_selection_the_transaction_and_the_version() {
     let committed = transaction.step("COMMIT").expect(200);
     let id = &recorded(file, &json!({ "action": "ADD", "graphs": ["urn:misc"] }))["transaction"];
     assert!(id.is_string());
-    recorded(file, &json!({ "action": "COMMIT", "transaction": id, "version": committed.header("beam-version") }));
+    recorded(
+        file,
+        &json!({ "action": "COMMIT", "transaction": id, "version": committed.header("beam-version") }),
+    );
 
     beam.query("ASK {}").bearer_auth(&stranger).expect(404);
     assert!(
-        recorded(file, &json!({ "user": "eve" }))["detail"].as_str().unwrap().contains("may not use this database")
+        recorded(file, &json!({ "user": "eve" }))["detail"]
+            .as_str()
+            .unwrap()
+            .contains("may not use this database")
     );
 }

@@ -93,8 +93,11 @@ fn update(beam: &Server, text: &str) -> String {
 /// All pages from a query string up to the present.
 fn pages(beam: &Server, query: &str) -> Vec<Reply> {
     let mut pages = vec![beam.get(&format!("/changes?{query}")).expect(200)];
-    while let Some(page) = pages.last().filter(|page| page.header("beam-version") != page.header("beam-latest")) {
-        let next = page.header("link").strip_prefix('<').unwrap().strip_suffix(">; rel=\"next\"").unwrap();
+    while let Some(page) =
+        pages.last().filter(|page| page.header("beam-version") != page.header("beam-latest"))
+    {
+        let next =
+            page.header("link").strip_prefix('<').unwrap().strip_suffix(">; rel=\"next\"").unwrap();
         pages.push(beam.get(&format!("/{next}")).expect(200));
     }
     pages
@@ -104,8 +107,8 @@ fn text_of(pages: &[Reply]) -> String {
     pages.iter().map(Reply::text).collect()
 }
 
-/// The facts that a patch makes of an empty database. Fails unless its versions ascend and each row changes a fact, which a gap or a
-/// repeat would break.
+/// The facts that a patch makes of an empty database. Fails unless its versions ascend and each row
+/// changes a fact, which a gap or a repeat would break.
 fn facts_of(patch: &str) -> BTreeSet<&str> {
     let mut facts = BTreeSet::new();
     let mut newest = 0;
@@ -124,26 +127,45 @@ fn facts_of(patch: &str) -> BTreeSet<&str> {
 }
 
 fn without_places(patch: &str) -> String {
-    patch.lines().filter(|line| !line.starts_with("# place")).map(|line| format!("{line}\n")).collect()
+    patch
+        .lines()
+        .filter(|line| !line.starts_with("# place"))
+        .map(|line| format!("{line}\n"))
+        .collect()
 }
 
 #[test]
 fn pages_events_and_the_command_agree_and_resume() {
     let home = Home::with_window(WINDOW);
     let beam = home.dev();
-    let first = update(&beam, "INSERT DATA { <urn:a> <urn:p> 1 . GRAPH <urn:g> { <urn:a> <urn:p> 2 } }");
+    let first =
+        update(&beam, "INSERT DATA { <urn:a> <urn:p> 1 . GRAPH <urn:g> { <urn:a> <urn:p> 2 } }");
     let mut from_start = Events::of(beam.get("/changes?after=start"));
     let (snapshot, place) = from_start.rows_until(&first);
-    assert!(snapshot.starts_with("TX .\n# snapshot 1.") && facts_of(&snapshot).len() == 2, "{snapshot}");
+    assert!(
+        snapshot.starts_with("TX .\n# snapshot 1.") && facts_of(&snapshot).len() == 2,
+        "{snapshot}"
+    );
     let present = Events::of(beam.get("/changes")).next().unwrap();
-    assert_eq!((present.name.as_str(), present.id.as_deref()), ("place", Some(present.data.trim_end())));
+    assert_eq!(
+        (present.name.as_str(), present.id.as_deref()),
+        ("place", Some(present.data.trim_end()))
+    );
 
-    // Each of the three large change sets fills more than a page, and the last is too large to be gathered.
-    let odd = update(&beam, &format!("INSERT DATA {{ [] <urn:p> {ODD} }} ; DELETE DATA {{ <urn:a> <urn:p> 1 }}"));
+    // Each of the three large change sets fills more than a page, and the last is too large to be
+    // gathered.
+    let odd = update(
+        &beam,
+        &format!("INSERT DATA {{ [] <urn:p> {ODD} }} ; DELETE DATA {{ <urn:a> <urn:p> 1 }}"),
+    );
     home.run("config set prefix.ex http://example.org/").unwrap();
     let long = "x".repeat(4000);
     for graph in ["one", "two"] {
-        beam.put(&format!("graph=urn:{graph}"), numbers(300).replace("<urn:p>", &format!("<urn:{long}>"))).expect(201);
+        beam.put(
+            &format!("graph=urn:{graph}"),
+            numbers(300).replace("<urn:p>", &format!("<urn:{long}>")),
+        )
+        .expect(201);
     }
     let last = update(&beam, "DROP GRAPH <urn:one> ; DROP GRAPH <urn:two>");
 
@@ -151,9 +173,12 @@ fn pages_events_and_the_command_agree_and_resume() {
     let paged = pages(&beam, &format!("after={place}"));
     assert!(text_of(&paged) == rows && paged.len() >= 3, "{} pages", paged.len());
     assert_eq!(paged.last().unwrap().header("beam-place"), end);
-    assert!(rows.starts_with(&format!("TX .\n# transaction {odd}\nD <urn:a>")) && rows.contains(ODD));
+    assert!(
+        rows.starts_with(&format!("TX .\n# transaction {odd}\nD <urn:a>")) && rows.contains(ODD)
+    );
     assert!(!rows.contains("urn:beam:config"));
-    let resumed = Events::of(beam.get("/changes?after=start").header("last-event-id", &place)).rows_until(&last);
+    let resumed = Events::of(beam.get("/changes?after=start").header("last-event-id", &place))
+        .rows_until(&last);
     assert!(resumed == (rows.clone(), end.clone()));
     assert!(text_of(&pages(&beam, &format!("after={first}"))) == rows);
     let all = format!("{snapshot}{rows}");
@@ -163,17 +188,24 @@ fn pages_events_and_the_command_agree_and_resume() {
     home.run("database create copy").unwrap();
     for way in [String::new(), format!("--url {}", beam.url)] {
         let output = home.command(&format!("changes --after {place} {way}")).output().unwrap();
-        let [printed, said] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+        let [printed, said] =
+            [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
         assert!(output.status.success() && without_places(&printed) == rows, "{said}");
         let resume = said.trim_end().rsplit_once("--after ").unwrap().1;
         assert!(printed.ends_with(&format!("# place {resume}\n")));
         for after in ["start", resume] {
-            std::fs::write(home.path("all.rdfp"), home.run(&format!("changes --after {after} {way}")).unwrap())
-                .unwrap();
+            std::fs::write(
+                home.path("all.rdfp"),
+                home.run(&format!("changes --after {after} {way}")).unwrap(),
+            )
+            .unwrap();
             home.run("patch all.rdfp --database copy").unwrap();
         }
     }
-    assert_eq!(facts_of(&beam.get("/db/copy/changes?after=start").expect(200).text()), facts_of(&all));
+    assert_eq!(
+        facts_of(&beam.get("/db/copy/changes?after=start").expect(200).text()),
+        facts_of(&all)
+    );
 
     let of_copy = Events::of(beam.get("/db/copy/changes"));
     home.run("database drop copy --yes").unwrap();
@@ -191,13 +223,22 @@ fn pages_events_and_the_command_agree_and_resume() {
     refuses("/changes?graph=urn:beam:config", 400, "settings");
     beam.request(Method::POST, "/changes").expect(405);
 
-    // Beyond the verdict window, one change set has the net effect. Beyond the history, there is none.
+    // Beyond the verdict window, one change set has the net effect. Beyond the history, there is
+    // none.
     for number in 0..2 * WINDOW {
-        update(&beam, &format!("DELETE WHERE {{ <urn:n> ?p ?o }} ; INSERT DATA {{ <urn:n> <urn:p> 'n{number}' }}"));
+        update(
+            &beam,
+            &format!(
+                "DELETE WHERE {{ <urn:n> ?p ?o }} ; INSERT DATA {{ <urn:n> <urn:p> 'n{number}' }}"
+            ),
+        );
     }
     let combined = beam.get(&format!("/changes?after={place}")).expect(200);
     let text = format!("{snapshot}{}", combined.text());
-    assert!(combined.text().starts_with("TX .\n# combined 1.") && text.lines().count() == 11, "{text}");
+    assert!(
+        combined.text().starts_with("TX .\n# combined 1.") && text.lines().count() == 11,
+        "{text}"
+    );
     assert_eq!(facts_of(&text), facts_of(&text_of(&pages(&beam, "after=start"))));
     let mut behind = Events::of(beam.get(&format!("/changes?after={place}")));
     let next = update(&beam, "INSERT DATA { <urn:next> <urn:p> 'x' }");
@@ -225,17 +266,30 @@ fn a_feed_stays_within_the_rights_the_share_and_the_memory_of_its_caller() {
     let blind = home.token("blind --read none");
     home.token("anybody --anonymous");
     let (all, mut beam) = (home.dev(), home.gateway("--tokens tokens.json"));
-    let before = update(&all, "INSERT DATA { <urn:secret> <urn:p> 0 . GRAPH <urn:own> { <urn:s> <urn:p> 'a' } }");
+    let before = update(
+        &all,
+        "INSERT DATA { <urn:secret> <urn:p> 0 . GRAPH <urn:own> { <urn:s> <urn:p> 'a' } }",
+    );
     let mut followed = Events::of(beam.get(&format!("/changes?after={before}")).bearer_auth(&own));
-    update(&all, "INSERT DATA { GRAPH <urn:secret> { <urn:s> <urn:p> 1 } GRAPH <urn:own> { <urn:s> <urn:p> 'b' } }");
+    update(
+        &all,
+        "INSERT DATA { GRAPH <urn:secret> { <urn:s> <urn:p> 1 } GRAPH <urn:own> { <urn:s> <urn:p> \
+         'b' } }",
+    );
     update(&all, "INSERT DATA { <urn:secret> <urn:p> 2 }");
     let dropped = update(&all, "DROP ALL");
 
     let (rows, _) = followed.rows_until(&dropped);
     let codes = String::from_iter(rows.lines().map(|row| &row[..1]));
     assert!(codes == "T#ATT#DDT" && !rows.contains("secret"), "{rows}");
-    assert_eq!(beam.get(&format!("/changes?after={before}")).bearer_auth(&own).expect(200).text(), rows);
-    update(&all, "INSERT DATA { <urn:secret> <urn:p> 3 . GRAPH <urn:own> { <urn:s> <urn:p> 'c' } }");
+    assert_eq!(
+        beam.get(&format!("/changes?after={before}")).bearer_auth(&own).expect(200).text(),
+        rows
+    );
+    update(
+        &all,
+        "INSERT DATA { <urn:secret> <urn:p> 3 . GRAPH <urn:own> { <urn:s> <urn:p> 'c' } }",
+    );
     let snapshot = beam.get("/changes?after=start").bearer_auth(&own).expect(200).text();
     assert_eq!(facts_of(&snapshot), [r#"<urn:s> <urn:p> "c" <urn:own> ."#].into());
     for graph in ["urn:secret", "default"] {
@@ -244,8 +298,9 @@ fn a_feed_stays_within_the_rights_the_share_and_the_memory_of_its_caller() {
     beam.get("/changes").expect(401);
     beam.get("/changes?after=start").bearer_auth(&blind).refused(403, "may not read any graph");
 
-    let mut waiting =
-        beam.send(&format!("GET /changes?wait=25 HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {own}\r\n\r\n"));
+    let mut waiting = beam.send(&format!(
+        "GET /changes?wait=25 HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {own}\r\n\r\n"
+    ));
     let more = Vec::from_iter((2..16).map(|_| Events::of(beam.get("/changes").bearer_auth(&own))));
     beam.get("/changes?timeout=0.1").bearer_auth(&own).refused(429, "at most 16 change feeds");
     beam.query("ASK {}").bearer_auth(&own).expect(200);
@@ -255,13 +310,19 @@ fn a_feed_stays_within_the_rights_the_share_and_the_memory_of_its_caller() {
     update(&all, "INSERT DATA { GRAPH <urn:own> { <urn:s> <urn:p> 'd' } }");
     assert!(head_of(&mut waiting).starts_with("HTTP/1.1 401"));
 
-    // One version has 60 MB. The gateway takes little of that for a client that reads nothing, or that reads all.
+    // One version has 60 MB. The gateway takes little of that for a client that reads nothing, or
+    // that reads all.
     all.put("default", numbers(300)).expect(204);
     let peak_before = peak_mib(&beam.process);
-    update(&all, &format!("INSERT {{ ?s <urn:long> '{}' }} WHERE {{ ?s ?p ?n }}", "x".repeat(200_000)));
+    update(
+        &all,
+        &format!("INSERT {{ ?s <urn:long> '{}' }} WHERE {{ ?s ?p ?n }}", "x".repeat(200_000)),
+    );
     let stall = |accepted: &str| {
-        let headers = format!("Host: localhost\r\nAuthorization: Bearer {other}\r\nAccept: {accepted}");
-        let mut socket = beam.send(&format!("GET /changes?after=start&timeout=2 HTTP/1.1\r\n{headers}\r\n\r\n"));
+        let headers =
+            format!("Host: localhost\r\nAuthorization: Bearer {other}\r\nAccept: {accepted}");
+        let mut socket =
+            beam.send(&format!("GET /changes?after=start&timeout=2 HTTP/1.1\r\n{headers}\r\n\r\n"));
         assert!(head_of(&mut socket).starts_with("HTTP/1.1 200"));
         socket
     };
@@ -270,9 +331,14 @@ fn a_feed_stays_within_the_rights_the_share_and_the_memory_of_its_caller() {
     becomes(true, || beam.get("/metrics").bearer_auth(&other).expect(200).text().contains(aborts));
     for socket in stalled {
         let text = std::io::read_to_string(socket).unwrap();
-        assert!(!text.contains("TC .") && !text.ends_with("\r\n0\r\n\r\n"), "the response is aborted");
+        assert!(
+            !text.contains("TC .") && !text.ends_with("\r\n0\r\n\r\n"),
+            "the response is aborted"
+        );
     }
-    assert!(beam.get("/changes?after=start").bearer_auth(&other).expect(200).body.len() > 60_000_000);
+    assert!(
+        beam.get("/changes?after=start").bearer_auth(&other).expect(200).body.len() > 60_000_000
+    );
     let grown = peak_mib(&beam.process) - peak_before;
     assert!(grown < 40, "the gateway has grown by {grown} MiB");
 
@@ -284,7 +350,8 @@ fn a_feed_stays_within_the_rights_the_share_and_the_memory_of_its_caller() {
 
 fn peak_mib(process: &Process) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{}/status", process.id())).unwrap();
-    let kib = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.split_whitespace().next());
+    let kib =
+        status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.split_whitespace().next());
     kib.unwrap().parse::<u64>().unwrap() >> 10
 }
 
@@ -292,7 +359,8 @@ fn peak_mib(process: &Process) -> u64 {
 #[ignore = ".ci/long clients"]
 fn behind_nginx_a_copy_equals_the_export_after_gateways_and_a_datacenter_were_killed() {
     let Some(program) = installed("nginx") else { return skip("nginx", "it is not installed") };
-    let nodes = TopologyBuilder::new(&["va", "or", "ie"]).everywhere("all", &[Role::Log, Role::View, Role::Api]);
+    let nodes = TopologyBuilder::new(&["va", "or", "ie"])
+        .everywhere("all", &[Role::Log, Role::View, Role::Api]);
     let home = Home::of(nodes);
     let address = free_address().unwrap();
     for command in ["cert ca", "cert node", "cert client --role admin admin"] {
@@ -301,7 +369,10 @@ fn behind_nginx_a_copy_equals_the_export_after_gateways_and_a_datacenter_were_ki
     let token = home.token("copy --role writer");
     let script = |arguments: &[&str]| {
         let mut command = Command::new(source("tests/clients/changes.sh"));
-        command.args(arguments).env("BEAM_URL", format!("http://{address}")).env("BEAM_TOKEN", &token);
+        command
+            .args(arguments)
+            .env("BEAM_URL", format!("http://{address}"))
+            .env("BEAM_TOKEN", &token);
         command.env("TMPDIR", home.path(""));
         command
     };
@@ -309,10 +380,14 @@ fn behind_nginx_a_copy_equals_the_export_after_gateways_and_a_datacenter_were_ki
         return skip("the follower of the change feed", "it needs eventsource and rdflib");
     }
 
-    let node = |name| Process::spawn(&mut home.command(&format!("node --name all-{name} --data {name}"))).unwrap();
+    let node = |name| {
+        Process::spawn(&mut home.command(&format!("node --name all-{name} --data {name}"))).unwrap()
+    };
     let [mut first_datacenter, _or, _ie] = ["va", "or", "ie"].map(node);
     let ports = [(); 2].map(|()| free_address().unwrap());
-    let gateway = |port| Server::start(&mut home.command(&format!("http --listen {port} --tokens tokens.json")));
+    let gateway = |port| {
+        Server::start(&mut home.command(&format!("http --listen {port} --tokens tokens.json")))
+    };
     let mut gateways = ports.map(gateway);
     let [one, two] = ports;
     let _nginx = nginx(
@@ -323,17 +398,26 @@ fn behind_nginx_a_copy_equals_the_export_after_gateways_and_a_datacenter_were_ki
         "location / { proxy_pass http://beam; }",
     );
     let writer = home.gateway("--datacenter ie").serving();
-    update(&writer, &format!("INSERT DATA {{ [] <urn:p> {ODD} . GRAPH <urn:g> {{ [] <urn:p> 'x'@en }} }}"));
+    update(
+        &writer,
+        &format!("INSERT DATA {{ [] <urn:p> {ODD} . GRAPH <urn:g> {{ [] <urn:p> 'x'@en }} }}"),
+    );
 
-    let [copy, export, printed] =
-        ["copy.rdfp", "export.nq", "printed.rdfp"].map(|file| home.path(file).display().to_string());
+    let [copy, export, printed] = ["copy.rdfp", "export.nq", "printed.rdfp"]
+        .map(|file| home.path(file).display().to_string());
     let _follower = Process::spawn(&mut script(&["follow", &copy])).unwrap();
-    let line = format!("exec \"$0\" changes --after start --follow --url http://{address} > {printed}");
-    let mut command = Process::spawn(home.0.script(&line).env_clear().env("BEAM_TOKEN", &token)).unwrap();
+    let line =
+        format!("exec \"$0\" changes --after start --follow --url http://{address} > {printed}");
+    let mut command =
+        Process::spawn(home.0.script(&line).env_clear().env("BEAM_TOKEN", &token)).unwrap();
     let read = |file: &String| std::fs::read_to_string(file).unwrap_or_default();
     let copies_arrive_at = |mark: &str| {
-        becomes(204, || writer.update(&format!("INSERT DATA {{ <urn:mark> <urn:p> '{mark}' }}")).reply().status);
-        becomes([true; 2], || [&copy, &printed].map(|file| read(file).contains(&format!("\"{mark}\""))));
+        becomes(204, || {
+            writer.update(&format!("INSERT DATA {{ <urn:mark> <urn:p> '{mark}' }}")).reply().status
+        });
+        becomes([true; 2], || {
+            [&copy, &printed].map(|file| read(file).contains(&format!("\"{mark}\"")))
+        });
     };
     copies_arrive_at("begun");
 
@@ -379,8 +463,10 @@ fn a_change_set_begins_again_if_its_api_node_is_lost() {
     let home = Home::small();
     let mut cluster = home.dev();
     cluster.put("default", numbers(150)).expect(204);
-    let version =
-        update(&cluster, &format!("INSERT {{ ?s <urn:long> '{}' }} WHERE {{ ?s ?p ?n }}", "x".repeat(200_000)));
+    let version = update(
+        &cluster,
+        &format!("INSERT {{ ?s <urn:long> '{}' }} WHERE {{ ?s ?p ?n }}", "x".repeat(200_000)),
+    );
 
     // Both clients stall within the snapshot, whose 30 MB exceed all buffers.
     let beam = home.gateway("--timeout 90");
@@ -389,7 +475,10 @@ fn a_change_set_begins_again_if_its_api_node_is_lost() {
     cluster.process.kill().unwrap();
     let _cluster = home.dev();
 
-    assert!(page.read_to_end(&mut Vec::new()).is_err(), "a page that is cut off must not look complete");
+    assert!(
+        page.read_to_end(&mut Vec::new()).is_err(),
+        "a page that is cut off must not look complete"
+    );
     let (rows, _) = events.rows_until(&version);
     let (dropped, whole) = rows.split_once("TA .\n").expect("the first attempt is aborted");
     assert!(!dropped.contains("TC .") && whole.starts_with("TX .\n"));

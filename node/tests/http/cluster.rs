@@ -17,8 +17,8 @@ pub const BEAM: &str = env!("CARGO_BIN_EXE_beam");
 const PATIENCE: Duration = Duration::from_secs(90);
 
 /// A query that takes hours, and little memory, with the facts of [`numbers`].
-pub const ENDLESS: &str =
-    "ASK { ?a ?b ?c FILTER EXISTS { ?d ?e ?f FILTER EXISTS { ?g ?h ?i FILTER(?c + ?f + ?i < 0) } } }";
+pub const ENDLESS: &str = "ASK { ?a ?b ?c FILTER EXISTS { ?d ?e ?f FILTER EXISTS { ?g ?h ?i \
+                           FILTER(?c + ?f + ?i < 0) } } }";
 
 /// Turtle with this many facts.
 pub fn numbers(count: usize) -> String {
@@ -37,7 +37,9 @@ pub fn is_installed(program: &str) -> bool {
 /// Waits until `look` returns the expected value.
 #[track_caller]
 pub fn becomes<T: Debug + PartialEq>(expected: T, look: impl FnMut() -> T) {
-    eventually(format!("it is {expected:?}")).sees_blocking(look, |seen| *seen == expected).unwrap();
+    eventually(format!("it is {expected:?}"))
+        .sees_blocking(look, |seen| *seen == expected)
+        .unwrap();
 }
 
 /// The status line and the headers of the next response.
@@ -57,12 +59,15 @@ pub struct Home(pub beam_testbed::Home);
 impl Home {
     /// With a topology of one node.
     pub fn small() -> Home {
-        Home::of(TopologyBuilder::new(&["va"]).everywhere("all", &[Role::Log, Role::View, Role::Api]))
+        Home::of(
+            TopologyBuilder::new(&["va"]).everywhere("all", &[Role::Log, Role::View, Role::Api]),
+        )
     }
 
     /// With one node, whose transaction ids expire after so many entries.
     pub fn with_window(window: u64) -> Home {
-        let node = TopologyBuilder::new(&["va"]).everywhere("all", &[Role::Log, Role::View, Role::Api]);
+        let node =
+            TopologyBuilder::new(&["va"]).everywhere("all", &[Role::Log, Role::View, Role::Api]);
         Home::of(node.with(|topology| topology.verdicts.window = window))
     }
 
@@ -74,7 +79,8 @@ impl Home {
     }
 
     pub fn of(builder: TopologyBuilder) -> Home {
-        let topology = builder.with(|topology| topology.verdicts.slots_log2 = 16).build_on_loopback().unwrap();
+        let topology =
+            builder.with(|topology| topology.verdicts.slots_log2 = 16).build_on_loopback().unwrap();
         Home(beam_testbed::Home::new(BEAM, &topology).unwrap())
     }
 
@@ -84,7 +90,8 @@ impl Home {
 
     /// Adds to its topology.toml.
     pub fn configure(&self, settings: &str) {
-        let mut file = std::fs::File::options().append(true).open(self.path("topology.toml")).unwrap();
+        let mut file =
+            std::fs::File::options().append(true).open(self.path("topology.toml")).unwrap();
         writeln!(file, "{settings}").unwrap();
     }
 
@@ -109,7 +116,9 @@ impl Home {
 
     /// Writes a new certificate to https.pem and https.key.
     pub fn certify(&self) {
-        let new = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned(), "beam.test".to_owned()]).unwrap();
+        let new =
+            rcgen::generate_simple_self_signed(["127.0.0.1".to_owned(), "beam.test".to_owned()])
+                .unwrap();
         std::fs::write(self.path("https.pem"), new.cert.pem()).unwrap();
         std::fs::write(self.path("https.key"), new.signing_key.serialize_pem()).unwrap();
     }
@@ -144,7 +153,9 @@ impl Server {
     /// Waits until it has printed its address.
     pub fn start(command: &mut Command) -> Server {
         let url = |log: &str| {
-            let url = log.split(' ').find(|word| word.contains("://127.0.0.1:") && word.matches('/').count() == 3)?;
+            let url = log
+                .split(' ')
+                .find(|word| word.contains("://127.0.0.1:") && word.matches('/').count() == 3)?;
             Some(url.rsplit_once('/')?.0.to_owned())
         };
         let mut process = Process::spawn(command).unwrap();
@@ -156,7 +167,8 @@ impl Server {
         Server { url, process, client: plain_http().no_proxy().timeout(PATIENCE).build().unwrap() }
     }
 
-    /// Waits for a query, and not for `/health`: a server whose health is checked takes longer to stop.
+    /// Waits for a query, and not for `/health`: a server whose health is checked takes longer to
+    /// stop.
     pub fn serving(self) -> Server {
         becomes(200, || self.query("ASK {}").reply().status);
         self
@@ -188,7 +200,9 @@ impl Server {
 
     /// PUT of Turtle. `graph` is the query string.
     pub fn put(&self, graph: &str, body: impl Into<Vec<u8>>) -> RequestBuilder {
-        self.request(Method::PUT, &format!("/store?{graph}")).header("content-type", "text/turtle").body(body.into())
+        self.request(Method::PUT, &format!("/store?{graph}"))
+            .header("content-type", "text/turtle")
+            .body(body.into())
     }
 
     pub fn query(&self, text: &str) -> RequestBuilder {
@@ -204,16 +218,22 @@ impl Server {
 
     /// Begins a transaction of the RDF4J protocol. `parameters` is a query string.
     pub fn begin<'a>(&'a self, token: &'a str, parameters: &str) -> Transaction<'a> {
-        let begin = self.request(Method::POST, &format!("/repositories/default/transactions?{parameters}"));
+        let begin =
+            self.request(Method::POST, &format!("/repositories/default/transactions?{parameters}"));
         let url = begin.bearer_auth(token).expect(201).header("location").to_owned();
-        Transaction { beam: self, token, path: url[url.find("/repositories").unwrap()..].to_owned() }
+        Transaction {
+            beam: self,
+            token,
+            path: url[url.find("/repositories").unwrap()..].to_owned(),
+        }
     }
 
     /// The sum of the samples whose lines have all of these parts.
     pub fn metric(&self, parts: &[&str]) -> f64 {
         let text = self.get("/metrics").expect(200).text();
-        let samples =
-            text.lines().filter(|line| !line.starts_with('#') && parts.iter().all(|part| line.contains(part)));
+        let samples = text
+            .lines()
+            .filter(|line| !line.starts_with('#') && parts.iter().all(|part| line.contains(part)));
         samples.map(|line| line.rsplit(' ').next().unwrap().parse::<f64>().unwrap()).sum()
     }
 }
@@ -227,7 +247,9 @@ pub struct Transaction<'a> {
 
 impl Transaction<'_> {
     pub fn step(&self, action: &str) -> RequestBuilder {
-        self.beam.request(Method::PUT, &format!("{}?action={action}", self.path)).bearer_auth(self.token)
+        self.beam
+            .request(Method::PUT, &format!("{}?action={action}", self.path))
+            .bearer_auth(self.token)
     }
 
     pub fn query(&self, text: &str) -> RequestBuilder {
@@ -235,7 +257,9 @@ impl Transaction<'_> {
     }
 
     pub fn update(&self, text: &str) -> RequestBuilder {
-        self.step("UPDATE").header("content-type", "application/sparql-update").body(text.to_owned())
+        self.step("UPDATE")
+            .header("content-type", "application/sparql-update")
+            .body(text.to_owned())
     }
 
     /// The status of its commit.
@@ -283,7 +307,11 @@ pub trait Expect: Sized {
     fn refused(self, status: u16, says: &str) -> Reply {
         let reply = self.expect(status);
         assert_eq!(reply.header("content-type"), "application/problem+json");
-        assert!(reply.json()["detail"].as_str().unwrap().contains(says), "{says:?} is missing: {}", reply.text());
+        assert!(
+            reply.json()["detail"].as_str().unwrap().contains(says),
+            "{says:?} is missing: {}",
+            reply.text()
+        );
         reply
     }
 }

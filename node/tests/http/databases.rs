@@ -1,4 +1,5 @@
-//! Several databases: their routes, Fuseki's URLs, the rights of tokens, and that nothing of one shows in another.
+//! Several databases: their routes, Fuseki's URLs, the rights of tokens, and that nothing of one
+//! shows in another.
 
 use crate::cluster::{ENDLESS, Expect, Home, Server, becomes, numbers};
 use reqwest::Method;
@@ -29,7 +30,10 @@ fn put(beam: &Server, path: &str, media_type: &str, body: &str) -> RequestBuilde
 /// The names in a list of datasets.
 fn names(request: RequestBuilder) -> String {
     let list = request.expect(200).json();
-    Vec::from_iter(list["datasets"].as_array().unwrap().iter().map(|set| set["ds.name"].as_str().unwrap())).join(" ")
+    Vec::from_iter(
+        list["datasets"].as_array().unwrap().iter().map(|set| set["ds.name"].as_str().unwrap()),
+    )
+    .join(" ")
 }
 
 #[test]
@@ -71,7 +75,10 @@ fn datasets_are_created_and_listed(beam: &Server) {
 
     assert_eq!(names(beam.get(DATASETS)), "/blog /default /shop");
     assert_eq!(names(beam.get("/db/$/server")), "/blog /default /shop");
-    assert_eq!(beam.get("/db/$/datasets/shop").expect(200).json()["ds.services"][0]["srv.type"], "query");
+    assert_eq!(
+        beam.get("/db/$/datasets/shop").expect(200).json()["ds.services"][0]["srv.type"],
+        "query"
+    );
     assert!(beam.get("/db/$/ping").expect(200).text().ends_with("Z\n"));
 }
 
@@ -81,15 +88,27 @@ fn a_dataset_dispatches_as_in_fuseki(beam: &Server) {
     beam.post("/db/shop", UPDATE, "INSERT DATA { <urn:a> <urn:p> 1 }").expect(204);
     beam.post("/db/shop/update", FORM, "update=INSERT DATA { <urn:a> <urn:p> 2 }").expect(200);
     beam.post("/db/shop?graph=urn:g", TURTLE, "<urn:a> <urn:p> 3 .").expect(201);
-    let counts = beam.post("/db/shop/upload", "application/trig", "<urn:a> <urn:p> 4 . <urn:h> { <urn:a> <urn:p> 5 }");
+    let counts = beam.post(
+        "/db/shop/upload",
+        "application/trig",
+        "<urn:a> <urn:p> 4 . <urn:h> { <urn:a> <urn:p> 5 }",
+    );
     assert_eq!(counts.expect(200).json(), json!({ "count": 2, "tripleCount": 1, "quadCount": 1 }));
     for path in ["/db/shop", "/db/shop/", "/db/shop/query", "/db/shop/sparql"] {
         assert_eq!(objects(path), "1 2 3 4 5", "{path}");
     }
-    assert_eq!([objects("/sparql"), objects("/db/default/sparql"), objects("/db/blog")], ["0", "0", ""]);
-    assert_eq!(beam.get("/db/shop?query=SELECT * { GRAPH <urn:g> { <urn:a> <urn:p> ?o } }").rows(), "3");
+    assert_eq!(
+        [objects("/sparql"), objects("/db/default/sparql"), objects("/db/blog")],
+        ["0", "0", ""]
+    );
+    assert_eq!(
+        beam.get("/db/shop?query=SELECT * { GRAPH <urn:g> { <urn:a> <urn:p> ?o } }").rows(),
+        "3"
+    );
 
-    let lines = |path: &str| beam.get(path).header("accept", "application/n-quads").expect(200).text().lines().count();
+    let lines = |path: &str| {
+        beam.get(path).header("accept", "application/n-quads").expect(200).text().lines().count()
+    };
     let paths = ["", "/get", "/data?graph=default", "/get?graph=union", "?graph=urn:g"];
     assert_eq!(paths.map(|path| lines(&format!("/db/shop{path}"))), [5, 5, 3, 2, 1]);
     beam.get("/db/shop/data?format=turtle").refused(406, "nquads");
@@ -114,7 +133,12 @@ fn urls_in_responses_name_the_database(beam: &Server) {
     let path = created.header("location").strip_prefix(&beam.url).unwrap();
     assert!(path.starts_with("/db/blog/store/"), "{path}");
     assert!(beam.get(path).expect(200).text().contains('6'));
-    assert!(beam.get("/db/blog/sparql").expect(200).text().contains(&format!("<{}/db/blog/sparql>", beam.url)));
+    assert!(
+        beam.get("/db/blog/sparql")
+            .expect(200)
+            .text()
+            .contains(&format!("<{}/db/blog/sparql>", beam.url))
+    );
 }
 
 fn nothing_is_carried_into_another_database(beam: &Server) {
@@ -130,7 +154,11 @@ fn nothing_is_carried_into_another_database(beam: &Server) {
 
     let [of_shop, of_blog] = ["shop", "blog"].map(|database| read(database).expect(200));
     assert_eq!(of_shop.header("beam-version"), of_blog.header("beam-version"));
-    assert!(of_shop.text().contains("goods:a") && of_blog.text().contains("posts:a"), "{}", of_blog.text());
+    assert!(
+        of_shop.text().contains("goods:a") && of_blog.text().contains("posts:a"),
+        "{}",
+        of_blog.text()
+    );
     read("shop").header("if-none-match", of_shop.header("etag")).expect(304);
     read("blog").header("if-none-match", of_shop.header("etag")).expect(200);
     write("blog", "posts").header("if-match", of_shop.header("etag")).expect(412);
@@ -141,7 +169,13 @@ fn nothing_is_carried_into_another_database(beam: &Server) {
     create(beam, "blog").expect(200);
     assert_eq!(beam.get("/db/blog/outcome?key=same").expect(200).json()["committed"], false);
     write("blog", "notes").header("idempotency-key", "same").expect(201);
-    assert!(read("blog").header("if-none-match", of_blog.header("etag")).expect(200).text().contains("notes:a"));
+    assert!(
+        read("blog")
+            .header("if-none-match", of_blog.header("etag"))
+            .expect(200)
+            .text()
+            .contains("notes:a")
+    );
     write("blog", "notes").header("if-match", of_blog.header("etag")).refused(412, "created after");
 }
 
@@ -149,12 +183,15 @@ fn commands_take_the_option_or_the_url(home: &Home, beam: &Server) {
     let url = &beam.url;
     std::fs::write(home.path("more.ttl"), "<urn:a> <urn:p> 8 .").unwrap();
     home.run(&format!("load --url {url} --database blog more.ttl")).unwrap();
-    home.run(&format!("update --url {url}/db/blog/update INSERT{{<urn:a><urn:p>9}}WHERE{{}}")).unwrap();
+    home.run(&format!("update --url {url}/db/blog/update INSERT{{<urn:a><urn:p>9}}WHERE{{}}"))
+        .unwrap();
     assert_eq!(beam.post("/db/blog", QUERY, OBJECTS).rows(), "7 8 9");
 
-    let mut query = home.command(&format!("query --url {url} --output csv SELECT(SUM(?o)AS?n){{?s?p?o}}"));
+    let mut query =
+        home.command(&format!("query --url {url} --output csv SELECT(SUM(?o)AS?n){{?s?p?o}}"));
     assert_eq!(query.env("BEAM_DATABASE", "blog").output().unwrap().stdout, b"n\r\n17\r\n");
-    let refusal = |options: &str| home.run(&format!("query --url {url}{options} ASK{{}}")).unwrap_err();
+    let refusal =
+        |options: &str| home.run(&format!("query --url {url}{options} ASK{{}}")).unwrap_err();
     assert!(refusal("/db/blog --database shop").contains("omit one"));
     assert!(refusal(" --database nowhere").contains("no database `nowhere`"));
 }
@@ -169,10 +206,15 @@ fn a_token_reaches_only_its_databases() {
         all: home.token("all --all-databases"),
         catalog: home.token("catalog --role writer --database shop --read urn:catalog"),
     };
-    let beam = Server::start(&mut home.command("serve --listen 127.0.0.1:0 --public --audit audit.jsonl")).serving();
+    let beam =
+        Server::start(&mut home.command("serve --listen 127.0.0.1:0 --public --audit audit.jsonl"))
+            .serving();
     let list: Value = serde_json::from_str(&home.run("token list --output json").unwrap()).unwrap();
     let granted = [0, 1, 2].map(|place| list["tokens"][place]["databases"].clone());
-    assert_eq!(granted, [json!("all"), json!({ "only": ["default"] }), json!({ "only": ["later", "shop"] })]);
+    assert_eq!(
+        granted,
+        [json!("all"), json!({ "only": ["default"] }), json!({ "only": ["later", "shop"] })]
+    );
 
     names_of_others_look_unknown(&beam, &tokens);
     only_admins_of_all_databases_see_the_cluster(&beam, &tokens);
@@ -187,9 +229,16 @@ fn a_token_reaches_only_its_databases() {
     drop_database(&beam, "shop").expect(401);
 
     let audit = std::fs::read_to_string(home.path("audit.jsonl")).unwrap();
-    let lines: Vec<Value> = audit.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
-    for (path, database) in [("/sparql", "default"), ("/db/shop/query", "shop"), ("/db/$/datasets/shop", "shop")] {
-        assert_eq!(lines.iter().find(|line| line["path"] == path).unwrap()["database"], database, "{path}");
+    let lines: Vec<Value> =
+        audit.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
+    for (path, database) in
+        [("/sparql", "default"), ("/db/shop/query", "shop"), ("/db/$/datasets/shop", "shop")]
+    {
+        assert_eq!(
+            lines.iter().find(|line| line["path"] == path).unwrap()["database"],
+            database,
+            "{path}"
+        );
     }
 }
 
@@ -208,9 +257,21 @@ struct Tokens {
 fn names_of_others_look_unknown(beam: &Server, tokens: &Tokens) {
     let ask = |token: &str| beam.post("/db/shop/query", QUERY, "ASK {}").bearer_auth(token);
     let unknown = ask(&tokens.root).expect(404).text();
-    assert!(beam.get("/metrics").bearer_auth(&tokens.plain).expect(200).text().contains("beam_view_facts{"));
+    assert!(
+        beam.get("/metrics")
+            .bearer_auth(&tokens.plain)
+            .expect(200)
+            .text()
+            .contains("beam_view_facts{")
+    );
     create(beam, "shop").bearer_auth(&tokens.root).expect(200);
-    for path in ["/db/shop", "/db/shop/store?default", "/db/shop/api/info", "/db/shop/outcome", "/db/$/datasets/shop"] {
+    for path in [
+        "/db/shop",
+        "/db/shop/store?default",
+        "/db/shop/api/info",
+        "/db/shop/outcome",
+        "/db/$/datasets/shop",
+    ] {
         assert_eq!(beam.get(path).bearer_auth(&tokens.plain).expect(404).text(), unknown, "{path}");
     }
     assert_eq!(drop_database(beam, "shop").bearer_auth(&tokens.plain).expect(404).text(), unknown);
@@ -219,11 +280,13 @@ fn names_of_others_look_unknown(beam: &Server, tokens: &Tokens) {
     beam.get("/api/info").bearer_auth(&tokens.shop).expect(200);
     ask(&tokens.all).expect(200);
 
-    let lists = [&tokens.plain, &tokens.shop, &tokens.all].map(|token| names(beam.get(DATASETS).bearer_auth(token)));
+    let lists = [&tokens.plain, &tokens.shop, &tokens.all]
+        .map(|token| names(beam.get(DATASETS).bearer_auth(token)));
     assert_eq!(lists, ["/default", "/shop", "/default /shop"]);
 
     let listed = "<urn:a> <urn:p> <urn:listed> <urn:catalog> .\n";
-    let replace = |body: &str, token| put(beam, "/db/shop", "application/n-quads", body).bearer_auth(token);
+    let replace =
+        |body: &str, token| put(beam, "/db/shop", "application/n-quads", body).bearer_auth(token);
     replace(&format!("{listed}<urn:a> <urn:p> <urn:secret> ."), &tokens.shop).expect(200);
     replace(listed, &tokens.catalog).refused(403, "all graphs");
     assert_eq!(beam.get("/db/shop").bearer_auth(&tokens.catalog).expect(200).text(), listed);
@@ -246,7 +309,9 @@ fn only_admins_of_all_databases_see_the_cluster(beam: &Server, tokens: &Tokens) 
     assert_eq!(counts(&tokens.root), (true, true));
 
     beam.put("default", numbers(1000)).bearer_auth(&tokens.plain).expect(204);
-    let running = |token: &str| beam.get("/api/queries").bearer_auth(token).expect(200).json()["queries"].clone();
+    let running = |token: &str| {
+        beam.get("/api/queries").bearer_auth(token).expect(200).json()["queries"].clone()
+    };
     std::thread::scope(|scope| {
         scope.spawn(|| beam.query(ENDLESS).bearer_auth(&tokens.plain).reply());
         becomes(json!("default"), || running(&tokens.root)[0]["database"].clone());
@@ -259,7 +324,8 @@ fn only_admins_of_all_databases_see_the_cluster(beam: &Server, tokens: &Tokens) 
 
 fn only_they_read_a_dropped_database(beam: &Server, tokens: &Tokens) {
     let write = |text: &str| {
-        let written = beam.post("/db/shop/update", UPDATE, text).bearer_auth(&tokens.shop).expect(204);
+        let written =
+            beam.post("/db/shop/update", UPDATE, text).bearer_auth(&tokens.shop).expect(204);
         written.header("beam-version").to_owned()
     };
     let before = write("INSERT DATA { <urn:a> <urn:p> <urn:early> }");
@@ -272,22 +338,39 @@ fn only_they_read_a_dropped_database(beam: &Server, tokens: &Tokens) {
         format!("/db/shop/api/history?until={last}"),
         format!("/db/shop/api/settings?at={last}"),
     ];
-    let statuses = |token: &str| reads.each_ref().map(|path| beam.get(path).bearer_auth(token).reply().status);
+    let statuses =
+        |token: &str| reads.each_ref().map(|path| beam.get(path).bearer_auth(token).reply().status);
     assert_eq!(statuses(&tokens.shop), [200; 6]);
 
     drop_database(beam, "shop").bearer_auth(&tokens.root).expect(200);
-    assert_eq!([statuses(&tokens.shop), statuses(&tokens.all), statuses(&tokens.root)], [[404; 6], [404; 6], [200; 6]]);
+    assert_eq!(
+        [statuses(&tokens.shop), statuses(&tokens.all), statuses(&tokens.root)],
+        [[404; 6], [404; 6], [200; 6]]
+    );
     create(beam, "shop").bearer_auth(&tokens.root).expect(200);
-    assert_eq!([statuses(&tokens.shop), statuses(&tokens.all), statuses(&tokens.root)], [[404; 6], [404; 6], [200; 6]]);
-    assert!(beam.get(&reads[0]).bearer_auth(&tokens.root).expect(200).text().contains("urn:secret"));
-    let revert = beam.request(Method::POST, &format!("/db/shop/api/revert?after={before}&until={last}&plan=true"));
+    assert_eq!(
+        [statuses(&tokens.shop), statuses(&tokens.all), statuses(&tokens.root)],
+        [[404; 6], [404; 6], [200; 6]]
+    );
+    assert!(
+        beam.get(&reads[0]).bearer_auth(&tokens.root).expect(200).text().contains("urn:secret")
+    );
+    let revert = beam.request(
+        Method::POST,
+        &format!("/db/shop/api/revert?after={before}&until={last}&plan=true"),
+    );
     revert.bearer_auth(&tokens.shop).refused(404, "was created at");
 
     write("INSERT DATA { <urn:a> <urn:p> <urn:new> }");
     for since in [before.as_str(), "-1h", "1"] {
-        let history = beam.get(&format!("/db/shop/api/history?since={since}")).bearer_auth(&tokens.shop);
+        let history =
+            beam.get(&format!("/db/shop/api/history?since={since}")).bearer_auth(&tokens.shop);
         let history = history.expect(200).json();
-        let inserted = history["transactions"].as_array().unwrap().iter().filter_map(|it| it["inserted"].as_u64());
+        let inserted = history["transactions"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter_map(|it| it["inserted"].as_u64());
         assert_eq!(inserted.sum::<u64>(), 1, "{history}");
     }
 }

@@ -1,4 +1,5 @@
-//! Other programs against the gateway: RDF clients, a browser, Prometheus. `.ci/install` installs them.
+//! Other programs against the gateway: RDF clients, a browser, Prometheus. `.ci/install` installs
+//! them.
 
 use crate::cluster::{BEAM, Expect, Home, Server, is_installed, source};
 use beam_server::local::ports::free_address;
@@ -21,7 +22,9 @@ fn run(what: &str, command: &mut Command) -> String {
 
 fn with_sample(home: &Home) -> Server {
     let cluster = home.dev();
-    cluster.put("default", std::fs::read(source("node/cli/src/demo/sample.ttl")).unwrap()).expect(204);
+    cluster
+        .put("default", std::fs::read(source("node/cli/src/demo/sample.ttl")).unwrap())
+        .expect(204);
     cluster
 }
 
@@ -36,7 +39,11 @@ fn run_script(path: &str, home: &Home, token: &str) {
     let beam = home.gateway(&format!("--tokens tokens.json --allow-origin {origin}"));
     run(
         path,
-        Command::new(source(path)).envs([("BEAM_URL", &*beam.url), ("BEAM_TOKEN", token), ("BEAM_ORIGIN", &origin)]),
+        Command::new(source(path)).envs([
+            ("BEAM_URL", &*beam.url),
+            ("BEAM_TOKEN", token),
+            ("BEAM_ORIGIN", &origin),
+        ]),
     );
 }
 
@@ -81,7 +88,11 @@ fn mcp() {
     let settings = [("BEAM_URL", &guarded.url), ("BEAM_TOKEN", &token)];
     run("the SDK of MCP", Command::new(source("tests/clients/mcp.sh")).envs(settings));
 
-    let list = beam.post("/mcp", "application/json", r#"{"jsonrpc": "2.0", "id": 1, "method": "tools/list"}"#);
+    let list = beam.post(
+        "/mcp",
+        "application/json",
+        r#"{"jsonrpc": "2.0", "id": 1, "method": "tools/list"}"#,
+    );
     assert_eq!(list.expect(200).json()["result"]["tools"][4]["name"], "update");
 }
 
@@ -113,14 +124,22 @@ fn jena() {
     let home = Home::small();
     let _cluster = with_sample(&home);
     home.run("database create shop").unwrap();
-    run_script("tests/clients/jena.sh", &home, &home.token("client --role writer --database default --database shop"));
+    run_script(
+        "tests/clients/jena.sh",
+        &home,
+        &home.token("client --role writer --database default --database shop"),
+    );
 }
 
 #[test]
 #[ignore = ".ci/long clients"]
 fn identity_provider() {
     let origin = format!("http://{}", free_address().unwrap());
-    run("sign-on", Command::new(source("tests/clients/sign-on.sh")).envs([("BEAM", BEAM), ("BEAM_ORIGIN", &origin)]));
+    run(
+        "sign-on",
+        Command::new(source("tests/clients/sign-on.sh"))
+            .envs([("BEAM", BEAM), ("BEAM_ORIGIN", &origin)]),
+    );
 }
 
 #[test]
@@ -134,8 +153,12 @@ fn keycloak() {
 #[test]
 #[ignore = ".ci/long clients"]
 fn system_calls_of_the_units() {
-    let ports = ["BEAM_NODE_PORT", "BEAM_HTTP_PORT"].map(|name| (name, free_address().unwrap().port().to_string()));
-    run("the filters of systemd", Command::new(source("tests/deploy/system-calls.sh")).env("BEAM", BEAM).envs(ports));
+    let ports = ["BEAM_NODE_PORT", "BEAM_HTTP_PORT"]
+        .map(|name| (name, free_address().unwrap().port().to_string()));
+    run(
+        "the filters of systemd",
+        Command::new(source("tests/deploy/system-calls.sh")).env("BEAM", BEAM).envs(ports),
+    );
 }
 
 #[test]
@@ -150,7 +173,8 @@ fn debian_package() {
     run("the Debian package", Command::new(source("tests/deploy/package.sh")).env("BEAM", BEAM));
 }
 
-/// The suites of `tests/browser` that change the cluster or its databases. They have a cluster of their own, and run beside the others.
+/// The suites of `tests/browser` that change the cluster or its databases. They have a cluster of
+/// their own, and run beside the others.
 const SUITES_THAT_ADMINISTER: [&str; 5] = ["admin", "cluster", "databases", "history", "shapes"];
 
 #[test]
@@ -166,7 +190,9 @@ fn web_page_queries() {
 }
 
 fn run_browser_suites(is_chosen: impl Fn(&str) -> bool) {
-    if !is_installed("node") || !is_installed(&std::env::var("CHROMIUM").unwrap_or("chromium".into())) {
+    if !is_installed("node")
+        || !is_installed(&std::env::var("CHROMIUM").unwrap_or("chromium".into()))
+    {
         return skip("the web page", "it needs node and chromium");
     }
     let (home, files_url) = (Home::replicated(), format!("http://{}", free_address().unwrap()));
@@ -178,9 +204,13 @@ fn run_browser_suites(is_chosen: impl Fn(&str) -> bool) {
     let of_shop = home.token("shop --database shop");
     let guarded = home.gateway("--tokens tokens.json");
     let public = home.gateway("--tokens tokens.json --public");
-    let files = std::fs::read_dir(source("tests/browser")).unwrap().map(|entry| entry.unwrap().path());
-    let suite_of = |file: &std::path::Path| Some(file.file_name()?.to_str()?.strip_suffix(".test.mjs")?.to_owned());
-    let tests: Vec<_> = files.filter(|file| suite_of(file).is_some_and(|suite| is_chosen(&suite))).collect();
+    let files =
+        std::fs::read_dir(source("tests/browser")).unwrap().map(|entry| entry.unwrap().path());
+    let suite_of = |file: &std::path::Path| {
+        Some(file.file_name()?.to_str()?.strip_suffix(".test.mjs")?.to_owned())
+    };
+    let tests: Vec<_> =
+        files.filter(|file| suite_of(file).is_some_and(|suite| is_chosen(&suite))).collect();
     assert!(!tests.is_empty());
     let settings = [
         ("BEAM_URL", &beam.url),

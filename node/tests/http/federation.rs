@@ -21,11 +21,22 @@ fn service(url: &str) -> String {
 /// Both SERVICE and LOAD fail with this reason, and SILENT hides it.
 #[track_caller]
 fn fails(beam: &Server, url: &str, says: &str) {
-    for request in [beam.query(&service(url)), beam.update(&format!("INSERT DATA {{ <x:a> <x:b> 1 }}; LOAD <{url}>"))] {
+    for request in [
+        beam.query(&service(url)),
+        beam.update(&format!("INSERT DATA {{ <x:a> <x:b> 1 }}; LOAD <{url}>")),
+    ] {
         let reply = request.reply();
-        assert!((400..500).contains(&reply.status) && reply.text().contains(says), "{url}: {}", reply.text());
+        assert!(
+            (400..500).contains(&reply.status) && reply.text().contains(says),
+            "{url}: {}",
+            reply.text()
+        );
     }
-    assert_eq!(beam.query(&format!("SELECT ?n {{ BIND(7 AS ?n) SERVICE SILENT <{url}> {{ ?s ?p ?n }} }}")).rows(), "7");
+    assert_eq!(
+        beam.query(&format!("SELECT ?n {{ BIND(7 AS ?n) SERVICE SILENT <{url}> {{ ?s ?p ?n }} }}"))
+            .rows(),
+        "7"
+    );
     beam.update(&format!("LOAD SILENT <{url}>")).expect(204);
     assert_eq!(beam.query(COUNT).rows(), "0");
 }
@@ -52,7 +63,8 @@ fn nothing_is_reached_until_it_is_listed_and_a_token_has_the_right() {
 fn redirects_addresses_bytes_time_and_calls_are_checked() {
     let (other, unlisted) = (OtherStore::with(&numbers(1)), OtherStore::with(""));
     let by_name = unlisted.url.replace("127.0.0.1", "localhost");
-    let (_home, beam) = allowing(&[&other.url, &by_name], "calls = 2\nresponse_mib = 1\ntimeout_ms = 1500");
+    let (_home, beam) =
+        allowing(&[&other.url, &by_name], "calls = 2\nresponse_mib = 1\ntimeout_ms = 1500");
     let at = |path: &str| format!("{}/{path}", other.url);
     assert_eq!(beam.query(&service(&at("to?/sparql"))).rows(), "0");
     fails(&beam, &at(&format!("to?{}/sparql", unlisted.url)), "it redirects to");
@@ -76,11 +88,15 @@ fn redirects_addresses_bytes_time_and_calls_are_checked() {
 fn credentials_do_not_follow_a_redirect() {
     let other = OtherStore::with(&numbers(1));
     let url = other.url.replace("127.0.0.1", "localhost");
-    let credential = format!("[[federation.credential]]\nprefix = '{url}/to'\nauthorization_file = 'secret'");
+    let credential =
+        format!("[[federation.credential]]\nprefix = '{url}/to'\nauthorization_file = 'secret'");
     let (home, beam) = allowing(&[&url], &format!("networks = ['127.0.0.1/32']\n{credential}"));
     std::fs::write(home.path("secret"), "Bearer sesame\r\n").unwrap();
     assert_eq!(beam.query(&service(&format!("{url}/to?/sparql"))).rows(), "0");
-    assert_eq!(Vec::from_iter(other.take_requests().iter().map(|head| head.contains("Bearer sesame"))), [true, false]);
+    assert_eq!(
+        Vec::from_iter(other.take_requests().iter().map(|head| head.contains("Bearer sesame"))),
+        [true, false]
+    );
 }
 
 #[test]
@@ -90,22 +106,29 @@ fn bindings_go_in_batches_and_stay_text() {
     home.run(&format!("load {}/to?/all.ttl", other.url)).unwrap();
     other.take_requests();
     let joined = format!("?s <urn:p> ?o SERVICE <{}/sparql> {{ ?t <urn:p> ?o }}", other.url);
-    assert_eq!(beam.query(&format!("SELECT (COUNT(*) AS ?n) {{ {joined} FILTER(?s = ?t) }}")).rows(), "2501");
+    assert_eq!(
+        beam.query(&format!("SELECT (COUNT(*) AS ?n) {{ {joined} FILTER(?s = ?t) }}")).rows(),
+        "2501"
+    );
     let calls = other.take_requests().len();
     assert!((3..10).contains(&calls), "{calls} calls");
 
     beam.update(&format!("DELETE {{ ?t <urn:p> ?o }} WHERE {{ {joined} }}")).expect(204);
     assert_eq!(beam.query(COUNT).rows(), "0");
     other.replace("<#relative> <x:p> [] .".into());
-    beam.update(&format!("LOAD <{0}/a.ttl> INTO GRAPH <x:g>; ADD <x:g> TO DEFAULT; LOAD <{0}/a.ttl>", other.url))
-        .expect(204);
+    beam.update(&format!(
+        "LOAD <{0}/a.ttl> INTO GRAPH <x:g>; ADD <x:g> TO DEFAULT; LOAD <{0}/a.ttl>",
+        other.url
+    ))
+    .expect(204);
     assert_eq!(
         beam.query("SELECT ?s { ?s ?p ?o }").rows(),
         format!("{0}/a.ttl#relative {0}/a.ttl#relative", other.url)
     );
 }
 
-/// `example1.org` is a second Beam, because it gets nested calls. The other endpoints are the other store.
+/// `example1.org` is a second Beam, because it gets nested calls. The other endpoints are the other
+/// store.
 #[test]
 fn the_w3c_tests_of_service_pass() {
     let Some(suite) = beam_engine::testing::w3c::suite("w3c-more", "sparql11") else { return };
@@ -113,7 +136,10 @@ fn the_w3c_tests_of_service_pass() {
     let (_second_home, second) = allowing(&[&other.url], "");
     let (_home, beam) = allowing(&[&other.url, &second.url], "");
     let read = |file: &str| {
-        let text = std::fs::read_to_string(suite.join("service").join(file.trim_start_matches("file:///"))).unwrap();
+        let text = std::fs::read_to_string(
+            suite.join("service").join(file.trim_start_matches("file:///")),
+        )
+        .unwrap();
         let hosts = [
             ("example1", second.url.clone()),
             ("example", other.url.clone()),
@@ -124,31 +150,44 @@ fn the_w3c_tests_of_service_pass() {
             text.replace(&format!("http://{host}.org/sparql"), &format!("{url}/sparql"))
         })
     };
-    let store = |server: &Server, graph, turtle: String| assert!(server.put(graph, turtle).reply().status < 300);
+    let store = |server: &Server, graph, turtle: String| {
+        assert!(server.put(graph, turtle).reply().status < 300)
+    };
     store(&beam, "graph=x:manifest", format!("BASE <file:///> {}", read("manifest.ttl")));
     let listed = |pattern: &str| {
-        let prefixes =
-            "BASE <http://www.w3.org/2001/sw/DataAccess/tests/> PREFIX mf: <test-manifest#> PREFIX qt: <test-query#>";
+        let prefixes = "BASE <http://www.w3.org/2001/sw/DataAccess/tests/> PREFIX mf: \
+                        <test-manifest#> PREFIX qt: <test-query#>";
         beam.query(&format!("{prefixes} SELECT ?x FROM <x:manifest> {{ {pattern} }}")).rows()
     };
     let tests = listed("?x a mf:QueryEvaluationTest");
     assert!(tests.split(' ').count() >= 7, "{tests}");
     for test in tests.split(' ') {
-        let file = |path: &str| String::from_iter(listed(&format!("<{test}> {path}")).split_whitespace().map(read));
-        let data_of = |url| file(&format!("mf:action/qt:serviceData [ qt:endpoint <{url}/sparql> ; qt:data ?x ]"));
+        let file = |path: &str| {
+            String::from_iter(listed(&format!("<{test}> {path}")).split_whitespace().map(read))
+        };
+        let data_of = |url| {
+            file(&format!("mf:action/qt:serviceData [ qt:endpoint <{url}/sparql> ; qt:data ?x ]"))
+        };
         store(&beam, "default", file("mf:action/qt:data ?x"));
         store(&second, "default", data_of(&second.url));
         other.replace(data_of(&other.url));
-        let answer = beam.query(&file("mf:action/qt:query ?x")).header("accept", "application/sparql-results+xml");
-        assert_eq!(solutions(&answer.expect(200).text()), solutions(&file("mf:result ?x")), "{test}");
+        let answer = beam
+            .query(&file("mf:action/qt:query ?x"))
+            .header("accept", "application/sparql-results+xml");
+        assert_eq!(
+            solutions(&answer.expect(200).text()),
+            solutions(&file("mf:result ?x")),
+            "{test}"
+        );
     }
 }
 
 fn solutions(xml: &str) -> Vec<BTreeSet<String>> {
     let parsed = QueryResultsParser::from_format(QueryResultsFormat::Xml).for_slice(xml);
     let Ok(SliceQueryResultsParserOutput::Solutions(rows)) = parsed else { panic!("{xml}") };
-    let mut rows =
-        Vec::from_iter(rows.map(|row| row.unwrap().iter().map(|(name, term)| format!("{name} {term}")).collect()));
+    let mut rows = Vec::from_iter(
+        rows.map(|row| row.unwrap().iter().map(|(name, term)| format!("{name} {term}")).collect()),
+    );
     rows.sort();
     rows
 }

@@ -3,11 +3,14 @@
 use crate::cluster::{Expect, Home, source};
 use crate::other_store::OtherStore;
 
-/// `toml` is added to the topology, `turtle` is stored, `sh` and `sparql` are run, and `csv` is the answer of the query before it.
-/// Turtle that begins with a comment is the file of that name. A command that says `# fails` must exit with 1.
+/// `toml` is added to the topology, `turtle` is stored, `sh` and `sparql` are run, and `csv` is the
+/// answer of the query before it. Turtle that begins with a comment is the file of that name. A
+/// command that says `# fails` must exit with 1.
 fn run(page: &str, adapt: impl Fn(String) -> String) {
     let text = adapt(std::fs::read_to_string(source("docs").join(page)).unwrap());
-    let blocks = Vec::from_iter(text.split("```").skip(1).step_by(2).map(|block| block.split_once('\n').unwrap()));
+    let blocks = Vec::from_iter(
+        text.split("```").skip(1).step_by(2).map(|block| block.split_once('\n').unwrap()),
+    );
     let home = Home::small();
     for (_, settings) in blocks.iter().filter(|(language, _)| *language == "toml") {
         home.configure(settings);
@@ -19,13 +22,22 @@ fn run(page: &str, adapt: impl Fn(String) -> String) {
             "turtle" if code.starts_with("# ") => {
                 std::fs::write(home.path(code[2..].lines().next().unwrap()), code).unwrap()
             }
-            "turtle" => assert!(beam.post("/store?default", "text/turtle", code).reply().status < 300, "{code}"),
+            "turtle" => assert!(
+                beam.post("/store?default", "text/turtle", code).reply().status < 300,
+                "{code}"
+            ),
             "sh" => {
                 for line in code.lines() {
-                    let (command, comment) =
-                        line.strip_prefix("beam ").map(|own| own.split_once(" # ").unwrap_or((own, ""))).unwrap();
+                    let (command, comment) = line
+                        .strip_prefix("beam ")
+                        .map(|own| own.split_once(" # ").unwrap_or((own, "")))
+                        .unwrap();
                     let output = home.command(&command.replace('\'', "")).output().unwrap();
-                    assert_eq!(output.status.code(), Some(comment.starts_with("fails").into()), "{line}: {output:?}");
+                    assert_eq!(
+                        output.status.code(),
+                        Some(comment.starts_with("fails").into()),
+                        "{line}: {output:?}"
+                    );
                 }
             }
             "sparql" if code.contains("SELECT") => {
@@ -47,7 +59,8 @@ fn text_search() {
 fn geosparql() {
     // The page lists the prefixes of all its queries once.
     run("query/geosparql.md", |text| {
-        let prefixes = text.split("```text\n").nth(1).and_then(|rest| rest.split("```").next()).unwrap();
+        let prefixes =
+            text.split("```text\n").nth(1).and_then(|rest| rest.split("```").next()).unwrap();
         text.replace("```sparql\n", &format!("```sparql\n{prefixes}"))
     });
 }

@@ -35,11 +35,16 @@ impl Assistant<'_> {
     }
 
     fn tools(self) -> usize {
-        self.request("tools/list", json!({})).expect(200).json()["result"]["tools"].as_array().unwrap().len()
+        self.request("tools/list", json!({})).expect(200).json()["result"]["tools"]
+            .as_array()
+            .unwrap()
+            .len()
     }
 
     fn call(self, tool: &str, arguments: Value) -> Value {
-        self.request("tools/call", json!({ "name": tool, "arguments": arguments })).expect(200).json()
+        self.request("tools/call", json!({ "name": tool, "arguments": arguments }))
+            .expect(200)
+            .json()
     }
 
     /// The text of a result, which has all of these parts.
@@ -58,7 +63,9 @@ impl Assistant<'_> {
         let response = self.call(tool, arguments);
         assert_eq!(response["result"]["isError"], is_error, "{response}");
         let text = response["result"]["content"][0]["text"].as_str().unwrap();
-        parts.iter().for_each(|part| assert!(text.contains(part), "{part:?} is missing in\n{text}"));
+        parts
+            .iter()
+            .for_each(|part| assert!(text.contains(part), "{part:?} is missing in\n{text}"));
         assert!(text.len() <= 32 << 10 && text.starts_with("Version ") != is_error, "{text}");
         text.to_owned()
     }
@@ -76,7 +83,8 @@ fn assistants_explore_and_write_with_their_rights() {
     beam.put("graph=urn:numbers", numbers(3000)).bearer_auth(&admin).expect(201);
 
     let anonymous = Assistant { beam: &beam, path: "/mcp", token: None };
-    let [admin, writer, reader] = [&admin, &writer, &reader].map(|own| Assistant { token: Some(own), ..anonymous });
+    let [admin, writer, reader] =
+        [&admin, &writer, &reader].map(|own| Assistant { token: Some(own), ..anonymous });
     follows_the_protocol(admin);
     explores(&home, admin);
     keeps_to_limits(admin);
@@ -84,10 +92,22 @@ fn assistants_explore_and_write_with_their_rights() {
     writes(&home, admin, writer, reader);
 
     let file = &home.path("audit.jsonl");
-    recorded(file, &json!({ "user": "guest", "tool": "search", "text": "cafe", "rows": 2, "outcome": "ok" }));
-    recorded(file, &json!({ "user": "guest", "tool": "update", "status": 200, "outcome": "denied" }));
-    recorded(file, &json!({ "user": "editor", "tool": "update", "operation": "update", "outcome": "ok" }));
-    recorded(file, &json!({ "anonymous": true, "tool": "query", "at": "1", "outcome": "unauthenticated" }));
+    recorded(
+        file,
+        &json!({ "user": "guest", "tool": "search", "text": "cafe", "rows": 2, "outcome": "ok" }),
+    );
+    recorded(
+        file,
+        &json!({ "user": "guest", "tool": "update", "status": 200, "outcome": "denied" }),
+    );
+    recorded(
+        file,
+        &json!({ "user": "editor", "tool": "update", "operation": "update", "outcome": "ok" }),
+    );
+    recorded(
+        file,
+        &json!({ "anonymous": true, "tool": "query", "at": "1", "outcome": "unauthenticated" }),
+    );
 
     let plain = home.gateway("--tokens tokens.json");
     let without_flag = Assistant { beam: &plain, ..admin };
@@ -101,13 +121,23 @@ fn follows_the_protocol(client: Assistant<'_>) {
     client.beam.get("/mcp").refused(405, "POST");
     client.beam.post("/mcp", "text/plain", "{}").refused(415, "application/json");
     client.post(" ".repeat((1 << 20) + 1)).refused(413, "/sparql");
-    Assistant { path: "/mcp?default-graph-uri=urn:beam:config", ..client }.post("{}").refused(400, "only timeout");
+    Assistant { path: "/mcp?default-graph-uri=urn:beam:config", ..client }
+        .post("{}")
+        .refused(400, "only timeout");
     assert!(
-        client.post(json!({ "jsonrpc": "2.0", "method": "notifications/initialized" })).expect(202).body.is_empty()
+        client
+            .post(json!({ "jsonrpc": "2.0", "method": "notifications/initialized" }))
+            .expect(202)
+            .body
+            .is_empty()
     );
     for (wanted, agreed) in [("2025-06-18", "2025-06-18"), ("1999-01-01", "2025-11-25")] {
-        let response = client.request("initialize", json!({ "protocolVersion": wanted })).expect(200).json();
-        assert_eq!((&response["id"], &response["result"]["protocolVersion"]), (&json!("a"), &json!(agreed)));
+        let response =
+            client.request("initialize", json!({ "protocolVersion": wanted })).expect(200).json();
+        assert_eq!(
+            (&response["id"], &response["result"]["protocolVersion"]),
+            (&json!("a"), &json!(agreed))
+        );
     }
 
     let stateless = |revision: &str, method: &str| {
@@ -118,7 +148,10 @@ fn follows_the_protocol(client: Assistant<'_>) {
         request.header("mcp-protocol-version", revision).header("mcp-method", method)
     };
     let list = stateless("2026-07-28", "tools/list").expect(200).json();
-    assert_eq!((&list["result"]["resultType"], &list["result"]["cacheScope"]), (&json!("complete"), &json!("private")));
+    assert_eq!(
+        (&list["result"]["resultType"], &list["result"]["cacheScope"]),
+        (&json!("complete"), &json!("private"))
+    );
     stateless("2026-07-28", "tools/call").header("mcp-name", "=?base64?c2NoZW1h?=").expect(200);
     for (request, status, code) in [
         (client.post("{"), 400, -32700),
@@ -128,8 +161,16 @@ fn follows_the_protocol(client: Assistant<'_>) {
         (client.request("resources/list", json!({})), 200, -32601),
         (stateless("2026-07-28", "resources/list"), 404, -32601),
         (client.request("tools/call", json!({ "name": "drop" })), 200, -32602),
-        (client.request("tools/call", json!({ "name": "query", "arguments": "ASK {}" })), 200, -32602),
-        (client.request("tools/list", json!({})).header("mcp-protocol-version", "2026-07-28"), 400, -32602),
+        (
+            client.request("tools/call", json!({ "name": "query", "arguments": "ASK {}" })),
+            200,
+            -32602,
+        ),
+        (
+            client.request("tools/list", json!({})).header("mcp-protocol-version", "2026-07-28"),
+            400,
+            -32602,
+        ),
         (stateless("2026-07-28", "tools/call").header("mcp-name", "query"), 400, -32020),
         (stateless("2099-01-01", "tools/list"), 400, -32022),
     ] {
@@ -139,17 +180,32 @@ fn follows_the_protocol(client: Assistant<'_>) {
 }
 
 fn explores(home: &Home, client: Assistant<'_>) {
-    let tables = ["PREFIX ex: <http://example.org/>\n", "ex:closed\t3\n", "ex:c1 (\"Ort\")\t2\n", "<urn:p>\t3000\n"];
+    let tables = [
+        "PREFIX ex: <http://example.org/>\n",
+        "ex:closed\t3\n",
+        "ex:c1 (\"Ort\")\t2\n",
+        "<urn:p>\t3000\n",
+    ];
     assert!(!client.gets("schema", json!({ "language": "de" }), &tables).contains("GeoSPARQL"));
     home.run("index add spatial --predicate geo:asWKT").unwrap();
     home.run("config set spatial-relations true").unwrap();
-    let spatial = ["PREFIX geof: ", "spatial index for geo:asWKT\n", "compares the geometries", "geof:sfWithin, "];
+    let spatial = [
+        "PREFIX geof: ",
+        "spatial index for geo:asWKT\n",
+        "compares the geometries",
+        "geof:sfWithin, ",
+    ];
     client.gets("schema", json!({}), &spatial);
-    client.gets("schema", json!({ "class": "ex:c1" }), &["all 2 instances", "ex:near\t1\tex:q1 (\"Coffee house\")"]);
+    client.gets(
+        "schema",
+        json!({ "class": "ex:c1" }),
+        &["all 2 instances", "ex:near\t1\tex:q1 (\"Coffee house\")"],
+    );
 
     for change in [None, Some("words"), Some("stemmed"), Some("keyword")] {
         if let Some(analyzer) = change {
-            home.run(&format!("index add text --predicate rdfs:label --analyzer {analyzer}")).unwrap();
+            home.run(&format!("index add text --predicate rdfs:label --analyzer {analyzer}"))
+                .unwrap();
         }
         let first = "types\nex:q1 (\"Coffee house\")\t\"Café\"@fr\tex:c1 (\"Place\")\n";
         client.gets("search", json!({ "text": "CAFE" }), &[first, "ex:q2\t", "ex:q4\t"]);
@@ -158,7 +214,11 @@ fn explores(home: &Home, client: Assistant<'_>) {
     }
     client.gets("search", json!({ "text": "tea room" }), &["ex:q3\t\"Tea room\"@en"]);
     client.gets("search", json!({ "text": "cafe", "limit": 1 }), &["truncated at 1 "]);
-    client.gets("search", json!({ "text": "say \"hi\" }", "property": "ex:note" }), &[r#""say \"hi\" }""#]);
+    client.gets(
+        "search",
+        json!({ "text": "say \"hi\" }", "property": "ex:note" }),
+        &[r#""say \"hi\" }""#],
+    );
     client.gets("search", json!({ "text": "\\u0022) } cafe OR *" }), &["No resource matches"]);
     client.gets("search", json!({ "text": "FLOO" }), &["ex:floor\t\"floor\""]);
     client.gets("search", json!({ "text": "q3" }), &["types\nex:q3 (\"Tea room\")\t\"q3\""]);
@@ -171,10 +231,15 @@ fn explores(home: &Home, client: Assistant<'_>) {
         "Referenced by",
         "ex:near\tex:q2 (",
     ];
-    let described = client.gets("describe", json!({ "resource": "<http://example.org/q1>" }), &sides);
+    let described =
+        client.gets("describe", json!({ "resource": "<http://example.org/q1>" }), &sides);
     let blank = described.split_whitespace().find(|word| word.starts_with("_:")).unwrap();
     client.gets("describe", json!({ "resource": blank }), &["ex:floor\t3\t", "ex:at\tex:q1 ("]);
-    client.gets("describe", json!({ "resource": "urn:p" }), &["Used as a property (truncated to 5 of more than 5"]);
+    client.gets(
+        "describe",
+        json!({ "resource": "urn:p" }),
+        &["Used as a property (truncated to 5 of more than 5"],
+    );
     client.gets("describe", json!({ "resource": "urn:none" }), &["No fact"]);
     client.fails("describe", json!({ "resource": "urn:a> ?p ?o } #" }), "must be an IRI");
 
@@ -183,7 +248,11 @@ fn explores(home: &Home, client: Assistant<'_>) {
     let constructed = "PREFIX e: <http://example.org/> CONSTRUCT WHERE { ?s e:near ?o }";
     client.gets("query", json!({ "query": constructed }), &["PREFIX e: <", "e:q2\te:near\te:q1\n"]);
     client.fails("query", json!({ "query": "ASK {\n ex:q1 ?p ?o }" }), "line 2, column 2");
-    client.fails("query", json!({ "query": "ASK { ex:q1 ?p ?o }" }), "\nPREFIX ex: <http://example.org/>");
+    client.fails(
+        "query",
+        json!({ "query": "ASK { ex:q1 ?p ?o }" }),
+        "\nPREFIX ex: <http://example.org/>",
+    );
     client.fails("query", json!({ "query": "ASK {}", "version": "1" }), "no argument `version`");
     client.fails("query", json!({ "query": 7 }), "must be a string");
     client.fails("query", json!({}), "must be given");
@@ -194,22 +263,32 @@ fn keeps_to_limits(client: Assistant<'_>) {
     assert!(!client.gets("query", rows(200), &["\n200 rows\n"]).contains("truncated"));
     client.gets("query", rows(201), &["it stops at 200 rows"]);
     let values = Vec::from_iter((0..300).map(|number| number.to_string())).join(", ");
-    let hub =
-        format!("INSERT DATA {{ <urn:hub> <urn:many> {values} ; <urn:rare> 1 . <urn:fan> <urn:likes> <urn:hub> }}");
+    let hub = format!(
+        "INSERT DATA {{ <urn:hub> <urn:many> {values} ; <urn:rare> 1 . <urn:fan> <urn:likes> \
+         <urn:hub> }}"
+    );
     client.gets("update", json!({ "update": hub }), &["inserted 302"]);
     let sides = ["(truncated to 199 of 301 facts", "<urn:rare>\t1\n", "<urn:likes>\t<urn:fan>\n"];
     client.gets("describe", json!({ "resource": "urn:hub" }), &sides);
     let wide = format!("SELECT ?o ('{}' AS ?wide) {{ ?s <urn:p> ?o }}", "é".repeat(500));
     client.gets("query", json!({ "query": wide }), &["it stops at 32 KiB"]);
 
-    let endless = "SELECT ?c { { BIND (1 AS ?c) } UNION { ?a ?b ?c FILTER EXISTS { ?d ?e ?f FILTER EXISTS { ?g ?h ?i \
-                   FILTER (?c + ?f + ?i < 0) } } } }";
-    Assistant { path: "/mcp?timeout=0.3", ..client }.fails("query", json!({ "query": endless }), "time");
+    let endless = "SELECT ?c { { BIND (1 AS ?c) } UNION { ?a ?b ?c FILTER EXISTS { ?d ?e ?f \
+                   FILTER EXISTS { ?g ?h ?i FILTER (?c + ?f + ?i < 0) } } } }";
+    Assistant { path: "/mcp?timeout=0.3", ..client }.fails(
+        "query",
+        json!({ "query": endless }),
+        "time",
+    );
 
     let other = OtherStore::with("<urn:a> <urn:b> 1 .");
     let service = format!("ASK {{ SERVICE SILENT <{}/sparql> {{}} }}", other.url);
     client.fails("query", json!({ "query": service }), "off for MCP");
-    client.fails("update", json!({ "update": format!("LOAD <{}/data>", other.url) }), "off for MCP");
+    client.fails(
+        "update",
+        json!({ "update": format!("LOAD <{}/data>", other.url) }),
+        "off for MCP",
+    );
     assert!(other.take_requests().is_empty());
 }
 
@@ -219,7 +298,11 @@ fn keeps_to_rights(reader: Assistant<'_>, anonymous: Assistant<'_>) {
         reader.gets("schema", json!({ "class": "http://example.org/c1" }), &["all 2 instances"]),
         reader.gets("search", json!({ "text": "cafe" }), &["A cafeteria"]),
         reader.gets("describe", json!({ "resource": "http://example.org/q1" }), &["Coffee house"]),
-        reader.gets("query", json!({ "query": "SELECT * { GRAPH ?g { ?s ?p ?o } }" }), &["Coffee house"]),
+        reader.gets(
+            "query",
+            json!({ "query": "SELECT * { GRAPH ?g { ?s ?p ?o } }" }),
+            &["Coffee house"],
+        ),
     ];
     for hidden in ["closed", "owner", "secret", "Spy", "urn:p", "PREFIX ex:"] {
         assert!(!seen.concat().contains(hidden), "{hidden} is in {seen:#?}");
@@ -229,7 +312,11 @@ fn keeps_to_rights(reader: Assistant<'_>, anonymous: Assistant<'_>) {
     anonymous.gets("search", json!({ "text": "secret" }), &["ex:q4"]);
     anonymous.fails("query", json!({ "query": "ASK {}", "at": "1" }), "present version");
     anonymous.fails("schema", json!({ "at": "1" }), "present version");
-    anonymous.fails("query", json!({ "query": "ASK { GRAPH <urn:beam:config> { ?s ?p ?o } }" }), "may not read");
+    anonymous.fails(
+        "query",
+        json!({ "query": "ASK { GRAPH <urn:beam:config> { ?s ?p ?o } }" }),
+        "may not read",
+    );
     anonymous.gets("describe", json!({ "resource": "urn:beam:config" }), &["No fact"]);
     let bound = json!({ "query": "SELECT * { GRAPH ?g { ?s ?p ?o } }", "bindings": { "g": "<urn:beam:config>" } });
     anonymous.fails("query", bound, "may not read");
@@ -237,7 +324,8 @@ fn keeps_to_rights(reader: Assistant<'_>, anonymous: Assistant<'_>) {
 }
 
 fn writes(home: &Home, admin: Assistant<'_>, writer: Assistant<'_>, reader: Assistant<'_>) {
-    let insert = |graph: &str| format!("INSERT DATA {{ GRAPH <{graph}> {{ <urn:new> <urn:is> 1, 2 }} }}");
+    let insert =
+        |graph: &str| format!("INSERT DATA {{ GRAPH <{graph}> {{ <urn:new> <urn:is> 1, 2 }} }}");
     let own = insert("http://example.org/open");
     let ask = || json!({ "query": "ASK { GRAPH ?g { <urn:new> ?p ?o } }" });
     assert_eq!(writer.tools(), 5);
@@ -250,7 +338,11 @@ fn writes(home: &Home, admin: Assistant<'_>, writer: Assistant<'_>, reader: Assi
 
     let delete = "DELETE WHERE { <http://example.org/q2> a ?class }";
     admin.gets("update", json!({ "update": delete }), &["Nothing changed", "were not deleted"]);
-    admin.gets("update", json!({ "update": delete, "delete-from-all-graphs": true }), &["inserted 0, deleted 1"]);
+    admin.gets(
+        "update",
+        json!({ "update": delete, "delete-from-all-graphs": true }),
+        &["inserted 0, deleted 1"],
+    );
 
     home.run("database create shop").unwrap();
     let in_shop = Assistant { path: "/db/shop/mcp", ..admin };
@@ -258,20 +350,30 @@ fn writes(home: &Home, admin: Assistant<'_>, writer: Assistant<'_>, reader: Assi
     Assistant { path: "/db/none/mcp", ..admin }.request("ping", json!({})).refused(404, "none");
     for client in [writer, in_shop] {
         let done = client.gets("update", json!({ "update": own }), &["inserted 2, deleted 0"]);
-        assert!(!client.gets("update", json!({ "update": own }), &["Nothing changed"]).contains("revert"));
+        assert!(
+            !client
+                .gets("update", json!({ "update": own }), &["Nothing changed"])
+                .contains("revert")
+        );
         client.gets("query", ask(), &["true"]);
 
         home.run(&format!("{} --yes", done.split_once("beam ").unwrap().1)).unwrap();
         client.gets("query", ask(), &["false"]);
         let version = done.split_whitespace().nth(1).unwrap();
-        client.gets("describe", json!({ "resource": "urn:new", "at": version }), &[version, "<urn:is>\t2"]);
+        client.gets(
+            "describe",
+            json!({ "resource": "urn:new", "at": version }),
+            &[version, "<urn:is>\t2"],
+        );
     }
 }
 
 fn names_its_issuer(home: &Home, stranger: Assistant<'_>) {
     let metadata = "/.well-known/oauth-protected-resource";
     stranger.beam.get(metadata).refused(404, "no identity provider");
-    assert!(!stranger.post("{}").expect(401).header("www-authenticate").contains("resource_metadata"));
+    assert!(
+        !stranger.post("{}").expect(401).header("www-authenticate").contains("resource_metadata")
+    );
 
     let provider = OtherStore::with("");
     home.token(&format!("staff --issuer {} --audience beam", provider.url));

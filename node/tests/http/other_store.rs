@@ -1,4 +1,5 @@
-//! A server on loopback that answers queries with Oxigraph's engine, serves its facts as a file, and misbehaves on request.
+//! A server on loopback that answers queries with Oxigraph's engine, serves its facts as a file,
+//! and misbehaves on request.
 
 use crate::cluster::head_of;
 use oxrdf::Dataset;
@@ -26,8 +27,13 @@ impl OtherStore {
     pub fn with(turtle: &str) -> OtherStore {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
-        let store = OtherStore { url, turtle: Arc::new(Mutex::new(turtle.into())), ..OtherStore::default() };
-        let sockets = std::iter::repeat(store.clone()).map(move |store| (store, listener.accept().unwrap().0));
+        let store = OtherStore {
+            url,
+            turtle: Arc::new(Mutex::new(turtle.into())),
+            ..OtherStore::default()
+        };
+        let sockets = std::iter::repeat(store.clone())
+            .map(move |store| (store, listener.accept().unwrap().0));
         std::thread::spawn(move || {
             for (store, socket) in sockets {
                 std::thread::spawn(move || store.serve(socket));
@@ -73,11 +79,15 @@ impl OtherStore {
 
         let turtle = self.turtle.lock().unwrap().clone();
         let (status, body) = match path {
-            _ if path.starts_with("/to?") => (format!("307 Moved\r\nlocation: {}", &path[4..]), vec![]),
+            _ if path.starts_with("/to?") => {
+                (format!("307 Moved\r\nlocation: {}", &path[4..]), vec![])
+            }
             "/circle" => ("307 Moved\r\nlocation: /circle".into(), vec![]),
             "/silent" => return socket.read_to_end(&mut form).map(drop),
             "/large" => ("200 OK\r\ncontent-type: text/turtle".into(), vec![b' '; 2 << 20]),
-            "/broken" => ("200 OK\r\ncontent-type: text/turtle".into(), (turtle + "<urn:half").into()),
+            "/broken" => {
+                ("200 OK\r\ncontent-type: text/turtle".into(), (turtle + "<urn:half").into())
+            }
             "/sparql" => answer(&turtle, &query.unwrap(), usize::MAX),
             "/capped" => answer(&turtle, &query.unwrap(), ROWS_MAX),
             "/get" => ("405 Method Not Allowed".into(), vec![]),
@@ -95,16 +105,26 @@ fn respond(mut socket: TcpStream, status: &str, body: &[u8]) -> io::Result<()> {
 }
 
 fn answer(turtle: &str, text: &str, rows_max: usize) -> (String, Vec<u8>) {
-    let facts = Dataset::from_iter(RdfParser::from_format(RdfFormat::Turtle).for_slice(turtle).map(Result::unwrap));
+    let facts = Dataset::from_iter(
+        RdfParser::from_format(RdfFormat::Turtle).for_slice(turtle).map(Result::unwrap),
+    );
     let query = spargebra::SparqlParser::new().parse_query(text).expect(text);
     let evaluator = QueryEvaluator::new();
     let Ok(QueryResults::Solutions(rows)) = evaluator.prepare(&query).execute(&facts) else {
         panic!("{text} has no rows")
     };
     let serializer = QueryResultsSerializer::from_format(QueryResultsFormat::Xml);
-    let mut writer = serializer.serialize_solutions_to_writer(Vec::new(), rows.variables().to_vec()).unwrap();
+    let mut writer =
+        serializer.serialize_solutions_to_writer(Vec::new(), rows.variables().to_vec()).unwrap();
     let rows = Vec::from_iter(rows.take(rows_max).map(Result::unwrap));
     rows.iter().for_each(|row| writer.serialize(row).unwrap());
-    let mark = if rows.len() == rows_max { format!("\r\nx-sparql-maxrows: {rows_max}") } else { String::new() };
-    (format!("200 OK\r\ncontent-type: application/sparql-results+xml{mark}"), writer.finish().unwrap())
+    let mark = if rows.len() == rows_max {
+        format!("\r\nx-sparql-maxrows: {rows_max}")
+    } else {
+        String::new()
+    };
+    (
+        format!("200 OK\r\ncontent-type: application/sparql-results+xml{mark}"),
+        writer.finish().unwrap(),
+    )
 }

@@ -1,4 +1,5 @@
-//! What the web page asks the gateway besides SPARQL: plans, running queries, settings, and the graphs that an update empties.
+//! What the web page asks the gateway besides SPARQL: plans, running queries, settings, and the
+//! graphs that an update empties.
 
 use crate::cluster::{ENDLESS, Expect, Home, Server, becomes, numbers};
 use beam_testbed::Process;
@@ -23,7 +24,10 @@ fn the_page_is_told_what_its_caller_may_know() {
 
     emptied_graphs_are_those_of_the_parsed_update(&open);
     plans_and_hints_keep_to_the_graphs_of_a_token(&guarded, &tokens);
-    guarded.post("/api/settings?union-default-graph=true", QUERY, "").bearer_auth(&tokens.own).refused(403, "admin");
+    guarded
+        .post("/api/settings?union-default-graph=true", QUERY, "")
+        .bearer_auth(&tokens.own)
+        .refused(403, "admin");
     open.post("/api/settings?union-default-graph=yes", QUERY, "").refused(400, "true");
     open.post("/api/settings?union-default-graph=true", QUERY, "").expect(200);
     assert_eq!(open.get("/api/where").expect(200).json(), Value::Null);
@@ -49,21 +53,35 @@ fn emptied_graphs_are_those_of_the_parsed_update(beam: &Server) {
         ("MOVE :a TO :b", "urn:a urn:b"),
         ("DELETE WHERE { ?s ?p ?o }", "default"),
         ("DELETE WHERE { GRAPH :a { ?s ?p ?o } }", "urn:a"),
-        ("WITH :a DELETE { ?s ?p ?o } WHERE { ?s ?p ?o OPTIONAL { ?s a :C } FILTER (true) }", "urn:a"),
+        (
+            "WITH :a DELETE { ?s ?p ?o } WHERE { ?s ?p ?o OPTIONAL { ?s a :C } FILTER (true) }",
+            "urn:a",
+        ),
         ("DELETE { GRAPH ?g { ?s ?p ?o } } WHERE { ?g a :Old GRAPH ?g { ?s ?p ?o } }", "matched"),
-        ("DELETE { ?s ?p ?o } WHERE { { ?s a :C ; ?p ?o } UNION { SELECT * { ?s ?p ?o } } }", "default"),
+        (
+            "DELETE { ?s ?p ?o } WHERE { { ?s a :C ; ?p ?o } UNION { SELECT * { ?s ?p ?o } } }",
+            "default",
+        ),
         ("ADD :a TO :b ; MOVE :a TO :a ; CREATE GRAPH :c", ""),
         ("INSERT DATA { :s :p 'DROP ALL' } # ; DROP ALL", ""),
-        ("DELETE WHERE { :s ?p ?o } ; DELETE WHERE { ?s ?p ?s } ; DELETE WHERE { ?s a :C ; ?p ?o }", ""),
+        (
+            "DELETE WHERE { :s ?p ?o } ; DELETE WHERE { ?s ?p ?s } ; DELETE WHERE { ?s a :C ; ?p \
+             ?o }",
+            "",
+        ),
         ("DELETE { ?s ?p ?o } WHERE { ?s ?p ?o FILTER isBlank(?s) }", ""),
         ("DELETE { ?s ?p ?o } WHERE { VALUES ?s { :s } ?s ?p ?o }", ""),
         ("DELETE { ?s ?p ?o } WHERE { SELECT * { ?s ?p ?o } LIMIT 1 }", ""),
     ];
-    let ask = |text: &str| beam.post("/api/emptied", "application/sparql-update", format!("PREFIX : <urn:> {text}"));
+    let ask = |text: &str| {
+        beam.post("/api/emptied", "application/sparql-update", format!("PREFIX : <urn:> {text}"))
+    };
     for (update, expected) in table {
         let answer = ask(update).expect(200).json();
         let graphs = answer["emptied"].as_array().unwrap().iter();
-        let names: Vec<_> = graphs.map(|graph| graph.get("iri").unwrap_or(&graph["kind"]).as_str().unwrap()).collect();
+        let names: Vec<_> = graphs
+            .map(|graph| graph.get("iri").unwrap_or(&graph["kind"]).as_str().unwrap())
+            .collect();
         assert_eq!(names.join(" "), expected, "{update}");
     }
     assert_eq!(ask("DROP GRAPH").expect(400).json()["line"], 1);
@@ -72,7 +90,8 @@ fn emptied_graphs_are_those_of_the_parsed_update(beam: &Server) {
 
 fn plans_and_hints_keep_to_the_graphs_of_a_token(beam: &Server, tokens: &Tokens) {
     let root = |token: &str| {
-        let request = beam.post("/api/plan?analyze=true", QUERY, "SELECT * { GRAPH ?g { ?s ?p ?o } }");
+        let request =
+            beam.post("/api/plan?analyze=true", QUERY, "SELECT * { GRAPH ?g { ?s ?p ?o } }");
         let plan = request.bearer_auth(token).expect(200).json();
         (plan["operators"][0]["rows"].clone(), plan["operators"][0]["estimate"].is_number())
     };
@@ -85,7 +104,9 @@ fn plans_and_hints_keep_to_the_graphs_of_a_token(beam: &Server, tokens: &Tokens)
 }
 
 fn a_token_sees_and_cancels_only_its_own_queries(beam: &Server, tokens: &Tokens) {
-    let list = |token: &str| beam.get("/api/queries").bearer_auth(token).expect(200).json()["queries"].clone();
+    let list = |token: &str| {
+        beam.get("/api/queries").bearer_auth(token).expect(200).json()["queries"].clone()
+    };
     for canceller in [&tokens.own, &tokens.admin] {
         std::thread::scope(|scope| {
             let query = scope.spawn(|| beam.query(ENDLESS).bearer_auth(&tokens.own).reply());
@@ -93,7 +114,9 @@ fn a_token_sees_and_cancels_only_its_own_queries(beam: &Server, tokens: &Tokens)
             assert_eq!(list(&tokens.admin)[0]["token"], "own");
             assert_eq!(list(&tokens.reader), json!([]));
             let path = format!("/api/queries/{}", list(&tokens.own)[0]["id"].as_str().unwrap());
-            beam.request(Method::DELETE, &path).bearer_auth(&tokens.reader).refused(404, "no query");
+            beam.request(Method::DELETE, &path)
+                .bearer_auth(&tokens.reader)
+                .refused(404, "no query");
             beam.request(Method::DELETE, &path).bearer_auth(canceller).expect(204);
             assert!(query.join().unwrap().text().contains("was cancelled"));
         });
@@ -125,6 +148,7 @@ fn cancel(beam: &Server, text: &str) -> Value {
     };
     becomes(true, || find().is_some());
     let query = find().unwrap();
-    beam.request(Method::DELETE, &format!("/api/queries/{}", query["id"].as_str().unwrap())).expect(204);
+    beam.request(Method::DELETE, &format!("/api/queries/{}", query["id"].as_str().unwrap()))
+        .expect(204);
     query
 }

@@ -1,4 +1,5 @@
-//! RDF Patch: over HTTP, and with `beam patch` from files, from a patch log and from another database.
+//! RDF Patch: over HTTP, and with `beam patch` from files, from a patch log and from another
+//! database.
 
 use crate::cluster::{Expect, Home, Server, becomes};
 use beam_testbed::Process;
@@ -35,7 +36,13 @@ impl Site {
     fn append(&self, file: &str, text: impl AsRef<[u8]>) {
         let path = self.home.path(file);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::File::options().create(true).append(true).open(path).unwrap().write_all(text.as_ref()).unwrap();
+        fs::File::options()
+            .create(true)
+            .append(true)
+            .open(path)
+            .unwrap()
+            .write_all(text.as_ref())
+            .unwrap();
     }
 
     fn json(&self, line: &str) -> Value {
@@ -75,7 +82,8 @@ fn gzip(text: &str) -> Vec<u8> {
 fn step(number: u32) -> String {
     let before = number - 1;
     format!(
-        "H id <x:{number}> .\nH prev <x:{before}> .\nTX .\nD <_:n> <x:p> {before} .\nA <_:n> <x:p> {number} .\nTC .\n"
+        "H id <x:{number}> .\nH prev <x:{before}> .\nTX .\nD <_:n> <x:p> {before} .\nA <_:n> \
+         <x:p> {number} .\nTC .\n"
     )
 }
 
@@ -84,27 +92,41 @@ fn a_patch_is_one_write_with_the_rules_of_all_writes() {
     let site = Site::start();
     let beam = &site.beam;
 
-    let first = "PA ex <x:> .\nA _:a ex:p 1 .\nTX .\nA <_:a> ex:p 2 ex:g .\nD <_:a> ex:p 1 .\nTC .\nTX .\nA _:a ex:p 3 .\nTA .\n";
-    let keyed =
-        |body| patch(beam, "/store", body).header("idempotency-key", "k").header("prefer", "return=representation");
+    let first = "PA ex <x:> .\nA _:a ex:p 1 .\nTX .\nA <_:a> ex:p 2 ex:g .\nD <_:a> ex:p 1 .\nTC \
+                 .\nTX .\nA _:a ex:p 3 .\nTA .\n";
+    let keyed = |body| {
+        patch(beam, "/store", body)
+            .header("idempotency-key", "k")
+            .header("prefer", "return=representation")
+    };
     let written = keyed(first).expect(200).json();
-    assert_eq!((&written["inserts"], &written["deletes"], &*site.objects("default")), (&json!(2), &json!(1), "2"));
+    assert_eq!(
+        (&written["inserts"], &written["deletes"], &*site.objects("default")),
+        (&json!(2), &json!(1), "2")
+    );
     assert!(site.home.run("config get prefix.ex").unwrap().contains("x:"));
 
     beam.post("/db/default/patch", PATCH, "D _:a <x:p> 2 <x:g> . A _:a <x:p> 4 .").expect(204);
     assert_eq!(keyed(first).expect(200).json(), written);
     keyed("A _:a <x:p> 5 .").refused(422, "Idempotency-Key");
     let old = format!("\"{}\"", written["version"].as_str().unwrap());
-    patch(beam, "/store", "A _:a <x:p> 5 .").header("if-match", old).refused(412, "Nothing was changed");
+    patch(beam, "/store", "A _:a <x:p> 5 .")
+        .header("if-match", old)
+        .refused(412, "Nothing was changed");
 
-    let broken = patch(beam, "/store", "TX .\nA _:a <x:p> 5 .\nTC .\nA _:a <x:p>\n5 5 .\n").refused(400, "body:4:");
+    let broken = patch(beam, "/store", "TX .\nA _:a <x:p> 5 .\nTC .\nA _:a <x:p>\n5 5 .\n")
+        .refused(400, "body:4:");
     assert_eq!(broken.json()["line"], 4);
     patch(beam, "/store", "TX .\nA _:a <x:p> 5 .\n").refused(400, "incomplete");
     patch(beam, "/store?graph=x:g", "A _:a <x:p> 5 <x:h> .").refused(400, "another graph");
     patch(beam, "/store", "\nA _:a <x:p> <x:%zz> .").refused(400, "body:2:");
-    patch(beam, "/store", "\nA _:a <x:p> 5 <http://rdf4j.org/schema/rdf4j#nil> .").refused(400, "body:2:");
+    patch(beam, "/store", "\nA _:a <x:p> 5 <http://rdf4j.org/schema/rdf4j#nil> .")
+        .refused(400, "body:2:");
     patch(beam, "/store?sorce=a", "A _:a <x:p> 5 .").refused(400, "sorce");
-    beam.request(Method::PATCH, "/store").header("content-type", "text/turtle").body("").refused(415, PATCH);
+    beam.request(Method::PATCH, "/store")
+        .header("content-type", "text/turtle")
+        .body("")
+        .refused(415, PATCH);
     assert_eq!(site.objects("default"), "4");
 
     patch(beam, "/store?source=s&to=1", "A _:a <x:p> 5 .").expect(204);
@@ -119,17 +141,23 @@ fn a_patch_is_one_write_with_the_rules_of_all_writes() {
 
 fn rights_and_limits_hold(site: &Site) {
     let reader = site.home.token("reader");
-    let confined = site.home.token("confined --role writer --write x:g --body-mib 1 --memory-mib 1");
+    let confined =
+        site.home.token("confined --role writer --write x:g --body-mib 1 --memory-mib 1");
     let guarded = site.home.gateway("--tokens tokens.json");
     let send = |token: &str, path, body: String| patch(&guarded, path, body).bearer_auth(token);
 
     send(&reader, "/store", "A _:a <x:p> 6 .".into()).expect(403);
-    send(&confined, "/store", "A _:a <x:p> 6 <x:g> . D _:a <x:p> 5 .".into()).refused(403, "default graph");
+    send(&confined, "/store", "A _:a <x:p> 6 <x:g> . D _:a <x:p> 5 .".into())
+        .refused(403, "default graph");
     send(&confined, "/store?source=s&from=2&to=3", "A _:a <x:p> 6 <x:g> .".into()).expect(403);
-    patch(&guarded, "/store", gzip(&"TX .\nTC .\n".repeat(200_000))).bearer_auth(&confined).expect(413);
+    patch(&guarded, "/store", gzip(&"TX .\nTC .\n".repeat(200_000)))
+        .bearer_auth(&confined)
+        .expect(413);
 
     // These rows exceed the token's memory, and so does the table of their deletes.
-    let rows = |code, from| String::from_iter((from..10_000).map(|number| format!("{code} _:a <x:p> {number} .\n")));
+    let rows = |code, from| {
+        String::from_iter((from..10_000).map(|number| format!("{code} _:a <x:p> {number} .\n")))
+    };
     send(&confined, "/store?graph=x:g", rows('A', 6) + &rows('D', 8)).expect(204);
     assert_eq!(site.objects("default"), "5 6 7");
 }
@@ -143,7 +171,10 @@ fn shapes_hold_and_stop_a_follower_at_their_patch(site: &Site) {
     patch(&site.beam, "/db/shaped/store", step(4)).expect(422);
 
     site.append("log", String::from_iter((1..=5).map(step)));
-    site.fails("patch --database shaped --name log log", "the patch that ends at log:24 was refused");
+    site.fails(
+        "patch --database shaped --name log log",
+        "the patch that ends at log:24 was refused",
+    );
     assert_eq!(site.objects("shaped"), "3");
 }
 
@@ -160,8 +191,9 @@ fn followers_apply_each_patch_once() {
 }
 
 fn two_followers_survive_kills_and_rotation(site: &Site) {
-    let follow =
-        |options: &str| Process::spawn(&mut site.home.command(&format!("patch logs --follow {options}"))).unwrap();
+    let follow = |options: &str| {
+        Process::spawn(&mut site.home.command(&format!("patch logs --follow {options}"))).unwrap()
+    };
     let through_gateway = format!("--url {}", site.beam.url);
     site.append("logs/log.9999", format!("PA ex <x:> .\n{}TX .\nA ex:once ex:p 'on", step(1)));
     let mut followers = [follow(""), follow(&through_gateway)];
@@ -195,7 +227,10 @@ fn another_database_is_copied_and_compared(site: &Site) {
     assert_eq!(site.json(&copy)["inserts"], 1);
     site.home.run("export old.nq").unwrap();
     patch(&site.beam, "/store", step(9) + "A <_:a:b> <x:p> 'new' <x:g> .").expect(204);
-    assert_eq!((site.json(&copy)["inserts"].clone(), site.objects("copy")), (json!(2), "9 new".into()));
+    assert_eq!(
+        (site.json(&copy)["inserts"].clone(), site.objects("copy")),
+        (json!(2), "9 new".into())
+    );
 
     site.home.run("export new.nq").unwrap();
     let compare = "load --database copy --blank-nodes keep --compare";
@@ -204,7 +239,8 @@ fn another_database_is_copied_and_compared(site: &Site) {
     assert_eq!((different.status.code(), &*site.objects("copy")), (Some(1), "9 new"));
 
     site.append("differences.rdfp", different.stdout);
-    let applied = site.json(&format!("patch --database copy --url {} differences.rdfp", site.beam.url));
+    let applied =
+        site.json(&format!("patch --database copy --url {} differences.rdfp", site.beam.url));
     assert_eq!((&applied["inserts"], &applied["deletes"]), (&json!(1), &json!(2)));
     site.append("none.rdfp", site.home.run(&format!("{compare} old.nq")).unwrap());
     assert_eq!(site.json("patch --database copy none.rdfp")["committed"], Value::Null);
@@ -268,38 +304,62 @@ fn no_file_is_missed_or_applied_twice(site: &Site) {
 
 fn invalid_rows_are_skipped_on_request_and_stored_ones_are_copied(site: &Site) {
     let command = "patch --database files invalid";
-    site.append("invalid/log", "TX .\nPA ex <x:> .\nTC .\nTX .\nA ex:s ex:p 5 .\nA <x:%> ex:p 6 .\nTC .\n");
+    site.append(
+        "invalid/log",
+        "TX .\nPA ex <x:> .\nTC .\nTX .\nA ex:s ex:p 5 .\nA <x:%> ex:p 6 .\nTC .\n",
+    );
     site.fails(command, "add --skip-invalid");
     assert_eq!(site.json(&format!("{command} --skip-invalid --skipped list"))["inserts"], 1);
     let list = fs::read_to_string(site.home.path("list")).unwrap();
-    assert!(list.starts_with("# invalid/log:6:") && list.ends_with("\nA <x:%> ex:p 6 .\n"), "{list}");
+    assert!(
+        list.starts_with("# invalid/log:6:") && list.ends_with("\nA <x:%> ex:p 6 .\n"),
+        "{list}"
+    );
     site.append("invalid/log", "TX .\nD ex:s ex:p 5 .\nTC .\n");
     assert_eq!(site.json(command)["deletes"], 1);
 
-    patch(&site.beam, "/db/files/patch?odd-terms=keep", "TX .\nA <x:%> <x:p> 7 .\nTC .\n").expect(204);
+    patch(&site.beam, "/db/files/patch?odd-terms=keep", "TX .\nA <x:%> <x:p> 7 .\nTC .\n")
+        .expect(204);
     site.database("odd");
     site.home
-        .run(&format!("patch --database odd --odd-terms keep --url {0} {0}/db/files/changes", site.beam.url))
+        .run(&format!(
+            "patch --database odd --odd-terms keep --url {0} {0}/db/files/changes",
+            site.beam.url
+        ))
         .unwrap();
     assert_eq!(site.objects("odd"), "4 7");
     site.home.run("export --database odd odd.nq").unwrap();
-    site.home.run("load --database odd --blank-nodes keep --compare --skip-invalid odd.nq").unwrap();
+    site.home
+        .run("load --database odd --blank-nodes keep --compare --skip-invalid odd.nq")
+        .unwrap();
 }
 
-/// Serves the files of a directory below `/log/`, and the file `rpc` as `/$/rpc`, until the test ends.
+/// Serves the files of a directory below `/log/`, and the file `rpc` as `/$/rpc`, until the test
+/// ends.
 fn serve_files(directory: PathBuf) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}/log", listener.local_addr().unwrap());
     std::thread::spawn(move || {
         for mut socket in listener.incoming().map(Result::unwrap) {
             let mut request = BufReader::new(&socket);
-            let head = Vec::from_iter(request.by_ref().lines().map(Result::unwrap).take_while(|line| !line.is_empty()));
-            let file = head[0].split(' ').nth(1).unwrap().trim_start_matches("/log/").trim_start_matches("/$/");
-            let length = head.iter().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+            let head = Vec::from_iter(
+                request.by_ref().lines().map(Result::unwrap).take_while(|line| !line.is_empty()),
+            );
+            let file = head[0]
+                .split(' ')
+                .nth(1)
+                .unwrap()
+                .trim_start_matches("/log/")
+                .trim_start_matches("/$/");
+            let length =
+                head.iter().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
             io::copy(&mut request.take(length.unwrap_or(0)), &mut io::sink()).unwrap();
-            let (status, body) =
-                fs::read_to_string(directory.join(file)).map_or((404, String::new()), |body| (200, body));
-            let head = format!("HTTP/1.1 {status} -\r\nConnection: close\r\nContent-Length: {}\r\n\r\n", body.len());
+            let (status, body) = fs::read_to_string(directory.join(file))
+                .map_or((404, String::new()), |body| (200, body));
+            let head = format!(
+                "HTTP/1.1 {status} -\r\nConnection: close\r\nContent-Length: {}\r\n\r\n",
+                body.len()
+            );
             socket.write_all((head + &body).as_bytes()).unwrap();
         }
     });
@@ -330,8 +390,12 @@ fn a_patch_log_is_followed_across_a_gap(site: &Site) {
 
 fn the_labels_of_a_backup_of_jena_are_those_of_its_patches(site: &Site) {
     site.database("jena");
-    site.append("backup.nq", "_:BaX2Db <x:p> \"1\" .\n_:BX2D7fX3AXX <x:p> \"2\" .\n_:Bc <x:p> \"3\" .\n");
+    site.append(
+        "backup.nq",
+        "_:BaX2Db <x:p> \"1\" .\n_:BX2D7fX3AXX <x:p> \"2\" .\n_:Bc <x:p> \"3\" .\n",
+    );
     site.home.run("load --database jena --blank-nodes jena backup.nq").unwrap();
-    patch(&site.beam, "/db/jena/patch", "D <_:a-b> <x:p> '1' . D <_:-7f:X> <x:p> '2' .").expect(204);
+    patch(&site.beam, "/db/jena/patch", "D <_:a-b> <x:p> '1' . D <_:-7f:X> <x:p> '2' .")
+        .expect(204);
     assert_eq!(site.objects("jena"), "3");
 }

@@ -1,11 +1,13 @@
-//! The recipes of docs/deploy/sign-on.md, with JWTs that are shaped like those of each provider. The keys come from a file.
+//! The recipes of docs/deploy/sign-on.md, with JWTs that are shaped like those of each provider.
+//! The keys come from a file.
 
 use crate::cluster::{Expect, Home, Server, becomes, source};
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use ring::signature::{Ed25519KeyPair, KeyPair};
 use serde_json::{Value, json};
 
-/// What a provider issues for an editor, and the changes for which that is refused, each with a part of the message.
+/// What a provider issues for an editor, and the changes for which that is refused, each with a
+/// part of the message.
 struct Provider {
     heading: &'static str,
     editor: Value,
@@ -22,7 +24,10 @@ fn providers() -> [Provider; 5] {
         refused: vec![
             (json!({ "aud": null, "azp": "$(id)" }), "--audience CLIENT_ID --audience-claim azp"),
             (json!({ "aud": "account" }), r#"/aud has "account", and "beam" is expected"#),
-            (json!({ "aud": null }), r#"`beam token create --audience "beam-page" --audience-claim azp`"#),
+            (
+                json!({ "aud": null }),
+                r#"`beam token create --audience "beam-page" --audience-claim azp`"#,
+            ),
             (
                 json!({ "realm_access": { "roles": ["a"] } }),
                 r#"/realm_access/roles has ["a"], and "editor" is expected"#,
@@ -53,7 +58,10 @@ fn providers() -> [Provider; 5] {
             "iss": "https://company.eu.auth0.com/", "sub": "auth0|1", "azp": "PAGE_CLIENT_ID", "permissions": ["write"],
             "aud": ["https://beam.example.org/mcp", "https://company.eu.auth0.com/userinfo"], "scope": "openid offline_access",
         }),
-        refused: vec![(json!({ "permissions": [] }), r#"/permissions has [], and "write" is expected"#)],
+        refused: vec![(
+            json!({ "permissions": [] }),
+            r#"/permissions has [], and "write" is expected"#,
+        )],
     };
     let google = Provider {
         heading: "Google",
@@ -70,8 +78,14 @@ fn providers() -> [Provider; 5] {
             "cognito:groups": ["editors"], "username": "editor", "scope": "openid",
         }),
         refused: vec![
-            (json!({ "client_id": "other" }), r#"/client_id has "other", and "PAGE_CLIENT_ID" is expected"#),
-            (json!({ "client_id": null, "aud": "PAGE_CLIENT_ID", "token_use": "id" }), "/client_id has nothing"),
+            (
+                json!({ "client_id": "other" }),
+                r#"/client_id has "other", and "PAGE_CLIENT_ID" is expected"#,
+            ),
+            (
+                json!({ "client_id": null, "aud": "PAGE_CLIENT_ID", "token_use": "id" }),
+                "/client_id has nothing",
+            ),
         ],
     };
     [keycloak, entra, auth0, google, cognito]
@@ -93,8 +107,9 @@ fn jwt(claims: &[&Value]) -> String {
     let mut all = json!({ "sub": "1", "exp": u32::MAX }).as_object().unwrap().clone();
     all.extend(claims.iter().flat_map(|claims| claims.as_object().unwrap().clone()));
     all.retain(|_, value| !value.is_null());
-    let signed =
-        [json!({ "alg": "EdDSA" }), all.into()].map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
+    let signed = [json!({ "alg": "EdDSA" }), all.into()]
+        .map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string()))
+        .join(".");
     format!("{signed}.{}", BASE64_URL_SAFE_NO_PAD.encode(key().sign(signed.as_bytes())))
 }
 
@@ -116,7 +131,8 @@ fn refusal(beam: &Server, token: &str) -> String {
 
 /// The arguments of a command in the recipe below a heading.
 fn arguments(heading: &str, command: &str) -> String {
-    let manual = std::fs::read_to_string(source("docs/deploy/sign-on.md")).unwrap().replace("\\\n", "");
+    let manual =
+        std::fs::read_to_string(source("docs/deploy/sign-on.md")).unwrap().replace("\\\n", "");
     let (_, recipe) = manual.split_once(&format!("\n## {heading}\n")).unwrap();
     let line = recipe.lines().find_map(|line| line.strip_prefix(command)).unwrap();
     Vec::from_iter(line.split_whitespace()).join(" ")
@@ -127,7 +143,10 @@ fn each_recipe_admits_an_editor_and_says_what_other_tokens_lack() {
     let home = home_with_keys();
     let _cluster = home.dev();
     for (number, Provider { heading, .. }) in providers().iter().enumerate() {
-        home.token(&format!("editors-{number} {} --jwks keys.json", arguments(heading, "beam token create editors")));
+        home.token(&format!(
+            "editors-{number} {} --jwks keys.json",
+            arguments(heading, "beam token create editors")
+        ));
     }
     let beam = gateway(&home);
 
@@ -151,15 +170,20 @@ fn each_recipe_tells_mcp_clients_its_scopes() {
     let provider = crate::other_store::OtherStore::with("");
     home.token(&format!("staff --issuer {} --audience beam", provider.url));
 
-    let expected = ["beam", "https://beam.example.org/mcp/use offline_access", "offline_access", "", "openid"];
+    let expected =
+        ["beam", "https://beam.example.org/mcp/use offline_access", "offline_access", "", "openid"];
     for (Provider { heading, .. }, scopes) in providers().iter().zip(expected) {
         let beam = home.gateway(&arguments(heading, "beam http"));
         let refused = beam.post("/mcp", "application/json", "{}").expect(401);
-        let named = refused.header("www-authenticate").split_once(" scope=").map(|(_, named)| named.trim_matches('"'));
+        let named = refused
+            .header("www-authenticate")
+            .split_once(" scope=")
+            .map(|(_, named)| named.trim_matches('"'));
         assert_eq!(named.unwrap_or_default(), scopes, "{heading}");
 
         let metadata = beam.get("/.well-known/oauth-protected-resource/mcp").expect(200).json();
-        let listed: Option<Vec<String>> = serde_json::from_value(metadata["scopes_supported"].clone()).unwrap();
+        let listed: Option<Vec<String>> =
+            serde_json::from_value(metadata["scopes_supported"].clone()).unwrap();
         assert_eq!(listed.unwrap_or_default().join(" "), scopes, "{heading}");
     }
 }
@@ -170,23 +194,38 @@ fn a_claim_that_is_unverified_or_left_out_gives_no_rights_in_silence() {
     let _cluster = home.dev();
     let issuer = "--issuer urn:issuer --audience beam --jwks keys.json";
     home.token(&format!("owner --role writer {issuer} --claim /email=owner@example.org"));
-    home.token(&format!("editors --role writer {issuer} --claim /groups=editors --claim /tid=ours"));
+    home.token(&format!(
+        "editors --role writer {issuer} --claim /groups=editors --claim /tid=ours"
+    ));
     home.token(&format!("staff {issuer} --claim /tid=ours"));
     let beam = gateway(&home);
 
     let overage = json!({ "groups": "src1" });
     let table = [
-        (json!({ "email": "owner@example.org", "email_verified": true, "_claim_names": overage }), ""),
+        (
+            json!({ "email": "owner@example.org", "email_verified": true, "_claim_names": overage }),
+            "",
+        ),
         (json!({ "email": "owner@example.org", "email_verified": false }), "until it is verified"),
-        (json!({ "email": "owner@example.org", "email_verified": "false" }), "until it is verified"),
+        (
+            json!({ "email": "owner@example.org", "email_verified": "false" }),
+            "until it is verified",
+        ),
         (json!({ "tid": "ours", "groups": ["editors"] }), ""),
         (json!({ "tid": "ours", "groups": ["others"] }), "403"),
         (json!({ "tid": "ours", "_claim_names": overage }), "more than 200 groups"),
         (json!({ "tid": "ours", "hasgroups": true }), "more than 200 groups"),
-        (json!({ "tid": "theirs", "_claim_names": overage }), r#"/tid has "theirs", and "ours" is expected"#),
+        (
+            json!({ "tid": "theirs", "_claim_names": overage }),
+            r#"/tid has "theirs", and "ours" is expected"#,
+        ),
     ];
     for (claims, expected) in table {
-        let found = refusal(&beam, &jwt(&[&json!({ "iss": "urn:issuer", "aud": "beam" }), &claims]));
-        assert!(found.contains(expected) && found.is_empty() == expected.is_empty(), "{claims}: {found}");
+        let found =
+            refusal(&beam, &jwt(&[&json!({ "iss": "urn:issuer", "aud": "beam" }), &claims]));
+        assert!(
+            found.contains(expected) && found.is_empty() == expected.is_empty(),
+            "{claims}: {found}"
+        );
     }
 }

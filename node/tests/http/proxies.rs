@@ -1,4 +1,5 @@
-//! Behind Debian's nginx and HAProxy with their defaults, and what they rely on: health checks, draining, and HTTP/1.0.
+//! Behind Debian's nginx and HAProxy with their defaults, and what they rely on: health checks,
+//! draining, and HTTP/1.0.
 
 use crate::cluster::{Expect, Home, Server, becomes, numbers};
 use beam_control::telemetry::traces::plain_http;
@@ -28,9 +29,16 @@ fn start(command: &mut Command, address: SocketAddr) -> Process {
 }
 
 /// Starts nginx with its defaults, these upstreams, and these locations of its one server.
-pub fn nginx(program: &Path, home: &Home, address: SocketAddr, upstreams: &str, locations: &str) -> Process {
-    let temporary =
-        ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(|name| format!("{name}_temp_path {name};")).join(" ");
+pub fn nginx(
+    program: &Path,
+    home: &Home,
+    address: SocketAddr,
+    upstreams: &str,
+    locations: &str,
+) -> Process {
+    let temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
+        .map(|name| format!("{name}_temp_path {name};"))
+        .join(" ");
     let configuration = format!(
         "daemon off; master_process off; pid nginx.pid; error_log stderr; events {{}}
          http {{
@@ -40,14 +48,23 @@ pub fn nginx(program: &Path, home: &Home, address: SocketAddr, upstreams: &str, 
          }}"
     );
     std::fs::write(home.path("nginx.conf"), configuration).unwrap();
-    start(Command::new(program).arg("-p").arg(home.path("")).args(["-e", "stderr", "-c", "nginx.conf"]), address)
+    start(
+        Command::new(program).arg("-p").arg(home.path("")).args([
+            "-e",
+            "stderr",
+            "-c",
+            "nginx.conf",
+        ]),
+        address,
+    )
 }
 
 /// The lines of a result that a client takes for complete.
 fn complete_lines(url: &str, form: &str) -> Option<usize> {
     let client = plain_http().no_proxy().build().unwrap();
     let request = client.post(format!("{url}/sparql?format=csv")).body(form.to_owned());
-    let response = request.header("content-type", "application/x-www-form-urlencoded").send().ok()?;
+    let response =
+        request.header("content-type", "application/x-www-form-urlencoded").send().ok()?;
     Some(response.error_for_status().ok()?.text().ok()?.lines().count())
 }
 
@@ -73,8 +90,13 @@ fn behind_nginx_a_result_is_whole_or_an_error() {
          location /streamed/ {{ proxy_pass {}/; proxy_http_version 1.1; }}",
         tls.url, plain.url,
     );
-    let _nginx =
-        nginx(&program, &home, address, &format!("upstream beam {{ server {}; }}", plain.address()), &locations);
+    let _nginx = nginx(
+        &program,
+        &home,
+        address,
+        &format!("upstream beam {{ server {}; }}", plain.address()),
+        &locations,
+    );
     for path in ["upstream", "tls", "streamed"] {
         passes_only_whole_results(&format!("http://{address}/{path}"));
     }
@@ -107,7 +129,8 @@ fn behind_haproxy_a_gateway_stops_without_a_failed_request() {
         leaving.address(),
     );
     std::fs::write(home.path("haproxy.cfg"), configuration).unwrap();
-    let _haproxy = start(Command::new(haproxy).arg("-db").arg("-f").arg(home.path("haproxy.cfg")), address);
+    let _haproxy =
+        start(Command::new(haproxy).arg("-db").arg("-f").arg(home.path("haproxy.cfg")), address);
     let passed_checks = || {
         let mut socket = UnixStream::connect(home.path("stats")).ok()?;
         socket.write_all(b"show stat\n").ok()?;
@@ -119,14 +142,18 @@ fn behind_haproxy_a_gateway_stops_without_a_failed_request() {
 
     leaving.process.signal(Signal::TERM).unwrap();
     becomes(Some(true), || {
-        assert_eq!([(); 2].map(|()| complete_lines(&url, "query=SELECT (1 AS ?x) {}")), [Some(2); 2]);
+        assert_eq!(
+            [(); 2].map(|()| complete_lines(&url, "query=SELECT (1 AS ?x) {}")),
+            [Some(2); 2]
+        );
         leaving.process.exit_status().map(|status| status.success())
     });
 }
 
 /// Sends the first half of an upload, and waits until the gateway has begun to read it.
 fn begin_upload(beam: &Server) -> TcpStream {
-    let head = "PUT /store?graph=urn:g HTTP/1.1\r\nHost: localhost\r\nContent-Type: text/turtle\r\nContent-Length: 19";
+    let head = "PUT /store?graph=urn:g HTTP/1.1\r\nHost: localhost\r\nContent-Type: \
+                text/turtle\r\nContent-Length: 19";
     let mut socket = beam.send(&format!("{head}\r\nExpect: 100-continue\r\n\r\n<urn:a> "));
     assert_eq!(crate::cluster::head_of(&mut socket), "HTTP/1.1 100 Continue");
     socket
@@ -139,7 +166,11 @@ fn a_stopping_gateway_fails_its_health_check_and_finishes_its_requests() {
     let mut hasty = home.gateway("--drain-timeout 0.1");
     let _unfinished = begin_upload(&hasty);
     hasty.process.stop().unwrap();
-    assert!(hasty.process.output().contains("requests cut off after 0.1 s: 1"), "{}", hasty.process);
+    assert!(
+        hasty.process.output().contains("requests cut off after 0.1 s: 1"),
+        "{}",
+        hasty.process
+    );
 
     let draining = home.gateway("--drain-delay 1000");
     draining.process.signal(Signal::TERM).unwrap();
@@ -163,7 +194,8 @@ fn http_1_0_gets_the_length_of_a_result_and_needs_no_host_for_health() {
     let (cluster, beam) = (home.dev(), home.gateway("--body-mib 0.5"));
     cluster.put("default", numbers(1000)).expect(204);
     let get = |target: &str, headers: &str| {
-        std::io::read_to_string(beam.send(&format!("GET {target} HTTP/1.0\r\n{headers}\r\n"))).unwrap()
+        std::io::read_to_string(beam.send(&format!("GET {target} HTTP/1.0\r\n{headers}\r\n")))
+            .unwrap()
     };
     becomes(true, || get("/health", "").starts_with("HTTP/1.0 200"));
     assert!(get("/sparql", "").starts_with("HTTP/1.0 400"));
@@ -171,7 +203,8 @@ fn http_1_0_gets_the_length_of_a_result_and_needs_no_host_for_health() {
     beam.query("ASK {}").header("host", "beam").refused(403, "proxy_set_header Host");
 
     let rows = |limit| {
-        let target = format!("/sparql?format=csv&query=SELECT+*+%7B?a+?b+?c.?d+?e+?f%7D+LIMIT+{limit}");
+        let target =
+            format!("/sparql?format=csv&query=SELECT+*+%7B?a+?b+?c.?d+?e+?f%7D+LIMIT+{limit}");
         get(&target, "Host: beam\r\n")
     };
     // The second result fits only if the first no longer counts.
@@ -179,9 +212,13 @@ fn http_1_0_gets_the_length_of_a_result_and_needs_no_host_for_health() {
         becomes(true, || {
             let response = rows(8000);
             let (head, body) = response.split_once("\r\n\r\n").unwrap();
-            head.contains(&format!("content-length: {}\r\n", body.len())) && body.lines().count() == 8001
+            head.contains(&format!("content-length: {}\r\n", body.len()))
+                && body.lines().count() == 8001
         });
     }
     let too_large = rows(100_000);
-    assert!(too_large.starts_with("HTTP/1.0 413") && too_large.contains("proxy_http_version 1.1"), "{too_large}");
+    assert!(
+        too_large.starts_with("HTTP/1.0 413") && too_large.contains("proxy_http_version 1.1"),
+        "{too_large}"
+    );
 }

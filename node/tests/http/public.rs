@@ -25,7 +25,9 @@ fn everybody_reads_the_present_and_nothing_else() {
     open.query(&federated).expect(200);
     beam.query(&federated).expect(401);
     let writer = home.token("writer --role writer");
-    becomes(204, || beam.update("INSERT DATA { <urn:a> <urn:p> 1 }").bearer_auth(&writer).reply().status);
+    becomes(204, || {
+        beam.update("INSERT DATA { <urn:a> <urn:p> 1 }").bearer_auth(&writer).reply().status
+    });
     any_page_reads_but_uses_no_token(&beam, &writer);
     the_proxy_names_the_site(&beam, &writer);
     an_anonymous_token_chooses_the_graphs(&home, &beam);
@@ -36,7 +38,14 @@ fn all_else_needs_a_token(beam: &Server, past: &str) {
     for at in ["latest", "recent", present.header("beam-version")] {
         becomes(200, || beam.query("ASK {}").header("beam-at", at).reply().status);
     }
-    let reads = ["/metrics", "/api/status", "/api/activity", "/api/history", "/api/queries", "/outcome?key=k"];
+    let reads = [
+        "/metrics",
+        "/api/status",
+        "/api/activity",
+        "/api/history",
+        "/api/queries",
+        "/outcome?key=k",
+    ];
     let past_reads = [
         format!("/store?graph=urn:catalog&at={past}"),
         format!("/sparql?query=ASK%7B%7D&at={}", past.split_once('.').unwrap().1),
@@ -46,7 +55,11 @@ fn all_else_needs_a_token(beam: &Server, past: &str) {
     let others = [
         beam.query(EVERYTHING).header("beam-at", past),
         beam.query(EVERYTHING).header("beam-at", "-1s"),
-        beam.post(&format!("/api/plan?analyze=true&at={past}"), "application/sparql-query", EVERYTHING),
+        beam.post(
+            &format!("/api/plan?analyze=true&at={past}"),
+            "application/sparql-query",
+            EVERYTHING,
+        ),
         beam.update("CLEAR ALL"),
         beam.put("graph=urn:catalog", numbers(1)),
         beam.post("/store", "text/turtle", numbers(1)),
@@ -72,24 +85,38 @@ fn receipts_are_not_public(open: &Server, beam: &Server) {
         "ASK { GRAPH <urn:beam:config> { ?s ?p ?o } }",
         "ASK FROM <urn:beam:config> { ?s ?p ?o }",
         "ASK FROM NAMED <urn:beam:config> { GRAPH ?g { ?s ?p ?o } }",
-        "PREFIX c: <urn:be> ASK { FILTER EXISTS { { SELECT * { GRAPH c:am:config { ?s ?p ?o } } } } }",
+        "PREFIX c: <urn:be> ASK { FILTER EXISTS { { SELECT * { GRAPH c:am:config { ?s ?p ?o } } } \
+         } }",
         r"ASK { GRAPH <\u0075rn:beam:config> { ?s ?p ?o } }",
     ];
     for text in naming {
         assert!(open.query(text).expect(200).text().contains("true"), "{text}");
         beam.query(text).refused(401, "urn:beam:config");
     }
-    for path in ["/store?graph=urn:beam:config", "/sparql?query=ASK%7B%7D&named-graph-uri=urn:beam:config"] {
+    for path in
+        ["/store?graph=urn:beam:config", "/sparql?query=ASK%7B%7D&named-graph-uri=urn:beam:config"]
+    {
         beam.get(path).refused(401, "urn:beam:config");
     }
-    beam.post("/api/plan?analyze=true", "application/sparql-query", naming[0]).refused(401, "urn:beam:config");
+    beam.post("/api/plan?analyze=true", "application/sparql-query", naming[0])
+        .refused(401, "urn:beam:config");
 
-    assert_eq!(beam.query("PREFIX u: <ur> SELECT ?s { GRAPH u:n:beam:config { ?s ?p ?o } }").rows(), "");
-    let binding =
-        ["VALUES ?g { <urn:beam:config> }", "BIND(<urn:beam:config> AS ?g)", "FILTER(?g = <urn:beam:config>)"];
+    assert_eq!(
+        beam.query("PREFIX u: <ur> SELECT ?s { GRAPH u:n:beam:config { ?s ?p ?o } }").rows(),
+        ""
+    );
+    let binding = [
+        "VALUES ?g { <urn:beam:config> }",
+        "BIND(<urn:beam:config> AS ?g)",
+        "FILTER(?g = <urn:beam:config>)",
+    ];
     for binding in binding {
         for pattern in ["GRAPH ?g { ?s ?p ?o }", "FILTER EXISTS { GRAPH ?g { ?s ?p ?o } }"] {
-            assert_eq!(beam.query(&format!("SELECT ?g {{ {binding} {pattern} }}")).rows(), "", "{binding} {pattern}");
+            assert_eq!(
+                beam.query(&format!("SELECT ?g {{ {binding} {pattern} }}")).rows(),
+                "",
+                "{binding} {pattern}"
+            );
         }
     }
 }
@@ -98,15 +125,23 @@ fn any_page_reads_but_uses_no_token(beam: &Server, token: &str) {
     let preflight = beam.request(Method::OPTIONS, "/sparql").header("origin", ORIGIN).expect(204);
     assert_eq!(preflight.header("access-control-allow-origin"), "*");
     assert_eq!(preflight.header("access-control-allow-headers"), "*");
-    for (request, status) in [(beam.query("ASK {}"), 200), (beam.query("ASK"), 400), (beam.update("CLEAR ALL"), 401)] {
-        assert_eq!(request.header("origin", ORIGIN).expect(status).header("access-control-allow-origin"), "*");
+    for (request, status) in
+        [(beam.query("ASK {}"), 200), (beam.query("ASK"), 400), (beam.update("CLEAR ALL"), 401)]
+    {
+        assert_eq!(
+            request.header("origin", ORIGIN).expect(status).header("access-control-allow-origin"),
+            "*"
+        );
     }
     beam.query("ASK {}").header("sec-fetch-site", "cross-site").expect(200);
 
     // A browser adds a password that it remembers by itself.
     let forged = beam.update("CLEAR ALL").basic_auth("any", Some(token)).header("origin", ORIGIN);
     assert_eq!(forged.refused(403, "--allow-origin").header("access-control-allow-origin"), "");
-    assert_eq!(beam.query("ASK {}").bearer_auth(token).expect(200).header("access-control-allow-origin"), "");
+    assert_eq!(
+        beam.query("ASK {}").bearer_auth(token).expect(200).header("access-control-allow-origin"),
+        ""
+    );
 }
 
 fn the_proxy_names_the_site(beam: &Server, token: &str) {
@@ -134,7 +169,8 @@ fn a_greedy_address_takes_nothing_from_the_others() {
     let (open, beam) = (home.dev(), home.gateway("--tokens tokens.json --behind-proxy"));
     open.put("default", numbers(2000)).expect(204);
     let endless = |from: &str| {
-        let head = format!("POST /sparql HTTP/1.1\r\nHost: localhost\r\nX-Forwarded-For: {from}\r\n");
+        let head =
+            format!("POST /sparql HTTP/1.1\r\nHost: localhost\r\nX-Forwarded-For: {from}\r\n");
         beam.send(&format!(
             "{head}Content-Type: application/sparql-query\r\nContent-Length: {}\r\n\r\n{ENDLESS}",
             ENDLESS.len()
@@ -171,7 +207,10 @@ fn unsafe_options_are_refused() {
         ("token create a --anonymous --federate", "only read"),
         ("token create a --issuer http://id.test --audience beam", "https://"),
         ("token create a --issuer https://id.test", "--audience"),
-        ("token create a --issuer https://id.test --audience beam --claim groups=a", "/groups=editors"),
+        (
+            "token create a --issuer https://id.test --audience beam --claim groups=a",
+            "/groups=editors",
+        ),
         ("token create a --issuer urn:id --audience beam --jwks topology.toml", "topology.toml"),
     ];
     for (line, says) in table {

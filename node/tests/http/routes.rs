@@ -1,10 +1,12 @@
-//! Each header, right and limit, through each row of the table of routes. A new row needs no edit here.
+//! Each header, right and limit, through each row of the table of routes. A new row needs no edit
+//! here.
 
 use crate::cluster::{Expect, Home, Reply, Server, becomes, head_of};
 use beam_gateway::routes::examples::{self, Effect, Example};
 use reqwest::blocking::RequestBuilder;
 
-/// The arguments of `beam token create` for each caller but `root`, and the rights of rows that it lacks.
+/// The arguments of `beam token create` for each caller but `root`, and the rights of rows that it
+/// lacks.
 const CALLERS: [(&str, &[&str]); 2] = [
     ("reader", &["Write", "ChangeSettings", "ManageDatabases", "Operate"]),
     ("writer --role writer", &["ChangeSettings", "ManageDatabases", "Operate"]),
@@ -23,7 +25,9 @@ impl Shop {
     fn start() -> Shop {
         let home = Home::small();
         let root = home.token("root --role admin --all-databases");
-        let beam = Server::start(&mut home.command("serve --listen 127.0.0.1:0 --public --mcp-writes")).serving();
+        let beam =
+            Server::start(&mut home.command("serve --listen 127.0.0.1:0 --public --mcp-writes"))
+                .serving();
         let mut shop = Shop { home, beam, root, version: String::new() };
         shop.reset();
         shop
@@ -31,7 +35,10 @@ impl Shop {
 
     fn reset(&mut self) {
         let administer = |method: &str, path: &str| {
-            self.beam.request(method.parse().unwrap(), &format!("/db/$/datasets{path}")).bearer_auth(&self.root).reply()
+            self.beam
+                .request(method.parse().unwrap(), &format!("/db/$/datasets{path}"))
+                .bearer_auth(&self.root)
+                .reply()
         };
         for name in ["/shop", "/shop-new"] {
             administer("DELETE", name);
@@ -39,15 +46,23 @@ impl Shop {
         assert_eq!(administer("POST", "?dbName=shop").status, 200);
 
         let add = |turtle| {
-            self.beam.post("/db/shop/store?graph=urn:g", "text/turtle", turtle).bearer_auth(&self.root).reply()
+            self.beam
+                .post("/db/shop/store?graph=urn:g", "text/turtle", turtle)
+                .bearer_auth(&self.root)
+                .reply()
         };
         let index = "/db/shop/api/indexes?kind=text&predicate=urn:ex:p";
         self.beam.request(reqwest::Method::POST, index).bearer_auth(&self.root).expect(200);
         add("@prefix ex: <urn:ex:> . ex:a ex:p 1 .");
         self.version = add("<urn:ex:a> <urn:ex:p> 2 .").header("beam-version").to_owned();
-        let both =
-            format!("<urn:g> {{ <urn:a> <urn:p> 3 }} <{}/db/shop/store/new> {{ <urn:a> <urn:p> 4 }}", self.beam.url);
-        self.beam.post("/db/shop/data", "application/trig", both).bearer_auth(&self.root).expect(200);
+        let both = format!(
+            "<urn:g> {{ <urn:a> <urn:p> 3 }} <{}/db/shop/store/new> {{ <urn:a> <urn:p> 4 }}",
+            self.beam.url
+        );
+        self.beam
+            .post("/db/shop/data", "application/trig", both)
+            .bearer_auth(&self.root)
+            .expect(200);
     }
 
     /// Creates a token, and waits until the server knows it.
@@ -76,18 +91,30 @@ impl Shop {
             return url;
         }
         let token = token.unwrap_or(&self.root);
-        let begun =
-            self.beam.request(reqwest::Method::POST, "/repositories/shop/transactions").bearer_auth(token).reply();
-        let transaction = begun.header("location").rsplit('/').next().filter(|key| !key.is_empty()).unwrap_or("none");
+        let begun = self
+            .beam
+            .request(reqwest::Method::POST, "/repositories/shop/transactions")
+            .bearer_auth(token)
+            .reply();
+        let transaction = begun
+            .header("location")
+            .rsplit('/')
+            .next()
+            .filter(|key| !key.is_empty())
+            .unwrap_or("none");
         if writes(example) {
             let path = format!("/repositories/shop/transactions/{transaction}?action=ADD");
-            self.beam.post(&path, "text/turtle", "<urn:added> <urn:p> 1 .").bearer_auth(token).reply();
+            self.beam
+                .post(&path, "text/turtle", "<urn:added> <urn:p> 1 .")
+                .bearer_auth(token)
+                .reply();
         }
         url.replace("{transaction}", transaction)
     }
 
     fn request(&self, example: &Example, token: Option<&str>) -> RequestBuilder {
-        let mut request = self.beam.request(example.method.parse().unwrap(), &self.url(example, token));
+        let mut request =
+            self.beam.request(example.method.parse().unwrap(), &self.url(example, token));
         if !example.body.is_empty() {
             request = request.header("content-type", example.media_type).body(example.body);
         }
@@ -112,8 +139,8 @@ impl Shop {
     fn status_without_body(&self, example: &Example, token: &str, length: usize) -> u16 {
         let Example { method, media_type, .. } = example;
         let head = format!(
-            "{method} {} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {token}\r\nContent-Type: {media_type}\r\n\
-             Content-Length: {length}\r\n\r\n",
+            "{method} {} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer \
+             {token}\r\nContent-Type: {media_type}\r\nContent-Length: {length}\r\n\r\n",
             self.url(example, Some(token))
         );
         head_of(&mut self.beam.send(&head))[9..12].parse().unwrap()
@@ -152,15 +179,24 @@ fn each_row_does_what_it_says() {
 fn each_row_honours_each_header_or_refuses_it() {
     let mut shop = Shop::start();
     for (number, example) in served().iter().enumerate() {
-        let with = |name: &str, value: &str| shop.request(example, Some(&shop.root)).header(name, value);
-        let status = shop.harmless(example, "If-Match is outdated", with("if-match", &format!("\"{}\"", shop.version)));
+        let with =
+            |name: &str, value: &str| shop.request(example, Some(&shop.root)).header(name, value);
+        let status = shop.harmless(
+            example,
+            "If-Match is outdated",
+            with("if-match", &format!("\"{}\"", shop.version)),
+        );
         assert!(matches!(status, 400 | 412), "{status} despite If-Match: {example:?}");
         if !writes(example) {
             continue;
         }
 
         let (reply, has_changed) = shop.send(with("prefer", "archived"));
-        assert!(!has_changed && is_refused(&reply, 409), "{} without a backup: {example:?}", reply.status);
+        assert!(
+            !has_changed && is_refused(&reply, 409),
+            "{} without a backup: {example:?}",
+            reply.status
+        );
 
         let keyed = with("idempotency-key", &format!("key-{number}"));
         let repeated = keyed.try_clone().unwrap();
@@ -168,9 +204,16 @@ fn each_row_honours_each_header_or_refuses_it() {
         assert!(has_changed || is_refused(&first, 400), "{} with a key: {example:?}", first.status);
         if has_changed {
             let undo = "DROP ALL; INSERT DATA { GRAPH <urn:g> { <urn:later> <urn:p> 1 } }";
-            shop.beam.post("/db/shop/update", "application/sparql-update", undo).bearer_auth(&shop.root).expect(204);
+            shop.beam
+                .post("/db/shop/update", "application/sparql-update", undo)
+                .bearer_auth(&shop.root)
+                .expect(204);
             let (second, has_changed) = shop.send(repeated);
-            assert!(!has_changed && second.status == first.status, "{} for a repeat: {example:?}", second.status);
+            assert!(
+                !has_changed && second.status == first.status,
+                "{} for a repeat: {example:?}",
+                second.status
+            );
             assert_eq!(second.header("beam-version"), first.header("beam-version"), "{example:?}");
             shop.reset();
         }
@@ -180,7 +223,8 @@ fn each_row_honours_each_header_or_refuses_it() {
 #[test]
 fn each_row_needs_its_right() {
     let shop = Shop::start();
-    let callers = CALLERS.map(|(arguments, lacking)| (shop.token(&format!("{arguments} --all-databases")), lacking));
+    let callers = CALLERS
+        .map(|(arguments, lacking)| (shop.token(&format!("{arguments} --all-databases")), lacking));
     let stranger = shop.token("stranger --role admin --database other");
 
     for example in &examples::all() {
@@ -209,24 +253,31 @@ fn each_row_keeps_each_limit() {
     let hasty = shop.token("hasty --role admin --timeout 1 --transfer-timeout 1");
     let busy = shop.token("busy --role admin --queries 1 --timeout 600");
     let stalled = format!(
-        "POST /store?default HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {busy}\r\nContent-Type: text/turtle\r\n\
-         Content-Length: 9\r\n\r\n#"
+        "POST /store?default HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer \
+         {busy}\r\nContent-Type: text/turtle\r\nContent-Length: 9\r\n\r\n#"
     );
     let _stalled = shop.beam.send(&stalled);
     becomes(1, || {
-        shop.beam.get("/api/queries").bearer_auth(&busy).reply().json()["requests"].as_array().unwrap().len()
+        shop.beam.get("/api/queries").bearer_auth(&busy).reply().json()["requests"]
+            .as_array()
+            .unwrap()
+            .len()
     });
 
     let (shop, hasty, examples) = (&shop, &hasty, served());
     for example in &examples {
         assert_eq!(shop.status_without_body(example, &small, 2 << 20), 413, "{example:?}");
-        let status = shop.harmless(example, "its token is busy", shop.request(example, Some(&busy)));
+        let status =
+            shop.harmless(example, "its token is busy", shop.request(example, Some(&busy)));
         assert_eq!(status == 429, example.is_counted, "{status}: {example:?}");
     }
-    for some in Vec::from_iter(examples.iter().filter(|example| !example.body.is_empty())).chunks(8) {
+    for some in Vec::from_iter(examples.iter().filter(|example| !example.body.is_empty())).chunks(8)
+    {
         std::thread::scope(|scope| {
             for example in some {
-                scope.spawn(move || assert_eq!(shop.status_without_body(example, hasty, 100), 408, "{example:?}"));
+                scope.spawn(move || {
+                    assert_eq!(shop.status_without_body(example, hasty, 100), 408, "{example:?}")
+                });
             }
         });
     }

@@ -38,7 +38,12 @@ fn a_refused_upload_leaves_no_parts() {
     let entries = || beam.metric(&["beam_log_committed_index"]);
     let before = entries();
     let broken = numbers(300_000) + "<urn:no> <urn:object> .\n";
-    beam.post("/store?default", "application/n-triples", broken.replace("> <urn:p> ", "> <urn:p> _:b")).expect(400);
+    beam.post(
+        "/store?default",
+        "application/n-triples",
+        broken.replace("> <urn:p> ", "> <urn:p> _:b"),
+    )
+    .expect(400);
     assert!(entries() > before + 2.0, "the upload has had no parts");
 
     // The metric is a sample.

@@ -10,8 +10,15 @@ fn add_order(graph: &str, name: &str) -> String {
     format!("INSERT DATA {{ GRAPH <urn:{graph}> {{ <urn:{name}> a <urn:Order> }} }}")
 }
 
-/// The status of the commit of a transaction that asks a query and inserts a fact, if an admin updates in between.
-fn commit_after(beam: &Server, [token, root]: [&str; 2], level: &str, query: &str, update: &str) -> u16 {
+/// The status of the commit of a transaction that asks a query and inserts a fact, if an admin
+/// updates in between.
+fn commit_after(
+    beam: &Server,
+    [token, root]: [&str; 2],
+    level: &str,
+    query: &str,
+    update: &str,
+) -> u16 {
     let transaction = beam.begin(token, &format!("isolation-level={level}"));
     transaction.query(query).expect(200);
     transaction.update("INSERT DATA { GRAPH <urn:a> { [] <urn:note> 1 } }").expect(204);
@@ -22,7 +29,8 @@ fn commit_after(beam: &Server, [token, root]: [&str; 2], level: &str, query: &st
 #[test]
 fn only_writes_into_the_graphs_that_were_read_conflict() {
     let home = Home::small();
-    let (root, confined) = (home.token("root --role admin"), home.token("a --role writer --read urn:a --write urn:a"));
+    let (root, confined) =
+        (home.token("root --role admin"), home.token("a --role writer --read urn:a --write urn:a"));
     let beam = home.serve_for(&root, "");
     beam.update(&add_order("a", "0")).bearer_auth(&root).expect(204);
     let anywhere = "SELECT ?s { GRAPH ?g { ?s a <urn:Order> } }";
@@ -41,7 +49,11 @@ fn only_writes_into_the_graphs_that_were_read_conflict() {
         (&confined, ORDERS, "DROP NAMED".into(), 409),
     ];
     for (token, query, update, status) in table {
-        assert_eq!(commit_after(&beam, [token, &root], "", query, &update), status, "{query} and {update}");
+        assert_eq!(
+            commit_after(&beam, [token, &root], "", query, &update),
+            status,
+            "{query} and {update}"
+        );
     }
 }
 
@@ -58,7 +70,11 @@ fn a_weaker_level_ignores_what_queries_have_read() {
 
     home.run("config set isolation read-committed").unwrap();
     assert_eq!(["", "SERIALIZABLE"].map(commit), [200, 409]);
-    assert!(home.run("config set isolation weak").unwrap_err().contains("serializable, snapshot or read-committed"));
+    assert!(
+        home.run("config set isolation weak")
+            .unwrap_err()
+            .contains("serializable, snapshot or read-committed")
+    );
 }
 
 #[test]
@@ -68,11 +84,16 @@ fn a_weaker_level_takes_an_update_that_only_inserts_for_a_query() {
     for (level, status) in [("SNAPSHOT_READ", 200), ("SNAPSHOT", 200), ("SERIALIZABLE", 409)] {
         beam.update("DROP ALL ; INSERT DATA { <urn:a> a <urn:Order> ; <urn:price> 1 }").expect(204);
         let transaction = beam.begin("none", &format!("isolation-level={level}"));
-        transaction.update("INSERT { ?s <urn:billed> ?n } WHERE { ?s a <urn:Order> ; <urn:price> ?n }").expect(204);
+        transaction
+            .update("INSERT { ?s <urn:billed> ?n } WHERE { ?s a <urn:Order> ; <urn:price> ?n }")
+            .expect(204);
         transaction.query("ASK { <urn:a> <urn:billed> 1 }").expect(200);
         beam.update("INSERT DATA { <urn:b> a <urn:Order> ; <urn:price> 2 }").expect(204);
         assert_eq!(transaction.commit(), status, "{level}");
-        assert_eq!(beam.query("SELECT ?n { ?s <urn:billed> ?n }").rows(), if status == 200 { "1" } else { "" });
+        assert_eq!(
+            beam.query("SELECT ?n { ?s <urn:billed> ?n }").rows(),
+            if status == 200 { "1" } else { "" }
+        );
     }
 }
 
@@ -81,7 +102,8 @@ fn no_level_loses_an_update_or_breaks_a_shape() {
     let home = Home::small();
     let root = home.token("root --role admin");
     let beam = home.serve_for(&root, "");
-    let increment = "DELETE { ?s <urn:is> ?n } INSERT { ?s <urn:is> ?m } WHERE { ?s <urn:is> ?n BIND(?n + 1 AS ?m) }";
+    let increment = "DELETE { ?s <urn:is> ?n } INSERT { ?s <urn:is> ?m } WHERE { ?s <urn:is> ?n \
+                     BIND(?n + 1 AS ?m) }";
     beam.update("INSERT DATA { <urn:counter> <urn:is> 0 }").bearer_auth(&root).expect(204);
     beam.update(SHAPE).bearer_auth(&root).expect(204);
 
@@ -91,14 +113,25 @@ fn no_level_loses_an_update_or_breaks_a_shape() {
         transaction.update(increment).expect(204);
         beam.update(increment).bearer_auth(&root).expect(204);
         assert_eq!(transaction.commit(), status, "{level}");
-        assert_eq!(beam.query("SELECT ?n { ?s <urn:is> ?n }").bearer_auth(&root).rows(), counter, "{level}");
+        assert_eq!(
+            beam.query("SELECT ?n { ?s <urn:is> ?n }").bearer_auth(&root).rows(),
+            counter,
+            "{level}"
+        );
 
         let transaction = beam.begin(&root, &format!("isolation-level={level}"));
         transaction.query(ORDERS).expect(200);
         transaction.update(&format!("INSERT DATA {{ <urn:{level}> <urn:owner> 1 }}")).expect(204);
-        beam.update(&format!("INSERT DATA {{ <urn:{level}> <urn:owner> 2 }}")).bearer_auth(&root).expect(204);
+        beam.update(&format!("INSERT DATA {{ <urn:{level}> <urn:owner> 2 }}"))
+            .bearer_auth(&root)
+            .expect(204);
         assert!(matches!(transaction.commit(), 409 | 422), "{level}");
-        assert_eq!(beam.query(&format!("SELECT ?o {{ <urn:{level}> <urn:owner> ?o }}")).bearer_auth(&root).rows(), "2");
+        assert_eq!(
+            beam.query(&format!("SELECT ?o {{ <urn:{level}> <urn:owner> ?o }}"))
+                .bearer_auth(&root)
+                .rows(),
+            "2"
+        );
     }
 }
 
@@ -108,7 +141,9 @@ fn a_step_takes_a_text_of_the_documented_size() {
     let root = home.token("root --role admin");
     let beam = home.serve_for(&root, "");
     let transaction = beam.begin(&root, "");
-    transaction.update(&format!("INSERT DATA {{ <urn:a> <urn:p> 1 }} # {}", "x".repeat(16 << 20))).expect(204);
+    transaction
+        .update(&format!("INSERT DATA {{ <urn:a> <urn:p> 1 }} # {}", "x".repeat(16 << 20)))
+        .expect(204);
     assert_eq!(transaction.commit(), 200);
     assert_eq!(beam.query("SELECT ?o { ?s ?p ?o }").bearer_auth(&root).rows(), "1");
 }

@@ -10,13 +10,17 @@ const KEY: &str = "idempotency-key";
 
 fn count(beam: &Server, predicate: &str) -> String {
     let pattern = format!("?s <{predicate}> ?o");
-    beam.query(&format!("SELECT (COUNT(*) AS ?n) {{ {{ {pattern} }} UNION {{ GRAPH ?g {{ {pattern} }} }} }}")).rows()
+    beam.query(&format!(
+        "SELECT (COUNT(*) AS ?n) {{ {{ {pattern} }} UNION {{ GRAPH ?g {{ {pattern} }} }} }}"
+    ))
+    .rows()
 }
 
 /// Sends eight requests at once. The replies are sorted by their status.
 fn race(request: impl Fn(usize) -> RequestBuilder) -> Vec<Reply> {
     let mut replies: Vec<Reply> = std::thread::scope(|scope| {
-        let sending: Vec<_> = (0..8).map(&request).map(|request| scope.spawn(|| request.reply())).collect();
+        let sending: Vec<_> =
+            (0..8).map(&request).map(|request| scope.spawn(|| request.reply())).collect();
         sending.into_iter().map(|thread| thread.join().unwrap()).collect()
     });
     replies.sort_by_key(|reply| reply.status);
@@ -32,7 +36,8 @@ fn one_wins(replies: &[Reply], winner: u16, others: u16) {
 #[test]
 fn a_write_with_a_key_is_applied_once_through_any_gateway() {
     let home = Home::small();
-    let (alice, bob) = (home.token("alice --role writer"), home.token("bob --role writer --write urn:g"));
+    let (alice, bob) =
+        (home.token("alice --role writer"), home.token("bob --role writer --write urn:g"));
     let all = home.dev();
     let gateways = [(); 2].map(|()| home.gateway("--tokens tokens.json"));
     let keyed = |request: RequestBuilder, key: &str| request.bearer_auth(&alice).header(KEY, key);
@@ -40,9 +45,20 @@ fn a_write_with_a_key_is_applied_once_through_any_gateway() {
 
     let replies = race(|n| keyed(gateways[n % 2].update(insert), "a"));
     let version = replies[0].header("beam-version");
-    assert!(replies.iter().all(|reply| reply.status == 204 && reply.header("beam-version") == version));
-    assert_eq!(replies.iter().filter(|reply| reply.header("idempotent-replayed") == "true").count(), 7);
-    one_wins(&race(|n| keyed(gateways[n % 2].update(&format!("INSERT DATA {{ [] <urn:race> {n} }}")), "b")), 204, 422);
+    assert!(
+        replies.iter().all(|reply| reply.status == 204 && reply.header("beam-version") == version)
+    );
+    assert_eq!(
+        replies.iter().filter(|reply| reply.header("idempotent-replayed") == "true").count(),
+        7
+    );
+    one_wins(
+        &race(|n| {
+            keyed(gateways[n % 2].update(&format!("INSERT DATA {{ [] <urn:race> {n} }}")), "b")
+        }),
+        204,
+        422,
+    );
     assert_eq!([count(&all, "urn:once"), count(&all, "urn:race")], ["1", "1"]);
 
     drop(gateways);
@@ -65,13 +81,15 @@ fn a_write_with_a_key_is_applied_once_through_any_gateway() {
     keyed(beam.update(later), &"x".repeat(256)).refused(400, "255");
 
     let form = |boundary: &str| {
-        let file = "Content-Disposition: form-data; name=f; filename=a.ttl\r\n\r\n[] <urn:upload> 1 .";
+        let file =
+            "Content-Disposition: form-data; name=f; filename=a.ttl\r\n\r\n[] <urn:upload> 1 .";
         let body = format!("--{boundary}\r\n{file}\r\n--{boundary}--\r\n");
         keyed(beam.post("/store", &format!("multipart/form-data; boundary={boundary}"), body), "d")
     };
     let replies = race(|n| form(&format!("b{n}")));
     assert!(
-        replies.iter().all(|reply| reply.status == 201 && reply.header("location") == replies[0].header("location"))
+        replies.iter().all(|reply| reply.status == 201
+            && reply.header("location") == replies[0].header("location"))
     );
     assert_eq!(count(&all, "urn:upload"), "1");
     for _ in 0..2 {
@@ -82,7 +100,11 @@ fn a_write_with_a_key_is_applied_once_through_any_gateway() {
     }
     all.update("CLEAR ALL").expect(204);
     keyed(beam.update(insert), "a").expect(204);
-    assert_eq!(all.query("SELECT * { GRAPH ?g { ?s ?p ?o } }").rows(), "", "receipts are hidden, and outlive the data");
+    assert_eq!(
+        all.query("SELECT * { GRAPH ?g { ?s ?p ?o } }").rows(),
+        "",
+        "receipts are hidden, and outlive the data"
+    );
 }
 
 #[test]
@@ -90,9 +112,14 @@ fn an_unknown_outcome_comes_with_a_key_that_settles_it() {
     let home = Home::small();
     let (cluster, beam) = (home.dev(), home.gateway(""));
     let insert = |parameters| {
-        beam.post(&format!("/sparql?{parameters}"), "application/sparql-update", "INSERT DATA { [] <urn:p> 1 }")
+        beam.post(
+            &format!("/sparql?{parameters}"),
+            "application/sparql-update",
+            "INSERT DATA { [] <urn:p> 1 }",
+        )
     };
-    // The request must be sent, so the gateway must know a recent version. Otherwise it gets 503, and changes nothing.
+    // The request must be sent, so the gateway must know a recent version. Otherwise it gets 503,
+    // and changes nothing.
     let unanswered = || {
         beam.query("ASK {}").expect(200);
         cluster.process.signal(Signal::STOP).unwrap();
@@ -100,12 +127,21 @@ fn an_unknown_outcome_comes_with_a_key_that_settles_it() {
         cluster.process.signal(Signal::CONT).unwrap();
         reply.json()
     };
-    let problem = eventually("it is unknown").sees_blocking(unanswered, |problem| problem["status"] == 504).unwrap();
+    let problem = eventually("it is unknown")
+        .sees_blocking(unanswered, |problem| problem["status"] == 504)
+        .unwrap();
     let key = problem["idempotency_key"].as_str().unwrap();
-    assert!(problem["detail"].as_str().unwrap().contains(&format!("Idempotency-Key: {key}")), "{problem}");
-    let versions = [(); 2].map(|()| insert("").header(KEY, key).expect(204).header("beam-version").to_owned());
+    assert!(
+        problem["detail"].as_str().unwrap().contains(&format!("Idempotency-Key: {key}")),
+        "{problem}"
+    );
+    let versions =
+        [(); 2].map(|()| insert("").header(KEY, key).expect(204).header("beam-version").to_owned());
     assert_eq!((count(&beam, "urn:p"), &versions[0]), ("1".into(), &versions[1]));
-    let outcome = beam.get(problem["outcome"].as_str().unwrap().strip_prefix(&beam.url).unwrap()).expect(200).json();
+    let outcome = beam
+        .get(problem["outcome"].as_str().unwrap().strip_prefix(&beam.url).unwrap())
+        .expect(200)
+        .json();
     assert_eq!(outcome, serde_json::json!({ "committed": true, "version": versions[0] }));
     becomes(true, || beam.metric(&["beam_http_errors_total", "client_timeout"]) >= 1.0);
 }
@@ -122,19 +158,26 @@ fn a_precondition_holds_at_the_commit() {
     one_wins(&race(|n| beam.put("graph=urn:g", fact(n)).header("if-none-match", "*")), 201, 412);
     let seen = etag("graph=urn:g");
     one_wins(&race(|n| beam.put("graph=urn:g", fact(10 + n)).header("if-match", &seen)), 204, 412);
-    beam.request(Method::DELETE, "/store?graph=urn:g").header("if-match", &seen).refused(412, "was changed");
+    beam.request(Method::DELETE, "/store?graph=urn:g")
+        .header("if-match", &seen)
+        .refused(412, "was changed");
 
     // Other graphs do not count, although views take a cleared graph for a write to all.
     let seen = etag("graph=urn:g");
     beam.put("default", fact(1)).expect(204);
     beam.put("graph=urn:g", fact(2)).header("if-match", etag("default")).refused(412, "no ETag");
-    let written = beam.post("/store?graph=urn:g", "text/turtle", fact(2)).header("if-match", &seen).expect(204);
+    let written = beam
+        .post("/store?graph=urn:g", "text/turtle", fact(2))
+        .header("if-match", &seen)
+        .expect(204);
     assert_eq!(count(&beam, "urn:p"), "3");
 
     let seen = format!("\"{}\"", written.header("beam-version"));
     let insert = |n| beam.update(&format!("INSERT DATA {{ <urn:a> <urn:q> {n} }}"));
     one_wins(&race(|n| insert(n).header("if-match", &seen)), 204, 412);
-    beam.update("DELETE WHERE { ?s <urn:none> ?o }").header("if-match", &seen).refused(412, "was changed");
+    beam.update("DELETE WHERE { ?s <urn:none> ?o }")
+        .header("if-match", &seen)
+        .refused(412, "was changed");
     insert(9).header("if-match", beam.query("ASK {}").expect(200).header("etag")).expect(204);
     assert_eq!(count(&beam, "urn:q"), "2");
 
@@ -143,7 +186,9 @@ fn a_precondition_holds_at_the_commit() {
     get("graph=urn:g").header("if-none-match", "*").expect(304);
     get("graph=urn:absent").header("if-none-match", "*").expect(404);
     beam.query("ASK {}").header("if-match", &seen).expect(412);
-    beam.put("graph=urn:g", fact(3)).header("content-range", "bytes 44-62/63").refused(400, "Content-Range");
+    beam.put("graph=urn:g", fact(3))
+        .header("content-range", "bytes 44-62/63")
+        .refused(400, "Content-Range");
     assert_eq!(count(&beam, "urn:p"), "3");
 }
 
@@ -156,7 +201,8 @@ fn an_etag_of_a_deleted_database_matches_nothing() {
         beam.get("/store?default").expect(200).header("etag").to_owned()
     });
     // The same version, whatever the two logs have appended by themselves.
-    let stale = format!("{}-{}", etags[1].split_once('-').unwrap().0, etags[0].split_once('-').unwrap().1);
+    let stale =
+        format!("{}-{}", etags[1].split_once('-').unwrap().0, etags[0].split_once('-').unwrap().1);
     new.get("/store?default").header("if-none-match", &etags[1]).expect(304);
     new.get("/store?default").header("if-none-match", &stale).expect(200);
     new.put("default", "").header("if-match", &stale).expect(412);
@@ -171,7 +217,8 @@ fn a_get_writes_nothing_and_finds_the_version_of_a_key_whose_id_has_expired() {
     let latest = || beam.query("ASK {}").expect(200).header("beam-version").to_owned();
 
     let keyed = insert(0).header(KEY, "a").expect(204);
-    let expected = serde_json::json!({ "committed": true, "version": keyed.header("beam-version") });
+    let expected =
+        serde_json::json!({ "committed": true, "version": keyed.header("beam-version") });
 
     // The log knows the version at first, and then only the history does.
     for later_writes in [1, WINDOW] {
@@ -181,7 +228,13 @@ fn a_get_writes_nothing_and_finds_the_version_of_a_key_whose_id_has_expired() {
 
         let before = latest();
         assert_eq!(beam.get("/outcome?key=a").expect(200).json(), expected);
-        for path in ["/outcome?key=a", "/outcome?key=b", "/store?default", "/sparql", "/sparql?query=ASK%7B%7D"] {
+        for path in [
+            "/outcome?key=a",
+            "/outcome?key=b",
+            "/store?default",
+            "/sparql",
+            "/sparql?query=ASK%7B%7D",
+        ] {
             for method in [Method::GET, Method::HEAD] {
                 beam.request(method, path).header(KEY, "a").expect(200);
             }

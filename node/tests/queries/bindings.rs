@@ -1,7 +1,11 @@
-//! Bound variables, and deletes that name no graph. Views run whole queries with one partition, and fragments with more.
+//! Bound variables, and deletes that name no graph. Views run whole queries with one partition, and
+//! fragments with more.
 
 use crate::cluster::{Cluster, PREFIXES, seed};
-use beam_client::{ClientError, GraphSet, Notice, Position, QueryResult, Scope, Shape, Statement, Term, UpdateReport};
+use beam_client::{
+    ClientError, GraphSet, Notice, Position, QueryResult, Scope, Shape, Statement, Term,
+    UpdateReport,
+};
 use beam_engine::testing::generate::Generator;
 use beam_engine::testing::{self, Database, Memory};
 use beam_engine::{Limits, Text, parse_term, plan_update};
@@ -9,7 +13,8 @@ use beam_wire::command::AccessPath;
 use beam_wire::{Code, TermId};
 use oxrdfio::{RdfFormat, RdfParser};
 
-const FACTS: &str = ":a :p :b, :c ; :name 'Ann Lee' ; :r _:n . :b :p :c ; :name 'Bob' ; :banned true .
+const FACTS: &str =
+    ":a :p :b, :c ; :name 'Ann Lee' ; :r _:n . :b :p :c ; :name 'Bob' ; :banned true .
     _:n :q 1 ; :p :a ; :name 'Nn Lee' . _:m :q 2, 02 ; :banned true . :c :says <<( _:n :q 1 )>> .
     :g { :a :p :d } _:h { :a :p :e }";
 
@@ -47,7 +52,11 @@ const STORIES: &[(&str, &str, &str)] = &[
     ("SELECT ?s (COUNT(DISTINCT ?o) AS ?n) { ?s :q ?o } GROUP BY ?s", "s=_:m", "_:m 2"),
     ("SELECT ?s (COUNT(*) AS ?n) { ?s :q ?o } GROUP BY ?s", "s=:a", ""),
     ("SELECT ?s (COUNT(DISTINCT *) AS ?n) { ?s :q ?o }", "s=:a", ":a 0"),
-    ("SELECT ?s (COUNT(DISTINCT ?o) AS ?n) { ?s ?p ?o } GROUP BY ?s ?p HAVING(?p = :p)", "p=:p", ":a 2, :b 1, _:n 1"),
+    (
+        "SELECT ?s (COUNT(DISTINCT ?o) AS ?n) { ?s ?p ?o } GROUP BY ?s ?p HAVING(?p = :p)",
+        "p=:p",
+        ":a 2, :b 1, _:n 1",
+    ),
     ("SELECT (SAMPLE(?x) AS ?y) { ?s :q 1 }", "x=_:m", "_:m"),
     ("SELECT ?s { ?s :name ?n } ORDER BY DESC(?s = ?first) ?first LIMIT 1", "first=_:n", "_:n"),
     ("SELECT ?o { VALUES (?s ?o) { (:a 1) (:b 2) (UNDEF 3) } }", "s=:a", "1, 3"),
@@ -70,11 +79,18 @@ fn a_bound_variable_stands_for_its_term() {
         load(&mut cluster, FACTS);
         for (query, bindings, expected) in STORIES {
             let rows = lines(ask(&cluster, &bound(query, bindings)).expect(query));
-            assert_eq!(rows.join(", "), *expected, "{query} with {bindings} in {partitions} partitions");
+            assert_eq!(
+                rows.join(", "),
+                *expected,
+                "{query} with {bindings} in {partitions} partitions"
+            );
         }
         every_call_takes_bindings(&cluster);
         updates_take_bindings(&mut cluster);
-        generated_queries_equal_their_substituted_texts(&mut cluster, (10 * seed() + partitions as u64) * 1000);
+        generated_queries_equal_their_substituted_texts(
+            &mut cluster,
+            (10 * seed() + partitions as u64) * 1000,
+        );
     }
 }
 
@@ -90,14 +106,19 @@ fn every_call_takes_bindings(cluster: &Cluster) {
     cluster.runtime.block_on(async {
         let plan = client.explain_statement(statement, Position::Latest, true).await.unwrap();
         assert_eq!(plan.operators[0].rows, 1);
-        let in_session = client.session_from(plan.version).query_statement(statement).await.unwrap();
+        let in_session =
+            client.session_from(plan.version).query_statement(statement).await.unwrap();
         assert_eq!(lines(in_session.all().await.unwrap()), ["1"]);
-        let committed = client.transaction(|tx| async move { tx.query_statement(statement).await }).await;
+        let committed =
+            client.transaction(|tx| async move { tx.query_statement(statement).await }).await;
         assert_eq!(lines(committed.unwrap().value), ["1"]);
     });
 
     let plain = || bound("ASK { ?s ?p ?o }", "");
-    for wrong in [plain().bind("a b", Term::string("")), plain().bind("s", Term::Iri("x:a> ?p ?o } #".into()))] {
+    for wrong in [
+        plain().bind("a b", Term::string("")),
+        plain().bind("s", Term::Iri("x:a> ?p ?o } #".into())),
+    ] {
         assert_eq!(ask(cluster, &wrong).unwrap_err().code(), Some(Code::Invalid));
     }
     // Beam stores this IRI, although SPARQL cannot write it.
@@ -110,7 +131,10 @@ fn every_call_takes_bindings(cluster: &Cluster) {
 fn updates_take_bindings(cluster: &mut Cluster) {
     load(cluster, "_:n :q 1 . _:m :q 2 . :a :q 3");
     let updates = [
-        ("DELETE { ?s :q ?o } INSERT { GRAPH ?g { ?s :q ?new } } WHERE { ?s :q ?o }", "s=_:n g=:g new=_:m"),
+        (
+            "DELETE { ?s :q ?o } INSERT { GRAPH ?g { ?s :q ?new } } WHERE { ?s :q ?o }",
+            "s=_:n g=:g new=_:m",
+        ),
         ("DELETE WHERE { ?s ?p ?o }", "o=3"),
         ("INSERT { ?s :q 4 . :b ?s 5 . :b :q ?s } WHERE {}", "s='text'"),
     ];
@@ -120,7 +144,8 @@ fn updates_take_bindings(cluster: &mut Cluster) {
     assert_eq!(content(cluster), ":b :q \"text\" -, _:m :q 2 -, _:n :q _:m :g");
 }
 
-/// `_:twin` has the facts of `:twin`, so the text with the IRI has the same rows as the binding of the blank node.
+/// `_:twin` has the facts of `:twin`, so the text with the IRI has the same rows as the binding of
+/// the blank node.
 fn generated_queries_equal_their_substituted_texts(cluster: &mut Cluster, first_seed: u64) {
     let nodes = [&[":n0"][..], &[":n1"], &[":n2"], &[":twin", "_:twin"], &["1"]];
     let mut facts = String::new();
@@ -133,17 +158,21 @@ fn generated_queries_equal_their_substituted_texts(cluster: &mut Cluster, first_
     }
     load(cluster, &facts);
 
-    // A text with a term would lose what both sides of MINUS share. No term can follow AS, and chance differs from run to run.
+    // A text with a term would lose what both sides of MINUS share. No term can follow AS, and
+    // chance differs from run to run.
     let unfit = ["MINUS", "AS ?d", "UUID", "BNODE", "SAMPLE", "COUNT(DISTINCT ?d"];
     let is_fit = |query: &String| {
-        query.starts_with("SELECT") && query.contains("?d") && !unfit.iter().any(|word| query.contains(word))
+        query.starts_with("SELECT")
+            && query.contains("?d")
+            && !unfit.iter().any(|word| query.contains(word))
     };
     let mut generator = Generator::new(first_seed);
     let queries = std::iter::repeat_with(|| generator.query()).filter(is_fit);
     let mut answered = 0;
     for query in queries.take(GENERATED) {
-        let tells_twins_apart =
-            ["STR(", "isIRI", "isBLANK", "ORDER BY", "MIN(", "MAX("].iter().any(|word| query.contains(word));
+        let tells_twins_apart = ["STR(", "isIRI", "isBLANK", "ORDER BY", "MIN(", "MAX("]
+            .iter()
+            .any(|word| query.contains(word));
         let blank = (!tells_twins_apart).then_some(("_:twin", ":twin"));
         for (term, written) in [(":n1", ":n1"), ("1", "1")].into_iter().chain(blank) {
             let text = query.replace("BOUND(?d)", "true").replace("?d", written);
@@ -151,12 +180,20 @@ fn generated_queries_equal_their_substituted_texts(cluster: &mut Cluster, first_
             let mut found = ask(cluster, &bound(&query, &format!("d={term}"))).expect(&query);
             let Shape::Solutions { variables } = &found.shape else { panic!("{query}") };
             if let Some(column) = variables.iter().position(|name| name == "d") {
-                found.rows.iter_mut().for_each(|row| assert_eq!(row.remove(column), Some(term_of(term)), "{query}"));
+                found
+                    .rows
+                    .iter_mut()
+                    .for_each(|row| assert_eq!(row.remove(column), Some(term_of(term)), "{query}"));
             }
 
-            let swap = |line: String| line.replace("_:twin", "#").replace(":twin", "_:twin").replace('#', ":twin");
-            let mut found =
-                Vec::from_iter(lines(found).into_iter().map(|line| if term == written { line } else { swap(line) }));
+            let swap = |line: String| {
+                line.replace("_:twin", "#").replace(":twin", "_:twin").replace('#', ":twin")
+            };
+            let mut found = Vec::from_iter(
+                lines(found)
+                    .into_iter()
+                    .map(|line| if term == written { line } else { swap(line) }),
+            );
             found.sort();
             answered += usize::from(!found.is_empty());
             assert_eq!(found, lines(expected), "{query} with {term}");
@@ -185,14 +222,22 @@ fn a_delete_without_a_graph_reports_or_deletes_the_facts_of_named_graphs() {
             ":a :p 1 -, :a :p 1 :g, :b :p 3 -",
         ),
         ("DELETE { ?s :p ?o } WHERE { GRAPH :h { ?s :p ?o } }", true, ":a :p 1 -, :a :p 1 :g"),
-        ("INSERT DATA { GRAPH :i { :b :p 2 } } ; DELETE DATA { :b :p 2 }", true, ":a :p 1 -, :a :p 1 :g"),
+        (
+            "INSERT DATA { GRAPH :i { :b :p 2 } } ; DELETE DATA { :b :p 2 }",
+            true,
+            ":a :p 1 -, :a :p 1 :g",
+        ),
         ("DELETE WHERE { ?s :p ?o } ; DELETE WHERE { GRAPH ?g { ?s :p ?o } }", false, ""),
         ("WITH :g DELETE { ?s :p ?o } WHERE { ?s :p ?o }", false, ":a :p 1 -, :b :p 2 :h"),
         ("CLEAR DEFAULT ; DELETE DATA { :c :p 2 }", false, ":a :p 1 :g, :b :p 2 :g, :b :p 2 :h"),
     ];
     for (update, has_notice, after) in cases {
         load(&mut cluster, SPREAD);
-        assert_eq!(run(&cluster, &bound(update, "")).unwrap().notice.is_some(), has_notice, "{update}");
+        assert_eq!(
+            run(&cluster, &bound(update, "")).unwrap().notice.is_some(),
+            has_notice,
+            "{update}"
+        );
         load(&mut cluster, SPREAD);
         assert_eq!(run(&cluster, &in_all(update)).unwrap().notice, None, "{update}");
         assert_eq!(content(&cluster), after, "{update}");
@@ -211,12 +256,16 @@ fn a_delete_without_a_graph_reports_or_deletes_the_facts_of_named_graphs() {
     );
 
     let writes_one = Scope { write: reading(&["x:h"]).read, ..Scope::default() };
-    assert_eq!(run(&cluster, &in_all(delete).scope(writes_one)).unwrap_err().code(), Some(Code::Denied));
+    assert_eq!(
+        run(&cluster, &in_all(delete).scope(writes_one)).unwrap_err().code(),
+        Some(Code::Denied)
+    );
     run(&cluster, &in_all(delete).scope(reading(&["x:h"]))).unwrap();
     assert_eq!(content(&cluster), ":a :p 1 -, :a :p 1 :g, :b :p 2 :g");
 
     // With tiny sizes, so many facts are streamed.
-    let many = String::from_iter((0..40).map(|n| format!(":g {{ :s{n} :p {n} }} :h {{ :s{n} :p {n} }} ")));
+    let many =
+        String::from_iter((0..40).map(|n| format!(":g {{ :s{n} :p {n} }} :h {{ :s{n} :p {n} }} ")));
     let renaming = "DELETE { ?s :p ?o } INSERT { ?s :q ?o } WHERE { ?s :p ?o }";
     for update in [renaming, &renaming.replace("WHERE {", "WHERE { FILTER(?o >= 0)")] {
         load(&mut cluster, &many);
@@ -263,12 +312,17 @@ fn reading(graphs: &[&str]) -> Scope {
 
 /// Replaces all facts by those of TriG, whose blank nodes keep their labels.
 fn load(cluster: &mut Cluster, trig: &str) {
-    let text = format!("{PREFIXES} {trig}{}", if trig.trim_end().ends_with('}') { "" } else { " ." });
-    cluster.replace(&RdfParser::from_format(RdfFormat::TriG).for_slice(&text).map(Result::unwrap).collect());
+    let text =
+        format!("{PREFIXES} {trig}{}", if trig.trim_end().ends_with('}') { "" } else { " ." });
+    cluster.replace(
+        &RdfParser::from_format(RdfFormat::TriG).for_slice(&text).map(Result::unwrap).collect(),
+    );
 }
 
 fn ask(cluster: &Cluster, statement: &Statement) -> Result<QueryResult, ClientError> {
-    cluster.runtime.block_on(async { cluster.client.query_statement(statement, Position::Latest).await?.all().await })
+    cluster.runtime.block_on(async {
+        cluster.client.query_statement(statement, Position::Latest).await?.all().await
+    })
 }
 
 fn run(cluster: &Cluster, statement: &Statement) -> Result<UpdateReport, ClientError> {
@@ -290,8 +344,13 @@ fn lines(result: QueryResult) -> Vec<String> {
         Some(other) => beam_rdf::write::text(&other).unwrap(),
     };
     let boolean = result.boolean().map(|value| value.to_string());
-    let rows = result.rows.into_iter().chain(result.triples.into_iter().map(|triple| triple.map(Some).into()));
-    let mut lines = Vec::from_iter(rows.map(|row| Vec::from_iter(row.into_iter().map(short)).join(" ")).chain(boolean));
+    let rows = result
+        .rows
+        .into_iter()
+        .chain(result.triples.into_iter().map(|triple| triple.map(Some).into()));
+    let mut lines = Vec::from_iter(
+        rows.map(|row| Vec::from_iter(row.into_iter().map(short)).join(" ")).chain(boolean),
+    );
     lines.sort();
     lines
 }

@@ -7,7 +7,12 @@ use beam_engine::testing::convert;
 #[test]
 fn a_label_finds_its_blank_node_in_the_readable_graphs() {
     let cluster = Cluster::start(2);
-    cluster.write("INSERT DATA { GRAPH :open { :a :p _:b . _:b :q 1 . [] :q 3 } GRAPH :secret { _:b :q 2 } }").unwrap();
+    cluster
+        .write(
+            "INSERT DATA { GRAPH :open { :a :p _:b . _:b :q 1 . [] :q 3 } GRAPH :secret { _:b :q \
+             2 } }",
+        )
+        .unwrap();
     let found = rows(&cluster, "GRAPH :open { :a :p ?node }").concat();
     let label = found.trim().strip_prefix("_:").expect("it is a blank node");
     let pattern = format!(
@@ -16,9 +21,13 @@ fn a_label_finds_its_blank_node_in_the_readable_graphs() {
     );
     assert_eq!(rows(&cluster, &pattern), ["\"1\" ", "\"2\" "]);
 
-    let scope = Scope { read: Some(GraphSet { default: false, named: ["x:open".into()].into() }), ..Scope::default() };
+    let scope = Scope {
+        read: Some(GraphSet { default: false, named: ["x:open".into()].into() }),
+        ..Scope::default()
+    };
     let query = Statement::new(select(&pattern)).scope(scope);
-    let asked = async { cluster.client.query_statement(&query, Position::Latest).await?.all().await };
+    let asked =
+        async { cluster.client.query_statement(&query, Position::Latest).await?.all().await };
     assert_eq!(sorted(convert(&cluster.runtime.block_on(asked).unwrap().rows)), ["\"1\" "]);
     assert_eq!(rows(&cluster, "BIND(<urn:beam:function:blank-node>('no label') AS ?node)"), [""]);
 }

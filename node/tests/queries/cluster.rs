@@ -1,6 +1,8 @@
 //! For tests: a cluster of three datacenters in this process.
 
-use beam_client::{Builder, Client, ClientError, ClientOptions, Inference, Position, SHAPES_GRAPH, Statement};
+use beam_client::{
+    Builder, Client, ClientError, ClientOptions, Inference, Position, SHAPES_GRAPH, Statement,
+};
 use beam_engine::testing::{Database, Table, convert};
 use beam_engine::{Cores, STACK_BYTES};
 use beam_rdf::convert::from_quad;
@@ -19,8 +21,10 @@ pub const PREFIXES: &str =
     "PREFIX : <x:> PREFIX text: <http://jena.apache.org/text#> PREFIX sh: <http://www.w3.org/ns/shacl#>
     PREFIX rdfs: <http://www.w3.org/2000/01/rdf-schema#> PREFIX owl: <http://www.w3.org/2002/07/owl#>";
 
-/// What `default` has while a test uses a second database. These are the most frequent IRIs of the W3C's suites.
-const OTHER_PREFIXES: &str = "PREFIX ex: <http://example.org/> PREFIX foaf: <http://xmlns.com/foaf/0.1/>";
+/// What `default` has while a test uses a second database. These are the most frequent IRIs of the
+/// W3C's suites.
+const OTHER_PREFIXES: &str =
+    "PREFIX ex: <http://example.org/> PREFIX foaf: <http://xmlns.com/foaf/0.1/>";
 const OTHER_FACTS: &str = "ex:s ex:p ex:other . ex:a foaf:name 'Other' ; foaf:knows ex:b . ex:p rdfs:domain ex:Other .
     foaf:name rdfs:subPropertyOf ex:q . GRAPH ex:g1 { ex:s ex:q 7 } GRAPH ex:g2 { ex:b a foaf:Person }";
 const OTHER_SHAPES: &str = ":S sh:targetSubjectsOf ex:p, foaf:name, foaf:knows ;
@@ -47,7 +51,8 @@ impl Cluster {
         Cluster::with(partitions, None, Sizes::tiny())
     }
 
-    /// Returns a cluster whose views have no memory for adjacency lists, or for anything else that they cache.
+    /// Returns a cluster whose views have no memory for adjacency lists, or for anything else that
+    /// they cache.
     pub fn without_cache(partitions: usize) -> Cluster {
         Cluster::with(partitions, Some(0), Sizes::tiny().with(Size::NumberedIds, usize::MAX))
     }
@@ -69,35 +74,57 @@ impl Cluster {
             builder = view.partition_of(i as u32 / 2 + 1, partitioning);
         }
         // Whatever the machine has, views get helpers.
-        Cluster::run(builder.with(|topology| topology.view.cache_mib = cache_mib), sizes, Cores::new(4))
+        Cluster::run(
+            builder.with(|topology| topology.view.cache_mib = cache_mib),
+            sizes,
+            Cores::new(4),
+        )
     }
 
     /// One node, whose view has so many cores.
     pub fn with_cores(cores: usize, sizes: Sizes) -> Cluster {
-        let node = TopologyBuilder::new(&["a"]).node("all", "a", &[Role::Log, Role::View, Role::Api]).partition(1, 1);
-        Cluster::run(node.with(|topology| topology.verdicts.slots_log2 = 12), sizes, Cores::new(cores))
+        let node = TopologyBuilder::new(&["a"])
+            .node("all", "a", &[Role::Log, Role::View, Role::Api])
+            .partition(1, 1);
+        Cluster::run(
+            node.with(|topology| topology.verdicts.slots_log2 = 12),
+            sizes,
+            Cores::new(cores),
+        )
     }
 
     /// One node without a cache, whose view has no helpers that could read ahead.
     pub fn without_cache_or_helpers() -> Cluster {
-        let node = TopologyBuilder::new(&["a"]).node("all", "a", &[Role::Log, Role::View, Role::Api]);
-        let node = node.with(|topology| (topology.verdicts.slots_log2, topology.view.cache_mib) = (12, Some(0)));
+        let node =
+            TopologyBuilder::new(&["a"]).node("all", "a", &[Role::Log, Role::View, Role::Api]);
+        let node = node.with(|topology| {
+            (topology.verdicts.slots_log2, topology.view.cache_mib) = (12, Some(0))
+        });
         Cluster::run(node, Sizes::tiny().with(Size::NumberedIds, usize::MAX), Cores::new(1))
     }
 
-    /// One datacenter with so many views that hold everything. They share their cores, which are too many to be busy.
+    /// One datacenter with so many views that hold everything. They share their cores, which are
+    /// too many to be busy.
     pub fn with_replicas(replicas: usize, sizes: Sizes) -> Cluster {
         let mut builder = TopologyBuilder::new(&["a"]).node("log", "a", &[Role::Log, Role::Api]);
         for i in 0..replicas {
             builder = builder.node(&format!("view-{i}"), "a", &[Role::View]);
         }
-        Cluster::run(builder.with(|topology| topology.verdicts.slots_log2 = 12), sizes, Cores::new(32))
+        Cluster::run(
+            builder.with(|topology| topology.verdicts.slots_log2 = 12),
+            sizes,
+            Cores::new(32),
+        )
     }
 
     fn run(builder: TopologyBuilder, sizes: Sizes, cores: Cores) -> Cluster {
-        let (topology, directory) = (builder.build_on_loopback().unwrap(), tempfile::tempdir().unwrap());
-        let runtime =
-            tokio::runtime::Builder::new_multi_thread().thread_stack_size(STACK_BYTES).enable_all().build().unwrap();
+        let (topology, directory) =
+            (builder.build_on_loopback().unwrap(), tempfile::tempdir().unwrap());
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .thread_stack_size(STACK_BYTES)
+            .enable_all()
+            .build()
+            .unwrap();
 
         let (local, client) = runtime.block_on(async {
             let wan = Wan::new(Lab::None, &topology).unwrap();
@@ -107,7 +134,11 @@ impl Cluster {
                 directory.path(),
                 dns,
                 wan,
-                LocalOptions { sizes: sizes.clone(), cores: Some(cores), ..LocalOptions::default() },
+                LocalOptions {
+                    sizes: sizes.clone(),
+                    cores: Some(cores),
+                    ..LocalOptions::default()
+                },
             )
             .await
             .unwrap();
@@ -126,8 +157,8 @@ impl Cluster {
         }
     }
 
-    /// Lets its client use a new database. `default` gets facts, settings and shapes that would change most answers there, and
-    /// would refuse most writes.
+    /// Lets its client use a new database. `default` gets facts, settings and shapes that would
+    /// change most answers there, and would refuse most writes.
     pub fn in_second_database(mut self) -> Cluster {
         let turn_on = async {
             self.client.set_union_default_graph(true).await?;
@@ -136,7 +167,8 @@ impl Cluster {
         };
         self.runtime.block_on(turn_on).unwrap();
         self.write(&format!(
-            "{OTHER_PREFIXES} INSERT DATA {{ {OTHER_FACTS} GRAPH <{SHAPES_GRAPH}> {{ {OTHER_SHAPES} }} }}"
+            "{OTHER_PREFIXES} INSERT DATA {{ {OTHER_FACTS} GRAPH <{SHAPES_GRAPH}> {{ \
+             {OTHER_SHAPES} }} }}"
         ))
         .unwrap();
         let refused = self.write("INSERT DATA { <http://example.org/a> <http://example.org/p> 1 }");
@@ -151,7 +183,10 @@ impl Cluster {
     pub fn writer(&self) -> Client {
         let local = self.local.as_ref().expect("it runs");
         let env = local.env(&local.topology().datacenters[0]).child("writer");
-        let options = ClientOptions::of(local.topology(), local.credentials("writer").unwrap().tls(&env).unwrap());
+        let options = ClientOptions::of(
+            local.topology(),
+            local.credentials("writer").unwrap().tls(&env).unwrap(),
+        );
         self.runtime.block_on(Client::connect(env, options)).unwrap()
     }
 
@@ -162,7 +197,12 @@ impl Cluster {
 
     /// The newest version.
     pub fn version(&self) -> Position {
-        Position::Exact(self.runtime.block_on(self.client.query_all("ASK {}", Position::Latest)).unwrap().version)
+        Position::Exact(
+            self.runtime
+                .block_on(self.client.query_all("ASK {}", Position::Latest))
+                .unwrap()
+                .version,
+        )
     }
 
     /// Runs a query about `http://example.com/`, and returns its operators.
@@ -172,14 +212,22 @@ impl Cluster {
     }
 
     pub fn content(&self) -> Dataset {
-        let (_, rows) =
-            self.query("SELECT ?s ?p ?o ?g FROM <http://www.ontotext.com/explicit> { { GRAPH <urn:x-arq:DefaultGraph> { ?s ?p ?o } } UNION { GRAPH ?g { ?s ?p ?o } } }", None).unwrap();
+        let (_, rows) = self
+            .query(
+                "SELECT ?s ?p ?o ?g FROM <http://www.ontotext.com/explicit> { { GRAPH \
+                 <urn:x-arq:DefaultGraph> { ?s ?p ?o } } UNION { GRAPH ?g { ?s ?p ?o } } }",
+                None,
+            )
+            .unwrap();
         let quad = |row: Vec<_>| {
-            let [Some(s), Some(p), Some(o), graph]: [Option<oxrdf::Term>; 4] = row.try_into().unwrap() else {
+            let [Some(s), Some(p), Some(o), graph]: [Option<oxrdf::Term>; 4] =
+                row.try_into().unwrap()
+            else {
                 panic!("unbound")
             };
-            let graph =
-                graph.map_or(GraphName::DefaultGraph, |graph| NamedOrBlankNode::try_from(graph).unwrap().into());
+            let graph = graph.map_or(GraphName::DefaultGraph, |graph| {
+                NamedOrBlankNode::try_from(graph).unwrap().into()
+            });
             Triple::from_terms(s, p, o).unwrap().in_graph(graph)
         };
         rows.into_iter().map(quad).collect()
@@ -194,10 +242,14 @@ impl Database for Cluster {
     fn replace(&mut self, dataset: &Dataset) {
         self.position = Position::Latest;
         let (before, mut changes) = (self.content(), Builder::new());
-        for (from, to, change) in
-            [(&before, dataset, Builder::delete as fn(&mut _, _, _) -> _), (dataset, &before, Builder::insert)]
-        {
-            for quad in from.iter().filter(|quad| !to.contains(*quad)).map(|quad| from_quad(quad.into_owned()).unwrap())
+        for (from, to, change) in [
+            (&before, dataset, Builder::delete as fn(&mut _, _, _) -> _),
+            (dataset, &before, Builder::insert),
+        ] {
+            for quad in from
+                .iter()
+                .filter(|quad| !to.contains(*quad))
+                .map(|quad| from_quad(quad.into_owned()).unwrap())
             {
                 change(&mut changes, quad.fact, quad.graph).unwrap();
             }
@@ -218,7 +270,11 @@ impl Database for Cluster {
 
     fn query(&self, text: &str, base: Option<&str>) -> Result<Table, String> {
         let asked = async {
-            self.client.query_statement(&statement(text, base).infer(self.infer), self.position).await?.all().await
+            self.client
+                .query_statement(&statement(text, base).infer(self.infer), self.position)
+                .await?
+                .all()
+                .await
         };
         let result = self.runtime.block_on(asked).map_err(|error| error.to_string())?;
         let triples = result.triples.into_iter().map(|triple| triple.map(Some).into());
@@ -240,8 +296,10 @@ impl Drop for Cluster {
 }
 
 pub fn sorted(rows: Vec<Vec<Option<oxrdf::Term>>>) -> Vec<String> {
-    let mut rows =
-        Vec::from_iter(rows.iter().map(|row| String::from_iter(row.iter().flatten().map(|term| format!("{term} ")))));
+    let mut rows = Vec::from_iter(
+        rows.iter()
+            .map(|row| String::from_iter(row.iter().flatten().map(|term| format!("{term} ")))),
+    );
     rows.sort();
     rows
 }
@@ -254,7 +312,8 @@ pub fn rows(database: &dyn Database, pattern: &str) -> Vec<String> {
     sorted(database.query(&select(pattern), None).expect(pattern).1)
 }
 
-/// The seed of generated input. It is that of the property tests, so one variable gives all of them other cases.
+/// The seed of generated input. It is that of the property tests, so one variable gives all of them
+/// other cases.
 pub fn seed() -> u64 {
     std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().expect("a seed is a number"))
 }

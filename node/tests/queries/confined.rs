@@ -18,13 +18,18 @@ const QUERIES: [&str; 9] = [
 #[test]
 fn a_plan_does_not_depend_on_hidden_facts() {
     let people = |name: &str, count: usize, more: &str| {
-        let person = |n| format!(":{name}{n} :mail '{name}{n}' ; :age {n} ; :knows :{name}0 ; {more} . ");
-        format!("INSERT DATA {{ GRAPH :{name} {{ {} }} }}", String::from_iter((0..count).map(person)))
+        let person =
+            |n| format!(":{name}{n} :mail '{name}{n}' ; :age {n} ; :knows :{name}0 ; {more} . ");
+        format!(
+            "INSERT DATA {{ GRAPH :{name} {{ {} }} }}",
+            String::from_iter((0..count).map(person))
+        )
     };
     for partitions in [1, 2] {
         let cluster = Cluster::start(partitions);
         cluster.write(&people("own", 6, "")).unwrap();
-        let plans = || QUERIES.map(|query| [false, true].map(|analyze| plan(&cluster, query, analyze)));
+        let plans =
+            || QUERIES.map(|query| [false, true].map(|analyze| plan(&cluster, query, analyze)));
         let before = plans();
         assert_eq!(before[4][1][0].rows, 2);
 
@@ -39,7 +44,8 @@ fn a_plan_does_not_depend_on_hidden_facts() {
 fn plan(cluster: &Cluster, query: &str, analyze: bool) -> Vec<Operator> {
     let read = Some(GraphSet { default: false, named: ["x:own".to_owned()].into() });
     let scope = Scope { read, ..Scope::default() };
-    let statement = Statement::new(format!("{PREFIXES} {query}")).scope(scope).union_default_graph(true);
+    let statement =
+        Statement::new(format!("{PREFIXES} {query}")).scope(scope).union_default_graph(true);
     let explaining = cluster.client.explain_statement(&statement, Position::Latest, analyze);
     let mut operators = cluster.runtime.block_on(explaining).unwrap().operators;
     operators[0].time = Default::default();

@@ -8,12 +8,21 @@ use rand::{Rng, rngs::StdRng};
 
 /// Replaces each `%` by a digit below a limit.
 pub fn numbered(template: &str, limit: u8, random: &mut StdRng) -> String {
-    template.chars().map(|c| if c == '%' { char::from(b'0' + random.random_range(0..limit)) } else { c }).collect()
+    template
+        .chars()
+        .map(|c| if c == '%' { char::from(b'0' + random.random_range(0..limit)) } else { c })
+        .collect()
 }
 
 fn ignored(cluster: &Cluster) -> Vec<beam_client::Row> {
-    let listing =
-        async { cluster.client.query_statement(&Statement::ignored_axioms(), Position::Latest).await?.all().await };
+    let listing = async {
+        cluster
+            .client
+            .query_statement(&Statement::ignored_axioms(), Position::Latest)
+            .await?
+            .all()
+            .await
+    };
     cluster.runtime.block_on(listing).unwrap().rows
 }
 
@@ -34,11 +43,16 @@ fn facts_read(cluster: &Cluster, pattern: &str) -> u64 {
 
 #[test]
 fn a_pattern_reads_only_the_facts_that_it_can_reach() {
-    let rules = (0..60)
-        .map(|n| format!(":r{n} rdfs:subPropertyOf :rel ; owl:propertyChainAxiom (:rel :s{n}) ; rdfs:range :Place . "));
+    let rules = (0..60).map(|n| {
+        format!(
+            ":r{n} rdfs:subPropertyOf :rel ; owl:propertyChainAxiom (:rel :s{n}) ; rdfs:range \
+             :Place . "
+        )
+    });
     let way = (0..8).map(|n| format!(":n{n} :s{n} :n{} . ", n + 1));
     let others = (0..2000).map(|n| format!(":other{n} :rel :hub ; :s1 :n1 . "));
-    let own = ":x :name 'x' . :y :rel :n0 . :z :in :hub . :hub a :Place . :Local owl:onProperty :in ; owl:someValuesFrom :Place";
+    let own = ":x :name 'x' . :y :rel :n0 . :z :in :hub . :hub a :Place . :Local owl:onProperty \
+               :in ; owl:someValuesFrom :Place";
     let facts = String::from_iter(rules.chain(way).chain(others)) + own;
     for partitions in [1, 2] {
         let cluster = inferring(partitions, &facts);
@@ -71,7 +85,8 @@ fn a_hub_gets_the_classes_of_its_rare_facts() {
 #[test]
 fn only_the_named_graphs_have_axioms() {
     for partitions in [1, 2] {
-        let facts = ":o1 a :Order GRAPH :team { :Order rdfs:subClassOf :Draft } GRAPH :terms { :Order rdfs:subClassOf :Record }";
+        let facts = ":o1 a :Order GRAPH :team { :Order rdfs:subClassOf :Draft } GRAPH :terms { \
+                     :Order rdfs:subClassOf :Record }";
         let mut cluster = inferring(partitions, facts);
         let before = cluster.version();
         assert_eq!(rows(&cluster, ":o1 a ?class").len(), 3);
@@ -83,7 +98,10 @@ fn only_the_named_graphs_have_axioms() {
         let note = |value| format!("INSERT {{ ?s :seen {value} }} WHERE {{ ?s a :Paper }}");
         let axiom = "INSERT DATA { GRAPH :terms { :Record rdfs:subClassOf :Paper } }";
         cluster
-            .write(&[&note(":first"), axiom, &note(":second"), "DROP GRAPH :terms", &note(":third")].join(";"))
+            .write(
+                &[&note(":first"), axiom, &note(":second"), "DROP GRAPH :terms", &note(":third")]
+                    .join(";"),
+            )
             .unwrap();
         assert_eq!(rows(&cluster, ":o1 :seen|a ?o"), ["<x:Order> ", "<x:second> "]);
 
@@ -94,17 +112,35 @@ fn only_the_named_graphs_have_axioms() {
 
 #[test]
 fn a_large_ontology_takes_neither_the_memory_nor_the_read_set_of_a_request() {
-    let cluster = inferring(1, &String::from_iter((0..2200).map(|n| format!(":U{n} owl:unionOf (:A{n} :B{n}) . "))));
+    let cluster = inferring(
+        1,
+        &String::from_iter((0..2200).map(|n| format!(":U{n} owl:unionOf (:A{n} :B{n}) . "))),
+    );
     cluster.write("INSERT DATA { :x a :A7 }").unwrap();
     let client = &cluster.client;
     cluster.runtime.block_on(async {
-        let query =
-            Statement::new(select(":x a ?class")).scope(Scope { memory_bytes: Some(2 << 20), ..Scope::default() });
-        assert_eq!(client.query_statement(&query, Position::Latest).await.unwrap().all().await.unwrap().rows.len(), 2);
+        let query = Statement::new(select(":x a ?class"))
+            .scope(Scope { memory_bytes: Some(2 << 20), ..Scope::default() });
+        assert_eq!(
+            client
+                .query_statement(&query, Position::Latest)
+                .await
+                .unwrap()
+                .all()
+                .await
+                .unwrap()
+                .rows
+                .len(),
+            2
+        );
 
         let attempts = &std::sync::atomic::AtomicUsize::new(0);
         let counting = client.transaction(|tx| async move {
-            assert_eq!(attempts.fetch_add(1, std::sync::atomic::Ordering::Relaxed), 0, "it has had a conflict");
+            assert_eq!(
+                attempts.fetch_add(1, std::sync::atomic::Ordering::Relaxed),
+                0,
+                "it has had a conflict"
+            );
             tx.query(&select(":x a ?class")).await?;
             client.update("INSERT DATA { <x:other> a <x:Other> }").await?;
             tx.insert(["x:x", "x:is", "x:seen"].map(|iri| Term::Iri(iri.into())), None)
@@ -113,7 +149,8 @@ fn a_large_ontology_takes_neither_the_memory_nor_the_read_set_of_a_request() {
     });
 }
 
-/// The closures of 64 nodes together take several times the memory, so the reasoner asks again with fewer nodes.
+/// The closures of 64 nodes together take several times the memory, so the reasoner asks again with
+/// fewer nodes.
 #[test]
 fn many_closures_are_derived_within_the_memory_of_a_few() {
     let (lists, length) = (66, 100);
@@ -121,12 +158,19 @@ fn many_closures_are_derived_within_the_memory_of_a_few() {
         let cells = (0..length).map(move |n| format!(":n{l}_{n} :next :n{l}_{} . ", n + 1));
         format!(":head{l} :in :n{l}_0 . ") + &String::from_iter(cells)
     };
-    let cluster = inferring(1, &(String::from_iter((0..lists).map(list)) + ":in owl:propertyChainAxiom (:in :next)"));
+    let cluster = inferring(
+        1,
+        &(String::from_iter((0..lists).map(list)) + ":in owl:propertyChainAxiom (:in :next)"),
+    );
 
     let scope = Scope { memory_bytes: Some(2 << 20), ..Scope::default() };
-    let pattern = format!("{{ SELECT (COUNT(*) AS ?n) {{ ?head :in ?cell }} }} FILTER(?n = {})", lists * (length + 1));
+    let pattern = format!(
+        "{{ SELECT (COUNT(*) AS ?n) {{ ?head :in ?cell }} }} FILTER(?n = {})",
+        lists * (length + 1)
+    );
     let query = Statement::new(select(&pattern)).scope(scope);
-    let counting = async { cluster.client.query_statement(&query, Position::Latest).await?.all().await };
+    let counting =
+        async { cluster.client.query_statement(&query, Position::Latest).await?.all().await };
     assert_eq!(cluster.runtime.block_on(counting).unwrap().rows.len(), 1);
 }
 
@@ -140,7 +184,11 @@ fn special_names_of_other_stores_are_served_or_refused() {
         ("tag:stardog:api:context:all", 3),
     ] {
         assert_eq!(
-            cluster.query(&format!("SELECT * FROM <{graph}> {{ ?s ?p ?o }}"), None).unwrap().1.len(),
+            cluster
+                .query(&format!("SELECT * FROM <{graph}> {{ ?s ?p ?o }}"), None)
+                .unwrap()
+                .1
+                .len(),
             count,
             "{graph}"
         );
@@ -171,11 +219,13 @@ fn other_rules_see_the_value_that_a_class_gives() {
         let mut cluster = Cluster::start(partitions);
         cluster.infer = Some(true);
         cluster.write(&format!("INSERT DATA {{ {facts} }}")).unwrap();
-        let found =
-            ["?x a :Food", ":meat a ?x", ":ann :buys ?x", "?x a :Eater"].map(|own| rows(&cluster, own).concat());
+        let found = ["?x a :Food", ":meat a ?x", ":ann :buys ?x", "?x a :Eater"]
+            .map(|own| rows(&cluster, own).concat());
         assert_eq!(found, ["<x:meat> ", "<x:Food> ", "<x:meat> ", "<x:rex> "]);
         assert_eq!(ignored(&cluster).len(), 0);
-        cluster.write("INSERT DATA { :eats a owl:TransitiveProperty . :meat :eats :grass }").unwrap();
+        cluster
+            .write("INSERT DATA { :eats a owl:TransitiveProperty . :meat :eats :grass }")
+            .unwrap();
         assert_eq!(rows(&cluster, ":ann :buys ?x"), ["<x:grass> ", "<x:meat> "]);
     }
 }
@@ -188,21 +238,31 @@ fn an_api_node_reads_the_schema_again_only_when_it_has_changed() {
     let query = Statement::new(select("?x :other ?y")).infer(true);
     let bytes_after = |update: &str| {
         cluster.write(update).unwrap();
-        let plan = cluster.runtime.block_on(cluster.client.explain_statement(&query, Position::Latest, true)).unwrap();
-        plan.operators.iter().flat_map(|operator| &operator.traffic).map(|traffic| traffic.bytes).sum::<u64>()
+        let plan = cluster
+            .runtime
+            .block_on(cluster.client.explain_statement(&query, Position::Latest, true))
+            .unwrap();
+        plan.operators
+            .iter()
+            .flat_map(|operator| &operator.traffic)
+            .map(|traffic| traffic.bytes)
+            .sum::<u64>()
     };
-    // The data comes first, because so many facts are likely to share a slot of the write history with an axiom.
+    // The data comes first, because so many facts are likely to share a slot of the write history
+    // with an axiom.
     let graphs = String::from_iter((0..4).map(|n| format!("GRAPH :data{n} {{ {data} }} ")));
     bytes_after(&format!("INSERT DATA {{ GRAPH :terms {{ {axioms} }} {graphs} }}"));
 
     // Each of the four api nodes may have to read it once.
-    let kept = (0..4).map(|n| bytes_after(&format!("INSERT DATA {{ :dog{n} a :C7 }}"))).min().unwrap();
+    let kept =
+        (0..4).map(|n| bytes_after(&format!("INSERT DATA {{ :dog{n} a :C7 }}"))).min().unwrap();
     let cleared = (0..4).map(|n| bytes_after(&format!("DROP GRAPH :data{n}"))).min().unwrap();
     let read = bytes_after("INSERT DATA { :Dog rdfs:subClassOf :C7 }");
     assert!(10 * kept.max(cleared) < read, "{kept}, {cleared} and {read} bytes");
 }
 
-/// Each kind of wine makes a further one, by an intersection and through restrictions that are only implied.
+/// Each kind of wine makes a further one, by an intersection and through restrictions that are only
+/// implied.
 #[test]
 fn many_definitions_build_on_one_another() {
     let kind = |n: usize| {
@@ -246,10 +306,12 @@ fn versions_rights_graphs_and_updates_have_their_own_answers() {
     for partitions in [1, 2] {
         let mut cluster = Cluster::start(partitions);
         let animals = |cluster: &Cluster| rows(cluster, "?x a :Animal").concat();
-        let schema = "GRAPH :schema { :Dog rdfs:subClassOf :Animal . :feeds rdfs:range :Animal ; owl:inverseOf :fedBy . :a owl:sameAs :b }";
+        let schema = "GRAPH :schema { :Dog rdfs:subClassOf :Animal . :feeds rdfs:range :Animal ; \
+                      owl:inverseOf :fedBy . :a owl:sameAs :b }";
         cluster
             .write(&format!(
-                "INSERT DATA {{ :rex a :Dog . :ann :feeds :tom, 'fish' GRAPH :g {{ :bo a :Dog }} {schema} }}"
+                "INSERT DATA {{ :rex a :Dog . :ann :feeds :tom, 'fish' GRAPH :g {{ :bo a :Dog }} \
+                 {schema} }}"
             ))
             .unwrap();
         assert_eq!(animals(&cluster), "");
@@ -260,16 +322,35 @@ fn versions_rights_graphs_and_updates_have_their_own_answers() {
         assert_eq!((rows(&cluster, "?x :fedBy ?y").len(), ignored(&cluster).len()), (0, 2));
         cluster.runtime.block_on(async {
             let query = Statement::new(select("?x a :Animal"));
-            let plan = format!("{:?}", cluster.client.explain_statement(&query, Position::Latest, false).await);
-            assert!(["inferred", "x:Dog", "x:feeds"].iter().all(|part| plan.contains(part)), "{plan}");
-            let scope = Scope { read: Some(GraphSet { default: true, named: [].into() }), ..Scope::default() };
-            let mut answer = cluster.client.query_statement(&query.scope(scope), Position::Latest).await.unwrap();
+            let plan = format!(
+                "{:?}",
+                cluster.client.explain_statement(&query, Position::Latest, false).await
+            );
+            assert!(
+                ["inferred", "x:Dog", "x:feeds"].iter().all(|part| plan.contains(part)),
+                "{plan}"
+            );
+            let scope = Scope {
+                read: Some(GraphSet { default: true, named: [].into() }),
+                ..Scope::default()
+            };
+            let mut answer = cluster
+                .client
+                .query_statement(&query.scope(scope), Position::Latest)
+                .await
+                .unwrap();
             assert_eq!(answer.next().await.unwrap(), None, "the schema is hidden");
         });
         let before = cluster.version();
-        cluster.write("COPY :g TO :copy; INSERT { ?x :is :alive } WHERE { ?x a :Animal }; DROP GRAPH :schema").unwrap();
+        cluster
+            .write(
+                "COPY :g TO :copy; INSERT { ?x :is :alive } WHERE { ?x a :Animal }; DROP GRAPH \
+                 :schema",
+            )
+            .unwrap();
         assert_eq!(
-            ["?x a :Animal", "GRAPH :copy { ?s ?p ?o }", "?x :is :alive"].map(|own| rows(&cluster, own).len()),
+            ["?x a :Animal", "GRAPH :copy { ?s ?p ?o }", "?x :is :alive"]
+                .map(|own| rows(&cluster, own).len()),
             [0, 1, 2]
         );
         cluster.position = before;
@@ -279,15 +360,20 @@ fn versions_rights_graphs_and_updates_have_their_own_answers() {
 
 #[test]
 fn callers_share_a_schema_only_if_they_see_the_same_axioms() {
-    let facts =
-        ":x a :A GRAPH :terms { :A rdfs:subClassOf :B } GRAPH :more { :B rdfs:subClassOf :C } GRAPH :data { :y a :A }";
+    let facts = ":x a :A GRAPH :terms { :A rdfs:subClassOf :B } GRAPH :more { :B rdfs:subClassOf \
+                 :C } GRAPH :data { :y a :A }";
     for partitions in [1, 2] {
         let cluster = inferring(partitions, facts);
         let classes = |graphs: &str| {
-            let read =
-                Some(GraphSet { default: true, named: graphs.split(' ').map(|name| format!("x:{name}")).collect() });
-            let query = Statement::new(select(":x a ?class")).scope(Scope { read, ..Scope::default() });
-            let answer = async { cluster.client.query_statement(&query, Position::Latest).await?.all().await };
+            let read = Some(GraphSet {
+                default: true,
+                named: graphs.split(' ').map(|name| format!("x:{name}")).collect(),
+            });
+            let query =
+                Statement::new(select(":x a ?class")).scope(Scope { read, ..Scope::default() });
+            let answer = async {
+                cluster.client.query_statement(&query, Position::Latest).await?.all().await
+            };
             cluster.runtime.block_on(answer).unwrap().rows.len()
         };
         let callers = ["terms", "terms data", "terms more", "more", "data"];
@@ -305,7 +391,10 @@ fn a_link_between_classes_counts_from_its_write_on() {
         cluster.write("INSERT DATA { :Person owl:sameAs :E21 }").unwrap();
         assert_eq!((rows(&cluster, "?x a :E21").len(), ignored(&cluster).len()), (1, 2));
         cluster.write("INSERT DATA { :E21 a owl:Class }").unwrap();
-        assert_eq!((rows(&cluster, ":Person owl:equivalentClass :E21").len(), ignored(&cluster).len()), (1, 1));
+        assert_eq!(
+            (rows(&cluster, ":Person owl:equivalentClass :E21").len(), ignored(&cluster).len()),
+            (1, 1)
+        );
     }
 }
 

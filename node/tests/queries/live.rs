@@ -1,4 +1,5 @@
-//! A view that takes writes has many layers, and cached adjacency lists of other versions than that of a query.
+//! A view that takes writes has many layers, and cached adjacency lists of other versions than that
+//! of a query.
 
 use crate::cluster::Cluster;
 use crate::partitioned::{generated, network};
@@ -21,9 +22,11 @@ const REPEATED: [&str; 3] = [
 fn queries_between_small_writes_give_the_results_of_the_model_also_at_old_versions() {
     for (partitions, numbered_ids) in [(1, usize::MAX), (2, usize::MAX), (1, 150)] {
         let mut chance = StdRng::seed_from_u64(partitions as u64);
-        let mut cluster = Cluster::with(partitions, None, Sizes::tiny().with(Size::NumberedIds, numbered_ids));
+        let mut cluster =
+            Cluster::with(partitions, None, Sizes::tiny().with(Size::NumberedIds, numbered_ids));
         let mut facts = network(1, 70, 0.0);
-        let mut toggled = Vec::from_iter(facts.iter().chain(&network(2, 80, 0.0)).map(QuadRef::into_owned));
+        let mut toggled =
+            Vec::from_iter(facts.iter().chain(&network(2, 80, 0.0)).map(QuadRef::into_owned));
         toggled.sort_by_key(ToString::to_string);
         cluster.replace(&facts);
 
@@ -35,7 +38,10 @@ fn queries_between_small_writes_give_the_results_of_the_model_also_at_old_versio
             }
             if round == 28 {
                 cluster.write("CLEAR GRAPH <http://example.com/g>").unwrap();
-                facts = facts.iter().filter(|fact| fact.graph_name == GraphNameRef::DefaultGraph).collect();
+                facts = facts
+                    .iter()
+                    .filter(|fact| fact.graph_name == GraphNameRef::DefaultGraph)
+                    .collect();
             }
             let count = chance.random_range(1..6);
             for fact in toggled.choose_multiple(&mut chance, count) {
@@ -46,14 +52,22 @@ fn queries_between_small_writes_give_the_results_of_the_model_also_at_old_versio
             cluster.replace(&facts);
             versions.push((cluster.version(), facts.clone()));
 
-            let (old, old_facts) = versions[versions.len().saturating_sub(4)..].choose(&mut chance).unwrap();
+            let (old, old_facts) =
+                versions[versions.len().saturating_sub(4)..].choose(&mut chance).unwrap();
             for (position, facts) in [(cluster.position, &facts), (*old, old_facts)] {
                 cluster.position = position;
                 for query in REPEATED.into_iter().chain([&*generated(&mut chance)]) {
-                    assert_eq!(difference(query, facts, &cluster), None, "round {round} in {partitions}");
+                    assert_eq!(
+                        difference(query, facts, &cluster),
+                        None,
+                        "round {round} in {partitions}"
+                    );
                 }
             }
         }
-        assert_eq!(cluster.sizes.never_reached().contains(&Size::NumberedIds), numbered_ids == usize::MAX);
+        assert_eq!(
+            cluster.sizes.never_reached().contains(&Size::NumberedIds),
+            numbered_ids == usize::MAX
+        );
     }
 }

@@ -1,6 +1,7 @@
 //! Random ontologies give the answers that Python's owlrl stores. `.ci/install` installs it.
 //!
-//! The patterns ask about named individuals, classes and properties, because blank nodes have other labels there.
+//! The patterns ask about named individuals, classes and properties, because blank nodes have other
+//! labels there.
 
 use crate::cluster::{Cluster, PREFIXES, rows};
 use crate::inference::numbered;
@@ -71,14 +72,23 @@ const PATTERNS: [&str; 25] = [
 #[ignore = ".ci/long clients"]
 fn random_ontologies_agree_with_owlrl() {
     let python = std::env::var("BEAM_PYTHON").unwrap_or("python3".into());
-    if !Command::new(&python).args(["-c", "import owlrl"]).output().is_ok_and(|output| output.status.success()) {
+    if !Command::new(&python)
+        .args(["-c", "import owlrl"])
+        .output()
+        .is_ok_and(|output| output.status.success())
+    {
         return beam_testbed::skip("owlrl", "it is not installed: see tests/clients/install.sh");
     }
     let random = &mut StdRng::seed_from_u64(crate::cluster::seed());
     let documents = Vec::from_iter((0..ONTOLOGIES).map(|number| document(number, random)));
     let turtle = documents.iter().map(|facts| format!("{PREFIXES} {facts}"));
-    let closures =
-        succeeds(&Command::new(python).args(["-c", include_str!("owl_rl.py")]).args(turtle).output().unwrap());
+    let closures = succeeds(
+        &Command::new(python)
+            .args(["-c", include_str!("owl_rl.py")])
+            .args(turtle)
+            .output()
+            .unwrap(),
+    );
     let closures = Vec::from_iter(closures.split("\n\n"));
 
     let mut clusters = [1, 2].map(Cluster::start);
@@ -86,14 +96,24 @@ fn random_ontologies_agree_with_owlrl() {
         let cluster = &mut clusters[number % 2];
         cluster.infer = Some(true);
         let is_named = number % 3 == 2;
-        let quads = if is_named { format!("GRAPH :g {{ {facts} }} :n0 a :C0 ; :p0 :n1") } else { facts.clone() };
+        let quads = if is_named {
+            format!("GRAPH :g {{ {facts} }} :n0 a :C0 ; :p0 :n1")
+        } else {
+            facts.clone()
+        };
         cluster.write(&format!("CLEAR ALL; INSERT DATA {{ {quads} }}")).unwrap();
 
-        let closure =
-            Memory::new(RdfParser::from_format(RdfFormat::NTriples).for_slice(closures[number]).map(Result::unwrap));
+        let closure = Memory::new(
+            RdfParser::from_format(RdfFormat::NTriples)
+                .for_slice(closures[number])
+                .map(Result::unwrap),
+        );
         for pattern in PATTERNS.map(|pattern| numbered(pattern, NAMES, random)) {
             let [own, expected] = match is_named {
-                true => [format!("GRAPH ?a {{ {pattern} }}"), format!("VALUES ?a {{ :g }} {{ {pattern} }}")],
+                true => [
+                    format!("GRAPH ?a {{ {pattern} }}"),
+                    format!("VALUES ?a {{ :g }} {{ {pattern} }}"),
+                ],
                 false => [pattern.clone(), pattern],
             };
             assert_eq!(rows(&*cluster, &own), rows(&closure, &expected), "{own} in {facts}");
@@ -102,16 +122,25 @@ fn random_ontologies_agree_with_owlrl() {
 }
 
 fn document(number: usize, random: &mut StdRng) -> String {
-    let declarations =
-        String::from_iter((0..NAMES).map(|n| format!(":C{n} a owl:Class . :p{n} a owl:ObjectProperty . ")));
-    let mut axioms = String::from_iter((0..7).map(|_| format!("{} . ", AXIOMS.choose(random).unwrap())));
+    let declarations = String::from_iter(
+        (0..NAMES).map(|n| format!(":C{n} a owl:Class . :p{n} a owl:ObjectProperty . ")),
+    );
+    let mut axioms =
+        String::from_iter((0..7).map(|_| format!("{} . ", AXIOMS.choose(random).unwrap())));
     // Many restrictions on one property get other rules than a few.
     if number % 5 == 4 {
         for class in 0..10 {
             let member = [":n% a", ":C% rdfs:subClassOf"].choose(random).unwrap();
             axioms += &format!(":D{class} a owl:Class . {member} :D{class} . ");
-            axioms += &format!("[ owl:onProperty :p0 ; owl:someValuesFrom :D{class} ] rdfs:subClassOf :C% . ");
+            axioms += &format!(
+                "[ owl:onProperty :p0 ; owl:someValuesFrom :D{class} ] rdfs:subClassOf :C% . "
+            );
         }
     }
-    declarations + &numbered(&(axioms + &":n% a :C% . :n% :p% :n% . :n% :p% :n% . ".repeat(4)), NAMES, random)
+    declarations
+        + &numbered(
+            &(axioms + &":n% a :C% . :n% :p% :n% . :n% :p% :n% . ".repeat(4)),
+            NAMES,
+            random,
+        )
 }

@@ -13,17 +13,23 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeSet;
 
-/// Nodes with links, a number and a long text. Node 0 and the number 0 are frequent objects, if `skew` is high.
+/// Nodes with links, a number and a long text. Node 0 and the number 0 are frequent objects, if
+/// `skew` is high.
 pub fn network(seed: u64, nodes: usize, skew: f64) -> Dataset {
     let mut chance = StdRng::seed_from_u64(seed);
     let node = |number: usize| iri(&format!("n{number}"));
     let mut facts = Dataset::new();
     for number in 0..nodes {
         for predicate in ["p", "p", "q", "r", "n", "t"] {
-            let other = if predicate != "q" && chance.random_bool(skew) { 0 } else { chance.random_range(0..nodes) };
+            let other = if predicate != "q" && chance.random_bool(skew) {
+                0
+            } else {
+                chance.random_range(0..nodes)
+            };
             let object: Term = match predicate {
                 "n" => Literal::from(other as i64 % 16).into(),
-                "t" => Literal::from(format!("a text that is too long for its id, number {other}")).into(),
+                "t" => Literal::from(format!("a text that is too long for its id, number {other}"))
+                    .into(),
                 _ => node(other).into(),
             };
             for (graph, share) in [(GraphName::DefaultGraph, 0.85), (iri("g").into(), 0.15)] {
@@ -60,10 +66,13 @@ fn queries_around_a_centre_give_the_results_of_the_model_also_with_frequent_obje
             let facts = network(round, 40, skew);
             cluster.replace(&facts);
             cluster.set_union(round == 1);
-            for (number, query) in (0..120).map(|_| generated(&mut chance)).enumerate().filter(is_asked) {
+            for (number, query) in
+                (0..120).map(|_| generated(&mut chance)).enumerate().filter(is_asked)
+            {
                 assert_eq!(difference(&query, &facts, &cluster), None, "{partitions} partitions");
                 if number % 4 == 0 {
-                    plans.extend(cluster.analyze(&query).into_iter().map(|operator| operator.label));
+                    plans
+                        .extend(cluster.analyze(&query).into_iter().map(|operator| operator.label));
                 }
             }
         }
@@ -78,7 +87,11 @@ fn views_also_finish_queries_in_named_graphs_and_at_exact_versions() {
     let mut cluster = Cluster::start(3);
     let mut facts = network(1, 30, 0.3);
     for (seed, graph) in [(2, "g"), (3, "h")] {
-        facts.extend(network(seed, 20, 0.3).iter().map(|quad| Triple::from(quad.into_owned()).in_graph(iri(graph))));
+        facts.extend(
+            network(seed, 20, 0.3)
+                .iter()
+                .map(|quad| Triple::from(quad.into_owned()).in_graph(iri(graph))),
+        );
     }
     cluster.replace(&facts);
     let exact = cluster.version();
@@ -129,17 +142,30 @@ fn views_send_finished_rows_and_a_rare_object_is_asked_of_its_owner() {
 
     for node in 100..110 {
         let operators = cluster.analyze(&format!("ASK {{ ?s :p :n{node} }}"));
-        // The first operator has the calls of planning, which may renew statistics in all partitions.
+        // The first operator has the calls of planning, which may renew statistics in all
+        // partitions.
         let asked = operators.into_iter().skip(1).flat_map(|operator| operator.traffic);
-        let partition_of = |view: &str| view.trim_start_matches("view-").parse::<usize>().unwrap() / 2;
-        assert_eq!(BTreeSet::from_iter(asked.map(|asked| partition_of(asked.view.as_str()))).len(), 1);
+        let partition_of =
+            |view: &str| view.trim_start_matches("view-").parse::<usize>().unwrap() / 2;
+        assert_eq!(
+            BTreeSet::from_iter(asked.map(|asked| partition_of(asked.view.as_str()))).len(),
+            1
+        );
     }
     let requests = |node: usize| {
         let query = format!("ASK {{ ?s {} {} }}", iri("p"), iri(&format!("n{node}")));
-        let summary = cluster.runtime.block_on(cluster.client.query_all(&query, cluster.position)).unwrap().summary;
+        let summary = cluster
+            .runtime
+            .block_on(cluster.client.query_all(&query, cluster.position))
+            .unwrap()
+            .summary;
         summary.requests - summary.hedges
     };
-    assert_eq!((110..120).map(requests).min(), Some(2), "one to count its facts, and one to read them");
+    assert_eq!(
+        (110..120).map(requests).min(),
+        Some(2),
+        "one to count its facts, and one to read them"
+    );
 }
 
 #[test]
@@ -149,7 +175,11 @@ fn a_view_with_several_ranges_gets_one_fragment() {
         cluster.replace(&network(1, 2000, 0.0));
         let query = "SELECT (COUNT(*) AS ?n) { SELECT DISTINCT ?s ?o { ?s ?p ?o } }";
         let ask = |_| {
-            let summary = cluster.runtime.block_on(cluster.client.query_all(query, cluster.position)).unwrap().summary;
+            let summary = cluster
+                .runtime
+                .block_on(cluster.client.query_all(query, cluster.position))
+                .unwrap()
+                .summary;
             summary.requests - summary.hedges
         };
         (0..10).map(ask).min()

@@ -7,8 +7,20 @@ use beam_testbed::eventually;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng, rngs::StdRng};
 
-const WORDS: [&str; 12] =
-    ["river", "Rivers", "bank", "café", "CAFE", "the", "the", "running", "runs", "東京都", "Straße", "a-b"];
+const WORDS: [&str; 12] = [
+    "river",
+    "Rivers",
+    "bank",
+    "café",
+    "CAFE",
+    "the",
+    "the",
+    "running",
+    "runs",
+    "東京都",
+    "Straße",
+    "a-b",
+];
 const QUERIES: [&str; 12] = [
     "river",
     "the cafe",
@@ -28,7 +40,8 @@ const PATTERNS: [&str; 8] = [
     "(?s ?score ?text) text:query (% '@')",
     "GRAPH ?g { (?s ?score ?text) text:query (% '@' 3) }",
     "GRAPH <urn:x-arq:UnionGraph> { (?s ?score) text:query (% '@' 5) }",
-    "GRAPH :g1 { VALUES (?p ?lang) { (% 'lang:en*') (% 'lang:none') } (?s ?score ?text) text:query (?p '@' 4 ?lang) . ?s ?p ?text }",
+    "GRAPH :g1 { VALUES (?p ?lang) { (% 'lang:en*') (% 'lang:none') } (?s ?score ?text) \
+     text:query (?p '@' 4 ?lang) . ?s ?p ?text }",
     "(?s ?score ?text ?g ?p) text:query ('@' 7)",
     "(?s ?score ?text ?g ?p) text:query ('@' 9 'highlight:z:8')",
     "VALUES ?s { :s1 :s2 UNDEF } (?s ?score) text:query (% '@' 2)",
@@ -36,12 +49,20 @@ const PATTERNS: [&str; 8] = [
 ];
 
 fn random_fact(random: &mut StdRng) -> String {
-    let text = Vec::from_iter((0..random.random_range(1..5)).map(|_| *WORDS.choose(random).unwrap())).join(" ");
+    let text =
+        Vec::from_iter((0..random.random_range(1..5)).map(|_| *WORDS.choose(random).unwrap()))
+            .join(" ");
     let tag = ["", "@en", "@en-gb", "@de", "^^:type"].choose(random).unwrap();
-    let object =
-        ["42", ":river"].get(random.random_range(0..30)).map_or(format!("'{text}'{tag}"), |other| other.to_string());
-    let fact = format!(":s{} :{} {object} .", random.random_range(0..12), Analyzer::ALL.choose(random).unwrap().name());
-    let places = [fact.clone(), format!("GRAPH :g1 {{ {fact} }}"), format!("GRAPH :g2 {{ {fact} }}")];
+    let object = ["42", ":river"]
+        .get(random.random_range(0..30))
+        .map_or(format!("'{text}'{tag}"), |other| other.to_string());
+    let fact = format!(
+        ":s{} :{} {object} .",
+        random.random_range(0..12),
+        Analyzer::ALL.choose(random).unwrap().name()
+    );
+    let places =
+        [fact.clone(), format!("GRAPH :g1 {{ {fact} }}"), format!("GRAPH :g2 {{ {fact} }}")];
     (0..2).map(|_| places.choose(random).unwrap().as_str()).collect()
 }
 
@@ -54,8 +75,16 @@ fn write(cluster: &Cluster, memory: &mut Memory, update: &str) {
 
 fn wait_for_index(cluster: &Cluster, pattern: &str) {
     let query = Statement::new(select(pattern));
-    let plan =
-        || format!("{:?}", cluster.runtime.block_on(cluster.client.explain_statement(&query, Position::Latest, true)));
+    let plan = || {
+        format!(
+            "{:?}",
+            cluster.runtime.block_on(cluster.client.explain_statement(
+                &query,
+                Position::Latest,
+                true
+            ))
+        )
+    };
     eventually("the index is used")
         .sees_blocking(plan, |plan| plan.contains("text index") && !plan.contains("text scan"))
         .unwrap();
@@ -69,28 +98,47 @@ fn indexes_agree_with_a_scan_at_every_version() {
         let facts = Vec::from_iter((0..300).map(|_| random_fact(random)));
         write(&cluster, &mut memory, &format!("INSERT DATA {{ {} }}", facts[..150].concat()));
         for analyzer in Analyzer::ALL {
-            let definition = format!("<{SETTINGS_GRAPH}> <{}> :{}", analyzer.setting(), analyzer.name());
-            write(&cluster, &mut memory, &format!("INSERT DATA {{ GRAPH <{SETTINGS_GRAPH}> {{ {definition} }} }}"));
+            let definition =
+                format!("<{SETTINGS_GRAPH}> <{}> :{}", analyzer.setting(), analyzer.name());
+            write(
+                &cluster,
+                &mut memory,
+                &format!("INSERT DATA {{ GRAPH <{SETTINGS_GRAPH}> {{ {definition} }} }}"),
+            );
         }
         wait_for_index(&cluster, "?s text:query 'river'");
         let mut past = Vec::new();
         for round in 0..16 {
-            let [deletes, inserts] =
-                [(); 2].map(|()| String::from_iter((0..20).map(|_| facts.choose(random).unwrap().as_str())));
+            let [deletes, inserts] = [(); 2].map(|()| {
+                String::from_iter((0..20).map(|_| facts.choose(random).unwrap().as_str()))
+            });
             let clear = if round == 9 { "CLEAR GRAPH :g2;" } else { "" };
-            write(&cluster, &mut memory, &format!("{clear} DELETE DATA {{ {deletes} }}; INSERT DATA {{ {inserts} }}"));
+            write(
+                &cluster,
+                &mut memory,
+                &format!("{clear} DELETE DATA {{ {deletes} }}; INSERT DATA {{ {inserts} }}"),
+            );
             for pattern in PATTERNS {
                 let predicate = format!(":{}", Analyzer::ALL.choose(random).unwrap().name());
-                let pattern = pattern.replace('%', &predicate).replace('@', QUERIES.choose(random).unwrap());
+                let pattern =
+                    pattern.replace('%', &predicate).replace('@', QUERIES.choose(random).unwrap());
                 let expected = rows(&memory, &pattern);
-                assert_eq!(rows(&cluster, &pattern), expected, "{pattern} in round {round} on {partitions}");
+                assert_eq!(
+                    rows(&cluster, &pattern),
+                    expected,
+                    "{pattern} in round {round} on {partitions}"
+                );
                 past.push((cluster.version(), pattern, expected));
             }
         }
         assert!(past.iter().filter(|(.., rows)| rows.is_empty()).count() < past.len() / 2);
         for (version, pattern, expected) in past {
             cluster.position = version;
-            assert_eq!(rows(&cluster, &pattern), expected, "{pattern} at {version:?} on {partitions}");
+            assert_eq!(
+                rows(&cluster, &pattern),
+                expected,
+                "{pattern} at {version:?} on {partitions}"
+            );
         }
         cluster.position = Position::Latest;
         filters_use_the_index(&cluster, &mut memory);
@@ -100,7 +148,9 @@ fn indexes_agree_with_a_scan_at_every_version() {
 
 fn filters_use_the_index(cluster: &Cluster, memory: &mut Memory) {
     write(cluster, memory, "INSERT DATA { :a :words 'Großer Ölbaum'@de, 'grosser olbaum' }");
-    for filter in ["CONTAINS(?o, 'ßer Ölb')", "STRSTARTS(LCASE(?o), 'groß')", "REGEX(?o, 'ÖLBAU.$', 'i')"] {
+    for filter in
+        ["CONTAINS(?o, 'ßer Ölb')", "STRSTARTS(LCASE(?o), 'groß')", "REGEX(?o, 'ÖLBAU.$', 'i')"]
+    {
         let pattern = format!("?s :words ?o FILTER {filter}");
         wait_for_index(cluster, &pattern);
         assert_eq!(rows(cluster, &pattern).len(), 1, "{filter}");
@@ -111,17 +161,23 @@ fn filters_use_the_index(cluster: &Cluster, memory: &mut Memory) {
 
 fn hidden_graphs_change_no_score(cluster: &Cluster, memory: &Memory) {
     let search = "{ (?s ?score) text:query (:stemmed 'rivers') }";
-    let scope = Scope { read: Some(GraphSet { default: false, named: ["x:g1".into()].into() }), ..Scope::default() };
+    let scope = Scope {
+        read: Some(GraphSet { default: false, named: ["x:g1".into()].into() }),
+        ..Scope::default()
+    };
     let query = Statement::new(select(search)).union_default_graph(true).scope(scope);
-    let found =
-        cluster.runtime.block_on(async { cluster.client.query_statement(&query, Position::Latest).await?.all().await });
+    let found = cluster.runtime.block_on(async {
+        cluster.client.query_statement(&query, Position::Latest).await?.all().await
+    });
     assert_eq!(sorted(convert(&found.unwrap().rows)), rows(memory, &format!("GRAPH :g1 {search}")));
 }
 
 #[test]
 fn a_named_subject_is_found_beyond_the_limit_and_the_default_graph_has_a_name() {
     let mut memory = Memory::default();
-    let facts = memory.update("INSERT DATA { <x:a> <x:p> 'river' . <x:b> <x:p> 'a long river' }", None).unwrap();
+    let facts = memory
+        .update("INSERT DATA { <x:a> <x:p> 'river' . <x:b> <x:p> 'a long river' }", None)
+        .unwrap();
     memory.replace(&facts);
     assert_eq!(rows(&memory, "(:b ?score) text:query (:p 'river' 1)").len(), 1);
     assert_eq!(rows(&memory, "?s text:query (:p 'river' 'graph:urn:x-arq:DefaultGraph')").len(), 2);
@@ -129,8 +185,7 @@ fn a_named_subject_is_found_beyond_the_limit_and_the_default_graph_has_a_name() 
 
 #[test]
 fn what_is_bound_before_a_search_narrows_it_before_its_limit() {
-    let data =
-        ":a :p 'the long old river' ; a :Poem . :b :p 'river' . :c :p 'river bank' . :d :q 'a river', 'river b c' .
+    let data = ":a :p 'the long old river' ; a :Poem . :b :p 'river' . :c :p 'river bank' . :d :q 'a river', 'river b c' .
         GRAPH :g1 { :u :p 'river' . :v :p 'river two' } GRAPH :g2 { :w :p 'river three far away' }";
     let mut memory = Memory::default();
     let facts = memory.update(&format!("{PREFIXES} INSERT DATA {{ {data} }}"), None).unwrap();
@@ -162,12 +217,15 @@ fn what_is_bound_before_a_search_narrows_it_before_its_limit() {
         ("?s a :Poem { SELECT ?s { @ } LIMIT 5 }", ""),
         ("?s a :Poem MINUS { @ }", "a"),
     ] {
-        let query = format!("SELECT ?s {{ {} }}", pattern.replace('@', "?s text:query (:p 'river' 1)"));
+        let query =
+            format!("SELECT ?s {{ {} }}", pattern.replace('@', "?s text:query (:p 'river' 1)"));
         let expected = Vec::from_iter(subjects.chars().map(|name| format!("<x:{name}> ")));
         assert_eq!(rows(&memory, &query), expected, "{pattern}");
     }
 
-    let update = format!("{PREFIXES} INSERT {{ ?s a :Hit }} WHERE {{ ?s a :Poem ; text:query (:p 'river' 1) }}");
+    let update = format!(
+        "{PREFIXES} INSERT {{ ?s a :Hit }} WHERE {{ ?s a :Poem ; text:query (:p 'river' 1) }}"
+    );
     let facts = memory.update(&update, None).unwrap();
     memory.replace(&facts);
     assert_eq!(rows(&memory, "?s a :Hit"), ["<x:a> "]);
@@ -180,8 +238,9 @@ fn each_hit_is_highlighted_by_the_analyzer_of_its_predicate() {
     let mut memory = Memory::default();
     let facts = memory.update(&format!("{PREFIXES} INSERT DATA {{ {data} }}"), None).unwrap();
     memory.replace(&facts);
-    let texts =
-        |arguments: &str| rows(&memory, &format!("SELECT ?text {{ (?s ?score ?text) text:query ({arguments}) }}"));
+    let texts = |arguments: &str| {
+        rows(&memory, &format!("SELECT ?text {{ (?s ?score ?text) text:query ({arguments}) }}"))
+    };
     assert_eq!(
         texts(":p :q 'river' 'highlight:'"),
         ["\"a ↦river↤\" ", "\"by the ↦river↤\"@en ", "\"↦Rivers↤\"@en--ltr "]
@@ -192,9 +251,10 @@ fn each_hit_is_highlighted_by_the_analyzer_of_its_predicate() {
 
 #[test]
 fn an_operation_searches_the_index_that_an_earlier_one_has_defined() {
-    let define =
-        "INSERT DATA { :a :p 'zebra' GRAPH <urn:beam:config> { <urn:beam:config> <urn:beam:text-index:words> :p } }";
-    let update = format!("{PREFIXES} {define} ; INSERT {{ ?s a :Hit }} WHERE {{ ?s text:query 'zebra' }}");
+    let define = "INSERT DATA { :a :p 'zebra' GRAPH <urn:beam:config> { <urn:beam:config> \
+                  <urn:beam:text-index:words> :p } }";
+    let update =
+        format!("{PREFIXES} {define} ; INSERT {{ ?s a :Hit }} WHERE {{ ?s text:query 'zebra' }}");
     let mut memory = Memory::default();
     let facts = memory.update(&update, None).unwrap();
     memory.replace(&facts);

@@ -1,4 +1,5 @@
-//! A generated write is refused exactly if its version would not conform as a whole, under generated and published shapes.
+//! A generated write is refused exactly if its version would not conform as a whole, under
+//! generated and published shapes.
 
 use crate::cluster::{Cluster, seed};
 use crate::inference::numbered;
@@ -17,7 +18,8 @@ const TARGETS: [&str; 7] = [
     "sh:targetObjectsOf :p%",
     "sh:targetClass :C0, :C1",
     "sh:target [ sh:select 'SELECT ?this { ?this <x:p%> [ a <x:C%> ] }' ]",
-    "sh:target [ sh:select 'SELECT ?this { ?this a <x:C%> FILTER NOT EXISTS { ?o <x:p%> ?this } }' ]",
+    "sh:target [ sh:select 'SELECT ?this { ?this a <x:C%> FILTER NOT EXISTS { ?o <x:p%> ?this } \
+     }' ]",
     "sh:target [ sh:select 'SELECT ?this { ?this <x:p%> ?o } ORDER BY ?this LIMIT 1' ]",
 ];
 const PATHS: [&str; 7] = [
@@ -40,11 +42,14 @@ const CONSTRAINTS: [&str; 25] = [
     "sh:closed true ; sh:ignoredProperties (:p0 :p1)",
     "sh:qualifiedValueShape [ sh:class :C% ] ; sh:qualifiedMaxCount 1",
     "sh:sparql [ sh:select 'SELECT $this { $this $PATH ?v . ?v <x:p%> $this }' ]",
-    "sh:sparql [ sh:select 'SELECT $this { $this <x:p0> ?key . ?other <x:p0> ?key FILTER(?other != $this) }' ]",
-    "sh:sparql [ sh:select 'SELECT $this ?value { $this $PATH/<x:p%> ?value } GROUP BY ?value HAVING(COUNT(*) > 1)' ]",
+    "sh:sparql [ sh:select 'SELECT $this { $this <x:p0> ?key . ?other <x:p0> ?key FILTER(?other \
+     != $this) }' ]",
+    "sh:sparql [ sh:select 'SELECT $this ?value { $this $PATH/<x:p%> ?value } GROUP BY ?value \
+     HAVING(COUNT(*) > 1)' ]",
     "sh:sparql [ sh:select 'SELECT $this { $this <x:p%>* ?v FILTER NOT EXISTS { ?v a ?class } }' ]",
     "sh:sparql [ sh:select 'SELECT $this { OPTIONAL { $this $PATH ?v } ?v a <x:C%> }' ]",
-    "sh:sparql [ sh:select 'SELECT $this { { $this $PATH ?v } UNION { ?v <x:p%> $this } ?v ?p ?v }' ]",
+    "sh:sparql [ sh:select 'SELECT $this { { $this $PATH ?v } UNION { ?v <x:p%> $this } ?v ?p ?v \
+     }' ]",
     "sh:equals :p%",
     "sh:node :S ; sh:maxCount 1",
     "sh:or (:S [ sh:class :C% ]) ; sh:minCount 1",
@@ -69,7 +74,8 @@ const FACTS: [&str; 6] = [
     ":C% rdfs:subClassOf :C% .",
 ];
 
-/// Two clusters with the same data, of which only one has the shapes. The other is validated as a whole.
+/// Two clusters with the same data, of which only one has the shapes. The other is validated as a
+/// whole.
 struct Twins {
     guarded: Cluster,
     free: Cluster,
@@ -78,7 +84,11 @@ struct Twins {
 
 impl Twins {
     fn with(sizes: Sizes) -> Twins {
-        Twins { guarded: Cluster::with(2, None, sizes.clone()), free: Cluster::with(1, None, sizes), refusals: 0 }
+        Twins {
+            guarded: Cluster::with(2, None, sizes.clone()),
+            free: Cluster::with(1, None, sizes),
+            refusals: 0,
+        }
     }
 
     fn clear(&self) {
@@ -93,10 +103,14 @@ impl Twins {
         match (self.guarded.write(&update), validate(&self.free, shapes).unwrap().results()) {
             (Ok(()), all) if all.is_empty() => true,
             (Err(ClientError::Violation(violation)), all) if !all.is_empty() => {
-                let key =
-                    |own: &beam_client::ValidationResult| (own.focus.clone(), own.shape.clone(), own.value.clone());
+                let key = |own: &beam_client::ValidationResult| {
+                    (own.focus.clone(), own.shape.clone(), own.value.clone())
+                };
                 for result in violation.report.results() {
-                    assert!(all.iter().any(|own| key(own) == key(&result)), "{name} after {update}: {result:?}");
+                    assert!(
+                        all.iter().any(|own| key(own) == key(&result)),
+                        "{name} after {update}: {result:?}"
+                    );
                 }
                 self.refusals += 1;
                 self.free.replace(&self.guarded.content());
@@ -114,10 +128,16 @@ fn writes_under_generated_shapes_agree_with_whole_validation() {
     let writes = amount(10, 20);
     for constraint in CONSTRAINTS {
         let [target, path] = [&TARGETS[..], &PATHS].map(|list| list.choose(random).unwrap());
-        let text =
-            numbered(&format!(":S {target} ; sh:property [ sh:path {path} ; {constraint} ] . {NESTED}"), 3, random);
+        let text = numbered(
+            &format!(":S {target} ; sh:property [ sh:path {path} ; {constraint} ] . {NESTED}"),
+            3,
+            random,
+        );
         twins.clear();
-        twins.guarded.write(&format!("INSERT DATA {{ GRAPH <{SHAPES_GRAPH}> {{ {text} }} }}")).unwrap();
+        twins
+            .guarded
+            .write(&format!("INSERT DATA {{ GRAPH <{SHAPES_GRAPH}> {{ {text} }} }}"))
+            .unwrap();
         let shapes = stored(&twins.guarded);
 
         // All twenty are drawn, so that a short run has the same shapes as a long one.
@@ -160,7 +180,10 @@ fn writes_under_published_shapes_agree_with_whole_validation() {
     for (files, namespace, classes, properties, writes) in cases {
         let mut builder = Builder::new();
         for (number, name) in (1..).zip(files) {
-            for quad in beam_rdf::read::open(&directory.join(format!("{name}.ttl.zst")), None, number).unwrap() {
+            for quad in
+                beam_rdf::read::open(&directory.join(format!("{name}.ttl.zst")), None, number)
+                    .unwrap()
+            {
                 builder.insert(quad.unwrap().fact, Some(Term::Iri(SHAPES_GRAPH.into()))).unwrap();
             }
         }
@@ -171,18 +194,22 @@ fn writes_under_published_shapes_agree_with_whole_validation() {
 
         let mut committed = vec![String::new()];
         for _ in 0..writes {
-            let [class, property] =
-                [classes, properties].map(|names| *Vec::from_iter(names.split(' ')).choose(random).unwrap());
+            let [class, property] = [classes, properties]
+                .map(|names| *Vec::from_iter(names.split(' ')).choose(random).unwrap());
             let value = if random.random_ratio(1, 3) { "%" } else { ":n%" };
             let node = numbered(":n%", 3, random);
             let facts = [
                 format!("{node} a <{namespace}{class}> . "),
                 numbered(&format!("{node} <{namespace}{property}> {value} . "), 3, random),
             ];
-            if twins.write([committed.choose(random).unwrap(), &facts.concat()], &shapes, namespace) {
+            if twins.write([committed.choose(random).unwrap(), &facts.concat()], &shapes, namespace)
+            {
                 committed.extend(facts);
             }
         }
-        assert!(committed.len() > 1 && std::mem::take(&mut twins.refusals) > 0, "{namespace}: {committed:?}");
+        assert!(
+            committed.len() > 1 && std::mem::take(&mut twins.refusals) > 0,
+            "{namespace}: {committed:?}"
+        );
     }
 }

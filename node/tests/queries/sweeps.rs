@@ -1,4 +1,5 @@
-//! Many keys of a pattern with a variable predicate are read page by page. The rows of a key may lie in several pages.
+//! Many keys of a pattern with a variable predicate are read page by page. The rows of a key may
+//! lie in several pages.
 
 use crate::cluster::Cluster;
 use beam_engine::testing::Database;

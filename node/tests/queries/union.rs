@@ -2,8 +2,8 @@
 
 use crate::cluster::Cluster;
 use beam_client::{
-    Builder, Client, ClientError, Dataset as Named, GraphSet, Position, SETTINGS_GRAPH, Scope, Statement, Term,
-    UNION_GRAPH,
+    Builder, Client, ClientError, Dataset as Named, GraphSet, Position, SETTINGS_GRAPH, Scope,
+    Statement, Term, UNION_GRAPH,
 };
 use beam_engine::testing::Database;
 use beam_engine::testing::differential::{difference, iri};
@@ -11,7 +11,8 @@ use beam_wire::Code;
 use oxrdf::{Dataset, GraphName, Quad};
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
-const DATA: &str = "INSERT DATA { <x:a> <x:in> <x:b> GRAPH <x:1> { <x:a> <x:in> <x:b> . <x:b> <x:in> <x:c> }
+const DATA: &str =
+    "INSERT DATA { <x:a> <x:in> <x:b> GRAPH <x:1> { <x:a> <x:in> <x:b> . <x:b> <x:in> <x:c> }
     GRAPH <x:2> { <x:b> <x:in> <x:c> . <x:c> <x:in> <x:d> } }";
 const OBJECTS: &str = "SELECT ?o { ?s ?p ?o }";
 
@@ -37,7 +38,9 @@ fn the_union_and_the_settings() {
 async fn values(client: &Client, statement: Statement, position: Position) -> String {
     let result = client.query_statement(&statement, position).await.unwrap().all().await.unwrap();
     let text = |term| match term {
-        Term::Iri(text) | Term::Literal { lexical: text, .. } => text.trim_start_matches("x:").to_owned(),
+        Term::Iri(text) | Term::Literal { lexical: text, .. } => {
+            text.trim_start_matches("x:").to_owned()
+        }
         other => panic!("{other:?}"),
     };
     let mut values = Vec::from_iter(result.rows.into_iter().flatten().flatten().map(text));
@@ -76,7 +79,10 @@ async fn the_hint_says_where_the_facts_are(admin: &Client) {
     assert_eq!(hint(plain()).await, None, "settings are no data");
     reset(admin).await;
     assert_eq!(hint(plain()).await, None);
-    assert_eq!(hint(plain().scope(reading(false, &["x:2"]))).await.unwrap(), "2 facts are in 1 named graph");
+    assert_eq!(
+        hint(plain().scope(reading(false, &["x:2"]))).await.unwrap(),
+        "2 facts are in 1 named graph"
+    );
     admin.update("CLEAR DEFAULT").await.unwrap();
     assert_eq!(hint(plain()).await.unwrap(), "4 facts are in 2 named graphs");
     assert_eq!(hint(plain().union_default_graph(true)).await, None);
@@ -84,7 +90,9 @@ async fn the_hint_says_where_the_facts_are(admin: &Client) {
 
 async fn requests_and_the_setting_choose_the_default_graph(admin: &Client) {
     reset(admin).await;
-    let with = async |is_on| values(admin, Statement::new(OBJECTS).union_default_graph(is_on), Position::Latest).await;
+    let with = async |is_on| {
+        values(admin, Statement::new(OBJECTS).union_default_graph(is_on), Position::Latest).await
+    };
     assert_eq!([with(None).await, with(Some(true)).await], ["b", "b c d"]);
     let on = admin.set_union_default_graph(true).await.unwrap();
     assert_eq!([with(None).await, with(Some(false)).await], ["b c d", "b"]);
@@ -108,7 +116,9 @@ async fn requests_and_the_setting_choose_the_default_graph(admin: &Client) {
         assert_eq!(ask(admin, query).await, expected, "{query}");
     }
     let dataset = Some(Named { default: vec![UNION_GRAPH.into()], named: Vec::new() });
-    let of_named = Statement::new(OBJECTS).scope(Scope { dataset, ..Scope::default() }).union_default_graph(false);
+    let of_named = Statement::new(OBJECTS)
+        .scope(Scope { dataset, ..Scope::default() })
+        .union_default_graph(false);
     assert_eq!(values(admin, of_named, Position::Latest).await, "b c d");
 }
 
@@ -119,11 +129,19 @@ async fn the_union_is_that_of_the_readable_graphs(admin: &Client) {
         (reading(true, &["x:1"]), "SELECT (COUNT(*) AS ?n) { ?s ?p ?o }", "2"),
         (reading(true, &["x:1"]), "SELECT ?o { <x:a> <x:in>+ ?o }", "b c"),
         (reading(false, &[UNION_GRAPH, "urn:x-arq:DefaultGraph"]), OBJECTS, ""),
-        (reading(false, &["x:1"]), "SELECT ?o { GRAPH <urn:x-arq:UnionGraph> { ?s ?p ?o } }", "b c"),
+        (
+            reading(false, &["x:1"]),
+            "SELECT ?o { GRAPH <urn:x-arq:UnionGraph> { ?s ?p ?o } }",
+            "b c",
+        ),
         (reading(false, &["x:1"]), "SELECT ?o { GRAPH <urn:x-arq:DefaultGraph> { ?s ?p ?o } }", ""),
         (reading(false, &["x:1"]), "SELECT ?o { GRAPH <urn:beam:config> { ?s ?p ?o } }", ""),
     ] {
-        assert_eq!(values(admin, Statement::new(query).scope(scope), Position::Latest).await, expected, "{query}");
+        assert_eq!(
+            values(admin, Statement::new(query).scope(scope), Position::Latest).await,
+            expected,
+            "{query}"
+        );
     }
     let copy = Statement::new("COPY <x:2> TO <x:1>").scope(reading(false, &["x:1"]));
     assert_eq!(code(admin.update_statement(&copy, None, false).await), Some(Code::Denied));
@@ -138,14 +156,22 @@ async fn writes_keep_their_meaning(admin: &Client) {
         ("MOVE DEFAULT TO <x:3>", ["", "b c", "b"]),
         ("COPY <urn:x-arq:UnionGraph> TO <x:1>", ["b", "b c d", ""]),
         ("WITH <x:1> INSERT { GRAPH <x:3> { ?s ?p ?o } } WHERE { ?s ?p ?o }", ["b", "b c", "b c"]),
-        ("DELETE { GRAPH <x:1> { ?s ?p ?o } } USING <urn:x-arq:DefaultGraph> WHERE { ?s ?p ?o }", ["b", "c", ""]),
-        ("WITH <urn:x-arq:DefaultGraph> INSERT { ?o ?p ?s } WHERE { ?s ?p ?o }", ["a b", "b c", ""]),
+        (
+            "DELETE { GRAPH <x:1> { ?s ?p ?o } } USING <urn:x-arq:DefaultGraph> WHERE { ?s ?p ?o }",
+            ["b", "c", ""],
+        ),
+        (
+            "WITH <urn:x-arq:DefaultGraph> INSERT { ?o ?p ?s } WHERE { ?s ?p ?o }",
+            ["a b", "b c", ""],
+        ),
         ("DROP GRAPH <urn:x-arq:DefaultGraph>", ["", "b c", ""]),
     ] {
         reset(admin).await;
         admin.update(update).await.unwrap();
-        for (graph, expected) in ["urn:x-arq:DefaultGraph", "x:1", "x:3"].into_iter().zip(expected) {
-            let objects = ask(admin, &format!("SELECT ?o {{ GRAPH <{graph}> {{ ?s ?p ?o }} }}")).await;
+        for (graph, expected) in ["urn:x-arq:DefaultGraph", "x:1", "x:3"].into_iter().zip(expected)
+        {
+            let objects =
+                ask(admin, &format!("SELECT ?o {{ GRAPH <{graph}> {{ ?s ?p ?o }} }}")).await;
             assert_eq!(objects, expected, "{graph} after {update}");
         }
     }
@@ -163,10 +189,12 @@ async fn writes_keep_their_meaning(admin: &Client) {
 }
 
 async fn transactions_conflict_with_all_graphs_and_with_the_setting(admin: &Client) {
-    let turn_off = "DELETE WHERE { GRAPH <urn:beam:config> { ?s <urn:beam:union-default-graph> ?o } }";
-    for (query, meanwhile) in
-        [(OBJECTS, "INSERT DATA { GRAPH <x:new> { <x:e> <x:in> <x:f> } }"), ("ASK { <x:c> <x:in> ?o }", turn_off)]
-    {
+    let turn_off =
+        "DELETE WHERE { GRAPH <urn:beam:config> { ?s <urn:beam:union-default-graph> ?o } }";
+    for (query, meanwhile) in [
+        (OBJECTS, "INSERT DATA { GRAPH <x:new> { <x:e> <x:in> <x:f> } }"),
+        ("ASK { <x:c> <x:in> ?o }", turn_off),
+    ] {
         let runs = &AtomicU32::new(0);
         let committed = admin.transaction(|tx| async move {
             tx.query(query).await?;
@@ -184,17 +212,23 @@ async fn only_admins_write_the_settings(admin: &Client, writer: &Client) {
     let before = admin.settings(Position::Latest).await.unwrap();
     for update in [
         "INSERT DATA { GRAPH <urn:beam:config> { <x:a> <x:b> <x:c> } }",
-        "INSERT { GRAPH ?g { <x:a> <x:b> <x:c> } } WHERE { BIND(IRI(CONCAT('urn:beam:', 'config')) AS ?g) }",
+        "INSERT { GRAPH ?g { <x:a> <x:b> <x:c> } } WHERE { BIND(IRI(CONCAT('urn:beam:', \
+         'config')) AS ?g) }",
         "DELETE WHERE { GRAPH <urn:beam:config> { ?s ?p ?o } }",
         "DROP GRAPH <urn:beam:config>",
         "MOVE <urn:beam:config> TO <x:3>",
     ] {
         assert_eq!(code(writer.update(update).await), Some(Code::Denied), "{update}");
         let protected = Statement::new(update).protect_settings();
-        assert_eq!(code(admin.update_statement(&protected, None, false).await), Some(Code::Denied), "{update}");
+        assert_eq!(
+            code(admin.update_statement(&protected, None, false).await),
+            Some(Code::Denied),
+            "{update}"
+        );
     }
     // The second fact does not compress, so it travels in pieces.
-    let noise = (0..70_000_u32).map(|i| beam_wire::TermId::of(&term(&format!("x:{i}"))).to_string());
+    let noise =
+        (0..70_000_u32).map(|i| beam_wire::TermId::of(&term(&format!("x:{i}"))).to_string());
     for object in [term("x:c"), Term::string(noise.collect::<String>())] {
         let mut facts = Builder::new();
         facts.insert([term("x:a"), term("x:b"), object], Some(term(SETTINGS_GRAPH))).unwrap();
@@ -205,11 +239,20 @@ async fn only_admins_write_the_settings(admin: &Client, writer: &Client) {
     assert_eq!(code(bulk.commit().await), Some(Code::Denied));
     assert_eq!(admin.settings(Position::Latest).await.unwrap(), before);
 
-    assert_eq!(writer.add_prefixes([("x", "y:"), ("", "z:"), ("not valid", "z:")]).await.unwrap(), 1);
+    assert_eq!(
+        writer.add_prefixes([("x", "y:"), ("", "z:"), ("not valid", "z:")]).await.unwrap(),
+        1
+    );
     let prefixes = writer.settings(Position::Latest).await.unwrap().prefixes;
-    assert_eq!(prefixes, [("", "z:"), ("x", "x:")].map(|(name, iri)| (name.to_owned(), iri.to_owned())).into());
+    assert_eq!(
+        prefixes,
+        [("", "z:"), ("x", "x:")].map(|(name, iri)| (name.to_owned(), iri.to_owned())).into()
+    );
     assert_eq!(code(writer.set_prefix("x", "y:").await), Some(Code::Denied));
-    assert_eq!([admin.remove_prefix("").await.unwrap(), admin.remove_prefix("").await.unwrap()], [true, false]);
+    assert_eq!(
+        [admin.remove_prefix("").await.unwrap(), admin.remove_prefix("").await.unwrap()],
+        [true, false]
+    );
 }
 
 async fn the_settings_outlast_a_clear_of_all_graphs(admin: &Client, writer: &Client) {
@@ -231,15 +274,18 @@ async fn the_settings_outlast_a_clear_of_all_graphs(admin: &Client, writer: &Cli
     check("a bulk transaction").await;
 }
 
-/// Some triples are in more graphs than a page of a segment has rows. Each version moves triples to other graphs.
+/// Some triples are in more graphs than a page of a segment has rows. Each version moves triples to
+/// other graphs.
 fn a_triple_counts_once_in_all_layers_and_versions(cluster: &mut Cluster) {
     let dataset = |step: usize| -> Dataset {
         let quad = |i: usize, predicate, to: usize, graph: usize| {
-            let graph = if graph == 0 { GraphName::DefaultGraph } else { iri(&format!("g{graph}")).into() };
+            let graph =
+                if graph == 0 { GraphName::DefaultGraph } else { iri(&format!("g{graph}")).into() };
             Quad::new(iri(&format!("n{i}")), iri(predicate), iri(&format!("n{}", to % 24)), graph)
         };
-        let few =
-            (0..24).flat_map(|i| [i % 3, (i + step) % 4].map(|graph| quad(i, "p", i + 1 + step * (i % 2), graph)));
+        let few = (0..24).flat_map(|i| {
+            [i % 3, (i + step) % 4].map(|graph| quad(i, "p", i + 1 + step * (i % 2), graph))
+        });
         few.chain((20 * step..20 * step + 270).map(|graph| quad(1, "q", 2, graph))).collect()
     };
     let queries = [

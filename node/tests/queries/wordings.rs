@@ -1,4 +1,5 @@
-//! Equivalent wordings of a query do about the same work. Work is counted in rows and requests, never in time.
+//! Equivalent wordings of a query do about the same work. Work is counted in rows and requests,
+//! never in time.
 
 use crate::cluster::{Cluster, seed, sorted};
 use beam_engine::testing::Database;
@@ -22,13 +23,18 @@ const SLACK_ROWS: u64 = 4 * BATCH_ROWS as u64;
 /// A request to a view counts as so many rows.
 const REQUEST_ROWS: u64 = BATCH_ROWS as u64 / 4;
 
-/// Subjects with skewed properties. One in twenty is `:rare`, and has many values of `:many` and `:more`. All have `:one`, `:two` and
-/// `:three`, but only the `:hub` has several of each.
+/// Subjects with skewed properties. One in twenty is `:rare`, and has many values of `:many` and
+/// `:more`. All have `:one`, `:two` and `:three`, but only the `:hub` has several of each.
 fn facts(chance: &mut StdRng) -> Dataset {
     let mut facts = Dataset::new();
     for number in 0..SUBJECTS {
         let mut add = |predicate: &str, object: Term| {
-            facts.insert(&Quad::new(iri(&format!("n{number}")), iri(predicate), object, GraphName::DefaultGraph));
+            facts.insert(&Quad::new(
+                iri(&format!("n{number}")),
+                iri(predicate),
+                object,
+                GraphName::DefaultGraph,
+            ));
         };
         let mut skewed = |name: &str, values: f64| {
             Term::from(iri(&format!("{name}{}", (values * chance.random::<f64>().powi(3)) as u32)))
@@ -43,11 +49,14 @@ fn facts(chance: &mut StdRng) -> Dataset {
         let is_hub = number == 7;
         add("is", iri(if is_hub { "hub" } else { "leaf" }).into());
         for predicate in ["one", "two", "three"] {
-            (0..if is_hub { HUB_VALUES } else { 1 }).for_each(|value| add(predicate, Literal::from(value).into()));
+            (0..if is_hub { HUB_VALUES } else { 1 })
+                .for_each(|value| add(predicate, Literal::from(value).into()));
         }
         if number % 20 == 0 {
             add("rare", Literal::from(true).into());
-            (0..40).for_each(|value| add(["many", "more"][value as usize % 2], Literal::from(value).into()));
+            (0..40).for_each(|value| {
+                add(["many", "more"][value as usize % 2], Literal::from(value).into())
+            });
         }
     }
     facts
@@ -61,15 +70,23 @@ fn filled(wordings: &str, chance: &mut StdRng) -> Vec<String> {
     let x = &format!(":n{}", chance.random_range(100..SUBJECTS));
 
     let names = [("$k", k), ("$l", l), ("$m", m), ("$n", n), ("$v", v), ("$x", x)];
-    let text = names.into_iter().fold(wordings.to_owned(), |text, (symbol, name)| text.replace(symbol, name));
-    text.split("<=>").map(|wording| format!("PREFIX : <http://example.com/> {}", wording.trim())).collect()
+    let text = names
+        .into_iter()
+        .fold(wordings.to_owned(), |text, (symbol, name)| text.replace(symbol, name));
+    text.split("<=>")
+        .map(|wording| format!("PREFIX : <http://example.com/> {}", wording.trim()))
+        .collect()
 }
 
 /// The rows of the busiest operator, and those that the requests to views count as.
 fn work(cluster: &Cluster, query: &str) -> u64 {
     let operators = cluster.analyze(query);
-    let requests = operators.iter().flat_map(|operator| &operator.traffic).map(|traffic| u64::from(traffic.calls));
-    operators.iter().map(|operator| operator.rows).max().unwrap() + REQUEST_ROWS * requests.sum::<u64>()
+    let requests = operators
+        .iter()
+        .flat_map(|operator| &operator.traffic)
+        .map(|traffic| u64::from(traffic.calls));
+    operators.iter().map(|operator| operator.rows).max().unwrap()
+        + REQUEST_ROWS * requests.sum::<u64>()
 }
 
 fn plan(cluster: &Cluster, query: &str) -> String {
@@ -91,12 +108,16 @@ fn no_wording_does_much_more_work_than_the_best() {
     let facts = facts(&mut chance);
     let mut cliffs = Vec::new();
     for partitions in [1, 2] {
-        let mut cluster = Cluster::with(partitions, None, Sizes::default().with(Size::BatchRows, BATCH_ROWS));
+        let mut cluster =
+            Cluster::with(partitions, None, Sizes::default().with(Size::BatchRows, BATCH_ROWS));
         cluster.replace(&facts);
 
-        for wordings in WORDINGS.iter().chain(WORDINGS).map(|wordings| filled(wordings, &mut chance)) {
+        for wordings in
+            WORDINGS.iter().chain(WORDINGS).map(|wordings| filled(wordings, &mut chance))
+        {
             let answers = Vec::from_iter(wordings.iter().map(|query| {
-                let (shape, rows) = cluster.query(query, None).unwrap_or_else(|error| panic!("{query}: {error}"));
+                let (shape, rows) =
+                    cluster.query(query, None).unwrap_or_else(|error| panic!("{query}: {error}"));
                 (shape, sorted(rows))
             }));
             assert!(answers.iter().all(|answer| *answer == answers[0]), "{wordings:#?} differ");
@@ -106,7 +127,9 @@ fn no_wording_does_much_more_work_than_the_best() {
             for (query, own) in wordings.iter().zip(&works) {
                 if *own > FACTOR_MAX * best + SLACK_ROWS {
                     let plan = plan(&cluster, query);
-                    cliffs.push(format!("{partitions} partitions: {own} instead of {best}: {query}\n{plan}"));
+                    cliffs.push(format!(
+                        "{partitions} partitions: {own} instead of {best}: {query}\n{plan}"
+                    ));
                 }
             }
         }
@@ -121,8 +144,13 @@ fn views_do_not_send_the_product_of_one_subject() {
 
     for subject in [":n7", "?a :is :hub ;"] {
         let pattern = format!("{subject} :one ?b ; :two ?c ; :three ?d");
-        let operators = cluster.analyze(&format!("CONSTRUCT {{ :it :has ?b, ?c, ?d }} {{ {pattern} }}"));
-        let bytes: u64 = operators.iter().flat_map(|operator| &operator.traffic).map(|traffic| traffic.bytes).sum();
+        let operators =
+            cluster.analyze(&format!("CONSTRUCT {{ :it :has ?b, ?c, ?d }} {{ {pattern} }}"));
+        let bytes: u64 = operators
+            .iter()
+            .flat_map(|operator| &operator.traffic)
+            .map(|traffic| traffic.bytes)
+            .sum();
         assert!(bytes < HUB_VALUES.pow(3) as u64, "{bytes} bytes for {pattern}");
     }
 }

@@ -1,7 +1,9 @@
-//! Text to tokens. All tables of Unicode come from libraries with fixed versions, so that every build makes the same tokens.
+//! Text to tokens. All tables of Unicode come from libraries with fixed versions, so that every
+//! build makes the same tokens.
 //!
-//! A text is normalized (NFKC), and its case is folded. A word is a run of letters, digits and marks, without its accents. Scripts
-//! without spaces give a token for each character, together with the next one: 東京都 is 東京, 京都 and 都.
+//! A text is normalized (NFKC), and its case is folded. A word is a run of letters, digits and
+//! marks, without its accents. Scripts without spaces give a token for each character, together
+//! with the next one: 東京都 is 東京, 京都 and 都.
 
 use beam_wire::settings::Analyzer;
 use frostem::{Algorithm, Stemmer};
@@ -11,7 +13,8 @@ use icu_properties::props::{GeneralCategory, GeneralCategoryGroup};
 use unicode_normalization::char::{canonical_combining_class, decompose_canonical};
 use unicode_normalization::{IsNormalized, UnicodeNormalization, is_nfkc_quick};
 
-/// The version of the analysis, which changes whenever a text may get other tokens. An index of another version is built again.
+/// The version of the analysis, which changes whenever a text may get other tokens. An index of
+/// another version is built again.
 pub const ANALYSIS_VERSION: u32 = 1;
 
 /// A longer word is cut off, and ends with [`CUT`]. That bounds the work of a wildcard.
@@ -28,14 +31,20 @@ pub const ONE: char = '\u{4}';
 /// The position of a stemmer in the list of all.
 pub type Language = usize;
 
-/// Gives `each` the tokens of a literal: a word, perhaps followed by [`STEM`], its language and its stem.
+/// Gives `each` the tokens of a literal: a word, perhaps followed by [`STEM`], its language and its
+/// stem.
 pub fn tokens(analyzer: Analyzer, text: &str, tag: &str, mut each: impl FnMut(&str)) {
     let language = if analyzer == Analyzer::Stemmed { language(tag) } else { None };
     tokens_of_folded(analyzer, &folded(text), language, |_, token| each(token));
 }
 
 /// Gives `each` the words of a folded text, which are slices of it, together with their tokens.
-pub fn tokens_of_folded(analyzer: Analyzer, text: &str, language: Option<Language>, mut each: impl FnMut(&str, &str)) {
+pub fn tokens_of_folded(
+    analyzer: Analyzer,
+    text: &str,
+    language: Option<Language>,
+    mut each: impl FnMut(&str, &str),
+) {
     let mut token = String::new();
     words(analyzer, text, |word| {
         token.clear();
@@ -59,7 +68,8 @@ pub fn folded(text: &str) -> String {
     if folded.bytes().any(|byte| byte < b' ') { folded.replace(|c| c < ' ', " ") } else { folded }
 }
 
-/// The [`folded`] text, and for each of its bytes the position of the characters of the original from which it comes.
+/// The [`folded`] text, and for each of its bytes the position of the characters of the original
+/// from which it comes.
 pub fn folded_with_origins(text: &str) -> (String, Vec<u32>) {
     if text.is_ascii() {
         return (folded(text), Vec::from_iter(0..text.len() as u32));
@@ -67,7 +77,8 @@ pub fn folded_with_origins(text: &str) -> (String, Vec<u32>) {
     let mut result = String::with_capacity(text.len());
     let mut origins = Vec::with_capacity(text.len());
     let mut start = 0;
-    for end in text.match_indices(is_folded_apart).map(|(position, _)| position).chain([text.len()]) {
+    for end in text.match_indices(is_folded_apart).map(|(position, _)| position).chain([text.len()])
+    {
         result += &folded(&text[start..end]);
         origins.resize(result.len(), start as u32);
         start = end;
@@ -75,11 +86,17 @@ pub fn folded_with_origins(text: &str) -> (String, Vec<u32>) {
     (result, origins)
 }
 
-/// Whether normalization never joins or swaps a character with those before it (UAX #15, "Stable Code Points").
+/// Whether normalization never joins or swaps a character with those before it (UAX #15, "Stable
+/// Code Points").
 fn is_folded_apart(c: char) -> bool {
     let is_starter = |first: char| canonical_combining_class(first) == 0;
     let never_composes = |first: char| is_nfkc_quick([first].into_iter()) == IsNormalized::Yes;
-    c.is_ascii() || [c].into_iter().nfkd().next().is_some_and(|first| is_starter(first) && never_composes(first))
+    c.is_ascii()
+        || [c]
+            .into_iter()
+            .nfkd()
+            .next()
+            .is_some_and(|first| is_starter(first) && never_composes(first))
 }
 
 /// The words of a folded text, which still have their accents. A wildcard counts as a letter.
@@ -98,7 +115,8 @@ pub fn words(analyzer: Analyzer, text: &str, mut each: impl FnMut(&str)) {
             rest = chars.as_str();
         } else {
             let word;
-            (word, rest) = rest.split_at(rest.find(|c| !is_in_word(c) || is_unspaced(c)).unwrap_or(rest.len()));
+            (word, rest) = rest
+                .split_at(rest.find(|c| !is_in_word(c) || is_unspaced(c)).unwrap_or(rest.len()));
             if !word.chars().all(is_accent) {
                 each(word);
             }
@@ -106,14 +124,16 @@ pub fn words(analyzer: Analyzer, text: &str, mut each: impl FnMut(&str)) {
     }
 }
 
-/// Divides a folded term at the punctuation between its words. As in Unicode's word boundaries (UAX #29), the signs in
-/// `o'brien`, `example.org`, `1,000` and `a_b` do not divide.
+/// Divides a folded term at the punctuation between its words. As in Unicode's word boundaries (UAX
+/// #29), the signs in `o'brien`, `example.org`, `1,000` and `a_b` do not divide.
 pub fn separated(term: &str) -> Vec<&str> {
     let mut parts = Vec::new();
     let mut start = 0;
     for (position, sign) in term.match_indices(|c| !is_in_word(c)) {
         let end = position + sign.len();
-        let is_between = |class: fn(char) -> bool| term[..position].ends_with(class) && term[end..].starts_with(class);
+        let is_between = |class: fn(char) -> bool| {
+            term[..position].ends_with(class) && term[end..].starts_with(class)
+        };
         let is_in_name = is_between(|c| c.is_alphabetic() && !is_unspaced(c));
         let is_in_number = is_between(char::is_numeric);
         let connects = match sign {
@@ -133,8 +153,9 @@ pub fn separated(term: &str) -> Vec<&str> {
 }
 
 fn is_in_word(c: char) -> bool {
-    const GROUPS: GeneralCategoryGroup =
-        GeneralCategoryGroup::Letter.union(GeneralCategoryGroup::Number).union(GeneralCategoryGroup::Mark);
+    const GROUPS: GeneralCategoryGroup = GeneralCategoryGroup::Letter
+        .union(GeneralCategoryGroup::Number)
+        .union(GeneralCategoryGroup::Mark);
     match c.is_ascii() {
         true => c.is_ascii_alphanumeric() || c == ANY || c == ONE,
         false => is_accent(c) || GROUPS.contains(CodePointMapData::<GeneralCategory>::new().get(c)),
@@ -147,7 +168,8 @@ pub fn is_unspaced(c: char) -> bool {
         | 0x3400..=0x9FFF | 0xF900..=0xFAFF | 0x20000..=0x3FFFF)
 }
 
-/// The soft hyphen, the accents of Latin, Greek and Cyrillic, the points of Hebrew and Arabic, and variation selectors.
+/// The soft hyphen, the accents of Latin, Greek and Cyrillic, the points of Hebrew and Arabic, and
+/// variation selectors.
 fn is_accent(c: char) -> bool {
     matches!(u32::from(c), 0xAD | 0x300..=0x36F | 0x591..=0x5BD | 0x5C1 | 0x5C2 | 0x640 | 0x64B..=0x65F | 0xFE00..=0xFE0F)
 }
@@ -197,11 +219,13 @@ pub fn push_stem(out: &mut String, word: &str, language: Language) {
 /// Returns the language of a language tag, or none if the tag has no stemmer.
 pub fn language(tag: &str) -> Option<Language> {
     let primary = tag.split('-').next().filter(|primary| !primary.is_empty())?;
-    let algorithm = Algorithm::from_name(if matches!(primary, "nb" | "nn") { "no" } else { primary }).ok()?;
+    let algorithm =
+        Algorithm::from_name(if matches!(primary, "nb" | "nn") { "no" } else { primary }).ok()?;
     Algorithm::all().iter().position(|own| *own == algorithm)
 }
 
-/// Whether a tag, which may be empty, is what follows `lang:` in a search: that tag, a beginning and `*`, or `none`.
+/// Whether a tag, which may be empty, is what follows `lang:` in a search: that tag, a beginning
+/// and `*`, or `none`.
 pub fn has_language(tag: &str, wanted: Option<&str>) -> bool {
     wanted.is_none_or(|wanted| match wanted.strip_suffix('*') {
         _ if tag.is_empty() => wanted == "none",

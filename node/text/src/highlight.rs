@@ -1,7 +1,9 @@
-//! Marks the words of a text that a search has matched, with the options and the fragments of Apache Jena.
+//! Marks the words of a text that a search has matched, with the options and the fragments of
+//! Apache Jena.
 //!
-//! The tokens are those of the analysis, so stems, accents, wildcards and phrases are marked as they were found. A word counts only
-//! if it has added to the score: `"river bank"` marks no `bank` by itself, and `(cat AND dog) OR bird` no `cat` without a `dog`.
+//! The tokens are those of the analysis, so stems, accents, wildcards and phrases are marked as
+//! they were found. A word counts only if it has added to the score: `"river bank"` marks no `bank`
+//! by itself, and `(cat AND dog) OR bird` no `cat` without a `dog`.
 
 use crate::analyze::{folded_with_origins, tokens_of_folded};
 use crate::query::Query;
@@ -72,13 +74,17 @@ impl Highlight {
             joins_fragments: true,
         };
         for option in options.split('|').map(str::trim).filter(|option| !option.is_empty()) {
-            highlight.set(option).map_err(|remedy| OptionError { option: option.into(), remedy })?;
+            highlight
+                .set(option)
+                .map_err(|remedy| OptionError { option: option.into(), remedy })?;
         }
         Ok(highlight)
     }
 
     fn set(&mut self, option: &str) -> Result<(), String> {
-        let count = |value: &str| value.trim().parse().ok().filter(|count| *count > 0).ok_or("needs a number above 0");
+        let count = |value: &str| {
+            value.trim().parse().ok().filter(|count| *count > 0).ok_or("needs a number above 0")
+        };
         let mark = |value: &str| match value.len() {
             ..=MARK_BYTES_MAX => Ok(value.to_owned()),
             _ => Err(format!("has more than {MARK_BYTES_MAX} bytes: shorten it")),
@@ -96,12 +102,17 @@ impl Highlight {
             Some(("f", value)) => self.separator = mark(value)?,
             Some(("jh", value)) => self.joins_marks = choice(value)?,
             Some(("jf", value)) => self.joins_fragments = choice(value)?,
-            _ => return Err("is unknown: use s:, e:, z:, m:, f:, jh: and jf:, with | between them".into()),
+            _ => {
+                return Err(
+                    "is unknown: use s:, e:, z:, m:, f:, jh: and jf:, with | between them".into()
+                );
+            }
         }
         Ok(())
     }
 
-    /// The best fragments of a literal, with marks around the matches. None if that takes more than `bytes_max`.
+    /// The best fragments of a literal, with marks around the matches. None if that takes more than
+    /// `bytes_max`.
     pub fn apply(&self, query: &Query, text: &str, tag: &str, bytes_max: usize) -> Option<String> {
         let tokens = marked_tokens(query, text, tag);
         let mut result = String::new();
@@ -109,7 +120,12 @@ impl Highlight {
             result += if i > 0 { &self.separator } else { "" };
             let mut written = fragment.bytes.start;
             for mark in self.marks(query, text, &tokens[fragment.tokens]) {
-                result.extend([&text[written..mark.start], &self.start, &text[mark.clone()], &self.end]);
+                result.extend([
+                    &text[written..mark.start],
+                    &self.start,
+                    &text[mark.clone()],
+                    &self.end,
+                ]);
                 written = mark.end;
                 if result.len() > bytes_max {
                     return None;
@@ -120,7 +136,8 @@ impl Highlight {
         (result.len() <= bytes_max).then_some(result)
     }
 
-    /// Divides a text as Lucene's `SimpleFragmenter` does: before the token that reaches the next multiple of the size.
+    /// Divides a text as Lucene's `SimpleFragmenter` does: before the token that reaches the next
+    /// multiple of the size.
     fn fragments(&self, text: &str, tokens: &[Token]) -> Vec<Fragment> {
         let mut fragments = Vec::new();
         let mut open = Fragment { bytes: 0..0, tokens: 0..0, score: 0 };
@@ -130,7 +147,8 @@ impl Highlight {
             let previous_end = open.bytes.end;
             chars += text[previous_end..end].chars().count();
             let is_due = i > 0 && chars >= self.fragment_chars.saturating_mul(fragments.len() + 1);
-            // The tokens of scripts without spaces overlap. Such a text is divided between two characters that are not marked.
+            // The tokens of scripts without spaces overlap. Such a text is divided between two
+            // characters that are not marked.
             let is_free = |before: &Token| before.word.is_none() && before.start < token.start;
             if is_due && (start >= previous_end || is_free(&tokens[i - 1])) {
                 let cut = start.min(previous_end);
@@ -149,7 +167,8 @@ impl Highlight {
         fragments
     }
 
-    /// The fragments that are shown, the best first. One without a match stays only as a part of its neighbour.
+    /// The fragments that are shown, the best first. One without a match stays only as a part of
+    /// its neighbour.
     fn best(&self, mut fragments: Vec<Fragment>) -> Vec<Fragment> {
         let by_score = |fragment: &Fragment| (Reverse(fragment.score), fragment.bytes.start);
         fragments.sort_unstable_by_key(by_score);
@@ -177,10 +196,16 @@ impl Highlight {
         for token in tokens {
             let Some(word) = token.word else { continue };
             let is_character = matches!(query.words[usize::from(word)].kind, Kind::Character);
-            let bytes = token.start as usize..if is_character { token.first_end } else { token.end } as usize;
-            let is_gap = |gap: &str| gap.chars().all(|c| c == TSHEG || (c.is_whitespace() && !c.is_control()));
+            let bytes = token.start as usize
+                ..if is_character { token.first_end } else { token.end } as usize;
+            let is_gap = |gap: &str| {
+                gap.chars().all(|c| c == TSHEG || (c.is_whitespace() && !c.is_control()))
+            };
             match marks.last_mut() {
-                Some(last) if bytes.start < last.end || (self.joins_marks && is_gap(&text[last.end..bytes.start])) => {
+                Some(last)
+                    if bytes.start < last.end
+                        || (self.joins_marks && is_gap(&text[last.end..bytes.start])) =>
+                {
                     last.end = last.end.max(bytes.end);
                 }
                 _ => marks.push(bytes),
@@ -206,7 +231,12 @@ fn marked_tokens(query: &Query, text: &str, tag: &str) -> Vec<Token> {
         let Some(first) = word.chars().next() else { return };
         let start = word.as_ptr().addr() - folded.as_ptr().addr();
         let end = end_of(start + word.len());
-        tokens.push(Token { start: origins[start], end, first_end: end_of(start + first.len_utf8()), word: None });
+        tokens.push(Token {
+            start: origins[start],
+            end,
+            first_end: end_of(start + first.len_utf8()),
+            word: None,
+        });
 
         ending_here = query.continue_phrases(ending_here, query.matching_words(token, language));
         for phrase in phrases.iter().filter(|phrase| ending_here >> (phrase.end - 1) & 1 == 1) {

@@ -1,6 +1,8 @@
-//! An inverted index of some megabytes of texts. It is stored compressed, and searched as plain arrays.
+//! An inverted index of some megabytes of texts. It is stored compressed, and searched as plain
+//! arrays.
 //!
-//! Tokens are sorted, so a prefix is a range of them. They are also one string, in which a substring is found at the speed of memory.
+//! Tokens are sorted, so a prefix is a range of them. They are also one string, in which a
+//! substring is found at the speed of memory.
 
 use crate::analyze::{ANY, Language, ONE, language, split, tokens};
 use crate::word::{Kind, Word, is_near};
@@ -57,7 +59,8 @@ struct Stored {
     keys: Vec<u32>,
     tags: Vec<String>,
     languages: Vec<u32>,
-    /// For each token: the bytes that it shares with the one before, a line with the rest, and the number of its postings.
+    /// For each token: the bytes that it shares with the one before, a line with the rest, and the
+    /// number of its postings.
     shared: Vec<u32>,
     suffixes: String,
     counts: Vec<u32>,
@@ -77,7 +80,9 @@ impl IndexBuilder {
         let position = self.keys.len() as u32;
         self.keys.push(key);
         self.languages.push(number(&mut self.tags, tag));
-        tokens(self.analyzer, text, tag, |token| self.occurrences.push((number(&mut self.tokens, token), position)));
+        tokens(self.analyzer, text, tag, |token| {
+            self.occurrences.push((number(&mut self.tokens, token), position))
+        });
     }
 
     /// The bytes that [`InvertedIndex::decode`] reads. The same texts give the same bytes.
@@ -104,8 +109,12 @@ impl IndexBuilder {
         let mut previous = "";
         let mut start = 0;
         for (token, number) in &sorted {
-            let shared =
-                token.chars().zip(previous.chars()).take_while(|(a, b)| a == b).map(|(c, _)| c.len_utf8()).sum();
+            let shared = token
+                .chars()
+                .zip(previous.chars())
+                .take_while(|(a, b)| a == b)
+                .map(|(c, _)| c.len_utf8())
+                .sum();
             stored.suffixes.extend([&token[shared..], "\n"]);
             stored.shared.push(shared as u32);
             let count = std::mem::replace(&mut places[*number as usize], start);
@@ -118,7 +127,8 @@ impl IndexBuilder {
         let mut last = vec![0; sorted.len()];
         for (token, text) in self.occurrences {
             let token = token as usize;
-            stored.postings[places[token] as usize] = text - std::mem::replace(&mut last[token], text);
+            stored.postings[places[token] as usize] =
+                text - std::mem::replace(&mut last[token], text);
             places[token] += 1;
         }
         stored
@@ -146,13 +156,17 @@ impl InvertedIndex {
         InvertedIndex::of(codec::decode(&zstd::decode_all(bytes).ok()?).ok()?)
     }
 
-    fn of(Stored { mut keys, tags, languages, shared, suffixes, counts, postings }: Stored) -> Option<InvertedIndex> {
-        if languages.len() != keys.len() || languages.iter().any(|tag| *tag as usize >= tags.len()) {
+    fn of(
+        Stored { mut keys, tags, languages, shared, suffixes, counts, postings }: Stored,
+    ) -> Option<InvertedIndex> {
+        if languages.len() != keys.len() || languages.iter().any(|tag| *tag as usize >= tags.len())
+        {
             return None;
         }
         from_differences(&mut keys);
         let lengths = vec![0; keys.len()];
-        let mut index = InvertedIndex { keys, languages, lengths, tags, postings, ..InvertedIndex::default() };
+        let mut index =
+            InvertedIndex { keys, languages, lengths, tags, postings, ..InvertedIndex::default() };
         let mut token = String::new();
         let mut end = 0u32;
         for ((shared, suffix), count) in shared.into_iter().zip(suffixes.split('\n')).zip(counts) {
@@ -168,7 +182,8 @@ impl InvertedIndex {
         for text in &index.postings {
             *index.lengths.get_mut(*text as usize)? += 1;
         }
-        let mut by_stem = Vec::from_iter((0..index.entries.len() as u32).filter(|i| !index.stem(*i).is_empty()));
+        let mut by_stem =
+            Vec::from_iter((0..index.entries.len() as u32).filter(|i| !index.stem(*i).is_empty()));
         by_stem.sort_by_cached_key(|i| index.stem(*i));
         let mut stemmers = Vec::from_iter(index.tags.iter().filter_map(|tag| language(tag)));
         stemmers.sort_unstable();
@@ -185,25 +200,34 @@ impl InvertedIndex {
     pub fn bytes(&self) -> usize {
         let lists = [&self.keys, &self.languages, &self.lengths, &self.postings, &self.by_stem];
         let numbers: usize = lists.iter().map(|list| list.capacity()).sum();
-        numbers * size_of::<u32>() + self.dictionary.capacity() + self.entries.capacity() * size_of::<Entry>()
+        numbers * size_of::<u32>()
+            + self.dictionary.capacity()
+            + self.entries.capacity() * size_of::<Entry>()
     }
 
-    /// The texts with a word, ascending. If the word is weighted, a text is listed once for each place.
+    /// The texts with a word, ascending. If the word is weighted, a text is listed once for each
+    /// place.
     pub(crate) fn postings_of(&self, word: &Word) -> Cow<'_, [u32]> {
         let entries = self.entries_of(word);
-        let lists = Vec::from_iter(entries.iter().map(|i| &self.postings[widened(&self.entries[*i].postings)]));
+        let lists = Vec::from_iter(
+            entries.iter().map(|i| &self.postings[widened(&self.entries[*i].postings)]),
+        );
         if let [only] = lists[..] {
             return only.into();
         }
         if word.is_weighted()
-            || lists.iter().map(|list| list.len()).sum::<usize>() < self.keys.len() / TEXTS_PER_POSTING_MAX
+            || lists.iter().map(|list| list.len()).sum::<usize>()
+                < self.keys.len() / TEXTS_PER_POSTING_MAX
         {
             let mut all = lists.concat();
             all.sort();
             return all.into();
         }
         let mut bitmap = vec![0u64; self.keys.len().div_ceil(64)];
-        lists.into_iter().flatten().for_each(|text| bitmap[*text as usize / 64] |= 1 << (text % 64));
+        lists
+            .into_iter()
+            .flatten()
+            .for_each(|text| bitmap[*text as usize / 64] |= 1 << (text % 64));
         let mut texts = Vec::new();
         for (first, mut bits) in (0..).step_by(64).zip(bitmap) {
             while bits != 0 {
@@ -220,17 +244,23 @@ impl InvertedIndex {
         let mut found: Vec<usize> = match (&word.kind, word.plain.split_once([ANY, ONE])) {
             (Kind::Fuzzy(automaton), _) => self.near(automaton),
             (_, Some(("", rest))) => {
-                let longest = rest.split([ANY, ONE]).max_by_key(|part| part.len()).unwrap_or_default();
+                let longest =
+                    rest.split([ANY, ONE]).max_by_key(|part| part.len()).unwrap_or_default();
                 self.containing(longest).into_iter().filter(matches).collect()
             }
-            (_, Some((prefix, ""))) if word.plain.ends_with(ANY) => self.beginning_with(prefix).collect(),
+            (_, Some((prefix, ""))) if word.plain.ends_with(ANY) => {
+                self.beginning_with(prefix).collect()
+            }
             (_, Some((prefix, _))) => self.beginning_with(prefix).filter(matches).collect(),
             (_, None) => self.beginning_with(&word.plain).take_while(matches).collect(),
         };
         for stem in self.stemmers.iter().filter_map(|language| word.stem(*language)) {
             let from = &self.by_stem[self.by_stem.partition_point(|i| self.stem(*i) < stem)..];
             found.extend(
-                from.iter().take_while(|i| self.stem(**i) == stem).map(|i| *i as usize).filter(|i| !matches(i)),
+                from.iter()
+                    .take_while(|i| self.stem(**i) == stem)
+                    .map(|i| *i as usize)
+                    .filter(|i| !matches(i)),
             );
         }
         found
@@ -243,7 +273,9 @@ impl InvertedIndex {
 
     /// The first entry from one on that does not have a prefix.
     fn end_of(&self, prefix: &[u8], from: usize) -> usize {
-        from + gallop(&self.entries[from..], |entry| self.token(entry).as_bytes().starts_with(prefix))
+        from + gallop(&self.entries[from..], |entry| {
+            self.token(entry).as_bytes().starts_with(prefix)
+        })
     }
 
     fn containing(&self, part: &str) -> Vec<usize> {
@@ -253,13 +285,15 @@ impl InvertedIndex {
         while let Some(start) = self.entries.get(next).map(|entry| entry.token.start as usize)
             && let Some(offset) = finder.find(&self.dictionary.as_bytes()[start..])
         {
-            next += gallop(&self.entries[next..], |entry| entry.token.start as usize <= start + offset);
+            next +=
+                gallop(&self.entries[next..], |entry| entry.token.start as usize <= start + offset);
             found.push(next - 1);
         }
         found
     }
 
-    /// Finds the tokens that an automaton accepts. It skips all tokens with a prefix that the automaton has rejected.
+    /// Finds the tokens that an automaton accepts. It skips all tokens with a prefix that the
+    /// automaton has rejected.
     fn near(&self, automaton: &levenshtein_automata::DFA) -> Vec<usize> {
         let mut found = Vec::new();
         let mut next = 0;
@@ -267,7 +301,10 @@ impl InvertedIndex {
             let (word, _) = split(self.token(entry));
             let outcome = is_near(automaton, word);
             found.extend((outcome == Ok(true)).then_some(next));
-            next = outcome.map_or_else(|rejected| self.end_of(&word.as_bytes()[..rejected], next + 1), |_| next + 1);
+            next = outcome.map_or_else(
+                |rejected| self.end_of(&word.as_bytes()[..rejected], next + 1),
+                |_| next + 1,
+            );
         }
         found
     }

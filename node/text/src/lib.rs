@@ -1,8 +1,10 @@
-//! Full-text search in literals: analysis, Lucene's query syntax, BM25, and inverted indexes. It knows no facts, files or versions.
+//! Full-text search in literals: analysis, Lucene's query syntax, BM25, and inverted indexes. It
+//! knows no facts, files or versions.
 //!
-//! A [`Query`] meets a text in one of two ways, with the same score to the bit. A scan takes the [`Profile`] of each text. An
-//! [`InvertedIndex`] lists the texts of each word. In both cases the caller adds up the statistics of all facts first, and makes
-//! [`Weights`] of them. So a score does not depend on how the texts are divided.
+//! A [`Query`] meets a text in one of two ways, with the same score to the bit. A scan takes the
+//! [`Profile`] of each text. An [`InvertedIndex`] lists the texts of each word. In both cases the
+//! caller adds up the statistics of all facts first, and makes [`Weights`] of them. So a score does
+//! not depend on how the texts are divided.
 //!
 //! ```
 //! use beam_text::Query;
@@ -18,7 +20,8 @@
 //! # Ok::<(), beam_text::SyntaxError>(())
 //! ```
 //!
-//! There are no positions, stop words or synonyms. A phrase is checked on the text itself, and so is a [`Highlight`] made.
+//! There are no positions, stop words or synonyms. A phrase is checked on the text itself, and so
+//! is a [`Highlight`] made.
 
 #![deny(missing_docs)]
 

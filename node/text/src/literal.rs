@@ -2,7 +2,8 @@
 
 use beam_wire::codec;
 
-/// The lexical form and the language tag of an encoded literal. The tag is empty if the literal has none.
+/// The lexical form and the language tag of an encoded literal. The tag is empty if the literal has
+/// none.
 pub fn literal_text(encoded: &[u8]) -> Option<(&str, &str)> {
     /// The numbers of these variants of [`beam_wire::Term`].
     const LITERAL: u8 = 2;
@@ -25,7 +26,11 @@ mod tests {
     #[test]
     fn only_literals_have_a_text() {
         let long = "ä".repeat(200);
-        let tagged = |direction| Term::LangLiteral { lexical: long.clone(), language: "de-ch".into(), direction };
+        let tagged = |direction| Term::LangLiteral {
+            lexical: long.clone(),
+            language: "de-ch".into(),
+            direction,
+        };
         let iri = Term::Iri("x:a".into());
         let cases = [
             (Term::string(""), Some(("", ""))),

@@ -1,6 +1,7 @@
 //! Lucene's classic query syntax, without fields, ranges, regular expressions and proximity.
 //!
-//! As in Lucene, operators have no precedence. A group is a list of clauses, and AND makes both its neighbours required.
+//! As in Lucene, operators have no precedence. A group is a list of clauses, and AND makes both its
+//! neighbours required.
 
 use crate::analyze::{ANY, ONE, folded, separated, words};
 use crate::query::{Clause, Node, Occur, Query, WORDS_MAX};
@@ -34,11 +35,15 @@ impl Query {
     pub fn parse(text: &str, analyzer: Analyzer) -> Result<Query> {
         let mut parser = Parser { text, rest: text, analyzer, words: Vec::new() };
         if text.len() > QUERY_BYTES_MAX {
-            return Err(parser.wrong(format!("a search has at most {QUERY_BYTES_MAX} bytes: shorten it")));
+            return Err(
+                parser.wrong(format!("a search has at most {QUERY_BYTES_MAX} bytes: shorten it"))
+            );
         }
         let root = parser.group(0)?.unwrap_or(Node::Group(Vec::new()));
         if !parser.rest.is_empty() {
-            return Err(parser.wrong("this `)` closes nothing: remove it, or put a backslash before it"));
+            return Err(
+                parser.wrong("this `)` closes nothing: remove it, or put a backslash before it")
+            );
         }
         Ok(Query::new(analyzer, parser.words, root))
     }
@@ -58,7 +63,9 @@ impl Parser<'_> {
         while !self.is_at_end() {
             let is_and = self.take_keyword("AND") || self.take("&&");
             let _is_or = !is_and && (self.take_keyword("OR") || self.take("||"));
-            if let Some(last) = clauses.last_mut().filter(|last| is_and && last.occur == Occur::Should) {
+            if let Some(last) =
+                clauses.last_mut().filter(|last| is_and && last.occur == Occur::Should)
+            {
                 last.occur = Occur::Must;
             }
             self.skip_spaces();
@@ -72,7 +79,9 @@ impl Parser<'_> {
             clauses.extend(self.clause(depth)?.map(|node| Clause { occur, node }));
         }
         if !clauses.is_empty() && clauses.iter().all(|clause| clause.occur == Occur::MustNot) {
-            return Err(self.wrong("NOT only takes away from other matches: write `cat NOT dog`, or `* NOT dog`"));
+            return Err(self.wrong(
+                "NOT only takes away from other matches: write `cat NOT dog`, or `* NOT dog`",
+            ));
         }
         Ok((!clauses.is_empty()).then_some(Node::Group(clauses)))
     }
@@ -92,8 +101,11 @@ impl Parser<'_> {
             self.alternatives(&term, edits)?
         };
         if self.take("^") {
-            let boost = self.number().ok_or_else(|| self.wrong("a number must follow `^`, as in cat^2"))?;
-            self.words[first..].iter_mut().for_each(|word| word.boost = (word.boost * boost).min(BOOST_MAX));
+            let boost =
+                self.number().ok_or_else(|| self.wrong("a number must follow `^`, as in cat^2"))?;
+            self.words[first..]
+                .iter_mut()
+                .for_each(|word| word.boost = (word.boost * boost).min(BOOST_MAX));
         }
         Ok(node)
     }
@@ -112,7 +124,9 @@ impl Parser<'_> {
             return Err(self.wrong("a phrase is still open: add `\"`"));
         }
         if self.take("~") && self.number() != Some(0.0) {
-            return Err(self.wrong("proximity is not supported: search for the phrase, or join its words by AND"));
+            return Err(self.wrong(
+                "proximity is not supported: search for the phrase, or join its words by AND",
+            ));
         }
         self.sequence(&text, 0)
     }
@@ -120,8 +134,10 @@ impl Parser<'_> {
     /// Reads a folded term with its wildcards.
     fn term(&mut self) -> Result<String> {
         if self.rest.starts_with('/') {
-            return Err(self
-                .wrong("regular expressions are not supported: use FILTER(REGEX(…)), or put a backslash before `/`"));
+            return Err(self.wrong(
+                "regular expressions are not supported: use FILTER(REGEX(…)), or put a backslash \
+                 before `/`",
+            ));
         }
         let mut term = String::new();
         loop {
@@ -133,7 +149,8 @@ impl Parser<'_> {
                     continue;
                 }
                 Some(':') => {
-                    "fields are not supported: name the property before the search, or put a backslash before `:`"
+                    "fields are not supported: name the property before the search, or put a \
+                     backslash before `:`"
                 }
                 Some('[' | ']' | '{' | '}') => {
                     "ranges are not supported: use FILTER, or put a backslash before the bracket"
@@ -153,7 +170,9 @@ impl Parser<'_> {
         let mut chars = self.rest.chars();
         while let Some(c) = chars.next().filter(|c| !is_end(*c)) {
             let meant = if c == '\\' { chars.next() } else { Some(c) };
-            text.push(meant.ok_or_else(|| self.wrong("nothing follows this backslash: remove it, or double it"))?);
+            text.push(meant.ok_or_else(|| {
+                self.wrong("nothing follows this backslash: remove it, or double it")
+            })?);
             self.rest = chars.as_str();
         }
         Ok(folded(&text))
@@ -163,26 +182,35 @@ impl Parser<'_> {
     fn edits(&mut self, term: &str) -> Result<u8> {
         let length = term.chars().count();
         if length > FUZZY_CHARS_MAX {
-            return Err(self.wrong(format!("a fuzzy word has at most {FUZZY_CHARS_MAX} characters: remove `~`")));
+            return Err(self.wrong(format!(
+                "a fuzzy word has at most {FUZZY_CHARS_MAX} characters: remove `~`"
+            )));
         }
         Ok(EDITS_MAX.min(match self.number() {
-            Some(similarity) if similarity > 0.0 && similarity < 1.0 => ((1.0 - similarity) * length as f32) as u8,
+            Some(similarity) if similarity > 0.0 && similarity < 1.0 => {
+                ((1.0 - similarity) * length as f32) as u8
+            }
             Some(edits) => edits as u8,
             None => EDITS_MAX,
         }))
     }
 
-    /// A term without quotes matches any of the words that punctuation separates in it. A term with wildcards or edits
-    /// describes one place in a text, so it stays whole.
+    /// A term without quotes matches any of the words that punctuation separates in it. A term with
+    /// wildcards or edits describes one place in a text, so it stays whole.
     fn alternatives(&mut self, term: &str, edits: u8) -> Result<Option<Node>> {
         if self.analyzer == Analyzer::Keyword || edits > 0 || term.contains([ANY, ONE]) {
             return self.sequence(term, edits);
         }
         let mut clauses = Vec::new();
         for part in separated(term) {
-            clauses.extend(self.sequence(part, 0)?.map(|node| Clause { occur: Occur::Should, node }));
+            clauses
+                .extend(self.sequence(part, 0)?.map(|node| Clause { occur: Occur::Should, node }));
         }
-        Ok(if clauses.len() > 1 { Some(Node::Group(clauses)) } else { clauses.pop().map(|only| only.node) })
+        Ok(if clauses.len() > 1 {
+            Some(Node::Group(clauses))
+        } else {
+            clauses.pop().map(|only| only.node)
+        })
     }
 
     /// The words of a folded text, which must follow each other.
@@ -201,7 +229,8 @@ impl Parser<'_> {
                 || self.words.iter().filter(|word| !word.is_weighted()).count() > EXPANDED_MAX
             {
                 return Err(self.wrong(format!(
-                    "a search has at most {WORDS_MAX} words, and {EXPANDED_MAX} with wildcards or `~`: split it"
+                    "a search has at most {WORDS_MAX} words, and {EXPANDED_MAX} with wildcards or \
+                     `~`: split it"
                 )));
             }
         }
@@ -230,11 +259,16 @@ impl Parser<'_> {
 
     /// A sign between spaces is punctuation.
     fn take_sign(&mut self, sign: char) -> bool {
-        self.rest.strip_prefix(sign).filter(|rest| !rest.starts_with(is_space)).map(|rest| self.rest = rest).is_some()
+        self.rest
+            .strip_prefix(sign)
+            .filter(|rest| !rest.starts_with(is_space))
+            .map(|rest| self.rest = rest)
+            .is_some()
     }
 
     fn take_keyword(&mut self, keyword: &str) -> bool {
-        let ends = |rest: &str| rest.chars().next().is_none_or(|c| is_space(c) || "()\"".contains(c));
+        let ends =
+            |rest: &str| rest.chars().next().is_none_or(|c| is_space(c) || "()\"".contains(c));
         self.rest.strip_prefix(keyword).is_some_and(ends) && self.take(keyword)
     }
 

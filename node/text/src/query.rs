@@ -1,6 +1,7 @@
 //! A parsed search, and its score for one text.
 //!
-//! Scores are BM25 as Lucene has it (Kamphuis and others, "Which BM25 do you mean?", ECIR 2020). They are added in the order of the query.
+//! Scores are BM25 as Lucene has it (Kamphuis and others, "Which BM25 do you mean?", ECIR 2020).
+//! They are added in the order of the query.
 
 use crate::analyze::{ANY, CUT, Language, language, tokens};
 use crate::word::Word;
@@ -47,7 +48,8 @@ pub struct Profile {
     pub(crate) length: u32,
     /// How often it has each word of the query.
     pub(crate) frequencies: Vec<u32>,
-    /// The words that it has right after all earlier ones of their phrase. None if that is not known.
+    /// The words that it has right after all earlier ones of their phrase. None if that is not
+    /// known.
     pub(crate) in_phrase: Option<u128>,
 }
 
@@ -70,14 +72,23 @@ impl Query {
     pub fn of(query: &TextQuery, analyzer: Analyzer) -> Result<Query, crate::SyntaxError> {
         let substrings = match query {
             TextQuery::Lucene(text) => return Query::parse(text, analyzer),
-            TextQuery::Substrings { substrings, .. } => &substrings[..substrings.len().min(WORDS_MAX - 1)],
+            TextQuery::Substrings { substrings, .. } => {
+                &substrings[..substrings.len().min(WORDS_MAX - 1)]
+            }
         };
         // A word that was cut off may have had any substring.
-        let patterns = substrings.iter().map(|part| format!("{ANY}{part}{ANY}")).chain([format!("{ANY}{CUT}")]);
+        let patterns = substrings
+            .iter()
+            .map(|part| format!("{ANY}{part}{ANY}"))
+            .chain([format!("{ANY}{CUT}")]);
         let words = patterns.map(|pattern| Word::new(analyzer, &pattern, 0)).collect();
         let clause = |occur, word: usize| Clause { occur, node: Node::Phrase(word..word + 1) };
-        let all = Node::Group((0..substrings.len()).map(|word| clause(Occur::Must, word)).collect());
-        let either = vec![Clause { occur: Occur::Should, node: all }, clause(Occur::Should, substrings.len())];
+        let all =
+            Node::Group((0..substrings.len()).map(|word| clause(Occur::Must, word)).collect());
+        let either = vec![
+            Clause { occur: Occur::Should, node: all },
+            clause(Occur::Should, substrings.len()),
+        ];
         Ok(Query::new(analyzer, words, Node::Group(either)))
     }
 
@@ -122,11 +133,13 @@ impl Query {
     /// The set of the words that match a token.
     #[inline]
     pub(crate) fn matching_words(&self, token: &str, language: Option<Language>) -> u128 {
-        let matching = self.words.iter().enumerate().filter(|(_, word)| word.matches(token, language));
+        let matching =
+            self.words.iter().enumerate().filter(|(_, word)| word.matches(token, language));
         matching.fold(0, |set, (i, _)| set | 1 << i)
     }
 
-    /// Returns the `matching` words that begin a phrase, or follow one of the words that were found at the previous token.
+    /// Returns the `matching` words that begin a phrase, or follow one of the words that were found
+    /// at the previous token.
     #[inline]
     pub(crate) fn continue_phrases(&self, previous: u128, matching: u128) -> u128 {
         (previous << 1 | self.starts) & matching
@@ -152,7 +165,8 @@ impl Query {
         Profile { length: 0, frequencies: vec![0; self.words.len()], in_phrase: None }
     }
 
-    /// The weights among facts with these statistics. Whether a text matches does not depend on them.
+    /// The weights among facts with these statistics. Whether a text matches does not depend on
+    /// them.
     pub fn weights(&self, statistics: &TextStatistics) -> Weights {
         let facts = statistics.facts as f64;
         let weight = |(i, word): (usize, &Word)| {
@@ -170,19 +184,33 @@ impl Query {
     }
 
     /// Where the order of the words is not known, it assumes what gives the highest score.
-    fn score_of(&self, node: &Node, profile: &Profile, weights: &Weights, is_negated: bool) -> Option<f32> {
+    fn score_of(
+        &self,
+        node: &Node,
+        profile: &Profile,
+        weights: &Weights,
+        is_negated: bool,
+    ) -> Option<f32> {
         let clauses = match node {
             Node::Group(clauses) => clauses,
             Node::Phrase(words) => {
-                let may_match =
-                    || words.clone().all(|i| profile.frequencies[i] > 0) && (words.len() == 1 || !is_negated);
-                let matches = profile.in_phrase.map_or_else(may_match, |found| found >> (words.end - 1) & 1 == 1);
-                return matches.then(|| words.clone().map(|i| self.score_of_word(i, profile, weights)).sum());
+                let may_match = || {
+                    words.clone().all(|i| profile.frequencies[i] > 0)
+                        && (words.len() == 1 || !is_negated)
+                };
+                let matches = profile
+                    .in_phrase
+                    .map_or_else(may_match, |found| found >> (words.end - 1) & 1 == 1);
+                return matches
+                    .then(|| words.clone().map(|i| self.score_of_word(i, profile, weights)).sum());
             }
         };
         let mut sum = None;
         for Clause { occur, node } in clauses {
-            match (occur, self.score_of(node, profile, weights, is_negated != (*occur == Occur::MustNot))) {
+            match (
+                occur,
+                self.score_of(node, profile, weights, is_negated != (*occur == Occur::MustNot)),
+            ) {
                 (Occur::Must, None) | (Occur::MustNot, Some(_)) => return None,
                 (_, Some(score)) => *sum.get_or_insert(0.0) += score,
                 (_, None) => {}
@@ -192,14 +220,19 @@ impl Query {
     }
 
     fn score_of_word(&self, word: usize, profile: &Profile, weights: &Weights) -> f32 {
-        weights.of_words[word] * self.share(word, profile.frequencies[word], profile.length, weights)
+        weights.of_words[word]
+            * self.share(word, profile.frequencies[word], profile.length, weights)
     }
 
     /// The part of its weight that a word scores in a text.
     #[inline]
     pub(crate) fn share(&self, word: usize, frequency: u32, length: u32, weights: &Weights) -> f32 {
         let saturation = (K1 * (1.0 - B)) as f32 + weights.per_token * length as f32;
-        if self.words[word].is_weighted() { frequency as f32 / (frequency as f32 + saturation) } else { 1.0 }
+        if self.words[word].is_weighted() {
+            frequency as f32 / (frequency as f32 + saturation)
+        } else {
+            1.0
+        }
     }
 }
 
@@ -207,7 +240,9 @@ impl Node {
     fn starts(&self) -> u128 {
         match self {
             Node::Phrase(words) => 1 << words.start,
-            Node::Group(clauses) => clauses.iter().fold(0, |all, clause| all | clause.node.starts()),
+            Node::Group(clauses) => {
+                clauses.iter().fold(0, |all, clause| all | clause.node.starts())
+            }
         }
     }
 }

@@ -1,7 +1,8 @@
 //! Finds the best texts of an index, by MaxScore (Turtle and Flood, 1995).
 //!
-//! Each match has one of a few *leading* words: the rarest of `a AND b`, and both of `a OR b`. Their texts are scored, those of the
-//! weightiest word first. For `zebra the`, ten texts with "zebra" score more than "the" alone can, so that list is never read.
+//! Each match has one of a few *leading* words: the rarest of `a AND b`, and both of `a OR b`.
+//! Their texts are scored, those of the weightiest word first. For `zebra the`, ten texts with
+//! "zebra" score more than "the" alone can, so that list is never read.
 
 use crate::analyze::has_language;
 use crate::index::{InvertedIndex, gallop};
@@ -31,10 +32,12 @@ impl FactCounts {
     /// Adds or removes facts of the text with a key, if the index has it.
     pub fn add(&mut self, index: &InvertedIndex, key: u32, facts: i32) {
         if let Ok(text) = index.keys.binary_search(&key) {
-            self.of_texts[text] =
-                self.of_texts[text].checked_add_signed(facts).expect("only counted facts are removed");
+            self.of_texts[text] = self.of_texts[text]
+                .checked_add_signed(facts)
+                .expect("only counted facts are removed");
             self.facts = self.facts.wrapping_add_signed(facts.into());
-            self.tokens = self.tokens.wrapping_add_signed(i64::from(facts) * i64::from(index.lengths[text]));
+            self.tokens =
+                self.tokens.wrapping_add_signed(i64::from(facts) * i64::from(index.lengths[text]));
         }
     }
 
@@ -66,7 +69,8 @@ impl Best {
     /// Returns whether a text would be among the best. With equal scores, the earlier text wins.
     #[inline]
     fn would_take(&self, score: f32, text: u32) -> bool {
-        self.heap.len() < self.limit || self.heap.peek().is_some_and(|worst| (Reverse(score.to_bits()), text) < *worst)
+        self.heap.len() < self.limit
+            || self.heap.peek().is_some_and(|worst| (Reverse(score.to_bits()), text) < *worst)
     }
 
     fn offer(&mut self, score: f32, text: u32) {
@@ -83,13 +87,19 @@ impl InvertedIndex {
         let with_word = query.words.iter().map(|word| {
             let texts = if word.is_weighted() { self.postings_of(word) } else { Cow::default() };
             let facts = |text: &u32| u64::from(counts.of_texts[*text as usize]);
-            let further = texts.windows(2).map(|pair| u64::from(pair[0] != pair[1]) * facts(&pair[1]));
+            let further =
+                texts.windows(2).map(|pair| u64::from(pair[0] != pair[1]) * facts(&pair[1]));
             texts.first().map_or(0, facts) + further.sum::<u64>()
         });
-        TextStatistics { facts: counts.facts, tokens: counts.tokens, with_word: with_word.collect() }
+        TextStatistics {
+            facts: counts.facts,
+            tokens: counts.tokens,
+            with_word: with_word.collect(),
+        }
     }
 
-    /// The scores and keys of the best texts, the best first. To check phrases, it calls `profile` with keys.
+    /// The scores and keys of the best texts, the best first. To check phrases, it calls `profile`
+    /// with keys.
     ///
     /// # Errors
     /// Those of `profile`.
@@ -108,8 +118,8 @@ impl InvertedIndex {
         let mut best = Best { heap: BinaryHeap::new(), limit };
         let mut counted = query.empty_profile();
         for (turn, &leader) in leaders.iter().enumerate() {
-            let others =
-                (0..query.len()).filter(|word| !leaders[..=turn].contains(word) && !postings[*word].is_empty());
+            let others = (0..query.len())
+                .filter(|word| !leaders[..=turn].contains(word) && !postings[*word].is_empty());
             let of_others: f32 = others.map(|word| weights.of_words[word]).sum();
             let bound = |share: f32| (weights.of_words[leader] * share + of_others) * rounding;
             let mut cursors = Vec::from_iter(postings.iter().map(|list| &list[..]));
@@ -119,17 +129,25 @@ impl InvertedIndex {
                     break;
                 }
                 counted.length = self.lengths[position];
-                let may_win =
-                    best.would_take(bound(query.share(leader, places.len() as u32, counted.length, weights)), text);
-                if !may_win || counts.of_texts[position] == 0 || !is_wanted[self.languages[position] as usize] {
+                let may_win = best.would_take(
+                    bound(query.share(leader, places.len() as u32, counted.length, weights)),
+                    text,
+                );
+                if !may_win
+                    || counts.of_texts[position] == 0
+                    || !is_wanted[self.languages[position] as usize]
+                {
                     continue;
                 }
                 for (cursor, frequency) in cursors.iter_mut().zip(&mut counted.frequencies) {
                     *cursor = &cursor[gallop(cursor, |own| *own < text)..];
                     *frequency = gallop(cursor, |own| *own == text) as u32;
                 }
-                let is_new = leaders[..turn].iter().all(|earlier| counted.frequencies[*earlier] == 0);
-                let mut score = query.score(&counted, weights).filter(|score| is_new && best.would_take(*score, text));
+                let is_new =
+                    leaders[..turn].iter().all(|earlier| counted.frequencies[*earlier] == 0);
+                let mut score = query
+                    .score(&counted, weights)
+                    .filter(|score| is_new && best.would_take(*score, text));
                 if score.is_some() && query.has_phrases() {
                     score = query.score(&profile(self.keys[position])?, weights);
                 }
@@ -137,20 +155,27 @@ impl InvertedIndex {
             }
         }
         let sorted = best.heap.into_sorted_vec().into_iter();
-        Ok(sorted.map(|(Reverse(score), text)| (f32::from_bits(score), self.keys[text as usize])).collect())
+        Ok(sorted
+            .map(|(Reverse(score), text)| (f32::from_bits(score), self.keys[text as usize]))
+            .collect())
     }
 }
 
 /// Words with few postings, of which each match has one.
 fn leaders(node: &Node, postings: &[Cow<'_, [u32]>]) -> Vec<usize> {
     match node {
-        Node::Phrase(words) => words.clone().min_by_key(|word| postings[*word].len()).into_iter().collect(),
+        Node::Phrase(words) => {
+            words.clone().min_by_key(|word| postings[*word].len()).into_iter().collect()
+        }
         Node::Group(clauses) => {
             let of = |occur| {
-                clauses.iter().filter(move |clause| clause.occur == occur).map(|clause| leaders(&clause.node, postings))
+                clauses
+                    .iter()
+                    .filter(move |clause| clause.occur == occur)
+                    .map(|clause| leaders(&clause.node, postings))
             };
-            let shortest =
-                of(Occur::Must).min_by_key(|words| words.iter().map(|word| postings[*word].len()).sum::<usize>());
+            let shortest = of(Occur::Must)
+                .min_by_key(|words| words.iter().map(|word| postings[*word].len()).sum::<usize>());
             shortest.unwrap_or_else(|| of(Occur::Should).flatten().collect())
         }
     }

@@ -1,4 +1,5 @@
-//! What the tokens of a text must contain if CONTAINS or REGEX is true of it, in any case and with any analyzer.
+//! What the tokens of a text must contain if CONTAINS or REGEX is true of it, in any case and with
+//! any analyzer.
 
 use crate::analyze::{folded, push_plain};
 
@@ -10,13 +11,17 @@ const CHARS_MAX: usize = 100;
 /// Each of these is a part of a token of every text that contains this one.
 pub fn substrings_of_text(text: &str) -> Vec<String> {
     let chars = Vec::from_iter(text.chars().take(CHARS_MAX));
-    let words = chars.split(|c| !is_folded_alone(*c)).map(|letters| plain(&String::from_iter(letters)));
-    let pairs =
-        chars.split(|c| !('\u{4E00}'..='\u{9FA5}').contains(c)).flat_map(|han| han.chunks(2)).map(String::from_iter);
+    let words =
+        chars.split(|c| !is_folded_alone(*c)).map(|letters| plain(&String::from_iter(letters)));
+    let pairs = chars
+        .split(|c| !('\u{4E00}'..='\u{9FA5}').contains(c))
+        .flat_map(|han| han.chunks(2))
+        .map(String::from_iter);
     words.chain(pairs).filter(|part| part.len() >= BYTES_MIN).take(SUBSTRINGS_MAX).collect()
 }
 
-/// The same for a regular expression of XPath. It looks only at what comes before the first bracket.
+/// The same for a regular expression of XPath. It looks only at what comes before the first
+/// bracket.
 pub fn substrings_of_regex(pattern: &str, flags: &str) -> Vec<String> {
     if flags.contains('q') {
         return substrings_of_text(pattern);
@@ -30,8 +35,10 @@ pub fn substrings_of_regex(pattern: &str, flags: &str) -> Vec<String> {
         if matches!(c, '?' | '*' | '{') {
             required.pop();
         }
-        let is_simple_escape = |next: char| next.is_ascii_punctuation() || "nrtsSdDwWbB".contains(next);
-        if matches!(c, '(' | '[' | '{') || c == '\\' && !chars.next().is_some_and(is_simple_escape) {
+        let is_simple_escape =
+            |next: char| next.is_ascii_punctuation() || "nrtsSdDwWbB".contains(next);
+        if matches!(c, '(' | '[' | '{') || c == '\\' && !chars.next().is_some_and(is_simple_escape)
+        {
             break;
         }
         // Any sign ends a substring.

@@ -31,7 +31,8 @@ pub enum Kind {
 impl Word {
     /// A word of a folded text.
     pub fn new(analyzer: Analyzer, word: &str, edits: u8) -> Word {
-        static AUTOMATA: [OnceLock<LevenshteinAutomatonBuilder>; EDITS_MAX as usize] = [const { OnceLock::new() }; _];
+        static AUTOMATA: [OnceLock<LevenshteinAutomatonBuilder>; EDITS_MAX as usize] =
+            [const { OnceLock::new() }; _];
         let mut plain = String::new();
         push_plain(&mut plain, word);
         let is_part = analyzer != Analyzer::Keyword && word.starts_with(is_unspaced);
@@ -40,8 +41,8 @@ impl Word {
         } else if is_part && word.chars().count() == 1 {
             Kind::Character
         } else if edits > 0 && !is_part {
-            let builder =
-                AUTOMATA[usize::from(edits) - 1].get_or_init(|| LevenshteinAutomatonBuilder::new(edits, true));
+            let builder = AUTOMATA[usize::from(edits) - 1]
+                .get_or_init(|| LevenshteinAutomatonBuilder::new(edits, true));
             Kind::Fuzzy(builder.build_dfa(&plain))
         } else {
             let languages = if analyzer == Analyzer::Stemmed { Algorithm::all().len() } else { 0 };
@@ -68,7 +69,9 @@ impl Word {
     pub fn matches(&self, token: &str, language: Option<Language>) -> bool {
         let (word, stem) = split(token);
         match &self.kind {
-            Kind::Exact { .. } => word == self.plain || language.and_then(|own| self.stem(own)) == Some(stem),
+            Kind::Exact { .. } => {
+                word == self.plain || language.and_then(|own| self.stem(own)) == Some(stem)
+            }
             Kind::Character => word.starts_with(&self.plain),
             Kind::Wildcard => matches_wildcards(&self.plain, word),
             Kind::Fuzzy(automaton) => is_near(automaton, word) == Ok(true),

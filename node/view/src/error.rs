@@ -45,8 +45,8 @@ pub enum ViewError {
     },
     /// The view has applied entries of a newer epoch than the log's.
     #[error(
-        "the log is in epoch {found}, but this view's data is from the newer epoch {ours}: this log node still has the \
-         log from before the cluster was recovered or restored"
+        "the log is in epoch {found}, but this view's data is from the newer epoch {ours}: this \
+         log node still has the log from before the cluster was recovered or restored"
     )]
     OtherEpoch {
         /// The epoch of the log.
@@ -60,7 +60,8 @@ pub enum ViewError {
     /// Most replicas of a range agree, and this view has come to differ.
     #[error("its data differs from that of most replicas: {0}")]
     Outvoted(Finding),
-    /// A replica is damaged. This view may have copied from it, and differs from the remaining replicas.
+    /// A replica is damaged. This view may have copied from it, and differs from the remaining
+    /// replicas.
     #[error("this view may have copied from a damaged replica: {0}")]
     CopyOfDamaged(Finding),
     /// Another task of the view found this error.
@@ -110,16 +111,17 @@ pub async fn caught<T>(work: impl Future<Output = Result<T, ViewError>>) -> Resu
 /// The message of a panic.
 pub fn panic_text(panic: Box<dyn Any + Send>) -> String {
     let literal = panic.downcast_ref::<&str>().map(|text| text.to_string());
-    literal.or_else(|| panic.downcast::<String>().ok().map(|text| *text)).unwrap_or_else(|| "no message".into())
+    literal
+        .or_else(|| panic.downcast::<String>().ok().map(|text| *text))
+        .unwrap_or_else(|| "no message".into())
 }
 
 impl ViewError {
     /// Whether a file could not be written for lack of space.
     pub fn is_disk_full(&self) -> bool {
         match self {
-            ViewError::Open(OpenError::Storage { why, .. }) | ViewError::Apply(ApplyError::Storage(why)) => {
-                why.is_disk_full()
-            }
+            ViewError::Open(OpenError::Storage { why, .. })
+            | ViewError::Apply(ApplyError::Storage(why)) => why.is_disk_full(),
             ViewError::Reported(why) => why.is_disk_full(),
             _ => false,
         }
@@ -128,9 +130,8 @@ impl ViewError {
     /// Whether the disk has failed or is full, as opposed to damaged data or a wrong directory.
     pub fn is_disk_failure(&self) -> bool {
         match self {
-            ViewError::Open(OpenError::Storage { why, .. }) | ViewError::Apply(ApplyError::Storage(why)) => {
-                !why.is_damage()
-            }
+            ViewError::Open(OpenError::Storage { why, .. })
+            | ViewError::Apply(ApplyError::Storage(why)) => !why.is_damage(),
             ViewError::Open(OpenError::Io { why, .. }) => why.kind() != ErrorKind::PermissionDenied,
             ViewError::Reported(why) => why.is_disk_failure(),
             _ => false,
@@ -140,10 +141,11 @@ impl ViewError {
     /// Whether the view's data is damaged: then it can be rebuilt.
     pub fn is_damage(&self) -> bool {
         match self {
-            ViewError::Open(OpenError::Storage { why, .. }) | ViewError::Apply(ApplyError::Storage(why)) => {
-                why.is_damage()
+            ViewError::Open(OpenError::Storage { why, .. })
+            | ViewError::Apply(ApplyError::Storage(why)) => why.is_damage(),
+            ViewError::CopyDiffers(_) | ViewError::CopyOfDamaged(_) | ViewError::Outvoted(_) => {
+                true
             }
-            ViewError::CopyDiffers(_) | ViewError::CopyOfDamaged(_) | ViewError::Outvoted(_) => true,
             ViewError::Reported(why) => why.is_damage(),
             _ => false,
         }

@@ -1,10 +1,11 @@
 //! Views: indexes of the log's content, for some ranges of one or more spaces.
 //!
-//! A view reads the log in order and applies it to the index on its disk. Whether a transaction is committed follows
-//! from the log alone ([`verdicts`]), so all views reach the same verdict without asking each other.
+//! A view reads the log in order and applies it to the index on its disk. Whether a transaction is
+//! committed follows from the log alone ([`verdicts`]), so all views reach the same verdict without
+//! asking each other.
 //!
-//! The way in is [`ViewRole::start`]. Backups and tools read the directory of a view through [`stopped`]. The data on disk is
-//! the job of [`beam_store`].
+//! The way in is [`ViewRole::start`]. Backups and tools read the directory of a view through
+//! [`stopped`]. The data on disk is the job of [`beam_store`].
 //!
 //! | module | its job |
 //! | --- | --- |
@@ -22,17 +23,22 @@
 //! | [`status`] | the state of a view, shared by its tasks |
 //!
 //! Guarantees:
-//! - a view that is killed resumes from the last state that it has saved, never from between two batches;
+//! - a view that is killed resumes from the last state that it has saved, never from between two
+//!   batches;
 //! - a look-up sees one version, completely, or fails;
-//! - an invalid entry gets a verdict, a failing disk stops the view from applying, and the two are never confused;
-//! - no error or panic, by an entry or a disk, ends the process: the view serves the last version that it could apply;
+//! - an invalid entry gets a verdict, a failing disk stops the view from applying, and the two are
+//!   never confused;
+//! - no error or panic, by an entry or a disk, ends the process: the view serves the last version
+//!   that it could apply;
 //! - a view that was copied from replicas equals one that read the whole log;
-//! - views that hold the same data report the same checksums at every index, whatever their partitioning;
+//! - views that hold the same data report the same checksums at every index, whatever their
+//!   partitioning;
 //! - a view applies no entry on top of one that the log does not have;
-//! - a view discards its data only when it can be rebuilt from the log, or from replicas that the log continues from.
+//! - a view discards its data only when it can be rebuilt from the log, or from replicas that the
+//!   log continues from.
 //!
-//! A view never reads a clock while it applies entries, calls another view except to copy and compare data, writes to
-//! the log, or answers for points that it does not hold.
+//! A view never reads a clock while it applies entries, calls another view except to copy and
+//! compare data, writes to the log, or answers for points that it does not hold.
 
 mod apply;
 mod bootstrap;

@@ -1,5 +1,5 @@
-//! Why a view refuses a call. The messages, the codes on the wire, and what the client should do next are assigned
-//! here.
+//! Why a view refuses a call. The messages, the codes on the wire, and what the client should do
+//! next are assigned here.
 
 use super::error::ViewError;
 use beam_wire::message::Kind;
@@ -50,13 +50,18 @@ pub enum Refusal {
         reached: LogIndex,
     },
     /// No entry has arrived for seconds, although the log has the one that a read needs.
-    #[error("this view lacks entry {index}, and receives no entries: check its links to the log nodes")]
+    #[error(
+        "this view lacks entry {index}, and receives no entries: check its links to the log nodes"
+    )]
     Starved {
         /// The entry that the call needs.
         index: LogIndex,
     },
     /// The view has stopped before an entry that the call needs.
-    #[error("this view cannot apply entry {entry}, and serves only the versions before it: see `beam status`")]
+    #[error(
+        "this view cannot apply entry {entry}, and serves only the versions before it: see `beam \
+         status`"
+    )]
     CannotApply {
         /// The entry.
         entry: LogIndex,
@@ -84,7 +89,10 @@ pub enum Refusal {
         at: Version,
     },
     /// The caller would copy only the database `default`.
-    #[error("this cluster has several databases, and your version of beam would copy only one: use a newer beam")]
+    #[error(
+        "this cluster has several databases, and your version of beam would copy only one: use a \
+         newer beam"
+    )]
     SeveralDatabases,
     /// The view does not hold all of the range.
     #[error("this view does not hold all of {range} of the {space} space: it holds {}", listed(.held))]
@@ -153,11 +161,12 @@ pub enum Refusal {
 }
 
 impl Refusal {
-    /// The refusal of a view that has stopped answering for this reason. Only its own data or disk gives [`Code::Storage`], which
-    /// `beam verify` reports as damage.
+    /// The refusal of a view that has stopped answering for this reason. Only its own data or disk
+    /// gives [`Code::Storage`], which `beam verify` reports as damage.
     pub fn of_stopped_view(why: Arc<ViewError>) -> Refusal {
         match *why {
-            // After a recovery from the views, the log begins beyond the entry that a sound view asks for.
+            // After a recovery from the views, the log begins beyond the entry that a sound view
+            // asks for.
             ViewError::Log { .. } => Refusal::OutOfLine(why),
             _ if why.is_out_of_line() => Refusal::OutOfLine(why),
             _ if why.is_disk_full() => Refusal::Closed,
@@ -188,9 +197,12 @@ impl From<Refusal> for CallError {
             Overloaded { .. } => CallError::later(Code::Overloaded, OVERLOADED_MS, message),
             OtherEpoch { .. } => CallError::later(Code::WrongEpoch, EPOCH_MS, message),
             TooOld { .. } => CallError::never(Code::TooOld, message),
-            NoImage { .. } | NoCut | NoBlock | RangesChanged | RangeNotHeld { .. } | TermNotHeld(_) => {
-                CallError::never(Code::NotHere, message)
-            }
+            NoImage { .. }
+            | NoCut
+            | NoBlock
+            | RangesChanged
+            | RangeNotHeld { .. }
+            | TermNotHeld(_) => CallError::never(Code::NotHere, message),
             NoDatabase { .. } => CallError::never(Code::NoDatabase, message),
             SeveralDatabases => CallError::never(Code::Unsupported, message),
             UnknownKind(_) => CallError::never(Code::UnknownKind, message),
@@ -211,7 +223,10 @@ mod tests {
 
     #[test]
     fn a_stopped_view_blames_its_storage_only_for_damage_and_failed_disks() {
-        let of_log = |code| ViewError::Log { from: LogIndex(7), why: CallError::never(code, "the log refuses") };
+        let of_log = |code| ViewError::Log {
+            from: LogIndex(7),
+            why: CallError::never(code, "the log refuses"),
+        };
         let of_disk = |kind: ErrorKind| ViewError::from(StorageError::Io(kind.into()));
         for (why, code) in [
             (of_log(Code::Discarded), Code::Unavailable),

@@ -1,4 +1,5 @@
-//! What a backup needs of views: their images and checkpoints, and a view that applies entries without a cluster.
+//! What a backup needs of views: their images and checkpoints, and a view that applies entries
+//! without a cluster.
 
 use crate::lifecycle::holdings::Holdings;
 use crate::lifecycle::instance::Instance;
@@ -16,7 +17,8 @@ use std::time::Duration;
 pub use crate::bootstrap::image::{Description, describe, fetch_block};
 pub use crate::bootstrap::rollback::copy_checkpoint;
 
-/// Whether an operator has changed the views in a node's view directory, so that they may differ from its topology.
+/// Whether an operator has changed the views in a node's view directory, so that they may differ
+/// from its topology.
 pub fn were_changed(directory: &Path) -> Result<bool, OpenError> {
     Ok(Holdings::load(directory)?.is_some())
 }
@@ -33,7 +35,9 @@ impl Replay {
     ) -> Result<Replay, ViewError> {
         // A view that has failed asks again. It gets nothing then, and reports its failure.
         let mut entries = Some(entries);
-        let log = move |_, _, _| stream::iter(entries.take()).flatten().map(Ok).chain(stream::pending()).boxed();
+        let log = move |_, _, _| {
+            stream::iter(entries.take()).flatten().map(Ok).chain(stream::pending()).boxed()
+        };
         Instance::start_with(env, options, None, log).await.map(Replay)
     }
 
@@ -44,7 +48,10 @@ impl Replay {
             loop {
                 let seen = status.version();
                 if let Some(problem) = status.problem() {
-                    return CallError::never(Code::Storage, format!("the view applies no entries: {problem:?}"));
+                    return CallError::never(
+                        Code::Storage,
+                        format!("the view applies no entries: {problem:?}"),
+                    );
                 }
                 status.changed_since(seen).await;
             }
@@ -52,7 +59,9 @@ impl Replay {
         let applied = async {
             loop {
                 let seen = status.version();
-                if let Some(service) = self.0.service().filter(|_| status.reply().applied >= at.index) {
+                if let Some(service) =
+                    self.0.service().filter(|_| status.reply().applied >= at.index)
+                {
                     return service.checksums_at(at, None).await;
                 }
                 status.changed_since(seen).await;
@@ -64,13 +73,17 @@ impl Replay {
         }
     }
 
-    /// Waits until an index is applied, and writes a verdict checkpoint. The view then needs only later entries.
+    /// Waits until an index is applied, and writes a verdict checkpoint. The view then needs only
+    /// later entries.
     pub async fn save_checkpoint(&self, at: LogIndex) -> Result<(), CallError> {
         let status = self.0.shared_status();
         loop {
             let seen = status.version();
             if let Some(problem) = status.problem() {
-                return Err(CallError::never(Code::Storage, format!("the view applies no entries: {problem:?}")));
+                return Err(CallError::never(
+                    Code::Storage,
+                    format!("the view applies no entries: {problem:?}"),
+                ));
             }
 
             let reply = status.reply();
@@ -86,7 +99,10 @@ impl Replay {
 
     /// Reads all data from the disk, and fails unless it has the checksums of what was applied.
     pub async fn scan(&self) -> Result<(), CallError> {
-        let service = self.0.service().ok_or_else(|| CallError::never(Code::Storage, "the view has no data"))?;
+        let service = self
+            .0
+            .service()
+            .ok_or_else(|| CallError::never(Code::Storage, "the view has no data"))?;
         let applied = self.0.status().applied;
         service.scan(applied, applied).await.map(drop)
     }

@@ -22,14 +22,16 @@ pub const WATCH_PAUSE: Duration = Duration::from_millis(10);
 pub const WATCH_EVERY: Duration = Duration::from_secs(1);
 /// How long a call without a deadline waits for entries to be applied.
 const WAIT_MAX: Duration = Duration::from_secs(30);
-/// A view that receives nothing for this long, while reads wait for an entry, refuses such reads. An election takes less.
+/// A view that receives nothing for this long, while reads wait for an entry, refuses such reads.
+/// An election takes less.
 const STARVED_AFTER: Duration = Duration::from_secs(4);
 
 /// The state of a view, shared by all of its tasks.
 pub struct SharedStatus {
     serves: Vec<Served>,
     state: Watched<State>,
-    /// The highest index that a call has waited for. It is no part of the state, whose changes wake all calls.
+    /// The highest index that a call has waited for. It is no part of the state, whose changes wake
+    /// all calls.
     awaited: AtomicU64,
     vitals: std::sync::Mutex<ViewVitals>,
 }
@@ -47,7 +49,8 @@ struct State {
     problem: Option<ViewProblem>,
     /// A backup waits for a verdict checkpoint of the newest version.
     is_checkpoint_wanted: bool,
-    /// The newest epoch that the log has reported, and the last entry that the view had received before.
+    /// The newest epoch that the log has reported, and the last entry that the view had received
+    /// before.
     log_epoch: Option<(Epoch, LogIndex)>,
     /// The place of data that the view keeps, and does not answer from.
     resting_place: Option<Place>,
@@ -63,7 +66,8 @@ struct State {
     damage: Option<Arc<ViewError>>,
 }
 
-/// A call that is being answered. It counts as cancelled if this is dropped before [`CallGuard::answered`].
+/// A call that is being answered. It counts as cancelled if this is dropped before
+/// [`CallGuard::answered`].
 pub struct CallGuard {
     status: Arc<SharedStatus>,
     answered: bool,
@@ -96,13 +100,19 @@ impl SharedStatus {
             failure: None,
             damage: None,
         };
-        SharedStatus { serves, state: Watched::new(state), awaited: AtomicU64::new(0), vitals: Default::default() }
+        SharedStatus {
+            serves,
+            state: Watched::new(state),
+            awaited: AtomicU64::new(0),
+            vitals: Default::default(),
+        }
     }
 
     /// Sets what is applied.
     pub fn set_applied(&self, applied: Applied) {
         self.state.update(|state| {
-            // Entries that were committed in an earlier epoch, and are not in the new one, are no longer in the log.
+            // Entries that were committed in an earlier epoch, and are not in the new one, are no
+            // longer in the log.
             if epoch_of(&state.applied).is_some_and(|before| epoch_of(&applied) != Some(before)) {
                 state.committed = applied.progress.applied;
             }
@@ -110,7 +120,8 @@ impl SharedStatus {
         });
     }
 
-    /// Resets the state after the view's data was discarded, including the errors found in that data.
+    /// Resets the state after the view's data was discarded, including the errors found in that
+    /// data.
     pub fn reset(&self) {
         self.set_state(ViewState::Booting);
         self.set_resumed();
@@ -130,7 +141,10 @@ impl SharedStatus {
     pub fn set_durable(&self, durable: LogIndex) {
         self.state.update(|state| {
             // The log is truncated by what views report as durable.
-            debug_assert!(durable <= state.applied.progress.applied, "entry {durable} is durable, but not applied");
+            debug_assert!(
+                durable <= state.applied.progress.applied,
+                "entry {durable} is durable, but not applied"
+            );
             state.durable = durable;
         });
     }
@@ -162,8 +176,9 @@ impl SharedStatus {
 
     /// Refused unless the view has, or may get, the very entries of a version.
     ///
-    /// A recovery keeps uncommitted entries, where the old epoch may have committed others. They come before the entry that begins
-    /// the new epoch, so for a moment a view has them under the number of the old one.
+    /// A recovery keeps uncommitted entries, where the old epoch may have committed others. They
+    /// come before the entry that begins the new epoch, so for a moment a view has them under the
+    /// number of the old one.
     pub fn check_epoch(&self, at: Version) -> Result<(), Refusal> {
         match self.state.read(|state| (epoch_of(&state.applied), state.log_epoch)) {
             (Some(epoch), _) if epoch != at.epoch => Err(Refusal::OtherEpoch { at, epoch }),
@@ -184,8 +199,8 @@ impl SharedStatus {
         });
     }
 
-    /// Sets why the view applies no entries; none when it applies them again. Meanwhile a view that serves reports that
-    /// it drains, so that clients ask other replicas first.
+    /// Sets why the view applies no entries; none when it applies them again. Meanwhile a view that
+    /// serves reports that it drains, so that clients ask other replicas first.
     pub fn set_problem(&self, problem: Option<ViewProblem>) {
         if self.problem() != problem {
             self.state.update(|state| state.problem = problem);
@@ -207,17 +222,22 @@ impl SharedStatus {
     /// Removes a problem with an entry or with the disk.
     pub fn set_resumed(&self) {
         use ViewProblem::{CannotApply, DiskFailed, DiskFull};
-        if self.state.read(|state| matches!(state.problem, Some(CannotApply { .. } | DiskFull | DiskFailed { .. }))) {
+        if self.state.read(|state| {
+            matches!(state.problem, Some(CannotApply { .. } | DiskFull | DiskFailed { .. }))
+        }) {
             self.set_problem(None);
         }
     }
 
-    /// Asks for a verdict checkpoint of the newest version, and waits for it. Returns after `within` if the view cannot write one.
+    /// Asks for a verdict checkpoint of the newest version, and waits for it. Returns after
+    /// `within` if the view cannot write one.
     pub async fn ask_for_checkpoint(&self, env: &Env, within: Duration) {
         self.set_checkpoint_wanted(true);
         let written = self.state.wait_for(|state| (!state.is_checkpoint_wanted).then_some(()));
         if env.timeout(within, written).await.is_err() {
-            tracing::info!("this view cannot write a verdict checkpoint now: it keeps an older one");
+            tracing::info!(
+                "this view cannot write a verdict checkpoint now: it keeps an older one"
+            );
         }
     }
 
@@ -231,7 +251,8 @@ impl SharedStatus {
         self.state.update(|state| state.is_checkpoint_wanted = wanted);
     }
 
-    /// Sets the place of intact data that the view does not answer from, because the log does not continue it.
+    /// Sets the place of intact data that the view does not answer from, because the log does not
+    /// continue it.
     pub fn set_resting_place(&self, place: Option<Place>) {
         self.state.update_silently(|state| state.resting_place = place);
     }
@@ -251,8 +272,8 @@ impl SharedStatus {
         self.state.read(|state| state.rollback)
     }
 
-    /// Sets the number of records copied, plus those read to compute checksums; none when the view does neither any
-    /// more.
+    /// Sets the number of records copied, plus those read to compute checksums; none when the view
+    /// does neither any more.
     pub fn set_copied(&self, copied: Option<u64>) {
         self.state.update(|state| state.copied = copied);
     }
@@ -361,7 +382,10 @@ impl SharedStatus {
     pub fn rules(&self) -> ViewRulesReply {
         self.state.read(|state| {
             let progress = &state.applied.progress;
-            ViewRulesReply { at: progress.applied, format: progress.rules.as_ref().map(|rules| rules.format) }
+            ViewRulesReply {
+                at: progress.applied,
+                format: progress.rules.as_ref().map(|rules| rules.format),
+            }
         })
     }
 
@@ -376,13 +400,24 @@ impl SharedStatus {
     }
 
     /// Waits until an index is applied, at most until the deadline.
-    pub async fn applied(&self, env: &Env, index: LogIndex, deadline: Option<Instant>) -> Result<(), Refusal> {
+    pub async fn applied(
+        &self,
+        env: &Env,
+        index: LogIndex,
+        deadline: Option<Instant>,
+    ) -> Result<(), Refusal> {
         self.reached(env, index, deadline, |applied| applied.progress.applied).await
     }
 
-    /// The same for a read, which other views could answer. It is refused early if no entries arrive here, so that it does not
-    /// wait behind a broken link. A view that is busy with the entries that it has is worth waiting for.
-    pub async fn readable(&self, env: &Env, index: LogIndex, deadline: Option<Instant>) -> Result<(), Refusal> {
+    /// The same for a read, which other views could answer. It is refused early if no entries
+    /// arrive here, so that it does not wait behind a broken link. A view that is busy with the
+    /// entries that it has is worth waiting for.
+    pub async fn readable(
+        &self,
+        env: &Env,
+        index: LogIndex,
+        deadline: Option<Instant>,
+    ) -> Result<(), Refusal> {
         let deadline = deadline.unwrap_or_else(|| env.now() + WAIT_MAX);
         loop {
             let starved_at = self.starved_at(index, env.now());
@@ -399,9 +434,11 @@ impl SharedStatus {
         }
     }
 
-    /// When a read of an index is given up, unless an entry arrives. None if the view has the index, or has entries to apply.
+    /// When a read of an index is given up, unless an entry arrives. None if the view has the
+    /// index, or has entries to apply.
     fn starved_at(&self, index: LogIndex, now: Instant) -> Option<Instant> {
-        let is_idle = |state: &State| (state.received..index).contains(&state.applied.progress.applied);
+        let is_idle =
+            |state: &State| (state.received..index).contains(&state.applied.progress.applied);
         if !self.state.read(is_idle) {
             return None;
         }
@@ -410,7 +447,12 @@ impl SharedStatus {
     }
 
     /// Waits until an index is judged, at most until the deadline.
-    pub async fn judged(&self, env: &Env, index: LogIndex, deadline: Option<Instant>) -> Result<(), Refusal> {
+    pub async fn judged(
+        &self,
+        env: &Env,
+        index: LogIndex,
+        deadline: Option<Instant>,
+    ) -> Result<(), Refusal> {
         self.reached(env, index, deadline, |applied| applied.judged).await
     }
 
@@ -442,7 +484,9 @@ impl SharedStatus {
             }
             _ => None,
         });
-        env.timeout_at(deadline, waited).await.unwrap_or_else(|_| Err(Refusal::Behind { index, reached: reached() }))
+        env.timeout_at(deadline, waited)
+            .await
+            .unwrap_or_else(|_| Err(Refusal::Behind { index, reached: reached() }))
     }
 }
 
@@ -489,10 +533,16 @@ mod tests {
         let status = SharedStatus::new(Vec::new(), Applied::default());
         let waited = async || {
             let began = env.now();
-            let refusal = status.readable(env, LogIndex(5), Some(began + Duration::from_secs(15))).await.unwrap_err();
+            let refusal = status
+                .readable(env, LogIndex(5), Some(began + Duration::from_secs(15)))
+                .await
+                .unwrap_err();
             ((env.now() - began).as_secs(), CallError::from(refusal).code)
         };
-        assert_eq!([waited().await, waited().await], [(4, Code::Unavailable), (0, Code::Unavailable)]);
+        assert_eq!(
+            [waited().await, waited().await],
+            [(4, Code::Unavailable), (0, Code::Unavailable)]
+        );
         status.readable(env, LogIndex(0), None).await.expect("it has that version");
 
         status.set_received(LogIndex(2));
@@ -507,13 +557,23 @@ mod tests {
         for _ in 0..3 {
             let refused = CallError::from(enter().err().expect("two calls are the limit"));
             assert_eq!(refused.code, Code::Overloaded);
-            assert_eq!(refused.retry, Retry::Later { after_ms: 100 }, "the client learns when to retry");
+            assert_eq!(
+                refused.retry,
+                Retry::Later { after_ms: 100 },
+                "the client learns when to retry"
+            );
         }
         one.answered();
         drop(other);
         let last = enter().unwrap();
-        assert_eq!(status.load(), ViewLoadReply { calls: 1, answered: 1, cancelled: 1, refused: 3 });
+        assert_eq!(
+            status.load(),
+            ViewLoadReply { calls: 1, answered: 1, cancelled: 1, refused: 3 }
+        );
         last.answered();
-        assert_eq!(status.load(), ViewLoadReply { calls: 0, answered: 2, cancelled: 1, refused: 3 });
+        assert_eq!(
+            status.load(),
+            ViewLoadReply { calls: 0, answered: 2, cancelled: 1, refused: 3 }
+        );
     }
 }

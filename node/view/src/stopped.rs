@@ -1,4 +1,5 @@
-//! Reads the data of views that do not run, for an export without a cluster. Their directories stay as they are.
+//! Reads the data of views that do not run, for an export without a cluster. Their directories stay
+//! as they are.
 
 use super::lookup::read_term;
 use beam_segments::{Lifetimes, Order};
@@ -21,7 +22,8 @@ pub struct StoppedView {
 }
 
 impl StoppedView {
-    /// The directories of all views in a node's data directory, or in a view's. A node has several during a repartition.
+    /// The directories of all views in a node's data directory, or in a view's. A node has several
+    /// during a repartition.
     pub fn directories_in(directory: &Path) -> Result<Vec<PathBuf>, OpenError> {
         let io = |why| OpenError::Io { directory: directory.into(), why };
         let of_node = directory.join("view");
@@ -38,14 +40,16 @@ impl StoppedView {
         Ok(found)
     }
 
-    /// Opens a view. None if it holds no version yet: it is empty, or was still copying from its replicas.
+    /// Opens a view. None if it holds no version yet: it is empty, or was still copying from its
+    /// replicas.
     pub fn open(directory: &Path) -> Result<Option<StoppedView>, OpenError> {
         let store = BorrowedStore::open(directory)?;
         let snapshot = store.store.snapshot();
         // A copy gets its progress last.
         let progress = snapshot.progress();
         let Some(rules) = &progress.rules else { return Ok(None) };
-        let (newest, oldest) = (Version { epoch: rules.epoch, index: progress.applied }, progress.oldest);
+        let (newest, oldest) =
+            (Version { epoch: rules.epoch, index: progress.applied }, progress.oldest);
         Ok(Some(StoppedView { directory: directory.to_owned(), newest, oldest, snapshot, store }))
     }
 
@@ -78,7 +82,9 @@ impl StoppedView {
     ) -> Result<impl Iterator<Item = Result<Fact, StorageError>> + use<>, StorageError> {
         let versions = self.snapshot.versions(&Selection::of(Order::Spog, Lifetimes::at(at)))?;
         let facts = versions.map(|version| version.map(|(fact, ..)| fact));
-        Ok(facts.filter(move |fact| !fact.as_ref().is_ok_and(|fact| !range.contains(fact.point(Space::Subject)))))
+        Ok(facts.filter(move |fact| {
+            !fact.as_ref().is_ok_and(|fact| !range.contains(fact.point(Space::Subject)))
+        }))
     }
 
     /// A term of its ranges that is not inline.

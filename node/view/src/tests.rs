@@ -8,7 +8,9 @@ use super::verdicts::outcomes::Outcome;
 use beam_segments::{Lifetimes, Order};
 use beam_store::Frequent;
 use beam_store::checksums::{Checksum, ChecksumRanges, Unavailable, hash_fact};
-use beam_store::{FactVersion, HeldRanges, PruneStep, Selection, StorageError, Store, StoreOptions};
+use beam_store::{
+    FactVersion, HeldRanges, PruneStep, Selection, StorageError, Store, StoreOptions,
+};
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::internal::PatternInternals;
 use beam_wire::message::log::Entry;
@@ -62,9 +64,12 @@ pub(super) fn open_with(
     history: u64,
 ) -> (Store, Applier) {
     let options = StoreOptions { cores: beam_cores::Cores::new(3), ..StoreOptions::tiny() };
-    // While another test starts a process, that has copies of all locks for a moment, also of those that were just released.
-    let mut attempts = (0..100_000).map(|_| Store::open(directory, &model::cluster(), serves, &options));
-    let opened = attempts.find(|opened| !matches!(opened, Err(beam_store::OpenError::InUse { .. })));
+    // While another test starts a process, that has copies of all locks for a moment, also of those
+    // that were just released.
+    let mut attempts =
+        (0..100_000).map(|_| Store::open(directory, &model::cluster(), serves, &options));
+    let opened =
+        attempts.find(|opened| !matches!(opened, Err(beam_store::OpenError::InUse { .. })));
     let store = opened.expect("the directory is still in use").unwrap();
     let applier = Applier::open(store.clone(), apply_options(checkpoint_indexes, history)).unwrap();
     (store, applier)
@@ -108,11 +113,21 @@ fn look_up(store: &Store, applier: &Applier, request: &Request<'_>) -> Vec<Vec<F
 
 /// All versions of an order that a store has with such lifetimes.
 pub(super) fn versions(store: &Store, order: Order, lifetimes: Lifetimes) -> Vec<FactVersion> {
-    store.snapshot().versions(&Selection::of(order, lifetimes)).unwrap().map(Result::unwrap).collect()
+    store
+        .snapshot()
+        .versions(&Selection::of(order, lifetimes))
+        .unwrap()
+        .map(Result::unwrap)
+        .collect()
 }
 
-/// Changes a store between the steps of a merge, if one is due. Some are abandoned before their last step, and most changes are saved.
-pub(super) fn while_merging<T>(store: &Store, chance: &mut StdRng, change: impl FnOnce() -> T) -> T {
+/// Changes a store between the steps of a merge, if one is due. Some are abandoned before their
+/// last step, and most changes are saved.
+pub(super) fn while_merging<T>(
+    store: &Store,
+    chance: &mut StdRng,
+    change: impl FnOnce() -> T,
+) -> T {
     let job = match chance.random_range(0..4) {
         0 => store.rewrite_job().unwrap(),
         1 => match store.prune(&mut store.begin_pruning(false).unwrap()).unwrap() {
@@ -164,33 +179,48 @@ pub(super) fn compare(
         }
         let patterns: Vec<Pattern> = (0..20).map(|_| model::pattern(chance)).collect();
         let at = At::Exact(model::version(index));
-        let request = Request { at, space: served.space, range, patterns: &patterns, limit: u64::MAX };
+        let request =
+            Request { at, space: served.space, range, patterns: &patterns, limit: u64::MAX };
         for (pattern, found) in patterns.iter().zip(look_up(store, applier, &request)) {
             let set: BTreeSet<Fact> = found.iter().copied().collect();
             assert_eq!(set.len(), found.len(), "a fact was found twice");
             let mut expected = model.look_up(index, pattern, served.space, &range);
             if served.space == Space::Object {
                 let frequent = store.progress().frequent;
-                let referrals = frequent.referrals().filter(|referral| range.contains(referral.object.point()));
+                let referrals =
+                    frequent.referrals().filter(|referral| range.contains(referral.object.point()));
                 expected.retain(|fact| !frequent.has_fact(fact));
                 expected.extend(referrals.filter(|referral| pattern.referred(referral).is_some()));
             }
             assert_eq!(set, expected, "{pattern:?} at {index}");
         }
         if served.space == Space::Subject && store.snapshot().has_graph_order() {
-            let named = Pattern { subject: None, predicate: None, object: None, graph: GraphPattern::AnyNamed };
-            let expected = graphs::sizes_of(model.look_up(index, &named, Space::Subject, &served.range));
+            let named = Pattern {
+                subject: None,
+                predicate: None,
+                object: None,
+                graph: GraphPattern::AnyNamed,
+            };
+            let expected =
+                graphs::sizes_of(model.look_up(index, &named, Space::Subject, &served.range));
             assert_eq!(graphs::counted(store, index, None).0, expected, "at {index}");
         }
     }
 }
 
 /// The checksums of all facts at a version, according to the model. It has no terms.
-fn expected_checksums(model: &Model, ranges: &ChecksumRanges, frequent: &Frequent, index: u64) -> Vec<Checksum> {
+fn expected_checksums(
+    model: &Model,
+    ranges: &ChecksumRanges,
+    frequent: &Frequent,
+    index: u64,
+) -> Vec<Checksum> {
     let mut inserted: BTreeMap<Fact, LogIndex> = BTreeMap::new();
     for (version, facts) in (0..).zip(&model.versions[..=index as usize]) {
         let again = model.inserted_again.get(&version);
-        inserted.retain(|fact, _| facts.contains(fact) && again.is_none_or(|again| !again.contains(fact)));
+        inserted.retain(|fact, _| {
+            facts.contains(fact) && again.is_none_or(|again| !again.contains(fact))
+        });
         for fact in facts {
             inserted.entry(*fact).or_insert(LogIndex(version));
         }
@@ -208,8 +238,8 @@ fn expected_checksums(model: &Model, ranges: &ChecksumRanges, frequent: &Frequen
     checksums
 }
 
-/// Compares the checksums that were kept up to date with those of the model, at every version that has any, and with
-/// the data on the disk.
+/// Compares the checksums that were kept up to date with those of the model, at every version that
+/// has any, and with the data on the disk.
 pub(super) fn check_checksums(model: &Model, store: &Store, applier: &Applier) {
     let applied = applier.applied().progress.applied;
     let checksums = applier.shared().checksums();
@@ -254,11 +284,13 @@ pub(super) fn scan(store: &Store, applier: &Applier) -> Result<Option<String>, S
     Ok(scan.difference(checksums.newest()))
 }
 
-/// Applies a log in random runs with restarts, to all data (partition 0) or to one of two partitions, and compares the view with the
-/// model at every version. Returns the number of drafts that were adopted.
+/// Applies a log in random runs with restarts, to all data (partition 0) or to one of two
+/// partitions, and compares the view with the model at every version. Returns the number of drafts
+/// that were adopted.
 fn agrees_with(model: &Model, seed: u64, partition: u32, every: u64) -> usize {
     let history = if seed.is_multiple_of(2) { u64::MAX } else { seed % 20 };
-    let open = |directory: &Path, serves: &[Served], every| open_with(directory, serves, every, history);
+    let open =
+        |directory: &Path, serves: &[Served], every| open_with(directory, serves, every, history);
     let (length, mut adopted) = (model.entries.len(), BTreeSet::new());
     let mut chance = StdRng::seed_from_u64(seed ^ 1);
     let directory = tempfile::tempdir().unwrap();
@@ -267,7 +299,9 @@ fn agrees_with(model: &Model, seed: u64, partition: u32, every: u64) -> usize {
     while applier.applied().progress.applied.0 < length as u64 {
         let next = applier.next();
         let until = (next.0 + chance.random_range(0..12)).min(length as u64);
-        while_merging(&store, &mut chance, || applier.begin(&run(&model.entries, next, until)).unwrap());
+        while_merging(&store, &mut chance, || {
+            applier.begin(&run(&model.entries, next, until)).unwrap()
+        });
         loop {
             adopted.extend(store.progress().unsettled.unhashed);
             if chance.random_bool(0.2) {
@@ -301,8 +335,15 @@ fn agrees_with(model: &Model, seed: u64, partition: u32, every: u64) -> usize {
         store.merge_all(true).unwrap();
         let snapshot = store.snapshot();
         let held = HeldRanges::new(&serves);
-        for id in model.versions[oldest as usize..].iter().flatten().flat_map(|fact| Order::Spog.arrange(fact)) {
-            if held.contains(Space::Term, id.point()) && !id.is_inline() && id != TermId::DEFAULT_GRAPH {
+        for id in model.versions[oldest as usize..]
+            .iter()
+            .flatten()
+            .flat_map(|fact| Order::Spog.arrange(fact))
+        {
+            if held.contains(Space::Term, id.point())
+                && !id.is_inline()
+                && id != TermId::DEFAULT_GRAPH
+            {
                 let term = read_term(&snapshot, &id).unwrap();
                 assert_eq!(term.map(|term| TermId::of(&term)), Some(id));
             }
@@ -319,8 +360,8 @@ proptest! {
         agrees_with(&Model::random_with_bulks(seed, length), seed, partition, every);
     }
 
-    /// Verdicts depend on the log alone: views with different ranges, restarts and runs agree with each other and with
-    /// the model.
+    /// Verdicts depend on the log alone: views with different ranges, restarts and runs agree with
+    /// each other and with the model.
     #[test]
     fn views_with_different_ranges_reach_the_same_verdicts(seed: u64, length in 1usize..150, every in 1u64..60) {
         let model = Model::random_with_epochs(seed, length);
@@ -363,8 +404,9 @@ proptest! {
     }
 }
 
-/// A restarted view judges the entries after its checkpoint again. If it finds an unknown epoch that began before the
-/// last entry that it has applied, it has applied entries that the log has lost.
+/// A restarted view judges the entries after its checkpoint again. If it finds an unknown epoch
+/// that began before the last entry that it has applied, it has applied entries that the log has
+/// lost.
 #[test]
 fn a_view_with_entries_that_the_log_has_lost_stops() {
     let mut old = Model::new();
@@ -390,7 +432,10 @@ fn a_view_with_entries_that_the_log_has_lost_stops() {
         applier.apply(&run(&old.entries, LogIndex(5), 6)).unwrap();
         drop((store, applier));
         let (_store, mut applier) = open(directory.path(), &all(Range::ALL), 4);
-        assert_eq!((applier.next(), applier.applied().progress.applied), (LogIndex(5), LogIndex(6)));
+        assert_eq!(
+            (applier.next(), applier.applied().progress.applied),
+            (LogIndex(5), LogIndex(6))
+        );
         applier.apply(&run(&new.entries, LogIndex(5), 12))
     };
     let continued = restarted(6).unwrap();
@@ -403,7 +448,8 @@ fn a_view_with_entries_that_the_log_has_lost_stops() {
 /// Both for patterns that have a counter, and for those whose facts must be read.
 #[test]
 fn counts_agree_with_the_model_up_to_the_limit() {
-    let (model, directory, serves) = (Model::random(11, 200), tempfile::tempdir().unwrap(), all(Range::ALL));
+    let (model, directory, serves) =
+        (Model::random(11, 200), tempfile::tempdir().unwrap(), all(Range::ALL));
     let (store, mut applier) = open(directory.path(), &serves, 50);
     let mut chance = StdRng::seed_from_u64(11);
     while applier.next().0 <= 200 {
@@ -413,16 +459,16 @@ fn counts_agree_with_the_model_up_to_the_limit() {
             continue;
         }
         if !applier.is_unsettled() {
-            assert_eq!(applier.applied().progress.facts, model.versions[until as usize].len() as u64);
+            assert_eq!(
+                applier.applied().progress.facts,
+                model.versions[until as usize].len() as u64
+            );
         }
         let p = TermId::of(&model::term('p', 1));
-        let by_counter = [GraphPattern::Default, GraphPattern::AnyNamed, GraphPattern::Any].map(|graph| Pattern {
-            subject: None,
-            predicate: Some(p),
-            object: None,
-            graph,
-        });
-        let patterns: Vec<Pattern> = (0..10).map(|_| model::pattern(&mut chance)).chain(by_counter).collect();
+        let by_counter = [GraphPattern::Default, GraphPattern::AnyNamed, GraphPattern::Any]
+            .map(|graph| Pattern { subject: None, predicate: Some(p), object: None, graph });
+        let patterns: Vec<Pattern> =
+            (0..10).map(|_| model::pattern(&mut chance)).chain(by_counter).collect();
         for limit in [3, u64::MAX] {
             let request = Request {
                 at: At::AtLeast(model::version(until)),
@@ -441,7 +487,8 @@ fn counts_agree_with_the_model_up_to_the_limit() {
                 slice.facts.iter().for_each(|(number, _)| counts[*number as usize] += 1);
             }
             for (pattern, count) in patterns.iter().zip(counts) {
-                let wanted = model.look_up(until, pattern, Space::Subject, &Range::ALL).len() as u64;
+                let wanted =
+                    model.look_up(until, pattern, Space::Subject, &Range::ALL).len() as u64;
                 assert_eq!(count, wanted.min(limit), "{pattern:?} at {until}");
             }
         }

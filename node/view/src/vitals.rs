@@ -14,7 +14,8 @@ pub struct ViewVitals {
     pub saving_since: Option<Instant>,
     /// How often it was rebuilt because its data was damaged.
     pub rebuilds: u64,
-    /// The replicas from which it has differed in the last comparison, if no majority has decided that.
+    /// The replicas from which it has differed in the last comparison, if no majority has decided
+    /// that.
     pub differing: Vec<Name>,
     /// Why it writes nothing more until its process is restarted.
     pub halted: Option<String>,
@@ -28,7 +29,11 @@ impl ViewVitals {
 
     /// The vitals of two views together.
     pub(crate) fn with(mut self, other: ViewVitals) -> ViewVitals {
-        self.saves.buckets.iter_mut().zip(other.saves.buckets).for_each(|(sum, count)| *sum += count);
+        self.saves
+            .buckets
+            .iter_mut()
+            .zip(other.saves.buckets)
+            .for_each(|(sum, count)| *sum += count);
         self.saves.sum_us += other.saves.sum_us;
         ViewVitals {
             saves: self.saves,

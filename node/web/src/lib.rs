@@ -1,8 +1,9 @@
 //! Requests to other servers, for SERVICE, LOAD and `beam load URL`.
 //!
-//! [`Web::restricted`] reaches only what the operator has listed. It checks the URL and each redirect against the list
-//! ([`policy`]), and each address when it connects, so a name cannot resolve to one address for the check and to another for the
-//! request. It uses no proxy. The caller bounds time and bytes.
+//! [`Web::restricted`] reaches only what the operator has listed. It checks the URL and each
+//! redirect against the list ([`policy`]), and each address when it connects, so a name cannot
+//! resolve to one address for the check and to another for the request. It uses no proxy. The
+//! caller bounds time and bytes.
 
 #![deny(missing_docs)]
 
@@ -27,8 +28,9 @@ const DEFAULT_PAUSE: Duration = Duration::from_secs(1);
 /// So much of the body of an error is shown.
 const EXCERPT_CHARS: usize = 300;
 const ROWS: &str = "application/sparql-results+json, application/sparql-results+xml;q=0.9";
-const DOCUMENTS: &str = "text/turtle, application/n-triples, application/trig;q=0.9, application/n-quads;q=0.9, \
-    application/rdf+xml;q=0.8, application/ld+json;q=0.7, */*;q=0.1";
+const DOCUMENTS: &str = "text/turtle, application/n-triples, application/trig;q=0.9, \
+                         application/n-quads;q=0.9, application/rdf+xml;q=0.8, \
+                         application/ld+json;q=0.7, */*;q=0.1";
 
 /// Why a request has no answer.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -62,7 +64,8 @@ pub struct Query<'a> {
     pub text: &'a str,
     /// How the text travels.
     pub method: Method,
-    /// The most rows of its complete result. An endpoint that stops at so many rows has cut nothing.
+    /// The most rows of its complete result. An endpoint that stops at so many rows has cut
+    /// nothing.
     pub rows_max: Option<usize>,
 }
 
@@ -78,7 +81,9 @@ pub enum Method {
 impl Query<'_> {
     /// The text as a parameter of a form or a URL.
     pub fn encoded(&self) -> String {
-        url::form_urlencoded::Serializer::new(String::new()).append_pair("query", self.text).finish()
+        url::form_urlencoded::Serializer::new(String::new())
+            .append_pair("query", self.text)
+            .finish()
     }
 }
 
@@ -106,22 +111,29 @@ impl Web {
     /// If TLS cannot be set up.
     pub fn restricted(policy: Arc<Federation>) -> Result<Web, WebError> {
         let resolver = Arc::new(policy::Resolver(policy.clone()));
-        Ok(Web { client: client(|builder| builder.no_proxy().dns_resolver(resolver.clone()))?, policy: Some(policy) })
+        Ok(Web {
+            client: client(|builder| builder.no_proxy().dns_resolver(resolver.clone()))?,
+            policy: Some(policy),
+        })
     }
 
     /// Gets a JSON document from exactly this URL.
     ///
     /// # Errors
-    /// Unless a response of the class 200 comes from a place that is allowed. A redirect is an error.
+    /// Unless a response of the class 200 comes from a place that is allowed. A redirect is an
+    /// error.
     pub async fn json(&self, url: &str) -> Result<Response, WebError> {
         if let Some(policy) = &self.policy {
             listed(policy, url)?;
         }
-        let response = Response(self.client.get(url).header(ACCEPT, "application/json, */*;q=0.5").send().await?);
+        let response = Response(
+            self.client.get(url).header(ACCEPT, "application/json, */*;q=0.5").send().await?,
+        );
         if response.0.status().is_success() { Ok(response) } else { Err(response.failure().await) }
     }
 
-    /// Posts a form to exactly this URL, and returns the status with the response, also that of a refusal.
+    /// Posts a form to exactly this URL, and returns the status with the response, also that of a
+    /// refusal.
     ///
     /// # Errors
     /// Unless a response comes from a place that is allowed.
@@ -129,7 +141,8 @@ impl Web {
         if let Some(policy) = &self.policy {
             listed(policy, url)?;
         }
-        let request = self.client.post(url).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
+        let request =
+            self.client.post(url).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
         let response = request.header(ACCEPT, "application/json").body(form).send().await?;
         Ok((response.status().as_u16(), Response(response)))
     }
@@ -151,7 +164,9 @@ impl Web {
                 }
             };
             let mut request = match unanswered {
-                Some(query) if query.method == Method::Get => self.client.get(with_query(&url, query.text)?),
+                Some(query) if query.method == Method::Get => {
+                    self.client.get(with_query(&url, query.text)?)
+                }
                 Some(query) => self
                     .client
                     .post(&url)
@@ -167,7 +182,9 @@ impl Web {
             let response = request.header(ACCEPT, accepted).send().await?;
             let status = response.status();
             let location = response.headers().get(LOCATION).filter(|_| status.is_redirection());
-            match location.and_then(|value| response.url().join(str::from_utf8(value.as_bytes()).ok()?).ok()) {
+            match location
+                .and_then(|value| response.url().join(str::from_utf8(value.as_bytes()).ok()?).ok())
+            {
                 Some(next) => url = next.into(),
                 None if status.is_success() => {
                     return Response(response).if_complete(query.and_then(|query| query.rows_max));
@@ -197,13 +214,20 @@ pub fn client(configure: impl Fn(ClientBuilder) -> ClientBuilder) -> Result<Clie
     // It fails only if there is a provider already.
     drop(rustls::crypto::ring::default_provider().install_default());
     let agent = concat!("Beam/", env!("CARGO_PKG_VERSION"));
-    let builder = || configure(Client::builder().user_agent(agent).redirect(redirect::Policy::none()));
-    // A machine without root certificates still reaches `http://`, and reports an unknown issuer for `https://`.
+    let builder =
+        || configure(Client::builder().user_agent(agent).redirect(redirect::Policy::none()));
+    // A machine without root certificates still reaches `http://`, and reports an unknown issuer
+    // for `https://`.
     Ok(builder().build().or_else(|_| builder().tls_certs_only([]).build())?)
 }
 
-/// Sets a client up for a server that the user has named. With `authorities`, no other certificates are trusted.
-pub fn for_server(builder: ClientBuilder, url: &Url, authorities: Option<&[Certificate]>) -> ClientBuilder {
+/// Sets a client up for a server that the user has named. With `authorities`, no other certificates
+/// are trusted.
+pub fn for_server(
+    builder: ClientBuilder,
+    url: &Url,
+    authorities: Option<&[Certificate]>,
+) -> ClientBuilder {
     let builder = if is_loopback(url) { builder.no_proxy() } else { builder };
     match authorities {
         Some(authorities) => builder.tls_certs_only(authorities.to_vec()),
@@ -222,11 +246,15 @@ pub fn is_loopback(url: &Url) -> bool {
 
 /// The file is read for each request, so that a secret can be replaced.
 fn authorization(file: &Path) -> Result<HeaderValue, WebError> {
-    let unusable =
-        |why: String| WebError::Failed(format!("the api node cannot use the `authorization_file` of this URL: {why}"));
+    let unusable = |why: String| {
+        WebError::Failed(format!(
+            "the api node cannot use the `authorization_file` of this URL: {why}"
+        ))
+    };
     let text = std::fs::read_to_string(file).map_err(|error| unusable(error.to_string()))?;
     let line = text.trim_start_matches('\u{FEFF}').trim();
-    let mut value = HeaderValue::from_str(line).map_err(|_| unusable("it must have one line".into()))?;
+    let mut value =
+        HeaderValue::from_str(line).map_err(|_| unusable("it must have one line".into()))?;
     value.set_sensitive(true);
     Ok(value)
 }
@@ -250,7 +278,8 @@ impl Response {
         self.content_type().map(|own| own.essence_str().to_owned()).unwrap_or_default()
     }
 
-    /// How to read it as RDF. Many servers give files a general type, and then the name in the last or the `asked` URL decides.
+    /// How to read it as RDF. Many servers give files a general type, and then the name in the last
+    /// or the `asked` URL decides.
     pub fn options(&self, asked: &str) -> Options {
         let by_name = |url: &Url| Format::of_input(Path::new(url.path()));
         let named = by_name(self.0.url()).or_else(|| by_name(&Url::parse(asked).ok()?));
@@ -267,9 +296,9 @@ impl Response {
         };
         let paths = [self.0.url().path(), asked.split(['?', '#']).next().unwrap_or_default()];
         let star = paths.into_iter().find_map(|path| Format::of_star_path(Path::new(path)));
-        let charset = self
-            .content_type()
-            .and_then(|own| Some(own.get_param(mime::CHARSET).filter(|name| *name != mime::UTF_8)?.to_string()));
+        let charset = self.content_type().and_then(|own| {
+            Some(own.get_param(mime::CHARSET).filter(|name| *name != mime::UTF_8)?.to_string())
+        });
         let encoding = charset.and_then(|name| Encoding::from_name(&name));
         Options {
             expected: format,
@@ -293,20 +322,34 @@ impl Response {
         self.0.headers().get(name)?.to_str().ok()
     }
 
-    /// Virtuoso answers 200 when it reaches its limit of rows or of time, and says so only in a header.
+    /// Virtuoso answers 200 when it reaches its limit of rows or of time, and says so only in a
+    /// header.
     fn if_complete(self, rows_max: Option<usize>) -> Result<Response, WebError> {
-        let is_enough = |rows: &str| rows_max.is_some_and(|max| rows.parse().is_ok_and(|rows: usize| rows >= max));
+        let is_enough = |rows: &str| {
+            rows_max.is_some_and(|max| rows.parse().is_ok_and(|rows: usize| rows >= max))
+        };
         let how = match self.header("x-sparql-maxrows") {
-            Some(rows) if !is_enough(rows) => format!("at its limit of {rows:.20} rows (X-SPARQL-MaxRows)"),
-            _ if self.header("x-sql-state") == Some("S1TAT") => "at its time limit (X-SQL-State: S1TAT)".into(),
-            _ if self.0.status() == StatusCode::PARTIAL_CONTENT => "short (206 Partial Content)".into(),
+            Some(rows) if !is_enough(rows) => {
+                format!("at its limit of {rows:.20} rows (X-SPARQL-MaxRows)")
+            }
+            _ if self.header("x-sql-state") == Some("S1TAT") => {
+                "at its time limit (X-SQL-State: S1TAT)".into()
+            }
+            _ if self.0.status() == StatusCode::PARTIAL_CONTENT => {
+                "short (206 Partial Content)".into()
+            }
             _ => return Ok(self),
         };
-        Err(WebError::TooLarge(format!("the result is incomplete, because the server has cut it {how}")))
+        Err(WebError::TooLarge(format!(
+            "the result is incomplete, because the server has cut it {how}"
+        )))
     }
 
     fn retry_after(&self) -> Option<Duration> {
-        let named = self.header(RETRY_AFTER.as_str()).and_then(|seconds| seconds.parse().ok()).map(Duration::from_secs);
+        let named = self
+            .header(RETRY_AFTER.as_str())
+            .and_then(|seconds| seconds.parse().ok())
+            .map(Duration::from_secs);
         match self.0.status() {
             StatusCode::TOO_MANY_REQUESTS => named.or(Some(DEFAULT_PAUSE)),
             StatusCode::SERVICE_UNAVAILABLE => named,
@@ -319,7 +362,8 @@ impl Response {
         if self.media_type() != "text/html"
             && let Ok(Some(start)) = self.chunk().await
         {
-            let excerpt = String::from_iter(String::from_utf8_lossy(&start).chars().take(EXCERPT_CHARS));
+            let excerpt =
+                String::from_iter(String::from_utf8_lossy(&start).chars().take(EXCERPT_CHARS));
             message += &format!(": {}", excerpt.replace(char::is_control, " ").trim());
         }
         match self.0.status().as_u16() {
@@ -333,8 +377,15 @@ impl Response {
 
 /// A URL may have characters after its host that an IRI may not.
 fn base_of(url: &Url, end: url::Position) -> String {
-    const UNSAFE: &percent_encoding::AsciiSet =
-        &percent_encoding::CONTROLS.add(b'[').add(b']').add(b'{').add(b'}').add(b'|').add(b'^').add(b'`').add(b'\\');
+    const UNSAFE: &percent_encoding::AsciiSet = &percent_encoding::CONTROLS
+        .add(b'[')
+        .add(b']')
+        .add(b'{')
+        .add(b'}')
+        .add(b'|')
+        .add(b'^')
+        .add(b'`')
+        .add(b'\\');
     let rest = percent_encoding::utf8_percent_encode(&url[url::Position::BeforePath..end], UNSAFE);
     format!("{}{rest}", url.origin().ascii_serialization())
 }

@@ -1,7 +1,7 @@
 //! The live facts of a new segment. Each is held once, and sorted into one order after another.
 //!
-//! A pass of a radix sort, whose digits are local ids, moves one column to the front of the order. The orders differ so little that
-//! one or two passes lead from each to the next.
+//! A pass of a radix sort, whose digits are local ids, moves one column to the front of the order.
+//! The orders differ so little that one or two passes lead from each to the next.
 
 use crate::Order;
 use crate::error::Result;
@@ -57,14 +57,19 @@ impl LiveRows {
         self.counts.iter().sum()
     }
 
-    /// Replaces the numbers in its rows by local ids, and calls `each` with the distinct rows of each order in turn.
+    /// Replaces the numbers in its rows by local ids, and calls `each` with the distinct rows of
+    /// each order in turn.
     pub fn for_each_order(
         mut self,
         locals: &[u32],
         threads: &Threads,
         mut each: impl FnMut(Order, Ascending<'_>) -> Result<()>,
     ) -> Result<()> {
-        let cores = if self.rows.len() > threads.task_rows { threads.cores.clone() } else { Cores::default() };
+        let cores = if self.rows.len() > threads.task_rows {
+            threads.cores.clone()
+        } else {
+            Cores::default()
+        };
         cores.map(self.rows.chunks_mut(threads.task_rows), |rows| {
             rows.iter_mut().for_each(|row| row.ids = row.ids.map(|number| locals[number as usize]))
         });
@@ -78,7 +83,9 @@ impl LiveRows {
             sort(&mut rows, &[column]);
             rows
         });
-        let Ok([by_subject, by_object]) = <[_; 2]>::try_from(sorted) else { unreachable!("each has a result") };
+        let Ok([by_subject, by_object]) = <[_; 2]>::try_from(sorted) else {
+            unreachable!("each has a result")
+        };
         each(Order::Spog, &mut ascending(Order::Spog, &by_subject))?;
         each(Order::Posg, &mut ascending(Order::Posg, &by_predicate))?;
         each(Order::Opsg, &mut ascending(Order::Opsg, &by_object))?;
@@ -111,11 +118,14 @@ fn of_orders(rows: &[Row], orders: u64) -> Vec<Row> {
 fn ascending(order: Order, rows: &[Row]) -> impl Iterator<Item = NewRow> {
     let mut previous = None;
     let all = rows.iter().filter(move |row| row.is_in(bit(order)));
-    all.map(move |row| (order.permute(row.ids), row.orders_and_inserted & ((1 << ORDERS_SHIFT) - 1), NEVER))
-        .filter(move |row| previous.replace(*row) != Some(*row))
+    all.map(move |row| {
+        (order.permute(row.ids), row.orders_and_inserted & ((1 << ORDERS_SHIFT) - 1), NEVER)
+    })
+    .filter(move |row| previous.replace(*row) != Some(*row))
 }
 
-/// Sorts by some columns, of which the first counts most. Rows that are equal in all of them keep their order.
+/// Sorts by some columns, of which the first counts most. Rows that are equal in all of them keep
+/// their order.
 fn sort(rows: &mut Vec<Row>, columns: &[usize], ids: usize) {
     let mut spare = Vec::new();
     for column in columns.iter().rev().copied() {

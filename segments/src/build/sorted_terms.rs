@@ -1,7 +1,7 @@
 //! The terms of a new segment, by local id.
 //!
-//! They were added in another order, so the processor misses its cache for each. All cores copy them first, and the one thread that
-//! then appends them to the file reads on from one to the next.
+//! They were added in another order, so the processor misses its cache for each. All cores copy
+//! them first, and the one thread that then appends them to the file reads on from one to the next.
 
 use crate::threads::Threads;
 use beam_model::TermId;

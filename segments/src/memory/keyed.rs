@@ -15,7 +15,8 @@ pub(super) const ENTRY_BYTES: usize = 128;
 /// A file gets one shard for so many bytes of its index, up to a bound.
 const INDEX_BYTES_PER_SHARD: u64 = 1 << 10;
 const SHARDS_MAX: u64 = 128;
-/// Entries of rows are tiny, and a query may wait while a shard is swept or grows, and while all are dropped.
+/// Entries of rows are tiny, and a query may wait while a shard is swept or grows, and while all
+/// are dropped.
 const SHARD_ROWS_MAX: usize = 2048;
 
 /// What an entry has.
@@ -61,8 +62,10 @@ struct Entry {
 
 impl Keyed {
     pub fn new(index_bytes: u64, charge: impl Fn() -> Charge) -> Keyed {
-        let shard = |_| Mutex::new(Shard { entries: HashMap::default(), rows: 0, charge: charge() });
-        let shards = (0..(index_bytes / INDEX_BYTES_PER_SHARD).clamp(1, SHARDS_MAX)).map(shard).collect();
+        let shard =
+            |_| Mutex::new(Shard { entries: HashMap::default(), rows: 0, charge: charge() });
+        let shards =
+            (0..(index_bytes / INDEX_BYTES_PER_SHARD).clamp(1, SHARDS_MAX)).map(shard).collect();
         Keyed { shards, hand: AtomicUsize::new(0) }
     }
 
@@ -82,7 +85,9 @@ impl Keyed {
         shard.rows += usize::from(key.is_rows());
         shard.charge.add(ENTRY_BYTES + bytes);
         // Most rows are never asked for again, so they go first.
-        shard.entries.insert(key, Entry { value, bytes: ENTRY_BYTES + bytes, is_used: !key.is_rows() });
+        shard
+            .entries
+            .insert(key, Entry { value, bytes: ENTRY_BYTES + bytes, is_used: !key.is_rows() });
     }
 
     pub fn remove(&self, key: &Key) {
@@ -113,7 +118,10 @@ impl Shard {
     }
 
     fn sweep(&mut self, is_swept: fn(&Key) -> bool) {
-        for (key, entry) in self.entries.extract_if(|key, entry| is_swept(key) && !std::mem::take(&mut entry.is_used)) {
+        for (key, entry) in self
+            .entries
+            .extract_if(|key, entry| is_swept(key) && !std::mem::take(&mut entry.is_used))
+        {
             self.rows -= usize::from(key.is_rows());
             self.charge.remove(entry.bytes);
         }

@@ -1,11 +1,12 @@
 //! The memory that the files of one view share.
 //!
-//! All that is cached counts against one limit, and is evicted page by page with the CLOCK algorithm: a hand passes over all
-//! entries, and drops those that were not used since it last came. Pages are found [by their number](Slots) without a lock, and all
-//! else [by a key](Keyed).
+//! All that is cached counts against one limit, and is evicted page by page with the CLOCK
+//! algorithm: a hand passes over all entries, and drops those that were not used since it last
+//! came. Pages are found [by their number](Slots) without a lock, and all else [by a key](Keyed).
 //!
-//! A scan of more than fits would evict each page just before it is needed again. So once memory is nearly full, a page is kept
-//! only now and then. One that is read often soon gets its turn, and the others are read from the page cache of the system.
+//! A scan of more than fits would evict each page just before it is needed again. So once memory is
+//! nearly full, a page is kept only now and then. One that is read often soon gets its turn, and
+//! the others are read from the page cache of the system.
 
 mod keyed;
 mod slots;
@@ -43,7 +44,8 @@ struct Budget {
 
 /// Entries that the hand passes over.
 trait Cache: Send + Sync {
-    /// Moves the hand over a few hundred entries. It evicts those that are not marked as used, and removes the marks of the others.
+    /// Moves the hand over a few hundred entries. It evicts those that are not marked as used, and
+    /// removes the marks of the others.
     fn sweep(&self) -> Hand;
 }
 
@@ -55,7 +57,8 @@ enum Hand {
 }
 
 impl Memory {
-    /// Files keep at most this many bytes. Their indexes, 2 % of their size on disk, exceed it if they need more than half.
+    /// Files keep at most this many bytes. Their indexes, 2 % of their size on disk, exceed it if
+    /// they need more than half.
     pub fn new(limit: u64) -> Memory {
         let (index_bytes, cached_bytes, candidates, caches) = Default::default();
         Memory(Arc::new(Budget { limit, index_bytes, cached_bytes, candidates, caches }))
@@ -103,7 +106,8 @@ impl Budget {
             return;
         }
         let mut caches = lock(&self.caches);
-        // The round in progress is finished, the next removes all marks, and the third evicts whatever is not read all the time.
+        // The round in progress is finished, the next removes all marks, and the third evicts
+        // whatever is not read all the time.
         let mut turns_left = 3 * caches.len();
         while turns_left > 0 && self.is_exceeded() {
             match caches.front().and_then(Weak::upgrade).map(|cache| cache.sweep()) {
@@ -164,10 +168,12 @@ impl Account {
         !self.budget.is_nearly_full()
     }
 
-    /// Whether a page of about this size that is about to be read should be kept. Each call draws anew.
+    /// Whether a page of about this size that is about to be read should be kept. Each call draws
+    /// anew.
     pub fn admits(&self, bytes: usize) -> bool {
         // A count would always pick the same step of a reader that repeats some.
-        let draw = || self.budget.candidates.fetch_add(1, Relaxed).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        let draw =
+            || self.budget.candidates.fetch_add(1, Relaxed).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         self.budget.can_hold(bytes) && (self.has_room() || draw() <= u64::MAX / KEPT_ONE_IN)
     }
 
@@ -179,7 +185,8 @@ impl Account {
     /// Caches something of so many bytes, whether or not memory is full.
     pub fn keep<T: Any + Send + Sync>(&self, key: Key, value: Arc<T>, bytes: usize) {
         if self.budget.can_hold(bytes + keyed::ENTRY_BYTES) {
-            let keyed = self.keyed.get_or_init(|| self.add(Keyed::new(self.index_bytes, || self.charge())));
+            let keyed =
+                self.keyed.get_or_init(|| self.add(Keyed::new(self.index_bytes, || self.charge())));
             keyed.insert(key, value, bytes);
             self.budget.evict();
         }

@@ -1,8 +1,9 @@
 //! The cached pages of one section of a file, by their numbers.
 //!
-//! They are read at random, up to four times a row, so a lock or a counter for each would take most of the time of a scan. Instead, a
-//! reader takes a [`Snapshot`] for some rows. The slots stand on *shelves*, and a slot never loses its page: the hand replaces a shelf
-//! by a copy with fewer pages, and the last reader of the old one drops the others.
+//! They are read at random, up to four times a row, so a lock or a counter for each would take most
+//! of the time of a scan. Instead, a reader takes a [`Snapshot`] for some rows. The slots stand on
+//! *shelves*, and a slot never loses its page: the hand replaces a shelf by a copy with fewer
+//! pages, and the last reader of the old one drops the others.
 
 use super::{Account, Cache, Charge, Hand, lock};
 use arc_swap::{ArcSwap, Guard};
@@ -60,10 +61,15 @@ impl<P: Clone + Send + Sync + 'static> Slots<P> {
 
     /// Caches a page of so many bytes, unless it is too large.
     pub fn keep(&self, account: &Account, number: usize, page: P, bytes: usize) {
-        let (true, Ok(bytes)) = (account.budget.can_hold(bytes), u32::try_from(bytes)) else { return };
+        let (true, Ok(bytes)) = (account.budget.can_hold(bytes), u32::try_from(bytes)) else {
+            return;
+        };
         let table = self.table.get_or_init(|| {
             let shelves = ArcSwap::from_pointee(vec![None; self.pages.div_ceil(SHELF_SLOTS)]);
-            account.add(Table { shelves, state: Mutex::new(State { charge: account.charge(), hand: 0 }) })
+            account.add(Table {
+                shelves,
+                state: Mutex::new(State { charge: account.charge(), hand: 0 }),
+            })
         });
 
         let mut state = lock(&table.state);
@@ -75,7 +81,10 @@ impl<P: Clone + Send + Sync + 'static> Slots<P> {
             table.replace(position, Some(shelf.clone()));
             shelf
         });
-        if shelf[number % SHELF_SLOTS].set(CachedPage { page, bytes, is_used: AtomicBool::new(true) }).is_ok() {
+        if shelf[number % SHELF_SLOTS]
+            .set(CachedPage { page, bytes, is_used: AtomicBool::new(true) })
+            .is_ok()
+        {
             state.charge.add(bytes as usize);
         }
         drop(state);
@@ -110,7 +119,9 @@ impl<P: Clone + Send + Sync> Cache for Table<P> {
     fn sweep(&self) -> Hand {
         let mut state = lock(&self.state);
         let shelves = self.shelves.load_full();
-        let next = (state.hand..).zip(&shelves[state.hand..]).find_map(|(i, shelf)| Some((i, shelf.as_ref()?)));
+        let next = (state.hand..)
+            .zip(&shelves[state.hand..])
+            .find_map(|(i, shelf)| Some((i, shelf.as_ref()?)));
         let Some((position, shelf)) = next else {
             state.hand = 0;
             return Hand::AtEnd;

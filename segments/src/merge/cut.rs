@@ -1,7 +1,8 @@
-//! Cuts a part out of segments: the rows of some subjects and objects, and some terms, as of an earlier index.
+//! Cuts a part out of segments: the rows of some subjects and objects, and some terms, as of an
+//! earlier index.
 //!
-//! A cut is a merge that drops more. Rows keep their order, so nothing is sorted. A first pass over the rows finds the
-//! ids and terms that the part needs, and a second one writes it.
+//! A cut is a merge that drops more. Rows keep their order, so nothing is sorted. A first pass over
+//! the rows finds the ids and terms that the part needs, and a second one writes it.
 
 use super::rows::Centres;
 use super::{IdBits, Keep, KeptIds, Merged, Surroundings};
@@ -35,7 +36,8 @@ pub struct Placement {
     pub is_subject: bool,
     /// The cut has the facts with the term as their object, in the order by object.
     pub is_object: bool,
-    /// When the cut pins the term; none unless the cut stores the term for all facts that have it, also for those of other cuts.
+    /// When the cut pins the term; none unless the cut stores the term for all facts that have it,
+    /// also for those of other cuts.
     pub stored: Option<Pinning>,
 }
 
@@ -44,7 +46,8 @@ pub struct Placement {
 pub enum Pinning {
     /// The receiver has all facts with the term.
     Never,
-    /// The term is pinned if it is a predicate or a graph. One that an input pins may be either, unless it is a literal.
+    /// The term is pinned if it is a predicate or a graph. One that an input pins may be either,
+    /// unless it is a literal.
     IfPredicateOrGraph,
     /// The term is pinned if it is in use.
     Always,
@@ -64,7 +67,8 @@ pub fn cut(
     let ids_max = inputs.iter().map(|input| input.ids() as usize).sum();
     let mut placed = Placed::with_capacity(ids_max);
     let on_id = |id| placed.push((cut.placement)(&id));
-    let mut merged = Merged::of(inputs, surroundings, threads, Lifetimes::outliving(cut.oldest), on_id)?;
+    let mut merged =
+        Merged::of(inputs, surroundings, threads, Lifetimes::outliving(cut.oldest), on_id)?;
     merged.as_of = cut.at.0;
 
     let uses = Uses::of(&merged, &placed)?;
@@ -74,9 +78,12 @@ pub fn cut(
     let mut index = merged.write_terms(&mut pages)?;
     for table in Table::all() {
         index.tables[table.number()] = match table {
-            Table::Live(order) | Table::Past(order) => {
-                merged.write_table(&mut pages, table, Some(placed.centres(order)), Some(&kept_ids))?
-            }
+            Table::Live(order) | Table::Past(order) => merged.write_table(
+                &mut pages,
+                table,
+                Some(placed.centres(order)),
+                Some(&kept_ids),
+            )?,
             Table::Pins => {
                 let rows = pins.iter().map(|pin| ([kept_ids.rank(*pin); 4], 0, NEVER));
                 TableWriter::new(table, threads).write(&mut pages, rows)?
@@ -130,14 +137,19 @@ struct Uses {
 impl Uses {
     fn of(merged: &Merged<'_>, placed: &Placed) -> Result<Uses> {
         let empty = || IdBits::with_capacity(merged.origins.len());
-        let mut uses =
-            Uses { in_cut_rows: empty(), in_any_row: empty(), as_predicate_or_graph: empty(), pinned: empty() };
+        let mut uses = Uses {
+            in_cut_rows: empty(),
+            in_any_row: empty(),
+            as_predicate_or_graph: empty(),
+            pinned: empty(),
+        };
 
         // The other orders have the same facts as the order by subject.
         for order in [Order::Spog, Order::Opsg] {
             let (_, centres) = placed.centres(order);
-            for mut cursor in
-                [Table::Live(order), Table::Past(order)].into_iter().flat_map(|table| merged.cursors(table))
+            for mut cursor in [Table::Live(order), Table::Past(order)]
+                .into_iter()
+                .flat_map(|table| merged.cursors(table))
             {
                 while let Some(row) = cursor.next()? {
                     uses.add_row(split(row.key), centres);
@@ -163,9 +175,11 @@ impl Uses {
     }
 }
 
-/// Drops the ids and terms that the cut does not need. Returns the other ids, and those among them that it pins.
+/// Drops the ids and terms that the cut does not need. Returns the other ids, and those among them
+/// that it pins.
 fn choose_terms(merged: &mut Merged<'_>, cut: &Cut<'_>, uses: Uses) -> Result<(KeptIds, Vec<u32>)> {
-    let mut readers: Vec<DictionaryReader> = merged.inputs.iter().map(|_| Default::default()).collect();
+    let mut readers: Vec<DictionaryReader> =
+        merged.inputs.iter().map(|_| Default::default()).collect();
     let mut kept = IdBits::with_capacity(merged.origins.len());
     let mut with_term = IdBits::with_capacity(merged.origins.len());
     let mut pins = Vec::new();
@@ -176,11 +190,11 @@ fn choose_terms(merged: &mut Merged<'_>, cut: &Cut<'_>, uses: Uses) -> Result<(K
         let has_text = !term.is_inline() && term != TermId::DEFAULT_GRAPH;
         let pinning = (cut.placement)(&term).stored.filter(|_| has_text);
         let is_used = uses.in_any_row.contains(id) || uses.pinned.contains(id);
-        let is_stored =
-            pinning.is_some() && (is_used || keep == Keep::Term && merged.surroundings.needs_term(&term)?);
+        let is_stored = pinning.is_some()
+            && (is_used || keep == Keep::Term && merged.surroundings.needs_term(&term)?);
 
-        let may_be_predicate_or_graph =
-            uses.as_predicate_or_graph.contains(id) || uses.pinned.contains(id) && !term.is_literal();
+        let may_be_predicate_or_graph = uses.as_predicate_or_graph.contains(id)
+            || uses.pinned.contains(id) && !term.is_literal();
         let is_pinned = match pinning {
             Some(Pinning::Always) => is_stored,
             Some(Pinning::IfPredicateOrGraph) => may_be_predicate_or_graph,

@@ -12,7 +12,8 @@ use crate::table_writer::TableWriter;
 use crate::tournament::Tournament;
 use std::ops::Range;
 
-/// Each range of keys reads one further page of each input, so it is so many times as long as other tasks.
+/// Each range of keys reads one further page of each input, so it is so many times as long as other
+/// tasks.
 const RANGE_TASKS: usize = 2;
 const ALL_KEYS: Range<LocalKey> = 0..LocalKey::MAX;
 
@@ -30,7 +31,8 @@ impl Row {
 }
 
 impl Merged<'_> {
-    /// Writes a table, with `centres` only their rows. Without `kept_ids`, the merged ids are the new local ids.
+    /// Writes a table, with `centres` only their rows. Without `kept_ids`, the merged ids are the
+    /// new local ids.
     pub(super) fn write_table(
         &self,
         pages: &mut PageWriter<'_>,
@@ -41,10 +43,14 @@ impl Merged<'_> {
         let rows_in = |keys: &Range<LocalKey>| {
             let confine = |cursor| Cursor { centres, ..cursor }.within(keys.clone());
             let mut rows = Vec::new();
-            for_each_row(self.cursors(table).into_iter().map(confine).collect(), |Row { key, inserted, deleted }| {
-                let ids = kept_ids.map_or(split(key), |kept| split(key).map(|id| kept.rank(id)));
-                rows.push((ids, inserted, deleted));
-            })?;
+            for_each_row(
+                self.cursors(table).into_iter().map(confine).collect(),
+                |Row { key, inserted, deleted }| {
+                    let ids =
+                        kept_ids.map_or(split(key), |kept| split(key).map(|id| kept.rank(id)));
+                    rows.push((ids, inserted, deleted));
+                },
+            )?;
             Ok(rows)
         };
 
@@ -61,7 +67,10 @@ impl Merged<'_> {
         let mut firsts = Vec::new();
         for cursor in self.cursors(table) {
             for first in cursor.first_rows() {
-                cursor.blocks.segment().check_local(first.iter().copied().max().unwrap_or_default())?;
+                cursor
+                    .blocks
+                    .segment()
+                    .check_local(first.iter().copied().max().unwrap_or_default())?;
                 firsts.push(cursor.key_of(first));
             }
         }
@@ -78,14 +87,20 @@ impl Merged<'_> {
     /// All that has rows for a table of the result.
     pub(super) fn cursors(&self, table: Table) -> Vec<Cursor<'_>> {
         let wanted = match table {
-            Table::Past(_) => Lifetimes { deleted: [self.kept_versions.deleted[0], NEVER - 1], ..Lifetimes::ALL },
+            Table::Past(_) => {
+                Lifetimes { deleted: [self.kept_versions.deleted[0], NEVER - 1], ..Lifetimes::ALL }
+            }
             Table::Live(_) | Table::Pins => Lifetimes::LIVE,
         };
         let wanted = Lifetimes { inserted: [0, self.as_of], ..wanted };
         let mut cursors = Vec::new();
         for (input, segment) in self.inputs.iter().enumerate() {
             let changed = match table {
-                Table::Live(order) | Table::Past(order) if self.surroundings.has_deleted(input, order) => Some(order),
+                Table::Live(order) | Table::Past(order)
+                    if self.surroundings.has_deleted(input, order) =>
+                {
+                    Some(order)
+                }
                 _ => None,
             };
             let mut add = |table, changed| {
@@ -121,7 +136,8 @@ impl Merged<'_> {
 /// Calls `each` with the rows of some cursors, in ascending order.
 fn for_each_row(mut cursors: Vec<Cursor<'_>>, mut each: impl FnMut(Row)) -> Result<()> {
     let head = |cursor: &mut Cursor<'_>| Ok(cursor.next()?.unwrap_or(Row::END));
-    let Some(mut heads) = Tournament::of(cursors.iter_mut().map(head).collect::<Result<_>>()?) else {
+    let Some(mut heads) = Tournament::of(cursors.iter_mut().map(head).collect::<Result<_>>()?)
+    else {
         return Ok(());
     };
     let mut previous = Row::END;
@@ -161,7 +177,11 @@ impl Cursor<'_> {
     fn within(self, keys: Range<LocalKey>) -> Self {
         let pages_below = |key| self.first_rows().partition_point(|first| self.key_of(first) < key);
         let [start, end] = [pages_below(keys.start).saturating_sub(1), pages_below(keys.end)];
-        Cursor { blocks: self.blocks.within((start * PAGE_ROWS) as u64..(end * PAGE_ROWS) as u64), keys, ..self }
+        Cursor {
+            blocks: self.blocks.within((start * PAGE_ROWS) as u64..(end * PAGE_ROWS) as u64),
+            keys,
+            ..self
+        }
     }
 
     /// The first row of each page.
@@ -187,15 +207,27 @@ impl Cursor<'_> {
         // In a loop for each column, the processor waits for many entries of the map at once.
         let mut ids = [[0; PAGE_ROWS]; 4];
         for (merged, locals) in ids.iter_mut().zip(&block.ids) {
-            self.blocks.segment().check_local(locals.iter().fold(0, |highest, id| highest.max(*id as u32)))?;
-            merged.iter_mut().zip(locals).for_each(|(merged, local)| *merged = map.get(*local as u32));
+            self.blocks
+                .segment()
+                .check_local(locals.iter().fold(0, |highest, id| highest.max(*id as u32)))?;
+            merged
+                .iter_mut()
+                .zip(locals)
+                .for_each(|(merged, local)| *merged = map.get(*local as u32));
         }
         match self.changed {
-            Some(order) => self.merged.surroundings.read_deleted(self.input, order, block, &mut self.deleted)?,
+            Some(order) => self.merged.surroundings.read_deleted(
+                self.input,
+                order,
+                block,
+                &mut self.deleted,
+            )?,
             None => self.deleted.clone_from(&block.deleted),
         }
         let dropped = match self.blocks.table() {
-            Table::Live(Order::Opsg) | Table::Past(Order::Opsg) => self.merged.surroundings.dropped_pairs(self.input),
+            Table::Live(Order::Opsg) | Table::Past(Order::Opsg) => {
+                self.merged.surroundings.dropped_pairs(self.input)
+            }
             _ => &[],
         };
         for i in (0..block.len()).rev() {
@@ -203,9 +235,12 @@ impl Cursor<'_> {
                 continue;
             }
             let inserted = block.inserted[i];
-            let deleted = self.deleted.get(i).copied().filter(|at| *at <= self.merged.as_of).unwrap_or(NEVER);
+            let deleted =
+                self.deleted.get(i).copied().filter(|at| *at <= self.merged.as_of).unwrap_or(NEVER);
             let key = join([ids[0][i], ids[1][i], ids[2][i], ids[3][i]]);
-            if self.keys.contains(&key) && self.wanted.contain(inserted, deleted) && !block.begins_with_any(i, dropped)
+            if self.keys.contains(&key)
+                && self.wanted.contain(inserted, deleted)
+                && !block.begins_with_any(i, dropped)
             {
                 self.rows.push(Row { key, inserted, deleted });
             }

@@ -6,8 +6,9 @@
 //! zstd page    size of the entries(LEB128)  zstd(entries)
 //! ```
 //!
-//! The terms that a query needs are spread over all pages. So a coded page is cached as it is, and each term is decoded by itself. Few
-//! terms are not worth a table of [symbols](crate::symbols), and earlier formats have none. Such pages are cached decompressed.
+//! The terms that a query needs are spread over all pages. So a coded page is cached as it is, and
+//! each term is decoded by itself. Few terms are not worth a table of [symbols](crate::symbols),
+//! and earlier formats have none. Such pages are cached decompressed.
 
 mod write;
 
@@ -61,16 +62,20 @@ impl TextIndex {
         self.first.partition_point(|first| *first <= local).saturating_sub(1)
     }
 
-    /// The pages of ascending local ids. The binary searches go in step, so that the processor waits for their memory at once.
+    /// The pages of ascending local ids. The binary searches go in step, so that the processor
+    /// waits for their memory at once.
     fn pages_of(&self, locals: &[u32]) -> Vec<usize> {
-        let [Some(lowest), Some(highest)] = [locals.first(), locals.last()] else { return Vec::new() };
+        let [Some(lowest), Some(highest)] = [locals.first(), locals.last()] else {
+            return Vec::new();
+        };
         let start = self.page_of(*lowest);
         let mut pages = vec![start; locals.len()];
         let mut candidates = (self.page_of(*highest) + 1).saturating_sub(start);
         while candidates > 1 {
             let half = candidates / 2;
             for (page, local) in pages.iter_mut().zip(locals) {
-                *page = select_unpredictable(self.first[*page + half] <= *local, *page + half, *page);
+                *page =
+                    select_unpredictable(self.first[*page + half] <= *local, *page + half, *page);
             }
             candidates -= half;
         }
@@ -125,7 +130,8 @@ impl TextPage {
 
     fn of_zstd(mut content: &[u8], first: u32) -> Option<TextPage> {
         let size = read_number(&mut content).filter(|size| *size <= PAGE_BYTES_MAX)?;
-        let entries = DECOMPRESSOR.with_borrow_mut(|zstd| zstd.decompress(content, size as usize)).ok()?;
+        let entries =
+            DECOMPRESSOR.with_borrow_mut(|zstd| zstd.decompress(content, size as usize)).ok()?;
         TextPage::of_entries(&entries, first, None)
     }
 
@@ -204,7 +210,11 @@ impl Segment {
     /// The stored terms from an id on.
     pub fn terms_from(self: &Arc<Self>, id: &TermId) -> Result<Terms> {
         let (dictionary, texts) = Default::default();
-        let next = if self.terms() == 0 { self.ids() } else { self.search(id)?.unwrap_or_else(|next| next) };
+        let next = if self.terms() == 0 {
+            self.ids()
+        } else {
+            self.search(id)?.unwrap_or_else(|next| next)
+        };
         Ok(Terms { segment: self.clone(), next, dictionary, texts })
     }
 
@@ -221,8 +231,8 @@ impl Segment {
         Arc::new(page).find(self, local).map(Some)
     }
 
-    /// Gives `each` the stored terms of distinct, ascending local ids, with the positions of these. It reads the file
-    /// in order, and nothing of the dictionary.
+    /// Gives `each` the stored terms of distinct, ascending local ids, with the positions of these.
+    /// It reads the file in order, and nothing of the dictionary.
     pub fn terms_at(&self, locals: &[u32], each: &mut Each<'_>) -> Result<()> {
         let index = &self.index.texts;
         let Some(lowest) = index.first.first() else { return Ok(()) };
@@ -238,10 +248,12 @@ impl Segment {
     /// Reads the next [`TERMS_TOGETHER`] terms, and the others of their pages.
     fn next_terms(&self, reader: &mut PageReader, wanted: &mut Wanted<'_>) -> Result<()> {
         let index = &self.index.texts;
-        let (first, locals) = (wanted.done, &wanted.rest()[..wanted.rest().len().min(TERMS_TOGETHER)]);
+        let (first, locals) =
+            (wanted.done, &wanted.rest()[..wanted.rest().len().min(TERMS_TOGETHER)]);
         let numbers = index.pages_of(locals);
 
-        // In loops that do little else, the processor loads many things at once: the pages, then what each step needs.
+        // In loops that do little else, the processor loads many things at once: the pages, then
+        // what each step needs.
         let cached = self.texts.snapshot();
         let mut places = [None; TERMS_TOGETHER];
         for (place, number) in places.iter_mut().zip(&numbers) {
@@ -256,7 +268,9 @@ impl Segment {
         }
         let guessed = || places.iter().flatten();
         black_box(guessed().fold(0, |all, (page, guess)| all ^ page.start_of(*guess)));
-        black_box(guessed().fold(0, |all, (page, guess)| all ^ page.bytes.get(page.start_of(*guess)).unwrap_or(&0)));
+        black_box(guessed().fold(0, |all, (page, guess)| {
+            all ^ page.bytes.get(page.start_of(*guess)).unwrap_or(&0)
+        }));
 
         while let Some(number) = numbers.get(wanted.done - first).copied() {
             match places[wanted.done - first] {
@@ -272,7 +286,8 @@ impl Segment {
 
     /// Announces the reads of the next wanted terms, unless that is done.
     fn prefetch_terms(&self, wanted: &mut Wanted<'_>, is_cached: impl Fn(usize) -> bool) {
-        let (index, next) = (&self.index.texts, &wanted.rest()[..wanted.rest().len().min(PREFETCHED_PAGES)]);
+        let (index, next) =
+            (&self.index.texts, &wanted.rest()[..wanted.rest().len().min(PREFETCHED_PAGES)]);
         if wanted.done < wanted.prefetched || next.len() < PREFETCHED_PAGES_MIN {
             return;
         }
@@ -281,9 +296,16 @@ impl Segment {
         wanted.prefetched = wanted.done + next.len();
     }
 
-    /// Gives the next wanted term, from a page as the cache has it. `guess` is where it probably is.
+    /// Gives the next wanted term, from a page as the cache has it. `guess` is where it probably
+    /// is.
     #[inline]
-    fn give_term(&self, number: usize, page: &TextPage, guess: usize, wanted: &mut Wanted<'_>) -> Result<()> {
+    fn give_term(
+        &self,
+        number: usize,
+        page: &TextPage,
+        guess: usize,
+        wanted: &mut Wanted<'_>,
+    ) -> Result<()> {
         let local = wanted.rest()[0];
         let is_right = page.terms.get(guess).is_some_and(|(found, _)| *found == local);
         let position = if is_right { Some(guess) } else { page.position(local) };
@@ -293,13 +315,19 @@ impl Segment {
     }
 
     /// Gives the wanted terms of a page that is not cached, and offers that to the cache.
-    fn terms_in_file(&self, reader: &mut PageReader, number: usize, wanted: &mut Wanted<'_>) -> Result<()> {
+    fn terms_in_file(
+        &self,
+        reader: &mut PageReader,
+        number: usize,
+        wanted: &mut Wanted<'_>,
+    ) -> Result<()> {
         let index = &self.index.texts;
         let (ids, symbols) = (index.ids_of(number), index.symbols_of(number));
         // The next id is in this page, unless the index is damaged.
         let mut is_next = true;
         let mut has_next = |wanted: &Wanted<'_>| {
-            std::mem::take(&mut is_next) || wanted.rest().first().is_some_and(|local| ids.contains(local))
+            std::mem::take(&mut is_next)
+                || wanted.rest().first().is_some_and(|local| ids.contains(local))
         };
         let is_kept = self.account.admits(PAGE_BYTES);
         if symbols.is_some() && !is_kept {
@@ -329,7 +357,12 @@ impl Segment {
     }
 
     /// With the symbols of a coded page, it decodes its terms.
-    fn read_text_page(&self, reader: &mut PageReader, number: usize, symbols: Option<&Symbols>) -> Result<TextPage> {
+    fn read_text_page(
+        &self,
+        reader: &mut PageReader,
+        number: usize,
+        symbols: Option<&Symbols>,
+    ) -> Result<TextPage> {
         let index = &self.index.texts;
         reader.read(&*self.file, &index.section, number, |content| match index.symbols_of(number) {
             Some(_) => TextPage::of_entries(content, index.first[number], symbols),

@@ -1,7 +1,7 @@
 //! Writes the terms of a segment.
 //!
-//! Terms come in the order of their ids: by kind, and then by hash. So the first terms of a kind are a random sample
-//! of all, from which a table of symbols is learnt without a second pass.
+//! Terms come in the order of their ids: by kind, and then by hash. So the first terms of a kind
+//! are a random sample of all, from which a table of symbols is learnt without a second pass.
 
 use super::{PAGE_BYTES, TextIndex};
 use crate::column::write_number;
@@ -12,7 +12,8 @@ use crate::threads::Threads;
 use std::cell::RefCell;
 use std::ops::Deref;
 
-/// Fewer terms of a kind get no table. Learning one takes as long as compressing so many bytes with zstd.
+/// Fewer terms of a kind get no table. Learning one takes as long as compressing so many bytes with
+/// zstd.
 const SAMPLE_BYTES: usize = 512 << 10;
 /// The terms of one table. Literals of several datatypes follow one another, so tables are renewed.
 const RUN_BYTES: usize = 8 << 20;
@@ -44,14 +45,27 @@ pub(crate) fn write<T: Deref<Target = [u8]> + Sync>(
     compression: Compression,
     terms: impl Iterator<Item = Result<(u32, T)>>,
 ) -> Result<TextIndex> {
-    let (index, coder, uncoded, unzipped, waiting_bytes, entries, plain_bytes, last) = Default::default();
-    let mut writer =
-        Writer { pages, threads, index, coder, uncoded, unzipped, waiting_bytes, entries, plain_bytes, last };
+    let (index, coder, uncoded, unzipped, waiting_bytes, entries, plain_bytes, last) =
+        Default::default();
+    let mut writer = Writer {
+        pages,
+        threads,
+        index,
+        coder,
+        uncoded,
+        unzipped,
+        waiting_bytes,
+        entries,
+        plain_bytes,
+        last,
+    };
     let mut terms = terms.peekable();
     while let Some((local, first)) = terms.next().transpose()? {
         // The first byte of an encoded term is its kind.
         let kind = first.first().copied();
-        let has_kind = |next: &Result<(u32, T)>| next.as_ref().is_ok_and(|(_, term)| term.first().copied() == kind);
+        let has_kind = |next: &Result<(u32, T)>| {
+            next.as_ref().is_ok_and(|(_, term)| term.first().copied() == kind)
+        };
         let mut bytes = first.len();
         let mut sample = vec![(local, first)];
         while bytes < SAMPLE_BYTES
@@ -84,7 +98,8 @@ struct Writer<'a, 'b, T> {
     index: TextIndex,
     /// The table in use, and the number of its first page.
     coder: Option<(fsst::Compressor, usize)>,
-    /// What waits for the next round: terms while a table is in use, and otherwise the entries of pages.
+    /// What waits for the next round: terms while a table is in use, and otherwise the entries of
+    /// pages.
     uncoded: Vec<(u32, T)>,
     unzipped: Vec<Vec<u8>>,
     waiting_bytes: usize,
@@ -202,9 +217,14 @@ impl<T: Deref<Target = [u8]> + Sync> Writer<'_, '_, T> {
     fn write_zstd_pages(&mut self) -> Result<()> {
         let pages = std::mem::take(&mut self.unzipped);
         let tasks = pages.chunks(self.end_round(pages.len()));
-        let contents: Vec<Vec<_>> =
-            self.threads.cores.try_map(tasks, |pages| pages.iter().map(|entries| zstd_page(entries)).collect())?;
-        contents.iter().flatten().try_for_each(|content| self.pages.write(&mut self.index.section, content))
+        let contents: Vec<Vec<_>> = self
+            .threads
+            .cores
+            .try_map(tasks, |pages| pages.iter().map(|entries| zstd_page(entries)).collect())?;
+        contents
+            .iter()
+            .flatten()
+            .try_for_each(|content| self.pages.write(&mut self.index.section, content))
     }
 }
 

@@ -1,5 +1,5 @@
-//! The one way to wait for a state: look, pause, and look again. It depends on no other crate of Beam, so that the tests of
-//! all of them can use it.
+//! The one way to wait for a state: look, pause, and look again. It depends on no other crate of
+//! Beam, so that the tests of all of them can use it.
 
 use anyhow::{Context, Result, ensure};
 use std::fmt::{Debug, Display};
@@ -16,7 +16,11 @@ pub struct Eventually {
 
 /// Prepares to wait until `what` is so: for 90 s at most, with a look every 100 ms.
 pub fn eventually(what: impl Display) -> Eventually {
-    Eventually { what: what.to_string(), limit: Duration::from_secs(90), pause: Duration::from_millis(100) }
+    Eventually {
+        what: what.to_string(),
+        limit: Duration::from_secs(90),
+        pause: Duration::from_millis(100),
+    }
 }
 
 impl Eventually {
@@ -30,10 +34,12 @@ impl Eventually {
         Eventually { pause: Duration::from_millis(pause_ms), ..self }
     }
 
-    /// Returns the first result of `look` that `is_so` accepts. In a simulation, the pauses and the limit are in virtual time.
+    /// Returns the first result of `look` that `is_so` accepts. In a simulation, the pauses and the
+    /// limit are in virtual time.
     ///
     /// # Errors
-    /// At once if a look fails; `Ok(result)` makes a failure something that is seen. After the limit, with what was seen last.
+    /// At once if a look fails; `Ok(result)` makes a failure something that is seen. After the
+    /// limit, with what was seen last.
     pub async fn sees<T: Debug>(
         self,
         mut look: impl AsyncFnMut() -> Result<T>,
@@ -41,7 +47,8 @@ impl Eventually {
     ) -> Result<T> {
         let began = now();
         loop {
-            let seen = look().await.with_context(|| format!("while waiting until {}", self.what))?;
+            let seen =
+                look().await.with_context(|| format!("while waiting until {}", self.what))?;
             if is_so(&seen) {
                 return Ok(seen);
             }
@@ -51,7 +58,11 @@ impl Eventually {
     }
 
     /// As [`Eventually::sees`], for code that is not async.
-    pub fn sees_blocking<T: Debug>(self, mut look: impl FnMut() -> T, is_so: impl Fn(&T) -> bool) -> Result<T> {
+    pub fn sees_blocking<T: Debug>(
+        self,
+        mut look: impl FnMut() -> T,
+        is_so: impl Fn(&T) -> bool,
+    ) -> Result<T> {
         let began = now();
         loop {
             let seen = look();
@@ -64,12 +75,20 @@ impl Eventually {
     }
 
     fn check_limit(&self, began: Instant, seen: &dyn Debug) -> Result<()> {
-        ensure!(now() - began < self.limit, "waited {:?} until {}; last seen: {seen:?}", self.limit, self.what);
+        ensure!(
+            now() - began < self.limit,
+            "waited {:?} until {}; last seen: {seen:?}",
+            self.limit,
+            self.what
+        );
         Ok(())
     }
 }
 
-#[allow(clippy::disallowed_methods, reason = "this is the clock of `Env`, which tests of processes don't have")]
+#[allow(
+    clippy::disallowed_methods,
+    reason = "this is the clock of `Env`, which tests of processes don't have"
+)]
 fn now() -> Instant {
     Instant::now()
 }
@@ -85,7 +104,8 @@ mod tests {
         assert_eq!(eventually("it is 5").sees(seconds, |seen| *seen == 5).await.unwrap(), 5);
         let late = eventually("it is 4").sees(seconds, |seen| *seen == 4).await.unwrap_err();
         assert_eq!(late.to_string(), "waited 90s until it is 4; last seen: 95");
-        let failed = eventually("it works").sees(async || anyhow::bail!("no"), |()| true).await.unwrap_err();
+        let failed =
+            eventually("it works").sees(async || anyhow::bail!("no"), |()| true).await.unwrap_err();
         assert_eq!(format!("{failed:#}"), "while waiting until it works: no");
     }
 }

@@ -1,6 +1,8 @@
-//! The oracles of all fuzz targets: an input must not panic, nor exceed a limit of time, stack or memory.
+//! The oracles of all fuzz targets: an input must not panic, nor exceed a limit of time, stack or
+//! memory.
 //!
-//! A target in `targets/` passes each input to [`Limits::check`]. `run` builds and starts it; see docs/internals/contributing.md.
+//! A target in `targets/` passes each input to [`Limits::check`]. `run` builds and starts it; see
+//! docs/internals/contributing.md.
 
 use cap::Cap;
 use cpu_time::ProcessTime;
@@ -8,8 +10,8 @@ use std::alloc::System;
 use std::sync::Once;
 use std::time::Duration;
 
-/// Fails an allocation above its limit, which aborts the process. libFuzzer's own `-malloc_limit_mb` has no effect without a
-/// sanitizer, and stable Rust has none.
+/// Fails an allocation above its limit, which aborts the process. libFuzzer's own
+/// `-malloc_limit_mb` has no effect without a sanitizer, and stable Rust has none.
 #[global_allocator]
 static ALLOCATOR: Cap<System> = Cap::new(System, usize::MAX);
 
@@ -27,13 +29,16 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// Runs `work` on a stack of its own. If it exceeds a limit, the process ends, and libFuzzer saves the input.
+    /// Runs `work` on a stack of its own. If it exceeds a limit, the process ends, and libFuzzer
+    /// saves the input.
     pub fn check(&self, work: impl FnOnce()) {
         static SIGNAL_STACK: Once = Once::new();
         SIGNAL_STACK.call_once(install_signal_stack);
 
         let began = ProcessTime::now();
-        ALLOCATOR.set_limit(ALLOCATOR.allocated() + self.memory_bytes).expect("the limit is above what is allocated");
+        ALLOCATOR
+            .set_limit(ALLOCATOR.allocated() + self.memory_bytes)
+            .expect("the limit is above what is allocated");
         stacker::grow(self.stack_bytes, work);
         ALLOCATOR.set_limit(usize::MAX).expect("the limit is above what is allocated");
         let took = began.elapsed();
@@ -41,10 +46,12 @@ impl Limits {
     }
 }
 
-/// libFuzzer saves an input from its handler of SIGSEGV, which can't run on the stack that has overflowed.
+/// libFuzzer saves an input from its handler of SIGSEGV, which can't run on the stack that has
+/// overflowed.
 fn install_signal_stack() {
     let memory = vec![0_u8; SIGNAL_STACK_BYTES].leak();
-    let stack = libc::stack_t { ss_sp: memory.as_mut_ptr().cast(), ss_flags: 0, ss_size: memory.len() };
+    let stack =
+        libc::stack_t { ss_sp: memory.as_mut_ptr().cast(), ss_flags: 0, ss_size: memory.len() };
     // SAFETY: the memory is never freed, and nothing else refers to it.
     let status = unsafe { libc::sigaltstack(&stack, std::ptr::null_mut()) };
     assert_eq!(status, 0, "sigaltstack: {}", std::io::Error::last_os_error());

@@ -1,18 +1,23 @@
-//! Bytes from a peer: as a stream of frames, as each request, item and reply, as a term, and as the body of a log entry.
+//! Bytes from a peer: as a stream of frames, as each request, item and reply, as a term, and as the
+//! body of a log entry.
 
 #![no_main]
 
 use beam_fuzz::Limits;
 use beam_wire::command::Command;
 use beam_wire::message::tagged::{Encoded, decode_request};
-use beam_wire::message::{Call, Kind, api, hello, history, log, metrics, node, query, raft, request, scope, view};
+use beam_wire::message::{
+    Call, Kind, api, hello, history, log, metrics, node, query, raft, request, scope, view,
+};
 use beam_wire::quic::fuzzing::read_frames;
 use beam_wire::{CallError, Term, TermId, codec};
 use serde::{Serialize, de::DeserializeOwned};
 use std::time::Duration;
 
-/// The stack is tokio's default, which programs that use the SDK have. The memory is that of the largest frame or command, twice.
-const LIMITS: Limits = Limits { time: Duration::from_secs(1), stack_bytes: 2 << 20, memory_bytes: 40 << 20 };
+/// The stack is tokio's default, which programs that use the SDK have. The memory is that of the
+/// largest frame or command, twice.
+const LIMITS: Limits =
+    Limits { time: Duration::from_secs(1), stack_bytes: 2 << 20, memory_bytes: 40 << 20 };
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| LIMITS.check(|| {
     frames(bytes);

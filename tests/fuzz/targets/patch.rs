@@ -15,7 +15,8 @@ const BODY_BYTES: u64 = 256 << 10;
 const MEMORY_BYTES: usize = 8 << 20;
 
 /// Next to the rows, a decompressor may have 16 MiB. The stack is the default of a thread.
-const LIMITS: Limits = Limits { time: Duration::from_secs(10), stack_bytes: 2 << 20, memory_bytes: 96 << 20 };
+const LIMITS: Limits =
+    Limits { time: Duration::from_secs(10), stack_bytes: 2 << 20, memory_bytes: 96 << 20 };
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| LIMITS.check(|| check(bytes)));
 
@@ -52,15 +53,18 @@ fn what_is_written_is_read_again(rows: &[FactChange]) {
     assert_eq!(net(changes), rows);
 }
 
-/// Reads the first half of a valid patch as a file that is being written, and then goes on as a follower does.
+/// Reads the first half of a valid patch as a file that is being written, and then goes on as a
+/// follower does.
 fn read_while_growing(text: &[u8]) -> Vec<FactChange> {
     let part = |from: u64, to: usize| Cursor::new(text[from as usize..to].to_vec());
     let mut changes = Changes::new(MEMORY_BYTES);
-    let mut half = PatchReader::resume(part(0, text.len() / 2), "half", RowBoundary::default()).growing();
+    let mut half =
+        PatchReader::resume(part(0, text.len() / 2), "half", RowBoundary::default()).growing();
     while half.read_block(&mut changes).unwrap() == Block::Complete {}
 
     let mark = half.mark();
-    let mut rest = PatchReader::resume(part(mark.bytes, text.len()), "rest", mark).with_prefixes_of(half);
+    let mut rest =
+        PatchReader::resume(part(mark.bytes, text.len()), "rest", mark).with_prefixes_of(half);
     rest.read_rest(&mut changes).unwrap();
     net(changes)
 }

@@ -1,5 +1,5 @@
-//! The body of an upload in RDF4J's binary RDF, RDF Thrift or RDF/JSON. The first byte chooses the format, and marked pieces are
-//! repeated. Binary RDF gets its first five bytes from the target.
+//! The body of an upload in RDF4J's binary RDF, RDF Thrift or RDF/JSON. The first byte chooses the
+//! format, and marked pieces are repeated. Binary RDF gets its first five bytes from the target.
 
 #![no_main]
 
@@ -13,9 +13,10 @@ use std::time::Duration;
 const BODY_BYTES: u64 = 256 << 10;
 const PARSER_MEMORY_BYTES: u64 = 8 << 20;
 
-/// Next to the parser, the input is held twice, and one fact is written and read again. The time is that of the steps which any
-/// body may take, with coverage counters.
-const LIMITS: Limits = Limits { time: Duration::from_secs(20), stack_bytes: 16 << 20, memory_bytes: 32 << 20 };
+/// Next to the parser, the input is held twice, and one fact is written and read again. The time is
+/// that of the steps which any body may take, with coverage counters.
+const LIMITS: Limits =
+    Limits { time: Duration::from_secs(20), stack_bytes: 16 << 20, memory_bytes: 32 << 20 };
 
 const HEAD: &[u8] = b"BRDF\0";
 
@@ -30,7 +31,8 @@ const REWRITTEN_FACTS_MAX: usize = 20;
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     let Some((choice, bytes)) = bytes.split_first() else { return };
-    let format = [None, Some(PeerFormat::Thrift), Some(PeerFormat::RdfJson)][usize::from(choice % 3)];
+    let format =
+        [None, Some(PeerFormat::Thrift), Some(PeerFormat::RdfJson)][usize::from(choice % 3)];
     let body = [if format.is_none() { HEAD } else { &[] }, &repeated(bytes)].concat();
     LIMITS.check(|| check(format, body));
 });
@@ -41,8 +43,8 @@ fn repeated(bytes: &[u8]) -> Vec<u8> {
     pieces.map(|(piece, count)| piece.repeat(count)).collect::<Vec<_>>().concat()
 }
 
-/// All facts that are read are valid, and return unchanged through the writer. An error ends the document, unless its
-/// statement can be skipped.
+/// All facts that are read are valid, and return unchanged through the writer. An error ends the
+/// document, unless its statement can be skipped.
 fn check(format: Option<PeerFormat>, body: Vec<u8>) {
     let Ok(quads) = read(format, body) else { return };
     let mut quads = quads.filter(|quad| !matches!(quad, Err(ReadError { skipped: Some(_), .. })));
@@ -93,5 +95,11 @@ fn read(
     body: Vec<u8>,
 ) -> Result<impl Iterator<Item = Result<Quad, ReadError>>, ReadError> {
     let options = Options { peer_format, keeps_labels: true, ..Options::default() };
-    options.read_body(Cursor::new(body), "body", None, 1, Allowance::new(BODY_BYTES, PARSER_MEMORY_BYTES))
+    options.read_body(
+        Cursor::new(body),
+        "body",
+        None,
+        1,
+        Allowance::new(BODY_BYTES, PARSER_MEMORY_BYTES),
+    )
 }

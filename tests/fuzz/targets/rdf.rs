@@ -1,5 +1,6 @@
-//! The body of an upload, in any format. The first byte chooses the format, and the length whether terms are repaired and
-//! Turtle is RDF-star. Unless that byte is a digit, marked pieces are repeated.
+//! The body of an upload, in any format. The first byte chooses the format, and the length whether
+//! terms are repaired and Turtle is RDF-star. Unless that byte is a digit, marked pieces are
+//! repeated.
 
 #![no_main]
 
@@ -12,13 +13,20 @@ use std::time::Duration;
 const BODY_BYTES: u64 = 256 << 10;
 const PARSER_MEMORY_BYTES: u64 = 8 << 20;
 
-/// Next to the parser, a decompressor may have 16 MiB, and the text passes through buffers. The time is that of the steps which any text
-/// may take, with coverage counters.
-const LIMITS: Limits = Limits { time: Duration::from_secs(20), stack_bytes: STACK_BYTES, memory_bytes: 32 << 20 };
+/// Next to the parser, a decompressor may have 16 MiB, and the text passes through buffers. The
+/// time is that of the steps which any text may take, with coverage counters.
+const LIMITS: Limits =
+    Limits { time: Duration::from_secs(20), stack_bytes: STACK_BYTES, memory_bytes: 32 << 20 };
 
 /// In the order of the digits `0` to `5`, and of the letters `x` to `}`.
-const FORMATS: [Format; 6] =
-    [Format::NTriples, Format::NQuads, Format::Turtle, Format::TriG, Format::RdfXml, Format::JsonLd];
+const FORMATS: [Format; 6] = [
+    Format::NTriples,
+    Format::NQuads,
+    Format::Turtle,
+    Format::TriG,
+    Format::RdfXml,
+    Format::JsonLd,
+];
 
 /// Marks the beginning and the end of a piece that is repeated.
 const MARK: u8 = b'`';
@@ -46,7 +54,9 @@ fn read(text: Vec<u8>, format: Format) {
     let (base, is_rdf_star) = (Some("http://example.org/a/b".into()), text.len().is_multiple_of(3));
     let options = Options { base, odd_terms, is_rdf_star, ..Options::default() };
     let allowance = Allowance::new(BODY_BYTES, PARSER_MEMORY_BYTES);
-    let Ok(quads) = options.read_body(Cursor::new(text), "body", format, 1, allowance) else { return };
+    let Ok(quads) = options.read_body(Cursor::new(text), "body", format, 1, allowance) else {
+        return;
+    };
     let mut errors = 0;
     for quad in quads {
         match quad {

@@ -1,4 +1,5 @@
-//! REGEX and REPLACE. An input is a pattern, flags, a text and a replacement, with a zero byte between them.
+//! REGEX and REPLACE. An input is a pattern, flags, a text and a replacement, with a zero byte
+//! between them.
 
 #![no_main]
 
@@ -11,29 +12,39 @@ use std::time::Duration;
 const STEPS_MAX: usize = 2_000_000;
 const BYTES_MAX: usize = 8 << 20;
 
-/// An input that exceeds these has worked or allocated without asking its budget. The stack is a quarter of what queries have.
-const LIMITS: Limits = Limits { time: Duration::from_secs(1), stack_bytes: 512 << 10, memory_bytes: 3 * BYTES_MAX };
+/// An input that exceeds these has worked or allocated without asking its budget. The stack is a
+/// quarter of what queries have.
+const LIMITS: Limits =
+    Limits { time: Duration::from_secs(1), stack_bytes: 512 << 10, memory_bytes: 3 * BYTES_MAX };
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| LIMITS.check(|| {
     let input = String::from_utf8_lossy(bytes);
     let mut parts = input.split('\0');
-    let [pattern, flags, text, replacement] = std::array::from_fn(|_| parts.next().unwrap_or_default());
+    let [pattern, flags, text, replacement] =
+        std::array::from_fn(|_| parts.next().unwrap_or_default());
     if compare_matchers(pattern, flags, text, &Query::default()).is_err() {
         return;
     }
-    let replace = |replacement, are_constants| call("REPLACE", &[text, pattern, replacement, flags], are_constants);
+    let replace = |replacement, are_constants| {
+        call("REPLACE", &[text, pattern, replacement, flags], are_constants)
+    };
     match (replace(replacement, true), replace(replacement, false)) {
-        (Err(Error::Stopped), _) | (_, Err(Error::Stopped)) | (Err(Error::Refused(_)), Err(Error::Type)) => {}
+        (Err(Error::Stopped), _)
+        | (_, Err(Error::Stopped))
+        | (Err(Error::Refused(_)), Err(Error::Type)) => {}
         (of_constants, of_data) => assert_eq!(of_constants, of_data),
     }
     if let Ok(unchanged) = replace("$0", true) {
         assert!(unchanged == string(text) || flags.contains('q'));
     }
-    // A reference to an empty group changes only how the pattern is run, unless it changes the numbers of other references.
+    // A reference to an empty group changes only how the pattern is run, unless it changes the
+    // numbers of other references.
     let has_references = pattern.contains('\\') && pattern.contains(|c: char| c.is_ascii_digit());
     if !has_references && !flags.contains('q') {
         let with_reference = call("REGEX", &[text, &format!(r"()\1(?:{pattern})"), flags], true);
-        if let (Ok(found), Ok(expected)) = (with_reference, call("REGEX", &[text, pattern, flags], true)) {
+        if let (Ok(found), Ok(expected)) =
+            (with_reference, call("REGEX", &[text, pattern, flags], true))
+        {
             assert_eq!(found, expected);
         }
     }

@@ -1,7 +1,8 @@
 //! A text of SPARQL, through parsing, planning and evaluation on a small database.
 //!
-//! So that short inputs reach long lists and deep nesting, a text may have parts between `«` and `»`, which are repeated, with a number
-//! for each `№`. The first byte selects how often, and the way in which the query is run.
+//! So that short inputs reach long lists and deep nesting, a text may have parts between `«` and
+//! `»`, which are repeated, with a number for each `№`. The first byte selects how often, and the
+//! way in which the query is run.
 
 #![no_main]
 
@@ -22,10 +23,14 @@ use tokio::runtime::Runtime;
 const QUERY_TIME: Duration = Duration::from_millis(100);
 const QUERY_BYTES: usize = 8 << 20;
 
-/// Instrumented code is some ten times slower, and so is its reaction to the deadline. Beside its limit, a query may hold 16 MiB of batches,
-/// its vectors grow by doubling, and a few batches are being built.
-const LIMITS: Limits =
-    Limits { time: Duration::from_millis(1500), stack_bytes: STACK_BYTES, memory_bytes: 2 * QUERY_BYTES + (80 << 20) };
+/// Instrumented code is some ten times slower, and so is its reaction to the deadline. Beside its
+/// limit, a query may hold 16 MiB of batches, its vectors grow by doubling, and a few batches are
+/// being built.
+const LIMITS: Limits = Limits {
+    time: Duration::from_millis(1500),
+    stack_bytes: STACK_BYTES,
+    memory_bytes: 2 * QUERY_BYTES + (80 << 20),
+};
 
 const TIMES: [usize; 8] = [1, 2, 3, 9, 70, 290, 590, 5000];
 const TEXT_BYTES_MAX: usize = 1 << 20;
@@ -41,21 +46,29 @@ const DATA: &str = "INSERT DATA {
 }";
 
 static WORLD: LazyLock<(Runtime, Env, Database)> = LazyLock::new(|| {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime");
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime");
     let env = Env::real(Arc::new(NoDns));
     let database = runtime.block_on(Database::load(&env));
     (runtime, env, database)
 });
 
 libfuzzer_sys::fuzz_target!(|input: &[u8]| {
-    let Some((choice, Ok(text))) = input.split_first().map(|(choice, text)| (*choice, str::from_utf8(text))) else {
+    let Some((choice, Ok(text))) =
+        input.split_first().map(|(choice, text)| (*choice, str::from_utf8(text)))
+    else {
         return;
     };
     let Some(text) = repeated(text, TIMES[usize::from(choice % 8)]) else { return };
     let (runtime, env, database) = &*WORLD;
     LIMITS.check(|| {
-        let outcome = runtime.block_on(async { env.timeout(QUERY_TIME, run(&text, choice / 8, env, database)).await });
-        assert!(!matches!(outcome, Ok(Err(QueryError::Evaluation(_) | QueryError::Stopped))), "{outcome:?}");
+        let outcome = runtime.block_on(async {
+            env.timeout(QUERY_TIME, run(&text, choice / 8, env, database)).await
+        });
+        assert!(
+            !matches!(outcome, Ok(Err(QueryError::Evaluation(_) | QueryError::Stopped))),
+            "{outcome:?}"
+        );
     });
 });
 
@@ -109,9 +122,14 @@ struct Database {
 impl Database {
     async fn load(env: &Env) -> Database {
         let (limits, mut database) = (beam_engine::Limits::default(), Database::default());
-        let update = Text::new(&format!("{PREFIXES}{DATA}")).update(&limits, env).await.expect("it is valid");
-        for quad in plan_update(&update, &database, limits, env).await.expect("it is small").inserts {
-            let mut id = |term: Term| *database.terms.entry(TermId::of(&term)).insert_entry(term).key();
+        let update = Text::new(&format!("{PREFIXES}{DATA}"))
+            .update(&limits, env)
+            .await
+            .expect("it is valid");
+        for quad in plan_update(&update, &database, limits, env).await.expect("it is small").inserts
+        {
+            let mut id =
+                |term: Term| *database.terms.entry(TermId::of(&term)).insert_entry(term).key();
             let [subject, predicate, object] = quad.fact.map(&mut id);
             let graph = quad.graph.map_or(TermId::DEFAULT_GRAPH, id);
             database.facts.push(Fact { subject, predicate, object, graph });
@@ -121,8 +139,13 @@ impl Database {
 }
 
 impl Source for Database {
-    fn lookup(&self, patterns: Vec<Pattern>, limit: usize) -> BoxFuture<'_, Result<Found, CallError>> {
-        let matching = self.facts.iter().filter(|fact| patterns.iter().any(|pattern| pattern.matches(fact)));
+    fn lookup(
+        &self,
+        patterns: Vec<Pattern>,
+        limit: usize,
+    ) -> BoxFuture<'_, Result<Found, CallError>> {
+        let matching =
+            self.facts.iter().filter(|fact| patterns.iter().any(|pattern| pattern.matches(fact)));
         let mut facts: Vec<Fact> = matching.copied().collect();
         let complete = facts.len() <= limit;
         facts.truncate(limit);
@@ -130,7 +153,9 @@ impl Source for Database {
     }
 
     fn terms(&self, ids: Vec<TermId>) -> BoxFuture<'_, Result<Vec<(TermId, Term)>, CallError>> {
-        Box::pin(async move { Ok(ids.into_iter().filter_map(|id| Some((id, self.terms.get(&id)?.clone()))).collect()) })
+        Box::pin(async move {
+            Ok(ids.into_iter().filter_map(|id| Some((id, self.terms.get(&id)?.clone()))).collect())
+        })
     }
 }
 

@@ -1,6 +1,7 @@
 //! Random choices that follow from a seed and a name.
 //!
-//! Each event and each client has its own. So leaving one event out does not change what the others draw.
+//! Each event and each client has its own. So leaving one event out does not change what the others
+//! draw.
 
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;

@@ -1,4 +1,5 @@
-//! The names of all that runs count. A check that never met its fault has shown nothing, so batches must reach these.
+//! The names of all that runs count. A check that never met its fault has shown nothing, so batches
+//! must reach these.
 
 use crate::check::Seen;
 use crate::scenario::Kind;
@@ -12,8 +13,12 @@ pub fn all() -> Vec<String> {
 
 /// The counters that the scenarios with a shared bucket reach.
 pub fn of_shared_bucket() -> Vec<String> {
-    [names(Kind::OF_SHARED_BUCKET), names(Kind::OF_ANY_BUCKET), names(&[Seen::WriterRefused, Seen::OldSiteFenced])]
-        .concat()
+    [
+        names(Kind::OF_SHARED_BUCKET),
+        names(Kind::OF_ANY_BUCKET),
+        names(&[Seen::WriterRefused, Seen::OldSiteFenced]),
+    ]
+    .concat()
 }
 
 pub fn by_title() -> [(&'static str, Vec<String>); 4] {

@@ -1,7 +1,8 @@
 //! Drills: one gray fault or one greedy client at a time, in a healthy cluster.
 //!
-//! Faults that overlap excuse any delay. A drill therefore waits until the others have ended, and keeps them away. Meanwhile a client in
-//! each sound datacenter makes one small request after another, and [`Checker::Isolation`] demands that each succeeds within seconds.
+//! Faults that overlap excuse any delay. A drill therefore waits until the others have ended, and
+//! keeps them away. Meanwhile a client in each sound datacenter makes one small request after
+//! another, and [`Checker::Isolation`] demands that each succeeds within seconds.
 
 use crate::chance::Chance;
 use crate::check::Checker;
@@ -19,7 +20,8 @@ use futures::FutureExt;
 use futures::future::{join_all, try_join_all};
 use std::time::Duration;
 
-/// "Within seconds": a stall, its probes and an election, twice if the next leader shares the links of the first.
+/// "Within seconds": a stall, its probes and an election, twice if the next leader shares the links
+/// of the first.
 const SMALL_WITHIN: Duration = Duration::from_secs(15);
 /// After a passing error or a drop, writes resume within this time.
 const RESUMES_WITHIN: Duration = Duration::from_secs(60);
@@ -67,26 +69,35 @@ impl Drill<'_> {
         false
     }
 
-    /// All links between datacenters are thin. A client sends many large writes at once, and hedges and repeats each of them.
+    /// All links between datacenters are thin. A client sends many large writes at once, and hedges
+    /// and repeats each of them.
     async fn load_over_thin_links(&self) -> Result<()> {
         const WRITES: u64 = 16;
         const ATTEMPTS: usize = 3;
         let Drill { site, chance, .. } = self;
         let topology = site.topology();
         let datacenters = topology.datacenters.clone();
-        // A link carries a copy of each entry for each log node behind it. So each write takes a second, whatever the topology.
-        let log_nodes = |datacenter| topology.nodes_in(datacenter).filter(|node| node.has_role(Role::Log)).count();
+        // A link carries a copy of each entry for each log node behind it. So each write takes a
+        // second, whatever the topology.
+        let log_nodes = |datacenter| {
+            topology.nodes_in(datacenter).filter(|node| node.has_role(Role::Log)).count()
+        };
         let copies = datacenters.iter().map(log_nodes).max().unwrap_or(1) as u64;
         let write_bytes = chance.scaled(125_000..=250_000);
-        let link = Bottleneck { bytes_per_second: write_bytes * copies, queue: chance.ms(20..=300) };
-        let pairs = datacenters.iter().flat_map(|from| datacenters.iter().map(move |to| (from, to)));
+        let link =
+            Bottleneck { bytes_per_second: write_bytes * copies, queue: chance.ms(20..=300) };
+        let pairs =
+            datacenters.iter().flat_map(|from| datacenters.iter().map(move |to| (from, to)));
         let limit = |(router, (from, to))| {
-            site.disturb(towards(&site.addresses_in(from), &site.addresses_in(to)), Effect::SharedQueue(link, router))
+            site.disturb(
+                towards(&site.addresses_in(from), &site.addresses_in(to)),
+                Effect::SharedQueue(link, router),
+            )
         };
         let _links = Vec::from_iter((0..).zip(pairs.filter(|(from, to)| from != to)).map(limit));
 
-        // Deletes of facts that do not exist have bytes in the log, and leave nothing for other clients to read.
-        // No node could keep a client from filling a link with its own requests.
+        // Deletes of facts that do not exist have bytes in the log, and leave nothing for other
+        // clients to read. No node could keep a client from filling a link with its own requests.
         let (datacenter, client) = chance.pick(&site.local_clients);
         site.fire(self.event, format!("from {datacenter}, over {link:?}"));
         let any_client = chance.pick(&self.clients_outside(None)).1;
@@ -97,13 +108,21 @@ impl Drill<'_> {
             let transact = facts.build(version.epoch, id, version.index, Vec::new());
             // Its own copies may keep it from ever succeeding, which harms no other client.
             for _ in 0..ATTEMPTS {
-                if client.within(Duration::from_secs(10)).transact(transact.clone(), false).await.is_ok() {
+                if client
+                    .within(Duration::from_secs(10))
+                    .transact(transact.clone(), false)
+                    .await
+                    .is_ok()
+                {
                     break;
                 }
             }
             anyhow::Ok(())
         };
-        self.beside_small_requests(None, async { try_join_all((0..WRITES).map(write)).await.map(drop) }).await
+        self.beside_small_requests(None, async {
+            try_join_all((0..WRITES).map(write)).await.map(drop)
+        })
+        .await
     }
 
     /// The keepalives of the leader's datacenter pass, and its entries do not.
@@ -111,8 +130,13 @@ impl Drill<'_> {
         let Drill { site, chance, event } = self;
         let sick = site.leader(chance).await.datacenter.clone();
         let inside = site.addresses_in(&sick);
-        let outside = Vec::from_iter(site.all_addresses().into_iter().filter(|address| !inside.contains(address)));
-        let thin = Bottleneck { bytes_per_second: chance.scaled(20_000..=40_000), queue: chance.ms(20..=300) };
+        let outside = Vec::from_iter(
+            site.all_addresses().into_iter().filter(|address| !inside.contains(address)),
+        );
+        let thin = Bottleneck {
+            bytes_per_second: chance.scaled(20_000..=40_000),
+            queue: chance.ms(20..=300),
+        };
         let (directions, effect, entry_bytes) = match chance.below(3) {
             0 => (towards(&inside, &outside), Effect::PacketsUpTo(1100), 4000),
             1 => (towards(&outside, &inside), Effect::PacketsUpTo(1100), 4000),
@@ -150,7 +174,8 @@ impl Drill<'_> {
         let worker = self.worker(&chance.pick(&self.clients_outside(None)));
 
         set(true);
-        let _fails_or_not = tokio::join!(biased; write_once(&worker, event.lasts), site.env.sleep(event.lasts));
+        let _fails_or_not =
+            tokio::join!(biased; write_once(&worker, event.lasts), site.env.sleep(event.lasts));
         set(false);
         self.succeeds_within(RESUMES_WITHIN, async || write_once(&worker, SMALL_WITHIN).await)
             .await
@@ -158,7 +183,8 @@ impl Drill<'_> {
         self.beside_small_requests(None, site.env.sleep(Duration::from_secs(2)).map(Ok)).await
     }
 
-    /// The disks of all views are small. A client inserts until it is refused, and then drops its graph.
+    /// The disks of all views are small. A client inserts until it is refused, and then drops its
+    /// graph.
     async fn fill_views(&self) -> Result<()> {
         const SPARE_BYTES: u64 = 1 << 20;
         const TEXT_BYTES: usize = 20_000;
@@ -168,7 +194,8 @@ impl Drill<'_> {
         site.has_had_full_disks.set(true);
         let mut largest_bytes = 0;
         for view in &views {
-            let size_bytes = SPARE_BYTES + 2 * view.segment_disks(site).iter().map(|disk| disk.used()).sum::<u64>();
+            let size_bytes = SPARE_BYTES
+                + 2 * view.segment_disks(site).iter().map(|disk| disk.used()).sum::<u64>();
             site.view_disks.set_size(&view.view_directory(), Some(size_bytes));
             largest_bytes = size_bytes.max(largest_bytes);
         }
@@ -201,15 +228,23 @@ impl Drill<'_> {
         outcome
     }
 
-    /// Does some work while small requests are made in all datacenters but one. Fails with the first of them that fails.
-    async fn beside_small_requests(&self, except: Option<&Name>, work: impl Future<Output = Result<()>>) -> Result<()> {
+    /// Does some work while small requests are made in all datacenters but one. Fails with the
+    /// first of them that fails.
+    async fn beside_small_requests(
+        &self,
+        except: Option<&Name>,
+        work: impl Future<Output = Result<()>>,
+    ) -> Result<()> {
         let is_done = std::cell::Cell::new(false);
         let ask = async |client: (Name, Client)| {
             let worker = self.worker(&client);
             while !is_done.get() {
                 let write = async || match write_once(&worker, SMALL_WITHIN).await {
                     // A refusal is an answer, too.
-                    Err(error) if error.code() == Some(Code::Storage) && self.event.kind == Kind::FillingViews => {
+                    Err(error)
+                        if error.code() == Some(Code::Storage)
+                            && self.event.kind == Kind::FillingViews =>
+                    {
                         Ok(())
                     }
                     written => written.map(drop),
@@ -231,20 +266,30 @@ impl Drill<'_> {
             outcome
         };
         let asking = async {
-            join_all(self.clients_outside(except).into_iter().map(ask)).await.into_iter().collect::<Result<()>>()
+            join_all(self.clients_outside(except).into_iter().map(ask))
+                .await
+                .into_iter()
+                .collect::<Result<()>>()
         };
         let (asked, worked) = tokio::join!(biased; asking, working);
         asked.and(worked)
     }
 
-    /// Repeats a call until it succeeds. A call that has begun is awaited, because other checkers need its outcome.
-    async fn succeeds_within<T>(&self, limit: Duration, call: impl AsyncFn() -> Result<T, ClientError>) -> Result<()> {
+    /// Repeats a call until it succeeds. A call that has begun is awaited, because other checkers
+    /// need its outcome.
+    async fn succeeds_within<T>(
+        &self,
+        limit: Duration,
+        call: impl AsyncFn() -> Result<T, ClientError>,
+    ) -> Result<()> {
         let (env, began) = (&self.site.env, self.site.env.now());
         loop {
             match (call().await, env.now() - began) {
                 (Ok(_), took) if took <= limit => return Ok(()),
                 (Ok(_), took) => bail!("it has taken {took:?}"),
-                (Err(error), took) if took >= limit => bail!("it still fails after {took:?}: {error}"),
+                (Err(error), took) if took >= limit => {
+                    bail!("it still fails after {took:?}: {error}")
+                }
                 (Err(_), _) => env.sleep(Duration::from_millis(500)).await,
             }
         }
@@ -253,7 +298,9 @@ impl Drill<'_> {
     /// The clients of the datacenters that the cluster has now, except for one.
     fn clients_outside(&self, except: Option<&Name>) -> Vec<(Name, Client)> {
         let topology = self.site.topology();
-        let is_wanted = |datacenter: &Name| Some(datacenter) != except && topology.datacenters.contains(datacenter);
+        let is_wanted = |datacenter: &Name| {
+            Some(datacenter) != except && topology.datacenters.contains(datacenter)
+        };
         self.site.clients.iter().filter(|(datacenter, _)| is_wanted(datacenter)).cloned().collect()
     }
 

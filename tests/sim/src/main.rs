@@ -1,13 +1,15 @@
-//! A simulator of whole clusters: the real nodes and the real SDK, in one thread of virtual time, under random faults.
-//! docs/internals/testing.md says how to use it.
+//! A simulator of whole clusters: the real nodes and the real SDK, in one thread of virtual time,
+//! under random faults. docs/internals/testing.md says how to use it.
 //!
-//! A seed draws a [`scenario`]. A [`run`] builds its [`site`], and lets the [`work`] of clients, the [`faults`] and an [`operator`]
-//! act on it at the same time. Then everything heals, and the operator follows the remedies of the status. The [`recorder`] keeps
-//! what happened, and the checkers ([`check`]) judge it. A [`batch`] runs each seed in a process of its own.
+//! A seed draws a [`scenario`]. A [`run`] builds its [`site`], and lets the [`work`] of clients,
+//! the [`faults`] and an [`operator`] act on it at the same time. Then everything heals, and the
+//! operator follows the remedies of the status. The [`recorder`] keeps what happened, and the
+//! checkers ([`check`]) judge it. A [`batch`] runs each seed in a process of its own.
 //!
 //! Every fifth seed runs several small clusters around a [`shared_bucket`] instead.
 //!
-//! It does not simulate the HTTP gateway, the time that computing takes between two awaits, or nodes of older releases.
+//! It does not simulate the HTTP gateway, the time that computing takes between two awaits, or
+//! nodes of older releases.
 
 // The compiler follows the future of a whole node to see that it is `Send`.
 #![recursion_limit = "256"]
@@ -41,8 +43,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Simulates clusters of Beam under random faults, and checks everything that they answer.
 ///
-/// Exits with 1 after a violation, or if a bug of --find survives. Exits with 3 if a batch of several seeds has never
-/// reached some fault or branch.
+/// Exits with 1 after a violation, or if a bug of --find survives. Exits with 3 if a batch of
+/// several seeds has never reached some fault or branch.
 #[derive(Parser)]
 #[command(name = "beam-sim")]
 struct Args {
@@ -55,7 +57,8 @@ struct Args {
     /// Start no more seeds once all counters are reached; with --story, those of the story
     #[arg(long)]
     until_reached: bool,
-    /// Search for a seed that finds each of these planted bugs in its story; without a value, each of all
+    /// Search for a seed that finds each of these planted bugs in its story; without a value, each
+    /// of all
     #[arg(long, value_delimiter = ',', num_args = 0.., value_name = "BUGS")]
     #[arg(value_parser = |text: &str| by_name(text, Bug::ALL))]
     #[arg(conflicts_with_all = ["until_reached", "only", "plant", "twice", "timeline", "keep_going"])]
@@ -102,12 +105,18 @@ fn main() -> ExitCode {
 }
 
 fn parse_seeds(text: &str) -> Result<Range<u64>, String> {
-    let number = |text: &str| text.parse::<u64>().map_err(|_| format!("\"{text}\" is no number: write 7, or 0..100"));
+    let number = |text: &str| {
+        text.parse::<u64>().map_err(|_| format!("\"{text}\" is no number: write 7, or 0..100"))
+    };
     let seeds = match text.split_once("..") {
         Some((from, to)) => number(from)?..number(to)?,
         None => number(text)?..number(text)?.saturating_add(1),
     };
-    if seeds.is_empty() { Err("the range has no seed: its end is not included".into()) } else { Ok(seeds) }
+    if seeds.is_empty() {
+        Err("the range has no seed: its end is not included".into())
+    } else {
+        Ok(seeds)
+    }
 }
 
 fn read_story(file: &str) -> Result<Story, String> {

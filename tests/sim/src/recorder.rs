@@ -1,4 +1,5 @@
-//! What happens in a run: its timeline, its counters, the entries that the log has served, and the first violation.
+//! What happens in a run: its timeline, its counters, the entries that the log has served, and the
+//! first violation.
 
 use crate::check::log::Logs;
 use crate::check::{Checker, Violation};
@@ -25,7 +26,8 @@ use tracing_subscriber::util::SubscriberInitExt;
 /// No queue may get longer. All clients of a run have some dozen calls in flight.
 const QUEUE_MAX: usize = 2000;
 
-/// A log node's bounds of a clock widen by 1 % of the time, so it has forgotten any error within a round trip after this long.
+/// A log node's bounds of a clock widen by 1 % of the time, so it has forgotten any error within a
+/// round trip after this long.
 const WRONG_CLOCK_FORGOTTEN_AFTER: Duration = Duration::from_secs(20);
 
 thread_local! {
@@ -52,7 +54,8 @@ pub struct Recorder {
     released: RefCell<BTreeMap<Epoch, LogIndex>>,
     /// The times in which a wrong clock may have made reads stale.
     wrong_clocks: RefCell<Vec<Range<Duration>>>,
-    /// The nodes and roles whose stored data a fault has damaged. All others must never find damage.
+    /// The nodes and roles whose stored data a fault has damaged. All others must never find
+    /// damage.
     damaged: RefCell<BTreeSet<(String, Role)>>,
     /// The nodes whose disks have returned errors.
     pub failed_disks: RefCell<BTreeSet<Name>>,
@@ -66,7 +69,8 @@ pub struct WrongClock<'a>(&'a Recorder, usize);
 impl Drop for WrongClock<'_> {
     fn drop(&mut self) {
         let WrongClock(recorder, number) = *self;
-        recorder.wrong_clocks.borrow_mut()[number].end = recorder.now() + WRONG_CLOCK_FORGOTTEN_AFTER;
+        recorder.wrong_clocks.borrow_mut()[number].end =
+            recorder.now() + WRONG_CLOCK_FORGOTTEN_AFTER;
     }
 }
 
@@ -87,10 +91,13 @@ impl Recorder {
             violation: RefCell::default(),
             violated: Notify::new(),
         });
-        CURRENT.with(|current| assert!(current.set(recorder.clone()).is_ok(), "a process has one run"));
+        CURRENT.with(|current| {
+            assert!(current.set(recorder.clone()).is_ok(), "a process has one run")
+        });
         probe::observe(recorder.clone());
-        let is_wanted =
-            move |about: &Metadata<'_>| about.is_event() && logged.would_enable(about.target(), about.level());
+        let is_wanted = move |about: &Metadata<'_>| {
+            about.is_event() && logged.would_enable(about.target(), about.level())
+        };
         tracing_subscriber::registry().with(LogLines.with_filter(filter_fn(is_wanted))).init();
         let print = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |panic| {
@@ -104,7 +111,8 @@ impl Recorder {
         recorder
     }
 
-    /// Stops recording the entries that logs serve. Clones and older disks rightly have other entries at one version.
+    /// Stops recording the entries that logs serve. Clones and older disks rightly have other
+    /// entries at one version.
     pub fn allow_forked_logs(&self) {
         self.may_logs_fork.set(true);
     }
@@ -125,7 +133,11 @@ impl Recorder {
     }
 
     pub fn note(&self, by: impl Display, text: impl Display) {
-        self.timeline.borrow_mut().push(Line { at: self.now(), by: by.to_string(), text: text.to_string() });
+        self.timeline.borrow_mut().push(Line {
+            at: self.now(),
+            by: by.to_string(),
+            text: text.to_string(),
+        });
     }
 
     pub fn count(&self, what: impl Debug) {
@@ -161,7 +173,10 @@ impl Recorder {
     /// The current node has found something that only a damaged disk explains.
     fn check_damage(&self, role: Role, what: &str) {
         if !self.is_damaged(&current_host(), role) {
-            self.violate(Checker::Durability, format!("{} finds {what}, although its disk is sound", current_host()));
+            self.violate(
+                Checker::Durability,
+                format!("{} finds {what}, although its disk is sound", current_host()),
+            );
         }
     }
 
@@ -202,8 +217,10 @@ impl Observer for Recorder {
             return;
         }
         if let Err(index) = self.logs.borrow_mut().add(epoch, first, entries) {
-            let text =
-                format!("{} serves another entry at {epoch}.{index} than readers have got before", current_host());
+            let text = format!(
+                "{} serves another entry at {epoch}.{index} than readers have got before",
+                current_host()
+            );
             self.violate(Checker::OneLog, text);
         }
     }
@@ -215,18 +232,26 @@ impl Observer for Recorder {
     }
 
     fn may_read(&self, epoch: Epoch, index: LogIndex) {
-        let Some(released) = self.released.borrow().get(&epoch).copied().filter(|released| *released > index) else {
+        let Some(released) =
+            self.released.borrow().get(&epoch).copied().filter(|released| *released > index)
+        else {
             return;
         };
         if !self.may_logs_fork.get() && !self.excuses_stale_read(self.now(), self.now()) {
-            let text = format!("{} would read at {epoch}.{index}, but entry {released} is released", current_host());
+            let text = format!(
+                "{} would read at {epoch}.{index}, but entry {released} is released",
+                current_host()
+            );
             self.violate(Checker::LocalReads, text);
         }
     }
 
     fn queued(&self, queue: &'static str, length: usize) {
         if length > QUEUE_MAX {
-            self.violate(Checker::Resources, format!("the queue {queue} of {} has {length} items", current_host()));
+            self.violate(
+                Checker::Resources,
+                format!("the queue {queue} of {} has {length} items", current_host()),
+            );
         }
     }
 }

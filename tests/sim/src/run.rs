@@ -1,4 +1,5 @@
-//! One run: a healthy cluster, then work and events at the same time, then healing, then the last checks.
+//! One run: a healthy cluster, then work and events at the same time, then healing, then the last
+//! checks.
 
 use crate::check::{self, Checker, Violation};
 use crate::operator::{databases, operations, repair};
@@ -64,14 +65,22 @@ pub fn run(scenario: Scenario, planted: Vec<Bug>, logged: Targets) -> anyhow::Re
     })
 }
 
-async fn run_shared_bucket(world: &SimWorld, scenario: Scenario, recorder: Rc<Recorder>) -> Outcome {
+async fn run_shared_bucket(
+    world: &SimWorld,
+    scenario: Scenario,
+    recorder: Rc<Recorder>,
+) -> Outcome {
     let tasks = LocalSet::new();
     let shared = SharedBucket::new(world, scenario, recorder.clone());
     until_violated(&recorder, tasks.run_until(Box::pin(shared.play()))).await;
     Outcome::of(&recorder, &shared.worlds)
 }
 
-async fn run_site(world: &SimWorld, scenario: Scenario, recorder: Rc<Recorder>) -> anyhow::Result<Outcome> {
+async fn run_site(
+    world: &SimWorld,
+    scenario: Scenario,
+    recorder: Rc<Recorder>,
+) -> anyhow::Result<Outcome> {
     let tasks = LocalSet::new();
     let site = tasks.run_until(Site::build(world, scenario, recorder.clone())).await?;
     let mut healed_in = Duration::ZERO;
@@ -79,7 +88,8 @@ async fn run_site(world: &SimWorld, scenario: Scenario, recorder: Rc<Recorder>) 
 
     // A wrong answer says more than what has followed from it.
     let in_history = check::history::check(&site.history.borrow(), &recorder).err();
-    let violation = in_history.into_iter().chain(recorder.violation()).min_by_key(|violation| violation.at);
+    let violation =
+        in_history.into_iter().chain(recorder.violation()).min_by_key(|violation| violation.at);
     Ok(Outcome { violation, healed_in, ..Outcome::of(&recorder, std::slice::from_ref(world)) })
 }
 

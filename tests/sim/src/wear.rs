@@ -1,7 +1,8 @@
-//! A cluster with spares and without an operator, whose machines die, return and damage their files, one at a time.
+//! A cluster with spares and without an operator, whose machines die, return and damage their
+//! files, one at a time.
 //!
-//! After each incident, [`Checker::Repairs`] demands that the cluster is healthy again by itself. Two incidents also tempt a node to
-//! a repair that is not safe yet.
+//! After each incident, [`Checker::Repairs`] demands that the cluster is healthy again by itself.
+//! Two incidents also tempt a node to a repair that is not safe yet.
 
 use crate::chance::Chance;
 use crate::check::Checker;
@@ -23,7 +24,8 @@ const SPARE_AFTER: Duration = Duration::from_secs(15);
 const REPAIRED_WITHIN: Duration = Duration::from_secs(90);
 /// For so long, a node must resist a repair that is not safe.
 const TEMPTED_FOR: Duration = Duration::from_secs(10);
-/// The incidents of a run are spread over its length, but no node should need a repair more often than it may in a day.
+/// The incidents of a run are spread over its length, but no node should need a repair more often
+/// than it may in a day.
 const ROUNDS: u32 = 3;
 
 #[derive(Clone, Copy, Debug)]
@@ -44,7 +46,10 @@ pub async fn run(site: &Rc<Site>, event: &Event) {
     let _alone = site.weather.write().await;
     let _no_operation = site.operator.busy.lock().await;
     repair::make_machines_fast(site);
-    match (Wear { site, event, chance: Chance::new(site.scenario.seed, &event.to_string()) }).all().await {
+    match (Wear { site, event, chance: Chance::new(site.scenario.seed, &event.to_string()) })
+        .all()
+        .await
+    {
         Ok(()) => site.recorder.count(event.kind),
         Err(why) => site.recorder.violate(Checker::Repairs, format!("{event}: {why:#}")),
     }
@@ -69,7 +74,8 @@ impl Wear<'_> {
                     .await
                     .with_context(|| format!("after {incident:?}"))?;
                 let datacenters = |voters: &[Rc<Machine>]| {
-                    let mut all = Vec::from_iter(voters.iter().map(|voter| voter.datacenter.clone()));
+                    let mut all =
+                        Vec::from_iter(voters.iter().map(|voter| voter.datacenter.clone()));
                     all.sort();
                     all
                 };
@@ -93,8 +99,13 @@ impl Wear<'_> {
                 .into_iter()
                 .filter(|role| topology.nodes_in(datacenter).any(|node| node.has_role(*role)))
             {
-                let (name, datacenter) = (name(&format!("{datacenter}-spare-{role}")), datacenter.clone());
-                site.cluster.borrow_mut().additions.log_spares.extend((role == Role::Log).then(|| name.clone()));
+                let (name, datacenter) =
+                    (name(&format!("{datacenter}-spare-{role}")), datacenter.clone());
+                site.cluster
+                    .borrow_mut()
+                    .additions
+                    .log_spares
+                    .extend((role == Role::Log).then(|| name.clone()));
                 site.add_machine(Node {
                     name,
                     datacenter,
@@ -132,10 +143,13 @@ impl Wear<'_> {
                 site.env.sleep(SPARE_AFTER).await;
                 let repairs = self.until("a spare serves", is_replaced).await?.repairs;
                 let spare = repairs.records.iter().rev().find_map(|record| match &record.action {
-                    beam_wire::message::repairs::Action::ReplaceView { spare, .. } => site.machine(spare),
+                    beam_wire::message::repairs::Action::ReplaceView { spare, .. } => {
+                        site.machine(spare)
+                    }
                     _ => None,
                 });
-                let spare_off = spare.context("no takeover is recorded")?.cut_power(site, Loss::Unsynced).await;
+                let spare_off =
+                    spare.context("no takeover is recorded")?.cut_power(site, Loss::Unsynced).await;
                 drop(off);
                 site.env.sleep(TEMPTED_FOR).await;
                 ensure!(
@@ -145,7 +159,10 @@ impl Wear<'_> {
                 );
                 drop(spare_off);
                 let is_free = |health: &Health| {
-                    health.spares.iter().any(|spare| spare.node == victim.name && spare.holds.is_empty())
+                    health
+                        .spares
+                        .iter()
+                        .any(|spare| spare.node == victim.name && spare.holds.is_empty())
                 };
                 self.until("the replica is a spare", is_free).await?;
             }
@@ -153,15 +170,26 @@ impl Wear<'_> {
                 let disk = victim.log_disk(site).context("a voter has a log")?;
                 site.recorder.note_damage(&victim.name, Role::Log);
                 disk.flip(chance.pick(&["meta", "lineage"]), 1, 1)?;
-                let aside = || anyhow::Ok(disk.list()?.iter().filter(|file| file.starts_with("aside-")).count());
+                let aside = || {
+                    anyhow::Ok(
+                        disk.list()?.iter().filter(|file| file.starts_with("aside-")).count(),
+                    )
+                };
                 let before = aside()?;
 
-                let others = voters.iter().filter(|voter| voter.name != victim.name).take(voters.len() / 2);
-                let others_off =
-                    futures::future::join_all(others.map(|voter| voter.cut_power(site, Loss::Unsynced))).await;
+                let others =
+                    voters.iter().filter(|voter| voter.name != victim.name).take(voters.len() / 2);
+                let others_off = futures::future::join_all(
+                    others.map(|voter| voter.cut_power(site, Loss::Unsynced)),
+                )
+                .await;
                 drop(off);
                 site.env.sleep(TEMPTED_FOR).await;
-                ensure!(aside()? == before, "{} has given up its log while the others have no majority", victim.name);
+                ensure!(
+                    aside()? == before,
+                    "{} has given up its log while the others have no majority",
+                    victim.name
+                );
                 drop(others_off);
             }
             Incident::ViewRots => {
@@ -182,7 +210,9 @@ impl Wear<'_> {
             env.sleep(Duration::from_secs(2)).await;
             let mut health = operator.health(self.site).await;
             // Timers that the topology sets are no wear.
-            health.iter_mut().for_each(|health| health.findings.retain(|finding| !repair::is_about_timers(finding)));
+            health.iter_mut().for_each(|health| {
+                health.findings.retain(|finding| !repair::is_about_timers(finding))
+            });
             match health {
                 Ok(health) if health.findings.is_empty() && is_so(&health) => return Ok(health),
                 Ok(health) if env.now() >= give_up => {
@@ -199,8 +229,10 @@ impl Wear<'_> {
 
     async fn voters(&self) -> Result<Vec<Rc<Machine>>> {
         let infos = self.site.operator.log_infos(self.site, Duration::from_secs(2)).await;
-        let newest =
-            infos.into_iter().max_by_key(|info| (info.term, info.committed)).context("no log node responds")?;
+        let newest = infos
+            .into_iter()
+            .max_by_key(|info| (info.term, info.committed))
+            .context("no log node responds")?;
         Ok(newest
             .members
             .iter()
@@ -211,8 +243,9 @@ impl Wear<'_> {
 
     async fn replicas(&self) -> Vec<Rc<Machine>> {
         let reports = self.site.operator.nodes.survey().await;
-        let holders =
-            reports.iter().filter(|report| report.views.as_ref().is_ok_and(|views| !views.instances.is_empty()));
+        let holders = reports
+            .iter()
+            .filter(|report| report.views.as_ref().is_ok_and(|views| !views.instances.is_empty()));
         holders.filter_map(|report| self.site.machine(&report.node)).collect()
     }
 

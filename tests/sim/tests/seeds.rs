@@ -1,4 +1,5 @@
-//! The simulator on its stories. No test relies on what one seed does: each searches until it has reached its aim.
+//! The simulator on its stories. No test relies on what one seed does: each searches until it has
+//! reached its aim.
 
 use std::process::Command;
 
@@ -8,7 +9,8 @@ const SEEDS: &str = "--seeds 0..30 --jobs 1";
 /// Runs the simulator, checks its exit code, and returns its output.
 #[track_caller]
 fn simulate(arguments: &str, code: i32) -> String {
-    let output = Command::new(env!("CARGO_BIN_EXE_beam-sim")).args(arguments.split(' ')).output().unwrap();
+    let output =
+        Command::new(env!("CARGO_BIN_EXE_beam-sim")).args(arguments.split(' ')).output().unwrap();
     let text = beam_testbed::output::text(&output);
     assert_eq!(output.status.code(), Some(code), "beam-sim {arguments}:\n{text}");
     text
@@ -21,13 +23,17 @@ fn all_stories_reach_their_counters_without_a_violation() {
         for entry in std::fs::read_dir("stories").unwrap() {
             let story = entry.unwrap().path();
             scope.spawn(move || {
-                simulate(&format!("{SEEDS} --story {} --until-reached --no-shrink", story.display()), 0)
+                simulate(
+                    &format!("{SEEDS} --story {} --until-reached --no-shrink", story.display()),
+                    0,
+                )
             });
         }
     });
 }
 
-/// Any seed that has these events will do. They open many connections at once, and must do so in the same order.
+/// Any seed that has these events will do. They open many connections at once, and must do so in
+/// the same order.
 #[test]
 fn a_seed_sends_the_same_packets_twice() {
     simulate("--seeds 0 --story stories/lost-majority.toml --twice --no-shrink", 0);
@@ -36,7 +42,10 @@ fn a_seed_sends_the_same_packets_twice() {
 #[test]
 fn a_batch_of_drawn_scenarios_fails_with_what_it_has_not_reached() {
     let text = simulate("--seeds 4,132 --only", 3);
-    assert!(text.contains("No violation, but this batch has never reached Restart, Kill,"), "{text}");
+    assert!(
+        text.contains("No violation, but this batch has never reached Restart, Kill,"),
+        "{text}"
+    );
 }
 
 /// The story has no backup.
@@ -51,7 +60,8 @@ fn what_a_story_cannot_reach_or_find_is_a_failure() {
 
 #[test]
 fn a_planted_bug_is_reported_with_the_events_that_it_needs() {
-    let text = simulate(&format!("{SEEDS} --story tests/blackout.toml --plant JournalNotSynced"), 1);
+    let text =
+        simulate(&format!("{SEEDS} --story tests/blackout.toml --plant JournalNotSynced"), 1);
     assert!(text.contains("VIOLATION of ") && text.contains("Timeline in seconds"), "{text}");
     assert!(text.contains("blackout.toml --plant JournalNotSynced --only 0 --timeline"), "{text}");
 }
@@ -67,7 +77,10 @@ fn wrong_arguments_are_explained() {
         ("--seeds 1 --only 999", "seed 1 has no event 999"),
         ("--seeds 1 --story nowhere.toml", "No such file"),
         ("--seeds 1 --story Cargo.toml", "unknown field"),
-        ("--seeds 1 --story tests/blackout.toml --with Restore", "none of these seeds has all of [Restore]"),
+        (
+            "--seeds 1 --story tests/blackout.toml --with Restore",
+            "none of these seeds has all of [Restore]",
+        ),
     ] {
         let text = simulate(arguments, 2);
         assert!(text.contains(explanation), "{arguments}: {text}");

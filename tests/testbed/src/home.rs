@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use tempfile::TempDir;
 
-/// A temporary directory, and the program `beam` that runs in it. Topology, certificates and data are where commands look by default.
+/// A temporary directory, and the program `beam` that runs in it. Topology, certificates and data
+/// are where commands look by default.
 pub struct Home {
     directory: TempDir,
     program: PathBuf,
@@ -72,7 +73,9 @@ impl Home {
         command.env_remove("BEAM_DATABASE");
         let of_gateway = ["BEAM_URL", "BEAM_TOKEN", "BEAM_TLS_CA"];
         for variable in
-            ["BEAM_TOPOLOGY", "BEAM_CERTS", "BEAM_CLIENT", "BEAM_DATACENTER", "BEAM_TOKENS"].iter().chain(&of_gateway)
+            ["BEAM_TOPOLOGY", "BEAM_CERTS", "BEAM_CLIENT", "BEAM_DATACENTER", "BEAM_TOKENS"]
+                .iter()
+                .chain(&of_gateway)
         {
             command.env_remove(variable);
         }

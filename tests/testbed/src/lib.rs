@@ -8,8 +8,8 @@
 //! | [`beam_server::local::Local`] | in this process, on loopback | real |
 //! | [`Processes`] | as processes of a given program, on loopback | real |
 //!
-//! [`Home`] is the directory in which that program runs, also as `beam dev`, which is `Local` in a [`Process`]. [`eventually`] waits
-//! in either kind of time.
+//! [`Home`] is the directory in which that program runs, also as `beam dev`, which is `Local` in a
+//! [`Process`]. [`eventually`] waits in either kind of time.
 
 mod home;
 pub mod output;

@@ -27,7 +27,10 @@ impl Process {
     }
 
     fn start(command: &mut Command, stderr: NamedTempFile) -> Result<Process> {
-        let child = command.stdout(Stdio::null()).spawn().with_context(|| format!("cannot start {command:?}"))?;
+        let child = command
+            .stdout(Stdio::null())
+            .spawn()
+            .with_context(|| format!("cannot start {command:?}"))?;
         Ok(Process { child, command: format!("{command:?}"), stderr })
     }
 
@@ -38,7 +41,8 @@ impl Process {
 
     /// What it has written to stderr so far.
     pub fn output(&self) -> String {
-        let bytes = std::fs::read(self.stderr.path()).expect("the file lasts as long as this value");
+        let bytes =
+            std::fs::read(self.stderr.path()).expect("the file lasts as long as this value");
         String::from_utf8_lossy(&bytes).into_owned()
     }
 
@@ -50,7 +54,8 @@ impl Process {
     /// Waits until `is_ready`, which gets the output so far. Fails at once if the process ends.
     pub fn wait_until(&mut self, what: &str, is_ready: impl Fn(&str) -> bool) -> Result<()> {
         let look = || (self.exit_status(), self.output());
-        let (ended, _) = eventually(what).sees_blocking(look, |(ended, output)| ended.is_some() || is_ready(output))?;
+        let (ended, _) = eventually(what)
+            .sees_blocking(look, |(ended, output)| ended.is_some() || is_ready(output))?;
         ensure!(ended.is_none(), "waited until {what}, but it has ended with {ended:?}: {self}");
         Ok(())
     }

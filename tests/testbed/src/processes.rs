@@ -13,12 +13,14 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::sync::Arc;
 
-/// A cluster on loopback. Nothing restarts its processes unless the caller does. Dropping it kills them.
+/// A cluster on loopback. Nothing restarts its processes unless the caller does. Dropping it kills
+/// them.
 pub struct Processes {
     running: BTreeMap<Name, Process>,
     /// Processes that have ended. A failing test prints their output, too.
     former: Vec<Process>,
-    /// Where the processes run. It is declared after them, so that they end before their files are deleted.
+    /// Where the processes run. It is declared after them, so that they end before their files are
+    /// deleted.
     pub home: Home,
     /// An environment that finds the nodes by DNS.
     pub env: Env,
@@ -35,7 +37,14 @@ impl Processes {
         let env = Env::real(Arc::new(Resolver::new(&[address])?));
         let dns = DnsServer::start(&env, &topology, address).await?;
         certify(&env, &topology, &home.certs())?;
-        Ok(Processes { running: BTreeMap::new(), former: Vec::new(), home, env, topology, _dns: dns })
+        Ok(Processes {
+            running: BTreeMap::new(),
+            former: Vec::new(),
+            home,
+            env,
+            topology,
+            _dns: dns,
+        })
     }
 
     /// Starts a node with the data that it has.
@@ -47,13 +56,24 @@ impl Processes {
     pub fn run_with(&mut self, node: &Name, topology: &Topology) -> Result<()> {
         let file = self.home.path().join(format!("{node}.toml"));
         std::fs::write(&file, to_toml(topology)?)?;
-        self.spawn(node, self.home.command(&[]).args(self.node_arguments(node)).arg("--topology").arg(file))
+        self.spawn(
+            node,
+            self.home.command(&[]).args(self.node_arguments(node)).arg("--topology").arg(file),
+        )
     }
 
     /// The arguments with which the program is this node.
     pub fn node_arguments(&self, node: &Name) -> Vec<PathBuf> {
         let (data, certs) = (self.home.data_of(node.as_str()), self.home.certs());
-        vec!["node".into(), "--name".into(), node.as_str().into(), "--data".into(), data, "--certs".into(), certs]
+        vec![
+            "node".into(),
+            "--name".into(),
+            node.as_str().into(),
+            "--data".into(),
+            data,
+            "--certs".into(),
+            certs,
+        ]
     }
 
     /// Starts any command under a name: a node with further arguments, or a gateway.
@@ -84,7 +104,10 @@ impl Processes {
 
     /// The processes that have ended by themselves since the last call.
     pub fn ended(&mut self) -> Vec<Name> {
-        let ended = self.running.iter_mut().filter_map(|(name, process)| process.exit_status().map(|_| name.clone()));
+        let ended = self
+            .running
+            .iter_mut()
+            .filter_map(|(name, process)| process.exit_status().map(|_| name.clone()));
         let ended: Vec<Name> = ended.collect();
         self.former.extend(ended.iter().filter_map(|name| self.running.remove(name)));
         ended

@@ -2,8 +2,8 @@
 
 use beam_wire::env::Size;
 
-/// The sizes that choose another path for a query or an update. Generated requests must reach each of them, and the
-/// story in `tests/tests/it/sizes.rs` all others.
+/// The sizes that choose another path for a query or an update. Generated requests must reach each
+/// of them, and the story in `tests/tests/it/sizes.rs` all others.
 pub const SIZES_OF_REQUESTS: &[Size] = &[
     Size::EntryFacts,
     Size::PartBytes,

@@ -16,10 +16,13 @@ use std::time::Duration;
 pub struct TopologyBuilder(Topology);
 
 impl TopologyBuilder {
-    /// The `topology.toml` at the root of the repository: in each of `va`, `or` and `ie` a log node, two replicas of two partitions,
-    /// and an api node.
+    /// The `topology.toml` at the root of the repository: in each of `va`, `or` and `ie` a log
+    /// node, two replicas of two partitions, and an api node.
     pub fn standard() -> Self {
-        Self(Topology::parse(include_str!("../../../topology.toml"), "topology.toml").expect("it is valid"))
+        Self(
+            Topology::parse(include_str!("../../../topology.toml"), "topology.toml")
+                .expect("it is valid"),
+        )
     }
 
     /// These datacenters, without nodes and links, and with default settings.
@@ -41,7 +44,14 @@ impl TopologyBuilder {
         roles.sort_unstable();
         let serves = if roles.contains(&Role::View) { partition(1, 1) } else { Vec::new() };
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
-        self.0.nodes.push(Node { name: name(node), datacenter: name(datacenter), roles, serves, address, bind: None });
+        self.0.nodes.push(Node {
+            name: name(node),
+            datacenter: name(datacenter),
+            roles,
+            serves,
+            address,
+            bind: None,
+        });
         self
     }
 
@@ -66,7 +76,8 @@ impl TopologyBuilder {
 
     /// Adds a node named `PREFIX-DATACENTER` to each datacenter.
     pub fn everywhere(self, prefix: &str, roles: &[Role]) -> Self {
-        let add = |builder: Self, at: Name| builder.node(&format!("{prefix}-{at}"), at.as_str(), roles);
+        let add =
+            |builder: Self, at: Name| builder.node(&format!("{prefix}-{at}"), at.as_str(), roles);
         self.0.datacenters.clone().into_iter().fold(self, add)
     }
 
@@ -117,7 +128,10 @@ pub fn partition(i: u32, n: u32) -> Vec<Served> {
 /// All spaces of a partition, counted from 1, of any partitioning.
 pub fn serves_of(number: u32, partitioning: Partitioning) -> Vec<Served> {
     let ranges = partitioning.ranges().swap_remove(number as usize - 1);
-    Space::ALL.iter().flat_map(|space| ranges.iter().map(|range| Served { space: *space, range: *range })).collect()
+    Space::ALL
+        .iter()
+        .flat_map(|space| ranges.iter().map(|range| Served { space: *space, range: *range }))
+        .collect()
 }
 
 /// The content of a `topology.toml`.
@@ -140,8 +154,15 @@ pub fn to_toml(topology: &Topology) -> Result<String> {
         nodes,
         ..
     } = topology;
-    let mut text = format!("cluster = \"{cluster}\"\nzone = \"{zone}\"\n[dns]\nservers = {}\n", list(&dns.servers));
-    writeln!(text, "[verdicts]\nslots_log2 = {}\nwindow = {}", verdicts.slots_log2, verdicts.window)?;
+    let mut text = format!(
+        "cluster = \"{cluster}\"\nzone = \"{zone}\"\n[dns]\nservers = {}\n",
+        list(&dns.servers)
+    );
+    writeln!(
+        text,
+        "[verdicts]\nslots_log2 = {}\nwindow = {}",
+        verdicts.slots_log2, verdicts.window
+    )?;
     text += "[log]\n";
     text += &optional("preferred", log.preferred.as_ref().map(quoted));
     text += "[view]\n";
@@ -149,7 +170,10 @@ pub fn to_toml(topology: &Topology) -> Result<String> {
     text += &optional("checkpoint", view.checkpoint);
     text += &optional("cache_mib", view.cache_mib);
     text += &optional("scan_hours", view.scan_hours);
-    text += &optional("spare_after", view.spare_after.map(|after| quoted(format!("{}s", after.as_secs()))));
+    text += &optional(
+        "spare_after",
+        view.spare_after.map(|after| quoted(format!("{}s", after.as_secs()))),
+    );
     text += "[query]\n";
     text += &optional("memory_mib", query.memory_mib);
     text += &optional("hedge", query.hedge);
@@ -160,7 +184,12 @@ pub fn to_toml(topology: &Topology) -> Result<String> {
         text += &optional("read_region", read_regions.contains(datacenter).then_some(true));
     }
     for Link { between: (a, b), round_trip, .. } in links {
-        writeln!(text, "[[link]]\nbetween = {}\nround_trip_ms = {}", list(&[a, b]), round_trip.as_millis())?;
+        writeln!(
+            text,
+            "[[link]]\nbetween = {}\nround_trip_ms = {}",
+            list(&[a, b]),
+            round_trip.as_millis()
+        )?;
     }
     for node @ Node { name, datacenter, roles, serves, address, bind } in nodes {
         writeln!(text, "[[node]]\nname = \"{name}\"\ndatacenter = \"{datacenter}\"")?;

@@ -31,7 +31,8 @@ fn small(topology: &mut Topology) {
     topology.view.checkpoint = Some(CHECKPOINT);
 }
 
-/// Increments a counter and adds a fact: this creates history, and terms that are stored in the dictionary.
+/// Increments a counter and adds a fact: this creates history, and terms that are stored in the
+/// dictionary.
 async fn write(client: &Client, i: usize) -> Result<Version> {
     let update = format!(
         "DELETE {{ <urn:counter> <urn:is> ?n }} INSERT {{ <urn:counter> <urn:is> {i} . \
@@ -45,14 +46,24 @@ async fn write(client: &Client, i: usize) -> Result<Version> {
 async fn is_as_after(client: &Client, i: usize, position: Position) -> Result<()> {
     let counter = client.query_all("SELECT ?n { <urn:counter> <urn:is> ?n }", position).await?;
     let counter: Vec<String> = counter.rows.iter().map(|row| format!("{:?}", row[0])).collect();
-    ensure!(counter.len() == 1 && counter[0].contains(&format!("\"{i}\"")), "the counter is {counter:?}, not {i}");
+    ensure!(
+        counter.len() == 1 && counter[0].contains(&format!("\"{i}\"")),
+        "the counter is {counter:?}, not {i}"
+    );
     let things = client.query_all("SELECT ?t ?x { ?t <urn:says> ?x }", position).await?;
     ensure!(things.rows.len() == i + 1, "{} facts after write {i}", things.rows.len());
     for row in things.rows {
         let [Some(thing), Some(text)] = &row[..] else { anyhow::bail!("an incomplete row") };
-        let number: usize =
-            format!("{thing:?}").rsplit(':').next().context("a number")?.trim_end_matches(['"', ')']).parse()?;
-        ensure!(number <= i && format!("{text:?}").contains(&format!("number {number}\"")), "{thing:?} has {text:?}");
+        let number: usize = format!("{thing:?}")
+            .rsplit(':')
+            .next()
+            .context("a number")?
+            .trim_end_matches(['"', ')'])
+            .parse()?;
+        ensure!(
+            number <= i && format!("{text:?}").contains(&format!("number {number}\"")),
+            "{thing:?} has {text:?}"
+        );
     }
     Ok(())
 }
@@ -79,8 +90,15 @@ impl Operator {
     /// Returns none if it was interrupted after this time.
     async fn take(&self, directory: &Path, within: Duration) -> Result<Option<Taken>> {
         let (cluster, me) = (self.cluster.clone(), Name::new("backup")?);
-        let source = Source { cluster, me, log: self.log.clone(), views: self.views.clone(), idle: PATIENCE };
-        match self.env.timeout(within, back_up_database(&self.env, source, directory, |_| {})).await {
+        let source = Source {
+            cluster,
+            me,
+            log: self.log.clone(),
+            views: self.views.clone(),
+            idle: PATIENCE,
+        };
+        match self.env.timeout(within, back_up_database(&self.env, source, directory, |_| {})).await
+        {
             Ok(taken) => Ok(Some(taken?)),
             Err(_) => Ok(None),
         }
@@ -101,7 +119,10 @@ fn a_backup_under_load_restores_into_other_partitions() {
 }
 
 /// Returns all writes and the version of the base.
-async fn under_load(world: SimWorld, directory: std::path::PathBuf) -> Result<(Vec<Version>, Version)> {
+async fn under_load(
+    world: SimWorld,
+    directory: std::path::PathBuf,
+) -> Result<(Vec<Version>, Version)> {
     let mut cluster = SimCluster::start(world, 0.0, small).await?;
     let env = cluster.env();
     let clients = cluster.clients(PATIENCE).await?;
@@ -139,7 +160,10 @@ async fn under_load(world: SimWorld, directory: std::path::PathBuf) -> Result<(V
         }
     });
     // Interrupted repeatedly, it resumes each time.
-    let operators = [Operator::of(&mut cluster, &datacenters[1])?, Operator::of(&mut cluster, &datacenters[2])?];
+    let operators = [
+        Operator::of(&mut cluster, &datacenters[1])?,
+        Operator::of(&mut cluster, &datacenters[2])?,
+    ];
     let (mut within, mut broken) = (Duration::from_millis(20), 0);
     let taken = loop {
         match operators[0].take(&directory, within).await? {
@@ -178,7 +202,10 @@ fn a_database_of_one_fact_is_backed_up() {
             let clients = cluster.clients(PATIENCE).await?;
             let here = cluster.topology.datacenters[0].clone();
             write(&clients[&here], 0).await?;
-            let taken = Operator::of(&mut cluster, &here)?.take(&directory, PATIENCE).await?.context("the backup")?;
+            let taken = Operator::of(&mut cluster, &here)?
+                .take(&directory, PATIENCE)
+                .await?
+                .context("the backup")?;
             ensure!(check(&directory)?.1 == taken.base.whole.context("a complete base")?);
 
             // Views save a checkpoint after a large transaction, so no entry follows the base.
@@ -187,7 +214,10 @@ fn a_database_of_one_fact_is_backed_up() {
             let version = bulk.commit().await?;
             clients[&here].query_all("ASK {}", Position::Latest).await?;
             let directory = directory.join("later");
-            Operator::of(&mut cluster, &here)?.take(&directory, PATIENCE).await?.context("the backup")?;
+            Operator::of(&mut cluster, &here)?
+                .take(&directory, PATIENCE)
+                .await?
+                .context("the backup")?;
             let (_, whole, log) = check(&directory)?;
             ensure!(whole.at == version && log.last() == Some(version.index));
             Ok(())
@@ -198,9 +228,12 @@ fn a_database_of_one_fact_is_backed_up() {
 /// Three partitions instead of two. In each datacenter, two views serve the last one.
 fn other_partitions(topology: &mut Topology) {
     small(topology);
-    // Restored views write no checkpoint in this test: others must still be able to bootstrap from them.
+    // Restored views write no checkpoint in this test: others must still be able to bootstrap from
+    // them.
     topology.view.checkpoint = Some(1 << 20);
-    for (number, node) in topology.nodes.iter_mut().filter(|node| node.has_role(Role::View)).enumerate() {
+    for (number, node) in
+        topology.nodes.iter_mut().filter(|node| node.has_role(Role::View)).enumerate()
+    {
         let part = [0, 1, 2, 2][number % 4];
         node.serves.iter_mut().for_each(|served| served.range = Range::partition(part, 3));
     }
@@ -232,10 +265,13 @@ async fn restore_with_other_partitions(
     let empty = &topology.datacenters[2];
     for view in topology.nodes_with(Role::View).filter(|node| node.datacenter != *empty) {
         let directory = cluster.view_directory(&view.name);
-        let filled = fill(&env, &backup, &topology.cluster, &view.serves, &directory, |_, _| {}).await?;
+        let filled =
+            fill(&env, &backup, &topology.cluster, &view.serves, &directory, |_, _| {}).await?;
         ensure!(filled.at == base);
     }
-    for node in topology.nodes.iter().filter(|node| !node.has_role(Role::Log) || node.name == seed.name) {
+    for node in
+        topology.nodes.iter().filter(|node| !node.has_role(Role::Log) || node.name == seed.name)
+    {
         cluster.start_node(&node.name).await?;
     }
     let clients = cluster.clients(PATIENCE).await?;
@@ -243,12 +279,17 @@ async fn restore_with_other_partitions(
 
     // The content is complete, also at earlier versions since the base.
     for (datacenter, client) in &clients {
-        is_as_after(client, last, Position::Latest).await.with_context(|| format!("in {datacenter}"))?;
+        is_as_after(client, last, Position::Latest)
+            .await
+            .with_context(|| format!("in {datacenter}"))?;
         crate::search::search_in_index(client).await?;
-        let before = written.iter().position(|version| version.index > base.index).context("a write")?;
+        let before =
+            written.iter().position(|version| version.index > base.index).context("a write")?;
         for i in [before, (before + last) / 2] {
             let at = Version { epoch: made.epoch, index: written[i].index };
-            is_as_after(client, i, Position::Exact(at)).await.with_context(|| format!("in {datacenter} at {at}"))?;
+            is_as_after(client, i, Position::Exact(at))
+                .await
+                .with_context(|| format!("in {datacenter} at {at}"))?;
         }
     }
     // New transactions are judged against the restored data.
@@ -275,11 +316,22 @@ async fn damage_is_named(world: SimWorld, backup: std::path::PathBuf) -> Result<
             rotten[at] ^= 1;
             std::fs::write(&path, rotten)?;
             let found = verify_base(&env, &directory, &base, |_, _| {}).await;
-            ensure!(found.len() == 1 && found[0].0 == *piece, "byte {at} of {}: {found:?}", piece.file);
+            ensure!(
+                found.len() == 1 && found[0].0 == *piece,
+                "byte {at} of {}: {found:?}",
+                piece.file
+            );
         }
         let view = tempfile::tempdir()?;
-        let refused =
-            fill(&env, &backup, &base.cluster, &beam_backup::directory::base::EVERYTHING, view.path(), |_, _| {}).await;
+        let refused = fill(
+            &env,
+            &backup,
+            &base.cluster,
+            &beam_backup::directory::base::EVERYTHING,
+            view.path(),
+            |_, _| {},
+        )
+        .await;
         ensure!(matches!(refused, Err(FillError::Damaged { .. })), "{refused:?}");
         std::fs::write(&path, whole)?;
     }

@@ -1,7 +1,10 @@
-//! Updates of more facts than a log entry holds: each is one version for readers, watchers and replicas.
+//! Updates of more facts than a log entry holds: each is one version for readers, watchers and
+//! replicas.
 
 use anyhow::{Context, Result, ensure};
-use beam_client::{Builder, Client, ClientError, FACTS_PER_TRANSACTION, LOADS_IN_FLIGHT, Position, Watch, batches};
+use beam_client::{
+    Builder, Client, ClientError, FACTS_PER_TRANSACTION, LOADS_IN_FLIGHT, Position, Watch, batches,
+};
 use beam_disk::sim::Loss;
 use beam_testbed::name;
 use beam_tests::{SimCluster, with_large_stack};
@@ -15,7 +18,8 @@ const PATIENCE: Duration = Duration::from_secs(120);
 const FACTS: usize = 17_000;
 
 async fn count(client: &Client, of: &str) -> Result<usize> {
-    let answer = client.query_all(&format!("SELECT (COUNT(*) AS ?n) {{ {of} }}"), Position::Latest).await?;
+    let answer =
+        client.query_all(&format!("SELECT (COUNT(*) AS ?n) {{ {of} }}"), Position::Latest).await?;
     match answer.rows.first().and_then(|row| row[0].clone()) {
         Some(Term::Literal { lexical, .. }) => Ok(lexical.parse()?),
         other => anyhow::bail!("a count returned {other:?}"),
@@ -41,16 +45,20 @@ async fn next_change(watch: &mut Watch) -> Result<(usize, usize)> {
 fn a_long_literal_is_stored_and_read() {
     with_large_stack(|| {
         SimWorld::run(51, |world| async move {
-            let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
+            let mut cluster =
+                SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
             let env = cluster.env();
             let clients = cluster.clients(PATIENCE).await?;
             let client = clients.values().next().context("a client")?.within(PATIENCE);
-            let text: String = (0..2_500_000).map(|_| char::from(b'!' + env.random_below(90) as u8)).collect();
+            let text: String =
+                (0..2_500_000).map(|_| char::from(b'!' + env.random_below(90) as u8)).collect();
             let iri = |text: &str| Term::Iri(text.to_owned());
             let mut facts = Builder::new();
             facts.insert([iri("urn:long"), iri("urn:p"), Term::string(text.clone())], None)?;
             let written = client.write(facts).await?;
-            let found = client.query_all("SELECT ?o { <urn:long> <urn:p> ?o }", Position::AtLeast(written)).await?;
+            let found = client
+                .query_all("SELECT ?o { <urn:long> <urn:p> ?o }", Position::AtLeast(written))
+                .await?;
             ensure!(found.rows == [[Some(Term::string(text))]], "{} rows", found.rows.len());
             Ok(())
         })
@@ -62,12 +70,15 @@ fn a_long_literal_is_stored_and_read() {
 fn a_large_transaction_waits_while_no_view_runs() {
     with_large_stack(|| {
         SimWorld::run(52, |world| async move {
-            let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
+            let mut cluster =
+                SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
             let (env, clients) = (cluster.env(), cluster.clients(PATIENCE).await?);
             let client = clients[&name("va")].within(PATIENCE);
             let mut bulk = client.bulk().await?;
-            bulk.insert(["urn:s", "urn:p", "urn:o"].map(|iri| Term::Iri(iri.to_owned())), None).await?;
-            let views: Vec<_> = cluster.topology.nodes_with(Role::View).map(|node| node.name.clone()).collect();
+            bulk.insert(["urn:s", "urn:p", "urn:o"].map(|iri| Term::Iri(iri.to_owned())), None)
+                .await?;
+            let views: Vec<_> =
+                cluster.topology.nodes_with(Role::View).map(|node| node.name.clone()).collect();
             for view in &views {
                 cluster.kill_node(view, Loss::Nothing).await;
             }
@@ -100,7 +111,8 @@ async fn story(world: SimWorld) -> Result<()> {
     let home = name("va");
     let mut cluster = SimCluster::start(world, 0.0, |topology| {
         topology.verdicts.slots_log2 = 14;
-        // Every view applies all of it, so there are no more than needed: two replicas of two partitions.
+        // Every view applies all of it, so there are no more than needed: two replicas of two
+        // partitions.
         topology.nodes.retain(|node| !node.has_role(Role::View) || node.datacenter == home);
     })
     .await?;
@@ -108,10 +120,16 @@ async fn story(world: SimWorld) -> Result<()> {
     let client = clients[&home].within(PATIENCE);
     let facts = (0..FACTS).map(|n| {
         let iri = |text: String| Term::Iri(text);
-        let fact = [iri(format!("urn:s:{n}")), iri("urn:p".into()), Term::string(format!("an object, number {n}"))];
+        let fact = [
+            iri(format!("urn:s:{n}")),
+            iri("urn:p".into()),
+            Term::string(format!("an object, number {n}")),
+        ];
         Ok::<_, ClientError>((fact, None))
     });
-    let loaded = client.load(batches(stream::iter(facts), FACTS_PER_TRANSACTION), LOADS_IN_FLIGHT, |_| {}).await?;
+    let loaded = client
+        .load(batches(stream::iter(facts), FACTS_PER_TRANSACTION), LOADS_IN_FLIGHT, |_| {})
+        .await?;
     let mut watch = client.watch(loaded.version.context("a version")?);
 
     client.update("COPY DEFAULT TO <urn:copy>").await?;
@@ -134,7 +152,9 @@ async fn story(world: SimWorld) -> Result<()> {
     ensure!(count(&client, "GRAPH <urn:copy> { ?s ?p ?o }").await? == 0);
     ensure!(count(&client, "GRAPH <urn:moved> { ?s ?p ?o }").await? == FACTS);
 
-    client.update("DELETE { ?s <urn:p> ?o } INSERT { ?s <urn:q> ?o } WHERE { ?s <urn:p> ?o }").await?;
+    client
+        .update("DELETE { ?s <urn:p> ?o } INSERT { ?s <urn:q> ?o } WHERE { ?s <urn:p> ?o }")
+        .await?;
     ensure!(next_change(&mut watch).await? == (FACTS, FACTS));
     ensure!(count(&client, "?s <urn:q> ?o").await? == FACTS);
 
@@ -152,13 +172,18 @@ async fn story(world: SimWorld) -> Result<()> {
 fn a_transaction_of_several_parts_that_is_repeated_with_its_key_returns_the_first_version() {
     with_large_stack(|| {
         SimWorld::run(53, |world| async move {
-            let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
+            let mut cluster =
+                SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
             let client = cluster.clients(PATIENCE).await?[&name("va")].within(PATIENCE);
             let ((at, id), mut versions) = (client.new_id().await?, Vec::new());
             for _attempt in 0..2 {
                 let mut bulk = client.bulk_as(id, at);
                 for object in ["urn:a", "urn:b", "urn:c"] {
-                    bulk.insert(["urn:s", "urn:p", object].map(|iri| Term::Iri(iri.to_owned())), None).await?;
+                    bulk.insert(
+                        ["urn:s", "urn:p", object].map(|iri| Term::Iri(iri.to_owned())),
+                        None,
+                    )
+                    .await?;
                     bulk.flush().await?;
                 }
                 versions.push(bulk.commit().await?);

@@ -19,7 +19,8 @@ fn all_nodes_apply_a_revocation_within_a_minute() {
     with_large_stack(|| {
         SimWorld::run(21, |world| async move {
             let directory = tempfile::tempdir()?;
-            let mut cluster = SimCluster::prepare(world, 0.0, |topology| topology.verdicts.slots_log2 = 14)?;
+            let mut cluster =
+                SimCluster::prepare(world, 0.0, |topology| topology.verdicts.slots_log2 = 14)?;
             cluster.certs = Some(directory.path().to_owned());
             for node in cluster.topology.clone().nodes.iter() {
                 cluster.start_node(&node.name).await?;
@@ -30,8 +31,10 @@ fn all_nodes_apply_a_revocation_within_a_minute() {
             let (peers, names, _) = cluster.nodes(&home)?;
             let clients = cluster.clients(PATIENCE).await?;
             names.ready(&env, PATIENCE).await?;
-            let nodes: Vec<_> =
-                [Role::Log, Role::View, Role::Api].into_iter().flat_map(|r| names.nodes_everywhere(r)).collect();
+            let nodes: Vec<_> = [Role::Log, Role::View, Role::Api]
+                .into_iter()
+                .flat_map(|r| names.nodes_everywhere(r))
+                .collect();
             ensure!(nodes.len() == cluster.topology.nodes.len());
             let mut connections = Vec::new();
             for node in &nodes {
@@ -46,7 +49,8 @@ fn all_nodes_apply_a_revocation_within_a_minute() {
             for (node, connection) in nodes.iter().zip(connections) {
                 ensure!(connection.is_closed(), "{} still serves {thief}", node.node);
                 let refused = peers.peer(&node.target(), beam_wire::quic::Lane::Calls).await;
-                let refused = refused.err().with_context(|| format!("{} lets a thief in", node.node))?;
+                let refused =
+                    refused.err().with_context(|| format!("{} lets a thief in", node.node))?;
                 ensure!(refused.message.contains("revoked"), "{refused}");
             }
             checks::until_serving(&env, &clients, PATIENCE).await
@@ -59,8 +63,10 @@ fn all_nodes_apply_a_revocation_within_a_minute() {
 fn nodes_with_old_certificates_are_found() {
     with_large_stack(|| {
         SimWorld::run_with_clock(23, 100, |world| async move {
-            let mut cluster =
-                SimCluster::start(world, 0.0, |topology| topology.nodes.retain(|n| n.has_role(Role::Log))).await?;
+            let mut cluster = SimCluster::start(world, 0.0, |topology| {
+                topology.nodes.retain(|n| n.has_role(Role::Log))
+            })
+            .await?;
             let (env, home) = (cluster.env(), cluster.topology.datacenters[0].clone());
             let (peers, names, _) = cluster.nodes(&home)?;
             names.ready(&env, PATIENCE).await?;
@@ -75,7 +81,8 @@ fn nodes_with_old_certificates_are_found() {
     });
 }
 
-/// An hour takes 36 seconds. One node gets the renewals of all, and a client reads and writes until the first certificates have expired.
+/// An hour takes 36 seconds. One node gets the renewals of all, and a client reads and writes until
+/// the first certificates have expired.
 #[test]
 fn renewals_that_one_node_gets_reach_all_without_a_failed_call() {
     with_large_stack(|| {
@@ -97,12 +104,15 @@ fn renewals_that_one_node_gets_reach_all_without_a_failed_call() {
             let first_end = env.unix_time() + cluster.lifetime;
             cluster.lifetime = days(1);
             let home = topology.datacenters[0].clone();
-            let client = cluster.client(&home, std::slice::from_ref(&home), ClientRole::Writer).await?;
+            let client =
+                cluster.client(&home, std::slice::from_ref(&home), ClientRole::Writer).await?;
             checks::until_serving(&env, &[(home.clone(), client.clone())].into(), PATIENCE).await?;
             let load_until = async |end: Duration| {
                 while env.unix_time() < end {
                     client.update("INSERT DATA { <urn:a> <urn:is> 1 }").await?;
-                    let answer = client.query_all("SELECT ?v { <urn:a> <urn:is> ?v }", Position::Latest).await?;
+                    let answer = client
+                        .query_all("SELECT ?v { <urn:a> <urn:is> ?v }", Position::Latest)
+                        .await?;
                     ensure!(answer.rows.len() == 1);
                     env.sleep(Duration::from_millis(250)).await;
                 }
@@ -118,21 +128,32 @@ fn renewals_that_one_node_gets_reach_all_without_a_failed_call() {
             }
             let (peers, names, _) = cluster.nodes(&home)?;
             names.ready(&env, PATIENCE).await?;
-            let one = peers.peer(&names.nodes_everywhere(Role::View)[0].target(), beam_wire::quic::Lane::Calls).await?;
-            ensure!(one.ask(&NodeRenewals { certificates }, env.now() + PATIENCE).await?.refused.is_empty());
+            let one = peers
+                .peer(&names.nodes_everywhere(Role::View)[0].target(), beam_wire::quic::Lane::Calls)
+                .await?;
+            ensure!(
+                one.ask(&NodeRenewals { certificates }, env.now() + PATIENCE)
+                    .await?
+                    .refused
+                    .is_empty()
+            );
             load_until(first_end + Duration::from_secs(10 * 60)).await?;
 
             for node in names.all_nodes() {
                 let peer = peers.peer(&node.target(), beam_wire::quic::Lane::Calls).await?;
-                ensure!(peer.info().not_after > first_end, "{} has its first certificate", node.node);
+                ensure!(
+                    peer.info().not_after > first_end,
+                    "{} has its first certificate",
+                    node.node
+                );
             }
             Ok(())
         })
     });
 }
 
-/// The clocks run ahead: a day takes 2 seconds. Every node renews its certificate, which is valid for 90 days. Clients read and write
-/// all the time, and never notice.
+/// The clocks run ahead: a day takes 2 seconds. Every node renews its certificate, which is valid
+/// for 90 days. Clients read and write all the time, and never notice.
 #[test]
 #[ignore = ".ci/long large"]
 fn certificates_are_renewed_for_200_days_without_an_interruption() {
@@ -157,14 +178,16 @@ fn certificates_are_renewed_for_200_days_without_an_interruption() {
             cluster.lifetime = days(365);
             let env = cluster.env();
             let home = nodes.datacenters[0].clone();
-            let client = cluster.client(&home, std::slice::from_ref(&home), ClientRole::Writer).await?;
+            let client =
+                cluster.client(&home, std::slice::from_ref(&home), ClientRole::Writer).await?;
             checks::until_serving(&env, &[(home, client.clone())].into(), PATIENCE).await?;
             let begun = env.unix_time();
             let mut calls = 0;
             while env.unix_time() < begun + days(200) {
                 let day = || format!("on day {}", (env.unix_time() - begun).as_secs() / 86_400);
                 client.update("INSERT DATA { <urn:a> <urn:is> 1 }").await.with_context(day)?;
-                let answer = client.query_all("SELECT ?v { <urn:a> <urn:is> ?v }", Position::Latest).await;
+                let answer =
+                    client.query_all("SELECT ?v { <urn:a> <urn:is> ?v }", Position::Latest).await;
                 ensure!(answer.with_context(day)?.rows.len() == 1);
                 calls += 2;
                 env.sleep(Duration::from_millis(250)).await;

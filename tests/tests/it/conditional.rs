@@ -1,4 +1,5 @@
-//! A write that depends on a read takes one round trip between datacenters, and never rests on an outdated read.
+//! A write that depends on a read takes one round trip between datacenters, and never rests on an
+//! outdated read.
 
 use anyhow::{Result, ensure};
 use beam_client::{Client, ClientError, Position, Transaction};
@@ -10,15 +11,17 @@ use beam_wire::term::XSD;
 use futures::future::try_join_all;
 use std::error::Error;
 
-const INCREMENT: &str = "DELETE { <urn:counter> <urn:is> ?n } INSERT { <urn:counter> <urn:is> ?next } \
-                         WHERE { <urn:counter> <urn:is> ?n BIND(?n + 1 AS ?next) }";
+const INCREMENT: &str = "DELETE { <urn:counter> <urn:is> ?n } INSERT { <urn:counter> <urn:is> \
+                         ?next } WHERE { <urn:counter> <urn:is> ?n BIND(?n + 1 AS ?next) }";
 const COUNTER: &str = "SELECT ?n (?n + 1 AS ?next) { <urn:counter> <urn:is> ?n }";
 
-/// The story gets clients in `va`, where the leader is, in `or` and in `ie`. A write from `or` is acknowledged before `ie` hears of it.
+/// The story gets clients in `va`, where the leader is, in `or` and in `ie`. A write from `or` is
+/// acknowledged before `ie` hears of it.
 fn story<F: Future<Output = Result<()>>>(story: impl FnOnce([Client; 3]) -> F + Send + 'static) {
     with_large_stack(|| {
         SimWorld::run(41, |world| async move {
-            let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 16).await?;
+            let mut cluster =
+                SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 16).await?;
             let clients = cluster.clients(seconds(60)).await?;
             cluster.env().sleep(seconds(10)).await;
             for client in clients.values() {
@@ -41,7 +44,8 @@ async fn increment(tx: Transaction) -> Result<(), ClientError> {
 
 async fn expect_counter(client: &Client, expected: u32) -> Result<()> {
     let rows = client.query_all(COUNTER, Position::Latest).await?.rows;
-    let expected = Term::Literal { lexical: expected.to_string(), datatype: format!("{XSD}integer") };
+    let expected =
+        Term::Literal { lexical: expected.to_string(), datatype: format!("{XSD}integer") };
     ensure!(rows.len() == 1 && rows[0][0] == Some(expected), "{rows:?}");
     Ok(())
 }
@@ -59,7 +63,10 @@ fn updates_and_transactions_take_one_round_trip_from_every_datacenter() {
                 };
                 let took = client.env().now() - began;
                 // Each hop within a simulated datacenter takes a millisecond.
-                ensure!(attempts == 1 && took < round_trip + ms(30), "{attempts} attempts in {took:?}");
+                ensure!(
+                    attempts == 1 && took < round_trip + ms(30),
+                    "{attempts} attempts in {took:?}"
+                );
             }
         }
         expect_counter(&clients[0], 15).await
@@ -71,7 +78,10 @@ fn an_update_that_finds_nothing_or_fails_has_missed_no_write() {
     story(|[_, or, ie]| async move {
         or.update("INSERT DATA { <urn:job> <urn:is> 1 }").await?;
         ie.update("DELETE WHERE { <urn:job> <urn:is> ?n }").await?;
-        assert_eq!(ie.query_all("ASK { <urn:job> ?p ?o }", Position::Latest).await?.boolean(), Some(false));
+        assert_eq!(
+            ie.query_all("ASK { <urn:job> ?p ?o }", Position::Latest).await?.boolean(),
+            Some(false)
+        );
 
         ie.update("INSERT DATA { GRAPH <urn:g> { <urn:job> <urn:is> 1 } }").await?;
         or.update("DELETE DATA { GRAPH <urn:g> { <urn:job> <urn:is> 1 } }").await?;
@@ -89,11 +99,14 @@ fn the_counts_of_an_update_have_missed_no_write() {
 
         // A second evaluation would choose other values.
         let values: String = (0..300).map(|value| format!("{value} ")).collect();
-        let draw =
-            format!("INSERT {{ <urn:lot> <urn:is> ?n }} WHERE {{ VALUES ?n {{ {values} }} FILTER(RAND() < 0.5) }}");
+        let draw = format!(
+            "INSERT {{ <urn:lot> <urn:is> ?n }} WHERE {{ VALUES ?n {{ {values} }} FILTER(RAND() < \
+             0.5) }}"
+        );
         or.update("INSERT DATA { <urn:job> <urn:is> 2 }").await?;
         let (_, effect) = ie.update_counted(&draw).await?;
-        let drawn = ie.query_all("SELECT * { <urn:lot> <urn:is> ?n }", Position::Latest).await?.rows.len();
+        let drawn =
+            ie.query_all("SELECT * { <urn:lot> <urn:is> ?n }", Position::Latest).await?.rows.len();
         assert_eq!(effect.map(|effect| effect.inserted), Some(drawn as u64));
         Ok(())
     });
@@ -102,11 +115,14 @@ fn the_counts_of_an_update_have_missed_no_write() {
 #[test]
 fn a_transaction_that_only_reads_refuses_or_panics_has_missed_no_write() {
     story(|[_, or, ie]| async move {
-        let reactions: [fn() -> Result<bool>; 3] = [|| Ok(false), || anyhow::bail!("no job"), || panic!("no job")];
+        let reactions: [fn() -> Result<bool>; 3] =
+            [|| Ok(false), || anyhow::bail!("no job"), || panic!("no job")];
         for (job, if_missing) in reactions.into_iter().enumerate() {
-            let written = or.update(&format!("INSERT DATA {{ <urn:job> <urn:is> {job} }}")).await?.version;
+            let written =
+                or.update(&format!("INSERT DATA {{ <urn:job> <urn:is> {job} }}")).await?.version;
             let attempt = |tx: Transaction| async move {
-                let is_there = tx.query(&format!("ASK {{ <urn:job> <urn:is> {job} }}")).await?.boolean();
+                let is_there =
+                    tx.query(&format!("ASK {{ <urn:job> <urn:is> {job} }}")).await?.boolean();
                 if is_there == Some(true) { Ok(true) } else { if_missing() }
             };
             let done = ie.transaction(attempt).await?;

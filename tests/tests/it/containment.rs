@@ -1,4 +1,5 @@
-//! Entries and disks that stop views, and what an operator can save when views or the log have stopped.
+//! Entries and disks that stop views, and what an operator can save when views or the log have
+//! stopped.
 
 use anyhow::{Context, Result, bail, ensure};
 use beam_backup::Source;
@@ -72,9 +73,19 @@ impl Story {
         };
         restore(&env, &log_in(backup), to, target, |_| {}).await?;
         for view in topology.nodes_with(Role::View) {
-            fill(&env, backup, &topology.cluster, &view.serves, &cluster.view_directory(&view.name), |_, _| {}).await?;
+            fill(
+                &env,
+                backup,
+                &topology.cluster,
+                &view.serves,
+                &cluster.view_directory(&view.name),
+                |_, _| {},
+            )
+            .await?;
         }
-        for node in topology.nodes.iter().filter(|node| !node.has_role(Role::Log) || node.name == seed.name) {
+        for node in
+            topology.nodes.iter().filter(|node| !node.has_role(Role::Log) || node.name == seed.name)
+        {
             cluster.start_node(&node.name).await?;
         }
         Story::connect(cluster).await
@@ -83,12 +94,18 @@ impl Story {
     async fn connect(mut cluster: SimCluster) -> Result<Story> {
         let (env, home) = (cluster.env(), cluster.topology.datacenters[0].clone());
         let client = cluster.client(&home, std::slice::from_ref(&home), ClientRole::Writer).await?;
-        checks::until_serving(&env, &BTreeMap::from([(home.clone(), client.clone())]), PATIENCE).await?;
+        checks::until_serving(&env, &BTreeMap::from([(home.clone(), client.clone())]), PATIENCE)
+            .await?;
         let (peers, directory, log) = cluster.nodes(&home)?;
         directory.ready(&env, PATIENCE).await?;
         let views = RemoteViews::start(&env, peers.clone(), directory.clone(), home);
-        let source =
-            Source { cluster: cluster.topology.cluster.clone(), me: name("backup"), log, views, idle: PATIENCE };
+        let source = Source {
+            cluster: cluster.topology.cluster.clone(),
+            me: name("backup"),
+            log,
+            views,
+            idle: PATIENCE,
+        };
         Ok(Story { cluster, client, peers, directory, source })
     }
 
@@ -106,8 +123,10 @@ impl Story {
     async fn write(&self, numbers: std::ops::Range<usize>) -> Result<Version> {
         let mut version = None;
         for number in numbers {
-            let update =
-                format!("INSERT DATA {{ <urn:thing:{number}> <urn:says> \"a text too long for an id: {number}\" }}");
+            let update = format!(
+                "INSERT DATA {{ <urn:thing:{number}> <urn:says> \"a text too long for an id: \
+                 {number}\" }}"
+            );
             version = Some(self.client.update(&update).await?.version);
         }
         self.sleep(1).await;
@@ -120,8 +139,13 @@ impl Story {
 
     async fn back_up(&self, directory: &Path) -> Result<Taken> {
         let Source { cluster, me, log, views, idle } = &self.source;
-        let source =
-            Source { cluster: cluster.clone(), me: me.clone(), log: log.clone(), views: views.clone(), idle: *idle };
+        let source = Source {
+            cluster: cluster.clone(),
+            me: me.clone(),
+            log: log.clone(),
+            views: views.clone(),
+            idle: *idle,
+        };
         Ok(back_up_database(&self.cluster.env(), source, directory, |_| {}).await?)
     }
 
@@ -130,10 +154,11 @@ impl Story {
         self.cluster.start_node(&name(node)).await
     }
 
-    /// Appends a transaction directly to the log, as an older api node would, and returns its version. Its pieces together
-    /// exceed the limit of a format.
+    /// Appends a transaction directly to the log, as an older api node would, and returns its
+    /// version. Its pieces together exceed the limit of a format.
     async fn append_oversized(&self, after: Version, format: u16) -> Result<Version> {
-        let (id, deadline) = (TransactionId::new(after.index, 1), self.cluster.env().now() + PATIENCE);
+        let (id, deadline) =
+            (TransactionId::new(after.index, 1), self.cluster.env().now() + PATIENCE);
         let count = pieces_max(format) * BODY_BYTES_MAX / OVERSIZED_BYTES + 1;
         let pieces = self.source.log.append(vec![oversized_piece(id); count], deadline).await?;
         let commit = commit_of(id, after, pieces.iter().map(|piece| piece.index).collect());
@@ -141,10 +166,12 @@ impl Story {
     }
 }
 
-/// The size of an oversized piece. Two of them just exceed what the formats 2 and 3 allow for one part.
+/// The size of an oversized piece. Two of them just exceed what the formats 2 and 3 allow for one
+/// part.
 const OVERSIZED_BYTES: usize = 18_432_000 / 2 + 1;
 
-/// A piece that is too large for an entry before compression. Its zeros compress to some 40 KB, so the log takes it.
+/// A piece that is too large for an entry before compression. Its zeros compress to some 40 KB, so
+/// the log takes it.
 fn oversized_piece(id: TransactionId) -> Bytes {
     Command::Piece(Piece { id, bytes: vec![0; OVERSIZED_BYTES].into() }).encode()
 }
@@ -155,7 +182,12 @@ fn commit_of(id: TransactionId, read: Version, pieces: Vec<LogIndex>) -> Bytes {
 }
 
 /// A restored backup has this many facts, and takes writes.
-async fn restores_whole(world: SimWorld, backup: PathBuf, to: Option<LogIndex>, facts: usize) -> Result<()> {
+async fn restores_whole(
+    world: SimWorld,
+    backup: PathBuf,
+    to: Option<LogIndex>,
+    facts: usize,
+) -> Result<()> {
     let story = Story::restore(world, &backup, to).await?;
     ensure!(story.facts(Position::Latest).await? == facts);
     story.write(100..102).await?;
@@ -172,7 +204,11 @@ fn oversized_pieces_are_refused_by_api_nodes_and_rejected_by_views() {
 /// Lets the log begin with a format.
 fn with_format(format: u16) -> impl FnOnce(&mut SimCluster) {
     move |cluster| {
-        cluster.formats = cluster.topology.nodes_with(Role::Log).map(|node| (node.name.clone(), format)).collect();
+        cluster.formats = cluster
+            .topology
+            .nodes_with(Role::Log)
+            .map(|node| (node.name.clone(), format))
+            .collect();
     }
 }
 
@@ -182,13 +218,20 @@ fn refuse_and_reject_oversized_pieces(format: u16) {
             let story = Story::start(world, with_format(format)).await?;
             let before = story.write(0..1).await?;
             let id = TransactionId::new(before.index, 2);
-            let many_pieces = commit_of(id, before, (1..=pieces_max(format) as u64 + 1).map(LogIndex).collect());
+            let many_pieces =
+                commit_of(id, before, (1..=pieces_max(format) as u64 + 1).map(LogIndex).collect());
             for command in [oversized_piece(id), many_pieces] {
                 let refused = story.ask("api-va", &ApiTransact { command, wait: true }).await;
-                ensure!(refused.as_ref().is_err_and(|error| error.code == Code::TooLarge), "{refused:?}");
+                ensure!(
+                    refused.as_ref().is_err_and(|error| error.code == Code::TooLarge),
+                    "{refused:?}"
+                );
             }
             let at = story.append_oversized(before, format).await?;
-            ensure!(story.ask("view-va-1a", &ViewVerdict { at }).await? == Verdict::Rejected(Rejection::Malformed));
+            ensure!(
+                story.ask("view-va-1a", &ViewVerdict { at }).await?
+                    == Verdict::Rejected(Rejection::Malformed)
+            );
             story.write(1..2).await?;
             ensure!(story.facts(Position::Latest).await? == 2);
             Ok(())
@@ -219,7 +262,10 @@ fn an_entry_that_stops_all_views_is_named_and_left_behind_by_a_restore() {
             }
             ensure!(story.facts(Position::Recent).await? == 5);
             let taken = story.back_up(&directory).await?;
-            ensure!(taken.base.whole.is_some_and(|whole| whole.at.index.next() == entry), "{taken:?}");
+            ensure!(
+                taken.base.whole.is_some_and(|whole| whole.at.index.next() == entry),
+                "{taken:?}"
+            );
             Ok(entry)
         })?;
         let directory = backup.path().to_owned();
@@ -237,7 +283,11 @@ fn parts_beyond_the_budget_stay_in_the_log_until_they_are_committed() {
             let before = story.write(0..1).await?;
             let mut bulk = story.client.bulk().await?;
             for number in 0..8 {
-                bulk.insert([format!("urn:{number}"), "urn:p".into(), "urn:o".into()].map(Term::Iri), None).await?;
+                bulk.insert(
+                    [format!("urn:{number}"), "urn:p".into(), "urn:o".into()].map(Term::Iri),
+                    None,
+                )
+                .await?;
                 bulk.flush().await?;
             }
             story.write(1..2).await?;
@@ -245,7 +295,10 @@ fn parts_beyond_the_budget_stay_in_the_log_until_they_are_committed() {
             story.restart("view-va-1a").await?;
             story.sleep(3).await;
             let status = story.ask("view-va-1a", &ViewStatus { watch: false }).await?;
-            ensure!(status.checkpoint == before.index && status.applied > before.index.next(), "{status:?}");
+            ensure!(
+                status.checkpoint == before.index && status.applied > before.index.next(),
+                "{status:?}"
+            );
             story.back_up(&directory).await?;
 
             let committed = bulk.commit().await?;
@@ -278,7 +331,11 @@ fn a_backup_without_a_quorum_has_the_newest_version_that_survives() {
             }
             story.sleep(5).await;
             let taken = story.back_up(&survivor).await?;
-            ensure!(!taken.has_quorum && !taken.base.without_log && check(&survivor)?.2.end_version() == second);
+            ensure!(
+                !taken.has_quorum
+                    && !taken.base.without_log
+                    && check(&survivor)?.2.end_version() == second
+            );
 
             // It misses some writes, and the others are lost.
             story.cluster.kill_node(&name("log-va"), Loss::Nothing).await;
@@ -292,25 +349,32 @@ fn a_backup_without_a_quorum_has_the_newest_version_that_survives() {
                 story.cluster.kill_node(&name(log), Loss::Nothing).await;
             }
 
-            // No log node is left, and the views cannot judge the entries after their checkpoints again.
+            // No log node is left, and the views cannot judge the entries after their checkpoints
+            // again.
             for view in ["view-va-1a", "view-va-2a"] {
                 story.restart(view).await?;
             }
             story.sleep(5).await;
             let taken = story.back_up(&restarted).await?;
-            ensure!(taken.base.without_log && check(&restarted)?.2.end_version() == third, "{taken:?}");
+            ensure!(
+                taken.base.without_log && check(&restarted)?.2.end_version() == third,
+                "{taken:?}"
+            );
 
-            // The survivor cannot bring the first backup up to date. That one is kept beside a new one.
+            // The survivor cannot bring the first backup up to date. That one is kept beside a new
+            // one.
             story.cluster.start_node(&name("log-va")).await?;
             story.sleep(5).await;
-            let earlier = story.back_up(&views).await?.earlier.context("the first backup is kept")?;
+            let earlier =
+                story.back_up(&views).await?.earlier.context("the first backup is kept")?;
             ensure!(check(&views)?.2.end_version() == third && check(&earlier)?.1.at == first);
             ensure!(story.back_up(&views).await?.earlier.is_none(), "there is nothing new");
             Ok(())
         })?;
         for (name, facts) in names.into_iter().zip([5, 8, 8]) {
             let directory = home.path().join(name);
-            SimWorld::run(7, |world| restores_whole(world, directory, None, facts)).context(name)?;
+            SimWorld::run(7, |world| restores_whole(world, directory, None, facts))
+                .context(name)?;
         }
         Ok(())
     });
@@ -323,7 +387,8 @@ fn stopped_views_are_exported_at_the_newest_version_that_all_partitions_hold() {
             // Views keep their segments in real files if the directory exists.
             let real_files = |cluster: &mut SimCluster| {
                 for view in cluster.topology.nodes_with(Role::View) {
-                    std::fs::create_dir_all(cluster.view_directory(&view.name).join("segments")).expect("a directory");
+                    std::fs::create_dir_all(cluster.view_directory(&view.name).join("segments"))
+                        .expect("a directory");
                 }
             };
             let mut story = Story::start(world, real_files).await?;
@@ -339,19 +404,27 @@ fn stopped_views_are_exported_at_the_newest_version_that_all_partitions_hold() {
             story.append_oversized(newest, FORMAT).await?;
             story.sleep(2).await;
             story.cluster.kill_node(&views[1], Loss::Nothing).await;
-            let half = StoppedViews::open(&directories[..1]).err().context("one partition is not enough")?.to_string();
+            let half = StoppedViews::open(&directories[..1])
+                .err()
+                .context("one partition is not enough")?
+                .to_string();
             ensure!(half.contains("lack subject 2/2") && half.contains("term 2/2"), "{half}");
 
             let mut stopped = StoppedViews::open(&directories)?;
-            let mut version = |wanted| stopped.select(&Default::default(), wanted).map(|(at, _)| at);
+            let mut version =
+                |wanted| stopped.select(&Default::default(), wanted).map(|(at, _)| at);
             ensure!(version(None)? == newest && version(Some((None, before.index)))? == before);
             ensure!(version(Some((None, newest.index.next()))).is_err());
             for (at, facts) in [(newest, 19), (before, 20)] {
                 let mut output = Quads::new(QuadFormat::NQuads, false, Vec::new());
                 ensure!(stopped.export(at, GraphPattern::Any, &mut output, |_| true)? == facts);
                 let text = String::from_utf8(output.finish()?)?;
-                let has_deleted = text.contains("<urn:thing:7> <urn:says> \"a text too long for an id: 7\" .");
-                ensure!(text.lines().count() as u64 == facts && has_deleted == (at == before), "{text}");
+                let has_deleted =
+                    text.contains("<urn:thing:7> <urn:says> \"a text too long for an id: 7\" .");
+                ensure!(
+                    text.lines().count() as u64 == facts && has_deleted == (at == before),
+                    "{text}"
+                );
             }
             Ok(())
         })

@@ -1,7 +1,8 @@
 //! How long clients wait after a cut that leaves a majority connected. The leader is in va.
 //!
-//! In each datacenter, one caller of each kind makes one call after the other. Its interruption is the longest time between two of
-//! its successes. `BEAM_SEEDS=0..20 cargo test -p beam-tests cuts:: -- --nocapture` prints the median and the worst of 20.
+//! In each datacenter, one caller of each kind makes one call after the other. Its interruption is
+//! the longest time between two of its successes. `BEAM_SEEDS=0..20 cargo test -p beam-tests cuts::
+//! -- --nocapture` prints the median and the worst of 20.
 
 use anyhow::{Result, ensure};
 use beam_client::{Client, Position};
@@ -63,8 +64,9 @@ use End::*;
 use Fault::*;
 
 impl Call {
-    /// The bound for the median. Two kinds of calls may need the log twice, and a detour makes that 206 ms each time: a conditional
-    /// update, and a write beside a killed leader. That write is hedged, and its client then asks which copy took effect.
+    /// The bound for the median. Two kinds of calls may need the log twice, and a detour makes that
+    /// 206 ms each time: a conditional update, and a write beside a killed leader. That write is
+    /// hedged, and its client then asks which copy took effect.
     fn median_max(self, fault: Fault, from: &Name) -> Duration {
         let is_hedged = self == Call::Write && fault == Killed("va") && from.as_str() == "va";
         Duration::from_millis(if self == Call::Conditional || is_hedged { 800 } else { 600 })
@@ -73,12 +75,18 @@ impl Call {
     async fn make(self, client: &Client, datacenter: &Name, number: u64) -> Result<()> {
         match self {
             Call::Write => {
-                client.update(&format!("INSERT DATA {{ <urn:w:{datacenter}> <urn:p> {number} }}")).await?;
+                client
+                    .update(&format!("INSERT DATA {{ <urn:w:{datacenter}> <urn:p> {number} }}"))
+                    .await?;
             }
-            Call::Latest => drop(client.query_all("SELECT ?o { <urn:s> <urn:p> ?o }", Position::Latest).await?),
+            Call::Latest => {
+                drop(client.query_all("SELECT ?o { <urn:s> <urn:p> ?o }", Position::Latest).await?)
+            }
             Call::Conditional => {
-                let update =
-                    format!("INSERT {{ <urn:c:{datacenter}> <urn:q> {number} }} WHERE {{ <urn:s> <urn:p> 1 }}");
+                let update = format!(
+                    "INSERT {{ <urn:c:{datacenter}> <urn:q> {number} }} WHERE {{ <urn:s> <urn:p> \
+                     1 }}"
+                );
                 client.update(&update).await?;
             }
         }
@@ -106,7 +114,8 @@ fn call_without_end(client: Client, datacenter: Name, call: Call) -> (Successes,
 
 /// The longest time without a success, from the last one before `from`.
 fn interruption(successes: &[Instant], from: Instant, until: Instant) -> Duration {
-    let last = successes.iter().rposition(|at| *at <= from).expect("a call succeeds before the fault");
+    let last =
+        successes.iter().rposition(|at| *at <= from).expect("a call succeeds before the fault");
     let ends: Vec<Instant> = successes[last..].iter().copied().chain([until]).collect();
     ends.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap()
 }
@@ -119,7 +128,9 @@ fn addresses(cluster: &SimCluster, end: End) -> Vec<SocketAddr> {
     let all = ["va", "or", "ie"];
     match end {
         Datacenter(datacenter) => cluster.addresses(&name(datacenter)),
-        OtherDatacenters => all.iter().flat_map(|datacenter| cluster.addresses(&name(datacenter))).collect(),
+        OtherDatacenters => {
+            all.iter().flat_map(|datacenter| cluster.addresses(&name(datacenter))).collect()
+        }
         LogNode(datacenter) => vec![log_address(cluster, datacenter)],
         OtherLogNodes => all.iter().map(|datacenter| log_address(cluster, datacenter)).collect(),
     }
@@ -158,8 +169,12 @@ impl Fault {
                 cut(cluster, a, b);
                 cut(cluster, b, a);
             }
-            Killed(datacenter) => cluster.kill_node(&name(&format!("log-{datacenter}")), Loss::Unsynced).await,
-            Paused(datacenter) => cluster.world.net().stall(log_address(cluster, datacenter), lasts),
+            Killed(datacenter) => {
+                cluster.kill_node(&name(&format!("log-{datacenter}")), Loss::Unsynced).await
+            }
+            Paused(datacenter) => {
+                cluster.world.net().stall(log_address(cluster, datacenter), lasts)
+            }
         }
     }
 
@@ -172,12 +187,15 @@ impl Fault {
     }
 }
 
-/// Two views in each datacenter: replicas of one partition, or with odd seeds one view for each of two.
+/// Two views in each datacenter: replicas of one partition, or with odd seeds one view for each of
+/// two.
 async fn start(world: SimWorld, loss: f64) -> Result<SimCluster> {
     let is_whole = world.seed().is_multiple_of(2);
     SimCluster::start(world, loss, |topology| {
         topology.verdicts.slots_log2 = 12;
-        topology.nodes.retain(|node| !node.has_role(Role::View) || node.name.as_str().ends_with('a'));
+        topology
+            .nodes
+            .retain(|node| !node.has_role(Role::View) || node.name.as_str().ends_with('a'));
         let served = topology.nodes.iter_mut().flat_map(|node| &mut node.serves);
         served.filter(|_| is_whole).for_each(|served| served.range = Range::ALL);
     })
@@ -186,7 +204,8 @@ async fn start(world: SimWorld, loss: f64) -> Result<SimCluster> {
 
 /// Transfers leadership to va, unless it is there.
 async fn lead_from_va(cluster: &SimCluster, operator: &RemoteLog) -> Result<()> {
-    let (change, deadline) = (Change::Lead { node: name("log-va") }, cluster.env().now() + PATIENCE);
+    let (change, deadline) =
+        (Change::Lead { node: name("log-va") }, cluster.env().now() + PATIENCE);
     while operator.info(&name("log-or"), deadline).await?.leader != Some(name("log-va")) {
         let seen = operator.change(&change, None, deadline).await?.plan.at;
         operator.change(&change, Some(Apply { seen, force: false }), deadline).await?;
@@ -197,7 +216,12 @@ async fn lead_from_va(cluster: &SimCluster, operator: &RemoteLog) -> Result<()> 
 
 type Interruptions = BTreeMap<(Fault, Call, Name), Vec<Duration>>;
 
-async fn measure(world: SimWorld, faults: &[Fault], lasts: Duration, found: &mut Interruptions) -> Result<()> {
+async fn measure(
+    world: SimWorld,
+    faults: &[Fault],
+    lasts: Duration,
+    found: &mut Interruptions,
+) -> Result<()> {
     let mut cluster = start(world, 0.0).await?;
     let env = cluster.env();
     let clients = cluster.clients_everywhere(PATIENCE).await?;
@@ -216,14 +240,20 @@ async fn measure(world: SimWorld, faults: &[Fault], lasts: Duration, found: &mut
         let mut callers = Vec::new();
         for (datacenter, client) in &clients {
             for call in [Call::Write, Call::Latest, Call::Conditional] {
-                callers.push((datacenter, call, call_without_end(client.clone(), datacenter.clone(), call)));
+                callers.push((
+                    datacenter,
+                    call,
+                    call_without_end(client.clone(), datacenter.clone(), call),
+                ));
             }
         }
         env.sleep(CALM + Duration::from_millis(env.random_below(100) as u64)).await;
         let from = env.now();
         fault.begin(&mut cluster, lasts).await;
         env.sleep_until(from + lasts).await;
-        for (datacenter, call, (successes, _)) in callers.into_iter().filter(|caller| !fault.cuts_off(caller.0)) {
+        for (datacenter, call, (successes, _)) in
+            callers.into_iter().filter(|caller| !fault.cuts_off(caller.0))
+        {
             let interruption = interruption(&successes.lock().unwrap(), from, env.now());
             found.entry((*fault, call, datacenter.clone())).or_default().push(interruption);
         }
@@ -243,7 +273,9 @@ fn calls_resume_quickly(seed: u64, lasts: Duration, faults: Vec<Fault>) {
         for ((fault, call, datacenter), mut times) in found {
             times.sort_unstable();
             let (median, worst) = (times[times.len() / 2], times[times.len() - 1]);
-            let line = format!("{fault:?}: {call:?} from {datacenter}: median {median:.0?}, worst {worst:.0?}");
+            let line = format!(
+                "{fault:?}: {call:?} from {datacenter}: median {median:.0?}, worst {worst:.0?}"
+            );
             println!("{line}");
             let bound = call.median_max(fault, &datacenter);
             let median_max = if times.len() < SEEDS_MIN { bound * 5 / 4 } else { bound };
@@ -269,7 +301,11 @@ fn the_link_between_the_followers_is_cut() {
 
 #[test]
 fn a_log_node_is_cut_from_the_others() {
-    calls_resume_quickly(602, SHORT, ["va", "or"].map(|lost| Fault::between(LogNode(lost), OtherLogNodes)).concat());
+    calls_resume_quickly(
+        602,
+        SHORT,
+        ["va", "or"].map(|lost| Fault::between(LogNode(lost), OtherLogNodes)).concat(),
+    );
 }
 
 #[test]
@@ -330,7 +366,8 @@ async fn stays_calm(world: SimWorld) -> Result<()> {
     lead_from_va(&cluster, &operator).await?;
     env.sleep(Duration::from_secs(3)).await;
     let before = operator.info(&name("log-va"), env.now() + PATIENCE).await?;
-    let write = |(datacenter, client): (Name, Client)| call_without_end(client, datacenter, Call::Write);
+    let write =
+        |(datacenter, client): (Name, Client)| call_without_end(client, datacenter, Call::Write);
     let callers: Vec<_> = clients.into_iter().map(write).collect();
     for follower in ["or", "ie"].repeat(3) {
         env.sleep(Duration::from_secs(1)).await;
@@ -340,7 +377,8 @@ async fn stays_calm(world: SimWorld) -> Result<()> {
     let after = operator.info(&name("log-va"), env.now() + PATIENCE).await?;
     ensure!(after.term == before.term, "{} elections", after.term - before.term);
 
-    let mut reader = operator.read(None, before.committed.map_or(LogIndex(0), LogIndex::next), false);
+    let mut reader =
+        operator.read(None, before.committed.map_or(LogIndex(0), LogIndex::next), false);
     let mut bodies = BTreeSet::new();
     while let Some(frame) = reader.next().await? {
         for entry in frame.entries {

@@ -1,4 +1,5 @@
-//! Copies, backups and erasures of a cluster whose databases use the same IRIs, and have histories of different lengths.
+//! Copies, backups and erasures of a cluster whose databases use the same IRIs, and have histories
+//! of different lengths.
 
 use crate::erase::nodes_having;
 use anyhow::{Context, Result, ensure};
@@ -48,7 +49,9 @@ fn two_partitions(topology: &mut Topology) {
 }
 
 fn three_partitions(topology: &mut Topology) {
-    for (view, number) in topology.nodes.iter_mut().filter(|node| node.has_role(Role::View)).zip([1, 2, 3, 3]) {
+    for (view, number) in
+        topology.nodes.iter_mut().filter(|node| node.has_role(Role::View)).zip([1, 2, 3, 3])
+    {
         view.serves = partition(number, 3);
     }
 }
@@ -70,7 +73,8 @@ struct Site {
 }
 
 impl Site {
-    /// `default`, `shop` and `blog` are written twice. Then `blog` is dropped, and `default` is erased, which truncates the log.
+    /// `default`, `shop` and `blog` are written twice. Then `blog` is dropped, and `default` is
+    /// erased, which truncates the log.
     async fn start(world: SimWorld) -> Result<Site> {
         let mut cluster = SimCluster::start(world, 0.0, two_partitions).await?;
         let mut site = Site { admin: connect(&mut cluster).await?, cluster, past: LogIndex(0) };
@@ -93,21 +97,31 @@ impl Site {
     /// Replaces all facts of a database.
     async fn write(&self, database: &str, write: usize) -> Result<Version> {
         let facts = texts(database, write).into_iter().enumerate();
-        let facts = Vec::from_iter(facts.map(|(subject, text)| format!("<urn:thing:{subject}> <urn:says> '{text}'")));
-        let update = format!("DELETE WHERE {{ ?s ?p ?o }}; INSERT DATA {{ {} }}", facts.join(" . "));
+        let facts = Vec::from_iter(
+            facts.map(|(subject, text)| format!("<urn:thing:{subject}> <urn:says> '{text}'")),
+        );
+        let update =
+            format!("DELETE WHERE {{ ?s ?p ?o }}; INSERT DATA {{ {} }}", facts.join(" . "));
         Ok(self.admin.database(database).update(&update).await?.version)
     }
 
     async fn erase(&mut self, database: &str) -> Result<()> {
         let (env, source) = (self.cluster.env(), self.cluster.backup_source(&name("va"))?);
-        erase_database(&env, &source.log, &source.views, &database.parse()?, env.now() + PATIENCE).await?;
+        erase_database(&env, &source.log, &source.views, &database.parse()?, env.now() + PATIENCE)
+            .await?;
         Ok(())
     }
 
     async fn has(&self, database: &str, write: usize, position: Position) -> Result<()> {
-        let found = self.admin.database(database).query_all("SELECT ?o { ?s ?p ?o } ORDER BY ?o", position).await;
+        let found = self
+            .admin
+            .database(database)
+            .query_all("SELECT ?o { ?s ?p ?o } ORDER BY ?o", position)
+            .await;
         let found = found.with_context(|| format!("{database} at {position:?}"))?.rows;
-        let expected = Vec::from_iter(texts(database, write).iter().map(|text| vec![Some(Term::string(text))]));
+        let expected = Vec::from_iter(
+            texts(database, write).iter().map(|text| vec![Some(Term::string(text))]),
+        );
         ensure!(found == expected, "{database} has {found:?} at {position:?}");
         Ok(())
     }
@@ -118,16 +132,27 @@ impl Site {
     }
 
     async fn has_no_past(&self, database: &str) -> Result<()> {
-        let read = self.admin.database(database).query_all("SELECT ?o { ?s ?p ?o }", self.past().await?).await;
-        ensure!(read.as_ref().is_err_and(|error| error.code() == Some(Code::TooOld)), "{database}: {read:?}");
+        let read = self
+            .admin
+            .database(database)
+            .query_all("SELECT ?o { ?s ?p ?o }", self.past().await?)
+            .await;
+        ensure!(
+            read.as_ref().is_err_and(|error| error.code() == Some(Code::TooOld)),
+            "{database}: {read:?}"
+        );
         Ok(())
     }
 
     /// Checks each database now and in the past, after a write of `shop`, and that all views agree.
     async fn check(&mut self, last_of_shop: usize) -> Result<()> {
-        let names = Vec::from_iter(self.admin.databases().await?.iter().map(|database| database.name.to_string()));
+        let names = Vec::from_iter(
+            self.admin.databases().await?.iter().map(|database| database.name.to_string()),
+        );
         ensure!(names == ["a", "b", "c", "d", "default", "e", "empty", "shop"], "{names:?}");
-        for (database, write) in [("default", 2), ("shop", last_of_shop)].into_iter().chain(SMALL.map(|it| (it, 1))) {
+        for (database, write) in
+            [("default", 2), ("shop", last_of_shop)].into_iter().chain(SMALL.map(|it| (it, 1)))
+        {
             self.has(database, write, Position::Latest).await?;
         }
         for database in ["shop", "blog"] {
@@ -138,7 +163,10 @@ impl Site {
         let (env, source) = (self.cluster.env(), self.cluster.backup_source(&name("va"))?);
         let report = verify(&env, &source.views, true, env.now() + PATIENCE).await;
         let facts = (FACTS * (SMALL.len() + 2)) as u64;
-        ensure!(report.all_agree() && report.compared.len() == 4 && report.facts == Some(facts), "{report:?}");
+        ensure!(
+            report.all_agree() && report.compared.len() == 4 && report.facts == Some(facts),
+            "{report:?}"
+        );
         Ok(())
     }
 
@@ -156,7 +184,8 @@ impl Site {
         let (env, directory) = (self.cluster.env(), tempfile::tempdir()?);
         let scratch = Scratch { directory: directory.path().into(), store: StoreOptions::tiny() };
         let objects = async |database: &str, goal| -> Result<BTreeSet<Term>> {
-            let extract = Box::pin(extract(&env, bucket, goal, &database.parse()?, &scratch)).await?;
+            let extract =
+                Box::pin(extract(&env, bucket, goal, &database.parse()?, &scratch)).await?;
             let batches: Vec<_> = extract.into_batches(&env).try_collect().await?;
             let mut objects = BTreeSet::new();
             for batch in batches {
@@ -168,27 +197,46 @@ impl Site {
 
         for (goal, write) in [(Goal::Latest, 3), (Goal::Index(None, before_third.index), 2)] {
             let found = objects("shop", goal).await?;
-            ensure!(found == texts("shop", write).iter().map(Term::string).collect(), "{found:?} at {goal:?}");
+            ensure!(
+                found == texts("shop", write).iter().map(Term::string).collect(),
+                "{found:?} at {goal:?}"
+            );
         }
-        let error = objects("blog", Goal::Latest).await.err().context("a dropped database was read")?.to_string();
-        ensure!(error.contains("`empty`, `shop`") && error.contains("last existed at version 1."), "{error}");
-        ensure!(directory.path().read_dir()?.next().is_none(), "the scratch directory is not empty");
+        let error = objects("blog", Goal::Latest)
+            .await
+            .err()
+            .context("a dropped database was read")?
+            .to_string();
+        ensure!(
+            error.contains("`empty`, `shop`") && error.contains("last existed at version 1."),
+            "{error}"
+        );
+        ensure!(
+            directory.path().read_dir()?.next().is_none(),
+            "the scratch directory is not empty"
+        );
         Ok(())
     }
 }
 
 async fn back_up(env: &Env, of: &Source<RemoteViews>, directory: &Path) -> Result<Taken> {
     let (cluster, me) = (of.cluster.clone(), of.me.clone());
-    let source = Source { cluster, me, log: of.log.clone(), views: of.views.clone(), idle: of.idle };
+    let source =
+        Source { cluster, me, log: of.log.clone(), views: of.views.clone(), idle: of.idle };
     Ok(Box::pin(back_up_database(env, source, directory, |_| {})).await?)
 }
 
 fn bucket_in(directory: &Path) -> Result<Bucket> {
-    Ok(Bucket::open(directory.to_str().context("a path")?, Credentials::Environment, Keys::of(&[]))?)
+    Ok(Bucket::open(
+        directory.to_str().context("a path")?,
+        Credentials::Environment,
+        Keys::of(&[]),
+    )?)
 }
 
 async fn connect(cluster: &mut SimCluster) -> Result<Client> {
-    let client = cluster.client_within(&name("va"), &[name("va")], ClientRole::Admin, PATIENCE).await?;
+    let client =
+        cluster.client_within(&name("va"), &[name("va")], ClientRole::Admin, PATIENCE).await?;
     checks::until_serving(&cluster.env(), &[(name("va"), client.clone())].into(), PATIENCE).await?;
     Ok(client)
 }
@@ -211,7 +259,11 @@ fn an_interrupted_directory_backup_restores_all_databases_into_other_partitions(
             site.write("shop", 3).await?;
             back_up(PATIENCE).await??;
             let format = check(directory.path())?.2.format;
-            ensure!(format == 2, "earlier releases would restore a log of format {format}; it had {}", log.format);
+            ensure!(
+                format == 2,
+                "earlier releases would restore a log of format {format}; it had {}",
+                log.format
+            );
 
             let bucket = bucket_in(directory.path())?;
             site.check_extracts(&bucket, whole.at).await?;
@@ -255,17 +307,28 @@ fn a_continuous_backup_drills_extracts_feeds_and_restores_all_databases() {
             site.write("shop", 3).await?;
             Box::pin(update(&env, &source, &bucket(), &options)).await?;
 
-            let drilled = Box::pin(drill(&env, &source, &bucket(), &site.cluster.scratch())).await?;
+            let drilled =
+                Box::pin(drill(&env, &source, &bucket(), &site.cluster.scratch())).await?;
             ensure!(drilled.base < before_third && drilled.partitions.len() == 2, "{drilled:?}");
             site.check_extracts(&bucket(), before_third).await?;
 
             site.start_from(bucket(), BackupUse::Follow(Limit::Until(Goal::Latest))).await?;
             let read = async || Ok(site.has("shop", 3, Position::Latest).await);
-            eventually("the standby has the last write").within(PATIENCE).sees(read, Result::is_ok).await??;
+            eventually("the standby has the last write")
+                .within(PATIENCE)
+                .sees(read, Result::is_ok)
+                .await??;
             site.start_from(bucket(), BackupUse::Restore(Goal::Latest)).await?;
             site.check(3).await?;
-            site.has("later", 1, Position::Exact(Version { index: LogIndex(before_third.index.0 - 1), ..before_third }))
-                .await
+            site.has(
+                "later",
+                1,
+                Position::Exact(Version {
+                    index: LogIndex(before_third.index.0 - 1),
+                    ..before_third
+                }),
+            )
+            .await
         })
     });
 }
@@ -282,11 +345,16 @@ fn a_view_that_is_killed_while_it_copies_rows_gets_all_databases() {
             cluster.kill_node(&view, Loss::Unsynced).await;
             cluster.wipe_view(&view)?;
             let topology = std::sync::Arc::make_mut(&mut cluster.topology);
-            topology.nodes.iter_mut().find(|node| node.name == view).context("the view")?.serves = partition(1, 1);
+            topology.nodes.iter_mut().find(|node| node.name == view).context("the view")?.serves =
+                partition(1, 1);
 
             // Each database gets a segment of its own when the progress is saved.
             let segments = |cluster: &SimCluster| {
-                let files = cluster.segment_disks(&view).iter().map(Disk::list).collect::<Result<Vec<_>, _>>()?;
+                let files = cluster
+                    .segment_disks(&view)
+                    .iter()
+                    .map(Disk::list)
+                    .collect::<Result<Vec<_>, _>>()?;
                 anyhow::Ok(files.iter().flatten().filter(|file| file.ends_with(".segment")).count())
             };
             cluster.start_node(&view).await?;
@@ -325,7 +393,10 @@ fn erasing_a_name_leaves_no_deleted_term_of_its_databases_and_keeps_the_other_hi
             let is_on_disk = |site: &Site, database, write| {
                 anyhow::Ok(!nodes_having(&site.cluster, &mark(database, write))?.is_empty())
             };
-            ensure!(!is_on_disk(&site, "default", 1)?, "erasing `default` has left its deleted terms");
+            ensure!(
+                !is_on_disk(&site, "default", 1)?,
+                "erasing `default` has left its deleted terms"
+            );
             ensure!(is_on_disk(&site, "blog", 1)? && is_on_disk(&site, "blog", 3)?);
 
             let error = site.erase("Blog").await.err().context("an unknown database was erased")?;

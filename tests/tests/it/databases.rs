@@ -1,8 +1,11 @@
-//! Several databases in one cluster keep apart, although they have the same IRIs, and although api nodes cache their names.
+//! Several databases in one cluster keep apart, although they have the same IRIs, and although api
+//! nodes cache their names.
 
 use crate::repartition::partition_into;
 use anyhow::{Context, Result, ensure};
-use beam_client::{Analyzer, Client, ClientError, CopyOptions, Inference, OnConflict, Revert, Subset};
+use beam_client::{
+    Analyzer, Client, ClientError, CopyOptions, Inference, OnConflict, Revert, Subset,
+};
 use beam_control::erase::erase_database;
 use beam_remote::view::RemoteViews;
 use beam_testbed::{eventually, name};
@@ -25,17 +28,23 @@ const MEMORY_MIB: u32 = 2;
 
 const PREFIXES: &str = "PREFIX : <urn:> PREFIX sh: <http://www.w3.org/ns/shacl#> \
     PREFIX rdfs: <http://www.w3.org/2000/01/rdf-schema#> PREFIX text: <http://jena.apache.org/text#>";
-const SHAPES: &str = "INSERT DATA { GRAPH <http://rdf4j.org/schema/rdf4j#SHACLShapeGraph> { \
-    :Ages sh:targetSubjectsOf :age ; sh:property [ sh:path :age ; sh:maxInclusive 150 ] } }";
+const SHAPES: &str = "INSERT DATA { GRAPH <http://rdf4j.org/schema/rdf4j#SHACLShapeGraph> { :Ages \
+                      sh:targetSubjectsOf :age ; sh:property [ sh:path :age ; sh:maxInclusive 150 \
+                      ] } }";
 
 /// Runs a story with an admin of all databases at each of two api nodes.
-fn run(partitions: u32, story: impl AsyncFnOnce(SimCluster, [Client; 2]) -> Result<()> + Send + 'static) {
+fn run(
+    partitions: u32,
+    story: impl AsyncFnOnce(SimCluster, [Client; 2]) -> Result<()> + Send + 'static,
+) {
     with_large_stack(move || {
         SimWorld::run(79, |world| async move {
             let mut cluster = SimCluster::start(world, 0.0, |topology| {
                 partition_into(topology, partitions);
                 topology.query.memory_mib = Some(MEMORY_MIB);
-                topology.nodes.retain(|node| !node.has_role(Role::View) || node.datacenter == name("va"));
+                topology
+                    .nodes
+                    .retain(|node| !node.has_role(Role::View) || node.datacenter == name("va"));
             })
             .await?;
             let here = client_in(&mut cluster, "va", ClientRole::Admin).await?;
@@ -53,7 +62,8 @@ async fn client_in(cluster: &mut SimCluster, datacenter: &str, role: ClientRole)
 /// A connection to an api node, for requests that the SDK does not make.
 async fn api_node(cluster: &mut SimCluster) -> Result<Peer> {
     let (peers, directory, _) = cluster.nodes(&name("va"))?;
-    let target = discover(&directory, Role::Api, |address| address.datacenter == name("va")).await?;
+    let target =
+        discover(&directory, Role::Api, |address| address.datacenter == name("va")).await?;
     Ok(peers.peer(&target, Lane::Calls).await?)
 }
 
@@ -62,10 +72,16 @@ async fn update(client: &Client, sparql: &str) -> Result<Version, ClientError> {
 }
 
 /// The sorted values of `?o` in a pattern.
-async fn values_at(client: &Client, pattern: &str, position: Position) -> Result<String, ClientError> {
+async fn values_at(
+    client: &Client,
+    pattern: &str,
+    position: Position,
+) -> Result<String, ClientError> {
     let sparql = format!("{PREFIXES} SELECT (STR(?o) AS ?text) {{ {pattern} }} ORDER BY ?text");
     let rows = client.query_all(&sparql, position).await?.rows;
-    let text = |term: &Term| if let Term::Literal { lexical, .. } = term { lexical.clone() } else { String::new() };
+    let text = |term: &Term| {
+        if let Term::Literal { lexical, .. } = term { lexical.clone() } else { String::new() }
+    };
     Ok(Vec::from_iter(rows.iter().flatten().flatten().map(text)).join(" "))
 }
 
@@ -118,20 +134,33 @@ async fn keep_apart(mut cluster: SimCluster, [admin, far]: [Client; 2]) -> Resul
     let mut written = Vec::new();
     for client in &all {
         let own = client.database_name();
-        let facts =
-            format!(":a a :{own} ; :says 'a text that is too long for an id, from {own}' ; :knows :b . :b :in '{own}'");
-        written.push(update(client, &format!("INSERT DATA {{ {facts} . GRAPH :g {{ :a :in '{own}' }} }}")).await?);
+        let facts = format!(
+            ":a a :{own} ; :says 'a text that is too long for an id, from {own}' ; :knows :b . :b \
+             :in '{own}'"
+        );
+        written.push(
+            update(client, &format!("INSERT DATA {{ {facts} . GRAPH :g {{ :a :in '{own}' }} }}"))
+                .await?,
+        );
     }
 
     for (client, written) in all.iter().zip(&written) {
         let own = client.database_name();
         assert_eq!(values(client, ":a :knows+/:in ?o").await?, own);
         assert_eq!(values(client, "GRAPH ?g { ?s ?p ?o }").await?, own);
-        assert!(values(client, "?s text:query (:says 'text') ; :says ?o").await?.ends_with(&format!("id, from {own}")));
+        assert!(
+            values(client, "?s text:query (:says 'text') ; :says ?o")
+                .await?
+                .ends_with(&format!("id, from {own}"))
+        );
         assert_eq!(client.graph(None, Position::Latest).await?.all().await?.triples.len(), 4);
 
-        let history = client.history(None, Position::Latest, &Subset::default(), 10).await?.transactions;
-        assert_eq!(Vec::from_iter(history.iter().map(|record| (record.version, record.inserted))), [(*written, 5)]);
+        let history =
+            client.history(None, Position::Latest, &Subset::default(), 10).await?.transactions;
+        assert_eq!(
+            Vec::from_iter(history.iter().map(|record| (record.version, record.inserted))),
+            [(*written, 5)]
+        );
         let changes = client.watch(created).next().await?;
         assert_eq!((changes.version, changes.facts.len()), (*written, 5));
     }
@@ -144,12 +173,17 @@ async fn keep_apart(mut cluster: SimCluster, [admin, far]: [Client; 2]) -> Resul
     for client in [shop, blog] {
         client.set_inference(Inference::Rdfs).await?;
     }
-    for (client, expected) in [(shop, "shop urn:a"), (blog, ""), (default, ""), (shop, "shop urn:a")] {
+    for (client, expected) in
+        [(shop, "shop urn:a"), (blog, ""), (default, ""), (shop, "shop urn:a")]
+    {
         assert_eq!(values(client, "{ ?o a :Top } UNION { :a :in ?o }").await?, expected);
         let count = usize::from(client.database_name() == "shop");
         assert_eq!(client.settings(Position::Latest).await?.prefixes.len(), count);
         let indexes = client.text_indexes().await?.nodes;
-        ensure!(indexes.iter().all(|(_, own)| own.as_ref().map(Vec::len) == Ok(count)), "{indexes:?}");
+        ensure!(
+            indexes.iter().all(|(_, own)| own.as_ref().map(Vec::len) == Ok(count)),
+            "{indexes:?}"
+        );
     }
 
     // Shapes, whose mark does not make a write elsewhere take a second entry.
@@ -174,23 +208,39 @@ async fn keep_apart(mut cluster: SimCluster, [admin, far]: [Client; 2]) -> Resul
     assert_eq!(attempts.get(), 1);
 
     // A revert and an erase reach only their database.
-    let revert = Revert { after: marked, until: later, subset: Subset::default(), on_conflict: OnConflict::Refuse };
+    let revert = Revert {
+        after: marked,
+        until: later,
+        subset: Subset::default(),
+        on_conflict: OnConflict::Refuse,
+    };
     let reverted = blog.revert(&revert, drop).await?;
     assert_eq!((reverted.inserted, reverted.deleted), (0, 2));
     assert_eq!(values(default, "?s ?p ?o").await?, "loaded");
 
     let (peers, directory, log) = cluster.nodes(&name("va"))?;
-    let (env, views) = (cluster.env(), RemoteViews::start(&cluster.env(), peers, directory, name("va")));
+    let (env, views) =
+        (cluster.env(), RemoteViews::start(&cluster.env(), peers, directory, name("va")));
     erase_database(&env, &log, &views, &"blog".parse()?, env.now() + PATIENCE).await?;
-    fails(values_at(blog, "?s ?p ?o", Position::Exact(later)).await, Code::TooOld, "no longer kept");
-    assert_eq!(blog.history(None, Position::Latest, &Subset::default(), 10).await?.transactions, []);
+    fails(
+        values_at(blog, "?s ?p ?o", Position::Exact(later)).await,
+        Code::TooOld,
+        "no longer kept",
+    );
+    assert_eq!(
+        blog.history(None, Position::Latest, &Subset::default(), 10).await?.transactions,
+        []
+    );
     assert!(blog.past().await?.oldest > later);
     assert_eq!(values_at(shop, ":b :in ?o", Position::Exact(later)).await?, "shop");
 
     // A copy replaces the facts, the settings and the shapes.
     admin.copy_database("shop", "blog", CopyOptions::default().replace(true)).await?;
     assert_eq!(values(blog, "{ ?o a :Top } UNION { :a :in ?o }").await?, "shop urn:a");
-    ensure!(matches!(update(blog, "INSERT DATA { :a :age 200 }").await, Err(ClientError::Violation(_))));
+    ensure!(matches!(
+        update(blog, "INSERT DATA { :a :age 200 }").await,
+        Err(ClientError::Violation(_))
+    ));
     Ok(())
 }
 
@@ -220,7 +270,10 @@ fn a_name_means_its_next_database_at_a_node_that_has_missed_the_drop() {
             fill().await?;
             let dropped = Position::AtLeast(admin.drop_database("shop").await?);
             let outcome = match request {
-                0 => stale.transact(Builder::new().build(at.epoch, id, at.index, vec![]), false).await.map(drop),
+                0 => stale
+                    .transact(Builder::new().build(at.epoch, id, at.index, vec![]), false)
+                    .await
+                    .map(drop),
                 1 => stale.query_all("ASK {}", dropped).await.map(drop),
                 2 => stale.version_of(dropped).await.map(drop),
                 3 => stale.update_as(id, "DELETE WHERE { ?s ?p ?o }").await.map(drop),
@@ -241,7 +294,10 @@ fn a_name_means_its_next_database_at_a_node_that_has_missed_the_drop() {
             }
             let version = bulk.commit().await?;
             assert_eq!(values(&shop, "?s ?p ?o").await?, "new");
-            assert_eq!((stale.committed(id).await?.1, admin.committed(id).await?.1), (Some(version), None));
+            assert_eq!(
+                (stale.committed(id).await?.1, admin.committed(id).await?.1),
+                (Some(version), None)
+            );
             admin.drop_database("shop").await?;
         }
 
@@ -253,17 +309,31 @@ fn a_name_means_its_next_database_at_a_node_that_has_missed_the_drop() {
         let dropped = admin.drop_database("shop").await?;
         let created = admin.create_database("shop").await?;
         write_blindly(&shop, "new").await?;
-        fails(feed.next().await, Code::NoDatabase, &format!("`shop` was dropped at version {dropped}"));
+        fails(
+            feed.next().await,
+            Code::NoDatabase,
+            &format!("`shop` was dropped at version {dropped}"),
+        );
         fails(stale.watch(filled).next().await, Code::NoDatabase, "was dropped");
         assert_eq!(values_at(&stale, "?s ?p ?o", Position::Exact(filled)).await?, "old");
 
-        let too_early = format!("did not exist at version {filled}: it was created at version {created}");
+        let too_early =
+            format!("did not exist at version {filled}: it was created at version {created}");
         let has_heard = |recent: &Version| *recent >= created;
-        let recent = async || Ok(writer.database("default").version_of(Position::Recent).await?.version);
+        let recent =
+            async || Ok(writer.database("default").version_of(Position::Recent).await?.version);
         eventually("the writer's node knows the new version").sees(recent, has_heard).await?;
-        fails(values_at(&writer, "?s ?p ?o", Position::Exact(filled)).await, Code::NoDatabase, &too_early);
+        fails(
+            values_at(&writer, "?s ?p ?o", Position::Exact(filled)).await,
+            Code::NoDatabase,
+            &too_early,
+        );
         fails(writer.watch(filled).next().await, Code::NoDatabase, &too_early);
-        fails(shop.difference(filled, created, &Subset::default()).await.map(drop), Code::NoDatabase, &too_early);
+        fails(
+            shop.difference(filled, created, &Subset::default()).await.map(drop),
+            Code::NoDatabase,
+            &too_early,
+        );
         Ok(())
     });
 }
@@ -272,9 +342,15 @@ fn a_name_means_its_next_database_at_a_node_that_has_missed_the_drop() {
 fn a_copy_without_shapes_may_be_larger_than_a_validation() {
     run(1, async |_cluster, [admin, _]| {
         admin.create_database("shop").await?;
-        let facts = (0..3000 * MEMORY_MIB).map(|n| Ok::<_, ClientError>((says(&n.to_string()), None)));
-        admin.copy_facts(futures::stream::iter(facts), "shop", CopyOptions::default().replace(true)).await?;
-        assert_eq!(values(&admin.database("shop"), "SELECT (COUNT(*) AS ?o) { ?s ?p ?v }").await?, "6000");
+        let facts =
+            (0..3000 * MEMORY_MIB).map(|n| Ok::<_, ClientError>((says(&n.to_string()), None)));
+        admin
+            .copy_facts(futures::stream::iter(facts), "shop", CopyOptions::default().replace(true))
+            .await?;
+        assert_eq!(
+            values(&admin.database("shop"), "SELECT (COUNT(*) AS ?o) { ?s ?p ?v }").await?,
+            "6000"
+        );
         Ok(())
     });
 }
@@ -287,7 +363,12 @@ fn callers_reach_only_what_they_may() {
 
         // A request that is sent again gets the same answer, and appends nothing.
         for (name, change) in [("gone", DatabaseChange::Create), ("gone", DatabaseChange::Drop)] {
-            let request = ApiChangeDatabase { id: admin.new_id().await?.1, name: name.parse()?, change, user: None };
+            let request = ApiChangeDatabase {
+                id: admin.new_id().await?.1,
+                name: name.parse()?,
+                change,
+                user: None,
+            };
             let version = api.ask(&request, deadline).await?;
             assert_eq!(api.ask(&request, deadline).await?, version);
             assert_eq!(admin.version_of(Position::Latest).await?.version, version);
@@ -296,17 +377,35 @@ fn callers_reach_only_what_they_may() {
             admin.create_database(name).await?;
         }
         fails(admin.create_database("shop").await, Code::DatabaseExists, "`shop` exists already");
-        fails(admin.create_database("default").await, Code::DatabaseExists, "`default` exists already");
+        fails(
+            admin.create_database("default").await,
+            Code::DatabaseExists,
+            "`default` exists already",
+        );
         fails(admin.drop_database("default").await, Code::Invalid, "cannot be dropped");
         fails(admin.drop_database("gone").await, Code::NoDatabase, "no database `gone`");
-        fails(write_blindly(&admin.database("typo"), "lost").await, Code::NoDatabase, "no database `typo`");
+        fails(
+            write_blindly(&admin.database("typo"), "lost").await,
+            Code::NoDatabase,
+            "no database `typo`",
+        );
 
         // A commit names a part of another database, which the report of the shapes would quote.
         update(&admin.database("shop"), SHAPES).await?;
         let (at, id) = admin.new_id().await?;
         let send = async |database: &str, command: Command| {
-            let request = TransactRequest { command: command.encode(), wait: false, options: Default::default() };
-            anyhow::Ok(api.ask(&InDatabase::new(database.parse::<beam_wire::DatabaseName>()?, request), deadline).await)
+            let request = TransactRequest {
+                command: command.encode(),
+                wait: false,
+                options: Default::default(),
+            };
+            anyhow::Ok(
+                api.ask(
+                    &InDatabase::new(database.parse::<beam_wire::DatabaseName>()?, request),
+                    deadline,
+                )
+                .await,
+            )
         };
         let mut part = PartBuilder::new();
         part.add_terms(true, &[iri("a"), iri("age"), Term::string("secret")], None)?;
@@ -319,7 +418,8 @@ fn callers_reach_only_what_they_may() {
         let reader = client_in(&mut cluster, "va", ClientRole::Reader).await?;
         cluster.grant = Some(Grant::Only(["shop".parse()?].into()));
         let owner = client_in(&mut cluster, "va", ClientRole::Admin).await?;
-        for (client, own, forbidden) in [(&reader, "default", "shop"), (&owner, "shop", "default")] {
+        for (client, own, forbidden) in [(&reader, "default", "shop"), (&owner, "shop", "default")]
+        {
             let listed = client.database_list(Position::Latest).await?.databases;
             assert_eq!(Vec::from_iter(listed.iter().map(|database| database.name.as_str())), [own]);
             let outcome = client.database(forbidden).query_all("ASK {}", Position::Recent).await;
@@ -329,7 +429,16 @@ fn callers_reach_only_what_they_may() {
         fails(owner.drop_database("shop").await, Code::Denied, "permission denied");
 
         let facts = async |client: &Client| {
-            anyhow::Ok(client.status().await?.views.iter().flat_map(|view| &view.status).map(|view| view.facts).max())
+            anyhow::Ok(
+                client
+                    .status()
+                    .await?
+                    .views
+                    .iter()
+                    .flat_map(|view| &view.status)
+                    .map(|view| view.facts)
+                    .max(),
+            )
         };
         ensure!(facts(&reader).await? > Some(0) && facts(&owner).await? == Some(0));
         ensure!(reader.api_load().await?.1.requests > 0 && owner.api_load().await?.1.requests == 0);

@@ -1,4 +1,5 @@
-//! After `beam erase`, no file of any node has a deleted literal, and all other facts are still there.
+//! After `beam erase`, no file of any node has a deleted literal, and all other facts are still
+//! there.
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position};
@@ -62,9 +63,11 @@ async fn start(world: SimWorld) -> Result<(SimCluster, Client)> {
         topology.nodes.retain(|node| node.has_role(Role::Log) || node.datacenter == name("va"));
     })
     .await?;
-    let client = cluster.client_within(&name("va"), &[name("va")], ClientRole::Writer, PATIENCE).await?;
+    let client =
+        cluster.client_within(&name("va"), &[name("va")], ClientRole::Writer, PATIENCE).await?;
     let facts = format!(
-        "<urn:a> <urn:says> '{DELETED}', '{SHARED}' . <urn:b> <urn:says> '{SHARED}' . GRAPH <urn:g> {{ <urn:c> <urn:says> '{CLEARED}' }}"
+        "<urn:a> <urn:says> '{DELETED}', '{SHARED}' . <urn:b> <urn:says> '{SHARED}' . GRAPH \
+         <urn:g> {{ <urn:c> <urn:says> '{CLEARED}' }}"
     );
     client.update(&format!("INSERT DATA {{ {facts} }}")).await?;
     // Views write files meanwhile.
@@ -73,7 +76,9 @@ async fn start(world: SimWorld) -> Result<(SimCluster, Client)> {
     let mut clearing = client.bulk().await?;
     clearing.clear_graph(Some(&Term::Iri("urn:g".into())));
     // Without a part, the facts of so small a graph would be deleted singly.
-    clearing.delete(["urn:no", "urn:such", "urn:fact"].map(|iri| Term::Iri(iri.into())), None).await?;
+    clearing
+        .delete(["urn:no", "urn:such", "urn:fact"].map(|iri| Term::Iri(iri.into())), None)
+        .await?;
     clearing.flush().await?;
     clearing.commit().await?;
     cluster.env().sleep(seconds(5)).await;
@@ -112,7 +117,8 @@ fn deleted_literals_leave_all_files_and_the_others_stay() {
             ensure!((erasure.logs.len(), erasure.views.len()) == (3, 4), "{erasure:?}");
             ensure_erased(&cluster)?;
 
-            // Nothing comes back after a loss of power, and no view needs the entries that are gone.
+            // Nothing comes back after a loss of power, and no view needs the entries that are
+            // gone.
             let datacenters = cluster.topology.datacenters.clone();
             for datacenter in &datacenters {
                 cluster.lose_datacenter(datacenter, Loss::Unsynced).await;
@@ -122,11 +128,15 @@ fn deleted_literals_leave_all_files_and_the_others_stay() {
             }
             cluster.env().sleep(seconds(10)).await;
             client.update("INSERT DATA { <urn:d> <urn:says> 1 }").await?;
-            let found = client.query_all("SELECT ?o { <urn:b> <urn:says> ?o }", Position::Latest).await?;
+            let found =
+                client.query_all("SELECT ?o { <urn:b> <urn:says> ?o }", Position::Latest).await?;
             ensure!(found.rows == [[Some(Term::string(SHARED))]], "{:?}", found.rows);
             let (env, views) = (cluster.env(), views_of(&mut cluster)?);
             let report = verify(&env, &views, true, env.now() + PATIENCE).await;
-            ensure!(report.all_agree() && report.compared.len() == 4 && report.facts == Some(2), "{report:?}");
+            ensure!(
+                report.all_agree() && report.compared.len() == 4 && report.facts == Some(2),
+                "{report:?}"
+            );
             ensure_erased(&cluster)
         })
     });
@@ -139,8 +149,14 @@ fn a_node_that_is_down_is_named_and_erased_when_it_is_back() {
             let (mut cluster, _) = start(world).await?;
             for node in [name("view-va-1a"), name("log-ie")] {
                 cluster.kill_node(&node, Loss::Unsynced).await;
-                let error = erase_in(&mut cluster).await?.err().context("it has succeeded without a node")?;
-                ensure!(error.message.starts_with(&format!("erasing is not complete: {node}: ")), "{error}");
+                let error = erase_in(&mut cluster)
+                    .await?
+                    .err()
+                    .context("it has succeeded without a node")?;
+                ensure!(
+                    error.message.starts_with(&format!("erasing is not complete: {node}: ")),
+                    "{error}"
+                );
                 cluster.start_node(&node).await?;
                 cluster.env().sleep(seconds(10)).await;
             }
@@ -172,14 +188,18 @@ fn views_that_were_down_erase_by_themselves_through_crashes() {
             cluster.env().sleep(seconds(10)).await;
             for text in [DELETED, CLEARED] {
                 let nodes = nodes_having(&cluster, text)?;
-                ensure!(nodes.iter().all(|node| node.as_str().starts_with("log-")), "{nodes:?} still have {text}");
+                ensure!(
+                    nodes.iter().all(|node| node.as_str().starts_with("log-")),
+                    "{nodes:?} still have {text}"
+                );
             }
             Ok(())
         })
     });
 }
 
-/// The source of a copy keeps the copied files for three minutes, which is longer than this test is patient.
+/// The source of a copy keeps the copied files for three minutes, which is longer than this test is
+/// patient.
 #[test]
 fn erasing_does_not_wait_for_the_files_that_a_replica_has_copied() {
     with_large_stack(|| {

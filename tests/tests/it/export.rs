@@ -1,5 +1,5 @@
-//! A database is exported while clients change it and a view dies. Loaded into a cluster with other partitions, it exports as the same
-//! facts.
+//! A database is exported while clients change it and a view dies. Loaded into a cluster with other
+//! partitions, it exports as the same facts.
 
 use anyhow::{Context, Result, ensure};
 use beam_backup::export::export;
@@ -22,10 +22,12 @@ use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Facts in the default graph and two others, with blank nodes, triple terms, and texts that have their own entry in the dictionary.
+/// Facts in the default graph and two others, with blank nodes, triple terms, and texts that have
+/// their own entry in the dictionary.
 fn database() -> String {
     let fact = |n: usize| {
-        let text = "a text that is too long to lie in an id, with \\\"quotes\\\", a \\n line end, and ü";
+        let text =
+            "a text that is too long to lie in an id, with \\\"quotes\\\", a \\n line end, and ü";
         let object = match n % 5 {
             0 => format!("\"{text} {n}\"@en--ltr"),
             1 => format!("\"0{n}\"^^<http://www.w3.org/2001/XMLSchema#integer>"),
@@ -59,21 +61,32 @@ impl Operator {
         Ok(Operator { env, views })
     }
 
-    async fn export(&self, at: Version, graphs: GraphPattern, format: QuadFormat) -> Result<String> {
-        let prefixes = [("term", "http://example.org/terms/"), ("thing", "http://example.org/things#")];
+    async fn export(
+        &self,
+        at: Version,
+        graphs: GraphPattern,
+        format: QuadFormat,
+    ) -> Result<String> {
+        let prefixes =
+            [("term", "http://example.org/terms/"), ("thing", "http://example.org/things#")];
         let prefixes = prefixes.map(|(name, namespace)| (name.to_owned(), namespace.to_owned()));
-        let quads = Quads::new(format, graphs != GraphPattern::Any, Vec::new()).with_prefixes(prefixes.into());
+        let quads = Quads::new(format, graphs != GraphPattern::Any, Vec::new())
+            .with_prefixes(prefixes.into());
         let wanted = Wanted { at, graphs, idle: PATIENCE };
         let (report, progress) = tokio::sync::watch::channel(Progress::default());
         let report = move |now| _ = report.send_replace(now);
         let (quads, written) = export(&self.env, self.views.clone(), wanted, quads, report).await?;
         let read = progress.borrow().read;
-        ensure!(graphs == GraphPattern::Any || read == written, "{read} facts were read for a graph of {written}");
+        ensure!(
+            graphs == GraphPattern::Any || read == written,
+            "{read} facts were read for a graph of {written}"
+        );
         Ok(String::from_utf8(quads.finish()?)?)
     }
 }
 
-/// The lines, sorted. Each load puts 16 characters before the labels of blank nodes: without those of `loads` loads.
+/// The lines, sorted. Each load puts 16 characters before the labels of blank nodes: without those
+/// of `loads` loads.
 fn facts(text: &str, loads: usize) -> Vec<String> {
     let without = |line: &str| {
         let mut parts = line.split("_:");
@@ -95,7 +108,8 @@ fn what_is_exported_loads_as_the_same_facts() {
 
 /// Returns the database as N-Quads and as TriG.
 async fn from_a_changing_cluster(world: SimWorld) -> Result<[String; 2]> {
-    let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
+    let mut cluster =
+        SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
     let env = cluster.env();
     let clients = cluster.clients(PATIENCE).await?;
     let here = cluster.topology.datacenters[0].clone();
@@ -106,7 +120,11 @@ async fn from_a_changing_cluster(world: SimWorld) -> Result<[String; 2]> {
     // What is written or deleted afterwards is not part of the version.
     client.update("DELETE WHERE { ?s <http://example.org/terms/p1> ?o }").await?;
     let operator = Operator::of(&mut cluster, &here)?;
-    let view = cluster.topology.nodes_with(Role::View).find(|node| node.datacenter == here).context("a view")?;
+    let view = cluster
+        .topology
+        .nodes_with(Role::View)
+        .find(|node| node.datacenter == here)
+        .context("a view")?;
     let view = view.name.clone();
     let exporting = operator.export(at, GraphPattern::Any, QuadFormat::NQuads);
     let changing = async {
@@ -130,7 +148,9 @@ async fn from_a_changing_cluster(world: SimWorld) -> Result<[String; 2]> {
 
 fn three_partitions(topology: &mut Topology) {
     topology.verdicts.slots_log2 = 12;
-    for (number, node) in topology.nodes.iter_mut().filter(|node| node.has_role(Role::View)).enumerate() {
+    for (number, node) in
+        topology.nodes.iter_mut().filter(|node| node.has_role(Role::View)).enumerate()
+    {
         let part = [0, 1, 2, 2][number % 4];
         node.serves.iter_mut().for_each(|served| served.range = Range::partition(part, 3));
     }
@@ -145,12 +165,18 @@ async fn into_another_cluster(world: SimWorld, [quads, trig]: [String; 2]) -> Re
         load_file(client, text.clone(), format).await?;
         let at = client.query_all("ASK {}", Position::Latest).await?.version;
         let again = operator.export(at, GraphPattern::Any, QuadFormat::NQuads).await?;
-        ensure!(facts(&again, 2) == facts(&quads, 1), "{format:?} was not loaded as the same facts:\n{again}");
+        ensure!(
+            facts(&again, 2) == facts(&quads, 1),
+            "{format:?} was not loaded as the same facts:\n{again}"
+        );
 
         let graph = TermId::of(&Term::Iri("http://example.org/graph/of/people".into()));
         let people = operator.export(at, GraphPattern::Named(graph), QuadFormat::NTriples).await?;
         let expected = again.lines().filter(|line| line.contains("/of/people"));
-        ensure!(people.lines().count() == expected.count() && !people.contains("/of/people"), "{people}");
+        ensure!(
+            people.lines().count() == expected.count() && !people.contains("/of/people"),
+            "{people}"
+        );
         client.update("CLEAR ALL").await?;
     }
     Ok(())

@@ -26,37 +26,57 @@ fn a_query_survives_the_loss_of_its_datacenter() {
 fn a_query_fails_once_if_only_its_own_nodes_are_lost() {
     with_large_stack(|| {
         SimWorld::run(2, |world| async {
-            let error = lose_nodes_under_a_query(world, false).await?.expect_err("it goes to no third node");
-            ensure!(error.to_string().contains("not sent to another node") && !error.is_retryable(), "{error}");
+            let error = lose_nodes_under_a_query(world, false)
+                .await?
+                .expect_err("it goes to no third node");
+            ensure!(
+                error.to_string().contains("not sent to another node") && !error.is_retryable(),
+                "{error}"
+            );
             Ok(())
         })
     });
 }
 
 /// Returns the outcome of the query, and checks that it is answered when it is sent again.
-async fn lose_nodes_under_a_query(world: SimWorld, with_log_node: bool) -> Result<Result<QueryResult, ClientError>> {
+async fn lose_nodes_under_a_query(
+    world: SimWorld,
+    with_log_node: bool,
+) -> Result<Result<QueryResult, ClientError>> {
     let change = |topology: &mut Topology| {
         (topology.verdicts.slots_log2, topology.query.hedge) = (12, Some(false));
-        topology.nodes.retain(|node| !node.has_role(Role::View) || node.name.as_str().ends_with('a'));
+        topology
+            .nodes
+            .retain(|node| !node.has_role(Role::View) || node.name.as_str().ends_with('a'));
     };
     let mut cluster = SimCluster::start(world, 0.0, change).await?;
     let (env, topology) = (cluster.env(), cluster.topology.clone());
     let home = &topology.datacenters[0];
     cluster.clients(PATIENCE).await?;
-    let client = cluster.client_within(home, &topology.datacenters, ClientRole::Writer, PATIENCE).await?;
+    let client =
+        cluster.client_within(home, &topology.datacenters, ClientRole::Writer, PATIENCE).await?;
     let facts: String = (0..20).map(|i| format!("<urn:{i}> <urn:is> {i} . ")).collect();
     client.update(&format!("INSERT DATA {{ {facts} }}")).await?;
     env.sleep(Duration::from_secs(2)).await;
     // The api node fetches its statistics now.
     client.query_all("SELECT ?s { ?s <urn:is> ?n FILTER(?n < 5) }", Position::Recent).await?;
 
-    // The first partition is slow, so the query still runs there when the second one has been claimed.
-    let address = |name| Name::new(name).map(|name| topology.node(&name).expect("it is in the topology").address);
-    cluster.world.net().set_link(address("api-va")?, address("view-va-1a")?, Link::of(Duration::from_millis(100)));
+    // The first partition is slow, so the query still runs there when the second one has been
+    // claimed.
+    let address = |name| {
+        Name::new(name).map(|name| topology.node(&name).expect("it is in the topology").address)
+    };
+    cluster.world.net().set_link(
+        address("api-va")?,
+        address("view-va-1a")?,
+        Link::of(Duration::from_millis(100)),
+    );
     let query = "SELECT ?s { ?s <urn:is> ?n FILTER(?n < 10) }";
     let losing = async {
         env.sleep(Duration::from_millis(100)).await;
-        for node in topology.nodes_in(home).filter(|node| with_log_node || !node.has_role(Role::Log)) {
+        for node in
+            topology.nodes_in(home).filter(|node| with_log_node || !node.has_role(Role::Log))
+        {
             cluster.kill_node(&node.name, Loss::Nothing).await;
         }
     };

@@ -1,4 +1,5 @@
-//! Reads continue without some views, and without the log. They wait for a hedged request at most, not for a connection timeout.
+//! Reads continue without some views, and without the log. They wait for a hedged request at most,
+//! not for a connection timeout.
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position, Version};
@@ -23,7 +24,8 @@ const STUCK: usize = 48;
 const PAUSE: Duration = Duration::from_millis(5);
 
 async fn start(world: SimWorld) -> Result<(SimCluster, Client, Version)> {
-    let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
+    let mut cluster =
+        SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
     let clients = cluster.clients(PATIENCE).await?;
     let client = clients[&cluster.topology.datacenters[0]].clone();
     let facts: String = (0..SUBJECTS).map(|i| format!("<urn:s:{i}> <urn:p> {i} .")).collect();
@@ -47,9 +49,15 @@ async fn ask_each(env: &Env, client: &Client, time: Duration) -> Result<Vec<Dura
             break;
         }
         let asked = env.now();
-        let found =
-            client.query_all(&format!("SELECT ?o {{ <urn:s:{subject}> <urn:p> ?o }}"), Position::Recent).await?;
-        ensure!(found.rows.len() == 1, "{} rows of subject {subject} at {}", found.rows.len(), found.version);
+        let found = client
+            .query_all(&format!("SELECT ?o {{ <urn:s:{subject}> <urn:p> ?o }}"), Position::Recent)
+            .await?;
+        ensure!(
+            found.rows.len() == 1,
+            "{} rows of subject {subject} at {}",
+            found.rows.len(),
+            found.version
+        );
         took.push(env.now() - asked);
         env.sleep(PAUSE).await;
     }
@@ -57,8 +65,9 @@ async fn ask_each(env: &Env, client: &Client, time: Duration) -> Result<Vec<Dura
     Ok(took)
 }
 
-/// One replica of a partition is killed, then the other one in the same datacenter. Queries fail over to the other replica, then to
-/// another datacenter, and return to the local one when the views are back.
+/// One replica of a partition is killed, then the other one in the same datacenter. Queries fail
+/// over to the other replica, then to another datacenter, and return to the local one when the
+/// views are back.
 #[test]
 fn queries_fail_over_to_another_datacenter_and_back() {
     with_large_stack(|| SimWorld::run(11, views_are_gone));
@@ -81,7 +90,10 @@ async fn views_are_gone(world: SimWorld) -> Result<()> {
 
     cluster.kill_node(&other, Loss::Nothing).await;
     let first = ask(&env, &client, seconds(1)).await.context("as the last view dies")?;
-    ensure!(first < ms(250), "{first:?} as the last view died: more than two hedges and a round trip");
+    ensure!(
+        first < ms(250),
+        "{first:?} as the last view died: more than two hedges and a round trip"
+    );
     let away = ask(&env, &client, seconds(8)).await.context("from another datacenter")?;
     ensure!(away > ms(55) && away < ms(100), "{away:?} is not a round trip to another datacenter");
 
@@ -95,7 +107,8 @@ async fn views_are_gone(world: SimWorld) -> Result<()> {
     Ok(())
 }
 
-/// The view is ejected while it stands in for the local views. Its probes take a round trip longer than their answers.
+/// The view is ejected while it stands in for the local views. Its probes take a round trip longer
+/// than their answers.
 #[test]
 fn an_ejected_view_of_another_datacenter_is_readmitted() {
     with_large_stack(|| SimWorld::run(12, a_far_view_returns));
@@ -104,7 +117,8 @@ fn an_ejected_view_of_another_datacenter_is_readmitted() {
 async fn a_far_view_returns(world: SimWorld) -> Result<()> {
     let (mut cluster, client, _) = start(world).await?;
     let env = cluster.env();
-    let [one, other, far] = ["view-va-1a", "view-va-1b", "view-or-1a"].map(|name| Name::new(name).expect("a name"));
+    let [one, other, far] =
+        ["view-va-1a", "view-va-1b", "view-or-1a"].map(|name| Name::new(name).expect("a name"));
     for view in [&one, &other] {
         cluster.kill_node(view, Loss::Nothing).await;
     }
@@ -126,8 +140,9 @@ async fn a_far_view_returns(world: SimWorld) -> Result<()> {
     Ok(())
 }
 
-/// The link to one view loses 5 % of the packets in each direction, which delays one of ten answers. A hedge bounds each delay, until the
-/// view is ejected. That takes eight delays among its last 128 answers, so the number of delayed queries differs from seed to seed.
+/// The link to one view loses 5 % of the packets in each direction, which delays one of ten
+/// answers. A hedge bounds each delay, until the view is ejected. That takes eight delays among its
+/// last 128 answers, so the number of delayed queries differs from seed to seed.
 #[test]
 fn a_view_behind_a_lossy_link_barely_slows_queries() {
     for seed in seeds(13..16) {
@@ -143,7 +158,11 @@ async fn a_network_is_bad(world: SimWorld) -> Result<()> {
 
     let lossy_view = Name::new("view-va-1a")?;
     let view = cluster.topology.node(&lossy_view).context("the view")?.address;
-    for api in cluster.topology.nodes_in(&cluster.topology.datacenters[0]).filter(|n| n.has_role(Role::Api)) {
+    for api in cluster
+        .topology
+        .nodes_in(&cluster.topology.datacenters[0])
+        .filter(|n| n.has_role(Role::Api))
+    {
         cluster.world.net().set_link(api.address, view, Link { loss: 0.05, ..Link::default() });
     }
     let before = client.api_load().await?.1;
@@ -152,25 +171,39 @@ async fn a_network_is_bad(world: SimWorld) -> Result<()> {
     while client.api_load().await?.1.out.is_empty() {
         let took = ask_each(&env, &client, ms(500)).await?;
         delayed.extend(took.into_iter().filter(|took| *took > usual));
-        ensure!(delayed.len() <= 32 && env.now() < began + seconds(30), "not ejected after the delays {delayed:?}");
+        ensure!(
+            delayed.len() <= 32 && env.now() < began + seconds(30),
+            "not ejected after the delays {delayed:?}"
+        );
     }
-    ensure!(delayed.iter().all(|took| *took <= 2 * usual), "more than a hedge: {delayed:?}, before {usual:?}");
+    ensure!(
+        delayed.iter().all(|took| *took <= 2 * usual),
+        "more than a hedge: {delayed:?}, before {usual:?}"
+    );
 
-    // A long series of good probes readmits the view, also by chance. So this phase is shorter than such a series.
+    // A long series of good probes readmits the view, also by chance. So this phase is shorter than
+    // such a series.
     let without = ask(&env, &client, ms(700)).await?;
     ensure!(without <= usual, "{without:?} without the view, before {usual:?}");
 
     let (_, load) = client.api_load().await?;
-    let [requests, extra] =
-        [load.requests - before.requests, load.hedges + load.probes - before.hedges - before.probes];
-    // The budget of hedges is 5 % of requests, and what was saved up before. Under this load, the probes fit into it, too.
-    ensure!(extra <= (requests - extra) / 20 + 25, "{extra} of {requests} requests were hedges and probes");
+    let [requests, extra] = [
+        load.requests - before.requests,
+        load.hedges + load.probes - before.hedges - before.probes,
+    ];
+    // The budget of hedges is 5 % of requests, and what was saved up before. Under this load, the
+    // probes fit into it, too.
+    ensure!(
+        extra <= (requests - extra) / 20 + 25,
+        "{extra} of {requests} requests were hedges and probes"
+    );
     ensure!(load.out == [lossy_view], "ejected: {:?}", load.out);
     Ok(())
 }
 
-/// A datacenter is partitioned from the others, and its log node from the quorum. Versions that its views have can be read. Calls that need
-/// the log fail within their deadline and name the reason. All work again once the partition heals.
+/// A datacenter is partitioned from the others, and its log node from the quorum. Versions that its
+/// views have can be read. Calls that need the log fail within their deadline and name the reason.
+/// All work again once the partition heals.
 #[test]
 fn recent_and_exact_reads_work_without_the_log() {
     with_large_stack(|| SimWorld::run(12, the_log_is_cut_off));
@@ -181,7 +214,9 @@ async fn the_log_is_cut_off(world: SimWorld) -> Result<()> {
     let env = cluster.env();
     let here = cluster.topology.datacenters[0].clone();
     let limit = seconds(12);
-    let hasty = cluster.client_within(&here, std::slice::from_ref(&here), ClientRole::Writer, limit).await?;
+    let hasty = cluster
+        .client_within(&here, std::slice::from_ref(&here), ClientRole::Writer, limit)
+        .await?;
     let all = "SELECT ?s ?o { ?s <urn:p> ?o } ORDER BY ?s";
     let before = client.query_all(all, Position::Exact(version)).await?;
     ensure!(before.rows.len() as u64 == SUBJECTS);
@@ -198,7 +233,9 @@ async fn the_log_is_cut_off(world: SimWorld) -> Result<()> {
                 if number % 2 == 0 {
                     let _ = patient.query_all("ASK { ?s ?p ?o }", Position::Latest).await;
                 } else {
-                    let _ = patient.update(&format!("INSERT DATA {{ <urn:stuck:{number}> <urn:q> 1 }}")).await;
+                    let _ = patient
+                        .update(&format!("INSERT DATA {{ <urn:stuck:{number}> <urn:q> 1 }}"))
+                        .await;
                 }
             }
         };
@@ -206,33 +243,55 @@ async fn the_log_is_cut_off(world: SimWorld) -> Result<()> {
     }
     // Also while connections to the other datacenters time out.
     for second in 0..10 {
-        let longest = ask(&env, &client, seconds(1)).await.with_context(|| format!("{second} s after the cut"))?;
+        let longest = ask(&env, &client, seconds(1))
+            .await
+            .with_context(|| format!("{second} s after the cut"))?;
         ensure!(longest < ms(10), "{longest:?} {second} s after the cut");
     }
     stop.store(true, Relaxed);
-    let exact = client.query_all(all, Position::Exact(version)).await.context("an exact version")?;
+    let exact =
+        client.query_all(all, Position::Exact(version)).await.context("an exact version")?;
     ensure!(exact.rows == before.rows && exact.version == before.version);
 
     let asked = env.now();
-    let latest = hasty.query_all(all, Position::Latest).await.err().context("Latest without a majority")?;
+    let latest =
+        hasty.query_all(all, Position::Latest).await.err().context("Latest without a majority")?;
     let took = env.now() - asked;
     ensure!(took <= limit + seconds(1), "Latest failed after {took:?}");
-    ensure!(latest.is_retryable() && names_quorum(&latest.to_string()), "Latest failed with {latest}");
+    ensure!(
+        latest.is_retryable() && names_quorum(&latest.to_string()),
+        "Latest failed with {latest}"
+    );
     let asked = env.now();
-    let write =
-        hasty.update("INSERT DATA { <urn:late> <urn:p> 1 }").await.err().context("a write without a majority")?;
+    let write = hasty
+        .update("INSERT DATA { <urn:late> <urn:p> 1 }")
+        .await
+        .err()
+        .context("a write without a majority")?;
     let took = env.now() - asked;
     ensure!(took <= limit + seconds(1), "the write failed after {took:?}");
     ensure!(names_quorum(&write.to_string()), "the write failed with {write}");
 
-    // Clients that may use other datacenters get the same error, also with a timeout shorter than the log's own.
+    // Clients that may use other datacenters get the same error, also with a timeout shorter than
+    // the log's own.
     let everywhere = cluster.topology.datacenters.clone();
     for limit in [seconds(3), limit] {
         let client = cluster.client_within(&here, &everywhere, ClientRole::Writer, limit).await?;
-        let latest = client.query_all(all, Position::Latest).await.err().context("Latest without a majority")?;
+        let latest = client
+            .query_all(all, Position::Latest)
+            .await
+            .err()
+            .context("Latest without a majority")?;
         ensure!(names_quorum(&latest.to_string()), "within {limit:?}, Latest failed with {latest}");
-        let write = client.update("INSERT DATA { <urn:late> <urn:p> 2 }").await.err().context("a write without it")?;
-        ensure!(names_quorum(&write.to_string()), "within {limit:?}, the write failed with {write}");
+        let write = client
+            .update("INSERT DATA { <urn:late> <urn:p> 2 }")
+            .await
+            .err()
+            .context("a write without it")?;
+        ensure!(
+            names_quorum(&write.to_string()),
+            "within {limit:?}, the write failed with {write}"
+        );
     }
 
     cluster.world.net().heal();
@@ -240,7 +299,10 @@ async fn the_log_is_cut_off(world: SimWorld) -> Result<()> {
     while let Err(error) = client.query_all("ASK { ?s ?p ?o }", Position::Latest).await {
         ensure!(env.now() < back, "still failing: {error}");
     }
-    client.update("INSERT DATA { <urn:after> <urn:p> 1 }").await.context("a write after the return")?;
+    client
+        .update("INSERT DATA { <urn:after> <urn:p> 1 }")
+        .await
+        .context("a write after the return")?;
     Ok(())
 }
 
@@ -267,10 +329,14 @@ async fn caller_leaves(world: SimWorld) -> Result<()> {
 
     // A version far in the future, so that the view waits.
     let at = Version { index: LogIndex(version.index.0 + 1000), ..version };
-    let lookup = ViewLookup { at, space: Space::Subject, range: Range::partition(0, 2), patterns: vec![] };
+    let lookup =
+        ViewLookup { at, space: Space::Subject, range: Range::partition(0, 2), patterns: vec![] };
     let call = peer.call(&lookup, CallOptions { deadline: Some(deadline()) }).await?;
     env.sleep(2 * round_trip).await;
-    ensure!(peer.ask(&ViewLoad, deadline()).await?.calls == before.calls + 1, "the view has no running call");
+    ensure!(
+        peer.ask(&ViewLoad, deadline()).await?.calls == before.calls + 1,
+        "the view has no running call"
+    );
 
     drop(call);
     env.sleep(round_trip / 2 + ms(5)).await;

@@ -13,20 +13,25 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const LATENCY: Duration = Duration::from_millis(65);
 const LOSS: f64 = 0.2;
 
-/// A restarted view has many entries to catch up with. It applies each on arrival, not in large batches.
+/// A restarted view has many entries to catch up with. It applies each on arrival, not in large
+/// batches.
 #[test]
 fn a_view_behind_a_lossy_link_keeps_applying() {
     with_large_stack(|| {
-        SimWorld::run(41, |world| story(world, Entries { count: 60, letters: 48 << 10 }, true, seconds(8)))
+        SimWorld::run(41, |world| {
+            story(world, Entries { count: 60, letters: 48 << 10 }, true, seconds(8))
+        })
     });
 }
 
-/// One entry takes longer to arrive than the view reads from a remote log node before it tries the local one again. The transfer must
-/// not start over each time.
+/// One entry takes longer to arrive than the view reads from a remote log node before it tries the
+/// local one again. The transfer must not start over each time.
 #[test]
 fn a_large_entry_arrives_over_a_slow_link_from_another_datacenter() {
     with_large_stack(|| {
-        SimWorld::run(42, |world| story(world, Entries { count: 2, letters: 890 << 10 }, false, seconds(90)))
+        SimWorld::run(42, |world| {
+            story(world, Entries { count: 2, letters: 890 << 10 }, false, seconds(90))
+        })
     });
 }
 
@@ -37,8 +42,14 @@ struct Entries {
 }
 
 /// Writes while a view is down, then starts it, with or without a log node in its datacenter.
-async fn story(world: SimWorld, entries: Entries, has_log: bool, still_max: Duration) -> Result<()> {
-    let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
+async fn story(
+    world: SimWorld,
+    entries: Entries,
+    has_log: bool,
+    still_max: Duration,
+) -> Result<()> {
+    let mut cluster =
+        SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
     let env = cluster.env();
     let clients = cluster.clients(PATIENCE).await?;
     let home = cluster.topology.datacenters[0].clone();
@@ -56,13 +67,17 @@ async fn story(world: SimWorld, entries: Entries, has_log: bool, still_max: Dura
     cluster.kill_node(&view, Loss::Nothing).await;
     let mut last = LogIndex(0);
     for number in 0..entries.count {
-        let letters: String = (0..entries.letters / 16).map(|_| format!("{:016x}", env.random_u64())).collect();
+        let letters: String =
+            (0..entries.letters / 16).map(|_| format!("{:016x}", env.random_u64())).collect();
         let iri = |text: &str| Term::Iri(text.to_owned());
         let mut facts = Builder::new();
         // A fact may not be as large as an entry.
         let (one, other) = letters.split_at(letters.len() / 2);
         for half in [one, other] {
-            facts.insert([iri("urn:load"), iri("urn:p"), Term::string(format!("{number} {half}"))], None)?;
+            facts.insert(
+                [iri("urn:load"), iri("urn:p"), Term::string(format!("{number} {half}"))],
+                None,
+            )?;
         }
         last = client.write(facts).await?.index;
     }
@@ -76,17 +91,24 @@ async fn story(world: SimWorld, entries: Entries, has_log: bool, still_max: Dura
             (applied, moved) = (now, env.now());
         }
         longest = longest.max(env.now() - moved);
-        ensure!(longest < still_max, "no progress at {applied} for {longest:?}; the log ends at {last}");
+        ensure!(
+            longest < still_max,
+            "no progress at {applied} for {longest:?}; the log ends at {last}"
+        );
     }
     let took = env.now() - began;
     println!("{last} was applied after {took:?}; longest time without progress: {longest:?}");
-    ensure!(took > entries.count as u32 * Duration::from_millis(500), "the link was too fast for this test: {took:?}");
+    ensure!(
+        took > entries.count as u32 * Duration::from_millis(500),
+        "the link was too fast for this test: {took:?}"
+    );
     Ok(())
 }
 
 /// The last entry that a view has applied, as an api node reports it.
 async fn position(client: &Client, view: &Name) -> Result<LogIndex> {
     let status = client.status().await?;
-    let said = status.views.into_iter().find(|said| said.node == *view).context("DNS names the view")?;
+    let said =
+        status.views.into_iter().find(|said| said.node == *view).context("DNS names the view")?;
     Ok(said.status.map_or(LogIndex(0), |status| status.applied))
 }

@@ -1,4 +1,5 @@
-//! Views leave frequent objects out of their object space. That evens their rows, and changes no answer.
+//! Views leave frequent objects out of their object space. That evens their rows, and changes no
+//! answer.
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position};
@@ -36,7 +37,12 @@ fn rows_are_even_across_32_partitions_although_three_classes_have_a_third_of_the
             for view in views(&cluster) {
                 cluster.kill_node(&view.name, Loss::Nothing).await;
                 let directory = cluster.view_directory(&view.name);
-                let store = Store::open(&directory, &cluster.topology.cluster, &view.serves, &cluster.store_options())?;
+                let store = Store::open(
+                    &directory,
+                    &cluster.topology.cluster,
+                    &view.serves,
+                    &cluster.store_options(),
+                )?;
                 rows.push(store.snapshot().segments().map(|segment| segment.rows()).sum::<u64>());
             }
             let mean = rows.iter().sum::<u64>() / 32;
@@ -64,13 +70,17 @@ fn frequent_objects_survive_deletes_restarts_and_copies_into_other_partitions() 
             // Equal partitions copy images, and others copy rows.
             for (round, partitions) in [3, 3, 1, 2].into_iter().enumerate() {
                 for i in 0..RETAINED {
-                    client.update(&format!("INSERT DATA {{ <urn:round{round}> <urn:number> {i} }}")).await?;
+                    client
+                        .update(&format!("INSERT DATA {{ <urn:round{round}> <urn:number> {i} }}"))
+                        .await?;
                 }
                 env.sleep(REST).await;
                 cluster.truncate_log(client, RETAINED * (round as u64 + 1), PATIENCE).await?;
                 let old = views(&cluster);
                 for part in 0..partitions {
-                    cluster.join_node(view_like(&old[0], &format!("r{round}"), part, partitions)?, 0.0).await?;
+                    cluster
+                        .join_node(view_like(&old[0], &format!("r{round}"), part, partitions)?, 0.0)
+                        .await?;
                 }
                 env.sleep(REST).await;
                 until_serving(&env, &clients, PATIENCE).await?;
@@ -83,11 +93,16 @@ fn frequent_objects_survive_deletes_restarts_and_copies_into_other_partitions() 
                 env.sleep(REST).await;
 
                 let (peers, directory, _) = cluster.nodes(home)?;
-                let report =
-                    verify(&env, &RemoteViews::start(&env, peers, directory, home.clone()), true, env.now() + PATIENCE)
-                        .await;
+                let report = verify(
+                    &env,
+                    &RemoteViews::start(&env, peers, directory, home.clone()),
+                    true,
+                    env.now() + PATIENCE,
+                )
+                .await;
                 ensure!(
-                    report.findings.is_empty() && report.compared.len() == old.len() + partitions as usize,
+                    report.findings.is_empty()
+                        && report.compared.len() == old.len() + partitions as usize,
                     "{report:?}"
                 );
 
@@ -113,13 +128,16 @@ async fn start(world: SimWorld, partitions: u32) -> Result<SimCluster> {
         like = topology.nodes_with(Role::View).next().cloned();
         topology.datacenters.truncate(1);
         topology.links.clear();
-        topology.nodes.retain(|node| node.datacenter == topology.datacenters[0] && !node.has_role(Role::View));
+        topology.nodes.retain(|node| {
+            node.datacenter == topology.datacenters[0] && !node.has_role(Role::View)
+        });
         topology.verdicts.slots_log2 = 12;
         topology.view.checkpoint = Some(RETAINED);
     };
     let mut cluster = SimCluster::prepare(world, 0.0, without_views)?;
     for part in 0..partitions {
-        cluster.add_node(view_like(like.as_ref().context("a view")?, "first", part, partitions)?, 0.0);
+        cluster
+            .add_node(view_like(like.as_ref().context("a view")?, "first", part, partitions)?, 0.0);
     }
     cluster.publish_dns();
     for node in cluster.topology.nodes.clone() {
@@ -140,9 +158,15 @@ fn views(cluster: &SimCluster) -> Vec<Node> {
 
 /// Each node is of one of three classes, and has two more facts.
 async fn insert(client: &Client, nodes: std::ops::Range<usize>) -> Result<Position> {
-    let facts =
-        nodes.map(|i| format!("<urn:{i}> a <urn:class{}> ; <urn:next> <urn:{}> ; <urn:number> {i} .\n", i % 3, i + 1));
-    let update = format!("INSERT DATA {{ {} <urn:a> <urn:next> <urn:class0> }}", String::from_iter(facts));
+    let facts = nodes.map(|i| {
+        format!(
+            "<urn:{i}> a <urn:class{}> ; <urn:next> <urn:{}> ; <urn:number> {i} .\n",
+            i % 3,
+            i + 1
+        )
+    });
+    let update =
+        format!("INSERT DATA {{ {} <urn:a> <urn:next> <urn:class0> }}", String::from_iter(facts));
     Ok(Position::Exact(client.update(&update).await?.version))
 }
 

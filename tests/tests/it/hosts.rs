@@ -15,7 +15,8 @@ use std::cell::Cell;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-/// Each node crashes in turn, and the next one does as soon as it is ready again. So writes soon depend on nodes that have moved.
+/// Each node crashes in turn, and the next one does as soon as it is ready again. So writes soon
+/// depend on nodes that have moved.
 #[test]
 fn no_write_fails_while_all_nodes_move() {
     with_large_stack(|| {
@@ -32,10 +33,18 @@ fn no_write_fails_while_all_nodes_move() {
             };
             let (written, ()) = futures::try_join!(write_until(&client, &is_done), moving)?;
 
-            let stored = client.query_all("SELECT ?n { <urn:s> <urn:p> ?n }", Position::Latest).await?;
-            ensure!(stored.rows.len() == written, "{} of {written} writes are stored", stored.rows.len());
+            let stored =
+                client.query_all("SELECT ?n { <urn:s> <urn:p> ?n }", Position::Latest).await?;
+            ensure!(
+                stored.rows.len() == written,
+                "{} of {written} writes are stored",
+                stored.rows.len()
+            );
             let reports = client.config_reports().await?;
-            ensure!(reports.len() == 7 && reports.iter().all(|report| report.unanswered.is_empty()), "{reports:?}");
+            ensure!(
+                reports.len() == 7 && reports.iter().all(|report| report.unanswered.is_empty()),
+                "{reports:?}"
+            );
             Ok(())
         })
     });
@@ -60,7 +69,10 @@ fn an_outage_of_dns_is_reported_and_cuts_off_no_node() {
             cluster.world.dns().set_host(&host(&name("view-or")), Err(HostError::NotFound));
             cluster.env().sleep(seconds(1)).await;
             let reports = client.config_reports().await?;
-            let report = reports.iter().find(|report| report.node == name("log-ie")).context("it reports")?;
+            let report = reports
+                .iter()
+                .find(|report| report.node == name("log-ie"))
+                .context("it reports")?;
             let expected = [(name("view-or"), "view-or.pods.test: host name not found".to_owned())];
             ensure!(report.unanswered == expected, "{report:?}");
             Ok(())
@@ -76,11 +88,17 @@ fn a_log_node_with_an_empty_disk_is_ready_only_as_a_voter() {
             let mut cluster = start(world).await?;
             let node = name("log-ie");
             cluster.kill_node(&node, Loss::Nothing).await;
-            cluster.set_disk(&node, SimDisk::new(&cluster.world.env("new-disk"), SimDiskOptions::default()));
+            cluster.set_disk(
+                &node,
+                SimDisk::new(&cluster.world.env("new-disk"), SimDiskOptions::default()),
+            );
             cluster.start_node(&node).await?;
             let readiness = cluster.readiness(&node)?;
             let obstacle = async || Ok(readiness().err());
-            eventually("it is no voter").every_ms(10).sees(obstacle, |why| *why == Some(NotReady::NoVoter)).await?;
+            eventually("it is no voter")
+                .every_ms(10)
+                .sees(obstacle, |why| *why == Some(NotReady::NoVoter))
+                .await?;
             eventually("it is ready").every_ms(10).sees(obstacle, Option::is_none).await?;
 
             cluster.kill_node(&name("log-or"), Loss::Nothing).await;
@@ -98,7 +116,10 @@ async fn start(world: SimWorld) -> Result<SimCluster> {
     cluster.adjust = |options| options.topology = Arc::new(with_host_names(&options.topology));
     let file = TopologyDns::new(&with_host_names(&cluster.topology));
     for record in cluster.topology.srv_records() {
-        cluster.world.dns().set(&record.service, Ok(file.find(&record.service).context("the file has it")?));
+        cluster
+            .world
+            .dns()
+            .set(&record.service, Ok(file.find(&record.service).context("the file has it")?));
     }
 
     let mut checks = Vec::new();
@@ -114,7 +135,10 @@ async fn start(world: SimWorld) -> Result<SimCluster> {
     for node in &cluster.topology.nodes {
         cluster.world.dns().set_host(&host(&node.name), Ok(vec![node.address.ip()]));
     }
-    eventually("all nodes are ready").within(seconds(15)).sees(states, |all| all.iter().all(Result::is_ok)).await?;
+    eventually("all nodes are ready")
+        .within(seconds(15))
+        .sees(states, |all| all.iter().all(Result::is_ok))
+        .await?;
     Ok(cluster)
 }
 
@@ -122,7 +146,8 @@ async fn start(world: SimWorld) -> Result<SimCluster> {
 fn with_host_names(topology: &Topology) -> Topology {
     let mut topology = topology.clone();
     for node in &mut topology.nodes {
-        node.address = SocketAddr::from(&Address::Host { name: host(&node.name), port: node.address.port() });
+        node.address =
+            SocketAddr::from(&Address::Host { name: host(&node.name), port: node.address.port() });
     }
     topology
 }
@@ -148,7 +173,10 @@ async fn move_node(cluster: &mut SimCluster, name: &Name, to: IpAddr) -> Result<
     cluster.env().sleep(seconds(2)).await;
     cluster.world.dns().set_host(&host(name), Ok(vec![to]));
     let obstacle = async || Ok(readiness().err());
-    eventually(format!("{name} is ready")).within(seconds(15)).sees(obstacle, Option::is_none).await?;
+    eventually(format!("{name} is ready"))
+        .within(seconds(15))
+        .sees(obstacle, Option::is_none)
+        .await?;
     Ok(())
 }
 
@@ -172,7 +200,10 @@ async fn write_until(client: &Client, is_done: &Cell<bool>) -> Result<usize> {
 
 async fn write(client: &Client, number: usize) -> Result<()> {
     let mut facts = Builder::new();
-    facts.insert([Term::Iri("urn:s".into()), Term::Iri("urn:p".into()), Term::string(number.to_string())], None)?;
+    facts.insert(
+        [Term::Iri("urn:s".into()), Term::Iri("urn:p".into()), Term::string(number.to_string())],
+        None,
+    )?;
     client.write(facts).await.with_context(|| format!("write {number}"))?;
     Ok(())
 }

@@ -13,10 +13,13 @@ const PATIENCE: Duration = Duration::from_secs(3);
 fn a_stopped_clock_makes_queries_stale_but_decides_no_write() {
     with_large_stack(|| {
         SimWorld::run(1, |world| async move {
-            let mut cluster = SimCluster::start(world.clone(), 0.0, |topology| topology.log.read_lease = true).await?;
+            let mut cluster =
+                SimCluster::start(world.clone(), 0.0, |topology| topology.log.read_lease = true)
+                    .await?;
             let (env, topology) = (cluster.env(), cluster.topology.clone());
             let clients = cluster.clients(PATIENCE).await?;
-            let (writer, home) = (clients[&topology.datacenters[0]].within(10 * PATIENCE), &topology.datacenters[2]);
+            let (writer, home) =
+                (clients[&topology.datacenters[0]].within(10 * PATIENCE), &topology.datacenters[2]);
             let apart = &clients[home];
             writer.update("INSERT DATA { <urn:a> <urn:is> 0 }").await?;
             env.sleep(4 * PATIENCE).await;

@@ -1,4 +1,5 @@
-//! A failing log disk takes the log role out of service, and nothing else. The role returns by itself when the disk works again.
+//! A failing log disk takes the log role out of service, and nothing else. The role returns by
+//! itself when the disk works again.
 
 use anyhow::{Context, Result, ensure};
 use beam_client::Position;
@@ -34,7 +35,9 @@ async fn outlive(world: SimWorld) -> Result<()> {
     let (log, disk) = (cluster.log(&va)?, cluster.disk(&node).context("a log disk")?);
     let serves = async |what: &str| {
         client.update(&format!("INSERT DATA {{ <urn:{what}> <urn:p> 1 }}")).await?;
-        let found = client.query_all(&format!("SELECT * {{ <urn:{what}> ?p ?o }}"), Position::Latest).await?;
+        let found = client
+            .query_all(&format!("SELECT * {{ <urn:{what}> ?p ?o }}"), Position::Latest)
+            .await?;
         ensure!(found.rows.len() == 1, "{what}");
         Ok(())
     };
@@ -45,7 +48,8 @@ async fn outlive(world: SimWorld) -> Result<()> {
     env.sleep(Duration::from_secs(3)).await;
     ensure!(cluster.ended(&node).is_none(), "{:?}", cluster.ended(&node));
     let says_why = |text: &str| text.contains("out of service") && text.contains("syncs fail");
-    let refused = log.status(&node, env.now() + PATIENCE).await.err().context("the log has opened again")?;
+    let refused =
+        log.status(&node, env.now() + PATIENCE).await.err().context("the log has opened again")?;
     ensure!(says_why(&refused.message), "{refused}");
 
     cluster.kill_node(&node, Loss::Nothing).await;
@@ -53,7 +57,8 @@ async fn outlive(world: SimWorld) -> Result<()> {
     serves("restarted").await?;
     // The connection to the killed process ends with its next keepalive.
     env.sleep(Duration::from_secs(3)).await;
-    let refused = log.status(&node, env.now() + PATIENCE).await.err().context("the log has not opened")?;
+    let refused =
+        log.status(&node, env.now() + PATIENCE).await.err().context("the log has not opened")?;
     ensure!(says_why(&refused.message), "{refused}");
 
     disk.fail_syncs(false);
@@ -76,7 +81,8 @@ fn writes_resume_by_themselves_after_the_files_of_most_voters_have_failed() {
             let insert = |value: u32| format!("INSERT DATA {{ <urn:a> <urn:p> {value} }}");
             client.update(&insert(1)).await?;
 
-            let disks = ["log-va", "log-or"].map(|node| cluster.disk(&name(node)).expect("a log node has a disk"));
+            let disks = ["log-va", "log-or"]
+                .map(|node| cluster.disk(&name(node)).expect("a log node has a disk"));
             let fail = |fails| {
                 for disk in &disks {
                     disk.fail_syncs(fails);
@@ -84,15 +90,23 @@ fn writes_resume_by_themselves_after_the_files_of_most_voters_have_failed() {
                 }
             };
             fail(true);
-            ensure!(client.within(seconds(4)).update(&insert(1)).await.is_err(), "a majority has synced");
+            ensure!(
+                client.within(seconds(4)).update(&insert(1)).await.is_err(),
+                "a majority has synced"
+            );
             env.sleep(seconds(90)).await;
             fail(false);
 
             client.within(seconds(20)).update(&insert(2)).await?;
-            let found = client.query_all("SELECT ?o { <urn:a> <urn:p> ?o }", Position::Latest).await?;
+            let found =
+                client.query_all("SELECT ?o { <urn:a> <urn:p> ?o }", Position::Latest).await?;
             ensure!(found.rows.len() == 2, "{:?}", found.rows);
             env.sleep(seconds(15)).await;
-            let reopened = client.vitals().await?.into_iter().filter(|vitals| vitals.counters.log_reopenings > 0);
+            let reopened = client
+                .vitals()
+                .await?
+                .into_iter()
+                .filter(|vitals| vitals.counters.log_reopenings > 0);
             let reopened = Vec::from_iter(reopened.map(|vitals| vitals.node.to_string()));
             ensure!(reopened == ["log-or", "log-va"], "{reopened:?}");
             Ok(())

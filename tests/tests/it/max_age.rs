@@ -1,4 +1,5 @@
-//! Reads with a greatest age are local while the log answers. The simulator checks their bound under all faults.
+//! Reads with a greatest age are local while the log answers. The simulator checks their bound
+//! under all faults.
 
 use anyhow::{Result, ensure};
 use beam_client::{Client, ClientError, Position, Version};

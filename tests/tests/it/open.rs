@@ -1,9 +1,11 @@
-//! Transactions over several calls. The simulator checks them under faults, and the tests of RDF4J through gateways.
+//! Transactions over several calls. The simulator checks them under faults, and the tests of RDF4J
+//! through gateways.
 
 use crate::repartition::partition_into;
 use anyhow::{Context, Result, ensure};
 use beam_client::{
-    Builder, Client, ClientError, Edit, GraphSet, Graphs, OpenTransaction, Position, Row, Scope, Statement,
+    Builder, Client, ClientError, Edit, GraphSet, Graphs, OpenTransaction, Position, Row, Scope,
+    Statement,
 };
 use beam_client_core::internal::OpenTransactionInternals;
 use beam_disk::sim::Loss;
@@ -18,18 +20,31 @@ use std::fmt::Debug;
 const EVERYTHING: &str = "SELECT ?s ?p ?o ?g { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } }";
 
 /// Runs a story with an admin at each of two api nodes.
-fn run(partitions: u32, story: impl AsyncFnOnce(SimCluster, [Client; 2]) -> Result<()> + Send + 'static) {
+fn run(
+    partitions: u32,
+    story: impl AsyncFnOnce(SimCluster, [Client; 2]) -> Result<()> + Send + 'static,
+) {
     with_large_stack(move || {
         SimWorld::run(80, |world| async move {
             let mut cluster = SimCluster::start(world, 0.0, |topology| {
                 partition_into(topology, partitions);
-                topology.nodes.retain(|node| !node.has_role(Role::View) || node.datacenter == name("va"));
+                topology
+                    .nodes
+                    .retain(|node| !node.has_role(Role::View) || node.datacenter == name("va"));
             })
             .await?;
             let everywhere = [name("va"), name("or"), name("ie")];
-            let here = cluster.client_within(&name("va"), &everywhere, ClientRole::Admin, seconds(60)).await?;
-            let there =
-                cluster.client_within(&name("or"), &[name("or"), name("va")], ClientRole::Admin, seconds(60)).await?;
+            let here = cluster
+                .client_within(&name("va"), &everywhere, ClientRole::Admin, seconds(60))
+                .await?;
+            let there = cluster
+                .client_within(
+                    &name("or"),
+                    &[name("or"), name("va")],
+                    ClientRole::Admin,
+                    seconds(60),
+                )
+                .await?;
             here.query_all("ASK { ?s ?p ?o }", Position::Latest).await?;
             story(cluster, [here, there]).await
         })
@@ -40,12 +55,20 @@ fn iri(text: impl std::fmt::Display) -> Term {
     Term::Iri(format!("urn:{text}"))
 }
 
-async fn edit(transaction: &OpenTransaction, scope: &Scope, edits: Vec<Edit>) -> Result<(), ClientError> {
+async fn edit(
+    transaction: &OpenTransaction,
+    scope: &Scope,
+    edits: Vec<Edit>,
+) -> Result<(), ClientError> {
     transaction.edit(scope, stream::iter([Ok(edits)])).await
 }
 
 async fn holds(client: &Client, pattern: &str) -> Result<bool> {
-    client.query_all(&format!("ASK {{ {pattern} }}"), Position::Latest).await?.boolean().context("it is an ASK")
+    client
+        .query_all(&format!("ASK {{ {pattern} }}"), Position::Latest)
+        .await?
+        .boolean()
+        .context("it is an ASK")
 }
 
 fn fails_with<T: Debug>(result: Result<T, ClientError>, code: Code) -> Result<String> {
@@ -63,9 +86,12 @@ fn sorted(mut rows: Vec<Row>) -> Vec<String> {
 
 /// A step, and the update that has the same effect by itself.
 fn draw_step(env: &Env) -> (Option<Edit>, String) {
-    let [s, p, o] = [("s", 4), ("p", 2), ("s", 4)].map(|(kind, count)| format!("{kind}{}", env.random_below(count)));
+    let [s, p, o] = [("s", 4), ("p", 2), ("s", 4)]
+        .map(|(kind, count)| format!("{kind}{}", env.random_below(count)));
     let graph = [None, Some("g0"), Some("g1")][env.random_below(3)];
-    let within = |triple: &str| graph.map_or(triple.to_owned(), |graph| format!("GRAPH <urn:{graph}> {{ {triple} }}"));
+    let within = |triple: &str| {
+        graph.map_or(triple.to_owned(), |graph| format!("GRAPH <urn:{graph}> {{ {triple} }}"))
+    };
     let (fact, data) = ([&s, &p, &o].map(iri), within(&format!("<urn:{s}> <urn:{p}> <urn:{o}>")));
     let graphs = graph.map_or(Graphs::Default, |graph| Graphs::Named(iri(graph)));
     let matching = |pattern, graphs| Some(Edit::DeleteMatching { pattern, graphs });
@@ -74,16 +100,28 @@ fn draw_step(env: &Env) -> (Option<Edit>, String) {
         0..=4 => (Some(Edit::Insert(fact, graph.map(iri))), format!("INSERT DATA {{ {data} }}")),
         5 => (Some(Edit::Delete(fact, graph.map(iri))), format!("DELETE DATA {{ {data} }}")),
         6 => {
-            let sparql = format!("DELETE WHERE {{ {} }}", within(&format!("?s <urn:{p}> <urn:{o}>")));
+            let sparql =
+                format!("DELETE WHERE {{ {} }}", within(&format!("?s <urn:{p}> <urn:{o}>")));
             (matching([None, Some(iri(p)), Some(iri(o))], graphs), sparql)
         }
         7 => {
-            let sparql =
-                format!("DELETE WHERE {{ <urn:{s}> ?p ?o }} ; DELETE WHERE {{ GRAPH ?g {{ <urn:{s}> ?p ?o }} }}");
+            let sparql = format!(
+                "DELETE WHERE {{ <urn:{s}> ?p ?o }} ; DELETE WHERE {{ GRAPH ?g {{ <urn:{s}> ?p ?o \
+                 }} }}"
+            );
             (matching([Some(iri(s)), None, None], Graphs::All), sparql)
         }
-        8 => (matching([None, None, None], graphs), format!("DELETE WHERE {{ {} }}", within("?s ?p ?o"))),
-        9 => (None, format!("INSERT {{ {} }} WHERE {{ ?a <urn:{p}> ?b . ?b ?p ?c }}", within("?a <urn:p0> ?c"))),
+        8 => (
+            matching([None, None, None], graphs),
+            format!("DELETE WHERE {{ {} }}", within("?s ?p ?o")),
+        ),
+        9 => (
+            None,
+            format!(
+                "INSERT {{ {} }} WHERE {{ ?a <urn:{p}> ?b . ?b ?p ?c }}",
+                within("?a <urn:p0> ?c")
+            ),
+        ),
         10 => (
             None,
             format!(
@@ -91,18 +129,25 @@ fn draw_step(env: &Env) -> (Option<Edit>, String) {
                 within("?o <urn:p1> ?s")
             ),
         ),
-        _ => (None, ["ADD <urn:g0> TO DEFAULT", "COPY DEFAULT TO <urn:g1>"][env.random_below(2)].to_owned()),
+        _ => (
+            None,
+            ["ADD <urn:g0> TO DEFAULT", "COPY DEFAULT TO <urn:g1>"][env.random_below(2)].to_owned(),
+        ),
     }
 }
 
-/// Each step is also committed by itself in another database, which the transaction must equal at every query and after its commit.
+/// Each step is also committed by itself in another database, which the transaction must equal at
+/// every query and after its commit.
 #[test]
 fn steps_have_the_effect_of_single_updates() {
     run(2, async |cluster, [client, _]| {
         let env = cluster.env();
         client.create_database("plain").await?;
         let plain = client.database("plain");
-        let queries = [EVERYTHING, "SELECT ?o (COUNT(*) AS ?n) { <urn:s0> <urn:p0>+ ?o . ?o ?p ?x } GROUP BY ?o"];
+        let queries = [
+            EVERYTHING,
+            "SELECT ?o (COUNT(*) AS ?n) { <urn:s0> <urn:p0>+ ?o . ?o ?p ?x } GROUP BY ?o",
+        ];
         let mut rows_seen = 0;
 
         for round in 0..8 {
@@ -123,14 +168,23 @@ fn steps_have_the_effect_of_single_updates() {
                 }
                 for query in queries.iter().filter(|_| is_queried) {
                     let expected = sorted(plain.query_all(query, Position::Latest).await?.rows);
-                    ensure!(sorted(transaction.query(query).await?.rows) == expected, "after {sparql}: {query}");
+                    ensure!(
+                        sorted(transaction.query(query).await?.rows) == expected,
+                        "after {sparql}: {query}"
+                    );
                     rows_seen += expected.len();
                 }
             }
-            ensure!(sorted(client.query_all(EVERYTHING, Position::Latest).await?.rows) == before, "a step is visible");
+            ensure!(
+                sorted(client.query_all(EVERYTHING, Position::Latest).await?.rows) == before,
+                "a step is visible"
+            );
             transaction.commit().await?;
             let expected = sorted(plain.query_all(EVERYTHING, Position::Latest).await?.rows);
-            ensure!(sorted(client.query_all(EVERYTHING, Position::Latest).await?.rows) == expected, "round {round}");
+            ensure!(
+                sorted(client.query_all(EVERYTHING, Position::Latest).await?.rows) == expected,
+                "round {round}"
+            );
         }
         ensure!(rows_seen > 100, "the queries found only {rows_seen} rows");
         Ok(())
@@ -148,17 +202,24 @@ fn conflicts_failures_and_limits_commit_nothing() {
 }
 
 async fn conflicts(here: &Client, there: &Client) -> Result<()> {
-    const COUNT: &str = "DELETE { <urn:c> <urn:is> ?n } INSERT { <urn:c> <urn:is> ?m } WHERE { <urn:c> <urn:is> ?n BIND(?n + 1 AS ?m) }";
+    const COUNT: &str = "DELETE { <urn:c> <urn:is> ?n } INSERT { <urn:c> <urn:is> ?m } WHERE { \
+                         <urn:c> <urn:is> ?n BIND(?n + 1 AS ?m) }";
     here.update("INSERT DATA { <urn:c> <urn:is> 0 }").await?;
 
     // Write skew: each books a seat if the other one is free.
     let [first, second] = [here.begin().await?, there.begin().await?];
     for (transaction, seen, taken) in [(&first, "a", "b"), (&second, "b", "a")] {
-        ensure!(transaction.query(&format!("ASK {{ <urn:{seen}> <urn:taken> ?by }}")).await?.boolean() == Some(false));
+        ensure!(
+            transaction.query(&format!("ASK {{ <urn:{seen}> <urn:taken> ?by }}")).await?.boolean()
+                == Some(false)
+        );
         transaction.update(&format!("INSERT DATA {{ <urn:{taken}> <urn:taken> 1 }}")).await?;
     }
     first.commit().await?;
-    ensure!(second.query("ASK { <urn:b> <urn:taken> ?by }").await?.boolean() == Some(false), "its version has changed");
+    ensure!(
+        second.query("ASK { <urn:b> <urn:taken> ?by }").await?.boolean() == Some(false),
+        "its version has changed"
+    );
     fails_with(second.commit().await, Code::Conflict)?;
     ensure!(!holds(here, "<urn:a> <urn:taken> ?by").await?);
 
@@ -169,12 +230,16 @@ async fn conflicts(here: &Client, there: &Client) -> Result<()> {
     blind.commit().await?;
     ensure!(holds(here, "<urn:c> <urn:is> 2").await?, "an increment is lost");
 
-    // The rest of an unfinished result is unknown, and so are its reads. Later steps do not wait for it.
+    // The rest of an unfinished result is unknown, and so are its reads. Later steps do not wait
+    // for it.
     let partial = here.begin().await?;
     let digits = "{ 0 1 2 3 4 5 6 7 8 9 }";
-    let many = ["a", "b", "c", "d", "e", "f", "g"].map(|name| format!("VALUES ?{name} {digits}")).join(" ");
-    let mut answer =
-        partial.query_statement(&Statement::new(format!("SELECT * {{ <urn:c> <urn:is> ?n {many} }}"))).await?;
+    let many = ["a", "b", "c", "d", "e", "f", "g"]
+        .map(|name| format!("VALUES ?{name} {digits}"))
+        .join(" ");
+    let mut answer = partial
+        .query_statement(&Statement::new(format!("SELECT * {{ <urn:c> <urn:is> ?n {many} }}")))
+        .await?;
     answer.next().await?.context("a row")?;
     partial.update("INSERT DATA { <urn:copy> <urn:is> 2 }").await?;
     drop(answer);
@@ -189,9 +254,17 @@ async fn failed_steps(client: &Client) -> Result<()> {
     let settings = Some(Term::Iri(beam_client::SETTINGS_GRAPH.into()));
     let cases = [
         (&confined, Edit::Insert(fact(), None), Code::Denied),
-        (&confined, Edit::DeleteMatching { pattern: [None, None, None], graphs: Graphs::Default }, Code::Denied),
+        (
+            &confined,
+            Edit::DeleteMatching { pattern: [None, None, None], graphs: Graphs::Default },
+            Code::Denied,
+        ),
         (&Scope::default(), Edit::Insert(fact(), settings), Code::Denied),
-        (&Scope::default(), Edit::Insert([Term::string("s"), iri("p"), iri("o")], None), Code::Invalid),
+        (
+            &Scope::default(),
+            Edit::Insert([Term::string("s"), iri("p"), iri("o")], None),
+            Code::Invalid,
+        ),
     ];
     let ann = client.on_behalf_of(name("ann"));
     for (scope, bad, code) in cases {
@@ -200,7 +273,10 @@ async fn failed_steps(client: &Client) -> Result<()> {
         fails_with(transaction.query("SELECT oops").await, Code::Invalid)?;
         transaction.keep_alive().await.context("a failed query has ended it")?;
         fails_with(edit(&transaction, scope, vec![bad]).await, code)?;
-        fails_with(ann.resume_transaction(transaction.key().clone()).commit().await, Code::NoTransaction)?;
+        fails_with(
+            ann.resume_transaction(transaction.key().clone()).commit().await,
+            Code::NoTransaction,
+        )?;
     }
     let demoted = ann.begin().await?;
     edit(&demoted, &confined, vec![Edit::Insert(fact(), Some(iri("own")))]).await?;
@@ -215,8 +291,17 @@ async fn failed_steps(client: &Client) -> Result<()> {
         vec![Edit::DeleteMatching { pattern: [Some(iri("c")), None, None], graphs: Graphs::All }],
     )
     .await?;
-    edit(&transaction, &confined, vec![Edit::Insert([iri("c"), iri("p"), iri("o")], Some(iri("own")))]).await?;
-    let seen = transaction.query_statement(&Statement::new(EVERYTHING).scope(confined)).await?.all().await?;
+    edit(
+        &transaction,
+        &confined,
+        vec![Edit::Insert([iri("c"), iri("p"), iri("o")], Some(iri("own")))],
+    )
+    .await?;
+    let seen = transaction
+        .query_statement(&Statement::new(EVERYTHING).scope(confined))
+        .await?
+        .all()
+        .await?;
     ensure!(seen.rows.len() == 1, "{:?}", seen.rows);
     transaction.commit().await?;
     ensure!(holds(client, "<urn:c> <urn:is> ?n").await?);
@@ -232,7 +317,8 @@ async fn failed_steps(client: &Client) -> Result<()> {
     Ok(())
 }
 
-/// The inserts take several times the memory of the transaction, and one of them is longer than a frame.
+/// The inserts take several times the memory of the transaction, and one of them is longer than a
+/// frame.
 async fn large_inserts(client: &Client) -> Result<()> {
     const FACTS: usize = 17_000;
     let small = Scope { memory_bytes: Some(6 << 20), ..Scope::default() };
@@ -249,8 +335,9 @@ async fn large_inserts(client: &Client) -> Result<()> {
     ];
     edit(&transaction, &small, first).await?;
     for half in [0..FACTS / 2, FACTS / 2..FACTS] {
-        let inserts =
-            half.map(|number| Edit::Insert([iri(number), iri("p"), Term::string(format!("fact {number}"))], graph()));
+        let inserts = half.map(|number| {
+            Edit::Insert([iri(number), iri("p"), Term::string(format!("fact {number}"))], graph())
+        });
         edit(&transaction, &small, inserts.collect()).await?;
     }
     let refusal = fails_with(transaction.query("ASK {}").await, Code::TooLarge)?;
@@ -258,10 +345,18 @@ async fn large_inserts(client: &Client) -> Result<()> {
     ensure!(holds(client, "GRAPH <urn:large> { <urn:old> ?p ?o }").await?);
     transaction.commit().await?;
 
-    let count =
-        format!("{{ SELECT (COUNT(*) AS ?n) {{ GRAPH <urn:large> {{ ?s ?p ?o }} }} }} FILTER(?n = {FACTS} + 1)");
-    ensure!(holds(client, &count).await? && !holds(client, "GRAPH <urn:large> { <urn:old> ?p ?o }").await?);
-    let rows = client.query_all("SELECT ?o { GRAPH <urn:large> { <urn:long> ?p ?o } }", Position::Latest).await?.rows;
+    let count = format!(
+        "{{ SELECT (COUNT(*) AS ?n) {{ GRAPH <urn:large> {{ ?s ?p ?o }} }} }} FILTER(?n = {FACTS} \
+         + 1)"
+    );
+    ensure!(
+        holds(client, &count).await?
+            && !holds(client, "GRAPH <urn:large> { <urn:old> ?p ?o }").await?
+    );
+    let rows = client
+        .query_all("SELECT ?o { GRAPH <urn:large> { <urn:long> ?p ?o } }", Position::Latest)
+        .await?
+        .rows;
     ensure!(rows == [[Some(long)]], "the long term has changed");
 
     // The copy is too large for a query to see it, which must not end its transaction.
@@ -304,11 +399,14 @@ async fn owners_and_idleness(env: &Env, client: &Client) -> Result<()> {
     fails_with(abandoned.swap_remove(0).commit().await, Code::NoTransaction)?;
     ann.begin().await?.rollback().await?;
     kept.commit().await?;
-    ensure!(holds(client, "<urn:kept> ?p ?o").await? && !holds(client, "<urn:abandoned> ?p ?o").await?);
+    ensure!(
+        holds(client, "<urn:kept> ?p ?o").await? && !holds(client, "<urn:abandoned> ?p ?o").await?
+    );
     Ok(())
 }
 
-/// The time is simulated. Datacenter `va` is 60 ms from its nearest neighbour, and the leader is at most 76 ms away.
+/// The time is simulated. Datacenter `va` is 60 ms from its nearest neighbour, and the leader is at
+/// most 76 ms away.
 #[test]
 fn any_number_of_steps_takes_two_round_trips() {
     run(1, async |cluster, [client, _]| {
@@ -331,22 +429,34 @@ fn any_number_of_steps_takes_two_round_trips() {
         let round_trip = env.now() - began;
         ensure!(round_trip > ms(55), "{round_trip:?}");
 
-        let [blind, short, long] = [timed(10, false).await?, timed(1, true).await?, timed(11, true).await?];
-        ensure!(blind < round_trip.mul_f64(1.6), "{blind:?} without reads, for a round trip of {round_trip:?}");
-        ensure!(short < round_trip.mul_f64(2.4), "{short:?} with reads, for a round trip of {round_trip:?}");
+        let [blind, short, long] =
+            [timed(10, false).await?, timed(1, true).await?, timed(11, true).await?];
+        ensure!(
+            blind < round_trip.mul_f64(1.6),
+            "{blind:?} without reads, for a round trip of {round_trip:?}"
+        );
+        ensure!(
+            short < round_trip.mul_f64(2.4),
+            "{short:?} with reads, for a round trip of {round_trip:?}"
+        );
         let each_step = (long - short) / 20;
-        ensure!(each_step < ms(5), "a step takes {each_step:?}, which is more than its calls within the datacenter");
+        ensure!(
+            each_step < ms(5),
+            "a step takes {each_step:?}, which is more than its calls within the datacenter"
+        );
         Ok(())
     });
 }
 
-/// A commit is sent, and repeated elsewhere after each of some delays. So the two meet in every order.
+/// A commit is sent, and repeated elsewhere after each of some delays. So the two meet in every
+/// order.
 #[test]
 fn a_repeated_commit_has_the_outcome_of_the_first() {
     run(1, async |mut cluster, [here, there]| {
         let env = cluster.env();
         let mut outcomes = std::collections::BTreeSet::new();
-        // This client cannot reach the node of the transaction, so it aborts what is not committed yet.
+        // This client cannot reach the node of the transaction, so it aborts what is not committed
+        // yet.
         let apart = cluster.client(&name("ie"), &[name("ie")], ClientRole::Writer).await?;
         for delay in (0..600).step_by(60) {
             let transaction = here.begin().await?;
@@ -357,11 +467,16 @@ fn a_repeated_commit_has_the_outcome_of_the_first() {
                 env.sleep(ms(delay)).await;
                 transaction.commit().await
             };
-            let (first, repeated) = tokio::join!(biased; first, apart.resume_transaction(key.clone()).commit());
+            let (first, repeated) =
+                tokio::join!(biased; first, apart.resume_transaction(key.clone()).commit());
             let last = there.resume_transaction(key).commit().await;
 
-            let [first, repeated, last] = [first, repeated, last].map(|outcome| outcome.map_err(|error| error.code()));
-            ensure!(first == repeated && first == last, "after {delay} ms: {first:?}, {repeated:?}, {last:?}");
+            let [first, repeated, last] =
+                [first, repeated, last].map(|outcome| outcome.map_err(|error| error.code()));
+            ensure!(
+                first == repeated && first == last,
+                "after {delay} ms: {first:?}, {repeated:?}, {last:?}"
+            );
             ensure!(first.is_ok() || first == Err(Some(Code::NoTransaction)), "{first:?}");
             ensure!(holds(&here, &fact).await? == first.is_ok(), "after {delay} ms: {first:?}");
             outcomes.insert(first.is_ok());
@@ -377,7 +492,10 @@ fn a_repeated_commit_has_the_outcome_of_the_first() {
             cluster.kill_node(node, Loss::Nothing).await;
         }
         ensure!(here.resume_transaction(committed_key).commit().await? == version);
-        fails_with(here.resume_transaction(lost_key.clone()).query("ASK {}").await, Code::NoTransaction)?;
+        fails_with(
+            here.resume_transaction(lost_key.clone()).query("ASK {}").await,
+            Code::NoTransaction,
+        )?;
         fails_with(here.resume_transaction(lost_key).commit().await, Code::NoTransaction)?;
         ensure!(!holds(&here, "<urn:lost> ?p ?o").await?);
         Ok(())

@@ -1,5 +1,6 @@
-//! Overload. If views cannot keep up with the write load, writers are slowed down, so that `Latest` reads wait a few seconds at most and
-//! no transaction id expires. An api node refuses requests beyond its limits at once, with a retry delay, and retries succeed.
+//! Overload. If views cannot keep up with the write load, writers are slowed down, so that `Latest`
+//! reads wait a few seconds at most and no transaction id expires. An api node refuses requests
+//! beyond its limits at once, with a retry delay, and retries succeed.
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, LOADS_IN_FLIGHT, Position};
@@ -18,7 +19,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(60);
-/// The window in which transaction ids are remembered, in entries. Small, so that a slow writer would exceed it.
+/// The window in which transaction ids are remembered, in entries. Small, so that a slow writer
+/// would exceed it.
 const WINDOW: u64 = 2000;
 /// Writers with one transaction in flight each.
 const WRITERS: u64 = 24;
@@ -26,7 +28,8 @@ const WRITERS: u64 = 24;
 const LETTERS: usize = 12_000;
 /// Duration of the load.
 const LOAD: Duration = Duration::from_secs(25);
-/// Limit for a `Latest` read: the lag at which writes are refused, plus entries in flight and the round trip to the log.
+/// Limit for a `Latest` read: the lag at which writes are refused, plus entries in flight and the
+/// round trip to the log.
 const LATEST_MAX: Duration = Duration::from_secs(8);
 
 #[derive(Default)]
@@ -52,25 +55,37 @@ async fn load_without_end(world: SimWorld) -> Result<()> {
     let clients = cluster.clients(PATIENCE).await?;
     let here = cluster.topology.datacenters[0].clone();
     let reader = clients[&here].clone();
-    let writer = cluster.client_within(&here, std::slice::from_ref(&here), ClientRole::Writer, PATIENCE).await?;
+    let writer = cluster
+        .client_within(&here, std::slice::from_ref(&here), ClientRole::Writer, PATIENCE)
+        .await?;
     slow_views_down(&cluster);
 
     let load = Arc::new(Load::default());
     let writers: Vec<_> = (0..WRITERS)
-        .map(|number| env.tasks().serve("load.write", write(env.clone(), writer.clone(), load.clone(), number)))
+        .map(|number| {
+            env.tasks()
+                .serve("load.write", write(env.clone(), writer.clone(), load.clone(), number))
+        })
         .collect();
     let (mut reads, mut longest) = (0, Duration::ZERO);
     let until = env.now() + LOAD;
     while env.now() < until {
         let asked = env.now();
-        reader.query_all("ASK { <urn:load> ?p ?o }", Position::Latest).await.context("a read of Latest")?;
+        reader
+            .query_all("ASK { <urn:load> ?p ?o }", Position::Latest)
+            .await
+            .context("a read of Latest")?;
         longest = longest.max(env.now() - asked);
         reads += 1;
     }
     load.stop.store(true, Relaxed);
     let running = async || Ok(writers.iter().filter(|writer| !writer.is_finished()).count());
     let patience = (until + PATIENCE).saturating_duration_since(env.now());
-    eventually("no writer runs").within(patience).every_ms(50).sees(running, |count| *count == 0).await?;
+    eventually("no writer runs")
+        .within(patience)
+        .every_ms(50)
+        .sees(running, |count| *count == 0)
+        .await?;
     let failed = load.failed.lock().expect("not poisoned").take();
     ensure!(failed.is_none(), "{}", failed.unwrap_or_default());
     let written = load.written.load(Relaxed);
@@ -79,7 +94,9 @@ async fn load_without_end(world: SimWorld) -> Result<()> {
     ensure!(longest > Duration::from_secs(2), "the views kept up: the load was too small");
     ensure!(written > WRITERS, "nothing was written");
 
-    let found = reader.query_all("SELECT (COUNT(*) AS ?n) { <urn:load> <urn:p> ?o }", Position::Latest).await?;
+    let found = reader
+        .query_all("SELECT (COUNT(*) AS ?n) { <urn:load> <urn:p> ?o }", Position::Latest)
+        .await?;
     let count = found.rows.first().and_then(|row| row[0].clone()).context("a count")?;
     let Term::Literal { lexical, .. } = &count else { anyhow::bail!("{count:?} is no number") };
     ensure!(*lexical == written.to_string(), "{lexical} facts exist, {written} were acknowledged");
@@ -104,7 +121,8 @@ fn a_load_that_waits_for_the_views_sends_each_batch_once() {
 
 async fn load_with_slow_views(world: SimWorld) -> Result<()> {
     const BATCHES: u64 = 600;
-    let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
+    let mut cluster =
+        SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
     let (env, clients) = (cluster.env(), cluster.clients(PATIENCE).await?);
     let client = &clients[&cluster.topology.datacenters[0]];
     let before = client.update("INSERT DATA { <urn:load> <urn:p> 0 }").await?.version;
@@ -112,14 +130,23 @@ async fn load_with_slow_views(world: SimWorld) -> Result<()> {
 
     let batch = |_| {
         let (mut builder, iri) = (Builder::new(), |text: &str| Term::Iri(text.into()));
-        let letters: String = (0..LETTERS / 16).map(|_| format!("{:016x}", env.random_u64())).collect();
-        builder.insert([iri("urn:load"), iri("urn:p"), Term::string(letters)], None).map(|()| builder)
+        let letters: String =
+            (0..LETTERS / 16).map(|_| format!("{:016x}", env.random_u64())).collect();
+        builder
+            .insert([iri("urn:load"), iri("urn:p"), Term::string(letters)], None)
+            .map(|()| builder)
     };
     let (mut last, mut longest) = (env.now(), Duration::ZERO);
-    let note_pause = |_: &_| longest = longest.max(env.now() - std::mem::replace(&mut last, env.now()));
-    let loaded = client.load(futures::stream::iter((0..BATCHES).map(batch)), LOADS_IN_FLIGHT, note_pause).await?;
+    let note_pause =
+        |_: &_| longest = longest.max(env.now() - std::mem::replace(&mut last, env.now()));
+    let loaded = client
+        .load(futures::stream::iter((0..BATCHES).map(batch)), LOADS_IN_FLIGHT, note_pause)
+        .await?;
 
-    ensure!(longest > Duration::from_millis(300), "the views kept up: the longest pause was {longest:?}");
+    ensure!(
+        longest > Duration::from_millis(300),
+        "the views kept up: the longest pause was {longest:?}"
+    );
     let after = client.query_all("ASK {}", Position::Latest).await?.version;
     assert_eq!((loaded.transactions, after.index.0 - before.index.0), (BATCHES, BATCHES));
     Ok(())
@@ -131,8 +158,10 @@ async fn write(env: Env, client: Client, load: Arc<Load>, writer: u64) {
         if load.stop.load(Relaxed) {
             return;
         }
-        let letters: String = (0..LETTERS / 16).map(|_| format!("{:016x}", env.random_u64())).collect();
-        let update = format!("INSERT DATA {{ <urn:load> <urn:p> \"{writer} {number} {letters}\" }}");
+        let letters: String =
+            (0..LETTERS / 16).map(|_| format!("{:016x}", env.random_u64())).collect();
+        let update =
+            format!("INSERT DATA {{ <urn:load> <urn:p> \"{writer} {number} {letters}\" }}");
         // The client retries refused calls until its timeout.
         if let Err(error) = client.update(&update).await {
             *load.failed.lock().expect("not poisoned") = Some(format!("writer {writer}: {error}"));
@@ -206,7 +235,10 @@ impl ApiNode {
     }
 
     /// Sends simultaneous requests. Refusals must be immediate and suggest a retry delay.
-    async fn send_all<F: Future<Output = Result<(), CallError>>>(&self, one: impl Fn(usize) -> F) -> Result<Outcomes> {
+    async fn send_all<F: Future<Output = Result<(), CallError>>>(
+        &self,
+        one: impl Fn(usize) -> F,
+    ) -> Result<Outcomes> {
         let before = self.load().await?.refused;
         let came = self.env.now();
         let all = join_all((0..AT_ONCE).map(|number| {
@@ -229,7 +261,11 @@ impl ApiNode {
             }
         }
         let counted = self.load().await?.refused - before;
-        ensure!(counted == outcomes.refused as u64, "{} refusals, but the node counted {counted}", outcomes.refused);
+        ensure!(
+            counted == outcomes.refused as u64,
+            "{} refusals, but the node counted {counted}",
+            outcomes.refused
+        );
         Ok(outcomes)
     }
 }
@@ -257,7 +293,11 @@ async fn too_many_transactions(world: SimWorld) -> Result<()> {
             }
         })
         .await?;
-    ensure!(outcomes.accepted == WRITES, "{} of {AT_ONCE} transactions were accepted", outcomes.accepted);
+    ensure!(
+        outcomes.accepted == WRITES,
+        "{} of {AT_ONCE} transactions were accepted",
+        outcomes.accepted
+    );
 
     // Clients retry after the suggested delay, and all succeed.
     let many = (0..AT_ONCE).map(|number| {
@@ -265,7 +305,10 @@ async fn too_many_transactions(world: SimWorld) -> Result<()> {
         async move {
             let mut facts = Builder::new();
             let iri = |text: &str| Term::Iri(text.to_owned());
-            facts.insert([iri("urn:program"), iri("urn:p"), Term::string(format!("{number}"))], None)?;
+            facts.insert(
+                [iri("urn:program"), iri("urn:p"), Term::string(format!("{number}"))],
+                None,
+            )?;
             anyhow::Ok(client.write(facts).await?)
         }
     });
@@ -292,10 +335,15 @@ async fn too_many_queries(world: SimWorld) -> Result<()> {
     let api = &ApiNode::open(world).await?;
     // `Recent` needs no round trip to the log, during which a query would not count as running.
     let outcomes = api.send_all(|_| api.ask(Position::Recent)).await?;
-    ensure!(outcomes.accepted == RUNNING + WAITING, "{} of {AT_ONCE} queries were accepted", outcomes.accepted);
+    ensure!(
+        outcomes.accepted == RUNNING + WAITING,
+        "{} of {AT_ONCE} queries were accepted",
+        outcomes.accepted
+    );
 
     let refused = api.load().await?.refused;
-    let many = (0..AT_ONCE).map(|_| api.client.query_all("ASK { <urn:api> <urn:p> 0 }", Position::Latest));
+    let many =
+        (0..AT_ONCE).map(|_| api.client.query_all("ASK { <urn:api> <urn:p> 0 }", Position::Latest));
     for answered in join_all(many).await {
         answered?;
     }
@@ -303,7 +351,8 @@ async fn too_many_queries(world: SimWorld) -> Result<()> {
     Ok(())
 }
 
-/// Views are cut off from the log. `Latest` queries wait for them, and must not block `Recent` ones.
+/// Views are cut off from the log. `Latest` queries wait for them, and must not block `Recent`
+/// ones.
 #[test]
 fn queries_that_wait_for_lagging_views_do_not_block_others() {
     with_large_stack(|| SimWorld::run(24, views_behind));
@@ -311,7 +360,8 @@ fn queries_that_wait_for_lagging_views_do_not_block_others() {
 
 async fn views_behind(world: SimWorld) -> Result<()> {
     let api = &ApiNode::open(world).await?;
-    let addresses = |role| api.cluster.topology.nodes_with(role).map(|node| node.address).collect::<Vec<_>>();
+    let addresses =
+        |role| api.cluster.topology.nodes_with(role).map(|node| node.address).collect::<Vec<_>>();
     let net = api.cluster.world.net();
     net.part(&addresses(Role::Log), &addresses(Role::View));
     api.client.update("INSERT DATA { <urn:api> <urn:p> 1 }").await?;
@@ -354,15 +404,20 @@ fn a_writer_waits_for_lagging_views_until_shortly_before_its_deadline() {
 async fn write_while_views_lag(world: SimWorld) -> Result<()> {
     let api = ApiNode::open(world).await?;
     let net = api.cluster.world.net();
-    let addresses = |role| Vec::from_iter(api.cluster.topology.nodes_with(role).map(|node| node.address));
+    let addresses =
+        |role| Vec::from_iter(api.cluster.topology.nodes_with(role).map(|node| node.address));
     net.part(&addresses(Role::Log), &addresses(Role::View));
     write_within(&api, PATIENCE).await.context("the entry that the views miss")?;
     api.env.sleep(Duration::from_secs(5)).await;
 
     let began = api.env.now();
-    let error = write_within(&api, Duration::from_secs(3)).await.err().context("the write was accepted")?;
+    let error =
+        write_within(&api, Duration::from_secs(3)).await.err().context("the write was accepted")?;
     let waited = api.env.now() - began;
-    ensure!(error.code == Code::Overloaded && error.message.contains("Write more slowly"), "{error}");
+    ensure!(
+        error.code == Code::Overloaded && error.message.contains("Write more slowly"),
+        "{error}"
+    );
     ensure!((2400..2700).contains(&waited.as_millis()), "the refusal came after {waited:?}");
 
     let healing = async {

@@ -24,17 +24,29 @@ impl Observer for Silent {
 }
 
 async fn follow(env: &Env, client: &Client, file: &Path, at_end: AtEnd) -> Result<()> {
-    let destination = Nodes { client: client.clone(), timeout: PATIENCE, observer: Arc::new(Silent) };
+    let destination =
+        Nodes { client: client.clone(), timeout: PATIENCE, observer: Arc::new(Silent) };
     let source = Source::Files(Files { path: file.into(), at_end });
     let mut report = |_: Event<'_>| {};
-    let follower = Follower::new(env, &destination, source, "orders".into(), at_end, Checks::default(), &mut report);
+    let follower = Follower::new(
+        env,
+        &destination,
+        source,
+        "orders".into(),
+        at_end,
+        Checks::default(),
+        &mut report,
+    );
     follower.run(Start::Resume).await
 }
 
-/// Replaces the fact of each new patch by one with this round. A patch that is applied again then gets a second round.
+/// Replaces the fact of each new patch by one with this round. A patch that is applied again then
+/// gets a second round.
 async fn consume(client: &Client, round: usize) -> Result<()> {
-    let update =
-        format!("DELETE {{ ?s <urn:is> 'new' }} INSERT {{ ?s <urn:round> {round} }} WHERE {{ ?s <urn:is> 'new' }}");
+    let update = format!(
+        "DELETE {{ ?s <urn:is> 'new' }} INSERT {{ ?s <urn:round> {round} }} WHERE {{ ?s <urn:is> \
+         'new' }}"
+    );
     client.update(&update).await?;
     Ok(())
 }
@@ -47,7 +59,8 @@ fn two_followers_that_are_killed_at_any_time_apply_each_patch_once() {
 }
 
 async fn killed_followers(world: SimWorld) -> Result<()> {
-    let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
+    let mut cluster =
+        SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
     let env = cluster.env();
     let datacenters = cluster.topology.datacenters.clone();
     let clients = cluster.clients_everywhere(PATIENCE).await?;
@@ -63,7 +76,10 @@ async fn killed_followers(world: SimWorld) -> Result<()> {
             cluster.lose_datacenter(&datacenters[0], Loss::Unsynced).await;
         }
 
-        let both = try_join(follow(&env, one, &file, AtEnd::Wait), follow(&env, other, &file, AtEnd::Wait));
+        let both = try_join(
+            follow(&env, one, &file, AtEnd::Wait),
+            follow(&env, other, &file, AtEnd::Wait),
+        );
         let ended = env.timeout(ms(env.random_u64() % 800), both).await;
         ensure!(ended.is_err(), "a follower has ended by itself: {ended:?}");
         consume(one, round).await?;
@@ -72,8 +88,15 @@ async fn killed_followers(world: SimWorld) -> Result<()> {
     consume(one, PATCHES).await?;
 
     let rows = async |query| anyhow::Ok(one.query_all(query, Position::Latest).await?.rows.len());
-    assert_eq!(rows("SELECT DISTINCT ?s { ?s <urn:round> ?round }").await?, PATCHES, "none is lost");
+    assert_eq!(
+        rows("SELECT DISTINCT ?s { ?s <urn:round> ?round }").await?,
+        PATCHES,
+        "none is lost"
+    );
     assert_eq!(rows("SELECT * { ?s <urn:round> ?round }").await?, PATCHES, "none is applied twice");
-    assert!(rows("SELECT DISTINCT ?round { ?s <urn:round> ?round }").await? > 2, "the killed followers have worked");
+    assert!(
+        rows("SELECT DISTINCT ?round { ?s <urn:round> ?round }").await? > 2,
+        "the killed followers have worked"
+    );
     Ok(())
 }

@@ -1,4 +1,5 @@
-//! Long results while views fail, readers pause or leave, and operators cancel: in one view, and in pieces. And traversals.
+//! Long results while views fail, readers pause or leave, and operators cancel: in one view, and in
+//! pieces. And traversals.
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position, Scope, Statement};
@@ -48,25 +49,36 @@ fn groups_that_views_finish_survive_the_loss_of_a_view_at_any_time() {
 async fn groups_in_views(world: SimWorld) -> Result<()> {
     let change = |topology: &mut Topology| {
         topology.verdicts.slots_log2 = 12;
-        topology.nodes.retain(|node| !node.has_role(Role::View) || node.name.as_str().ends_with('a'));
+        topology
+            .nodes
+            .retain(|node| !node.has_role(Role::View) || node.name.as_str().ends_with('a'));
     };
     let mut cluster = SimCluster::start(world, 0.0, change).await?;
     let (env, home) = (cluster.env(), cluster.topology.datacenters[0].clone());
     cluster.clients(PATIENCE).await?;
-    let client = cluster.client_within(&home, std::slice::from_ref(&home), ClientRole::Writer, PATIENCE).await?;
-    let facts: String = (0..300).map(|i| format!("<urn:{i}> <urn:knows> <urn:{}> . ", i / 3)).collect();
+    let client = cluster
+        .client_within(&home, std::slice::from_ref(&home), ClientRole::Writer, PATIENCE)
+        .await?;
+    let facts: String =
+        (0..300).map(|i| format!("<urn:{i}> <urn:knows> <urn:{}> . ", i / 3)).collect();
     client.update(&format!("INSERT DATA {{ {facts} }}")).await?;
     env.sleep(Duration::from_secs(2)).await;
 
-    let query = "SELECT ?c (COUNT(DISTINCT ?a) AS ?n) { ?a <urn:knows> ?c . ?c <urn:knows> ?b } GROUP BY ?c";
+    let query = "SELECT ?c (COUNT(DISTINCT ?a) AS ?n) { ?a <urn:knows> ?c . ?c <urn:knows> ?b } \
+                 GROUP BY ?c";
     let plan = client.explain(query, Position::Recent).await?.operators;
     ensure!(plan.iter().any(|step| step.label.contains("in each partition")), "{plan:?}");
-    let expected: HashSet<_> = client.query_all(query, Position::Recent).await?.rows.into_iter().collect();
+    let expected: HashSet<_> =
+        client.query_all(query, Position::Recent).await?.rows.into_iter().collect();
     ensure!(expected.len() == 100);
 
     let (api, view) = (Name::new("api-va")?, Name::new("view-va-1a")?);
     let address = |name| cluster.topology.node(name).map(|node| node.address).context("a node");
-    cluster.world.net().set_link(address(&api)?, address(&view)?, Link::of(Duration::from_millis(5)));
+    cluster.world.net().set_link(
+        address(&api)?,
+        address(&view)?,
+        Link::of(Duration::from_millis(5)),
+    );
     for delay in [0, 3, 8, 12, 20, 40] {
         let losing = async {
             env.sleep(Duration::from_millis(delay)).await;
@@ -74,7 +86,10 @@ async fn groups_in_views(world: SimWorld) -> Result<()> {
         };
         let (result, ()) = futures::join!(client.query_all(query, Position::Recent), losing);
         let rows = result?.rows;
-        ensure!(rows.len() == 100 && HashSet::from_iter(rows) == expected, "with a loss after {delay} ms");
+        ensure!(
+            rows.len() == 100 && HashSet::from_iter(rows) == expected,
+            "with a loss after {delay} ms"
+        );
 
         cluster.start_node(&view).await?;
         env.sleep(Duration::from_secs(30)).await;
@@ -83,19 +98,27 @@ async fn groups_in_views(world: SimWorld) -> Result<()> {
 }
 
 async fn filter_in_a_piece(world: SimWorld) -> Result<()> {
-    let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
+    let mut cluster =
+        SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
     let home = cluster.topology.datacenters[0].clone();
     cluster.clients(PATIENCE).await?;
-    let client = cluster.client_within(&home, std::slice::from_ref(&home), ClientRole::Writer, PATIENCE).await?;
+    let client = cluster
+        .client_within(&home, std::slice::from_ref(&home), ClientRole::Writer, PATIENCE)
+        .await?;
     let text = "a".repeat(1000);
     client.update(&format!("INSERT DATA {{ <urn:s> <urn:says> '{text}' }}")).await?;
     cluster.env().sleep(Duration::from_secs(2)).await;
 
     // The function makes 10 MB, and the filter leaves no row for the api node.
-    let query = format!("SELECT ?s {{ ?s <urn:says> ?x FILTER(REPLACE(?x, 'a', '{}') = 'b') }}", text.repeat(10));
+    let query = format!(
+        "SELECT ?s {{ ?s <urn:says> ?x FILTER(REPLACE(?x, 'a', '{}') = 'b') }}",
+        text.repeat(10)
+    );
     ensure!(client.query_all(&query, Position::Recent).await?.rows.is_empty());
-    let small = Statement::new(query).scope(Scope { memory_bytes: Some(4 << 20), ..Scope::default() });
-    let outcome = async { client.query_statement(&small, Position::Recent).await?.next().await }.await;
+    let small =
+        Statement::new(query).scope(Scope { memory_bytes: Some(4 << 20), ..Scope::default() });
+    let outcome =
+        async { client.query_statement(&small, Position::Recent).await?.next().await }.await;
     let error = outcome.err().context("the query has been answered")?;
     ensure!(error.to_string().contains("its functions"), "{error}");
     Ok(())
@@ -103,22 +126,37 @@ async fn filter_in_a_piece(world: SimWorld) -> Result<()> {
 
 async fn traversal(world: SimWorld) -> Result<()> {
     const LINKS: usize = 24;
-    let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
+    let mut cluster =
+        SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
     let (env, home) = (cluster.env(), cluster.topology.datacenters[0].clone());
     cluster.clients(PATIENCE).await?;
-    let client = cluster.client_within(&home, std::slice::from_ref(&home), ClientRole::Writer, PATIENCE).await?;
-    let facts: String = (0..LINKS).map(|i| format!("<urn:{i}> <urn:next> <urn:{}> ; <urn:is> {i} . ", i + 1)).collect();
+    let client = cluster
+        .client_within(&home, std::slice::from_ref(&home), ClientRole::Writer, PATIENCE)
+        .await?;
+    let facts: String = (0..LINKS)
+        .map(|i| format!("<urn:{i}> <urn:next> <urn:{}> ; <urn:is> {i} . ", i + 1))
+        .collect();
     client.update(&format!("INSERT DATA {{ {facts} }}")).await?;
     env.sleep(Duration::from_secs(2)).await;
 
     let query = "SELECT ?n { <urn:0> <urn:next>+ ?node . ?node <urn:is> ?n }";
-    for plan in [client.explain(query, Position::Recent).await?, client.analyze(query, Position::Recent).await?] {
-        ensure!(plan.operators.iter().filter(|step| step.label.starts_with("traversed: ")).count() == 2, "{plan:?}");
+    for plan in [
+        client.explain(query, Position::Recent).await?,
+        client.analyze(query, Position::Recent).await?,
+    ] {
+        ensure!(
+            plan.operators.iter().filter(|step| step.label.starts_with("traversed: ")).count() == 2,
+            "{plan:?}"
+        );
     }
     let plan = client.analyze(query, Position::Recent).await?.operators;
     // Those of the result are for statistics.
-    let calls: u32 = plan[1..].iter().flat_map(|operator| &operator.traffic).map(|to| to.calls).sum();
-    ensure!(plan[0].rows == LINKS as u64 - 1 && (2..LINKS as u32 * 3 / 4).contains(&calls), "{plan:?}");
+    let calls: u32 =
+        plan[1..].iter().flat_map(|operator| &operator.traffic).map(|to| to.calls).sum();
+    ensure!(
+        plan[0].rows == LINKS as u64 - 1 && (2..LINKS as u32 * 3 / 4).contains(&calls),
+        "{plan:?}"
+    );
 
     for view in cluster.topology.clone().nodes_in(&home).filter(|node| node.has_role(Role::View)) {
         cluster.kill_node(&view.name, Loss::Nothing).await;
@@ -130,7 +168,9 @@ async fn traversal(world: SimWorld) -> Result<()> {
 async fn story(world: SimWorld, is_whole: bool) -> Result<()> {
     let change = |topology: &mut Topology| {
         topology.verdicts.slots_log2 = 12;
-        topology.nodes.retain(|node| !node.has_role(Role::View) || node.name.as_str().ends_with('a'));
+        topology
+            .nodes
+            .retain(|node| !node.has_role(Role::View) || node.name.as_str().ends_with('a'));
         topology
             .nodes
             .iter_mut()
@@ -141,8 +181,12 @@ async fn story(world: SimWorld, is_whole: bool) -> Result<()> {
     let mut cluster = SimCluster::start(world, 0.0, change).await?;
     let (env, home) = (cluster.env(), cluster.topology.datacenters[0].clone());
     cluster.clients(PATIENCE).await?;
-    let client = cluster.client_within(&home, std::slice::from_ref(&home), ClientRole::Writer, PATIENCE).await?;
-    let facts: String = (0..SUBJECTS).map(|i| format!("<urn:{i}> <urn:says> '{i:01600}' ; <urn:is> {i} . ")).collect();
+    let client = cluster
+        .client_within(&home, std::slice::from_ref(&home), ClientRole::Writer, PATIENCE)
+        .await?;
+    let facts: String = (0..SUBJECTS)
+        .map(|i| format!("<urn:{i}> <urn:says> '{i:01600}' ; <urn:is> {i} . "))
+        .collect();
     client.update(&format!("INSERT DATA {{ {facts} }}")).await?;
     env.sleep(Duration::from_secs(2)).await;
     check_plans(&client, is_whole).await?;
@@ -150,13 +194,19 @@ async fn story(world: SimWorld, is_whole: bool) -> Result<()> {
     // A reader that pauses holds up no other query, and its own ends when it leaves.
     let paused = client.query(ENDLESS, Position::Recent).await?;
     env.sleep(Duration::from_secs(1)).await;
-    ensure!(client.query_all("SELECT * { <urn:1> ?p ?o }", Position::Recent).await?.rows.len() == 2);
+    ensure!(
+        client.query_all("SELECT * { <urn:1> ?p ?o }", Position::Recent).await?.rows.len() == 2
+    );
     drop(paused);
     let mut cancelled = client.query(ENDLESS, Position::Recent).await?;
     let listed = queries(&mut cluster, &home, None).await?;
-    let with = |outcome| listed.iter().find(|query| query.sparql == ENDLESS && query.outcome.as_deref() == outcome);
+    let with = |outcome| {
+        listed.iter().find(|query| query.sparql == ENDLESS && query.outcome.as_deref() == outcome)
+    };
     ensure!(with(Some("abandoned")).is_some(), "{listed:?}");
-    ensure!(queries(&mut cluster, &home, Some(with(None).context("it runs")?.id)).await?.len() == 1);
+    ensure!(
+        queries(&mut cluster, &home, Some(with(None).context("it runs")?.id)).await?.len() == 1
+    );
     let error = loop {
         match cancelled.next().await {
             Ok(row) => ensure!(row.is_some(), "a cancelled result seems complete"),
@@ -172,16 +222,28 @@ async fn story(world: SimWorld, is_whole: bool) -> Result<()> {
     }
     client.update("CLEAR DEFAULT").await?;
     let rows = answer.all().await?.rows;
-    ensure!([rows.len(), rows.iter().collect::<HashSet<_>>().len()] == [SUBJECTS.pow(2); 2], "{} rows", rows.len());
+    ensure!(
+        [rows.len(), rows.iter().collect::<HashSet<_>>().len()] == [SUBJECTS.pow(2); 2],
+        "{} rows",
+        rows.len()
+    );
     Ok(())
 }
 
 async fn check_plans(client: &Client, is_whole: bool) -> Result<()> {
     let top = "SELECT ?n { ?s <urn:is> ?n ; <urn:says> ?x } ORDER BY DESC(?n) LIMIT 3";
     let plan = client.explain(top, Position::Recent).await?.operators;
-    ensure!(plan[0].label.contains("in a view") == is_whole && (plan[0].estimate, plan[0].rows) == (3, 0), "{plan:?}");
+    ensure!(
+        plan[0].label.contains("in a view") == is_whole
+            && (plan[0].estimate, plan[0].rows) == (3, 0),
+        "{plan:?}"
+    );
     let plan = client.analyze(top, Position::Recent).await?.operators;
-    ensure!(plan[0].rows == 3 && plan.iter().flat_map(|operator| &operator.traffic).any(|to| to.bytes > 0), "{plan:?}");
+    ensure!(
+        plan[0].rows == 3
+            && plan.iter().flat_map(|operator| &operator.traffic).any(|to| to.bytes > 0),
+        "{plan:?}"
+    );
     // Each of the two partitions sends its first rows only.
     let piece = plan.iter().find(|operator| operator.label.starts_with("in views"));
     ensure!(piece.map(|piece| piece.rows) == (!is_whole).then_some(6), "{plan:?}");
@@ -189,7 +251,11 @@ async fn check_plans(client: &Client, is_whole: bool) -> Result<()> {
 }
 
 /// The queries of all api nodes.
-async fn queries(cluster: &mut SimCluster, home: &Name, cancel: Option<u64>) -> Result<Vec<QueryRecord>> {
+async fn queries(
+    cluster: &mut SimCluster,
+    home: &Name,
+    cancel: Option<u64>,
+) -> Result<Vec<QueryRecord>> {
     let ((peers, directory, _), mut all) = (cluster.nodes(home)?, Vec::new());
     directory.ready(&cluster.env(), PATIENCE).await?;
     for api in directory.nodes_everywhere(Role::Api) {

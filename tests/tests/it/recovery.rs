@@ -1,5 +1,5 @@
-//! Two of three datacenters are lost permanently, and the log continues in the third. Retained data is unchanged; sessions that have seen
-//! lost entries get an error.
+//! Two of three datacenters are lost permanently, and the log continues in the third. Retained data
+//! is unchanged; sessions that have seen lost entries get an error.
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Builder, Client, ClientError, Committed, Transaction};
@@ -22,7 +22,8 @@ const LOST: usize = 20;
 const LATE: &str = "INSERT DATA { <urn:late> <urn:is> 5 }";
 
 async fn value(client: &Client, key: &str, position: Position) -> Result<Vec<String>, ClientError> {
-    let answer = client.query_all(&format!("SELECT ?v {{ <urn:{key}> <urn:is> ?v }}"), position).await?;
+    let answer =
+        client.query_all(&format!("SELECT ?v {{ <urn:{key}> <urn:is> ?v }}"), position).await?;
     Ok(answer.rows.iter().map(|row| format!("{:?}", row[0])).collect())
 }
 
@@ -71,7 +72,9 @@ fn views_and_clients_continue_in_the_new_epoch() {
 
 fn story() -> Result<()> {
     SimWorld::run(7, |world| async move {
-        let mut cluster = SimCluster::start(world.clone(), 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
+        let mut cluster =
+            SimCluster::start(world.clone(), 0.0, |topology| topology.verdicts.slots_log2 = 14)
+                .await?;
         let env = cluster.env();
         let datacenters = cluster.topology.datacenters.clone();
         let clients = cluster.clients(PATIENCE).await?;
@@ -87,11 +90,15 @@ fn story() -> Result<()> {
         let slow = Slow::begin(&env, near.within(2 * PATIENCE), recovered.clone());
         env.sleep(Duration::from_secs(1)).await;
 
-        // The datacenter that will be left is cut off, and misses a write. Then the others are lost.
+        // The datacenter that will be left is cut off, and misses a write. Then the others are
+        // lost.
         cluster.cut_off(home);
         let lost_session = far.session();
         for _ in 0..LOST {
-            lost_session.update("INSERT DATA { <urn:lost> <urn:is> 2 }").await.context("the majority goes on")?;
+            lost_session
+                .update("INSERT DATA { <urn:lost> <urn:is> 2 }")
+                .await
+                .context("the majority goes on")?;
         }
         let lost = lost_session.seen().context("the version of its own write")?;
         let lost_id = far.new_id().await?.1;
@@ -100,12 +107,18 @@ fn story() -> Result<()> {
         }
         env.sleep(Duration::from_secs(15)).await;
         world.net().heal();
-        ensure!(near.update("INSERT DATA { <urn:no> <urn:is> 0 }").await.is_err(), "there is no majority");
+        ensure!(
+            near.update("INSERT DATA { <urn:no> <urn:is> 0 }").await.is_err(),
+            "there is no majority"
+        );
 
         let epoch = recover(&mut cluster, home, PATIENCE).await?;
         ensure!(epoch > Epoch(1));
-        let written =
-            near.update("INSERT DATA { <urn:new> <urn:is> 3 }").await.context("a write after the recovery")?.version;
+        let written = near
+            .update("INSERT DATA { <urn:new> <urn:is> 3 }")
+            .await
+            .context("a write after the recovery")?
+            .version;
         ensure!(written.epoch == epoch, "{written}");
         for key in ["kept", "new"] {
             ensure!(value(near, key, Position::Latest).await?.len() == 1, "{key} is missing");
@@ -116,15 +129,26 @@ fn story() -> Result<()> {
         recovered.store(true, Relaxed);
         let done = slow.end().await?.context("the transaction")?;
         ensure!(done.version.epoch == epoch && done.attempts == 2 && done.value, "{done:?}");
-        ensure!(value(near, "slow", Position::Latest).await?.len() == 1, "it did not commit exactly once");
+        ensure!(
+            value(near, "slow", Position::Latest).await?.len() == 1,
+            "it did not commit exactly once"
+        );
 
-        // A session that has seen retained entries only continues, and can still read its last version.
+        // A session that has seen retained entries only continues, and can still read its last
+        // version.
         ensure!(session.query_all("ASK { <urn:kept> <urn:is> 1 }").await?.version.epoch == epoch);
         let past = near.query_all("ASK { <urn:new> <urn:is> 3 }", Position::Exact(kept)).await?;
-        ensure!(past.version == Version { epoch, ..kept } && past.shape == Shape::Boolean(false), "{past:?}");
+        ensure!(
+            past.version == Version { epoch, ..kept } && past.shape == Shape::Boolean(false),
+            "{past:?}"
+        );
         // One that has seen lost entries gets a specific error.
-        let error = near.query("ASK {}", Position::AtLeast(lost)).await.err().context("an error")?;
-        ensure!(matches!(error, ClientError::EpochChanged { .. }) && !error.is_retryable(), "{error}");
+        let error =
+            near.query("ASK {}", Position::AtLeast(lost)).await.err().context("an error")?;
+        ensure!(
+            matches!(error, ClientError::EpochChanged { .. }) && !error.is_retryable(),
+            "{error}"
+        );
         ensure!(error.to_string().contains(&format!("version {lost} is lost")), "{error}");
         let resumed = near.session_from(lost);
         ensure!(matches!(resumed.query_all("ASK {}").await, Err(ClientError::EpochChanged { .. })));
@@ -135,15 +159,22 @@ fn story() -> Result<()> {
         let decided = resumed.transaction(async |tx| tx.query("ASK {}").await.map(drop)).await;
         ensure!(matches!(decided, Err(ClientError::EpochChanged { .. })), "{decided:?}");
         let mut facts = Builder::new();
-        facts.insert(["urn:after", "urn:is", "urn:written"].map(|text| Term::Iri(text.to_owned())), None)?;
+        facts.insert(
+            ["urn:after", "urn:is", "urn:written"].map(|text| Term::Iri(text.to_owned())),
+            None,
+        )?;
         resumed.write(facts).await?;
         ensure!(matches!(resumed.query_all("ASK {}").await, Err(ClientError::EpochChanged { .. })));
 
-        // An id that was created at a lost entry is refused until the log reaches that index again. Then it commits once.
+        // An id that was created at a lost entry is refused until the log reaches that index again.
+        // Then it commits once.
         let error = near.update_as(lost_id, LATE).await.err().context("an error for the id")?;
         ensure!(matches!(error, ClientError::BornAhead { .. }) && error.is_retryable(), "{error}");
         let mut facts = Builder::new();
-        facts.insert(["urn:late", "urn:is", "urn:wrong"].map(|text| Term::Iri(text.to_owned())), None)?;
+        facts.insert(
+            ["urn:late", "urn:is", "urn:wrong"].map(|text| Term::Iri(text.to_owned())),
+            None,
+        )?;
         let error = near.transact(facts.build(epoch, lost_id, written.index, vec![]), false).await;
         ensure!(matches!(error, Err(ClientError::EpochChanged { .. })), "{error:?}");
         let mut refused = 0;
@@ -153,14 +184,25 @@ fn story() -> Result<()> {
             near.update("INSERT DATA { <urn:new> <urn:is> 3 }").await?;
         }
         ensure!(refused > 0 && near.update_as(lost_id, LATE).await?.attempts == 0, "{refused}");
-        ensure!(value(near, "late", Position::Latest).await?.len() == 1, "it did not commit exactly once");
+        ensure!(
+            value(near, "late", Position::Latest).await?.len() == 1,
+            "it did not commit exactly once"
+        );
 
         // The lost log nodes return. They are refused, and their entries stay invisible.
-        for node in cluster.topology.clone().nodes.iter().filter(|n| n.datacenter != *home && n.has_role(Role::Log)) {
+        for node in cluster
+            .topology
+            .clone()
+            .nodes
+            .iter()
+            .filter(|n| n.datacenter != *home && n.has_role(Role::Log))
+        {
             cluster.start_node(&node.name).await?;
         }
         env.sleep(Duration::from_secs(5)).await;
-        near.update("INSERT DATA { <urn:newer> <urn:is> 4 }").await.context("a write after the recovery")?;
+        near.update("INSERT DATA { <urn:newer> <urn:is> 4 }")
+            .await
+            .context("a write after the recovery")?;
         ensure!(value(near, "lost", Position::Latest).await?.is_empty(), "a lost entry is visible");
         recover(&mut cluster, home, PATIENCE).await.context("archiving the old logs")?;
         Ok(())

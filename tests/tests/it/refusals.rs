@@ -11,7 +11,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 async fn small(world: &SimWorld) -> Result<(SimCluster, Vec<Name>)> {
-    let cluster = SimCluster::start(world.clone(), 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
+    let cluster =
+        SimCluster::start(world.clone(), 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
     let datacenters = cluster.topology.datacenters.clone();
     Ok((cluster, datacenters))
 }
@@ -20,7 +21,9 @@ async fn serving(cluster: &mut SimCluster, role: ClientRole) -> Result<Client> {
     let datacenters = cluster.topology.datacenters.clone();
     let client = cluster.client(&datacenters[0], &datacenters, role).await?;
     let clients = BTreeMap::from([(datacenters[0].clone(), client.clone())]);
-    checks::until_serving(&cluster.env(), &clients, Duration::from_secs(30)).await.context("at the start")?;
+    checks::until_serving(&cluster.env(), &clients, Duration::from_secs(30))
+        .await
+        .context("at the start")?;
     Ok(client)
 }
 
@@ -83,12 +86,21 @@ fn without_a_quorum_only_reads_of_known_versions_work() {
             cluster.lose_datacenter(lost, Loss::Unsynced).await;
         }
         let only = [datacenters[0].clone()];
-        let alone = cluster.client_within(&datacenters[0], &only, ClientRole::Writer, Duration::from_secs(8)).await?;
+        let alone = cluster
+            .client_within(&datacenters[0], &only, ClientRole::Writer, Duration::from_secs(8))
+            .await?;
         let began = cluster.env().now();
-        let error =
-            alone.update("INSERT DATA { <urn:b> <urn:p> 2 }").await.err().context("a write without a quorum")?;
+        let error = alone
+            .update("INSERT DATA { <urn:b> <urn:p> 2 }")
+            .await
+            .err()
+            .context("a write without a quorum")?;
         assert!(error.to_string().contains("quorum"), "{error}");
-        let error = alone.query_all(one, Position::Latest).await.err().context("a Latest read without a quorum")?;
+        let error = alone
+            .query_all(one, Position::Latest)
+            .await
+            .err()
+            .context("a Latest read without a quorum")?;
         assert!(error.to_string().contains("quorum"), "{error}");
         assert!(cluster.env().now() - began < Duration::from_secs(20));
         assert_eq!(alone.query_all(one, Position::Exact(version)).await?.rows.len(), 1);

@@ -1,4 +1,5 @@
-//! A running cluster is repartitioned under load: no query fails or returns a wrong answer, and writes continue.
+//! A running cluster is repartitioned under load: no query fails or returns a wrong answer, and
+//! writes continue.
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, is_serving};
@@ -26,7 +27,8 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// Small, so that a short log has a checkpoint: entries before the oldest one can be truncated.
 const CHECKPOINT: u64 = 40;
 const LOSS: f64 = 0.001;
-/// How much a killed view may delay acknowledgements: until its connection is found dead and another replica returns the verdict.
+/// How much a killed view may delay acknowledgements: until its connection is found dead and
+/// another replica returns the verdict.
 const FAILOVER_DELAY: Duration = Duration::from_millis(1500);
 
 /// Limits the length of the test.
@@ -34,9 +36,11 @@ const KILLS: u32 = 16;
 /// Calls of every reader that check the copied data.
 const CALLS: u64 = 15;
 
-/// Two replicas of each partition in two datacenters. The third has no views, and queries the others.
+/// Two replicas of each partition in two datacenters. The third has no views, and queries the
+/// others.
 pub fn partition_into(topology: &mut Topology, n: u32) {
-    // With up to 2^14 slots, `urn:of` shares one with a setting that every update reads, so the writers would conflict.
+    // With up to 2^14 slots, `urn:of` shares one with a setting that every update reads, so the
+    // writers would conflict.
     topology.verdicts.slots_log2 = 15;
     topology.view.checkpoint = Some(CHECKPOINT);
     topology.nodes.retain(|node| !node.has_role(Role::View));
@@ -53,7 +57,10 @@ pub fn partition_into(topology: &mut Topology, n: u32) {
 }
 
 /// Truncates the log, so that new views must bootstrap from replicas.
-pub async fn truncate_log(cluster: &mut SimCluster, clients: &BTreeMap<Name, Client>) -> Result<()> {
+pub async fn truncate_log(
+    cluster: &mut SimCluster,
+    clients: &BTreeMap<Name, Client>,
+) -> Result<()> {
     let here = cluster.topology.datacenters[0].clone();
     cluster.truncate_log(&clients[&here], CHECKPOINT + 1, PATIENCE).await.map(drop)
 }
@@ -89,7 +96,8 @@ pub async fn carry_out(nodes: &Nodes, wanted: Layout) -> Result<()> {
     Ok(())
 }
 
-/// Checks that each datacenter with views serves all ranges twice, in `n` partitions, and has no other views.
+/// Checks that each datacenter with views serves all ranges twice, in `n` partitions, and has no
+/// other views.
 fn check_partitions(seen: &[NodeReport], n: u32) -> Result<()> {
     for node in seen {
         let says = node.views.as_ref().map_err(|why| anyhow::anyhow!("{}: {why}", node.node))?;
@@ -102,17 +110,28 @@ fn check_partitions(seen: &[NodeReport], n: u32) -> Result<()> {
         }
     }
     for datacenter in seen.iter().map(|node| &node.datacenter) {
-        ensure!(min_replicas(seen, datacenter, None) >= 2, "{datacenter} has fewer than two replicas of some range");
+        ensure!(
+            min_replicas(seen, datacenter, None) >= 2,
+            "{datacenter} has fewer than two replicas of some range"
+        );
     }
     Ok(())
 }
 
 /// All replicas have the same data, on their disks too.
 async fn all_agree(nodes: &Nodes, home: &Name, count: usize) -> Result<()> {
-    let views = RemoteViews::start(&nodes.env, nodes.peers.clone(), nodes.directory.clone(), home.clone());
+    let views =
+        RemoteViews::start(&nodes.env, nodes.peers.clone(), nodes.directory.clone(), home.clone());
     let report = verify(&nodes.env, &views, true, nodes.env.now() + PATIENCE).await;
-    ensure!(report.all_agree() && report.missing.is_empty() && report.unverified.is_empty(), "{report:?}");
-    ensure!(report.compared.len() == count, "{} views were compared, expected {count}", report.compared.len());
+    ensure!(
+        report.all_agree() && report.missing.is_empty() && report.unverified.is_empty(),
+        "{report:?}"
+    );
+    ensure!(
+        report.compared.len() == count,
+        "{} views were compared, expected {count}",
+        report.compared.len()
+    );
     ensure!(report.records > 0, "no record was read");
     Ok(())
 }
@@ -121,14 +140,18 @@ async fn all_agree(nodes: &Nodes, home: &Name, count: usize) -> Result<()> {
 fn min_replicas(seen: &[NodeReport], datacenter: &Name, without: Option<&Name>) -> usize {
     let views = seen.iter().filter(|node| Some(&node.node) != without).flat_map(|node| {
         let says = node.views.iter().flat_map(|says| &says.instances);
-        says.map(|view| coverage::ViewReport { node: &node.node, datacenter: &node.datacenter, status: &view.status })
+        says.map(|view| coverage::ViewReport {
+            node: &node.node,
+            datacenter: &node.datacenter,
+            status: &view.status,
+        })
     });
     let pieces = replicas(&views.collect::<Vec<_>>(), datacenter);
     pieces.into_iter().map(|piece| piece.serving.len()).min().unwrap_or_default()
 }
 
-/// Kills view nodes at random, also several at once, as long as each range keeps a replica in the datacenter. Restarts them soon, some
-/// without their data.
+/// Kills view nodes at random, also several at once, as long as each range keeps a replica in the
+/// datacenter. Restarts them soon, some without their data.
 struct ViewKiller {
     nodes: Nodes,
     /// Nodes that are down, and when they restart.
@@ -142,7 +165,14 @@ struct ViewKiller {
 
 impl ViewKiller {
     fn new(nodes: &Nodes) -> ViewKiller {
-        ViewKiller { nodes: nodes.clone(), down: Vec::new(), next: nodes.env.now(), killed: 0, wiped: 0, at_once: 0 }
+        ViewKiller {
+            nodes: nodes.clone(),
+            down: Vec::new(),
+            next: nodes.env.now(),
+            killed: 0,
+            wiped: 0,
+            at_once: 0,
+        }
     }
 
     async fn step(&mut self, cluster: &mut SimCluster) -> Result<()> {
@@ -188,10 +218,12 @@ async fn start(cluster: &mut SimCluster, nodes: Vec<(Name, tokio::time::Instant)
     Ok(())
 }
 
-/// From four partitions to five while views are killed and lose their disks; then back, while the command is interrupted and restarted.
+/// From four partitions to five while views are killed and lose their disks; then back, while the
+/// command is interrupted and restarted.
 fn by_command(seed: u64) -> Result<Outcome> {
     SimWorld::run(seed, |world| async move {
-        let mut cluster = SimCluster::start(world, LOSS, |topology| partition_into(topology, 4)).await?;
+        let mut cluster =
+            SimCluster::start(world, LOSS, |topology| partition_into(topology, 4)).await?;
         let env = cluster.env();
         let clients = cluster.clients(PATIENCE).await?;
         let nodes = operator(&mut cluster).await?;
@@ -201,7 +233,10 @@ fn by_command(seed: u64) -> Result<Outcome> {
         let calm = traffic.take_gap();
 
         let mut killer = ViewKiller::new(&nodes);
-        let (five, four) = (Layout { partitions: "5".parse()?, replicas: 2 }, Layout { partitions: "4".parse()?, replicas: 2 });
+        let (five, four) = (
+            Layout { partitions: "5".parse()?, replicas: 2 },
+            Layout { partitions: "4".parse()?, replicas: 2 },
+        );
         {
             let mut command = Box::pin(carry_out(&nodes, five));
             loop {
@@ -212,7 +247,8 @@ fn by_command(seed: u64) -> Result<Outcome> {
             }
         }
         killer.finish(&mut cluster).await?;
-        // A node that was wiped late has the partitions of its topology: running the command again corrects that.
+        // A node that was wiped late has the partitions of its topology: running the command again
+        // corrects that.
         carry_out(&nodes, five).await.context("to five, again")?;
         check_partitions(&nodes.survey().await, 5)?;
         let home = cluster.topology.datacenters[0].clone();
@@ -236,13 +272,25 @@ fn by_command(seed: u64) -> Result<Outcome> {
         let to_four = traffic.take_gap();
         traffic.wait_for_reads(CALLS).await?;
         println!(
-            "seed {seed}: {} killed, {} of them wiped, up to {} down at once, interrupted {interrupted} times; longest gap between \
-             writes: {calm:?} before, {to_five:?} to five, {to_four:?} to four",
+            "seed {seed}: {} killed, {} of them wiped, up to {} down at once, interrupted \
+             {interrupted} times; longest gap between writes: {calm:?} before, {to_five:?} to \
+             five, {to_four:?} to four",
             killer.killed, killer.wiped, killer.at_once
         );
-        ensure!(killer.killed >= 3 && killer.at_once >= 2, "{} killed, {} at once", killer.killed, killer.at_once);
-        ensure!(to_five <= calm + FAILOVER_DELAY, "writes paused for {to_five:?}, before that for {calm:?}");
-        ensure!(to_four <= calm * 2, "writes paused for {to_four:?} without any failure, before that for {calm:?}");
+        ensure!(
+            killer.killed >= 3 && killer.at_once >= 2,
+            "{} killed, {} at once",
+            killer.killed,
+            killer.at_once
+        );
+        ensure!(
+            to_five <= calm + FAILOVER_DELAY,
+            "writes paused for {to_five:?}, before that for {calm:?}"
+        );
+        ensure!(
+            to_four <= calm * 2,
+            "writes paused for {to_four:?} without any failure, before that for {calm:?}"
+        );
         let outcome = traffic.stop().await?;
         all_agree(&nodes, &home, 16).await.context("in four again")?;
         Ok(outcome)
@@ -261,12 +309,14 @@ fn repartition_by_command_under_load_and_faults() {
     }
 }
 
-/// A node joins with an added partition, and the others give up its share. Only the new nodes copy over the network.
+/// A node joins with an added partition, and the others give up its share. Only the new nodes copy
+/// over the network.
 #[test]
 #[ignore = ".ci/long large"]
 fn an_added_partition_is_cut_from_the_others_under_load() {
     let story = |world| async move {
-        let mut cluster = SimCluster::start(world, LOSS, |topology| partition_into(topology, 3)).await?;
+        let mut cluster =
+            SimCluster::start(world, LOSS, |topology| partition_into(topology, 3)).await?;
         let env = cluster.env();
         let clients = cluster.clients(PATIENCE).await?;
         let nodes = operator(&mut cluster).await?;
@@ -279,11 +329,21 @@ fn an_added_partition_is_cut_from_the_others_under_load() {
         for (datacenter, letter) in [("va", "a"), ("va", "b"), ("or", "a"), ("or", "b")] {
             let node = name(&format!("view-{datacenter}-4{letter}"));
             let serves = serves_of(4, partitions);
-            cluster.join_node(Node { name: node, datacenter: name(datacenter), serves, ..like.clone() }, LOSS).await?;
+            cluster
+                .join_node(
+                    Node { name: node, datacenter: name(datacenter), serves, ..like.clone() },
+                    LOSS,
+                )
+                .await?;
         }
         let survey = async || Ok(nodes.survey().await);
-        let all_respond = |seen: &Vec<NodeReport>| seen.iter().filter(|node| node.views.is_ok()).count() == 16;
-        eventually("the new nodes respond").within(PATIENCE).every_ms(500).sees(survey, all_respond).await?;
+        let all_respond =
+            |seen: &Vec<NodeReport>| seen.iter().filter(|node| node.views.is_ok()).count() == 16;
+        eventually("the new nodes respond")
+            .within(PATIENCE)
+            .every_ms(500)
+            .sees(survey, all_respond)
+            .await?;
         carry_out(&nodes, Layout { partitions, replicas: 2 }).await?;
 
         for node in nodes.survey().await {
@@ -304,20 +364,24 @@ fn an_added_partition_is_cut_from_the_others_under_load() {
 enum Apart {
     /// The second starts later by this time.
     By(Duration),
-    /// The views of both targets exist already, so that each operator only removes those of the other.
+    /// The views of both targets exist already, so that each operator only removes those of the
+    /// other.
     BothExist,
 }
 
-/// Two operators repartition from two to three and to four at the same time. They detect the conflict before any range has too few
-/// replicas, and running one command again succeeds.
+/// Two operators repartition from two to three and to four at the same time. They detect the
+/// conflict before any range has too few replicas, and running one command again succeeds.
 fn two_operators(seed: u64, apart: Apart) -> Result<()> {
     SimWorld::run(seed, |world| async move {
-        let mut cluster = SimCluster::start(world, 0.0, |topology| partition_into(topology, 2)).await?;
+        let mut cluster =
+            SimCluster::start(world, 0.0, |topology| partition_into(topology, 2)).await?;
         let env = cluster.env();
         cluster.clients(PATIENCE).await?;
         let (one, other) = (operator(&mut cluster).await?, operator(&mut cluster).await?);
-        let (three, four) =
-            (Layout { partitions: "3".parse()?, replicas: 2 }, Layout { partitions: "4".parse()?, replicas: 2 });
+        let (three, four) = (
+            Layout { partitions: "3".parse()?, replicas: 2 },
+            Layout { partitions: "4".parse()?, replicas: 2 },
+        );
         if let Apart::BothExist = apart {
             for wanted in [three, four] {
                 hold_all(&one, &accepted_plan(&one, wanted).await?).await?;
@@ -336,8 +400,12 @@ fn two_operators(seed: u64, apart: Apart) -> Result<()> {
         let mut noticed = 0;
         for end in &ends {
             if let Err(error) = end {
-                let why = error.downcast_ref::<CallError>().with_context(|| format!("{error:?}"))?;
-                ensure!(why.code == Code::Conflict && why.message.contains("was ordered to"), "{why}");
+                let why =
+                    error.downcast_ref::<CallError>().with_context(|| format!("{error:?}"))?;
+                ensure!(
+                    why.code == Code::Conflict && why.message.contains("was ordered to"),
+                    "{why}"
+                );
                 noticed += 1;
             }
         }
@@ -356,7 +424,8 @@ fn two_operators(seed: u64, apart: Apart) -> Result<()> {
 fn two_operators_with_the_same_target_both_succeed() {
     with_large_stack(|| {
         SimWorld::run(31, |world| async move {
-            let mut cluster = SimCluster::start(world, 0.0, |topology| partition_into(topology, 2)).await?;
+            let mut cluster =
+                SimCluster::start(world, 0.0, |topology| partition_into(topology, 2)).await?;
             cluster.clients(PATIENCE).await?;
             let (one, other) = (operator(&mut cluster).await?, operator(&mut cluster).await?);
             let three = Layout { partitions: "3".parse()?, replicas: 2 };
@@ -386,7 +455,10 @@ async fn hold_all(nodes: &Nodes, plan: &Plan) -> Result<()> {
         node.views.is_ok() && views.into_iter().all(|view| view.status.state == ViewState::Serving)
     };
     let serving = eventually("all views serve").within(give_up - nodes.env.now()).every_ms(200);
-    serving.sees(async || Ok(nodes.survey().await), |all| all.iter().all(is_serving)).await.map(drop)
+    serving
+        .sees(async || Ok(nodes.survey().await), |all| all.iter().all(is_serving))
+        .await
+        .map(drop)
 }
 
 /// The lowest number of replicas of any range while a future runs.
@@ -418,13 +490,15 @@ fn two_operators_with_different_targets_detect_the_conflict() {
     });
 }
 
-/// Without the command: nodes with the new ranges join; once they serve, the old ones are stopped. Other nodes' topologies do not change.
+/// Without the command: nodes with the new ranges join; once they serve, the old ones are stopped.
+/// Other nodes' topologies do not change.
 #[test]
 #[ignore = ".ci/long large"]
 fn repartition_manually_with_new_nodes() {
     with_large_stack(|| {
         SimWorld::run(7, |world| async move {
-            let mut cluster = SimCluster::start(world, LOSS, |topology| partition_into(topology, 2)).await?;
+            let mut cluster =
+                SimCluster::start(world, LOSS, |topology| partition_into(topology, 2)).await?;
             let env = cluster.env();
             let clients = cluster.clients(PATIENCE).await?;
             let nodes = operator(&mut cluster).await?;
@@ -438,7 +512,12 @@ fn repartition_manually_with_new_nodes() {
                 for i in 0..3 {
                     for letter in ["a", "b"] {
                         let name = name(&format!("new-{}-{}{letter}", like.datacenter, i + 1));
-                        cluster.join_node(Node { name, serves: partition(i + 1, 3), ..like.clone() }, LOSS).await?;
+                        cluster
+                            .join_node(
+                                Node { name, serves: partition(i + 1, 3), ..like.clone() },
+                                LOSS,
+                            )
+                            .await?;
                     }
                 }
             }
@@ -469,13 +548,21 @@ async fn until_all_serve(clients: &BTreeMap<Name, Client>, count: usize) -> Resu
         let mut seen = BTreeMap::new();
         for (datacenter, client) in clients {
             let status = client.status().await?;
-            let serving = status.views.iter().filter(|view| view.status.as_ref().is_ok_and(is_serving)).count();
+            let serving = status
+                .views
+                .iter()
+                .filter(|view| view.status.as_ref().is_ok_and(is_serving))
+                .count();
             seen.insert(datacenter, (serving, status.views.len()));
         }
         Ok(seen)
     };
-    let serving = eventually(format!("{count} of {count} views serve")).within(3 * PATIENCE).every_ms(200);
-    serving.sees(serving_and_known, |seen| seen.values().all(|seen| *seen == (count, count))).await.map(drop)
+    let serving =
+        eventually(format!("{count} of {count} views serve")).within(3 * PATIENCE).every_ms(200);
+    serving
+        .sees(serving_and_known, |seen| seen.values().all(|seen| *seen == (count, count)))
+        .await
+        .map(drop)
 }
 
 /// A view node is lost with its disk. A node with another name replaces it, without further action.
@@ -483,7 +570,8 @@ async fn until_all_serve(clients: &BTreeMap<Name, Client>, count: usize) -> Resu
 fn a_new_node_replaces_a_lost_view() {
     with_large_stack(|| {
         SimWorld::run(8, |world| async move {
-            let mut cluster = SimCluster::start(world, LOSS, |topology| partition_into(topology, 2)).await?;
+            let mut cluster =
+                SimCluster::start(world, LOSS, |topology| partition_into(topology, 2)).await?;
             let env = cluster.env();
             let clients = cluster.clients(PATIENCE).await?;
             let traffic = Checked::start(&env, &clients);

@@ -1,4 +1,5 @@
-//! A write that is in the log twice names the version at which it took effect, whichever node has sent it again.
+//! A write that is in the log twice names the version at which it took effect, whichever node has
+//! sent it again.
 
 use anyhow::{Context, Result, bail, ensure};
 use beam_client::{Builder, Client, ClientError, Effect, Term, batches};
@@ -36,11 +37,16 @@ async fn insert(client: &Client, route: &str, subject: &str) -> Result<Version> 
         "update" => client.update(&sparql).await?.version,
         "counted" => {
             let (outcome, effect) = client.update_counted(&sparql).await?;
-            ensure!(effect == Some(Effect { inserted: 1, deleted: 0, exact: true }), "{subject}: {effect:?}");
+            ensure!(
+                effect == Some(Effect { inserted: 1, deleted: 0, exact: true }),
+                "{subject}: {effect:?}"
+            );
             outcome.version
         }
         "keyed" => client.update_as(client.new_id().await?.1, &sparql).await?.version,
-        "transaction" => client.transaction(|tx| async move { tx.insert(fact(subject), None) }).await?.version,
+        "transaction" => {
+            client.transaction(|tx| async move { tx.insert(fact(subject), None) }).await?.version
+        }
         "load" => {
             // Its calls time out during a fault, and it repeats them.
             let client = client.within(Duration::from_millis(300));
@@ -53,7 +59,8 @@ async fn insert(client: &Client, route: &str, subject: &str) -> Result<Version> 
 
 /// The entries that name each IRI.
 async fn copies(log: &RemoteLog, end: LogIndex) -> Result<BTreeMap<String, Vec<LogIndex>>> {
-    let (mut reader, mut copies) = (log.read(None, LogIndex(0), true), BTreeMap::<_, Vec<_>>::new());
+    let (mut reader, mut copies) =
+        (log.read(None, LogIndex(0), true), BTreeMap::<_, Vec<_>>::new());
     while reader.position() <= end {
         let frame = reader.next().await?.context("more entries")?;
         for (index, entry) in (frame.first.0..).zip(frame.entries) {
@@ -77,14 +84,16 @@ fn a_retried_write_names_the_version_at_which_it_took_effect() {
 }
 
 async fn retry(world: SimWorld) -> Result<()> {
-    let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
+    let mut cluster =
+        SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
     let (env, home) = (cluster.env(), Name::new("or")?);
     let client = cluster.clients_everywhere(PATIENCE).await?.remove(&home).context("a client")?;
     let log = cluster.log(&home)?;
     let mut answers = Vec::new();
     // The SDK sends again, then the api node, then the log node.
     for lost in ["api", "log", "leader"] {
-        let datacenter = if lost == "leader" { checks::leader_datacenter(&client).await? } else { home.clone() };
+        let datacenter =
+            if lost == "leader" { checks::leader_datacenter(&client).await? } else { home.clone() };
         let role = if lost == "api" { Role::Api } else { Role::Log };
         let nodes = cluster.topology.nodes_in(&datacenter).filter(|node| node.has_role(role));
         let nodes: Vec<Name> = nodes.map(|node| node.name.clone()).collect();
@@ -116,10 +125,12 @@ async fn retry(world: SimWorld) -> Result<()> {
     }
     let copies = copies(&log, log.tail(true, env.now() + PATIENCE).await?.index).await?;
     let wrong = answers.iter().filter(|(version, subject)| copies[subject][0] != version.index);
-    let wrong: Vec<_> =
-        wrong.map(|(version, subject)| format!("{subject}: {version}, {:?}", copies[subject])).collect();
+    let wrong: Vec<_> = wrong
+        .map(|(version, subject)| format!("{subject}: {version}, {:?}", copies[subject]))
+        .collect();
     ensure!(wrong.is_empty(), "{wrong:#?}");
-    let repeated: Vec<_> = answers.iter().map(|(_, subject)| subject).filter(|s| copies[*s].len() > 1).collect();
+    let repeated: Vec<_> =
+        answers.iter().map(|(_, subject)| subject).filter(|s| copies[*s].len() > 1).collect();
     println!("of {} writes, these are in the log twice: {repeated:?}", answers.len());
     ensure!(repeated.len() >= ROUTES.len(), "the faults have caused too few retries");
 
@@ -129,7 +140,8 @@ async fn retry(world: SimWorld) -> Result<()> {
     let first = client.transact(transact.clone(), false).await?.version;
     ensure!(client.transact(transact.clone(), false).await?.version == first);
     // And so does another process.
-    let other = cluster.client(&home, std::slice::from_ref(&home), beam_wire::ClientRole::Writer).await?;
+    let other =
+        cluster.client(&home, std::slice::from_ref(&home), beam_wire::ClientRole::Writer).await?;
     ensure!(other.transact(transact, false).await?.version == first);
     Ok(())
 }

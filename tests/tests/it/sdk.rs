@@ -1,9 +1,10 @@
-//! Guarantees of the SDK: loads survive failures, updates with an idempotency key commit once, and results can be streamed.
+//! Guarantees of the SDK: loads survive failures, updates with an idempotency key commit once, and
+//! results can be streamed.
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{
-    Builder, Client, ClientError, Committed, Done, LoadError, LoadEvent, LoadOptions, Position, Term, Transaction,
-    batches,
+    Builder, Client, ClientError, Committed, Done, LoadError, LoadEvent, LoadOptions, Position,
+    Term, Transaction, batches,
 };
 use beam_disk::sim::Loss;
 use beam_server::local::checks;
@@ -51,17 +52,23 @@ fn a_client_that_reaches_no_node_asks_dns_again_before_the_ttl_expires() {
             let gone = SrvTarget { priority: 0, weight: 1, port: 7100, target, addresses };
             let outdated = SrvAnswer { targets: vec![gone], ttl: Duration::from_secs(300) };
             world.dns().set(&service_name(Role::Api, &home, zone), Ok(outdated));
-            let client = cluster.client(&home, std::slice::from_ref(&home), ClientRole::Reader).await?;
+            let client =
+                cluster.client(&home, std::slice::from_ref(&home), ClientRole::Reader).await?;
 
             cluster.publish_dns();
-            let count = number(&client.within(Duration::from_secs(10)), "SELECT (COUNT(*) AS ?n) { ?s ?p ?o }").await?;
+            let count = number(
+                &client.within(Duration::from_secs(10)),
+                "SELECT (COUNT(*) AS ?n) { ?s ?p ?o }",
+            )
+            .await?;
             ensure!(count == 0, "{count} facts");
             Ok(())
         })
     });
 }
 
-/// During a load, its api node is killed, and then the leader's datacenter. The load continues, counts each fact once, and loses none.
+/// During a load, its api node is killed, and then the leader's datacenter. The load continues,
+/// counts each fact once, and loses none.
 #[test]
 fn a_load_survives_lost_api_nodes_and_leaders() {
     for seed in seeds(40..41) {
@@ -73,14 +80,25 @@ fn load(seed: u64) -> Result<()> {
     const FACTS: usize = 9000;
     const EACH: usize = 50;
     SimWorld::run(seed, |world| async move {
-        let mut cluster = SimCluster::start(world, 0.001, |topology| topology.verdicts.slots_log2 = 14).await?;
+        let mut cluster =
+            SimCluster::start(world, 0.001, |topology| topology.verdicts.slots_log2 = 14).await?;
         let env = cluster.env();
         let clients = cluster.clients_everywhere(PATIENCE).await?;
         let leads = checks::leader_datacenter(&clients[&cluster.topology.datacenters[0]]).await?;
-        let home = cluster.topology.datacenters.iter().find(|d| **d != leads).context("another datacenter")?.clone();
+        let home = cluster
+            .topology
+            .datacenters
+            .iter()
+            .find(|d| **d != leads)
+            .context("another datacenter")?
+            .clone();
         // Calls time out long before a lost leader is replaced.
         let client = clients[&home].within(Duration::from_millis(500));
-        let api = cluster.topology.nodes_in(&home).map(|n| n.name.clone()).find(|n| n.as_str().starts_with("api"));
+        let api = cluster
+            .topology
+            .nodes_in(&home)
+            .map(|n| n.name.clone())
+            .find(|n| n.as_str().starts_with("api"));
         let api = api.context("an api node at home")?;
 
         let over = Arc::new(AtomicBool::new(false));
@@ -98,7 +116,9 @@ fn load(seed: u64) -> Result<()> {
                     }
                 });
                 let mut progress = Vec::new();
-                let loaded = client.load(batches(facts, EACH), 4, |so_far| progress.push(so_far.facts)).await;
+                let loaded = client
+                    .load(batches(facts, EACH), 4, |so_far| progress.push(so_far.facts))
+                    .await;
                 over.store(true, Relaxed);
                 anyhow::Ok((loaded?, progress))
             }
@@ -115,18 +135,24 @@ fn load(seed: u64) -> Result<()> {
             cluster.return_datacenter(&leads).await
         };
         let ((loaded, progress), ()) = futures::future::try_join(loading, faults).await?;
-        ensure!(loaded.facts as usize == FACTS && loaded.transactions as usize == FACTS / EACH, "{loaded:?}");
         ensure!(
-            progress.windows(2).all(|pair| pair[0] < pair[1]) && progress.last() == Some(&loaded.facts),
+            loaded.facts as usize == FACTS && loaded.transactions as usize == FACTS / EACH,
+            "{loaded:?}"
+        );
+        ensure!(
+            progress.windows(2).all(|pair| pair[0] < pair[1])
+                && progress.last() == Some(&loaded.facts),
             "{progress:?}"
         );
-        let count = number(&clients[&home], "SELECT (COUNT(*) AS ?n) { ?s <urn:loaded> ?o }").await?;
+        let count =
+            number(&clients[&home], "SELECT (COUNT(*) AS ?n) { ?s <urn:loaded> ?o }").await?;
         ensure!(count == FACTS, "{count} facts of {FACTS}");
         Ok(())
     })
 }
 
-/// Without a majority, a load says why it waits. It goes on when the log does, or fails when its patience is over.
+/// Without a majority, a load says why it waits. It goes on when the log does, or fails when its
+/// patience is over.
 #[test]
 fn a_load_waits_for_a_majority() {
     for seed in seeds(45..46) {
@@ -137,17 +163,21 @@ fn a_load_waits_for_a_majority() {
 fn wait_for_majority(seed: u64) -> Result<()> {
     const FACTS: usize = 500;
     SimWorld::run(seed, |world| async move {
-        let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
+        let mut cluster =
+            SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
         let env = cluster.env();
         let clients = cluster.clients_everywhere(PATIENCE).await?;
-        let [home, lost @ ..] = &cluster.topology.datacenters.clone()[..] else { anyhow::bail!("no datacenter") };
+        let [home, lost @ ..] = &cluster.topology.datacenters.clone()[..] else {
+            anyhow::bail!("no datacenter")
+        };
         let client = clients[home].clone();
         for datacenter in lost {
             cluster.lose_datacenter(datacenter, Loss::Unsynced).await;
         }
         let load = async |patience: Duration| {
             let (began, mut reasons, mut complete_last) = (env.now(), Vec::new(), 0);
-            let facts = stream::iter(0..FACTS).map(|n| Ok::<_, ClientError>((fact("waits", n, n.to_string()), None)));
+            let facts = stream::iter(0..FACTS)
+                .map(|n| Ok::<_, ClientError>((fact("waits", n, n.to_string()), None)));
             let report = |event: LoadEvent<'_>| match event {
                 LoadEvent::Waiting { error } => reasons.push(error.code()),
                 LoadEvent::Committed { complete, .. } => complete_last = complete,
@@ -159,7 +189,9 @@ fn wait_for_majority(seed: u64) -> Result<()> {
         };
 
         let (failed, reasons, complete, took) = load(Duration::from_secs(20)).await;
-        let Err(LoadError::Write { error, .. }) = failed else { anyhow::bail!("loaded without a majority") };
+        let Err(LoadError::Write { error, .. }) = failed else {
+            anyhow::bail!("loaded without a majority")
+        };
         ensure!(error.is_retryable() || error.may_be_known_later(), "{error}");
         ensure!(complete == 0 && reasons.contains(&Some(Code::NoQuorum)), "{reasons:?}");
         ensure!(took <= Duration::from_secs(21), "it waited {took:?}");
@@ -168,7 +200,8 @@ fn wait_for_majority(seed: u64) -> Result<()> {
             env.sleep(Duration::from_secs(30)).await;
             cluster.return_datacenter(&lost[0]).await
         };
-        let ((loaded, reasons, complete, _), back) = futures::join!(load(Duration::from_secs(120)), back);
+        let ((loaded, reasons, complete, _), back) =
+            futures::join!(load(Duration::from_secs(120)), back);
         back?;
         ensure!(loaded?.facts as usize == FACTS && complete == 10, "{complete}");
         ensure!(reasons.contains(&Some(Code::NoQuorum)), "{reasons:?}");
@@ -178,12 +211,14 @@ fn wait_for_majority(seed: u64) -> Result<()> {
     })
 }
 
-/// A write that is too large for an entry is sent in parts, which a large transaction would retry for minutes.
+/// A write that is too large for an entry is sent in parts, which a large transaction would retry
+/// for minutes.
 #[test]
 fn a_large_write_ends_within_its_time_limit() {
     with_large_stack(|| {
         SimWorld::run(50, |world| async move {
-            let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
+            let mut cluster =
+                SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
             let (env, datacenters) = (cluster.env(), cluster.topology.datacenters.clone());
             let limit = Duration::from_secs(3);
             let client = cluster.clients(PATIENCE).await?[&datacenters[0]].within(limit);
@@ -199,7 +234,10 @@ fn a_large_write_ends_within_its_time_limit() {
             let began = env.now();
             let written = client.write(facts).await;
             let took = env.now() - began;
-            ensure!(written.is_err() && took > limit / 2 && took < limit + limit / 10, "{written:?} after {took:?}");
+            ensure!(
+                written.is_err() && took > limit / 2 && took < limit + limit / 10,
+                "{written:?} after {took:?}"
+            );
             Ok(())
         })
     });
@@ -211,13 +249,18 @@ fn an_idempotency_key_covers_updates_that_changed_nothing() {
     const CLEAN: &str = "DELETE WHERE { <urn:late> ?p ?o }";
     with_large_stack(|| {
         SimWorld::run(80, |world| async move {
-            let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
+            let mut cluster =
+                SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
             let clients = cluster.clients(PATIENCE).await?;
             let client = clients.values().next().context("a client")?;
             let [update, transaction] = [client.new_id().await?.1, client.new_id().await?.1];
             let before = client.update("INSERT DATA { <urn:other> <urn:p> 1 }").await?.version;
             let read = client.update(CLEAN).await?;
-            ensure!(read.version == before, "an update without effect created entry {}", read.version);
+            ensure!(
+                read.version == before,
+                "an update without effect created entry {}",
+                read.version
+            );
 
             client.update_as(update, CLEAN).await?;
             let clean = async |tx: Transaction| {
@@ -229,7 +272,10 @@ fn an_idempotency_key_covers_updates_that_changed_nothing() {
             };
             let done = client.transaction_as(transaction, clean).await?;
             let Done::Now(Committed { version, .. }) = done else { anyhow::bail!("{done:?}") };
-            ensure!(client.committed(transaction).await?.1 == Some(version), "no entry at {version}");
+            ensure!(
+                client.committed(transaction).await?.1 == Some(version),
+                "no entry at {version}"
+            );
 
             client.update("INSERT DATA { <urn:late> <urn:p> 1 }").await?;
             let again = client.update_as(update, CLEAN).await?;
@@ -242,7 +288,8 @@ fn an_idempotency_key_covers_updates_that_changed_nothing() {
     });
 }
 
-/// A large result is streamed: every row once, with back-pressure from a slow reader. Dropping a stream cancels it.
+/// A large result is streamed: every row once, with back-pressure from a slow reader. Dropping a
+/// stream cancels it.
 #[test]
 fn query_results_can_be_streamed() {
     const FACTS: usize = 80;
@@ -251,11 +298,17 @@ fn query_results_can_be_streamed() {
     const PACKET_BYTES_MAX: usize = 1500;
     with_large_stack(|| {
         SimWorld::run(60, |world| async move {
-            let mut cluster = SimCluster::start(world, 0.001, |topology| topology.verdicts.slots_log2 = 14).await?;
+            let mut cluster =
+                SimCluster::start(world, 0.001, |topology| topology.verdicts.slots_log2 = 14)
+                    .await?;
             let env = cluster.env();
             let clients = cluster.clients(PATIENCE).await?;
             let client = clients.values().next().context("a client")?;
-            let text = || (0..TEXT_BYTES / 32).map(|_| format!("{:032x}", env.random_u128())).collect::<String>();
+            let text = || {
+                (0..TEXT_BYTES / 32)
+                    .map(|_| format!("{:032x}", env.random_u128()))
+                    .collect::<String>()
+            };
             let facts = (0..FACTS).map(|n| Ok::<_, ClientError>((fact("row", n, text()), None)));
             client.load(batches(stream::iter(facts), 100), 4, |_| {}).await?;
 
@@ -289,14 +342,18 @@ fn query_results_can_be_streamed() {
     });
 }
 
-/// A watch as a stream returns the same changes as `next`, in order. While nothing changes, it still reports its position.
+/// A watch as a stream returns the same changes as `next`, in order. While nothing changes, it
+/// still reports its position.
 #[test]
 fn changes_can_be_streamed() {
     with_large_stack(|| {
         SimWorld::run(70, |world| async move {
-            let mut cluster = SimCluster::start(world, 0.001, |topology| topology.verdicts.slots_log2 = 14).await?;
+            let mut cluster =
+                SimCluster::start(world, 0.001, |topology| topology.verdicts.slots_log2 = 14)
+                    .await?;
             let env = cluster.env();
-            let clients: Vec<(Name, Client)> = cluster.clients(PATIENCE).await?.into_iter().collect();
+            let clients: Vec<(Name, Client)> =
+                cluster.clients(PATIENCE).await?.into_iter().collect();
             let (here, elsewhere) = (&clients[0].1, &clients[1].1);
             let begun = here.query_all("ASK {}", Position::Latest).await?.version;
             let mut written = Vec::new();
@@ -305,7 +362,8 @@ fn changes_can_be_streamed() {
                 facts.insert(fact("watched", n, n.to_string()), None)?;
                 written.push(here.write(facts).await?);
             }
-            let received: Vec<_> = elsewhere.watch(begun).stream().take(written.len()).try_collect().await?;
+            let received: Vec<_> =
+                elsewhere.watch(begun).stream().take(written.len()).try_collect().await?;
             for ((n, version), change_set) in written.iter().enumerate().zip(&received) {
                 let [change] = change_set.facts.as_slice() else { anyhow::bail!("{change_set:?}") };
                 ensure!(

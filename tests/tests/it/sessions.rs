@@ -1,5 +1,5 @@
-//! Guarantees about versions: a session never reads an older version than before, in any datacenter, and an exact version always
-//! gives identical answers.
+//! Guarantees about versions: a session never reads an older version than before, in any
+//! datacenter, and an exact version always gives identical answers.
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, ClientError, Position, QueryResult, Version};
@@ -22,12 +22,13 @@ const QUESTIONS: &[&str] = &[
     "SELECT ?thing ?rank { ?thing <urn:rank> ?rank } ORDER BY ?rank",
     "SELECT ?thing { ?thing <urn:rank> ?rank } LIMIT 7",
     "SELECT ?thing ?says { ?thing <urn:rank> ?rank ; <urn:says> ?says } LIMIT 5",
-    "SELECT ?rank (COUNT(*) AS ?n) (SAMPLE(?thing) AS ?one) { ?thing <urn:rank> ?rank } GROUP BY ?rank",
+    "SELECT ?rank (COUNT(*) AS ?n) (SAMPLE(?thing) AS ?one) { ?thing <urn:rank> ?rank } GROUP BY \
+     ?rank",
     "SELECT (GROUP_CONCAT(?thing) AS ?all) { ?thing <urn:rank> ?rank }",
     "SELECT DISTINCT ?p { ?s ?p ?o }",
     "SELECT ?thing (BNODE() AS ?new) (BNODE(\"x\") AS ?named) { ?thing <urn:rank> 3 }",
-    "CONSTRUCT { ?thing <urn:has> [ <urn:rank> ?rank ; <urn:of> ?other ] } \
-     { ?thing <urn:rank> ?rank ; <urn:near> ?other }",
+    "CONSTRUCT { ?thing <urn:has> [ <urn:rank> ?rank ; <urn:of> ?other ] } { ?thing <urn:rank> \
+     ?rank ; <urn:near> ?other }",
     "DESCRIBE <urn:thing:3>",
     "SELECT ?a ?b { <urn:thing:1> <urn:near>+ ?a OPTIONAL { ?a <urn:gone> ?b } }",
 ];
@@ -36,10 +37,10 @@ async fn grow(client: &Client, from: u64, to: u64) -> Result<Version> {
     let mut last = None;
     for i in from..to {
         let update = format!(
-            "DELETE {{ <urn:thing:{old}> <urn:rank> ?rank }} \
-             INSERT {{ <urn:thing:{i}> <urn:rank> {} ; <urn:near> <urn:thing:{}>, [ <urn:of> {i} ] ; \
-                       <urn:says> \"a text that is too long to lie in an id, number {i}\" }} \
-             WHERE {{ OPTIONAL {{ <urn:thing:{old}> <urn:rank> ?rank }} }}",
+            "DELETE {{ <urn:thing:{old}> <urn:rank> ?rank }} INSERT {{ <urn:thing:{i}> <urn:rank> \
+             {} ; <urn:near> <urn:thing:{}>, [ <urn:of> {i} ] ; <urn:says> \"a text that is too \
+             long to lie in an id, number {i}\" }} WHERE {{ OPTIONAL {{ <urn:thing:{old}> \
+             <urn:rank> ?rank }} }}",
             i % 5,
             (i + 7) % 23,
             old = i.saturating_sub(9),
@@ -51,25 +52,33 @@ async fn grow(client: &Client, from: u64, to: u64) -> Result<Version> {
 
 /// The answer at an exact version, without its statistics.
 async fn exactly(client: &Client, question: &str, at: Version) -> Result<QueryResult> {
-    let answer = client.query_all(question, Position::Exact(at)).await.with_context(|| question.to_owned())?;
+    let answer = client
+        .query_all(question, Position::Exact(at))
+        .await
+        .with_context(|| question.to_owned())?;
     ensure!(answer.version == at, "{question} at {at} was answered at version {}", answer.version);
     Ok(QueryResult { summary: Default::default(), ..answer })
 }
 
-/// Three datacenters answer an exact version while it is the newest, when newer ones exist, and from other replicas: always the same
-/// rows in the same order, with the same blank nodes.
+/// Three datacenters answer an exact version while it is the newest, when newer ones exist, and
+/// from other replicas: always the same rows in the same order, with the same blank nodes.
 #[test]
 fn an_exact_version_always_gives_identical_answers() {
     with_large_stack(|| {
         SimWorld::run(11, |world| async move {
-            let mut cluster = SimCluster::start(world, 0.001, |topology| topology.verdicts.slots_log2 = 14).await?;
+            let mut cluster =
+                SimCluster::start(world, 0.001, |topology| topology.verdicts.slots_log2 = 14)
+                    .await?;
             let clients = cluster.clients(PATIENCE).await?;
             let near = clients.values().next().context("a client")?;
             let at = grow(near, 0, 40).await?;
             let mut expected = Vec::new();
             for question in QUESTIONS {
                 let answer = exactly(near, question, at).await?;
-                ensure!(!answer.rows.is_empty() || !answer.triples.is_empty(), "{question} returned nothing");
+                ensure!(
+                    !answer.rows.is_empty() || !answer.triples.is_empty(),
+                    "{question} returned nothing"
+                );
                 expected.push(answer);
             }
             let same = async |when: &str, clients: &BTreeMap<Name, Client>| {
@@ -94,21 +103,25 @@ fn an_exact_version_always_gives_identical_answers() {
     });
 }
 
-/// A client's preferred datacenter is lost at once. Its calls are hedged to others long before the connections time out.
+/// A client's preferred datacenter is lost at once. Its calls are hedged to others long before the
+/// connections time out.
 #[test]
 fn clients_fail_over_within_seconds_when_their_datacenter_is_lost() {
     with_large_stack(|| {
         SimWorld::run(31, |world| async move {
-            let mut cluster = SimCluster::start(world, 0.001, |topology| topology.verdicts.slots_log2 = 14).await?;
+            let mut cluster =
+                SimCluster::start(world, 0.001, |topology| topology.verdicts.slots_log2 = 14)
+                    .await?;
             let env = cluster.env();
             let clients = cluster.clients(PATIENCE).await?;
             let datacenters = cluster.topology.datacenters.clone();
             // Not the leader's datacenter: an election would add its own delay.
             let led = checks::leader_datacenter(&clients[&datacenters[0]]).await?;
-            let (lost, home) = match datacenters.iter().position(|d| *d == led).context("it is a datacenter")? {
-                0 => (&datacenters[1], &datacenters[2]),
-                _ => (&datacenters[0], &datacenters[1]),
-            };
+            let (lost, home) =
+                match datacenters.iter().position(|d| *d == led).context("it is a datacenter")? {
+                    0 => (&datacenters[1], &datacenters[2]),
+                    _ => (&datacenters[0], &datacenters[1]),
+                };
             let mut order = datacenters.clone();
             order.sort_by_key(|d| d != lost);
             let client = cluster.client(home, &order, ClientRole::Writer).await?;
@@ -128,9 +141,21 @@ fn clients_fail_over_within_seconds_when_their_datacenter_is_lost() {
             }
             println!("reads took {read:?}\nwrites took {wrote:?}");
             let slowest = |times: &[Duration]| times.iter().max().copied().unwrap_or_default();
-            ensure!(slowest(&read) < Duration::from_millis(1500), "a read took {:?}", slowest(&read));
-            ensure!(slowest(&wrote) < Duration::from_millis(2500), "a write took {:?}", slowest(&wrote));
-            let slow = read.iter().chain(&wrote).filter(|took| **took > Duration::from_millis(600)).count();
+            ensure!(
+                slowest(&read) < Duration::from_millis(1500),
+                "a read took {:?}",
+                slowest(&read)
+            );
+            ensure!(
+                slowest(&wrote) < Duration::from_millis(2500),
+                "a write took {:?}",
+                slowest(&wrote)
+            );
+            let slow = read
+                .iter()
+                .chain(&wrote)
+                .filter(|took| **took > Duration::from_millis(600))
+                .count();
             ensure!(slow <= 1, "{slow} calls took more than 600 ms");
             Ok(())
         })
@@ -143,8 +168,8 @@ struct Traveller {
     counted: i64,
 }
 
-/// Sessions move between datacenters while views and datacenters fail and a counter is incremented. They never see it decrease, and
-/// always see their own increments.
+/// Sessions move between datacenters while views and datacenters fail and a counter is incremented.
+/// They never see it decrease, and always see their own increments.
 #[test]
 fn a_session_never_goes_back_in_any_datacenter() {
     for seed in seeds(20..21) {
@@ -154,11 +179,14 @@ fn a_session_never_goes_back_in_any_datacenter() {
 
 fn travel(seed: u64) -> Result<()> {
     SimWorld::run(seed, |world| async move {
-        let mut cluster = SimCluster::start(world, 0.002, |topology| topology.verdicts.slots_log2 = 14).await?;
+        let mut cluster =
+            SimCluster::start(world, 0.002, |topology| topology.verdicts.slots_log2 = 14).await?;
         let env = cluster.env();
-        let clients: Arc<Vec<Client>> = Arc::new(cluster.clients(PATIENCE).await?.into_values().collect());
+        let clients: Arc<Vec<Client>> =
+            Arc::new(cluster.clients(PATIENCE).await?.into_values().collect());
         let stop = Arc::new(AtomicBool::new(false));
-        let (answers, failed) = (Arc::new(AtomicU64::new(0)), Arc::new(std::sync::Mutex::new(Vec::<String>::new())));
+        let (answers, failed) =
+            (Arc::new(AtomicU64::new(0)), Arc::new(std::sync::Mutex::new(Vec::<String>::new())));
         let mut tasks = Vec::new();
         for _ in 0..4 {
             let (env, clients, stop) = (env.clone(), clients.clone(), stop.clone());
@@ -169,7 +197,9 @@ fn travel(seed: u64) -> Result<()> {
                     let client = &clients[env.random_below(clients.len())];
                     match step(&env, client, &mut traveller).await {
                         Ok(answered) => drop(answers.fetch_add(u64::from(answered), Relaxed)),
-                        Err(wrong) => return failed.lock().expect("not poisoned").push(wrong.to_string()),
+                        Err(wrong) => {
+                            return failed.lock().expect("not poisoned").push(wrong.to_string());
+                        }
                     }
                 }
             };
@@ -191,8 +221,10 @@ fn travel(seed: u64) -> Result<()> {
                     cluster.return_datacenter(victim).await?;
                 }
                 _ => {
-                    let views: Vec<Name> = cluster.topology.nodes_in(victim).map(|n| n.name.clone()).collect();
-                    let views: Vec<Name> = views.into_iter().filter(|n| n.as_str().starts_with("view")).collect();
+                    let views: Vec<Name> =
+                        cluster.topology.nodes_in(victim).map(|n| n.name.clone()).collect();
+                    let views: Vec<Name> =
+                        views.into_iter().filter(|n| n.as_str().starts_with("view")).collect();
                     let view = &views[env.random_below(views.len())];
                     cluster.kill_node(view, Loss::Nothing).await;
                     env.sleep(Duration::from_millis(500)).await;
@@ -229,8 +261,9 @@ async fn step(env: &Env, client: &Client, traveller: &mut Traveller) -> Result<b
         None => client.session(),
     };
     if env.random_below(4) == 0 {
-        let counts = "DELETE { <urn:counter> <urn:is> ?n } INSERT { <urn:counter> <urn:is> ?next } \
-                      WHERE { OPTIONAL { <urn:counter> <urn:is> ?n } BIND(COALESCE(?n, 0) + 1 AS ?next) }";
+        let counts = "DELETE { <urn:counter> <urn:is> ?n } INSERT { <urn:counter> <urn:is> ?next \
+                      } WHERE { OPTIONAL { <urn:counter> <urn:is> ?n } BIND(COALESCE(?n, 0) + 1 \
+                      AS ?next) }";
         let Some(outcome) = answered(session.update(counts).await)? else { return Ok(false) };
         ensure!(
             traveller.seen.is_none_or(|seen| seen < outcome.version),
@@ -248,7 +281,8 @@ async fn step(env: &Env, client: &Client, traveller: &mut Traveller) -> Result<b
             other => anyhow::bail!("the counter is {other:?}"),
         };
         ensure!(
-            traveller.seen.is_none_or(|seen| seen <= answer.version) && counted >= traveller.counted,
+            traveller.seen.is_none_or(|seen| seen <= answer.version)
+                && counted >= traveller.counted,
             "the counter was {counted} at {}, after it had been {2} at {1:?}",
             answer.version,
             traveller.seen,

@@ -1,5 +1,5 @@
-//! A cluster with tiny sizes gives the right results, and its work crosses every size: see [`Sizes`].
-//! The generated requests of `node/tests/exact` cross the [`SIZES_OF_REQUESTS`].
+//! A cluster with tiny sizes gives the right results, and its work crosses every size: see
+//! [`Sizes`]. The generated requests of `node/tests/exact` cross the [`SIZES_OF_REQUESTS`].
 
 use anyhow::{Context, Result, ensure};
 use beam_backup::export::export;
@@ -39,12 +39,15 @@ fn every_size_is_crossed() {
 }
 
 async fn story(world: SimWorld) -> Result<()> {
-    // An export divides what a copy writes at a time, so that must be more than a batch of the export.
+    // An export divides what a copy writes at a time, so that must be more than a batch of the
+    // export.
     let sizes = Sizes::tiny().with(Size::CopyWriteRecords, 64);
-    // The views are too large to be merged into one layer, to number all their layers, or to be cut.
+    // The views are too large to be merged into one layer, to number all their layers, or to be
+    // cut.
     let sizes = sizes.with(Size::MergedIds, 400).with(Size::NumberedIds, 400);
     let sizes = sizes.with(Size::CutRows, 100).with(Size::LoadLayers, 2);
-    let mut cluster = SimCluster::start(world.with_sizes(sizes.clone()), 0.0, one_datacenter).await?;
+    let mut cluster =
+        SimCluster::start(world.with_sizes(sizes.clone()), 0.0, one_datacenter).await?;
     let env = cluster.env();
     let clients = cluster.clients(PATIENCE).await?;
     let (home, client) = clients.first_key_value().context("a client")?;
@@ -66,7 +69,8 @@ async fn story(world: SimWorld) -> Result<()> {
     spill(client).await?;
     churn(client).await?;
 
-    // Without the beginning of the log, one view copies the image of its twin, and a view with other ranges copies rows.
+    // Without the beginning of the log, one view copies the image of its twin, and a view with
+    // other ranges copies rows.
     cluster.truncate_log(client, RETAINED, PATIENCE).await?;
     let mut view = cluster.topology.node(&Name::new("view-va-1a")?).context("a view")?.clone();
     cluster.kill_node(&view.name, Loss::Nothing).await;
@@ -81,30 +85,55 @@ async fn story(world: SimWorld) -> Result<()> {
     let (peers, directory, _) = cluster.nodes(home)?;
     let views = RemoteViews::start(&env, peers, directory, home.clone());
     let report = verify(&env, &views, true, env.now() + PATIENCE).await;
-    ensure!(report.all_agree() && report.compared.len() == 5 && report.facts == Some(facts.len() as u64), "{report:?}");
+    ensure!(
+        report.all_agree()
+            && report.compared.len() == 5
+            && report.facts == Some(facts.len() as u64),
+        "{report:?}"
+    );
 
     let exported = async |at, graphs| {
         let wanted = Wanted { at, graphs, idle: PATIENCE };
-        let (quads, _) =
-            export(&env, views.clone(), wanted, Quads::new(QuadFormat::NQuads, false, Vec::new()), drop).await?;
-        let mut lines: Vec<String> = String::from_utf8(quads.finish()?)?.lines().map(str::to_owned).collect();
+        let (quads, _) = export(
+            &env,
+            views.clone(),
+            wanted,
+            Quads::new(QuadFormat::NQuads, false, Vec::new()),
+            drop,
+        )
+        .await?;
+        let mut lines: Vec<String> =
+            String::from_utf8(quads.finish()?)?.lines().map(str::to_owned).collect();
         lines.sort();
         anyhow::Ok(lines)
     };
     facts.sort();
-    ensure!(exported(report.at.context("a version")?, GraphPattern::Any).await? == facts, "the export is not the file");
+    ensure!(
+        exported(report.at.context("a version")?, GraphPattern::Any).await? == facts,
+        "the export is not the file"
+    );
 
     // A small graph is looked up, and a larger one is copied.
     for (graph, count) in [("urn:small", 5), ("urn:large", 50)] {
-        let triples = Vec::from_iter((0..count).map(|number| format!("<urn:{number:02}> <urn:is> <urn:node>")));
-        let at =
-            client.update(&format!("INSERT DATA {{ GRAPH <{graph}> {{ {} }} }}", triples.join(" . "))).await?.version;
+        let triples = Vec::from_iter(
+            (0..count).map(|number| format!("<urn:{number:02}> <urn:is> <urn:node>")),
+        );
+        let at = client
+            .update(&format!("INSERT DATA {{ GRAPH <{graph}> {{ {} }} }}", triples.join(" . ")))
+            .await?
+            .version;
         let lines = exported(at, GraphPattern::Named(TermId::of(&Term::Iri(graph.into())))).await?;
-        ensure!(lines == Vec::from_iter(triples.iter().map(|triple| format!("{triple} <{graph}> ."))), "{lines:?}");
+        ensure!(
+            lines == Vec::from_iter(triples.iter().map(|triple| format!("{triple} <{graph}> ."))),
+            "{lines:?}"
+        );
     }
 
-    let is_crossed_elsewhere = |size: &Size| SIZES_OF_REQUESTS.contains(size) || SIZES_OF_SPLITS.contains(size);
-    let uncrossed = Vec::from_iter(sizes.never_reached().into_iter().filter(|size| !is_crossed_elsewhere(size)));
+    let is_crossed_elsewhere =
+        |size: &Size| SIZES_OF_REQUESTS.contains(size) || SIZES_OF_SPLITS.contains(size);
+    let uncrossed = Vec::from_iter(
+        sizes.never_reached().into_iter().filter(|size| !is_crossed_elsewhere(size)),
+    );
     ensure!(uncrossed.is_empty(), "no work has crossed {uncrossed:?}");
     Ok(())
 }
@@ -119,12 +148,17 @@ fn one_datacenter(topology: &mut Topology) {
     topology.view.history = Some(RETAINED);
 }
 
-/// Loads the facts from a file of Turtle that also has a fact and a statement above the limits. Both are skipped.
+/// Loads the facts from a file of Turtle that also has a fact and a statement above the limits.
+/// Both are skipped.
 async fn load_file(client: &Client, facts: &[String], sizes: &Sizes) -> Result<()> {
     let too_long = |size| format!("<urn:long> <urn:says> \"{}\" .\n", "x".repeat(sizes.get(size)));
     let file = tempfile::NamedTempFile::with_suffix(".ttl")?;
-    std::fs::write(&file, too_long(Size::FileFactBytes) + &too_long(Size::FilePartBytes) + &facts.join("\n"))?;
-    let quads = Options { sizes: sizes.clone(), ..Options::default() }.open(file.path(), Some(1))?;
+    std::fs::write(
+        &file,
+        too_long(Size::FileFactBytes) + &too_long(Size::FilePartBytes) + &facts.join("\n"),
+    )?;
+    let quads =
+        Options { sizes: sizes.clone(), ..Options::default() }.open(file.path(), Some(1))?;
     let loaded = load(client, batches(quads, 100).skip_invalid(|_| Ok(())), 4, |_| {}).await?;
     ensure!(loaded.facts == facts.len() as u64, "{} facts were loaded", loaded.facts);
     Ok(())
@@ -135,7 +169,10 @@ async fn query(client: &Client) -> Result<()> {
     for (pattern, rows) in [
         ("?s <urn:says> ?text", NODES),
         ("?s ?p <urn:node>", NODES),
-        ("?parent <urn:child> ?child . ?child <urn:says> ?text . ?parent <urn:says> ?own", NODES - 1),
+        (
+            "?parent <urn:child> ?child . ?child <urn:says> ?text . ?parent <urn:says> ?own",
+            NODES - 1,
+        ),
         ("<urn:1> <urn:child>+ ?below", NODES - 1),
         // A level of the tree has 2^k nodes, and each has k + 1 above it.
         ("?above <urn:child>+ ?below", (0..8).map(|level| (level + 1) << level).sum()),
@@ -143,7 +180,11 @@ async fn query(client: &Client) -> Result<()> {
         // Each has three facts, and node 3 also has two children.
         ("<urn:2> <urn:link> ?a . ?a ?p ?o", 31 * 3 + 2),
     ] {
-        let found = client.query_all(&format!("SELECT DISTINCT * {{ {pattern} }}"), Position::Latest).await?.rows.len();
+        let found = client
+            .query_all(&format!("SELECT DISTINCT * {{ {pattern} }}"), Position::Latest)
+            .await?
+            .rows
+            .len();
         ensure!(found == rows, "{pattern} has {found} rows, not {rows}");
     }
     Ok(())
@@ -154,29 +195,41 @@ async fn spill(client: &Client) -> Result<()> {
     let scope = Scope { memory_bytes: Some(128 << 10), ..Scope::default() };
     for query in [
         "SELECT ?s { ?s <urn:says> ?text } ORDER BY ?text",
-        "SELECT ?s (GROUP_CONCAT(?text) AS ?all) { ?s <urn:says> ?text } GROUP BY ?s (STRLEN(?text)) ORDER BY ?s",
+        "SELECT ?s (GROUP_CONCAT(?text) AS ?all) { ?s <urn:says> ?text } GROUP BY ?s \
+         (STRLEN(?text)) ORDER BY ?s",
     ] {
         let limited = Statement::new(query).scope(scope.clone());
         let rows = client.query_statement(&limited, Position::Latest).await?.all().await?.rows;
-        ensure!(rows.len() == NODES && rows == client.query_all(query, Position::Latest).await?.rows, "{query}");
+        ensure!(
+            rows.len() == NODES && rows == client.query_all(query, Position::Latest).await?.rows,
+            "{query}"
+        );
     }
     Ok(())
 }
 
-/// Inserts and deletes the same facts again and again, then fills and clears a graph. No fact of that remains.
+/// Inserts and deletes the same facts again and again, then fills and clears a graph. No fact of
+/// that remains.
 async fn churn(client: &Client) -> Result<()> {
     for _ in 0..RETAINED {
         client.update("INSERT DATA { <urn:lamp> <urn:shows> 1, 2, 3, 4, 5, 6, 7, 8 }").await?;
         client.update("DELETE WHERE { <urn:lamp> ?p ?o }").await?;
     }
-    client.update("INSERT { GRAPH <urn:copy> { ?s a ?o, 1, 2, 3, 4, 5, 6, 7, 8 } } WHERE { ?s <urn:link> ?o FILTER(?s = <urn:2>) }").await?;
-    let copied = client.query_all("SELECT * { GRAPH <urn:copy> { ?s ?p ?o } }", Position::Latest).await?;
+    client
+        .update(
+            "INSERT { GRAPH <urn:copy> { ?s a ?o, 1, 2, 3, 4, 5, 6, 7, 8 } } WHERE { ?s \
+             <urn:link> ?o FILTER(?s = <urn:2>) }",
+        )
+        .await?;
+    let copied =
+        client.query_all("SELECT * { GRAPH <urn:copy> { ?s ?p ?o } }", Position::Latest).await?;
     ensure!(copied.rows.len() == 31 + 8, "the graph has {} facts", copied.rows.len());
     let mut filling = client.bulk().await?;
     let iri = |text: &str| Term::Iri(text.to_owned());
     for part in 0..3 {
         for number in 0..8 {
-            let fact = [iri(&format!("urn:part:{part}")), iri("urn:has"), iri(&format!("urn:{number}"))];
+            let fact =
+                [iri(&format!("urn:part:{part}")), iri("urn:has"), iri(&format!("urn:{number}"))];
             filling.insert(fact, Some(iri("urn:copy"))).await?;
         }
         filling.flush().await?;

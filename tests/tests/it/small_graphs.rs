@@ -1,4 +1,5 @@
-//! What reading and replacing one small graph costs a cluster of several partitions, and its other clients.
+//! What reading and replacing one small graph costs a cluster of several partitions, and its other
+//! clients.
 
 use anyhow::{Result, ensure};
 use beam_client::{Client, ClientError, Position};
@@ -17,7 +18,8 @@ fn iri(text: &str) -> Term {
 
 /// `urn:g` has the objects `urn:a` and `urn:b`.
 async fn start(world: SimWorld) -> Result<(SimCluster, Client)> {
-    let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
+    let mut cluster =
+        SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
     let client = cluster.clients(PATIENCE).await?[&name("va")].within(PATIENCE);
     client.update("INSERT DATA { GRAPH <urn:g> { <urn:s> <urn:p> <urn:a>, <urn:b> } }").await?;
     Ok((cluster, client))
@@ -32,7 +34,8 @@ async fn replace(client: &Client, object: &str) -> Result<Version, ClientError> 
 }
 
 async fn objects(client: &Client, at: Version) -> Result<Vec<Term>> {
-    let found = client.query_all("SELECT ?o { GRAPH <urn:g> { ?s ?p ?o } }", Position::Exact(at)).await?;
+    let found =
+        client.query_all("SELECT ?o { GRAPH <urn:g> { ?s ?p ?o } }", Position::Exact(at)).await?;
     Ok(found.rows.into_iter().flatten().flatten().collect())
 }
 
@@ -44,7 +47,9 @@ fn replacing_a_small_graph_conflicts_only_with_its_readers() {
             for (read, object, expected) in [("urn:other", "urn:b", 1), ("urn:g", "urn:c", 2)] {
                 let (client, attempts) = (&client, &Cell::new(0));
                 let committed = client.transaction(|transaction| async move {
-                    transaction.query(&format!("SELECT * {{ GRAPH <{read}> {{ ?s ?p ?o }} }}")).await?;
+                    transaction
+                        .query(&format!("SELECT * {{ GRAPH <{read}> {{ ?s ?p ?o }} }}"))
+                        .await?;
                     if attempts.replace(attempts.get() + 1) == 0 {
                         replace(client, object).await?;
                     }
@@ -53,7 +58,11 @@ fn replacing_a_small_graph_conflicts_only_with_its_readers() {
                 });
                 let found = objects(client, committed.await?.version).await?;
                 ensure!(found == [iri(object)], "the graph has {found:?}");
-                ensure!(attempts.get() == expected, "a reader of {read} took {} attempts", attempts.get());
+                ensure!(
+                    attempts.get() == expected,
+                    "a reader of {read} took {} attempts",
+                    attempts.get()
+                );
             }
             Ok(())
         })
@@ -67,7 +76,10 @@ fn each_of_many_replacements_at_once_leaves_only_its_own_facts() {
         SimWorld::run(2, |world| async move {
             let (_cluster, client) = start(world).await?;
             let written: Vec<String> = (0..8).map(|number| format!("urn:{number}")).collect();
-            let versions = futures::future::try_join_all(written.iter().map(|object| replace(&client, object))).await?;
+            let versions = futures::future::try_join_all(
+                written.iter().map(|object| replace(&client, object)),
+            )
+            .await?;
             for (object, version) in written.iter().zip(versions) {
                 let found = objects(&client, version).await?;
                 ensure!(found == [iri(object)], "the graph has {found:?} at {version}");
@@ -85,7 +97,9 @@ fn a_small_graph_is_read_or_counted_with_one_request_to_each_partition() {
             for (number, form) in ["SELECT ?o", "SELECT (COUNT(*) AS ?n)"].into_iter().enumerate() {
                 let graph = format!("<urn:graph:{number}>");
                 // A number needs no request for its term.
-                client.update(&format!("INSERT DATA {{ GRAPH {graph} {{ <urn:s> <urn:p> 1 }} }}")).await?;
+                client
+                    .update(&format!("INSERT DATA {{ GRAPH {graph} {{ <urn:s> <urn:p> 1 }} }}"))
+                    .await?;
                 let query = format!("{form} {{ GRAPH {graph} {{ ?s ?p ?o }} }}");
                 // This fetches the statistics of all graphs, which later queries share.
                 client.query_all("ASK { GRAPH <urn:g> { ?s ?p ?o } }", Position::Latest).await?;

@@ -1,4 +1,5 @@
-//! Who runs a query that is split over replicas. `node/tests/queries/split.rs` compares the answers.
+//! Who runs a query that is split over replicas. `node/tests/queries/split.rs` compares the
+//! answers.
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position, Summary};
@@ -26,11 +27,15 @@ async fn loaded(world: SimWorld) -> Result<(SimCluster, Client)> {
     for i in 0..REPLICAS {
         nodes = nodes.node(&format!("view-{i}"), "a", &[Role::View]);
     }
-    let world = world.with_sizes(Sizes::default().with(Size::BatchRows, 64).with(Size::SplitWork, 64));
+    let world =
+        world.with_sizes(Sizes::default().with(Size::BatchRows, 64).with(Size::SplitWork, 64));
     let mut cluster = SimCluster::start(world, 0.0, |topology| *topology = nodes.build()).await?;
-    let client = cluster.clients(Duration::from_secs(30)).await?.into_values().next().context("a client")?;
+    let client =
+        cluster.clients(Duration::from_secs(30)).await?.into_values().next().context("a client")?;
 
-    let facts = String::from_iter((0..TEXTS).map(|i| format!("<urn:{i}> <urn:says> 'This is the text {i}.' . ")));
+    let facts = String::from_iter(
+        (0..TEXTS).map(|i| format!("<urn:{i}> <urn:says> 'This is the text {i}.' . ")),
+    );
     client.update(&format!("INSERT DATA {{ {facts} }}")).await?;
     cluster.env().sleep(Duration::from_secs(10)).await;
     Ok((cluster, client))
@@ -55,7 +60,8 @@ fn idle_replicas_each_scan_a_range_and_busy_ones_get_none() {
             ensure!(facts_fetched == TEXTS as u64, "{facts_fetched} facts were read");
 
             let all = try_join_all((0..32).map(|_| count(&client))).await?;
-            let split = all.iter().filter(|summary| summary.requests - summary.hedges > REPLICAS).count();
+            let split =
+                all.iter().filter(|summary| summary.requests - summary.hedges > REPLICAS).count();
             ensure!(split == 0, "{split} queries were split");
             Ok(())
         })
@@ -75,7 +81,10 @@ fn another_replica_takes_the_share_of_one_that_is_paused_or_lost() {
             let paused = world.host("view-1").pause();
             let began = env.now();
             let Summary { requests, hedges, .. } = count(&client).await?;
-            ensure!(hedges > 0 && requests > REPLICAS + 1, "{requests} requests with {hedges} hedges");
+            ensure!(
+                hedges > 0 && requests > REPLICAS + 1,
+                "{requests} requests with {hedges} hedges"
+            );
             ensure!(env.now() - began < ms(200), "it took {:?}", env.now() - began);
             drop(paused);
 

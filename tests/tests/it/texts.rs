@@ -17,7 +17,8 @@ fn every_call_of_the_sdk_takes_a_long_text() {
     const SELECT: &str = "SELECT ?o { <urn:s> <urn:p> ?o }";
     with_large_stack(|| {
         SimWorld::run(1, |world| async move {
-            let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
+            let mut cluster =
+                SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
             let clients = cluster.clients_everywhere(Duration::from_secs(60)).await?;
             let client = clients.values().next().context("a client")?;
             client.update(&padded("INSERT DATA { <urn:s> <urn:p> 1 }", BYTES)).await?;
@@ -36,9 +37,15 @@ fn every_call_of_the_sdk_takes_a_long_text() {
             ];
             for error in refusals {
                 let error = error.context("an error")?;
-                ensure!(matches!(error, ClientError::TextTooLong(_)) && error.to_string().contains("beam load"));
+                ensure!(
+                    matches!(error, ClientError::TextTooLong(_))
+                        && error.to_string().contains("beam load")
+                );
             }
-            ensure!(cluster.env().now() - began < Duration::from_secs(1), "a refusal takes no transfer");
+            ensure!(
+                cluster.env().now() - began < Duration::from_secs(1),
+                "a refusal takes no transfer"
+            );
             Ok(())
         })
     });

@@ -1,4 +1,5 @@
-//! Rules for the source code: which crates may depend on which, and where tasks, clocks and randomness may be used.
+//! Rules for the source code: which crates may depend on which, and where tasks, clocks and
+//! randomness may be used.
 
 mod style;
 
@@ -36,7 +37,9 @@ fn files(dir: &str, extension: &str) -> Vec<(String, String)> {
 /// Lines that contain one of `words`, outside of comments and unit tests.
 fn violations(files: &[(String, String)], words: &[&str], excused: &[&str]) -> Vec<String> {
     let mut found = vec![];
-    for (name, text) in files.iter().filter(|(name, _)| !excused.iter().any(|e| name.starts_with(e))) {
+    for (name, text) in
+        files.iter().filter(|(name, _)| !excused.iter().any(|e| name.starts_with(e)))
+    {
         for (number, line) in text.lines().take_while(|l| l.trim() != "mod tests {").enumerate() {
             let code = line.split("//").next().unwrap_or_default();
             if words.iter().any(|w| code.contains(w)) {
@@ -55,7 +58,10 @@ fn assert_none(rule: &str, violations: Vec<String>) {
 fn the_checks_find_violations() {
     // The other tests pass on a clean tree; this one shows that they can fail.
     let file = |text: &str| [("a/b.rs".to_owned(), text.to_owned())];
-    assert_eq!(violations(&file("use x;\n  tokio::spawn(y);"), &["tokio::spawn"], &[]), ["a/b.rs:2: tokio::spawn(y);"]);
+    assert_eq!(
+        violations(&file("use x;\n  tokio::spawn(y);"), &["tokio::spawn"], &[]),
+        ["a/b.rs:2: tokio::spawn(y);"]
+    );
     assert!(violations(&file("// tokio::spawn is forbidden"), &["tokio::spawn"], &[]).is_empty());
     assert!(violations(&file("tokio::spawn(y)"), &["tokio::spawn"], &["a/"]).is_empty());
 }
@@ -92,15 +98,19 @@ fn manifest(directory: &str) -> String {
 fn dependencies(directory: &str) -> Vec<String> {
     let manifest = manifest(directory);
     let section = manifest.lines().skip_while(|line| *line != "[dependencies]").skip(1);
-    let names = section.take_while(|line| !line.starts_with('[')).filter_map(|line| line.strip_prefix("beam-"));
+    let names = section
+        .take_while(|line| !line.starts_with('['))
+        .filter_map(|line| line.strip_prefix("beam-"));
     names.filter_map(|line| line.split(['.', ' ']).next()).map(String::from).collect()
 }
 
-/// The roles share a floor, and nothing below them can reach up. So none of them depends on another, by any way.
+/// The roles share a floor, and nothing below them can reach up. So none of them depends on
+/// another, by any way.
 #[test]
 fn crates_depend_only_on_lower_floors() {
     for (floor, directories) in FLOORS.iter().enumerate() {
-        let below: Vec<_> = FLOORS[..floor].concat().iter().map(|lower| crate_name(lower)).collect();
+        let below: Vec<_> =
+            FLOORS[..floor].concat().iter().map(|lower| crate_name(lower)).collect();
         for directory in *directories {
             for dependency in dependencies(directory) {
                 assert!(below.contains(&dependency), "{directory} depends on beam-{dependency}");
@@ -116,8 +126,19 @@ fn crates_depend_only_on_lower_floors() {
 }
 
 /// The directories of the engine, from the bottom.
-const ENGINE_FLOORS: [&str; 11] =
-    ["limits", "algebra", "rows", "schema", "data", "context", "plan", "operators", "compile", "run", "update"];
+const ENGINE_FLOORS: [&str; 11] = [
+    "limits",
+    "algebra",
+    "rows",
+    "schema",
+    "data",
+    "context",
+    "plan",
+    "operators",
+    "compile",
+    "run",
+    "update",
+];
 
 #[test]
 fn the_engine_uses_only_lower_floors() {
@@ -125,7 +146,10 @@ fn the_engine_uses_only_lower_floors() {
         let allowed = [&ENGINE_FLOORS[..=floor], &["Result", "QueryError"]].concat();
         for (name, text) in sources(&format!("node/engine/src/{directory}")) {
             for used in roots_of_paths(&text) {
-                assert!(allowed.contains(&used), "{name} uses crate::{used}, which is not on its floor or below it");
+                assert!(
+                    allowed.contains(&used),
+                    "{name} uses crate::{used}, which is not on its floor or below it"
+                );
             }
         }
     }
@@ -133,7 +157,10 @@ fn the_engine_uses_only_lower_floors() {
     let others = ["lib.rs", "parts.rs", "testing", "tests"];
     for entry in fs::read_dir(root().join("node/engine/src")).unwrap().map(Result::unwrap) {
         let name = entry.file_name().into_string().unwrap();
-        assert!(ENGINE_FLOORS.contains(&name.as_str()) || others.contains(&name.as_str()), "{name} needs a floor");
+        assert!(
+            ENGINE_FLOORS.contains(&name.as_str()) || others.contains(&name.as_str()),
+            "{name} needs a floor"
+        );
     }
 }
 
@@ -147,7 +174,11 @@ fn roots_of_paths(text: &str) -> Vec<&str> {
             Some(list) => list.split(", ").collect(),
             None => vec![rest],
         };
-        roots.extend(paths.iter().filter_map(|path| path.split(|c: char| !c.is_alphanumeric() && c != '_').next()));
+        roots.extend(
+            paths
+                .iter()
+                .filter_map(|path| path.split(|c: char| !c.is_alphanumeric() && c != '_').next()),
+        );
     }
     roots
 }
@@ -155,12 +186,18 @@ fn roots_of_paths(text: &str) -> Vec<&str> {
 #[test]
 fn the_gateway_reaches_the_cluster_through_the_sdk() {
     assert!(!dependencies("node/gateway").iter().any(|name| name == "remote" || name == "fanout"));
-    assert_none("the gateway is a client of the SDK", violations(&sources("node/gateway"), &["beam_wire::quic"], &[]));
+    assert_none(
+        "the gateway is a client of the SDK",
+        violations(&sources("node/gateway"), &["beam_wire::quic"], &[]),
+    );
 }
 
 #[test]
 fn segments_touch_no_file() {
-    assert_none("segments are read through `ReadAt`", violations(&sources("segments/src"), &["std::fs"], &[]));
+    assert_none(
+        "segments are read through `ReadAt`",
+        violations(&sources("segments/src"), &["std::fs"], &[]),
+    );
 }
 
 #[test]
@@ -172,7 +209,8 @@ fn messages_do_not_depend_on_the_runtime() {
 
 /// The product's sources, without test-only files.
 fn product() -> Vec<(String, String)> {
-    let files = FLOORS.concat().into_iter().flat_map(|directory| sources(&format!("{directory}/src")));
+    let files =
+        FLOORS.concat().into_iter().flat_map(|directory| sources(&format!("{directory}/src")));
     files.filter(|(name, _)| !name.contains("/tests") && !name.contains("/testing")).collect()
 }
 
@@ -215,7 +253,12 @@ fn clock_and_chance_come_from_env() {
         violations(
             &product(),
             &words,
-            &["wire/env/src/", "wire/src/env/dns/", "node/log/src/runtime.rs", "certs/src/request.rs"],
+            &[
+                "wire/env/src/",
+                "wire/src/env/dns/",
+                "node/log/src/runtime.rs",
+                "certs/src/request.rs",
+            ],
         ),
     );
 }
@@ -224,10 +267,14 @@ fn clock_and_chance_come_from_env() {
 #[test]
 fn every_select_is_biased() {
     let is_biased = |(_, rest): (&str, &str)| rest.trim_start().starts_with("biased;");
-    let has_unbiased =
-        |text: &str| text.split("tokio::select!").skip(1).any(|select| !select.split_once('{').is_some_and(is_biased));
-    let files =
-        product().into_iter().filter(|(name, _)| !name.starts_with("node/gateway") && !name.starts_with("node/cli"));
+    let has_unbiased = |text: &str| {
+        text.split("tokio::select!")
+            .skip(1)
+            .any(|select| !select.split_once('{').is_some_and(is_biased))
+    };
+    let files = product()
+        .into_iter()
+        .filter(|(name, _)| !name.starts_with("node/gateway") && !name.starts_with("node/cli"));
     let before_tests = |text: &str| text.split("mod tests {").next().unwrap_or_default().to_owned();
     assert_none(
         "select! is biased",
@@ -239,7 +286,8 @@ fn every_select_is_biased() {
 fn only_tests_and_the_simulator_turn_probes_on() {
     for directory in FLOORS.concat().into_iter().chain([".", "bench", "tests", "tests/testbed"]) {
         let manifest = manifest(directory);
-        let mut released = manifest.split("\n[").filter(|section| !section.starts_with("dev-dependencies]"));
+        let mut released =
+            manifest.split("\n[").filter(|section| !section.starts_with("dev-dependencies]"));
         let has_probes = released.any(|section| section.contains("probe\""));
         assert!(!has_probes, "{directory} would put the code of planted bugs into a release");
     }
@@ -249,9 +297,15 @@ fn only_tests_and_the_simulator_turn_probes_on() {
 #[test]
 fn examples_in_comments_are_tested() {
     let mut untested = Vec::new();
-    for directory in FLOORS.concat().into_iter().filter(|directory| manifest(directory).contains("doctest = false")) {
+    for directory in FLOORS
+        .concat()
+        .into_iter()
+        .filter(|directory| manifest(directory).contains("doctest = false"))
+    {
         for (file, text) in sources(&format!("{directory}/src")) {
-            let comments = text.lines().filter_map(|line| line.trim().strip_prefix("///").or(line.strip_prefix("//!")));
+            let comments = text
+                .lines()
+                .filter_map(|line| line.trim().strip_prefix("///").or(line.strip_prefix("//!")));
             let fences = comments.filter_map(|comment| comment.trim().strip_prefix("```"));
             if fences.step_by(2).any(|language| ["", "rust", "no_run"].contains(&language)) {
                 untested.push(file);
@@ -261,20 +315,28 @@ fn examples_in_comments_are_tested() {
     assert_none("remove `doctest = false` from the crate of an example", untested);
 }
 
-/// A release calls the copies of generic code that its libraries have compiled, so one unoptimised library slows down other crates.
+/// A release calls the copies of generic code that its libraries have compiled, so one unoptimised
+/// library slows down other crates.
 #[test]
 fn a_release_has_no_unoptimised_package() {
     let manifest = manifest(".");
     let released = manifest.split("\n[").filter(|section| !section.starts_with("profile.dev"));
     let unoptimised = released.flat_map(str::lines).filter(|line| line.contains("opt-level = 0"));
-    assert_none("give a package of a release at least the level 1", unoptimised.map(String::from).collect());
+    assert_none(
+        "give a package of a release at least the level 1",
+        unoptimised.map(String::from).collect(),
+    );
 }
 
-/// The tests of the workspace turn the feature `sim` on for all crates, so only a release build would miss it.
+/// The tests of the workspace turn the feature `sim` on for all crates, so only a release build
+/// would miss it.
 #[test]
 fn the_program_needs_no_simulator() {
     let words = ["env::sim", "SimWorld", "SimDns", "start_paused", "time::pause"];
-    assert_none("only tests simulate", violations(&product(), &words, &["wire/env/", "wire/src/env/mod.rs"]));
+    assert_none(
+        "only tests simulate",
+        violations(&product(), &words, &["wire/env/", "wire/src/env/mod.rs"]),
+    );
 }
 
 /// A reader can then skip the bug, and what remains is the product.
@@ -286,7 +348,9 @@ fn every_planted_bug_is_the_condition_of_an_if() {
         assert!(uses.iter().any(|line| line.contains(&call)), "no code has the bug {bug:?}");
     }
 
-    uses.retain(|line| !line.split_once("is_planted").is_some_and(|(before, _)| before.contains(" if ")));
+    uses.retain(|line| {
+        !line.split_once("is_planted").is_some_and(|(before, _)| before.contains(" if "))
+    });
     assert_none("write a planted bug as `if is_planted(…) { … }`", uses);
 }
 
@@ -295,8 +359,14 @@ fn every_mutant_has_code_and_a_test_that_finds_it() {
     let finders = fs::read_to_string(root().join(".ci/long")).unwrap();
     for mutant in beam_wire::mutant::Mutant::ALL {
         let call = format!("is_mutated(Mutant::{mutant:?})");
-        assert!(!violations(&product(), &[&call], &[]).is_empty(), "no code has the mutant {mutant:?}");
-        assert!(finders.contains(&format!("[{mutant:?}]=")), ".ci/long names no test for {mutant:?}");
+        assert!(
+            !violations(&product(), &[&call], &[]).is_empty(),
+            "no code has the mutant {mutant:?}"
+        );
+        assert!(
+            finders.contains(&format!("[{mutant:?}]=")),
+            ".ci/long names no test for {mutant:?}"
+        );
     }
 }
 
@@ -304,7 +374,10 @@ fn every_mutant_has_code_and_a_test_that_finds_it() {
 fn only_rdf_and_the_engine_use_oxigraph_crates() {
     let words = ["oxrdf", "oxttl", "oxrdfio", "spargebra", "spareval", "sparesults"];
     let excused = ["node/rdf", "node/engine", "node/functions", "node/shacl", "node/sparql"];
-    assert_none("only rdf and the engine use the oxigraph crates", violations(&product(), &words, &excused));
+    assert_none(
+        "only rdf and the engine use the oxigraph crates",
+        violations(&product(), &words, &excused),
+    );
 }
 
 #[test]
@@ -318,7 +391,10 @@ fn only_the_reader_of_earlier_layouts_uses_fjall() {
 #[test]
 fn only_the_wire_converts_placeholders_of_host_names() {
     let words = ["Address::from(", "SocketAddr::from(&"];
-    assert_none("ask `Node::address()` for the real address", violations(&product(), &words, &["wire/src/"]));
+    assert_none(
+        "ask `Node::address()` for the real address",
+        violations(&product(), &words, &["wire/src/"]),
+    );
 }
 
 #[test]
@@ -346,24 +422,27 @@ fn leads_somewhere(from: &Path, link: &str) -> bool {
         let words = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
         words.chars().filter(|c| c.is_alphanumeric() || "-_".contains(*c)).collect()
     };
-    let has_heading = |text: String| text.lines().any(|line| line.starts_with('#') && anchor_of(line) == anchor);
+    let has_heading =
+        |text: String| text.lines().any(|line| line.starts_with('#') && anchor_of(line) == anchor);
     if anchor.is_empty() { path.exists() } else { fs::read_to_string(path).is_ok_and(has_heading) }
 }
 
 #[test]
 fn pages_and_messages_link_to_pages_that_exist() {
-    let top =
-        ["README.md", "CHANGELOG.md"].map(|name| (name.to_owned(), fs::read_to_string(root().join(name)).unwrap()));
+    let top = ["README.md", "CHANGELOG.md"]
+        .map(|name| (name.to_owned(), fs::read_to_string(root().join(name)).unwrap()));
     let mut broken = Vec::new();
     for (page, text) in files("docs", "md").into_iter().chain(top) {
         let links = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
-        let dead = links.filter(|link| !link.contains("://") && !leads_somewhere(&root().join(&page), link));
+        let dead = links
+            .filter(|link| !link.contains("://") && !leads_somewhere(&root().join(&page), link));
         broken.extend(dead.map(|link| format!("{page}: {link}")));
     }
     for (file, text) in product() {
         let words = text.split(|c: char| !c.is_alphanumeric() && !"/.#-".contains(c));
         let links = words.filter(|word| word.starts_with("docs/") && word.contains(".md"));
-        let dead = links.filter(|link| !leads_somewhere(&root().join("README.md"), link.trim_end_matches('.')));
+        let dead = links
+            .filter(|link| !leads_somewhere(&root().join("README.md"), link.trim_end_matches('.')));
         broken.extend(dead.map(|link| format!("{file}: {link}")));
     }
     assert_none("links lead to pages and headings", broken);

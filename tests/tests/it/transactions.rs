@@ -1,4 +1,5 @@
-//! Transactions on other facts do not conflict, and the id of a transaction expires. The simulator checks them under faults.
+//! Transactions on other facts do not conflict, and the id of a transaction expires. The simulator
+//! checks them under faults.
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Builder, Client, ClientError, Position, Transaction};
@@ -17,11 +18,20 @@ fn iri(text: impl AsRef<str>) -> Term {
 }
 
 fn number(n: i64) -> Term {
-    Term::Literal { lexical: n.to_string(), datatype: "http://www.w3.org/2001/XMLSchema#integer".to_owned() }
+    Term::Literal {
+        lexical: n.to_string(),
+        datatype: "http://www.w3.org/2001/XMLSchema#integer".to_owned(),
+    }
 }
 
 /// Runs transactions on two accounts that no other client uses; counts transactions and conflicts.
-async fn alone(env: Env, client: Client, client_number: usize, end: tokio::time::Instant, counts: Arc<[AtomicU64; 2]>) {
+async fn alone(
+    env: Env,
+    client: Client,
+    client_number: usize,
+    end: tokio::time::Instant,
+    counts: Arc<[AtomicU64; 2]>,
+) {
     let accounts = [0, 1].map(|n| format!("account:{client_number}-{n}"));
     let mut turn = 0;
     while env.now() < end {
@@ -30,7 +40,9 @@ async fn alone(env: Env, client: Client, client_number: usize, end: tokio::time:
             let accounts = &accounts;
             async move {
                 for account in accounts {
-                    let found = tx.query(&format!("SELECT ?o {{ <urn:{account}> <urn:balance> ?o }}")).await?;
+                    let found = tx
+                        .query(&format!("SELECT ?o {{ <urn:{account}> <urn:balance> ?o }}"))
+                        .await?;
                     for old in found.rows.into_iter().flatten().flatten() {
                         tx.delete([iri(account), iri("balance"), old], None)?;
                     }
@@ -39,19 +51,21 @@ async fn alone(env: Env, client: Client, client_number: usize, end: tokio::time:
                 Ok::<_, ClientError>(())
             }
         };
-        let attempts = client.transaction(attempt).await.expect("no conflict and no fault").attempts;
+        let attempts =
+            client.transaction(attempt).await.expect("no conflict and no fault").attempts;
         counts[0].fetch_add(1, Relaxed);
         counts[1].fetch_add(u64::from(attempts - 1), Relaxed);
     }
 }
 
-/// Eighteen clients in three datacenters read and write the same predicate of subjects of their own. They conflict only through hash
-/// collisions in the write history.
+/// Eighteen clients in three datacenters read and write the same predicate of subjects of their
+/// own. They conflict only through hash collisions in the write history.
 #[test]
 fn disjoint_transactions_do_not_conflict() {
     with_large_stack(|| {
         SimWorld::run(9, |world| async move {
-            let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 20).await?;
+            let mut cluster =
+                SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 20).await?;
             let env = cluster.env();
             let clients = cluster.clients(PATIENCE).await?;
             let counts = Arc::new([AtomicU64::new(0), AtomicU64::new(0)]);
@@ -59,7 +73,13 @@ fn disjoint_transactions_do_not_conflict() {
             let mut tasks = Vec::new();
             for (place, client) in clients.values().enumerate() {
                 for client_number in 0..6 {
-                    let work = alone(env.clone(), client.clone(), place * 6 + client_number, end, counts.clone());
+                    let work = alone(
+                        env.clone(),
+                        client.clone(),
+                        place * 6 + client_number,
+                        end,
+                        counts.clone(),
+                    );
                     tasks.push(env.tasks().serve("alone", work));
                 }
             }
@@ -67,7 +87,10 @@ fn disjoint_transactions_do_not_conflict() {
             let [transactions, conflicts] = [0, 1].map(|n| counts[n].load(Relaxed));
             println!("{transactions} disjoint transactions, {conflicts} conflicts");
             ensure!(transactions > 300, "only {transactions} transactions");
-            ensure!(conflicts * 200 <= transactions, "{conflicts} conflicts in {transactions} transactions");
+            ensure!(
+                conflicts * 200 <= transactions,
+                "{conflicts} conflicts in {transactions} transactions"
+            );
             Ok(())
         })
     });
@@ -81,8 +104,8 @@ fn an_expired_transaction_id_is_refused() {
     with_large_stack(|| SimWorld::run(31, expired_id));
 }
 
-/// A client retries an update with its id: soon after, and when the id has expired. The facts were deleted in between, so that a second
-/// execution would be visible.
+/// A client retries an update with its id: soon after, and when the id has expired. The facts were
+/// deleted in between, so that a second execution would be visible.
 async fn expired_id(world: SimWorld) -> Result<()> {
     let mut cluster = SimCluster::start(world, 0.0, |topology| {
         topology.verdicts.slots_log2 = 12;
@@ -97,14 +120,19 @@ async fn expired_id(world: SimWorld) -> Result<()> {
     client.update("DELETE DATA { <urn:kept> <urn:p> 1 }").await?;
     let soon = client.update_as(id, kept).await?;
     ensure!((soon.version, soon.attempts) == (first, 0), "{soon:?}, expected the version {first}");
-    let there =
-        async || anyhow::Ok(client.query_all("ASK { <urn:kept> <urn:p> 1 }", Position::Latest).await?.boolean());
+    let there = async || {
+        anyhow::Ok(
+            client.query_all("ASK { <urn:kept> <urn:p> 1 }", Position::Latest).await?.boolean(),
+        )
+    };
     ensure!(there().await? == Some(false), "it was executed twice");
 
     for n in 0..WINDOW {
         client.update(&format!("INSERT DATA {{ <urn:other> <urn:p> {n} }}")).await?;
     }
-    let is_unknown = |error: &ClientError| matches!(error, ClientError::OutcomeUnknown { .. }) && !error.is_retryable();
+    let is_unknown = |error: &ClientError| {
+        matches!(error, ClientError::OutcomeUnknown { .. }) && !error.is_retryable()
+    };
     let error = client.update_as(id, kept).await.err().context("an error for the expired id")?;
     ensure!(is_unknown(&error), "{error}");
     let error = client.committed(id).await.err().context("an error for its outcome")?;
@@ -113,7 +141,11 @@ async fn expired_id(world: SimWorld) -> Result<()> {
     let mut facts = Builder::new();
     facts.insert([iri("kept"), iri("p"), number(1)], None)?;
     let transact = facts.build(first.epoch, id, id.born, Vec::new());
-    let error = client.transact(transact, true).await.err().context("an error for the expired transaction")?;
+    let error = client
+        .transact(transact, true)
+        .await
+        .err()
+        .context("an error for the expired transaction")?;
     ensure!(is_unknown(&error), "{error}");
     ensure!(there().await? == Some(false), "it was executed again");
 

@@ -1,5 +1,6 @@
-//! The log is truncated automatically, up to what views in every datacenter have on disk. While the views of a datacenter are missing it is
-//! retained, up to its size limit. Also: views that lag when an operator truncates entries that they still need.
+//! The log is truncated automatically, up to what views in every datacenter have on disk. While the
+//! views of a datacenter are missing it is retained, up to its size limit. Also: views that lag
+//! when an operator truncates entries that they still need.
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position, is_serving};
@@ -25,7 +26,8 @@ const SEVERAL_CHECKS: Duration = Duration::from_secs(150);
 /// The size up to which the log is retained for missing views.
 const HOLD_BYTES: u64 = 6 << 20;
 
-/// Two views in each datacenter, each with all data. The log has small segments and short retention.
+/// Two views in each datacenter, each with all data. The log has small segments and short
+/// retention.
 fn small(topology: &mut Topology) {
     topology.nodes.retain(|node| !node.has_role(Role::View) || node.name.as_str().contains("-1"));
     for served in topology.nodes.iter_mut().flat_map(|node| &mut node.serves) {
@@ -53,9 +55,12 @@ impl NumberedFacts {
         for _ in 0..count {
             let letter = |byte: &u8| char::from(b' ' + 16 + byte % 64);
             let bytes = (0..TEXT / 64).map(|_| self.random.random::<64>()).collect::<Vec<_>>();
-            let text: String = bytes.as_flattened().iter().map(letter).filter(|c| *c != '\\').collect();
+            let text: String =
+                bytes.as_flattened().iter().map(letter).filter(|c| *c != '\\').collect();
             let number = self.facts.len();
-            client.update(&format!("INSERT DATA {{ <urn:{number}> <urn:says> \"{text}\" }}")).await?;
+            client
+                .update(&format!("INSERT DATA {{ <urn:{number}> <urn:says> \"{text}\" }}"))
+                .await?;
             self.facts.push(text);
         }
         Ok(())
@@ -70,7 +75,9 @@ impl NumberedFacts {
         let answer = client.query_all("SELECT ?s ?o { ?s <urn:says> ?o }", position).await?;
         let mut found = Vec::new();
         for row in answer.rows {
-            let [Some(Term::Iri(s)), Some(o)] = &row[..] else { anyhow::bail!("an unexpected row") };
+            let [Some(Term::Iri(s)), Some(o)] = &row[..] else {
+                anyhow::bail!("an unexpected row")
+            };
             let number: usize = s.strip_prefix("urn:").context("an unexpected subject")?.parse()?;
             let Term::Literal { lexical, .. } = o else { anyhow::bail!("no text") };
             found.push((number, lexical.clone()));
@@ -86,11 +93,16 @@ impl NumberedFacts {
 async fn retention(client: &Client, topology: &Topology) -> Result<(Truncation, String)> {
     let status = client.status().await?;
     let views = status.views.iter().filter_map(|view| {
-        Some(ViewReport { node: &view.node, datacenter: &view.datacenter, status: view.status.as_ref().ok()? })
+        Some(ViewReport {
+            node: &view.node,
+            datacenter: &view.datacenter,
+            status: view.status.as_ref().ok()?,
+        })
     });
     let log = status.log.iter().filter_map(|n| n.status.as_ref().ok());
     let options = TruncateOptions::of(topology);
-    let decision = decide(&options, &views.collect::<Vec<_>>(), log).context("no log node answers")?;
+    let decision =
+        decide(&options, &views.collect::<Vec<_>>(), log).context("no log node answers")?;
     let sentence = decision.sentence(&options);
     Ok((decision, sentence))
 }
@@ -99,10 +111,12 @@ async fn retention(client: &Client, topology: &Topology) -> Result<(Truncation, 
 async fn truncated_beyond(client: &Client, beyond: LogIndex) -> Result<LogIndex> {
     let lowest = async || {
         let status = client.status().await?;
-        let firsts = status.log.iter().map(|n| n.status.as_ref().map_or(LogIndex(0), |info| info.first));
+        let firsts =
+            status.log.iter().map(|n| n.status.as_ref().map_or(LogIndex(0), |info| info.first));
         firsts.min().context("no log node")
     };
-    let truncated = eventually(format!("the log starts after {beyond}")).within(SEVERAL_CHECKS).every_ms(1000);
+    let truncated =
+        eventually(format!("the log starts after {beyond}")).within(SEVERAL_CHECKS).every_ms(1000);
     truncated.sees(lowest, |lowest| *lowest > beyond).await
 }
 
@@ -126,7 +140,8 @@ async fn story(world: SimWorld) -> Result<()> {
     let first = truncated_beyond(here, LogIndex(0)).await.context("under load")?;
 
     // The views of one datacenter are lost: the log is retained for them, and the status says so.
-    let gone: Vec<Name> = topology.nodes_in(ie).filter(|n| n.has_role(Role::View)).map(|n| n.name.clone()).collect();
+    let gone: Vec<Name> =
+        topology.nodes_in(ie).filter(|n| n.has_role(Role::View)).map(|n| n.name.clone()).collect();
     for view in &gone {
         cluster.kill_node(view, Loss::Nothing).await;
     }
@@ -136,7 +151,10 @@ async fn story(world: SimWorld) -> Result<()> {
     written.more(here, 16).await?;
     env.sleep(SEVERAL_CHECKS).await;
     let still = truncated_beyond(here, LogIndex(0)).await?;
-    ensure!(still == waits_from, "the log was truncated from {waits_from} to {still} although {ie} has no views");
+    ensure!(
+        still == waits_from,
+        "the log was truncated from {waits_from} to {still} although {ie} has no views"
+    );
     let (decision, sentence) = retention(here, &topology).await?;
     ensure!(
         matches!(&decision.retained_for, Retention::MissingReplica { datacenter, .. } if datacenter == ie),
@@ -164,8 +182,13 @@ async fn story(world: SimWorld) -> Result<()> {
     let back: Vec<_> = status.views.iter().filter(|view| gone.contains(&view.node)).collect();
     ensure!(back.len() == gone.len(), "{} of {} views respond", back.len(), gone.len());
     for view in back {
-        let said = view.status.as_ref().map_err(|error| anyhow::anyhow!("{}: {error}", view.node))?;
-        ensure!(said.applied > LogIndex(0), "{} has dropped its data without a replacement", view.node);
+        let said =
+            view.status.as_ref().map_err(|error| anyhow::anyhow!("{}: {error}", view.node))?;
+        ensure!(
+            said.applied > LogIndex(0),
+            "{} has dropped its data without a replacement",
+            view.node
+        );
     }
 
     // With the other replicas running again, they bootstrap, and the log is truncated as before.
@@ -178,21 +201,27 @@ async fn story(world: SimWorld) -> Result<()> {
     let last = truncated_beyond(here, beyond).await.context("with all views")?;
     // The newest checkpoints take a moment to become durable.
     let is_as_before = |(decision, _): &(Truncation, String)| {
-        decision.despite.is_empty() && !matches!(decision.retained_for, Retention::MissingReplica { .. })
+        decision.despite.is_empty()
+            && !matches!(decision.retained_for, Retention::MissingReplica { .. })
     };
-    let retained = eventually("the log is retained for all views").within(SEVERAL_CHECKS).every_ms(1000);
+    let retained =
+        eventually("the log is retained for all views").within(SEVERAL_CHECKS).every_ms(1000);
     retained.sees(async || retention(here, &topology).await, is_as_before).await?;
     for client in clients.values() {
         written.check_content(client).await?;
     }
-    println!("the log started at {first}, was retained from {waits_from}, then started at {beyond} and {last}");
+    println!(
+        "the log started at {first}, was retained from {waits_from}, then started at {beyond} and \
+         {last}"
+    );
     Ok(())
 }
 
 /// By then a dead connection has timed out, with all that was in flight.
 const CONNECTION_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A cluster whose log is truncated by an operator only, and whose views can be partitioned from it.
+/// A cluster whose log is truncated by an operator only, and whose views can be partitioned from
+/// it.
 struct ManualTruncation {
     cluster: SimCluster,
     env: Env,
@@ -235,8 +264,10 @@ impl ManualTruncation {
 
     /// Heals the partition.
     fn join(&self, these: &[Name], those: &[Name]) {
-        for (a, b) in
-            self.addresses(these).into_iter().flat_map(|a| self.addresses(those).into_iter().map(move |b| (a, b)))
+        for (a, b) in self
+            .addresses(these)
+            .into_iter()
+            .flat_map(|a| self.addresses(those).into_iter().map(move |b| (a, b)))
         {
             self.cluster.world.net().mend(a, b);
             self.cluster.world.net().mend(b, a);
@@ -273,21 +304,27 @@ impl ManualTruncation {
     /// The last entry that each serving view has applied.
     async fn applied(&self) -> Result<BTreeMap<Name, LogIndex>> {
         let views = self.home().status().await?.views.into_iter();
-        let serving = views.filter_map(|view| Some((view.node, view.status.ok().filter(is_serving)?.applied)));
+        let serving = views
+            .filter_map(|view| Some((view.node, view.status.ok().filter(is_serving)?.applied)));
         Ok(serving.collect())
     }
 
     /// Waits until all running views serve and have applied this entry.
     async fn until_all_have(&self, index: LogIndex) -> Result<()> {
-        let running = self.all(Role::View).into_iter().filter(|view| self.cluster.is_running(view)).count();
-        let have_it =
-            |applied: &BTreeMap<Name, LogIndex>| applied.values().filter(|at| **at >= index).count() == running;
-        let applied = eventually(format!("{running} views have applied {index}")).within(PATIENCE).every_ms(200);
+        let running =
+            self.all(Role::View).into_iter().filter(|view| self.cluster.is_running(view)).count();
+        let have_it = |applied: &BTreeMap<Name, LogIndex>| {
+            applied.values().filter(|at| **at >= index).count() == running
+        };
+        let applied = eventually(format!("{running} views have applied {index}"))
+            .within(PATIENCE)
+            .every_ms(200);
         applied.sees(async || self.applied().await, have_it).await.map(drop)
     }
 }
 
-/// All views lag, and an operator truncates entries that all of them need. No replica has these entries, so no view may drop its data.
+/// All views lag, and an operator truncates entries that all of them need. No replica has these
+/// entries, so no view may drop its data.
 #[test]
 fn lagging_views_keep_data_that_no_replica_has() {
     with_large_stack(|| {
@@ -314,7 +351,8 @@ fn lagging_views_keep_data_that_no_replica_has() {
     });
 }
 
-/// The same, but one view in another datacenter is current: all others bootstrap from it, and not from one another.
+/// The same, but one view in another datacenter is current: all others bootstrap from it, and not
+/// from one another.
 #[test]
 fn lagging_views_rebuild_from_the_current_replica() {
     with_large_stack(|| {
@@ -332,14 +370,19 @@ fn lagging_views_rebuild_from_the_current_replica() {
             let home = story.cluster.topology.datacenters[0].clone();
             story.written.more(&story.clients[&home], 2).await?;
             for (datacenter, client) in &story.clients {
-                story.written.check_content(client).await.with_context(|| datacenter.to_string())?;
+                story
+                    .written
+                    .check_content(client)
+                    .await
+                    .with_context(|| datacenter.to_string())?;
             }
             Ok(())
         })
     });
 }
 
-/// Log nodes truncate at different times. The next entry of a lagging view is on one log node only, and on no replica: it reads from there.
+/// Log nodes truncate at different times. The next entry of a lagging view is on one log node only,
+/// and on no replica: it reads from there.
 #[test]
 fn a_lagging_view_reads_from_the_only_log_node_with_its_next_entry() {
     with_large_stack(|| {
@@ -352,15 +395,21 @@ fn a_lagging_view_reads_from_the_only_log_node_with_its_next_entry() {
             story.part(&views[..1], &logs).await;
             let all_have = story.append().await?;
             let (slow, others) = logs.split_last().context("log nodes")?;
-            let committed = async || Ok(story.log.info(slow, story.env.now() + PATIENCE).await?.committed);
-            eventually("the entry is committed").sees(committed, |seen| *seen >= Some(all_have.index)).await?;
+            let committed =
+                async || Ok(story.log.info(slow, story.env.now() + PATIENCE).await?.committed);
+            eventually("the entry is committed")
+                .sees(committed, |seen| *seen >= Some(all_have.index))
+                .await?;
             story.part(std::slice::from_ref(slow), others).await;
             story.truncate(all_have, others).await?;
             let newest = story.append().await?;
             let first = story.log.info(slow, story.env.now() + PATIENCE).await?.first;
             let applied = story.applied().await?;
             ensure!(first < all_have.index, "{slow} has truncated it, too");
-            ensure!(applied.values().all(|applied| *applied < all_have.index), "the view does not lag: {applied:?}");
+            ensure!(
+                applied.values().all(|applied| *applied < all_have.index),
+                "the view does not lag: {applied:?}"
+            );
 
             story.join(&views[..1], &logs);
             story.until_all_have(newest.index).await

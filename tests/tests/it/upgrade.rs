@@ -23,7 +23,8 @@ fn a_node_that_cannot_read_the_new_format_is_named_and_then_stops_applying() {
 
 fn story() -> Result<()> {
     SimWorld::run(11, |world| async move {
-        let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
+        let mut cluster =
+            SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
         let env = cluster.env();
         let datacenters = cluster.topology.datacenters.clone();
         let clients = cluster.clients(PATIENCE).await?;
@@ -31,8 +32,14 @@ fn story() -> Result<()> {
         let (peers, directory, log) = cluster.nodes(home)?;
         env.sleep(Duration::from_secs(1)).await;
         let found = survey(&env, &peers, &directory, &log).await;
-        ensure!(found.in_force == Some(FORMAT) && found.reads.len() == cluster.topology.nodes.len(), "{found:?}");
-        ensure!(matches!(decide(&found, NEXT), Err(UpgradeRefused::Older { .. })), "no node can read it yet");
+        ensure!(
+            found.in_force == Some(FORMAT) && found.reads.len() == cluster.topology.nodes.len(),
+            "{found:?}"
+        );
+        ensure!(
+            matches!(decide(&found, NEXT), Err(UpgradeRefused::Older { .. })),
+            "no node can read it yet"
+        );
         ensure!(decide(&found, FORMAT) == Err(UpgradeRefused::NotNewer { in_force: FORMAT }));
 
         // A rolling upgrade that forgets one view.
@@ -43,10 +50,13 @@ fn story() -> Result<()> {
             cluster.start_node(&node.name).await?;
             env.sleep(Duration::from_secs(1)).await;
         }
-        checks::until_serving(&env, &clients, PATIENCE).await.context("after the rolling upgrade")?;
+        checks::until_serving(&env, &clients, PATIENCE)
+            .await
+            .context("after the rolling upgrade")?;
         let found = survey(&env, &peers, &directory, &log).await;
         ensure!(
-            decide(&found, NEXT) == Err(UpgradeRefused::Older { nodes: vec![(outdated.clone(), FORMAT)] }),
+            decide(&found, NEXT)
+                == Err(UpgradeRefused::Older { nodes: vec![(outdated.clone(), FORMAT)] }),
             "{found:?}"
         );
         // A node that does not respond may be too old as well.
@@ -73,7 +83,8 @@ fn story() -> Result<()> {
         };
         let why = why_it_stopped().await?;
         let expected = format!(
-            "entry {} puts command format {NEXT} in force, and this version of Beam reads formats up to {FORMAT}",
+            "entry {} puts command format {NEXT} in force, and this version of Beam reads formats \
+             up to {FORMAT}",
             at.index
         );
         ensure!(why.contains(&expected), "{why}");
@@ -81,8 +92,12 @@ fn story() -> Result<()> {
             ensure!(cluster.ended(&node.name).is_none(), "{} has stopped", node.name);
         }
         for client in clients.values() {
-            client.update("INSERT DATA { <urn:a> <urn:is> 1 }").await.context("a write after the upgrade")?;
-            let answer = client.query_all("SELECT ?v { <urn:a> <urn:is> ?v }", Position::Latest).await?;
+            client
+                .update("INSERT DATA { <urn:a> <urn:is> 1 }")
+                .await
+                .context("a write after the upgrade")?;
+            let answer =
+                client.query_all("SELECT ?v { <urn:a> <urn:is> ?v }", Position::Latest).await?;
             ensure!(answer.rows.len() == 1, "{} rows", answer.rows.len());
         }
         let found = survey(&env, &peers, &directory, &log).await;
@@ -92,7 +107,10 @@ fn story() -> Result<()> {
         cluster.wipe_view(&outdated)?;
         cluster.start_node(&outdated).await?;
         env.sleep(Duration::from_secs(30)).await;
-        ensure!(why_it_stopped().await?.contains(&expected), "it serves entries that it cannot read");
+        ensure!(
+            why_it_stopped().await?.contains(&expected),
+            "it serves entries that it cannot read"
+        );
         Ok(())
     })
 }

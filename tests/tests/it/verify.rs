@@ -24,7 +24,8 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// Small, so that a short log has a checkpoint: entries before the oldest one can be truncated.
 const CHECKPOINT: u64 = 40;
 
-/// Increments a counter and adds a fact: this creates history, and terms that are stored in the dictionary.
+/// Increments a counter and adds a fact: this creates history, and terms that are stored in the
+/// dictionary.
 async fn write(client: &Client, i: u64) -> Result<Version> {
     let update = format!(
         "DELETE {{ <urn:counter> <urn:is> ?n }} INSERT {{ <urn:counter> <urn:is> {i} . \
@@ -59,7 +60,12 @@ impl Story {
         let home = cluster.topology.datacenters[0].clone();
         let (peers, directory, _) = cluster.nodes(&home)?;
         let views = RemoteViews::start(&env, peers, directory, home.clone());
-        let all = cluster.topology.nodes.iter().filter(|node| node.name.as_str().starts_with("view")).count();
+        let all = cluster
+            .topology
+            .nodes
+            .iter()
+            .filter(|node| node.name.as_str().starts_with("view"))
+            .count();
         let mut story = Story { cluster, env, clients, views, written: 0, all };
         story.write(100).await?;
         story.cluster.truncate_log(&story.clients[&home], CHECKPOINT, PATIENCE).await?;
@@ -85,15 +91,27 @@ impl Story {
 
     async fn all_agree(&self, scan: bool) -> Result<()> {
         let report = self.verify(scan).await;
-        ensure!(report.all_agree() && report.missing.is_empty() && report.unverified.is_empty(), "{report:?}");
+        ensure!(
+            report.all_agree() && report.missing.is_empty() && report.unverified.is_empty(),
+            "{report:?}"
+        );
         ensure!(report.compared.len() == self.all, "{} views were compared", report.compared.len());
-        ensure!(report.facts == Some(self.written + 1), "{:?} facts, not {}", report.facts, self.written + 1);
+        ensure!(
+            report.facts == Some(self.written + 1),
+            "{:?} facts, not {}",
+            report.facts,
+            self.written + 1
+        );
         ensure!(scan == (report.records > 0), "{} records were read", report.records);
         Ok(())
     }
 
     /// Stops a view, changes its files, and starts it again.
-    async fn tamper(&mut self, view: &Name, change: fn(&SimCluster, &Name) -> Result<()>) -> Result<()> {
+    async fn tamper(
+        &mut self,
+        view: &Name,
+        change: fn(&SimCluster, &Name) -> Result<()>,
+    ) -> Result<()> {
         self.cluster.kill_node(view, Loss::Nothing).await;
         change(&self.cluster, view)?;
         self.cluster.start_node(view).await?;
@@ -104,7 +122,8 @@ impl Story {
         checks::until_serving(&self.env, &self.clients, PATIENCE).await
     }
 
-    /// Waits until all replicas agree, on their disks too. Meanwhile every query must return all facts.
+    /// Waits until all replicas agree, on their disks too. Meanwhile every query must return all
+    /// facts.
     async fn is_rebuilt_without_impact(&self) -> Result<()> {
         let healed = AtomicBool::new(false);
         let asking = async {
@@ -112,7 +131,12 @@ impl Story {
             while !healed.load(Ordering::Relaxed) {
                 let query = "SELECT ?s ?o { ?s <urn:says> ?o }";
                 let found = self.home().query_all(query, Position::Recent).await?;
-                ensure!(found.rows.len() as u64 == self.written, "{} rows at {}", found.rows.len(), found.version);
+                ensure!(
+                    found.rows.len() as u64 == self.written,
+                    "{} rows at {}",
+                    found.rows.len(),
+                    found.version
+                );
                 asked += 1;
                 self.env.sleep(Duration::from_millis(200)).await;
             }
@@ -134,11 +158,19 @@ impl Story {
 }
 
 /// Writes one batch to the store of a stopped view.
-fn change_store(cluster: &SimCluster, view: &Name, change: impl FnOnce(&Store, &mut Batch<'_>)) -> Result<()> {
+fn change_store(
+    cluster: &SimCluster,
+    view: &Name,
+    change: impl FnOnce(&Store, &mut Batch<'_>),
+) -> Result<()> {
     let mut serves = cluster.topology.node(view).context("a node of the topology")?.serves.clone();
     serves.sort_unstable();
-    let store =
-        Store::open(&cluster.view_directory(view), &cluster.topology.cluster, &serves, &cluster.store_options())?;
+    let store = Store::open(
+        &cluster.view_directory(view),
+        &cluster.topology.cluster,
+        &serves,
+        &cluster.store_options(),
+    )?;
     let mut batch = store.batch();
     change(&store, &mut batch);
     batch.commit()?;
@@ -167,7 +199,8 @@ fn lose_a_fact(store: &Store, batch: &mut Batch<'_>, orders: &'static [Order]) {
     batch.delete(orders, &fact, inserted, LogIndex(0));
 }
 
-/// A view bootstraps from a replica that has silently lost a fact on its disk. The copy differs from all others, and both are rebuilt.
+/// A view bootstraps from a replica that has silently lost a fact on its disk. The copy differs
+/// from all others, and both are rebuilt.
 #[test]
 fn a_bootstrap_from_a_corrupt_replica_is_detected_and_both_are_rebuilt() {
     beam_tests::with_large_stack(|| {
@@ -193,8 +226,8 @@ fn a_bootstrap_from_a_corrupt_replica_is_detected_and_both_are_rebuilt() {
     });
 }
 
-/// A view loses a fact on its disk; later one bit of each segment flips. Each time a scan finds the damage, and the view is rebuilt from
-/// its replicas while queries and writes continue.
+/// A view loses a fact on its disk; later one bit of each segment flips. Each time a scan finds the
+/// damage, and the view is rebuilt from its replicas while queries and writes continue.
 #[test]
 fn a_view_with_a_corrupt_disk_is_detected_and_rebuilt() {
     beam_tests::with_large_stack(|| {
@@ -205,9 +238,15 @@ fn a_view_with_a_corrupt_disk_is_detected_and_rebuilt() {
 
             let victim = name("view-va-1a");
             story.tamper(&victim, rot).await?;
-            story.all_agree(false).await.context("hashes of applied entries do not cover the disk")?;
+            story
+                .all_agree(false)
+                .await
+                .context("hashes of applied entries do not cover the disk")?;
             let report = story.verify(true).await;
-            ensure!(report.findings.len() == 1 && report.findings[0].what == What::Disk, "{report:?}");
+            ensure!(
+                report.findings.len() == 1 && report.findings[0].what == What::Disk,
+                "{report:?}"
+            );
             ensure!(report.findings[0].wrong == [victim.clone()], "{report:?}");
             ensure!(report.findings[0].to_string().contains("the live facts (spog)"), "{report:?}");
             story.is_rebuilt_without_impact().await.context("after it lost a fact")?;
@@ -225,7 +264,10 @@ fn a_view_with_a_corrupt_disk_is_detected_and_rebuilt() {
             // Opening the view may have found it already.
             let report = story.verify(true).await;
             ensure!(report.findings.iter().all(|f| f.wrong == [victim.clone()]), "{report:?}");
-            ensure!(!report.findings.is_empty() || !report.missing.is_empty(), "the damage was not found: {report:?}");
+            ensure!(
+                !report.findings.is_empty() || !report.missing.is_empty(),
+                "the damage was not found: {report:?}"
+            );
             story.serving().await.context("after the bit flip")?;
             story.write(10).await?;
             story.all_agree(true).await.context("after the second rebuild")
@@ -233,7 +275,8 @@ fn a_view_with_a_corrupt_disk_is_detected_and_rebuilt() {
     });
 }
 
-/// A view has applied other data than its replicas, consistently. The majority identifies it, and it is rebuilt.
+/// A view has applied other data than its replicas, consistently. The majority identifies it, and
+/// it is rebuilt.
 #[test]
 fn a_divergent_view_is_identified_by_its_replicas() {
     beam_tests::with_large_stack(|| {
@@ -252,11 +295,17 @@ fn a_divergent_view_is_identified_by_its_replicas() {
             let (report, written) = futures::join!(story.verify(false), writing);
             written.context("while views are compared")?;
             ensure!(!report.findings.is_empty() && report.missing.is_empty(), "{report:?}");
-            ensure!(report.findings.iter().all(|finding| finding.wrong == [odd.clone()]), "{report:?}");
+            ensure!(
+                report.findings.iter().all(|finding| finding.wrong == [odd.clone()]),
+                "{report:?}"
+            );
             story.written += 50;
             let report = story.verify(true).await;
             ensure!(report.findings.iter().any(|finding| finding.what == What::Live), "{report:?}");
-            ensure!(report.findings.iter().all(|finding| finding.wrong == [odd.clone()]), "{report:?}");
+            ensure!(
+                report.findings.iter().all(|finding| finding.wrong == [odd.clone()]),
+                "{report:?}"
+            );
 
             // Without an operator, it is rebuilt at its next comparison.
             story.env.sleep(story.cluster.additions.compare_every + PATIENCE).await;
@@ -267,7 +316,10 @@ fn a_divergent_view_is_identified_by_its_replicas() {
                 matches!(&repairs[..], [only] if only.starts_with("rebuild the view of view-or-2b")),
                 "{repairs:?}"
             );
-            ensure!(story.cluster.view_directory(&odd).join("damaged").exists(), "its files are not kept");
+            ensure!(
+                story.cluster.view_directory(&odd).join("damaged").exists(),
+                "its files are not kept"
+            );
             Ok(())
         })
     });

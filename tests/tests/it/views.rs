@@ -30,14 +30,15 @@ async fn start(world: SimWorld) -> Result<SimCluster> {
     .await
 }
 
-/// Increments a counter and adds facts: this creates history, and terms that are stored in the dictionary.
+/// Increments a counter and adds facts: this creates history, and terms that are stored in the
+/// dictionary.
 async fn write(client: &Client, from: u64, to: u64) -> Result<Version> {
     let mut last = None;
     for i in from..to {
         let update = format!(
             "DELETE {{ <urn:counter> <urn:is> ?n }} INSERT {{ <urn:counter> <urn:is> {i} . \
-             <urn:thing:{i}> <urn:says> \"a text that is too long to lie in an id, number {i}\" }} \
-             WHERE {{ OPTIONAL {{ <urn:counter> <urn:is> ?n }} }}"
+             <urn:thing:{i}> <urn:says> \"a text that is too long to lie in an id, number {i}\" \
+             }} WHERE {{ OPTIONAL {{ <urn:counter> <urn:is> ?n }} }}"
         );
         last = Some(client.update(&update).await?.version);
     }
@@ -46,11 +47,13 @@ async fn write(client: &Client, from: u64, to: u64) -> Result<Version> {
 
 /// All facts at a version, read from the client's datacenter.
 async fn everything(client: &Client, at: Version) -> Result<QueryResult> {
-    Ok(client.query_all("SELECT ?s ?p ?o { ?s ?p ?o } ORDER BY ?s ?p ?o", Position::Exact(at)).await?)
+    Ok(client
+        .query_all("SELECT ?s ?p ?o { ?s ?p ?o } ORDER BY ?s ?p ?o", Position::Exact(at))
+        .await?)
 }
 
-/// After the log was truncated, one view is wiped, then all views of a datacenter. They bootstrap from replicas without help, and
-/// return the same answers for current and earlier versions.
+/// After the log was truncated, one view is wiped, then all views of a datacenter. They bootstrap
+/// from replicas without help, and return the same answers for current and earlier versions.
 #[test]
 fn wiped_views_bootstrap_from_replicas_after_truncation() {
     with_large_stack(wiped);
@@ -77,9 +80,15 @@ fn wiped() -> Result<()> {
         checks::until_serving(&env, &clients, PATIENCE).await.context("with one view wiped")?;
 
         let expected = [everything(there, early).await?, everything(there, late).await?];
-        ensure!(expected[1].rows.len() == 101, "the other datacenter has {} rows", expected[1].rows.len());
-        let views: Vec<Name> = cluster.topology.nodes_in(&datacenters[0]).map(|n| n.name.clone()).collect();
-        let views: Vec<Name> = views.into_iter().filter(|name| name.as_str().starts_with("view")).collect();
+        ensure!(
+            expected[1].rows.len() == 101,
+            "the other datacenter has {} rows",
+            expected[1].rows.len()
+        );
+        let views: Vec<Name> =
+            cluster.topology.nodes_in(&datacenters[0]).map(|n| n.name.clone()).collect();
+        let views: Vec<Name> =
+            views.into_iter().filter(|name| name.as_str().starts_with("view")).collect();
         for view in &views {
             cluster.kill_node(view, Loss::Nothing).await;
             cluster.wipe_view(view)?;
@@ -88,10 +97,14 @@ fn wiped() -> Result<()> {
             cluster.start_node(view).await?;
         }
         env.sleep(STATUS_DELAY).await;
-        checks::until_serving(&env, &clients, PATIENCE).await.context("with all views of a datacenter wiped")?;
+        checks::until_serving(&env, &clients, PATIENCE)
+            .await
+            .context("with all views of a datacenter wiped")?;
         let status = here.status().await?;
         let home = status.views.iter().filter(|view| view.datacenter == datacenters[0]);
-        ensure!(home.filter(|view| view.status.as_ref().is_ok_and(is_serving)).count() == views.len());
+        ensure!(
+            home.filter(|view| view.status.as_ref().is_ok_and(is_serving)).count() == views.len()
+        );
         for (at, expected) in [early, late].into_iter().zip(expected) {
             let found = everything(here, at).await?;
             ensure!(
@@ -107,8 +120,8 @@ fn wiped() -> Result<()> {
     })
 }
 
-/// A view was killed during its bootstrap, with a verdict checkpoint but no facts. At its next start the log is complete: the view must
-/// read all of it, and ignore the checkpoint.
+/// A view was killed during its bootstrap, with a verdict checkpoint but no facts. At its next
+/// start the log is complete: the view must read all of it, and ignore the checkpoint.
 #[test]
 fn an_interrupted_bootstrap_without_facts_is_discarded() {
     with_large_stack(|| {
@@ -124,12 +137,17 @@ fn an_interrupted_bootstrap_without_facts_is_discarded() {
             let [victim, twin] = [Name::new("view-va-1a")?, Name::new("view-va-1b")?];
             let checkpoint_and_serves = async || {
                 let status = here.status().await?;
-                let view = status.views.into_iter().find(|view| view.node == victim).context("the victim")?;
+                let view = status
+                    .views
+                    .into_iter()
+                    .find(|view| view.node == victim)
+                    .context("the victim")?;
                 let status = view.status.map_err(|error| anyhow::anyhow!("{error}"))?;
                 anyhow::Ok((status.checkpoint, status.serves))
             };
             let checkpointed = eventually("the view has a checkpoint");
-            let (_, serves) = checkpointed.sees(checkpoint_and_serves, |(at, _)| at.0 >= CHECKPOINT).await?;
+            let (_, serves) =
+                checkpointed.sees(checkpoint_and_serves, |(at, _)| at.0 >= CHECKPOINT).await?;
             cluster.kill_node(&victim, Loss::Nothing).await;
             leave_only_the_checkpoint(
                 &cluster.view_directory(&victim),
@@ -141,21 +159,33 @@ fn an_interrupted_bootstrap_without_facts_is_discarded() {
             checks::until_serving(&env, &clients, PATIENCE).await?;
             cluster.kill_node(&twin, Loss::Nothing).await;
             let found = everything(here, late).await?;
-            ensure!(found.rows == expected.rows, "{} rows, expected {}", found.rows.len(), expected.rows.len());
+            ensure!(
+                found.rows == expected.rows,
+                "{} rows, expected {}",
+                found.rows.len(),
+                expected.rows.len()
+            );
             Ok(())
         })
     });
 }
 
 /// Deletes the data of a view except for its verdict checkpoint.
-fn leave_only_the_checkpoint(home: &Path, cluster: &Name, serves: &[Served], options: StoreOptions) -> Result<()> {
+fn leave_only_the_checkpoint(
+    home: &Path,
+    cluster: &Name,
+    serves: &[Served],
+    options: StoreOptions,
+) -> Result<()> {
     let directory = [home.to_path_buf()]
         .into_iter()
         .chain(std::fs::read_dir(home)?.filter_map(|entry| Some(entry.ok()?.path())))
         .find(|directory| directory.join("view.txt").exists())
         .with_context(|| format!("{} has no view", home.display()))?;
-    let kept =
-        Store::open(&directory, cluster, serves, &options)?.snapshot().checkpoint_pieces(&[]).chunk(usize::MAX)?;
+    let kept = Store::open(&directory, cluster, serves, &options)?
+        .snapshot()
+        .checkpoint_pieces(&[])
+        .chunk(usize::MAX)?;
     ensure!(!kept.is_empty(), "it has no checkpoint");
     std::fs::remove_dir_all(&directory)?;
     let store = Store::open(&directory, cluster, serves, &options)?;
@@ -163,8 +193,8 @@ fn leave_only_the_checkpoint(home: &Path, cluster: &Name, serves: &[Served], opt
     Ok(store.persist().map(drop)?)
 }
 
-/// A view bootstrapped from a corrupt replica, and was killed before it could compare checksums with the others. It does so after its
-/// restart, and bootstraps again.
+/// A view bootstrapped from a corrupt replica, and was killed before it could compare checksums
+/// with the others. It does so after its restart, and bootstraps again.
 #[test]
 fn a_bootstrapped_view_is_verified_even_after_a_restart() {
     with_large_stack(|| {
@@ -181,7 +211,8 @@ fn a_bootstrapped_view_is_verified_even_after_a_restart() {
             let victim = Name::new("view-va-1a")?;
             let mut serves = cluster.topology.node(&victim).context("the victim")?.serves.clone();
             serves.sort_unstable();
-            let (directory, of) = (cluster.view_directory(&victim), cluster.topology.cluster.clone());
+            let (directory, of) =
+                (cluster.view_directory(&victim), cluster.topology.cluster.clone());
             let options = cluster.store_options();
             let open = || Store::open(&directory, &of, &serves, &options);
             cluster.kill_node(&victim, Loss::Nothing).await;
@@ -191,7 +222,10 @@ fn a_bootstrapped_view_is_verified_even_after_a_restart() {
             env.sleep(PATIENCE).await;
             checks::until_serving(&env, &clients, PATIENCE).await?;
             let report = verify(&env, &views, false, env.now() + PATIENCE).await;
-            ensure!(report.all_agree() && report.missing.is_empty(), "the damage was not found: {report:?}");
+            ensure!(
+                report.all_agree() && report.missing.is_empty(),
+                "the damage was not found: {report:?}"
+            );
             cluster.kill_node(&victim, Loss::Nothing).await;
             ensure!(!open()?.awaits_comparison(), "it would be compared again after each start");
             Ok(())

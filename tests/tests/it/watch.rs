@@ -1,4 +1,5 @@
-//! Watches across a recovery, their heartbeats and their limits. The simulator compares their changes with its model.
+//! Watches across a recovery, their heartbeats and their limits. The simulator compares their
+//! changes with its model.
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Builder, Client, ClientError, Position, Version, Watch};
@@ -16,7 +17,10 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// Inserts one fact with this name.
 async fn note(client: &Client, name: &str) -> Result<Version> {
     let mut facts = Builder::new();
-    facts.insert([Term::Iri(format!("urn:{name}")), Term::Iri("urn:is".into()), Term::string(name)], None)?;
+    facts.insert(
+        [Term::Iri(format!("urn:{name}")), Term::Iri("urn:is".into()), Term::string(name)],
+        None,
+    )?;
     Ok(client.write(facts).await?)
 }
 
@@ -25,7 +29,11 @@ async fn next_change(watch: &mut Watch) -> Result<(String, Epoch), ClientError> 
     loop {
         match watch.next().await {
             Ok(changed) => {
-                let names = changed.facts.iter().map(|change| format!("{:?}", change.fact[0])).collect::<Vec<_>>();
+                let names = changed
+                    .facts
+                    .iter()
+                    .map(|change| format!("{:?}", change.fact[0]))
+                    .collect::<Vec<_>>();
                 return Ok((names.join(" "), changed.version.epoch));
             }
             Err(error) if error.is_retryable() => {}
@@ -38,15 +46,17 @@ fn named(name: &str) -> String {
     format!("{:?}", Term::Iri(format!("urn:{name}")))
 }
 
-/// Two of three datacenters are lost permanently, with entries that the third does not have. Watchers from before receive all retained
-/// and new changes once. One that has received a lost change gets an error.
+/// Two of three datacenters are lost permanently, with entries that the third does not have.
+/// Watchers from before receive all retained and new changes once. One that has received a lost
+/// change gets an error.
 #[test]
 fn watches_continue_after_a_recovery_unless_they_saw_lost_changes() {
     with_large_stack(|| SimWorld::run(17, recovered));
 }
 
 async fn recovered(world: SimWorld) -> Result<()> {
-    let mut cluster = SimCluster::start(world.clone(), 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
+    let mut cluster =
+        SimCluster::start(world.clone(), 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
     let env = cluster.env();
     let datacenters = cluster.topology.datacenters.clone();
     let (home, clients) = (&datacenters[0], cluster.clients_everywhere(PATIENCE).await?);
@@ -55,7 +65,8 @@ async fn recovered(world: SimWorld) -> Result<()> {
     let future = near.watch(Version { index: LogIndex(1_000_000), ..begun }).next().await;
     ensure!(future.as_ref().is_err_and(|error| error.code() == Some(Code::Ahead)), "{future:?}");
     // One watcher stops after the first change and keeps its position; the others continue.
-    let (mut all, mut stopped_early, mut ahead) = (near.watch(begun), near.watch(begun), far.watch(begun));
+    let (mut all, mut stopped_early, mut ahead) =
+        (near.watch(begun), near.watch(begun), far.watch(begun));
     for kept in ["kept-1", "kept-2"] {
         note(near, kept).await?;
         for watch in [&mut all, &mut ahead] {
@@ -76,7 +87,8 @@ async fn recovered(world: SimWorld) -> Result<()> {
     env.sleep(Duration::from_secs(15)).await;
     world.net().heal();
     let epoch = recover(&mut cluster, home, PATIENCE).await?;
-    // Reuses the indexes of lost entries: a watcher that confused the epochs would receive these instead.
+    // Reuses the indexes of lost entries: a watcher that confused the epochs would receive these
+    // instead.
     for new in ["new-1", "new-2", "new-3", "new-4", "new-5"] {
         note(&near.within(PATIENCE), new).await?;
     }
@@ -111,13 +123,15 @@ async fn api_node(cluster: &mut SimCluster) -> Result<Peer> {
     Ok(peers.peer(&target, Lane::Calls).await?)
 }
 
-/// The next change depends on views that are cut off from the log. The api node sends heartbeats meanwhile: without them, a watcher would
-/// assume that the node is dead and start over elsewhere, again and again.
+/// The next change depends on views that are cut off from the log. The api node sends heartbeats
+/// meanwhile: without them, a watcher would assume that the node is dead and start over elsewhere,
+/// again and again.
 #[test]
 fn a_waiting_watch_gets_a_heartbeat_every_second() {
     with_large_stack(|| {
         SimWorld::run(18, |world| async move {
-            let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
+            let mut cluster =
+                SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
             let (env, clients) = (cluster.env(), cluster.clients(PATIENCE).await?);
             let client = clients.values().next().context("a client")?;
             let after = note(client, "before").await?;
@@ -125,7 +139,9 @@ fn a_waiting_watch_gets_a_heartbeat_every_second() {
             let mut watching = peer.call(&ApiWatch { after }, CallOptions::default()).await?;
             watching.next().await?.context("a first message")?;
 
-            let addresses = |role| cluster.topology.nodes_with(role).map(|node| node.address).collect::<Vec<_>>();
+            let addresses = |role| {
+                cluster.topology.nodes_with(role).map(|node| node.address).collect::<Vec<_>>()
+            };
             cluster.world.net().part(&addresses(Role::Log), &addresses(Role::View));
             let written = note(client, "behind").await?;
             let (silent_from, until) = (env.now(), env.now() + Duration::from_secs(12));
@@ -133,15 +149,22 @@ fn a_waiting_watch_gets_a_heartbeat_every_second() {
             while env.now() < until {
                 match env.timeout_at(until, watching.next()).await {
                     Ok(reply) => match reply?.context("a further message")? {
-                        WatchReply::Reached(reached) => ensure!(reached < written, "{reached} was skipped"),
-                        changes => anyhow::bail!("changes that no view can have applied: {changes:?}"),
+                        WatchReply::Reached(reached) => {
+                            ensure!(reached < written, "{reached} was skipped")
+                        }
+                        changes => {
+                            anyhow::bail!("changes that no view can have applied: {changes:?}")
+                        }
                     },
                     Err(_) => break,
                 }
                 longest = longest.max(env.now() - heard_at);
                 heard_at = env.now();
             }
-            ensure!(longest < ms(1200) && until - heard_at < ms(1200), "no message for {longest:?}");
+            ensure!(
+                longest < ms(1200) && until - heard_at < ms(1200),
+                "no message for {longest:?}"
+            );
 
             cluster.world.net().heal();
             loop {
@@ -165,7 +188,8 @@ const LOOKING_BACK: usize = 16;
 fn an_api_node_limits_watches_and_id_lookups() {
     with_large_stack(|| {
         SimWorld::run(19, |world| async move {
-            let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
+            let mut cluster =
+                SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
             let (env, clients) = (cluster.env(), cluster.clients(PATIENCE).await?);
             let client = clients.values().next().context("a client")?;
             let after = note(client, "before").await?;
@@ -186,14 +210,22 @@ fn an_api_node_limits_watches_and_id_lookups() {
             watchers.push(watch().await.context("a watch after another has ended")?);
 
             // Without a connection to the log, lookups keep running.
-            let addresses = |role| cluster.topology.nodes_with(role).map(|node| node.address).collect::<Vec<_>>();
+            let addresses = |role| {
+                cluster.topology.nodes_with(role).map(|node| node.address).collect::<Vec<_>>()
+            };
             cluster.world.net().part(&addresses(Role::Log), &addresses(Role::Api));
             let id = TransactionId::new(after.index, 7);
-            let look = || async { (peer.ask(&ApiCommitted { id }, env.now() + PATIENCE).await, env.now()) };
+            let look = || async {
+                (peer.ask(&ApiCommitted { id }, env.now() + PATIENCE).await, env.now())
+            };
             let asked = env.now();
             let looked = futures::future::join_all((0..=LOOKING_BACK).map(|_| look())).await;
-            let at_once = looked.into_iter().filter(|(_, at)| *at < asked + ms(100)).map(|(answer, _)| answer);
-            let refused: Vec<Option<Code>> = at_once.map(|answer| answer.err().map(|error| error.code)).collect();
+            let at_once = looked
+                .into_iter()
+                .filter(|(_, at)| *at < asked + ms(100))
+                .map(|(answer, _)| answer);
+            let refused: Vec<Option<Code>> =
+                at_once.map(|answer| answer.err().map(|error| error.code)).collect();
             ensure!(refused == [Some(Code::Overloaded)], "{refused:?}");
             Ok(())
         })

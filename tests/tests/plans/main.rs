@@ -1,10 +1,13 @@
-//! Recorded plans. Right rows do not show that a query has become a hundred times slower; its plan, and what it has read, do.
+//! Recorded plans. Right rows do not show that a query has become a hundred times slower; its plan,
+//! and what it has read, do.
 //!
-//! A script in `scripts/` is a list of queries over [`data`]. Each runs on a cluster of one partition and on one of two, and both must
-//! return the same rows. The tag `[one]` or `[two]` records the plan of that cluster only. `docs/internals/contributing.md` explains the output.
+//! A script in `scripts/` is a list of queries over [`data`]. Each runs on a cluster of one
+//! partition and on one of two, and both must return the same rows. The tag `[one]` or `[two]`
+//! records the plan of that cluster only. `docs/internals/contributing.md` explains the output.
 //!
-//! The output does not depend on the machine: the clusters are simulated, a range has one replica, so nothing is hedged, and the data is
-//! written at once, as one segment. Each script has its own clusters, whose caches are empty at its first query.
+//! The output does not depend on the machine: the clusters are simulated, a range has one replica,
+//! so nothing is hedged, and the data is written at once, as one segment. Each script has its own
+//! clusters, whose caches are empty at its first query.
 
 use anyhow::{Result, ensure};
 use beam_client::{Client, Operator, Position, QueryResult, Term};
@@ -19,7 +22,8 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
 const PREFIX: &str = "PREFIX : <urn:x:>";
-/// As the first command of a script, it spreads the data over named graphs, and turns `union-default-graph` on.
+/// As the first command of a script, it spreads the data over named graphs, and turns
+/// `union-default-graph` on.
 const SPREAD: &str = "spread";
 /// As the first command of a script, it gives each person literals whose ids are hashes.
 const HASHED: &str = "hashed";
@@ -30,13 +34,20 @@ const PEOPLE: usize = 600;
 
 #[test]
 fn scripts() {
-    beam_remote::testing::stories::run("tests/plans/scripts", 3, || Script([Cluster::start(1), Cluster::start(2)]));
+    beam_remote::testing::stories::run("tests/plans/scripts", 3, || {
+        Script([Cluster::start(1), Cluster::start(2)])
+    });
 }
 
-/// People in ten cities. Their bosses form a binary tree below `:p0`, every third has a mail address, and every hundredth is a pilot.
+/// People in ten cities. Their bosses form a binary tree below `:p0`, every third has a mail
+/// address, and every hundredth is a pilot.
 fn data() -> Vec<String> {
     let person = |i: usize| {
-        let mut facts = format!(":p{i} :name 'The person with number {i:03}' ; :age {} ; :city :c{}", i % 60, i % 10);
+        let mut facts = format!(
+            ":p{i} :name 'The person with number {i:03}' ; :age {} ; :city :c{}",
+            i % 60,
+            i % 10
+        );
         facts += &format!(" ; :knows :p{}, :p{}", (7 * i + 1) % PEOPLE, (i + 60) % PEOPLE);
         if i > 0 {
             facts += &format!(" ; :boss :p{}", (i - 1) / 2);
@@ -53,13 +64,17 @@ fn data() -> Vec<String> {
     (0..PEOPLE).map(person).chain(cities).collect()
 }
 
-/// The facts of each subject are in one of three named graphs, and those of every fifth in the default graph, too. The graph
-/// `:few` repeats two facts.
+/// The facts of each subject are in one of three named graphs, and those of every fifth in the
+/// default graph, too. The graph `:few` repeats two facts.
 fn spread(data: Vec<String>) -> String {
     let place = |(i, facts): (usize, String)| {
         format!("GRAPH :g{} {{ {facts} }} {}", i % 3, if i % 5 == 0 { &facts } else { "" })
     };
-    data.into_iter().enumerate().map(place).chain(["GRAPH :few { :p3 :age 3 . :p4 :age 4 }".into()]).collect()
+    data.into_iter()
+        .enumerate()
+        .map(place)
+        .chain(["GRAPH :few { :p3 :age 3 . :p4 :age 4 }".into()])
+        .collect()
 }
 
 struct Script([Cluster; 2]);
@@ -67,7 +82,11 @@ struct Script([Cluster; 2]);
 impl Runner for Script {
     type Command = Command;
 
-    fn run(&mut self, command: &Command, context: &Context) -> Result<String, Box<dyn std::error::Error>> {
+    fn run(
+        &mut self,
+        command: &Command,
+        context: &Context,
+    ) -> Result<String, Box<dyn std::error::Error>> {
         if [SPREAD, HASHED].contains(&&*command.name) {
             self.0.iter().try_for_each(|cluster| cluster.queries.send(command.name.clone()))?;
             return Ok(String::new());
@@ -79,7 +98,10 @@ impl Runner for Script {
         for (name, recorded) in [("one", one), ("two", two)] {
             if context.tags.is_empty() || context.tags.contains(name) {
                 let summary = recorded.result.summary;
-                lines.push(format!("{name}: facts={} requests={}", summary.facts_fetched, summary.requests));
+                lines.push(format!(
+                    "{name}: facts={} requests={}",
+                    summary.facts_fetched, summary.requests
+                ));
                 lines.extend(recorded.plan[1..].iter().map(line));
             }
         }
@@ -90,7 +112,10 @@ impl Runner for Script {
 /// The rows or triples of a result, sorted.
 fn rows(result: &QueryResult) -> Vec<String> {
     let text = |term: &Term| to_oxrdf(term).expect("the data is RDF").to_string();
-    let rows = result.rows.iter().map(|row| row.iter().map(|cell| cell.as_ref().map_or("-".into(), text)).collect());
+    let rows = result
+        .rows
+        .iter()
+        .map(|row| row.iter().map(|cell| cell.as_ref().map_or("-".into(), text)).collect());
     let triples = result.triples.iter().map(|triple| triple.iter().map(text).collect());
     let mut rows = Vec::from_iter(rows.chain(triples).map(|terms: Vec<String>| terms.join(" ")));
     rows.sort();
@@ -130,7 +155,10 @@ impl Cluster {
         let (queries, asked) = channel();
         let (answer, answers) = channel();
         let story = move || SimWorld::run(1, |world| serve(world, partitions, asked, answer));
-        #[allow(clippy::disallowed_methods, reason = "the simulation has a thread of its own, outside of any `Env`")]
+        #[allow(
+            clippy::disallowed_methods,
+            reason = "the simulation has a thread of its own, outside of any `Env`"
+        )]
         std::thread::spawn(move || beam_tests::with_large_stack(story));
         Cluster { queries, answers }
     }
@@ -147,19 +175,25 @@ async fn serve(
     queries: Receiver<String>,
     answers: Sender<Result<Recorded>>,
 ) -> Result<()> {
-    let mut cluster = SimCluster::start(world, 0.0, |topology| *topology = one_datacenter(partitions as u32)).await?;
-    let (home, mut client) = cluster.clients(PATIENCE).await?.pop_first().expect("there is a datacenter");
+    let mut cluster =
+        SimCluster::start(world, 0.0, |topology| *topology = one_datacenter(partitions as u32))
+            .await?;
+    let (home, mut client) =
+        cluster.clients(PATIENCE).await?.pop_first().expect("there is a datacenter");
     let mut queries = queries.into_iter().peekable();
     let mut facts = data().concat();
     if queries.next_if_eq(SPREAD).is_some() {
-        client = cluster.client_within(&home, std::slice::from_ref(&home), ClientRole::Admin, PATIENCE).await?;
-        facts = spread(data()) + "GRAPH <urn:beam:config> { <urn:beam:config> <urn:beam:union-default-graph> true }";
+        client = cluster
+            .client_within(&home, std::slice::from_ref(&home), ClientRole::Admin, PATIENCE)
+            .await?;
+        facts = spread(data())
+            + "GRAPH <urn:beam:config> { <urn:beam:config> <urn:beam:union-default-graph> true }";
     }
     if queries.next_if_eq(HASHED).is_some() {
         let language = |i: usize| ["en", "de", "fr"][i % 3];
-        facts.extend(
-            (0..PEOPLE).map(|i| format!(":p{i} :badge {i:05} ; :motto 'The motto of person {i}'@{} .", language(i))),
-        );
+        facts.extend((0..PEOPLE).map(|i| {
+            format!(":p{i} :badge {i:05} ; :motto 'The motto of person {i}'@{} .", language(i))
+        }));
     }
     client.update(&format!("{PREFIX} INSERT DATA {{ {facts} }}")).await?;
     cluster.env().sleep(Duration::from_secs(10)).await;
@@ -173,9 +207,13 @@ async fn serve(
 fn one_datacenter(partitions: u32) -> Topology {
     let mut builder = TopologyBuilder::new(&["va"]).everywhere("log", &[Role::Log]);
     for i in 1..=partitions {
-        builder = builder.node(&format!("view-va-{i}a"), "va", &[Role::View]).partition(i, partitions);
+        builder =
+            builder.node(&format!("view-va-{i}a"), "va", &[Role::View]).partition(i, partitions);
     }
-    builder.everywhere("api", &[Role::Api]).with(|topology| topology.verdicts.slots_log2 = 12).build()
+    builder
+        .everywhere("api", &[Role::Api])
+        .with(|topology| topology.verdicts.slots_log2 = 12)
+        .build()
 }
 
 async fn record(client: &Client, query: &str, partitions: usize) -> Result<Recorded> {

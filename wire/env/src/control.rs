@@ -1,8 +1,10 @@
-//! Connects a running query with the task that serves its call: the task stops the query, and the query asks for a thread.
+//! Connects a running query with the task that serves its call: the task stops the query, and the
+//! query asks for a thread.
 //!
-//! A query pauses every millisecond or so, and ends when it is dropped at a pause. But parsing, compiling and a single function cannot
-//! pause, and may take seconds. They report their work to a meter, which reads these flags. On a thread that
-//! serves the network, the meter gives up after a few milliseconds; the query then moves to a thread of its own and repeats that step.
+//! A query pauses every millisecond or so, and ends when it is dropped at a pause. But parsing,
+//! compiling and a single function cannot pause, and may take seconds. They report their work to a
+//! meter, which reads these flags. On a thread that serves the network, the meter gives up after a
+//! few milliseconds; the query then moves to a thread of its own and repeats that step.
 
 use super::Env;
 use crate::TraceContext;
@@ -13,7 +15,8 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::task::Poll;
 use tracing::Instrument;
 
-/// The flags of one query. Clones share them. By default, the query may keep its thread for as long as it likes.
+/// The flags of one query. Clones share them. By default, the query may keep its thread for as long
+/// as it likes.
 #[derive(Clone, Debug, Default)]
 pub struct Control(Arc<Flags>);
 
@@ -38,8 +41,13 @@ impl Control {
         self.0.is_on_network.store(is_on_network, Relaxed);
     }
 
-    /// Runs a call on this task until its query asks for a thread, and from then on in a thread of its own.
-    pub async fn supervise<T: Send + 'static>(&self, env: &Env, mut call: BoxFuture<'static, T>) -> T {
+    /// Runs a call on this task until its query asks for a thread, and from then on in a thread of
+    /// its own.
+    pub async fn supervise<T: Send + 'static>(
+        &self,
+        env: &Env,
+        mut call: BoxFuture<'static, T>,
+    ) -> T {
         self.set_on_network(true);
         let here = poll_fn(|cx| match call.as_mut().poll(cx) {
             Poll::Pending if self.0.wants_thread.load(Relaxed) => Poll::Ready(None),

@@ -9,17 +9,20 @@ pub trait Dns: Send + Sync {
     /// Resolves the SRV records of `name`, with the addresses of each target.
     fn srv<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<SrvAnswer, DnsError>>;
 
-    /// The answer that a configuration file has, to be used until DNS answers for the first time. By default none.
+    /// The answer that a configuration file has, to be used until DNS answers for the first time.
+    /// By default none.
     fn preset(&self, name: &str) -> Option<SrvAnswer> {
         let _ = name;
         None
     }
 
-    /// Resolves the host name in the address of a node to at least one IP address. It is called for each new connection, and should
-    /// not cache. By default it fails.
+    /// Resolves the host name in the address of a node to at least one IP address. It is called for
+    /// each new connection, and should not cache. By default it fails.
     fn host<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Vec<IpAddr>, HostError>> {
         let _ = name;
-        Box::pin(std::future::ready(Err(HostError::Failed("the resolver does not implement `Dns::host`".into()))))
+        Box::pin(std::future::ready(Err(HostError::Failed(
+            "the resolver does not implement `Dns::host`".into(),
+        ))))
     }
 }
 

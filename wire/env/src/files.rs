@@ -16,7 +16,8 @@ pub const ORDINARY: u32 = 0o666;
 /// Who may replace a file at the same time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Writers {
-    /// One writer has the file. Its draft is `NAME.new`, so the next draft removes one that a crash has left.
+    /// One writer has the file. Its draft is `NAME.new`, so the next draft removes one that a crash
+    /// has left.
     One,
     /// Threads and processes may race. Each has a hidden draft of its own, and the last one wins.
     Several,
@@ -47,17 +48,26 @@ impl Draft {
     /// # Errors
     /// If no file can be created in that directory.
     pub fn create(target: &Path, mode: u32, writers: Writers) -> io::Result<Draft> {
-        let create = |path: &Path| OpenOptions::new().write(true).create_new(true).mode(mode).open(path);
+        let create =
+            |path: &Path| OpenOptions::new().write(true).create_new(true).mode(mode).open(path);
         loop {
             let path = target.with_file_name(draft_name(target, writers));
             match create(&path) {
                 // An old draft is not reused, because it may be readable by others.
-                Err(error) if error.kind() == io::ErrorKind::AlreadyExists && writers == Writers::One => {
+                Err(error)
+                    if error.kind() == io::ErrorKind::AlreadyExists && writers == Writers::One =>
+                {
                     fs::remove_file(&path)?;
                 }
                 // Processes in containers have equal numbers.
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
-                created => return Ok(Draft { file: created?, path: Some(path), target: target.to_owned() }),
+                created => {
+                    return Ok(Draft {
+                        file: created?,
+                        path: Some(path),
+                        target: target.to_owned(),
+                    });
+                }
             }
         }
     }
@@ -105,7 +115,8 @@ fn draft_name(target: &Path, writers: Writers) -> OsString {
     match writers {
         Writers::One => OsString::from_iter([name, ".new".as_ref()]),
         Writers::Several => {
-            let suffix = format!(".{}-{}.unfinished", std::process::id(), DRAFTS.fetch_add(1, Relaxed));
+            let suffix =
+                format!(".{}-{}.unfinished", std::process::id(), DRAFTS.fetch_add(1, Relaxed));
             OsString::from_iter([".".as_ref(), name, suffix.as_ref()])
         }
     }

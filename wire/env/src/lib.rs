@@ -1,7 +1,9 @@
-//! The environment of a node or client: clock, random numbers, sockets, DNS, tasks, and the [`Sizes`] of its batches.
+//! The environment of a node or client: clock, random numbers, sockets, DNS, tasks, and the
+//! [`Sizes`] of its batches.
 //!
-//! Programs use [`Env::real`]. Tests use `sim::SimWorld` of the feature `sim`, with virtual time, seeded random numbers and an in-memory network: a
-//! whole cluster of real QUIC endpoints runs in one thread, and the same seed gives the same packets at the same times.
+//! Programs use [`Env::real`]. Tests use `sim::SimWorld` of the feature `sim`, with virtual time,
+//! seeded random numbers and an in-memory network: a whole cluster of real QUIC endpoints runs in
+//! one thread, and the same seed gives the same packets at the same times.
 //!
 //! Guarantees:
 //! - every task belongs to the [`Tasks`] of one `Env`, and [`Tasks::kill`] aborts all of them;
@@ -80,11 +82,13 @@ struct Inner {
     sizes: Sizes,
 }
 
-/// The source of the wall clock time. Instants always come from the clock of tokio, which a simulation pauses.
+/// The source of the wall clock time. Instants always come from the clock of tokio, which a
+/// simulation pauses.
 #[derive(Clone, Debug)]
 pub(crate) enum Clock {
     System,
-    /// `unix` is the Unix time at the instant `start`. From there on, the wall clock runs `rate` times as fast as the monotonic one.
+    /// `unix` is the Unix time at the instant `start`. From there on, the wall clock runs `rate`
+    /// times as fast as the monotonic one.
     #[cfg(feature = "sim")]
     Virtual {
         start: Instant,
@@ -95,7 +99,8 @@ pub(crate) enum Clock {
 }
 
 impl Env {
-    /// The clock, random numbers and UDP sockets of the operating system. Must be called within a tokio runtime.
+    /// The clock, random numbers and UDP sockets of the operating system. Must be called within a
+    /// tokio runtime.
     pub fn real(dns: Arc<dyn Dns>) -> Env {
         Env::with_sockets(dns, Arc::new(sockets::UdpSockets))
     }
@@ -133,9 +138,10 @@ impl Env {
         Env { inner }
     }
 
-    /// An environment with the same clock, sockets and DNS, and its own tasks. [`Tasks::kill`] of the parent also kills the
-    /// child; [`Tasks::ended`] of the parent does not report tasks of the child. In a simulation, the child has its own random
-    /// numbers, which are derived from its name and those of the parent.
+    /// An environment with the same clock, sockets and DNS, and its own tasks. [`Tasks::kill`] of
+    /// the parent also kills the child; [`Tasks::ended`] of the parent does not report tasks of the
+    /// child. In a simulation, the child has its own random numbers, which are derived from its
+    /// name and those of the parent.
     pub fn child(&self, name: &str) -> Env {
         let i = &self.inner;
         let (random, crypto) = match i.clock {
@@ -148,8 +154,15 @@ impl Env {
             }
         };
         let name = if i.name.is_empty() { name.to_owned() } else { format!("{}/{name}", i.name) };
-        let child =
-            Env::build(&name, i.clock.clone(), random, i.sockets.clone(), i.dns.clone(), crypto, i.sizes.clone());
+        let child = Env::build(
+            &name,
+            i.clock.clone(),
+            random,
+            i.sockets.clone(),
+            i.dns.clone(),
+            crypto,
+            i.sizes.clone(),
+        );
         i.tasks.adopt(&child.inner);
         child
     }
@@ -169,8 +182,8 @@ impl Env {
         now()
     }
 
-    /// The time since an arbitrary moment. Unlike [`Env::now`], no time daemon changes its speed, and it counts a suspension of the
-    /// machine.
+    /// The time since an arbitrary moment. Unlike [`Env::now`], no time daemon changes its speed,
+    /// and it counts a suspension of the machine.
     pub fn steady_time(&self) -> Duration {
         match &self.inner.clock {
             Clock::System => steady::steady_time(),
@@ -268,20 +281,27 @@ impl Env {
         unbox(self.run_blocking(Priority::Usual, Box::new(move || Box::new(f()))).await)
     }
 
-    /// As [`Env::blocking`], for a future that computes for long between its pauses. If the result is dropped, so is the future at its
-    /// next pause.
-    pub async fn on_thread<T: Send + 'static>(&self, work: impl Future<Output = T> + Send + 'static) -> T {
+    /// As [`Env::blocking`], for a future that computes for long between its pauses. If the result
+    /// is dropped, so is the future at its next pause.
+    pub async fn on_thread<T: Send + 'static>(
+        &self,
+        work: impl Future<Output = T> + Send + 'static,
+    ) -> T {
         let work = work.map(|outcome| Box::new(outcome) as Outcome).boxed();
         unbox(if self.is_simulated() { work } else { tasks::on_thread(work) }.await)
     }
 
-    /// As [`Env::blocking`], on a low-priority thread, for background work. The process does not wait for it at exit.
-    pub async fn blocking_aside<T: Send + 'static>(&self, f: impl FnOnce() -> T + Send + 'static) -> T {
+    /// As [`Env::blocking`], on a low-priority thread, for background work. The process does not
+    /// wait for it at exit.
+    pub async fn blocking_aside<T: Send + 'static>(
+        &self,
+        f: impl FnOnce() -> T + Send + 'static,
+    ) -> T {
         unbox(self.run_blocking(Priority::Low, Box::new(move || Box::new(f()))).await)
     }
 
-    /// Runs `own` here, and `help` on up to so many further threads, and waits for all. `own` must not depend on any of them: a
-    /// simulation starts none. A panic propagates to the caller.
+    /// Runs `own` here, and `help` on up to so many further threads, and waits for all. `own` must
+    /// not depend on any of them: a simulation starts none. A panic propagates to the caller.
     pub fn fork_join<T>(
         &self,
         threads: usize,
@@ -292,7 +312,8 @@ impl Env {
         if self.is_simulated() { own() } else { tasks::fork_join(threads, stack_bytes, help, own) }
     }
 
-    /// The job and its outcome are boxed, so that tokio's task is compiled once, and not for each closure of the program.
+    /// The job and its outcome are boxed, so that tokio's task is compiled once, and not for each
+    /// closure of the program.
     fn run_blocking(&self, priority: Priority, job: Job) -> BoxFuture<'_, Outcome> {
         #[cfg(feature = "sim")]
         if let Some(host) = self.host() {
@@ -325,7 +346,8 @@ impl Env {
         !matches!(self.inner.clock, Clock::System)
     }
 
-    /// The cryptography provider for TLS. In a simulation, its keys and random numbers come from the seed.
+    /// The cryptography provider for TLS. In a simulation, its keys and random numbers come from
+    /// the seed.
     pub fn crypto(&self) -> Arc<CryptoProvider> {
         self.inner.crypto.clone()
     }
@@ -339,7 +361,8 @@ impl Env {
         self.inner.clock.clone()
     }
 
-    /// Runs `future` with this environment as [`Env::current`]. All tasks of [`Tasks`] run this way.
+    /// Runs `future` with this environment as [`Env::current`]. All tasks of [`Tasks`] run this
+    /// way.
     pub async fn scope<F: Future>(&self, future: F) -> F::Output {
         CURRENT.scope(self.clone(), future).await
     }
@@ -363,13 +386,20 @@ impl Env {
 pub impl Env {
     /// The number of cores that this process may use. A simulation has one.
     fn cores(&self) -> usize {
-        if self.is_simulated() { 1 } else { std::thread::available_parallelism().map_or(1, usize::from) }
+        if self.is_simulated() {
+            1
+        } else {
+            std::thread::available_parallelism().map_or(1, usize::from)
+        }
     }
 }
 
 impl std::fmt::Debug for Env {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Env").field("name", &self.inner.name).field("clock", &self.inner.clock).finish_non_exhaustive()
+        f.debug_struct("Env")
+            .field("name", &self.inner.name)
+            .field("clock", &self.inner.clock)
+            .finish_non_exhaustive()
     }
 }
 
@@ -392,7 +422,8 @@ impl Clock {
 
 #[allow(clippy::disallowed_methods, reason = "the only place that reads the clock")]
 fn system_time() -> Duration {
-    // A time before 1970 means that the machine has no clock. The validity check of certificates reports that.
+    // A time before 1970 means that the machine has no clock. The validity check of certificates
+    // reports that.
     std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default()
 }
 

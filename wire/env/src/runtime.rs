@@ -44,14 +44,18 @@ impl quinn::Runtime for Runtime {
 
     fn spawn(&self, task: Pin<Box<dyn Future<Output = ()> + Send>>) {
         let task = if has_one_worker() { Box::pin(after_others(task)) } else { task };
-        // tokio's budget would let a connection take only 128 packets in a turn. On a busy worker the others would wait for seconds,
-        // and the connection would time out, because a packet counts from its arrival. Flow control bounds a turn instead.
+        // tokio's budget would let a connection take only 128 packets in a turn. On a busy worker
+        // the others would wait for seconds, and the connection would time out, because a packet
+        // counts from its arrival. Flow control bounds a turn instead.
         let task = unconstrained(task);
         // quinn supervises its tasks itself.
         drop(self.0.tasks().spawn_raw(task));
     }
 
-    fn wrap_udp_socket(&self, _: std::net::UdpSocket) -> io::Result<Arc<dyn quinn::AsyncUdpSocket>> {
+    fn wrap_udp_socket(
+        &self,
+        _: std::net::UdpSocket,
+    ) -> io::Result<Arc<dyn quinn::AsyncUdpSocket>> {
         Err(io::Error::new(io::ErrorKind::Unsupported, "sockets must be opened by Env::bind"))
     }
 
@@ -67,8 +71,9 @@ fn has_one_worker() -> bool {
 
 /// Lets the tasks that are ready run first, whenever `task` is woken.
 ///
-/// A worker of tokio runs the task that was woken last next. So a connection would send a packet for each call that writes to it,
-/// instead of one for all that are ready. With several workers, stepping back would wake another one each time.
+/// A worker of tokio runs the task that was woken last next. So a connection would send a packet
+/// for each call that writes to it, instead of one for all that are ready. With several workers,
+/// stepping back would wake another one each time.
 fn after_others(mut task: impl Future<Output = ()> + Unpin) -> impl Future<Output = ()> {
     let mut is_due = true;
     poll_fn(move |cx| {
@@ -89,10 +94,15 @@ mod tests {
 
     #[test]
     fn a_connection_finds_what_all_ready_calls_have_written() {
-        let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(1)
+            .enable_all()
+            .build()
+            .unwrap();
         let _entered = runtime.enter();
         let env = Env::real(Arc::new(SimDns::default()));
-        let ((writer, mut written), (started, has_started)) = (mpsc::unbounded_channel(), oneshot::channel());
+        let ((writer, mut written), (started, has_started)) =
+            (mpsc::unbounded_channel(), oneshot::channel());
         let (report, first_packet) = oneshot::channel();
         env.quinn_runtime().spawn(Box::pin(async move {
             started.send(()).unwrap();
@@ -101,7 +111,10 @@ mod tests {
         drop(env.tasks().spawn_raw(async move {
             has_started.await.unwrap();
             for writer in vec![writer; 8] {
-                Env::current().tasks().serve("call", async move { writer.send(()).unwrap() }).detach();
+                Env::current()
+                    .tasks()
+                    .serve("call", async move { writer.send(()).unwrap() })
+                    .detach();
             }
         }));
         assert_eq!(runtime.block_on(first_packet), Ok(8));
@@ -113,7 +126,9 @@ mod tests {
         (0..1000).for_each(|packet| endpoint.send(packet).unwrap());
         let (report, taken) = oneshot::channel();
         Env::real(Arc::new(SimDns::default())).quinn_runtime().spawn(Box::pin(async move {
-            let turn = poll_fn(|cx| Poll::Ready((0..).take_while(|_| packets.poll_recv(cx).is_ready()).count()));
+            let turn = poll_fn(|cx| {
+                Poll::Ready((0..).take_while(|_| packets.poll_recv(cx).is_ready()).count())
+            });
             report.send(turn.await).unwrap();
         }));
         assert_eq!(taken.await, Ok(1000));

@@ -1,4 +1,5 @@
-//! UDP sockets, and TCP listeners. quinn 0.12 will change its socket trait, which is only implemented in this crate.
+//! UDP sockets, and TCP listeners. quinn 0.12 will change its socket trait, which is only
+//! implemented in this crate.
 
 use super::Env;
 use quinn::{AsyncUdpSocket, Runtime, TokioRuntime};
@@ -7,8 +8,8 @@ use std::io::{self};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::Arc;
 
-/// The requested size of the send and receive buffers. With the usual 208 KiB, a burst of 1 MB on loopback lost a thousand
-/// packets. The kernel may limit it.
+/// The requested size of the send and receive buffers. With the usual 208 KiB, a burst of 1 MB on
+/// loopback lost a thousand packets. The kernel may limit it.
 const BUFFER_BYTES: usize = 4 << 20;
 
 /// So many TCP connections may wait to be accepted.
@@ -23,19 +24,23 @@ pub trait Sockets: Send + Sync + 'static {
     fn bind(&self, env: &Env, address: SocketAddr) -> io::Result<Arc<dyn AsyncUdpSocket>>;
 }
 
-/// The UDP sockets of the operating system. `[::]` means all interfaces, with IPv4 and, if the system has it, IPv6.
+/// The UDP sockets of the operating system. `[::]` means all interfaces, with IPv4 and, if the
+/// system has it, IPv6.
 pub struct UdpSockets;
 
 impl Sockets for UdpSockets {
     fn bind(&self, _: &Env, address: SocketAddr) -> io::Result<Arc<dyn AsyncUdpSocket>> {
         let (socket, address) = open(address, Type::DGRAM, Protocol::UDP)?;
-        // Smaller buffers lose packets in bursts. QUIC sends them again, so this is no reason to fail.
+        // Smaller buffers lose packets in bursts. QUIC sends them again, so this is no reason to
+        // fail.
         for (which, outcome) in [
             ("receive", socket.set_recv_buffer_size(BUFFER_BYTES)),
             ("send", socket.set_send_buffer_size(BUFFER_BYTES)),
         ] {
             if let Err(e) = outcome {
-                tracing::warn!("{address}: cannot enlarge the {which} buffer, using the default size: {e}");
+                tracing::warn!(
+                    "{address}: cannot enlarge the {which} buffer, using the default size: {e}"
+                );
             }
         }
         socket.bind(&address.into())?;

@@ -3,14 +3,15 @@
 use rustix::time::{ClockId, clock_gettime};
 use std::time::Duration;
 
-/// The time of the hardware, plus the time for which the machine was suspended. A time daemon changes the speed of Linux's other
-/// clocks by several percent while it corrects them.
+/// The time of the hardware, plus the time for which the machine was suspended. A time daemon
+/// changes the speed of Linux's other clocks by several percent while it corrects them.
 #[cfg(target_os = "linux")]
 pub fn steady_time() -> Duration {
     use std::sync::atomic::{AtomicU64, Ordering};
     static SUSPENDED_NANOS: AtomicU64 = AtomicU64::new(0);
 
-    // In this order, a delay between two readings makes the suspension seem shorter, and the last reading includes that delay.
+    // In this order, a delay between two readings makes the suspension seem shorter, and the last
+    // reading includes that delay.
     let since_boot = read(ClockId::Boottime);
     let suspended = since_boot.saturating_sub(read(ClockId::Monotonic)).as_nanos() as u64;
     let suspended = SUSPENDED_NANOS.fetch_max(suspended, Ordering::Relaxed).max(suspended);

@@ -1,4 +1,5 @@
-//! Task supervision. This is the only place that spawns tasks and threads. Every task has a name and belongs to an environment.
+//! Task supervision. This is the only place that spawns tasks and threads. Every task has a name
+//! and belongs to an environment.
 
 use super::{CURRENT, Env, Inner, Sharded};
 use futures::FutureExt;
@@ -36,7 +37,8 @@ pub struct TaskExit {
 #[deprecated(note = "renamed to `TaskExit`")]
 pub type Ended = TaskExit;
 
-/// A handle of a running task. Dropping it aborts the task, unless it was detached ([`Task::detach`]).
+/// A handle of a running task. Dropping it aborts the task, unless it was detached
+/// ([`Task::detach`]).
 #[must_use = "dropping the handle aborts the task: keep it, or detach it"]
 #[derive(Debug)]
 pub struct Task {
@@ -79,8 +81,8 @@ impl Tasks {
         }
     }
 
-    /// Spawns a critical task, which owns state. If it returns, fails or panics, [`Tasks::ended`] reports it, and the node must
-    /// stop. Aborting it through its handle is not reported.
+    /// Spawns a critical task, which owns state. If it returns, fails or panics, [`Tasks::ended`]
+    /// reports it, and the node must stop. Aborting it through its handle is not reported.
     pub fn own<E: Display>(
         &self,
         name: &'static str,
@@ -106,8 +108,13 @@ impl Tasks {
         })
     }
 
-    /// Spawns a task that serves requests or does background work. A panic is logged and counted, and has no other effect.
-    pub fn serve(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) -> Task {
+    /// Spawns a task that serves requests or does background work. A panic is logged and counted,
+    /// and has no other effect.
+    pub fn serve(
+        &self,
+        name: &'static str,
+        task: impl Future<Output = ()> + Send + 'static,
+    ) -> Task {
         self.serve_boxed(name, Box::pin(task))
     }
 
@@ -115,7 +122,8 @@ impl Tasks {
         Env { inner: self.env.upgrade().expect("the Env exists while its tasks are borrowed") }
     }
 
-    /// Each wrapper around a future doubles its size, and is compiled once for each type of future. So the future is boxed first.
+    /// Each wrapper around a future doubles its size, and is compiled once for each type of future.
+    /// So the future is boxed first.
     fn serve_boxed(&self, name: &'static str, task: BoxFuture<'static, ()>) -> Task {
         let shared = self.shared.clone();
         self.start(async move {
@@ -126,8 +134,8 @@ impl Tasks {
         })
     }
 
-    /// Spawns a task whose result the caller awaits through the handle: for quinn and openraft, which supervise their tasks.
-    /// Dropping the handle does not abort the task.
+    /// Spawns a task whose result the caller awaits through the handle: for quinn and openraft,
+    /// which supervise their tasks. Dropping the handle does not abort the task.
     pub fn spawn_raw<F>(&self, task: F) -> JoinHandle<F::Output>
     where
         F: Future + Send + 'static,
@@ -140,7 +148,8 @@ impl Tasks {
         let env = self.env();
         let id = self.shared.enter();
         let leave = Leave { shared: self.shared.clone(), id };
-        // A runtime that shuts down drops the task at once, which locks its shard. So that must not be locked here.
+        // A runtime that shuts down drops the task at once, which locks its shard. So that must not
+        // be locked here.
         let handle = spawn(async move {
             let _leave = leave;
             let mut task = pin!(env.scope(task));
@@ -161,7 +170,8 @@ impl Tasks {
         handle
     }
 
-    /// Starts a thread, for work that must go on while all tasks hang. It cannot be aborted, and does not run in simulated time.
+    /// Starts a thread, for work that must go on while all tasks hang. It cannot be aborted, and
+    /// does not run in simulated time.
     ///
     /// # Errors
     /// That of the operating system.
@@ -178,11 +188,13 @@ impl Tasks {
         self.shared.wait(|state| state.ended.clone()).await
     }
 
-    /// Aborts all tasks at once, as a crash would, including those of child environments. No new tasks start.
+    /// Aborts all tasks at once, as a crash would, including those of child environments. No new
+    /// tasks start.
     pub fn kill(&self) {
         self.shared.is_killed.store(true, SeqCst);
         // A simulation depends on the order in which tasks end.
-        let running = BTreeMap::from_iter(self.shared.running.each().flat_map(|shard| shard.clone()));
+        let running =
+            BTreeMap::from_iter(self.shared.running.each().flat_map(|shard| shard.clone()));
         running.into_values().flatten().for_each(|handle| handle.abort());
 
         let children = self.shared.state().children.clone();
@@ -207,8 +219,13 @@ impl Tasks {
 
     /// The number of tasks that run, including those of child environments.
     pub fn count(&self) -> usize {
-        let (own, children) = (self.shared.count.load(SeqCst), self.shared.state().children.clone());
-        own + children.iter().filter_map(Weak::upgrade).map(|child| child.tasks.count()).sum::<usize>()
+        let (own, children) =
+            (self.shared.count.load(SeqCst), self.shared.state().children.clone());
+        own + children
+            .iter()
+            .filter_map(Weak::upgrade)
+            .map(|child| child.tasks.count())
+            .sum::<usize>()
     }
 
     /// The number of tasks and calls that have panicked.
@@ -220,7 +237,8 @@ impl Tasks {
 /// Methods of [`Tasks`] that are not part of the SDK.
 #[easy_ext::ext(TasksInternals)]
 pub impl Tasks {
-    /// As [`Tasks::serve`] for a detached task, which begins on the calling thread. If it ends without waiting, nothing is spawned.
+    /// As [`Tasks::serve`] for a detached task, which begins on the calling thread. If it ends
+    /// without waiting, nothing is spawned.
     fn serve_at_once(&self, name: &'static str, mut task: BoxFuture<'static, ()>) {
         if self.is_killed() {
             return;
@@ -346,10 +364,16 @@ pub(super) async fn blocking(priority: Priority, job: Job) -> Outcome {
 }
 
 /// See [`Env::fork_join`](super::Env::fork_join).
-pub(super) fn fork_join<T>(threads: usize, stack_bytes: usize, help: &(dyn Fn() + Sync), own: impl FnOnce() -> T) -> T {
+pub(super) fn fork_join<T>(
+    threads: usize,
+    stack_bytes: usize,
+    help: &(dyn Fn() + Sync),
+    own: impl FnOnce() -> T,
+) -> T {
     std::thread::scope(|scope| {
         for _ in 0..threads {
-            let thread = std::thread::Builder::new().name("beam-fork".into()).stack_size(stack_bytes);
+            let thread =
+                std::thread::Builder::new().name("beam-fork".into()).stack_size(stack_bytes);
             if let Err(error) = thread.spawn_scoped(scope, help) {
                 tracing::debug!("work goes on with fewer threads: {error}");
             }
@@ -358,9 +382,14 @@ pub(super) fn fork_join<T>(threads: usize, stack_bytes: usize, help: &(dyn Fn() 
     })
 }
 
-/// Runs `work` in a task of a simulated host, between two waits. Like a thread, it goes on if its caller stops waiting.
+/// Runs `work` in a task of a simulated host, between two waits. Like a thread, it goes on if its
+/// caller stops waiting.
 #[cfg(feature = "sim")]
-pub(super) async fn simulate_blocking(env: &Env, [before, after]: [std::time::Duration; 2], work: Job) -> Outcome {
+pub(super) async fn simulate_blocking(
+    env: &Env,
+    [before, after]: [std::time::Duration; 2],
+    work: Job,
+) -> Outcome {
     let clock = env.clone();
     let task = env.tasks().spawn_raw(async move {
         if !before.is_zero() {
@@ -407,11 +436,13 @@ async fn ended<T>(work: JoinHandle<T>) -> T {
     }
 }
 
-/// The nice value of low-priority threads: next to a busy normal thread, they get a tenth of a core.
+/// The nice value of low-priority threads: next to a busy normal thread, they get a tenth of a
+/// core.
 #[cfg(target_os = "linux")]
 const NICE: i32 = 10;
 
-/// Low-priority threads. They are separate from those of [`blocking`], because a thread cannot lower its nice value again.
+/// Low-priority threads. They are separate from those of [`blocking`], because a thread cannot
+/// lower its nice value again.
 static LOW_PRIORITY: LazyLock<Runtime> = LazyLock::new(|| {
     let lower_priority = || {
         // On other systems, this would affect the whole process.
@@ -420,14 +451,19 @@ static LOW_PRIORITY: LazyLock<Runtime> = LazyLock::new(|| {
             tracing::debug!(%error, "cannot lower the priority of a background thread");
         }
     };
-    let threads = tokio::runtime::Builder::new_multi_thread().worker_threads(1).on_thread_start(lower_priority).build();
+    let threads = tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(1)
+        .on_thread_start(lower_priority)
+        .build();
     threads.expect("the process can start a thread")
 });
 
-/// Makes a system call that may hang, such as a read of a file. If this thread serves the network, another one takes that over first.
+/// Makes a system call that may hang, such as a read of a file. If this thread serves the network,
+/// another one takes that over first.
 pub fn off_network<T>(call: impl FnOnce() -> T) -> T {
     use tokio::runtime::{Handle, RuntimeFlavor};
-    let has_threads = Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
+    let has_threads = Handle::try_current()
+        .is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
     if has_threads { tokio::task::block_in_place(call) } else { call() }
 }
 
@@ -484,9 +520,11 @@ mod tests {
     #[test]
     fn the_end_of_a_critical_task_is_reported() {
         SimWorld::run(1, |world| async move {
-            for (host, wants) in
-                [("errs", "the disk is full"), ("panics", "it panicked: on entry 7"), ("ends", "it returned")]
-            {
+            for (host, wants) in [
+                ("errs", "the disk is full"),
+                ("panics", "it panicked: on entry 7"),
+                ("ends", "it returned"),
+            ] {
                 let env = world.env(host);
                 let task = env.tasks().own("log.writer", async move {
                     match host {
@@ -511,7 +549,8 @@ mod tests {
         SimWorld::run(2, |world| async move {
             let env = world.env("a");
             let forever = || std::future::pending::<Result<(), Infallible>>();
-            let (dropped, aborted) = (env.tasks().own("one", forever()), env.tasks().own("two", forever()));
+            let (dropped, aborted) =
+                (env.tasks().own("one", forever()), env.tasks().own("two", forever()));
             drop(dropped);
             aborted.abort();
             env.tasks().join().await;
@@ -535,8 +574,12 @@ mod tests {
         SimWorld::run(4, |world| async move {
             let env = world.env("a");
             let child = env.child("b");
-            let name = |env: &Env| env.tasks().spawn_raw(async { Env::current().name().to_owned() });
-            assert_eq!((name(&env).await.unwrap(), name(&child).await.unwrap()), ("a".into(), "a/b".into()));
+            let name =
+                |env: &Env| env.tasks().spawn_raw(async { Env::current().name().to_owned() });
+            assert_eq!(
+                (name(&env).await.unwrap(), name(&child).await.unwrap()),
+                ("a".into(), "a/b".into())
+            );
             child.tasks().kill();
             assert!(child.tasks().is_killed() && !env.tasks().is_killed());
         });

@@ -1,6 +1,7 @@
 //! A future with a time limit.
 //!
-//! A request passes a dozen of these, and most of their futures are ready at once. So the timer is made only when one has to wait.
+//! A request passes a dozen of these, and most of their futures are ready at once. So the timer is
+//! made only when one has to wait.
 
 use crate::now;
 use std::future::{Pending, pending};

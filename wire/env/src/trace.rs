@@ -16,12 +16,14 @@ tokio::task_local! {
 }
 
 impl TraceContext {
-    /// Runs `work` within this trace and span: all calls that it makes name them, and so do the calls that these cause.
+    /// Runs `work` within this trace and span: all calls that it makes name them, and so do the
+    /// calls that these cause.
     pub fn scope<F: Future>(self, work: F) -> impl Future<Output = F::Output> {
         TRACE.scope(self, work)
     }
 
-    /// The context of the running handler or [scope](TraceContext::scope), which its own calls propagate.
+    /// The context of the running handler or [scope](TraceContext::scope), which its own calls
+    /// propagate.
     pub fn current() -> Option<TraceContext> {
         TRACE.try_get().ok()
     }

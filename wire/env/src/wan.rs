@@ -1,8 +1,9 @@
-//! An emulated WAN between UDP sockets of one process, without privileges: delay, jitter, packet loss, limited bandwidth and network
-//! partitions. For demonstrations, development and benchmarks.
+//! An emulated WAN between UDP sockets of one process, without privileges: delay, jitter, packet
+//! loss, limited bandwidth and network partitions. For demonstrations, development and benchmarks.
 //!
-//! The sender keeps each packet until it would arrive. One thread delivers all of them, because timers of tokio are only accurate to 1 ms.
-//! A link's jitter changes slowly, so packets stay in order.
+//! The sender keeps each packet until it would arrive. One thread delivers all of them, because
+//! timers of tokio are only accurate to 1 ms. A link's jitter changes slowly, so packets stay in
+//! order.
 
 mod emulation;
 mod socket;
@@ -36,7 +37,8 @@ pub trait Place: Clone + Ord + Send + Sync + 'static {}
 
 impl<P: Clone + Ord + Send + Sync + 'static> Place for P {}
 
-/// An emulated WAN between places. Clones are the same WAN. It ends when neither clones nor sockets are left.
+/// An emulated WAN between places. Clones are the same WAN. It ends when neither clones nor sockets
+/// are left.
 pub struct EmulatedWan<P> {
     emulation: Arc<Emulation<P>>,
     ports: Arc<Ports<P>>,
@@ -52,12 +54,14 @@ impl<P> Clone for EmulatedWan<P> {
 }
 
 impl<P: Place> EmulatedWan<P> {
-    /// Starts the emulation. `link` returns the network from one place to another; without one, packets are sent directly. So are packets
-    /// to sockets outside of this WAN.
+    /// Starts the emulation. `link` returns the network from one place to another; without one,
+    /// packets are sent directly. So are packets to sockets outside of this WAN.
     ///
     /// # Errors
     /// If the operating system allows no further thread.
-    pub fn start(link: impl Fn(&P, &P) -> Option<Link> + Send + Sync + 'static) -> io::Result<Self> {
+    pub fn start(
+        link: impl Fn(&P, &P) -> Option<Link> + Send + Sync + 'static,
+    ) -> io::Result<Self> {
         let ports: Arc<Ports<P>> = Arc::default();
         let known = ports.clone();
         let place = move |address: SocketAddr| {
@@ -71,8 +75,8 @@ impl<P: Place> EmulatedWan<P> {
         Arc::new(SocketsIn { wan: self.clone(), place })
     }
 
-    /// Sends bytes that are never lost, such as those of a TCP connection. The receiver is notified when they arrive, and dropped if the
-    /// link is cut.
+    /// Sends bytes that are never lost, such as those of a TCP connection. The receiver is notified
+    /// when they arrive, and dropped if the link is cut.
     pub fn send_bytes(&self, from: &P, to: &P, count: usize) -> oneshot::Receiver<()> {
         self.emulation.send_bytes(from, to, count)
     }
@@ -82,12 +86,14 @@ impl<P: Place> EmulatedWan<P> {
         self.emulation.set_loss(loss);
     }
 
-    /// Starts a network partition between two groups: all packets between them are dropped, including those in flight.
+    /// Starts a network partition between two groups: all packets between them are dropped,
+    /// including those in flight.
     pub fn part(&self, these: &[P], those: &[P]) {
         self.emulation.part(these, those);
     }
 
-    /// Drops all packets from some places to others, including those in flight. The other direction is not affected.
+    /// Drops all packets from some places to others, including those in flight. The other direction
+    /// is not affected.
     pub fn cut(&self, from: &[P], to: &[P]) {
         self.emulation.cut(from, to);
     }
@@ -107,12 +113,17 @@ impl<P: Place> Sockets for SocketsIn<P> {
     fn bind(&self, env: &Env, address: SocketAddr) -> io::Result<Arc<dyn AsyncUdpSocket>> {
         let socket = bind(&self.wan.emulation, env, address, |_| self.place.clone())?;
         let port = socket.local_addr()?.port();
-        self.wan.ports.write().unwrap_or_else(PoisonError::into_inner).insert(port, self.place.clone());
+        self.wan
+            .ports
+            .write()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(port, self.place.clone());
         Ok(socket)
     }
 }
 
-/// A WAN in which every address is a place of its own. [`EmulatedWan`] knows places, and more properties of links.
+/// A WAN in which every address is a place of its own. [`EmulatedWan`] knows places, and more
+/// properties of links.
 #[deprecated(note = "use `EmulatedWan`")]
 #[derive(Clone)]
 pub struct WanSockets {
@@ -122,7 +133,9 @@ pub struct WanSockets {
 #[allow(deprecated, reason = "released programs use it")]
 impl WanSockets {
     /// A WAN with unlimited bandwidth. `one_way` returns the delay from one address to another.
-    pub fn new(one_way: impl Fn(SocketAddr, SocketAddr) -> Duration + Send + Sync + 'static) -> Self {
+    pub fn new(
+        one_way: impl Fn(SocketAddr, SocketAddr) -> Duration + Send + Sync + 'static,
+    ) -> Self {
         Self::with_bandwidth(one_way, None)
     }
 
@@ -141,7 +154,8 @@ impl WanSockets {
         Self { emulation: Emulation::start(Some, link).expect("a thread can be started") }
     }
 
-    /// Starts a network partition between two groups: all packets between them are dropped, including those in flight.
+    /// Starts a network partition between two groups: all packets between them are dropped,
+    /// including those in flight.
     pub fn part(&self, these: &[SocketAddr], those: &[SocketAddr]) {
         self.emulation.part(these, those);
     }

@@ -1,7 +1,7 @@
 //! A value that tasks can wait on, like `tokio::sync::watch`.
 //!
-//! Unlike that, it wakes waiters in the order in which they began to wait, so that a simulation with the same seed
-//! sends the same packets.
+//! Unlike that, it wakes waiters in the order in which they began to wait, so that a simulation
+//! with the same seed sends the same packets.
 
 use std::sync::{Mutex, MutexGuard};
 use tokio::sync::Notify;

@@ -90,8 +90,11 @@ pub fn take<M: DeserializeOwned>(bytes: &[u8]) -> Result<(M, &[u8]), DecodeError
 ///
 /// # Errors
 /// If the bytes are malformed.
-pub fn take_borrowed<'a, M: Deserialize<'a>>(bytes: &'a [u8]) -> Result<(M, &'a [u8]), DecodeError> {
-    postcard::take_from_bytes(bytes).map_err(|e| DecodeError::Malformed { what: short_name::<M>(), why: e.to_string() })
+pub fn take_borrowed<'a, M: Deserialize<'a>>(
+    bytes: &'a [u8],
+) -> Result<(M, &'a [u8]), DecodeError> {
+    postcard::take_from_bytes(bytes)
+        .map_err(|e| DecodeError::Malformed { what: short_name::<M>(), why: e.to_string() })
 }
 
 fn short_name<M>() -> &'static str {
@@ -110,7 +113,10 @@ mod tests {
         assert_eq!(decode::<LogIndex>(&bytes), Ok(LogIndex(300)));
         assert!(matches!(decode::<LogIndex>(&bytes[..1]), Err(DecodeError::Malformed { .. })));
         let longer = [bytes.as_slice(), &[0]].concat();
-        assert_eq!(decode::<LogIndex>(&longer), Err(DecodeError::Trailing { what: "LogIndex", count: 1 }));
+        assert_eq!(
+            decode::<LogIndex>(&longer),
+            Err(DecodeError::Trailing { what: "LogIndex", count: 1 })
+        );
     }
 
     #[test]

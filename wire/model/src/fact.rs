@@ -60,8 +60,8 @@ impl Fact {
 /// Methods of [`Fact`] that are not part of the SDK.
 #[easy_ext::ext(FactInternals)]
 pub impl Fact {
-    /// What a view sends from its object space in place of all facts with a predicate and a *frequent* object. Those are
-    /// only in the subject space. No real fact has its subject.
+    /// What a view sends from its object space in place of all facts with a predicate and a
+    /// *frequent* object. Those are only in the subject space. No real fact has its subject.
     fn referral(predicate: TermId, object: TermId) -> Fact {
         Fact { subject: TermId::DEFAULT_GRAPH, predicate, object, graph: TermId::DEFAULT_GRAPH }
     }
@@ -97,10 +97,15 @@ impl Pattern {
 /// Methods of [`Pattern`] that are not part of the SDK.
 #[easy_ext::ext(PatternInternals)]
 pub impl Pattern {
-    /// The part of this pattern that a [referral](Fact::referral) stands for; none if the fact is no referral for it.
+    /// The part of this pattern that a [referral](Fact::referral) stands for; none if the fact is
+    /// no referral for it.
     fn referred(&self, referral: &Fact) -> Option<Pattern> {
-        let concerns_it =
-            referral.is_referral() && Pattern { subject: None, graph: GraphPattern::Any, ..*self }.matches(referral);
-        concerns_it.then_some(Pattern { predicate: Some(referral.predicate), object: Some(referral.object), ..*self })
+        let concerns_it = referral.is_referral()
+            && Pattern { subject: None, graph: GraphPattern::Any, ..*self }.matches(referral);
+        concerns_it.then_some(Pattern {
+            predicate: Some(referral.predicate),
+            object: Some(referral.object),
+            ..*self
+        })
     }
 }

@@ -1,6 +1,8 @@
-//! What an error can say beyond its code: that a node has panicked, that an update has written nothing, or that a cluster is fenced.
+//! What an error can say beyond its code: that a node has panicked, that an update has written
+//! nothing, or that a cluster is fenced.
 //!
-//! These are words in the message, because a node of an earlier release can decode neither a new code nor a new field.
+//! These are words in the message, because a node of an earlier release can decode neither a new
+//! code nor a new field.
 
 use crate::{CallError, Code};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,7 +18,8 @@ impl CallError {
         CallError::never(Code::Unsupported, format!("{FENCED}, because {why}"))
     }
 
-    /// Whether the error is [`CallError::fenced`]. An earlier attempt at the same write may have come before the fence.
+    /// Whether the error is [`CallError::fenced`]. An earlier attempt at the same write may have
+    /// come before the fence.
     pub fn is_fenced(&self) -> bool {
         self.code == Code::Unsupported && self.message.starts_with(FENCED)
     }
@@ -28,7 +31,9 @@ impl CallError {
 
     /// Whether a node has panicked under the call.
     pub fn is_panic(&self) -> bool {
-        self.code == Code::Internal && self.message.contains(HANDLER) && self.message.contains(PANICKED)
+        self.code == Code::Internal
+            && self.message.contains(HANDLER)
+            && self.message.contains(PANICKED)
     }
 
     /// Whether the request was given up after its second panic.
@@ -36,7 +41,8 @@ impl CallError {
         self.is_panic() && !self.is_retryable()
     }
 
-    /// Adds that a panic or a timeout has ended an update before its api node sent a change to the log.
+    /// Adds that a panic or a timeout has ended an update before its api node sent a change to the
+    /// log.
     pub fn unwritten(self) -> CallError {
         CallError { message: self.message + UNWRITTEN, ..self }
     }
@@ -47,22 +53,25 @@ impl CallError {
     }
 }
 
-/// Counts the panics under one request. One may be the fault of a node, but a second one is that of the request.
+/// Counts the panics under one request. One may be the fault of a node, but a second one is that of
+/// the request.
 #[derive(Debug, Default)]
 pub struct Panics {
     has_panicked: AtomicBool,
 }
 
 impl Panics {
-    /// Takes the error of an attempt. Returns a permanent error for the second panic, and else the same error.
+    /// Takes the error of an attempt. Returns a permanent error for the second panic, and else the
+    /// same error.
     pub fn count(&self, error: CallError) -> CallError {
         let is_new_panic = error.is_panic() && error.is_retryable();
         if !is_new_panic || !self.has_panicked.swap(true, Ordering::Relaxed) {
             return error;
         }
         let message = format!(
-            "the request panicked twice, so it is not tried again: {error}. That is a bug in Beam. The log output of \
-             the nodes names its place, and another wording of the request may avoid it"
+            "the request panicked twice, so it is not tried again: {error}. That is a bug in \
+             Beam. The log output of the nodes names its place, and another wording of the \
+             request may avoid it"
         );
         CallError::never(Code::Internal, message)
     }
@@ -76,7 +85,8 @@ mod tests {
     fn only_the_second_panic_ends_a_request() {
         let panics = Panics::default();
         let other = CallError::elsewhere(Code::Internal, "the view found 1 of 2");
-        let of_earlier_release = CallError::elsewhere(Code::Internal, "the handler of ViewNext panicked");
+        let of_earlier_release =
+            CallError::elsewhere(Code::Internal, "the handler of ViewNext panicked");
         for error in [other.clone(), of_earlier_release, other] {
             assert_eq!(panics.count(error.clone()), error);
         }

@@ -21,11 +21,13 @@ pub enum Graphs {
 }
 
 impl Graphs {
-    /// The graphs of a list, in which the id of `urn:x-arq:UnionGraph` stands for all named graphs of data.
+    /// The graphs of a list, in which the id of `urn:x-arq:UnionGraph` stands for all named graphs
+    /// of data.
     pub fn from_ids(mut ids: Vec<TermId>) -> Graphs {
         if ids.contains(&RESERVED.union) {
             let [default, settings, shapes] =
-                [TermId::DEFAULT_GRAPH, RESERVED.settings, RESERVED.shapes].map(|graph| ids.contains(&graph));
+                [TermId::DEFAULT_GRAPH, RESERVED.settings, RESERVED.shapes]
+                    .map(|graph| ids.contains(&graph));
             return Graphs::All { default, settings, shapes };
         }
         ids.sort_unstable();

@@ -136,7 +136,9 @@ impl fmt::Display for Identity {
                 }
                 Ok(())
             }
-            Self::Client { cluster, name, role } => write!(f, "{SCHEME}{cluster}/client/{name}/role/{role}"),
+            Self::Client { cluster, name, role } => {
+                write!(f, "{SCHEME}{cluster}/client/{name}/role/{role}")
+            }
         }
     }
 }
@@ -168,8 +170,9 @@ pub enum IdentityFault {
 const NODE_FORM: &str = "spiffe://<cluster>/dc/<dc>/node/<node>/role/<role[.role]>";
 const CLIENT_FORM: &str = "spiffe://<cluster>/client/<name>/role/<reader|writer|admin>";
 
-/// Accepts exactly what `Display` writes, and the same below a trust domain: `spiffe://<domain>/beam/<cluster>/…`. The domain is no
-/// part of the identity. `beam-certs` checks it in the handshake.
+/// Accepts exactly what `Display` writes, and the same below a trust domain:
+/// `spiffe://<domain>/beam/<cluster>/…`. The domain is no part of the identity. `beam-certs` checks
+/// it in the handshake.
 impl FromStr for Identity {
     type Err = IdentityError;
 
@@ -187,7 +190,8 @@ fn parse(uri: &str) -> Result<Identity, IdentityFault> {
     };
     match *from_cluster {
         [cluster, "dc", datacenter, "node", node, "role", roles] => {
-            let roles: Vec<Role> = roles.split('.').map(Role::from_str).collect::<Result<_, _>>()?;
+            let roles: Vec<Role> =
+                roles.split('.').map(Role::from_str).collect::<Result<_, _>>()?;
             if !roles.is_sorted_by(|a, b| a < b) {
                 return Err(IdentityFault::Order);
             }
@@ -198,9 +202,11 @@ fn parse(uri: &str) -> Result<Identity, IdentityFault> {
                 roles,
             })
         }
-        [cluster, "client", name, "role", role] => {
-            Ok(Identity::Client { cluster: cluster.parse()?, name: name.parse()?, role: role.parse()? })
-        }
+        [cluster, "client", name, "role", role] => Ok(Identity::Client {
+            cluster: cluster.parse()?,
+            name: name.parse()?,
+            role: role.parse()?,
+        }),
         _ => Err(IdentityFault::Form),
     }
 }
@@ -291,7 +297,12 @@ mod tests {
                 "spiffe://beam/dc/va/node/log-va/role/log",
             ),
             (
-                Identity::node(name("beam"), name("va"), name("n-1"), vec![Role::Api, Role::Log, Role::Api]),
+                Identity::node(
+                    name("beam"),
+                    name("va"),
+                    name("n-1"),
+                    vec![Role::Api, Role::Log, Role::Api],
+                ),
                 "spiffe://beam/dc/va/node/n-1/role/log.api",
             ),
             (
@@ -321,7 +332,10 @@ mod tests {
             "spiffe://beam/dc/va/node/n/role/log/more",
         ] {
             let fault = why(uri);
-            assert!(matches!(fault, IdentityFault::Form | IdentityFault::Role(_)), "{uri}: {fault}");
+            assert!(
+                matches!(fault, IdentityFault::Form | IdentityFault::Role(_)),
+                "{uri}: {fault}"
+            );
         }
         assert!(matches!(why("spiffe://beam/client/Alice/role/writer"), IdentityFault::Name(_)));
         assert!(matches!(why("spiffe://beam/client/alice/role/log"), IdentityFault::Role(_)));

@@ -4,8 +4,11 @@ use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 use std::fmt;
 
-/// The position of an entry in the log. It also identifies the version of the whole database after that entry.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+/// The position of an entry in the log. It also identifies the version of the whole database after
+/// that entry.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct LogIndex(pub u64);
 
 impl LogIndex {
@@ -21,8 +24,9 @@ impl fmt::Display for LogIndex {
     }
 }
 
-/// The epoch of a cluster. A recovery from a lost quorum, and a restore from a backup, start a new one, because they may lose
-/// committed entries: indexes of different epochs are not comparable. The first epoch is 1.
+/// The epoch of a cluster. A recovery from a lost quorum, and a restore from a backup, start a new
+/// one, because they may lose committed entries: indexes of different epochs are not comparable.
+/// The first epoch is 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Epoch(pub u64);
 
@@ -50,9 +54,11 @@ impl fmt::Display for Version {
 /// The version that a query reads, and so its consistency level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Position {
-    /// Linearizable: includes everything acknowledged before the call. Costs a round trip to a quorum of the log.
+    /// Linearizable: includes everything acknowledged before the call. Costs a round trip to a
+    /// quorum of the log.
     Latest,
-    /// The newest version that the views of the api node's datacenter can serve: fast, and possibly stale.
+    /// The newest version that the views of the api node's datacenter can serve: fast, and possibly
+    /// stale.
     Recent,
     /// This version or a newer one. Sessions use it for monotonic reads.
     AtLeast(Version),
@@ -61,14 +67,16 @@ pub enum Position {
 }
 
 /// The name of a cluster, datacenter, node or client: a DNS label of 1 to 63 characters out of
-/// `a-z`, `0-9` and `-`, which neither begins nor ends with `-`. Cheap to clone. Names of up to 23 characters need no allocation:
-/// every entry of the log has one.
+/// `a-z`, `0-9` and `-`, which neither begins nor ends with `-`. Cheap to clone. Names of up to 23
+/// characters need no allocation: every entry of the log has one.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 pub struct Name(SmolStr);
 
 /// The text is not a valid [`Name`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("invalid name {text:?}: use 1 to 63 characters of a-z, 0-9 and '-', with no '-' at either end")]
+#[error(
+    "invalid name {text:?}: use 1 to 63 characters of a-z, 0-9 and '-', with no '-' at either end"
+)]
 pub struct NameError {
     /// The rejected text.
     pub text: String,
@@ -118,7 +126,8 @@ impl<'de> Deserialize<'de> for Name {
     }
 }
 
-/// Identifies a proposal, so that a log node can match a committed entry with the client that waits for it.
+/// Identifies a proposal, so that a log node can match a committed entry with the client that waits
+/// for it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Origin {
     /// The log node that first received the proposal.
@@ -129,20 +138,23 @@ pub struct Origin {
     pub sequence: u64,
 }
 
-/// The id of a transaction, and its idempotency key: however often a transaction is sent, it is committed at most once.
+/// The id of a transaction, and its idempotency key: however often a transaction is sent, it is
+/// committed at most once.
 ///
-/// Views remember ids for a number of log entries (`window` in `[verdicts]` of `topology.toml`; about a million by default). A
-/// retry with an older id is refused.
+/// Views remember ids for a number of log entries (`window` in `[verdicts]` of `topology.toml`;
+/// about a million by default). A retry with an older id is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct TransactionId {
-    /// The log index at which the id was created. It determines when the id expires, and stays the same through all retries.
+    /// The log index at which the id was created. It determines when the id expires, and stays the
+    /// same through all retries.
     pub born: LogIndex,
     /// 128 random bits.
     pub random: u128,
 }
 
 impl TransactionId {
-    /// A new id. `born` must be a recent index that the log has already reached, and `random` must be random for each id.
+    /// A new id. `born` must be a recent index that the log has already reached, and `random` must
+    /// be random for each id.
     pub fn new(born: LogIndex, random: u128) -> Self {
         Self { born, random }
     }

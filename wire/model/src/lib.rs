@@ -1,7 +1,7 @@
 //! Beam's data model: terms, facts, versions, and the commands that change them.
 //!
-//! Start at [`term`] and [`fact`]. [`space`] divides facts among partitions, and [`command`] has the entries of the log.
-//! Nothing here reads a clock, opens a socket or needs a runtime.
+//! Start at [`term`] and [`fact`]. [`space`] divides facts among partitions, and [`command`] has
+//! the entries of the log. Nothing here reads a clock, opens a socket or needs a runtime.
 
 #![deny(missing_docs)]
 
@@ -35,8 +35,8 @@ pub use space::{Point, Range, Space};
 pub use term::{Term, TermId};
 pub use time::Timestamp;
 
-/// The maximum size of an entry's body, in bytes and without its stamp and its envelope. With its framing it stays
-/// below the frame limit of 1 MiB.
+/// The maximum size of an entry's body, in bytes and without its stamp and its envelope. With its
+/// framing it stays below the frame limit of 1 MiB.
 pub const BODY_BYTES_MAX: usize = 900 * 1024;
 
 /// The maximum number of keys in one look-up. It bounds the memory that a view needs for one call.

@@ -1,7 +1,8 @@
 //! Marks the statements that Beam itself sends, such as the one that reads the settings.
 //!
-//! All requests of a kind depend on them, so they are never quarantined. The mark is a comment with the hash of the
-//! text before it: nodes of any release can run the statement, and a copy that a user has changed is not marked.
+//! All requests of a kind depend on them, so they are never quarantined. The mark is a comment with
+//! the hash of the text before it: nodes of any release can run the statement, and a copy that a
+//! user has changed is not marked.
 
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -19,7 +20,8 @@ pub fn own_statement(sparql: &str) -> String {
 /// Whether a text is one of Beam's own statements.
 pub fn is_own_statement(text: &str) -> bool {
     let parts = text.split_at_checked(text.len().saturating_sub(COMMENT.len() + HASH_DIGITS));
-    text == VERSION_PROBE || parts.is_some_and(|(sparql, mark)| mark.starts_with(COMMENT) && mark == mark_of(sparql))
+    text == VERSION_PROBE
+        || parts.is_some_and(|(sparql, mark)| mark.starts_with(COMMENT) && mark == mark_of(sparql))
 }
 
 fn mark_of(sparql: &str) -> String {

@@ -1,8 +1,8 @@
 //! How the points of a space are divided among partitions.
 //!
-//! Equal partitions have one range each, so another number of them moves all boundaries. An *added* partition instead
-//! takes an equal share from each earlier one, and no other point changes its partition. Every node computes the same
-//! ranges from the two numbers, so they must never change.
+//! Equal partitions have one range each, so another number of them moves all boundaries. An *added*
+//! partition instead takes an equal share from each earlier one, and no other point changes its
+//! partition. Every node computes the same ranges from the two numbers, so they must never change.
 
 use crate::space::{Point, Range};
 use std::fmt;
@@ -10,7 +10,8 @@ use std::str::FromStr;
 
 /// With more partitions, each query would need more views than a datacenter has servers.
 const PARTITIONS_MAX: u32 = 4096;
-/// An added partition has a range for every one or two earlier partitions. Some requests are sent once for each range.
+/// An added partition has a range for every one or two earlier partitions. Some requests are sent
+/// once for each range.
 const ADDED_MAX: u32 = 8;
 const PARTITIONS_WITH_ADDED_MAX: u32 = 64;
 /// Views keep checksums between the boundaries of up to so many equal partitions.
@@ -19,7 +20,8 @@ const CHECKSUM_PARTITIONS: u32 = 32;
 const ROUNDING_POINTS: u128 = 1 << 16;
 const POINTS: u128 = 1 << 64;
 
-/// A number of equal partitions, and of partitions that were added to them one by one. It is written `4` or `4+1`.
+/// A number of equal partitions, and of partitions that were added to them one by one. It is
+/// written `4` or `4+1`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Partitioning {
     equal: u32,
@@ -31,14 +33,17 @@ pub struct Partitioning {
 #[non_exhaustive]
 pub enum InvalidPartitioning {
     /// The text has another form.
-    #[error("write a number of partitions such as 5, or 4+1 for one partition that is added to four")]
+    #[error(
+        "write a number of partitions such as 5, or 4+1 for one partition that is added to four"
+    )]
     Malformed,
     /// There are no partitions, or too many.
     #[error("choose 1 to {PARTITIONS_MAX} partitions")]
     OutOfBounds,
     /// Too many partitions are added.
     #[error(
-        "at most {ADDED_MAX} partitions can be added, up to {PARTITIONS_WITH_ADDED_MAX} in all: choose a plain number of partitions"
+        "at most {ADDED_MAX} partitions can be added, up to {PARTITIONS_WITH_ADDED_MAX} in all: \
+         choose a plain number of partitions"
     )]
     TooManyAdded,
 }
@@ -74,35 +79,50 @@ impl Partitioning {
     /// The ranges of each partition, ascending. Together they cover every point once.
     pub fn ranges(self) -> Vec<Vec<Range>> {
         let span_of = |range: Range| u128::from(range.first.0)..u128::from(range.last.0) + 1;
-        let mut partitions = Vec::from_iter((0..self.equal).map(|i| vec![span_of(Range::partition(i, self.equal))]));
+        let mut partitions =
+            Vec::from_iter((0..self.equal).map(|i| vec![span_of(Range::partition(i, self.equal))]));
         for _ in 0..self.added {
             add_partition(&mut partitions);
         }
 
-        let range_of = |span: Span| Range { first: Point(span.start as u64), last: Point((span.end - 1) as u64) };
+        let range_of = |span: Span| Range {
+            first: Point(span.start as u64),
+            last: Point((span.end - 1) as u64),
+        };
         partitions.into_iter().map(|spans| spans.into_iter().map(range_of).collect()).collect()
     }
 
-    /// The numbers of the partitions, from 0, that have exactly these ranges together; none if there are no such partitions.
+    /// The numbers of the partitions, from 0, that have exactly these ranges together; none if
+    /// there are no such partitions.
     pub fn partitions_with(self, ranges: &[Range]) -> Option<Vec<u32>> {
         let partitions = self.ranges();
         let is_listed = |own: &Vec<Range>| own.iter().all(|range| ranges.contains(range));
-        let numbers = Vec::from_iter((0..self.count()).filter(|number| is_listed(&partitions[*number as usize])));
+        let numbers = Vec::from_iter(
+            (0..self.count()).filter(|number| is_listed(&partitions[*number as usize])),
+        );
         let found: usize = numbers.iter().map(|number| partitions[*number as usize].len()).sum();
         (found > 0 && found == ranges.len()).then_some(numbers)
     }
 
-    /// The partitionings with added partitions of which these ranges are some partitions, those with fewer partitions first.
+    /// The partitionings with added partitions of which these ranges are some partitions, those
+    /// with fewer partitions first.
     pub fn added_with(ranges: &[Range]) -> impl Iterator<Item = Partitioning> {
-        let points: u128 = ranges.iter().map(|range| u128::from(range.last.0.saturating_sub(range.first.0)) + 1).sum();
+        let points: u128 = ranges
+            .iter()
+            .map(|range| u128::from(range.last.0.saturating_sub(range.first.0)) + 1)
+            .sum();
         let has_whole_partitions = move |count: &u32| {
             let rest = (points * u128::from(*count) + POINTS / 2) % POINTS;
             rest.abs_diff(POINTS / 2) < POINTS >> 24
         };
         let counts = (2..=PARTITIONS_WITH_ADDED_MAX).filter(has_whole_partitions);
-        let with_count =
-            |count: u32| (1..=ADDED_MAX.min(count - 1)).map(move |added| Partitioning { equal: count - added, added });
-        counts.flat_map(with_count).filter(|partitioning| partitioning.partitions_with(ranges).is_some())
+        let with_count = |count: u32| {
+            (1..=ADDED_MAX.min(count - 1))
+                .map(move |added| Partitioning { equal: count - added, added })
+        };
+        counts
+            .flat_map(with_count)
+            .filter(|partitioning| partitioning.partitions_with(ranges).is_some())
     }
 }
 
@@ -203,30 +223,49 @@ mod tests {
 
     #[test]
     fn an_added_partition_takes_an_equal_share_from_each_and_nothing_else_moves() {
-        for (equal, added) in (1..=56).flat_map(|equal| (1..=ADDED_MAX).map(move |added| (equal, added))) {
+        for (equal, added) in
+            (1..=56).flat_map(|equal| (1..=ADDED_MAX).map(move |added| (equal, added)))
+        {
             let partitioning = Partitioning::new(equal, added).unwrap();
             let before = Partitioning::new(equal, added - 1).unwrap().ranges();
             let after = partitioning.ranges();
 
             let mut all = after.concat();
             all.sort();
-            assert_eq!((all[0].first, all[all.len() - 1].last), (Range::ALL.first, Range::ALL.last));
-            assert!(all.windows(2).all(|pair| pair[0].last.0 + 1 == pair[1].first.0), "{partitioning}");
+            assert_eq!(
+                (all[0].first, all[all.len() - 1].last),
+                (Range::ALL.first, Range::ALL.last)
+            );
+            assert!(
+                all.windows(2).all(|pair| pair[0].last.0 + 1 == pair[1].first.0),
+                "{partitioning}"
+            );
             for ranges in &after {
                 let share = ranges.iter().map(points).sum::<u128>();
-                assert!(share.abs_diff(POINTS / u128::from(partitioning.count())) < 1 << 32, "{partitioning}");
+                assert!(
+                    share.abs_diff(POINTS / u128::from(partitioning.count())) < 1 << 32,
+                    "{partitioning}"
+                );
             }
             for (old, new) in before.iter().zip(&after) {
-                assert!(new.iter().all(|range| old.iter().any(|old| old.intersect(range) == Some(*range))));
+                assert!(
+                    new.iter()
+                        .all(|range| old.iter().any(|old| old.intersect(range) == Some(*range)))
+                );
             }
-            assert!(Partitioning::added_with(&after[after.len() - 1]).any(|found| found == partitioning));
+            assert!(
+                Partitioning::added_with(&after[after.len() - 1])
+                    .any(|found| found == partitioning)
+            );
         }
     }
 
     #[test]
     fn the_ranges_of_a_partitioning_never_change() {
-        let twentieths =
-            |from, to| Range { first: Range::partition(from, 20).first, last: Range::partition(to, 20).last };
+        let twentieths = |from, to| Range {
+            first: Range::partition(from, 20).first,
+            last: Range::partition(to, 20).last,
+        };
         let expected = [
             vec![twentieths(0, 3)],
             vec![twentieths(6, 9)],
@@ -239,10 +278,23 @@ mod tests {
 
     #[test]
     fn a_text_is_a_partitioning_or_says_what_is_wrong() {
-        let parsed = |text: &str| text.parse::<Partitioning>().map(|partitioning| partitioning.to_string());
-        assert_eq!(["5", "4+1", "4+0"].map(parsed), ["5", "4+1", "4"].map(|text| Ok(text.to_owned())));
-        assert_eq!(["", "4+", "4+1+1", "-1"].map(parsed), [const { Err(InvalidPartitioning::Malformed) }; 4]);
-        assert_eq!(["0", "4097", "0+1"].map(parsed), [const { Err(InvalidPartitioning::OutOfBounds) }; 3]);
-        assert_eq!(["4+9", "64+1", "1+4294967295"].map(parsed), [const { Err(InvalidPartitioning::TooManyAdded) }; 3]);
+        let parsed =
+            |text: &str| text.parse::<Partitioning>().map(|partitioning| partitioning.to_string());
+        assert_eq!(
+            ["5", "4+1", "4+0"].map(parsed),
+            ["5", "4+1", "4"].map(|text| Ok(text.to_owned()))
+        );
+        assert_eq!(
+            ["", "4+", "4+1+1", "-1"].map(parsed),
+            [const { Err(InvalidPartitioning::Malformed) }; 4]
+        );
+        assert_eq!(
+            ["0", "4097", "0+1"].map(parsed),
+            [const { Err(InvalidPartitioning::OutOfBounds) }; 3]
+        );
+        assert_eq!(
+            ["4+9", "64+1", "1+4294967295"].map(parsed),
+            [const { Err(InvalidPartitioning::TooManyAdded) }; 3]
+        );
     }
 }

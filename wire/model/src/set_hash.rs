@@ -1,20 +1,24 @@
 //! An incremental hash of a set: members can be added and removed in any order.
 //!
-//! It is the sum of the members' hashes, in four lanes modulo 2⁶⁴. Two different sets have the same hash with a probability of
-//! 2⁻²⁵⁶, and the hashes of disjoint sets add up to the hash of their union. It detects corruption. It does not protect against an
-//! attacker who can choose members *and* change stored data, because such an attacker can construct collisions.
+//! It is the sum of the members' hashes, in four lanes modulo 2⁶⁴. Two different sets have the same
+//! hash with a probability of 2⁻²⁵⁶, and the hashes of disjoint sets add up to the hash of their
+//! union. It detects corruption. It does not protect against an attacker who can choose members
+//! *and* change stored data, because such an attacker can construct collisions.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::ops::{AddAssign, SubAssign};
 
 /// The hash of a set. The hash of the empty set is all zeros.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 #[serde(from = "[u8; 32]", into = "[u8; 32]")]
 pub struct SetHash([u64; 4]);
 
 impl SetHash {
-    /// The hash of a set with one member: the BLAKE3 hash of its bytes, as four little-endian lanes.
+    /// The hash of a set with one member: the BLAKE3 hash of its bytes, as four little-endian
+    /// lanes.
     pub fn of(member: &[u8]) -> SetHash {
         SetHash::from(*blake3::hash(member).as_bytes())
     }
@@ -24,8 +28,9 @@ impl SetHash {
         SetHash::from(*hash_parts(first, parts).as_bytes())
     }
 
-    /// The hash of a set whose one member is a pair of numbers. It takes a few nanoseconds, for sets that change too
-    /// often for [`SetHash::of`]. Two different pairs have the same hash with a probability of 2⁻⁶⁴.
+    /// The hash of a set whose one member is a pair of numbers. It takes a few nanoseconds, for
+    /// sets that change too often for [`SetHash::of`]. Two different pairs have the same hash with
+    /// a probability of 2⁻⁶⁴.
     ///
     /// With `mix` as the finalizer of SplitMix64 and g = `0x9e3779b97f4a7c15`, lane n (from 1) is
     /// `mix((mix(a + g) ^ b) + n * g)`.
@@ -36,12 +41,16 @@ impl SetHash {
     }
 }
 
-/// The BLAKE3 hash of a byte and then some parts. Short ones are joined on the stack, which saves setting up a hasher.
+/// The BLAKE3 hash of a byte and then some parts. Short ones are joined on the stack, which saves
+/// setting up a hasher.
 pub(crate) fn hash_parts(first: u8, parts: &[&[u8]]) -> blake3::Hash {
     let (mut joined, mut length) = ([first; 192], 1);
     for part in parts {
         let Some(room) = joined.get_mut(length..length + part.len()) else {
-            return parts.iter().fold(blake3::Hasher::new().update(&[first]), |all, part| all.update(part)).finalize();
+            return parts
+                .iter()
+                .fold(blake3::Hasher::new().update(&[first]), |all, part| all.update(part))
+                .finalize();
         };
         room.copy_from_slice(part);
         length += part.len();
@@ -52,7 +61,8 @@ pub(crate) fn hash_parts(first: u8, parts: &[&[u8]]) -> blake3::Hash {
 /// 2⁶⁴ divided by the golden ratio.
 const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
 
-/// The finalizer of SplitMix64 (Steele, Lea and Flood, 2014): each input bit changes half of the output bits on average.
+/// The finalizer of SplitMix64 (Steele, Lea and Flood, 2014): each input bit changes half of the
+/// output bits on average.
 #[inline]
 fn mix(mut z: u64) -> u64 {
     z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -76,7 +86,8 @@ impl SubAssign for SetHash {
 
 impl From<[u8; 32]> for SetHash {
     fn from(bytes: [u8; 32]) -> SetHash {
-        let lane = |i: usize| u64::from_le_bytes(bytes[i * 8..][..8].try_into().expect("eight bytes"));
+        let lane =
+            |i: usize| u64::from_le_bytes(bytes[i * 8..][..8].try_into().expect("eight bytes"));
         SetHash([lane(0), lane(1), lane(2), lane(3)])
     }
 }
@@ -84,7 +95,10 @@ impl From<[u8; 32]> for SetHash {
 impl From<SetHash> for [u8; 32] {
     fn from(sum: SetHash) -> [u8; 32] {
         let mut bytes = [0; 32];
-        bytes.chunks_exact_mut(8).zip(sum.0).for_each(|(place, lane)| place.copy_from_slice(&lane.to_le_bytes()));
+        bytes
+            .chunks_exact_mut(8)
+            .zip(sum.0)
+            .for_each(|(place, lane)| place.copy_from_slice(&lane.to_le_bytes()));
         bytes
     }
 }
@@ -105,7 +119,10 @@ mod tests {
     #[test]
     fn parts_of_any_length_are_hashed_as_if_joined() {
         for part in (0..=255).map(|length| Vec::from_iter(0..length)) {
-            assert_eq!(SetHash::of_parts(7, &[b"ab", &part]), SetHash::of(&[b"\x07ab", &part[..]].concat()));
+            assert_eq!(
+                SetHash::of_parts(7, &[b"ab", &part]),
+                SetHash::of(&[b"\x07ab", &part[..]].concat())
+            );
         }
     }
 

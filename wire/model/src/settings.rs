@@ -1,6 +1,8 @@
-//! The names of graphs that have a meaning of their own, and the facts in which a database keeps its settings.
+//! The names of graphs that have a meaning of their own, and the facts in which a database keeps
+//! its settings.
 //!
-//! Settings are facts, so they have versions, replicas and backups. In the graph `<urn:beam:config>`:
+//! Settings are facts, so they have versions, replicas and backups. In the graph
+//! `<urn:beam:config>`:
 //!
 //! ```turtle
 //! <urn:beam:config> <urn:beam:union-default-graph> true ;
@@ -23,26 +25,30 @@ pub const SHAPES_GRAPH: &str = "http://rdf4j.org/schema/rdf4j#SHACLShapeGraph";
 /// The predicate of the setting whose value is the [name](Inference::name) of a level of inference.
 pub const INFERENCE: &str = "urn:beam:inference";
 
-/// The predicate of the setting whose values are the graphs of the ontology. Without one, all graphs of data count.
+/// The predicate of the setting whose values are the graphs of the ontology. Without one, all
+/// graphs of data count.
 pub const ONTOLOGY_GRAPH: &str = "urn:beam:ontology-graph";
 
-/// The predicate of the setting that lets writes pass whose SHACL results are only warnings or information.
+/// The predicate of the setting that lets writes pass whose SHACL results are only warnings or
+/// information.
 pub const ALLOW_WARNINGS: &str = "urn:beam:allow-shacl-warnings";
 
-/// The predicate of the setting that skips the constraints and targets of SHACL that cannot run, instead of refusing all shapes.
-/// The same fact counts among the shapes themselves.
+/// The predicate of the setting that skips the constraints and targets of SHACL that cannot run,
+/// instead of refusing all shapes. The same fact counts among the shapes themselves.
 pub const SKIP_UNUSABLE: &str = "urn:beam:skip-unusable-shapes";
 
 /// The predicates of the settings whose change counts as one of the shapes.
 pub const OF_VALIDATION: [&str; 2] = [ALLOW_WARNINGS, SKIP_UNUSABLE];
 
-/// The predicate of the setting that makes patterns with GeoSPARQL's relations, such as `geo:sfWithin`, compare geometries.
+/// The predicate of the setting that makes patterns with GeoSPARQL's relations, such as
+/// `geo:sfWithin`, compare geometries.
 pub const SPATIAL_RELATIONS: &str = "urn:beam:spatial-relations";
 
 /// The predicate of the setting whose values are the predicates with a spatial index.
 pub const SPATIAL_INDEX: &str = "urn:beam:spatial-index";
 
-/// The predicate of the setting whose value is the most bytes that one replica of the database may take, as an integer.
+/// The predicate of the setting whose value is the most bytes that one replica of the database may
+/// take, as an integer.
 pub const QUOTA: &str = "urn:beam:quota";
 
 /// The quota that a value of [`QUOTA`] states.
@@ -51,10 +57,12 @@ pub fn quota_of(value: &Term) -> Option<u64> {
     lexical.parse().ok()
 }
 
-/// The predicate of the setting whose value is the name of the [`Isolation`] of open transactions that name none.
+/// The predicate of the setting whose value is the name of the [`Isolation`] of open transactions
+/// that name none.
 pub const ISOLATION: &str = "urn:beam:isolation";
 
-/// The predicate of the setting whose value is the [name](LanguageTags::name) of the case that tags have in responses.
+/// The predicate of the setting whose value is the [name](LanguageTags::name) of the case that tags
+/// have in responses.
 pub const LANGUAGE_TAGS: &str = "urn:beam:language-tags";
 
 /// The predicate of the setting whose value describes the database to people.
@@ -72,13 +80,16 @@ pub const UNION_DEFAULT_GRAPH: &str = "urn:beam:union-default-graph";
 /// The predicate of a prefix is this, followed by its name.
 pub const PREFIX: &str = "urn:beam:prefix:";
 
-/// The predicate that gives the URL of a JSON-LD context its text. Such facts are no part of the settings that each command reads.
+/// The predicate that gives the URL of a JSON-LD context its text. Such facts are no part of the
+/// settings that each command reads.
 pub const CONTEXT: &str = "urn:beam:context";
 
-/// Loads add no prefixes to a database that has this many. Settings are read by each command, so they must stay small.
+/// Loads add no prefixes to a database that has this many. Settings are read by each command, so
+/// they must stay small.
 pub const PREFIXES_MAX: usize = 1000;
 
-/// The longest name and namespace of a prefix. [`PREFIXES_MAX`] of them fit into the text of one update.
+/// The longest name and namespace of a prefix. [`PREFIXES_MAX`] of them fit into the text of one
+/// update.
 const NAME_BYTES_MAX: usize = 64;
 const NAMESPACE_BYTES_MAX: usize = 512;
 
@@ -102,8 +113,10 @@ pub struct Reserved {
 pub static RESERVED: LazyLock<Reserved> = LazyLock::new(|| {
     let id = |iri: &str| TermId::of(&Term::Iri(iri.into()));
     let settings = id(SETTINGS_GRAPH);
-    let object = TermId::of(&Term::Literal { lexical: "true".into(), datatype: format!("{XSD}boolean") });
-    let union_is_on = Fact { subject: settings, predicate: id(UNION_DEFAULT_GRAPH), object, graph: settings };
+    let object =
+        TermId::of(&Term::Literal { lexical: "true".into(), datatype: format!("{XSD}boolean") });
+    let union_is_on =
+        Fact { subject: settings, predicate: id(UNION_DEFAULT_GRAPH), object, graph: settings };
     Reserved {
         settings,
         shapes: id(SHAPES_GRAPH),
@@ -115,20 +128,27 @@ pub static RESERVED: LazyLock<Reserved> = LazyLock::new(|| {
 });
 
 /// The fact that is present while [`ALLOW_WARNINGS`] is on.
-pub static WARNINGS_PASS: LazyLock<Fact> =
-    LazyLock::new(|| Fact { predicate: TermId::of(&Term::Iri(ALLOW_WARNINGS.into())), ..RESERVED.union_is_on });
+pub static WARNINGS_PASS: LazyLock<Fact> = LazyLock::new(|| Fact {
+    predicate: TermId::of(&Term::Iri(ALLOW_WARNINGS.into())),
+    ..RESERVED.union_is_on
+});
 
 /// The fact that is present while [`SKIP_UNUSABLE`] is on.
-pub static UNUSABLE_SKIPPED: LazyLock<Fact> =
-    LazyLock::new(|| Fact { predicate: TermId::of(&Term::Iri(SKIP_UNUSABLE.into())), ..RESERVED.union_is_on });
+pub static UNUSABLE_SKIPPED: LazyLock<Fact> = LazyLock::new(|| Fact {
+    predicate: TermId::of(&Term::Iri(SKIP_UNUSABLE.into())),
+    ..RESERVED.union_is_on
+});
 
 /// The fact that is present while [`SPATIAL_RELATIONS`] is on.
-static RELATIONS_ARE_SPATIAL: LazyLock<Fact> =
-    LazyLock::new(|| Fact { predicate: TermId::of(&Term::Iri(SPATIAL_RELATIONS.into())), ..RESERVED.union_is_on });
+static RELATIONS_ARE_SPATIAL: LazyLock<Fact> = LazyLock::new(|| Fact {
+    predicate: TermId::of(&Term::Iri(SPATIAL_RELATIONS.into())),
+    ..RESERVED.union_is_on
+});
 
 /// Whether writing a fact counts as a change of the shapes in any database.
 pub fn governs_validation(fact: &Fact) -> bool {
-    let is_of_validation = || [WARNINGS_PASS.predicate, UNUSABLE_SKIPPED.predicate].contains(&fact.predicate);
+    let is_of_validation =
+        || [WARNINGS_PASS.predicate, UNUSABLE_SKIPPED.predicate].contains(&fact.predicate);
     fact.graph == RESERVED.shapes || (fact.graph == RESERVED.settings && is_of_validation())
 }
 
@@ -171,7 +191,10 @@ impl Inference {
 
     /// The level that a value of the setting names.
     pub fn of_value(value: TermId) -> Inference {
-        Inference::ALL.into_iter().find(|level| TermId::of(&Term::string(level.name())) == value).unwrap_or_default()
+        Inference::ALL
+            .into_iter()
+            .find(|level| TermId::of(&Term::string(level.name())) == value)
+            .unwrap_or_default()
     }
 }
 
@@ -184,8 +207,8 @@ pub enum Ruleset {
     None,
     /// As [`Inference::Rdfs`].
     Rdfs,
-    /// Also inverse, symmetric and transitive properties, as in GraphDB's default ruleset. The setting has the value `owl` beside this
-    /// name, and release 0.2.0 follows that.
+    /// Also inverse, symmetric and transitive properties, as in GraphDB's default ruleset. The
+    /// setting has the value `owl` beside this name, and release 0.2.0 follows that.
     RdfsPlus,
     /// As [`Inference::Owl`].
     Owl,
@@ -215,8 +238,12 @@ impl Ruleset {
 pub impl Ruleset {
     /// The one that the values of the setting name together.
     fn of_values(values: &[TermId]) -> Ruleset {
-        let is_named = |ruleset: &Ruleset| values.contains(&TermId::of(&Term::string(ruleset.name())));
-        [Ruleset::RdfsPlus, Ruleset::Owl, Ruleset::Rdfs].into_iter().find(is_named).unwrap_or_default()
+        let is_named =
+            |ruleset: &Ruleset| values.contains(&TermId::of(&Term::string(ruleset.name())));
+        [Ruleset::RdfsPlus, Ruleset::Owl, Ruleset::Rdfs]
+            .into_iter()
+            .find(is_named)
+            .unwrap_or_default()
     }
 }
 
@@ -242,26 +269,43 @@ impl LanguageTags {
 
     /// The one with a name.
     pub fn of_name(name: &str) -> Option<LanguageTags> {
-        [LanguageTags::Lower, LanguageTags::Usual].into_iter().find(|case| case.name().eq_ignore_ascii_case(name))
+        [LanguageTags::Lower, LanguageTags::Usual]
+            .into_iter()
+            .find(|case| case.name().eq_ignore_ascii_case(name))
     }
 }
 
-/// What the commit of an open transaction checks. At every level, all steps read one version, and the shapes hold.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
+/// What the commit of an open transaction checks. At every level, all steps read one version, and
+/// the shapes hold.
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    Default,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    serde::Serialize,
+    serde::Deserialize,
+)]
 #[non_exhaustive]
 pub enum Isolation {
-    /// The commit has a conflict if another transaction has changed what its queries or its updates have read.
+    /// The commit has a conflict if another transaction has changed what its queries or its updates
+    /// have read.
     #[default]
     Serializable,
     /// Only the reads of its updates that delete count.
     Snapshot,
-    /// The same, and after a conflict its updates run again at the latest version, unless a query has seen their changes.
+    /// The same, and after a conflict its updates run again at the latest version, unless a query
+    /// has seen their changes.
     ReadCommitted,
 }
 
 impl Isolation {
     /// All levels, the strongest first. If the settings have several, that one counts.
-    pub const ALL: [Isolation; 3] = [Isolation::Serializable, Isolation::Snapshot, Isolation::ReadCommitted];
+    pub const ALL: [Isolation; 3] =
+        [Isolation::Serializable, Isolation::Snapshot, Isolation::ReadCommitted];
 
     /// Returns the name of the isolation level on the command line and in the settings.
     pub fn name(self) -> &'static str {
@@ -278,7 +322,10 @@ impl Isolation {
 pub impl Isolation {
     /// The level that a value of the setting names.
     fn of_value(value: TermId) -> Isolation {
-        Isolation::ALL.into_iter().find(|level| TermId::of(&Term::string(level.name())) == value).unwrap_or_default()
+        Isolation::ALL
+            .into_iter()
+            .find(|level| TermId::of(&Term::string(level.name())) == value)
+            .unwrap_or_default()
     }
 
     /// The pattern of the setting.
@@ -334,7 +381,9 @@ impl QuerySettings {
 }
 
 /// How a text index turns literals into words.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub enum Analyzer {
     /// Words, without case and accents. A predicate without an index is searched so, too.
     #[default]
@@ -391,7 +440,8 @@ impl TextIndex {
     pub fn defined_by(facts: &[Fact]) -> Vec<TextIndex> {
         let mut indexes = Vec::new();
         for (analyzer, pattern) in Analyzer::ALL.into_iter().zip(TextIndex::patterns()) {
-            let defining = facts.iter().filter(|fact| pattern.matches(fact) && fact.object.is_iri());
+            let defining =
+                facts.iter().filter(|fact| pattern.matches(fact) && fact.object.is_iri());
             indexes.extend(defining.map(|fact| TextIndex { predicate: fact.object, analyzer }));
         }
         indexes.sort_unstable();
@@ -412,7 +462,8 @@ pub enum IndexDefinition {
 impl IndexDefinition {
     /// The patterns of all definitions. They differ only in their predicates.
     pub fn patterns() -> [Pattern; 4] {
-        static SETTING: LazyLock<TermId> = LazyLock::new(|| TermId::of(&Term::Iri(SPATIAL_INDEX.into())));
+        static SETTING: LazyLock<TermId> =
+            LazyLock::new(|| TermId::of(&Term::Iri(SPATIAL_INDEX.into())));
         let [words, stemmed, keyword] = TextIndex::patterns();
         [words, stemmed, keyword, Pattern { predicate: Some(*SETTING), ..words }]
     }
@@ -421,7 +472,8 @@ impl IndexDefinition {
     pub fn defined_by(facts: &[Fact]) -> Vec<IndexDefinition> {
         let [.., spatial] = IndexDefinition::patterns();
         let defining = facts.iter().filter(|fact| spatial.matches(fact) && fact.object.is_iri());
-        let mut indexes = Vec::from_iter(defining.map(|fact| IndexDefinition::Spatial(fact.object)));
+        let mut indexes =
+            Vec::from_iter(defining.map(|fact| IndexDefinition::Spatial(fact.object)));
         indexes.extend(TextIndex::defined_by(facts).into_iter().map(IndexDefinition::Text));
         indexes.sort_unstable();
         indexes.dedup();
@@ -431,7 +483,8 @@ impl IndexDefinition {
     /// The predicate whose objects the index has.
     pub fn predicate(self) -> TermId {
         match self {
-            IndexDefinition::Text(TextIndex { predicate, .. }) | IndexDefinition::Spatial(predicate) => predicate,
+            IndexDefinition::Text(TextIndex { predicate, .. })
+            | IndexDefinition::Spatial(predicate) => predicate,
         }
     }
 
@@ -449,13 +502,14 @@ impl IndexDefinition {
 pub enum PrefixError {
     /// The name of the prefix is not a `PN_PREFIX` of SPARQL, or is too long.
     #[error(
-        "{0:?} cannot name a prefix: begin with a letter, go on with letters, digits, `_`, `-` or inner dots, leave out the colon, \
-         and use at most {NAME_BYTES_MAX} bytes"
+        "{0:?} cannot name a prefix: begin with a letter, go on with letters, digits, `_`, `-` or \
+         inner dots, leave out the colon, and use at most {NAME_BYTES_MAX} bytes"
     )]
     Name(String),
     /// The namespace of the prefix is not an absolute IRI, or is too long.
     #[error(
-        "{0:?} cannot be a namespace: use an absolute IRI of at most {NAMESPACE_BYTES_MAX} bytes, without `<` and `>`"
+        "{0:?} cannot be a namespace: use an absolute IRI of at most {NAMESPACE_BYTES_MAX} bytes, \
+         without `<` and `>`"
     )]
     Namespace(String),
 }
@@ -469,8 +523,14 @@ pub fn check_prefix_name(name: &str) -> Result<(), PrefixError> {
         is_letter(c)
             || matches!(c, '-' | '_' | '.' | '0'..='9' | '\u{B7}' | '\u{300}'..='\u{36F}' | '\u{203F}' | '\u{2040}')
     };
-    let has_form = name.chars().next().is_none_or(is_letter) && name.chars().all(is_inner) && !name.ends_with('.');
-    if has_form && name.len() <= NAME_BYTES_MAX { Ok(()) } else { Err(PrefixError::Name(name.into())) }
+    let has_form = name.chars().next().is_none_or(is_letter)
+        && name.chars().all(is_inner)
+        && !name.ends_with('.');
+    if has_form && name.len() <= NAME_BYTES_MAX {
+        Ok(())
+    } else {
+        Err(PrefixError::Name(name.into()))
+    }
 }
 
 /// Checks a prefix. One that passes can be written in SPARQL and Turtle without escapes.
@@ -479,11 +539,13 @@ pub fn check_prefix_name(name: &str) -> Result<(), PrefixError> {
 /// If its name or its namespace is invalid.
 pub fn check_prefix(name: &str, namespace: &str) -> Result<(), PrefixError> {
     check_prefix_name(name)?;
-    let is_valid = namespace.len() <= NAMESPACE_BYTES_MAX && Term::Iri(namespace.into()).check().is_ok();
+    let is_valid =
+        namespace.len() <= NAMESPACE_BYTES_MAX && Term::Iri(namespace.into()).check().is_ok();
     if is_valid { Ok(()) } else { Err(PrefixError::Namespace(namespace.into())) }
 }
 
-/// `PN_CHARS_BASE` of SPARQL, without the characters that no IRI may have, and without full-width punctuation.
+/// `PN_CHARS_BASE` of SPARQL, without the characters that no IRI may have, and without full-width
+/// punctuation.
 fn is_letter(c: char) -> bool {
     matches!(c,
         'A'..='Z' | 'a'..='z' | '\u{C0}'..='\u{D6}' | '\u{D8}'..='\u{F6}' | '\u{F8}'..='\u{2FF}'
@@ -504,7 +566,9 @@ mod tests {
         for name in ["skos:", "1a", "_a", "a.", "a b", "a>", &"a".repeat(65)] {
             assert_eq!(check_prefix(name, "urn:x:"), Err(PrefixError::Name(name.into())));
         }
-        for namespace in ["", "relative/", "urn:a> } ; DROP ALL #", "urn:\\u003E", &"urn:".repeat(129)] {
+        for namespace in
+            ["", "relative/", "urn:a> } ; DROP ALL #", "urn:\\u003E", &"urn:".repeat(129)]
+        {
             assert_eq!(check_prefix("a", namespace), Err(PrefixError::Namespace(namespace.into())));
         }
     }

@@ -13,7 +13,8 @@ pub const SKIPPED: &str = "urn:beam:skipped";
 /// A validation ends with so many results.
 pub const RESULTS_MAX: usize = 100_000;
 
-/// Errors have only a message, and older clients know no further code. So this separates the encoded report from the text for people.
+/// Errors have only a message, and older clients know no further code. So this separates the
+/// encoded report from the text for people.
 const REPORT_MARK: &str = "\nreport: ";
 /// The results that the text for people names.
 const RESULTS_SHOWN: usize = 5;
@@ -49,7 +50,8 @@ pub struct ValidationResult {
     pub component: Term,
     /// `sh:Violation`, unless the shape has another severity.
     pub severity: Term,
-    /// The result's `sh:detail`: the first reasons why the value does not conform to a nested shape.
+    /// The result's `sh:detail`: the first reasons why the value does not conform to a nested
+    /// shape.
     pub details: Vec<ValidationResult>,
 }
 
@@ -59,7 +61,8 @@ impl ValidationResult {
         is_warning(&self.severity)
     }
 
-    /// Itself, and then each of its details with theirs. The number is the depth, which begins with 0.
+    /// Itself, and then each of its details with theirs. The number is the depth, which begins
+    /// with 0.
     pub fn with_details(&self) -> Vec<(usize, &ValidationResult)> {
         let details = self.details.iter().flat_map(ValidationResult::with_details);
         [(0, self)].into_iter().chain(details.map(|(depth, detail)| (depth + 1, detail))).collect()
@@ -77,7 +80,9 @@ type Objects<'r> = BTreeMap<(&'r Term, &'r str), &'r Term>;
 impl ValidationReport {
     /// Whether the data has no result of any severity.
     pub fn conforms(&self) -> bool {
-        self.triples.iter().any(|[_, predicate, object]| local_name(predicate) == "conforms" && text(object) == "true")
+        self.triples.iter().any(|[_, predicate, object]| {
+            local_name(predicate) == "conforms" && text(object) == "true"
+        })
     }
 
     /// A sentence for each constraint or target that `skip-unusable-shapes` has left out.
@@ -88,8 +93,11 @@ impl ValidationReport {
 
     /// Returns the results of the report.
     pub fn results(&self) -> Vec<ValidationResult> {
-        let objects = Objects::from_iter(self.triples.iter().rev().map(|[s, p, o]| ((s, local_name(p)), o)));
-        let with = |name| self.triples.iter().filter(move |[_, predicate, _]| local_name(predicate) == name);
+        let objects =
+            Objects::from_iter(self.triples.iter().rev().map(|[s, p, o]| ((s, local_name(p)), o)));
+        let with = |name| {
+            self.triples.iter().filter(move |[_, predicate, _]| local_name(predicate) == name)
+        };
         let mut details = Details::new();
         with("detail").for_each(|[node, _, detail]| details.entry(node).or_default().push(detail));
         with("result").filter_map(|[.., node]| result(&objects, &mut details, node, 0)).collect()
@@ -119,19 +127,25 @@ fn result<'r>(
         shape: get("sourceShape")?.clone(),
         component: get("sourceConstraintComponent")?.clone(),
         severity: get("resultSeverity")?.clone(),
-        details: own.into_iter().filter_map(|detail| result(objects, details, detail, depth + 1)).collect(),
+        details: own
+            .into_iter()
+            .filter_map(|detail| result(objects, details, detail, depth + 1))
+            .collect(),
     })
 }
 
 fn path_text(objects: &Objects<'_>, path: &Term, separator: &str, room: usize) -> String {
     let get = |node, name| objects.get(&(node, name)).copied().filter(|_| room > 0);
     let inner = |path, separator| path_text(objects, path, separator, room - 1);
-    let operators =
-        [("inversePath", "^", ""), ("zeroOrMorePath", "", "*"), ("oneOrMorePath", "", "+"), ("zeroOrOnePath", "", "?")];
-    if let Some(text) = operators
-        .iter()
-        .find_map(|(name, before, after)| Some(format!("{before}{}{after}", inner(get(path, name)?, "/"))))
-    {
+    let operators = [
+        ("inversePath", "^", ""),
+        ("zeroOrMorePath", "", "*"),
+        ("oneOrMorePath", "", "+"),
+        ("zeroOrOnePath", "", "?"),
+    ];
+    if let Some(text) = operators.iter().find_map(|(name, before, after)| {
+        Some(format!("{before}{}{after}", inner(get(path, name)?, "/")))
+    }) {
         return text;
     }
     if let Some(list) = get(path, "alternativePath") {
@@ -161,7 +175,9 @@ pub fn shown(term: &Term) -> String {
     match term {
         Term::Iri(iri) => format!("<{iri:.200}>"),
         Term::Blank(label) => format!("_:{label:.200}"),
-        Term::Literal { lexical, datatype } if datatype.ends_with("#integer") && lexical.parse::<i64>().is_ok() => {
+        Term::Literal { lexical, datatype }
+            if datatype.ends_with("#integer") && lexical.parse::<i64>().is_ok() =>
+        {
             lexical.clone()
         }
         other => format!("{:?}", format!("{:.200}", text(other))),
@@ -170,19 +186,22 @@ pub fn shown(term: &Term) -> String {
 
 /// Why a write was refused by the shapes of the database.
 ///
-/// An error with the code `Rejected` carries this value in its last line: `report: `, and then the postcard in Base64.
+/// An error with the code `Rejected` carries this value in its last line: `report: `, and then the
+/// postcard in Base64.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violation {
     /// The first results.
     pub report: ValidationReport,
-    /// The same with only the nodes and values that the write has itself, for a user who may not read all graphs.
+    /// The same with only the nodes and values that the write has itself, for a user who may not
+    /// read all graphs.
     pub restricted: ValidationReport,
 }
 
 impl Violation {
     /// The violation that an error stands for.
     pub fn of(error: &CallError) -> Option<Violation> {
-        let (_, encoded) = error.message.rsplit_once(REPORT_MARK).filter(|_| error.code == Code::Rejected)?;
+        let (_, encoded) =
+            error.message.rsplit_once(REPORT_MARK).filter(|_| error.code == Code::Rejected)?;
         codec::decode(&BASE64_STANDARD.decode(encoded).ok()?).ok()
     }
 
@@ -196,20 +215,32 @@ impl From<Violation> for CallError {
     fn from(violation: Violation) -> CallError {
         CallError::never(
             Code::Rejected,
-            format!("{violation}{REPORT_MARK}{}", BASE64_STANDARD.encode(codec::encode(&violation))),
+            format!(
+                "{violation}{REPORT_MARK}{}",
+                BASE64_STANDARD.encode(codec::encode(&violation))
+            ),
         )
     }
 }
 
 impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the data would not conform to the SHACL shapes, so this transaction has changed nothing")?;
+        f.write_str(
+            "the data would not conform to the SHACL shapes, so this transaction has changed \
+             nothing",
+        )?;
         let results = self.report.results();
-        let lines =
-            results.iter().take(RESULTS_SHOWN).flat_map(|own| own.with_details().into_iter().take(LINES_OF_RESULT_MAX));
+        let lines = results
+            .iter()
+            .take(RESULTS_SHOWN)
+            .flat_map(|own| own.with_details().into_iter().take(LINES_OF_RESULT_MAX));
         for (depth, ValidationResult { focus, path, value, message, .. }) in lines {
             let terms = Vec::from_iter(
-                [focus].into_iter().chain(path).chain(value.iter().filter(|value| *value != focus)).map(shown),
+                [focus]
+                    .into_iter()
+                    .chain(path)
+                    .chain(value.iter().filter(|value| *value != focus))
+                    .map(shown),
             );
             write!(
                 f,
@@ -220,7 +251,9 @@ impl fmt::Display for Violation {
             )?;
         }
         match results.len() {
-            0 => f.write_str("\n  the results are about nodes that it does not name, and are withheld"),
+            0 => f.write_str(
+                "\n  the results are about nodes that it does not name, and are withheld",
+            ),
             1..=RESULTS_SHOWN => Ok(()),
             _ => f.write_str("\n  and more"),
         }

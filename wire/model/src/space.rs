@@ -1,6 +1,7 @@
 //! Partitioning: spaces, points and ranges.
 //!
-//! Each space is an index over the whole data, partitioned by the hash of one term. A view holds ranges of one or more spaces.
+//! Each space is an index over the whole data, partitioned by the hash of one term. A view holds
+//! ranges of one or more spaces.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -77,12 +78,17 @@ impl Range {
     }
 }
 
-/// Splits all points into ranges with the same holders, in ascending order. `held` has the ranges of each holder.
+/// Splits all points into ranges with the same holders, in ascending order. `held` has the ranges
+/// of each holder.
 pub fn overlay<T: Clone + PartialEq>(held: &[(Range, T)]) -> Vec<(Range, Vec<T>)> {
     let begins = held.iter().map(|(range, _)| range.first);
     let after = held.iter().filter_map(|(range, _)| range.last.0.checked_add(1).map(Point));
-    let starts: Vec<Point> =
-        begins.chain(after).chain([Range::ALL.first]).collect::<BTreeSet<_>>().into_iter().collect();
+    let starts: Vec<Point> = begins
+        .chain(after)
+        .chain([Range::ALL.first])
+        .collect::<BTreeSet<_>>()
+        .into_iter()
+        .collect();
     let mut pieces: Vec<(Range, Vec<T>)> = Vec::new();
     for (i, &first) in starts.iter().enumerate() {
         let last = starts.get(i + 1).map_or(Range::ALL.last, |next| Point(next.0 - 1));
@@ -110,7 +116,12 @@ mod tests {
     fn overlay_splits_where_the_holders_change() {
         let range = |first, last| Range { first: Point(first), last: Point(last) };
         assert_eq!(overlay::<u8>(&[]), [(Range::ALL, vec![])]);
-        let held = [(range(0, 99), 'a'), (range(50, 149), 'b'), (range(100, 149), 'a'), (range(200, u64::MAX), 'c')];
+        let held = [
+            (range(0, 99), 'a'),
+            (range(50, 149), 'b'),
+            (range(100, 149), 'a'),
+            (range(200, u64::MAX), 'c'),
+        ];
         let expected = [
             (range(0, 49), vec!['a']),
             (range(50, 99), vec!['a', 'b']),
@@ -120,7 +131,11 @@ mod tests {
         ];
         assert_eq!(overlay(&held), expected);
         let twice = [(range(0, 99), 'a'), (range(100, u64::MAX), 'a')];
-        assert_eq!(overlay(&twice), [(Range::ALL, vec!['a'])], "adjacent ranges with the same holders are merged");
+        assert_eq!(
+            overlay(&twice),
+            [(Range::ALL, vec!['a'])],
+            "adjacent ranges with the same holders are merged"
+        );
     }
 
     #[test]

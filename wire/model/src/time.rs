@@ -9,7 +9,9 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Iso8601;
 
 /// A time, in milliseconds since 1970 in UTC. It is displayed as in RFC 3339.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct Timestamp(pub u64);
 
 /// The end of the year 9999. RFC 3339 has no later times.
@@ -44,7 +46,10 @@ impl Timestamp {
 
 impl fmt::Display for Timestamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(self.0.min(DISPLAYED_MAX.0))).fmt(f)
+        humantime::format_rfc3339_millis(
+            UNIX_EPOCH + Duration::from_millis(self.0.min(DISPLAYED_MAX.0)),
+        )
+        .fmt(f)
     }
 }
 
@@ -71,7 +76,11 @@ pub fn parse_seconds_or_duration(text: &str) -> Result<Duration, TimeError> {
         Ok(seconds) => Duration::try_from_secs_f64(seconds).ok(),
         Err(_) => parse_duration(text).ok(),
     };
-    parsed.ok_or_else(|| TimeError("write a duration such as 500ms, 90s, 2m or 1h, or a number of seconds".to_owned()))
+    parsed.ok_or_else(|| {
+        TimeError(
+            "write a duration such as 500ms, 90s, 2m or 1h, or a number of seconds".to_owned(),
+        )
+    })
 }
 
 /// A duration as [`parse_duration`] reads it.
@@ -117,7 +126,8 @@ impl FromStr for When {
             _ if text.contains('-') => parse_time(text).map(When::Time),
             _ => parse_index(text).ok_or_else(|| {
                 TimeError(format!(
-                    "expected latest, recent, INDEX, EPOCH.INDEX, a time such as 2026-12-26T14:05Z, or -10m, not {text:?}"
+                    "expected latest, recent, INDEX, EPOCH.INDEX, a time such as \
+                     2026-12-26T14:05Z, or -10m, not {text:?}"
                 ))
             }),
         }
@@ -126,23 +136,28 @@ impl FromStr for When {
 
 fn parse_index(text: &str) -> Option<When> {
     Some(match text.split_once('.') {
-        Some((epoch, index)) => When::Index(Some(Epoch(epoch.parse().ok()?)), LogIndex(index.parse().ok()?)),
+        Some((epoch, index)) => {
+            When::Index(Some(Epoch(epoch.parse().ok()?)), LogIndex(index.parse().ok()?))
+        }
         None => When::Index(None, LogIndex(text.parse().ok()?)),
     })
 }
 
 fn parse_time(text: &str) -> Result<Timestamp, TimeError> {
     let mut iso = text.to_ascii_uppercase();
-    // RFC 3339 allows a space before the time. A later one was the plus sign of the zone, until a URL was decoded.
+    // RFC 3339 allows a space before the time. A later one was the plus sign of the zone, until a
+    // URL was decoded.
     if !iso.contains('T') {
         iso = iso.replacen(' ', "T", 1);
     }
     let time = OffsetDateTime::parse(&iso.replace(' ', "+"), &Iso8601::PARSING).map_err(|_| {
         TimeError(format!(
-            "{text:?} is no time with a date and a zone, such as 2026-12-26T14:05Z or 2026-12-26T15:05:30+01:00"
+            "{text:?} is no time with a date and a zone, such as 2026-12-26T14:05Z or \
+             2026-12-26T15:05:30+01:00"
         ))
     })?;
-    // The library reads the fraction of a second as a floating-point number, which may be a nanosecond too low.
+    // The library reads the fraction of a second as a floating-point number, which may be a
+    // nanosecond too low.
     let milliseconds = (time.unix_timestamp_nanos() + 1) / 1_000_000;
     Ok(Timestamp(u64::try_from(milliseconds).unwrap_or(0)))
 }

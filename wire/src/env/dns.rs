@@ -24,9 +24,10 @@ pub use beam_env::{Dns, DnsError, SrvAnswer, SrvTarget};
 
 /// A resolver that queries DNS servers.
 ///
-/// It has no cache, because a [`crate::quic::Directory`] needs the original TTL, and decides when to query again. For the
-/// targets of SRV records it ignores `/etc/hosts`, where a machine often gives its own name a loopback address that others cannot
-/// reach. For the host names of a topology, it uses that file and the search domains of the system.
+/// It has no cache, because a [`crate::quic::Directory`] needs the original TTL, and decides when
+/// to query again. For the targets of SRV records it ignores `/etc/hosts`, where a machine often
+/// gives its own name a loopback address that others cannot reach. For the host names of a
+/// topology, it uses that file and the search domains of the system.
 pub struct Resolver {
     servers: Servers,
     current: Mutex<Option<Current>>,
@@ -36,8 +37,8 @@ pub struct Resolver {
     is_settled: AtomicBool,
 }
 
-/// Queries that are under way at once. Each opens a socket or two for each server that it asks, and processes often may have no more
-/// than 1,024 open files.
+/// Queries that are under way at once. Each opens a socket or two for each server that it asks, and
+/// processes often may have no more than 1,024 open files.
 const LOOKUPS_MAX: usize = 32;
 
 /// The UDP and TCP port of DNS.
@@ -66,7 +67,9 @@ struct Current {
 
 /// The DNS resolver cannot be configured.
 #[derive(Clone, Debug, thiserror::Error)]
-#[error("cannot read the DNS configuration of the system: {0}; set `servers` in [dns] of topology.toml")]
+#[error(
+    "cannot read the DNS configuration of the system: {0}; set `servers` in [dns] of topology.toml"
+)]
 pub struct ResolverError(String);
 
 impl Resolver {
@@ -105,7 +108,9 @@ impl Resolver {
         if let Some(current) = current.as_ref().filter(|current| current.servers == servers) {
             return Ok((servers, current.resolver.clone()));
         }
-        let resolver = Arc::new(builder(&servers, Vec::new()).build().map_err(|e| ResolverError(e.to_string()))?);
+        let resolver = Arc::new(
+            builder(&servers, Vec::new()).build().map_err(|e| ResolverError(e.to_string()))?,
+        );
         *current = Some(Current { servers: servers.clone(), resolver: resolver.clone() });
         Ok((servers, resolver))
     }
@@ -115,23 +120,31 @@ impl Resolver {
         let answer = self.resolve_with(&resolver, name).await;
         let is_settled = self.is_settled.swap(true, Relaxed);
         // A system without DNS is nothing to warn of. Later failures are for the directory to log.
-        if let (Err(why @ DnsError::Failed(_)), false, Servers::These(_)) = (&answer, is_settled, &self.servers)
+        if let (Err(why @ DnsError::Failed(_)), false, Servers::These(_)) =
+            (&answer, is_settled, &self.servers)
             && self.topology.is_some()
         {
             let servers: Vec<String> = servers.iter().map(SocketAddr::to_string).collect();
             tracing::warn!(
-                "no answer from {}, in [dns] servers of topology.toml, so the addresses in that file are used. Start a DNS server there \
-                 (`beam dev` does), or remove the setting. {why}",
+                "no answer from {}, in [dns] servers of topology.toml, so the addresses in that \
+                 file are used. Start a DNS server there (`beam dev` does), or remove the \
+                 setting. {why}",
                 servers.join(", ")
             );
         }
         answer
     }
 
-    async fn resolve_with(&self, resolver: &TokioResolver, name: &str) -> Result<SrvAnswer, DnsError> {
+    async fn resolve_with(
+        &self,
+        resolver: &TokioResolver,
+        name: &str,
+    ) -> Result<SrvAnswer, DnsError> {
         let found = match self.limited(resolver.srv_lookup(absolute(name))).await {
             Ok(found) => found,
-            Err(e) if e.is_no_records_found() && !refused(&e) => return Err(DnsError::NoSuchName(name.into())),
+            Err(e) if e.is_no_records_found() && !refused(&e) => {
+                return Err(DnsError::NoSuchName(name.into()));
+            }
             Err(e) => return Err(DnsError::Failed(e.to_string())),
         };
         let mut ttl = Duration::MAX;
@@ -147,7 +160,10 @@ impl Resolver {
             }
         }
         // The answer has at most the address of the first target, so all are resolved separately.
-        let asked = join_all(targets.iter().map(|target| self.addresses(resolver, absolute(&target.target)))).await;
+        let asked = join_all(
+            targets.iter().map(|target| self.addresses(resolver, absolute(&target.target))),
+        )
+        .await;
         let mut failed = Vec::new();
         for (target, addresses) in targets.iter_mut().zip(asked) {
             match addresses {
@@ -162,7 +178,11 @@ impl Resolver {
             return Err(DnsError::Failed(failed.join("; ")));
         }
         if !failed.is_empty() {
-            tracing::debug!(name, failed = failed.join("; "), "some hosts of an SRV record have no address");
+            tracing::debug!(
+                name,
+                failed = failed.join("; "),
+                "some hosts of an SRV record have no address"
+            );
             // They are missing until the next query.
             ttl = Duration::ZERO;
         }
@@ -191,10 +211,12 @@ fn builder(servers: &[SocketAddr], search: Vec<Name>) -> ResolverBuilder<TokioRu
     let options = builder.options_mut();
     options.use_hosts_file = ResolveHosts::Never;
     options.cache_size = 0;
-    // Two attempts of 2 s each tolerate a lost packet, and do not delay a starting node long if a server is down.
+    // Two attempts of 2 s each tolerate a lost packet, and do not delay a starting node long if a
+    // server is down.
     options.timeout = Duration::from_secs(2);
     options.attempts = 2;
-    // Otherwise a query draws any port above 1023, and may hold that of a node which is just starting.
+    // Otherwise a query draws any port above 1023, and may hold that of a node which is just
+    // starting.
     options.os_port_selection = true;
     builder
 }
@@ -223,8 +245,8 @@ fn absolute(name: &str) -> String {
     format!("{}.", name.trim_end_matches('.'))
 }
 
-/// Whether the server rejected the query or failed, so that the name may still exist. The library reports both as an answer without
-/// records.
+/// Whether the server rejected the query or failed, so that the name may still exist. The library
+/// reports both as an answer without records.
 fn refused(e: &NetError) -> bool {
     match e {
         NetError::Dns(NetDnsError::NoRecordsFound(none)) => {

@@ -6,7 +6,8 @@ use crate::database::Grant;
 use crate::error::{CallError, Code};
 use crate::identity::{ClientRole, Identity};
 
-/// Whether `caller` may make calls of this kind. A node with several roles has the permissions of all of them.
+/// Whether `caller` may make calls of this kind. A node with several roles has the permissions of
+/// all of them.
 pub fn may(caller: &Identity, kind: Kind) -> bool {
     let About { nodes, clients, .. } = about(kind);
     match caller {
@@ -15,18 +16,25 @@ pub fn may(caller: &Identity, kind: Kind) -> bool {
     }
 }
 
-/// As [`may`], for a caller whose certificate grants these databases. The api node checks the database that a call names.
+/// As [`may`], for a caller whose certificate grants these databases. The api node checks the
+/// database that a call names.
 ///
 /// # Errors
 /// [`Code::Denied`], with the reason.
 pub fn check(caller: &Identity, grant: &Grant, kind: Kind) -> Result<(), CallError> {
-    let denied =
-        |why: &str| CallError::never(Code::Denied, format!("permission denied: {caller} may not call {kind:?}{why}"));
+    let denied = |why: &str| {
+        CallError::never(
+            Code::Denied,
+            format!("permission denied: {caller} may not call {kind:?}{why}"),
+        )
+    };
     if !may(caller, kind) {
         return Err(denied(""));
     }
     if *grant != Grant::All && needs_all_databases(grant, kind) {
-        let why = format!(", because its certificate is only for {grant}. Use a certificate for all databases");
+        let why = format!(
+            ", because its certificate is only for {grant}. Use a certificate for all databases"
+        );
         return Err(denied(&why));
     }
     Ok(())
@@ -45,7 +53,8 @@ fn needs_all_databases(grant: &Grant, kind: Kind) -> bool {
 mod tests {
     use super::*;
 
-    /// The expected permissions. L V A are the node roles log, view and api; r w a the client roles reader, writer and admin.
+    /// The expected permissions. L V A are the node roles log, view and api; r w a the client roles
+    /// reader, writer and admin.
     const TABLE: &str = "
         Hello          L V A  r w a
         LogAppend      L - A  - - a
@@ -227,9 +236,14 @@ mod tests {
             assert_eq!(passes(&writer, Grant::All), may(&writer, kind), "{kind:?}");
             assert_eq!(passes(&writer, only("default")), may(&writer, kind), "{kind:?}");
             assert_eq!(passes(&admin, only("default")), may(&writer, kind), "{kind:?}");
-            assert_eq!(passes(&admin, only("shop")), may(&writer, kind) && kind != Kind::ApiMetrics, "{kind:?}");
+            assert_eq!(
+                passes(&admin, only("shop")),
+                may(&writer, kind) && kind != Kind::ApiMetrics,
+                "{kind:?}"
+            );
 
-            let is_of_log_or_view = ["Log", "Raft", "View"].iter().any(|role| format!("{kind:?}").starts_with(role));
+            let is_of_log_or_view =
+                ["Log", "Raft", "View"].iter().any(|role| format!("{kind:?}").starts_with(role));
             assert!(!(is_of_log_or_view && passes(&admin, only("shop"))), "{kind:?}");
         }
     }

@@ -40,14 +40,17 @@ pub enum QueryReply {
         facts_fetched: u64,
         /// Requests sent to views.
         requests: u32,
-        /// Hedged requests among them: duplicates sent because the first replica exceeded the hedge delay.
+        /// Hedged requests among them: duplicates sent because the first replica exceeded the hedge
+        /// delay.
         hedges: u32,
     },
     /// Before the summary of an [`ApiRead`]: the read set, for conflict detection.
     Reads {
-        /// Hashes of the access paths that were read; sorted, at most [`crate::command::READS_MAX`].
+        /// Hashes of the access paths that were read; sorted, at most
+        /// [`crate::command::READS_MAX`].
         fine: Vec<u64>,
-        /// The same read set with wider access paths: fewer hashes, for transactions that read much.
+        /// The same read set with wider access paths: fewer hashes, for transactions that read
+        /// much.
         coarse: Vec<u64>,
     },
 }
@@ -81,7 +84,8 @@ pub struct ApiRead {
 
 call!(ApiRead -> QueryReply);
 
-/// All triples of a graph of any size, in no particular order. The replies are those of a CONSTRUCT.
+/// All triples of a graph of any size, in no particular order. The replies are those of a
+/// CONSTRUCT.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiGraph {
     /// The graph to read; none for the default graph.
@@ -106,7 +110,8 @@ pub enum WatchReply {
     Changes {
         /// The version. No version between the previous item and this one has changes.
         version: Version,
-        /// Whether these are the last changes of this version. If not, the next item continues them.
+        /// Whether these are the last changes of this version. If not, the next item continues
+        /// them.
         last: bool,
         /// Each fact once; deletes before inserts.
         changes: Vec<FactChange>,
@@ -115,7 +120,8 @@ pub enum WatchReply {
     Reached(Version),
 }
 
-/// An inserted or deleted fact. Inserting an existing fact, or deleting a missing one, is not a change.
+/// An inserted or deleted fact. Inserting an existing fact, or deleting a missing one, is not a
+/// change.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct FactChange {
     /// True if the fact was inserted, false if it was deleted.
@@ -130,7 +136,11 @@ impl FactChange {
     /// The change of a fact, given the terms of its ids.
     pub fn of(fact: &Fact, inserted: bool, term: impl Fn(&TermId) -> Term) -> FactChange {
         let graph = (fact.graph != TermId::DEFAULT_GRAPH).then(|| term(&fact.graph));
-        FactChange { inserted, fact: [&fact.subject, &fact.predicate, &fact.object].map(&term), graph }
+        FactChange {
+            inserted,
+            fact: [&fact.subject, &fact.predicate, &fact.object].map(&term),
+            graph,
+        }
     }
 }
 
@@ -154,7 +164,8 @@ pub struct Watched {
 
 call!(ApiWatchFrom -> Watched);
 
-/// As [`LogPlace`](super::log::LogPlace), for clients. While no log node answers, only the identity of the log is checked and added.
+/// As [`LogPlace`](super::log::LogPlace), for clients. While no log node answers, only the identity
+/// of the log is checked and added.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiPlace {
     /// The newest version of a session, and what it has proved before.
@@ -163,7 +174,8 @@ pub struct ApiPlace {
 
 call!(ApiPlace -> Place);
 
-/// Returns whether a transaction was committed: for a client that lost the response and is about to retry.
+/// Returns whether a transaction was committed: for a client that lost the response and is about to
+/// retry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiCommitted {
     /// The id of the transaction, which is its idempotency key.
@@ -173,8 +185,8 @@ pub struct ApiCommitted {
 /// Whether a transaction was committed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CommittedReply {
-    /// The reply is as of this version, which has everything acknowledged before the call. A request that is still in flight may
-    /// be committed after it.
+    /// The reply is as of this version, which has everything acknowledged before the call. A
+    /// request that is still in flight may be committed after it.
     pub at: Version,
     /// The index at which it was committed; none if it was not.
     pub committed: Option<LogIndex>,
@@ -198,11 +210,12 @@ pub struct ApiUpdate {
 /// The outcome of a committed update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outcome {
-    /// The version at which the update was committed. For a duplicate, that of the first request; for an update without effect, the
-    /// version that it read.
+    /// The version at which the update was committed. For a duplicate, that of the first request;
+    /// for an update without effect, the version that it read.
     pub version: Version,
-    /// The number of attempts: 1, and 1 more for each conflict. 0 for an update without effect: then nothing was committed under
-    /// its id, and another api node that received the same request may still commit it.
+    /// The number of attempts: 1, and 1 more for each conflict. 0 for an update without effect:
+    /// then nothing was committed under its id, and another api node that received the same request
+    /// may still commit it.
     pub attempts: u32,
 }
 
@@ -220,19 +233,21 @@ pub struct ApiUpdateCounted {
 pub struct CountedOutcome {
     /// The outcome.
     pub outcome: Outcome,
-    /// The effect of the update; none if it is unknown: an earlier request had committed the update, or a cleared graph took too long to count.
+    /// The effect of the update; none if it is unknown: an earlier request had committed the
+    /// update, or a cleared graph took too long to count.
     pub effect: Option<Effect>,
 }
 
-/// The number of facts that an update changes at the version that it has read. Facts that others have written between that version and the
-/// update are not considered.
+/// The number of facts that an update changes at the version that it has read. Facts that others
+/// have written between that version and the update are not considered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Effect {
     /// Facts that didn't exist before. If not `exact`, all facts of the inserts.
     pub inserted: u64,
     /// Facts that existed before. If not `exact`, all facts of the deletes.
     pub deleted: u64,
-    /// Whether it was checked which facts exist. It is not if the update has many facts: then both numbers are upper limits.
+    /// Whether it was checked which facts exist. It is not if the update has many facts: then both
+    /// numbers are upper limits.
     pub exact: bool,
 }
 
@@ -243,7 +258,8 @@ call!(ApiUpdateCounted -> CountedOutcome);
 pub struct ApiTransact {
     /// The encoded command. The api node validates it before it appends it.
     pub command: Bytes,
-    /// Wait until views have applied the transaction, even if it is a blind write, whose verdict is known in advance.
+    /// Wait until views have applied the transaction, even if it is a blind write, whose verdict is
+    /// known in advance.
     pub wait: bool,
 }
 
@@ -252,7 +268,8 @@ pub struct ApiTransact {
 pub struct TransactReply {
     /// The version that ends with the transaction.
     pub version: Version,
-    /// The verdict; none for a blind write without `wait`, which is committed as soon as it is appended.
+    /// The verdict; none for a blind write without `wait`, which is committed as soon as it is
+    /// appended.
     pub verdict: Option<Verdict>,
 }
 
@@ -271,7 +288,8 @@ pub struct ApiStatusReply {
     pub datacenter: Name,
     /// The newest version that the views of its datacenter can serve, if known.
     pub recent: Option<Version>,
-    /// All log nodes that discovery returns. They name a leader only if a majority has confirmed it for this call.
+    /// All log nodes that discovery returns. They name a leader only if a majority has confirmed it
+    /// for this call.
     pub log: Vec<NodeStatus<LogInfoReply>>,
     /// All views that discovery returns.
     pub views: Vec<NodeStatus<ViewStatusReply>>,
@@ -303,7 +321,8 @@ pub struct ApiLoad;
 pub struct ApiLoadReply {
     /// Requests to views.
     pub requests: u64,
-    /// Hedged requests among them: duplicates sent because the first replica exceeded the hedge delay.
+    /// Hedged requests among them: duplicates sent because the first replica exceeded the hedge
+    /// delay.
     pub hedges: u64,
     /// Probes among them: requests that only test whether an ejected view has recovered.
     pub probes: u64,

@@ -1,6 +1,7 @@
 //! What a cluster knows of its continuous backups.
 //!
-//! A backup's writer reports its progress to every log node. The reports are status and no entries, so an idle log stays idle.
+//! A backup's writer reports its progress to every log node. The reports are status and no entries,
+//! so an idle log stays idle.
 
 use crate::ids::Version;
 use crate::time::Timestamp;
@@ -68,8 +69,9 @@ impl BackupStatus {
 
 /// The continuous backups of a cluster.
 ///
-/// A standby reports the backup that it follows. Then `archived` is the version of its views, both ends of `restorable`
-/// are the time up to which that version has all writes, and `lag` is the time since then.
+/// A standby reports the backup that it follows. Then `archived` is the version of its views, both
+/// ends of `restorable` are the time up to which that version has all writes, and `lag` is the time
+/// since then.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Backups {
     /// By URL.
@@ -79,17 +81,19 @@ pub struct Backups {
 }
 
 impl Backups {
-    /// Combines what several log nodes know. The newest report counts, unless only older ones have any progress.
+    /// Combines what several log nodes know. The newest report counts, unless only older ones have
+    /// any progress.
     pub fn merged(all: impl IntoIterator<Item = Backups>) -> Backups {
         let mut merged = Backups::default();
         for known in all {
             merged.committed = merged.committed.max(known.committed);
             merged.backups.extend(known.backups);
         }
-        // A writer that starts knows no progress yet. A node that has lost its disk has only that report, and others keep the earlier one.
-        merged
-            .backups
-            .sort_by_cached_key(|status| (status.report.url.clone(), status.report.archived.is_none(), status.age));
+        // A writer that starts knows no progress yet. A node that has lost its disk has only that
+        // report, and others keep the earlier one.
+        merged.backups.sort_by_cached_key(|status| {
+            (status.report.url.clone(), status.report.archived.is_none(), status.age)
+        });
         merged.backups.dedup_by(|older, newer| {
             let is_same = older.report.url == newer.report.url;
             let time = |status: &BackupStatus| status.drill.as_ref().map(|drill| drill.time);
@@ -116,7 +120,8 @@ call!(LogBackups -> Backups);
 pub enum LogBackupNote {
     /// The progress of a writer.
     Report(BackupReport),
-    /// The outcome of a drill of the backup at a URL. Ignored if no writer has reported that backup.
+    /// The outcome of a drill of the backup at a URL. Ignored if no writer has reported that
+    /// backup.
     Drill(String, DrillReport),
     /// The backup at this URL has ended: truncation no longer waits for it.
     Forget(String),

@@ -1,4 +1,5 @@
-//! Writes that depend on what their caller has read before, and the calls with which a caller learns a version.
+//! Writes that depend on what their caller has read before, and the calls with which a caller
+//! learns a version.
 
 use super::log::Place;
 use crate::command::{AccessPath, Builder, READS_MAX, Transact};
@@ -14,8 +15,8 @@ const SHELF_PREFIX: &str = "urn:beam:receipt:";
 const SHELVES: u64 = 3;
 const DAY_SECONDS: u64 = 86_400;
 
-/// Returns the version that a position means now, with the identity of its log. It waits for no query, and fails while the views
-/// do not cover all ranges.
+/// Returns the version that a position means now, with the identity of its log. It waits for no
+/// query, and fails while the views do not cover all ranges.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiVersion {
     /// The position.
@@ -24,7 +25,8 @@ pub struct ApiVersion {
 
 call!(ApiVersion -> Place);
 
-/// A write with a condition has a conflict, and is not retried, if certain facts were written after a version.
+/// A write with a condition has a conflict, and is not retried, if certain facts were written after
+/// a version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Condition {
     /// The version that the caller has read.
@@ -35,7 +37,8 @@ pub struct Condition {
     pub receipt: Option<Receipt>,
 }
 
-/// A fact in the graph of the settings, which shows that the write with an idempotency key is committed.
+/// A fact in the graph of the settings, which shows that the write with an idempotency key is
+/// committed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Receipt {
     /// The hash of the key. It names the subject.
@@ -47,8 +50,8 @@ pub struct Receipt {
 }
 
 impl Condition {
-    /// The transaction with these facts and reads, which was planned at the version `read`. That must not be older than
-    /// [`Condition::since`].
+    /// The transaction with these facts and reads, which was planned at the version `read`. That
+    /// must not be older than [`Condition::since`].
     pub fn transact(
         condition: Option<&Condition>,
         mut facts: Builder,
@@ -56,10 +59,16 @@ impl Condition {
         read: Version,
         mut reads: Vec<u64>,
     ) -> Transact {
-        let Some(condition) = condition else { return facts.build(read.epoch, id, read.index, reads) };
+        let Some(condition) = condition else {
+            return facts.build(read.epoch, id, read.index, reads);
+        };
         reads.extend(&condition.reads);
         if let Some(receipt) = &condition.receipt {
-            let fact = [Receipt::subject(receipt.key), Receipt::predicate(receipt.shelf), Term::string(&receipt.text)];
+            let fact = [
+                Receipt::subject(receipt.key),
+                Receipt::predicate(receipt.shelf),
+                Term::string(&receipt.text),
+            ];
             reads.push(AccessPath::Subject(TermId::of(&fact[0])).hash());
             facts.insert(fact, Some(Receipt::graph())).expect("the terms of a receipt are valid");
         }
@@ -104,7 +113,8 @@ pub impl Receipt {
     fn inserted_by(Transact { terms, inserts, .. }: &Transact) -> Option<[&Term; 3]> {
         let graph = Receipt::graph();
         let term = |position: u32| &terms[position as usize];
-        let mut receipts = inserts.iter().filter(|fact| Receipt::has_predicate(term(fact.predicate)));
+        let mut receipts =
+            inserts.iter().filter(|fact| Receipt::has_predicate(term(fact.predicate)));
         let receipt = receipts.find(|fact| fact.graph.map(term) == Some(&graph))?;
         Some([receipt.subject, receipt.predicate, receipt.object].map(term))
     }

@@ -1,5 +1,5 @@
-//! What nodes know of their topology file and of certificates. A mistake in these shows only at the next restart,
-//! connection or renewal.
+//! What nodes know of their topology file and of certificates. A mistake in these shows only at the
+//! next restart, connection or renewal.
 
 use crate::ids::Name;
 use serde::{Deserialize, Serialize};
@@ -9,11 +9,13 @@ use std::time::Duration;
 /// Asks nodes to check their configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NodeConfig {
-    /// The receiver is an api node. It asks all nodes, and returns the reports of those that answer.
+    /// The receiver is an api node. It asks all nodes, and returns the reports of those that
+    /// answer.
     All,
     /// The receiver returns its own report.
     Own {
-        /// Where the caller reaches each node. If the receiver has another address for a node, it tries its own.
+        /// Where the caller reaches each node. If the receiver has another address for a node, it
+        /// tries its own.
         reached: Vec<(Name, SocketAddr)>,
     },
 }
@@ -34,10 +36,11 @@ pub struct ConfigReport {
     pub time: Duration,
     /// Why its topology file is not fully in effect.
     pub unapplied: Option<UnappliedTopology>,
-    /// The nodes that do not answer at the addresses that this node has for them, each with the error.
+    /// The nodes that do not answer at the addresses that this node has for them, each with the
+    /// error.
     pub unanswered: Vec<(Name, String)>,
-    /// When the last certificate authority in its `ca.pem` expires. For an authority other than Beam's own, it is [`Duration::MAX`]
-    /// until the renewal of that authority is overdue.
+    /// When the last certificate authority in its `ca.pem` expires. For an authority other than
+    /// Beam's own, it is [`Duration::MAX`] until the renewal of that authority is overdue.
     pub authority_expiry: Duration,
     /// The certificates of the clients that are connected to it.
     pub clients: Vec<ClientCertificate>,

@@ -1,7 +1,8 @@
 //! The option by which a call names its database, and the calls about the catalog.
 //!
-//! The option has the same tag in all calls that [take it](takes_database). Without it, a call is for the database `default`.
-//! Clients send the name. Api nodes resolve it, and send the id to views.
+//! The option has the same tag in all calls that [take it](takes_database). Without it, a call is
+//! for the database `default`. Clients send the name. Api nodes resolve it, and send the id to
+//! views.
 
 use super::tagged::Tagged;
 use super::{Call, Kind};
@@ -29,9 +30,10 @@ impl DatabaseKey {
     pub fn id(&self) -> Result<DatabaseId, CallError> {
         match self {
             DatabaseKey::Id(id) => Ok(*id),
-            DatabaseKey::Name(_) => {
-                Err(CallError::never(Code::Invalid, "a view needs the id of a database, not its name"))
-            }
+            DatabaseKey::Name(_) => Err(CallError::never(
+                Code::Invalid,
+                "a view needs the id of a database, not its name",
+            )),
         }
     }
 
@@ -42,13 +44,15 @@ impl DatabaseKey {
     pub fn name(&self) -> Result<&DatabaseName, CallError> {
         match self {
             DatabaseKey::Name(name) => Ok(name),
-            DatabaseKey::Id(_) => {
-                Err(CallError::never(Code::Invalid, "an api node needs the name of a database, not its id"))
-            }
+            DatabaseKey::Id(_) => Err(CallError::never(
+                Code::Invalid,
+                "an api node needs the name of a database, not its id",
+            )),
         }
     }
 
-    /// The option for a call of some kind. None if the call means the same without it, so that older peers serve it.
+    /// The option for a call of some kind. None if the call means the same without it, so that
+    /// older peers serve it.
     pub(super) fn tagged(&self, kind: Kind) -> Option<Tagged> {
         let is_default = match self {
             DatabaseKey::Id(id) => id.is_default(),
@@ -56,7 +60,11 @@ impl DatabaseKey {
         };
         // Without the option, an erase is for all databases.
         let is_needed = takes_database(kind) && (!is_default || kind == Kind::ViewErase);
-        is_needed.then(|| Tagged { tag: DATABASE_TAG, is_required: true, value: codec::encode(self).into() })
+        is_needed.then(|| Tagged {
+            tag: DATABASE_TAG,
+            is_required: true,
+            value: codec::encode(self).into(),
+        })
     }
 }
 
@@ -166,7 +174,8 @@ impl<C: Call> Call for InDatabase<C> {
     }
 }
 
-/// Returns the catalog of a version. The view waits until it has applied that version. Any view knows all databases.
+/// Returns the catalog of a version. The view waits until it has applied that version. Any view
+/// knows all databases.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewDatabases {
     /// The version.
@@ -180,10 +189,12 @@ pub struct ViewDatabases {
 pub struct Databases {
     /// The catalog as of the version.
     pub catalog: Catalog,
-    /// For each database of the catalog: nothing was committed to it after this index, up to the version.
+    /// For each database of the catalog: nothing was committed to it after this index, up to the
+    /// version.
     pub written: Vec<(DatabaseId, LogIndex)>,
-    /// The oldest readable index of each database whose history is shorter than the view's status says, as after an erase of that
-    /// database alone. Whatever reads a database's history from its beginning must start there.
+    /// The oldest readable index of each database whose history is shorter than the view's status
+    /// says, as after an erase of that database alone. Whatever reads a database's history from its
+    /// beginning must start there.
     pub oldest: Vec<(DatabaseId, LogIndex)>,
 }
 
@@ -225,7 +236,8 @@ pub struct ApiChangeDatabase {
 /// A change of the catalog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DatabaseChange {
-    /// Fails with `DatabaseExists` if the name is in use, and with `TooLarge` if the cluster has its maximum of databases.
+    /// Fails with `DatabaseExists` if the name is in use, and with `TooLarge` if the cluster has
+    /// its maximum of databases.
     Create,
     /// Fails with `NoDatabase` if the name is not in use.
     Drop,

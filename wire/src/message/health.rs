@@ -6,8 +6,8 @@ use super::view::ViewProblem;
 use crate::ids::Name;
 use serde::{Deserialize, Serialize};
 
-/// Takes the newest version of the log, and reports which nodes do not reach it within two seconds, and what nodes say is wrong
-/// with them.
+/// Takes the newest version of the log, and reports which nodes do not reach it within two seconds,
+/// and what nodes say is wrong with them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiHealth;
 

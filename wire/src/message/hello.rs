@@ -5,8 +5,9 @@ use crate::identity::Identity;
 use crate::ids::{Epoch, Name};
 use serde::{Deserialize, Serialize};
 
-/// How a peer introduces itself: both sides send one, and check the other's against its certificate. A connection is usable only
-/// after that, because QUIC reports a client as connected before the server has verified the client's certificate.
+/// How a peer introduces itself: both sides send one, and check the other's against its
+/// certificate. A connection is usable only after that, because QUIC reports a client as connected
+/// before the server has verified the client's certificate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hello {
     /// The cluster that the peer belongs to.
@@ -30,8 +31,8 @@ pub struct Hello {
 }
 
 impl Hello {
-    /// The handshake of a peer with this certificate, with no epoch and no ranges. `boot` must be random for each start of the
-    /// process.
+    /// The handshake of a peer with this certificate, with no epoch and no ranges. `boot` must be
+    /// random for each start of the process.
     pub fn of(identity: &Identity, boot: u64) -> Self {
         Self {
             cluster: identity.cluster().clone(),

@@ -1,4 +1,5 @@
-//! The past of the database: versions by time, who changed what, the difference of two versions, and reverts.
+//! The past of the database: versions by time, who changed what, the difference of two versions,
+//! and reverts.
 
 use super::api::{ApiTransact, FactChange, TransactReply};
 use crate::command::Writer;
@@ -16,7 +17,8 @@ pub struct ApiTransactFor {
 
 call!(ApiTransactFor -> TransactReply);
 
-/// Returns the version that was the newest at a time. Fails with `TooOld` before the history, and with `Ahead` in the future.
+/// Returns the version that was the newest at a time. Fails with `TooOld` before the history, and
+/// with `Ahead` in the future.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiVersionAt {
     /// The time.
@@ -45,16 +47,17 @@ call!(ApiPast -> Past);
 /// Some facts of the database. The default is all of them, without the settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Subset {
-    /// Only those of this graph. The IRI [`DEFAULT_GRAPH`](crate::settings::DEFAULT_GRAPH) names the default graph. The
-    /// string `*` stands for all graphs, and asks a revert for a user to include the settings and the shapes.
+    /// Only those of this graph. The IRI [`DEFAULT_GRAPH`](crate::settings::DEFAULT_GRAPH) names
+    /// the default graph. The string `*` stands for all graphs, and asks a revert for a user to
+    /// include the settings and the shapes.
     pub graph: Option<Term>,
     /// Only those with this subject.
     pub subject: Option<Term>,
 }
 
 impl Subset {
-    /// The same facts, for the revert of a user who is an admin: see [`Subset::reverts_settings`]. Api nodes of earlier
-    /// releases find no facts in it, unless it names a graph.
+    /// The same facts, for the revert of a user who is an admin: see [`Subset::reverts_settings`].
+    /// Api nodes of earlier releases find no facts in it, unless it names a graph.
     pub fn with_settings(self) -> Subset {
         Subset { graph: self.graph.or_else(|| Some(every_graph())), ..self }
     }
@@ -73,14 +76,16 @@ pub impl Subset {
         self.graph == Some(every_graph())
     }
 
-    /// Whether a revert by an admin's client selects the settings and the shapes among these facts. A client that acts for a
-    /// user must ask for that, by naming their graph or by [`Subset::with_settings`].
+    /// Whether a revert by an admin's client selects the settings and the shapes among these facts.
+    /// A client that acts for a user must ask for that, by naming their graph or by
+    /// [`Subset::with_settings`].
     fn reverts_settings(&self, user: Option<&Name>) -> bool {
         user.is_none() || self.graph.is_some()
     }
 }
 
-/// Returns the term that stands for every graph. It is a literal, so no user can give it as the name of a graph.
+/// Returns the term that stands for every graph. It is a literal, so no user can give it as the
+/// name of a graph.
 fn every_graph() -> Term {
     Term::string("*")
 }
@@ -115,9 +120,11 @@ pub struct History {
 pub struct TransactionRecord {
     /// The version that it made.
     pub version: Version,
-    /// When it was appended. Without a writer, that is exact to a second. None before command format 3.
+    /// When it was appended. Without a writer, that is exact to a second. None before command
+    /// format 3.
     pub time: Option<Timestamp>,
-    /// The writer of the transaction; none before command format 3, and after the log has truncated the entry.
+    /// The writer of the transaction; none before command format 3, and after the log has truncated
+    /// the entry.
     pub writer: Option<Writer>,
     /// How many facts of the subset it has inserted.
     pub inserted: u64,
@@ -127,7 +134,8 @@ pub struct TransactionRecord {
 
 call!(ApiHistory -> History);
 
-/// Streams the facts that only one of two versions has. The first reply comes at once, and may be empty.
+/// Streams the facts that only one of two versions has. The first reply comes at once, and may be
+/// empty.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiDifference {
     /// The earlier version.
@@ -160,8 +168,8 @@ pub struct Revert {
     pub on_conflict: OnConflict,
 }
 
-/// What a revert does about conflicts. A later change conflicts if the revert would change another fact with its subject, predicate
-/// and graph.
+/// What a revert does about conflicts. A later change conflicts if the revert would change another
+/// fact with its subject, predicate and graph.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OnConflict {
     /// The revert changes nothing.
@@ -199,7 +207,8 @@ pub const CONFLICTS_LISTED_MAX: usize = 100;
 /// What a revert has changed, or would change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reverted {
-    /// The version that it made. None for a plan, if it was refused because of conflicts, and if there was nothing to undo.
+    /// The version that it made. None for a plan, if it was refused because of conflicts, and if
+    /// there was nothing to undo.
     pub version: Option<Version>,
     /// The number of facts that come back.
     pub inserted: u64,
@@ -207,7 +216,8 @@ pub struct Reverted {
     pub deleted: u64,
     /// The number of later changes that conflict with it.
     pub conflicts: u64,
-    /// How many of those were committed between the last check of a large revert and its own commit. They count as forced.
+    /// How many of those were committed between the last check of a large revert and its own
+    /// commit. They count as forced.
     pub late_conflicts: u64,
     /// Some of the conflicting changes, each with the version that made it. Late ones come first.
     pub listed: Vec<(Version, FactChange)>,

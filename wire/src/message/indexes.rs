@@ -65,14 +65,22 @@ pub struct AllIndexes {
 impl AllIndexes {
     /// The reply to [`ApiIndexes`](super::search::ApiIndexes).
     pub fn of_text_indexes(self) -> Indexes {
-        let texts = |all: Vec<BuildProgress>| all.into_iter().filter_map(BuildProgress::of_text_index).collect();
-        Indexes { at: self.at, nodes: self.nodes.into_iter().map(|(node, all)| (node, all.map(texts))).collect() }
+        let texts = |all: Vec<BuildProgress>| {
+            all.into_iter().filter_map(BuildProgress::of_text_index).collect()
+        };
+        Indexes {
+            at: self.at,
+            nodes: self.nodes.into_iter().map(|(node, all)| (node, all.map(texts))).collect(),
+        }
     }
 }
 
 impl From<Indexes> for AllIndexes {
     fn from(Indexes { at, nodes }: Indexes) -> AllIndexes {
         let all = |texts: Vec<IndexProgress>| texts.into_iter().map(BuildProgress::from).collect();
-        AllIndexes { at, nodes: nodes.into_iter().map(|(node, texts)| (node, texts.map(all))).collect() }
+        AllIndexes {
+            at,
+            nodes: nodes.into_iter().map(|(node, texts)| (node, texts.map(all))).collect(),
+        }
     }
 }

@@ -1,4 +1,5 @@
-//! The table of all kinds of calls: their numbers, which node serves them, and which peers may make them.
+//! The table of all kinds of calls: their numbers, which node serves them, and which peers may make
+//! them.
 
 use crate::identity::ClientRole::{self, Admin, Reader, Writer};
 use crate::identity::Role;
@@ -54,7 +55,8 @@ pub enum Admission {
 
 macro_rules! kinds {
     ($($name:ident = $number:literal, $since:literal, $server:expr, [$($role:ident),*], $clients:expr;)+) => {
-        /// The number of a call on the wire. Numbers are stable: new ones are added, and none changes its meaning.
+        /// The number of a call on the wire. Numbers are stable: new ones are added, and none
+        /// changes its meaning.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         #[repr(u16)]
         #[allow(missing_docs, reason = "each is documented at its request type")]

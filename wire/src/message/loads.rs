@@ -1,4 +1,5 @@
-//! The history with one row for each load. [`crate::load`] says how the transactions of a load are known.
+//! The history with one row for each load. [`crate::load`] says how the transactions of a load are
+//! known.
 
 use super::history::{ApiHistory, History, TransactionRecord};
 use super::request::HistoryOptions;
@@ -28,14 +29,20 @@ impl FromStr for LoadId {
     fn from_str(text: &str) -> Result<LoadId, String> {
         let parse = || {
             let (born, random) = text.strip_prefix("load-")?.split_once('-')?;
-            Some(LoadId { born: LogIndex(born.parse().ok()?), random: u32::from_str_radix(random, 16).ok()? })
+            Some(LoadId {
+                born: LogIndex(born.parse().ok()?),
+                random: u32::from_str_radix(random, 16).ok()?,
+            })
         };
         let id = parse().filter(|id| id.to_string() == text);
-        id.ok_or_else(|| "expected a load as `beam history` lists it, such as load-4711-9f3a61c2".into())
+        id.ok_or_else(|| {
+            "expected a load as `beam history` lists it, such as load-4711-9f3a61c2".into()
+        })
     }
 }
 
-/// Lists the transactions that have changed some facts. A load is one row, which is listed at its last transaction.
+/// Lists the transactions that have changed some facts. A load is one row, which is listed at its
+/// last transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiHistoryRows {
     /// The versions and the facts. The limit counts rows.
@@ -59,7 +66,10 @@ pub struct HistoryRows {
 impl From<History> for HistoryRows {
     fn from(History { transactions, more_until }: History) -> HistoryRows {
         HistoryRows {
-            rows: transactions.into_iter().map(|record| HistoryRow { record, load: None }).collect(),
+            rows: transactions
+                .into_iter()
+                .map(|record| HistoryRow { record, load: None })
+                .collect(),
             next: more_until.map(|until| HistoryPage { until, listed: Vec::new() }),
         }
     }
@@ -77,7 +87,8 @@ impl From<HistoryRows> for History {
 /// A transaction, or all transactions of a load.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HistoryRow {
-    /// For a load, it has the version, time and writer of its newest transaction, and the counts of all.
+    /// For a load, it has the version, time and writer of its newest transaction, and the counts of
+    /// all.
     pub record: TransactionRecord,
     /// The load; none for a transaction that belongs to no load.
     pub load: Option<LoadRecord>,
@@ -96,7 +107,8 @@ pub struct LoadRecord {
     pub files: Vec<String>,
     /// The number of all its files.
     pub file_count: u64,
-    /// False if the load is too large to count quickly. Then its inserted facts include those that existed already.
+    /// False if the load is too large to count quickly. Then its inserted facts include those that
+    /// existed already.
     pub is_exact: bool,
 }
 
@@ -123,14 +135,21 @@ impl FromStr for HistoryPage {
         let parse = || {
             let mut parts = text.split('_');
             let (epoch, index) = parts.next()?.split_once('.')?;
-            let until = Version { epoch: Epoch(epoch.parse().ok()?), index: LogIndex(index.parse().ok()?) };
-            Some(HistoryPage { until, listed: parts.map(|part| part.parse().ok()).collect::<Option<_>>()? })
+            let until =
+                Version { epoch: Epoch(epoch.parse().ok()?), index: LogIndex(index.parse().ok()?) };
+            Some(HistoryPage {
+                until,
+                listed: parts.map(|part| part.parse().ok()).collect::<Option<_>>()?,
+            })
         };
-        parse().ok_or_else(|| "expected the text with which the previous page of the history has ended".into())
+        parse().ok_or_else(|| {
+            "expected the text with which the previous page of the history has ended".into()
+        })
     }
 }
 
-/// Finds the transactions of a load. Fails with `TooOld` if it began before the history, and with `Invalid` if it has none.
+/// Finds the transactions of a load. Fails with `TooOld` if it began before the history, and with
+/// `Invalid` if it has none.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiFindLoad {
     /// The load.

@@ -1,8 +1,9 @@
-//! Calls that log nodes answer. Any log node answers all of them, and forwards appends to the leader. The log never decodes the
-//! bodies of entries.
+//! Calls that log nodes answer. Any log node answers all of them, and forwards appends to the
+//! leader. The log never decodes the bodies of entries.
 //!
-//! This file has reading, appending and truncating. `log/status.rs` has what a node reports of itself, `log/change.rs` membership
-//! changes, `log/place.rs` how a reader proves its place, and `log/recover.rs` the recovery from a lost quorum.
+//! This file has reading, appending and truncating. `log/status.rs` has what a node reports of
+//! itself, `log/change.rs` membership changes, `log/place.rs` how a reader proves its place, and
+//! `log/recover.rs` the recovery from a lost quorum.
 
 mod change;
 mod contact;
@@ -27,13 +28,15 @@ use serde::{Deserialize, Serialize};
 
 pub use beam_model::BODY_BYTES_MAX;
 
-/// Opens a stream of appends. Items are batches of proposals; replies are their indexes, in order. An acknowledged proposal is
-/// durable on a quorum. Delivery is at least once: when the call fails, a proposal without an index may still be committed.
+/// Opens a stream of appends. Items are batches of proposals; replies are their indexes, in order.
+/// An acknowledged proposal is durable on a quorum. Delivery is at least once: when the call fails,
+/// a proposal without an index may still be committed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogAppend {
     /// Reject the call if the cluster is in another epoch.
     pub epoch: Option<Epoch>,
-    /// Set when a log node forwards the call: the receiver must be the leader, and does not forward again.
+    /// Set when a log node forwards the call: the receiver must be the leader, and does not forward
+    /// again.
     pub forwarded: bool,
 }
 
@@ -53,7 +56,8 @@ pub struct Proposal {
     pub body: Bytes,
 }
 
-/// The indexes of committed proposals: the oldest ones of the stream that were not acknowledged yet.
+/// The indexes of committed proposals: the oldest ones of the stream that were not acknowledged
+/// yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Appended {
     /// The epoch of these indexes.
@@ -125,10 +129,11 @@ call!(LogRead -> Entries);
 /// Returns the newest index.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogTail {
-    /// True: a linearizable read index, which covers everything acknowledged before the call and costs a round trip to a quorum.
-    /// False: what this node knows to be committed.
+    /// True: a linearizable read index, which covers everything acknowledged before the call and
+    /// costs a round trip to a quorum. False: what this node knows to be committed.
     pub linearizable: bool,
-    /// Set when a log node forwards the call: the receiver must be the leader, and does not forward again.
+    /// Set when a log node forwards the call: the receiver must be the leader, and does not forward
+    /// again.
     pub forwarded: bool,
 }
 
@@ -141,7 +146,8 @@ pub struct LogDiscard {
     pub epoch: Epoch,
     /// The lowest index to keep.
     pub before: LogIndex,
-    /// Set when a log node forwards the call: the receiver must be the leader, and does not forward again.
+    /// Set when a log node forwards the call: the receiver must be the leader, and does not forward
+    /// again.
     pub forwarded: bool,
 }
 
@@ -152,8 +158,8 @@ impl Call for LogDiscard {
     type Reply = Version;
 }
 
-/// Makes a log node end its newest segment, and overwrite its journal. Returns the index at which the next segment begins: a
-/// truncation there removes every earlier entry from the node's disk.
+/// Makes a log node end its newest segment, and overwrite its journal. Returns the index at which
+/// the next segment begins: a truncation there removes every earlier entry from the node's disk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogSeal;
 

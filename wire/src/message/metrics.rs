@@ -7,16 +7,18 @@ use crate::ids::Name;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-/// The upper bounds of the buckets of a [`Histogram`], in microseconds: closest around the round trips of a WAN. They never change.
+/// The upper bounds of the buckets of a [`Histogram`], in microseconds: closest around the round
+/// trips of a WAN. They never change.
 pub const BOUNDS_US: [u64; 21] = [
-    250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 65_000, 80_000, 100_000, 125_000, 150_000, 200_000, 300_000,
-    500_000, 1_000_000, 2_500_000, 5_000_000, 10_000_000, 30_000_000,
+    250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 65_000, 80_000, 100_000, 125_000,
+    150_000, 200_000, 300_000, 500_000, 1_000_000, 2_500_000, 5_000_000, 10_000_000, 30_000_000,
 ];
 
 /// Durations.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Histogram {
-    /// How many were at most each of [`BOUNDS_US`] and above the previous one; then how many were longer.
+    /// How many were at most each of [`BOUNDS_US`] and above the previous one; then how many were
+    /// longer.
     pub buckets: [u64; 22],
     /// The sum of the durations.
     pub sum_us: u64,

@@ -1,14 +1,15 @@
 //! All calls between nodes, and between clients and nodes.
 //!
-//! A call is a request, zero or more further items from the caller, zero or more replies, and an end. [`Call`] ties the types
-//! together; [`Kind`] is the number of the call on the wire; [`allow`] has the permissions of each role. Nothing here depends on
-//! the transport.
+//! A call is a request, zero or more further items from the caller, zero or more replies, and an
+//! end. [`Call`] ties the types together; [`Kind`] is the number of the call on the wire; [`allow`]
+//! has the permissions of each role. Nothing here depends on the transport.
 //!
-//! Each operation has one call. A call grows by [`tagged`] options, which [`request`] declares, and peers name the calls
-//! and options that they [`support`] when they connect. The kinds that these calls have replaced are known only to
-//! [`crate::released`].
+//! Each operation has one call. A call grows by [`tagged`] options, which [`request`] declares, and
+//! peers name the calls and options that they [`support`] when they connect. The kinds that these
+//! calls have replaced are known only to [`crate::released`].
 
-/// Makes a request a [`Call`] of the kind with the same name, and gives the types of its items, if it has any, and of its replies.
+/// Makes a request a [`Call`] of the kind with the same name, and gives the types of its items, if
+/// it has any, and of its replies.
 macro_rules! call {
     ($request:ident -> $reply:ty) => {
         call!($request, items () -> $reply);

@@ -28,7 +28,8 @@ pub struct NodeRenewals {
 /// The receiver has stored the certificates, except those that it refuses.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeRenewalsReply {
-    /// The reason for each refused certificate. One that is expired, revoked or superseded is dropped without a reason.
+    /// The reason for each refused certificate. One that is expired, revoked or superseded is
+    /// dropped without a reason.
     pub refused: Vec<String>,
 }
 

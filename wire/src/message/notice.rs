@@ -1,7 +1,8 @@
 //! The notice that a request has dropped rows, and how it travels.
 //!
-//! The fields of released replies never change. So if a request asks for it by an option, the notice follows the fields of its last
-//! reply: the summary of a query, or the reply to an update or a step. A view sends it behind a list of no rows.
+//! The fields of released replies never change. So if a request asks for it by an option, the
+//! notice follows the fields of its last reply: the summary of a query, or the reply to an update
+//! or a step. A view sends it behind a list of no rows.
 
 use super::api::QueryReply;
 use crate::codec::{self, DecodeError};
@@ -62,6 +63,9 @@ impl UnusableGeometries {
     /// # Errors
     /// If the notice is malformed.
     pub fn in_rows(rows: &[u8]) -> Result<Option<UnusableGeometries>, DecodeError> {
-        rows.strip_prefix(&Self::NO_ROWS).filter(|rest| !rest.is_empty()).map(codec::decode).transpose()
+        rows.strip_prefix(&Self::NO_ROWS)
+            .filter(|rest| !rest.is_empty())
+            .map(codec::decode)
+            .transpose()
     }
 }

@@ -1,10 +1,12 @@
 //! Transactions over several calls.
 //!
-//! An open transaction lives in the memory of the api node that has begun it, so its steps go to that node. Its queries are
-//! [`ApiEvaluate`](super::request::ApiEvaluate) with the option `open`.
+//! An open transaction lives in the memory of the api node that has begun it, so its steps go to
+//! that node. Its queries are [`ApiEvaluate`](super::request::ApiEvaluate) with the option `open`.
 
 use super::request::{BeginOptions, CommitOptions, UpdateOptions};
-use crate::{CallError, Code, DatabaseName, Epoch, LogIndex, Name, Term, TransactionId, Version, codec};
+use crate::{
+    CallError, Code, DatabaseName, Epoch, LogIndex, Name, Term, TransactionId, Version, codec,
+};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -14,13 +16,15 @@ use std::time::Duration;
 /// An open transaction is rolled back after this time without a call.
 pub const IDLE_MAX: Duration = Duration::from_secs(60);
 
-/// An open transaction is rolled back so long after its beginning. That is twice the default time of an upload.
+/// An open transaction is rolled back so long after its beginning. That is twice the default time
+/// of an upload.
 pub const LIFE_MAX: Duration = Duration::from_secs(2 * 3600);
 
-/// Names an open transaction. Its text is safe in the path of a URL. It has a secret, so it does not belong into logs.
+/// Names an open transaction. Its text is safe in the path of a URL. It has a secret, so it does
+/// not belong into logs.
 ///
-/// The key is encoded as the `Name` of the api node, the `Version` at which the transaction began, and the secret as a
-/// `u128`. Its text is `NODE_EPOCH_INDEX_SECRET`, with the secret in hex.
+/// The key is encoded as the `Name` of the api node, the `Version` at which the transaction began,
+/// and the secret as a `u128`. Its text is `NODE_EPOCH_INDEX_SECRET`, with the secret in hex.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TransactionKey {
     node: Name,
@@ -58,13 +62,19 @@ impl fmt::Display for TransactionKey {
 
 impl fmt::Debug for TransactionKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("TransactionKey").field("node", &self.node).field("began", &self.began).finish_non_exhaustive()
+        f.debug_struct("TransactionKey")
+            .field("node", &self.node)
+            .field("began", &self.began)
+            .finish_non_exhaustive()
     }
 }
 
 /// The text is not a [`TransactionKey`]. This error is never sent.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("this is not the key of a transaction: use the one that was returned when the transaction began")]
+#[error(
+    "this is not the key of a transaction: use the one that was returned when the transaction \
+     began"
+)]
 #[non_exhaustive]
 pub struct TransactionKeyError;
 
@@ -73,9 +83,15 @@ impl FromStr for TransactionKey {
 
     fn from_str(text: &str) -> Result<TransactionKey, TransactionKeyError> {
         let parse = || {
-            let [node, epoch, index, secret] = Vec::from_iter(text.splitn(4, '_')).try_into().ok()?;
-            let began = Version { epoch: Epoch(epoch.parse().ok()?), index: LogIndex(index.parse().ok()?) };
-            Some(TransactionKey { node: node.parse().ok()?, began, secret: u128::from_str_radix(secret, 16).ok()? })
+            let [node, epoch, index, secret] =
+                Vec::from_iter(text.splitn(4, '_')).try_into().ok()?;
+            let began =
+                Version { epoch: Epoch(epoch.parse().ok()?), index: LogIndex(index.parse().ok()?) };
+            Some(TransactionKey {
+                node: node.parse().ok()?,
+                began,
+                secret: u128::from_str_radix(secret, 16).ok()?,
+            })
         };
         parse().ok_or(TransactionKeyError)
     }
@@ -83,8 +99,9 @@ impl FromStr for TransactionKey {
 
 /// An open transaction, as a call names it.
 ///
-/// The id of the transaction has the index at which the key began. The random part of the id is the first 16 bytes,
-/// little-endian, of the BLAKE3 hash of this value and the name of the database, in postcard.
+/// The id of the transaction has the index at which the key began. The random part of the id is the
+/// first 16 bytes, little-endian, of the BLAKE3 hash of this value and the name of the database, in
+/// postcard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Opened {
     /// The key that [`ApiBegin`] has returned.
@@ -94,8 +111,8 @@ pub struct Opened {
 }
 
 impl Opened {
-    /// The id of the transaction in the log. Another user, or another database, has another id with the same key, and so finds
-    /// no transaction. The id does not reveal the key.
+    /// The id of the transaction in the log. Another user, or another database, has another id with
+    /// the same key, and so finds no transaction. The id does not reveal the key.
     pub fn id(&self, database: &DatabaseName) -> TransactionId {
         let hash = blake3::hash(&codec::encode(&(self, database)));
         let random = hash.as_bytes().first_chunk().expect("a hash has 32 bytes");
@@ -106,8 +123,9 @@ impl Opened {
 /// The error for a call about a transaction that is not open.
 pub fn not_open() -> CallError {
     let message = format!(
-        "the transaction is not open: it has ended, a step of it has failed, it was idle for {} s or open for {} hours, it was \
-         cancelled, or its api node has restarted. Begin a new transaction",
+        "the transaction is not open: it has ended, a step of it has failed, it was idle for {} s \
+         or open for {} hours, it was cancelled, or its api node has restarted. Begin a new \
+         transaction",
         IDLE_MAX.as_secs(),
         LIFE_MAX.as_secs() / 3600
     );
@@ -124,7 +142,8 @@ pub struct ApiBegin {
     pub options: BeginOptions,
 }
 
-/// Adds changes to an open transaction. If the call fails or is cancelled, the transaction is rolled back.
+/// Adds changes to an open transaction. If the call fails or is cancelled, the transaction is
+/// rolled back.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiStep {
     /// The transaction.
@@ -154,7 +173,8 @@ pub struct EditsPiece {
     pub is_last: bool,
 }
 
-/// A change of facts in an open transaction. Blank nodes have the labels that they have in the database.
+/// A change of facts in an open transaction. Blank nodes have the labels that they have in the
+/// database.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Edit {
@@ -175,7 +195,8 @@ pub enum Edit {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Graphs {
-    /// The default graph and all named graphs that the caller may read, without the settings and the shapes.
+    /// The default graph and all named graphs that the caller may read, without the settings and
+    /// the shapes.
     All,
     /// The stored default graph.
     Default,
@@ -194,14 +215,16 @@ call!(ApiKeepAlive -> ());
 
 /// Commits an open transaction, and returns its version.
 ///
-/// Any api node answers. One that does not hold the transaction returns the version of an earlier commit. If there was
-/// none, it makes sure that there will be none, and fails with `NoTransaction`. To make sure of that, the node appends
-/// an *abort*: an empty transaction with the same id, which reads only the subject `"abort"^^<urn:beam:transaction>`.
+/// Any api node answers. One that does not hold the transaction returns the version of an earlier
+/// commit. If there was none, it makes sure that there will be none, and fails with
+/// `NoTransaction`. To make sure of that, the node appends an *abort*: an empty transaction with
+/// the same id, which reads only the subject `"abort"^^<urn:beam:transaction>`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiCommit {
     /// The transaction.
     pub transaction: Opened,
-    /// Whether the user may write now. If not, a transaction with changes is refused, and nothing is appended to the log.
+    /// Whether the user may write now. If not, a transaction with changes is refused, and nothing
+    /// is appended to the log.
     pub may_write: bool,
     /// The options of the commit.
     #[serde(skip)]
@@ -217,8 +240,8 @@ pub struct ApiRollback {
 
 call!(ApiRollback -> ());
 
-/// Lists the open transactions of an api node, one in each reply. An admin of all databases gets all of them, and any other client
-/// those that it has begun.
+/// Lists the open transactions of an api node, one in each reply. An admin of all databases gets
+/// all of them, and any other client those that it has begun.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiTransactions {
     /// Only those of this user.
@@ -251,7 +274,11 @@ mod tests {
     use super::*;
 
     fn key() -> TransactionKey {
-        TransactionKey::new("api-va-1".parse().unwrap(), Version { epoch: Epoch(2), index: LogIndex(300) }, 0xbeef)
+        TransactionKey::new(
+            "api-va-1".parse().unwrap(),
+            Version { epoch: Epoch(2), index: LogIndex(300) },
+            0xbeef,
+        )
     }
 
     #[test]
@@ -265,8 +292,9 @@ mod tests {
 
     #[test]
     fn another_user_or_database_has_another_id() {
-        let id =
-            |user: &str, database: &str| Opened { key: key(), user: user.parse().ok() }.id(&database.parse().unwrap());
+        let id = |user: &str, database: &str| {
+            Opened { key: key(), user: user.parse().ok() }.id(&database.parse().unwrap())
+        };
         let ids = [id("ann", "shop"), id("bob", "shop"), id("", "shop"), id("ann", "default")];
         assert_eq!(std::collections::BTreeSet::from(ids).len(), ids.len());
     }

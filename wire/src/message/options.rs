@@ -1,6 +1,8 @@
-//! Queries and updates with options, and the other calls of the release that has [settings](crate::settings).
+//! Queries and updates with options, and the other calls of the release that has
+//! [settings](crate::settings).
 //!
-//! An older node answers them with `UnknownKind`, where it would silently ignore a setting or a reserved name in an older call.
+//! An older node answers them with `UnknownKind`, where it would silently ignore a setting or a
+//! reserved name in an older call.
 
 use super::api::{ApiQuery, ApiUpdate, CountedOutcome, QueryReply};
 use super::condition::Condition;
@@ -18,7 +20,8 @@ pub struct RequestOptions {
     pub protects_settings: bool,
     /// The requests of one tenant get only a share of the slots of an api node.
     pub tenant: Option<Name>,
-    /// SERVICE and LOAD may call the URLs that the operator has listed. Older gateways know no such right, so it must be asked for.
+    /// SERVICE and LOAD may call the URLs that the operator has listed. Older gateways know no such
+    /// right, so it must be asked for.
     pub federates: bool,
     /// Whether it sees inferred facts; none for the setting of the database.
     pub infer: Option<bool>,
@@ -26,7 +29,8 @@ pub struct RequestOptions {
     pub purpose: Purpose,
 }
 
-/// Work that reads one version and streams its result travels as a query, so it has the same limits, rights and hedges.
+/// Work that reads one version and streams its result travels as a query, so it has the same
+/// limits, rights and hedges.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Purpose {
     /// The query is answered.
@@ -81,7 +85,8 @@ pub struct ApiUpdateWith {
 
 call!(ApiUpdateWith -> CountedOutcome);
 
-/// Stores those prefixes whose names have no meaning in the database yet. Unlike other changes of the settings, any writer may.
+/// Stores those prefixes whose names have no meaning in the database yet. Unlike other changes of
+/// the settings, any writer may.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiAddPrefixes {
     /// The idempotency key.
@@ -112,7 +117,8 @@ call!(ViewQueryWith -> ResultChunk);
 pub struct ViewTraverseWith {
     /// The traversal. Its own graph is ignored.
     pub traverse: ViewTraverse,
-    /// The graphs. The id of [`UNION_GRAPH`](crate::settings::UNION_GRAPH) stands for all named graphs but that of the settings.
+    /// The graphs. The id of [`UNION_GRAPH`](crate::settings::UNION_GRAPH) stands for all named
+    /// graphs but that of the settings.
     pub graphs: Vec<TermId>,
 }
 

@@ -1,7 +1,7 @@
 //! Whether a cluster may extend its continuous backups, and what their writers are doing.
 //!
-//! The bucket decides which cluster owns a backup. A writer passes that decision on to the log nodes, which keep it, show it in the
-//! status, and refuse writes if the cluster has a successor.
+//! The bucket decides which cluster owns a backup. A writer passes that decision on to the log
+//! nodes, which keep it, show it in the status, and refuse writes if the cluster has a successor.
 
 use super::backup::{BackupReport, BackupStatus, Backups, DrillReport};
 use super::log::Place;
@@ -10,14 +10,16 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// What stands between a cluster and one of its backups. Of two values, the greater one is the newer.
+/// What stands between a cluster and one of its backups. Of two values, the greater one is the
+/// newer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Ownership {
     /// The value holds only while the log is in this epoch.
     pub epoch: Epoch,
     /// Rises with each change within the epoch.
     pub generation: u64,
-    /// The backup's newest version when the cluster was restored from it. None once a writer has continued the backup.
+    /// The backup's newest version when the cluster was restored from it. None once a writer has
+    /// continued the backup.
     pub restored_at: Option<Version>,
     /// Why the cluster may not extend the backup.
     pub refusal: Option<BackupRefusal>,
@@ -31,7 +33,10 @@ impl Ownership {
 
     /// The next value, with which nothing stands between the cluster and the backup.
     pub fn cleared(&self) -> Ownership {
-        Ownership { generation: self.generation.saturating_add(1), ..Ownership::initial(self.epoch) }
+        Ownership {
+            generation: self.generation.saturating_add(1),
+            ..Ownership::initial(self.epoch)
+        }
     }
 
     /// Whether nothing stands between the cluster and the backup.
@@ -89,14 +94,21 @@ pub struct BackupDetails {
     pub awaits_writer: bool,
     /// Why the cluster may not extend the backup.
     pub refusal: Option<BackupRefusal>,
-    /// The last writers that have reported since the log nodes started. A copy of their disks knows none.
+    /// The last writers that have reported since the log nodes started. A copy of their disks knows
+    /// none.
     pub writers: Vec<u64>,
 }
 
 impl From<BackupStatus> for BackupDetails {
     fn from(status: BackupStatus) -> BackupDetails {
         let writers = vec![status.report.writer];
-        BackupDetails { status, activity: WriterActivity::default(), awaits_writer: false, refusal: None, writers }
+        BackupDetails {
+            status,
+            activity: WriterActivity::default(),
+            awaits_writer: false,
+            refusal: None,
+            writers,
+        }
     }
 }
 
@@ -119,10 +131,14 @@ impl DetailedBackups {
 
     /// Combines what several log nodes know.
     pub fn merged(all: &[DetailedBackups]) -> DetailedBackups {
-        let Backups { backups, committed } = Backups::merged(all.iter().cloned().map(Backups::from));
+        let Backups { backups, committed } =
+            Backups::merged(all.iter().cloned().map(Backups::from));
 
-        let mut ownerships: Vec<(String, Ownership)> = all.iter().flat_map(|known| known.ownerships.clone()).collect();
-        ownerships.retain(|(_, ownership)| committed.is_none_or(|version| version.epoch <= ownership.epoch));
+        let mut ownerships: Vec<(String, Ownership)> =
+            all.iter().flat_map(|known| known.ownerships.clone()).collect();
+        ownerships.retain(|(_, ownership)| {
+            committed.is_none_or(|version| version.epoch <= ownership.epoch)
+        });
         ownerships.sort();
         // The last value of a URL stays.
         let ownerships = BTreeMap::from_iter(ownerships);
@@ -139,7 +155,11 @@ impl DetailedBackups {
                 status,
             }
         };
-        DetailedBackups { backups: backups.into_iter().map(detailed).collect(), ownerships, committed }
+        DetailedBackups {
+            backups: backups.into_iter().map(detailed).collect(),
+            ownerships,
+            committed,
+        }
     }
 }
 
@@ -177,11 +197,14 @@ call!(ApiBackupDetails -> DetailedBackups);
 /// Changes what a log node knows of a backup. Returns what the node knew before.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LogBackupUpdate {
-    /// The progress of a writer, with the place of its newest entry. The progress counts only if the log has that very entry.
+    /// The progress of a writer, with the place of its newest entry. The progress counts only if
+    /// the log has that very entry.
     Report(BackupReport, Option<Place>, WriterActivity),
-    /// The ownership of the backup at a URL. Ignored unless it is newer than the known one, and of the log's epoch.
+    /// The ownership of the backup at a URL. Ignored unless it is newer than the known one, and of
+    /// the log's epoch.
     Ownership(String, Ownership),
-    /// The outcome of a drill of the backup at a URL. Ignored if no writer has reported that backup.
+    /// The outcome of a drill of the backup at a URL. Ignored if no writer has reported that
+    /// backup.
     Drill(String, DrillReport),
     /// The backup at this URL has ended: truncation no longer waits for it.
     Forget(String),

@@ -9,7 +9,8 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-/// Runs a whole query on a view that holds all ranges. The replies are the first page of its result.
+/// Runs a whole query on a view that holds all ranges. The replies are the first page of its
+/// result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewQuery {
     /// The version to read.
@@ -89,12 +90,15 @@ pub struct ViewPiece {
 pub struct Piece {
     /// A `SELECT *`.
     pub sparql: String,
-    /// The graphs that are merged into its default graph. For a view that knows [`ViewQueryWith`](super::options::ViewQueryWith), the
-    /// id of [`UNION_GRAPH`](crate::settings::UNION_GRAPH) stands for all named graphs but that of the settings.
+    /// The graphs that are merged into its default graph. For a view that knows
+    /// [`ViewQueryWith`](super::options::ViewQueryWith), the id of
+    /// [`UNION_GRAPH`](crate::settings::UNION_GRAPH) stands for all named graphs but that of the
+    /// settings.
     pub default_graphs: Vec<TermId>,
     /// The named graphs of the piece; none for all.
     pub named_graphs: Option<Vec<TermId>>,
-    /// Only subjects whose ids begin with eight bytes, big-endian, from the first number on and below the second.
+    /// Only subjects whose ids begin with eight bytes, big-endian, from the first number on and
+    /// below the second.
     pub share: [u64; 2],
     /// The variables that `keys` bind.
     pub given: Vec<String>,
@@ -125,7 +129,8 @@ call!(ViewPiece -> PieceRows);
 
 /// Follows facts from node to node, as far as the view holds the nodes that it reaches.
 ///
-/// The view may stop at any node. The caller finds out from the reply which nodes were reached but not read, and asks for these next.
+/// The view may stop at any node. The caller finds out from the reply which nodes were reached but
+/// not read, and asks for these next.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewTraverse {
     /// The version to read.
@@ -162,10 +167,12 @@ pub struct Transition {
     pub required: Option<TermId>,
 }
 
-/// The adjacency lists that a traversal has read. Each is complete. There are none if the view only shows that it is computing.
+/// The adjacency lists that a traversal has read. Each is complete. There are none if the view only
+/// shows that it is computing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AdjacencyLists {
-    /// For each list, the position of a transition with its predicate and direction, and the number of neighbours.
+    /// For each list, the position of a transition with its predicate and direction, and the number
+    /// of neighbours.
     pub lists: Vec<(u32, u32)>,
     /// Term ids of 17 bytes: for each list its node, and then the neighbours.
     pub ids: Bytes,
@@ -173,10 +180,12 @@ pub struct AdjacencyLists {
 
 call!(ViewTraverse -> AdjacencyLists);
 
-/// Asks for a page of the facts of one pattern. The replies have at least its first `limit` facts, and at most twice as many.
+/// Asks for a page of the facts of one pattern. The replies have at least its first `limit` facts,
+/// and at most twice as many.
 ///
-/// Facts count as sorted by object, predicate, subject and graph in the object space. In the subject space, they do by predicate,
-/// object, subject and graph if the pattern has a predicate and no subject, or else by subject, predicate, object and graph.
+/// Facts count as sorted by object, predicate, subject and graph in the object space. In the
+/// subject space, they do by predicate, object, subject and graph if the pattern has a predicate
+/// and no subject, or else by subject, predicate, object and graph.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewScan {
     /// The version to read.
@@ -202,8 +211,8 @@ pub struct ViewEstimate {
     pub at: Version,
     /// The range of the subject space.
     pub range: Range,
-    /// A subject is a predicate here, and stands for all subjects that have it. Only a pattern without terms may name a graph, which
-    /// older views ignore.
+    /// A subject is a predicate here, and stands for all subjects that have it. Only a pattern
+    /// without terms may name a graph, which older views ignore.
     pub patterns: Vec<Pattern>,
 }
 
@@ -302,7 +311,8 @@ pub struct QueryRecord {
     pub sparql: String,
     /// How long it has run.
     pub time: Duration,
-    /// How it ended: `ok`, `abandoned`, `cancelled` or the name of an error code. None while it runs.
+    /// How it ended: `ok`, `abandoned`, `cancelled` or the name of an error code. None while it
+    /// runs.
     pub outcome: Option<String>,
 }
 

@@ -1,13 +1,15 @@
-//! Raft messages between log nodes. The payloads are openraft's types in postcard, which only the log decodes; here they are bytes
-//! in an envelope, which the receiver checks before it decodes them.
+//! Raft messages between log nodes. The payloads are openraft's types in postcard, which only the
+//! log decodes; here they are bytes in an envelope, which the receiver checks before it decodes
+//! them.
 
 use super::{Call, Kind};
 use crate::ids::{Epoch, Name};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// The sender and the target of a Raft message. The receiver compares them with the sender's certificate and with itself before it
-/// decodes the payload: with a wrong DNS record, the acknowledgement of one node must not count as that of another.
+/// The sender and the target of a Raft message. The receiver compares them with the sender's
+/// certificate and with itself before it decodes the payload: with a wrong DNS record, the
+/// acknowledgement of one node must not count as that of another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Envelope {
     /// The cluster.
@@ -57,8 +59,8 @@ raft_call!(
 raft_call!(
     /// A Raft snapshot. It has no data, only the truncation point, the epoch and the membership.
     ///
-    /// The `Lineage` of the log may follow in the body. If the receiver answers `Invalid`, as some builds of 0.1.0 do,
-    /// the sender repeats the snapshot without the lineage.
+    /// The `Lineage` of the log may follow in the body. If the receiver answers `Invalid`, as some
+    /// builds of 0.1.0 do, the sender repeats the snapshot without the lineage.
     RaftSnapshot, item = ()
 );
 raft_call!(
@@ -66,6 +68,7 @@ raft_call!(
     RaftTransfer, item = ()
 );
 raft_call!(
-    /// Single append-entries requests outside of the pipe: heartbeats and read-index probes. Also probes of links.
+    /// Single append-entries requests outside of the pipe: heartbeats and read-index probes. Also
+    /// probes of links.
     RaftHeartbeat, item = RaftBytes
 );

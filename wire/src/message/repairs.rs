@@ -1,7 +1,8 @@
 //! The record of what the cluster has done by itself, and the operator's switch for that.
 //!
-//! Every log node keeps a copy of [`Repairs`] beside its log. Copies only grow by [`Repairs::merge`], so they need no leader, and they
-//! outlast an upgrade and a recovery of the log.
+//! Every log node keeps a copy of [`Repairs`] beside its log. Copies only grow by
+//! [`Repairs::merge`], so they need no leader, and they outlast an upgrade and a recovery of the
+//! log.
 
 use super::view::Served;
 use crate::ids::Name;
@@ -17,7 +18,8 @@ const RECORDS_MAX: usize = 100;
 /// A longer reason is cut.
 const REASON_CHARACTERS_MAX: usize = 400;
 
-/// Merges news into the copy of a log node, durably, and returns that copy. Only administrators and log nodes can move its switch.
+/// Merges news into the copy of a log node, durably, and returns that copy. Only administrators and
+/// log nodes can move its switch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogRepairs {
     /// Empty, if the caller only reads.
@@ -153,10 +155,12 @@ impl Repairs {
         self.switch = self.switch.max(other.switch);
         self.records.extend(other.records);
 
-        // Frequent moves of the leader must not displace the takeovers, which say what each node holds.
+        // Frequent moves of the leader must not displace the takeovers, which say what each node
+        // holds.
         let mut kept: Vec<Record> = Vec::new();
         for record in std::mem::take(&mut self.records).into_iter().rev() {
-            let is_same_kind = |other: &&Record| discriminant(&other.action) == discriminant(&record.action);
+            let is_same_kind =
+                |other: &&Record| discriminant(&other.action) == discriminant(&record.action);
             if kept.iter().filter(is_same_kind).count() < RECORDS_MAX {
                 kept.push(record);
             }
@@ -173,13 +177,17 @@ impl Repairs {
             return Err(Withheld::Paused(until));
         }
         let is_same = |record: &&Record| {
-            record.node == wanted.node && discriminant(&record.action) == discriminant(&wanted.action)
+            record.node == wanted.node
+                && discriminant(&record.action) == discriminant(&wanted.action)
         };
         if self.given_up().any(|record| is_same(&record)) {
             return Err(Withheld::GivenUp);
         }
         let (times, within) = wanted.action.limit();
-        let recent = self.since_resumed().filter(is_same).filter(|record| record.time > wanted.time.before(within));
+        let recent = self
+            .since_resumed()
+            .filter(is_same)
+            .filter(|record| record.time > wanted.time.before(within));
         if recent.count() >= times { Err(Withheld::TooOften) } else { Ok(()) }
     }
 
@@ -194,7 +202,8 @@ impl Repairs {
 
     /// The news that pause all repairs until a time.
     pub fn pause(&self, until: Timestamp) -> Repairs {
-        let switch = Switch { orders: self.switch.orders + 1, paused_until: Some(until), ..self.switch };
+        let switch =
+            Switch { orders: self.switch.orders + 1, paused_until: Some(until), ..self.switch };
         Repairs { records: BTreeSet::new(), switch }
     }
 
@@ -208,14 +217,15 @@ impl Repairs {
         }
     }
 
-    /// Whether a spare has taken over this role from a node, and the node has not taken over from another one since.
+    /// Whether a spare has taken over this role from a node, and the node has not taken over from
+    /// another one since.
     pub fn is_replaced(&self, node: &Name, role: Role) -> bool {
-        let mut newest_first = self.begun().rev().filter_map(|record| match (&record.action, role) {
-            (Action::ReplaceVoter { spare }, Role::Log) | (Action::ReplaceView { spare, .. }, Role::View) => {
-                Some((&record.node, spare))
-            }
-            _ => None,
-        });
+        let mut newest_first =
+            self.begun().rev().filter_map(|record| match (&record.action, role) {
+                (Action::ReplaceVoter { spare }, Role::Log)
+                | (Action::ReplaceView { spare, .. }, Role::View) => Some((&record.node, spare)),
+                _ => None,
+            });
         newest_first
             .find(|(replaced, spare)| *replaced == node || *spare == node)
             .is_some_and(|(_, spare)| spare != node)
@@ -226,13 +236,14 @@ impl Repairs {
         self.takeovers().any(|(from, _, serves)| from == node && serves == ranges)
     }
 
-    /// The topology in which each replaced view node and its spare have exchanged their ranges. A takeover no longer counts once an
-    /// operator has changed what the file says of either.
+    /// The topology in which each replaced view node and its spare have exchanged their ranges. A
+    /// takeover no longer counts once an operator has changed what the file says of either.
     pub fn applied_to(&self, topology: &Topology) -> Topology {
         let mut topology = topology.clone();
         for (from, spare, serves) in self.takeovers() {
-            let has_them =
-                |node: &crate::topology::Node| BTreeSet::from_iter(&node.serves) == BTreeSet::from_iter(serves);
+            let has_them = |node: &crate::topology::Node| {
+                BTreeSet::from_iter(&node.serves) == BTreeSet::from_iter(serves)
+            };
             if !topology.is_spare(spare) || !topology.node(from).is_some_and(has_them) {
                 continue;
             }
@@ -280,9 +291,15 @@ mod tests {
 
     #[test]
     fn a_repair_that_repeats_stays_given_up_until_an_operator_resumes() {
-        let mut repairs = Repairs { records: (1..=5).map(|hours| rebuild("a", hours)).collect(), ..Repairs::default() };
+        let mut repairs = Repairs {
+            records: (1..=5).map(|hours| rebuild("a", hours)).collect(),
+            ..Repairs::default()
+        };
         assert_eq!(repairs.permits(&rebuild("a", 6)), Err(Withheld::TooOften));
-        assert_eq!([repairs.permits(&rebuild("b", 6)), repairs.permits(&rebuild("a", 25))], [Ok(()), Ok(())]);
+        assert_eq!(
+            [repairs.permits(&rebuild("b", 6)), repairs.permits(&rebuild("a", 25))],
+            [Ok(()), Ok(())]
+        );
 
         repairs.merge(Record { outcome: Outcome::GivenUp, ..rebuild("a", 6) }.into());
         assert_eq!(repairs.permits(&rebuild("a", 500)), Err(Withheld::GivenUp));
@@ -295,34 +312,60 @@ mod tests {
         let mut repairs = Repairs::default();
         let pause = repairs.pause(hour(2));
         repairs.merge(pause.clone());
-        assert_eq!([1, 2].map(|hours| repairs.permits(&rebuild("a", hours))), [Err(Withheld::Paused(hour(2))), Ok(())]);
+        assert_eq!(
+            [1, 2].map(|hours| repairs.permits(&rebuild("a", hours))),
+            [Err(Withheld::Paused(hour(2))), Ok(())]
+        );
         repairs.merge(repairs.resume(hour(0)));
         repairs.merge(pause);
-        assert_eq!(repairs.permits(&rebuild("a", 1)), Ok(()), "an old copy does not bring the pause back");
+        assert_eq!(
+            repairs.permits(&rebuild("a", 1)),
+            Ok(()),
+            "an old copy does not bring the pause back"
+        );
     }
 
     #[test]
     fn takeovers_exchange_ranges_and_outlast_other_records() {
-        let mut file = Topology::parse(include_str!("../../../topology.toml"), "topology.toml").unwrap();
+        let mut file =
+            Topology::parse(include_str!("../../../topology.toml"), "topology.toml").unwrap();
         let (replica, spare) = (name("view-va-1a"), name("spare"));
         let like = file.node(&replica).unwrap().clone();
-        file.nodes.push(crate::topology::Node { name: spare.clone(), serves: Vec::new(), ..like.clone() });
+        file.nodes.push(crate::topology::Node {
+            name: spare.clone(),
+            serves: Vec::new(),
+            ..like.clone()
+        });
         let takeover = |hours, from: &Name, by: &Name| {
             let action = Action::ReplaceView { spare: by.clone(), serves: like.serves.clone() };
             Repairs::from(Record::new(hour(hours), from.clone(), action, "it is silent"))
         };
-        let spares = |repairs: &Repairs, file| [&replica, &spare].map(|node| repairs.applied_to(file).is_spare(node));
+        let spares = |repairs: &Repairs, file| {
+            [&replica, &spare].map(|node| repairs.applied_to(file).is_spare(node))
+        };
 
         let mut repairs = takeover(1, &replica, &spare);
         (2..300).for_each(|hours| repairs.merge(rebuild("a", hours).into()));
-        assert_eq!((repairs.records.len(), spares(&repairs, &file)), (RECORDS_MAX + 1, [true, false]));
-        assert!(repairs.is_replaced(&replica, Role::View) && !repairs.is_replaced(&replica, Role::Log));
+        assert_eq!(
+            (repairs.records.len(), spares(&repairs, &file)),
+            (RECORDS_MAX + 1, [true, false])
+        );
+        assert!(
+            repairs.is_replaced(&replica, Role::View) && !repairs.is_replaced(&replica, Role::Log)
+        );
 
         let mut edited = file.clone();
-        edited.nodes.iter_mut().filter(|node| node.name == replica).for_each(|node| node.serves.truncate(1));
+        edited
+            .nodes
+            .iter_mut()
+            .filter(|node| node.name == replica)
+            .for_each(|node| node.serves.truncate(1));
         assert_eq!(repairs.applied_to(&edited), edited);
 
         repairs.merge(takeover(400, &spare, &replica));
-        assert_eq!((spares(&repairs, &file), repairs.is_replaced(&replica, Role::View)), ([false, true], false));
+        assert_eq!(
+            (spares(&repairs, &file), repairs.is_replaced(&replica, Role::View)),
+            ([false, true], false)
+        );
     }
 }

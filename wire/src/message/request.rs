@@ -18,7 +18,9 @@ use super::view::{CheckpointChunk, LastWrite, TermsChunk, ViewLastWrite};
 use super::{Call, Kind};
 use crate::fact::Pattern;
 use crate::settings::Isolation;
-use crate::{Epoch, LogIndex, Name, Position, Range, Space, Term, TermId, TransactionId, Version, codec};
+use crate::{
+    Epoch, LogIndex, Name, Position, Range, Space, Term, TermId, TransactionId, Version, codec,
+};
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -46,7 +48,8 @@ calls_with_options! {
     ApiHistoryRows: ApiHistoryRows + HistoryOptions -> HistoryRows;
 }
 
-/// Work that reads one version and streams its result. All kinds of it have the same limits, rights and hedges.
+/// Work that reads one version and streams its result. All kinds of it have the same limits, rights
+/// and hedges.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum QueryBody {
     /// SPARQL 1.1 Query: SELECT, ASK, CONSTRUCT or DESCRIBE.
@@ -82,7 +85,8 @@ impl QueryBody {
 /// SHACL shapes, and the graph to validate with them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Validation {
-    /// Encoded triples, one after the other. They are decoded only within the memory limit of their request.
+    /// Encoded triples, one after the other. They are decoded only within the memory limit of their
+    /// request.
     pub shapes: Bytes,
     /// The IRI of the graph; none for the default graph of the request.
     pub graph: Option<String>,
@@ -121,7 +125,8 @@ options! {
         3 required union_default_graph: Option<bool>,
         /// Whether the request sees inferred facts; none for the setting of the database.
         4 required infer: Option<bool>,
-        /// The user for whom the client acts. The requests of one user get only a share of an api node.
+        /// The user for whom the client acts. The requests of one user get only a share of an api
+        /// node.
         5 ignorable tenant: Option<Name>,
         /// SERVICE and LOAD may call the URLs that the operator has listed.
         6 required federates: bool,
@@ -133,17 +138,19 @@ options! {
         9 required open: Option<Opened>,
         /// A [notice](super::notice) may follow the summary.
         10 ignorable notices: bool,
-        /// For a view: the text is an update that has one operation with a WHERE. The result has the rows that its templates need,
-        /// and their [`ReadPatterns`].
+        /// For a view: the text is an update that has one operation with a WHERE. The result has
+        /// the rows that its templates need, and their [`ReadPatterns`].
         11 required solves_update: bool,
         /// What will do instead of the latest version.
         12 ignorable bounded: Option<Bounded>,
-        /// For a view: its part in a query that is split over replicas. Only a view that knows this option gets a range.
+        /// For a view: its part in a query that is split over replicas. Only a view that knows this
+        /// option gets a range.
         13 ignorable split: Option<Split>,
     }
 }
 
-/// The result of an update's WHERE depends only on the facts of these patterns. A view sends them before the end, in the place of rows.
+/// The result of an update's WHERE depends only on the facts of these patterns. A view sends them
+/// before the end, in the place of rows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReadPatterns(pub Vec<Pattern>);
 
@@ -161,16 +168,20 @@ impl ReadPatterns {
     /// # Errors
     /// If the patterns are malformed.
     pub fn in_rows(rows: &[u8]) -> Result<Option<ReadPatterns>, codec::DecodeError> {
-        rows.strip_prefix(&Self::PREFIX).map(|rest| codec::decode(rest).map(ReadPatterns)).transpose()
+        rows.strip_prefix(&Self::PREFIX)
+            .map(|rest| codec::decode(rest).map(ReadPatterns))
+            .transpose()
     }
 }
 
-/// A position with a greatest age. It goes with a request for [`Position::Latest`], so a node that ignores it still misses no write.
+/// A position with a greatest age. It goes with a request for [`Position::Latest`], so a node that
+/// ignores it still misses no write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Bounded {
     /// [`Position::Recent`] or [`Position::AtLeast`].
     pub position: Position,
-    /// The version includes every write that was acknowledged more than this long before the request arrived.
+    /// The version includes every write that was acknowledged more than this long before the
+    /// request arrived.
     pub max_age: Duration,
 }
 
@@ -179,7 +190,8 @@ options! {
     pub struct VersionOptions {
         /// What will do instead of the latest version.
         1 ignorable bounded: Option<Bounded>,
-        /// The latest version is only read at, so it may be that of a [local read](TailOptions::trusts_clocks).
+        /// The latest version is only read at, so it may be that of a [local
+        /// read](TailOptions::trusts_clocks).
         2 ignorable trusts_clocks: bool,
     }
 }
@@ -197,8 +209,8 @@ pub struct VersionRequest {
 options! {
     /// The options of a question for the end of the log.
     pub struct TailOptions {
-        /// With `[log] local_reads`, a linearizable answer may rest on clocks. A caller must not set this if an older index would lose a
-        /// write, or repeat one.
+        /// With `[log] local_reads`, a linearizable answer may rest on clocks. A caller must not
+        /// set this if an older index would lose a write, or repeat one.
         1 ignorable trusts_clocks: bool,
     }
 }
@@ -245,7 +257,8 @@ pub struct ApiPlan {
     pub options: QueryOptions,
 }
 
-/// Runs a whole query on a view that holds all ranges. The replies are the first page of its result.
+/// Runs a whole query on a view that holds all ranges. The replies are the first page of its
+/// result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewEvaluate {
     /// What to run.
@@ -272,7 +285,8 @@ options! {
         3 required union_default_graph: Option<bool>,
         /// Whether the request sees inferred facts; none for the setting of the database.
         4 required infer: Option<bool>,
-        /// The user for whom the client acts. The requests of one user get only a share of an api node.
+        /// The user for whom the client acts. The requests of one user get only a share of an api
+        /// node.
         5 ignorable tenant: Option<Name>,
         /// SERVICE and LOAD may call the URLs that the operator has listed.
         6 required federates: bool,
@@ -288,7 +302,8 @@ options! {
         11 required bindings: Vec<(String, Term)>,
         /// A delete that names no graph deletes its facts from all graphs.
         12 required deletes_from_all_graphs: bool,
-        /// The graphs of the triples that name none. They take precedence over `deletes_from_all_graphs`.
+        /// The graphs of the triples that name none. They take precedence over
+        /// `deletes_from_all_graphs`.
         13 required template_graphs: TemplateGraphs,
         /// A step of an open transaction fails if the shapes refuse the changes so far.
         14 ignorable validates: bool,
@@ -297,7 +312,8 @@ options! {
     }
 }
 
-/// The graphs that an update changes where its text names none, by their IRIs. The default changes nothing.
+/// The graphs that an update changes where its text names none, by their IRIs. The default changes
+/// nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TemplateGraphs {
     /// The graph into which it inserts.
@@ -325,7 +341,8 @@ pub struct UpdateReply {
     pub outcome: Outcome,
     /// As in [`CountedOutcome`].
     pub effect: Option<Effect>,
-    /// Under the union, a readable named graph that keeps a triple which the update deletes without naming a graph.
+    /// Under the union, a readable named graph that keeps a triple which the update deletes without
+    /// naming a graph.
     pub kept_in: Option<Term>,
 }
 
@@ -348,11 +365,12 @@ options! {
         1 ignorable user: Option<Name>,
         /// That user may change shapes, if the client may.
         2 ignorable is_user_admin: bool,
-        /// The command is a piece of a part that inserts nothing, or commits only such parts, so it needs no room. The commit
-        /// checks that.
+        /// The command is a piece of a part that inserts nothing, or commits only such parts, so it
+        /// needs no room. The commit checks that.
         3 ignorable only_deletes: bool,
-        /// The commit is not validated with the shapes, which stay in force for all other writes. Only an admin may ask for that,
-        /// and must then validate the stored data. A node that ignores this validates the commit, or refuses it as too large.
+        /// The commit is not validated with the shapes, which stay in force for all other writes.
+        /// Only an admin may ask for that, and must then validate the stored data. A node that
+        /// ignores this validates the commit, or refuses it as too large.
         4 ignorable skips_validation: bool,
     }
 }
@@ -400,13 +418,15 @@ options! {
 options! {
     /// The options of an open transaction.
     pub struct BeginOptions {
-        /// The isolation level; none for the setting of the database. A node that does not know this option makes the transaction serializable.
+        /// The isolation level; none for the setting of the database. A node that does not know
+        /// this option makes the transaction serializable.
         1 ignorable isolation: Option<Isolation>,
     }
 }
 
 options! {
-    /// The rights of a user at the commit of an open transaction. Its steps must be within them, too.
+    /// The rights of a user at the commit of an open transaction. Its steps must be within them,
+    /// too.
     pub struct CommitOptions {
         /// The graphs that may be read and written.
         1 ignorable scope: Scope,
@@ -434,7 +454,8 @@ options! {
         2 required only_data: bool,
         /// The first change set, which is sent even if it is empty.
         3 required catch_up: Option<CatchUp>,
-        /// The api node reports at once when it has passed this entry, and not with its next heartbeat.
+        /// The api node reports at once when it has passed this entry, and not with its next
+        /// heartbeat.
         4 ignorable reports_at: Option<LogIndex>,
     }
 }
@@ -491,16 +512,20 @@ impl FragmentRequest {
 options! {
     /// How the rows of a fragment are partitioned, and how much of the work a view does.
     pub struct PartialOptions {
-        /// The variable whose terms are at the points of the range. A pattern that has it only as its object is read from
-        /// the object space, and any other from the subject space. The view must hold the range in both.
+        /// The variable whose terms are at the points of the range. A pattern that has it only as
+        /// its object is read from the object space, and any other from the subject space. The view
+        /// must hold the range in both.
         1 required centre: Option<String>,
-        /// The text is a whole SELECT, which the view evaluates with all its modifiers. No row is undecided.
+        /// The text is a whole SELECT, which the view evaluates with all its modifiers. No row is
+        /// undecided.
         2 required is_select: bool,
-        /// Unless this is empty, it has all ranges of the view, and the fragment is for all of them instead of its one range.
+        /// Unless this is empty, it has all ranges of the view, and the fragment is for all of them
+        /// instead of its one range.
         3 required ranges: Vec<Range>,
         /// The user whose share of the view's memory and disk it takes.
         4 ignorable tenant: Option<Name>,
-        /// The caller ignores how often a row comes, so the view may leave out repeated rows, and its counts may be wrong.
+        /// The caller ignores how often a row comes, so the view may leave out repeated rows, and
+        /// its counts may be wrong.
         5 ignorable is_set: bool,
     }
 }
@@ -508,7 +533,12 @@ options! {
 impl PartialOptions {
     /// Whether a view that knows none of these options returns the same rows.
     pub fn are_ignorable(&self) -> bool {
-        *self == PartialOptions { tenant: self.tenant.clone(), is_set: self.is_set, ..PartialOptions::default() }
+        *self
+            == PartialOptions {
+                tenant: self.tenant.clone(),
+                is_set: self.is_set,
+                ..PartialOptions::default()
+            }
     }
 }
 
@@ -519,7 +549,8 @@ pub enum FragmentReply {
     Rows(FragmentRows),
     /// Encoded terms that a SELECT has computed, for the rows that follow.
     Terms(Vec<(TermId, Bytes)>),
-    /// The answer has no rows with these centres, because they are frequent objects. The caller must find those.
+    /// The answer has no rows with these centres, because they are frequent objects. The caller
+    /// must find those.
     LeftOut(Vec<TermId>),
     /// The SELECT needs a term that the view lacks. Its earlier replies do not count.
     LacksTerm,
@@ -528,12 +559,14 @@ pub enum FragmentReply {
 options! {
     /// The options of a traversal.
     pub struct TraverseOptions {
-        /// These graphs are merged, and replace the graph of the traversal. The id of the union stands for all named ones.
+        /// These graphs are merged, and replace the graph of the traversal. The id of the union
+        /// stands for all named ones.
         1 required graphs: Option<Vec<TermId>>,
     }
 }
 
-/// Follows facts from node to node, as far as the view holds the nodes that it reaches. The view may stop at any node.
+/// Follows facts from node to node, as far as the view holds the nodes that it reaches. The view
+/// may stop at any node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TraverseRequest {
     /// The version to read.
@@ -550,7 +583,8 @@ pub struct TraverseRequest {
 options! {
     /// The options of a look-up of terms.
     pub struct TermsOptions {
-        /// In place of each term comes its language, as a string. That is empty if the term has none.
+        /// In place of each term comes its language, as a string. That is empty if the term has
+        /// none.
         1 required languages_only: bool,
     }
 }
@@ -570,12 +604,14 @@ pub struct TermsRequest {
 options! {
     /// The options of a question for the last write.
     pub struct LastWriteOptions {
-        /// The clear of a graph counts as no write. A view that counts it only makes the caller read again.
+        /// The clear of a graph counts as no write. A view that counts it only makes the caller
+        /// read again.
         1 ignorable ignores_clears: bool,
     }
 }
 
-/// Tells whether what an api node has read at one version still holds at another: [`ViewLastWrite`] with options.
+/// Tells whether what an api node has read at one version still holds at another: [`ViewLastWrite`]
+/// with options.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastWriteRequest {
     /// The question.
@@ -593,7 +629,8 @@ options! {
     }
 }
 
-/// Returns the newest verdict checkpoint of a view: [`ViewCheckpoint`](super::view::ViewCheckpoint) with options.
+/// Returns the newest verdict checkpoint of a view: [`ViewCheckpoint`](super::view::ViewCheckpoint)
+/// with options.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckpointRequest {
     /// The epoch of the caller, if it has one.

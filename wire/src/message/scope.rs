@@ -1,4 +1,5 @@
-//! Queries and updates that a client makes for somebody with fewer rights than its own, or over a dataset that their text does not name.
+//! Queries and updates that a client makes for somebody with fewer rights than its own, or over a
+//! dataset that their text does not name.
 
 use super::api::{ApiQuery, ApiUpdate, CountedOutcome, QueryReply};
 use crate::term::Term;
@@ -11,11 +12,13 @@ pub const GRAPHS_MAX: usize = 256;
 /// What a query or an update sees and may use. The default changes nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scope {
-    /// Replaces FROM and FROM NAMED of a query. For an update it means USING and USING NAMED; its text must have neither, nor WITH.
+    /// Replaces FROM and FROM NAMED of a query. For an update it means USING and USING NAMED; its
+    /// text must have neither, nor WITH.
     pub dataset: Option<Dataset>,
     /// Only these graphs have facts; none for all.
     pub read: Option<GraphSet>,
-    /// An update is refused if it would change other graphs, or ones that it may not read; none for all.
+    /// An update is refused if it would change other graphs, or ones that it may not read; none for
+    /// all.
     pub write: Option<GraphSet>,
     /// Lowers the memory limit of the api node.
     pub memory_bytes: Option<u64>,
@@ -42,7 +45,10 @@ pub struct GraphSet {
 impl GraphSet {
     /// Whether a graph is among them; none is the default graph.
     pub fn contains(&self, graph: Option<&Term>) -> bool {
-        graph.map_or(self.default, |graph| matches!(graph, Term::Iri(iri) if self.named.contains(iri)))
+        graph.map_or(
+            self.default,
+            |graph| matches!(graph, Term::Iri(iri) if self.named.contains(iri)),
+        )
     }
 }
 

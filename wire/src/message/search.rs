@@ -35,7 +35,8 @@ pub struct Search {
     pub is_merged: bool,
     /// The most hits.
     pub limit: u64,
-    /// The sum of all partitions, by which hits are scored. Without it, statistics are returned instead of hits.
+    /// The sum of all partitions, by which hits are scored. Without it, statistics are returned
+    /// instead of hits.
     pub statistics: Option<TextStatistics>,
 }
 
@@ -77,7 +78,8 @@ impl TextStatistics {
 /// A part of the answer to a search.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SearchReply {
-    /// The best hits of the view, or some of them. Without any, it shows that the view is computing.
+    /// The best hits of the view, or some of them. Without any, it shows that the view is
+    /// computing.
     Hits(Vec<Hit>),
     /// The statistics of the view.
     Statistics(TextStatistics),
@@ -95,7 +97,8 @@ pub struct Hit {
 }
 
 impl Hit {
-    /// Keeps the best hits, in their order. Ties go by the ids of object, predicate, subject and graph.
+    /// Keeps the best hits, in their order. Ties go by the ids of object, predicate, subject and
+    /// graph.
     pub fn keep_best(hits: &mut Vec<Hit>, limit: usize, is_merged: bool) {
         let triple = |hit: &Hit| (hit.fact.object, hit.fact.predicate, hit.fact.subject);
         hits.sort_by_key(|hit| (std::cmp::Reverse(hit.score), triple(hit), hit.fact.graph));
@@ -104,8 +107,8 @@ impl Hit {
     }
 }
 
-/// Tells the views of a node which text indexes are defined: only one partition has those facts. There is a reply for
-/// each index.
+/// Tells the views of a node which text indexes are defined: only one partition has those facts.
+/// There is a reply for each index.
 ///
 /// The spatial indexes of the views stay as they are.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

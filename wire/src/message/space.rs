@@ -6,12 +6,14 @@ use crate::{CallError, Code, DatabaseId};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-/// The parts of a transaction are released when it has got no further one for this long, while the log worked.
+/// The parts of a transaction are released when it has got no further one for this long, while the
+/// log worked.
 pub const ABANDONED_AFTER: Duration = Duration::from_secs(240);
 /// A writer that pauses keeps its parts by appending an empty one this often.
 pub const RENEW_EVERY: Duration = Duration::from_secs(60);
 
-/// How the message of a write begins that is refused for a full disk or a quota. Nothing was written.
+/// How the message of a write begins that is refused for a full disk or a quota. Nothing was
+/// written.
 const NO_ROOM: &str = "insufficient storage";
 
 /// The refusal of a write that inserts facts.
@@ -31,7 +33,8 @@ pub struct NodeSpace {
     pub database: Option<DatabaseId>,
 }
 
-/// The room on the disks of a node. It is unknown where the node lacks the role, or the system does not report it.
+/// The room on the disks of a node. It is unknown where the node lacks the role, or the system does
+/// not report it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeSpaceReply {
     /// The disk of the log.

@@ -23,7 +23,8 @@ call!(ViewSearchWindows -> WindowReply);
 
 /// A search among the objects of one predicate.
 ///
-/// An index only proposes: it may return objects whose facts are deleted, later than the version, or in any graph.
+/// An index only proposes: it may return objects whose facts are deleted, later than the version,
+/// or in any graph.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WindowSearch {
     /// The predicate.
@@ -34,20 +35,24 @@ pub struct WindowSearch {
     pub wanted: WindowResult,
 }
 
-/// A part of a reference system. A window has the geometries whose boxes meet one of its own. A view may propose more.
+/// A part of a reference system. A window has the geometries whose boxes meet one of its own. A
+/// view may propose more.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Window {
-    /// A hash of the reference system; 0 for longitudes and latitudes, and so for all geometries that have a place on the earth.
+    /// A hash of the reference system; 0 for longitudes and latitudes, and so for all geometries
+    /// that have a place on the earth.
     pub system: u64,
-    /// At most [`BOXES_MAX`] boxes: the bits of four floats, which are the least x and y, and the greatest.
+    /// At most [`BOXES_MAX`] boxes: the bits of four floats, which are the least x and y, and the
+    /// greatest.
     pub boxes: Vec<[u32; 4]>,
-    /// Whether the window also has the objects without a box in its system: empty geometries, terms that are no geometries, and the
-    /// geometries of other systems.
+    /// Whether the window also has the objects without a box in its system: empty geometries, terms
+    /// that are no geometries, and the geometries of other systems.
     pub has_boxless: bool,
 }
 
 impl Window {
-    /// Whether it has the geometries of other systems. Release 0.2.0 has hashes of 64 bits, and expects a grid in its own coordinates.
+    /// Whether it has the geometries of other systems. Release 0.2.0 has hashes of 64 bits, and
+    /// expects a grid in its own coordinates.
     pub fn has_other_systems(&self) -> bool {
         self.has_boxless || self.system > u32::MAX.into()
     }
@@ -68,7 +73,8 @@ pub enum WindowResult {
 /// A part of the answer to a search.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WindowReply {
-    /// Some objects, by the positions of their windows. An object may be repeated. A reply without any shows that the view is computing.
+    /// Some objects, by the positions of their windows. An object may be repeated. A reply without
+    /// any shows that the view is computing.
     Objects(Vec<(u32, Vec<TermId>)>),
     /// A count for each window.
     Counts(Vec<u64>),

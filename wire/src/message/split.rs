@@ -1,8 +1,9 @@
 //! A large query, split over replicas that hold all facts.
 //!
-//! A view that may [offer](Split::Allowed) a split begins the query as usual, and stops if its first rows show that it is large. The
-//! api node then gives each idle replica a [`ScanRange`] of the first scan, and has one view [finish](Split::Finish) the query with
-//! their rows. An offer and the answer to a range are each a [`SplitReply`] in the place of rows, without a head before it.
+//! A view that may [offer](Split::Allowed) a split begins the query as usual, and stops if its
+//! first rows show that it is large. The api node then gives each idle replica a [`ScanRange`] of
+//! the first scan, and has one view [finish](Split::Finish) the query with their rows. An offer and
+//! the answer to a range are each a [`SplitReply`] in the place of rows, without a head before it.
 
 use crate::TermId;
 use bytes::Bytes;
@@ -11,7 +12,8 @@ use std::time::Duration;
 
 /// The tag of [`QueryOptions::split`](super::request::QueryOptions::split).
 pub const SPLIT_TAG: u16 = 13;
-/// An offer divides a scan into so many parts, which can be dealt evenly to 2, 3, 4, 6 or 8 replicas.
+/// An offer divides a scan into so many parts, which can be dealt evenly to 2, 3, 4, 6 or 8
+/// replicas.
 pub const PARTS: usize = 24;
 
 /// What a view does for a query that is split, or may be.
@@ -21,7 +23,8 @@ pub enum Split {
     Allowed,
     /// The view returns the rows of one range, or declines.
     Range(ScanRange),
-    /// The view returns the result. The variant carries the rows of all ranges, and the view computes them again if its plan is another one.
+    /// The view returns the result. The variant carries the rows of all ranges, and the view
+    /// computes them again if its plan is another one.
     Finish(Cut, Vec<Bytes>),
 }
 
@@ -65,8 +68,14 @@ pub struct Offer {
 impl Offer {
     /// So many ranges, which together have each fact once, and rows of at most so many bytes.
     pub fn ranges(&self, count: usize, bytes_max: usize) -> Vec<ScanRange> {
-        let bound = |range: usize| self.bounds.get((range * PARTS / count).checked_sub(1)?).copied();
-        let range = |i| ScanRange { cut: self.cut, from: bound(i), before: bound(i + 1), bytes_max: bytes_max / count };
+        let bound =
+            |range: usize| self.bounds.get((range * PARTS / count).checked_sub(1)?).copied();
+        let range = |i| ScanRange {
+            cut: self.cut,
+            from: bound(i),
+            before: bound(i + 1),
+            bytes_max: bytes_max / count,
+        };
         assert!((1..=PARTS).contains(&count), "each range has a part");
         (0..count).map(range).collect()
     }
@@ -79,7 +88,8 @@ pub enum SplitReply {
     Offer(Box<Offer>),
     /// The rows of a range, which only the engine reads.
     Rows(Bytes),
-    /// The view is busy, has another plan, or has found too many rows. The query must run as a whole.
+    /// The view is busy, has another plan, or has found too many rows. The query must run as a
+    /// whole.
     Declined,
 }
 
@@ -94,7 +104,11 @@ mod tests {
         for count in 1..=PARTS {
             let ranges = offer.ranges(count, 0);
             assert_eq!((ranges[0].from, ranges[count - 1].before), (None, None));
-            assert!(ranges.windows(2).all(|pair| pair[0].before == pair[1].from && pair[0].from < pair[1].from));
+            assert!(
+                ranges
+                    .windows(2)
+                    .all(|pair| pair[0].before == pair[1].from && pair[0].from < pair[1].from)
+            );
         }
         let firsts = offer.ranges(4, 0).into_iter().map(|range| range.from.map(|term| term.0[0]));
         assert_eq!(Vec::from_iter(firsts), [None, Some(6), Some(12), Some(18)]);

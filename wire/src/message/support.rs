@@ -20,13 +20,20 @@ pub struct Support {
 impl Support {
     /// All that this program knows.
     pub fn current() -> Support {
-        let tags = |kind| option_tags(kind).iter().copied().chain(takes_database(kind).then_some(DATABASE_TAG));
-        Support { calls: Kind::ALL.iter().map(|kind| (*kind as u16, tags(*kind).collect())).collect() }
+        let tags = |kind| {
+            option_tags(kind).iter().copied().chain(takes_database(kind).then_some(DATABASE_TAG))
+        };
+        Support {
+            calls: Kind::ALL.iter().map(|kind| (*kind as u16, tags(*kind).collect())).collect(),
+        }
     }
 
-    /// What a program of version 0.1.0 knows. Its releases differ in the newest command format of their hello.
+    /// What a program of version 0.1.0 knows. Its releases differ in the newest command format of
+    /// their hello.
     pub fn of_released(format: u16) -> Support {
-        let known = Kind::ALL.iter().filter(|kind| about(**kind).since_format <= format.min(LAST_SILENT_FORMAT));
+        let known = Kind::ALL
+            .iter()
+            .filter(|kind| about(**kind).since_format <= format.min(LAST_SILENT_FORMAT));
         Support { calls: known.map(|kind| (*kind as u16, Vec::new())).collect() }
     }
 

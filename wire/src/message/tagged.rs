@@ -1,10 +1,10 @@
 //! Tagged options, by which any call can grow.
 //!
-//! postcard cannot skip a field that it does not know. So the fields of a request never change, and a list of options
-//! may follow them. A request whose options all have their defaults has no list.
+//! postcard cannot skip a field that it does not know. So the fields of a request never change, and
+//! a list of options may follow them. A request whose options all have their defaults has no list.
 //!
-//! A peer that does not know a *required* option refuses the call, because it would give a wrong answer without it. It
-//! serves the call without an *ignorable* one.
+//! A peer that does not know a *required* option refuses the call, because it would give a wrong
+//! answer without it. It serves the call without an *ignorable* one.
 
 use super::database::{DATABASE_TAG, DatabaseKey};
 use super::{Call, Kind};
@@ -26,7 +26,8 @@ pub struct Tagged {
     pub value: Bytes,
 }
 
-/// A request of any kind. Transport and hedging work on this, so they are compiled once for all calls.
+/// A request of any kind. Transport and hedging work on this, so they are compiled once for all
+/// calls.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Encoded {
     /// The kind of the call.
@@ -72,7 +73,8 @@ impl Encoded {
 /// Decodes the fields and the options of a request.
 ///
 /// # Errors
-/// `Invalid` if it is malformed, and `UnknownKind` if it has a required option that this program does not know.
+/// `Invalid` if it is malformed, and `UnknownKind` if it has a required option that this program
+/// does not know.
 pub fn decode_request<C: Call>(bytes: &[u8]) -> Result<C, CallError> {
     let (mut request, rest) = codec::take::<C>(bytes)?;
     set_options(C::KIND, rest, &mut |option| request.set_option(option))?;
@@ -87,9 +89,11 @@ fn set_options(
     if list.is_empty() {
         return Ok(());
     }
-    let is_valid = |options: &Vec<Tagged>| !options.is_empty() && options.is_sorted_by(|a, b| a.tag < b.tag);
+    let is_valid =
+        |options: &Vec<Tagged>| !options.is_empty() && options.is_sorted_by(|a, b| a.tag < b.tag);
     let Some(options) = codec::decode(list).ok().filter(is_valid) else {
-        let message = format!("malformed {kind:?}: {} trailing bytes are no list of options", list.len());
+        let message =
+            format!("malformed {kind:?}: {} trailing bytes are no list of options", list.len());
         return Err(CallError::never(Code::Invalid, message));
     };
 
@@ -109,7 +113,10 @@ pub(crate) fn unknown_option(kind: Kind, option: &Tagged) -> CallError {
             format!("its release has only the database `default` for {kind:?}"),
         );
     }
-    CallError::never(Code::UnknownKind, format!("its release does not support option {} of {kind:?}", option.tag))
+    CallError::never(
+        Code::UnknownKind,
+        format!("its release does not support option {} of {kind:?}", option.tag),
+    )
 }
 
 /// Declares the options of a call, ascending by tag.
@@ -213,7 +220,11 @@ mod tests {
     #[test]
     fn a_list_is_complete_and_has_each_tag_once() {
         for list in [&[0][..], &[1, 5], &[2, 5, 0, 0, 5, 0, 0], &[1, 5, 0, 0, 0]] {
-            assert_eq!(decode_request::<ApiStatus>(list).unwrap_err().code, Code::Invalid, "{list:?}");
+            assert_eq!(
+                decode_request::<ApiStatus>(list).unwrap_err().code,
+                Code::Invalid,
+                "{list:?}"
+            );
         }
     }
 }

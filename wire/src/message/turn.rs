@@ -1,4 +1,5 @@
-//! Nodes that are told to stop at the same time take turns, so that the cluster keeps its quorum and its replicas.
+//! Nodes that are told to stop at the same time take turns, so that the cluster keeps its quorum
+//! and its replicas.
 
 use super::view::Served;
 use serde::{Deserialize, Serialize};

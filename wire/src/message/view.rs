@@ -1,8 +1,10 @@
 //! Calls that views answer.
 //!
-//! This file has the calls that queries and transactions make: look-ups by batches of keys at an exact version, term texts,
-//! verdicts and counts, and the status of a view. `view/{copy,cut,image}.rs` have the bootstrap of a new replica, `view/instances.rs` the
-//! views of a node, `view/problems.rs` why they have stopped applying, and `view/verify.rs` the comparison of replicas.
+//! This file has the calls that queries and transactions make: look-ups by batches of keys at an
+//! exact version, term texts, verdicts and counts, and the status of a view.
+//! `view/{copy,cut,image}.rs` have the bootstrap of a new replica, `view/instances.rs` the views of
+//! a node, `view/problems.rs` why they have stopped applying, and `view/verify.rs` the comparison
+//! of replicas.
 
 mod changes;
 mod copy;
@@ -48,7 +50,8 @@ impl Served {
     pub fn are_everything<'a>(held: impl Iterator<Item = &'a Served>) -> bool {
         let held: Vec<&Served> = held.collect();
         Space::ALL.into_iter().all(|space| {
-            let ranges: Vec<(Range, ())> = held.iter().filter(|s| s.space == space).map(|s| (s.range, ())).collect();
+            let ranges: Vec<(Range, ())> =
+                held.iter().filter(|s| s.space == space).map(|s| (s.range, ())).collect();
             overlay(&ranges).iter().all(|(_, holders)| !holders.is_empty())
         })
     }
@@ -57,7 +60,8 @@ impl Served {
 /// Returns the status of a view.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewStatus {
-    /// Keep the call open, and send the status again whenever it changes: at most every 10 ms, at least every second.
+    /// Keep the call open, and send the status again whenever it changes: at most every 10 ms, at
+    /// least every second.
     pub watch: bool,
 }
 
@@ -68,9 +72,11 @@ pub enum ViewState {
     Booting,
     /// The view answers look-ups.
     Serving,
-    /// The view answers look-ups, but is shutting down or has a [problem](ViewProblem) that stops it from applying: prefer another replica.
+    /// The view answers look-ups, but is shutting down or has a [problem](ViewProblem) that stops
+    /// it from applying: prefer another replica.
     Draining,
-    /// The view's data is corrupt. The view answers nothing, and rebuilds as soon as it has a source to copy from.
+    /// The view's data is corrupt. The view answers nothing, and rebuilds as soon as it has a
+    /// source to copy from.
     Damaged,
 }
 
@@ -92,7 +98,8 @@ pub struct ViewStatusReply {
     pub state: ViewState,
     /// The oldest index that can still be read.
     pub oldest: LogIndex,
-    /// The newest index that can be read. Entries are applied in order, so it has all entries up to this one.
+    /// The newest index that can be read. Entries are applied in order, so it has all entries up to
+    /// this one.
     pub applied: LogIndex,
     /// The newest index that is durable on its disk.
     pub durable: LogIndex,
@@ -110,9 +117,9 @@ pub struct ViewStatusReply {
 
 call!(ViewStatus -> ViewStatusReply);
 
-/// Returns all facts that match any of a batch of patterns, at one version. The view waits until it has applied that version. A
-/// pattern may match facts at points that the view does not hold: it answers for the points of `range` only, and must hold all
-/// of them.
+/// Returns all facts that match any of a batch of patterns, at one version. The view waits until it
+/// has applied that version. A pattern may match facts at points that the view does not hold: it
+/// answers for the points of `range` only, and must hold all of them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewLookup {
     /// The version to read.
@@ -125,11 +132,13 @@ pub struct ViewLookup {
     pub patterns: Vec<Pattern>,
 }
 
-/// Facts that were found. All chunks of a call together hold each match once per pattern, in no guaranteed order.
+/// Facts that were found. All chunks of a call together hold each match once per pattern, in no
+/// guaranteed order.
 ///
-/// A view may lack the facts of a frequent object in its object space. In their place it sends a *referral*: a fact
-/// with that predicate and object, whose subject and graph are the id of the default graph. Look-ups, scans and copies
-/// of the object space may have referrals, and a count of such facts returns its limit.
+/// A view may lack the facts of a frequent object in its object space. In their place it sends a
+/// *referral*: a fact with that predicate and object, whose subject and graph are the id of the
+/// default graph. Look-ups, scans and copies of the object space may have referrals, and a count of
+/// such facts returns its limit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LookupChunk {
     /// The position of the pattern in the request, and a fact that matches it.
@@ -138,7 +147,8 @@ pub struct LookupChunk {
 
 call!(ViewLookup -> LookupChunk);
 
-/// Resolves term ids to terms. Ids that contain their value ([`TermId::is_inline`]) need no look-up.
+/// Resolves term ids to terms. Ids that contain their value ([`TermId::is_inline`]) need no
+/// look-up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewTerms {
     /// The view waits until it has applied this version.
@@ -168,7 +178,8 @@ call!(ViewVerdict -> Verdict);
 /// The maximum number of entries in one [`ViewVerdicts`].
 pub const VERDICTS_MAX: u64 = 8192;
 
-/// Returns the verdicts on consecutive entries. The view waits until it has evaluated the last of them.
+/// Returns the verdicts on consecutive entries. The view waits until it has evaluated the last of
+/// them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewVerdicts {
     /// Start after this index, at most [`VERDICTS_MAX`] before `at`.
@@ -186,7 +197,8 @@ pub struct VerdictsChunk {
 
 call!(ViewVerdicts -> VerdictsChunk);
 
-/// Tells whether what an api node has read at one version still holds at another. Any view knows the writes of all partitions.
+/// Tells whether what an api node has read at one version still holds at another. Any view knows
+/// the writes of all partitions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewLastWrite {
     /// The view waits until it has evaluated this version.
@@ -200,7 +212,8 @@ pub struct ViewLastWrite {
 pub struct LastWrite {
     /// The log that the view follows, if it knows it.
     pub log: Option<LogIdentity>,
-    /// An index after which none of the access paths was written. It may be later than their last write, and than the version of the request.
+    /// An index after which none of the access paths was written. It may be later than their last
+    /// write, and than the version of the request.
     pub index: LogIndex,
     /// That holds up to this index.
     pub judged: LogIndex,
@@ -214,7 +227,8 @@ pub struct ViewLastFactWrite(pub ViewLastWrite);
 
 call!(ViewLastFactWrite -> LastWrite);
 
-/// Returns how many facts match each pattern, from maintained counters where possible. The query planner uses it.
+/// Returns how many facts match each pattern, from maintained counters where possible. The query
+/// planner uses it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewCount {
     /// Counts may be of any version at or after this one.
@@ -242,7 +256,8 @@ call!(ViewCount -> Counts);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewLoad;
 
-/// The load of a view node: look-ups, terms, verdicts and counts, over all its views. Counters start at 0 with the process.
+/// The load of a view node: look-ups, terms, verdicts and counts, over all its views. Counters
+/// start at 0 with the process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewLoadReply {
     /// Calls in progress.

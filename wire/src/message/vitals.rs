@@ -1,5 +1,5 @@
-//! What each node has observed of its disks, its links and its process. Replicas and hedges hide these faults from clients, until a
-//! second one comes.
+//! What each node has observed of its disks, its links and its process. Replicas and hedges hide
+//! these faults from clients, until a second one comes.
 
 use super::metrics::Histogram;
 use super::space::Room;
@@ -111,7 +111,8 @@ pub enum Ailment {
         /// The limit of its container or its machine.
         limit_bytes: u64,
     },
-    /// The checksums of a view differ from those of these replicas, and no majority says which are right.
+    /// The checksums of a view differ from those of these replicas, and no majority says which are
+    /// right.
     ReplicasDiffer(Vec<Name>),
 }
 

@@ -36,11 +36,18 @@ pub struct ReplyReader<C: Call> {
 
 impl<C: Call> Caller<C> {
     pub(super) fn new((items, replies): (Items, Replies)) -> Self {
-        Caller { items: ItemWriter { items, call: PhantomData }, replies: ReplyReader { replies, call: PhantomData } }
+        Caller {
+            items: ItemWriter { items, call: PhantomData },
+            replies: ReplyReader { replies, call: PhantomData },
+        }
     }
 
     pub(super) fn after_request() -> AfterRequest {
-        if TypeId::of::<C::Item>() == TypeId::of::<()>() { AfterRequest::Nothing } else { AfterRequest::Items }
+        if TypeId::of::<C::Item>() == TypeId::of::<()>() {
+            AfterRequest::Nothing
+        } else {
+            AfterRequest::Items
+        }
     }
 
     /// The next reply; none after the last one. Cancel-safe: no reply is lost.
@@ -52,7 +59,10 @@ impl<C: Call> Caller<C> {
     }
 
     /// Sends an item. If the future is cancelled, the item is still sent, before the next one.
-    pub fn send(&mut self, item: &C::Item) -> impl Future<Output = Result<(), CallError>> + Send + use<'_, C> {
+    pub fn send(
+        &mut self,
+        item: &C::Item,
+    ) -> impl Future<Output = Result<(), CallError>> + Send + use<'_, C> {
         self.items.send(item)
     }
 
@@ -76,7 +86,8 @@ pub impl<C: Call> Caller<C> {
         self.replies.replies.receive().await
     }
 
-    /// The bytes of further replies that have been read. While they grow, the peer is alive, however long a reply takes.
+    /// The bytes of further replies that have been read. While they grow, the peer is alive,
+    /// however long a reply takes.
     fn pending_bytes(&self) -> usize {
         self.replies.replies.pending_bytes()
     }
@@ -87,10 +98,16 @@ impl<C: Call> ItemWriter<C> {
     ///
     /// # Errors
     /// If the peer no longer receives items. [`ReplyReader::next`] returns the reason.
-    pub fn send(&mut self, item: &C::Item) -> impl Future<Output = Result<(), CallError>> + Send + use<'_, C> {
+    pub fn send(
+        &mut self,
+        item: &C::Item,
+    ) -> impl Future<Output = Result<(), CallError>> + Send + use<'_, C> {
         // Encoded before the first await, so that items need not be `Sync`.
-        let pushed =
-            if self.items.is_finished { Err(FrameError::Ended) } else { self.items.writer.push(Tag::Item, item) };
+        let pushed = if self.items.is_finished {
+            Err(FrameError::Ended)
+        } else {
+            self.items.writer.push(Tag::Item, item)
+        };
         async move {
             pushed?;
             self.items.flush().await
@@ -110,6 +127,9 @@ impl<C: Call> ReplyReader<C> {
     /// The error of the peer; or if the connection is lost or the deadline is exceeded.
     pub async fn next(&mut self) -> Result<Option<C::Reply>, CallError> {
         let reply = self.replies.receive().await?;
-        reply.map(|reply| codec::decode(&reply)).transpose().map_err(|error| self.replies.fail(error.into()))
+        reply
+            .map(|reply| codec::decode(&reply))
+            .transpose()
+            .map_err(|error| self.replies.fail(error.into()))
     }
 }

@@ -1,11 +1,13 @@
 //! Congestion control: Cubic, for networks that also lose packets without congestion.
 //!
-//! Cubic halves its rate at every loss. With a round trip of 80 ms and 0.1 % loss, that left 6 Mbit/s, and delayed a small
-//! replication stream by half a minute. But long-distance networks always lose a few packets. So losses count as congestion only if
-//! they are many, or if packets also wait in a queue: the round trip is then longer than before. BBR distinguishes them in the same
-//! way.
+//! Cubic halves its rate at every loss. With a round trip of 80 ms and 0.1 % loss, that left 6
+//! Mbit/s, and delayed a small replication stream by half a minute. But long-distance networks
+//! always lose a few packets. So losses count as congestion only if they are many, or if packets
+//! also wait in a queue: the round trip is then longer than before. BBR distinguishes them in the
+//! same way.
 //!
-//! With reserved bandwidth there is no competing traffic to yield to, so the window can have a minimum.
+//! With reserved bandwidth there is no competing traffic to yield to, so the window can have a
+//! minimum.
 
 use quinn::congestion::{Controller, ControllerFactory, CubicConfig};
 use quinn_proto::RttEstimator;
@@ -19,7 +21,8 @@ const TOLERATED: u64 = 50;
 const REMEMBERED_BYTES: u64 = 2 << 20;
 /// A few losses are tolerated in a little traffic, where a fraction says nothing.
 const FEW_BYTES: u64 = 8 << 10;
-/// A longer round trip than the shortest one by a quarter, and by this much, means that packets wait.
+/// A longer round trip than the shortest one by a quarter, and by this much, means that packets
+/// wait.
 const QUEUED: Duration = Duration::from_millis(10);
 
 /// Creates controllers with a window of at least `floor` bytes.
@@ -90,7 +93,14 @@ impl Controller for Congestion {
         self.cubic.on_sent(now, bytes, last_packet)
     }
 
-    fn on_ack(&mut self, now: Instant, sent: Instant, bytes: u64, app_limited: bool, rtt: &RttEstimator) {
+    fn on_ack(
+        &mut self,
+        now: Instant,
+        sent: Instant,
+        bytes: u64,
+        app_limited: bool,
+        rtt: &RttEstimator,
+    ) {
         self.acked += bytes;
         self.total.packets += 1;
         self.total.bytes += bytes;
@@ -99,12 +109,24 @@ impl Controller for Congestion {
         self.cubic.on_ack(now, sent, bytes, app_limited, rtt)
     }
 
-    fn on_end_acks(&mut self, now: Instant, in_flight: u64, app_limited: bool, largest: Option<u64>) {
+    fn on_end_acks(
+        &mut self,
+        now: Instant,
+        in_flight: u64,
+        app_limited: bool,
+        largest: Option<u64>,
+    ) {
         self.cubic.on_end_acks(now, in_flight, app_limited, largest)
     }
 
     /// Without lost bytes, a router has reported the congestion itself (ECN).
-    fn on_congestion_event(&mut self, now: Instant, sent: Instant, persistent: bool, lost_bytes: u64) {
+    fn on_congestion_event(
+        &mut self,
+        now: Instant,
+        sent: Instant,
+        persistent: bool,
+        lost_bytes: u64,
+    ) {
         self.lost += lost_bytes;
         self.forget();
         if persistent || lost_bytes == 0 || self.is_congested() {
@@ -141,12 +163,23 @@ mod tests {
         #[allow(clippy::disallowed_methods, reason = "the test needs any instant")]
         let start = Instant::now();
         let cubic = Arc::new(CubicConfig::default()).build(start, PACKET as u16);
-        let mut controller =
-            Congestion { cubic, floor, acked: 0, lost: 0, queued: false, total: Acknowledged::default() };
+        let mut controller = Congestion {
+            cubic,
+            floor,
+            acked: 0,
+            lost: 0,
+            queued: false,
+            total: Acknowledged::default(),
+        };
         for packet in 1..20_000 {
             let sent = start + Duration::from_millis(packet);
             match packet % lost_of {
-                0 => controller.on_congestion_event(sent + Duration::from_millis(80), sent, persistent, PACKET),
+                0 => controller.on_congestion_event(
+                    sent + Duration::from_millis(80),
+                    sent,
+                    persistent,
+                    PACKET,
+                ),
                 _ => controller.acked += PACKET,
             }
             controller.forget();

@@ -1,20 +1,22 @@
 //! Discovery of nodes by DNS.
 //!
-//! There is one SRV name per role and datacenter, and each is resolved again when its TTL expires. If DNS fails, or reports that
-//! the name does not exist, the last known nodes are kept: a zone that was emptied by mistake must not break a running cluster.
-//! Nodes are only removed when an answer lists other nodes.
+//! There is one SRV name per role and datacenter, and each is resolved again when its TTL expires.
+//! If DNS fails, or reports that the name does not exist, the last known nodes are kept: a zone
+//! that was emptied by mistake must not break a running cluster. Nodes are only removed when an
+//! answer lists other nodes.
 //!
-//! An answer may be wrong or outdated long before its TTL expires. So all names are resolved again early when a connection attempt
-//! fails ([`super::Peers::report_failures_to`]), and so are those of a role of which no node is known.
+//! An answer may be wrong or outdated long before its TTL expires. So all names are resolved again
+//! early when a connection attempt fails ([`super::Peers::report_failures_to`]), and so are those
+//! of a role of which no node is known.
 //!
-//! At first, the nodes of the topology are known ([`crate::env::Dns::preset`]). So a cluster works without DNS, and starts when
-//! its DNS servers do not answer.
+//! At first, the nodes of the topology are known ([`crate::env::Dns::preset`]). So a cluster works
+//! without DNS, and starts when its DNS servers do not answer.
 //!
-//! A directory can [follow](Directory::follow) a topology that changes. It then discovers the datacenters which that has, and takes
-//! the nodes from it wherever DNS has named none.
+//! A directory can [follow](Directory::follow) a topology that changes. It then discovers the
+//! datacenters which that has, and takes the nodes from it wherever DNS has named none.
 //!
-//! A wrong DNS record can only cost availability, because a connection requires a certificate for the name of the node
-//! ([`super::Target`]).
+//! A wrong DNS record can only cost availability, because a connection requires a certificate for
+//! the name of the node ([`super::Target`]).
 
 mod follow;
 mod resolve;
@@ -38,21 +40,25 @@ use tokio::sync::Notify;
 /// How often names are resolved.
 #[derive(Clone, Debug)]
 pub struct DirectoryOptions {
-    /// The minimum time between an answer and the next query, whatever the TTL: a TTL of 0 must not flood the DNS server. The
-    /// default is 5 s.
+    /// The minimum time between an answer and the next query, whatever the TTL: a TTL of 0 must not
+    /// flood the DNS server. The default is 5 s.
     pub refresh_min: Duration,
-    /// The maximum time between an answer and the next query: a TTL of a day must not hide a node that has moved. The default is
-    /// 300 s.
+    /// The maximum time between an answer and the next query: a TTL of a day must not hide a node
+    /// that has moved. The default is 300 s.
     pub refresh_max: Duration,
-    /// The pause after a failure. It doubles with each further failure, up to `refresh_min` or a minute, whichever is longer. The
-    /// default is 500 ms.
+    /// The pause after a failure. It doubles with each further failure, up to `refresh_min` or a
+    /// minute, whichever is longer. The default is 500 ms.
     pub retry: Duration,
 }
 
 impl Default for DirectoryOptions {
     fn default() -> Self {
         let seconds = Duration::from_secs;
-        Self { refresh_min: seconds(5), refresh_max: seconds(300), retry: Duration::from_millis(500) }
+        Self {
+            refresh_min: seconds(5),
+            refresh_max: seconds(300),
+            retry: Duration::from_millis(500),
+        }
     }
 }
 
@@ -69,7 +75,8 @@ pub struct NodeAddress {
     pub priority: u16,
     /// The share of requests among the nodes of one priority (RFC 2782).
     pub weight: u16,
-    /// The addresses of the node; not empty, in ascending order. A host name of the topology is a placeholder here, as in [`Node::address`](crate::topology::Node::address).
+    /// The addresses of the node; not empty, in ascending order. A host name of the topology is a
+    /// placeholder here, as in [`Node::address`](crate::topology::Node::address).
     pub addresses: Vec<SocketAddr>,
 }
 
@@ -120,7 +127,8 @@ fn by_reason(why: &[String]) -> String {
 #[deprecated(note = "renamed to `DiscoveryError`")]
 pub type NobodyKnown = DiscoveryError;
 
-/// The discovered nodes, kept up to date in the background. Clones share them; dropping the last one ends the background tasks.
+/// The discovered nodes, kept up to date in the background. Clones share them; dropping the last
+/// one ends the background tasks.
 #[derive(Clone)]
 pub struct Directory {
     known: Arc<DirectoryState>,
@@ -167,7 +175,8 @@ struct Service {
     last: Option<Result<(), DnsError>>,
 }
 
-/// How long [`Directory::ready`] waits for DNS if nodes are known without it: a DNS server nearby answers in time.
+/// How long [`Directory::ready`] waits for DNS if nodes are known without it: a DNS server nearby
+/// answers in time.
 const PRESET_WAIT: Duration = Duration::from_millis(300);
 
 impl Directory {
@@ -179,7 +188,8 @@ impl Directory {
         roles: &[Role],
         options: DirectoryOptions,
     ) -> Directory {
-        let each_role = |dc: &Name| roles.iter().map(|role| (*role, dc.clone())).collect::<Vec<_>>();
+        let each_role =
+            |dc: &Name| roles.iter().map(|role| (*role, dc.clone())).collect::<Vec<_>>();
         let keys: Vec<(Role, Name)> = datacenters.iter().flat_map(each_role).collect();
         let zone = zone.trim_end_matches('.').to_ascii_lowercase();
         let preset = |(role, datacenter): &(Role, Name)| {
@@ -198,7 +208,8 @@ impl Directory {
             is_failing: AtomicBool::new(false),
         });
         let (refreshing, following) = (Mutex::default(), Mutex::default());
-        let background = Background { env: env.clone(), roles: roles.to_vec(), options, refreshing, following };
+        let background =
+            Background { env: env.clone(), roles: roles.to_vec(), options, refreshing, following };
         background.resolve(&known, keys);
         Directory { known, background: Arc::new(background) }
     }
@@ -206,7 +217,11 @@ impl Directory {
     /// The nodes with a role in a datacenter, by name.
     pub fn nodes(&self, role: Role, datacenter: &Name) -> Vec<NodeAddress> {
         let table = self.known.table();
-        table.services.get(&(role, datacenter.clone())).map(|service| service.nodes.clone()).unwrap_or_default()
+        table
+            .services
+            .get(&(role, datacenter.clone()))
+            .map(|service| service.nodes.clone())
+            .unwrap_or_default()
     }
 
     /// The nodes with a role in all datacenters, by datacenter and name.
@@ -219,7 +234,12 @@ impl Directory {
     /// The node with this name.
     pub fn find(&self, node: &Name) -> Option<NodeAddress> {
         let table = self.known.table();
-        table.services.values().flat_map(|service| &service.nodes).find(|known| known.node == *node).cloned()
+        table
+            .services
+            .values()
+            .flat_map(|service| &service.nodes)
+            .find(|known| known.node == *node)
+            .cloned()
     }
 
     /// A number that increases with each change of the nodes.
@@ -232,12 +252,14 @@ impl Directory {
         self.known.wait(|table| (table.version > seen).then_some(table.version)).await
     }
 
-    /// A change of this makes all names be resolved again, as soon as [`DirectoryOptions::refresh_min`] allows.
+    /// A change of this makes all names be resolved again, as soon as
+    /// [`DirectoryOptions::refresh_min`] allows.
     pub(super) fn failed_dials(&self) -> Arc<Watched<()>> {
         self.known.failed_dials.clone()
     }
 
-    /// Waits until all names are resolved, for at most `limit`, or 300 ms if nodes are known without DNS.
+    /// Waits until all names are resolved, for at most `limit`, or 300 ms if nodes are known
+    /// without DNS.
     ///
     /// # Errors
     /// If no node is known by then.
@@ -286,7 +308,13 @@ impl Background {
     /// Resolves these names from now on, and no others.
     fn resolve(&self, known: &Arc<DirectoryState>, names: Vec<(Role, Name)>) {
         let refresh = |(role, datacenter)| {
-            let refresh = resolve::refresh(self.env.clone(), known.clone(), role, datacenter, self.options.clone());
+            let refresh = resolve::refresh(
+                self.env.clone(),
+                known.clone(),
+                role,
+                datacenter,
+                self.options.clone(),
+            );
             self.env.tasks().serve("directory.refresh", refresh)
         };
         let tasks = names.into_iter().map(refresh).collect();
@@ -307,7 +335,10 @@ impl DirectoryState {
     }
 
     fn has_any(&self, role: Role) -> bool {
-        self.table().services.iter().any(|((of, _), service)| *of == role && !service.nodes.is_empty())
+        self.table()
+            .services
+            .iter()
+            .any(|((of, _), service)| *of == role && !service.nodes.is_empty())
     }
 
     async fn wait<T>(&self, until: impl Fn(&Table) -> Option<T>) -> T {
@@ -329,7 +360,10 @@ impl DirectoryState {
         let Some(service) = table.services.get_mut(&(role, datacenter.clone())) else { return };
         let answered = answer.is_ok();
         let (result, nodes) = match answer {
-            Ok(answer) => (Ok(()), resolve::nodes(&self.zone, role, datacenter, answer.targets, &service.nodes)),
+            Ok(answer) => (
+                Ok(()),
+                resolve::nodes(&self.zone, role, datacenter, answer.targets, &service.nodes),
+            ),
             Err(e) => (Err(e), service.nodes.clone()),
         };
         let nodes_changed = nodes != service.nodes;

@@ -1,7 +1,8 @@
 //! Dispatches calls by a table.
 //!
-//! A row of [`dispatch!`](crate::dispatch) names a request, a *stage*, and a handler. The stage does what many calls have in common: it
-//! opens the call, finds what it is for, and calls the handler. [`replies`] and [`streams`] are the plain stages, and roles add their own.
+//! A row of [`dispatch!`](crate::dispatch) names a request, a *stage*, and a handler. The stage
+//! does what many calls have in common: it opens the call, finds what it is for, and calls the
+//! handler. [`replies`] and [`streams`] are the plain stages, and roles add their own.
 
 use super::{Handle, Incoming};
 use crate::CallError;
@@ -9,7 +10,8 @@ use crate::message::Call;
 use futures::future::BoxFuture;
 use std::marker::PhantomData;
 
-/// The work of a handler. It is boxed, because a dispatcher would otherwise be as large as its largest handler.
+/// The work of a handler. It is boxed, because a dispatcher would otherwise be as large as its
+/// largest handler.
 pub type Answer<'a, T = ()> = BoxFuture<'a, Result<T, CallError>>;
 
 /// What the handler of a call with one reply returns.
@@ -63,7 +65,8 @@ pub async fn streams<'a, N, C: Call>(
     handler(node, call.open()?).await
 }
 
-/// Returns the [`Answer`] to a call, by the row of its kind. The last row gives the answer to any other kind.
+/// Returns the [`Answer`] to a call, by the row of its kind. The last row gives the answer to any
+/// other kind.
 ///
 /// ```text
 /// dispatch!(log, call, {
@@ -88,6 +91,7 @@ macro_rules! dispatch {
 
 /// The answer to a call that a role does not serve. `role` is plural, such as `views`.
 pub fn unknown(role: &str, call: &Incoming) -> Answer<'static> {
-    let error = CallError::never(crate::Code::UnknownKind, format!("{role} do not serve {:?}", call.kind));
+    let error =
+        CallError::never(crate::Code::UnknownKind, format!("{role} do not serve {:?}", call.kind));
     Box::pin(std::future::ready(Err(error)))
 }

@@ -1,10 +1,13 @@
-//! Packet duplication: as long as a distant peer loses packets, small amounts of data are sent twice.
+//! Packet duplication: as long as a distant peer loses packets, small amounts of data are sent
+//! twice.
 //!
-//! The sender of a lost packet notices it after a round trip at the earliest, so that its data needs two. If a copy follows after a
-//! few milliseconds, then both must be lost for that to happen. The receiver discards copies by their packet number.
+//! The sender of a lost packet notices it after a round trip at the earliest, so that its data
+//! needs two. If a copy follows after a few milliseconds, then both must be lost for that to
+//! happen. The receiver discards copies by their packet number.
 //!
-//! Copies only help a link that has room for them. So nothing is copied while packets wait in a queue. And while an address gets bulk
-//! data, only small packets are copied, unless the link loses many packets although it has no queue.
+//! Copies only help a link that has room for them. So nothing is copied while packets wait in a
+//! queue. And while an address gets bulk data, only small packets are copied, unless the link loses
+//! many packets although it has no queue.
 
 use crate::env::Env;
 use beam_env::transmit::{DelayedTransmit, Transmitter};
@@ -28,7 +31,8 @@ const COPY_AFTER: Duration = Duration::from_millis(3);
 /// The rate of copies to an address, and how many may be sent at once.
 const BYTES_PER_SECOND: f64 = (1 << 20) as f64;
 const BURST_BYTES: f64 = (256 << 10) as f64;
-/// A connection carries bulk data if it sends so many bytes between two looks, in packets that are full on average.
+/// A connection carries bulk data if it sends so many bytes between two looks, in packets that are
+/// full on average.
 const BULK_BYTES: u64 = 24 << 10;
 const FULL_PACKET_BYTES: u64 = 1000;
 /// For how long bulk data and queues are remembered.
@@ -102,8 +106,11 @@ impl Lossy {
 
     /// Whether a packet of this size is copied.
     fn copies(&mut self, now: Instant, bytes: usize) -> bool {
-        let is_bulk = (self.faulty_until..self.bulk_until).contains(&now) && bytes as u64 >= FULL_PACKET_BYTES;
-        (self.queued_until..self.until).contains(&now) && !is_bulk && self.take(now, bytes + HEADER_BYTES)
+        let is_bulk = (self.faulty_until..self.bulk_until).contains(&now)
+            && bytes as u64 >= FULL_PACKET_BYTES;
+        (self.queued_until..self.until).contains(&now)
+            && !is_bulk
+            && self.take(now, bytes + HEADER_BYTES)
     }
 
     fn take(&mut self, now: Instant, bytes: usize) -> bool {
@@ -146,7 +153,9 @@ impl DuplicatingSocket {
 
     fn is_copied(&self, transmit: &Transmit) -> bool {
         let mut lossy = self.lossy();
-        lossy.get_mut(&transmit.destination).is_some_and(|to| to.copies(self.env.now(), transmit.contents.len()))
+        lossy
+            .get_mut(&transmit.destination)
+            .is_some_and(|to| to.copies(self.env.now(), transmit.contents.len()))
     }
 }
 
@@ -171,7 +180,8 @@ impl Transmitter for DuplicatingSocket {
     fn transmit(&self, transmit: &Transmit) -> io::Result<()> {
         self.udp.try_send(transmit)?;
         if self.is_copied(transmit) {
-            let copy = send_later(DelayedTransmit::of(transmit), self.env.clone(), self.udp.clone());
+            let copy =
+                send_later(DelayedTransmit::of(transmit), self.env.clone(), self.udp.clone());
             self.env.tasks().serve("quic.copy", copy).detach();
         }
         Ok(())
@@ -182,7 +192,8 @@ impl Transmitter for DuplicatingSocket {
 mod tests {
     use super::*;
 
-    /// Whether a small and a full packet are copied after some looks, in each of which 100 full packets were sent.
+    /// Whether a small and a full packet are copied after some looks, in each of which 100 full
+    /// packets were sent.
     fn are_copied(looks: u32, lost_packets: u64, delay_ms: u64) -> [bool; 2] {
         #[allow(clippy::disallowed_methods, reason = "the test needs any instant")]
         let now = Instant::now();
@@ -198,7 +209,11 @@ mod tests {
     fn bulk_data_is_copied_only_on_a_link_that_keeps_losing_it_without_a_queue() {
         assert_eq!(are_copied(0, 0, 0), [true, true], "there is no bulk data");
         assert_eq!(are_copied(3, 20, 0), [true, true]);
-        assert_eq!(are_copied(2, 20, 0), [true, false], "a full link may lose as many for a moment");
+        assert_eq!(
+            are_copied(2, 20, 0),
+            [true, false],
+            "a full link may lose as many for a moment"
+        );
         assert_eq!(are_copied(3, 2, 0), [true, false]);
     }
 

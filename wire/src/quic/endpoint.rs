@@ -22,11 +22,12 @@ const SERVER_NAME: &str = "beam";
 /// The default of quinn: the Ethernet MTU without IP and UDP headers.
 const UDP_PAYLOAD_MIN: u16 = 1472;
 
-/// The maximum UDP payload on loopback, in bytes. Above 6500, throughput collapses because of segmentation offload.
+/// The maximum UDP payload on loopback, in bytes. Above 6500, throughput collapses because of
+/// segmentation offload.
 const LOOPBACK_MTU: u16 = 6000;
 
-/// The maximum number of queued incoming handshakes, and the buffer of each: 16 MiB together. That is more than a cluster needs,
-/// and far below the default of quinn, which is 65,536 handshakes.
+/// The maximum number of queued incoming handshakes, and the buffer of each: 16 MiB together. That
+/// is more than a cluster needs, and far below the default of quinn, which is 65,536 handshakes.
 const INCOMING_MAX: usize = 256;
 const INCOMING_BYTES_MAX: u64 = 64 << 10;
 
@@ -49,18 +50,22 @@ pub struct EndpointOptions {
     pub keep_alive: Duration,
     /// A connection is closed if nothing was received for this long.
     pub idle_timeout: Duration,
-    /// The initial estimate of the round trip. It determines how soon a lost first packet is sent again.
+    /// The initial estimate of the round trip. It determines how soon a lost first packet is sent
+    /// again.
     pub initial_rtt: Duration,
-    /// The upper limit of path MTU discovery, as UDP payload in bytes. 1452 fits Ethernet. Up to 6000 is faster on loopback and
-    /// with jumbo frames; above 6500, throughput collapses because of segmentation offload.
+    /// The upper limit of path MTU discovery, as UDP payload in bytes. 1452 fits Ethernet. Up to
+    /// 6000 is faster on loopback and with jumbo frames; above 6500, throughput collapses because
+    /// of segmentation offload.
     pub mtu_max: u16,
-    /// The minimum congestion window, in bytes: bandwidth × round trip. Use it only with reserved bandwidth.
+    /// The minimum congestion window, in bytes: bandwidth × round trip. Use it only with reserved
+    /// bandwidth.
     pub window_floor: Option<u64>,
     /// The maximum number of concurrent streams that a peer may open on a connection.
     pub streams_max: u32,
     /// The maximum number of connections that one identity may have opened to this endpoint.
     pub connections_max: usize,
-    /// The key for stateless resets, by which peers detect a restart immediately. It must stay the same over restarts.
+    /// The key for stateless resets, by which peers detect a restart immediately. It must stay the
+    /// same over restarts.
     pub reset_key: [u8; 64],
 }
 
@@ -78,9 +83,11 @@ pub enum EndpointError {
     /// The TLS configuration is not usable for QUIC.
     #[error("the TLS configuration is not usable for QUIC: {0}")]
     Tls(String),
-    /// A new certificate is for another identity. Peers would reject it, because they know the running one from its hello.
+    /// A new certificate is for another identity. Peers would reject it, because they know the
+    /// running one from its hello.
     #[error(
-        "the new certificate is for {found}, but this is {running}: issue one for the same name, datacenter and roles, or restart"
+        "the new certificate is for {found}, but this is {running}: issue one for the same name, \
+         datacenter and roles, or restart"
     )]
     Identity {
         /// The identity in the new certificate.
@@ -119,7 +126,12 @@ impl Endpoint {
     ///
     /// # Errors
     /// If the port cannot be opened, or the TLS configuration is unusable.
-    pub fn open(env: &Env, bind: SocketAddr, tls: Tls, options: EndpointOptions) -> Result<Endpoint, EndpointError> {
+    pub fn open(
+        env: &Env,
+        bind: SocketAddr,
+        tls: Tls,
+        options: EndpointOptions,
+    ) -> Result<Endpoint, EndpointError> {
         let reset_key = ring::hmac::Key::new(ring::hmac::HMAC_SHA256, &options.reset_key);
         let mut config = quinn::EndpointConfig::new(Arc::new(reset_key));
         let random = env.clone();
@@ -131,14 +143,28 @@ impl Endpoint {
         let client = client_config(env, &tls, &options)?;
         let server = server_config(env, &tls, &options)?;
         let bound = |source| EndpointError::Bind { address: bind, source };
-        let socket = Arc::new(TransmitBy(DuplicatingSocket::new(env.clone(), env.bind(bind).map_err(bound)?)));
+        let socket = Arc::new(TransmitBy(DuplicatingSocket::new(
+            env.clone(),
+            env.bind(bind).map_err(bound)?,
+        )));
         let address = socket.local_addr().map_err(bound)?;
         let runtime = env.quinn_runtime();
         let quinn =
-            quinn::Endpoint::new_with_abstract_socket(config, server, socket.clone(), runtime).map_err(bound)?;
+            quinn::Endpoint::new_with_abstract_socket(config, server, socket.clone(), runtime)
+                .map_err(bound)?;
         let tls = Mutex::new(Current { grant: Arc::new(tls.grant()), tls, client });
         let changes = Watched::new(());
-        Ok(Endpoint { shared: Arc::new(Shared { env: env.clone(), quinn, socket, address, options, tls, changes }) })
+        Ok(Endpoint {
+            shared: Arc::new(Shared {
+                env: env.clone(),
+                quinn,
+                socket,
+                address,
+                options,
+                tls,
+                changes,
+            }),
+        })
     }
 
     /// The local address, with the assigned port.
@@ -151,8 +177,8 @@ impl Endpoint {
         self.shared.tls.lock().expect("assigning does not panic").tls.clone()
     }
 
-    /// Replaces the certificate, the trusted roots and the revocations. Open connections stay, unless the certificate of the peer
-    /// would be rejected now.
+    /// Replaces the certificate, the trusted roots and the revocations. Open connections stay,
+    /// unless the certificate of the peer would be rejected now.
     ///
     /// # Errors
     /// If the TLS configuration is unusable, or of another identity. The old one stays in use.
@@ -160,7 +186,10 @@ impl Endpoint {
         let s = &self.shared;
         let (running, _) = self.certified();
         if tls.identity != running {
-            return Err(EndpointError::Identity { found: tls.identity.to_string(), running: running.to_string() });
+            return Err(EndpointError::Identity {
+                found: tls.identity.to_string(),
+                running: running.to_string(),
+            });
         }
         let client = client_config(&s.env, &tls, &s.options)?;
         let server = server_config(&s.env, &tls, &s.options)?;
@@ -181,12 +210,17 @@ impl Endpoint {
     }
 
     /// Checks the certificate of an open connection against the current TLS configuration.
-    pub(super) fn check(&self, certificate: &CertificateDer<'_>, dialled: bool) -> Result<(), String> {
+    pub(super) fn check(
+        &self,
+        certificate: &CertificateDer<'_>,
+        dialled: bool,
+    ) -> Result<(), String> {
         let check = self.shared.tls.lock().expect("assigning does not panic").tls.check.clone();
         check(certificate, dialled)
     }
 
-    /// Closes all connections without waiting. Peers are notified if the process keeps running for a moment.
+    /// Closes all connections without waiting. Peers are notified if the process keeps running for
+    /// a moment.
     pub fn close_now(&self, why: &str) {
         self.shared.quinn.close(reason::DONE, why.as_bytes());
     }
@@ -204,7 +238,10 @@ impl Endpoint {
         (current.tls.identity.clone(), current.tls.not_after)
     }
 
-    pub(super) fn connect(&self, address: SocketAddr) -> Result<quinn::Connecting, quinn::ConnectError> {
+    pub(super) fn connect(
+        &self,
+        address: SocketAddr,
+    ) -> Result<quinn::Connecting, quinn::ConnectError> {
         let config = self.shared.tls.lock().expect("assigning does not panic").client.clone();
         self.shared.quinn.connect_with(config, address, SERVER_NAME)
     }
@@ -245,17 +282,22 @@ pub impl Endpoint {
     }
 }
 
-fn client_config(env: &Env, tls: &Tls, options: &EndpointOptions) -> Result<quinn::ClientConfig, EndpointError> {
+fn client_config(
+    env: &Env,
+    tls: &Tls,
+    options: &EndpointOptions,
+) -> Result<quinn::ClientConfig, EndpointError> {
     let mut client = rustls::ClientConfig::clone(&tls.client);
     // A resumed session would skip the verification of certificates, which may have expired since.
     client.resumption = rustls::client::Resumption::disabled();
     client.enable_early_data = false;
-    let crypto = QuicClientConfig::try_from(client).map_err(|e| EndpointError::Tls(e.to_string()))?;
+    let crypto =
+        QuicClientConfig::try_from(client).map_err(|e| EndpointError::Tls(e.to_string()))?;
     let mut config = quinn::ClientConfig::new(Arc::new(crypto));
     let random = env.clone();
-    config
-        .transport_config(Arc::new(transport(options)))
-        .initial_dst_cid_provider(Arc::new(move || quinn::ConnectionId::new(&random.random::<20>())));
+    config.transport_config(Arc::new(transport(options))).initial_dst_cid_provider(Arc::new(
+        move || quinn::ConnectionId::new(&random.random::<20>()),
+    ));
     Ok(config)
 }
 
@@ -268,8 +310,10 @@ fn server_config(
     let mut server = rustls::ServerConfig::clone(server);
     server.send_tls13_tickets = 0;
     server.max_early_data_size = 0;
-    let crypto = QuicServerConfig::try_from(server).map_err(|e| EndpointError::Tls(e.to_string()))?;
-    let token_key = ring::hkdf::Salt::new(ring::hkdf::HKDF_SHA256, &[]).extract(&env.random::<64>());
+    let crypto =
+        QuicServerConfig::try_from(server).map_err(|e| EndpointError::Tls(e.to_string()))?;
+    let token_key =
+        ring::hkdf::Salt::new(ring::hkdf::HKDF_SHA256, &[]).extract(&env.random::<64>());
     let mut config = quinn::ServerConfig::new(Arc::new(crypto), Arc::new(token_key));
     // Tokens for later connections would only save a round trip during an attack.
     let mut tokens = quinn::ValidationTokenConfig::default();
@@ -307,7 +351,9 @@ fn transport(options: &EndpointOptions) -> quinn::TransportConfig {
         .initial_rtt(options.initial_rtt)
         .mtu_discovery_config(Some(discovery))
         .ack_frequency_config(Some(acks))
-        .congestion_controller_factory(Arc::new(CongestionConfig { floor: options.window_floor.unwrap_or(0) }));
+        .congestion_controller_factory(Arc::new(CongestionConfig {
+            floor: options.window_floor.unwrap_or(0),
+        }));
     transport
 }
 
@@ -329,7 +375,8 @@ impl quinn::ConnectionIdGenerator for ConnectionIds {
 }
 
 impl EndpointOptions {
-    /// For peers on the same network: smaller windows, and a low initial estimate of the round trip.
+    /// For peers on the same network: smaller windows, and a low initial estimate of the round
+    /// trip.
     pub fn lan(reset_key: [u8; 64]) -> Self {
         Self {
             stream_window: 2 << 20,
@@ -351,7 +398,8 @@ impl EndpointOptions {
             stream_window: 16 << 20,
             connection_window: 32 << 20,
             send_window: 32 << 20,
-            // A peer is considered dead after 4 unanswered keep-alives. With less, a stalled machine would look dead.
+            // A peer is considered dead after 4 unanswered keep-alives. With less, a stalled
+            // machine would look dead.
             keep_alive: Duration::from_secs(1),
             idle_timeout: Duration::from_secs(4),
             initial_rtt: Duration::from_millis(100),

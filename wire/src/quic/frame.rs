@@ -7,7 +7,8 @@
 //! callee:  Reply(reply)*  Done | Error(error)             then the stream finishes
 //! ```
 //!
-//! Payloads are encoded with postcard. If a stream finishes before the last frame, the call was aborted.
+//! Payloads are encoded with postcard. If a stream finishes before the last frame, the call was
+//! aborted.
 
 use super::stream::{Input, Output};
 use crate::codec::{self, DecodeError};
@@ -26,18 +27,20 @@ pub use beam_env::TraceContext;
 /// The maximum payload of a frame, in bytes. It is checked before memory is allocated.
 pub const FRAME_BYTES_MAX: usize = 1 << 20;
 
-/// The same for replies, which may hold a term of the maximum size. Only callers accept such frames.
+/// The same for replies, which may hold a term of the maximum size. Only callers accept such
+/// frames.
 pub const REPLY_BYTES_MAX: usize = 50 << 20;
 
-/// The same for the first frame of a call, if all but [`FRAME_BYTES_MAX`] of it is the text of a query or an update.
+/// The same for the first frame of a call, if all but [`FRAME_BYTES_MAX`] of it is the text of a
+/// query or an update.
 pub(super) const OPEN_BYTES_MAX: usize = TEXT_BYTES_MAX + FRAME_BYTES_MAX;
 
-/// The memory for such long requests of one peer, in bytes: four of the longest. Each counts until its call ends, because the handler
-/// holds the text.
+/// The memory for such long requests of one peer, in bytes: four of the longest. Each counts until
+/// its call ends, because the handler holds the text.
 const LONG_REQUESTS_BYTES_MAX: usize = 4 * (HEAD_BYTES + OPEN_BYTES_MAX);
 
-/// The memory for other incomplete requests and items of one peer, over all its connections, in bytes. They are outside of the windows
-/// of QUIC, which ends where a frame is assembled.
+/// The memory for other incomplete requests and items of one peer, over all its connections, in
+/// bytes. They are outside of the windows of QUIC, which ends where a frame is assembled.
 pub(super) const REQUESTS_BYTES_MAX: usize = 64 << 20;
 
 /// Smaller frames do not count: with all its streams, a connection has 16 MiB of them.
@@ -124,17 +127,19 @@ impl From<FrameError> for CallError {
             FrameError::TooLarge { .. } => CallError::never(Code::TooLarge, text),
             FrameError::TooMany => CallError::later(Code::Overloaded, 100, text),
             FrameError::TooManyLong => CallError::later(Code::Overloaded, 1000, text),
-            FrameError::UnknownTag(_) | FrameError::Unexpected { .. } | FrameError::Malformed(_) => {
-                CallError::never(Code::Invalid, text)
-            }
-            FrameError::Truncated | FrameError::Aborted(_) | FrameError::Ended | FrameError::Lost(_) => {
-                CallError::elsewhere(Code::Disconnected, text)
-            }
+            FrameError::UnknownTag(_)
+            | FrameError::Unexpected { .. }
+            | FrameError::Malformed(_) => CallError::never(Code::Invalid, text),
+            FrameError::Truncated
+            | FrameError::Aborted(_)
+            | FrameError::Ended
+            | FrameError::Lost(_) => CallError::elsewhere(Code::Disconnected, text),
         }
     }
 }
 
-/// The memory that is left for the requests of a peer. Long ones have their own, so that they never block others.
+/// The memory that is left for the requests of a peer. Long ones have their own, so that they never
+/// block others.
 #[derive(Debug)]
 pub(super) struct Budget {
     left: AtomicUsize,
@@ -227,7 +232,9 @@ impl FrameReader {
         loop {
             if let Some(frame) = split_frame(&mut self.buffer, self.max)? {
                 if let Some(room) = &mut self.room {
-                    if let Some(reserved) = room.reserved.take().filter(|reserved| is_long(reserved.bytes)) {
+                    if let Some(reserved) =
+                        room.reserved.take().filter(|reserved| is_long(reserved.bytes))
+                    {
                         room.long_request = Some(reserved);
                         // What follows the frame would keep all of its memory.
                         self.buffer = BytesMut::from(&self.buffer[..]);
@@ -246,7 +253,9 @@ impl FrameReader {
     /// Allocates the buffer for a frame whose length has arrived.
     fn make_room(&mut self) -> Result<(), FrameError> {
         let Some(bytes) = frame_bytes(&self.buffer) else { return Ok(()) };
-        if let Some(room) = self.room.as_mut().filter(|room| room.reserved.is_none() && bytes > SMALL_BYTES) {
+        if let Some(room) =
+            self.room.as_mut().filter(|room| room.reserved.is_none() && bytes > SMALL_BYTES)
+        {
             room.reserved = Some(room.budget.reserve(bytes)?);
         }
         self.buffer.reserve(bytes - self.buffer.len());
@@ -274,13 +283,15 @@ impl FrameReader {
     }
 }
 
-/// The size of the frame at the start of the buffer, with its head; none if its length has not arrived.
+/// The size of the frame at the start of the buffer, with its head; none if its length has not
+/// arrived.
 fn frame_bytes(buffer: &[u8]) -> Option<usize> {
     let head = buffer.get(..HEAD_BYTES)?;
     Some(HEAD_BYTES + u32::from_le_bytes([head[0], head[1], head[2], head[3]]) as usize)
 }
 
-/// Takes a complete frame from the start of the buffer, if there is one. A length above the limit is rejected immediately.
+/// Takes a complete frame from the start of the buffer, if there is one. A length above the limit
+/// is rejected immediately.
 fn split_frame(buffer: &mut BytesMut, max: usize) -> Result<Option<(Tag, Bytes)>, FrameError> {
     let Some(bytes) = frame_bytes(buffer).map(|all| all - HEAD_BYTES) else { return Ok(None) };
     if bytes > max {
@@ -378,13 +389,15 @@ impl FrameWriter {
         self.stream.reset(why);
     }
 
-    /// Resolves when the peer stops receiving or the connection is lost; never if the peer received everything.
+    /// Resolves when the peer stops receiving or the connection is lost; never if the peer received
+    /// everything.
     pub fn stopped(&self) -> impl Future<Output = ()> + Send + 'static {
         self.stream.stopped()
     }
 }
 
-/// quinn finishes a stream that is dropped, so that a partial call would look complete. Resetting it prevents that.
+/// quinn finishes a stream that is dropped, so that a partial call would look complete. Resetting
+/// it prevents that.
 impl Drop for FrameWriter {
     fn drop(&mut self) {
         if !self.ended {
@@ -393,7 +406,11 @@ impl Drop for FrameWriter {
     }
 }
 
-fn put_frame<M: Serialize + ?Sized>(into: &mut BytesMut, tag: Tag, message: &M) -> Result<(), FrameError> {
+fn put_frame<M: Serialize + ?Sized>(
+    into: &mut BytesMut,
+    tag: Tag,
+    message: &M,
+) -> Result<(), FrameError> {
     let start = into.len();
     into.extend_from_slice(&[0, 0, 0, 0, tag as u8]);
     codec::append(message, into);
@@ -412,7 +429,11 @@ fn put_frame<M: Serialize + ?Sized>(into: &mut BytesMut, tag: Tag, message: &M) 
 }
 
 /// Checks the encoded request of a first frame with this payload: only its text may make it long.
-pub(super) fn check_request(kind: u16, request: &[u8], payload_bytes: usize) -> Result<(), CallError> {
+pub(super) fn check_request(
+    kind: u16,
+    request: &[u8],
+    payload_bytes: usize,
+) -> Result<(), CallError> {
     if payload_bytes <= FRAME_BYTES_MAX {
         return Ok(());
     }
@@ -441,7 +462,11 @@ mod tests {
 
     #[test]
     fn frames_have_the_documented_layout() {
-        let header = CallHeader { kind: 17, trace: TraceContext { trace: 1, span: 2 }, deadline_ms: Some(300) };
+        let header = CallHeader {
+            kind: 17,
+            trace: TraceContext { trace: 1, span: 2 },
+            deadline_ms: Some(300),
+        };
         let mut bytes = frame(Tag::Open, &(header.clone(), 7u8));
         assert_eq!(bytes.as_ref(), [7, 0, 0, 0, 1, 17, 1, 2, 1, 0xac, 2, 7]);
         let (tag, payload) = split_frame(&mut bytes, FRAME_BYTES_MAX).unwrap().unwrap();
@@ -471,7 +496,10 @@ mod tests {
         assert!(bytes.capacity() < 1024);
         let mut written = BytesMut::from(&b"before"[..]);
         let big = vec![0u8; FRAME_BYTES_MAX];
-        assert!(matches!(put_frame(&mut written, Tag::Item, &big), Err(FrameError::TooLarge { .. })));
+        assert!(matches!(
+            put_frame(&mut written, Tag::Item, &big),
+            Err(FrameError::TooLarge { .. })
+        ));
         assert!(put_frame(&mut BytesMut::new(), Tag::Reply, &big).is_ok());
         assert_eq!(written.as_ref(), b"before");
     }
@@ -479,11 +507,16 @@ mod tests {
     #[test]
     fn incomplete_requests_of_a_peer_share_a_budget() {
         let budget = Arc::new(Budget::default());
-        let taken: Vec<Reserved> = std::iter::from_fn(|| budget.reserve(FRAME_BYTES_MAX).ok()).collect();
+        let taken: Vec<Reserved> =
+            std::iter::from_fn(|| budget.reserve(FRAME_BYTES_MAX).ok()).collect();
         assert_eq!(taken.len(), REQUESTS_BYTES_MAX / FRAME_BYTES_MAX);
         assert_eq!(budget.reserve(1).err(), Some(FrameError::TooMany));
-        let long: Vec<Reserved> = std::iter::from_fn(|| budget.reserve(OPEN_BYTES_MAX).ok()).collect();
-        assert_eq!((long.len(), budget.reserve(OPEN_BYTES_MAX).err()), (4, Some(FrameError::TooManyLong)));
+        let long: Vec<Reserved> =
+            std::iter::from_fn(|| budget.reserve(OPEN_BYTES_MAX).ok()).collect();
+        assert_eq!(
+            (long.len(), budget.reserve(OPEN_BYTES_MAX).err()),
+            (4, Some(FrameError::TooManyLong))
+        );
         drop((taken, long));
         assert!(budget.reserve(FRAME_BYTES_MAX).is_ok() && budget.reserve(OPEN_BYTES_MAX).is_ok());
     }
@@ -498,6 +531,9 @@ mod tests {
     fn trailing_bytes_are_rejected() {
         let mut bytes = frame(Tag::Item, &(300u32, 0u8));
         let (_, payload) = split_frame(&mut bytes, FRAME_BYTES_MAX).unwrap().unwrap();
-        assert!(matches!(read::<u32>(&payload), Err(FrameError::Malformed(DecodeError::Trailing { count: 1, .. }))));
+        assert!(matches!(
+            read::<u32>(&payload),
+            Err(FrameError::Malformed(DecodeError::Trailing { count: 1, .. }))
+        ));
     }
 }

@@ -9,11 +9,14 @@ use bytes::Bytes;
 use futures::FutureExt;
 use std::sync::Arc;
 
-/// Reads a stream that arrives in these packets, as a node reads a call. Returns the request and the payloads after it.
+/// Reads a stream that arrives in these packets, as a node reads a call. Returns the request and
+/// the payloads after it.
 ///
 /// # Errors
 /// If the stream is not a call.
-pub fn read_frames<'a>(packets: impl IntoIterator<Item = &'a [u8]>) -> Result<Vec<Bytes>, CallError> {
+pub fn read_frames<'a>(
+    packets: impl IntoIterator<Item = &'a [u8]>,
+) -> Result<Vec<Bytes>, CallError> {
     let packets = pipe::Reader::of(packets.into_iter().map(Bytes::copy_from_slice).collect());
     let mut reader = FrameReader::of_requests(Input::Memory(packets), Arc::default());
     let reading = async {

@@ -1,19 +1,21 @@
 //! The transport: calls over QUIC, with mutual authentication by certificates.
 //!
-//! An [`Endpoint`] is a UDP port, and [`Peers`] the pool of its connections. A [`Peer`] is a connection whose handshake is
-//! complete. [`Peer::call`] makes a call, and a [`Service`] serves those of peers, in both directions on the same connection.
+//! An [`Endpoint`] is a UDP port, and [`Peers`] the pool of its connections. A [`Peer`] is a
+//! connection whose handshake is complete. [`Peer::call`] makes a call, and a [`Service`] serves
+//! those of peers, in both directions on the same connection.
 //!
-//! A call is one bidirectional stream of frames. Dropping a [`Caller`] cancels the call: the stream is reset in both directions,
-//! and the handler is dropped at its next await.
+//! A call is one bidirectional stream of frames. Dropping a [`Caller`] cancels the call: the stream
+//! is reset in both directions, and the handler is dropped at its next await.
 //!
 //! Guarantees:
-//! - no call is served before the certificate, cluster, name, datacenter and roles of the peer were checked, and none that
-//!   [`crate::message::allow`] does not permit;
+//! - no call is served before the certificate, cluster, name, datacenter and roles of the peer were
+//!   checked, and none that [`crate::message::allow`] does not permit;
 //! - a connection to a named node requires a certificate for that name, whatever DNS returned;
-//! - lengths are checked before memory is allocated, and nothing but its options may follow a request;
+//! - lengths are checked before memory is allocated, and nothing but its options may follow a
+//!   request;
 //! - a partial request is never taken for a complete one;
-//! - a connection is closed within a minute after the certificate of either side has expired, and at once when that of the peer
-//!   is revoked or its root is no longer trusted;
+//! - a connection is closed within a minute after the certificate of either side has expired, and
+//!   at once when that of the peer is revoked or its root is no longer trusted;
 //! - it is replaced before it ends, once either side has a newer certificate;
 //! - no address can take all places for handshakes, and no peer the memory for requests.
 
@@ -54,7 +56,8 @@ use std::time::Duration;
 pub struct Tls {
     /// For outgoing connections. It must verify the certificate of the peer, and present our own.
     pub client: Arc<rustls::ClientConfig>,
-    /// For incoming connections, with mandatory client certificates; none for clients, which accept no connections.
+    /// For incoming connections, with mandatory client certificates; none for clients, which accept
+    /// no connections.
     pub server: Option<Arc<rustls::ServerConfig>>,
     /// The identity in our certificate.
     pub identity: Identity,
@@ -66,7 +69,9 @@ pub struct Tls {
     pub check: Arc<CheckAgain>,
 }
 
-/// Checks a certificate that was valid when its connection was opened: its root may not be trusted any more, or it was revoked.
-/// If the peer sent intermediate certificates, their bytes follow those of its own certificate.
+/// Checks a certificate that was valid when its connection was opened: its root may not be trusted
+/// any more, or it was revoked. If the peer sent intermediate certificates, their bytes follow
+/// those of its own certificate.
 /// The second argument is true if we opened the connection. The error is a reason for people.
-pub type CheckAgain = dyn Fn(&rustls::pki_types::CertificateDer<'_>, bool) -> Result<(), String> + Send + Sync;
+pub type CheckAgain =
+    dyn Fn(&rustls::pki_types::CertificateDer<'_>, bool) -> Result<(), String> + Send + Sync;

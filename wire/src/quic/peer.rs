@@ -102,8 +102,14 @@ impl Peer {
     ///
     /// # Errors
     /// If the connection is lost or the deadline is exceeded.
-    pub async fn call<C: Call>(&self, request: &C, options: CallOptions) -> Result<Caller<C>, CallError> {
-        self.open(Encoded::of(request), Caller::<C>::after_request(), options).await.map(Caller::new)
+    pub async fn call<C: Call>(
+        &self,
+        request: &C,
+        options: CallOptions,
+    ) -> Result<Caller<C>, CallError> {
+        self.open(Encoded::of(request), Caller::<C>::after_request(), options)
+            .await
+            .map(Caller::new)
     }
 
     /// Starts a call on streams in memory, or else on the connection.
@@ -115,7 +121,8 @@ impl Peer {
     ) -> BoxFuture<'_, Result<(Items, Replies), CallError>> {
         Box::pin(async move {
             let request = to_supported(request, &self.support)?;
-            let (in_memory, callee) = self.neighbour.as_ref().and_then(|neighbour| neighbour.open(self)).unzip();
+            let (in_memory, callee) =
+                self.neighbour.as_ref().and_then(|neighbour| neighbour.open(self)).unzip();
             let streams = async {
                 if let Some(streams) = in_memory {
                     return Ok(streams);
@@ -133,7 +140,11 @@ impl Peer {
     ///
     /// # Errors
     /// The error of the peer; or if the connection is lost or the deadline is exceeded.
-    pub async fn ask<C: Call>(&self, request: &C, deadline: Instant) -> Result<C::Reply, CallError> {
+    pub async fn ask<C: Call>(
+        &self,
+        request: &C,
+        deadline: Instant,
+    ) -> Result<C::Reply, CallError> {
         Ok(codec::decode(&self.ask_encoded(Encoded::of(request), deadline).await?)?)
     }
 
@@ -152,13 +163,14 @@ impl Peer {
         self.connection.rtt()
     }
 
-    /// The number of datagrams that have arrived, also those that only acknowledge others. While it grows, the peer runs and its
-    /// packets get through.
+    /// The number of datagrams that have arrived, also those that only acknowledge others. While it
+    /// grows, the peer runs and its packets get through.
     pub fn datagrams_received(&self) -> u64 {
         self.connection.stats().udp_rx.datagrams
     }
 
-    /// The number of our packets that the peer has acknowledged. While it grows, packets get through in both directions.
+    /// The number of our packets that the peer has acknowledged. While it grows, packets get
+    /// through in both directions.
     pub fn packets_acknowledged(&self) -> u64 {
         super::congestion::acknowledged(&self.connection).packets
     }
@@ -188,22 +200,38 @@ pub impl Peer {
         certificate(self.connection()).ok()
     }
 
-    /// The same peer for calls that may be hedged. If it is in this process, it cannot hold up their caller by blocking.
+    /// The same peer for calls that may be hedged. If it is in this process, it cannot hold up
+    /// their caller by blocking.
     fn for_hedged_calls(self) -> Peer {
         Peer { start: Start::InTask, ..self }
     }
 
     /// Starts a call without items, and returns its encoded replies.
-    async fn call_encoded(&self, request: Encoded, deadline: Instant) -> Result<Replies, CallError> {
-        Ok(self.open(request, AfterRequest::Nothing, CallOptions { deadline: Some(deadline) }).await?.1)
+    async fn call_encoded(
+        &self,
+        request: Encoded,
+        deadline: Instant,
+    ) -> Result<Replies, CallError> {
+        Ok(self
+            .open(request, AfterRequest::Nothing, CallOptions { deadline: Some(deadline) })
+            .await?
+            .1)
     }
 
     /// As [`Peer::ask`], on encoded messages.
-    fn ask_encoded(&self, request: Encoded, deadline: Instant) -> BoxFuture<'_, Result<Bytes, CallError>> {
+    fn ask_encoded(
+        &self,
+        request: Encoded,
+        deadline: Instant,
+    ) -> BoxFuture<'_, Result<Bytes, CallError>> {
         Box::pin(async move {
             let kind = request.kind;
-            let wrong_count =
-                |what| CallError::never(Code::Invalid, format!("the peer sent {what} to {kind:?}, instead of one"));
+            let wrong_count = |what| {
+                CallError::never(
+                    Code::Invalid,
+                    format!("the peer sent {what} to {kind:?}, instead of one"),
+                )
+            };
             let mut replies = self.call_encoded(request, deadline).await?;
             let reply = replies.receive().await?.ok_or_else(|| wrong_count("no reply"))?;
             match replies.receive().await? {
@@ -218,7 +246,8 @@ pub impl Peer {
         super::congestion::acknowledged(&self.connection).bytes
     }
 
-    /// The number of packets that were sent, and of those that were lost. Probes of the path's MTU are not counted as lost.
+    /// The number of packets that were sent, and of those that were lost. Probes of the path's MTU
+    /// are not counted as lost.
     fn packets_sent_and_lost(&self) -> (u64, u64) {
         let path = self.connection.stats().path;
         (path.sent_packets, path.lost_packets)
@@ -262,8 +291,8 @@ pub(super) enum Refusal {
     #[error("invalid handshake: {0}")]
     NoHello(String),
     #[error(
-        "{peer} has {max} connections to this node, which is the limit: share one client in each process, close those that are not \
-         needed, or issue more certificates"
+        "{peer} has {max} connections to this node, which is the limit: share one client in each \
+         process, close those that are not needed, or issue more certificates"
     )]
     TooMany { peer: String, max: usize },
 }
@@ -276,7 +305,8 @@ pub(super) fn certified(connection: &Connection) -> Result<Certified, Refusal> {
 /// The certificate of the peer, followed by the intermediate certificates that it sent.
 pub(super) fn certificate(connection: &Connection) -> Result<CertificateDer<'static>, Refusal> {
     let identity = connection.peer_identity().ok_or(Refusal::NoCertificate)?;
-    let chain = identity.downcast::<Vec<CertificateDer<'static>>>().map_err(|_| Refusal::NoCertificate)?;
+    let chain =
+        identity.downcast::<Vec<CertificateDer<'static>>>().map_err(|_| Refusal::NoCertificate)?;
     if chain.is_empty() {
         return Err(Refusal::NoCertificate);
     }
@@ -288,14 +318,17 @@ pub(super) fn read_certificate(der: &CertificateDer<'_>) -> Result<Certified, Re
     let (_, certificate) = x509_parser::parse_x509_certificate(der).map_err(|e| unreadable(&e))?;
     let names = certificate.subject_alternative_name().map_err(|e| unreadable(&e))?;
     let names = names.map(|names| names.value.general_names.as_slice()).unwrap_or_default();
-    let uris: Vec<&str> =
-        names.iter().filter_map(|name| if let GeneralName::URI(uri) = name { Some(*uri) } else { None }).collect();
+    let uris: Vec<&str> = names
+        .iter()
+        .filter_map(|name| if let GeneralName::URI(uri) = name { Some(*uri) } else { None })
+        .collect();
     let [uri] = uris[..] else { return Err(Refusal::Uris(uris.len())) };
     let of_uri = uri.parse::<Principal>().map_err(|e| Refusal::NoIdentity(e.to_string()))?;
     let Principal { identity, grant } = principal_of(&certificate, of_uri);
     let unix = |seconds: i64| Duration::from_secs(u64::try_from(seconds).unwrap_or(0));
     let validity = certificate.validity();
-    let (not_before, not_after) = (unix(validity.not_before.timestamp()), unix(validity.not_after.timestamp()));
+    let (not_before, not_after) =
+        (unix(validity.not_before.timestamp()), unix(validity.not_after.timestamp()));
     Ok(Certified { identity, grant, not_before, not_after })
 }
 
@@ -304,7 +337,10 @@ pub(super) fn check_cluster(certified: &Identity, ours: &Identity) -> Result<(),
     if certified.cluster() == ours.cluster() {
         return Ok(());
     }
-    Err(Refusal::Cluster { theirs: certified.cluster().to_string(), ours: ours.cluster().to_string() })
+    Err(Refusal::Cluster {
+        theirs: certified.cluster().to_string(),
+        ours: ours.cluster().to_string(),
+    })
 }
 
 /// Checks a hello against the certificate.
@@ -317,8 +353,13 @@ pub(super) fn check_hello(said: &Hello, certified: &Identity) -> Result<(), Refu
     };
     compare("cluster", said.cluster.as_str(), certified.cluster().as_str())?;
     compare("name", said.name.as_str(), certified.name().as_str())?;
-    let datacenter = |name: Option<&crate::Name>| name.map_or("none", crate::Name::as_str).to_owned();
-    compare("datacenter", &datacenter(said.datacenter.as_ref()), &datacenter(certified.datacenter()))?;
+    let datacenter =
+        |name: Option<&crate::Name>| name.map_or("none", crate::Name::as_str).to_owned();
+    compare(
+        "datacenter",
+        &datacenter(said.datacenter.as_ref()),
+        &datacenter(certified.datacenter()),
+    )?;
     let mut roles = said.roles.clone();
     roles.sort_unstable();
     let mut certified_roles = certified.role_names();
@@ -326,25 +367,37 @@ pub(super) fn check_hello(said: &Hello, certified: &Identity) -> Result<(), Refu
     compare("roles", &roles.join("."), &certified_roles.join("."))
 }
 
-/// The error for a lost connection. `Code::Denied` if one side rejected the other, rather than being unreachable.
+/// The error for a lost connection. `Code::Denied` if one side rejected the other, rather than
+/// being unreachable.
 pub(super) fn lost(e: &ConnectionError) -> CallError {
     // RFC 9001, section 4.8: 0x100 plus the TLS alert.
     let is_tls = |code: u64| (0x100..0x200).contains(&code);
     match e {
-        ConnectionError::ApplicationClosed(close) if close.error_code == reason::REFUSED => CallError::elsewhere(
-            Code::Denied,
-            format!("the peer rejected the connection: {}", String::from_utf8_lossy(&close.reason)),
-        ),
+        ConnectionError::ApplicationClosed(close) if close.error_code == reason::REFUSED => {
+            CallError::elsewhere(
+                Code::Denied,
+                format!(
+                    "the peer rejected the connection: {}",
+                    String::from_utf8_lossy(&close.reason)
+                ),
+            )
+        }
         ConnectionError::ApplicationClosed(close) if close.error_code == reason::TOO_MANY => {
             CallError::elsewhere(Code::Overloaded, String::from_utf8_lossy(&close.reason))
         }
         ConnectionError::ConnectionClosed(close) if is_tls(close.error_code.into()) => {
             let why = tls_fault(close.error_code.into());
-            CallError::elsewhere(Code::Denied, format!("the peer rejected our certificate: {why} ({close})"))
+            CallError::elsewhere(
+                Code::Denied,
+                format!("the peer rejected our certificate: {why} ({close})"),
+            )
         }
         ConnectionError::TransportError(error) if is_tls(error.code.into()) => {
             let why = tls_fault(error.code.into());
-            CallError::elsewhere(Code::Denied, format!("the certificate of the peer was rejected: {why} ({error})"))
+            CallError::elsewhere(
+                Code::Denied,
+                format!("the certificate of the peer was rejected: {why} ({error})"),
+            )
         }
         _ => FrameError::Lost(e.clone()).into(),
     }
@@ -385,7 +438,10 @@ mod tests {
             Hello { roles: vec!["api".into()], ..truth.clone() },
             Hello { roles: vec![], ..truth.clone() },
         ] {
-            assert!(matches!(check_hello(&lie, &certified), Err(Refusal::Mismatch { .. })), "{lie:?}");
+            assert!(
+                matches!(check_hello(&lie, &certified), Err(Refusal::Mismatch { .. })),
+                "{lie:?}"
+            );
         }
         let client = identity("spiffe://beam/client/ann/role/writer");
         assert_eq!(check_hello(&Hello::of(&client, 1), &client), Ok(()));
@@ -394,8 +450,14 @@ mod tests {
 
     #[test]
     fn another_cluster_is_rejected() {
-        let (a, b) = (identity("spiffe://a/client/ann/role/writer"), identity("spiffe://b/client/ann/role/writer"));
+        let (a, b) = (
+            identity("spiffe://a/client/ann/role/writer"),
+            identity("spiffe://b/client/ann/role/writer"),
+        );
         assert_eq!(check_cluster(&a, &a), Ok(()));
-        assert_eq!(check_cluster(&a, &b), Err(Refusal::Cluster { theirs: "a".into(), ours: "b".into() }));
+        assert_eq!(
+            check_cluster(&a, &b),
+            Err(Refusal::Cluster { theirs: "a".into(), ours: "b".into() })
+        );
     }
 }

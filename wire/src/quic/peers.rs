@@ -1,4 +1,5 @@
-//! The connection pool of an endpoint: opens, accepts, reuses and closes connections, and serves the calls on them.
+//! The connection pool of an endpoint: opens, accepts, reuses and closes connections, and serves
+//! the calls on them.
 
 use crate::internal::EndpointInternals;
 use crate::internal::PeerInternals;
@@ -42,7 +43,8 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, oneshot};
 use tokio::time::Instant;
 
-/// The timeout for connecting to one address, with the handshake: two round trips, and one lost packet.
+/// The timeout for connecting to one address, with the handshake: two round trips, and one lost
+/// packet.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long an address is tried alone before the next one is tried as well (RFC 8305, section 5).
@@ -51,22 +53,25 @@ const NEXT_ADDRESS_AFTER: Duration = Duration::from_millis(250);
 /// The timeout for the handshake of an incoming connection.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// After a failed connection attempt, further ones to the same target fail immediately for this long.
+/// After a failed connection attempt, further ones to the same target fail immediately for this
+/// long.
 const DIAL_PAUSE: Duration = Duration::from_millis(200);
 
-/// How long a connection waits for a place if others from the same address have taken all that it may have, and how often it
-/// tries: a burst of honest clients behind one address is over sooner.
+/// How long a connection waits for a place if others from the same address have taken all that it
+/// may have, and how often it tries: a burst of honest clients behind one address is over sooner.
 const PLACE_TIMEOUT: Duration = Duration::from_secs(1);
 const PLACE_INTERVAL: Duration = Duration::from_millis(50);
 
 /// How many connections may wait for that. Further ones are refused.
 const WAITING_MAX: usize = 128;
 
-/// How often the wall clock is compared with the end of a connection. The monotonic clock stands still while a machine sleeps.
+/// How often the wall clock is compared with the end of a connection. The monotonic clock stands
+/// still while a machine sleeps.
 const CLOCK_INTERVAL: Duration = Duration::from_secs(30);
 
-/// The calls of a connection that begin together. If they are brief, they end before more begin: their data then stays in the
-/// processor's caches, and the caller handles their replies while the next ones run.
+/// The calls of a connection that begin together. If they are brief, they end before more begin:
+/// their data then stays in the processor's caches, and the caller handles their replies while the
+/// next ones run.
 const CALLS_TOGETHER: usize = 16;
 
 /// The target of a connection. The certificate of the peer must match it.
@@ -76,11 +81,12 @@ pub struct Target {
     pub node: Option<Name>,
     /// The datacenter of the node; none for any.
     pub datacenter: Option<Name>,
-    /// A role that it must have; none for any. Without it, whoever controls DNS and has the key of any node could answer in
-    /// place of the log.
+    /// A role that it must have; none for any. Without it, whoever controls DNS and has the key of
+    /// any node could answer in place of the log.
     pub role: Option<Role>,
-    /// The addresses to try, in this order but alternating between IPv6 and IPv4. The next one is tried when one has failed, or after
-    /// 250 ms. The placeholder of a [host name](crate::topology::Address) is resolved for each connection attempt.
+    /// The addresses to try, in this order but alternating between IPv6 and IPv4. The next one is
+    /// tried when one has failed, or after 250 ms. The placeholder of a [host
+    /// name](crate::topology::Address) is resolved for each connection attempt.
     pub addresses: Vec<SocketAddr>,
 }
 
@@ -132,24 +138,33 @@ impl Peers {
     pub fn start(env: Env, endpoint: Endpoint, service: Arc<dyn Service>) -> Peers {
         let (places, waiting) = (Arc::default(), Arc::new(Semaphore::new(WAITING_MAX)));
         let opened = Arc::new(Opened::new(endpoint.connections_max()));
-        let inner = Inner { env, endpoint, service, places, waiting, opened, state: ShardedLock::default() };
+        let inner = Inner {
+            env,
+            endpoint,
+            service,
+            places,
+            waiting,
+            opened,
+            state: ShardedLock::default(),
+        };
         let peers = Peers { inner: Arc::new(inner) };
         // The task ends when the endpoint is closed, or with its environment.
         peers.inner.env.tasks().serve("quic.accept", peers.clone().accept()).detach();
         peers
     }
 
-    /// From now on, a failed connection attempt makes this directory ask DNS again: the address may be wrong, or other nodes may
-    /// have taken over.
+    /// From now on, a failed connection attempt makes this directory ask DNS again: the address may
+    /// be wrong, or other nodes may have taken over.
     pub fn report_failures_to(&self, directory: &Directory) {
         self.inner.state().failed_dials = directory.failed_dials();
     }
 
-    /// Returns a connection to the target: an existing one, or a new one. Concurrent callers share one connection attempt, which
-    /// takes at most 2 s per address, and 5 s to resolve a host name.
+    /// Returns a connection to the target: an existing one, or a new one. Concurrent callers share
+    /// one connection attempt, which takes at most 2 s per address, and 5 s to resolve a host name.
     ///
     /// # Errors
-    /// If no address leads to the target. For 200 ms after a failure, further calls fail immediately with the same error.
+    /// If no address leads to the target. For 200 ms after a failure, further calls fail
+    /// immediately with the same error.
     pub async fn peer(&self, target: &Target, lane: Lane) -> Result<Peer, CallError> {
         let found = self.inner.read().find(target, lane);
         if let Some(peer) = found {
@@ -168,7 +183,9 @@ impl Peers {
             let key = (target.clone(), lane);
             match state.dials.get(&key) {
                 Some(Dial::Underway(dial)) => dial.clone(),
-                Some(Dial::Failed { until, error }) if self.inner.env.now() < *until => return Err(error.clone()),
+                Some(Dial::Failed { until, error }) if self.inner.env.now() < *until => {
+                    return Err(error.clone());
+                }
                 _ => {
                     let dial = self.start_dial(key.clone());
                     state.dials.insert(key, Dial::Underway(dial.clone()));
@@ -183,7 +200,12 @@ impl Peers {
     ///
     /// # Errors
     /// As [`Peer::call`].
-    pub async fn call<C: Call>(&self, peer: &Peer, request: &C, deadline: Instant) -> Result<Caller<C>, CallError> {
+    pub async fn call<C: Call>(
+        &self,
+        peer: &Peer,
+        request: &C,
+        deadline: Instant,
+    ) -> Result<Caller<C>, CallError> {
         peer.call(request, CallOptions { deadline: Some(deadline) }).await
     }
 
@@ -192,9 +214,15 @@ impl Peers {
         self.inner.state().connections.values().map(|peer| peer.info().clone()).collect()
     }
 
-    /// The connection on which a call has arrived, to call back; none if it is gone. `caller` is [`Incoming::peer`](super::Incoming::peer).
+    /// The connection on which a call has arrived, to call back; none if it is gone. `caller` is
+    /// [`Incoming::peer`](super::Incoming::peer).
     pub fn connection_of(&self, caller: &Arc<PeerInfo>) -> Option<Peer> {
-        self.inner.state().connections.values().find(|peer| Arc::ptr_eq(peer.shared_info(), caller)).cloned()
+        self.inner
+            .state()
+            .connections
+            .values()
+            .find(|peer| Arc::ptr_eq(peer.shared_info(), caller))
+            .cloned()
     }
 
     /// The newest open connection to each node, for calls.
@@ -209,7 +237,8 @@ impl Peers {
         &self.inner.endpoint
     }
 
-    /// Connects in a separate task, so that it continues for other callers if the first one is cancelled.
+    /// Connects in a separate task, so that it continues for other callers if the first one is
+    /// cancelled.
     fn start_dial(&self, key: DialKey) -> Shared<BoxFuture<'static, Result<Peer, CallError>>> {
         let (done, outcome) = oneshot::channel();
         let peers = self.clone();
@@ -218,12 +247,16 @@ impl Peers {
             peers.log_dial(&key.0, &dialled);
             let mut state = peers.inner.state();
             let now = peers.inner.env.now();
-            state.dials.retain(|_, dial| !matches!(dial, Dial::Failed { until, .. } if *until <= now));
+            state
+                .dials
+                .retain(|_, dial| !matches!(dial, Dial::Failed { until, .. } if *until <= now));
             match &dialled {
                 Ok(_) => state.dials.remove(&key),
                 Err(error) => {
                     state.failed_dials.update(|()| {});
-                    state.dials.insert(key, Dial::Failed { until: now + DIAL_PAUSE, error: error.clone() })
+                    state
+                        .dials
+                        .insert(key, Dial::Failed { until: now + DIAL_PAUSE, error: error.clone() })
                 }
             };
             drop(state);
@@ -249,19 +282,24 @@ impl Peers {
         }
     }
 
-    /// Replaces the connection of a client that has a new certificate, even if the connection is idle. Nodes would
-    /// otherwise report that the client's certificate was not renewed.
+    /// Replaces the connection of a client that has a new certificate, even if the connection is
+    /// idle. Nodes would otherwise report that the client's certificate was not renewed.
     fn show_new_certificate(&self, old: &Peer) {
         let PeerInfo { hello, remote, lane, .. } = old.info();
-        let target = Target { node: Some(hello.name.clone()), datacenter: None, role: None, addresses: vec![*remote] };
+        let target = Target {
+            node: Some(hello.name.clone()),
+            datacenter: None,
+            role: None,
+            addresses: vec![*remote],
+        };
         let newest = self.inner.state().find(&target, *lane);
         if newest.is_some_and(|newest| Arc::ptr_eq(newest.shared_info(), old.shared_info())) {
             self.replace(target, *lane, None);
         }
     }
 
-    /// Opens a further connection; with `after`, only if it lasts longer than that. New calls use it as soon as it is
-    /// open, and those under way stay where they are.
+    /// Opens a further connection; with `after`, only if it lasts longer than that. New calls use
+    /// it as soon as it is open, and those under way stay where they are.
     fn replace(&self, target: Target, lane: Lane, after: Option<Duration>) {
         let peers = self.clone();
         let task = async move {
@@ -272,12 +310,22 @@ impl Peers {
         self.inner.env.tasks().serve("quic.replace", task).detach();
     }
 
-    async fn dial(&self, target: &Target, lane: Lane, after: Option<Duration>) -> Result<Peer, CallError> {
+    async fn dial(
+        &self,
+        target: &Target,
+        lane: Lane,
+        after: Option<Duration>,
+    ) -> Result<Peer, CallError> {
         let name = || target.node.as_ref().map_or("a node".to_owned(), Name::to_string);
         let env = &self.inner.env;
         let dial = |address: SocketAddr| async move {
-            let dialled = env.timeout(DIAL_TIMEOUT, self.dial_address(target, lane, address, after)).await;
-            (address, dialled.unwrap_or_else(|_| Err(CallError::elsewhere(Code::Unavailable, "timed out"))))
+            let dialled =
+                env.timeout(DIAL_TIMEOUT, self.dial_address(target, lane, address, after)).await;
+            (
+                address,
+                dialled
+                    .unwrap_or_else(|_| Err(CallError::elsewhere(Code::Unavailable, "timed out"))),
+            )
         };
         let hosts = self.inner.state().hosts.clone();
         let resolved = hosts.resolve(env, &target.addresses, Fallback::LastKnown).await;
@@ -299,16 +347,26 @@ impl Peers {
             dials.extend(left.next().map(dial));
         }
         if failures.is_empty() {
-            return Err(CallError::elsewhere(Code::Unavailable, format!("{} has no known address", name())));
+            return Err(CallError::elsewhere(
+                Code::Unavailable,
+                format!("{} has no known address", name()),
+            ));
         }
         let code = if denied { Code::Denied } else { Code::Unavailable };
-        Err(CallError::elsewhere(code, format!("cannot connect to {}: {}", name(), failures.join("; "))))
+        Err(CallError::elsewhere(
+            code,
+            format!("cannot connect to {}: {}", name(), failures.join("; ")),
+        ))
     }
 
     async fn accept(self) {
         while let Some(incoming) = self.inner.endpoint.accept().await {
             let from = incoming.remote_address();
-            match self.inner.places.admit(from.ip(), incoming.remote_address_validated() || !incoming.may_retry()) {
+            match self
+                .inner
+                .places
+                .admit(from.ip(), incoming.remote_address_validated() || !incoming.may_retry())
+            {
                 Admission::Accept(place) => {
                     let handshake = self.clone().shake(incoming, place);
                     self.inner.env.tasks().serve("quic.welcome", handshake).detach();
@@ -358,8 +416,8 @@ impl Peers {
         }
     }
 
-    /// Adds a connection to the pool, and serves its calls until it ends, or until the certificate of either side ends. An incoming
-    /// one is counted until then.
+    /// Adds a connection to the pool, and serves its calls until it ends, or until the certificate
+    /// of either side ends. An incoming one is counted until then.
     fn admit(
         &self,
         connection: Connection,
@@ -432,7 +490,11 @@ impl Peers {
         loop {
             for _ in 0..CALLS_TOGETHER {
                 let Ok((send, receive)) = peer.connection().accept_bi().await else { return };
-                self.dispatch(peer, FrameWriter::new(send), FrameReader::of_requests(receive, budget.clone()));
+                self.dispatch(
+                    peer,
+                    FrameWriter::new(send),
+                    FrameReader::of_requests(receive, budget.clone()),
+                );
             }
             beam_env::runtime::let_brief_tasks_end(&self.inner.env).await;
         }
@@ -440,8 +502,14 @@ impl Peers {
 
     fn dispatch(&self, peer: &Peer, writer: FrameWriter, reader: FrameReader) {
         let Inner { env, service, .. } = &*self.inner;
-        let call =
-            dispatch(env.clone(), service.clone(), peer.shared_info().clone(), peer.grant().clone(), writer, reader);
+        let call = dispatch(
+            env.clone(),
+            service.clone(),
+            peer.shared_info().clone(),
+            peer.grant().clone(),
+            writer,
+            reader,
+        );
         env.tasks().serve("quic.call", call).detach();
     }
 }
@@ -450,22 +518,29 @@ impl Peers {
 #[easy_ext::ext(PeersInternals)]
 #[allow(async_fn_in_trait, reason = "it has one implementation")]
 pub impl Peers {
-    /// From now on, logs a warning with the reason when attempts to connect to a node have failed for 3 s. The warning
-    /// is repeated every 10 minutes, and the end of the outage is logged, too.
+    /// From now on, logs a warning with the reason when attempts to connect to a node have failed
+    /// for 3 s. The warning is repeated every 10 minutes, and the end of the outage is logged, too.
     fn log_failures(&self) {
         self.inner.state().outages.get_or_insert_default();
     }
 
-    /// Checks that a node answers at one of the target's addresses. [`Peers::peer`] does not show that, because it also
-    /// returns a connection to an address that the node had before.
+    /// Checks that a node answers at one of the target's addresses. [`Peers::peer`] does not show
+    /// that, because it also returns a connection to an address that the node had before.
     ///
     /// # Errors
     /// If no node answers there, or another one; or if its host name cannot be resolved now.
     async fn check_address(&self, target: &Target) -> Result<(), CallError> {
-        let any_node = Target { node: None, datacenter: None, role: None, addresses: self.resolve(target).await? };
+        let any_node = Target {
+            node: None,
+            datacenter: None,
+            role: None,
+            addresses: self.resolve(target).await?,
+        };
         let peer = self.peer(&any_node, Lane::Calls).await?;
         let PeerInfo { identity, remote, .. } = peer.info();
-        let other_node = |refusal: Refusal| CallError::elsewhere(Code::Unavailable, format!("{remote}: {refusal}"));
+        let other_node = |refusal: Refusal| {
+            CallError::elsewhere(Code::Unavailable, format!("{remote}: {refusal}"))
+        };
         target.check(identity).map_err(other_node)
     }
 
@@ -489,9 +564,11 @@ pub impl Peers {
     }
 }
 
-/// IPv6 and IPv4 addresses in turn, so that a broken network of one kind costs one attempt (RFC 8305, section 4).
+/// IPv6 and IPv4 addresses in turn, so that a broken network of one kind costs one attempt (RFC
+/// 8305, section 4).
 fn alternating(addresses: &[SocketAddr]) -> Vec<SocketAddr> {
-    let (six, four): (Vec<SocketAddr>, Vec<SocketAddr>) = addresses.iter().partition(|address| address.is_ipv6());
+    let (six, four): (Vec<SocketAddr>, Vec<SocketAddr>) =
+        addresses.iter().partition(|address| address.is_ipv6());
     let turns = six.len().max(four.len());
     (0..turns).flat_map(|turn| six.get(turn).into_iter().chain(four.get(turn))).copied().collect()
 }
@@ -516,38 +593,48 @@ impl Target {
     /// Checks that the certificate of a peer matches the target.
     fn check(&self, identity: &Identity) -> Result<(), Refusal> {
         let other = |wanted: String| Err(Refusal::Other { found: identity.to_string(), wanted });
-        let Identity::Node { datacenter, node, .. } = identity else { return other("a node".into()) };
+        let Identity::Node { datacenter, node, .. } = identity else {
+            return other("a node".into());
+        };
         match (&self.node, &self.datacenter) {
             (Some(name), _) if name != node => other(format!("node {name}")),
             (_, Some(name)) if name != datacenter => other(format!("in datacenter {name}")),
             _ => match self.role {
-                Some(role) if !identity.has_role(role) => other(format!("a node with the role {role}")),
+                Some(role) if !identity.has_role(role) => {
+                    other(format!("a node with the role {role}"))
+                }
                 _ => Ok(()),
             },
         }
     }
 
-    /// Whether a connection leads to the node itself, and not to a tool that uses the node's certificate and serves no calls:
-    /// either it is outgoing, or it comes from the listen port of the node. The IP address may differ from that in DNS, if the
-    /// node has several or is behind a router.
+    /// Whether a connection leads to the node itself, and not to a tool that uses the node's
+    /// certificate and serves no calls: either it is outgoing, or it comes from the listen port of
+    /// the node. The IP address may differ from that in DNS, if the node has several or is behind a
+    /// router.
     fn is_at(&self, info: &PeerInfo) -> bool {
         info.dialled || self.addresses.iter().any(|address| address.port() == info.remote.port())
     }
 }
 
 impl State {
-    /// The newest open connection: after a restart of the peer, older ones are dead but may not have timed out yet.
+    /// The newest open connection: after a restart of the peer, older ones are dead but may not
+    /// have timed out yet.
     fn find(&self, target: &Target, lane: Lane) -> Option<Peer> {
-        let fits =
-            |peer: &&Peer| peer.info().lane == lane && !peer.is_closed() && target.check(&peer.info().identity).is_ok();
+        let fits = |peer: &&Peer| {
+            peer.info().lane == lane
+                && !peer.is_closed()
+                && target.check(&peer.info().identity).is_ok()
+        };
         match &target.node {
             Some(node) => {
                 let itself = |peer: &&Peer| target.is_at(peer.info());
                 self.nodes.get(node)?.iter().rev().filter(itself).find(fits).cloned()
             }
             None => {
-                let there =
-                    |peer: &&Peer| target.addresses.iter().any(|at| self.hosts.leads_to(*at, peer.info().remote));
+                let there = |peer: &&Peer| {
+                    target.addresses.iter().any(|at| self.hosts.leads_to(*at, peer.info().remote))
+                };
                 self.connections.values().rev().filter(there).find(fits).cloned()
             }
         }
@@ -569,10 +656,11 @@ impl State {
         self.next += 1;
         if let Identity::Node { node, .. } = &peer.info().identity {
             let same = self.nodes.entry(node.clone()).or_default();
-            // A new process at the same address means that the old one is gone. A tool that uses the node's certificate has another
-            // address, and replaces nothing.
+            // A new process at the same address means that the old one is gone. A tool that uses
+            // the node's certificate has another address, and replaces nothing.
             let gone = |old: &&Peer| {
-                old.info().remote == peer.info().remote && old.info().hello.boot != peer.info().hello.boot
+                old.info().remote == peer.info().remote
+                    && old.info().hello.boot != peer.info().hello.boot
             };
             for old in same.iter().filter(gone) {
                 old.connection().close(reason::REPLACED, b"the node has restarted");

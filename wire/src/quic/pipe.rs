@@ -1,4 +1,5 @@
-//! A stream in memory, for a call within one node. Each call has two, so a pipe is one small allocation.
+//! A stream in memory, for a call within one node. Each call has two, so a pipe is one small
+//! allocation.
 
 use bytes::Bytes;
 use std::collections::VecDeque;
@@ -10,7 +11,8 @@ use tokio::task::coop::poll_proceed;
 /// The writes that wait for their reader.
 const WRITES_MAX: usize = 8;
 
-/// Dropping it ends the stream. A reset looks like that, too: the reader notices that the last frame is missing.
+/// Dropping it ends the stream. A reset looks like that, too: the reader notices that the last
+/// frame is missing.
 pub(super) struct Writer(Arc<Pipe>);
 
 /// Dropping it stops the writer.
@@ -43,7 +45,8 @@ impl Pipe {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Changes the state, and then wakes a task. A waker may run any code, so the lock is free by then.
+    /// Changes the state, and then wakes a task. A waker may run any code, so the lock is free by
+    /// then.
     fn change(&self, change: impl FnOnce(&mut State) -> Option<Waker>) {
         let waiting = change(&mut self.state());
         waiting.into_iter().for_each(Waker::wake);
@@ -59,7 +62,11 @@ fn wait<T>(waker: &mut Option<Waker>, cx: &Context<'_>) -> Poll<T> {
 
 impl Writer {
     /// Takes the bytes, once there is room.
-    pub fn poll_write(&mut self, cx: &mut Context<'_>, bytes: &mut Bytes) -> Poll<Result<(), Stopped>> {
+    pub fn poll_write(
+        &mut self,
+        cx: &mut Context<'_>,
+        bytes: &mut Bytes,
+    ) -> Poll<Result<(), Stopped>> {
         let budget = ready!(poll_proceed(cx));
         let mut state = self.0.state();
         if state.is_stopped {
@@ -107,7 +114,11 @@ impl Reader {
         let budget = ready!(poll_proceed(cx));
         let mut state = self.0.state();
         let Some(bytes) = state.writes.pop_front() else {
-            return if state.has_ended || state.is_stopped { Poll::Ready(None) } else { wait(&mut state.reader, cx) };
+            return if state.has_ended || state.is_stopped {
+                Poll::Ready(None)
+            } else {
+                wait(&mut state.reader, cx)
+            };
         };
         let writer = state.writer.take();
         drop(state);

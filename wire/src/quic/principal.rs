@@ -1,8 +1,9 @@
 //! Reads from a certificate which databases its holder may use.
 //!
-//! The URI names them. There is one exception, because earlier releases refuse such a URI, and a gateway must reach their nodes during
-//! an upgrade: Beam's own authority grants all databases by a unit in the subject, and leaves the URI as it was. The unit means
-//! nothing in a certificate of another authority, which may copy the subject from a request without looking at it.
+//! The URI names them. There is one exception, because earlier releases refuse such a URI, and a
+//! gateway must reach their nodes during an upgrade: Beam's own authority grants all databases by a
+//! unit in the subject, and leaves the URI as it was. The unit means nothing in a certificate of
+//! another authority, which may copy the subject from a request without looking at it.
 
 use super::Tls;
 use crate::database::{Grant, Principal};
@@ -30,9 +31,11 @@ pub fn principal_of(certificate: &X509Certificate<'_>, of_uri: Principal) -> Pri
 /// Methods of [`Tls`] that are not part of the SDK.
 #[easy_ext::ext(TlsInternals)]
 pub impl Tls {
-    /// The databases of our own certificate. This parses it; [`Endpoint::grant`](super::Endpoint::grant) does not.
+    /// The databases of our own certificate. This parses it;
+    /// [`Endpoint::grant`](super::Endpoint::grant) does not.
     fn grant(&self) -> Grant {
-        let schemes = self.client.crypto_provider().signature_verification_algorithms.supported_schemes();
+        let schemes =
+            self.client.crypto_provider().signature_verification_algorithms.supported_schemes();
         let own = self.client.client_auth_cert_resolver.resolve(&[], &schemes);
         let certified = own.and_then(|own| super::peer::read_certificate(own.cert.first()?).ok());
         // Peers refuse a certificate that cannot be read.

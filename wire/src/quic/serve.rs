@@ -1,7 +1,10 @@
-//! The server side of a call. The dispatcher checks permissions and deadlines before it invokes a service.
+//! The server side of a call. The dispatcher checks permissions and deadlines before it invokes a
+//! service.
 
 use super::PeerInfo;
-use super::frame::{self, CallHeader, FrameError, FrameReader, FrameWriter, Tag, TraceContext, reason};
+use super::frame::{
+    self, CallHeader, FrameError, FrameReader, FrameWriter, Tag, TraceContext, reason,
+};
 use super::untyped::{deadline, passed};
 use crate::codec;
 use crate::database::Grant;
@@ -43,7 +46,8 @@ pub trait Service: Send + Sync + 'static {
     /// Our hello, which each new connection starts with.
     fn hello(&self) -> Hello;
 
-    /// The calls that it serves. A service that was written for version 0.1.0 goes on getting those of that version.
+    /// The calls that it serves. A service that was written for version 0.1.0 goes on getting those
+    /// of that version.
     fn support(&self) -> Support {
         Support::of_released(self.hello().format)
     }
@@ -51,8 +55,8 @@ pub trait Service: Send + Sync + 'static {
     /// Learns of a call that the peer was not permitted to make.
     fn denied(&self, _peer: &PeerInfo, _error: &CallError) {}
 
-    /// Serves a call that the peer is permitted to make. An error is sent to the caller. The future is dropped if the caller
-    /// cancels the call or disconnects, or if the deadline is exceeded.
+    /// Serves a call that the peer is permitted to make. An error is sent to the caller. The future
+    /// is dropped if the caller cancels the call or disconnects, or if the deadline is exceeded.
     fn serve(&self, call: Incoming) -> BoxFuture<'static, Result<(), CallError>>;
 }
 
@@ -161,7 +165,8 @@ pub impl Incoming {
         self.reader.is_in_memory()
     }
 
-    /// As [`Incoming::open`], which refuses a call that names a database. This returns the database instead, if there is one.
+    /// As [`Incoming::open`], which refuses a call that names a database. This returns the database
+    /// instead, if there is one.
     fn open_in_database<C: Call>(self) -> Result<(Option<DatabaseKey>, Handle<C>), CallError> {
         assert_eq!(self.kind, C::KIND, "a call was opened as another kind");
         let InDatabase { request, database } = decode_request(&self.request)?;
@@ -176,12 +181,15 @@ impl<C: Call> Handle<C> {
     }
 
     /// Sends a reply. If the future is cancelled, the reply is still sent, before the next one.
-    pub fn reply(&mut self, reply: &C::Reply) -> impl Future<Output = Result<(), CallError>> + Send + use<'_, C> {
+    pub fn reply(
+        &mut self,
+        reply: &C::Reply,
+    ) -> impl Future<Output = Result<(), CallError>> + Send + use<'_, C> {
         self.replies.reply(reply)
     }
 
-    /// As [`Handle::reply`], but it is sent with the next reply or [`Handle::flush`]. One of these should follow: once the
-    /// handler has returned, a slow reader gets only seconds.
+    /// As [`Handle::reply`], but it is sent with the next reply or [`Handle::flush`]. One of these
+    /// should follow: once the handler has returned, a slow reader gets only seconds.
     ///
     /// # Errors
     /// If it does not fit into a frame.
@@ -241,7 +249,10 @@ impl<C: Call> ItemReader<C> {
 
 impl<C: Call> ReplyWriter<C> {
     /// Sends a reply. If the future is cancelled, the reply is still sent, before the next one.
-    pub fn reply(&mut self, reply: &C::Reply) -> impl Future<Output = Result<(), CallError>> + Send + use<'_, C> {
+    pub fn reply(
+        &mut self,
+        reply: &C::Reply,
+    ) -> impl Future<Output = Result<(), CallError>> + Send + use<'_, C> {
         // Encoded before the first await, so that replies need not be `Sync`.
         match self.writer.push(reply) {
             Ok(()) => self.writer.flush(),
@@ -250,7 +261,8 @@ impl<C: Call> ReplyWriter<C> {
     }
 }
 
-/// A writer that is lent to a handler. When the handler drops it, the dispatcher gets it back, to send the last frame.
+/// A writer that is lent to a handler. When the handler drops it, the dispatcher gets it back, to
+/// send the last frame.
 struct Lent {
     writer: Option<FrameWriter>,
     home: Option<oneshot::Sender<FrameWriter>>,
@@ -274,7 +286,9 @@ impl Lent {
 
     fn push_encoded(&mut self, reply: &[u8]) -> Result<(), CallError> {
         match &mut self.translate {
-            Some(translate) => translate(reply)?.iter().for_each(|reply| self.get().push_encoded(Tag::Reply, reply)),
+            Some(translate) => translate(reply)?
+                .iter()
+                .for_each(|reply| self.get().push_encoded(Tag::Reply, reply)),
             None => self.get().push_encoded(Tag::Reply, reply),
         }
         Ok(())
@@ -333,7 +347,8 @@ pub(super) async fn dispatch(
     let (lent, mut returned) = Lent::new(writer);
     let incoming = Incoming { kind, peer, deadline, trace, grant, request, reader, writer: lent };
     // Inside of the async block, because the service may also panic before it returns its future.
-    let serving = AssertUnwindSafe(trace.scope(async move { service.serve(incoming).await })).catch_unwind();
+    let serving =
+        AssertUnwindSafe(trace.scope(async move { service.serve(incoming).await })).catch_unwind();
     let outcome = {
         tokio::pin!(serving);
         let served = async {
@@ -353,8 +368,9 @@ pub(super) async fn dispatch(
             }
         };
         // A handler that ends at once needs no timer, but none may go on after its deadline.
-        let is_late =
-            poll_fn(|_| if deadline.is_some_and(|at| env.now() >= at) { Poll::Ready(()) } else { Poll::Pending });
+        let is_late = poll_fn(|_| {
+            if deadline.is_some_and(|at| env.now() >= at) { Poll::Ready(()) } else { Poll::Pending }
+        });
         tokio::select! {
             biased;
             () = &mut stopped => None,
@@ -363,7 +379,8 @@ pub(super) async fn dispatch(
             () = late => Some((Err(passed()), None)),
         }
     };
-    // The handler was dropped, so the writer was returned. If another task still has it, dropping it there resets the stream.
+    // The handler was dropped, so the writer was returned. If another task still has it, dropping
+    // it there resets the stream.
     match outcome {
         None => {
             if let Ok(mut writer) = returned.try_recv() {
@@ -407,13 +424,21 @@ async fn open_in_time(
 }
 
 /// Reads the first frame, and checks the permissions of the caller.
-async fn open(env: &Env, peer: &PeerInfo, grant: &Grant, reader: &mut FrameReader) -> Result<Opened, CallError> {
+async fn open(
+    env: &Env,
+    peer: &PeerInfo,
+    grant: &Grant,
+    reader: &mut FrameReader,
+) -> Result<Opened, CallError> {
     let (header, request) = first_frame(reader).await.map_err(|error| match error {
         FrameError::TooLarge { .. } => CallError::from(TextTooLong),
         error => error.into(),
     })?;
     let kind = Kind::from_number(header.kind).ok_or_else(|| {
-        CallError::never(Code::UnknownKind, format!("this release does not support calls of kind {}", header.kind))
+        CallError::never(
+            Code::UnknownKind,
+            format!("this release does not support calls of kind {}", header.kind),
+        )
     })?;
     if !is_planted(Bug::RoleUnchecked) {
         allow::check(&peer.identity, grant, kind)?;
@@ -426,7 +451,9 @@ async fn open(env: &Env, peer: &PeerInfo, grant: &Grant, reader: &mut FrameReade
 }
 
 /// Reads the header of a call, and the bytes of its request.
-pub(super) async fn first_frame(reader: &mut FrameReader) -> Result<(CallHeader, Bytes), FrameError> {
+pub(super) async fn first_frame(
+    reader: &mut FrameReader,
+) -> Result<(CallHeader, Bytes), FrameError> {
     match reader.frame().await? {
         Some((Tag::Open, mut payload)) => {
             let (header, request) = codec::take::<CallHeader>(&payload)?;
@@ -455,7 +482,8 @@ const MESSAGE_BYTES_MAX: usize = 64 * 1024;
 
 fn short(mut e: CallError) -> CallError {
     if e.message.len() > MESSAGE_BYTES_MAX {
-        let cut = (0..=MESSAGE_BYTES_MAX).rev().find(|i| e.message.is_char_boundary(*i)).unwrap_or(0);
+        let cut =
+            (0..=MESSAGE_BYTES_MAX).rev().find(|i| e.message.is_char_boundary(*i)).unwrap_or(0);
         e.message.truncate(cut);
         e.message.push('…');
     }

@@ -43,7 +43,11 @@ impl From<SendStream> for Output {
 
 impl Input {
     /// Appends what has arrived. False at the end.
-    pub fn poll_read(&mut self, cx: &mut Context<'_>, buffer: &mut BytesMut) -> Poll<Result<bool, FrameError>> {
+    pub fn poll_read(
+        &mut self,
+        cx: &mut Context<'_>,
+        buffer: &mut BytesMut,
+    ) -> Poll<Result<bool, FrameError>> {
         let stream = match self {
             Input::Quic(stream) => stream,
             Input::Memory(reader) => {
@@ -53,11 +57,16 @@ impl Input {
         };
         // On the stack: in a future, they would be copied with it and with each one around it.
         let mut chunks = [const { Bytes::new() }; CHUNKS];
-        let count = ready!(pin!(stream.read_chunks(&mut chunks)).poll(cx)).map_err(|error| match error {
-            ReadError::Reset(why) => FrameError::Aborted(why),
-            ReadError::ConnectionLost(e) => FrameError::Lost(e),
-            ReadError::ClosedStream | ReadError::IllegalOrderedRead | ReadError::ZeroRttRejected => FrameError::Ended,
-        })?;
+        let count =
+            ready!(pin!(stream.read_chunks(&mut chunks)).poll(cx)).map_err(
+                |error| match error {
+                    ReadError::Reset(why) => FrameError::Aborted(why),
+                    ReadError::ConnectionLost(e) => FrameError::Lost(e),
+                    ReadError::ClosedStream
+                    | ReadError::IllegalOrderedRead
+                    | ReadError::ZeroRttRejected => FrameError::Ended,
+                },
+            )?;
         chunks[..count.unwrap_or(0)].iter().for_each(|chunk| buffer.extend_from_slice(chunk));
         Poll::Ready(Ok(count.is_some()))
     }
@@ -74,7 +83,8 @@ impl Input {
 impl Drop for Input {
     fn drop(&mut self) {
         if let Input::Quic(stream) = self {
-            // Consumes an end of stream that has already arrived. Otherwise quinn would tell the peer to stop.
+            // Consumes an end of stream that has already arrived. Otherwise quinn would tell the
+            // peer to stop.
             let _ = stream.read_chunk(1, true).now_or_never();
         }
     }
@@ -88,7 +98,9 @@ impl Output {
                 Ok(_) => Ok(()),
                 Err(WriteError::Stopped(why)) => Err(FrameError::Aborted(why)),
                 Err(WriteError::ConnectionLost(e)) => Err(FrameError::Lost(e)),
-                Err(WriteError::ClosedStream | WriteError::ZeroRttRejected) => Err(FrameError::Ended),
+                Err(WriteError::ClosedStream | WriteError::ZeroRttRejected) => {
+                    Err(FrameError::Ended)
+                }
             },
             Output::Memory(writer) => {
                 let writer = writer.as_mut().ok_or(FrameError::Ended)?;
@@ -125,7 +137,9 @@ impl Output {
                 stream.stopped().then(unless_complete).left_future()
             }
             Output::Memory(writer) => {
-                OptionFuture::from(writer.as_ref().map(pipe::Writer::stopped)).map(drop).right_future()
+                OptionFuture::from(writer.as_ref().map(pipe::Writer::stopped))
+                    .map(drop)
+                    .right_future()
             }
         }
     }

@@ -1,10 +1,12 @@
 //! The client side of a call, on encoded messages. [`super::call`] adds the types.
 //!
-//! An `async fn` is compiled again in each crate that awaits it, so these functions return boxed futures.
+//! An `async fn` is compiled again in each crate that awaits it, so these functions return boxed
+//! futures.
 
 use super::CallOptions;
 use super::frame::{
-    self, CallHeader, FRAME_BYTES_MAX, FrameError, FrameReader, FrameWriter, Tag, TraceContext, reason,
+    self, CallHeader, FRAME_BYTES_MAX, FrameError, FrameReader, FrameWriter, Tag, TraceContext,
+    reason,
 };
 use super::stream::{Input, Output};
 use crate::env::Env;
@@ -51,16 +53,25 @@ pub(super) async fn open(
     after: AfterRequest,
     options: CallOptions,
 ) -> Result<(Items, Replies), CallError> {
-    let trace = TraceContext::current().unwrap_or_else(|| TraceContext { trace: env.random_u128(), span: 0 });
+    let trace = TraceContext::current()
+        .unwrap_or_else(|| TraceContext { trace: env.random_u128(), span: 0 });
     let clock = Deadline { env: env.clone(), at: options.deadline };
     let header = CallHeader { kind: request.kind as u16, trace, deadline_ms: clock.left_ms() };
     let (send, receive) = clock.within(streams).await??;
 
-    let mut items = Items { writer: FrameWriter::new(send), is_finished: false, clock: clock.clone() };
+    let mut items =
+        Items { writer: FrameWriter::new(send), is_finished: false, clock: clock.clone() };
     let is_long = items.writer.push_open(&header, &request.bytes())? > FRAME_BYTES_MAX;
     drop(request);
     let reader = FrameReader::of_replies(receive);
-    let mut replies = Replies { reader, is_over: false, is_long, clock, translate, translated: Default::default() };
+    let mut replies = Replies {
+        reader,
+        is_over: false,
+        is_long,
+        clock,
+        translate,
+        translated: Default::default(),
+    };
 
     let sending = match after {
         AfterRequest::Items => items.flush(),
@@ -132,7 +143,9 @@ impl Replies {
                     None => return Ok(Some(payload)),
                 },
                 (Tag::Done, payload) => return Ok(frame::read(&payload).map(|()| None)?),
-                (Tag::Error, payload) if self.is_long => return Err(refusal_of_long(frame::read(&payload)?)),
+                (Tag::Error, payload) if self.is_long => {
+                    return Err(refusal_of_long(frame::read(&payload)?));
+                }
                 (Tag::Error, payload) => return Err(frame::read(&payload)?),
                 (found, _) => return Err(FrameError::Unexpected { found }.into()),
             }
@@ -155,9 +168,11 @@ impl Drop for Replies {
     }
 }
 
-/// Earlier releases refuse a long text as too large a frame. That is a call which they don't support, and other nodes may.
+/// Earlier releases refuse a long text as too large a frame. That is a call which they don't
+/// support, and other nodes may.
 fn refusal_of_long(error: CallError) -> CallError {
-    let is_of_frame = error.message.starts_with("a frame of ") && error.message.ends_with(" the limit of 1048576");
+    let is_of_frame = error.message.starts_with("a frame of ")
+        && error.message.ends_with(" the limit of 1048576");
     if error.code == Code::TooLarge && is_of_frame {
         return CallError::never(Code::UnknownKind, "its release takes texts of at most 1 MiB");
     }

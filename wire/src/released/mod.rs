@@ -1,7 +1,9 @@
-//! Translates between today's calls and those of version 0.1.0, which had a new kind for each new field.
+//! Translates between today's calls and those of version 0.1.0, which had a new kind for each new
+//! field.
 //!
-//! `send` turns a request into one that its peer supports, and `receive` turns the request of such a peer into today's.
-//! Both translate the replies back, and leave five calls of later versions to `variants`. No other code makes or serves a kind that has been replaced.
+//! `send` turns a request into one that its peer supports, and `receive` turns the request of such
+//! a peer into today's. Both translate the replies back, and leave five calls of later versions to
+//! `variants`. No other code makes or serves a kind that has been replaced.
 
 mod receive;
 mod send;
@@ -23,7 +25,8 @@ use bytes::Bytes;
 use serde::Serialize;
 
 /// Turns one encoded reply into those that the caller expects.
-pub(crate) type TranslateReply = Box<dyn FnMut(&[u8]) -> Result<Vec<Bytes>, DecodeError> + Send + Sync>;
+pub(crate) type TranslateReply =
+    Box<dyn FnMut(&[u8]) -> Result<Vec<Bytes>, DecodeError> + Send + Sync>;
 
 /// The request that is served in place of another one.
 pub(crate) struct Translated {

@@ -3,21 +3,26 @@
 use super::{Translated, variants};
 use crate::CallError;
 use crate::message::Kind;
-use crate::message::api::{ApiQuery, ApiRead, ApiTransact, ApiUpdate, ApiUpdateCounted, ApiWatch, CountedOutcome};
+use crate::message::api::{
+    ApiQuery, ApiRead, ApiTransact, ApiUpdate, ApiUpdateCounted, ApiWatch, CountedOutcome,
+};
 use crate::message::backup::{ApiBackups, Backups, LogBackupNote, LogBackups};
 use crate::message::contain::{QueryText, ViewPieceOf};
 use crate::message::fragment::{FragmentOptions, FragmentRows, ViewFragment, ViewLanguages};
 use crate::message::history::ApiTransactFor;
 use crate::message::log::{LogAppendMarked, LogFollow, Place};
 use crate::message::options::{
-    ApiExplainWith, ApiQueryWith, ApiUpdateWith, Purpose, RequestOptions, ViewQueryWith, ViewTraverseWith,
+    ApiExplainWith, ApiQueryWith, ApiUpdateWith, Purpose, RequestOptions, ViewQueryWith,
+    ViewTraverseWith,
 };
-use crate::message::ownership::{ApiBackupDetails, DetailedBackups, LogBackupDetails, LogBackupUpdate, WriterActivity};
+use crate::message::ownership::{
+    ApiBackupDetails, DetailedBackups, LogBackupDetails, LogBackupUpdate, WriterActivity,
+};
 use crate::message::query::{ApiExplain, ViewPiece, ViewQuery, ViewTraverse};
 use crate::message::request::{
-    ApiEvaluate, ApiModify, ApiPlan, FragmentReply, FragmentRequest, QueryBody, QueryOptions, TermsOptions,
-    TermsRequest, TransactOptions, TransactRequest, TraverseOptions, TraverseRequest, UpdateOptions, ViewEvaluate,
-    WatchRequest,
+    ApiEvaluate, ApiModify, ApiPlan, FragmentReply, FragmentRequest, QueryBody, QueryOptions,
+    TermsOptions, TermsRequest, TransactOptions, TransactRequest, TraverseOptions, TraverseRequest,
+    UpdateOptions, ViewEvaluate, WatchRequest,
 };
 use crate::message::scope::{ApiQueryScoped, ApiUpdateScoped, Scope};
 use crate::message::tagged::decode_request;
@@ -50,17 +55,26 @@ pub(crate) fn to_current(kind: Kind, bytes: &[u8]) -> Result<Option<Translated>,
         Kind::ApiExplainWith => plan(decode_request(bytes)?),
 
         Kind::ApiUpdate => {
-            let request = ApiUpdateScoped { update: decode_request(bytes)?, counted: false, scope: Scope::default() };
+            let request = ApiUpdateScoped {
+                update: decode_request(bytes)?,
+                counted: false,
+                scope: Scope::default(),
+            };
             Translated::with_replies(scoped_update(request), |counted| [counted.outcome])
         }
         Kind::ApiUpdateCounted => {
             let ApiUpdateCounted { update } = decode_request(bytes)?;
-            counted_update(scoped_update(ApiUpdateScoped { update, counted: true, scope: Scope::default() }))
+            counted_update(scoped_update(ApiUpdateScoped {
+                update,
+                counted: true,
+                scope: Scope::default(),
+            }))
         }
         Kind::ApiUpdateScoped => counted_update(scoped_update(decode_request(bytes)?)),
         Kind::ApiUpdateWith => counted_update(update_with(decode_request(bytes)?)),
         Kind::ApiTransactFor => {
-            let ApiTransactFor { transact: ApiTransact { command, wait }, user } = decode_request(bytes)?;
+            let ApiTransactFor { transact: ApiTransact { command, wait }, user } =
+                decode_request(bytes)?;
             let options = TransactOptions { user: Some(user), ..TransactOptions::default() };
             Translated::to(TransactRequest { command, wait, options })
         }
@@ -76,15 +90,26 @@ pub(crate) fn to_current(kind: Kind, bytes: &[u8]) -> Result<Option<Translated>,
 
         Kind::ViewQuery => {
             let query = decode_request(bytes)?;
-            view_query(ViewQueryWith { query, union_default_graph: None, infer: None, purpose: Purpose::Answer })
+            view_query(ViewQueryWith {
+                query,
+                union_default_graph: None,
+                infer: None,
+                purpose: Purpose::Answer,
+            })
         }
         Kind::ViewQueryWith => view_query(decode_request(bytes)?),
         Kind::ViewFragment => Translated::with_replies(fragment(decode_request(bytes)?), rows_of),
         Kind::ViewPiece => piece(as_its_own_query(decode_request(bytes)?)),
         Kind::ViewPieceOf => piece(decode_request(bytes)?),
         Kind::ViewTraverseWith => {
-            let ViewTraverseWith { traverse: ViewTraverse { at, range, traversal }, graphs } = decode_request(bytes)?;
-            Translated::to(TraverseRequest { at, range, traversal, options: TraverseOptions { graphs: Some(graphs) } })
+            let ViewTraverseWith { traverse: ViewTraverse { at, range, traversal }, graphs } =
+                decode_request(bytes)?;
+            Translated::to(TraverseRequest {
+                at,
+                range,
+                traversal,
+                options: TraverseOptions { graphs: Some(graphs) },
+            })
         }
         Kind::ViewLanguages => {
             let ViewLanguages { terms: ViewTerms { at, ids } } = decode_request(bytes)?;
@@ -92,16 +117,21 @@ pub(crate) fn to_current(kind: Kind, bytes: &[u8]) -> Result<Option<Translated>,
         }
 
         Kind::LogAppend => {
-            Translated::with_replies(LogAppendMarked { append: decode_request(bytes)? }, |marked| [marked.appended])
+            Translated::with_replies(LogAppendMarked { append: decode_request(bytes)? }, |marked| {
+                [marked.appended]
+            })
         }
-        Kind::LogRead => {
-            Translated::with_replies(LogFollow { read: decode_request(bytes)?, place: None }, |frame| [frame.entries])
-        }
+        Kind::LogRead => Translated::with_replies(
+            LogFollow { read: decode_request(bytes)?, place: None },
+            |frame| [frame.entries],
+        ),
         Kind::LogBackups => {
             let LogBackups { archived } = decode_request(bytes)?;
             Translated::with_replies(LogBackupDetails { archived }, without_details)
         }
-        Kind::LogBackupNote => Translated::with_replies(backup_update(decode_request(bytes)?), without_details),
+        Kind::LogBackupNote => {
+            Translated::with_replies(backup_update(decode_request(bytes)?), without_details)
+        }
         _ => return variants::to_current(kind, bytes),
     }))
 }
@@ -111,8 +141,20 @@ fn scoped(query: ApiQuery, scope: Scope) -> ApiQueryWith {
 }
 
 fn query(request: ApiQueryWith) -> ApiEvaluate {
-    let ApiQueryWith { query: ApiQuery { sparql, base_iri, position }, scope, options, in_transaction } = request;
-    let RequestOptions { union_default_graph, tenant, federates, infer, purpose, protects_settings: _ } = options;
+    let ApiQueryWith {
+        query: ApiQuery { sparql, base_iri, position },
+        scope,
+        options,
+        in_transaction,
+    } = request;
+    let RequestOptions {
+        union_default_graph,
+        tenant,
+        federates,
+        infer,
+        purpose,
+        protects_settings: _,
+    } = options;
     let options = QueryOptions {
         base_iri,
         scope,
@@ -144,12 +186,27 @@ fn counted_update(request: ApiModify) -> Translated {
 }
 
 fn scoped_update(ApiUpdateScoped { update, counted, scope }: ApiUpdateScoped) -> ApiModify {
-    update_with(ApiUpdateWith { update, counted, scope, options: RequestOptions::default(), condition: None })
+    update_with(ApiUpdateWith {
+        update,
+        counted,
+        scope,
+        options: RequestOptions::default(),
+        condition: None,
+    })
 }
 
-fn update_with(ApiUpdateWith { update, counted, scope, options, condition }: ApiUpdateWith) -> ApiModify {
+fn update_with(
+    ApiUpdateWith { update, counted, scope, options, condition }: ApiUpdateWith,
+) -> ApiModify {
     let ApiUpdate { sparql, base_iri, id, at_least } = update;
-    let RequestOptions { union_default_graph, protects_settings, tenant, federates, infer, purpose: _ } = options;
+    let RequestOptions {
+        union_default_graph,
+        protects_settings,
+        tenant,
+        federates,
+        infer,
+        purpose: _,
+    } = options;
     let options = UpdateOptions {
         base_iri,
         scope,
@@ -166,17 +223,22 @@ fn update_with(ApiUpdateWith { update, counted, scope, options, condition }: Api
     ApiModify { sparql, id, options }
 }
 
-fn view_query(ViewQueryWith { query, union_default_graph, infer, purpose }: ViewQueryWith) -> Translated {
+fn view_query(
+    ViewQueryWith { query, union_default_graph, infer, purpose }: ViewQueryWith,
+) -> Translated {
     let ViewQuery { at, sparql, base_iri, scope, wanted, repeatable } = query;
-    let options = QueryOptions { base_iri, scope, union_default_graph, infer, ..QueryOptions::default() };
+    let options =
+        QueryOptions { base_iri, scope, union_default_graph, infer, ..QueryOptions::default() };
     Translated::to(ViewEvaluate { body: body(sparql, purpose), at, wanted, repeatable, options })
 }
 
 /// The api node has not named the query, so the fragment stands for it.
 fn as_its_own_query(piece: ViewPiece) -> ViewPieceOf {
     let text = &piece.piece.sparql;
-    let query =
-        QueryText { fingerprint: xxh3_64(text.as_bytes()), beginning: text.chars().take(BEGINNING_CHARS).collect() };
+    let query = QueryText {
+        fingerprint: xxh3_64(text.as_bytes()),
+        beginning: text.chars().take(BEGINNING_CHARS).collect(),
+    };
     ViewPieceOf { piece, query, memory_bytes: FRAGMENT_MEMORY_BYTES }
 }
 
@@ -188,7 +250,15 @@ fn piece(piece: ViewPieceOf) -> Translated {
 
 fn fragment(ViewFragment { piece, options: wanted }: ViewFragment) -> FragmentRequest {
     let ViewPieceOf { piece: ViewPiece { at, range, piece }, query, memory_bytes } = piece;
-    FragmentRequest { at, range, fragment: piece, query, memory_bytes, wanted, options: Default::default() }
+    FragmentRequest {
+        at,
+        range,
+        fragment: piece,
+        query,
+        memory_bytes,
+        wanted,
+        options: Default::default(),
+    }
 }
 
 /// A fragment without options has no other replies than rows.
@@ -198,7 +268,9 @@ fn rows_of(reply: FragmentReply) -> Option<FragmentRows> {
 
 fn backup_update(note: LogBackupNote) -> LogBackupUpdate {
     match note {
-        LogBackupNote::Report(report) => LogBackupUpdate::Report(report, None, WriterActivity::default()),
+        LogBackupNote::Report(report) => {
+            LogBackupUpdate::Report(report, None, WriterActivity::default())
+        }
         LogBackupNote::Drill(url, drill) => LogBackupUpdate::Drill(url, drill),
         LogBackupNote::Forget(url) => LogBackupUpdate::Forget(url),
     }

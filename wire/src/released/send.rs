@@ -1,13 +1,16 @@
 //! Turns a request into one that its peer supports.
 //!
-//! Options are taken apart without `..`, so a new one does not compile until it is translated, dropped or refused here.
-//! A request with an option that version 0.1.0 cannot express is refused before it is taken apart.
+//! Options are taken apart without `..`, so a new one does not compile until it is translated,
+//! dropped or refused here. A request with an option that version 0.1.0 cannot express is refused
+//! before it is taken apart.
 
 use super::Translated;
 use super::variants::to_variant;
 use super::{axioms_text, validation_text};
 use crate::message::Kind;
-use crate::message::api::{ApiQuery, ApiRead, ApiTransact, ApiUpdate, ApiWatch, CountedOutcome, WatchReply, Watched};
+use crate::message::api::{
+    ApiQuery, ApiRead, ApiTransact, ApiUpdate, ApiWatch, CountedOutcome, WatchReply, Watched,
+};
 use crate::message::backup::{ApiBackups, Backups, LogBackupNote, LogBackups};
 use crate::message::contain::ViewPieceOf;
 use crate::message::database::DATABASE_TAG;
@@ -15,19 +18,24 @@ use crate::message::fragment::{ViewFragment, ViewLanguages};
 use crate::message::history::ApiTransactFor;
 use crate::message::log::{AppendedMarked, Followed, LogAppendMarked, LogFollow, Place};
 use crate::message::options::{
-    ApiExplainWith, ApiQueryWith, ApiUpdateWith, Purpose, RequestOptions, ViewQueryWith, ViewTraverseWith,
+    ApiExplainWith, ApiQueryWith, ApiUpdateWith, Purpose, RequestOptions, ViewQueryWith,
+    ViewTraverseWith,
 };
-use crate::message::ownership::{ApiBackupDetails, DetailedBackups, LogBackupDetails, LogBackupUpdate};
+use crate::message::ownership::{
+    ApiBackupDetails, DetailedBackups, LogBackupDetails, LogBackupUpdate,
+};
 use crate::message::query::{ApiExplain, ViewPiece, ViewQuery, ViewTraverse};
 use crate::message::request::{
-    ApiEvaluate, ApiModify, ApiPlan, FragmentReply, FragmentRequest, QueryBody, QueryOptions, TermsOptions,
-    TermsRequest, TransactOptions, TransactRequest, TraverseOptions, TraverseRequest, UpdateOptions, UpdateReply,
-    ViewEvaluate, WatchOptions, WatchRequest,
+    ApiEvaluate, ApiModify, ApiPlan, FragmentReply, FragmentRequest, QueryBody, QueryOptions,
+    TermsOptions, TermsRequest, TransactOptions, TransactRequest, TraverseOptions, TraverseRequest,
+    UpdateOptions, UpdateReply, ViewEvaluate, WatchOptions, WatchRequest,
 };
 use crate::message::scope::{ApiQueryScoped, ApiUpdateScoped, Scope};
 use crate::message::support::Support;
 use crate::message::tagged::{Encoded, unknown_option};
-use crate::message::view::{Rollback, ViewInstances, ViewPlace, ViewState, ViewStatusReply, ViewTerms};
+use crate::message::view::{
+    Rollback, ViewInstances, ViewPlace, ViewState, ViewStatusReply, ViewTerms,
+};
 use crate::settings::SETTINGS_GRAPH;
 use crate::{CallError, Code, LogIndex, Term, Version};
 
@@ -39,10 +47,12 @@ pub fn runs_whole_queries(view: &Support) -> bool {
     view.has(Kind::ViewEvaluate) || view.has(Kind::ViewQueryWith)
 }
 
-/// The request to send to a peer. Fails with `UnknownKind` if the peer would miss a part of its meaning.
+/// The request to send to a peer. Fails with `UnknownKind` if the peer would miss a part of its
+/// meaning.
 pub(crate) fn to_supported(mut request: Encoded, peer: &Support) -> Result<Translated, CallError> {
     let kind = request.kind;
-    let is_supported = peer.has(kind) && request.options.iter().all(|option| peer.has_option(kind, option.tag));
+    let is_supported =
+        peer.has(kind) && request.options.iter().all(|option| peer.has_option(kind, option.tag));
     if is_supported {
         return Ok(Translated { request, replies: None });
     }
@@ -68,23 +78,27 @@ pub(crate) fn to_supported(mut request: Encoded, peer: &Support) -> Result<Trans
 /// Whether the calls of version 0.1.0 can express an option, or do without it, as without notices.
 fn has_released_field(kind: Kind, tag: u16) -> bool {
     match kind {
-        Kind::ApiEvaluate | Kind::ApiPlan | Kind::ViewEvaluate => tag <= 7 || tag == 10 || tag == 12,
+        Kind::ApiEvaluate | Kind::ApiPlan | Kind::ViewEvaluate => {
+            tag <= 7 || tag == 10 || tag == 12
+        }
         Kind::ApiModify => tag <= 10 || tag == 15,
         _ => tag != DATABASE_TAG,
     }
 }
 
-/// Translates a request into a call of version 0.1.0, or returns none if that version has no other call for it. A peer that lacks the returned call, too, refuses it.
+/// Translates a request into a call of version 0.1.0, or returns none if that version has no other
+/// call for it. A peer that lacks the returned call, too, refuses it.
 fn to_released(request: &Encoded, peer: &Support) -> Result<Option<Translated>, CallError> {
     Ok(Some(match request.kind {
         Kind::ApiEvaluate => query(request.decode()?, peer)?,
         Kind::ApiPlan => plan(request.decode()?, peer)?,
         Kind::ApiModify => update(request.decode()?, peer),
         Kind::ApiTransact if peer.has(Kind::ApiTransactFor) => {
-            let TransactRequest { command, wait, options: TransactOptions { user, .. } } = request.decode()?;
-            return Ok(
-                user.map(|user| Translated::to(ApiTransactFor { transact: ApiTransact { command, wait }, user }))
-            );
+            let TransactRequest { command, wait, options: TransactOptions { user, .. } } =
+                request.decode()?;
+            return Ok(user.map(|user| {
+                Translated::to(ApiTransactFor { transact: ApiTransact { command, wait }, user })
+            }));
         }
         Kind::ApiWatchFrom if !peer.has(Kind::ApiWatchFrom) => return Ok(watch(request.decode()?)),
         Kind::ApiBackupDetails => {
@@ -95,31 +109,39 @@ fn to_released(request: &Encoded, peer: &Support) -> Result<Option<Translated>, 
         Kind::ViewEvaluate => view_query(request.decode()?)?,
         Kind::ViewPartial => return Ok(fragment(request.decode()?)),
         Kind::ViewTraverse => {
-            let TraverseRequest { at, range, traversal, options: TraverseOptions { graphs } } = request.decode()?;
+            let TraverseRequest { at, range, traversal, options: TraverseOptions { graphs } } =
+                request.decode()?;
             let traverse = ViewTraverse { at, range, traversal };
             return Ok(graphs.map(|graphs| Translated::to(ViewTraverseWith { traverse, graphs })));
         }
         Kind::ViewTerms => {
-            let TermsRequest { at, ids, options: TermsOptions { languages_only } } = request.decode()?;
-            return Ok(languages_only.then(|| Translated::to(ViewLanguages { terms: ViewTerms { at, ids } })));
+            let TermsRequest { at, ids, options: TermsOptions { languages_only } } =
+                request.decode()?;
+            return Ok(languages_only
+                .then(|| Translated::to(ViewLanguages { terms: ViewTerms { at, ids } })));
         }
         Kind::ViewPlaces => Translated::with_replies(ViewInstances { watch: false }, |reply| {
             reply.instances.into_iter().map(|instance| place_of(instance.status))
         }),
 
         // Marks need command format 3, which is put in force only after all log nodes know them.
-        Kind::LogAppendMarked => Translated::with_replies(request.decode::<LogAppendMarked>()?.append, |appended| {
-            [AppendedMarked { appended, newest_mark: LogIndex(0) }]
-        }),
-        Kind::LogFollow => Translated::with_replies(request.decode::<LogFollow>()?.read, |entries| {
-            [Followed { entries, log: None, leader: None }]
-        }),
+        Kind::LogAppendMarked => {
+            Translated::with_replies(request.decode::<LogAppendMarked>()?.append, |appended| {
+                [AppendedMarked { appended, newest_mark: LogIndex(0) }]
+            })
+        }
+        Kind::LogFollow => {
+            Translated::with_replies(request.decode::<LogFollow>()?.read, |entries| {
+                [Followed { entries, log: None, leader: None }]
+            })
+        }
         Kind::LogBackupDetails => {
             let LogBackupDetails { archived } = request.decode()?;
             Translated::with_replies(LogBackups { archived }, with_details)
         }
         Kind::LogBackupUpdate => {
-            return Ok(backup_note(request.decode()?).map(|note| Translated::with_replies(note, with_details)));
+            return Ok(backup_note(request.decode()?)
+                .map(|note| Translated::with_replies(note, with_details)));
         }
         _ => return Ok(None),
     }))
@@ -137,23 +159,32 @@ fn query(request: ApiEvaluate, peer: &Support) -> Result<Translated, CallError> 
     Ok(if is_scoped {
         Translated::to(ApiQueryScoped { query, scope })
     } else if in_transaction {
-        Translated::to(ApiRead { sparql: query.sparql, base_iri: query.base_iri, position: query.position })
+        Translated::to(ApiRead {
+            sparql: query.sparql,
+            base_iri: query.base_iri,
+            position: query.position,
+        })
     } else {
         Translated::to(query)
     })
 }
 
-fn plan(ApiPlan { body, position, analyze, options }: ApiPlan, peer: &Support) -> Result<Translated, CallError> {
+fn plan(
+    ApiPlan { body, position, analyze, options }: ApiPlan,
+    peer: &Support,
+) -> Result<Translated, CallError> {
     let query = query_with(ApiEvaluate { body, position, options })?;
-    let needs_options =
-        query.scope != Scope::default() || needs_settings(&query.query.sparql, &query.scope, &query.options);
+    let needs_options = query.scope != Scope::default()
+        || needs_settings(&query.query.sparql, &query.scope, &query.options);
     if peer.has(Kind::ApiExplainWith) || needs_options {
         return Ok(Translated::to(ApiExplainWith { query, analyze }));
     }
     Ok(Translated::to(ApiExplain { query: query.query, analyze }))
 }
 
-fn query_with(ApiEvaluate { body, position, options }: ApiEvaluate) -> Result<ApiQueryWith, CallError> {
+fn query_with(
+    ApiEvaluate { body, position, options }: ApiEvaluate,
+) -> Result<ApiQueryWith, CallError> {
     let QueryOptions {
         base_iri,
         scope,
@@ -170,11 +201,25 @@ fn query_with(ApiEvaluate { body, position, options }: ApiEvaluate) -> Result<Ap
         split: _,
     } = options;
     let (sparql, purpose) = text_of(body)?;
-    let options = RequestOptions { union_default_graph, protects_settings: false, tenant, federates, infer, purpose };
-    Ok(ApiQueryWith { query: ApiQuery { sparql, base_iri, position }, scope, options, in_transaction })
+    let options = RequestOptions {
+        union_default_graph,
+        protects_settings: false,
+        tenant,
+        federates,
+        infer,
+        purpose,
+    };
+    Ok(ApiQueryWith {
+        query: ApiQuery { sparql, base_iri, position },
+        scope,
+        options,
+        in_transaction,
+    })
 }
 
-fn view_query(ViewEvaluate { body, at, wanted, repeatable, options }: ViewEvaluate) -> Result<Translated, CallError> {
+fn view_query(
+    ViewEvaluate { body, at, wanted, repeatable, options }: ViewEvaluate,
+) -> Result<Translated, CallError> {
     let QueryOptions {
         base_iri,
         scope,
@@ -200,8 +245,11 @@ fn fragment(request: FragmentRequest) -> Option<Translated> {
     if !options.are_ignorable() {
         return None;
     }
-    let piece = ViewPieceOf { piece: ViewPiece { at, range, piece: fragment }, query, memory_bytes };
-    Some(Translated::with_replies(ViewFragment { piece, options: wanted }, |rows| [FragmentReply::Rows(rows)]))
+    let piece =
+        ViewPieceOf { piece: ViewPiece { at, range, piece: fragment }, query, memory_bytes };
+    Some(Translated::with_replies(ViewFragment { piece, options: wanted }, |rows| {
+        [FragmentReply::Rows(rows)]
+    }))
 }
 
 fn text_of(body: QueryBody) -> Result<(String, Purpose), CallError> {
@@ -237,8 +285,14 @@ fn update(ApiModify { sparql, id, options }: ApiModify, peer: &Support) -> Trans
         validates: _,
         notices: _,
     } = options;
-    let options =
-        RequestOptions { union_default_graph, protects_settings, tenant, federates, infer, purpose: Purpose::Answer };
+    let options = RequestOptions {
+        union_default_graph,
+        protects_settings,
+        tenant,
+        federates,
+        infer,
+        purpose: Purpose::Answer,
+    };
     // A node without settings would let any writer change their graph.
     let needs_options = condition.is_some()
         || protects_settings
@@ -247,11 +301,16 @@ fn update(ApiModify { sparql, id, options }: ApiModify, peer: &Support) -> Trans
     let update = ApiUpdate { sparql, base_iri, id, at_least };
 
     if peer.has(Kind::ApiUpdateWith) || needs_options {
-        Translated::with_replies(ApiUpdateWith { update, counted, scope, options, condition }, without_notice)
+        Translated::with_replies(
+            ApiUpdateWith { update, counted, scope, options, condition },
+            without_notice,
+        )
     } else if peer.has(Kind::ApiUpdateScoped) || scope != Scope::default() {
         Translated::with_replies(ApiUpdateScoped { update, counted, scope }, without_notice)
     } else {
-        Translated::with_replies(update, |outcome| without_notice(CountedOutcome { outcome, effect: None }))
+        Translated::with_replies(update, |outcome| {
+            without_notice(CountedOutcome { outcome, effect: None })
+        })
     }
 }
 
@@ -259,10 +318,12 @@ fn without_notice(counted: CountedOutcome) -> [UpdateReply; 1] {
     [counted.into()]
 }
 
-/// Whether a node without settings would give a wrong answer. It takes the reserved names for those of empty graphs,
-/// and skips a LOAD SILENT. While it runs, the database has no settings, so the other options change nothing.
+/// Whether a node without settings would give a wrong answer. It takes the reserved names for those
+/// of empty graphs, and skips a LOAD SILENT. While it runs, the database has no settings, so the
+/// other options change nothing.
 fn needs_settings(sparql: &str, scope: &Scope, options: &RequestOptions) -> bool {
-    let mut graphs = scope.dataset.iter().flat_map(|dataset| dataset.default.iter().chain(&dataset.named));
+    let mut graphs =
+        scope.dataset.iter().flat_map(|dataset| dataset.default.iter().chain(&dataset.named));
     options.union_default_graph == Some(true)
         || options.federates
         || options.infer == Some(true)
@@ -271,11 +332,17 @@ fn needs_settings(sparql: &str, scope: &Scope, options: &RequestOptions) -> bool
         || graphs.any(|graph| graph.contains(RESERVED_NAMES))
 }
 
-/// The peer names only versions, and proves no place. None if the watcher wants other changes than all.
+/// The peer names only versions, and proves no place. None if the watcher wants other changes than
+/// all.
 fn watch(WatchRequest { mut place, options }: WatchRequest) -> Option<Translated> {
-    let WatchOptions { graphs: None, only_data: false, catch_up: None, reports_at: _ } = options else { return None };
+    let WatchOptions { graphs: None, only_data: false, catch_up: None, reports_at: _ } = options
+    else {
+        return None;
+    };
     Some(Translated::with_replies(ApiWatch { after: place.version }, move |reply| {
-        if let WatchReply::Changes { version, last: true, .. } | WatchReply::Reached(version) = reply {
+        if let WatchReply::Changes { version, last: true, .. } | WatchReply::Reached(version) =
+            reply
+        {
             place = Place { log: place.log, ..Place::of(version) };
         }
         [Watched { reply, place }]

@@ -22,17 +22,26 @@ fn triple_text(triple: &[Term; 3]) -> String {
 /// A valid term in SPARQL.
 fn text(term: &Term) -> String {
     let quoted = |text: &str| {
-        format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n").replace('\r', "\\r"))
+        format!(
+            "\"{}\"",
+            text.replace('\\', "\\\\")
+                .replace('"', "\\\"")
+                .replace('\n', "\\n")
+                .replace('\r', "\\r")
+        )
     };
     match term {
         Term::Iri(iri) => format!("<{iri}>"),
-        Term::Blank(label) if label.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_') => {
+        Term::Blank(label)
+            if label.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_') =>
+        {
             format!("_:{label}")
         }
         Term::Blank(_) => format!("_:b{:x}", TermId::of(term).point().0),
         Term::Literal { lexical, datatype } => format!("{}^^<{datatype}>", quoted(lexical)),
         Term::LangLiteral { lexical, language, direction } => {
-            let direction = direction.map(|own| format!("--{own:?}").to_lowercase()).unwrap_or_default();
+            let direction =
+                direction.map(|own| format!("--{own:?}").to_lowercase()).unwrap_or_default();
             format!("{}@{language}{direction}", quoted(lexical))
         }
         Term::Triple(triple) => format!("<<( {} )>>", triple_text(triple)),

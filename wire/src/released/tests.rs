@@ -24,10 +24,15 @@ fn ask() -> QueryBody {
 }
 
 fn update(options: UpdateOptions) -> Encoded {
-    Encoded::of(&ApiModify { sparql: "DROP ALL".into(), id: TransactionId::new(AT.index, 1), options })
+    Encoded::of(&ApiModify {
+        sparql: "DROP ALL".into(),
+        id: TransactionId::new(AT.index, 1),
+        options,
+    })
 }
 
-/// What today's node makes of a request that was sent as to a released one. None if that would refuse it.
+/// What today's node makes of a request that was sent as to a released one. None if that would
+/// refuse it.
 fn through_release(request: &Encoded, format: u16) -> Option<Encoded> {
     let peer = Support::of_released(format);
     let sent = to_supported(request.clone(), &peer).unwrap().request;
@@ -40,23 +45,55 @@ fn through_release(request: &Encoded, format: u16) -> Option<Encoded> {
 fn a_release_gets_the_whole_meaning_of_a_request_or_refuses_it() {
     let scope = || Scope { memory_bytes: Some(9), ..Scope::default() };
     let base_iri = || Some("urn:base".to_owned());
-    let inferring = || QueryOptions { infer: Some(true), union_default_graph: Some(false), ..Default::default() };
-    let plan = |options| Encoded::of(&ApiPlan { body: ask(), position: Position::Recent, analyze: true, options });
+    let inferring = || QueryOptions {
+        infer: Some(true),
+        union_default_graph: Some(false),
+        ..Default::default()
+    };
+    let plan = |options| {
+        Encoded::of(&ApiPlan { body: ask(), position: Position::Recent, analyze: true, options })
+    };
     let condition = Some(Condition { since: AT, reads: vec![3], receipt: None });
-    let traversal = Traversal { graph: TermId::DEFAULT_GRAPH, transitions: Vec::new(), nodes: Vec::new() };
+    let traversal =
+        Traversal { graph: TermId::DEFAULT_GRAPH, transitions: Vec::new(), nodes: Vec::new() };
     let merged = TraverseOptions { graphs: Some(vec![TermId::DEFAULT_GRAPH]) };
     // Each request has the command format of the first release that serves it.
     let requests = [
         (1, query(ask(), QueryOptions { base_iri: base_iri(), ..Default::default() })),
         (1, query(ask(), QueryOptions { in_transaction: true, ..Default::default() })),
         (2, query(ask(), QueryOptions { scope: scope(), ..Default::default() })),
-        (3, query(ask(), QueryOptions { scope: scope(), in_transaction: true, ..Default::default() })),
-        (3, query(ask(), QueryOptions { tenant: "ann".parse().ok(), federates: true, ..inferring() })),
-        (3, query(QueryBody::Sparql("ASK FROM <urn:x-arq:UnionGraph> {}".into()), Default::default())),
+        (
+            3,
+            query(
+                ask(),
+                QueryOptions { scope: scope(), in_transaction: true, ..Default::default() },
+            ),
+        ),
+        (
+            3,
+            query(
+                ask(),
+                QueryOptions { tenant: "ann".parse().ok(), federates: true, ..inferring() },
+            ),
+        ),
+        (
+            3,
+            query(
+                QueryBody::Sparql("ASK FROM <urn:x-arq:UnionGraph> {}".into()),
+                Default::default(),
+            ),
+        ),
         (3, query(QueryBody::CheckAxioms, Default::default())),
         (2, plan(Default::default())),
         (3, plan(inferring())),
-        (1, update(UpdateOptions { base_iri: base_iri(), at_least: Some(AT), ..Default::default() })),
+        (
+            1,
+            update(UpdateOptions {
+                base_iri: base_iri(),
+                at_least: Some(AT),
+                ..Default::default()
+            }),
+        ),
         (2, update(UpdateOptions { scope: scope(), counted: true, ..Default::default() })),
         (3, update(UpdateOptions { federates: true, ..Default::default() })),
         (3, update(UpdateOptions { protects_settings: true, ..Default::default() })),
@@ -73,10 +110,26 @@ fn a_release_gets_the_whole_meaning_of_a_request_or_refuses_it() {
                 options: inferring(),
             }),
         ),
-        (3, Encoded::of(&TraverseRequest { at: AT, range: Range::ALL, traversal, options: merged })),
-        (3, Encoded::of(&TermsRequest { at: AT, ids: Vec::new(), options: TermsOptions { languages_only: true } })),
+        (
+            3,
+            Encoded::of(&TraverseRequest { at: AT, range: Range::ALL, traversal, options: merged }),
+        ),
+        (
+            3,
+            Encoded::of(&TermsRequest {
+                at: AT,
+                ids: Vec::new(),
+                options: TermsOptions { languages_only: true },
+            }),
+        ),
         (1, Encoded::of(&LogAppendMarked { append: LogAppend { epoch: None, forwarded: true } })),
-        (1, Encoded::of(&LogFollow { read: LogRead { epoch: None, from: AT.index, follow: true }, place: None })),
+        (
+            1,
+            Encoded::of(&LogFollow {
+                read: LogRead { epoch: None, from: AT.index, follow: true },
+                place: None,
+            }),
+        ),
         (3, Encoded::of(&LogBackupDetails { archived: Some(AT) })),
         (3, Encoded::of(&LogBackupUpdate::Forget("file:///backup".into()))),
     ];
@@ -95,9 +148,15 @@ fn a_release_gets_the_whole_meaning_of_a_request_or_refuses_it() {
 #[test]
 fn a_validation_reaches_a_release_as_a_template() {
     let shape = [Term::Blank("s".into()), Term::Iri("urn:p".into()), Term::Iri("urn:o".into())];
-    let request = query(QueryBody::Validate(Validation::new(&[shape], Some("urn:g".into()))), Default::default());
+    let request = query(
+        QueryBody::Validate(Validation::new(&[shape], Some("urn:g".into()))),
+        Default::default(),
+    );
     let text = "CONSTRUCT {\n_:s <urn:p> <urn:o> .\n} FROM <urn:g> WHERE {}";
-    assert_eq!(through_release(&request, 3), Some(query(QueryBody::ValidateTemplate(text.into()), Default::default())));
+    assert_eq!(
+        through_release(&request, 3),
+        Some(query(QueryBody::ValidateTemplate(text.into()), Default::default()))
+    );
 }
 
 #[test]
@@ -112,7 +171,11 @@ fn a_release_refuses_a_filtered_watch() {
     for format in 1..=3 {
         for options in &required {
             let refusal = to_supported(watch(options.clone()), &Support::of_released(format)).err();
-            assert_eq!(refusal.map(|error| error.code), Some(crate::Code::UnknownKind), "{options:?}");
+            assert_eq!(
+                refusal.map(|error| error.code),
+                Some(crate::Code::UnknownKind),
+                "{options:?}"
+            );
         }
         let reporting = watch(WatchOptions { reports_at: Some(AT.index), ..Default::default() });
         assert_eq!(through_release(&reporting, format), Some(watch(Default::default())));
@@ -131,9 +194,17 @@ fn only_ignorable_options_are_left_out() {
 
     let mut peer = Support::current();
     peer.calls.insert(Kind::ApiModify as u16, Vec::new());
-    let sent = |options| to_supported(update(options), &peer).map(|sent| sent.request).map_err(|error| error.code);
-    assert_eq!(sent(UpdateOptions { counted: true, ..Default::default() }), Ok(update(Default::default())));
-    assert_eq!(sent(UpdateOptions { protects_settings: true, ..Default::default() }), Err(Code::UnknownKind));
+    let sent = |options| {
+        to_supported(update(options), &peer).map(|sent| sent.request).map_err(|error| error.code)
+    };
+    assert_eq!(
+        sent(UpdateOptions { counted: true, ..Default::default() }),
+        Ok(update(Default::default()))
+    );
+    assert_eq!(
+        sent(UpdateOptions { protects_settings: true, ..Default::default() }),
+        Err(Code::UnknownKind)
+    );
 }
 
 #[test]
@@ -163,7 +234,9 @@ fn a_release_reads_the_latest_version_instead_of_a_bounded_one() {
         Encoded::of(&ApiEvaluate { body: ask(), position: Position::Latest, options })
     };
     for format in 1..=3 {
-        let sent = |bounded| to_supported(request(bounded), &Support::of_released(format)).unwrap().request;
+        let sent = |bounded| {
+            to_supported(request(bounded), &Support::of_released(format)).unwrap().request
+        };
         assert_eq!(sent(bounded), sent(None));
     }
 }
@@ -174,7 +247,12 @@ fn a_release_refuses_bindings_and_deletes_from_all_graphs() {
     let options = || QueryOptions { bindings: bindings(), ..Default::default() };
     let requests = [
         query(ask(), options()),
-        Encoded::of(&ApiPlan { body: ask(), position: Position::Recent, analyze: false, options: options() }),
+        Encoded::of(&ApiPlan {
+            body: ask(),
+            position: Position::Recent,
+            analyze: false,
+            options: options(),
+        }),
         Encoded::of(&ViewEvaluate {
             body: ask(),
             at: AT,
@@ -188,7 +266,12 @@ fn a_release_refuses_bindings_and_deletes_from_all_graphs() {
     for request in requests {
         for format in 1..=3 {
             let refusal = to_supported(request.clone(), &Support::of_released(format)).err();
-            assert_eq!(refusal.map(|error| error.code), Some(Code::UnknownKind), "{:?}", request.kind);
+            assert_eq!(
+                refusal.map(|error| error.code),
+                Some(Code::UnknownKind),
+                "{:?}",
+                request.kind
+            );
         }
     }
 }

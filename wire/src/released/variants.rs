@@ -1,4 +1,5 @@
-//! Translates the calls of version 0.2.0 and earlier that differ from one of today's in a single point.
+//! Translates the calls of version 0.2.0 and earlier that differ from one of today's in a single
+//! point.
 //!
 //! Unlike the other replaced calls, these may name a database.
 
@@ -26,30 +27,44 @@ pub fn packs_checkpoints(view: &Support) -> bool {
 pub(super) fn to_current(kind: Kind, bytes: &[u8]) -> Result<Option<Translated>, CallError> {
     match kind {
         Kind::ViewLastFactWrite => translate(bytes, |ViewLastFactWrite(read)| {
-            Some(Translated::to(LastWriteRequest { read, options: LastWriteOptions { ignores_clears: true } }))
+            Some(Translated::to(LastWriteRequest {
+                read,
+                options: LastWriteOptions { ignores_clears: true },
+            }))
         }),
         Kind::ViewPackedCheckpoint => translate(bytes, |ViewPackedCheckpoint { epoch }| {
-            Some(Translated::to(CheckpointRequest { epoch, options: CheckpointOptions { is_packed: true } }))
+            Some(Translated::to(CheckpointRequest {
+                epoch,
+                options: CheckpointOptions { is_packed: true },
+            }))
         }),
         Kind::ViewIndexes => translate(bytes, |ViewIndexes { at, indexes }| {
             let indexes = indexes.into_iter().map(IndexDefinition::Text).collect();
-            let request = ViewAllIndexes { at, indexes, options: IndexOptions { has_only_texts: true } };
+            let request =
+                ViewAllIndexes { at, indexes, options: IndexOptions { has_only_texts: true } };
             Some(Translated::with_replies(request, BuildProgress::of_text_index))
         }),
-        Kind::ApiIndexes => {
-            translate(bytes, |ApiIndexes| Some(Translated::with_replies(ApiAllIndexes, |all| [all.of_text_indexes()])))
-        }
+        Kind::ApiIndexes => translate(bytes, |ApiIndexes| {
+            Some(Translated::with_replies(ApiAllIndexes, |all| [all.of_text_indexes()]))
+        }),
         Kind::ApiHistory => translate(bytes, |history: ApiHistory| {
-            let request =
-                ApiHistoryRows { history, listed: Vec::new(), options: HistoryOptions { splits_loads: true } };
+            let request = ApiHistoryRows {
+                history,
+                listed: Vec::new(),
+                options: HistoryOptions { splits_loads: true },
+            };
             Some(Translated::with_replies(request, |rows| [History::from(rows)]))
         }),
         _ => Ok(None),
     }
 }
 
-/// The variant that a peer serves in place of a request which it does not support; none if it has none.
-pub(super) fn to_variant(request: &Encoded, peer: &Support) -> Result<Option<Translated>, CallError> {
+/// The variant that a peer serves in place of a request which it does not support; none if it has
+/// none.
+pub(super) fn to_variant(
+    request: &Encoded,
+    peer: &Support,
+) -> Result<Option<Translated>, CallError> {
     let (bytes, has_kind) = (&request.bytes(), peer.has(request.kind));
     let variant = match request.kind {
         Kind::ViewLastWrite => translate(bytes, |LastWriteRequest { read, options }| {
@@ -58,10 +73,14 @@ pub(super) fn to_variant(request: &Encoded, peer: &Support) -> Result<Option<Tra
         Kind::ViewCheckpoint => translate(bytes, |CheckpointRequest { epoch, options }| {
             options.is_packed.then(|| Translated::to(ViewPackedCheckpoint { epoch }))
         }),
-        Kind::ViewAllIndexes if !has_kind => translate(bytes, |ViewAllIndexes { at, indexes, .. }| {
-            let indexes = indexes.iter().filter_map(|index| index.text()).collect();
-            Some(Translated::with_replies(ViewIndexes { at, indexes }, |progress| [BuildProgress::from(progress)]))
-        }),
+        Kind::ViewAllIndexes if !has_kind => {
+            translate(bytes, |ViewAllIndexes { at, indexes, .. }| {
+                let indexes = indexes.iter().filter_map(|index| index.text()).collect();
+                Some(Translated::with_replies(ViewIndexes { at, indexes }, |progress| {
+                    [BuildProgress::from(progress)]
+                }))
+            })
+        }
         Kind::ApiAllIndexes if !has_kind => translate(bytes, |ApiAllIndexes| {
             Some(Translated::with_replies(ApiIndexes, |texts| [AllIndexes::from(texts)]))
         }),
@@ -78,7 +97,8 @@ pub(super) fn to_variant(request: &Encoded, peer: &Support) -> Result<Option<Tra
     }?;
 
     let is_supported = |Translated { request, .. }: &Translated| {
-        peer.has(request.kind) && (request.options.is_empty() || peer.has_option(request.kind, DATABASE_TAG))
+        peer.has(request.kind)
+            && (request.options.is_empty() || peer.has_option(request.kind, DATABASE_TAG))
     };
     Ok(variant.filter(is_supported))
 }
@@ -110,7 +130,9 @@ mod tests {
     /// What version 0.2.0 knows of these calls.
     fn of_second_release() -> Support {
         let mut support = Support::current();
-        for kind in [Kind::ViewLastWrite, Kind::ViewCheckpoint, Kind::ViewAllIndexes, Kind::ApiHistoryRows] {
+        for kind in
+            [Kind::ViewLastWrite, Kind::ViewCheckpoint, Kind::ViewAllIndexes, Kind::ApiHistoryRows]
+        {
             support.calls.get_mut(&(kind as u16)).unwrap().retain(|tag| *tag == DATABASE_TAG);
         }
         support
@@ -121,7 +143,12 @@ mod tests {
     }
 
     fn history(splits_loads: bool) -> ApiHistoryRows {
-        let history = ApiHistory { after: None, until: Position::Latest, subset: Subset::default(), limit: 3 };
+        let history = ApiHistory {
+            after: None,
+            until: Position::Latest,
+            subset: Subset::default(),
+            limit: 3,
+        };
         ApiHistoryRows { history, listed: Vec::new(), options: HistoryOptions { splits_loads } }
     }
 
@@ -132,13 +159,19 @@ mod tests {
 
     #[test]
     fn an_option_travels_as_its_variant_and_comes_back_with_its_database() {
-        let checkpoint = CheckpointRequest { epoch: Some(Epoch(2)), options: CheckpointOptions { is_packed: true } };
+        let checkpoint = CheckpointRequest {
+            epoch: Some(Epoch(2)),
+            options: CheckpointOptions { is_packed: true },
+        };
         for (request, variant) in [
             (in_shop(&last_write()), Kind::ViewLastFactWrite),
             (in_shop(&checkpoint), Kind::ViewPackedCheckpoint),
             (in_shop(&history(true)), Kind::ApiHistory),
         ] {
-            assert_eq!(to_supported(request.clone(), &Support::current()).unwrap().request, request);
+            assert_eq!(
+                to_supported(request.clone(), &Support::current()).unwrap().request,
+                request
+            );
             let sent = to_supported(request.clone(), &of_second_release()).unwrap().request;
             assert_eq!(sent.kind, variant);
             assert_eq!(to_current(sent.kind, &sent.bytes()).unwrap().unwrap().request, request);
@@ -148,7 +181,8 @@ mod tests {
     #[test]
     fn the_first_release_gets_what_it_knows_and_no_request_for_another_database() {
         let first = Support::of_released(3);
-        let announcement = ViewAllIndexes { at: AT, indexes: Vec::new(), options: IndexOptions::default() };
+        let announcement =
+            ViewAllIndexes { at: AT, indexes: Vec::new(), options: IndexOptions::default() };
         for (request, kind) in [
             (Encoded::of(&last_write()), Kind::ViewLastWrite),
             (Encoded::of(&history(false)), Kind::ApiHistory),

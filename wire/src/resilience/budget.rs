@@ -1,8 +1,8 @@
-//! A budget for extra requests: retries and hedged requests. They help while few peers are slow. When all peers are overloaded,
-//! each extra request makes them slower.
+//! A budget for extra requests: retries and hedged requests. They help while few peers are slow.
+//! When all peers are overloaded, each extra request makes them slower.
 //!
-//! Ordinary requests earn extra ones, so that these stay a fixed share of the load. A reserve allows bursts: when a peer fails, all
-//! requests that wait for it are hedged or retried at once.
+//! Ordinary requests earn extra ones, so that these stay a fixed share of the load. A reserve
+//! allows bursts: when a peer fails, all requests that wait for it are hedged or retried at once.
 
 use std::time::Duration;
 
@@ -11,9 +11,11 @@ use std::time::Duration;
 pub struct BudgetOptions {
     /// The number of extra requests that 1,000 ordinary ones earn.
     pub per_thousand: u64,
-    /// The number of extra requests that are earned per second. If it is 0, only ordinary requests refill an exhausted budget.
+    /// The number of extra requests that are earned per second. If it is 0, only ordinary requests
+    /// refill an exhausted budget.
     pub per_second: u64,
-    /// The maximum number of saved extra requests, which may be sent as a burst. A new budget starts with it.
+    /// The maximum number of saved extra requests, which may be sent as a burst. A new budget
+    /// starts with it.
     pub reserve: u64,
 }
 
@@ -48,14 +50,16 @@ impl Budget {
         self.save((passed.as_millis() as u64).saturating_mul(self.options.per_second));
     }
 
-    /// Takes this number of extra requests from the budget. False if it has fewer; then it stays unchanged.
+    /// Takes this number of extra requests from the budget. False if it has fewer; then it stays
+    /// unchanged.
     pub fn spend(&mut self, requests: usize) -> bool {
         let left = self.saved.checked_sub(requests as u64 * REQUEST);
         self.saved = left.unwrap_or(self.saved);
         left.is_some()
     }
 
-    /// As [`Budget::spend`], for requests that can wait: also false if less than half of the reserve is left.
+    /// As [`Budget::spend`], for requests that can wait: also false if less than half of the
+    /// reserve is left.
     pub fn spend_spare(&mut self, requests: usize) -> bool {
         self.saved >= self.options.reserve * REQUEST / 2 && self.spend(requests)
     }

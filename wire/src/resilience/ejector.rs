@@ -1,14 +1,15 @@
 //! Ejects failing and slow peers, so that they get no requests for a while.
 //!
-//! A hedged request hides a slow peer, but it costs a second request, and the caller first waits for the hedge delay. To avoid that
-//! for every request, a peer is ejected
-//! - after several consecutive failed or lost requests: its process may be stopped, which QUIC detects only after seconds. Requests
-//!   that were in flight together count once, because when all peers slow down at once, many of them are overtaken by chance;
-//! - when it is persistently slower than another peer with the same data. If all peers are slow, none is ejected, because no other
-//!   would be faster.
+//! A hedged request hides a slow peer, but it costs a second request, and the caller first waits
+//! for the hedge delay. To avoid that for every request, a peer is ejected
+//! - after several consecutive failed or lost requests: its process may be stopped, which QUIC
+//!   detects only after seconds. Requests that were in flight together count once, because when all
+//!   peers slow down at once, many of them are overtaken by chance;
+//! - when it is persistently slower than another peer with the same data. If all peers are slow,
+//!   none is ejected, because no other would be faster.
 //!
-//! An ejected peer is used only if no other can answer. It is probed at growing intervals, and readmitted after enough successful
-//! probes.
+//! An ejected peer is used only if no other can answer. It is probed at growing intervals, and
+//! readmitted after enough successful probes.
 
 use super::health::{Health, HealthOptions, Outcome};
 use crate::ids::Name;
@@ -28,9 +29,17 @@ impl Ejector {
         Ejector { options, peers: BTreeMap::new() }
     }
 
-    /// Records the outcome of a request to `peer`, which was sent at `sent`. `rivals` are the peers that could have answered it as
-    /// well. True if this ejects the peer. Outcomes of a peer that is already ejected are ignored.
-    pub fn record(&mut self, peer: &Name, outcome: Outcome, sent: Duration, rivals: &[Name], now: Duration) -> bool {
+    /// Records the outcome of a request to `peer`, which was sent at `sent`. `rivals` are the peers
+    /// that could have answered it as well. True if this ejects the peer. Outcomes of a peer that
+    /// is already ejected are ignored.
+    pub fn record(
+        &mut self,
+        peer: &Name,
+        outcome: Outcome,
+        sent: Duration,
+        rivals: &[Name],
+        now: Duration,
+    ) -> bool {
         let health = self.peers.entry(peer.clone()).or_default();
         if health.probe_at().is_some() {
             return false;
@@ -38,11 +47,16 @@ impl Ejector {
         health.record(outcome, sent, now);
         let own = health.share();
         let slower = self.options.slow.is_some_and(|slow| {
-            let healthy =
-                rivals.iter().filter_map(|rival| self.peers.get(rival)).filter(|rival| rival.probe_at().is_none());
-            own.is_slow(&slow) && healthy.map(Health::share).any(|rival| rival.is_much_better(own, &slow))
+            let healthy = rivals
+                .iter()
+                .filter_map(|rival| self.peers.get(rival))
+                .filter(|rival| rival.probe_at().is_none());
+            own.is_slow(&slow)
+                && healthy.map(Health::share).any(|rival| rival.is_much_better(own, &slow))
         });
-        self.peers.get_mut(peer).is_some_and(|health| health.eject_if_due(&self.options, slower, now))
+        self.peers
+            .get_mut(peer)
+            .is_some_and(|health| health.eject_if_due(&self.options, slower, now))
     }
 
     /// Records the outcome of a request to an ejected peer. True if this readmits the peer.
@@ -71,7 +85,8 @@ impl Ejector {
         self.peers.iter().filter(move |(_, health)| is_due(health)).map(|(name, _)| name)
     }
 
-    /// Whether to probe a peer now: if its next probe is due, and `pay` returns true. If `pay` returns false, the probe stays due.
+    /// Whether to probe a peer now: if its next probe is due, and `pay` returns true. If `pay`
+    /// returns false, the probe stays due.
     pub fn probe(&mut self, peer: &Name, now: Duration, pay: impl FnOnce() -> bool) -> bool {
         let Some(health) = self.peers.get_mut(peer) else { return false };
         let probe = health.probe_at().is_some_and(|at| at <= now) && pay();

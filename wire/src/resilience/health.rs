@@ -8,7 +8,8 @@ use std::time::Duration;
 pub enum Outcome {
     /// The peer answered in time.
     Ok,
-    /// The peer answered, but far later than the hedge delay; or it rejected the request because it is overloaded.
+    /// The peer answered, but far later than the hedge delay; or it rejected the request because it
+    /// is overloaded.
     Slow,
     /// The request failed, or another peer answered first.
     Failed,
@@ -27,39 +28,45 @@ pub struct HealthOptions {
     pub probe_after_max: Duration,
     /// The pause after a successful probe.
     pub probe_again_after: Duration,
-    /// The number of consecutive successful probes that readmit a peer which was ejected for failures. After an ejection for
-    /// slowness, more are required, unless they span three times `probe_after_max`.
+    /// The number of consecutive successful probes that readmit a peer which was ejected for
+    /// failures. After an ejection for slowness, more are required, unless they span three times
+    /// `probe_after_max`.
     pub successes: u32,
-    /// A peer that is ejected again within `relapse` × its last pause after it was readmitted starts with twice that pause.
+    /// A peer that is ejected again within `relapse` × its last pause after it was readmitted
+    /// starts with twice that pause.
     pub relapse: u32,
 }
 
-/// When a peer counts as slow. All conditions must hold at once. An outcome is bad unless it is [`Outcome::Ok`].
+/// When a peer counts as slow. All conditions must hold at once. An outcome is bad unless it is
+/// [`Outcome::Ok`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SlowOptions {
     /// The minimum number of recorded outcomes.
     pub outcomes_min: u32,
-    /// At least one in `one_in` of the last 128 outcomes must be bad. [`Self::bad_min`] and [`Self::bad_max`] bound that number.
+    /// At least one in `one_in` of the last 128 outcomes must be bad. [`Self::bad_min`] and
+    /// [`Self::bad_max`] bound that number.
     pub one_in: u32,
     /// The lower bound for the required number of bad outcomes.
     pub bad_min: u32,
     /// The upper bound for the required number of bad outcomes.
     pub bad_max: u32,
-    /// The rate of bad outcomes must be at least this many times that of another peer that could have answered. So if all peers are
-    /// slow, none is ejected.
+    /// The rate of bad outcomes must be at least this many times that of another peer that could
+    /// have answered. So if all peers are slow, none is ejected.
     pub times_worse: u32,
     /// At least this many of the last 32 outcomes must be bad, including the newest one.
     pub recent_min: u32,
-    /// How long the peer must have been slower than the other one. When all peers slow down at once, one of them shows it first.
+    /// How long the peer must have been slower than the other one. When all peers slow down at
+    /// once, one of them shows it first.
     pub lasting: Duration,
 }
 
-/// The number of newest outcomes that must confirm that a peer is still slow. A peer with few requests keeps old outcomes for
-/// longer.
+/// The number of newest outcomes that must confirm that a peer is still slow. A peer with few
+/// requests keeps old outcomes for longer.
 const RECENT: u32 = 32;
 
-/// Successful probes that span this many of the longest pauses readmit a peer, even if it was ejected for slowness. Probes may be copies
-/// of requests, so a caller with few of those would need minutes for the full number. It risks little if the peer is still slow.
+/// Successful probes that span this many of the longest pauses readmit a peer, even if it was
+/// ejected for slowness. Probes may be copies of requests, so a caller with few of those would need
+/// minutes for the full number. It risks little if the peer is still slow.
 const GOOD_PAUSES: u32 = 3;
 
 /// The health of one peer.
@@ -68,7 +75,8 @@ pub(super) struct Health {
     /// The last 128 outcomes, with the newest one in the lowest bit. A 1 is a bad outcome.
     bad: u128,
     outcomes: u32,
-    /// Consecutive failures. A request that was sent before the previous failure was known is not counted.
+    /// Consecutive failures. A request that was sent before the previous failure was known is not
+    /// counted.
     failures: u32,
     failed_at: Duration,
     slow_since: Option<Duration>,
@@ -99,21 +107,29 @@ impl Health {
         }
     }
 
-    /// Ejects the peer if the conditions hold, and returns whether it did. `slower`: its rate of bad outcomes is far above that of
-    /// another peer.
-    pub(super) fn eject_if_due(&mut self, options: &HealthOptions, slower: bool, now: Duration) -> bool {
+    /// Ejects the peer if the conditions hold, and returns whether it did. `slower`: its rate of
+    /// bad outcomes is far above that of another peer.
+    pub(super) fn eject_if_due(
+        &mut self,
+        options: &HealthOptions,
+        slower: bool,
+        now: Duration,
+    ) -> bool {
         let failed = self.failures >= options.failures;
         let slow = options.slow.filter(|_| slower);
         let slow_since = *self.slow_since.get_or_insert(now);
         if slow.is_none() {
             self.slow_since = None;
         }
-        let slow = slow.is_some_and(|slow| self.is_bad_recently(&slow) && now - slow_since >= slow.lasting);
+        let slow = slow
+            .is_some_and(|slow| self.is_bad_recently(&slow) && now - slow_since >= slow.lasting);
         if failed || slow {
-            // If one in n requests was slow, n × `successes` probes must succeed in a row. With 3 `successes`, a peer that is still
-            // as slow passes that with a probability of about 5 %.
+            // If one in n requests was slow, n × `successes` probes must succeed in a row. With 3
+            // `successes`, a peer that is still as slow passes that with a probability of about 5
+            // %.
             let share = self.share();
-            let successes_min = if failed { options.successes } else { options.successes * share.of / share.bad };
+            let successes_min =
+                if failed { options.successes } else { options.successes * share.of / share.bad };
             self.eject(options, successes_min, now);
         }
         failed || slow
@@ -126,15 +142,28 @@ impl Health {
 
     fn eject(&mut self, options: &HealthOptions, successes_min: u32, now: Duration) {
         let last = self.relapse.filter(|(_, until)| now < *until).map(|(pause, _)| pause);
-        let first = last.map_or(options.probe_after, |pause| (pause * 2).min(options.probe_after_max));
+        let first =
+            last.map_or(options.probe_after, |pause| (pause * 2).min(options.probe_after_max));
         let mut backoff = Backoff::new(first, options.probe_after_max);
         let pause = backoff.pause();
         let probe_at = now + pause;
-        self.ejected = Some(Ejected { backoff, pause, probe_at, successes: 0, successes_min, good_since: None });
+        self.ejected = Some(Ejected {
+            backoff,
+            pause,
+            probe_at,
+            successes: 0,
+            successes_min,
+            good_since: None,
+        });
     }
 
     /// Records the outcome of a probe. True if the peer is readmitted.
-    pub(super) fn probed(&mut self, options: &HealthOptions, outcome: Outcome, now: Duration) -> bool {
+    pub(super) fn probed(
+        &mut self,
+        options: &HealthOptions,
+        outcome: Outcome,
+        now: Duration,
+    ) -> bool {
         let Some(ejected) = &mut self.ejected else { return false };
         if outcome != Outcome::Ok {
             (ejected.successes, ejected.good_since) = (0, None);
@@ -146,7 +175,8 @@ impl Health {
         ejected.probe_at = now + options.probe_again_after;
         let good_for = now.saturating_sub(*ejected.good_since.get_or_insert(now));
         let has_lasted = good_for >= options.probe_after_max * GOOD_PAUSES;
-        let readmitted = ejected.successes >= if has_lasted { options.successes } else { ejected.successes_min };
+        let readmitted =
+            ejected.successes >= if has_lasted { options.successes } else { ejected.successes_min };
         if readmitted {
             let relapse = Some((ejected.pause, now + ejected.pause * options.relapse));
             *self = Health { relapse, ..Health::default() };
@@ -154,7 +184,8 @@ impl Health {
         readmitted
     }
 
-    /// Records that a probe was sent. The next one is due after a pause, even if this one gets no response.
+    /// Records that a probe was sent. The next one is due after a pause, even if this one gets no
+    /// response.
     pub(super) fn probe_sent(&mut self, now: Duration) {
         if let Some(ejected) = &mut self.ejected {
             ejected.probe_at = now + ejected.pause;
@@ -180,10 +211,12 @@ pub(super) struct Share {
 
 impl Share {
     pub(super) fn is_slow(self, slow: &SlowOptions) -> bool {
-        self.of >= slow.outcomes_min && self.bad >= (self.of / slow.one_in).clamp(slow.bad_min, slow.bad_max)
+        self.of >= slow.outcomes_min
+            && self.bad >= (self.of / slow.one_in).clamp(slow.bad_min, slow.bad_max)
     }
 
-    /// Whether there are enough outcomes, few of them are bad, and their rate is far below that of `than`.
+    /// Whether there are enough outcomes, few of them are bad, and their rate is far below that of
+    /// `than`.
     pub(super) fn is_much_better(self, than: Share, slow: &SlowOptions) -> bool {
         self.of >= slow.outcomes_min
             && !self.is_slow(slow)

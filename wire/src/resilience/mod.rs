@@ -1,6 +1,7 @@
 //! How callers handle peers that are slow, failing or dead.
 //!
-//! Clients use it for api nodes, api nodes for views, and views and api nodes for log nodes, each with its own options:
+//! Clients use it for api nodes, api nodes for views, and views and api nodes for log nodes, each
+//! with its own options:
 //!
 //! | | decides |
 //! | --- | --- |
@@ -10,8 +11,9 @@
 //! | [`Ejector`] | which peers get no requests for a while, and when to probe them |
 //! | `Window` | how many bytes of bulk writes may be on their way |
 //!
-//! Nothing here performs I/O, waits, or reads a clock or random numbers: callers pass the time, as a duration since any fixed
-//! instant, and randomness. Callers also choose the peer, because they know which data each one holds and how far away it is.
+//! Nothing here performs I/O, waits, or reads a clock or random numbers: callers pass the time, as
+//! a duration since any fixed instant, and randomness. Callers also choose the peer, because they
+//! know which data each one holds and how far away it is.
 
 mod backoff;
 mod budget;

@@ -1,4 +1,5 @@
-//! Runs the test scripts in `stories/`. Each has events with their times, and the expected decisions.
+//! Runs the test scripts in `stories/`. Each has events with their times, and the expected
+//! decisions.
 
 use super::*;
 use crate::Name;
@@ -14,7 +15,8 @@ fn stories() {
     files.sort();
     assert!(files.len() >= 5, "only {} stories in {}", files.len(), folder.display());
     for file in files {
-        goldenscript::run(&mut Stage::default(), &file).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
+        goldenscript::run(&mut Stage::default(), &file)
+            .unwrap_or_else(|error| panic!("{}: {error}", file.display()));
     }
 }
 
@@ -54,7 +56,8 @@ impl Runner for Stage {
                 let latency = self.latency.as_mut().ok_or(NOTHING)?;
                 let took = ms(number("took")?);
                 (0..number("times")?.unwrap_or(1)).for_each(|_| latency.record(took));
-                let [p50, p90, p95] = [50, 90, 95].map(|percent| millis(latency.percentile(percent)));
+                let [p50, p90, p95] =
+                    [50, 90, 95].map(|percent| millis(latency.percentile(percent)));
                 format!("p50 {p50}, p90 {p90}, p95 {p95}, mean {}", millis(latency.mean()))
             }
             // hedge percentile=N percent=N extra=MS min=MS max=MS
@@ -84,8 +87,13 @@ impl Runner for Stage {
                 let backoff = self.backoff.ok_or(NOTHING)?;
                 let each = [0, 500, 999].map(|random| {
                     let (mut jittered, mut scattered) = (backoff, backoff);
-                    let (jittered, scattered) = (jittered.jittered(|_| random), scattered.scattered(|_| random));
-                    format!("{random}: jittered {}, scattered {}", millis(jittered), millis(scattered))
+                    let (jittered, scattered) =
+                        (jittered.jittered(|_| random), scattered.scattered(|_| random));
+                    format!(
+                        "{random}: jittered {}, scattered {}",
+                        millis(jittered),
+                        millis(scattered)
+                    )
                 });
                 each.join("\n")
             }
@@ -121,8 +129,9 @@ impl Runner for Stage {
                     "spend" => (0..1000).take_while(|_| budget.spend(each)).count(),
                     _ => (0..1000).take_while(|_| budget.spend_spare(each)).count(),
                 };
-                let next =
-                    budget.next_at().map_or("only after more requests".to_owned(), |at| format!("at {}", millis(at)));
+                let next = budget.next_at().map_or("only after more requests".to_owned(), |at| {
+                    format!("at {}", millis(at))
+                });
                 format!("{spent} allowed, the next {next}")
             }
             // ejector failures=N probe=MS probe_max=MS again=MS successes=N relapse=N slow=yes
@@ -147,7 +156,8 @@ impl Runner for Stage {
                 }));
                 String::new()
             }
-            // ok|slow|failed PEER at=MS sent=MS rival=PEER times=N: outcomes of requests, or of probes if the peer is ejected
+            // ok|slow|failed PEER at=MS sent=MS rival=PEER times=N: outcomes of requests, or of
+            // probes if the peer is ejected
             "ok" | "slow" | "failed" => {
                 let (at, times) = (ms(number("at")?), number("times")?.unwrap_or(1));
                 let sent = number("sent")?.map_or(at, Duration::from_millis);
@@ -166,7 +176,9 @@ impl Runner for Stage {
                     }
                 }
                 match ejector.probe_at(&peer) {
-                    Some(probe_at) => format!("{peer} is ejected, the next probe is due at {}", millis(probe_at)),
+                    Some(probe_at) => {
+                        format!("{peer} is ejected, the next probe is due at {}", millis(probe_at))
+                    }
                     None => format!("{peer} is healthy"),
                 }
             }

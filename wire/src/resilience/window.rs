@@ -1,19 +1,23 @@
 //! How many bytes may wait for an answer, so that the queue in front of a slow link stays short.
 //!
-//! An answer that took 400 ms, with 1 MB on its way up to and including its request, shows that 1 MB passes in 400 ms (Little's law).
-//! With a *horizon* of 200 ms, the window is then 0.5 MB. On a fast link, answers take less than the horizon, so the window grows with
-//! each round trip until the sender no longer fills it.
+//! An answer that took 400 ms, with 1 MB on its way up to and including its request, shows that 1
+//! MB passes in 400 ms (Little's law). With a *horizon* of 200 ms, the window is then 0.5 MB. On a
+//! fast link, answers take less than the horizon, so the window grows with each round trip until
+//! the sender no longer fills it.
 
 use std::time::Duration;
 
-/// A window never shrinks below this, so that one late answer to a few bytes does not hold up many small requests.
+/// A window never shrinks below this, so that one late answer to a few bytes does not hold up many
+/// small requests.
 const BYTES_MIN: usize = 64 << 10;
 /// One answer lets the window grow to at most this multiple of the bytes that were on their way.
 const GROWTH_MAX: f64 = 8.0;
-/// A large window is forgotten unless answers confirm it within this time: the link may have changed.
+/// A large window is forgotten unless answers confirm it within this time: the link may have
+/// changed.
 const CONFIRMED_FOR: Duration = Duration::from_secs(2);
 
-/// See the top of this file. A sender sends while fewer than [`Window::bytes`] are on their way, so always at least one request.
+/// See the top of this file. A sender sends while fewer than [`Window::bytes`] are on their way, so
+/// always at least one request.
 #[derive(Clone, Debug)]
 pub struct Window {
     initial_bytes: usize,
@@ -33,12 +37,20 @@ impl Window {
         if is_outdated { self.bytes.min(self.initial_bytes) } else { self.bytes }
     }
 
-    /// A request was answered after `took`. When it was sent, `ahead_bytes` were on their way, including its own.
-    pub fn answered(&mut self, ahead_bytes: usize, took: Duration, horizon: Duration, now: Duration) {
+    /// A request was answered after `took`. When it was sent, `ahead_bytes` were on their way,
+    /// including its own.
+    pub fn answered(
+        &mut self,
+        ahead_bytes: usize,
+        took: Duration,
+        horizon: Duration,
+        now: Duration,
+    ) {
         let factor = (horizon.as_secs_f64() / took.as_secs_f64()).min(GROWTH_MAX);
         let fitting = ((ahead_bytes as f64 * factor) as usize).max(BYTES_MIN);
 
-        // A quick answer to few bytes shows no limit, and a late answer to many bytes shows no room.
+        // A quick answer to few bytes shows no limit, and a late answer to many bytes shows no
+        // room.
         let is_late = took > horizon;
         let current = self.bytes(now);
         if is_late || fitting >= current {

@@ -1,4 +1,5 @@
-//! What `topology.toml` says beyond the fields of [`Topology`]. Programs may construct that type, so it cannot get further fields.
+//! What `topology.toml` says beyond the fields of [`Topology`]. Programs may construct that type,
+//! so it cannot get further fields.
 
 use super::{Topology, TopologyError, read, read_file};
 use crate::identity::Role;
@@ -7,7 +8,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
-/// The default of `[view] compare_every`. A comparison reads no facts, so it costs a view about as much as a small query.
+/// The default of `[view] compare_every`. A comparison reads no facts, so it costs a view about as
+/// much as a small query.
 const COMPARE_EVERY: Duration = Duration::from_secs(600);
 
 /// The further settings of a topology. All of them take effect while nodes run.
@@ -16,11 +18,14 @@ const COMPARE_EVERY: Duration = Duration::from_secs(600);
 pub struct Additions {
     /// The log nodes with `spare = true`. They join the log as learners.
     pub log_spares: BTreeSet<Name>,
-    /// `[log] spare_after`: for how long a voter does not respond before a spare replaces it. The default is that of views.
+    /// `[log] spare_after`: for how long a voter does not respond before a spare replaces it. The
+    /// default is that of views.
     pub log_spare_after: Option<Duration>,
-    /// `[log] clock_error`: how far the wall clock of a log node may be from the true time. Without it, local reads use no wall clocks.
+    /// `[log] clock_error`: how far the wall clock of a log node may be from the true time. Without
+    /// it, local reads use no wall clocks.
     pub clock_error: Option<Duration>,
-    /// `[view] compare_every`: the interval at which a view compares its checksums with those of its replicas.
+    /// `[view] compare_every`: the interval at which a view compares its checksums with those of
+    /// its replicas.
     pub compare_every: Duration,
 }
 

@@ -1,11 +1,14 @@
 //! The address of a node: an IP address or a host name, with a port.
 //!
-//! The public types that carry addresses have fields of the type [`SocketAddr`]. A host name travels in these as a *placeholder*:
-//! an address of `100::/64`, which no network routes (RFC 6666), with a hash of the name. The process remembers the name of each
-//! placeholder that it has made, and [`Peers`](crate::quic::Peers) resolves that name whenever it connects. So a node whose IP
-//! address changes stays the same node for topologies and directories. Placeholders are never stored or sent.
+//! The public types that carry addresses have fields of the type [`SocketAddr`]. A host name
+//! travels in these as a *placeholder*: an address of `100::/64`, which no network routes (RFC
+//! 6666), with a hash of the name. The process remembers the name of each placeholder that it has
+//! made, and [`Peers`](crate::quic::Peers) resolves that name whenever it connects. So a node whose
+//! IP address changes stays the same node for topologies and directories. Placeholders are never
+//! stored or sent.
 //!
-//! Only this crate converts them. Other code asks [`Node::address`](super::Node::address()) for an [`Address`].
+//! Only this crate converts them. Other code asks [`Node::address`](super::Node::address()) for an
+//! [`Address`].
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,12 +23,14 @@ const PLACEHOLDER_PREFIX: u128 = 0x100 << 112;
 const NAME_BYTES_MAX: usize = 253;
 const LABEL_BYTES_MAX: usize = 63;
 
-/// The host name of each placeholder. It grows only with the distinct names in the topologies of this process.
+/// The host name of each placeholder. It grows only with the distinct names in the topologies of
+/// this process.
 static HOSTS: RwLock<BTreeMap<IpAddr, String>> = RwLock::new(BTreeMap::new());
 
 /// The address at which clients and other nodes reach a node, as `topology.toml` writes it.
 ///
-/// It converts to and from the [`SocketAddr`] of [`Node::address`](super::Node::address) without loss, and without asking DNS.
+/// It converts to and from the [`SocketAddr`] of [`Node::address`](super::Node::address) without
+/// loss, and without asking DNS.
 ///
 /// ```
 /// use beam_wire::topology::Address;
@@ -85,11 +90,14 @@ impl Address {
         self.with_port(other.port()) == *other
     }
 
-    /// Whether only this machine reaches it: an address of loopback, or a name of `localhost` (RFC 6761, section 6.3).
+    /// Whether only this machine reaches it: an address of loopback, or a name of `localhost` (RFC
+    /// 6761, section 6.3).
     pub fn is_loopback(&self) -> bool {
         match self {
             Address::Ip(address) => address.ip().is_loopback(),
-            Address::Host { name, .. } => name.trim_end_matches('.').rsplit('.').next() == Some("localhost"),
+            Address::Host { name, .. } => {
+                name.trim_end_matches('.').rsplit('.').next() == Some("localhost")
+            }
         }
     }
 }
@@ -99,12 +107,14 @@ impl FromStr for Address {
 
     fn from_str(text: &str) -> Result<Address, InvalidAddress> {
         let invalid = |why: &str| InvalidAddress(format!("invalid address {text:?}: {why}"));
-        let address = text.parse().map(Address::Ip).or_else(|_| host_and_port(text).map_err(invalid))?;
+        let address =
+            text.parse().map(Address::Ip).or_else(|_| host_and_port(text).map_err(invalid))?;
         match address {
             Address::Ip(ip) if ip.port() == 0 => Err(invalid("port 0 is not reachable")),
             Address::Host { port: 0, .. } => Err(invalid("port 0 is not reachable")),
             Address::Ip(ip) if ip.ip().is_unspecified() => Err(InvalidAddress(format!(
-                "{text:?} is not reachable: set `address` to the address that other nodes use, and `bind` to this one"
+                "{text:?} is not reachable: set `address` to the address that other nodes use, \
+                 and `bind` to this one"
             ))),
             address => Ok(address),
         }
@@ -112,7 +122,8 @@ impl FromStr for Address {
 }
 
 fn host_and_port(text: &str) -> Result<Address, &'static str> {
-    const FORMS: &str = "write \"db1.example.org:7101\", \"192.0.2.7:7101\" or \"[2001:db8::7]:7101\"";
+    const FORMS: &str =
+        "write \"db1.example.org:7101\", \"192.0.2.7:7101\" or \"[2001:db8::7]:7101\"";
     let (name, port) = text.split_once(':').ok_or(FORMS)?;
     if port.is_empty() || !port.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(FORMS);
@@ -120,15 +131,20 @@ fn host_and_port(text: &str) -> Result<Address, &'static str> {
     let port = port.parse().map_err(|_| "the highest port is 65535")?;
 
     let relative = name.strip_suffix('.').unwrap_or(name);
-    if relative.len() > NAME_BYTES_MAX || relative.split('.').any(|label| label.len() > LABEL_BYTES_MAX) {
+    if relative.len() > NAME_BYTES_MAX
+        || relative.split('.').any(|label| label.len() > LABEL_BYTES_MAX)
+    {
         return Err("a host name has at most 253 characters, and 63 between two dots");
     }
     if !relative.split('.').all(is_label) {
-        return Err("a host name has the letters a to z, digits, `-` and `_`, in parts that single dots separate");
+        return Err("a host name has the letters a to z, digits, `-` and `_`, in parts that \
+                    single dots separate");
     }
-    let ends_with_number = relative.rsplit('.').next().is_some_and(|last| last.bytes().all(|b| b.is_ascii_digit()));
+    let ends_with_number =
+        relative.rsplit('.').next().is_some_and(|last| last.bytes().all(|b| b.is_ascii_digit()));
     if ends_with_number {
-        return Err("an IPv4 address has four numbers from 0 to 255, and a host name does not end with a number");
+        return Err("an IPv4 address has four numbers from 0 to 255, and a host name does not \
+                    end with a number");
     }
     Ok(Address::Host { name: name.to_ascii_lowercase(), port })
 }
@@ -148,15 +164,20 @@ impl fmt::Display for Address {
     }
 }
 
-/// The IP address, or the placeholder of the host name. Equal names have equal placeholders, in every process.
+/// The IP address, or the placeholder of the host name. Equal names have equal placeholders, in
+/// every process.
 impl From<&Address> for SocketAddr {
     fn from(address: &Address) -> SocketAddr {
         match address {
             Address::Ip(address) => *address,
             Address::Host { name, port } => {
                 let hash = xxhash_rust::xxh3::xxh3_64(name.as_bytes());
-                let placeholder = IpAddr::V6(Ipv6Addr::from_bits(PLACEHOLDER_PREFIX | u128::from(hash)));
-                HOSTS.write().unwrap_or_else(PoisonError::into_inner).insert(placeholder, name.clone());
+                let placeholder =
+                    IpAddr::V6(Ipv6Addr::from_bits(PLACEHOLDER_PREFIX | u128::from(hash)));
+                HOSTS
+                    .write()
+                    .unwrap_or_else(PoisonError::into_inner)
+                    .insert(placeholder, name.clone());
                 SocketAddr::new(placeholder, *port)
             }
         }
@@ -183,7 +204,13 @@ mod tests {
 
     #[test]
     fn an_address_survives_the_field_of_a_node() {
-        for text in ["a:1", "log_1.va.svc.cluster.local.:7100", "1a.example:65535", "192.0.2.7:1", "[100::7]:1"] {
+        for text in [
+            "a:1",
+            "log_1.va.svc.cluster.local.:7100",
+            "1a.example:65535",
+            "192.0.2.7:1",
+            "[100::7]:1",
+        ] {
             assert_eq!(Address::from(field(text)).to_string(), text);
         }
         assert_eq!(field("DB1.Example.org:1"), field("db1.example.org:1"));

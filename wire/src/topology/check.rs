@@ -8,7 +8,9 @@ use crate::space::{Range, Space, overlay};
 pub(super) fn warnings(topology: &Topology) -> Vec<String> {
     if let Some(node) = topology.single_node() {
         let name = &node.name;
-        return vec![format!("{name} is a single node without redundancy: if its disk is lost, so is the data")];
+        return vec![format!(
+            "{name} is a single node without redundancy: if its disk is lost, so is the data"
+        )];
     }
     let mut warnings = Vec::new();
     log_nodes(topology, &mut warnings);
@@ -22,23 +24,28 @@ pub(super) fn warnings(topology: &Topology) -> Vec<String> {
         if topology.witnesses.contains(datacenter) {
             continue;
         }
-        let has_only_log_nodes = topology.nodes_in(datacenter).all(|node| node.roles == [Role::Log]);
+        let has_only_log_nodes =
+            topology.nodes_in(datacenter).all(|node| node.roles == [Role::Log]);
         if has_only_log_nodes && !topology.read_regions.contains(datacenter) {
             warnings.push(format!(
-                "datacenter {datacenter} has only log nodes: set witness = true for it, so that the leader stays near the views"
+                "datacenter {datacenter} has only log nodes: set witness = true for it, so that \
+                 the leader stays near the views"
             ));
             continue;
         }
         if !topology.nodes_in(datacenter).any(|node| node.has_role(Role::Api)) {
-            warnings
-                .push(format!("datacenter {datacenter} has no api node: its clients use those of other datacenters"));
+            warnings.push(format!(
+                "datacenter {datacenter} has no api node: its clients use those of other \
+                 datacenters"
+            ));
         }
         views(topology, datacenter, &mut warnings);
     }
     warnings
 }
 
-/// A node that listens on IPv4 only, or on IPv6 only, although some nodes have addresses of the other kind.
+/// A node that listens on IPv4 only, or on IPv6 only, although some nodes have addresses of the
+/// other kind.
 pub(super) fn unreachable_from(topology: &Topology, node: &Node) -> Option<String> {
     let mut others = topology.nodes.iter().filter(|other| !node.reaches(other.address)).peekable();
     let first = others.peek()?.address;
@@ -50,7 +57,8 @@ pub(super) fn unreachable_from(topology: &Topology, node: &Node) -> Option<Strin
     };
     let (name, bind) = (&node.name, node.bind());
     Some(format!(
-        "{name} listens on {has} only ({bind}) and cannot reach {example}{more}, on {lacks}: set bind = \"[::]:{}\" for {name}",
+        "{name} listens on {has} only ({bind}) and cannot reach {example}{more}, on {lacks}: set \
+         bind = \"[::]:{}\" for {name}",
         bind.port()
     ))
 }
@@ -58,11 +66,15 @@ pub(super) fn unreachable_from(topology: &Topology, node: &Node) -> Option<Strin
 fn log_nodes(topology: &Topology, warnings: &mut Vec<String>) {
     let all = topology.voters().count();
     if all < 3 {
-        let outside = if topology.read_regions.is_empty() { "" } else { " outside of read regions" };
+        let outside =
+            if topology.read_regions.is_empty() { "" } else { " outside of read regions" };
         let nodes = match all {
             0 => "there is no log node: the cluster cannot accept writes".into(),
             1 => format!("there is only 1 log node{outside}: if its disk fails, the log is lost"),
-            n => format!("there are {n} log nodes{outside}: if one fails, writes stop; with 3 or more, they continue"),
+            n => format!(
+                "there are {n} log nodes{outside}: if one fails, writes stop; with 3 or more, \
+                 they continue"
+            ),
         };
         warnings.push(nodes);
         return;
@@ -72,7 +84,8 @@ fn log_nodes(topology: &Topology, warnings: &mut Vec<String>) {
         let (left, majority) = (all - here, all / 2 + 1);
         if left < majority {
             warnings.push(format!(
-                "if datacenter {datacenter} fails, writes stop: {left} of {all} log nodes remain, and the quorum is {majority}"
+                "if datacenter {datacenter} fails, writes stop: {left} of {all} log nodes remain, \
+                 and the quorum is {majority}"
             ));
         }
     }
@@ -87,8 +100,9 @@ fn voter_with_queries(node: &Node) -> Option<String> {
         (false, false) => return None,
     };
     Some(format!(
-        "log node {} shares its process with queries: one that ends the process also ends a voter. \
-         Leave it roles = [\"log\"], and give {roles} to another node (docs/deploy/deploy.md, \"Split a node\")",
+        "log node {} shares its process with queries: one that ends the process also ends a \
+         voter. Leave it roles = [\"log\"], and give {roles} to another node \
+         (docs/deploy/deploy.md, \"Split a node\")",
         node.name
     ))
 }
@@ -98,16 +112,24 @@ fn views(topology: &Topology, datacenter: &Name, warnings: &mut Vec<String>) {
     let by_space = Space::ALL.map(|space| gaps(topology, datacenter, space));
     let groups: Vec<(String, &Gaps<'_>)> = match by_space.iter().all(|gaps| *gaps == by_space[0]) {
         true => vec![(String::new(), &by_space[0])],
-        false => Space::ALL.iter().map(|space| format!(" of space {space}")).zip(&by_space).collect(),
+        false => {
+            Space::ALL.iter().map(|space| format!(" of space {space}")).zip(&by_space).collect()
+        }
     };
     for (of_space, gaps) in groups {
         warnings.extend(gaps.iter().map(|(range, only)| match only {
             None if *range == Range::ALL => {
-                format!("datacenter {datacenter} has no view{of_space}: its queries depend on other datacenters")
+                format!(
+                    "datacenter {datacenter} has no view{of_space}: its queries depend on other \
+                     datacenters"
+                )
             }
-            None => format!("datacenter {datacenter} has no replica of {}{of_space}", range_name(range)),
+            None => {
+                format!("datacenter {datacenter} has no replica of {}{of_space}", range_name(range))
+            }
             Some(only) => format!(
-                "datacenter {datacenter} has only 1 replica of {}{of_space}, on {only}: with 2 or more, queries continue if one fails",
+                "datacenter {datacenter} has only 1 replica of {}{of_space}, on {only}: with 2 or \
+                 more, queries continue if one fails",
                 range_name(range)
             ),
         }));
@@ -123,7 +145,9 @@ fn gaps<'a>(topology: &'a Topology, datacenter: &'a Name, space: Space) -> Gaps<
         held.map(|served| (served.range, &node.name))
     });
     let needed = topology.replicas_needed(datacenter);
-    let short = overlay(&ranges.collect::<Vec<_>>()).into_iter().filter(|(_, holders)| holders.len() < needed);
+    let short = overlay(&ranges.collect::<Vec<_>>())
+        .into_iter()
+        .filter(|(_, holders)| holders.len() < needed);
     short.map(|(range, holders)| (range, holders.first().copied())).collect()
 }
 
@@ -133,7 +157,9 @@ fn range_name(range: &Range) -> String {
     let nearest = |of: u128| u32::try_from((of + points / 2) / points).ok();
     match (nearest(range.first.0.into()), nearest(1 << 64)) {
         (Some(0), Some(1)) if *range == Range::ALL => "the data".to_owned(),
-        (Some(i), Some(n)) if i < n && Range::partition(i, n) == *range => format!("partition {}/{n}", i + 1),
+        (Some(i), Some(n)) if i < n && Range::partition(i, n) == *range => {
+            format!("partition {}/{n}", i + 1)
+        }
         _ => range.to_string(),
     }
 }

@@ -11,8 +11,9 @@ use std::time::Duration;
 /// A directory that follows the topology does not wait for this to expire.
 const TTL: Duration = Duration::from_secs(300);
 
-/// A resolver that answers from a topology, with the records that `beam topology zone` prints: for programs that have the file,
-/// and ask a DNS server only for the host names in it. [`Resolver::with_topology`] asks one for SRV records as well.
+/// A resolver that answers from a topology, with the records that `beam topology zone` prints: for
+/// programs that have the file, and ask a DNS server only for the host names in it.
+/// [`Resolver::with_topology`] asks one for SRV records as well.
 ///
 /// ```
 /// use beam_wire::env::{Dns, Env};
@@ -49,12 +50,18 @@ impl TopologyDns {
         TopologyDns { topology }
     }
 
-    /// The SRV records of `name`, if the topology has any. A node with a host name has the placeholder of [`Node::address`].
+    /// The SRV records of `name`, if the topology has any. A node with a host name has the
+    /// placeholder of [`Node::address`].
     pub fn find(&self, name: &str) -> Option<SrvAnswer> {
         let topology = self.topology.get();
-        let host = |node: &Node| (host_name(&node.name, &node.datacenter, &topology.zone), node.address.ip());
+        let host = |node: &Node| {
+            (host_name(&node.name, &node.datacenter, &topology.zone), node.address.ip())
+        };
         let addresses: BTreeMap<String, IpAddr> = topology.nodes.iter().map(host).collect();
-        let records = topology.srv_records().into_iter().filter(|record| record.service == name.trim_end_matches('.'));
+        let records = topology
+            .srv_records()
+            .into_iter()
+            .filter(|record| record.service == name.trim_end_matches('.'));
         let targets = records.map(|record| SrvTarget {
             priority: record.priority,
             weight: record.weight,
@@ -69,7 +76,9 @@ impl TopologyDns {
 
 impl Dns for TopologyDns {
     fn srv<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<SrvAnswer, DnsError>> {
-        Box::pin(std::future::ready(self.find(name).ok_or_else(|| DnsError::NoSuchName(name.to_owned()))))
+        Box::pin(std::future::ready(
+            self.find(name).ok_or_else(|| DnsError::NoSuchName(name.to_owned())),
+        ))
     }
 
     fn preset(&self, name: &str) -> Option<SrvAnswer> {
@@ -79,7 +88,8 @@ impl Dns for TopologyDns {
     fn host<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Vec<IpAddr>, HostError>> {
         Box::pin(async move {
             let servers = self.topology.get().dns.servers.clone();
-            let resolver = if servers.is_empty() { Resolver::system() } else { Resolver::new(&servers) };
+            let resolver =
+                if servers.is_empty() { Resolver::system() } else { Resolver::new(&servers) };
             resolver.map_err(|error| HostError::Failed(error.to_string()))?.host(name).await
         })
     }
@@ -91,7 +101,8 @@ mod tests {
 
     #[tokio::test]
     async fn the_nodes_of_the_topology_are_found() {
-        let topology = Topology::parse(include_str!("../../../topology.toml"), "topology.toml").unwrap();
+        let topology =
+            Topology::parse(include_str!("../../../topology.toml"), "topology.toml").unwrap();
         let dns = TopologyDns::new(&topology);
         let answer = dns.srv(&format!("_beam-api._udp.va.{}.", topology.zone)).await.unwrap();
         let node = topology.nodes.iter().find(|node| node.name.as_str() == "api-va").unwrap();

@@ -22,7 +22,9 @@ fn decode(bytes: &[u8]) -> Result<String, usize> {
     let text = match bytes {
         [0xFF, 0xFE, ..] | [_, 0, ..] => utf16(bytes, u16::from_le_bytes)?,
         [0xFE, 0xFF, ..] | [0, _, ..] => utf16(bytes, u16::from_be_bytes)?,
-        _ => str::from_utf8(bytes).map_err(|error| line_after(&bytes[..error.valid_up_to()]))?.to_owned(),
+        _ => str::from_utf8(bytes)
+            .map_err(|error| line_after(&bytes[..error.valid_up_to()]))?
+            .to_owned(),
     };
     Ok(text.trim_start_matches('\u{FEFF}').to_owned())
 }
@@ -48,8 +50,11 @@ mod tests {
     fn what_windows_saves_is_read() {
         let text = "# Zürich 🏔\r\ncluster = \"beam\"\r\n";
         for saved in [text.to_owned(), format!("\u{FEFF}{text}")] {
-            let utf16 = |unit: fn(u16) -> [u8; 2]| saved.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
-            for bytes in [saved.clone().into_bytes(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)] {
+            let utf16 =
+                |unit: fn(u16) -> [u8; 2]| saved.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
+            for bytes in
+                [saved.clone().into_bytes(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)]
+            {
                 assert_eq!(decode(&bytes).as_deref(), Ok(text));
             }
         }

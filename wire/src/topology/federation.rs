@@ -29,7 +29,8 @@ pub struct Federation {
 pub struct Credential {
     /// The prefix of the URLs.
     pub prefix: Url,
-    /// A file on each api node with the value of the header `Authorization`. Clients read the topology, so it has no secrets.
+    /// A file on each api node with the value of the header `Authorization`. Clients read the
+    /// topology, so it has no secrets.
     pub authorization_file: PathBuf,
 }
 
@@ -81,10 +82,14 @@ impl FromStr for Prefix {
 
     fn from_str(text: &str) -> Result<Prefix, &'static str> {
         let is_plain = |url: &Url| {
-            matches!(url.scheme(), "http" | "https") && url.as_str() == url.origin().ascii_serialization() + url.path()
+            matches!(url.scheme(), "http" | "https")
+                && url.as_str() == url.origin().ascii_serialization() + url.path()
         };
         let url = Url::parse(text).ok().filter(|url| is_plain(url) && !text.contains('*'));
-        url.map(Prefix).ok_or("write a prefix such as \"https://example.org/sparql\", without a user, `?`, `#` or `*`")
+        url.map(Prefix).ok_or(
+            "write a prefix such as \"https://example.org/sparql\", without a user, `?`, `#` or \
+             `*`",
+        )
     }
 }
 
@@ -94,6 +99,8 @@ impl FromStr for Network {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Network, String> {
-        text.parse().map(Network).map_err(|_| format!("{text:?} is not a network such as \"10.1.0.0/16\""))
+        text.parse()
+            .map(Network)
+            .map_err(|_| format!("{text:?} is not a network such as \"10.1.0.0/16\""))
     }
 }

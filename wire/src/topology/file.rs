@@ -10,7 +10,8 @@ use std::path::PathBuf;
 use std::pin::pin;
 use std::time::Duration;
 
-/// How often the file is read. A change counts once two reads agree, because a file that is half written may be valid.
+/// How often the file is read. A change counts once two reads agree, because a file that is half
+/// written may be valid.
 const READ_EVERY: Duration = Duration::from_millis(500);
 
 /// The file from which a running process has its topology.
@@ -27,19 +28,23 @@ pub struct TopologyFile {
 type Content = Result<String, String>;
 
 impl TopologyFile {
-    /// Takes over each change of the file within a second, and at once for each item of `requests`. A file that is missing or invalid
-    /// is logged, and changes nothing. Never returns.
+    /// Takes over each change of the file within a second, and at once for each item of `requests`.
+    /// A file that is missing or invalid is logged, and changes nothing. Never returns.
     pub async fn follow(self, env: Env, requests: impl Stream<Item = ()>) {
         let mut requests = pin!(requests.chain(futures::stream::pending()));
         let (mut last, mut taken): (Option<Content>, Option<Content>) = (None, None);
         loop {
             let is_requested = env.timeout(READ_EVERY, requests.next()).await.is_ok();
             let path = self.path.clone();
-            let content = env.blocking(move || read_text(&path).map_err(|error| error.to_string())).await;
+            let content =
+                env.blocking(move || read_text(&path).map_err(|error| error.to_string())).await;
             let is_new = last.as_ref() == Some(&content) && taken != last;
             if is_requested || is_new {
                 if let Err(why) = self.take_over(&content, is_requested) {
-                    tracing::warn!("{} is not reloaded, and the topology stays as it was: {why}", self.path.display());
+                    tracing::warn!(
+                        "{} is not reloaded, and the topology stays as it was: {why}",
+                        self.path.display()
+                    );
                     self.topology.set_unapplied(Some(UnappliedTopology::Refused(why)));
                 }
                 taken = Some(content.clone());
@@ -50,7 +55,8 @@ impl TopologyFile {
 
     fn take_over(&self, content: &Content, is_requested: bool) -> Result<(), String> {
         let name = self.path.display().to_string();
-        let (file, additions) = read::parse(content.as_ref()?, &name).map_err(|error| error.to_string())?;
+        let (file, additions) =
+            read::parse(content.as_ref()?, &name).map_err(|error| error.to_string())?;
         let running = self.topology.get();
         let Reloaded { topology, changes, need_restart } =
             running.reload(&file, &self.own).map_err(|why| why.to_string())?;
@@ -64,7 +70,9 @@ impl TopologyFile {
                 tracing::info!(target: "beam::process", "{name} is reloaded: no node or datacenter has changed");
             }
             [] => {}
-            _ => tracing::info!(target: "beam::process", "{name} is reloaded: {}", changes.join("; ")),
+            _ => {
+                tracing::info!(target: "beam::process", "{name} is reloaded: {}", changes.join("; "))
+            }
         }
         if !need_restart.is_empty() {
             tracing::warn!(
@@ -74,7 +82,8 @@ impl TopologyFile {
         }
 
         let deferred: Vec<String> = need_restart.into_iter().map(String::from).collect();
-        self.topology.set_unapplied((!deferred.is_empty()).then_some(UnappliedTopology::Deferred(deferred)));
+        self.topology
+            .set_unapplied((!deferred.is_empty()).then_some(UnappliedTopology::Deferred(deferred)));
         Ok(())
     }
 }

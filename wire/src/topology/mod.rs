@@ -1,16 +1,20 @@
 //! The topology: the configuration that all nodes of a cluster share.
 //!
-//! `topology.toml` has the name of the cluster, its DNS zone, its datacenters and nodes, and common settings. [`Topology::parse`]
-//! rejects unknown keys, duplicate names and invalid partitions, and reports all faults at once, with file, line and column.
-//! [`Topology::warnings`] reports what is valid but does not tolerate failures, such as a partition with a single replica.
+//! `topology.toml` has the name of the cluster, its DNS zone, its datacenters and nodes, and common
+//! settings. [`Topology::parse`] rejects unknown keys, duplicate names and invalid partitions, and
+//! reports all faults at once, with file, line and column. [`Topology::warnings`] reports what is
+//! valid but does not tolerate failures, such as a partition with a single replica.
 //!
-//! [`Topology::srv_records`] and [`Topology::address_records`] are the DNS records of the nodes. Running nodes discover each
-//! other by DNS ([`crate::quic::directory`]), so that a view or api node can join without a change of the file. Until DNS names
-//! nodes, those of the file are used ([`TopologyDns`]). The file may give a node a host name in place of an IP address ([`Address`]).
+//! [`Topology::srv_records`] and [`Topology::address_records`] are the DNS records of the nodes.
+//! Running nodes discover each other by DNS ([`crate::quic::directory`]), so that a view or api
+//! node can join without a change of the file. Until DNS names nodes, those of the file are used
+//! ([`TopologyDns`]). The file may give a node a host name in place of an IP address ([`Address`]).
 //!
-//! A running process follows changes of the file: [`TopologyFile`] reads it again, and [`LiveTopology`] has the result.
+//! A running process follows changes of the file: [`TopologyFile`] reads it again, and
+//! [`LiveTopology`] has the result.
 //!
-//! Not supported: addresses that are only in DNS (each node here has its own), and settings for single nodes.
+//! Not supported: addresses that are only in DNS (each node here has its own), and settings for
+//! single nodes.
 
 mod additions;
 mod address;
@@ -48,7 +52,8 @@ use std::net::{Ipv6Addr, SocketAddr};
 use std::path::Path;
 use std::time::Duration;
 
-/// The zone of a topology that names none. Resolvers answer for `.invalid` themselves (RFC 6761, 6.4), so no DNS server is asked.
+/// The zone of a topology that names none. Resolvers answer for `.invalid` themselves (RFC 6761,
+/// 6.4), so no DNS server is asked.
 const NO_ZONE: &str = "beam.invalid";
 
 /// The content of a `topology.toml`.
@@ -56,13 +61,15 @@ const NO_ZONE: &str = "beam.invalid";
 pub struct Topology {
     /// The name of the cluster, which is also in every certificate.
     pub cluster: Name,
-    /// The DNS zone of its nodes, in lower case, without a trailing dot. See also [`Topology::has_zone`].
+    /// The DNS zone of its nodes, in lower case, without a trailing dot. See also
+    /// [`Topology::has_zone`].
     pub zone: String,
     /// Settings for DNS.
     pub dns: Dns,
     /// Settings of the log.
     pub log: Log,
-    /// Settings of conflict detection. They are written into the first entry of the log; later changes in the file have no effect.
+    /// Settings of conflict detection. They are written into the first entry of the log; later
+    /// changes in the file have no effect.
     pub verdicts: Verdicts,
     /// Settings of views.
     pub view: View,
@@ -76,7 +83,8 @@ pub struct Topology {
     pub datacenters: Vec<Name>,
     /// The datacenters that have only log nodes. These vote, and lead only until another voter can.
     pub witnesses: BTreeSet<Name>,
-    /// The datacenters whose log nodes never vote. Neither writes nor the truncation of the log wait for them.
+    /// The datacenters whose log nodes never vote. Neither writes nor the truncation of the log
+    /// wait for them.
     pub read_regions: BTreeSet<Name>,
     /// The nodes, in the order of the file.
     pub nodes: Vec<Node>,
@@ -85,7 +93,8 @@ pub struct Topology {
 /// `[dns]`
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Dns {
-    /// The DNS servers; empty for those of the operating system. `beam dev` serves its zone at the first of these addresses.
+    /// The DNS servers; empty for those of the operating system. `beam dev` serves its zone at the
+    /// first of these addresses.
     pub servers: Vec<SocketAddr>,
 }
 
@@ -96,10 +105,11 @@ pub struct Log {
     pub preferred: Option<Name>,
     /// The interval of the heartbeats of the leader.
     pub heartbeat: Option<Duration>,
-    /// The election timeout: its minimum and maximum. A follower that hears no leader for this long starts an election.
+    /// The election timeout: its minimum and maximum. A follower that hears no leader for this long
+    /// starts an election.
     pub election: Option<(Duration, Duration)>,
-    /// `local_reads`, whose old name this field has: whether log nodes answer reads of the latest version without asking one another.
-    /// This depends on their clocks.
+    /// `local_reads`, whose old name this field has: whether log nodes answer reads of the latest
+    /// version without asking one another. This depends on their clocks.
     pub read_lease: bool,
     /// The size of a log segment, in MiB.
     pub segment_mib: Option<u32>,
@@ -107,10 +117,12 @@ pub struct Log {
     pub reserve_mib: Option<u32>,
     /// For how long entries are retained while the log is below `hold_bytes`.
     pub keep: Option<Duration>,
-    /// The number of newest entries that are retained while the log is below `hold_bytes`, so that a view can catch up after a short outage.
+    /// The number of newest entries that are retained while the log is below `hold_bytes`, so that
+    /// a view can catch up after a short outage.
     pub keep_entries: Option<u64>,
-    /// The maximum size of the log, in bytes, while views that still need its entries lag or are unreachable. Above it, entries
-    /// that two views in different datacenters have on disk are truncated anyway.
+    /// The maximum size of the log, in bytes, while views that still need its entries lag or are
+    /// unreachable. Above it, entries that two views in different datacenters have on disk are
+    /// truncated anyway.
     pub hold_bytes: Option<u64>,
 }
 
@@ -119,19 +131,21 @@ pub struct Log {
 pub struct Verdicts {
     /// The base-2 logarithm of the number of write history slots, each of 8 bytes.
     pub slots_log2: u8,
-    /// The number of log entries for which transaction ids are known. Retries with older ids are refused.
+    /// The number of log entries for which transaction ids are known. Retries with older ids are
+    /// refused.
     pub window: u64,
 }
 
-/// 2²³ slots take 64 MiB, and make false conflicts rare even with a million hot keys. A million entries are some minutes at full
-/// load.
+/// 2²³ slots take 64 MiB, and make false conflicts rare even with a million hot keys. A million
+/// entries are some minutes at full load.
 impl Default for Verdicts {
     fn default() -> Self {
         Self { slots_log2: 23, window: 1_000_000 }
     }
 }
 
-/// The default of [`View::history_time`] and [`Log::keep`]: a mistake that is noticed on the next morning can be undone.
+/// The default of [`View::history_time`] and [`Log::keep`]: a mistake that is noticed on the next
+/// morning can be undone.
 pub const RETAINED: Duration = Duration::from_secs(24 * 3600);
 
 impl Log {
@@ -144,24 +158,30 @@ impl Log {
 /// `[view]`. Views have defaults for missing settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct View {
-    /// The retained history, if it is given as a number: the log entries for which old versions can still be read.
+    /// The retained history, if it is given as a number: the log entries for which old versions can
+    /// still be read.
     pub history: Option<u64>,
     /// The retained history, if it is given as a duration.
     pub history_time: Option<Duration>,
-    /// The disk space that deleted facts may take in one view, in bytes. Above it, the history is shortened.
+    /// The disk space that deleted facts may take in one view, in bytes. Above it, the history is
+    /// shortened.
     pub history_bytes: Option<u64>,
-    /// The interval of verdict checkpoints, in log entries. After a restart, a view evaluates at most this many entries again.
-    /// The log is retained from the oldest checkpoint on.
+    /// The interval of verdict checkpoints, in log entries. After a restart, a view evaluates at
+    /// most this many entries again. The log is retained from the oldest checkpoint on.
     pub checkpoint: Option<u64>,
-    /// The maximum rate at which a view sends data to new replicas, for all of them together, in MiB/s. The default is 32.
+    /// The maximum rate at which a view sends data to new replicas, for all of them together, in
+    /// MiB/s. The default is 32.
     pub copy_mib_per_second: Option<u32>,
-    /// The interval at which a view reads all its data to detect corruption, in hours; 0 disables it.
+    /// The interval at which a view reads all its data to detect corruption, in hours; 0 disables
+    /// it.
     pub scan_hours: Option<u32>,
     /// The maximum number of concurrent calls to a view. Further calls are rejected.
     pub calls: Option<u32>,
-    /// The memory in which a view keeps parts of its data for reading, in MiB. The default follows the machine.
+    /// The memory in which a view keeps parts of its data for reading, in MiB. The default follows
+    /// the machine.
     pub cache_mib: Option<u32>,
-    /// For how long a replica does not respond before a spare takes over. The default is [`SPARE_AFTER`].
+    /// For how long a replica does not respond before a spare takes over. The default is
+    /// [`SPARE_AFTER`].
     pub spare_after: Option<Duration>,
 }
 
@@ -190,7 +210,8 @@ pub struct Link {
     pub between: (Name, Name),
     /// The round trip. `beam dev --wan topology` delays packets by half of it in each direction.
     pub round_trip: Duration,
-    /// The bandwidth reserved for Beam, in Mbit/s: the congestion window does not shrink below it. None if the network is shared.
+    /// The bandwidth reserved for Beam, in Mbit/s: the congestion window does not shrink below it.
+    /// None if the network is shared.
     pub reserved_mbit: Option<u32>,
 }
 
@@ -205,8 +226,9 @@ pub struct Node {
     pub roles: Vec<Role>,
     /// The ranges that it holds, if it is a view. A spare has none.
     pub serves: Vec<Served>,
-    /// The address at which clients and other nodes reach it. For a host name, this is a placeholder that Beam's own connections
-    /// resolve, and that other sockets cannot use: [`Node::address()`] returns the name.
+    /// The address at which clients and other nodes reach it. For a host name, this is a
+    /// placeholder that Beam's own connections resolve, and that other sockets cannot use:
+    /// [`Node::address()`] returns the name.
     pub address: SocketAddr,
     /// The listen address, if it differs from `address`: behind a NAT, or on all interfaces.
     pub bind: Option<SocketAddr>,
@@ -226,12 +248,15 @@ impl Node {
         })
     }
 
-    /// Whether it can send packets to an address of this kind, from where it listens. Only `[::]` reaches both IPv4 and IPv6.
-    /// A host name may have addresses of either kind, so it counts as reachable.
+    /// Whether it can send packets to an address of this kind, from where it listens. Only `[::]`
+    /// reaches both IPv4 and IPv6. A host name may have addresses of either kind, so it counts as
+    /// reachable.
     pub fn reaches(&self, address: SocketAddr) -> bool {
         let bind = self.bind();
         let is_host_name = Address::from(address).host_name().is_some();
-        is_host_name || bind.is_ipv4() == address.is_ipv4() || (bind.is_ipv6() && bind.ip().is_unspecified())
+        is_host_name
+            || bind.is_ipv4() == address.is_ipv4()
+            || (bind.is_ipv6() && bind.ip().is_unspecified())
     }
 
     /// Whether it has this role.
@@ -246,7 +271,8 @@ impl Node {
 }
 
 fn read_file(path: &Path) -> Result<String, TopologyError> {
-    read_text(path).map_err(|source| TopologyError::Unreadable { file: path.display().to_string(), source })
+    read_text(path)
+        .map_err(|source| TopologyError::Unreadable { file: path.display().to_string(), source })
 }
 
 impl Topology {
@@ -276,12 +302,14 @@ impl Topology {
         check::unreachable_from(self, node)
     }
 
-    /// Whether the file names a zone. Without one, nodes are found by their addresses in the file alone.
+    /// Whether the file names a zone. Without one, nodes are found by their addresses in the file
+    /// alone.
     pub fn has_zone(&self) -> bool {
         self.zone != NO_ZONE
     }
 
-    /// The only node, if it has all roles and all data. Such a topology declares a database without redundancy, as of `beam serve`.
+    /// The only node, if it has all roles and all data. Such a topology declares a database without
+    /// redundancy, as of `beam serve`.
     pub fn single_node(&self) -> Option<&Node> {
         let [node] = &self.nodes[..] else { return None };
         let has_all_roles = Role::ALL.into_iter().all(|role| node.has_role(role));
@@ -313,7 +341,8 @@ impl Topology {
         self.node(node).is_some_and(Node::is_spare)
     }
 
-    /// How many replicas of each range a datacenter with views needs at least. Others stand in for the one of a read region.
+    /// How many replicas of each range a datacenter with views needs at least. Others stand in for
+    /// the one of a read region.
     pub fn replicas_needed(&self, datacenter: &Name) -> usize {
         if self.read_regions.contains(datacenter) { 1 } else { 2 }
     }
@@ -325,7 +354,12 @@ impl Topology {
 
     /// The identity that the certificate of a node must have.
     pub fn identity(&self, node: &Node) -> Identity {
-        Identity::node(self.cluster.clone(), node.datacenter.clone(), node.name.clone(), node.roles.clone())
+        Identity::node(
+            self.cluster.clone(),
+            node.datacenter.clone(),
+            node.name.clone(),
+            node.roles.clone(),
+        )
     }
 
     /// The round trip between two datacenters, if configured.

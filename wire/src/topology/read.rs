@@ -36,11 +36,16 @@ pub(super) fn parse(text: &str, file: &str) -> Result<(Topology, Additions), Top
     }
 }
 
-fn topology(faults: &Faults<'_>, mut root: Section<'_>, additions: &mut Additions) -> Option<Topology> {
+fn topology(
+    faults: &Faults<'_>,
+    mut root: Section<'_>,
+    additions: &mut Additions,
+) -> Option<Topology> {
     let cluster = root.required::<Name>("cluster");
     let dns = root.section("dns").map(dns).unwrap_or_default();
     let Datacenters { all: datacenters, witnesses, read_regions } = datacenters(faults, &mut root);
-    let log = root.section("log").map(|section| log(faults, section, additions)).unwrap_or_default();
+    let log =
+        root.section("log").map(|section| log(faults, section, additions)).unwrap_or_default();
     let verdicts = root.section("verdicts").map(verdicts).unwrap_or_default();
     let view = root.section("view").map(|section| view(section, additions)).unwrap_or_default();
     let query = root.section("query").map(query).unwrap_or_default();
@@ -50,20 +55,25 @@ fn topology(faults: &Faults<'_>, mut root: Section<'_>, additions: &mut Addition
     // Without a zone or host names, the servers would never be asked.
     let has_host_names = nodes.iter().any(|node| node.address().host_name().is_some());
     let needs_zone = !dns.servers.is_empty() && !has_host_names;
-    let zone = if needs_zone { root.required::<Zone>("zone") } else { root.optional::<Zone>("zone") };
+    let zone =
+        if needs_zone { root.required::<Zone>("zone") } else { root.optional::<Zone>("zone") };
     root.end();
 
     let names: Vec<&Name> = datacenters.iter().map(|dc| &dc.value).collect();
     if let Some(preferred) = &log.preferred {
         known_datacenter(faults, preferred, &names);
-        let holds_log = |node: &Node| node.datacenter == preferred.value && node.has_role(Role::Log);
+        let holds_log =
+            |node: &Node| node.datacenter == preferred.value && node.has_role(Role::Log);
         if names.contains(&&preferred.value) && !nodes.iter().any(holds_log) {
             let message = format!("`preferred`: datacenter {} has no log node", preferred.value);
             faults.add(&preferred.span, message);
         }
         for (kind, names) in [("witness", &witnesses), ("read region", &read_regions)] {
             if names.iter().any(|name| name.value == preferred.value) {
-                let message = format!("`preferred`: datacenter {} is a {kind}, which does not lead", preferred.value);
+                let message = format!(
+                    "`preferred`: datacenter {} is a {kind}, which does not lead",
+                    preferred.value
+                );
                 faults.add(&preferred.span, message);
             }
         }
@@ -106,10 +116,14 @@ impl FromStr for Zone {
         let zone = text.strip_suffix('.').unwrap_or(text).to_ascii_lowercase();
         for label in zone.split('.') {
             Name::new(label).map_err(|_| {
-                format!("invalid DNS zone {text:?}: its labels have 1 to 63 characters of a-z, 0-9 and '-'")
+                format!(
+                    "invalid DNS zone {text:?}: its labels have 1 to 63 characters of a-z, 0-9 \
+                     and '-'"
+                )
             })?;
         }
-        // The longest name in the zone is `_beam-view._udp.<63 characters>.<zone>`, or `<63>.<63>.<zone>`.
+        // The longest name in the zone is `_beam-view._udp.<63 characters>.<zone>`, or
+        // `<63>.<63>.<zone>`.
         if zone.len() > 253 - 128 {
             return Err(format!("{text:?} is longer than {} characters", 253 - 128));
         }
@@ -126,7 +140,11 @@ impl FromStr for Period {
         let duration = parse_duration(text).map_err(|error| error.to_string())?;
         // A view keeps 16 bytes for each second with a write: 500 MB for a year.
         let bounds = Duration::from_secs(1)..=Duration::from_secs(366 * 24 * 3600);
-        if bounds.contains(&duration) { Ok(Period(duration)) } else { Err(format!("{text:?} is not from 1s to 366d")) }
+        if bounds.contains(&duration) {
+            Ok(Period(duration))
+        } else {
+            Err(format!("{text:?} is not from 1s to 366d"))
+        }
     }
 }
 
@@ -138,7 +156,9 @@ impl FromStr for ClockError {
     fn from_str(text: &str) -> Result<Self, String> {
         let bounds = Duration::from_micros(1)..=Duration::from_secs(1);
         let error = parse_duration(text).ok().filter(|error| bounds.contains(error));
-        error.map(ClockError).ok_or_else(|| format!("{text:?} is no duration from 1us to 1s, such as 500us or 2ms"))
+        error
+            .map(ClockError)
+            .ok_or_else(|| format!("{text:?} is no duration from 1us to 1s, such as 500us or 2ms"))
     }
 }
 
@@ -170,11 +190,13 @@ fn log(faults: &Faults<'_>, mut section: Section<'_>, additions: &mut Additions)
     let reserve_mib = section.integer("reserve_mib", 0..=1 << 20);
     let local_reads = section.boolean("local_reads");
     let read_lease = section.boolean("read_lease");
-    additions.clock_error = section.optional::<ClockError>("clock_error").map(|error| error.value.0);
+    additions.clock_error =
+        section.optional::<ClockError>("clock_error").map(|error| error.value.0);
     let keep = section.optional::<Period>("keep");
     let keep_entries = section.integer("keep_entries", 0..=1 << 40);
     let hold_gib = section.integer("hold_gib", 1..=1 << 20);
-    additions.log_spare_after = section.optional::<Period>("spare_after").map(|period| period.value.0);
+    additions.log_spare_after =
+        section.optional::<Period>("spare_after").map(|period| period.value.0);
 
     if let (Some(_), Some(old)) = (&local_reads, &read_lease) {
         faults.add(&old.span, "`read_lease` is the old name of `local_reads`: remove it");
@@ -182,12 +204,17 @@ fn log(faults: &Faults<'_>, mut section: Section<'_>, additions: &mut Additions)
     if let (Some(heartbeat), Some(shortest)) = (&heartbeat, &shortest)
         && shortest.value <= heartbeat.value
     {
-        faults.add(&shortest.span, "`election_min_ms` must be greater than `heartbeat_ms`, or followers start elections while the leader is healthy");
+        faults.add(
+            &shortest.span,
+            "`election_min_ms` must be greater than `heartbeat_ms`, or followers start elections \
+             while the leader is healthy",
+        );
     }
     let election = match (shortest, longest) {
         (Some(shortest), Some(longest)) => {
             if longest.value <= shortest.value {
-                faults.add(&longest.span, "`election_max_ms` must be greater than `election_min_ms`");
+                faults
+                    .add(&longest.span, "`election_max_ms` must be greater than `election_min_ms`");
             }
             Some((Duration::from_millis(shortest.value), Duration::from_millis(longest.value)))
         }
@@ -214,7 +241,8 @@ fn log(faults: &Faults<'_>, mut section: Section<'_>, additions: &mut Additions)
 fn verdicts(mut section: Section<'_>) -> Verdicts {
     let default = Verdicts::default();
     let slots = u64::from(*SLOTS_LOG2.start())..=u64::from(*SLOTS_LOG2.end());
-    let slots_log2 = section.integer("slots_log2", slots).map_or(default.slots_log2, |n| n.value as u8);
+    let slots_log2 =
+        section.integer("slots_log2", slots).map_or(default.slots_log2, |n| n.value as u8);
     let window = section.integer("window", 1..=1 << 40).map_or(default.window, |n| n.value);
     section.end();
     Verdicts { slots_log2, window }
@@ -227,7 +255,8 @@ fn view(mut section: Section<'_>, additions: &mut Additions) -> View {
     };
     let history_bytes = section.integer("history_gib", 1..=1 << 20).map(|gib| gib.value << 30);
     let checkpoint = section.integer("checkpoint", 1..=1 << 40).map(|n| n.value);
-    let copy_mib_per_second = section.integer("copy_mib_per_second", 1..=1 << 20).map(|n| n.value as u32);
+    let copy_mib_per_second =
+        section.integer("copy_mib_per_second", 1..=1 << 20).map(|n| n.value as u32);
     let scan_hours = section.integer("scan_hours", 0..=100_000).map(|n| n.value as u32);
     let calls = section.integer("calls", 1..=1 << 20).map(|n| n.value as u32);
     let cache_mib = section.integer("cache_mib", 16..=1 << 20).map(|n| n.value as u32);
@@ -252,8 +281,8 @@ fn view(mut section: Section<'_>, additions: &mut Additions) -> View {
 fn query(mut section: Section<'_>) -> Query {
     let memory_mib = section.integer("memory_mib", 1..=1 << 20).map(|n| n.value as u32);
     let hedge = section.boolean("hedge").map(|b| b.value);
-    let [running, waiting, writes] =
-        ["running", "waiting", "writes"].map(|key| section.integer(key, 1..=1 << 20).map(|n| n.value as u32));
+    let [running, waiting, writes] = ["running", "waiting", "writes"]
+        .map(|key| section.integer(key, 1..=1 << 20).map(|n| n.value as u32));
     section.end();
     Query { memory_mib, hedge, running, waiting, writes }
 }
@@ -295,7 +324,11 @@ fn links(faults: &Faults<'_>, root: &mut Section<'_>, datacenters: &[Located<Nam
                 faults.add(&span, format!("duplicate link between {} and {}", a.value, b.value));
             }
             let round_trip = Duration::from_millis(round_trip.value);
-            links.push(Link { between: (a.value.clone(), b.value.clone()), round_trip, reserved_mbit });
+            links.push(Link {
+                between: (a.value.clone(), b.value.clone()),
+                round_trip,
+                reserved_mbit,
+            });
         }
     }
     links

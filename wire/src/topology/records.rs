@@ -11,7 +11,8 @@ use crate::ids::Name;
 use std::net::IpAddr;
 use std::time::Duration;
 
-/// The TTL of the records that Beam serves or prints: clients find a moved node within half a minute, and DNS has little load.
+/// The TTL of the records that Beam serves or prints: clients find a moved node within half a
+/// minute, and DNS has little load.
 pub const TTL: Duration = Duration::from_secs(30);
 
 /// The weight of every node: all get an equal share of requests.
@@ -48,7 +49,13 @@ impl Topology {
             let target = host_name(&node.name, &node.datacenter, &self.zone);
             let port = node.address.port();
             let service = |role: &Role| service_name(*role, &node.datacenter, &self.zone);
-            let record = |service| SrvRecord { service, priority: 0, weight: WEIGHT, port, target: target.clone() };
+            let record = |service| SrvRecord {
+                service,
+                priority: 0,
+                weight: WEIGHT,
+                port,
+                target: target.clone(),
+            };
             node.roles.iter().map(service).map(record).collect::<Vec<_>>()
         };
         self.nodes.iter().flat_map(of_node).collect()
@@ -58,7 +65,10 @@ impl Topology {
     pub fn address_records(&self) -> Vec<AddressRecord> {
         let of_node = |node: &super::Node| {
             let Address::Ip(address) = node.address() else { return None };
-            Some(AddressRecord { host: host_name(&node.name, &node.datacenter, &self.zone), address: address.ip() })
+            Some(AddressRecord {
+                host: host_name(&node.name, &node.datacenter, &self.zone),
+                address: address.ip(),
+            })
         };
         self.nodes.iter().filter_map(of_node).collect()
     }
@@ -74,9 +84,11 @@ pub fn host_name(node: &Name, datacenter: &Name, zone: &str) -> String {
     format!("{node}.{datacenter}.{zone}")
 }
 
-/// Parses a host name into node and datacenter; none if it is not of this zone. Case and a trailing dot are ignored.
+/// Parses a host name into node and datacenter; none if it is not of this zone. Case and a trailing
+/// dot are ignored.
 pub fn node_of_host(host: &str, zone: &str) -> Option<(Name, Name)> {
-    let (host, zone) = (host.trim_end_matches('.').to_ascii_lowercase(), zone.trim_end_matches('.'));
+    let (host, zone) =
+        (host.trim_end_matches('.').to_ascii_lowercase(), zone.trim_end_matches('.'));
     let labels = host.strip_suffix(&zone.to_ascii_lowercase())?.strip_suffix('.')?;
     let (node, datacenter) = labels.split_once('.')?;
     Some((node.parse().ok()?, datacenter.parse().ok()?))

@@ -1,8 +1,10 @@
-//! What a running process takes over from a changed file, and what needs a restart. Pure: two topologies in, one out.
+//! What a running process takes over from a changed file, and what needs a restart. Pure: two
+//! topologies in, one out.
 //!
-//! Datacenters, links, other nodes, partitions, `[federation]`, `[log] preferred` and `[view] spare_after` change at once. The other settings keep
-//! their values until a restart. If the process itself would be another one, with another address or in another cluster, it takes over
-//! nothing: it would otherwise look for itself where it does not listen.
+//! Datacenters, links, other nodes, partitions, `[federation]`, `[log] preferred` and
+//! `[view] spare_after` change at once. The other settings keep their values until a restart. If
+//! the process itself would be another one, with another address or in another cluster, it takes
+//! over nothing: it would otherwise look for itself where it does not listen.
 
 use super::{Log, Node, Topology, View};
 use crate::identity::Role;
@@ -39,13 +41,16 @@ pub enum NotReloaded {
 }
 
 impl Topology {
-    /// Takes over a changed file into this topology, with which a process runs. `own` are the nodes of that process; a client has none.
+    /// Takes over a changed file into this topology, with which a process runs. `own` are the nodes
+    /// of that process; a client has none.
     ///
     /// # Errors
     /// If the process has to restart or to stop before any of it can take effect.
     pub fn reload(&self, file: &Topology, own: &[Name]) -> Result<Reloaded, NotReloaded> {
-        if let Some(key) = first_changed([("cluster", self.cluster != file.cluster), ("zone", self.zone != file.zone)])
-        {
+        if let Some(key) = first_changed([
+            ("cluster", self.cluster != file.cluster),
+            ("zone", self.zone != file.zone),
+        ]) {
             return Err(NotReloaded::Cluster(key));
         }
         let own: Vec<&Node> = self.nodes.iter().filter(|node| own.contains(&node.name)).collect();
@@ -58,9 +63,12 @@ impl Topology {
             topology.view = View { spare_after: file.view.spare_after, ..self.view.clone() };
             (topology.query, topology.verdicts) = (self.query.clone(), self.verdicts.clone());
         }
-        let is_read = |roles: &[Role]| own.iter().any(|node| roles.iter().any(|role| node.has_role(*role)));
+        let is_read =
+            |roles: &[Role]| own.iter().any(|node| roles.iter().any(|role| node.has_role(*role)));
         let dns = (self.dns != file.dns).then_some("[dns] servers");
-        let settings = fixed_settings(self, file).into_iter().filter(|(_, differs, roles)| *differs && is_read(roles));
+        let settings = fixed_settings(self, file)
+            .into_iter()
+            .filter(|(_, differs, roles)| *differs && is_read(roles));
         let need_restart = dns.into_iter().chain(settings.map(|(key, ..)| key)).collect();
         Ok(Reloaded { changes: changes(self, &topology), topology, need_restart })
     }
@@ -81,12 +89,15 @@ fn check_own(old: &Node, file: &Topology) -> Result<(), NotReloaded> {
     changed.map_or(Ok(()), |key| Err(NotReloaded::OwnNode { node: old.name.clone(), key }))
 }
 
-/// The settings that nodes read at their start: the key, whether it differs, and the roles that read it.
+/// The settings that nodes read at their start: the key, whether it differs, and the roles that
+/// read it.
 fn fixed_settings(old: &Topology, new: &Topology) -> Vec<(&'static str, bool, &'static [Role])> {
     use Role::{Api, Log, View};
-    let (log, view, query) = ((&old.log, &new.log), (&old.view, &new.view), (&old.query, &new.query));
+    let (log, view, query) =
+        ((&old.log, &new.log), (&old.view, &new.view), (&old.query, &new.query));
     // Its default is another one for a single node.
-    let hold = |topology: &Topology| topology.log.hold_bytes.ok_or(topology.single_node().is_some());
+    let hold =
+        |topology: &Topology| topology.log.hold_bytes.ok_or(topology.single_node().is_some());
     let history = |topology: &Topology| (topology.view.history, topology.view.history_time);
     vec![
         ("[log] heartbeat_ms", log.0.heartbeat != log.1.heartbeat, &[Log]),
@@ -100,7 +111,11 @@ fn fixed_settings(old: &Topology, new: &Topology) -> Vec<(&'static str, bool, &'
         ("[view] history", history(old) != history(new), &[View]),
         ("[view] history_gib", view.0.history_bytes != view.1.history_bytes, &[View]),
         ("[view] checkpoint", view.0.checkpoint != view.1.checkpoint, &[View]),
-        ("[view] copy_mib_per_second", view.0.copy_mib_per_second != view.1.copy_mib_per_second, &[View]),
+        (
+            "[view] copy_mib_per_second",
+            view.0.copy_mib_per_second != view.1.copy_mib_per_second,
+            &[View],
+        ),
         ("[view] scan_hours", view.0.scan_hours != view.1.scan_hours, &[View]),
         ("[view] calls", view.0.calls != view.1.calls, &[View]),
         ("[view] cache_mib", view.0.cache_mib != view.1.cache_mib, &[View]),
@@ -128,7 +143,12 @@ fn changes(old: &Topology, new: &Topology) -> Vec<String> {
         ("[log] preferred", old.log.preferred != new.log.preferred),
         ("[view] spare_after", old.view.spare_after != new.view.spare_after),
     ];
-    changes.extend(settings.into_iter().filter(|(_, differs)| *differs).map(|(key, _)| format!("changed {key}")));
+    changes.extend(
+        settings
+            .into_iter()
+            .filter(|(_, differs)| *differs)
+            .map(|(key, _)| format!("changed {key}")),
+    );
     changes
 }
 
@@ -139,10 +159,11 @@ fn differences<T: PartialEq>(noun: &str, old: &[(&Name, T)], new: &[(&Name, T)])
     let removed = old.iter().filter(|(name, _)| !has(new, name)).collect();
     let changed = new.iter().filter(|entry| has(old, entry.0) && !old.contains(entry)).collect();
     let groups = [("added", added), ("removed", removed), ("changed", changed)];
-    let sentences = groups.into_iter().filter(|(_, entries)| !entries.is_empty()).map(|(verb, entries)| {
-        let names: Vec<&str> = entries.iter().map(|(name, _)| name.as_str()).collect();
-        format!("{verb} {noun}{} {}", if names.len() == 1 { "" } else { "s" }, names.join(", "))
-    });
+    let sentences =
+        groups.into_iter().filter(|(_, entries)| !entries.is_empty()).map(|(verb, entries)| {
+            let names: Vec<&str> = entries.iter().map(|(name, _)| name.as_str()).collect();
+            format!("{verb} {noun}{} {}", if names.len() == 1 { "" } else { "s" }, names.join(", "))
+        });
     sentences.collect()
 }
 
@@ -151,7 +172,8 @@ mod tests {
     use super::*;
 
     fn reload(own: &[&str], change: impl FnOnce(&mut Topology)) -> Result<Reloaded, String> {
-        let running = Topology::parse(include_str!("../../../topology.toml"), "topology.toml").unwrap();
+        let running =
+            Topology::parse(include_str!("../../../topology.toml"), "topology.toml").unwrap();
         let mut file = running.clone();
         change(&mut file);
         let own: Vec<Name> = own.iter().map(|name| name.parse().unwrap()).collect();
@@ -173,9 +195,15 @@ mod tests {
         };
         let Reloaded { topology, changes, need_restart } = reload(&["api-va"], change).unwrap();
         let nodes = "removed nodes log-ie, view-ie-1a, view-ie-1b, view-ie-2a, view-ie-2b, api-ie";
-        assert_eq!(changes, ["removed datacenter ie", nodes, "changed node view-va-1a", "changed [log] preferred"]);
+        assert_eq!(
+            changes,
+            ["removed datacenter ie", nodes, "changed node view-va-1a", "changed [log] preferred"]
+        );
         assert_eq!(need_restart, ["[query] memory_mib"], "an api node has no view");
-        assert_eq!((topology.nodes.len(), topology.log.preferred, topology.query.memory_mib), (12, None, None));
+        assert_eq!(
+            (topology.nodes.len(), topology.log.preferred, topology.query.memory_mib),
+            (12, None, None)
+        );
 
         let client = reload(&[], change).unwrap();
         assert_eq!((client.topology.query.memory_mib, client.need_restart.len()), (Some(7), 0));
@@ -184,9 +212,15 @@ mod tests {
     #[test]
     fn a_process_that_would_be_another_one_takes_over_nothing() {
         let moved = reload(&["view-va-1a"], |file| file.nodes[1].address.set_port(9));
-        assert_eq!(moved.unwrap_err(), "`address` of node view-va-1a has changed, which needs a restart");
+        assert_eq!(
+            moved.unwrap_err(),
+            "`address` of node view-va-1a has changed, which needs a restart"
+        );
         let retired = reload(&["log-ie"], without_ie);
-        assert_eq!(retired.unwrap_err(), "it no longer has node log-ie: stop that node if it is retired");
+        assert_eq!(
+            retired.unwrap_err(),
+            "it no longer has node log-ie: stop that node if it is retired"
+        );
         let other = reload(&[], |file| file.cluster = "other".parse().unwrap());
         assert_eq!(other.unwrap_err(), "`cluster` has changed, which needs a restart");
     }

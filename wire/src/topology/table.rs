@@ -45,13 +45,19 @@ impl<'a> Section<'a> {
     }
 
     /// A string that is parsed as `T`; none if the key is missing.
-    pub(super) fn optional<T: FromStr<Err: fmt::Display>>(&mut self, key: &'static str) -> Option<Located<T>> {
+    pub(super) fn optional<T: FromStr<Err: fmt::Display>>(
+        &mut self,
+        key: &'static str,
+    ) -> Option<Located<T>> {
         let value = self.take(key)?;
         self.read_text(key, value)
     }
 
     /// A string that is parsed as `T`. A missing key is a fault.
-    pub(super) fn required<T: FromStr<Err: fmt::Display>>(&mut self, key: &'static str) -> Option<Located<T>> {
+    pub(super) fn required<T: FromStr<Err: fmt::Display>>(
+        &mut self,
+        key: &'static str,
+    ) -> Option<Located<T>> {
         self.need(key);
         self.optional(key)
     }
@@ -84,7 +90,11 @@ impl<'a> Section<'a> {
         Some(Located { span: one.span.clone(), value: vec![one] })
     }
 
-    fn read_text<T: FromStr<Err: fmt::Display>>(&self, key: &str, value: &Spanned<DeValue<'_>>) -> Option<Located<T>> {
+    fn read_text<T: FromStr<Err: fmt::Display>>(
+        &self,
+        key: &str,
+        value: &Spanned<DeValue<'_>>,
+    ) -> Option<Located<T>> {
         let Some(text) = value.get_ref().as_str() else {
             self.wrong_type(key, value, "a string");
             return None;
@@ -99,17 +109,26 @@ impl<'a> Section<'a> {
     }
 
     /// An integer within bounds; none if the key is missing.
-    pub(super) fn integer(&mut self, key: &'static str, bounds: RangeInclusive<u64>) -> Option<Located<u64>> {
+    pub(super) fn integer(
+        &mut self,
+        key: &'static str,
+        bounds: RangeInclusive<u64>,
+    ) -> Option<Located<u64>> {
         let value = self.take(key)?;
         let Some(integer) = value.get_ref().as_integer() else {
             self.wrong_type(key, value, "an integer");
             return None;
         };
         match u64::from_str_radix(integer.as_str(), integer.radix()) {
-            Ok(number) if bounds.contains(&number) => Some(Located { value: number, span: value.span() }),
+            Ok(number) if bounds.contains(&number) => {
+                Some(Located { value: number, span: value.span() })
+            }
             _ => {
                 let (from, to) = (bounds.start(), bounds.end());
-                self.faults.add(&value.span(), format!("`{key}` is {integer}, but must be from {from} to {to}"));
+                self.faults.add(
+                    &value.span(),
+                    format!("`{key}` is {integer}, but must be from {from} to {to}"),
+                );
                 None
             }
         }
@@ -149,7 +168,12 @@ impl<'a> Section<'a> {
         for item in array {
             match item.get_ref().as_table() {
                 Some(table) => {
-                    sections.push(Section { faults: self.faults, span: item.span(), table, known: Vec::new() });
+                    sections.push(Section {
+                        faults: self.faults,
+                        span: item.span(),
+                        table,
+                        known: Vec::new(),
+                    });
                 }
                 None => self.wrong_type(key, item, &expected),
             }
@@ -182,6 +206,9 @@ pub(super) fn suggest(word: &str, known: &[&str]) -> String {
         Some(nearest) if distance(&nearest) <= word.chars().count().div_ceil(3) => {
             format!("; did you mean `{nearest}`?")
         }
-        _ => format!("; expected one of {}", known.iter().map(|k| format!("`{k}`")).collect::<Vec<_>>().join(", ")),
+        _ => format!(
+            "; expected one of {}",
+            known.iter().map(|k| format!("`{k}`")).collect::<Vec<_>>().join(", ")
+        ),
     }
 }

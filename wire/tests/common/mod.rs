@@ -10,7 +10,9 @@ use beam_wire::message::Kind;
 use beam_wire::message::hello::Hello;
 use beam_wire::message::log::{Appended, Entries, LogAppend, LogRead, LogTail};
 use beam_wire::message::view::{ViewStatus, ViewVerdict};
-use beam_wire::quic::{Endpoint, EndpointOptions, Handle, Incoming, Lane, Peer, Peers, Service, Target, Tls};
+use beam_wire::quic::{
+    Endpoint, EndpointOptions, Handle, Incoming, Lane, Peer, Peers, Service, Target, Tls,
+};
 use beam_wire::{CallError, Code, Identity};
 use futures::future::BoxFuture;
 use std::net::SocketAddr;
@@ -53,8 +55,8 @@ impl Drop for Running {
     }
 }
 
-/// `LogAppend` returns one index per proposal; `LogRead` replies without end; `LogTail` replies once; `ViewStatus` and `ApiQuery` hang;
-/// `ViewVerdict` panics; others are not implemented.
+/// `LogAppend` returns one index per proposal; `LogRead` replies without end; `LogTail` replies
+/// once; `ViewStatus` and `ApiQuery` hang; `ViewVerdict` panics; others are not implemented.
 pub struct Echo {
     pub identity: Identity,
     pub boot: u64,
@@ -71,7 +73,9 @@ impl Service for Echo {
         match call.kind {
             Kind::LogAppend => Box::pin(async move { append(call.open()?, seen).await }),
             Kind::LogRead => Box::pin(async move { read(call.open()?, seen).await }),
-            Kind::LogTail => Box::pin(async move { call.open::<LogTail>()?.reply(&version(7)).await }),
+            Kind::LogTail => {
+                Box::pin(async move { call.open::<LogTail>()?.reply(&version(7)).await })
+            }
             Kind::ViewStatus => Box::pin(async move {
                 let _handle = call.open::<ViewStatus>()?;
                 let _running = Running::new(&seen);
@@ -84,13 +88,18 @@ impl Service for Echo {
             }),
             // What earlier releases say about a long text.
             Kind::ApiRead => Box::pin(async move {
-                Err(CallError::never(Code::TooLarge, "a frame of 2097190 bytes exceeds the limit of 1048576"))
+                Err(CallError::never(
+                    Code::TooLarge,
+                    "a frame of 2097190 bytes exceeds the limit of 1048576",
+                ))
             }),
             Kind::ViewVerdict => Box::pin(async move {
                 let _handle = call.open::<ViewVerdict>()?;
                 panic!("as asked")
             }),
-            other => Box::pin(async move { Err(CallError::never(Code::UnknownKind, format!("no {other:?} here"))) }),
+            other => Box::pin(async move {
+                Err(CallError::never(Code::UnknownKind, format!("no {other:?} here")))
+            }),
         }
     }
 }
@@ -204,6 +213,10 @@ impl Node {
 
     /// Waits until `what` holds.
     pub async fn until(&self, what: impl Fn() -> bool) {
-        eventually("the condition holds").every_ms(5).sees(async || Ok(what()), |holds| *holds).await.unwrap();
+        eventually("the condition holds")
+            .every_ms(5)
+            .sees(async || Ok(what()), |holds| *holds)
+            .await
+            .unwrap();
     }
 }

@@ -41,8 +41,12 @@ fn add_ownership(samples: &mut Samples, status: BackupStatus) {
     let refusal = BackupRefusal { kind: RefusalKind::Fenced, why: "epoch 9".into() };
     samples.add("one", refusal.clone());
     let refusal = Some(refusal);
-    let ownership =
-        Ownership { epoch: version().epoch, generation: 300, restored_at: Some(version()), refusal: refusal.clone() };
+    let ownership = Ownership {
+        epoch: version().epoch,
+        generation: 300,
+        restored_at: Some(version()),
+        refusal: refusal.clone(),
+    };
     samples.add("one", ownership.clone());
 
     let upload = Upload { sent_bytes: 7, total_bytes: 300 };
@@ -53,10 +57,17 @@ fn add_ownership(samples: &mut Samples, status: BackupStatus) {
     let url = status.report.url.clone();
     samples.add("one", LogBackupDetails { archived: Some(version()) });
     samples.add("one", ApiBackupDetails { archived: Some(version()) });
-    samples.add("report", LogBackupUpdate::Report(status.report.clone(), Some(Place::of(version())), activity));
+    samples.add(
+        "report",
+        LogBackupUpdate::Report(status.report.clone(), Some(Place::of(version())), activity),
+    );
     samples.add("ownership", LogBackupUpdate::Ownership(url.clone(), ownership.clone()));
-    let details = BackupDetails { status, activity, awaits_writer: true, refusal, writers: vec![300] };
+    let details =
+        BackupDetails { status, activity, awaits_writer: true, refusal, writers: vec![300] };
     samples.add("one", details.clone());
     let ownerships = [(url, ownership)].into();
-    samples.add("one", DetailedBackups { backups: vec![details], ownerships, committed: Some(version()) });
+    samples.add(
+        "one",
+        DetailedBackups { backups: vec![details], ownerships, committed: Some(version()) },
+    );
 }

@@ -24,8 +24,8 @@ use beam_wire::message::{Call, Kind};
 use beam_wire::*;
 use std::time::Duration;
 
-/// Adds samples of the request, item and reply of a call, and returns the names of their types. A new kind fails the test until
-/// it has a case here, or among the calls to views.
+/// Adds samples of the request, item and reply of a call, and returns the names of their types. A
+/// new kind fails the test until it has a case here, or among the calls to views.
 pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
     macro_rules! raft {
         ($name:ident) => {{
@@ -39,7 +39,13 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("view", hello());
             samples.add(
                 "client",
-                Hello { datacenter: None, epoch: None, serves: vec![], roles: vec!["writer".into()], ..hello() },
+                Hello {
+                    datacenter: None,
+                    epoch: None,
+                    serves: vec![],
+                    roles: vec!["writer".into()],
+                    ..hello()
+                },
             );
             names::<Greeting>(kind)
         }
@@ -63,7 +69,8 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             names::<NodeRevocations>(kind)
         }
         Kind::NodeRenewals => {
-            samples.add("two", NodeRenewals { certificates: vec![vec![0x30, 0], vec![0x30, 1, 5]] });
+            samples
+                .add("two", NodeRenewals { certificates: vec![vec![0x30, 0], vec![0x30, 1, 5]] });
             samples.add("one", NodeRenewalsReply { refused: vec!["why".into()] });
             names::<NodeRenewals>(kind)
         }
@@ -84,7 +91,11 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
                 not_after: Duration::from_secs(70_000),
                 panics: 2,
                 round_trips: vec![(name("or"), Duration::from_millis(60))],
-                calls: vec![CallMetrics { call: "query".into(), outcomes: vec![("ok".into(), 1)], durations }],
+                calls: vec![CallMetrics {
+                    call: "query".into(),
+                    outcomes: vec![("ok".into(), 1)],
+                    durations,
+                }],
                 log: Some(log_status()),
                 views: None,
                 api: None,
@@ -104,7 +115,11 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         Kind::ApiHealth => {
             let reply = ApiHealthReply {
                 log: vec![log_status()],
-                api: vec![NodeStatus { node: name("api-va"), datacenter: name("va"), status: Ok(()) }],
+                api: vec![NodeStatus {
+                    node: name("api-va"),
+                    datacenter: name("va"),
+                    status: Ok(()),
+                }],
                 members: vec![(name("log-or"), Pace::Behind { entries: 300 })],
                 views: vec![(name("a"), Pace::Ahead)],
                 problems: vec![(name("b"), ViewProblem::DiskFull)],
@@ -117,24 +132,38 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             names::<ApiHealth>(kind)
         }
         Kind::ApiMetrics => {
-            let node = NodeStatus { node: name("log-va"), datacenter: name("va"), status: Err("no answer".into()) };
+            let node = NodeStatus {
+                node: name("log-va"),
+                datacenter: name("va"),
+                status: Err("no answer".into()),
+            };
             samples.add("one", ApiMetrics);
-            samples.add("one", ApiMetricsReply { nodes: vec![node], age: Duration::from_millis(76) });
+            samples
+                .add("one", ApiMetricsReply { nodes: vec![node], age: Duration::from_millis(76) });
             names::<ApiMetrics>(kind)
         }
         Kind::ApiQueryScoped => {
             let scope = Scope {
-                dataset: Some(Dataset { default: vec!["urn:a".into()], named: vec!["urn:b".into()] }),
+                dataset: Some(Dataset {
+                    default: vec!["urn:a".into()],
+                    named: vec!["urn:b".into()],
+                }),
                 read: Some(GraphSet { default: true, named: ["urn:a".into()].into() }),
                 write: Some(GraphSet::default()),
                 memory_bytes: Some(70_000),
             };
-            let query = ApiQuery { sparql: "ASK {}".into(), base_iri: None, position: Position::Recent };
+            let query =
+                ApiQuery { sparql: "ASK {}".into(), base_iri: None, position: Position::Recent };
             samples.add("one", ApiQueryScoped { query, scope });
             names::<ApiQueryScoped>(kind)
         }
         Kind::ApiUpdateScoped => {
-            let update = ApiUpdate { sparql: "CLEAR ALL".into(), base_iri: None, id: transaction(), at_least: None };
+            let update = ApiUpdate {
+                sparql: "CLEAR ALL".into(),
+                base_iri: None,
+                id: transaction(),
+                at_least: None,
+            };
             samples.add("one", ApiUpdateScoped { update, counted: true, scope: Scope::default() });
             names::<ApiUpdateScoped>(kind)
         }
@@ -152,7 +181,12 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             names::<ApiExplainWith>(kind)
         }
         Kind::ApiUpdateWith => {
-            let update = ApiUpdate { sparql: "CLEAR ALL".into(), base_iri: None, id: transaction(), at_least: None };
+            let update = ApiUpdate {
+                sparql: "CLEAR ALL".into(),
+                base_iri: None,
+                id: transaction(),
+                at_least: None,
+            };
             let receipt = Some(Receipt { key: 300, shelf: 7, text: "x".into() });
             let condition = Some(Condition { since: version(), reads: vec![300], receipt });
             let ApiQueryWith { scope, options, .. } = query_with();
@@ -160,7 +194,10 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             names::<ApiUpdateWith>(kind)
         }
         Kind::ApiAddPrefixes => {
-            samples.add("one", ApiAddPrefixes { id: transaction(), prefixes: vec![("a".into(), "urn:a".into())] });
+            samples.add(
+                "one",
+                ApiAddPrefixes { id: transaction(), prefixes: vec![("a".into(), "urn:a".into())] },
+            );
             names::<ApiAddPrefixes>(kind)
         }
         Kind::ApiVersion => {
@@ -177,22 +214,39 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             let first = Proposal { origin: None, body: vec![1, 0, 0, 2, 2].into() };
             let second = Proposal { origin: Some(origin()), body: vec![].into() };
             samples.add("two", Proposals { proposals: vec![first, second] });
-            samples.add("two", Appended { epoch: Epoch(3), indexes: vec![LogIndex(1), LogIndex(300)] });
+            samples.add(
+                "two",
+                Appended { epoch: Epoch(3), indexes: vec![LogIndex(1), LogIndex(300)] },
+            );
             names::<LogAppend>(kind)
         }
         Kind::LogAppendMarked => {
-            samples.add("client", LogAppendMarked { append: LogAppend { epoch: None, forwarded: false } });
+            samples.add(
+                "client",
+                LogAppendMarked { append: LogAppend { epoch: None, forwarded: false } },
+            );
             let appended = Appended { epoch: Epoch(3), indexes: vec![LogIndex(300)] };
             samples.add("one", AppendedMarked { appended, newest_mark: LogIndex(7) });
             names::<LogAppendMarked>(kind)
         }
         Kind::LogRead => {
-            samples.add("follow", LogRead { epoch: Some(Epoch(3)), from: LogIndex(1), follow: true });
+            samples
+                .add("follow", LogRead { epoch: Some(Epoch(3)), from: LogIndex(1), follow: true });
             let data = Entry::Data { origin: origin(), body: vec![1, 0, 0, 2, 2].into() };
             let entries = vec![Entry::Skip, data];
-            samples.add("two", Entries { epoch: Epoch(3), committed: LogIndex(9), first: LogIndex(1), entries });
-            samples
-                .add("none", Entries { epoch: Epoch(3), committed: LogIndex(9), first: LogIndex(1), entries: vec![] });
+            samples.add(
+                "two",
+                Entries { epoch: Epoch(3), committed: LogIndex(9), first: LogIndex(1), entries },
+            );
+            samples.add(
+                "none",
+                Entries {
+                    epoch: Epoch(3),
+                    committed: LogIndex(9),
+                    first: LogIndex(1),
+                    entries: vec![],
+                },
+            );
             names::<LogRead>(kind)
         }
         Kind::LogTail => {
@@ -202,37 +256,58 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         Kind::LogInfo => {
             samples.add("one", LogInfo);
             samples.add("leader", log_info());
-            let unborn =
-                LogInfoReply { epoch: None, last: None, committed: None, leader: None, members: vec![], ..log_info() };
+            let unborn = LogInfoReply {
+                epoch: None,
+                last: None,
+                committed: None,
+                leader: None,
+                members: vec![],
+                ..log_info()
+            };
             samples.add("unborn", unborn);
             names::<LogInfo>(kind)
         }
         Kind::LogDiscard => {
-            samples.add("one", LogDiscard { epoch: Epoch(3), before: LogIndex(1000), forwarded: true });
+            samples.add(
+                "one",
+                LogDiscard { epoch: Epoch(3), before: LogIndex(1000), forwarded: true },
+            );
             names::<LogDiscard>(kind)
         }
         Kind::LogStatus => {
             samples.add("one", LogStatus);
             samples.add("drained", log_status());
-            samples.add("full", LogStatusReply { last_term: None, free_bytes: None, full: true, ..log_status() });
+            samples.add(
+                "full",
+                LogStatusReply { last_term: None, free_bytes: None, full: true, ..log_status() },
+            );
             names::<LogStatus>(kind)
         }
         Kind::LogChange => {
             let asked = [
                 ("add", Change::Add { node: name("log-or"), datacenter: name("or") }),
                 ("promote", Change::Promote { nodes: vec![name("log-or"), name("log-ie")] }),
-                ("remove", Change::Remove { members: vec![MemberName { node: name("log-or"), raft_id: Some(300) }] }),
+                (
+                    "remove",
+                    Change::Remove {
+                        members: vec![MemberName { node: name("log-or"), raft_id: Some(300) }],
+                    },
+                ),
                 ("replace", Change::Replace { node: name("log-or") }),
                 ("lead", Change::Lead { node: name("log-or") }),
                 ("drain", Change::Drain { datacenter: name("or") }),
                 ("return", Change::Return { datacenter: name("or") }),
             ];
             for (which, change) in asked {
-                samples.add(which, LogChange { epoch: None, change, apply: None, forwarded: false });
+                samples
+                    .add(which, LogChange { epoch: None, change, apply: None, forwarded: false });
             }
-            let change = Change::Remove { members: vec![MemberName { node: name("log-or"), raft_id: None }] };
+            let change = Change::Remove {
+                members: vec![MemberName { node: name("log-or"), raft_id: None }],
+            };
             let apply = Some(Apply { seen: LogIndex(300), force: true });
-            samples.add("apply", LogChange { epoch: Some(Epoch(3)), change, apply, forwarded: true });
+            samples
+                .add("apply", LogChange { epoch: Some(Epoch(3)), change, apply, forwarded: true });
             samples.add("done", LogChangeReply { plan: plan(), done: Some(version()) });
             let other = Plan {
                 drained: vec![name("ie")],
@@ -247,16 +322,28 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             names::<LogChange>(kind)
         }
         Kind::LogRecover => {
-            let seen = LogEnd { raft_id: 300, epoch: Some(Epoch(3)), term: Some(9), last: Some(LogIndex(70_000)) };
-            let order = |part| RecoverOrder { token: 1 << 60, node: name("log-va"), seen: seen.clone(), part };
+            let seen = LogEnd {
+                raft_id: 300,
+                epoch: Some(Epoch(3)),
+                term: Some(9),
+                last: Some(LogIndex(70_000)),
+            };
+            let order = |part| RecoverOrder {
+                token: 1 << 60,
+                node: name("log-va"),
+                seen: seen.clone(),
+                part,
+            };
             samples.add("ask", LogRecover { order: None });
             let refound = RecoverPart::Refound { epoch: Epoch(70_001) };
             samples.add("refound", LogRecover { order: Some(order(refound)) });
             let set_aside = RecoverPart::SetAside { epoch: Epoch(70_001), founder: name("log-va") };
             samples.add("set-aside", LogRecover { order: Some(order(set_aside)) });
-            let with_committed = RecoverPart::Continue { epoch: Epoch(70_001), committed: LogIndex(69_000) };
+            let with_committed =
+                RecoverPart::Continue { epoch: Epoch(70_001), committed: LogIndex(69_000) };
             samples.add("continue", LogRecover { order: Some(order(with_committed)) });
-            let found = RecoverPart::Found { base: base(), epochs: log_status().epochs, log: place().log };
+            let found =
+                RecoverPart::Found { base: base(), epochs: log_status().epochs, log: place().log };
             samples.add("found", LogRecover { order: Some(order(found)) });
             let survivor = LogRecoverReply {
                 status: log_status(),
@@ -266,15 +353,22 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
                 pending: None,
             };
             samples.add("survivor", survivor.clone());
-            samples.add("leader", LogRecoverReply { majority_ms_ago: Some(20), pending: Some(1 << 60), ..survivor });
+            samples.add(
+                "leader",
+                LogRecoverReply { majority_ms_ago: Some(20), pending: Some(1 << 60), ..survivor },
+            );
             names::<LogRecover>(kind)
         }
         Kind::LogFollow => {
             let read = LogRead { epoch: None, from: LogIndex(300), follow: true };
             samples.add("proving", LogFollow { read: read.clone(), place: Some(place()) });
             samples.add("new", LogFollow { read, place: None });
-            let entries =
-                Entries { epoch: Epoch(3), committed: LogIndex(301), first: LogIndex(300), entries: vec![Entry::Skip] };
+            let entries = Entries {
+                epoch: Epoch(3),
+                committed: LogIndex(301),
+                first: LogIndex(300),
+                entries: vec![Entry::Skip],
+            };
             samples.add("one", Followed { entries, log: place().log, leader: place().leader });
             names::<LogFollow>(kind)
         }
@@ -305,7 +399,8 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         }
         Kind::ApiWatchFrom => {
             samples.add("one", ApiWatchFrom { place: place() });
-            samples.add("reached", Watched { reply: WatchReply::Reached(version()), place: place() });
+            samples
+                .add("reached", Watched { reply: WatchReply::Reached(version()), place: place() });
             names::<ApiWatchFrom>(kind)
         }
         Kind::RaftPipe => raft!(RaftPipe),
@@ -319,9 +414,16 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             names::<LogContact>(kind)
         }
         Kind::ApiExplain => {
-            let query = ApiQuery { sparql: "ASK {}".into(), base_iri: None, position: Position::Recent };
+            let query =
+                ApiQuery { sparql: "ASK {}".into(), base_iri: None, position: Position::Recent };
             samples.add("one", ApiExplain { query, analyze: true });
-            let traffic = vec![Traffic { view: name("view"), datacenter: name("va"), calls: 2, hedges: 1, bytes: 300 }];
+            let traffic = vec![Traffic {
+                view: name("view"),
+                datacenter: name("va"),
+                calls: 2,
+                hedges: 1,
+                bytes: 300,
+            }];
             let (label, time) = ("join".into(), Duration::from_millis(76));
             let operators = vec![Operator { depth: 1, label, estimate: 2, rows: 3, time, traffic }];
             samples.add("one", QueryPlan { version: version(), operators });
@@ -330,12 +432,28 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         Kind::ApiQueries => {
             samples.add("one", ApiQueries { cancel: Some(300) });
             let (sparql, time) = ("ASK {}".into(), Duration::from_millis(76));
-            samples
-                .add("one", QueryRecord { id: 300, client: name("reader"), sparql, time, outcome: Some("ok".into()) });
+            samples.add(
+                "one",
+                QueryRecord {
+                    id: 300,
+                    client: name("reader"),
+                    sparql,
+                    time,
+                    outcome: Some("ok".into()),
+                },
+            );
             names::<ApiQueries>(kind)
         }
         Kind::ClientClaim => {
-            samples.add("one", ClientClaim { trace: 300, span: 7, running: vec![name("a")], lost: vec![name("b")] });
+            samples.add(
+                "one",
+                ClientClaim {
+                    trace: 300,
+                    span: 7,
+                    running: vec![name("a")],
+                    lost: vec![name("b")],
+                },
+            );
             samples.add("granted", ClaimReply::Granted);
             samples.add("wait", ClaimReply::Wait);
             samples.add("stop", ClaimReply::Stop(vec![name("a"), name("b")]));
@@ -343,7 +461,10 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         }
         Kind::ApiRetry => {
             samples.add("one", ApiRetry { nodes: vec![name("a")] });
-            samples.add("one", ApiRetryReply { nodes: vec![Involvement::Silent], is_datacenter_lost: true });
+            samples.add(
+                "one",
+                ApiRetryReply { nodes: vec![Involvement::Silent], is_datacenter_lost: true },
+            );
             names::<ApiRetry>(kind)
         }
         Kind::NodeRequest => {
@@ -404,28 +525,42 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         }
         Kind::ApiQuery => {
             let sparql = "ASK {}".to_string();
-            samples.add("latest", ApiQuery { sparql: sparql.clone(), base_iri: None, position: Position::Latest });
+            samples.add(
+                "latest",
+                ApiQuery { sparql: sparql.clone(), base_iri: None, position: Position::Latest },
+            );
             let base_iri = Some("http://example.org/".to_string());
-            samples.add("exact", ApiQuery { sparql, base_iri, position: Position::Exact(version()) });
+            samples
+                .add("exact", ApiQuery { sparql, base_iri, position: Position::Exact(version()) });
             let shape = Shape::Solutions { variables: vec!["x".into(), "y".into()] };
             samples.add("head-rows", QueryReply::Head { version: version(), shape });
-            samples.add("head-ask", QueryReply::Head { version: version(), shape: Shape::Boolean(true) });
+            samples.add(
+                "head-ask",
+                QueryReply::Head { version: version(), shape: Shape::Boolean(true) },
+            );
             samples.add("head-graph", QueryReply::Head { version: version(), shape: Shape::Graph });
             samples.add("rows", QueryReply::Rows(vec![vec![Some(iri("s")), None]]));
             samples.add("triples", QueryReply::Triples(vec![[iri("s"), iri("p"), iri("o")]]));
-            samples.add("summary", QueryReply::Summary { facts_fetched: 300, requests: 4, hedges: 1 });
+            samples
+                .add("summary", QueryReply::Summary { facts_fetched: 300, requests: 4, hedges: 1 });
             samples.add("rows", Shape::Solutions { variables: vec!["x".into()] });
             samples.add("reads", QueryReply::Reads { fine: vec![1, u64::MAX], coarse: vec![300] });
             names::<ApiQuery>(kind)
         }
         Kind::ApiRead => {
-            let (sparql, base_iri) = ("ASK {}".to_string(), Some("http://example.org/".to_string()));
-            samples.add("exact", ApiRead { sparql, base_iri, position: Position::Exact(version()) });
+            let (sparql, base_iri) =
+                ("ASK {}".to_string(), Some("http://example.org/".to_string()));
+            samples
+                .add("exact", ApiRead { sparql, base_iri, position: Position::Exact(version()) });
             names::<ApiRead>(kind)
         }
         Kind::ApiWatch => {
             samples.add("one", ApiWatch { after: version() });
-            let inserted = FactChange { inserted: true, fact: [iri("s"), iri("p"), iri("o")], graph: Some(iri("g")) };
+            let inserted = FactChange {
+                inserted: true,
+                fact: [iri("s"), iri("p"), iri("o")],
+                graph: Some(iri("g")),
+            };
             let deleted = FactChange { inserted: false, graph: None, ..inserted.clone() };
             samples.add("inserted", inserted.clone());
             samples.add("deleted", deleted.clone());
@@ -437,20 +572,36 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         Kind::ApiCommitted => {
             samples.add("one", ApiCommitted { id: transaction() });
             samples.add("not-yet", CommittedReply { at: version(), committed: None });
-            samples.add("committed", CommittedReply { at: version(), committed: Some(LogIndex(300)) });
+            samples
+                .add("committed", CommittedReply { at: version(), committed: Some(LogIndex(300)) });
             names::<ApiCommitted>(kind)
         }
         Kind::ApiUpdate => {
             let at_least = Some(version());
-            samples.add("one", ApiUpdate { sparql: "CLEAR ALL".into(), base_iri: None, id: transaction(), at_least });
+            samples.add(
+                "one",
+                ApiUpdate {
+                    sparql: "CLEAR ALL".into(),
+                    base_iri: None,
+                    id: transaction(),
+                    at_least,
+                },
+            );
             samples.add("one", Outcome { version: version(), attempts: 2 });
             names::<ApiUpdate>(kind)
         }
         Kind::ApiUpdateCounted => {
-            let update = ApiUpdate { sparql: "CLEAR ALL".into(), base_iri: None, id: transaction(), at_least: None };
+            let update = ApiUpdate {
+                sparql: "CLEAR ALL".into(),
+                base_iri: None,
+                id: transaction(),
+                at_least: None,
+            };
             samples.add("one", ApiUpdateCounted { update });
-            let (outcome, effect) =
-                (Outcome { version: version(), attempts: 1 }, Effect { inserted: 1, deleted: 300, exact: true });
+            let (outcome, effect) = (
+                Outcome { version: version(), attempts: 1 },
+                Effect { inserted: 1, deleted: 300, exact: true },
+            );
             samples.add("one", effect);
             samples.add("unknown", CountedOutcome { outcome, effect: None });
             samples.add("counted", CountedOutcome { outcome, effect: Some(effect) });
@@ -459,14 +610,21 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         Kind::ApiTransact => {
             samples.add("one", ApiTransact { command: vec![1, 0, 0].into(), wait: true });
             samples.add("blind", TransactReply { version: version(), verdict: None });
-            samples.add("committed", TransactReply { version: version(), verdict: Some(Verdict::Committed) });
+            samples.add(
+                "committed",
+                TransactReply { version: version(), verdict: Some(Verdict::Committed) },
+            );
             names::<ApiTransact>(kind)
         }
         Kind::ApiStatus => {
             samples.add("one", ApiStatus);
-            let log = NodeStatus { node: name("log-va"), datacenter: name("va"), status: Ok(log_info()) };
-            let views =
-                NodeStatus { node: name("view-va-1a"), datacenter: name("va"), status: Err("no answer".to_string()) };
+            let log =
+                NodeStatus { node: name("log-va"), datacenter: name("va"), status: Ok(log_info()) };
+            let views = NodeStatus {
+                node: name("view-va-1a"),
+                datacenter: name("va"),
+                status: Err("no answer".to_string()),
+            };
             samples.add("error", views.clone());
             let reply = ApiStatusReply {
                 node: name("api-va"),
@@ -482,7 +640,11 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         }
         Kind::ApiLoad => {
             samples.add("one", ApiLoad);
-            let view = NodeStatus { node: name("view-va-1a"), datacenter: name("va"), status: Ok(view_load()) };
+            let view = NodeStatus {
+                node: name("view-va-1a"),
+                datacenter: name("va"),
+                status: Ok(view_load()),
+            };
             let (out, views) = (vec![name("view-va-1b")], vec![view]);
             let reply = ApiLoadReply {
                 requests: 300,

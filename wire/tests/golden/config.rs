@@ -2,13 +2,16 @@
 
 use crate::Samples;
 use beam_wire::Name;
-use beam_wire::message::config::{ClientCertificate, ConfigReport, NodeConfig, NodeConfigReply, UnappliedTopology};
+use beam_wire::message::config::{
+    ClientCertificate, ConfigReport, NodeConfig, NodeConfigReply, UnappliedTopology,
+};
 use std::time::Duration;
 
 pub fn add(samples: &mut Samples) {
     let name = |text| Name::new(text).unwrap();
     samples.add("all", NodeConfig::All);
-    samples.add("own", NodeConfig::Own { reached: vec![(name("a"), ([192, 0, 2, 1], 300).into())] });
+    samples
+        .add("own", NodeConfig::Own { reached: vec![(name("a"), ([192, 0, 2, 1], 300).into())] });
 
     let refused = UnappliedTopology::Refused("x".into());
     samples.add("refused", refused.clone());

@@ -1,7 +1,8 @@
 //! Compares the encoding of all messages and stored types with `wire/golden/`.
 //!
-//! There is one file per type, and one line per value: a name, then the bytes in hex. `BEAM_GOLDEN=add` adds missing lines.
-//! Existing lines must never change: that would break compatibility, and needs a new format or protocol version instead.
+//! There is one file per type, and one line per value: a name, then the bytes in hex.
+//! `BEAM_GOLDEN=add` adds missing lines. Existing lines must never change: that would break
+//! compatibility, and needs a new format or protocol version instead.
 
 mod backups;
 mod calls;
@@ -64,7 +65,10 @@ fn folder() -> PathBuf {
 }
 
 fn lines(text: &str) -> Vec<(&str, &str)> {
-    text.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once(' ')).collect()
+    text.lines()
+        .filter(|line| !line.starts_with('#'))
+        .filter_map(|line| line.split_once(' '))
+        .collect()
 }
 
 #[test]
@@ -93,13 +97,17 @@ fn encodings_have_not_changed() {
     for (kind, values) in &samples.0 {
         let path = folder().join(format!("{kind}.txt"));
         let mut text = std::fs::read_to_string(&path).unwrap_or_default();
-        let known: BTreeMap<String, String> = lines(&text).into_iter().map(|(a, b)| (a.into(), b.into())).collect();
+        let known: BTreeMap<String, String> =
+            lines(&text).into_iter().map(|(a, b)| (a.into(), b.into())).collect();
         for (name, bytes) in values {
             match known.get(name) {
                 Some(golden) if golden == bytes => {}
-                Some(golden) => wrong.push(format!("{kind} {name} was\n  {golden}\nand is now\n  {bytes}")),
+                Some(golden) => {
+                    wrong.push(format!("{kind} {name} was\n  {golden}\nand is now\n  {bytes}"))
+                }
                 None if add => writeln!(text, "{name} {bytes}").expect("strings grow"),
-                None => wrong.push(format!("{kind} {name} has no golden bytes: run with BEAM_GOLDEN=add")),
+                None => wrong
+                    .push(format!("{kind} {name} has no golden bytes: run with BEAM_GOLDEN=add")),
             }
         }
         for name in known.keys().filter(|name| values.iter().all(|(other, _)| other != *name)) {
@@ -208,7 +216,8 @@ fn every_type_of_a_message_has_golden_bytes() {
     let mut missing = Vec::new();
     for source in message_sources() {
         for line in source.lines() {
-            let declared = line.strip_prefix("pub struct ").or_else(|| line.strip_prefix("pub enum "));
+            let declared =
+                line.strip_prefix("pub struct ").or_else(|| line.strip_prefix("pub enum "));
             let Some(declared) = declared else { continue };
             let name: String = declared.chars().take_while(|c| c.is_alphanumeric()).collect();
             let golden = folder().join(format!("{name}.txt"));
@@ -242,8 +251,10 @@ fn message_sources() -> Vec<String> {
 fn golden_bodies_decode() {
     let text = std::fs::read_to_string(folder().join("Body.txt")).unwrap();
     for (name, hex) in lines(&text) {
-        let bytes: Vec<u8> =
-            (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap()).collect();
+        let bytes: Vec<u8> = (0..hex.len())
+            .step_by(2)
+            .map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap())
+            .collect();
         assert!(Command::decode(&bytes).is_ok(), "{name}");
     }
 }

@@ -1,4 +1,5 @@
-//! Generates the table of calls in `docs/internals/wire.md` from the source. `BEAM_GOLDEN=add` rewrites the table.
+//! Generates the table of calls in `docs/internals/wire.md` from the source. `BEAM_GOLDEN=add`
+//! rewrites the table.
 
 use crate::message_sources;
 use beam_wire::message::Kind;
@@ -6,7 +7,8 @@ use beam_wire::message::kind::{Server, about};
 use std::collections::BTreeMap;
 use std::path::Path;
 
-const TABLE_HEAD: &str = "| kind | call | server | callers | purpose |\n| --- | --- | --- | --- | --- |\n";
+const TABLE_HEAD: &str =
+    "| kind | call | server | callers | purpose |\n| --- | --- | --- | --- | --- |\n";
 
 #[test]
 fn the_manual_lists_every_call() {
@@ -16,7 +18,8 @@ fn the_manual_lists_every_call() {
     let (listed, after) = rest.split_at(rest.find("\n\n").map_or(rest.len(), |end| end + 1));
 
     let sources = message_sources();
-    let comments: BTreeMap<String, String> = sources.iter().flat_map(|source| types(source)).collect();
+    let comments: BTreeMap<String, String> =
+        sources.iter().flat_map(|source| types(source)).collect();
     let mut kinds = Kind::ALL;
     kinds.sort_unstable();
     let rows: Vec<String> = kinds.into_iter().map(|kind| row(kind, &sources, &comments)).collect();
@@ -25,10 +28,12 @@ fn the_manual_lists_every_call() {
     if std::env::var("BEAM_GOLDEN").is_ok_and(|how| how == "add") {
         std::fs::write(&path, format!("{before}{TABLE_HEAD}{table}{after}")).unwrap();
     } else {
-        let missing: Vec<&String> = rows.iter().filter(|row| !listed.contains(row.as_str())).collect();
+        let missing: Vec<&String> =
+            rows.iter().filter(|row| !listed.contains(row.as_str())).collect();
         assert!(
             listed == table,
-            "docs/internals/wire.md is out of date: run with BEAM_GOLDEN=add. It lacks {missing:#?}"
+            "docs/internals/wire.md is out of date: run with BEAM_GOLDEN=add. It lacks \
+             {missing:#?}"
         );
     }
 }
@@ -36,8 +41,10 @@ fn the_manual_lists_every_call() {
 fn row(kind: Kind, sources: &[String], comments: &BTreeMap<String, String>) -> String {
     let name = format!("{kind:?}");
     let request = request_with_options(&name, sources).unwrap_or(name.as_str());
-    let call = if request == name { format!("`{name}`") } else { format!("`{name}` (`{request}`)") };
-    let comment = comments.get(request).unwrap_or_else(|| panic!("no module of messages declares {request}"));
+    let call =
+        if request == name { format!("`{name}`") } else { format!("`{name}` (`{request}`)") };
+    let comment =
+        comments.get(request).unwrap_or_else(|| panic!("no module of messages declares {request}"));
 
     let rules = about(kind);
     let server = match rules.server {
@@ -50,14 +57,22 @@ fn row(kind: Kind, sources: &[String], comments: &BTreeMap<String, String>) -> S
     };
     let mut callers: Vec<&str> = rules.nodes.iter().map(|role| role.as_str()).collect();
     callers.extend(rules.clients.map(|role| role.as_str()));
-    format!("| {} | {call} | {server} | {} | {} |\n", kind as u16, callers.join(", "), first_sentence(comment))
+    format!(
+        "| {} | {call} | {server} | {} | {} |\n",
+        kind as u16,
+        callers.join(", "),
+        first_sentence(comment)
+    )
 }
 
-/// The request of a call in `calls_with_options!`, whose lines begin with `Kind: Request + Options`.
+/// The request of a call in `calls_with_options!`, whose lines begin with
+/// `Kind: Request + Options`.
 fn request_with_options<'a>(kind: &str, sources: &'a [String]) -> Option<&'a str> {
     let start = format!("    {kind}: ");
     let mut lines = sources.iter().flat_map(|source| source.lines());
-    lines.find_map(|line| line.strip_prefix(start.as_str())?.split_once(" + ")).map(|(request, _)| request)
+    lines
+        .find_map(|line| line.strip_prefix(start.as_str())?.split_once(" + "))
+        .map(|(request, _)| request)
 }
 
 /// The name and the doc comment of each type that a source file declares, also with `raft_call!`.

@@ -46,8 +46,20 @@ pub fn nouns(samples: &mut Samples) {
         samples.add(name, Pattern { graph, ..pattern() });
     }
     let roles = vec![Role::Log, Role::View, Role::Api];
-    samples.add("node", Identity::Node { cluster: name("beam"), datacenter: name("va"), node: name("all-va"), roles });
-    for (text, role) in [("reader", ClientRole::Reader), ("writer", ClientRole::Writer), ("admin", ClientRole::Admin)] {
+    samples.add(
+        "node",
+        Identity::Node {
+            cluster: name("beam"),
+            datacenter: name("va"),
+            node: name("all-va"),
+            roles,
+        },
+    );
+    for (text, role) in [
+        ("reader", ClientRole::Reader),
+        ("writer", ClientRole::Writer),
+        ("admin", ClientRole::Admin),
+    ] {
         samples.add(text, Identity::Client { cluster: name("beam"), name: name("me"), role });
     }
     for (name, term) in terms() {
@@ -93,10 +105,20 @@ fn part() -> Part {
     let iri = |text: &str| Term::Iri(text.into());
     let fact = |object| FactRef { subject: 1, predicate: 2, object, graph: Some(1) };
     let known = [iri("x:s"), iri("x:p")].iter().map(TermId::of).collect();
-    Part { id: transact().id, terms: vec![iri("x:o")], known, deletes: vec![fact(1)], inserts: vec![fact(0)] }
+    Part {
+        id: transact().id,
+        terms: vec![iri("x:o")],
+        known,
+        deletes: vec![fact(1)],
+        inserts: vec![fact(0)],
+    }
 }
 
 fn bulk() -> Bulk {
     let parts = vec![vec![LogIndex(5001)], vec![LogIndex(5002), LogIndex(5003)]];
-    Bulk { transact: transact(), clears: vec![GraphPattern::Default, GraphPattern::AnyNamed], parts }
+    Bulk {
+        transact: transact(),
+        clears: vec![GraphPattern::Default, GraphPattern::AnyNamed],
+        parts,
+    }
 }

@@ -10,11 +10,14 @@ use beam_wire::message::loads::*;
 use beam_wire::message::log::Place;
 use beam_wire::message::log::{LogClock, LogStamps, Stamps};
 use beam_wire::message::request::{
-    CatchUp, ChangesOptions, DifferenceRequest, RevertOptions, RevertRequest, WatchOptions, WatchRequest,
+    CatchUp, ChangesOptions, DifferenceRequest, RevertOptions, RevertRequest, WatchOptions,
+    WatchRequest,
 };
 use beam_wire::message::scope::GraphSet;
 use beam_wire::message::view::*;
-use beam_wire::{Epoch, Fact, LogIndex, Name, Position, Range, Term, TermId, Timestamp, TransactionId, Version};
+use beam_wire::{
+    Epoch, Fact, LogIndex, Name, Position, Range, Term, TermId, Timestamp, TransactionId, Version,
+};
 
 const TIME: Timestamp = Timestamp(1_798_293_900_007);
 
@@ -39,15 +42,39 @@ pub fn add(samples: &mut Samples) {
 fn of_views(samples: &mut Samples) {
     let [subject, predicate, object, graph] = [1, 2, 3, 4].map(|byte| TermId([byte; 17]));
     let (fact, index) = (Fact { subject, predicate, object, graph }, LogIndex(300));
-    let span = |graphs, subjects| Span { after: index, at: version(), range: Range::ALL, graphs, subjects };
-    let (all, one) = (span(GraphChoice::All, None), span(GraphChoice::Only(graph), Some(vec![subject])));
+    let span = |graphs, subjects| Span {
+        after: index,
+        at: version(),
+        range: Range::ALL,
+        graphs,
+        subjects,
+    };
+    let (all, one) =
+        (span(GraphChoice::All, None), span(GraphChoice::Only(graph), Some(vec![subject])));
     samples.add("all", ViewDifference { span: all, inserted: None, from: None, limit: 300 });
-    samples.add("some", ViewDifference { span: one, inserted: Some(true), from: Some(fact), limit: 1 });
-    samples
-        .add("one", DifferenceChunk { changes: vec![Changed { fact, inserted: false, by: index }], next: Some(fact) });
+    samples.add(
+        "some",
+        ViewDifference { span: one, inserted: Some(true), from: Some(fact), limit: 1 },
+    );
+    samples.add(
+        "one",
+        DifferenceChunk {
+            changes: vec![Changed { fact, inserted: false, by: index }],
+            next: Some(fact),
+        },
+    );
     samples.add("one", ViewEffects { span: span(GraphChoice::Except(graph), None), limit: 300 });
-    samples.add("one", Effects { effects: vec![EntryEffect { index, marked: Some(TIME), inserted: 1, deleted: 300 }] });
-    for (name, key) in [("index", MarkKey::Index(index)), ("time", MarkKey::Time(TIME)), ("age", MarkKey::AgeMs(300))] {
+    samples.add(
+        "one",
+        Effects {
+            effects: vec![EntryEffect { index, marked: Some(TIME), inserted: 1, deleted: 300 }],
+        },
+    );
+    for (name, key) in [
+        ("index", MarkKey::Index(index)),
+        ("time", MarkKey::Time(TIME)),
+        ("age", MarkKey::AgeMs(300)),
+    ] {
         samples.add(name, ViewMarks { at: version(), key });
     }
     samples.add("one", Marks { before: Some(Mark { index, time: TIME }), after: None });
@@ -57,15 +84,25 @@ fn of_api_nodes(samples: &mut Samples) {
     let iri = |text: &str| Term::Iri(text.into());
     let (after, until) = (Version { index: LogIndex(300), ..version() }, version());
     let subset = || Subset { graph: Some(iri("x:g")), subject: Some(iri("x:s")) };
-    let change = || FactChange { inserted: true, fact: ["x:s", "x:p", "x:o"].map(iri), graph: None };
+    let change =
+        || FactChange { inserted: true, fact: ["x:s", "x:p", "x:o"].map(iri), graph: None };
     let transact = ApiTransact { command: vec![1, 0, 0].into(), wait: true };
     samples.add("one", ApiTransactFor { transact, user: name("ann") });
     samples.add("one", ApiVersionAt { time: TIME });
     samples.add("one", ApiPast);
-    samples.add("one", Past { oldest: after, earliest: Some(TIME), log_kept_from: Some(LogIndex(2)) });
-    samples.add("one", ApiHistory { after: Some(after), until: Position::Latest, subset: subset(), limit: 300 });
-    let record =
-        TransactionRecord { version: until, time: Some(TIME), writer: Some(writer()), inserted: 1, deleted: 300 };
+    samples
+        .add("one", Past { oldest: after, earliest: Some(TIME), log_kept_from: Some(LogIndex(2)) });
+    samples.add(
+        "one",
+        ApiHistory { after: Some(after), until: Position::Latest, subset: subset(), limit: 300 },
+    );
+    let record = TransactionRecord {
+        version: until,
+        time: Some(TIME),
+        writer: Some(writer()),
+        inserted: 1,
+        deleted: 300,
+    };
     samples.add("one", History { transactions: vec![record], more_until: Some(after) });
     samples.add("one", ApiDifference { after, until, subset: subset() });
     samples.add("one", DifferenceReply { changes: vec![change()] });
@@ -73,11 +110,25 @@ fn of_api_nodes(samples: &mut Samples) {
         [("refuse", OnConflict::Refuse), ("skip", OnConflict::Skip), ("force", OnConflict::Force)]
     {
         let revert = Revert { after, until, subset: Subset::default(), on_conflict };
-        samples.add(text, ApiRevert { revert, id: Some(TransactionId::new(LogIndex(7), 1)), user: Some(name("ann")) });
+        samples.add(
+            text,
+            ApiRevert {
+                revert,
+                id: Some(TransactionId::new(LogIndex(7), 1)),
+                user: Some(name("ann")),
+            },
+        );
     }
     samples.add("progress", RevertReply::Progress(300));
     let listed = vec![(after, change())];
-    let reverted = Reverted { version: Some(until), inserted: 1, deleted: 2, conflicts: 4, late_conflicts: 3, listed };
+    let reverted = Reverted {
+        version: Some(until),
+        inserted: 1,
+        deleted: 2,
+        conflicts: 4,
+        late_conflicts: 3,
+        listed,
+    };
     samples.add("done", RevertReply::Done(reverted));
 }
 
@@ -88,12 +139,20 @@ fn of_loads(samples: &mut Samples) {
     samples.add("one", ApiFindLoad { id });
     samples.add("one", LoadSpan { after, until });
 
-    let history = ApiHistory { after: None, until: Position::Latest, subset: Subset::default(), limit: 300 };
+    let history =
+        ApiHistory { after: None, until: Position::Latest, subset: Subset::default(), limit: 300 };
     samples.add("one", ApiHistoryRows { history, listed: vec![id], options: Default::default() });
-    let load =
-        LoadRecord { id, first: after, transactions: 2, files: vec!["a.nt".into()], file_count: 1, is_exact: true };
+    let load = LoadRecord {
+        id,
+        first: after,
+        transactions: 2,
+        files: vec!["a.nt".into()],
+        file_count: 1,
+        is_exact: true,
+    };
     samples.add("one", load.clone());
-    let record = TransactionRecord { version: until, time: None, writer: None, inserted: 300, deleted: 0 };
+    let record =
+        TransactionRecord { version: until, time: None, writer: None, inserted: 300, deleted: 0 };
     let row = HistoryRow { record, load: Some(load) };
     samples.add("one", row.clone());
     let page = HistoryPage { until: after, listed: vec![id] };
@@ -105,7 +164,8 @@ fn of_loads(samples: &mut Samples) {
     let difference = ApiDifference { after, until, subset: Subset::default() };
     request(samples, DifferenceRequest { difference, options });
     let options = RevertOptions { load: Some(id), is_user_admin: false };
-    let revert = Revert { after, until, subset: Subset::default(), on_conflict: OnConflict::Refuse };
+    let revert =
+        Revert { after, until, subset: Subset::default(), on_conflict: OnConflict::Refuse };
     request(samples, RevertRequest { revert: ApiRevert { revert, id: None, user: None }, options });
 
     samples.add("snapshot", CatchUp::Snapshot);

@@ -42,11 +42,28 @@ pub fn add(samples: &mut Samples) {
         in_transaction: true,
         ..QueryOptions::default()
     };
-    request(samples, ApiEvaluate { body: body(), position: Position::Latest, options: options.clone() });
-    request(samples, ApiPlan { body: body(), position: Position::Recent, analyze: true, options: Default::default() });
     request(
         samples,
-        ViewEvaluate { body: body(), at, wanted: Wanted::Plan, repeatable: true, options: options.clone() },
+        ApiEvaluate { body: body(), position: Position::Latest, options: options.clone() },
+    );
+    request(
+        samples,
+        ApiPlan {
+            body: body(),
+            position: Position::Recent,
+            analyze: true,
+            options: Default::default(),
+        },
+    );
+    request(
+        samples,
+        ViewEvaluate {
+            body: body(),
+            at,
+            wanted: Wanted::Plan,
+            repeatable: true,
+            options: options.clone(),
+        },
     );
     let bounded = Bounded { position: Position::AtLeast(at), max_age: Duration::from_millis(200) };
     samples.add("one", bounded);
@@ -60,10 +77,17 @@ pub fn add(samples: &mut Samples) {
     let tail = LogTail { linearizable: true, forwarded: false };
     request(samples, TailRequest { tail, options: TailOptions { trusts_clocks: true } });
     let solving = QueryOptions { solves_update: true, ..QueryOptions::default() };
-    let solving = ViewEvaluate { body: body(), at, wanted: Wanted::Result, repeatable: false, options: solving };
+    let solving = ViewEvaluate {
+        body: body(),
+        at,
+        wanted: Wanted::Result,
+        repeatable: false,
+        options: solving,
+    };
     samples.text("ViewEvaluate", "update", hex(&Encoded::of(&solving).bytes()));
 
-    let cut = Cut { plan: u64::MAX, join: 7, step: 1, variable: 4, now: Duration::from_millis(1500) };
+    let cut =
+        Cut { plan: u64::MAX, join: 7, step: 1, variable: 4, now: Duration::from_millis(1500) };
     let offer = Offer { cut, bounds: std::array::from_fn(|i| TermId([i as u8; 17])) };
     let range = offer.ranges(3, 3000).remove(1);
     samples.add("one", cut);
@@ -76,10 +100,17 @@ pub fn add(samples: &mut Samples) {
     samples.add("Rows", SplitReply::Rows(b"rows"[..].into()));
     samples.add("Declined", SplitReply::Declined);
     let offering = QueryOptions { split: Some(Split::Allowed), ..QueryOptions::default() };
-    let offering = ViewEvaluate { body: body(), at, wanted: Wanted::Result, repeatable: false, options: offering };
+    let offering = ViewEvaluate {
+        body: body(),
+        at,
+        wanted: Wanted::Result,
+        repeatable: false,
+        options: offering,
+    };
     samples.text("ViewEvaluate", "split", hex(&Encoded::of(&offering).bytes()));
 
-    let QueryOptions { base_iri, scope, union_default_graph, infer, tenant, federates, .. } = options;
+    let QueryOptions { base_iri, scope, union_default_graph, infer, tenant, federates, .. } =
+        options;
     let condition = Some(Condition { since: at, reads: vec![300], receipt: None });
     let options = UpdateOptions {
         base_iri,
@@ -94,18 +125,29 @@ pub fn add(samples: &mut Samples) {
         condition,
         ..UpdateOptions::default()
     };
-    request(samples, ApiModify { sparql: "DROP ALL".into(), id: TransactionId::new(at.index, 300), options });
+    request(
+        samples,
+        ApiModify { sparql: "DROP ALL".into(), id: TransactionId::new(at.index, 300), options },
+    );
     let bindings = vec![("s".to_owned(), Term::Blank("b".into()))];
     let options = QueryOptions { bindings: bindings.clone(), ..QueryOptions::default() };
     let bound = ApiEvaluate { body: body(), position: Position::Latest, options };
     samples.text(type_name::<ApiEvaluate>(), "bound", hex(&Encoded::of(&bound).bytes()));
-    let options = UpdateOptions { bindings, deletes_from_all_graphs: true, ..UpdateOptions::default() };
-    let bound = ApiModify { sparql: "DROP ALL".into(), id: TransactionId::new(at.index, 300), options };
+    let options =
+        UpdateOptions { bindings, deletes_from_all_graphs: true, ..UpdateOptions::default() };
+    let bound =
+        ApiModify { sparql: "DROP ALL".into(), id: TransactionId::new(at.index, 300), options };
     samples.text(type_name::<ApiModify>(), "bound", hex(&Encoded::of(&bound).bytes()));
     let outcome = Outcome { version: at, attempts: 1 };
-    samples.add("one", UpdateReply { outcome, effect: None, kept_in: Some(Term::Iri("urn:g".into())) });
+    samples.add(
+        "one",
+        UpdateReply { outcome, effect: None, kept_in: Some(Term::Iri("urn:g".into())) },
+    );
     let notice = UnusableGeometries { count: 300, example: "e".into() };
-    let noticed = Noticed { reply: UpdateReply { outcome, effect: None, kept_in: None }, notice: Some(notice.clone()) };
+    let noticed = Noticed {
+        reply: UpdateReply { outcome, effect: None, kept_in: None },
+        notice: Some(notice.clone()),
+    };
     assert_eq!(Noticed::decode(&noticed.encode()).as_ref(), Ok(&noticed));
     samples.text(type_name::<UnusableGeometries>(), "after-reply", hex(&noticed.encode()));
     assert_eq!(UnusableGeometries::in_rows(&notice.clone().into_rows()), Ok(Some(notice.clone())));
@@ -116,35 +158,67 @@ pub fn add(samples: &mut Samples) {
     transact.options.is_user_admin = true;
     samples.text(type_name::<TransactRequest>(), "of-admin", hex(&Encoded::of(&transact).bytes()));
     transact.options.only_deletes = true;
-    samples.text(type_name::<TransactRequest>(), "only-deletes", hex(&Encoded::of(&transact).bytes()));
+    samples.text(
+        type_name::<TransactRequest>(),
+        "only-deletes",
+        hex(&Encoded::of(&transact).bytes()),
+    );
 
     let ids = vec![TermId::DEFAULT_GRAPH];
     let traversal = Traversal { graph: ids[0], transitions: Vec::new(), nodes: Vec::new() };
     request(
         samples,
-        TraverseRequest { at, range: Range::ALL, traversal, options: TraverseOptions { graphs: Some(ids.clone()) } },
+        TraverseRequest {
+            at,
+            range: Range::ALL,
+            traversal,
+            options: TraverseOptions { graphs: Some(ids.clone()) },
+        },
     );
     request(samples, TermsRequest { at, ids, options: TermsOptions { languages_only: true } });
     let read = ViewLastWrite { at, paths: vec![7, 1 << 60] };
     request(samples, LastWriteRequest { read, options: LastWriteOptions { ignores_clears: true } });
-    request(samples, CheckpointRequest { epoch: Some(at.epoch), options: CheckpointOptions { is_packed: true } });
-    let indexes = ViewAllIndexes { at, indexes: Vec::new(), options: IndexOptions { has_only_texts: true } };
+    request(
+        samples,
+        CheckpointRequest { epoch: Some(at.epoch), options: CheckpointOptions { is_packed: true } },
+    );
+    let indexes =
+        ViewAllIndexes { at, indexes: Vec::new(), options: IndexOptions { has_only_texts: true } };
     samples.text("ViewAllIndexes", "only-texts", hex(&Encoded::of(&indexes).bytes()));
-    let history = ApiHistory { after: None, until: Position::Latest, subset: Subset::default(), limit: 300 };
-    let rows = ApiHistoryRows { history, listed: Vec::new(), options: HistoryOptions { splits_loads: true } };
+    let history =
+        ApiHistory { after: None, until: Position::Latest, subset: Subset::default(), limit: 300 };
+    let rows = ApiHistoryRows {
+        history,
+        listed: Vec::new(),
+        options: HistoryOptions { splits_loads: true },
+    };
     samples.text("ApiHistoryRows", "splits-loads", hex(&Encoded::of(&rows).bytes()));
 
-    let piece = ViewPieceOf { piece: super::views::piece(), query: super::calls::query_text(), memory_bytes: 300 };
+    let piece = ViewPieceOf {
+        piece: super::views::piece(),
+        query: super::calls::query_text(),
+        memory_bytes: 300,
+    };
     let ViewPieceOf { piece, query, memory_bytes } = piece;
-    let options = PartialOptions { centre: Some("v3".into()), is_select: true, ..PartialOptions::default() };
+    let options =
+        PartialOptions { centre: Some("v3".into()), is_select: true, ..PartialOptions::default() };
     let wanted = Default::default();
-    let mut fragment =
-        FragmentRequest { at, range: piece.range, fragment: piece.piece, query, memory_bytes, wanted, options };
+    let mut fragment = FragmentRequest {
+        at,
+        range: piece.range,
+        fragment: piece.piece,
+        query,
+        memory_bytes,
+        wanted,
+        options,
+    };
     request(samples, fragment.clone());
     fragment.options.ranges = vec![Range::partition(1, 4)];
     samples.text("FragmentRequest", "ranges", hex(&Encoded::of(&fragment).bytes()));
-    let set =
-        FragmentRequest { options: PartialOptions { is_set: true, ..PartialOptions::default() }, ..fragment.clone() };
+    let set = FragmentRequest {
+        options: PartialOptions { is_set: true, ..PartialOptions::default() },
+        ..fragment.clone()
+    };
     samples.text("FragmentRequest", "set", hex(&Encoded::of(&set).bytes()));
     let id = beam_wire::TermId([1; 17]);
     samples.add("rows", FragmentReply::Rows(Default::default()));

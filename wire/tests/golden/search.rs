@@ -23,10 +23,16 @@ pub fn add(samples: &mut Samples, query: QueryText) {
         statistics: Some(statistics.clone()),
     };
     samples.add("one", ViewSearch { at: version(), range: Range::ALL, search, query });
-    samples.add("substrings", TextQuery::Substrings { substrings: vec!["cat".into()], reads_iris: true });
+    samples.add(
+        "substrings",
+        TextQuery::Substrings { substrings: vec!["cat".into()], reads_iris: true },
+    );
     samples.add(
         "hits",
-        SearchReply::Hits(vec![Hit { score: 1.5f32.to_bits(), fact: Fact { subject, predicate, object, graph } }]),
+        SearchReply::Hits(vec![Hit {
+            score: 1.5f32.to_bits(),
+            fact: Fact { subject, predicate, object, graph },
+        }]),
     );
     samples.add("statistics", SearchReply::Statistics(statistics));
     samples.add("unready", SearchReply::Unready);
@@ -34,20 +40,32 @@ pub fn add(samples: &mut Samples, query: QueryText) {
     let progress = IndexProgress { index: indexes[0], rows: 300, missing_rows: 7, bytes: 2 };
     samples.add("one", progress);
     samples.add("one", ApiIndexes);
-    let nodes = [Ok(vec![progress]), Err("down".into())].map(|outcome| (Name::new("a").unwrap(), outcome));
+    let nodes =
+        [Ok(vec![progress]), Err("down".into())].map(|outcome| (Name::new("a").unwrap(), outcome));
     samples.add("one", Indexes { at: version(), nodes: nodes.into() });
 
     let indexes = [IndexDefinition::Text(indexes[1]), IndexDefinition::Spatial(predicate)];
-    samples.add("one", ViewAllIndexes { at: version(), indexes: indexes.into(), options: Default::default() });
+    samples.add(
+        "one",
+        ViewAllIndexes { at: version(), indexes: indexes.into(), options: Default::default() },
+    );
     let progress = BuildProgress { index: indexes[1], rows: 300, missing_rows: 7, bytes: 2 };
     samples.add("one", progress);
     samples.add("one", ApiAllIndexes);
-    let nodes = [Ok(vec![progress]), Err("down".into())].map(|outcome| (Name::new("a").unwrap(), outcome));
+    let nodes =
+        [Ok(vec![progress]), Err("down".into())].map(|outcome| (Name::new("a").unwrap(), outcome));
     samples.add("one", AllIndexes { at: version(), nodes: nodes.into() });
 
-    let window = Window { system: 300, boxes: vec![[-1.5, 2.0, 3.0, 4.0].map(f32::to_bits)], has_boxless: true };
-    let search =
-        WindowSearch { predicate, windows: vec![window.clone()], wanted: WindowResult::Objects { limit: 300 } };
+    let window = Window {
+        system: 300,
+        boxes: vec![[-1.5, 2.0, 3.0, 4.0].map(f32::to_bits)],
+        has_boxless: true,
+    };
+    let search = WindowSearch {
+        predicate,
+        windows: vec![window.clone()],
+        wanted: WindowResult::Objects { limit: 300 },
+    };
     samples.add("one", window);
     samples.add("one", search.clone());
     samples.add("one", ViewSearchWindows { at: version(), range: Range::ALL, search });

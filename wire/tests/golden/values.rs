@@ -88,7 +88,12 @@ pub fn fact() -> Fact {
 }
 
 pub fn pattern() -> Pattern {
-    Pattern { subject: Some(id("s")), predicate: None, object: Some(id("o")), graph: GraphPattern::Named(id("g")) }
+    Pattern {
+        subject: Some(id("s")),
+        predicate: None,
+        object: Some(id("o")),
+        graph: GraphPattern::Named(id("g")),
+    }
 }
 
 pub fn half() -> Range {
@@ -116,7 +121,11 @@ pub fn genesis() -> Genesis {
 }
 
 pub fn call_error() -> CallError {
-    CallError { code: Code::NotLeader, message: "log-va leads".into(), retry: Retry::At(name("log-va")) }
+    CallError {
+        code: Code::NotLeader,
+        message: "log-va leads".into(),
+        retry: Retry::At(name("log-va")),
+    }
 }
 
 pub fn log_info() -> LogInfoReply {

@@ -21,22 +21,39 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
     match kind {
         Kind::ViewQueryWith => {
             let (sparql, scope, wanted) = ("ASK {}".into(), Scope::default(), Wanted::Result);
-            let query = ViewQuery { at: version(), sparql, base_iri: None, scope, wanted, repeatable: true };
+            let query = ViewQuery {
+                at: version(),
+                sparql,
+                base_iri: None,
+                scope,
+                wanted,
+                repeatable: true,
+            };
             samples.add(
                 "one",
-                ViewQueryWith { query, union_default_graph: Some(true), infer: None, purpose: Purpose::CheckAxioms },
+                ViewQueryWith {
+                    query,
+                    union_default_graph: Some(true),
+                    infer: None,
+                    purpose: Purpose::CheckAxioms,
+                },
             );
             names::<ViewQueryWith>(kind)
         }
         Kind::ViewTraverseWith => {
-            let traversal = Traversal { graph: TermId::DEFAULT_GRAPH, transitions: vec![], nodes: vec![] };
+            let traversal =
+                Traversal { graph: TermId::DEFAULT_GRAPH, transitions: vec![], nodes: vec![] };
             let traverse = ViewTraverse { at: version(), range: Range::ALL, traversal };
-            samples.add("union", ViewTraverseWith { traverse, graphs: vec![settings::RESERVED.union] });
+            samples.add(
+                "union",
+                ViewTraverseWith { traverse, graphs: vec![settings::RESERVED.union] },
+            );
             names::<ViewTraverseWith>(kind)
         }
         Kind::ViewPlaces => {
             samples.add("one", ViewPlaces);
-            let view = ViewPlace { status: view_status(), place: Some(place()), rollback: Rollback::No };
+            let view =
+                ViewPlace { status: view_status(), place: Some(place()), rollback: Rollback::No };
             samples.add("serving", view);
             samples.add("no", Rollback::No);
             samples.add("able", Rollback::Able);
@@ -46,14 +63,21 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         Kind::ViewStatus => {
             samples.add("watch", ViewStatus { watch: true });
             samples.add("serving", view_status());
-            samples.add("booting", ViewStatusReply { epoch: None, state: ViewState::Booting, ..view_status() });
-            samples.add("draining", ViewStatusReply { state: ViewState::Draining, ..view_status() });
+            samples.add(
+                "booting",
+                ViewStatusReply { epoch: None, state: ViewState::Booting, ..view_status() },
+            );
+            samples
+                .add("draining", ViewStatusReply { state: ViewState::Draining, ..view_status() });
             samples.add("damaged", ViewStatusReply { state: ViewState::Damaged, ..view_status() });
             names::<ViewStatus>(kind)
         }
         Kind::ViewLookup => {
             let patterns = vec![pattern()];
-            samples.add("one", ViewLookup { at: version(), space: Space::Subject, range: half(), patterns });
+            samples.add(
+                "one",
+                ViewLookup { at: version(), space: Space::Subject, range: half(), patterns },
+            );
             samples.add("one", LookupChunk { facts: vec![(300, fact())] });
             names::<ViewLookup>(kind)
         }
@@ -71,7 +95,16 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         }
         Kind::ViewCount => {
             let patterns = vec![pattern()];
-            samples.add("one", ViewCount { at: version(), space: Space::Object, range: half(), patterns, limit: 100 });
+            samples.add(
+                "one",
+                ViewCount {
+                    at: version(),
+                    space: Space::Object,
+                    range: half(),
+                    patterns,
+                    limit: 100,
+                },
+            );
             samples.add("two", Counts { counts: vec![0, 100] });
             names::<ViewCount>(kind)
         }
@@ -81,9 +114,16 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
                 to: to.map(Bytes::from_static),
             };
             let wanted = vec![interval(Some(b"abd")), interval(None)];
-            samples.add("one", ViewCopy { at: version(), space: Space::Subject, range: half(), wanted });
-            let fact =
-                |deleted| CopiedFact { shared: 17, rest: Bytes::from_static(b"xyz"), inserted: LogIndex(300), deleted };
+            samples.add(
+                "one",
+                ViewCopy { at: version(), space: Space::Subject, range: half(), wanted },
+            );
+            let fact = |deleted| CopiedFact {
+                shared: 17,
+                rest: Bytes::from_static(b"xyz"),
+                inserted: LogIndex(300),
+                deleted,
+            };
             let term = CopiedTerm { id: id("s"), text: Bytes::from_static(b"text") };
             let facts = vec![fact(None), fact(Some(LogIndex(400)))];
             let chunk = CopyChunk { oldest: LogIndex(9), done: None, facts, terms: vec![term] };
@@ -98,22 +138,48 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             names::<ViewCheckpoint>(kind)
         }
         Kind::ViewImage => {
-            samples.add("one", ViewImage { serves: vec![Served { space: Space::Term, range: Range::ALL }], layout: 2 });
+            samples.add(
+                "one",
+                ViewImage {
+                    serves: vec![Served { space: Space::Term, range: Range::ALL }],
+                    layout: 2,
+                },
+            );
             let file = FileHashes { bytes: 700, block_bytes: 512, blocks: vec![1, u64::MAX] };
             samples.add("segment", ImageChunk::Segment(file.clone()));
             samples.add("history", ImageChunk::History(file));
-            samples.add("rows", ImageChunk::Rows { table: 5, rows: vec![("head".into(), "value".into())] });
+            samples.add(
+                "rows",
+                ImageChunk::Rows { table: 5, rows: vec![("head".into(), "value".into())] },
+            );
             samples.add("end", ImageChunk::End { progress: "progress".into() });
             names::<ViewImage>(kind)
         }
         Kind::ViewCut => {
             let serves = vec![Served { space: Space::Term, range: Range::ALL }];
             let wanted = vec![Served { space: Space::Term, range: Range::partition(0, 2) }];
-            samples.add("one", ViewCut { serves, layout: 4, at: version(), wanted: wanted.clone(), receiver: wanted });
+            samples.add(
+                "one",
+                ViewCut {
+                    serves,
+                    layout: 4,
+                    at: version(),
+                    wanted: wanted.clone(),
+                    receiver: wanted,
+                },
+            );
             samples.add("working", CutChunk::Working(700));
-            samples.add("segment", CutChunk::Segment(FileHashes { bytes: 5, block_bytes: 512, blocks: vec![1] }));
-            let summary = CutSummary { oldest: LogIndex(9), frequent: vec![[id("o"), id("p")]], indexes: Vec::new() };
-            samples.add("database", CutChunk::Database(beam_wire::DatabaseId(300), summary.clone()));
+            samples.add(
+                "segment",
+                CutChunk::Segment(FileHashes { bytes: 5, block_bytes: 512, blocks: vec![1] }),
+            );
+            let summary = CutSummary {
+                oldest: LogIndex(9),
+                frequent: vec![[id("o"), id("p")]],
+                indexes: Vec::new(),
+            };
+            samples
+                .add("database", CutChunk::Database(beam_wire::DatabaseId(300), summary.clone()));
             samples.add("end", CutChunk::End(summary));
             names::<ViewCut>(kind)
         }
@@ -129,18 +195,37 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             names::<ViewBlock>(kind)
         }
         Kind::ViewQuery => {
-            for (case, wanted) in [("result", Wanted::Result), ("plan", Wanted::Plan), ("analysis", Wanted::Analysis)] {
+            for (case, wanted) in
+                [("result", Wanted::Result), ("plan", Wanted::Plan), ("analysis", Wanted::Analysis)]
+            {
                 let (sparql, scope) = ("ASK {}".into(), Scope::default());
-                samples.add(case, ViewQuery { at: version(), sparql, base_iri: None, scope, wanted, repeatable: true });
+                samples.add(
+                    case,
+                    ViewQuery {
+                        at: version(),
+                        sparql,
+                        base_iri: None,
+                        scope,
+                        wanted,
+                        repeatable: true,
+                    },
+                );
             }
             samples.add("working", ResultChunk::Working);
             samples.add("head", ResultChunk::Head(Shape::Graph));
             samples.add("rows", ResultChunk::Rows("rows".into()));
             samples.add("more", ResultChunk::More { cursor: 300 });
             samples.add("end", ResultChunk::End { facts: 300, plan: vec![] });
-            let all =
-                fact::Pattern { subject: None, predicate: None, object: None, graph: fact::GraphPattern::Default };
-            samples.add("reads", ResultChunk::Rows(beam_wire::message::request::ReadPatterns(vec![all]).into_rows()));
+            let all = fact::Pattern {
+                subject: None,
+                predicate: None,
+                object: None,
+                graph: fact::GraphPattern::Default,
+            };
+            samples.add(
+                "reads",
+                ResultChunk::Rows(beam_wire::message::request::ReadPatterns(vec![all]).into_rows()),
+            );
             names::<ViewQuery>(kind)
         }
         Kind::ViewNext => {
@@ -150,7 +235,10 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         Kind::ViewPiece => {
             samples.add("one", piece());
             let ids = vec![1; 17].into();
-            samples.add("one", PieceRows { ids, keys: vec![7], columns: vec![vec![0]], counts: vec![300] });
+            samples.add(
+                "one",
+                PieceRows { ids, keys: vec![7], columns: vec![vec![0]], counts: vec![300] },
+            );
             names::<ViewPiece>(kind)
         }
         Kind::ViewEstimate => {
@@ -162,20 +250,35 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         }
         Kind::ViewScan => {
             let [subject, predicate, object, graph] = [1, 2, 3, 0].map(|byte| TermId([byte; 17]));
-            let pattern =
-                fact::Pattern { subject: None, predicate: None, object: Some(object), graph: fact::GraphPattern::Any };
+            let pattern = fact::Pattern {
+                subject: None,
+                predicate: None,
+                object: Some(object),
+                graph: fact::GraphPattern::Any,
+            };
             let from = Some(fact::Fact { subject, predicate, object, graph });
             samples.add(
                 "one",
-                ViewScan { at: version(), space: Space::Object, range: Range::ALL, pattern, from, limit: 300 },
+                ViewScan {
+                    at: version(),
+                    space: Space::Object,
+                    range: Range::ALL,
+                    pattern,
+                    from,
+                    limit: 300,
+                },
             );
             names::<ViewScan>(kind)
         }
         Kind::ViewTraverse => {
             let (predicate, required) = (Some(TermId([1; 17])), Some(TermId([2; 17])));
-            let transitions = vec![Transition { from: 300, to: Some(7), predicate, inverse: true, required }];
-            let traversal =
-                Traversal { graph: TermId::DEFAULT_GRAPH, transitions, nodes: vec![(300, TermId([3; 17]))] };
+            let transitions =
+                vec![Transition { from: 300, to: Some(7), predicate, inverse: true, required }];
+            let traversal = Traversal {
+                graph: TermId::DEFAULT_GRAPH,
+                transitions,
+                nodes: vec![(300, TermId([3; 17]))],
+            };
             samples.add("one", ViewTraverse { at: version(), range: Range::ALL, traversal });
             samples.add("one", AdjacencyLists { lists: vec![(0, 1)], ids: vec![3; 34].into() });
             names::<ViewTraverse>(kind)
@@ -183,16 +286,27 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         Kind::ViewFragment => {
             let piece = ViewPieceOf { piece: piece(), query: query_text(), memory_bytes: 300 };
             let filters = vec![("o".into(), vec![1; 8].into())];
-            let options =
-                FragmentOptions { space: Space::Object, rechecked: vec!["p".into()], filters, limit: Some(300) };
+            let options = FragmentOptions {
+                space: Space::Object,
+                rechecked: vec!["p".into()],
+                filters,
+                limit: Some(300),
+            };
             samples.add("one", ViewFragment { piece, options });
-            let rows =
-                PieceRows { keys: vec![7], columns: vec![vec![u32::MAX]], counts: vec![300], ..PieceRows::default() };
+            let rows = PieceRows {
+                keys: vec![7],
+                columns: vec![vec![u32::MAX]],
+                counts: vec![300],
+                ..PieceRows::default()
+            };
             samples.add("one", FragmentRows { rows, are_undecided: true });
             names::<ViewFragment>(kind)
         }
         Kind::ViewLanguages => {
-            samples.add("one", ViewLanguages { terms: ViewTerms { at: piece().at, ids: vec![TermId([1; 17])] } });
+            samples.add(
+                "one",
+                ViewLanguages { terms: ViewTerms { at: piece().at, ids: vec![TermId([1; 17])] } },
+            );
             names::<ViewLanguages>(kind)
         }
         Kind::ViewSample => {
@@ -202,7 +316,8 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             names::<ViewSample>(kind)
         }
         Kind::ViewPieceOf => {
-            samples.add("one", ViewPieceOf { piece: piece(), query: query_text(), memory_bytes: 300 });
+            samples
+                .add("one", ViewPieceOf { piece: piece(), query: query_text(), memory_bytes: 300 });
             names::<ViewPieceOf>(kind)
         }
         Kind::ViewRules => {
@@ -213,18 +328,32 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         }
         Kind::ViewInstances => {
             samples.add("watch", ViewInstances { watch: true });
-            let serving = Instance { number: 0, status: view_status(), copied: None, disk_bytes: Some(1 << 30) };
-            let booting = ViewStatusReply { epoch: None, state: ViewState::Booting, ..view_status() };
-            let copying = Instance { number: 1, status: booting, copied: Some(70_000), disk_bytes: None };
+            let serving = Instance {
+                number: 0,
+                status: view_status(),
+                copied: None,
+                disk_bytes: Some(1 << 30),
+            };
+            let booting =
+                ViewStatusReply { epoch: None, state: ViewState::Booting, ..view_status() };
+            let copying =
+                Instance { number: 1, status: booting, copied: Some(70_000), disk_bytes: None };
             let topology = view_status().serves;
             let instances = vec![serving, copying];
-            samples.add("two", ViewInstancesReply { instances, topology, free_bytes: Some(1 << 40) });
-            samples.add("watched", ViewInstancesReply { instances: vec![], topology: vec![], free_bytes: None });
+            samples
+                .add("two", ViewInstancesReply { instances, topology, free_bytes: Some(1 << 40) });
+            samples.add(
+                "watched",
+                ViewInstancesReply { instances: vec![], topology: vec![], free_bytes: None },
+            );
             names::<ViewInstances>(kind)
         }
         Kind::ViewProblems => {
             samples.add("one", ViewProblems);
-            samples.add("cannot-apply", ViewProblem::CannotApply { index: LogIndex(300), why: "a".into() });
+            samples.add(
+                "cannot-apply",
+                ViewProblem::CannotApply { index: LogIndex(300), why: "a".into() },
+            );
             samples.add("disk-full", ViewProblem::DiskFull);
             samples.add("disk-failed", ViewProblem::DiskFailed { why: "a".into() });
             samples.add("other-log", ViewProblem::OtherLog { why: "a".into() });
@@ -241,7 +370,10 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         Kind::ViewMarks => names::<ViewMarks>(kind),
         Kind::ViewErase => {
             samples.add("one", ViewErase { oldest: version(), until: LogIndex(5000) });
-            samples.add("one", Erased { needs_log_after: LogIndex(5000), has_pins: true, has_parts: false });
+            samples.add(
+                "one",
+                Erased { needs_log_after: LogIndex(5000), has_pins: true, has_parts: false },
+            );
             names::<ViewErase>(kind)
         }
         Kind::ViewSave => {
@@ -258,14 +390,22 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         }
         Kind::ViewVerify => {
             let served = Served { space: Space::Object, range: Range::partition(1, 3) };
-            let of = |count, member: &str| RangeChecksum { served, count, sum: SetHash::of(member.as_bytes()) };
+            let of = |count, member: &str| RangeChecksum {
+                served,
+                count,
+                sum: SetHash::of(member.as_bytes()),
+            };
             let request = ViewVerify { serves: vec![served], at: version(), scan: None };
             samples.add("sums", request.clone());
             samples.add("scan", ViewVerify { scan: Some(LogIndex(300)), ..request });
-            let reply =
-                ViewVerifyReply { sums: vec![of(70_000, "facts")], verdicts: SetHash::of_pair(1, 2), scanned: None };
+            let reply = ViewVerifyReply {
+                sums: vec![of(70_000, "facts")],
+                verdicts: SetHash::of_pair(1, 2),
+                scanned: None,
+            };
             samples.add("sums", reply.clone());
-            let scanned = ScanReport { past: vec![of(2, "past")], oldest: LogIndex(200), records: 210_002 };
+            let scanned =
+                ScanReport { past: vec![of(2, "past")], oldest: LogIndex(200), records: 210_002 };
             samples.add("scan", ViewVerifyReply { scanned: Some(scanned), ..reply });
             names::<ViewVerify>(kind)
         }
@@ -276,17 +416,24 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         }
         Kind::ViewVerdicts => {
             samples.add("one", ViewVerdicts { after: LogIndex(300), at: version() });
-            let verdicts = vec![(LogIndex(300), Verdict::Committed), (LogIndex(302), Verdict::Expired)];
+            let verdicts =
+                vec![(LogIndex(300), Verdict::Committed), (LogIndex(302), Verdict::Expired)];
             samples.add("two", VerdictsChunk { verdicts });
             names::<ViewVerdicts>(kind)
         }
         Kind::ViewLastFactWrite => {
-            samples.add("one", ViewLastFactWrite(ViewLastWrite { at: version(), paths: vec![7, 1 << 60] }));
+            samples.add(
+                "one",
+                ViewLastFactWrite(ViewLastWrite { at: version(), paths: vec![7, 1 << 60] }),
+            );
             names::<ViewLastFactWrite>(kind)
         }
         Kind::ViewLastWrite => {
             samples.add("one", ViewLastWrite { at: version(), paths: vec![7, 1 << 60] });
-            samples.add("one", LastWrite { log: place().log, index: LogIndex(7), judged: LogIndex(300) });
+            samples.add(
+                "one",
+                LastWrite { log: place().log, index: LogIndex(7), judged: LogIndex(300) },
+            );
             names::<ViewLastWrite>(kind)
         }
         _ => panic!("{kind:?} has no samples"),

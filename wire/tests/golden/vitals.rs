@@ -6,7 +6,9 @@ use beam_wire::message::metrics::Histogram;
 use beam_wire::message::space::{ApiSize, NodeSpace, NodeSpaceReply, Room, Uncommitted, ViewSpace};
 use beam_wire::message::turn::{NodeTurn, Standing};
 use beam_wire::message::view::Served;
-use beam_wire::message::vitals::{Ailment, ApiReady, ApiVitals, ApiVitalsReply, Counters, NodeVitals, Packets, Vitals};
+use beam_wire::message::vitals::{
+    Ailment, ApiReady, ApiVitals, ApiVitalsReply, Counters, NodeVitals, Packets, Vitals,
+};
 use beam_wire::{DatabaseId, LogIndex, Name, Position, Range, Role, Space, TransactionId};
 use std::time::Duration;
 
@@ -14,12 +16,14 @@ pub fn add(samples: &mut Samples) {
     let name = |text| Name::new(text).unwrap();
     let room = Room { free_bytes: 300, reserve_bytes: 200 };
     let id = TransactionId::new(LogIndex(5), 6);
-    let uncommitted = vec![Uncommitted { database: DatabaseId(7), id, last: LogIndex(8), bytes: 9 }];
+    let uncommitted =
+        vec![Uncommitted { database: DatabaseId(7), id, last: LogIndex(8), bytes: 9 }];
     let serves = vec![Served { space: Space::Subject, range: Range::ALL }];
     samples.add("one", NodeTurn);
     samples.add("unreliable", Standing::Unreliable);
     samples.add("stays", Standing::Stays(serves.clone()));
-    let instances = vec![ViewSpace { serves, applied: LogIndex(10), database_bytes: 11, uncommitted }];
+    let instances =
+        vec![ViewSpace { serves, applied: LogIndex(10), database_bytes: 11, uncommitted }];
     samples.add("one", NodeSpace { database: Some(DatabaseId(7)) });
     samples.add("one", NodeSpaceReply { log: None, views: Some(room), instances });
     samples.add("one", ApiSize);
@@ -49,7 +53,12 @@ pub fn add(samples: &mut Samples) {
         view_rebuilds: 2,
         uncommitted_bytes: 3,
     };
-    let vitals = Vitals { node: name("a"), datacenter: name("va"), counters, ailments: vec![Ailment::Pauses(3)] };
+    let vitals = Vitals {
+        node: name("a"),
+        datacenter: name("va"),
+        counters,
+        ailments: vec![Ailment::Pauses(3)],
+    };
     samples.add("one", NodeVitals);
     samples.add("one", ApiVitals);
     samples.add("one", vitals.clone());

@@ -1,4 +1,5 @@
-//! Compares results by value, because Virtuoso keeps neither the lexical forms nor all datatypes of numbers and dates.
+//! Compares results by value, because Virtuoso keeps neither the lexical forms nor all datatypes of
+//! numbers and dates.
 //!
 //! The order of rows is ignored. It still decides which rows are within a LIMIT.
 
@@ -36,8 +37,14 @@ impl Answer {
     pub fn read(result: &[u8]) -> Result<Answer> {
         let document = Document::read(result)?;
         let mut rows = Vec::new();
-        rows.extend(document.boolean.map(|value| Row { exact: vec![value.to_string()], numbers: Vec::new() }));
-        rows.extend(document.results.into_iter().flat_map(|results| results.bindings).map(Row::of_bindings));
+        rows.extend(
+            document
+                .boolean
+                .map(|value| Row { exact: vec![value.to_string()], numbers: Vec::new() }),
+        );
+        rows.extend(
+            document.results.into_iter().flat_map(|results| results.bindings).map(Row::of_bindings),
+        );
         rows.extend(document.triples.into_iter().map(Row::of_triple));
         rows.sort_by(|a, b| a.partial_cmp(b).unwrap_or(Ordering::Equal));
         Ok(Answer(rows))
@@ -55,7 +62,8 @@ impl Answer {
         if compares_rows_only {
             return None;
         }
-        let (own, other) = self.0.iter().zip(&other.0).find(|(own, other)| !own.agrees_with(other))?;
+        let (own, other) =
+            self.0.iter().zip(&other.0).find(|(own, other)| !own.agrees_with(other))?;
         Some(format!("{own:?} against {other:?}"))
     }
 }
@@ -66,8 +74,14 @@ impl Row {
         for (name, term) in bindings {
             match (term.r#type.as_str(), term.language) {
                 ("uri", _) => row.exact.push(format!("{name} <{}>", term.value)),
-                (_, Some(language)) => row.exact.push(format!("{name} '{}'@{language}", term.value)),
-                (_, None) => row.add_literal(&name, &term.value, term.datatype.as_deref().unwrap_or("string")),
+                (_, Some(language)) => {
+                    row.exact.push(format!("{name} '{}'@{language}", term.value))
+                }
+                (_, None) => row.add_literal(
+                    &name,
+                    &term.value,
+                    term.datatype.as_deref().unwrap_or("string"),
+                ),
             }
         }
         row
@@ -97,7 +111,8 @@ impl Row {
     }
 
     fn agrees_with(&self, other: &Row) -> bool {
-        self.exact == other.exact && self.numbers.iter().zip(&other.numbers).all(|(own, other)| own.is_near(other))
+        self.exact == other.exact
+            && self.numbers.iter().zip(&other.numbers).all(|(own, other)| own.is_near(other))
     }
 }
 
@@ -129,7 +144,8 @@ mod tests {
     fn agree(datatype: &str, own: &[&str], other: &[&str]) -> bool {
         let row = |value| json!({ "x": { "type": "literal", "value": value, "datatype": format!("{XSD}{datatype}") } });
         let [own, other] = [own, other].map(|values| {
-            let document = json!({ "results": { "bindings": Vec::from_iter(values.iter().map(row)) } });
+            let document =
+                json!({ "results": { "bindings": Vec::from_iter(values.iter().map(row)) } });
             Answer::read(document.to_string().as_bytes()).unwrap()
         });
         own.difference(&other, false).is_none()

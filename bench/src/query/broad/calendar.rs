@@ -21,7 +21,8 @@ pub fn date(day: u32) -> String {
     format!("{year}-{month:02}-{:02}", day - first_day(year, month) + 1)
 }
 
-/// Returns the milliseconds since 1970 of a date or a dateTime whose year has four digits. No zone means UTC.
+/// Returns the milliseconds since 1970 of a date or a dateTime whose year has four digits. No zone
+/// means UTC.
 pub fn instant_ms(lexical: &str) -> Option<i64> {
     let field = |text: &str, at: Range<usize>| text.get(at)?.parse::<i64>().ok();
     let day = first_day(field(lexical, 0..4)?, field(lexical, 5..7)?) + field(lexical, 8..10)? - 1;
@@ -40,7 +41,8 @@ pub fn instant_ms(lexical: &str) -> Option<i64> {
     Some((day * 24 * 60 - zone_minutes) * 60_000 + time_ms)
 }
 
-/// Returns the first day of a month. Years are counted from March, so that a leap day is the last of its year.
+/// Returns the first day of a month. Years are counted from March, so that a leap day is the last
+/// of its year.
 fn first_day(year: i64, month: i64) -> i64 {
     const DAYS_BEFORE_1970: i64 = 719_468;
     let year = year - i64::from(month < 3);

@@ -8,8 +8,8 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::ops::Range;
 
 pub const SYLLABLES: [&str; 20] = [
-    "ka", "lo", "min", "ter", "su", "ba", "ren", "di", "vo", "nal", "pe", "gri", "ho", "zu", "fa", "wes", "ci", "jo",
-    "ul", "est",
+    "ka", "lo", "min", "ter", "su", "ba", "ren", "di", "vo", "nal", "pe", "gri", "ho", "zu", "fa",
+    "wes", "ci", "jo", "ul", "est",
 ];
 pub const LANGUAGES: [&str; 5] = ["en", "de", "fr", "es", "ja"];
 /// Texts are made of this many different words.
@@ -21,7 +21,8 @@ pub struct Chance {
 }
 
 impl Chance {
-    /// Each purpose has its own sequence, so the constants of a template do not depend on which others are run.
+    /// Each purpose has its own sequence, so the constants of a template do not depend on which
+    /// others are run.
     pub fn new(population: Population, purpose: impl Hash) -> Chance {
         let seed = BuildHasherDefault::<DefaultHasher>::new().hash_one((population.seed, purpose));
         Chance { random: SmallRng::seed_from_u64(seed), population }
@@ -36,10 +37,12 @@ impl Chance {
         self.within(0..100) < share
     }
 
-    /// Draws a rank below `count` by the Zipf-Mandelbrot law: its frequency is proportional to 1 / (rank + shift).
+    /// Draws a rank below `count` by the Zipf-Mandelbrot law: its frequency is proportional to 1 /
+    /// (rank + shift).
     ///
-    /// Without the shift, the first rank would keep nearly the same share at any size, and a join of two skewed
-    /// predicates would grow quadratically. With it, the first of 16,000 products has 140 times the mean of offers.
+    /// Without the shift, the first rank would keep nearly the same share at any size, and a join
+    /// of two skewed predicates would grow quadratically. With it, the first of 16,000 products has
+    /// 140 times the mean of offers.
     pub fn zipf(&mut self, count: u32) -> u32 {
         let shift = (f64::from(count).sqrt() / 8.0).max(1.0);
         let shifted = shift * (1.0 + f64::from(count) / shift).powf(self.random.random());
@@ -82,6 +85,8 @@ impl Chance {
 /// Returns the syllables of the word with a rank. There are at least two, and rare words have more.
 pub fn word(rank: u32) -> impl Iterator<Item = &'static str> {
     const RADIX: usize = SYLLABLES.len();
-    let rests = std::iter::successors(Some(rank as usize + RADIX), |rest| (*rest >= RADIX).then_some(rest / RADIX));
+    let rests = std::iter::successors(Some(rank as usize + RADIX), |rest| {
+        (*rest >= RADIX).then_some(rest / RADIX)
+    });
     rests.map(|rest| SYLLABLES[rest % RADIX])
 }

@@ -29,7 +29,11 @@ pub struct Constants {
 
 impl Constants {
     pub fn new(population: Population, template: &str, turn: usize) -> Constants {
-        Constants { chance: Chance::new(population, (template, turn)), population, drawn: HashMap::new() }
+        Constants {
+            chance: Chance::new(population, (template, turn)),
+            population,
+            drawn: HashMap::new(),
+        }
     }
 
     /// Returns a text with constants for its placeholders. It fails if a placeholder is malformed.
@@ -65,7 +69,9 @@ impl Constants {
             return Ok(self.chance.within(start.parse()?..end.parse()?));
         }
         Ok(match (name, choice) {
-            ("date" | "time", "") => self.chance.within(ACTIVE_DAYS.start + 365..ACTIVE_DAYS.end - 365),
+            ("date" | "time", "") => {
+                self.chance.within(ACTIVE_DAYS.start + 365..ACTIVE_DAYS.end - 365)
+            }
             ("word", "") => self.chance.within(0..FREQUENT_WORDS),
             ("syllable", "") => self.chance.within(0..SYLLABLES.len() as u32),
             ("language", "") => self.chance.within(0..LANGUAGES.len() as u32),
@@ -77,5 +83,8 @@ impl Constants {
 }
 
 fn kind(name: &str) -> Result<Kind> {
-    Kind::ALL.into_iter().find(|kind| format!("{kind:?}") == name).context("there is no such kind of resource")
+    Kind::ALL
+        .into_iter()
+        .find(|kind| format!("{kind:?}") == name)
+        .context("there is no such kind of resource")
 }

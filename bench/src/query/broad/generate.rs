@@ -1,7 +1,8 @@
 //! Generates a shop and a social network, which share their persons and places.
 //!
-//! Each order is a small named graph, and all else is in the default graph. The named graphs have predicates of their
-//! own, so `GRAPH ?g` matches the same facts in Virtuoso, where the default graph has a name too.
+//! Each order is a small named graph, and all else is in the default graph. The named graphs have
+//! predicates of their own, so `GRAPH ?g` matches the same facts in Virtuoso, where the default
+//! graph has a name too.
 
 use super::calendar::{ACTIVE_DAYS, BIRTH_DAYS, date};
 use super::chance::{Chance, LANGUAGES, word};
@@ -14,7 +15,8 @@ const BUFFER_BYTES: usize = 1 << 20;
 /// This share of prices, stocks, weights and times is not written in its canonical form.
 const NON_CANONICAL_PERCENT: u32 = 1;
 const ZONES: [&str; 5] = ["Z", "+01:00", "-05:00", "+09:00", "+05:30"];
-/// Half of all friends are at most this far apart in number. That makes communities, and so triangles.
+/// Half of all friends are at most this far apart in number. That makes communities, and so
+/// triangles.
 const NEIGHBOURS: u32 = 30;
 /// A reply to a comment answers one of this many before it.
 const RECENT_COMMENTS: u32 = 20;
@@ -46,7 +48,9 @@ fn describe(resource: Resource, population: Population, quads: &mut Quads, chanc
         Kind::Country => named("partOf", evenly(Kind::Continent), quads, chance),
         Kind::City => named("partOf", evenly(Kind::Country), quads, chance),
         Kind::Category | Kind::Topic => named("broader", parent_in_tree, quads, chance),
-        Kind::Producer | Kind::Vendor => named("basedIn", Some(chance.skewed(Kind::Country)), quads, chance),
+        Kind::Producer | Kind::Vendor => {
+            named("basedIn", Some(chance.skewed(Kind::Country)), quads, chance)
+        }
         Kind::Tag => named("topic", evenly(Kind::Topic), quads, chance),
         Kind::Product => product(quads, chance),
         Kind::Offer => offer(quads, chance),
@@ -69,7 +73,11 @@ fn product(quads: &mut Quads, chance: &mut Chance) {
     quads.string("label", chance.text(2, 5));
     quads.tagged("description", chance.text(15, 120), "en");
     if chance.percent(30) {
-        quads.tagged("description", chance.text(15, 120) + " für Größe é 日本", chance.among(&LANGUAGES[1..]));
+        quads.tagged(
+            "description",
+            chance.text(15, 120) + " für Größe é 日本",
+            chance.among(&LANGUAGES[1..]),
+        );
     }
     quads.add("category", chance.any(Kind::Category));
     quads.add("producer", chance.skewed(Kind::Producer));
@@ -162,7 +170,9 @@ fn comment(number: u32, quads: &mut Quads, chance: &mut Chance) {
     message(&chance.text(1, 20), quads, chance);
     let answers_comment = number >= RECENT_COMMENTS && chance.percent(55);
     match answers_comment {
-        true => quads.add("replyTo", Kind::Comment.at(chance.within(number - RECENT_COMMENTS..number))),
+        true => {
+            quads.add("replyTo", Kind::Comment.at(chance.within(number - RECENT_COMMENTS..number)))
+        }
         false => quads.add("replyTo", chance.skewed(Kind::Post)),
     }
 }
@@ -207,7 +217,8 @@ fn price(chance: &mut Chance) -> String {
 fn time(chance: &mut Chance) -> String {
     let date = date(chance.within(ACTIVE_DAYS));
     let [hour, minute, second] = [24, 60, 60].map(|count| chance.within(0..count));
-    let end = if chance.percent(NON_CANONICAL_PERCENT) { ".000+00:00" } else { chance.among(&ZONES) };
+    let end =
+        if chance.percent(NON_CANONICAL_PERCENT) { ".000+00:00" } else { chance.among(&ZONES) };
     format!("{date}T{hour:02}:{minute:02}:{second:02}{end}")
 }
 

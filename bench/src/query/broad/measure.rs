@@ -1,7 +1,8 @@
-//! Runs one template on all servers: once to compare the answers as JSON, then in timed turns that fetch TSV.
+//! Runs one template on all servers: once to compare the answers as JSON, then in timed turns that
+//! fetch TSV.
 //!
-//! The cost of a query depends on its constants. So all servers stop after the same turn, and their medians are of
-//! the same draws. That also keeps their facts equal during updates.
+//! The cost of a query depends on its constants. So all servers stop after the same turn, and their
+//! medians are of the same draws. That also keeps their facts equal during updates.
 
 use super::answer::Answer;
 use super::population::Population;
@@ -45,7 +46,8 @@ struct Runs {
 }
 
 impl Contest<'_> {
-    /// Compares each cluster with each peer, and prints the times. Only a malformed template is an error.
+    /// Compares each cluster with each peer, and prints the times. Only a malformed template is an
+    /// error.
     pub async fn measure<'t>(&self, template: &'t Template) -> Result<Vec<Comparison<'t>>> {
         let compared = template.draw(self.population, 0)?;
         let mut servers = Vec::new();
@@ -69,20 +71,33 @@ impl Contest<'_> {
         let mut comparisons = Vec::new();
         for (cluster, own) in self.endpoints.iter().zip(&servers).skip(self.peers.len()) {
             for (peer, other) in self.peers.iter().zip(&servers) {
-                comparisons.push(self.compare(template, [&cluster.name, peer], own.as_ref().ok(), other.as_ref().ok()));
+                comparisons.push(self.compare(
+                    template,
+                    [&cluster.name, peer],
+                    own.as_ref().ok(),
+                    other.as_ref().ok(),
+                ));
             }
         }
         Ok(comparisons)
     }
 
     async fn in_time<T>(&self, request: impl Future<Output = Result<T>>) -> Result<T> {
-        self.env.timeout(self.timeout, request).await.ok().context("there was no answer within the time limit")?
+        self.env
+            .timeout(self.timeout, request)
+            .await
+            .ok()
+            .context("there was no answer within the time limit")?
     }
 
     fn print(&self, template: &Template, servers: &[Result<Runs>]) {
         let describe = |(endpoint, runs): (&Endpoint, &Result<Runs>)| match runs {
             Ok(runs) => format!("{} {:8.2} ms", endpoint.name, runs.ms()),
-            Err(error) => format!("{} fails ({})", endpoint.name, format!("{error:#}").lines().next().unwrap_or("")),
+            Err(error) => format!(
+                "{} fails ({})",
+                endpoint.name,
+                format!("{error:#}").lines().next().unwrap_or("")
+            ),
         };
         let times: Vec<_> = self.endpoints.iter().zip(servers).map(describe).collect();
         let rows = servers.iter().flatten().next().map_or(0, |runs| runs.answer.rows());
@@ -97,7 +112,8 @@ impl Contest<'_> {
         other: Option<&Runs>,
     ) -> Comparison<'t> {
         let answers = own.zip(other).map(|(own, other)| [&own.answer, &other.answer]);
-        let difference = answers.and_then(|[own, other]| own.difference(other, template.compares_rows_only));
+        let difference =
+            answers.and_then(|[own, other]| own.difference(other, template.compares_rows_only));
         if let Some(difference) = &difference {
             eprintln!("{}: {cluster} differs from {peer}: {difference}", template.name);
         }

@@ -1,4 +1,5 @@
-//! The kinds of resources, and how many there are of each. Facts and constants are both drawn from them.
+//! The kinds of resources, and how many there are of each. Facts and constants are both drawn from
+//! them.
 
 use std::fmt::{self, Display};
 
@@ -43,8 +44,8 @@ impl Kind {
     pub const ALL: [Kind; 17] = {
         use Kind::*;
         [
-            Continent, Country, City, Category, Feature, Producer, Vendor, Product, Offer, Review, Topic, Tag, Person,
-            Forum, Post, Comment, Order,
+            Continent, Country, City, Category, Feature, Producer, Vendor, Product, Offer, Review,
+            Topic, Tag, Person, Forum, Post, Comment, Order,
         ]
     };
 
@@ -54,7 +55,8 @@ impl Kind {
 }
 
 impl Population {
-    /// Returns the number of resources of a kind. Together they have the wanted number of facts within a few per cent.
+    /// Returns the number of resources of a kind. Together they have the wanted number of facts
+    /// within a few per cent.
     pub fn count(self, kind: Kind) -> u32 {
         let per_million = |count: u32| COUNT_MIN.max((f64::from(count) * self.millions) as u32);
         match kind {

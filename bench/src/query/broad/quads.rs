@@ -60,7 +60,8 @@ impl Quads {
     }
 
     fn line(&mut self, predicate: impl Display, object: impl Display) {
-        writeln!(self.lines, "{} {predicate} {object} {}.", self.subject, self.graph).expect("text grows");
+        writeln!(self.lines, "{} {predicate} {object} {}.", self.subject, self.graph)
+            .expect("text grows");
         self.facts += 1;
     }
 }

@@ -1,7 +1,7 @@
 //! Turns the times and answers of one cluster into figures.
 //!
-//! No failure counts in Beam's favour. A query that fails in Beam counts with the time limit, and one that fails in
-//! the peer is left out of the means.
+//! No failure counts in Beam's favour. A query that fails in Beam counts with the time limit, and
+//! one that fails in the peer is left out of the means.
 
 use super::template::Template;
 use crate::figures::Figures;
@@ -32,13 +32,23 @@ pub fn add(case: &str, peer: &'static str, queries: &[Comparison], figures: &mut
         add_time(format!("{case}: {}", query.template.name), peer, query, figures);
     }
     for group in queries.chunk_by(|a, b| a.template.group == b.template.group) {
-        add_mean(format!("{case}: geometric mean, {}", group[0].template.group), peer, group, figures);
+        add_mean(
+            format!("{case}: geometric mean, {}", group[0].template.group),
+            peer,
+            group,
+            figures,
+        );
     }
     add_mean(format!("{case}: geometric mean"), peer, queries, figures);
     let slow: Vec<_> = queries.iter().filter(|query| is_slow(query)).collect();
     figures.add(format!("{case}: above {RATIO_MAX} times {peer}"), slow.len() as f64, "queries");
     for query in slow {
-        add_time(format!("{case}: {} is above {RATIO_MAX}", query.template.name), peer, query, figures);
+        add_time(
+            format!("{case}: {} is above {RATIO_MAX}", query.template.name),
+            peer,
+            query,
+            figures,
+        );
     }
     add_answers(case, peer, queries, figures);
 }

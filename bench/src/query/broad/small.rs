@@ -34,7 +34,10 @@ pub async fn measure(endpoints: &[Endpoint], file: &Path, turns: u16) -> Result<
             let verb = ["INSERT", "DELETE"][number % 2];
             let sent = now();
             connection
-                .update(&format!("{verb} DATA {{ GRAPH <urn:small> {{ <urn:s> <urn:p> {} }} }}", number / 2))
+                .update(&format!(
+                    "{verb} DATA {{ GRAPH <urn:small> {{ <urn:s> <urn:p> {} }} }}",
+                    number / 2
+                ))
                 .await?;
             writes.push(sent.elapsed());
         }
@@ -47,5 +50,7 @@ pub async fn measure(endpoints: &[Endpoint], file: &Path, turns: u16) -> Result<
     }
     let [reads, writes] = in_turns(endpoints, turns, turn).await?;
     let pairs = reads.iter().zip(&writes);
-    Ok(pairs.map(|(reads, writes)| Medians { read_ms: reads.median(), write_ms: writes.median() }).collect())
+    Ok(pairs
+        .map(|(reads, writes)| Medians { read_ms: reads.median(), write_ms: writes.median() })
+        .collect())
 }

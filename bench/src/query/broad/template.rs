@@ -1,8 +1,9 @@
 //! Reads the templates in `bench/query`, where each group has one file.
 //!
-//! A template begins with a line `## NAME`. With `## NAME (rows only)`, the standard leaves its result open, and only
-//! the numbers of rows are compared. An update is followed by a line `# Check:` and a query that shows its effect.
-//! The prefixes `:` and `xsd:` are declared, and [`constants`](super::constants) lists the placeholders.
+//! A template begins with a line `## NAME`. With `## NAME (rows only)`, the standard leaves its
+//! result open, and only the numbers of rows are compared. An update is followed by a line
+//! `# Check:` and a query that shows its effect. The prefixes `:` and `xsd:` are declared, and
+//! [`constants`](super::constants) lists the placeholders.
 
 use super::constants::Constants;
 use super::population::{BASE, Population, XSD};
@@ -41,7 +42,8 @@ impl Template {
         GROUPS.into_iter().flat_map(|(group, file)| Template::of_file(group, file))
     }
 
-    /// Returns the templates that have [several wordings](Draw::wordings), or a SELECT to compare an update with.
+    /// Returns the templates that have [several wordings](Draw::wordings), or a SELECT to compare
+    /// an update with.
     pub fn with_wordings() -> impl Iterator<Item = Template> {
         Template::of_file("wordings", include_str!("../../../query/wordings.txt"))
     }
@@ -53,8 +55,15 @@ impl Template {
     fn read(group: &'static str, section: &'static str) -> Template {
         let (heading, body) = section.split_once('\n').expect("a text follows each heading");
         let name = heading.trim_end_matches(" (rows only)");
-        let (text, check) = body.split_once("# Check:\n").map_or((body, None), |(text, check)| (text, Some(check)));
-        Template { group, name: format!("{group}-{name}"), compares_rows_only: name != heading, text, check }
+        let (text, check) =
+            body.split_once("# Check:\n").map_or((body, None), |(text, check)| (text, Some(check)));
+        Template {
+            group,
+            name: format!("{group}-{name}"),
+            compares_rows_only: name != heading,
+            text,
+            check,
+        }
     }
 
     pub fn is_update(&self) -> bool {
@@ -66,7 +75,9 @@ impl Template {
         let mut constants = Constants::new(population, &self.name, turn);
         let mut fill = |text| {
             let mut request = prefixes();
-            request.extend(constants.fill(text)?.split_inclusive('\n').filter(|line| !line.starts_with('#')));
+            request.extend(
+                constants.fill(text)?.split_inclusive('\n').filter(|line| !line.starts_with('#')),
+            );
             anyhow::Ok(request)
         };
         Ok(Draw { text: fill(self.text)?, check: self.check.map(fill).transpose()? })
@@ -100,7 +111,9 @@ mod tests {
             if template.is_update() {
                 SparqlParser::new().parse_update(&draw.text).expect(&template.name);
             }
-            for query in draw.check.clone().map_or_else(|| draw.wordings().collect(), |check| vec![check]) {
+            for query in
+                draw.check.clone().map_or_else(|| draw.wordings().collect(), |check| vec![check])
+            {
                 SparqlParser::new().parse_query(&query).expect(&template.name);
             }
             assert!(names.insert(template.name));

@@ -1,7 +1,8 @@
-//! Equivalent wordings of a query beside the best one, and updates beside their SELECT with a write of as many facts.
+//! Equivalent wordings of a query beside the best one, and updates beside their SELECT with a write
+//! of as many facts.
 //!
-//! The facts are those of [`broad`](super), and the templates are in `bench/query/wordings.txt`. All requests go over HTTP, and take
-//! turns. Wordings must have the same answer.
+//! The facts are those of [`broad`](super), and the templates are in `bench/query/wordings.txt`.
+//! All requests go over HTTP, and take turns. Wordings must have the same answer.
 
 use super::answer::Answer;
 use super::population::Population;
@@ -37,9 +38,13 @@ pub struct Args {
 }
 
 pub fn run(args: Args) -> Result<Figures> {
-    ensure!(args.facts.iter().all(|size| size.is_finite() && *size > 0.0), "--facts takes numbers above 0");
+    ensure!(
+        args.facts.iter().all(|size| size.is_finite() && *size > 0.0),
+        "--facts takes numbers above 0"
+    );
     let only = args.only.as_deref().unwrap_or_default();
-    let templates = Vec::from_iter(Template::with_wordings().filter(|template| template.name.contains(only)));
+    let templates =
+        Vec::from_iter(Template::with_wordings().filter(|template| template.name.contains(only)));
     ensure!(!templates.is_empty(), "no template has {only:?} in its name");
     let seed = args.seed.unwrap_or(UNIX_EPOCH.elapsed()?.as_secs());
 
@@ -47,7 +52,12 @@ pub fn run(args: Args) -> Result<Figures> {
     figures.add("seed", seed as f64, "");
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     for millions in args.facts.iter().copied() {
-        runtime.block_on(measure_size(&args, Population { millions, seed }, &templates, &mut figures))?;
+        runtime.block_on(measure_size(
+            &args,
+            Population { millions, seed },
+            &templates,
+            &mut figures,
+        ))?;
     }
     Ok(figures)
 }
@@ -69,7 +79,10 @@ async fn measure_size(
             let draws = (0..=usize::from(args.turns)).map(|turn| template.draw(population, turn));
             let draws = draws.collect::<Result<Vec<_>>>()?;
             let (times, floor) = match template.is_update() {
-                true => (time_update(&mut connection, &template.name, &draws).await, "SELECT and a write"),
+                true => (
+                    time_update(&mut connection, &template.name, &draws).await,
+                    "SELECT and a write",
+                ),
                 false => (time_wordings(&mut connection, &draws).await, "best wording"),
             };
             let [own, best] = times.with_context(|| template.name.clone())?;
@@ -80,13 +93,16 @@ async fn measure_size(
     Ok(())
 }
 
-/// The milliseconds of the slowest wording and of the fastest one. The first draw compares their answers.
+/// The milliseconds of the slowest wording and of the fastest one. The first draw compares their
+/// answers.
 async fn time_wordings(connection: &mut Connection, draws: &[Draw]) -> Result<[f64; 2]> {
     let mut answers = Vec::new();
     for wording in draws[0].wordings() {
         answers.push(Answer::read(&connection.ask(&wording).await?)?);
     }
-    if let Some(difference) = answers.iter().find_map(|answer| answer.difference(&answers[0], false)) {
+    if let Some(difference) =
+        answers.iter().find_map(|answer| answer.difference(&answers[0], false))
+    {
         bail!("the wordings differ: {difference}");
     }
 
@@ -100,16 +116,20 @@ async fn time_wordings(connection: &mut Connection, draws: &[Draw]) -> Result<[f
     Ok([f64::max, f64::min].map(|pick| medians.iter().copied().fold(medians[0], pick)))
 }
 
-/// The milliseconds of an update, and those of its SELECT together with an INSERT DATA of one fact for each row.
+/// The milliseconds of an update, and those of its SELECT together with an INSERT DATA of one fact
+/// for each row.
 async fn time_update(connection: &mut Connection, name: &str, draws: &[Draw]) -> Result<[f64; 2]> {
     let [mut updates, mut floors] = [Vec::new(), Vec::new()];
     for (turn, Draw { text, check }) in draws.iter().enumerate() {
         let select = check.as_deref().context("an update needs its SELECT")?;
         let rows = Answer::read(&connection.ask(select).await?)?.rows();
-        let facts = String::from_iter((0..rows).map(|row| format!("<urn:row:{row}> <urn:{name}> {turn} . ")));
+        let facts = String::from_iter(
+            (0..rows).map(|row| format!("<urn:row:{row}> <urn:{name}> {turn} . ")),
+        );
 
         let reading = timed(connection.ask_as(select, RowFormat::Tsv)).await?;
-        floors.push(reading + timed(connection.update(&format!("INSERT DATA {{ {facts} }}"))).await?);
+        floors
+            .push(reading + timed(connection.update(&format!("INSERT DATA {{ {facts} }}"))).await?);
         updates.push(timed(connection.update(text)).await?);
     }
     Ok([updates, floors].map(median_ms))

@@ -12,7 +12,9 @@ const RADIUS: f64 = 26.0;
 /// A triangle with the measured round trips.
 pub fn chart(run: &Run) -> String {
     let mut content = String::new();
-    let position = |name| run.datacenters.iter().position(|other| other == name).unwrap_or_default() % PLACES.len();
+    let position = |name| {
+        run.datacenters.iter().position(|other| other == name).unwrap_or_default() % PLACES.len()
+    };
     let mut spoken = Vec::new();
     for network in &run.networks {
         let (a, b) = &network.link.between;
@@ -27,8 +29,8 @@ pub fn chart(run: &Run) -> String {
         };
         write!(
             content,
-            "<line class=\"link\" x1=\"{x1}\" y1=\"{y1}\" x2=\"{x2}\" y2=\"{y2}\"/>\
-             <text class=\"strong {anchor}\" x=\"{x}\" y=\"{y}\">{ms} ms</text>"
+            "<line class=\"link\" x1=\"{x1}\" y1=\"{y1}\" x2=\"{x2}\" y2=\"{y2}\"/><text \
+             class=\"strong {anchor}\" x=\"{x}\" y=\"{y}\">{ms} ms</text>"
         )
         .expect("text grows");
         spoken.push(format!("{a} to {b} {ms} ms"));
@@ -39,14 +41,19 @@ pub fn chart(run: &Run) -> String {
         let (class, at) = if inside { ("on-site", y + 4.5) } else { ("", y + RADIUS + 16.0) };
         write!(
             content,
-            "<g class=\"site-{number}\"><circle class=\"site\" cx=\"{x}\" cy=\"{y}\" r=\"{RADIUS}\"/>\
-             <text class=\"middle {class}\" x=\"{x}\" y=\"{at}\">{}</text></g>",
+            "<g class=\"site-{number}\"><circle class=\"site\" cx=\"{x}\" cy=\"{y}\" \
+             r=\"{RADIUS}\"/><text class=\"middle {class}\" x=\"{x}\" y=\"{at}\">{}</text></g>",
             escape(name)
         )
         .expect("text grows");
         if *datacenter == run.leader {
-            write!(content, "<text class=\"soft\" x=\"{}\" y=\"{}\">leader</text>", x + RADIUS + 8.0, y + 4.5)
-                .expect("text grows");
+            write!(
+                content,
+                "<text class=\"soft\" x=\"{}\" y=\"{}\">leader</text>",
+                x + RADIUS + 8.0,
+                y + 4.5
+            )
+            .expect("text grows");
         }
     }
     svg(240.0, &format!("Round trips: {}", spoken.join(", ")), &content)

@@ -1,6 +1,7 @@
 //! What all charts share: escaping, scales and the colours of datacenters.
 
-/// The width of every chart. Charts are about as wide on the page, so that text keeps its size on narrow screens.
+/// The width of every chart. Charts are about as wide on the page, so that text keeps its size on
+/// narrow screens.
 pub const WIDTH: f64 = 360.0;
 
 /// Text that is safe in HTML, also within quotes.
@@ -22,7 +23,10 @@ pub fn escape(text: &str) -> String {
 /// A whole chart. `label` says what it shows, for those who cannot see it.
 pub fn svg(height: f64, label: &str, content: &str) -> String {
     let label = escape(label);
-    format!("<svg viewBox=\"0 0 {WIDTH} {height:.0}\" role=\"img\" aria-label=\"{label}\">{content}</svg>")
+    format!(
+        "<svg viewBox=\"0 0 {WIDTH} {height:.0}\" role=\"img\" \
+         aria-label=\"{label}\">{content}</svg>"
+    )
 }
 
 /// A logarithmic scale of milliseconds.
@@ -59,7 +63,11 @@ impl Log {
         let step = if self.high - self.low > 4.0 { 2 } else { 1 };
         (self.low as i32..=self.high as i32).step_by(step).map(|power| {
             let value = 10_f64.powi(power);
-            let name = if value >= 1000.0 { format!("{} s", value / 1000.0) } else { format!("{value} ms") };
+            let name = if value >= 1000.0 {
+                format!("{} s", value / 1000.0)
+            } else {
+                format!("{value} ms")
+            };
             (self.at(value), name)
         })
     }
@@ -113,7 +121,9 @@ mod tests {
 
     #[test]
     fn a_linear_scale_has_round_numbers() {
-        let names = |highest| Linear::to(highest, 0.0, 1.0).ticks().map(|(_, name)| name).collect::<Vec<_>>();
+        let names = |highest| {
+            Linear::to(highest, 0.0, 1.0).ticks().map(|(_, name)| name).collect::<Vec<_>>()
+        };
         assert_eq!(names(310.0), ["0 ms", "100 ms", "200 ms", "300 ms", "400 ms"]);
         assert_eq!(names(0.9), ["0 ms", "0.2 ms", "0.4 ms", "0.6 ms", "0.8 ms", "1 ms"]);
     }
@@ -122,7 +132,10 @@ mod tests {
     fn a_scale_ends_at_powers_of_ten() {
         let scale = Log::of([0.3, 70.0].into_iter(), 0.0, 300.0);
         assert_eq!((scale.at(0.1), scale.at(1.0), scale.at(100.0)), (0.0, 100.0, 300.0));
-        assert_eq!(scale.ticks().map(|(_, name)| name).collect::<Vec<_>>(), ["0.1 ms", "1 ms", "10 ms", "100 ms"]);
+        assert_eq!(
+            scale.ticks().map(|(_, name)| name).collect::<Vec<_>>(),
+            ["0.1 ms", "1 ms", "10 ms", "100 ms"]
+        );
         assert_eq!(Log::of(std::iter::empty(), 0.0, 10.0).ticks().count(), 2);
     }
 }

@@ -41,27 +41,52 @@ fn between((a, b): &(Name, Name)) -> String {
 pub fn networks(run: &Run) -> String {
     let measured = |n: &Network| [short(n.measured.p50_ms), short(n.measured.p99_ms)];
     if !run.emulated {
-        let rows = run.networks.iter().map(|n| [vec![between(&n.link.between)], measured(n).into()].concat());
+        let rows = run
+            .networks
+            .iter()
+            .map(|n| [vec![between(&n.link.between)], measured(n).into()].concat());
         return table(&["between", "median, ms", "p99, ms"], rows);
     }
     let rows = run.networks.iter().map(|n| {
-        let asked = vec![between(&n.link.between), format!("{} ±{}", n.link.round_trip_ms, n.link.jitter_ms)];
+        let asked = vec![
+            between(&n.link.between),
+            format!("{} ±{}", n.link.round_trip_ms, n.link.jitter_ms),
+        ];
         let loss = vec![n.link.loss_percent.to_string(), format!("{:.2}", n.measured.loss_percent)];
         [asked, measured(n).into(), loss].concat()
     });
-    let local = ["in one datacenter".into(), "–".into(), short(run.local.p50_ms), short(run.local.p99_ms)];
-    let local = [local.as_slice(), &["–".into(), format!("{:.2}", run.local.loss_percent)]].concat();
-    table(&["between", "asked for, ms", "median", "p99", "loss, %", "measured"], rows.chain([local]))
+    let local =
+        ["in one datacenter".into(), "–".into(), short(run.local.p50_ms), short(run.local.p99_ms)];
+    let local =
+        [local.as_slice(), &["–".into(), format!("{:.2}", run.local.loss_percent)]].concat();
+    table(
+        &["between", "asked for, ms", "median", "p99", "loss, %", "measured"],
+        rows.chain([local]),
+    )
 }
 
 /// All latencies, in tables that are only shown on request.
 pub fn latencies(run: &Run) -> String {
-    let header = ["call", "from", "floor, ms", "p50", "p95", "p99", "p99.9", "× floor (p50)", "calls/s", "failed"];
+    let header = [
+        "call",
+        "from",
+        "floor, ms",
+        "p50",
+        "p95",
+        "p99",
+        "p99.9",
+        "× floor (p50)",
+        "calls/s",
+        "failed",
+    ];
     let row = |latency: &Latency| {
         let percentiles = latency.percentiles.all().map(|(_, percentile)| plain(percentile));
         let ratio = latency.percentiles.p50.map_or("–".to_owned(), |p| short(p.ratio));
-        let mut row =
-            vec![latency.operation.name().to_owned(), latency.datacenter.to_string(), short(latency.floor_ms)];
+        let mut row = vec![
+            latency.operation.name().to_owned(),
+            latency.datacenter.to_string(),
+            short(latency.floor_ms),
+        ];
         row.extend(percentiles);
         row.extend([ratio, count(latency.per_second), latency.failed.to_string()]);
         row
@@ -92,7 +117,8 @@ fn details(title: &str, table: &str) -> String {
 }
 
 fn positions(run: &Run) -> String {
-    let header = ["position", "from", "look-up, p50, ms", "p99, ms", "page, p50, ms", "write, p50, ms"];
+    let header =
+        ["position", "from", "look-up, p50, ms", "p99, ms", "page, p50, ms", "write, p50, ms"];
     let row = |cost: &PositionCost| {
         [vec![cost.name(), cost.datacenter.to_string()], cost.figures().map(plain).into()].concat()
     };
@@ -100,10 +126,16 @@ fn positions(run: &Run) -> String {
 }
 
 fn beside_etcd(run: &Run) -> String {
-    let header = ["call", "in flight", "from", "p50, ms", "etcd", "p99, ms", "etcd", "calls/s", "etcd"];
+    let header =
+        ["call", "in flight", "from", "p50, ms", "etcd", "p99, ms", "etcd", "calls/s", "etcd"];
     let rows = run.beside_etcd().map(|(ours, theirs)| {
-        let [ours_p, theirs_p] = [ours, theirs].map(|l| [plain(l.percentiles.p50), plain(l.percentiles.p99)]);
-        let mut row = vec![ours.operation.name().to_owned(), ours.in_flight.to_string(), ours.datacenter.to_string()];
+        let [ours_p, theirs_p] =
+            [ours, theirs].map(|l| [plain(l.percentiles.p50), plain(l.percentiles.p99)]);
+        let mut row = vec![
+            ours.operation.name().to_owned(),
+            ours.in_flight.to_string(),
+            ours.datacenter.to_string(),
+        ];
         row.extend(ours_p.into_iter().zip(theirs_p).flat_map(|(ours, theirs)| [ours, theirs]));
         row.extend([count(ours.per_second), count(theirs.per_second)]);
         row
@@ -114,7 +146,12 @@ fn beside_etcd(run: &Run) -> String {
 /// The figures beside those of an earlier run.
 pub fn compared(comparison: &Comparison) -> String {
     let row = |figure: &FigureRatio| {
-        vec![figure.figure.clone(), short(figure.now), short(figure.before), format!("×{}", short(figure.ratio))]
+        vec![
+            figure.figure.clone(),
+            short(figure.now),
+            short(figure.before),
+            format!("×{}", short(figure.ratio)),
+        ]
     };
     let header = ["figure", "now", "before", "ratio"];
     let mut changed: Vec<&FigureRatio> = comparison.figures.iter().collect();

@@ -1,4 +1,5 @@
-//! The parts of a large transaction: they are sent ahead, kept while the transaction lives, and released if it is given up.
+//! The parts of a large transaction: they are sent ahead, kept while the transaction lives, and
+//! released if it is given up.
 
 use crate::client::Client;
 use crate::error::ClientError;
@@ -16,7 +17,8 @@ use std::time::Duration;
 
 /// Parts that wait for the log: 4 MB.
 const PARTS_IN_FLIGHT: usize = 4;
-/// How long the parts on their way, and then the release, may take when a transaction is given up. Api nodes release what is left.
+/// How long the parts on their way, and then the release, may take when a transaction is given up.
+/// Api nodes release what is left.
 const RELEASE_WITHIN: Duration = Duration::from_secs(10);
 
 /// The parts of a transaction that are sent or on their way.
@@ -43,14 +45,24 @@ struct Lease {
 
 impl Parts {
     pub fn new(client: &Client, id: TransactionId) -> Parts {
-        let (client, builder, sending) = (client.clone(), PartBuilder::new(), FuturesOrdered::new());
-        Parts { client, id, builder, sending, sent: Vec::new(), has_sent_inserts: false, lease: None }
+        let (client, builder, sending) =
+            (client.clone(), PartBuilder::new(), FuturesOrdered::new());
+        Parts {
+            client,
+            id,
+            builder,
+            sending,
+            sent: Vec::new(),
+            has_sent_inserts: false,
+            lease: None,
+        }
     }
 
     /// The same facts for another commit. No part may be on its way.
     pub fn fork(&self) -> Parts {
         let mut parts = Parts::new(&self.client, self.id);
-        (parts.builder, parts.sent, parts.lease) = (self.builder.clone(), self.sent.clone(), self.lease.clone());
+        (parts.builder, parts.sent, parts.lease) =
+            (self.builder.clone(), self.sent.clone(), self.lease.clone());
         parts.has_sent_inserts = self.has_sent_inserts;
         parts
     }
@@ -60,7 +72,8 @@ impl Parts {
         !self.sent.is_empty() && !self.has_sent_inserts
     }
 
-    /// Says whether a commit that names the parts may succeed, so that they must stay. Returns what held before.
+    /// Says whether a commit that names the parts may succeed, so that they must stay. Returns what
+    /// held before.
     pub fn set_may_commit(&self, may_commit: bool) -> bool {
         self.lease.as_ref().is_some_and(|lease| lease.may_commit.swap(may_commit, Relaxed))
     }
@@ -88,7 +101,8 @@ impl Parts {
 
     async fn received(&mut self) -> Result<(), ClientError> {
         if let Some(entries) = self.sending.next().await {
-            // An index that has no part makes the views reject a later commit, which would otherwise lack these facts.
+            // An index that has no part makes the views reject a later commit, which would
+            // otherwise lack these facts.
             self.sent.push(entries.as_ref().map_or_else(|_| vec![LogIndex(0)], Vec::clone));
             entries?;
         }
@@ -126,7 +140,10 @@ impl Drop for Parts {
 impl Lease {
     fn begin(client: &Client, id: TransactionId) -> Arc<Lease> {
         let (client, last) = (client.for_background(RELEASE_WITHIN), Arc::default());
-        let renewing = client.env().tasks().serve("client.renew", renew(client.clone(), id, Arc::clone(&last)));
+        let renewing = client
+            .env()
+            .tasks()
+            .serve("client.renew", renew(client.clone(), id, Arc::clone(&last)));
         Arc::new(Lease { client, id, last, may_commit: false.into(), _renewing: renewing })
     }
 }
@@ -139,7 +156,8 @@ impl Drop for Lease {
         }
         let releasing = async move {
             // Api nodes release the parts some minutes later if this fails.
-            let _released = client.for_one_call().append(id, Release { id, up_to }.body(), false).await;
+            let _released =
+                client.for_one_call().append(id, Release { id, up_to }.body(), false).await;
         };
         self.client.env().tasks().serve("client.release", releasing).detach();
     }
@@ -154,14 +172,16 @@ async fn renew(client: Client, id: TransactionId, last: Arc<AtomicU64>) {
             continue;
         }
         let empty = Command::Part(PartBuilder::new().build(id)).encode();
-        // Several attempts fit into the time after which a transaction counts as abandoned. Its commit would then say so.
+        // Several attempts fit into the time after which a transaction counts as abandoned. Its
+        // commit would then say so.
         if let Ok(reply) = client.for_one_call().append(id, empty, false).await {
             last.fetch_max(reply.version.index.0, Relaxed);
         }
     }
 }
 
-/// Appends a part, and returns the indexes of its entries. An entry that is in the log twice does no harm.
+/// Appends a part, and returns the indexes of its entries. An entry that is in the log twice does
+/// no harm.
 async fn append(
     client: Client,
     id: TransactionId,
@@ -172,7 +192,9 @@ async fn append(
     for body in bodies {
         let version = loop {
             match client.for_one_call().append(id, body.clone(), false).await {
-                Err(error) if is_temporary(&error) && client.env().now() + BATCH_PAUSE < deadline => {
+                Err(error)
+                    if is_temporary(&error) && client.env().now() + BATCH_PAUSE < deadline =>
+                {
                     client.env().sleep(BATCH_PAUSE).await;
                 }
                 reply => break reply?.version,

@@ -16,7 +16,8 @@ pub enum ConfigError {
     Certificate(CertError),
     /// The topology does not have the preferred datacenter.
     #[error(
-        "unknown datacenter {name:?}: the topology has {known}; set --datacenter or BEAM_DATACENTER to one of them"
+        "unknown datacenter {name:?}: the topology has {known}; set --datacenter or \
+         BEAM_DATACENTER to one of them"
     )]
     UnknownDatacenter {
         /// The requested name.
@@ -32,7 +33,8 @@ pub enum ConfigError {
     MissingValue(String),
 }
 
-// Their messages are part of the ones above, so they are not sources as well: a caller that prints the whole chain would repeat them.
+// Their messages are part of the ones above, so they are not sources as well: a caller that prints
+// the whole chain would repeat them.
 impl From<TopologyError> for ConfigError {
     fn from(error: TopologyError) -> ConfigError {
         ConfigError::Topology(error)
@@ -47,7 +49,9 @@ impl From<CertError> for ConfigError {
 
 fn topology_advice(error: &TopologyError) -> &'static str {
     match error {
-        TopologyError::Unreadable { .. } => "; set --topology or BEAM_TOPOLOGY to the topology.toml of the cluster",
+        TopologyError::Unreadable { .. } => {
+            "; set --topology or BEAM_TOPOLOGY to the topology.toml of the cluster"
+        }
         TopologyError::Faulty { .. } => "",
     }
 }
@@ -55,8 +59,8 @@ fn topology_advice(error: &TopologyError) -> &'static str {
 fn certificate_advice(error: &CertError) -> &'static str {
     match error {
         CertError::Missing { .. } => {
-            "; or set --certs or BEAM_CERTS to the directory of the certificates, and --client or BEAM_CLIENT to the name \
-             of the client"
+            "; or set --certs or BEAM_CERTS to the directory of the certificates, and --client or \
+             BEAM_CLIENT to the name of the client"
         }
         _ => "",
     }

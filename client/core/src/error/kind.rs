@@ -4,8 +4,8 @@ use super::ClientError;
 use beam_wire::Code;
 use std::fmt;
 
-/// The category of a [`ClientError`]. It has no fields, and [`ErrorKind::as_str`] is short and stable: use it as the label of a
-/// metric.
+/// The category of a [`ClientError`]. It has no fields, and [`ErrorKind::as_str`] is short and
+/// stable: use it as the label of a metric.
 ///
 /// ```
 /// use beam_client::{ClientError, ErrorKind};
@@ -23,11 +23,13 @@ pub enum ErrorKind {
     LocalEndpoint,
     /// Discovery found no api node: DNS lists none, or did not answer.
     NoApiNode,
-    /// An api node rejected the request, or its text is too long to be sent. [`ClientError::code`] has the reason.
+    /// An api node rejected the request, or its text is too long to be sent. [`ClientError::code`]
+    /// has the reason.
     RequestRejected,
     /// Other clients wrote data that the transaction had read. Nothing was committed.
     Conflict,
-    /// The cluster was recovered or restored, and no longer has the version that the call depends on.
+    /// The cluster was recovered or restored, and no longer has the version that the call depends
+    /// on.
     EpochChanged,
     /// The api nodes run an older release that does not support the call.
     Unsupported,
@@ -35,7 +37,8 @@ pub enum ErrorKind {
     Unavailable,
     /// The write was sent, and its response was lost: it may or may not be committed.
     OutcomeUnknown,
-    /// The idempotency key was created at a log index that a recovery removed, and that the log has not reached again.
+    /// The idempotency key was created at a log index that a recovery removed, and that the log has
+    /// not reached again.
     IdAheadOfLog,
     /// The transaction exceeds a size limit. It was not sent.
     TransactionTooLarge,

@@ -1,7 +1,8 @@
 //! Notices that the database of a load was dropped, and that another one has taken its name.
 //!
-//! The transactions of a load read nothing, so the new database would accept them. The catalog is therefore read before the first
-//! transaction, before a later one if the last look is old, and at the end. A load that succeeds has all its facts in one database.
+//! The transactions of a load read nothing, so the new database would accept them. The catalog is
+//! therefore read before the first transaction, before a later one if the last look is old, and at
+//! the end. A load that succeeds has all its facts in one database.
 
 use crate::client::{Client, lock};
 use crate::error::ClientError;
@@ -21,11 +22,13 @@ pub(super) struct SameDatabase(Mutex<Option<(DatabaseId, Instant)>>);
 impl SameDatabase {
     /// As [`SameDatabase::check`], unless that has just succeeded.
     pub async fn check_if_due(&self, client: &Client) -> Result<(), ClientError> {
-        let is_fresh = lock(&self.0).is_some_and(|(_, seen)| client.env().now() < seen + LOOK_COUNTS_FOR);
+        let is_fresh =
+            lock(&self.0).is_some_and(|(_, seen)| client.env().now() < seen + LOOK_COUNTS_FOR);
         if is_fresh { Ok(()) } else { self.check(client).await }
     }
 
-    /// Fails unless the client's database exists, and is that of the first call. It sends nothing for `default`, which cannot be dropped.
+    /// Fails unless the client's database exists, and is that of the first call. It sends nothing
+    /// for `default`, which cannot be dropped.
     pub async fn check(&self, client: &Client) -> Result<(), ClientError> {
         let name = client.own_database()?;
         if name.is_default() {
@@ -38,7 +41,8 @@ impl SameDatabase {
         let mut seen = lock(&self.0);
         if seen.is_some_and(|(first, _)| first != id) {
             let message = format!(
-                "the database `{name}` was dropped during the load. A new one has its name, and may have got some of the facts"
+                "the database `{name}` was dropped during the load. A new one has its name, and \
+                 may have got some of the facts"
             );
             return Err(ClientError::Database(CallError::never(Code::NoDatabase, message)));
         }

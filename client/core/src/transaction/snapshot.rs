@@ -1,8 +1,10 @@
 //! Which version an attempt of a transaction reads, and whether that was the latest one.
 //!
-//! Learning the latest version takes a round trip between datacenters, and so does the commit. So an attempt does not wait for it, and
-//! reads the newest version that its api node knows. If it commits, nothing that it has read was changed in between. If it ends in any
-//! other way, its outcome rests on the snapshot alone. For that case, the latest version is asked for beside the first query.
+//! Learning the latest version takes a round trip between datacenters, and so does the commit. So
+//! an attempt does not wait for it, and reads the newest version that its api node knows. If it
+//! commits, nothing that it has read was changed in between. If it ends in any other way, its
+//! outcome rests on the snapshot alone. For that case, the latest version is asked for beside the
+//! first query.
 
 use crate::client::Client;
 use beam_wire::env::Task;
@@ -20,7 +22,8 @@ type Answer = Shared<oneshot::Receiver<Version>>;
 pub(super) struct Snapshot {
     /// The version of the snapshot; none until the first query has returned.
     pub version: Option<Version>,
-    /// A position that has all writes which were acknowledged before the transaction began. Without one, the attempt guesses.
+    /// A position that has all writes which were acknowledged before the transaction began. Without
+    /// one, the attempt guesses.
     certain: Option<Position>,
     /// The call for the latest version, and its answer.
     latest: Option<(Task, Answer)>,
@@ -53,7 +56,8 @@ impl Snapshot {
 
     /// Waits for the latest version, and returns the snapshot for an attempt that misses no write.
     pub async fn successor(&self) -> Snapshot {
-        let latest = OptionFuture::from(self.latest.as_ref().map(|(_, answer)| answer.clone())).await;
+        let latest =
+            OptionFuture::from(self.latest.as_ref().map(|(_, answer)| answer.clone())).await;
         // If the call has failed and its cause lasts, the first query of that attempt reports it.
         Snapshot::at(latest.and_then(Result::ok).map_or(Position::Latest, Position::AtLeast))
     }

@@ -6,7 +6,8 @@ use beam_wire::message::scope::GraphSet;
 use beam_wire::time::When;
 use std::str::FromStr;
 
-/// Where a [`ChangeStream`](super::ChangeStream) begins. It parses from `start`, the text of a [`Place`], or that of a [`When`].
+/// Where a [`ChangeStream`](super::ChangeStream) begins. It parses from `start`, the text of a
+/// [`Place`], or that of a [`When`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum After {
@@ -14,7 +15,8 @@ pub enum After {
     Start,
     /// After a place that a stream has returned.
     Place(Place),
-    /// After a version or a time. Unlike a place, a version does not notice that the database was replaced by another.
+    /// After a version or a time. Unlike a place, a version does not notice that the database was
+    /// replaced by another.
     Version(When),
 }
 
@@ -31,14 +33,15 @@ impl FromStr for After {
         text.parse().map(After::Version).map_err(|_| {
             let beginning: String = text.chars().take(200).collect();
             format!(
-                "expected start, a place that the change feed has returned, latest, a version such as 1.4711, or a time such \
-                 as 2026-12-26T14:05Z or -10m, not {beginning:?}"
+                "expected start, a place that the change feed has returned, latest, a version \
+                 such as 1.4711, or a time such as 2026-12-26T14:05Z or -10m, not {beginning:?}"
             )
         })
     }
 }
 
-/// Which changes a [`ChangeStream`](super::ChangeStream) has. By default, it has those of a [`Watch`](super::Watch).
+/// Which changes a [`ChangeStream`](super::ChangeStream) has. By default, it has those of a
+/// [`Watch`](super::Watch).
 #[derive(Clone, Debug, Default)]
 pub struct FeedOptions {
     pub(super) graphs: Option<GraphSet>,
@@ -61,14 +64,15 @@ impl FeedOptions {
     }
 
     /// If the single versions after the stream's place are no longer known, it continues with one
-    /// [combined](super::ChangeSetKind::Combined) change set. It then fails only if its place is older than the history.
+    /// [combined](super::ChangeSetKind::Combined) change set. It then fails only if its place is
+    /// older than the history.
     pub fn combine_old_versions(mut self) -> FeedOptions {
         self.combines = true;
         self
     }
 
-    /// The stream reports at once when it has reached this version. Otherwise, that takes up to a second if the version has no
-    /// changes for the stream.
+    /// The stream reports at once when it has reached this version. Otherwise, that takes up to a
+    /// second if the version has no changes for the stream.
     pub fn report_at(mut self, version: Version) -> FeedOptions {
         self.reports_at = Some(version);
         self

@@ -1,4 +1,5 @@
-//! A change stream that returns each version in parts, and continues on another api node if its own fails.
+//! A change stream that returns each version in parts, and continues on another api node if its own
+//! fails.
 
 use super::options::{After, FeedOptions};
 use crate::client::{Client, lock};
@@ -20,17 +21,21 @@ use std::fmt;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Api nodes send a heartbeat every second. Without one for this long, the stream is considered broken.
+/// Api nodes send a heartbeat every second. Without one for this long, the stream is considered
+/// broken.
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// The pause before a broken stream is opened again. It doubles with each failure, up to the maximum.
+/// The pause before a broken stream is opened again. It doubles with each failure, up to the
+/// maximum.
 const PAUSE_FIRST: Duration = Duration::from_millis(50);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 
-/// The changes of a database in commit order, in parts of about 128 KiB. Its memory is bounded, however large a version is.
+/// The changes of a database in commit order, in parts of about 128 KiB. Its memory is bounded,
+/// however large a version is.
 ///
-/// Apply a change set when its last part has arrived, and store [`ChangePart::end`] with its effects. If an api node fails before that,
-/// the stream returns [`ChangeEvent::Interrupted`], and then begins the change set again.
+/// Apply a change set when its last part has arrived, and store [`ChangePart::end`] with its
+/// effects. If an api node fails before that, the stream returns [`ChangeEvent::Interrupted`], and
+/// then begins the change set again.
 ///
 /// ```no_run
 /// use beam_client::{After, ChangeEvent, Client, ClientError, FeedOptions};
@@ -52,7 +57,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 pub struct ChangeStream {
     client: Client,
     options: FeedOptions,
-    /// All changes up to this entry were returned, unless a snapshot is due. The log must have it for the stream to continue.
+    /// All changes up to this entry were returned, unless a snapshot is due. The log must have it
+    /// for the stream to continue.
     after: Place,
     /// The kind of the next change set.
     kind: ChangeSetKind,
@@ -70,9 +76,11 @@ pub struct ChangeStream {
 pub enum ChangeEvent {
     /// Some changes of a change set.
     Part(ChangePart),
-    /// The change set that has begun will not end: discard its parts. The stream continues at the place before it.
+    /// The change set that has begun will not end: discard its parts. The stream continues at the
+    /// place before it.
     Interrupted,
-    /// There are no further changes up to this place. It comes about once a second, and never within a change set.
+    /// There are no further changes up to this place. It comes about once a second, and never
+    /// within a change set.
     Reached(Place),
 }
 
@@ -86,7 +94,8 @@ pub struct ChangePart {
     pub kind: ChangeSetKind,
     /// Whether this part begins the change set.
     pub is_first: bool,
-    /// A change set has each fact once, and all deletes before its first insert. A part may be empty.
+    /// A change set has each fact once, and all deletes before its first insert. A part may be
+    /// empty.
     pub changes: Vec<FactChange>,
     /// In the last part of the change set: the place after it.
     pub end: Option<Place>,
@@ -100,7 +109,8 @@ pub enum ChangeSetKind {
     Transaction,
     /// All facts of the version, for [`After::Start`].
     Snapshot,
-    /// The net effect of all transactions since the previous place: see [`FeedOptions::combine_old_versions`].
+    /// The net effect of all transactions since the previous place: see
+    /// [`FeedOptions::combine_old_versions`].
     Combined,
 }
 
@@ -124,16 +134,21 @@ struct Open {
 }
 
 impl Open {
-    /// The next reply. One with a long fact can take many seconds, so its bytes count as heartbeats.
+    /// The next reply. One with a long fact can take many seconds, so its bytes count as
+    /// heartbeats.
     async fn next(&mut self, env: &Env) -> Result<Option<Watched>, CallError> {
         loop {
-            let reply = env.timeout_at(self.received + HEARTBEAT_TIMEOUT, self.replies.next()).await;
-            let pending_before = std::mem::replace(&mut self.pending_bytes, self.replies.pending_bytes());
+            let reply =
+                env.timeout_at(self.received + HEARTBEAT_TIMEOUT, self.replies.next()).await;
+            let pending_before =
+                std::mem::replace(&mut self.pending_bytes, self.replies.pending_bytes());
             self.received = env.now();
             match reply {
                 Ok(reply) => return reply,
                 Err(_) if self.pending_bytes > pending_before => {}
-                Err(_) => return Err(CallError::elsewhere(Code::Unavailable, "no heartbeat within 4 s")),
+                Err(_) => {
+                    return Err(CallError::elsewhere(Code::Unavailable, "no heartbeat within 4 s"));
+                }
             }
         }
     }
@@ -151,9 +166,14 @@ impl Client {
     /// Starts a change stream that returns versions in parts.
     ///
     /// # Errors
-    /// [`ClientError::EpochChanged`] if a recovery has lost the place, or it is of another log; otherwise as
-    /// [`Client::named_version`]. Api nodes of a release without [`After::Start`] or one of the options fail at [`ChangeStream::next`].
-    pub async fn changes(&self, after: After, options: FeedOptions) -> Result<ChangeStream, ClientError> {
+    /// [`ClientError::EpochChanged`] if a recovery has lost the place, or it is of another log;
+    /// otherwise as [`Client::named_version`]. Api nodes of a release without [`After::Start`] or
+    /// one of the options fail at [`ChangeStream::next`].
+    pub async fn changes(
+        &self,
+        after: After,
+        options: FeedOptions,
+    ) -> Result<ChangeStream, ClientError> {
         let place = match after {
             After::Start => self.version_of(Position::Latest).await?,
             After::Version(when) => self.version_of(self.position_of(when).await?).await?,
@@ -170,7 +190,16 @@ impl Client {
 impl ChangeStream {
     pub(super) fn new(client: Client, after: Place, options: FeedOptions) -> ChangeStream {
         let kind = ChangeSetKind::Transaction;
-        ChangeStream { client, options, after, kind, is_partial: false, open: None, reconnect: None, opening: None }
+        ChangeStream {
+            client,
+            options,
+            after,
+            kind,
+            is_partial: false,
+            open: None,
+            reconnect: None,
+            opening: None,
+        }
     }
 
     /// Waits for the next event, without a timeout. Cancel-safe: no event is lost or repeated.
@@ -196,18 +225,23 @@ impl ChangeStream {
                         return Ok(event);
                     }
                 }
-                Ok(None) => self.interrupted(CallError::elsewhere(Code::Disconnected, "the change stream ended"))?,
+                Ok(None) => self.interrupted(CallError::elsewhere(
+                    Code::Disconnected,
+                    "the change stream ended",
+                ))?,
                 Err(error) => self.interrupted(error)?,
             }
         }
     }
 
-    /// The place up to which all changes were returned. None until the snapshot of [`After::Start`] is complete.
+    /// The place up to which all changes were returned. None until the snapshot of [`After::Start`]
+    /// is complete.
     pub fn place(&self) -> Option<Place> {
         (self.kind != ChangeSetKind::Snapshot).then_some(self.after)
     }
 
-    /// The place that a change set will end with, for a caller that must name it before the last part.
+    /// The place that a change set will end with, for a caller that must name it before the last
+    /// part.
     ///
     /// # Errors
     /// As [`Client::changes`].
@@ -226,7 +260,8 @@ impl ChangeStream {
             self.client.env().sleep_until(reconnect.until).await;
         }
         let request = self.request();
-        let opening = self.opening.get_or_insert_with(|| begin(self.client.clone(), request).boxed());
+        let opening =
+            self.opening.get_or_insert_with(|| begin(self.client.clone(), request).boxed());
         let opened = opening.await;
         self.opening = None;
 
@@ -244,7 +279,10 @@ impl ChangeStream {
             ChangeSetKind::Combined => Some(CatchUp::Difference),
         };
         let reports_at = reports_at.map(|version| version.index);
-        WatchRequest { place: self.after, options: WatchOptions { graphs, only_data, catch_up, reports_at } }
+        WatchRequest {
+            place: self.after,
+            options: WatchOptions { graphs, only_data, catch_up, reports_at },
+        }
     }
 
     /// Turns a reply into an event. Returns none for a heartbeat within a change set.
@@ -256,7 +294,8 @@ impl ChangeStream {
         };
 
         let end = last.then_some(place);
-        let part = ChangePart { version, kind: self.kind, is_first: !self.is_partial, changes, end };
+        let part =
+            ChangePart { version, kind: self.kind, is_first: !self.is_partial, changes, end };
         self.is_partial = !last;
         if last {
             self.after = place;
@@ -276,7 +315,10 @@ impl ChangeStream {
             self.after = Place::of(Version { index: reached.index.next(), ..reached });
         }
         let Some(Open { node, .. }) = self.open.take() else { return Ok(()) };
-        if error.code == Code::TooOld && self.options.combines && self.kind == ChangeSetKind::Transaction {
+        if error.code == Code::TooOld
+            && self.options.combines
+            && self.kind == ChangeSetKind::Transaction
+        {
             self.kind = ChangeSetKind::Combined;
             return Ok(());
         }
@@ -291,7 +333,8 @@ impl ChangeStream {
         lock(&self.client.inner().nodes).failed(&node, now);
         let backoff = Backoff::new(PAUSE_FIRST, PAUSE_MAX);
         let reconnect = self.reconnect.get_or_insert(Reconnect { since: now, backoff, until: now });
-        reconnect.until = now + reconnect.backoff.jittered(|below| self.client.env().random_below(below));
+        reconnect.until =
+            now + reconnect.backoff.jittered(|below| self.client.env().random_below(below));
         if now - reconnect.since > self.client.timeout() {
             self.reconnect = None;
             let last = Some(Box::new((node, error)));
@@ -301,7 +344,8 @@ impl ChangeStream {
     }
 }
 
-/// Opens a call, and waits until it is served. Returns it with its start, in terms of the newest epoch.
+/// Opens a call, and waits until it is served. Returns it with its start, in terms of the newest
+/// epoch.
 async fn begin(client: Client, request: WatchRequest) -> Result<(Open, Place), ClientError> {
     let request = &client.in_database(request)?;
     let begin = client.anywhere(Kind::ApiWatchFrom, Changes::Nothing, |peer, _| {
@@ -310,10 +354,18 @@ async fn begin(client: Client, request: WatchRequest) -> Result<(Open, Place), C
             let mut replies = peer.call(request, CallOptions::default()).await?;
             match replies.next().await? {
                 Some(Watched { reply: WatchReply::Reached(_), place }) => Ok((
-                    Open { node: peer.info().hello.name.clone(), replies, received: env.now(), pending_bytes: 0 },
+                    Open {
+                        node: peer.info().hello.name.clone(),
+                        replies,
+                        received: env.now(),
+                        pending_bytes: 0,
+                    },
                     place,
                 )),
-                _ => Err(CallError::elsewhere(Code::Internal, "the change stream has no start version")),
+                _ => Err(CallError::elsewhere(
+                    Code::Internal,
+                    "the change stream has no start version",
+                )),
             }
         })
     });

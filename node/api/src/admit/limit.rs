@@ -35,11 +35,14 @@ impl Limit {
         Limit { permits: Semaphore::new(max), max, calls, retry_after_ms }
     }
 
-    /// Takes a permit for a call, or refuses the call at once. Dropping the permit admits another call.
+    /// Takes a permit for a call, or refuses the call at once. Dropping the permit admits another
+    /// call.
     pub fn enter(&self) -> Result<SemaphorePermit<'_>, CallError> {
         self.permits.try_acquire().map_err(|_| {
-            let message =
-                format!("too many requests: {} {}. Retry later, or on another api node", self.max, self.calls);
+            let message = format!(
+                "too many requests: {} {}. Retry later, or on another api node",
+                self.max, self.calls
+            );
             CallError::later(Code::Overloaded, self.retry_after_ms, message)
         })
     }

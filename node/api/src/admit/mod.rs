@@ -1,7 +1,9 @@
-//! Admission control: how many calls an api node runs, queues and answers at once. Further calls are refused before any work is done for
-//! them, with a hint when to retry. Clients that wait long have timed out when their turn comes, and the work for them is wasted.
+//! Admission control: how many calls an api node runs, queues and answers at once. Further calls
+//! are refused before any work is done for them, with a hint when to retry. Clients that wait long
+//! have timed out when their turn comes, and the work for them is wasted.
 //!
-//! [`queue`] decides how many may wait for their turn, and [`tenants`] how many slots one tenant gets.
+//! [`queue`] decides how many may wait for their turn, and [`tenants`] how many slots one tenant
+//! gets.
 
 mod limit;
 mod queue;
@@ -25,19 +27,22 @@ use tokio::time::Instant;
 /// The limits of admission control.
 #[derive(Clone, Debug)]
 pub struct AdmitOptions {
-    /// Queries and updates that are evaluated at once. Each may use as much memory as its own limits allow.
+    /// Queries and updates that are evaluated at once. Each may use as much memory as its own
+    /// limits allow.
     pub running_max: usize,
-    /// The total size of the answers being sent, in chunks of up to [`beam_engine::CHUNK_BYTES`]. Beyond it, a query keeps its slot of
-    /// `running_max` until its answer is sent. So a few slow readers do not block other queries, and many do not exhaust the memory.
+    /// The total size of the answers being sent, in chunks of up to [`beam_engine::CHUNK_BYTES`].
+    /// Beyond it, a query keeps its slot of `running_max` until its answer is sent. So a few slow
+    /// readers do not block other queries, and many do not exhaust the memory.
     pub sending_max: usize,
     /// The length of the queue. Further calls are refused at once.
     pub waiting_max: usize,
     /// The longest wait in the queue. Calls that are expected to wait longer are refused at once.
     pub wait_max: Duration,
-    /// Transactions and updates without an answer yet. Each holds the data that it writes, up to a megabyte.
+    /// Transactions and updates without an answer yet. Each holds the data that it writes, up to a
+    /// megabyte.
     pub writes_max: usize,
-    /// Reads and updates whose version is not known yet; most of them wait for the log. They hold little more than their text, and no slot
-    /// of `running_max`.
+    /// Reads and updates whose version is not known yet; most of them wait for the log. They hold
+    /// little more than their text, and no slot of `running_max`.
     pub versions_max: usize,
 }
 
@@ -91,7 +96,8 @@ pub(crate) struct Share {
     _permit: OwnedSemaphorePermit,
 }
 
-/// Permission to query a version that the views have yet to apply. Such queries may take half of the slots.
+/// Permission to query a version that the views have yet to apply. Such queries may take half of
+/// the slots.
 pub struct Ahead<'a> {
     _permit: SemaphorePermit<'a>,
 }
@@ -110,8 +116,16 @@ impl Admission {
             ahead: Semaphore::new((options.running_max / 2).max(1)),
             tenants: Tenants::new(options.running_max),
             waiting: AtomicU32::new(0),
-            writes: Limit::new(options.writes_max, "transactions already wait for the log on this node", hint),
-            versions: Limit::new(options.versions_max, "calls already wait on this node for the version to read", hint),
+            writes: Limit::new(
+                options.writes_max,
+                "transactions already wait for the log on this node",
+                hint,
+            ),
+            versions: Limit::new(
+                options.versions_max,
+                "calls already wait on this node for the version to read",
+                hint,
+            ),
             run_time_us: AtomicU64::new(0),
             started: env.now(),
             free_at_us: AtomicU64::new(0),
@@ -128,27 +142,43 @@ impl Admission {
         }
     }
 
-    /// Permission for one more query of a version that the views have yet to apply; none if such queries hold half of the slots already.
+    /// Permission for one more query of a version that the views have yet to apply; none if such
+    /// queries hold half of the slots already.
     pub fn ahead(&self) -> Option<Ahead<'_>> {
         self.ahead.try_acquire().ok().map(|permit| Ahead { _permit: permit })
     }
 
-    /// Waits until a tenant has less than its share of the slots. It waits outside of the queue, so that it holds up no other tenant.
+    /// Waits until a tenant has less than its share of the slots. It waits outside of the queue, so
+    /// that it holds up no other tenant.
     pub(crate) async fn share(&self, tenant: &Name, deadline: Instant) -> Result<Share, CallError> {
-        let entered = self.env.timeout_at(reason_by(self.env.now(), deadline), self.tenants.enter(tenant)).await;
+        let entered = self
+            .env
+            .timeout_at(reason_by(self.env.now(), deadline), self.tenants.enter(tenant))
+            .await;
         entered.map(|permit| Share { _permit: permit }).map_err(|_| {
             self.count_refusal();
             let running = self.tenants.slots_each();
-            let message = format!("too many requests: {tenant} already runs {running} queries on this node");
+            let message =
+                format!("too many requests: {tenant} already runs {running} queries on this node");
             CallError::later(Code::Overloaded, RETRY_AFTER_MIN.as_millis() as u32, message)
         })
     }
 
-    /// Waits for a slot for a query or update, or refuses it if that would take too long. A running query should wait for nothing but its
-    /// look-ups: a query of a version that the views have yet to apply needs the permission `ahead`.
-    pub async fn query<'a>(&'a self, ahead: Option<Ahead<'a>>, deadline: Instant) -> Result<Admitted<'a>, CallError> {
-        let admitted =
-            |permit| Admitted { admission: self, since: Some(self.env.now()), permit, _ahead: ahead, _share: None };
+    /// Waits for a slot for a query or update, or refuses it if that would take too long. A running
+    /// query should wait for nothing but its look-ups: a query of a version that the views have yet
+    /// to apply needs the permission `ahead`.
+    pub async fn query<'a>(
+        &'a self,
+        ahead: Option<Ahead<'a>>,
+        deadline: Instant,
+    ) -> Result<Admitted<'a>, CallError> {
+        let admitted = |permit| Admitted {
+            admission: self,
+            since: Some(self.env.now()),
+            permit,
+            _ahead: ahead,
+            _share: None,
+        };
         if let Ok(permit) = self.running.try_acquire() {
             self.free_at_us.store(self.uptime().as_micros() as u64, Ordering::Relaxed);
             return Ok(admitted(permit));
@@ -174,7 +204,9 @@ impl Admission {
             run_time: Duration::from_micros(self.run_time_us.load(Ordering::Relaxed)),
             full_for: self.uptime().saturating_sub(free_at),
         };
-        queue.admits(&self.options, wait_max).map_err(|after| self.refuse(after, &format!("{waiting} more wait")))
+        queue
+            .admits(&self.options, wait_max)
+            .map_err(|after| self.refuse(after, &format!("{waiting} more wait")))
     }
 
     fn uptime(&self) -> Duration {
@@ -214,7 +246,8 @@ impl Admission {
         self.count_refusal();
         let running = self.options.running_max;
         let message = format!(
-            "too many requests: {running} queries run on this node, and {why}. Retry later, or on another api node"
+            "too many requests: {running} queries run on this node, and {why}. Retry later, or on \
+             another api node"
         );
         CallError::later(Code::Overloaded, after.as_millis() as u32, message)
     }
@@ -224,7 +257,8 @@ impl Admission {
         // Two queries that end at once may count as one.
         let mean = self.run_time_us.load(Ordering::Relaxed);
         let took = took.as_micros() as u64;
-        self.run_time_us.store(if mean == 0 { took } else { (mean * 15 + took) / 16 }, Ordering::Relaxed);
+        self.run_time_us
+            .store(if mean == 0 { took } else { (mean * 15 + took) / 16 }, Ordering::Relaxed);
     }
 }
 
@@ -235,12 +269,15 @@ impl Admitted<'_> {
         self
     }
 
-    /// The query has its first rows, and holds up to `chunks` chunks while they are sent. Frees the slot, unless the answers being sent have reached
-    /// `sending_max`. The time that the reader takes does not count as run time.
+    /// The query has its first rows, and holds up to `chunks` chunks while they are sent. Frees the
+    /// slot, unless the answers being sent have reached `sending_max`. The time that the reader
+    /// takes does not count as run time.
     pub fn evaluated(&mut self, chunks: usize) {
         self.ran();
         self._ahead = None;
-        if let Ok(sending) = self.admission.sending.try_acquire_many(u32::try_from(chunks).unwrap_or(u32::MAX)) {
+        if let Ok(sending) =
+            self.admission.sending.try_acquire_many(u32::try_from(chunks).unwrap_or(u32::MAX))
+        {
             self.permit = sending;
             self._share = None;
         }

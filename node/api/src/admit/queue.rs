@@ -1,7 +1,8 @@
 //! How many queries may wait for their turn. Plain data in, plain data out.
 //!
-//! A queue absorbs a burst, and is empty again after it. Under lasting overload it never empties, and a long queue only adds latency: a
-//! short one gives the same throughput. So the queue is kept short then.
+//! A queue absorbs a burst, and is empty again after it. Under lasting overload it never empties,
+//! and a long queue only adds latency: a short one gives the same throughput. So the queue is kept
+//! short then.
 
 use super::AdmitOptions;
 use std::time::Duration;
@@ -12,7 +13,8 @@ const RETRY_AFTER_MAX: Duration = Duration::from_secs(5);
 
 /// If every call has had to wait for longer than this, it is lasting overload and not a burst.
 const BURST: Duration = Duration::from_millis(500);
-/// The longest expected wait under lasting overload. As many calls as run at once may wait in any case: that keeps all slots busy.
+/// The longest expected wait under lasting overload. As many calls as run at once may wait in any
+/// case: that keeps all slots busy.
 const WAIT_WHEN_FULL: Duration = Duration::from_millis(50);
 
 /// The queue that a new call finds.
@@ -29,8 +31,11 @@ pub struct Queue {
 impl Queue {
     /// Whether one more call may wait for at most `wait_max`; if not, when it may retry.
     pub fn admits(self, options: &AdmitOptions, wait_max: Duration) -> Result<(), Duration> {
-        let expected = self.run_time.mul_f64((self.waiting + 1) as f64 / options.running_max as f64);
-        let helps = self.full_for <= BURST || expected <= WAIT_WHEN_FULL || self.waiting < options.running_max;
+        let expected =
+            self.run_time.mul_f64((self.waiting + 1) as f64 / options.running_max as f64);
+        let helps = self.full_for <= BURST
+            || expected <= WAIT_WHEN_FULL
+            || self.waiting < options.running_max;
         if self.waiting < options.waiting_max && expected <= wait_max && helps {
             return Ok(());
         }

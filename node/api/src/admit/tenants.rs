@@ -13,7 +13,8 @@ pub(super) struct Tenants {
 }
 
 impl Tenants {
-    /// A tenant gets three quarters of the node's slots. A smaller share would slow a cluster that has only one tenant.
+    /// A tenant gets three quarters of the node's slots. A smaller share would slow a cluster that
+    /// has only one tenant.
     pub(super) fn new(running_max: usize) -> Tenants {
         Tenants { slots_each: (running_max * 3 / 4).max(1), slots: Mutex::default() }
     }
@@ -38,7 +39,8 @@ impl Tenants {
     }
 }
 
-/// Work of which only so much runs at once, and of which a tenant gets only its share. Callers wait in their order.
+/// Work of which only so much runs at once, and of which a tenant gets only its share. Callers wait
+/// in their order.
 pub(crate) struct Turns {
     tenants: Tenants,
     all: Arc<Semaphore>,
@@ -57,7 +59,10 @@ impl Turns {
 
     pub async fn enter(&self, tenant: Option<&Name>) -> Turn {
         let _of_tenant = OptionFuture::from(tenant.map(|tenant| self.tenants.enter(tenant))).await;
-        Turn { _of_all: self.all.clone().acquire_owned().await.expect("the semaphore is never closed"), _of_tenant }
+        Turn {
+            _of_all: self.all.clone().acquire_owned().await.expect("the semaphore is never closed"),
+            _of_tenant,
+        }
     }
 }
 

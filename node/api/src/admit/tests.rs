@@ -5,12 +5,18 @@ fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
 }
 
-/// Two calls may run and two may wait. A slot that is dropped goes to the call that has waited longest. None waits longer than configured.
+/// Two calls may run and two may wait. A slot that is dropped goes to the call that has waited
+/// longest. None waits longer than configured.
 #[test]
 fn places_become_free_and_waiting_ends() {
     SimWorld::run(1, |world| async move {
         let env = world.env("api");
-        let options = AdmitOptions { running_max: 2, waiting_max: 2, wait_max: ms(1000), ..AdmitOptions::default() };
+        let options = AdmitOptions {
+            running_max: 2,
+            waiting_max: 2,
+            wait_max: ms(1000),
+            ..AdmitOptions::default()
+        };
         let admission = Admission::new(&env, options);
         let (started, far) = (env.now(), env.now() + ms(60_000));
         let at = || (env.now() - started).as_millis() as u64;
@@ -43,7 +49,10 @@ fn places_become_free_and_waiting_ends() {
         // No slot is freed: a call is refused at its deadline, or after the longest wait.
         let _again = admission.query(None, far).await.unwrap();
         let (began, deadline) = (at(), env.now() + ms(5));
-        assert_eq!(admission.query(None, deadline).await.map(drop).unwrap_err().code, Code::Overloaded);
+        assert_eq!(
+            admission.query(None, deadline).await.map(drop).unwrap_err().code,
+            Code::Overloaded
+        );
         assert_eq!((at(), counts()), (began, (2, 0, 3)), "queries run for too long to wait 5 ms");
         assert_eq!(admission.query(None, far).await.map(drop).unwrap_err().code, Code::Overloaded);
         assert_eq!((at(), counts()), (began + 1000, (2, 0, 4)));
@@ -82,7 +91,8 @@ fn only_evaluating_takes_a_place_until_much_is_being_sent() {
 fn calls_that_wait_for_a_version_are_bounded_and_take_no_place() {
     SimWorld::run(3, |world| async move {
         let env = world.env("api");
-        let admission = Admission::new(&env, AdmitOptions { versions_max: 2, ..AdmitOptions::default() });
+        let admission =
+            Admission::new(&env, AdmitOptions { versions_max: 2, ..AdmitOptions::default() });
         let waiting = [admission.version().unwrap(), admission.version().unwrap()];
         assert_eq!(admission.version().map(drop).unwrap_err().code, Code::Overloaded);
         assert!(admission.query(None, env.now() + ms(1)).await.is_ok() && admission.refused() == 1);
@@ -95,7 +105,8 @@ fn calls_that_wait_for_a_version_are_bounded_and_take_no_place() {
 fn a_tenant_waits_within_its_share_and_others_do_not() {
     SimWorld::run(1, |world| async move {
         let env = world.env("api");
-        let admission = Admission::new(&env, AdmitOptions { running_max: 4, ..AdmitOptions::default() });
+        let admission =
+            Admission::new(&env, AdmitOptions { running_max: 4, ..AdmitOptions::default() });
         let [greedy, other] = ["greedy", "other"].map(|name| Name::new(name).unwrap());
         let admit = async |tenant: &Name| {
             let deadline = env.now() + ms(1000);

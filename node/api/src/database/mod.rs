@@ -1,13 +1,17 @@
 //! Finds the database that a call names, and gives the call the operations of that database.
 //!
-//! Each [`Database`] has its own operations, whose questions to views carry its id and whose entries carry its envelope. So an
-//! operation cannot reach another database. All databases share the limits of the node, and the memory of its caches ([`Common`]).
+//! Each [`Database`] has its own operations, whose questions to views carry its id and whose
+//! entries carry its envelope. So an operation cannot reach another database. All databases share
+//! the limits of the node, and the memory of its caches ([`Common`]).
 //!
-//! [`resolve`] turns a name into a database, and [`open`] remembers the result, so that the next call needs no round trip. What it
-//! remembers may be outdated by a drop. Views refuse the id then, and [`serve`] resolves the name again. An operation that needs no view
-//! for its answer [confirms](crate::source::Sources::confirm) its database instead. [`list`] answers which databases there are.
+//! [`resolve`] turns a name into a database, and [`open`] remembers the result, so that the next
+//! call needs no round trip. What it remembers may be outdated by a drop. Views refuse the id then,
+//! and [`serve`] resolves the name again. An operation that needs no view for its answer
+//! [confirms](crate::source::Sources::confirm) its database instead. [`list`] answers which
+//! databases there are.
 //!
-//! A database that is not in use takes no memory here. The database `default` needs no catalog, so it also works with older views.
+//! A database that is not in use takes no memory here. The database `default` needs no catalog, so
+//! it also works with older views.
 
 mod list;
 mod open;
@@ -94,7 +98,8 @@ impl Common {
             sources: sources.clone(),
             readings: Default::default(),
         });
-        let writes = Arc::new(Writes::new(env, versions.clone(), settings.clone(), self.writes.clone()));
+        let writes =
+            Arc::new(Writes::new(env, versions.clone(), settings.clone(), self.writes.clone()));
         let graph_limit = Arc::new(graph::limit_within(&self.graph_limit));
         Database {
             queries: query::Queries {

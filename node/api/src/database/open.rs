@@ -12,7 +12,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A database is closed after this time without a call. The next call then takes one more round trip to a view.
+/// A database is closed after this time without a call. The next call then takes one more round
+/// trip to a view.
 const IDLE_MAX: Duration = Duration::from_secs(300);
 
 /// The shapes of all open databases together: four times what one database may have.
@@ -24,7 +25,8 @@ pub(super) struct Open(Mutex<BTreeMap<DatabaseName, Opened>>);
 
 struct Opened {
     database: Arc<Database>,
-    /// Whose catalog has it. A recovery may lose a creation without a drop, and so does another log at the same addresses.
+    /// Whose catalog has it. A recovery may lose a creation without a drop, and so does another log
+    /// at the same addresses.
     epoch: Epoch,
     log: Option<LogIdentity>,
     used: Instant,
@@ -38,7 +40,8 @@ impl Databases {
         let epoch = versions.epoch();
 
         let mut open = self.open();
-        let opened = open.get_mut(name).filter(|opened| Some(opened.epoch) >= epoch && opened.log == log)?;
+        let opened =
+            open.get_mut(name).filter(|opened| Some(opened.epoch) >= epoch && opened.log == log)?;
         opened.used = self.common.env.now();
         Some(opened.database.clone())
     }
@@ -55,11 +58,16 @@ impl Databases {
         match known.map(|known| &known.database) {
             Some(known) if known.entry().id == entry.id => known.clone(),
             // Another call has read a newer catalog.
-            Some(known) if known.entry().created > entry.created => Arc::new(self.common.database(entry.clone())),
+            Some(known) if known.entry().created > entry.created => {
+                Arc::new(self.common.database(entry.clone()))
+            }
             _ => {
                 let database = Arc::new(self.common.database(entry.clone()));
                 let used = self.common.env.now();
-                open.insert(entry.name.clone(), Opened { database: database.clone(), epoch, log, used });
+                open.insert(
+                    entry.name.clone(),
+                    Opened { database: database.clone(), epoch, log, used },
+                );
                 database
             }
         }
@@ -80,13 +88,17 @@ impl Databases {
         }
     }
 
-    /// Closes the idle databases, and those that were used least recently while all have too many shapes.
+    /// Closes the idle databases, and those that were used least recently while all have too many
+    /// shapes.
     pub fn close_idle(&self) {
         let now = self.common.env.now();
         let mut open = self.open();
-        open.retain(|_, opened| now - opened.used < IDLE_MAX || Arc::strong_count(&opened.database) > 1);
+        open.retain(|_, opened| {
+            now - opened.used < IDLE_MAX || Arc::strong_count(&opened.database) > 1
+        });
 
-        let mut by_use = Vec::from_iter(open.values().map(|opened| (opened.used, opened.database.clone())));
+        let mut by_use =
+            Vec::from_iter(open.values().map(|opened| (opened.used, opened.database.clone())));
         by_use.sort_by_key(|(used, _)| Reverse(*used));
         let mut shape_facts = 0;
         for (_, database) in by_use {

@@ -1,7 +1,8 @@
 //! Which database a name means for a caller.
 //!
-//! A name means the live database. Only for an admin of all databases who reads an exact version, it means the database that had the name
-//! at that version. A recent catalog is enough to find a database, but only the latest one shows that there is none.
+//! A name means the live database. Only for an admin of all databases who reads an exact version,
+//! it means the database that had the name at that version. A recent catalog is enough to find a
+//! database, but only the latest one shows that there is none.
 
 use super::{Database, Databases};
 use beam_wire::database::{self, Catalog};
@@ -21,7 +22,8 @@ pub(crate) struct Wanted {
 }
 
 impl Wanted {
-    /// Opens a call. A name that the caller may not use gets the same error as one that does not exist.
+    /// Opens a call. A name that the caller may not use gets the same error as one that does not
+    /// exist.
     pub fn of<C: Call>(
         call: Incoming,
         position: impl FnOnce(&C) -> Position,
@@ -38,9 +40,12 @@ impl Wanted {
     /// The entry that it means in a catalog.
     fn choose<'a>(&self, catalog: &'a Catalog) -> Result<&'a database::Database, CallError> {
         let live = catalog.live().find(|entry| entry.name == self.name);
-        let Position::Exact(exact) = self.position else { return live.ok_or_else(|| self.name.not_found()) };
+        let Position::Exact(exact) = self.position else {
+            return live.ok_or_else(|| self.name.not_found());
+        };
         let at_that_time = catalog.find(&self.name, exact.index);
-        match (at_that_time.filter(|entry| self.may_read_dropped || entry.dropped.is_none()), live) {
+        match (at_that_time.filter(|entry| self.may_read_dropped || entry.dropped.is_none()), live)
+        {
             (Some(entry), _) => Ok(entry),
             (None, Some(live)) => Err(did_not_exist(live, exact)),
             (None, None) => Err(self.name.not_found()),
@@ -51,21 +56,31 @@ impl Wanted {
 /// The error for a version before the creation of a database.
 pub(crate) fn did_not_exist(entry: &database::Database, at: Version) -> CallError {
     let created = Version { index: entry.created, ..at };
-    let message =
-        format!("database `{}` did not exist at version {at}: it was created at version {created}", entry.name);
+    let message = format!(
+        "database `{}` did not exist at version {at}: it was created at version {created}",
+        entry.name
+    );
     CallError::never(Code::NoDatabase, message)
 }
 
 impl Databases {
     /// The database that a call probably means. It may be dropped by now.
-    pub(crate) async fn find(&self, wanted: &Wanted, deadline: Instant) -> Result<Arc<Database>, CallError> {
+    pub(crate) async fn find(
+        &self,
+        wanted: &Wanted,
+        deadline: Instant,
+    ) -> Result<Arc<Database>, CallError> {
         if wanted.name.is_default() {
             return Ok(self.default.clone());
         }
         Box::pin(self.find_other(wanted, deadline)).await
     }
 
-    async fn find_other(&self, wanted: &Wanted, deadline: Instant) -> Result<Arc<Database>, CallError> {
+    async fn find_other(
+        &self,
+        wanted: &Wanted,
+        deadline: Instant,
+    ) -> Result<Arc<Database>, CallError> {
         let versions = &self.common.versions;
         let exact = match wanted.position {
             Position::Exact(_) => Some(versions.resolve(wanted.position, deadline).await?),
@@ -108,15 +123,25 @@ impl Databases {
         self.find_latest(wanted, deadline).await
     }
 
-    async fn find_latest(&self, wanted: &Wanted, deadline: Instant) -> Result<Arc<Database>, CallError> {
+    async fn find_latest(
+        &self,
+        wanted: &Wanted,
+        deadline: Instant,
+    ) -> Result<Arc<Database>, CallError> {
         let latest = self.common.versions.resolve(Position::Latest, deadline).await?;
         self.find_at(wanted, latest, deadline).await
     }
 
-    async fn find_at(&self, wanted: &Wanted, at: Version, deadline: Instant) -> Result<Arc<Database>, CallError> {
+    async fn find_at(
+        &self,
+        wanted: &Wanted,
+        at: Version,
+        deadline: Instant,
+    ) -> Result<Arc<Database>, CallError> {
         let common = &self.common;
         let log = common.versions.identity().await;
-        let catalog = common.sources.fanout.databases(at, Some(wanted.name.clone()), deadline).await?.catalog;
+        let catalog =
+            common.sources.fanout.databases(at, Some(wanted.name.clone()), deadline).await?.catalog;
         for dropped in catalog.all().filter(|entry| entry.dropped.is_some()) {
             self.close_dropped(dropped);
         }
@@ -126,7 +151,10 @@ impl Databases {
             Some(dropped) => (Arc::new(common.database(entry.clone())), LogIndex(dropped.0 - 1)),
             None => {
                 // From here on, each position but an exact one has the database.
-                common.versions.wait_until_recent(Version { index: entry.created, ..at }, deadline).await?;
+                common
+                    .versions
+                    .wait_until_recent(Version { index: entry.created, ..at }, deadline)
+                    .await?;
                 (self.keep_open(entry, at.epoch, log), at.index)
             }
         };
@@ -150,8 +178,12 @@ mod tests {
         catalog.create(DatabaseId(2), name.clone(), LogIndex(30));
 
         let exact = |index| Position::Exact(Version { epoch: Epoch(1), index: LogIndex(index) });
-        let too_early =
-            |index| Err(format!("database `shop` did not exist at version 1.{index}: it was created at version 1.30"));
+        let too_early = |index| {
+            Err(format!(
+                "database `shop` did not exist at version 1.{index}: it was created at version \
+                 1.30"
+            ))
+        };
         let not_found = || Err(name.not_found().message);
         let cases = [
             (&catalog, Position::Recent, true, Ok(2)),
@@ -165,7 +197,11 @@ mod tests {
         ];
         for (catalog, position, may_read_dropped, expected) in cases {
             let chosen = Wanted { name: name.clone(), position, may_read_dropped }.choose(catalog);
-            assert_eq!(chosen.map(|entry| entry.id.0).map_err(|error| error.message), expected, "{position:?}");
+            assert_eq!(
+                chosen.map(|entry| entry.id.0).map_err(|error| error.message),
+                expected,
+                "{position:?}"
+            );
         }
     }
 }

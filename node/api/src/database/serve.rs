@@ -7,7 +7,8 @@ use beam_wire::{CallError, Code, Position};
 use std::sync::Arc;
 use tokio::time::Instant;
 
-/// A further attempt needs another drop of the same name, or views that have fallen back behind its creation.
+/// A further attempt needs another drop of the same name, or views that have fallen back behind its
+/// creation.
 pub(crate) const ATTEMPTS_MAX: usize = 3;
 
 impl Databases {
@@ -38,20 +39,24 @@ impl Databases {
 }
 
 impl Database {
-    /// The error of an operation that does not run again. A view's refusal would show the id, and not the name.
+    /// The error of an operation that does not run again. A view's refusal would show the id, and
+    /// not the name.
     pub fn with_name(&self, error: CallError) -> CallError {
         let name = &self.entry().name;
-        let is_unnamed = error.code == Code::NoDatabase && !error.message.contains(&format!("`{name}`"));
+        let is_unnamed =
+            error.code == Code::NoDatabase && !error.message.contains(&format!("`{name}`"));
         if is_unnamed { name.not_found() } else { error }
     }
 }
 
-/// The error of a read that has sent replies. Its version had the database, so the catalog has forgotten that since.
+/// The error of a read that has sent replies. Its version had the database, so the catalog has
+/// forgotten that since.
 pub(crate) fn midway(error: CallError) -> CallError {
     match error.code {
-        Code::NoDatabase => {
-            CallError::never(Code::TooOld, "the database was dropped, and its history is no longer kept")
-        }
+        Code::NoDatabase => CallError::never(
+            Code::TooOld,
+            "the database was dropped, and its history is no longer kept",
+        ),
         _ => error,
     }
 }
@@ -59,7 +64,8 @@ pub(crate) fn midway(error: CallError) -> CallError {
 impl Wanted {
     /// The error of a call whose name has meant another database at each attempt.
     pub fn unsettled(&self) -> CallError {
-        let message = format!("database `{}` was just created, and not all views have it yet", self.name);
+        let message =
+            format!("database `{}` was just created, and not all views have it yet", self.name);
         CallError::later(Code::Unavailable, 100, message)
     }
 }

@@ -1,12 +1,14 @@
 //! Finds the later changes that conflict with a revert.
 //!
-//! The facts with one subject, predicate and graph are the values of one [`Property`]. If Ann's age was changed from 41 to 42, and
-//! later to 43, undoing the first change would give her two ages. So a later change conflicts if the revert changes another value of its
-//! property. A later change of the very same fact has done a part of the revert's work, and is no conflict.
+//! The facts with one subject, predicate and graph are the values of one [`Property`]. If Ann's age
+//! was changed from 41 to 42, and later to 43, undoing the first change would give her two ages. So
+//! a later change conflicts if the revert changes another value of its property. A later change of
+//! the very same fact has done a part of the revert's work, and is no conflict.
 //!
-//! This is a join of two differences by subject. It reads the later changes in pages, and asks for the earlier ones of each page's
-//! subjects. If the revert is small, only the later changes of its subjects are read. So a small revert after a large load is cheap, and
-//! so is a large revert after a few writes.
+//! This is a join of two differences by subject. It reads the later changes in pages, and asks for
+//! the earlier ones of each page's subjects. If the revert is small, only the later changes of its
+//! subjects are read. So a small revert after a large load is cheap, and so is a large revert after
+//! a few writes.
 
 use super::undone::Undone;
 use super::{IDLE_MAX, Past};
@@ -59,8 +61,8 @@ impl Conflicts {
             return Ok(());
         }
         let message = format!(
-            "more than {SKIPPED_MAX} values were changed again, which are too many to skip: revert one graph at a time, or the \
-             later transactions, too"
+            "more than {SKIPPED_MAX} values were changed again, which are too many to skip: \
+             revert one graph at a time, or the later transactions, too"
         );
         Err(CallError::never(Code::TooLarge, message))
     }
@@ -85,18 +87,23 @@ impl Past {
                     changes.iter().map(|c| (property(&c.fact), false)).collect();
                 let mut others: HashSet<Fact> = changes.iter().map(|change| change.fact).collect();
                 let of_subjects = Span { subjects: Some(subjects(changes)), ..undone.span.clone() };
-                let since = Span { after: undone.span.at.index, at: later.at, ..of_subjects.clone() };
+                let since =
+                    Span { after: undone.span.at.index, at: later.at, ..of_subjects.clone() };
                 let mut done_already = Ascending::of(fanout.difference(since, None, IDLE_MAX));
                 let mut earlier = undone.changes_in(self, of_subjects);
                 while let Some(page) = earlier.try_next().await? {
                     for Changed { fact, .. } in page {
                         if !done_already.has(&fact).await? {
-                            is_undone.entry(property(&fact)).and_modify(|is_undone| *is_undone = true);
+                            is_undone
+                                .entry(property(&fact))
+                                .and_modify(|is_undone| *is_undone = true);
                         }
                         others.remove(&fact);
                     }
                 }
-                let conflicts = |change: &&Changed| is_undone[&property(&change.fact)] && others.contains(&change.fact);
+                let conflicts = |change: &&Changed| {
+                    is_undone[&property(&change.fact)] && others.contains(&change.fact)
+                };
                 changes.iter().filter(conflicts).try_for_each(|change| found.add(*change))?;
             }
         }
@@ -106,7 +113,10 @@ impl Past {
 
 /// The distinct subjects of ascending changes.
 pub(super) fn subjects(changes: &[Changed]) -> Vec<TermId> {
-    changes.chunk_by(|a, b| a.fact.subject == b.fact.subject).map(|same| same[0].fact.subject).collect()
+    changes
+        .chunk_by(|a, b| a.fact.subject == b.fact.subject)
+        .map(|same| same[0].fact.subject)
+        .collect()
 }
 
 /// A difference that is searched for ascending facts.

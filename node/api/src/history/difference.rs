@@ -32,7 +32,8 @@ impl Past {
         call.reply(&reply).await?;
         let chosen = &Chosen::of(self, call.request.options.load, &span, deadline).await?;
         let pages = self.sources.fanout.difference(span, None, IDLE_MAX);
-        let pages = pages.map_ok(|page| page.into_iter().filter(|change| chosen.contains(change.by)).collect());
+        let pages = pages
+            .map_ok(|page| page.into_iter().filter(|change| chosen.contains(change.by)).collect());
         let mut changes = self.with_terms(at, pages.boxed());
         let mut bytes = 0;
         while let Some((_, change)) = changes.try_next().await? {
@@ -46,7 +47,8 @@ impl Past {
         call.reply(&reply).await
     }
 
-    /// Each change with the version that made it, and with its terms. Views keep the terms of deleted facts as long as the facts.
+    /// Each change with the version that made it, and with its terms. Views keep the terms of
+    /// deleted facts as long as the facts.
     pub(super) fn with_terms<'a>(
         &'a self,
         at: Version,
@@ -68,7 +70,11 @@ impl Past {
     }
 
     /// Some facts in their order, with their terms.
-    pub(super) fn batches(&self, at: Version, facts: Vec<Fact>) -> BoxStream<'_, Result<Batch, CallError>> {
+    pub(super) fn batches(
+        &self,
+        at: Version,
+        facts: Vec<Fact>,
+    ) -> BoxStream<'_, Result<Batch, CallError>> {
         let wanted = Wanted { at, graphs: GraphPattern::Any, idle: IDLE_MAX };
         pages_with_terms(
             &self.env,

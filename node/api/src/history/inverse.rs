@@ -1,10 +1,12 @@
-//! The facts that undo a difference: all of its changes the other way round, without those that are skipped or were undone already.
+//! The facts that undo a difference: all of its changes the other way round, without those that are
+//! skipped or were undone already.
 //!
-//! Three steps work at the same time, with a short queue between them: views find the next changes, views look up their terms, and this
-//! node builds parts.
+//! Three steps work at the same time, with a short queue between them: views find the next changes,
+//! views look up their terms, and this node builds parts.
 //!
-//! Inserted facts carry their terms, although views still have those. A view that was restored or copied meanwhile may lack the terms of
-//! deleted facts, and so may one whose history passes them before the commit.
+//! Inserted facts carry their terms, although views still have those. A view that was restored or
+//! copied meanwhile may lack the terms of deleted facts, and so may one whose history passes them
+//! before the commit.
 
 use super::conflicts::{Ascending, Conflicts};
 use super::undone::Undone;
@@ -56,14 +58,17 @@ impl Inverse<'_> {
         self.find(None).await
     }
 
-    /// Adds the facts to the parts of a transaction. If one step fails, the others are dropped, so no failure to send has to be handled.
+    /// Adds the facts to the parts of a transaction. If one step fails, the others are dropped, so
+    /// no failure to send has to be handled.
     pub async fn write(&self, parts: &mut Parts<'_>) -> Result<Counts, CallError> {
         let (to_lookup, mut pages) = mpsc::channel::<Vec<Changed>>(1);
         let (to_parts, mut steps) = mpsc::channel(BATCHES_QUEUED);
         let finding = self.find(Some(to_lookup));
         let looking_up = async move {
             while let Some(page) = pages.recv().await {
-                let facts = |inserted| page.iter().filter(|c| c.inserted == inserted).map(|c| c.fact).collect();
+                let facts = |inserted| {
+                    page.iter().filter(|c| c.inserted == inserted).map(|c| c.fact).collect()
+                };
                 let _ = to_parts.send(InverseChanges::Delete(facts(true))).await;
                 if is_planted(Bug::RevertOnlyDeletes) {
                     continue;
@@ -100,13 +105,16 @@ impl Inverse<'_> {
         let mut write = Write::clearing(&[], &self.past.sources.limits);
         let mut add = |builder: PartBuilder| {
             let part = builder.build(TransactionId::new(LogIndex(0), 0));
-            let ids = Vec::from_iter(part.terms.iter().map(TermId::of).chain(part.known.iter().copied()));
+            let ids =
+                Vec::from_iter(part.terms.iter().map(TermId::of).chain(part.known.iter().copied()));
             write.add(&part.terms, &ids, &part.deletes, &part.inserts)
         };
 
         let mut pages = self.remaining();
         while let Some(page) = pages.try_next().await? {
-            let facts = |inserted| Vec::from_iter(page.iter().filter(|c| c.inserted == inserted).map(|c| c.fact));
+            let facts = |inserted| {
+                Vec::from_iter(page.iter().filter(|c| c.inserted == inserted).map(|c| c.fact))
+            };
             let mut deletes = PartBuilder::new();
             facts(true).iter().for_each(|fact| deletes.add(false, fact, |_| None));
             add(deletes)?;

@@ -6,22 +6,32 @@ use beam_wire::message::view::{EntryEffect, Span};
 use beam_wire::{CallError, Code, Epoch, LogIndex, Position, Version};
 use tokio::time::Instant;
 
-/// Views read all changes of the entries that they are asked for. So they are asked for the newest few, and then for so many times more.
+/// Views read all changes of the entries that they are asked for. So they are asked for the newest
+/// few, and then for so many times more.
 const WINDOW_GROWTH: u64 = 8;
 
 impl Past {
     /// Lists each transaction by itself.
-    pub(super) async fn list(&self, request: &ApiHistory, deadline: Instant) -> Result<History, CallError> {
+    pub(super) async fn list(
+        &self,
+        request: &ApiHistory,
+        deadline: Instant,
+    ) -> Result<History, CallError> {
         let span = self.listed_span(request, deadline).await?;
         let (at, limit) = (span.at, request.limit);
         let mut effects = self.effects(span, limit + 1, deadline).await?;
-        let more_until = effects.get(limit as usize).map(|effect| Version { index: effect.index, ..at });
+        let more_until =
+            effects.get(limit as usize).map(|effect| Version { index: effect.index, ..at });
         effects.truncate(limit as usize);
         Ok(History { transactions: self.records(at.epoch, effects, deadline).await, more_until })
     }
 
     /// The entries and the facts that a valid request names.
-    pub(super) async fn listed_span(&self, request: &ApiHistory, deadline: Instant) -> Result<Span, CallError> {
+    pub(super) async fn listed_span(
+        &self,
+        request: &ApiHistory,
+        deadline: Instant,
+    ) -> Result<Span, CallError> {
         let ApiHistory { after, until, subset, limit } = request;
         if !(1..=HISTORY_MAX).contains(limit) {
             return Err(CallError::never(
@@ -49,13 +59,22 @@ impl Past {
     ) -> Vec<TransactionRecord> {
         let indexes = effects.iter().map(|effect| effect.index).collect();
         let stamps = self.stamps(epoch, indexes, deadline).await.unwrap_or_else(|error| {
-            tracing::info!("the history is listed without writers, because no log node has sent them: {error}");
+            tracing::info!(
+                "the history is listed without writers, because no log node has sent them: {error}"
+            );
             Vec::new()
         });
         let mut stamps = stamps.into_iter();
         let record = |EntryEffect { index, marked, inserted, deleted }| {
-            let (time, writer) = stamps.next().flatten().map(|stamp| (stamp.time, stamp.writer)).unzip();
-            TransactionRecord { version: Version { epoch, index }, time: time.or(marked), writer, inserted, deleted }
+            let (time, writer) =
+                stamps.next().flatten().map(|stamp| (stamp.time, stamp.writer)).unzip();
+            TransactionRecord {
+                version: Version { epoch, index },
+                time: time.or(marked),
+                writer,
+                inserted,
+                deleted,
+            }
         };
         effects.into_iter().map(record).collect()
     }
@@ -74,7 +93,12 @@ impl Past {
             if span.after >= span.at.index {
                 break;
             }
-            match self.sources.fanout.effects(span.clone(), limit - effects.len() as u32, deadline).await {
+            match self
+                .sources
+                .fanout
+                .effects(span.clone(), limit - effects.len() as u32, deadline)
+                .await
+            {
                 Ok(found) => effects.extend(found),
                 // The history has moved on meanwhile.
                 Err(error) if error.code == Code::TooOld => {

@@ -1,7 +1,9 @@
-//! Finds which entries belong to which load, by the [receipts](beam_wire::load) that they have inserted.
+//! Finds which entries belong to which load, by the [receipts](beam_wire::load) that they have
+//! inserted.
 //!
-//! Most receipts are deleted by now, so no difference of the whole history has them. The effects of the entries show which ones have
-//! inserted any. A difference that ends at such an entry has its receipts, and those of the entries just before it.
+//! Most receipts are deleted by now, so no difference of the whole history has them. The effects of
+//! the entries show which ones have inserted any. A difference that ends at such an entry has its
+//! receipts, and those of the entries just before it.
 
 use super::{IDLE_MAX, Past};
 use beam_wire::load::{LoadReceipt, SUBJECT_ID};
@@ -16,14 +18,16 @@ use tokio::time::Instant;
 /// The entries whose receipts one difference reads.
 const READ_ENTRIES: u64 = 4096;
 
-/// The receipts of some entries, which are read when they are needed, from the newest entry backwards.
+/// The receipts of some entries, which are read when they are needed, from the newest entry
+/// backwards.
 pub(super) struct Receipts<'a> {
     past: &'a Past,
     /// The entries after this one count.
     after: LogIndex,
     /// The entries after this version are searched.
     searched: Version,
-    /// The searched entries that have inserted receipts. None stands for receipts that are not read yet.
+    /// The searched entries that have inserted receipts. None stands for receipts that are not read
+    /// yet.
     entries: BTreeMap<LogIndex, Option<Vec<LoadReceipt>>>,
     deadline: Instant,
 }
@@ -45,7 +49,11 @@ impl<'a> Receipts<'a> {
     }
 
     /// The entries of a load up to one, oldest first.
-    pub async fn entries_of(&mut self, load: LoadId, last: LogIndex) -> Result<Vec<LogIndex>, CallError> {
+    pub async fn entries_of(
+        &mut self,
+        load: LoadId,
+        last: LogIndex,
+    ) -> Result<Vec<LogIndex>, CallError> {
         // A recovery may have cut the log before the place at which the load was named.
         let born = load.born.min(LogIndex(last.0.saturating_sub(1)));
         self.search(born).await?;
@@ -53,7 +61,8 @@ impl<'a> Receipts<'a> {
         for index in candidates.iter().rev() {
             self.read(*index).await?;
         }
-        let is_member = |index: &LogIndex| self.of(*index).first().is_some_and(|receipt| receipt.load == load);
+        let is_member =
+            |index: &LogIndex| self.of(*index).first().is_some_and(|receipt| receipt.load == load);
         Ok(candidates.into_iter().filter(is_member).collect())
     }
 
@@ -66,14 +75,24 @@ impl<'a> Receipts<'a> {
     async fn search(&mut self, after: LogIndex) -> Result<(), CallError> {
         let after = after.max(self.after);
         while after < self.searched.index {
-            let effects = self.past.effects(span(after, self.searched), KEYS_MAX as u32, self.deadline).await?;
-            self.searched.index = effects.get(KEYS_MAX - 1).map_or(after, |oldest| LogIndex(oldest.index.0 - 1));
-            self.entries.extend(effects.iter().filter(|effect| effect.inserted > 0).map(|effect| (effect.index, None)));
+            let effects = self
+                .past
+                .effects(span(after, self.searched), KEYS_MAX as u32, self.deadline)
+                .await?;
+            self.searched.index =
+                effects.get(KEYS_MAX - 1).map_or(after, |oldest| LogIndex(oldest.index.0 - 1));
+            self.entries.extend(
+                effects
+                    .iter()
+                    .filter(|effect| effect.inserted > 0)
+                    .map(|effect| (effect.index, None)),
+            );
         }
         Ok(())
     }
 
-    /// Reads the receipts of an entry, if it has any, and those of earlier entries that it still has.
+    /// Reads the receipts of an entry, if it has any, and those of earlier entries that it still
+    /// has.
     async fn read(&mut self, index: LogIndex) -> Result<(), CallError> {
         if self.entries.get(&index).is_none_or(Option::is_some) {
             return Ok(());
@@ -110,9 +129,16 @@ pub(super) struct Chosen {
 impl Chosen {
     pub const ALL: Chosen = Chosen { of_load: None };
 
-    pub async fn of(past: &Past, load: Option<LoadId>, span: &Span, deadline: Instant) -> Result<Chosen, CallError> {
+    pub async fn of(
+        past: &Past,
+        load: Option<LoadId>,
+        span: &Span,
+        deadline: Instant,
+    ) -> Result<Chosen, CallError> {
         let Some(load) = load else { return Ok(Chosen::ALL) };
-        let entries = Receipts::new(past, span.after, span.at, deadline).entries_of(load, span.at.index).await?;
+        let entries = Receipts::new(past, span.after, span.at, deadline)
+            .entries_of(load, span.at.index)
+            .await?;
         Ok(Chosen { of_load: Some(entries.into_iter().collect()) })
     }
 
@@ -123,22 +149,31 @@ impl Chosen {
 
 impl Past {
     /// Answers [`ApiFindLoad`](beam_wire::message::loads::ApiFindLoad).
-    pub(crate) async fn find_load(&self, id: LoadId, deadline: Instant) -> Result<LoadSpan, CallError> {
+    pub(crate) async fn find_load(
+        &self,
+        id: LoadId,
+        deadline: Instant,
+    ) -> Result<LoadSpan, CallError> {
         let _admitted = self.limit.enter()?;
         let at = self.versions.tail(deadline).await?;
         self.sources.confirm(at, deadline).await?;
         self.read_own_oldest(deadline).await;
         let oldest = self.oldest(at)?;
         if id.born.max(self.sources.database.created) < oldest.index {
-            let message = format!("{id} began before the history, whose oldest version is {oldest}");
+            let message =
+                format!("{id} began before the history, whose oldest version is {oldest}");
             return Err(CallError::never(Code::TooOld, message));
         }
 
         let entries = Receipts::new(self, id.born, at, deadline).entries_of(id, at.index).await?;
         let (Some(first), Some(last)) = (entries.first(), entries.last()) else {
-            let message = format!("the history has no transaction of {id}: `beam history` lists the loads");
+            let message =
+                format!("the history has no transaction of {id}: `beam history` lists the loads");
             return Err(CallError::never(Code::Invalid, message));
         };
-        Ok(LoadSpan { after: Version { index: LogIndex(first.0 - 1), ..at }, until: Version { index: *last, ..at } })
+        Ok(LoadSpan {
+            after: Version { index: LogIndex(first.0 - 1), ..at },
+            until: Version { index: *last, ..at },
+        })
     }
 }

@@ -1,11 +1,13 @@
 //! The past of a database.
 //!
-//! [`times`] finds the version of a time, [`list`] the transactions that have changed some facts, and [`difference`] what two versions
-//! differ in. [`revert`] commits the [`inverse`] of what is to be [`undone`], unless it has [`conflicts`] with later
-//! work. [`loads`] finds the transactions of a load, and [`rows`] lists each load as one row.
+//! [`times`] finds the version of a time, [`list`] the transactions that have changed some facts,
+//! and [`difference`] what two versions differ in. [`revert`] commits the [`inverse`] of what is to
+//! be [`undone`], unless it has [`conflicts`] with later work. [`loads`] finds the transactions of
+//! a load, and [`rows`] lists each load as one row.
 //!
-//! Views know what has changed, and the time to a second. Only the log has writers and milliseconds. So everything works without the log
-//! nodes, or after a truncation, and is then less exact.
+//! Views know what has changed, and the time to a second. Only the log has writers and
+//! milliseconds. So everything works without the log nodes, or after a truncation, and is then less
+//! exact.
 
 mod conflicts;
 mod difference;
@@ -36,7 +38,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Lists, differences and reverts that run at once. Each may hold a few pages of changes, of 5 MB for each partition.
+/// Lists, differences and reverts that run at once. Each may hold a few pages of changes, of 5 MB
+/// for each partition.
 const CALLS_MAX: usize = 16;
 /// How long views may take for one page.
 const IDLE_MAX: Duration = Duration::from_secs(60);
@@ -57,7 +60,8 @@ pub(crate) struct Past {
     /// For how long the log retains entries.
     pub log_keep: Option<Duration>,
     pub limit: Arc<Limit>,
-    /// The index at which the history of this database begins, if that is later than for the cluster; else 0.
+    /// The index at which the history of this database begins, if that is later than for the
+    /// cluster; else 0.
     pub own_oldest: AtomicU64,
 }
 
@@ -79,38 +83,52 @@ impl Past {
         self.read_own_oldest(deadline).await;
         let oldest = self.oldest(at)?;
         if after.index < oldest.index {
-            let message = format!("version {after} is too old: the oldest version of the history is {oldest}");
+            let message = format!(
+                "version {after} is too old: the oldest version of the history is {oldest}"
+            );
             return Err(CallError::never(Code::TooOld, message));
         }
         Ok(span_of(subset, after.index, at))
     }
 
-    /// Asks the views for [`Past::own_oldest`]. With an outdated value, they refuse what is too old themselves.
+    /// Asks the views for [`Past::own_oldest`]. With an outdated value, they refuse what is too old
+    /// themselves.
     async fn read_own_oldest(&self, deadline: Instant) {
         let Ok(at) = self.versions.recent_now() else { return };
         let Sources { fanout, database, .. } = &*self.sources;
-        match fanout.own_oldest(at, &database.name, deadline.min(self.env.now() + OLDEST_WITHIN)).await {
+        match fanout
+            .own_oldest(at, &database.name, deadline.min(self.env.now() + OLDEST_WITHIN))
+            .await
+        {
             Ok(oldest) => self.own_oldest.store(oldest.unwrap_or_default().0, Ordering::Relaxed),
-            Err(error) => tracing::debug!("the oldest version of database `{}` is unknown: {error}", database.name),
+            Err(error) => tracing::debug!(
+                "the oldest version of database `{}` is unknown: {error}",
+                database.name
+            ),
         }
     }
 
     /// The oldest version of the database that can be read, in the epoch of another.
     fn oldest(&self, at: Version) -> Result<Version, CallError> {
-        let own = LogIndex(self.own_oldest.load(Ordering::Relaxed)).max(self.sources.database.created);
+        let own =
+            LogIndex(self.own_oldest.load(Ordering::Relaxed)).max(self.sources.database.created);
         Ok(Version { index: self.oldest_of_cluster(at)?.index.max(own), ..at })
     }
 
     /// The same for the database with the longest history.
     fn oldest_of_cluster(&self, at: Version) -> Result<Version, CallError> {
         if !self.sources.fanout.knows_past() {
-            let message = "some views run an older release that cannot read the history: upgrade them";
+            let message =
+                "some views run an older release that cannot read the history: upgrade them";
             return Err(CallError::never(Code::Unsupported, message));
         }
         let table = self.sources.fanout.views().table();
         let of_space = |space| position::oldest(table.iter(), at.epoch, space, &[Range::ALL]);
-        let oldest = Space::ALL.into_iter().try_fold(LogIndex(0), |oldest, space| Some(oldest.max(of_space(space)?)));
-        let uncovered = || CallError::later(Code::Unavailable, 500, "no view serves some of the data");
+        let oldest = Space::ALL
+            .into_iter()
+            .try_fold(LogIndex(0), |oldest, space| Some(oldest.max(of_space(space)?)));
+        let uncovered =
+            || CallError::later(Code::Unavailable, 500, "no view serves some of the data");
         Ok(Version { index: oldest.ok_or_else(uncovered)?, ..at })
     }
 }

@@ -4,9 +4,10 @@
 //! 2. It appends the [inverse](super::inverse) of the difference in parts.
 //! 3. It looks for conflicts with what was committed meanwhile, and commits.
 //!
-//! A small revert has read the subjects and predicates that it changes, so a write between the last two steps makes it begin again. A
-//! read set holds no more than [`Size::ReadPaths`] of those, and a wider one would conflict with every write of a busy cluster. So a large revert
-//! commits without reads, and afterwards reports the conflicts of those few milliseconds.
+//! A small revert has read the subjects and predicates that it changes, so a write between the last
+//! two steps makes it begin again. A read set holds no more than [`Size::ReadPaths`] of those, and
+//! a wider one would conflict with every write of a busy cluster. So a large revert commits without
+//! reads, and afterwards reports the conflicts of those few milliseconds.
 
 use super::Past;
 use super::conflicts::{Conflicts, subjects};
@@ -15,7 +16,9 @@ use super::undone::Undone;
 use crate::write::{AwaitVerdict, Order, Parts, Plan, Replan, Route, Sender};
 use beam_wire::command::{AccessPath, Builder};
 use beam_wire::env::Size;
-use beam_wire::message::history::{ApiRevert, CONFLICTS_LISTED_MAX, OnConflict, RevertReply, Reverted};
+use beam_wire::message::history::{
+    ApiRevert, CONFLICTS_LISTED_MAX, OnConflict, RevertReply, Reverted,
+};
 use beam_wire::message::request::RevertRequest;
 use beam_wire::message::view::{Changed, KEYS_MAX, Span};
 use beam_wire::quic::Handle;
@@ -65,7 +68,8 @@ impl Past {
         let mut working = pin!(async {
             undone.choose(self, load, deadline).await?;
             let small = self.if_small(&undone).await?;
-            let reverting = Reverting { past: self, undone, small, on_conflict, progress: &progress, deadline };
+            let reverting =
+                Reverting { past: self, undone, small, on_conflict, progress: &progress, deadline };
             match id {
                 Some(id) => reverting.commit(id, sender).await,
                 None => reverting.plan().await,
@@ -84,7 +88,9 @@ impl Past {
         let (mut pages, mut changes) = (undone.changes_in(self, undone.span.clone()), Vec::new());
         while let Some(page) = pages.try_next().await? {
             changes.extend(page);
-            if changes.len() > KEYS_MAX || self.env.sizes().is_exceeded(Size::ReadPaths, changes.len()) {
+            if changes.len() > KEYS_MAX
+                || self.env.sizes().is_exceeded(Size::ReadPaths, changes.len())
+            {
                 return Ok(None);
             }
         }
@@ -122,7 +128,10 @@ impl Route for RevertRoute<'_> {
             self.checked = reverting.now().await?;
             let skipped = self.conflicts.skipped_count();
             let meanwhile = reverting.later(planned.index, self.checked);
-            reverting.past.find_conflicts(&reverting.undone, meanwhile, &mut self.conflicts).await?;
+            reverting
+                .past
+                .find_conflicts(&reverting.undone, meanwhile, &mut self.conflicts)
+                .await?;
             if reverting.is_refused(&self.conflicts) {
                 return Ok(Plan::Nothing(self.checked));
             }
@@ -133,7 +142,9 @@ impl Route for RevertRoute<'_> {
 
             let Version { epoch, index } = self.checked;
             let reads = reverting.reads(&self.conflicts);
-            collected.into_write(Vec::new(), |facts| facts.build(epoch, id, index, reads)).map(Plan::Write)
+            collected
+                .into_write(Vec::new(), |facts| facts.build(epoch, id, index, reads))
+                .map(Plan::Write)
         })
     }
 }
@@ -153,8 +164,12 @@ impl Reverting<'_> {
     }
 
     async fn commit(&self, id: TransactionId, sender: &Sender) -> Result<Reverted, CallError> {
-        let order =
-            Order { sender, wait: AwaitVerdict::Always, replan: Replan::UpTo(ATTEMPTS_MAX), deadline: self.deadline };
+        let order = Order {
+            sender,
+            wait: AwaitVerdict::Always,
+            replan: Replan::UpTo(ATTEMPTS_MAX),
+            deadline: self.deadline,
+        };
         let mut route = RevertRoute {
             reverting: self,
             id,
@@ -168,10 +183,15 @@ impl Reverting<'_> {
         if written.plans == 0 {
             return self.report(version, Counts::default(), route.conflicts).await;
         }
-        self.report_commit(route.checked, version, route.counts, route.conflicts).await.map_err(|error| {
-            let message = format!("the revert is committed at version {version}, but its report has failed: {error}");
-            CallError::never(Code::OutcomeUnknown, message)
-        })
+        self.report_commit(route.checked, version, route.counts, route.conflicts).await.map_err(
+            |error| {
+                let message = format!(
+                    "the revert is committed at version {version}, but its report has failed: \
+                     {error}"
+                );
+                CallError::never(Code::OutcomeUnknown, message)
+            },
+        )
     }
 
     /// The latest version, and the conflicts up to it.
@@ -179,7 +199,13 @@ impl Reverting<'_> {
         let now = self.now().await?;
         let skipped = (self.on_conflict == OnConflict::Skip).then(Default::default);
         let mut conflicts = Conflicts { skipped, ..Conflicts::default() };
-        self.past.find_conflicts(&self.undone, self.later(self.undone.span.at.index, now), &mut conflicts).await?;
+        self.past
+            .find_conflicts(
+                &self.undone,
+                self.later(self.undone.span.at.index, now),
+                &mut conflicts,
+            )
+            .await?;
         Ok((now, conflicts))
     }
 
@@ -200,7 +226,8 @@ impl Reverting<'_> {
 
     /// Returns the span of the later changes that may matter.
     fn later(&self, after: LogIndex, at: Version) -> Span {
-        let subjects = self.small.as_deref().map(subjects).or_else(|| self.undone.span.subjects.clone());
+        let subjects =
+            self.small.as_deref().map(subjects).or_else(|| self.undone.span.subjects.clone());
         Span { after, at, subjects, ..self.undone.span.clone() }
     }
 
@@ -208,8 +235,9 @@ impl Reverting<'_> {
     fn reads(&self, conflicts: &Conflicts) -> Vec<u64> {
         let changes = self.small.iter().flatten().filter(|_| self.on_conflict != OnConflict::Force);
         let facts = changes.map(|change| change.fact).filter(|fact| !conflicts.skips(fact));
-        let reads: BTreeSet<u64> =
-            facts.map(|fact| AccessPath::SubjectPredicate(fact.subject, fact.predicate).hash()).collect();
+        let reads: BTreeSet<u64> = facts
+            .map(|fact| AccessPath::SubjectPredicate(fact.subject, fact.predicate).hash())
+            .collect();
         reads.into_iter().collect()
     }
 
@@ -229,16 +257,24 @@ impl Reverting<'_> {
     ) -> Result<Reverted, CallError> {
         let mut late = Conflicts::default();
         let before = Version { index: LogIndex(version.index.0 - 1), ..version };
-        self.past.find_conflicts(&self.undone, self.later(checked.index, before), &mut late).await?;
+        self.past
+            .find_conflicts(&self.undone, self.later(checked.index, before), &mut late)
+            .await?;
         late.listed.append(&mut conflicts.listed);
         late.listed.truncate(CONFLICTS_LISTED_MAX);
-        let all = Conflicts { count: conflicts.count + late.count, listed: late.listed, skipped: None };
+        let all =
+            Conflicts { count: conflicts.count + late.count, listed: late.listed, skipped: None };
         // At an earlier version, the terms need not wait until the views have applied the revert.
         let reverted = self.report(before, counts, all).await?;
         Ok(Reverted { version: Some(version), late_conflicts: late.count, ..reverted })
     }
 
-    async fn report(&self, at: Version, counts: Counts, conflicts: Conflicts) -> Result<Reverted, CallError> {
+    async fn report(
+        &self,
+        at: Version,
+        counts: Counts,
+        conflicts: Conflicts,
+    ) -> Result<Reverted, CallError> {
         let listed = self.past.with_terms(at, stream::iter([Ok(conflicts.listed)]).boxed());
         // A reply has a limit, and the terms of one fact may come close to it.
         let mut room = LISTED_BYTES_MAX;
@@ -249,6 +285,13 @@ impl Reverting<'_> {
         });
         let Counts { inserted, deleted, .. } = counts;
         let listed = fitting.try_collect().await?;
-        Ok(Reverted { version: None, inserted, deleted, conflicts: conflicts.count, late_conflicts: 0, listed })
+        Ok(Reverted {
+            version: None,
+            inserted,
+            deleted,
+            conflicts: conflicts.count,
+            late_conflicts: 0,
+            listed,
+        })
     }
 }

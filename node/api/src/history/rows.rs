@@ -1,18 +1,22 @@
 //! Lists the history with one row for each load.
 //!
-//! It walks the entries that have changed facts, newest first. At the first entry of a load that it meets, it sums up all entries of
-//! that load, and from then on passes over them. The next page names the loads that reach into it, so that none gets a second row.
+//! It walks the entries that have changed facts, newest first. At the first entry of a load that it
+//! meets, it sums up all entries of that load, and from then on passes over them. The next page
+//! names the loads that reach into it, so that none gets a second row.
 
 use super::Past;
 use super::loads::Receipts;
 use beam_wire::message::history::{HISTORY_MAX, Subset};
-use beam_wire::message::loads::{ApiHistoryRows, HistoryPage, HistoryRow, HistoryRows, LoadId, LoadRecord};
+use beam_wire::message::loads::{
+    ApiHistoryRows, HistoryPage, HistoryRow, HistoryRows, LoadId, LoadRecord,
+};
 use beam_wire::message::view::{EntryEffect, KEYS_MAX, Span};
 use beam_wire::{CallError, Code, LogIndex, Version};
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::Instant;
 
-/// Views read each fact that they count. Beyond so many in one page, an unfiltered list takes the numbers in the receipts.
+/// Views read each fact that they count. Beyond so many in one page, an unfiltered list takes the
+/// numbers in the receipts.
 const COUNTED_FACTS_MAX: u64 = 1_000_000;
 /// So many consecutive entries of listed loads are not read: they cost more than another request.
 const SKIPPED_ENTRIES_MIN: u64 = 16;
@@ -30,7 +34,8 @@ struct Listing<'a> {
     receipts: Receipts<'a>,
     /// The loads that have a row, here or on an earlier page.
     listed: BTreeSet<LoadId>,
-    /// The entries of the listed loads, as far as they were met: for each run of consecutive ones, its last and the one before its first.
+    /// The entries of the listed loads, as far as they were met: for each run of consecutive ones,
+    /// its last and the one before its first.
     runs: BTreeMap<LogIndex, LogIndex>,
     counted_facts: u64,
     deadline: Instant,
@@ -38,13 +43,20 @@ struct Listing<'a> {
 
 impl Past {
     /// Answers [`ApiHistoryRows`].
-    pub(crate) async fn rows(&self, request: &ApiHistoryRows, deadline: Instant) -> Result<HistoryRows, CallError> {
+    pub(crate) async fn rows(
+        &self,
+        request: &ApiHistoryRows,
+        deadline: Instant,
+    ) -> Result<HistoryRows, CallError> {
         let _admitted = self.limit.enter()?;
         if request.options.splits_loads {
             return self.list(&request.history, deadline).await.map(HistoryRows::from);
         }
         if request.listed.len() > HISTORY_MAX as usize {
-            return Err(CallError::never(Code::TooLarge, format!("a page names at most {HISTORY_MAX} loads")));
+            return Err(CallError::never(
+                Code::TooLarge,
+                format!("a page names at most {HISTORY_MAX} loads"),
+            ));
         }
         let span = self.listed_span(&request.history, deadline).await?;
         let epoch = span.at.epoch;
@@ -62,7 +74,11 @@ impl Past {
 
         let (effects, loads): (Vec<_>, Vec<_>) = found.into_iter().unzip();
         let records = self.records(epoch, effects, deadline).await;
-        let rows = records.into_iter().zip(loads).map(|(record, load)| HistoryRow { record, load }).collect();
+        let rows = records
+            .into_iter()
+            .zip(loads)
+            .map(|(record, load)| HistoryRow { record, load })
+            .collect();
         Ok(HistoryRows { rows, next })
     }
 }
@@ -82,7 +98,8 @@ impl Listing<'_> {
                     continue;
                 }
                 if rows.len() == limit || names_bytes > NAMES_BYTES_MAX {
-                    let listed = self.listed.into_iter().filter(|load| load.born < effect.index).collect();
+                    let listed =
+                        self.listed.into_iter().filter(|load| load.born < effect.index).collect();
                     let until = Version { index: effect.index, ..self.span.at };
                     return Ok((rows, Some(HistoryPage { until, listed })));
                 }
@@ -91,7 +108,8 @@ impl Listing<'_> {
                     Some(load) => self.sum_up(load, effect).await?,
                     None => (effect, None),
                 };
-                names_bytes += row.1.iter().flat_map(|load| &load.files).map(String::len).sum::<usize>();
+                names_bytes +=
+                    row.1.iter().flat_map(|load| &load.files).map(String::len).sum::<usize>();
                 rows.push(row);
             }
         }
@@ -100,7 +118,8 @@ impl Listing<'_> {
 
     /// The next effects, without those in long runs of listed loads. None at the end.
     async fn next_effects(&mut self, wanted: usize) -> Result<Option<Vec<EntryEffect>>, CallError> {
-        let is_long = |(last, before): &(&LogIndex, &LogIndex)| last.0 - before.0 >= SKIPPED_ENTRIES_MIN;
+        let is_long =
+            |(last, before): &(&LogIndex, &LogIndex)| last.0 - before.0 >= SKIPPED_ENTRIES_MIN;
         while let Some((_, before)) = self.runs.range(self.span.at.index..).next()
             && *before < self.span.at.index
         {
@@ -113,8 +132,12 @@ impl Listing<'_> {
         let next_run = self.runs.range(..self.span.at.index).rev().find(is_long);
         let after = next_run.map_or(self.span.after, |(last, _)| self.span.after.max(*last));
         let wanted = wanted.max(SKIPPED_ENTRIES_MIN as usize);
-        let effects = self.past.effects(Span { after, ..self.span.clone() }, wanted as u32, self.deadline).await?;
-        self.span.at.index = effects.get(wanted - 1).map_or(after, |oldest| LogIndex(oldest.index.0 - 1));
+        let effects = self
+            .past
+            .effects(Span { after, ..self.span.clone() }, wanted as u32, self.deadline)
+            .await?;
+        self.span.at.index =
+            effects.get(wanted - 1).map_or(after, |oldest| LogIndex(oldest.index.0 - 1));
         Ok(Some(effects))
     }
 
@@ -123,7 +146,11 @@ impl Listing<'_> {
     }
 
     /// Notes the entries of a load up to one, and returns them.
-    async fn pass_over(&mut self, load: LoadId, last: LogIndex) -> Result<Vec<LogIndex>, CallError> {
+    async fn pass_over(
+        &mut self,
+        load: LoadId,
+        last: LogIndex,
+    ) -> Result<Vec<LogIndex>, CallError> {
         let entries = self.receipts.entries_of(load, last).await?;
         let runs = entries.chunk_by(|a, b| a.next() == *b);
         self.runs.extend(runs.map(|run| (run[run.len() - 1], LogIndex(run[0].0 - 1))));
@@ -136,7 +163,8 @@ impl Listing<'_> {
         let mut entries = self.pass_over(load, newest.index).await?;
         let receipts = entries.iter().flat_map(|index| self.receipts.of(*index));
         let sent = receipts.fold(0, |sum: u64, receipt| sum.saturating_add(receipt.facts));
-        let is_cheap = entries.len() == 1 || self.counted_facts.saturating_add(sent) <= COUNTED_FACTS_MAX;
+        let is_cheap =
+            entries.len() == 1 || self.counted_facts.saturating_add(sent) <= COUNTED_FACTS_MAX;
         let is_exact = is_cheap || self.is_filtered;
 
         let mut sum = EntryEffect { inserted: sent, deleted: 0, ..newest };
@@ -154,11 +182,15 @@ impl Listing<'_> {
         }
 
         let mut seen = BTreeSet::new();
-        let files = entries.iter().flat_map(|index| self.receipts.of(*index)).map(|receipt| &receipt.file);
+        let files =
+            entries.iter().flat_map(|index| self.receipts.of(*index)).map(|receipt| &receipt.file);
         let files = Vec::from_iter(files.filter(|file| seen.insert(*file)));
         let record = LoadRecord {
             id: load,
-            first: Version { index: entries.first().copied().unwrap_or(newest.index), ..self.span.at },
+            first: Version {
+                index: entries.first().copied().unwrap_or(newest.index),
+                ..self.span.at
+            },
             transactions: entries.len() as u64,
             file_count: files.len() as u64,
             files: files.into_iter().take(NAMES_MAX).cloned().collect(),
@@ -169,14 +201,20 @@ impl Listing<'_> {
 
     /// The effects of some ascending entries, newest first.
     async fn effects_of(&self, entries: &[LogIndex]) -> Result<Vec<EntryEffect>, CallError> {
-        let (Some(first), Some(last)) = (entries.first(), entries.last()) else { return Ok(Vec::new()) };
+        let (Some(first), Some(last)) = (entries.first(), entries.last()) else {
+            return Ok(Vec::new());
+        };
         let mut span = self.span.clone();
         (span.after, span.at.index) = (LogIndex(first.0 - 1), *last);
         let mut found = Vec::new();
         loop {
             let effects = self.past.effects(span.clone(), KEYS_MAX as u32, self.deadline).await?;
-            found.extend(effects.iter().filter(|effect| entries.binary_search(&effect.index).is_ok()));
-            let older = effects.get(KEYS_MAX - 1).and_then(|oldest| entries.iter().rfind(|own| **own < oldest.index));
+            found.extend(
+                effects.iter().filter(|effect| entries.binary_search(&effect.index).is_ok()),
+            );
+            let older = effects
+                .get(KEYS_MAX - 1)
+                .and_then(|oldest| entries.iter().rfind(|own| **own < oldest.index));
             match older {
                 Some(index) => span.at.index = *index,
                 None => return Ok(found),

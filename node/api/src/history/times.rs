@@ -13,12 +13,17 @@ use tokio::time::Instant;
 const SKEW_MAX: Duration = Duration::from_secs(5);
 /// How long the log nodes may take to send stamps.
 const STAMPS_WITHIN: Duration = Duration::from_secs(3);
-/// How long the status waits for times. A restarted view knows them only once it has read its last entries again.
+/// How long the status waits for times. A restarted view knows them only once it has read its last
+/// entries again.
 const PAST_WITHIN: Duration = Duration::from_secs(3);
 
 impl Past {
     /// The last version before the first entry that is stamped later than a time.
-    pub(crate) async fn version_at(&self, time: Timestamp, deadline: Instant) -> Result<Version, CallError> {
+    pub(crate) async fn version_at(
+        &self,
+        time: Timestamp,
+        deadline: Instant,
+    ) -> Result<Version, CallError> {
         let (fanout, key) = (&self.sources.fanout, MarkKey::Time(time));
         let mut at = self.versions.recent(deadline).await?;
         let oldest = self.oldest_of_cluster(at)?;
@@ -27,7 +32,10 @@ impl Past {
         // Only a later mark shows that the views have all entries up to the time.
         if marks.after.is_none() {
             if time > now().after(SKEW_MAX) {
-                return Err(CallError::never(Code::Ahead, format!("{time} is in the future: it is now {}", now())));
+                return Err(CallError::never(
+                    Code::Ahead,
+                    format!("{time} is in the future: it is now {}", now()),
+                ));
             }
             at = self.versions.tail(deadline).await?;
             marks = fanout.marks(at, key, deadline).await?;
@@ -38,7 +46,10 @@ impl Past {
         let last = marks.after.map_or(at.index, |after| LogIndex(after.index.0 - 1));
         let index = match marks.before {
             Some(before) if before.time.second() < time.second() => Some(last),
-            Some(before) => Some(self.last_until(time, before.index, Version { index: last, ..at }, deadline).await?),
+            Some(before) => Some(
+                self.last_until(time, before.index, Version { index: last, ..at }, deadline)
+                    .await?,
+            ),
             None => None,
         };
         match index.filter(|index| *index >= oldest.index) {
@@ -47,7 +58,8 @@ impl Past {
         }
     }
 
-    /// Searches the entries of one second for the last one up to a time. That at `first` is not later.
+    /// Searches the entries of one second for the last one up to a time. That at `first` is not
+    /// later.
     async fn last_until(
         &self,
         time: Timestamp,
@@ -55,7 +67,8 @@ impl Past {
         last: Version,
         deadline: Instant,
     ) -> Result<LogIndex, CallError> {
-        // Until a stamp is found, the entries may be those that the log has truncated, whose times are unknown.
+        // Until a stamp is found, the entries may be those that the log has truncated, whose times
+        // are unknown.
         let (mut found, mut has_stamps) = (first, false);
         for from in (first.0..=last.index.0).step_by(STAMPS_MAX) {
             let indexes = (from..=last.index.0).take(STAMPS_MAX).map(LogIndex).collect();
@@ -84,22 +97,40 @@ impl Past {
     /// How far back the database can be read.
     pub(crate) async fn past(&self, deadline: Instant) -> Result<history::Past, CallError> {
         // This is a part of the status, which must not wait for views.
-        let at = self.versions.recent_now().map_err(|why| CallError::never(Code::Unavailable, why.to_string()))?;
+        let at = self
+            .versions
+            .recent_now()
+            .map_err(|why| CallError::never(Code::Unavailable, why.to_string()))?;
         self.oldest_of_cluster(at)?;
         let asking = async {
             self.sources.confirm(at, deadline).await?;
             self.read_own_oldest(deadline).await;
             let oldest = self.oldest(at)?;
             let log_kept_from = self.sources.fanout.kept_from(self.log_keep).await;
-            Ok(history::Past { oldest, earliest: self.earliest(oldest, at, deadline).await?, log_kept_from })
+            Ok(history::Past {
+                oldest,
+                earliest: self.earliest(oldest, at, deadline).await?,
+                log_kept_from,
+            })
         };
-        let unknown = || CallError::never(Code::Unavailable, "the views do not report the times of their history");
+        let unknown = || {
+            CallError::never(
+                Code::Unavailable,
+                "the views do not report the times of their history",
+            )
+        };
         self.env.timeout(PAST_WITHIN, asking).await.map_err(|_| unknown())?
     }
 
     /// A time from which on all can be read, if `oldest` is the oldest version.
-    async fn earliest(&self, oldest: Version, at: Version, deadline: Instant) -> Result<Option<Timestamp>, CallError> {
-        let Marks { before, after } = self.sources.fanout.marks(at, MarkKey::Index(oldest.index), deadline).await?;
+    async fn earliest(
+        &self,
+        oldest: Version,
+        at: Version,
+        deadline: Instant,
+    ) -> Result<Option<Timestamp>, CallError> {
+        let Marks { before, after } =
+            self.sources.fanout.marks(at, MarkKey::Index(oldest.index), deadline).await?;
         // The oldest version was made within the second of the mark before it.
         let next_second = before.map(|mark| Timestamp((mark.time.second() + 1) * 1000));
         Ok(next_second.or(after.map(|mark| mark.time)))
@@ -109,7 +140,8 @@ impl Past {
 /// The true times of that entry and the next ones are unknown, so any of them may be meant.
 fn stamped_ahead(Mark { index, time }: Mark, now: Timestamp) -> CallError {
     let message = format!(
-        "entry {index} has the time {time}, but it is now {now}, so a clock is or was wrong: name a version that `beam history` lists"
+        "entry {index} has the time {time}, but it is now {now}, so a clock is or was wrong: name \
+         a version that `beam history` lists"
     );
     CallError::never(Code::Ahead, message)
 }
@@ -117,7 +149,8 @@ fn stamped_ahead(Mark { index, time }: Mark, now: Timestamp) -> CallError {
 fn too_old(time: Timestamp, earliest: Option<Timestamp>) -> CallError {
     let why = match earliest {
         Some(earliest) => format!("the history begins at {earliest}"),
-        None => "no transaction has a time yet. Times need command format 3 (`beam log upgrade 3`)".to_owned(),
+        None => "no transaction has a time yet. Times need command format 3 (`beam log upgrade 3`)"
+            .to_owned(),
     };
     CallError::never(Code::TooOld, format!("no version of {time} is known: {why}"))
 }

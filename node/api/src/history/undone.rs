@@ -1,9 +1,11 @@
 //! Which changes between two versions a revert undoes.
 //!
-//! Only an admin's revert undoes shapes and settings. Two kinds of facts in the graph of the settings stay even then:
+//! Only an admin's revert undoes shapes and settings. Two kinds of facts in the graph of the
+//! settings stay even then:
 //! - Receipts. Without its receipt, a repeated request would be applied again.
-//! - New prefixes, if several transactions are undone together with data. A load stores its prefixes after its facts,
-//!   so going back to the version of a load would otherwise keep the facts, and lose their prefixes.
+//! - New prefixes, if several transactions are undone together with data. A load stores its
+//!   prefixes after its facts, so going back to the version of a load would otherwise keep the
+//!   facts, and lose their prefixes.
 
 use super::loads::Chosen;
 use super::{IDLE_MAX, Past};
@@ -33,11 +35,17 @@ pub(super) struct Undone {
 }
 
 impl Undone {
-    pub async fn of(past: &Past, revert: &Revert, sender: &Sender, deadline: Instant) -> Result<Undone, CallError> {
+    pub async fn of(
+        past: &Past,
+        revert: &Revert,
+        sender: &Sender,
+        deadline: Instant,
+    ) -> Result<Undone, CallError> {
         let mut span = past.span(revert.after, revert.until, &revert.subset, deadline).await?;
         let selects_system = revert.subset.reverts_settings(sender.writer.user.as_ref());
         let includes_system = selects_system && sender.privilege > Privilege::Data;
-        let mut spared = HashSet::from_iter((0..=u8::MAX).map(|shelf| TermId::of(&Receipt::predicate(shelf))));
+        let mut spared =
+            HashSet::from_iter((0..=u8::MAX).map(|shelf| TermId::of(&Receipt::predicate(shelf))));
 
         match (span.graphs, includes_system) {
             (GraphChoice::Only(graph), false) if graph == RESERVED.settings => {
@@ -56,7 +64,12 @@ impl Undone {
     }
 
     /// With a load, the changes that other transactions have made between its transactions stay.
-    pub async fn choose(&mut self, past: &Past, load: Option<LoadId>, deadline: Instant) -> Result<(), CallError> {
+    pub async fn choose(
+        &mut self,
+        past: &Past,
+        load: Option<LoadId>,
+        deadline: Instant,
+    ) -> Result<(), CallError> {
         self.chosen = Chosen::of(past, load, &self.span, deadline).await?;
         Ok(())
     }
@@ -77,7 +90,8 @@ impl Undone {
 }
 
 impl Past {
-    /// The predicates of the prefixes that were added during a span of data, if it has changes and several entries.
+    /// The predicates of the prefixes that were added during a span of data, if it has changes and
+    /// several entries.
     async fn prefixes_beside_data(&self, data: &Span) -> Result<Vec<TermId>, CallError> {
         if data.after.next() >= data.at.index {
             return Ok(Vec::new());
@@ -89,7 +103,9 @@ impl Past {
         let mut added = Vec::new();
         let mut replaced = HashSet::default();
         let mut changes = self.with_terms(data.at, difference(settings));
-        while let Some((_, FactChange { inserted, fact: [_, predicate, _], .. })) = changes.try_next().await? {
+        while let Some((_, FactChange { inserted, fact: [_, predicate, _], .. })) =
+            changes.try_next().await?
+        {
             if !inserted {
                 replaced.insert(TermId::of(&predicate));
             } else if matches!(&predicate, Term::Iri(iri) if iri.starts_with(PREFIX)) {

@@ -1,16 +1,21 @@
-//! The route of open transactions into the pipeline of all writes, and the answer to a commit that is repeated.
+//! The route of open transactions into the pipeline of all writes, and the answer to a commit that
+//! is repeated.
 //!
-//! After a conflict, a transaction whose client has seen no result is planned again at the latest version. So is one at the level
-//! read committed, unless its client has seen the changes of an update. Any other conflict is for the client to resolve.
+//! After a conflict, a transaction whose client has seen no result is planned again at the latest
+//! version. So is one at the level read committed, unless its client has seen the changes of an
+//! update. Any other conflict is for the client to resolve.
 //!
-//! A node that does not hold the transaction cannot know whether a commit is still on its way to the log. So it searches the log, and
-//! aborts the transaction if it finds none. A commit that arrives after the abort is a duplicate of it, and fails.
+//! A node that does not hold the transaction cannot know whether a commit is still on its way to
+//! the log. So it searches the log, and aborts the transaction if it finds none. A commit that
+//! arrives after the abort is a duplicate of it, and fails.
 
 use super::step::{KeptStep, Progress, ReplayLog, Writer};
 use super::{Transaction, Transactions, lock};
 use crate::database::{Databases, Wanted};
 use crate::update::{Facts, Planner, refusal};
-use crate::write::{AwaitVerdict, Order, Parts, Plan, PlannedWrite, Privilege, Replan, Route, Sender, Writes};
+use crate::write::{
+    AwaitVerdict, Order, Parts, Plan, PlannedWrite, Privilege, Replan, Route, Sender, Writes,
+};
 use beam_engine::{BATCH_MAX, Rights, Source};
 use beam_fanout::exposure::Origin;
 use beam_wire::command::Verdict;
@@ -40,8 +45,8 @@ impl Transactions {
             let mut slot = transaction.progress.lock().await;
             if let Some(progress) = slot.take() {
                 if progress.writer.is_some() && !may_write {
-                    let message =
-                        "permission denied: the transaction has changes, and its user may only read. It is rolled back";
+                    let message = "permission denied: the transaction has changes, and its user \
+                                   may only read. It is rolled back";
                     return Err(CallError::never(Code::Denied, message));
                 }
                 return transaction
@@ -65,7 +70,9 @@ impl Transaction {
         rights: &CommitOptions,
         origin: &Origin,
     ) -> Result<Version, CallError> {
-        let Some(mut writer) = progress.writer.clone() else { return Ok(progress.read.unwrap_or(self.began)) };
+        let Some(mut writer) = progress.writer.clone() else {
+            return Ok(progress.read.unwrap_or(self.began));
+        };
         if rights.protects_settings {
             writer.sender.privilege = Privilege::Data;
         }
@@ -79,28 +86,48 @@ impl Transaction {
         };
         let replan = if steps.is_some() { Replan::UntilDeadline } else { Replan::Never };
         // Only the verdict shows whether an abort has come first.
-        let order = Order { sender: &writer.sender, wait: AwaitVerdict::Always, replan, deadline: origin.deadline };
+        let order = Order {
+            sender: &writer.sender,
+            wait: AwaitVerdict::Always,
+            replan,
+            deadline: origin.deadline,
+        };
         let steps = steps.unwrap_or_default();
         let first = Some(progress);
-        let mut route = Committing { transaction: self, first, steps: &steps, writer: &writer, rights, origin };
+        let mut route =
+            Committing { transaction: self, first, steps: &steps, writer: &writer, rights, origin };
 
         let writes = &self.database.writes;
-        let written = writes.commit(&mut route, order).await.map_err(|error| writer.restrict(error))?;
+        let written =
+            writes.commit(&mut route, order).await.map_err(|error| writer.restrict(error))?;
         if !matches!(written.verdict, Some(Verdict::Duplicate { .. })) {
             return Ok(written.version);
         }
-        search(writes, self.id, &self.database.sources.database.name, origin.deadline).await?.1.ok_or_else(not_open)
+        search(writes, self.id, &self.database.sources.database.name, origin.deadline)
+            .await?
+            .1
+            .ok_or_else(not_open)
     }
 
-    /// Gives the draft the read set that the level asks for. Returns whether the steps may be planned again.
+    /// Gives the draft the read set that the level asks for. Returns whether the steps may be
+    /// planned again.
     async fn isolate(&self, progress: &mut Progress, deadline: Instant) -> Result<bool, CallError> {
         let Some(seen) = lock(&self.queried).reads() else { return Ok(true) };
         let isolation = match self.isolation {
             Some(isolation) => isolation,
             None => {
-                let source = self.database.sources.at(progress.read.unwrap_or(self.began), deadline);
-                let found = source.lookup(vec![Isolation::pattern()], BATCH_MAX).await.map_err(CallError::unwritten)?;
-                found.facts.iter().map(|fact| Isolation::of_value(fact.object)).min().unwrap_or_default()
+                let source =
+                    self.database.sources.at(progress.read.unwrap_or(self.began), deadline);
+                let found = source
+                    .lookup(vec![Isolation::pattern()], BATCH_MAX)
+                    .await
+                    .map_err(CallError::unwritten)?;
+                found
+                    .facts
+                    .iter()
+                    .map(|fact| Isolation::of_value(fact.object))
+                    .min()
+                    .unwrap_or_default()
             }
         };
         match isolation {
@@ -121,7 +148,8 @@ fn check_rights(progress: &Progress, rights: &Rights) -> Result<(), CallError> {
     if progress.draft.is_within(rights) {
         return Ok(());
     }
-    let message = "permission denied: the transaction has used graphs on which its user no longer has those rights. It is rolled back";
+    let message = "permission denied: the transaction has used graphs on which its user no longer \
+                   has those rights. It is rolled back";
     Err(CallError::never(Code::Denied, message))
 }
 
@@ -159,7 +187,10 @@ impl Committing<'_> {
         Ok(progress)
     }
 
-    async fn finish(&self, Progress { read, mut draft, ahead, .. }: Progress) -> Result<Plan, CallError> {
+    async fn finish(
+        &self,
+        Progress { read, mut draft, ahead, .. }: Progress,
+    ) -> Result<Plan, CallError> {
         let Transaction { id, began, database, .. } = self.transaction;
         let at = read.unwrap_or(*began);
         let deadline = self.origin.deadline;
@@ -178,7 +209,8 @@ impl Committing<'_> {
                 let Planner { source, limits, _admitted } =
                     self.transaction.planner(at, self.writer, self.origin).await?;
                 let takes_bulks = limits.entry_facts_max.is_some();
-                let changes = draft.finish(&source, limits, &database.updates.env).await.map_err(refusal)?;
+                let changes =
+                    draft.finish(&source, limits, &database.updates.env).await.map_err(refusal)?;
                 match Facts::of(changes, *id, None, at, takes_bulks)? {
                     Facts::None => return Ok(Plan::Nothing(at)),
                     Facts::Entry(write) => return Ok(Plan::Write(write)),
@@ -189,8 +221,10 @@ impl Committing<'_> {
 
         clears.append(&mut large.planned.clears);
         database.updates.add_changes(large, at, &mut parts, deadline).await?;
-        let write: PlannedWrite =
-            parts.finish().await?.into_write(clears, |facts| facts.build(at.epoch, *id, at.index, reads))?;
+        let write: PlannedWrite = parts
+            .finish()
+            .await?
+            .into_write(clears, |facts| facts.build(at.epoch, *id, at.index, reads))?;
         Ok(Plan::Write(write))
     }
 }
@@ -214,8 +248,14 @@ async fn settle(
         return Err(not_open());
     }
 
-    let aborting =
-        async { databases.find(wanted, deadline).await?.writes.abort(id, latest.epoch, sender, deadline).await };
+    let aborting = async {
+        databases
+            .find(wanted, deadline)
+            .await?
+            .writes
+            .abort(id, latest.epoch, sender, deadline)
+            .await
+    };
     match aborting.await {
         // No entry commits after the drop of its database.
         Err(error) if error.code != Code::NoDatabase => Err(unknown(error)),
@@ -231,7 +271,9 @@ async fn search(
     deadline: Instant,
 ) -> Result<(Version, Option<Version>), CallError> {
     match writes.committed(id, database, deadline).await {
-        Ok(CommittedReply { at, committed }) => Ok((at, committed.map(|index| Version { index, ..at }))),
+        Ok(CommittedReply { at, committed }) => {
+            Ok((at, committed.map(|index| Version { index, ..at })))
+        }
         Err(error) if matches!(error.code, Code::NoDatabase | Code::OutcomeUnknown) => Err(error),
         Err(error) => Err(unknown(error)),
     }
@@ -240,6 +282,9 @@ async fn search(
 /// The error of a search or of an abort says nothing about the commit.
 fn unknown(error: CallError) -> CallError {
     tracing::debug!("the outcome of a transaction is not settled: {error}");
-    let message = format!("it is not known yet whether the transaction was committed ({})", error.code.as_str());
+    let message = format!(
+        "it is not known yet whether the transaction was committed ({})",
+        error.code.as_str()
+    );
     CallError::later(Code::OutcomeUnknown, 200, message)
 }

@@ -15,7 +15,9 @@ impl Transactions {
         let sees_all = call.grant().is_cluster_admin(client);
         let is_wanted = |record: &OpenRecord| {
             let is_visible = sees_all || record.client == *client.name();
-            is_visible && (user.is_none() || record.user == *user) && cancel.is_none_or(|id| record.id == id)
+            is_visible
+                && (user.is_none() || record.user == *user)
+                && cancel.is_none_or(|id| record.id == id)
         };
 
         let (now, mut records) = (self.env.now(), Vec::new());

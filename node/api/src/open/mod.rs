@@ -1,18 +1,21 @@
 //! Transactions over several calls.
 //!
-//! An open transaction is an update that is not finished. It lives in the memory of this node, and takes no slot and no lock between its
-//! calls. [`step`] plans its changes, [`read`] lets queries see them, and [`commit`] is its route into the pipeline of all writes.
+//! An open transaction is an update that is not finished. It lives in the memory of this node, and
+//! takes no slot and no lock between its calls. [`step`] plans its changes, [`read`] lets queries
+//! see them, and [`commit`] is its route into the pipeline of all writes.
 //!
-//! Its first read asks the log for the latest version, and its commit is one append. So it takes two round trips between datacenters
-//! for any number of steps, and one if it reads nothing.
+//! Its first read asks the log for the latest version, and its commit is one append. So it takes
+//! two round trips between datacenters for any number of steps, and one if it reads nothing.
 //!
 //! What it promises:
-//! - all steps read one version, and the commit has a conflict if anything that they have read has changed since. At a weaker
-//!   [level](Isolation), the reads of queries, and of updates that only insert, do not count;
+//! - all steps read one version, and the commit has a conflict if anything that they have read has
+//!   changed since. At a weaker [level](Isolation), the reads of queries, and of updates that only
+//!   insert, do not count;
 //! - the commit is refused unless all steps are within the rights that its user has then;
 //! - a step that writes is applied whole, or ends the transaction;
 //! - a commit that is repeated, on any node, has the outcome of the first one;
-//! - an idle or old transaction ends by itself, each is in a [`list`], and one user cannot take the room of all.
+//! - an idle or old transaction ends by itself, each is in a [`list`], and one user cannot take the
+//!   room of all.
 //!
 //! What it never does: it does not move a transaction to another node.
 
@@ -39,11 +42,13 @@ use std::time::Duration;
 use step::Progress;
 use tokio::time::Instant;
 
-/// The open transactions of one user, such as a token. An application has about one for each of its threads.
+/// The open transactions of one user, such as a token. An application has about one for each of its
+/// threads.
 const OF_USER_MAX: usize = 64;
 /// The open transactions of a client that acts for no user, such as a gateway without tokens.
 const OF_CLIENT_MAX: usize = 256;
-/// The open transactions of a node. Each takes a few KiB beside its changes, which count as the memory of queries.
+/// The open transactions of a node. Each takes a few KiB beside its changes, which count as the
+/// memory of queries.
 const ALL_MAX: usize = 4096;
 
 /// An idle transaction is refused at once, and its memory is freed within this time.
@@ -67,7 +72,8 @@ struct Transaction {
     isolation: Option<Isolation>,
     /// The database at its beginning. A later one with the same name is another.
     database: Arc<Database>,
-    /// A step takes this out, and puts it back only if it succeeds. So it is none once the transaction has ended.
+    /// A step takes this out, and puts it back only if it succeeds. So it is none once the
+    /// transaction has ended.
     progress: tokio::sync::Mutex<Option<Progress>>,
     queried: Mutex<Queried>,
     /// The memory of its changes after its last step.
@@ -103,7 +109,10 @@ impl Transactions {
         ApiBegin { user, options }: ApiBegin,
     ) -> Result<TransactionKey, CallError> {
         let owner = user.clone().map_or_else(|| Owner::Client(client.clone()), Owner::User);
-        let opened = Opened { key: TransactionKey::new(self.node.clone(), began, self.env.random_u128()), user };
+        let opened = Opened {
+            key: TransactionKey::new(self.node.clone(), began, self.env.random_u128()),
+            user,
+        };
         let id = opened.id(&database.sources.database.name);
 
         let now = self.env.now();
@@ -134,7 +143,9 @@ impl Transactions {
 
     fn find(&self, opened: &Opened, database: &DatabaseName) -> Result<InUse<'_>, CallError> {
         let open = lock(&self.open);
-        let found = open.get(&opened.id(database)).filter(|transaction| !has_expired(transaction, self.env.now()));
+        let found = open
+            .get(&opened.id(database))
+            .filter(|transaction| !has_expired(transaction, self.env.now()));
         Ok(InUse { all: self, transaction: found.ok_or_else(not_open)?.clone() })
     }
 
@@ -165,8 +176,8 @@ impl Owner {
             return Ok(());
         }
         let message = format!(
-            "`{name}` has {max} open transactions on this api node already: commit or roll back one of them. \
-             An idle one ends after {} s",
+            "`{name}` has {max} open transactions on this api node already: commit or roll back \
+             one of them. An idle one ends after {} s",
             IDLE_MAX.as_secs()
         );
         Err(CallError::never(Code::Overloaded, message))

@@ -1,7 +1,8 @@
 //! Lets a query read an open transaction, and adds what it has read to the read set.
 //!
-//! A query holds no lock while its result is read, so a client may write as it goes through the rows. A query reports its reads only
-//! at its end. If it has returned something and has not ended, the transaction counts as having read all that the query may read.
+//! A query holds no lock while its result is read, so a client may write as it goes through the
+//! rows. A query reports its reads only at its end. If it has returned something and has not ended,
+//! the transaction counts as having read all that the query may read.
 
 use super::{InUse, Transactions, lock};
 use crate::database::Database;
@@ -62,10 +63,15 @@ impl Transactions {
 
         if progress.draft.unwritten().is_none() {
             let writer = progress.writer.as_ref().expect("a draft without steps is ready");
-            let Planner { source, limits, _admitted } = transaction.planner(at, writer, origin).await?;
-            // A clone does the work, so that the transaction outlives a query that fails or is cancelled here.
-            let preparing = progress.draft.clone().step(DraftInput::PrepareToRead, &source, limits, &self.env);
-            progress.draft = preparing.await.map_err(|error| transaction.database.with_name(unreadable(error)))?;
+            let Planner { source, limits, _admitted } =
+                transaction.planner(at, writer, origin).await?;
+            // A clone does the work, so that the transaction outlives a query that fails or is
+            // cancelled here.
+            let preparing =
+                progress.draft.clone().step(DraftInput::PrepareToRead, &source, limits, &self.env);
+            progress.draft = preparing
+                .await
+                .map_err(|error| transaction.database.with_name(unreadable(error)))?;
         }
         let changes = progress.draft.unwritten().expect("the draft is ready");
         let has_updates = progress.has_updates;
@@ -77,10 +83,11 @@ impl Transactions {
 /// The engine's advice is for an update.
 fn unreadable(error: QueryError) -> CallError {
     match error {
-        QueryError::TooLarge { what, .. } => {
-            QueryError::TooLarge { what, advice: "the transaction is too large to be queried, but it can still commit" }
-                .into()
+        QueryError::TooLarge { what, .. } => QueryError::TooLarge {
+            what,
+            advice: "the transaction is too large to be queried, but it can still commit",
         }
+        .into(),
         error => refusal(error),
     }
 }

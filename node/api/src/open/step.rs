@@ -1,7 +1,8 @@
 //! The steps that write: SPARQL updates, and edits.
 //!
-//! The changes wait in a [`Draft`]. Inserts that outgrow it go ahead into the log as parts, which change nothing without their commit.
-//! No overlay has those, so the transaction can then only insert more.
+//! The changes wait in a [`Draft`]. Inserts that outgrow it go ahead into the log as parts, which
+//! change nothing without their commit. No overlay has those, so the transaction can then only
+//! insert more.
 //!
 //! Small steps are also kept as they came, so that a commit can plan them again after a conflict.
 
@@ -116,7 +117,9 @@ impl Transaction {
         let writer = Writer { sender, options: Arc::new(options) };
 
         match input {
-            Input::Update(sparql) => self.add(&mut progress, Content::Update(sparql), &writer, origin).await?,
+            Input::Update(sparql) => {
+                self.add(&mut progress, Content::Update(sparql), &writer, origin).await?
+            }
             Input::Edits(call) => {
                 let mut held = self.memory(&writer, origin)?.hold("its edits");
                 while let Some(list) = next_list(call, &mut held).await? {
@@ -133,8 +136,14 @@ impl Transaction {
         Ok(Noticed { reply: StepReply { kept_in }, notice })
     }
 
-    /// Fails as the commit would if the shapes refuse the changes. Only the commit can judge those that have left for the log.
-    async fn validate(&self, progress: &mut Progress, writer: &Writer, origin: &Origin) -> Result<(), CallError> {
+    /// Fails as the commit would if the shapes refuse the changes. Only the commit can judge those
+    /// that have left for the log.
+    async fn validate(
+        &self,
+        progress: &mut Progress,
+        writer: &Writer,
+        origin: &Origin,
+    ) -> Result<(), CallError> {
         let (writes, deadline) = (&self.database.writes, origin.deadline);
         if progress.ahead.is_some() || progress.draft.is_empty() {
             return Ok(());
@@ -148,11 +157,21 @@ impl Transaction {
         }
 
         let Planner { source, limits, _admitted } = self.planner(at, writer, origin).await?;
-        let preparing = progress.draft.clone().step(DraftInput::PrepareToRead, &source, limits.clone(), &writes.env);
+        let preparing = progress.draft.clone().step(
+            DraftInput::PrepareToRead,
+            &source,
+            limits.clone(),
+            &writes.env,
+        );
         let changes = preparing.await.map_err(refusal)?.unwritten().expect("the draft is ready");
         drop(_admitted);
-        let checked =
-            writes.check_conforms(&beam_shacl::Write::of_planned(changes.planned(), &limits)?, at, deadline).await;
+        let checked = writes
+            .check_conforms(
+                &beam_shacl::Write::of_planned(changes.planned(), &limits)?,
+                at,
+                deadline,
+            )
+            .await;
         checked.map_err(|error| writer.restrict(error))
     }
 
@@ -177,8 +196,12 @@ impl Transaction {
     ) -> Result<(), CallError> {
         progress.writer = Some(step.writer.clone());
         match &step.content {
-            Content::Update(sparql) => Box::pin(self.plan_update(progress, sparql, &step.writer, origin)).await,
-            Content::Edits(list) => Box::pin(self.plan_edits(progress, decode(list)?, &step.writer, origin)).await,
+            Content::Update(sparql) => {
+                Box::pin(self.plan_update(progress, sparql, &step.writer, origin)).await
+            }
+            Content::Edits(list) => {
+                Box::pin(self.plan_edits(progress, decode(list)?, &step.writer, origin)).await
+            }
         }
     }
 
@@ -192,20 +215,28 @@ impl Transaction {
         progress.check_is_in_memory()?;
         progress.has_updates = true;
         let updates = &self.database.updates;
-        let request = &ApiModify { sparql: sparql.to_owned(), id: self.id, options: (*writer.options).clone() };
+        let request = &ApiModify {
+            sparql: sparql.to_owned(),
+            id: self.id,
+            options: (*writer.options).clone(),
+        };
         let deadline = origin.deadline;
         let exposure = &*updates.expose(request, origin.clone()).await?;
 
         let planning = async {
             let (update, web) = updates.parse(request, exposure, deadline).await?;
-            let choices = update.choices(request.options.union_default_graph, request.options.infer);
-            let at = self.version(progress, update.needs_read() || choices.need_settings(), origin).await?;
+            let choices =
+                update.choices(request.options.union_default_graph, request.options.infer);
+            let at = self
+                .version(progress, update.needs_read() || choices.need_settings(), origin)
+                .await?;
             let settings = match choices.need_settings() {
                 true => updates.settings.at(at, deadline).await?,
                 false => Default::default(),
             };
 
-            let Planner { source, mut limits, _admitted } = self.planner(at, writer, origin).await?;
+            let Planner { source, mut limits, _admitted } =
+                self.planner(at, writer, origin).await?;
             exposure.set_evaluating(true);
             let unusable = request.options.notices.then(UnusableValues::default);
             (limits.resources.web, limits.resources.unusable) = (web, unusable.clone());
@@ -215,15 +246,20 @@ impl Transaction {
             let draft = std::mem::take(&mut progress.draft);
             let views = &updates.in_view(request, exposure, &source);
             let step = DraftInput::Update(&update, Some(views));
-            progress.draft = draft.step(step, &source, limits, &updates.env).await.map_err(refusal)?;
+            progress.draft =
+                draft.step(step, &source, limits, &updates.env).await.map_err(refusal)?;
 
             progress.unusable = unusable.as_ref().and_then(UnusableValues::notice);
 
-            let is_union = request.options.union_default_graph.or(choices.need_settings().then_some(settings.is_union));
+            let is_union = request
+                .options
+                .union_default_graph
+                .or(choices.need_settings().then_some(settings.is_union));
             progress.kept_in = None;
             if updates.may_have_notice(&update, &request.options, is_union, at, deadline).await {
                 let changes = ChangesSoFar::Open(&progress.draft);
-                let searched = Searched { update: &update, options: &request.options, changes, rights };
+                let searched =
+                    Searched { update: &update, options: &request.options, changes, rights };
                 let search_at = progress.read.map_or(SearchAt::Latest, SearchAt::Version);
                 progress.kept_in = updates.graph_that_keeps(searched, search_at, deadline).await;
             }
@@ -247,7 +283,12 @@ impl Transaction {
 
         let Planner { source, limits, _admitted } = self.planner(at, writer, origin).await?;
         let draft = std::mem::take(&mut progress.draft);
-        let planning = draft.step(DraftInput::Edits(edits), &source, limits.clone(), &self.database.updates.env);
+        let planning = draft.step(
+            DraftInput::Edits(edits),
+            &source,
+            limits.clone(),
+            &self.database.updates.env,
+        );
         progress.draft = planning.await.map_err(refusal)?;
         drop(_admitted);
 
@@ -260,19 +301,26 @@ impl Transaction {
     }
 
     /// Empties the draft into the log. Its read set stays.
-    async fn send_ahead(&self, progress: &mut Progress, at: Version, origin: &Origin) -> Result<(), CallError> {
+    async fn send_ahead(
+        &self,
+        progress: &mut Progress,
+        at: Version,
+        origin: &Origin,
+    ) -> Result<(), CallError> {
         let (mut large, _held) = progress.draft.take_large();
         progress.kept = ReplayLog::Nothing;
 
         let Ahead { facts, mut clears } = progress.ahead.take().unwrap_or_default();
         clears.append(&mut large.planned.clears);
-        let mut parts = Parts::new(&self.database.writes, self.id, at, origin.deadline).after(facts);
+        let mut parts =
+            Parts::new(&self.database.writes, self.id, at, origin.deadline).after(facts);
         self.database.updates.add_changes(large, at, &mut parts, origin.deadline).await?;
         progress.ahead = Some(Ahead { facts: parts.pause().await?, clears });
         Ok(())
     }
 
-    /// The version for a step. The first step that reads makes it the latest one, and those before it depend on none.
+    /// The version for a step. The first step that reads makes it the latest one, and those before
+    /// it depend on none.
     pub(super) async fn version(
         &self,
         progress: &mut Progress,
@@ -280,10 +328,15 @@ impl Transaction {
         origin: &Origin,
     ) -> Result<Version, CallError> {
         if reads && progress.read.is_none() {
-            let latest = self.database.writes.versions.resolve_confirmed(Position::Latest, origin.deadline).await?;
+            let latest = self
+                .database
+                .writes
+                .versions
+                .resolve_confirmed(Position::Latest, origin.deadline)
+                .await?;
             if latest.epoch != self.began.epoch {
-                let message =
-                    "the database was recovered or restored after the transaction began. Begin a new transaction";
+                let message = "the database was recovered or restored after the transaction \
+                               began. Begin a new transaction";
                 return Err(CallError::never(Code::WrongEpoch, message));
             }
             progress.read = Some(latest);
@@ -297,12 +350,20 @@ impl Transaction {
         writer: &Writer,
         origin: &Origin,
     ) -> Result<Planner<'_>, CallError> {
-        self.database.updates.planner(at, &writer.options, &writer.sender, origin.control(), origin.deadline).await
+        self.database
+            .updates
+            .planner(at, &writer.options, &writer.sender, origin.control(), origin.deadline)
+            .await
     }
 
     fn memory(&self, writer: &Writer, origin: &Origin) -> Result<Arc<Memory>, CallError> {
         let UpdateOptions { scope, tenant, .. } = &*writer.options;
-        let limits = self.database.sources.limits_under(scope, tenant.as_ref(), origin.control(), origin.deadline)?;
+        let limits = self.database.sources.limits_under(
+            scope,
+            tenant.as_ref(),
+            origin.control(),
+            origin.deadline,
+        )?;
         Ok(Memory::new(limits.memory_bytes_max, limits.resources.pool))
     }
 }
@@ -323,8 +384,9 @@ impl Progress {
         if self.ahead.is_none() {
             return Ok(());
         }
-        let message = "the transaction has inserted more than its memory holds, so it can only insert more, commit or roll back. \
-                       Read and delete before such inserts, or in another transaction";
+        let message = "the transaction has inserted more than its memory holds, so it can only \
+                       insert more, commit or roll back. Read and delete before such inserts, or \
+                       in another transaction";
         Err(CallError::never(Code::TooLarge, message))
     }
 }
@@ -358,12 +420,16 @@ impl ReplayLog {
 }
 
 /// Joins the pieces of the next list of edits. None after the last list.
-async fn next_list(call: &mut Handle<ApiStep>, held: &mut Held) -> Result<Option<Vec<u8>>, CallError> {
+async fn next_list(
+    call: &mut Handle<ApiStep>,
+    held: &mut Held,
+) -> Result<Option<Vec<u8>>, CallError> {
     let mut list = Vec::new();
     while let Some(piece) = call.item().await? {
         list.extend_from_slice(&piece.bytes);
         if list.len() > JOINED_BYTES_MAX {
-            let message = format!("a fact of the transaction has more than {} MiB", JOINED_BYTES_MAX >> 20);
+            let message =
+                format!("a fact of the transaction has more than {} MiB", JOINED_BYTES_MAX >> 20);
             return Err(CallError::never(Code::TooLarge, message));
         }
         held.resize(list.len()).map_err(refusal)?;
@@ -371,7 +437,11 @@ async fn next_list(call: &mut Handle<ApiStep>, held: &mut Held) -> Result<Option
             return Ok(Some(list));
         }
     }
-    if list.is_empty() { Ok(None) } else { Err(CallError::never(Code::Invalid, "the edits end within a list")) }
+    if list.is_empty() {
+        Ok(None)
+    } else {
+        Err(CallError::never(Code::Invalid, "the edits end within a list"))
+    }
 }
 
 fn decode(mut list: &[u8]) -> Result<Vec<Edit>, CallError> {
@@ -381,7 +451,10 @@ fn decode(mut list: &[u8]) -> Result<Vec<Edit>, CallError> {
     let mut edits = Vec::new();
     while !list.is_empty() {
         if edits.len() == EDITS_MAX {
-            return Err(CallError::never(Code::TooLarge, format!("a list has more than {EDITS_MAX} edits")));
+            return Err(CallError::never(
+                Code::TooLarge,
+                format!("a list has more than {EDITS_MAX} edits"),
+            ));
         }
         let (edit, rest) = codec::take(list)?;
         edits.push(edit);

@@ -1,4 +1,5 @@
-//! Everything that a query does: resolve its version, run it here or in a view ([`whole`]), and stream the result.
+//! Everything that a query does: resolve its version, run it here or in a view ([`whole`]), and
+//! stream the result.
 
 mod registry;
 mod resume;
@@ -66,7 +67,8 @@ pub(crate) struct Queries {
 }
 
 impl Queries {
-    /// Answers a query: a head, rows or triples, for transactions the hashes of what was read, and a summary.
+    /// Answers a query: a head, rows or triples, for transactions the hashes of what was read, and
+    /// a summary.
     pub(super) async fn query(
         &self,
         call: &mut Handle<ApiEvaluate>,
@@ -79,7 +81,8 @@ impl Queries {
         let asked = Asked { body, position, options, wanted: Wanted::Result, open };
         let deadline = origin.deadline;
         let exposure = self.requests.expose(origin, self.text_of(&asked)).await?;
-        let entry = self.registry.enter(&call.peer.hello.name, asked.body.label(), exposure.control());
+        let entry =
+            self.registry.enter(&call.peer.hello.name, asked.body.label(), exposure.control());
         let mut events = self.events(asked, &exposure, deadline);
         let answering = async {
             while let Some((event, version, [requests, hedges])) = events.try_next().await? {
@@ -97,8 +100,10 @@ impl Queries {
                             let coarse = summary.reads.coarsened().hashes_for(conflicts);
                             call.reply(&QueryReply::Reads { fine, coarse }).await?;
                         }
-                        let reply = QueryReply::Summary { facts_fetched: summary.facts, requests, hedges };
-                        call.reply_encoded(&Noticed { reply, notice: summary.notice }.encode()).await?;
+                        let reply =
+                            QueryReply::Summary { facts_fetched: summary.facts, requests, hedges };
+                        call.reply_encoded(&Noticed { reply, notice: summary.notice }.encode())
+                            .await?;
                     }
                 }
             }
@@ -107,16 +112,24 @@ impl Queries {
         entry.run(pin!(answering)).await
     }
 
-    pub(super) async fn explain(&self, call: &mut Handle<ApiPlan>, origin: Origin) -> Result<(), CallError> {
+    pub(super) async fn explain(
+        &self,
+        call: &mut Handle<ApiPlan>,
+        origin: Origin,
+    ) -> Result<(), CallError> {
         let ApiPlan { body, position, analyze, options } = call.request.clone();
         if options.open.is_some() {
-            return Err(CallError::never(Code::Unsupported, "a query cannot be explained within an open transaction"));
+            return Err(CallError::never(
+                Code::Unsupported,
+                "a query cannot be explained within an open transaction",
+            ));
         }
         let wanted = if analyze { Wanted::Analysis } else { Wanted::Plan };
         let asked = Asked { body, position, options, wanted, open: None };
         let deadline = origin.deadline;
         let exposure = self.requests.expose(origin, self.text_of(&asked)).await?;
-        let entry = self.registry.enter(&call.peer.hello.name, asked.body.label(), exposure.control());
+        let entry =
+            self.registry.enter(&call.peer.hello.name, asked.body.label(), exposure.control());
         let mut events = self.events(asked, &exposure, deadline);
         let answering = async {
             while let Some((Event::End(summary), version, _)) = events.try_next().await? {
@@ -139,7 +152,12 @@ impl Queries {
         in_database(request_text(&asked.body, &asked.options), self.sources.database.id)
     }
 
-    fn events<'a>(&'a self, asked: Asked<'a>, exposure: &'a Exposure, deadline: Instant) -> Events<'a> {
+    fn events<'a>(
+        &'a self,
+        asked: Asked<'a>,
+        exposure: &'a Exposure,
+        deadline: Instant,
+    ) -> Events<'a> {
         let is_whole = !asked.options.in_transaction
             && asked.open.is_none()
             && self.sources.can_forward(asked.body.content().len(), &asked.options.bindings)
@@ -187,19 +205,37 @@ impl Queries {
                 ));
             }
             if options.split.is_some() {
-                return Err(CallError::never(Code::Invalid, "only an api node splits a query: leave that option out"));
+                return Err(CallError::never(
+                    Code::Invalid,
+                    "only an api node splits a query: leave that option out",
+                ));
             }
             let bounded = options.bounded.take();
             let reads = options.in_transaction || open.is_some();
-            let mut limits = self.sources.limits_of(&options.scope, options.tenant.as_ref(), exposure, deadline)?;
-            limits.resources.unusable = (options.notices && !is_whole).then(UnusableValues::default);
-            let parsed = if is_whole { None } else { Some(Task::prepare(&body, &options, &limits, &self.env).await?) };
+            let mut limits = self.sources.limits_of(
+                &options.scope,
+                options.tenant.as_ref(),
+                exposure,
+                deadline,
+            )?;
+            limits.resources.unusable =
+                (options.notices && !is_whole).then(UnusableValues::default);
+            let parsed = if is_whole {
+                None
+            } else {
+                Some(Task::prepare(&body, &options, &limits, &self.env).await?)
+            };
 
             // The version comes first: calls that wait for the log hold no slot.
             exposure.set_evaluating(false);
             if parsed.as_ref().is_some_and(Task::calls_out) {
                 limits.resources.web = Some(
-                    Box::pin(self.sources.outside.enter(options.federates, options.tenant.as_ref(), deadline)).await?,
+                    Box::pin(self.sources.outside.enter(
+                        options.federates,
+                        options.tenant.as_ref(),
+                        deadline,
+                    ))
+                    .await?,
                 );
             }
             let at = match open {
@@ -207,18 +243,30 @@ impl Queries {
                 None if reads => self.versions.resolve_snapshot(position, deadline).await?,
                 None => self.versions.resolve_bounded(position, bounded, deadline).await?,
             };
-            let mut admitted = self.versions.admit_for(at, options.tenant.as_ref(), deadline).await?;
+            let mut admitted =
+                self.versions.admit_for(at, options.tenant.as_ref(), deadline).await?;
             exposure.set_evaluating(true);
-            // The result of a transaction's query is checked by the hashes of what it has read, so it need not be repeatable.
+            // The result of a transaction's query is checked by the hashes of what it has read, so
+            // it need not be repeatable.
             let repeatable = matches!(position, Position::Exact(_)) && !reads;
             // The size of a reply may depend on facts that the caller may not read.
             let shows_traffic = wanted == Wanted::Analysis && options.scope.read.is_none();
             let tally = if shows_traffic { Tally::detailed() } else { Tally::default() };
             let memory_bytes_max = limits.memory_bytes_max;
-            let source = Lookups { tally, memory_bytes_max, exposure: Some(exposure), ..self.sources.at(at, deadline) };
-            let changed = open.filter(|open| !open.changes.is_empty()).map(|open| open.changes.over(&source));
+            let source = Lookups {
+                tally,
+                memory_bytes_max,
+                exposure: Some(exposure),
+                ..self.sources.at(at, deadline)
+            };
+            let changed =
+                open.filter(|open| !open.changes.is_empty()).map(|open| open.changes.over(&source));
             let facts = changed.as_ref().map_or(&source as &dyn Source, |changed| changed);
-            let data = Remote { source: facts, facts_max: limits.facts_max, sizes: source.fanout.sizes().clone() };
+            let data = Remote {
+                source: facts,
+                facts_max: limits.facts_max,
+                sizes: source.fanout.sizes().clone(),
+            };
 
             let mut events = match &parsed {
                 Some(task) => {
@@ -226,7 +274,13 @@ impl Queries {
                     let run = move |settings| -> BoxStream<'_, Result<Event, CallError>> {
                         let (version, reads) = (Some(at), reads.then(Reads::default));
                         let limits = choices.apply(settings, limits.clone());
-                        let options = Options { wanted, version, repeatable, reads, ..Options::new(&self.env, limits) };
+                        let options = Options {
+                            wanted,
+                            version,
+                            repeatable,
+                            reads,
+                            ..Options::new(&self.env, limits)
+                        };
                         task.execute(data, options).err_into().boxed()
                     };
                     if choices.need_settings() {
@@ -246,8 +300,11 @@ impl Queries {
                     )
                 }
             };
-            let mut next =
-                self.env.timeout_at(deadline, events.try_next()).await.map_err(|_| QueryError::Deadline)??;
+            let mut next = self
+                .env
+                .timeout_at(deadline, events.try_next())
+                .await
+                .map_err(|_| QueryError::Deadline)??;
             // A query such as `ASK {}` has asked no view.
             self.sources.confirm(at, deadline).await?;
             while let Some(mut event) = next {
@@ -256,16 +313,25 @@ impl Queries {
                     (Event::End(summary), Some(unusable)) => summary.notice = unusable.notice(),
                     _ => {}
                 }
-                out.emit((event, at, [source.tally.requests() as u32, source.tally.hedges() as u32])).await;
-                let in_time =
-                    self.env.timeout_at(deadline, events.try_next()).await.map_err(|_| QueryError::Deadline)?;
+                out.emit((
+                    event,
+                    at,
+                    [source.tally.requests() as u32, source.tally.hedges() as u32],
+                ))
+                .await;
+                let in_time = self
+                    .env
+                    .timeout_at(deadline, events.try_next())
+                    .await
+                    .map_err(|_| QueryError::Deadline)?;
                 next = in_time.map_err(midway)?;
             }
             Ok(())
         }))
     }
 
-    /// The events of a query that depends on the settings. The first one waits until those are known.
+    /// The events of a query that depends on the settings. The first one waits until those are
+    /// known.
     fn by_setting<'a>(
         &'a self,
         at: Version,

@@ -37,8 +37,14 @@ struct Ended {
 }
 
 impl Ended {
-    fn recent(&self, now: Instant, erased_at: Duration) -> impl Iterator<Item = &(Instant, QueryRecord)> {
-        self.slowest.iter().filter(move |(forgotten_at, _)| now < *forgotten_at && self.erased_at == erased_at)
+    fn recent(
+        &self,
+        now: Instant,
+        erased_at: Duration,
+    ) -> impl Iterator<Item = &(Instant, QueryRecord)> {
+        self.slowest
+            .iter()
+            .filter(move |(forgotten_at, _)| now < *forgotten_at && self.erased_at == erased_at)
     }
 }
 
@@ -63,25 +69,46 @@ pub struct Entry<'a> {
 
 impl Registry {
     pub fn new(env: &Env, quarantine: Arc<Quarantine>) -> Registry {
-        Registry { env: env.clone(), quarantine, running: Sharded::default(), ended: ShardedLock::default() }
+        Registry {
+            env: env.clone(),
+            quarantine,
+            running: Sharded::default(),
+            ended: ShardedLock::default(),
+        }
     }
 
     pub fn enter(&self, client: &Name, sparql: &str, control: &Control) -> Entry<'_> {
         let (id, (alive, cancelled)) = (self.env.random_u64(), oneshot::channel());
-        let sparql = if sparql.len() <= TEXT_MAX { sparql.into() } else { sparql.chars().take(TEXT_MAX).collect() };
-        let record = QueryRecord { id, client: client.clone(), sparql, time: Duration::ZERO, outcome: None };
-        self.running
-            .of(id)
-            .insert(id, Running { record, since: self.env.now(), alive: Some(alive), control: control.clone() });
-        Entry { registry: self, id, cancelled, outcome: "abandoned", erased_at: self.quarantine.erased_at() }
+        let sparql = if sparql.len() <= TEXT_MAX {
+            sparql.into()
+        } else {
+            sparql.chars().take(TEXT_MAX).collect()
+        };
+        let record =
+            QueryRecord { id, client: client.clone(), sparql, time: Duration::ZERO, outcome: None };
+        self.running.of(id).insert(
+            id,
+            Running { record, since: self.env.now(), alive: Some(alive), control: control.clone() },
+        );
+        Entry {
+            registry: self,
+            id,
+            cancelled,
+            outcome: "abandoned",
+            erased_at: self.quarantine.erased_at(),
+        }
     }
 
     pub fn list(&self) -> Vec<QueryRecord> {
         let now = self.env.now();
         let mut all = Vec::new();
-        self.running.each().for_each(|shard| all.extend(shard.values().map(|running| running.at(now))));
+        self.running
+            .each()
+            .for_each(|shard| all.extend(shard.values().map(|running| running.at(now))));
         let ended = self.ended.read().unwrap_or_else(PoisonError::into_inner);
-        all.extend(ended.recent(now, self.quarantine.erased_at()).map(|(_, record)| record.clone()));
+        all.extend(
+            ended.recent(now, self.quarantine.erased_at()).map(|(_, record)| record.clone()),
+        );
         all
     }
 
@@ -97,7 +124,10 @@ impl Registry {
     /// Keeps a query that began after the last erasure, if it is among the slowest.
     fn remember(&self, record: QueryRecord, outcome: &str, now: Instant, erased_at: Duration) {
         let is_too_quick = |ended: &Ended| {
-            ended.recent(now, erased_at).nth(SLOWEST - 1).is_some_and(|(_, last)| last.time >= record.time)
+            ended
+                .recent(now, erased_at)
+                .nth(SLOWEST - 1)
+                .is_some_and(|(_, last)| last.time >= record.time)
         };
         if is_too_quick(&self.ended.read().unwrap_or_else(PoisonError::into_inner)) {
             return;
@@ -119,17 +149,24 @@ impl Running {
 
 impl Entry<'_> {
     /// Runs the query until it ends or is cancelled.
-    pub async fn run(mut self, query: impl Future<Output = Result<(), CallError>>) -> Result<(), CallError> {
+    pub async fn run(
+        mut self,
+        query: impl Future<Output = Result<(), CallError>>,
+    ) -> Result<(), CallError> {
         let result = tokio::select! {
             biased;
             _ = &mut self.cancelled => None,
             result = query => Some(result),
         };
         // A long step that was stopped fails before the cancellation is seen here.
-        let mut is_cancelled = || self.cancelled.try_recv() != Err(oneshot::error::TryRecvError::Empty);
+        let mut is_cancelled =
+            || self.cancelled.try_recv() != Err(oneshot::error::TryRecvError::Empty);
         let Some(result) = result.filter(|result| result.is_ok() || !is_cancelled()) else {
             self.outcome = "cancelled";
-            return Err(CallError::never(Code::Rejected, "an administrator has cancelled the query"));
+            return Err(CallError::never(
+                Code::Rejected,
+                "an administrator has cancelled the query",
+            ));
         };
         self.outcome = result.as_ref().map_or_else(|error| error.code.as_str(), |()| "ok");
         result
@@ -139,10 +176,18 @@ impl Entry<'_> {
 impl Drop for Entry<'_> {
     fn drop(&mut self) {
         let (registry, now) = (self.registry, self.registry.env.now());
-        let Some(Running { record, since, .. }) = registry.running.of(self.id).remove(&self.id) else { return };
+        let Some(Running { record, since, .. }) = registry.running.of(self.id).remove(&self.id)
+        else {
+            return;
+        };
         let began_before_erasure = self.erased_at != registry.quarantine.erased_at();
         if !began_before_erasure {
-            registry.remember(QueryRecord { time: now - since, ..record }, self.outcome, now, self.erased_at);
+            registry.remember(
+                QueryRecord { time: now - since, ..record },
+                self.outcome,
+                now,
+                self.erased_at,
+            );
         }
     }
 }

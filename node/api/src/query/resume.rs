@@ -1,7 +1,8 @@
 //! Continues a result on a replica, without the rows that were returned already.
 //!
-//! Replicas have different segments, so they may find rows in different orders. While a result is small, its chunks are kept, and
-//! their rows are skipped wherever they come. A larger one continues only if the replica begins with the same chunks.
+//! Replicas have different segments, so they may find rows in different orders. While a result is
+//! small, its chunks are kept, and their rows are skipped wherever they come. A larger one
+//! continues only if the replica begins with the same chunks.
 
 use beam_engine::{Held, Memory};
 use beam_wire::message::api::QueryReply;
@@ -36,7 +37,8 @@ pub struct Returned {
 enum Skipping {
     /// The digest of the chunks that were skipped so far.
     Chunks(Digest),
-    /// New rows wait until all old ones have come: with a LIMIT or a SAMPLE, the replica's result may be another one.
+    /// New rows wait until all old ones have come: with a LIMIT or a SAMPLE, the replica's result
+    /// may be another one.
     Rows { missing: HashMap<u128, u64>, waiting: Vec<Bytes>, held: Held },
 }
 
@@ -59,7 +61,8 @@ impl Returned {
                 false
             })?;
         }
-        self.skipping = (!missing.is_empty()).then_some(Skipping::Rows { missing, waiting: Vec::new(), held });
+        self.skipping =
+            (!missing.is_empty()).then_some(Skipping::Rows { missing, waiting: Vec::new(), held });
         Ok(())
     }
 
@@ -70,7 +73,11 @@ impl Returned {
             Some(Skipping::Chunks(digest)) => {
                 digest.add(&chunk);
                 if *digest != self.digest {
-                    return if digest.0 < self.digest.0 { Ok(Vec::new()) } else { Err(other_rows()) };
+                    return if digest.0 < self.digest.0 {
+                        Ok(Vec::new())
+                    } else {
+                        Err(other_rows())
+                    };
                 }
                 Vec::new()
             }
@@ -106,7 +113,10 @@ impl Returned {
 
 /// Filters the rows of a chunk by their hashes. None if no row is left.
 fn retain(chunk: &[u8], mut is_kept: impl FnMut(u128) -> bool) -> Result<Option<Bytes>, CallError> {
-    fn left<T: serde::Serialize>(rows: &mut Vec<T>, is_kept: &mut dyn FnMut(u128) -> bool) -> usize {
+    fn left<T: serde::Serialize>(
+        rows: &mut Vec<T>,
+        is_kept: &mut dyn FnMut(u128) -> bool,
+    ) -> usize {
         rows.retain(|row| is_kept(xxh3_128(&codec::encode(row))));
         rows.len()
     }
@@ -122,7 +132,8 @@ fn retain(chunk: &[u8], mut is_kept: impl FnMut(u128) -> bool) -> Result<Option<
 fn other_rows() -> CallError {
     CallError::elsewhere(
         Code::Unavailable,
-        "the view that ran the query has failed, and its replica cannot continue the result. Run it again",
+        "the view that ran the query has failed, and its replica cannot continue the result. Run \
+         it again",
     )
 }
 
@@ -134,11 +145,14 @@ mod tests {
     /// A row is a letter, and a chunk a word.
     fn chunks(text: &str) -> Vec<Bytes> {
         let rows = |word: &str| word.chars().map(|c| vec![Some(Term::Iri(c.into()))]).collect();
-        text.split_whitespace().map(|word| codec::encode(&QueryReply::Rows(rows(word))).into()).collect()
+        text.split_whitespace()
+            .map(|word| codec::encode(&QueryReply::Rows(rows(word))).into())
+            .collect()
     }
 
     fn returned(memory: usize, attempts: &[&str]) -> Option<Vec<Bytes>> {
-        let (mut returned, mut all) = (Returned::new(Memory::new(memory, Default::default())), Vec::new());
+        let (mut returned, mut all) =
+            (Returned::new(Memory::new(memory, Default::default())), Vec::new());
         for attempt in attempts {
             returned.restart().unwrap();
             for chunk in chunks(attempt) {

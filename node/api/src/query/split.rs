@@ -1,6 +1,8 @@
-//! Deals the ranges of a large query to the idle replicas of this datacenter, and collects their rows.
+//! Deals the ranges of a large query to the idle replicas of this datacenter, and collects their
+//! rows.
 //!
-//! [`beam_wire::message::split`] has the steps. Each range is a question of its own, which is hedged and asked again like any other.
+//! [`beam_wire::message::split`] has the steps. Each range is a question of its own, which is
+//! hedged and asked again like any other.
 
 use super::whole::{Whole, runs_whole_queries};
 use crate::source::Sources;
@@ -17,7 +19,8 @@ use bytes::Bytes;
 use futures::future::try_join_all;
 use tokio::time::Instant;
 
-/// Each further range repeats some work, such as the building of hash tables, and leaves less room for the rows of all.
+/// Each further range repeats some work, such as the building of hash tables, and leaves less room
+/// for the rows of all.
 const RANGES_MAX: usize = 8;
 
 pub(super) fn runs_ranges(view: &View) -> bool {
@@ -46,7 +49,8 @@ impl From<CallError> for NoRows {
 }
 
 impl Sources {
-    /// Whether a view should offer to split a query. This costs little, because most queries are small.
+    /// Whether a view should offer to split a query. This costs little, because most queries are
+    /// small.
     pub(super) fn may_split(&self, query: &ViewEvaluate) -> bool {
         let is_idle = |view: &&View| view.home && view.record.in_flight() == 0;
         let request_bytes = query.body.content().len() + self.fanout.sizes().get(Size::SplitBytes);
@@ -67,7 +71,9 @@ impl Sources {
         deadline: Instant,
         tally: &Tally,
     ) -> Result<Option<Collected>, CallError> {
-        let idle = Vec::from_iter(self.fanout.idle_views(whole.query.at, runs_ranges).into_iter().take(RANGES_MAX));
+        let idle = Vec::from_iter(
+            self.fanout.idle_views(whole.query.at, runs_ranges).into_iter().take(RANGES_MAX),
+        );
         if idle.len() < 2 {
             return Ok(None);
         }
@@ -77,7 +83,13 @@ impl Sources {
         let asked = ranges.into_iter().zip(idle).map(|(range, view)| async move {
             let mut query = whole.query.clone();
             query.options.split = Some(Split::Range(range));
-            self.run_range(env, &Whole { query, exposure: whole.exposure, dealt_to: Some(view) }, deadline, tally).await
+            self.run_range(
+                env,
+                &Whole { query, exposure: whole.exposure, dealt_to: Some(view) },
+                deadline,
+                tally,
+            )
+            .await
         });
         match try_join_all(asked).await {
             Ok(mut answers) => {
@@ -85,7 +97,10 @@ impl Sources {
                     answers.pop();
                 }
                 let (rows, facts): (Vec<_>, Vec<u64>) = answers.into_iter().unzip();
-                Ok(Some(Collected { finish: Split::Finish(offer.cut, rows), facts: facts.iter().sum() }))
+                Ok(Some(Collected {
+                    finish: Split::Finish(offer.cut, rows),
+                    facts: facts.iter().sum(),
+                }))
             }
             Err(NoRows::Declined) => whole.exposure.check_losses().map(|()| None),
             Err(NoRows::Failed(error)) => Err(error),
@@ -104,13 +119,17 @@ impl Sources {
         let mut found = None;
         loop {
             match chunks.next().await.inspect_err(|error| chunks.note_failure(error))? {
-                ResultChunk::Rows(reply) if found.is_none() => match codec::decode(&reply).map_err(CallError::from)? {
+                ResultChunk::Rows(reply) if found.is_none() => match codec::decode(&reply)
+                    .map_err(CallError::from)?
+                {
                     SplitReply::Rows(rows) => found = Some(rows),
                     SplitReply::Declined | SplitReply::Offer(_) => return Err(NoRows::Declined),
                 },
                 // This is a notice, which only a run of the whole query passes on to the client.
                 ResultChunk::Rows(_) => return Err(NoRows::Declined),
-                ResultChunk::End { facts, .. } => return Ok((found.ok_or(NoRows::Declined)?, facts)),
+                ResultChunk::End { facts, .. } => {
+                    return Ok((found.ok_or(NoRows::Declined)?, facts));
+                }
                 ResultChunk::Head(_) | ResultChunk::Working | ResultChunk::More { .. } => {}
             }
         }

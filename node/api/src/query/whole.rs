@@ -1,7 +1,9 @@
-//! Has a view that holds everything run a whole query, and fetches the result page by page, as fast as it is read.
+//! Has a view that holds everything run a whole query, and fetches the result page by page, as fast
+//! as it is read.
 //!
-//! The first page is hedged like a look-up. If a later one fails, the query starts again on any replica, and what was already
-//! returned is [skipped](super::resume). A view may also answer that the query is better [split](super::split).
+//! The first page is hedged like a look-up. If a later one fails, the query starts again on any
+//! replica, and what was already returned is [skipped](super::resume). A view may also answer that
+//! the query is better [split](super::split).
 
 use super::FORWARDED_BYTES_MAX;
 use super::resume::Returned;
@@ -23,13 +25,16 @@ use futures::stream::{BoxStream, StreamExt, TryStreamExt};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A view that sends nothing of a page for this long is given up. It sends heartbeats while it computes.
+/// A view that sends nothing of a page for this long is given up. It sends heartbeats while it
+/// computes.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 /// How often a query starts again without getting further.
 const RESTARTS_MAX: u32 = 3;
 
 pub(super) fn runs_whole_queries(view: &View) -> bool {
-    let holds = |space| view.status.serves.iter().any(|served| served.space == space && served.range == Range::ALL);
+    let holds = |space| {
+        view.status.serves.iter().any(|served| served.space == space && served.range == Range::ALL)
+    };
     released::runs_whole_queries(&view.record.support()) && Space::ALL.into_iter().all(holds)
 }
 
@@ -59,10 +64,12 @@ impl Sources {
         tally: &'a Tally,
     ) -> BoxStream<'a, Result<Event, CallError>> {
         Box::pin(try_fn_stream(move |out| async move {
-            let memory = Memory::new(self.limits.memory_bytes_max, self.limits.resources.pool.clone());
+            let memory =
+                Memory::new(self.limits.memory_bytes_max, self.limits.resources.pool.clone());
             query.options.split = self.may_split(&query).then_some(Split::Allowed);
             let mut whole = Whole { query, exposure, dealt_to: None };
-            let (mut returned, mut has_head, mut restarts, mut facts_of_ranges) = (Returned::new(memory), false, 0, 0);
+            let (mut returned, mut has_head, mut restarts, mut facts_of_ranges) =
+                (Returned::new(memory), false, 0, 0);
             'runs: loop {
                 let mut chunks = self.chunks(env, &whole, deadline, tally).await?;
                 let mut notice = None;
@@ -79,9 +86,16 @@ impl Sources {
                             if !has_head && whole.query.options.split == Some(Split::Allowed) =>
                         {
                             drop(chunks);
-                            let collected =
-                                Box::pin(self.run_ranges(env, &whole, &offer_in(&rows)?, deadline, tally)).await?;
-                            facts_of_ranges = collected.as_ref().map_or(0, |collected| collected.facts);
+                            let collected = Box::pin(self.run_ranges(
+                                env,
+                                &whole,
+                                &offer_in(&rows)?,
+                                deadline,
+                                tally,
+                            ))
+                            .await?;
+                            facts_of_ranges =
+                                collected.as_ref().map_or(0, |collected| collected.facts);
                             whole.query.options.split = collected.map(|collected| collected.finish);
                             continue 'runs;
                         }
@@ -101,11 +115,21 @@ impl Sources {
                         }
                         Ok(ResultChunk::End { facts, mut plan }) => {
                             returned.end()?;
-                            plan.iter_mut().take(1).for_each(|root| root.traffic = tally.take_traffic());
-                            out.emit(Event::End(Summary { facts: facts + facts_of_ranges, plan, reads, notice })).await;
+                            plan.iter_mut()
+                                .take(1)
+                                .for_each(|root| root.traffic = tally.take_traffic());
+                            out.emit(Event::End(Summary {
+                                facts: facts + facts_of_ranges,
+                                plan,
+                                reads,
+                                notice,
+                            }))
+                            .await;
                             return Ok(());
                         }
-                        Ok(ResultChunk::Head(_) | ResultChunk::Working | ResultChunk::More { .. }) => {}
+                        Ok(
+                            ResultChunk::Head(_) | ResultChunk::Working | ResultChunk::More { .. },
+                        ) => {}
                         Err(error) => break exposure.panics.count(error),
                     }
                 };
@@ -129,7 +153,8 @@ impl Sources {
         tally: &'a Tally,
     ) -> Result<Chunks<'a>, CallError> {
         let fanout = &*self.fanout;
-        let (views, page): (Vec<_>, Vec<_>) = fanout.ask(query, deadline, tally).await?.found.into_iter().unzip();
+        let (views, page): (Vec<_>, Vec<_>) =
+            fanout.ask(query, deadline, tally).await?.found.into_iter().unzip();
         let view = views.into_iter().flatten().next().and_then(|node| fanout.views().find(&node));
         let pass = view.as_ref().map(|view| query.exposure.resume(&view.node));
         Ok(Chunks { env, fanout, view, pass, page: page.into_iter(), deadline, tally })
@@ -155,15 +180,23 @@ impl Chunks<'_> {
     }
 
     pub async fn next(&mut self) -> Result<ResultChunk, CallError> {
-        let lost = || CallError::elsewhere(Code::Unavailable, "the view that runs the query does not answer");
+        let lost = || {
+            CallError::elsewhere(Code::Unavailable, "the view that runs the query does not answer")
+        };
         let silent = |_| CallError { code: Code::Disconnected, ..lost() };
         let chunk = self.page.next().ok_or_else(lost)?;
         if let ResultChunk::More { cursor } = chunk {
             let (view, mut page) = (self.view.as_ref().ok_or_else(lost)?, Vec::new());
-            let mut replies =
-                self.fanout.views().call(view, Asking::Page, ViewNext { cursor, close: false }, self.deadline);
+            let mut replies = self.fanout.views().call(
+                view,
+                Asking::Page,
+                ViewNext { cursor, close: false },
+                self.deadline,
+            );
             [self.tally, &*self.fanout.total].iter().for_each(|tally| tally.add(1, false));
-            while let Some(reply) = self.env.timeout(SILENCE_MAX, replies.try_next()).await.map_err(silent)?? {
+            while let Some(reply) =
+                self.env.timeout(SILENCE_MAX, replies.try_next()).await.map_err(silent)??
+            {
                 page.push(reply);
             }
             self.page = page.into_iter();
@@ -174,9 +207,16 @@ impl Chunks<'_> {
 
 impl Drop for Chunks<'_> {
     fn drop(&mut self) {
-        if let (Some(view), Some(ResultChunk::More { cursor })) = (&self.view, self.page.next_back()) {
+        if let (Some(view), Some(ResultChunk::More { cursor })) =
+            (&self.view, self.page.next_back())
+        {
             let deadline = self.env.now() + SILENCE_MAX;
-            let closing = self.fanout.views().call(view, Asking::Page, ViewNext { cursor, close: true }, deadline);
+            let closing = self.fanout.views().call(
+                view,
+                Asking::Page,
+                ViewNext { cursor, close: true },
+                deadline,
+            );
             // If this fails, the cursor expires.
             self.env.tasks().serve("api.close", closing.for_each(|_| async {})).detach();
         }
@@ -196,7 +236,12 @@ impl Question for Whole<'_> {
     type Found = (Option<Name>, ResultChunk);
 
     fn topic(&self) -> Topic<'_> {
-        Topic { asking: Asking::Query, at: self.query.at, space: Some(Space::Subject), wanted: &[Range::ALL] }
+        Topic {
+            asking: Asking::Query,
+            at: self.query.at,
+            space: Some(Space::Subject),
+            wanted: &[Range::ALL],
+        }
     }
 
     fn exposure(&self) -> Option<&Exposure> {

@@ -6,7 +6,9 @@ use crate::write::Sender;
 use beam_wire::CallError;
 use beam_wire::internal::HandleInternals;
 use beam_wire::message::api::{ApiLoad, ApiPlace, ApiStatus};
-use beam_wire::message::contain::{ApiProgress, ApiProgressReply, ApiQuarantine, ApiRetry, NodeSuspects};
+use beam_wire::message::contain::{
+    ApiProgress, ApiProgressReply, ApiQuarantine, ApiRetry, NodeSuspects,
+};
 use beam_wire::message::database::{ApiChangeDatabase, ApiDatabases};
 use beam_wire::message::health::ApiHealth;
 use beam_wire::message::history::ApiVersionAt;
@@ -23,11 +25,17 @@ pub(super) async fn place(served: &Served<'_>, call: &mut Handle<ApiPlace>) -> R
     served.api.versions.complete(call.request.place).await
 }
 
-pub(super) async fn version_at(served: &Served<'_>, call: &mut Handle<ApiVersionAt>) -> Reply<ApiVersionAt> {
+pub(super) async fn version_at(
+    served: &Served<'_>,
+    call: &mut Handle<ApiVersionAt>,
+) -> Reply<ApiVersionAt> {
     served.api.databases.default.history.version_at(call.request.time, served.deadline).await
 }
 
-pub(super) async fn databases(served: &Served<'_>, call: Handle<ApiDatabases>) -> Result<(), CallError> {
+pub(super) async fn databases(
+    served: &Served<'_>,
+    call: Handle<ApiDatabases>,
+) -> Result<(), CallError> {
     served.api.databases.list(call, served.deadline).await
 }
 
@@ -37,34 +45,49 @@ pub(super) async fn change_database(
 ) -> Reply<ApiChangeDatabase> {
     let databases = &served.api.databases;
     let sender = Sender::of_empty(&call.peer.identity, call.request.user.clone());
-    let (version, dropped) = databases.default.writes.change_catalog(&call.request, &sender, served.deadline).await?;
+    let (version, dropped) =
+        databases.default.writes.change_catalog(&call.request, &sender, served.deadline).await?;
     if let Some(dropped) = dropped {
         databases.close_dropped(&dropped);
     }
     Ok(version)
 }
 
-pub(super) async fn queries(served: &Served<'_>, call: Handle<ApiQueries>) -> Result<(), CallError> {
+pub(super) async fn queries(
+    served: &Served<'_>,
+    call: Handle<ApiQueries>,
+) -> Result<(), CallError> {
     served.api.databases.default.queries.list_queries(call).await
 }
 
-pub(super) async fn transactions(served: &Served<'_>, call: Handle<ApiTransactions>) -> Result<(), CallError> {
+pub(super) async fn transactions(
+    served: &Served<'_>,
+    call: Handle<ApiTransactions>,
+) -> Result<(), CallError> {
     served.api.transactions.list(call).await
 }
 
 pub(super) async fn retry(served: &Served<'_>, call: &mut Handle<ApiRetry>) -> Reply<ApiRetry> {
     // Only a check of other nodes costs anything.
-    let _admitted = (!call.request.nodes.is_empty()).then(|| served.api.inquiries.enter()).transpose()?;
+    let _admitted =
+        (!call.request.nodes.is_empty()).then(|| served.api.inquiries.enter()).transpose()?;
     served.api.requests.retry(call.trace.trace, &call.request.nodes).await
 }
 
-pub(super) async fn progress(served: &Served<'_>, call: &mut Handle<ApiProgress>) -> Reply<ApiProgress> {
+pub(super) async fn progress(
+    served: &Served<'_>,
+    call: &mut Handle<ApiProgress>,
+) -> Reply<ApiProgress> {
     let api = served.api;
-    let is_evaluating = api.requests.is_evaluating(&api.status.views, call.trace.trace, served.deadline).await;
+    let is_evaluating =
+        api.requests.is_evaluating(&api.status.views, call.trace.trace, served.deadline).await;
     Ok(ApiProgressReply { is_evaluating })
 }
 
-pub(super) async fn quarantine(served: &Served<'_>, call: &mut Handle<ApiQuarantine>) -> Reply<ApiQuarantine> {
+pub(super) async fn quarantine(
+    served: &Served<'_>,
+    call: &mut Handle<ApiQuarantine>,
+) -> Reply<ApiQuarantine> {
     let mut suspects = served.api.quarantine.quarantined();
     if !call.grant().sees_cluster() {
         suspects.clear();
@@ -101,7 +124,10 @@ pub(super) async fn ready(served: &Served<'_>, call: &mut Handle<ApiReady>) -> R
     crate::ready::check(&served.api.databases.default, &call.request, served.deadline).await
 }
 
-pub(super) async fn backups(served: &Served<'_>, call: &mut Handle<ApiBackupDetails>) -> Reply<ApiBackupDetails> {
+pub(super) async fn backups(
+    served: &Served<'_>,
+    call: &mut Handle<ApiBackupDetails>,
+) -> Reply<ApiBackupDetails> {
     served.api.backups.answer(call.request.archived, served.deadline).await
 }
 

@@ -12,7 +12,8 @@ use beam_wire::message::loads::{ApiFindLoad, ApiHistoryRows};
 use beam_wire::message::log::Place;
 use beam_wire::message::options::ApiAddPrefixes;
 use beam_wire::message::request::{
-    ApiEvaluate, ApiModify, ApiPlan, DifferenceRequest, RevertRequest, TransactRequest, VersionRequest, WatchRequest,
+    ApiEvaluate, ApiModify, ApiPlan, DifferenceRequest, RevertRequest, TransactRequest,
+    VersionRequest, WatchRequest,
 };
 use beam_wire::message::space::ApiSize;
 use beam_wire::quic::Handle;
@@ -24,9 +25,13 @@ pub(super) async fn evaluate(
     call: &mut Handle<ApiEvaluate>,
 ) -> Result<(), CallError> {
     let origin = served.origin.clone();
-    let Some(opened) = &call.request.options.open else { return database.queries.query(call, origin, None).await };
+    let Some(opened) = &call.request.options.open else {
+        return database.queries.query(call, origin, None).await;
+    };
 
-    let reading = Box::pin(served.api.transactions.read(opened, &database.sources.database.name, &origin)).await?;
+    let reading =
+        Box::pin(served.api.transactions.read(opened, &database.sources.database.name, &origin))
+            .await?;
     let is_replaced = reading.database().sources.database.id != database.sources.database.id;
     match reading.database().queries.query(call, origin, Some(&reading)).await {
         // The caller would look for the database that has the name now, and find this one again.
@@ -38,11 +43,17 @@ pub(super) async fn evaluate(
     }
 }
 
-pub(super) async fn plan((served, database): InDatabase<'_>, call: &mut Handle<ApiPlan>) -> Result<(), CallError> {
+pub(super) async fn plan(
+    (served, database): InDatabase<'_>,
+    call: &mut Handle<ApiPlan>,
+) -> Result<(), CallError> {
     database.queries.explain(call, served.origin.clone()).await
 }
 
-pub(super) async fn graph((served, database): InDatabase<'_>, call: &mut Handle<ApiGraph>) -> Result<(), CallError> {
+pub(super) async fn graph(
+    (served, database): InDatabase<'_>,
+    call: &mut Handle<ApiGraph>,
+) -> Result<(), CallError> {
     database.graphs.graph(call, served.deadline).await
 }
 
@@ -61,15 +72,24 @@ pub(super) async fn version(
     versions.in_this_log(Place::of(version)).await
 }
 
-pub(super) async fn indexes((served, database): InDatabase<'_>, _: &mut Handle<ApiAllIndexes>) -> Reply<ApiAllIndexes> {
+pub(super) async fn indexes(
+    (served, database): InDatabase<'_>,
+    _: &mut Handle<ApiAllIndexes>,
+) -> Reply<ApiAllIndexes> {
     served.api.indexes.announce_latest(&database.sources, served.deadline).await
 }
 
-pub(super) async fn size((served, database): InDatabase<'_>, _: &mut Handle<ApiSize>) -> Reply<ApiSize> {
+pub(super) async fn size(
+    (served, database): InDatabase<'_>,
+    _: &mut Handle<ApiSize>,
+) -> Reply<ApiSize> {
     database.writes.quota.size(served.deadline).await
 }
 
-pub(super) async fn modify((served, database): InDatabase<'_>, call: &mut Handle<ApiModify>) -> Result<(), CallError> {
+pub(super) async fn modify(
+    (served, database): InDatabase<'_>,
+    call: &mut Handle<ApiModify>,
+) -> Result<(), CallError> {
     let sender = Sender::of_update(&call.peer.identity, &call.request.options);
     let outcome = database.updates.update(&call.request, &sender, served.origin.clone()).await?;
     call.reply_encoded(&outcome.encode()).await
@@ -102,7 +122,10 @@ pub(super) async fn committed(
     call.reply(&reply).await
 }
 
-pub(super) async fn past((served, database): InDatabase<'_>, _: &mut Handle<ApiPast>) -> Reply<ApiPast> {
+pub(super) async fn past(
+    (served, database): InDatabase<'_>,
+    _: &mut Handle<ApiPast>,
+) -> Reply<ApiPast> {
     database.history.past(served.deadline).await
 }
 
@@ -127,11 +150,17 @@ pub(super) async fn difference(
     database.history.difference(call, served.deadline).await
 }
 
-pub(super) async fn revert((served, database): InDatabase<'_>, call: Handle<RevertRequest>) -> Result<(), CallError> {
+pub(super) async fn revert(
+    (served, database): InDatabase<'_>,
+    call: Handle<RevertRequest>,
+) -> Result<(), CallError> {
     let sender = Sender::of_revert(&call.peer.identity, &call.request);
     database.history.revert(call, &sender, served.deadline).await
 }
 
-pub(super) async fn watch((_, database): InDatabase<'_>, call: Handle<WatchRequest>) -> Result<(), CallError> {
+pub(super) async fn watch(
+    (_, database): InDatabase<'_>,
+    call: Handle<WatchRequest>,
+) -> Result<(), CallError> {
     database.watches.watch(call).await
 }

@@ -1,6 +1,7 @@
 //! The table of the calls that an api node answers.
 //!
-//! `cluster.rs` has the handlers of calls about the whole cluster, and `database.rs` those for one database.
+//! `cluster.rs` has the handlers of calls about the whole cluster, and `database.rs` those for one
+//! database.
 
 mod cluster;
 mod database;
@@ -19,13 +20,16 @@ use beam_wire::message::indexes::ApiAllIndexes;
 use beam_wire::message::kind::{Admission, Server, about};
 use beam_wire::message::loads::{ApiFindLoad, ApiHistoryRows};
 use beam_wire::message::metrics::ApiMetrics;
-use beam_wire::message::open::{ApiBegin, ApiCommit, ApiKeepAlive, ApiRollback, ApiStep, ApiTransactions};
+use beam_wire::message::open::{
+    ApiBegin, ApiCommit, ApiKeepAlive, ApiRollback, ApiStep, ApiTransactions,
+};
 use beam_wire::message::options::ApiAddPrefixes;
 use beam_wire::message::ownership::ApiBackupDetails;
 use beam_wire::message::query::ApiQueries;
 use beam_wire::message::repairs::ApiRepairs;
 use beam_wire::message::request::{
-    ApiEvaluate, ApiModify, ApiPlan, DifferenceRequest, RevertRequest, TransactRequest, VersionRequest, WatchRequest,
+    ApiEvaluate, ApiModify, ApiPlan, DifferenceRequest, RevertRequest, TransactRequest,
+    VersionRequest, WatchRequest,
 };
 use beam_wire::message::space::ApiSize;
 use beam_wire::message::vitals::{ApiReady, ApiVitals};
@@ -41,7 +45,8 @@ use tokio::time::Instant;
 
 use crate::open::serve as open;
 
-/// The deadline of calls that set none: longer than interactive users wait, and short enough to free resources.
+/// The deadline of calls that set none: longer than interactive users wait, and short enough to
+/// free resources.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The node, and what it knows of one call apart from its request.
@@ -108,15 +113,21 @@ impl ApiRole {
         let origin = Origin::of(&call, deadline, control.clone());
         let env = api.env.clone();
         let answering = Box::pin(async move {
-            // A refusal must cost next to nothing. The future of the call itself is large, and is boxed after it.
+            // A refusal must cost next to nothing. The future of the call itself is large, and is
+            // boxed after it.
             let _admitted = api.admit(call.kind, deadline)?;
             answer(&Served { api: &api, origin, deadline }, call).await
         });
         Box::pin(async move { control.supervise(&env, answering).await })
     }
 
-    /// Refuses a call at once if the node has too many of its kind. The call holds the permit, if there is one, until it ends.
-    fn admit(&self, kind: Kind, deadline: Instant) -> Result<Option<SemaphorePermit<'_>>, CallError> {
+    /// Refuses a call at once if the node has too many of its kind. The call holds the permit, if
+    /// there is one, until it ends.
+    fn admit(
+        &self,
+        kind: Kind,
+        deadline: Instant,
+    ) -> Result<Option<SemaphorePermit<'_>>, CallError> {
         let Server::Api(admission) = about(kind).server else { return Ok(None) };
         // Queries and updates take their slot later, once their version is known.
         if matches!(admission, Admission::Query | Admission::Update) {

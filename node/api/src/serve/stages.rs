@@ -9,7 +9,8 @@ use beam_wire::message::indexes::ApiAllIndexes;
 use beam_wire::message::loads::{ApiFindLoad, ApiHistoryRows};
 use beam_wire::message::options::ApiAddPrefixes;
 use beam_wire::message::request::{
-    ApiEvaluate, ApiModify, ApiPlan, DifferenceRequest, RevertRequest, TransactRequest, VersionRequest, WatchRequest,
+    ApiEvaluate, ApiModify, ApiPlan, DifferenceRequest, RevertRequest, TransactRequest,
+    VersionRequest, WatchRequest,
 };
 use beam_wire::message::space::ApiSize;
 use beam_wire::quic::Handle;
@@ -56,8 +57,9 @@ positions! { it:
 /// What the handler of a call for one database gets.
 pub(super) type InDatabase<'a> = (&'a Served<'a>, &'a Database);
 
-/// Runs a handler, and runs it again if it fails with `NoDatabase` and the name now means another database. So the handler may return
-/// that error only while it has changed nothing and sent no reply.
+/// Runs a handler, and runs it again if it fails with `NoDatabase` and the name now means another
+/// database. So the handler may return that error only while it has changed nothing and sent no
+/// reply.
 pub(super) async fn in_database<C: DatabaseCall>(
     served: &Served<'_>,
     call: Unopened<C>,
@@ -94,13 +96,15 @@ async fn attempt<C: DatabaseCall, T>(
     Err(wanted.unsettled())
 }
 
-/// The stage of a handler that cannot run again. Its database is first confirmed at the position of the call.
+/// The stage of a handler that cannot run again. Its database is first confirmed at the position of
+/// the call.
 pub(super) async fn confirmed<C: DatabaseCall>(
     served: &Served<'_>,
     call: Unopened<C>,
     handler: impl for<'a> FnOnce(InDatabase<'a>, Handle<C>) -> Answer<'a>,
 ) -> Result<(), CallError> {
-    let (database, call) = served.api.databases.confirmed(call.call, served.deadline, C::position).await?;
+    let (database, call) =
+        served.api.databases.confirmed(call.call, served.deadline, C::position).await?;
     handler((served, &database), call).await.map_err(|error| database.with_name(error))
 }
 

@@ -1,9 +1,10 @@
 //! What an api node does about the [settings](beam_wire::settings) of the database.
 //!
-//! [`read`] reads those that change answers, and [`prefixes`] is the one change of them that every writer may make.
+//! [`read`] reads those that change answers, and [`prefixes`] is the one change of them that every
+//! writer may make.
 //!
-//! Views apply these facts like all others, so views of any release stay equal. An api node of an older release would ignore the
-//! settings, so none is written while there is one.
+//! Views apply these facts like all others, so views of any release stay equal. An api node of an
+//! older release would ignore the settings, so none is written while there is one.
 
 mod prefixes;
 mod read;

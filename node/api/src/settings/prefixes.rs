@@ -7,12 +7,18 @@ use beam_wire::own::own_statement;
 use beam_wire::settings::{PREFIX, PREFIXES_MAX, SETTINGS_GRAPH, check_prefix};
 use std::collections::BTreeMap;
 
-/// The update that does it. Its conditions make it a transaction, so of two loads at once only one defines a name.
+/// The update that does it. Its conditions make it a transaction, so of two loads at once only one
+/// defines a name.
 pub(crate) fn adding_prefixes(request: &ApiAddPrefixes) -> ApiModify {
-    let is_valid =
-        |(name, namespace): &&(String, String)| check_prefix(name, namespace).is_ok() && check_iri(namespace).is_ok();
-    let by_name: BTreeMap<_, _> = request.prefixes.iter().filter(is_valid).take(PREFIXES_MAX).cloned().collect();
-    let rows: String = by_name.iter().map(|(name, namespace)| format!("(<{PREFIX}{name}> <{namespace}>) ")).collect();
+    let is_valid = |(name, namespace): &&(String, String)| {
+        check_prefix(name, namespace).is_ok() && check_iri(namespace).is_ok()
+    };
+    let by_name: BTreeMap<_, _> =
+        request.prefixes.iter().filter(is_valid).take(PREFIXES_MAX).cloned().collect();
+    let rows: String = by_name
+        .iter()
+        .map(|(name, namespace)| format!("(<{PREFIX}{name}> <{namespace}>) "))
+        .collect();
     let setting = |rest: &str| format!("GRAPH <{SETTINGS_GRAPH}> {{ <{SETTINGS_GRAPH}> {rest} }}");
     let [new, same_name, any] = ["?name ?namespace", "?name ?other", "?p ?o"].map(setting);
     let sparql = format!(

@@ -1,7 +1,8 @@
 //! Reads the settings at the version of a query, without making the query wait.
 //!
-//! They are looked up once for each version. Meanwhile the query runs with the values that were read last, and nothing of its result is
-//! used until the look-up has confirmed those. Only after a change of the settings does a query start again.
+//! They are looked up once for each version. Meanwhile the query runs with the values that were
+//! read last, and nothing of its result is used until the look-up has confirmed those. Only after a
+//! change of the settings does a query start again.
 
 use super::Settings;
 use beam_engine::Source;
@@ -18,7 +19,8 @@ use tokio::time::Instant;
 
 /// More than the versions that concurrent queries read.
 const VERSIONS_MAX: usize = 64;
-/// A database that is replaced by another one has the same versions again, so no value is kept for long.
+/// A database that is replaced by another one has the same versions again, so no value is kept for
+/// long.
 const AGE_MAX: Duration = Duration::from_secs(10);
 
 /// How old the settings may be where they only decide about a notice.
@@ -42,7 +44,9 @@ impl Readings {
     /// The value at a version, which all queries of that version share.
     fn at(&self, at: Version, now: Instant) -> Arc<OnceCell<QuerySettings>> {
         let mut recent = self.recent.lock().expect("no holder panics");
-        if let Some(reading) = recent.iter().rev().find(|reading| reading.at == at && now - reading.began < AGE_MAX) {
+        if let Some(reading) =
+            recent.iter().rev().find(|reading| reading.at == at && now - reading.began < AGE_MAX)
+        {
             return reading.settings.clone();
         }
         if recent.len() == VERSIONS_MAX {
@@ -93,12 +97,25 @@ impl Settings {
     }
 
     /// The settings at a version.
-    pub(crate) async fn at(&self, at: Version, deadline: Instant) -> Result<QuerySettings, CallError> {
-        self.readings.at(at, self.env.now()).get_or_try_init(|| self.read(at, deadline)).await.copied()
+    pub(crate) async fn at(
+        &self,
+        at: Version,
+        deadline: Instant,
+    ) -> Result<QuerySettings, CallError> {
+        self.readings
+            .at(at, self.env.now())
+            .get_or_try_init(|| self.read(at, deadline))
+            .await
+            .copied()
     }
 
-    /// The settings at any version that was read lately, or else at this one. So many writes share one look-up.
-    pub(crate) async fn lately(&self, at: Version, deadline: Instant) -> Result<QuerySettings, CallError> {
+    /// The settings at any version that was read lately, or else at this one. So many writes share
+    /// one look-up.
+    pub(crate) async fn lately(
+        &self,
+        at: Version,
+        deadline: Instant,
+    ) -> Result<QuerySettings, CallError> {
         match self.readings.lately(self.env.now()) {
             Some(settings) => Ok(settings),
             None => self.at(at, deadline).await,
@@ -107,8 +124,9 @@ impl Settings {
 
     async fn read(&self, at: Version, deadline: Instant) -> Result<QuerySettings, CallError> {
         let source = self.sources.at(at, deadline);
-        let settings =
-            QuerySettings::of(&source.lookup(QuerySettings::patterns().into(), beam_engine::BATCH_MAX).await?.facts);
+        let settings = QuerySettings::of(
+            &source.lookup(QuerySettings::patterns().into(), beam_engine::BATCH_MAX).await?.facts,
+        );
         *self.readings.last.lock().expect("no holder panics") = settings;
         Ok(settings)
     }

@@ -1,9 +1,11 @@
-//! Counts the bytes of the inserts that this node has admitted, so that it knows which of them a report cannot include yet.
+//! Counts the bytes of the inserts that this node has admitted, so that it knows which of them a
+//! report cannot include yet.
 
 use beam_wire::LogIndex;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-/// The bytes of all inserts that were admitted, and of those whose append has ended. Both sums only grow.
+/// The bytes of all inserts that were admitted, and of those whose append has ended. Both sums only
+/// grow.
 #[derive(Default)]
 pub(super) struct Ledger(Mutex<(u64, Position)>);
 

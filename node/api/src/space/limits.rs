@@ -1,4 +1,5 @@
-//! How many bytes may be admitted, given what the nodes have reported: decided here, without I/O and without a clock.
+//! How many bytes may be admitted, given what the nodes have reported: decided here, without I/O
+//! and without a clock.
 
 use super::ledger::Position;
 use beam_wire::message::space::{NodeSpaceReply, Room};
@@ -7,7 +8,8 @@ use beam_wire::{Name, Space};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// An insert takes at most about so many times its bytes in a view: a short fact has 13 bytes in a command and 25 in segments.
+/// An insert takes at most about so many times its bytes in a view: a short fact has 13 bytes in a
+/// command and 25 in segments.
 const VIEW_GROWTH: u64 = 2;
 
 /// What a node has reported.
@@ -19,7 +21,8 @@ pub(super) struct Report {
 }
 
 impl Report {
-    /// `asked` is the position of the ledger when the node was asked, and `before` its previous report.
+    /// `asked` is the position of the ledger when the node was asked, and `before` its previous
+    /// report.
     pub fn new(reply: NodeSpaceReply, asked: Position, before: Option<&Report>) -> Report {
         // A view that lacks the newest insert counts only with the bytes of its previous report.
         let is_behind = reply.instances.iter().any(|view| view.applied < asked.newest);
@@ -78,7 +81,10 @@ impl Limits {
 
     /// The bytes that inserts may still take on the last replica of a range.
     pub fn room_in_views(&self) -> u64 {
-        self.0.iter().find(|limit| limit.disk == Disk::Views).map_or(u64::MAX, |limit| limit.room.for_inserts())
+        self.0
+            .iter()
+            .find(|limit| limit.disk == Disk::Views)
+            .map_or(u64::MAX, |limit| limit.room.for_inserts())
     }
 
     /// Returns the shortage of room, or none if so many bytes fit after all that were admitted.
@@ -98,22 +104,32 @@ fn of_views(reports: &BTreeMap<Name, Report>) -> Option<Limit> {
         Limit { disk: Disk::Views, node: node.clone(), room, counted_bytes: report.in_views_bytes }
     };
     let replicas_in = |space: Space| {
-        let views =
-            reports.iter().flat_map(|(node, report)| report.reply.instances.iter().map(move |view| (node, view)));
-        let served = views.flat_map(|(node, view)| view.serves.iter().map(move |served| (served, node)));
+        let views = reports
+            .iter()
+            .flat_map(|(node, report)| report.reply.instances.iter().map(move |view| (node, view)));
+        let served =
+            views.flat_map(|(node, view)| view.serves.iter().map(move |served| (served, node)));
         overlay(&Vec::from_iter(
-            served.filter(|(served, _)| served.space == space).map(|(served, node)| (served.range, node)),
+            served
+                .filter(|(served, _)| served.space == space)
+                .map(|(served, node)| (served.range, node)),
         ))
     };
     let ranges = Space::ALL.into_iter().flat_map(replicas_in);
-    let best = ranges.filter_map(|(_, nodes)| nodes.into_iter().map(limit_of).max_by_key(Limit::end_bytes));
+    let best = ranges
+        .filter_map(|(_, nodes)| nodes.into_iter().map(limit_of).max_by_key(Limit::end_bytes));
     best.min_by_key(Limit::end_bytes)
 }
 
 /// The log node with the most room in the majority that has the least.
 fn of_log(reports: &BTreeMap<Name, Report>, log_nodes: usize) -> Option<Limit> {
     let limit_of = |(node, report): (&Name, &Report)| {
-        Some(Limit { disk: Disk::Log, node: node.clone(), room: report.reply.log?, counted_bytes: report.in_log_bytes })
+        Some(Limit {
+            disk: Disk::Log,
+            node: node.clone(),
+            room: report.reply.log?,
+            counted_bytes: report.in_log_bytes,
+        })
     };
     let mut limits = Vec::from_iter(reports.iter().filter_map(limit_of));
     limits.sort_by_key(Limit::end_bytes);
@@ -128,12 +144,14 @@ impl fmt::Display for Shortage {
                 "all replicas of a partition are",
                 "Delete facts, drop a graph or a database, or give the views larger disks",
             ),
-            Disk::Log => ("the disks of most log nodes are", "Free space there, or run `beam log truncate`"),
+            Disk::Log => {
+                ("the disks of most log nodes are", "Free space there, or run `beam log truncate`")
+            }
         };
         write!(
             f,
-            "{what} too full for this write. {node} has {} MiB free, and keeps {} MiB in reserve. {remedy}. Reads and \
-             deletes still work, and inserts resume by themselves",
+            "{what} too full for this write. {node} has {} MiB free, and keeps {} MiB in reserve. \
+             {remedy}. Reads and deletes still work, and inserts resume by themselves",
             room.free_bytes >> 20,
             room.reserve_bytes.div_ceil(1 << 20),
         )
@@ -154,14 +172,19 @@ mod tests {
     /// A view of one of two partitions, at entry 7.
     fn view(partition: u32, room_bytes: u64) -> NodeSpaceReply {
         let serves = vec![Served { space: Space::Subject, range: Range::partition(partition, 2) }];
-        let view = ViewSpace { serves, applied: LogIndex(7), database_bytes: 0, uncommitted: Vec::new() };
+        let view =
+            ViewSpace { serves, applied: LogIndex(7), database_bytes: 0, uncommitted: Vec::new() };
         NodeSpaceReply { log: None, views: room(room_bytes), instances: vec![view] }
     }
 
     /// The most bytes that are admitted if these nodes report, of which three are log nodes.
     fn admitted(replies: Vec<NodeSpaceReply>) -> Option<u64> {
-        let report =
-            |(number, reply)| (Name::new(format!("n{number}")).unwrap(), Report::new(reply, Position::default(), None));
+        let report = |(number, reply)| {
+            (
+                Name::new(format!("n{number}")).unwrap(),
+                Report::new(reply, Position::default(), None),
+            )
+        };
         let limits = Limits::of(&replies.into_iter().enumerate().map(report).collect(), 3);
         (0..1000).find(|bytes| limits.shortage(0, bytes + 1).is_some())
     }
@@ -171,7 +194,8 @@ mod tests {
         assert_eq!(admitted(vec![view(0, 0), view(0, 600), view(1, 400), view(1, 200)]), Some(200));
         assert_eq!(admitted(vec![view(0, 0), view(1, 400)]), Some(0));
 
-        let log = |room_bytes| NodeSpaceReply { log: room(room_bytes), ..NodeSpaceReply::default() };
+        let log =
+            |room_bytes| NodeSpaceReply { log: room(room_bytes), ..NodeSpaceReply::default() };
         assert_eq!(admitted(vec![log(900), log(0), log(300), view(0, 800)]), Some(300));
         assert_eq!(admitted(vec![log(0)]), None, "nodes that do not report may have room");
     }

@@ -1,14 +1,16 @@
 //! Refuses inserts before a disk is full, while deletes, drops, erases and settings still pass.
 //!
-//! Replicas have the same data, so they fill together, and the drop that would free them must first pass all entries before it. So
-//! this node asks the log nodes and the views for their room, and admits an insert only if it fits on the last replica of each range,
-//! and on a majority of the log nodes. Between two reports, a [`ledger`] counts what it has admitted itself. The reserves of the disks
-//! cover what other api nodes admit meanwhile.
+//! Replicas have the same data, so they fill together, and the drop that would free them must first
+//! pass all entries before it. So this node asks the log nodes and the views for their room, and
+//! admits an insert only if it fits on the last replica of each range, and on a majority of the log
+//! nodes. Between two reports, a [`ledger`] counts what it has admitted itself. The reserves of the
+//! disks cover what other api nodes admit meanwhile.
 //!
-//! The same reports give the size of a database for its [`quota`], and the [`uncommitted`] transactions whose parts take room in the
-//! [`accounts`] of their owners.
+//! The same reports give the size of a database for its [`quota`], and the [`uncommitted`]
+//! transactions whose parts take room in the [`accounts`] of their owners.
 //!
-//! All of it is approximate. No verdict depends on it, and a node that does not report is taken to have room.
+//! All of it is approximate. No verdict depends on it, and a node that does not report is taken to
+//! have room.
 
 mod accounts;
 mod ledger;
@@ -42,7 +44,8 @@ const ASK_AGAIN_AFTER: Duration = Duration::from_millis(50);
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 /// How long an insert that may not fit waits until the views have applied those before it.
 const WAIT_MAX: Duration = Duration::from_secs(5);
-/// A log is short of room when less than so many reserves are left for inserts. A fast writer takes some seconds to fill them.
+/// A log is short of room when less than so many reserves are left for inserts. A fast writer takes
+/// some seconds to fill them.
 const SHORT_RESERVES: u64 = 2;
 
 /// What this node knows of the disks of the cluster.
@@ -85,7 +88,8 @@ impl Space {
         Space { env: env.clone(), peers, directory, datacenter, ledger, known, wanted }
     }
 
-    /// Admits an entry that inserts so many bytes of facts, before compression. They count until the views have applied the entry.
+    /// Admits an entry that inserts so many bytes of facts, before compression. They count until
+    /// the views have applied the entry.
     pub async fn admit(&self, bytes: u64, deadline: Instant) -> Result<Admitted, CallError> {
         if is_planted(Bug::InsertsFillViews) {
             return Ok(self.ledger.admit(bytes));
@@ -115,9 +119,12 @@ impl Space {
         self.known.update_silently(|known| known.accounts.charge(key, user, self.env.now()));
     }
 
-    /// Refuses a part that inserts facts if the owners of its transaction hold their share of the room.
+    /// Refuses a part that inserts facts if the owners of its transaction hold their share of the
+    /// room.
     pub fn check_accounts(&self, key: Key) -> Result<(), CallError> {
-        self.known.read(|known| known.accounts.check(key, known.uncommitted(), known.limits.room_in_views()))
+        self.known.read(|known| {
+            known.accounts.check(key, known.uncommitted(), known.limits.room_in_views())
+        })
     }
 
     /// Whether the disk of a log node is so full that the log should retain no more than it must.
@@ -144,12 +151,19 @@ impl Space {
                 let log_nodes = self.directory.nodes_everywhere(Role::Log).len();
                 let mut accounts = std::mem::take(&mut known.accounts);
                 accounts.retain(known.uncommitted(), asked);
-                *known = SpaceState { asked: Some(asked), limits: Limits::of(&reports, log_nodes), reports, accounts };
+                *known = SpaceState {
+                    asked: Some(asked),
+                    limits: Limits::of(&reports, log_nodes),
+                    reports,
+                    accounts,
+                };
             });
 
             self.env.sleep(ASK_AGAIN_AFTER).await;
             while self.env.timeout(ASK_EVERY, self.wanted.notified()).await.is_err() {
-                if self.ledger.admitted_bytes() > before.appended_bytes || self.env.now() >= asked + IDLE_ASK_EVERY {
+                if self.ledger.admitted_bytes() > before.appended_bytes
+                    || self.env.now() >= asked + IDLE_ASK_EVERY
+                {
                     break;
                 }
             }
@@ -158,15 +172,25 @@ impl Space {
 
     fn nodes(&self, roles: impl IntoIterator<Item = Role>) -> Vec<NodeAddress> {
         let all = roles.into_iter().flat_map(|role| self.directory.nodes_everywhere(role));
-        BTreeMap::from_iter(all.map(|address| (address.node.clone(), address))).into_values().collect()
+        BTreeMap::from_iter(all.map(|address| (address.node.clone(), address)))
+            .into_values()
+            .collect()
     }
 
     /// The replies of the nodes that respond.
-    async fn ask(&self, nodes: Vec<NodeAddress>, database: Option<DatabaseId>) -> Vec<(Name, NodeSpaceReply)> {
+    async fn ask(
+        &self,
+        nodes: Vec<NodeAddress>,
+        database: Option<DatabaseId>,
+    ) -> Vec<(Name, NodeSpaceReply)> {
         let deadline = self.env.now() + ANSWER_WITHIN;
         let ask = |address: NodeAddress| async move {
             let asking = async {
-                self.peers.peer(&address.target(), Lane::Calls).await?.ask(&NodeSpace { database }, deadline).await
+                self.peers
+                    .peer(&address.target(), Lane::Calls)
+                    .await?
+                    .ask(&NodeSpace { database }, deadline)
+                    .await
             };
             let reply = self.env.timeout_at(deadline, asking).await.ok()?.ok()?;
             Some((address.node, reply))

@@ -1,7 +1,8 @@
-//! The quota of a database: a setting that limits the size of one replica of its live facts and uncommitted parts.
+//! The quota of a database: a setting that limits the size of one replica of its live facts and
+//! uncommitted parts.
 //!
-//! An insert is admitted while the database is below its quota, so the last one may exceed it. Small inserts wait for no view unless
-//! the quota is near.
+//! An insert is admitted while the database is below its quota, so the last one may exceed it.
+//! Small inserts wait for no view unless the quota is near.
 
 use super::Space;
 use super::ledger::{Admitted, Ledger};
@@ -21,7 +22,8 @@ const FRESH_FOR: Duration = Duration::from_secs(2);
 /// After this time, a large insert waits for that.
 const USABLE_FOR: Duration = Duration::from_secs(10);
 const READ_WITHIN: Duration = Duration::from_secs(2);
-/// The pause before the size is read again, while inserts that may reach the quota are on their way.
+/// The pause before the size is read again, while inserts that may reach the quota are on their
+/// way.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// See the top of this file.
@@ -58,7 +60,12 @@ impl Quota {
     }
 
     /// Admits an entry that inserts so many bytes of facts.
-    pub async fn admit(self: &Arc<Self>, bytes: u64, is_large: bool, deadline: Instant) -> Result<Admitted, CallError> {
+    pub async fn admit(
+        self: &Arc<Self>,
+        bytes: u64,
+        is_large: bool,
+        deadline: Instant,
+    ) -> Result<Admitted, CallError> {
         let env = &self.space.env;
         let began = env.now();
         let age = self.known().filter(|known| !known.is_outdated).map(|known| began - known.read);
@@ -70,12 +77,16 @@ impl Quota {
 
         loop {
             let known = *self.known();
-            let Some(CachedUsage { read, usage: Some(usage), .. }) = known else { return Ok(self.ledger.admit(bytes)) };
+            let Some(CachedUsage { read, usage: Some(usage), .. }) = known else {
+                return Ok(self.ledger.admit(bytes));
+            };
             let on_their_way = self.ledger.admitted_bytes() - usage.counted_bytes;
             if usage.used_bytes + on_their_way < usage.quota_bytes {
                 return Ok(self.ledger.admit(bytes));
             }
-            if usage.used_bytes >= usage.quota_bytes && read >= began || env.now() + PAUSE >= deadline {
+            if usage.used_bytes >= usage.quota_bytes && read >= began
+                || env.now() + PAUSE >= deadline
+            {
                 return Err(self.refusal(usage));
             }
             if read >= began {
@@ -97,8 +108,9 @@ impl Quota {
     fn refusal(&self, usage: Usage) -> CallError {
         let name = &self.sources.database.name;
         no_room(format_args!(
-            "the database `{name}` takes {} KiB with the transactions that are on their way, and its quota is {} KiB. Write less, \
-             delete facts, or have an admin run `beam config set quota SIZE --database {name}`",
+            "the database `{name}` takes {} KiB with the transactions that are on their way, and \
+             its quota is {} KiB. Write less, delete facts, or have an admin run `beam config set \
+             quota SIZE --database {name}`",
             usage.used_bytes >> 10,
             usage.quota_bytes >> 10
         ))
@@ -146,8 +158,12 @@ impl Quota {
     pub async fn size(&self, deadline: Instant) -> Result<u64, CallError> {
         let latest = self.versions.resolve(Position::Latest, deadline).await?;
         self.sources.confirm(latest, deadline).await?;
-        let silent =
-            |_| CallError::elsewhere(Code::Unavailable, "no view has reported the size of the database in time");
+        let silent = |_| {
+            CallError::elsewhere(
+                Code::Unavailable,
+                "no view has reported the size of the database in time",
+            )
+        };
         self.space.env.timeout_at(deadline, self.size_at(latest)).await.map_err(silent)
     }
 
@@ -160,7 +176,9 @@ impl Quota {
         loop {
             let replies = self.space.ask(nodes.clone(), Some(self.sources.database.id)).await;
             let views = replies.into_iter().flat_map(|(_, reply)| reply.instances);
-            if let Some(used_bytes) = size_of_one_replica(views.filter(|view| view.applied >= latest.index)) {
+            if let Some(used_bytes) =
+                size_of_one_replica(views.filter(|view| view.applied >= latest.index))
+            {
                 return used_bytes;
             }
             self.space.env.sleep(PAUSE).await;
@@ -180,9 +198,20 @@ impl Quota {
         if facts.is_empty() {
             return Ok(None);
         }
-        let (inline, stored): (Vec<_>, Vec<_>) = facts.iter().map(|fact| fact.object).partition(|id| id.is_inline());
-        let stored = source.terms_within(stored, 1 << 20).await?.unwrap_or_default().into_iter().map(|(_, term)| term);
-        Ok(inline.iter().filter_map(TermId::inline).chain(stored).filter_map(|value| quota_of(&value)).min())
+        let (inline, stored): (Vec<_>, Vec<_>) =
+            facts.iter().map(|fact| fact.object).partition(|id| id.is_inline());
+        let stored = source
+            .terms_within(stored, 1 << 20)
+            .await?
+            .unwrap_or_default()
+            .into_iter()
+            .map(|(_, term)| term);
+        Ok(inline
+            .iter()
+            .filter_map(TermId::inline)
+            .chain(stored)
+            .filter_map(|value| quota_of(&value))
+            .min())
     }
 }
 
@@ -190,7 +219,8 @@ impl Quota {
 fn size_of_one_replica(views: impl Iterator<Item = ViewSpace>) -> Option<u64> {
     let (mut bytes, mut replicas) = (0.0, 0.0);
     for view in views {
-        let points = view.serves.iter().map(|served| (served.range.last.0 - served.range.first.0) as f64);
+        let points =
+            view.serves.iter().map(|served| (served.range.last.0 - served.range.first.0) as f64);
         replicas += points.sum::<f64>() / u64::MAX as f64 / beam_wire::Space::ALL.len() as f64;
         bytes += view.database_bytes as f64;
     }

@@ -1,8 +1,9 @@
 //! Frees the parts of transactions that will not be committed, by appending a [`Release`].
 //!
-//! A writer that knows of the failure releases them at once. For all others, each api node watches what the views report, and releases
-//! a transaction that has got no part for [`ABANDONED_AFTER`]. So a writer that pauses for longer appends an empty part now and then:
-//! this node does that for those that it [holds](Hold), and the SDK for its own.
+//! A writer that knows of the failure releases them at once. For all others, each api node watches
+//! what the views report, and releases a transaction that has got no part for [`ABANDONED_AFTER`].
+//! So a writer that pauses for longer appends an empty part now and then: this node does that for
+//! those that it [holds](Hold), and the SDK for its own.
 
 use super::Space;
 use super::accounts::Key;
@@ -40,15 +41,37 @@ pub(crate) struct Hold {
 }
 
 impl Sweeper {
-    pub fn new(node: Name, space: Arc<Space>, log: RemoteLog, format: Arc<FormatInForce>) -> Arc<Sweeper> {
-        Arc::new(Sweeper { node, space, appender: log.appender(), log, format, held: Mutex::default() })
+    pub fn new(
+        node: Name,
+        space: Arc<Space>,
+        log: RemoteLog,
+        format: Arc<FormatInForce>,
+    ) -> Arc<Sweeper> {
+        Arc::new(Sweeper {
+            node,
+            space,
+            appender: log.appender(),
+            log,
+            format,
+            held: Mutex::default(),
+        })
     }
 
-    pub fn hold(self: &Arc<Self>, database: DatabaseId, id: TransactionId, epoch: Epoch) -> Arc<Hold> {
+    pub fn hold(
+        self: &Arc<Self>,
+        database: DatabaseId,
+        id: TransactionId,
+        epoch: Epoch,
+    ) -> Arc<Hold> {
         let (key, mut held) = ((database, id), self.held());
         held.retain(|_, hold| hold.strong_count() > 0);
         held.get(&key).and_then(Weak::upgrade).unwrap_or_else(|| {
-            let hold = Arc::new(Hold { sweeper: self.clone(), key, epoch, is_released_at_end: false.into() });
+            let hold = Arc::new(Hold {
+                sweeper: self.clone(),
+                key,
+                epoch,
+                is_released_at_end: false.into(),
+            });
             held.insert(key, Arc::downgrade(&hold));
             hold
         })
@@ -59,9 +82,15 @@ impl Sweeper {
     }
 
     /// Appends a release.
-    pub async fn release(&self, database: DatabaseId, release: Release, epoch: Epoch) -> Result<Version, CallError> {
+    pub async fn release(
+        &self,
+        database: DatabaseId,
+        release: Release,
+        epoch: Epoch,
+    ) -> Result<Version, CallError> {
         self.format.check_has_releases(epoch).await?;
-        // After a marked entry, the leader takes no later part for a copy of one that is released here.
+        // After a marked entry, the leader takes no later part for a copy of one that is released
+        // here.
         let fence = Fence { checked_at: LogIndex(0), is_marked: true };
         let stamp = Stamp::untimed(Writer { client: self.node.clone(), user: None });
         let body = stamp.put_with(fence, &Envelope::In(database).put_on(&release.body()));
@@ -77,8 +106,11 @@ impl Sweeper {
             env.sleep(LOOK_EVERY).await;
             let uncommitted = self.space.known.read(|known| known.uncommitted().to_vec());
             // No writer is to blame for the time in which the log takes no parts.
-            let tail =
-                if uncommitted.is_empty() { None } else { self.log.tail(true, env.now() + APPEND_WITHIN).await.ok() };
+            let tail = if uncommitted.is_empty() {
+                None
+            } else {
+                self.log.tail(true, env.now() + APPEND_WITHIN).await.ok()
+            };
             let Some(Version { epoch, .. }) = tail else {
                 seen.clear();
                 continue;
@@ -90,30 +122,41 @@ impl Sweeper {
                 let since = known.map_or(env.now(), |(_, since)| *since);
                 seen.insert((database, id), (last, since));
 
-                let is_held = self.held().get(&(database, id)).is_some_and(|hold| hold.strong_count() > 0);
+                let is_held =
+                    self.held().get(&(database, id)).is_some_and(|hold| hold.strong_count() > 0);
                 let outcome = match env.now() - since {
                     idle if is_held && idle >= RENEW_EVERY => self.renew(database, id).await,
                     idle if idle >= ABANDONED_AFTER => {
-                        let released = self.release(database, Release { id, up_to: last }, epoch).await;
-                        released.inspect(|_| tracing::info!("released {} KiB of an abandoned transaction", bytes >> 10))
+                        let released =
+                            self.release(database, Release { id, up_to: last }, epoch).await;
+                        released.inspect(|_| {
+                            tracing::info!(
+                                "released {} KiB of an abandoned transaction",
+                                bytes >> 10
+                            )
+                        })
                     }
                     _ => continue,
                 };
                 if let Err(error) = outcome {
-                    tracing::debug!("the parts of an uncommitted transaction stay as they are: {error}");
+                    tracing::debug!(
+                        "the parts of an uncommitted transaction stay as they are: {error}"
+                    );
                 }
             }
         }
     }
 
     async fn renew(&self, database: DatabaseId, id: TransactionId) -> Result<Version, CallError> {
-        let body = Envelope::In(database).put_on(&Command::Part(PartBuilder::new().build(id)).encode());
+        let body =
+            Envelope::In(database).put_on(&Command::Part(PartBuilder::new().build(id)).encode());
         self.appender.append(body, self.space.env.now() + APPEND_WITHIN).await
     }
 }
 
 impl Hold {
-    /// Says whether no attempt, here or on another node, can commit the parts once this node is done with them.
+    /// Says whether no attempt, here or on another node, can commit the parts once this node is
+    /// done with them.
     pub fn release_at_end(&self, is_released: bool) {
         self.is_released_at_end.store(is_released, Relaxed);
     }
@@ -128,7 +171,9 @@ impl Drop for Hold {
         let releasing = async move {
             let release = Release { id, up_to: LogIndex(u64::MAX) };
             if let Err(error) = sweeper.release(database, release, epoch).await {
-                tracing::debug!("the parts of a transaction that has ended stay for some minutes: {error}");
+                tracing::debug!(
+                    "the parts of a transaction that has ended stay for some minutes: {error}"
+                );
             }
         };
         self.sweeper.space.env.tasks().serve("api.release", releasing).detach();

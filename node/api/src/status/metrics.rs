@@ -12,17 +12,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// A node that takes longer is reported as down. A connection around the world and a call fit into it.
+/// A node that takes longer is reported as down. A connection around the world and a call fit into
+/// it.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How long to wait for a connection to a node that did not answer last time. Connecting goes on afterwards.
+/// How long to wait for a connection to a node that did not answer last time. Connecting goes on
+/// afterwards.
 const RECONNECT_TIMEOUT: Duration = Duration::from_millis(100);
 
 impl Status {
     pub(crate) async fn metrics(&self) -> ApiMetricsReply {
         let began = self.env.now();
         let nodes = self.ask_all(&NodeMetrics).await;
-        *self.silent() = nodes.iter().filter(|node| node.status.is_err()).map(|node| node.node.clone()).collect();
+        *self.silent() = nodes
+            .iter()
+            .filter(|node| node.status.is_err())
+            .map(|node| node.node.clone())
+            .collect();
         ApiMetricsReply { nodes, age: self.env.now() - began }
     }
 
@@ -31,16 +37,24 @@ impl Status {
         self.ask_all(&NodeVitals).await.into_iter().filter_map(|node| node.status.ok()).collect()
     }
 
-    /// Asks every node that DNS names. A node that stays down does not delay the answers of the others.
+    /// Asks every node that DNS names. A node that stays down does not delay the answers of the
+    /// others.
     async fn ask_all<C: Call>(&self, call: &C) -> Vec<NodeStatus<C::Reply>> {
         let Status { env, peers, directory, .. } = self;
         let began = env.now();
-        let nodes = [Role::Log, Role::View, Role::Api].into_iter().flat_map(|role| directory.nodes_everywhere(role));
-        let nodes: BTreeMap<Name, NodeAddress> = nodes.map(|address| (address.node.clone(), address)).collect();
+        let nodes = [Role::Log, Role::View, Role::Api]
+            .into_iter()
+            .flat_map(|role| directory.nodes_everywhere(role));
+        let nodes: BTreeMap<Name, NodeAddress> =
+            nodes.map(|address| (address.node.clone(), address)).collect();
         let asked = nodes.into_values().map(|address| async move {
-            let within = if self.silent().contains(&address.node) { RECONNECT_TIMEOUT } else { TIMEOUT };
-            let status = match env.timeout(within, peers.peer(&address.target(), Lane::Calls)).await {
-                Ok(Ok(peer)) => peer.ask(call, began + TIMEOUT).await.map_err(|error| error.message),
+            let within =
+                if self.silent().contains(&address.node) { RECONNECT_TIMEOUT } else { TIMEOUT };
+            let status = match env.timeout(within, peers.peer(&address.target(), Lane::Calls)).await
+            {
+                Ok(Ok(peer)) => {
+                    peer.ask(call, began + TIMEOUT).await.map_err(|error| error.message)
+                }
                 Ok(Err(error)) => Err(error.message),
                 Err(_) => Err("connecting timed out".to_owned()),
             };

@@ -23,12 +23,19 @@ const SETTINGS_SKIPPED_MAX: usize = 64;
 const RECOUNTED_MAX: usize = 1 << 16;
 
 /// Whether some clears are known to delete nothing.
-pub(super) async fn are_empty(source: &dyn Source, clears: &[GraphPattern]) -> Result<bool, CallError> {
+pub(super) async fn are_empty(
+    source: &dyn Source,
+    clears: &[GraphPattern],
+) -> Result<bool, CallError> {
     Ok(count_by_reading(source, clears, SETTINGS_SKIPPED_MAX).await? == Some(0))
 }
 
-/// The number of facts that some clears delete at exactly the source's version; none if they are too many to read.
-pub(super) async fn recount_cleared(source: &dyn Source, clears: &[GraphPattern]) -> Result<Option<u64>, CallError> {
+/// The number of facts that some clears delete at exactly the source's version; none if they are
+/// too many to read.
+pub(super) async fn recount_cleared(
+    source: &dyn Source,
+    clears: &[GraphPattern],
+) -> Result<Option<u64>, CallError> {
     if clears.is_empty() {
         return Ok(Some(0));
     }
@@ -47,14 +54,22 @@ async fn count_by_reading(
 }
 
 impl Updates {
-    /// The number of facts that some clears delete; none if counting takes too long. The views count at their newest
-    /// version from `at` on, so this is of no use once the clears are committed.
-    pub(super) async fn count_cleared(&self, clears: &[GraphPattern], at: Version, deadline: Instant) -> Option<u64> {
-        let has_all_named = clears.iter().any(|graphs| matches!(graphs, GraphPattern::Any | GraphPattern::AnyNamed));
-        let has_default = clears.iter().any(|graphs| graphs.matches(&TermId::DEFAULT_GRAPH));
-        let named = clears
+    /// The number of facts that some clears delete; none if counting takes too long. The views
+    /// count at their newest version from `at` on, so this is of no use once the clears are
+    /// committed.
+    pub(super) async fn count_cleared(
+        &self,
+        clears: &[GraphPattern],
+        at: Version,
+        deadline: Instant,
+    ) -> Option<u64> {
+        let has_all_named = clears
             .iter()
-            .filter_map(|graphs| if let GraphPattern::Named(graph) = graphs { Some(*graph) } else { None });
+            .any(|graphs| matches!(graphs, GraphPattern::Any | GraphPattern::AnyNamed));
+        let has_default = clears.iter().any(|graphs| graphs.matches(&TermId::DEFAULT_GRAPH));
+        let named = clears.iter().filter_map(|graphs| {
+            if let GraphPattern::Named(graph) = graphs { Some(*graph) } else { None }
+        });
         let named = BTreeSet::from_iter(named);
 
         // No graph may count twice.
@@ -62,15 +77,24 @@ impl Updates {
         let mut spared = Vec::new();
         if has_all_named {
             counted.push(GraphPattern::AnyNamed);
-            spared
-                .extend(RESERVED.system().into_iter().filter(|graph| !named.contains(graph)).map(GraphPattern::Named));
+            spared.extend(
+                RESERVED
+                    .system()
+                    .into_iter()
+                    .filter(|graph| !named.contains(graph))
+                    .map(GraphPattern::Named),
+            );
         } else {
             counted.extend(named.into_iter().map(GraphPattern::Named));
         }
 
         let now = self.env.now();
         let until = now + COUNT_TIMEOUT.min(deadline.saturating_duration_since(now) / 2);
-        Some(self.count(&counted, at, until).await?.saturating_sub(self.count(&spared, at, until).await?))
+        Some(
+            self.count(&counted, at, until)
+                .await?
+                .saturating_sub(self.count(&spared, at, until).await?),
+        )
     }
 
     async fn count(&self, graphs: &[GraphPattern], at: Version, deadline: Instant) -> Option<u64> {
@@ -94,11 +118,22 @@ impl Question for CountAll {
     type Found = u64;
 
     fn topic(&self) -> Topic<'_> {
-        Topic { asking: Asking::Scan, at: self.at, space: Some(Space::Subject), wanted: &[Range::ALL] }
+        Topic {
+            asking: Asking::Scan,
+            at: self.at,
+            space: Some(Space::Subject),
+            wanted: &[Range::ALL],
+        }
     }
 
     fn request(&self, range: Range) -> ViewCount {
-        ViewCount { at: self.at, space: Space::Subject, range, patterns: self.patterns.clone(), limit: u64::MAX }
+        ViewCount {
+            at: self.at,
+            space: Space::Subject,
+            range,
+            patterns: self.patterns.clone(),
+            limit: u64::MAX,
+        }
     }
 
     fn take(&self, _: &ViewCount, reply: Counts) -> Result<Vec<u64>, CallError> {

@@ -1,4 +1,5 @@
-//! Lets a view that holds everything run the WHERE of an update, as it runs a [whole query](crate::query).
+//! Lets a view that holds everything run the WHERE of an update, as it runs a [whole
+//! query](crate::query).
 
 use super::Updates;
 use beam_engine::{Event, Limits, QueryError, WholeViews};
@@ -34,7 +35,14 @@ impl Updates {
         exposure: &'a Exposure,
         source: &'a Lookups<'_>,
     ) -> InView<'a> {
-        InView { updates: self, request, exposure, at: source.at, deadline: source.deadline, tally: &source.tally }
+        InView {
+            updates: self,
+            request,
+            exposure,
+            at: source.at,
+            deadline: source.deadline,
+            tally: &source.tally,
+        }
     }
 }
 
@@ -43,19 +51,30 @@ impl WholeViews for InView<'_> {
         &self.request.sparql
     }
 
-    fn solutions(&self, operation: String, limits: &Limits) -> Option<BoxStream<'_, Result<Event, QueryError>>> {
+    fn solutions(
+        &self,
+        operation: String,
+        limits: &Limits,
+    ) -> Option<BoxStream<'_, Result<Event, QueryError>>> {
         let Updates { env, sources, .. } = self.updates;
         let asked = &self.request.options;
         let views = sources.fanout.views().table();
-        let know_option =
-            views.iter().all(|view| view.record.support().has_option(Kind::ViewEvaluate, SOLVES_UPDATE_TAG));
-        if !know_option || !sources.has_whole_views() || !sources.can_forward(operation.len(), &asked.bindings) {
+        let know_option = views
+            .iter()
+            .all(|view| view.record.support().has_option(Kind::ViewEvaluate, SOLVES_UPDATE_TAG));
+        if !know_option
+            || !sources.has_whole_views()
+            || !sources.can_forward(operation.len(), &asked.bindings)
+        {
             return None;
         }
 
         let options = QueryOptions {
             base_iri: asked.base_iri.clone(),
-            scope: Scope { memory_bytes: Some(limits.memory_bytes_max as u64), ..asked.scope.clone() },
+            scope: Scope {
+                memory_bytes: Some(limits.memory_bytes_max as u64),
+                ..asked.scope.clone()
+            },
             union_default_graph: asked.union_default_graph,
             infer: asked.infer,
             tenant: asked.tenant.clone(),
@@ -65,7 +84,8 @@ impl WholeViews for InView<'_> {
             ..QueryOptions::default()
         };
         let body = QueryBody::Sparql(operation);
-        let query = ViewEvaluate { body, at: self.at, wanted: Wanted::Result, repeatable: false, options };
+        let query =
+            ViewEvaluate { body, at: self.at, wanted: Wanted::Result, repeatable: false, options };
 
         let unusable = limits.resources.unusable.clone();
         let note = move |event: &Event| {
@@ -74,7 +94,11 @@ impl WholeViews for InView<'_> {
             }
         };
         Some(
-            sources.in_a_view(env, query, self.exposure, self.deadline, self.tally).inspect_ok(note).err_into().boxed(),
+            sources
+                .in_a_view(env, query, self.exposure, self.deadline, self.tally)
+                .inspect_ok(note)
+                .err_into()
+                .boxed(),
         )
     }
 }

@@ -1,4 +1,5 @@
-//! Sends the changes of a large update to the log. What an operation maps one by one is copied from views as a stream.
+//! Sends the changes of a large update to the log. What an operation maps one by one is copied from
+//! views as a stream.
 
 use super::Updates;
 use crate::version::resolve::reason_by;
@@ -40,9 +41,19 @@ impl Updates {
 
         // The maps come first, because they may take back planned inserts.
         for map in &maps {
-            self.map_all(map, read, &mut planned.inserts, |id| planned.terms.get(id), parts, deadline).await?;
+            self.map_all(
+                map,
+                read,
+                &mut planned.inserts,
+                |id| planned.terms.get(id),
+                parts,
+                deadline,
+            )
+            .await?;
         }
-        for (change, facts) in [(Change::Delete, &planned.deletes), (Change::Insert, &planned.inserts)] {
+        for (change, facts) in
+            [(Change::Delete, &planned.deletes), (Change::Insert, &planned.inserts)]
+        {
             for fact in facts {
                 parts.add(change, fact, |id| planned.terms.get(id)).await?;
             }
@@ -60,7 +71,11 @@ impl Updates {
         parts: &mut Parts<'_>,
         deadline: Instant,
     ) -> Result<(), CallError> {
-        let wanted = Wanted { at, graphs: map.graphs(), idle: reason_by(self.env.now(), deadline) - self.env.now() };
+        let wanted = Wanted {
+            at,
+            graphs: map.graphs(),
+            idle: reason_by(self.env.now(), deadline) - self.env.now(),
+        };
         let mapping = async {
             let tally = Tally::default();
             let mut pages = match graph_facts(&self.env, &self.sources.fanout, wanted, &tally) {
@@ -79,18 +94,20 @@ impl Updates {
             }
             Ok(())
         };
-        let timed_out = |_| Err(CallError::never(Code::Deadline, "the update exceeded its deadline"));
+        let timed_out =
+            |_| Err(CallError::never(Code::Deadline, "the update exceeded its deadline"));
         self.env.timeout_at(deadline, mapping).await.unwrap_or_else(timed_out)
     }
 }
 
-/// Facts that are mapped as a stream were not checked when the update was planned. They may not be in a reserved graph.
+/// Facts that are mapped as a stream were not checked when the update was planned. They may not be
+/// in a reserved graph.
 fn check_mapped(fact: &Fact) -> Result<&Fact, CallError> {
     match fact.graph {
         graph if graph == RESERVED.union => Err(QueryError::writes_union().into()),
         graph if RESERVED.is_system(&graph) => {
-            let message =
-                "a large operation cannot change the settings or the shapes through a variable: name their graph";
+            let message = "a large operation cannot change the settings or the shapes through a \
+                           variable: name their graph";
             Err(CallError::never(Code::TooLarge, message))
         }
         _ => Ok(fact),

@@ -1,14 +1,18 @@
-//! The route of SPARQL updates: it reads a version and plans the changes, and does so again after a conflict.
+//! The route of SPARQL updates: it reads a version and plans the changes, and does so again after a
+//! conflict.
 //!
-//! It does not wait to learn the latest version, which takes a round trip between datacenters. It reads the newest one that this node
-//! knows. If its entry is committed, nothing that it has read was changed in between, so the version made no difference. Every other
-//! outcome rests on the read alone, and counts only once the log has confirmed the version.
+//! It does not wait to learn the latest version, which takes a round trip between datacenters. It
+//! reads the newest one that this node knows. If its entry is committed, nothing that it has read
+//! was changed in between, so the version made no difference. Every other outcome rests on the read
+//! alone, and counts only once the log has confirmed the version.
 //!
-//! All attempts have the same id. An attempt with a conflict changes nothing, so one of them at most is committed, and a caller that
-//! lost the answer can send the update again without doing it twice.
+//! All attempts have the same id. An attempt with a conflict changes nothing, so one of them at
+//! most is committed, and a caller that lost the answer can send the update again without doing it
+//! twice.
 //!
-//! An update that has nothing to change appends no entry, and its id stays unused. Another api node may have received the same update and
-//! still commit it. So the answer says that nothing was appended, and callers that must rule this out can use up the id.
+//! An update that has nothing to change appends no entry, and its id stays unused. Another api node
+//! may have received the same update and still commit it. So the answer says that nothing was
+//! appended, and callers that must rule this out can use up the id.
 
 mod count;
 mod in_view;
@@ -24,7 +28,9 @@ use crate::settings::Settings;
 use crate::source::Sources;
 use crate::version::Versions;
 use crate::version::resolve::reason_by;
-use crate::write::{AwaitVerdict, CommittedWrite, Order, Plan, PlannedWrite, Replan, Route, Sender, Writes};
+use crate::write::{
+    AwaitVerdict, CommittedWrite, Order, Plan, PlannedWrite, Replan, Route, Sender, Writes,
+};
 use beam_engine::{ChangedFacts, Large, Limits, Text, Update, Web};
 use beam_fanout::exposure::{Exposure, Origin, Requests};
 use beam_quarantine::{in_database, update_text};
@@ -60,7 +66,8 @@ struct Asked<'a> {
 }
 
 impl Asked<'_> {
-    /// Runs a step that comes before the commit. Its errors say so, unless an earlier attempt may have committed.
+    /// Runs a step that comes before the commit. Its errors say so, unless an earlier attempt may
+    /// have committed.
     async fn before_writing<T>(
         self,
         env: &Env,
@@ -92,7 +99,8 @@ impl Updates {
     ) -> Result<Noticed<UpdateReply>, CallError> {
         let deadline = origin.deadline;
         let exposure = &*self.expose(request, origin).await?;
-        let asked = Asked { request, sender, has_crossed_epochs: false, web: None, exposure, deadline };
+        let asked =
+            Asked { request, sender, has_crossed_epochs: false, web: None, exposure, deadline };
 
         let changed = self.contained(exposure, self.change(asked).boxed()).await;
         changed.map_err(|error| match Violation::of(&error) {
@@ -102,8 +110,14 @@ impl Updates {
     }
 
     /// Begins a request, unless its text is quarantined.
-    pub(crate) async fn expose(&self, request: &ApiModify, origin: Origin) -> Result<Arc<Exposure>, CallError> {
-        self.requests.expose(origin, in_database(update_text(request), self.sources.database.id)).await
+    pub(crate) async fn expose(
+        &self,
+        request: &ApiModify,
+        origin: Origin,
+    ) -> Result<Arc<Exposure>, CallError> {
+        self.requests
+            .expose(origin, in_database(update_text(request), self.sources.database.id))
+            .await
     }
 
     /// Does the work of a request so that its text is held responsible if the node ends meanwhile.
@@ -137,15 +151,22 @@ impl Updates {
         let limits = self.sources.limits_of(scope, tenant.as_ref(), exposure, deadline)?;
         let parsed_by = end_of_step(&self.env, deadline);
         let limits = Limits { deadline: Some(parsed_by), ..limits };
-        let update = before_writing(&self.env, parsed_by, text.update(&limits, &self.env).err_into().boxed()).await?;
+        let update = before_writing(
+            &self.env,
+            parsed_by,
+            text.update(&limits, &self.env).err_into().boxed(),
+        )
+        .await?;
         exposure.set_evaluating(false);
         if !update.calls_out {
             return Ok((update, None));
         }
 
-        // While it is held, the update must not keep a turn from the queries that call other servers.
+        // While it is held, the update must not keep a turn from the queries that call other
+        // servers.
         self.versions.hold_back(deadline).await?;
-        let web = Box::pin(self.sources.outside.enter(*federates, tenant.as_ref(), deadline)).await?;
+        let web =
+            Box::pin(self.sources.outside.enter(*federates, tenant.as_ref(), deadline)).await?;
         Ok((update, Some(web)))
     }
 
@@ -170,22 +191,33 @@ impl Updates {
 
         let effect = if *counted { Box::pin(route.effect(&written)).await } else { None };
         let outcome = Outcome { version: written.version, attempts: written.plans };
-        let kept_in = self.finish_notice(route.notice, &update, &request.options, &written, deadline).await;
+        let kept_in =
+            self.finish_notice(route.notice, &update, &request.options, &written, deadline).await;
         Ok(Noticed { reply: UpdateReply { outcome, effect, kept_in }, notice: route.unusable })
     }
 
-    /// How many facts the update has changed when it was committed at a version. None if they can't be counted any more.
-    async fn effect_at(&self, update: &Update, asked: Asked<'_>, committed: Version) -> Option<Effect> {
+    /// How many facts the update has changed when it was committed at a version. None if they can't
+    /// be counted any more.
+    async fn effect_at(
+        &self,
+        update: &Update,
+        asked: Asked<'_>,
+        committed: Version,
+    ) -> Option<Effect> {
         let before = Version { index: LogIndex(committed.index.0.checked_sub(1)?), ..committed };
         let planned = self.plan(update, asked, before).await;
         asked.exposure.set_evaluating(false);
         match planned {
             Ok(planned) => {
                 let Counts { changed, clears, .. } = *planned.counts?;
-                self.recount(&changed?, &clears?, committed, asked.deadline).await.filter(|effect| effect.exact)
+                self.recount(&changed?, &clears?, committed, asked.deadline)
+                    .await
+                    .filter(|effect| effect.exact)
             }
             Err(error) => {
-                tracing::debug!("the changes of the update at {committed} are not counted: {error}");
+                tracing::debug!(
+                    "the changes of the update at {committed} are not counted: {error}"
+                );
                 None
             }
         }
@@ -205,7 +237,11 @@ impl Updates {
             Ok(cleared) => changed.effect(&source, cleared?).await,
             Err(error) => Err(error.into()),
         };
-        effect.inspect_err(|error| tracing::debug!("the changes at {committed} are not counted: {error}")).ok()
+        effect
+            .inspect_err(|error| {
+                tracing::debug!("the changes at {committed} are not counted: {error}")
+            })
+            .ok()
     }
 }
 
@@ -214,7 +250,8 @@ struct Updating<'a> {
     updates: &'a Updates,
     update: &'a Update,
     asked: Asked<'a>,
-    /// The version of the last plan, if it was a guess or clears graphs: later writes may then change the counts.
+    /// The version of the last plan, if it was a guess or clears graphs: later writes may then
+    /// change the counts.
     guess: Option<Version>,
     counts: Option<Box<Counts>>,
     /// The notices of the last plan.
@@ -240,7 +277,9 @@ impl Route for Updating<'_> {
             Ok(match planned.facts {
                 Facts::None => Plan::Nothing(read),
                 Facts::Entry(write) => Plan::Write(write),
-                Facts::Large(large, reads) => Plan::Write(Box::pin(self.stage(*large, read, reads)).await?),
+                Facts::Large(large, reads) => {
+                    Plan::Write(Box::pin(self.stage(*large, read, reads)).await?)
+                }
             })
         })
     }
@@ -253,12 +292,18 @@ impl Route for Updating<'_> {
 
 impl Updating<'_> {
     /// Sends ahead the facts that do not fit into the last entry.
-    async fn stage(&mut self, mut large: Large, read: Version, reads: Vec<u64>) -> Result<PlannedWrite, CallError> {
+    async fn stage(
+        &mut self,
+        mut large: Large,
+        read: Version,
+        reads: Vec<u64>,
+    ) -> Result<PlannedWrite, CallError> {
         let Asked { request, deadline, .. } = self.asked;
         let env = &self.updates.env;
         let clears = std::mem::take(&mut large.planned.clears);
         let collecting = self.updates.collect(request.id, read, large, deadline).boxed();
-        let collected = self.asked.before_writing(env, end_of_step(env, deadline), collecting).await?;
+        let collected =
+            self.asked.before_writing(env, end_of_step(env, deadline), collecting).await?;
 
         if let Some(Counts { effect, changed: None, .. }) = self.counts.as_deref_mut() {
             effect.inserted += collected.inserts;
@@ -266,7 +311,9 @@ impl Updating<'_> {
             effect.exact = collected.inserts + collected.deletes == 0;
         }
         let condition = request.options.condition.as_ref();
-        collected.into_write(clears, |facts| Condition::transact(condition, facts, request.id, read, reads))
+        collected.into_write(clears, |facts| {
+            Condition::transact(condition, facts, request.id, read, reads)
+        })
     }
 
     /// How many facts the update has changed; none if that is unknown.
@@ -276,10 +323,13 @@ impl Updating<'_> {
         }
         let Counts { effect, changed, clears } = self.counts.as_deref()?;
         let is_duplicate = matches!(written.verdict, Some(Verdict::Duplicate { .. }));
-        let may_have_missed_writes = self.guess.is_some_and(|guess| guess.index.next() < written.version.index);
+        let may_have_missed_writes =
+            self.guess.is_some_and(|guess| guess.index.next() < written.version.index);
         match (changed, clears) {
             // The plan may have read the update's own first copy.
-            (Some(_), _) if is_duplicate => self.updates.effect_at(self.update, self.asked, written.version).await,
+            (Some(_), _) if is_duplicate => {
+                self.updates.effect_at(self.update, self.asked, written.version).await
+            }
             (None, _) if is_duplicate => None,
             // The look-ups for the counts are in no read set.
             (Some(changed), Some(clears)) if may_have_missed_writes => {

@@ -1,8 +1,11 @@
-//! Finds out whether an update under the union leaves facts in named graphs that its author has probably meant to delete.
+//! Finds out whether an update under the union leaves facts in named graphs that its author has
+//! probably meant to delete.
 //!
-//! The search must see all that was acknowledged before the update was sent. The version at which an update is planned does not
-//! promise that: it may be a guess, or merely recent, and the search is in no read set. So an update of one entry is searched after
-//! its commit, at the version before it, which needs no further round trip to the leader. All other updates ask for the latest version.
+//! The search must see all that was acknowledged before the update was sent. The version at which
+//! an update is planned does not promise that: it may be a guess, or merely recent, and the search
+//! is in no read set. So an update of one entry is searched after its commit, at the version before
+//! it, which needs no further round trip to the leader. All other updates ask for the latest
+//! version.
 
 use super::Updates;
 use crate::write::CommittedWrite;
@@ -42,8 +45,8 @@ pub(super) enum Notice {
 }
 
 impl Updates {
-    /// Whether an update needs a search. `is_union` says whether the default graph is the union, if the request or the plan has shown
-    /// that.
+    /// Whether an update needs a search. `is_union` says whether the default graph is the union, if
+    /// the request or the plan has shown that.
     pub(crate) async fn may_have_notice(
         &self,
         update: &Update,
@@ -61,7 +64,8 @@ impl Updates {
             None if options.counted => true,
             None => {
                 let until = self.end_of_search(deadline);
-                let reading = Box::pin(async { Ok(self.settings.lately(read, until).await?.is_union) });
+                let reading =
+                    Box::pin(async { Ok(self.settings.lately(read, until).await?.is_union) });
                 self.or_no_notice(until, reading).await
             }
         }
@@ -79,8 +83,11 @@ impl Updates {
         if changes.large.is_none() {
             return Notice::AfterCommit(Box::new((changes.clone(), rights.clone())));
         }
-        let searched = Searched { update, options, changes: ChangesSoFar::Finished(changes), rights };
-        self.graph_that_keeps(searched, SearchAt::Latest, deadline).await.map_or(Notice::None, Notice::KeptIn)
+        let searched =
+            Searched { update, options, changes: ChangesSoFar::Finished(changes), rights };
+        self.graph_that_keeps(searched, SearchAt::Latest, deadline)
+            .await
+            .map_or(Notice::None, Notice::KeptIn)
     }
 
     /// The graph that the notice of a finished update names.
@@ -102,11 +109,17 @@ impl Updates {
         if written.plans > 0 {
             before.index = LogIndex(before.index.0.checked_sub(1)?);
         }
-        let searched = Searched { update, options, changes: ChangesSoFar::Finished(&changes), rights: &rights };
+        let searched = Searched {
+            update,
+            options,
+            changes: ChangesSoFar::Finished(&changes),
+            rights: &rights,
+        };
         self.graph_that_keeps(searched, SearchAt::Version(before), deadline).await
     }
 
-    /// A named graph that keeps a triple which the update deletes without a graph. None also if the search fails.
+    /// A named graph that keeps a triple which the update deletes without a graph. None also if the
+    /// search fails.
     pub(crate) async fn graph_that_keeps(
         &self,
         searched: Searched<'_>,
@@ -138,8 +151,13 @@ impl Updates {
         now + SEARCH_TIMEOUT.min(deadline.saturating_duration_since(now) / 4)
     }
 
-    /// The result of a step of the search. A failure does not fail the update, and gives the default instead.
-    async fn or_no_notice<T: Default>(&self, until: Instant, step: impl Future<Output = Result<T, CallError>>) -> T {
+    /// The result of a step of the search. A failure does not fail the update, and gives the
+    /// default instead.
+    async fn or_no_notice<T: Default>(
+        &self,
+        until: Instant,
+        step: impl Future<Output = Result<T, CallError>>,
+    ) -> T {
         let failure = match self.env.timeout_at(until, step).await {
             Ok(Ok(result)) => return result,
             Ok(Err(error)) => error.message,

@@ -6,7 +6,8 @@ use super::{Asked, Updates, count, invalid_term};
 use crate::admit::Admitted;
 use crate::write::{PlannedWrite, Privilege, Sender};
 use beam_engine::{
-    ChangedFacts, Changes, Large, Limits, QueryError, Resources, UnusableValues, Update, plan_update_in,
+    ChangedFacts, Changes, Large, Limits, QueryError, Resources, UnusableValues, Update,
+    plan_update_in,
 };
 use beam_fanout::lookup::Lookups;
 use beam_rdf::read::Quad;
@@ -65,15 +66,16 @@ pub(crate) enum Facts {
 /// How many facts some changes affect at the version that was read.
 pub(super) struct Counts {
     pub effect: Effect,
-    /// The changed facts; none if they are too many to be looked up. They are then counted as they leave for the log.
+    /// The changed facts; none if they are too many to be looked up. They are then counted as they
+    /// leave for the log.
     pub changed: Option<ChangedFacts>,
     /// The cleared graphs. None if they are too large to be counted again at a past version.
     pub clears: Option<Vec<GraphPattern>>,
 }
 
 impl Updates {
-    /// The version at which the update's conditions are read. An update without conditions reads nothing, so any version will do, unless its
-    /// changes are counted.
+    /// The version at which the update's conditions are read. An update without conditions reads
+    /// nothing, so any version will do, unless its changes are counted.
     pub(super) async fn snapshot(
         &self,
         update: &Update,
@@ -86,7 +88,8 @@ impl Updates {
             Some(since) => Position::AtLeast(since),
             None => Position::Recent,
         };
-        // A conflict with a condition is final, so it must not come from a wrong guess. Other servers would be called twice for one.
+        // A conflict with a condition is final, so it must not come from a wrong guess. Other
+        // servers would be called twice for one.
         let may_guess = position == Position::Latest && since.is_none() && !update.calls_out;
         let snapshot = match may_guess.then(|| self.versions.guess_latest()).flatten() {
             Some(version) => Snapshot { version, is_guess: true },
@@ -105,8 +108,9 @@ impl Updates {
         Ok(())
     }
 
-    /// Plans at a guess, while the log is asked for the latest version. Only the plan of one entry goes ahead without the answer. If the
-    /// guess proves outdated, planning begins again at once, so it has lost no more than the wait for that answer.
+    /// Plans at a guess, while the log is asked for the latest version. Only the plan of one entry
+    /// goes ahead without the answer. If the guess proves outdated, planning begins again at once,
+    /// so it has lost no more than the wait for that answer.
     pub(super) async fn plan_ahead(
         &self,
         update: &Update,
@@ -135,8 +139,14 @@ impl Updates {
         Ok((Snapshot::certain(latest), self.plan(update, asked, latest).await?))
     }
 
-    /// What makes the update's changes at a version. The update holds a slot only here, and not while it waits for the log.
-    pub(super) async fn plan(&self, update: &Update, asked: Asked<'_>, read: Version) -> Result<Planned, CallError> {
+    /// What makes the update's changes at a version. The update holds a slot only here, and not
+    /// while it waits for the log.
+    pub(super) async fn plan(
+        &self,
+        update: &Update,
+        asked: Asked<'_>,
+        read: Version,
+    ) -> Result<Planned, CallError> {
         let Asked { request, sender, exposure, deadline, .. } = asked;
         let options @ UpdateOptions { counted, condition, .. } = &request.options;
         let Planner { source, limits, _admitted } =
@@ -154,8 +164,13 @@ impl Updates {
         let choices = update.choices(options.union_default_graph, options.infer);
         let views = &self.in_view(request, exposure, &source);
         let plan = |settings: QuerySettings| {
-            let planning =
-                plan_update_in(Some(views), update, &source, choices.apply(settings, limits.clone()), &self.env);
+            let planning = plan_update_in(
+                Some(views),
+                update,
+                &source,
+                choices.apply(settings, limits.clone()),
+                &self.env,
+            );
             planning.map(move |changes| Ok((changes.map_err(refusal)?, settings))).boxed()
         };
         let planning = match choices.need_settings() {
@@ -164,7 +179,8 @@ impl Updates {
         };
         let (changes, settings) = asked.before_writing(&self.env, planned_by, planning).await?;
 
-        let is_union = options.union_default_graph.or(choices.need_settings().then_some(settings.is_union));
+        let is_union =
+            options.union_default_graph.or(choices.need_settings().then_some(settings.is_union));
         let notice = match self.may_have_notice(update, options, is_union, read, deadline).await {
             true => self.plan_notice(update, options, &changes, &limits.rights, deadline).await,
             false => Notice::None,
@@ -176,7 +192,8 @@ impl Updates {
         if condition.is_none() && asked.before_writing(&self.env, planned_by, check()).await? {
             return Ok(Planned { facts: Facts::None, counts: None, notice, unusable });
         }
-        let counts = if *counted { Box::pin(self.counts(&changes, &source, &limits)).await? } else { None };
+        let counts =
+            if *counted { Box::pin(self.counts(&changes, &source, &limits)).await? } else { None };
         let facts = Facts::of(changes, request.id, condition.as_ref(), read, takes_bulks)?;
         Ok(Planned { facts, counts, notice, unusable })
     }
@@ -193,18 +210,26 @@ impl Updates {
         let takes_bulks = self.writes.format.takes_bulks().await != Some(false);
         let _admitted = self.versions.admit_for(read, tenant.as_ref(), deadline).await?;
 
-        let mut limits =
-            self.sources.limits_under(scope, tenant.as_ref(), control, end_of_step(&self.env, deadline))?;
+        let mut limits = self.sources.limits_under(
+            scope,
+            tenant.as_ref(),
+            control,
+            end_of_step(&self.env, deadline),
+        )?;
         limits.entry_facts_max = takes_bulks.then_some(self.env.sizes().get(Size::EntryFacts));
         limits.settings.conflicts = self.writes.format.conflicts(read.epoch);
         if sender.privilege == Privilege::Data {
             limits.rights = limits.rights.protecting_settings();
         }
-        let source = Lookups { memory_bytes_max: limits.memory_bytes_max, ..self.sources.at(read, deadline) };
+        let source = Lookups {
+            memory_bytes_max: limits.memory_bytes_max,
+            ..self.sources.at(read, deadline)
+        };
         Ok(Planner { source, limits, _admitted })
     }
 
-    /// Counts the facts that the changes affect. Returns none if the cleared graphs take too long to count.
+    /// Counts the facts that the changes affect. Returns none if the cleared graphs take too long
+    /// to count.
     async fn counts(
         &self,
         changes: &Changes,
@@ -212,7 +237,9 @@ impl Updates {
         limits: &Limits,
     ) -> Result<Option<Box<Counts>>, CallError> {
         let clears = changes.large.as_ref().map_or(&[][..], |large| &large.planned.clears);
-        let Some(cleared) = self.count_cleared(clears, source.at, source.deadline).await else { return Ok(None) };
+        let Some(cleared) = self.count_cleared(clears, source.at, source.deadline).await else {
+            return Ok(None);
+        };
         if changes.large.as_ref().is_some_and(|large| !is_short(large, limits)) {
             return Ok(Some(Box::new(Counts {
                 effect: Effect { inserted: 0, deleted: cleared, exact: false },
@@ -220,9 +247,14 @@ impl Updates {
                 clears: None,
             })));
         }
-        let clears = (cleared as usize <= self.env.sizes().get(Size::EntryFacts)).then(|| clears.to_vec());
+        let clears =
+            (cleared as usize <= self.env.sizes().get(Size::EntryFacts)).then(|| clears.to_vec());
         let changed = ChangedFacts::of(changes, limits)?;
-        Ok(Some(Box::new(Counts { effect: changed.effect(source, cleared).await?, changed: Some(changed), clears })))
+        Ok(Some(Box::new(Counts {
+            effect: changed.effect(source, cleared).await?,
+            changed: Some(changed),
+            clears,
+        })))
     }
 }
 
@@ -263,7 +295,8 @@ impl Facts {
 
         // Long terms may need several entries, too, unless they compress well.
         let may_be_large = takes_bulks && builder.bytes() > BODY_BYTES_MAX;
-        let spare = may_be_large.then(|| builder.clone().build(read.epoch, id, read.index, changes.reads.clone()));
+        let spare = may_be_large
+            .then(|| builder.clone().build(read.epoch, id, read.index, changes.reads.clone()));
         let transact = Condition::transact(condition, builder, id, read, changes.reads);
         match (PlannedWrite::new(Bulk { transact, clears: Vec::new(), parts: Vec::new() }), spare) {
             (Err(error), Some(whole)) if error.code == Code::TooLarge => {

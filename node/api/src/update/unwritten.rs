@@ -12,7 +12,8 @@ use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The time that a step leaves for the reply: a round trip around the world, and a busy node's pause.
+/// The time that a step leaves for the reply: a round trip around the world, and a busy node's
+/// pause.
 const REPLY_WITHIN: Duration = Duration::from_millis(500);
 
 /// When a step that begins now is given up. It gets at least nine tenths of the time that is left.
@@ -20,7 +21,8 @@ pub(crate) fn end_of_step(env: &Env, deadline: Instant) -> Instant {
     deadline - REPLY_WITHIN.min(deadline.saturating_duration_since(env.now()) / 10)
 }
 
-/// Runs a step of an update of which the log has nothing that can commit. `until` is from [`end_of_step`].
+/// Runs a step of an update of which the log has nothing that can commit. `until` is from
+/// [`end_of_step`].
 pub(crate) async fn before_writing<T>(
     env: &Env,
     until: Instant,
@@ -35,7 +37,8 @@ pub(crate) async fn before_writing<T>(
         Err(_) => Err(CallError::elsewhere(Code::Deadline, "the update reached its time limit")),
     };
     outcome.map_err(|error| {
-        let leaves_doubt = error.code == Code::Deadline || (error.is_panic() && error.is_retryable());
+        let leaves_doubt =
+            error.code == Code::Deadline || (error.is_panic() && error.is_retryable());
         // What such a step appends is a part, which changes nothing without its commit.
         let message = error.message.replace(APPEND_TIMED_OUT, "the update timed out at the log");
         if leaves_doubt { CallError { message, ..error }.unwritten() } else { error }
@@ -51,8 +54,11 @@ mod tests {
     fn a_part_that_times_out_is_not_said_to_commit() {
         let error = SimWorld::run(1, |world| async move {
             let env = world.env("api");
-            let step = async { Err::<(), _>(CallError::elsewhere(Code::Deadline, APPEND_TIMED_OUT)) };
-            before_writing(&env, env.now() + Duration::from_secs(1), Box::pin(step)).await.unwrap_err()
+            let step =
+                async { Err::<(), _>(CallError::elsewhere(Code::Deadline, APPEND_TIMED_OUT)) };
+            before_writing(&env, env.now() + Duration::from_secs(1), Box::pin(step))
+                .await
+                .unwrap_err()
         });
         assert_eq!(error.message, "the update timed out at the log before it wrote anything");
         assert!(error.is_unwritten());

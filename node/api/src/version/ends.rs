@@ -1,7 +1,7 @@
 //! Where the log has ended lately, for reads with a greatest age. Plain data in, plain data out.
 //!
-//! An answer of the log includes every write that was acknowledged before its question was sent. So its age counts from the question, and
-//! only the clocks of this node matter.
+//! An answer of the log includes every write that was acknowledged before its question was sent. So
+//! its age counts from the question, and only the clocks of this node matter.
 
 use beam_wire::Version;
 use beam_wire::probe::{Bug, is_planted};
@@ -11,7 +11,8 @@ use std::time::Duration;
 /// The shortest time between two ends that are kept, and their largest number.
 const KEPT_EVERY: Duration = Duration::from_millis(5);
 const KEPT_MAX: usize = 64;
-/// An age counts a tenth more than it was measured: a time daemon may slow all clocks by a twelfth while it corrects them.
+/// An age counts a tenth more than it was measured: a time daemon may slow all clocks by a twelfth
+/// while it corrects them.
 const SLOWNESS_DIVISOR: u32 = 10;
 
 /// The log is asked so many times within the shortest age that is wanted, and within these limits.
@@ -21,7 +22,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// The log is asked for so long after a read, so that the next page of a user finds an answer, too.
 const WANTED_FOR: Duration = Duration::from_secs(30);
 
-/// A moment by two clocks. The first never jumps, and the second goes on while the machine is suspended.
+/// A moment by two clocks. The first never jumps, and the second goes on while the machine is
+/// suspended.
 #[derive(Clone, Copy)]
 pub struct Moment {
     pub uptime: Duration,
@@ -31,7 +33,10 @@ pub struct Moment {
 impl Moment {
     /// The longest time that may have passed since an earlier moment.
     fn since(self, earlier: Moment) -> Duration {
-        let measured = self.uptime.saturating_sub(earlier.uptime).max(self.unix_time.abs_diff(earlier.unix_time));
+        let measured = self
+            .uptime
+            .saturating_sub(earlier.uptime)
+            .max(self.unix_time.abs_diff(earlier.unix_time));
         measured + measured / SLOWNESS_DIVISOR
     }
 }
@@ -110,7 +115,9 @@ mod tests {
             ends.add(at(asked), version(index));
         }
 
-        for (max_age, index) in [(1000, Some(10)), (400, Some(11)), (250, Some(13)), (105, None), (0, None)] {
+        for (max_age, index) in
+            [(1000, Some(10)), (400, Some(11)), (250, Some(13)), (105, None), (0, None)]
+        {
             assert_eq!(ends.within(ms(max_age), at(400)), index.map(version), "{max_age} ms");
         }
     }

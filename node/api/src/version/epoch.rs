@@ -1,4 +1,5 @@
-//! Versions of older epochs: a recovery or a restore starts a new epoch, which shares the beginning of the old one.
+//! Versions of older epochs: a recovery or a restore starts a new epoch, which shares the beginning
+//! of the old one.
 
 use super::Versions;
 use super::resolve::TAIL_TIMEOUT;
@@ -9,8 +10,13 @@ use beam_wire::{CallError, Code, Epoch, Version};
 use tokio::time::Instant;
 
 impl Versions {
-    /// The same version in the newest epoch that the views know. Refused if it was lost when that epoch began.
-    pub(crate) async fn current(&self, version: Version, deadline: Instant) -> Result<Version, CallError> {
+    /// The same version in the newest epoch that the views know. Refused if it was lost when that
+    /// epoch began.
+    pub(crate) async fn current(
+        &self,
+        version: Version,
+        deadline: Instant,
+    ) -> Result<Version, CallError> {
         match position::epoch(self.views.table().iter()) {
             Some(epoch) if version.epoch < epoch => self.translated(version, deadline).await,
             // If its epoch is newer, the views will learn of it soon.
@@ -19,18 +25,23 @@ impl Versions {
     }
 
     /// The same version in the epoch of the log.
-    pub(super) async fn translated(&self, version: Version, deadline: Instant) -> Result<Version, CallError> {
+    pub(super) async fn translated(
+        &self,
+        version: Version,
+        deadline: Instant,
+    ) -> Result<Version, CallError> {
         let (epoch, epochs) = self.log.epochs(deadline.min(self.env.now() + TAIL_TIMEOUT)).await?;
         translate(version, epoch, &epochs)
     }
 
-    /// Refuses a version if views know of a newer epoch: it comes from log nodes that a recovery has left behind, and that have not noticed
-    /// yet.
+    /// Refuses a version if views know of a newer epoch: it comes from log nodes that a recovery
+    /// has left behind, and that have not noticed yet.
     pub(crate) fn check_epoch(&self, found: Version) -> Result<(), CallError> {
         match position::epoch(self.views.table().iter()) {
             Some(epoch) if epoch > found.epoch => {
                 let message = format!(
-                    "the reachable log nodes are still in epoch {}, but the database was recovered or restored and is in epoch {epoch}",
+                    "the reachable log nodes are still in epoch {}, but the database was \
+                     recovered or restored and is in epoch {epoch}",
                     found.epoch
                 );
                 Err(CallError::elsewhere(Code::Unavailable, message))
@@ -40,8 +51,8 @@ impl Versions {
     }
 }
 
-/// The same version in `epoch`, whose history is `epochs`. Entries that the new epoch has kept have the same index in both. A later index
-/// is lost, and the reader gets an error.
+/// The same version in `epoch`, whose history is `epochs`. Entries that the new epoch has kept have
+/// the same index in both. A later index is lost, and the reader gets an error.
 fn translate(version: Version, epoch: Epoch, epochs: &[EpochStart]) -> Result<Version, CallError> {
     let Version { epoch: of, index } = version;
     match shared_up_to(epochs, of) {
@@ -49,15 +60,16 @@ fn translate(version: Version, epoch: Epoch, epochs: &[EpochStart]) -> Result<Ve
         Some(kept) => Err(CallError::never(
             Code::WrongEpoch,
             format!(
-                "version {version} is lost: the database was recovered or restored, and kept versions up to {of}.{kept}. It is now in \
-                 epoch {epoch}. Read the newest version and continue from there"
+                "version {version} is lost: the database was recovered or restored, and kept \
+                 versions up to {of}.{kept}. It is now in epoch {epoch}. Read the newest version \
+                 and continue from there"
             ),
         )),
         None => Err(CallError::never(
             Code::WrongEpoch,
             format!(
-                "version {version} does not belong to the history of this database, which is in epoch {epoch}. Read the newest version \
-                 and continue from there"
+                "version {version} does not belong to the history of this database, which is in \
+                 epoch {epoch}. Read the newest version and continue from there"
             ),
         )),
     }

@@ -1,4 +1,5 @@
-//! The log whose versions this node answers with. Sessions and watchers compare it with the one that they have read before.
+//! The log whose versions this node answers with. Sessions and watchers compare it with the one
+//! that they have read before.
 
 use super::Versions;
 use beam_remote::view::{Asking, View, Views};
@@ -22,16 +23,17 @@ impl Versions {
         let log = self.identity().await;
         if let Some((theirs, ours)) = place.log.zip(log).filter(|(theirs, ours)| theirs != ours) {
             let message = format!(
-                "what was read or written before is of log {theirs}, and this database has log {ours}. Read the newest version \
-                 and continue from there"
+                "what was read or written before is of log {theirs}, and this database has log \
+                 {ours}. Read the newest version and continue from there"
             );
             return Err(CallError::never(Code::WrongEpoch, message));
         }
         Ok(Place { log: place.log.or(log), ..place })
     }
 
-    /// The log that the serving views follow; none if no view serves, or knows it. A view is asked once for each connection, since
-    /// it changes to another log only when it is started with an empty directory.
+    /// The log that the serving views follow; none if no view serves, or knows it. A view is asked
+    /// once for each connection, since it changes to another log only when it is started with an
+    /// empty directory.
     pub(crate) async fn identity(&self) -> Option<LogIdentity> {
         let table = self.views.table();
         let serving = || table.iter().filter(|view| view.status.state.answers());
@@ -44,12 +46,16 @@ impl Versions {
         Some(log)
     }
 
-    /// Asks a view which log it follows. Returns none if it names no log, and also if the call fails, as it does with a view of an older release.
+    /// Asks a view which log it follows. Returns none if it names no log, and also if the call
+    /// fails, as it does with a view of an older release.
     async fn log_of(&self, view: &View) -> Option<LogIdentity> {
-        let mut places = self.views.call(view, Asking::Behind, ViewPlaces, self.env.now() + ANSWER_WITHIN);
+        let mut places =
+            self.views.call(view, Asking::Behind, ViewPlaces, self.env.now() + ANSWER_WITHIN);
         loop {
             let view = places.next().await?.ok()?;
-            if let Some(log) = view.place.and_then(|place| place.log).filter(|_| view.status.state.answers()) {
+            if let Some(log) =
+                view.place.and_then(|place| place.log).filter(|_| view.status.state.answers())
+            {
                 return Some(log);
             }
         }

@@ -1,9 +1,10 @@
 //! How far the views are behind the log, in entries and in time. Plain data in, plain data out.
 //!
-//! The number of missing entries says little by itself: one view applies them in a second, another in minutes, and readers of `Latest` wait
-//! that long. So the age of the oldest missing entry is measured too, from when this node appended it or a view first reported it. Just
-//! after a burst that age is still low, so the rate at which the views apply entries is measured as well. It gives the time that they need
-//! to catch up, which is the time that readers will wait.
+//! The number of missing entries says little by itself: one view applies them in a second, another
+//! in minutes, and readers of `Latest` wait that long. So the age of the oldest missing entry is
+//! measured too, from when this node appended it or a view first reported it. Just after a burst
+//! that age is still low, so the rate at which the views apply entries is measured as well. It
+//! gives the time that they need to catch up, which is the time that readers will wait.
 
 use beam_wire::{Epoch, LogIndex, Version};
 use std::collections::VecDeque;
@@ -31,7 +32,8 @@ pub struct Behind {
     pub need: Option<Duration>,
 }
 
-/// The shortest time between two marks, and their largest number. Together they span 12.8 s, more than the age at which writes are refused.
+/// The shortest time between two marks, and their largest number. Together they span 12.8 s, more
+/// than the age at which writes are refused.
 const MARK_EVERY: Duration = Duration::from_millis(50);
 const MARKS_MAX: usize = 256;
 
@@ -40,7 +42,8 @@ const RATE_OVER: Duration = Duration::from_secs(2);
 /// No rate is known before the views have lagged for this long: they may have been idle before.
 const RATE_AFTER: Duration = Duration::from_millis(500);
 
-/// Writes are refused when the oldest missing entry is older than this: readers of `Latest` would wait too long.
+/// Writes are refused when the oldest missing entry is older than this: readers of `Latest` would
+/// wait too long.
 pub(super) const AGE_MAX: Duration = Duration::from_secs(4);
 
 impl Lag {
@@ -54,7 +57,8 @@ impl Lag {
         }
         match self.marks.back_mut() {
             Some((_, index)) if *index >= end.index => {}
-            // Entries since the last mark get its time: their age is up to 50 ms too high, never too low.
+            // Entries since the last mark get its time: their age is up to 50 ms too high, never
+            // too low.
             Some((at, index)) if now.saturating_sub(*at) < MARK_EVERY => *index = end.index,
             _ => {
                 if self.marks.len() == MARKS_MAX {
@@ -70,10 +74,14 @@ impl Lag {
         Some(Version { epoch: self.epoch?, index: self.marks.back()?.1 })
     }
 
-    /// A quorum, asked at this time, has said where the log ends. What was seen beyond that before was of another log.
+    /// A quorum, asked at this time, has said where the log ends. What was seen beyond that before
+    /// was of another log.
     pub fn ends_at(&mut self, end: Version, asked_at: Duration) {
-        let is_beyond = |(at, index): &(Duration, LogIndex)| *index > end.index && *at + MARK_EVERY < asked_at;
-        if self.epoch > Some(end.epoch) || (self.epoch == Some(end.epoch) && self.marks.back().is_some_and(is_beyond)) {
+        let is_beyond =
+            |(at, index): &(Duration, LogIndex)| *index > end.index && *at + MARK_EVERY < asked_at;
+        if self.epoch > Some(end.epoch)
+            || (self.epoch == Some(end.epoch) && self.marks.back().is_some_and(is_beyond))
+        {
             *self = Lag::default();
         }
     }
@@ -89,25 +97,36 @@ impl Lag {
             self.covered.clear();
         }
         let rate = self.rate(covered.index, now).filter(|_| age >= RATE_AFTER);
-        let need = rate.map(|rate| Duration::from_secs_f64((entries as f64 / rate.max(0.01)).min(3600.0)));
+        let need =
+            rate.map(|rate| Duration::from_secs_f64((entries as f64 / rate.max(0.01)).min(3600.0)));
         Behind { entries, age, need }
     }
 
     /// The same for views whose rate is not measured.
     pub fn now(&self, covered: Version, now: Duration) -> Behind {
         let newest = self.marks.back().map_or(LogIndex(0), |(_, index)| *index);
-        Behind { entries: newest.0.saturating_sub(covered.index.0), age: self.age(covered, now), need: None }
+        Behind {
+            entries: newest.0.saturating_sub(covered.index.0),
+            age: self.age(covered, now),
+            need: None,
+        }
     }
 
-    /// Whether the views that were last passed to [`Lag::behind`] have applied nothing for `RATE_OVER`.
+    /// Whether the views that were last passed to [`Lag::behind`] have applied nothing for
+    /// `RATE_OVER`.
     pub fn stand_still(&self, now: Duration) -> bool {
         let (first, last) = (self.covered.front(), self.covered.back());
-        first.zip(last).is_some_and(|(first, last)| first.1 == last.1 && now.saturating_sub(first.0) >= RATE_OVER)
+        first.zip(last).is_some_and(|(first, last)| {
+            first.1 == last.1 && now.saturating_sub(first.0) >= RATE_OVER
+        })
     }
 
     /// For how long views that cover this version have lacked the next entry.
     pub fn age(&self, covered: Version, now: Duration) -> Duration {
-        let missing = self.marks.iter().find(|(_, index)| Some(covered.epoch) == self.epoch && *index > covered.index);
+        let missing = self
+            .marks
+            .iter()
+            .find(|(_, index)| Some(covered.epoch) == self.epoch && *index > covered.index);
         missing.map_or(Duration::ZERO, |(at, _)| now.saturating_sub(*at))
     }
 
@@ -123,7 +142,8 @@ impl Lag {
         let (at, index) = self.covered.front()?;
         let took = now.saturating_sub(*at);
         let came = covered.0.saturating_sub(index.0);
-        // With no progress, wait longer before reporting a rate of 0: a single large entry may take a while.
+        // With no progress, wait longer before reporting a rate of 0: a single large entry may take
+        // a while.
         let known_after = if came == 0 { RATE_OVER } else { RATE_AFTER };
         (took >= known_after).then(|| came as f64 / took.as_secs_f64())
     }
@@ -168,7 +188,8 @@ mod tests {
         assert_eq!(lag.behind(at(2, 40), ms(3001)), Behind { entries: 10, age: ms(1), need: None });
     }
 
-    /// 100 entries come each second and the views apply 10: how long they need is known long before the oldest missing entry is old.
+    /// 100 entries come each second and the views apply 10: how long they need is known long before
+    /// the oldest missing entry is old.
     #[test]
     fn the_time_to_catch_up_follows_from_the_rate() {
         let mut lag = Lag::default();
@@ -212,11 +233,16 @@ mod tests {
     fn views_that_apply_nothing_stand_still() {
         let mut lag = Lag::default();
         lag.saw(at(1, 200), ms(0));
-        for (time, covered, still) in [(0, 100, false), (1000, 100, false), (2000, 100, true), (2500, 101, false)] {
+        for (time, covered, still) in
+            [(0, 100, false), (1000, 100, false), (2000, 100, true), (2500, 101, false)]
+        {
             lag.behind(at(1, covered), ms(time));
             assert_eq!(lag.stand_still(ms(time)), still, "at {time} ms");
         }
-        assert_eq!(lag.now(at(1, 150), ms(2500)), Behind { entries: 50, age: ms(2500), need: None });
+        assert_eq!(
+            lag.now(at(1, 150), ms(2500)),
+            Behind { entries: 50, age: ms(2500), need: None }
+        );
     }
 
     #[test]

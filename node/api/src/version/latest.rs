@@ -1,11 +1,13 @@
 //! The newest version, for many readers at once: one question to the log serves all of them.
 //!
-//! A reader may use only an answer to a question that was sent after the reader came: an older answer may lack what was acknowledged in
-//! between. So readers gather for the next question, and never join one that is under way. The next question is sent as soon as the one
-//! before is answered, and a few milliseconds after it at the latest: one that waits for a lost leader delays no later reader.
+//! A reader may use only an answer to a question that was sent after the reader came: an older
+//! answer may lack what was acknowledged in between. So readers gather for the next question, and
+//! never join one that is under way. The next question is sent as soon as the one before is
+//! answered, and a few milliseconds after it at the latest: one that waits for a lost leader delays
+//! no later reader.
 //!
-//! That is why this is no `watch` channel with the newest version: readers must wait for a question that began after them, and several
-//! are under way at once.
+//! That is why this is no `watch` channel with the newest version: readers must wait for a question
+//! that began after them, and several are under way at once.
 
 use beam_wire::env::Env;
 use beam_wire::probe::{Bug, is_planted};
@@ -16,8 +18,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The longest time between the starts of two questions. An answer takes a round trip between datacenters, tens of milliseconds, so 5 ms more are
-/// not noticed. A log that is so far away gets at most 200 questions a second.
+/// The longest time between the starts of two questions. An answer takes a round trip between
+/// datacenters, tens of milliseconds, so 5 ms more are not noticed. A log that is so far away gets
+/// at most 200 questions a second.
 const EVERY: Duration = Duration::from_millis(5);
 
 /// Asks the log where it ends.
@@ -42,12 +45,18 @@ struct State {
 }
 
 impl Latest {
-    /// `ask` returns the end of the log, including everything that was acknowledged before it was called.
+    /// `ask` returns the end of the log, including everything that was acknowledged before it was
+    /// called.
     pub fn new(
         env: &Env,
         ask: impl Fn() -> BoxFuture<'static, Result<Version, CallError>> + Send + Sync + 'static,
     ) -> Latest {
-        Latest { env: env.clone(), ask: Arc::new(ask), state: Arc::default(), error: Arc::default() }
+        Latest {
+            env: env.clone(),
+            ask: Arc::new(ask),
+            state: Arc::default(),
+            error: Arc::default(),
+        }
     }
 
     /// Lets the questions of both count as the last one.
@@ -67,12 +76,17 @@ impl Latest {
         lock(&self.error).is_some()
     }
 
-    /// A reader's deadline may pass before the log reports what is wrong. Then the error of the last question explains the delay.
+    /// A reader's deadline may pass before the log reports what is wrong. Then the error of the
+    /// last question explains the delay.
     fn timed_out(&self) -> CallError {
         let message = "the log did not report its newest version before the deadline";
         match &*lock(&self.error) {
             Some(error) if error.code == Code::NoQuorum => error.clone(),
-            Some(error) => CallError::later(error.code, 500, format!("{message}; the last attempt failed: {error}")),
+            Some(error) => CallError::later(
+                error.code,
+                500,
+                format!("{message}; the last attempt failed: {error}"),
+            ),
             None => CallError::later(Code::Deadline, 500, message),
         }
     }
@@ -84,7 +98,8 @@ impl Latest {
             return next.clone();
         }
         let send_at = state.last_sent.map_or(self.env.now(), |last| last + EVERY);
-        let (env, ask, shared, error) = (self.env.clone(), self.ask.clone(), self.state.clone(), self.error.clone());
+        let (env, ask, shared, error) =
+            (self.env.clone(), self.ask.clone(), self.state.clone(), self.error.clone());
         let before = state.last.take().and_then(|last| last.upgrade());
         let next = async move {
             if let Some(before) = before {
@@ -113,7 +128,8 @@ impl Latest {
     }
 }
 
-/// A question that was never sent and the state refer to each other. It would keep the node's socket open.
+/// A question that was never sent and the state refer to each other. It would keep the node's
+/// socket open.
 impl Drop for Latest {
     fn drop(&mut self) {
         let _unsent = lock(&self.state).next.take();
@@ -178,14 +194,19 @@ mod tests {
                     (at, found, (env.now() - started).as_millis() as u64)
                 }
             };
-            // The first question is sent at once. Readers that come while it is under way share the next.
+            // The first question is sent at once. Readers that come while it is under way share the
+            // next.
             let answers = futures::future::join_all([0, 1, 2, 4, 30, 30, 31, 500].map(ask)).await;
             for (asked, found, answered) in &answers {
                 assert!(found >= asked, "asked at {asked}, and answered with the end at {found}");
                 assert!(answered - asked <= 60 + 7, "asked at {asked}, answered at {answered}");
             }
             let found: Vec<u64> = answers.iter().map(|a| a.1).collect();
-            assert_eq!((found[0], found[1] == found[2], found[2] == found[3]), (0, true, true), "{answers:?}");
+            assert_eq!(
+                (found[0], found[1] == found[2], found[2] == found[3]),
+                (0, true, true),
+                "{answers:?}"
+            );
             assert_eq!(questions.load(Ordering::Relaxed), 5, "{answers:?}");
         });
     }
@@ -218,7 +239,8 @@ mod tests {
             let env = world.env("api");
             let (latest, questions) = log(&env);
             let first = latest.version(env.now() + ms(1000));
-            // Both wait for the second question; the reader that came first leaves before it is sent.
+            // Both wait for the second question; the reader that came first leaves before it is
+            // sent.
             let short = async {
                 env.sleep(ms(1)).await;
                 env.timeout(ms(2), latest.version(env.now() + ms(1000))).await.is_err()
@@ -262,7 +284,11 @@ mod tests {
             assert_eq!(short().await, (Code::NoQuorum, "no quorum".to_owned()));
             down.store(0, Ordering::Relaxed);
             latest.version(env.now() + ms(1000)).await.unwrap();
-            assert_eq!(short().await, (Code::Deadline, timed_out.to_owned()), "the log has recovered");
+            assert_eq!(
+                short().await,
+                (Code::Deadline, timed_out.to_owned()),
+                "the log has recovered"
+            );
         });
     }
 }

@@ -1,4 +1,5 @@
-//! Reads with a greatest age. While they arrive, this node keeps asking the log where it [ends](super::ends), so that they need not wait.
+//! Reads with a greatest age. While they arrive, this node keeps asking the log where it
+//! [ends](super::ends), so that they need not wait.
 
 use super::Versions;
 use super::ends::{Ends, Moment};
@@ -37,7 +38,8 @@ impl Versions {
         Ok(version.max(end))
     }
 
-    /// Asks the log for its end, as often as the reads of late need it. A question does not wait for the answer to the one before.
+    /// Asks the log for its end, as often as the reads of late need it. A question does not wait
+    /// for the answer to the one before.
     pub(crate) async fn ask_for_ends(self: Arc<Self>) {
         let mut questions = FuturesUnordered::new();
         let mut last_asked = self.env.now();

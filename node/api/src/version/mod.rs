@@ -1,9 +1,10 @@
 //! Which version a call reads, and whether the views keep up with the log.
 //!
-//! [`resolve`] turns a [`Position`](beam_wire::Position) into a version. For `Latest` it asks the log where it ends ([`latest`]); for all
-//! else it uses what the views report ([`beam_fanout::position`], [`progress`]), and [`max_age`] bounds how old that may be.
-//! [`wait`] lets queries wait for views that are about to apply their
-//! version, and [`pressure`] slows or refuses writes when the views fall behind ([`lag`]). After a recovery or a restore, [`epoch`]
+//! [`resolve`] turns a [`Position`](beam_wire::Position) into a version. For `Latest` it asks the
+//! log where it ends ([`latest`]); for all else it uses what the views report
+//! ([`beam_fanout::position`], [`progress`]), and [`max_age`] bounds how old that may be. [`wait`]
+//! lets queries wait for views that are about to apply their version, and [`pressure`] slows or
+//! refuses writes when the views fall behind ([`lag`]). After a recovery or a restore, [`epoch`]
 //! translates older versions.
 
 mod ends;
@@ -49,8 +50,17 @@ pub(crate) struct Versions {
 }
 
 impl Versions {
-    pub fn new(env: &Env, datacenter: Name, log: RemoteLog, views: RemoteViews, admission: Arc<Admission>) -> Versions {
-        let shared = |ask: for<'a> fn(&'a RemoteLog, Instant) -> BoxFuture<'a, Result<Version, CallError>>| {
+    pub fn new(
+        env: &Env,
+        datacenter: Name,
+        log: RemoteLog,
+        views: RemoteViews,
+        admission: Arc<Admission>,
+    ) -> Versions {
+        let shared = |ask: for<'a> fn(
+            &'a RemoteLog,
+            Instant,
+        ) -> BoxFuture<'a, Result<Version, CallError>>| {
             let (clock, log) = (env.clone(), log.clone());
             Latest::new(env, move || {
                 let (log, deadline) = (log.clone(), clock.now() + resolve::TAIL_TIMEOUT);
@@ -58,7 +68,8 @@ impl Versions {
             })
         };
         let latest = shared(RemoteLog::tail_for_reads);
-        let confirmed = shared(|log, deadline| log.tail(true, deadline)).sharing_errors_with(&latest);
+        let confirmed =
+            shared(|log, deadline| log.tail(true, deadline)).sharing_errors_with(&latest);
         let (ends, ends_are_wanted, progress) = Default::default();
         Versions {
             env: env.clone(),

@@ -1,4 +1,5 @@
-//! Backpressure: writes are slowed, and then held until their deadline, when the views of the datacenter fall behind the log.
+//! Backpressure: writes are slowed, and then held until their deadline, when the views of the
+//! datacenter fall behind the log.
 
 use super::Versions;
 use super::lag::{AGE_MAX, Behind};
@@ -21,20 +22,23 @@ pub enum Pressure {
 /// The longest pause before a write that is still taken.
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 
-/// Writes are not slowed while the views lag by no more than this: a checkpoint or a slow disk may cause it.
+/// Writes are not slowed while the views lag by no more than this: a checkpoint or a slow disk may
+/// cause it.
 const AGE_SLOWED: Duration = Duration::from_secs(1);
 
 /// When a refused writer may retry. In less time the views hardly catch up.
 const RETRY_AFTER_MS: u32 = 1000;
 
-/// A held write is refused so long before its deadline, so that its caller learns that nothing was changed.
+/// A held write is refused so long before its deadline, so that its caller learns that nothing was
+/// changed.
 const REFUSED_BEFORE: Duration = Duration::from_millis(500);
 
 /// The time between two looks at the views while a write is held.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 impl Versions {
-    /// Delays a write while the views of our datacenter are behind. Refuses it if they still are at its deadline.
+    /// Delays a write while the views of our datacenter are behind. Refuses it if they still are at
+    /// its deadline.
     pub(crate) async fn hold_back(&self, deadline: Instant) -> Result<(), CallError> {
         let Some(window) = self.window() else { return Ok(()) };
         while let Some(behind) = self.progress.behind(self.views.table(), self.uptime()) {
@@ -45,7 +49,9 @@ impl Versions {
                     self.env.sleep(pause.min(left)).await;
                     break;
                 }
-                Pressure::Hold if left.is_zero() => return Err(too_far_behind(&self.datacenter, behind)),
+                Pressure::Hold if left.is_zero() => {
+                    return Err(too_far_behind(&self.datacenter, behind));
+                }
                 Pressure::Hold => self.env.sleep(LOOK_EVERY.min(left)).await,
             }
         }
@@ -53,27 +59,33 @@ impl Versions {
     }
 }
 
-/// How to slow or hold writes, so that they do not outrun the views. The worst of three measures decides: the number of missing entries
-/// (from 1/8 to 1/4 of the verdict window, so that ids are still known when the views reach them), the age of the oldest missing entry, and
-/// the time that the views need to catch up.
+/// How to slow or hold writes, so that they do not outrun the views. The worst of three measures
+/// decides: the number of missing entries (from 1/8 to 1/4 of the verdict window, so that ids are
+/// still known when the views reach them), the age of the oldest missing entry, and the time that
+/// the views need to catch up.
 pub fn pressure(behind: Behind, window: u64) -> Pressure {
     let slowed_from = window / 8;
     let by_entries = (behind.entries as f64 - slowed_from as f64) / slowed_from.max(1) as f64;
     let time = behind.age.max(behind.need.unwrap_or_default());
-    let by_time = (time.as_secs_f64() - AGE_SLOWED.as_secs_f64()) / (AGE_MAX - AGE_SLOWED).as_secs_f64();
+    let by_time =
+        (time.as_secs_f64() - AGE_SLOWED.as_secs_f64()) / (AGE_MAX - AGE_SLOWED).as_secs_f64();
     match by_entries.max(by_time) {
         worst if worst <= 0.0 => Pressure::None,
-        worst if worst <= 1.0 => Pressure::Slow(Duration::from_millis(1) + PAUSE_MAX.mul_f64(worst)),
+        worst if worst <= 1.0 => {
+            Pressure::Slow(Duration::from_millis(1) + PAUSE_MAX.mul_f64(worst))
+        }
         _ => Pressure::Hold,
     }
 }
 
 fn too_far_behind(datacenter: &Name, behind: Behind) -> CallError {
     let Behind { entries, age, need } = behind;
-    let need = need.map_or(String::new(), |need| format!(" and need {} ms to catch up", need.as_millis()));
+    let need =
+        need.map_or(String::new(), |need| format!(" and need {} ms to catch up", need.as_millis()));
     let age = age.as_millis();
     let message = format!(
-        "too many writes: the views of {datacenter} are {entries} entries ({age} ms) behind the log{need}. Write more slowly"
+        "too many writes: the views of {datacenter} are {entries} entries ({age} ms) behind the \
+         log{need}. Write more slowly"
     );
     CallError::later(Code::Overloaded, RETRY_AFTER_MS, message)
 }

@@ -1,4 +1,5 @@
-//! How far the log and the views are, as this node knows it, and which version is recent. Plain data in, plain data out.
+//! How far the log and the views are, as this node knows it, and which version is recent. Plain
+//! data in, plain data out.
 
 use super::lag::{AGE_MAX, Behind, Lag};
 use beam_fanout::position;
@@ -51,23 +52,34 @@ impl Progress {
         self.state().lag.ends_at(end, asked_at);
     }
 
-    /// Whether views certainly know all that was committed in an epoch from an index on, as far as it is within their window.
-    /// An epoch that a recovery from views has begun knows no earlier ids.
+    /// Whether views certainly know all that was committed in an epoch from an index on, as far as
+    /// it is within their window. An epoch that a recovery from views has begun knows no earlier
+    /// ids.
     pub fn is_known_from(&self, epoch: Epoch, index: LogIndex) -> bool {
-        epoch == Epoch(1) || self.state().first_seen.is_some_and(|first| first.epoch == epoch && first.index <= index)
+        epoch == Epoch(1)
+            || self
+                .state()
+                .first_seen
+                .is_some_and(|first| first.epoch == epoch && first.index <= index)
     }
 
     /// For how long some range has had no view with this version; none if every range has one.
-    pub fn lacked_for(&self, table: Arc<[View]>, version: Version, now: Duration) -> Option<Duration> {
+    pub fn lacked_for(
+        &self,
+        table: Arc<[View]>,
+        version: Version,
+        now: Duration,
+    ) -> Option<Duration> {
         let mut state = self.state();
         let covered = state.covered(table).everywhere.ok()?;
         let lacks = covered.epoch == version.epoch && covered.index < version.index;
         lacks.then(|| state.lag.age(covered, now))
     }
 
-    /// The version that `Recent` reads: the newest that the views of our datacenter cover. If they do not cover every range, or have lagged
-    /// behind the others for long, as after an outage of the datacenter, it is the newest that all views together cover. It never goes back
-    /// while some views still have the version that was returned before.
+    /// The version that `Recent` reads: the newest that the views of our datacenter cover. If they
+    /// do not cover every range, or have lagged behind the others for long, as after an outage of
+    /// the datacenter, it is the newest that all views together cover. It never goes back while
+    /// some views still have the version that was returned before.
     pub fn recent(&self, table: Arc<[View]>, now: Duration) -> Result<Version, Uncovered> {
         let mut state = self.state();
         let Covered { at_home, everywhere, .. } = state.covered(table);
@@ -82,11 +94,12 @@ impl Progress {
         Ok(state.not_before(if is_stale { newest } else { home }, newest))
     }
 
-    /// The lag of our datacenter's views behind the log; none if some range is served by no view at all, because slowing writes would not
-    /// help.
+    /// The lag of our datacenter's views behind the log; none if some range is served by no view at
+    /// all, because slowing writes would not help.
     ///
-    /// If our datacenter's views do not cover every range, the lag of all views together counts. The same applies if ours make no
-    /// progress, for example because their disks are full: slowing writes would not help them.
+    /// If our datacenter's views do not cover every range, the lag of all views together counts.
+    /// The same applies if ours make no progress, for example because their disks are full: slowing
+    /// writes would not help them.
     pub fn behind(&self, table: Arc<[View]>, now: Duration) -> Option<Behind> {
         let mut state = self.state();
         let newest = position::committed(&table);

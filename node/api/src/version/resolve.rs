@@ -9,19 +9,21 @@ use beam_wire::{CallError, Code, Epoch, Position, Version};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long to wait until the views cover every range: a datacenter that starts needs this time to find its views.
+/// How long to wait until the views cover every range: a datacenter that starts needs this time to
+/// find its views.
 const COVERED_WITHIN: Duration = Duration::from_secs(5);
 
-/// How long the log may take to report its end. A leader is replaced within two seconds. A log node without a quorum returns an error after
-/// five, which explains more than a timeout.
+/// How long the log may take to report its end. A leader is replaced within two seconds. A log node
+/// without a quorum returns an error after five, which explains more than a timeout.
 pub(super) const TAIL_TIMEOUT: Duration = Duration::from_secs(6);
 
-/// A call that waits for the log fails this long before its deadline, so that the client still receives the reason. For a short call it is
-/// a tenth of the time left.
+/// A call that waits for the log fails this long before its deadline, so that the client still
+/// receives the reason. For a short call it is a tenth of the time left.
 const REASON_BEFORE: Duration = Duration::from_millis(100);
 
-/// How long to wait until the views know of a version, before the log is asked for its end. This saves a client that reads its own last
-/// write a round trip to the leader: the views are about to learn of it.
+/// How long to wait until the views know of a version, before the log is asked for its end. This
+/// saves a client that reads its own last write a round trip to the leader: the views are about to
+/// learn of it.
 const HEARD_WITHIN: Duration = Duration::from_millis(200);
 
 /// When a call that waits for the log gives up, so that its caller still receives the reason.
@@ -32,14 +34,22 @@ pub(crate) fn reason_by(now: Instant, deadline: Instant) -> Instant {
 
 impl Versions {
     /// The version to read. The number of calls that wait for it is bounded.
-    pub(crate) async fn resolve(&self, position: Position, deadline: Instant) -> Result<Version, CallError> {
+    pub(crate) async fn resolve(
+        &self,
+        position: Position,
+        deadline: Instant,
+    ) -> Result<Version, CallError> {
         if let Some(version) = self.resolve_now(position) {
             return Ok(version);
         }
         Box::pin(self.resolve_later(position, deadline)).await
     }
 
-    async fn resolve_later(&self, position: Position, deadline: Instant) -> Result<Version, CallError> {
+    async fn resolve_later(
+        &self,
+        position: Position,
+        deadline: Instant,
+    ) -> Result<Version, CallError> {
         let _waiting = self.admission.version()?;
         match position {
             Position::Latest => self.latest(deadline).await,
@@ -57,9 +67,13 @@ impl Versions {
         }
     }
 
-    /// As [`Versions::resolve`], for a caller that decides what to write. An update that finds nothing to change gets no verdict, so
-    /// an older version would lose it.
-    pub(crate) async fn resolve_confirmed(&self, position: Position, deadline: Instant) -> Result<Version, CallError> {
+    /// As [`Versions::resolve`], for a caller that decides what to write. An update that finds
+    /// nothing to change gets no verdict, so an older version would lose it.
+    pub(crate) async fn resolve_confirmed(
+        &self,
+        position: Position,
+        deadline: Instant,
+    ) -> Result<Version, CallError> {
         if position != Position::Latest {
             return self.resolve(position, deadline).await;
         }
@@ -67,9 +81,14 @@ impl Versions {
         Box::pin(self.tail(deadline)).await
     }
 
-    /// As [`Versions::resolve`], for the reads of a transaction. Where the position leaves a choice, it takes the newest version that
-    /// this node has heard of, even if views have yet to apply it: waiting for them is cheaper than a conflict.
-    pub(crate) async fn resolve_snapshot(&self, position: Position, deadline: Instant) -> Result<Version, CallError> {
+    /// As [`Versions::resolve`], for the reads of a transaction. Where the position leaves a
+    /// choice, it takes the newest version that this node has heard of, even if views have yet to
+    /// apply it: waiting for them is cheaper than a conflict.
+    pub(crate) async fn resolve_snapshot(
+        &self,
+        position: Position,
+        deadline: Instant,
+    ) -> Result<Version, CallError> {
         let version = self.resolve_confirmed(position, deadline).await?;
         Ok(match position {
             Position::Recent | Position::AtLeast(_) => self.newest_from(version),
@@ -77,8 +96,8 @@ impl Versions {
         })
     }
 
-    /// A guess at the latest version that costs no call. None if the log has failed to report its end: a write is then better refused
-    /// than appended with an unknown outcome.
+    /// A guess at the latest version that costs no call. None if the log has failed to report its
+    /// end: a write is then better refused than appended with an unknown outcome.
     pub(crate) fn guess_latest(&self) -> Option<Version> {
         let recent = self.recent_now().ok().filter(|_| !self.latest.has_failed())?;
         Some(self.newest_from(recent))
@@ -94,22 +113,29 @@ impl Versions {
         match position {
             Position::Latest => None,
             Position::Recent => self.recent_now().ok(),
-            Position::AtLeast(least) => {
-                self.recent_now().ok().filter(|recent| recent.epoch == least.epoch && recent.index >= least.index)
-            }
+            Position::AtLeast(least) => self
+                .recent_now()
+                .ok()
+                .filter(|recent| recent.epoch == least.epoch && recent.index >= least.index),
             Position::Exact(exact) => {
                 let newest = position::committed(&self.views.table());
-                newest.is_some_and(|newest| newest.epoch == exact.epoch && newest.index >= exact.index).then_some(exact)
+                newest
+                    .is_some_and(|newest| {
+                        newest.epoch == exact.epoch && newest.index >= exact.index
+                    })
+                    .then_some(exact)
             }
         }
     }
 
-    /// A version that includes everything that was acknowledged before, whatever the clocks of the log nodes show.
+    /// A version that includes everything that was acknowledged before, whatever the clocks of the
+    /// log nodes show.
     pub(crate) async fn tail(&self, deadline: Instant) -> Result<Version, CallError> {
         self.ask_log(&self.confirmed, deadline).await
     }
 
-    /// The same for a read. With `[log] local_reads` it is local, and wrong clocks can make it a little older.
+    /// The same for a read. With `[log] local_reads` it is local, and wrong clocks can make it a
+    /// little older.
     pub(crate) async fn latest(&self, deadline: Instant) -> Result<Version, CallError> {
         self.ask_log(&self.latest, deadline).await
     }
@@ -142,7 +168,11 @@ impl Versions {
     }
 
     /// Waits while `Recent` means an older version than this one, which is in the log.
-    pub(crate) async fn wait_until_recent(&self, version: Version, deadline: Instant) -> Result<(), CallError> {
+    pub(crate) async fn wait_until_recent(
+        &self,
+        version: Version,
+        deadline: Instant,
+    ) -> Result<(), CallError> {
         let give_up = reason_by(self.env.now(), deadline);
         loop {
             let changed = self.views.changed();
@@ -150,7 +180,8 @@ impl Versions {
                 return Ok(());
             }
             if self.env.now() >= give_up {
-                let message = format!("the views have not applied version {version} before the deadline");
+                let message =
+                    format!("the views have not applied version {version} before the deadline");
                 return Err(CallError::later(Code::Unavailable, 500, message));
             }
             // Views of other datacenters may become the recent ones without a new report.
@@ -168,8 +199,8 @@ impl Versions {
         if !position::have_refused(&self.views.table()) {
             return Ok(());
         }
-        let message =
-            "no view answers: their data is not of the log that the log nodes have, or is damaged. Run `beam status`";
+        let message = "no view answers: their data is not of the log that the log nodes have, or \
+                       is damaged. Run `beam status`";
         Err(CallError::later(Code::Unavailable, 500, message))
     }
 
@@ -178,9 +209,13 @@ impl Versions {
         self.progress.recent(self.views.table(), self.uptime())
     }
 
-    /// The version, if it exists. Views wait for versions that they have not applied yet, so they must not be asked for one that will never
-    /// exist.
-    pub(crate) async fn existing(&self, wanted: Version, deadline: Instant) -> Result<Version, CallError> {
+    /// The version, if it exists. Views wait for versions that they have not applied yet, so they
+    /// must not be asked for one that will never exist.
+    pub(crate) async fn existing(
+        &self,
+        wanted: Version,
+        deadline: Instant,
+    ) -> Result<Version, CallError> {
         let give_up = deadline.min(self.env.now() + HEARD_WITHIN);
         loop {
             let changed = self.views.changed();

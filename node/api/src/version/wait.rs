@@ -1,4 +1,5 @@
-//! Queries of a version that the views have yet to apply wait for it, without blocking other queries.
+//! Queries of a version that the views have yet to apply wait for it, without blocking other
+//! queries.
 
 use super::Versions;
 use super::lag::AGE_MAX;
@@ -29,8 +30,9 @@ impl Versions {
         Ok(self.admit(version, deadline).await?.counted_as(share))
     }
 
-    /// Waits for a slot to read a version. Queries of a version that the views have yet to apply could take all slots, and block those that
-    /// can run at once. So they get half of the slots at most, and only when the views are about to have the version.
+    /// Waits for a slot to read a version. Queries of a version that the views have yet to apply
+    /// could take all slots, and block those that can run at once. So they get half of the slots at
+    /// most, and only when the views are about to have the version.
     async fn admit(&self, version: Version, deadline: Instant) -> Result<Admitted<'_>, CallError> {
         let ahead = match self.lacked_for(version) {
             None => None,
@@ -42,9 +44,14 @@ impl Versions {
         self.admission.query(ahead, deadline).await
     }
 
-    /// Waits until every range has a view that has applied the version. Returns earlier if a slot for such queries is free, and the views
-    /// will have the version soon or this has waited for [`AGE_MAX`]: some views may make no progress, and not every query needs them.
-    async fn wait_for_views(&self, version: Version, deadline: Instant) -> Result<Option<Ahead<'_>>, CallError> {
+    /// Waits until every range has a view that has applied the version. Returns earlier if a slot
+    /// for such queries is free, and the views will have the version soon or this has waited for
+    /// [`AGE_MAX`]: some views may make no progress, and not every query needs them.
+    async fn wait_for_views(
+        &self,
+        version: Version,
+        deadline: Instant,
+    ) -> Result<Option<Ahead<'_>>, CallError> {
         let patient_until = self.env.now() + AGE_MAX;
         while let Some(lacked_for) = self.lacked_for(version) {
             let now = self.env.now();
@@ -54,7 +61,8 @@ impl Versions {
                 return Ok(Some(ahead));
             }
             if now >= deadline {
-                let message = format!("the views have not applied version {version} before the deadline");
+                let message =
+                    format!("the views have not applied version {version} before the deadline");
                 return Err(CallError::later(Code::Deadline, 500, message));
             }
             self.env.sleep_until((now + LOOK_EVERY).min(deadline)).await;

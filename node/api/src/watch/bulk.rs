@@ -1,8 +1,8 @@
 //! The changes of a large transaction, or of one that clears graphs.
 //!
-//! They may be any number, so they are never in memory all at once. Views know which facts an entry has deleted and inserted, and list
-//! them page by page. While views of an older version run, all their facts are copied instead, once for the deletes and once for the
-//! inserts.
+//! They may be any number, so they are never in memory all at once. Views know which facts an entry
+//! has deleted and inserted, and list them page by page. While views of an older version run, all
+//! their facts are copied instead, once for the deletes and once for the inserts.
 
 use super::filter::Filter;
 use super::{STEP_TIMEOUT, Watcher, Watches};
@@ -36,13 +36,17 @@ impl Watches {
         bulk: &Bulk,
     ) -> Result<(), CallError> {
         let deadline = self.env.now() + STEP_TIMEOUT;
-        if watcher.meanwhile(verdict(&self.sources.fanout, at, deadline)).await?? != Verdict::Committed {
+        if watcher.meanwhile(verdict(&self.sources.fanout, at, deadline)).await??
+            != Verdict::Committed
+        {
             return Ok(());
         }
 
         let of_deletes = graphs_of_deletes(bulk, filter).unwrap_or_else(|| filter.choices());
         let mut has_sent = false;
-        for (direction, graphs) in [(Direction::Deleted, of_deletes), (Direction::Inserted, filter.choices())] {
+        for (direction, graphs) in
+            [(Direction::Deleted, of_deletes), (Direction::Inserted, filter.choices())]
+        {
             has_sent |= if self.sources.fanout.knows_past() {
                 let pages = self.difference(LogIndex(at.index.0 - 1), at, direction, graphs);
                 self.send_pages(watcher, filter, at, direction, pages).await?
@@ -53,7 +57,8 @@ impl Watches {
         if has_sent { watcher.send(at, Vec::new()).await } else { Ok(()) }
     }
 
-    /// The facts of some graphs that the entries after one index and up to a version have inserted, or deleted.
+    /// The facts of some graphs that the entries after one index and up to a version have inserted,
+    /// or deleted.
     pub(super) fn difference(
         &self,
         after: LogIndex,
@@ -63,7 +68,11 @@ impl Watches {
     ) -> FactPages<'_> {
         let pages = stream::iter(graphs).flat_map(move |graphs| {
             let span = Span { after, at, range: Range::ALL, graphs, subjects: None };
-            self.sources.fanout.difference(span, Some(direction == Direction::Inserted), STEP_TIMEOUT)
+            self.sources.fanout.difference(
+                span,
+                Some(direction == Direction::Inserted),
+                STEP_TIMEOUT,
+            )
         });
         pages.map_ok(|page| page.iter().map(|change| change.fact).collect()).boxed()
     }
@@ -77,9 +86,12 @@ impl Watches {
         direction: Direction,
         pages: FactPages<'_>,
     ) -> Result<bool, CallError> {
-        let pages = pages.map_ok(|page| page.into_iter().filter(|fact| filter.wants(fact)).collect()).boxed();
+        let pages = pages
+            .map_ok(|page| page.into_iter().filter(|fact| filter.wants(fact)).collect())
+            .boxed();
         let wanted = Wanted { at, graphs: GraphPattern::Any, idle: STEP_TIMEOUT };
-        let batches = pages_with_terms(&self.env, &self.sources.fanout, &self.sources.terms, wanted, pages);
+        let batches =
+            pages_with_terms(&self.env, &self.sources.fanout, &self.sources.terms, wanted, pages);
         send_batches(watcher, at, direction == Direction::Inserted, batches).await
     }
 
@@ -96,13 +108,22 @@ impl Watches {
         let inserted = direction == Direction::Inserted;
         let filter = filter.clone();
         let select = move |versions: &[FactVersion]| {
-            changed(versions, at.index, inserted).into_iter().filter(|fact| filter.wants(fact)).collect()
+            changed(versions, at.index, inserted)
+                .into_iter()
+                .filter(|fact| filter.wants(fact))
+                .collect()
         };
 
         let beginning = copy_versions(&self.env, views.clone(), wanted, select, drop);
         let (copying, facts) = watcher.meanwhile(beginning).await??;
-        let sending = send_batches(watcher, at, inserted, with_terms(&self.env, views.clone(), wanted, facts));
-        // A copy that fails ends the batches. Its error waits for that, so that it does not interrupt a reply.
+        let sending = send_batches(
+            watcher,
+            at,
+            inserted,
+            with_terms(&self.env, views.clone(), wanted, facts),
+        );
+        // A copy that fails ends the batches. Its error waits for that, so that it does not
+        // interrupt a reply.
         let (oldest, has_sent) = futures::try_join!(copying.map(Ok), sending)?;
         if oldest? >= at.index {
             let message = format!("the views do not keep what was deleted at {at} any more");
@@ -112,12 +133,21 @@ impl Watches {
     }
 }
 
-/// The wanted named graphs in which alone a transaction can have deleted facts, if its last entry shows them.
+/// The wanted named graphs in which alone a transaction can have deleted facts, if its last entry
+/// shows them.
 fn graphs_of_deletes(bulk: &Bulk, filter: &Filter) -> Option<Vec<GraphChoice>> {
-    let named = |graphs: &GraphPattern| if let GraphPattern::Named(graph) = graphs { Some(*graph) } else { None };
+    let named = |graphs: &GraphPattern| {
+        if let GraphPattern::Named(graph) = graphs { Some(*graph) } else { None }
+    };
     let only_clears = bulk.parts.is_empty() && bulk.transact.deletes.is_empty();
     let graphs: BTreeSet<TermId> = bulk.clears.iter().map(named).collect::<Option<_>>()?;
-    only_clears.then(|| graphs.into_iter().filter(|graph| filter.wants_graph(graph)).map(GraphChoice::Only).collect())
+    only_clears.then(|| {
+        graphs
+            .into_iter()
+            .filter(|graph| filter.wants_graph(graph))
+            .map(GraphChoice::Only)
+            .collect()
+    })
 }
 
 /// Returns whether there was a batch.
@@ -140,12 +170,14 @@ fn changes_of(Batch { facts, terms }: Batch, inserted: bool) -> impl Iterator<It
     facts.into_iter().map(move |fact| FactChange::of(&fact, inserted, |id| terms[id].clone()))
 }
 
-/// The facts that an entry has inserted, or deleted. `versions` are those of whole facts, one fact after the other.
+/// The facts that an entry has inserted, or deleted. `versions` are those of whole facts, one fact
+/// after the other.
 fn changed(versions: &[FactVersion], index: LogIndex, inserted: bool) -> Vec<Fact> {
     let of_facts = versions.chunk_by(|(a, ..), (b, ..)| a == b);
     let changed = of_facts.filter(|versions| {
-        let live_before =
-            versions.iter().any(|(_, from, until)| *from < index && until.is_none_or(|until| until >= index));
+        let live_before = versions
+            .iter()
+            .any(|(_, from, until)| *from < index && until.is_none_or(|until| until >= index));
         let live_after = versions.iter().any(|(_, _, until)| until.is_none());
         live_before != live_after && live_after == inserted
     });

@@ -1,6 +1,8 @@
-//! The first change set of a watcher that has no data yet, or that is too far behind for the log and the verdicts.
+//! The first change set of a watcher that has no data yet, or that is too far behind for the log
+//! and the verdicts.
 //!
-//! Views compute it: all facts of one version, or the difference of two versions. It streams like a large transaction.
+//! Views compute it: all facts of one version, or the difference of two versions. It streams like a
+//! large transaction.
 
 use super::bulk::Direction;
 use super::filter::Filter;
@@ -15,10 +17,15 @@ use futures::stream::{self, StreamExt};
 
 impl Watches {
     /// Sends all facts that exist at the watcher's place.
-    pub(super) async fn send_snapshot(&self, watcher: &mut Watcher<'_>, filter: &Filter) -> Result<(), CallError> {
+    pub(super) async fn send_snapshot(
+        &self,
+        watcher: &mut Watcher<'_>,
+        filter: &Filter,
+    ) -> Result<(), CallError> {
         let at = watcher.reached.version;
         let tally = Tally::default();
-        self.send_pages(watcher, filter, at, Direction::Inserted, self.facts(filter, at, &tally)).await?;
+        self.send_pages(watcher, filter, at, Direction::Inserted, self.facts(filter, at, &tally))
+            .await?;
         watcher.send(at, Vec::new()).await
     }
 
@@ -30,24 +37,37 @@ impl Watches {
             TermId::DEFAULT_GRAPH => None,
             graph => graph_facts(&self.env, fanout, wanted(GraphPattern::Named(graph)), tally),
         };
-        match filter.few_graphs().and_then(|graphs| graphs.into_iter().map(indexed).collect::<Option<Vec<_>>>()) {
+        match filter
+            .few_graphs()
+            .and_then(|graphs| graphs.into_iter().map(indexed).collect::<Option<Vec<_>>>())
+        {
             Some(graphs) => stream::iter(graphs).flatten().boxed(),
             None => facts::stream(&self.env, fanout.views().clone(), wanted(GraphPattern::Any)),
         }
     }
 
-    /// Sends what has changed between the watcher's place and the latest version, and moves the watcher there.
-    pub(super) async fn send_difference(&self, watcher: &mut Watcher<'_>, filter: &Filter) -> Result<(), CallError> {
+    /// Sends what has changed between the watcher's place and the latest version, and moves the
+    /// watcher there.
+    pub(super) async fn send_difference(
+        &self,
+        watcher: &mut Watcher<'_>,
+        filter: &Filter,
+    ) -> Result<(), CallError> {
         let from = watcher.reached;
-        let too_old =
-            || CallError::never(Code::TooOld, format!("the changes after version {} are no longer kept", from.version));
+        let too_old = || {
+            CallError::never(
+                Code::TooOld,
+                format!("the changes after version {} are no longer kept", from.version),
+            )
+        };
         if !self.sources.fanout.knows_past() {
             return Err(too_old());
         }
 
         let until = watcher.meanwhile(self.latest_place(from)).await??;
         for direction in [Direction::Deleted, Direction::Inserted] {
-            let pages = self.difference(from.version.index, until.version, direction, filter.choices());
+            let pages =
+                self.difference(from.version.index, until.version, direction, filter.choices());
             let sent = self.send_pages(watcher, filter, until.version, direction, pages).await;
             // The error of a view names the end of the span, although its beginning is too old.
             sent.map_err(|error| if error.code == Code::TooOld { too_old() } else { error })?;
@@ -56,7 +76,8 @@ impl Watches {
         watcher.send(until.version, Vec::new()).await
     }
 
-    /// The place of the latest version. Fails if that is of another epoch than `from`, or no longer has the database.
+    /// The place of the latest version. Fails if that is of another epoch than `from`, or no longer
+    /// has the database.
     async fn latest_place(&self, from: Place) -> Result<Place, CallError> {
         let deadline = self.env.now() + STEP_TIMEOUT;
         let latest = self.versions.resolve(Position::Latest, deadline).await?;

@@ -1,4 +1,5 @@
-//! The graphs whose changes a watcher gets. Facts of other graphs are dropped before their terms are read.
+//! The graphs whose changes a watcher gets. Facts of other graphs are dropped before their terms
+//! are read.
 
 use beam_wire::load::LoadReceipt;
 use beam_wire::message::request::WatchOptions;
@@ -8,7 +9,8 @@ use beam_wire::settings::RESERVED;
 use beam_wire::{CallError, Code, Fact, Term, TermId};
 use std::collections::BTreeSet;
 
-/// Up to so many graphs are read one by one. For more, one pass over all graphs takes fewer round trips.
+/// Up to so many graphs are read one by one. For more, one pass over all graphs takes fewer round
+/// trips.
 const SEPARATE_GRAPHS_MAX: usize = 8;
 
 /// The facts that a watcher wants.
@@ -22,7 +24,9 @@ pub(super) struct Filter {
 impl Filter {
     pub fn of(options: &WatchOptions) -> Result<Filter, CallError> {
         if options.graphs.as_ref().is_some_and(|graphs| graphs.named.len() > GRAPHS_MAX) {
-            let message = format!("a change feed can name at most {GRAPHS_MAX} graphs: name fewer, or follow all");
+            let message = format!(
+                "a change feed can name at most {GRAPHS_MAX} graphs: name fewer, or follow all"
+            );
             return Err(CallError::never(Code::Invalid, message));
         }
         let ids = |GraphSet { default, named }: &GraphSet| {

@@ -37,8 +37,9 @@ impl<'a> Watcher<'a> {
         Watcher { env, call, reached, ahead: VecDeque::new(), sent_at: env.now(), reports_at }
     }
 
-    /// Waits for `work`, and sends heartbeats to the watcher meanwhile. Without them the watcher would consider this node dead and start
-    /// again at another one, endlessly if the same step always takes this long.
+    /// Waits for `work`, and sends heartbeats to the watcher meanwhile. Without them the watcher
+    /// would consider this node dead and start again at another one, endlessly if the same step
+    /// always takes this long.
     pub async fn meanwhile<T>(&mut self, work: impl Future<Output = T>) -> Result<T, CallError> {
         let mut work = pin!(work);
         loop {
@@ -49,11 +50,16 @@ impl<'a> Watcher<'a> {
         }
     }
 
-    /// Everything up to here is sent. Each heartbeat reports that to the watcher, also on a busy log.
+    /// Everything up to here is sent. Each heartbeat reports that to the watcher, also on a busy
+    /// log.
     pub async fn passed(&mut self, index: LogIndex) -> Result<(), CallError> {
         self.reach(index);
         let is_awaited = self.reports_at.take_if(|awaited| *awaited <= index).is_some();
-        if is_awaited || self.env.now() >= self.sent_at + HEARTBEAT { self.send_reached().await } else { Ok(()) }
+        if is_awaited || self.env.now() >= self.sent_at + HEARTBEAT {
+            self.send_reached().await
+        } else {
+            Ok(())
+        }
     }
 
     pub async fn send_reached(&mut self) -> Result<(), CallError> {

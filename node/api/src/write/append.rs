@@ -14,8 +14,8 @@ use bytes::Bytes;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long the log may take to acknowledge an append. Without a quorum, writers get an error after this time. A large entry waits
-/// longer while the log works.
+/// How long the log may take to acknowledge an append. Without a quorum, writers get an error after
+/// this time. A large entry waits longer while the log works.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// How long a part of a large transaction waits for the views.
@@ -39,8 +39,8 @@ impl AwaitVerdict {
 pub(super) enum DependsOn {
     /// The entry is a part, of which any copy will do.
     Nothing,
-    /// The entry has read nothing. It commits unless the shapes have changed after `shapes_known_through`, or its database was
-    /// dropped since. Both take a marked entry.
+    /// The entry has read nothing. It commits unless the shapes have changed after
+    /// `shapes_known_through`, or its database was dropped since. Both take a marked entry.
     Shapes { read_index: LogIndex, shapes_known_through: LogIndex },
     /// Only views know what its reads or its parts lead to.
     Views,
@@ -62,14 +62,15 @@ impl Growth {
         const SETTINGS_BYTES_MAX: usize = 8 << 10;
 
         let term = |position: u32| terms.get(position as usize);
-        let is_setting =
-            |fact: &FactRef| matches!(fact.graph.and_then(term), Some(Term::Iri(iri)) if iri == SETTINGS_GRAPH);
+        let is_setting = |fact: &FactRef| matches!(fact.graph.and_then(term), Some(Term::Iri(iri)) if iri == SETTINGS_GRAPH);
         let bytes_of = |fact: &FactRef| {
             let positions = [fact.subject, fact.predicate, fact.object].into_iter();
-            positions.map(|position| term(position).map_or(size_of::<TermId>(), Builder::bytes_of_term)).sum::<usize>()
+            positions
+                .map(|position| term(position).map_or(size_of::<TermId>(), Builder::bytes_of_term))
+                .sum::<usize>()
         };
-        let are_few_settings =
-            inserts.iter().all(is_setting) && inserts.iter().map(bytes_of).sum::<usize>() <= SETTINGS_BYTES_MAX;
+        let are_few_settings = inserts.iter().all(is_setting)
+            && inserts.iter().map(bytes_of).sum::<usize>() <= SETTINGS_BYTES_MAX;
         if are_few_settings { Growth::None } else { Growth::Inserts }
     }
 }
@@ -107,7 +108,8 @@ impl Writes {
         let bytes = bare(&body).len();
         if bytes > BODY_BYTES_MAX {
             let message = format!(
-                "the transaction has {bytes} bytes, but an entry of the log holds {BODY_BYTES_MAX} at most: split it into several transactions"
+                "the transaction has {bytes} bytes, but an entry of the log holds \
+                 {BODY_BYTES_MAX} at most: split it into several transactions"
             );
             return Err(CallError::never(Code::TooLarge, message));
         }
@@ -117,8 +119,16 @@ impl Writes {
         let admitted = self.admit(&body, growth, is_large, until).await?;
         let now = self.env.now();
         let receipt = match is_large {
-            true => Box::pin(self.shared.bulk_appender.append_in_turn(body, APPEND_TIMEOUT, until)).await?,
-            false => self.shared.appender.append_with_receipt(body, until.min(now + APPEND_TIMEOUT)).await?,
+            true => {
+                Box::pin(self.shared.bulk_appender.append_in_turn(body, APPEND_TIMEOUT, until))
+                    .await?
+            }
+            false => {
+                self.shared
+                    .appender
+                    .append_with_receipt(body, until.min(now + APPEND_TIMEOUT))
+                    .await?
+            }
         };
         let version = receipt.version;
         admitted.into_iter().flatten().for_each(|admitted| admitted.appended_at(version.index));
@@ -127,9 +137,11 @@ impl Writes {
             // Every view rejects a transaction of an older epoch.
             return Err(wrong_epoch(epoch, version));
         }
-        // If a recovery has left these log nodes behind, the entry is lost. But earlier attempts with the same id may be in the log of the
-        // new epoch, so the outcome is unknown.
-        self.versions.check_epoch(version).map_err(|error| CallError { code: Code::OutcomeUnknown, ..error })?;
+        // If a recovery has left these log nodes behind, the entry is lost. But earlier attempts
+        // with the same id may be in the log of the new epoch, so the outcome is unknown.
+        self.versions
+            .check_epoch(version)
+            .map_err(|error| CallError { code: Code::OutcomeUnknown, ..error })?;
 
         if wait == AwaitVerdict::IfUncertain
             && self.versions.progress.is_known_from(epoch, id.born)
@@ -148,8 +160,10 @@ impl Writes {
 
         let verdict = verdict(&self.sources.fanout, version, deadline).await.map_err(|error| {
             // A retry with the same id finds this entry.
-            let message =
-                format!("the transaction is in the log at {version}, but no view returned its verdict: {error}");
+            let message = format!(
+                "the transaction is in the log at {version}, but no view returned its verdict: \
+                 {error}"
+            );
             CallError { code: Code::OutcomeUnknown, message, retry: Retry::Later { after_ms: 200 } }
         })?;
         self.check_database(version, verdict, deadline).await?;
@@ -172,10 +186,18 @@ impl Writes {
         Ok(Some([in_quota, self.shared.space.admit(bytes, deadline).await?]))
     }
 
-    /// Fails with `NoDatabase` if an entry was refused, and its database is dropped. No verdict has a reason of its own for that.
-    async fn check_database(&self, at: Version, verdict: Verdict, deadline: Instant) -> Result<(), CallError> {
+    /// Fails with `NoDatabase` if an entry was refused, and its database is dropped. No verdict has
+    /// a reason of its own for that.
+    async fn check_database(
+        &self,
+        at: Version,
+        verdict: Verdict,
+        deadline: Instant,
+    ) -> Result<(), CallError> {
         match verdict {
-            Verdict::Conflict { .. } | Verdict::Rejected(_) => self.sources.confirm(at, deadline).await,
+            Verdict::Conflict { .. } | Verdict::Rejected(_) => {
+                self.sources.confirm(at, deadline).await
+            }
             Verdict::Committed | Verdict::Duplicate { .. } | Verdict::Expired => Ok(()),
         }
     }
@@ -196,8 +218,16 @@ impl Writes {
             self.shared.space.check_accounts((self.sources.database.id, id))?;
         }
         let body = self.envelope().put_on(&body);
-        match self.append(Outgoing { epoch, id, body, depends_on: DependsOn::Nothing, growth }, wait, deadline).await? {
-            // A part of a committed transaction keeps its own index. The last entry is then found to be the duplicate.
+        match self
+            .append(
+                Outgoing { epoch, id, body, depends_on: DependsOn::Nothing, growth },
+                wait,
+                deadline,
+            )
+            .await?
+        {
+            // A part of a committed transaction keeps its own index. The last entry is then found
+            // to be the duplicate.
             (version, Some(Verdict::Duplicate { .. })) => Ok((version, None)),
             (version, Some(verdict)) => Ok((judge(version, verdict)?, Some(verdict))),
             (version, None) => {
@@ -207,8 +237,8 @@ impl Writes {
         }
     }
 
-    /// Waits until a view has reached a part, because parts that wait in the log hold up all later entries. The part is in the log in
-    /// any case, so its writer goes on if no view answers.
+    /// Waits until a view has reached a part, because parts that wait in the log hold up all later
+    /// entries. The part is in the log in any case, so its writer goes on if no view answers.
     async fn pace_part(&self, part: Version, deadline: Instant) -> Result<(), CallError> {
         let now = self.env.now();
         let until = reason_by(now, deadline).min(now + PART_PACED_MAX);
@@ -222,7 +252,8 @@ impl Writes {
     }
 }
 
-/// Whether every view will commit an entry. A client that sends it again must ask for the verdict to learn where.
+/// Whether every view will commit an entry. A client that sends it again must ask for the verdict
+/// to learn where.
 fn is_certain(id: TransactionId, depends_on: DependsOn, appended: Appended) -> bool {
     let Appended { index, is_resent, newest_mark, window } = appended;
     let is_id_valid = id.born < index && index.0 - id.born.0 <= window;
@@ -242,9 +273,16 @@ mod tests {
 
     #[test]
     fn only_blind_writes_with_a_known_id_are_certain() {
-        let blind =
-            |read, known| DependsOn::Shapes { read_index: LogIndex(read), shapes_known_through: LogIndex(known) };
-        let once = Appended { index: LogIndex(100), is_resent: false, newest_mark: LogIndex(20), window: 10 };
+        let blind = |read, known| DependsOn::Shapes {
+            read_index: LogIndex(read),
+            shapes_known_through: LogIndex(known),
+        };
+        let once = Appended {
+            index: LogIndex(100),
+            is_resent: false,
+            newest_mark: LogIndex(20),
+            window: 10,
+        };
         let twice = Appended { is_resent: true, ..once };
         let cases = [
             (90, blind(90, 20), once, true),
@@ -259,7 +297,11 @@ mod tests {
         ];
         for (born, depends_on, appended, expected) in cases {
             let id = TransactionId::new(LogIndex(born), 1);
-            assert_eq!(is_certain(id, depends_on, appended), expected, "{born}, {depends_on:?}, {appended:?}");
+            assert_eq!(
+                is_certain(id, depends_on, appended),
+                expected,
+                "{born}, {depends_on:?}, {appended:?}"
+            );
         }
     }
 }

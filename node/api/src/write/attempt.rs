@@ -63,7 +63,8 @@ impl<'a> Underway<'a> {
         }
         let (known, has_stamps) = writes.shapes_for(&write, order.deadline).await?;
         // One of the settings says whether warnings pass.
-        write.changes_shapes |= has_stamps && write.clears.contains(&GraphPattern::Named(RESERVED.settings));
+        write.changes_shapes |=
+            has_stamps && write.clears.contains(&GraphPattern::Named(RESERVED.settings));
         writes.yield_to_large(order.deadline).await;
 
         let last_entry = Version { epoch: write.epoch, index: LogIndex(0) };
@@ -87,7 +88,8 @@ impl<'a> Underway<'a> {
         self.write.id
     }
 
-    /// The write is refused for good. Parts that this node has made for it are released, and those of a client are the client's.
+    /// The write is refused for good. Parts that this node has made for it are released, and those
+    /// of a client are the client's.
     pub fn give_up(&self) {
         self.write.own_parts.iter().for_each(|hold| hold.release_at_end(true));
     }
@@ -99,15 +101,20 @@ impl<'a> Underway<'a> {
         }
         let is_blind = self.write.reads.paths.is_empty() && !self.write.is_bulk();
         let depends_on = match is_blind {
-            true => DependsOn::Shapes { read_index: self.write.reads.index, shapes_known_through: self.known.through },
+            true => DependsOn::Shapes {
+                read_index: self.write.reads.index,
+                shapes_known_through: self.known.through,
+            },
             false => DependsOn::Views,
         };
         self.send(Sent::AsPlanned, self.write.body.clone(), depends_on).await
     }
 
-    /// A clear adds no shapes. So without shapes, a copy that replaces a database and its settings may have any size.
+    /// A clear adds no shapes. So without shapes, a copy that replaces a database and its settings
+    /// may have any size.
     fn needs_validation(&self) -> bool {
-        (self.write.has_shape_facts || !self.known.allows_all()) && !self.order.sender.skips_validation
+        (self.write.has_shape_facts || !self.known.allows_all())
+            && !self.order.sender.skips_validation
     }
 
     async fn through_stages(&mut self, attempts: &Attempts) -> Result<Ended, CallError> {
@@ -119,7 +126,13 @@ impl<'a> Underway<'a> {
 
         let is_expanded = self.can_expand
             && attempts.expands_clears()
-            && Box::pin(writes.expand_clears(&mut draft, self.needs_validation(), tenant, deadline)).await?;
+            && Box::pin(writes.expand_clears(
+                &mut draft,
+                self.needs_validation(),
+                tenant,
+                deadline,
+            ))
+            .await?;
         self.can_expand = is_expanded;
 
         if self.needs_validation() {
@@ -140,7 +153,16 @@ impl<'a> Underway<'a> {
                     draft.at = self.version_to_read(attempts).await?;
                 }
             }
-            match Box::pin(self.validation.run(writes, &self.write, &draft, changes, &self.known, deadline)).await {
+            match Box::pin(self.validation.run(
+                writes,
+                &self.write,
+                &draft,
+                changes,
+                &self.known,
+                deadline,
+            ))
+            .await
+            {
                 Ok(reads) => draft.reads.extend(reads),
                 Err(error) => return refused(error),
             }
@@ -156,7 +178,8 @@ impl<'a> Underway<'a> {
         self.send(sent, draft.encode()?, DependsOn::Views).await
     }
 
-    /// The newest version that this node has heard of, unless an entry of this write has just confirmed one.
+    /// The newest version that this node has heard of, unless an entry of this write has just
+    /// confirmed one.
     async fn version_to_read(&self, attempts: &Attempts) -> Result<Version, CallError> {
         if attempts.is_confirmed() {
             return Ok(self.last_entry);
@@ -166,23 +189,32 @@ impl<'a> Underway<'a> {
         if self.write.reads.index <= at.index {
             return Ok(at);
         }
-        self.writes.versions.existing(Version { index: self.write.reads.index, ..at }, self.order.deadline).await
+        self.writes
+            .versions
+            .existing(Version { index: self.write.reads.index, ..at }, self.order.deadline)
+            .await
     }
 
-    /// Appends an entry that cannot commit. Its verdict shows whether anything else stands against the write.
+    /// Appends an entry that cannot commit. Its verdict shows whether anything else stands against
+    /// the write.
     pub async fn probe(&mut self) -> Result<Ended, CallError> {
         let PlannedWrite { epoch, id, reads, .. } = &self.write;
         let mut facts = Builder::new();
         // Views judge the read of a key by a rule of its own if the entry has its receipt.
-        if let Some(receipt) = Receipt::inserted_by(&self.write.draft(self.last_entry)?.command.transact) {
-            facts.insert(receipt.map(Term::clone), Some(Receipt::graph())).expect("a decoded fact is valid");
+        if let Some(receipt) =
+            Receipt::inserted_by(&self.write.draft(self.last_entry)?.command.transact)
+        {
+            facts
+                .insert(receipt.map(Term::clone), Some(Receipt::graph()))
+                .expect("a decoded fact is valid");
         }
         let probe = facts.build(*epoch, *id, reads.index, reads.paths.clone());
         self.send(Sent::Probe, Command::Transact(probe).encode(), DependsOn::Views).await
     }
 
-    /// Appends an empty priority entry, at which other writers pause, and then checks whether this write's reads still hold.
-    /// If views reject that entry, another writer's priority entry has already caused the pause.
+    /// Appends an empty priority entry, at which other writers pause, and then checks whether this
+    /// write's reads still hold. If views reject that entry, another writer's priority entry has
+    /// already caused the pause.
     pub async fn go_first(&mut self) -> Result<Ended, CallError> {
         let Writes { env, shapes, .. } = self.writes;
         let Version { epoch, index } = self.last_entry;
@@ -192,7 +224,8 @@ impl<'a> Underway<'a> {
         let id = TransactionId::new(index, env.random_u128());
         let empty = Command::Transact(Builder::new().build(epoch, id, index, Vec::new())).encode();
         let body = self.stamped(Fence { checked_at: index, is_marked: true }, empty);
-        let priority_entry = Outgoing { epoch, id, body, depends_on: DependsOn::Views, growth: Growth::None };
+        let priority_entry =
+            Outgoing { epoch, id, body, depends_on: DependsOn::Views, growth: Growth::None };
         self.writes.append(priority_entry, AwaitVerdict::Always, self.order.deadline).await?;
         self.probe().await
     }
@@ -208,12 +241,18 @@ impl<'a> Underway<'a> {
     pub async fn resume_after_fence(&mut self) -> Result<(), CallError> {
         self.write.reads.index = self.last_entry.index;
         self.has_stamps = true;
-        self.known = self.writes.after_fence(&self.known, self.last_entry, self.order.deadline).await?;
+        self.known =
+            self.writes.after_fence(&self.known, self.last_entry, self.order.deadline).await?;
         self.writes.yield_to_large(self.order.deadline).await;
         Ok(())
     }
 
-    async fn send(&mut self, sent: Sent, body: Bytes, depends_on: DependsOn) -> Result<Ended, CallError> {
+    async fn send(
+        &mut self,
+        sent: Sent,
+        body: Bytes,
+        depends_on: DependsOn,
+    ) -> Result<Ended, CallError> {
         let fence = match sent {
             Sent::Probe => Fence::NEVER,
             _ => Fence { checked_at: self.known.at.index, is_marked: self.write.changes_shapes },
@@ -222,7 +261,8 @@ impl<'a> Underway<'a> {
         let PlannedWrite { epoch, id, .. } = self.write;
         let entry = Outgoing { epoch, id, body: self.stamped(fence, body), depends_on, growth };
         let began = self.writes.env.now();
-        let (version, verdict) = self.writes.append(entry, self.order.wait, self.order.deadline).await?;
+        let (version, verdict) =
+            self.writes.append(entry, self.order.wait, self.order.deadline).await?;
 
         self.append_time = self.writes.env.now() - began;
         self.last_entry = version;
@@ -239,7 +279,11 @@ impl<'a> Underway<'a> {
     /// A body with its envelope and its stamp. The log sets the time of the stamp.
     fn stamped(&self, fence: Fence, body: Bytes) -> Bytes {
         let body = self.writes.envelope().put_on(&body);
-        if self.has_stamps { Stamp::untimed(self.order.sender.writer.clone()).put_with(fence, &body) } else { body }
+        if self.has_stamps {
+            Stamp::untimed(self.order.sender.writer.clone()).put_with(fence, &body)
+        } else {
+            body
+        }
     }
 }
 

@@ -1,4 +1,5 @@
-//! The stage that decides who may write the settings and the shapes, and when. Nothing is inserted under the names of the union and of the default graph.
+//! The stage that decides who may write the settings and the shapes, and when. Nothing is inserted
+//! under the names of the union and of the default graph.
 
 use super::verdict::too_large;
 use super::{PlannedWrite, Privilege, Sender, Writes};
@@ -9,15 +10,16 @@ use beam_wire::message::condition::Receipt;
 use beam_wire::message::node::NodeKinds;
 use beam_wire::quic::{Lane, NodeAddress};
 use beam_wire::settings::{
-    ALLOW_WARNINGS, DEFAULT_GRAPH, RESERVED, SETTINGS_GRAPH, SHAPES_GRAPH, SKIP_UNUSABLE, UNION_GRAPH,
-    UNUSABLE_SKIPPED, WARNINGS_PASS,
+    ALLOW_WARNINGS, DEFAULT_GRAPH, RESERVED, SETTINGS_GRAPH, SHAPES_GRAPH, SKIP_UNUSABLE,
+    UNION_GRAPH, UNUSABLE_SKIPPED, WARNINGS_PASS,
 };
 use beam_wire::{CallError, Code, Fact, Role, Term, TermId};
 use futures::future::join_all;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long another api node may take to say what it knows: a connection around the world, and a call.
+/// How long another api node may take to say what it knows: a connection around the world, and a
+/// call.
 const ASK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What a write does to the settings. Each variant needs all that those before it need.
@@ -38,32 +40,39 @@ pub(crate) enum SettingsWrite {
 impl SettingsWrite {
     pub(crate) fn of_transact(transact: &Transact) -> Result<SettingsWrite, CallError> {
         let facts = [&transact.deletes[..], &transact.inserts];
-        let of_shapes =
-            if writes_shapes(&transact.terms, &[], facts) { SettingsWrite::Shapes } else { SettingsWrite::None };
+        let of_shapes = if writes_shapes(&transact.terms, &[], facts) {
+            SettingsWrite::Shapes
+        } else {
+            SettingsWrite::None
+        };
         Ok(of_shapes.max(SettingsWrite::of(&transact.terms, &[], facts)?))
     }
 
     pub(crate) fn of_part(part: &Part) -> Result<SettingsWrite, CallError> {
-        // The node that commits its transaction would not know that the shapes change, because it reads only pieces back.
+        // The node that commits its transaction would not know that the shapes change, because it
+        // reads only pieces back.
         if writes_shapes(&part.terms, &part.known, [&part.deletes, &part.inserts]) {
-            let message =
-                "shapes above 1 MB need a newer client: upgrade it, or use a SPARQL update. Nothing was changed";
+            let message = "shapes above 1 MB need a newer client: upgrade it, or use a SPARQL \
+                           update. Nothing was changed";
             return Err(CallError::never(Code::TooLarge, message));
         }
         SettingsWrite::of(&part.terms, &part.known, [&part.deletes, &part.inserts])
     }
 
     pub(crate) fn of_bulk(bulk: &Bulk) -> Result<SettingsWrite, CallError> {
-        let of_clears =
-            match RESERVED.system().map(|graph| bulk.clears.contains(&beam_wire::fact::GraphPattern::Named(graph))) {
-                [_, true] => SettingsWrite::Shapes,
-                [true, _] => SettingsWrite::Deletes,
-                _ => SettingsWrite::None,
-            };
+        let of_clears = match RESERVED
+            .system()
+            .map(|graph| bulk.clears.contains(&beam_wire::fact::GraphPattern::Named(graph)))
+        {
+            [_, true] => SettingsWrite::Shapes,
+            [true, _] => SettingsWrite::Deletes,
+            _ => SettingsWrite::None,
+        };
         Ok(of_clears.max(SettingsWrite::of_transact(&bulk.transact)?))
     }
 
-    /// The write of the part that these bytes of pieces are. If they are none, views reject their transaction.
+    /// The write of the part that these bytes of pieces are. If they are none, views reject their
+    /// transaction.
     pub(crate) fn of_joined(bytes: &[u8]) -> Result<SettingsWrite, CallError> {
         match Command::decode(bytes) {
             Ok(_) if Envelope::is_on(bytes) => Err(own_envelope()),
@@ -82,15 +91,21 @@ impl SettingsWrite {
     }
 
     /// The table of terms goes on with the ids in `known`. Receipts are no settings.
-    fn of(terms: &[Term], known: &[TermId], [deletes, inserts]: [&[FactRef]; 2]) -> Result<SettingsWrite, CallError> {
+    fn of(
+        terms: &[Term],
+        known: &[TermId],
+        [deletes, inserts]: [&[FactRef]; 2],
+    ) -> Result<SettingsWrite, CallError> {
         let position = |name, id| position(terms, known, name, id);
         let is_filled = |graph: u32| inserts.iter().any(|fact| fact.graph == Some(graph));
         if position(UNION_GRAPH, RESERVED.union).is_some_and(is_filled) {
             return Err(QueryError::writes_union().into());
         }
         if position(DEFAULT_GRAPH, RESERVED.default).is_some_and(is_filled) {
-            let message =
-                format!("<{DEFAULT_GRAPH}> is no named graph: give these facts no graph. Nothing was changed");
+            let message = format!(
+                "<{DEFAULT_GRAPH}> is no named graph: give these facts no graph. Nothing was \
+                 changed"
+            );
             return Err(CallError::never(Code::Invalid, message));
         }
         for graph in inserts.chunk_by(|a, b| a.graph == b.graph).filter_map(|same| same[0].graph) {
@@ -98,12 +113,18 @@ impl SettingsWrite {
                 beam_engine::check_written_graph(name)?;
             }
         }
-        let Some(settings) = position(SETTINGS_GRAPH, RESERVED.settings) else { return Ok(SettingsWrite::None) };
+        let Some(settings) = position(SETTINGS_GRAPH, RESERVED.settings) else {
+            return Ok(SettingsWrite::None);
+        };
         let is_setting = |fact: &&FactRef| {
-            fact.graph == Some(settings) && !terms.get(fact.predicate as usize).is_some_and(Receipt::has_predicate)
+            fact.graph == Some(settings)
+                && !terms.get(fact.predicate as usize).is_some_and(Receipt::has_predicate)
         };
         let ids = Vec::from_iter(terms.iter().map(TermId::of).chain(known.iter().copied()));
-        let inserted = inserts.iter().filter(is_setting).map(|fact| SettingsWrite::of_insert(&fact.fact(&ids)));
+        let inserted = inserts
+            .iter()
+            .filter(is_setting)
+            .map(|fact| SettingsWrite::of_insert(&fact.fact(&ids)));
         let deleted = deletes.iter().filter(is_setting).map(|_| SettingsWrite::Deletes);
         Ok(inserted.chain(deleted).max().unwrap_or_default())
     }
@@ -111,13 +132,18 @@ impl SettingsWrite {
 
 /// The error for a client's body that has an envelope.
 pub(crate) fn own_envelope() -> CallError {
-    CallError::never(Code::Denied, "only the cluster puts an envelope on a transaction: name the database in the call")
+    CallError::never(
+        Code::Denied,
+        "only the cluster puts an envelope on a transaction: name the database in the call",
+    )
 }
 
 /// The number of an IRI in a table of terms.
 fn position(terms: &[Term], known: &[TermId], name: &str, id: TermId) -> Option<u32> {
     let with_text = terms.iter().position(|term| matches!(term, Term::Iri(iri) if iri == name));
-    with_text.or_else(|| Some(terms.len() + known.iter().position(|own| *own == id)?)).map(|i| i as u32)
+    with_text
+        .or_else(|| Some(terms.len() + known.iter().position(|own| *own == id)?))
+        .map(|i| i as u32)
 }
 
 /// Whether some facts are in the graph of the shapes, or are settings that govern validation.
@@ -128,15 +154,23 @@ pub(crate) fn writes_shapes(terms: &[Term], known: &[TermId], facts: [&[FactRef]
         Some((predicate, Some(position(terms, known, SETTINGS_GRAPH, RESERVED.settings)?)))
     };
     let settings =
-        [(ALLOW_WARNINGS, WARNINGS_PASS.predicate), (SKIP_UNUSABLE, UNUSABLE_SKIPPED.predicate)].map(setting);
+        [(ALLOW_WARNINGS, WARNINGS_PASS.predicate), (SKIP_UNUSABLE, UNUSABLE_SKIPPED.predicate)]
+            .map(setting);
     let facts = || facts.into_iter().flatten();
     (graph.is_some() && facts().any(|fact| fact.graph == graph))
-        || settings.into_iter().flatten().any(|setting| facts().any(|fact| (fact.predicate, fact.graph) == setting))
+        || settings
+            .into_iter()
+            .flatten()
+            .any(|setting| facts().any(|fact| (fact.predicate, fact.graph) == setting))
 }
 
 impl Writes {
     /// Refuses a write unless the client may make it, and no api node would ignore it.
-    pub(crate) async fn authorize(&self, write: SettingsWrite, sender: &Sender) -> Result<(), CallError> {
+    pub(crate) async fn authorize(
+        &self,
+        write: SettingsWrite,
+        sender: &Sender,
+    ) -> Result<(), CallError> {
         if write > SettingsWrite::None && sender.privilege == Privilege::Data {
             return Err(if write == SettingsWrite::Shapes {
                 QueryError::writes_shapes()
@@ -145,7 +179,11 @@ impl Writes {
             }
             .into());
         }
-        if write >= SettingsWrite::Inserts { Box::pin(self.check_releases(write)).await } else { Ok(()) }
+        if write >= SettingsWrite::Inserts {
+            Box::pin(self.check_releases(write)).await
+        } else {
+            Ok(())
+        }
     }
 
     async fn check_releases(&self, write: SettingsWrite) -> Result<(), CallError> {
@@ -155,15 +193,22 @@ impl Writes {
         for (NodeAddress { node, .. }, answer) in others.iter().zip(answers) {
             let problem = match answer {
                 Err(error) if error.code == Code::UnknownKind => {
-                    format!("api node {node} runs an older release, which would ignore the settings: upgrade it")
+                    format!(
+                        "api node {node} runs an older release, which would ignore the settings: \
+                         upgrade it"
+                    )
                 }
                 Err(error) if write == SettingsWrite::TurnsUnionOn => format!(
-                    "api node {node} does not answer ({error}), and may run an older release, which would ignore \
-                     union-default-graph: start it, or remove it from the topology"
+                    "api node {node} does not answer ({error}), and may run an older release, \
+                     which would ignore union-default-graph: start it, or remove it from the \
+                     topology"
                 ),
                 _ => continue,
             };
-            return Err(CallError::never(Code::Unsupported, format!("{problem}. Nothing was changed")));
+            return Err(CallError::never(
+                Code::Unsupported,
+                format!("{problem}. Nothing was changed"),
+            ));
         }
         Ok(())
     }
@@ -171,15 +216,25 @@ impl Writes {
     /// Only releases with settings know this call.
     async fn ask_release(&self, node: &NodeAddress) -> Result<(), CallError> {
         let deadline = self.env.now() + ASK_TIMEOUT;
-        let asking =
-            async { self.settings.peers.peer(&node.target(), Lane::Calls).await?.ask(&NodeKinds, deadline).await };
+        let asking = async {
+            self.settings
+                .peers
+                .peer(&node.target(), Lane::Calls)
+                .await?
+                .ask(&NodeKinds, deadline)
+                .await
+        };
         let timed_out = |_| Err(CallError::elsewhere(Code::Unavailable, "timed out"));
         self.env.timeout_at(deadline, asking).await.unwrap_or_else(timed_out).map(drop)
     }
 
-    /// Notes what those parts of a transaction write that came in pieces. These could not be checked one by one, so they
-    /// are read from the log now.
-    pub(crate) async fn note_pieces(&self, planned: &mut PlannedWrite, deadline: Instant) -> Result<(), CallError> {
+    /// Notes what those parts of a transaction write that came in pieces. These could not be
+    /// checked one by one, so they are read from the log now.
+    pub(crate) async fn note_pieces(
+        &self,
+        planned: &mut PlannedWrite,
+        deadline: Instant,
+    ) -> Result<(), CallError> {
         let reading = async {
             for entries in planned.parts.iter().filter(|entries| entries.len() > 1) {
                 // Under format 2, views would stop at so many pieces, whatever they hold.
@@ -191,9 +246,11 @@ impl Writes {
                     if part.format() > BULK_FORMAT {
                         self.format.check_takes_long_facts(planned.epoch).await?;
                     }
-                    planned.growth = planned.growth.max(super::Growth::of(&part.terms, &part.inserts));
+                    planned.growth =
+                        planned.growth.max(super::Growth::of(&part.terms, &part.inserts));
                     let facts = [&part.deletes[..], &part.inserts];
-                    planned.settings = planned.settings.max(SettingsWrite::of(&part.terms, &part.known, facts)?);
+                    planned.settings =
+                        planned.settings.max(SettingsWrite::of(&part.terms, &part.known, facts)?);
                     if writes_shapes(&part.terms, &part.known, facts) {
                         planned.settings = planned.settings.max(SettingsWrite::Shapes);
                         planned.changes_shapes = true;
@@ -203,7 +260,13 @@ impl Writes {
             }
             Ok(())
         };
-        let timed_out = |_| Err(CallError::later(Code::Deadline, 500, "the parts were not read before the deadline"));
+        let timed_out = |_| {
+            Err(CallError::later(
+                Code::Deadline,
+                500,
+                "the parts were not read before the deadline",
+            ))
+        };
         self.env.timeout_at(deadline, reading).await.unwrap_or_else(timed_out)
     }
 }

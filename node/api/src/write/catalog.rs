@@ -1,7 +1,8 @@
 //! Creates and drops databases. Each takes one entry: an empty transaction in an envelope.
 //!
-//! The latest catalog explains a refusal before anything is appended. Views decide: if the catalog has changed meanwhile, they reject
-//! the entry, and the catalog is read again. A drop does not wait for views that lag, because it may be what relieves them.
+//! The latest catalog explains a refusal before anything is appended. Views decide: if the catalog
+//! has changed meanwhile, they reject the entry, and the catalog is read again. A drop does not
+//! wait for views that lag, because it may be what relieves them.
 
 use super::append::{AwaitVerdict, DependsOn, Growth, Outgoing};
 use super::verdict::judge;
@@ -16,7 +17,8 @@ use tokio::time::Instant;
 const ATTEMPTS_MAX: usize = 5;
 
 impl Writes {
-    /// Answers [`ApiChangeDatabase`] with the version of the change. It also returns the database that this call has dropped.
+    /// Answers [`ApiChangeDatabase`] with the version of the change. It also returns the database
+    /// that this call has dropped.
     pub(crate) async fn change_catalog(
         &self,
         request: &ApiChangeDatabase,
@@ -24,7 +26,8 @@ impl Writes {
         deadline: Instant,
     ) -> Result<(Version, Option<Database>), CallError> {
         if request.name.is_default() && request.change == DatabaseChange::Drop {
-            let message = "the database `default` cannot be dropped: empty it with the update `CLEAR ALL`";
+            let message =
+                "the database `default` cannot be dropped: empty it with the update `CLEAR ALL`";
             return Err(CallError::never(Code::Invalid, message));
         }
 
@@ -34,28 +37,45 @@ impl Writes {
             // Only a rejection makes it worth counting all databases.
             let only = (attempt == 0).then(|| request.name.clone());
             let catalog = self.sources.fanout.databases(at, only, deadline).await?.catalog;
-            let envelope = match envelope_for(request, &catalog, DatabaseId(self.env.random_u64().max(1))) {
-                Ok(envelope) => envelope,
-                Err(refusal) => {
-                    let index = self.earlier_change(request, &catalog, at, deadline).await?.ok_or(refusal)?;
-                    return Ok((Version { index, ..at }, None));
-                }
-            };
+            let envelope =
+                match envelope_for(request, &catalog, DatabaseId(self.env.random_u64().max(1))) {
+                    Ok(envelope) => envelope,
+                    Err(refusal) => {
+                        let index = self
+                            .earlier_change(request, &catalog, at, deadline)
+                            .await?
+                            .ok_or(refusal)?;
+                        return Ok((Version { index, ..at }, None));
+                    }
+                };
 
-            let empty = Command::Transact(Builder::new().build(at.epoch, request.id, at.index, Vec::new())).encode();
-            let fence = Fence { checked_at: at.index, is_marked: request.change == DatabaseChange::Drop };
-            let body = Stamp::untimed(sender.writer.clone()).put_with(fence, &envelope.put_on(&empty));
-            let entry =
-                Outgoing { epoch: at.epoch, id: request.id, body, depends_on: DependsOn::Views, growth: Growth::None };
+            let empty =
+                Command::Transact(Builder::new().build(at.epoch, request.id, at.index, Vec::new()))
+                    .encode();
+            let fence =
+                Fence { checked_at: at.index, is_marked: request.change == DatabaseChange::Drop };
+            let body =
+                Stamp::untimed(sender.writer.clone()).put_with(fence, &envelope.put_on(&empty));
+            let entry = Outgoing {
+                epoch: at.epoch,
+                id: request.id,
+                body,
+                depends_on: DependsOn::Views,
+                growth: Growth::None,
+            };
             let (version, verdict) = self.append(entry, AwaitVerdict::Always, deadline).await?;
             match verdict.expect("the verdict was awaited") {
                 Verdict::Rejected(Rejection::Fenced) => {}
-                Verdict::Committed => return Ok((version, catalog.get(envelope.database()).cloned())),
+                Verdict::Committed => {
+                    return Ok((version, catalog.get(envelope.database()).cloned()));
+                }
                 verdict => return Ok((judge(version, verdict)?, None)),
             }
         }
-        let message =
-            format!("other admins changed database `{}` during each attempt. Nothing was changed", request.name);
+        let message = format!(
+            "other admins changed database `{}` during each attempt. Nothing was changed",
+            request.name
+        );
         Err(CallError::later(Code::Conflict, 100, message))
     }
 
@@ -71,7 +91,9 @@ impl Writes {
             DatabaseChange::Create => Some(entry.created),
             DatabaseChange::Drop => entry.dropped,
         };
-        let may_be_its = |entry: &&Database| entry.name == request.name && changed_at(entry) > Some(request.id.born);
+        let may_be_its = |entry: &&Database| {
+            entry.name == request.name && changed_at(entry) > Some(request.id.born)
+        };
         let candidates = Vec::from_iter(catalog.all().filter(may_be_its));
         if candidates.is_empty() {
             return Ok(None);
@@ -79,12 +101,17 @@ impl Writes {
 
         let _searching = self.shared.searches.enter()?;
         let committed = self.search(request.id, &candidates, at, deadline).await?;
-        Ok(committed.filter(|index| candidates.iter().any(|entry| changed_at(entry) == Some(*index))))
+        Ok(committed
+            .filter(|index| candidates.iter().any(|entry| changed_at(entry) == Some(*index))))
     }
 }
 
 /// The envelope of a change, or why a catalog does not allow it. A new database gets `new_id`.
-fn envelope_for(request: &ApiChangeDatabase, catalog: &Catalog, new_id: DatabaseId) -> Result<Envelope, CallError> {
+fn envelope_for(
+    request: &ApiChangeDatabase,
+    catalog: &Catalog,
+    new_id: DatabaseId,
+) -> Result<Envelope, CallError> {
     let name = &request.name;
     match (request.change, catalog.live().find(|entry| entry.name == *name)) {
         (DatabaseChange::Drop, Some(live)) => Ok(Envelope::Drop(live.id)),
@@ -94,8 +121,8 @@ fn envelope_for(request: &ApiChangeDatabase, catalog: &Catalog, new_id: Database
         }
         (DatabaseChange::Create, None) if catalog.live().count() > DATABASES_MAX => {
             let message = format!(
-                "database `{name}` was not created: the cluster has {DATABASES_MAX} databases beside `default`, which is the \
-                 limit. Drop one with `beam database drop`"
+                "database `{name}` was not created: the cluster has {DATABASES_MAX} databases \
+                 beside `default`, which is the limit. Drop one with `beam database drop`"
             );
             Err(CallError::never(Code::TooLarge, message))
         }
@@ -111,13 +138,24 @@ mod tests {
     #[test]
     fn a_full_catalog_refuses_a_new_name() {
         let id = TransactionId::new(LogIndex(1), 1);
-        let request =
-            ApiChangeDatabase { id, name: "new".parse().unwrap(), change: DatabaseChange::Create, user: None };
+        let request = ApiChangeDatabase {
+            id,
+            name: "new".parse().unwrap(),
+            change: DatabaseChange::Create,
+            user: None,
+        };
         let mut catalog = Catalog::default();
         for number in 1..=DATABASES_MAX as u64 {
             assert!(envelope_for(&request, &catalog, DatabaseId(5000)).is_ok());
-            catalog.create(DatabaseId(number), number.to_string().parse().unwrap(), LogIndex(number));
+            catalog.create(
+                DatabaseId(number),
+                number.to_string().parse().unwrap(),
+                LogIndex(number),
+            );
         }
-        assert_eq!(envelope_for(&request, &catalog, DatabaseId(5000)).unwrap_err().code, Code::TooLarge);
+        assert_eq!(
+            envelope_for(&request, &catalog, DatabaseId(5000)).unwrap_err().code,
+            Code::TooLarge
+        );
     }
 }

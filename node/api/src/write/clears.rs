@@ -1,10 +1,12 @@
 //! The stage that turns the clear of a graph into the changes that it makes.
 //!
-//! A clear by name conflicts with every transaction that has read anything, empties the caches of the views, and makes
-//! shapes validate everything. So if a graph has `a` and `b`, and is replaced by `b` and `c`, the entry only deletes
-//! `a` and inserts `c`. That is right only for one state of the graph, so the graph joins the read set.
+//! A clear by name conflicts with every transaction that has read anything, empties the caches of
+//! the views, and makes shapes validate everything. So if a graph has `a` and `b`, and is replaced
+//! by `b` and `c`, the entry only deletes `a` and inserts `c`. That is right only for one state of
+//! the graph, so the graph joins the read set.
 //!
-//! The clear stays as it is if the graph is large: by name, it takes the same short time at any size.
+//! The clear stays as it is if the graph is large: by name, it takes the same short time at any
+//! size.
 
 use super::planned::Draft;
 use super::{Parts, Writes};
@@ -18,8 +20,9 @@ use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Graphs that are only cleared are expanded up to [`Size::EntryFacts`]. Those that are replaced or validated may be so
-/// many times as large, which takes 18 MB: most of their facts may stay, and a full validation would cost more.
+/// Graphs that are only cleared are expanded up to [`Size::EntryFacts`]. Those that are replaced or
+/// validated may be so many times as large, which takes 18 MB: most of their facts may stay, and a
+/// full validation would cost more.
 const REPLACED_FACTOR: usize = 16;
 /// More parts are not read back from the log. They have far more facts than an expanded graph.
 const PARTS_MAX: usize = 64;
@@ -36,13 +39,18 @@ impl Writes {
         deadline: Instant,
     ) -> Result<bool, CallError> {
         let Some(graphs) = single_graphs(&draft.command.clears) else { return Ok(false) };
-        let replaces = !draft.command.transact.inserts.is_empty() || !draft.command.parts.is_empty();
+        let replaces =
+            !draft.command.transact.inserts.is_empty() || !draft.command.parts.is_empty();
         let factor = if replaces || is_validated { REPLACED_FACTOR } else { 1 };
         let facts_max = factor * self.env.sizes().get(Size::EntryFacts);
 
         let half = deadline.saturating_duration_since(self.env.now()) / 2;
         let until = self.env.now() + if is_validated { half } else { half.min(EXPANDED_WITHIN) };
-        match self.env.timeout_at(until, self.difference(draft, &graphs, facts_max, tenant, until)).await {
+        match self
+            .env
+            .timeout_at(until, self.difference(draft, &graphs, facts_max, tenant, until))
+            .await
+        {
             Ok(Ok(Some(command))) => {
                 draft.command = command;
                 draft.reads.extend(graphs.into_iter().map(|graph| AccessPath::Graph(graph).hash()));
@@ -51,13 +59,18 @@ impl Writes {
             Ok(Ok(None)) => {}
             // A clear by name would add to the load.
             Ok(Err(error)) if error.code == Code::Overloaded => return Err(error),
-            Ok(Err(why)) => tracing::debug!("graphs are cleared by name, because their facts were not read: {why}"),
-            Err(_) => tracing::debug!("graphs are cleared by name, because their facts were not read in time"),
+            Ok(Err(why)) => tracing::debug!(
+                "graphs are cleared by name, because their facts were not read: {why}"
+            ),
+            Err(_) => tracing::debug!(
+                "graphs are cleared by name, because their facts were not read in time"
+            ),
         }
         Ok(false)
     }
 
-    /// The command without its clears. None if that is too much work, or if views will reject one of its parts.
+    /// The command without its clears. None if that is too much work, or if views will reject one
+    /// of its parts.
     async fn difference(
         &self,
         draft: &Draft,
@@ -68,7 +81,8 @@ impl Writes {
     ) -> Result<Option<Bulk>, CallError> {
         let Bulk { transact, clears, parts } = &draft.command;
         let _admitted = self.versions.admit_for(draft.at, tenant, deadline).await?;
-        let found = self.sources.at(draft.at, deadline).lookup(whole_graphs(clears), facts_max).await?;
+        let found =
+            self.sources.at(draft.at, deadline).lookup(whole_graphs(clears), facts_max).await?;
         if found.facts.is_empty() {
             return Ok(Some(Bulk { clears: Vec::new(), ..draft.command.clone() }));
         }
@@ -85,7 +99,9 @@ impl Writes {
         let mut kept_parts = Vec::new();
         for entries in parts {
             let read = changes.meanwhile(self.read_part(transact.epoch, entries)).await??;
-            let Some((part, ids)) = read.filter(|(part, _)| part.id == transact.id) else { return Ok(None) };
+            let Some((part, ids)) = read.filter(|(part, _)| part.id == transact.id) else {
+                return Ok(None);
+            };
             let effective = stored.effective(&ids, &part.deletes, &part.inserts);
             if effective.len() == part.deletes.len() + part.inserts.len() {
                 kept_parts.push(entries.clone());
@@ -99,14 +115,22 @@ impl Writes {
 
         let collected = changes.finish().await?;
         kept_parts.extend(collected.parts);
-        let transact = collected.inline.build(transact.epoch, transact.id, transact.read_index, transact.reads.clone());
+        let transact = collected.inline.build(
+            transact.epoch,
+            transact.id,
+            transact.read_index,
+            transact.reads.clone(),
+        );
         Ok(Some(Bulk { transact, clears: Vec::new(), parts: kept_parts }))
     }
 }
 
 /// The patterns that match all facts of some graphs.
 pub(crate) fn whole_graphs(graphs: &[GraphPattern]) -> Vec<Pattern> {
-    graphs.iter().map(|graph| Pattern { subject: None, predicate: None, object: None, graph: *graph }).collect()
+    graphs
+        .iter()
+        .map(|graph| Pattern { subject: None, predicate: None, object: None, graph: *graph })
+        .collect()
 }
 
 /// The graphs of some clears, if each clear names one.
@@ -153,8 +177,16 @@ impl Stored<'_> {
     }
 
     /// The deletes and inserts of one entry that the difference needs.
-    fn effective(&mut self, ids: &[TermId], deletes: &[FactRef], inserts: &[FactRef]) -> Vec<(Change, Fact)> {
-        let elsewhere = deletes.iter().map(|fact| fact.fact(ids)).filter(|fact| !self.graphs.contains(&fact.graph));
+    fn effective(
+        &mut self,
+        ids: &[TermId],
+        deletes: &[FactRef],
+        inserts: &[FactRef],
+    ) -> Vec<(Change, Fact)> {
+        let elsewhere = deletes
+            .iter()
+            .map(|fact| fact.fact(ids))
+            .filter(|fact| !self.graphs.contains(&fact.graph));
         let mut changes = Vec::from_iter(elsewhere.map(|fact| (Change::Delete, fact)));
         for fact in inserts.iter().map(|fact| fact.fact(ids)) {
             match self.facts.binary_search(&fact) {
@@ -166,6 +198,11 @@ impl Stored<'_> {
     }
 
     fn gone(self) -> Vec<Fact> {
-        self.facts.into_iter().zip(self.stays).filter(|(_, stays)| !stays).map(|(fact, _)| fact).collect()
+        self.facts
+            .into_iter()
+            .zip(self.stays)
+            .filter(|(_, stays)| !stays)
+            .map(|(fact, _)| fact)
+            .collect()
     }
 }

@@ -1,14 +1,15 @@
 //! Decides what follows a verdict. There is no I/O here, and no clock.
 //!
-//! A conflict may come from the reads of the route, and then the plan is outdated. Or it comes from those of the stages,
-//! which only have to run again. A *probe* tells them apart: an entry with the write's id and the route's reads,
-//! whose fence never lets it commit.
+//! A conflict may come from the reads of the route, and then the plan is outdated. Or it comes from
+//! those of the stages, which only have to run again. A *probe* tells them apart: an entry with the
+//! write's id and the route's reads, whose fence never lets it commit.
 //!
-//! A probe also confirms a refusal by the shapes. That would be wrong at an outdated version, for a write that is
-//! committed already, and for one whose own reads are outdated.
+//! A probe also confirms a refusal by the shapes. That would be wrong at an outdated version, for a
+//! write that is committed already, and for one whose own reads are outdated.
 //!
-//! Two remedies keep steady writers from starving a write. A clear gives up its expansion, and then reads nothing. A
-//! write that must read much asks to *go first*: it commits an empty *priority entry*, a marked transaction, at which others pause for a moment.
+//! Two remedies keep steady writers from starving a write. A clear gives up its expansion, and then
+//! reads nothing. A write that must read much asks to *go first*: it commits an empty *priority
+//! entry*, a marked transaction, at which others pause for a moment.
 
 use beam_wire::command::{Rejection, Verdict};
 
@@ -65,7 +66,8 @@ pub(super) enum Next {
     GoFirst,
     /// Only the probe's fence stood against it: run the stages at its version.
     Resume,
-    /// As `Resume`, after the write itself was fenced off, perhaps by another write's priority entry.
+    /// As `Resume`, after the write itself was fenced off, perhaps by another write's priority
+    /// entry.
     Yield,
 }
 
@@ -114,7 +116,10 @@ impl Attempts {
         match event {
             Event::Refused if self.is_confirmed => Next::Finish,
             Event::Refused => Next::Probe,
-            Event::Outdated | Event::Judged(Sent::AsPlanned | Sent::Probe, Verdict::Conflict { .. }) => self.outdated(),
+            Event::Outdated
+            | Event::Judged(Sent::AsPlanned | Sent::Probe, Verdict::Conflict { .. }) => {
+                self.outdated()
+            }
             Event::Judged(sent, Verdict::Conflict { .. }) => self.after_any_conflict(sent),
             Event::Judged(sent, Verdict::Rejected(Rejection::Fenced)) => {
                 self.is_confirmed = true;
@@ -195,7 +200,10 @@ mod tests {
     #[test]
     fn a_conflict_of_the_stages_never_reaches_the_caller() {
         story(blind(), &[(Judged(WithReads, CONFLICT), Next::Retry); 20]);
-        story(blind().with_reads(true), &[(Judged(WithReads, CONFLICT), Next::Probe), PROBE_PASSES].repeat(20));
+        story(
+            blind().with_reads(true),
+            &[(Judged(WithReads, CONFLICT), Next::Probe), PROBE_PASSES].repeat(20),
+        );
     }
 
     #[test]
@@ -211,7 +219,10 @@ mod tests {
         story(blind(), &[(Refused, Next::Probe), PROBE_PASSES, (Refused, Next::Finish)]);
         story(blind(), &[(Refused, Next::Probe), (Judged(Sent::Probe, DUPLICATE), Next::Finish)]);
         story(blind(), &[(Judged(AsPlanned, FENCED), Next::Yield), (Refused, Next::Finish)]);
-        story(blind(), &[PROBE_PASSES, (Judged(WithReads, CONFLICT), Next::Retry), (Refused, Next::Probe)]);
+        story(
+            blind(),
+            &[PROBE_PASSES, (Judged(WithReads, CONFLICT), Next::Retry), (Refused, Next::Probe)],
+        );
     }
 
     #[test]
@@ -225,8 +236,16 @@ mod tests {
 
     #[test]
     fn other_verdicts_are_final() {
-        for verdict in [Verdict::Committed, DUPLICATE, Verdict::Expired, Verdict::Rejected(Rejection::PartMissing)] {
-            story(Attempts::of_plan(1, Replan::UntilDeadline), &[(Judged(WithReads, verdict), Next::Finish)]);
+        for verdict in [
+            Verdict::Committed,
+            DUPLICATE,
+            Verdict::Expired,
+            Verdict::Rejected(Rejection::PartMissing),
+        ] {
+            story(
+                Attempts::of_plan(1, Replan::UntilDeadline),
+                &[(Judged(WithReads, verdict), Next::Finish)],
+            );
         }
     }
 }

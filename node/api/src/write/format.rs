@@ -1,11 +1,12 @@
-//! The command format in force, which decides what this node may append. Views know it, because they read the log.
+//! The command format in force, which decides what this node may append. Views know it, because
+//! they read the log.
 
 use beam_engine::Conflicts;
 use beam_fanout::position;
 use beam_remote::view::{Asking, RemoteViews, View, Views};
 use beam_wire::command::{
-    BULK_FORMAT, GRAPH_READS_FORMAT, LONG_FACTS_FORMAT, RELEASE_FORMAT, SHORT_FACT_BYTES_MAX, SPARING_FORMAT,
-    STAMP_FORMAT,
+    BULK_FORMAT, GRAPH_READS_FORMAT, LONG_FACTS_FORMAT, RELEASE_FORMAT, SHORT_FACT_BYTES_MAX,
+    SPARING_FORMAT, STAMP_FORMAT,
 };
 use beam_wire::database::DATABASES_FORMAT;
 use beam_wire::env::Env;
@@ -44,13 +45,21 @@ struct EpochFormat {
 
 impl FormatInForce {
     pub fn new(env: &Env, views: RemoteViews) -> FormatInForce {
-        FormatInForce { env: env.clone(), views, known: Mutex::default(), asked_for_conflicts: Mutex::default() }
+        FormatInForce {
+            env: env.clone(),
+            views,
+            known: Mutex::default(),
+            asked_for_conflicts: Mutex::default(),
+        }
     }
 
     /// Whether a transaction of an epoch may have a stamp. None if no view tells.
     pub async fn has_stamps(&self, epoch: Epoch) -> Option<bool> {
         let format = match self.known_of(epoch) {
-            Some(known) if known.format >= Some(STAMP_FORMAT) || self.env.now() < known.since + ASK_EVERY => {
+            Some(known)
+                if known.format >= Some(STAMP_FORMAT)
+                    || self.env.now() < known.since + ASK_EVERY =>
+            {
                 known.format
             }
             _ => Box::pin(self.ask(epoch)).await,
@@ -69,7 +78,10 @@ impl FormatInForce {
         if asked.is_none_or(|asked| now >= asked + ASK_EVERY) {
             *asked = Some(now);
             let own = self.clone();
-            self.env.tasks().serve("api.format", async move { own.ask(epoch).map(drop).await }).detach();
+            self.env
+                .tasks()
+                .serve("api.format", async move { own.ask(epoch).map(drop).await })
+                .detach();
         }
         Conflicts::InAnyGraph
     }
@@ -93,13 +105,13 @@ impl FormatInForce {
         match self.takes_bulks().await {
             Some(true) => Ok(()),
             Some(false) => {
-                let message =
-                    "a transaction of this size needs command format 2: run `beam log upgrade 2`, or split it";
+                let message = "a transaction of this size needs command format 2: run `beam log \
+                               upgrade 2`, or split it";
                 Err(CallError::never(Code::TooLarge, message))
             }
             None => {
-                let message =
-                    "no view has answered which command format is in force, which a large transaction depends on";
+                let message = "no view has answered which command format is in force, which a \
+                               large transaction depends on";
                 Err(CallError::later(Code::Unavailable, 500, message))
             }
         }
@@ -110,7 +122,10 @@ impl FormatInForce {
         if self.has(epoch, DATABASES_FORMAT).await? {
             return Ok(());
         }
-        Err(CallError::never(Code::Unsupported, format!("several databases need {}", upgrade_to(DATABASES_FORMAT))))
+        Err(CallError::never(
+            Code::Unsupported,
+            format!("several databases need {}", upgrade_to(DATABASES_FORMAT)),
+        ))
     }
 
     /// Refuses a release unless it is known that all views carry it out.
@@ -118,7 +133,10 @@ impl FormatInForce {
         if self.has(epoch, RELEASE_FORMAT).await? {
             return Ok(());
         }
-        Err(CallError::never(Code::Unsupported, format!("releasing parts needs {}", upgrade_to(RELEASE_FORMAT))))
+        Err(CallError::never(
+            Code::Unsupported,
+            format!("releasing parts needs {}", upgrade_to(RELEASE_FORMAT)),
+        ))
     }
 
     /// Refuses a part with a long fact unless it is known that all views can apply it.
@@ -127,7 +145,8 @@ impl FormatInForce {
             return Ok(());
         }
         let mib = SHORT_FACT_BYTES_MAX >> 20;
-        let message = format!("a fact of more than {mib} MiB needs {}", upgrade_to(LONG_FACTS_FORMAT));
+        let message =
+            format!("a fact of more than {mib} MiB needs {}", upgrade_to(LONG_FACTS_FORMAT));
         Err(CallError::never(Code::TooLarge, message))
     }
 
@@ -136,8 +155,13 @@ impl FormatInForce {
         if self.known_of(epoch).and_then(|known| known.format) >= Some(wanted) {
             return Ok(true);
         }
-        let unknown =
-            || CallError::later(Code::Unavailable, 500, "no view has answered which command format is in force");
+        let unknown = || {
+            CallError::later(
+                Code::Unavailable,
+                500,
+                "no view has answered which command format is in force",
+            )
+        };
         Ok(Box::pin(self.ask(epoch)).await.ok_or_else(unknown)? >= wanted)
     }
 
@@ -145,8 +169,10 @@ impl FormatInForce {
     async fn ask(&self, epoch: Epoch) -> Option<u16> {
         let (table, deadline) = (self.views.table(), self.env.now() + TIMEOUT);
         // A view that is still being built may not have reached the upgrade.
-        let mut views: Vec<&View> =
-            table.iter().filter(|view| view.status.state.answers() && view.status.epoch == Some(epoch)).collect();
+        let mut views: Vec<&View> = table
+            .iter()
+            .filter(|view| view.status.state.answers() && view.status.epoch == Some(epoch))
+            .collect();
         views.sort_by_key(|view| !view.home);
         let mut answers = FuturesUnordered::new();
         for (turn, view) in (0..).zip(views) {
@@ -181,5 +207,8 @@ impl FormatInForce {
 
 /// The end of a refusal, after what needs the format.
 fn upgrade_to(format: u16) -> String {
-    format!("command format {format}: upgrade all nodes, and run `beam log upgrade {format}`. Nothing was changed")
+    format!(
+        "command format {format}: upgrade all nodes, and run `beam log upgrade {format}`. Nothing \
+         was changed"
+    )
 }

@@ -1,7 +1,8 @@
-//! The stage that brings the settings and the shapes through a clear of all graphs, before command format 4.
+//! The stage that brings the settings and the shapes through a clear of all graphs, before command
+//! format 4.
 //!
-//! In those formats such a clear deletes them, too. So the same transaction inserts them again, and has a conflict if
-//! they are written in between. No reader and no watcher sees them gone.
+//! In those formats such a clear deletes them, too. So the same transaction inserts them again, and
+//! has a conflict if they are written in between. No reader and no watcher sees them gone.
 
 use super::planned::Draft;
 use super::{Parts, Writes, whole_graphs};
@@ -15,9 +16,15 @@ use tokio::time::Instant;
 
 impl Writes {
     /// Returns whether the draft has needed that.
-    pub(super) async fn keep_system_graphs(&self, draft: &mut Draft, deadline: Instant) -> Result<bool, CallError> {
+    pub(super) async fn keep_system_graphs(
+        &self,
+        draft: &mut Draft,
+        deadline: Instant,
+    ) -> Result<bool, CallError> {
         let Bulk { transact, clears, parts } = &mut draft.command;
-        let has_all = clears.iter().any(|graphs| matches!(graphs, GraphPattern::Any | GraphPattern::AnyNamed));
+        let has_all = clears
+            .iter()
+            .any(|graphs| matches!(graphs, GraphPattern::Any | GraphPattern::AnyNamed));
         let mut graphs = RESERVED.system().map(GraphPattern::Named).to_vec();
         graphs.retain(|graph| !clears.contains(graph));
         if !has_all || graphs.is_empty() || self.format.spares_system_graphs(transact.epoch).await {
@@ -28,7 +35,8 @@ impl Writes {
         let found = self.sources.at(draft.at, deadline).lookup(whole_graphs(&graphs), max).await?;
         if !found.complete {
             let message = format!(
-                "the graph of the settings has more than {max} facts: run `beam log upgrade 4`, or clear the other graphs by name"
+                "the graph of the settings has more than {max} facts: run `beam log upgrade 4`, \
+                 or clear the other graphs by name"
             );
             return Err(CallError::never(Code::TooLarge, message));
         }

@@ -1,23 +1,27 @@
 //! The one pipeline through which every write commits.
 //!
-//! A [`Route`] makes a [`PlannedWrite`]: from a client's encoded transaction, from an update, from an open transaction, or from
-//! a revert.
+//! A [`Route`] makes a [`PlannedWrite`]: from a client's encoded transaction, from an update, from
+//! an open transaction, or from a revert.
 //! [`Writes::commit`] then takes it through these stages:
 //!
 //! 1. [`authorize`]: only admins write the settings and the shapes.
-//! 2. Expand [`clears`]: replacing a graph becomes the deletes and inserts in which its two states differ.
+//! 2. Expand [`clears`]: replacing a graph becomes the deletes and inserts in which its two states
+//!    differ.
 //! 3. [`validate`]: the result must conform to the [`shapes`].
-//! 4. [`keep`] the system graphs through a clear of all graphs, unless the command [`format`] does that.
+//! 4. [`keep`] the system graphs through a clear of all graphs, unless the command [`format`] does
+//!    that.
 //! 5. Encode. A write that needs none of the stages 2 to 4 keeps the bytes in which it came.
-//! 6. [`append`] the entry, if the disks and the quota have [room](crate::space) for what it inserts.
+//! 6. [`append`] the entry, if the disks and the quota have [room](crate::space) for what it
+//!    inserts.
 //! 7. Judge its [`verdict`].
 //!
-//! Stages 2 to 4 read one version, and add what they have read to the read set. So their work holds at the commit, or
-//! the entry has a conflict. [`decide`] says what follows a verdict, without I/O, and [`run`] has the only retry loop.
-//! All attempts have one id, so at most one of them commits.
+//! Stages 2 to 4 read one version, and add what they have read to the read set. So their work holds
+//! at the commit, or the entry has a conflict. [`decide`] says what follows a verdict, without I/O,
+//! and [`run`] has the only retry loop. All attempts have one id, so at most one of them commits.
 //!
-//! Facts that do not fit into the entry go ahead of it as [`parts`], which change nothing by themselves. Entries and parts get the
-//! envelope of their database here, and nowhere else. [`catalog`] creates and drops databases.
+//! Facts that do not fit into the entry go ahead of it as [`parts`], which change nothing by
+//! themselves. Entries and parts get the envelope of their database here, and nowhere else.
+//! [`catalog`] creates and drops databases.
 
 mod abort;
 mod append;
@@ -63,7 +67,8 @@ use shapes::ShapesInForce;
 use std::sync::Arc;
 use tokio::time::Instant;
 
-/// What the writes of one database need: the log to append to and to search, and views for facts and verdicts.
+/// What the writes of one database need: the log to append to and to search, and views for facts
+/// and verdicts.
 pub(crate) struct Writes {
     pub env: Env,
     pub versions: Arc<Versions>,
@@ -87,7 +92,13 @@ pub(crate) struct WriteShared {
 }
 
 impl WriteShared {
-    pub fn new(env: &Env, node: Name, views: RemoteViews, log: RemoteLog, space: Arc<Space>) -> WriteShared {
+    pub fn new(
+        env: &Env,
+        node: Name,
+        views: RemoteViews,
+        log: RemoteLog,
+        space: Arc<Space>,
+    ) -> WriteShared {
         let format = Arc::new(FormatInForce::new(env, views));
         WriteShared {
             sweeper: Sweeper::new(node, space.clone(), log.clone(), format.clone()),
@@ -102,7 +113,12 @@ impl WriteShared {
 }
 
 impl Writes {
-    pub fn new(env: &Env, versions: Arc<Versions>, settings: Arc<Settings>, shared: Arc<WriteShared>) -> Writes {
+    pub fn new(
+        env: &Env,
+        versions: Arc<Versions>,
+        settings: Arc<Settings>,
+        shared: Arc<WriteShared>,
+    ) -> Writes {
         Writes {
             env: env.clone(),
             quota: Quota::new(shared.space.clone(), settings.sources.clone(), versions.clone()),

@@ -1,13 +1,16 @@
-//! Collects the facts of a write of any size, and reads the parts of a transaction back from the log.
+//! Collects the facts of a write of any size, and reads the parts of a transaction back from the
+//! log.
 //!
-//! Many facts leave for the log part by part, so they are never in memory all at once. If the transaction is not committed, its
-//! parts are [released](crate::space::uncommitted).
+//! Many facts leave for the log part by part, so they are never in memory all at once. If the
+//! transaction is not committed, its parts are [released](crate::space::uncommitted).
 
 use super::verdict::{check_triple_terms, too_large};
 use super::{AwaitVerdict, Growth, PlannedWrite, SettingsWrite, Writes, own_envelope};
 use crate::space::uncommitted::Hold;
 use beam_engine::Change;
-use beam_wire::command::{BULK_FORMAT, Builder, Bulk, Command, JOINED_BYTES_MAX, Part, PartBuilder, Transact};
+use beam_wire::command::{
+    BULK_FORMAT, Builder, Bulk, Command, JOINED_BYTES_MAX, Part, PartBuilder, Transact,
+};
 use beam_wire::database::{Envelope, bare};
 use beam_wire::env::Size;
 use beam_wire::fact::GraphPattern;
@@ -23,7 +26,8 @@ use tokio::time::Instant;
 
 /// Parts that wait for the log: 4 MB.
 const PARTS_IN_FLIGHT: usize = 4;
-/// Facts of this size fit into the entry that commits them, beside its read set, its clears and a receipt.
+/// Facts of this size fit into the entry that commits them, beside its read set, its clears and a
+/// receipt.
 const INLINE_BYTES_MAX: usize = BODY_BYTES_MAX - (128 << 10);
 
 /// The facts of a write, while they are collected.
@@ -54,13 +58,15 @@ pub(crate) struct Collected {
 }
 
 impl Collected {
-    /// The write that clears some graphs, and then changes these facts. `transact` adds its id and its reads.
+    /// The write that clears some graphs, and then changes these facts. `transact` adds its id and
+    /// its reads.
     pub fn into_write(
         self,
         clears: Vec<GraphPattern>,
         transact: impl FnOnce(Builder) -> Transact,
     ) -> Result<PlannedWrite, CallError> {
-        let mut write = PlannedWrite::new(Bulk { transact: transact(self.inline), clears, parts: self.parts })?;
+        let mut write =
+            PlannedWrite::new(Bulk { transact: transact(self.inline), clears, parts: self.parts })?;
         write.settings = write.settings.max(self.settings);
         write.changes_shapes |= self.changes_shapes;
         write.has_shape_facts |= self.changes_shapes;
@@ -70,7 +76,12 @@ impl Collected {
 }
 
 impl<'a> Parts<'a> {
-    pub fn new(writes: &'a Writes, id: TransactionId, read: Version, deadline: Instant) -> Parts<'a> {
+    pub fn new(
+        writes: &'a Writes,
+        id: TransactionId,
+        read: Version,
+        deadline: Instant,
+    ) -> Parts<'a> {
         Parts {
             writes,
             id,
@@ -87,7 +98,8 @@ impl<'a> Parts<'a> {
         Parts { collected, ..self }
     }
 
-    /// Appends all facts so far, for a write that gets more of them in a later call. They are released if no write is made of them.
+    /// Appends all facts so far, for a write that gets more of them in a later call. They are
+    /// released if no write is made of them.
     pub async fn pause(mut self) -> Result<Collected, CallError> {
         let parts = self.send_rest().await;
         self.collected.hold.iter().for_each(|hold| hold.release_at_end(true));
@@ -107,7 +119,11 @@ impl<'a> Parts<'a> {
             Change::Delete => collected.deletes += 1,
         }
         if RESERVED.is_system(&fact.graph) {
-            let write = if change == Change::Insert { SettingsWrite::of_insert(fact) } else { SettingsWrite::Deletes };
+            let write = if change == Change::Insert {
+                SettingsWrite::of_insert(fact)
+            } else {
+                SettingsWrite::Deletes
+            };
             collected.settings = collected.settings.max(write);
             collected.changes_shapes |= governs_validation(fact);
         }
@@ -117,7 +133,8 @@ impl<'a> Parts<'a> {
         if is_full { self.send().await } else { Ok(()) }
     }
 
-    /// Awaits the next facts. Parts on their way advance only while this or another method is awaited.
+    /// Awaits the next facts. Parts on their way advance only while this or another method is
+    /// awaited.
     pub async fn meanwhile<T>(&mut self, next: impl Future<Output = T>) -> Result<T, CallError> {
         let mut next = std::pin::pin!(next);
         loop {
@@ -147,7 +164,14 @@ impl<'a> Parts<'a> {
         }
         let mut parts = std::mem::take(&mut self.collected.parts);
         let growth = if self.collected.inserts > 0 { Growth::Inserts } else { Growth::None };
-        Box::pin(self.writes.name_entries_once(self.read.epoch, self.id, &mut parts, growth, self.deadline)).await?;
+        Box::pin(self.writes.name_entries_once(
+            self.read.epoch,
+            self.id,
+            &mut parts,
+            growth,
+            self.deadline,
+        ))
+        .await?;
         Ok(parts)
     }
 
@@ -179,8 +203,9 @@ impl<'a> Parts<'a> {
         self.appending.push_back(Box::pin(async move {
             let mut entries = Vec::new();
             for body in bodies {
-                let (version, _) =
-                    writes.append_part(read.epoch, id, body, growth, AwaitVerdict::IfUncertain, deadline).await?;
+                let (version, _) = writes
+                    .append_part(read.epoch, id, body, growth, AwaitVerdict::IfUncertain, deadline)
+                    .await?;
                 entries.push(version.index);
             }
             Ok(entries)
@@ -208,13 +233,18 @@ impl<'a> Parts<'a> {
     }
 }
 
-/// The facts of a part, given the terms that it has only as ids. None if they do not fit into an entry like that.
+/// The facts of a part, given the terms that it has only as ids. None if they do not fit into an
+/// entry like that.
 fn with_terms(part: &Part, known: &HashMap<TermId, Term>) -> Option<Builder> {
     // Each fact gets copies of its terms for a moment, and thousands may share a long one.
     const COPIED_BYTES_MAX: usize = 16 * INLINE_BYTES_MAX;
 
-    let table: Vec<&Term> =
-        part.terms.iter().map(Some).chain(part.known.iter().map(|id| known.get(id))).collect::<Option<_>>()?;
+    let table: Vec<&Term> = part
+        .terms
+        .iter()
+        .map(Some)
+        .chain(part.known.iter().map(|id| known.get(id)))
+        .collect::<Option<_>>()?;
     let term = |position: u32| table[position as usize].clone();
     let mut builder = Builder::new();
     let mut copied_bytes = 0;
@@ -234,7 +264,8 @@ fn with_terms(part: &Part, known: &HashMap<TermId, Term>) -> Option<Builder> {
 }
 
 impl Writes {
-    /// The part in these entries of the log, with the ids of its terms. None if they hold no valid part of this database.
+    /// The part in these entries of the log, with the ids of its terms. None if they hold no valid
+    /// part of this database.
     pub(super) async fn read_part(
         &self,
         epoch: Epoch,
@@ -257,9 +288,10 @@ impl Writes {
         })
     }
 
-    /// The log gives equal bulk entries one index, and a commit may name each entry only once. So a part that is named again is left out,
-    /// and a piece that belongs to several places is appended for each of them. That happens on the lane of small entries, where each copy
-    /// gets an index, and one at a time, which no window would forbid.
+    /// The log gives equal bulk entries one index, and a commit may name each entry only once. So a
+    /// part that is named again is left out, and a piece that belongs to several places is appended
+    /// for each of them. That happens on the lane of small entries, where each copy gets an index,
+    /// and one at a time, which no window would forbid.
     pub(crate) async fn name_entries_once(
         &self,
         epoch: Epoch,
@@ -272,11 +304,15 @@ impl Writes {
         parts.retain(|entries| seen_parts.insert(entries.clone()));
 
         for index in parts.iter_mut().flatten().filter(|index| !seen_entries.insert(**index)) {
-            let is_own_piece =
-                |body: &Bytes| matches!(Command::decode(body), Ok(Command::Piece(piece)) if piece.id == id);
-            let named_twice =
-                || CallError::never(Code::Invalid, format!("malformed command: entry {index} is named twice"));
-            let body = self.body_at(epoch, *index).await?.filter(is_own_piece).ok_or_else(named_twice)?;
+            let is_own_piece = |body: &Bytes| matches!(Command::decode(body), Ok(Command::Piece(piece)) if piece.id == id);
+            let named_twice = || {
+                CallError::never(
+                    Code::Invalid,
+                    format!("malformed command: entry {index} is named twice"),
+                )
+            };
+            let body =
+                self.body_at(epoch, *index).await?.filter(is_own_piece).ok_or_else(named_twice)?;
             let _admitted = self.admit(&body, growth, true, deadline).await?;
             *index = self.shared.appender.append(body, deadline).await?.index;
         }
@@ -291,16 +327,22 @@ impl Writes {
         }))
     }
 
-    /// Reads the body of the entry at an index. Returns none for an entry of another database: a client may name any index.
+    /// Reads the body of the entry at an index. Returns none for an entry of another database: a
+    /// client may name any index.
     async fn body_at(&self, epoch: Epoch, index: LogIndex) -> Result<Option<Bytes>, CallError> {
         let mut reader = self.shared.log.read(Some(epoch), index, true);
         while let Some(frame) = reader.next().await? {
-            let Some(entry) = index.0.checked_sub(frame.first.0).and_then(|i| frame.entries.get(i as usize)) else {
+            let Some(entry) =
+                index.0.checked_sub(frame.first.0).and_then(|i| frame.entries.get(i as usize))
+            else {
                 continue;
             };
             let Entry::Data { body, .. } = entry else { return Ok(Some(Bytes::new())) };
             return Ok((Envelope::of(body) == self.envelope()).then(|| body.clone()));
         }
-        Err(CallError::elsewhere(Code::Unavailable, format!("a log node ended the stream before entry {index}")))
+        Err(CallError::elsewhere(
+            Code::Unavailable,
+            format!("a log node ended the stream before entry {index}"),
+        ))
     }
 }

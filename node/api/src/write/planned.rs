@@ -18,7 +18,8 @@ const SMALL_FACTS_MAX: usize = 256;
 
 /// One transaction: first its graphs are cleared, then facts are deleted, then facts are inserted.
 ///
-/// The facts stay encoded, because many writes wait at once and decoded facts take up to sixteen times the memory.
+/// The facts stay encoded, because many writes wait at once and decoded facts take up to sixteen
+/// times the memory.
 #[derive(Clone)]
 pub(crate) struct PlannedWrite {
     pub epoch: Epoch,
@@ -91,9 +92,16 @@ impl PlannedWrite {
     /// Decodes it for stages that read a version.
     pub(super) fn draft(&self, at: Version) -> Result<Draft, CallError> {
         let mut command = match Command::decode(&self.body) {
-            Ok(Command::Transact(transact)) => Bulk { transact, clears: Vec::new(), parts: Vec::new() },
+            Ok(Command::Transact(transact)) => {
+                Bulk { transact, clears: Vec::new(), parts: Vec::new() }
+            }
             Ok(Command::Bulk(bulk)) => bulk,
-            _ => return Err(CallError::never(Code::Invalid, "the transaction is not a valid command")),
+            _ => {
+                return Err(CallError::never(
+                    Code::Invalid,
+                    "the transaction is not a valid command",
+                ));
+            }
         };
         command.transact.read_index = self.reads.index;
         Ok(Draft { command, at, reads: Vec::new() })
@@ -103,14 +111,19 @@ impl PlannedWrite {
 impl Draft {
     pub fn is_large(&self) -> bool {
         let Bulk { transact, clears, parts } = &self.command;
-        transact.deletes.len() + transact.inserts.len() > SMALL_FACTS_MAX || !clears.is_empty() || !parts.is_empty()
+        transact.deletes.len() + transact.inserts.len() > SMALL_FACTS_MAX
+            || !clears.is_empty()
+            || !parts.is_empty()
     }
 
     /// The body of its entry, whose read set has the reads of the route and those of the stages.
     pub fn encode(self) -> Result<Bytes, CallError> {
         let Draft { mut command, at, reads } = self;
         let transact = &mut command.transact;
-        debug_assert!(transact.read_index <= at.index, "the stages have read an older version than the route");
+        debug_assert!(
+            transact.read_index <= at.index,
+            "the stages have read an older version than the route"
+        );
         if transact.reads.is_empty() {
             transact.read_index = at.index;
         }

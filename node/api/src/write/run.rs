@@ -24,7 +24,8 @@ pub(crate) trait Route: Send {
     /// Plans the write. It is called again after a conflict, as [`Order::replan`] allows.
     fn plan(&mut self) -> BoxFuture<'_, Result<Plan, CallError>>;
 
-    /// A new epoch has begun during the first plan. Returns whether the route can plan again in that.
+    /// A new epoch has begun during the first plan. Returns whether the route can plan again in
+    /// that.
     fn cross_epochs(&mut self) -> bool {
         false
     }
@@ -73,7 +74,11 @@ struct Run<'a> {
 
 impl Writes {
     /// Commits what a route plans.
-    pub(crate) async fn commit(&self, route: &mut dyn Route, order: Order<'_>) -> Result<CommittedWrite, CallError> {
+    pub(crate) async fn commit(
+        &self,
+        route: &mut dyn Route,
+        order: Order<'_>,
+    ) -> Result<CommittedWrite, CallError> {
         self.versions.hold_back(order.deadline).await?;
 
         let mut run = Run {
@@ -95,7 +100,9 @@ impl Writes {
 
             match (next, outcome) {
                 (Next::Finish, Err(error))
-                    if error.code == Code::WrongEpoch && run.plans == 1 && run.route.cross_epochs() =>
+                    if error.code == Code::WrongEpoch
+                        && run.plans == 1
+                        && run.route.cross_epochs() =>
                 {
                     tracing::info!("retrying a write in the new epoch: {error}");
                     self.env.sleep(EPOCH_PAUSE).await;
@@ -117,7 +124,10 @@ impl Writes {
                     let wait = pause.scattered(|n| self.env.random_below(n));
                     // An attempt that the deadline cuts off would leave the outcome unknown.
                     let now = self.env.now();
-                    let append_time = run.underway.as_ref().map_or(Duration::ZERO, |underway| underway.append_time);
+                    let append_time = run
+                        .underway
+                        .as_ref()
+                        .map_or(Duration::ZERO, |underway| underway.append_time);
                     let needed = if next == Next::Replan { now - began } else { append_time };
                     if now + wait + needed + append_time >= reason_by(now, order.deadline) {
                         return Err(run.out_of_time());
@@ -132,7 +142,8 @@ impl Writes {
 
 /// Whether a write with this error has not committed, and would not on another node either.
 pub(super) fn is_final(error: &CallError) -> bool {
-    !error.is_retryable() && !matches!(error.code, Code::OutcomeUnknown | Code::Deadline | Code::WrongEpoch)
+    !error.is_retryable()
+        && !matches!(error.code, Code::OutcomeUnknown | Code::Deadline | Code::WrongEpoch)
 }
 
 impl Run<'_> {
@@ -172,19 +183,31 @@ impl Run<'_> {
     }
 
     /// The event to decide on, if there is one, and the outcome of the write if nothing follows.
-    fn interpret(&self, ended: Result<Ended, CallError>) -> (Option<Event>, Result<CommittedWrite, CallError>) {
+    fn interpret(
+        &self,
+        ended: Result<Ended, CallError>,
+    ) -> (Option<Event>, Result<CommittedWrite, CallError>) {
         let plans = self.plans;
         match ended {
-            Ok(Ended::Nothing(version)) => (None, Ok(CommittedWrite { version, verdict: None, plans: 0 })),
-            Ok(Ended::Certain(version)) => (None, Ok(CommittedWrite { version, verdict: None, plans })),
+            Ok(Ended::Nothing(version)) => {
+                (None, Ok(CommittedWrite { version, verdict: None, plans: 0 }))
+            }
+            Ok(Ended::Certain(version)) => {
+                (None, Ok(CommittedWrite { version, verdict: None, plans }))
+            }
             Ok(Ended::Judged(sent, at, verdict)) => {
-                let written =
-                    judge(at, verdict).map(|version| CommittedWrite { version, verdict: Some(verdict), plans });
+                let written = judge(at, verdict).map(|version| CommittedWrite {
+                    version,
+                    verdict: Some(verdict),
+                    plans,
+                });
                 (Some(Event::Judged(sent, verdict)), written)
             }
             Ok(Ended::Refused(error)) => (Some(Event::Refused), Err(error)),
             Ok(Ended::Outdated) => {
-                let message = format!("other writers changed the same values during each of {plans} attempts");
+                let message = format!(
+                    "other writers changed the same values during each of {plans} attempts"
+                );
                 (Some(Event::Outdated), Err(CallError::never(Code::Conflict, message)))
             }
             // The first plan was made in time, so the conflicts are the cause.
@@ -195,19 +218,29 @@ impl Run<'_> {
         }
     }
 
-    /// The commit of an earlier request with the same id, which may have taken the room that this one lacks.
+    /// The commit of an earlier request with the same id, which may have taken the room that this
+    /// one lacks.
     async fn committed_before(&mut self) -> Option<CommittedWrite> {
         let (id, name) = (self.underway.as_ref()?.id(), &self.writes.sources.database.name);
-        let searched = self.writes.committed(id, name, reason_by(self.writes.env.now(), self.order.deadline)).await;
-        let found =
-            searched.inspect_err(|error| tracing::debug!("a refused write was not searched for: {error}")).ok()?;
+        let searched = self
+            .writes
+            .committed(id, name, reason_by(self.writes.env.now(), self.order.deadline))
+            .await;
+        let found = searched
+            .inspect_err(|error| tracing::debug!("a refused write was not searched for: {error}"))
+            .ok()?;
         let version = Version { index: found.committed?, ..found.at };
-        Some(CommittedWrite { version, verdict: Some(Verdict::Duplicate { of: version.index }), plans: self.plans })
+        Some(CommittedWrite {
+            version,
+            verdict: Some(Verdict::Duplicate { of: version.index }),
+            plans: self.plans,
+        })
     }
 
     fn out_of_time(&self) -> CallError {
         match self.order.replan {
-            // To the caller, a conflict would mean that its own reads are outdated, and that no other copy can commit.
+            // To the caller, a conflict would mean that its own reads are outdated, and that no
+            // other copy can commit.
             Replan::Never => {
                 let error = CallError::later(
                     Code::Deadline,
@@ -217,8 +250,9 @@ impl Run<'_> {
                 if self.has_crossed_epochs { error } else { error.unwritten() }
             }
             Replan::UpTo(_) | Replan::UntilDeadline => {
-                let message = "the write had a conflict in each attempt, because other writers keep changing what it \
-                               reads. Let it read less, or send it again later";
+                let message = "the write had a conflict in each attempt, because other writers \
+                               keep changing what it reads. Let it read less, or send it again \
+                               later";
                 CallError::later(Code::Conflict, 100, message)
             }
         }

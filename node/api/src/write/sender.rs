@@ -1,4 +1,5 @@
-//! Who sends a write. Each call says that in its options, which are translated here and nowhere else.
+//! Who sends a write. Each call says that in its options, which are translated here and nowhere
+//! else.
 
 use beam_wire::command::Writer;
 use beam_wire::internal::SubsetInternals;
@@ -9,8 +10,8 @@ use beam_wire::{ClientRole, Identity, Name};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Privilege {
     Data,
-    /// The reserved graphs of the settings and the shapes. A client that acts for a user guards these by their names, but cannot know
-    /// which other graphs hold shapes.
+    /// The reserved graphs of the settings and the shapes. A client that acts for a user guards
+    /// these by their names, but cannot know which other graphs hold shapes.
     ReservedGraphs,
     /// The graphs that are linked as shapes, too.
     Everything,
@@ -21,7 +22,8 @@ pub(crate) enum Privilege {
 pub(crate) struct Sender {
     pub writer: Writer,
     pub privilege: Privilege,
-    /// Whether this is a large copy, which is validated after its commit. Only admins may ask for that, since they may remove shapes anyway.
+    /// Whether this is a large copy, which is validated after its commit. Only admins may ask for
+    /// that, since they may remove shapes anyway.
     pub skips_validation: bool,
 }
 
@@ -30,11 +32,19 @@ impl Sender {
     fn new(client: &Identity, user: Option<Name>, claimed: Privilege) -> Sender {
         let is_admin = client.client_role() == Some(ClientRole::Admin);
         let privilege = if is_admin { claimed } else { Privilege::Data };
-        Sender { writer: Writer { client: client.name().clone(), user }, privilege, skips_validation: false }
+        Sender {
+            writer: Writer { client: client.name().clone(), user },
+            privilege,
+            skips_validation: false,
+        }
     }
 
     fn for_user(client: &Identity, user: Option<&Name>, is_user_admin: bool) -> Sender {
-        let claimed = if user.is_none() || is_user_admin { Privilege::Everything } else { Privilege::ReservedGraphs };
+        let claimed = if user.is_none() || is_user_admin {
+            Privilege::Everything
+        } else {
+            Privilege::ReservedGraphs
+        };
         Sender::new(client, user.cloned(), claimed)
     }
 
@@ -49,17 +59,25 @@ impl Sender {
     }
 
     pub fn of_update(client: &Identity, options: &UpdateOptions) -> Sender {
-        let claimed = if options.protects_settings { Privilege::Data } else { Privilege::Everything };
+        let claimed =
+            if options.protects_settings { Privilege::Data } else { Privilege::Everything };
         Sender::new(client, options.tenant.clone(), claimed)
     }
 
     pub fn of_transact(client: &Identity, options: &TransactOptions) -> Sender {
         let sender = Sender::for_user(client, options.user.as_ref(), options.is_user_admin);
-        Sender { skips_validation: options.skips_validation && sender.privilege == Privilege::Everything, ..sender }
+        Sender {
+            skips_validation: options.skips_validation && sender.privilege == Privilege::Everything,
+            ..sender
+        }
     }
 
-    pub fn of_revert(client: &Identity, RevertRequest { revert, options }: &RevertRequest) -> Sender {
-        // Released clients lack the option, and say the same by a mark in the subset that no user can name.
+    pub fn of_revert(
+        client: &Identity,
+        RevertRequest { revert, options }: &RevertRequest,
+    ) -> Sender {
+        // Released clients lack the option, and say the same by a mark in the subset that no user
+        // can name.
         let is_user_admin = options.is_user_admin || revert.revert.subset.has_every_graph();
         Sender::for_user(client, revert.user.as_ref(), is_user_admin)
     }

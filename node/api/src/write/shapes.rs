@@ -1,11 +1,14 @@
 //! Keeps the SHACL shapes of a database at every commit.
 //!
-//! Views cannot judge shapes, which need facts of other partitions. So a write is [validated](super::validate) here, and all that the validation has read
-//! joins its read set. Its [`Fence`] names the version of the shapes, and views reject it if these have changed since.
+//! Views cannot judge shapes, which need facts of other partitions. So a write is
+//! [validated](super::validate) here, and all that the validation has read joins its read set. Its
+//! [`Fence`] names the version of the shapes, and views reject it if these have changed since.
 //!
-//! Without shapes, a write reads nothing, and may be acknowledged before its verdict. That is safe because the log answers each append
-//! with the newest entry that is marked as a change of shapes. Only if this node knows nothing of that entry does it wait for the verdict.
-//! The drop of a database is marked, too. A marked transaction in another database costs one such wait, and never rejects a write.
+//! Without shapes, a write reads nothing, and may be acknowledged before its verdict. That is safe
+//! because the log answers each append with the newest entry that is marked as a change of shapes.
+//! Only if this node knows nothing of that entry does it wait for the verdict. The drop of a
+//! database is marked, too. A marked transaction in another database costs one such wait, and never
+//! rejects a write.
 
 use super::verdict::wrong_epoch;
 use super::{PlannedWrite, Writes};
@@ -18,7 +21,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long a busy node lets a large write go first, after that has asked for it: some round trips around the world.
+/// How long a busy node lets a large write go first, after that has asked for it: some round trips
+/// around the world.
 const YIELD_FOR: Duration = Duration::from_millis(1500);
 
 /// What an api node knows of the shapes of one database.
@@ -64,7 +68,8 @@ impl ShapesSnapshot {
 }
 
 pub(super) fn linked_shapes_denied() -> CallError {
-    let message = "permission denied: only an admin may change a graph that sh:shapesGraph names. Nothing was changed";
+    let message = "permission denied: only an admin may change a graph that sh:shapesGraph names. \
+                   Nothing was changed";
     CallError::never(Code::Denied, message)
 }
 
@@ -73,7 +78,8 @@ impl ShapesInForce {
         ShapesInForce { state: Mutex::default(), turns: Turns::new(1) }
     }
 
-    /// Forgets all if another database has replaced the one that this node knew, since that has the same versions again.
+    /// Forgets all if another database has replaced the one that this node knew, since that has the
+    /// same versions again.
     fn follow(&self, log: LogIdentity) {
         let mut state = self.state();
         if state.log.replace(log).is_some_and(|before| before != log) {
@@ -117,7 +123,8 @@ impl ShapesInForce {
 }
 
 impl Writes {
-    /// The shapes that this node takes to be in force for a write, and whether the write may have a stamp.
+    /// The shapes that this node takes to be in force for a write, and whether the write may have a
+    /// stamp.
     pub(super) async fn shapes_for(
         &self,
         write: &PlannedWrite,
@@ -146,13 +153,23 @@ impl Writes {
     }
 
     /// Whether writes are validated at a version.
-    pub(crate) async fn has_shapes(&self, at: Version, deadline: Instant) -> Result<bool, CallError> {
+    pub(crate) async fn has_shapes(
+        &self,
+        at: Version,
+        deadline: Instant,
+    ) -> Result<bool, CallError> {
         let nothing = Write::clearing(&[], &self.sources.limits);
         Ok(!self.shapes_after(&nothing, at, deadline).await?.allows_all())
     }
 
-    /// Fails as the commit of a write would at a version, if the shapes refuse it. It appends nothing.
-    pub(crate) async fn check_conforms(&self, write: &Write, at: Version, deadline: Instant) -> Result<(), CallError> {
+    /// Fails as the commit of a write would at a version, if the shapes refuse it. It appends
+    /// nothing.
+    pub(crate) async fn check_conforms(
+        &self,
+        write: &Write,
+        at: Version,
+        deadline: Instant,
+    ) -> Result<(), CallError> {
         let _admitted = self.versions.admit_for(at, None, deadline).await?;
         let shapes = self.shapes_after(write, at, deadline).await?.shapes?;
         let affected = if write.has_shape_facts() || write.changes_linked_shapes(&shapes) {
@@ -166,11 +183,16 @@ impl Writes {
     }
 
     /// Fails if the transaction may need a fence, and cannot have one.
-    async fn has_stamps(&self, &PlannedWrite { epoch, changes_shapes, .. }: &PlannedWrite) -> Result<bool, CallError> {
+    async fn has_stamps(
+        &self,
+        &PlannedWrite { epoch, changes_shapes, .. }: &PlannedWrite,
+    ) -> Result<bool, CallError> {
         match self.format.has_stamps(epoch).await {
-            None if changes_shapes || epoch > Epoch(1) => {
-                Err(CallError::later(Code::Unavailable, 500, "no view has answered which command format is in force"))
-            }
+            None if changes_shapes || epoch > Epoch(1) => Err(CallError::later(
+                Code::Unavailable,
+                500,
+                "no view has answered which command format is in force",
+            )),
             Some(false) if changes_shapes => Err(CallError::never(
                 Code::Unsupported,
                 "shapes need command format 3: run `beam log upgrade 3`. Nothing was changed",
@@ -180,7 +202,11 @@ impl Writes {
     }
 
     /// The newest version that this node has heard of.
-    pub(super) async fn newest_in(&self, epoch: Epoch, deadline: Instant) -> Result<Version, CallError> {
+    pub(super) async fn newest_in(
+        &self,
+        epoch: Epoch,
+        deadline: Instant,
+    ) -> Result<Version, CallError> {
         let mut at = self.versions.resolve_snapshot(Position::Recent, deadline).await?;
         if at.epoch < epoch {
             at = self.versions.tail(deadline).await?;
@@ -188,7 +214,8 @@ impl Writes {
         if at.epoch == epoch { Ok(at) } else { Err(wrong_epoch(epoch, at)) }
     }
 
-    /// The shapes at an entry that was fenced off. If they are the same, a priority entry has fenced it off.
+    /// The shapes at an entry that was fenced off. If they are the same, a priority entry has
+    /// fenced it off.
     pub(super) async fn after_fence(
         &self,
         old: &ShapesSnapshot,
@@ -199,7 +226,9 @@ impl Writes {
         self.shapes.state().known.take_if(|known| known.at == old.at && old.at >= at);
         let new = self.read_shapes(at, deadline).await?;
         let (mut state, now) = (self.shapes.state(), self.env.now());
-        if new.facts == old.facts && state.passed.take().is_some_and(|passed| now < passed + YIELD_FOR) {
+        if new.facts == old.facts
+            && state.passed.take().is_some_and(|passed| now < passed + YIELD_FOR)
+        {
             state.yields_until = Some(now + YIELD_FOR);
         }
         Ok(new)
@@ -209,12 +238,19 @@ impl Writes {
     pub(super) async fn yield_to_large(&self, deadline: Instant) {
         let (until, now) = (self.shapes.state().yields_until, self.env.now());
         if let Some(until) = until.filter(|until| *until > now) {
-            self.env.sleep_until(until.min(now + deadline.saturating_duration_since(now) / 2)).await;
+            self.env
+                .sleep_until(until.min(now + deadline.saturating_duration_since(now) / 2))
+                .await;
         }
     }
 
-    pub(super) async fn read_shapes(&self, at: Version, deadline: Instant) -> Result<ShapesSnapshot, CallError> {
-        let new = self.shapes_after(&Write::clearing(&[], &self.sources.limits), at, deadline).await?;
+    pub(super) async fn read_shapes(
+        &self,
+        at: Version,
+        deadline: Instant,
+    ) -> Result<ShapesSnapshot, CallError> {
+        let new =
+            self.shapes_after(&Write::clearing(&[], &self.sources.limits), at, deadline).await?;
         let known = &mut self.shapes.state().known;
         if known.as_ref().is_none_or(|known| known.at < at) {
             *known = Some(new.clone());
@@ -233,15 +269,16 @@ impl Writes {
         let old = self.shapes.known(at.epoch);
         let (facts, shapes) = match write.shape_facts(source).await {
             Ok(facts) if *facts == *old.facts && old.shapes.is_ok() => (old.facts, old.shapes),
-            Ok(facts) => {
-                (facts[..].into(), write.shapes(&facts, source, self.limits(deadline), &self.env).await.map(Arc::new))
-            }
+            Ok(facts) => (
+                facts[..].into(),
+                write.shapes(&facts, source, self.limits(deadline), &self.env).await.map(Arc::new),
+            ),
             Err(error) => ([].into(), Err(error)),
         };
         match shapes {
-            Err(error @ (QueryError::Source(_) | QueryError::Deadline | QueryError::Evaluation(_))) => {
-                Err(error.into())
-            }
+            Err(
+                error @ (QueryError::Source(_) | QueryError::Deadline | QueryError::Evaluation(_)),
+            ) => Err(error.into()),
             shapes => Ok(ShapesSnapshot { at, through: at.index, facts, shapes }),
         }
     }

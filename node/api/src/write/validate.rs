@@ -1,6 +1,8 @@
-//! The stage that validates a write with the shapes, or the data with the shapes that a write brings.
+//! The stage that validates a write with the shapes, or the data with the shapes that a write
+//! brings.
 //!
-//! A write that conflicts with all others anyway, or that goes first, validates only what has changed since its last attempt.
+//! A write that conflicts with all others anyway, or that goes first, validates only what has
+//! changed since its last attempt.
 
 use super::planned::Draft;
 use super::shapes::ShapesSnapshot;
@@ -44,7 +46,13 @@ impl Validation {
             return Ok(changes);
         }
         let reading = Box::pin(writes.changes_of(&draft.command, deadline));
-        let timed_out = |_| Err(CallError::later(Code::Deadline, 500, "the parts were not read before the deadline"));
+        let timed_out = |_| {
+            Err(CallError::later(
+                Code::Deadline,
+                500,
+                "the parts were not read before the deadline",
+            ))
+        };
         writes.env.timeout_at(deadline, reading).await.unwrap_or_else(timed_out).map(Box::new)
     }
 
@@ -69,24 +77,26 @@ impl Validation {
             true => writes.shapes_after(changes, at, deadline).await?,
             false => ShapesSnapshot { at, ..known.clone() },
         };
-        // A client could name the parts in which an earlier attempt has kept the shapes of that time.
+        // A client could name the parts in which an earlier attempt has kept the shapes of that
+        // time.
         if !write.changes_shapes && !after.has_facts_of(known) {
             return Err(QueryError::writes_shapes().into());
         }
         let shapes = after.shapes.clone()?;
 
         self.reads_everything |= !draft.command.clears.is_empty();
-        let earlier = self
-            .conformed
-            .as_ref()
-            .filter(|earlier| self.reads_everything && earlier.has_facts_of(&after) && !shapes.is_empty());
+        let earlier = self.conformed.as_ref().filter(|earlier| {
+            self.reads_everything && earlier.has_facts_of(&after) && !shapes.is_empty()
+        });
         let affected = match earlier {
             Some(earlier) => writes.changes_between(earlier.at.index, at, deadline).await?,
             None if write.changes_shapes => Affected::All,
             None => changes.affected(),
         };
         let source = &writes.sources.at(at, deadline);
-        let mut reads = changes.validate(&shapes, &affected, source, writes.limits(deadline), &writes.env).await?;
+        let mut reads = changes
+            .validate(&shapes, &affected, source, writes.limits(deadline), &writes.env)
+            .await?;
         if earlier.is_some() {
             reads = vec![AccessPath::Everything.hash()];
         }
@@ -102,8 +112,8 @@ impl Validation {
 }
 
 impl Writes {
-    /// Collects a transaction's inserts and deletes, and reads its parts back from the log. An entry that is no valid
-    /// part is skipped, because views will reject the transaction.
+    /// Collects a transaction's inserts and deletes, and reads its parts back from the log. An
+    /// entry that is no valid part is skipped, because views will reject the transaction.
     async fn changes_of(&self, command: &Bulk, deadline: Instant) -> Result<Write, CallError> {
         let Bulk { transact, clears, parts } = command;
         let mut write = Write::clearing(clears, &self.limits(deadline));
@@ -116,10 +126,19 @@ impl Writes {
         Ok(write)
     }
 
-    async fn changes_between(&self, after: LogIndex, at: Version, deadline: Instant) -> Result<Affected, CallError> {
+    async fn changes_between(
+        &self,
+        after: LogIndex,
+        at: Version,
+        deadline: Instant,
+    ) -> Result<Affected, CallError> {
         let sources = &self.sources;
         let span = Span { after, at, range: Range::ALL, graphs: GraphChoice::All, subjects: None };
-        let mut pages = sources.fanout.difference(span, None, deadline.saturating_duration_since(self.env.now()));
+        let mut pages = sources.fanout.difference(
+            span,
+            None,
+            deadline.saturating_duration_since(self.env.now()),
+        );
         let mut facts = Vec::new();
         while let Some(page) = pages.try_next().await? {
             facts.extend(page.iter().map(|change| change.fact));

@@ -5,12 +5,14 @@
 //! encrypted   "BEAM" 02 n  | salt (32) | n × (key id (8), data key (48)) | AES-256-GCM of zstd | checksum (32)
 //! ```
 //!
-//! The checksum covers all bytes before it, so damage is never taken for a wrong key or a newer format. Later formats keep it.
-//! Format 1 lacks it: there, a plain object has a checksum of its zstd in the place of the salt.
+//! The checksum covers all bytes before it, so damage is never taken for a wrong key or a newer
+//! format. Later formats keep it. Format 1 lacks it: there, a plain object has a checksum of its
+//! zstd in the place of the salt.
 //!
-//! Each encrypted object has a random data key. It is stored once for each of the bucket's keys, encrypted with a key that is derived from
-//! that one and the salt. So no key encrypts twice, and all nonces are zero. The checksum and the encryption both cover the object's
-//! name, so that one object cannot stand for another.
+//! Each encrypted object has a random data key. It is stored once for each of the bucket's keys,
+//! encrypted with a key that is derived from that one and the salt. So no key encrypts twice, and
+//! all nonces are zero. The checksum and the encryption both cover the object's name, so that one
+//! object cannot stand for another.
 
 use super::keys::{Key, KeyId, Keys};
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
@@ -35,7 +37,8 @@ thread_local! {
     static COMPRESSOR: RefCell<Compressor<'static>> = RefCell::new(Compressor::new(LEVEL).expect("it is a level"));
 }
 
-/// Why an object cannot be opened. Each text is the rest of a sentence that begins with the object's name.
+/// Why an object cannot be opened. Each text is the rest of a sentence that begins with the
+/// object's name.
 #[derive(Debug, PartialEq, Eq)]
 pub enum OpenError {
     /// The keys are not those that it was written with.
@@ -54,8 +57,9 @@ impl From<&str> for OpenError {
 
 /// The bytes of an object. `random` must never be used twice.
 pub fn seal(keys: &Keys, name: &str, content: &[u8], random: [u8; 64]) -> Vec<u8> {
-    let packed =
-        COMPRESSOR.with_borrow_mut(|zstd| zstd.compress(content)).expect("compressing in memory does not fail");
+    let packed = COMPRESSOR
+        .with_borrow_mut(|zstd| zstd.compress(content))
+        .expect("compressing in memory does not fail");
     let mut header = [MAGIC, &[FORMAT, keys.0.len() as u8]].concat();
     if keys.0.is_empty() {
         return framed(name, header, packed);
@@ -93,17 +97,24 @@ fn parse<'a>(name: &str, bytes: &'a [u8]) -> Result<Envelope<'a>, OpenError> {
     };
     let header_bytes = bytes.len() - rest.len();
     let rest = match (format, recipients) {
-        (1, 0) => rest.split_first_chunk::<32>().filter(|(sum, body)| checksum(name, body) == **sum).ok_or(DAMAGED)?.1,
+        (1, 0) => {
+            rest.split_first_chunk::<32>()
+                .filter(|(sum, body)| checksum(name, body) == **sum)
+                .ok_or(DAMAGED)?
+                .1
+        }
         (1, _) => rest,
         _ => {
-            let is_intact =
-                |(rest, sum): &(&[u8], &[u8; 32])| checksum(name, &bytes[..header_bytes + rest.len()]) == **sum;
+            let is_intact = |(rest, sum): &(&[u8], &[u8; 32])| {
+                checksum(name, &bytes[..header_bytes + rest.len()]) == **sum
+            };
             rest.split_last_chunk().filter(is_intact).ok_or(DAMAGED)?.0
         }
     };
     if *format > FORMAT {
         return Err(OpenError::Newer(format!(
-            "has format {format}, and this version of Beam reads formats up to {FORMAT}: use a newer one"
+            "has format {format}, and this version of Beam reads formats up to {FORMAT}: use a \
+             newer one"
         )));
     }
     if *recipients == 0 {
@@ -111,20 +122,32 @@ fn parse<'a>(name: &str, bytes: &'a [u8]) -> Result<Envelope<'a>, OpenError> {
     }
 
     let (salt, rest) = rest.split_at_checked(32).ok_or(DAMAGED)?;
-    let (recipients, body) = rest.split_at_checked(usize::from(*recipients) * RECIPIENT_BYTES).ok_or(DAMAGED)?;
-    Ok(Envelope { header: &bytes[..header_bytes + salt.len() + recipients.len()], salt, recipients, body })
+    let (recipients, body) =
+        rest.split_at_checked(usize::from(*recipients) * RECIPIENT_BYTES).ok_or(DAMAGED)?;
+    Ok(Envelope {
+        header: &bytes[..header_bytes + salt.len() + recipients.len()],
+        salt,
+        recipients,
+        body,
+    })
 }
 
 /// The keys that open an object.
 pub fn keys_of(name: &str, bytes: &[u8]) -> Result<Vec<KeyId>, OpenError> {
-    Ok(parse(name, bytes)?.recipients.chunks(RECIPIENT_BYTES).filter_map(<[u8]>::first_chunk).copied().collect())
+    Ok(parse(name, bytes)?
+        .recipients
+        .chunks(RECIPIENT_BYTES)
+        .filter_map(<[u8]>::first_chunk)
+        .copied()
+        .collect())
 }
 
 /// The content of an object.
 pub fn open(keys: &Keys, name: &str, bytes: &[u8]) -> Result<Vec<u8>, OpenError> {
     let Envelope { header, salt, recipients, body } = parse(name, bytes)?;
     if recipients.is_empty() {
-        let why = "is not encrypted, but a key was given: omit the key, or begin a backup at another URL";
+        let why =
+            "is not encrypted, but a key was given: omit the key, or begin a backup at another URL";
         return if keys.0.is_empty() { unpack(body) } else { Err(OpenError::WrongKey(why)) };
     }
 
@@ -155,7 +178,8 @@ fn cipher(key: &[u8]) -> (LessSafeKey, Nonce) {
 
 fn encrypt(key: &[u8], associated: &[u8], mut bytes: Vec<u8>) -> Vec<u8> {
     let (key, nonce) = cipher(key);
-    key.seal_in_place_append_tag(nonce, Aad::from(associated), &mut bytes).expect("objects are below 64 GiB");
+    key.seal_in_place_append_tag(nonce, Aad::from(associated), &mut bytes)
+        .expect("objects are below 64 GiB");
     bytes
 }
 
@@ -169,8 +193,8 @@ fn decrypt(key: &[u8], associated: &[u8], bytes: &[u8]) -> Option<Vec<u8>> {
 
 fn unpack(packed: &[u8]) -> Result<Vec<u8>, OpenError> {
     let mut content = Vec::new();
-    let read =
-        zstd::Decoder::with_buffer(packed).and_then(|from| from.take(CONTENT_BYTES_MAX).read_to_end(&mut content));
+    let read = zstd::Decoder::with_buffer(packed)
+        .and_then(|from| from.take(CONTENT_BYTES_MAX).read_to_end(&mut content));
     read.map(|_| content).map_err(|why| OpenError::Unreadable(format!("is damaged: {why}")))
 }
 
@@ -193,7 +217,9 @@ mod tests {
             (Keys::default(), &sealed, "--key"),
             (Keys::of(&[[1; 32]]), &plain, "not encrypted"),
         ] {
-            assert!(matches!(open(&keys, "a", object), Err(OpenError::WrongKey(why)) if why.contains(advice)));
+            assert!(
+                matches!(open(&keys, "a", object), Err(OpenError::WrongKey(why)) if why.contains(advice))
+            );
         }
     }
 
@@ -206,7 +232,10 @@ mod tests {
             for at in 0..sealed.len() {
                 let mut changed = sealed.clone();
                 changed[at] ^= 4;
-                assert!(matches!(open(&keys, "a", &changed), Err(OpenError::Unreadable(_))), "byte {at}");
+                assert!(
+                    matches!(open(&keys, "a", &changed), Err(OpenError::Unreadable(_))),
+                    "byte {at}"
+                );
                 assert!(open(&keys, "a", &sealed[..at]).is_err(), "{at} bytes");
             }
         }

@@ -7,7 +7,8 @@ use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
-/// An object names its keys in one byte. A few are enough for a change of keys, and for one in a safe.
+/// An object names its keys in one byte. A few are enough for a change of keys, and for one in a
+/// safe.
 const KEYS_MAX: usize = 8;
 
 /// Identifies a key, and does not reveal it.
@@ -29,7 +30,10 @@ impl Keys {
     /// Reads key files.
     pub fn read(files: &[impl AsRef<Path>]) -> Result<Keys, BucketError> {
         if files.len() > KEYS_MAX {
-            return Err(BucketError::Settings(format!("{} keys are too many: the limit is {KEYS_MAX}", files.len())));
+            return Err(BucketError::Settings(format!(
+                "{} keys are too many: the limit is {KEYS_MAX}",
+                files.len()
+            )));
         }
         let keys = files.iter().map(|file| Key::read(file.as_ref()).map_err(BucketError::Settings));
         keys.collect::<Result<_, _>>().map(Keys)
@@ -44,8 +48,11 @@ impl Keys {
     pub fn create(env: &Env, file: &Path) -> Result<(), BucketError> {
         let text = format!("{}\n", blake3::Hash::from(env.random::<32>()));
         let created = OpenOptions::new().write(true).create_new(true).mode(0o600).open(file);
-        let written = created.and_then(|mut new| new.write_all(text.as_bytes()).and_then(|()| new.sync_all()));
-        written.map_err(|why| BucketError::Settings(format!("cannot create {}: {why}", file.display())))
+        let written = created
+            .and_then(|mut new| new.write_all(text.as_bytes()).and_then(|()| new.sync_all()));
+        written.map_err(|why| {
+            BucketError::Settings(format!("cannot create {}: {why}", file.display()))
+        })
     }
 
     /// The ids of the keys, ascending.
@@ -59,11 +66,15 @@ impl Keys {
 
 impl Key {
     fn read(file: &Path) -> Result<Key, String> {
-        let bytes = fs::read(file).map_err(|why| format!("cannot read the key {}: {why}", file.display()))?;
+        let bytes = fs::read(file)
+            .map_err(|why| format!("cannot read the key {}: {why}", file.display()))?;
         // Editors add line ends and byte order marks, and some save UTF-16.
         let digits: Vec<u8> = bytes.into_iter().filter(u8::is_ascii_graphic).collect();
         let key = blake3::Hash::from_hex(digits).map_err(|_| {
-            format!("{} is no key: a key has 64 hexadecimal digits. `beam backup key FILE` creates one", file.display())
+            format!(
+                "{} is no key: a key has 64 hexadecimal digits. `beam backup key FILE` creates one",
+                file.display()
+            )
         })?;
         Ok(Key(key.into()))
     }

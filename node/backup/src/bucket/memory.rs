@@ -39,7 +39,11 @@ impl Memory {
 
     /// Another way to the same store, without faults.
     pub fn client(&self) -> Arc<Memory> {
-        Arc::new(Memory { env: self.env.clone(), objects: self.objects.clone(), faults: Mutex::default() })
+        Arc::new(Memory {
+            env: self.env.clone(),
+            objects: self.objects.clone(),
+            faults: Mutex::default(),
+        })
     }
 
     /// Another store, with the objects that this one has now.
@@ -69,7 +73,8 @@ impl Memory {
         self.faults().upload_bytes_per_second = Some(bytes_per_second);
     }
 
-    /// Refuses all requests after so many, as if the client had been killed. Each deleted object counts as a request.
+    /// Refuses all requests after so many, as if the client had been killed. Each deleted object
+    /// counts as a request.
     pub fn cut_after(&self, requests: Option<u64>) {
         self.faults().requests_left = requests;
     }
@@ -94,8 +99,12 @@ impl Memory {
         }
     }
 
-    async fn request<T>(&self, act: impl FnOnce(&mut BTreeMap<String, Bytes>) -> T) -> Result<T, RequestError> {
-        let travel = || self.env.sleep(Duration::from_millis(self.env.random_below(LATENCY_MAX_MS) as u64));
+    async fn request<T>(
+        &self,
+        act: impl FnOnce(&mut BTreeMap<String, Bytes>) -> T,
+    ) -> Result<T, RequestError> {
+        let travel =
+            || self.env.sleep(Duration::from_millis(self.env.random_below(LATENCY_MAX_MS) as u64));
         travel().await;
         let (answer, fails) = {
             let mut faults = self.faults();
@@ -119,7 +128,12 @@ impl Memory {
 }
 
 impl Objects for Memory {
-    fn put<'a>(&'a self, name: &'a str, bytes: Bytes, sent: Sent) -> BoxFuture<'a, Result<(), RequestError>> {
+    fn put<'a>(
+        &'a self,
+        name: &'a str,
+        bytes: Bytes,
+        sent: Sent,
+    ) -> BoxFuture<'a, Result<(), RequestError>> {
         Box::pin(async move {
             self.send(&bytes, &sent).await;
             let create = |objects: &mut BTreeMap<String, Bytes>| {
@@ -145,9 +159,13 @@ impl Objects for Memory {
     ) -> BoxFuture<'a, Result<Page, RequestError>> {
         Box::pin(self.request(move |objects| {
             let after = token.as_deref().or(after);
-            let is_in_folder = |name: &str| name.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'));
-            let listed = objects.iter().filter(|(name, _)| is_in_folder(name) && Some(name.as_str()) > after);
-            let listed = listed.map(|(name, bytes)| Listed { name: name.clone(), bytes: bytes.len() as u64 });
+            let is_in_folder =
+                |name: &str| name.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'));
+            let listed = objects
+                .iter()
+                .filter(|(name, _)| is_in_folder(name) && Some(name.as_str()) > after);
+            let listed = listed
+                .map(|(name, bytes)| Listed { name: name.clone(), bytes: bytes.len() as u64 });
 
             let objects: Vec<Listed> = listed.take(PAGE_OBJECTS).collect();
             let next = objects.get(PAGE_OBJECTS - 1).map(|last| last.name.clone());

@@ -1,11 +1,14 @@
-//! Counts the bytes that a [`Bucket`](super::Bucket) moves, so that a command can show its progress.
+//! Counts the bytes that a [`Bucket`](super::Bucket) moves, so that a command can show its
+//! progress.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// The bytes of objects, as they are stored, that went through [`Bucket::metered`](super::Bucket::metered).
+/// The bytes of objects, as they are stored, that went through
+/// [`Bucket::metered`](super::Bucket::metered).
 ///
-/// Bytes count while they flow. The bytes of a transfer that is given up are taken back, so an object counts once.
+/// Bytes count while they flow. The bytes of a transfer that is given up are taken back, so an
+/// object counts once.
 #[derive(Debug, Default)]
 pub struct Meter {
     received: Arc<AtomicU64>,

@@ -1,8 +1,9 @@
 //! A bucket: named objects in S3, Google Cloud Storage, Azure or a directory.
 //!
-//! [`Bucket`] compresses each object, encrypts it if it has [`Keys`], and retries requests. It asks little of the store: an object is
-//! complete or absent, and a list shows what was put or deleted before it began. It never overwrites an object, and uses no conditional
-//! requests, which some stores accept and ignore.
+//! [`Bucket`] compresses each object, encrypts it if it has [`Keys`], and retries requests. It asks
+//! little of the store: an object is complete or absent, and a list shows what was put or deleted
+//! before it began. It never overwrites an object, and uses no conditional requests, which some
+//! stores accept and ignore.
 
 mod envelope;
 mod keys;
@@ -36,7 +37,12 @@ const POLL_EVERY: Duration = Duration::from_millis(500);
 /// What a store of objects does, in one attempt. Names are relative to the bucket's URL.
 pub trait Objects: Send + Sync + 'static {
     /// Creates an object, durably. The caller ends the attempt if `sent` stands still.
-    fn put<'a>(&'a self, name: &'a str, bytes: Bytes, sent: Sent) -> BoxFuture<'a, Result<(), RequestError>>;
+    fn put<'a>(
+        &'a self,
+        name: &'a str,
+        bytes: Bytes,
+        sent: Sent,
+    ) -> BoxFuture<'a, Result<(), RequestError>>;
     /// Reads an object from a byte on, in pieces as they arrive.
     fn get<'a>(&'a self, name: &'a str, from: u64) -> BoxStream<'a, Result<Bytes, RequestError>>;
     /// A page of the objects in a folder; with `after`, of those whose names sort after that one.
@@ -146,7 +152,8 @@ pub struct Bucket {
 }
 
 impl Bucket {
-    /// Opens `s3://`, `gs://` or `az://` with the credentials in the environment, or a directory. It sends no request.
+    /// Opens `s3://`, `gs://` or `az://` with the credentials in the environment, or a directory.
+    /// It sends no request.
     pub fn open(url: &str, credentials: Credentials, keys: Keys) -> Result<Bucket, BucketError> {
         let (url, objects) = store::open(url, credentials).map_err(BucketError::Settings)?;
         Ok(Bucket::new(&url, objects, keys))
@@ -169,7 +176,8 @@ impl Bucket {
         Bucket { meter, ..self.clone() }
     }
 
-    /// The same bucket, in which a standby looks for new objects at most this often. Stores bill each look.
+    /// The same bucket, in which a standby looks for new objects at most this often. Stores bill
+    /// each look.
     pub fn polled_every(self, poll_every: Duration) -> Bucket {
         Bucket { poll_every, ..self }
     }
@@ -189,7 +197,8 @@ impl Bucket {
         self.chosen_log
     }
 
-    /// Returns the URL of the bucket, without a slash at the end; for a directory, the absolute path.
+    /// Returns the URL of the bucket, without a slash at the end; for a directory, the absolute
+    /// path.
     pub fn url(&self) -> &str {
         &self.url
     }
@@ -204,15 +213,26 @@ impl Bucket {
     }
 
     /// Creates an object. Returns its size.
-    pub(crate) async fn put(&self, env: &Env, name: &str, content: Vec<u8>) -> Result<u64, BucketError> {
+    pub(crate) async fn put(
+        &self,
+        env: &Env,
+        name: &str,
+        content: Vec<u8>,
+    ) -> Result<u64, BucketError> {
         let (keys, of, random) = (self.keys.clone(), name.to_owned(), env.random());
-        let bytes = Bytes::from(env.blocking(move || envelope::seal(&keys, &of, &content, random)).await);
+        let bytes =
+            Bytes::from(env.blocking(move || envelope::seal(&keys, &of, &content, random)).await);
         self.upload(env, name, bytes.clone()).await?;
         Ok(bytes.len() as u64)
     }
 
     /// Creates an object that holds a value.
-    pub(crate) async fn put_value(&self, env: &Env, name: &str, value: &impl Serialize) -> Result<u64, BucketError> {
+    pub(crate) async fn put_value(
+        &self,
+        env: &Env,
+        name: &str,
+        value: &impl Serialize,
+    ) -> Result<u64, BucketError> {
         self.put(env, name, codec::encode(value)).await
     }
 
@@ -226,20 +246,28 @@ impl Bucket {
 
     /// The keys that open an object.
     pub(crate) async fn keys_of(&self, env: &Env, name: &str) -> Result<Vec<KeyId>, BucketError> {
-        envelope::keys_of(name, &self.download(env, name).await?).map_err(|error| self.not_opened(name, error))
+        envelope::keys_of(name, &self.download(env, name).await?)
+            .map_err(|error| self.not_opened(name, error))
     }
 
     fn not_opened(&self, name: &str, error: OpenError) -> BucketError {
         match error {
             OpenError::Newer(why) => BucketError::Settings(format!("{}/{name} {why}", self.url)),
-            OpenError::WrongKey(why) => BucketError::WrongKey { object: format!("{}/{name}", self.url), why },
+            OpenError::WrongKey(why) => {
+                BucketError::WrongKey { object: format!("{}/{name}", self.url), why }
+            }
             OpenError::Unreadable(why) => self.unreadable(name, why),
         }
     }
 
     /// Reads what [`Bucket::put_value`] wrote.
-    pub(crate) async fn get_value<T: DeserializeOwned>(&self, env: &Env, name: &str) -> Result<T, BucketError> {
-        codec::decode(&self.get(env, name).await?).map_err(|why| self.unreadable(name, format!("is damaged: {why}")))
+    pub(crate) async fn get_value<T: DeserializeOwned>(
+        &self,
+        env: &Env,
+        name: &str,
+    ) -> Result<T, BucketError> {
+        codec::decode(&self.get(env, name).await?)
+            .map_err(|why| self.unreadable(name, format!("is damaged: {why}")))
     }
 
     /// The error for an object whose content is wrong.

@@ -1,8 +1,9 @@
 //! Carries an operation through a slow link and a store that fails.
 //!
-//! No operation has a time limit: only a stall ends an attempt. The next attempt continues where the last one ended,
-//! at a byte of a download, a page of a list, or the objects that are still to be deleted. An upload begins again,
-//! because an object is written by one request. Attempts are counted from the last progress.
+//! No operation has a time limit: only a stall ends an attempt. The next attempt continues where
+//! the last one ended, at a byte of a download, a page of a list, or the objects that are still to
+//! be deleted. An upload begins again, because an object is written by one request. Attempts are
+//! counted from the last progress.
 
 use super::meter::Transfer;
 use super::{Bucket, BucketError, Listed, RequestError, Sent};
@@ -20,9 +21,11 @@ pub(super) const STALL: Duration = Duration::from_secs(30);
 const ATTEMPTS: u32 = 6;
 const PAUSE: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
 
-/// How long a store may throttle an operation. After that, a writer reports the problem to its cluster.
+/// How long a store may throttle an operation. After that, a writer reports the problem to its
+/// cluster.
 const THROTTLED_MAX: Duration = Duration::from_secs(120);
-/// The same for deletes. Nothing waits for them, and a new run of pruning would list the whole bucket again.
+/// The same for deletes. Nothing waits for them, and a new run of pruning would list the whole
+/// bucket again.
 const THROTTLED_DELETE_MAX: Duration = Duration::from_secs(900);
 
 /// The objects that are deleted together. Azure takes at most this many in one request.
@@ -30,11 +33,17 @@ const DELETE_BATCH: usize = 256;
 
 /// The buffer of a socket holds up to this much of an upload, whose progress cannot be seen there.
 const BUFFERED_BYTES_MAX: usize = 4 << 20;
-/// That buffer is given the time to drain at this rate, which sixteen uploads get on a link of 1 Mbit/s.
+/// That buffer is given the time to drain at this rate, which sixteen uploads get on a link of 1
+/// Mbit/s.
 const DRAIN_BYTES_PER_SECOND: usize = 8 << 10;
 
 impl Bucket {
-    pub(super) async fn upload(&self, env: &Env, name: &str, bytes: Bytes) -> Result<(), BucketError> {
+    pub(super) async fn upload(
+        &self,
+        env: &Env,
+        name: &str,
+        bytes: Bytes,
+    ) -> Result<(), BucketError> {
         let mut attempts = Attempts::new(env, self, "write", name);
         let mut transfer = self.meter.upload();
         loop {
@@ -78,7 +87,12 @@ impl Bucket {
     }
 
     /// The objects in a folder, by name; with `after`, those whose names sort after that one.
-    pub(crate) async fn list(&self, env: &Env, folder: &str, after: Option<&str>) -> Result<Vec<Listed>, BucketError> {
+    pub(crate) async fn list(
+        &self,
+        env: &Env,
+        folder: &str,
+        after: Option<&str>,
+    ) -> Result<Vec<Listed>, BucketError> {
         let mut attempts = Attempts::new(env, self, "list", folder);
         let mut listed = Vec::new();
         let mut token = None;
@@ -121,8 +135,14 @@ impl Bucket {
     }
 }
 
-/// Counts the bytes of an upload until it stalls. Each attempt waits longer, so that a still slower link gets through.
-async fn until_stalled(env: &Env, sent: &Sent, transfer: &mut Transfer, attempt: u32) -> RequestError {
+/// Counts the bytes of an upload until it stalls. Each attempt waits longer, so that a still slower
+/// link gets through.
+async fn until_stalled(
+    env: &Env,
+    sent: &Sent,
+    transfer: &mut Transfer,
+    attempt: u32,
+) -> RequestError {
     loop {
         let seen = sent.0.version();
         let position = sent.0.read(|position| *position);
@@ -131,7 +151,10 @@ async fn until_stalled(env: &Env, sent: &Sent, transfer: &mut Transfer, attempt:
         let drain_seconds = position.min(BUFFERED_BYTES_MAX) / DRAIN_BYTES_PER_SECOND;
         let patience = STALL + Duration::from_secs(drain_seconds as u64) * attempt;
         if env.timeout(patience, sent.0.changed_since(seen)).await.is_err() {
-            return RequestError::Failed(format!("the upload has stalled for {} s", patience.as_secs()));
+            return RequestError::Failed(format!(
+                "the upload has stalled for {} s",
+                patience.as_secs()
+            ));
         }
     }
 }
@@ -190,7 +213,10 @@ impl<'a> Attempts<'a> {
                 self.throttles += 1;
                 if self.throttles == ATTEMPTS {
                     let seconds = self.throttled_max.as_secs();
-                    tracing::warn!("waiting up to {seconds} s for a busy store: {}", self.error(why, true));
+                    tracing::warn!(
+                        "waiting up to {seconds} s for a busy store: {}",
+                        self.error(why, true)
+                    );
                 }
             }
         }

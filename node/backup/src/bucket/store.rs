@@ -23,7 +23,8 @@ use std::sync::Arc;
 pub enum Credentials {
     /// Only from environment variables and files.
     Environment,
-    /// Also from the identity of the machine or the container, which the cloud's metadata service hands out.
+    /// Also from the identity of the machine or the container, which the cloud's metadata service
+    /// hands out.
     CloudIdentity,
 }
 
@@ -47,7 +48,9 @@ pub fn normalized(text: &str) -> Result<String, String> {
     // Without both slashes, it names no bucket.
     let (scheme, rest) = text.split_once("://").unwrap_or_else(|| (&text[..2], ""));
     if text.contains(['?', '#', '@']) && scheme != "file" {
-        return Err("the URL of a backup has a bucket and a path only: credentials belong in the environment".into());
+        return Err("the URL of a backup has a bucket and a path only: credentials belong in the \
+                    environment"
+            .into());
     }
     match scheme {
         "s3" | "gs" | "az" if rest.starts_with(|c: char| c.is_ascii_alphanumeric()) => {
@@ -59,14 +62,15 @@ pub fn normalized(text: &str) -> Result<String, String> {
             absolute(&path.ok_or_else(|| format!("{text} names no directory: write file:///PATH"))?)
         }
         _ => Err(format!(
-            "{scheme}:// is no kind of bucket: use s3://, gs://, az:// or a directory. For another server with the API of S3, \
-             use s3:// and set AWS_ENDPOINT"
+            "{scheme}:// is no kind of bucket: use s3://, gs://, az:// or a directory. For \
+             another server with the API of S3, use s3:// and set AWS_ENDPOINT"
         )),
     }
 }
 
 fn absolute(path: &std::path::Path) -> Result<String, String> {
-    let absolute = std::path::absolute(path).map_err(|why| format!("cannot use {path:?} as a directory: {why}"))?;
+    let absolute = std::path::absolute(path)
+        .map_err(|why| format!("cannot use {path:?} as a directory: {why}"))?;
     Ok(absolute.components().collect::<PathBuf>().display().to_string())
 }
 
@@ -91,7 +95,11 @@ fn path_in(prefix: &Path, name: &str) -> Path {
 }
 
 /// As [`Objects::delete`]. Returns the first error.
-async fn delete_from(store: &dyn ObjectStore, prefix: &Path, names: &mut Vec<String>) -> object_store::Result<()> {
+async fn delete_from(
+    store: &dyn ObjectStore,
+    prefix: &Path,
+    names: &mut Vec<String>,
+) -> object_store::Result<()> {
     let paths: Vec<_> = names.iter().map(|name| Ok(path_in(prefix, name))).collect();
     let outcomes: Vec<_> = store.delete_stream(stream::iter(paths).boxed()).collect().await;
 

@@ -1,7 +1,7 @@
 //! Adds the entries of the log to a bucket, under a claim.
 //!
-//! The archiver reads the log as a view does. If the log no longer has the entry after the bucket's last one, the archiver leaves a
-//! gap, and goes on where a new base can begin.
+//! The archiver reads the log as a view does. If the log no longer has the entry after the bucket's
+//! last one, the archiver leaves a gap, and goes on where a new base can begin.
 
 use super::catalog::Catalog;
 use super::chunks::{self, CHUNK_BYTES, Stretch};
@@ -70,9 +70,13 @@ impl Archiver {
         let epoch = cluster.record.epoch();
         let Continuation { index: end, mark: end_mark, is_doubtful } = claim.continuation;
         let timeline = catalog.timeline(&cluster.record.epochs);
-        // If deleted chunks have cut the newest entries off from their base, the log may still fill the gap.
+        // If deleted chunks have cut the newest entries off from their base, the log may still fill
+        // the gap.
         let runs = [timeline.restorable(), timeline.runs.last()];
-        let resumed = runs.into_iter().flatten().find(|run| run.last().next() >= cluster.first && !is_doubtful);
+        let resumed = runs
+            .into_iter()
+            .flatten()
+            .find(|run| run.last().next() >= cluster.first && !is_doubtful);
 
         let last = resumed.map_or(end, |run| run.last());
         let place = cluster.place(last).await?.unwrap_or(Place::of(Version { epoch, index: last }));
@@ -82,12 +86,14 @@ impl Archiver {
             None => {
                 if let Some(last) = timeline.last() {
                     tracing::warn!(
-                        "the log no longer has entry {}: the backup has a gap, and needs a new base",
+                        "the log no longer has entry {}: the backup has a gap, and needs a new \
+                         base",
                         last.next()
                     );
                 }
                 // A gap keeps a history that may be another one apart.
-                let earliest = if is_doubtful { cluster.first.max(end.next().next()) } else { cluster.first };
+                let earliest =
+                    if is_doubtful { cluster.first.max(end.next().next()) } else { cluster.first };
                 (beginning(env, source, epoch, earliest).await, EntryHash::UNKNOWN)
             }
         };
@@ -115,7 +121,8 @@ impl Archiver {
         })
     }
 
-    /// Waits for entries, at most for `patience`, and writes and confirms their chunk. Returns its name and size.
+    /// Waits for entries, at most for `patience`, and writes and confirms their chunk. Returns its
+    /// name and size.
     pub async fn next(&mut self, patience: Option<Duration>) -> Result<(ChunkName, u64)> {
         let env = self.collector.env.clone();
         let stretch = tokio::select! { biased;
@@ -128,11 +135,18 @@ impl Archiver {
         let author = self.claim.author();
         let proposed = chunks::last_proposed(stretch.first, &stretch.entries);
         let is_erasure = |entry: &Entry| matches!(entry, Entry::Data { body, .. } if Erasure::of(body).is_some());
-        self.erasure = stretch.entries.iter().rposition(is_erasure).map(|at| LogIndex(stretch.first.0 + at as u64));
+        self.erasure = stretch
+            .entries
+            .iter()
+            .rposition(is_erasure)
+            .map(|at| LogIndex(stretch.first.0 + at as u64));
 
-        let bucket =
-            self.uploads.begin(&self.bucket, stretch.entries.iter().map(chunks::bytes_of).sum::<usize>() as u64);
-        // A long upload must not keep the owner from answering. It goes on without the claim, since the next claim can use it.
+        let bucket = self.uploads.begin(
+            &self.bucket,
+            stretch.entries.iter().map(chunks::bytes_of).sum::<usize>() as u64,
+        );
+        // A long upload must not keep the owner from answering. It goes on without the claim, since
+        // the next claim can use it.
         let (chunk, bytes) = tokio::select! { biased;
             written = chunks::write(&env, &bucket, author, stretch) => written?,
             never = self.claim.keep_answering() => match never {},
@@ -157,9 +171,11 @@ impl Collector {
         Ok(stretch)
     }
 
-    /// Waits until a chunk is due, and reads the entries that are committed by then, or else the next one.
+    /// Waits until a chunk is due, and reads the entries that are committed by then, or else the
+    /// next one.
     ///
-    /// Between two chunks it reads nothing. A frame for each commit would cost the log node and the writer more than the entries do.
+    /// Between two chunks it reads nothing. A frame for each commit would cost the log node and the
+    /// writer more than the entries do.
     async fn collect(&mut self) -> Result<()> {
         self.env.sleep_until(self.due).await;
         let mut frame = self.read().await?;
@@ -181,20 +197,24 @@ impl Collector {
                 self.due = began + self.every;
                 return Ok(());
             }
-            let Ok(next) = self.env.clone().timeout_at(began + COLLECT_WITHIN, self.read()).await else {
+            let Ok(next) = self.env.clone().timeout_at(began + COLLECT_WITHIN, self.read()).await
+            else {
                 return Ok(());
             };
             frame = next?;
         }
     }
 
-    /// The next frame of this epoch. If the log does not go on as it was, the next claim decides what follows.
+    /// The next frame of this epoch. If the log does not go on as it was, the next claim decides
+    /// what follows.
     async fn read(&mut self) -> Result<Entries> {
         let why = match self.reader.next().await {
             Ok(Some(frame)) if frame.epoch == self.epoch => return Ok(frame),
             Ok(Some(frame)) => format!("the log has begun epoch {}", frame.epoch),
             Ok(None) => "the log has ended".to_owned(),
-            Err(error) if matches!(error.code, Code::Discarded | Code::WrongEpoch) => error.to_string(),
+            Err(error) if matches!(error.code, Code::Discarded | Code::WrongEpoch) => {
+                error.to_string()
+            }
             Err(error) => return Err(error.into()),
         };
         Err(ContinuousError::Interrupted(why))
@@ -205,22 +225,35 @@ impl Collector {
 fn before_setback(entries: &[Entry]) -> usize {
     let mut previous = None;
     let goes_back = |entry: &Entry| {
-        chunks::time_of(entry)
-            .is_some_and(|time| previous.replace(time).is_some_and(|earlier| is_setback(earlier, time)))
+        chunks::time_of(entry).is_some_and(|time| {
+            previous.replace(time).is_some_and(|earlier| is_setback(earlier, time))
+        })
     };
     entries.iter().position(goes_back).unwrap_or(entries.len())
 }
 
-/// Where a new run begins: at the oldest verdict checkpoint, since a base of any view needs the entries after that.
-async fn beginning(env: &Env, source: &Source<impl Views>, epoch: Epoch, first: LogIndex) -> LogIndex {
+/// Where a new run begins: at the oldest verdict checkpoint, since a base of any view needs the
+/// entries after that.
+async fn beginning(
+    env: &Env,
+    source: &Source<impl Views>,
+    epoch: Epoch,
+    first: LogIndex,
+) -> LogIndex {
     let until = env.now() + source.idle;
     loop {
         let mut views = usable(&source.views.table(), first);
         views.retain(|view| view.status.epoch == Some(epoch));
         if Served::are_everything(views.iter().flat_map(|view| &view.status.serves)) {
-            return views.iter().map(|view| view.status.checkpoint).min().unwrap_or(first).max(first);
+            return views
+                .iter()
+                .map(|view| view.status.checkpoint)
+                .min()
+                .unwrap_or(first)
+                .max(first);
         }
-        // Without views, the log is saved from its first entry, for the base that comes when they return.
+        // Without views, the log is saved from its first entry, for the base that comes when they
+        // return.
         if env.now() >= until {
             return first;
         }

@@ -1,7 +1,8 @@
 //! Writes a base: the images of views that together hold all data.
 //!
-//! The files of a view never change, so a base uploads only those that no earlier base has. That works best if it is taken from the same
-//! views each time, since each replica merges its files in its own way.
+//! The files of a view never change, so a base uploads only those that no earlier base has. That
+//! works best if it is taken from the same views each time, since each replica merges its files in
+//! its own way.
 
 use super::catalog::{Parts, list_parts};
 use super::image::{FileRecord, ImageRecord, Manifest, Part, split_among};
@@ -31,7 +32,8 @@ const SAVE_WITHIN: Duration = Duration::from_secs(10);
 const BLOCKS_IN_FLIGHT: usize = 8;
 /// Parts of one image under way: one is read from the view while the other is uploaded.
 const PARTS_IN_FLIGHT: usize = 2;
-/// A view keeps the files of an image for three minutes after a request, and a part may take longer over a slow link.
+/// A view keeps the files of an image for three minutes after a request, and a part may take longer
+/// over a slow link.
 const RENEW_IMAGE_EVERY: Duration = Duration::from_secs(60);
 /// The newest bases and pins whose parts are used again.
 const LENDERS_MAX: usize = 4;
@@ -62,8 +64,8 @@ pub struct BaseWriter<'a, V> {
 }
 
 impl<V: Views> BaseWriter<'_, V> {
-    /// Writes a base. `archived` returns once the bucket has the entries up to a version. Views that fail are added to `avoided`, and
-    /// come last in the next attempt.
+    /// Writes a base. `archived` returns once the bucket has the entries up to a version. Views
+    /// that fail are added to `avoided`, and come last in the next attempt.
     pub async fn write<F>(
         &self,
         avoided: &mut BTreeSet<Name>,
@@ -81,7 +83,9 @@ impl<V: Views> BaseWriter<'_, V> {
                 if !avoided.insert(node.clone()) {
                     *avoided = BTreeSet::from([node.clone()]);
                 }
-                return ContinuousError::Interrupted(format!("{node} does not send its files: {error}"));
+                return ContinuousError::Interrupted(format!(
+                    "{node} does not send its files: {error}"
+                ));
             }
             error
         };
@@ -90,18 +94,26 @@ impl<V: Views> BaseWriter<'_, V> {
         let name = self.name(&descriptions)?;
         let mut manifest = self.manifest(&sources, descriptions, name.id);
         let mut sizes = list_parts(env, bucket).await?;
-        let may_share = |id| self.shares_since.is_none_or(|since| is_uploaded_since(env, id, since));
+        let may_share =
+            |id| self.shares_since.is_none_or(|since| is_uploaded_since(env, id, since));
         let relies_on = borrow_parts(&mut manifest, &lenders, &sizes, may_share);
 
         let pin = Pin { env, bucket, name, manifest: &manifest };
         pin.write(&relies_on).await?;
         // Two images may have the same file.
         let mut claimed = BTreeSet::new();
-        let mut is_new = |part: &Part| !sizes.contains_key(&part.object) && claimed.insert(part.object.clone());
+        let mut is_new =
+            |part: &Part| !sizes.contains_key(&part.object) && claimed.insert(part.object.clone());
         let mut uploads = Vec::new();
         for (view, image) in sources.iter().zip(&manifest.images) {
-            let parts = image.files.iter().flat_map(|file| file.parts().into_iter().map(move |part| (file, part)));
-            uploads.push(of_node(view, self.upload(view, parts.filter(|(_, part)| is_new(part)).collect())));
+            let parts = image
+                .files
+                .iter()
+                .flat_map(|file| file.parts().into_iter().map(move |part| (file, part)));
+            uploads.push(of_node(
+                view,
+                self.upload(view, parts.filter(|(_, part)| is_new(part)).collect()),
+            ));
         }
         let uploaded = pin.hold(try_join_all(uploads)).await.map_err(blame)?.concat();
         pin.hold(archived(name.version)).await?;
@@ -115,11 +127,15 @@ impl<V: Views> BaseWriter<'_, V> {
         Ok(StoredBase { name, bytes, uploaded_bytes })
     }
 
-    /// The newest base, and then the newest other bases and pins, if they have the bucket's keys. A pin may be that of an interrupted
-    /// base. The newest base comes first, because it may have replaced damaged parts.
+    /// The newest base, and then the newest other bases and pins, if they have the bucket's keys. A
+    /// pin may be that of an interrupted base. The newest base comes first, because it may have
+    /// replaced damaged parts.
     async fn lenders(&self) -> Result<Vec<(Root, Manifest)>> {
         let mut roots = pins::roots(self.env, self.bucket).await?;
-        let newest = roots.iter().rfind(|(folder, name)| *folder == BASES && name.version.epoch <= self.epoch).copied();
+        let newest = roots
+            .iter()
+            .rfind(|(folder, name)| *folder == BASES && name.version.epoch <= self.epoch)
+            .copied();
         roots.sort_by_key(|root| (Some(*root) == newest, root.1));
         let complete: BTreeSet<u64> =
             roots.iter().filter(|(folder, _)| *folder == BASES).map(|(_, base)| base.id).collect();
@@ -127,7 +143,9 @@ impl<V: Views> BaseWriter<'_, V> {
         let mut lenders = Vec::new();
         for root in roots.into_iter().rev().take(LENDERS_MAX) {
             match pins::manifest_of(self.env, self.bucket, &root).await {
-                Ok(Some(manifest)) if manifest.keys == self.bucket.keys().ids() => lenders.push((root, manifest)),
+                Ok(Some(manifest)) if manifest.keys == self.bucket.keys().ids() => {
+                    lenders.push((root, manifest))
+                }
                 Ok(_) => {}
                 Err(error) if error.is_wrong_key() => {}
                 Err(error) if error.is_transient() => return Err(error),
@@ -141,7 +159,9 @@ impl<V: Views> BaseWriter<'_, V> {
     fn sources(&self, last: Option<&Manifest>, avoided: &BTreeSet<Name>) -> Result<Vec<View>> {
         let mut views = usable(&self.views.table(), self.first);
         views.retain(|view| view.status.epoch == Some(self.epoch));
-        let was_source = |view: &View| last.is_some_and(|last| last.images.iter().any(|image| image.node == view.node));
+        let was_source = |view: &View| {
+            last.is_some_and(|last| last.images.iter().any(|image| image.node == view.node))
+        };
         views.sort_by_key(|view| {
             let is_leaving = view.status.state != ViewState::Serving;
             (avoided.contains(&view.node), is_leaving, !was_source(view), !view.home)
@@ -149,7 +169,9 @@ impl<V: Views> BaseWriter<'_, V> {
         let everything = Space::ALL.map(|space| Served { space, range: Range::ALL });
         let holders: Vec<&[Served]> = views.iter().map(|view| &view.status.serves[..]).collect();
         let pieces = split_among(&everything, &holders).ok_or_else(|| {
-            ContinuousError::Interrupted("no views that respond hold all partitions: see `beam status`".into())
+            ContinuousError::Interrupted(
+                "no views that respond hold all partitions: see `beam status`".into(),
+            )
         })?;
         let chosen: BTreeSet<usize> = pieces.into_iter().map(|(holder, _)| holder).collect();
         Ok(chosen.into_iter().map(|holder| views[holder].clone()).collect())
@@ -159,12 +181,19 @@ impl<V: Views> BaseWriter<'_, V> {
     async fn describe(&self, view: &View) -> Result<Description> {
         let mut saved = self.views.call(view, Asking::Copy, ViewSave, self.env.now() + SAVE_WITHIN);
         if let Ok(Some(Err(why))) = self.env.timeout(SAVE_WITHIN, saved.next()).await {
-            tracing::info!("{} writes no verdict checkpoint, so its last one is used: {why}", view.node);
+            tracing::info!(
+                "{} writes no verdict checkpoint, so its last one is used: {why}",
+                view.node
+            );
         }
         let description = describe(self.env, self.views, view).await?;
         let epoch = description.image.progress().rules.as_ref().map(|rules| rules.epoch);
         if epoch != Some(self.epoch) || description.needs_log_after.next() < self.first {
-            return Err(CallError::elsewhere(Code::Ahead, "what it has saved is older than the backup's log").into());
+            return Err(CallError::elsewhere(
+                Code::Ahead,
+                "what it has saved is older than the backup's log",
+            )
+            .into());
         }
         Ok(description)
     }
@@ -173,15 +202,24 @@ impl<V: Views> BaseWriter<'_, V> {
         let progress = || descriptions.iter().map(|description| description.image.progress());
         let applied = || progress().map(|progress| progress.applied);
         // Other partitions are made of several images, at one version.
-        if descriptions.iter().map(|description| description.image.oldest_of_all()).max() > applied().min() {
-            let why = "the views are further apart than their history: let them catch up, or raise [view] history";
+        if descriptions.iter().map(|description| description.image.oldest_of_all()).max()
+            > applied().min()
+        {
+            let why = "the views are further apart than their history: let them catch up, or \
+                       raise [view] history";
             return Err(ContinuousError::Interrupted(why.into()));
         }
         Ok(BaseName {
             time: now(self.env),
             version: Version { epoch: self.epoch, index: applied().max().unwrap_or_default() },
-            after: descriptions.iter().map(|description| description.needs_log_after).min().unwrap_or_default(),
-            has_times: progress().flat_map(|progress| &progress.rules).any(|rules| rules.format >= STAMP_FORMAT),
+            after: descriptions
+                .iter()
+                .map(|description| description.needs_log_after)
+                .min()
+                .unwrap_or_default(),
+            has_times: progress()
+                .flat_map(|progress| &progress.rules)
+                .any(|rules| rules.format >= STAMP_FORMAT),
             id: new_id(self.env),
         })
     }
@@ -192,19 +230,32 @@ impl<V: Views> BaseWriter<'_, V> {
             serves: view.status.serves.clone(),
             applied: description.image.progress().applied,
             state: description.manifest,
-            files: description.files.into_iter().map(|hashes| FileRecord::new(hashes, id)).collect(),
+            files: description
+                .files
+                .into_iter()
+                .map(|hashes| FileRecord::new(hashes, id))
+                .collect(),
         };
         let images = sources.iter().zip(descriptions).map(image).collect();
         Manifest { layout: LAYOUT, log: self.log, keys: self.bucket.keys().ids(), images }
     }
 
     /// Copies parts from a view to the bucket. Returns their names and sizes.
-    async fn upload(&self, view: &View, parts: Vec<(&FileRecord, Part)>) -> Result<Vec<(String, u64)>> {
+    async fn upload(
+        &self,
+        view: &View,
+        parts: Vec<(&FileRecord, Part)>,
+    ) -> Result<Vec<(String, u64)>> {
         let Some(&(any_file, _)) = parts.first() else { return Ok(Vec::new()) };
-        let blocks = parts.iter().flat_map(|(file, part)| part.blocks.clone().map(|block| file.hashes.block(block)));
-        let bucket = self.uploads.begin(self.bucket, blocks.map(|block| block.end - block.start).sum());
-        let uploads: Vec<_> =
-            parts.into_iter().map(|(file, part)| self.upload_part(&bucket, view, file, part)).collect();
+        let blocks = parts
+            .iter()
+            .flat_map(|(file, part)| part.blocks.clone().map(|block| file.hashes.block(block)));
+        let bucket =
+            self.uploads.begin(self.bucket, blocks.map(|block| block.end - block.start).sum());
+        let uploads: Vec<_> = parts
+            .into_iter()
+            .map(|(file, part)| self.upload_part(&bucket, view, file, part))
+            .collect();
         tokio::select! { biased;
             uploaded = stream::iter(uploads).buffered(PARTS_IN_FLIGHT).try_collect() => uploaded,
             never = self.renew_image(view, any_file) => match never {},
@@ -214,22 +265,32 @@ impl<V: Views> BaseWriter<'_, V> {
     async fn renew_image(&self, view: &View, file: &FileRecord) -> Infallible {
         loop {
             self.env.sleep(RENEW_IMAGE_EVERY).await;
-            if let Err(error) = fetch_block(self.env, self.views, view, (&file.hashes, file.hashes.id()), 0).await {
+            if let Err(error) =
+                fetch_block(self.env, self.views, view, (&file.hashes, file.hashes.id()), 0).await
+            {
                 tracing::info!("{} may not keep the files of the base: {error}", view.node);
             }
         }
     }
 
-    async fn upload_part(&self, bucket: &Bucket, view: &View, file: &FileRecord, part: Part) -> Result<(String, u64)> {
+    async fn upload_part(
+        &self,
+        bucket: &Bucket,
+        view: &View,
+        file: &FileRecord,
+        part: Part,
+    ) -> Result<(String, u64)> {
         let file = (&file.hashes, file.hashes.id());
-        let blocks: Vec<_> = part.blocks.map(|block| fetch_block(self.env, self.views, view, file, block)).collect();
+        let blocks: Vec<_> =
+            part.blocks.map(|block| fetch_block(self.env, self.views, view, file, block)).collect();
         let blocks: Vec<_> = stream::iter(blocks).buffered(BLOCKS_IN_FLIGHT).try_collect().await?;
         let bytes = bucket.put(self.env, &part.object, blocks.concat()).await?;
         Ok((part.object, bytes))
     }
 }
 
-/// Whether the part with an id was uploaded from some time on. A time in the future is that of a wrong clock, or of format 1.
+/// Whether the part with an id was uploaded from some time on. A time in the future is that of a
+/// wrong clock, or of format 1.
 pub fn is_uploaded_since(env: &Env, id: u64, since: Timestamp) -> bool {
     (since..=now(env).after(CLOCK_SKEW_MAX)).contains(&time_of_id(id))
 }

@@ -1,7 +1,8 @@
 //! What a bucket holds, and what can be restored from it.
 //!
-//! Each epoch has a [`Timeline`]: its own entries, and those that it has kept of earlier epochs. A timeline consists of [`Run`]s of entries
-//! without a gap. A version can be restored if it is in a run that begins early enough for a base at or before that version.
+//! Each epoch has a [`Timeline`]: its own entries, and those that it has kept of earlier epochs. A
+//! timeline consists of [`Run`]s of entries without a gap. A version can be restored if it is in a
+//! run that begins early enough for a base at or before that version.
 //!
 //! ```text
 //! epoch 1   |--- run ---|   gap   |------------ run ------------|
@@ -9,7 +10,8 @@
 //! epoch 9   |--- run ---|   gap   |------- run ------+----------------|     restored to the middle of the second run
 //! ```
 //!
-//! The highest [claim](super::owner) decides which epoch is the current one, and where each epoch ends.
+//! The highest [claim](super::owner) decides which epoch is the current one, and where each epoch
+//! ends.
 
 mod bases;
 mod find;
@@ -73,7 +75,8 @@ pub struct Catalog {
     pub(super) signs: BTreeSet<SignName>,
     /// The highest claim in `owner/`.
     pub(super) claimed: u64,
-    /// For each epoch, the keys of its newest record, and the epochs that any of its records has overruled.
+    /// For each epoch, the keys of its newest record, and the epochs that any of its records has
+    /// overruled.
     pub(super) notes: BTreeMap<Epoch, RecordNotes>,
     /// The epochs and keys of the intact objects of format 2 in `epochs/`.
     pub(super) recorded: BTreeSet<(Epoch, Vec<KeyId>)>,
@@ -109,9 +112,14 @@ impl Catalog {
         self.heads().into_values().max()
     }
 
-    /// An epoch ends where its highest claim says. A chunk of a lower claim beyond that was never confirmed.
+    /// An epoch ends where its highest claim says. A chunk of a lower claim beyond that was never
+    /// confirmed.
     pub(super) fn heads(&self) -> BTreeMap<Epoch, Head> {
-        let of_signs = self.signs.iter().map(|sign| Head { claim: sign.claim, version: sign.version, mark: sign.mark });
+        let of_signs = self.signs.iter().map(|sign| Head {
+            claim: sign.claim,
+            version: sign.version,
+            mark: sign.mark,
+        });
         let of_chunks = self.chunks.keys().map(|chunk| Head {
             claim: chunk.claim(),
             version: Version { epoch: chunk.epoch, index: chunk.last },
@@ -119,11 +127,16 @@ impl Catalog {
         });
         let mut heads = BTreeMap::new();
         for head in of_signs.chain(of_chunks.clone()) {
-            heads.entry(head.version.epoch).and_modify(|best| *best = head.max(*best)).or_insert(head);
+            heads
+                .entry(head.version.epoch)
+                .and_modify(|best| *best = head.max(*best))
+                .or_insert(head);
         }
         // A writer of format 1 confirms without a claim, also beside a newer writer.
         for head in of_chunks.filter(|head| head.claim == 0) {
-            heads.entry(head.version.epoch).and_modify(|best| *best = Head { claim: best.claim, ..head }.max(*best));
+            heads
+                .entry(head.version.epoch)
+                .and_modify(|best| *best = Head { claim: best.claim, ..head }.max(*best));
         }
         heads
     }
@@ -134,22 +147,31 @@ impl Catalog {
         heads.iter().filter_map(|head| self.epochs.get(&head.version.epoch)).collect()
     }
 
-    /// The newest version of each branch that has grown beside the current one. No restore has chosen to skip its entries.
+    /// The newest version of each branch that has grown beside the current one. No restore has
+    /// chosen to skip its entries.
     pub fn forks(&self) -> Vec<Version> {
         let Some(current) = self.current() else { return Vec::new() };
         let is_fork = |version: &Version| {
             let Some(record) = self.epochs.get(&version.epoch) else { return false };
             let shared = shared_up_to(&current.epochs, version.epoch);
-            let own = self.chunks.keys().filter(|chunk| chunk.epoch == version.epoch && Some(chunk.last) > shared);
+            let own = self
+                .chunks
+                .keys()
+                .filter(|chunk| chunk.epoch == version.epoch && Some(chunk.last) > shared);
 
-            let is_overruled = self.notes.values().any(|notes| notes.overruled.contains(&version.epoch));
+            let is_overruled =
+                self.notes.values().any(|notes| notes.overruled.contains(&version.epoch));
             // Writers of format 1 went on beside a successor, which only their times show.
             let successor = self.epochs.values().find(|later| later.epoch() > version.epoch);
             let is_late = |chunk: &ChunkName| {
-                chunk.link.is_none() && successor.is_some_and(|successor| chunk.time > Some(successor.began))
+                chunk.link.is_none()
+                    && successor.is_some_and(|successor| chunk.time > Some(successor.began))
             };
             own.into_iter().any(|chunk| is_overruled || is_late(chunk))
-                && self.timeline(&record.epochs).restorable().is_some_and(|run| Some(run.last()) > shared)
+                && self
+                    .timeline(&record.epochs)
+                    .restorable()
+                    .is_some_and(|run| Some(run.last()) > shared)
         };
         self.heads().into_values().map(|head| head.version).filter(is_fork).collect()
     }
@@ -157,12 +179,15 @@ impl Catalog {
     /// Fails if two branches have both grown, and no claim has decided between them.
     pub fn check_decided(&self) -> Result<()> {
         let unclaimed = self.head().filter(|head| head.claim == 0);
-        let Some((head, fork)) = unclaimed.and_then(|head| Some((head.version, self.forks().pop()?))) else {
+        let Some((head, fork)) =
+            unclaimed.and_then(|head| Some((head.version, self.forks().pop()?)))
+        else {
             return Ok(());
         };
         Err(ContinuousError::NotRestorable(format!(
-            "two clusters have extended this backup at once, up to versions {fork} and {head}. Choose one of these with \
-             --to, or run `beam backup URL --take-over` in the cluster that is to own it"
+            "two clusters have extended this backup at once, up to versions {fork} and {head}. \
+             Choose one of these with --to, or run `beam backup URL --take-over` in the cluster \
+             that is to own it"
         )))
     }
 
@@ -171,37 +196,51 @@ impl Catalog {
         self.check_decided()?;
         let Some((record, newest)) = self.current().zip(self.newest()) else { return Ok(()) };
         let timeline = self.timeline(&record.epochs);
-        let Some(end) = timeline.restorable().map(Run::last).filter(|end| *end < newest.index) else { return Ok(()) };
+        let Some(end) = timeline.restorable().map(Run::last).filter(|end| *end < newest.index)
+        else {
+            return Ok(());
+        };
 
         let next_run = timeline.runs.iter().find(|run| run.first() > end);
         Err(ContinuousError::NotRestorable(format!(
-            "the backup lacks the entries {} to {}, so its newest version, {newest}, cannot be restored. A writer that \
-             follows the cluster repairs that",
+            "the backup lacks the entries {} to {}, so its newest version, {newest}, cannot be \
+             restored. A writer that follows the cluster repairs that",
             end.next(),
             next_run.map_or(newest.index.0, |run| run.first().0 - 1),
         )))
     }
 
-    /// Whether the entries after an index all follow a gap that a writer has left, because the log was truncated, and have no base
-    /// yet. None of them was acknowledged as archived then.
+    /// Whether the entries after an index all follow a gap that a writer has left, because the log
+    /// was truncated, and have no base yet. None of them was acknowledged as archived then.
     pub(super) fn awaits_base_after(&self, index: LogIndex) -> bool {
-        let mut later = self.current().map(|record| self.timeline(&record.epochs).runs).unwrap_or_default();
+        let mut later =
+            self.current().map(|record| self.timeline(&record.epochs).runs).unwrap_or_default();
         later.retain(|run| run.last() > index);
-        let follows_truncation = |run: &Run| run.spans[0].chunk.link.is_some_and(|link| !link.before.is_known());
+        let follows_truncation =
+            |run: &Run| run.spans[0].chunk.link.is_some_and(|link| !link.before.is_known());
         !later.is_empty() && later.iter().all(|run| run.bases.is_empty() && follows_truncation(run))
     }
 
-    /// All that can be restored, the oldest first. Of each epoch, only the runs that have its own entries are listed.
+    /// All that can be restored, the oldest first. Of each epoch, only the runs that have its own
+    /// entries are listed.
     pub fn periods(&self) -> Vec<Restorable> {
         let mut periods = Vec::new();
         for record in self.succession() {
             let epoch = record.epoch();
             for run in self.timeline(&record.epochs).runs {
-                let Some((oldest, newest)) = run.bases.first().zip(run.bases.last()) else { continue };
+                let Some((oldest, newest)) = run.bases.first().zip(run.bases.last()) else {
+                    continue;
+                };
                 if run.spans.iter().any(|span| span.chunk.epoch == epoch) {
                     let to = run.time().unwrap_or_default().max(newest.time);
                     let from = oldest.time.min(to);
-                    periods.push(Restorable { epoch, first: oldest.version.index, last: run.last(), from, to });
+                    periods.push(Restorable {
+                        epoch,
+                        first: oldest.version.index,
+                        last: run.last(),
+                        from,
+                        to,
+                    });
                 }
             }
         }

@@ -17,7 +17,8 @@ use std::collections::VecDeque;
 /// A chunk is closed at this size, unless its last entry exceeds it.
 pub const CHUNK_BYTES: usize = 16 << 20;
 
-/// Chunks that are fetched at once. Most hold one second, so a reader waits for round trips rather than for bytes.
+/// Chunks that are fetched at once. Most hold one second, so a reader waits for round trips rather
+/// than for bytes.
 pub const READ_AHEAD: usize = 32;
 /// The entries of those chunks, at most. Each may be a part of a load, and have up to a MiB.
 const READ_AHEAD_BYTES: u64 = 32 << 20;
@@ -46,7 +47,11 @@ pub fn time_of(entry: &Entry) -> Option<Timestamp> {
 
 /// The last entry with data among those that begin at `first`.
 pub fn last_proposed(first: LogIndex, entries: &[Entry]) -> Option<Proposed> {
-    entries.iter().enumerate().rev().find_map(|(at, entry)| Proposed::of(LogIndex(first.0 + at as u64), entry))
+    entries
+        .iter()
+        .enumerate()
+        .rev()
+        .find_map(|(at, entry)| Proposed::of(LogIndex(first.0 + at as u64), entry))
 }
 
 /// Consecutive entries, and the history that they continue.
@@ -80,15 +85,27 @@ pub(super) struct Author {
 }
 
 /// Writes a chunk of at least one entry. Returns its name and its size.
-pub(super) async fn write(env: &Env, bucket: &Bucket, author: Author, stretch: Stretch) -> Result<(ChunkName, u64)> {
+pub(super) async fn write(
+    env: &Env,
+    bucket: &Bucket,
+    author: Author,
+    stretch: Stretch,
+) -> Result<(ChunkName, u64)> {
     let Author { log, epoch, claim } = author;
     let after = stretch.after();
     let Stretch { first, before, entries } = stretch;
 
     let times = || entries.iter().filter_map(time_of);
-    let link = Link { earliest: times().min().unwrap_or_default(), claim, keys: fingerprint(bucket), before, after };
+    let link = Link {
+        earliest: times().min().unwrap_or_default(),
+        claim,
+        keys: fingerprint(bucket),
+        before,
+        after,
+    };
     let last = LogIndex(first.0 + entries.len() as u64 - 1);
-    let name = ChunkName { epoch, last, first, time: times().max(), id: new_id(env), link: Some(link) };
+    let name =
+        ChunkName { epoch, last, first, time: times().max(), id: new_id(env), link: Some(link) };
 
     let mut content = BytesMut::with_capacity(entries.iter().map(bytes_of).sum());
     codec::append(&Chunk { log, entries }, &mut content);
@@ -101,7 +118,12 @@ pub async fn read(env: &Env, bucket: &Bucket, of: LogIdentity, span: &Span) -> R
 }
 
 /// Reads the entries of a span, with the history that they continue.
-pub(super) async fn read_stretch(env: &Env, bucket: &Bucket, of: LogIdentity, span: &Span) -> Result<Stretch> {
+pub(super) async fn read_stretch(
+    env: &Env,
+    bucket: &Bucket,
+    of: LogIdentity,
+    span: &Span,
+) -> Result<Stretch> {
     let chunk = span.chunk;
     let name = chunk.object();
     let Chunk { log, entries } = bucket.get_value(env, &name).await?;
@@ -109,7 +131,9 @@ pub(super) async fn read_stretch(env: &Env, bucket: &Bucket, of: LogIdentity, sp
 
     let has_its_length = stretch.entries.len() as u64 == chunk.last.0 - chunk.first.0 + 1;
     if log != of || !has_its_length || stretch.after().contradicts(chunk.mark_after()) {
-        return Err(bucket.unreadable(&name, "has other entries than its name says, or is of another database").into());
+        return Err(bucket
+            .unreadable(&name, "has other entries than its name says, or is of another database")
+            .into());
     }
     stretch.entries.truncate((span.last.0 - chunk.first.0 + 1) as usize);
     stretch.take((span.first.0 - chunk.first.0) as usize);
@@ -124,7 +148,10 @@ pub async fn read_times(
     span: &Span,
 ) -> Result<Vec<(LogIndex, Timestamp)>> {
     let entries = read(env, bucket, of, span).await?;
-    Ok((span.first.0..).zip(&entries).filter_map(|(at, entry)| Some((LogIndex(at), time_of(entry)?))).collect())
+    Ok((span.first.0..)
+        .zip(&entries)
+        .filter_map(|(at, entry)| Some((LogIndex(at), time_of(entry)?)))
+        .collect())
 }
 
 /// The log whose entries a chunk has.
@@ -155,14 +182,22 @@ pub(super) async fn mark_at(
 }
 
 /// Fails if a chunk does not continue the entries before it, which end with `mark`.
-pub(super) fn check_link(bucket: &Bucket, mark: EntryHash, chunk: &ChunkName, before: EntryHash) -> Result<()> {
+pub(super) fn check_link(
+    bucket: &Bucket,
+    mark: EntryHash,
+    chunk: &ChunkName,
+    before: EntryHash,
+) -> Result<()> {
     if mark.contradicts(before) {
-        return Err(bucket.unreadable(&chunk.object(), "continues other entries than the backup has before it").into());
+        return Err(bucket
+            .unreadable(&chunk.object(), "continues other entries than the backup has before it")
+            .into());
     }
     Ok(())
 }
 
-/// Reads the entries of a timeline in order, and checks their chain. If pruning has replaced a chunk by a combined one, it finds that one.
+/// Reads the entries of a timeline in order, and checks their chain. If pruning has replaced a
+/// chunk by a combined one, it finds that one.
 pub struct ChunkReader {
     env: Env,
     bucket: Bucket,
@@ -176,19 +211,35 @@ pub struct ChunkReader {
 }
 
 impl ChunkReader {
-    pub fn new(env: &Env, bucket: &Bucket, record: &EpochRecord, timeline: Timeline, from: LogIndex) -> ChunkReader {
+    pub fn new(
+        env: &Env,
+        bucket: &Bucket,
+        record: &EpochRecord,
+        timeline: Timeline,
+        from: LogIndex,
+    ) -> ChunkReader {
         let (env, bucket, record) = (env.clone(), bucket.clone(), record.clone());
-        ChunkReader { env, bucket, record, timeline, next: from, mark: EntryHash::UNKNOWN, fetched: VecDeque::new() }
+        ChunkReader {
+            env,
+            bucket,
+            record,
+            timeline,
+            next: from,
+            mark: EntryHash::UNKNOWN,
+            fetched: VecDeque::new(),
+        }
     }
 
-    /// The next entries up to `last`, and the index of the first of them. None once all were returned.
+    /// The next entries up to `last`, and the index of the first of them. None once all were
+    /// returned.
     pub async fn next(&mut self, last: LogIndex) -> Result<Option<(LogIndex, Vec<Entry>)>> {
         if self.fetched.is_empty() && self.next <= last {
             match self.fetch(last).await {
                 // The error comes again when its chunk is the next one.
                 Err(_) if !self.fetched.is_empty() => {}
                 Err(ContinuousError::Bucket(BucketError::Missing { .. })) => {
-                    self.timeline = Catalog::load(&self.env, &self.bucket).await?.timeline(&self.record.epochs);
+                    self.timeline =
+                        Catalog::load(&self.env, &self.bucket).await?.timeline(&self.record.epochs);
                     self.fetch(last).await?;
                 }
                 fetched => fetched?,
@@ -205,10 +256,15 @@ impl ChunkReader {
             (next, bytes) = (span.last.next(), bytes + span.bytes);
         }
         if spans.is_empty() {
-            return Err(ContinuousError::NotRestorable(format!("{} has no entry {next}", self.bucket.url())));
+            return Err(ContinuousError::NotRestorable(format!(
+                "{} has no entry {next}",
+                self.bucket.url()
+            )));
         }
         let (env, bucket, log) = (&self.env, &self.bucket, self.record.log);
-        let reads = spans.into_iter().map(|span| async move { (span, read_stretch(env, bucket, log, &span).await) });
+        let reads = spans
+            .into_iter()
+            .map(|span| async move { (span, read_stretch(env, bucket, log, &span).await) });
         let mut reads = stream::iter(reads.collect::<Vec<_>>()).buffered(READ_AHEAD);
         while let Some((span, stretch)) = reads.next().await {
             let stretch = stretch?;

@@ -1,4 +1,5 @@
-//! Writes small chunks again as large ones, which are quicker to list and to restore. Pruning deletes the small ones.
+//! Writes small chunks again as large ones, which are quicker to list and to restore. Pruning
+//! deletes the small ones.
 
 use super::Result;
 use super::catalog::{Span, Timeline};
@@ -24,11 +25,18 @@ pub(super) struct Combined {
     pub damaged: Vec<ChunkName>,
 }
 
-/// Combines the chunks of an epoch. Chunks of other keys stay, so that each key restores what it did before.
-pub(super) async fn combine(env: &Env, bucket: &Bucket, author: Author, timeline: &Timeline) -> Result<Combined> {
+/// Combines the chunks of an epoch. Chunks of other keys stay, so that each key restores what it
+/// did before.
+pub(super) async fn combine(
+    env: &Env,
+    bucket: &Bucket,
+    author: Author,
+    timeline: &Timeline,
+) -> Result<Combined> {
     let keys = fingerprint(bucket);
     let is_small = |span: &Span| {
-        let is_own = span.chunk.link.is_some_and(|link| link.keys == keys && link.claim <= author.claim);
+        let is_own =
+            span.chunk.link.is_some_and(|link| link.keys == keys && link.claim <= author.claim);
         is_own && span.bytes < SMALL_BYTES && span.chunk.epoch == author.epoch
     };
     let mut combined = Combined::default();
@@ -50,18 +58,23 @@ pub(super) async fn rewrite(
     spans: &[Span],
     combined: &mut Combined,
 ) -> Result<()> {
-    let reads: Vec<_> = spans.iter().map(|span| chunks::read_stretch(env, bucket, author.log, span)).collect();
+    let reads: Vec<_> =
+        spans.iter().map(|span| chunks::read_stretch(env, bucket, author.log, span)).collect();
     let mut reads = stream::iter(reads).buffered(READ_AHEAD).zip(stream::iter(spans));
     let mut open: Option<Stretch> = None;
     let mut bytes = 0;
     let mut last_time = None;
 
     while let Some((read, span)) = reads.next().await {
-        let has_setback =
-            last_time.zip(span.chunk.earliest()).is_some_and(|(earlier, later)| is_setback(earlier, later));
+        let has_setback = last_time
+            .zip(span.chunk.earliest())
+            .is_some_and(|(earlier, later)| is_setback(earlier, later));
         last_time = span.chunk.time.or(last_time);
-        let continues = |open: &Stretch| read.as_ref().is_ok_and(|next| !next.before.contradicts(open.after()));
-        if let Some(full) = open.take_if(|open| bytes >= CHUNK_BYTES || has_setback || !continues(open)) {
+        let continues =
+            |open: &Stretch| read.as_ref().is_ok_and(|next| !next.before.contradicts(open.after()));
+        if let Some(full) =
+            open.take_if(|open| bytes >= CHUNK_BYTES || has_setback || !continues(open))
+        {
             combined.written.push(chunks::write(env, bucket, author, full).await?);
             bytes = 0;
         }
@@ -69,7 +82,9 @@ pub(super) async fn rewrite(
         match read {
             Ok(Stretch { first, before, entries }) => {
                 bytes += entries.iter().map(chunks::bytes_of).sum::<usize>();
-                open.get_or_insert(Stretch { first, before, entries: Vec::new() }).entries.extend(entries);
+                open.get_or_insert(Stretch { first, before, entries: Vec::new() })
+                    .entries
+                    .extend(entries);
             }
             Err(error) if error.is_damage() => {
                 tracing::warn!("{error}");

@@ -1,8 +1,9 @@
 //! Proves that a backup restores the live data, in a restore without a goal.
 //!
-//! The views of the cluster report their checksums at a version that the bucket has. Each image of the newest base is then restored into a
-//! scratch directory, one at a time, and brought to that version with the bucket's entries. Its checksums must be those of the live views,
-//! and a scan of its disk must find the data that they stand for.
+//! The views of the cluster report their checksums at a version that the bucket has. Each image of
+//! the newest base is then restored into a scratch directory, one at a time, and brought to that
+//! version with the bucket's entries. Its checksums must be those of the live views, and a scan of
+//! its disk must find the data that they stand for.
 
 use super::catalog::{Catalog, Goal, Point};
 use super::image::{ImageRecord, Manifest};
@@ -38,7 +39,8 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 /// Where a drill or an [extract](super::extract) restores.
 #[derive(Clone, Debug)]
 pub struct Scratch {
-    /// A directory is created in this one, and removed. A drill needs room for the largest partition, and an extract for all.
+    /// A directory is created in this one, and removed. A drill needs room for the largest
+    /// partition, and an extract for all.
     pub directory: PathBuf,
     /// How views are stored there.
     pub store: StoreOptions,
@@ -65,22 +67,39 @@ impl Drilled {
 }
 
 /// See the top of this file.
-pub async fn drill(env: &Env, source: &Source<impl Views>, bucket: &Bucket, scratch: &Scratch) -> Result<Drilled> {
+pub async fn drill(
+    env: &Env,
+    source: &Source<impl Views>,
+    bucket: &Bucket,
+    scratch: &Scratch,
+) -> Result<Drilled> {
     let (point, mut checksums) = live_checksums(env, source, bucket).await?;
     let manifest = Manifest::read(env, bucket, &point.base, BASES).await?;
     let mut partitions = Vec::new();
     let restoring = async {
         let leftovers = Leftovers::create(&scratch.directory, Purpose::Drill, env.random_u64());
-        let leftovers = leftovers.map_err(|why| OpenError::Io { directory: scratch.directory.clone(), why })?;
+        let leftovers =
+            leftovers.map_err(|why| OpenError::Io { directory: scratch.directory.clone(), why })?;
         let directory = leftovers.data();
         for (number, image) in manifest.images.iter().enumerate() {
             let (cluster, serves) = (source.cluster.clone(), image.serves.clone());
-            let target = ViewTarget { cluster, serves, directory: directory.clone(), store: scratch.store.clone() };
-            // Without the box, the writer's future is nested too deeply for the compiler to prove that it is `Send`.
+            let target = ViewTarget {
+                cluster,
+                serves,
+                directory: directory.clone(),
+                store: scratch.store.clone(),
+            };
+            // Without the box, the writer's future is nested too deeply for the compiler to prove
+            // that it is `Send`.
             let (reply, took) = restore(env, bucket, &point, image, &target).boxed().await?;
             remove(env, &directory).await?;
             let node = Name::new(format!("backup-{}", number + 1)).expect("a valid name");
-            checksums.push(ViewChecksums { datacenter: node.clone(), node, reply, after: LogIndex(0) });
+            checksums.push(ViewChecksums {
+                datacenter: node.clone(),
+                node,
+                reply,
+                after: LogIndex(0),
+            });
             partitions.push((image.serves.clone(), took));
         }
         Ok(())
@@ -94,8 +113,14 @@ pub async fn drill(env: &Env, source: &Source<impl Views>, bucket: &Bucket, scra
     Ok(Drilled { version: point.version(), base: point.base.version, facts, partitions })
 }
 
-/// Reports the outcome of a drill to the log nodes, and returns it. A drill that could not be carried out has none.
-pub async fn report(env: &Env, log: &RemoteLog, bucket: &Bucket, outcome: &Result<Drilled>) -> Option<DrillReport> {
+/// Reports the outcome of a drill to the log nodes, and returns it. A drill that could not be
+/// carried out has none.
+pub async fn report(
+    env: &Env,
+    log: &RemoteLog,
+    bucket: &Bucket,
+    outcome: &Result<Drilled>,
+) -> Option<DrillReport> {
     let outcome = match outcome {
         Ok(drilled) => Ok(drilled.slowest()),
         Err(error @ ContinuousError::Differs(_)) => Err(error.to_string()),
@@ -112,8 +137,9 @@ pub async fn report(env: &Env, log: &RemoteLog, bucket: &Bucket, outcome: &Resul
     Some(report)
 }
 
-/// A version that the bucket has, and the checksums of live views that hold all of it. Views know their checksums only for their newest
-/// versions, so if the bucket's is too old, this waits for the bucket to get the views' version.
+/// A version that the bucket has, and the checksums of live views that hold all of it. Views know
+/// their checksums only for their newest versions, so if the bucket's is too old, this waits for
+/// the bucket to get the views' version.
 async fn live_checksums(
     env: &Env,
     source: &Source<impl Views>,
@@ -126,9 +152,12 @@ async fn live_checksums(
         check_own(env, source, bucket, &catalog).await?;
         catalog.check_newest()?;
         let latest = catalog.find(env, bucket, Goal::Latest).await?;
-        if let Some((version, checksums)) = waiting.take_if(|(version, _)| *version <= latest.version()) {
+        if let Some((version, checksums)) =
+            waiting.take_if(|(version, _)| *version <= latest.version())
+        {
             // A newer base is the one that a restore would use, so the views are asked again.
-            if version.epoch == latest.version().epoch && latest.base.version.index <= version.index {
+            if version.epoch == latest.version().epoch && latest.base.version.index <= version.index
+            {
                 return Ok((Point { index: version.index, ..latest }, checksums));
             }
         } else if waiting.is_none() {
@@ -136,46 +165,67 @@ async fn live_checksums(
                 return Ok((latest, checksums));
             }
             let table = source.views.table();
-            let versions =
-                table.iter().filter_map(|view| Some(Version { epoch: view.status.epoch?, index: view.status.applied }));
+            let versions = table.iter().filter_map(|view| {
+                Some(Version { epoch: view.status.epoch?, index: view.status.applied })
+            });
             if let Some(newest) = versions.max() {
-                waiting = checksums_at(env, &source.views, newest).await.map(|checksums| (newest, checksums));
+                waiting = checksums_at(env, &source.views, newest)
+                    .await
+                    .map(|checksums| (newest, checksums));
             }
         }
         if env.now() >= until {
             return Err(ContinuousError::Interrupted(match waiting {
                 Some((version, _)) => format!(
-                    "the backup ends at version {}, and the views are at {version}: a drill needs a writer that follows the log",
+                    "the backup ends at version {}, and the views are at {version}: a drill needs \
+                     a writer that follows the log",
                     latest.version()
                 ),
-                None => "no views that hold all partitions report their checksums: see `beam status`".into(),
+                None => "no views that hold all partitions report their checksums: see `beam \
+                         status`"
+                    .into(),
             }));
         }
         env.sleep(LOOK_EVERY).await;
     }
 }
 
-/// Fails unless the log has the backup's newest entry. Checksums at an earlier version would prove nothing about a restore.
-async fn check_own(env: &Env, source: &Source<impl Views>, bucket: &Bucket, catalog: &Catalog) -> Result<()> {
-    let cluster = Cluster::ask(env, &source.log, &source.cluster, bucket.url(), source.idle).await?;
+/// Fails unless the log has the backup's newest entry. Checksums at an earlier version would prove
+/// nothing about a restore.
+async fn check_own(
+    env: &Env,
+    source: &Source<impl Views>,
+    bucket: &Bucket,
+    catalog: &Catalog,
+) -> Result<()> {
+    let cluster =
+        Cluster::ask(env, &source.log, &source.cluster, bucket.url(), source.idle).await?;
     check_history(env, bucket, catalog, &cluster).await.map_err(|error| match error {
         ContinuousError::Refused { refusal, .. } => ContinuousError::Differs(refusal.why),
         error => error,
     })?;
-    match catalog.newest().filter(|newest| shared_up_to(&cluster.record.epochs, newest.epoch) < Some(newest.index)) {
-        Some(newest) => {
-            Err(ContinuousError::Differs(format!("a restore gives version {newest}, which this cluster does not have")))
-        }
+    match catalog
+        .newest()
+        .filter(|newest| shared_up_to(&cluster.record.epochs, newest.epoch) < Some(newest.index))
+    {
+        Some(newest) => Err(ContinuousError::Differs(format!(
+            "a restore gives version {newest}, which this cluster does not have"
+        ))),
         None => Ok(()),
     }
 }
 
-/// Returns the checksums of the views at a version, or none unless the views that answer hold everything.
+/// Returns the checksums of the views at a version, or none unless the views that answer hold
+/// everything.
 async fn checksums_at(env: &Env, views: &impl Views, at: Version) -> Option<Vec<ViewChecksums>> {
     let table = views.table();
     let asked = table.iter().map(|view| async move {
         let request = ViewVerify { serves: view.status.serves.clone(), at, scan: None };
-        let reply = views.call(view, Asking::Copy, request, env.now() + ANSWER_WITHIN).next().await?.ok()?;
+        let reply = views
+            .call(view, Asking::Copy, request, env.now() + ANSWER_WITHIN)
+            .next()
+            .await?
+            .ok()?;
         Some((view, reply))
     });
     let answers: Vec<_> = join_all(asked).await.into_iter().flatten().collect();

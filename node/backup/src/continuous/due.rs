@@ -60,28 +60,43 @@ impl Inspection {
     }
 
     /// Why the run needs a base now, if it does.
-    pub fn due(&self, env: &Env, bucket: &Bucket, options: &WriterOptions, run: &Run) -> Option<Due> {
+    pub fn due(
+        &self,
+        env: &Env,
+        bucket: &Bucket,
+        options: &WriterOptions,
+        run: &Run,
+    ) -> Option<Due> {
         let Some((base, manifest)) = self.newest.as_ref().filter(|_| self.fault.is_none()) else {
             return Some(Due::Repair);
         };
         let keys = fingerprint(bucket);
-        let mut needed = run.spans.iter().filter(|span| span.last > base.after).filter_map(|span| span.chunk.link);
+        let mut needed = run
+            .spans
+            .iter()
+            .filter(|span| span.last > base.after)
+            .filter_map(|span| span.chunk.link);
         if manifest.keys != bucket.keys().ids() || needed.any(|link| link.keys != keys) {
             return Some(Due::Repair);
         }
 
         let mut ids = manifest.files().flat_map(|file| &file.parts);
-        if options.reupload_after.is_some_and(|age| ids.any(|id| !is_uploaded_since(env, *id, now(env).before(age)))) {
+        if options
+            .reupload_after
+            .is_some_and(|age| ids.any(|id| !is_uploaded_since(env, *id, now(env).before(age))))
+        {
             return Some(Due::Reupload);
         }
 
         let since = || run.spans.iter().filter(|span| span.last > base.version.index);
         let is_old = now(env).since(base.time) >= options.base_every || is_from_future(env, base);
         let has_first_times = !base.has_times && since().any(|span| span.chunk.time.is_some());
-        let bytes: u64 = since().filter(|span| span.first > base.version.index).map(|span| span.bytes).sum();
+        let bytes: u64 =
+            since().filter(|span| span.first > base.version.index).map(|span| span.bytes).sum();
         let base_bytes: u64 = manifest.files().map(|file| file.hashes.bytes).sum();
         let has_grown = bytes >= options.base_after_bytes.max(base_bytes / 2);
-        ((is_old && since().next().is_some()) || has_first_times || has_grown).then_some(Due::Routine)
+        ((is_old && since().next().is_some()) || has_first_times || has_grown)
+            .then_some(Due::Routine)
     }
 }
 

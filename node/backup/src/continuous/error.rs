@@ -34,7 +34,8 @@ pub enum ContinuousError {
     },
     /// The backup is of another cluster.
     #[error(
-        "{url} holds a backup of cluster {found}, but the topology is of cluster {wanted}: correct the URL, or `cluster` in the topology"
+        "{url} holds a backup of cluster {found}, but the topology is of cluster {wanted}: \
+         correct the URL, or `cluster` in the topology"
     )]
     OtherCluster {
         /// The URL of the backup.
@@ -63,7 +64,8 @@ pub enum ContinuousError {
     /// The backup does not have the version. The message says which ones it has.
     #[error("{0}")]
     NotRestorable(String),
-    /// The bucket or the cluster has changed during an attempt, or is not ready for it. The next attempt may succeed.
+    /// The bucket or the cluster has changed during an attempt, or is not ready for it. The next
+    /// attempt may succeed.
     #[error("{0}")]
     Interrupted(String),
     /// The restored data is not the live data.
@@ -90,7 +92,10 @@ impl ContinuousError {
 
     /// Whether an object is missing or damaged. One that needs another key or release is neither.
     pub fn is_damage(&self) -> bool {
-        matches!(self, ContinuousError::Bucket(BucketError::Missing { .. } | BucketError::Unreadable { .. }))
+        matches!(
+            self,
+            ContinuousError::Bucket(BucketError::Missing { .. } | BucketError::Unreadable { .. })
+        )
     }
 
     /// Whether an object was written with other keys.
@@ -101,7 +106,9 @@ impl ContinuousError {
     /// Whether a disk of this node has failed, or is full.
     pub fn is_disk_failure(&self) -> bool {
         match self {
-            ContinuousError::Log(error) => error.is_disk_failure() || matches!(error, StoreError::Full { .. }),
+            ContinuousError::Log(error) => {
+                error.is_disk_failure() || matches!(error, StoreError::Full { .. })
+            }
             ContinuousError::View(error) => error.is_disk_failure(),
             _ => false,
         }

@@ -1,8 +1,11 @@
-//! Reads one database of a backup at a version, without a cluster: for `beam database copy --from` and `beam export --from`.
+//! Reads one database of a backup at a version, without a cluster: for `beam database copy --from`
+//! and `beam export --from`.
 //!
-//! The views of the base are restored into a scratch directory, one after the other, and brought to the version with the backup's
-//! entries. They are then read as [stopped views](crate::export::stopped). The terms of one partition's facts lie in all partitions,
-//! and an image has all databases. So the directory needs room for the whole base, however small the database is.
+//! The views of the base are restored into a scratch directory, one after the other, and brought to
+//! the version with the backup's entries. They are then read as [stopped
+//! views](crate::export::stopped). The terms of one partition's facts lie in all partitions, and an
+//! image has all databases. So the directory needs room for the whole base, however small the
+//! database is.
 
 use super::ContinuousError;
 use super::catalog::{Catalog, Goal};
@@ -31,7 +34,8 @@ pub use beam_fanout::snapshot::Batch;
 /// Why a database cannot be read from a backup.
 #[derive(Debug, thiserror::Error)]
 pub enum ExtractError {
-    /// The backup does not have the version, or cannot be read, or the scratch directory cannot be written.
+    /// The backup does not have the version, or cannot be read, or the scratch directory cannot be
+    /// written.
     #[error(transparent)]
     Backup(#[from] ContinuousError),
     /// The version does not have the database, or the scratch directory cannot be read.
@@ -47,16 +51,19 @@ pub struct Extract {
     pub database: Database,
     /// The restored views, in which the database is selected.
     views: StoppedViews,
-    /// The version as the views name it. Its epoch is older if the entry precedes the beginning of the backup's epoch.
+    /// The version as the views name it. Its epoch is older if the entry precedes the beginning of
+    /// the backup's epoch.
     at: Version,
     scratch: Leftovers,
 }
 
-/// Restores the database that has a name at a goal. The backup may be of any cluster, and continuous or in a directory.
+/// Restores the database that has a name at a goal. The backup may be of any cluster, and
+/// continuous or in a directory.
 ///
 /// # Errors
-/// If that version has no such database, the error lists those that it has, and says when a dropped one last existed. After an error,
-/// and if the future is dropped, nothing is left in the scratch directory.
+/// If that version has no such database, the error lists those that it has, and says when a dropped
+/// one last existed. After an error, and if the future is dropped, nothing is left in the scratch
+/// directory.
 pub async fn extract(
     env: &Env,
     bucket: &Bucket,
@@ -66,8 +73,9 @@ pub async fn extract(
 ) -> Result<Extract, ExtractError> {
     let created = Leftovers::create(&scratch.directory, Purpose::Extract, env.random_u64())
         .and_then(|leftovers| private::create_directory(&leftovers.data()).map(|()| leftovers));
-    let leftovers =
-        created.map_err(|why| ContinuousError::from(OpenError::Io { directory: scratch.directory.clone(), why }))?;
+    let leftovers = created.map_err(|why| {
+        ContinuousError::from(OpenError::Io { directory: scratch.directory.clone(), why })
+    })?;
 
     let scratch = Scratch { directory: leftovers.data(), ..scratch.clone() };
     let (version, directories) = match DirectoryBackup::is_at(bucket.url()) {
@@ -85,8 +93,9 @@ pub async fn extract(
 }
 
 impl Extract {
-    /// All facts of the database with their terms, in no particular order. This includes the graph of its settings. A batch is read
-    /// when it is asked for. The scratch directory is removed when the stream ends, fails or is dropped.
+    /// All facts of the database with their terms, in no particular order. This includes the graph
+    /// of its settings. A batch is read when it is asked for. The scratch directory is removed when
+    /// the stream ends, fails or is dropped.
     pub fn into_batches(self, env: &Env) -> BoxStream<'static, Result<Batch, ExtractError>> {
         let Extract { views, at, scratch, .. } = self;
         let reading = match views.into_facts(at) {
@@ -94,7 +103,8 @@ impl Extract {
             Err(error) => return stream::iter([Err(error.into())]).boxed(),
         };
 
-        // The thread does not own the directory, because the process may end before the thread does.
+        // The thread does not own the directory, because the process may end before the thread
+        // does.
         let env = env.clone();
         let next = move |(mut facts, scratch): (AllFacts, Leftovers)| {
             let env = env.clone();
@@ -133,10 +143,19 @@ async fn restore_continuous(
             if image.serves.iter().all(|served| served.space == Space::Object) {
                 continue;
             }
-            let target = target_in(scratch, directories.len(), &point.record.cluster, &image.serves);
+            let target =
+                target_in(scratch, directories.len(), &point.record.cluster, &image.serves);
             let store = fetch_image(env, bucket, &point.base, image, &target).await?;
             let from = first_needed(&store)?;
-            advance(env, store, &target, point.version(), from, stretches_of(env, bucket, &point, from)).await?;
+            advance(
+                env,
+                store,
+                &target,
+                point.version(),
+                from,
+                stretches_of(env, bucket, &point, from),
+            )
+            .await?;
             directories.push(target.directory);
         }
         Ok(directories)
@@ -153,7 +172,9 @@ async fn restore_directory(
 ) -> super::Result<(Version, Vec<PathBuf>)> {
     let backup = DirectoryBackup::open(path, None)?;
     if matches!(goal, Goal::Time(_)) {
-        let why = format!("only a continuous backup is read by time: give --at a version. {path} has {backup}");
+        let why = format!(
+            "only a continuous backup is read by time: give --at a version. {path} has {backup}"
+        );
         return Err(ContinuousError::NotRestorable(why));
     }
     let version = backup.choose_version(env, goal, Consent::Full).await?;
@@ -168,10 +189,16 @@ async fn restore_directory(
 
 fn target_in(scratch: &Scratch, number: usize, cluster: &Name, serves: &[Served]) -> ViewTarget {
     let directory = scratch.directory.join(format!("view-{number}"));
-    ViewTarget { cluster: cluster.clone(), serves: serves.to_vec(), directory, store: scratch.store.clone() }
+    ViewTarget {
+        cluster: cluster.clone(),
+        serves: serves.to_vec(),
+        directory,
+        store: scratch.store.clone(),
+    }
 }
 
-/// Applies the entries from an index up to a version, unless the store has that version, and closes the store.
+/// Applies the entries from an index up to a version, unless the store has that version, and closes
+/// the store.
 async fn advance(
     env: &Env,
     store: Store,

@@ -11,7 +11,8 @@ use beam_wire::message::view::{FileHashes, Served};
 use beam_wire::{LogIndex, Name, Point, Range};
 use serde::{Deserialize, Serialize};
 
-/// The blocks in a part of a file: 8 MiB. Parts are small enough to hold several in memory, and to need no multipart upload.
+/// The blocks in a part of a file: 8 MiB. Parts are small enough to hold several in memory, and to
+/// need no multipart upload.
 const PART_BLOCKS: usize = 16;
 
 /// The content of a base, or of its pin.
@@ -56,7 +57,12 @@ pub struct Part {
 
 impl Manifest {
     /// Reads a pin, or any of the two manifests of a base.
-    pub async fn read(env: &Env, bucket: &Bucket, base: &BaseName, folder: &str) -> Result<Manifest> {
+    pub async fn read(
+        env: &Env,
+        bucket: &Bucket,
+        base: &BaseName,
+        folder: &str,
+    ) -> Result<Manifest> {
         let name = base.object_in(folder);
         match Manifest::read_object(env, bucket, &name).await {
             Err(damage) if damage.is_damage() && folder == BASES => {
@@ -67,8 +73,14 @@ impl Manifest {
         }
     }
 
-    /// Reads a base whose parts all exist. The inner error says why the base cannot be used, and the outer one that this is unknown.
-    pub async fn read_complete(env: &Env, bucket: &Bucket, base: &BaseName, parts: &Parts) -> Result<Result<Manifest>> {
+    /// Reads a base whose parts all exist. The inner error says why the base cannot be used, and
+    /// the outer one that this is unknown.
+    pub async fn read_complete(
+        env: &Env,
+        bucket: &Bucket,
+        base: &BaseName,
+        parts: &Parts,
+    ) -> Result<Result<Manifest>> {
         match Manifest::read(env, bucket, base, BASES).await {
             Ok(manifest) => {
                 let missing = manifest.objects().find(|object| !parts.contains_key(object));
@@ -82,8 +94,10 @@ impl Manifest {
     pub async fn read_object(env: &Env, bucket: &Bucket, name: &str) -> Result<Manifest> {
         let manifest: Manifest = bucket.get_value(env, name).await?;
         if !IMAGE_LAYOUTS.contains(&manifest.layout) {
-            let why =
-                format!("has views of layout {}, and this version of Beam reads layout {LAYOUT}", manifest.layout);
+            let why = format!(
+                "has views of layout {}, and this version of Beam reads layout {LAYOUT}",
+                manifest.layout
+            );
             return Err(ContinuousError::NotRestorable(format!("{}/{name} {why}", bucket.url())));
         }
         Ok(manifest)
@@ -115,17 +129,23 @@ impl FileRecord {
     }
 }
 
-/// Splits some ranges among holders. Each point goes to the first holder that has it where its piece begins. Returns the pieces, each
-/// with the number of its holder; none if some point has no holder.
+/// Splits some ranges among holders. Each point goes to the first holder that has it where its
+/// piece begins. Returns the pieces, each with the number of its holder; none if some point has no
+/// holder.
 pub fn split_among(wanted: &[Served], holders: &[&[Served]]) -> Option<Vec<(usize, Served)>> {
     let mut pieces = Vec::new();
     for &Served { space, range } in wanted {
         let mut first = range.first;
         loop {
             let reach = |held: &[Served]| {
-                held.iter().find(|held| held.space == space && held.range.contains(first)).map(|held| held.range.last)
+                held.iter()
+                    .find(|held| held.space == space && held.range.contains(first))
+                    .map(|held| held.range.last)
             };
-            let (holder, last) = holders.iter().enumerate().find_map(|(holder, held)| Some((holder, reach(held)?)))?;
+            let (holder, last) = holders
+                .iter()
+                .enumerate()
+                .find_map(|(holder, held)| Some((holder, reach(held)?)))?;
             let last = last.min(range.last);
             pieces.push((holder, Served { space, range: Range { first, last } }));
             if last == range.last {

@@ -7,20 +7,34 @@ use crate::bucket::{Bucket, KeyId, key_name};
 use beam_wire::env::Env;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What each key restores by itself. Objects name their keys in the clear, so this includes keys that the caller lacks.
-pub async fn periods_by_key(env: &Env, bucket: &Bucket, catalog: &Catalog) -> Result<BTreeMap<KeyId, Vec<Restorable>>> {
+/// What each key restores by itself. Objects name their keys in the clear, so this includes keys
+/// that the caller lacks.
+pub async fn periods_by_key(
+    env: &Env,
+    bucket: &Bucket,
+    catalog: &Catalog,
+) -> Result<BTreeMap<KeyId, Vec<Restorable>>> {
     let mut of_bases = BTreeMap::new();
     for base in &catalog.bases {
-        of_bases.insert(*base, keys_of_any(env, bucket, vec![base.object(), base.object() + TWIN]).await?);
+        of_bases.insert(
+            *base,
+            keys_of_any(env, bucket, vec![base.object(), base.object() + TWIN]).await?,
+        );
     }
 
-    // The names of format 1 have no fingerprint. The chunks between two of its bases are taken to have the same keys.
+    // The names of format 1 have no fingerprint. The chunks between two of its bases are taken to
+    // have the same keys.
     let group_of = |chunk: &ChunkName| match chunk.link {
         Some(link) => Ok(link.keys),
-        None => Err(catalog.bases.partition_point(|base| (base.version.epoch, base.after) < (chunk.epoch, chunk.last))),
+        None => Err(catalog
+            .bases
+            .partition_point(|base| (base.version.epoch, base.after) < (chunk.epoch, chunk.last))),
     };
     let mut groups: BTreeMap<_, Vec<String>> = BTreeMap::new();
-    catalog.chunks.keys().for_each(|chunk| groups.entry(group_of(chunk)).or_default().push(chunk.object()));
+    catalog
+        .chunks
+        .keys()
+        .for_each(|chunk| groups.entry(group_of(chunk)).or_default().push(chunk.object()));
     let mut of_groups = BTreeMap::new();
     for (group, names) in groups {
         of_groups.insert(group, keys_of_any(env, bucket, names).await?);
@@ -30,11 +44,15 @@ pub async fn periods_by_key(env: &Env, bucket: &Bucket, catalog: &Catalog) -> Re
         let mut opened = catalog.clone();
         opened.bases.retain(|base| of_bases[base].contains(&key));
         // A base needs no chunk that ends where it begins, but a run has at least one.
-        let ends_at_base = |chunk: &ChunkName| opened.bases.iter().any(|base| base.after == chunk.last);
-        opened.chunks.retain(|chunk, _| of_groups[&group_of(chunk)].contains(&key) || ends_at_base(chunk));
+        let ends_at_base =
+            |chunk: &ChunkName| opened.bases.iter().any(|base| base.after == chunk.last);
+        opened
+            .chunks
+            .retain(|chunk, _| of_groups[&group_of(chunk)].contains(&key) || ends_at_base(chunk));
         (key, opened.periods())
     };
-    let keys: BTreeSet<KeyId> = of_bases.values().flatten().copied().chain(bucket.keys().ids()).collect();
+    let keys: BTreeSet<KeyId> =
+        of_bases.values().flatten().copied().chain(bucket.keys().ids()).collect();
     Ok(keys.into_iter().map(periods).collect())
 }
 
@@ -56,11 +74,13 @@ pub(super) fn fingerprint(bucket: &Bucket) -> u64 {
 
 /// Logs the keys of the last writer that this one lacks.
 pub(super) fn warn_of_dropped_keys(bucket: &Bucket, catalog: &Catalog) {
-    let Some(last) = catalog.newest().and_then(|newest| catalog.notes.get(&newest.epoch)) else { return };
+    let Some(last) = catalog.newest().and_then(|newest| catalog.notes.get(&newest.epoch)) else {
+        return;
+    };
     for key in last.keys.iter().filter(|key| !bucket.keys().ids().contains(key)) {
         tracing::warn!(
-            "key {} restores nothing that is written from now on, because this writer lacks it. If that is a mistake, start \
-             the writer with a --key for each key",
+            "key {} restores nothing that is written from now on, because this writer lacks it. \
+             If that is a mistake, start the writer with a --key for each key",
             key_name(key)
         );
     }

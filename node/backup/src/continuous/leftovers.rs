@@ -1,7 +1,8 @@
-//! Scratch directories of extracts and drills. They hold decrypted data, so they must not outlive their process, even if that is killed.
+//! Scratch directories of extracts and drills. They hold decrypted data, so they must not outlive
+//! their process, even if that is killed.
 //!
-//! A small child process removes the directory when its parent ends. If both are killed, or there is no shell, the next run removes
-//! each such directory whose lock is free.
+//! A small child process removes the directory when its parent ends. If both are killed, or there
+//! is no shell, the next run removes each such directory whose lock is free.
 
 use beam_disk::private;
 use std::fs::{self, File};
@@ -24,12 +25,14 @@ pub(super) enum Purpose {
 pub(super) struct Leftovers {
     directory: PathBuf,
     _lock: File,
-    /// A shell that removes the directory when its stdin closes, as it does if this process is killed.
+    /// A shell that removes the directory when its stdin closes, as it does if this process is
+    /// killed.
     remover: Option<Child>,
 }
 
 impl Leftovers {
-    /// Creates a private directory in `parent`, and removes those that killed processes have left there.
+    /// Creates a private directory in `parent`, and removes those that killed processes have left
+    /// there.
     pub fn create(parent: &Path, purpose: Purpose, random: u64) -> io::Result<Leftovers> {
         let directory = parent.join(format!("{}{random:x}", PREFIXES[purpose as usize]));
         private::create_directory(&directory)?;
@@ -42,8 +45,9 @@ impl Leftovers {
         let mut remover = Command::new("/bin/sh");
         remover.args(["-c", r#"read -r _; exec rm -rf -- "$0""#]).arg(&directory);
         remover.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).process_group(0);
-        let remover =
-            remover.spawn().inspect_err(|error| tracing::debug!("only the next run cleans up after a kill: {error}"));
+        let remover = remover.spawn().inspect_err(|error| {
+            tracing::debug!("only the next run cleans up after a kill: {error}")
+        });
         Ok(Leftovers { directory, _lock: lock, remover: remover.ok() })
     }
 
@@ -71,10 +75,19 @@ fn remove_abandoned(parent: &Path) {
             && PREFIXES.iter().any(|prefix| name.to_string_lossy().starts_with(prefix))
     };
     // The directories of other users cannot be read.
-    for directory in fs::read_dir(parent).into_iter().flatten().flatten().filter(is_ours).map(|entry| entry.path()) {
+    for directory in fs::read_dir(parent)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .filter(is_ours)
+        .map(|entry| entry.path())
+    {
         let is_free = File::open(directory.join(LOCK)).is_ok_and(|lock| lock.try_lock().is_ok());
         if is_free && let Err(error) = fs::remove_dir_all(&directory) {
-            tracing::warn!("cannot remove {}, which a killed process has left: {error}", directory.display());
+            tracing::warn!(
+                "cannot remove {}, which a killed process has left: {error}",
+                directory.display()
+            );
         }
     }
 }
@@ -95,7 +108,8 @@ mod tests {
                 fs::read_dir(parent.path()).unwrap().map(|entry| entry.unwrap().file_name()),
             )
         };
-        let running = [2, 3].map(|random| Leftovers::create(parent.path(), Purpose::Drill, random).unwrap());
+        let running =
+            [2, 3].map(|random| Leftovers::create(parent.path(), Purpose::Drill, random).unwrap());
         assert_eq!(Vec::from_iter(names()), ["beam-drill-2", "beam-drill-3", "beam-other"]);
         drop(running);
         assert_eq!(Vec::from_iter(names()), ["beam-other"]);

@@ -1,4 +1,5 @@
-//! A continuous backup: the log and daily bases in a [bucket](crate::bucket), from which any version can be restored.
+//! A continuous backup: the log and daily bases in a [bucket](crate::bucket), from which any
+//! version can be restored.
 //!
 //! ```text
 //! epochs/EPOCH-TIME-ID                   the log's identity, and where this epoch and the earlier ones began
@@ -10,9 +11,10 @@
 //! pins/EPOCH-INDEX-AFTER-TIMED-TIME-ID   a base that is being written or restored, which pruning spares
 //! ```
 //!
-//! Objects never change, and there is no list of them to keep up to date: the [`names`] say what the bucket has, and a
-//! [`catalog`] works out what can be restored from that. Every name has a random part, so two writers never write the same object.
-//! [`owner`] explains how only one cluster extends the backup.
+//! Objects never change, and there is no list of them to keep up to date: the [`names`] say what
+//! the bucket has, and a [`catalog`] works out what can be restored from that. Every name has a
+//! random part, so two writers never write the same object. [`owner`] explains how only one cluster
+//! extends the backup.
 //!
 //! | module | its job |
 //! | --- | --- |

@@ -8,12 +8,13 @@
 //! bases/EPOCH-INDEX-AFTER-TIMED-TIME-ID, and the same with .twin
 //! ```
 //!
-//! Times are in milliseconds since 1970, and `ID` has random bits. A sign says that the backup ends at `INDEX`, and
-//! that the log did so at `TIME`, unless that is 0. Its content is a copy of the epoch's record. In a chunk, `TIME` and
-//! `EARLIEST` are those of the newest and the oldest transaction, or 0. `KEYS` is a fingerprint of the keys. `BEFORE`
-//! and `AFTER` are the *marks* around the entries: the hash of the index and the origin of the last entry with data, or
-//! 0 if that is unknown. A base needs the entries after `AFTER`, and restores versions from `INDEX` on. `TIMED` is 1
-//! from command format 3 on.
+//! Times are in milliseconds since 1970, and `ID` has random bits. A sign says that the backup ends
+//! at `INDEX`, and that the log did so at `TIME`, unless that is 0. Its content is a copy of the
+//! epoch's record. In a chunk, `TIME` and `EARLIEST` are those of the newest and the oldest
+//! transaction, or 0. `KEYS` is a fingerprint of the keys. `BEFORE` and `AFTER` are the *marks*
+//! around the entries: the hash of the index and the origin of the last entry with data, or 0 if
+//! that is unknown. A base needs the entries after `AFTER`, and restores versions from `INDEX` on.
+//! `TIMED` is 1 from command format 3 on.
 //!
 //! This is format 2. Format 1 has no `owner/` and no twins, and its names in `log/` end with `ID`.
 
@@ -33,7 +34,8 @@ pub(super) const TWIN: &str = ".twin";
 /// The random bits of an id. Those above them are the time at which it was drawn.
 const ID_RANDOM_BITS: u32 = 20;
 
-/// A chunk of entries. Its last index comes first in its name, so that a list from an index on has all later entries.
+/// A chunk of entries. Its last index comes first in its name, so that a list from an index on has
+/// all later entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ChunkName {
     /// The epoch that the log was in when the entries were read.
@@ -66,7 +68,8 @@ pub(super) struct Link {
 
 /// The hash of the last entry with data up to some index.
 ///
-/// No two entries have the same origin, and logs that share an entry share all earlier ones. So a mark stands for a history.
+/// No two entries have the same origin, and logs that share an entry share all earlier ones. So a
+/// mark stands for a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct EntryHash(pub u64);
 
@@ -104,14 +107,22 @@ impl ChunkName {
             None => (numbers(name, LOG)?, None),
         };
         let time = (time > 0).then_some(Timestamp(time));
-        let chunk = ChunkName { epoch: Epoch(epoch), last: LogIndex(last), first: LogIndex(first), time, id, link };
+        let chunk = ChunkName {
+            epoch: Epoch(epoch),
+            last: LogIndex(last),
+            first: LogIndex(first),
+            time,
+            id,
+            link,
+        };
         (first <= last && last < u64::MAX && chunk.object() == name).then_some(chunk)
     }
 
     /// The name of its object.
     pub fn object(&self) -> String {
         let time = self.time.unwrap_or_default().0;
-        let name = format!("{}-{}-{time}-{}", Self::before(self.epoch, self.last), self.first, self.id);
+        let name =
+            format!("{}-{}-{time}-{}", Self::before(self.epoch, self.last), self.first, self.id);
         match self.link {
             Some(Link { earliest, claim, keys, before, after }) => {
                 format!("{name}-{}-{claim}-{keys}-{}-{}", earliest.0, before.0, after.0)
@@ -148,7 +159,8 @@ impl ChunkName {
     }
 }
 
-/// A sign of life, with which the holder of a claim says where the backup ends. Later signs are greater.
+/// A sign of life, with which the holder of a claim says where the backup ends. Later signs are
+/// greater.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct SignName {
     pub claim: u64,
@@ -166,13 +178,27 @@ impl SignName {
     pub fn parse(name: &str) -> Option<SignName> {
         let [claim, number, epoch, index, mark, writer, time] = numbers(name, OWNER)?;
         let version = Version { epoch: Epoch(epoch), index: LogIndex(index) };
-        let sign = SignName { claim, number, version, mark: EntryHash(mark), writer, complete_at: Timestamp(time) };
+        let sign = SignName {
+            claim,
+            number,
+            version,
+            mark: EntryHash(mark),
+            writer,
+            complete_at: Timestamp(time),
+        };
         (index < u64::MAX && sign.object() == name).then_some(sign)
     }
 
     pub fn object(&self) -> String {
         let SignName { version, mark, writer, complete_at, .. } = self;
-        format!("{}-{}-{}-{}-{writer}-{}", self.before(), version.epoch, version.index, mark.0, complete_at.0)
+        format!(
+            "{}-{}-{}-{}-{writer}-{}",
+            self.before(),
+            version.epoch,
+            version.index,
+            mark.0,
+            complete_at.0
+        )
     }
 
     /// A name that sorts right before that of the sign.
@@ -187,7 +213,8 @@ pub(super) fn claim_object(claim: u64) -> String {
 
 /// The number of a claim, or of the claim of a sign.
 pub(super) fn claim_of(name: &str) -> Option<u64> {
-    let of_claim = numbers(name, OWNER).map(|[claim]| claim).filter(|claim| claim_object(*claim) == name);
+    let of_claim =
+        numbers(name, OWNER).map(|[claim]| claim).filter(|claim| claim_object(*claim) == name);
     of_claim.or_else(|| Some(SignName::parse(name)?.claim))
 }
 
@@ -210,7 +237,13 @@ impl BaseName {
         let name = name.strip_suffix(TWIN).unwrap_or(name);
         let [epoch, index, after, has_times, time, id] = numbers(name, folder)?;
         let version = Version { epoch: Epoch(epoch), index: LogIndex(index) };
-        let base = BaseName { time: Timestamp(time), version, after: LogIndex(after), has_times: has_times == 1, id };
+        let base = BaseName {
+            time: Timestamp(time),
+            version,
+            after: LogIndex(after),
+            has_times: has_times == 1,
+            id,
+        };
         (after < u64::MAX && base.object_in(folder) == name).then_some(base)
     }
 
@@ -221,7 +254,13 @@ impl BaseName {
 
     pub(super) fn object_in(&self, folder: &str) -> String {
         let BaseName { time, version, after, has_times, id } = self;
-        format!("{folder}/{}-{}-{after}-{}-{}-{id}", version.epoch, version.index, u8::from(*has_times), time.0)
+        format!(
+            "{folder}/{}-{}-{after}-{}-{}-{id}",
+            version.epoch,
+            version.index,
+            u8::from(*has_times),
+            time.0
+        )
     }
 }
 
@@ -258,5 +297,9 @@ pub(super) fn short_hash(bytes: &[u8]) -> u64 {
 
 fn numbers<const N: usize>(name: &str, folder: &str) -> Option<[u64; N]> {
     let rest = name.strip_prefix(folder)?.strip_prefix('/')?;
-    rest.split(['-', '/']).map(|number| number.parse().ok()).collect::<Option<Vec<u64>>>()?.try_into().ok()
+    rest.split(['-', '/'])
+        .map(|number| number.parse().ok())
+        .collect::<Option<Vec<u64>>>()?
+        .try_into()
+        .ok()
 }

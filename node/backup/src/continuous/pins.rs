@@ -1,8 +1,9 @@
 //! Pins keep pruning away from what a running restore or base needs, without locks.
 //!
-//! A pin is a copy of a base's manifest that counts as a base for an hour. Its holder writes the pin, and then checks that the bases on
-//! which it relies still exist. Pruning deletes bases, then lists the pins, and only then deletes what neither names. So either the
-//! holder sees that a base is gone, or pruning sees the pin.
+//! A pin is a copy of a base's manifest that counts as a base for an hour. Its holder writes the
+//! pin, and then checks that the bases on which it relies still exist. Pruning deletes bases, then
+//! lists the pins, and only then deletes what neither names. So either the holder sees that a base
+//! is gone, or pruning sees the pin.
 
 use super::catalog::list_bases;
 use super::image::Manifest;
@@ -14,14 +15,16 @@ use beam_wire::env::Env;
 use std::convert::Infallible;
 use std::time::Duration;
 
-/// For how long a pin counts. It is much longer than [`RENEW_EVERY`], because the clocks of machines differ.
+/// For how long a pin counts. It is much longer than [`RENEW_EVERY`], because the clocks of
+/// machines differ.
 pub const LIFETIME: Duration = Duration::from_secs(3600);
 const RENEW_EVERY: Duration = Duration::from_secs(900);
 
 /// A base or a pin, with its folder.
 pub type Root = (&'static str, BaseName);
 
-/// All pins, and then all bases. In this order, a pin that is deleted meanwhile, because its base is complete, is not missed.
+/// All pins, and then all bases. In this order, a pin that is deleted meanwhile, because its base
+/// is complete, is not missed.
 pub async fn roots(env: &Env, bucket: &Bucket) -> Result<Vec<Root>> {
     let mut roots = Vec::new();
     for folder in [PINS, BASES] {
@@ -31,7 +34,11 @@ pub async fn roots(env: &Env, bucket: &Bucket) -> Result<Vec<Root>> {
 }
 
 /// The manifest of a root; none if it was deleted.
-pub async fn manifest_of(env: &Env, bucket: &Bucket, (folder, name): &Root) -> Result<Option<Manifest>> {
+pub async fn manifest_of(
+    env: &Env,
+    bucket: &Bucket,
+    (folder, name): &Root,
+) -> Result<Option<Manifest>> {
     match Manifest::read(env, bucket, name, folder).await {
         Err(ContinuousError::Bucket(BucketError::Missing { .. })) => Ok(None),
         read => read.map(Some),
@@ -53,7 +60,9 @@ impl Pin<'_> {
         self.put().await?;
         let roots = roots(self.env, self.bucket).await?;
         match relies_on.iter().find(|root| !roots.contains(root)) {
-            Some((folder, name)) => Err(ContinuousError::Interrupted(format!("{} was pruned", name.object_in(folder)))),
+            Some((folder, name)) => {
+                Err(ContinuousError::Interrupted(format!("{} was pruned", name.object_in(folder))))
+            }
             None => Ok(()),
         }
     }

@@ -1,7 +1,9 @@
-//! Tells the log nodes how far a backup is, and learns from them whether another writer does the work.
+//! Tells the log nodes how far a backup is, and learns from them whether another writer does the
+//! work.
 //!
-//! Any number of writers may run. One is *active*, and the others watch its reports. When these stop or lag, one of the others takes
-//! over. That is no lease: two active writers outbid each other, until one sees the other and steps back.
+//! Any number of writers may run. One is *active*, and the others watch its reports. When these
+//! stop or lag, one of the others takes over. That is no lease: two active writers outbid each
+//! other, until one sees the other and steps back.
 
 use super::ContinuousError;
 use super::catalog::Catalog;
@@ -24,7 +26,8 @@ const REPLACED_AFTER: Duration = Duration::from_secs(4);
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 /// How often the list of log nodes is read again.
 const NODES_EVERY: Duration = Duration::from_secs(10);
-/// The ends of the log that are remembered: those of ten minutes. Later ones are dropped, so the lag is only overstated.
+/// The ends of the log that are remembered: those of ten minutes. Later ones are dropped, so the
+/// lag is only overstated.
 const ENDS_MAX: usize = 600;
 
 /// What an active writer knows.
@@ -72,7 +75,13 @@ pub struct State {
 
 impl Progress {
     /// Waits until no other writer keeps the backup up to date.
-    pub async fn await_turn(env: &Env, log: &RemoteLog, url: &str, writer: u64, options: &WriterOptions) -> Progress {
+    pub async fn await_turn(
+        env: &Env,
+        log: &RemoteLog,
+        url: &str,
+        writer: u64,
+        options: &WriterOptions,
+    ) -> Progress {
         let lag_max = REPLACED_AFTER + options.upload_every;
         let mut has_waited = false;
         let known = loop {
@@ -83,7 +92,10 @@ impl Progress {
                 break known;
             }
             if !std::mem::replace(&mut has_waited, true) {
-                tracing::info!("another writer keeps {url} up to date: this one takes over when that one falls behind");
+                tracing::info!(
+                    "another writer keeps {url} up to date: this one takes over when that one \
+                     falls behind"
+                );
             }
             env.sleep(REPORT_EVERY).await;
         };
@@ -111,7 +123,8 @@ impl Progress {
         }
     }
 
-    /// Sets or clears the problem of some work, and logs that once. Returns for how long the work has failed.
+    /// Sets or clears the problem of some work, and logs that once. Returns for how long the work
+    /// has failed.
     pub fn note_problem(&self, work: Work, error: Option<&ContinuousError>) -> Duration {
         let before = self.state.update_silently(|state| state.problems.remove(&work));
         let Some(error) = error else {
@@ -119,7 +132,11 @@ impl Progress {
             return Duration::ZERO;
         };
 
-        let problem = if work == Work::Drills { format!("the drill cannot run: {error}") } else { error.to_string() };
+        let problem = if work == Work::Drills {
+            format!("the drill cannot run: {error}")
+        } else {
+            error.to_string()
+        };
         if before.as_ref().is_none_or(|(before, _)| *before != problem) {
             tracing::warn!("{problem}. The writer tries again");
         }
@@ -128,10 +145,18 @@ impl Progress {
         self.env.now() - since
     }
 
-    /// Waits until the cluster is not known to own the backup, by a newer value than `known`. Only a new claim can clear that.
+    /// Waits until the cluster is not known to own the backup, by a newer value than `known`. Only
+    /// a new claim can clear that.
     pub async fn until_disputed_after(&self, known: &Ownership) {
-        let is_disputed = |newest: &Ownership| newest.epoch == known.epoch && newest > known && !newest.is_clear();
-        while !self.state.update_silently(|state| state.ownership.take()).as_ref().is_some_and(is_disputed) {
+        let is_disputed = |newest: &Ownership| {
+            newest.epoch == known.epoch && newest > known && !newest.is_clear()
+        };
+        while !self
+            .state
+            .update_silently(|state| state.ownership.take())
+            .as_ref()
+            .is_some_and(is_disputed)
+        {
             self.env.sleep(REPORT_EVERY).await;
         }
     }
@@ -160,10 +185,13 @@ impl Progress {
             let (seen, asked) = (self.state.version(), self.env.now());
             match self.log.report_backup(node, self.report(), asked + ANSWER_WITHIN).await {
                 Ok(before) => self.learn(before, asked),
-                Err(error) if error.is_retryable() => tracing::debug!("{node} does not take the report: {error}"),
+                Err(error) if error.is_retryable() => {
+                    tracing::debug!("{node} does not take the report: {error}")
+                }
                 Err(error) => {
                     tracing::warn!(
-                        "{node} refuses the report of the backup, and truncation may not wait for it: {error}"
+                        "{node} refuses the report of the backup, and truncation may not wait for \
+                         it: {error}"
                     );
                     self.env.sleep(NODES_EVERY).await;
                 }
@@ -205,7 +233,8 @@ impl Progress {
                 state.drill.clone_from(&known.drill);
             }
             let lags = asked.saturating_duration_since(state.complete_at) > self.lag_max;
-            is_other_at_work(known, self.writer, self.lag_max) && (lags || known.report.writer < self.writer)
+            is_other_at_work(known, self.writer, self.lag_max)
+                && (lags || known.report.writer < self.writer)
         });
         if is_replaced {
             self.state.update(|state| state.is_replaced = true);
@@ -222,7 +251,8 @@ impl State {
         self.place.map(|place| place.version)
     }
 
-    /// Notes where the log of a node has ended at a time. A node that lags behind another one says nothing new.
+    /// Notes where the log of a node has ended at a time. A node that lags behind another one says
+    /// nothing new.
     fn note_end(&mut self, at: Instant, end: Option<Version>) {
         let Some(end) = end else { return };
         let archived = self.archived();
@@ -237,7 +267,9 @@ impl State {
     }
 
     fn settle(&mut self) {
-        while let Some((at, _)) = self.ends.front().copied().filter(|(_, end)| Some(*end) <= self.archived()) {
+        while let Some((at, _)) =
+            self.ends.front().copied().filter(|(_, end)| Some(*end) <= self.archived())
+        {
             self.complete_at = self.complete_at.max(at);
             self.ends.pop_front();
         }

@@ -1,11 +1,12 @@
 //! Backups as copies of the database, for a [recovery](beam_log::recovery) of the log.
 //!
-//! A recovery continues from a log node or from the views. If these were down or cut off before the disaster, a backup
-//! has later entries, which were acknowledged as archived. The recovery is then refused in favour of a restore.
+//! A recovery continues from a log node or from the views. If these were down or cut off before the
+//! disaster, a backup has later entries, which were acknowledged as archived. The recovery is then
+//! refused in favour of a restore.
 //!
-//! The last report of a writer is as stale as the log node that has it, so the bucket itself is read. The names of its
-//! objects say where it ends, and need no key. If the objects can be opened, they also show whether the backup is of
-//! this database, and whether it can be restored.
+//! The last report of a writer is as stale as the log node that has it, so the bucket itself is
+//! read. The names of its objects say where it ends, and need no key. If the objects can be opened,
+//! they also show whether the backup is of this database, and whether it can be restored.
 
 mod text;
 
@@ -20,10 +21,16 @@ use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{LogIndex, Version};
 use futures::future::join_all;
 
-/// Reads the buckets, and compares each with what a plan keeps. Pass the result to [`check_backups`].
+/// Reads the buckets, and compares each with what a plan keeps. Pass the result to
+/// [`check_backups`].
 ///
 /// A plan that only adds voters gives nothing up, so no bucket is read for it.
-pub async fn read_backups(env: &Env, survey: &Survey, plan: &Plan, buckets: &[Bucket]) -> Vec<BackupCopy> {
+pub async fn read_backups(
+    env: &Env,
+    survey: &Survey,
+    plan: &Plan,
+    buckets: &[Bucket],
+) -> Vec<BackupCopy> {
     if is_planted(Bug::RecoveryIgnoresBackup) {
         return Vec::new();
     }
@@ -87,7 +94,8 @@ pub enum BackupState {
         /// The version that the recovery would continue from.
         kept: Version,
     },
-    /// The backup has entries that the recovery would lose, but a restore would not bring all of them back.
+    /// The backup has entries that the recovery would lose, but a restore would not bring all of
+    /// them back.
     NotRestorable {
         /// The last entry of the backup.
         newest: Version,
@@ -109,8 +117,13 @@ impl BackupState {
     /// The end of a backup that should be restored in place of the recovery.
     fn version_to_restore(&self) -> Option<Version> {
         match self {
-            Self::Ahead { newest, .. } | Self::Unproved { newest, .. } | Self::Diverged { newest, .. } => Some(*newest),
-            Self::Covered { .. } | Self::NotRestorable { .. } | Self::Unreadable { .. } | Self::Ignored => None,
+            Self::Ahead { newest, .. }
+            | Self::Unproved { newest, .. }
+            | Self::Diverged { newest, .. } => Some(*newest),
+            Self::Covered { .. }
+            | Self::NotRestorable { .. }
+            | Self::Unreadable { .. }
+            | Self::Ignored => None,
         }
     }
 }
@@ -153,7 +166,8 @@ struct RecoveredLog {
     /// The start of each epoch but the first, up to that of `last`.
     epochs: Vec<EpochStart>,
     last: Version,
-    /// The entries after this one are kept, too, but the cluster may have committed others in their place.
+    /// The entries after this one are kept, too, but the cluster may have committed others in their
+    /// place.
     committed: LogIndex,
 }
 
@@ -184,8 +198,8 @@ impl RecoveredLog {
     /// Compares this history with a backup that ends at `newest`.
     fn compare(&self, newest: Version) -> BackupState {
         // A log node that was still copying the log has not applied the start of its own epoch.
-        let is_same_history =
-            newest.epoch == self.last.epoch || shared_up_to(&self.epochs, newest.epoch) >= Some(newest.index);
+        let is_same_history = newest.epoch == self.last.epoch
+            || shared_up_to(&self.epochs, newest.epoch) >= Some(newest.index);
         if !is_same_history {
             BackupState::Diverged { newest, kept: self.last }
         } else if newest.index > self.last.index {
@@ -224,14 +238,22 @@ mod tests {
         for newest in [version(1, 51), version(5, 10), version(12, 10)] {
             assert_eq!(kept.compare(newest), Diverged { newest, kept: last });
         }
-        assert_eq!(kept.compare(version(9, 73)), Ahead { newest: version(9, 73), last: last.index });
+        assert_eq!(
+            kept.compare(version(9, 73)),
+            Ahead { newest: version(9, 73), last: last.index }
+        );
     }
 
     #[test]
     fn the_newest_backup_is_restored_once_all_are_read() {
         let refused = |states: &[BackupState]| {
-            let copy = |state: &BackupState| BackupCopy { url: "s3://backups/db".into(), state: state.clone() };
-            check_backups(&Vec::from_iter(states.iter().map(copy))).err().map(|refused| refused.0.state)
+            let copy = |state: &BackupState| BackupCopy {
+                url: "s3://backups/db".into(),
+                state: state.clone(),
+            };
+            check_backups(&Vec::from_iter(states.iter().map(copy)))
+                .err()
+                .map(|refused| refused.0.state)
         };
         let ahead = |index| Ahead { newest: version(1, index), last: LogIndex(3) };
         let unreadable = Unreadable { why: "no answer".into() };

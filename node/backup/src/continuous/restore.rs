@@ -1,8 +1,8 @@
 //! Creates a log or a view from a backup.
 //!
-//! One log node finds the `goal`, gets the entries from a base up to there, and begins a new epoch ([`restore_log`]).
-//! Each view then asks that log what it continues, chooses a base that fits (`fill`), and fetches it
-//! ([`restore_view`]). So only one node needs to know the goal.
+//! One log node finds the `goal`, gets the entries from a base up to there, and begins a new epoch
+//! ([`restore_log`]). Each view then asks that log what it continues, chooses a base that fits
+//! (`fill`), and fetches it ([`restore_view`]). So only one node needs to know the goal.
 
 mod fill;
 mod goal;
@@ -23,7 +23,9 @@ use beam_log::recovery::new_epoch::NewEpoch;
 use beam_log::recovery::restore::RestoredLog;
 use beam_log::storage::error::StoreError;
 use beam_remote::copy::target::{CopyDestination as _, wait_for_room};
-use beam_store::{CutOrder, Download, HeldRanges, Image, OpenError, Reserve, StorageError, Store, StoreOptions};
+use beam_store::{
+    CutOrder, Download, HeldRanges, Image, OpenError, Reserve, StorageError, Store, StoreOptions,
+};
 use beam_view::restore::copy_checkpoint;
 use beam_view::{StoreTarget, ViewError, ViewOptions};
 use beam_wire::env::Env;
@@ -40,7 +42,8 @@ const PARTS_IN_FLIGHT: usize = 8;
 const CLOSED_WITHIN: Duration = Duration::from_secs(600);
 const CLOSING_PAUSE: Duration = Duration::from_millis(20);
 
-/// Writes the log that leads from a point's base to the point, on an empty disk, and begins a new epoch after it.
+/// Writes the log that leads from a point's base to the point, on an empty disk, and begins a new
+/// epoch after it.
 pub async fn restore_log(
     env: &Env,
     bucket: &Bucket,
@@ -51,18 +54,29 @@ pub async fn restore_log(
 ) -> Result<Restored> {
     let NewLog { disk, options, node, body } = target;
     let (first, kept) = (point.base.after.next(), point.index);
-    let epoch = new_epoch_after(env, catalog.epochs.keys().copied().fold(point.record.epoch(), Ord::max));
+    let epoch =
+        new_epoch_after(env, catalog.epochs.keys().copied().fold(point.record.epoch(), Ord::max));
     let new_epoch = NewEpoch { epoch, raft_id: env.random_u64(), node, body };
     let epochs = point.record.epochs.iter().filter(|start| start.kept < kept).copied().collect();
     let identity = relation.identity(Some(point.record.log), epoch);
     let files = disk.clone();
     let writing = async {
-        let mut log =
-            env.blocking(move || RestoredLog::create(files, options, first, epochs, identity, new_epoch)).await?;
-        let mut reader =
-            ChunkReader::new(env, bucket, &point.record, Timeline { runs: vec![point.run.clone()] }, first);
+        let mut log = env
+            .blocking(move || {
+                RestoredLog::create(files, options, first, epochs, identity, new_epoch)
+            })
+            .await?;
+        let mut reader = ChunkReader::new(
+            env,
+            bucket,
+            &point.record,
+            Timeline { runs: vec![point.run.clone()] },
+            first,
+        );
         let mut last = point.base.after;
-        while let Some((_, entries)) = reader.next(kept).await.map_err(|error| with_advice(error, point, last))? {
+        while let Some((_, entries)) =
+            reader.next(kept).await.map_err(|error| with_advice(error, point, last))?
+        {
             last = LogIndex(last.0 + entries.len() as u64);
             log = env.blocking(move || log.append(entries)).await?;
         }
@@ -90,7 +104,8 @@ fn with_advice(error: ContinuousError, point: &Point, last: LogIndex) -> Continu
     }
     let version = Version { index: last, ..point.version() };
     ContinuousError::NotRestorable(format!(
-        "{error}. To restore the entries before that object, and give up the later ones, start with --to {version}"
+        "{error}. To restore the entries before that object, and give up the later ones, start \
+         with --to {version}"
     ))
 }
 
@@ -102,7 +117,11 @@ fn is_unusable_object(error: &ContinuousError) -> bool {
 impl Run {
     /// The size of the chunks that have the entries after one index up to another.
     pub(crate) fn bytes_between(&self, after: LogIndex, last: LogIndex) -> u64 {
-        self.spans.iter().filter(|span| after < span.last && span.first <= last).map(|span| span.bytes).sum()
+        self.spans
+            .iter()
+            .filter(|span| after < span.last && span.first <= last)
+            .map(|span| span.bytes)
+            .sum()
     }
 }
 
@@ -132,7 +151,8 @@ impl ViewTarget {
         split_among(&self.serves, views).is_some()
     }
 
-    /// Opens its store, and discards what an interrupted restore or copy has left that cannot be continued.
+    /// Opens its store, and discards what an interrupted restore or copy has left that cannot be
+    /// continued.
     pub async fn open(&self, env: &Env) -> Result<Store> {
         let ViewTarget { cluster, serves, directory, store: options } = self.clone();
         let open = move || {
@@ -147,12 +167,14 @@ impl ViewTarget {
         Ok(env.blocking(open).await?)
     }
 
-    /// As [`ViewTarget::open`], for a store that the tasks of an earlier step may hold for a moment.
+    /// As [`ViewTarget::open`], for a store that the tasks of an earlier step may hold for a
+    /// moment.
     pub(super) async fn open_when_closed(&self, env: &Env) -> Result<Store> {
         let give_up = env.now() + CLOSED_WITHIN;
         loop {
             match self.open(env).await {
-                Err(ContinuousError::View(ViewError::Open(OpenError::InUse { .. }))) if env.now() < give_up => {}
+                Err(ContinuousError::View(ViewError::Open(OpenError::InUse { .. })))
+                    if env.now() < give_up => {}
                 opened => return opened,
             }
             env.sleep(CLOSING_PAUSE).await;
@@ -165,10 +187,17 @@ impl ViewTarget {
     }
 }
 
-/// Fills an empty view from a base. If it is interrupted, the view stays empty, and the next attempt fetches only what is missing.
+/// Fills an empty view from a base. If it is interrupted, the view stays empty, and the next
+/// attempt fetches only what is missing.
 ///
-/// A view with the ranges of an image gets its files. Any other is cut from the images that have its ranges.
-pub async fn restore_view(env: &Env, bucket: &Bucket, base: &BaseName, target: &ViewTarget) -> Result<()> {
+/// A view with the ranges of an image gets its files. Any other is cut from the images that have
+/// its ranges.
+pub async fn restore_view(
+    env: &Env,
+    bucket: &Bucket,
+    base: &BaseName,
+    target: &ViewTarget,
+) -> Result<()> {
     let manifest = Manifest::read(env, bucket, base, BASES).await?;
     let filling = async {
         match manifest.images.iter().find(|image| image.serves == target.serves) {
@@ -207,12 +236,15 @@ pub(super) async fn fetch_image(
     target: &ViewTarget,
 ) -> Result<Store> {
     let image = Image::decode(&record.state, record.files.len());
-    let image = image.ok_or_else(|| bucket.unreadable(&base.object(), "is damaged: it has an invalid image"))?;
+    let image = image
+        .ok_or_else(|| bucket.unreadable(&base.object(), "is damaged: it has an invalid image"))?;
     let store = target.open(env).await?;
     let (downloads, missing) = missing_parts(env, &store, record).await?;
     let mut fetches = Vec::new();
     for ((file, download), parts) in record.files.iter().zip(&downloads).zip(missing) {
-        fetches.extend(parts.into_iter().map(|part| fetch_part(env, bucket, &store, file, part, download)));
+        fetches.extend(
+            parts.into_iter().map(|part| fetch_part(env, bucket, &store, file, part, download)),
+        );
     }
     stream::iter(fetches).buffered(PARTS_IN_FLIGHT).try_collect::<()>().await?;
     let into = store.clone();
@@ -220,8 +252,13 @@ pub(super) async fn fetch_image(
     Ok(store)
 }
 
-/// Begins or resumes the download of each file of an image. Returns the downloads, and the parts that each lacks.
-async fn missing_parts(env: &Env, store: &Store, record: &ImageRecord) -> Result<(Vec<Download>, Vec<Vec<Part>>)> {
+/// Begins or resumes the download of each file of an image. Returns the downloads, and the parts
+/// that each lacks.
+async fn missing_parts(
+    env: &Env,
+    store: &Store,
+    record: &ImageRecord,
+) -> Result<(Vec<Download>, Vec<Vec<Part>>)> {
     let store = store.clone();
     let files = record.files.clone();
     let begin = move || {
@@ -255,7 +292,9 @@ async fn fetch_part(
     let write = move || {
         for block in part.blocks {
             let range = download.hashes().block(block);
-            let found = bytes.get((range.start - start) as usize..(range.end - start) as usize).unwrap_or_default();
+            let found = bytes
+                .get((range.start - start) as usize..(range.end - start) as usize)
+                .unwrap_or_default();
             if !download.put(block, found)? {
                 return Ok(false);
             }
@@ -264,11 +303,14 @@ async fn fetch_part(
     };
     match env.blocking_aside(write).await? {
         true => Ok(()),
-        false => Err(bucket.unreadable(&part.object, "is damaged: it is not what its base says").into()),
+        false => {
+            Err(bucket.unreadable(&part.object, "is damaged: it is not what its base says").into())
+        }
     }
 }
 
-/// Fills a view with cuts. It fetches one image at a time, the oldest first, and reads all of them at the version of that one.
+/// Fills a view with cuts. It fetches one image at a time, the oldest first, and reads all of them
+/// at the version of that one.
 async fn repartition(
     env: &Env,
     bucket: &Bucket,
@@ -278,7 +320,8 @@ async fn repartition(
 ) -> Result<()> {
     let holders: Vec<&[Served]> = manifest.images.iter().map(|image| &image.serves[..]).collect();
     let pieces = split_among(&target.serves, &holders);
-    let pieces = pieces.ok_or_else(|| bucket.unreadable(&base.object(), "is damaged: it lacks some ranges"))?;
+    let pieces = pieces
+        .ok_or_else(|| bucket.unreadable(&base.object(), "is damaged: it lacks some ranges"))?;
     let needed: BTreeSet<(LogIndex, usize)> =
         pieces.iter().map(|(holder, _)| (manifest.images[*holder].applied, *holder)).collect();
     let at = needed.first().map_or(base.version.index, |(applied, _)| *applied);
@@ -290,7 +333,11 @@ async fn repartition(
     for (number, (_, holder)) in needed.into_iter().enumerate() {
         let record = &manifest.images[holder];
         remove(env, &directory).await?;
-        let scratch = ViewTarget { serves: record.serves.clone(), directory: directory.clone(), ..target.clone() };
+        let scratch = ViewTarget {
+            serves: record.serves.clone(),
+            directory: directory.clone(),
+            ..target.clone()
+        };
         let image = fetch_image(env, bucket, base, record, &scratch).await?;
         oldest = oldest.max(image.overall_progress().oldest);
         if number == 0 {
@@ -298,8 +345,11 @@ async fn repartition(
             env.blocking(move || copy_checkpoint(&from, &into, at)).await?;
         }
 
-        let wanted = Vec::from_iter(pieces.iter().filter(|(of, _)| *of == holder).map(|(_, served)| *served));
-        let order = CutOrder { at, wanted: HeldRanges::new(&wanted), receiver: store.held().clone() };
+        let wanted = Vec::from_iter(
+            pieces.iter().filter(|(of, _)| *of == holder).map(|(_, served)| *served),
+        );
+        let order =
+            CutOrder { at, wanted: HeldRanges::new(&wanted), receiver: store.held().clone() };
         wait_for_room(env, || store.has_room(Reserve::Copying)).await;
         let into = store.clone();
         env.blocking_aside(move || into.add_cut_of(&image.snapshot(), &order)).await?;
@@ -309,7 +359,8 @@ async fn repartition(
     Ok(env.blocking(move || StoreTarget(store).finish_copy(at, oldest)).await?)
 }
 
-/// Deletes the directory of a store. The tasks of a view that has just stopped may hold it for a moment.
+/// Deletes the directory of a store. The tasks of a view that has just stopped may hold it for a
+/// moment.
 pub(super) async fn remove(env: &Env, directory: &Path) -> Result<()> {
     let give_up = env.now() + CLOSED_WITHIN;
     loop {

@@ -1,7 +1,7 @@
 //! Which epochs and bases the times of a period need.
 //!
-//! The period ends at the backup's last write, and bases are judged by the stamps of the log. So neither the clock of the machine
-//! that prunes nor that of a writer can shorten it.
+//! The period ends at the backup's last write, and bases are judged by the stamps of the log. So
+//! neither the clock of the machine that prunes nor that of a writer can shorten it.
 
 use super::catalog::{Catalog, EpochRecord, Run, Span};
 use super::names::BaseName;
@@ -46,9 +46,12 @@ impl Retention {
                     dated.push((*base, reached_at(env, bucket, record, &run, base).await?));
                 }
             }
-            // A stamp in the future was wrong, and says nothing. A stamp that was too early must not cost the bases before it.
-            let old =
-                dated.iter().take_while(|(_, time)| *time <= cutoff || *time > now(env).after(CLOCK_SKEW_MAX)).count();
+            // A stamp in the future was wrong, and says nothing. A stamp that was too early must
+            // not cost the bases before it.
+            let old = dated
+                .iter()
+                .take_while(|(_, time)| *time <= cutoff || *time > now(env).after(CLOCK_SKEW_MAX))
+                .count();
             let leading = dated[..old].iter().rposition(|(_, time)| *time <= cutoff);
             let first = leading.filter(|_| !forks.contains(&record.epoch())).unwrap_or(0);
             bases.extend(dated[first..].iter().map(|(base, _)| *base));
@@ -56,19 +59,28 @@ impl Retention {
         Ok(Retention { until, timelines, bases })
     }
 
-    /// Keeps each base that cannot be used now, as long as an older one stays. The objects that it lacks may come back.
+    /// Keeps each base that cannot be used now, as long as an older one stays. The objects that it
+    /// lacks may come back.
     pub fn keep_unusable(&mut self, catalog: &Catalog, incomplete: &[BaseName]) {
         let oldest = self.bases.first().copied();
         // Without the record of an epoch, it is unknown whether its times are kept.
-        self.bases.extend(catalog.bases.iter().filter(|base| !catalog.epochs.contains_key(&base.version.epoch)));
+        self.bases.extend(
+            catalog.bases.iter().filter(|base| !catalog.epochs.contains_key(&base.version.epoch)),
+        );
         for record in &self.timelines {
             let runs = catalog.timeline(&record.epochs).runs;
             let is_unusable = |base: &&BaseName| {
-                let is_in_history = shared_up_to(&record.epochs, base.version.epoch) >= Some(base.version.index);
+                let is_in_history =
+                    shared_up_to(&record.epochs, base.version.epoch) >= Some(base.version.index);
                 is_in_history && !runs.iter().any(|run| run.bases.contains(base))
             };
             self.bases.extend(
-                catalog.bases.iter().chain(incomplete).filter(is_unusable).filter(|base| Some(**base) > oldest),
+                catalog
+                    .bases
+                    .iter()
+                    .chain(incomplete)
+                    .filter(is_unusable)
+                    .filter(|base| Some(**base) > oldest),
             );
         }
     }
@@ -76,13 +88,15 @@ impl Retention {
 
 /// The time by this machine's clock, as far as the backup's last write confirms it.
 fn trusted_now(env: &Env, catalog: &Catalog) -> Timestamp {
-    let timeline = catalog.current().map(|record| catalog.timeline(&record.epochs)).unwrap_or_default();
+    let timeline =
+        catalog.current().map(|record| catalog.timeline(&record.epochs)).unwrap_or_default();
     let last_write = timeline.spans().rev().find_map(|span| span.chunk.time);
     let newest = last_write.or(catalog.bases.last().map(|base| base.time)).unwrap_or_default();
     if now(env) <= newest.after(CLOCK_SKEW_MAX) { now(env) } else { newest }
 }
 
-/// Moves a cutoff back if it lies in a pause that is longer than `keep`. The log's own clock may have leapt ahead there.
+/// Moves a cutoff back if it lies in a pause that is longer than `keep`. The log's own clock may
+/// have leapt ahead there.
 async fn before_a_leap(
     env: &Env,
     bucket: &Bucket,
@@ -95,18 +109,25 @@ async fn before_a_leap(
     let mut times = Vec::new();
     for span in Vec::from_iter(timeline.spans()) {
         if span.chunk.earliest() <= Some(cutoff) && Some(cutoff) < span.chunk.time {
-            times.extend(chunks::read_times(env, bucket, record.log, span).await?.into_iter().map(|(_, time)| time));
+            times.extend(
+                chunks::read_times(env, bucket, record.log, span)
+                    .await?
+                    .into_iter()
+                    .map(|(_, time)| time),
+            );
         } else {
             times.extend(span.chunk.earliest().into_iter().chain(span.latest()));
         }
     }
 
-    let is_leap =
-        |pair: &&[Timestamp]| (pair[0]..pair[1]).contains(&cutoff) && pair[1].since(pair[0]) > keep.max(LEAP_MIN);
+    let is_leap = |pair: &&[Timestamp]| {
+        (pair[0]..pair[1]).contains(&cutoff) && pair[1].since(pair[0]) > keep.max(LEAP_MIN)
+    };
     Ok(times.windows(2).find(is_leap).map_or(cutoff, |pair| pair[0].before(keep)))
 }
 
-/// The epochs that were current at some time from `cutoff` on, and earlier ones until one of them has a base.
+/// The epochs that were current at some time from `cutoff` on, and earlier ones until one of them
+/// has a base.
 fn kept_timelines(catalog: &Catalog, cutoff: Timestamp) -> Vec<EpochRecord> {
     let mut kept = Vec::new();
     let mut has_base = false;
@@ -120,10 +141,18 @@ fn kept_timelines(catalog: &Catalog, cutoff: Timestamp) -> Vec<EpochRecord> {
     kept
 }
 
-/// From which time on a base restores by itself: that of its last transaction, if the entries that it keeps show one.
-async fn reached_at(env: &Env, bucket: &Bucket, record: &EpochRecord, run: &Run, base: &BaseName) -> Result<Timestamp> {
+/// From which time on a base restores by itself: that of its last transaction, if the entries that
+/// it keeps show one.
+async fn reached_at(
+    env: &Env,
+    bucket: &Bucket,
+    record: &EpochRecord,
+    run: &Run,
+    base: &BaseName,
+) -> Result<Timestamp> {
     let index = base.version.index;
-    let before = run.spans.iter().take_while(|span| span.last <= index).filter_map(Span::latest).last();
+    let before =
+        run.spans.iter().take_while(|span| span.last <= index).filter_map(Span::latest).last();
     let at_latest = base.time.max(before.unwrap_or_default());
 
     let Some(span) = run.span_from(index) else { return Ok(at_latest) };

@@ -1,9 +1,10 @@
-//! The log of a standby: it serves the entries of a bucket to views and api nodes, as a log node would, and refuses
-//! appends. So a standby is an ordinary cluster but for its log role, and needs no connection to the cluster that is
-//! backed up.
+//! The log of a standby: it serves the entries of a bucket to views and api nodes, as a log node
+//! would, and refuses appends. So a standby is an ordinary cluster but for its log role, and needs
+//! no connection to the cluster that is backed up.
 //!
-//! A standby is needed most when its bucket is gone, too. It keeps no entries, but a [`head`] on its disk says whose
-//! log it is. While entries do not reach the views, the log ends at the version that the views have.
+//! A standby is needed most when its bucket is gone, too. It keeps no entries, but a [`head`] on
+//! its disk says whose log it is. While entries do not reach the views, the log ends at the version
+//! that the views have.
 //!
 //! | module | its job |
 //! | --- | --- |
@@ -74,7 +75,8 @@ pub struct StandbyLog {
     bucket: Bucket,
     node: StandbyNode,
     limit: Limit,
-    /// Whether the standby had a head before this start. Its views then serve before they have caught up.
+    /// Whether the standby had a head before this start. Its views then serve before they have
+    /// caught up.
     is_restarted: bool,
     state: Watched<State>,
     deliveries: Deliveries,
@@ -96,8 +98,15 @@ struct State {
 impl StandbyLog {
     /// Starts to follow a bucket, for as long as the tasks of `env` run.
     pub fn start(env: &Env, bucket: Bucket, node: StandbyNode, limit: Limit) -> Arc<StandbyLog> {
-        let head = Head::load(&*node.disk).and_then(|head| head.for_goal(limit.goal())).map(Arc::new);
-        let state = State { head, point: None, problem: None, looking_since: None, silence: Duration::ZERO };
+        let head =
+            Head::load(&*node.disk).and_then(|head| head.for_goal(limit.goal())).map(Arc::new);
+        let state = State {
+            head,
+            point: None,
+            problem: None,
+            looking_since: None,
+            silence: Duration::ZERO,
+        };
         let log = Arc::new(StandbyLog {
             env: env.clone(),
             bucket,
@@ -124,15 +133,20 @@ impl StandbyLog {
     /// The newest version up to the head at which serving views have all ranges.
     fn applied(&self, head: &Head) -> Option<Version> {
         let table = self.node.views.table();
-        let serving = table.iter().map(|view| &view.status).filter(|view| view.state == ViewState::Serving);
+        let serving =
+            table.iter().map(|view| &view.status).filter(|view| view.state == ViewState::Serving);
         let views: Vec<(Version, &[Served])> = serving
-            .filter_map(|view| Some((Version { epoch: view.epoch?, index: view.applied }, &view.serves[..])))
+            .filter_map(|view| {
+                Some((Version { epoch: view.epoch?, index: view.applied }, &view.serves[..]))
+            })
             .filter(|(version, _)| head.continues(*version))
             .collect();
 
         let everything = Space::ALL.map(|space| Served { space, range: Range::ALL });
         let is_complete = |version: &Version| {
-            let holders = views.iter().filter(|(applied, _)| applied.epoch == version.epoch && applied >= version);
+            let holders = views
+                .iter()
+                .filter(|(applied, _)| applied.epoch == version.epoch && applied >= version);
             split_among(&everything, &Vec::from_iter(holders.map(|(_, serves)| *serves))).is_some()
         };
         let newest = views.iter().map(|(version, _)| *version).filter(is_complete).max()?;

@@ -1,4 +1,5 @@
-//! What tests need inside a backup: its entries, and faults that only a bug of a writer could cause.
+//! What tests need inside a backup: its entries, and faults that only a bug of a writer could
+//! cause.
 
 use super::catalog::{Catalog, Span};
 use super::chunks::Author;
@@ -13,19 +14,34 @@ use beam_wire::message::log::Entry;
 pub async fn drop_entry(env: &Env, bucket: &Bucket, entry: Version) -> Result<()> {
     let catalog = Catalog::load(env, bucket).await?;
     let log = catalog.epochs[&entry.epoch].log;
-    for chunk in catalog.chunks.keys().filter(|chunk| (chunk.first..=chunk.last).contains(&entry.index)) {
+    for chunk in
+        catalog.chunks.keys().filter(|chunk| (chunk.first..=chunk.last).contains(&entry.index))
+    {
         let mut stretch = chunks::read_stretch(env, bucket, log, &Span::whole(*chunk, 0)).await?;
-        if let Entry::Data { body, .. } = &mut stretch.entries[(entry.index.0 - chunk.first.0) as usize] {
+        if let Entry::Data { body, .. } =
+            &mut stretch.entries[(entry.index.0 - chunk.first.0) as usize]
+        {
             body.clear();
         }
-        chunks::write(env, bucket, Author { log, epoch: chunk.epoch, claim: chunk.claim() }, stretch).await?;
+        chunks::write(
+            env,
+            bucket,
+            Author { log, epoch: chunk.epoch, claim: chunk.claim() },
+            stretch,
+        )
+        .await?;
         bucket.delete(env, &[chunk.object()]).await?;
     }
     Ok(())
 }
 
 /// The entries of a chunk.
-pub async fn entries(env: &Env, bucket: &Bucket, catalog: &Catalog, chunk: &ChunkName) -> Result<Vec<Entry>> {
+pub async fn entries(
+    env: &Env,
+    bucket: &Bucket,
+    catalog: &Catalog,
+    chunk: &ChunkName,
+) -> Result<Vec<Entry>> {
     let whole = Span::whole(*chunk, 0);
     chunks::read(env, bucket, catalog.epochs[&chunk.epoch].log, &whole).await
 }

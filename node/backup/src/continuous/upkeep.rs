@@ -1,4 +1,5 @@
-//! What the active writer does besides adding entries: it checks the bucket, writes bases, combines chunks and runs drills.
+//! What the active writer does besides adding entries: it checks the bucket, writes bases, combines
+//! chunks and runs drills.
 
 use super::catalog::{Catalog, Run};
 use super::combine::combine;
@@ -18,9 +19,11 @@ use tokio::time::Instant;
 
 /// The pause between two rounds. It grows while rounds fail, or keep repairing.
 const ROUND_PAUSE: Backoff = Backoff::new(Duration::from_secs(5), Duration::from_secs(60));
-/// The pause after a drill that has not passed. Each may download all data, and each repair upload it.
+/// The pause after a drill that has not passed. Each may download all data, and each repair upload
+/// it.
 const DRILL_PAUSE: Backoff = Backoff::new(Duration::from_secs(30), Duration::from_secs(6 * 3600));
-/// The pause between two lists of the bucket grows with the list, which takes a request for 1,000 objects.
+/// The pause between two lists of the bucket grows with the list, which takes a request for 1,000
+/// objects.
 const LIST_PAUSE_PER_OBJECT: Duration = Duration::from_millis(7);
 const LIST_PAUSE_MIN: Duration = Duration::from_secs(15);
 const LIST_PAUSE_MAX: Duration = Duration::from_secs(600);
@@ -45,7 +48,8 @@ pub(super) struct Upkeep<'a, V> {
     drill_at: Instant,
 }
 
-/// A drill does not say reliably which object is wrong. So no base from before it counts, and the next one shares no part.
+/// A drill does not say reliably which object is wrong. So no base from before it counts, and the
+/// next one shares no part.
 struct DrillFailure {
     report: DrillReport,
     /// When it failed, by this writer's clock.
@@ -60,7 +64,8 @@ impl<'a, V: Views> Upkeep<'a, V> {
             progress,
             inspected: None,
             inspection: Inspection::default(),
-            failure: failed_drill(progress).map(|report| DrillFailure { time: report.time.min(now(env)), report }),
+            failure: failed_drill(progress)
+                .map(|report| DrillFailure { time: report.time.min(now(env)), report }),
             damaged_up_to: None,
             avoided: BTreeSet::new(),
             listed_at: env.now(),
@@ -70,14 +75,17 @@ impl<'a, V: Views> Upkeep<'a, V> {
         }
     }
 
-    /// Publishes the entry that a new claim has confirmed, together with whether a complete base leads there.
+    /// Publishes the entry that a new claim has confirmed, together with whether a complete base
+    /// leads there.
     pub async fn begin(&mut self, line: &Line, archived: Option<Place>) -> Result<()> {
         let run = Some((line.author.epoch, line.first));
         if self.inspected != run {
             tracing::info!("this writer keeps {} up to date", self.writer.bucket.url());
             self.damaged_up_to = None;
         }
-        if self.inspected != run || self.progress.state.read(|state| state.restorable_from.is_none()) {
+        if self.inspected != run
+            || self.progress.state.read(|state| state.restorable_from.is_none())
+        {
             self.inspect(line).await?;
             self.inspected = run;
         }
@@ -110,8 +118,10 @@ impl<'a, V: Views> Upkeep<'a, V> {
     /// Returns why it has written a base, if it has.
     async fn round(&mut self, line: &Line) -> Result<Option<Due>> {
         let Writer { env, bucket, options, .. } = *self.writer;
-        let objects = self.inspection.parts + self.progress.state.read(|state| state.catalog.chunks.len());
-        let list_pause = LIST_PAUSE_PER_OBJECT.mul_f64(objects as f64).clamp(LIST_PAUSE_MIN, LIST_PAUSE_MAX);
+        let objects =
+            self.inspection.parts + self.progress.state.read(|state| state.catalog.chunks.len());
+        let list_pause =
+            LIST_PAUSE_PER_OBJECT.mul_f64(objects as f64).clamp(LIST_PAUSE_MIN, LIST_PAUSE_MAX);
         if self.learn_of_drills() || env.now() >= self.listed_at + list_pause {
             self.list(line).await?;
         }
@@ -125,12 +135,15 @@ impl<'a, V: Views> Upkeep<'a, V> {
         let due = self.inspection.due(env, bucket, options, &run).or(erasure.map(|_| Due::Routine));
         let Some(due) = due else { return Ok(None) };
         self.write_base(line, &run, due).await?;
-        self.progress.state.update_silently(|state| state.erasure.take_if(|index| Some(*index) == erasure));
+        self.progress
+            .state
+            .update_silently(|state| state.erasure.take_if(|index| Some(*index) == erasure));
         self.list(line).await?;
         Ok(Some(due))
     }
 
-    /// The erasure that needs a base, so that a restore reads no erased data. `beam erase` truncates the log once the views are clean.
+    /// The erasure that needs a base, so that a restore reads no erased data. `beam erase`
+    /// truncates the log once the views are clean.
     async fn finished_erasure(&self) -> Option<LogIndex> {
         let Writer { env, source, .. } = *self.writer;
         let erasure = self.progress.state.read(|state| state.erasure)?;
@@ -158,13 +171,15 @@ impl<'a, V: Views> Upkeep<'a, V> {
         let mut catalog = Catalog::load(env, bucket).await?;
 
         let has_record = catalog.recorded.contains(&(line.author.epoch, bucket.keys().ids()));
-        let has_entries = before < Some(line.first) || line.run_in(&catalog).map(|run| run.last()) >= before;
+        let has_entries =
+            before < Some(line.first) || line.run_in(&catalog).map(|run| run.last()) >= before;
         if !has_record || !has_entries {
             return Err(ContinuousError::Deleted { url: bucket.url().to_owned() });
         }
         state.update_silently(|state| {
             // The list may lack the chunks that were written while it was made.
-            let own = state.catalog.chunks.iter().filter(|(chunk, _)| chunk.claim() == line.author.claim);
+            let own =
+                state.catalog.chunks.iter().filter(|(chunk, _)| chunk.claim() == line.author.claim);
             catalog.chunks.extend(own.filter(|(chunk, _)| Some(chunk.last) > before));
             state.catalog = catalog;
         });
@@ -178,14 +193,18 @@ impl<'a, V: Views> Upkeep<'a, V> {
     async fn inspect(&mut self, line: &Line) -> Result<()> {
         let Writer { env, bucket, .. } = *self.writer;
         let precedes_failure = |base: &BaseName| {
-            self.failure.as_ref().is_some_and(|failure| base.time < failure.time || is_from_future(env, base))
+            self.failure
+                .as_ref()
+                .is_some_and(|failure| base.time < failure.time || is_from_future(env, base))
         };
         let run = self.progress.state.read(|state| line.run_in(&state.catalog));
         let mut bases = run.map(|run| run.bases).unwrap_or_default();
         bases.retain(|base| !precedes_failure(base) && Some(base.after) >= self.damaged_up_to);
 
         let inspection = Inspection::of(env, bucket, &bases).await?;
-        if let Some(fault) = inspection.fault.as_ref().filter(|_| inspection.fault != self.inspection.fault) {
+        if let Some(fault) =
+            inspection.fault.as_ref().filter(|_| inspection.fault != self.inspection.fault)
+        {
             tracing::warn!("the backup needs a new base, because {fault}");
         }
         self.inspection = inspection;
@@ -213,19 +232,33 @@ impl<'a, V: Views> Upkeep<'a, V> {
         // A chunk that was pruned meanwhile is no damage.
         self.list(line).await?;
         let is_listed = |chunk: &&_| state.read(|state| state.catalog.chunks.contains_key(*chunk));
-        self.damaged_up_to =
-            combined.damaged.iter().filter(is_listed).map(|chunk| chunk.last).max().max(self.damaged_up_to);
+        self.damaged_up_to = combined
+            .damaged
+            .iter()
+            .filter(is_listed)
+            .map(|chunk| chunk.last)
+            .max()
+            .max(self.damaged_up_to);
         self.list(line).await
     }
 
     async fn write_base(&mut self, line: &Line, run: &Run, due: Due) -> Result<()> {
         let state = &self.progress.state;
-        let archived = |version| state.wait_for(move |state| (state.archived() >= Some(version)).then_some(Ok(())));
+        let archived = |version| {
+            state.wait_for(move |state| (state.archived() >= Some(version)).then_some(Ok(())))
+        };
         let damaged_before = self.failure.as_ref().map(|failure| failure.time);
-        let written = self.writer.base_writer(line, run, damaged_before).write(&mut self.avoided, archived).await?;
+        let written = self
+            .writer
+            .base_writer(line, run, damaged_before)
+            .write(&mut self.avoided, archived)
+            .await?;
 
         let StoredBase { name, bytes, uploaded_bytes } = written;
-        tracing::info!("wrote a base of version {}: {bytes} bytes, of which {uploaded_bytes} are new", name.version);
+        tracing::info!(
+            "wrote a base of version {}: {bytes} bytes, of which {uploaded_bytes} are new",
+            name.version
+        );
         self.writer.renew_entries(due, line, run, &written).await
     }
 
@@ -247,10 +280,14 @@ impl<'a, V: Views> Upkeep<'a, V> {
         self.drill_at = env.now() + pause;
         let outcome = Box::pin(drill::drill(env, source, bucket, scratch)).await;
         let report = drill::report(env, &source.log, bucket, &outcome).await;
-        self.progress.note_problem(Work::Drills, outcome.as_ref().err().filter(|_| report.is_none()));
+        self.progress
+            .note_problem(Work::Drills, outcome.as_ref().err().filter(|_| report.is_none()));
         match outcome {
             Ok(drilled) => {
-                tracing::info!("the drill has restored version {}, and it equals the live data", drilled.version);
+                tracing::info!(
+                    "the drill has restored version {}, and it equals the live data",
+                    drilled.version
+                );
                 self.drill_pause.reset();
             }
             Err(error) => {

@@ -24,7 +24,8 @@ pub struct Verified {
     pub of_other_keys: u64,
 }
 
-/// Reads the objects of a catalog, and the parts of its bases. `report` is called with the number of objects read, and their total.
+/// Reads the objects of a catalog, and the parts of its bases. `report` is called with the number
+/// of objects read, and their total.
 pub async fn verify(
     env: &Env,
     bucket: &Bucket,
@@ -44,11 +45,15 @@ pub async fn verify(
         }
     }
     let mut reads: Vec<BoxFuture<'_, Result<()>>> = Vec::new();
-    reads.extend(parts.iter().map(|part| async move { Ok(bucket.get(env, part).await.map(drop)?) }.boxed()));
+    reads.extend(
+        parts.iter().map(|part| async move { Ok(bucket.get(env, part).await.map(drop)?) }.boxed()),
+    );
     if let Some(log) = catalog.log(env, bucket).await? {
         for (chunk, bytes) in &catalog.chunks {
             let whole = Span::whole(*chunk, *bytes);
-            reads.push(async move { chunks::read(env, bucket, log, &whole).await.map(drop) }.boxed());
+            reads.push(
+                async move { chunks::read(env, bucket, log, &whole).await.map(drop) }.boxed(),
+            );
         }
         for [span, next] in links_within_chunks(catalog) {
             let check = async move {
@@ -73,7 +78,10 @@ fn links_within_chunks(catalog: &Catalog) -> Vec<[Span; 2]> {
     let mut links = Vec::new();
     for run in catalog.epochs.values().flat_map(|record| catalog.timeline(&record.epochs).runs) {
         for link in run.spans.windows(2).map(|pair| [pair[0], pair[1]]) {
-            if !link[0].mark_after().is_known() && link[1].chunk.mark_before().is_known() && !links.contains(&link) {
+            if !link[0].mark_after().is_known()
+                && link[1].chunk.mark_before().is_known()
+                && !links.contains(&link)
+            {
                 links.push(link);
             }
         }
@@ -86,7 +94,9 @@ impl Verified {
         self.objects += 1;
         match outcome {
             Err(error) if error.is_wrong_key() => self.of_other_keys += 1,
-            Err(ContinuousError::Bucket(damage @ (BucketError::Missing { .. } | BucketError::Unreadable { .. }))) => {
+            Err(ContinuousError::Bucket(
+                damage @ (BucketError::Missing { .. } | BucketError::Unreadable { .. }),
+            )) => {
                 self.damage.push(damage);
             }
             outcome => return outcome,

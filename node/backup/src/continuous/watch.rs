@@ -18,11 +18,19 @@ enum Folder {
 }
 
 /// New entries matter most, and a new owner next.
-const TURNS: [Folder; 7] =
-    [Folder::Log, Folder::Owner, Folder::Log, Folder::Log, Folder::Owner, Folder::Log, Folder::Bases];
+const TURNS: [Folder; 7] = [
+    Folder::Log,
+    Folder::Owner,
+    Folder::Log,
+    Folder::Log,
+    Folder::Owner,
+    Folder::Log,
+    Folder::Bases,
+];
 /// Polls that follow each other more quickly list only the log.
 const TURN_EVERY: Duration = Duration::from_secs(4);
-/// After so many polls with new entries, the bucket is listed whole, to learn what was pruned or combined.
+/// After so many polls with new entries, the bucket is listed whole, to learn what was pruned or
+/// combined.
 const RELOAD_AFTER: u32 = 1200;
 
 /// See the top of this file.
@@ -47,13 +55,18 @@ impl Watch {
     /// The last time at which the catalog is known to have had all writes of its cluster.
     pub fn complete_at(&self) -> Option<Timestamp> {
         let (end, run) = self.end()?;
-        let reached =
-            self.catalog.signs.iter().rev().filter(|sign| sign.version.epoch == end.epoch && sign.version <= end);
+        let reached = self
+            .catalog
+            .signs
+            .iter()
+            .rev()
+            .filter(|sign| sign.version.epoch == end.epoch && sign.version <= end);
         let signed = reached.map(|sign| sign.complete_at).find(|time| time.0 > 0);
         signed.max(run.time()).or(run.bases.last().map(|base| base.time))
     }
 
-    /// Returns whether there are new entries or epochs. Fails if the backup no longer has one history.
+    /// Returns whether there are new entries or epochs. Fails if the backup no longer has one
+    /// history.
     pub async fn poll(&mut self, env: &Env, bucket: &Bucket, cluster: &Name) -> Result<bool> {
         let before = self.end().map(|(version, _)| version);
         if self.list_next(env, bucket, before).await? {
@@ -71,8 +84,15 @@ impl Watch {
     }
 
     /// Lists the folder whose turn it is. Returns whether the bucket must be listed whole.
-    async fn list_next(&mut self, env: &Env, bucket: &Bucket, end: Option<Version>) -> Result<bool> {
-        let Some(turned_at) = self.turned_at.filter(|_| self.changes < RELOAD_AFTER) else { return Ok(true) };
+    async fn list_next(
+        &mut self,
+        env: &Env,
+        bucket: &Bucket,
+        end: Option<Version>,
+    ) -> Result<bool> {
+        let Some(turned_at) = self.turned_at.filter(|_| self.changes < RELOAD_AFTER) else {
+            return Ok(true);
+        };
         let mut folder = Folder::Log;
         if env.now() >= turned_at + TURN_EVERY {
             folder = TURNS[self.turn % TURNS.len()];
@@ -82,8 +102,12 @@ impl Watch {
 
         let catalog = &mut self.catalog;
         match (folder, end) {
-            (Folder::Bases, _) | (_, None) => Ok(list_bases(env, bucket, BASES).await? != catalog.bases),
-            (Folder::Log, Some(end)) => catalog.add_chunks_after(env, bucket, end).await.map(|()| false),
+            (Folder::Bases, _) | (_, None) => {
+                Ok(list_bases(env, bucket, BASES).await? != catalog.bases)
+            }
+            (Folder::Log, Some(end)) => {
+                catalog.add_chunks_after(env, bucket, end).await.map(|()| false)
+            }
             // Writers of format 1 leave no signs, so only a record shows their successor.
             (Folder::Owner, _) if catalog.signs.is_empty() && self.turn.is_multiple_of(2) => {
                 let listed = bucket.list(env, EPOCHS, None).await?;
@@ -98,18 +122,26 @@ impl Watch {
         }
     }
 
-    /// A standby sees a chunk before its writer confirms it. If two clones raced, the bucket may go on with the other one's.
+    /// A standby sees a chunk before its writer confirms it. If two clones raced, the bucket may go
+    /// on with the other one's.
     async fn check_chain(&mut self, env: &Env, bucket: &Bucket) -> Result<()> {
-        let Some(((end, run), record)) = self.end().zip(self.catalog.current()) else { return Ok(()) };
-        if let Some((seen, mark)) = self.seen.filter(|(seen, mark)| seen.epoch == end.epoch && mark.is_known()) {
+        let Some(((end, run), record)) = self.end().zip(self.catalog.current()) else {
+            return Ok(());
+        };
+        if let Some((seen, mark)) =
+            self.seen.filter(|(seen, mark)| seen.epoch == end.epoch && mark.is_known())
+        {
             if end < seen {
                 return Ok(());
             }
             let timeline = self.catalog.timeline(&record.epochs);
-            if chunks::mark_at(env, bucket, record.log, &timeline, seen.index).await?.contradicts(mark) {
+            if chunks::mark_at(env, bucket, record.log, &timeline, seen.index)
+                .await?
+                .contradicts(mark)
+            {
                 return Err(ContinuousError::NotRestorable(format!(
-                    "a clone had written version {seen}, and the backup goes on with another one. Start this standby again \
-                     with empty directories"
+                    "a clone had written version {seen}, and the backup goes on with another one. \
+                     Start this standby again with empty directories"
                 )));
             }
         }
@@ -120,7 +152,12 @@ impl Watch {
     /// The newest version that can be restored, and its run.
     fn end(&self) -> Option<(Version, Run)> {
         let record = self.catalog.current()?;
-        let run = self.catalog.timeline(&record.epochs).runs.into_iter().rfind(|run| !run.bases.is_empty())?;
+        let run = self
+            .catalog
+            .timeline(&record.epochs)
+            .runs
+            .into_iter()
+            .rfind(|run| !run.bases.is_empty())?;
         Some((Version { epoch: record.epoch(), index: run.last() }, run))
     }
 }

@@ -24,7 +24,8 @@ use std::time::Duration;
 pub use super::base::StoredBase;
 pub use super::uploads::Uploads;
 
-/// The pause after a failure. It stays short, because writes wait for the backup, and claims for their answer.
+/// The pause after a failure. It stays short, because writes wait for the backup, and claims for
+/// their answer.
 const PAUSE: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(5));
 /// A problem that lasts is tried again after this share of its age, up to [`LASTING_PAUSE_MAX`].
 const LASTING_PAUSE_SHARE: u32 = 20;
@@ -37,20 +38,23 @@ const ATTEMPTS: u32 = 6;
 /// How a writer works.
 #[derive(Clone, Debug)]
 pub struct WriterOptions {
-    /// The shortest time between two chunks that are not full. It bounds the requests that a bucket is billed for.
+    /// The shortest time between two chunks that are not full. It bounds the requests that a bucket
+    /// is billed for.
     pub upload_every: Duration,
     /// The age at which a base is followed by the next, if there are new entries.
     pub base_every: Duration,
-    /// A base is also due when the chunks since the last one have this size, and half the size of its files. Applying entries takes
-    /// many times as long as fetching files.
+    /// A base is also due when the chunks since the last one have this size, and half the size of
+    /// its files. Applying entries takes many times as long as fetching files.
     pub base_after_bytes: u64,
     /// How often small chunks are combined.
     pub combine_every: Duration,
     /// How often a drill is run, and where.
     pub drill: Option<(Duration, Scratch)>,
-    /// The age at which the objects of the newest base are uploaded again, so that a lock or an expiry by age spares them.
+    /// The age at which the objects of the newest base are uploaded again, so that a lock or an
+    /// expiry by age spares them.
     pub reupload_after: Option<Duration>,
-    /// Claim the backup although its owner is alive, or has archived entries that this cluster lacks.
+    /// Claim the backup although its owner is alive, or has archived entries that this cluster
+    /// lacks.
     pub take_over: bool,
     /// Where the writer counts its uploads.
     pub uploads: Uploads,
@@ -93,15 +97,22 @@ pub async fn update(
     let options = &WriterOptions { upload_every: Duration::ZERO, ..options.clone() };
     let writer = Writer { env, source, bucket, options };
     let claimant = writer.claimant(None);
-    let mut once =
-        Once { writer: &writer, claimant, catalog: Catalog::default(), archiver: None, updated: Updated::default() };
+    let mut once = Once {
+        writer: &writer,
+        claimant,
+        catalog: Catalog::default(),
+        archiver: None,
+        updated: Updated::default(),
+    };
 
     // Without a quorum, the entries that one node has are still worth saving.
     let end = source.log.tail(source.log.has_leader().await, env.now() + source.idle).await?;
     let line = once.catch_up(end).await?;
-    let run =
-        line.run_in(&once.catalog).ok_or_else(|| ContinuousError::Interrupted("the log has no entries yet".into()))?;
-    let Some(due) = Inspection::of(env, bucket, &run.bases).await?.due(env, bucket, options, &run) else {
+    let run = line
+        .run_in(&once.catalog)
+        .ok_or_else(|| ContinuousError::Interrupted("the log has no entries yet".into()))?;
+    let Some(due) = Inspection::of(env, bucket, &run.bases).await?.due(env, bucket, options, &run)
+    else {
         return Ok(once.updated);
     };
 
@@ -120,8 +131,9 @@ pub async fn update(
     Ok(Updated { base: Some(written), ..once.updated })
 }
 
-/// Keeps the backup up to date, or stands by while another writer does. Failures are reported and retried. It returns only if the
-/// cluster may not extend the backup, and once the cluster knows that.
+/// Keeps the backup up to date, or stands by while another writer does. Failures are reported and
+/// retried. It returns only if the cluster may not extend the backup, and once the cluster knows
+/// that.
 pub async fn follow(
     env: &Env,
     source: &Source<impl Views>,
@@ -204,7 +216,8 @@ impl<V: Views> Writer<'_, V> {
         progress: &Progress,
         upkeep: &mut Upkeep<'_, V>,
     ) -> Result<Infallible> {
-        let mut catalog = progress.state.update_silently(|state| std::mem::take(&mut state.catalog));
+        let mut catalog =
+            progress.state.update_silently(|state| std::mem::take(&mut state.catalog));
         let started = self.start(claimant, &mut catalog).await;
         progress.state.update_silently(|state| state.catalog = catalog);
         let mut archiver = started?;
@@ -252,14 +265,21 @@ impl<V: Views> Writer<'_, V> {
 
     async fn start(&self, claimant: &mut Claimant, catalog: &mut Catalog) -> Result<Archiver> {
         let claim = Box::pin(claimant.claim(catalog)).await?;
-        Box::pin(Archiver::start(self.env, self.source, self.bucket, self.options, catalog, claim)).await
+        Box::pin(Archiver::start(self.env, self.source, self.bucket, self.options, catalog, claim))
+            .await
     }
 
     /// With `damaged_before`, the base shares no older part.
-    pub fn base_writer(&self, line: &Line, run: &Run, damaged_before: Option<Timestamp>) -> BaseWriter<'_, V> {
+    pub fn base_writer(
+        &self,
+        line: &Line,
+        run: &Run,
+        damaged_before: Option<Timestamp>,
+    ) -> BaseWriter<'_, V> {
         let Writer { env, source, bucket, options } = *self;
         let Author { log, epoch, .. } = line.author;
-        let shares_since = options.reupload_after.map(|age| now(env).before(age)).max(damaged_before);
+        let shares_since =
+            options.reupload_after.map(|age| now(env).before(age)).max(damaged_before);
         BaseWriter {
             env,
             bucket,
@@ -272,8 +292,15 @@ impl<V: Views> Writer<'_, V> {
         }
     }
 
-    /// Uploads the entries again that a renewed base needs. In an idle database, they are as old as its parts were.
-    pub async fn renew_entries(&self, due: Due, line: &Line, run: &Run, base: &StoredBase) -> Result<()> {
+    /// Uploads the entries again that a renewed base needs. In an idle database, they are as old as
+    /// its parts were.
+    pub async fn renew_entries(
+        &self,
+        due: Due,
+        line: &Line,
+        run: &Run,
+        base: &StoredBase,
+    ) -> Result<()> {
         if due != Due::Reupload {
             return Ok(());
         }
@@ -292,12 +319,15 @@ struct Once<'a, V> {
 }
 
 impl<V: Views> Once<'_, V> {
-    /// Adds the entries up to a version. A writer that follows the log may outbid this one meanwhile.
+    /// Adds the entries up to a version. A writer that follows the log may outbid this one
+    /// meanwhile.
     async fn catch_up(&mut self, goal: Version) -> Result<Line> {
         let mut attempts = Attempts::new();
         loop {
             match Box::pin(self.attempt(goal)).await {
-                Err(error @ ContinuousError::Interrupted(_)) => attempts.pause_after(self.writer.env, error).await?,
+                Err(error @ ContinuousError::Interrupted(_)) => {
+                    attempts.pause_after(self.writer.env, error).await?
+                }
                 outcome => return outcome,
             }
         }

@@ -1,9 +1,10 @@
-//! The base of a database backup: all facts and terms at one version, the catalog, and the verdict state, in files.
+//! The base of a database backup: all facts and terms at one version, the catalog, and the verdict
+//! state, in files.
 //!
-//! It is copied by the same code as a new replica ([`CopyDestination`]), for all ranges. Live facts and terms are segments,
-//! other pieces compressed postcard. The manifest has the hash of each,
-//! and the progress of the copy. Facts are stored once, by subject; other orders and partitionings are derived from them.
-//! After an interrupted copy, a piece may exist twice.
+//! It is copied by the same code as a new replica ([`CopyDestination`]), for all ranges. Live facts
+//! and terms are segments, other pieces compressed postcard. The manifest has the hash of each, and
+//! the progress of the copy. Facts are stored once, by subject; other orders and partitionings are
+//! derived from them. After an interrupted copy, a piece may exist twice.
 
 use super::chunk::{read_hashed, read_packed, write_hashed, write_packed};
 use super::manifest::{ManifestError, at, read_sealed, write_sealed};
@@ -23,17 +24,21 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-/// The newest format that this version reads. Format 1 has no segments, and only format 3 has databases other than `default`.
+/// The newest format that this version reads. Format 1 has no segments, and only format 3 has
+/// databases other than `default`.
 pub const FORMAT: u32 = 3;
 
 /// The format of a base that has only `default`, so that earlier releases read it.
 const FORMAT_OF_DEFAULT: u32 = 2;
 
 /// All facts and all terms.
-pub const EVERYTHING: [Served; 2] =
-    [Served { space: Space::Subject, range: Range::ALL }, Served { space: Space::Term, range: Range::ALL }];
+pub const EVERYTHING: [Served; 2] = [
+    Served { space: Space::Subject, range: Range::ALL },
+    Served { space: Space::Term, range: Range::ALL },
+];
 
-/// The manifest is written after this many pieces, so that an interrupted backup copies no more than these again.
+/// The manifest is written after this many pieces, so that an interrupted backup copies no more
+/// than these again.
 const UNLISTED_MAX: usize = 8;
 
 /// The manifest of a base.
@@ -44,7 +49,8 @@ pub struct BaseManifest {
     pub format: u32,
     /// The cluster.
     pub cluster: Name,
-    /// The log is needed after this version: that of the verdict state, or the one before its first evicted part.
+    /// The log is needed after this version: that of the verdict state, or the one before its first
+    /// evicted part.
     pub checkpoint: Option<Version>,
     /// Set when the base is complete.
     pub whole: Option<Whole>,
@@ -52,14 +58,15 @@ pub struct BaseManifest {
     pub unfinished: Option<Unfinished>,
     /// The files, in the order in which they were written.
     pub pieces: Vec<PieceRecord>,
-    /// No log node had the entries up to its version. It restores to that version only, and cannot be extended.
+    /// No log node had the entries up to its version. It restores to that version only, and cannot
+    /// be extended.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub without_log: bool,
     /// The databases at its version, with the dropped ones.
     #[serde(default, skip_serializing_if = "Catalog::has_only_default")]
     pub catalog: Catalog,
-    /// The databases whose history is shorter than [`Whole::oldest`] says: facts that were deleted at or before these indexes may be
-    /// missing.
+    /// The databases whose history is shorter than [`Whole::oldest`] says: facts that were deleted
+    /// at or before these indexes may be missing.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub oldest: BTreeMap<DatabaseId, LogIndex>,
 }
@@ -131,8 +138,10 @@ impl BaseManifest {
 pub fn read(directory: &Path, record: &PieceRecord) -> Result<Piece, String> {
     let path = directory.join(&record.file);
     let piece = match record.file.ends_with(SEGMENT) {
-        true => segment::read(read_hashed(&path, record.bytes, &record.blake3)?).map_err(|e| e.to_string())?,
-        false => codec::decode(&read_packed(&path, record.bytes, &record.blake3)?).map_err(|e| e.to_string())?,
+        true => segment::read(read_hashed(&path, record.bytes, &record.blake3)?)
+            .map_err(|e| e.to_string())?,
+        false => codec::decode(&read_packed(&path, record.bytes, &record.blake3)?)
+            .map_err(|e| e.to_string())?,
     };
     match (piece.kind(), piece.records()) == (record.of, record.records) {
         true => Ok(piece),
@@ -231,13 +240,20 @@ impl Base {
         };
         let directory = &self.shared.directory;
         let segment = at(directory, segment::write(&piece).map_err(std::io::Error::other))?;
-        let file = format!("{PREFIX}{number:08}{}", if segment.is_some() { SEGMENT } else { PACKED });
+        let file =
+            format!("{PREFIX}{number:08}{}", if segment.is_some() { SEGMENT } else { PACKED });
         let (bytes, blake3) = match segment {
             Some(segment) => write_hashed(&directory.join(&file), &segment)?,
             None => write_packed(&directory.join(&file), &codec::encode(&piece))?,
         };
-        let record =
-            PieceRecord { file, of: piece.kind(), records: piece.records(), bytes, blake3, database: self.database };
+        let record = PieceRecord {
+            file,
+            of: piece.kind(),
+            records: piece.records(),
+            bytes,
+            blake3,
+            database: self.database,
+        };
         let mut state = self.state();
         // An older release may have begun this base.
         state.manifest.format = state.manifest.format.max(FORMAT_OF_DEFAULT);
@@ -282,12 +298,17 @@ impl CopyDestination for Base {
 
     fn put_checkpoint(&self, pieces: &[(Bytes, Bytes)]) -> Result<(), ManifestError> {
         let path = &self.shared.directory;
-        let damaged = |e: beam_store::StorageError| ManifestError::Damaged { path: path.clone(), why: e.to_string() };
+        let damaged = |e: beam_store::StorageError| ManifestError::Damaged {
+            path: path.clone(),
+            why: e.to_string(),
+        };
         let version = version_among(pieces).map_err(damaged)?;
         self.add(Piece::Checkpoint(pieces.to_vec()))?;
         let mut state = self.state();
         state.manifest.checkpoint = version.or(state.manifest.checkpoint);
-        if let (Some(checkpoint), Some(evicted)) = (&mut state.manifest.checkpoint, first_evicted_among(pieces)) {
+        if let (Some(checkpoint), Some(evicted)) =
+            (&mut state.manifest.checkpoint, first_evicted_among(pieces))
+        {
             checkpoint.index = checkpoint.index.min(LogIndex(evicted.0.saturating_sub(1)));
         }
         Ok(())
@@ -311,8 +332,14 @@ impl CopyDestination for Base {
         Ok(())
     }
 
-    fn put(&self, _: Space, facts: &[FactVersion], mut terms: Vec<(TermId, Bytes)>) -> Result<(), ManifestError> {
-        let (live, past): (Vec<_>, _) = facts.iter().copied().partition(|(_, _, deleted)| deleted.is_none());
+    fn put(
+        &self,
+        _: Space,
+        facts: &[FactVersion],
+        mut terms: Vec<(TermId, Bytes)>,
+    ) -> Result<(), ManifestError> {
+        let (live, past): (Vec<_>, _) =
+            facts.iter().copied().partition(|(_, _, deleted)| deleted.is_none());
         for mut facts in [live, past].into_iter().filter(|facts| !facts.is_empty()) {
             facts.sort_unstable();
             facts.dedup();
@@ -333,7 +360,8 @@ impl CopyDestination for Base {
         state.manifest.oldest.retain(|_, of_one| *of_one > oldest);
         state.manifest.whole = Some(Whole { at: version, oldest });
         self.save(&mut state)?;
-        let listed = BTreeSet::from_iter(state.manifest.pieces.iter().map(|piece| piece.file.as_str()));
+        let listed =
+            BTreeSet::from_iter(state.manifest.pieces.iter().map(|piece| piece.file.as_str()));
         for entry in at(directory, fs::read_dir(directory))? {
             let entry = at(directory, entry)?;
             let name = entry.file_name().to_string_lossy().into_owned();

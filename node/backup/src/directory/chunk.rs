@@ -1,4 +1,5 @@
-//! A file of entries: the index of the first one and the entries, in postcard, compressed with zstd.
+//! A file of entries: the index of the first one and the entries, in postcard, compressed with
+//! zstd.
 
 use super::manifest::{ChunkRecord, ManifestError, at, write_file};
 use beam_wire::message::log::Entry;
@@ -7,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use std::fs;
 use std::path::Path;
 
-/// The size of the entries of a chunk, unless the last entry exceeds it. An interrupted backup repeats this much, and a restore
-/// holds it in memory.
+/// The size of the entries of a chunk, unless the last entry exceeds it. An interrupted backup
+/// repeats this much, and a restore holds it in memory.
 pub const CHUNK_BYTES: usize = 16 << 20;
 /// The maximum number of entries in a chunk, because skipped entries have no size.
 pub const CHUNK_ENTRIES: usize = 1 << 18;
@@ -27,7 +28,11 @@ struct Chunk {
 }
 
 /// Writes entries to a new file, which becomes valid once a manifest lists it.
-pub fn write(directory: &Path, first: LogIndex, entries: Vec<Entry>) -> Result<ChunkRecord, ManifestError> {
+pub fn write(
+    directory: &Path,
+    first: LogIndex,
+    entries: Vec<Entry>,
+) -> Result<ChunkRecord, ManifestError> {
     assert!(!entries.is_empty(), "a chunk has entries");
     let last = LogIndex(first.0 + entries.len() as u64 - 1);
     let file = format!("{PREFIX}{first:020}-{last:020}{SUFFIX}", first = first.0, last = last.0);
@@ -49,7 +54,8 @@ pub(super) fn write_hashed(path: &Path, bytes: &[u8]) -> Result<(u64, String), M
 
 /// Reads what [`write_packed`] wrote. The error says what is wrong with the file.
 pub(super) fn read_packed(path: &Path, length: u64, blake3: &str) -> Result<Vec<u8>, String> {
-    zstd::bulk::decompress(&read_hashed(path, length, blake3)?, DECODED_BYTES_MAX).map_err(|e| e.to_string())
+    zstd::bulk::decompress(&read_hashed(path, length, blake3)?, DECODED_BYTES_MAX)
+        .map_err(|e| e.to_string())
 }
 
 /// As [`read_packed`], for what [`write_hashed`] wrote.

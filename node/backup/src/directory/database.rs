@@ -1,12 +1,14 @@
-//! Backs up the whole database while it runs: the base at one version, copied from views, and the log from there on.
+//! Backs up the whole database while it runs: the base at one version, copied from views, and the
+//! log from there on.
 //!
 //! ```text
 //! base/    all data at one version, and the verdict state shortly before
 //! log/     a backup of the log, from the entry after that state on
 //! ```
 //!
-//! The log is backed up while the base is copied, so that no entry is truncated before it is in the backup. The database can be
-//! restored to any index from that of the base to the last one of the log. Another run extends the log.
+//! The log is backed up while the base is copied, so that no entry is truncated before it is in the
+//! backup. The database can be restored to any index from that of the base to the last one of the
+//! log. Another run extends the log.
 
 use super::base::{Base, BaseManifest, EVERYTHING, Whole};
 use super::manifest::{Locked, Manifest, ManifestError, at};
@@ -52,18 +54,23 @@ pub enum DatabaseError {
     Log(#[from] BackupError),
     /// The views no longer retain the history that the base needs.
     #[error(
-        "{0}: the backup took longer than the views keep history. Start another one in an empty directory; if it happens \
-         again, raise [view] history or copy_mib_per_second in topology.toml"
+        "{0}: the backup took longer than the views keep history. Start another one in an empty \
+         directory; if it happens again, raise [view] history or copy_mib_per_second in \
+         topology.toml"
     )]
     TooOld(BootstrapError<ManifestError>),
     /// No views cover all ranges.
     #[error(
-        "no usable views cover all partitions: run `beam status`. Views that have refused the log can be stopped, and saved \
-         with `beam export --data`. If views are missing, and the log was never truncated, `beam log backup` saves the whole database"
+        "no usable views cover all partitions: run `beam status`. Views that have refused the log \
+         can be stopped, and saved with `beam export --data`. If views are missing, and the log \
+         was never truncated, `beam log backup` saves the whole database"
     )]
     NoViews,
     /// The directory has a backup of another cluster.
-    #[error("this directory holds a backup of cluster {found}, not of {wanted}: choose another directory")]
+    #[error(
+        "this directory holds a backup of cluster {found}, not of {wanted}: choose another \
+         directory"
+    )]
     OtherCluster {
         /// The cluster of the backup.
         found: Name,
@@ -103,7 +110,8 @@ pub struct Taken {
     pub base: BaseManifest,
     /// What this run has added to the log's backup.
     pub added: Added,
-    /// Whether the log had a quorum. Without one, nodes that do not respond may hold newer versions.
+    /// Whether the log had a quorum. Without one, nodes that do not respond may hold newer
+    /// versions.
     pub has_quorum: bool,
     /// Where the directory's previous backup is now, if that could not be extended.
     pub earlier: Option<PathBuf>,
@@ -115,7 +123,8 @@ impl Taken {
     }
 }
 
-/// Creates the base if there is none, and backs up the log to its current end. `tell` is called with the progress.
+/// Creates the base if there is none, and backs up the log to its current end. `tell` is called
+/// with the progress.
 pub async fn back_up_database<V: Views + Clone>(
     env: &Env,
     source: Source<V>,
@@ -138,7 +147,8 @@ pub async fn back_up_database<V: Views + Clone>(
     let next = next_in(directory);
     let taken = match attempt(&next).await? {
         Some(taken) => taken,
-        // An interrupted run has left it, and it is outdated, too. Or the views have advanced during the copy.
+        // An interrupted run has left it, and it is outdated, too. Or the views have advanced
+        // during the copy.
         None => {
             at(&next, std::fs::remove_dir_all(&next))?;
             attempt(&next).await?.ok_or(DatabaseError::Unfinished { path: directory.to_owned() })?
@@ -151,10 +161,15 @@ pub async fn back_up_database<V: Views + Clone>(
 pub(super) fn open_base(directory: &Path, cluster: &Name) -> Result<Base, DatabaseError> {
     let base = Base::open(&base_in(directory), cluster)?;
     let found = base.manifest().cluster;
-    if found == *cluster { Ok(base) } else { Err(DatabaseError::OtherCluster { found, wanted: cluster.clone() }) }
+    if found == *cluster {
+        Ok(base)
+    } else {
+        Err(DatabaseError::OtherCluster { found, wanted: cluster.clone() })
+    }
 }
 
-/// Backs up a database whose log has a quorum. None if the directory's backup cannot be extended, and needs a new base.
+/// Backs up a database whose log has a quorum. None if the directory's backup cannot be extended,
+/// and needs a new base.
 async fn back_up_running<V: Views + Clone>(
     env: &Env,
     source: &Source<V>,
@@ -186,11 +201,19 @@ async fn back_up_running<V: Views + Clone>(
             add(&mut tell).await?;
         }
         if base.manifest().unfinished.is_none() && !all_advance(env, views).await {
-            begin_at(env, views, &base, newest_version(env, views, idle).await.ok_or(DatabaseError::NoViews)?).await?;
+            begin_at(
+                env,
+                views,
+                &base,
+                newest_version(env, views, idle).await.ok_or(DatabaseError::NoViews)?,
+            )
+            .await?;
         }
         // Views that lack the version may never reach it.
-        let views =
-            ViewsWith::answering(views, base.manifest().unfinished.map(|copy| copy.at.index).unwrap_or_default());
+        let views = ViewsWith::answering(
+            views,
+            base.manifest().unfinished.map(|copy| copy.at.index).unwrap_or_default(),
+        );
         let missing = held_by_nobody(env, views.clone(), first, idle);
         let begun = Bootstrap::begin(env.clone(), me, views, base.clone(), &EVERYTHING, first);
         let bootstrap = tokio::select! {
@@ -248,7 +271,10 @@ pub fn check(directory: &Path) -> Result<(BaseManifest, Whole, Manifest), Databa
     let torn = |why: String| Err(DatabaseError::Torn { path: path.clone(), why });
     let at = whole.at;
     if log.cluster != base.cluster {
-        return torn(format!("the base is of cluster {}, the log of {}", base.cluster, log.cluster));
+        return torn(format!(
+            "the base is of cluster {}, the log of {}",
+            base.cluster, log.cluster
+        ));
     }
     if log.first > checkpoint.index.next() && !base.without_log {
         return torn(format!(
@@ -262,7 +288,8 @@ pub fn check(directory: &Path) -> Result<(BaseManifest, Whole, Manifest), Databa
     }
     if shared_up_to(&log.epochs, at.epoch).is_none_or(|kept| at.index > kept) {
         return torn(format!(
-            "the base is of version {at}, which the log doesn't contain: the log was recovered or restored since"
+            "the base is of version {at}, which the log doesn't contain: the log was recovered or \
+             restored since"
         ));
     }
     Ok((base, whole, log))

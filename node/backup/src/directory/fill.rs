@@ -1,5 +1,5 @@
-//! Restores the directory of a view from a backup. The view may hold any ranges, independently of the partitioning at the time of
-//! the backup.
+//! Restores the directory of a view from a backup. The view may hold any ranges, independently of
+//! the partitioning at the time of the backup.
 
 use super::base::{self, Piece};
 use super::database::{DatabaseError, base_in, check};
@@ -52,8 +52,8 @@ pub struct Filled {
     pub facts: u64,
 }
 
-/// Fills an empty directory. After an interruption, the directory must be emptied. `report` is called with the number of bytes read,
-/// and the total for the backup.
+/// Fills an empty directory. After an interruption, the directory must be emptied. `report` is
+/// called with the number of bytes read, and the total for the backup.
 pub async fn fill(
     env: &Env,
     backup: &Path,
@@ -98,17 +98,23 @@ pub(crate) async fn fill_store(
         report(done, all);
     }
     let finish = move || {
-        base.oldest.iter().try_for_each(|(database, oldest)| store.of(*database).put_oldest(*oldest))?;
+        base.oldest
+            .iter()
+            .try_for_each(|(database, oldest)| store.of(*database).put_oldest(*oldest))?;
         let lacks_history = base.without_log && detach_from_log(&store, whole.at.index)?;
-        StoreTarget(store).finish_copy(whole.at, if lacks_history { whole.at.index } else { whole.oldest })
+        StoreTarget(store)
+            .finish_copy(whole.at, if lacks_history { whole.at.index } else { whole.oldest })
     };
     env.blocking(finish).await?;
     Ok(Filled { at: whole.at, facts })
 }
 
-/// Writes the part of a piece that the view holds. Returns the number of live facts of its subject space.
+/// Writes the part of a piece that the view holds. Returns the number of live facts of its subject
+/// space.
 fn put(store: &Store, serves: &[Served], piece: Piece) -> Result<u64, StorageError> {
-    let held = |space: Space, point: Point| serves.iter().any(|s| s.space == space && s.range.contains(point));
+    let held = |space: Space, point: Point| {
+        serves.iter().any(|s| s.space == space && s.range.contains(point))
+    };
     match piece {
         Piece::Checkpoint(pieces) => store.put_checkpoint(&pieces).map(|()| 0),
         Piece::Terms(mut terms) => {
@@ -118,7 +124,8 @@ fn put(store: &Store, serves: &[Served], piece: Piece) -> Result<u64, StorageErr
         Piece::Facts(facts) => {
             let mut live = 0;
             let mut orders_of = |(fact, _, deleted): &FactVersion| {
-                let spaces = [Space::Subject, Space::Object].map(|space| held(space, fact.point(space)));
+                let spaces =
+                    [Space::Subject, Space::Object].map(|space| held(space, fact.point(space)));
                 live += u64::from(spaces[0] && deleted.is_none());
                 match spaces {
                     [true, true] => &Order::ALL,
@@ -127,7 +134,8 @@ fn put(store: &Store, serves: &[Served], piece: Piece) -> Result<u64, StorageErr
                     [false, false] => &[],
                 }
             };
-            let placed: Vec<_> = facts.iter().map(|version| (orders_of(version), version)).collect();
+            let placed: Vec<_> =
+                facts.iter().map(|version| (orders_of(version), version)).collect();
             store.ingest(placed.into_iter(), &[])?;
             Ok(live)
         }

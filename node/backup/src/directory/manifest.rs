@@ -9,8 +9,8 @@ use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-/// The newest format that this version reads. It differs from format 1 only in having entries about databases other than `default`,
-/// which earlier releases must not restore.
+/// The newest format that this version reads. It differs from format 1 only in having entries about
+/// databases other than `default`, which earlier releases must not restore.
 pub const FORMAT: u32 = 2;
 
 /// The format of a backup until it has such an entry.
@@ -19,7 +19,8 @@ const FORMAT_OF_DEFAULT: u32 = 1;
 const MANIFEST: &str = "manifest.json";
 const LOCK: &str = "lock";
 
-/// The content of a backup. The file is `{"manifest": {..}, "blake3": ".."}`, with the hash of the manifest's compact JSON.
+/// The content of a backup. The file is `{"manifest": {..}, "blake3": ".."}`, with the hash of the
+/// manifest's compact JSON.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Manifest {
@@ -111,7 +112,13 @@ pub(super) fn at<T>(path: &Path, result: io::Result<T>) -> Result<T, ManifestErr
 impl Manifest {
     /// The manifest of a new backup that begins at an entry.
     pub fn new(cluster: Name, first: LogIndex) -> Manifest {
-        Manifest { format: FORMAT_OF_DEFAULT, cluster, epochs: Vec::new(), first, chunks: Vec::new() }
+        Manifest {
+            format: FORMAT_OF_DEFAULT,
+            cluster,
+            epochs: Vec::new(),
+            first,
+            chunks: Vec::new(),
+        }
     }
 
     /// Reads the manifest of a directory; none if there is none.
@@ -171,12 +178,16 @@ pub(super) fn read_sealed<M: Serialize + DeserializeOwned>(
         Err(e) => return at(&path, Err(e)),
     };
     let damaged = |why: String| ManifestError::Damaged { path: path.clone(), why };
-    let json: serde_json::Value = serde_json::from_str(&text).map_err(|e| damaged(e.to_string()))?;
-    if let Some(found) = json["manifest"]["format"].as_u64().filter(|found| !(1..=u64::from(format)).contains(found)) {
+    let json: serde_json::Value =
+        serde_json::from_str(&text).map_err(|e| damaged(e.to_string()))?;
+    if let Some(found) =
+        json["manifest"]["format"].as_u64().filter(|found| !(1..=u64::from(format)).contains(found))
+    {
         let found = u32::try_from(found).unwrap_or(u32::MAX);
         return Err(ManifestError::UnknownFormat { path, found, known: format });
     }
-    let Sealed { manifest, blake3 } = serde_json::from_value::<Sealed<M>>(json).map_err(|e| damaged(e.to_string()))?;
+    let Sealed { manifest, blake3 } =
+        serde_json::from_value::<Sealed<M>>(json).map_err(|e| damaged(e.to_string()))?;
     if hash(&manifest) != blake3 {
         return Err(damaged("its checksum is wrong".into()));
     }
@@ -184,7 +195,10 @@ pub(super) fn read_sealed<M: Serialize + DeserializeOwned>(
 }
 
 /// Replaces the manifest of a directory, durably. Its files must be durable already.
-pub(super) fn write_sealed<M: Serialize>(directory: &Path, manifest: &M) -> Result<(), ManifestError> {
+pub(super) fn write_sealed<M: Serialize>(
+    directory: &Path,
+    manifest: &M,
+) -> Result<(), ManifestError> {
     let sealed = Sealed { blake3: hash(manifest), manifest };
     let text = serde_json::to_string_pretty(&sealed).expect("our structs serialize");
     sync_directory(directory)?;
@@ -219,10 +233,13 @@ impl Locked {
     /// Locks the directory.
     pub fn take(directory: &Path) -> Result<Locked, ManifestError> {
         let path = directory.join(LOCK);
-        let lock = at(&path, OpenOptions::new().create(true).truncate(false).write(true).open(&path))?;
+        let lock =
+            at(&path, OpenOptions::new().create(true).truncate(false).write(true).open(&path))?;
         match lock.try_lock() {
             Ok(()) => Ok(Locked { _lock: lock }),
-            Err(TryLockError::WouldBlock) => Err(ManifestError::InUse { path: directory.to_owned() }),
+            Err(TryLockError::WouldBlock) => {
+                Err(ManifestError::InUse { path: directory.to_owned() })
+            }
             Err(TryLockError::Error(e)) => at(&path, Err(e)),
         }
     }

@@ -1,9 +1,11 @@
 //! Backs up a database whose log has no quorum, from what views and surviving log nodes hold.
 //!
-//! If a surviving log node has all entries up to the newest version of the views, the result is an ordinary backup. Otherwise it is a
-//! base *without log*: it restores to exactly one version, and cannot be extended.
+//! If a surviving log node has all entries up to the newest version of the views, the result is an
+//! ordinary backup. Otherwise it is a base *without log*: it restores to exactly one version, and
+//! cannot be extended.
 //!
-//! A directory whose backup cannot be extended gets a new one. The old one may be the only copy of earlier versions, so it is kept:
+//! A directory whose backup cannot be extended gets a new one. The old one may be the only copy of
+//! earlier versions, so it is kept:
 //!
 //! ```text
 //! next/          the new backup, until it is complete
@@ -48,16 +50,21 @@ pub async fn back_up_survivors<V: Views + Clone>(
     let base = open_base(directory, &source.cluster)?;
     let log_of_views = check_log_of_views(env, source, directory).await?;
     let views = ViewsWith::data(&source.views, LogIndex(0));
-    let (newest, survivor) = futures::join!(newest_version(env, &views, source.idle), survivor(env, &source.log));
+    let (newest, survivor) =
+        futures::join!(newest_version(env, &views, source.idle), survivor(env, &source.log));
     if base.manifest().whole.is_none() {
         copy_base(env, source, &base, newest.ok_or(DatabaseError::NoViews)?).await?;
     }
     let mut added = Added::default();
     if let Some(log) = survivor.filter(|_| !base.manifest().without_log) {
         let from = base.manifest().checkpoint.map(|checkpoint| checkpoint.index.next());
-        match back_up(env, &log, &source.cluster, &log_in(directory), from, source.idle, |_| {}).await {
+        match back_up(env, &log, &source.cluster, &log_in(directory), from, source.idle, |_| {})
+            .await
+        {
             Ok(more) => added = more,
-            Err(error @ (BackupError::Manifest(_) | BackupError::OtherLog(_))) => return Err(error.into()),
+            Err(error @ (BackupError::Manifest(_) | BackupError::OtherLog(_))) => {
+                return Err(error.into());
+            }
             Err(why) => tracing::warn!("the surviving log node cannot extend the backup: {why}"),
         }
     } else if newest.is_none() {
@@ -65,7 +72,9 @@ pub async fn back_up_survivors<V: Views + Clone>(
     }
     let end = match check(directory) {
         Ok((_, _, log)) => Some(log.end_version()),
-        Err(DatabaseError::Manifest(error)) if !matches!(error, NoBackup { .. }) => return Err(error.into()),
+        Err(DatabaseError::Manifest(error)) if !matches!(error, NoBackup { .. }) => {
+            return Err(error.into());
+        }
         // The log's backup does not reach the base.
         Err(_) => None,
     };
@@ -81,7 +90,8 @@ pub async fn back_up_survivors<V: Views + Clone>(
     Ok(Some(Taken { added, has_quorum: false, ..Taken::of(&base) }))
 }
 
-/// The log that the views have followed, if they know it. Fails if the directory has a backup of another one.
+/// The log that the views have followed, if they know it. Fails if the directory has a backup of
+/// another one.
 async fn check_log_of_views<V>(
     env: &Env,
     source: &Source<V>,
@@ -89,11 +99,16 @@ async fn check_log_of_views<V>(
 ) -> Result<Option<LogIdentity>, DatabaseError> {
     let (peers, nodes) = source.log.network();
     let answers = view::places(env, peers, nodes, env.now() + ANSWER_WITHIN).await;
-    let logs: Vec<LogIdentity> =
-        answers.iter().flat_map(|(_, views)| views).flatten().filter_map(|view| view.place?.log).collect();
+    let logs: Vec<LogIdentity> = answers
+        .iter()
+        .flat_map(|(_, views)| views)
+        .flatten()
+        .filter_map(|view| view.place?.log)
+        .collect();
     match (place::log_of(&log_in(directory))?, logs.first()) {
         (Some(saved), Some(found)) if !logs.contains(&saved) => {
-            let why = format!("the backup is of log {saved}, and the views have followed log {found}");
+            let why =
+                format!("the backup is of log {saved}, and the views have followed log {found}");
             Err(BackupError::OtherLog(CallError::never(Code::WrongEpoch, why)).into())
         }
         (saved, found) => Ok(saved.or(found.copied())),
@@ -143,7 +158,8 @@ fn end_without_log(base: &Base, directory: &Path, place: Place) -> Result<(), Da
     Ok(())
 }
 
-/// Makes the complete backup in [`next_in`] the one of a directory. Returns where the old one is. It continues after an interruption.
+/// Makes the complete backup in [`next_in`] the one of a directory. Returns where the old one is.
+/// It continues after an interruption.
 pub fn replace_by_next(directory: &Path) -> Result<PathBuf, DatabaseError> {
     let (next, earlier) = (next_in(directory), next_in(directory).join(EARLIER));
     // From here on, `is_replacing` is true.

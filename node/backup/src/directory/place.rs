@@ -1,7 +1,8 @@
-//! `place.json`: the last entry of a log's backup, which the log must have for the backup to be continued.
+//! `place.json`: the last entry of a log's backup, which the log must have for the backup to be
+//! continued.
 //!
-//! It is written after the manifest. Older releases do not write it, and an interrupted run leaves it behind: then the backup's
-//! last entry with data is the proof.
+//! It is written after the manifest. Older releases do not write it, and an interrupted run leaves
+//! it behind: then the backup's last entry with data is the proof.
 
 use super::chunk;
 use super::manifest::{Manifest, ManifestError, at};
@@ -24,7 +25,8 @@ pub fn of(directory: &Path, manifest: &Manifest) -> Result<Option<Place>, Manife
     let damaged = |why| ManifestError::Damaged { path: directory.join(&record.file), why };
     let entries = chunk::read(directory, record).map_err(damaged)?;
     let indexes = (record.first.0..).map(LogIndex);
-    let proposed = indexes.zip(&entries).filter_map(|(index, entry)| Proposed::of(index, entry)).last();
+    let proposed =
+        indexes.zip(&entries).filter_map(|(index, entry)| Proposed::of(index, entry)).last();
     Ok(Some(Place { log: saved.and_then(|saved| saved.log), proposed, ..Place::of(version) }))
 }
 
@@ -47,7 +49,10 @@ fn load(directory: &Path) -> Result<Option<Place>, ManifestError> {
         read => at(&path, read)?,
     };
     let invalid = |e| {
-        io::Error::new(io::ErrorKind::InvalidData, format!("{e}: remove this file, the backup is whole without it"))
+        io::Error::new(
+            io::ErrorKind::InvalidData,
+            format!("{e}: remove this file, the backup is whole without it"),
+        )
     };
     at(&path, serde_json::from_slice(&text).map_err(invalid))
 }

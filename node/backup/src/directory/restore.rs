@@ -27,7 +27,8 @@ use std::path::Path;
 
 type Result<T> = std::result::Result<T, ContinuousError>;
 
-/// A complete backup of a database in a directory. It is displayed as the versions that it can restore.
+/// A complete backup of a database in a directory. It is displayed as the versions that it can
+/// restore.
 pub struct DirectoryBackup {
     path: String,
     base: BaseManifest,
@@ -47,7 +48,11 @@ impl DirectoryBackup {
         let (base, whole, log) = check(Path::new(path)).map_err(not_restorable)?;
         if let Some(wanted) = cluster.filter(|wanted| **wanted != base.cluster) {
             let url = path.to_owned();
-            return Err(ContinuousError::OtherCluster { url, found: base.cluster, wanted: wanted.clone() });
+            return Err(ContinuousError::OtherCluster {
+                url,
+                found: base.cluster,
+                wanted: wanted.clone(),
+            });
         }
         Ok(DirectoryBackup { path: path.to_owned(), base, oldest: whole.at, log })
     }
@@ -60,22 +65,31 @@ impl DirectoryBackup {
         self.log.end_version()
     }
 
-    pub(crate) async fn choose_version(&self, env: &Env, goal: Goal, consent: Consent) -> Result<Version> {
+    pub(crate) async fn choose_version(
+        &self,
+        env: &Env,
+        goal: Goal,
+        consent: Consent,
+    ) -> Result<Version> {
         let newest = self.newest();
         let path = &self.path;
         let version = match goal {
             Goal::Latest => newest,
             Goal::Index(epoch, index) => Version { epoch: epoch.unwrap_or(newest.epoch), index },
             Goal::Time(_) => {
-                let why =
-                    format!("only a continuous backup is restored by time: give --to a version. {path} has {self}");
+                let why = format!(
+                    "only a continuous backup is restored by time: give --to a version. {path} \
+                     has {self}"
+                );
                 return Err(not_restorable(why));
             }
         };
 
         let is_in_history = shared_up_to(&self.log.epochs, version.epoch) >= Some(version.index);
         if !is_in_history || !(self.oldest.index..=newest.index).contains(&version.index) {
-            return Err(not_restorable(format!("version {version} cannot be restored from {path}. It has {self}")));
+            return Err(not_restorable(format!(
+                "version {version} cannot be restored from {path}. It has {self}"
+            )));
         }
 
         let skipped = self.skipped_epoch(env, version.index).await;
@@ -115,19 +129,29 @@ impl DirectoryBackup {
         progress: &Progress,
     ) -> Result<Restored> {
         let bytes_up_to = |index: LogIndex| -> u64 {
-            self.log.chunks.iter().take_while(|record| record.first <= index).map(|record| record.bytes).sum()
+            self.log
+                .chunks
+                .iter()
+                .take_while(|record| record.first <= index)
+                .map(|record| record.bytes)
+                .sum()
         };
         let total_bytes = bytes_up_to(to);
         let report = |index| progress.set(bytes_up_to(index), total_bytes);
 
         let directory = log_in(Path::new(&self.path));
-        write_log(env, &directory, Some(to), target, relation, report).await.map_err(|error| match error {
-            RestoreError::Store(error) => error.into(),
-            RestoreError::Damaged { file, why, before } if before < self.oldest.index => not_restorable(format!(
-                "{}: {why}. The database can't be restored without this file: use another backup",
-                file.display()
-            )),
-            error => not_restorable(error),
+        write_log(env, &directory, Some(to), target, relation, report).await.map_err(|error| {
+            match error {
+                RestoreError::Store(error) => error.into(),
+                RestoreError::Damaged { file, why, before } if before < self.oldest.index => {
+                    not_restorable(format!(
+                        "{}: {why}. The database can't be restored without this file: use another \
+                         backup",
+                        file.display()
+                    ))
+                }
+                error => not_restorable(error),
+            }
         })
     }
 
@@ -137,21 +161,32 @@ impl DirectoryBackup {
             return Err(other_log(&self.path));
         }
 
-        let needs_log_after = self.base.checkpoint.filter(|_| !self.base.without_log).unwrap_or(self.oldest).index;
-        let shared = shared_up_to(&history.epochs, self.oldest.epoch).map(|shared| shared.min(*end));
+        let needs_log_after =
+            self.base.checkpoint.filter(|_| !self.base.without_log).unwrap_or(self.oldest).index;
+        let shared =
+            shared_up_to(&history.epochs, self.oldest.epoch).map(|shared| shared.min(*end));
         Ok(history.first <= needs_log_after.next() && Some(self.oldest.index) <= shared)
     }
 
-    pub(crate) async fn restore_view(&self, env: &Env, view: &ViewOptions, progress: &Progress) -> Result<()> {
+    pub(crate) async fn restore_view(
+        &self,
+        env: &Env,
+        view: &ViewOptions,
+        progress: &Progress,
+    ) -> Result<()> {
         let target = ViewTarget::of(view);
         let store = target.open(env).await?;
         // With this mark, the next attempt discards what an interrupted one has written.
         store.begin_rollback();
 
-        self.fill(env, &target.serves, store, |done_bytes, total_bytes| progress.set(done_bytes, total_bytes)).await
+        self.fill(env, &target.serves, store, |done_bytes, total_bytes| {
+            progress.set(done_bytes, total_bytes)
+        })
+        .await
     }
 
-    /// Fills an empty store from the base. `report` is called with the number of bytes read, and the total.
+    /// Fills an empty store from the base. `report` is called with the number of bytes read, and
+    /// the total.
     pub(crate) async fn fill(
         &self,
         env: &Env,
@@ -170,7 +205,8 @@ impl DirectoryBackup {
     pub(crate) fn stretches(&self, env: &Env, from: LogIndex, last: LogIndex) -> Stretches {
         let directory = log_in(Path::new(&self.path));
         let read = move |record: &ChunkRecord| {
-            let damaged = |why| not_restorable(format!("{}: {why}", directory.join(&record.file).display()));
+            let damaged =
+                |why| not_restorable(format!("{}: {why}", directory.join(&record.file).display()));
             let mut entries = chunk::read(&directory, record).map_err(damaged)?;
             let first = record.first.max(from);
             entries.truncate((record.last.min(last).0 + 1 - record.first.0) as usize);

@@ -31,7 +31,9 @@ pub enum RestoreError {
     #[error("can't write the log: {0}")]
     Store(#[from] StoreError),
     /// The directory is not empty.
-    #[error("the log directory is not empty (it holds {file}): choose another one, or move it away")]
+    #[error(
+        "the log directory is not empty (it holds {file}): choose another one, or move it away"
+    )]
     NotEmpty {
         /// One of its files.
         file: String,
@@ -62,8 +64,8 @@ pub enum RestoreError {
     },
 }
 
-/// Writes the entries up to `to`, by default all, to an empty disk. `report` is called with the progress. After an interruption the disk
-/// must be emptied.
+/// Writes the entries up to `to`, by default all, to an empty disk. `report` is called with the
+/// progress. After an interruption the disk must be emptied.
 pub async fn restore(
     env: &Env,
     directory: &Path,
@@ -86,9 +88,13 @@ pub(super) async fn write_log(
     mut report: impl FnMut(LogIndex),
 ) -> Result<Restored, RestoreError> {
     let NewLog { disk, options, node, body } = target;
-    let manifest = Manifest::load(directory)?.ok_or_else(|| ManifestError::NoBackup { path: directory.to_owned() })?;
+    let manifest = Manifest::load(directory)?
+        .ok_or_else(|| ManifestError::NoBackup { path: directory.to_owned() })?;
     if manifest.cluster != options.cluster {
-        return Err(RestoreError::OtherCluster { found: manifest.cluster, wanted: options.cluster });
+        return Err(RestoreError::OtherCluster {
+            found: manifest.cluster,
+            wanted: options.cluster,
+        });
     }
     let (first, last) = (manifest.first, manifest.end());
     let to = to.unwrap_or(last);
@@ -101,7 +107,9 @@ pub(super) async fn write_log(
     let epochs = manifest.epochs.iter().filter(|began| began.kept < to).copied().collect();
     let identity = relation.identity(place::log_of(directory)?, epoch);
     let settle = disk.clone();
-    let mut log = env.blocking(move || RestoredLog::create(disk, options, first, epochs, identity, new_epoch)).await?;
+    let mut log = env
+        .blocking(move || RestoredLog::create(disk, options, first, epochs, identity, new_epoch))
+        .await?;
     for record in manifest.chunks.iter().filter(|chunk| chunk.first <= to) {
         let (from, of) = (directory.to_owned(), record.clone());
         let read = env.blocking(move || chunk::read(&from, &of)).await;

@@ -1,7 +1,8 @@
-//! Begins the base of a backup from views that may not advance: the log has no quorum, or they cannot apply an entry.
+//! Begins the base of a backup from views that may not advance: the log has no quorum, or they
+//! cannot apply an entry.
 //!
-//! An ordinary copy takes the version of any view, and waits until the others reach it. Here the version is the newest that every range
-//! has already.
+//! An ordinary copy takes the version of any view, and waits until the others reach it. Here the
+//! version is the newest that every range has already.
 
 use super::base::{Base, EVERYTHING};
 use super::database::DatabaseError;
@@ -34,8 +35,8 @@ const PAUSE: Duration = Duration::from_millis(200);
 pub struct ViewsWith<V> {
     views: V,
     index: LogIndex,
-    /// Whether views count that were restarted, and find no log to catch up with. They report that they bootstrap, but answer for the
-    /// versions that they have.
+    /// Whether views count that were restarted, and find no log to catch up with. They report that
+    /// they bootstrap, but answer for the versions that they have.
     takes_restarted: bool,
 }
 
@@ -55,7 +56,10 @@ impl<V: Views> Views for ViewsWith<V> {
     fn table(&self) -> Arc<[View]> {
         let mut table = self.views.table().to_vec();
         table.retain(|view| view.status.applied >= self.index.max(LogIndex(1)));
-        for view in table.iter_mut().filter(|view| self.takes_restarted && view.status.state == ViewState::Booting) {
+        for view in table
+            .iter_mut()
+            .filter(|view| self.takes_restarted && view.status.state == ViewState::Booting)
+        {
             Arc::make_mut(&mut view.status).state = ViewState::Draining;
         }
         table.into()
@@ -65,12 +69,19 @@ impl<V: Views> Views for ViewsWith<V> {
         self.views.changed()
     }
 
-    fn call_encoded(&self, view: &View, asking: Asking, request: Encoded, deadline: Instant) -> EncodedReplies {
+    fn call_encoded(
+        &self,
+        view: &View,
+        asking: Asking,
+        request: Encoded,
+        deadline: Instant,
+    ) -> EncodedReplies {
         self.views.call_encoded(view, asking, request, deadline)
     }
 }
 
-/// Whether views that apply entries hold all facts and terms. Waits until they do, or all views have reported.
+/// Whether views that apply entries hold all facts and terms. Waits until they do, or all views
+/// have reported.
 pub async fn all_advance(env: &Env, views: &impl Views) -> bool {
     let until = env.now() + REPORTED_WITHIN;
     loop {
@@ -86,7 +97,8 @@ pub async fn all_advance(env: &Env, views: &impl Views) -> bool {
     }
 }
 
-/// The newest version at which views hold all facts and terms; none if they hold none within `idle`.
+/// The newest version at which views hold all facts and terms; none if they hold none within
+/// `idle`.
 pub async fn newest_version(env: &Env, views: &impl Views, idle: Duration) -> Option<Version> {
     let give_up = env.now() + idle;
     env.sleep(REPORTED_WITHIN.min(idle)).await;
@@ -110,14 +122,20 @@ fn version_of(view: &View) -> Option<Version> {
 
 fn holding(views: &[View], at: Version) -> Vec<View> {
     let holds = |view: &&View| {
-        view.status.epoch == Some(at.epoch) && (view.status.oldest..=view.status.applied).contains(&at.index)
+        view.status.epoch == Some(at.epoch)
+            && (view.status.oldest..=view.status.applied).contains(&at.index)
     };
     views.iter().filter(holds).cloned().collect()
 }
 
-/// Copies a verdict checkpoint into a new base, and notes that the rest is to be copied at a version. If the views advance after all,
-/// the version may become a later one.
-pub async fn begin_at(env: &Env, views: &impl Views, base: &Base, at: Version) -> Result<(), DatabaseError> {
+/// Copies a verdict checkpoint into a new base, and notes that the rest is to be copied at a
+/// version. If the views advance after all, the version may become a later one.
+pub async fn begin_at(
+    env: &Env,
+    views: &impl Views,
+    base: &Base,
+    at: Version,
+) -> Result<(), DatabaseError> {
     let holders = holding(&usable(&views.table(), LogIndex(0)), at);
     // A view that is ahead may have a checkpoint that other ranges never reach.
     let mut sources: Vec<&View> = holders.iter().collect();
@@ -125,7 +143,10 @@ pub async fn begin_at(env: &Env, views: &impl Views, base: &Base, at: Version) -
     for source in sources {
         let mut saved = views.call(source, Asking::Copy, ViewSave, env.now() + SAVE_WITHIN);
         if let Ok(Some(Err(why))) = env.timeout(SAVE_WITHIN, saved.next()).await {
-            tracing::info!("{} writes no verdict checkpoint, so an older one is copied: {why}", source.node);
+            tracing::info!(
+                "{} writes no verdict checkpoint, so an older one is copied: {why}",
+                source.node
+            );
         }
         let checkpoint = match take_checkpoint(env, views, source, base).await? {
             Ok(checkpoint) => checkpoint,
@@ -139,7 +160,10 @@ pub async fn begin_at(env: &Env, views: &impl Views, base: &Base, at: Version) -
             // The recovery may have given up entries that the checkpoint is made from.
             return Box::pin(begin_at(env, views, base, now)).await;
         }
-        let Some(at) = now.filter(|now| now.epoch == at.epoch && now.index >= checkpoint.index) else { continue };
+        let Some(at) = now.filter(|now| now.epoch == at.epoch && now.index >= checkpoint.index)
+        else {
+            continue;
+        };
         let ranges = EVERYTHING.iter().filter_map(|served| parts(*served, &holders)).flatten();
         return Ok(base.save_unfinished_copy(&Unfinished::new(at, ranges))?);
     }
@@ -173,7 +197,8 @@ mod tests {
     impl Views for Recovered {
         fn table(&self) -> Arc<[View]> {
             let Version { epoch, index } = self.version();
-            let mut view = view("a", &[(Space::Subject, Range::ALL), (Space::Term, Range::ALL)], index.0);
+            let mut view =
+                view("a", &[(Space::Subject, Range::ALL), (Space::Term, Range::ALL)], index.0);
             view.set(|status| (status.epoch, status.checkpoint) = (Some(epoch), index));
             Arc::new([view])
         }
@@ -182,7 +207,13 @@ mod tests {
             Box::pin(std::future::pending())
         }
 
-        fn call_encoded(&self, _: &View, _: Asking, request: Encoded, _: Instant) -> EncodedReplies {
+        fn call_encoded(
+            &self,
+            _: &View,
+            _: Asking,
+            request: Encoded,
+            _: Instant,
+        ) -> EncodedReplies {
             if request.kind != beam_wire::message::Kind::ViewCheckpoint {
                 return futures::stream::empty().boxed();
             }
@@ -197,7 +228,9 @@ mod tests {
     fn a_checkpoint_is_taken_again_after_a_recovery() {
         let (views, directory) = (Recovered::default(), tempfile::tempdir().unwrap());
         let base = Base::open(directory.path(), &Name::new("test").unwrap()).unwrap();
-        SimWorld::run(1, async |world| begin_at(&world.env("a"), &views, &base, views.version()).await.unwrap());
+        SimWorld::run(1, async |world| {
+            begin_at(&world.env("a"), &views, &base, views.version()).await.unwrap()
+        });
         assert_eq!(base.manifest().unfinished.unwrap().at.epoch, Epoch(9));
         assert_eq!(*views.sent.lock().unwrap(), [Epoch(1), Epoch(9)]);
     }

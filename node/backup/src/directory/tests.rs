@@ -36,7 +36,10 @@ fn entry(index: u64) -> Entry {
         0 | 1 | 7 => Entry::Skip,
         _ => {
             let origin = Origin { node: name("log-va"), boot: 1, sequence: index };
-            Entry::Data { origin, body: format!("body {index} {}", "x".repeat(index as usize % 50)).into() }
+            Entry::Data {
+                origin,
+                body: format!("body {index} {}", "x".repeat(index as usize % 50)).into(),
+            }
         }
     }
 }
@@ -69,7 +72,14 @@ async fn restored(backup: &Path, to: Option<u64>, log: &Path) -> Result<Restored
     let node = LogNode { node: name("log-va"), datacenter: name("va") };
     let disk = Arc::new(Directory::open(log).unwrap());
     let body = |epoch, kept| format!("begin {epoch} {kept}").into();
-    restore(&env(), backup, to.map(LogIndex), NewLog { disk, options: options(), node, body }, |_| {}).await
+    restore(
+        &env(),
+        backup,
+        to.map(LogIndex),
+        NewLog { disk, options: options(), node, body },
+        |_| {},
+    )
+    .await
 }
 
 #[tokio::test]
@@ -82,7 +92,10 @@ async fn a_backup_is_restored_to_every_index() {
         assert_eq!((made.first, made.kept), (LogIndex(0), LogIndex(to)));
         assert!(made.epoch > Epoch(500 + (1 << 20)));
         let env = env();
-        let mut store = LogStore::open(&env, Arc::new(Directory::open(log.path()).unwrap()), options()).await.unwrap();
+        let mut store =
+            LogStore::open(&env, Arc::new(Directory::open(log.path()).unwrap()), options())
+                .await
+                .unwrap();
         let read = store.read(0, to, usize::MAX).await.unwrap();
         assert_eq!(
             read.into_iter().map(|(_, entry)| entry).collect::<Vec<_>>(),
@@ -99,13 +112,17 @@ async fn a_backup_is_restored_to_every_index() {
             .collect();
         let expected = if to >= 10 { vec![10, to + 1] } else { vec![to + 1] };
         assert_eq!(began, expected, "epochs begin where they began");
-        assert_eq!((store.epoch(), store.state().committed.map(|id| id.index)), (Some(made.epoch), Some(to + 2)));
+        assert_eq!(
+            (store.epoch(), store.state().committed.map(|id| id.index)),
+            (Some(made.epoch), Some(to + 2))
+        );
         store.close().await.unwrap();
         env.tasks().kill();
     }
     for (to, why) in [(1, "no data up to entry 1"), (31, "entries 0 to 30")] {
         let log = tempfile::tempdir().unwrap();
-        let refused = restored(directory.path(), Some(to), log.path()).await.unwrap_err().to_string();
+        let refused =
+            restored(directory.path(), Some(to), log.path()).await.unwrap_err().to_string();
         assert!(refused.contains(why), "{refused}");
     }
 }
@@ -116,7 +133,9 @@ async fn a_truncated_log_keeps_its_indexes_when_restored() {
     backup(directory.path(), 12, 20, 3);
     restored(directory.path(), None, log.path()).await.unwrap();
     let env = env();
-    let store = LogStore::open(&env, Arc::new(Directory::open(log.path()).unwrap()), options()).await.unwrap();
+    let store = LogStore::open(&env, Arc::new(Directory::open(log.path()).unwrap()), options())
+        .await
+        .unwrap();
     assert_eq!((store.state().first, store.state().last.map(|id| id.index)), (12, Some(22)));
     assert_eq!(store.read(12, 12, 0).await.unwrap(), [(12, entry(12))]);
     assert_eq!(store.machine().course.epochs.len(), 2, "an epoch that began before is known");
@@ -146,7 +165,8 @@ async fn an_interrupted_backup_continues() {
             if chance.random_bool(0.6) {
                 writer.finish().unwrap();
             } else {
-                // What a kill leaves: a chunk that no manifest names, half of another, half of a manifest.
+                // What a kill leaves: a chunk that no manifest names, half of another, half of a
+                // manifest.
                 let unlisted = format!("log-{next:020}-{until:020}.zst");
                 fs::write(directory.path().join(unlisted), "torn").unwrap();
                 fs::write(directory.path().join("manifest.json.new"), "{\"manif").unwrap();
@@ -162,7 +182,9 @@ async fn an_interrupted_backup_continues() {
         let log = tempfile::tempdir().unwrap();
         assert_eq!(restored(directory.path(), None, log.path()).await.unwrap().kept, LogIndex(40));
         let chunks = fs::read_dir(directory.path()).unwrap();
-        let chunks = chunks.filter(|e| is_chunk_name(&e.as_ref().unwrap().file_name().to_string_lossy())).count();
+        let chunks = chunks
+            .filter(|e| is_chunk_name(&e.as_ref().unwrap().file_name().to_string_lossy()))
+            .count();
         assert_eq!(chunks, files_before.len(), "nothing that is not listed is left");
     }
 }
@@ -181,7 +203,8 @@ async fn damage_is_named_and_never_restored() {
     backup(directory.path(), 0, 30, 10);
     let clean = verify(&env(), directory.path(), |_, _| {}).await.unwrap();
     assert_eq!((clean.damage.len(), clean.manifest.last()), (0, Some(LogIndex(30))));
-    let mut paths: Vec<_> = fs::read_dir(directory.path()).unwrap().map(|e| e.unwrap().path()).collect();
+    let mut paths: Vec<_> =
+        fs::read_dir(directory.path()).unwrap().map(|e| e.unwrap().path()).collect();
     paths.retain(|path| path.file_name().unwrap() != "lock");
     for path in paths {
         let whole = fs::read(&path).unwrap();
@@ -195,7 +218,11 @@ async fn damage_is_named_and_never_restored() {
                 Err(e) => assert!(is_manifest, "byte {at} of {path:?}: {e}"),
                 Ok(found) => {
                     let file = path.file_name().unwrap().to_string_lossy();
-                    assert_eq!(found.damage.iter().map(|d| &d.file).collect::<Vec<_>>(), [&*file], "byte {at}");
+                    assert_eq!(
+                        found.damage.iter().map(|d| &d.file).collect::<Vec<_>>(),
+                        [&*file],
+                        "byte {at}"
+                    );
                 }
             }
         }

@@ -30,15 +30,25 @@ pub struct Damage {
 }
 
 /// Reads every chunk. `tell` is called with the number of bytes read, and the total.
-pub async fn verify(env: &Env, directory: &Path, mut tell: impl FnMut(u64, u64)) -> Result<Verified, ManifestError> {
-    let manifest = Manifest::load(directory)?.ok_or_else(|| ManifestError::NoBackup { path: directory.to_owned() })?;
+pub async fn verify(
+    env: &Env,
+    directory: &Path,
+    mut tell: impl FnMut(u64, u64),
+) -> Result<Verified, ManifestError> {
+    let manifest = Manifest::load(directory)?
+        .ok_or_else(|| ManifestError::NoBackup { path: directory.to_owned() })?;
     let all: u64 = manifest.chunks.iter().map(|chunk| chunk.bytes).sum();
     let (mut read, mut damage) = (0, Vec::new());
     for record in &manifest.chunks {
         let (directory, of) = (directory.to_owned(), record.clone());
         let found = env.blocking(move || chunk::read(&directory, &of).map(drop)).await;
         if let Err(why) = found {
-            damage.push(Damage { file: record.file.clone(), first: record.first, last: record.last, why });
+            damage.push(Damage {
+                file: record.file.clone(),
+                first: record.first,
+                last: record.last,
+                why,
+            });
         }
         read += record.bytes;
         tell(read, all);

@@ -13,7 +13,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// The manifest is written after this many chunks, so that an interrupted backup repeats no more than these.
+/// The manifest is written after this many chunks, so that an interrupted backup repeats no more
+/// than these.
 const CHUNKS_UNLISTED_MAX: usize = 8;
 
 /// Why a backup can't be extended.
@@ -32,7 +33,10 @@ pub enum BackupError {
         why: Option<CallError>,
     },
     /// The directory has a backup of another cluster.
-    #[error("this directory holds a backup of cluster {found}, not of {wanted}: choose another directory")]
+    #[error(
+        "this directory holds a backup of cluster {found}, not of {wanted}: choose another \
+         directory"
+    )]
     OtherCluster {
         /// The cluster of the backup.
         found: Name,
@@ -41,8 +45,9 @@ pub enum BackupError {
     },
     /// The log was truncated beyond the end of the backup.
     #[error(
-        "the backup ends before entry {next}, but the log begins at {first}: the entries between were truncated before they \
-         were backed up. Keep this backup, start another in an empty directory, and back up more often"
+        "the backup ends before entry {next}, but the log begins at {first}: the entries between \
+         were truncated before they were backed up. Keep this backup, start another in an empty \
+         directory, and back up more often"
     )]
     Gap {
         /// The next entry that the backup needs.
@@ -52,8 +57,9 @@ pub enum BackupError {
     },
     /// The backup has entries that the log has lost.
     #[error(
-        "the backup has entries up to {last} of epoch {ours}, but the log was recovered or restored since: its epoch {epoch} \
-         kept only those up to {kept}. Keep this backup, and start another in an empty directory"
+        "the backup has entries up to {last} of epoch {ours}, but the log was recovered or \
+         restored since: its epoch {epoch} kept only those up to {kept}. Keep this backup, and \
+         start another in an empty directory"
     )]
     LeftBehind {
         /// The backup's newest entry.
@@ -66,12 +72,15 @@ pub enum BackupError {
         kept: LogIndex,
     },
     /// The log does not have the backup's last entry.
-    #[error("the log does not continue this backup: {0}. Keep this backup, and start another in an empty directory")]
+    #[error(
+        "the log does not continue this backup: {0}. Keep this backup, and start another in an \
+         empty directory"
+    )]
     OtherLog(CallError),
     /// The backup belongs to another history of the log.
     #[error(
-        "the backup is of epoch {ours}, from which the log's epoch {epoch} doesn't descend: start another backup in an empty \
-         directory"
+        "the backup is of epoch {ours}, from which the log's epoch {epoch} doesn't descend: start \
+         another backup in an empty directory"
     )]
     OtherLife {
         /// The epoch of the backup.
@@ -110,8 +119,9 @@ impl Added {
     }
 }
 
-/// Adds all committed entries. A new backup has everything from entry `from` on, by default from the first one of the log. `idle` is how long log nodes
-/// may take to respond; `tell` is called with the progress.
+/// Adds all committed entries. A new backup has everything from entry `from` on, by default from
+/// the first one of the log. `idle` is how long log nodes may take to respond; `tell` is called
+/// with the progress.
 pub async fn back_up(
     env: &Env,
     log: &RemoteLog,
@@ -134,7 +144,8 @@ pub async fn back_up(
             return Err(BackupError::Gap { next: from.unwrap_or_default(), first });
         }
         None => {
-            // If possible with the entry before: there may be no later one, and a log has at least one entry.
+            // If possible with the entry before: there may be no later one, and a log has at least
+            // one entry.
             let begin = from.map_or(first, |from| LogIndex(from.0.saturating_sub(1)).max(first));
             Writer::open(directory, Manifest::new(cluster.clone(), begin), epochs)?
         }
@@ -145,14 +156,19 @@ pub async fn back_up(
     };
     loop {
         let next = env.timeout(idle, reader.next()).await;
-        let Ok(next) = next else { return Err(BackupError::Silent { why: reader.last_error().cloned() }) };
+        let Ok(next) = next else {
+            return Err(BackupError::Silent { why: reader.last_error().cloned() });
+        };
         let entries = match next {
             Ok(Some(entries)) => entries,
             Ok(None) => break,
             // Truncated since the first entry was determined.
             Err(e) if e.code == Code::Discarded => {
                 let next = writer.next();
-                return Err(BackupError::Gap { next, first: self::first(env, log, idle).await.unwrap_or(next) });
+                return Err(BackupError::Gap {
+                    next,
+                    first: self::first(env, log, idle).await.unwrap_or(next),
+                });
             }
             Err(e) if e.code == Code::WrongEpoch => return Err(BackupError::OtherLog(e)),
             Err(e) => return Err(e.into()),
@@ -190,10 +206,15 @@ async fn written<T: Send + 'static>(
 }
 
 /// The first entry that all responding log nodes have.
-pub(crate) async fn first(env: &Env, log: &RemoteLog, idle: Duration) -> Result<LogIndex, BackupError> {
+pub(crate) async fn first(
+    env: &Env,
+    log: &RemoteLog,
+    idle: Duration,
+) -> Result<LogIndex, BackupError> {
     let deadline = env.now() + idle;
     let nodes = log.nodes();
-    let asked = futures::future::join_all(nodes.iter().map(|node| log.info(&node.node, deadline))).await;
+    let asked =
+        futures::future::join_all(nodes.iter().map(|node| log.info(&node.node, deadline))).await;
     let mut last = CallError::later(Code::Unavailable, 500, "DNS names no log node");
     let mut first = None;
     for answer in asked {
@@ -216,13 +237,18 @@ fn goes_on(
     first: LogIndex,
 ) -> Result<(), BackupError> {
     if manifest.cluster != *cluster {
-        return Err(BackupError::OtherCluster { found: manifest.cluster.clone(), wanted: cluster.clone() });
+        return Err(BackupError::OtherCluster {
+            found: manifest.cluster.clone(),
+            wanted: cluster.clone(),
+        });
     }
     let ours = manifest.epoch();
     let last = manifest.last().unwrap_or_default();
     match shared_up_to(epochs, ours) {
         None => return Err(BackupError::OtherLife { ours, epoch }),
-        Some(kept) if last > kept => return Err(BackupError::LeftBehind { last, ours, epoch, kept }),
+        Some(kept) if last > kept => {
+            return Err(BackupError::LeftBehind { last, ours, epoch, kept });
+        }
         Some(_) => {}
     }
     let next = manifest.next();
@@ -243,17 +269,31 @@ pub struct Writer {
 
 impl Writer {
     /// Opens a backup, and removes chunks that the manifest doesn't list.
-    pub fn open(directory: &Path, manifest: Manifest, epochs: Vec<EpochStart>) -> Result<Writer, ManifestError> {
+    pub fn open(
+        directory: &Path,
+        manifest: Manifest,
+        epochs: Vec<EpochStart>,
+    ) -> Result<Writer, ManifestError> {
         for entry in at(directory, fs::read_dir(directory))? {
             let entry = at(directory, entry)?;
             let name = entry.file_name().to_string_lossy().into_owned();
-            if chunk::is_chunk_name(&name) && !manifest.chunks.iter().any(|chunk| chunk.file == name) {
+            if chunk::is_chunk_name(&name)
+                && !manifest.chunks.iter().any(|chunk| chunk.file == name)
+            {
                 at(&entry.path(), fs::remove_file(entry.path()))?;
             }
         }
         let added = Added { last: manifest.last(), ..Added::default() };
         let directory = directory.to_owned();
-        Ok(Writer { directory, manifest, epochs, added, waiting: Vec::new(), waiting_bytes: 0, unlisted: 0 })
+        Ok(Writer {
+            directory,
+            manifest,
+            epochs,
+            added,
+            waiting: Vec::new(),
+            waiting_bytes: 0,
+            unlisted: 0,
+        })
     }
 
     /// The index of the next entry.
@@ -290,7 +330,8 @@ impl Writer {
     fn save(&mut self) -> Result<(), ManifestError> {
         // An epoch that began after the last entry may still be superseded.
         let last = self.manifest.last();
-        self.manifest.epochs = self.epochs.iter().filter(|began| last > Some(began.kept)).copied().collect();
+        self.manifest.epochs =
+            self.epochs.iter().filter(|began| last > Some(began.kept)).copied().collect();
         self.unlisted = 0;
         self.manifest.save(&self.directory)
     }

@@ -5,15 +5,18 @@
 //!       subject space   look-ups   a thread that may block
 //! ```
 //!
-//! The facts and their terms come from a [`snapshot`]. A writer serializes them ([`Quads`]), into a file that gets its name when it is
-//! complete ([`output`]). Or several writers make a directory of [`parquet`] files.
+//! The facts and their terms come from a [`snapshot`]. A writer serializes them ([`Quads`]), into a
+//! file that gets its name when it is complete ([`output`]). Or several writers make a directory of
+//! [`parquet`] files.
 //!
 //! Guarantees:
 //! - every fact of the version is written once, in no particular order;
-//! - memory is bounded, however large the database, its terms, or the delay of the output: each step waits for the next one;
+//! - memory is bounded, however large the database, its terms, or the delay of the output: each
+//!   step waits for the next one;
 //! - an error is returned before the end of the output is written, so the caller can discard it.
 //!
-//! The graph of the settings is written only if it is asked for by name. Only an admin may write it, so nobody else could load the file.
+//! The graph of the settings is written only if it is asked for by name. Only an admin may write
+//! it, so nobody else could load the file.
 //!
 //! [`stopped`] exports from the directories of views instead.
 //!
@@ -68,7 +71,8 @@ impl<W: Write> FactWriter for Quads<W> {
     }
 }
 
-/// Writes all wanted facts. Returns the output, which is not finished yet, and the number of facts. `report` is called as facts are read.
+/// Writes all wanted facts. Returns the output, which is not finished yet, and the number of facts.
+/// `report` is called as facts are read.
 pub async fn export<V: Views + Clone, W: FactWriter + Send + 'static>(
     env: &Env,
     views: V,

@@ -1,4 +1,5 @@
-//! Where an export is written: a file, which gets its name when it is complete, or stdout. The extension says how it is compressed.
+//! Where an export is written: a file, which gets its name when it is complete, or stdout. The
+//! extension says how it is compressed.
 
 use beam_wire::env::files::{self, Draft, Writers};
 use flate2::Compression;
@@ -40,12 +41,17 @@ impl Output {
     pub fn create(path: &Path) -> io::Result<Output> {
         let extension = path.extension().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
         if ["bz2", "xz", "zip"].contains(&extension.as_str()) {
-            return Err(io::Error::new(io::ErrorKind::Unsupported, "exports are compressed as .gz or .zst only"));
+            return Err(io::Error::new(
+                io::ErrorKind::Unsupported,
+                "exports are compressed as .gz or .zst only",
+            ));
         }
         let destination = Destination::open(path)?;
         Ok(Output::to(match extension.as_str() {
             "gz" => Packed::Gzip(GzEncoder::new(destination, Compression::default())),
-            "zst" => Packed::Zstandard(zstd::Encoder::new(destination, zstd::DEFAULT_COMPRESSION_LEVEL)?),
+            "zst" => {
+                Packed::Zstandard(zstd::Encoder::new(destination, zstd::DEFAULT_COMPRESSION_LEVEL)?)
+            }
             _ => Packed::Plain(destination),
         }))
     }
@@ -167,10 +173,17 @@ mod tests {
         output.write_all(&[b'x'; 2 * BUFFER_BYTES]).unwrap();
         assert_eq!(names(home.path()).len(), 2);
         drop(output);
-        assert_eq!((names(home.path()), fs::read_to_string(&path).unwrap()), (vec!["a.nt".into()], "before".into()));
+        assert_eq!(
+            (names(home.path()), fs::read_to_string(&path).unwrap()),
+            (vec!["a.nt".into()], "before".into())
+        );
         Output::create(&path).unwrap().finish().unwrap();
         assert_eq!(fs::read_to_string(&path).unwrap(), "");
-        assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600, "a private file stays private");
+        assert_eq!(
+            fs::metadata(&path).unwrap().permissions().mode() & 0o777,
+            0o600,
+            "a private file stays private"
+        );
     }
 
     #[test]

@@ -1,7 +1,8 @@
-//! Writes facts as a directory of Parquet files, with one row for each fact, for engines that speak SQL.
+//! Writes facts as a directory of Parquet files, with one row for each fact, for engines that speak
+//! SQL.
 //!
-//! Several writers fill the directory at once, each with files of its own. The directory gets its name when it is
-//! complete. `docs/data/load.md` describes the columns.
+//! Several writers fill the directory at once, each with files of its own. The directory gets its
+//! name when it is complete. `docs/data/load.md` describes the columns.
 
 use super::FactWriter;
 use beam_functions::Value;
@@ -43,7 +44,8 @@ const SCHEMA: &str = "message fact {
 }";
 const TEXT_COLUMNS: usize = 8;
 
-/// A writer holds a group of rows in memory until their texts have this size. That is some 100,000 facts.
+/// A writer holds a group of rows in memory until their texts have this size. That is some 100,000
+/// facts.
 const GROUP_BYTES: usize = 16 << 20;
 /// A file ends after the group with which it reaches this size. Spark gives one task so many bytes.
 const FILE_BYTES: usize = 128 << 20;
@@ -75,25 +77,36 @@ impl ParquetDirectory {
     /// If the path exists and is no empty directory, or nothing can be created beside it.
     pub fn create(path: &Path) -> io::Result<ParquetDirectory> {
         let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
-        // Engines read all files of a directory, so those of an earlier export would add their facts.
+        // Engines read all files of a directory, so those of an earlier export would add their
+        // facts.
         if path.exists() && !fs::read_dir(&path).is_ok_and(|mut entries| entries.next().is_none()) {
             let advice = "it exists already: remove it, or name a new or empty directory";
             return Err(io::Error::new(io::ErrorKind::AlreadyExists, advice));
         }
 
         // As for any new directory, without what the umask denies.
-        let permissions =
-            fs::metadata(&path).map_or(PermissionsExt::from_mode(0o777), |existing| existing.permissions());
+        let permissions = fs::metadata(&path)
+            .map_or(PermissionsExt::from_mode(0o777), |existing| existing.permissions());
         let name = format!(".{}.", path.file_name().unwrap_or_default().display());
         let mut unfinished = tempfile::Builder::new();
         let unfinished = unfinished.prefix(&name).suffix(".unfinished").permissions(permissions);
-        Ok(ParquetDirectory { unfinished: unfinished.tempdir_in(directory_of(&path))?, path, files: Arc::default() })
+        Ok(ParquetDirectory {
+            unfinished: unfinished.tempdir_in(directory_of(&path))?,
+            path,
+            files: Arc::default(),
+        })
     }
 
     /// One more writer, for the facts of a version.
     pub fn writer(&self, version: Version) -> ParquetWriter {
         let directory = self.unfinished.path().to_owned();
-        ParquetWriter { directory, files: self.files.clone(), version, file: None, group: Group::default() }
+        ParquetWriter {
+            directory,
+            files: self.files.clone(),
+            version,
+            file: None,
+            group: Group::default(),
+        }
     }
 
     /// Ends the files of all writers, durably, and gives the directory its name.
@@ -165,7 +178,9 @@ impl ParquetWriter {
 
 fn to_io(error: ParquetError) -> io::Error {
     match error {
-        ParquetError::External(cause) => cause.downcast().map_or_else(io::Error::other, |cause| *cause),
+        ParquetError::External(cause) => {
+            cause.downcast().map_or_else(io::Error::other, |cause| *cause)
+        }
         other => io::Error::other(other),
     }
 }
@@ -190,7 +205,11 @@ struct TextColumn {
 }
 
 impl Group {
-    fn add(&mut self, [subject, predicate, object]: [&Term; 3], graph: Option<&Term>) -> Result<(), TermError> {
+    fn add(
+        &mut self,
+        [subject, predicate, object]: [&Term; 3],
+        graph: Option<&Term>,
+    ) -> Result<(), TermError> {
         let graph = graph.map(text_of).transpose()?;
         let [subject, predicate, text] = [text_of(subject)?, text_of(predicate)?, text_of(object)?];
         let Details { kind, datatype, language, direction } = Details::of(object);
@@ -221,12 +240,21 @@ impl Group {
         let mut texts = self.texts.into_iter();
         while let Some(mut column) = group.next_column()? {
             match (column.untyped(), texts.next()) {
-                (ColumnWriter::ByteArrayColumnWriter(writer), Some(TextColumn { bytes, ends, levels })) => {
+                (
+                    ColumnWriter::ByteArrayColumnWriter(writer),
+                    Some(TextColumn { bytes, ends, levels }),
+                ) => {
                     let bytes = bytes::Bytes::from(bytes);
                     let starts = std::iter::once(&0).chain(&ends);
-                    let values = starts.zip(&ends).map(|(start, end)| ByteArray::from(bytes.slice(*start..*end)));
+                    let values = starts
+                        .zip(&ends)
+                        .map(|(start, end)| ByteArray::from(bytes.slice(*start..*end)));
                     let is_optional = writer.get_descriptor().max_def_level() > 0;
-                    writer.write_batch(&Vec::from_iter(values), is_optional.then_some(&levels[..]), None)?
+                    writer.write_batch(
+                        &Vec::from_iter(values),
+                        is_optional.then_some(&levels[..]),
+                        None,
+                    )?
                 }
                 (ColumnWriter::DoubleColumnWriter(writer), None) => {
                     writer.write_batch(&self.numbers, Some(&self.number_levels), None)?
@@ -264,21 +292,27 @@ impl Details<'_> {
             Term::Iri(_) => only("iri"),
             Term::Blank(_) => only("blank"),
             Term::Triple(_) => only("triple"),
-            Term::Literal { datatype, .. } => Details { datatype: Some(datatype), ..only("literal") },
+            Term::Literal { datatype, .. } => {
+                Details { datatype: Some(datatype), ..only("literal") }
+            }
             Term::LangLiteral { language, direction, .. } => Details {
                 datatype: Some(if direction.is_some() { DIR_LANG_STRING } else { LANG_STRING }),
                 language: Some(language),
-                direction: direction.map(|direction| if direction == Direction::Ltr { "ltr" } else { "rtl" }),
+                direction: direction
+                    .map(|direction| if direction == Direction::Ltr { "ltr" } else { "rtl" }),
                 ..only("literal")
             },
         }
     }
 }
 
-/// A node has the same text in every column, so that columns can be joined. No IRI begins with `_:`.
+/// A node has the same text in every column, so that columns can be joined. No IRI begins with
+/// `_:`.
 fn text_of(term: &Term) -> Result<Cow<'_, str>, TermError> {
     Ok(match term {
-        Term::Iri(text) | Term::Literal { lexical: text, .. } | Term::LangLiteral { lexical: text, .. } => text.into(),
+        Term::Iri(text)
+        | Term::Literal { lexical: text, .. }
+        | Term::LangLiteral { lexical: text, .. } => text.into(),
         Term::Blank(_) | Term::Triple(_) => text(term)?.into(),
     })
 }

@@ -1,7 +1,8 @@
 //! Exports from the directories of stopped views: without a cluster, certificates or a topology.
 //!
-//! Facts come from the subject space and their terms from the term space, so the views together must hold all of both. The terms of one
-//! partition's facts lie in all partitions: a part of the views is not enough for a part of the facts.
+//! Facts come from the subject space and their terms from the term space, so the views together
+//! must hold all of both. The terms of one partition's facts lie in all partitions: a part of the
+//! views is not enough for a part of the facts.
 
 use super::{FactWriter, is_exported};
 use beam_fanout::lookup::text_bytes;
@@ -82,7 +83,8 @@ pub enum StoppedError {
 /// Names ranges as partitions where they are.
 fn listed(ranges: &[(Space, Range)]) -> String {
     let name = |(space, range): &(Space, Range)| {
-        let mut partitions = (1..=64).flat_map(|count| (0..count).map(move |number| (number, count)));
+        let mut partitions =
+            (1..=64).flat_map(|count| (0..count).map(move |number| (number, count)));
         match partitions.find(|(number, count)| Range::partition(*number, *count) == *range) {
             Some((number, count)) => format!("{space} {}/{count} ({range})", number + 1),
             None => format!("{space} {range}"),
@@ -111,15 +113,22 @@ impl StoppedViews {
                 return Err(StoppedError::NoView(given.clone()));
             }
             for directory in found {
-                let is_same = |view: &StoppedView| view.directory.canonicalize().ok() == directory.canonicalize().ok();
+                let is_same = |view: &StoppedView| {
+                    view.directory.canonicalize().ok() == directory.canonicalize().ok()
+                };
                 if views.iter().any(is_same) {
                     continue;
                 }
                 let Some(view) = StoppedView::open(&directory).map_err(refused)? else {
-                    tracing::warn!("{} is skipped: it is empty, or holds an unfinished copy", directory.display());
+                    tracing::warn!(
+                        "{} is skipped: it is empty, or holds an unfinished copy",
+                        directory.display()
+                    );
                     continue;
                 };
-                if let Some(first) = views.first().map(StoppedView::cluster).filter(|first| *first != view.cluster()) {
+                if let Some(first) =
+                    views.first().map(StoppedView::cluster).filter(|first| *first != view.cluster())
+                {
                     return Err(StoppedError::OtherCluster {
                         directory,
                         found: view.cluster().clone(),
@@ -135,8 +144,8 @@ impl StoppedViews {
         if missing.is_empty() { Ok(views) } else { Err(StoppedError::Missing(missing)) }
     }
 
-    /// Finds the newest version at which the views hold all ranges; with an index, and perhaps an epoch, that version. All later reads
-    /// are of the database that has a name at that version.
+    /// Finds the newest version at which the views hold all ranges; with an index, and perhaps an
+    /// epoch, that version. All later reads are of the database that has a name at that version.
     pub fn select(
         &mut self,
         name: &DatabaseName,
@@ -147,22 +156,34 @@ impl StoppedViews {
             None => view.newest,
         };
         for at in BTreeSet::from_iter(self.0.iter().map(candidate)).into_iter().rev() {
-            let has_reached = |view: &StoppedView| view.newest.epoch == at.epoch && at.index <= view.newest.index;
+            let has_reached =
+                |view: &StoppedView| view.newest.epoch == at.epoch && at.index <= view.newest.index;
             if SPACES.iter().any(|space| self.sources(*space, has_reached).is_err()) {
                 continue;
             }
-            let catalog = self.0.iter().find(|view| has_reached(view)).expect("they hold all ranges").catalog();
-            let database = catalog.find(name, at.index).cloned().ok_or_else(|| no_database(catalog, name, at))?;
+            let catalog = self
+                .0
+                .iter()
+                .find(|view| has_reached(view))
+                .expect("they hold all ranges")
+                .catalog();
+            let database = catalog
+                .find(name, at.index)
+                .cloned()
+                .ok_or_else(|| no_database(catalog, name, at))?;
 
             self.0.iter_mut().for_each(|view| view.select(database.id));
             if SPACES.iter().all(|space| self.sources_at(*space, at).is_ok()) {
                 return Ok((at, database));
             }
         }
-        Err(self.no_version(wanted.map_or("any one version".to_owned(), |(epoch, index)| match epoch {
-            Some(epoch) => format!("version {}", Version { epoch, index }),
-            None => format!("entry {index}"),
-        })))
+        Err(self.no_version(wanted.map_or(
+            "any one version".to_owned(),
+            |(epoch, index)| match epoch {
+                Some(epoch) => format!("version {}", Version { epoch, index }),
+                None => format!("entry {index}"),
+            },
+        )))
     }
 
     /// Begins to read all facts of the selected database, including its settings.
@@ -177,7 +198,8 @@ impl StoppedViews {
         Ok(AllFacts { facts: Box::new(ranges.into_iter().flatten()), views: self, at })
     }
 
-    /// Writes the facts of some graphs, and returns their number. `goes_on` is called with the number so far, and may end the export.
+    /// Writes the facts of some graphs, and returns their number. `goes_on` is called with the
+    /// number so far, and may end the export.
     pub fn export(
         &self,
         at: Version,
@@ -204,21 +226,37 @@ impl StoppedViews {
         Ok(written)
     }
 
-    /// The triples that state the settings of the database. It reads the ids of all facts. `goes_on` may end that.
-    pub fn settings(&self, at: Version, goes_on: impl Fn() -> bool) -> Result<Vec<[Term; 3]>, StoppedError> {
+    /// The triples that state the settings of the database. It reads the ids of all facts.
+    /// `goes_on` may end that.
+    pub fn settings(
+        &self,
+        at: Version,
+        goes_on: impl Fn() -> bool,
+    ) -> Result<Vec<[Term; 3]>, StoppedError> {
         let mut batch = self.batch(at)?;
         self.for_each_fact(at, |fact, is_pause| {
             if is_pause && !goes_on() {
                 return Err(StoppedError::Interrupted);
             }
-            if [fact.subject, fact.graph] == [RESERVED.settings; 2] { batch.add(fact) } else { Ok(()) }
+            if [fact.subject, fact.graph] == [RESERVED.settings; 2] {
+                batch.add(fact)
+            } else {
+                Ok(())
+            }
         })?;
-        let triple = |fact: &Fact| [fact.subject, fact.predicate, fact.object].map(|id| batch.terms[&id].clone());
+        let triple = |fact: &Fact| {
+            [fact.subject, fact.predicate, fact.object].map(|id| batch.terms[&id].clone())
+        };
         Ok(batch.facts.iter().map(triple).collect())
     }
 
     /// Whether a graph has a fact. It reads the ids of all facts. `goes_on` may end that.
-    pub fn has_graph(&self, at: Version, graph: TermId, goes_on: impl Fn() -> bool) -> Result<bool, StoppedError> {
+    pub fn has_graph(
+        &self,
+        at: Version,
+        graph: TermId,
+        goes_on: impl Fn() -> bool,
+    ) -> Result<bool, StoppedError> {
         let mut is_found = false;
         self.for_each_fact(at, |fact, is_pause| {
             is_found |= fact.graph == graph;
@@ -232,7 +270,8 @@ impl StoppedViews {
         Ok(Batch { dictionaries, facts: Vec::new(), terms: HashMap::new(), bytes: 0 })
     }
 
-    /// Calls `visit` with each fact, and with whether it is time to ask the caller again: once in [`FACTS_MAX`] facts.
+    /// Calls `visit` with each fact, and with whether it is time to ask the caller again: once in
+    /// [`FACTS_MAX`] facts.
     fn for_each_fact(
         &self,
         at: Version,
@@ -265,7 +304,10 @@ impl StoppedViews {
         let mut held = Vec::new();
         for (number, view) in self.0.iter().enumerate().filter(|(_, view)| is_usable(view)) {
             held.extend(
-                view.serves().iter().filter(|served| served.space == space).map(|served| (served.range, number)),
+                view.serves()
+                    .iter()
+                    .filter(|served| served.space == space)
+                    .map(|served| (served.range, number)),
             );
         }
         let (mut sources, mut missing) = (Vec::new(), Vec::new());
@@ -283,27 +325,37 @@ impl StoppedViews {
             let oldest = Version { index: view.oldest, ..view.newest };
             format!("\n  {} holds versions {oldest} to {}", view.directory.display(), view.newest)
         };
-        StoppedError::NoVersion { wanted, held: self.0.iter().map(line).collect::<Vec<_>>().concat() }
+        StoppedError::NoVersion {
+            wanted,
+            held: self.0.iter().map(line).collect::<Vec<_>>().concat(),
+        }
     }
 }
 
 /// Says which databases a version has, and when one of this name existed.
 fn no_database(catalog: &Catalog, name: &DatabaseName, at: Version) -> StoppedError {
-    let existing = BTreeSet::from_iter(catalog.all().filter(|it| it.exists_at(at.index)).map(|it| &it.name));
-    let mut names = Vec::from_iter(existing.iter().take(NAMES_MAX).map(|name| format!("`{name}`"))).join(", ");
+    let existing =
+        BTreeSet::from_iter(catalog.all().filter(|it| it.exists_at(at.index)).map(|it| &it.name));
+    let mut names =
+        Vec::from_iter(existing.iter().take(NAMES_MAX).map(|name| format!("`{name}`"))).join(", ");
     if existing.len() > NAMES_MAX {
         names += &format!(" and {} more", existing.len() - NAMES_MAX);
     }
 
     let namesakes = || catalog.all().filter(|database| database.name == *name);
-    let dropped = namesakes().filter_map(|database| database.dropped).filter(|index| *index <= at.index).max();
+    let dropped = namesakes()
+        .filter_map(|database| database.dropped)
+        .filter(|index| *index <= at.index)
+        .max();
     let created = namesakes().map(|database| database.created).min();
     let hint = match (dropped, created) {
         (Some(dropped), _) => {
             let last = Version { index: LogIndex(dropped.0 - 1), ..at };
             format!(". `{name}` was dropped, and last existed at version {last}: use --at {last}")
         }
-        (None, Some(index)) => format!(". `{name}` was created at version {}", Version { index, ..at }),
+        (None, Some(index)) => {
+            format!(". `{name}` was created at version {}", Version { index, ..at })
+        }
         (None, None) => String::new(),
     };
     StoppedError::NoDatabase(format!("version {at} has no database `{name}`, only {names}{hint}"))
@@ -326,7 +378,8 @@ impl AllFacts {
             batch.add(fact?)?;
         }
         let Batch { facts, terms, .. } = batch;
-        Ok((!facts.is_empty()).then(|| snapshot::Batch { facts, terms: terms.into_iter().collect() }))
+        Ok((!facts.is_empty())
+            .then(|| snapshot::Batch { facts, terms: terms.into_iter().collect() }))
     }
 }
 
@@ -362,7 +415,8 @@ impl Batch<'_> {
 
     fn look_up(&self, id: &TermId) -> Result<Term, StoppedError> {
         let point = id.point();
-        let (_, view) = self.dictionaries[self.dictionaries.partition_point(|(range, _)| range.last < point)];
+        let (_, view) =
+            self.dictionaries[self.dictionaries.partition_point(|(range, _)| range.last < point)];
         view.term(id).map_err(failed(view))
     }
 

@@ -14,7 +14,9 @@ use beam_wire::fact::GraphPattern;
 use beam_wire::message::Kind;
 use beam_wire::message::query::ViewScan;
 use beam_wire::message::tagged::Encoded;
-use beam_wire::message::view::{CopiedFact, CopyChunk, KeyInterval, LookupChunk, TermsChunk, ViewCopy, ViewTerms};
+use beam_wire::message::view::{
+    CopiedFact, CopyChunk, KeyInterval, LookupChunk, TermsChunk, ViewCopy, ViewTerms,
+};
 use beam_wire::{Code, Epoch, LogIndex, Name, Range, Space};
 use beam_wire::{Fact, Term, TermId, Version};
 use bytes::Bytes;
@@ -51,7 +53,13 @@ impl Fakes {
             view
         });
         let chance = Arc::new(Mutex::new(StdRng::seed_from_u64(seed)));
-        Fakes { views: views.collect(), facts: Arc::default(), terms: Arc::default(), fails_one_in, chance }
+        Fakes {
+            views: views.collect(),
+            facts: Arc::default(),
+            terms: Arc::default(),
+            fails_one_in,
+            chance,
+        }
     }
 
     fn with_facts(mut self, facts: &[[Term; 4]]) -> Fakes {
@@ -70,22 +78,32 @@ impl Fakes {
     fn copy(&self, ViewCopy { range, wanted, .. }: &ViewCopy) -> Vec<CopyChunk> {
         let mut chunks = Vec::new();
         for interval in wanted {
-            let keys: Vec<&Bytes> = self.facts.keys().filter(|key| contains(interval, key)).collect();
+            let keys: Vec<&Bytes> =
+                self.facts.keys().filter(|key| contains(interval, key)).collect();
             let groups = keys.chunks(5).collect::<Vec<_>>();
             for (number, group) in groups.iter().enumerate() {
                 let from = if number == 0 { interval.from.clone() } else { group[0].clone() };
-                let to = groups.get(number + 1).map_or(interval.to.clone(), |next| Some(next[0].clone()));
-                let here = group.iter().filter(|key| range.contains(self.facts[**key].subject.point()));
+                let to = groups
+                    .get(number + 1)
+                    .map_or(interval.to.clone(), |next| Some(next[0].clone()));
+                let here =
+                    group.iter().filter(|key| range.contains(self.facts[**key].subject.point()));
                 let mut facts: Vec<CopiedFact> = here.map(|key| copied(key, None)).collect();
                 // Another version of the same fact that was deleted before.
                 facts.extend(facts.first().map(|fact| copied(&fact.rest, Some(LogIndex(5)))));
                 let second = facts.split_off(facts.len() / 2);
-                let chunk = |facts, done| CopyChunk { oldest: LogIndex(0), done, facts, terms: Vec::new() };
+                let chunk =
+                    |facts, done| CopyChunk { oldest: LogIndex(0), done, facts, terms: Vec::new() };
                 chunks.extend([chunk(facts, None), chunk(second, Some(KeyInterval { from, to }))]);
             }
             if groups.is_empty() {
                 let done = Some(interval.clone());
-                chunks.push(CopyChunk { oldest: LogIndex(0), done, facts: Vec::new(), terms: Vec::new() });
+                chunks.push(CopyChunk {
+                    oldest: LogIndex(0),
+                    done,
+                    facts: Vec::new(),
+                    terms: Vec::new(),
+                });
             }
         }
         chunks
@@ -93,14 +111,18 @@ impl Fakes {
 
     fn scan(&self, ViewScan { range, pattern, from, limit, .. }: &ViewScan) -> LookupChunk {
         let from_first = self.facts.values().skip_while(|fact| {
-            from.is_some_and(|from| Key::live(Order::Spog, fact).as_ref() < Key::live(Order::Spog, &from).as_ref())
+            from.is_some_and(|from| {
+                Key::live(Order::Spog, fact).as_ref() < Key::live(Order::Spog, &from).as_ref()
+            })
         });
-        let found = from_first.filter(|fact| pattern.matches(fact) && range.contains(fact.subject.point()));
+        let found =
+            from_first.filter(|fact| pattern.matches(fact) && range.contains(fact.subject.point()));
         LookupChunk { facts: found.take(*limit as usize).map(|fact| (0, *fact)).collect() }
     }
 
     fn find_terms(&self, ids: &[TermId]) -> Vec<TermsChunk> {
-        let found: Vec<_> = (0..).zip(ids).filter_map(|(n, id)| Some((n, self.terms.get(id)?.clone()))).collect();
+        let found: Vec<_> =
+            (0..).zip(ids).filter_map(|(n, id)| Some((n, self.terms.get(id)?.clone()))).collect();
         found.chunks(3).map(|terms| TermsChunk { terms: terms.to_vec() }).collect()
     }
 }
@@ -121,9 +143,11 @@ impl Views for Fakes {
     fn call_encoded(&self, _: &View, _: Asking, request: Encoded, _: Instant) -> EncodedReplies {
         let replies: Vec<Vec<u8>> = match request.kind {
             Kind::ViewCopy => self.copy(&request.decode().unwrap()).iter().map(encode).collect(),
-            Kind::ViewTerms => {
-                self.find_terms(&request.decode::<ViewTerms>().unwrap().ids).iter().map(encode).collect()
-            }
+            Kind::ViewTerms => self
+                .find_terms(&request.decode::<ViewTerms>().unwrap().ids)
+                .iter()
+                .map(encode)
+                .collect(),
             _ => vec![encode(&self.scan(&request.decode().unwrap()))],
         };
         let (chance, one_in) = (self.chance.clone(), self.fails_one_in);
@@ -150,12 +174,22 @@ fn facts(count: usize) -> Vec<[Term; 4]> {
     let fact = |n: usize| {
         let text = format!("{n} {}", "x".repeat(if n.is_multiple_of(7) { 5000 } else { 20 }));
         let graph = iri(format!("urn:a-graph-whose-name-is-long:{}", n % 3));
-        [iri(format!("urn:subject:{}", n / 4)), iri(format!("urn:p:{}", n % 4)), Term::string(text), graph]
+        [
+            iri(format!("urn:subject:{}", n / 4)),
+            iri(format!("urn:p:{}", n % 4)),
+            Term::string(text),
+            graph,
+        ]
     };
     (0..count).map(fact).collect()
 }
 
-async fn lines(env: &Env, views: Fakes, at: Version, graphs: GraphPattern) -> Result<Vec<String>, ExportError> {
+async fn lines(
+    env: &Env,
+    views: Fakes,
+    at: Version,
+    graphs: GraphPattern,
+) -> Result<Vec<String>, ExportError> {
     let wanted = Wanted { at, graphs, idle: Duration::from_secs(30) };
     let quads = Quads::new(QuadFormat::NQuads, false, Vec::new());
     let (quads, count) = export(env, views, wanted, quads, |_| {}).await?;
@@ -169,7 +203,8 @@ async fn lines(env: &Env, views: Fakes, at: Version, graphs: GraphPattern) -> Re
 /// The facts as lines of N-Quads.
 fn expected<'a>(facts: impl Iterator<Item = &'a [Term; 4]>) -> Vec<String> {
     let text = |term: &Term| beam_rdf::convert::to_oxrdf(term).unwrap().to_string();
-    let mut lines: Vec<String> = facts.map(|fact| fact.each_ref().map(text).join(" ") + " .").collect();
+    let mut lines: Vec<String> =
+        facts.map(|fact| fact.each_ref().map(text).join(" ") + " .").collect();
     lines.sort_unstable();
     lines
 }
@@ -178,14 +213,17 @@ fn expected<'a>(facts: impl Iterator<Item = &'a [Term; 4]>) -> Vec<String> {
 fn every_fact_is_written_once_although_views_fail() {
     let facts = facts(300);
     for (seed, partitions, fails_one_in) in [(1, 1, u32::MAX), (2, 2, 9), (3, 3, 5), (4, 5, 7)] {
-        let (views, facts) = (Fakes::new(seed, partitions, fails_one_in).with_facts(&facts), facts.clone());
+        let (views, facts) =
+            (Fakes::new(seed, partitions, fails_one_in).with_facts(&facts), facts.clone());
         SimWorld::run(seed, |world| async move {
             let world = world.with_sizes(Sizes::tiny());
             let env = world.env("export");
             let all = lines(&env, views.clone(), AT, GraphPattern::Any).await.unwrap();
             assert_eq!(all, expected(facts.iter()), "seed {seed}");
             let graph = &facts[1][3];
-            let one = lines(&env, views.clone(), AT, GraphPattern::Named(TermId::of(graph))).await.unwrap();
+            let one = lines(&env, views.clone(), AT, GraphPattern::Named(TermId::of(graph)))
+                .await
+                .unwrap();
             assert_eq!(one, expected(facts.iter().filter(|fact| fact[3] == *graph)), "seed {seed}");
             assert_eq!(lines(&env, views, AT, GraphPattern::Default).await.unwrap(), [""; 0]);
         });
@@ -198,10 +236,12 @@ fn a_version_that_views_cannot_read_is_refused() {
         let world = world.with_sizes(Sizes::tiny());
         let env = world.env("export");
         let views = Fakes::new(1, 2, u32::MAX).with_facts(&facts(10));
-        let refused = async |views: &Fakes, at| match lines(&env, views.clone(), at, GraphPattern::Any).await {
-            Err(ExportError::Read(error)) => (error.code, error.message),
-            other => panic!("{other:?}"),
-        };
+        let refused =
+            async |views: &Fakes, at| match lines(&env, views.clone(), at, GraphPattern::Any).await
+            {
+                Err(ExportError::Read(error)) => (error.code, error.message),
+                other => panic!("{other:?}"),
+            };
         let mut pruned = views.clone();
         pruned.views.iter_mut().for_each(|view| view.set(|status| status.oldest = LogIndex(8)));
         let (code, message) = refused(&pruned, Version { index: LogIndex(7), ..AT }).await;

@@ -1,7 +1,8 @@
 //! Which archived writes a restore may skip.
 //!
-//! The flags of a restore tend to stay in a unit file, and apply again after the next disaster. So an operator's
-//! consent names what is given up, and does not extend to anything that is written later.
+//! The flags of a restore tend to stay in a unit file, and apply again after the next disaster. So
+//! an operator's consent names what is given up, and does not extend to anything that is written
+//! later.
 
 use crate::continuous::ContinuousError;
 use beam_wire::command::Command;
@@ -17,7 +18,8 @@ pub enum Consent {
     Flags {
         /// The value of `--discard-epoch`.
         discard_epoch: Option<Epoch>,
-        /// The goal was given as a duration before now, so it names another version at each restore.
+        /// The goal was given as a duration before now, so it names another version at each
+        /// restore.
         is_relative: bool,
     },
 }
@@ -41,18 +43,18 @@ impl Consent {
         let may_be_left_over = is_relative && newest.epoch > Epoch(1) && version != newest;
         let why = match skipped {
             Some(epoch) if discard_epoch != Some(epoch) => format!(
-                "--to names version {version}, but the database has lived on in epoch {epoch}, and {url} has its \
-                 writes up to version {newest}"
+                "--to names version {version}, but the database has lived on in epoch {epoch}, \
+                 and {url} has its writes up to version {newest}"
             ),
             None if may_be_left_over => format!(
-                "a relative --to may be left over from an earlier restore. It now names version {version}, but {url} \
-                 has writes up to version {newest}"
+                "a relative --to may be left over from an earlier restore. It now names version \
+                 {version}, but {url} has writes up to version {newest}"
             ),
             _ => return Ok(()),
         };
         Err(ContinuousError::NotRestorable(format!(
-            "{why}. To restore them too, remove --to (or BEAM_RESTORE_TO). To give them up, start with {}. To look at \
-             the past, add --copy",
+            "{why}. To restore them too, remove --to (or BEAM_RESTORE_TO). To give them up, start \
+             with {}. To look at the past, add --copy",
             self.flags_for(extent)
         )))
     }
@@ -70,6 +72,8 @@ impl Consent {
 pub(crate) fn is_write(entry: &Entry) -> bool {
     match entry {
         Entry::Skip => false,
-        Entry::Data { body, .. } => !matches!(Command::decode(body), Ok(Command::Begin(_) | Command::Upgrade(_))),
+        Entry::Data { body, .. } => {
+            !matches!(Command::decode(body), Ok(Command::Begin(_) | Command::Upgrade(_)))
+        }
     }
 }

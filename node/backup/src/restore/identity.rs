@@ -5,7 +5,8 @@ use beam_wire::message::log::{LogIdentity, LogProveReply};
 use beam_wire::{Epoch, codec};
 use std::time::Duration;
 
-/// A restored log skips at least this many epochs, which is more than two recoveries after the backup may have added.
+/// A restored log skips at least this many epochs, which is more than two recoveries after the
+/// backup may have added.
 const EPOCHS_SKIPPED: u64 = 1 << 21;
 
 /// What a restored database is to the one that was backed up.
@@ -18,10 +19,16 @@ pub enum Relation {
 }
 
 impl Relation {
-    /// The identity of a log that is restored into `epoch`. Backups of the first release do not know the `original`.
+    /// The identity of a log that is restored into `epoch`. Backups of the first release do not
+    /// know the `original`.
     ///
-    /// The identity of a copy is derived, not drawn, so that its views can check which backup their log comes from.
-    pub(crate) fn identity(self, original: Option<LogIdentity>, epoch: Epoch) -> Option<LogIdentity> {
+    /// The identity of a copy is derived, not drawn, so that its views can check which backup their
+    /// log comes from.
+    pub(crate) fn identity(
+        self,
+        original: Option<LogIdentity>,
+        epoch: Epoch,
+    ) -> Option<LogIdentity> {
         match self {
             Relation::Successor => original,
             Relation::Copy => {
@@ -36,15 +43,18 @@ impl Relation {
 /// Whether a log has the identity `original`, or that of one of its copies.
 pub(crate) fn descends_from(log: &LogProveReply, original: LogIdentity) -> bool {
     let identity = log.lineage.map(|lineage| lineage.log);
-    let is_copy = log.epochs.iter().any(|start| Relation::Copy.identity(Some(original), start.epoch) == identity);
+    let is_copy = log
+        .epochs
+        .iter()
+        .any(|start| Relation::Copy.identity(Some(original), start.epoch) == identity);
     identity == Some(original) || is_copy
 }
 
 /// The epoch of a log that is restored from a backup with this newest epoch.
 ///
-/// Two restores need not know of each other, so only the clock can order them: the epoch is the Unix time in
-/// microseconds. That stays below 2^53, up to which JSON and Prometheus are exact. The last three digits are drawn,
-/// because some clocks tick only each millisecond.
+/// Two restores need not know of each other, so only the clock can order them: the epoch is the
+/// Unix time in microseconds. That stays below 2^53, up to which JSON and Prometheus are exact. The
+/// last three digits are drawn, because some clocks tick only each millisecond.
 pub(crate) fn new_epoch_after(env: &Env, newest: Epoch) -> Epoch {
     epoch_at(env.unix_time(), env.random_below(1000) as u64, newest)
 }

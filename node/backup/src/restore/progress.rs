@@ -4,7 +4,8 @@ use crate::bucket::{Bucket, Meter};
 use beam_wire::env::Watched;
 use std::sync::Arc;
 
-/// The progress of one step of a restore: that of a log, or that of a view. Bytes count as the backup stores them.
+/// The progress of one step of a restore: that of a log, or that of a view. Bytes count as the
+/// backup stores them.
 #[derive(Default)]
 pub struct Progress(Watched<Counts>);
 

@@ -55,7 +55,11 @@ pub struct RunningLog {
 
 impl<'a> Backup<'a> {
     /// Fails unless the bucket has a backup; with a `cluster`, one of that cluster.
-    pub async fn open(env: &'a Env, bucket: &'a Bucket, cluster: Option<&Name>) -> Result<Backup<'a>> {
+    pub async fn open(
+        env: &'a Env,
+        bucket: &'a Bucket,
+        cluster: Option<&Name>,
+    ) -> Result<Backup<'a>> {
         let kind = match DirectoryBackup::is_at(bucket.url()) {
             true => Kind::Directory(Box::new(DirectoryBackup::open(bucket.url(), cluster)?)),
             false => Kind::Continuous(Box::new(Catalog::of_backup(env, bucket, cluster).await?)),
@@ -74,9 +78,11 @@ impl<'a> Backup<'a> {
     /// The highest version of all its entries, whether that can be restored or not.
     pub fn highest_version(&self) -> Option<Version> {
         match &self.kind {
-            Kind::Continuous(catalog) => {
-                catalog.chunks.keys().map(|chunk| Version { epoch: chunk.epoch, index: chunk.last }).max()
-            }
+            Kind::Continuous(catalog) => catalog
+                .chunks
+                .keys()
+                .map(|chunk| Version { epoch: chunk.epoch, index: chunk.last })
+                .max(),
             Kind::Directory(directory) => Some(directory.newest()),
         }
     }
@@ -85,29 +91,41 @@ impl<'a> Backup<'a> {
     pub async fn plan(&self, goal: Goal, consent: Consent, views: Views) -> Result<Plan<'_>> {
         let entries = match &self.kind {
             Kind::Continuous(catalog) => {
-                let point = choose_point(self.env, self.bucket, catalog, goal, consent, views).await?;
+                let point =
+                    choose_point(self.env, self.bucket, catalog, goal, consent, views).await?;
                 Entries::Continuous(catalog, Box::new(point))
             }
-            Kind::Directory(directory) => {
-                Entries::Directory(directory, directory.choose_version(self.env, goal, consent).await?)
-            }
+            Kind::Directory(directory) => Entries::Directory(
+                directory,
+                directory.choose_version(self.env, goal, consent).await?,
+            ),
         };
         Ok(Plan { backup: self, entries })
     }
 
-    /// Whether it has a base from which a view can reach a log. Fails if the log is that of another database.
+    /// Whether it has a base from which a view can reach a log. Fails if the log is that of another
+    /// database.
     pub fn has_base_for(&self, log: &RunningLog) -> Result<bool> {
         match &self.kind {
-            Kind::Continuous(catalog) => Ok(ViewFill::new(self.env, self.bucket, catalog, log)?.has_base()),
+            Kind::Continuous(catalog) => {
+                Ok(ViewFill::new(self.env, self.bucket, catalog, log)?.has_base())
+            }
             Kind::Directory(directory) => directory.has_base_for(log),
         }
     }
 
-    /// Fills an empty view from such a base. It may be called again after an error or an interruption.
-    pub async fn restore_view(&self, log: &RunningLog, view: &ViewOptions, progress: &Progress) -> Result<()> {
+    /// Fills an empty view from such a base. It may be called again after an error or an
+    /// interruption.
+    pub async fn restore_view(
+        &self,
+        log: &RunningLog,
+        view: &ViewOptions,
+        progress: &Progress,
+    ) -> Result<()> {
         match &self.kind {
             Kind::Continuous(catalog) => {
-                Box::pin(ViewFill::new(self.env, self.bucket, catalog, log)?.run(view, progress)).await
+                Box::pin(ViewFill::new(self.env, self.bucket, catalog, log)?.run(view, progress))
+                    .await
             }
             Kind::Directory(directory) => directory.restore_view(self.env, view, progress).await,
         }
@@ -132,19 +150,33 @@ impl Plan<'_> {
         let time = time.map(|time| format!(", whose last write is of {time}")).unwrap_or_default();
         let outcome = match relation {
             Relation::Successor => {
-                "the successor of the database, which may continue that backup (for a test, use --copy)"
+                "the successor of the database, which may continue that backup (for a test, use \
+                 --copy)"
             }
             Relation::Copy => "a copy with a new identity, which can never write to that backup",
         };
-        format!("{} has version {}{time}. Restoring it as {outcome}", self.backup.bucket.url(), self.version())
+        format!(
+            "{} has version {}{time}. Restoring it as {outcome}",
+            self.backup.bucket.url(),
+            self.version()
+        )
     }
 
     /// Writes the log up to that version on a disk without a log, and begins a new epoch after it.
-    pub async fn restore_log(&self, target: NewLog, relation: Relation, progress: &Progress) -> Result<Restored> {
+    pub async fn restore_log(
+        &self,
+        target: NewLog,
+        relation: Relation,
+        progress: &Progress,
+    ) -> Result<Restored> {
         let Backup { env, bucket, .. } = self.backup;
         match &self.entries {
             Entries::Continuous(catalog, point) => {
-                let bucket = progress.follow(bucket, 0, point.run.bytes_between(point.base.after, point.index));
+                let bucket = progress.follow(
+                    bucket,
+                    0,
+                    point.run.bytes_between(point.base.after, point.index),
+                );
                 restore_log(env, &bucket, catalog, point, target, relation).await
             }
             Entries::Directory(directory, version) => {
@@ -156,6 +188,7 @@ impl Plan<'_> {
 
 /// The error of a view whose log does not come from the backup at `url`.
 pub(crate) fn other_log(url: &str) -> ContinuousError {
-    let why = "the log nodes have begun another log. Start all nodes with --restore-from, and with empty directories";
+    let why = "the log nodes have begun another log. Start all nodes with --restore-from, and \
+               with empty directories";
     ContinuousError::OtherLog { url: url.to_owned(), why: why.to_owned() }
 }

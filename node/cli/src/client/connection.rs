@@ -36,13 +36,15 @@ pub struct Connection {
     /// The topology file of the cluster
     #[arg(long, env = "BEAM_TOPOLOGY", default_value = "topology.toml", value_name = "FILE")]
     pub topology: PathBuf,
-    /// The directory with ca.pem and the client certificate; by default beam-data/certs or certs, beside the topology
+    /// The directory with ca.pem and the client certificate; by default beam-data/certs or certs,
+    /// beside the topology
     #[arg(long, env = "BEAM_CERTS", value_name = "DIR")]
     certs: Option<PathBuf>,
     /// The client certificate to use: NAME.pem and NAME.key in that directory
     #[arg(long, env = "BEAM_CLIENT", default_value = "admin", value_name = "NAME")]
     pub client: String,
-    /// A writable directory for renewals of that certificate; by default the directory of the certificates
+    /// A writable directory for renewals of that certificate; by default the directory of the
+    /// certificates
     #[arg(long, env = "BEAM_STATE", value_name = "DIR", hide_short_help = true)]
     pub state: Option<PathBuf>,
     /// Prefer nodes of this datacenter; by default the first one of the topology
@@ -98,9 +100,16 @@ impl Connection {
         }
     }
 
-    /// For a command whose `--timeout` has another meaning, so that it cannot take these options as they are.
-    pub fn new(topology: PathBuf, certs: Option<PathBuf>, client: String, timeout: f64) -> Connection {
-        let state = std::env::var_os("BEAM_STATE").filter(|state| !state.is_empty()).map(PathBuf::from);
+    /// For a command whose `--timeout` has another meaning, so that it cannot take these options as
+    /// they are.
+    pub fn new(
+        topology: PathBuf,
+        certs: Option<PathBuf>,
+        client: String,
+        timeout: f64,
+    ) -> Connection {
+        let state =
+            std::env::var_os("BEAM_STATE").filter(|state| !state.is_empty()).map(PathBuf::from);
         Connection { topology, certs, client, state, datacenter: None, timeout }
     }
 
@@ -118,7 +127,8 @@ impl Connection {
         Duration::from_secs_f64(self.timeout.clamp(0.001, 1e9))
     }
 
-    /// Connects to api nodes. The client follows the changes of its certificate and of the topology file.
+    /// Connects to api nodes. The client follows the changes of its certificate and of the topology
+    /// file.
     pub async fn open(&self) -> Result<(Client, Topology)> {
         let (client, topology) = self.open_fixed().await?;
         client.follow_topology(&self.follow(client.env(), &topology));
@@ -130,8 +140,14 @@ impl Connection {
         let topology = LiveTopology::new(topology.clone());
         // If the file has just become invalid, its follower reports that.
         topology.set_additions(Additions::load(&self.topology).unwrap_or_default());
-        let file = TopologyFile { path: self.topology.clone(), topology: topology.clone(), own: Vec::new() };
-        env.tasks().serve("topology.follow", file.follow(env.clone(), futures::stream::empty())).detach();
+        let file = TopologyFile {
+            path: self.topology.clone(),
+            topology: topology.clone(),
+            own: Vec::new(),
+        };
+        env.tasks()
+            .serve("topology.follow", file.follow(env.clone(), futures::stream::empty()))
+            .detach();
         topology
     }
 
@@ -150,26 +166,32 @@ impl Connection {
 
     /// Whether the topology is that of a single node whose process has ended.
     fn has_stopped(&self, topology: &Topology) -> bool {
-        topology.single_node().is_some() && lock::holder_has_ended(&self.topology.with_file_name(DATA))
+        topology.single_node().is_some()
+            && lock::holder_has_ended(&self.topology.with_file_name(DATA))
     }
 
-    /// Says so if the database of the topology's folder does not run. A copy of a folder has the same port and the same certificates,
-    /// so a node that answers all the same belongs to another folder, and must not get the command.
+    /// Says so if the database of the topology's folder does not run. A copy of a folder has the
+    /// same port and the same certificates, so a node that answers all the same belongs to another
+    /// folder, and must not get the command.
     async fn check_folder(&self, topology: &Topology, client: &Client) -> Result<()> {
         if !self.has_stopped(topology) {
             return Ok(());
         }
         if client.within(LOCAL_ANSWER_WITHIN).api_load().await.is_err() {
             let timeout = self.timeout;
-            note(format_args!("The database is not running: start it with `beam serve`. Waiting, at most {timeout} s"));
+            note(format_args!(
+                "The database is not running: start it with `beam serve`. Waiting, at most \
+                 {timeout} s"
+            ));
             return Ok(());
         }
         let data = self.topology.with_file_name(DATA);
         // It may have started meanwhile.
         if self.has_stopped(topology) && crate::commands::serve::has_served(&data, topology) {
             bail!(
-                "the database in {} is not running, and a copy of it answers at its port. Nothing was sent to that copy. Start \
-                 this one with `beam serve`, which takes another port. If it does run, by `beam node`, delete {}",
+                "the database in {} is not running, and a copy of it answers at its port. Nothing \
+                 was sent to that copy. Start this one with `beam serve`, which takes another \
+                 port. If it does run, by `beam node`, delete {}",
                 data.display(),
                 data.join(lock::FILE).display()
             );
@@ -177,18 +199,27 @@ impl Connection {
         Ok(())
     }
 
-    /// Runs all of a command, and closes its client however it ends: with an error, a closed pipe or Ctrl-C. Nodes would otherwise go
-    /// on with its calls, hedged ones too, until the connection times out.
-    pub async fn with_client(&self, command: impl AsyncFnOnce(&Client) -> Result<()>) -> Result<()> {
+    /// Runs all of a command, and closes its client however it ends: with an error, a closed pipe
+    /// or Ctrl-C. Nodes would otherwise go on with its calls, hedged ones too, until the connection
+    /// times out.
+    pub async fn with_client(
+        &self,
+        command: impl AsyncFnOnce(&Client) -> Result<()>,
+    ) -> Result<()> {
         let (client, _) = self.open().await?;
-        // After a signal, the lock is held until the process ends, so that the command does not report its closed client as an error.
+        // After a signal, the lock is held until the process ends, so that the command does not
+        // report its closed client as an error.
         let ending = Arc::new(Mutex::new(client.clone()));
         let interrupted = ending.clone().lock_owned().then(async |client| {
             client.close().await;
             client
         });
         // In a task of its own, since the command may be blocked in writing its output.
-        client.env().tasks().serve("cli.signals", StopSignals::listen()?.end_process_after(interrupted)).detach();
+        client
+            .env()
+            .tasks()
+            .serve("cli.signals", StopSignals::listen()?.end_process_after(interrupted))
+            .detach();
         let outcome = command(&client).await;
         ending.lock().await.close().await;
         outcome
@@ -196,9 +227,11 @@ impl Connection {
 
     /// The configuration of the SDK with these arguments.
     fn config(&self) -> Result<ClientConfig> {
-        let builder = Client::builder().topology(&self.topology).certs(self.certs()).client(&self.client);
+        let builder =
+            Client::builder().topology(&self.topology).certs(self.certs()).client(&self.client);
         let builder = self.state.iter().fold(builder, |builder, state| builder.state(state));
-        let builder = self.datacenter.iter().fold(builder, |builder, name| builder.datacenter(name.as_str()));
+        let builder =
+            self.datacenter.iter().fold(builder, |builder, name| builder.datacenter(name.as_str()));
         builder.timeout(self.limit()).load().map_err(|error| with_serve_hint(error, &self.topology))
     }
 }
@@ -215,8 +248,8 @@ fn admins_only(caller: &Identity) -> Result<(), CallError> {
     Err(CallError::never(
         Code::Denied,
         format!(
-            "this command needs an admin's certificate, and {whose}. Create one with `beam cert client --role admin NAME`, and \
-             set --client or BEAM_CLIENT to NAME"
+            "this command needs an admin's certificate, and {whose}. Create one with `beam cert \
+             client --role admin NAME`, and set --client or BEAM_CLIENT to NAME"
         ),
     ))
 }
@@ -243,10 +276,12 @@ impl Connection {
         let peers = beam_server::caller::peers(&env, open_endpoint(&env, &topology, tls)?);
         peers.log_failures();
         let datacenters = topology.datacenters.clone();
-        let directory = Directory::start(&env, &topology.zone, datacenters, roles, DirectoryOptions::default());
+        let directory =
+            Directory::start(&env, &topology.zone, datacenters, roles, DirectoryOptions::default());
         directory.follow_checked(&self.follow(&env, &topology), &peers);
         peers.report_failures_to(&directory);
-        let renewing = self.credential_files().keep_renewed(&env, peers.clone(), directory.clone())?;
+        let renewing =
+            self.credential_files().keep_renewed(&env, peers.clone(), directory.clone())?;
         env.tasks().serve("cli.certificate", renewing).detach();
         directory.ready(&env, self.limit()).await?;
         let log = RemoteLog::new(&env, peers.clone(), directory.clone(), self.near(&topology)?);

@@ -1,4 +1,5 @@
-//! The two ways to reach a database: through its nodes with a certificate, or through a gateway with a token.
+//! The two ways to reach a database: through its nodes with a certificate, or through a gateway
+//! with a token.
 //!
 //! A command that works both ways is a [`DatabaseCommand`], and knows only the trait [`Database`].
 
@@ -47,7 +48,12 @@ pub trait Database {
     async fn has_spatial_relations(&self, at: &At) -> Result<bool>;
 
     /// Says which named graphs have facts, if the default graph of a statement is empty.
-    async fn where_facts_are(&self, statement: &Statement, at: &At, prefixes: &Prefixes) -> Result<Option<String>>;
+    async fn where_facts_are(
+        &self,
+        statement: &Statement,
+        at: &At,
+        prefixes: &Prefixes,
+    ) -> Result<Option<String>>;
 
     /// Runs a query. As for plans and updates, places in an error are those of the text as written.
     async fn query(&self, query: &Sparql<'_>, at: &At) -> Result<Box<dyn Results>>;
@@ -55,11 +61,23 @@ pub trait Database {
     /// Returns the plan of a query. `analyze` runs it, and adds its measurements.
     async fn plan(&self, query: &Sparql<'_>, at: &At, analyze: bool) -> Result<QueryPlan>;
 
-    /// Runs an update, and passes on what it did. With `archived`, it returns only once a continuous backup has the update.
-    async fn update(&self, update: &Sparql<'_>, archived: bool, report: OnCommit<'_>) -> Result<Updated>;
+    /// Runs an update, and passes on what it did. With `archived`, it returns only once a
+    /// continuous backup has the update.
+    async fn update(
+        &self,
+        update: &Sparql<'_>,
+        archived: bool,
+        report: OnCommit<'_>,
+    ) -> Result<Updated>;
 
-    /// Loads files, unless `interrupt` ends first. `arguments` are the paths on the command line, by which a load is resumed.
-    async fn load(&self, job: Job, arguments: &[PathBuf], interrupt: LocalBoxFuture<'_, ()>) -> Result<Summary>;
+    /// Loads files, unless `interrupt` ends first. `arguments` are the paths on the command line,
+    /// by which a load is resumed.
+    async fn load(
+        &self,
+        job: Job,
+        arguments: &[PathBuf],
+        interrupt: LocalBoxFuture<'_, ()>,
+    ) -> Result<Summary>;
 
     /// The destination for patches that have been read with these odd terms.
     fn patches(&self, odd_terms: OddTerms) -> Box<dyn Destination>;
@@ -135,9 +153,13 @@ impl<C: DatabaseCommand> WithGateway<C> {
         let runtime = runtime()?;
         let outcome = runtime.block_on(async {
             if let Some(address) = gateway {
-                return command.run(prepared, &Gateway::new(address, connection.cluster.limit())?).await;
+                return command
+                    .run(prepared, &Gateway::new(address, connection.cluster.limit())?)
+                    .await;
             }
-            let run = async |client: &Client| command.run(prepared, &Nodes::new(client, connection)).await;
+            let run = async |client: &Client| {
+                command.run(prepared, &Nodes::new(client, connection)).await
+            };
             match command.signals() {
                 Signals::EndProcess => connection.with_client(run).await,
                 Signals::Handled => {

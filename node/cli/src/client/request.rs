@@ -39,7 +39,11 @@ impl At {
     }
 
     pub fn version(version: Version) -> At {
-        At { when: When::Index(Some(version.epoch), version.index), text: Some(version.to_string()), max_age: None }
+        At {
+            when: When::Index(Some(version.epoch), version.index),
+            text: Some(version.to_string()),
+            max_age: None,
+        }
     }
 
     /// Whether it names one version, and leaves the database no choice.

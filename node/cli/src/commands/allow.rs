@@ -25,13 +25,17 @@ pub fn run(args: Args) -> Result<()> {
         let (peers, directory, _, env) = args.connection.open_nodes().await?;
         let mut nodes = Nodes::new(&env, &peers, &directory);
         let mut suspects = nodes.read().await?;
-        let unknown = || format!("no query {:016x} is quarantined: `beam status` lists those that are", args.id);
+        let unknown = || {
+            format!("no query {:016x} is quarantined: `beam status` lists those that are", args.id)
+        };
         suspects.allow(args.id, env.unix_time());
         let allowed = suspects.get(args.id).with_context(unknown)?;
 
         nodes.send(vec![allowed.clone()]).await?;
         for (node, error) in &nodes.failed {
-            note(format_args!("{node} will learn of the change from other nodes when it is back: {error}"));
+            note(format_args!(
+                "{node} will learn of the change from other nodes when it is back: {error}"
+            ));
         }
         args.report.line(format_args!("query {:016x} is allowed again", args.id));
         args.report.document(json!({ "allowed": format!("{:016x}", args.id) }));

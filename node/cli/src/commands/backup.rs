@@ -41,20 +41,22 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 pub struct Args {
     #[command(subcommand)]
     command: Option<Command>,
-    /// s3://BUCKET/PATH, gs://BUCKET/PATH, az://CONTAINER/PATH or file:///PATH for a continuous backup.
-    /// A plain directory gets a single copy, which cannot be continued, drilled or pruned
+    /// s3://BUCKET/PATH, gs://BUCKET/PATH, az://CONTAINER/PATH or file:///PATH for a continuous
+    /// backup. A plain directory gets a single copy, which cannot be continued, drilled or pruned
     #[arg(required = true, value_name = "URL")]
     target: Option<PathBuf>,
     /// Keep running, and add each write within about a second
     #[arg(long)]
     follow: bool,
-    /// Make this cluster the owner of the backup, although another one is alive or has archived more
+    /// Make this cluster the owner of the backup, although another one is alive or has archived
+    /// more
     #[arg(long)]
     take_over: bool,
     /// The time between two uploads of new entries; a longer one costs fewer requests
     #[arg(long, value_name = "DURATION", default_value = "1s", value_parser = write::parse_upload_every)]
     upload_every: Duration,
-    /// Upload the data of the newest base again at this age, so that a lock of the bucket always covers it
+    /// Upload the data of the newest base again at this age, so that a lock of the bucket always
+    /// covers it
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     reupload_after: Option<Duration>,
     /// The time between two bases of a continuous backup
@@ -115,7 +117,8 @@ enum Command {
         #[command(flatten)]
         report: Report,
     },
-    /// Tell the cluster that a continuous backup has ended, which also lifts its fence; its objects stay
+    /// Tell the cluster that a continuous backup has ended, which also lifts its fence; its objects
+    /// stay
     Forget {
         /// The URL of the backup
         url: String,
@@ -139,14 +142,18 @@ enum Command {
 
 #[derive(clap::Args)]
 struct ScratchArgs {
-    /// Where drills restore; it needs room for the largest partition. By default the directory for temporary files
+    /// Where drills restore; it needs room for the largest partition. By default the directory for
+    /// temporary files
     #[arg(long, value_name = "DIR")]
     scratch: Option<PathBuf>,
 }
 
 impl ScratchArgs {
     fn scratch(self) -> Scratch {
-        Scratch { directory: self.scratch.unwrap_or_else(std::env::temp_dir), store: StoreOptions::default() }
+        Scratch {
+            directory: self.scratch.unwrap_or_else(std::env::temp_dir),
+            store: StoreOptions::default(),
+        }
     }
 }
 
@@ -170,7 +177,9 @@ pub fn run(args: Args) -> Result<()> {
     };
     runtime()?.block_on(async {
         match command {
-            Command::List { url, report, .. } if directory::is_directory_backup(&url)? => directory::list(&url, report),
+            Command::List { url, report, .. } if directory::is_directory_backup(&url)? => {
+                directory::list(&url, report)
+            }
             Command::List { url, bucket, report } => inspect::list(&url, &bucket, report).await,
             Command::Drill { url, scratch, bucket, report, connection } => {
                 drill(url, &scratch.scratch(), &bucket, report, &connection).await
@@ -178,13 +187,16 @@ pub fn run(args: Args) -> Result<()> {
             Command::Prune { url, keep, discard_epoch, plan, bucket, report } => {
                 prune(&bucket.open_to_change(&url)?, keep, &discard_epoch, plan, report).await
             }
-            Command::Forget { url, report, connection } => forget(&Bucket::url_of(&url)?, report, &connection).await,
+            Command::Forget { url, report, connection } => {
+                forget(&Bucket::url_of(&url)?, report, &connection).await
+            }
             Command::Apply(args) => diverged::apply::run(args).await,
             Command::Diverged(args) => diverged::run(args).await,
             Command::Key { file, report } => {
                 Keys::create(&offline()?, &file)?;
                 report.line(format_args!(
-                    "{}: a new key. Keep a copy outside the cluster: without it, the backup cannot be restored",
+                    "{}: a new key. Keep a copy outside the cluster: without it, the backup \
+                     cannot be restored",
                     file.display()
                 ));
                 report.document(json!({ "file": file.display().to_string() }));
@@ -220,7 +232,8 @@ async fn drill(
         report.line(format_args!("{}: restored in {:.1} s", describe(serves), took.as_secs_f64()));
     }
     report.line(format_args!(
-        "{} equals the live data at version {}: {}, from the base of version {}. A restore takes about {:.1} s",
+        "{} equals the live data at version {}: {}, from the base of version {}. A restore takes \
+         about {:.1} s",
         bucket.url(),
         drilled.version,
         count(drilled.facts, "fact"),
@@ -228,8 +241,9 @@ async fn drill(
         drilled.slowest().as_secs_f64()
     ));
     let partitions = drilled.partitions.iter();
-    let partitions =
-        partitions.map(|(serves, took)| json!({ "partition": describe(serves), "seconds": took.as_secs_f64() }));
+    let partitions = partitions.map(
+        |(serves, took)| json!({ "partition": describe(serves), "seconds": took.as_secs_f64() }),
+    );
     report.document(json!({
         "url": bucket.url(), "at": drilled.version.to_string(), "base": drilled.base.to_string(), "facts": drilled.facts,
         "partitions": Vec::from_iter(partitions), "restore_seconds": drilled.slowest().as_secs_f64(),
@@ -237,13 +251,25 @@ async fn drill(
     Ok(())
 }
 
-async fn prune(bucket: &Bucket, keep: Duration, discarded: &[Epoch], is_plan: bool, report: Report) -> Result<()> {
+async fn prune(
+    bucket: &Bucket,
+    keep: Duration,
+    discarded: &[Epoch],
+    is_plan: bool,
+    report: Report,
+) -> Result<()> {
     let pruned = prune::prune_discarding(&offline()?, bucket, keep, discarded, is_plan).await?;
     let verb = if is_plan { "would delete" } else { "deleted" };
     let (bases, objects) = (count(pruned.bases, "base"), count(pruned.objects, "other object"));
-    report.line(format_args!("{}: {verb} {bases} and {objects}, {}", bucket.url(), HumanBytes(pruned.bytes)));
+    report.line(format_args!(
+        "{}: {verb} {bases} and {objects}, {}",
+        bucket.url(),
+        HumanBytes(pruned.bytes)
+    ));
     if pruned.bytes > 0 && bucket.url().contains("://") {
-        report.line("a bucket with versioning frees that space only when its noncurrent versions expire");
+        report.line(
+            "a bucket with versioning frees that space only when its noncurrent versions expire",
+        );
     }
     inspect::print_periods(&pruned.restorable, report);
     inspect::print_forks(&pruned.forks, report);
@@ -257,20 +283,28 @@ async fn prune(bucket: &Bucket, keep: Duration, discarded: &[Epoch], is_plan: bo
 
 async fn forget(url: &str, report: Report, connection: &Connection) -> Result<()> {
     let (log, env) = connection.open_log().await?;
-    let answers = log.ask_all(&LogBackupUpdate::Forget(url.to_owned()), env.now() + ANSWER_WITHIN).await;
-    let mut known = answers.iter().flat_map(|(_, before)| before).flat_map(|before| &before.backups);
+    let answers =
+        log.ask_all(&LogBackupUpdate::Forget(url.to_owned()), env.now() + ANSWER_WITHIN).await;
+    let mut known =
+        answers.iter().flat_map(|(_, before)| before).flat_map(|before| &before.backups);
     let was_known = known.any(|backup| backup.status.report.url == url);
     if let Some((node, Err(error))) = answers.iter().find(|(_, answer)| answer.is_err()) {
-        bail!("{node} may still know the backup, so run this command again when it responds: {error}");
+        bail!(
+            "{node} may still know the backup, so run this command again when it responds: {error}"
+        );
     }
     ensure!(was_known, "the cluster knows no backup in {url}: `beam status` lists its backups");
-    report.line(format_args!("the cluster no longer waits for {url}. A writer that still runs makes it known again"));
+    report.line(format_args!(
+        "the cluster no longer waits for {url}. A writer that still runs makes it known again"
+    ));
     report.document(json!({ "forgotten": url }));
     Ok(())
 }
 
 fn text_of(target: &Path) -> Result<&str> {
-    target.to_str().with_context(|| format!("{} is not UTF-8: choose another path", target.display()))
+    target
+        .to_str()
+        .with_context(|| format!("{} is not UTF-8: choose another path", target.display()))
 }
 
 fn offline() -> Result<Env> {

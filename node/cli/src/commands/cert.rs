@@ -1,4 +1,5 @@
-//! `beam cert`: creates the certificate authority of a cluster, and the certificates of nodes and clients.
+//! `beam cert`: creates the certificate authority of a cluster, and the certificates of nodes and
+//! clients.
 //!
 //! Prints the files that it wrote to stdout, one per line.
 
@@ -11,8 +12,8 @@ use crate::client::connection::default_node_certs;
 use crate::options::report::Output;
 use anyhow::{Context, bail, ensure};
 use beam_certs::{
-    Authority, CertificateReport, Issuer, Revocations, Revoked, days, identity_in, inspect_renewed, principal_in,
-    serial_number,
+    Authority, CertificateReport, Issuer, Revocations, Revoked, days, identity_in, inspect_renewed,
+    principal_in, serial_number,
 };
 use beam_wire::database::{Grant, Principal};
 use beam_wire::env::Env;
@@ -41,7 +42,8 @@ enum Command {
     Node(Node),
     /// Issue a client certificate
     Client(Client),
-    /// Print a signing request for another certificate authority, and create the key if it is missing
+    /// Print a signing request for another certificate authority, and create the key if it is
+    /// missing
     Request(request::Args),
     /// List the certificates of a directory, and whether they are valid
     Show(Show),
@@ -74,7 +76,8 @@ impl Common {
 /// How long new certificates are valid.
 #[derive(Debug, clap::Args)]
 struct Lifetime {
-    /// Days until a certificate expires; those of several nodes expire one after the other, in the last fifth of that time
+    /// Days until a certificate expires; those of several nodes expire one after the other, in the
+    /// last fifth of that time
     #[arg(long, default_value_t = 90, value_parser = clap::value_parser!(u32).range(1..=36500))]
     days: u32,
     /// The same as a duration, such as 10m or 12h, for short-lived certificates
@@ -90,7 +93,10 @@ impl Lifetime {
 
 fn lifetime(text: &str) -> anyhow::Result<Duration> {
     let lifetime = beam_wire::time::parse_duration(text)?;
-    ensure!((Duration::from_secs(10)..=days(36500)).contains(&lifetime), "choose a lifetime from 10s to 36500d");
+    ensure!(
+        (Duration::from_secs(10)..=days(36500)).contains(&lifetime),
+        "choose a lifetime from 10s to 36500d"
+    );
     Ok(lifetime)
 }
 
@@ -104,7 +110,8 @@ struct Ca {
     /// Days until the authority expires
     #[arg(long, default_value_t = 3650, value_parser = clap::value_parser!(u32).range(1..=36500))]
     days: u32,
-    /// Replace the existing authority, and keep trusting it: distribute the new ca.pem to all nodes and clients, then issue new certificates
+    /// Replace the existing authority, and keep trusting it: distribute the new ca.pem to all nodes
+    /// and clients, then issue new certificates
     #[arg(long)]
     roll: bool,
 }
@@ -131,7 +138,8 @@ struct Client {
     name: Name,
     #[command(flatten)]
     common: Common,
-    /// The client's permissions: reader, writer or admin; by default those of its existing certificate, or reader
+    /// The client's permissions: reader, writer or admin; by default those of its existing
+    /// certificate, or reader
     #[arg(long)]
     role: Option<ClientRole>,
     #[command(flatten)]
@@ -145,7 +153,8 @@ struct Revoke {
     /// The nodes and clients: all certificates that were issued to them until now
     #[arg(required_unless_present = "serial")]
     names: Vec<Name>,
-    /// The serial number of a certificate; its renewals for the same key are revoked, too. See `beam cert show --output json`
+    /// The serial number of a certificate; its renewals for the same key are revoked, too. See
+    /// `beam cert show --output json`
     #[arg(long, value_name = "HEX", value_parser = serial)]
     serial: Vec<String>,
     #[command(flatten)]
@@ -182,26 +191,37 @@ pub fn run(args: Args) -> anyhow::Result<()> {
 
 fn ca(env: &Env, args: Ca) -> anyhow::Result<()> {
     // A new authority never goes among the certificates of another one.
-    let dir = &if args.roll { args.common.dir() } else { args.common.certs.clone().unwrap_or_else(|| "certs".into()) };
+    let dir = &if args.roll {
+        args.common.dir()
+    } else {
+        args.common.certs.clone().unwrap_or_else(|| "certs".into())
+    };
     let cluster = match args.cluster {
         Some(cluster) => cluster,
-        None => Topology::load(&args.common.topology).context("set --cluster or --topology")?.cluster,
+        None => {
+            Topology::load(&args.common.topology).context("set --cluster or --topology")?.cluster
+        }
     };
     let mut authority = Authority::create(env, &cluster, days(args.days))?;
     if args.roll {
         authority.trust_also(&Authority::load(dir)?)?;
         authority.replace(dir)?;
-        eprintln!("replaced the certificate authority of cluster {cluster}; the old one stays trusted");
+        eprintln!(
+            "replaced the certificate authority of cluster {cluster}; the old one stays trusted"
+        );
         eprintln!("distribute ca.pem to all nodes and clients before you issue certificates");
     } else {
         authority.save(dir)?;
         eprintln!(
-            "created the certificate authority of cluster {cluster}; keep ca.key secret: nodes and clients need ca.pem only"
+            "created the certificate authority of cluster {cluster}; keep ca.key secret: nodes \
+             and clients need ca.pem only"
         );
     }
     let mut written = FileReport::new(&args.common, dir);
     written.add(None, &["ca.pem", "ca.key"]);
-    written.finish(json!({ "cluster": cluster.as_str(), "not_after_unix_s": authority.not_after().as_secs() }));
+    written.finish(
+        json!({ "cluster": cluster.as_str(), "not_after_unix_s": authority.not_after().as_secs() }),
+    );
     Ok(())
 }
 
@@ -210,7 +230,9 @@ fn node(env: &Env, args: Node) -> anyhow::Result<()> {
     let authority = Authority::load(dir)?;
     let identities = match args.datacenter {
         Some(datacenter) => {
-            let [name] = &args.names[..] else { bail!("--datacenter and --roles apply to one node: name exactly one") };
+            let [name] = &args.names[..] else {
+                bail!("--datacenter and --roles apply to one node: name exactly one")
+            };
             vec![Identity::node(authority.cluster().clone(), datacenter, name.clone(), args.roles)]
         }
         None => nodes_of_topology(&args.common.topology, &args.names, authority.cluster())?,
@@ -219,12 +241,16 @@ fn node(env: &Env, args: Node) -> anyhow::Result<()> {
         check_name(identity.name())?;
         match identity_in(dir, identity.name())? {
             Some(client @ Identity::Client { .. }) => bail!(
-                "{}/{}.pem is the certificate of a client ({client}): choose another directory with --certs",
+                "{}/{}.pem is the certificate of a client ({client}): choose another directory \
+                 with --certs",
                 dir.display(),
                 identity.name()
             ),
             Some(before) if before != *identity => {
-                eprintln!("{} was {before}: restart the node with its new certificate", identity.name());
+                eprintln!(
+                    "{} was {before}: restart the node with its new certificate",
+                    identity.name()
+                );
             }
             _ => {}
         }
@@ -248,7 +274,10 @@ fn nodes_of_topology(file: &Path, names: &[Name], cluster: &Name) -> anyhow::Res
     }
     let identity = |name: &Name| match topology.node(name) {
         Some(node) => Ok(topology.identity(node)),
-        None => bail!("{} has no node {name}: add it there, or set --datacenter and --roles", file.display()),
+        None => bail!(
+            "{} has no node {name}: add it there, or set --datacenter and --roles",
+            file.display()
+        ),
     };
     names.iter().map(identity).collect()
 }
@@ -256,7 +285,8 @@ fn nodes_of_topology(file: &Path, names: &[Name], cluster: &Name) -> anyhow::Res
 fn check_cluster(file: &Path, topology: &Topology, cluster: &Name) -> anyhow::Result<()> {
     ensure!(
         topology.cluster == *cluster,
-        "{} is the topology of cluster {}, but the certificate authority is that of cluster {cluster}",
+        "{} is the topology of cluster {}, but the certificate authority is that of cluster \
+         {cluster}",
         file.display(),
         topology.cluster
     );
@@ -278,7 +308,8 @@ fn client(env: &Env, args: Client) -> anyhow::Result<()> {
     let before = principal_in(dir, &args.name)?;
     if let Some(Principal { identity: node @ Identity::Node { .. }, .. }) = &before {
         bail!(
-            "{}/{}.pem is the certificate of a node ({node}): choose another name, or another directory with --certs",
+            "{}/{}.pem is the certificate of a node ({node}): choose another name, or another \
+             directory with --certs",
             dir.display(),
             args.name
         );
@@ -287,9 +318,13 @@ fn client(env: &Env, args: Client) -> anyhow::Result<()> {
     let name = &args.name;
     let old_role = before.as_ref().and_then(|client| client.identity.client_role());
     let role = args.role.or(old_role).unwrap_or(ClientRole::Reader);
-    let named_before = before.clone().filter(|client| !client.has_implied_grant()).map(|client| client.grant);
+    let named_before =
+        before.clone().filter(|client| !client.has_implied_grant()).map(|client| client.grant);
     let grant = args.databases.grant().or(named_before).unwrap_or_else(|| Grant::of_role(role));
-    let principal = Principal { identity: Identity::client(authority.cluster().clone(), name.clone(), role), grant };
+    let principal = Principal {
+        identity: Identity::client(authority.cluster().clone(), name.clone(), role),
+        grant,
+    };
 
     let mut written = FileReport::new(&args.common, dir);
     written.issue(env, &authority, &principal, args.lifetime.get())?;
@@ -298,7 +333,10 @@ fn client(env: &Env, args: Client) -> anyhow::Result<()> {
     }
     eprintln!("{name} may use {}", principal.grant);
     if let Some(before) = before.filter(|before| before.grant != principal.grant) {
-        eprintln!("the earlier certificate for {} stays valid until it expires or is revoked", before.grant);
+        eprintln!(
+            "the earlier certificate for {} stays valid until it expires or is revoked",
+            before.grant
+        );
     }
     written.finish(json!({ "databases": databases::document(&principal.grant) }));
     Ok(())
@@ -310,7 +348,11 @@ fn revoke(env: &Env, args: Revoke) -> anyhow::Result<()> {
     if let Some(name) = args.names.iter().find(|name| name.as_str() == "ca") {
         bail!("\"{name}\" is the certificate authority: replace it with `beam cert ca --roll`");
     }
-    let what = args.names.into_iter().map(Revoked::Name).chain(args.serial.into_iter().map(Revoked::Serial));
+    let what = args
+        .names
+        .into_iter()
+        .map(Revoked::Name)
+        .chain(args.serial.into_iter().map(Revoked::Serial));
     let mut list = Revocations::load(dir)?;
     let mut revoked = Vec::new();
     for what in what {
@@ -318,8 +360,13 @@ fn revoke(env: &Env, args: Revoke) -> anyhow::Result<()> {
         list.add([authority.revoke(env, what)?]);
     }
     list.save(dir)?;
-    eprintln!("run `beam cert renew --publish`, or copy this file into the certificate directory of any running node");
-    eprintln!("all nodes apply it within a minute; then issue new keys, with `beam cert renew NAME`");
+    eprintln!(
+        "run `beam cert renew --publish`, or copy this file into the certificate directory of any \
+         running node"
+    );
+    eprintln!(
+        "all nodes apply it within a minute; then issue new keys, with `beam cert renew NAME`"
+    );
     let mut written = FileReport::new(&args.common, dir);
     written.add(None, &["revoked.txt"]);
     written.finish(json!({ "revoked": revoked }));
@@ -340,7 +387,13 @@ impl<'a> FileReport<'a> {
     }
 
     /// Writes a new key with its certificate.
-    fn issue(&mut self, env: &Env, by: &Authority, to: &Principal, lifetime: Duration) -> anyhow::Result<()> {
+    fn issue(
+        &mut self,
+        env: &Env,
+        by: &Authority,
+        to: &Principal,
+        lifetime: Duration,
+    ) -> anyhow::Result<()> {
         by.issue_to(env, to, lifetime)?.save(self.dir)?;
         let identity = &to.identity;
         let name = identity.name();
@@ -376,18 +429,33 @@ impl<'a> FileReport<'a> {
 fn show(env: &Env, args: Show) -> anyhow::Result<()> {
     let dir = args.common.dir();
     let found = inspect_renewed(env, &dir, Some(args.state.as_ref().unwrap_or(&dir)))?;
-    let state = |at: &CertificateReport| at.usable.as_ref().map_or_else(|e| e.to_string(), |()| "ok".into());
+    let state = |at: &CertificateReport| {
+        at.usable.as_ref().map_or_else(|e| e.to_string(), |()| "ok".into())
+    };
     let grant = |at: &CertificateReport| {
-        let client = at.principal.as_ref().filter(|principal| principal.identity.client_role().is_some());
+        let client =
+            at.principal.as_ref().filter(|principal| principal.identity.client_role().is_some());
         client.map(|client| client.grant.clone())
     };
     match args.common.output {
         Output::Table => {
             let mut table = Table::new();
-            table.load_style(presets::NOTHING).set_header(["FILE", "NAMES", "VALID UNTIL", "STATE", "DATABASES"]);
+            table.load_style(presets::NOTHING).set_header([
+                "FILE",
+                "NAMES",
+                "VALID UNTIL",
+                "STATE",
+                "DATABASES",
+            ]);
             for at in &found {
                 let databases = grant(at).as_ref().map(databases::cell).unwrap_or_default();
-                table.add_row([at.file.clone(), at.names.clone(), at.valid().1, state(at), databases]);
+                table.add_row([
+                    at.file.clone(),
+                    at.names.clone(),
+                    at.valid().1,
+                    state(at),
+                    databases,
+                ]);
             }
             println!("{table}");
         }
@@ -409,7 +477,12 @@ fn show(env: &Env, args: Show) -> anyhow::Result<()> {
                     })
                 })
                 .collect();
-            println!("{}", serde_json::to_string_pretty(&json!({ "version": 1, "certificates": certificates }))?);
+            println!(
+                "{}",
+                serde_json::to_string_pretty(
+                    &json!({ "version": 1, "certificates": certificates })
+                )?
+            );
         }
     }
     Ok(())
@@ -443,9 +516,15 @@ mod tests {
     fn a_cluster_gets_its_certificates() {
         let dir = tempfile::tempdir().unwrap();
         let run = |line| beam_cert(dir.path(), line);
-        assert_eq!(run("node T="), Err("certs/ca.key does not exist; create it with `beam cert ca`".into()));
+        assert_eq!(
+            run("node T="),
+            Err("certs/ca.key does not exist; create it with `beam cert ca`".into())
+        );
         run("ca T=").unwrap();
-        assert_eq!(run("ca T="), Err("certs/ca.key already exists, and was not overwritten".into()));
+        assert_eq!(
+            run("ca T="),
+            Err("certs/ca.key already exists, and was not overwritten".into())
+        );
         run("node T=").unwrap();
         run("client alice --role=writer").unwrap();
         run("node extra --datacenter=va --roles=view,api").unwrap();
@@ -456,7 +535,9 @@ mod tests {
         run("renew").unwrap();
         assert_eq!(
             run("renew bob"),
-            Err("certs/bob.pem does not exist: issue it with `beam cert node` or `beam cert client`".into())
+            Err("certs/bob.pem does not exist: issue it with `beam cert node` or `beam cert \
+                 client`"
+                .into())
         );
 
         let env = Env::real(Arc::new(Resolver::new(&[]).unwrap()));
@@ -480,13 +561,17 @@ mod tests {
         beam_cert(dir.path(), "ca T=").unwrap();
         beam_cert(dir.path(), "node T=").unwrap();
         let found = certificates(dir.path());
-        let mut ends: Vec<u64> =
-            found.values().filter(|report| !report.is_authority).map(|report| report.not_after.as_secs()).collect();
+        let mut ends: Vec<u64> = found
+            .values()
+            .filter(|report| !report.is_authority)
+            .map(|report| report.not_after.as_secs())
+            .collect();
         ends.sort_unstable();
         let apart = ends.windows(2).map(|pair| pair[1] - pair[0]).min().unwrap();
         assert!(apart > 20 * 60 * 60, "{apart} s");
         // A renewal keeps them apart.
-        let lifetime = |file: &str| Validity::from(&certificates(dir.path())[file]).lifetime().as_secs();
+        let lifetime =
+            |file: &str| Validity::from(&certificates(dir.path())[file]).lifetime().as_secs();
         let before = lifetime("log-va.pem");
         beam_cert(dir.path(), "renew log-va").unwrap();
         assert!(lifetime("log-va.pem").abs_diff(before) <= 1);
@@ -502,7 +587,11 @@ mod tests {
         assert!(run("client log-va").unwrap_err().contains("is the certificate of a node"));
         assert_eq!(names("log-va.pem"), "spiffe://beam/dc/va/node/log-va/role/log");
         run("client alice --role=writer").unwrap();
-        assert!(run("node alice --datacenter=va --roles=view").unwrap_err().contains("is the certificate of a client"));
+        assert!(
+            run("node alice --datacenter=va --roles=view")
+                .unwrap_err()
+                .contains("is the certificate of a client")
+        );
         run("client alice").unwrap();
         assert_eq!(names("alice.pem"), "spiffe://beam/client/alice/role/writer");
         run("client alice --role=reader").unwrap();
@@ -530,7 +619,11 @@ mod tests {
         ] {
             beam_cert(dir.path(), line).unwrap();
             let report = certificates(dir.path()).remove("alice.pem").unwrap();
-            assert_eq!(databases::cell(&report.principal.unwrap().grant), databases, "after {line}");
+            assert_eq!(
+                databases::cell(&report.principal.unwrap().grant),
+                databases,
+                "after {line}"
+            );
             assert_eq!(report.usable.is_ok(), line != "revoke alice", "after {line}");
         }
     }
@@ -543,13 +636,19 @@ mod tests {
         for client in ["alice", "bob"] {
             run(&format!("client {client}")).unwrap();
         }
-        let state = |file: &str| certificates(dir.path())[file].usable.as_ref().map_err(ToString::to_string).copied();
+        let state = |file: &str| {
+            certificates(dir.path())[file].usable.as_ref().map_err(ToString::to_string).copied()
+        };
         run("revoke alice").unwrap();
         assert!(state("alice.pem").unwrap_err().contains("was revoked at"));
         assert_eq!(state("bob.pem"), Ok(()));
         run("renew alice").unwrap();
         assert_eq!(state("alice.pem"), Ok(()));
-        run(&format!("revoke --serial={}", certificates(dir.path())["bob.pem"].serial.to_uppercase())).unwrap();
+        run(&format!(
+            "revoke --serial={}",
+            certificates(dir.path())["bob.pem"].serial.to_uppercase()
+        ))
+        .unwrap();
         assert!(state("bob.pem").unwrap_err().contains("was revoked at"));
         assert!(run("revoke").unwrap_err().contains("required"));
         assert!(run("revoke --serial=alice").unwrap_err().contains("hexadecimal"));
@@ -564,7 +663,8 @@ mod tests {
         beam_cert(dir.path(), "ca --cluster=other").unwrap();
         assert_eq!(
             run("node T="),
-            "topology.toml is the topology of cluster beam, but the certificate authority is that of cluster other"
+            "topology.toml is the topology of cluster beam, but the certificate authority is that \
+             of cluster other"
         );
         std::fs::remove_dir_all(dir.path().join("certs")).unwrap();
         beam_cert(dir.path(), "ca T=").unwrap();
@@ -578,11 +678,18 @@ mod tests {
         assert!(run("client alice --database=a/b").contains("invalid database name"));
         assert!(run("client alice --database=a --all-databases").contains("cannot be used with"));
         let many: String = (0..20).map(|number| format!(" --database={number:0128}")).collect();
-        assert!(beam_cert(dir.path(), &format!("client alice{many}")).unwrap_err().contains("name fewer databases"));
+        assert!(
+            beam_cert(dir.path(), &format!("client alice{many}"))
+                .unwrap_err()
+                .contains("name fewer databases")
+        );
         assert!(run("request log-va --database=shop T=").contains("only a client has databases"));
         assert!(run("request mars T=").contains("set --role for a client"));
         assert!(run("request log-va --role=admin T=").contains("omit --role"));
-        assert!(run("request log-va --trust-domain=spiffe://Example.org T=").contains("such as example.org"));
+        assert!(
+            run("request log-va --trust-domain=spiffe://Example.org T=")
+                .contains("such as example.org")
+        );
         assert!(run("node a b --datacenter=va --roles=log").contains("name exactly one"));
     }
 }

@@ -10,7 +10,8 @@ use beam_rdf::prefixes::Prefixes;
 
 #[derive(clap::Args)]
 pub struct Args {
-    /// Where to begin: start (all facts first), a place that this command has printed, a version such as 1.4711, or a time such as -10m
+    /// Where to begin: start (all facts first), a place that this command has printed, a version
+    /// such as 1.4711, or a time such as -10m
     #[arg(long, default_value = "latest", value_name = "PLACE", allow_hyphen_values = true)]
     after: String,
     /// Wait for further changes, until Ctrl-C
@@ -36,7 +37,8 @@ impl DatabaseCommand for Args {
 
     fn prepare(&self) -> Result<Self::Prepared> {
         let after = self.after.parse().map_err(anyhow::Error::msg).context("--after")?;
-        let graphs: Result<_> = self.graph.iter().map(|text| IriOption::parse_graph(text)).collect();
+        let graphs: Result<_> =
+            self.graph.iter().map(|text| IriOption::parse_graph(text)).collect();
         Ok((after, graphs.context("--graph")?))
     }
 
@@ -62,13 +64,19 @@ fn graph_set(graphs: &[IriOption], prefixes: &Prefixes) -> Result<Option<GraphSe
     for graph in graphs {
         let Term::Iri(iri) = graph.term(prefixes).context("--graph")? else {
             bail!(
-                "--graph takes an IRI: leave it out for the changes of all graphs, also of those with a blank node as name"
+                "--graph takes an IRI: leave it out for the changes of all graphs, also of those \
+                 with a blank node as name"
             );
         };
         match iri.as_str() {
             DEFAULT_GRAPH => set.default = true,
-            UNION_GRAPH => bail!("the union of graphs is not stored: leave out --graph for the changes of all graphs"),
-            SETTINGS_GRAPH => bail!("the change feed does not have the settings in <{iri}>: see `beam config list`"),
+            UNION_GRAPH => bail!(
+                "the union of graphs is not stored: leave out --graph for the changes of all \
+                 graphs"
+            ),
+            SETTINGS_GRAPH => bail!(
+                "the change feed does not have the settings in <{iri}>: see `beam config list`"
+            ),
             _ => set.named.extend([iri]),
         }
     }

@@ -110,7 +110,8 @@ impl Show {
                 bail!("{key} is not set: `beam config list{}` shows what is", option_in_hints());
             }
             if self.output == Output::Json {
-                let settings: Map<_, _> = settings.into_iter().map(|(key, value)| (key.to_string(), value)).collect();
+                let settings: Map<_, _> =
+                    settings.into_iter().map(|(key, value)| (key.to_string(), value)).collect();
                 println!("{:#}", json!({ "version": 1, "settings": settings }));
                 return Ok(());
             }
@@ -138,7 +139,9 @@ async fn set(client: &Client, key: &Key, value: &str, report: Report) -> Result<
     };
     let version = changed.map_err(with_exit_code)?;
     eprintln!("{key} is {value} from version {version} on");
-    report.document(json!({ "key": key.to_string(), "value": value, "committed": version.to_string() }));
+    report.document(
+        json!({ "key": key.to_string(), "value": value, "committed": version.to_string() }),
+    );
 
     if matches!(key, Key::Inference | Key::OntologyGraphs) {
         let settings = client.settings(Position::Latest).await?;
@@ -159,7 +162,8 @@ fn with_exit_code(error: SettingError) -> anyhow::Error {
 
 fn read_context(file: &str) -> Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    let read = File::open(file).and_then(|file| file.take(CONTEXTS_BYTES_MAX as u64 + 1).read_to_end(&mut bytes));
+    let read = File::open(file)
+        .and_then(|file| file.take(CONTEXTS_BYTES_MAX as u64 + 1).read_to_end(&mut bytes));
     read.with_context(|| format!("cannot read the context in {file}"))?;
     Ok(bytes)
 }
@@ -168,9 +172,17 @@ async fn graphs_in(client: &Client, value: &str) -> Result<Vec<String>> {
     ensure!(!value.trim().is_empty(), "name at least one graph, or {ALL_GRAPHS}");
     let mut graphs = Vec::new();
     for name in value.split_whitespace() {
-        ensure!(!name.ends_with(','), "put only spaces between the graphs, and no comma after {name:?}");
-        let iri = iri_of(IriOption::parse_graph(name)?.graph(client, &[Position::Latest], GraphUse::Ordinary).await?)?;
-        let any_fact = Statement::new(own_statement(&format!("ASK FROM <{iri}> {{ ?s ?p ?o }}"))).infer(false);
+        ensure!(
+            !name.ends_with(','),
+            "put only spaces between the graphs, and no comma after {name:?}"
+        );
+        let iri = iri_of(
+            IriOption::parse_graph(name)?
+                .graph(client, &[Position::Latest], GraphUse::Ordinary)
+                .await?,
+        )?;
+        let any_fact =
+            Statement::new(own_statement(&format!("ASK FROM <{iri}> {{ ?s ?p ?o }}"))).infer(false);
         if client.query_statement(&any_fact, Position::Latest).await?.boolean() == Some(false) {
             eprintln!("warning: the graph <{iri}> has no facts so far");
         }

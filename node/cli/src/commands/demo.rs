@@ -14,12 +14,14 @@ use std::path::PathBuf;
 
 #[derive(clap::Args)]
 pub struct Args {
-    /// RDF file to load instead of the built-in sample: .nt .nq .ttl .trig .rdf .jsonld, also compressed
+    /// RDF file to load instead of the built-in sample: .nt .nq .ttl .trig .rdf .jsonld, also
+    /// compressed
     file: Option<PathBuf>,
     /// The emulated network between the datacenters
     #[arg(long, value_enum, default_value_t = Lab::UsEu)]
     wan: Lab,
-    /// Show three disasters: a datacenter is lost, DROP ALL is undone, and all datacenters are lost and restored
+    /// Show three disasters: a datacenter is lost, DROP ALL is undone, and all datacenters are lost
+    /// and restored
     #[arg(long)]
     disasters: bool,
     /// Show how a spare replaces the dead machine of a voter, without an operator
@@ -31,7 +33,8 @@ pub struct Args {
     /// Print the result as one JSON document; the tour goes to stderr
     #[arg(long)]
     json: bool,
-    /// Keep the cluster running afterwards, for its web page, its SPARQL endpoint and other commands, until Ctrl-C
+    /// Keep the cluster running afterwards, for its web page, its SPARQL endpoint and other
+    /// commands, until Ctrl-C
     #[arg(long)]
     keep: bool,
     #[command(flatten, next_help_heading = "With --keep")]
@@ -39,8 +42,12 @@ pub struct Args {
 }
 
 pub fn run(args: Args) -> Result<()> {
-    let options = demo::Options { data: Data::open(args.file.as_deref())?, lab: args.wan, json: args.json };
-    let home = tempfile::Builder::new().prefix("beam-demo-").tempdir().context("cannot make a temporary directory")?;
+    let options =
+        demo::Options { data: Data::open(args.file.as_deref())?, lab: args.wan, json: args.json };
+    let home = tempfile::Builder::new()
+        .prefix("beam-demo-")
+        .tempdir()
+        .context("cannot make a temporary directory")?;
     Process::Command.serve(async {
         // A signal must not end the process before the directory is deleted.
         let mut signals = StopSignals::listen()?;
@@ -90,12 +97,12 @@ fn print(report: &Report, args: &Args) -> Result<()> {
         println!("\nThe database has survived the loss of a datacenter without losing a write.");
         if !args.keep {
             println!(
-                "\nWhat to try next:\n  \
-                 beam demo --keep      the same, and then explore the cluster in your browser\n  \
-                 beam demo --disasters undo DROP ALL, and restore after losing all datacenters\n  \
-                 beam demo --spare     a spare replaces a dead voter\n  \
-                 beam demo --reads     fresh reads at local latency, in every datacenter\n  \
-                 beam serve FILE.ttl   in an empty directory: a database for your own data"
+                "\nWhat to try next:\n  beam demo --keep      the same, and then explore the \
+                 cluster in your browser\n  beam demo --disasters undo DROP ALL, and restore \
+                 after losing all datacenters\n  beam demo --spare     a spare replaces a dead \
+                 voter\n  beam demo --reads     fresh reads at local latency, in every \
+                 datacenter\n  beam serve FILE.ttl   in an empty directory: a database for your \
+                 own data"
             );
         }
     }
@@ -105,7 +112,10 @@ fn print(report: &Report, args: &Args) -> Result<()> {
 fn print_disasters(report: &DisasterReport, args: &Args) -> Result<()> {
     match args.json {
         true => println!("{}", serde_json::to_string_pretty(report)?),
-        false => println!("\n{}\n\ndocs/recover/disasters.md has these disasters and all others.", report.table()),
+        false => println!(
+            "\n{}\n\ndocs/recover/disasters.md has these disasters and all others.",
+            report.table()
+        ),
     }
     Ok(())
 }
@@ -113,7 +123,10 @@ fn print_disasters(report: &DisasterReport, args: &Args) -> Result<()> {
 fn print_reads(report: &ReadsReport, args: &Args) -> Result<()> {
     match args.json {
         true => println!("{}", serde_json::to_string_pretty(report)?),
-        false => println!("\n{}\n\ndocs/applications/consistency.md says what each choice costs.", report.table()),
+        false => println!(
+            "\n{}\n\ndocs/applications/consistency.md says what each choice costs.",
+            report.table()
+        ),
     }
     Ok(())
 }

@@ -38,11 +38,18 @@ pub fn run(args: Args) -> Result<()> {
         let dns = topology.dns.servers.first().copied();
         let wan = Wan::new(args.wan, &topology)?;
         let signals = StopSignals::listen()?;
-        let options = LocalOptions { additions: Additions::load(&args.topology)?, ..LocalOptions::default() };
+        let options =
+            LocalOptions { additions: Additions::load(&args.topology)?, ..LocalOptions::default() };
         let started = Local::start_with(topology, &args.data, dns, wan, options).await;
         let mut cluster = started.map_err(|error| {
             let file = args.topology.display();
-            with_port_hint(error, format_args!("Does `beam dev` run already? All commands use that cluster. A second one needs other ports in {file}"))
+            with_port_hint(
+                error,
+                format_args!(
+                    "Does `beam dev` run already? All commands use that cluster. A second one \
+                     needs other ports in {file}"
+                ),
+            )
         })?;
         cluster.follow(&args.topology);
         let Topology { zone, nodes, .. } = cluster.topology();
@@ -62,8 +69,8 @@ impl Args {
         }
         ensure!(
             !self.data.join("nodes").exists(),
-            "{} has data, but there is no topology.toml: name the topology of that data with --topology, or another \
-             directory with --data",
+            "{} has data, but there is no topology.toml: name the topology of that data with \
+             --topology, or another directory with --data",
             self.data.display()
         );
         let topology = template::write_example(&self.topology)?;

@@ -58,13 +58,20 @@ pub fn run(args: Args) -> Result<()> {
             None => erase(&env, &log, &views, env.now() + TIMEOUT).await?,
         };
         let texts_left = erase_texts(Nodes::new(&env, &peers, &directory), env.unix_time()).await;
-        anyhow::Ok((erasure, texts_left.context("the facts are erased, but the texts of requests are not")?))
+        anyhow::Ok((
+            erasure,
+            texts_left.context("the facts are erased, but the texts of requests are not")?,
+        ))
     })?;
     let standbys = erasure.backups_behind.iter().map(|url| {
-        format!("standbys and restores of {url}, which lacks the erasure: start its writer, which adds a base")
+        format!(
+            "standbys and restores of {url}, which lacks the erasure: start its writer, which \
+             adds a base"
+        )
     });
-    let copies =
-        database.as_ref().map(|name| format!("other databases, such as copies of `{name}`, and their histories"));
+    let copies = database
+        .as_ref()
+        .map(|name| format!("other databases, such as copies of `{name}`, and their histories"));
     let usual = remains(&erasure).into_iter().map(str::to_owned);
     let remains = Vec::from_iter(copies.into_iter().chain(usual).chain(standbys).chain(texts_left));
     let Erasure { oldest, log_begins, views, logs, .. } = &erasure;
@@ -78,9 +85,15 @@ pub fn run(args: Args) -> Result<()> {
             println!("{document:#}");
         }
         Output::Table => {
-            let (views, logs) = (count(views.len() as u64, "view node"), count(logs.len() as u64, "log node"));
-            let place = database.as_ref().map(|name| format!(" in the database `{name}`")).unwrap_or_default();
-            println!("erased what was deleted{place} up to version {oldest} from {views} and {logs}");
+            let (views, logs) =
+                (count(views.len() as u64, "view node"), count(logs.len() as u64, "log node"));
+            let place = database
+                .as_ref()
+                .map(|name| format!(" in the database `{name}`"))
+                .unwrap_or_default();
+            println!(
+                "erased what was deleted{place} up to version {oldest} from {views} and {logs}"
+            );
             println!("it may remain in:");
             remains.iter().for_each(|place| println!("  {place}"));
         }
@@ -89,29 +102,38 @@ pub fn run(args: Args) -> Result<()> {
 }
 
 fn consequence(database: Option<&DatabaseName>) -> String {
-    let of =
-        database.map(|name| format!(" of the database `{name}`, and of dropped ones of that name")).unwrap_or_default();
+    let of = database
+        .map(|name| format!(" of the database `{name}`, and of dropped ones of that name"))
+        .unwrap_or_default();
     let feeds = if database.is_some() { "Change feeds of any database" } else { "Change feeds" };
-    let writers =
-        if database.is_some() { ". The histories of other databases lose the names of their writers" } else { "" };
+    let writers = if database.is_some() {
+        ". The histories of other databases lose the names of their writers"
+    } else {
+        ""
+    };
     format!(
-        "Erasing gives up all earlier versions{of}, and truncates the whole log. {feeds} that are behind cannot continue, and the \
-         next backup needs an empty directory{writers}"
+        "Erasing gives up all earlier versions{of}, and truncates the whole log. {feeds} that are \
+         behind cannot continue, and the next backup needs an empty directory{writers}"
     )
 }
 
-/// Makes all nodes forget the texts of queries and updates. Returns the places where some may remain.
+/// Makes all nodes forget the texts of queries and updates. Returns the places where some may
+/// remain.
 async fn erase_texts(mut nodes: Nodes<'_>, now: Duration) -> Result<Vec<String>> {
     let erasure = nodes.read().await?.erasure(now);
     let erased_at = erasure.allowed_at;
     let mut places = Vec::new();
     for (node, list) in nodes.send(vec![erasure]).await? {
         if list.iter().any(|suspect| has_void_text(suspect, erased_at)) {
-            places.push(format!("the texts of requests on {node}: upgrade that node, and erase again"));
+            places.push(format!(
+                "the texts of requests on {node}: upgrade that node, and erase again"
+            ));
         }
     }
     for (node, error) in nodes.failed {
-        places.push(format!("the texts of requests on {node} ({error}): erase again when that node is healthy"));
+        places.push(format!(
+            "the texts of requests on {node} ({error}): erase again when that node is healthy"
+        ));
     }
     Ok(places)
 }
@@ -120,16 +142,24 @@ async fn erase_texts(mut nodes: Nodes<'_>, now: Duration) -> Result<Vec<String>>
 fn remains(erasure: &Erasure) -> Vec<&'static str> {
     let always = [
         "backups and exports: make a new backup, and delete the old ones",
-        "the log of a restore from an earlier base, until a running writer or `beam backup URL --base-every 0s` adds one",
-        "standbys, until they reach this version; those of an older release, until their history has passed",
+        "the log of a restore from an earlier base, until a running writer or `beam backup URL \
+         --base-every 0s` adds one",
+        "standbys, until they reach this version; those of an older release, until their history \
+         has passed",
         "the disks of removed nodes, and files that a recovery has set aside",
         "audit files that were written with --audit-text",
         "log lines, and the histories of shells and browsers, that quote it",
-        "the receipts of writes with an Idempotency-Key, as a hash of the whole request, for up to two days",
+        "the receipts of writes with an Idempotency-Key, as a hash of the whole request, for up \
+         to two days",
         "free blocks of the file systems, and their snapshots",
     ];
-    let pins =
-        "views of several partitions, if it is the name of a predicate or a graph, or an IRI that a view has copied";
-    let parts = "the parts of large transactions that are not committed: an abandoned one is released within five minutes, so erase again then";
-    always.into_iter().chain(erasure.has_pins.then_some(pins)).chain(erasure.has_parts.then_some(parts)).collect()
+    let pins = "views of several partitions, if it is the name of a predicate or a graph, or an \
+                IRI that a view has copied";
+    let parts = "the parts of large transactions that are not committed: an abandoned one is \
+                 released within five minutes, so erase again then";
+    always
+        .into_iter()
+        .chain(erasure.has_pins.then_some(pins))
+        .chain(erasure.has_parts.then_some(parts))
+        .collect()
 }

@@ -1,4 +1,5 @@
-//! `beam export`: writes a database, or one graph, as an RDF file or as a directory of Parquet files.
+//! `beam export`: writes a database, or one graph, as an RDF file or as a directory of Parquet
+//! files.
 
 use beam_client_core::internal::CatalogCalls;
 mod target;
@@ -44,7 +45,8 @@ use target::{ExportOutput, Format};
 
 #[derive(clap::Args)]
 pub struct Args {
-    /// The file to write: .nq .trig .jsonld .nt .ttl .rdf, also .gz and .zst; - writes to stdout. For .parquet, a new directory
+    /// The file to write: .nq .trig .jsonld .nt .ttl .rdf, also .gz and .zst; - writes to stdout.
+    /// For .parquet, a new directory
     #[arg(default_value = "-", value_name = "FILE")]
     file: PathBuf,
     /// The format, if the file name does not show it; nq by default for stdout
@@ -56,16 +58,19 @@ pub struct Args {
     /// Export the default graph only
     #[arg(long, conflicts_with = "graph")]
     default_graph: bool,
-    /// The version to export: latest (includes all committed writes), recent, or a past version as INDEX, EPOCH.INDEX, a time such as 2026-12-26T14:05Z, or -10m
+    /// The version to export: latest (includes all committed writes), recent, or a past version as
+    /// INDEX, EPOCH.INDEX, a time such as 2026-12-26T14:05Z, or -10m
     #[arg(long, default_value = "latest", allow_hyphen_values = true)]
     at: String,
-    /// Read stopped views instead of a cluster: the data directory of a node, or a view's directory. Repeat it for each partition
+    /// Read stopped views instead of a cluster: the data directory of a node, or a view's
+    /// directory. Repeat it for each partition
     #[arg(long, value_name = "DIR")]
     data: Vec<PathBuf>,
     /// Read a backup instead of a cluster: its URL or its directory. It may be of any cluster
     #[arg(long, value_name = "URL", conflicts_with = "data")]
     from: Option<String>,
-    /// Where --from restores the backup; it needs room for all its databases. By default the directory for temporary files
+    /// Where --from restores the backup; it needs room for all its databases. By default the
+    /// directory for temporary files
     #[arg(long, value_name = "DIR", requires = "from")]
     scratch: Option<PathBuf>,
     #[command(flatten)]
@@ -81,7 +86,9 @@ pub struct Args {
 impl Args {
     /// The only graph to export; none for all.
     fn graph(&self) -> Option<IriOption> {
-        self.graph.clone().or_else(|| self.default_graph.then(|| IriOption::Whole(Term::Iri(DEFAULT_GRAPH.into()))))
+        self.graph.clone().or_else(|| {
+            self.default_graph.then(|| IriOption::Whole(Term::Iri(DEFAULT_GRAPH.into())))
+        })
     }
 }
 
@@ -89,8 +96,8 @@ impl Args {
 fn graph(text: &str) -> Result<IriOption> {
     match IriOption::parse_graph(text)? {
         IriOption::Whole(Term::Iri(iri)) if iri == UNION_GRAPH => bail!(
-            "the union of graphs is not stored: write it with \
-             `beam query 'CONSTRUCT {{ ?s ?p ?o }} FROM <{iri}> {{ ?s ?p ?o }}'`"
+            "the union of graphs is not stored: write it with `beam query 'CONSTRUCT {{ ?s ?p ?o \
+             }} FROM <{iri}> {{ ?s ?p ?o }}'`"
         ),
         graph => Ok(graph),
     }
@@ -110,25 +117,37 @@ pub fn run(args: Args) -> Result<()> {
         Some(format) => format,
         None if to_stdout => Format::STREAM,
         None => bail!(
-            "{}: the name shows no format to export: add --format (nq, trig, jsonld, nt, ttl, rdf, parquet)",
+            "{}: the name shows no format to export: add --format (nq, trig, jsonld, nt, ttl, \
+             rdf, parquet)",
             args.file.display()
         ),
     };
     if to_stdout && format == Format::Parquet {
-        bail!("Parquet is written as a directory of files: name it, as in `beam export --format parquet facts`");
+        bail!(
+            "Parquet is written as a directory of files: name it, as in `beam export --format \
+             parquet facts`"
+        );
     }
     if to_stdout && args.report.is_json() {
         bail!(
-            "--output json is for the report, and stdout has the facts: name a file. For JSON-LD, use --format jsonld"
+            "--output json is for the report, and stdout has the facts: name a file. For JSON-LD, \
+             use --format jsonld"
         );
     }
     let name = if to_stdout { "stdout".to_owned() } else { args.file.display().to_string() };
-    let written = |error: std::io::Error| anyhow::Error::new(error).context(format!("cannot write {name}"));
+    let written =
+        |error: std::io::Error| anyhow::Error::new(error).context(format!("cannot write {name}"));
     runtime()?.block_on(async {
         let path = Some(args.file.as_path()).filter(|_| !to_stdout);
-        let mut target = ExportOutput::create(format, path, args.graph().is_some()).map_err(written)?;
-        let new_bar =
-            || if to_stdout && std::io::stdout().is_terminal() { ProgressBar::hidden() } else { progress_bar() };
+        let mut target =
+            ExportOutput::create(format, path, args.graph().is_some()).map_err(written)?;
+        let new_bar = || {
+            if to_stdout && std::io::stdout().is_terminal() {
+                ProgressBar::hidden()
+            } else {
+                progress_bar()
+            }
+        };
         if !args.data.is_empty() || args.from.is_some() {
             return export_stopped(&args, format, target, &name, new_bar()).await;
         }
@@ -146,8 +165,11 @@ pub fn run(args: Args) -> Result<()> {
             let wanted = Wanted { at, graphs, idle: args.connection.limit() };
             // Views count the facts of all databases together.
             let is_alone = catalog.live().count() == 1;
-            let report = move |Progress { read, all }| show(&shown, Progress { read, all: all.filter(|_| is_alone) });
-            let (writers, facts) = export_to_all(&env, of_database, wanted, writers, report).await?;
+            let report = move |Progress { read, all }| {
+                show(&shown, Progress { read, all: all.filter(|_| is_alone) })
+            };
+            let (writers, facts) =
+                export_to_all(&env, of_database, wanted, writers, report).await?;
             env.blocking(move || target.finish(writers)).await.map_err(ExportError::Write)?;
             Ok(facts)
         };
@@ -201,7 +223,8 @@ async fn restore(env: &Env, args: &Args, url: &str) -> Result<Extract> {
     let goal = Goal::of(args.at.parse().context("--at")?, Timestamp::from_unix(env.unix_time()));
     let directory = args.scratch.clone().unwrap_or_else(std::env::temp_dir);
     let scratch = Scratch { directory, store: StoreOptions::default() };
-    Ok(Box::pin(extract(env, &args.bucket.open(url)?, goal, &args.database.name(), &scratch)).await?)
+    Ok(Box::pin(extract(env, &args.bucket.open(url)?, goal, &args.database.name(), &scratch))
+        .await?)
 }
 
 /// Exports from the directories of stopped views, or from a backup.
@@ -248,9 +271,13 @@ async fn export_stopped(
         let mut writers = target.writers(at, settings.prefixes.clone(), 1);
 
         let prefixes = prefixes_of(settings);
-        let exists = async |iri: &str| Ok(views.has_graph(at, TermId::of(&Term::Iri(iri.into())), is_wanted)?);
-        let graph = graph.as_ref().map(|graph| graph.graph_by(&prefixes, GraphUse::Ordinary, exists));
-        let graph = graph.map(|found| found.now_or_never().expect("it waits for nothing")).transpose()?;
+        let exists = async |iri: &str| {
+            Ok(views.has_graph(at, TermId::of(&Term::Iri(iri.into())), is_wanted)?)
+        };
+        let graph =
+            graph.as_ref().map(|graph| graph.graph_by(&prefixes, GraphUse::Ordinary, exists));
+        let graph =
+            graph.map(|found| found.now_or_never().expect("it waits for nothing")).transpose()?;
 
         let goes_on = |read| {
             show(&shown, Progress { read, all: None });
@@ -287,22 +314,31 @@ fn past_version(at: &str) -> Result<Option<(Option<Epoch>, LogIndex)>> {
     match at.parse().context("--at")? {
         When::Latest | When::Recent => Ok(None),
         When::Index(epoch, index) => Ok(Some((epoch, index))),
-        _ => bail!("stopped views are read by version, not by time: give --at INDEX or EPOCH.INDEX"),
+        _ => {
+            bail!("stopped views are read by version, not by time: give --at INDEX or EPOCH.INDEX")
+        }
     }
 }
 
 fn report(args: &Args, graph: Option<&Term>, name: &str, facts: u64, at: Version, took: Duration) {
     let took = took.as_secs_f64();
-    args.report.document(json!({ "file": name, "facts": facts, "at": at.to_string(), "seconds": took }));
+    args.report
+        .document(json!({ "file": name, "facts": facts, "at": at.to_string(), "seconds": took }));
     let rate = HumanCount((facts as f64 / took.max(0.001)) as u64);
     eprintln!("{name}: {} of version {at} in {took:.1} s ({rate} facts/s)", count(facts, "fact"));
     if facts > 0 {
         return;
     }
-    let graphs = "`beam query 'SELECT DISTINCT ?g { GRAPH ?g { ?s ?p ?o } }'` lists the named graphs";
+    let graphs =
+        "`beam query 'SELECT DISTINCT ?g { GRAPH ?g { ?s ?p ?o } }'` lists the named graphs";
     match graph {
-        Some(Term::Iri(iri)) if iri == DEFAULT_GRAPH => eprintln!("warning: the default graph has no facts; {graphs}"),
-        Some(graph) => eprintln!("warning: the graph {} has no facts; {graphs}", text(graph).unwrap_or_default()),
+        Some(Term::Iri(iri)) if iri == DEFAULT_GRAPH => {
+            eprintln!("warning: the default graph has no facts; {graphs}")
+        }
+        Some(graph) => eprintln!(
+            "warning: the graph {} has no facts; {graphs}",
+            text(graph).unwrap_or_default()
+        ),
         None => eprintln!("warning: the database has no facts"),
     }
 }
@@ -328,7 +364,9 @@ async fn ask_cluster(args: &Args) -> Result<Asked> {
     let version = client.query_all("ASK {}", position).await?.version;
     let settings = client.settings(Position::Exact(version)).await?;
     let graph = match args.graph() {
-        Some(graph) => Some(graph.graph(&client, &[position], GraphUse::Ordinary).await.context("--graph")?),
+        Some(graph) => {
+            Some(graph.graph(&client, &[position], GraphUse::Ordinary).await.context("--graph")?)
+        }
         None => None,
     };
     if graph.is_none() {
@@ -345,7 +383,8 @@ async fn denied(views: &RemoteViews) -> CallError {
         let changed = views.changed();
         let errors = views.all().into_iter().filter_map(|(_, status)| status.err());
         if let Some(error) = errors.into_iter().find(|error| error.code == Code::Denied) {
-            let message = format!("an export reads from views, which needs an admin's certificate: {error}");
+            let message =
+                format!("an export reads from views, which needs an admin's certificate: {error}");
             return CallError::never(Code::Denied, message);
         }
         changed.await;
@@ -354,7 +393,9 @@ async fn denied(views: &RemoteViews) -> CallError {
 
 fn progress_bar() -> ProgressBar {
     let bar = ProgressBar::new_spinner();
-    bar.set_style(ProgressStyle::with_template("{spinner} {msg}  {elapsed}").expect("a valid template"));
+    bar.set_style(
+        ProgressStyle::with_template("{spinner} {msg}  {elapsed}").expect("a valid template"),
+    );
     bar.set_message("waiting for the views");
     bar.enable_steady_tick(Duration::from_millis(200));
     bar
@@ -362,6 +403,7 @@ fn progress_bar() -> ProgressBar {
 
 fn show(bar: &ProgressBar, Progress { read, all }: Progress) {
     // The views may have applied more entries since.
-    let share = all.filter(|all| *all > 0).map(|all| format!(" of about {}", HumanCount(all.max(read))));
+    let share =
+        all.filter(|all| *all > 0).map(|all| format!(" of about {}", HumanCount(all.max(read))));
     bar.set_message(format!("read {}{} facts", HumanCount(read), share.unwrap_or_default()));
 }

@@ -19,9 +19,8 @@ use indicatif::HumanCount;
 use std::io::{BufWriter, Write};
 
 #[derive(clap::Args)]
-#[command(
-    after_help = "WHEN is a version (4711 or 1.4711), a time (2026-12-26T14:05Z), a duration before now (-10m), or latest."
-)]
+#[command(after_help = "WHEN is a version (4711 or 1.4711), a time (2026-12-26T14:05Z), a \
+                        duration before now (-10m), or latest.")]
 pub struct Args {
     /// Show the changes of one transaction or load, or of all from FIRST to LAST
     #[arg(value_name = "VERSION | LOAD | FIRST..LAST", conflicts_with_all = ["diff", "since", "until", "limit", "page", "each"])]
@@ -59,14 +58,26 @@ pub fn run(args: Args) -> Result<()> {
         let prefixes = known_prefixes(client, Position::Recent).await?;
         let (after, until) = match (args.transactions, &args.diff[..]) {
             (Some(transactions), _) => transactions.versions(client).await?,
-            (None, &[after, until]) => (client.named_version(after).await?, client.named_version(until).await?),
+            (None, &[after, until]) => {
+                (client.named_version(after).await?, client.named_version(until).await?)
+            }
             (None, _) => {
                 return list(client, &args, &prefixes).await;
             }
         };
-        let subset = args.facts.subset(client, &prefixes, &[after, until].map(Position::Exact)).await?;
+        let subset =
+            args.facts.subset(client, &prefixes, &[after, until].map(Position::Exact)).await?;
         let load = args.transactions.and_then(Transactions::load);
-        print_difference(&client.within(TIMEOUT), load, after, until, &subset, &prefixes, args.output).await
+        print_difference(
+            &client.within(TIMEOUT),
+            load,
+            after,
+            until,
+            &subset,
+            &prefixes,
+            args.output,
+        )
+        .await
     }))
 }
 
@@ -86,14 +97,20 @@ async fn list(client: &Client, args: &Args, prefixes: &Prefixes) -> Result<()> {
     let listing = Listing { client, after, subset, limit: args.limit };
 
     if args.output == Output::Json {
-        let mut document = documents::list(&listing.transactions(first.until).await?, &listing.rows(first).await?);
+        let mut document =
+            documents::list(&listing.transactions(first.until).await?, &listing.rows(first).await?);
         document["version"] = 1.into();
         return Ok(writeln!(std::io::stdout().lock(), "{document:#}")?);
     }
     if args.each {
         let History { transactions, more_until } = listing.transactions(first.until).await?;
-        let rows = Vec::from_iter(transactions.into_iter().map(|record| HistoryRow { record, load: None }));
-        return print_table(&rows, more_until.map(|until| HistoryPage { until, listed: Vec::new() }));
+        let rows = Vec::from_iter(
+            transactions.into_iter().map(|record| HistoryRow { record, load: None }),
+        );
+        return print_table(
+            &rows,
+            more_until.map(|until| HistoryPage { until, listed: Vec::new() }),
+        );
     }
     let HistoryRows { rows, next } = listing.rows(first).await?;
     print_table(&rows, next)
@@ -112,8 +129,10 @@ impl Listing<'_> {
         let mut transactions = Vec::new();
         loop {
             let left = self.limit - transactions.len() as u32;
-            let page =
-                self.client.history(self.after, Position::Exact(until), &self.subset, left.min(HISTORY_MAX)).await?;
+            let page = self
+                .client
+                .history(self.after, Position::Exact(until), &self.subset, left.min(HISTORY_MAX))
+                .await?;
             transactions.extend(page.transactions);
             match page.more_until {
                 Some(version) if left > HISTORY_MAX => until = version,
@@ -125,8 +144,12 @@ impl Listing<'_> {
     async fn rows(&self, mut page: HistoryPage) -> Result<HistoryRows> {
         let mut rows = Vec::new();
         loop {
-            let (until, limit) = (Position::Exact(page.until), HISTORY_MAX.min(self.limit - rows.len() as u32));
-            let found = self.client.history_rows(self.after, until, &page.listed, &self.subset, limit).await?;
+            let (until, limit) =
+                (Position::Exact(page.until), HISTORY_MAX.min(self.limit - rows.len() as u32));
+            let found = self
+                .client
+                .history_rows(self.after, until, &page.listed, &self.subset, limit)
+                .await?;
             rows.extend(found.rows);
             match found.next {
                 Some(next) if rows.len() < self.limit as usize => page = next,
@@ -138,14 +161,23 @@ impl Listing<'_> {
 
 fn print_table(rows: &[HistoryRow], next: Option<HistoryPage>) -> Result<()> {
     if rows.is_empty() {
-        eprintln!("the history has no transaction that changed such facts; `beam status` says how far back it goes");
+        eprintln!(
+            "the history has no transaction that changed such facts; `beam status` says how far \
+             back it goes"
+        );
         return Ok(());
     }
     let has_loads = rows.iter().any(|row| row.load.is_some());
-    let header = ["VERSION", "TIME", "WRITER", "INSERTED", "DELETED"].into_iter().chain(has_loads.then_some("FILES"));
+    let header = ["VERSION", "TIME", "WRITER", "INSERTED", "DELETED"]
+        .into_iter()
+        .chain(has_loads.then_some("FILES"));
     let mut table = Table::new();
     table.load_style(presets::NOTHING).set_header(header);
-    for HistoryRow { record: TransactionRecord { version, time, writer, inserted, deleted }, load } in rows {
+    for HistoryRow {
+        record: TransactionRecord { version, time, writer, inserted, deleted },
+        load,
+    } in rows
+    {
         let bound = if load.as_ref().is_some_and(|load| !load.is_exact) { "≤ " } else { "" };
         let cells = [
             load.as_ref().map_or_else(|| version.to_string(), |load| load.id.to_string()),
@@ -156,13 +188,21 @@ fn print_table(rows: &[HistoryRow], next: Option<HistoryPage>) -> Result<()> {
         ];
         table.add_row(cells.into_iter().chain(load.as_ref().map(files)));
     }
-    table.column_iter_mut().skip(3).take(2).for_each(|column| column.set_cell_alignment(CellAlignment::Right));
+    table
+        .column_iter_mut()
+        .skip(3)
+        .take(2)
+        .for_each(|column| column.set_cell_alignment(CellAlignment::Right));
     writeln!(std::io::stdout().lock(), "{}", table.trim_fmt())?;
     match next {
         Some(HistoryPage { until, listed }) if listed.is_empty() => {
-            eprintln!("there are older transactions: raise --limit, or continue with --until {until}");
+            eprintln!(
+                "there are older transactions: raise --limit, or continue with --until {until}"
+            );
         }
-        Some(page) => eprintln!("there are older transactions: raise --limit, or continue with --page {page}"),
+        Some(page) => {
+            eprintln!("there are older transactions: raise --limit, or continue with --page {page}")
+        }
         None => {}
     }
     Ok(())
@@ -204,7 +244,8 @@ async fn print_difference(
         writeln!(out, "\n]}}")?;
     }
     out.flush()?;
-    let scope = load.map_or_else(|| format!("from version {after} to {until}"), |load| load.to_string());
+    let scope =
+        load.map_or_else(|| format!("from version {after} to {until}"), |load| load.to_string());
     eprintln!("{scope}: {} inserted, {} deleted", count(inserted, "fact"), HumanCount(deleted));
     Ok(())
 }

@@ -51,7 +51,8 @@ pub struct Args {
 /// How a gateway listens, whom it serves, and how it stops.
 #[derive(clap::Args)]
 pub struct GatewayArgs {
-    /// Where to listen; by default 127.0.0.1:7080. All but loopback addresses need TLS or --behind-proxy, and --tokens or --public
+    /// Where to listen; by default 127.0.0.1:7080. All but loopback addresses need TLS or
+    /// --behind-proxy, and --tokens or --public
     #[arg(long, value_name = "ADDRESS", value_parser = address)]
     pub listen: Option<SocketAddr>,
     /// The certificate for HTTPS, with its chain, in PEM
@@ -63,11 +64,13 @@ pub struct GatewayArgs {
     /// Require a token of this file, which `beam token` writes
     #[arg(long, env = "BEAM_TOKENS", value_name = "FILE")]
     tokens: Option<PathBuf>,
-    /// Let everybody read the present without a token, from any origin. Writes need a token of --tokens, by default tokens.json.
-    /// `beam token create NAME --anonymous` chooses graphs and limits
+    /// Let everybody read the present without a token, from any origin. Writes need a token of
+    /// --tokens, by default tokens.json. `beam token create NAME --anonymous` chooses graphs and
+    /// limits
     #[arg(long)]
     public: bool,
-    /// Allow plain HTTP on any address, and believe X-Forwarded-For and X-Forwarded-Proto. COUNT proxies in a row; by default 1
+    /// Allow plain HTTP on any address, and believe X-Forwarded-For and X-Forwarded-Proto. COUNT
+    /// proxies in a row; by default 1
     #[arg(long, value_name = "COUNT", num_args = 0..=1, require_equals = true, default_missing_value = "1")]
     behind_proxy: Option<NonZero<u8>>,
     /// Let the web page sign in at the first issuer of the tokens, as this client
@@ -79,7 +82,8 @@ pub struct GatewayArgs {
     /// A scope that MCP clients and the page ask the issuer for; may be repeated
     #[arg(long, value_delimiter = ' ', value_parser = scope)]
     scope: Vec<String>,
-    /// A further parameter of the page's request to that issuer, such as scope, resource or audience; may be repeated
+    /// A further parameter of the page's request to that issuer, such as scope, resource or
+    /// audience; may be repeated
     #[arg(long, requires = "login_client", value_name = "NAME=VALUE", value_parser = parameter)]
     login_parameter: Vec<(String, String)>,
     #[command(flatten)]
@@ -87,14 +91,16 @@ pub struct GatewayArgs {
     /// The authorities of client certificates that are tokens, in PEM
     #[arg(long, requires_all = ["tls_cert", "tokens"], value_name = "FILE")]
     client_ca: Option<PathBuf>,
-    /// The public URL, the same for all gateways: the base of relative IRIs, and of graphs below /store
+    /// The public URL, the same for all gateways: the base of relative IRIs, and of graphs below
+    /// /store
     #[arg(long, value_parser = web_url)]
     url: Option<Url>,
     #[command(flatten)]
     origins: Origins,
     #[command(flatten)]
     assistants: Assistants,
-    /// When stopping, keep serving for this long while /health fails; by default 7s, or 0 if nothing checks /health
+    /// When stopping, keep serving for this long while /health fails; by default 7s, or 0 if
+    /// nothing checks /health
     #[arg(long, value_name = "DURATION", value_parser = drain_time)]
     drain_delay: Option<Duration>,
     /// After that, wait this long for running requests; by default 60s
@@ -105,29 +111,37 @@ pub struct GatewayArgs {
     transfer_timeout: Option<Duration>,
     #[command(
         flatten,
-        next_help_heading = "Limits of tokens that have none (by default 256 requests, 1024 MiB of body)"
+        next_help_heading = "Limits of tokens that have none (by default 256 requests, 1024 MiB \
+                             of body)"
     )]
     limits: LimitArgs,
 }
 
 impl GatewayArgs {
-    /// The options of the gateway, with its certificate read. It refuses what would keep the gateway from starting.
-    /// `state` is a directory that the gateway may write.
+    /// The options of the gateway, with its certificate read. It refuses what would keep the
+    /// gateway from starting. `state` is a directory that the gateway may write.
     pub fn options(&self, env: &Env, state: &Path) -> Result<GatewayOptions> {
         let files = self.tls_cert.clone().zip(self.tls_key.clone());
-        let files = files.map(|(certificate, key)| TlsFiles { certificate, key, client_ca: self.client_ca.clone() });
+        let files = files.map(|(certificate, key)| TlsFiles {
+            certificate,
+            key,
+            client_ca: self.client_ca.clone(),
+        });
         let site = Site {
             url: self.url.clone(),
             origins: self.origins.allow_origin.clone(),
             tls: files.map(|files| Tls::load(env, files)).transpose()?,
             proxies: self.behind_proxy.map_or(0, NonZero::get),
         };
-        let tokens = self.tokens.clone().or(self.public.then(|| DEFAULT_TOKENS.into())).map(|file| TokenOptions {
-            file,
-            is_optional: self.tokens.is_none(),
-            is_public: self.public,
-            state: state.to_owned(),
-        });
+        let tokens =
+            self.tokens.clone().or(self.public.then(|| DEFAULT_TOKENS.into())).map(|file| {
+                TokenOptions {
+                    file,
+                    is_optional: self.tokens.is_none(),
+                    is_public: self.public,
+                    state: state.to_owned(),
+                }
+            });
         if let Some(file) = &self.login_secret {
             login::read_secret(file).map_err(|why| anyhow!(why)).context("--login-secret")?;
         }
@@ -147,8 +161,16 @@ impl GatewayArgs {
         let drain = DrainOptions { delay: self.drain_delay, timeout };
 
         let mcp = self.assistants.mcp();
-        let options =
-            GatewayOptions { site, tokens, login, scopes: self.scope.clone(), limits, mcp, drain, ..defaults };
+        let options = GatewayOptions {
+            site,
+            tokens,
+            login,
+            scopes: self.scope.clone(),
+            limits,
+            mcp,
+            drain,
+            ..defaults
+        };
         options.check()?;
         check_tokens(&options)?;
         Ok(options)
@@ -156,15 +178,18 @@ impl GatewayArgs {
 }
 
 fn check_tokens(options: &GatewayOptions) -> Result<()> {
-    let tokens = match options.tokens.as_ref().map(|own| (tokens::read(&own.file), own.is_optional)) {
+    let tokens = match options.tokens.as_ref().map(|own| (tokens::read(&own.file), own.is_optional))
+    {
         None | Some((Err(TokensError::Missing(_)), true)) => Vec::new(),
         Some((read, _)) => read?,
     };
-    let has_provider =
-        tokens.iter().any(|token| matches!(&token.credential, Credential::Issuer(issuer) if issuer.jwks.is_none()));
+    let has_provider = tokens.iter().any(
+        |token| matches!(&token.credential, Credential::Issuer(issuer) if issuer.jwks.is_none()),
+    );
     ensure!(
         has_provider || options.login.is_none(),
-        "--login-client needs a token with an identity provider in --tokens: run `beam token create NAME --issuer URL --audience NAME`"
+        "--login-client needs a token with an identity provider in --tokens: run `beam token \
+         create NAME --issuer URL --audience NAME`"
     );
     Ok(())
 }
@@ -172,7 +197,8 @@ fn check_tokens(options: &GatewayOptions) -> Result<()> {
 /// Pages of other sites.
 #[derive(clap::Args)]
 pub struct Origins {
-    /// Let pages of this origin use the gateway (CORS), such as https://app.example.org; may be repeated
+    /// Let pages of this origin use the gateway (CORS), such as https://app.example.org; may be
+    /// repeated
     #[arg(long, value_name = "ORIGIN", value_parser = origin)]
     pub allow_origin: Vec<String>,
 }
@@ -180,7 +206,8 @@ pub struct Origins {
 /// What assistants may do.
 #[derive(clap::Args)]
 pub struct Assistants {
-    /// Offer the tool `update` at /mcp to callers who may write. Without it, assistants only read there
+    /// Offer the tool `update` at /mcp to callers who may write. Without it, assistants only read
+    /// there
     #[arg(long)]
     mcp_writes: bool,
 }
@@ -231,7 +258,8 @@ pub fn run(args: Args) -> Result<()> {
         let file = TopologyFile { path: connection.topology.clone(), topology, own: Vec::new() };
         let _following = env.tasks().serve("topology.follow", file.follow(env.clone(), hangups));
         let started = gateway::start(upstream, options).await;
-        let server = started.map_err(|error| with_port_hint(error.into(), "Choose another port with --listen"))?;
+        let server = started
+            .map_err(|error| with_port_hint(error.into(), "Choose another port with --listen"))?;
         note(format_args!("Web page: {0}/   SPARQL endpoint: {0}/sparql", server.url()));
         let _watchdog = service::watchdog(&env, Default::default());
         service::ready();
@@ -253,28 +281,37 @@ pub fn address(text: &str) -> Result<SocketAddr> {
 }
 
 fn web_url(text: &str) -> Result<Url> {
-    let is_plain = |url: &Url| url.query().or(url.fragment()).is_none() && url.username().is_empty();
-    let url = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https") && is_plain(url));
+    let is_plain =
+        |url: &Url| url.query().or(url.fragment()).is_none() && url.username().is_empty();
+    let url = Url::parse(text)
+        .ok()
+        .filter(|url| matches!(url.scheme(), "http" | "https") && is_plain(url));
     url.context("write a URL such as https://example.org")
 }
 
 fn origin(text: &str) -> Result<String> {
     ensure!(
         !text.contains('*'),
-        "name each origin: with a wildcard, other sites could act for the user of a browser. --public lets all of them read"
+        "name each origin: with a wildcard, other sites could act for the user of a browser. \
+         --public lets all of them read"
     );
     Ok(web_url(text)?.origin().ascii_serialization())
 }
 
 fn parameter(text: &str) -> Result<(String, String)> {
-    let (name, value) = text.split_once('=').context("write a name and a value, such as audience=beam")?;
+    let (name, value) =
+        text.split_once('=').context("write a name and a value, such as audience=beam")?;
     Ok((name.to_owned(), value.to_owned()))
 }
 
 /// RFC 6749, section 3.3.
 fn scope(text: &str) -> Result<String> {
-    let is_allowed = |character: char| character.is_ascii_graphic() && !['"', '\\'].contains(&character);
-    ensure!(!text.is_empty() && text.chars().all(is_allowed), "write a scope in ASCII, without quotes and backslashes");
+    let is_allowed =
+        |character: char| character.is_ascii_graphic() && !['"', '\\'].contains(&character);
+    ensure!(
+        !text.is_empty() && text.chars().all(is_allowed),
+        "write a scope in ASCII, without quotes and backslashes"
+    );
     Ok(text.to_owned())
 }
 
@@ -284,6 +321,7 @@ fn drain_time(text: &str) -> Result<Duration, String> {
 }
 
 fn mebibytes(text: &str) -> Result<NonZero<u64>> {
-    let bytes = text.parse::<f64>().ok().and_then(|mib| NonZero::new((mib * f64::from(1 << 20)) as u64));
+    let bytes =
+        text.parse::<f64>().ok().and_then(|mib| NonZero::new((mib * f64::from(1 << 20)) as u64));
     bytes.context("write a number above 0")
 }

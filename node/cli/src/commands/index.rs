@@ -27,11 +27,13 @@ pub struct Args {
 
 #[derive(clap::Subcommand)]
 enum Command {
-    /// Index the literals of a predicate, and wait until all views have done so. It needs an admin's certificate
+    /// Index the literals of a predicate, and wait until all views have done so. It needs an
+    /// admin's certificate
     Add {
         #[command(flatten)]
         target: IndexSelector,
-        /// For a text index. words (the default): without case and accents; stemmed: also by their stems; keyword: each literal as a whole
+        /// For a text index. words (the default): without case and accents; stemmed: also by their
+        /// stems; keyword: each literal as a whole
         #[arg(long, value_parser = analyzers())]
         analyzer: Option<Analyzer>,
         /// Return at once. Queries give the same answers meanwhile, but slower
@@ -46,7 +48,8 @@ enum Command {
         #[command(flatten)]
         connection: DatabaseConnection,
     },
-    /// Remove an index. Queries of its predicate then scan, and text searches use the analyzer `words`
+    /// Remove an index. Queries of its predicate then scan, and text searches use the analyzer
+    /// `words`
     Drop(IndexSelector),
 }
 
@@ -93,8 +96,9 @@ impl Kind {
 }
 
 fn analyzers() -> impl TypedValueParser<Value = Analyzer> {
-    let named =
-        |name: String| Analyzer::ALL.into_iter().find(|own| own.name() == name).expect("it is a possible value");
+    let named = |name: String| {
+        Analyzer::ALL.into_iter().find(|own| own.name() == name).expect("it is a possible value")
+    };
     PossibleValuesParser::new(Analyzer::ALL.map(Analyzer::name)).map(named)
 }
 
@@ -112,23 +116,36 @@ pub fn run(args: Args) -> Result<()> {
                     Kind::Text => Some(analyzer.unwrap_or_default()),
                     Kind::Spatial => None,
                 };
-                target.connection.with_client(async |client| add(client, &target, analyzer, no_wait).await).await
+                target
+                    .connection
+                    .with_client(async |client| add(client, &target, analyzer, no_wait).await)
+                    .await
             }
             Command::List { output, connection } => {
                 connection.with_client(async |client| list(client, output).await).await
             }
-            Command::Drop(target) => target.connection.with_client(async |client| remove(client, &target).await).await,
+            Command::Drop(target) => {
+                target.connection.with_client(async |client| remove(client, &target).await).await
+            }
         }
     })
 }
 
 /// Only a text index has an analyzer.
-async fn add(client: &Client, target: &IndexSelector, analyzer: Option<Analyzer>, no_wait: bool) -> Result<()> {
+async fn add(
+    client: &Client,
+    target: &IndexSelector,
+    analyzer: Option<Analyzer>,
+    no_wait: bool,
+) -> Result<()> {
     let predicates = predicates(&target.predicate, &client.settings(Position::Latest).await?)?;
     for predicate in &predicates {
         if let Some(analyzer) = analyzer {
             let version = client.set_text_index(predicate, analyzer).await?;
-            eprintln!("<{predicate}> is searched by the analyzer {} from version {version} on", analyzer.name());
+            eprintln!(
+                "<{predicate}> is searched by the analyzer {} from version {version} on",
+                analyzer.name()
+            );
         } else {
             let version = client.set_spatial_index(predicate, true).await?;
             eprintln!("<{predicate}> has a spatial index from version {version} on");
@@ -138,9 +155,15 @@ async fn add(client: &Client, target: &IndexSelector, analyzer: Option<Analyzer>
     let mut shown = None;
     loop {
         let list = client.indexes().await?;
-        let is_added =
-            |index: &IndexStatus| Kind::of(index.kind) == target.kind && predicates.contains(&index.predicate);
-        let percent = list.indexes.iter().filter(|index| is_added(index)).filter_map(|index| index.percent).min();
+        let is_added = |index: &IndexStatus| {
+            Kind::of(index.kind) == target.kind && predicates.contains(&index.predicate)
+        };
+        let percent = list
+            .indexes
+            .iter()
+            .filter(|index| is_added(index))
+            .filter_map(|index| index.percent)
+            .min();
         if shown.replace(percent) != Some(percent) {
             eprintln!("{}", state(percent));
         }
@@ -190,13 +213,26 @@ async fn remove(client: &Client, target: &IndexSelector) -> Result<()> {
 async fn list(client: &Client, output: Output) -> Result<()> {
     let list = client.indexes().await?;
     let mut table = Table::new();
-    table.load_style(presets::NOTHING).set_header(["KIND", "PREDICATE", "ANALYZER", "STATE", "SIZE ON ALL VIEWS"]);
+    table.load_style(presets::NOTHING).set_header([
+        "KIND",
+        "PREDICATE",
+        "ANALYZER",
+        "STATE",
+        "SIZE ON ALL VIEWS",
+    ]);
     let (mut documents, mut warnings) = (Vec::new(), Vec::new());
     for index @ IndexStatus { kind, predicate, percent, bytes, .. } in &list.indexes {
         let unusable = Unusable::of(client, index).await?;
-        let analyzer = if let IndexKind::Text(analyzer) = kind { Some(analyzer.name()) } else { None };
+        let analyzer =
+            if let IndexKind::Text(analyzer) = kind { Some(analyzer.name()) } else { None };
         let kind = Kind::of(*kind).name();
-        table.add_row([kind, predicate, analyzer.unwrap_or("-"), &state(*percent), &HumanBytes(*bytes).to_string()]);
+        table.add_row([
+            kind,
+            predicate,
+            analyzer.unwrap_or("-"),
+            &state(*percent),
+            &HumanBytes(*bytes).to_string(),
+        ]);
         documents.push(json!({
             "kind": kind, "predicate": predicate, "analyzer": analyzer, "percent": percent, "bytes": bytes, "unusable": unusable,
         }));
@@ -206,7 +242,8 @@ async fn list(client: &Client, output: Output) -> Result<()> {
     match output {
         Output::Json => println!("{:#}", json!({ "version": 1, "indexes": documents })),
         Output::Table if documents.is_empty() => eprintln!(
-            "There is no index: `beam index add text --predicate IRI{0}` or `beam index add spatial --predicate IRI{0}` adds one.",
+            "There is no index: `beam index add text --predicate IRI{0}` or `beam index add \
+             spatial --predicate IRI{0}` adds one.",
             option_in_hints()
         ),
         Output::Table => println!("{table}"),
@@ -224,13 +261,16 @@ struct Unusable {
 }
 
 impl Unusable {
-    /// Counts the unusable geometries of an index. Returns none for a text index, and for one that is not ready, because counting would scan its predicate.
+    /// Counts the unusable geometries of an index. Returns none for a text index, and for one that
+    /// is not ready, because counting would scan its predicate.
     async fn of(client: &Client, index: &IndexStatus) -> Result<Option<Unusable>> {
         if index.kind != IndexKind::Spatial || index.percent != Some(100) {
             return Ok(None);
         }
         Ok(Some(match client.unusable_geometries(&index.predicate).await? {
-            Some(Notice::UnusableGeometries { count, example }) => Unusable { count, example: Some(example) },
+            Some(Notice::UnusableGeometries { count, example }) => {
+                Unusable { count, example: Some(example) }
+            }
             _ => Unusable { count: 0, example: None },
         }))
     }
@@ -240,7 +280,8 @@ impl Unusable {
         let least = if *count >= UNUSABLE_COUNT_MAX { "at least " } else { "" };
         let (objects, which) = if *count == 1 { ("object", "It") } else { ("objects", "One") };
         note(format_args!(
-            "warning: the spatial index of <{predicate}> cannot place {least}{count} {objects} on the earth. {which} is {example}"
+            "warning: the spatial index of <{predicate}> cannot place {least}{count} {objects} on \
+             the earth. {which} is {example}"
         ));
     }
 }

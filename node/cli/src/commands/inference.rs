@@ -35,7 +35,10 @@ pub fn run(Args { command: Command::Check { at, format, connection } }: Args) ->
         let settings = client.settings(position).await?;
         match settings.ruleset {
             Ruleset::None => {
-                eprintln!("Inference is off. A query with --infer gets the level owl, which is checked here.")
+                eprintln!(
+                    "Inference is off. A query with --infer gets the level owl, which is checked \
+                     here."
+                )
             }
             level => eprintln!("The level of inference is {}.", level.name()),
         }
@@ -47,7 +50,10 @@ pub fn run(Args { command: Command::Check { at, format, connection } }: Args) ->
         let prefixes = sparql::known_prefixes(client, position).await?;
         let mut answer = client.query_statement(&Statement::ignored_axioms(), position).await?;
         if print(&mut answer, format, &prefixes).await? == Found::Nothing {
-            eprintln!("No axiom{} is ignored.", if is_limited { " of the ontology's graphs" } else { "" });
+            eprintln!(
+                "No axiom{} is ignored.",
+                if is_limited { " of the ontology's graphs" } else { "" }
+            );
         }
         Ok(())
     }))
@@ -57,11 +63,15 @@ pub fn run(Args { command: Command::Check { at, format, connection } }: Args) ->
 pub fn authors_of_axioms(settings: &Settings) -> String {
     if settings.ontology_graphs.is_empty() {
         return format!(
-            "The axioms of all graphs count, so every writer can change what the queries and updates of others match. \
-                To prevent that, run `beam config set ontology-graphs GRAPH{}`.",
+            "The axioms of all graphs count, so every writer can change what the queries and \
+             updates of others match. To prevent that, run `beam config set ontology-graphs \
+             GRAPH{}`.",
             option_in_hints()
         );
     }
     let graphs = Vec::from_iter(settings.ontology_graphs.iter().map(|graph| format!("<{graph}>")));
-    format!("Only the writers of {} can add axioms. These count for the callers who may read them.", graphs.join(", "))
+    format!(
+        "Only the writers of {} can add axioms. These count for the callers who may read them.",
+        graphs.join(", ")
+    )
 }

@@ -21,13 +21,15 @@ use futures::future::LocalBoxFuture;
 use serde_json::{Value, json};
 use std::path::PathBuf;
 
-/// A load goes on after elections, restarts and short outages, so it waits longer than other commands.
+/// A load goes on after elections, restarts and short outages, so it waits longer than other
+/// commands.
 pub const PATIENCE_SECONDS: &str = "300";
 
 #[derive(clap::Args)]
 #[command(mut_arg("timeout", |timeout| timeout.default_value(PATIENCE_SECONDS).help("How long to wait while the cluster can't commit")))]
 pub struct Args {
-    /// RDF files, directories of them, or URLs: .nt .nq .ttl .n3 .trig .rdf .jsonld, also .zip .gz .zst .bz2 .xz; - reads stdin
+    /// RDF files, directories of them, or URLs: .nt .nq .ttl .n3 .trig .rdf .jsonld, also .zip .gz
+    /// .zst .bz2 .xz; - reads stdin
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
     #[command(flatten)]
@@ -35,7 +37,8 @@ pub struct Args {
     /// Make the graph of --graph, or the default graph, what the files say, in one transaction
     #[arg(long, conflicts_with = "restart")]
     replace: bool,
-    /// Change nothing: print the differences between the files and the database as a patch, and exit with 1 if there are any
+    /// Change nothing: print the differences between the files and the database as a patch, and
+    /// exit with 1 if there are any
     #[arg(long, conflicts_with_all = ["replace", "restart", "batch", "no_wait"])]
     compare: bool,
     /// Load everything, also what an interrupted load has loaded before
@@ -65,9 +68,18 @@ fn at_least_one(text: &str) -> Result<usize, String> {
 }
 
 impl DatabaseCommand for Args {
-    const NEED_NODES: &[&str] =
-        &["rdf-star", "blank-nodes", "keep-labels", "compare", "restart", "batch", "no-wait", "in-flight"];
-    /// The options for reading, and the local files: a missing one or an unknown format fails before anything is loaded.
+    const NEED_NODES: &[&str] = &[
+        "rdf-star",
+        "blank-nodes",
+        "keep-labels",
+        "compare",
+        "restart",
+        "batch",
+        "no-wait",
+        "in-flight",
+    ];
+    /// The options for reading, and the local files: a missing one or an unknown format fails
+    /// before anything is loaded.
     type Prepared = (Reading, Files);
 
     fn connection(&self) -> &DatabaseConnection {
@@ -80,15 +92,21 @@ impl DatabaseCommand for Args {
 
     fn prepare(&self) -> Result<Self::Prepared> {
         let reading = self.read.reading(&self.files)?;
-        let local = Vec::from_iter(self.files.iter().filter(|path| url_of(path).is_none()).cloned());
+        let local =
+            Vec::from_iter(self.files.iter().filter(|path| url_of(path).is_none()).cloned());
         let found = find_files(&local, &reading.options)?;
         Ok((reading, found))
     }
 
     async fn run(&self, prepared: Self::Prepared, database: &dyn Database) -> Result<()> {
         match self.signals() {
-            Signals::Handled => self.run_until(prepared, database, StopSignals::listen()?.next().boxed_local()).await,
-            Signals::EndProcess => self.run_until(prepared, database, std::future::pending().boxed_local()).await,
+            Signals::Handled => {
+                self.run_until(prepared, database, StopSignals::listen()?.next().boxed_local())
+                    .await
+            }
+            Signals::EndProcess => {
+                self.run_until(prepared, database, std::future::pending().boxed_local()).await
+            }
         }
     }
 }
@@ -110,12 +128,23 @@ impl Args {
             () = &mut interrupt => return Err(ExitCode::Interrupted.because("interrupted")),
             downloads = fetching => downloads?,
         };
-        let files = if downloads.is_empty() { local } else { find_files(&self.files, &reading.options)? };
+        let files =
+            if downloads.is_empty() { local } else { find_files(&self.files, &reading.options)? };
         name_others(&files.others);
 
-        let job = Job { files: files.found, reading, settings: self.settings(), observer: Terminal::shared() };
+        let job = Job {
+            files: files.found,
+            reading,
+            settings: self.settings(),
+            observer: Terminal::shared(),
+        };
         if self.compare {
-            return compare::run(database.client().context("--compare needs the nodes")?, job, self.report).await;
+            return compare::run(
+                database.client().context("--compare needs the nodes")?,
+                job,
+                self.report,
+            )
+            .await;
         }
 
         let reading = job.reading.clone();
@@ -148,7 +177,10 @@ pub async fn print_notes(database: &dyn Database, summary: &Summary) {
             say_how_to_undo(load);
         }
         (None, Some(load)) => {
-            eprintln!("to undo this load, revert it on the web page, or with a certificate: {}", revert_command(load));
+            eprintln!(
+                "to undo this load, revert it on the web page, or with a certificate: {}",
+                revert_command(load)
+            );
         }
         (None, None) => {}
     }

@@ -7,7 +7,8 @@ use std::path::PathBuf;
 
 #[derive(clap::Args)]
 pub struct Args {
-    /// Write the pages of all commands into this directory; otherwise the page of beam goes to stdout
+    /// Write the pages of all commands into this directory; otherwise the page of beam goes to
+    /// stdout
     #[arg(value_name = "DIR")]
     directory: Option<PathBuf>,
 }

@@ -39,14 +39,16 @@ pub struct Args {
     /// The data directory of the node
     #[arg(long, value_name = "DIR")]
     data: PathBuf,
-    /// The directory with ca.pem and the certificate of the node; by default certs or beam-data/certs, beside the topology
+    /// The directory with ca.pem and the certificate of the node; by default certs or
+    /// beam-data/certs, beside the topology
     #[arg(long, env = "BEAM_CERTS", value_name = "DIR")]
     certs: Option<PathBuf>,
-    /// Serve the metrics of this node at http://ADDRESS/metrics, and its checks at /health and /health/live, without a token
+    /// Serve the metrics of this node at http://ADDRESS/metrics, and its checks at /health and
+    /// /health/live, without a token
     #[arg(long, env = "BEAM_METRICS", value_name = "ADDRESS", value_parser = super::http::address)]
     metrics: Option<SocketAddr>,
-    /// The processor time after which a query that does not stop counts as hung; the process then ends, unless it is a voter's.
-    /// By default 10s
+    /// The processor time after which a query that does not stop counts as hung; the process then
+    /// ends, unless it is a voter's. By default 10s
     #[arg(long, env = "BEAM_HUNG_AFTER", value_name = "DURATION", value_parser = at_least_a_second)]
     hung_after: Option<Duration>,
     #[command(flatten)]
@@ -59,14 +61,23 @@ pub struct Args {
 
 fn at_least_a_second(text: &str) -> Result<Duration, String> {
     let duration = crate::options::duration::parse(text)?;
-    if duration < Duration::from_secs(1) { Err("it must be at least 1s".into()) } else { Ok(duration) }
+    if duration < Duration::from_secs(1) {
+        Err("it must be at least 1s".into())
+    } else {
+        Ok(duration)
+    }
 }
 
 pub fn run(args: Args) -> Result<()> {
     let topology = Arc::new(topology_at(&args.topology)?);
     let Some(node) = topology.node(&args.name) else {
         let names: Vec<_> = topology.nodes.iter().map(|n| n.name.as_str()).collect();
-        bail!("{} has no node {}: choose one of {}", args.topology.display(), args.name, names.join(", "));
+        bail!(
+            "{} has no node {}: choose one of {}",
+            args.topology.display(),
+            args.name,
+            names.join(", ")
+        );
     };
     if let Some(warning) = topology.unreachable_from(node) {
         note(format_args!("beam: warning: {warning}"));
@@ -80,7 +91,10 @@ pub fn run(args: Args) -> Result<()> {
         let audit_file = args.audit.open(&process)?;
         let audit = audit_file.as_ref().map(AuditFile::audit);
         let monitoring = match args.metrics {
-            Some(address) => Some(Monitoring::start(&process, address, &topology.cluster, node, audit.clone()).await?),
+            Some(address) => Some(
+                Monitoring::start(&process, address, &topology.cluster, node, audit.clone())
+                    .await?,
+            ),
             None => None,
         };
         let backup = args.backup.prepare(&process, &topology, node, &args.data).await?;
@@ -90,28 +104,41 @@ pub fn run(args: Args) -> Result<()> {
         let _watchdog = service::watchdog(&process, needs_restart.clone());
         let live = LiveTopology::new(topology.clone());
         live.set_additions(Additions::load(&args.topology)?);
-        let file = TopologyFile { path: args.topology.clone(), topology: live.clone(), own: vec![args.name.clone()] };
-        let _following = process.tasks().serve("topology.follow", file.follow(process.clone(), hangups()?));
+        let file = TopologyFile {
+            path: args.topology.clone(),
+            topology: live.clone(),
+            own: vec![args.name.clone()],
+        };
+        let _following =
+            process.tasks().serve("topology.follow", file.follow(process.clone(), hangups()?));
         loop {
             let env = Env::real(resolver.clone()).child(args.name.as_str());
-            let mut options = NodeOptions::in_directory(&env, live.get(), args.name.clone(), &certs, &args.data)?;
+            let mut options =
+                NodeOptions::in_directory(&env, live.get(), args.name.clone(), &certs, &args.data)?;
             if let Some(watch) = &mut options.watch {
                 watch.may_exit = true;
                 watch.hung_after = args.hung_after.unwrap_or(HUNG_AFTER);
-                watch.directory = service::runtime_directory(&args.name).unwrap_or_else(|| args.data.clone());
+                watch.directory =
+                    service::runtime_directory(&args.name).unwrap_or_else(|| args.data.clone());
             }
             options.backup.clone_from(&backup);
             options.audit.clone_from(&audit);
             let listen = options.listen;
-            let node = Node::start_following(env, options, live.clone()).await.map_err(|error| {
-                let hint =
-                    format!("Does {} run already? Stop what uses the port, or change the node's address", args.name);
-                with_port_hint(error, hint)
-            })?;
+            let node =
+                Node::start_following(env, options, live.clone()).await.map_err(|error| {
+                    let hint = format!(
+                        "Does {} run already? Stop what uses the port, or change the node's \
+                         address",
+                        args.name
+                    );
+                    with_port_hint(error, hint)
+                })?;
             node.report_liveness(needs_restart.clone());
             let readiness: Readiness = Arc::new(node.readiness());
             node.take_turns(readiness.clone(), turns.settle());
-            monitoring.iter().for_each(|monitoring| monitoring.attach(&node, readiness.clone(), needs_restart.clone()));
+            monitoring.iter().for_each(|monitoring| {
+                monitoring.attach(&node, readiness.clone(), needs_restart.clone())
+            });
             note(format_args!("beam: node {} listens on {listen}", args.name));
             service::ready();
             tokio::select! { biased;

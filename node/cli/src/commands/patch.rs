@@ -14,7 +14,9 @@ use anyhow::{Context, Result};
 use beam_client::{Client, Version};
 use beam_load::Start;
 use beam_load::list::{List, REPAIRED, SKIPPED};
-use beam_load::patch::{self, AtEnd, Event, Feed, Files, Follower, Log, Server, Source, name_of, without_after};
+use beam_load::patch::{
+    self, AtEnd, Event, Feed, Files, Follower, Log, Server, Source, name_of, without_after,
+};
 use beam_load::plural::count;
 use beam_rdf::read::patch::{Checks, PatchReader, Totals};
 use beam_rdf::read::{OddTerms, is_stdin};
@@ -29,14 +31,15 @@ pub const TIMEOUT_SECONDS: &str = "300";
 #[derive(clap::Args)]
 #[command(mut_arg("timeout", |timeout| timeout.default_value(TIMEOUT_SECONDS).help("How long to wait for a commit")))]
 pub struct Args {
-    /// A file of RDF Patch, plain or compressed; a directory of them; the URL of a patch log, of the /changes of a Beam, or of a
-    /// .rdfp file; - reads stdin
+    /// A file of RDF Patch, plain or compressed; a directory of them; the URL of a patch log, of
+    /// the /changes of a Beam, or of a .rdfp file; - reads stdin
     #[arg(value_name = "FILE|DIR|URL")]
     source: PathBuf,
     /// Keep applying new patches, until Ctrl-C
     #[arg(long)]
     follow: bool,
-    /// The name under which the database keeps the position of the source; by default its absolute path or its URL
+    /// The name under which the database keeps the position of the source; by default its absolute
+    /// path or its URL
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
     /// Apply the source from its beginning, whatever its position and the `after` of its URL are
@@ -52,8 +55,15 @@ pub struct Args {
     odd_terms: crate::options::odd_terms::OddTermsArg,
     #[command(flatten)]
     literals: crate::options::literals::LiteralsArg,
-    /// The token for the URL of the source. Other users of this machine can see an option, but not the variable
-    #[arg(long, env = "BEAM_SOURCE_TOKEN", hide_env_values = true, value_name = "TOKEN", allow_hyphen_values = true)]
+    /// The token for the URL of the source. Other users of this machine can see an option, but not
+    /// the variable
+    #[arg(
+        long,
+        env = "BEAM_SOURCE_TOKEN",
+        hide_env_values = true,
+        value_name = "TOKEN",
+        allow_hyphen_values = true
+    )]
     source_token: Option<String>,
     /// For the URL of the source, trust only the certificates in this PEM file
     #[arg(long, value_name = "FILE")]
@@ -108,13 +118,16 @@ impl DatabaseCommand for Args {
     async fn run(&self, input: Input, database: &dyn Database) -> Result<()> {
         let mut applied = Applied::default();
         let (committed, otherwise) = match input {
-            Input::File(reader) => (self.apply(*reader, database).await?, "the patch has no changes"),
+            Input::File(reader) => {
+                (self.apply(*reader, database).await?, "the patch has no changes")
+            }
             Input::Download(server) => {
                 let reader = server.file(database.env()).await.context("nothing was changed")?;
                 (self.apply(reader, database).await?, "the patch has no changes")
             }
             Input::Source(source, name) => {
-                self.follow(source, self.name.as_ref().unwrap_or(&name), database, &mut applied).await?;
+                self.follow(source, self.name.as_ref().unwrap_or(&name), database, &mut applied)
+                    .await?;
                 (None, "the source has no new changes")
             }
         };
@@ -127,33 +140,57 @@ impl DatabaseCommand for Args {
             self.report.line(otherwise);
         }
         let committed = version.map(|version| version.to_string());
-        self.report.document(json!({ "committed": committed, "inserts": inserts, "deletes": deletes }));
+        self.report
+            .document(json!({ "committed": committed, "inserts": inserts, "deletes": deletes }));
         Ok(())
     }
 }
 
 impl Args {
     fn checks(&self) -> Checks {
-        let skipped = self.skip_invalid.then(|| List::new(self.skipped.clone(), Path::new(SKIPPED)));
+        let skipped =
+            self.skip_invalid.then(|| List::new(self.skipped.clone(), Path::new(SKIPPED)));
         let repaired = List::new(self.odd_terms.list(), Path::new(REPAIRED));
-        Checks { literals: self.literals.get(), ..checks::checks(skipped, self.odd_terms.get(), repaired) }
+        Checks {
+            literals: self.literals.get(),
+            ..checks::checks(skipped, self.odd_terms.get(), repaired)
+        }
     }
 
-    async fn apply(&self, reader: PatchReader, database: &dyn Database) -> Result<Option<(Version, Totals)>> {
+    async fn apply(
+        &self,
+        reader: PatchReader,
+        database: &dyn Database,
+    ) -> Result<Option<(Version, Totals)>> {
         patch::apply(reader, self.checks(), &*database.patches(self.odd_terms.get())).await
     }
 
-    async fn follow(&self, source: Source, name: &str, database: &dyn Database, applied: &mut Applied) -> Result<()> {
+    async fn follow(
+        &self,
+        source: Source,
+        name: &str,
+        database: &dyn Database,
+        applied: &mut Applied,
+    ) -> Result<()> {
         let mut report = |event: Event<'_>| match event {
             Event::Committed(version, totals) => applied.add(version, totals, self.report),
             Event::Waiting(why) => note(format_args!("waiting: {}", causes(why))),
             Event::Failing(why) => note(format_args!("warning: {}. Trying again", causes(why))),
             Event::Recovered => note(format_args!("following {name} again")),
-            Event::Rewound => note(format_args!("the database has lost patches of {name}, which are applied again")),
+            Event::Rewound => note(format_args!(
+                "the database has lost patches of {name}, which are applied again"
+            )),
         };
         let destination = database.patches(self.odd_terms.get());
-        let follower =
-            Follower::new(database.env(), &*destination, source, name.into(), at_end(self), self.checks(), &mut report);
+        let follower = Follower::new(
+            database.env(),
+            &*destination,
+            source,
+            name.into(),
+            at_end(self),
+            self.checks(),
+            &mut report,
+        );
         follower.run(if self.from_start { Start::Restart } else { Start::Resume }).await
     }
 }
@@ -162,7 +199,10 @@ fn input(args: &Args) -> Result<Input> {
     let path = &args.source;
     let wants_position = args.follow || args.from_start || args.name.is_some();
     let has_no_position = |what: &str| {
-        let why = format!("{what} has no position, which --follow, --name and --from-start need: save it to a file");
+        let why = format!(
+            "{what} has no position, which --follow, --name and --from-start need: save it to a \
+             file"
+        );
         Err(ExitCode::Usage.because(why))
     };
 
@@ -170,11 +210,17 @@ fn input(args: &Args) -> Result<Input> {
         let token = args.source_token.as_deref().map(str::trim).filter(|token| !token.is_empty());
         let url = url.parse().context("the URL of the source is invalid")?;
         let url = if args.from_start { without_after(&url) } else { url };
-        let trusted = args.source_tls_ca.as_deref().map(|file| authorities(file, "--source-tls-ca")).transpose()?;
+        let trusted = args
+            .source_tls_ca
+            .as_deref()
+            .map(|file| authorities(file, "--source-tls-ca"))
+            .transpose()?;
         let server = Server::new(url, token.map(str::to_owned), trusted.as_deref())?;
         let name = server.name();
         return match (server.is_feed(), server.is_file()) {
-            (true, _) => Ok(Input::Source(Source::Feed(Feed { server, at_end: at_end(args) }), name)),
+            (true, _) => {
+                Ok(Input::Source(Source::Feed(Feed { server, at_end: at_end(args) }), name))
+            }
             (false, true) if wants_position => has_no_position("a single file on a server"),
             (false, true) => Ok(Input::Download(server)),
             (false, false) => Ok(Input::Source(Source::Log(Log::new(server, at_end(args))), name)),
@@ -202,9 +248,14 @@ fn at_end(args: &Args) -> AtEnd {
 /// Commits a file that Beam has written from stored facts, which may have odd terms.
 pub async fn apply_saved(path: &Path, client: &Client, report: Report) -> Result<()> {
     let name = path.display().to_string();
-    let reader = PatchReader::new(File::open(path).with_context(|| format!("cannot read {name}"))?, &name)?;
+    let reader =
+        PatchReader::new(File::open(path).with_context(|| format!("cannot read {name}"))?, &name)?;
     let checks = checks::checks(None, OddTerms::Keep, List::new(None, Path::new(REPAIRED)));
-    let nodes = patch::Nodes { client: client.clone(), timeout: Duration::ZERO, observer: Terminal::shared() };
+    let nodes = patch::Nodes {
+        client: client.clone(),
+        timeout: Duration::ZERO,
+        observer: Terminal::shared(),
+    };
     if let Some((version, totals)) = patch::apply(reader, checks, &nodes).await? {
         Applied::default().add(version, totals, report);
     }

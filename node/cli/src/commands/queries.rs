@@ -1,4 +1,5 @@
-//! `beam status --queries` and `beam cancel`: the queries and the open transactions of all api nodes.
+//! `beam status --queries` and `beam cancel`: the queries and the open transactions of all api
+//! nodes.
 
 use crate::client::connection::Connection;
 use crate::options::report::Output;
@@ -35,14 +36,18 @@ pub struct CancelArgs {
 
 pub fn cancel(args: CancelArgs) -> Result<()> {
     let (cancel, id) = (Some(args.id), format!("{:016x}", args.id));
-    let Found { mut queries, mut transactions } = runtime()?.block_on(ask(&args.connection, cancel))?;
+    let Found { mut queries, mut transactions } =
+        runtime()?.block_on(ask(&args.connection, cancel))?;
     let (what, node, client, time) = match (queries.pop(), transactions.pop()) {
         (Some((node, query)), _) => ("query", node, query.client, query.time),
         (None, Some((node, transaction))) => {
             ("transaction", node, transaction.user.unwrap_or(transaction.client), transaction.time)
         }
         (None, None) => {
-            bail!("no query {id} is running, and no such transaction is open: `beam status --queries` lists them")
+            bail!(
+                "no query {id} is running, and no such transaction is open: `beam status \
+                 --queries` lists them"
+            )
         }
     };
     args.report.line(format_args!("cancelled the {what} of {client} on {node} after {time:.1?}"));
@@ -56,10 +61,15 @@ pub fn list(connection: &Connection, output: Output) -> Result<()> {
     transactions.sort_by_key(|(_, transaction)| Reverse(transaction.time));
     queries.sort_by_key(|(_, query)| (query.outcome.is_some(), Reverse(query.time)));
     let (mut table, mut documents) = (Table::new(), Vec::new());
-    table.load_style(presets::NOTHING).set_header(["ID", "STATE", "TIME", "NODE", "CLIENT", "QUERY"]);
+    table
+        .load_style(presets::NOTHING)
+        .set_header(["ID", "STATE", "TIME", "NODE", "CLIENT", "QUERY"]);
     for (node, QueryRecord { id, client, sparql, time, outcome }) in queries {
-        let (id, state, time_ms) =
-            (format!("{id:016x}"), outcome.unwrap_or_else(|| "running".into()), time.as_secs_f64() * 1e3);
+        let (id, state, time_ms) = (
+            format!("{id:016x}"),
+            outcome.unwrap_or_else(|| "running".into()),
+            time.as_secs_f64() * 1e3,
+        );
         documents.push(
             json!({ "id": id, "state": state, "time_ms": time_ms, "node": node, "client": client, "query": sparql }),
         );
@@ -124,7 +134,8 @@ struct Found {
 }
 
 async fn all_replies<C: Call>(peer: &Peer, request: C) -> Result<Vec<(Name, C::Reply)>, CallError> {
-    let (mut replies, mut all) = (peer.call(&request, CallOptions { deadline: None }).await?, Vec::new());
+    let (mut replies, mut all) =
+        (peer.call(&request, CallOptions { deadline: None }).await?, Vec::new());
     while let Some(reply) = replies.next().await? {
         all.push((peer.info().hello.name.clone(), reply));
     }
@@ -144,11 +155,14 @@ async fn ask(connection: &Connection, cancel: Option<u64>) -> Result<Found> {
         anyhow::Ok(Found { queries, transactions })
     };
     let (apis, mut answers) = (directory.nodes_everywhere(Role::Api), Vec::new());
-    let asked = futures::future::join_all(apis.iter().map(|api| env.timeout(ANSWER_WITHIN, of(api)))).await;
+    let asked =
+        futures::future::join_all(apis.iter().map(|api| env.timeout(ANSWER_WITHIN, of(api)))).await;
     for (api, answer) in apis.iter().zip(asked) {
         match answer.context("it does not answer").flatten() {
             Ok(found) => answers.push(found),
-            Err(error) => note(format_args!("warning: the queries of {} are unknown: {error}", api.node)),
+            Err(error) => {
+                note(format_args!("warning: the queries of {} are unknown: {error}", api.node))
+            }
         }
     }
     ensure!(!answers.is_empty(), "no api node has answered: see `beam status`");

@@ -17,14 +17,17 @@ use std::time::Duration;
 pub struct Args {
     /// A SPARQL 1.1 query; - reads it from stdin, @FILE from a file
     sparql: String,
-    /// The version to read: latest (includes all committed writes; the default, unless a token has an age), recent (fastest), or a past version as INDEX, EPOCH.INDEX, a time such as 2026-12-26T14:05Z, or -10m
+    /// The version to read: latest (includes all committed writes; the default, unless a token has
+    /// an age), recent (fastest), or a past version as INDEX, EPOCH.INDEX, a time such as
+    /// 2026-12-26T14:05Z, or -10m
     #[arg(long, allow_hyphen_values = true)]
     #[arg(default_value_if("max_age", ArgPredicate::IsPresent, "recent"))]
     at: Option<String>,
     /// Read a recent version that has every write older than this, such as 200ms
     #[arg(long, value_name = "DURATION", value_parser = crate::options::duration::parse)]
     max_age: Option<Duration>,
-    /// Output format: table for SELECT and ASK, ttl for CONSTRUCT and DESCRIBE by default. A table is printed when complete, other formats as rows arrive
+    /// Output format: table for SELECT and ASK, ttl for CONSTRUCT and DESCRIBE by default. A table
+    /// is printed when complete, other formats as rows arrive
     #[arg(long = "output", value_enum)]
     format: Option<Format>,
     /// Print the version that was read, and the number of requests, to stderr
@@ -33,7 +36,8 @@ pub struct Args {
     /// Print the plan with its estimates, without running the query
     #[arg(long, group = "plan", conflicts_with_all = ["stats", "memory_mib"])]
     explain: bool,
-    /// Run the query, and print the plan with the rows, time and calls of each operator instead of the result
+    /// Run the query, and print the plan with the rows, time and calls of each operator instead of
+    /// the result
     #[arg(long, group = "plan", conflicts_with_all = ["stats", "memory_mib"])]
     analyze: bool,
     /// A lower limit of memory than the cluster's
@@ -68,9 +72,16 @@ impl DatabaseCommand for Args {
     }
 
     async fn run(&self, (text, at): (String, At), database: &dyn Database) -> Result<()> {
-        let known = if self.needs_prefixes(&text) { database.prefixes(&at).await? } else { Prefixes::common() };
+        let known = if self.needs_prefixes(&text) {
+            database.prefixes(&at).await?
+        } else {
+            Prefixes::common()
+        };
         let written = self.bindings.written(&text, beam_engine::Request::Query, &known)?;
-        let scope = Scope { memory_bytes: self.memory_mib.map(|mib| u64::from(mib) << 20), ..Scope::default() };
+        let scope = Scope {
+            memory_bytes: self.memory_mib.map(|mib| u64::from(mib) << 20),
+            ..Scope::default()
+        };
         let statement = self.bindings.in_statement(self.visible.statement(&written).scope(scope));
         let query = Sparql { written: &written, statement };
 
@@ -95,6 +106,7 @@ impl DatabaseCommand for Args {
 impl Args {
     /// Whether the text or the output needs the prefixes of the database.
     fn needs_prefixes(&self, text: &str) -> bool {
-        matches!(self.format, None | Some(Format::Table | Format::Ttl)) || !SourceText::undeclared(text).is_empty()
+        matches!(self.format, None | Some(Format::Table | Format::Ttl))
+            || !SourceText::undeclared(text).is_empty()
     }
 }

@@ -47,7 +47,8 @@ struct Common {
 }
 
 fn length_of_pause(text: &str) -> Result<Duration, String> {
-    let length = Some(duration::parse(text)?).filter(|length| !length.is_zero() && *length <= PAUSE_MAX);
+    let length =
+        Some(duration::parse(text)?).filter(|length| !length.is_zero() && *length <= PAUSE_MAX);
     length.ok_or_else(|| "a pause is longer than 0 and at most 30 days".to_owned())
 }
 
@@ -55,7 +56,9 @@ pub fn run(args: Args) -> Result<()> {
     runtime()?.block_on(async {
         match args.command {
             Command::List(common) => list(common).await,
-            Command::Pause { duration, common } => order(common, |known, now| known.pause(now.after(duration))).await,
+            Command::Pause { duration, common } => {
+                order(common, |known, now| known.pause(now.after(duration))).await
+            }
             Command::Resume(common) => order(common, Repairs::resume).await,
         }
     })
@@ -87,11 +90,15 @@ pub fn print_newest(repairs: &Repairs, count: usize) {
     }
 }
 
-async fn order(Common { report, connection }: Common, news: impl FnOnce(&Repairs, Timestamp) -> Repairs) -> Result<()> {
+async fn order(
+    Common { report, connection }: Common,
+    news: impl FnOnce(&Repairs, Timestamp) -> Repairs,
+) -> Result<()> {
     let (_, _, log, env) = connection.open_nodes().await?;
     let known = with_majority(&log, Repairs::default()).await.context("nothing was changed")?;
     let news = news(&known, Timestamp::from_unix(env.unix_time()));
-    let repairs = with_majority(&log, news).await.context("the order may not be in force: give it again")?;
+    let repairs =
+        with_majority(&log, news).await.context("the order may not be in force: give it again")?;
 
     match repairs.switch.paused_until {
         Some(until) => report.line(format_args!("automatic repairs are paused until {until}")),
@@ -104,7 +111,9 @@ async fn order(Common { report, connection }: Common, news: impl FnOnce(&Repairs
 async fn with_majority(log: &RemoteLog, news: Repairs) -> Result<Repairs> {
     let exchanged = log.exchange_repairs(news).await;
     match exchanged.shortfall {
-        Some(error) => Err(anyhow::Error::new(error).context("no majority of the voters has answered")),
+        Some(error) => {
+            Err(anyhow::Error::new(error).context("no majority of the voters has answered"))
+        }
         None => Ok(exchanged.repairs),
     }
 }

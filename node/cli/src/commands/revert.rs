@@ -8,7 +8,10 @@ use crate::options::sparql::known_prefixes;
 use crate::output::logging::note;
 use crate::process::threads::runtime;
 use anyhow::{Result, anyhow};
-use beam_client::{Client, ClientError, NotUndone, OnConflict, Position, Revert, Reverted, SHAPES_GRAPH, Subset, When};
+use beam_client::{
+    Client, ClientError, NotUndone, OnConflict, Position, Revert, Reverted, SHAPES_GRAPH, Subset,
+    When,
+};
 use beam_client_core::LoadId;
 use beam_client_core::internal::HistoryCalls;
 use beam_client_core::internal::NotUndoneCalls;
@@ -24,10 +27,8 @@ use std::io::Write;
 const LATER_ROWS_MAX: u32 = 100;
 
 #[derive(clap::Args)]
-#[command(
-    after_help = "A later change conflicts if the revert would change another value of the same subject and predicate, in the \
-                        same graph."
-)]
+#[command(after_help = "A later change conflicts if the revert would change another value of the \
+                        same subject and predicate, in the same graph.")]
 pub struct Args {
     /// The transaction or the load to undo, or all from FIRST to LAST, as `beam history` lists them
     #[arg(value_name = "VERSION | LOAD | FIRST..LAST", required_unless_present = "to")]
@@ -61,16 +62,20 @@ pub fn run(args: Args) -> Result<()> {
         let prefixes = known_prefixes(client, Position::Recent).await?;
         let revert = revert_of(&args, client, &prefixes).await?;
         let load = args.transactions.and_then(Transactions::load);
-        let mut report = Report { load, revert, not_undone: Some(Vec::new()), prefixes, output: args.output };
+        let mut report =
+            Report { load, revert, not_undone: Some(Vec::new()), prefixes, output: args.output };
         let client = client.within(TIMEOUT);
         if load.is_some() {
             warn_of_other_loads(&client, &report).await?;
         }
         if !args.yes {
-            let plan = client.plan_revert_of(load, &report.revert).await.map_err(|error| match error {
-                ClientError::Violation(_) => anyhow!(error).context("the revert would be refused"),
-                other => other.into(),
-            })?;
+            let plan =
+                client.plan_revert_of(load, &report.revert).await.map_err(|error| match error {
+                    ClientError::Violation(_) => {
+                        anyhow!(error).context("the revert would be refused")
+                    }
+                    other => other.into(),
+                })?;
             let is_empty = plan.inserted + plan.deleted == 0;
             if is_empty || !client.reverts_settings(&report.revert) {
                 report.not_undone = Some(client.not_undone_of(load, &report.revert).await?);
@@ -81,7 +86,11 @@ pub fn run(args: Args) -> Result<()> {
             if report.is_refused(&plan) || is_empty {
                 return report.finish(&plan);
             }
-            report.conflicts(&plan).into_iter().chain(report.omissions()).for_each(|line| eprintln!("{line}"));
+            report
+                .conflicts(&plan)
+                .into_iter()
+                .chain(report.omissions())
+                .for_each(|line| eprintln!("{line}"));
             if !confirm(&report.consequence(&plan))? {
                 return Err(refuse("it was not confirmed", false));
             }
@@ -92,9 +101,11 @@ pub fn run(args: Args) -> Result<()> {
         bar.finish_and_clear();
         let reverted = reverted?;
         if !report.is_refused(&reverted) {
-            let warn =
-                |error: &ClientError| note(format_args!("warning: shapes and settings were not checked: {error}"));
-            report.not_undone = client.not_undone_of(load, &report.revert).await.inspect_err(warn).ok();
+            let warn = |error: &ClientError| {
+                note(format_args!("warning: shapes and settings were not checked: {error}"))
+            };
+            report.not_undone =
+                client.not_undone_of(load, &report.revert).await.inspect_err(warn).ok();
         }
         report.finish(&reverted)
     }))
@@ -121,16 +132,20 @@ async fn revert_of(args: &Args, client: &Client, prefixes: &Prefixes) -> Result<
     Ok(Revert { after, until, subset, on_conflict })
 }
 
-/// A fact that two loads have belongs to the first, so reverting that one also takes it from the second.
+/// A fact that two loads have belongs to the first, so reverting that one also takes it from the
+/// second.
 async fn warn_of_other_loads(client: &Client, report: &Report) -> Result<()> {
     let (after, own) = (Some(report.revert.after), Vec::from_iter(report.load));
-    let later = client.history_rows(after, Position::Latest, &own, &Subset::default(), LATER_ROWS_MAX).await?;
-    let files =
-        Vec::from_iter(later.rows.iter().filter_map(|row| row.load.as_ref()?.files.first().map(String::as_str)));
+    let later = client
+        .history_rows(after, Position::Latest, &own, &Subset::default(), LATER_ROWS_MAX)
+        .await?;
+    let files = Vec::from_iter(
+        later.rows.iter().filter_map(|row| row.load.as_ref()?.files.first().map(String::as_str)),
+    );
     if let Some(newest) = files.first() {
         note(format_args!(
-            "warning: this load is followed by {}, the newest of {newest:?}. Facts that both have are deleted, too: \
-             load those files again afterwards",
+            "warning: this load is followed by {}, the newest of {newest:?}. Facts that both have \
+             are deleted, too: load those files again afterwards",
             count(files.len() as u64, "other load")
         ));
     }
@@ -150,10 +165,13 @@ struct Report {
 
 impl Report {
     fn is_refused(&self, reverted: &Reverted) -> bool {
-        self.revert.on_conflict == OnConflict::Refuse && reverted.version.is_none() && reverted.conflicts > 0
+        self.revert.on_conflict == OnConflict::Refuse
+            && reverted.version.is_none()
+            && reverted.conflicts > 0
     }
 
-    /// Prints an outcome, and fails if conflicts have refused the revert, or if it has skipped all that there was to undo.
+    /// Prints an outcome, and fails if conflicts have refused the revert, or if it has skipped all
+    /// that there was to undo.
     fn finish(&self, reverted: &Reverted) -> Result<()> {
         self.print(reverted)?;
         if self.is_refused(reverted) {
@@ -161,8 +179,8 @@ impl Report {
         }
         let has_left_out = self.not_undone.iter().flatten().any(|left| !left.are_new_prefixes);
         if has_left_out && reverted.version.is_none() && reverted.conflicts == 0 {
-            let why = "nothing was changed: undoing shapes and settings needs an admin's certificate, and api nodes \
-                       of this release";
+            let why = "nothing was changed: undoing shapes and settings needs an admin's \
+                       certificate, and api nodes of this release";
             return Err(CallError::never(Code::Denied, why).into());
         }
         Ok(())
@@ -173,7 +191,8 @@ impl Report {
         if self.output == Output::Json {
             let mut document = documents::reverted(reverted)?;
             let describe = |left: &NotUndone| documents::not_undone(left.graph, left.changes);
-            let not_undone = self.not_undone.as_ref().map(|all| Vec::from_iter(all.iter().map(describe)));
+            let not_undone =
+                self.not_undone.as_ref().map(|all| Vec::from_iter(all.iter().map(describe)));
             document["not_undone"] = not_undone.into();
             document["load"] = self.load.map(|load| load.to_string()).into();
             document["version"] = 1.into();
@@ -186,16 +205,23 @@ impl Report {
         let omissions = self.omissions();
         match version {
             // Its counts are unknown if its api node has failed after the commit.
-            Some(version) if inserted + deleted == 0 => writeln!(out, "committed at version {version}")?,
+            Some(version) if inserted + deleted == 0 => {
+                writeln!(out, "committed at version {version}")?
+            }
             Some(version) => {
                 let (inserted, deleted) = (count(inserted, "fact"), HumanCount(deleted));
-                writeln!(out, "committed at version {version}: {inserted} inserted, {deleted} deleted")?;
+                writeln!(
+                    out,
+                    "committed at version {version}: {inserted} inserted, {deleted} deleted"
+                )?;
             }
             None if inserted + deleted > 0 => writeln!(out, "{}.", self.consequence(reverted))?,
             None if self.is_refused(reverted) => {}
             None if reverted.conflicts > 0 => writeln!(out, "nothing else is left to undo")?,
             None if !omissions.is_empty() => writeln!(out, "nothing to undo in the data")?,
-            None => writeln!(out, "nothing to undo: no change {} is still in effect", self.scope())?,
+            None => {
+                writeln!(out, "nothing to undo: no change {} is still in effect", self.scope())?
+            }
         }
         Ok(omissions.iter().try_for_each(|line| writeln!(out, "{line}"))?)
     }
@@ -210,8 +236,12 @@ impl Report {
                 _ if left.are_new_prefixes => "the prefixes",
                 _ => "the settings",
             };
-            let command = format!("beam revert {transactions} --graph '{}'{}", left.graph, option_in_hints());
-            format!("Not undone: {} of {what}. An admin undoes that with: {command}", count(left.changes, "change"))
+            let command =
+                format!("beam revert {transactions} --graph '{}'{}", left.graph, option_in_hints());
+            format!(
+                "Not undone: {} of {what}. An admin undoes that with: {command}",
+                count(left.changes, "change")
+            )
         };
         self.not_undone.iter().flatten().map(line).collect()
     }
@@ -219,7 +249,10 @@ impl Report {
     /// Which changes are undone.
     fn scope(&self) -> String {
         let Revert { after, until, .. } = self.revert;
-        self.load.map_or_else(|| format!("after version {after} up to {until}"), |load| format!("of {load}"))
+        self.load.map_or_else(
+            || format!("after version {after} up to {until}"),
+            |load| format!("of {load}"),
+        )
     }
 
     fn consequence(&self, plan: &Reverted) -> String {
@@ -233,20 +266,29 @@ impl Report {
         if *conflicts == 0 {
             return Vec::new();
         }
-        let mut lines = vec![format!("The revert conflicts with {}:", count(*conflicts, "later change"))];
-        lines.extend(listed.iter().map(|(version, change)| format!("  {version}  {}", line(change, &self.prefixes))));
+        let mut lines =
+            vec![format!("The revert conflicts with {}:", count(*conflicts, "later change"))];
+        lines.extend(
+            listed
+                .iter()
+                .map(|(version, change)| format!("  {version}  {}", line(change, &self.prefixes))),
+        );
         let unlisted = conflicts - listed.len() as u64;
         lines.extend((unlisted > 0).then(|| format!("  and {} more", HumanCount(unlisted))));
         lines.extend(match self.revert.on_conflict {
             OnConflict::Refuse if reverted.version.is_some() => None,
-            OnConflict::Refuse => {
-                Some("--skip leaves these values as they are. --force puts the old values beside them.".into())
-            }
+            OnConflict::Refuse => Some(
+                "--skip leaves these values as they are. --force puts the old values beside them."
+                    .into(),
+            ),
             OnConflict::Skip => Some("These values stay as they are.".into()),
             OnConflict::Force => Some("The old values stand beside these.".into()),
         });
         lines.extend((*late_conflicts > 0).then(|| {
-            format!("The first {late_conflicts} came just before the commit, so the old values now stand beside them.")
+            format!(
+                "The first {late_conflicts} came just before the commit, so the old values now \
+                 stand beside them."
+            )
         }));
         lines
     }

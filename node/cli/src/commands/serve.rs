@@ -1,7 +1,8 @@
 //! `beam serve`: a database in a folder, as one node with its gateway, until Ctrl-C.
 //!
-//! The node is an ordinary one with all roles, so `beam topology init` can add others to it. `serve/folder.rs` finds or creates its
-//! files, and `serve/state.rs` remembers what earlier starts have done.
+//! The node is an ordinary one with all roles, so `beam topology init` can add others to it.
+//! `serve/folder.rs` finds or creates its files, and `serve/state.rs` remembers what earlier starts
+//! have done.
 
 mod folder;
 mod load;
@@ -40,14 +41,15 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long the port stays closed while files are loaded. The first request then sees small files whole, and the page is not late
-/// for large ones.
+/// How long the port stays closed while files are loaded. The first request then sees small files
+/// whole, and the page is not late for large ones.
 const HEAD_START: Duration = Duration::from_secs(1);
 
 /// How often a starting node is asked whether its log has a leader.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
-/// How long a new database may take for its first write, which waits for all roles to start. A load is as patient.
+/// How long a new database may take for its first write, which waits for all roles to start. A load
+/// is as patient.
 const INITIALIZE_WITHIN: Duration = Duration::from_secs(300);
 
 /// A query that only a view can answer, and that costs one look-up.
@@ -60,9 +62,8 @@ const WARN_AFTER: Duration = Duration::from_secs(10);
 const PORT_HINT: &str = "Choose another port with --listen";
 
 #[derive(clap::Args)]
-#[command(
-    after_help = "The database is topology.toml and the directory beam-data beside it. Both are created if they are missing."
-)]
+#[command(after_help = "The database is topology.toml and the directory beam-data beside it. \
+                        Both are created if they are missing.")]
 pub struct Args {
     /// RDF files, or directories of them. Each file is loaded once, and not again at the next start
     #[arg(value_name = "FILE", conflicts_with = "backup")]
@@ -115,7 +116,10 @@ pub fn run(args: Args) -> Result<()> {
         let start = Start::connect(&args, &folder, &cluster, options).await?;
         let open_at = env.now() + HEAD_START;
         // A request that comes before the log has a leader is retried only after half a second.
-        while folder.is_single_node() && env.now() < open_at && !cluster.knows_leader(&folder.node.name).await {
+        while folder.is_single_node()
+            && env.now() < open_at
+            && !cluster.knows_leader(&folder.node.name).await
+        {
             env.sleep(LOOK_EVERY).await;
         }
         let mut server = None;
@@ -137,19 +141,26 @@ impl Args {
     /// Fails before anything is loaded if the port that the user has chosen is in use.
     fn check_port(&self) -> Result<()> {
         let Some(address) = self.gateway.listen else { return Ok(()) };
-        let bound = beam_wire::env::sockets::listen_tcp(address).map_err(|error| GatewayError::Listen(address, error));
+        let bound = beam_wire::env::sockets::listen_tcp(address)
+            .map_err(|error| GatewayError::Listen(address, error));
         bound.map(drop).map_err(|error| with_port_hint(error.into(), PORT_HINT))
     }
 
     /// The files that the arguments stand for. One that was loaded may have been deleted since.
     fn files_to_consider(&self, state: &State) -> Result<Vec<PathBuf>> {
         let is_gone = |path: &&PathBuf| !path.exists() && state.has_loaded(path);
-        let paths: Vec<PathBuf> = self.files.iter().filter(|path| !is_gone(path)).cloned().collect();
+        let paths: Vec<PathBuf> =
+            self.files.iter().filter(|path| !is_gone(path)).cloned().collect();
         let Files { found, mut others } = find_files(&paths, &self.read.reading(&paths)?.options)?;
-        others.retain(|path| !path.ends_with("topology.toml") && path.iter().all(|part| part != DATA));
+        others.retain(|path| {
+            !path.ends_with("topology.toml") && path.iter().all(|part| part != DATA)
+        });
         if let Some(first) = others.first() {
             let others = count(others.len() as u64, "file");
-            note(format_args!("Skipped {others} without the name of an RDF format, such as {}.", first.display()));
+            note(format_args!(
+                "Skipped {others} without the name of an RDF format, such as {}.",
+                first.display()
+            ));
         }
         Ok(found)
     }
@@ -161,7 +172,10 @@ pub fn has_served(data: &Path, topology: &Topology) -> bool {
 }
 
 /// Returns only if the node has failed.
-async fn keep_running(cluster: &mut Local, needs_restart: &Arc<Watched<Option<String>>>) -> Result<Infallible> {
+async fn keep_running(
+    cluster: &mut Local,
+    needs_restart: &Arc<Watched<Option<String>>>,
+) -> Result<Infallible> {
     loop {
         cluster.nodes().for_each(|node| node.report_liveness(needs_restart.clone()));
         let (name, ending) = cluster.ended().await;
@@ -181,10 +195,16 @@ struct Start<'a> {
 }
 
 impl<'a> Start<'a> {
-    async fn connect(args: &'a Args, folder: &'a Folder, cluster: &Local, mut options: GatewayOptions) -> Result<Self> {
+    async fn connect(
+        args: &'a Args,
+        folder: &'a Folder,
+        cluster: &Local,
+        mut options: GatewayOptions,
+    ) -> Result<Self> {
         let (topology, datacenter) = (cluster.topology(), &folder.node.datacenter);
         let connect = async || cluster.connect(datacenter, &topology.datacenters).await;
-        let connection = Connection::of_admin(&args.topology, cluster.certs(), datacenter.clone(), args.timeout);
+        let connection =
+            Connection::of_admin(&args.topology, cluster.certs(), datacenter.clone(), args.timeout);
         options.limits.timeout = connection.limit();
         Ok(Start {
             args,
@@ -197,7 +217,8 @@ impl<'a> Start<'a> {
         })
     }
 
-    /// Prepares the database, and starts the gateway by `open_at` at the latest. The caller stops `server`, also after an error.
+    /// Prepares the database, and starts the gateway by `open_at` at the latest. The caller stops
+    /// `server`, also after an error.
     async fn run(
         &self,
         state: State,
@@ -206,15 +227,20 @@ impl<'a> Start<'a> {
         server: &mut Option<Server>,
     ) -> Result<()> {
         let mut preparing = Box::pin(self.prepare(state, files));
-        let is_prepared = self.client.env().timeout_at(open_at, &mut preparing).await.ok().transpose()?.is_some();
-        let started = start_gateway(self.upstream.clone(), self.options.clone(), self.is_port_chosen).await;
+        let is_prepared =
+            self.client.env().timeout_at(open_at, &mut preparing).await.ok().transpose()?.is_some();
+        let started =
+            start_gateway(self.upstream.clone(), self.options.clone(), self.is_port_chosen).await;
         *server = Some(started.map_err(|error| with_port_hint(error.into(), PORT_HINT))?);
         service::ready();
         if !is_prepared {
             preparing.await?;
         }
         suggest_commands(&self.connection.topology, &self.connection.certs());
-        note(format_args!("Ready. Ctrl-C stops it; the data stays in {}.", self.folder.data.display()));
+        note(format_args!(
+            "Ready. Ctrl-C stops it; the data stays in {}.",
+            self.folder.data.display()
+        ));
         Ok(())
     }
 
@@ -223,7 +249,10 @@ impl<'a> Start<'a> {
         let client = &self.client;
         if state.is_new {
             let patient = client.within(INITIALIZE_WITHIN);
-            patient.set_union_default_graph(true).await.context("cannot initialize the database")?;
+            patient
+                .set_union_default_graph(true)
+                .await
+                .context("cannot initialize the database")?;
             state.is_new = false;
             state.save()?;
         }
@@ -232,21 +261,32 @@ impl<'a> Start<'a> {
         let (files, sources): (Vec<_>, Vec<_>) = unloaded.into_iter().unzip();
         if !files.is_empty() {
             let remember = |loaded| state.add(sources.into_iter().take(loaded));
-            load::files(client, &self.connection, &self.args.read, &self.args.files, files, remember).await?;
+            load::files(
+                client,
+                &self.connection,
+                &self.args.read,
+                &self.args.files,
+                files,
+                remember,
+            )
+            .await?;
         }
         state.add_directories(&self.args.files)?;
         self.until_answering().await;
         Ok(())
     }
 
-    /// Waits for as long as it takes. The process stays, so that `beam status` and the page can say what is wrong.
+    /// Waits for as long as it takes. The process stays, so that `beam status` and the page can say
+    /// what is wrong.
     async fn until_answering(&self) {
         let env = self.client.env();
         let mut warn_at = Some(env.now() + WARN_AFTER);
         while let Err(error) = self.client.query_all(PROBE, Position::Latest).await {
             let is_due = warn_at.is_some_and(|time| env.now() >= time);
             if is_due && !self.is_restoring().await {
-                note(format_args!("warning: the database does not answer yet: {error}. `beam status` says why"));
+                note(format_args!(
+                    "warning: the database does not answer yet: {error}. `beam status` says why"
+                ));
                 warn_at = None;
             }
             env.sleep(PROBE_PAUSE).await;

@@ -34,10 +34,11 @@ const LOG_TIMEOUT: Duration = Duration::from_secs(2);
 const REPAIRS_SHOWN: usize = 3;
 
 #[derive(clap::Args)]
-#[command(after_help = "HEALTHY: any one datacenter may be lost now; or the topology has a single node, which works. \
-                  DEGRADED: writes and queries work, but the next failure may stop \
-                  them, or they are slower. UNAVAILABLE: writes or queries fail.\n\n\
-                  Exit code 3: the cluster is unavailable, or a datacenter is down or serves only a part of the data.")]
+#[command(after_help = "HEALTHY: any one datacenter may be lost now; or the topology has a \
+                        single node, which works. DEGRADED: writes and queries work, but the \
+                        next failure may stop them, or they are slower. UNAVAILABLE: writes or \
+                        queries fail.\n\nExit code 3: the cluster is unavailable, or a \
+                        datacenter is down or serves only a part of the data.")]
 pub struct Args {
     #[command(flatten)]
     connection: Connection,
@@ -49,7 +50,8 @@ pub struct Args {
     queries: bool,
 }
 
-/// The numbers of facts and calls are those of all databases. A certificate of some databases gets zeros for them.
+/// The numbers of facts and calls are those of all databases. A certificate of some databases gets
+/// zeros for them.
 #[derive(Clone, Copy, PartialEq)]
 enum Counts {
     Shown,
@@ -167,7 +169,8 @@ struct NodeReports {
     versions: Vec<NodeSoftware>,
 }
 
-/// Connects to all nodes, and asks log nodes for details if `asks_log`. Only administrators get any reports.
+/// Connects to all nodes, and asks log nodes for details if `asks_log`. Only administrators get any
+/// reports.
 async fn node_reports(connection: &Connection, asks_log: bool) -> Result<NodeReports> {
     let (peers, directory, log, env) = match connection.open_nodes().await {
         Err(error) if is_denied(&error) => return Ok(NodeReports::default()),
@@ -175,7 +178,8 @@ async fn node_reports(connection: &Connection, asks_log: bool) -> Result<NodeRep
     };
     let deadline = env.now() + LOG_TIMEOUT;
     let nodes = if asks_log { log.nodes() } else { Vec::new() };
-    let asked = nodes.iter().map(|node| async { (&node.node, log.status(&node.node, deadline).await) });
+    let asked =
+        nodes.iter().map(|node| async { (&node.node, log.status(&node.node, deadline).await) });
     let mut reported = Vec::new();
     let (answers, expiring, versions) = tokio::join!(
         futures::future::join_all(asked),
@@ -199,7 +203,15 @@ fn is_denied(error: &anyhow::Error) -> bool {
 fn print(reports: &Reports<'_>, health: &Health, versions: &[NodeSoftware], counts: Counts) {
     let Reports { status, load, .. } = *reports;
     let mut log = Table::new();
-    log.load_style(presets::NOTHING).set_header(["LOG", "DATACENTER", "ROLE", "FIRST", "LAST", "COMMITTED", "SIZE"]);
+    log.load_style(presets::NOTHING).set_header([
+        "LOG",
+        "DATACENTER",
+        "ROLE",
+        "FIRST",
+        "LAST",
+        "COMMITTED",
+        "SIZE",
+    ]);
     for node in &status.log {
         let mut row = vec![node.node.to_string(), node.datacenter.to_string()];
         match &node.status {
@@ -211,7 +223,8 @@ fn print(reports: &Reports<'_>, health: &Health, versions: &[NodeSoftware], coun
     println!("{log}\n");
 
     let mut views = Table::new();
-    let header = ["VIEW", "DATACENTER", "STATE", "PARTITION", "APPLIED", "LAG", "DURABLE", "FACTS", "CALLS"];
+    let header =
+        ["VIEW", "DATACENTER", "STATE", "PARTITION", "APPLIED", "LAG", "DURABLE", "FACTS", "CALLS"];
     views.load_style(presets::NOTHING).set_header(header);
     for node in &status.views {
         let mut row = vec![node.node.to_string(), node.datacenter.to_string()];
@@ -235,12 +248,19 @@ fn print(reports: &Reports<'_>, health: &Health, versions: &[NodeSoftware], coun
     for region in &health.read_regions {
         println!("datacenter `{region}` is a read region: it has no vote");
     }
-    for Spare { node, holds, .. } in health.spares.iter().filter(|spare| !spare.holds.is_empty() && !spare.is_needed) {
+    for Spare { node, holds, .. } in
+        health.spares.iter().filter(|spare| !spare.holds.is_empty() && !spare.is_needed)
+    {
         let holds = describe(holds);
-        println!("spare {node} holds partition {holds}, which no longer needs it: see docs/operate/repairs.md#spares");
+        println!(
+            "spare {node} holds partition {holds}, which no longer needs it: see \
+             docs/operate/repairs.md#spares"
+        );
     }
     for node in &health.replaced {
-        println!("{node} does not respond, and a spare has replaced it: it is a spare when it returns");
+        println!(
+            "{node} does not respond, and a spare has replaced it: it is a spare when it returns"
+        );
     }
     super::repairs::print_newest(&health.repairs, REPAIRS_SHOWN);
     let recent = status.recent.map_or("none yet".to_owned(), |version| version.to_string());
@@ -249,7 +269,11 @@ fn print(reports: &Reports<'_>, health: &Health, versions: &[NodeSoftware], coun
         status.node, status.datacenter
     );
     if counts == Counts::Shown {
-        println!("  since its start: {} to views, {} of them hedged", count(status.requests, "request"), status.hedges);
+        println!(
+            "  since its start: {} to views, {} of them hedged",
+            count(status.requests, "request"),
+            status.hedges
+        );
         if let Some((node, load)) = load {
             println!("{}", load_text(node, load));
         }
@@ -258,11 +282,16 @@ fn print(reports: &Reports<'_>, health: &Health, versions: &[NodeSoftware], coun
         println!("{standby}");
     }
     if let Some(Past { oldest, earliest, .. }) = health.past {
-        let time = earliest.map(|earliest| format!(", and by time from {earliest}")).unwrap_or_default();
+        let time =
+            earliest.map(|earliest| format!(", and by time from {earliest}")).unwrap_or_default();
         println!("the past can be read from version {oldest}{time}");
     }
-    health.backups.iter().for_each(|backup| println!("{}", beam_control::health::backup_sentence(backup)));
-    let is_finding = health.findings.iter().any(|finding| matches!(finding.cause, Cause::LogRetention { .. }));
+    health
+        .backups
+        .iter()
+        .for_each(|backup| println!("{}", beam_control::health::backup_sentence(backup)));
+    let is_finding =
+        health.findings.iter().any(|finding| matches!(finding.cause, Cause::LogRetention { .. }));
     if let Some((truncation, options)) = health.truncation.as_ref().filter(|_| !is_finding) {
         println!("{}", truncation.sentence(options));
     }
@@ -279,31 +308,43 @@ fn print(reports: &Reports<'_>, health: &Health, versions: &[NodeSoftware], coun
 fn summary(health: &Health) -> Option<String> {
     let any = "any one datacenter may be lost now";
     let needed: Vec<Name> = health.losses.iter().map(|loss| loss.datacenter.clone()).collect();
-    let is_said = health
-        .findings
-        .iter()
-        .any(|finding| matches!(finding.cause, Cause::DatacenterDown { .. } | Cause::SinglePointOfFailure { .. }));
+    let is_said = health.findings.iter().any(|finding| {
+        matches!(finding.cause, Cause::DatacenterDown { .. } | Cause::SinglePointOfFailure { .. })
+    });
     let alone = "this is a single node without redundancy: if its disk is lost, so is the data";
-    let standby =
-        "this is a standby: it follows a backup, and refuses writes until it is restarted with --restore-from";
+    let standby = "this is a standby: it follows a backup, and refuses writes until it is \
+                   restarted with --restore-from";
     match health.severity() {
         None if health.is_standby => Some(format!("HEALTHY      {standby}")),
         Some(_) if health.is_standby => Some(format!("\n{standby}")),
         None if health.is_single_node && !health.backups.is_empty() => Some(
-            "HEALTHY      this is a single node without redundancy: if its disk is lost, restore the backup".to_owned(),
-        ),
-        None if health.is_single_node => Some(format!(
-            "HEALTHY      {alone}\n{:13}back it up with `beam backup URL --follow`, or add datacenters: see docs/deploy/growing.md",
-            ""
-        )),
-        Some(_) if health.findings.iter().any(|finding| matches!(finding.cause, Cause::Restoring { .. })) => Some(
-            "\na restore is under way, and its nodes start to serve by themselves: see docs/recover/restore.md"
+            "HEALTHY      this is a single node without redundancy: if its disk is lost, restore \
+             the backup"
                 .to_owned(),
         ),
+        None if health.is_single_node => Some(format!(
+            "HEALTHY      {alone}\n{:13}back it up with `beam backup URL --follow`, or add \
+             datacenters: see docs/deploy/growing.md",
+            ""
+        )),
+        Some(_)
+            if health
+                .findings
+                .iter()
+                .any(|finding| matches!(finding.cause, Cause::Restoring { .. })) =>
+        {
+            Some(
+                "\na restore is under way, and its nodes start to serve by themselves: see \
+                 docs/recover/restore.md"
+                    .to_owned(),
+            )
+        }
         Some(_) if health.is_single_node => Some(format!("\n{alone}")),
         None if health.is_fully_replicated => {
             let with_views = if health.witnesses.is_empty() { "" } else { " that has views" };
-            Some(format!("HEALTHY      {any}; every range has 2 replicas in each datacenter{with_views}"))
+            Some(format!(
+                "HEALTHY      {any}; every range has 2 replicas in each datacenter{with_views}"
+            ))
         }
         None => Some(format!("HEALTHY      {any}")),
         Some(Severity::Degraded) if !is_said && needed.is_empty() => Some(format!("\n{any}")),
@@ -317,7 +358,8 @@ fn summary(health: &Health) -> Option<String> {
 fn load_text(node: &Name, load: &ApiLoadReply) -> String {
     let ApiLoadReply { running, waiting, refused, probes, .. } = load;
     format!(
-        "api node {node}: {} running, {waiting} waiting; since its start: {} refused, {} of ejected views",
+        "api node {node}: {} running, {waiting} waiting; since its start: {} refused, {} of \
+         ejected views",
         count(u64::from(*running), "query"),
         count(*refused, "call"),
         count(*probes, "probe")
@@ -345,7 +387,8 @@ fn log_row(info: &LogInfoReply, standing: Standing) -> Vec<String> {
 }
 
 fn view_row(view: &ViewStatusReply, newest: Newest, counts: Counts) -> Vec<String> {
-    let shown = |count: u64| if counts == Counts::Shown { count.to_string() } else { "-".to_owned() };
+    let shown =
+        |count: u64| if counts == Counts::Shown { count.to_string() } else { "-".to_owned() };
     vec![
         state_name(view.state).to_owned(),
         describe(&view.serves),
@@ -378,7 +421,8 @@ mod tests {
     #[test]
     fn the_load_has_the_keys_of_the_first_release() {
         let name = |text: &str| Name::new(text).unwrap();
-        let report = |view: &str, status| NodeStatus { node: name(view), datacenter: name("va"), status };
+        let report =
+            |view: &str, status| NodeStatus { node: name(view), datacenter: name("va"), status };
         let busy = ViewLoadReply { calls: 1, answered: 20, cancelled: 3, refused: 4 };
         let load = ApiLoadReply {
             requests: 100,
@@ -388,13 +432,20 @@ mod tests {
             running: 16,
             waiting: 7,
             refused: 9,
-            views: vec![report("view-va-1a", Ok(busy)), report("view-va-2a", Err("it timed out".to_owned()))],
+            views: vec![
+                report("view-va-1a", Ok(busy)),
+                report("view-va-2a", Err("it timed out".to_owned())),
+            ],
         };
         let node = name("api-va-1");
-        let line = "api node api-va-1: 16 queries running, 7 waiting; since its start: 9 calls refused, 2 probes of ejected views";
+        let line = "api node api-va-1: 16 queries running, 7 waiting; since its start: 9 calls \
+                    refused, 2 probes of ejected views";
         assert_eq!(load_text(&node, &load), line);
         let document = load_document(&node, &load);
-        assert_eq!((&document["left_out"], &document["ejected"]), (&json!(["view-va-2a"]), &json!(["view-va-2a"])));
+        assert_eq!(
+            (&document["left_out"], &document["ejected"]),
+            (&json!(["view-va-2a"]), &json!(["view-va-2a"]))
+        );
         assert_eq!(document["views"][0]["cancelled"], json!(3));
         assert_eq!(document["views"][1]["error"], json!("it timed out"));
     }

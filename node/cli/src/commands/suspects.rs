@@ -1,4 +1,5 @@
-//! What `beam allow` and `beam erase` share: they change the list of suspected queries on every node.
+//! What `beam allow` and `beam erase` share: they change the list of suspected queries on every
+//! node.
 
 use beam_quarantine::suspects::Suspects;
 use beam_wire::env::Env;
@@ -23,7 +24,9 @@ pub struct Nodes<'a> {
 
 impl<'a> Nodes<'a> {
     pub fn new(env: &'a Env, peers: &'a Peers, directory: &Directory) -> Nodes<'a> {
-        let all = [Role::Log, Role::View, Role::Api].into_iter().flat_map(|role| directory.nodes_everywhere(role));
+        let all = [Role::Log, Role::View, Role::Api]
+            .into_iter()
+            .flat_map(|role| directory.nodes_everywhere(role));
         let answering = all.map(|address| (address.node.clone(), address)).collect();
         Nodes { env, peers, answering, failed: Vec::new() }
     }
@@ -37,13 +40,19 @@ impl<'a> Nodes<'a> {
         Ok(known)
     }
 
-    /// Adds records to the list of each node, and returns these lists. It fails only if all nodes do.
-    pub async fn send(&mut self, suspects: Vec<Suspect>) -> Result<Vec<(Name, Vec<Suspect>)>, CallError> {
+    /// Adds records to the list of each node, and returns these lists. It fails only if all nodes
+    /// do.
+    pub async fn send(
+        &mut self,
+        suspects: Vec<Suspect>,
+    ) -> Result<Vec<(Name, Vec<Suspect>)>, CallError> {
         let Nodes { env, peers, .. } = *self;
         let request = NodeSuspects { suspects };
         let deadline = env.now() + ANSWER_WITHIN;
         let ask = async |address: &NodeAddress| {
-            let answer = async { peers.peer(&address.target(), Lane::Calls).await?.ask(&request, deadline).await };
+            let answer = async {
+                peers.peer(&address.target(), Lane::Calls).await?.ask(&request, deadline).await
+            };
             let silent = |_| Err(CallError::elsewhere(Code::Deadline, "it does not answer"));
             (address.node.clone(), env.timeout_at(deadline, answer).await.unwrap_or_else(silent))
         };
@@ -61,7 +70,11 @@ impl<'a> Nodes<'a> {
             }
         }
         if self.answering.is_empty() {
-            let last = self.failed.last().map(|(node, error)| format!(" ({node}: {error})")).unwrap_or_default();
+            let last = self
+                .failed
+                .last()
+                .map(|(node, error)| format!(" ({node}: {error})"))
+                .unwrap_or_default();
             let message = format!("no node has answered{last}: see `beam status`");
             return Err(CallError::elsewhere(Code::Unavailable, message));
         }

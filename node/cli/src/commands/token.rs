@@ -65,7 +65,8 @@ struct Create {
     /// The token may use SERVICE and LOAD, with the URLs that topology.toml allows
     #[arg(long)]
     federate: bool,
-    /// The token's reads get a version that is at most this old, such as 200ms, unless they name an age, `latest` or one version
+    /// The token's reads get a version that is at most this old, such as 200ms, unless they name an
+    /// age, `latest` or one version
     #[arg(long = "max-age", value_name = "DURATION", value_parser = age_in_milliseconds)]
     max_age_ms: Option<NonZero<u32>>,
     #[command(flatten)]
@@ -121,12 +122,21 @@ fn create(file: &Path, args: Create) -> Result<()> {
         cluster,
     } = args;
     let only_reads = role == Role::Reader && write.is_empty() && !federate;
-    ensure!(only_reads || !holder.anonymous, "anonymous callers only read: leave out --role, --write and --federate");
+    ensure!(
+        only_reads || !holder.anonymous,
+        "anonymous callers only read: leave out --role, --write and --federate"
+    );
     let monitor = role == Role::Monitor;
     if monitor {
         let has_rights = !read.is_empty() || !write.is_empty() || federate;
-        ensure!(!has_rights, "a monitor has no access to data: leave out --read, --write and --federate");
-        ensure!(!databases.are_given(), "a monitor sees the whole cluster: leave out --database and --all-databases");
+        ensure!(
+            !has_rights,
+            "a monitor has no access to data: leave out --read, --write and --federate"
+        );
+        ensure!(
+            !databases.are_given(),
+            "a monitor sees the whole cluster: leave out --database and --all-databases"
+        );
         read.push("none".into());
     }
     let role = match role {
@@ -134,31 +144,62 @@ fn create(file: &Path, args: Create) -> Result<()> {
         Role::Writer => ClientRole::Writer,
         Role::Admin => ClientRole::Admin,
     };
-    ensure!(write.is_empty() || role >= ClientRole::Writer, "a reader writes no graph: add --role writer");
+    ensure!(
+        write.is_empty() || role >= ClientRole::Writer,
+        "a reader writes no graph: add --role writer"
+    );
     let (read, write) = cluster.rights(&databases.first(), &read, &write)?;
     let databases = databases.stored(role);
     let (credential, secret) = holder.credential(file)?;
-    let admits_all_users = matches!(&credential, Credential::Issuer(issuer) if issuer.claims.is_empty());
-    let admits_all_clients = matches!(&credential, Credential::Issuer(issuer) if issuer.audience == "account");
+    let admits_all_users =
+        matches!(&credential, Credential::Issuer(issuer) if issuer.claims.is_empty());
+    let admits_all_clients =
+        matches!(&credential, Credential::Issuer(issuer) if issuer.audience == "account");
     let LimitArgs { queries, memory_bytes, body_bytes } = limits;
-    let limits = TokenLimits { queries, timeout_ms, transfer_timeout_ms, memory_bytes, body_bytes, max_age_ms };
-    let token = Token { name: name.clone(), credential, role, databases, read, write, federate, monitor, limits };
+    let limits = TokenLimits {
+        queries,
+        timeout_ms,
+        transfer_timeout_ms,
+        memory_bytes,
+        body_bytes,
+        max_age_ms,
+    };
+    let token = Token {
+        name: name.clone(),
+        credential,
+        role,
+        databases,
+        read,
+        write,
+        federate,
+        monitor,
+        limits,
+    };
     tokens::change(file, |tokens| {
         if let Some(Token { name, .. }) =
             tokens.iter().find(|other| other.name == name || other.credential == token.credential)
         {
-            bail!("the token {name} exists already: to replace it, first run `beam token revoke {name}`");
+            bail!(
+                "the token {name} exists already: to replace it, first run `beam token revoke \
+                 {name}`"
+            );
         }
         tokens.push(token);
         Ok(())
     })?;
-    eprintln!("The token {name} is in {0}, for `--tokens {0}` of `beam serve` or `beam http`.", file.display());
+    eprintln!(
+        "The token {name} is in {0}, for `--tokens {0}` of `beam serve` or `beam http`.",
+        file.display()
+    );
     if admits_all_users {
-        eprintln!("Every account of that provider gets these rights. --claim chooses some of them.");
+        eprintln!(
+            "Every account of that provider gets these rights. --claim chooses some of them."
+        );
     }
     if admits_all_clients {
         eprintln!(
-            "Keycloak gives the audience `account` to the tokens of all its clients. Add an audience mapper for Beam instead."
+            "Keycloak gives the audience `account` to the tokens of all its clients. Add an \
+             audience mapper for Beam instead."
         );
     }
     if let Some(secret) = &secret {
@@ -180,12 +221,15 @@ fn revoke(file: &Path, name: &Name, report: Report) -> Result<()> {
         tokens.retain(|token| token.name != *name);
         anyhow::Ok(())
     })?;
-    eprintln!("The token {name} is revoked. Copy {} to gateways on other machines.", file.display());
+    eprintln!(
+        "The token {name} is revoked. Copy {} to gateways on other machines.",
+        file.display()
+    );
     report.document(serde_json::json!({ "revoked": name }));
     if was_anonymous {
         eprintln!(
-            "Without an anonymous token, a gateway that is started with --public lets everybody read all graphs of the \
-             database `default`."
+            "Without an anonymous token, a gateway that is started with --public lets everybody \
+             read all graphs of the database `default`."
         );
     }
     Ok(())
@@ -204,9 +248,13 @@ fn age_in_milliseconds(text: &str) -> Result<NonZero<u32>, String> {
 
 fn list(tokens: &[Token], output: Output) -> Result<()> {
     if output == Output::Json {
-        let explicit = |token: &Token| Token { databases: Some(token.grant().into()), ..token.clone() };
+        let explicit =
+            |token: &Token| Token { databases: Some(token.grant().into()), ..token.clone() };
         let tokens: Vec<_> = tokens.iter().map(explicit).collect();
-        println!("{}", serde_json::to_string_pretty(&serde_json::json!({ "version": 1, "tokens": tokens }))?);
+        println!(
+            "{}",
+            serde_json::to_string_pretty(&serde_json::json!({ "version": 1, "tokens": tokens }))?
+        );
         return Ok(());
     }
     let mut table = Table::new();
@@ -225,8 +273,14 @@ fn list(tokens: &[Token], output: Output) -> Result<()> {
         "DATABASES",
         "MAX-AGE",
     ]);
-    for token @ Token { name, credential, role, read, write, federate, monitor, limits, .. } in tokens {
-        let writes = if *role == ClientRole::Reader { "none".into() } else { listed(write.as_ref().or(read.as_ref())) };
+    for token @ Token { name, credential, role, read, write, federate, monitor, limits, .. } in
+        tokens
+    {
+        let writes = if *role == ClientRole::Reader {
+            "none".into()
+        } else {
+            listed(write.as_ref().or(read.as_ref()))
+        };
         let size = |bytes: NonZero<u64>| HumanBytes(bytes.get()).to_string();
         let time = |ms: NonZero<u32>| format!("{} s", f64::from(ms.get()) / 1e3);
         let optional = [
@@ -240,7 +294,8 @@ fn list(tokens: &[Token], output: Output) -> Result<()> {
             limits.max_age_ms.map(time),
         ];
         let role = if *monitor { "monitor".into() } else { role.to_string() };
-        let rights = [name.to_string(), holder::describe(credential), role, listed(read.as_ref()), writes];
+        let rights =
+            [name.to_string(), holder::describe(credential), role, listed(read.as_ref()), writes];
         table.add_row(rights.into_iter().chain(optional.map(|cell| cell.unwrap_or("-".into()))));
     }
     println!("{table}");
@@ -249,6 +304,7 @@ fn list(tokens: &[Token], output: Output) -> Result<()> {
 
 fn listed(graphs: Option<&GraphSet>) -> String {
     let Some(GraphSet { default, named }) = graphs else { return "all".into() };
-    let names: Vec<&str> = default.then_some("default").into_iter().chain(named.iter().map(String::as_str)).collect();
+    let names: Vec<&str> =
+        default.then_some("default").into_iter().chain(named.iter().map(String::as_str)).collect();
     if names.is_empty() { "none".into() } else { names.join("\n") }
 }

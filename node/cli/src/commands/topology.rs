@@ -76,7 +76,8 @@ pub fn run(args: Args) -> anyhow::Result<()> {
             let topology = topology_at(&file)?;
             anyhow::ensure!(
                 topology.has_zone(),
-                "{} has no zone, so its cluster uses no DNS: add a line such as zone = \"beam.example.org\" at its top",
+                "{} has no zone, so its cluster uses no DNS: add a line such as zone = \
+                 \"beam.example.org\" at its top",
                 file.display()
             );
             if records {
@@ -101,5 +102,9 @@ fn report_written(report: Report, file: &Path, topology: &Topology) {
 
 fn summary(topology: &Topology) -> String {
     let datacenters = count(topology.datacenters.len() as u64, "datacenter");
-    format!("cluster {}, {datacenters}, {}", topology.cluster, count(topology.nodes.len() as u64, "node"))
+    format!(
+        "cluster {}, {datacenters}, {}",
+        topology.cluster,
+        count(topology.nodes.len() as u64, "node")
+    )
 }

@@ -19,7 +19,8 @@ pub struct Args {
     /// Return only once a continuous backup has the update
     #[arg(long)]
     archived: bool,
-    /// Delete a triple from all graphs if neither GRAPH nor WITH names one, as RDF4J does; by default only from the stored default graph
+    /// Delete a triple from all graphs if neither GRAPH nor WITH names one, as RDF4J does; by
+    /// default only from the stored default graph
     #[arg(long)]
     delete_from_all_graphs: bool,
     /// Output format
@@ -50,10 +51,12 @@ impl DatabaseCommand for Args {
             false => database.prefixes(&At::latest()).await?,
         };
         let written = self.bindings.written(&text, beam_engine::Request::Update, &known)?;
-        let statement = self.visible.statement(&written).delete_from_all_graphs(self.delete_from_all_graphs);
+        let statement =
+            self.visible.statement(&written).delete_from_all_graphs(self.delete_from_all_graphs);
         let update = Sparql { written: &written, statement: self.bindings.in_statement(statement) };
 
-        let updated = database.update(&update, self.archived, &|updated| print(updated, self.output)).await?;
+        let updated =
+            database.update(&update, self.archived, &|updated| print(updated, self.output)).await?;
         explain(database, &update, &updated, Caller::Command).await;
         Ok(())
     }
@@ -70,9 +73,16 @@ pub fn print(updated: &Updated, output: Output) {
     }
 }
 
-/// Gives a hint if an update has changed nothing, and the reason may be that it has looked in the wrong graph.
-pub async fn explain(database: &dyn Database, update: &Sparql<'_>, updated: &Updated, caller: Caller) {
-    let has_changed_nothing = matches!(updated.effect, Some(Effect { inserted: 0, deleted: 0, .. }));
+/// Gives a hint if an update has changed nothing, and the reason may be that it has looked in the
+/// wrong graph.
+pub async fn explain(
+    database: &dyn Database,
+    update: &Sparql<'_>,
+    updated: &Updated,
+    caller: Caller,
+) {
+    let has_changed_nothing =
+        matches!(updated.effect, Some(Effect { inserted: 0, deleted: 0, .. }));
     if has_changed_nothing && !update.statement.deletes_from_all_graphs {
         hints::explain_nothing(database, update, &At::version(updated.version), caller).await;
     }
@@ -88,15 +98,16 @@ fn text_of(updated: &Updated) -> String {
     match (inserted, deleted, exact) {
         (0, 0, true) => format!("{committed}: nothing changed"),
         (_, _, true) => format!("{committed}: {inserted} {facts} inserted, {deleted} deleted"),
-        (_, _, false) => format!("{committed}: at most {inserted} {facts} inserted, {deleted} deleted"),
+        (_, _, false) => {
+            format!("{committed}: at most {inserted} {facts} inserted, {deleted} deleted")
+        }
     }
 }
 
 /// As [`text_of`], for programs.
 fn document(updated: &Updated) -> Value {
     let Updated { version, attempts, effect, notice } = updated;
-    let mut document =
-        json!({ "version": 1, "epoch": version.epoch.0, "index": version.index.0, "attempts": attempts });
+    let mut document = json!({ "version": 1, "epoch": version.epoch.0, "index": version.index.0, "attempts": attempts });
     if let Some(Effect { inserted, deleted, exact }) = *effect {
         document["inserted"] = inserted.into();
         document["deleted"] = deleted.into();
@@ -114,16 +125,25 @@ mod tests {
     use beam_wire::{Epoch, LogIndex, Version};
 
     fn updated(effect: Option<Effect>) -> Updated {
-        Updated { version: Version { epoch: Epoch(1), index: LogIndex(57) }, attempts: Some(2), effect, notice: None }
+        Updated {
+            version: Version { epoch: Epoch(1), index: LogIndex(57) },
+            attempts: Some(2),
+            effect,
+            notice: None,
+        }
     }
 
     #[test]
     fn an_update_says_how_many_facts_it_changed() {
-        let text = |inserted, deleted, exact| text_of(&updated(Some(Effect { inserted, deleted, exact })));
+        let text =
+            |inserted, deleted, exact| text_of(&updated(Some(Effect { inserted, deleted, exact })));
         assert_eq!(text(3, 1, true), "committed at version 1.57: 3 facts inserted, 1 deleted");
         assert_eq!(text(1, 0, true), "committed at version 1.57: 1 fact inserted, 0 deleted");
         assert_eq!(text(0, 0, true), "committed at version 1.57: nothing changed");
-        assert_eq!(text(70_000, 0, false), "committed at version 1.57: at most 70000 facts inserted, 0 deleted");
+        assert_eq!(
+            text(70_000, 0, false),
+            "committed at version 1.57: at most 70000 facts inserted, 0 deleted"
+        );
         assert_eq!(text_of(&updated(None)), "committed at version 1.57 (facts not counted)");
     }
 

@@ -25,7 +25,8 @@ pub struct Args {
     /// Check only this graph: an IRI, a prefixed name or `default`. By default, all graphs together
     #[arg(long, value_name = "GRAPH")]
     graph: Option<String>,
-    /// Skip the constraints and targets that cannot run, with a warning, whatever the setting of this name says
+    /// Skip the constraints and targets that cannot run, with a warning, whatever the setting of
+    /// this name says
     #[arg(long)]
     skip_unusable_shapes: bool,
     /// The version to check, as in `beam query`
@@ -64,7 +65,9 @@ pub fn run(args: Args) -> Result<()> {
     runtime()?.block_on(args.connection.with_client(async |client| {
         let position = position_of(args.at.parse().context("--at")?, client).await?;
         let graph = match &graph {
-            Some(graph) => Some(graph.graph(client, &[position], GraphUse::Ordinary).await.and_then(iri_of)?),
+            Some(graph) => {
+                Some(graph.graph(client, &[position], GraphUse::Ordinary).await.and_then(iri_of)?)
+            }
             None => None,
         };
         let graph = graph.as_deref();
@@ -101,14 +104,20 @@ pub fn run(args: Args) -> Result<()> {
                 Ok(())
             }
             1 => bail!("the data does not conform: 1 result"),
-            RESULTS_MAX => bail!("the data does not conform. The validation has ended after {RESULTS_MAX} results"),
+            RESULTS_MAX => bail!(
+                "the data does not conform. The validation has ended after {RESULTS_MAX} results"
+            ),
             count => bail!("the data does not conform: {count} results"),
         }
     }))
 }
 
 /// An empty database or default graph conforms to most shapes.
-async fn say_that_it_conforms(client: &Client, graph: Option<&str>, position: Position) -> Result<()> {
+async fn say_that_it_conforms(
+    client: &Client,
+    graph: Option<&str>,
+    position: Position,
+) -> Result<()> {
     let from = graph.map(|iri| format!("FROM <{iri}>")).unwrap_or_default();
     let sparql = own_statement(&format!("ASK {from} {{ ?s ?p ?o }}"));
     let any_fact = Statement::new(sparql).union_default_graph(true).infer(false);
@@ -117,17 +126,30 @@ async fn say_that_it_conforms(client: &Client, graph: Option<&str>, position: Po
     Ok(())
 }
 
-fn print(report: &ValidationReport, results: &[ValidationResult], format: Format, prefixes: &Prefixes) -> Result<()> {
+fn print(
+    report: &ValidationReport,
+    results: &[ValidationResult],
+    format: Format,
+    prefixes: &Prefixes,
+) -> Result<()> {
     let mut out = std::io::BufWriter::new(std::io::stdout().lock());
     let format = match format {
         Format::Table if results.is_empty() => return Ok(()),
         Format::Table => {
-            let mut rows = table::Rows::new(&["node", "path", "value", "problem", "severity"].map(String::from));
+            let mut rows = table::Rows::new(
+                &["node", "path", "value", "problem", "severity"].map(String::from),
+            );
             for (depth, result) in results.iter().flat_map(ValidationResult::with_details) {
                 let ValidationResult { focus, path, value, message, severity, .. } = result.clone();
                 let message = "↳ ".repeat(depth) + &message;
                 rows.add(
-                    &[Some(focus), path, value, Some(Term::string(shortened(&message, prefixes))), Some(severity)],
+                    &[
+                        Some(focus),
+                        path,
+                        value,
+                        Some(Term::string(shortened(&message, prefixes))),
+                        Some(severity),
+                    ],
                     prefixes,
                 );
             }

@@ -22,14 +22,17 @@ use std::time::Duration;
 const SCAN_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 
 #[derive(clap::Args)]
-#[command(after_help = "Exit code 3: views differ, or one is damaged. Exit code 4: not all views were compared.")]
+#[command(after_help = "Exit code 3: views differ, or one is damaged. Exit code 4: not all views \
+                        were compared.")]
 pub struct Args {
     #[command(flatten)]
     connection: Connection,
-    /// Also read all data of every view from disk: finds flipped bits. Takes hours for large databases; --timeout does not apply
+    /// Also read all data of every view from disk: finds flipped bits. Takes hours for large
+    /// databases; --timeout does not apply
     #[arg(long)]
     scan: bool,
-    /// Print a checksum of the facts of one database instead, which is the same for the same facts in any database. It reads all of them
+    /// Print a checksum of the facts of one database instead, which is the same for the same facts
+    /// in any database. It reads all of them
     #[arg(long, conflicts_with = "scan")]
     checksum: bool,
     /// The version or time of that checksum
@@ -47,7 +50,10 @@ pub fn run(args: Args) -> Result<()> {
         return runtime()?.block_on(print_checksum(&args));
     }
     if args.database.given().is_some() {
-        eprintln!("note: views are compared in all databases together; only --checksum reads a single database");
+        eprintln!(
+            "note: views are compared in all databases together; only --checksum reads a single \
+             database"
+        );
     }
     let report = runtime()?.block_on(async {
         let (env, views) = open_views(&args.connection).await?;
@@ -64,12 +70,21 @@ pub fn run(args: Args) -> Result<()> {
         Output::Table => print(&report),
     }
     if !report.all_agree() {
-        let hint =
-            if args.scan { "damaged views rebuild themselves" } else { "find damaged disks with beam verify --scan" };
-        return Err(ExitCode::Unhealthy.because(format!("the views do not hold the same data: {hint}")));
+        let hint = if args.scan {
+            "damaged views rebuild themselves"
+        } else {
+            "find damaged disks with beam verify --scan"
+        };
+        return Err(
+            ExitCode::Unhealthy.because(format!("the views do not hold the same data: {hint}"))
+        );
     }
     if report.compared.is_empty() && report.missing.is_empty() {
-        return Err(CallError::elsewhere(Code::Unavailable, "nothing was compared: DNS names no view").into());
+        return Err(CallError::elsewhere(
+            Code::Unavailable,
+            "nothing was compared: DNS names no view",
+        )
+        .into());
     }
     if let Some((node, error)) = report.missing.first() {
         let message = format!("not all views were compared: {node}: {error}");
@@ -80,7 +95,12 @@ pub fn run(args: Args) -> Result<()> {
 
 pub async fn open_views(connection: &Connection) -> Result<(Env, RemoteViews)> {
     let (peers, directory, _, env) = connection.open_nodes().await?;
-    let views = RemoteViews::start(&env, peers, directory, connection.near(&topology_at(&connection.topology)?)?);
+    let views = RemoteViews::start(
+        &env,
+        peers,
+        directory,
+        connection.near(&topology_at(&connection.topology)?)?,
+    );
     Ok((env, views))
 }
 
@@ -88,7 +108,8 @@ async fn print_checksum(args: &Args) -> Result<()> {
     let (client, _) = args.connection.open().await?;
     let name = args.database.name();
     let asking = async {
-        let at = client.database(name.as_str()).named_version(args.at.unwrap_or(When::Latest)).await?;
+        let at =
+            client.database(name.as_str()).named_version(args.at.unwrap_or(When::Latest)).await?;
         anyhow::Ok((at, catalog_at(&client, at).await?))
     };
     let asked = asking.await;
@@ -102,7 +123,10 @@ async fn print_checksum(args: &Args) -> Result<()> {
     match args.output {
         Output::Json => {
             let at = json!({ "epoch": at.epoch.0, "index": at.index.0 });
-            println!("{:#}", json!({ "version": 1, "at": at, "facts": facts, "checksum": checksum }));
+            println!(
+                "{:#}",
+                json!({ "version": 1, "at": at, "facts": facts, "checksum": checksum })
+            );
         }
         Output::Table => println!("{checksum}  {} at version {at}", count(facts, "fact")),
     }
@@ -111,7 +135,9 @@ async fn print_checksum(args: &Args) -> Result<()> {
 
 fn print(report: &Report) {
     match report.at {
-        Some(at) => println!("compared {} at version {at}", count(report.compared.len() as u64, "view")),
+        Some(at) => {
+            println!("compared {} at version {at}", count(report.compared.len() as u64, "view"))
+        }
         None => println!("nothing to compare: no view has applied any entry"),
     }
     if report.records > 0 {
@@ -136,8 +162,9 @@ fn print(report: &Report) {
 
 fn document(report: &Report) -> serde_json::Value {
     let named = |(node, datacenter): &(Name, Name)| json!({ "node": node.as_str(), "datacenter": datacenter.as_str() });
-    let place =
-        |served: &Option<Served>| served.map(|s| json!({ "space": s.space.as_str(), "range": s.range.to_string() }));
+    let place = |served: &Option<Served>| {
+        served.map(|s| json!({ "space": s.space.as_str(), "range": s.range.to_string() }))
+    };
     let findings = report.findings.iter().map(|finding| {
         json!({
             "what": format!("{:?}", finding.what).to_lowercase(),
@@ -146,7 +173,10 @@ fn document(report: &Report) -> serde_json::Value {
             "why": finding.to_string(),
         })
     });
-    let missing = report.missing.iter().map(|(node, error)| json!({ "node": node.as_str(), "why": error.to_string() }));
+    let missing = report
+        .missing
+        .iter()
+        .map(|(node, error)| json!({ "node": node.as_str(), "why": error.to_string() }));
     let unverified = report.unverified.iter().map(ToString::to_string).collect::<Vec<_>>();
     json!({
         "version": 1,

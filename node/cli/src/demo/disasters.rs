@@ -1,4 +1,5 @@
-//! `beam demo --disasters`: a datacenter is lost, `DROP ALL` is undone, and all datacenters are lost and restored.
+//! `beam demo --disasters`: a datacenter is lost, `DROP ALL` is undone, and all datacenters are
+//! lost and restored.
 
 use super::Options;
 use super::tour::{PATIENCE, Tour};
@@ -55,7 +56,12 @@ impl DisasterReport {
     /// The result as a table.
     pub fn table(&self) -> Table {
         let mut table = Table::new();
-        table.load_style(presets::UTF8_BORDERS_ONLY).set_header(["disaster", "facts lost", "time", "command"]);
+        table.load_style(presets::UTF8_BORDERS_ONLY).set_header([
+            "disaster",
+            "facts lost",
+            "time",
+            "command",
+        ]);
         for Disaster { what, facts_lost, seconds, command } in &self.disasters {
             let (lost, time) = (facts_lost.to_string(), format!("{seconds:.1} s"));
             table.add_row([what, lost.as_str(), time.as_str(), command.unwrap_or("none")]);
@@ -66,12 +72,16 @@ impl DisasterReport {
 
 /// As [`super::run`], for the three disasters.
 pub async fn run(options: Options, home: &Path) -> Result<(DisasterReport, Local)> {
-    let introduction = "This demo runs three datacenters on this machine, and lets three disasters strike them.\n\
-                        It takes less than a minute.";
+    let introduction = "This demo runs three datacenters on this machine, and lets three \
+                        disasters strike them.\nIt takes less than a minute.";
     let mut tour = Tour::start(home, options.lab, options.json, introduction).await?;
     tour.heading("2. Load data, and start a continuous backup");
     tour.load(options.data).await?;
-    let bucket = Bucket::open(&home.join("backup").display().to_string(), Credentials::Environment, Keys::default())?;
+    let bucket = Bucket::open(
+        &home.join("backup").display().to_string(),
+        Credentials::Environment,
+        Keys::default(),
+    )?;
     let writer = tour.start_writer(&bucket)?;
     tour.until_archived().await?;
     tour.narrator.say("The backup follows the log. Here it is a directory, and else S3.");
@@ -82,7 +92,8 @@ pub async fn run(options: Options, home: &Path) -> Result<(DisasterReport, Local
     let mistake = tour.undo_a_drop().await?;
     tour.heading("5. Lose all datacenters, and restore the backup");
     let everything = tour.restore(writer, bucket).await?;
-    let (disasters, seconds) = (vec![datacenter, mistake, everything], tour.elapsed().as_secs_f64());
+    let (disasters, seconds) =
+        (vec![datacenter, mistake, everything], tour.elapsed().as_secs_f64());
     Ok((DisasterReport { version: 1, disasters, seconds }, tour.end().await))
 }
 
@@ -92,13 +103,30 @@ impl Tour {
         let (topology, near) = (self.cluster.topology(), self.datacenters()[0].clone());
         let env = self.cluster.env(&near).child("backup");
         let tls = self.cluster.credentials("admin")?.tls(&env)?;
-        let endpoint = Endpoint::open(&env, ([127, 0, 0, 1], 0).into(), tls, EndpointOptions::wan(env.random()))?;
+        let endpoint = Endpoint::open(
+            &env,
+            ([127, 0, 0, 1], 0).into(),
+            tls,
+            EndpointOptions::wan(env.random()),
+        )?;
         let peers = beam_server::caller::peers(&env, endpoint);
         let (datacenters, roles) = (topology.datacenters.clone(), [Role::Log, Role::View]);
-        let directory = Directory::start(&env, &topology.zone, datacenters, &roles, DirectoryOptions::default());
+        let directory = Directory::start(
+            &env,
+            &topology.zone,
+            datacenters,
+            &roles,
+            DirectoryOptions::default(),
+        );
         let log = RemoteLog::new(&env, peers.clone(), directory.clone(), near.clone());
         let views = RemoteViews::start(&env, peers, directory, near);
-        let source = Source { cluster: topology.cluster.clone(), me: Name::new("backup")?, log, views, idle: PATIENCE };
+        let source = Source {
+            cluster: topology.cluster.clone(),
+            me: Name::new("backup")?,
+            log,
+            views,
+            idle: PATIENCE,
+        };
         let bucket = bucket.clone();
         Ok(self.env.tasks().serve("demo.backup", async move {
             let error = Box::pin(follow(&env, &source, &bucket, &WriterOptions::default())).await;
@@ -121,18 +149,34 @@ impl Tour {
         self.bring_back(&lost).await?;
         let facts_lost = self.read_back(&ledger).await?;
         self.remove_writes().await?;
-        Ok(Disaster { what: "a datacenter is lost", facts_lost, seconds: gap.as_secs_f64(), command: None })
+        Ok(Disaster {
+            what: "a datacenter is lost",
+            facts_lost,
+            seconds: gap.as_secs_f64(),
+            command: None,
+        })
     }
 
     async fn undo_a_drop(&self) -> Result<Disaster> {
         let (client, before) = (self.client(), self.count_facts().await?);
         let until = client.update("DROP ALL").await?.version;
-        self.narrator
-            .say(format_args!("DROP ALL is committed at version {until}. Facts left: {}.", self.count_facts().await?));
+        self.narrator.say(format_args!(
+            "DROP ALL is committed at version {until}. Facts left: {}.",
+            self.count_facts().await?
+        ));
         self.narrator.doing("reverting");
-        let (began, after) = (self.env.now(), Version { index: LogIndex(until.index.0 - 1), ..until });
+        let (began, after) =
+            (self.env.now(), Version { index: LogIndex(until.index.0 - 1), ..until });
         client
-            .revert(&Revert { after, until, subset: Subset::default(), on_conflict: OnConflict::Refuse }, drop)
+            .revert(
+                &Revert {
+                    after,
+                    until,
+                    subset: Subset::default(),
+                    on_conflict: OnConflict::Refuse,
+                },
+                drop,
+            )
             .await?;
         let found = self.count_facts().await?;
         self.narrator.say(format_args!(
@@ -140,7 +184,8 @@ impl Tour {
             HumanCount(found),
             HumanCount(before)
         ));
-        let (facts_lost, seconds) = (before.saturating_sub(found), (self.env.now() - began).as_secs_f64());
+        let (facts_lost, seconds) =
+            (before.saturating_sub(found), (self.env.now() - began).as_secs_f64());
         Ok(Disaster { what: "DROP ALL", facts_lost, seconds, command: Some("beam revert VERSION") })
     }
 
@@ -149,15 +194,20 @@ impl Tour {
         self.until_archived().await?;
         drop(writer);
         self.cluster.destroy().await?;
-        self.narrator
-            .say("All nodes stop without warning, and their disks are deleted.\nThey start again with --restore-from.");
+        self.narrator.say(
+            "All nodes stop without warning, and their disks are deleted.\nThey start again with \
+             --restore-from.",
+        );
         self.narrator.doing("restoring");
         let began = self.env.now();
         self.cluster.backup = Some(FromBackup { bucket, usage: BackupUse::Restore(Goal::Latest) });
         self.cluster.start_missing().await?;
         self.connect().await?;
-        self.until(async || has_all_voters(self.client(), self.cluster.topology().nodes_with(Role::Log).count()).await)
-            .await?;
+        self.until(async || {
+            has_all_voters(self.client(), self.cluster.topology().nodes_with(Role::Log).count())
+                .await
+        })
+        .await?;
         checks::until_serving(&self.env, &self.clients, PATIENCE).await?;
         let found = self.count_facts().await?;
         self.narrator.say(format_args!(
@@ -165,7 +215,8 @@ impl Tour {
             HumanCount(found),
             HumanCount(before)
         ));
-        let (facts_lost, seconds) = (before.saturating_sub(found), (self.env.now() - began).as_secs_f64());
+        let (facts_lost, seconds) =
+            (before.saturating_sub(found), (self.env.now() - began).as_secs_f64());
         Ok(Disaster {
             what: "all datacenters are lost",
             facts_lost,
@@ -176,7 +227,8 @@ impl Tour {
 
     async fn count_facts(&self) -> Result<u64> {
         let query = "SELECT (STR(COUNT(*)) AS ?n) { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } }";
-        match self.client().query_all(query, Position::Latest).await?.rows.concat().pop().flatten() {
+        match self.client().query_all(query, Position::Latest).await?.rows.concat().pop().flatten()
+        {
             Some(Term::Literal { lexical, .. }) => lexical.parse().context("the number of facts"),
             other => bail!("the number of facts is {other:?}"),
         }

@@ -1,7 +1,8 @@
 //! The demo: three datacenters on this machine, one of which is lost without losing data.
 //!
-//! [`run`] has all steps. Writers and readers in every datacenter never pause ([`traffic`]). Each acknowledged write is recorded, and at
-//! the end must be readable from every datacenter. Then the writes are deleted, so that the cluster holds only the data that was loaded.
+//! [`run`] has all steps. Writers and readers in every datacenter never pause ([`traffic`]). Each
+//! acknowledged write is recorded, and at the end must be readable from every datacenter. Then the
+//! writes are deleted, so that the cluster holds only the data that was loaded.
 
 pub mod disasters;
 mod narrator;
@@ -62,12 +63,12 @@ impl Data {
     }
 }
 
-/// Runs the demo with its data in `home`, and returns its cluster, which still runs. An error means that it could not be completed; lost
-/// writes are in the report.
+/// Runs the demo with its data in `home`, and returns its cluster, which still runs. An error means
+/// that it could not be completed; lost writes are in the report.
 pub async fn run(options: Options, home: &Path) -> Result<(Report, Local)> {
     let Options { data, lab, json } = options;
-    let introduction = "This demo runs three datacenters on this machine, stops one of them under load,\n\
-                        and checks that no write is lost. It takes about half a minute.";
+    let introduction = "This demo runs three datacenters on this machine, stops one of them under \
+                        load,\nand checks that no write is lost. It takes about half a minute.";
     let mut tour = Tour::start(home, lab, json, introduction).await?;
 
     tour.heading("2. Load data, and query it from every datacenter");

@@ -1,4 +1,5 @@
-//! What the demo prints while it runs. A slow step says that it still runs, so that the demo never seems to hang.
+//! What the demo prints while it runs. A slow step says that it still runs, so that the demo never
+//! seems to hang.
 
 use beam_wire::env::{Env, Task};
 use std::fmt::Display;
@@ -7,7 +8,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The longest time without a line. It is longer than the interval at which the traffic is reported.
+/// The longest time without a line. It is longer than the interval at which the traffic is
+/// reported.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 
 /// The columns before the text of a line, which hold its time.
@@ -55,7 +57,11 @@ impl Narrator {
 
     /// Begins a part of the tour.
     pub fn heading(&self, text: impl Display) {
-        let is_terminal = if self.page.to_stderr { io::stderr().is_terminal() } else { io::stdout().is_terminal() };
+        let is_terminal = if self.page.to_stderr {
+            io::stderr().is_terminal()
+        } else {
+            io::stdout().is_terminal()
+        };
         let is_plain = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty())
             || std::env::var_os("TERM").is_none_or(|name| name == "dumb");
         match is_terminal && !is_plain {

@@ -33,14 +33,22 @@ pub enum Style {
 
 impl Question {
     /// A question that fits any data: the facts of one resource. None if no subject is an IRI.
-    pub async fn about_any_subject(client: &Client, prefixes: &Prefixes) -> Result<Option<Question>> {
+    pub async fn about_any_subject(
+        client: &Client,
+        prefixes: &Prefixes,
+    ) -> Result<Option<Question>> {
         let anywhere = |triple: &str| format!("{{ {triple} }} UNION {{ GRAPH ?g {{ {triple} }} }}");
         let find = format!("SELECT ?s {{ {} FILTER (isIRI(?s)) }} LIMIT 1", anywhere("?s ?p ?o"));
         let found = client.query_all(&find, Position::Latest).await?.rows;
-        let Some(subject @ Term::Iri(iri)) = found.iter().flatten().flatten().next() else { return Ok(None) };
+        let Some(subject @ Term::Iri(iri)) = found.iter().flatten().flatten().next() else {
+            return Ok(None);
+        };
         Ok(Some(Question {
             text: format!("What does the file say about {}?", readable(subject, prefixes)),
-            sparql: format!("SELECT DISTINCT ?p ?o {{ {} }} ORDER BY ?p ?o", anywhere(&format!("<{iri}> ?p ?o"))),
+            sparql: format!(
+                "SELECT DISTINCT ?p ?o {{ {} }} ORDER BY ?p ?o",
+                anywhere(&format!("<{iri}> ?p ?o"))
+            ),
             style: Style::Terms,
         }))
     }
@@ -55,7 +63,9 @@ impl Question {
 impl Style {
     fn write(self, row: &Row, prefixes: &Prefixes) -> String {
         let text = |term: &Term| match (self, term) {
-            (Style::Names, Term::Literal { lexical, .. } | Term::LangLiteral { lexical, .. }) => lexical.clone(),
+            (Style::Names, Term::Literal { lexical, .. } | Term::LangLiteral { lexical, .. }) => {
+                lexical.clone()
+            }
             _ => readable(term, prefixes),
         };
         let texts: Vec<String> = row.iter().flatten().map(text).collect();
@@ -107,13 +117,19 @@ mod tests {
     fn a_long_answer_is_cut_and_counts_the_rest() {
         let numbers: Vec<String> = (1001..=1100).map(|number| number.to_string()).collect();
         assert_eq!(list(&numbers[..2], 30), ["1001, 1002"]);
-        assert_eq!(list(&numbers, 30)[2..], ["1011, 1012, 1013, 1014, 1015,", "1016, 1017, and 83 more"]);
+        assert_eq!(
+            list(&numbers, 30)[2..],
+            ["1011, 1012, 1013, 1014, 1015,", "1016, 1017, and 83 more"]
+        );
         assert_eq!(list(&["日本語".repeat(100), "x".into()], 30), ["日本語日本語日…, x"]);
     }
 
     #[test]
     fn texts_of_a_file_cannot_control_the_terminal() {
-        let row = vec![Some(Term::Iri("http://xmlns.com/foaf/0.1/name".into())), Some(Term::string("a\u{1b}[2J\n"))];
+        let row = vec![
+            Some(Term::Iri("http://xmlns.com/foaf/0.1/name".into())),
+            Some(Term::string("a\u{1b}[2J\n")),
+        ];
         assert_eq!(Style::Terms.write(&row, &Prefixes::common()), r#"foaf:name "a\u001B[2J\n""#);
     }
 }

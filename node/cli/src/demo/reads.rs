@@ -45,8 +45,8 @@ pub struct Timed {
 
 /// As [`super::run`], for this story.
 pub async fn run(options: Options, home: &Path) -> Result<(ReadsReport, Local)> {
-    let introduction = "This demo runs three datacenters on this machine, and shows what fresh reads\n\
-                        cost in each of them. It takes a quarter of a minute.";
+    let introduction = "This demo runs three datacenters on this machine, and shows what fresh \
+                        reads\ncost in each of them. It takes a quarter of a minute.";
     let mut tour = Tour::start(home, options.lab, options.json, introduction).await?;
     tour.heading("2. Load data");
     tour.load(options.data).await?;
@@ -61,7 +61,10 @@ pub async fn run(options: Options, home: &Path) -> Result<(ReadsReport, Local)> 
 
     tour.heading("4. Make the latest version local");
     tour.switch_local_reads_on(&topology_file(home)).await?;
-    let again = [tour.time_page("a page at latest", Position::Latest, None).await?, tour.time_write().await?];
+    let again = [
+        tour.time_page("a page at latest", Position::Latest, None).await?,
+        tour.time_write().await?,
+    ];
     calls.extend(again.map(|timed| Timed { local_reads: true, ..timed }));
     tour.check_freshness().await?;
 
@@ -70,19 +73,27 @@ pub async fn run(options: Options, home: &Path) -> Result<(ReadsReport, Local)> 
 }
 
 impl Tour {
-    async fn time_page(&self, what: &'static str, position: Position, max_age: Option<Duration>) -> Result<Timed> {
+    async fn time_page(
+        &self,
+        what: &'static str,
+        position: Position,
+        max_age: Option<Duration>,
+    ) -> Result<Timed> {
         let query = async |client: &Client| {
-            let client = max_age.map_or_else(|| client.clone(), |max_age| client.with_max_age(max_age));
+            let client =
+                max_age.map_or_else(|| client.clone(), |max_age| client.with_max_age(max_age));
             Ok(client.query_all(QUERY, position).await.map(drop)?)
         };
         self.time(what, PAGE, 1, query).await
     }
 
     async fn time_write(&self) -> Result<Timed> {
-        self.time("a write", WRITES, WRITES, async |client| self.write(client).await.map(drop)).await
+        self.time("a write", WRITES, WRITES, async |client| self.write(client).await.map(drop))
+            .await
     }
 
-    /// Makes so many calls from each datacenter after one that is not timed, and divides their time.
+    /// Makes so many calls from each datacenter after one that is not timed, and divides their
+    /// time.
     async fn time(
         &self,
         what: &'static str,
@@ -98,12 +109,16 @@ impl Tour {
             for _ in 0..calls {
                 call(client).await?;
             }
-            anyhow::Ok((datacenter.clone(), ((self.env.now() - began) / divisor).as_millis() as u64))
+            anyhow::Ok((
+                datacenter.clone(),
+                ((self.env.now() - began) / divisor).as_millis() as u64,
+            ))
         };
         let times = try_join_all(self.datacenters().iter().map(from)).await?;
 
-        let each =
-            Vec::from_iter(times.iter().map(|(datacenter, ms)| format!("{} {ms} ms", place(datacenter.as_str()))));
+        let each = Vec::from_iter(
+            times.iter().map(|(datacenter, ms)| format!("{} {ms} ms", place(datacenter.as_str()))),
+        );
         self.narrator.say(format_args!("Time of {what}:\n  {}", each.join(", ")));
         Ok(Timed { what, local_reads: false, milliseconds: times.into_iter().collect() })
     }
@@ -117,11 +132,16 @@ impl Tour {
 
     async fn switch_local_reads_on(&mut self, file: &Path) -> Result<()> {
         let indented = SETTINGS.replace('\n', "\n  ");
-        self.narrator
-            .say(format_args!("The log nodes restart with these lines in [log] of topology.toml:\n  {indented}"));
+        self.narrator.say(format_args!(
+            "The log nodes restart with these lines in [log] of topology.toml:\n  {indented}"
+        ));
         template::write(
             file,
-            &std::fs::read_to_string(file)?.replacen("\n[log]\n", &format!("\n[log]\n{SETTINGS}\n"), 1),
+            &std::fs::read_to_string(file)?.replacen(
+                "\n[log]\n",
+                &format!("\n[log]\n{SETTINGS}\n"),
+                1,
+            ),
         )?;
         self.cluster.read_topology(file)?;
 
@@ -132,7 +152,10 @@ impl Tour {
         self.narrator.doing("waiting for the leader to return to Virginia");
         let preferred = self.datacenters()[0].clone();
         let is_back = async || {
-            ensure!(checks::leader_datacenter(self.client()).await? == preferred, "the leader is elsewhere");
+            ensure!(
+                checks::leader_datacenter(self.client()).await? == preferred,
+                "the leader is elsewhere"
+            );
             Ok(())
         };
         self.until(is_back).await?;
@@ -153,9 +176,14 @@ impl Tour {
     async fn check_freshness(&self) -> Result<()> {
         for writer in self.clients.values() {
             let query = self.write(writer).await?;
-            let found =
-                try_join_all(self.clients.values().map(|reader| reader.query_all(&query, Position::Latest))).await?;
-            ensure!(found.iter().all(|result| result.boolean() == Some(true)), "a read has missed a write");
+            let found = try_join_all(
+                self.clients.values().map(|reader| reader.query_all(&query, Position::Latest)),
+            )
+            .await?;
+            ensure!(
+                found.iter().all(|result| result.boolean() == Some(true)),
+                "a read has missed a write"
+            );
         }
         self.narrator.say("Each datacenter has seen the writes of all others at once.");
         Ok(())
@@ -165,15 +193,29 @@ impl Tour {
 impl ReadsReport {
     /// The result as a table.
     pub fn table(&self) -> Table {
-        let datacenters = Vec::from_iter(self.calls.iter().take(1).flat_map(|first| first.milliseconds.keys().rev()));
+        let datacenters = Vec::from_iter(
+            self.calls.iter().take(1).flat_map(|first| first.milliseconds.keys().rev()),
+        );
         let mut table = Table::new();
         table.load_style(presets::UTF8_BORDERS_ONLY);
-        table.set_header(["ms".to_owned()].into_iter().chain(datacenters.iter().map(|name| place(name.as_str()))));
+        table.set_header(
+            ["ms".to_owned()]
+                .into_iter()
+                .chain(datacenters.iter().map(|name| place(name.as_str()))),
+        );
         for Timed { what, local_reads, milliseconds } in &self.calls {
-            let what = if *local_reads { format!("{what}, with local reads") } else { (*what).to_owned() };
-            table.add_row([what].into_iter().chain(datacenters.iter().map(|name| milliseconds[*name].to_string())));
+            let what =
+                if *local_reads { format!("{what}, with local reads") } else { (*what).to_owned() };
+            table.add_row(
+                [what]
+                    .into_iter()
+                    .chain(datacenters.iter().map(|name| milliseconds[*name].to_string())),
+            );
         }
-        table.column_iter_mut().skip(1).for_each(|column| column.set_cell_alignment(CellAlignment::Right));
+        table
+            .column_iter_mut()
+            .skip(1)
+            .for_each(|column| column.set_cell_alignment(CellAlignment::Right));
         table
     }
 }

@@ -43,7 +43,10 @@ impl Report {
         let mut table = Table::new();
         table.load_style(presets::UTF8_BORDERS_ONLY);
         for (what, value) in [
-            ("facts loaded", format!("{} in {:.1} s", HumanCount(self.facts_loaded), self.load_seconds)),
+            (
+                "facts loaded",
+                format!("{} in {:.1} s", HumanCount(self.facts_loaded), self.load_seconds),
+            ),
             ("datacenter lost", super::place(&self.datacenter_lost)),
             ("writes acknowledged", HumanCount(self.writes_acked).to_string()),
             ("writes lost", HumanCount(self.writes_lost).to_string()),

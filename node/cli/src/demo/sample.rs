@@ -50,7 +50,12 @@ mod tests {
         assert_eq!(distinct.len(), facts.len(), "a fact is written twice");
         assert!(facts.len() >= 1000, "{}", facts.len());
         for quad in &facts {
-            assert!(quad.fact.iter().all(|term| term.check().is_ok() && !matches!(term, Term::Blank(_))), "{quad:?}");
+            assert!(
+                quad.fact
+                    .iter()
+                    .all(|term| term.check().is_ok() && !matches!(term, Term::Blank(_))),
+                "{quad:?}"
+            );
             assert_eq!(quad.graph, None);
         }
     }
@@ -93,12 +98,16 @@ mod tests {
             let query = SparqlParser::new().parse_query(&question.sparql).unwrap();
             let evaluator = QueryEvaluator::new();
             let results = evaluator.prepare(&query).execute(&dataset).unwrap();
-            let QueryResults::Solutions(rows) = results else { panic!("{} is no SELECT", question.text) };
+            let QueryResults::Solutions(rows) = results else {
+                panic!("{} is no SELECT", question.text)
+            };
             let name = |term: &oxrdf::Term| match term {
                 oxrdf::Term::Literal(literal) => Some(Term::string(literal.value())),
                 other => panic!("{other} is no name"),
             };
-            let rows: Vec<_> = rows.map(|row| row.unwrap().values().iter().flatten().map(name).collect()).collect();
+            let rows: Vec<_> = rows
+                .map(|row| row.unwrap().values().iter().flatten().map(name).collect())
+                .collect();
             let answer = question.answer(&rows, &Prefixes::common(), 66);
             assert_eq!((rows.len(), answer[0].as_str()), (count, first_line));
         }

@@ -52,24 +52,36 @@ impl Tour {
     }
 
     /// As [`Tour::start`], with the topology that the directory has.
-    pub async fn start_from_file(home: &Path, lab: Lab, to_stderr: bool, introduction: &str) -> Result<Tour> {
+    pub async fn start_from_file(
+        home: &Path,
+        lab: Lab,
+        to_stderr: bool,
+        introduction: &str,
+    ) -> Result<Tour> {
         let topology = Topology::load(&topology_file(home))?;
-        let options = LocalOptions { additions: Additions::load(&topology_file(home))?, ..LocalOptions::default() };
+        let options = LocalOptions {
+            additions: Additions::load(&topology_file(home))?,
+            ..LocalOptions::default()
+        };
         let env = Env::real(Arc::new(Resolver::new(&[])?)).child("demo");
         let narrator = Narrator::start(&env, to_stderr);
         narrator.print(introduction);
         narrator.heading("1. Start the cluster");
-        let distance = if lab == Lab::None { "without delays" } else { "with round trips of 60 to 130 ms" };
+        let distance =
+            if lab == Lab::None { "without delays" } else { "with round trips of 60 to 130 ms" };
         narrator.say(format_args!(
-            "{} nodes start in Virginia (va), Oregon (or) and Ireland (ie),\n{distance} between the datacenters.",
+            "{} nodes start in Virginia (va), Oregon (or) and Ireland (ie),\n{distance} between \
+             the datacenters.",
             topology.nodes.len()
         ));
         narrator.doing("starting the nodes");
         let wan = Wan::new(lab, &topology)?;
-        let cluster = Local::start_with(topology, &home.join("beam-data"), None, wan, options).await?;
+        let cluster =
+            Local::start_with(topology, &home.join("beam-data"), None, wan, options).await?;
 
         narrator.doing("waiting for the replicas");
-        let mut tour = Tour { env, narrator, cluster, clients: BTreeMap::new(), prefixes: Prefixes::common() };
+        let mut tour =
+            Tour { env, narrator, cluster, clients: BTreeMap::new(), prefixes: Prefixes::common() };
         tour.connect().await?;
         checks::until_serving(&tour.env, &tour.clients, PATIENCE).await?;
         tour.narrator.say("All three datacenters are ready.");
@@ -105,14 +117,24 @@ impl Tour {
         let file = data.quads.progress();
         let began = self.env.now();
         self.narrator.doing("loading");
-        let report =
-            |loaded: &LoadProgress| self.narrator.doing(format!("loading: {} facts", HumanCount(loaded.facts)));
-        let facts =
-            load(self.client(), batches(data.quads, FACTS_PER_TRANSACTION), LOADS_IN_FLIGHT, report).await?.facts;
+        let report = |loaded: &LoadProgress| {
+            self.narrator.doing(format!("loading: {} facts", HumanCount(loaded.facts)))
+        };
+        let facts = load(
+            self.client(),
+            batches(data.quads, FACTS_PER_TRANSACTION),
+            LOADS_IN_FLIGHT,
+            report,
+        )
+        .await?
+        .facts;
         let took = self.env.now() - began;
         let prefixes = file.prefixes();
         prefixes.iter().for_each(|(name, namespace)| self.prefixes.declare(name, namespace));
-        self.client().add_prefixes(prefixes).await.context("cannot keep the prefixes of the data")?;
+        self.client()
+            .add_prefixes(prefixes)
+            .await
+            .context("cannot keep the prefixes of the data")?;
         let noun = if facts == 1 { "fact (RDF triple)" } else { "facts (RDF triples)" };
         self.narrator.say(format_args!(
             "Loaded {} {noun} in {:.1} s,\n{source}.",
@@ -127,7 +149,10 @@ impl Tour {
         self.narrator.doing("waiting for an answer");
         let questions = match is_sample {
             true => sample::questions(),
-            false => Question::about_any_subject(self.client(), &self.prefixes).await?.into_iter().collect(),
+            false => Question::about_any_subject(self.client(), &self.prefixes)
+                .await?
+                .into_iter()
+                .collect(),
         };
         for question in &questions {
             self.ask(question).await?;
@@ -140,8 +165,14 @@ impl Tour {
         let mut times = Vec::new();
         for datacenter in self.datacenters() {
             let asked = self.env.now();
-            answers.push(self.clients[datacenter].query_all(&question.sparql, Position::Latest).await?.rows);
-            times.push(format!("{} {} ms", place(datacenter.as_str()), (self.env.now() - asked).as_millis()));
+            answers.push(
+                self.clients[datacenter].query_all(&question.sparql, Position::Latest).await?.rows,
+            );
+            times.push(format!(
+                "{} {} ms",
+                place(datacenter.as_str()),
+                (self.env.now() - asked).as_millis()
+            ));
         }
         let as_set = |at: usize| answers[at].iter().collect::<BTreeSet<_>>();
         let is_same = (1..answers.len()).all(|at| as_set(at) == as_set(0));
@@ -172,7 +203,8 @@ impl Tour {
             let [writes, queries, failed] = [0, 1, 2].map(|at| now[at] - before[at]);
             let pause = ledger.take_recent_gap(self.env.now()).as_millis();
             self.narrator.say(format_args!(
-                "{writes:>3} writes, {queries:>3} queries, {failed} failed; longest pause of writes {pause:>3} ms"
+                "{writes:>3} writes, {queries:>3} queries, {failed} failed; longest pause of \
+                 writes {pause:>3} ms"
             ));
             if let Some(error) = ledger.take_error() {
                 self.narrator.say(format_args!("The latest failure was {error}"));
@@ -187,8 +219,8 @@ impl Tour {
         let lost = checks::leader_datacenter(self.client()).await?;
         let nodes = self.cluster.topology().nodes_in(&lost).count();
         self.narrator.say(format_args!(
-            "All {nodes} nodes in {} stop without warning, among them the leader.\n\
-             The other two datacenters elect a new one, and take over the clients.",
+            "All {nodes} nodes in {} stop without warning, among them the leader.\nThe other two \
+             datacenters elect a new one, and take over the clients.",
             place(lost.as_str())
         ));
         self.narrator.doing("stopping the nodes");
@@ -218,15 +250,24 @@ impl Tour {
     /// Returns the number of acknowledged writes that some datacenter does not have.
     pub async fn read_back(&self, ledger: &Ledger) -> Result<u64> {
         let acknowledged: BTreeSet<u64> = ledger.acknowledged().into_iter().collect();
-        ensure!(!acknowledged.is_empty(), "no write was acknowledged: {}", ledger.take_error().unwrap_or_default());
+        ensure!(
+            !acknowledged.is_empty(),
+            "no write was acknowledged: {}",
+            ledger.take_error().unwrap_or_default()
+        );
         self.narrator.doing("reading the writes back");
         let mut missing = BTreeSet::new();
         for datacenter in self.datacenters() {
             let place = place(datacenter.as_str());
             let client = self.confined_to(datacenter).await?;
-            let found = checks::read_back(&client).await.with_context(|| format!("cannot read back from {place}"))?;
+            let found = checks::read_back(&client)
+                .await
+                .with_context(|| format!("cannot read back from {place}"))?;
             let present = HumanCount(acknowledged.intersection(&found).count() as u64);
-            self.narrator.say(format_args!("{place} has {present} of {} writes.", HumanCount(ledger.writes())));
+            self.narrator.say(format_args!(
+                "{place} has {present} of {} writes.",
+                HumanCount(ledger.writes())
+            ));
             missing.extend(acknowledged.difference(&found).copied());
         }
         Ok(missing.len() as u64)
@@ -234,9 +275,13 @@ impl Tour {
 
     /// The hedged requests of all api nodes to views, and all their requests.
     pub async fn hedges_and_requests(&self) -> Result<(u64, u64)> {
-        let status = async |datacenter| anyhow::Ok(self.confined_to(datacenter).await?.status().await?);
+        let status =
+            async |datacenter| anyhow::Ok(self.confined_to(datacenter).await?.status().await?);
         let all = try_join_all(self.datacenters().iter().map(status)).await?;
-        Ok((all.iter().map(|status| status.hedges).sum(), all.iter().map(|status| status.requests).sum()))
+        Ok((
+            all.iter().map(|status| status.hedges).sum(),
+            all.iter().map(|status| status.requests).sum(),
+        ))
     }
 
     /// Deletes what the traffic has written.
@@ -264,6 +309,10 @@ impl Tour {
 
     /// A client that uses only the api node of its own datacenter.
     async fn confined_to(&self, datacenter: &Name) -> Result<Client> {
-        Ok(self.cluster.connect(datacenter, std::slice::from_ref(datacenter)).await?.within(PATIENCE))
+        Ok(self
+            .cluster
+            .connect(datacenter, std::slice::from_ref(datacenter))
+            .await?
+            .within(PATIENCE))
     }
 }

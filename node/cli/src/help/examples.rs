@@ -7,7 +7,10 @@ const EXAMPLES: &[(&str, &str)] = &[
         "beam serve\nbeam serve people.ttl data/\nbeam serve --restore-from s3://backups/db --copy\n\
          beam serve --listen 0.0.0.0:7443 --tls-cert https.pem --tls-key https.key --tokens tokens.json",
     ),
-    ("demo", "beam demo\nbeam demo facts.nt.gz --wan none\nbeam demo --keep\nbeam demo --output json"),
+    (
+        "demo",
+        "beam demo\nbeam demo facts.nt.gz --wan none\nbeam demo --keep\nbeam demo --output json",
+    ),
     ("dev", "beam dev\nbeam dev --wan us-eu --data /tmp/beam"),
     ("node", "beam node --name view-va-1a --data /var/lib/beam --certs certs"),
     (
@@ -35,7 +38,10 @@ const EXAMPLES: &[(&str, &str)] = &[
          beam query --at -10m 'SELECT * { <urn:a> ?p ?o }'\n\
          beam query --url https://beam.example.org:7443 --token-file app.token 'ASK { ?s ?p ?o }'",
     ),
-    ("update", "beam update 'INSERT DATA { <urn:a> <urn:knows> <urn:b> }'\nbeam update @changes.ru"),
+    (
+        "update",
+        "beam update 'INSERT DATA { <urn:a> <urn:knows> <urn:b> }'\nbeam update @changes.ru",
+    ),
     (
         "patch",
         "beam patch changes.rdfp\n\
@@ -75,7 +81,10 @@ const EXAMPLES: &[(&str, &str)] = &[
     ),
     ("config list", "beam config list\nbeam config list --output json"),
     ("config get", "beam config get union-default-graph\nbeam config get prefix.ex"),
-    ("config set", "beam config set union-default-graph true\nbeam config set prefix.ex http://example.org/"),
+    (
+        "config set",
+        "beam config set union-default-graph true\nbeam config set prefix.ex http://example.org/",
+    ),
     ("config unset", "beam config unset prefix.ex"),
     (
         "index add",
@@ -94,12 +103,18 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("repairs pause", "beam repairs pause 2h"),
     ("repairs resume", "beam repairs resume"),
     ("allow", "beam allow 9b1d6e0c44a7f352"),
-    ("backup", "beam backup s3://backups/db --follow --key bucket.key\nbeam backup /backup/db --follow"),
+    (
+        "backup",
+        "beam backup s3://backups/db --follow --key bucket.key\nbeam backup /backup/db --follow",
+    ),
     ("backup list", "beam backup list s3://backups/db"),
     ("backup drill", "beam backup drill s3://backups/db --scratch /var/tmp"),
     ("backup prune", "beam backup prune s3://backups/db --keep 35d"),
     ("backup forget", "beam backup forget s3://backups/db"),
-    ("backup diverged", "beam backup diverged > diverged.rdfp\nbeam backup diverged --since 1.4711"),
+    (
+        "backup diverged",
+        "beam backup diverged > diverged.rdfp\nbeam backup diverged --since 1.4711",
+    ),
     ("backup key", "beam backup key bucket.key"),
     ("backup apply", "beam backup apply diverged --plan\nbeam backup apply diverged"),
     ("verify-backup", "beam verify-backup s3://backups/db --key bucket.key"),
@@ -129,7 +144,10 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("views repartition", "beam views repartition 5 --plan\nbeam views repartition 5 --replicas 3"),
     ("cert ca", "beam cert ca --cluster beam"),
     ("cert node", "beam cert node\nbeam cert node view-va-3 --datacenter va --roles view"),
-    ("cert client", "beam cert client --role writer alice\nbeam cert client --role writer --database shop bob"),
+    (
+        "cert client",
+        "beam cert client --role writer alice\nbeam cert client --role writer --database shop bob",
+    ),
     ("cert request", "beam cert request --role writer alice"),
     ("cert renew", "beam cert renew --publish\nbeam cert renew alice"),
     ("cert revoke", "beam cert revoke alice"),
@@ -169,12 +187,14 @@ fn add_below(command: clap::Command, path: &str) -> clap::Command {
         Some((_, examples)) => {
             let heading = if examples.contains('\n') { "Examples:" } else { "Example:" };
             let lines = examples.lines().map(|line| format!("\n  {line}")).collect::<String>();
-            let others = command.get_after_help().map(|others| format!("\n\n{others}")).unwrap_or_default();
+            let others =
+                command.get_after_help().map(|others| format!("\n\n{others}")).unwrap_or_default();
             command.after_help(format!("{heading}{lines}{others}"))
         }
         None => command,
     };
-    let names: Vec<String> = command.get_subcommands().map(|command| command.get_name().to_owned()).collect();
+    let names: Vec<String> =
+        command.get_subcommands().map(|command| command.get_name().to_owned()).collect();
     names.into_iter().fold(command, |command, name| {
         let path = if path.is_empty() { name.clone() } else { format!("{path} {name}") };
         command.mut_subcommand(name, |command| add_below(command, &path))
@@ -207,13 +227,18 @@ mod tests {
     #[test]
     fn every_command_has_examples_and_all_of_them_parse() {
         let command = crate::arguments::command();
-        let commands = BTreeSet::from_iter(crate::arguments::tests::all_commands().into_iter().map(|(path, _)| path));
+        let commands = BTreeSet::from_iter(
+            crate::arguments::tests::all_commands().into_iter().map(|(path, _)| path),
+        );
         assert_eq!(commands, EXAMPLES.iter().map(|(path, _)| (*path).to_owned()).collect());
         for (path, examples) in EXAMPLES {
             for line in examples.lines() {
                 let words = words(line);
                 assert!(words[1..].join(" ").starts_with(path), "{line}: no example of {path}");
-                command.clone().try_get_matches_from(&words).unwrap_or_else(|error| panic!("{line}\n{error}"));
+                command
+                    .clone()
+                    .try_get_matches_from(&words)
+                    .unwrap_or_else(|error| panic!("{line}\n{error}"));
             }
         }
         let export = command.find_subcommand("export").unwrap().clone().render_help().to_string();

@@ -10,14 +10,20 @@ use std::collections::BTreeSet;
 /// The bound variables of a command.
 #[derive(clap::Args)]
 pub struct Bindings {
-    /// Put a term in the place of a variable: an <IRI>, a "literal", a number or a _:label, as in N-Triples. May be repeated
+    /// Put a term in the place of a variable: an <IRI>, a "literal", a number or a _:label, as in
+    /// N-Triples. May be repeated
     #[arg(long = "bind", value_name = "NAME=TERM", value_parser = parse)]
     terms: Vec<(String, Term)>,
 }
 
 impl Bindings {
     /// The text of the command. Fails if a variable is bound twice.
-    pub fn written<'k>(&self, text: &str, request: Request, known: &'k Prefixes) -> Result<SourceText<'k>> {
+    pub fn written<'k>(
+        &self,
+        text: &str,
+        request: Request,
+        known: &'k Prefixes,
+    ) -> Result<SourceText<'k>> {
         let mut names = BTreeSet::new();
         for (name, _) in &self.terms {
             ensure!(
@@ -32,11 +38,14 @@ impl Bindings {
 
     /// Adds them to a statement.
     pub fn in_statement(&self, statement: Statement) -> Statement {
-        self.terms.iter().fold(statement, |statement, (name, term)| statement.bind(name, term.clone()))
+        self.terms
+            .iter()
+            .fold(statement, |statement, (name, term)| statement.bind(name, term.clone()))
     }
 }
 
 fn parse(argument: &str) -> Result<(String, Term), String> {
-    let (name, term) = argument.split_once('=').ok_or("write NAME=TERM, such as 'person=<urn:ann>'")?;
+    let (name, term) =
+        argument.split_once('=').ok_or("write NAME=TERM, such as 'person=<urn:ann>'")?;
     Ok((name.strip_prefix(['?', '$']).unwrap_or(name).to_owned(), parse_term(term)?))
 }

@@ -28,7 +28,10 @@ pub struct ChangeOptions {
 /// Prints the consequence, and asks for confirmation. Without a terminal, that is an error.
 pub fn confirm(consequence: &str) -> Result<bool> {
     if !std::io::stdin().is_terminal() {
-        let why = format!("{consequence}: confirm with --yes, or see the plan with --plan (stdin is not a terminal)");
+        let why = format!(
+            "{consequence}: confirm with --yes, or see the plan with --plan (stdin is not a \
+             terminal)"
+        );
         return Err(ExitCode::Usage.because(why));
     }
     eprint!("{consequence}. Continue? [y/N] ");
@@ -38,7 +41,8 @@ pub fn confirm(consequence: &str) -> Result<bool> {
     Ok(matches!(answer.trim(), "y" | "Y" | "yes"))
 }
 
-/// The error for a plan that is not applied. `can_be_forced`: the plan is unsafe, but not impossible.
+/// The error for a plan that is not applied. `can_be_forced`: the plan is unsafe, but not
+/// impossible.
 pub fn refuse(reason: impl std::fmt::Display, can_be_forced: bool) -> anyhow::Error {
     let hint = if can_be_forced { " (--force overrides this)" } else { "" };
     ExitCode::Failure.because(format!("nothing was changed: {reason}{hint}"))

@@ -18,7 +18,11 @@ pub struct Consent {
 
 impl Consent {
     pub fn ask(&self, consequence: &str) -> Result<()> {
-        if self.yes || confirm(consequence)? { Ok(()) } else { Err(refuse("it was not confirmed", false)) }
+        if self.yes || confirm(consequence)? {
+            Ok(())
+        } else {
+            Err(refuse("it was not confirmed", false))
+        }
     }
 }
 

@@ -42,7 +42,10 @@ pub struct DatabaseConnection {
 
 impl DatabaseConnection {
     /// As [`Connection::with_client`], with a client for the database.
-    pub async fn with_client(&self, command: impl AsyncFnOnce(&Client) -> Result<()>) -> Result<()> {
+    pub async fn with_client(
+        &self,
+        command: impl AsyncFnOnce(&Client) -> Result<()>,
+    ) -> Result<()> {
         self.cluster.with_client(async |client| command(&self.choose(client)).await).await
     }
 
@@ -68,7 +71,8 @@ pub fn note_database(name: &str) {
     CHOSEN.get_or_init(|| name.to_owned());
 }
 
-/// What a suggested command needs to work on the database of this one: ` --database NAME`, or nothing if none was named.
+/// What a suggested command needs to work on the database of this one: ` --database NAME`, or
+/// nothing if none was named.
 pub fn option_in_hints() -> String {
     CHOSEN.get().map(|name| format!(" --database {name}")).unwrap_or_default()
 }

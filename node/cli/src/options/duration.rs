@@ -8,7 +8,8 @@ pub fn parse(text: &str) -> Result<Duration, String> {
     parse_seconds_or_duration(text).map_err(|error| error.to_string())
 }
 
-/// The seconds of `--timeout`. It takes any number, also `inf`, and its user brings that into range.
+/// The seconds of `--timeout`. It takes any number, also `inf`, and its user brings that into
+/// range.
 pub fn seconds(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(seconds) if !seconds.is_nan() => Ok(seconds),
@@ -22,7 +23,14 @@ mod tests {
 
     #[test]
     fn a_plain_number_means_seconds() {
-        for (text, ms) in [("30", 30_000), ("0.25", 250), ("0", 0), ("2m", 120_000), ("1h30m", 5_400_000), ("5ms", 5)] {
+        for (text, ms) in [
+            ("30", 30_000),
+            ("0.25", 250),
+            ("0", 0),
+            ("2m", 120_000),
+            ("1h30m", 5_400_000),
+            ("5ms", 5),
+        ] {
             assert_eq!(parse(text), Ok(Duration::from_millis(ms)), "{text}");
             assert_eq!(seconds(text), Ok(ms as f64 / 1e3), "{text}");
         }

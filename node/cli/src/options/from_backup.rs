@@ -1,7 +1,9 @@
-//! `beam node --restore-from` and `--follow`: their arguments, and whether a data directory fits them.
+//! `beam node --restore-from` and `--follow`: their arguments, and whether a data directory fits
+//! them.
 //!
-//! The file `backup.json` in the data directory says what the node was first started with. So the flags may stay in a
-//! unit file, and a directory with other data is refused, instead of being taken for a restored one.
+//! The file `backup.json` in the data directory says what the node was first started with. So the
+//! flags may stay in a unit file, and a directory with other data is refused, instead of being
+//! taken for a restored one.
 
 use crate::commands::backup::bucket::{BucketArgs, parse_pace};
 use crate::output::logging::note;
@@ -30,14 +32,17 @@ const FILE: &str = "backup.json";
 #[derive(clap::Args)]
 #[command(group(clap::ArgGroup::new("backup").args(["restore_from", "follow"])))]
 pub struct FromBackupArgs {
-    /// Restore the node from a backup if it has no data, or promote a standby; give this to all nodes
+    /// Restore the node from a backup if it has no data, or promote a standby; give this to all
+    /// nodes
     #[arg(long, env = "BEAM_RESTORE_FROM", value_name = "URL")]
     restore_from: Option<String>,
-    /// Restore a test copy with a new identity, which can never write to that backup, instead of the successor
+    /// Restore a test copy with a new identity, which can never write to that backup, instead of
+    /// the successor
     #[arg(long, env = "BEAM_RESTORE_COPY", requires = "restore_from", conflicts_with = "follow",
           value_parser = clap::builder::BoolishValueParser::new())]
     copy: bool,
-    /// Agree that --to gives up the writes of this newer epoch; the refusal of such a restore names the epoch
+    /// Agree that --to gives up the writes of this newer epoch; the refusal of such a restore names
+    /// the epoch
     #[arg(
         long,
         env = "BEAM_DISCARD_EPOCH",
@@ -49,7 +54,8 @@ pub struct FromBackupArgs {
     /// Be a standby: answer queries from a continuous backup, and refuse writes
     #[arg(long, env = "BEAM_FOLLOW", value_name = "URL")]
     follow: Option<String>,
-    /// The time or version to restore or to follow to, such as 2026-12-26T14:05Z, -10m or 1.4711; by default the newest
+    /// The time or version to restore or to follow to, such as 2026-12-26T14:05Z, -10m or 1.4711;
+    /// by default the newest
     #[arg(long, alias = "until", env = "BEAM_RESTORE_TO", value_name = "TIME", requires = "backup", allow_hyphen_values = true,
           value_parser = |text: &str| text.parse::<When>().map(|when| (text.to_owned(), when)))]
     to: Option<(String, When)>,
@@ -129,21 +135,24 @@ impl FromBackupArgs {
         }
 
         let content = serde_json::to_vec_pretty(&origin)?;
-        let written = private::create_directory(data).and_then(|()| private::write(&path, &content));
+        let written =
+            private::create_directory(data).and_then(|()| private::write(&path, &content));
         written.with_context(|| format!("cannot write {}", path.display()))?;
         Ok(Some(FromBackup { bucket, usage }))
     }
 
     fn open(&self) -> Result<Option<Bucket>> {
-        let Some(url) = self.restore_from.as_ref().or(self.follow.as_ref()) else { return Ok(None) };
+        let Some(url) = self.restore_from.as_ref().or(self.follow.as_ref()) else {
+            return Ok(None);
+        };
         let mut bucket = self.bucket.open(url)?;
         if let Some(pace) = self.poll_every {
             bucket = bucket.polled_every(pace);
         }
         ensure!(
             self.follow.is_none() || !DirectoryBackup::is_at(bucket.url()),
-            "a standby needs a continuous backup, and {url} is a directory backup. To read it, start with \
-             --restore-from {url} --copy"
+            "a standby needs a continuous backup, and {url} is a directory backup. To read it, \
+             start with --restore-from {url} --copy"
         );
         Ok(Some(bucket))
     }
@@ -164,7 +173,13 @@ impl FromBackupArgs {
     }
 
     /// Says what a new standby will get from the backup. Without --to, it may wait for that.
-    async fn check_standby(&self, env: &Env, bucket: &Bucket, cluster: &Name, goal: Goal) -> Result<()> {
+    async fn check_standby(
+        &self,
+        env: &Env,
+        bucket: &Bucket,
+        cluster: &Name,
+        goal: Goal,
+    ) -> Result<()> {
         let catalog = Catalog::of_backup(env, bucket, Some(cluster)).await?;
         if goal != Goal::Latest {
             let point = catalog.find(env, bucket, goal).await?;
@@ -178,22 +193,35 @@ impl FromBackupArgs {
         let now = Timestamp::from_unix(env.unix_time());
         let first = self.delay.map_or(goal, |delay| Goal::Time(now.before(delay)));
         if let Err(error) = catalog.find(env, bucket, first).await {
-            note(format_args!("beam: this standby answers nothing until the backup is old enough: {error}"));
+            note(format_args!(
+                "beam: this standby answers nothing until the backup is old enough: {error}"
+            ));
         }
         Ok(())
     }
 
     fn goal(&self, env: &Env) -> Goal {
-        self.to.as_ref().map_or(Goal::Latest, |(_, when)| Goal::of(*when, Timestamp::from_unix(env.unix_time())))
+        self.to.as_ref().map_or(Goal::Latest, |(_, when)| {
+            Goal::of(*when, Timestamp::from_unix(env.unix_time()))
+        })
     }
 }
 
-/// Refuses a restore before the directory is changed, if it is certain that the node needs the backup. An empty node
-/// of a larger cluster may only have lost its disk, so it starts, and asks its peers first.
-async fn check_restore(env: &Env, bucket: &Bucket, topology: &Topology, request: RestoreRequest) -> Result<()> {
+/// Refuses a restore before the directory is changed, if it is certain that the node needs the
+/// backup. An empty node of a larger cluster may only have lost its disk, so it starts, and asks
+/// its peers first.
+async fn check_restore(
+    env: &Env,
+    bucket: &Bucket,
+    topology: &Topology,
+    request: RestoreRequest,
+) -> Result<()> {
     if let Goal::Time(time) = request.goal {
         let now = Timestamp::from_unix(env.unix_time());
-        ensure!(time <= now, "--to {time} is in the future: leave it out to restore the newest version");
+        ensure!(
+            time <= now,
+            "--to {time} is in the future: leave it out to restore the newest version"
+        );
     }
     if topology.single_node().is_some() || request.kind == RestoreKind::Promotion {
         request.plan(&Backup::open(env, bucket, Some(&topology.cluster)).await?).await?;
@@ -202,13 +230,19 @@ async fn check_restore(env: &Env, bucket: &Bucket, topology: &Topology, request:
 }
 
 fn read(path: &Path) -> Result<Option<Origin>> {
-    let Some(bytes) = private::read(path).with_context(|| format!("cannot read {}", path.display()))? else {
+    let Some(bytes) =
+        private::read(path).with_context(|| format!("cannot read {}", path.display()))?
+    else {
         return Ok(None);
     };
     match serde_json::from_slice(&bytes) {
         Ok(origin) => Ok(Some(origin)),
         Err(error) => {
-            bail!("{} is damaged ({error}): start the node without a backup, or in an empty directory", path.display())
+            bail!(
+                "{} is damaged ({error}): start the node without a backup, or in an empty \
+                 directory",
+                path.display()
+            )
         }
     }
 }
@@ -217,7 +251,8 @@ fn has_files(directory: &Path) -> bool {
     fs::read_dir(directory).is_ok_and(|mut files| files.next().is_some())
 }
 
-/// Whether a node has got any data. A restore that was refused leaves an empty log and an empty view behind.
+/// Whether a node has got any data. A restore that was refused leaves an empty log and an empty
+/// view behind.
 fn has_data(cluster: &Name, node: &Node, data: &Path) -> Result<bool> {
     let log = data.join("log");
     if has_files(&log) && Stage::has_log(&Directory::open(&log)?)? {
@@ -234,7 +269,8 @@ fn has_data(cluster: &Name, node: &Node, data: &Path) -> Result<bool> {
     let mut serves = node.serves.clone();
     serves.sort_unstable();
     Ok(!serves.is_empty()
-        && Store::open(&view, cluster, &serves, &StoreOptions::default())?.progress().applied > LogIndex(0))
+        && Store::open(&view, cluster, &serves, &StoreOptions::default())?.progress().applied
+            > LogIndex(0))
 }
 
 fn occupied(data: &Path, origin: Option<&Origin>) -> String {
@@ -248,8 +284,8 @@ fn occupied(data: &Path, origin: Option<&Origin>) -> String {
         None => "has data".to_owned(),
     };
     format!(
-        "{} {what}, and nothing is restored over data: move that directory away, or start in an empty one. To run \
-         the database that is there, start without --restore-from",
+        "{} {what}, and nothing is restored over data: move that directory away, or start in an \
+         empty one. To run the database that is there, start without --restore-from",
         data.display()
     )
 }

@@ -1,7 +1,8 @@
 //! Reads the value of every option that takes an IRI.
 //!
-//! `ex:people` is both a prefixed name and a whole IRI. It is expanded if the prefix is known. But a database may have
-//! a graph with the unexpanded name, so for a graph it also matters which of the two exists.
+//! `ex:people` is both a prefixed name and a whole IRI. It is expanded if the prefix is known. But
+//! a database may have a graph with the unexpanded name, so for a graph it also matters which of
+//! the two exists.
 
 use super::sparql::known_prefixes;
 use crate::output::logging::note;
@@ -34,14 +35,19 @@ pub enum GraphUse {
 impl IriOption {
     pub fn parse(text: &str) -> Result<IriOption> {
         let is_prefixed = |(prefix, local): &(&str, &str)| {
-            check_prefix_name(prefix).is_ok() && !prefix.eq_ignore_ascii_case("urn") && !local.starts_with("//")
+            check_prefix_name(prefix).is_ok()
+                && !prefix.eq_ignore_ascii_case("urn")
+                && !local.starts_with("//")
         };
         match text.split_once(':').filter(is_prefixed) {
             Some((prefix, local)) => {
                 // As in SPARQL, a backslash may stand before punctuation.
                 let local = local.replace('\\', "");
                 let fits_any_namespace = parse_node(&format!("urn:{local}")).is_ok();
-                ensure!(fits_any_namespace, "invalid IRI {text:?}: it must have no spaces, nor any of <>\"{{}}|^`");
+                ensure!(
+                    fits_any_namespace,
+                    "invalid IRI {text:?}: it must have no spaces, nor any of <>\"{{}}|^`"
+                );
                 Ok(IriOption::Prefixed { prefix: prefix.into(), local })
             }
             None => parse_node(text).map(IriOption::Whole).map_err(|why| anyhow!(why)),
@@ -63,7 +69,9 @@ impl IriOption {
         match self {
             IriOption::Whole(term) => Ok(term.clone()),
             IriOption::Prefixed { prefix, local } => parse_node(&format!("{prefix}:{local}"))
-                .map_err(|why| anyhow!("{prefix}:{local} has no known prefix, and is no IRI either: {why}")),
+                .map_err(|why| {
+                    anyhow!("{prefix}:{local} has no known prefix, and is no IRI either: {why}")
+                }),
         }
     }
 
@@ -72,8 +80,8 @@ impl IriOption {
         let IriOption::Prefixed { prefix, local } = self else { return Ok(()) };
         ensure!(
             prefixes.contains(prefix) || SCHEMES.contains(&prefix.as_str()),
-            "{prefix}:{local} has no known prefix: add it with `beam config set prefix.{prefix} IRI{}`, or write the \
-             whole IRI in angle brackets",
+            "{prefix}:{local} has no known prefix: add it with `beam config set prefix.{prefix} \
+             IRI{}`, or write the whole IRI in angle brackets",
             super::database::option_in_hints()
         );
         Ok(())
@@ -102,11 +110,19 @@ impl IriOption {
         known_prefixes(client, position).await.context("cannot read the prefixes of the database")
     }
 
-    /// The graph that it stands for in a running database. A graph exists if it has facts at one of the positions.
-    pub async fn graph(&self, client: &Client, positions: &[Position], usage: GraphUse) -> Result<Term> {
+    /// The graph that it stands for in a running database. A graph exists if it has facts at one of
+    /// the positions.
+    pub async fn graph(
+        &self,
+        client: &Client,
+        positions: &[Position],
+        usage: GraphUse,
+    ) -> Result<Term> {
         let exists = async |iri: &str| {
             for position in positions {
-                if client.query_statement(&Statement::graph_exists(iri), *position).await?.boolean() == Some(true) {
+                if client.query_statement(&Statement::graph_exists(iri), *position).await?.boolean()
+                    == Some(true)
+                {
                     return Ok(true);
                 }
             }
@@ -127,19 +143,30 @@ impl IriOption {
         exists: impl AsyncFn(&str) -> Result<bool>,
     ) -> Result<Term> {
         let term = self.term(prefixes)?;
-        let (Term::Iri(expanded), Ok(Term::Iri(written))) = (&term, self.as_written()) else { return Ok(term) };
+        let (Term::Iri(expanded), Ok(Term::Iri(written))) = (&term, self.as_written()) else {
+            return Ok(term);
+        };
         if *expanded == written || !exists(&written).await? {
             return Ok(term);
         }
 
         if !exists(expanded).await? {
-            note(format_args!("warning: using the existing graph <{written}>; in SPARQL, {written} is <{expanded}>"));
+            note(format_args!(
+                "warning: using the existing graph <{written}>; in SPARQL, {written} is \
+                 <{expanded}>"
+            ));
             return Ok(Term::Iri(written));
         }
         if usage == GraphUse::Replace {
-            bail!("there are two graphs that {written} can mean: write '<{expanded}>' or '<{written}>'");
+            bail!(
+                "there are two graphs that {written} can mean: write '<{expanded}>' or \
+                 '<{written}>'"
+            );
         }
-        note(format_args!("warning: using <{expanded}>; for the graph with the unexpanded name, write '<{written}>'"));
+        note(format_args!(
+            "warning: using <{expanded}>; for the graph with the unexpanded name, write \
+             '<{written}>'"
+        ));
         Ok(term)
     }
 }

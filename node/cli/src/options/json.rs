@@ -2,23 +2,28 @@
 
 use clap::{Arg, ArgAction, Command, Id};
 
-/// Gives each command that has `--output` or `--json` the other spellings. Only `--output` is visible.
+/// Gives each command that has `--output` or `--json` the other spellings. Only `--output` is
+/// visible.
 pub fn add_spellings(command: Command) -> Command {
-    let named = |long: &str| command.get_arguments().find(|argument| argument.get_long() == Some(long));
+    let named =
+        |long: &str| command.get_arguments().find(|argument| argument.get_long() == Some(long));
     // In `beam load` and `beam export`, that is the format of a file.
     let is_format_taken = named("format").is_some();
-    let command = match (named("output").map(|output| output.get_id().clone()), named("json").is_some()) {
-        (Some(output), _) => with_flag(command, output, is_format_taken),
-        (None, true) => with_option(command),
-        (None, false) => command,
-    };
-    let names: Vec<String> = command.get_subcommands().map(|command| command.get_name().to_owned()).collect();
+    let command =
+        match (named("output").map(|output| output.get_id().clone()), named("json").is_some()) {
+            (Some(output), _) => with_flag(command, output, is_format_taken),
+            (None, true) => with_option(command),
+            (None, false) => command,
+        };
+    let names: Vec<String> =
+        command.get_subcommands().map(|command| command.get_name().to_owned()).collect();
     names.into_iter().fold(command, |command, name| command.mut_subcommand(name, add_spellings))
 }
 
 /// Adds `--json` and `--format`, which set the option `--output`.
 fn with_flag(command: Command, output: Id, is_format_taken: bool) -> Command {
-    let flag = Arg::new("json").long("json").action(ArgAction::SetTrue).hide(true).conflicts_with(&output);
+    let flag =
+        Arg::new("json").long("json").action(ArgAction::SetTrue).hide(true).conflicts_with(&output);
     command.arg(flag).mut_arg(output, |output| {
         let output = output.value_name("FORMAT").default_value_if("json", "true", "json");
         if is_format_taken { output } else { output.alias("format") }
@@ -27,9 +32,13 @@ fn with_flag(command: Command, output: Id, is_format_taken: bool) -> Command {
 
 /// Adds `--output`, which sets the flag `--json`.
 fn with_option(command: Command) -> Command {
-    let option = Arg::new("output").long("output").alias("format").value_name("FORMAT").help_heading(None);
-    let option = option.value_parser(["table", "json"]).help("Output format").conflicts_with("json");
-    command.arg(option).mut_arg("json", |flag| flag.hide(true).default_value_if("output", "json", "true"))
+    let option =
+        Arg::new("output").long("output").alias("format").value_name("FORMAT").help_heading(None);
+    let option =
+        option.value_parser(["table", "json"]).help("Output format").conflicts_with("json");
+    command
+        .arg(option)
+        .mut_arg("json", |flag| flag.hide(true).default_value_if("output", "json", "true"))
 }
 
 #[cfg(test)]
@@ -57,7 +66,8 @@ mod tests {
         let mut without: Vec<String> = Vec::new();
         for (path, command) in crate::arguments::tests::all_commands() {
             let output = command.get_arguments().find(|option| option.get_long() == Some("output"));
-            let values = output.filter(|output| !output.is_hide_set()).map(clap::Arg::get_possible_values);
+            let values =
+                output.filter(|output| !output.is_hide_set()).map(clap::Arg::get_possible_values);
             if !values.unwrap_or_default().iter().any(|value| value.get_name() == "json") {
                 without.push(path);
             }
@@ -77,16 +87,32 @@ mod tests {
             }
             matches
         };
-        for (spelling, is_json) in [("--output json", true), ("--format json", true), ("--json", true), ("", false)] {
-            for line in ["status", "update x", "log info", "log add a", "cert show", "token list", "config list"] {
-                let output = parse(format!("beam {line} {spelling}")).remove_one::<Output>("output");
+        for (spelling, is_json) in
+            [("--output json", true), ("--format json", true), ("--json", true), ("", false)]
+        {
+            for line in [
+                "status",
+                "update x",
+                "log info",
+                "log add a",
+                "cert show",
+                "token list",
+                "config list",
+            ] {
+                let output =
+                    parse(format!("beam {line} {spelling}")).remove_one::<Output>("output");
                 assert_eq!(output == Some(Output::Json), is_json, "{line} {spelling}");
             }
             for line in ["query x", "shell"] {
-                let format = parse(format!("beam {line} {spelling}")).remove_one::<Format>("format");
+                let format =
+                    parse(format!("beam {line} {spelling}")).remove_one::<Format>("format");
                 assert_eq!(format == Some(Format::Json), is_json, "{line} {spelling}");
             }
-            assert_eq!(parse(format!("beam demo {spelling}")).get_flag("json"), is_json, "{spelling}");
+            assert_eq!(
+                parse(format!("beam demo {spelling}")).get_flag("json"),
+                is_json,
+                "{spelling}"
+            );
         }
     }
 }

@@ -1,8 +1,11 @@
-//! What `beam history` and `beam revert` share: which transactions and facts are meant, and how a change is printed.
+//! What `beam history` and `beam revert` share: which transactions and facts are meant, and how a
+//! change is printed.
 
 use super::iri::{GraphUse, IriOption};
 use anyhow::{Context, Result, bail};
-use beam_client::{Client, DEFAULT_GRAPH, FactChange, LogIndex, Position, Subset, Term, UNION_GRAPH, Version, When};
+use beam_client::{
+    Client, DEFAULT_GRAPH, FactChange, LogIndex, Position, Subset, Term, UNION_GRAPH, Version, When,
+};
 use beam_client_core::internal::NamedLoadCalls;
 use beam_client_core::{LoadId, LoadSpan};
 use beam_rdf::prefixes::Prefixes;
@@ -34,8 +37,8 @@ impl FromStr for Transactions {
             (Ok(first @ When::Index(..)), Ok(last @ (When::Index(..) | When::Latest))) => {
                 Ok(Transactions::Range { first, last })
             }
-            _ => Err("expected a version or a load that `beam history` lists, such as 1.4711, 4711 or load-4711-9f3a61c2, or a \
-                      range such as 4711..4720"
+            _ => Err("expected a version or a load that `beam history` lists, such as 1.4711, \
+                      4711 or load-4711-9f3a61c2, or a range such as 4711..4720"
                 .into()),
         }
     }
@@ -81,7 +84,12 @@ pub struct Facts {
 
 impl Facts {
     /// `positions` are those at which a graph of that name is looked for.
-    pub async fn subset(&self, client: &Client, prefixes: &Prefixes, positions: &[Position]) -> Result<Subset> {
+    pub async fn subset(
+        &self,
+        client: &Client,
+        prefixes: &Prefixes,
+        positions: &[Position],
+    ) -> Result<Subset> {
         let graph = match self.graph.as_deref().or(self.default_graph.then_some(DEFAULT_GRAPH)) {
             Some(text) => {
                 let graph = IriOption::parse_graph(text).context("--graph")?;
@@ -90,7 +98,10 @@ impl Facts {
             None => None,
         };
         if matches!(&graph, Some(Term::Iri(iri)) if iri == UNION_GRAPH) {
-            bail!("the union of graphs is not stored: leave out --graph for the changes of all graphs");
+            bail!(
+                "the union of graphs is not stored: leave out --graph for the changes of all \
+                 graphs"
+            );
         }
         let subject = self.subject.as_deref().map(|text| IriOption::parse(text)?.term(prefixes));
         Ok(Subset { graph, subject: subject.transpose().context("--subject")? })
@@ -100,7 +111,10 @@ impl Facts {
 /// A change for people: its sign, its terms and its graph.
 pub fn line(FactChange { inserted, fact, graph }: &FactChange, prefixes: &Prefixes) -> String {
     let [subject, predicate, object] = fact.each_ref().map(|term| readable(term, prefixes));
-    let graph = graph.as_ref().map(|graph| format!("  in {}", readable(graph, prefixes))).unwrap_or_default();
+    let graph = graph
+        .as_ref()
+        .map(|graph| format!("  in {}", readable(graph, prefixes)))
+        .unwrap_or_default();
     format!("{} {subject}  {predicate}  {object}{graph}", if *inserted { '+' } else { '-' })
 }
 
@@ -111,10 +125,14 @@ mod tests {
 
     #[test]
     fn a_range_has_two_versions_and_no_time() {
-        let (bare, full) = (When::Index(None, LogIndex(7)), When::Index(Some(Epoch(1)), LogIndex(9)));
+        let (bare, full) =
+            (When::Index(None, LogIndex(7)), When::Index(Some(Epoch(1)), LogIndex(9)));
         assert_eq!("7".parse(), Ok(Transactions::Range { first: bare, last: bare }));
         assert_eq!("7..1.9".parse(), Ok(Transactions::Range { first: bare, last: full }));
-        assert_eq!("1.9..latest".parse(), Ok(Transactions::Range { first: full, last: When::Latest }));
+        assert_eq!(
+            "1.9..latest".parse(),
+            Ok(Transactions::Range { first: full, last: When::Latest })
+        );
         for wrong in ["", "7..", "..7", "latest", "-10m", "7...9", "load-7", "2026-12-26T14:05Z"] {
             assert!(wrong.parse::<Transactions>().is_err(), "{wrong}");
         }

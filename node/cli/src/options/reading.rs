@@ -30,7 +30,8 @@ pub struct ReadArgs {
     /// The encoding, if it is not UTF-8 and the file does not declare it, such as windows-1252
     #[arg(long, value_name = "NAME")]
     encoding: Option<String>,
-    /// Read the JSON-LD context at URL from FILE; Beam fetches no contexts. Repeat it for each context
+    /// Read the JSON-LD context at URL from FILE; Beam fetches no contexts. Repeat it for each
+    /// context
     #[arg(long, value_name = "URL=FILE", value_parser = context)]
     context: Vec<(String, PathBuf)>,
     /// Read Turtle and TriG as RDF-star, where each << s p o >> of one triple is the same node
@@ -63,22 +64,28 @@ enum BlankNodes {
     Jena,
 }
 
-/// A URL may have `=` in its query, and a file in its name. So the text is split where a file follows.
+/// A URL may have `=` in its query, and a file in its name. So the text is split where a file
+/// follows.
 fn context(text: &str) -> Result<(String, PathBuf), String> {
     let example = "write URL=FILE, such as https://schema.org/=schema.jsonld";
     let (_, last) = text.rsplit_once('=').ok_or(example)?;
-    let mut splits = text.match_indices('=').map(|(at, _)| (&text[..at], Path::new(&text[at + 1..])));
-    let (url, file) = splits.find(|(_, file)| file.is_file()).ok_or_else(|| format!("there is no file {last:?}"))?;
+    let mut splits =
+        text.match_indices('=').map(|(at, _)| (&text[..at], Path::new(&text[at + 1..])));
+    let (url, file) = splits
+        .find(|(_, file)| file.is_file())
+        .ok_or_else(|| format!("there is no file {last:?}"))?;
     check_iri(url).map_err(|_| format!("{url:?} is not an absolute URL: {example}"))?;
     Ok((url.to_owned(), file.to_owned()))
 }
 
 impl ReadArgs {
-    /// All that needs no database, so that a mistake is reported before the cluster is needed. `paths` are the arguments of the command.
+    /// All that needs no database, so that a mistake is reported before the cluster is needed.
+    /// `paths` are the arguments of the command.
     pub fn reading(&self, paths: &[PathBuf]) -> Result<Reading> {
         let star = self.format.as_deref().and_then(Format::of_star_name);
         let unknown = || format!("unknown format: use one of {}", Format::NAMES.join(", "));
-        let format = self.format.as_ref().map(|name| Format::from_name(name).or(star).with_context(unknown));
+        let format =
+            self.format.as_ref().map(|name| Format::from_name(name).or(star).with_context(unknown));
         let encoding = self.encoding.as_ref().map(|name| {
             Encoding::from_name(name)
                 .with_context(|| format!("unknown encoding {name:?}: try windows-1252 or utf-16le"))
@@ -103,39 +110,56 @@ impl ReadArgs {
         };
         options.contexts.copies = self.context.iter().cloned().collect();
         let directories = paths.iter().filter(|path| url_of(path).is_none() && path.is_dir());
-        options.contexts.directories = directories.filter_map(|path| path.canonicalize().ok()).collect();
-        let skipped = self.skip_invalid.then(|| List::new(self.skipped.clone(), Path::new(SKIPPED)));
+        options.contexts.directories =
+            directories.filter_map(|path| path.canonicalize().ok()).collect();
+        let skipped =
+            self.skip_invalid.then(|| List::new(self.skipped.clone(), Path::new(SKIPPED)));
         Ok(Reading { options, skipped, repaired })
     }
 
     /// The values of `--graph` and `--base`.
     fn iris(&self) -> Result<(Option<IriOption>, Option<IriOption>)> {
-        let graph = self.graph.as_deref().map(IriOption::parse_graph).transpose().context("--graph")?;
+        let graph =
+            self.graph.as_deref().map(IriOption::parse_graph).transpose().context("--graph")?;
         let base = self.base.as_deref().map(IriOption::parse).transpose().context("--base")?;
         Ok((graph, base))
     }
 
     /// Adds the graph and the base, which may have prefixes of the database.
-    pub async fn read_iris(&self, database: &dyn Database, usage: GraphUse, options: &mut Options) -> Result<()> {
+    pub async fn read_iris(
+        &self,
+        database: &dyn Database,
+        usage: GraphUse,
+        options: &mut Options,
+    ) -> Result<()> {
         let (graph, base) = self.iris()?;
         let prefixes = match graph.iter().chain(&base).any(IriOption::is_prefixed) {
-            true => database.prefixes(&At::latest()).await.context("cannot read the prefixes of the database")?,
+            true => database
+                .prefixes(&At::latest())
+                .await
+                .context("cannot read the prefixes of the database")?,
             false => Prefixes::common(),
         };
 
         if let Some(graph) = graph {
             let exists = async |iri: &str| database.has_graph(iri).await;
-            let iri = graph.graph_by(&prefixes, usage, exists).await.and_then(iri_of).context("--graph")?;
+            let iri = graph
+                .graph_by(&prefixes, usage, exists)
+                .await
+                .and_then(iri_of)
+                .context("--graph")?;
             options.graph = (iri != DEFAULT_GRAPH).then_some(Term::Iri(iri));
         }
-        options.base = base.map(|base| base.term(&prefixes).and_then(iri_of)).transpose().context("--base")?;
+        options.base =
+            base.map(|base| base.term(&prefixes).and_then(iri_of)).transpose().context("--base")?;
         Ok(())
     }
 }
 
 /// The URL that an argument is, if it is no path.
 pub fn url_of(path: &Path) -> Option<&str> {
-    let is_web = |scheme: &str| ["http", "https"].iter().any(|own| own.eq_ignore_ascii_case(scheme));
+    let is_web =
+        |scheme: &str| ["http", "https"].iter().any(|own| own.eq_ignore_ascii_case(scheme));
     path.to_str().filter(|text| text.split_once("://").is_some_and(|(scheme, _)| is_web(scheme)))
 }
 

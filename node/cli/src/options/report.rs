@@ -25,7 +25,8 @@ impl Report {
         self.output == Output::Json
     }
 
-    /// Prints a line for people. With JSON it goes to stderr, so that a plan or a warning is still seen.
+    /// Prints a line for people. With JSON it goes to stderr, so that a plan or a warning is still
+    /// seen.
     pub fn line(self, line: impl Display) {
         match self.output {
             Output::Table => println!("{line}"),
@@ -33,7 +34,8 @@ impl Report {
         }
     }
 
-    /// Prints an object for programs, if they have asked for JSON. It gets the version of its layout.
+    /// Prints an object for programs, if they have asked for JSON. It gets the version of its
+    /// layout.
     pub fn document(self, mut document: Value) {
         if self.is_json() {
             document["version"] = 1.into();

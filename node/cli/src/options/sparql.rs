@@ -1,4 +1,5 @@
-//! SPARQL on the command line: from an argument, a file or stdin, with the prefixes of the database, and why it was refused.
+//! SPARQL on the command line: from an argument, a file or stdin, with the prefixes of the
+//! database, and why it was refused.
 
 use anyhow::{Context, Result, bail};
 use beam_client::{Client, ClientError, Position, Settings, Statement};
@@ -11,10 +12,12 @@ use std::path::Path;
 /// Which facts a text reads.
 #[derive(clap::Args, Clone, Copy, Default)]
 pub struct Visible {
-    /// Read all graphs as one default graph; by default the setting of the database decides (`beam config`)
+    /// Read all graphs as one default graph; by default the setting of the database decides
+    /// (`beam config`)
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub union_default_graph: Option<bool>,
-    /// Also read the facts that follow from the ontology; by default the setting of the database decides
+    /// Also read the facts that follow from the ontology; by default the setting of the database
+    /// decides
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub infer: Option<bool>,
 }
@@ -22,7 +25,9 @@ pub struct Visible {
 impl Visible {
     /// What is sent for a text.
     pub fn statement(self, written: &SourceText<'_>) -> Statement {
-        Statement::new(written.complete()).union_default_graph(self.union_default_graph).infer(self.infer)
+        Statement::new(written.complete())
+            .union_default_graph(self.union_default_graph)
+            .infer(self.infer)
     }
 }
 
@@ -39,23 +44,30 @@ pub fn read(argument: &str) -> Result<String> {
             "stdin"
         }
         None if is_file_name(argument) => {
-            bail!("{argument:?} is the name of a file, not SPARQL. Write @ before it to run the file: @{argument}")
+            bail!(
+                "{argument:?} is the name of a file, not SPARQL. Write @ before it to run the \
+                 file: @{argument}"
+            )
         }
         None => return Ok(argument.to_owned()),
     };
-    decode(bytes).map_err(|line| anyhow::anyhow!("{name}, line {line}: this is not UTF-8 text. Save the file as UTF-8"))
+    decode(bytes).map_err(|line| {
+        anyhow::anyhow!("{name}, line {line}: this is not UTF-8 text. Save the file as UTF-8")
+    })
 }
 
 /// SPARQL has braces or spaces, except for DESCRIBE<…>.
 fn is_file_name(argument: &str) -> bool {
     let is_sparql = argument.contains(|c: char| c.is_whitespace() || matches!(c, '{' | '<'));
     let path = Path::new(argument);
-    let has_extension =
-        path.extension().is_some_and(|e| ["rq", "ru", "sparql"].iter().any(|known| e.eq_ignore_ascii_case(known)));
+    let has_extension = path
+        .extension()
+        .is_some_and(|e| ["rq", "ru", "sparql"].iter().any(|known| e.eq_ignore_ascii_case(known)));
     !is_sparql && (has_extension || path.is_file())
 }
 
-/// The prefixes that need no declaration: those of the database, and the common ones whose names it does not use.
+/// The prefixes that need no declaration: those of the database, and the common ones whose names it
+/// does not use.
 pub async fn known_prefixes(client: &Client, position: Position) -> Result<Prefixes> {
     Ok(prefixes_of(client.settings(position).await?))
 }

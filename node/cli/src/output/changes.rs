@@ -1,5 +1,6 @@
-//! Prints only whole change sets, each followed by its place. Fuseki applies the rows of an unfinished one, and rdflib those of an
-//! aborted one, so a change set waits here until its end has arrived.
+//! Prints only whole change sets, each followed by its place. Fuseki applies the rows of an
+//! unfinished one, and rdflib those of an aborted one, so a change set waits here until its end has
+//! arrived.
 
 use crate::output::logging::note;
 use crate::process::signals::StopSignals;
@@ -17,7 +18,8 @@ use tokio::time::Instant;
 /// A larger change set waits in a temporary file.
 const IN_MEMORY_BYTES_MAX: usize = 4 << 20;
 
-/// While nothing matches, the place is printed so often, so that the last one in a file does not grow too old.
+/// While nothing matches, the place is printed so often, so that the last one in a file does not
+/// grow too old.
 const QUIET_PLACE_EVERY: Duration = Duration::from_secs(60);
 
 /// How long a signal waits for a change set that is being printed.
@@ -42,18 +44,26 @@ struct Printing {
 }
 
 impl ChangeOutput {
-    /// From now on, Ctrl-C and SIGTERM complete the output, name the place at which to resume, run `cleanup`, and end the process.
-    pub fn start(env: &Env, cleanup: impl Future<Output = ()> + Send + 'static) -> Result<ChangeOutput> {
+    /// From now on, Ctrl-C and SIGTERM complete the output, name the place at which to resume, run
+    /// `cleanup`, and end the process.
+    pub fn start(
+        env: &Env,
+        cleanup: impl Future<Output = ()> + Send + 'static,
+    ) -> Result<ChangeOutput> {
         let (place, printed) = watch::channel(None);
         let printing = Arc::new(Mutex::new(Printing::default()));
         let (clock, lock) = (env.clone(), printing.clone());
         let interrupted = async move {
             let guard = clock.timeout(PRINTED_WITHIN, lock.lock_owned()).await;
             if guard.is_err() {
-                note(format_args!("warning: the output may end within a transaction, because its reader is too slow"));
+                note(format_args!(
+                    "warning: the output may end within a transaction, because its reader is too \
+                     slow"
+                ));
             }
             let place = *printed.borrow();
-            if let Some(place) = place.filter(|_| guard.as_ref().is_ok_and(|printing| !printing.has_block))
+            if let Some(place) =
+                place.filter(|_| guard.as_ref().is_ok_and(|printing| !printing.has_block))
                 && let Err(error) = writeln!(io::stdout(), "{BEGIN}\n{COMMIT}\n# place {place}")
             {
                 note(format_args!("warning: cannot end the output: {error}"));
@@ -63,7 +73,8 @@ impl ChangeOutput {
             guard
         };
         // In a task of its own, since the command may be blocked in writing.
-        let _signals = env.tasks().serve("cli.signals", StopSignals::listen()?.end_process_after(interrupted));
+        let _signals =
+            env.tasks().serve("cli.signals", StopSignals::listen()?.end_process_after(interrupted));
         let staged = SpooledTempFile::new(IN_MEMORY_BYTES_MAX);
         Ok(ChangeOutput { env: env.clone(), staged, place, printed: None, printing, _signals })
     }
@@ -85,7 +96,9 @@ impl ChangeOutput {
 
     /// Keeps some text until [`ChangeOutput::print`].
     pub fn stage(&mut self, text: &[u8]) -> Result<()> {
-        self.staged.write_all(text).context("cannot keep a large transaction in a temporary file: make room in TMPDIR")
+        self.staged
+            .write_all(text)
+            .context("cannot keep a large transaction in a temporary file: make room in TMPDIR")
     }
 
     pub fn discard(&mut self) {
@@ -97,8 +110,9 @@ impl ChangeOutput {
         let printing = self.printing.clone();
         let mut printing = printing.lock().await;
         let has_changes = self.staged.stream_position()? > 0;
-        let is_outdated =
-            |(printed, at): (Place, Instant)| printed != place && self.env.now() - at >= QUIET_PLACE_EVERY;
+        let is_outdated = |(printed, at): (Place, Instant)| {
+            printed != place && self.env.now() - at >= QUIET_PLACE_EVERY
+        };
         if has_changes || self.printed.is_none_or(is_outdated) {
             self.write(place)?;
         }
@@ -144,6 +158,9 @@ impl ChangeOutput {
 
 fn say_where_to_resume(place: Option<Place>) {
     if let Some(place) = place {
-        note(format_args!("All changes up to version {} are printed. Resume with --after {place}", place.version));
+        note(format_args!(
+            "All changes up to version {} are printed. Resume with --after {place}",
+            place.version
+        ));
     }
 }

@@ -1,6 +1,7 @@
 //! Output whose reader has left, as in `beam status | head -1`.
 
-/// Ends the process quietly where `println!` and `eprintln!` would panic because the reader has left.
+/// Ends the process quietly where `println!` and `eprintln!` would panic because the reader has
+/// left.
 pub fn end_quietly() {
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
@@ -25,7 +26,9 @@ mod tests {
     #[test]
     fn only_a_closed_pipe_is_quiet() {
         assert!(is_closed_pipe("failed printing to stdout: Broken pipe (os error 32)"));
-        assert!(!is_closed_pipe("failed printing to stdout: No space left on device (os error 28)"));
+        assert!(!is_closed_pipe(
+            "failed printing to stdout: No space left on device (os error 28)"
+        ));
         assert!(!is_closed_pipe("Broken pipe (os error 32)"));
     }
 }

@@ -1,4 +1,5 @@
-//! Says why a statement has found nothing: the default graph is empty, or spatial relations compare no geometries.
+//! Says why a statement has found nothing: the default graph is empty, or spatial relations compare
+//! no geometries.
 //!
 //! A hint goes to stderr, and never changes the result or the exit code.
 
@@ -14,7 +15,8 @@ pub enum Caller {
 }
 
 /// An update deletes from the default graph alone, even if its WHERE reads all graphs.
-const HOW_TO_DELETE: &str = "  To delete from a named graph, name it: DELETE WHERE { GRAPH ?g { ... } }";
+const HOW_TO_DELETE: &str =
+    "  To delete from a named graph, name it: DELETE WHERE { GRAPH ?g { ... } }";
 
 /// Warns of a comparison that is never true.
 pub fn about_tags(written: &SourceText<'_>) {
@@ -22,7 +24,12 @@ pub fn about_tags(written: &SourceText<'_>) {
 }
 
 /// Explains an empty result, or an update that has changed nothing.
-pub async fn explain_nothing(database: &dyn Database, request: &Sparql<'_>, at: &At, caller: Caller) {
+pub async fn explain_nothing(
+    database: &dyn Database,
+    request: &Sparql<'_>,
+    at: &At,
+    caller: Caller,
+) {
     let Sparql { written, statement } = request;
     if written.names_spatial_relation() {
         print_if_relations_are_off(database.has_spatial_relations(at).await);
@@ -46,8 +53,9 @@ fn print_if_relations_are_off(are_on: anyhow::Result<bool>) {
     match are_on {
         Ok(true) => {}
         Ok(false) => eprintln!(
-            "Relations such as geo:sfWithin match only stored facts, because the setting spatial-relations is off.\n  \
-             To compare geometries:       beam config set spatial-relations true{}",
+            "Relations such as geo:sfWithin match only stored facts, because the setting \
+             spatial-relations is off.\n  To compare geometries:       beam config set \
+             spatial-relations true{}",
             option_in_hints()
         ),
         Err(error) => tracing::debug!("cannot read the setting spatial-relations: {error}"),
@@ -62,7 +70,10 @@ fn how_to_read(caller: Caller) -> String {
     [
         "  To read the named graphs:    GRAPH ?g { ... }",
         &format!("  To read all graphs as one:   {switch}"),
-        &format!("  To make that the default:    beam config set union-default-graph true{}", option_in_hints()),
+        &format!(
+            "  To make that the default:    beam config set union-default-graph true{}",
+            option_in_hints()
+        ),
     ]
     .join("\n")
 }

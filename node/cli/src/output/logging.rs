@@ -1,7 +1,7 @@
 //! What a process writes to stderr: as text, or as one JSON object a line.
 //!
-//! An error may quote data, a file or another server. So errors and warnings are printed here, which escapes what a
-//! terminal would take for a command.
+//! An error may quote data, a file or another server. So errors and warnings are printed here,
+//! which escapes what a terminal would take for a command.
 
 use beam_control::telemetry::stderr::{self, Stderr};
 use beam_rdf::readable::printable;
@@ -56,7 +56,8 @@ pub enum LogFormat {
 
 /// Sends all events that BEAM_LOG selects to stderr.
 pub fn start(format: LogFormat) {
-    let filter = std::env::var("BEAM_LOG").ok().and_then(|text| EnvFilter::try_new(translated(&text)).ok());
+    let filter =
+        std::env::var("BEAM_LOG").ok().and_then(|text| EnvFilter::try_new(translated(&text)).ok());
     let filter = filter.unwrap_or_else(|| FILTER.into());
     let events = tracing_subscriber::fmt()
         .with_env_filter(filter.add_directive("beam::process=info".parse().expect("a directive")))
@@ -74,7 +75,8 @@ pub fn never_block(env: &beam_wire::env::Env) -> std::io::Result<()> {
     stderr::queue_lines(env)?;
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
-        // The usual report would wait for stderr. A panic of the main thread ends the process anyway.
+        // The usual report would wait for stderr. A panic of the main thread ends the process
+        // anyway.
         match std::thread::current().name() {
             Some("main") => {
                 stderr::flush();
@@ -84,7 +86,8 @@ pub fn never_block(env: &beam_wire::env::Env) -> std::io::Result<()> {
                 let backtrace = std::backtrace::Backtrace::capture();
                 let is_captured = backtrace.status() == std::backtrace::BacktraceStatus::Captured;
                 let backtrace = if is_captured { backtrace.to_string() } else { String::new() };
-                let text = format!("thread '{}' {panic}\n{backtrace}", thread.unwrap_or("<unnamed>"));
+                let text =
+                    format!("thread '{}' {panic}\n{backtrace}", thread.unwrap_or("<unnamed>"));
                 drop(Stderr.write_all(text.as_bytes()));
             }
         }
@@ -92,12 +95,15 @@ pub fn never_block(env: &beam_wire::env::Env) -> std::io::Result<()> {
     Ok(())
 }
 
-/// A filter in which each target below `beam_node` also selects the targets that it is an alias of. They come
-/// first, so that a directive which names such a crate itself has the last word.
+/// A filter in which each target below `beam_node` also selects the targets that it is an alias of.
+/// They come first, so that a directive which names such a crate itself has the last word.
 fn translated(filter: &str) -> String {
-    let mut old: Vec<_> =
-        filter.split(',').map(|one| one.split_at(one.find(['=', '[']).unwrap_or(one.len()))).collect();
-    // A module and `beam_node` itself may stand for the same crate. The longer target counts, as it did.
+    let mut old: Vec<_> = filter
+        .split(',')
+        .map(|one| one.split_at(one.find(['=', '[']).unwrap_or(one.len())))
+        .collect();
+    // A module and `beam_node` itself may stand for the same crate. The longer target counts, as it
+    // did.
     old.sort_by_key(|(target, _)| target.len());
     let mut directives = Vec::new();
     for (target, level) in old {
@@ -114,12 +120,15 @@ fn moved_targets(target: &str) -> Vec<String> {
             Some("beam_cli") | None => target.to_string(),
             Some(name) => name.to_owned(),
         };
-        let crates: BTreeSet<String> = MOVED.iter().flat_map(|(_, now)| *now).map(crate_of).collect();
+        let crates: BTreeSet<String> =
+            MOVED.iter().flat_map(|(_, now)| *now).map(crate_of).collect();
         return crates.into_iter().collect();
     }
     let Some(module) = target.strip_prefix("beam_node::") else { return Vec::new() };
     let moved = MOVED.iter().find_map(|(old, now)| Some((module.strip_prefix(old)?, *now)));
-    moved.map_or_else(Vec::new, |(rest, now)| now.iter().map(|target| format!("{target}{rest}")).collect())
+    moved.map_or_else(Vec::new, |(rest, now)| {
+        now.iter().map(|target| format!("{target}{rest}")).collect()
+    })
 }
 
 /// Writes a line, whatever the log level. A node goes on without a reader.
@@ -149,13 +158,24 @@ mod tests {
 
     #[test]
     fn filters_of_earlier_releases_select_the_same_events() {
-        assert_eq!(translated("warn,beam_node::http=debug"), "beam_gateway=debug,warn,beam_node::http=debug");
+        assert_eq!(
+            translated("warn,beam_node::http=debug"),
+            "beam_gateway=debug,warn,beam_node::http=debug"
+        );
         assert_eq!(translated("beam_node::log::append"), "beam_log::append,beam_node::log::append");
-        assert_eq!(translated("beam_node::recovery"), "beam_log::recovery::conduct,beam_node::recovery");
-        assert_eq!(translated("info,beam_node::node=off"), "beam_server::node=off,info,beam_node::node=off");
+        assert_eq!(
+            translated("beam_node::recovery"),
+            "beam_log::recovery::conduct,beam_node::recovery"
+        );
+        assert_eq!(
+            translated("info,beam_node::node=off"),
+            "beam_server::node=off,info,beam_node::node=off"
+        );
         let all = translated("beam_node=info");
         assert!(
-            ["log", "view", "api", "control"].iter().all(|name| all.contains(&format!("beam_{name}=info"))),
+            ["log", "view", "api", "control"]
+                .iter()
+                .all(|name| all.contains(&format!("beam_{name}=info"))),
             "{all}"
         );
     }

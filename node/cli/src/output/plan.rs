@@ -9,9 +9,15 @@ use serde_json::{Value, json};
 use std::io::{self, Write};
 
 /// An indented tree, with the figures before it.
-pub fn write(out: &mut impl Write, plan: &QueryPlan, analyzed: bool, prefixes: &Prefixes) -> io::Result<()> {
+pub fn write(
+    out: &mut impl Write,
+    plan: &QueryPlan,
+    analyzed: bool,
+    prefixes: &Prefixes,
+) -> io::Result<()> {
     let mut line = |figures: [&str; 3], depth: u32, text: &str| {
-        let figures: String = figures.iter().take(if analyzed { 3 } else { 1 }).map(|n| format!("{n:>12}")).collect();
+        let figures: String =
+            figures.iter().take(if analyzed { 3 } else { 1 }).map(|n| format!("{n:>12}")).collect();
         writeln!(out, "{figures}  {}{text}", "  ".repeat(depth as usize))
     };
     line(["ESTIMATE", "ROWS", "MS"], 0, "OPERATOR")?;
@@ -26,7 +32,11 @@ pub fn write(out: &mut impl Write, plan: &QueryPlan, analyzed: bool, prefixes: &
         parts.try_for_each(|part| line([""; 3], depth + 5, &part))?;
         for Traffic { view, datacenter, calls, hedges, bytes } in traffic {
             let (calls, bytes) = (count((*calls).into(), "call"), HumanBytes(*bytes));
-            line([""; 3], depth + 1, &format!("[{view} in {datacenter}: {calls}, {hedges} hedged, {bytes}]"))?;
+            line(
+                [""; 3],
+                depth + 1,
+                &format!("[{view} in {datacenter}: {calls}, {hedges} hedged, {bytes}]"),
+            )?;
         }
     }
     Ok(())
@@ -47,7 +57,9 @@ pub fn document(plan: &QueryPlan, analyzed: bool) -> Value {
 /// Takes the operators of one depth, with their inputs.
 fn trees(operators: &mut &[Operator], depth: u32, analyzed: bool) -> Vec<Value> {
     let mut found = Vec::new();
-    while let Some((operator, rest)) = operators.split_first().filter(|(operator, _)| operator.depth >= depth) {
+    while let Some((operator, rest)) =
+        operators.split_first().filter(|(operator, _)| operator.depth >= depth)
+    {
         *operators = rest;
         let mut tree = json!({ "operator": operator.label, "estimate": operator.estimate });
         if analyzed {

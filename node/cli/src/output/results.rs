@@ -39,7 +39,8 @@ pub enum Format {
 impl Format {
     /// Whether it is a format for results of this kind.
     pub fn fits(self, shape: &Shape) -> bool {
-        matches!(self, Format::Ttl | Format::Nt | Format::Jsonld | Format::Rdf) == matches!(shape, Shape::Graph)
+        matches!(self, Format::Ttl | Format::Nt | Format::Jsonld | Format::Rdf)
+            == matches!(shape, Shape::Graph)
     }
 }
 
@@ -56,7 +57,11 @@ pub enum Found {
 }
 
 /// Prints a result to stdout. The prefixes are for tables and Turtle.
-pub async fn print(answer: &mut dyn Results, format: Option<Format>, prefixes: &Prefixes) -> Result<Found> {
+pub async fn print(
+    answer: &mut dyn Results,
+    format: Option<Format>,
+    prefixes: &Prefixes,
+) -> Result<Found> {
     let mut out = std::io::BufWriter::new(std::io::stdout().lock());
     let shape = answer.shape().clone();
     let mut is_empty = shape != Shape::Boolean(true);
@@ -83,12 +88,14 @@ pub async fn print(answer: &mut dyn Results, format: Option<Format>, prefixes: &
                 Some(Format::Rdf) => TripleFormat::RdfXml,
                 Some(other) => {
                     bail!(
-                        "CONSTRUCT and DESCRIBE return triples: use --output ttl, nt, jsonld or rdf, not {}",
+                        "CONSTRUCT and DESCRIBE return triples: use --output ttl, nt, jsonld or \
+                         rdf, not {}",
                         name(other)
                     )
                 }
             };
-            let mut triples = write::Triples::start(format, &mut out).with_prefixes(prefixes.iter());
+            let mut triples =
+                write::Triples::start(format, &mut out).with_prefixes(prefixes.iter());
             while let Some(row) = next().await? {
                 triples.write_row(row)?;
             }
@@ -128,7 +135,8 @@ pub async fn print(answer: &mut dyn Results, format: Option<Format>, prefixes: &
     Ok(if is_empty { Found::Nothing } else { Found::Something })
 }
 
-/// Without rows, COUNT, SUM and AVG are 0, GROUP_CONCAT is empty, and the other aggregates are unbound.
+/// Without rows, COUNT, SUM and AVG are 0, GROUP_CONCAT is empty, and the other aggregates are
+/// unbound.
 fn is_aggregate_of_nothing(row: &Row) -> bool {
     let is_zero = |term: &Term| matches!(term, Term::Literal { lexical, .. } if lexical == "0" || lexical.is_empty());
     row.iter().all(Option::is_none) || row.iter().flatten().any(is_zero)
@@ -143,7 +151,10 @@ fn rows(format: Option<Format>) -> Result<Option<RowFormat>> {
         Some(Format::Tsv) => Some(RowFormat::Tsv),
         Some(Format::Xml) => Some(RowFormat::Xml),
         Some(other) => {
-            bail!("SELECT and ASK return rows: use --output table, json, csv, tsv or xml, not {}", name(other))
+            bail!(
+                "SELECT and ASK return rows: use --output table, json, csv, tsv or xml, not {}",
+                name(other)
+            )
         }
     })
 }
@@ -161,7 +172,12 @@ pub fn check_plan_format(format: Option<Format>) -> Result<()> {
 }
 
 /// Prints a plan to stdout.
-pub fn print_plan(found: &QueryPlan, analyzed: bool, format: Option<Format>, prefixes: &Prefixes) -> Result<()> {
+pub fn print_plan(
+    found: &QueryPlan,
+    analyzed: bool,
+    format: Option<Format>,
+    prefixes: &Prefixes,
+) -> Result<()> {
     let mut out = std::io::stdout().lock();
     match format {
         Some(Format::Json) => writeln!(out, "{:#}", plan::document(found, analyzed))?,

@@ -27,24 +27,36 @@ async fn triples_of(client: &Client, graph: &Term, position: Position) -> Result
     Ok(client.graph(Some(graph), position).await?.all().await?.triples)
 }
 
-/// Says how many shapes are in force, what is skipped, and what has no effect. The same follows for each graph that they link to.
-pub async fn describe(client: &Client, shapes: &[[Term; 3]], origin: Origin, position: Position) -> Result<()> {
+/// Says how many shapes are in force, what is skipped, and what has no effect. The same follows for
+/// each graph that they link to.
+pub async fn describe(
+    client: &Client,
+    shapes: &[[Term; 3]],
+    origin: Origin,
+    position: Position,
+) -> Result<()> {
     let link = Term::Iri(format!("{SH}shapesGraph"));
     let mut links: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for [data, _, graph] in shapes.iter().filter(|triple| triple[1] == link) {
         match (data, graph) {
             (Term::Iri(_), Term::Iri(_)) => links.entry(graph).or_default().push(shown(data)),
-            _ => eprintln!("warning: sh:shapesGraph has no effect in {}: name both graphs by IRIs", shown(data)),
+            _ => eprintln!(
+                "warning: sh:shapesGraph has no effect in {}: name both graphs by IRIs",
+                shown(data)
+            ),
         }
     }
 
     let usage = if origin == Origin::Database { Usage::Stored } else { Usage::OneValidation };
-    let scope = links.remove(&Term::Iri(SHAPES_GRAPH.into())).map(|graphs| format!(" for {}", some_of(&graphs)));
+    let scope = links
+        .remove(&Term::Iri(SHAPES_GRAPH.into()))
+        .map(|graphs| format!(" for {}", some_of(&graphs)));
     if scope.is_some() || shapes.iter().any(|triple| triple[1] != link) {
         print(ShapesSummary::of(shapes, usage, client.env())?, &scope.unwrap_or_default(), origin);
     }
     for (graph, data) in links {
-        let summary = ShapesSummary::of(&triples_of(client, graph, position).await?, usage, client.env())?;
+        let summary =
+            ShapesSummary::of(&triples_of(client, graph, position).await?, usage, client.env())?;
         print(summary, &format!(" from {} for {}", shown(graph), some_of(&data)), origin);
     }
     Ok(())
@@ -57,13 +69,19 @@ fn print(summary: ShapesSummary, scope: &str, origin: Origin) {
     let ShapesSummary { in_force, with_targets, slow, .. } = summary;
     if origin == Origin::Database && !slow.is_empty() {
         eprintln!(
-            "warning: some writes check all targets of the shape {}, because a pattern of its query is not connected with $this",
+            "warning: some writes check all targets of the shape {}, because a pattern of its \
+             query is not connected with $this",
             some_of(&slow)
         );
     }
     match in_force {
-        0 => eprintln!("warning: 0 shapes in force{scope}: none has a target, so any data conforms"),
-        _ => eprintln!("{} in force{scope}, {with_targets} with targets", count(in_force as u64, "shape")),
+        0 => {
+            eprintln!("warning: 0 shapes in force{scope}: none has a target, so any data conforms")
+        }
+        _ => eprintln!(
+            "{} in force{scope}, {with_targets} with targets",
+            count(in_force as u64, "shape")
+        ),
     }
 }
 
@@ -87,13 +105,21 @@ pub async fn after_load(client: &Client, load: &Summary) -> Result<()> {
 
 /// Describes the stored shapes if a load into some graphs has changed them.
 async fn describe_if_changed(client: &Client, graphs: &BTreeSet<Term>) -> Result<()> {
-    let linked = format!("SELECT DISTINCT ?graph {{ GRAPH <{SHAPES_GRAPH}> {{ ?data <{SH}shapesGraph> ?graph }} }}");
+    let linked = format!(
+        "SELECT DISTINCT ?graph {{ GRAPH <{SHAPES_GRAPH}> {{ ?data <{SH}shapesGraph> ?graph }} }}"
+    );
     let is_changed = graphs.contains(&Term::Iri(SHAPES_GRAPH.into())) || {
         let rows = client.query_all(&own_statement(&linked), Position::Latest).await?.rows;
         rows.iter().flatten().flatten().any(|graph| graphs.contains(graph))
     };
     if is_changed {
-        describe(client, &stored(client, Position::Latest).await?, Origin::Database, Position::Latest).await?;
+        describe(
+            client,
+            &stored(client, Position::Latest).await?,
+            Origin::Database,
+            Position::Latest,
+        )
+        .await?;
     }
     Ok(())
 }
@@ -109,7 +135,8 @@ async fn warn_of_stray_links(client: &Client) -> Result<()> {
     .await?
     {
         eprintln!(
-            "warning: the data has an sh:shapesGraph, which has no effect until an admin copies it into <{SHAPES_GRAPH}>"
+            "warning: the data has an sh:shapesGraph, which has no effect until an admin copies \
+             it into <{SHAPES_GRAPH}>"
         );
     }
     Ok(())
@@ -118,12 +145,16 @@ async fn warn_of_stray_links(client: &Client) -> Result<()> {
 /// A database that is moved by its export would silently stop validating.
 pub async fn warn_if_not_exported(client: &Client, position: Position) -> Result<()> {
     if has_match(client, &format!("GRAPH <{SHAPES_GRAPH}> {{ ?s ?p ?o }}"), position).await? {
-        eprintln!("The SHACL shapes are not in this export. Export them with --graph '{SHAPES_GRAPH}'");
+        eprintln!(
+            "The SHACL shapes are not in this export. Export them with --graph '{SHAPES_GRAPH}'"
+        );
     }
     Ok(())
 }
 
 async fn has_match(client: &Client, pattern: &str, position: Position) -> Result<bool> {
-    let ask = Statement::new(own_statement(&format!("ASK {{ {pattern} }}"))).union_default_graph(true).infer(false);
+    let ask = Statement::new(own_statement(&format!("ASK {{ {pattern} }}")))
+        .union_default_graph(true)
+        .infer(false);
     Ok(client.query_statement(&ask, position).await?.boolean() == Some(true))
 }

@@ -1,7 +1,8 @@
 //! The rows of a query as a table for people.
 //!
-//! On a terminal, a row takes one line: columns share the width, and longer values are cut, texts at their end, IRIs in their middle,
-//! because it is their end that differs. A note says how to see them whole. Elsewhere nothing is cut.
+//! On a terminal, a row takes one line: columns share the width, and longer values are cut, texts
+//! at their end, IRIs in their middle, because it is their end that differs. A note says how to see
+//! them whole. Elsewhere nothing is cut.
 
 use beam_rdf::prefixes::Prefixes;
 use beam_rdf::readable::readable;
@@ -9,9 +10,11 @@ use beam_wire::Term;
 use std::io::{self, IsTerminal, Write};
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
-/// A column of a terminal is never narrower, so that something can be read of each; a line may then be wider than the terminal.
+/// A column of a terminal is never narrower, so that something can be read of each; a line may then
+/// be wider than the terminal.
 const WIDTH_MIN: usize = 8;
-/// Outside of a terminal, shorter values are padded to at most this width: one long text would otherwise fill every line with spaces.
+/// Outside of a terminal, shorter values are padded to at most this width: one long text would
+/// otherwise fill every line with spaces.
 const PADDED_MAX: usize = 120;
 /// Columns between two values.
 const GAP: usize = 2;
@@ -30,7 +33,9 @@ impl Rows {
 
     /// Adds a row: a term for each variable, or nothing.
     pub fn add(&mut self, row: &[Option<Term>], prefixes: &Prefixes) {
-        let text = |term: &Option<Term>| term.as_ref().map_or_else(String::new, |term| readable(term, prefixes));
+        let text = |term: &Option<Term>| {
+            term.as_ref().map_or_else(String::new, |term| readable(term, prefixes))
+        };
         self.lines.push(row.iter().map(text).collect());
     }
 
@@ -42,8 +47,9 @@ impl Rows {
 
     fn print_within(&self, terminal: Option<usize>, out: &mut impl Write) -> io::Result<String> {
         let columns = self.lines[0].len();
-        let needed: Vec<usize> =
-            (0..columns).map(|i| self.lines.iter().map(|line| line[i].width()).max().unwrap_or(0)).collect();
+        let needed: Vec<usize> = (0..columns)
+            .map(|i| self.lines.iter().map(|line| line[i].width()).max().unwrap_or(0))
+            .collect();
         let widths = match terminal {
             Some(width) => share(&needed, width.saturating_sub(GAP * columns)),
             None => needed.into_iter().map(|width| width.min(PADDED_MAX)).collect(),
@@ -65,7 +71,8 @@ impl Rows {
             1 => "1 row".to_owned(),
             count => format!("{count} rows"),
         };
-        let advice = "long values are cut to the width of the terminal: --output tsv or | less -S show them whole";
+        let advice = "long values are cut to the width of the terminal: --output tsv or | less -S \
+                      show them whole";
         Ok(if is_cut { format!("{rows}; {advice}") } else { rows })
     }
 }
@@ -129,7 +136,10 @@ mod tests {
         assert!(lines.iter().all(|line| line.width() <= 44), "{lines:?}");
         assert_eq!(lines[1], format!("{:20}  {}…", "1", &text[..19]));
         assert_eq!(lines[2], "<http://e…source/42>  日本語日本語日本語…");
-        assert!(note.starts_with("2 rows; long values are cut") && note.contains("--output tsv"), "{note}");
+        assert!(
+            note.starts_with("2 rows; long values are cut") && note.contains("--output tsv"),
+            "{note}"
+        );
         let (lines, note) = print(&rows, None);
         assert!(lines[1].ends_with(text) && lines[2].starts_with(iri), "nothing is cut elsewhere");
         assert_eq!(note, "2 rows");

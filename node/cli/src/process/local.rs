@@ -16,13 +16,15 @@ use std::net::SocketAddr;
 use std::path::Path;
 use tokio::sync::{mpsc, watch};
 
-/// How many ports after the default one are tried in turn, so that a second database usually gets the same one again.
+/// How many ports after the default one are tried in turn, so that a second database usually gets
+/// the same one again.
 const NEXT_PORTS: u16 = 19;
 
 /// The gateway of a cluster on this machine.
 #[derive(clap::Args)]
 pub struct LocalGateway {
-    /// The loopback address of the web page and the SPARQL endpoint; by default 127.0.0.1:7080, or the next free port
+    /// The loopback address of the web page and the SPARQL endpoint; by default 127.0.0.1:7080, or
+    /// the next free port
     #[arg(long = "listen", alias = "http", value_name = "ADDRESS", value_parser = loopback)]
     http: Option<SocketAddr>,
     /// Serve no HTTP
@@ -50,7 +52,11 @@ pub async fn serve(
     let ((orders, mut ordered), stopped) = (mpsc::channel(1), watch::Sender::default());
     let controls = Controls { orders, stopped: stopped.subscribe() };
     let has_api = cluster.topology().nodes_with(beam_wire::Role::Api).next().is_some();
-    let server = if has_api && !gateway.no_http { Some(gateway.start(&cluster, controls).await?) } else { None };
+    let server = if has_api && !gateway.no_http {
+        Some(gateway.start(&cluster, controls).await?)
+    } else {
+        None
+    };
     note(last_line);
     loop {
         tokio::select! { biased;
@@ -102,9 +108,11 @@ impl LocalGateway {
     async fn start(&self, cluster: &Local, controls: Controls) -> Result<Server> {
         super::service::allow_many_files();
         let topology = cluster.topology();
-        let connect = async || cluster.connect(&topology.datacenters[0], &topology.datacenters).await;
+        let connect =
+            async || cluster.connect(&topology.datacenters[0], &topology.datacenters).await;
         let upstream = Upstream::connect(topology.clone(), connect).await?;
-        let mut options = GatewayOptions::new(self.http.unwrap_or(crate::commands::http::DEFAULT_ADDRESS));
+        let mut options =
+            GatewayOptions::new(self.http.unwrap_or(crate::commands::http::DEFAULT_ADDRESS));
         options.controls = Some(controls);
         options.mcp = self.assistants.mcp();
         options.site.origins = self.origins.allow_origin.clone();
@@ -113,7 +121,8 @@ impl LocalGateway {
     }
 }
 
-/// Starts a gateway, and prints where it listens. Unless the user has chosen the port, the next free one will do.
+/// Starts a gateway, and prints where it listens. Unless the user has chosen the port, the next
+/// free one will do.
 pub async fn start_gateway(
     upstream: Upstream,
     mut options: GatewayOptions,
@@ -136,7 +145,8 @@ pub async fn start_gateway(
     Ok(server)
 }
 
-/// Prints commands that reach the cluster of this topology file, with only the options that they need.
+/// Prints commands that reach the cluster of this topology file, with only the options that they
+/// need.
 pub fn suggest_commands(topology: &Path, certs: &Path) {
     let is_set = |variable| std::env::var_os(variable).is_some();
     let mut options = String::new();

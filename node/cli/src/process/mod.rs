@@ -1,4 +1,5 @@
-//! What concerns a whole process: its threads, signals and memory, and the nodes that it keeps running.
+//! What concerns a whole process: its threads, signals and memory, and the nodes that it keeps
+//! running.
 
 pub mod allocator;
 pub mod local;

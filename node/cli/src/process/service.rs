@@ -17,8 +17,9 @@ pub fn stopping() {
     notify(NotifyState::Stopping);
 }
 
-/// Feeds the watchdog, if there is one. That ends when the threads that serve requests hang, or the node has a reason why it
-/// `needs_restart`. Other nodes play no part in it: a restart does not bring them back.
+/// Feeds the watchdog, if there is one. That ends when the threads that serve requests hang, or the
+/// node has a reason why it `needs_restart`. Other nodes play no part in it: a restart does not
+/// bring them back.
 pub fn watchdog(env: &Env, needs_restart: Arc<Watched<Option<String>>>) -> Option<Task> {
     let (limit, clock) = (sd_notify::watchdog_enabled()?, env.clone());
     Some(env.tasks().serve("service.watchdog", async move {
@@ -31,10 +32,13 @@ pub fn watchdog(env: &Env, needs_restart: Arc<Watched<Option<String>>>) -> Optio
     }))
 }
 
-/// The directory in memory that systemd keeps for a node across its restarts. Writing there never waits for a disk.
+/// The directory in memory that systemd keeps for a node across its restarts. Writing there never
+/// waits for a disk.
 pub fn runtime_directory(node: &Name) -> Option<PathBuf> {
     // Another one was inherited from a service that may run several nodes.
-    std::env::var_os("RUNTIME_DIRECTORY").map(PathBuf::from).filter(|directory| directory.ends_with(node.as_str()))
+    std::env::var_os("RUNTIME_DIRECTORY")
+        .map(PathBuf::from)
+        .filter(|directory| directory.ends_with(node.as_str()))
 }
 
 fn notify(state: NotifyState<'_>) {
@@ -43,8 +47,8 @@ fn notify(state: NotifyState<'_>) {
     }
 }
 
-/// Raises the limit of open files as far as allowed. The usual limit is 1,024, but an HTTP connection takes two, and a view at
-/// least one for each database.
+/// Raises the limit of open files as far as allowed. The usual limit is 1,024, but an HTTP
+/// connection takes two, and a view at least one for each database.
 pub fn allow_many_files() {
     let limit = getrlimit(Resource::Nofile);
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }) {

@@ -37,7 +37,8 @@ impl StopSignals {
         signal_hook::low_level::emulate_default_handler(signal).expect("both signals are known");
     }
 
-    /// Waits for nodes that are stopping. Another signal ends the process at once, as a crash would: no data is lost.
+    /// Waits for nodes that are stopping. Another signal ends the process at once, as a crash
+    /// would: no data is lost.
     pub async fn unless_repeated(&mut self, stopping: impl Future<Output = ()>) {
         tokio::select! { biased;
             () = stopping => {}

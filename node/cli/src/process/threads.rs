@@ -5,7 +5,8 @@ use std::num::NonZero;
 use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
 
-/// How long a process whose nodes have stopped waits for its threads. One that runs a hung query never ends.
+/// How long a process whose nodes have stopped waits for its threads. One that runs a hung query
+/// never ends.
 const THREADS_END_WITHIN: Duration = Duration::from_secs(5);
 
 /// What a process does.
@@ -20,7 +21,9 @@ impl Process<'_> {
     pub fn runtime(self) -> anyhow::Result<Runtime> {
         let mut builder = Builder::new_multi_thread();
         if std::env::var_os("TOKIO_WORKER_THREADS").is_none() {
-            builder.worker_threads(self.workers(std::thread::available_parallelism().map_or(1, NonZero::get)));
+            builder.worker_threads(
+                self.workers(std::thread::available_parallelism().map_or(1, NonZero::get)),
+            );
         }
         Ok(builder.enable_all().thread_stack_size(beam_engine::STACK_BYTES).build()?)
     }
@@ -35,13 +38,14 @@ impl Process<'_> {
 
     fn workers(self, cores: usize) -> usize {
         match self {
-            // The steps of an append follow one another, so few threads pass them on faster. The other cores are for the disk.
+            // The steps of an append follow one another, so few threads pass them on faster. The
+            // other cores are for the disk.
             Process::Node([Role::Log]) => cores.div_ceil(2),
             // Joins at an api node must not keep a log node from sending its heartbeats.
             Process::Node(roles) if roles.contains(&Role::Log) => cores,
             Process::Node([Role::Api]) | Process::Command => cores,
-            // Reading, applying and parsing uploads have threads of their own. On two cores, waking a second worker costs more
-            // than a small query gains by it.
+            // Reading, applying and parsing uploads have threads of their own. On two cores, waking
+            // a second worker costs more than a small query gains by it.
             Process::Node(_) | Process::Gateway => (cores - 1).max(1),
         }
     }
@@ -65,6 +69,9 @@ mod tests {
             [Process::Node(&[View]), Process::Node(&[View, Api]), Process::Gateway].map(workers),
             [[1, 1, 15]; 3]
         );
-        assert_eq!([Process::Node(&[Api]), Process::Node(&[Log, Api]), Process::Command].map(workers), [[1, 2, 16]; 3]);
+        assert_eq!(
+            [Process::Node(&[Api]), Process::Node(&[Log, Api]), Process::Command].map(workers),
+            [[1, 2, 16]; 3]
+        );
     }
 }

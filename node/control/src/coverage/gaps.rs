@@ -36,21 +36,33 @@ impl Gap {
     }
 }
 
-/// All gaps, by datacenter. `log_first` is the first entry of the log: earlier data is only on views.
-pub fn gaps(planned: &[PlannedView], reports: &[ViewReport<'_>], log_first: Option<LogIndex>) -> Vec<Gap> {
+/// All gaps, by datacenter. `log_first` is the first entry of the log: earlier data is only on
+/// views.
+pub fn gaps(
+    planned: &[PlannedView],
+    reports: &[ViewReport<'_>],
+    log_first: Option<LogIndex>,
+) -> Vec<Gap> {
     // A view that has nothing to bootstrap from will not serve, so it is no replica to wait for.
     let able: Vec<ViewReport<'_>> =
         reports.iter().filter(|view| !is_stuck(view, reports, log_first)).copied().collect();
-    let everywhere: Vec<(&Name, Vec<RangeReplicas>)> =
-        datacenters(planned, reports).into_iter().map(|datacenter| (datacenter, replicas(&able, datacenter))).collect();
+    let everywhere: Vec<(&Name, Vec<RangeReplicas>)> = datacenters(planned, reports)
+        .into_iter()
+        .map(|datacenter| (datacenter, replicas(&able, datacenter)))
+        .collect();
     let mut gaps: Vec<Gap> = Vec::new();
     for (datacenter, ranges) in &everywhere {
         let short = ranges.iter().filter(|range| range.serving.len() < 2);
         for range in short.flat_map(|range| as_planned(range, datacenter, planned, reports)) {
             let range = &range;
             let others = everywhere.iter().filter(|(other, _)| other != datacenter);
-            let serves_all = |ranges: &[RangeReplicas]| overlapping(ranges, range).all(|r| !r.serving.is_empty());
-            let elsewhere = others.filter(|(_, ranges)| serves_all(ranges)).map(|(name, _)| (*name).clone()).collect();
+            let serves_all = |ranges: &[RangeReplicas]| {
+                overlapping(ranges, range).all(|r| !r.serving.is_empty())
+            };
+            let elsewhere = others
+                .filter(|(_, ranges)| serves_all(ranges))
+                .map(|(name, _)| (*name).clone())
+                .collect();
             let only = range.serving.first();
             let others_than = |one| reports.iter().filter(move |view| Some(view.node) != one);
             let gap = Gap {
@@ -59,7 +71,8 @@ pub fn gaps(planned: &[PlannedView], reports: &[ViewReport<'_>], log_first: Opti
                 range: range.range,
                 only: only.cloned(),
                 elsewhere,
-                last_copy: log_first > Some(LogIndex(0)) && !serve_all(others_than(only), range.space, &range.range),
+                last_copy: log_first > Some(LogIndex(0))
+                    && !serve_all(others_than(only), range.space, &range.range),
                 remedy: remedy(planned, reports, log_first, datacenter, range),
             };
             match gaps.iter_mut().find(|known| known.differs_only_in_space(&gap)) {
@@ -71,8 +84,8 @@ pub fn gaps(planned: &[PlannedView], reports: &[ViewReport<'_>], log_first: Opti
     gaps
 }
 
-/// Splits a range as the views that should hold it and do not respond are partitioned. The views that respond cannot show that: with
-/// none of them left, everything would be one range.
+/// Splits a range as the views that should hold it and do not respond are partitioned. The views
+/// that respond cannot show that: with none of them left, everything would be one range.
 fn as_planned(
     range: &RangeReplicas,
     datacenter: &Name,
@@ -91,18 +104,27 @@ fn as_planned(
     parts.map(|part| RangeReplicas { range: part, ..range.clone() }).collect()
 }
 
-/// Whether a view is empty or damaged, and can be rebuilt neither from the log, which was truncated, nor from views that
-/// together hold all of its ranges.
-fn is_stuck(view: &ViewReport<'_>, reports: &[ViewReport<'_>], log_first: Option<LogIndex>) -> bool {
+/// Whether a view is empty or damaged, and can be rebuilt neither from the log, which was
+/// truncated, nor from views that together hold all of its ranges.
+fn is_stuck(
+    view: &ViewReport<'_>,
+    reports: &[ViewReport<'_>],
+    log_first: Option<LogIndex>,
+) -> bool {
     let has_nothing = match view.status.state {
         ViewState::Damaged => true,
         // A view that bootstraps from a replica has a checkpoint from the start.
         ViewState::Booting => view.status.applied.max(view.status.checkpoint) == LogIndex(0),
         ViewState::Serving | ViewState::Draining => false,
     };
-    has_nothing && is_truncated(log_first) && !view.status.serves.iter().all(|served| has_source(reports, served))
+    has_nothing
+        && is_truncated(log_first)
+        && !view.status.serves.iter().all(|served| has_source(reports, served))
 }
 
-fn overlapping<'a>(ranges: &'a [RangeReplicas], range: &'a RangeReplicas) -> impl Iterator<Item = &'a RangeReplicas> {
+fn overlapping<'a>(
+    ranges: &'a [RangeReplicas],
+    range: &'a RangeReplicas,
+) -> impl Iterator<Item = &'a RangeReplicas> {
     ranges.iter().filter(|r| r.space == range.space && r.range.intersect(&range.range).is_some())
 }

@@ -7,7 +7,8 @@ use beam_wire::topology::Topology;
 use beam_wire::{Name, Range, Role, Space};
 use std::collections::BTreeSet;
 
-/// What a view reported. While the data is repartitioned, a node has two views, and one report for each.
+/// What a view reported. While the data is repartitioned, a node has two views, and one report for
+/// each.
 #[derive(Clone, Copy, Debug)]
 pub struct ViewReport<'a> {
     /// The node of the view.
@@ -54,8 +55,8 @@ pub fn planned(topology: &Topology) -> Vec<PlannedView> {
     topology.nodes_with(Role::View).map(view).collect()
 }
 
-/// Adds view nodes that DNS names and that do not respond, given as (node, datacenter). One that the topology does not
-/// have is assumed to hold everything, the default of a topology.
+/// Adds view nodes that DNS names and that do not respond, given as (node, datacenter). One that
+/// the topology does not have is assumed to hold everything, the default of a topology.
 pub fn with_unreachable<'a>(
     mut planned: Vec<PlannedView>,
     unreachable: impl IntoIterator<Item = (&'a Name, &'a Name)>,
@@ -63,36 +64,53 @@ pub fn with_unreachable<'a>(
     for (node, datacenter) in unreachable {
         if planned.iter().all(|view| view.node != *node) {
             let serves = Space::ALL.map(|space| Served { space, range: Range::ALL }).to_vec();
-            planned.push(PlannedView { node: node.clone(), datacenter: datacenter.clone(), serves });
+            planned.push(PlannedView {
+                node: node.clone(),
+                datacenter: datacenter.clone(),
+                serves,
+            });
         }
     }
     planned
 }
 
 /// The datacenters that should serve everything: those with a planned or a responding view.
-pub fn datacenters<'a>(planned: &'a [PlannedView], reports: &'a [ViewReport<'a>]) -> BTreeSet<&'a Name> {
-    planned.iter().map(|view| &view.datacenter).chain(reports.iter().map(|view| view.datacenter)).collect()
+pub fn datacenters<'a>(
+    planned: &'a [PlannedView],
+    reports: &'a [ViewReport<'a>],
+) -> BTreeSet<&'a Name> {
+    planned
+        .iter()
+        .map(|view| &view.datacenter)
+        .chain(reports.iter().map(|view| view.datacenter))
+        .collect()
 }
 
-/// The replicas of every range in a datacenter, by space and range, without gaps between ranges. A view that lags far
-/// behind counts as bootstrapping wherever another does not lag: api nodes query the other.
+/// The replicas of every range in a datacenter, by space and range, without gaps between ranges. A
+/// view that lags far behind counts as bootstrapping wherever another does not lag: api nodes query
+/// the other.
 pub fn replicas(reports: &[ViewReport<'_>], datacenter: &Name) -> Vec<RangeReplicas> {
     let newest = Newest::of(reports.iter().map(|view| view.status));
-    let local: Vec<&ViewReport<'_>> = reports.iter().filter(|view| view.datacenter == datacenter).collect();
+    let local: Vec<&ViewReport<'_>> =
+        reports.iter().filter(|view| view.datacenter == datacenter).collect();
     let of_space = |space: Space| {
         let held = local.iter().flat_map(|view| {
             let ranges = view.status.serves.iter().filter(move |served| served.space == space);
-            ranges.map(|served| (served.range, (view.status.state, view.node, newest.lags_far(view.status))))
+            ranges.map(|served| {
+                (served.range, (view.status.state, view.node, newest.lags_far(view.status)))
+            })
         });
         let ranges = overlay(&held.collect::<Vec<_>>()).into_iter();
-        ranges.map(move |(range, holders)| range_replicas(space, range, &effective_states(&holders)))
+        ranges
+            .map(move |(range, holders)| range_replicas(space, range, &effective_states(&holders)))
     };
     Space::ALL.into_iter().flat_map(of_space).collect()
 }
 
 /// The state that each holder of a range counts as, given (state, node, lags far behind).
 fn effective_states<'a>(holders: &[(ViewState, &'a Name, bool)]) -> Vec<(ViewState, &'a Name)> {
-    let one_is_current = holders.iter().any(|(state, _, lags)| *state == ViewState::Serving && !lags);
+    let one_is_current =
+        holders.iter().any(|(state, _, lags)| *state == ViewState::Serving && !lags);
     let effective = |state, lags| match state {
         ViewState::Serving if lags && one_is_current => ViewState::Booting,
         state => state,
@@ -101,10 +119,16 @@ fn effective_states<'a>(holders: &[(ViewState, &'a Name, bool)]) -> Vec<(ViewSta
 }
 
 fn range_replicas(space: Space, range: Range, holders: &[(ViewState, &Name)]) -> RangeReplicas {
-    let of = |state: ViewState| holders.iter().filter(move |(s, _)| *s == state).map(|(_, node)| (*node).clone());
+    let of = |state: ViewState| {
+        holders.iter().filter(move |(s, _)| *s == state).map(|(_, node)| (*node).clone())
+    };
     let serving: BTreeSet<Name> = of(ViewState::Serving).collect();
-    let draining: BTreeSet<Name> = of(ViewState::Draining).filter(|node| !serving.contains(node)).collect();
+    let draining: BTreeSet<Name> =
+        of(ViewState::Draining).filter(|node| !serving.contains(node)).collect();
     let answers = |node: &Name| serving.contains(node) || draining.contains(node);
-    let bootstrapping = of(ViewState::Booting).chain(of(ViewState::Damaged)).filter(|node| !answers(node)).collect();
+    let bootstrapping = of(ViewState::Booting)
+        .chain(of(ViewState::Damaged))
+        .filter(|node| !answers(node))
+        .collect();
     RangeReplicas { space, range, serving, draining, bootstrapping }
 }

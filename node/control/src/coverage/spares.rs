@@ -18,8 +18,8 @@ pub struct Spare {
     pub is_needed: bool,
 }
 
-/// Whether some part of `ranges` has fewer `holders` than the topology plans for a datacenter, or fewer than `least`. Each holder is
-/// given as its ranges.
+/// Whether some part of `ranges` has fewer `holders` than the topology plans for a datacenter, or
+/// fewer than `least`. Each holder is given as its ranges.
 pub fn lacks_replica(
     topology: &Topology,
     datacenter: &Name,
@@ -32,14 +32,20 @@ pub fn lacks_replica(
         Planned,
         Held,
     }
-    let planned = topology.nodes_in(datacenter).flat_map(|node| &node.serves).map(|served| (served, Replica::Planned));
+    let planned = topology
+        .nodes_in(datacenter)
+        .flat_map(|node| &node.serves)
+        .map(|served| (served, Replica::Planned));
     let held = holders.iter().copied().flatten().map(|served| (served, Replica::Held));
     let all: Vec<(&Served, Replica)> = planned.chain(held).collect();
     ranges.iter().any(|wanted| {
         let of_space = all.iter().filter(|(served, _)| served.space == wanted.space).enumerate();
-        let of_space: Vec<(Range, (usize, Replica))> =
-            of_space.map(|(number, (served, replica))| (served.range, (number, *replica))).collect();
-        let mut parts = overlay(&of_space).into_iter().filter(|(part, _)| part.intersect(&wanted.range).is_some());
+        let of_space: Vec<(Range, (usize, Replica))> = of_space
+            .map(|(number, (served, replica))| (served.range, (number, *replica)))
+            .collect();
+        let mut parts = overlay(&of_space)
+            .into_iter()
+            .filter(|(part, _)| part.intersect(&wanted.range).is_some());
         parts.any(|(_, replicas)| {
             let count = |kind| replicas.iter().filter(|(_, replica)| *replica == kind).count();
             count(Replica::Held) < count(Replica::Planned).max(least)

@@ -9,14 +9,21 @@ pub(crate) fn name(text: &str) -> Name {
     Name::new(text).unwrap()
 }
 
-/// The ranges that `2/4` or `1/4,2/4` names, in these spaces (`subject+object`); all spaces if none is given.
-pub(crate) fn serves(partitions: &str, spaces: Option<&str>) -> Result<Vec<Served>, Box<dyn Error>> {
-    let is_named = |space: &Space| spaces.is_none_or(|names| names.split('+').any(|name| name == space.as_str()));
+/// The ranges that `2/4` or `1/4,2/4` names, in these spaces (`subject+object`); all spaces if none
+/// is given.
+pub(crate) fn serves(
+    partitions: &str,
+    spaces: Option<&str>,
+) -> Result<Vec<Served>, Box<dyn Error>> {
+    let is_named = |space: &Space| {
+        spaces.is_none_or(|names| names.split('+').any(|name| name == space.as_str()))
+    };
     let mut serves = Vec::new();
     for space in Space::ALL.into_iter().filter(is_named) {
         for partition in partitions.split(',') {
             let (i, n) = partition.split_once('/').ok_or("a partition is written as 1/2")?;
-            serves.push(Served { space, range: Range::partition(i.parse::<u32>()? - 1, n.parse()?) });
+            serves
+                .push(Served { space, range: Range::partition(i.parse::<u32>()? - 1, n.parse()?) });
         }
     }
     Ok(serves)

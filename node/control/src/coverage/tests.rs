@@ -11,7 +11,8 @@ use std::fmt::Write;
 
 #[derive(goldenscript::Command)]
 enum Command {
-    /// Adds a view node, or replaces it: `view c va 2/2 down`. `planned` is its partition in the topology, if that differs.
+    /// Adds a view node, or replaces it: `view c va 2/2 down`. `planned` is its partition in the
+    /// topology, if that differs.
     View {
         node: String,
         datacenter: String,
@@ -53,14 +54,23 @@ struct Cluster {
 impl goldenscript::Runner for Cluster {
     type Command = Command;
 
-    fn run(&mut self, command: &Command, _: &goldenscript::Context) -> Result<String, Box<dyn Error>> {
+    fn run(
+        &mut self,
+        command: &Command,
+        _: &goldenscript::Context,
+    ) -> Result<String, Box<dyn Error>> {
         let mut out = String::new();
         match command {
             Command::View { node, datacenter, partitions, state, spaces, planned, applied } => {
                 let (node, datacenter) = (name(node), name(datacenter));
                 let held = serves(partitions, spaces.as_deref())?;
-                let in_topology = serves(planned.as_ref().unwrap_or(partitions), spaces.as_deref())?;
-                let view = PlannedView { node: node.clone(), datacenter: datacenter.clone(), serves: in_topology };
+                let in_topology =
+                    serves(planned.as_ref().unwrap_or(partitions), spaces.as_deref())?;
+                let view = PlannedView {
+                    node: node.clone(),
+                    datacenter: datacenter.clone(),
+                    serves: in_topology,
+                };
                 match self.planned.iter_mut().find(|known| known.node == node) {
                     Some(known) => *known = view,
                     None => self.planned.push(view),
@@ -76,9 +86,14 @@ impl goldenscript::Runner for Cluster {
                 }
             }
             Command::Also { node, partitions, state } => {
-                let first = self.reports.iter().find(|report| report.0 == name(node)).ok_or("it has no view yet")?;
+                let first = self
+                    .reports
+                    .iter()
+                    .find(|report| report.0 == name(node))
+                    .ok_or("it has no view yet")?;
                 let state = state.0.ok_or("a view of a node that responds is not down")?;
-                let view = (first.0.clone(), first.1.clone(), status(state, serves(partitions, None)?));
+                let view =
+                    (first.0.clone(), first.1.clone(), status(state, serves(partitions, None)?));
                 self.reports.push(view);
             }
             Command::Remove(node) => {
@@ -100,7 +115,8 @@ impl goldenscript::Runner for Cluster {
                         let nodes = |nodes: &std::collections::BTreeSet<Name>| {
                             nodes.iter().map(Name::as_str).collect::<Vec<_>>().join(" ")
                         };
-                        let (serving, starting) = (nodes(&range.serving), nodes(&range.bootstrapping));
+                        let (serving, starting) =
+                            (nodes(&range.serving), nodes(&range.bootstrapping));
                         writeln!(out, "{text} serving [{serving}] bootstrapping [{starting}]")?;
                     }
                 }
@@ -113,7 +129,10 @@ impl goldenscript::Runner for Cluster {
 impl Cluster {
     fn reports(&self) -> Vec<ViewReport<'_>> {
         let report = |(node, datacenter, status)| ViewReport { node, datacenter, status };
-        self.reports.iter().map(|(node, datacenter, status)| report((node, datacenter, status))).collect()
+        self.reports
+            .iter()
+            .map(|(node, datacenter, status)| report((node, datacenter, status)))
+            .collect()
     }
 }
 
@@ -124,10 +143,13 @@ fn stories() {
 
 #[test]
 fn the_committed_topology_plans_two_replicas_everywhere() {
-    let topology = Topology::parse(include_str!("../../../../topology.toml"), "topology.toml").unwrap();
+    let topology =
+        Topology::parse(include_str!("../../../../topology.toml"), "topology.toml").unwrap();
     let planned = planned(&topology);
-    let statuses: Vec<ViewStatusReply> =
-        planned.iter().map(|view| status(beam_wire::message::view::ViewState::Serving, view.serves.clone())).collect();
+    let statuses: Vec<ViewStatusReply> = planned
+        .iter()
+        .map(|view| status(beam_wire::message::view::ViewState::Serving, view.serves.clone()))
+        .collect();
     let reports: Vec<ViewReport<'_>> = planned
         .iter()
         .zip(&statuses)

@@ -9,7 +9,9 @@ use std::fmt;
 pub fn list<T: fmt::Display>(items: &[T], conjunction: &str) -> String {
     let items: Vec<String> = items.iter().map(T::to_string).collect();
     match &items[..] {
-        [most @ .., last] if !most.is_empty() => format!("{} {conjunction} {last}", most.join(", ")),
+        [most @ .., last] if !most.is_empty() => {
+            format!("{} {conjunction} {last}", most.join(", "))
+        }
         few => few.concat(),
     }
 }
@@ -17,7 +19,11 @@ pub fn list<T: fmt::Display>(items: &[T], conjunction: &str) -> String {
 /// Datacenters, quoted so that none is read as a word: ``datacenters `ie` and `or` ``.
 pub fn datacenters(names: &[Name]) -> String {
     let quoted: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
-    format!("{} {}", if names.len() == 1 { "datacenter" } else { "datacenters" }, list(&quoted, "and"))
+    format!(
+        "{} {}",
+        if names.len() == 1 { "datacenter" } else { "datacenters" },
+        list(&quoted, "and")
+    )
 }
 
 /// A range of some spaces: `partition 1/2` if it is all of them, else `subject and term 1/2`.
@@ -25,7 +31,10 @@ pub fn range_of(spaces: &[Space], range: &Range) -> String {
     let range = range_name(range);
     match spaces.len() == Space::ALL.len() {
         true => format!("partition {range}"),
-        false => format!("{} {range}", list(&spaces.iter().map(|space| space.as_str()).collect::<Vec<_>>(), "and")),
+        false => format!(
+            "{} {range}",
+            list(&spaces.iter().map(|space| space.as_str()).collect::<Vec<_>>(), "and")
+        ),
     }
 }
 
@@ -36,9 +45,10 @@ impl fmt::Display for Gap {
         let range = range_of(spaces, range);
         match only {
             None => write!(f, "datacenter `{datacenter}` has no replica of {range}: ")?,
-            Some(only) => {
-                write!(f, "datacenter `{datacenter}` has 1 of 2 replicas of {range} ({only}): if it fails, ")?
-            }
+            Some(only) => write!(
+                f,
+                "datacenter `{datacenter}` has 1 of 2 replicas of {range} ({only}): if it fails, "
+            )?,
         }
         match &elsewhere[..] {
             [] => write!(f, "queries that need it fail")?,
@@ -47,8 +57,12 @@ impl fmt::Display for Gap {
         }
         match (last_copy, only) {
             (false, _) => Ok(()),
-            (true, Some(only)) => write!(f, "; {only} has the last copy of data that was truncated from the log"),
-            (true, None) => write!(f, "; no view that responds has the data that was truncated from the log"),
+            (true, Some(only)) => {
+                write!(f, "; {only} has the last copy of data that was truncated from the log")
+            }
+            (true, None) => {
+                write!(f, "; no view that responds has the data that was truncated from the log")
+            }
         }
     }
 }
@@ -64,7 +78,8 @@ impl fmt::Display for Remedy {
             Remedy::Start(nodes) => f.write_str(&start(nodes)),
             Remedy::Repartition(partitions) => write!(
                 f,
-                "assign it to the running nodes: beam views repartition {partitions} (topology.toml shows other partitions)"
+                "assign it to the running nodes: beam views repartition {partitions} \
+                 (topology.toml shows other partitions)"
             ),
             Remedy::Add(view) => {
                 write!(f, "add a view node to topology.toml and to DNS, and start it:")?;
@@ -72,8 +87,8 @@ impl fmt::Display for Remedy {
             }
             Remedy::Restore => write!(
                 f,
-                "restore a backup (docs/recover/restore.md), or start a node whose disk still has the data: a new view would have \
-                 nothing to bootstrap from"
+                "restore a backup (docs/recover/restore.md), or start a node whose disk still has \
+                 the data: a new view would have nothing to bootstrap from"
             ),
         }
     }
@@ -100,7 +115,9 @@ impl PlannedView {
         ];
         // Without a partition, a view holds everything.
         let ranges = partitions::topology_lines(&self.serves).unwrap_or_default();
-        lines.extend(ranges.lines().filter(|line| *line != r#"partition = "1/1""#).map(str::to_owned));
+        lines.extend(
+            ranges.lines().filter(|line| *line != r#"partition = "1/1""#).map(str::to_owned),
+        );
         lines.push("address = \"ADDRESS:PORT\"".to_owned());
         lines
     }

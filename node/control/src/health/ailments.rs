@@ -32,19 +32,24 @@ pub fn kind_of(ailment: &Ailment) -> &'static str {
     }
 }
 
-/// One finding for each ailment that says more than the `other` findings. A lossy link is one finding for all nodes that use it.
+/// One finding for each ailment that says more than the `other` findings. A lossy link is one
+/// finding for all nodes that use it.
 pub(super) fn findings(all: &[Vitals], other: &[Finding]) -> Vec<Finding> {
     let is_full = |node: &Name| {
         other.iter().any(|finding| matches!(&finding.cause, Cause::LogDiskFull { node: full, .. } if full == node))
     };
     let mut found: Vec<(Vec<Name>, &Name, &Ailment)> = Vec::new();
-    for (vitals, ailment) in all.iter().flat_map(|vitals| vitals.ailments.iter().map(move |ailment| (vitals, ailment)))
+    for (vitals, ailment) in
+        all.iter().flat_map(|vitals| vitals.ailments.iter().map(move |ailment| (vitals, ailment)))
     {
         if matches!(ailment, Ailment::NearlyFull { role: Role::Log, .. }) && is_full(&vitals.node) {
             continue;
         }
         let is_same_link = |other: &Ailment| matches!((other, ailment), (Ailment::LossyLink { to, .. }, Ailment::LossyLink { to: same, .. }) if to == same);
-        match found.iter_mut().find(|(_, datacenter, other)| **datacenter == vitals.datacenter && is_same_link(other)) {
+        match found
+            .iter_mut()
+            .find(|(_, datacenter, other)| **datacenter == vitals.datacenter && is_same_link(other))
+        {
             Some((nodes, ..)) => nodes.push(vitals.node.clone()),
             None => found.push((vec![vitals.node.clone()], &vitals.datacenter, ailment)),
         }
@@ -68,31 +73,50 @@ pub(super) fn sentence(nodes: &[Name], datacenter: &Name, ailment: &Ailment) -> 
     let node = listed(nodes);
     match ailment {
         Ailment::SlowDisk { role, above } => {
-            format!("the {role} disk of {node} is slow: most syncs of the last minute took more than {above:?}")
+            format!(
+                "the {role} disk of {node} is slow: most syncs of the last minute took more than \
+                 {above:?}"
+            )
         }
         Ailment::StallingDisk { role, stalls, above } => {
-            format!("the {role} disk of {node} stalls: {stalls} syncs of the last minute took more than {above:?}")
+            format!(
+                "the {role} disk of {node} stalls: {stalls} syncs of the last minute took more \
+                 than {above:?}"
+            )
         }
         Ailment::UnsavedView(unsaved) => {
-            format!("the view disk of {node} hangs: the view has saved nothing for {} s", unsaved.as_secs())
+            format!(
+                "the view disk of {node} hangs: the view has saved nothing for {} s",
+                unsaved.as_secs()
+            )
         }
         Ailment::NearlyFull { role, room } => format!(
-            "the {role} disk of {node} is nearly full: {} MiB are free, and {} MiB are its reserve. Inserts are refused when {} nearly full",
+            "the {role} disk of {node} is nearly full: {} MiB are free, and {} MiB are its \
+             reserve. Inserts are refused when {} nearly full",
             room.free_bytes >> 20,
             room.reserve_bytes.div_ceil(1 << 20),
             if *role == Role::Log { "most log nodes are" } else { "all its replicas are" },
         ),
         Ailment::LossyLink { to, percent } => {
             format!(
-                "the link from datacenter `{datacenter}` to `{to}` loses at least {percent}% of the packets of {node}"
+                "the link from datacenter `{datacenter}` to `{to}` loses at least {percent}% of \
+                 the packets of {node}"
             )
         }
-        Ailment::Pauses(pauses) => format!("the process of {node} has stood still {pauses} times in the last minute"),
+        Ailment::Pauses(pauses) => {
+            format!("the process of {node} has stood still {pauses} times in the last minute")
+        }
         Ailment::Rebuilds(rebuilds) => {
-            format!("the data of the view on {node} was damaged and rebuilt {rebuilds} times since the node started")
+            format!(
+                "the data of the view on {node} was damaged and rebuilt {rebuilds} times since \
+                 the node started"
+            )
         }
         Ailment::ReplicasDiffer(others) => {
-            format!("the view of {node} differs from {}, and no majority says which is right", listed(others))
+            format!(
+                "the view of {node} differs from {}, and no majority says which is right",
+                listed(others)
+            )
         }
         Ailment::TooLittleMemory { needed_bytes, limit_bytes } => format!(
             "{node} may need {} MiB of memory with its settings, and its limit is {} MiB",
@@ -107,22 +131,35 @@ pub(super) fn remedy(nodes: &[Name], ailment: &Ailment) -> String {
     let node = listed(nodes);
     match ailment {
         Ailment::SlowDisk { .. } | Ailment::StallingDisk { .. } | Ailment::UnsavedView(_) => {
-            format!("check what else uses that disk of {node}, or replace it; the node continues by itself")
+            format!(
+                "check what else uses that disk of {node}, or replace it; the node continues by \
+                 itself"
+            )
         }
         Ailment::NearlyFull { role: Role::Log, .. } => {
             format!(
-                "free space on {node}, or give it a larger disk; the log is truncated as far as views and backups allow"
+                "free space on {node}, or give it a larger disk; the log is truncated as far as \
+                 views and backups allow"
             )
         }
         Ailment::NearlyFull { .. } => {
             format!("delete facts, drop a graph or a database, or give {node} a larger disk")
         }
-        Ailment::LossyLink { .. } => "check that link for congestion, faulty hardware and a wrong MTU".into(),
-        Ailment::Pauses(_) => format!("check {node} for swapping, a processor quota, or an overloaded host"),
-        Ailment::Rebuilds(_) => format!("replace the disk of {node}, or check its memory; then restart the node"),
-        Ailment::ReplicasDiffer(_) => {
-            "run beam verify --scan, which finds a damaged disk; otherwise see \"Replicas differ\" in docs/operate/repairs.md".into()
+        Ailment::LossyLink { .. } => {
+            "check that link for congestion, faulty hardware and a wrong MTU".into()
         }
-        Ailment::TooLittleMemory { .. } => format!("give {node} more memory, or lower [view] cache_mib"),
+        Ailment::Pauses(_) => {
+            format!("check {node} for swapping, a processor quota, or an overloaded host")
+        }
+        Ailment::Rebuilds(_) => {
+            format!("replace the disk of {node}, or check its memory; then restart the node")
+        }
+        Ailment::ReplicasDiffer(_) => "run beam verify --scan, which finds a damaged disk; \
+                                       otherwise see \"Replicas differ\" in \
+                                       docs/operate/repairs.md"
+            .into(),
+        Ailment::TooLittleMemory { .. } => {
+            format!("give {node} more memory, or lower [view] cache_mib")
+        }
     }
 }

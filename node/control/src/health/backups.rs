@@ -8,7 +8,8 @@ use serde_json::{Value, json};
 use std::fmt::Display;
 use std::time::Duration;
 
-/// A backup that lags more is a finding. Another writer takes over, or systemd restarts one, well within this time.
+/// A backup that lags more is a finding. Another writer takes over, or systemd restarts one, well
+/// within this time.
 const LAG_MAX: Duration = Duration::from_secs(60);
 /// A problem of a writer is a finding after this time, in which it has tried several times.
 const FAILING_MAX: Duration = Duration::from_secs(30);
@@ -94,48 +95,69 @@ pub(crate) fn upload_of(backup: &BackupDetails) -> Option<Upload> {
 
 /// What an admin can do about a refusal, with a line for each choice.
 pub fn refusal_choices(url: &str, kind: RefusalKind) -> String {
-    let leave = format!("stop its writers, back it up to another URL, and run: beam backup forget {url}");
+    let leave =
+        format!("stop its writers, back it up to another URL, and run: beam backup forget {url}");
     match kind {
         RefusalKind::OtherOwner => format!(
-            "if this cluster is a test copy, {leave}\n\
-             if it is to replace the owner, whose later writes a restore then skips: beam backup {url} --take-over"
+            "if this cluster is a test copy, {leave}\nif it is to replace the owner, whose later \
+             writes a restore then skips: beam backup {url} --take-over"
         ),
         RefusalKind::OtherHistory => format!(
-            "to keep the data of this cluster, {leave}\n\
-             to get the data of the backup instead, start all nodes in empty directories with --restore-from {url}, \
-             and for a test with --copy"
+            "to keep the data of this cluster, {leave}\nto get the data of the backup instead, \
+             start all nodes in empty directories with --restore-from {url}, and for a test with \
+             --copy"
         ),
         RefusalKind::Fenced => format!(
-            "save the writes that only this cluster has (docs/recover/restore.md): beam backup diverged {url} --into DIR\n\
-             if the successor is a mistake: beam backup {url} --take-over\n\
-             if this cluster is to go on as a separate database, {leave}"
+            "save the writes that only this cluster has (docs/recover/restore.md): beam backup \
+             diverged {url} --into DIR\nif the successor is a mistake: beam backup {url} \
+             --take-over\nif this cluster is to go on as a separate database, {leave}"
         ),
     }
 }
 
 impl BackupFault {
     pub(super) fn sentence(&self, url: &str) -> String {
-        let reason = |problem: &Option<String>| problem.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
+        let reason = |problem: &Option<String>| {
+            problem.as_ref().map(|why| format!(": {why}")).unwrap_or_default()
+        };
         match self {
             BackupFault::Behind { lag, problem: None } => {
-                format!("the backup in {url} is {} behind: its writer has stopped, or is too slow", seconds(*lag))
+                format!(
+                    "the backup in {url} is {} behind: its writer has stopped, or is too slow",
+                    seconds(*lag)
+                )
             }
             BackupFault::Behind { lag, problem } => {
                 format!("the backup in {url} is {} behind{}", seconds(*lag), reason(problem))
             }
             BackupFault::NoBase { problem } => {
-                format!("the newest data cannot be restored from {url} yet, because it needs a base{}", reason(problem))
+                format!(
+                    "the newest data cannot be restored from {url} yet, because it needs a base{}",
+                    reason(problem)
+                )
             }
-            BackupFault::DrillFailed(why) => format!("the last drill of the backup in {url} has failed: {why}"),
-            BackupFault::Failing(why) => format!("the writer of the backup in {url} keeps failing: {why}"),
+            BackupFault::DrillFailed(why) => {
+                format!("the last drill of the backup in {url} has failed: {why}")
+            }
+            BackupFault::Failing(why) => {
+                format!("the writer of the backup in {url} keeps failing: {why}")
+            }
             BackupFault::NotContinued => {
-                format!("this cluster was restored from {url}, and no writer has continued that backup")
+                format!(
+                    "this cluster was restored from {url}, and no writer has continued that backup"
+                )
             }
             BackupFault::Refused(BackupRefusal { kind: RefusalKind::Fenced, why }) => {
-                format!("this cluster is fenced, and refuses writes, because it has lost its backup in {url}: {why}")
+                format!(
+                    "this cluster is fenced, and refuses writes, because it has lost its backup \
+                     in {url}: {why}"
+                )
             }
             BackupFault::Refused(BackupRefusal { why, .. }) => {
-                format!("nothing is archived, because this cluster does not own the backup in {url}: {why}")
+                format!(
+                    "nothing is archived, because this cluster does not own the backup in {url}: \
+                     {why}"
+                )
             }
         }
     }
@@ -145,9 +167,15 @@ impl BackupFault {
             BackupFault::Behind { lag, problem } => {
                 json!({ "kind": "backup_behind", "url": url, "lag_seconds": lag.as_secs(), "error": problem })
             }
-            BackupFault::NoBase { problem } => json!({ "kind": "backup_without_base", "url": url, "error": problem }),
-            BackupFault::DrillFailed(why) => json!({ "kind": "backup_drill_failed", "url": url, "error": why }),
-            BackupFault::Failing(why) => json!({ "kind": "backup_failing", "url": url, "error": why }),
+            BackupFault::NoBase { problem } => {
+                json!({ "kind": "backup_without_base", "url": url, "error": problem })
+            }
+            BackupFault::DrillFailed(why) => {
+                json!({ "kind": "backup_drill_failed", "url": url, "error": why })
+            }
+            BackupFault::Failing(why) => {
+                json!({ "kind": "backup_failing", "url": url, "error": why })
+            }
             BackupFault::NotContinued => json!({ "kind": "backup_not_continued", "url": url }),
             BackupFault::Refused(BackupRefusal { kind, why }) => {
                 let kind = if *kind == RefusalKind::Fenced { "fenced" } else { "backup_refused" };
@@ -177,10 +205,19 @@ pub fn backup_sentence(backup: &BackupDetails) -> String {
         Some(DrillReport { time, outcome: Err(_) }) => format!("the drill at {time} failed"),
         None => "no drill yet".to_owned(),
     };
-    let problem =
-        status.report.problem.as_ref().map(|why| format!("\n  its writer reports: {why}")).unwrap_or_default();
-    let upload = upload_of(backup).map(|upload| format!("\n  {}", upload_sentence(upload))).unwrap_or_default();
-    format!("backup in {url}: {restorable}, lag {}; {drill}{upload}{problem}", seconds(status.lag()))
+    let problem = status
+        .report
+        .problem
+        .as_ref()
+        .map(|why| format!("\n  its writer reports: {why}"))
+        .unwrap_or_default();
+    let upload = upload_of(backup)
+        .map(|upload| format!("\n  {}", upload_sentence(upload)))
+        .unwrap_or_default();
+    format!(
+        "backup in {url}: {restorable}, lag {}; {drill}{upload}{problem}",
+        seconds(status.lag())
+    )
 }
 
 /// How far an upload is.

@@ -1,5 +1,5 @@
-//! Mistakes that do no harm yet: topology files that are not in effect, wrong addresses, and certificates of the
-//! authority or of clients that near their end.
+//! Mistakes that do no harm yet: topology files that are not in effect, wrong addresses, and
+//! certificates of the authority or of clients that near their end.
 
 use super::excerpt::one_line;
 use super::finding::{Cause, Finding, Remedy};
@@ -43,7 +43,8 @@ pub enum ConfigFault {
         /// Whole days until it expires.
         days: u64,
     },
-    /// A connected admin, such as the writer of a backup, uses a certificate that was not renewed in time.
+    /// A connected admin, such as the writer of a backup, uses a certificate that was not renewed
+    /// in time.
     ClientExpires {
         /// The name in the certificate.
         client: Name,
@@ -78,14 +79,21 @@ pub struct Expiries {
 
 impl Expiries {
     pub(super) fn of(reports: &[ConfigReport]) -> Expiries {
-        let mut clients: Vec<_> = reports.iter().flat_map(|report| report.clients.clone()).collect();
-        // A process keeps its old connections after a renewal, so only its newest certificate counts.
-        clients.sort_by_key(|seen| (seen.client.clone(), seen.boot, std::cmp::Reverse(seen.not_after)));
+        let mut clients: Vec<_> =
+            reports.iter().flat_map(|report| report.clients.clone()).collect();
+        // A process keeps its old connections after a renewal, so only its newest certificate
+        // counts.
+        clients.sort_by_key(|seen| {
+            (seen.client.clone(), seen.boot, std::cmp::Reverse(seen.not_after))
+        });
         clients.dedup_by_key(|seen| (seen.client.clone(), seen.boot));
 
         clients.sort_by_key(|seen| (seen.client.clone(), seen.not_after));
         clients.dedup_by_key(|seen| seen.client.clone());
-        let watched = reports.iter().map(|report| report.authority_expiry).filter(|expiry| *expiry != Duration::MAX);
+        let watched = reports
+            .iter()
+            .map(|report| report.authority_expiry)
+            .filter(|expiry| *expiry != Duration::MAX);
         Expiries { authority: watched.min(), clients }
     }
 }
@@ -96,7 +104,12 @@ pub(super) fn findings(reports: &[ConfigReport]) -> Vec<Finding> {
     // A node whose clock is ahead must not make certificates look old.
     if let Some(now) = reports.iter().map(|report| report.time).min() {
         faults.extend(expiring_authority(reports, now));
-        faults.extend(Expiries::of(reports).clients.into_iter().filter_map(|client| expiring_admin(client, now)));
+        faults.extend(
+            Expiries::of(reports)
+                .clients
+                .into_iter()
+                .filter_map(|client| expiring_admin(client, now)),
+        );
     }
 
     let finding = |fault: ConfigFault| {
@@ -113,7 +126,10 @@ fn unapplied_files(reports: &[ConfigReport]) -> Vec<ConfigFault> {
             by_reason.entry(unapplied.clone()).or_default().push(report.node.clone());
         }
     }
-    by_reason.into_iter().map(|(unapplied, nodes)| ConfigFault::Topology { nodes, unapplied }).collect()
+    by_reason
+        .into_iter()
+        .map(|(unapplied, nodes)| ConfigFault::Topology { nodes, unapplied })
+        .collect()
 }
 
 /// Only nodes that have sent a report count. Other findings name the nodes that are down.
@@ -130,12 +146,15 @@ fn wrong_addresses(reports: &[ConfigReport]) -> Vec<ConfigFault> {
 }
 
 fn expiring_authority(reports: &[ConfigReport], now: Duration) -> Option<ConfigFault> {
-    let left = |report: &ConfigReport| Some((report.node.clone(), authority_days_left(report.authority_expiry, now)?));
+    let left = |report: &ConfigReport| {
+        Some((report.node.clone(), authority_days_left(report.authority_expiry, now)?))
+    };
     let (nodes, days): (Vec<Name>, Vec<u64>) = reports.iter().filter_map(left).unzip();
     Some(ConfigFault::AuthorityExpires { nodes, days: days.into_iter().min()? })
 }
 
-/// The certificates of other clients are only a metric, because the cluster does not depend on them.
+/// The certificates of other clients are only a metric, because the cluster does not depend on
+/// them.
 fn expiring_admin(certificate: ClientCertificate, now: Duration) -> Option<ConfigFault> {
     let ClientCertificate { client, is_admin, not_before, not_after, .. } = certificate;
     let validity = Validity { not_before, not_after };
@@ -147,8 +166,12 @@ fn expiring_admin(certificate: ClientCertificate, now: Duration) -> Option<Confi
 impl ConfigFault {
     fn remedy(&self) -> ConfigRemedy {
         match self.clone() {
-            Self::Topology { nodes, unapplied: UnappliedTopology::Refused(_) } => ConfigRemedy::CorrectTopology(nodes),
-            Self::Topology { nodes, unapplied: UnappliedTopology::Deferred(_) } => ConfigRemedy::RestartNodes(nodes),
+            Self::Topology { nodes, unapplied: UnappliedTopology::Refused(_) } => {
+                ConfigRemedy::CorrectTopology(nodes)
+            }
+            Self::Topology { nodes, unapplied: UnappliedTopology::Deferred(_) } => {
+                ConfigRemedy::RestartNodes(nodes)
+            }
             Self::Address { node, .. } => ConfigRemedy::CorrectAddress(node),
             Self::AuthorityExpires { .. } => ConfigRemedy::RollAuthority,
             Self::ClientExpires { client, .. } => ConfigRemedy::RenewClient(client),
@@ -193,19 +216,22 @@ impl fmt::Display for ConfigFault {
             ),
             Self::Address { node, by, error } => write!(
                 f,
-                "{node} runs, but does not answer at the address known to {}, so new connections to it fail ({})",
+                "{node} runs, but does not answer at the address known to {}, so new connections \
+                 to it fail ({})",
                 list(by, "and"),
                 one_line(error)
             ),
             Self::AuthorityExpires { nodes, days } => write!(
                 f,
-                "the certificate authority of {} expires {}, and no certificate can be renewed beyond that",
+                "the certificate authority of {} expires {}, and no certificate can be renewed \
+                 beyond that",
                 list(nodes, "and"),
                 in_days(*days)
             ),
             Self::ClientExpires { client, days } => write!(
                 f,
-                "the certificate of client `{client}` expires {}, and a backup or a command that uses it stops then",
+                "the certificate of client `{client}` expires {}, and a backup or a command that \
+                 uses it stops then",
                 in_days(*days)
             ),
         }
@@ -224,11 +250,17 @@ impl ConfigRemedy {
 
     pub(super) fn document(&self) -> Value {
         match self {
-            Self::CorrectTopology(nodes) => json!({ "kind": "correct_topology", "nodes": names(nodes) }),
+            Self::CorrectTopology(nodes) => {
+                json!({ "kind": "correct_topology", "nodes": names(nodes) })
+            }
             Self::RestartNodes(nodes) => json!({ "kind": "restart_nodes", "nodes": names(nodes) }),
-            Self::CorrectAddress(node) => json!({ "kind": "correct_address", "node": node.as_str() }),
+            Self::CorrectAddress(node) => {
+                json!({ "kind": "correct_address", "node": node.as_str() })
+            }
             Self::RollAuthority => json!({ "kind": "roll_authority" }),
-            Self::RenewClient(client) => json!({ "kind": "renew_client_certificate", "client": client.as_str() }),
+            Self::RenewClient(client) => {
+                json!({ "kind": "renew_client_certificate", "client": client.as_str() })
+            }
         }
     }
 }
@@ -238,22 +270,25 @@ impl fmt::Display for ConfigRemedy {
         match self {
             Self::CorrectTopology(nodes) => write!(
                 f,
-                "correct the file, and check it with beam topology check; if an intended change needs a restart, {}",
+                "correct the file, and check it with beam topology check; if an intended change \
+                 needs a restart, {}",
                 restart(nodes)
             ),
             Self::RestartNodes(nodes) => write!(f, "{}, or undo the change", restart(nodes)),
             Self::CorrectAddress(node) => write!(
                 f,
-                "correct the address of {node} in topology.toml or in DNS before any node restarts; if the address is \
-                 intended, restart {node} there"
+                "correct the address of {node} in topology.toml or in DNS before any node \
+                 restarts; if the address is intended, restart {node} there"
             ),
             Self::RollAuthority => write!(
                 f,
-                "{ROLL_AUTHORITY}, which read it within 30 s; if the authority is not Beam's own, renew it with its tools"
+                "{ROLL_AUTHORITY}, which read it within 30 s; if the authority is not Beam's own, \
+                 renew it with its tools"
             ),
             Self::RenewClient(client) => write!(
                 f,
-                "where ca.key is: beam cert renew --publish {client}; if another authority issued it, renew it there"
+                "where ca.key is: beam cert renew --publish {client}; if another authority issued \
+                 it, renew it there"
             ),
         }
     }

@@ -106,7 +106,9 @@ impl Health {
     /// Whether no node of a datacenter responds.
     pub fn is_down(&self, name: &Name) -> bool {
         let mut causes = self.findings.iter().map(|finding| &finding.cause);
-        causes.any(|cause| matches!(cause, Cause::DatacenterDown { datacenter, .. } if datacenter == name))
+        causes.any(
+            |cause| matches!(cause, Cause::DatacenterDown { datacenter, .. } if datacenter == name),
+        )
     }
 
     /// Whether writes and queries work, and would go on without a datacenter.
@@ -122,36 +124,48 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
     let Reports { status, expiring, quarantined, past, topology, repairs, .. } = *reports;
     let undiscovered = undiscovered(reports);
     let (log, views) = (Log::of(reports), Views::of(reports));
-    let options = TruncateOptions::of(topology).with(status.views.iter().map(|view| &view.datacenter));
-    let options = TruncateOptions { keep_from: past.and_then(|past| past.log_kept_from), ..options };
-    let known_backups = reports.backups.ok().filter(|_| standby::log_node(reports).is_none()).unwrap_or_default();
+    let options =
+        TruncateOptions::of(topology).with(status.views.iter().map(|view| &view.datacenter));
+    let options =
+        TruncateOptions { keep_from: past.and_then(|past| past.log_kept_from), ..options };
+    let known_backups =
+        reports.backups.ok().filter(|_| standby::log_node(reports).is_none()).unwrap_or_default();
     let options = options.with_backups(known_backups.iter().map(|backup| &backup.status));
     let log_infos = status.log.iter().filter_map(|node| node.status.as_ref().ok());
     let truncation = truncation::decide(&options, &views.responding, log_infos);
 
     let mut findings = log.findings();
-    findings.extend(views.findings(truncation.as_ref().map(|truncation| truncation.first), &undiscovered));
-    let replaced = take_replaced(&mut findings, reports);
     findings.extend(
-        repairs
-            .given_up()
-            .map(|record| Finding::degraded(Cause::RepairGivenUp(record.clone()), Some(Remedy::ResumeRepairs))),
+        views.findings(truncation.as_ref().map(|truncation| truncation.first), &undiscovered),
     );
+    let replaced = take_replaced(&mut findings, reports);
+    findings.extend(repairs.given_up().map(|record| {
+        Finding::degraded(Cause::RepairGivenUp(record.clone()), Some(Remedy::ResumeRepairs))
+    }));
     findings.extend(unreachable_api_nodes(reports, file, &replaced));
     if !undiscovered.is_empty() {
-        let cause = Cause::NodesUndiscovered { nodes: undiscovered.clone(), by: status.node.clone() };
+        let cause =
+            Cause::NodesUndiscovered { nodes: undiscovered.clone(), by: status.node.clone() };
         findings.push(Finding::degraded(cause, Some(Remedy::PublishNodes(undiscovered))));
     }
     findings.extend(certificates(expiring));
     findings.extend(config::findings(reports.configs));
     findings.extend(quarantined.iter().map(quarantined_query));
-    if let Some(truncation) = truncation.as_ref().filter(|truncation| truncation.needs_attention(&options)) {
-        let cause = Cause::LogRetention { truncation: truncation.clone(), options: options.clone() };
+    if let Some(truncation) =
+        truncation.as_ref().filter(|truncation| truncation.needs_attention(&options))
+    {
+        let cause =
+            Cause::LogRetention { truncation: truncation.clone(), options: options.clone() };
         findings.push(Finding::degraded(cause, None));
     }
 
     let (all_api, responding_api) = api_datacenters(reports);
-    let planned = Nodes { voters: log.voters(), quorum: log.quorum_size(), views: views.planned(), api: all_api };
+    let planned = Nodes {
+        voters: log.voters(),
+        quorum: log.quorum_size(),
+        views: views.planned(),
+        api: all_api,
+    };
     let sound = Nodes {
         voters: log.sound_voters(reports.configs),
         quorum: planned.quorum,
@@ -162,7 +176,8 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
     let losses = sound.losses(&names);
     // If only the sound nodes are too few, other findings say what is wrong with the rest.
     let by_design = planned.single_points_of_failure();
-    let unexplained = if by_design.is_empty() && findings.is_empty() { losses.clone() } else { by_design };
+    let unexplained =
+        if by_design.is_empty() && findings.is_empty() { losses.clone() } else { by_design };
     let single_node = single_node(reports);
     match single_node {
         Some(node) => survival::accept_single_node(&mut findings, node),
@@ -173,7 +188,9 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
     findings.extend(ailments::findings(reports.vitals, &findings));
     findings.extend(backups::findings(known_backups));
     // Only log nodes know the backups. If none responds, another finding says so.
-    if let Some(error) = reports.backups.err().filter(|_| status.log.iter().any(|node| node.status.is_ok())) {
+    if let Some(error) =
+        reports.backups.err().filter(|_| status.log.iter().any(|node| node.status.is_ok()))
+    {
         findings.push(Finding::degraded(Cause::BackupsUnknown(error.to_string()), None));
     }
     restoring::merge_findings(&mut findings, reports);
@@ -206,13 +223,21 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
     }
 }
 
-/// Removes the findings about nodes that do not respond, and that spares have replaced. Returns these nodes.
-fn take_replaced(findings: &mut Vec<Finding>, Reports { repairs, topology, .. }: &Reports<'_>) -> BTreeSet<Name> {
+/// Removes the findings about nodes that do not respond, and that spares have replaced. Returns
+/// these nodes.
+fn take_replaced(
+    findings: &mut Vec<Finding>,
+    Reports { repairs, topology, .. }: &Reports<'_>,
+) -> BTreeSet<Name> {
     let replaced = |finding: &Finding| match &finding.cause {
-        Cause::LogNodeUnreachable { node, quorum: None, .. } if repairs.is_replaced(node, Role::Log) => {
+        Cause::LogNodeUnreachable { node, quorum: None, .. }
+            if repairs.is_replaced(node, Role::Log) =>
+        {
             Some(node.clone())
         }
-        Cause::ViewUnreachable { node, .. } if topology.is_spare(node) && repairs.is_replaced(node, Role::View) => {
+        Cause::ViewUnreachable { node, .. }
+            if topology.is_spare(node) && repairs.is_replaced(node, Role::View) =>
+        {
             Some(node.clone())
         }
         _ => None,
@@ -222,11 +247,13 @@ fn take_replaced(findings: &mut Vec<Finding>, Reports { repairs, topology, .. }:
     nodes
 }
 
-/// The single node of the topology, unless the cluster has another log node or view: the file may be older than these.
+/// The single node of the topology, unless the cluster has another log node or view: the file may
+/// be older than these.
 fn single_node<'a>(reports: &Reports<'a>) -> Option<&'a Name> {
     let Reports { status, topology, .. } = *reports;
     let members = status.log.iter().flat_map(|log| &log.status).flat_map(|info| &info.members);
-    let log_nodes = status.log.iter().map(|log| &log.node).chain(members.map(|member| &member.node));
+    let log_nodes =
+        status.log.iter().map(|log| &log.node).chain(members.map(|member| &member.node));
     let mut nodes = log_nodes.chain(status.views.iter().map(|view| &view.node));
     let single = &topology.single_node()?.name;
     nodes.all(|node| node == single).then_some(single)
@@ -235,35 +262,52 @@ fn single_node<'a>(reports: &Reports<'a>) -> Option<&'a Name> {
 /// The log nodes and views of the topology of which the api node has no address.
 fn undiscovered(reports: &Reports<'_>) -> Vec<Name> {
     let Reports { status, load, topology, .. } = reports;
-    // A free spare has no view to report, and neither has a node that a spare has replaced. Only the load says whether the api node
-    // knows these.
+    // A free spare has no view to report, and neither has a node that a spare has replaced. Only
+    // the load says whether the api node knows these.
     let is_known = |node: &Node| match load {
         Some((_, load)) => load.views.iter().any(|known| known.node == node.name),
         None => node.is_spare(),
     };
     let is_missing = |node: &&Node| {
-        let as_log = node.has_role(Role::Log) && status.log.iter().all(|known| known.node != node.name);
-        let as_view = node.has_role(Role::View) && status.views.iter().all(|known| known.node != node.name);
+        let as_log =
+            node.has_role(Role::Log) && status.log.iter().all(|known| known.node != node.name);
+        let as_view =
+            node.has_role(Role::View) && status.views.iter().all(|known| known.node != node.name);
         as_log || (as_view && !is_known(node))
     };
     topology.nodes.iter().filter(is_missing).map(|node| node.name.clone()).collect()
 }
 
-/// The datacenter of each api node, and of each that responds. Without checks, those of the topology are taken to respond.
+/// The datacenter of each api node, and of each that responds. Without checks, those of the
+/// topology are taken to respond.
 fn api_datacenters<'a>(reports: &Reports<'a>) -> (Vec<&'a Name>, Vec<&'a Name>) {
     let nodes: Vec<(&Name, bool)> = match reports.checks {
-        Some(checks) => checks.api.iter().map(|node| (&node.datacenter, node.status.is_ok())).collect(),
-        None => reports.topology.nodes_with(Role::Api).map(|node| (&node.datacenter, true)).collect(),
+        Some(checks) => {
+            checks.api.iter().map(|node| (&node.datacenter, node.status.is_ok())).collect()
+        }
+        None => {
+            reports.topology.nodes_with(Role::Api).map(|node| (&node.datacenter, true)).collect()
+        }
     };
     let nodes = || nodes.iter().copied().chain([(&reports.status.datacenter, true)]);
     let responding = nodes().filter(|(_, responds)| *responds);
-    (nodes().map(|(datacenter, _)| datacenter).collect(), responding.map(|(datacenter, _)| datacenter).collect())
+    (
+        nodes().map(|(datacenter, _)| datacenter).collect(),
+        responding.map(|(datacenter, _)| datacenter).collect(),
+    )
 }
 
 /// A view node that a spare has replaced is not missed as an api node either, if the spare is one.
-fn unreachable_api_nodes(reports: &Reports<'_>, file: &Topology, replaced: &BTreeSet<Name>) -> Vec<Finding> {
+fn unreachable_api_nodes(
+    reports: &Reports<'_>,
+    file: &Topology,
+    replaced: &BTreeSet<Name>,
+) -> Vec<Finding> {
     let at_work = |topology: &Topology, datacenter| {
-        topology.nodes_in(datacenter).filter(|node| node.has_role(Role::Api) && !node.is_spare()).count()
+        topology
+            .nodes_in(datacenter)
+            .filter(|node| node.has_role(Role::Api) && !node.is_spare())
+            .count()
     };
     let has_successor = |node, datacenter| {
         let is_replaced = replaced.contains(node) && reports.topology.is_spare(node);
@@ -272,7 +316,8 @@ fn unreachable_api_nodes(reports: &Reports<'_>, file: &Topology, replaced: &BTre
     let nodes = reports.checks.iter().flat_map(|checks| &checks.api);
     let nodes = nodes.filter(|api| !has_successor(&api.node, &api.datacenter));
     let findings = nodes.filter_map(|n| {
-        let (node, datacenter, error) = (n.node.clone(), n.datacenter.clone(), n.status.as_ref().err()?.clone());
+        let (node, datacenter, error) =
+            (n.node.clone(), n.datacenter.clone(), n.status.as_ref().err()?.clone());
         let remedy = Remedy::StartNodes(vec![node.clone()]);
         Some(Finding::degraded(Cause::ApiNodeUnreachable { node, datacenter, error }, Some(remedy)))
     });
@@ -282,9 +327,15 @@ fn unreachable_api_nodes(reports: &Reports<'_>, file: &Topology, replaced: &BTre
 fn certificates(expiring: &[Expiring]) -> Option<Finding> {
     let days = expiring.iter().map(|expiring| expiring.days).min()?;
     let nodes = expiring.iter().map(|expiring| expiring.node.clone()).collect();
-    Some(Finding::degraded(Cause::CertificatesExpire { nodes, days }, Some(Remedy::RenewCertificates)))
+    Some(Finding::degraded(
+        Cause::CertificatesExpire { nodes, days },
+        Some(Remedy::RenewCertificates),
+    ))
 }
 
 fn quarantined_query(suspect: &Suspect) -> Finding {
-    Finding::degraded(Cause::QueryQuarantined(suspect.clone()), Some(Remedy::AllowQuery(suspect.query.fingerprint)))
+    Finding::degraded(
+        Cause::QueryQuarantined(suspect.clone()),
+        Some(Remedy::AllowQuery(suspect.query.fingerprint)),
+    )
 }

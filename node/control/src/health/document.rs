@@ -9,14 +9,21 @@ use beam_wire::message::view::ViewLoadReply;
 use serde_json::json;
 use std::collections::BTreeSet;
 
-/// Removes the numbers of facts from a [`document`], for a reader who may not see those of all databases.
+/// Removes the numbers of facts from a [`document`], for a reader who may not see those of all
+/// databases.
 pub fn hide_facts(document: &mut serde_json::Value) {
     let views = document["views"].as_array_mut().into_iter().flatten();
-    views.filter_map(|view| view.get_mut("facts")).for_each(|facts| *facts = serde_json::Value::Null);
+    views
+        .filter_map(|view| view.get_mut("facts"))
+        .for_each(|facts| *facts = serde_json::Value::Null);
 }
 
 /// What `beam status --output json` prints.
-pub fn document(status: &ApiStatusReply, load: Option<(&Name, &ApiLoadReply)>, health: &Health) -> serde_json::Value {
+pub fn document(
+    status: &ApiStatusReply,
+    load: Option<(&Name, &ApiLoadReply)>,
+    health: &Health,
+) -> serde_json::Value {
     let log = status.log.iter().map(|n| match &n.status {
         Ok(i) => json!({
             "node": n.node.as_str(), "datacenter": n.datacenter.as_str(), "epoch": i.epoch.map(|e| e.0), "term": i.term,
@@ -35,7 +42,8 @@ pub fn document(status: &ApiStatusReply, load: Option<(&Name, &ApiLoadReply)>, h
         }),
         Err(error) => json!({ "node": n.node.as_str(), "datacenter": n.datacenter.as_str(), "error": error }),
     });
-    // `weaknesses`, `log_kept_for`, `left_out`, `behind` and `booting` are the names of the first release.
+    // `weaknesses`, `log_kept_for`, `left_out`, `behind` and `booting` are the names of the first
+    // release.
     let weaknesses = health.findings.iter().map(|finding| {
         json!({
             "lost": finding.is_outage(),
@@ -107,7 +115,9 @@ pub fn load_document(node: &Name, load: &ApiLoadReply) -> serde_json::Value {
 }
 
 fn range_document(range: &RangeReplicas) -> serde_json::Value {
-    let names = |nodes: &BTreeSet<Name>| nodes.iter().map(Name::as_str).map(str::to_owned).collect::<Vec<_>>();
+    let names = |nodes: &BTreeSet<Name>| {
+        nodes.iter().map(Name::as_str).map(str::to_owned).collect::<Vec<_>>()
+    };
     json!({
         "space": range.space.as_str(),
         "range": range_name(&range.range),

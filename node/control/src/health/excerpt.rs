@@ -11,7 +11,8 @@ pub fn one_line(text: &str) -> String {
     printable(text).split(' ').filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
-/// What follows the prefixes of a query, in one line of up to `chars_max` characters; the prefixes if nothing else is known of it.
+/// What follows the prefixes of a query, in one line of up to `chars_max` characters; the prefixes
+/// if nothing else is known of it.
 pub fn excerpt(sparql: &str, chars_max: usize) -> String {
     let text = one_line(sparql);
     let mut rest = text.as_str();

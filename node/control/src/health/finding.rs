@@ -29,7 +29,8 @@ impl Finding {
         Finding { severity: Severity::Degraded, cause, remedy }
     }
 
-    /// Whether some datacenter cannot do its work, even if others do it instead. `beam status` then exits with 3.
+    /// Whether some datacenter cannot do its work, even if others do it instead. `beam status` then
+    /// exits with 3.
     pub fn is_outage(&self) -> bool {
         match &self.cause {
             Cause::DatacenterDown { .. } => true,
@@ -42,7 +43,8 @@ impl Finding {
 /// How bad a finding is. The highest comes last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Severity {
-    /// Writes and queries work, but the next failure may change that, or they are slower than they should be.
+    /// Writes and queries work, but the next failure may change that, or they are slower than they
+    /// should be.
     Degraded,
     /// Writes or queries fail, wherever they are sent.
     Unavailable,
@@ -64,7 +66,8 @@ pub enum Cause {
         /// The other datacenters that the cluster cannot lose now.
         needed: Vec<Name>,
     },
-    /// The voters, views or api nodes are not spread enough to survive the loss of any one datacenter.
+    /// The voters, views or api nodes are not spread enough to survive the loss of any one
+    /// datacenter.
     SinglePointOfFailure {
         /// The datacenters that cannot be lost.
         losses: Vec<Loss>,
@@ -78,7 +81,8 @@ pub enum Cause {
         /// The voters that do not respond.
         silent: Vec<Name>,
     },
-    /// A leader is elected, and its entries reach no majority in time: writes and reads of the latest version fail or are slow.
+    /// A leader is elected, and its entries reach no majority in time: writes and reads of the
+    /// latest version fail or are slow.
     LeaderStalled {
         /// The leader.
         node: Name,
@@ -114,7 +118,8 @@ pub enum Cause {
     VoterLostDisk {
         /// The node.
         node: Name,
-        /// The node's disk is an older copy. Otherwise the node has another Raft id than the voter of its name.
+        /// The node's disk is an older copy. Otherwise the node has another Raft id than the voter
+        /// of its name.
         has_older_disk: bool,
     },
     /// A voter responds, and does not keep up with the leader.
@@ -235,7 +240,8 @@ pub enum Cause {
         /// Whole days until the first one expires.
         days: u64,
     },
-    /// Nodes refuse a query that was running when nodes ended or hung, twice. Its text is empty unless an administrator asks.
+    /// Nodes refuse a query that was running when nodes ended or hung, twice. Its text is empty
+    /// unless an administrator asks.
     QueryQuarantined(Suspect),
     /// A node has needed the same automatic repair too often, and does not get it again.
     RepairGivenUp(Record),
@@ -248,7 +254,8 @@ pub enum Cause {
     },
     /// The state of the continuous backups could not be read, for this reason.
     BackupsUnknown(String),
-    /// The log grows because it cannot be truncated, or is truncated although some nodes need the entries.
+    /// The log grows because it cannot be truncated, or is truncated although some nodes need the
+    /// entries.
     LogRetention {
         /// What may be truncated, and what prevents more.
         truncation: Truncation,
@@ -278,7 +285,8 @@ impl Quorum {
 pub enum Remedy {
     /// Restore a replica.
     Replicas(coverage::Remedy),
-    /// Start these log nodes; if their disks are lost, start them empty, and without a quorum recover the log.
+    /// Start these log nodes; if their disks are lost, start them empty, and without a quorum
+    /// recover the log.
     StartLogNodes {
         /// The nodes.
         nodes: Vec<Name>,
@@ -306,16 +314,20 @@ pub enum Remedy {
     ReplaceVoter(Name),
     /// Wait until a voter has archived its outdated log, or run `beam log rebuild`.
     RebuildLog(Name),
-    /// Wait until a node has rebuilt its damaged log, or run `beam log rebuild`. It copies the log of the leader.
+    /// Wait until a node has rebuilt its damaged log, or run `beam log rebuild`. It copies the log
+    /// of the leader.
     RebuildDamagedLog {
         /// The node.
         node: Name,
-        /// The voter that must become the leader before that, because the log of the present one is damaged.
+        /// The voter that must become the leader before that, because the log of the present one is
+        /// damaged.
         new_leader: Option<Name>,
     },
-    /// Make this voter the leader: other nodes have to join, and cannot copy the damaged log of the present leader.
+    /// Make this voter the leader: other nodes have to join, and cannot copy the damaged log of the
+    /// present leader.
     TransferLeadership(Name),
-    /// Run `beam log rebuild` on all nodes whose logs are damaged, and then `beam log recover`: the other voters cannot replace them.
+    /// Run `beam log rebuild` on all nodes whose logs are damaged, and then `beam log recover`: the
+    /// other voters cannot replace them.
     RebuildAndRecoverLog(Vec<Name>),
     /// Check why a voter receives no entries from the leader, then restart it.
     CheckVoter(Name),
@@ -354,7 +366,8 @@ pub enum Remedy {
         /// The lines.
         lines: String,
     },
-    /// Run `beam views repartition` with this number, unless it is running: a node has views of two partitionings.
+    /// Run `beam views repartition` with this number, unless it is running: a node has views of two
+    /// partitionings.
     FinishRepartition(beam_wire::Partitioning),
     /// Free space on the disk of a log node.
     FreeDisk(Name),

@@ -35,7 +35,11 @@ pub(super) fn names(names: &[Name]) -> Vec<&str> {
 }
 
 fn quorum_fields(quorum: &Option<Quorum>) -> Value {
-    json!(quorum.map(|Quorum { voters, responding }| json!({ "voters": voters, "responding": responding })))
+    json!(
+        quorum.map(
+            |Quorum { voters, responding }| json!({ "voters": voters, "responding": responding })
+        )
+    )
 }
 
 fn cause_fields(cause: &Cause) -> Value {
@@ -48,7 +52,9 @@ fn cause_fields(cause: &Cause) -> Value {
             "kind": "single_point_of_failure", "datacenters": losses.iter().map(loss_fields).collect::<Vec<_>>(),
             "voters": names(voters),
         }),
-        Cause::LogNodeSuperseded { node } => json!({ "kind": "log_node_superseded", "node": node.as_str() }),
+        Cause::LogNodeSuperseded { node } => {
+            json!({ "kind": "log_node_superseded", "node": node.as_str() })
+        }
         Cause::VoterLostDisk { node, has_older_disk } => {
             json!({ "kind": "voter_lost_disk", "node": node.as_str(), "older_disk": has_older_disk })
         }
@@ -84,8 +90,18 @@ fn cause_fields(cause: &Cause) -> Value {
             "kind": "view_lagging", "node": node.as_str(), "datacenter": datacenter.as_str(), "entries": entries,
             "receiving": is_receiving,
         }),
-        Cause::ViewEjected { node, by } => json!({ "kind": "view_ejected", "node": node.as_str(), "by": by.as_str() }),
-        Cause::MissingReplica(Gap { datacenter, spaces, range, only, elsewhere, last_copy, .. }) => json!({
+        Cause::ViewEjected { node, by } => {
+            json!({ "kind": "view_ejected", "node": node.as_str(), "by": by.as_str() })
+        }
+        Cause::MissingReplica(Gap {
+            datacenter,
+            spaces,
+            range,
+            only,
+            elsewhere,
+            last_copy,
+            ..
+        }) => json!({
             "kind": "missing_replica", "datacenter": datacenter.as_str(),
             "spaces": spaces.iter().map(|space| space.as_str()).collect::<Vec<_>>(), "range": range_name(range),
             "only": only.as_ref().map(Name::as_str), "elsewhere": names(elsewhere), "last_copy": last_copy,
@@ -100,8 +116,7 @@ fn cause_fields(cause: &Cause) -> Value {
             json!({ "kind": "leader_stalled", "node": node.as_str(), "report": report })
         }
         Cause::Ailing { nodes, datacenter, ailment } => {
-            let mut cause =
-                json!({ "kind": ailments::kind_of(ailment), "nodes": names(nodes), "datacenter": datacenter.as_str() });
+            let mut cause = json!({ "kind": ailments::kind_of(ailment), "nodes": names(nodes), "datacenter": datacenter.as_str() });
             match ailment {
                 Ailment::LossyLink { to, .. } => cause["to"] = to.as_str().into(),
                 Ailment::SlowDisk { role, .. }
@@ -163,7 +178,9 @@ fn incident_fields(Incident { node, at, is_hang, .. }: &Incident) -> Value {
 
 fn remedy_fields(remedy: &Remedy) -> Value {
     match remedy {
-        Remedy::Replicas(coverage::Remedy::Wait(views)) => json!({ "kind": "wait", "nodes": names(views) }),
+        Remedy::Replicas(coverage::Remedy::Wait(views)) => {
+            json!({ "kind": "wait", "nodes": names(views) })
+        }
         Remedy::Replicas(coverage::Remedy::Start(nodes))
         | Remedy::StartLogNodes { nodes, .. }
         | Remedy::StartNodes(nodes)
@@ -181,14 +198,21 @@ fn remedy_fields(remedy: &Remedy) -> Value {
         Remedy::RebuildDamagedLog { node, new_leader } => json!({
             "kind": "rebuild_damaged_log", "node": node.as_str(), "new_leader": new_leader.as_ref().map(Name::as_str),
         }),
-        Remedy::TransferLeadership(node) => json!({ "kind": "transfer_leadership", "node": node.as_str() }),
-        Remedy::RebuildAndRecoverLog(nodes) => json!({ "kind": "rebuild_and_recover_log", "nodes": names(nodes) }),
+        Remedy::TransferLeadership(node) => {
+            json!({ "kind": "transfer_leadership", "node": node.as_str() })
+        }
+        Remedy::RebuildAndRecoverLog(nodes) => {
+            json!({ "kind": "rebuild_and_recover_log", "nodes": names(nodes) })
+        }
         Remedy::CheckVoter(node) => json!({ "kind": "check_voter", "node": node.as_str() }),
         Remedy::RecoverLog => json!({ "kind": "recover_log" }),
         Remedy::RepairDisks(nodes) => json!({ "kind": "repair_disks", "nodes": names(nodes) }),
         Remedy::RepairLogDisk(node) => json!({ "kind": "repair_log_disk", "node": node.as_str() }),
-        Remedy::PassEntry { nodes, index } => json!({ "kind": "pass_entry", "nodes": names(nodes), "index": index.0 }),
-        Remedy::Replicas(coverage::Remedy::Repartition(partitions)) | Remedy::FinishRepartition(partitions) => {
+        Remedy::PassEntry { nodes, index } => {
+            json!({ "kind": "pass_entry", "nodes": names(nodes), "index": index.0 })
+        }
+        Remedy::Replicas(coverage::Remedy::Repartition(partitions))
+        | Remedy::FinishRepartition(partitions) => {
             json!({ "kind": "repartition", "partitions": partitions.count(), "partitioning": partitions.to_string() })
         }
         Remedy::Replicas(coverage::Remedy::Add(view)) => json!({
@@ -199,7 +223,9 @@ fn remedy_fields(remedy: &Remedy) -> Value {
         Remedy::Treat { nodes, .. } => json!({ "kind": "check_nodes", "nodes": names(nodes) }),
         Remedy::AwaitElection => json!({ "kind": "wait_for_election" }),
         Remedy::AwaitNode(node) => json!({ "kind": "wait", "nodes": [node.as_str()] }),
-        Remedy::CheckLogConnection(node) => json!({ "kind": "check_log_connection", "node": node.as_str() }),
+        Remedy::CheckLogConnection(node) => {
+            json!({ "kind": "check_log_connection", "node": node.as_str() })
+        }
         Remedy::CheckLoad(node) => json!({ "kind": "check_load", "node": node.as_str() }),
         Remedy::UpdateTopology { node, lines } => {
             json!({ "kind": "update_topology", "node": node.as_str(), "topology": lines.lines().collect::<Vec<_>>() })

@@ -1,13 +1,16 @@
-//! What is wrong with a cluster, what may fail next, and what to do about it, from what its nodes report.
+//! What is wrong with a cluster, what may fail next, and what to do about it, from what its nodes
+//! report.
 //!
-//! [`diagnose`] turns [`Reports`] into [`Health`]: findings, each with a [`Severity`], a [`Cause`] and a [`Remedy`]. All of it is data.
-//! `log` and `views` judge the nodes, `survival` what the loss of each datacenter would stop, and `datacenters` makes one finding of a
-//! datacenter that is lost. `text` makes the sentences of `beam status`, `json` its documents. Nothing here talks to a node, or reads a
-//! clock.
+//! [`diagnose`] turns [`Reports`] into [`Health`]: findings, each with a [`Severity`], a [`Cause`]
+//! and a [`Remedy`]. All of it is data. `log` and `views` judge the nodes, `survival` what the loss
+//! of each datacenter would stop, and `datacenters` makes one finding of a datacenter that is lost.
+//! `text` makes the sentences of `beam status`, `json` its documents. Nothing here talks to a node,
+//! or reads a clock.
 //!
-//! A cluster is *healthy* if there is no finding, which implies that any one datacenter may be lost now. It is *unavailable* if writes
-//! or queries fail wherever they are sent, and otherwise *degraded*. A topology of a single node declares that there is no
-//! redundancy, so its lack is no finding there, and [`Health::is_single_node`] says so instead.
+//! A cluster is *healthy* if there is no finding, which implies that any one datacenter may be lost
+//! now. It is *unavailable* if writes or queries fail wherever they are sent, and otherwise
+//! *degraded*. A topology of a single node declares that there is no redundancy, so its lack is no
+//! finding there, and [`Health::is_single_node`] says so instead.
 
 pub(crate) mod ailments;
 pub(crate) mod backups;

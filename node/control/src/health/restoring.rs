@@ -1,7 +1,9 @@
-//! Nodes that are restoring a backup. Their roles start only afterwards, and must not be taken for lost ones.
+//! Nodes that are restoring a backup. Their roles start only afterwards, and must not be taken for
+//! lost ones.
 //!
-//! Such a node refuses the calls of those roles with [`Restoring::refusal`]. Api nodes of all releases pass the text
-//! of a refusal on as the state of the node, and [`Restoring::parse`] reads it back.
+//! Such a node refuses the calls of those roles with [`Restoring::refusal`]. Api nodes of all
+//! releases pass the text of a refusal on as the state of the node, and [`Restoring::parse`] reads
+//! it back.
 
 use super::diagnose::Reports;
 use super::finding::{Cause, Finding, Remedy, Severity};
@@ -20,7 +22,8 @@ const WAITS: &str = "; it waits: ";
 /// How far a node is with a restore.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Restoring {
-    /// The role whose data it restores now. A node with both restores its log first, and then its view.
+    /// The role whose data it restores now. A node with both restores its log first, and then its
+    /// view.
     pub role: Role,
     /// The bytes that it has read for that role.
     pub done_bytes: u64,
@@ -31,7 +34,8 @@ pub struct Restoring {
 }
 
 impl Restoring {
-    /// The answer to calls of a role that has not started yet. Its text is part of the wire protocol.
+    /// The answer to calls of a role that has not started yet. Its text is part of the wire
+    /// protocol.
     pub fn refusal(&self) -> CallError {
         let Restoring { role, done_bytes, total_bytes, obstacle } = self;
         let obstacle = obstacle.as_ref().map(|why| format!("{WAITS}{why}")).unwrap_or_default();
@@ -41,7 +45,8 @@ impl Restoring {
         )
     }
 
-    /// Reads the state of a restore back from an error. Returns none unless the error is the refusal of a restoring node.
+    /// Reads the state of a restore back from an error. Returns none unless the error is the
+    /// refusal of a restoring node.
     pub fn parse(error: &str) -> Option<Restoring> {
         let (role, rest) = error.strip_prefix(PREFIX)?.split_once(", ")?;
         let (done_bytes, rest) = rest.split_once(" of ")?;
@@ -94,22 +99,31 @@ pub(super) fn merge_findings(findings: &mut Vec<Finding>, reports: &Reports<'_>)
         return;
     }
 
-    let has_log = reports.status.log.iter().flat_map(|node| &node.status).any(|info| info.last.is_some());
+    let has_log =
+        reports.status.log.iter().flat_map(|node| &node.status).any(|info| info.last.is_some());
     let awaits_log = !has_log && nodes.values().any(|(_, state)| state.role == Role::Log);
     let will_be_filled = |gap: &Gap| {
-        let overlaps =
-            |served: &Served| gap.spaces.contains(&served.space) && served.range.intersect(&gap.range).is_some();
+        let overlaps = |served: &Served| {
+            gap.spaces.contains(&served.space) && served.range.intersect(&gap.range).is_some()
+        };
         let mut holders = nodes.keys().filter_map(|name| reports.topology.node(name));
         holders.any(|node| {
-            let helps = node.datacenter == gap.datacenter || gap.remedy == coverage::Remedy::Restore;
+            let helps =
+                node.datacenter == gap.datacenter || gap.remedy == coverage::Remedy::Restore;
             helps && node.serves.iter().any(overlaps)
         })
     };
     let is_explained = |finding: &mut Finding| match &finding.cause {
-        Cause::ViewUnreachable { node, .. } | Cause::LogNodeUnreachable { node, .. } => nodes.contains_key(node),
+        Cause::ViewUnreachable { node, .. } | Cause::LogNodeUnreachable { node, .. } => {
+            nodes.contains_key(node)
+        }
         Cause::MissingReplica(gap) => will_be_filled(gap),
-        Cause::LogNodeWarning { node, .. } => awaits_log || nodes.get(node).is_some_and(|(_, at)| at.role == Role::Log),
-        Cause::NoLeader { .. } | Cause::SinglePointOfFailure { .. } | Cause::BackupsUnknown(_) => awaits_log,
+        Cause::LogNodeWarning { node, .. } => {
+            awaits_log || nodes.get(node).is_some_and(|(_, at)| at.role == Role::Log)
+        }
+        Cause::NoLeader { .. } | Cause::SinglePointOfFailure { .. } | Cause::BackupsUnknown(_) => {
+            awaits_log
+        }
         _ => awaits_log && finding.remedy == Some(Remedy::RecoverLog),
     };
     let severity = findings.extract_if(.., is_explained).map(|finding| finding.severity).max();
@@ -128,7 +142,8 @@ mod tests {
 
     #[test]
     fn the_text_of_a_refusal_is_fixed_and_is_read_back() {
-        let mut state = Restoring { role: Role::View, done_bytes: 5, total_bytes: 2048, obstacle: None };
+        let mut state =
+            Restoring { role: Role::View, done_bytes: 5, total_bytes: 2048, obstacle: None };
         assert_eq!(state.refusal().message, "the node is restoring its view, 5 of 2048 bytes");
         assert_eq!(state.to_string(), "restoring its view, 5 B of 2.00 KiB");
 

@@ -9,14 +9,16 @@ use serde_json::{Value, json};
 use std::fmt;
 use std::time::Duration;
 
-/// What the views of a standby have of the backup that it follows. It is displayed as a line of `beam status`.
+/// What the views of a standby have of the backup that it follows. It is displayed as a line of
+/// `beam status`.
 #[derive(Clone, Debug)]
 pub struct StandbyData {
     /// The URL of the backup.
     pub url: String,
     /// The version that queries see; none while the views do not serve.
     pub version: Option<Version>,
-    /// The time up to which that version has all writes; none until the views have caught up for the first time.
+    /// The time up to which that version has all writes; none until the views have caught up for
+    /// the first time.
     pub complete_at: Option<Timestamp>,
     /// The time since then, by the clock of the standby.
     pub age: Option<Duration>,
@@ -57,20 +59,36 @@ impl fmt::Display for StandbyData {
                 let age = display_duration(Duration::from_secs(age.as_secs()));
                 write!(f, "its data is {age} old; version {version} has all writes up to {time}")
             }
-            (Some(version), None) => write!(f, "version {version} is of unknown age, until the views have caught up"),
+            (Some(version), None) => {
+                write!(f, "version {version} is of unknown age, until the views have caught up")
+            }
             (None, _) => write!(f, "its views do not serve yet"),
         }
     }
 }
 
-/// The log node of a standby. It takes part in no consensus, so it alone has no interval of heartbeats.
+/// The log node of a standby. It takes part in no consensus, so it alone has no interval of
+/// heartbeats.
 pub(super) fn log_node<'a>(reports: &Reports<'a>) -> Option<&'a LogStatusReply> {
-    reports.checks.map_or(reports.log, |checks| &checks.log).iter().find(|node| node.heartbeat_ms == 0)
+    reports
+        .checks
+        .map_or(reports.log, |checks| &checks.log)
+        .iter()
+        .find(|node| node.heartbeat_ms == 0)
 }
 
-/// Why a standby has no version yet. Its views start only then, so all other findings would mislead.
+/// Why a standby has no version yet. Its views start only then, so all other findings would
+/// mislead.
 pub(super) fn not_begun(log_node: &LogStatusReply) -> Option<Finding> {
-    let warning = log_node.warnings.first().map_or("this standby is still listing its backup", String::as_str);
-    let cause = Cause::LogNodeWarning { node: log_node.info.node.clone(), warning: warning.to_owned() };
-    log_node.info.epoch.is_none().then_some(Finding { severity: Severity::Unavailable, cause, remedy: None })
+    let warning = log_node
+        .warnings
+        .first()
+        .map_or("this standby is still listing its backup", String::as_str);
+    let cause =
+        Cause::LogNodeWarning { node: log_node.info.node.clone(), warning: warning.to_owned() };
+    log_node.info.epoch.is_none().then_some(Finding {
+        severity: Severity::Unavailable,
+        cause,
+        remedy: None,
+    })
 }

@@ -32,7 +32,12 @@ pub(super) struct Nodes<'a> {
 impl Nodes<'_> {
     pub fn datacenters(&self) -> BTreeSet<Name> {
         let views = self.views.iter().map(|(datacenter, _)| datacenter);
-        self.voters.iter().chain(views).chain(&self.api).map(|datacenter| (*datacenter).clone()).collect()
+        self.voters
+            .iter()
+            .chain(views)
+            .chain(&self.api)
+            .map(|datacenter| (*datacenter).clone())
+            .collect()
     }
 
     /// Whether the voters outside a datacenter are a quorum.
@@ -46,7 +51,8 @@ impl Nodes<'_> {
         Served::are_everything(outside.flat_map(|(_, serves)| *serves))
     }
 
-    /// Returns the losses of those of these datacenters without which something is missing, even if it is missing already.
+    /// Returns the losses of those of these datacenters without which something is missing, even if
+    /// it is missing already.
     pub fn losses(&self, datacenters: &BTreeSet<Name>) -> Vec<Loss> {
         let loss = |datacenter: &Name| Loss {
             datacenter: datacenter.clone(),
@@ -80,7 +86,8 @@ impl Loss {
     }
 }
 
-/// Adds the finding about datacenters that the cluster could not lose even if all its nodes worked, if there are any.
+/// Adds the finding about datacenters that the cluster could not lose even if all its nodes worked,
+/// if there are any.
 pub(super) fn add_finding(findings: &mut Vec<Finding>, losses: Vec<Loss>, log: &Log<'_>) {
     if losses.is_empty() {
         return;
@@ -96,12 +103,17 @@ pub(super) fn add_finding(findings: &mut Vec<Finding>, losses: Vec<Loss>, log: &
             _ => true,
         });
     }
-    findings.push(Finding::degraded(Cause::SinglePointOfFailure { losses, voters: log.voter_names() }, remedy));
+    findings.push(Finding::degraded(
+        Cause::SinglePointOfFailure { losses, voters: log.voter_names() },
+        remedy,
+    ));
 }
 
 /// Removes the findings and remedies that only ask for a second replica of a single node.
 pub(super) fn accept_single_node(findings: &mut Vec<Finding>, node: &Name) {
-    findings.retain(|finding| !matches!(&finding.cause, Cause::MissingReplica(gap) if !gap.is_unavailable()));
+    findings.retain(
+        |finding| !matches!(&finding.cause, Cause::MissingReplica(gap) if !gap.is_unavailable()),
+    );
     for finding in findings {
         if let Some(Remedy::Replicas(coverage::Remedy::Add(_))) = finding.remedy {
             finding.remedy = Some(Remedy::AwaitNode(node.clone()));

@@ -31,10 +31,11 @@ enum Command {
         #[arg(key)]
         committed: Option<u64>,
     },
-    /// Makes a log node the leader that all responding nodes know; without a name, there is no leader.
+    /// Makes a log node the leader that all responding nodes know; without a name, there is no
+    /// leader.
     Leader(Option<String>),
-    /// Adds a view node, or replaces it: `view c va 2/2 down`. `planned` is its partition in the topology, if that differs;
-    /// `planned=none` if the topology does not have the node.
+    /// Adds a view node, or replaces it: `view c va 2/2 down`. `planned` is its partition in the
+    /// topology, if that differs; `planned=none` if the topology does not have the node.
     View {
         node: String,
         datacenter: String,
@@ -55,11 +56,13 @@ enum Command {
     AllRoles,
     /// The leader lists these log nodes as learners.
     Learners(Vec<String>),
-    /// The leader does not list these log nodes, which list themselves as voters of an earlier epoch.
+    /// The leader does not list these log nodes, which list themselves as voters of an earlier
+    /// epoch.
     Superseded(Vec<String>),
     /// These log nodes respond under another Raft id than the leader lists.
     Wiped(Vec<String>),
-    /// These log nodes stop after they have answered the status of the api node, and before its checks.
+    /// These log nodes stop after they have answered the status of the api node, and before its
+    /// checks.
     Stopping(Vec<String>),
     /// These voters and views lack one entry, and do not advance.
     Stalled(Vec<String>),
@@ -77,7 +80,8 @@ enum Command {
     Drain(String),
     /// The certificate of a node expires in some days, and was not renewed.
     Expire { node: String, days: u64 },
-    /// A query is quarantined after crashes of these nodes. Without a text, the caller is no administrator.
+    /// A query is quarantined after crashes of these nodes. Without a text, the caller is no
+    /// administrator.
     Quarantine {
         first: String,
         second: String,
@@ -147,7 +151,8 @@ fn names(nodes: &[String]) -> Vec<Name> {
 
 impl Cluster {
     fn new() -> Cluster {
-        let mut topology = Topology::parse(include_str!("../../../../topology.toml"), "topology.toml").unwrap();
+        let mut topology =
+            Topology::parse(include_str!("../../../../topology.toml"), "topology.toml").unwrap();
         let like = topology.nodes_with(Role::View).next().unwrap().clone();
         topology.nodes.clear();
         Cluster {
@@ -178,13 +183,14 @@ impl Cluster {
 
     fn log_info(&self, i: usize) -> LogInfoReply {
         let (node, _, _, committed) = &self.log[i];
-        let member = |(i, (node, datacenter, _, _)): (usize, &(Name, Name, Reachable, u64))| Member {
-            node: node.clone(),
-            datacenter: datacenter.clone(),
-            raft_id: i as u64,
-            voter: !self.learners.contains(node),
-            matched: None,
-        };
+        let member =
+            |(i, (node, datacenter, _, _)): (usize, &(Name, Name, Reachable, u64))| Member {
+                node: node.clone(),
+                datacenter: datacenter.clone(),
+                raft_id: i as u64,
+                voter: !self.learners.contains(node),
+                matched: None,
+            };
         let is_superseded = self.superseded.contains(node);
         let is_listed = |member: &Member| is_superseded || !self.superseded.contains(&member.node);
         LogInfoReply {
@@ -221,8 +227,11 @@ impl Cluster {
     /// Each datacenter has an api node, which is down if all its other nodes are.
     fn checks(&self, log: Vec<LogStatusReply>) -> ApiHealthReply {
         let mut is_up = std::collections::BTreeMap::from([(name("va"), true)]);
-        let log_nodes = self.log.iter().map(|(_, datacenter, state, _)| (datacenter, *state == Reachable::Up));
-        for (datacenter, responds) in log_nodes.chain(self.views.iter().map(|(_, dc, view)| (dc, view.is_some()))) {
+        let log_nodes =
+            self.log.iter().map(|(_, datacenter, state, _)| (datacenter, *state == Reachable::Up));
+        for (datacenter, responds) in
+            log_nodes.chain(self.views.iter().map(|(_, dc, view)| (dc, view.is_some())))
+        {
             *is_up.entry(datacenter.clone()).or_default() |= responds;
         }
         is_up.retain(|datacenter, _| self.removed.as_ref() != Some(datacenter));
@@ -239,7 +248,11 @@ impl Cluster {
             api: api.collect(),
             members: stalled.clone().collect(),
             views: stalled.chain(ahead).collect(),
-            problems: self.cannot_apply.iter().map(|node| (node.clone(), problem.clone())).collect(),
+            problems: self
+                .cannot_apply
+                .iter()
+                .map(|node| (node.clone(), problem.clone()))
+                .collect(),
         }
     }
 
@@ -250,7 +263,8 @@ impl Cluster {
             datacenter: datacenter.clone(),
             status: if *state == Reachable::Up { Ok(self.log_info(i)) } else { Err(timed_out()) },
         });
-        let (emptied, views): (Vec<_>, Vec<_>) = self.views.iter().partition(|(node, ..)| self.emptied.contains(node));
+        let (emptied, views): (Vec<_>, Vec<_>) =
+            self.views.iter().partition(|(node, ..)| self.emptied.contains(node));
         let known = emptied.into_iter().map(|(node, datacenter, _)| NodeStatus {
             node: node.clone(),
             datacenter: datacenter.clone(),
@@ -306,10 +320,14 @@ impl Cluster {
             }
             return Ok(out);
         }
-        let severity = health.severity().map_or("healthy".to_owned(), |severity| severity.to_string());
-        let replicated = if health.is_fully_replicated { "fully replicated" } else { "not fully replicated" };
-        let expendable =
-            health.datacenters.iter().filter(|name| health.survives_loss_of(name) && !health.is_down(name));
+        let severity =
+            health.severity().map_or("healthy".to_owned(), |severity| severity.to_string());
+        let replicated =
+            if health.is_fully_replicated { "fully replicated" } else { "not fully replicated" };
+        let expendable = health
+            .datacenters
+            .iter()
+            .filter(|name| health.survives_loss_of(name) && !health.is_down(name));
         let expendable: Vec<&str> = expendable.map(Name::as_str).collect();
         writeln!(out, "{severity}, {replicated}, may lose [{}]", expendable.join(" "))?;
         for finding in &health.findings {
@@ -322,7 +340,11 @@ impl Cluster {
 impl goldenscript::Runner for Cluster {
     type Command = Command;
 
-    fn run(&mut self, command: &Command, _: &goldenscript::Context) -> Result<String, Box<dyn Error>> {
+    fn run(
+        &mut self,
+        command: &Command,
+        _: &goldenscript::Context,
+    ) -> Result<String, Box<dyn Error>> {
         match command {
             Command::Log { node, datacenter, state, committed } => {
                 let node = (name(node), name(datacenter), *state, committed.unwrap_or(END));
@@ -337,15 +359,22 @@ impl goldenscript::Runner for Cluster {
                 self.topology.nodes.retain(|known| known.name != node);
                 if planned.as_deref() != Some("none") {
                     let serves = serves(planned.as_ref().unwrap_or(partitions), None)?;
-                    let view = Node { name: node.clone(), datacenter: datacenter.clone(), serves, ..self.like.clone() };
+                    let view = Node {
+                        name: node.clone(),
+                        datacenter: datacenter.clone(),
+                        serves,
+                        ..self.like.clone()
+                    };
                     self.topology.nodes.push(view);
                 }
                 let held = serves(partitions, None)?;
                 let status = state.0.map(|state| {
                     let mut status = status(state, held);
                     let applied = LogIndex(applied.unwrap_or(END));
-                    (status.applied, status.durable, status.checkpoint) = (applied, applied, applied);
-                    (status.committed, status.window) = (committed.map_or(applied, LogIndex), WINDOW);
+                    (status.applied, status.durable, status.checkpoint) =
+                        (applied, applied, applied);
+                    (status.committed, status.window) =
+                        (committed.map_or(applied, LogIndex), WINDOW);
                     status
                 });
                 self.views.retain(|known| known.0 != node);
@@ -353,7 +382,9 @@ impl goldenscript::Runner for Cluster {
                 self.views.sort_by(|a, b| a.0.cmp(&b.0));
             }
             Command::Emptied(nodes) => self.emptied = names(nodes),
-            Command::AllRoles => self.topology.nodes.iter_mut().for_each(|node| node.roles = Role::ALL.into()),
+            Command::AllRoles => {
+                self.topology.nodes.iter_mut().for_each(|node| node.roles = Role::ALL.into())
+            }
             Command::Learners(nodes) => self.learners = names(nodes),
             Command::Superseded(nodes) => self.superseded = names(nodes),
             Command::Wiped(nodes) => self.wiped = names(nodes),
@@ -365,10 +396,16 @@ impl goldenscript::Runner for Cluster {
             Command::Full(node) => self.full.push(name(node)),
             Command::Warn { node, warning } => self.warnings.push((name(node), warning.clone())),
             Command::Drain(datacenter) => self.drained.push(name(datacenter)),
-            Command::Expire { node, days } => self.expiring.push(Expiring { node: name(node), days: *days }),
+            Command::Expire { node, days } => {
+                self.expiring.push(Expiring { node: name(node), days: *days })
+            }
             Command::Quarantine { first, second, text } => {
-                let incident =
-                    |node: &String| Incident { id: 1, node: name(node), at: Duration::from_secs(7), is_hang: false };
+                let incident = |node: &String| Incident {
+                    id: 1,
+                    node: name(node),
+                    at: Duration::from_secs(7),
+                    is_hang: false,
+                };
                 self.quarantined = vec![Suspect {
                     query: QueryText { fingerprint: 0xbad, beginning: text.clone() },
                     incidents: vec![incident(first), incident(second)],
@@ -380,7 +417,9 @@ impl goldenscript::Runner for Cluster {
                 self.topology.remove_datacenter(&name(datacenter));
                 self.removed = Some(name(datacenter));
             }
-            Command::BackupsFail(why) => self.backups_error = Some(std::io::Error::other(why.clone())),
+            Command::BackupsFail(why) => {
+                self.backups_error = Some(std::io::Error::other(why.clone()))
+            }
             Command::LogGib(gib) => self.log_gib = *gib,
             Command::Health => return self.findings(false),
             Command::Json => return self.findings(true),

@@ -37,20 +37,28 @@ impl Nodes {
     /// Asks every view node that DNS names for its views.
     pub async fn survey(&self) -> Vec<NodeReport> {
         let deadline = self.env.now() + NODE_TIMEOUT;
-        let asked = self.directory.nodes_everywhere(Role::View).into_iter().map(|address| async move {
-            let views = self.ask(&address, ViewInstances { watch: false }, deadline).await;
-            let NodeAddress { node, datacenter, .. } = address;
-            let topology = self.directory.topology();
-            let is_in_read_region = topology.is_some_and(|topology| topology.get().read_regions.contains(&datacenter));
-            NodeReport { node, datacenter, is_in_read_region, views: views.map_err(|e| e.to_string()) }
-        });
+        let asked =
+            self.directory.nodes_everywhere(Role::View).into_iter().map(|address| async move {
+                let views = self.ask(&address, ViewInstances { watch: false }, deadline).await;
+                let NodeAddress { node, datacenter, .. } = address;
+                let topology = self.directory.topology();
+                let is_in_read_region = topology
+                    .is_some_and(|topology| topology.get().read_regions.contains(&datacenter));
+                NodeReport {
+                    node,
+                    datacenter,
+                    is_in_read_region,
+                    views: views.map_err(|e| e.to_string()),
+                }
+            });
         let mut reports = join_all(asked).await;
         reports.sort_by(|a, b| (&a.datacenter, &a.node).cmp(&(&b.datacenter, &b.node)));
         reports
     }
 
-    /// Repeats the next step until all nodes hold what the plan says. Calls `report` whenever the progress changes. Fails with
-    /// [`Code::Deadline`] if nothing changes for `stall_timeout`, and with [`Code::Conflict`] if another repartitioning is running.
+    /// Repeats the next step until all nodes hold what the plan says. Calls `report` whenever the
+    /// progress changes. Fails with [`Code::Deadline`] if nothing changes for `stall_timeout`, and
+    /// with [`Code::Conflict`] if another repartitioning is running.
     pub async fn carry_out(
         &self,
         layout: Layout,
@@ -66,8 +74,8 @@ impl Nodes {
             let nodes = self.survey().await;
             if let Some(conflict) = conflicts.check(targets, &nodes) {
                 let message = format!(
-                    "stopped: another repartitioning is running: {conflict}. Decide on one number of partitions and run that \
-                     command again: it continues from the current state"
+                    "stopped: another repartitioning is running: {conflict}. Decide on one number \
+                     of partitions and run that command again: it continues from the current state"
                 );
                 return Err(CallError::never(Code::Conflict, message));
             }
@@ -78,7 +86,9 @@ impl Nodes {
                     return Ok(());
                 }
                 RepartitionStep::Wait => Vec::new(),
-                RepartitionStep::Hold(orders) => self.order(orders, |serves| ViewHold { serves }).await?,
+                RepartitionStep::Hold(orders) => {
+                    self.order(orders, |serves| ViewHold { serves }).await?
+                }
                 RepartitionStep::Drop(orders) if is_verified => {
                     self.order(orders, |serves| ViewDrop { serves }).await?
                 }
@@ -95,34 +105,42 @@ impl Nodes {
                 reported = Some(progress);
                 give_up = self.env.now() + stall_timeout;
             } else if self.env.now() >= give_up {
-                let waiting: Vec<String> = progress.waiting.iter().map(Waiting::to_string).collect();
+                let waiting: Vec<String> =
+                    progress.waiting.iter().map(Waiting::to_string).collect();
                 let (seconds, waiting) = (stall_timeout.as_secs(), waiting.join("; "));
-                let message = format!("no progress for {seconds} s ({waiting}): run the command again to continue");
+                let message = format!(
+                    "no progress for {seconds} s ({waiting}): run the command again to continue"
+                );
                 return Err(CallError::later(Code::Deadline, 1000, message));
             }
             self.env.sleep(INTERVAL).await;
         }
     }
 
-    /// Compares all views before the first old one is deleted: a new view may have copied undetected damage, and the old one may hold the
-    /// only intact data. Views that do not respond compare themselves when they serve.
+    /// Compares all views before the first old one is deleted: a new view may have copied
+    /// undetected damage, and the old one may hold the only intact data. Views that do not respond
+    /// compare themselves when they serve.
     async fn verify(&self, targets: &[WantedRanges]) -> Result<(), CallError> {
-        let Some(near) = targets.first().map(|target| target.datacenter.clone()) else { return Ok(()) };
+        let Some(near) = targets.first().map(|target| target.datacenter.clone()) else {
+            return Ok(());
+        };
         let views = RemoteViews::start(&self.env, self.peers.clone(), self.directory.clone(), near);
         let report = verify(&self.env, &views, false, self.env.now() + VERIFY_TIMEOUT).await;
         match report.findings.first() {
             None => Ok(()),
             Some(finding) => {
                 let message = format!(
-                    "no view was deleted, because the views differ: {finding}. Run `beam verify --scan`: damaged views rebuild \
-                     themselves. Then run this command again: it continues from the current state"
+                    "no view was deleted, because the views differ: {finding}. Run `beam verify \
+                     --scan`: damaged views rebuild themselves. Then run this command again: it \
+                     continues from the current state"
                 );
                 Err(CallError::later(Code::Storage, 60_000, message))
             }
         }
     }
 
-    /// Sends orders to all nodes at once. Returns those that were refused for now: they are repeated.
+    /// Sends orders to all nodes at once. Returns those that were refused for now: they are
+    /// repeated.
     async fn order<C: Call<Reply = ViewInstancesReply>>(
         &self,
         orders: Vec<(Name, Vec<Served>)>,
@@ -146,14 +164,26 @@ impl Nodes {
                 Err(error) if error.is_retryable() => {
                     refused.push(Waiting::OrderRefused { node, error: error.to_string() });
                 }
-                Err(error) => return Err(CallError { message: format!("{node}: {}", error.message), ..error }),
+                Err(error) => {
+                    return Err(CallError {
+                        message: format!("{node}: {}", error.message),
+                        ..error
+                    });
+                }
             }
         }
         Ok(refused)
     }
 
-    async fn ask<C: Call>(&self, address: &NodeAddress, call: C, deadline: Instant) -> Result<C::Reply, CallError> {
-        let asking = async { self.peers.peer(&address.target(), Lane::Calls).await?.ask(&call, deadline).await };
+    async fn ask<C: Call>(
+        &self,
+        address: &NodeAddress,
+        call: C,
+        deadline: Instant,
+    ) -> Result<C::Reply, CallError> {
+        let asking = async {
+            self.peers.peer(&address.target(), Lane::Calls).await?.ask(&call, deadline).await
+        };
         let timed_out = |_| {
             let message = format!("it did not respond within {} s", NODE_TIMEOUT.as_secs());
             CallError::elsewhere(Code::Unavailable, message)

@@ -1,6 +1,7 @@
 //! Which node should hold which partitions. Pure: reports in, a plan out.
 //!
-//! A plan depends only on what the nodes report now: views of the new layout that an earlier attempt has made stay where they are.
+//! A plan depends only on what the nodes report now: views of the new layout that an earlier
+//! attempt has made stay where they are.
 
 use super::report::{NodeReport, missing_replicas, sorted};
 use beam_wire::message::view::{Instance, Served, ViewState};
@@ -45,9 +46,11 @@ pub struct WantedRanges {
     pub serves: Vec<Served>,
     /// One of its views holds exactly this already.
     pub is_held: bool,
-    /// The node's views when this was planned. If others come or go later, another repartitioning is running.
+    /// The node's views when this was planned. If others come or go later, another repartitioning
+    /// is running.
     pub views: Vec<Instance>,
-    /// An estimate of the disk space that the new view takes beside the old one; none if no view reports its size.
+    /// An estimate of the disk space that the new view takes beside the old one; none if no view
+    /// reports its size.
     pub needs_bytes: Option<u64>,
     /// Free space on its disk, if known.
     pub free_bytes: Option<u64>,
@@ -68,8 +71,8 @@ pub enum Warning {
 /// Why a plan is unsafe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Refused {
-    /// A range lacks a replica because a node is down. The node may come back with it, and restoring the replica is more urgent than a new
-    /// layout.
+    /// A range lacks a replica because a node is down. The node may come back with it, and
+    /// restoring the replica is more urgent than a new layout.
     MissingReplica {
         /// The datacenter.
         datacenter: Name,
@@ -123,7 +126,8 @@ pub fn plan(layout: Layout, reports: &[NodeReport]) -> Plan {
     }
     for node in reports {
         if let Err(error) = &node.views {
-            plan.warnings.push(Warning::NodeExcluded { node: node.node.clone(), error: error.clone() });
+            plan.warnings
+                .push(Warning::NodeExcluded { node: node.node.clone(), error: error.clone() });
         }
     }
     // Nodes that hold different spaces are planned apart.
@@ -136,9 +140,14 @@ pub fn plan(layout: Layout, reports: &[NodeReport]) -> Plan {
         return plan;
     }
     for ((datacenter, spaces), nodes) in groups {
-        let replicas = if nodes[0].is_in_read_region { replicas.min(nodes.len() as u32) } else { replicas };
+        let replicas =
+            if nodes[0].is_in_read_region { replicas.min(nodes.len() as u32) } else { replicas };
         if nodes.len() < replicas as usize {
-            let too_few = || Impossible::TooFewNodes { datacenter: datacenter.clone(), nodes: nodes.len(), replicas };
+            let too_few = || Impossible::TooFewNodes {
+                datacenter: datacenter.clone(),
+                nodes: nodes.len(),
+                replicas,
+            };
             plan.impossible.get_or_insert_with(too_few);
             continue;
         }
@@ -146,9 +155,11 @@ pub fn plan(layout: Layout, reports: &[NodeReport]) -> Plan {
         for (node, partitions) in nodes.iter().zip(assign(Layout { replicas, ..layout }, &nodes)) {
             let serves = ranges_of(&spaces, &partitions, layout.partitions);
             let reply = node.views.as_ref().expect("only nodes that respond are in groups");
-            let is_held =
-                node.statuses().any(|view| view.state != ViewState::Draining && sorted(&view.serves) == serves);
-            let needs_bytes = density.map(|per_point| (per_point * points_in(&serves) as f64) as u64);
+            let is_held = node
+                .statuses()
+                .any(|view| view.state != ViewState::Draining && sorted(&view.serves) == serves);
+            let needs_bytes =
+                density.map(|per_point| (per_point * points_in(&serves) as f64) as u64);
             plan.targets.push(WantedRanges {
                 node: node.node.clone(),
                 datacenter: datacenter.clone(),
@@ -162,8 +173,8 @@ pub fn plan(layout: Layout, reports: &[NodeReport]) -> Plan {
         }
     }
     plan.targets.sort_by(|a, b| (&a.datacenter, &a.node).cmp(&(&b.datacenter, &b.node)));
-    plan.nothing_to_do =
-        plan.targets.iter().all(|target| target.is_held) && old_views(&plan.targets, reports).is_empty();
+    plan.nothing_to_do = plan.targets.iter().all(|target| target.is_held)
+        && old_views(&plan.targets, reports).is_empty();
     plan.refused = refusal(layout, &plan, reports);
     plan
 }
@@ -171,10 +182,14 @@ pub fn plan(layout: Layout, reports: &[NodeReport]) -> Plan {
 /// Why the plan should not be carried out, though it can be.
 fn refusal(layout: Layout, plan: &Plan, reports: &[NodeReport]) -> Option<Refused> {
     let least = layout.replicas.min(2) as usize;
-    // If all nodes of a datacenter respond, the plan itself restores what a replaced or wiped node lacks.
-    let down = |datacenter: &Name| reports.iter().find(|node| node.views.is_err() && node.datacenter == *datacenter);
+    // If all nodes of a datacenter respond, the plan itself restores what a replaced or wiped node
+    // lacks.
+    let down = |datacenter: &Name| {
+        reports.iter().find(|node| node.views.is_err() && node.datacenter == *datacenter)
+    };
     let missing = missing_replicas(reports, least, &|_, _| true);
-    let with_node_down = missing.into_iter().find_map(|missing| Some((down(&missing.0)?.node.clone(), missing)));
+    let with_node_down =
+        missing.into_iter().find_map(|missing| Some((down(&missing.0)?.node.clone(), missing)));
     if let Some((down, (datacenter, range))) = with_node_down {
         let (space, serving, range) = (range.space, range.serving.len(), range.range);
         return Some(Refused::MissingReplica { datacenter, space, range, serving, down });
@@ -201,18 +216,21 @@ pub(super) fn old_views<'a>(
     found
 }
 
-/// The partitions of each node, in the order of the nodes: each partition has as many replicas as asked for, and each node at least one
-/// partition. Existing views of the layout stay; other partitions go to the node that has most of their data.
+/// The partitions of each node, in the order of the nodes: each partition has as many replicas as
+/// asked for, and each node at least one partition. Existing views of the layout stay; other
+/// partitions go to the node that has most of their data.
 fn assign(layout: Layout, nodes: &[&NodeReport]) -> Vec<BTreeSet<u32>> {
     let (partitions, replicas) = (layout.partitions.count(), layout.replicas);
     let ranges = layout.partitions.ranges();
-    let mut assigned: Vec<BTreeSet<u32>> = nodes.iter().map(|node| held_partitions(node, layout.partitions)).collect();
+    let mut assigned: Vec<BTreeSet<u32>> =
+        nodes.iter().map(|node| held_partitions(node, layout.partitions)).collect();
     let was_kept: Vec<bool> = assigned.iter().map(|assigned| !assigned.is_empty()).collect();
     let load_max = (partitions as usize * replicas as usize).div_ceil(nodes.len());
     let held: Vec<Vec<Range>> = nodes.iter().map(|node| node.ranges()).collect();
     let overlap = |node: usize, partition: u32| -> u128 {
-        let common_with =
-            |range: &Range| held[node].iter().filter_map(|held| held.intersect(range)).map(points).sum::<u128>();
+        let common_with = |range: &Range| {
+            held[node].iter().filter_map(|held| held.intersect(range)).map(points).sum::<u128>()
+        };
         let common: u128 = ranges[partition as usize].iter().map(common_with).sum();
         // Equal partitions differ by a point or two.
         (common + OVERLAP_UNIT / 2) / OVERLAP_UNIT
@@ -223,7 +241,13 @@ fn assign(layout: Layout, nodes: &[&NodeReport]) -> Vec<BTreeSet<u32>> {
             let free = (0..nodes.len()).filter(|node| !assigned[*node].contains(&partition));
             let rank = |node: &usize| {
                 let load = assigned[*node].len();
-                (load >= load_max, was_kept[*node], Reverse(overlap(*node, partition)), load, &nodes[*node].node)
+                (
+                    load >= load_max,
+                    was_kept[*node],
+                    Reverse(overlap(*node, partition)),
+                    load,
+                    &nodes[*node].node,
+                )
             };
             let best = free.min_by_key(rank).expect("there are at least as many nodes as replicas");
             assigned[best].insert(partition);
@@ -231,7 +255,9 @@ fn assign(layout: Layout, nodes: &[&NodeReport]) -> Vec<BTreeSet<u32>> {
     }
     for node in 0..nodes.len() {
         if assigned[node].is_empty() {
-            let holders = |partition: &u32| assigned.iter().filter(|assigned| assigned.contains(partition)).count();
+            let holders = |partition: &u32| {
+                assigned.iter().filter(|assigned| assigned.contains(partition)).count()
+            };
             let fewest = |partition: &u32| (holders(partition), Reverse(overlap(node, *partition)));
             let partition = (0..partitions).min_by_key(fewest).expect("there is a partition");
             assigned[node].insert(partition);
@@ -251,17 +277,27 @@ fn held_partitions(node: &NodeReport, partitions: Partitioning) -> BTreeSet<u32>
     staying.filter_map(|view| of_layout(&view.serves)).max_by_key(BTreeSet::len).unwrap_or_default()
 }
 
-/// The partitions that have exactly the ranges of a view, in whichever spaces; none if there are no such partitions.
-pub(super) fn partitions_of(serves: &[Served], partitioning: Partitioning) -> Option<BTreeSet<u32>> {
+/// The partitions that have exactly the ranges of a view, in whichever spaces; none if there are no
+/// such partitions.
+pub(super) fn partitions_of(
+    serves: &[Served],
+    partitioning: Partitioning,
+) -> Option<BTreeSet<u32>> {
     let ranges = BTreeSet::from_iter(serves.iter().map(|served| served.range));
     partitioning.partitions_with(&Vec::from_iter(ranges)).map(BTreeSet::from_iter)
 }
 
 /// Some partitions as ranges of each space.
-pub(super) fn ranges_of(spaces: &[Space], partitions: &BTreeSet<u32>, partitioning: Partitioning) -> Vec<Served> {
+pub(super) fn ranges_of(
+    spaces: &[Space],
+    partitions: &BTreeSet<u32>,
+    partitioning: Partitioning,
+) -> Vec<Served> {
     let all = partitioning.ranges();
     let ranges = partitions.iter().flat_map(|partition| &all[*partition as usize]);
-    sorted(&Vec::from_iter(ranges.flat_map(|range| spaces.iter().map(|space| Served { space: *space, range: *range }))))
+    sorted(&Vec::from_iter(
+        ranges.flat_map(|range| spaces.iter().map(|space| Served { space: *space, range: *range })),
+    ))
 }
 
 fn points(range: Range) -> u128 {
@@ -276,7 +312,8 @@ fn points_in(serves: &[Served]) -> u128 {
 fn density(nodes: &[&NodeReport]) -> Option<f64> {
     let views = nodes.iter().flat_map(|node| node.views.iter()).flat_map(|reply| &reply.instances);
     let serving = views.filter(|view| view.status.state == ViewState::Serving);
-    let sizes = serving.filter_map(|view| Some((view.disk_bytes? as f64, points_in(&view.status.serves) as f64)));
+    let sizes = serving
+        .filter_map(|view| Some((view.disk_bytes? as f64, points_in(&view.status.serves) as f64)));
     let (bytes, points) = sizes.fold((0.0, 0.0), |sum, size| (sum.0 + size.0, sum.1 + size.1));
     (points > 0.0).then(|| bytes / points)
 }

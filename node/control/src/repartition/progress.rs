@@ -90,9 +90,14 @@ pub enum Waiting {
     },
 }
 
-/// The next step, and how far the change is. First every new view must serve; only then old ones go, one node of each datacenter at a
-/// time, and none whose range would have fewer replicas than asked for.
-pub fn next(layout: Layout, targets: &[WantedRanges], reports: &[NodeReport]) -> (RepartitionStep, Progress) {
+/// The next step, and how far the change is. First every new view must serve; only then old ones
+/// go, one node of each datacenter at a time, and none whose range would have fewer replicas than
+/// asked for.
+pub fn next(
+    layout: Layout,
+    targets: &[WantedRanges],
+    reports: &[NodeReport],
+) -> (RepartitionStep, Progress) {
     let mut progress = Progress { wanted: targets.len(), ..Progress::default() };
     let newest = Newest::of(reports.iter().flat_map(NodeReport::statuses));
     let mut holds = Vec::new();
@@ -109,7 +114,9 @@ pub fn next(layout: Layout, targets: &[WantedRanges], reports: &[NodeReport]) ->
                 continue;
             }
         };
-        let Some(view) = reply.instances.iter().find(|view| sorted(&view.status.serves) == target.serves) else {
+        let Some(view) =
+            reply.instances.iter().find(|view| sorted(&view.status.serves) == target.serves)
+        else {
             holds.push((node(), target.serves.clone()));
             progress.waiting.push(Waiting::Ordered(node()));
             continue;
@@ -117,7 +124,9 @@ pub fn next(layout: Layout, targets: &[WantedRanges], reports: &[NodeReport]) ->
         let entries = newest.lag(&view.status);
         match (view.status.state, view.copied) {
             (ViewState::Serving, _) if entries <= LAG_MAX => progress.serving += 1,
-            (ViewState::Booting, Some(records)) => progress.waiting.push(Waiting::Copying { node: node(), records }),
+            (ViewState::Booting, Some(records)) => {
+                progress.waiting.push(Waiting::Copying { node: node(), records })
+            }
             (ViewState::Draining, _) => progress.waiting.push(Waiting::Stopping(node())),
             _ => progress.waiting.push(Waiting::Lagging { node: node(), entries }),
         }

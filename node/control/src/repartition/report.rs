@@ -21,7 +21,9 @@ pub struct NodeReport {
 impl NodeReport {
     /// Whether it is a spare that responds, and has not taken over.
     pub fn is_free_spare(&self) -> bool {
-        self.views.as_ref().is_ok_and(|reply| reply.instances.is_empty() && reply.topology.is_empty())
+        self.views
+            .as_ref()
+            .is_ok_and(|reply| reply.instances.is_empty() && reply.topology.is_empty())
     }
 
     /// The status of each of its views; none if it does not respond.
@@ -38,7 +40,10 @@ impl NodeReport {
     pub(super) fn ranges(&self) -> Vec<Range> {
         let Some(first) = self.spaces().first().copied() else { return Vec::new() };
         let able = self.statuses().filter(|view| view.state != ViewState::Booting);
-        able.flat_map(|view| &view.serves).filter(|served| served.space == first).map(|served| served.range).collect()
+        able.flat_map(|view| &view.serves)
+            .filter(|served| served.space == first)
+            .map(|served| served.range)
+            .collect()
     }
 }
 
@@ -48,7 +53,8 @@ pub(super) fn sorted(serves: &[Served]) -> Vec<Served> {
     serves
 }
 
-/// The range with the fewest replicas in each datacenter, where these are fewer than `least`. Only views that `counts` accepts are counted.
+/// The range with the fewest replicas in each datacenter, where these are fewer than `least`. Only
+/// views that `counts` accepts are counted.
 pub(super) fn missing_replicas(
     reports: &[NodeReport],
     least: usize,
@@ -58,11 +64,14 @@ pub(super) fn missing_replicas(
         let view = |status| ViewReport { node: &node.node, datacenter: &node.datacenter, status };
         node.statuses().map(view)
     });
-    let counted: Vec<ViewReport<'_>> = views.filter(|view| counts(view.node, &view.status.serves)).collect();
+    let counted: Vec<ViewReport<'_>> =
+        views.filter(|view| counts(view.node, &view.status.serves)).collect();
     let datacenters: BTreeSet<&Name> = reports.iter().map(|node| &node.datacenter).collect();
     let fewest = |datacenter: &Name| {
-        let range = replicas(&counted, datacenter).into_iter().min_by_key(|range| range.serving.len())?;
-        let is_read_region = reports.iter().any(|node| node.datacenter == *datacenter && node.is_in_read_region);
+        let range =
+            replicas(&counted, datacenter).into_iter().min_by_key(|range| range.serving.len())?;
+        let is_read_region =
+            reports.iter().any(|node| node.datacenter == *datacenter && node.is_in_read_region);
         let least = if is_read_region { least.min(1) } else { least };
         (range.serving.len() < least).then(|| (datacenter.clone(), range))
     };

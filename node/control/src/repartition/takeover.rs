@@ -1,11 +1,13 @@
 //! When a spare takes over from a dead replica. Pure: reports in, ranges out.
 //!
-//! Each spare decides for itself, since it is in the datacenter of the replica and sees what that datacenter sees. All spares there apply
-//! the same rules to the same reports, so only the first free one by name acts. If two ever disagree, the datacenter gets a replica too
-//! many: nothing is deleted.
+//! Each spare decides for itself, since it is in the datacenter of the replica and sees what that
+//! datacenter sees. All spares there apply the same rules to the same reports, so only the first
+//! free one by name acts. If two ever disagree, the datacenter gets a replica too many: nothing is
+//! deleted.
 //!
-//! A replica is dead once it has not responded for `[view] spare_after`. That time counts only while the rest of the datacenter responds
-//! and is not drained: otherwise the silence says nothing about this node.
+//! A replica is dead once it has not responded for `[view] spare_after`. That time counts only
+//! while the rest of the datacenter responds and is not drained: otherwise the silence says nothing
+//! about this node.
 
 use super::report::{NodeReport, sorted};
 use crate::coverage::Newest;
@@ -40,12 +42,14 @@ pub struct LogState {
 #[derive(Default)]
 pub struct Watch {
     silent_since: BTreeMap<Name, Duration>,
-    /// What each held when it last responded. After a repartitioning or a takeover, the topology may say something else.
+    /// What each held when it last responded. After a repartitioning or a takeover, the topology
+    /// may say something else.
     held: BTreeMap<Name, Vec<Served>>,
 }
 
 impl Watch {
-    /// Notes the reports of all view nodes at the time `now`. Returns what the spare should take over now, if anything.
+    /// Notes the reports of all view nodes at the time `now`. Returns what the spare should take
+    /// over now, if anything.
     pub fn look(
         &mut self,
         now: Duration,
@@ -54,24 +58,32 @@ impl Watch {
         reports: &[NodeReport],
         log: LogState,
     ) -> Option<Takeover> {
-        let is_neighbour = |node: &&NodeReport| node.datacenter == spare.datacenter && node.node != spare.name;
+        let is_neighbour =
+            |node: &&NodeReport| node.datacenter == spare.datacenter && node.node != spare.name;
         let neighbours: Vec<&NodeReport> = reports.iter().filter(is_neighbour).collect();
-        let datacenter_responds = log.responds_here || neighbours.iter().any(|node| node.views.is_ok());
+        let datacenter_responds =
+            log.responds_here || neighbours.iter().any(|node| node.views.is_ok());
         self.note(now, &neighbours, datacenter_responds && log.is_in_service);
 
         let comes_first = |node: &&NodeReport| node.is_free_spare() && node.node < spare.name;
         let is_repartitioned = |node: &&NodeReport| node.statuses().count() > 1;
         let is_taking_over = |node: &&NodeReport| {
-            topology.is_spare(&node.node) && node.statuses().any(|view| view.state == ViewState::Booting)
+            topology.is_spare(&node.node)
+                && node.statuses().any(|view| view.state == ViewState::Booting)
         };
-        if neighbours.iter().any(|node| comes_first(node) || is_repartitioned(node) || is_taking_over(node)) {
+        if neighbours
+            .iter()
+            .any(|node| comes_first(node) || is_repartitioned(node) || is_taking_over(node))
+        {
             return None;
         }
         let patience = topology.view.spare_after.unwrap_or(SPARE_AFTER);
-        let is_dead = |node: &Name| self.silent_since.get(node).is_some_and(|since| now - *since >= patience);
+        let is_dead =
+            |node: &Name| self.silent_since.get(node).is_some_and(|since| now - *since >= patience);
         let (dead, alive): (Vec<&Name>, Vec<&Name>) =
             neighbours.iter().map(|node| &node.node).partition(|node| is_dead(node));
-        let holders: Vec<&[Served]> = alive.iter().map(|node| self.ranges_of(node, topology)).collect();
+        let holders: Vec<&[Served]> =
+            alive.iter().map(|node| self.ranges_of(node, topology)).collect();
         dead.into_iter().find_map(|node| {
             let serves = self.ranges_of(node, topology);
             // The topology says how many replicas are wanted, if it counts this one.
@@ -95,17 +107,29 @@ impl Watch {
     }
 
     fn ranges_of<'a>(&'a self, node: &Name, topology: &'a Topology) -> &'a [Served] {
-        self.held.get(node).or(topology.node(node).map(|node| &node.serves)).map_or(&[], Vec::as_slice)
+        self.held
+            .get(node)
+            .or(topology.node(node).map(|node| &node.serves))
+            .map_or(&[], Vec::as_slice)
     }
 }
 
-/// Whether the other nodes of its datacenter serve all that a node holds, as often as the topology plans, and follow the log closely.
-pub fn is_surplus(own: &Node, held: &[Served], topology: &Topology, reports: &[NodeReport]) -> bool {
+/// Whether the other nodes of its datacenter serve all that a node holds, as often as the topology
+/// plans, and follow the log closely.
+pub fn is_surplus(
+    own: &Node,
+    held: &[Served],
+    topology: &Topology,
+    reports: &[NodeReport],
+) -> bool {
     let stays = |report: &&NodeReport| {
-        report.datacenter == own.datacenter && report.node != own.name && !topology.is_spare(&report.node)
+        report.datacenter == own.datacenter
+            && report.node != own.name
+            && !topology.is_spare(&report.node)
     };
     let newest = Newest::of(reports.iter().flat_map(NodeReport::statuses));
-    let is_sound = |view: &&ViewStatusReply| view.state == ViewState::Serving && !newest.lags_far(view);
+    let is_sound =
+        |view: &&ViewStatusReply| view.state == ViewState::Serving && !newest.lags_far(view);
     let views = reports.iter().filter(stays).flat_map(NodeReport::statuses).filter(is_sound);
     let holders = Vec::from_iter(views.map(|view| &view.serves[..]));
     !lacks_replica(topology, &own.datacenter, held, &holders, 1)
@@ -135,14 +159,22 @@ mod tests {
 
     impl Scene {
         fn of(spare: &str) -> Scene {
-            let mut topology = Topology::parse(include_str!("../../../../topology.toml"), "topology.toml").unwrap();
+            let mut topology =
+                Topology::parse(include_str!("../../../../topology.toml"), "topology.toml")
+                    .unwrap();
             let like = topology.node(&name("view-va-1a")).unwrap().clone();
-            topology.nodes.extend(["s1", "s2"].map(|s| Node { name: name(s), serves: Vec::new(), ..like.clone() }));
+            topology.nodes.extend(["s1", "s2"].map(|s| Node {
+                name: name(s),
+                serves: Vec::new(),
+                ..like.clone()
+            }));
             let report = |node: &Node| NodeReport {
                 node: node.name.clone(),
                 datacenter: node.datacenter.clone(),
                 is_in_read_region: false,
-                views: Ok(reply((!node.is_spare()).then(|| (ViewState::Serving, node.serves.clone())))),
+                views: Ok(reply(
+                    (!node.is_spare()).then(|| (ViewState::Serving, node.serves.clone())),
+                )),
             };
             let reports = topology.nodes_with(beam_wire::Role::View).map(report).collect();
             let spare = topology.node(&name(spare)).unwrap().clone();
@@ -157,20 +189,34 @@ mod tests {
                 (state.parse::<State>().unwrap().0.unwrap(), serves(partition, None).unwrap())
             };
             let report = self.reports.iter_mut().find(|report| report.node == name(node)).unwrap();
-            report.views = if views == "down" { Err("down".into()) } else { Ok(reply(views.split(' ').map(view))) };
+            report.views = if views == "down" {
+                Err("down".into())
+            } else {
+                Ok(reply(views.split(' ').map(view)))
+            };
         }
 
         fn at(&mut self, seconds: u64) -> String {
             let Scene { topology, spare, reports, log, watch } = self;
             let takeover = watch.look(Duration::from_secs(seconds), spare, topology, reports, *log);
-            takeover.map_or("waits".into(), |Takeover { from, serves }| format!("{} of {from}", describe(&serves)))
+            takeover.map_or("waits".into(), |Takeover { from, serves }| {
+                format!("{} of {from}", describe(&serves))
+            })
         }
     }
 
     fn reply(views: impl IntoIterator<Item = (ViewState, Vec<Served>)>) -> ViewInstancesReply {
-        let instance =
-            |(state, serves)| Instance { number: 0, status: status(state, serves), copied: None, disk_bytes: None };
-        ViewInstancesReply { instances: views.into_iter().map(instance).collect(), topology: vec![], free_bytes: None }
+        let instance = |(state, serves)| Instance {
+            number: 0,
+            status: status(state, serves),
+            copied: None,
+            disk_bytes: None,
+        };
+        ViewInstancesReply {
+            instances: views.into_iter().map(instance).collect(),
+            topology: vec![],
+            free_bytes: None,
+        }
     }
 
     #[test]
@@ -182,7 +228,10 @@ mod tests {
         scene.set("view-va-2b", "2/3.serving");
         assert_eq!(scene.at(300), "waits", "it is back, and the other is in another datacenter");
         scene.set("view-va-2b", "down");
-        assert_eq!([scene.at(310), scene.at(609), scene.at(610)], ["waits", "waits", "2/3 of view-va-2b"]);
+        assert_eq!(
+            [scene.at(310), scene.at(609), scene.at(610)],
+            ["waits", "waits", "2/3 of view-va-2b"]
+        );
     }
 
     #[test]
@@ -213,9 +262,15 @@ mod tests {
         scene.set("view-va-2a", "2/2.serving");
         assert_eq!(scene.at(1320), "1/2 of view-va-1a");
 
-        ["view-va-1b", "view-va-2a", "view-va-2b", "s2"].into_iter().for_each(|node| scene.set(node, "down"));
+        ["view-va-1b", "view-va-2a", "view-va-2b", "s2"]
+            .into_iter()
+            .for_each(|node| scene.set(node, "down"));
         scene.log.responds_here = false;
-        assert_eq!([scene.at(2000), scene.at(3000)], ["waits", "waits"], "the spare may be the one that is cut off");
+        assert_eq!(
+            [scene.at(2000), scene.at(3000)],
+            ["waits", "waits"],
+            "the spare may be the one that is cut off"
+        );
     }
 
     #[test]
@@ -234,7 +289,11 @@ mod tests {
             is_surplus(&own, &own.serves, &scene.topology, &scene.reports)
         };
         assert_eq!(
-            [with("s1", "1/2.bootstrapping"), with("s1", "1/2.serving"), with("view-va-1b", "down")],
+            [
+                with("s1", "1/2.bootstrapping"),
+                with("s1", "1/2.serving"),
+                with("view-va-1b", "down")
+            ],
             [false, true, false]
         );
     }

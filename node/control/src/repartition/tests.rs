@@ -24,7 +24,12 @@ fn view(number: u64, serves: Vec<Served>, state: ViewState) -> Instance {
 
 fn node(node: &str, instances: Vec<Instance>) -> NodeReport {
     let reply = ViewInstancesReply { instances, topology: vec![], free_bytes: Some(10 << 30) };
-    NodeReport { node: name(node), datacenter: name("va"), is_in_read_region: false, views: Ok(reply) }
+    NodeReport {
+        node: name(node),
+        datacenter: name("va"),
+        is_in_read_region: false,
+        views: Ok(reply),
+    }
 }
 
 /// Nodes v10, v11 … with one of `n` partitions each, and `replicas` replicas of each partition.
@@ -40,7 +45,8 @@ fn into(partitions: u32) -> Layout {
     Layout { partitions: beam_wire::Partitioning::new(partitions, 0).unwrap(), replicas: 2 }
 }
 
-/// Views are written as `NUMBER@PARTITION`, followed by their state unless they serve: `0@1/2 1@2/5.draining`.
+/// Views are written as `NUMBER@PARTITION`, followed by their state unless they serve:
+/// `0@1/2 1@2/5.draining`.
 fn instance(word: &str, spaces: Option<&str>) -> Result<Instance, Box<dyn Error>> {
     let (number, held) = word.split_once('@').ok_or("a view is written as NUMBER@PARTITION")?;
     let (held, state) = match held.split_once('.') {
@@ -54,7 +60,8 @@ fn instance(word: &str, spaces: Option<&str>) -> Result<Instance, Box<dyn Error>
 
 #[derive(goldenscript::Command)]
 enum Command {
-    /// A datacenter va with nodes v10, v11 …, which hold one of `partitions` partitions each, with two replicas.
+    /// A datacenter va with nodes v10, v11 …, which hold one of `partitions` partitions each, with
+    /// two replicas.
     Nodes {
         partitions: u32,
         #[arg(key)]
@@ -102,7 +109,8 @@ enum Command {
     Conflict,
     /// Starts with a plan that wants partition 2/5 on v11, which holds these views.
     Want(Vec<String>),
-    /// The views of v11 at the next check; `down` if it does not respond. Shows whether another repartitioning is noticed.
+    /// The views of v11 at the next check; `down` if it does not respond. Shows whether another
+    /// repartitioning is noticed.
     Look(Vec<String>),
 }
 
@@ -117,20 +125,27 @@ struct Story {
 impl goldenscript::Runner for Story {
     type Command = Command;
 
-    fn run(&mut self, command: &Command, _: &goldenscript::Context) -> Result<String, Box<dyn Error>> {
+    fn run(
+        &mut self,
+        command: &Command,
+        _: &goldenscript::Context,
+    ) -> Result<String, Box<dyn Error>> {
         match command {
             Command::Nodes { partitions, replicas, datacenter: None } => {
                 self.nodes = nodes(*partitions, replicas.unwrap_or(2));
             }
             Command::Nodes { partitions, replicas, datacenter: Some(datacenter) } => {
-                self.nodes.extend(nodes(*partitions, replicas.unwrap_or(2)).into_iter().map(|node| NodeReport {
-                    node: name(&format!("{}-{datacenter}", node.node)),
-                    datacenter: name(datacenter),
-                    ..node
-                }));
+                self.nodes.extend(nodes(*partitions, replicas.unwrap_or(2)).into_iter().map(
+                    |node| NodeReport {
+                        node: name(&format!("{}-{datacenter}", node.node)),
+                        datacenter: name(datacenter),
+                        ..node
+                    },
+                ));
             }
             Command::Node { node: named, views, spaces, free_mib } => {
-                let views: Result<Vec<Instance>, _> = views.iter().map(|v| instance(v, spaces.as_deref())).collect();
+                let views: Result<Vec<Instance>, _> =
+                    views.iter().map(|v| instance(v, spaces.as_deref())).collect();
                 let mut new = node(named, views?);
                 if let (Ok(reply), Some(mib)) = (&mut new.views, free_mib) {
                     reply.free_bytes = Some(mib << 20);
@@ -141,13 +156,27 @@ impl goldenscript::Runner for Story {
                 }
             }
             Command::Down(nodes) => {
-                for node in self.nodes.iter_mut().filter(|node| nodes.iter().any(|n| node.node.as_str() == n)) {
+                for node in self
+                    .nodes
+                    .iter_mut()
+                    .filter(|node| nodes.iter().any(|n| node.node.as_str() == n))
+                {
                     node.views = Err("timed out".into());
                 }
             }
             Command::Report { node, state, copied, applied, committed } => {
-                let node = self.nodes.iter_mut().find(|known| known.node.as_str() == node).ok_or("no such node")?;
-                let view = node.views.as_mut().map_err(|error| error.clone())?.instances.last_mut().ok_or("no view")?;
+                let node = self
+                    .nodes
+                    .iter_mut()
+                    .find(|known| known.node.as_str() == node)
+                    .ok_or("no such node")?;
+                let view = node
+                    .views
+                    .as_mut()
+                    .map_err(|error| error.clone())?
+                    .instances
+                    .last_mut()
+                    .ok_or("no view")?;
                 view.copied = *copied;
                 view.status.state = state.and_then(|state| state.0).unwrap_or(view.status.state);
                 view.status.applied = applied.map_or(view.status.applied, LogIndex);
@@ -167,7 +196,9 @@ impl goldenscript::Runner for Story {
             Command::Next => {
                 let (step, progress) = self.next()?;
                 let orders = |orders: &[(Name, Vec<Served>)]| {
-                    let order = |(node, serves): &(Name, Vec<Served>)| format!("{node} {}", describe(serves));
+                    let order = |(node, serves): &(Name, Vec<Served>)| {
+                        format!("{node} {}", describe(serves))
+                    };
                     orders.iter().map(order).collect::<Vec<_>>().join("; ")
                 };
                 let step = match &step {
@@ -189,11 +220,16 @@ impl goldenscript::Runner for Story {
                 RepartitionStep::Drop(orders) => {
                     for (node, serves) in orders {
                         let views = self.instances(&node)?;
-                        let view = views.iter_mut().find(|view| view.status.serves == serves).ok_or("no such view")?;
+                        let view = views
+                            .iter_mut()
+                            .find(|view| view.status.serves == serves)
+                            .ok_or("no such view")?;
                         view.status.state = ViewState::Draining;
                     }
                 }
-                RepartitionStep::Wait | RepartitionStep::Done => return Err("there is nothing to obey".into()),
+                RepartitionStep::Wait | RepartitionStep::Done => {
+                    return Err("there is nothing to obey".into());
+                }
             },
             Command::Delete => {
                 for reply in self.nodes.iter_mut().flat_map(|node| node.views.as_mut()) {
@@ -231,7 +267,9 @@ impl Story {
 
     fn conflict(&mut self) -> Result<String, Box<dyn Error>> {
         let conflicts = self.conflicts.as_mut().ok_or("there is no plan yet")?;
-        Ok(conflicts.check(&self.targets, &self.nodes).map_or("no conflict".into(), |conflict| conflict.to_string()))
+        Ok(conflicts
+            .check(&self.targets, &self.nodes)
+            .map_or("no conflict".into(), |conflict| conflict.to_string()))
     }
 
     fn look(&mut self, views: &[String]) -> Result<(), Box<dyn Error>> {
@@ -250,7 +288,8 @@ fn show(plan: &Plan) -> Result<String, Box<dyn Error>> {
     let mut out = String::new();
     for target in &plan.targets {
         let needs = target.needs_bytes.unwrap_or_default() >> 20;
-        let held = if target.is_held { "holds".to_owned() } else { format!("needs {needs} MiB for") };
+        let held =
+            if target.is_held { "holds".to_owned() } else { format!("needs {needs} MiB for") };
         writeln!(out, "{} {held} {}", target.node, describe(&target.serves))?;
     }
     for warning in &plan.warnings {
@@ -316,7 +355,9 @@ impl Host {
     }
 
     fn drop_view(&mut self, serves: &[Served]) {
-        let serving = |view: &Instance| view.status.state == ViewState::Serving && view.status.serves != serves;
+        let serving = |view: &Instance| {
+            view.status.state == ViewState::Serving && view.status.serves != serves
+        };
         if self.up && self.views().iter().any(serving) {
             let mut views = self.views().iter_mut();
             if let Some(view) = views.find(|view| view.status.serves == serves) {
@@ -369,7 +410,9 @@ impl Hosts {
             }
         }
         for host in &mut self.0 {
-            host.views().retain(|view| view.status.state != ViewState::Draining || !rng.random_bool(drained));
+            host.views().retain(|view| {
+                view.status.state != ViewState::Draining || !rng.random_bool(drained)
+            });
         }
     }
 
@@ -378,8 +421,9 @@ impl Hosts {
     }
 }
 
-/// From any layout to any other, while nodes fail, return and lose their disks, and the command is run again now and then: no old view goes
-/// while a range has fewer than two replicas without it, no conflict is reported, and in the end all is as planned.
+/// From any layout to any other, while nodes fail, return and lose their disks, and the command is
+/// run again now and then: no old view goes while a range has fewer than two replicas without it,
+/// no conflict is reported, and in the end all is as planned.
 #[test]
 fn it_ends_as_planned_whatever_fails() {
     for seed in 0..60 {
@@ -401,7 +445,11 @@ fn it_ends_as_planned_whatever_fails() {
                 }
             }
             let reports = hosts.reports();
-            assert_eq!(conflicts.check(&targets, &reports), None, "seed {seed}: no other command is running");
+            assert_eq!(
+                conflicts.check(&targets, &reports),
+                None,
+                "seed {seed}: no other command is running"
+            );
             let (step, _) = next(layout, &targets, &reports);
             if step == RepartitionStep::Done {
                 // Nodes that were down when the plan was made are not part of it.
@@ -417,7 +465,11 @@ fn it_ends_as_planned_whatever_fails() {
             }
             let drops = matches!(step, RepartitionStep::Drop(_));
             hosts.obey(step);
-            assert!(!drops || hosts.missing_replicas().is_empty(), "seed {seed}: {:?}", hosts.missing_replicas());
+            assert!(
+                !drops || hosts.missing_replicas().is_empty(),
+                "seed {seed}: {:?}",
+                hosts.missing_replicas()
+            );
             hosts.pass(&mut rng, 1.0);
             let down = hosts.0.iter().position(|host| !host.up);
             match down {
@@ -441,8 +493,9 @@ fn it_ends_as_planned_whatever_fails() {
     }
 }
 
-/// Two commands start at about the same time and act on slightly old reports, while other layouts are half-way or complete: no range is left
-/// with fewer than two replicas, and they do not both complete.
+/// Two commands start at about the same time and act on slightly old reports, while other layouts
+/// are half-way or complete: no range is left with fewer than two replicas, and they do not both
+/// complete.
 #[test]
 fn two_commands_with_different_aims_notice_one_another_before_harm_is_done() {
     for seed in 0..150 {
@@ -483,10 +536,17 @@ fn two_commands_with_different_aims_notice_one_another_before_harm_is_done() {
                         None => orders[who] = Some(step),
                     }
                 }
-                assert!(hosts.missing_replicas().is_empty(), "seed {seed}: {:?}", hosts.missing_replicas());
+                assert!(
+                    hosts.missing_replicas().is_empty(),
+                    "seed {seed}: {:?}",
+                    hosts.missing_replicas()
+                );
             }
             hosts.pass(&mut rng, 0.2);
         }
-        assert!(matches!(&ends, [Some(Err(_)), Some(_)] | [Some(_), Some(Err(_))]), "seed {seed}: {ends:?}");
+        assert!(
+            matches!(&ends, [Some(Err(_)), Some(_)] | [Some(_), Some(Err(_))]),
+            "seed {seed}: {ends:?}"
+        );
     }
 }

@@ -24,13 +24,15 @@ impl fmt::Display for Refused {
         match self {
             Refused::MissingReplica { datacenter, space, range, serving, down } => write!(
                 f,
-                "{datacenter} has only {} of {}, and {down} does not respond: start it, or a node in its place, first",
+                "{datacenter} has only {} of {}, and {down} does not respond: start it, or a node \
+                 in its place, first",
                 count(*serving, "replica", "replicas"),
                 range_of(&[*space], range)
             ),
             Refused::DiskSpace { node, needs_bytes, free_bytes } => write!(
                 f,
-                "{node} needs about {} more disk space until the old views are deleted, and has {} free",
+                "{node} needs about {} more disk space until the old views are deleted, and has \
+                 {} free",
                 HumanBytes(*needs_bytes),
                 HumanBytes(*free_bytes)
             ),
@@ -87,10 +89,18 @@ impl fmt::Display for Conflict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Conflict::Holds { node, serves } => {
-                write!(f, "{node} was ordered to hold {}, a partition of another layout", describe(serves))
+                write!(
+                    f,
+                    "{node} was ordered to hold {}, a partition of another layout",
+                    describe(serves)
+                )
             }
             Conflict::Drops { node, serves } => {
-                write!(f, "{node} was ordered to drop {}, which this plan assigns to it", describe(serves))
+                write!(
+                    f,
+                    "{node} was ordered to drop {}, which this plan assigns to it",
+                    describe(serves)
+                )
             }
         }
     }

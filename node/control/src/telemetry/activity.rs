@@ -1,4 +1,5 @@
-//! What the cluster page draws: nodes, round trips, and the counters from which it computes rates and latencies.
+//! What the cluster page draws: nodes, round trips, and the counters from which it computes rates
+//! and latencies.
 
 use super::calls::{CANCELLED, OK};
 use beam_wire::message::api::NodeStatus;
@@ -9,7 +10,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The document for reports of this Unix time.
-pub fn document(topology: &Topology, nodes: &[NodeStatus<NodeMetricsReply>], time: Duration) -> Value {
+pub fn document(
+    topology: &Topology,
+    nodes: &[NodeStatus<NodeMetricsReply>],
+    time: Duration,
+) -> Value {
     json!({
         "time_ms": time.as_millis() as u64,
         "datacenters": topology.datacenters,
@@ -21,11 +26,14 @@ pub fn document(topology: &Topology, nodes: &[NodeStatus<NodeMetricsReply>], tim
 
 /// The shortest round trip between each two datacenters that respond.
 fn links(nodes: &[NodeStatus<NodeMetricsReply>]) -> Vec<Value> {
-    let reports = || nodes.iter().filter_map(|node| Some((&node.datacenter, node.status.as_ref().ok()?)));
+    let reports =
+        || nodes.iter().filter_map(|node| Some((&node.datacenter, node.status.as_ref().ok()?)));
     let responding: BTreeSet<_> = reports().map(|(datacenter, _)| datacenter).collect();
     let mut shortest = BTreeMap::new();
     for (from, report) in reports() {
-        for (to, round_trip) in report.round_trips.iter().filter(|(to, _)| to != from && responding.contains(to)) {
+        for (to, round_trip) in
+            report.round_trips.iter().filter(|(to, _)| to != from && responding.contains(to))
+        {
             let known = shortest.entry([from.min(to), from.max(to)]).or_insert(round_trip);
             *known = round_trip.min(known);
         }
@@ -36,10 +44,15 @@ fn links(nodes: &[NodeStatus<NodeMetricsReply>]) -> Vec<Value> {
         .collect()
 }
 
-fn of_node(topology: &Topology, NodeStatus { node, datacenter, status }: &NodeStatus<NodeMetricsReply>) -> Value {
-    let planned = || topology.node(node).map(|node| topology.identity(node).role_names()).unwrap_or_default();
+fn of_node(
+    topology: &Topology,
+    NodeStatus { node, datacenter, status }: &NodeStatus<NodeMetricsReply>,
+) -> Value {
+    let planned =
+        || topology.node(node).map(|node| topology.identity(node).role_names()).unwrap_or_default();
     let roles = status.as_ref().map_or_else(|_| planned(), |report| report.roles.clone());
-    let mut document = json!({ "node": node, "datacenter": datacenter, "roles": roles, "up": status.is_ok() });
+    let mut document =
+        json!({ "node": node, "datacenter": datacenter, "roles": roles, "up": status.is_ok() });
     if let Some(report) = status.as_ref().ok().filter(|report| report.api.is_some()) {
         document["reads"] = counters(report, &["query", "graph"]);
         document["writes"] = counters(report, &["update", "transact"]);

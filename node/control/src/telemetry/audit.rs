@@ -1,7 +1,8 @@
 //! The audit file: one line of JSON for each request, written when the request ends.
 //!
-//! A request never waits for the file. A thread appends the lines in batches, and opens the file anew for each batch, so the file
-//! can be rotated at any time. Lines that find no room, in memory or on the disk, are counted, and the next batch says how many.
+//! A request never waits for the file. A thread appends the lines in batches, and opens the file
+//! anew for each batch, so the file can be rotated at any time. Lines that find no room, in memory
+//! or on the disk, are counted, and the next batch says how many.
 
 use beam_wire::Timestamp;
 use beam_wire::env::Env;
@@ -68,9 +69,15 @@ impl AuditFile {
     /// # Errors
     /// If the file cannot be opened.
     pub fn open(env: &Env, path: &Path, texts: Texts) -> io::Result<AuditFile> {
-        let mut writer = Writer { path: path.to_owned(), reported_lines: 0, is_torn: false, is_failing: false };
+        let mut writer =
+            Writer { path: path.to_owned(), reported_lines: 0, is_torn: false, is_failing: false };
         writer.open()?;
-        let shared = Arc::new(Shared { env: env.clone(), texts, queue: Mutex::default(), changed: Condvar::new() });
+        let shared = Arc::new(Shared {
+            env: env.clone(),
+            texts,
+            queue: Mutex::default(),
+            changed: Condvar::new(),
+        });
         let audit = Audit(shared.clone());
         env.tasks().thread("beam-audit", move || writer.run(&shared))?;
         Ok(AuditFile(audit))
@@ -88,9 +95,13 @@ impl Drop for AuditFile {
         let mut queue = shared.queue();
         queue.state = State::Closing;
         shared.changed.notify_all();
-        let waited = shared.changed.wait_timeout_while(queue, CLOSE_WITHIN, |queue| queue.state != State::Closed);
+        let waited = shared
+            .changed
+            .wait_timeout_while(queue, CLOSE_WITHIN, |queue| queue.state != State::Closed);
         if waited.is_ok_and(|(_, wait)| wait.timed_out()) {
-            tracing::error!("the last lines of the audit file are lost, because its disk does not respond");
+            tracing::error!(
+                "the last lines of the audit file are lost, because its disk does not respond"
+            );
         }
     }
 }
@@ -129,7 +140,8 @@ impl Shared {
     }
 }
 
-/// The line of one request. It is written when this is dropped, so also if the request is cancelled.
+/// The line of one request. It is written when this is dropped, so also if the request is
+/// cancelled.
 pub struct Line {
     audit: Audit,
     began: Instant,
@@ -169,9 +181,13 @@ impl Line {
 
     fn set_hashed(&self, key: &str, text: &str) {
         let hash = ring::digest::digest(&ring::digest::SHA256, text.as_bytes());
-        self.set(&format!("{key}_sha256"), hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect::<String>());
+        self.set(
+            &format!("{key}_sha256"),
+            hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect::<String>(),
+        );
         if self.audit.0.texts == Texts::Included {
-            let beginning = (0..=TEXT_BYTES_MAX).rev().find_map(|end| text.get(..end.min(text.len())));
+            let beginning =
+                (0..=TEXT_BYTES_MAX).rev().find_map(|end| text.get(..end.min(text.len())));
             self.set(key, beginning);
             self.set(&format!("{key}_is_cut"), (text.len() > TEXT_BYTES_MAX).then_some(true));
         }
@@ -201,9 +217,14 @@ struct Writer {
 impl Writer {
     fn run(&mut self, shared: &Shared) {
         loop {
-            let is_idle = |queue: &mut Queue| queue.waiting.is_empty() && queue.state == State::Open;
-            let mut queue = shared.changed.wait_while(shared.queue(), is_idle).unwrap_or_else(PoisonError::into_inner);
-            let (batch, lost_lines, state) = (std::mem::take(&mut queue.waiting), queue.lost_lines, queue.state);
+            let is_idle =
+                |queue: &mut Queue| queue.waiting.is_empty() && queue.state == State::Open;
+            let mut queue = shared
+                .changed
+                .wait_while(shared.queue(), is_idle)
+                .unwrap_or_else(PoisonError::into_inner);
+            let (batch, lost_lines, state) =
+                (std::mem::take(&mut queue.waiting), queue.lost_lines, queue.state);
             drop(queue);
 
             let mut rest = &batch[..];
@@ -241,7 +262,8 @@ impl Writer {
             self.write(&mut file, &mut &b"\n"[..])?;
         }
         if lost_lines > self.reported_lines {
-            let notice = json!({ "time": shared.time(), "lost_lines": lost_lines - self.reported_lines });
+            let notice =
+                json!({ "time": shared.time(), "lost_lines": lost_lines - self.reported_lines });
             self.write(&mut file, &mut format!("{notice}\n").as_bytes())?;
             self.reported_lines = lost_lines;
         }

@@ -22,7 +22,8 @@ const DEADLINE_SKEW: Duration = Duration::from_millis(10);
 
 type Serving = BoxFuture<'static, Result<(), CallError>>;
 
-/// The name of a call in metrics and traces. None for streams without an end, and for what nodes ask in the background.
+/// The name of a call in metrics and traces. None for streams without an end, and for what nodes
+/// ask in the background.
 fn name(kind: Kind) -> Option<&'static str> {
     Some(match kind {
         Kind::ApiEvaluate => "query",
@@ -70,11 +71,21 @@ impl Calls {
     }
 
     /// Serves a call, and records how it ends.
-    pub fn observe(self: &Arc<Self>, call: Incoming, serve: impl FnOnce(Incoming) -> Serving) -> Serving {
+    pub fn observe(
+        self: &Arc<Self>,
+        call: Incoming,
+        serve: impl FnOnce(Incoming) -> Serving,
+    ) -> Serving {
         let Some(name) = name(call.kind) else { return serve(call) };
         let span = Span::of_call(name, &self.node, &self.datacenter, call.trace);
-        let running =
-            Running { calls: self.clone(), name, began: self.env.now(), deadline: call.deadline, outcome: None, span };
+        let running = Running {
+            calls: self.clone(),
+            name,
+            began: self.env.now(),
+            deadline: call.deadline,
+            outcome: None,
+            span,
+        };
         running.until_end(serve(call)).boxed()
     }
 
@@ -82,7 +93,11 @@ impl Calls {
     pub fn report(&self) -> Vec<CallMetrics> {
         let report = |(name, counted): (&&str, &Counted)| CallMetrics {
             call: (*name).to_owned(),
-            outcomes: counted.outcomes.iter().map(|(outcome, count)| ((*outcome).to_owned(), *count)).collect(),
+            outcomes: counted
+                .outcomes
+                .iter()
+                .map(|(outcome, count)| ((*outcome).to_owned(), *count))
+                .collect(),
             durations: counted.durations.clone(),
         };
         self.counted().iter().map(report).collect()
@@ -115,7 +130,8 @@ impl Drop for Running {
     fn drop(&mut self) {
         let now = self.calls.env.now();
         let timed_out = self.deadline.is_some_and(|deadline| now + DEADLINE_SKEW >= deadline);
-        let outcome = self.outcome.unwrap_or(if timed_out { Code::Deadline.as_str() } else { CANCELLED });
+        let outcome =
+            self.outcome.unwrap_or(if timed_out { Code::Deadline.as_str() } else { CANCELLED });
         self.span.ended(outcome, ![OK, CANCELLED].contains(&outcome));
         let mut counted = self.calls.counted();
         let counted = counted.entry(self.name).or_default();

@@ -24,16 +24,30 @@ impl Exposition {
     }
 
     /// Adds a sample: of a counter if the name ends with `_total`, else of a gauge.
-    pub fn add(&mut self, name: &'static str, help: &str, labels: &Labels<'_>, value: impl Display) {
+    pub fn add(
+        &mut self,
+        name: &'static str,
+        help: &str,
+        labels: &Labels<'_>,
+        value: impl Display,
+    ) {
         let line = format!("beam_{name}{{{}}} {value}\n", self.labels(labels));
-        *self.family(name, help, if name.ends_with("_total") { "counter" } else { "gauge" }) += &line;
+        *self.family(name, help, if name.ends_with("_total") { "counter" } else { "gauge" }) +=
+            &line;
     }
 
     /// Adds a histogram, in seconds.
-    pub fn histogram(&mut self, name: &'static str, help: &str, labels: &Labels<'_>, histogram: &Histogram) {
+    pub fn histogram(
+        &mut self,
+        name: &'static str,
+        help: &str,
+        labels: &Labels<'_>,
+        histogram: &Histogram,
+    ) {
         let (labels, mut count) = (self.labels(labels), 0);
         let text = self.family(name, help, "histogram");
-        let bounds = BOUNDS_US.iter().map(|us| (*us as f64 / 1e6).to_string()).chain(["+Inf".to_owned()]);
+        let bounds =
+            BOUNDS_US.iter().map(|us| (*us as f64 / 1e6).to_string()).chain(["+Inf".to_owned()]);
         for (bound, bucket) in bounds.zip(histogram.buckets) {
             count += bucket;
             *text += &format!("beam_{name}_bucket{{{labels},le=\"{bound}\"}} {count}\n");
@@ -43,11 +57,14 @@ impl Exposition {
     }
 
     fn family(&mut self, name: &'static str, help: &str, kind: &str) -> &mut String {
-        self.families.entry(name).or_insert_with(|| format!("# HELP beam_{name} {help}\n# TYPE beam_{name} {kind}\n"))
+        self.families
+            .entry(name)
+            .or_insert_with(|| format!("# HELP beam_{name} {help}\n# TYPE beam_{name} {kind}\n"))
     }
 
     fn labels(&self, labels: &Labels<'_>) -> String {
-        let escape = |value: &str| value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
+        let escape =
+            |value: &str| value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
         labels.iter().fold(format!("cluster=\"{}\"", self.cluster), |all, (name, value)| {
             format!("{all},{name}=\"{}\"", escape(value))
         })
@@ -67,7 +84,8 @@ mod tests {
 
     #[test]
     fn labels_are_escaped_and_buckets_add_up() {
-        let (mut exposition, mut histogram) = (Exposition::new(&Name::new("c").unwrap()), Histogram::default());
+        let (mut exposition, mut histogram) =
+            (Exposition::new(&Name::new("c").unwrap()), Histogram::default());
         [1, 2, 100_000].into_iter().for_each(|ms| histogram.record(Duration::from_millis(ms)));
         exposition.add("a_total", "A.", &[("x", "\"\\\n")], 7);
         exposition.histogram("b_seconds", "B.", &[], &histogram);

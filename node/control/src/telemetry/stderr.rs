@@ -1,6 +1,8 @@
-//! The standard error of a server. No thread that serves waits for its reader, which may be a journal that hangs.
+//! The standard error of a server. No thread that serves waits for its reader, which may be a
+//! journal that hangs.
 //!
-//! A thread writes the lines. Those that find no room in its queue are counted, and the next line that is written says how many.
+//! A thread writes the lines. Those that find no room in its queue are counted, and the next line
+//! that is written says how many.
 
 use beam_wire::env::Env;
 use std::io::{self, Write};
@@ -85,15 +87,19 @@ fn write_lines() {
             let mut queue = queue();
             queue.is_writing = false;
             CHANGED.notify_all();
-            let mut queue =
-                CHANGED.wait_while(queue, |queue| queue.waiting.is_empty()).unwrap_or_else(PoisonError::into_inner);
+            let mut queue = CHANGED
+                .wait_while(queue, |queue| queue.waiting.is_empty())
+                .unwrap_or_else(PoisonError::into_inner);
             queue.is_writing = true;
             (std::mem::take(&mut queue.waiting), queue.lost_lines)
         };
         // A server goes on when its reader has left.
         let _no_reader = io::stderr().write_all(&lines);
         if lost_lines > reported_lines {
-            tracing::warn!("{} lines are missing here, because stderr was blocked", lost_lines - reported_lines);
+            tracing::warn!(
+                "{} lines are missing here, because stderr was blocked",
+                lost_lines - reported_lines
+            );
             reported_lines = lost_lines;
         }
     }

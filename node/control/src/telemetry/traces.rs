@@ -1,7 +1,7 @@
 //! OpenTelemetry traces, exported by OTLP over HTTP if the standard variables name a collector.
 //!
-//! The header of each call has the trace and the span of its caller. All processes sample by the trace's id alone, so with the same
-//! ratio a trace is whole or absent.
+//! The header of each call has the trace and the span of its caller. All processes sample by the
+//! trace's id alone, so with the same ratio a trace is whole or absent.
 
 use beam_wire::Name;
 use beam_wire::quic::TraceContext;
@@ -33,23 +33,36 @@ impl Exporter {
     /// Starts to export, if that is configured. It must not be called within a runtime.
     pub fn start(service: &'static str) -> Result<Option<Exporter>, TracesError> {
         let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
-        let is_off = variable("OTEL_SDK_DISABLED").is_some_and(|value| value.eq_ignore_ascii_case("true"));
-        let endpoint = variable("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT").or(variable("OTEL_EXPORTER_OTLP_ENDPOINT"));
+        let is_off =
+            variable("OTEL_SDK_DISABLED").is_some_and(|value| value.eq_ignore_ascii_case("true"));
+        let endpoint = variable("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT")
+            .or(variable("OTEL_EXPORTER_OTLP_ENDPOINT"));
         let Some(endpoint) = endpoint.filter(|_| !is_off) else { return Ok(None) };
         if !endpoint.starts_with("http://") {
             return Err(TracesError(
                 "the OTLP endpoint must be a collector's http:// URL, such as http://localhost:4318".into(),
             ));
         }
-        let ratio = ratio(variable("OTEL_TRACES_SAMPLER").as_deref(), variable("OTEL_TRACES_SAMPLER_ARG").as_deref())?;
+        let ratio = ratio(
+            variable("OTEL_TRACES_SAMPLER").as_deref(),
+            variable("OTEL_TRACES_SAMPLER_ARG").as_deref(),
+        )?;
         let attributes = variable("OTEL_RESOURCE_ATTRIBUTES").unwrap_or_default();
-        let service = variable("OTEL_SERVICE_NAME").unwrap_or(service_name(&attributes).unwrap_or(service).into());
+        let service = variable("OTEL_SERVICE_NAME")
+            .unwrap_or(service_name(&attributes).unwrap_or(service).into());
         // The library applies these variables only to a client of its own.
         let milliseconds = |name| variable(name)?.parse().ok();
-        let timeout = milliseconds("OTEL_EXPORTER_OTLP_TRACES_TIMEOUT").or(milliseconds("OTEL_EXPORTER_OTLP_TIMEOUT"));
+        let timeout = milliseconds("OTEL_EXPORTER_OTLP_TRACES_TIMEOUT")
+            .or(milliseconds("OTEL_EXPORTER_OTLP_TIMEOUT"));
         let timeout = timeout.map_or(EXPORT_WITHIN, std::time::Duration::from_millis);
-        let client = plain_http().timeout(timeout).build().map_err(|error| TracesError(error.to_string()))?;
-        let exporter = opentelemetry_otlp::SpanExporter::builder().with_http().with_http_client(client).build();
+        let client = plain_http()
+            .timeout(timeout)
+            .build()
+            .map_err(|error| TracesError(error.to_string()))?;
+        let exporter = opentelemetry_otlp::SpanExporter::builder()
+            .with_http()
+            .with_http_client(client)
+            .build();
         let provider = SdkTracerProvider::builder()
             .with_batch_exporter(exporter.map_err(|error| TracesError(error.to_string()))?)
             .with_sampler(Sampler::TraceIdRatioBased(ratio))
@@ -60,14 +73,17 @@ impl Exporter {
     }
 }
 
-/// A client for `http://` URLs. It has no root certificates, so that it also starts on a machine without any.
+/// A client for `http://` URLs. It has no root certificates, so that it also starts on a machine
+/// without any.
 pub fn plain_http() -> reqwest::blocking::ClientBuilder {
-    // The library demands a provider of cryptography even without TLS. This fails only if there is one already.
+    // The library demands a provider of cryptography even without TLS. This fails only if there is
+    // one already.
     drop(rustls::crypto::ring::default_provider().install_default());
     reqwest::blocking::Client::builder().tls_certs_only([])
 }
 
-/// The share of traces that a sampler records. Calls do not carry their parent's decision, so each sampler decides as for a root.
+/// The share of traces that a sampler records. Calls do not carry their parent's decision, so each
+/// sampler decides as for a root.
 fn ratio(sampler: Option<&str>, argument: Option<&str>) -> Result<f64, TracesError> {
     let sampler = sampler.unwrap_or("traceidratio").to_ascii_lowercase();
     match sampler.trim_start_matches("parentbased_") {
@@ -76,16 +92,23 @@ fn ratio(sampler: Option<&str>, argument: Option<&str>) -> Result<f64, TracesErr
         "traceidratio" => {
             let ratio = argument.map_or(Some(1.0), |ratio| ratio.parse().ok());
             let ratio = ratio.filter(|ratio| (0.0..=1.0).contains(ratio));
-            ratio.ok_or_else(|| TracesError("OTEL_TRACES_SAMPLER_ARG must be a number from 0 to 1".into()))
+            ratio.ok_or_else(|| {
+                TracesError("OTEL_TRACES_SAMPLER_ARG must be a number from 0 to 1".into())
+            })
         }
-        _ => Err(TracesError(format!("OTEL_TRACES_SAMPLER is {sampler}: use always_on, always_off or traceidratio"))),
+        _ => Err(TracesError(format!(
+            "OTEL_TRACES_SAMPLER is {sampler}: use always_on, always_off or traceidratio"
+        ))),
     }
 }
 
 /// The name of the service among `key=value,…`.
 fn service_name(attributes: &str) -> Option<&str> {
     let mut pairs = attributes.split(',').filter_map(|pair| pair.split_once('='));
-    pairs.rfind(|(key, _)| key.trim() == "service.name").map(|(_, name)| name.trim()).filter(|name| !name.is_empty())
+    pairs
+        .rfind(|(key, _)| key.trim() == "service.name")
+        .map(|(_, name)| name.trim())
+        .filter(|name| !name.is_empty())
 }
 
 impl Drop for Exporter {
@@ -101,16 +124,21 @@ pub fn parse_traceparent(header: &str) -> Option<TraceContext> {
     let parts: Vec<&str> = header.split('-').collect();
     let [version, trace, span, flags, ref more @ ..] = parts[..] else { return None };
     let fields = [version, trace, span, flags];
-    let is_lower_hex = |field: &&str| field.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
+    let is_lower_hex =
+        |field: &&str| field.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
     let is_well_formed = fields.map(str::len) == [2, 32, 16, 2] && fields.iter().all(is_lower_hex);
     // Later versions may add fields.
     let is_known_version = version != "ff" && (version != "00" || more.is_empty());
-    let context =
-        TraceContext { trace: u128::from_str_radix(trace, 16).ok()?, span: u64::from_str_radix(span, 16).ok()? };
-    (is_well_formed && is_known_version && context.trace != 0 && context.span != 0).then_some(context)
+    let context = TraceContext {
+        trace: u128::from_str_radix(trace, 16).ok()?,
+        span: u64::from_str_radix(span, 16).ok()?,
+    };
+    (is_well_formed && is_known_version && context.trace != 0 && context.span != 0)
+        .then_some(context)
 }
 
-/// The work for one request or call. It ends when it is dropped. Without an exporter, it only passes its parent on.
+/// The work for one request or call. It ends when it is dropped. Without an exporter, it only
+/// passes its parent on.
 #[derive(Default)]
 pub struct Span {
     recorded: Option<Box<opentelemetry_sdk::trace::Span>>,
@@ -123,13 +151,21 @@ impl Span {
         Span::start(parent, || {
             (
                 format!("{method} {route}"),
-                [KeyValue::new("http.request.method", method.to_owned()), KeyValue::new("http.route", route)],
+                [
+                    KeyValue::new("http.request.method", method.to_owned()),
+                    KeyValue::new("http.route", route),
+                ],
             )
         })
     }
 
     /// Starts the span of a call to a node.
-    pub fn of_call(call: &'static str, node: &Name, datacenter: &Name, parent: TraceContext) -> Span {
+    pub fn of_call(
+        call: &'static str,
+        node: &Name,
+        datacenter: &Name,
+        parent: TraceContext,
+    ) -> Span {
         Span::start(Some(parent), || {
             (
                 call.to_owned(),
@@ -141,7 +177,10 @@ impl Span {
         })
     }
 
-    fn start(parent: Option<TraceContext>, describe: impl FnOnce() -> (String, [KeyValue; 2])) -> Span {
+    fn start(
+        parent: Option<TraceContext>,
+        describe: impl FnOnce() -> (String, [KeyValue; 2]),
+    ) -> Span {
         let Some(tracer) = TRACER.get() else { return Span { recorded: None, context: parent } };
         let above = parent.map_or_else(Context::new, |TraceContext { trace, span }| {
             Context::new().with_remote_span_context(SpanContext::new(

@@ -1,4 +1,5 @@
-//! Truncation as a JSON document. `kind` names the variant of a [`Retention`], the other keys are its fields.
+//! Truncation as a JSON document. `kind` names the variant of a [`Retention`], the other keys are
+//! its fields.
 
 use super::{Retention, TruncateOptions, Truncation};
 use crate::partitions::range_name;
@@ -28,12 +29,16 @@ fn retention(retention: &Retention) -> Value {
         Retention::LastReplica { space, range } => {
             json!({ "kind": "last_replica", "space": space.as_str(), "range": range_name(range) })
         }
-        Retention::LogNode { node, from } => json!({ "kind": "log_node", "node": node.as_str(), "from": from.0 }),
+        Retention::LogNode { node, from } => {
+            json!({ "kind": "log_node", "node": node.as_str(), "from": from.0 })
+        }
         Retention::View { node, datacenter, from } => json!({
             "kind": "view", "node": node.as_str(), "datacenter": datacenter.as_str(), "from": from.0,
         }),
         Retention::Backup { url, from } => json!({ "kind": "backup", "url": url, "from": from.0 }),
         Retention::KeepEntries { from } => json!({ "kind": "keep_entries", "from": from.0 }),
-        Retention::Keep { duration, from } => json!({ "kind": "keep", "seconds": duration.as_secs(), "from": from.0 }),
+        Retention::Keep { duration, from } => {
+            json!({ "kind": "keep", "seconds": duration.as_secs(), "from": from.0 })
+        }
     }
 }

@@ -9,8 +9,8 @@ use std::error::Error;
 
 #[derive(goldenscript::Command)]
 enum Command {
-    /// Adds a view, or replaces it: `view a va 1/2 700 durable=990`, where 700 is its verdict checkpoint. `applied` is
-    /// `durable` if nothing is said, and `epoch` is 3, as the log's.
+    /// Adds a view, or replaces it: `view a va 1/2 700 durable=990`, where 700 is its verdict
+    /// checkpoint. `applied` is `durable` if nothing is said, and `epoch` is 3, as the log's.
     View {
         node: String,
         datacenter: String,
@@ -27,7 +27,8 @@ enum Command {
     },
     /// Removes views.
     Remove(Vec<String>),
-    /// Adds a member of the log beside the leader, with its last entry. `epoch` is 3 if nothing is said.
+    /// Adds a member of the log beside the leader, with its last entry. `epoch` is 3 if nothing is
+    /// said.
     Log {
         node: String,
         #[arg(key)]
@@ -42,7 +43,8 @@ enum Command {
     LeaderOnly,
     /// The topology has a single node, in `va`.
     SingleNode,
-    /// Decides. The log has entries 100 to 999 of 1,000 bytes each. `hold` is its limit in entries; 50 are always kept.
+    /// Decides. The log has entries 100 to 999 of 1,000 bytes each. `hold` is its limit in entries;
+    /// 50 are always kept.
     Truncate {
         #[arg(key)]
         hold: u64,
@@ -89,12 +91,26 @@ fn options(hold: u64) -> TruncateOptions {
 impl goldenscript::Runner for Cluster {
     type Command = Command;
 
-    fn run(&mut self, command: &Command, _: &goldenscript::Context) -> Result<String, Box<dyn Error>> {
+    fn run(
+        &mut self,
+        command: &Command,
+        _: &goldenscript::Context,
+    ) -> Result<String, Box<dyn Error>> {
         match command {
-            Command::View { node, datacenter, partition, checkpoint, durable, applied, epoch, state } => {
+            Command::View {
+                node,
+                datacenter,
+                partition,
+                checkpoint,
+                durable,
+                applied,
+                epoch,
+                state,
+            } => {
                 let state = state.unwrap_or_default().0.ok_or("remove a view that is down")?;
                 let mut status = status(state, serves(partition, None)?);
-                let (durable, applied) = (LogIndex(*durable), LogIndex(applied.unwrap_or(*durable)));
+                let (durable, applied) =
+                    (LogIndex(*durable), LogIndex(applied.unwrap_or(*durable)));
                 (status.durable, status.applied, status.committed) = (durable, applied, applied);
                 status.checkpoint = LogIndex(*checkpoint);
                 status.epoch = Some(Epoch(epoch.unwrap_or(3))).filter(|_| applied > LogIndex(0));
@@ -104,7 +120,9 @@ impl goldenscript::Runner for Cluster {
                     None => self.views.push(view),
                 }
             }
-            Command::Remove(nodes) => self.views.retain(|view| !nodes.iter().any(|node| view.0.as_str() == node)),
+            Command::Remove(nodes) => {
+                self.views.retain(|view| !nodes.iter().any(|node| view.0.as_str() == node))
+            }
             Command::Log { node, last, epoch, matched } => {
                 let last = last.map(LogIndex);
                 let info = LogInfoReply {
@@ -128,7 +146,8 @@ impl goldenscript::Runner for Cluster {
 impl Cluster {
     fn decide(&self, hold: u64) -> String {
         let report = |(node, datacenter, status)| ViewReport { node, datacenter, status };
-        let views: Vec<_> = self.views.iter().map(|(node, dc, status)| report((node, dc, status))).collect();
+        let views: Vec<_> =
+            self.views.iter().map(|(node, dc, status)| report((node, dc, status))).collect();
         let member = |(matched, info): &(Option<u64>, LogInfoReply)| Member {
             node: info.node.clone(),
             datacenter: name("va"),
@@ -141,12 +160,18 @@ impl Cluster {
         nodes.extend(self.log.iter().map(|(_, info)| info.clone()));
         nodes.iter_mut().for_each(|node| node.members = members.clone());
         let options = match self.is_single_node {
-            true => TruncateOptions { datacenters: [name("va")].into(), is_single_node: true, ..options(hold) },
+            true => TruncateOptions {
+                datacenters: [name("va")].into(),
+                is_single_node: true,
+                ..options(hold)
+            },
             false => options(hold),
         };
         let truncation = decide(&options, &views, &nodes).expect("the leader responds");
-        let before = truncation.before.map_or("nothing".to_owned(), |before| format!("before {before}"));
-        let attention = if truncation.needs_attention(&options) { " (needs attention)" } else { "" };
+        let before =
+            truncation.before.map_or("nothing".to_owned(), |before| format!("before {before}"));
+        let attention =
+            if truncation.needs_attention(&options) { " (needs attention)" } else { "" };
         format!("truncate {before}{attention}\n  {}", truncation.sentence(&options))
     }
 }

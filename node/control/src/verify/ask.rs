@@ -67,8 +67,8 @@ pub async fn verify(env: &Env, views: &RemoteViews, scan: bool, deadline: Instan
 
 /// The first report without the differences that the second one has not found again.
 ///
-/// If views are lost in between, a difference of facts stays. One of terms may be that of a fresh copy, so the lost views count as not
-/// compared instead.
+/// If views are lost in between, a difference of facts stays. One of terms may be that of a fresh
+/// copy, so the lost views count as not compared instead.
 fn rechecked(mut first: Report, second: &Report) -> Report {
     let responded = |node: &Name| second.compared.iter().any(|(other, _)| other == node);
     let mut lost = BTreeSet::new();
@@ -76,7 +76,9 @@ fn rechecked(mut first: Report, second: &Report) -> Report {
         if finding.needs_scan() || second.findings.iter().any(|other| other.same_place(finding)) {
             return true;
         }
-        if finding.wrong.iter().all(responded) && finding.between.iter().filter(|node| responded(node)).count() > 1 {
+        if finding.wrong.iter().all(responded)
+            && finding.between.iter().filter(|node| responded(node)).count() > 1
+        {
             return false;
         }
         let is_of_terms = finding.served.is_some_and(|served| served.space == Space::Term);
@@ -87,11 +89,14 @@ fn rechecked(mut first: Report, second: &Report) -> Report {
     });
     let why = "terms have differed, and it did not respond when they were compared again";
     first.compared.retain(|(node, _)| !lost.contains(node));
-    first.missing.extend(lost.into_iter().map(|node| (node, CallError::elsewhere(Code::Unavailable, why))));
+    first
+        .missing
+        .extend(lost.into_iter().map(|node| (node, CallError::elsewhere(Code::Unavailable, why))));
     first
 }
 
-/// Waits until every view that DNS names has reported its state, or time is up. Returns the views that have not.
+/// Waits until every view that DNS names has reported its state, or time is up. Returns the views
+/// that have not.
 pub(crate) async fn await_status(env: &Env, views: &RemoteViews) -> Vec<(Name, CallError)> {
     let until = env.now() + STATUS_TIMEOUT;
     loop {
@@ -99,9 +104,13 @@ pub(crate) async fn await_status(env: &Env, views: &RemoteViews) -> Vec<(Name, C
         let all = views.all();
         let unreachable: Vec<_> = all
             .iter()
-            .filter_map(|(address, status)| Some((address.node.clone(), status.as_ref().err()?.clone())))
+            .filter_map(|(address, status)| {
+                Some((address.node.clone(), status.as_ref().err()?.clone()))
+            })
             .collect();
-        if !all.is_empty() && unreachable.is_empty() || env.timeout_at(until, changed).await.is_err() {
+        if !all.is_empty() && unreachable.is_empty()
+            || env.timeout_at(until, changed).await.is_err()
+        {
             return unreachable;
         }
     }
@@ -118,13 +127,18 @@ async fn compare_once(
     loop {
         attempt += 1;
         let table = views.table();
-        let newest = |view: &View| Some(Version { epoch: view.status.epoch?, index: view.status.applied });
+        let newest =
+            |view: &View| Some(Version { epoch: view.status.epoch?, index: view.status.applied });
         let Some(at) = table.iter().filter_map(newest).max() else {
             let empty = || CallError::elsewhere(Code::Unavailable, "it has applied nothing yet");
-            let missing = table.iter().map(|view| (view.node.clone(), empty())).chain(unreachable.iter().cloned());
+            let missing = table
+                .iter()
+                .map(|view| (view.node.clone(), empty()))
+                .chain(unreachable.iter().cloned());
             return report(None, Vec::new(), missing.collect());
         };
-        // Older deleted versions are no longer complete everywhere, and more are pruned while views read their disks.
+        // Older deleted versions are no longer complete everywhere, and more are pruned while views
+        // read their disks.
         let oldest = table.iter().map(|view| view.status.oldest).max().unwrap_or(LogIndex(0));
         let after = newer_half(oldest, at.index);
         let scan = scan.then_some(after);
@@ -139,7 +153,12 @@ async fn compare_once(
         for (view, answer) in table.iter().cloned().zip(answers) {
             match answer {
                 Ok(reply) => {
-                    reported.push(ViewChecksums { node: view.node, datacenter: view.datacenter, reply, after });
+                    reported.push(ViewChecksums {
+                        node: view.node,
+                        datacenter: view.datacenter,
+                        reply,
+                        after,
+                    });
                 }
                 Err(error) => missing.push((view.node, error)),
             }
@@ -155,18 +174,29 @@ pub fn newer_half(oldest: LogIndex, newest: LogIndex) -> LogIndex {
     LogIndex(oldest.0 + newest.0.saturating_sub(oldest.0) / 2)
 }
 
-fn report(at: Option<Version>, reported: Vec<ViewChecksums>, missing: Vec<(Name, CallError)>) -> Report {
+fn report(
+    at: Option<Version>,
+    reported: Vec<ViewChecksums>,
+    missing: Vec<(Name, CallError)>,
+) -> Report {
     let compare::Comparison { mut findings, unverified, facts } = compare(&reported);
     // A view that reports damage has read its own data.
-    let (damaged, missing): (Vec<_>, Vec<_>) = missing.into_iter().partition(|(_, e)| e.code == Code::Storage);
-    findings.splice(0..0, damaged.into_iter().map(|(node, error)| Finding::damage(node, error.message)));
-    let records = reported.iter().filter_map(|view| Some(view.reply.scanned.as_ref()?.records)).sum();
-    let mut compared: Vec<_> = reported.into_iter().map(|view| (view.node, view.datacenter)).collect();
+    let (damaged, missing): (Vec<_>, Vec<_>) =
+        missing.into_iter().partition(|(_, e)| e.code == Code::Storage);
+    findings.splice(
+        0..0,
+        damaged.into_iter().map(|(node, error)| Finding::damage(node, error.message)),
+    );
+    let records =
+        reported.iter().filter_map(|view| Some(view.reply.scanned.as_ref()?.records)).sum();
+    let mut compared: Vec<_> =
+        reported.into_iter().map(|view| (view.node, view.datacenter)).collect();
     compared.sort_by(|a, b| (&a.1, &a.0).cmp(&(&b.1, &b.0)));
     Report { at, compared, missing, findings, unverified, facts, records }
 }
 
-/// Asks a view. If it has restarted since the last call, its connection is broken: then it is asked again.
+/// Asks a view. If it has restarted since the last call, its connection is broken: then it is asked
+/// again.
 async fn ask(
     env: &Env,
     views: &RemoteViews,
@@ -185,7 +215,12 @@ async fn ask(
                 env.sleep(RECONNECT_PAUSE).await;
             }
             Some(answer) => return answer,
-            None => return Err(CallError::elsewhere(Code::Internal, "it ended the call without an answer")),
+            None => {
+                return Err(CallError::elsewhere(
+                    Code::Internal,
+                    "it ended the call without an answer",
+                ));
+            }
         }
     }
 }
@@ -210,13 +245,19 @@ mod tests {
             between: names(nodes),
             evidence: Evidence::Checksums(Vec::new()),
         };
-        let compared = names(nodes).into_iter().map(|node| (node, Name::new("va").unwrap())).collect();
-        Report { compared, findings: Vec::from_iter(differs_in.map(finding)), ..report(None, Vec::new(), Vec::new()) }
+        let compared =
+            names(nodes).into_iter().map(|node| (node, Name::new("va").unwrap())).collect();
+        Report {
+            compared,
+            findings: Vec::from_iter(differs_in.map(finding)),
+            ..report(None, Vec::new(), Vec::new())
+        }
     }
 
     #[test]
     fn terms_that_cannot_be_compared_again_neither_differ_nor_agree() {
-        // The space that differs, the second report, the number of findings, and the views that are not compared.
+        // The space that differs, the second report, the number of findings, and the views that are
+        // not compared.
         for (space, second, findings, missing) in [
             (Space::Term, compared("a b c", Some(Space::Term)), 1, ""),
             (Space::Term, compared("a b c", None), 0, ""),
@@ -227,7 +268,11 @@ mod tests {
             let report = rechecked(compared("a b c", Some(space)), &second);
             let not_compared = Vec::from_iter(report.missing.into_iter().map(|(node, _)| node));
             assert_eq!(report.compared.len() + not_compared.len(), 3);
-            assert_eq!((report.findings.len(), not_compared), (findings, names(missing)), "{space:?}, {second:?}");
+            assert_eq!(
+                (report.findings.len(), not_compared),
+                (findings, names(missing)),
+                "{space:?}, {second:?}"
+            );
         }
     }
 }

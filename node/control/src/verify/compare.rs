@@ -1,8 +1,10 @@
 //! Compares the checksums of views. Pure: checksums in, findings out.
 //!
-//! Ranges that several views report are compared one by one. Where partitions differ so much that no ranges match, the checksums of parts
-//! are added up to that of the whole. If more than half of the views of a range agree, the others are wrong; otherwise only a scan, or a
-//! further replica, can tell. Last, the facts by subject must be the facts by object, unless some objects are frequent.
+//! Ranges that several views report are compared one by one. Where partitions differ so much that
+//! no ranges match, the checksums of parts are added up to that of the whole. If more than half of
+//! the views of a range agree, the others are wrong; otherwise only a scan, or a further replica,
+//! can tell. Last, the facts by subject must be the facts by object, unless some objects are
+//! frequent.
 
 use beam_wire::message::view::{RangeChecksum, Served, ViewVerifyReply};
 use beam_wire::{LogIndex, Name, Point, Range, SetHash, Space};
@@ -107,7 +109,13 @@ impl Finding {
     /// A view has found its own data damaged.
     pub fn damage(node: Name, error: String) -> Finding {
         let (wrong, between) = (vec![node.clone()], vec![node]);
-        Finding { what: What::Disk, served: None, wrong, between, evidence: Evidence::Damage(error) }
+        Finding {
+            what: What::Disk,
+            served: None,
+            wrong,
+            between,
+            evidence: Evidence::Damage(error),
+        }
     }
 
     /// Whether a view has found it in its own data.
@@ -120,12 +128,13 @@ impl Finding {
         matches!(self.what, What::Disk | What::Past)
     }
 
-    /// Whether a majority contradicts a checksum that this view has reported itself, and not only a sum of which it is a part.
+    /// Whether a majority contradicts a checksum that this view has reported itself, and not only a
+    /// sum of which it is a part.
     pub fn outvotes(&self, node: &Name, serves: &[Served]) -> bool {
         let holds = |whole: &Served| {
-            serves
-                .iter()
-                .any(|held| held.space == whole.space && held.range.intersect(&whole.range) == Some(whole.range))
+            serves.iter().any(|held| {
+                held.space == whole.space && held.range.intersect(&whole.range) == Some(whole.range)
+            })
         };
         matches!(self.what, What::Live | What::Verdicts)
             && self.wrong.contains(node)
@@ -134,8 +143,12 @@ impl Finding {
 
     /// The views that have reported another checksum than this one.
     pub fn contradicting(&self, node: &Name) -> impl Iterator<Item = &Name> {
-        let reported = if let Evidence::Checksums(reported) = &self.evidence { &reported[..] } else { &[] };
-        reported.iter().filter(move |reported| !reported.by.contains(node)).flat_map(|reported| &reported.by)
+        let reported =
+            if let Evidence::Checksums(reported) = &self.evidence { &reported[..] } else { &[] };
+        reported
+            .iter()
+            .filter(move |reported| !reported.by.contains(node))
+            .flat_map(|reported| &reported.by)
     }
 
     /// Whether another finding is about the same data.
@@ -144,7 +157,8 @@ impl Finding {
     }
 }
 
-/// The checksums reported for a range, each with its votes. A vote comes from one view, or from several whose parts add up to the range.
+/// The checksums reported for a range, each with its votes. A vote comes from one view, or from
+/// several whose parts add up to the range.
 type Votes = BTreeMap<(u64, SetHash), Vec<BTreeSet<Name>>>;
 
 /// Compares all views.
@@ -152,14 +166,16 @@ pub fn compare(reported: &[ViewChecksums]) -> Comparison {
     let mut comparison = Comparison::default();
     let live = gather(reported, |reply| &reply.sums);
     compare_ranges(What::Live, &live, &mut comparison);
-    let is_complete = |view: &&ViewChecksums| view.reply.scanned.as_ref().is_some_and(|s| s.oldest <= view.after);
+    let is_complete =
+        |view: &&ViewChecksums| view.reply.scanned.as_ref().is_some_and(|s| s.oldest <= view.after);
     let scanned: Vec<ViewChecksums> = reported.iter().filter(is_complete).cloned().collect();
     let pruned = reported.iter().filter(|view| view.reply.scanned.is_some() && !is_complete(view));
     let pruned: Vec<Name> = pruned.map(|view| view.node.clone()).collect();
     if !pruned.is_empty() {
         comparison.unverified.push(Unverified::Pruned(pruned));
     }
-    let past = gather(&scanned, |reply| reply.scanned.as_ref().map_or(&[][..], |scanned| &scanned.past));
+    let past =
+        gather(&scanned, |reply| reply.scanned.as_ref().map_or(&[][..], |scanned| &scanned.past));
     compare_ranges(What::Past, &past, &mut comparison);
     let mut verdicts = Votes::new();
     for view in reported {
@@ -175,7 +191,8 @@ pub fn compare(reported: &[ViewChecksums]) -> Comparison {
         if subject != object && comparison.findings.is_empty() {
             let evidence = Evidence::Totals { by_subject: subject.0, by_object: object.0 };
             let between = reported.iter().map(|view| view.node.clone()).collect();
-            let finding = Finding { what: What::Totals, served: None, wrong: Vec::new(), between, evidence };
+            let finding =
+                Finding { what: What::Totals, served: None, wrong: Vec::new(), between, evidence };
             comparison.findings.push(finding);
         }
     }
@@ -188,8 +205,9 @@ fn gather<'a>(
 ) -> BTreeMap<Served, Votes> {
     let mut all: BTreeMap<Served, Votes> = BTreeMap::new();
     let disputed = disputed_points(reported.iter().map(|view| of(&view.reply)));
-    let is_comparable =
-        |sum: &&RangeChecksum| !is_frequent(sum) && !disputed.iter().any(|point| has_object(sum, *point));
+    let is_comparable = |sum: &&RangeChecksum| {
+        !is_frequent(sum) && !disputed.iter().any(|point| has_object(sum, *point))
+    };
     for view in reported {
         for RangeChecksum { served, count, sum } in of(&view.reply).iter().filter(is_comparable) {
             let votes = all.entry(*served).or_default();
@@ -199,7 +217,8 @@ fn gather<'a>(
     all
 }
 
-/// Whether an entry is no checksum, but names a frequent object whose facts the view's object space lacks.
+/// Whether an entry is no checksum, but names a frequent object whose facts the view's object space
+/// lacks.
 fn is_frequent(RangeChecksum { served, count, sum }: &RangeChecksum) -> bool {
     served.range.first == served.range.last && *count == 0 && *sum != SetHash::default()
 }
@@ -208,10 +227,15 @@ fn has_object(sum: &RangeChecksum, point: Point) -> bool {
     sum.served.space == Space::Object && sum.served.range.contains(point)
 }
 
-/// The points of the objects that are frequent for only some of their views. Their ranges cannot be compared.
-fn disputed_points<'a>(views: impl Iterator<Item = &'a [RangeChecksum]> + Clone) -> BTreeSet<Point> {
+/// The points of the objects that are frequent for only some of their views. Their ranges cannot be
+/// compared.
+fn disputed_points<'a>(
+    views: impl Iterator<Item = &'a [RangeChecksum]> + Clone,
+) -> BTreeSet<Point> {
     let is_disputed = |frequent: &&RangeChecksum| {
-        let holds = |sums: &&[RangeChecksum]| sums.iter().any(|sum| has_object(sum, frequent.served.range.first));
+        let holds = |sums: &&[RangeChecksum]| {
+            sums.iter().any(|sum| has_object(sum, frequent.served.range.first))
+        };
         views.clone().filter(holds).any(|sums| !sums.contains(frequent))
     };
     let frequent = views.clone().flatten().filter(|sum| is_frequent(sum));
@@ -256,8 +280,10 @@ fn difference(what: What, served: Option<Served>, votes: &Votes) -> Option<Findi
         return None;
     }
     let all: usize = votes.values().map(Vec::len).sum();
-    let right = votes.iter().find(|(_, voters)| voters.len() * 2 > all).map(|(checksum, _)| checksum);
-    let against = votes.iter().filter(|(checksum, _)| right.is_some_and(|right| right != *checksum));
+    let right =
+        votes.iter().find(|(_, voters)| voters.len() * 2 > all).map(|(checksum, _)| checksum);
+    let against =
+        votes.iter().filter(|(checksum, _)| right.is_some_and(|right| right != *checksum));
     let wrong: BTreeSet<&Name> = against.flat_map(|(_, voters)| voters).flatten().collect();
     let between: BTreeSet<&Name> = votes.values().flatten().flatten().collect();
     let reported = votes.iter().map(|((count, hash), voters)| {
@@ -269,17 +295,23 @@ fn difference(what: What, served: Option<Served>, votes: &Votes) -> Option<Findi
     Some(Finding { what, served, wrong, between, evidence })
 }
 
-/// The checksum of a range from its parts, for each way in which other views partition it, with the views that hold the parts.
-fn added_up(reported: &BTreeMap<Served, Votes>, whole: Served) -> Vec<((u64, SetHash), BTreeSet<Name>)> {
+/// The checksum of a range from its parts, for each way in which other views partition it, with the
+/// views that hold the parts.
+fn added_up(
+    reported: &BTreeMap<Served, Votes>,
+    whole: Served,
+) -> Vec<((u64, SetHash), BTreeSet<Name>)> {
     let inside = |served: &Served| {
         served.space == whole.space
             && served.range != whole.range
             && whole.range.intersect(&served.range) == Some(served.range)
     };
-    let parts: Vec<(&Served, &Votes)> = reported.iter().filter(|(served, _)| inside(served)).collect();
+    let parts: Vec<(&Served, &Votes)> =
+        reported.iter().filter(|(served, _)| inside(served)).collect();
     let mut sums = Vec::new();
     // Each part at the beginning of the range may begin another partitioning.
-    for (first, votes) in parts.iter().filter(|(served, _)| served.range.first == whole.range.first) {
+    for (first, votes) in parts.iter().filter(|(served, _)| served.range.first == whole.range.first)
+    {
         for (checksum, voters) in *votes {
             let mut all: BTreeSet<Name> = voters.iter().flatten().cloned().collect();
             let (mut sum, mut last) = (*checksum, first.range.last);
@@ -287,8 +319,14 @@ fn added_up(reported: &BTreeMap<Served, Votes>, whole: Served) -> Vec<((u64, Set
                 let next = Point(last.0 + 1);
                 let follows = parts.iter().filter(|(served, _)| served.range.first == next);
                 // Where the replicas of a part differ, that is a finding of its own.
-                let Some((served, votes)) = follows.max_by_key(|(served, _)| served.range.last) else { break };
-                let Some((checksum, voters)) = votes.iter().max_by_key(|(_, voters)| voters.len()) else { break };
+                let Some((served, votes)) = follows.max_by_key(|(served, _)| served.range.last)
+                else {
+                    break;
+                };
+                let Some((checksum, voters)) = votes.iter().max_by_key(|(_, voters)| voters.len())
+                else {
+                    break;
+                };
                 (sum.0, last) = (sum.0 + checksum.0, served.range.last);
                 sum.1 += checksum.1;
                 all.extend(voters.iter().flatten().cloned());
@@ -311,7 +349,8 @@ fn is_part(reported: &BTreeMap<Served, Votes>, part: Served) -> bool {
     })
 }
 
-/// The checksum of a whole space, from what most views report of each range; none if no view reports some of it.
+/// The checksum of a whole space, from what most views report of each range; none if no view
+/// reports some of it.
 fn total(reported: &BTreeMap<Served, Votes>, space: Space) -> Option<(u64, SetHash)> {
     let mut all = reported.clone();
     all.retain(|served, _| served.space == space);
@@ -319,7 +358,10 @@ fn total(reported: &BTreeMap<Served, Votes>, space: Space) -> Option<(u64, SetHa
     if let Some(votes) = all.get(&whole) {
         return votes.iter().max_by_key(|(_, voters)| voters.len()).map(|(checksum, _)| *checksum);
     }
-    added_up(&all, whole).into_iter().max_by_key(|(_, nodes)| nodes.len()).map(|(checksum, _)| checksum)
+    added_up(&all, whole)
+        .into_iter()
+        .max_by_key(|(_, nodes)| nodes.len())
+        .map(|(checksum, _)| checksum)
 }
 
 #[cfg(test)]

@@ -5,16 +5,22 @@ use crate::coverage::text::{list, range_of};
 use beam_wire::Space;
 use std::fmt;
 
-/// What differs, which views are wrong, and the checksums: `partition 1/2 of facts by subject`, `b`, …
+/// What differs, which views are wrong, and the checksums: `partition 1/2 of facts by subject`,
+/// `b`, …
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let reported = match &self.evidence {
-            Evidence::Damage(error) => return write!(f, "{} is damaged: {error}", list(&self.wrong, "and")),
+            Evidence::Damage(error) => {
+                return write!(f, "{} is damaged: {error}", list(&self.wrong, "and"));
+            }
             Evidence::Totals { by_subject, by_object } if by_subject == by_object => {
                 return write!(f, "the {by_subject} facts by subject are not the facts by object");
             }
             Evidence::Totals { by_subject, by_object } => {
-                return write!(f, "there are {by_subject} facts by subject and {by_object} by object");
+                return write!(
+                    f,
+                    "there are {by_subject} facts by subject and {by_object} by object"
+                );
             }
             Evidence::Checksums(reported) => reported,
         };
@@ -49,10 +55,18 @@ impl fmt::Display for Unverified {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Unverified::SingleReplica { served, node } => {
-                write!(f, "{} has its only replica on {node}", range_of(&[served.space], &served.range))
+                write!(
+                    f,
+                    "{} has its only replica on {node}",
+                    range_of(&[served.space], &served.range)
+                )
             }
             Unverified::Pruned(nodes) => {
-                write!(f, "{} pruned past versions while reading them: run the scan again", list(nodes, "and"))
+                write!(
+                    f,
+                    "{} pruned past versions while reading them: run the scan again",
+                    list(nodes, "and")
+                )
             }
         }
     }

@@ -1,4 +1,5 @@
-//! The contents of a simulated disk: what programs see, what is durable, and the journal of changes between them.
+//! The contents of a simulated disk: what programs see, what is durable, and the journal of changes
+//! between them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -14,7 +15,8 @@ pub enum Loss {
     Nothing,
     /// All changes that were not synced.
     Unsynced,
-    /// The crash loses each sector, length and name at random among the changes that were not synced.
+    /// The crash loses each sector, length and name at random among the changes that were not
+    /// synced.
     Torn,
 }
 
@@ -103,19 +105,25 @@ impl State {
     }
 
     pub fn find(&self, name: &str) -> io::Result<u64> {
-        let missing = || io::Error::new(io::ErrorKind::NotFound, format!("there is no file {name}"));
+        let missing =
+            || io::Error::new(io::ErrorKind::NotFound, format!("there is no file {name}"));
         self.names.get(name).copied().ok_or_else(missing)
     }
 
     /// The size of all files. Removing one frees space at once, though a crash may restore it.
     pub fn used(&self) -> u64 {
-        self.names.values().filter_map(|file| self.files.get(file)).map(|f| f.live.len() as u64).sum()
+        self.names
+            .values()
+            .filter_map(|file| self.files.get(file))
+            .map(|f| f.live.len() as u64)
+            .sum()
     }
 
     /// Fails if the file cannot grow to `len`.
     pub fn reserve(&mut self, file: u64, len: u64) -> io::Result<()> {
         let has = self.files[&file].live.len() as u64;
-        let full = self.capacity.is_some_and(|capacity| len > has && self.used() + (len - has) > capacity);
+        let full =
+            self.capacity.is_some_and(|capacity| len > has && self.used() + (len - has) > capacity);
         if full { Err(disk_full()) } else { self.check_full() }
     }
 
@@ -177,7 +185,8 @@ impl State {
     /// A sync has failed: the writes that it should have made durable never will be.
     pub fn give_up_writes(&mut self, target: DirectoryEntry) {
         let DirectoryEntry::File(file) = target else { return };
-        self.journal.retain(|op| !matches!(op, Op::Write { file: written, .. } if *written == file));
+        self.journal
+            .retain(|op| !matches!(op, Op::Write { file: written, .. } if *written == file));
         self.unwritten.insert(file);
     }
 
@@ -200,9 +209,12 @@ impl State {
 
     /// Keeps the files that have a name, and those that a power cut may give one.
     fn drop_nameless_files(&mut self) {
-        let pending =
-            self.journal.iter().filter_map(|op| if let Op::Name { file, .. } = op { Some(file) } else { None });
-        let named: BTreeSet<&u64> = self.names.values().chain(self.durable_names.values()).chain(pending).collect();
+        let pending = self
+            .journal
+            .iter()
+            .filter_map(|op| if let Op::Name { file, .. } = op { Some(file) } else { None });
+        let named: BTreeSet<&u64> =
+            self.names.values().chain(self.durable_names.values()).chain(pending).collect();
         self.files.retain(|file, _| named.contains(file));
     }
 
@@ -210,7 +222,8 @@ impl State {
         if let Some(now) = now {
             self.settle(now);
         }
-        // A real writer would still be waiting for this sync, and would not have made the later changes.
+        // A real writer would still be waiting for this sync, and would not have made the later
+        // changes.
         if let Some((at, _)) = self.first_sync(|_| true) {
             self.journal.truncate(at);
         }
@@ -224,7 +237,8 @@ impl State {
         if loss != Loss::Nothing {
             self.unwritten.clear();
         }
-        for (_, content) in self.files.iter_mut().filter(|(file, _)| !self.unwritten.contains(file)) {
+        for (_, content) in self.files.iter_mut().filter(|(file, _)| !self.unwritten.contains(file))
+        {
             content.live = content.durable.clone();
         }
         for op in std::mem::take(&mut self.journal) {
@@ -270,7 +284,12 @@ fn disk_full() -> io::Error {
     io::Error::new(io::ErrorKind::StorageFull, "no space left on this disk")
 }
 
-fn apply(op: &Op, files: &mut BTreeMap<u64, Content>, side: impl Fn(&mut Content) -> &mut Vec<u8>, names: &mut Names) {
+fn apply(
+    op: &Op,
+    files: &mut BTreeMap<u64, Content>,
+    side: impl Fn(&mut Content) -> &mut Vec<u8>,
+    names: &mut Names,
+) {
     match op {
         Op::Write { file, at, data } => {
             let Some(content) = files.get_mut(file) else { return };

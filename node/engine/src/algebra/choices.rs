@@ -25,25 +25,31 @@ impl Choices {
         self.union.is_none() || self.infer != Some(false) || self.names_relation
     }
 
-    /// Sets the default graph, the inference and the meaning of spatial relations. A request that asks for inference gets
-    /// all of it, unless a level is set.
+    /// Sets the default graph, the inference and the meaning of spatial relations. A request that
+    /// asks for inference gets all of it, unless a level is set.
     pub fn apply(self, settings: QuerySettings, limits: Limits) -> Limits {
-        let default_graph =
-            DefaultGraph { is_union: self.union.unwrap_or(settings.is_union), is_setting: self.union.is_none() };
+        let default_graph = DefaultGraph {
+            is_union: self.union.unwrap_or(settings.is_union),
+            is_setting: self.union.is_none(),
+        };
         let inference = match (self.infer, settings.ruleset) {
             (Some(false), _) => None,
             (Some(true), Ruleset::None) => Some(Ruleset::Owl),
             (_, level) => Some(level),
         };
         let spatial_relations = self.names_relation.then_some(settings.has_spatial_relations);
-        Limits { settings: Settings { default_graph, inference, spatial_relations, ..limits.settings }, ..limits }
+        Limits {
+            settings: Settings { default_graph, inference, spatial_relations, ..limits.settings },
+            ..limits
+        }
     }
 }
 
 impl Query {
     /// The choices of its request. What makes no difference to it needs no setting.
     pub fn choices(&self, union: Option<bool>, infer: Option<bool>) -> Choices {
-        let may_infer = !self.is_explicit && reads_outside(Child::Pattern(&self.algebra.pattern), is_system);
+        let may_infer =
+            !self.is_explicit && reads_outside(Child::Pattern(&self.algebra.pattern), is_system);
         Choices {
             union: union.or((!self.reads_default_graph()).then_some(false)),
             infer: if may_infer { infer } else { Some(false) },
@@ -54,23 +60,26 @@ impl Query {
     /// Whether its result depends on [`Settings::default_graph`](crate::Settings).
     pub fn reads_default_graph(&self) -> bool {
         let algebra::Query { form, dataset, pattern, .. } = &self.algebra;
-        dataset.is_none() && (matches!(form, Form::Describe(..)) || reads_outside(Child::Pattern(pattern), |_| true))
+        dataset.is_none()
+            && (matches!(form, Form::Describe(..))
+                || reads_outside(Child::Pattern(pattern), |_| true))
     }
 
     /// Whether it names the graph of the settings, which it cannot read in any other way.
     pub fn names_settings(&self) -> bool {
         let algebra::Query { dataset, pattern, .. } = &self.algebra;
-        let mut listed =
-            dataset.iter().flat_map(|dataset| dataset.default.iter().chain(dataset.named.iter().flatten()));
-        listed.any(|graph| graph.as_str() == SETTINGS_GRAPH) || has_graph(Child::Pattern(pattern), SETTINGS_GRAPH)
+        let mut listed = dataset
+            .iter()
+            .flat_map(|dataset| dataset.default.iter().chain(dataset.named.iter().flatten()));
+        listed.any(|graph| graph.as_str() == SETTINGS_GRAPH)
+            || has_graph(Child::Pattern(pattern), SETTINGS_GRAPH)
     }
 }
 
 impl Update {
     /// As [`Query::choices`].
     pub fn choices(&self, union: Option<bool>, infer: Option<bool>) -> Choices {
-        let reads_data =
-            |operation: &Operation| matches!(operation, Operation::Modify(modify) if follows_inference(modify));
+        let reads_data = |operation: &Operation| matches!(operation, Operation::Modify(modify) if follows_inference(modify));
         let may_infer = self.operations.iter().any(reads_data);
         Choices {
             union: union.or((!self.reads_default_graph()).then_some(false)),
@@ -81,7 +90,9 @@ impl Update {
 
     /// Whether its changes depend on [`Settings::default_graph`](crate::Settings).
     pub fn reads_default_graph(&self) -> bool {
-        self.operations.iter().any(|operation| matches!(operation, Operation::Modify(modify) if follows_union(modify)))
+        self.operations.iter().any(
+            |operation| matches!(operation, Operation::Modify(modify) if follows_union(modify)),
+        )
     }
 }
 
@@ -113,7 +124,10 @@ fn has_graph(node: Child<&Pattern, &Expression, &Variable>, iri: &str) -> bool {
 }
 
 /// Whether it reads facts outside of GRAPH with some names.
-fn reads_outside(node: Child<&Pattern, &Expression, &Variable>, is_meant: fn(&str) -> bool) -> bool {
+fn reads_outside(
+    node: Child<&Pattern, &Expression, &Variable>,
+    is_meant: fn(&str) -> bool,
+) -> bool {
     let mut reads = false;
     let mut visit = |child| reads = reads || reads_outside(child, is_meant);
     match node {

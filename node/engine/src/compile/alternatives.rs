@@ -1,9 +1,10 @@
 //! A hint for a filter whose alternatives fix different variables.
 //!
-//! For `?s ?p ?o FILTER(?s = :x || ?o = :x)`, a table has one row that binds only ?s, and one that binds only ?o. The join then looks up
-//! both. A fact that passes both alternatives would come twice. So each row of the table has the number of its *side*, and a second
-//! filter keeps a fact only for the first side that it passes. For `FILTER(?s = ?x || ?o = ?x)`, a union takes the place of the table.
-//! Each of its branches copies ?x to the variable of one side.
+//! For `?s ?p ?o FILTER(?s = :x || ?o = :x)`, a table has one row that binds only ?s, and one that
+//! binds only ?o. The join then looks up both. A fact that passes both alternatives would come
+//! twice. So each row of the table has the number of its *side*, and a second filter keeps a fact
+//! only for the first side that it passes. For `FILTER(?s = ?x || ?o = ?x)`, a union takes the
+//! place of the table. Each of its branches copies ?x to the variable of one side.
 
 use super::Compiler;
 use super::block::Block;
@@ -30,13 +31,19 @@ struct Side {
 }
 
 impl Compiler<'_> {
-    pub(super) fn add_alternatives(&mut self, block: &mut Block, condition: &Expression) -> Result<()> {
+    pub(super) fn add_alternatives(
+        &mut self,
+        block: &mut Block,
+        condition: &Expression,
+    ) -> Result<()> {
         let Expression::Or(alternatives) = condition else { return Ok(()) };
         if Child::Expression(condition).is_volatile() || has_exists(condition) {
             return Ok(());
         }
         let source = self.common_variable(alternatives).filter(|var| block.certain.contains(*var));
-        let Some(sides) = self.fixed_sides(block, alternatives, source)?.filter(|sides| sides.len() > 1) else {
+        let Some(sides) =
+            self.fixed_sides(block, alternatives, source)?.filter(|sides| sides.len() > 1)
+        else {
             return Ok(());
         };
 
@@ -51,19 +58,32 @@ impl Compiler<'_> {
         let needs = Bits::from_iter(source);
         add_hint(
             block,
-            hint.steps.into_iter().map(|step| JoinStep { binds: binds.clone(), needs: needs.clone(), ..step }),
+            hint.steps.into_iter().map(|step| JoinStep {
+                binds: binds.clone(),
+                needs: needs.clone(),
+                ..step
+            }),
         );
 
         let mut is_first = Expression::Literal(false.into());
         for (position, Side { conditions, .. }) in sides.into_iter().enumerate().rev() {
-            let passes =
-                Expression::call("COALESCE", vec![Expression::Or(conditions), Expression::Literal(false.into())]);
-            let operands = [Expression::Variable(variable.clone()), Expression::Literal(number_of(position))];
-            is_first =
-                Expression::call("IF", vec![passes, Expression::Compare(Operator::Equal, operands.into()), is_first]);
+            let passes = Expression::call(
+                "COALESCE",
+                vec![Expression::Or(conditions), Expression::Literal(false.into())],
+            );
+            let operands =
+                [Expression::Variable(variable.clone()), Expression::Literal(number_of(position))];
+            is_first = Expression::call(
+                "IF",
+                vec![passes, Expression::Compare(Operator::Equal, operands.into()), is_first],
+            );
         }
         let is_unused = Expression::call("BOUND", vec![Expression::Variable(variable)]).negated();
-        self.plain_filter(block, &Expression::Or(vec![is_unused, is_first]), "the first alternative that is true")
+        self.plain_filter(
+            block,
+            &Expression::Or(vec![is_unused, is_first]),
+            "the first alternative that is true",
+        )
     }
 
     /// A row for each term of each side.
@@ -87,7 +107,11 @@ impl Compiler<'_> {
             let row = Batch::of(1).with(number, vec![self.id(number_of(position))?]);
             let mut branch = self.labelled_values(row, "alternatives for");
             let copy = Action::Copy { from, to: *to };
-            branch.steps.push(self.step(copy, Bits::from_iter([from, *to]), Bits::from_iter([*to])));
+            branch.steps.push(self.step(
+                copy,
+                Bits::from_iter([from, *to]),
+                Bits::from_iter([*to]),
+            ));
             branches.push(branch);
         }
         Ok(self.union(branches))
@@ -96,15 +120,16 @@ impl Compiler<'_> {
     /// The variable that each alternative equates with another one.
     fn common_variable(&mut self, alternatives: &[Expression]) -> Option<Var> {
         let is_in_all = |candidate: &&Variable| {
-            alternatives
-                .iter()
-                .all(|alternative| equated_variables(alternative).is_some_and(|own| own.contains(candidate)))
+            alternatives.iter().all(|alternative| {
+                equated_variables(alternative).is_some_and(|own| own.contains(candidate))
+            })
         };
         let common = equated_variables(alternatives.first()?)?.into_iter().find(is_in_all)?;
         Some(self.var(common))
     }
 
-    /// Groups the alternatives by the variable that they fix. Returns none unless each alternative fixes a variable that may be bound early: to some terms, or else to that of `source`.
+    /// Groups the alternatives by the variable that they fix. Returns none unless each alternative
+    /// fixes a variable that may be bound early: to some terms, or else to that of `source`.
     fn fixed_sides(
         &mut self,
         block: &Block,
@@ -115,7 +140,10 @@ impl Compiler<'_> {
         for alternative in alternatives {
             let fixed = match source.zip(equated_variables(alternative)) {
                 Some((source, both)) => {
-                    let other = both.map(|variable| self.var(variable)).into_iter().find(|var| *var != source);
+                    let other = both
+                        .map(|variable| self.var(variable))
+                        .into_iter()
+                        .find(|var| *var != source);
                     other.filter(|var| block.may_bind_early(*var)).map(|var| (var, Vec::new()))
                 }
                 None => self.fixed_to_terms(block, alternative)?,
@@ -134,11 +162,16 @@ impl Compiler<'_> {
     }
 
     /// A variable that may be bound early, with the only terms that a condition allows for it.
-    fn fixed_to_terms(&mut self, block: &Block, condition: &Expression) -> Result<Option<(Var, Vec<TermId>)>> {
+    fn fixed_to_terms(
+        &mut self,
+        block: &Block,
+        condition: &Expression,
+    ) -> Result<Option<(Var, Vec<TermId>)>> {
         let demands = self.demands(block, condition)?;
         let fixed = |(var, ranges): (Var, Vec<_>)| {
             let ranges = self.possible(block, var, IdRanges::from_iter(ranges));
-            let is_fixed = block.may_bind_early(var) && ranges.iter().all(|range| range.first == range.last);
+            let is_fixed =
+                block.may_bind_early(var) && ranges.iter().all(|range| range.first == range.last);
             is_fixed.then(|| (var, Vec::from_iter(ranges.iter().map(|range| range.first))))
         };
         Ok(demands.into_iter().find_map(fixed))

@@ -1,12 +1,15 @@
-//! The steps of a pattern, and the conditions under which they may be reordered and given bindings from outside.
+//! The steps of a pattern, and the conditions under which they may be reordered and given bindings
+//! from outside.
 //!
-//! A variable that every row binds may be bound early, by anything: the rows that remain agree on it. But FILTER, BIND, OPTIONAL and
-//! MINUS notice whether one of the others is bound. So they run after the earlier steps that mention it, and the pattern is
-//! *sensitive* to it: it is hidden from the pattern, and compared afterwards.
+//! A variable that every row binds may be bound early, by anything: the rows that remain agree on
+//! it. But FILTER, BIND, OPTIONAL and MINUS notice whether one of the others is bound. So they run
+//! after the earlier steps that mention it, and the pattern is *sensitive* to it: it is hidden from
+//! the pattern, and compared afterwards.
 //!
-//! A *volatile* step, such as `BIND(UUID() AS ?id)`, must run once for each solution of the steps before it. So it follows
-//! all of these, and no later step that multiplies rows may overtake it. If its pattern is joined with another one, the
-//! pattern becomes a subquery that [runs once](Runs).
+//! A *volatile* step, such as `BIND(UUID() AS ?id)`, must run once for each solution of the steps
+//! before it. So it follows all of these, and no later step that multiplies rows may overtake it.
+//! If its pattern is joined with another one, the pattern becomes a subquery that [runs
+//! once](Runs).
 
 use super::Compiler;
 use super::definitions::Definition;
@@ -20,7 +23,8 @@ use crate::rows::bits::Bits;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// The left side of a join becomes a subquery at most once for so many steps that a join may have: 32 times in a query.
+/// The left side of a join becomes a subquery at most once for so many steps that a join may have:
+/// 32 times in a query.
 const STEPS_PER_NESTED_JOIN: usize = 8;
 
 /// The work of comparing two small sets of variables, in nanoseconds.
@@ -58,7 +62,8 @@ impl Block {
 
     /// What is known of its rows, without its steps.
     pub fn outline(&self) -> Block {
-        let [certain, maybe, sensitive] = [&self.certain, &self.maybe, &self.sensitive].map(Bits::clone);
+        let [certain, maybe, sensitive] =
+            [&self.certain, &self.maybe, &self.sensitive].map(Bits::clone);
         Block {
             steps: Vec::new(),
             constants: BTreeMap::new(),
@@ -73,7 +78,10 @@ impl Block {
     /// Joins a block, if neither is sensitive to what the other binds.
     pub fn append(&mut self, other: Block) {
         let first = self.steps.len();
-        let moved = |step: JoinStep| JoinStep { after: step.after.iter().map(|i| first + i).collect(), ..step };
+        let moved = |step: JoinStep| JoinStep {
+            after: step.after.iter().map(|i| first + i).collect(),
+            ..step
+        };
         self.steps.extend(other.steps.into_iter().map(moved));
         self.certain |= &other.certain;
         self.maybe |= &other.maybe;
@@ -108,7 +116,13 @@ impl Compiler<'_> {
     }
 
     /// Adds a step that notices which of the variables that it `reads` are bound.
-    pub(super) fn add_dependent(&mut self, block: &mut Block, action: Action, reads: &Bits, binds: Bits) {
+    pub(super) fn add_dependent(
+        &mut self,
+        block: &mut Block,
+        action: Action,
+        reads: &Bits,
+        binds: Bits,
+    ) {
         let mut step = self.step(action, reads | &binds, binds);
         let uncertain = &(&step.mentions - &block.certain) - &self.each_graph;
         step.needs = reads & &block.certain;
@@ -120,8 +134,11 @@ impl Compiler<'_> {
         if step.is_volatile() {
             step.after = self.recent(block.steps.len()).collect();
             block.volatile = true;
-        } else if block.volatile && matches!(step.action, Action::Correlated { mode, .. } if mode.joins()) {
-            step.after |= &self.recent(block.steps.len()).filter(|i| block.steps[*i].is_volatile()).collect();
+        } else if block.volatile
+            && matches!(step.action, Action::Correlated { mode, .. } if mode.joins())
+        {
+            step.after |=
+                &self.recent(block.steps.len()).filter(|i| block.steps[*i].is_volatile()).collect();
         }
         block.sensitive |= &(reads & &uncertain);
         block.forget_functions(&step.binds);
@@ -129,20 +146,22 @@ impl Compiler<'_> {
         block.steps.push(step);
     }
 
-    /// The steps before a position that another may have to name in order to follow them. Earlier ones are in earlier
-    /// [parts](super::parts).
+    /// The steps before a position that another may have to name in order to follow them. Earlier
+    /// ones are in earlier [parts](super::parts).
     pub(super) fn recent(&self, position: usize) -> Range<usize> {
         position.saturating_sub(self.cx.options.join_steps_max)..position
     }
 
     /// Joins two blocks.
     ///
-    /// If the left one is sensitive to the right one, it becomes a subquery, so that either may run first. A long group could nest a plan
-    /// without bound that way. So after some times the right one simply follows the left one.
+    /// If the left one is sensitive to the right one, it becomes a subquery, so that either may run
+    /// first. A long group could nest a plan without bound that way. So after some times the right
+    /// one simply follows the left one.
     pub(super) fn join_blocks(&mut self, mut left: Block, right: Block) -> Block {
         let mut must_follow = false;
         if left.volatile || !self.hidden(&left, &right.maybe).is_empty() {
-            must_follow = self.nested_joins >= self.cx.options.join_steps_max / STEPS_PER_NESTED_JOIN;
+            must_follow =
+                self.nested_joins >= self.cx.options.join_steps_max / STEPS_PER_NESTED_JOIN;
             if !must_follow {
                 self.nested_joins += 1;
                 left = self.embed(left, &right.maybe);
@@ -171,7 +190,8 @@ impl Compiler<'_> {
         block.steps[first..].iter_mut().for_each(|step| step.after |= &before);
     }
 
-    /// A block with the same rows, even if the variables `outside` are bound before it, and however often it runs.
+    /// A block with the same rows, even if the variables `outside` are bound before it, and however
+    /// often it runs.
     pub(super) fn embed(&mut self, mut block: Block, outside: &Bits) -> Block {
         if block.volatile {
             block = self.sealed(block, &Bits::default(), |_, node| node);
@@ -180,7 +200,8 @@ impl Compiler<'_> {
         if hidden.is_empty() { block } else { self.hide(block, &hidden, Role::Plain) }
     }
 
-    /// Returns the variables outside that would change the rows of a block if they were bound before it.
+    /// Returns the variables outside that would change the rows of a block if they were bound
+    /// before it.
     pub(super) fn hidden(&self, block: &Block, outside: &Bits) -> Bits {
         &(&block.sensitive & outside) - &self.outer.certain
     }
@@ -211,17 +232,24 @@ impl Compiler<'_> {
             allowed = Bits::default();
         } else if let [JoinStep { action: Action::Subquery(below), .. }] = &block.steps[..] {
             runs = below.runs;
-            allowed = if matches!(below.role, Role::EachKey) { Bits::default() } else { &allowed & &below.pushable };
+            allowed = if matches!(below.role, Role::EachKey) {
+                Bits::default()
+            } else {
+                &allowed & &below.pushable
+            };
         }
 
-        // Inside of EXISTS, an outer variable is a constant also where it cannot be pushed, as below a LIMIT. The block
-        // then runs for each outer row by itself, and is sensitive to that variable.
+        // Inside of EXISTS, an outer variable is a constant also where it cannot be pushed, as
+        // below a LIMIT. The block then runs for each outer row by itself, and is sensitive to that
+        // variable.
         let outer = &self.outer.maybe | &self.outer_constants();
-        let correlated = if outer.is_empty() { outer } else { &outer & &(&block.mentions() | &block.sensitive) };
+        let correlated =
+            if outer.is_empty() { outer } else { &outer & &(&block.mentions() | &block.sensitive) };
         let is_for_each_key = !self.each_graph.is_empty() || !correlated.is_subset(&allowed);
         let sensitive = if is_for_each_key { correlated } else { &correlated & &block.sensitive };
         let forced = &self.each_graph | &sensitive;
-        let pushable = if is_for_each_key { forced.clone() } else { &(&allowed - &block.sensitive) | &forced };
+        let pushable =
+            if is_for_each_key { forced.clone() } else { &(&allowed - &block.sensitive) | &forced };
         let role = if is_for_each_key { Role::EachKey } else { Role::Plain };
 
         let outline = Block { sensitive, volatile: false, ..block.outline() };
@@ -234,7 +262,9 @@ impl Compiler<'_> {
         match runs {
             Runs::AsNeeded if is_sliced => self.reruns = Reruns::Differ,
             Runs::AsNeeded => {}
-            Runs::Once | Runs::OnceForEachOuterRow => self.reruns = self.reruns.max(Reruns::AgreeIfSettled),
+            Runs::Once | Runs::OnceForEachOuterRow => {
+                self.reruns = self.reruns.max(Reruns::AgreeIfSettled)
+            }
         }
         self.subquery(outline, Subquery { node, pushable, forced, role, runs })
     }
@@ -257,7 +287,8 @@ impl Compiler<'_> {
         let mentions = mentions_of(&steps);
         self.owe(size_of::<Join>() + mentions.heap_bytes());
         steps.shrink_to_fit();
-        let has_observer = !self.observers.is_empty() && steps.iter().any(|step| self.has_observer(step));
+        let has_observer =
+            !self.observers.is_empty() && steps.iter().any(|step| self.has_observer(step));
         Join {
             number: self.number(),
             mentions,
@@ -273,10 +304,15 @@ impl Compiler<'_> {
         }
     }
 
-    /// The operator for a block. If the block is one subquery, the input bindings may have only that subquery's pushable variables.
+    /// The operator for a block. If the block is one subquery, the input bindings may have only
+    /// that subquery's pushable variables.
     pub(super) fn node(&mut self, mut block: Block) -> Node {
-        if let [JoinStep { action: Action::Subquery(Subquery { role: Role::Plain | Role::EachKey, .. }), .. }] =
-            &block.steps[..]
+        if let [
+            JoinStep {
+                action: Action::Subquery(Subquery { role: Role::Plain | Role::EachKey, .. }),
+                ..
+            },
+        ] = &block.steps[..]
             && let Some(JoinStep { action: Action::Subquery(only), .. }) = block.steps.pop()
         {
             return *only.node;

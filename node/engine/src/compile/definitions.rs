@@ -1,6 +1,7 @@
 //! Follows a BIND that only renames a variable, or applies a simple function to one.
 //!
-//! After `?s :age ?a BIND(?a AS ?b)`, a filter on ?b is one on ?a, and a pattern that binds ?b has found ?a.
+//! After `?s :age ?a BIND(?a AS ?b)`, a filter on ?b is one on ?a, and a pattern that binds ?b has
+//! found ?a.
 
 use super::Compiler;
 use super::block::Block;
@@ -22,11 +23,14 @@ pub struct Definition {
 }
 
 impl Compiler<'_> {
-    /// What an operand computes, after the BINDs of a block. None unless that is a variable, or a simple function of one.
+    /// What an operand computes, after the BINDs of a block. None unless that is a variable, or a
+    /// simple function of one.
     pub(super) fn definition(&mut self, block: &Block, operand: &Expression) -> Option<Definition> {
         let (function, variable) = match (operand, operand.as_call()) {
             (Expression::Variable(variable), _) => (None, variable),
-            (_, Some((function, [Expression::Variable(variable)]))) if FUNCTIONS.contains(&function) => {
+            (_, Some((function, [Expression::Variable(variable)])))
+                if FUNCTIONS.contains(&function) =>
+            {
                 (Some(function), variable)
             }
             _ => return None,
@@ -45,16 +49,21 @@ impl Compiler<'_> {
         if !self.optimizes(Optimization::Definitions) || self.outer.maybe.contains(var) {
             return;
         }
-        if let Some(definition) = self.definition(block, source).filter(|found| block.may_bind_early(found.var)) {
+        if let Some(definition) =
+            self.definition(block, source).filter(|found| block.may_bind_early(found.var))
+        {
             block.definitions.insert(var, definition);
         }
     }
 
-    /// Joins two blocks. If one binds a variable that the other has made by renaming, the join may go on from there.
+    /// Joins two blocks. If one binds a variable that the other has made by renaming, the join may
+    /// go on from there.
     pub(super) fn join_with_aliases(&mut self, mut left: Block, mut right: Block) -> Block {
         let mut copies = Vec::new();
         for (own, other) in [(&left, &right), (&right, &left)] {
-            let is_met = |(var, found): &(&Var, &Definition)| found.function.is_none() && other.certain.contains(**var);
+            let is_met = |(var, found): &(&Var, &Definition)| {
+                found.function.is_none() && other.certain.contains(**var)
+            };
             copies.extend(own.definitions.iter().filter(is_met).map(|(var, found)| (*var, *found)));
         }
         left.forget_functions(&right.maybe);
@@ -64,7 +73,11 @@ impl Compiler<'_> {
         for (from, Definition { var: to, .. }) in copies {
             // A part that has become a subquery has lost its definitions.
             if block.definitions.contains_key(&from) && !block.sensitive.contains(to) {
-                let step = self.step(Action::Copy { from, to }, Bits::from_iter([from, to]), Bits::from_iter([to]));
+                let step = self.step(
+                    Action::Copy { from, to },
+                    Bits::from_iter([from, to]),
+                    Bits::from_iter([to]),
+                );
                 add_hint(&mut block, [step]);
             }
         }
@@ -73,7 +86,8 @@ impl Compiler<'_> {
 }
 
 impl Block {
-    /// Forgets how functions define some variables, which a pattern may bind in the rows where the function has no value.
+    /// Forgets how functions define some variables, which a pattern may bind in the rows where the
+    /// function has no value.
     pub fn forget_functions(&mut self, vars: &Bits) {
         self.definitions.retain(|var, found| found.function.is_none() || !vars.contains(*var));
     }

@@ -1,14 +1,17 @@
-//! Compiles the pattern of EXISTS, in which the terms of the outer row count as constants (SPARQL 1.1 Query, 18.6).
+//! Compiles the pattern of EXISTS, in which the terms of the outer row count as constants (SPARQL
+//! 1.1 Query, 18.6).
 //!
-//! The pattern runs with the outer rows as its input bindings. A nested group may [hide](super::block) a variable from
-//! the steps around it, but must still see it if the outer row has bound it. Whether that is so can differ by row:
+//! The pattern runs with the outer rows as its input bindings. A nested group may
+//! [hide](super::block) a variable from the steps around it, but must still see it if the outer row
+//! has bound it. Whether that is so can differ by row:
 //!
 //! ```sparql
 //! ?s a :T OPTIONAL { ?s :v ?v } FILTER EXISTS { ?s :w ?v { FILTER(?v > 5) } }
 //! ```
 //!
-//! Here the pattern begins by copying `?v` to a *witness*, a variable that nothing else binds. The inner group begins by
-//! copying it back. So the filter sees the `?v` of the outer row, and never that of `:w`.
+//! Here the pattern begins by copying `?v` to a *witness*, a variable that nothing else binds. The
+//! inner group begins by copying it back. So the filter sees the `?v` of the outer row, and never
+//! that of `:w`.
 
 use super::Compiler;
 use super::block::Block;
@@ -31,7 +34,8 @@ pub struct Outer {
     pub maybe: Bits,
 }
 
-/// The variables that the pattern of an EXISTS binds before all else, because some part of it has asked for them.
+/// The variables that the pattern of an EXISTS binds before all else, because some part of it has
+/// asked for them.
 #[derive(Default)]
 pub struct Preamble {
     /// The witness of each outer variable that has one.
@@ -49,10 +53,13 @@ impl Compiler<'_> {
         };
         let enclosing = self.preamble.replace(Preamble::default());
         let inner = self.within(around, |this| this.pattern(pattern))?;
-        let Preamble { witnesses, row } = replace(&mut self.preamble, enclosing).expect("it was set above");
+        let Preamble { witnesses, row } =
+            replace(&mut self.preamble, enclosing).expect("it was set above");
         self.beside = beside;
 
-        let mut bindings = Vec::from_iter(witnesses.into_iter().map(|(var, witness)| (witness, self.copy_of(var))));
+        let mut bindings = Vec::from_iter(
+            witnesses.into_iter().map(|(var, witness)| (witness, self.copy_of(var))),
+        );
         if let Some(row) = row {
             let new_node = algebra::Expression::call("BNODE", Vec::new());
             bindings.push((row, self.expression(&mut Block::default(), &new_node, Wanted::Term)?));
@@ -61,7 +68,11 @@ impl Compiler<'_> {
     }
 
     /// Compiles a pattern that is evaluated for each of these outer rows.
-    pub(super) fn within(&mut self, rows: Outer, compile: impl FnOnce(&mut Self) -> Result<Block>) -> Result<Block> {
+    pub(super) fn within(
+        &mut self,
+        rows: Outer,
+        compile: impl FnOnce(&mut Self) -> Result<Block>,
+    ) -> Result<Block> {
         self.owed_steps += rows.certain.heap_bytes() + rows.maybe.heap_bytes();
         let outer = replace(&mut self.outer, rows);
         let block = compile(self);
@@ -69,8 +80,8 @@ impl Compiler<'_> {
         block
     }
 
-    /// The variable that has the outer row's term for another one, and is unbound if the outer row has none.
-    /// None if no outer row can have one.
+    /// The variable that has the outer row's term for another one, and is unbound if the outer row
+    /// has none. None if no outer row can have one.
     pub(super) fn witness(&mut self, var: Var) -> Option<Var> {
         if self.outer.certain.contains(var) {
             return Some(var);
@@ -94,7 +105,10 @@ impl Compiler<'_> {
 
     /// The variables whose terms come from the outer row alone. They are never hidden.
     pub(super) fn outer_constants(&self) -> Bits {
-        let own = self.preamble.iter().flat_map(|preamble| preamble.witnesses.values().copied().chain(preamble.row));
+        let own = self
+            .preamble
+            .iter()
+            .flat_map(|preamble| preamble.witnesses.values().copied().chain(preamble.row));
         &self.outer.certain | &own.collect()
     }
 
@@ -109,9 +123,12 @@ impl Compiler<'_> {
         self.after_bindings(bindings, block)
     }
 
-    /// Compiles the pattern of GRAPH. If its variable has another name inside, the outer row binds that, too.
+    /// Compiles the pattern of GRAPH. If its variable has another name inside, the outer row binds
+    /// that, too.
     pub(super) fn inside_graph(&mut self, name: &Name, inner: &Pattern) -> Result<Block> {
-        let Some((own, witness)) = self.renamed_outer_variable(name, inner) else { return self.pattern(inner) };
+        let Some((own, witness)) = self.renamed_outer_variable(name, inner) else {
+            return self.pattern(inner);
+        };
 
         let mut around = self.outer.clone();
         around.maybe.insert(own);
@@ -146,7 +163,10 @@ impl Compiler<'_> {
 
     /// The expression that is only a variable.
     pub(super) fn copy_of(&mut self, var: Var) -> Expression {
-        self.interpreted(Code::Variable(var), Uses { vars: Bits::from_iter([var]), ..Uses::default() })
+        self.interpreted(
+            Code::Variable(var),
+            Uses { vars: Bits::from_iter([var]), ..Uses::default() },
+        )
     }
 
     /// A block that binds some variables before its own steps.
@@ -159,7 +179,11 @@ impl Compiler<'_> {
             whole.sensitive |= &expression.uses.vars;
             whole.volatile |= expression.uses.volatile;
             let mentions = expression.uses.vars.with(var);
-            whole.steps.push(self.step(Action::Bind(var, expression), mentions, Bits::from_iter([var])));
+            whole.steps.push(self.step(
+                Action::Bind(var, expression),
+                mentions,
+                Bits::from_iter([var]),
+            ));
         }
         self.append_after(&mut whole, block);
         whole

@@ -23,7 +23,8 @@ const OPERAND_STEPS: usize = 200;
 
 impl Compiler<'_> {
     pub(super) fn filter(&mut self, block: &mut Block, condition: &E) -> Result<()> {
-        let (positive, exists) = if let E::Not(inner) = condition { (&**inner, false) } else { (condition, true) };
+        let (positive, exists) =
+            if let E::Not(inner) = condition { (&**inner, false) } else { (condition, true) };
         if let E::Exists(pattern) = positive
             && self.optimizes(Optimization::SemiJoin)
         {
@@ -40,12 +41,13 @@ impl Compiler<'_> {
         }
         let is_estimated = self.add_hints(block, condition)?;
         let simpler = self.with_bound_operand(block, condition)?;
-        let mut expression = self.expression(block, simpler.as_ref().unwrap_or(condition), Wanted::Value)?;
+        let mut expression =
+            self.expression(block, simpler.as_ref().unwrap_or(condition), Wanted::Value)?;
         self.add_vicinities(block, &expression.code)?;
         expression.label = self.label(condition);
         expression.is_estimated = is_estimated && expression.formula.is_some();
-        if let Some(sides) =
-            equated(condition).filter(|_| !expression.uses.is_local && expression.uses.vars.iter().count() > 1)
+        if let Some(sides) = equated(condition)
+            .filter(|_| !expression.uses.is_local && expression.uses.vars.iter().count() > 1)
         {
             expression.equality = self.equality(sides)?;
         }
@@ -53,13 +55,19 @@ impl Compiler<'_> {
     }
 
     /// Adds a filter that the compiler has made, without any hint.
-    pub(super) fn plain_filter(&mut self, block: &mut Block, condition: &E, label: &str) -> Result<()> {
+    pub(super) fn plain_filter(
+        &mut self,
+        block: &mut Block,
+        condition: &E,
+        label: &str,
+    ) -> Result<()> {
         let mut expression = self.expression(block, condition, Wanted::Value)?;
         expression.label = self.label(&label);
         self.add_expression(block, expression, Bits::default(), Action::Filter)
     }
 
-    /// Compiles the two sides of an equality. Returns none unless the sides can come from different rows.
+    /// Compiles the two sides of an equality. Returns none unless the sides can come from different
+    /// rows.
     fn equality(&mut self, [a, b]: [&E; 2]) -> Result<Option<Box<Equality>>> {
         if !self.optimizes(Optimization::EquiJoin) || self.cx.setup.site.lacks_terms() {
             return Ok(None);
@@ -72,8 +80,14 @@ impl Compiler<'_> {
         Ok(are_apart.then(|| Box::new(Equality { sides, keys: [self.fresh(), self.fresh()] })))
     }
 
-    /// The argument of an aggregate. Unless `is_bound` asks for a variable, the aggregate may evaluate it without giving ids to numbers.
-    pub(super) fn argument(&mut self, block: &mut Block, source: &E, is_bound: bool) -> Result<Expression> {
+    /// The argument of an aggregate. Unless `is_bound` asks for a variable, the aggregate may
+    /// evaluate it without giving ids to numbers.
+    pub(super) fn argument(
+        &mut self,
+        block: &mut Block,
+        source: &E,
+        is_bound: bool,
+    ) -> Result<Expression> {
         let expression = self.expression(block, source, Wanted::Term)?;
         // The steps of a join run on several cores.
         let is_bound = is_bound || self.cx.setup.site == Site::View && expression.is_slow();
@@ -81,7 +95,9 @@ impl Compiler<'_> {
             return Ok(expression);
         }
         let var = self.fresh();
-        self.add_expression(block, expression, Bits::from_iter([var]), |expression| Action::Bind(var, expression))?;
+        self.add_expression(block, expression, Bits::from_iter([var]), |expression| {
+            Action::Bind(var, expression)
+        })?;
         Ok(self.copy_of(var))
     }
 
@@ -89,7 +105,9 @@ impl Compiler<'_> {
         block.constants.extend(self.folded(source)?.map(|constant| (var, constant)));
         let expression = self.expression(block, source, Wanted::Term)?;
         let is_new = !block.maybe.contains(var);
-        self.add_expression(block, expression, Bits::from_iter([var]), |expression| Action::Bind(var, expression))?;
+        self.add_expression(block, expression, Bits::from_iter([var]), |expression| {
+            Action::Bind(var, expression)
+        })?;
         if is_new {
             self.define(block, var, source);
         }
@@ -123,13 +141,23 @@ impl Compiler<'_> {
         self.settle()
     }
 
-    pub(super) fn expression(&mut self, block: &mut Block, source: &E, wanted: Wanted) -> Result<Expression> {
+    pub(super) fn expression(
+        &mut self,
+        block: &mut Block,
+        source: &E,
+        wanted: Wanted,
+    ) -> Result<Expression> {
         let mut uses = Uses::default();
         let code = self.code(block, &mut uses, source)?;
-        let formula = if self.optimizes(Optimization::Kernels) { self.formula(source, wanted)? } else { None };
+        let formula = if self.optimizes(Optimization::Kernels) {
+            self.formula(source, wanted)?
+        } else {
+            None
+        };
         let can_travel = self.cx.setup.site.sends_fragments() && !uses.is_local;
-        let for_views =
-            can_travel.then(|| filter_text(source, self.now.as_ref(), |variable| self.scope[variable])).flatten();
+        let for_views = can_travel
+            .then(|| filter_text(source, self.now.as_ref(), |variable| self.scope[variable]))
+            .flatten();
         self.meter.take(for_views.as_ref().map_or(0, |expression| expression.text.len()))?;
         Ok(Expression { formula, for_views, ..self.interpreted(code, uses) })
     }
@@ -149,7 +177,12 @@ impl Compiler<'_> {
         }
     }
 
-    pub(super) fn code(&mut self, block: &mut Block, uses: &mut Uses, expression: &E) -> Result<Code> {
+    pub(super) fn code(
+        &mut self,
+        block: &mut Block,
+        uses: &mut Uses,
+        expression: &E,
+    ) -> Result<Code> {
         self.meter.take(size_of::<(Operator, Code)>())?;
         self.meter.spend(OPERAND_STEPS)?;
         if let Some(("BOUND", [E::Variable(variable)])) = expression.as_call() {
@@ -189,7 +222,9 @@ impl Compiler<'_> {
             }
             E::Arithmetic(first, rest) => {
                 let first = Box::new(self.code(block, uses, first)?);
-                let rest = rest.iter().map(|(operator, operand)| Ok((*operator, self.code(block, uses, operand)?)));
+                let rest = rest
+                    .iter()
+                    .map(|(operator, operand)| Ok((*operator, self.code(block, uses, operand)?)));
                 Code::Binary(first, rest.collect::<Result<_>>()?)
             }
             E::In(operand, list) => self.membership(block, uses, operand, list)?,
@@ -217,24 +252,33 @@ impl Compiler<'_> {
 
     /// The expressions for which ids are enough.
     fn on_ids(&mut self, uses: &mut Uses, expression: &E) -> Result<Option<Code>> {
-        if let Some([E::Variable(variable), E::Iri(iri)] | [E::Iri(iri), E::Variable(variable)]) = equated(expression) {
+        if let Some([E::Variable(variable), E::Iri(iri)] | [E::Iri(iri), E::Variable(variable)]) =
+            equated(expression)
+        {
             return Ok(Some(Code::Is(self.used(uses, variable), self.id(iri.clone())?)));
         }
         Ok(match (expression, expression.as_call()) {
-            (E::Compare(Operator::Equal, operands), _) => variable_pair(&operands[..]).map(|variables| {
-                let vars = variables.map(|variable| self.used(uses, variable));
-                uses.values |= &vars.into_iter().collect();
-                Code::Equal(vars)
-            }),
+            (E::Compare(Operator::Equal, operands), _) => {
+                variable_pair(&operands[..]).map(|variables| {
+                    let vars = variables.map(|variable| self.used(uses, variable));
+                    uses.values |= &vars.into_iter().collect();
+                    Code::Equal(vars)
+                })
+            }
             (E::Not(operand), _) => match operand.as_call() {
-                Some(("sameTerm", operands)) => {
-                    variable_pair(operands).map(|variables| Code::Differ(variables.map(|v| self.used(uses, v))))
-                }
+                Some(("sameTerm", operands)) => variable_pair(operands)
+                    .map(|variables| Code::Differ(variables.map(|v| self.used(uses, v)))),
                 _ => None,
             },
-            (_, Some(("isIRI", [E::Variable(v)]))) => Some(Code::Kind(self.used(uses, v), TermId::is_iri)),
-            (_, Some(("isBLANK", [E::Variable(v)]))) => Some(Code::Kind(self.used(uses, v), TermId::is_blank)),
-            (_, Some(("isLITERAL", [E::Variable(v)]))) => Some(Code::Kind(self.used(uses, v), TermId::is_literal)),
+            (_, Some(("isIRI", [E::Variable(v)]))) => {
+                Some(Code::Kind(self.used(uses, v), TermId::is_iri))
+            }
+            (_, Some(("isBLANK", [E::Variable(v)]))) => {
+                Some(Code::Kind(self.used(uses, v), TermId::is_blank))
+            }
+            (_, Some(("isLITERAL", [E::Variable(v)]))) => {
+                Some(Code::Kind(self.used(uses, v), TermId::is_literal))
+            }
             _ => None,
         })
     }
@@ -246,18 +290,29 @@ impl Compiler<'_> {
         var
     }
 
-    fn membership(&mut self, block: &mut Block, uses: &mut Uses, operand: &E, list: &[E]) -> Result<Code> {
+    fn membership(
+        &mut self,
+        block: &mut Block,
+        uses: &mut Uses,
+        operand: &E,
+        list: &[E],
+    ) -> Result<Code> {
         let operand = Box::new(self.code(block, uses, operand)?);
         if list.is_empty() {
-            // The standard defines IN as `||` of its comparisons. Without any, an operand that fails does no harm.
+            // The standard defines IN as `||` of its comparisons. Without any, an operand that
+            // fails does no harm.
             return Ok(Code::Or(Vec::new()));
         }
         if !list.iter().all(|item| matches!(item, E::Iri(_) | E::Literal(_))) {
             return Ok(Code::In(operand, self.codes(block, uses, list)?));
         }
-        let terms = list.iter().filter_map(|item| self.term_of(item).transpose()).collect::<Result<_>>()?;
+        let terms =
+            list.iter().filter_map(|item| self.term_of(item).transpose()).collect::<Result<_>>()?;
         self.meter.take(size_of::<List>())?;
-        Ok(Code::OneOf(operand, Box::new(List::new(terms, self.meter).map_err(|error| self.failure(error))?)))
+        Ok(Code::OneOf(
+            operand,
+            Box::new(List::new(terms, self.meter).map_err(|error| self.failure(error))?),
+        ))
     }
 
     fn call(
@@ -271,9 +326,13 @@ impl Compiler<'_> {
             "COALESCE" => return Ok(Code::Coalesce(self.codes(block, uses, arguments)?)),
             "IF" => {
                 let operands = self.codes(block, uses, arguments)?;
-                return Ok(Code::If(operands.try_into().ok().expect("the parser has counted them")));
+                return Ok(Code::If(
+                    operands.try_into().ok().expect("the parser has counted them"),
+                ));
             }
-            _ if function.is_spatial() => return self.spatial_call(block, uses, function, arguments),
+            _ if function.is_spatial() => {
+                return self.spatial_call(block, uses, function, arguments);
+            }
             _ => {}
         }
         let operands = self.arguments(block, uses, arguments)?;
@@ -295,9 +354,15 @@ impl Compiler<'_> {
         Ok(Code::Call(Box::new(call), operands))
     }
 
-    /// Arguments after the first are computed now if they are the same in all rows. So a function can prepare for them, and refuses a
-    /// pattern that is put together from constants as it refuses a literal.
-    fn arguments(&mut self, block: &mut Block, uses: &mut Uses, arguments: &[E]) -> Result<Vec<Code>> {
+    /// Arguments after the first are computed now if they are the same in all rows. So a function
+    /// can prepare for them, and refuses a pattern that is put together from constants as it
+    /// refuses a literal.
+    fn arguments(
+        &mut self,
+        block: &mut Block,
+        uses: &mut Uses,
+        arguments: &[E],
+    ) -> Result<Vec<Code>> {
         let mut codes = Vec::with_capacity(arguments.len());
         for argument in arguments {
             let compile = if codes.is_empty() { Self::code } else { Self::folded_code };
@@ -307,19 +372,33 @@ impl Compiler<'_> {
     }
 
     /// The code of an expression, which is a constant if it has the same value in all rows.
-    pub(super) fn folded_code(&mut self, block: &mut Block, uses: &mut Uses, expression: &E) -> Result<Code> {
+    pub(super) fn folded_code(
+        &mut self,
+        block: &mut Block,
+        uses: &mut Uses,
+        expression: &E,
+    ) -> Result<Code> {
         let varying = uses.varying;
         let code = self.code(block, uses, expression)?;
         let is_computed = uses.varying == varying && code.constant().is_none();
-        if is_computed && let Some(term) = code.constant_value(Evaluation { cx: self.cx, meter: self.meter })? {
+        if is_computed
+            && let Some(term) =
+                code.constant_value(Evaluation { cx: self.cx, meter: self.meter })?
+        {
             return self.constant_code(term);
         }
         Ok(code)
     }
 
-    pub(super) fn prepare(&self, function: &'static Function, constants: &[Option<&Term>]) -> Result<Call> {
+    pub(super) fn prepare(
+        &self,
+        function: &'static Function,
+        constants: &[Option<&Term>],
+    ) -> Result<Call> {
         self.meter.take(size_of::<Call>())?;
-        function.prepare(constants, &Evaluation { cx: self.cx, meter: self.meter }).map_err(|error| self.failure(error))
+        function
+            .prepare(constants, &Evaluation { cx: self.cx, meter: self.meter })
+            .map_err(|error| self.failure(error))
     }
 
     /// A copy of a constant; none for other expressions.
@@ -360,10 +439,13 @@ fn unknown_function(iri: &NamedNode, arguments: usize) -> QueryError {
         ));
     }
     if let Some(remedy) = instead_of_function(iri) {
-        return QueryError::Unsupported(format!("<{iri:.200}> is a function that Beam does not serve: {remedy}"));
+        return QueryError::Unsupported(format!(
+            "<{iri:.200}> is a function that Beam does not serve: {remedy}"
+        ));
     }
     let (namespace, name) = iri.split_at(iri.rfind(['#', '/']).map_or(0, |end| end + 1));
-    let names = beam_functions::all().filter_map(|function| function.name.as_str().strip_prefix(namespace));
+    let names =
+        beam_functions::all().filter_map(|function| function.name.as_str().strip_prefix(namespace));
     let advice = match words::nearest(name, names).filter(|_| !namespace.is_empty()) {
         Some(similar) => format!("did you mean <{namespace}{similar}>?"),
         None => "docs/query/sparql.md lists the functions that Beam has".into(),

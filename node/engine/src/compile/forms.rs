@@ -23,14 +23,19 @@ impl Compiler<'_> {
         let block = self.described(pattern, resources)?;
         let mut facts = self.any_triple()?;
         if peer == Some(Peer::Fuseki) {
-            facts.graphs = Graphs::from_ids([facts.graphs.ids(), self.cx.setup.dataset.named.ids()].concat());
+            facts.graphs =
+                Graphs::from_ids([facts.graphs.ids(), self.cx.setup.dataset.named.ids()].concat());
         }
 
-        let (vars, triple, adds_incoming) = (block.maybe.clone(), facts.all_vars(), peer == Some(Peer::Rdf4j));
+        let (vars, triple, adds_incoming) =
+            (block.maybe.clone(), facts.all_vars(), peer == Some(Peer::Rdf4j));
         let input = self.node(block);
         let input = self.as_set(input);
         let described = self.modified(input, Modifier::Describe { vars, facts, adds_incoming });
-        Ok((if adds_incoming { self.distinct_facts(described, &triple) } else { described }, triple))
+        Ok((
+            if adds_incoming { self.distinct_facts(described, &triple) } else { described },
+            triple,
+        ))
     }
 
     /// The rows of DESCRIBE. The resources that it names are described whatever its pattern finds.
@@ -78,8 +83,15 @@ impl Compiler<'_> {
     }
 
     /// The distinct rows that the triples of an update need, given the variables of each.
-    pub(super) fn rows_of_update(&mut self, block: Block, templates: &[Vec<Variable>], columns: &[Var]) -> Node {
-        let vars = |variables: &Vec<Variable>| variables.iter().map(|variable| self.var(variable)).collect::<Bits>();
+    pub(super) fn rows_of_update(
+        &mut self,
+        block: Block,
+        templates: &[Vec<Variable>],
+        columns: &[Var],
+    ) -> Node {
+        let vars = |variables: &Vec<Variable>| {
+            variables.iter().map(|variable| self.var(variable)).collect::<Bits>()
+        };
         let templates = Vec::from_iter(templates.iter().map(vars));
         let input = self.node(block);
         let rows = self.for_templates(input, templates.into_iter());
@@ -89,7 +101,10 @@ impl Compiler<'_> {
     fn distinct_facts(&mut self, facts: Node, vars: &[Var]) -> Node {
         self.modified(
             facts,
-            Modifier::Distinct { vars: vars.iter().copied().collect(), ordered: self.cx.options.repeatable },
+            Modifier::Distinct {
+                vars: vars.iter().copied().collect(),
+                ordered: self.cx.options.repeatable,
+            },
         )
     }
 
@@ -108,7 +123,10 @@ impl Compiler<'_> {
             }
             TermPattern::Triple(triple) => {
                 let parts = [&triple.subject, &triple.predicate.clone().into(), &triple.object];
-                let parts = parts.into_iter().map(|part| self.template_term(block, part)).collect::<Result<_>>()?;
+                let parts = parts
+                    .into_iter()
+                    .map(|part| self.template_term(block, part))
+                    .collect::<Result<_>>()?;
                 Expression::call("TRIPLE", parts)
             }
         })

@@ -13,7 +13,8 @@ use beam_wire::term::{Family, XSD};
 use oxrdf::NamedNode;
 use oxrdf::vocab::{rdf, xsd};
 
-/// Kernels evaluate all operands for all rows. A longer expression is left to the interpreter, which stops at the one that decides.
+/// Kernels evaluate all operands for all rows. A longer expression is left to the interpreter,
+/// which stops at the one that decides.
 const OPERATORS_MAX: usize = 128;
 /// Constant expressions are computed up to this depth.
 const FOLDED_DEPTH_MAX: usize = 4;
@@ -30,7 +31,8 @@ pub struct Constant {
     pub is_opaque: bool,
 }
 
-/// What is wanted of an expression. A result keeps the lexical form of a term that it only passes on.
+/// What is wanted of an expression. A result keeps the lexical form of a term that it only passes
+/// on.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Wanted {
     Value,
@@ -42,13 +44,19 @@ type Built<T> = std::result::Result<T, Option<QueryError>>;
 
 impl Compiler<'_> {
     /// The formula and the number of its operators; none unless all parts have kernels.
-    pub(super) fn formula(&mut self, source: &E, wanted: Wanted) -> Result<Option<Box<(Formula, usize)>>> {
+    pub(super) fn formula(
+        &mut self,
+        source: &E,
+        wanted: Wanted,
+    ) -> Result<Option<Box<(Formula, usize)>>> {
         let mut builder = Builder { compiler: self, operators: 0 };
-        let built = builder.formula(source, wanted).map(|formula| Box::new((formula, builder.operators)));
+        let built =
+            builder.formula(source, wanted).map(|formula| Box::new((formula, builder.operators)));
         built.map(Some).or_else(|error| error.map_or(Ok(None), Err))
     }
 
-    /// A written term, or what arithmetic and casts make of those and of NOW. Other functions might fail a query that never calls them.
+    /// A written term, or what arithmetic and casts make of those and of NOW. Other functions might
+    /// fail a query that never calls them.
     pub(super) fn folded(&mut self, source: &E) -> Result<Option<Constant>> {
         let term = match source {
             E::Iri(iri) => Some(iri.clone().into()),
@@ -70,13 +78,14 @@ impl Compiler<'_> {
         }
         let term = self.cx.ids.term_id(id)?;
         let value = match Scalar::of_id(term) {
-            Scalar::Unknown if beam_functions::term_bytes(written.as_ref()) <= LITERAL_BYTES_MAX => {
+            Scalar::Unknown
+                if beam_functions::term_bytes(written.as_ref()) <= LITERAL_BYTES_MAX =>
+            {
                 Scalar::of_literal(written.as_ref())
             }
             value => value,
         };
-        let is_opaque =
-            matches!(&written, oxrdf::Term::Literal(literal) if !literal.datatype().as_str().starts_with(XSD));
+        let is_opaque = matches!(&written, oxrdf::Term::Literal(literal) if !literal.datatype().as_str().starts_with(XSD));
         Ok(Some(Constant { id, term, value, is_opaque }))
     }
 }
@@ -86,7 +95,9 @@ fn is_foldable(source: &E, depth: usize) -> bool {
     match (source, source.as_call()) {
         (E::Iri(_) | E::Literal(_), _) | (_, Some(("NOW", _))) => true,
         (E::Plus(operand) | E::Minus(operand), _) => is_below(operand),
-        (E::Arithmetic(first, rest), _) => is_below(first) && rest.iter().all(|(_, operand)| is_below(operand)),
+        (E::Arithmetic(first, rest), _) => {
+            is_below(first) && rest.iter().all(|(_, operand)| is_below(operand))
+        }
         (E::Call(function, operands), _) => {
             let name = function.name.as_str();
             (name.starts_with(XSD) || ["IRI", "YEAR", "STRDT", "STRLANG"].contains(&name))
@@ -109,18 +120,27 @@ impl Builder<'_, '_> {
         }
         self.compiler.meter.take(size_of::<Condition>())?;
         if let Some(Constant { term, value, .. }) = self.compiler.folded(source)? {
-            return Ok(Formula::Constant(if wanted == Wanted::Term { Scalar::Term(term) } else { value }));
+            return Ok(Formula::Constant(if wanted == Wanted::Term {
+                Scalar::Term(term)
+            } else {
+                value
+            }));
         }
         Ok(match (source, source.as_call()) {
-            (E::Variable(variable), _) if wanted == Wanted::Term => Formula::Term(self.compiler.var(variable)),
+            (E::Variable(variable), _) if wanted == Wanted::Term => {
+                Formula::Term(self.compiler.var(variable))
+            }
             (E::Variable(variable), _) => Formula::Value(self.compiler.var(variable)),
             (E::Arithmetic(first, rest), _) => {
                 let first = Box::new(self.value(first)?);
-                let rest = rest.iter().map(|(operator, operand)| Ok((*operator, self.value(operand)?)));
+                let rest =
+                    rest.iter().map(|(operator, operand)| Ok((*operator, self.value(operand)?)));
                 Formula::Arithmetic(first, rest.collect::<Built<_>>()?)
             }
             (E::Minus(operand), _) => self.unary("-", operand)?,
-            (_, Some(("LANG", [E::Variable(variable)]))) => Formula::Language(self.compiler.var(variable)),
+            (_, Some(("LANG", [E::Variable(variable)]))) => {
+                Formula::Language(self.compiler.var(variable))
+            }
             (_, Some(("DATATYPE", [E::Variable(variable)]))) => {
                 Formula::Datatype(self.compiler.var(variable), self.datatypes()?)
             }
@@ -128,9 +148,12 @@ impl Builder<'_, '_> {
                 let branches = [self.formula(then, wanted)?, self.formula(otherwise, wanted)?];
                 Formula::If(Box::new(self.truth(condition)?), Box::new(branches))
             }
-            (_, Some(("COALESCE", operands))) => {
-                Formula::Coalesce(operands.iter().map(|operand| self.formula(operand, wanted)).collect::<Built<_>>()?)
-            }
+            (_, Some(("COALESCE", operands))) => Formula::Coalesce(
+                operands
+                    .iter()
+                    .map(|operand| self.formula(operand, wanted))
+                    .collect::<Built<_>>()?,
+            ),
             (E::Call(function, operands), _) if unary(function.name.as_str()).is_some() => {
                 self.unary(function.name.as_str(), &operands[0])?
             }
@@ -139,35 +162,47 @@ impl Builder<'_, '_> {
     }
 
     fn condition(&mut self, source: &E) -> Built<Condition> {
-        if let Some([E::Variable(variable), iri @ E::Iri(_)] | [iri @ E::Iri(_), E::Variable(variable)]) =
-            equated(source)
+        if let Some(
+            [E::Variable(variable), iri @ E::Iri(_)] | [iri @ E::Iri(_), E::Variable(variable)],
+        ) = equated(source)
         {
             return self.one_of(variable, std::slice::from_ref(iri));
         }
         Ok(match (source, source.as_call()) {
-            (E::Compare(operator, operands), _) => self.compare(*operator, &operands[0], &operands[1])?,
+            (E::Compare(operator, operands), _) => {
+                self.compare(*operator, &operands[0], &operands[1])?
+            }
             (E::Not(operand), _) => Condition::Not(Box::new(self.truth(operand)?)),
             (E::Or(operands) | E::And(operands), _) => {
-                let operands = operands.iter().map(|operand| self.truth(operand)).collect::<Built<_>>()?;
+                let operands =
+                    operands.iter().map(|operand| self.truth(operand)).collect::<Built<_>>()?;
                 Condition::Connective(matches!(source, E::Or(_)).into(), operands)
             }
             (E::In(operand, list), _) => match &**operand {
-                E::Variable(variable) if !list.is_empty() && list.iter().all(|item| matches!(item, E::Iri(_))) => {
+                E::Variable(variable)
+                    if !list.is_empty() && list.iter().all(|item| matches!(item, E::Iri(_))) =>
+                {
                     self.one_of(variable, list)?
                 }
                 _ => {
-                    let comparisons = list.iter().map(|item| self.compare(Operator::Equal, operand, item));
+                    let comparisons =
+                        list.iter().map(|item| self.compare(Operator::Equal, operand, item));
                     Condition::Connective(Truth::True, comparisons.collect::<Built<_>>()?)
                 }
             },
-            (_, Some(("BOUND", [E::Variable(variable)]))) => Condition::Bound(self.compiler.var(variable)),
+            (_, Some(("BOUND", [E::Variable(variable)]))) => {
+                Condition::Bound(self.compiler.var(variable))
+            }
             (_, Some(("sameTerm", [E::Variable(a), E::Variable(b)]))) => {
                 Condition::SameTerm([a, b].map(|variable| self.compiler.var(variable)))
             }
-            (_, Some(("sameTerm", [E::Variable(variable), other] | [other, E::Variable(variable)]))) => {
-                self.one_of(variable, std::slice::from_ref(other))?
-            }
-            (_, Some(("LANGMATCHES", [tag, E::Literal(range)]))) if range.datatype() == xsd::STRING => {
+            (
+                _,
+                Some(("sameTerm", [E::Variable(variable), other] | [other, E::Variable(variable)])),
+            ) => self.one_of(variable, std::slice::from_ref(other))?,
+            (_, Some(("LANGMATCHES", [tag, E::Literal(range)])))
+                if range.datatype() == xsd::STRING =>
+            {
                 self.compiler.meter.take(range.value().len())?;
                 Condition::LanguageMatches(self.value(tag)?, range.value().into())
             }
@@ -207,7 +242,8 @@ impl Builder<'_, '_> {
         let of_type = |kind: u8| {
             let id = IdRange::of_type(kind).first;
             // A text with a direction has a type byte without an inline twin.
-            let is_plain_text = id.family() == Family::LangString && IdRange::of_type(kind & !1).first.is_inline();
+            let is_plain_text =
+                id.family() == Family::LangString && IdRange::of_type(kind & !1).first.is_inline();
             let datatype = match id.datatype_name() {
                 Some(name) => NamedNode::new_unchecked(format!("{XSD}{name}")),
                 None if is_plain_text => rdf::LANG_STRING.into_owned(),

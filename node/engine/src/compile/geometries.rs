@@ -24,15 +24,22 @@ impl Compiler<'_> {
         self.meter.take(size_of::<SpatialCode>())?;
 
         let (first, others) = arguments.split_at(function.geometries());
-        let geometries =
-            first.iter().map(|argument| self.geometry(block, uses, argument)).collect::<Result<Vec<_>>>()?;
-        let rest = others.iter().map(|argument| self.folded_code(block, uses, argument)).collect::<Result<Vec<_>>>()?;
+        let geometries = first
+            .iter()
+            .map(|argument| self.geometry(block, uses, argument))
+            .collect::<Result<Vec<_>>>()?;
+        let rest = others
+            .iter()
+            .map(|argument| self.folded_code(block, uses, argument))
+            .collect::<Result<Vec<_>>>()?;
 
         let mut constants: Vec<Option<&Term>> = vec![None; first.len()];
         constants.extend(rest.iter().map(Code::constant));
         let call = self.prepare(function, &constants)?;
         for geometry in &geometries {
-            if let (GeometryCode::Given(Anchor::Constant(geometry)), Some(call)) = (geometry, call.spatial()) {
+            if let (GeometryCode::Given(Anchor::Constant(geometry)), Some(call)) =
+                (geometry, call.spatial())
+            {
                 call.check_constant(geometry, self.meter).map_err(|error| self.failure(error))?;
             }
         }
@@ -40,7 +47,12 @@ impl Compiler<'_> {
         Ok(Code::Spatial(Box::new(SpatialCode { call, geometries, rest, reach })))
     }
 
-    fn geometry(&mut self, block: &mut Block, uses: &mut Uses, argument: &E) -> Result<GeometryCode> {
+    fn geometry(
+        &mut self,
+        block: &mut Block,
+        uses: &mut Uses,
+        argument: &E,
+    ) -> Result<GeometryCode> {
         if let E::Variable(variable) = argument {
             let var = self.used(uses, variable);
             uses.geometries.insert(var);
@@ -57,9 +69,13 @@ impl Compiler<'_> {
         Ok(GeometryCode::Given(Anchor::Constant(Arc::new(geometry))))
     }
 
-    /// Moves the computed side of a relation into a BIND, so that it is computed once for all rows of the other side, and can be searched
-    /// for. None if the condition has another form.
-    pub(super) fn with_bound_operand(&mut self, block: &mut Block, condition: &E) -> Result<Option<E>> {
+    /// Moves the computed side of a relation into a BIND, so that it is computed once for all rows
+    /// of the other side, and can be searched for. None if the condition has another form.
+    pub(super) fn with_bound_operand(
+        &mut self,
+        block: &mut Block,
+        condition: &E,
+    ) -> Result<Option<E>> {
         let E::Call(function, operands) = condition else { return Ok(None) };
         let (position, other) = match &operands[..] {
             _ if !function.is_spatial() || function.reach(&[]).is_none() => return Ok(None),

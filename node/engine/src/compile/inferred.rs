@@ -30,7 +30,11 @@ impl<'a> Compiler<'a> {
     }
 
     /// Adds the triples of a group, with all that implies them.
-    pub(super) fn add_triples(&mut self, block: &mut Block, triples: &[&TriplePattern]) -> Result<()> {
+    pub(super) fn add_triples(
+        &mut self,
+        block: &mut Block,
+        triples: &[&TriplePattern],
+    ) -> Result<()> {
         let Some(schema) = self.schema()? else {
             return triples.iter().try_for_each(|triple| self.add_stated(block, triple));
         };
@@ -49,11 +53,9 @@ impl<'a> Compiler<'a> {
         for node in nodes {
             let variable = TermPattern::Variable(node.clone());
             // What is a subject elsewhere is no literal.
-            if !triples
-                .iter()
-                .take(NEIGHBOURS_MAX)
-                .any(|other| other.subject == variable && other.predicate.as_str() != rdf::TYPE.as_str())
-            {
+            if !triples.iter().take(NEIGHBOURS_MAX).any(|other| {
+                other.subject == variable && other.predicate.as_str() != rdf::TYPE.as_str()
+            }) {
                 let is = |kind| Expression::call(kind, vec![Expression::Variable(node.clone())]);
                 self.filter(block, &Expression::Or(vec![is("isIRI"), is("isBLANK")]))?;
             }
@@ -61,7 +63,8 @@ impl<'a> Compiler<'a> {
         Ok(())
     }
 
-    /// Whether inference, spatial relations and a shapes graph add nothing to some patterns, so that a view can match them alone.
+    /// Whether inference, spatial relations and a shapes graph add nothing to some patterns, so
+    /// that a view can match them alone.
     pub(super) fn are_stated(&self, triples: &[&TriplePattern]) -> Result<bool> {
         if self.sees_vocabulary() || triples.iter().any(|triple| self.compares(triple)) {
             return Ok(false);
@@ -69,7 +72,8 @@ impl<'a> Compiler<'a> {
         let Some(schema) = &self.cx.setup.schema else { return Ok(true) };
         for triple in triples {
             let reserved = self.meter.reserved();
-            let is_inferred = !matches!(Unfolder::new(schema, self.meter, 0).triple(triple)?, Unfolded::Stated);
+            let is_inferred =
+                !matches!(Unfolder::new(schema, self.meter, 0).triple(triple)?, Unfolded::Stated);
             self.meter.set_reserved(reserved);
             if is_inferred || member_anyway(schema, triple, triples).is_some() {
                 return Ok(false);
@@ -79,7 +83,9 @@ impl<'a> Compiler<'a> {
     }
 
     fn add_derived(&mut self, block: &mut Block, pattern: &TriplePattern) -> Result<()> {
-        self.add_triple(block, pattern, |this, stated| Ok(Action::Provider(this.derived(stated, Tier::Answer)?)))
+        self.add_triple(block, pattern, |this, stated| {
+            Ok(Action::Provider(this.derived(stated, Tier::Answer)?))
+        })
     }
 
     pub(super) fn derived(&mut self, stated: Triple, tier: Tier) -> Result<Box<dyn RowProvider>> {
@@ -93,16 +99,28 @@ impl<'a> Compiler<'a> {
         Ok(Box::new(Derived::new(schema.clone(), stated, self.any_triple()?, tier)))
     }
 
-    fn add_unfolded(&mut self, block: &mut Block, triple: &TriplePattern, goals: &[Goal]) -> Result<()> {
-        let terms = [triple.subject.clone(), triple.predicate.clone().into(), triple.object.clone()];
-        let subject = if let TermPattern::Variable(subject) = &triple.subject { Some(self.var(subject)) } else { None };
+    fn add_unfolded(
+        &mut self,
+        block: &mut Block,
+        triple: &TriplePattern,
+        goals: &[Goal],
+    ) -> Result<()> {
+        let terms =
+            [triple.subject.clone(), triple.predicate.clone().into(), triple.object.clone()];
+        let subject = if let TermPattern::Variable(subject) = &triple.subject {
+            Some(self.var(subject))
+        } else {
+            None
+        };
         let any = AnyOf { subject, ..self.alternatives(&terms, goals)? };
         self.add_any(block, any)
     }
 
     fn alternatives(&mut self, terms: &[TermPattern], goals: &[Goal]) -> Result<AnyOf> {
         let mut vars: Bits = &vars_of(self.graph.as_slice()) - &self.each_graph;
-        terms.iter().for_each(|term| term.variables(&mut |variable| vars.insert(self.var(variable))));
+        terms
+            .iter()
+            .for_each(|term| term.variables(&mut |variable| vars.insert(self.var(variable))));
         let mut branches = Vec::new();
         for goal in goals {
             let mut branch = Block::default();
@@ -131,11 +149,16 @@ impl<'a> Compiler<'a> {
             Goal::All(goals) => goals.iter().try_for_each(|goal| self.add_goal(block, goal))?,
             // The union around it drops duplicates.
             Goal::Any(_, goals) if goals.len() == 1 => self.add_goal(block, &goals[0])?,
-            Goal::Any(terms, goals) => self.alternatives(terms, goals).and_then(|any| self.add_any(block, any))?,
+            Goal::Any(terms, goals) => {
+                self.alternatives(terms, goals).and_then(|any| self.add_any(block, any))?
+            }
             Goal::OneOf(variable, terms) => {
                 let values = crate::rows::batch::Batch::of(terms.len())
                     .with(self.var(variable), self.cx.ids.number(terms.iter().copied())?);
-                let label = self.label(&format_args!("{} as", Spaced(terms.iter().map(|term| &schema.terms[term]))));
+                let label = self.label(&format_args!(
+                    "{} as",
+                    Spaced(terms.iter().map(|term| &schema.terms[term]))
+                ));
                 block.append(self.labelled_values(values, label));
             }
         }
@@ -144,17 +167,27 @@ impl<'a> Compiler<'a> {
 }
 
 /// The variable of `?x a :C`, if the domain or the range of another triple gives it that class.
-fn member_anyway<'t>(schema: &Schema, triple: &'t TriplePattern, others: &[&TriplePattern]) -> Option<&'t Variable> {
-    let TriplePattern { subject: TermPattern::Variable(node), predicate, object: TermPattern::Iri(class) } = triple
+fn member_anyway<'t>(
+    schema: &Schema,
+    triple: &'t TriplePattern,
+    others: &[&TriplePattern],
+) -> Option<&'t Variable> {
+    let TriplePattern {
+        subject: TermPattern::Variable(node),
+        predicate,
+        object: TermPattern::Iri(class),
+    } = triple
     else {
         return None;
     };
     let gives_it = |other: &&TriplePattern| {
-        let mut ends =
-            [(&other.subject, false), (&other.object, true)].into_iter().filter(|(end, _)| **end == triple.subject);
+        let mut ends = [(&other.subject, false), (&other.object, true)]
+            .into_iter()
+            .filter(|(end, _)| **end == triple.subject);
         matches!(&other.predicate, Name::Iri(property) if ends.any(|(_, is_object)| schema.gives_class(property.as_str(), is_object, class.as_str())))
     };
-    (predicate.as_str() == rdf::TYPE.as_str() && others.iter().take(NEIGHBOURS_MAX).any(gives_it)).then_some(node)
+    (predicate.as_str() == rdf::TYPE.as_str() && others.iter().take(NEIGHBOURS_MAX).any(gives_it))
+        .then_some(node)
 }
 
 /// Items with spaces between them. They are made only if a plan is shown.
@@ -162,6 +195,9 @@ struct Spaced<I>(I);
 
 impl<I: Iterator<Item: fmt::Display> + Clone> fmt::Display for Spaced<I> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.clone().enumerate().try_for_each(|(i, item)| write!(f, "{}{item}", if i > 0 { " " } else { "" }))
+        self.0
+            .clone()
+            .enumerate()
+            .try_for_each(|(i, item)| write!(f, "{}{item}", if i > 0 { " " } else { "" }))
     }
 }

@@ -1,7 +1,8 @@
-//! Algebra to plan. The compiler walks the algebra once, and applies the [optimizations](Optimization) on its way.
+//! Algebra to plan. The compiler walks the algebra once, and applies the
+//! [optimizations](Optimization) on its way.
 //!
-//! SPARQL defines its operators bottom-up; the engine passes bindings sideways and reorders steps. [`block`] keeps track of where that
-//! makes no difference.
+//! SPARQL defines its operators bottom-up; the engine passes bindings sideways and reorders steps.
+//! [`block`] keeps track of where that makes no difference.
 
 mod alternatives;
 mod block;
@@ -63,14 +64,16 @@ use std::fmt::{self, Display, Write};
 use std::sync::Arc;
 use templates::Reruns;
 
-/// The work of adding a step or a variable to the plan, and of numbering a constant, in nanoseconds.
+/// The work of adding a step or a variable to the plan, and of numbering a constant, in
+/// nanoseconds.
 const OPERATOR_STEPS: usize = 500;
 const CONSTANT_STEPS: usize = 1000;
 
 /// An expression or a path in a plan is cut off after so many bytes.
 const LABEL_BYTES_MAX: usize = 1000;
 
-/// The variables of the rows of a CONSTRUCT with GRAPH. The default graph has its reserved name there. No SELECT has these names.
+/// The variables of the rows of a CONSTRUCT with GRAPH. The default graph has its reserved name
+/// there. No SELECT has these names.
 pub const QUAD_COLUMNS: [&str; 4] = ["#subject", "#predicate", "#object", "#graph"];
 
 /// A plan.
@@ -111,32 +114,42 @@ pub async fn compile(cx: &mut Context<'_>, query: &Query) -> Result<Compiled> {
 /// What a text index has found for each probe.
 type Candidates = [Option<Vec<TermId>>];
 
-/// The vicinities of constant geometries, each with the predicate in whose index its objects are counted.
+/// The vicinities of constant geometries, each with the predicate in whose index its objects are
+/// counted.
 type Uncounted = Vec<(TermId, Arc<Vicinity>)>;
 
-async fn compile_with(cx: &mut Context<'_>, query: &Query, candidates: &Candidates) -> Result<Compiled> {
+async fn compile_with(
+    cx: &mut Context<'_>,
+    query: &Query,
+    candidates: &Candidates,
+) -> Result<Compiled> {
     cx.setup.base = query.base.clone();
     let spatial_predicates = &spatial::indexed_predicates(cx, query).await?;
     let mut meter = cx.meter("the steps of its plan");
     let (mut compiled, mut triples) = meter
-        .run(|meter| Compiler { candidates, spatial_predicates, ..Compiler::new(cx, query, meter) }.compile())
+        .run(|meter| {
+            Compiler { candidates, spatial_predicates, ..Compiler::new(cx, query, meter) }.compile()
+        })
         .await?;
     cx.work_steps(meter.take_steps()).await;
     compiled._held = Some(meter.into_held());
     cx.setup.batch_rows = rows_for(cx, compiled.names.len());
     cx.setup.reads_all = waits_for_all(&compiled.root) || cx.setup.templates.is_some();
-    cx.setup.has_limit = matches!(compiled.root, Node::Modified { modifier: Modifier::Slice { .. }, .. })
-        || matches!(compiled.shape, Shape::Boolean(_));
+    cx.setup.has_limit =
+        matches!(compiled.root, Node::Modified { modifier: Modifier::Slice { .. }, .. })
+            || matches!(compiled.shape, Shape::Boolean(_));
     if let [only] = &mut triples[..] {
-        cx.setup.reads_one_graph =
-            cx.setup.site.sends_fragments() && only.is_whole_graph() && has_lone_pattern(&compiled.root);
+        cx.setup.reads_one_graph = cx.setup.site.sends_fragments()
+            && only.is_whole_graph()
+            && has_lone_pattern(&compiled.root);
         // Only EXPLAIN has a use for the size, which takes a round trip.
         if cx.setup.reads_one_graph && cx.options.wanted == Wanted::Result {
             only.ignore_graph();
         }
     }
     cx.setup.statistics = PatternStatistics::of(cx, &triples).await?;
-    // A count includes all graphs. In a plan, it would show where the geometries are that the caller may not read.
+    // A count includes all graphs. In a plan, it would show where the geometries are that the
+    // caller may not read.
     if cx.options.limits.rights.may_read(GraphPattern::Any) {
         for (predicate, vicinity) in std::mem::take(&mut compiled.uncounted) {
             Box::pin(vicinity.count(cx, predicate)).await?;
@@ -153,7 +166,8 @@ struct Compiler<'a> {
     scope: HashMap<Variable, Var>,
     /// The name or the variable of the innermost GRAPH.
     graph: Option<Slot>,
-    /// The variable of that GRAPH, if its pattern is run for each graph by itself. The variable then counts as a constant.
+    /// The variable of that GRAPH, if its pattern is run for each graph by itself. The variable
+    /// then counts as a constant.
     each_graph: Bits,
     sight: Sight,
     /// The variables of the rows for which the current EXISTS is evaluated.
@@ -232,7 +246,9 @@ impl<'a> Compiler<'a> {
             Form::Select => {
                 let block = self.pattern(pattern)?;
                 let variables = pattern.projected();
-                let shape = Shape::Solutions { variables: variables.iter().map(|v| v.as_str().into()).collect() };
+                let shape = Shape::Solutions {
+                    variables: variables.iter().map(|v| v.as_str().into()).collect(),
+                };
                 let columns = Vec::from_iter(variables.iter().map(|variable| self.var(variable)));
                 let root = match &self.cx.setup.templates {
                     Some(templates) => self.rows_of_update(block, templates, &columns),
@@ -249,7 +265,11 @@ impl<'a> Compiler<'a> {
             }
             Form::Construct(template) => {
                 let triple = Vec::from_iter((0..3).map(|_| self.fresh()));
-                (self.construct(pattern, template.iter().map(|triple| (triple, None)), &triple)?, Shape::Graph, triple)
+                (
+                    self.construct(pattern, template.iter().map(|triple| (triple, None)), &triple)?,
+                    Shape::Graph,
+                    triple,
+                )
             }
             Form::ConstructQuads(template) => {
                 let quad = Vec::from_iter((0..4).map(|_| self.fresh()));
@@ -271,7 +291,8 @@ impl<'a> Compiler<'a> {
                 Node::Modified { input, modifier: Modifier::Slice { .. }, .. } => top = input,
                 Node::Modified { .. } => break,
                 Node::Join(join) => {
-                    break join.releases = self.cx.setup.site != Site::Fragment && self.cx.setup.centre.is_none();
+                    break join.releases =
+                        self.cx.setup.site != Site::Fragment && self.cx.setup.centre.is_none();
                 }
             }
         }
@@ -344,7 +365,8 @@ impl<'a> Compiler<'a> {
         self.cx.ids.add(term)
     }
 
-    /// Notes an operator or a variable, with its memory. No more than a few are added before the next [`Compiler::settle`].
+    /// Notes an operator or a variable, with its memory. No more than a few are added before the
+    /// next [`Compiler::settle`].
     fn owe(&mut self, bytes: usize) {
         self.owed_bytes += bytes;
         self.owed_steps += OPERATOR_STEPS + bytes;
@@ -371,18 +393,20 @@ struct Label(String);
 
 impl Write for Label {
     fn write_str(&mut self, text: &str) -> fmt::Result {
-        text.chars().try_for_each(|c| (self.0.len() < LABEL_BYTES_MAX).then(|| self.0.push(c)).ok_or(fmt::Error))
+        text.chars().try_for_each(|c| {
+            (self.0.len() < LABEL_BYTES_MAX).then(|| self.0.push(c)).ok_or(fmt::Error)
+        })
     }
 }
 
 /// Whether a pattern is the only step of its join, so that nothing travels with it to the views.
 fn has_lone_pattern(node: &Node) -> bool {
-    let is_below =
-        |step: &JoinStep| matches!(&step.action, Action::Subquery(subquery) if has_lone_pattern(&subquery.node));
+    let is_below = |step: &JoinStep| matches!(&step.action, Action::Subquery(subquery) if has_lone_pattern(&subquery.node));
     match node {
         Node::Modified { input, .. } => has_lone_pattern(input),
         Node::Join(join) => {
-            matches!(join.steps[..], [JoinStep { action: Action::Triple(_), .. }]) || join.steps.iter().any(is_below)
+            matches!(join.steps[..], [JoinStep { action: Action::Triple(_), .. }])
+                || join.steps.iter().any(is_below)
         }
     }
 }
@@ -390,9 +414,14 @@ fn has_lone_pattern(node: &Node) -> bool {
 fn is_ordered(node: &Node) -> bool {
     match node {
         Node::Modified { modifier: Modifier::Sort(_), .. } => true,
-        Node::Modified { modifier: Modifier::Slice { .. } | Modifier::Distinct { .. }, input, .. } => is_ordered(input),
+        Node::Modified {
+            modifier: Modifier::Slice { .. } | Modifier::Distinct { .. },
+            input,
+            ..
+        } => is_ordered(input),
         Node::Modified { .. } => false,
-        // A join keeps the order of a sub-select if it only computes expressions, such as the arguments of aggregates.
+        // A join keeps the order of a sub-select if it only computes expressions, such as the
+        // arguments of aggregates.
         Node::Join(join) => join.only_subquery().is_some_and(is_ordered),
     }
 }

@@ -47,7 +47,9 @@ impl Compiler<'_> {
             && (are_selected(keys, variables) || is_mutated(Mutant::DistinctBeforeAnySort))
         {
             let block = if self.survey(pattern).is_some() {
-                self.pattern(&Pattern::Distinct(Pattern::Project(inner.clone(), variables.clone()).into()))?
+                self.pattern(&Pattern::Distinct(
+                    Pattern::Project(inner.clone(), variables.clone()).into(),
+                ))?
             } else {
                 let block = self.project(variables, |this| this.pattern(inner))?;
                 self.without_duplicates(block)?
@@ -83,17 +85,20 @@ impl Compiler<'_> {
     }
 
     pub(super) fn slice(&mut self, inner: &Pattern, skip: usize, take: usize) -> Result<Block> {
-        let ends_early = self.survey(inner).is_some_and(|survey| !survey.has_groups && !survey.has_order);
+        let ends_early =
+            self.survey(inner).is_some_and(|survey| !survey.has_groups && !survey.has_order);
         let block = if ends_early {
             self.sending(Sending::Nothing, |this| this.pattern_by_itself(inner))?
         } else {
             self.pattern_by_itself(inner)?
         };
-        let is_for_each_row = block.mentions().meets(&self.outer.maybe) && self.each_graph.is_empty();
+        let is_for_each_row =
+            block.mentions().meets(&self.outer.maybe) && self.each_graph.is_empty();
         Ok(self.sealed(block, &Bits::default(), |this, input| {
             let mut input = this.repeatable(input);
             // The slices of many outer rows are then taken together.
-            if is_for_each_row && input.has_all_rows_of_join() && !this.cx.setup.site.lacks_terms() {
+            if is_for_each_row && input.has_all_rows_of_join() && !this.cx.setup.site.lacks_terms()
+            {
                 return this.modified(input, Modifier::Slice { skip, take });
             }
             this.limit_services(&mut input, skip.saturating_add(take));
@@ -107,21 +112,30 @@ impl Compiler<'_> {
                 match &mut **input {
                     _ if sort.limit > this.cx.full_rows() || this.cx.options.repeatable => {}
                     Node::Join(join) => join.set_consumer(Consumer::Top(sort.clone())),
-                    Node::Modified { modifier: Modifier::Partitioned(select), .. } => select.set_top(sort),
+                    Node::Modified { modifier: Modifier::Partitioned(select), .. } => {
+                        select.set_top(sort)
+                    }
                     Node::Modified { .. } => {}
                 }
             }
             if let Node::Join(join) = &mut input {
                 join.set_consumer(Consumer::Slice { skip, take });
             }
-            if let Node::Modified { modifier: Modifier::Distinct { ordered: false, .. }, input, .. } = &mut input
+            if let Node::Modified {
+                modifier: Modifier::Distinct { ordered: false, .. }, input, ..
+            } = &mut input
                 && let Node::Join(join) = &mut **input
                 && skip.saturating_add(take) <= this.cx.full_rows()
             {
                 join.set_consumer(Consumer::Distinct { limit: skip + take });
             }
-            // A fragment has no limit, because it also returns the rows whose terms its view lacks for sorting.
-            if this.cx.setup.site.lacks_terms() { input } else { this.modified(input, Modifier::Slice { skip, take }) }
+            // A fragment has no limit, because it also returns the rows whose terms its view lacks
+            // for sorting.
+            if this.cx.setup.site.lacks_terms() {
+                input
+            } else {
+                this.modified(input, Modifier::Slice { skip, take })
+            }
         }))
     }
 
@@ -175,9 +189,13 @@ impl Compiler<'_> {
             let input = if is_set { this.as_set(input) } else { input };
             let mut input = if only_counts { input } else { this.repeatable(input) };
             let picks_by_order = |aggregate: &Aggregation| {
-                matches!(aggregate.function, Function::Sample | Function::Other(Aggregate::GroupConcat(_)))
+                matches!(
+                    aggregate.function,
+                    Function::Sample | Function::Other(Aggregate::GroupConcat(_))
+                )
             };
-            group.depends_on_order = group.aggregates.iter().any(picks_by_order) && !is_ordered(&input);
+            group.depends_on_order =
+                group.aggregates.iter().any(picks_by_order) && !is_ordered(&input);
             if let Node::Join(join) = &mut input
                 && this.cx.setup.site.sends_fragments()
             {
@@ -192,25 +210,41 @@ impl Compiler<'_> {
         let mut partials: Vec<Partial> = Vec::new();
         let mut others = group.keys.clone();
         for aggregation in &mut group.aggregates {
-            let Some(call) = partial_call(aggregation).filter(|_| partials.len() < PARTIALS_MAX) else {
+            let Some(call) = partial_call(aggregation).filter(|_| partials.len() < PARTIALS_MAX)
+            else {
                 others |= &aggregation.reads();
                 continue;
             };
-            let known = partials.iter().find(|partial| partial.call.text == call.text).map(|partial| partial.var);
+            let known = partials
+                .iter()
+                .find(|partial| partial.call.text == call.text)
+                .map(|partial| partial.var);
             let var = known.unwrap_or_else(|| self.fresh());
             aggregation.partial = Some(var);
-            partials.extend(known.is_none().then(|| Partial { var, call, reads: aggregation.reads() }));
+            partials.extend(known.is_none().then(|| Partial {
+                var,
+                call,
+                reads: aggregation.reads(),
+            }));
         }
         Consumer::Group {
             partials,
             others,
-            counts_rows: group.aggregates.iter().any(|aggregation| aggregation.function.extreme().is_none()),
+            counts_rows: group
+                .aggregates
+                .iter()
+                .any(|aggregation| aggregation.function.extreme().is_none()),
         }
     }
 }
 
 fn partial_call(aggregation: &Aggregation) -> Option<FilterText> {
-    let argument = aggregation.argument.as_ref().filter(|_| aggregation.distinct.is_none())?.for_views.as_ref()?;
+    let argument = aggregation
+        .argument
+        .as_ref()
+        .filter(|_| aggregation.distinct.is_none())?
+        .for_views
+        .as_ref()?;
     let keyword = match aggregation.function {
         Function::Count => "COUNT",
         Function::Other(Aggregate::Sum | Aggregate::Avg) => "SUM",
@@ -242,6 +276,10 @@ fn function(name: &AggregateFunction) -> Result<Function> {
 }
 
 fn unknown_aggregate(iri: &str) -> QueryError {
-    let served = "the aggregates are COUNT, SUM, AVG, MIN, MAX, SAMPLE, GROUP_CONCAT, MEDIAN, STDEV, VARIANCE and those of GeoSPARQL";
-    QueryError::Unsupported(format!("unknown aggregate <{iri:.200}>: {}", instead_of_function(iri).unwrap_or(served)))
+    let served = "the aggregates are COUNT, SUM, AVG, MIN, MAX, SAMPLE, GROUP_CONCAT, MEDIAN, \
+                  STDEV, VARIANCE and those of GeoSPARQL";
+    QueryError::Unsupported(format!(
+        "unknown aggregate <{iri:.200}>: {}",
+        instead_of_function(iri).unwrap_or(served)
+    ))
 }

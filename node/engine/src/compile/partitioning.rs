@@ -1,9 +1,11 @@
-//! Finds the variable by which the rows of a pattern are partitioned, and writes such patterns as SPARQL.
+//! Finds the variable by which the rows of a pattern are partitioned, and writes such patterns as
+//! SPARQL.
 //!
-//! Rows are *partitioned by* a variable if all of them bind it, and those with one value depend only on the facts that
-//! have this value as their subject or object. Joins, OPTIONAL, MINUS and EXISTS keep that property if both sides have
-//! it. Projections, groups and DISTINCT keep it if they keep the variable. GRAPH keeps it unless the list of all graphs
-//! matters, which no partition has.
+//! Rows are *partitioned by* a variable if all of them bind it, and those with one value depend
+//! only on the facts that have this value as their subject or object. Joins, OPTIONAL, MINUS and
+//! EXISTS keep that property if both sides have it. Projections, groups and DISTINCT keep it if
+//! they keep the variable. GRAPH keeps it unless the list of all graphs matters, which no partition
+//! has.
 
 use crate::algebra::rewrite::TEXT_QUERY;
 use beam_functions::Volatility;
@@ -14,7 +16,8 @@ use beam_sparql::algebra::{
 use beam_wire::settings::{DEFAULT_GRAPH, SETTINGS_GRAPH, SHAPES_GRAPH, UNION_GRAPH};
 use oxrdf::{Literal, Variable};
 
-/// Each view parses and plans the text for each request, so it has at most so many parts and bytes of terms.
+/// Each view parses and plans the text for each request, so it has at most so many parts and bytes
+/// of terms.
 const PARTS_MAX: usize = 192;
 const BYTES_MAX: usize = 16 << 10;
 
@@ -24,7 +27,8 @@ pub struct Survey<'p> {
     pub triples: Vec<&'p TriplePattern>,
     has_graph: bool,
     pub has_groups: bool,
-    /// The pattern has an aggregate other than COUNT. The result of such an aggregate may depend on the order of rows.
+    /// The pattern has an aggregate other than COUNT. The result of such an aggregate may depend on
+    /// the order of rows.
     pub depends_on_order: bool,
     pub has_distinct: bool,
     pub has_order: bool,
@@ -82,7 +86,8 @@ impl<'p> Survey<'p> {
             Pattern::OrderBy(..) => self.has_order = true,
             Pattern::Union(_) => self.exceeds_star = true,
             Pattern::Sequence(elements) => {
-                self.exceeds_star |= elements.iter().any(|element| matches!(element, Element::Bind(..)))
+                self.exceeds_star |=
+                    elements.iter().any(|element| matches!(element, Element::Bind(..)))
             }
             Pattern::Values(_) | Pattern::Path(_) | Pattern::Service(..) => self.parts += PARTS_MAX,
             _ => {}
@@ -91,31 +96,49 @@ impl<'p> Survey<'p> {
 
     /// The variables that could be its centre, the better one first.
     pub fn candidates(&self) -> impl Iterator<Item = &'p Variable> + use<'p> {
-        let ends = self.triples.first().copied().into_iter().flat_map(|triple| [&triple.subject, &triple.object]);
-        ends.filter_map(|end| if let TermPattern::Variable(variable) = end { Some(variable) } else { None })
+        let ends = self
+            .triples
+            .first()
+            .copied()
+            .into_iter()
+            .flat_map(|triple| [&triple.subject, &triple.object]);
+        ends.filter_map(|end| {
+            if let TermPattern::Variable(variable) = end { Some(variable) } else { None }
+        })
     }
 }
 
-/// Whether the rows of a pattern are partitioned by a variable, and a view can evaluate the pattern.
+/// Whether the rows of a pattern are partitioned by a variable, and a view can evaluate the
+/// pattern.
 pub fn is_partitioned(pattern: &Pattern, centre: &Variable) -> bool {
     let holds = |inner| is_partitioned(inner, centre);
     match pattern {
-        Pattern::Triples(triples) => !triples.is_empty() && triples.iter().all(|triple| is_around(triple, centre)),
+        Pattern::Triples(triples) => {
+            !triples.is_empty() && triples.iter().all(|triple| is_around(triple, centre))
+        }
         Pattern::Sequence(elements) => {
-            let keeps = |(position, element)| keeps_partitions(element, &elements[..position], centre);
-            matches!(elements.first(), Some(Element::Join(_))) && elements.iter().enumerate().all(keeps)
+            let keeps =
+                |(position, element)| keeps_partitions(element, &elements[..position], centre);
+            matches!(elements.first(), Some(Element::Join(_)))
+                && elements.iter().enumerate().all(keeps)
         }
         Pattern::Union(branches) => !branches.is_empty() && branches.iter().all(holds),
         Pattern::Filter(inner, conditions) => holds(inner) && can_filter(conditions, centre),
         Pattern::Project(inner, variables) => variables.contains(centre) && holds(inner),
-        Pattern::Distinct(inner) | Pattern::Reduced(inner) => matches!(**inner, Pattern::Project(..)) && holds(inner),
+        Pattern::Distinct(inner) | Pattern::Reduced(inner) => {
+            matches!(**inner, Pattern::Project(..)) && holds(inner)
+        }
         Pattern::Group(inner, keys, aggregates) => {
-            keys.contains(centre) && holds(inner) && aggregates.iter().all(|(_, aggregate)| can_aggregate(aggregate))
+            keys.contains(centre)
+                && holds(inner)
+                && aggregates.iter().all(|(_, aggregate)| can_aggregate(aggregate))
         }
         Pattern::Graph(name, inner) => holds(inner) && is_found_by_facts(name, inner),
-        Pattern::Path(_) | Pattern::Values(_) | Pattern::Service(..) | Pattern::OrderBy(..) | Pattern::Slice(..) => {
-            false
-        }
+        Pattern::Path(_)
+        | Pattern::Values(_)
+        | Pattern::Service(..)
+        | Pattern::OrderBy(..)
+        | Pattern::Slice(..) => false,
     }
 }
 
@@ -124,8 +147,11 @@ fn is_found_by_facts(name: &Name, inner: &Pattern) -> bool {
     let is_flat = Survey::of(inner).is_some_and(|survey| !survey.has_graph);
     let is_plain_name = match name {
         // A fragment does not know which graphs the reserved names stand for in its query.
-        Name::Iri(iri) => ![DEFAULT_GRAPH, UNION_GRAPH, SETTINGS_GRAPH, SHAPES_GRAPH].contains(&iri.as_str()),
-        // `rewrite::graph::scope` puts the variable into each sub-select, and a view would rewrite that a second time.
+        Name::Iri(iri) => {
+            ![DEFAULT_GRAPH, UNION_GRAPH, SETTINGS_GRAPH, SHAPES_GRAPH].contains(&iri.as_str())
+        }
+        // `rewrite::graph::scope` puts the variable into each sub-select, and a view would rewrite
+        // that a second time.
         Name::Variable(graph) => {
             let mut is_new = true;
             inner.variables(&mut |other| is_new &= other != graph);
@@ -135,10 +161,17 @@ fn is_found_by_facts(name: &Name, inner: &Pattern) -> bool {
     is_plain_name && is_flat
 }
 
-fn is_around(TriplePattern { subject, predicate, object }: &TriplePattern, centre: &Variable) -> bool {
+fn is_around(
+    TriplePattern { subject, predicate, object }: &TriplePattern,
+    centre: &Variable,
+) -> bool {
     let has_centre = match (subject, object) {
-        (TermPattern::Variable(subject), TermPattern::Variable(object)) => subject == centre || object == centre,
-        (TermPattern::Variable(subject), TermPattern::Iri(_) | TermPattern::Literal(_)) => subject == centre,
+        (TermPattern::Variable(subject), TermPattern::Variable(object)) => {
+            subject == centre || object == centre
+        }
+        (TermPattern::Variable(subject), TermPattern::Iri(_) | TermPattern::Literal(_)) => {
+            subject == centre
+        }
         _ => false,
     };
     has_centre && predicate.as_str() != TEXT_QUERY
@@ -147,7 +180,9 @@ fn is_around(TriplePattern { subject, predicate, object }: &TriplePattern, centr
 fn keeps_partitions(element: &Element, earlier: &[Element], centre: &Variable) -> bool {
     match element {
         Element::Join(pattern) | Element::Minus(pattern) => is_partitioned(pattern, centre),
-        Element::Optional(pattern, conditions) => is_partitioned(pattern, centre) && can_filter(conditions, centre),
+        Element::Optional(pattern, conditions) => {
+            is_partitioned(pattern, centre) && can_filter(conditions, centre)
+        }
         Element::Lateral(_) => false,
         Element::Bind(variable, expression) => {
             // The text of a BIND may only name a new variable.
@@ -179,14 +214,17 @@ fn exists_of(condition: &Expression) -> Option<(&'static str, &Pattern)> {
 
 /// Whether a view computes an aggregate as an api node would.
 pub fn can_aggregate(aggregate: &Aggregate) -> bool {
-    !matches!(aggregate.function, AggregateFunction::Named(_)) && aggregate.argument.iter().all(can_evaluate)
+    !matches!(aggregate.function, AggregateFunction::Named(_))
+        && aggregate.argument.iter().all(can_evaluate)
 }
 
 /// Whether an expression depends on nothing but its variables.
 fn can_evaluate(expression: &Expression) -> bool {
     let mut can = match expression {
         Expression::Exists(_) | Expression::Unknown(..) => false,
-        Expression::Call(function, _) => function.volatility == Volatility::Immutable && !function.is_spatial(),
+        Expression::Call(function, _) => {
+            function.volatility == Volatility::Immutable && !function.is_spatial()
+        }
         _ => true,
     };
     expression.children(&mut |child| {
@@ -204,18 +242,23 @@ pub fn text_of(pattern: &Pattern) -> String {
         Pattern::Sequence(elements) => joined(elements.iter().map(element_text), " "),
         Pattern::Union(branches) => joined(branches.iter().map(text_of), " UNION "),
         Pattern::Filter(inner, conditions) => filtered_text(inner, conditions),
-        Pattern::Project(inner, variables) => format!("SELECT {} {}", list(variables), text_of(inner)),
+        Pattern::Project(inner, variables) => {
+            format!("SELECT {} {}", list(variables), text_of(inner))
+        }
         Pattern::Distinct(inner) | Pattern::Reduced(inner) => {
             format!("SELECT DISTINCT {} {}", list(inner.projected()), text_of(inner))
         }
         Pattern::Group(inner, keys, aggregates) => {
-            let results =
-                aggregates.iter().map(|(result, aggregate)| format!("({} AS {result})", aggregate_text(aggregate)));
+            let results = aggregates
+                .iter()
+                .map(|(result, aggregate)| format!("({} AS {result})", aggregate_text(aggregate)));
             let group_by = if keys.is_empty() { "" } else { "GROUP BY" };
             let keys = list(keys);
             format!("SELECT {keys} {} {} {group_by} {keys}", joined(results, " "), text_of(inner))
         }
-        Pattern::Graph(name, inner) => format!("GRAPH {} {}", term_text(&name.clone().into()), text_of(inner)),
+        Pattern::Graph(name, inner) => {
+            format!("GRAPH {} {}", term_text(&name.clone().into()), text_of(inner))
+        }
         _ => unreachable!("no other pattern is partitioned"),
     };
     format!("{{ {content} }}")
@@ -235,7 +278,9 @@ fn term_text(term: &TermPattern) -> String {
 fn element_text(element: &Element) -> String {
     match element {
         Element::Join(pattern) => text_of(pattern),
-        Element::Optional(pattern, conditions) => format!("OPTIONAL {{ {} }}", filtered_text(pattern, conditions)),
+        Element::Optional(pattern, conditions) => {
+            format!("OPTIONAL {{ {} }}", filtered_text(pattern, conditions))
+        }
         Element::Lateral(_) => unreachable!("it is not partitioned"),
         Element::Minus(pattern) => format!("MINUS {}", text_of(pattern)),
         Element::Bind(variable, expression) => format!("BIND({expression} AS {variable})"),
@@ -261,7 +306,10 @@ fn aggregate_text(Aggregate { function, argument, distinct }: &Aggregate) -> Str
         AggregateFunction::Max => "MAX",
         AggregateFunction::Sample => "SAMPLE",
         AggregateFunction::GroupConcat(separator) => {
-            return format!("GROUP_CONCAT({argument}; SEPARATOR={})", Literal::new_simple_literal(separator));
+            return format!(
+                "GROUP_CONCAT({argument}; SEPARATOR={})",
+                Literal::new_simple_literal(separator)
+            );
         }
         AggregateFunction::Named(_) => unreachable!("no view can compute it"),
     };
@@ -270,7 +318,10 @@ fn aggregate_text(Aggregate { function, argument, distinct }: &Aggregate) -> Str
 
 /// Each of some variables once.
 pub fn list(variables: &[Variable]) -> String {
-    let firsts = variables.iter().enumerate().filter(|(position, variable)| !variables[..*position].contains(variable));
+    let firsts = variables
+        .iter()
+        .enumerate()
+        .filter(|(position, variable)| !variables[..*position].contains(variable));
     joined(firsts.map(|(_, variable)| variable.to_string()), " ")
 }
 

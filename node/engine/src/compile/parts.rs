@@ -1,8 +1,9 @@
 //! Divides a join of very many steps into parts.
 //!
-//! A join chooses each next step among all that are pending, and passes all columns through each. Both cost the square of its size, which
-//! is nothing for the joins that people write, and minutes for the 10,000 BINDs that a program writes. So such a join becomes a tree of
-//! small joins, which run in the order of the text. Each [part](Action::Part) sees only the columns that it mentions.
+//! A join chooses each next step among all that are pending, and passes all columns through each.
+//! Both cost the square of its size, which is nothing for the joins that people write, and minutes
+//! for the 10,000 BINDs that a program writes. So such a join becomes a tree of small joins, which
+//! run in the order of the text. Each [part](Action::Part) sees only the columns that it mentions.
 //!
 //! The order of the text is always possible: every step needs only steps before it.
 
@@ -26,8 +27,9 @@ impl Compiler<'_> {
         while steps.len() > width {
             let count = steps.len().div_ceil(width);
             let mut rest = steps.into_iter();
-            steps =
-                (0..count).map(|position| self.part(rest.by_ref().take(width).collect(), position, width)).collect();
+            steps = (0..count)
+                .map(|position| self.part(rest.by_ref().take(width).collect(), position, width))
+                .collect();
         }
         steps
     }

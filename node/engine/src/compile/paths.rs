@@ -1,4 +1,5 @@
-//! Compiles property paths with a closure or a negation. The others have been [rewritten](crate::algebra::rewrite) as triples.
+//! Compiles property paths with a closure or a negation. The others have been
+//! [rewritten](crate::algebra::rewrite) as triples.
 
 use super::Compiler;
 use super::block::Block;
@@ -26,7 +27,12 @@ impl Reading {
 
 impl Compiler<'_> {
     /// Without a tier of inferred facts, the path follows only stated ones.
-    pub(super) fn path(&mut self, ends: [&TermPattern; 2], expression: &P, inferred: Option<Tier>) -> Result<Block> {
+    pub(super) fn path(
+        &mut self,
+        ends: [&TermPattern; 2],
+        expression: &P,
+        inferred: Option<Tier>,
+    ) -> Result<Block> {
         if let P::Except(iris) = expression {
             return self.other_predicates(ends, iris);
         }
@@ -55,8 +61,9 @@ impl Compiler<'_> {
         } else {
             block.reads_graph = !path.may_be_empty;
         }
-        let has_inferred_inverse =
-            inferred.is_some() && path.edges.iter().any(|edge| edge.inverse) && is_forward(expression);
+        let has_inferred_inverse = inferred.is_some()
+            && path.edges.iter().any(|edge| edge.inverse)
+            && is_forward(expression);
         let witnesses = path.witnesses.clone();
         let graph = vars_of(self.graph.as_slice());
         self.add(&mut block, Action::Path(path), vars);
@@ -68,7 +75,10 @@ impl Compiler<'_> {
             // An inverse property would lead on from a literal, which is the subject of no fact.
             let mut is_valid = Expression::call("isLITERAL", vec![subject.clone()]).negated();
             if expression.may_be_empty() {
-                is_valid = Expression::Or(vec![is_valid, Expression::call("sameTerm", vec![subject, object])]);
+                is_valid = Expression::Or(vec![
+                    is_valid,
+                    Expression::call("sameTerm", vec![subject, object]),
+                ]);
             }
             self.filter(&mut block, &is_valid)?;
         }
@@ -79,12 +89,22 @@ impl Compiler<'_> {
     fn other_predicates(&mut self, ends: [&TermPattern; 2], iris: &[NamedNode]) -> Result<Block> {
         let predicate = Variable::new_unchecked(format!("_{} ", self.number()));
         let [subject, object] = ends.map(Clone::clone);
-        let mut block =
-            self.triples(&[TriplePattern { subject, predicate: Name::Variable(predicate.clone()), object }])?;
+        let mut block = self.triples(&[TriplePattern {
+            subject,
+            predicate: Name::Variable(predicate.clone()),
+            object,
+        }])?;
         let hidden = self.var(&predicate);
         let list = iris.iter().cloned().map(Expression::Iri).collect();
-        self.filter(&mut block, &Expression::In(Box::new(Expression::Variable(predicate)), list).negated())?;
-        Ok(Block { certain: block.certain.without(hidden), maybe: block.maybe.without(hidden), ..block })
+        self.filter(
+            &mut block,
+            &Expression::In(Box::new(Expression::Variable(predicate)), list).negated(),
+        )?;
+        Ok(Block {
+            certain: block.certain.without(hidden),
+            maybe: block.maybe.without(hidden),
+            ..block
+        })
     }
 
     /// Thompson's construction: connects two states by a path. `count` is the number of states.
@@ -98,24 +118,39 @@ impl Compiler<'_> {
     ) -> Result<()> {
         self.meter.take(2 * size_of::<Edge>())?;
         let inverse = reading.inverse;
-        let stay = |states| Edge { states, triple: None, derived: None, inverse, except: Vec::new() };
+        let stay =
+            |states| Edge { states, triple: None, derived: None, inverse, except: Vec::new() };
         match expression {
             P::Iri(iri) => {
                 if let Some(schema) = reading.inferred.and(self.schema()?)
-                    && let Some(stated) = Unfolder::new(schema, self.meter, 0).property_as_path(iri)?
+                    && let Some(stated) =
+                        Unfolder::new(schema, self.meter, 0).property_as_path(iri)?
                 {
-                    return self.edges(path, &stated, states, Reading { inferred: None, ..reading }, count);
+                    return self.edges(
+                        path,
+                        &stated,
+                        states,
+                        Reading { inferred: None, ..reading },
+                        count,
+                    );
                 }
-                let triple = self.triple([path.any.slots[0], self.constant(iri.clone())?, path.any.slots[2]])?;
+                let triple = self.triple([
+                    path.any.slots[0],
+                    self.constant(iri.clone())?,
+                    path.any.slots[2],
+                ])?;
                 path.edges.push(self.edge(triple, states, reading)?);
             }
             P::Except(iris) => {
-                let mut except = iris.iter().map(|iri| self.id(iri.clone())).collect::<Result<Vec<_>>>()?;
+                let mut except =
+                    iris.iter().map(|iri| self.id(iri.clone())).collect::<Result<Vec<_>>>()?;
                 except.sort_unstable();
                 self.pay_for_graphs(&path.any.graphs)?;
                 path.edges.push(Edge { except, ..self.edge(path.any.clone(), states, reading)? });
             }
-            P::Reverse(inner) => self.edges(path, inner, states, Reading { inverse: !inverse, ..reading }, count)?,
+            P::Reverse(inner) => {
+                self.edges(path, inner, states, Reading { inverse: !inverse, ..reading }, count)?
+            }
             P::Alternative(parts) => {
                 parts.iter().try_for_each(|part| self.edges(path, part, states, reading, count))?
             }
@@ -142,7 +177,12 @@ impl Compiler<'_> {
         Ok(())
     }
 
-    fn edge(&mut self, triple: Triple, states: [usize; 2], Reading { inverse, inferred }: Reading) -> Result<Edge> {
+    fn edge(
+        &mut self,
+        triple: Triple,
+        states: [usize; 2],
+        Reading { inverse, inferred }: Reading,
+    ) -> Result<Edge> {
         let derived = match inferred {
             Some(tier) => Some(self.derived(triple.clone(), tier)?),
             None => self.with_vocabulary(&triple)?,

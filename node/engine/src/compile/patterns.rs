@@ -15,7 +15,9 @@ use crate::rows::ids::{Id, UNBOUND};
 use crate::rows::slot::Slot;
 use crate::schema::rules::Tier;
 use beam_sparql::Child;
-use beam_sparql::algebra::{Element, Expression, Name, Pattern, TermPattern, TriplePattern, Values};
+use beam_sparql::algebra::{
+    Element, Expression, Name, Pattern, TermPattern, TriplePattern, Values,
+};
 use beam_wire::TermId;
 use beam_wire::graphs::Graphs;
 use beam_wire::settings::{DEFAULT_GRAPH, RESERVED, UNION_GRAPH};
@@ -31,21 +33,32 @@ impl Compiler<'_> {
         }
         let block = match pattern {
             Pattern::Triples(triples) => self.triples(triples),
-            Pattern::Path(way) => self.path([&way.subject, &way.object], &way.path, self.schema()?.map(|_| Tier::Link)),
+            Pattern::Path(way) => self.path(
+                [&way.subject, &way.object],
+                &way.path,
+                self.schema()?.map(|_| Tier::Link),
+            ),
             Pattern::Values(values) => self.table(values),
-            Pattern::Sequence(elements) => {
-                elements.iter().try_fold(Block::default(), |block, element| self.element_after(block, element))
-            }
+            Pattern::Sequence(elements) => elements
+                .iter()
+                .try_fold(Block::default(), |block, element| self.element_after(block, element)),
             Pattern::Union(branches) => {
-                let branches: Result<_> = branches.iter().map(|branch| self.pattern(branch)).collect();
+                let branches: Result<_> =
+                    branches.iter().map(|branch| self.pattern(branch)).collect();
                 branches.map(|branches| self.union(branches))
             }
             Pattern::Filter(inner, conditions) => self.filtered(inner, conditions),
             Pattern::Graph(name, inner) => self.graph(name, inner),
-            Pattern::Project(inner, variables) => self.project(variables, |this| this.pattern(inner)),
+            Pattern::Project(inner, variables) => {
+                self.project(variables, |this| this.pattern(inner))
+            }
             Pattern::Distinct(inner) | Pattern::Reduced(inner) => self.distinct(inner),
-            Pattern::OrderBy(inner, keys) => self.pattern(inner).and_then(|block| self.sort(block, keys)),
-            Pattern::Slice(inner, offset, limit) => self.slice(inner, *offset, limit.unwrap_or(usize::MAX)),
+            Pattern::OrderBy(inner, keys) => {
+                self.pattern(inner).and_then(|block| self.sort(block, keys))
+            }
+            Pattern::Slice(inner, offset, limit) => {
+                self.slice(inner, *offset, limit.unwrap_or(usize::MAX))
+            }
             Pattern::Group(inner, keys, aggregates) => self.group(inner, keys, aggregates),
             Pattern::Service(name, local, clause) => self.service(name, local, clause),
         }?;
@@ -63,7 +76,9 @@ impl Compiler<'_> {
                 let is_first = block.steps.is_empty();
                 block = if is_first { right } else { self.join_with_aliases(block, right) };
             }
-            Element::Optional(pattern, conditions) => self.optional(&mut block, pattern, conditions)?,
+            Element::Optional(pattern, conditions) => {
+                self.optional(&mut block, pattern, conditions)?
+            }
             Element::Lateral(pattern) => self.lateral(&mut block, pattern)?,
             Element::Minus(pattern) => self.minus(&mut block, pattern)?,
             Element::Bind(variable, expression) => {
@@ -84,12 +99,18 @@ impl Compiler<'_> {
         Ok(block)
     }
 
-    fn optional(&mut self, left: &mut Block, pattern: &Pattern, conditions: &[Expression]) -> Result<()> {
+    fn optional(
+        &mut self,
+        left: &mut Block,
+        pattern: &Pattern,
+        conditions: &[Expression],
+    ) -> Result<()> {
         let right = self.pattern(pattern)?;
         self.bind_graph(left)?;
         let mut right = self.embed(right, &left.maybe);
         self.beside = Outer { certain: take(&mut left.certain), maybe: take(&mut left.maybe) };
-        let filtered = conditions.iter().try_for_each(|condition| self.filter(&mut right, condition));
+        let filtered =
+            conditions.iter().try_for_each(|condition| self.filter(&mut right, condition));
         Outer { certain: left.certain, maybe: left.maybe } = take(&mut self.beside);
         filtered?;
         self.correlate(left, right, Mode::Optional)
@@ -109,7 +130,9 @@ impl Compiler<'_> {
         self.meter.take(values.cells.len() * size_of::<Id>())?;
         let mut columns = Vec::new();
         for (position, variable) in values.variables.iter().enumerate() {
-            let column = values.column(position).map(|cell| cell.clone().map_or(Ok(UNBOUND), |term| self.id(term)));
+            let column = values
+                .column(position)
+                .map(|cell| cell.clone().map_or(Ok(UNBOUND), |term| self.id(term)));
             let column = column.collect::<Result<_>>()?;
             columns.push((self.var(variable), column));
             self.settle()?;
@@ -118,7 +141,9 @@ impl Compiler<'_> {
         if values.rows == 1 {
             for (variable, cell) in values.variables.iter().zip(&values.cells) {
                 let var = self.var(variable);
-                block.constants.extend(self.constant_of(cell.clone())?.map(|constant| (var, constant)));
+                block
+                    .constants
+                    .extend(self.constant_of(cell.clone())?.map(|constant| (var, constant)));
             }
         }
         Ok(block)
@@ -156,7 +181,11 @@ impl Compiler<'_> {
     }
 
     fn slots(&mut self, block: &mut Block, pattern: &TriplePattern) -> Result<[Slot; 3]> {
-        Ok([self.slot(block, &pattern.subject)?, self.name(&pattern.predicate)?, self.slot(block, &pattern.object)?])
+        Ok([
+            self.slot(block, &pattern.subject)?,
+            self.name(&pattern.predicate)?,
+            self.slot(block, &pattern.object)?,
+        ])
     }
 
     pub(super) fn name(&mut self, name: &Name) -> Result<Slot> {
@@ -184,7 +213,8 @@ impl Compiler<'_> {
         let name = self.graph.map_or(Ok(None), |graph| graph.term_id(&self.cx.ids))?;
         let graphs = self.current_graphs()?;
         self.triples.push(Estimated::new(slots, &graphs));
-        let has_reserved_name = name.is_some_and(|name| is_alias(&name) || RESERVED.is_system(&name));
+        let has_reserved_name =
+            name.is_some_and(|name| is_alias(&name) || RESERVED.is_system(&name));
         let is_incoming = self.is_centre(slots[2]) && !self.is_centre(slots[0]);
         if is_incoming {
             self.incoming.push(slots[1].term_id(&self.cx.ids)?);
@@ -201,7 +231,12 @@ impl Compiler<'_> {
     }
 
     fn is_centre(&self, slot: Slot) -> bool {
-        self.cx.setup.centre.as_ref().zip(slot.var()).is_some_and(|(centre, var)| self.names[var] == centre.name)
+        self.cx
+            .setup
+            .centre
+            .as_ref()
+            .zip(slot.var())
+            .is_some_and(|(centre, var)| self.names[var] == centre.name)
     }
 
     /// The graphs that a pattern reads here.
@@ -234,9 +269,14 @@ impl Compiler<'_> {
     }
 
     pub(super) fn labelled_values(&mut self, values: Batch, label: impl Into<String>) -> Block {
-        let certain: Bits = values.columns.iter().filter(|(_, ids)| !ids.contains(&UNBOUND)).map(|c| c.0).collect();
+        let certain: Bits =
+            values.columns.iter().filter(|(_, ids)| !ids.contains(&UNBOUND)).map(|c| c.0).collect();
         let maybe = values.vars();
-        let provider = Box::new(provided::Values { rows: values, certain: certain.clone(), label: label.into() });
+        let provider = Box::new(provided::Values {
+            rows: values,
+            certain: certain.clone(),
+            label: label.into(),
+        });
         let steps = vec![self.step(Action::Provider(provider), maybe.clone(), certain.clone())];
         Block { steps, certain, maybe, ..Block::default() }
     }
@@ -289,7 +329,11 @@ impl Compiler<'_> {
         let mut mentions = Bits::default();
         let mut all = Block { reads_graph: true, ..Block::default() };
         for branch in blocks {
-            let certain = if branches.is_empty() { branch.certain.clone() } else { &all.certain & &branch.certain };
+            let certain = if branches.is_empty() {
+                branch.certain.clone()
+            } else {
+                &all.certain & &branch.certain
+            };
             let reads_graph = all.reads_graph && branch.reads_graph;
             all.append(branch.outline());
             all.certain = certain;
@@ -303,7 +347,8 @@ impl Compiler<'_> {
 
     fn graph(&mut self, name: &Name, inner: &Pattern) -> Result<Block> {
         let graph = self.name(name)?;
-        let is_for_each = graph.var().is_some() && needs_each_graph(Child::Pattern(inner), self.meter)?;
+        let is_for_each =
+            graph.var().is_some() && needs_each_graph(Child::Pattern(inner), self.meter)?;
         let each_graph = graph.var().filter(|_| is_for_each).into_iter().collect();
         let outer_graph = self.graph.replace(graph);
         let outer_each_graph = replace(&mut self.each_graph, each_graph);

@@ -1,9 +1,10 @@
 //! Gives SERVICE and `text:query` the bindings that precede them in the text, and no others.
 //!
-//! Other steps have the same effect wherever a join runs them. But a SERVICE shows its bindings to another server, and
-//! the limit of a search depends on its bindings. Such a step *observes* the variables that [precede](Preceding) it. In
-//! its own join and in each join around it, it runs after the earlier steps, and before the later steps that could bind
-//! one of those variables. Its other variables are only compared with its rows, so any step may bind them first.
+//! Other steps have the same effect wherever a join runs them. But a SERVICE shows its bindings to
+//! another server, and the limit of a search depends on its bindings. Such a step *observes* the
+//! variables that [precede](Preceding) it. In its own join and in each join around it, it runs
+//! after the earlier steps, and before the later steps that could bind one of those variables. Its
+//! other variables are only compared with its rows, so any step may bind them first.
 
 use super::Compiler;
 use super::block::Block;
@@ -21,7 +22,8 @@ pub struct Preceding {
     /// The variables that every row binds, and those that some may.
     pub certain: Bits,
     pub maybe: Bits,
-    /// The variables on the left of a MINUS around the pattern. They may select among its rows, but not change them.
+    /// The variables on the left of a MINUS around the pattern. They may select among its rows, but
+    /// not change them.
     pub compared: Bits,
 }
 
@@ -39,11 +41,13 @@ impl Compiler<'_> {
         let around = self.preceding.clone();
         self.preceding.certain |= &block.certain;
         self.preceding.maybe |= &block.maybe;
-        if let Element::Join(inner) | Element::Optional(inner, _) | Element::Lateral(inner) = element
+        if let Element::Join(inner) | Element::Optional(inner, _) | Element::Lateral(inner) =
+            element
             && self.preceding.certain != self.preceding.maybe
             && Child::Pattern(inner).is_volatile()
         {
-            // Such a group runs once, without the rows before it. So a search in it must be ready for any of their terms.
+            // Such a group runs once, without the rows before it. So a search in it must be ready
+            // for any of their terms.
             self.preceding.certain = self.preceding.maybe.clone();
         }
         if matches!(element, Element::Minus(_)) {
@@ -65,12 +69,14 @@ impl Compiler<'_> {
         block
     }
 
-    /// Orders the steps of a join, which stand in the order of the text, around those that observe variables.
+    /// Orders the steps of a join, which stand in the order of the text, around those that observe
+    /// variables.
     pub(super) fn order_observers(&mut self, steps: &mut [JoinStep]) {
         if self.observers.is_empty() {
             return;
         }
-        // The variables that earlier steps bind in every row. A later step cannot give them other values.
+        // The variables that earlier steps bind in every row. A later step cannot give them other
+        // values.
         let mut settled = Bits::default();
         for position in 0..steps.len() {
             if let Some(observed) = self.observed_by(&steps[position]) {
@@ -91,8 +97,10 @@ impl Compiler<'_> {
         // Steps that are further away are in later parts of the join.
         let reach = self.cx.options.join_steps_max;
         for later in steps[position + 1..].iter_mut().take(reach) {
-            let only_drops =
-                matches!(later.action, Action::Filter(_) | Action::Correlated { mode: Mode::Exists(_), .. });
+            let only_drops = matches!(
+                later.action,
+                Action::Filter(_) | Action::Correlated { mode: Mode::Exists(_), .. }
+            );
             if !only_drops && later.mentions.meets(open) {
                 later.after.insert(position);
             }
@@ -104,7 +112,9 @@ impl Compiler<'_> {
     pub(super) fn has_observer(&self, step: &JoinStep) -> bool {
         match &step.action {
             Action::Union(branches) => branches.iter().any(|branch| branch.has_observer),
-            Action::Correlated { pattern: join, .. } | Action::Part { join, .. } => join.has_observer,
+            Action::Correlated { pattern: join, .. } | Action::Part { join, .. } => {
+                join.has_observer
+            }
             Action::Subquery(subquery) => join_below(&subquery.node).has_observer,
             _ => self.observers.contains_key(&step.number),
         }
@@ -114,17 +124,20 @@ impl Compiler<'_> {
     fn observed_by(&self, step: &JoinStep) -> Option<Bits> {
         let joins = match &step.action {
             Action::Union(branches) => &branches[..],
-            Action::Correlated { pattern: join, .. } | Action::Part { join, .. } => std::slice::from_ref(join),
+            Action::Correlated { pattern: join, .. } | Action::Part { join, .. } => {
+                std::slice::from_ref(join)
+            }
             // A sub-select that takes no bindings has the same effect wherever it runs.
             Action::Subquery(subquery) if subquery.pushable.is_empty() => return None,
             Action::Subquery(subquery) => std::slice::from_ref(join_below(&subquery.node)),
             _ => return self.observers.get(&step.number).cloned(),
         };
-        let observed = joins.iter().flat_map(|join| &join.steps).filter_map(|inner| match inner.action {
-            // Parts are made after their steps were ordered, so they have no entry.
-            Action::Part { .. } => self.observed_by(inner),
-            _ => self.observers.get(&inner.number).cloned(),
-        });
+        let observed =
+            joins.iter().flat_map(|join| &join.steps).filter_map(|inner| match inner.action {
+                // Parts are made after their steps were ordered, so they have no entry.
+                Action::Part { .. } => self.observed_by(inner),
+                _ => self.observers.get(&inner.number).cloned(),
+            });
         observed.reduce(|all, more| &all | &more)
     }
 }

@@ -1,7 +1,8 @@
-//! Gives a pattern its predicate if a filter or a table allows only a few. It then has the statistics and the lists of that predicate.
+//! Gives a pattern its predicate if a filter or a table allows only a few. It then has the
+//! statistics and the lists of that predicate.
 //!
-//! `?s ?p ?o VALUES ?p { :a :b }` runs as `{ ?s :a ?o VALUES ?p { :a } } UNION { ?s :b ?o VALUES ?p { :b } }`. An api node leaves this
-//! to the views, whose fragments have the filter.
+//! `?s ?p ?o VALUES ?p { :a :b }` runs as `{ ?s :a ?o VALUES ?p { :a } } UNION { ?s :b ?o VALUES ?p
+//! { :b } }`. An api node leaves this to the views, whose fragments have the filter.
 
 use super::Compiler;
 use crate::algebra::rewrite::Optimization;
@@ -20,7 +21,10 @@ impl Compiler<'_> {
     pub(super) fn fix_predicates(&mut self, steps: &mut [JoinStep]) {
         let is_small = steps.len() <= STEPS_MAX.min(self.cx.options.join_steps_max);
         let may_reorder = self.observers.is_empty() && self.each_graph.is_empty();
-        if !(is_small && may_reorder && self.cx.setup.site.is_local() && self.optimizes(Optimization::FixedPredicates))
+        if !(is_small
+            && may_reorder
+            && self.cx.setup.site.is_local()
+            && self.optimizes(Optimization::FixedPredicates))
         {
             return;
         }
@@ -28,26 +32,37 @@ impl Compiler<'_> {
             let Some(triple) = steps[position].triple().cloned() else { continue };
             // All facts of one subject are found at once.
             let [Slot::Var(_), Slot::Var(var), _] = triple.slots else { continue };
-            let tables = steps.iter().enumerate().filter_map(|(table, step)| Some((table, few_values(step, var)?)));
-            let Some((table, predicates)) = tables.min_by_key(|(_, predicates)| predicates.len()) else { continue };
+            let tables = steps
+                .iter()
+                .enumerate()
+                .filter_map(|(table, step)| Some((table, few_values(step, var)?)));
+            let Some((table, predicates)) = tables.min_by_key(|(_, predicates)| predicates.len())
+            else {
+                continue;
+            };
 
-            let fixed = Vec::from_iter(predicates.iter().map(|predicate| self.with_predicate(&triple, *predicate)));
+            let fixed = Vec::from_iter(
+                predicates.iter().map(|predicate| self.with_predicate(&triple, *predicate)),
+            );
             if let [only] = &fixed[..]
                 && steps[table].mentions.iter().count() == 1
-                && steps[table]
-                    .after
-                    .iter()
-                    .all(|earlier| steps[earlier].triple().is_some() && steps[earlier].after.is_empty())
+                && steps[table].after.iter().all(|earlier| {
+                    steps[earlier].triple().is_some() && steps[earlier].after.is_empty()
+                })
                 && steps[position].after.is_empty()
             {
                 let vars = only.vars();
-                (steps[position].mentions, steps[position].binds) = (vars.clone(), &steps[position].binds & &vars);
+                (steps[position].mentions, steps[position].binds) =
+                    (vars.clone(), &steps[position].binds & &vars);
                 steps[position].action = Action::Triple(only.clone());
                 // The pattern may then begin the join, and be counted without being read.
                 steps[table].after.insert(position);
                 steps[table].is_hint = false;
             } else {
-                let branches = fixed.into_iter().zip(predicates).map(|(triple, id)| self.branch(triple, var, id));
+                let branches = fixed
+                    .into_iter()
+                    .zip(predicates)
+                    .map(|(triple, id)| self.branch(triple, var, id));
                 steps[position].action = Action::Union(branches.collect());
             }
         }

@@ -1,4 +1,5 @@
-//! Compiles patterns that their caller runs again and again, with bindings of its own. More can be added at any time.
+//! Compiles patterns that their caller runs again and again, with bindings of its own. More can be
+//! added at any time.
 
 use super::Compiler;
 use super::exists::Outer;
@@ -49,7 +50,8 @@ struct Numbering {
 impl Prepared {
     pub fn new() -> Prepared {
         let names = vec![String::new(); UNDECIDED + 1];
-        let numbering = Numbering { names, scope: HashMap::default(), triples: Vec::new(), operators: 0 };
+        let numbering =
+            Numbering { names, scope: HashMap::default(), triples: Vec::new(), operators: 0 };
         Prepared { numbering, held: Vec::new() }
     }
 
@@ -62,9 +64,14 @@ impl Prepared {
     }
 
     /// Returns the join of each pattern, or its mistake. The context gets their statistics.
-    pub async fn add(&mut self, cx: Cx<'_>, patterns: &[&Parameterized]) -> Result<Vec<Result<Join>>> {
+    pub async fn add(
+        &mut self,
+        cx: Cx<'_>,
+        patterns: &[&Parameterized],
+    ) -> Result<Vec<Result<Join>>> {
         let mut meter = cx.meter("the steps of its plan");
-        let (joins, numbering) = meter.run(|meter| self.numbering.clone().compile(cx, patterns, meter)).await?;
+        let (joins, numbering) =
+            meter.run(|meter| self.numbering.clone().compile(cx, patterns, meter)).await?;
         self.held.push(meter.into_held());
 
         let new = &numbering.triples[self.numbering.triples.len()..];
@@ -76,29 +83,48 @@ impl Prepared {
     }
 }
 
-/// The mistakes that [`Prepared::add`] would find with any data, by the positions of their patterns.
-pub fn mistakes(patterns: &[&Parameterized], meter: &Meter<'_>) -> Result<BTreeMap<usize, QueryError>> {
+/// The mistakes that [`Prepared::add`] would find with any data, by the positions of their
+/// patterns.
+pub fn mistakes(
+    patterns: &[&Parameterized],
+    meter: &Meter<'_>,
+) -> Result<BTreeMap<usize, QueryError>> {
     let (limits, env) = meter.limits();
     let options = Options::new(env, limits.clone());
-    let data = Remote { source: &NoFacts, facts_max: options.limits.facts_max, sizes: options.env.sizes().clone() };
+    let data = Remote {
+        source: &NoFacts,
+        facts_max: options.limits.facts_max,
+        sizes: options.env.sizes().clone(),
+    };
     let dataset = Dataset::of(&empty_query(None), &options.limits);
     let cx = Box::new(Context::new(&data, options, dataset));
 
     let reserved = meter.reserved();
     let (joins, _) = Prepared::new().numbering.compile(&cx, patterns, meter)?;
     meter.set_reserved(reserved);
-    Ok(joins.into_iter().enumerate().filter_map(|(position, join)| Some((position, join.err()?))).collect())
+    Ok(joins
+        .into_iter()
+        .enumerate()
+        .filter_map(|(position, join)| Some((position, join.err()?)))
+        .collect())
 }
 
 /// An empty database.
 struct NoFacts;
 
 impl Source for NoFacts {
-    fn lookup(&self, _: Vec<fact::Pattern>, _: usize) -> BoxFuture<'_, result::Result<Found, CallError>> {
+    fn lookup(
+        &self,
+        _: Vec<fact::Pattern>,
+        _: usize,
+    ) -> BoxFuture<'_, result::Result<Found, CallError>> {
         Box::pin(async { Ok(Found { facts: Vec::new(), complete: true }) })
     }
 
-    fn terms(&self, _: Vec<TermId>) -> BoxFuture<'_, result::Result<Vec<(TermId, Term)>, CallError>> {
+    fn terms(
+        &self,
+        _: Vec<TermId>,
+    ) -> BoxFuture<'_, result::Result<Vec<(TermId, Term)>, CallError>> {
         Box::pin(async { Ok(Vec::new()) })
     }
 }
@@ -112,13 +138,16 @@ impl Numbering {
     ) -> Result<(Vec<Result<Join>>, Numbering)> {
         let query = &empty_query(None);
         let Numbering { names, scope, triples, operators } = self;
-        let mut compiler = Compiler { names, scope, triples, operators, ..Compiler::new(cx, query, meter) };
+        let mut compiler =
+            Compiler { names, scope, triples, operators, ..Compiler::new(cx, query, meter) };
 
         let mut joins = Vec::new();
         for Parameterized { pattern, given, sight } in patterns {
             compiler.sight = *sight;
             let certain = Bits::from_iter(given.iter().map(|variable| compiler.var(variable)));
-            match compiler.within(Outer { maybe: certain.clone(), certain }, |this| this.pattern(pattern)) {
+            match compiler
+                .within(Outer { maybe: certain.clone(), certain }, |this| this.pattern(pattern))
+            {
                 Ok(block) => joins.push(Ok(compiler.join(block))),
                 Err(error) if error.is_mistake() => joins.push(Err(error)),
                 Err(error) => return Err(error),

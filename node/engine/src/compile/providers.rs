@@ -21,7 +21,8 @@ use oxrdf::vocab::rdf;
 const ITEMS_MAX: usize = 256;
 
 impl Compiler<'_> {
-    /// Adds the searches among some triples, and returns the others. The parser has written lists as `rdf:first` and `rdf:rest`.
+    /// Adds the searches among some triples, and returns the others. The parser has written lists
+    /// as `rdf:first` and `rdf:rest`.
     pub(super) fn searches<'t>(
         &mut self,
         block: &mut Block,
@@ -33,13 +34,18 @@ impl Compiler<'_> {
             return Ok(others);
         }
         if self.cx.setup.site == Site::Fragment {
-            return Err(QueryError::Unsupported("this api node does not know text:query: upgrade it".into()));
+            return Err(QueryError::Unsupported(
+                "this api node does not know text:query: upgrade it".into(),
+            ));
         }
-        let mut cells = HashMap::from_iter(others.iter().filter_map(|triple| Some((cell_of(triple)?, &triple.object))));
-        let lists = Vec::from_iter(
-            searches.iter().map(|search| [&search.subject, &search.object].map(|list| take_items(list, &mut cells))),
+        let mut cells = HashMap::from_iter(
+            others.iter().filter_map(|triple| Some((cell_of(triple)?, &triple.object))),
         );
-        let is_pattern = |triple: &TriplePattern| cell_of(triple).is_none_or(|cell| cells.contains_key(&cell));
+        let lists = Vec::from_iter(searches.iter().map(|search| {
+            [&search.subject, &search.object].map(|list| take_items(list, &mut cells))
+        }));
+        let is_pattern =
+            |triple: &TriplePattern| cell_of(triple).is_none_or(|cell| cells.contains_key(&cell));
 
         let mut preceding = self.preceding();
         let runs = triples.split(|triple| triple.predicate.as_str() == TEXT_QUERY);
@@ -64,16 +70,27 @@ impl Compiler<'_> {
         preceding: &Preceding,
     ) -> Result<()> {
         if results.len() > TextSearch::RESULTS || arguments.len() > ITEMS_MAX {
-            let most = format!("(?subject ?score ?literal ?graph ?property) as its results, and {ITEMS_MAX} arguments");
-            return Err(QueryError::Invalid(format!("text:query has at most {most}: remove the others")));
+            let most = format!(
+                "(?subject ?score ?literal ?graph ?property) as its results, and {ITEMS_MAX} \
+                 arguments"
+            );
+            return Err(QueryError::Invalid(format!(
+                "text:query has at most {most}: remove the others"
+            )));
         }
-        arguments.iter().map(|argument| argument.ground()).collect::<Option<_>>().map_or(Ok(()), TextSearch::check)?;
+        arguments
+            .iter()
+            .map(|argument| argument.ground())
+            .collect::<Option<_>>()
+            .map_or(Ok(()), TextSearch::check)?;
         let first = block.steps.len();
-        let mut slots =
-            |terms: &[&TermPattern]| terms.iter().map(|term| self.slot(block, term)).collect::<Result<Vec<_>>>();
+        let mut slots = |terms: &[&TermPattern]| {
+            terms.iter().map(|term| self.slot(block, term)).collect::<Result<Vec<_>>>()
+        };
         let (results, arguments) = (slots(results)?, slots(arguments)?);
         let graph = self.graph.filter(|graph| graph.var().is_some());
-        let vars = &(&vars_of(&results) | &vars_of(&arguments)) | &(&vars_of(graph.as_slice()) - &self.each_graph);
+        let vars = &(&vars_of(&results) | &vars_of(&arguments))
+            | &(&vars_of(graph.as_slice()) - &self.each_graph);
 
         let mut given = &preceding.certain | &vars_of(graph.as_slice());
         if !vars_of(&arguments).is_subset(&preceding.maybe) {
@@ -99,10 +116,20 @@ impl Compiler<'_> {
         self.settle()
     }
 
-    /// `local` has a variable for each one that the clause binds, and then for each one that it notices.
-    pub(super) fn service(&mut self, name: &Name, local: &Pattern, clause: &algebra::Service) -> Result<Block> {
+    /// `local` has a variable for each one that the clause binds, and then for each one that it
+    /// notices.
+    pub(super) fn service(
+        &mut self,
+        name: &Name,
+        local: &Pattern,
+        clause: &algebra::Service,
+    ) -> Result<Block> {
         if let (Name::Iri(url), false) = (name, clause.is_silent) {
-            self.cx.options.limits.web_for(url.as_str()).map_err(|error| error.of_clause("SERVICE", url.as_str()))?;
+            self.cx
+                .options
+                .limits
+                .web_for(url.as_str())
+                .map_err(|error| error.of_clause("SERVICE", url.as_str()))?;
         }
         self.meter.take(clause.prologue.len() + clause.group.len())?;
         let mut vars = Vec::new();
@@ -114,7 +141,8 @@ impl Compiler<'_> {
 
         let preceding = self.preceding();
         let visible = &preceding.maybe | &preceding.compared;
-        // A clause that waits for a later pattern to name its endpoint could get the bindings of that pattern.
+        // A clause that waits for a later pattern to name its endpoint could get the bindings of
+        // that pattern.
         if service.needs().is_subset(&visible) {
             service.sendable = &service.certain() & &visible;
         }
@@ -126,20 +154,27 @@ impl Compiler<'_> {
         if !clause.is_silent {
             certain |= &binds;
         }
-        let steps = vec![self.step(Action::Provider(Box::new(service)), &maybe | &sensitive, binds)];
+        let steps =
+            vec![self.step(Action::Provider(Box::new(service)), &maybe | &sensitive, binds)];
         self.observers.insert(steps[0].number, observed);
         Ok(Block { steps, certain, maybe, sensitive, ..Block::default() })
     }
 
-    /// Finds the variables that affect a SERVICE clause and that the outer row of an EXISTS may bind.
-    fn outer_terms(&mut self, clause: &algebra::Service, noticed: &[Var]) -> Result<Vec<OuterTerm>> {
+    /// Finds the variables that affect a SERVICE clause and that the outer row of an EXISTS may
+    /// bind.
+    fn outer_terms(
+        &mut self,
+        clause: &algebra::Service,
+        noticed: &[Var],
+    ) -> Result<Vec<OuterTerm>> {
         let mut terms = Vec::new();
         for ((name, is_replaceable), var) in clause.noticed.iter().zip(noticed) {
             let Some(witness) = self.witness(*var) else { continue };
             if !is_replaceable {
                 return Err(QueryError::Unsupported(format!(
-                    "a SERVICE inside of EXISTS cannot take {name} from the outer row, because it has that variable in \
-                     VALUES, a sub-select, MINUS or after AS: give the variable another name there"
+                    "a SERVICE inside of EXISTS cannot take {name} from the outer row, because it \
+                     has that variable in VALUES, a sub-select, MINUS or after AS: give the \
+                     variable another name there"
                 )));
             }
             terms.push(OuterTerm { name: name.clone(), var: *var, witness });
@@ -147,7 +182,8 @@ impl Compiler<'_> {
         Ok(terms)
     }
 
-    /// Any `rows` rows of a node are enough. Passes that on to each SERVICE whose rows all become rows of the node.
+    /// Any `rows` rows of a node are enough. Passes that on to each SERVICE whose rows all become
+    /// rows of the node.
     pub(super) fn limit_services(&self, node: &mut Node, rows: usize) {
         if let Node::Join(join) = node
             && !self.observers.is_empty()
@@ -174,7 +210,9 @@ fn limit_last_step(join: &mut Join, outside: &Bits, rows: usize) {
         }
     }
     match last {
-        Some((JoinStep { action: Action::Provider(provider), .. }, _)) => provider.set_demand(Demand::Any(rows)),
+        Some((JoinStep { action: Action::Provider(provider), .. }, _)) => {
+            provider.set_demand(Demand::Any(rows))
+        }
         Some((JoinStep { action: Action::Union(branches), .. }, before)) => {
             branches.iter_mut().for_each(|branch| limit_last_step(branch, &before, rows));
         }
@@ -187,12 +225,17 @@ type Cell<'t> = (&'t str, &'t str);
 
 fn cell_of(triple: &TriplePattern) -> Option<Cell<'_>> {
     let TermPattern::Variable(node) = &triple.subject else { return None };
-    let is_of_list = [rdf::FIRST, rdf::REST].iter().any(|own| own.as_str() == triple.predicate.as_str());
-    (is_of_list && node.as_str().starts_with("_:")).then(|| (node.as_str(), triple.predicate.as_str()))
+    let is_of_list =
+        [rdf::FIRST, rdf::REST].iter().any(|own| own.as_str() == triple.predicate.as_str());
+    (is_of_list && node.as_str().starts_with("_:"))
+        .then(|| (node.as_str(), triple.predicate.as_str()))
 }
 
 /// A term that is no list stands for a list of itself.
-fn take_items<'t>(list: &'t TermPattern, cells: &mut HashMap<Cell<'t>, &'t TermPattern>) -> Vec<&'t TermPattern> {
+fn take_items<'t>(
+    list: &'t TermPattern,
+    cells: &mut HashMap<Cell<'t>, &'t TermPattern>,
+) -> Vec<&'t TermPattern> {
     let mut items = Vec::new();
     let mut next = Some(list);
     while let Some(TermPattern::Variable(node)) = next

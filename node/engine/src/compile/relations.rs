@@ -1,14 +1,17 @@
-//! Compiles a relation of GeoSPARQL that is the predicate of a pattern (GeoSPARQL 1.1, "Query Rewrite Extension").
+//! Compiles a relation of GeoSPARQL that is the predicate of a pattern (GeoSPARQL 1.1, "Query
+//! Rewrite Extension").
 //!
-//! With the setting `spatial-relations`, `?a geo:sfWithin ?b` has each pair once that one of these groups finds:
+//! With the setting `spatial-relations`, `?a geo:sfWithin ?b` has each pair once that one of these
+//! groups finds:
 //!
 //! ```sparql
 //! { ?a geo:sfWithin ?b }
 //! { SHAPES(?a, ?x) SHAPES(?b, ?y) FILTER(geof:sfWithin(?x, ?y)) }
 //! ```
 //!
-//! `SHAPES` is a union of plain patterns that lead from a feature or a geometry to its literals. So the join may begin at either end, and
-//! a spatial index serves the filter as it serves any other. An end that may be a literal itself adds a group without `SHAPES`.
+//! `SHAPES` is a union of plain patterns that lead from a feature or a geometry to its literals. So
+//! the join may begin at either end, and a spatial index serves the filter as it serves any other.
+//! An end that may be a literal itself adds a group without `SHAPES`.
 
 use super::Compiler;
 use super::block::Block;
@@ -19,14 +22,17 @@ use crate::plan::{Action, Join};
 use crate::rows::bits::Bits;
 use crate::{QueryError, Result};
 use beam_sparql::Child;
-use beam_sparql::algebra::{Element, Expression, Function, Name, Pattern, TermPattern, TriplePattern};
+use beam_sparql::algebra::{
+    Element, Expression, Function, Name, Pattern, TermPattern, TriplePattern,
+};
 use oxrdf::{NamedNode, Variable};
 
 /// The properties that name the default geometry of a feature.
 const DEFAULT_GEOMETRY: [&str; 2] = ["hasDefaultGeometry", "defaultGeometry"];
 /// The usual serializations.
 const USUAL: [&str; 2] = ["asWKT", "asGeoJSON"];
-/// These count only where a geometry has no other. KML and DGGS cannot be used, but so the answer has a notice of them.
+/// These count only where a geometry has no other. KML and DGGS cannot be used, but so the answer
+/// has a notice of them.
 const OTHERS: [&str; 3] = ["asGML", "asKML", "asDGGS"];
 
 /// The work of looking at a pattern or a triple, in nanoseconds.
@@ -35,7 +41,8 @@ const VISIT_STEPS: usize = 20;
 /// One way in which an end of a relation has a geometry literal.
 #[derive(Clone)]
 struct Side {
-    /// The pattern that finds the literal; none if the literal is a constant, or comes with the input rows.
+    /// The pattern that finds the literal; none if the literal is a constant, or comes with the
+    /// input rows.
     pattern: Option<Pattern>,
     shape: Expression,
 }
@@ -50,21 +57,37 @@ enum Binding {
 }
 
 impl Compiler<'_> {
-    /// Adds the triples of a group. Relations come last, so they can use the literals that the others bind.
-    pub(super) fn add_triples_and_relations(&mut self, block: &mut Block, triples: &[&TriplePattern]) -> Result<()> {
-        let (relations, others): (Vec<_>, Vec<_>) = triples.iter().copied().partition(|triple| self.compares(triple));
+    /// Adds the triples of a group. Relations come last, so they can use the literals that the
+    /// others bind.
+    pub(super) fn add_triples_and_relations(
+        &mut self,
+        block: &mut Block,
+        triples: &[&TriplePattern],
+    ) -> Result<()> {
+        let (relations, others): (Vec<_>, Vec<_>) =
+            triples.iter().copied().partition(|triple| self.compares(triple));
         self.add_triples(block, &others)?;
         relations.into_iter().try_for_each(|relation| self.add_relation(block, relation, &others))
     }
 
     /// Whether a pattern compares geometries. A triple term has none.
     pub(super) fn compares(&self, triple: &TriplePattern) -> bool {
-        let has_triple_term = [&triple.subject, &triple.object].iter().any(|end| matches!(end, TermPattern::Triple(_)));
-        self.cx.options.limits.settings.compares_geometries() && is_relation(&triple.predicate) && !has_triple_term
+        let has_triple_term = [&triple.subject, &triple.object]
+            .iter()
+            .any(|end| matches!(end, TermPattern::Triple(_)));
+        self.cx.options.limits.settings.compares_geometries()
+            && is_relation(&triple.predicate)
+            && !has_triple_term
     }
 
-    fn add_relation(&mut self, block: &mut Block, relation: &TriplePattern, others: &[&TriplePattern]) -> Result<()> {
-        let function = relation_function(relation.predicate.as_str()).expect("the predicate is a relation");
+    fn add_relation(
+        &mut self,
+        block: &mut Block,
+        relation: &TriplePattern,
+        others: &[&TriplePattern],
+    ) -> Result<()> {
+        let function =
+            relation_function(relation.predicate.as_str()).expect("the predicate is a relation");
         let earlier = &self.preceding().maybe | &block.maybe;
         let subjects = self.sides(&relation.subject, others, &earlier)?;
         let objects = self.sides(&relation.object, others, &earlier)?;
@@ -81,10 +104,22 @@ impl Compiler<'_> {
         let mut vars = &vars_of(self.graph.as_slice()) - &self.each_graph;
         relation.variables(&mut |variable| vars.insert(self.var(variable)));
         let label = self.label(&format_args!("spatial relation {}", text_of(relation)));
-        self.add(block, Action::Provider(Box::new(AnyOf { label, vars: vars.clone(), subject: None, branches })), vars);
+        self.add(
+            block,
+            Action::Provider(Box::new(AnyOf {
+                label,
+                vars: vars.clone(),
+                subject: None,
+                branches,
+            })),
+            vars,
+        );
 
-        // No pattern could find a literal that only the input has, so the step must wait for that input.
-        let given = Bits::from_iter(subjects.iter().chain(&objects).filter_map(Side::given).map(|end| self.var(end)));
+        // No pattern could find a literal that only the input has, so the step must wait for that
+        // input.
+        let given = Bits::from_iter(
+            subjects.iter().chain(&objects).filter_map(Side::given).map(|end| self.var(end)),
+        );
         if !given.is_empty()
             && let Some(step) = block.steps.last()
         {
@@ -93,12 +128,21 @@ impl Compiler<'_> {
         self.settle()
     }
 
-    /// The ways in which an end has a literal. `others` are the triples beside the relation, and `earlier` is what may be bound before it.
-    fn sides(&mut self, end: &TermPattern, others: &[&TriplePattern], earlier: &Bits) -> Result<Vec<Side>> {
+    /// The ways in which an end has a literal. `others` are the triples beside the relation, and
+    /// `earlier` is what may be bound before it.
+    fn sides(
+        &mut self,
+        end: &TermPattern,
+        others: &[&TriplePattern],
+        earlier: &Bits,
+    ) -> Result<Vec<Side>> {
         let variable = match end {
             TermPattern::Literal(literal) => {
                 self.meter.take(end.heap_bytes())?;
-                return Ok(vec![Side { pattern: None, shape: Expression::Literal(literal.clone()) }]);
+                return Ok(vec![Side {
+                    pattern: None,
+                    shape: Expression::Literal(literal.clone()),
+                }]);
             }
             TermPattern::Variable(variable) => variable,
             _ => return Ok(vec![self.side_of_node(end)]),
@@ -110,22 +154,31 @@ impl Compiler<'_> {
         }
 
         let shape = Expression::Variable(variable.clone());
-        let has_it_as_object =
-            |other: &&&TriplePattern| other.object == *end && matches!(other.predicate, Name::Iri(_));
+        let has_it_as_object = |other: &&&TriplePattern| {
+            other.object == *end && matches!(other.predicate, Name::Iri(_))
+        };
         if let Some(&other) = others.iter().find(has_it_as_object) {
-            // Only the objects of that triple can be in a row. With a copy of it, the relation may still run first.
-            let subject = if other.subject.ground().is_some() { other.subject.clone() } else { self.hidden_term() };
+            // Only the objects of that triple can be in a row. With a copy of it, the relation may
+            // still run first.
+            let subject = if other.subject.ground().is_some() {
+                other.subject.clone()
+            } else {
+                self.hidden_term()
+            };
             let source = Pattern::Triples(vec![TriplePattern { subject, ..other.clone() }]);
             sides.push(Side { pattern: Some(source.filtered(vec![is_literal(&shape)])), shape });
             return Ok(sides);
         }
 
         match (self.binding_of(variable)?, earlier.contains(self.var(variable))) {
-            (Binding::AnyTerm | Binding::Literal, true) => sides.push(Side { pattern: None, shape }),
+            (Binding::AnyTerm | Binding::Literal, true) => {
+                sides.push(Side { pattern: None, shape })
+            }
             (Binding::Literal, false) => {
                 return Err(QueryError::Invalid(format!(
-                    "a spatial relation cannot see the literal that VALUES or BIND gives to {:.200}: bind the variable before \
-                     the relation, and keep the relation out of MINUS and of sub-selects with LIMIT",
+                    "a spatial relation cannot see the literal that VALUES or BIND gives to \
+                     {:.200}: bind the variable before the relation, and keep the relation out of \
+                     MINUS and of sub-selects with LIMIT",
                     variable.to_string()
                 )));
             }
@@ -143,15 +196,27 @@ impl Compiler<'_> {
             Element::Join(self.preferring(node, &DEFAULT_GEOMETRY, &["hasGeometry"], &geometry)),
             Element::Join(self.preferring(&geometry, &USUAL, &OTHERS, &shape)),
         ]);
-        let pattern = Pattern::Union(vec![self.preferring(node, &USUAL, &OTHERS, &shape), of_feature]);
+        let pattern =
+            Pattern::Union(vec![self.preferring(node, &USUAL, &OTHERS, &shape), of_feature]);
         Side { pattern: Some(pattern), shape: Expression::Variable(variable) }
     }
 
-    /// The objects of the `first` properties, or those of the `second` for a subject that has none of the first.
-    fn preferring(&mut self, subject: &TermPattern, first: &[&str], second: &[&str], object: &TermPattern) -> Pattern {
-        let lacks = |name: &&str| Expression::Exists(property(subject, name, &self.hidden_term()).into()).negated();
+    /// The objects of the `first` properties, or those of the `second` for a subject that has none
+    /// of the first.
+    fn preferring(
+        &mut self,
+        subject: &TermPattern,
+        first: &[&str],
+        second: &[&str],
+        object: &TermPattern,
+    ) -> Pattern {
+        let lacks = |name: &&str| {
+            Expression::Exists(property(subject, name, &self.hidden_term()).into()).negated()
+        };
         let lacks_first = first.iter().map(lacks).collect();
-        let all = |names: &[&str]| Vec::from_iter(names.iter().map(|name| property(subject, name, object)));
+        let all = |names: &[&str]| {
+            Vec::from_iter(names.iter().map(|name| property(subject, name, object)))
+        };
         let mut branches = all(first);
         branches.push(Pattern::Union(all(second)).filtered(lacks_first));
         Pattern::Union(branches)
@@ -168,7 +233,10 @@ impl Compiler<'_> {
             block.append(found);
         }
         self.bind_graph(&mut block)?;
-        self.filter(&mut block, &Expression::Call(function, sides.map(|side| side.shape.clone()).into()))?;
+        self.filter(
+            &mut block,
+            &Expression::Call(function, sides.map(|side| side.shape.clone()).into()),
+        )?;
         Ok(self.join(block))
     }
 
@@ -196,7 +264,11 @@ impl Compiler<'_> {
 impl Side {
     /// The variable in which the input rows bring the literal.
     fn given(&self) -> Option<&Variable> {
-        if let (None, Expression::Variable(variable)) = (&self.pattern, &self.shape) { Some(variable) } else { None }
+        if let (None, Expression::Variable(variable)) = (&self.pattern, &self.shape) {
+            Some(variable)
+        } else {
+            None
+        }
     }
 }
 
@@ -209,15 +281,18 @@ fn binding_by(pattern: &Pattern, variable: &Variable) -> Binding {
     };
     let any_term_if = |may_bind: bool| if may_bind { Binding::AnyTerm } else { Binding::Node };
     match pattern {
-        Pattern::Triples(triples) => {
-            any_term_if(triples.iter().any(|triple| is_in(&triple.object) && !is_relation(&triple.predicate)))
-        }
+        Pattern::Triples(triples) => any_term_if(
+            triples.iter().any(|triple| is_in(&triple.object) && !is_relation(&triple.predicate)),
+        ),
         Pattern::Path(way) => any_term_if(is_in(&way.subject) || is_in(&way.object)),
-        Pattern::Group(_, _, aggregates) => any_term_if(aggregates.iter().any(|(result, _)| result == variable)),
+        Pattern::Group(_, _, aggregates) => {
+            any_term_if(aggregates.iter().any(|(result, _)| result == variable))
+        }
         Pattern::Service(..) => Binding::AnyTerm,
         Pattern::Values(values) => {
             let position = values.variables.iter().position(|own| own == variable);
-            let has_literal = position.is_some_and(|own| values.column(own).flatten().any(|term| term.is_literal()));
+            let has_literal = position
+                .is_some_and(|own| values.column(own).flatten().any(|term| term.is_literal()));
             if has_literal { Binding::Literal } else { Binding::Node }
         }
         Pattern::Sequence(elements) => {
@@ -238,7 +313,11 @@ fn binding_by(pattern: &Pattern, variable: &Variable) -> Binding {
 
 fn property(subject: &TermPattern, name: &str, object: &TermPattern) -> Pattern {
     let predicate = Name::Iri(NamedNode::new_unchecked(format!("{GEO}{name}")));
-    Pattern::Triples(vec![TriplePattern { subject: subject.clone(), predicate, object: object.clone() }])
+    Pattern::Triples(vec![TriplePattern {
+        subject: subject.clone(),
+        predicate,
+        object: object.clone(),
+    }])
 }
 
 fn is_literal(term: &Expression) -> Expression {
@@ -252,5 +331,10 @@ fn text_of(relation: &TriplePattern) -> String {
         TermPattern::Iri(iri) => iri.to_string(),
         _ => "\"…\"".into(),
     };
-    format!("{} <{}> {}", end(&relation.subject), relation.predicate.as_str(), end(&relation.object))
+    format!(
+        "{} <{}> {}",
+        end(&relation.subject),
+        relation.predicate.as_str(),
+        end(&relation.object)
+    )
 }

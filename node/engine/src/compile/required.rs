@@ -1,5 +1,6 @@
-//! An OPTIONAL is a plain join if a filter behind it drops the rows in which it finds nothing. The join can then begin with it.
-//! If the filter drops the other rows, as `!BOUND` does, the OPTIONAL is an anti-join.
+//! An OPTIONAL is a plain join if a filter behind it drops the rows in which it finds nothing. The
+//! join can then begin with it. If the filter drops the other rows, as `!BOUND` does, the OPTIONAL
+//! is an anti-join.
 
 use super::Compiler;
 use super::block::Block;
@@ -19,21 +20,33 @@ const VARIABLES_MAX: usize = 32;
 const LENIENT: [&str; 3] = ["BOUND", "COALESCE", "IF"];
 
 impl Compiler<'_> {
-    /// A pattern that has the same rows behind some filters, and one OPTIONAL less. None if there is none.
-    pub(super) fn with_required(&mut self, inner: &Pattern, conditions: &[Expression]) -> Result<Option<Pattern>> {
+    /// A pattern that has the same rows behind some filters, and one OPTIONAL less. None if there
+    /// is none.
+    pub(super) fn with_required(
+        &mut self,
+        inner: &Pattern,
+        conditions: &[Expression],
+    ) -> Result<Option<Pattern>> {
         if !self.optimizes(Optimization::RequiredOptional) || !has_optional(inner) {
             return Ok(None);
         }
-        let required = conditions.iter().flat_map(required_by_condition).take(VARIABLES_MAX).collect();
+        let required =
+            conditions.iter().flat_map(required_by_condition).take(VARIABLES_MAX).collect();
         self.with_variables(inner, required)
     }
 
     /// The same for the rows that bind some variables.
-    fn with_variables<'p>(&mut self, pattern: &'p Pattern, mut required: Vec<&'p Variable>) -> Result<Option<Pattern>> {
+    fn with_variables<'p>(
+        &mut self,
+        pattern: &'p Pattern,
+        mut required: Vec<&'p Variable>,
+    ) -> Result<Option<Pattern>> {
         let elements = match pattern {
             Pattern::Sequence(elements) if elements.len() <= ELEMENTS_MAX => elements,
             Pattern::Filter(inner, own) => {
-                return Ok(self.with_variables(inner, required)?.map(|inner| inner.filtered(own.clone())));
+                return Ok(self
+                    .with_variables(inner, required)?
+                    .map(|inner| inner.filtered(own.clone())));
             }
             Pattern::Graph(name, inner) => {
                 required.retain(|variable| variable.as_str() != name.as_str());
@@ -61,13 +74,16 @@ impl Compiler<'_> {
                     Vec::from_iter(before.chain([Element::Join(pattern.clone())]))
                 }
                 Element::Optional(pattern, own) => {
-                    let both = Pattern::Sequence(before.chain([Element::Join(pattern.clone())]).collect());
+                    let both =
+                        Pattern::Sequence(before.chain([Element::Join(pattern.clone())]).collect());
                     vec![Element::Join(both.filtered(own.clone()))]
                 }
-                Element::Join(inner) if has_optional(inner) => match self.with_variables(inner, vec![variable])? {
-                    Some(simpler) => before.chain([Element::Join(simpler)]).collect(),
-                    None => continue,
-                },
+                Element::Join(inner) if has_optional(inner) => {
+                    match self.with_variables(inner, vec![variable])? {
+                        Some(simpler) => before.chain([Element::Join(simpler)]).collect(),
+                        None => continue,
+                    }
+                }
                 Element::Bind(_, expression) => {
                     required.extend(required_by_value(expression));
                     continue;
@@ -80,10 +96,17 @@ impl Compiler<'_> {
         Ok(None)
     }
 
-    /// Lets each OPTIONAL of a block drop the rows that it has a match for, if a condition is false for all of those.
-    pub(super) fn negate_optionals(&mut self, block: &mut Block, condition: &Expression) -> Result<()> {
+    /// Lets each OPTIONAL of a block drop the rows that it has a match for, if a condition is false
+    /// for all of those.
+    pub(super) fn negate_optionals(
+        &mut self,
+        block: &mut Block,
+        condition: &Expression,
+    ) -> Result<()> {
         let Expression::Not(operand) = condition else { return Ok(()) };
-        let Some(("BOUND", [Expression::Variable(variable)])) = operand.as_call() else { return Ok(()) };
+        let Some(("BOUND", [Expression::Variable(variable)])) = operand.as_call() else {
+            return Ok(());
+        };
         let var = self.var(variable);
         let always_binds = |step: &JoinStep| {
             matches!(step.action, Action::Triple(_) | Action::Path(_) | Action::Union(_))
@@ -93,7 +116,10 @@ impl Compiler<'_> {
 
         let recent = self.recent(block.steps.len());
         for step in &mut block.steps[recent] {
-            let Action::Correlated { pattern, mode: mode @ Mode::Optional, .. } = &mut step.action else { continue };
+            let Action::Correlated { pattern, mode: mode @ Mode::Optional, .. } = &mut step.action
+            else {
+                continue;
+            };
             self.meter.spend(super::spatial::VISIT_STEPS * pattern.steps.len())?;
             if pattern.steps.iter().any(always_binds) {
                 *mode = Mode::Exists(false);
@@ -104,7 +130,8 @@ impl Compiler<'_> {
         Ok(())
     }
 
-    /// The position of the only element that may bind a variable. None if an outer row may bind it, too.
+    /// The position of the only element that may bind a variable. None if an outer row may bind it,
+    /// too.
     fn only_binder(&mut self, elements: &[Element], variable: &Variable) -> Result<Option<usize>> {
         let mut visited = 0;
         let mut may_bind = |element: &Element| match element {
@@ -119,11 +146,16 @@ impl Compiler<'_> {
             Element::Bind(own, _) => own == variable,
             Element::Minus(_) => false,
         };
-        let binders = Vec::from_iter((0..elements.len()).filter(|position| may_bind(&elements[*position])));
+        let binders =
+            Vec::from_iter((0..elements.len()).filter(|position| may_bind(&elements[*position])));
         self.meter.spend(super::spatial::VISIT_STEPS * visited)?;
 
         let var = self.var(variable);
-        Ok(if let ([only], false) = (&binders[..], self.outer.maybe.contains(var)) { Some(*only) } else { None })
+        Ok(if let ([only], false) = (&binders[..], self.outer.maybe.contains(var)) {
+            Some(*only)
+        } else {
+            None
+        })
     }
 }
 
@@ -134,7 +166,9 @@ fn has_optional(pattern: &Pattern) -> bool {
             Element::Join(inner) => has_optional(inner),
             other => matches!(other, Element::Optional(..)),
         }),
-        Pattern::Filter(inner, _) | Pattern::Graph(_, inner) | Pattern::Project(inner, _) => has_optional(inner),
+        Pattern::Filter(inner, _) | Pattern::Graph(_, inner) | Pattern::Project(inner, _) => {
+            has_optional(inner)
+        }
         _ => false,
     }
 }
@@ -142,9 +176,13 @@ fn has_optional(pattern: &Pattern) -> bool {
 /// Some variables without which a condition cannot be true.
 fn required_by_condition(condition: &Expression) -> Vec<&Variable> {
     match (condition, condition.as_call()) {
-        (Expression::And(parts), _) => parts.iter().flat_map(required_by_condition).take(VARIABLES_MAX).collect(),
+        (Expression::And(parts), _) => {
+            parts.iter().flat_map(required_by_condition).take(VARIABLES_MAX).collect()
+        }
         (Expression::Or(parts), _) => {
-            let common = |all: Vec<_>, own: Vec<_>| all.into_iter().filter(|variable| own.contains(variable)).collect();
+            let common = |all: Vec<_>, own: Vec<_>| {
+                all.into_iter().filter(|variable| own.contains(variable)).collect()
+            };
             parts.iter().map(required_by_condition).reduce(common).unwrap_or_default()
         }
         (Expression::In(operand, _), _) => required_by_value(operand),
@@ -158,8 +196,12 @@ fn required_by_value(expression: &Expression) -> Vec<&Variable> {
     let operands: Vec<&Expression> = match expression {
         Expression::Variable(variable) => return vec![variable],
         Expression::Compare(_, operands) => operands.iter().collect(),
-        Expression::Arithmetic(first, rest) => rest.iter().map(|(_, operand)| operand).chain([&**first]).collect(),
-        Expression::Not(operand) | Expression::Plus(operand) | Expression::Minus(operand) => vec![operand],
+        Expression::Arithmetic(first, rest) => {
+            rest.iter().map(|(_, operand)| operand).chain([&**first]).collect()
+        }
+        Expression::Not(operand) | Expression::Plus(operand) | Expression::Minus(operand) => {
+            vec![operand]
+        }
         Expression::In(operand, list) if !list.is_empty() => vec![operand],
         Expression::Call(function, arguments) if !LENIENT.contains(&function.name.as_str()) => {
             arguments.iter().collect()

@@ -32,12 +32,15 @@ pub(super) const VISIT_STEPS: usize = 10;
 pub async fn indexed_predicates(cx: Cx<'_>, query: &Query) -> Result<Vec<TermId>> {
     let has_indexes = cx.setup.site == Site::View || cx.setup.site.sends_fragments();
     let has_call = || {
-        cx.options.limits.settings.compares_geometries() || Child::Pattern(&query.pattern).calls(Function::is_spatial)
+        cx.options.limits.settings.compares_geometries()
+            || Child::Pattern(&query.pattern).calls(Function::is_spatial)
     };
     if !has_indexes || !cx.optimizes(Optimization::SpatialIndex) || !has_call() {
         return Ok(Vec::new());
     }
-    let predicate = |index| if let IndexDefinition::Spatial(predicate) = index { Some(predicate) } else { None };
+    let predicate = |index| {
+        if let IndexDefinition::Spatial(predicate) = index { Some(predicate) } else { None }
+    };
     Ok(cx.data.indexes(false).await?.into_iter().filter_map(predicate).collect())
 }
 
@@ -47,16 +50,27 @@ impl Compiler<'_> {
         if self.spatial_predicates.is_empty() {
             return Ok(());
         }
-        let Some(Nearness { ends, radius }) = self.demanded_nearness(&block.steps, condition)? else { return Ok(()) };
+        let Some(Nearness { ends, radius }) = self.demanded_nearness(&block.steps, condition)?
+        else {
+            return Ok(());
+        };
         for (shape, anchor) in sides(&ends) {
             let recent = self.recent(block.steps.len());
-            self.add_vicinity(&mut block.steps[recent], shape, &|| Vicinity::new(anchor.clone(), radius))?;
+            self.add_vicinity(&mut block.steps[recent], shape, &|| {
+                Vicinity::new(anchor.clone(), radius)
+            })?;
         }
         Ok(())
     }
 
-    /// Gives a vicinity to each indexed pattern of a shape, also in unions and among inferred facts. Returns the variables that the steps now mention, too.
-    fn add_vicinity(&mut self, steps: &mut [JoinStep], shape: Var, vicinity: &dyn Fn() -> Vicinity) -> Result<Bits> {
+    /// Gives a vicinity to each indexed pattern of a shape, also in unions and among inferred
+    /// facts. Returns the variables that the steps now mention, too.
+    fn add_vicinity(
+        &mut self,
+        steps: &mut [JoinStep],
+        shape: Var,
+        vicinity: &dyn Fn() -> Vicinity,
+    ) -> Result<Bits> {
         self.meter.spend(VISIT_STEPS * steps.len())?;
         let mut all_inputs = Bits::default();
         for step in steps.iter_mut().filter(|step| step.mentions.contains(shape)) {
@@ -102,19 +116,26 @@ impl Compiler<'_> {
 
     /// The predicate of a pattern, if an index can propose its objects for a variable.
     fn indexed_predicate(&self, triple: &Triple, shape: Var) -> Result<Option<TermId>> {
-        let has_shape = matches!(triple.slots, [Slot::Var(_), _, Slot::Var(object)] if object == shape);
+        let has_shape =
+            matches!(triple.slots, [Slot::Var(_), _, Slot::Var(object)] if object == shape);
         let predicate = triple.slots[1].term_id(&self.cx.ids)?;
-        Ok(predicate.filter(|own| has_shape && !triple.repeats_variable() && self.spatial_predicates.contains(own)))
+        Ok(predicate.filter(|own| {
+            has_shape && !triple.repeats_variable() && self.spatial_predicates.contains(own)
+        }))
     }
 
-    /// If the first key of a sort is a distance that its input computes, lets an index find the first rows.
+    /// If the first key of a sort is a distance that its input computes, lets an index find the
+    /// first rows.
     pub(super) fn order_by_distance(&mut self, input: &mut Node, sort: &mut Sort) -> Result<()> {
         let join = match input {
             Node::Modified { input, modifier: Modifier::Distinct { .. }, .. } => &mut **input,
             other => other,
         };
-        let (Node::Join(join), Some(&(key, descends))) = (join, sort.keys.first()) else { return Ok(()) };
-        let Some(Distance { ends, scale }) = self.distance(&join.steps, &Code::Variable(key))? else {
+        let (Node::Join(join), Some(&(key, descends))) = (join, sort.keys.first()) else {
+            return Ok(());
+        };
+        let Some(Distance { ends, scale }) = self.distance(&join.steps, &Code::Variable(key))?
+        else {
             return Ok(());
         };
         // Equal distances are common, and their order must not depend on how their rows were found.
@@ -125,17 +146,29 @@ impl Compiler<'_> {
 
         for (shape, centre) in sides(&ends) {
             let Some(centre_steps) = steps_binding(join, centre.var(), shape) else { continue };
-            for (position, step) in join.steps.iter_mut().enumerate().filter(|(_, step)| step.after.is_empty()) {
+            for (position, step) in
+                join.steps.iter_mut().enumerate().filter(|(_, step)| step.after.is_empty())
+            {
                 let triple = match &mut step.action {
                     Action::Triple(triple) => Some(&*triple),
-                    Action::Provider(provider) => SpatialPattern::of(&**provider).map(|pattern| &pattern.triple),
+                    Action::Provider(provider) => {
+                        SpatialPattern::of(&**provider).map(|pattern| &pattern.triple)
+                    }
                     _ => None,
                 };
                 let Some(triple) = triple else { continue };
                 let Some(predicate) = self.indexed_predicate(triple, shape)? else { continue };
                 self.pay_for_graphs(&triple.graphs)?;
                 let (triple, centre) = (triple.clone(), centre.clone());
-                join.nearest.push(Nearest { triple, position, predicate, shape, centre, centre_steps, scale });
+                join.nearest.push(Nearest {
+                    triple,
+                    position,
+                    predicate,
+                    shape,
+                    centre,
+                    centre_steps,
+                    scale,
+                });
                 break;
             }
         }
@@ -149,19 +182,26 @@ fn sides([a, b]: &[Anchor; 2]) -> impl Iterator<Item = (Var, &Anchor)> {
     sides.filter(|(var, other)| other.var() != Some(*var))
 }
 
-/// The steps that are connected with the variable of a centre. None if they cannot run before the shape is bound.
+/// The steps that are connected with the variable of a centre. None if they cannot run before the
+/// shape is bound.
 fn steps_binding(join: &Join, centre: Option<Var>, shape: Var) -> Option<Bits> {
     let mut vars = Bits::from_iter(centre);
     let mut steps = Bits::default();
     let belongs = |step: &JoinStep, vars: &Bits| match step.action {
-        Action::Filter(_) => !step.mentions.is_empty() && step.mentions.is_subset(vars) && step.after.is_empty(),
+        Action::Filter(_) => {
+            !step.mentions.is_empty() && step.mentions.is_subset(vars) && step.after.is_empty()
+        }
         Action::Correlated { .. } | Action::Copy { .. } => false,
         _ => !step.is_hint && step.binds.meets(vars),
     };
-    while let Some(i) = (0..join.steps.len()).find(|i| !steps.contains(*i) && belongs(&join.steps[*i], &vars)) {
+    while let Some(i) =
+        (0..join.steps.len()).find(|i| !steps.contains(*i) && belongs(&join.steps[*i], &vars))
+    {
         let step = &join.steps[i];
         steps.insert(i);
-        vars |= if matches!(step.action, Action::Provider(_)) { &step.binds } else { &step.mentions };
+        vars |=
+            if matches!(step.action, Action::Provider(_)) { &step.binds } else { &step.mentions };
     }
-    (!vars.contains(shape) && steps.iter().all(|i| join.steps[i].after.is_subset(&steps))).then_some(steps)
+    (!vars.contains(shape) && steps.iter().all(|i| join.steps[i].after.is_subset(&steps)))
+        .then_some(steps)
 }

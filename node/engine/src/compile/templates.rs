@@ -14,7 +14,8 @@ pub enum Reruns {
     Agree,
     /// The patterns have a sub-select with LIMIT or chance, which can keep its rows.
     AgreeIfSettled,
-    /// The patterns have a LIMIT for each key, or an aggregate that may depend on the order of its rows.
+    /// The patterns have a LIMIT for each key, or an aggregate that may depend on the order of its
+    /// rows.
     Differ,
 }
 
@@ -27,10 +28,16 @@ impl Compiler<'_> {
         node
     }
 
-    /// Enough rows of a node for triples with these variables. If a template has a blank node, a step of the node must make it.
-    pub(super) fn for_templates(&mut self, node: Node, templates: impl Iterator<Item = Bits>) -> Node {
+    /// Enough rows of a node for triples with these variables. If a template has a blank node, a
+    /// step of the node must make it.
+    pub(super) fn for_templates(
+        &mut self,
+        node: Node,
+        templates: impl Iterator<Item = Bits>,
+    ) -> Node {
         let mut node = self.as_set(node);
-        let can_rerun = matches!(&node, Node::Join(join) if join.is_set) && self.reruns != Reruns::Differ;
+        let can_rerun =
+            matches!(&node, Node::Join(join) if join.is_set) && self.reruns != Reruns::Differ;
         if !can_rerun || !self.optimizes(Optimization::SplitTemplates) {
             return node;
         }

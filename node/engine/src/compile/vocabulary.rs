@@ -14,7 +14,10 @@ impl Compiler<'_> {
     }
 
     /// The source of a pattern's facts. None if these are just the facts of the data.
-    pub(super) fn with_vocabulary(&mut self, stated: &Triple) -> Result<Option<Box<dyn RowProvider>>> {
+    pub(super) fn with_vocabulary(
+        &mut self,
+        stated: &Triple,
+    ) -> Result<Option<Box<dyn RowProvider>>> {
         if !self.sees_vocabulary() {
             return Ok(None);
         }

@@ -63,17 +63,34 @@ pub struct Automaton {
 
 impl Automaton {
     pub fn new(traversal: &Traversal, ids: &Ids<'_>) -> Result<Automaton> {
-        let constants = traversal.transitions.iter().flat_map(|transition| [transition.predicate, transition.required]);
-        let mut ids = ids.number(constants.flatten().chain(traversal.nodes.iter().map(|(_, node)| *node)))?.into_iter();
+        let constants = traversal
+            .transitions
+            .iter()
+            .flat_map(|transition| [transition.predicate, transition.required]);
+        let mut ids = ids
+            .number(constants.flatten().chain(traversal.nodes.iter().map(|(_, node)| *node)))?
+            .into_iter();
         let transitions = traversal.transitions.iter().map(|transition| {
-            let [predicate, required] =
-                [transition.predicate, transition.required].map(|term| term.and_then(|_| ids.next()));
-            Transition { from: transition.from, to: transition.to, predicate, inverse: transition.inverse, required }
+            let [predicate, required] = [transition.predicate, transition.required]
+                .map(|term| term.and_then(|_| ids.next()));
+            Transition {
+                from: transition.from,
+                to: transition.to,
+                predicate,
+                inverse: transition.inverse,
+                required,
+            }
         });
         let transitions = transitions.collect();
-        let mut visited = HashSet::with_capacity_and_hasher(4 * traversal.nodes.len().max(8), Default::default());
-        let frontier =
-            traversal.nodes.iter().map(|(state, _)| *state).zip(ids).filter(|at| visited.insert(*at)).collect();
+        let mut visited =
+            HashSet::with_capacity_and_hasher(4 * traversal.nodes.len().max(8), Default::default());
+        let frontier = traversal
+            .nodes
+            .iter()
+            .map(|(state, _)| *state)
+            .zip(ids)
+            .filter(|at| visited.insert(*at))
+            .collect();
         Ok(Automaton { transitions, visited, frontier })
     }
 
@@ -84,8 +101,14 @@ impl Automaton {
     }
 
     /// The lists that a node lacks to leave a state, each with the position of its transition.
-    pub fn missing(&self, (state, node): (u32, Id), lists: &Lists) -> impl Iterator<Item = (Key, usize)> {
-        let keys = self.leaving(state).filter_map(move |position| Some((self.key(position, node)?, position)));
+    pub fn missing(
+        &self,
+        (state, node): (u32, Id),
+        lists: &Lists,
+    ) -> impl Iterator<Item = (Key, usize)> {
+        let keys = self
+            .leaving(state)
+            .filter_map(move |position| Some((self.key(position, node)?, position)));
         keys.filter(|(key, _)| lists.get(key).is_none())
     }
 
@@ -98,13 +121,20 @@ impl Automaton {
                 continue;
             }
             let itself = [node];
-            let neighbours = |this: &Self, i| this.key(i, node).and_then(|key| lists.get(&key)).unwrap_or(&itself);
-            let lacks = |i: usize| self.transitions[i].required.is_some_and(|id| !neighbours(self, i).contains(&id));
+            let neighbours = |this: &Self, i| {
+                this.key(i, node).and_then(|key| lists.get(&key)).unwrap_or(&itself)
+            };
+            let lacks = |i: usize| {
+                self.transitions[i].required.is_some_and(|id| !neighbours(self, i).contains(&id))
+            };
             if self.leaving(state).any(lacks) {
                 continue;
             }
             for i in self.leaving(state) {
-                let Some(to) = self.transitions[i].to.filter(|to| !self.leaving(*to).is_empty()) else { continue };
+                let Some(to) = self.transitions[i].to.filter(|to| !self.leaving(*to).is_empty())
+                else {
+                    continue;
+                };
                 let reached = neighbours(self, i).iter().map(|neighbour| (to, *neighbour));
                 self.frontier.extend(reached.filter(|at| self.visited.insert(*at)));
             }
@@ -115,6 +145,11 @@ impl Automaton {
     /// The positions of the transitions from a state.
     fn leaving(&self, state: u32) -> Range<usize> {
         let first = self.transitions.partition_point(|transition| transition.from < state);
-        first..first + self.transitions[first..].iter().take_while(|transition| transition.from == state).count()
+        first
+            ..first
+                + self.transitions[first..]
+                    .iter()
+                    .take_while(|transition| transition.from == state)
+                    .count()
     }
 }

@@ -2,7 +2,8 @@
 
 use crate::rows::ids::Id;
 
-/// A set that most keys of a batch are not in. One mark by their low bits rules out nearly all of those.
+/// A set that most keys of a batch are not in. One mark by their low bits rules out nearly all of
+/// those.
 pub struct ChangedKeys {
     sorted: Vec<Id>,
     /// The marks, whose number is a power of two.

@@ -1,4 +1,5 @@
-//! Counts the facts of a pattern in some graphs by reading them. The statistics of views are those of all graphs.
+//! Counts the facts of a pattern in some graphs by reading them. The statistics of views are those
+//! of all graphs.
 
 use super::Context;
 use crate::Result;
@@ -30,7 +31,15 @@ pub async fn count_up_to(
     }
     let given = terms.map(|term| term.is_some());
     let graphs = graphs.clone();
-    let read = Read { given, keys: vec![key], by_object: false, objects: None, graphs, is_merged: false, extent: None };
+    let read = Read {
+        given,
+        keys: vec![key],
+        by_object: false,
+        objects: None,
+        graphs,
+        is_merged: false,
+        extent: None,
+    };
 
     let mut facts = 0;
     let mut subjects = HashSet::default();
@@ -45,5 +54,9 @@ pub async fn count_up_to(
         subjects.extend(item_subjects);
         objects.extend(item_objects);
     }
-    Ok(Some(Estimate { facts: facts as u64, subjects: subjects.len() as u64, objects: objects.len() as u64 }))
+    Ok(Some(Estimate {
+        facts: facts as u64,
+        subjects: subjects.len() as u64,
+        objects: objects.len() as u64,
+    }))
 }

@@ -1,7 +1,9 @@
-//! What a task has learnt from its rows so far, and decides by: the order of steps, the access to a pattern, and the size of batches.
+//! What a task has learnt from its rows so far, and decides by: the order of steps, the access to a
+//! pattern, and the size of batches.
 //!
-//! A morsel begins with the experience of the task that has made it, and adds its own. That task takes over what morsels have gained
-//! in their order, and at fixed points. So no decision depends on which thread was faster.
+//! A morsel begins with the experience of the task that has made it, and adds its own. That task
+//! takes over what morsels have gained in their order, and at fixed points. So no decision depends
+//! on which thread was faster.
 
 use super::join_cache::{IndexKey, KeyCount, TableCosts, TableKey, TableState};
 use crate::rows::bits::Bits;
@@ -67,7 +69,8 @@ impl Experience {
         Experience { known: self.known.clone(), gained: None }
     }
 
-    /// The knowledge with which a morsel begins. The morsels that are under way are taken to have as many keys as the earlier ones.
+    /// The knowledge with which a morsel begins. The morsels that are under way are taken to have
+    /// as many keys as the earlier ones.
     pub fn for_morsel(&self, scale: f64) -> Experience {
         let mut known = self.known.clone();
         known.keys.values_mut().for_each(|count| count.keys = (count.keys as f64 * scale) as usize);

@@ -1,4 +1,5 @@
-//! What the joins of a query keep from one batch to the next: hash tables, adjacency lists, and results of functions.
+//! What the joins of a query keep from one batch to the next: hash tables, adjacency lists, and
+//! results of functions.
 
 use super::changed_keys::ChangedKeys;
 use super::geometries::Geometries;
@@ -38,7 +39,8 @@ pub struct JoinCache {
     pub languages: Mutex<HashMap<Id, TermId>>,
     /// The rows of the subqueries that must not run again.
     pub settled: Mutex<BTreeMap<SettledKey, Settled>>,
-    /// For larger gathered batches, the terms that the steps compute would take too much memory. None without such terms.
+    /// For larger gathered batches, the terms that the steps compute would take too much memory.
+    /// None without such terms.
     pub gathered_rows_max: Mutex<Option<usize>>,
     /// At an api node, the objects that views have left out because they are frequent.
     pub frequent: Mutex<BTreeSet<TermId>>,
@@ -53,7 +55,8 @@ pub struct TableKey {
     pub vars: Bits,
 }
 
-/// What a table has the rows of: a pattern or a step with this number, or a star with this text, default graph and semi-join filters.
+/// What a table has the rows of: a pattern or a step with this number, or a star with this text,
+/// default graph and semi-join filters.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub enum Origin {
     Triple(usize),
@@ -117,7 +120,8 @@ pub struct Index {
 }
 
 impl JoinCache {
-    /// Releases the ids from `end` on. What can be built again is dropped, and settled rows get new ids.
+    /// Releases the ids from `end` on. What can be built again is dropped, and settled rows get new
+    /// ids.
     pub fn release(&self, ids: &Ids<'_>, end: Id) -> Result<()> {
         // Each field is named, so that a new one cannot be forgotten. The ignored ones hold no ids.
         let JoinCache {
@@ -140,7 +144,8 @@ impl JoinCache {
 
         let mut settled = lock(settled);
         settled.retain(|_, settled| settled.runs == Runs::Once);
-        let columns = settled.values_mut().flat_map(|settled| &mut Arc::make_mut(&mut settled.rows).columns);
+        let columns =
+            settled.values_mut().flat_map(|settled| &mut Arc::make_mut(&mut settled.rows).columns);
         ids.release(end, columns.flat_map(|(_, column)| column))
     }
 
@@ -190,8 +195,8 @@ pub struct TableCosts {
 }
 
 impl TableState {
-    /// The ski rental rule. How many batches will follow is not known, so keys are read until that has cost as much as the table
-    /// would. That costs at most twice as much as the better way.
+    /// The ski rental rule. How many batches will follow is not known, so keys are read until that
+    /// has cost as much as the table would. That costs at most twice as much as the better way.
     pub fn pays(self, costs: TableCosts) -> bool {
         match self {
             TableState::Unavailable => false,
@@ -208,11 +213,13 @@ pub enum Runs {
     AsNeeded,
     /// The subquery's rows depend on chance, or on which ones a LIMIT has met first.
     Once,
-    /// The same inside of EXISTS. The key stands for one outer row, and does not come again after that row.
+    /// The same inside of EXISTS. The key stands for one outer row, and does not come again after
+    /// that row.
     OnceForEachOuterRow,
 }
 
-/// The results of an expression so far. Those of a function of one term are kept from batch to batch, while there is memory to spare.
+/// The results of an expression so far. Those of a function of one term are kept from batch to
+/// batch, while there is memory to spare.
 pub struct Memo {
     pub inputs: KeySet,
     /// By the numbers of the inputs.

@@ -10,7 +10,12 @@ use futures::TryStreamExt;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The facts of some keys, whatever the rights of the query are. It may stop once it has `enough`.
-pub async fn look_up(cx: Cx<'_>, keys: &[Key], graphs: &Graphs, enough: usize) -> Result<Vec<Fact>> {
+pub async fn look_up(
+    cx: Cx<'_>,
+    keys: &[Key],
+    graphs: &Graphs,
+    enough: usize,
+) -> Result<Vec<Fact>> {
     let Shared { ids, data, .. } = &**cx;
     let mut numbers = ids.number(keys.iter().flatten().flatten().copied())?.into_iter();
     let mut by_places: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
@@ -36,8 +41,14 @@ pub async fn look_up(cx: Cx<'_>, keys: &[Key], graphs: &Graphs, enough: usize) -
         while found.len() < enough
             && let Some([s, p, o, g]) = pages.try_next().await?
         {
-            let [s, p, o, g] = [ids.term_ids(&s)?, ids.term_ids(&p)?, ids.term_ids(&o)?, ids.term_ids(&g)?];
-            found.extend((0..s.len()).map(|i| Fact { subject: s[i], predicate: p[i], object: o[i], graph: g[i] }));
+            let [s, p, o, g] =
+                [ids.term_ids(&s)?, ids.term_ids(&p)?, ids.term_ids(&o)?, ids.term_ids(&g)?];
+            found.extend((0..s.len()).map(|i| Fact {
+                subject: s[i],
+                predicate: p[i],
+                object: o[i],
+                graph: g[i],
+            }));
             held.resize(size_of_val(&*found))?;
             cx.work(s.len()).await;
         }

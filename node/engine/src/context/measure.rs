@@ -36,15 +36,19 @@ impl Measurements {
     fn update(&self, number: usize, change: impl FnOnce(&mut Measured)) {
         let mut operators = lock(&self.operators);
         let began = operators.len();
-        change(operators.entry(number).or_insert_with(|| Measured { began, ..Measured::default() }));
+        change(
+            operators.entry(number).or_insert_with(|| Measured { began, ..Measured::default() }),
+        );
     }
 }
 
 impl<'a> Context<'a> {
-    /// How operators read, and in which batches, depends on the facts of all graphs. So only a caller who may read all
-    /// of them gets measurements. Another one gets the expected plan, with the rows and the time of its result.
+    /// How operators read, and in which batches, depends on the facts of all graphs. So only a
+    /// caller who may read all of them gets measurements. Another one gets the expected plan, with
+    /// the rows and the time of its result.
     pub fn measures_operators(&self) -> bool {
-        self.options.wanted == Wanted::Analysis && self.options.limits.rights.may_read(GraphPattern::Any)
+        self.options.wanted == Wanted::Analysis
+            && self.options.limits.rights.may_read(GraphPattern::Any)
     }
 
     pub fn measure(&'a self, number: usize, mut rows: Rows<'a>) -> Rows<'a> {
@@ -99,7 +103,9 @@ impl<'a> Context<'a> {
     pub fn switch_to(&self, number: usize) -> usize {
         let previous = std::mem::replace(&mut *lock(&self.state.measurements.current), number);
         for traffic in self.data.fragments().map(|views| views.take_traffic()).unwrap_or_default() {
-            self.state.measurements.update(previous, |measured| add_traffic(&mut measured.operator.traffic, traffic));
+            self.state
+                .measurements
+                .update(previous, |measured| add_traffic(&mut measured.operator.traffic, traffic));
         }
         previous
     }

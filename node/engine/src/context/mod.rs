@@ -108,7 +108,8 @@ impl Options {
 
 pub type Cx<'a> = &'a Context<'a>;
 
-/// What the operators of a running query use: what all of them share, and what belongs to the [task] in which they run.
+/// What the operators of a running query use: what all of them share, and what belongs to the
+/// [task] in which they run.
 pub struct Context<'a> {
     shared: Arc<Shared<'a>>,
     pub(crate) task: Task,
@@ -158,7 +159,8 @@ pub struct Setup {
     /// See [`Query::templates`](crate::Query).
     pub(crate) templates: Option<Vec<Vec<Variable>>>,
     pub(crate) site: Site,
-    /// At an api node, the number of partitions, if fragments may have a [centre](Centre). Otherwise it is 1.
+    /// At an api node, the number of partitions, if fragments may have a [centre](Centre).
+    /// Otherwise it is 1.
     pub(crate) partitions: usize,
     /// In a view, the centre of a fragment with incoming patterns.
     pub(crate) centre: Option<Centre>,
@@ -171,7 +173,8 @@ pub struct Setup {
     pub(crate) reads_all: bool,
     /// The query may end after its first rows.
     pub(crate) has_limit: bool,
-    /// All that the query reads is one whole named graph, from other nodes. The graph is then looked up before its size is known.
+    /// All that the query reads is one whole named graph, from other nodes. The graph is then
+    /// looked up before its size is known.
     pub(crate) reads_one_graph: bool,
     pub(crate) part: Part,
     /// The time of NOW, and the base of IRI.
@@ -267,10 +270,14 @@ impl<'a> Context<'a> {
             unpaused_work: AtomicUsize::new(0),
         };
         let ids = Ids::new(data.dictionary(), room);
-        Context { shared: Arc::new(Shared { data, ids, options, setup, resources, state }), task: Task::default() }
+        Context {
+            shared: Arc::new(Shared { data, ids, options, setup, resources, state }),
+            task: Task::default(),
+        }
     }
 
-    /// Prepares it for patterns that are compiled one by one, without statistics, and whose rows are all read.
+    /// Prepares it for patterns that are compiled one by one, without statistics, and whose rows
+    /// are all read.
     pub fn run_without_statistics(&mut self) {
         self.setup.reads_all = true;
         self.setup.statistics.all_facts = f64::MAX;
@@ -279,16 +286,21 @@ impl<'a> Context<'a> {
     /// A place for the replies to one request to views.
     pub(crate) fn spool(&self) -> Spool {
         let QueryResources { memory, reply_memory, room, .. } = &self.resources;
-        Spool::new(reply_memory.get_or_init(|| memory.for_buffer()).clone(), room.scratch.clone(), self.sizes().clone())
+        Spool::new(
+            reply_memory.get_or_init(|| memory.for_buffer()).clone(),
+            room.scratch.clone(),
+            self.sizes().clone(),
+        )
     }
 
-    /// Whether the query is part of a transaction, which conflicts with writes to any key or predicate that it has read.
+    /// Whether the query is part of a transaction, which conflicts with writes to any key or
+    /// predicate that it has read.
     pub fn has_read_set(&self) -> bool {
         self.state.reads.is_some()
     }
 
-    /// Whether so much work should read by keys alone. A read set cannot tell the keys of more apart, so wider reads then cost
-    /// no further conflicts.
+    /// Whether so much work should read by keys alone. A read set cannot tell the keys of more
+    /// apart, so wider reads then cost no further conflicts.
     pub fn keeps_to_keys(&self, work: f64) -> bool {
         work < self.conflict_work()
     }
@@ -338,7 +350,12 @@ impl<'a> Context<'a> {
     }
 
     /// The rows in which a variable has a term of some kind.
-    pub fn filter_by_kind(&self, batch: Batch, var: Var, is_kept: fn(&TermId) -> bool) -> Result<Batch> {
+    pub fn filter_by_kind(
+        &self,
+        batch: Batch,
+        var: Var,
+        is_kept: fn(&TermId) -> bool,
+    ) -> Result<Batch> {
         let ids = batch.column(var).into_owned();
         let batch = batch.filter(|row| ids[row] != UNBOUND);
         let terms = self.ids.term_ids(&batch.column(var))?;
@@ -348,15 +365,19 @@ impl<'a> Context<'a> {
     /// What the labels of new blank nodes begin with.
     pub fn blank_prefix(&self) -> &str {
         self.state.blank_prefix.get_or_init(|| {
-            let seed =
-                self.options.version.map_or_else(|| self.options.env.random::<16>().into(), |at| codec::encode(&at));
+            let seed = self
+                .options
+                .version
+                .map_or_else(|| self.options.env.random::<16>().into(), |at| codec::encode(&at));
             format!("b{}", &blake3::keyed_hash(&self.setup.query_hash, &seed).to_hex()[..24])
         })
     }
 
     /// Whether a term is, or contains, a blank node that the query has made.
     pub fn has_new_blank(&self, id: Id) -> Result<bool> {
-        let has_it = |text: &[u8]| memchr::memmem::find(text, self.blank_prefix().as_bytes()).is_some();
-        Ok(self.state.blanks.load(Relaxed) > 0 && self.ids.kept(id)?.is_some_and(|text| has_it(&text)))
+        let has_it =
+            |text: &[u8]| memchr::memmem::find(text, self.blank_prefix().as_bytes()).is_some();
+        Ok(self.state.blanks.load(Relaxed) > 0
+            && self.ids.kept(id)?.is_some_and(|text| has_it(&text)))
     }
 }

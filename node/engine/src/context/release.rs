@@ -2,13 +2,17 @@
 //!
 //! No released id may be used again. Each place that could hold one is ruled out by its shape:
 //!
-//! - [Data](crate::Data::facts) cannot give out ids, so a reader has only those of its dictionary and its keys.
-//! - A [`Scan`] is a stream of pages without ids. A function without state turns each page into rows.
-//! - A join reads a scan in *stretches*. A stretch is a stream that ends when a release is due. All that is built on it,
-//!   from buffers to the later steps, has then ended, too.
-//! - What outlives a batch is in [`JoinCache`](crate::context::join_cache::JoinCache), which drops or renumbers each of its fields.
+//! - [Data](crate::Data::facts) cannot give out ids, so a reader has only those of its dictionary
+//!   and its keys.
+//! - A [`Scan`] is a stream of pages without ids. A function without state turns each page into
+//!   rows.
+//! - A join reads a scan in *stretches*. A stretch is a stream that ends when a release is due. All
+//!   that is built on it, from buffers to the later steps, has then ended, too.
+//! - What outlives a batch is in [`JoinCache`](crate::context::join_cache::JoinCache), which drops
+//!   or renumbers each of its fields.
 //!
-//! Besides, [`Ids`](crate::Ids) skips the released numbers. A query that asked for the term of one would fail.
+//! Besides, [`Ids`](crate::Ids) skips the released numbers. A query that asked for the term of one
+//! would fail.
 
 use super::Cx;
 use crate::Result;
@@ -21,8 +25,8 @@ use futures::stream::{self, BoxStream, Fuse, Stream, StreamExt, TryStreamExt};
 use std::sync::{Arc, Mutex};
 use std::task::Poll;
 
-/// Ids are released when they take this fraction of the query's memory. That also drops its hash tables, so it should
-/// be rare.
+/// Ids are released when they take this fraction of the query's memory. That also drops its hash
+/// tables, so it should be rare.
 const RELEASE_FRACTION: usize = 4;
 
 /// Rows whose source holds no ids between its pages.

@@ -83,11 +83,19 @@ impl<'a> Slices<'a> {
         Ok(None)
     }
 
-    fn ids(&self, cx: &Context<'_>, rows: Range<usize>, is_wanted: impl Fn(Var, Id) -> bool) -> Result<Vec<Id>> {
+    fn ids(
+        &self,
+        cx: &Context<'_>,
+        rows: Range<usize>,
+        is_wanted: impl Fn(Var, Id) -> bool,
+    ) -> Result<Vec<Id>> {
         let mut ids = Vec::new();
         for var in self.vars.iter().chain(self.values.iter()) {
             let Some(column) = self.batch.get(var) else { continue };
-            let bound = column[rows.clone()].iter().copied().filter(|id| *id != UNBOUND && is_wanted(var, *id));
+            let bound = column[rows.clone()]
+                .iter()
+                .copied()
+                .filter(|id| *id != UNBOUND && is_wanted(var, *id));
             if self.vars.contains(var) {
                 ids.extend(bound);
             } else {

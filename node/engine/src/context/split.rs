@@ -21,7 +21,8 @@ pub fn finished_splits() -> u64 {
 /// See the top of this file.
 pub enum Part {
     Whole,
-    /// The query runs as a whole, unless a trial shows that a split would pay. The cell has a trial that waits to be judged.
+    /// The query runs as a whole, unless a trial shows that a split would pay. The cell has a trial
+    /// that waits to be judged.
     OnTrial(Mutex<Option<Trial>>),
     Range(Confinement),
     /// The rows of the node with this number have come from the ranges.
@@ -91,7 +92,8 @@ impl Context<'_> {
         if let Part::OnTrial(reported) = &self.setup.part { lock(reported).take() } else { None }
     }
 
-    /// Whether this run is that of a range. All rows of its join must then come from the confined scan.
+    /// Whether this run is that of a range. All rows of its join must then come from the confined
+    /// scan.
     pub(crate) fn runs_range(&self) -> bool {
         matches!(self.setup.part, Part::Range(_))
     }

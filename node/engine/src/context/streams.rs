@@ -14,7 +14,8 @@ pub fn rows_for(cx: Cx<'_>, columns: usize) -> usize {
     (cx.sizes().limit(Size::BatchCells, columns * cx.full_rows()) / columns).max(1)
 }
 
-/// Unites small batches, and drops empty ones. The first has `least` rows and later ones more, so that first rows come soon.
+/// Unites small batches, and drops empty ones. The first has `least` rows and later ones more, so
+/// that first rows come soon.
 pub fn coalesce<'a>(cx: Cx<'a>, mut rows: Rows<'a>, mut least: usize) -> Rows<'a> {
     Box::pin(try_fn_stream(move |out| async move {
         let mut united = Batch::default();
@@ -38,12 +39,15 @@ pub fn coalesce<'a>(cx: Cx<'a>, mut rows: Rows<'a>, mut least: usize) -> Rows<'a
 }
 
 impl Context<'_> {
-    /// The next batch of a step, and how many rows were listed for it. Weights may hide that they were more than it has.
+    /// The next batch of a step, and how many rows were listed for it. Weights may hide that they
+    /// were more than it has.
     pub async fn next_listed(&self, rows: &mut Rows<'_>) -> Result<Option<(Batch, usize)>> {
         let before = self.facts_so_far();
         let Some(batch) = rows.try_next().await? else { return Ok(None) };
         let facts = self.facts_so_far() - before;
-        let weight = batch.get(WEIGHT).map_or(batch.len, |_| batch.weights().iter().map(|own| *own as usize).sum());
+        let weight = batch
+            .get(WEIGHT)
+            .map_or(batch.len, |_| batch.weights().iter().map(|own| *own as usize).sum());
         let listed = facts.min(weight).max(batch.len);
         Ok(Some((batch, listed)))
     }

@@ -23,16 +23,25 @@ impl Table {
     pub const ROW_BYTES: usize = 48;
 
     pub fn new(cx: Cx<'_>, rows: Batch, on: &Bits) -> Table {
-        debug_assert!(on.iter().all(|var| !rows.column(var).contains(&UNBOUND)), "a key is unbound");
+        debug_assert!(
+            on.iter().all(|var| !rows.column(var).contains(&UNBOUND)),
+            "a key is unbound"
+        );
         let mut keys = KeySet::new(on);
-        // Ranks would order the keys by their ids, and threads give computed terms their ids in any order.
+        // Ranks would order the keys by their ids, and threads give computed terms their ids in any
+        // order.
         let only = only_column(&rows, on).filter(|ids| cx.ids.are_stable(ids));
         let ranks = only.and_then(|ids| Ranks::new(ids, SPAN_PER_ROW * rows.len));
         let (numbers, count) = match ranks.as_ref().zip(only) {
             Some((ranks, ids)) => (ranks.find(ids), ranks.members()),
             None => (keys.insert(&rows).numbers, keys.len()),
         };
-        Table { lists: Lists::new(count, &numbers, &Vec::from_iter(0..rows.len as u32)), rows, keys, ranks }
+        Table {
+            lists: Lists::new(count, &numbers, &Vec::from_iter(0..rows.len as u32)),
+            rows,
+            keys,
+            ranks,
+        }
     }
 
     pub fn on(&self) -> &Bits {
@@ -63,7 +72,11 @@ impl Table {
 
     /// The number of the key of each row of `other`. It is beyond all keys if the table lacks it.
     pub fn find(&self, other: &Batch) -> Vec<u32> {
-        let ranked = self.ranks.as_ref().zip(only_column(other, self.on())).map(|(ranks, ids)| ranks.find(ids));
+        let ranked = self
+            .ranks
+            .as_ref()
+            .zip(only_column(other, self.on()))
+            .map(|(ranks, ids)| ranks.find(ids));
         ranked.unwrap_or_else(|| self.keys.find(other))
     }
 
@@ -77,12 +90,19 @@ impl Table {
     ) -> Box<dyn Iterator<Item = Batch> + Send + 'a> {
         debug_assert_eq!(keys.len(), other.len);
         let own_needed = needed - &other.vars();
-        if cx.weighs(needed) && !self.lists.are_single() && !self.rows.vars().meets(&own_needed.with(WEIGHT)) {
+        if cx.weighs(needed)
+            && !self.lists.are_single()
+            && !self.rows.vars().meets(&own_needed.with(WEIGHT))
+        {
             return Box::new(
-                other.clone().keep(needed).times(keys.iter().map(|key| self.lists.get(*key).len() as u32).collect()),
+                other
+                    .clone()
+                    .keep(needed)
+                    .times(keys.iter().map(|key| self.lists.get(*key).len() as u32).collect()),
             );
         }
-        let both_have_weights = needed.contains(WEIGHT) && self.rows.get(WEIGHT).and(other.get(WEIGHT)).is_some();
+        let both_have_weights =
+            needed.contains(WEIGHT) && self.rows.get(WEIGHT).and(other.get(WEIGHT)).is_some();
         let needed = needed.clone();
         let rows = rows_for(cx, self.rows.columns.len() + other.columns.len());
         let joined = move |[theirs, own]: &[Vec<u32>; 2]| {
@@ -92,7 +112,8 @@ impl Table {
         if !both_have_weights {
             return Box::new(pairs.map(move |pairs| joined(&pairs)));
         }
-        let own_weights = |rows: &[u32]| self.rows.gather_only(rows, &Bits::from_iter([WEIGHT])).weights();
+        let own_weights =
+            |rows: &[u32]| self.rows.gather_only(rows, &Bits::from_iter([WEIGHT])).weights();
         Box::new(pairs.flat_map(move |pairs| joined(&pairs).times(own_weights(&pairs[1]))))
     }
 }

@@ -1,7 +1,9 @@
-//! What one task of a query has for itself. A query begins as one task, and makes further ones for work that any thread may do.
+//! What one task of a query has for itself. A query begins as one task, and makes further ones for
+//! work that any thread may do.
 //!
-//! Tasks share nothing on which the order of their rows depends. Each one decides by its own [experience](super::experience), so it
-//! returns the same rows in the same order, whatever runs beside it.
+//! Tasks share nothing on which the order of their rows depends. Each one decides by its own
+//! [experience](super::experience), so it returns the same rows in the same order, whatever runs
+//! beside it.
 
 use super::effort::Effort;
 use super::experience::Experience;
@@ -24,13 +26,14 @@ use std::task::{Poll, Waker};
 
 /// A query lets other tasks of its node run after it has handled this many rows.
 const PAUSE_ROWS: usize = 32_768;
-/// Any call of [`Context::work`] counts as so many more rows, so that a loop over empty batches pauses, too.
+/// Any call of [`Context::work`] counts as so many more rows, so that a loop over empty batches
+/// pauses, too.
 const CALL_ROWS: usize = 32;
 /// The nanoseconds that count as one row.
 const ROW_STEPS: usize = 64;
 
-/// The batches that are on their way through the steps of a task count against its query's memory beyond this size, which only queries
-/// of hundreds of steps or variables reach.
+/// The batches that are on their way through the steps of a task count against its query's memory
+/// beyond this size, which only queries of hundreds of steps or variables reach.
 const BATCHES_FREE_BYTES: usize = 16 << 20;
 
 /// See the top of this file.
@@ -71,7 +74,8 @@ impl<'a> Context<'a> {
         self.experience().table_state(key)
     }
 
-    /// Whether large work is divided into tasks here. That does not depend on the number of cores, because the order of rows does on it.
+    /// Whether large work is divided into tasks here. That does not depend on the number of cores,
+    /// because the order of rows does on it.
     pub(crate) fn divides(&self) -> bool {
         // An analysis charges all time to one operator at a time.
         !self.task.is_leaf.load(Relaxed)
@@ -81,7 +85,8 @@ impl<'a> Context<'a> {
             && self.optimizes(Optimization::Morsels)
     }
 
-    /// Whether the tasks that this one makes may get other threads. A query that ends before its first pause is not worth waking one.
+    /// Whether the tasks that this one makes may get other threads. A query that ends before its
+    /// first pause is not worth waking one.
     pub(crate) fn can_get_helpers(&self) -> bool {
         self.state.has_paused.load(Relaxed)
             && self.options.cores.can_help()
@@ -89,12 +94,14 @@ impl<'a> Context<'a> {
             && self.divides()
     }
 
-    /// The context for a task that makes morsels. It may run ahead of this one, which therefore learns nothing from it.
+    /// The context for a task that makes morsels. It may run ahead of this one, which therefore
+    /// learns nothing from it.
     pub(crate) fn for_source(&self) -> Context<'a> {
         self.with_task(self.experience().copy(), false)
     }
 
-    /// The context for a morsel. `scale` is the ratio of all rows so far to those that this task has learnt from.
+    /// The context for a morsel. `scale` is the ratio of all rows so far to those that this task
+    /// has learnt from.
     pub(crate) fn for_morsel(&self, scale: f64) -> Context<'a> {
         self.state.has_morsels.store(true, Relaxed);
         self.with_task(self.experience().for_morsel(scale), true)
@@ -113,7 +120,8 @@ impl<'a> Context<'a> {
     }
 
     fn with_task(&self, experience: Experience, is_leaf: bool) -> Context<'a> {
-        let task = Task { experience: Mutex::new(experience), is_leaf: is_leaf.into(), ..Task::default() };
+        let task =
+            Task { experience: Mutex::new(experience), is_leaf: is_leaf.into(), ..Task::default() };
         Context { shared: self.shared.clone(), task }
     }
 
@@ -122,7 +130,8 @@ impl<'a> Context<'a> {
         1 + self.task.other_partitions
     }
 
-    /// Builds something that all tasks will use. Which task comes first must not matter, so it runs without this one's experience.
+    /// Builds something that all tasks will use. Which task comes first must not matter, so it runs
+    /// without this one's experience.
     pub(crate) async fn for_all_tasks<T>(&self, building: impl Future<Output = T>) -> T {
         if !self.setup.site.is_local() {
             return building.await;
@@ -133,11 +142,17 @@ impl<'a> Context<'a> {
         let counted = [work, facts].map(|counter| counter.load(Relaxed));
 
         let mut building = pin!(building);
-        let built = poll_fn(|task| self.options.cores.run_as(Work::Serial, || building.as_mut().poll(task))).await;
+        let built = poll_fn(|task| {
+            self.options.cores.run_as(Work::Serial, || building.as_mut().poll(task))
+        })
+        .await;
 
         *self.experience() = experience;
         is_leaf.store(was_leaf, Relaxed);
-        [work, facts].into_iter().zip(counted).for_each(|(counter, before)| counter.store(before, Relaxed));
+        [work, facts]
+            .into_iter()
+            .zip(counted)
+            .for_each(|(counter, before)| counter.store(before, Relaxed));
         built
     }
 
@@ -148,11 +163,14 @@ impl<'a> Context<'a> {
             && !self.options.limits.resources.control.is_on_network()
     }
 
-    /// Runs work of a view to its end, for which other threads may be waiting. Its pauses only look at the limits of the query.
+    /// Runs work of a view to its end, for which other threads may be waiting. Its pauses only look
+    /// at the limits of the query.
     pub(crate) fn without_pauses<T>(&self, work: impl Future<Output = Result<T>>) -> Result<T> {
         let mut work = pin!(work);
         loop {
-            if let Poll::Ready(outcome) = work.as_mut().poll(&mut std::task::Context::from_waker(Waker::noop())) {
+            if let Poll::Ready(outcome) =
+                work.as_mut().poll(&mut std::task::Context::from_waker(Waker::noop()))
+            {
                 return outcome;
             }
             self.check_time()?;
@@ -198,10 +216,12 @@ impl<'a> Context<'a> {
         self.task.work.load(Relaxed)
     }
 
-    /// Whether the query must pause, because many short tasks have ended without doing so. It then counts as paused.
+    /// Whether the query must pause, because many short tasks have ended without doing so. It then
+    /// counts as paused.
     pub(crate) fn take_pause(&self) -> bool {
         // With tiny batches, a test would otherwise never get this far.
-        let is_due = self.state.unpaused_work.load(Relaxed) >= PAUSE_ROWS.min(16 * self.full_rows());
+        let is_due =
+            self.state.unpaused_work.load(Relaxed) >= PAUSE_ROWS.min(16 * self.full_rows());
         if is_due {
             self.state.unpaused_work.store(0, Relaxed);
             self.state.has_paused.store(true, Relaxed);
@@ -234,7 +254,8 @@ impl<'a> Context<'a> {
             *held = None;
             return Ok(());
         }
-        let held = held.get_or_insert_with(|| self.resources.memory.hold("the rows between its steps"));
+        let held =
+            held.get_or_insert_with(|| self.resources.memory.hold("the rows between its steps"));
         held.resize(*bytes - BATCHES_FREE_BYTES)
     }
 

@@ -9,7 +9,8 @@ use beam_wire::graphs::Graphs;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-/// A join with the lists makes a single batch, so it may have only so many rows for each node that a traversal may begin at.
+/// A join with the lists makes a single batch, so it may have only so many rows for each node that
+/// a traversal may begin at.
 const ROWS_PER_NODE: usize = 64;
 
 pub struct Traversed(pub Mutex<State>);
@@ -25,7 +26,13 @@ pub struct State {
 impl Traversed {
     pub fn new(sizes: &Sizes, held: Held) -> Traversed {
         let rows_max = ROWS_PER_NODE * sizes.get(Size::TraversalNodes);
-        Traversed(Mutex::new(State { by_graph: BTreeMap::new(), rounds: 0, has_ended: false, rows_max, held }))
+        Traversed(Mutex::new(State {
+            by_graph: BTreeMap::new(),
+            rounds: 0,
+            has_ended: false,
+            rows_max,
+            held,
+        }))
     }
 
     pub fn has_ended(&self) -> bool {

@@ -24,21 +24,30 @@ impl Context<'_> {
     /// The same for LANG of each term.
     pub fn languages(&self, ids: &[Id]) -> Result<Vec<Scalar>> {
         let language = |term: TermId| {
-            if term.is_literal() { term.language().map_or(Scalar::Unknown, Scalar::Term) } else { Scalar::Error }
+            if term.is_literal() {
+                term.language().map_or(Scalar::Unknown, Scalar::Term)
+            } else {
+                Scalar::Error
+            }
         };
         let mut languages = self.derived(ids, language, |family| family == Family::LangString)?;
         let fetched = lock(&self.state.kept.languages);
-        for (language, id) in languages.iter_mut().zip(ids).filter(|(language, _)| matches!(language, Scalar::Unknown))
+        for (language, id) in languages
+            .iter_mut()
+            .zip(ids)
+            .filter(|(language, _)| matches!(language, Scalar::Unknown))
         {
             *language = fetched.get(id).copied().map_or(Scalar::Unknown, Scalar::Term);
         }
         Ok(languages)
     }
 
-    /// Asks the views for the languages in some columns. A few texts cost no more than their languages, and the result may need them.
+    /// Asks the views for the languages in some columns. A few texts cost no more than their
+    /// languages, and the result may need them.
     pub async fn fetch_languages(&self, batch: &Batch, vars: &Bits) -> Result<()> {
         let Some(views) = self.data.fragments() else { return Ok(()) };
-        let mut ids = Vec::from_iter(vars.iter().filter_map(|var| batch.get(var)).flatten().copied());
+        let mut ids =
+            Vec::from_iter(vars.iter().filter_map(|var| batch.get(var)).flatten().copied());
         ids.sort_unstable();
         ids.dedup();
         let terms = self.ids.term_ids(&ids)?;
@@ -46,13 +55,15 @@ impl Context<'_> {
             ids.into_iter().zip(terms).filter(|(_, term)| term.language().is_none()).unzip();
         if ids.len() > self.full_rows().div_ceil(BATCH_ROWS_PER_LOOKUP_KEY) {
             let languages = ids.into_iter().zip(views.languages(terms).await?);
-            *lock(&self.state.kept.languages) = languages.filter_map(|(id, language)| Some((id, language?))).collect();
+            *lock(&self.state.kept.languages) =
+                languages.filter_map(|(id, language)| Some((id, language?))).collect();
             self.note("languages");
         }
         Ok(())
     }
 
-    /// A function of the id of each term. Where that is unknown for a family that `has_digests`, the result is the term's digest.
+    /// A function of the id of each term. Where that is unknown for a family that `has_digests`,
+    /// the result is the term's digest.
     #[inline]
     pub fn derived(
         &self,
@@ -71,7 +82,8 @@ impl Context<'_> {
         };
         let mut values = Vec::from_iter(terms.iter().zip(ids).enumerate().map(derive));
         if let Some(dictionary) = self.data.dictionary().filter(|_| !unknown.is_empty()) {
-            let digests = dictionary.digests(&Vec::from_iter(unknown.iter().map(|row| ids[*row])), digest)?;
+            let digests =
+                dictionary.digests(&Vec::from_iter(unknown.iter().map(|row| ids[*row])), digest)?;
             for (row, digest) in unknown.into_iter().zip(digests) {
                 values[row] = digest.map_or(Scalar::Unknown, Scalar::of_id);
             }
@@ -79,23 +91,31 @@ impl Context<'_> {
         Ok(values)
     }
 
-    /// The values of terms. Each literal that is not in canonical form is parsed once, if this node has its text.
+    /// The values of terms. Each literal that is not in canonical form is parsed once, if this node
+    /// has its text.
     pub async fn values(&self, ids: &[Id]) -> Result<Vec<Scalar>> {
         let mut values = self.values_at_hand(ids)?;
-        let unknown = Vec::from_iter((0..ids.len()).filter(|row| matches!(values[*row], Scalar::Unknown)));
+        let unknown =
+            Vec::from_iter((0..ids.len()).filter(|row| matches!(values[*row], Scalar::Unknown)));
         if unknown.is_empty() {
             return Ok(values);
         }
         let vars = Bits::from_iter([KEY]);
-        let wanted = Batch::of(unknown.len()).with(KEY, unknown.iter().map(|row| ids[*row]).collect());
+        let wanted =
+            Batch::of(unknown.len()).with(KEY, unknown.iter().map(|row| ids[*row]).collect());
         let Inserted { numbers, firsts } = KeySet::new(&vars).insert(&wanted);
         let distinct = wanted.gather(&firsts);
         let mut slices = Slices::new(&distinct, vars);
         let mut parsed = Vec::with_capacity(distinct.len);
         while let Some((rows, terms)) = slices.next(self).await? {
-            parsed.extend(rows.map(|row| terms.get(distinct.cell(KEY, row)).map_or(Scalar::Unknown, parse)));
+            parsed.extend(
+                rows.map(|row| terms.get(distinct.cell(KEY, row)).map_or(Scalar::Unknown, parse)),
+            );
         }
-        unknown.into_iter().zip(numbers).for_each(|(row, number)| values[row] = parsed[number as usize]);
+        unknown
+            .into_iter()
+            .zip(numbers)
+            .for_each(|(row, number)| values[row] = parsed[number as usize]);
         Ok(values)
     }
 
@@ -114,6 +134,9 @@ impl Context<'_> {
         };
         let column = Vec::from_iter(terms.map(|term| term.map_or(UNBOUND, &mut position)));
         let ids = self.ids.number(distinct)?;
-        Ok(column.into_iter().map(|position| ids.get(position as usize).copied().unwrap_or(UNBOUND)).collect())
+        Ok(column
+            .into_iter()
+            .map(|position| ids.get(position as usize).copied().unwrap_or(UNBOUND))
+            .collect())
     }
 }

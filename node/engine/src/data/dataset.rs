@@ -1,4 +1,5 @@
-//! Which graphs a query reads: those of FROM or of its request, the union of all, and the reserved names.
+//! Which graphs a query reads: those of FROM or of its request, the union of all, and the reserved
+//! names.
 //!
 //! | a pattern | reads |
 //! | --- | --- |
@@ -32,11 +33,14 @@ pub struct Dataset {
 impl Dataset {
     pub fn of(query: &algebra::Query, limits: &Limits) -> Dataset {
         let readable = |names| readable(names, &limits.rights);
-        let ids =
-            |names: &[NamedNode]| Vec::from_iter(names.iter().map(|iri| TermId::of(&Term::Iri(iri.as_str().into()))));
+        let ids = |names: &[NamedNode]| {
+            Vec::from_iter(names.iter().map(|iri| TermId::of(&Term::Iri(iri.as_str().into()))))
+        };
         let default = readable(match &query.dataset {
             Some(dataset) => ids(&dataset.default),
-            None if limits.settings.default_graph.is_union => vec![RESERVED.default, RESERVED.union],
+            None if limits.settings.default_graph.is_union => {
+                vec![RESERVED.default, RESERVED.union]
+            }
             None => vec![RESERVED.default],
         });
         // WITH replaces only the default graph.
@@ -48,24 +52,36 @@ impl Dataset {
                 has_system: RESERVED.system().map(|graph| limits.rights.may_read(only(graph))),
             };
         };
-        let (own_default, names): (Vec<_>, Vec<_>) = ids(names).into_iter().partition(|id| *id == RESERVED.default);
-        let stored_default = if own_default.is_empty() { default.clone() } else { readable(own_default) };
+        let (own_default, names): (Vec<_>, Vec<_>) =
+            ids(names).into_iter().partition(|id| *id == RESERVED.default);
+        let stored_default =
+            if own_default.is_empty() { default.clone() } else { readable(own_default) };
         let named = readable(names);
-        Dataset { default, has_system: RESERVED.system().map(|graph| named.contains(&graph)), named, stored_default }
+        Dataset {
+            default,
+            has_system: RESERVED.system().map(|graph| named.contains(&graph)),
+            named,
+            stored_default,
+        }
     }
 
     /// Only these graphs exist, and together they are the default graph.
     pub fn of_graphs(graphs: Graphs) -> Dataset {
-        let named = Graphs::from_ids(graphs.ids().into_iter().filter(|id| *id != TermId::DEFAULT_GRAPH).collect());
+        let named = Graphs::from_ids(
+            graphs.ids().into_iter().filter(|id| *id != TermId::DEFAULT_GRAPH).collect(),
+        );
         Dataset { default: graphs.clone(), named, stored_default: graphs, has_system: [false; 2] }
     }
 
     /// The api node has applied the rights, and has replaced the reserved names.
     pub fn of_fragment(fragment: &Piece) -> Dataset {
-        let named = Graphs::from_ids(fragment.named_graphs.clone().unwrap_or_else(|| vec![RESERVED.union]));
+        let named =
+            Graphs::from_ids(fragment.named_graphs.clone().unwrap_or_else(|| vec![RESERVED.union]));
         Dataset {
             default: Graphs::from_ids(fragment.default_graphs.clone()),
-            has_system: RESERVED.system().map(|graph| fragment.named_graphs.is_none() || named.contains(&graph)),
+            has_system: RESERVED
+                .system()
+                .map(|graph| fragment.named_graphs.is_none() || named.contains(&graph)),
             named,
             stored_default: Graphs::Only(Vec::new()),
         }

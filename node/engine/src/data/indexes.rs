@@ -74,22 +74,34 @@ pub struct Indexed {
 
 /// The indexes of some data, beside the orders of its facts.
 pub trait Indexes {
-    /// The indexes that the settings define, whatever the caller may read. Unless `is_exact`, those of another version will do.
+    /// The indexes that the settings define, whatever the caller may read. Unless `is_exact`, those
+    /// of another version will do.
     fn indexes(&self, is_exact: bool) -> BoxFuture<'_, Result<Vec<IndexDefinition>>>;
 
-    /// The adjacency lists of a property; none unless they fit into its cache, and pay for so many keys.
-    /// Making them is given up when the query is stopped.
-    fn indexed(&self, _property: Property<'_>, _keys: usize, _control: &Control) -> Result<Option<Indexed>> {
+    /// The adjacency lists of a property; none unless they fit into its cache, and pay for so many
+    /// keys. Making them is given up when the query is stopped.
+    fn indexed(
+        &self,
+        _property: Property<'_>,
+        _keys: usize,
+        _control: &Control,
+    ) -> Result<Option<Indexed>> {
         Ok(None)
     }
 
-    /// The adjacency lists of only these keys, from one scan of the property. It ends without them unless that pays.
-    fn scan_lists<'a>(&'a self, _property: Property<'a>, _keys: &'a [Id]) -> BoxStream<'a, Result<ListScan>> {
+    /// The adjacency lists of only these keys, from one scan of the property. It ends without them
+    /// unless that pays.
+    fn scan_lists<'a>(
+        &'a self,
+        _property: Property<'a>,
+        _keys: &'a [Id],
+    ) -> BoxStream<'a, Result<ListScan>> {
         Box::pin(futures::stream::empty())
     }
 
-    /// The distinct objects of about so many facts of a predicate at one end of a range, from that end on. It may add objects that no
-    /// fact of the version has, and leaves out none before the last. None if it has no such order.
+    /// The distinct objects of about so many facts of a predicate at one end of a range, from that
+    /// end on. It may add objects that no fact of the version has, and leaves out none before the
+    /// last. None if it has no such order.
     fn outermost_objects(
         &self,
         _predicate: TermId,
@@ -100,7 +112,8 @@ pub trait Indexes {
         Ok(None)
     }
 
-    /// At least the objects of a predicate among [hashed values](IdRange::is_of_hashed_values). None if it has no such orders.
+    /// At least the objects of a predicate among [hashed values](IdRange::is_of_hashed_values).
+    /// None if it has no such orders.
     fn value_orders(
         &self,
         _predicate: TermId,
@@ -112,15 +125,17 @@ pub trait Indexes {
     /// The replies of all partitions to one round of a search.
     fn search_texts<'a>(&'a self, search: &'a Search) -> BoxFuture<'a, Result<Vec<SearchReply>>>;
 
-    /// About how many objects of a predicate each window has. None if the spatial index is not ready.
+    /// About how many objects of a predicate each window has. None if the spatial index is not
+    /// ready.
     fn count_in_windows<'a>(
         &'a self,
         predicate: TermId,
         windows: &'a [Window],
     ) -> BoxFuture<'a, Result<Option<Vec<u64>>>>;
 
-    /// At least the objects of a predicate in each window, unless all windows together have more than `limit`. The objects may be those
-    /// of any graph, or of facts that the version does not have.
+    /// At least the objects of a predicate in each window, unless all windows together have more
+    /// than `limit`. The objects may be those of any graph, or of facts that the version does not
+    /// have.
     fn objects_in_windows<'a>(
         &'a self,
         predicate: TermId,

@@ -65,12 +65,15 @@ pub trait Data: Statistics + Indexes + Send + Sync {
         None
     }
 
-    /// Each matching fact once, in any order. Items may be empty: each takes a bounded amount of work.
+    /// Each matching fact once, in any order. Items may be empty: each takes a bounded amount of
+    /// work.
     fn facts<'a>(&'a self, ids: KeyTerms<'a>, read: Read) -> BoxStream<'a, Result<FactPage>>;
 
-    /// Where the facts of a read with one key are, so that parts of them can be read apart. None if they cannot.
+    /// Where the facts of a read with one key are, so that parts of them can be read apart. None if
+    /// they cannot.
     ///
-    /// `within` is a position in a triple with a range. Facts that have another term there may be left out.
+    /// `within` is a position in a triple with a range. Facts that have another term there may be
+    /// left out.
     fn extents<'a>(
         &'a self,
         _ids: KeyTerms<'a>,
@@ -80,7 +83,8 @@ pub trait Data: Statistics + Indexes + Send + Sync {
         Box::pin(async { Ok(None) })
     }
 
-    /// Whether the access paths with these hashes certainly have the same facts at another index of its epoch.
+    /// Whether the access paths with these hashes certainly have the same facts at another index of
+    /// its epoch.
     fn is_same_at(&self, _other: beam_wire::LogIndex, _paths: &[u64], _clears: Clears) -> bool {
         false
     }
@@ -100,8 +104,13 @@ pub trait Data: Statistics + Indexes + Send + Sync {
         Box::pin(async { Ok(None) })
     }
 
-    /// Adds the terms that it has beyond [`Dictionary::stored_terms`], until `found` is full. `wanted` ascends.
-    fn terms<'a>(&'a self, wanted: Vec<(Id, TermId)>, found: &'a mut EncodedTerms) -> BoxFuture<'a, Result<()>>;
+    /// Adds the terms that it has beyond [`Dictionary::stored_terms`], until `found` is full.
+    /// `wanted` ascends.
+    fn terms<'a>(
+        &'a self,
+        wanted: Vec<(Id, TermId)>,
+        found: &'a mut EncodedTerms,
+    ) -> BoxFuture<'a, Result<()>>;
 }
 
 /// Which facts are read.
@@ -117,9 +126,11 @@ pub struct Read {
     pub objects: Option<IdRanges>,
     /// The graphs whose facts count.
     pub graphs: Graphs,
-    /// A triple in several of the graphs counts once. Data with a dictionary returns only one of its facts.
+    /// A triple in several of the graphs counts once. Data with a dictionary returns only one of
+    /// its facts.
     pub is_merged: bool,
-    /// Only the facts in a part of one of its [extents](Data::extents). The parts of all extents together have each fact once.
+    /// Only the facts in a part of one of its [extents](Data::extents). The parts of all extents
+    /// together have each fact once.
     pub extent: Option<Extent>,
 }
 
@@ -141,7 +152,12 @@ impl Extent {
 
 impl Read {
     /// The pattern of a key.
-    pub fn pattern(&self, ids: KeyTerms<'_>, key: &[Id; 3], graph: GraphPattern) -> Result<Pattern> {
+    pub fn pattern(
+        &self,
+        ids: KeyTerms<'_>,
+        key: &[Id; 3],
+        graph: GraphPattern,
+    ) -> Result<Pattern> {
         let term = |i: usize| self.given[i].then(|| ids.term_id(key[i])).transpose();
         Ok(Pattern { subject: term(0)?, predicate: term(1)?, object: term(2)?, graph })
     }
@@ -152,8 +168,14 @@ impl<'a> Ids<'a> {
     pub fn facts(&self, page: FactPage) -> Result<Facts> {
         let FactPage { numbered: mut columns, others } = page;
         if !others.is_empty() {
-            let column = |term: fn(&beam_wire::Fact) -> TermId| self.number(others.iter().map(term));
-            let more = [column(|f| f.subject)?, column(|f| f.predicate)?, column(|f| f.object)?, column(|f| f.graph)?];
+            let column =
+                |term: fn(&beam_wire::Fact) -> TermId| self.number(others.iter().map(term));
+            let more = [
+                column(|f| f.subject)?,
+                column(|f| f.predicate)?,
+                column(|f| f.object)?,
+                column(|f| f.graph)?,
+            ];
             columns.iter_mut().zip(more).for_each(|(column, more)| column.extend(more));
         }
         Ok(columns)

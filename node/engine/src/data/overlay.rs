@@ -1,4 +1,5 @@
-//! A version of the database with unwritten changes on top, as later operations of one update see it.
+//! A version of the database with unwritten changes on top, as later operations of one update see
+//! it.
 
 use super::source::{FactPages, Found, Fragments, Source};
 use crate::QueryError;
@@ -22,10 +23,11 @@ pub struct Planned {
     pub inserts: BTreeSet<Fact>,
     /// The terms of the deleted and the inserted facts, except for those that the source has.
     pub terms: BTreeMap<TermId, Term>,
-    /// Cleared graphs. Their facts are not in `deletes`. The settings stay, unless their graph is named.
+    /// Cleared graphs. Their facts are not in `deletes`. The settings stay, unless their graph is
+    /// named.
     pub clears: Vec<GraphPattern>,
-    /// The inserted facts by their predicates, objects and graphs, once an operation reads. Without it, each of 10,000 operations would
-    /// look at all that those before it have inserted.
+    /// The inserted facts by their predicates, objects and graphs, once an operation reads. Without
+    /// it, each of 10,000 operations would look at all that those before it have inserted.
     pub(crate) index: Option<BTreeSet<(TermId, Fact)>>,
     pub(crate) schema: SchemaMemo,
 }
@@ -35,7 +37,8 @@ pub const FACT_BYTES: usize = 3 * size_of::<Fact>() / 2;
 pub const INDEXED_BYTES: usize = 9 * size_of::<(TermId, Fact)>() / 2;
 
 /// The least fact, from which a range in a set of facts can start.
-const LEAST: Fact = Fact { subject: LEAST_ID, predicate: LEAST_ID, object: LEAST_ID, graph: LEAST_ID };
+const LEAST: Fact =
+    Fact { subject: LEAST_ID, predicate: LEAST_ID, object: LEAST_ID, graph: LEAST_ID };
 const LEAST_ID: TermId = TermId([0; size_of::<TermId>()]);
 
 impl Planned {
@@ -78,27 +81,34 @@ impl Planned {
             GraphPattern::Named(graph) => Some(graph),
             GraphPattern::AnyNamed | GraphPattern::Any => None,
         };
-        let candidates: Box<dyn Iterator<Item = &Fact> + Send> =
-            match (pattern.subject, self.index.as_ref().zip(pattern.object.or(pattern.predicate).or(graph))) {
-                (Some(subject), _) => {
-                    let first = Fact { subject, predicate: pattern.predicate.unwrap_or(LEAST_ID), ..LEAST };
-                    let is_near = move |fact: &&Fact| {
-                        fact.subject == subject && pattern.predicate.is_none_or(|p| p == fact.predicate)
-                    };
-                    Box::new(self.inserts.range(first..).take_while(is_near))
-                }
-                (None, Some((index, term))) => Box::new(
-                    index.range((term, LEAST)..).take_while(move |(own, _)| *own == term).map(|(_, fact)| fact),
-                ),
-                (None, None) => Box::new(self.inserts.iter()),
-            };
+        let candidates: Box<dyn Iterator<Item = &Fact> + Send> = match (
+            pattern.subject,
+            self.index.as_ref().zip(pattern.object.or(pattern.predicate).or(graph)),
+        ) {
+            (Some(subject), _) => {
+                let first =
+                    Fact { subject, predicate: pattern.predicate.unwrap_or(LEAST_ID), ..LEAST };
+                let is_near = move |fact: &&Fact| {
+                    fact.subject == subject && pattern.predicate.is_none_or(|p| p == fact.predicate)
+                };
+                Box::new(self.inserts.range(first..).take_while(is_near))
+            }
+            (None, Some((index, term))) => Box::new(
+                index
+                    .range((term, LEAST)..)
+                    .take_while(move |(own, _)| *own == term)
+                    .map(|(_, fact)| fact),
+            ),
+            (None, None) => Box::new(self.inserts.iter()),
+        };
         candidates.copied().filter(move |fact| pattern.matches(fact))
     }
 
     /// Deletes all facts of some graphs.
     pub fn clear(&mut self, graphs: GraphPattern) {
         let all = Pattern { subject: None, predicate: None, object: None, graph: graphs };
-        let inserted = Vec::from_iter(self.inserted(all).filter(|fact| includes(graphs, &fact.graph)));
+        let inserted =
+            Vec::from_iter(self.inserted(all).filter(|fact| includes(graphs, &fact.graph)));
         inserted.into_iter().for_each(|fact| self.take_back(fact));
         self.deletes.retain(|fact| !includes(graphs, &fact.graph));
         self.clears.push(graphs);
@@ -107,7 +117,8 @@ impl Planned {
 
     /// Whether a fact of the source is deleted.
     pub fn has_deleted(&self, fact: &Fact) -> bool {
-        self.deletes.contains(fact) || self.clears.iter().any(|graphs| includes(*graphs, &fact.graph))
+        self.deletes.contains(fact)
+            || self.clears.iter().any(|graphs| includes(*graphs, &fact.graph))
     }
 
     /// Whether it changes nothing.
@@ -124,13 +135,21 @@ impl Planned {
             reads.patterns().into_iter().partition(|read| read.subject.is_some());
         let has_deleted = |read: &Pattern| {
             let first = Fact { subject: read.subject.expect("it has one"), ..LEAST };
-            self.deletes.range(first..).take_while(|fact| fact.subject == first.subject).any(|fact| read.matches(fact))
+            self.deletes
+                .range(first..)
+                .take_while(|fact| fact.subject == first.subject)
+                .any(|fact| read.matches(fact))
         };
         let is_cleared = |read: &Pattern| {
-            self.clears.iter().any(|cleared| single(read.graph).is_none_or(|graph| includes(*cleared, &graph)))
+            self.clears
+                .iter()
+                .any(|cleared| single(read.graph).is_none_or(|graph| includes(*cleared, &graph)))
         };
 
-        by_subject.iter().chain(&others).any(|read| is_cleared(read) || self.inserted(*read).next().is_some())
+        by_subject
+            .iter()
+            .chain(&others)
+            .any(|read| is_cleared(read) || self.inserted(*read).next().is_some())
             || by_subject.iter().any(has_deleted)
             || !others.is_empty() && self.deletes.iter().any(|fact| reads.has_without_subject(fact))
     }
@@ -138,14 +157,17 @@ impl Planned {
     /// Whether a pattern with a subject may have other facts than in the source.
     pub(crate) fn may_change_subject(&self, pattern: Pattern) -> bool {
         let first = Fact { subject: pattern.subject.expect("the pattern has a subject"), ..LEAST };
-        let has_subject =
-            |facts: &BTreeSet<Fact>| facts.range(first..).next().is_some_and(|fact| fact.subject == first.subject);
+        let has_subject = |facts: &BTreeSet<Fact>| {
+            facts.range(first..).next().is_some_and(|fact| fact.subject == first.subject)
+        };
         self.has_cleared(pattern.graph) || has_subject(&self.deletes) || has_subject(&self.inserts)
     }
 
-    /// Whether these are a single graph that is cleared, so that the source need not be asked for it.
+    /// Whether these are a single graph that is cleared, so that the source need not be asked for
+    /// it.
     fn has_cleared(&self, graphs: GraphPattern) -> bool {
-        single(graphs).is_some_and(|graph| self.clears.iter().any(|cleared| includes(*cleared, &graph)))
+        single(graphs)
+            .is_some_and(|graph| self.clears.iter().any(|cleared| includes(*cleared, &graph)))
     }
 
     fn hides(&self, fact: &Fact) -> bool {
@@ -168,7 +190,10 @@ impl Planned {
     }
 
     pub(crate) fn too_many(facts_max: usize) -> QueryError {
-        QueryError::TooLarge { what: format!("it changes more than {facts_max} facts"), advice: "split the update" }
+        QueryError::TooLarge {
+            what: format!("it changes more than {facts_max} facts"),
+            advice: "split the update",
+        }
     }
 }
 
@@ -185,7 +210,11 @@ impl<'s> Overlay<'s> {
     }
 
     /// Looks up the facts of the source that are not changed.
-    async fn remaining(&self, mut patterns: Vec<Pattern>, limit: usize) -> Result<Found, CallError> {
+    async fn remaining(
+        &self,
+        mut patterns: Vec<Pattern>,
+        limit: usize,
+    ) -> Result<Found, CallError> {
         patterns.retain(|pattern| !self.changes.has_cleared(pattern.graph));
         if patterns.is_empty() {
             return Ok(Found { facts: Vec::new(), complete: true });
@@ -206,7 +235,11 @@ impl<'s> Overlay<'s> {
 }
 
 impl Source for Overlay<'_> {
-    fn lookup(&self, patterns: Vec<Pattern>, limit: usize) -> BoxFuture<'_, Result<Found, CallError>> {
+    fn lookup(
+        &self,
+        patterns: Vec<Pattern>,
+        limit: usize,
+    ) -> BoxFuture<'_, Result<Found, CallError>> {
         Box::pin(async move {
             let mut found = self.remaining(patterns.clone(), limit).await?;
             let inserted: BTreeSet<Fact> =
@@ -217,8 +250,10 @@ impl Source for Overlay<'_> {
     }
 
     fn scan(&self, pattern: Pattern) -> Option<FactPages<'_>> {
-        let kept =
-            self.source.scan(pattern)?.map_ok(|facts| facts.into_iter().filter(|f| !self.changes.hides(f)).collect());
+        let kept = self
+            .source
+            .scan(pattern)?
+            .map_ok(|facts| facts.into_iter().filter(|f| !self.changes.hides(f)).collect());
         let inserted = self.changes.inserted(pattern).collect();
         Some(kept.chain(stream::iter([Ok(inserted)])).boxed())
     }
@@ -228,7 +263,9 @@ impl Source for Overlay<'_> {
         if !patterns.iter().any(|pattern| self.changes.may_change_subject(*pattern)) {
             return self.source.indexes(is_exact);
         }
-        Box::pin(async move { Ok(IndexDefinition::defined_by(&self.lookup(patterns.into(), usize::MAX).await?.facts)) })
+        Box::pin(async move {
+            Ok(IndexDefinition::defined_by(&self.lookup(patterns.into(), usize::MAX).await?.facts))
+        })
     }
 
     fn without_changes(&self) -> Option<(&dyn Source, &Planned)> {
@@ -241,8 +278,10 @@ impl Source for Overlay<'_> {
 
     fn terms(&self, ids: Vec<TermId>) -> BoxFuture<'_, Result<Vec<(TermId, Term)>, CallError>> {
         Box::pin(async move {
-            let (ours, theirs): (Vec<_>, Vec<_>) = ids.into_iter().partition(|id| self.changes.terms.contains_key(id));
-            let mut found = if theirs.is_empty() { vec![] } else { self.source.terms(theirs).await? };
+            let (ours, theirs): (Vec<_>, Vec<_>) =
+                ids.into_iter().partition(|id| self.changes.terms.contains_key(id));
+            let mut found =
+                if theirs.is_empty() { vec![] } else { self.source.terms(theirs).await? };
             found.extend(ours.into_iter().map(|id| (id, self.changes.terms[&id].clone())));
             Ok(found)
         })

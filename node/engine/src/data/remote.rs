@@ -33,11 +33,14 @@ pub struct Remote<'a> {
     pub sizes: Sizes,
 }
 
-/// The most look-ups of short terms that are under way together. The views then read while this node decodes.
+/// The most look-ups of short terms that are under way together. The views then read while this
+/// node decodes.
 const TERM_LOOKUPS_MAX: usize = 4;
-/// The terms that are fetched first, to learn their length, when more terms are wanted than one look-up takes.
+/// The terms that are fetched first, to learn their length, when more terms are wanted than one
+/// look-up takes.
 const PROBED_TERMS: usize = 64;
-/// If the probed terms have at most this size together, the remaining terms are expected to be short.
+/// If the probed terms have at most this size together, the remaining terms are expected to be
+/// short.
 const SHORT_TERMS_BYTES: usize = PROBED_TERMS * 512;
 
 impl Remote<'_> {
@@ -50,12 +53,18 @@ impl Remote<'_> {
         let before = found.bytes();
         self.add_terms(probed, 1, found).await?;
 
-        let together = if found.bytes() - before <= SHORT_TERMS_BYTES { TERM_LOOKUPS_MAX } else { 1 };
+        let together =
+            if found.bytes() - before <= SHORT_TERMS_BYTES { TERM_LOOKUPS_MAX } else { 1 };
         if found.is_full() { Ok(()) } else { self.add_terms(rest, together, found).await }
     }
 
     /// Adds terms until `found` is full, with so many look-ups `together` under way.
-    async fn add_terms(&self, wanted: &[(Id, TermId)], together: usize, found: &mut EncodedTerms) -> Result<()> {
+    async fn add_terms(
+        &self,
+        wanted: &[(Id, TermId)],
+        together: usize,
+        found: &mut EncodedTerms,
+    ) -> Result<()> {
         let ids: HashMap<TermId, Id> = wanted.iter().map(|(id, term)| (*term, *id)).collect();
         let mut lookups = Vec::new();
         for wanted in wanted.chunks(BATCH_MAX) {
@@ -95,22 +104,28 @@ impl Data for Remote<'_> {
         Some((Remote { source, facts_max: self.facts_max, sizes: self.sizes.clone() }, planned))
     }
 
-    /// A look-up that is cut off is repeated with a higher limit or fewer patterns; a single large pattern is read in pages.
+    /// A look-up that is cut off is repeated with a higher limit or fewer patterns; a single large
+    /// pattern is read in pages.
     fn facts<'a>(&'a self, ids: KeyTerms<'a>, read: Read) -> BoxStream<'a, Result<FactPage>> {
         Box::pin(try_fn_stream(move |out| async move {
             let graphs = read.graphs.patterns();
-            let pattern = |i: usize| read.pattern(ids, &read.keys[i / graphs.len()], graphs[i % graphs.len()]);
+            let pattern = |i: usize| {
+                read.pattern(ids, &read.keys[i / graphs.len()], graphs[i % graphs.len()])
+            };
             let mut rest = 0..read.keys.len() * graphs.len();
             let mut together = self.sizes.limit(Size::LookupKeys, rest.len());
             let mut returned = HashSet::default();
             let first_facts = self.sizes.get(Size::FirstFacts);
             let batch_rows = self.sizes.get(Size::BatchRows);
-            let mut limit = if rest.len() == 1 { first_facts.min(self.facts_max) } else { self.facts_max };
+            let mut limit =
+                if rest.len() == 1 { first_facts.min(self.facts_max) } else { self.facts_max };
             while !rest.is_empty() {
                 together = together.min(rest.len());
                 let patterns = rest.clone().take(together).map(pattern).collect::<Result<_>>()?;
                 let mut found = self.source.lookup(patterns, limit).await?;
-                found.facts.retain(|fact| read.graphs.contains(&fact.graph) && !returned.contains(fact));
+                found
+                    .facts
+                    .retain(|fact| read.graphs.contains(&fact.graph) && !returned.contains(fact));
                 if !found.complete && limit == first_facts {
                     self.sizes.note_reached(Size::FirstFacts);
                 }
@@ -123,7 +138,9 @@ impl Data for Remote<'_> {
                     let first: HashSet<_> = found.facts.iter().copied().collect();
                     out.emit(FactPage::of(std::mem::take(&mut found.facts))).await;
                     while let Some(mut page) = pages.try_next().await? {
-                        page.retain(|fact| read.graphs.contains(&fact.graph) && !first.contains(fact));
+                        page.retain(|fact| {
+                            read.graphs.contains(&fact.graph) && !first.contains(fact)
+                        });
                         for facts in page.chunks(batch_rows) {
                             out.emit(FactPage::of(facts.to_vec())).await;
                         }
@@ -149,18 +166,27 @@ impl Data for Remote<'_> {
     fn few_facts(&self, pattern: Pattern) -> BoxFuture<'_, Result<Option<Vec<Fact>>>> {
         Box::pin(async move {
             let limit = self.sizes.get(Size::FirstFacts).min(self.facts_max);
-            // Whether more facts than the limit arrive complete depends on timing, and the order of a result must not.
-            Ok(Some(self.source.lookup(vec![pattern], limit).await?.facts).filter(|facts| facts.len() < limit))
+            // Whether more facts than the limit arrive complete depends on timing, and the order of
+            // a result must not.
+            Ok(Some(self.source.lookup(vec![pattern], limit).await?.facts)
+                .filter(|facts| facts.len() < limit))
         })
     }
 
-    fn terms<'a>(&'a self, mut wanted: Vec<(Id, TermId)>, found: &'a mut EncodedTerms) -> BoxFuture<'a, Result<()>> {
+    fn terms<'a>(
+        &'a self,
+        mut wanted: Vec<(Id, TermId)>,
+        found: &'a mut EncodedTerms,
+    ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            self.source.cached_terms(&Vec::from_iter(wanted.iter().map(|(_, term)| *term)), &mut |i, text| {
-                if !found.is_full() {
-                    found.add(std::mem::replace(&mut wanted[i].0, UNBOUND), text);
-                }
-            });
+            self.source.cached_terms(
+                &Vec::from_iter(wanted.iter().map(|(_, term)| *term)),
+                &mut |i, text| {
+                    if !found.is_full() {
+                        found.add(std::mem::replace(&mut wanted[i].0, UNBOUND), text);
+                    }
+                },
+            );
             if found.is_full() {
                 return Ok(());
             }
@@ -209,10 +235,16 @@ impl Indexes for Remote<'_> {
             let Some(views) = self.fragments() else { return Ok(None) };
             let mut sums = vec![0u64; windows.len()];
             for (windows, sums) in windows.chunks(WINDOWS_MAX).zip(sums.chunks_mut(WINDOWS_MAX)) {
-                let search = WindowSearch { predicate, windows: windows.to_vec(), wanted: WindowResult::Count };
+                let search = WindowSearch {
+                    predicate,
+                    windows: windows.to_vec(),
+                    wanted: WindowResult::Count,
+                };
                 for reply in views.search_windows(&search).await? {
                     let WindowReply::Counts(counts) = reply else { return Ok(None) };
-                    sums.iter_mut().zip(counts).for_each(|(sum, count)| *sum = sum.saturating_add(count));
+                    sums.iter_mut()
+                        .zip(counts)
+                        .for_each(|(sum, count)| *sum = sum.saturating_add(count));
                 }
             }
             Ok(Some(sums))
@@ -231,8 +263,9 @@ impl Indexes for Remote<'_> {
             let mut left = limit;
             for (windows, all) in windows.chunks(WINDOWS_MAX).zip(all.chunks_mut(WINDOWS_MAX)) {
                 let wanted = WindowResult::Objects { limit: left as u64 };
-                let replies =
-                    views.search_windows(&WindowSearch { predicate, windows: windows.to_vec(), wanted }).await?;
+                let replies = views
+                    .search_windows(&WindowSearch { predicate, windows: windows.to_vec(), wanted })
+                    .await?;
                 if replies.contains(&WindowReply::Unready) {
                     return Ok(Proposed::Unready);
                 }
@@ -240,7 +273,9 @@ impl Indexes for Remote<'_> {
                 for reply in replies {
                     let WindowReply::Objects(found) = reply else { return Ok(Proposed::TooMany) };
                     for (window, objects) in found {
-                        let Some(rest) = left.checked_sub(objects.len()) else { return Ok(Proposed::TooMany) };
+                        let Some(rest) = left.checked_sub(objects.len()) else {
+                            return Ok(Proposed::TooMany);
+                        };
                         left = rest;
                         all[window as usize].others.extend(objects);
                     }

@@ -1,5 +1,6 @@
-//! Where a plan runs, and what follows from that. It is decided once for a query. The compiler, [`cost`](crate::plan::cost) and
-//! [`access`](crate::plan::access) read it, and operators act on what these have decided.
+//! Where a plan runs, and what follows from that. It is decided once for a query. The compiler,
+//! [`cost`](crate::plan::cost) and [`access`](crate::plan::access) read it, and operators act on
+//! what these have decided.
 
 use super::Data;
 
@@ -9,11 +10,13 @@ pub enum Site {
     /// A whole query, in a view that holds all facts and terms.
     #[default]
     View,
-    /// A [fragment](crate::operators::fragment), in a view that holds the facts of some subjects, and only some terms.
+    /// A [fragment](crate::operators::fragment), in a view that holds the facts of some subjects,
+    /// and only some terms.
     Fragment,
     /// At an api node, where each read is a round trip.
     Api {
-        /// Views run fragments and traversals, and have statistics. False if a view is too old, or if an update reads its own changes.
+        /// Views run fragments and traversals, and have statistics. False if a view is too old, or
+        /// if an update reads its own changes.
         has_fragments: bool,
     },
 }
@@ -21,7 +24,11 @@ pub enum Site {
 impl Site {
     /// The site of a whole query over some data.
     pub fn of(data: &dyn Data) -> Site {
-        if data.dictionary().is_some() { Site::View } else { Site::Api { has_fragments: data.fragments().is_some() } }
+        if data.dictionary().is_some() {
+            Site::View
+        } else {
+            Site::Api { has_fragments: data.fragments().is_some() }
+        }
     }
 
     /// Whether the facts are on this node, with counters and adjacency lists.
@@ -29,7 +36,8 @@ impl Site {
         matches!(self, Site::View | Site::Fragment)
     }
 
-    /// Whether a missing term is normal. Filters and sorts then pass its row on, and the api node decides about it.
+    /// Whether a missing term is normal. Filters and sorts then pass its row on, and the api node
+    /// decides about it.
     pub fn lacks_terms(self) -> bool {
         self == Site::Fragment
     }

@@ -19,7 +19,8 @@ use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use std::sync::Arc;
 
-/// Patterns in one look-up of facts, and ids in one look-up of terms: what a view accepts in one call.
+/// Patterns in one look-up of facts, and ids in one look-up of terms: what a view accepts in one
+/// call.
 pub const BATCH_MAX: usize = KEYS_MAX;
 
 /// Facts, a bounded number at a time.
@@ -27,11 +28,16 @@ pub type FactPages<'a> = BoxStream<'a, Result<Vec<Fact>, CallError>>;
 
 /// Facts and terms of one version of the database.
 ///
-/// All calls read the same version. Each takes at most [`BATCH_MAX`] items, and several may run at once.
+/// All calls read the same version. Each takes at most [`BATCH_MAX`] items, and several may run at
+/// once.
 pub trait Source: Send + Sync {
-    /// Returns each fact that matches any of the patterns once. It may stop after `limit` facts, with [`Found::complete`] false; it
-    /// never keeps many more than `limit` in memory.
-    fn lookup(&self, patterns: Vec<Pattern>, limit: usize) -> BoxFuture<'_, Result<Found, CallError>>;
+    /// Returns each fact that matches any of the patterns once. It may stop after `limit` facts,
+    /// with [`Found::complete`] false; it never keeps many more than `limit` in memory.
+    fn lookup(
+        &self,
+        patterns: Vec<Pattern>,
+        limit: usize,
+    ) -> BoxFuture<'_, Result<Found, CallError>>;
 
     /// Resolves term ids, in any order. Unknown ids are omitted.
     fn terms(&self, ids: Vec<TermId>) -> BoxFuture<'_, Result<Vec<(TermId, Term)>, CallError>>;
@@ -47,7 +53,9 @@ pub trait Source: Send + Sync {
     /// See [`Indexes::indexes`](crate::Indexes::indexes).
     fn indexes(&self, _is_exact: bool) -> BoxFuture<'_, Result<Vec<IndexDefinition>, CallError>> {
         Box::pin(async {
-            Ok(IndexDefinition::defined_by(&self.lookup(IndexDefinition::patterns().into(), usize::MAX).await?.facts))
+            Ok(IndexDefinition::defined_by(
+                &self.lookup(IndexDefinition::patterns().into(), usize::MAX).await?.facts,
+            ))
         })
     }
 
@@ -64,7 +72,8 @@ pub trait Source: Send + Sync {
 
 /// Views that run fragments of a query, and traversals.
 pub trait Fragments: Send + Sync {
-    /// The replies of all partitions of its centres, which wait in a spool; none if they are more than `replies_max`.
+    /// The replies of all partitions of its centres, which wait in a spool; none if they are more
+    /// than `replies_max`.
     fn run<'a>(
         &'a self,
         fragment: &'a Fragment,
@@ -72,25 +81,37 @@ pub trait Fragments: Send + Sync {
         replies_max: usize,
     ) -> BoxFuture<'a, Result<Option<Vec<Spooled>>, CallError>>;
 
-    /// The number of partitions if all views take [`PartialOptions`] and [can traverse](Fragments::can_traverse), or else 1.
+    /// The number of partitions if all views take [`PartialOptions`] and [can
+    /// traverse](Fragments::can_traverse), or else 1.
     fn centred_partitions(&self) -> usize;
 
     /// See [`Statistics::samples`](crate::Statistics::samples).
-    fn samples(&self, predicates: Vec<TermId>) -> BoxFuture<'_, Result<Vec<Arc<[TermId]>>, CallError>>;
+    fn samples(
+        &self,
+        predicates: Vec<TermId>,
+    ) -> BoxFuture<'_, Result<Vec<Arc<[TermId]>>, CallError>>;
 
     /// The language of each of some distinct texts, as an inline string.
     fn languages(&self, ids: Vec<TermId>) -> BoxFuture<'_, Result<Vec<Option<TermId>>, CallError>>;
 
     /// See [`Indexes::search_texts`](crate::Indexes::search_texts).
-    fn search<'a>(&'a self, search: &'a Search) -> BoxFuture<'a, Result<Vec<SearchReply>, CallError>>;
+    fn search<'a>(
+        &'a self,
+        search: &'a Search,
+    ) -> BoxFuture<'a, Result<Vec<SearchReply>, CallError>>;
 
-    /// The replies of all partitions to a search in a spatial index. They name only windows of the search.
-    fn search_windows<'a>(&'a self, search: &'a WindowSearch) -> BoxFuture<'a, Result<Vec<WindowReply>, CallError>>;
+    /// The replies of all partitions to a search in a spatial index. They name only windows of the
+    /// search.
+    fn search_windows<'a>(
+        &'a self,
+        search: &'a WindowSearch,
+    ) -> BoxFuture<'a, Result<Vec<WindowReply>, CallError>>;
 
     /// Whether each view holds the same points as subjects and as objects.
     fn can_traverse(&self) -> bool;
 
-    /// What the views of its nodes have read in these graphs, which replace the graph of the traversal.
+    /// What the views of its nodes have read in these graphs, which replace the graph of the
+    /// traversal.
     fn traverse<'a>(
         &'a self,
         traversal: &'a Traversal,
@@ -104,7 +125,11 @@ pub trait Fragments: Send + Sync {
     fn schemas(&self) -> (&Schemas, Version);
 
     /// The answer of any view. It needs views that take options. Older ones always count clears.
-    fn last_write(&self, request: ViewLastWrite, clears: Clears) -> BoxFuture<'_, Result<LastWrite, CallError>>;
+    fn last_write(
+        &self,
+        request: ViewLastWrite,
+        clears: Clears,
+    ) -> BoxFuture<'_, Result<LastWrite, CallError>>;
 
     /// The calls since this was last asked, if they are recorded.
     fn take_traffic(&self) -> Vec<Traffic>;

@@ -1,7 +1,8 @@
 //! The replies of views, while an api node waits for the rest.
 //!
-//! A reply counts only once its view has answered completely, because a replica may take over until then. So all replies
-//! to a request must be kept. They are in memory as far as that can be spared, and otherwise in a file.
+//! A reply counts only once its view has answered completely, because a replica may take over until
+//! then. So all replies to a request must be kept. They are in memory as far as that can be spared,
+//! and otherwise in a file.
 
 use crate::Result;
 use crate::limits::lock;
@@ -53,7 +54,10 @@ impl Spool {
             _ => (0, 0),
         };
         let bytes = bytes_of(&reply);
-        let is_full = || !self.memory.can_spare(bytes) || self.sizes.is_reached(Size::SpilledBytes, self.memory.used());
+        let is_full = || {
+            !self.memory.can_spare(bytes)
+                || self.sizes.is_reached(Size::SpilledBytes, self.memory.used())
+        };
         let Some(scratch) = self.scratch.as_ref().filter(|_| bytes > 0 && is_full()) else {
             let mut held = self.memory.hold("the rows of a fragment");
             held.resize(bytes)?;
@@ -71,7 +75,9 @@ impl Spool {
     pub(crate) fn take(&self, spooled: Spooled) -> Result<FragmentReply> {
         match spooled.content {
             Content::InMemory { reply, .. } => Ok(reply),
-            Content::InFile(extent) => lock(&self.file).as_ref().expect("the reply is in it").decode(extent),
+            Content::InFile(extent) => {
+                lock(&self.file).as_ref().expect("the reply is in it").decode(extent)
+            }
         }
     }
 }
@@ -82,7 +88,9 @@ fn bytes_of(reply: &FragmentReply) -> usize {
         FragmentReply::Rows(chunk) => {
             chunk.rows.ids.len() + (chunk.rows.columns.len() + 2) * size_of_val(&*chunk.rows.keys)
         }
-        FragmentReply::Terms(terms) => size_of_val(&**terms) + terms.iter().map(|(_, text)| text.len()).sum::<usize>(),
+        FragmentReply::Terms(terms) => {
+            size_of_val(&**terms) + terms.iter().map(|(_, text)| text.len()).sum::<usize>()
+        }
         FragmentReply::LeftOut(centres) => size_of_val(&**centres),
         FragmentReply::LacksTerm => 0,
     }

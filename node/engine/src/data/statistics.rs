@@ -21,8 +21,8 @@ pub struct GraphSizes {
 
 /// What data knows about its facts without reading them.
 pub trait Statistics {
-    /// The number of facts in these graphs with a predicate, or with any, if it keeps such numbers. If the graphs are
-    /// merged, it is the number of distinct triples.
+    /// The number of facts in these graphs with a predicate, or with any, if it keeps such numbers.
+    /// If the graphs are merged, it is the number of distinct triples.
     fn count<'a>(
         &'a self,
         _ids: &'a Ids<'a>,
@@ -33,19 +33,26 @@ pub trait Statistics {
         None
     }
 
-    /// At least the predicates of all facts in some graphs. None if it has no list of about that length.
+    /// At least the predicates of all facts in some graphs. None if it has no list of about that
+    /// length.
     fn predicates(&self, _graphs: &Graphs) -> Option<Vec<TermId>> {
         None
     }
 
-    /// Returns the sizes of those of these graphs that have facts, if the data finds them without reading the facts. Items are as in [`Data::facts`].
-    fn graph_sizes<'a>(&'a self, _ids: &'a Ids<'a>, _graphs: &'a Graphs) -> Option<BoxStream<'a, Result<GraphSizes>>> {
+    /// Returns the sizes of those of these graphs that have facts, if the data finds them without
+    /// reading the facts. Items are as in [`Data::facts`].
+    fn graph_sizes<'a>(
+        &'a self,
+        _ids: &'a Ids<'a>,
+        _graphs: &'a Graphs,
+    ) -> Option<BoxStream<'a, Result<GraphSizes>>> {
         None
     }
 
     /// For each predicate, or for none, objects that each stand for the same share of its facts.
     fn samples(&self, predicates: Vec<TermId>) -> BoxFuture<'_, Result<Vec<Arc<[TermId]>>>>;
 
-    /// The statistics of each pattern, or of none. The subject of a pattern is a predicate, and stands for all subjects that have it.
+    /// The statistics of each pattern, or of none. The subject of a pattern is a predicate, and
+    /// stands for all subjects that have it.
     fn estimates(&self, patterns: Vec<Pattern>) -> BoxFuture<'_, Result<Vec<Estimate>>>;
 }

@@ -35,7 +35,8 @@ impl Account {
         }
     }
 
-    /// Fails if it holds more than its share of a pool, and of the reserve that small queries have above that.
+    /// Fails if it holds more than its share of a pool, and of the reserve that small queries have
+    /// above that.
     pub fn check_memory(&self, pool_bytes: usize, reserve_bytes: usize) -> Result<(), CallError> {
         let (owner, share_bytes) = match self.owner {
             Owner::Tenant(_) => ("token", pool_bytes / 4 * 3 + reserve_bytes / 4),
@@ -46,7 +47,8 @@ impl Account {
             return Ok(());
         }
         let message = format!(
-            "the queries and open transactions of this {owner} hold {} MiB on this node already. Retry later, or end some",
+            "the queries and open transactions of this {owner} hold {} MiB on this node already. \
+             Retry later, or end some",
             held_bytes >> 20
         );
         Err(CallError::later(Code::Overloaded, 500, message))

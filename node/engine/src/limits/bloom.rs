@@ -1,7 +1,9 @@
-//! Blocked Bloom filters of term ids, above all for semi-joins. `FragmentOptions::filters` specifies their bytes.
+//! Blocked Bloom filters of term ids, above all for semi-joins. `FragmentOptions::filters`
+//! specifies their bytes.
 //!
-//! In `?o :product ?p ; :vendor ?v . ?p :kind :Book . ?v :country :FR`, the books go to the views as keys. A filter of the French
-//! vendors goes with them, so the views keep back nearly all offers that the last pattern would drop.
+//! In `?o :product ?p ; :vendor ?v . ?p :kind :Book . ?v :country
+//! :FR`, the books go to the views as keys. A filter of the French vendors goes with them, so the
+//! views keep back nearly all offers that the last pattern would drop.
 
 use beam_wire::TermId;
 use bytes::Bytes;

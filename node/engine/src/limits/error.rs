@@ -13,7 +13,8 @@ pub enum QueryError {
         /// Line and column, both counted from 1, where the parser knows them.
         at: Option<(usize, usize)>,
     },
-    /// The text is SPARQL, and cannot be run: for example, a constant regular expression is invalid.
+    /// The text is SPARQL, and cannot be run: for example, a constant regular expression is
+    /// invalid.
     #[error("{0}")]
     Invalid(String),
     /// The text is valid SPARQL that Beam doesn't support.
@@ -50,10 +51,14 @@ pub enum QueryError {
 impl QueryError {
     /// Whether the text is at fault, whatever the data and the limits are.
     pub fn is_mistake(&self) -> bool {
-        matches!(self, QueryError::Syntax { .. } | QueryError::Invalid(_) | QueryError::Unsupported(_))
+        matches!(
+            self,
+            QueryError::Syntax { .. } | QueryError::Invalid(_) | QueryError::Unsupported(_)
+        )
     }
 
-    /// The same error in an update. A term that no fact can hold has one code, whether it is computed or written.
+    /// The same error in an update. A term that no fact can hold has one code, whether it is
+    /// computed or written.
     pub fn in_update(self) -> QueryError {
         match self {
             QueryError::Limit(what) => {
@@ -65,29 +70,42 @@ impl QueryError {
 
     /// A triple term is nested deeper than facts and results allow.
     pub(crate) fn too_deep() -> QueryError {
-        QueryError::Invalid(format!("{}: refer to the inner triple by a reifier", beam_wire::term::TermError::Depth))
+        QueryError::Invalid(format!(
+            "{}: refer to the inner triple by a reifier",
+            beam_wire::term::TermError::Depth
+        ))
     }
 
     /// An update would change the union of all graphs.
     pub fn writes_union() -> QueryError {
         let advice = "name one of the graphs in it. Nothing was changed";
-        QueryError::Invalid(format!("<{}> can only be read: {advice}", beam_wire::settings::UNION_GRAPH))
+        QueryError::Invalid(format!(
+            "<{}> can only be read: {advice}",
+            beam_wire::settings::UNION_GRAPH
+        ))
     }
 
     /// A client that is no admin would change the settings.
     pub fn writes_settings() -> QueryError {
-        QueryError::Denied(format!("the graph <{}>, which only admins change", beam_wire::settings::SETTINGS_GRAPH))
+        QueryError::Denied(format!(
+            "the graph <{}>, which only admins change",
+            beam_wire::settings::SETTINGS_GRAPH
+        ))
     }
 
     /// A client that is no admin would change the shapes.
     pub fn writes_shapes() -> QueryError {
-        QueryError::Denied(format!("the graph <{}>, which only admins change", beam_wire::settings::SHAPES_GRAPH))
+        QueryError::Denied(format!(
+            "the graph <{}>, which only admins change",
+            beam_wire::settings::SHAPES_GRAPH
+        ))
     }
 
     /// No view has the text of a term that a fact holds.
     pub fn term_missing() -> QueryError {
         QueryError::Evaluation(
-            "a term is missing from the term dictionary of all views: run `beam verify --scan`".into(),
+            "a term is missing from the term dictionary of all views: run `beam verify --scan`"
+                .into(),
         )
     }
 }
@@ -102,8 +120,12 @@ impl From<beam_sparql::Error> for QueryError {
             beam_sparql::Error::Syntax { message, line, column } => {
                 QueryError::Syntax { message, at: Some((line, column)) }
             }
-            beam_sparql::Error::Base(_) => QueryError::Syntax { message: error.to_string(), at: None },
-            beam_sparql::Error::Expansion(_) => QueryError::Limit(format!("{error}; use shorter IRIs, or split it")),
+            beam_sparql::Error::Base(_) => {
+                QueryError::Syntax { message: error.to_string(), at: None }
+            }
+            beam_sparql::Error::Expansion(_) => {
+                QueryError::Limit(format!("{error}; use shorter IRIs, or split it"))
+            }
             beam_sparql::Error::Stopped => QueryError::Stopped,
         }
     }
@@ -113,9 +135,13 @@ impl From<QueryError> for CallError {
     fn from(e: QueryError) -> CallError {
         let message = e.to_string();
         match e {
-            QueryError::Syntax { .. } | QueryError::Invalid(_) => CallError::never(Code::Invalid, message),
+            QueryError::Syntax { .. } | QueryError::Invalid(_) => {
+                CallError::never(Code::Invalid, message)
+            }
             QueryError::Unsupported(_) => CallError::never(Code::Unsupported, message),
-            QueryError::TooLarge { .. } | QueryError::Limit(_) => CallError::never(Code::QueryTooLarge, message),
+            QueryError::TooLarge { .. } | QueryError::Limit(_) => {
+                CallError::never(Code::QueryTooLarge, message)
+            }
             QueryError::Denied(_) => CallError::never(Code::Denied, message),
             QueryError::Deadline => CallError::never(Code::Deadline, message),
             QueryError::Stopped => CallError::never(Code::Rejected, message),

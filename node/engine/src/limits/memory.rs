@@ -9,9 +9,11 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, Weak};
 
-/// All queries of a pool may hold this many times the default limit of one, or its own if that is higher.
+/// All queries of a pool may hold this many times the default limit of one, or its own if that is
+/// higher.
 const POOL_QUERIES: usize = 4;
-/// Queries that hold no more than this have a reserve above the pool, so that one client's large queries do not stop them.
+/// Queries that hold no more than this have a reserve above the pool, so that one client's large
+/// queries do not stop them.
 const SMALL_BYTES: usize = 32 << 20;
 const RESERVE_BYTES: usize = 256 << 20;
 /// What holds less than this fraction of the query's memory frees too little by spilling.
@@ -21,7 +23,10 @@ const BUFFER_BYTES_MIN: usize = 64 << 20;
 
 /// The most that a pool takes unless it is limited, if one query may take so many bytes.
 pub fn pool_bytes(query_bytes: usize) -> usize {
-    query_bytes.max(crate::limits::MEMORY_BYTES).saturating_mul(POOL_QUERIES).saturating_add(RESERVE_BYTES)
+    query_bytes
+        .max(crate::limits::MEMORY_BYTES)
+        .saturating_mul(POOL_QUERIES)
+        .saturating_add(RESERVE_BYTES)
 }
 
 /// The memory of all queries of a node. Clones share it.
@@ -36,7 +41,8 @@ pub struct Pool {
 }
 
 impl Pool {
-    /// A pool that takes at most so many bytes, whatever its queries may. One query gets at most half of them.
+    /// A pool that takes at most so many bytes, whatever its queries may. One query gets at most
+    /// half of them.
     pub fn limited(limit_bytes: usize) -> Pool {
         Pool { limit_bytes: Some(limit_bytes), ..Pool::default() }
     }
@@ -45,9 +51,11 @@ impl Pool {
         self.limit_bytes.map_or(RESERVE_BYTES, |limit| RESERVE_BYTES.min(limit / 8))
     }
 
-    /// The same pool for the work of a tenant, such as a token, in a database. Each of the two leaves a reserve to others.
+    /// The same pool for the work of a tenant, such as a token, in a database. Each of the two
+    /// leaves a reserve to others.
     pub fn charging(&self, database: DatabaseId, tenant: Option<&Name>) -> Pool {
-        let owners = tenant.cloned().map(Owner::Tenant).into_iter().chain([Owner::Database(database)]);
+        let owners =
+            tenant.cloned().map(Owner::Tenant).into_iter().chain([Owner::Database(database)]);
         let mut all = lock(&self.all_accounts);
         let account_of = |owner: Owner| {
             all.get(&owner).and_then(Weak::upgrade).unwrap_or_else(|| {
@@ -93,9 +101,11 @@ impl Memory {
         Held { memory: self.clone(), what, bytes: 0 }
     }
 
-    /// Whether that much more may be taken by an operator that can do without. Tables grow by doubling, so it leaves most free.
+    /// Whether that much more may be taken by an operator that can do without. Tables grow by
+    /// doubling, so it leaves most free.
     pub fn can_spare(&self, bytes: usize) -> bool {
-        let fits = |used: &AtomicUsize, max: usize| used.load(Relaxed).saturating_add(bytes) <= max / 3;
+        let fits =
+            |used: &AtomicUsize, max: usize| used.load(Relaxed).saturating_add(bytes) <= max / 3;
         fits(&self.used, self.max) && fits(&self.pool.used, self.pool_max())
     }
 
@@ -104,35 +114,41 @@ impl Memory {
         bytes > self.max / FREED_DIVISOR && !self.can_spare(0)
     }
 
-    /// Whether a table that holds `bytes` may grow by `more`. Half of the query's memory stays free for other operators.
+    /// Whether a table that holds `bytes` may grow by `more`. Half of the query's memory stays free
+    /// for other operators.
     pub fn can_grow(&self, bytes: usize, more: usize) -> bool {
         bytes + more <= self.max / FREED_DIVISOR || self.used() + more <= self.max / 2
     }
 
-    /// Whether work that holds `bytes`, and that could start again with fewer rows, may take `more`.
-    /// A quarter of the query's memory stays free for the operators that run on other cores meanwhile.
+    /// Whether work that holds `bytes`, and that could start again with fewer rows, may take
+    /// `more`. A quarter of the query's memory stays free for the operators that run on other cores
+    /// meanwhile.
     pub fn can_attempt(&self, bytes: usize, more: usize) -> bool {
         bytes + more <= self.max / FREED_DIVISOR || self.used() + more <= self.max - self.max / 4
     }
 
-    /// The rows that an operator takes between two looks at its memory, if it holds so many bytes for each.
+    /// The rows that an operator takes between two looks at its memory, if it holds so many bytes
+    /// for each.
     pub fn portion_rows(&self, row_bytes: usize) -> usize {
         (self.max / FREED_DIVISOR / row_bytes).max(1)
     }
 
-    /// The memory for what only saves time: hash tables, the lists of predicate scans, and memos. These differ with the place where a
-    /// query runs, so they must take no room from its operators. They stay within [a third](Memory::can_spare) of it.
+    /// The memory for what only saves time: hash tables, the lists of predicate scans, and memos.
+    /// These differ with the place where a query runs, so they must take no room from its
+    /// operators. They stay within [a third](Memory::can_spare) of it.
     pub fn for_shortcuts(&self) -> Arc<Memory> {
         Memory::new(self.max, self.pool.clone())
     }
 
-    /// The memory for one of the query's [buffers](crate::limits::spill). It counts against the pool, and not against this limit.
+    /// The memory for one of the query's [buffers](crate::limits::spill). It counts against the
+    /// pool, and not against this limit.
     pub fn for_buffer(&self) -> Arc<Memory> {
         Memory::new(self.max.max(BUFFER_BYTES_MIN), self.pool.clone())
     }
 
-    /// The memory for an index of the terms that are in files. Without such indexes each term would cost several reads.
-    /// A lower limit does not shrink this memory, as it does not shrink the dictionary of a view.
+    /// The memory for an index of the terms that are in files. Without such indexes each term would
+    /// cost several reads. A lower limit does not shrink this memory, as it does not shrink the
+    /// dictionary of a view.
     pub fn for_file_index(&self) -> Arc<Memory> {
         Memory::new(self.max.max(crate::limits::MEMORY_BYTES), self.pool.clone())
     }
@@ -140,12 +156,14 @@ impl Memory {
     pub fn exceeded(&self, what: &str) -> QueryError {
         QueryError::TooLarge {
             what: format!("{what} need more than {} MiB", self.max >> 20),
-            advice: "make it shorter or more selective, add a LIMIT, or raise its own limit or [query] memory_mib",
+            advice: "make it shorter or more selective, add a LIMIT, or raise its own limit or \
+                     [query] memory_mib",
         }
     }
 
     fn pool_max(&self) -> usize {
-        let limit_bytes = self.pool.limit_bytes.map_or(usize::MAX, |limit| limit - self.pool.reserve_bytes());
+        let limit_bytes =
+            self.pool.limit_bytes.map_or(usize::MAX, |limit| limit - self.pool.reserve_bytes());
         self.max.max(crate::limits::MEMORY_BYTES).saturating_mul(POOL_QUERIES).min(limit_bytes)
     }
 }
@@ -177,10 +195,16 @@ impl Held {
         let pool_max = self.memory.pool_max();
         let reserve = if query <= SMALL_BYTES { self.memory.pool.reserve_bytes() } else { 0 };
         if pool > pool_max.saturating_add(reserve) {
-            let message = format!("the queries of this node hold {} MiB already. Retry later", pool >> 20);
+            let message =
+                format!("the queries of this node hold {} MiB already. Retry later", pool >> 20);
             return Err(CallError::later(Code::Overloaded, 500, message).into());
         }
-        Ok(self.memory.pool.accounts.iter().try_for_each(|account| account.check_memory(pool_max, reserve))?)
+        Ok(self
+            .memory
+            .pool
+            .accounts
+            .iter()
+            .try_for_each(|account| account.check_memory(pool_max, reserve))?)
     }
 
     /// Holds so many bytes more.
@@ -194,7 +218,8 @@ impl Held {
         for account in self.memory.pool.accounts.iter() {
             account.memory_bytes.fetch_add(change, Relaxed);
         }
-        [&self.memory.used, &*self.memory.pool.used].map(|used| used.fetch_add(change, Relaxed).wrapping_add(change))
+        [&self.memory.used, &*self.memory.pool.used]
+            .map(|used| used.fetch_add(change, Relaxed).wrapping_add(change))
     }
 }
 
@@ -219,7 +244,8 @@ mod tests {
         assert_eq!(take(MEMORY_BYTES + 1).err(), Some(Code::QueryTooLarge));
         let others: Vec<Held> = (0..POOL_QUERIES).map(|_| take(MEMORY_BYTES).unwrap()).collect();
         assert_eq!(take(SMALL_BYTES + 1).err(), Some(Code::Overloaded));
-        let small: Vec<Held> = (0..RESERVE_BYTES / SMALL_BYTES).map(|_| take(SMALL_BYTES).unwrap()).collect();
+        let small: Vec<Held> =
+            (0..RESERVE_BYTES / SMALL_BYTES).map(|_| take(SMALL_BYTES).unwrap()).collect();
         assert_eq!(take(1).err(), Some(Code::Overloaded));
         drop((others, small));
         assert!(take(MEMORY_BYTES).is_ok());
@@ -239,14 +265,18 @@ mod tenant_tests {
     #[test]
     fn many_small_holders_leave_room_for_other_tenants_and_databases() {
         let pool = Pool::default();
-        let take_all = |tenant| Vec::from_iter(std::iter::from_fn(|| take(&pool, 1, tenant, 1 << 20).ok()));
+        let take_all =
+            |tenant| Vec::from_iter(std::iter::from_fn(|| take(&pool, 1, tenant, 1 << 20).ok()));
         let first = take_all("greedy");
         assert_eq!(first.len(), 1600);
         assert!(take(&pool, 1, "other", 400 << 20).is_ok());
 
         let second = take_all("greedy-too");
         assert_eq!(first.len() + second.len(), 2176);
-        assert!(take(&pool, 1, "other", 1 << 20).is_err() && take(&pool, 2, "other", SMALL_BYTES).is_ok());
+        assert!(
+            take(&pool, 1, "other", 1 << 20).is_err()
+                && take(&pool, 2, "other", SMALL_BYTES).is_ok()
+        );
     }
 
     #[test]

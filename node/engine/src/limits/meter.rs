@@ -1,6 +1,7 @@
 //! The budget of work that cannot pause: parsing, compiling, and functions.
 //!
-//! Work is counted in *steps* of about a nanosecond, so that the clock is read rarely, and simulations decide alike in every run.
+//! Work is counted in *steps* of about a nanosecond, so that the clock is read rarely, and
+//! simulations decide alike in every run.
 
 use super::Limits;
 use super::memory::{Held, Memory};
@@ -17,9 +18,11 @@ const PAUSE_STEPS: usize = 2_000_000;
 /// What a thread that serves the network may do without a pause.
 const NETWORK_STEPS: usize = 3 * PAUSE_STEPS;
 
-/// Memory is taken from the query in portions, because that changes a counter which all queries share.
+/// Memory is taken from the query in portions, because that changes a counter which all queries
+/// share.
 const PORTION_BYTES: usize = 4096;
-/// Eight cores may each have two tables, which count twice while they grow. Together they take a quarter of the memory.
+/// Eight cores may each have two tables, which count twice while they grow. Together they take a
+/// quarter of the memory.
 const SHORTCUT_ONE_IN: usize = 128;
 
 /// Counts the memory and the time of some work against the limits of its query.
@@ -40,7 +43,12 @@ pub struct Meter<'a> {
 
 impl<'a> Meter<'a> {
     /// `what` is the subject of "need more than".
-    pub fn new(limits: &'a Limits, env: &'a Env, memory: &Arc<Memory>, what: &'static str) -> Meter<'a> {
+    pub fn new(
+        limits: &'a Limits,
+        env: &'a Env,
+        memory: &Arc<Memory>,
+        what: &'static str,
+    ) -> Meter<'a> {
         Meter {
             limits,
             env,
@@ -59,8 +67,12 @@ impl<'a> Meter<'a> {
         (self.limits, self.env)
     }
 
-    /// Does some work. If it is too long for a thread that serves the network, it is called again on another.
-    pub async fn run<T>(&mut self, mut work: impl FnMut(&Meter<'a>) -> Result<T, QueryError>) -> Result<T, QueryError> {
+    /// Does some work. If it is too long for a thread that serves the network, it is called again
+    /// on another.
+    pub async fn run<T>(
+        &mut self,
+        mut work: impl FnMut(&Meter<'a>) -> Result<T, QueryError>,
+    ) -> Result<T, QueryError> {
         let reserved = self.reserved();
         let outcome = work(self);
         if outcome.is_ok() || !self.needs_thread.take() {
@@ -83,7 +95,8 @@ impl<'a> Meter<'a> {
         outcome
     }
 
-    /// Moves to a thread that may block, if so many steps are too many for this one. For work that cannot be repeated.
+    /// Moves to a thread that may block, if so many steps are too many for this one. For work that
+    /// cannot be repeated.
     pub async fn prepare_for(&mut self, steps: usize) -> Result<(), QueryError> {
         self.run(|meter| meter.spend(steps)).await
     }
@@ -171,7 +184,8 @@ impl<'a> Meter<'a> {
         self.refusal.take().unwrap_or(QueryError::Stopped)
     }
 
-    /// Turns the error of a function into that of the query. Returns none for an error of SPARQL, which leaves a variable unbound and lets the query go on.
+    /// Turns the error of a function into that of the query. Returns none for an error of SPARQL,
+    /// which leaves a variable unbound and lets the query go on.
     pub fn failure(&self, error: beam_functions::Error) -> Option<QueryError> {
         match error {
             beam_functions::Error::Type => None,

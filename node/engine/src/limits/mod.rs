@@ -34,8 +34,8 @@ pub struct Limits {
     pub facts_max: usize,
     /// The memory that the parsed text, the plan and the operators may hold together.
     pub memory_bytes_max: usize,
-    /// An update that changes more facts, or clears graphs, returns [`Large`](crate::Large) changes. None if the cluster cannot
-    /// write these.
+    /// An update that changes more facts, or clears graphs, returns [`Large`](crate::Large)
+    /// changes. None if the cluster cannot write these.
     pub entry_facts_max: Option<usize>,
     /// The caller's deadline.
     pub deadline: Option<Instant>,
@@ -62,7 +62,8 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// The same limits with a default graph that the caller has chosen: the union of all graphs, or the stored one.
+    /// The same limits with a default graph that the caller has chosen: the union of all graphs, or
+    /// the stored one.
     pub fn with_union(mut self, is_union: bool) -> Limits {
         self.settings.default_graph = DefaultGraph { is_union, is_setting: false };
         self
@@ -76,8 +77,8 @@ pub struct Settings {
     pub default_graph: DefaultGraph,
     /// The axioms that it follows. None if no setting could make it infer.
     pub inference: Option<Ruleset>,
-    /// The setting `spatial-relations`. None if the request names no relation of GeoSPARQL, and for a fragment, whose api node
-    /// has expanded the relations.
+    /// The setting `spatial-relations`. None if the request names no relation of GeoSPARQL, and for
+    /// a fragment, whose api node has expanded the relations.
     pub spatial_relations: Option<bool>,
     /// How views will judge the read set of an update.
     pub conflicts: Conflicts,
@@ -94,7 +95,8 @@ pub struct Resources {
     pub control: Control,
     /// The other servers that it may call.
     pub web: Option<Arc<dyn Web>>,
-    /// Where it notes the values that its spatial functions cannot use; none if its caller takes no notice.
+    /// Where it notes the values that its spatial functions cannot use; none if its caller takes no
+    /// notice.
     pub unusable: Option<UnusableValues>,
 }
 
@@ -108,7 +110,8 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 pub struct DefaultGraph {
     /// All named graphs are merged into it.
     pub is_union: bool,
-    /// The setting of the database has decided that, so a transaction conflicts with a change of the setting.
+    /// The setting of the database has decided that, so a transaction conflicts with a change of
+    /// the setting.
     pub is_setting: bool,
 }
 

@@ -1,13 +1,14 @@
 //! The read set of a query, for conflict detection: the access paths that its result depends on.
 //!
-//! Why this is enough: the fetched facts, and so the result, depend only on the results of the patterns that were looked up (terms
-//! never change). Every pattern is recorded, also if it found nothing, as an access path that contains all facts that it matches. A
-//! write of a fact affects every access path that contains the fact. So while no recorded access path is affected, every pattern
-//! has the same facts, and the query the same result. Whether facts were read by a scan or by keys changes which access paths are
-//! recorded, never whether they suffice.
+//! Why this is enough: the fetched facts, and so the result, depend only on the results of the
+//! patterns that were looked up (terms never change). Every pattern is recorded, also if it found
+//! nothing, as an access path that contains all facts that it matches. A write of a fact affects
+//! every access path that contains the fact. So while no recorded access path is affected, every
+//! pattern has the same facts, and the query the same result. Whether facts were read by a scan or
+//! by keys changes which access paths are recorded, never whether they suffice.
 //!
-//! A read is recorded with its graph, if it has one. For a caller with rights on some graphs, "any graph" means each of those, so no
-//! write that the caller cannot see affects the read set.
+//! A read is recorded with its graph, if it has one. For a caller with rights on some graphs, "any
+//! graph" means each of those, so no write that the caller cannot see affects the read set.
 
 use super::rights::{Rights, single};
 use beam_wire::TermId;
@@ -20,11 +21,13 @@ use beam_wire::message::scope::GRAPHS_MAX;
 use beam_wire::settings::RESERVED;
 use std::collections::{BTreeSet, HashSet};
 
-/// The graphs that a read set tells apart: those of a caller's rights, and a few more. Reads of further ones count for any graph.
+/// The graphs that a read set tells apart: those of a caller's rights, and a few more. Reads of
+/// further ones count for any graph.
 const GRAPHS_APART_MAX: usize = GRAPHS_MAX + 4;
 /// More than the settings that a caller can follow.
 const SETTINGS_PATHS_MAX: usize = 16;
-/// Each graph takes a hash for its clears, all named ones take another, and a condition adds up to two.
+/// Each graph takes a hash for its clears, all named ones take another, and a condition adds up to
+/// two.
 pub(crate) const PATHS_MAX: usize = READS_MAX - GRAPHS_APART_MAX - 3;
 
 /// Which writes views count against a read of one graph. The command format decides that.
@@ -99,11 +102,17 @@ impl Reads {
     /// All that a caller may read.
     pub fn all_within(rights: &Rights) -> Reads {
         let mut reads = Reads { rights: rights.clone(), ..Reads::default() };
-        reads.record(&Pattern { subject: None, predicate: None, object: None, graph: GraphPattern::Any });
+        reads.record(&Pattern {
+            subject: None,
+            predicate: None,
+            object: None,
+            graph: GraphPattern::Any,
+        });
         reads
     }
 
-    /// From now on, it records for a caller with these rights, and is widened at the size of a node.
+    /// From now on, it records for a caller with these rights, and is widened at the size of a
+    /// node.
     pub(crate) fn continue_with(&mut self, rights: &Rights, sizes: &Sizes) {
         self.rights = rights.clone();
         self.paths_max = sizes.get(Size::ReadPaths).min(PATHS_MAX);
@@ -119,8 +128,10 @@ impl Reads {
         let path = access_path(pattern);
         for graphs in self.rights.expand(pattern.graph) {
             let graph = single(graphs);
-            // A hidden graph seems empty, whatever is written to it. The settings act on all callers.
-            if self.rights.may_read(graphs) || graph.is_some_and(|graph| RESERVED.is_system(&graph)) {
+            // A hidden graph seems empty, whatever is written to it. The settings act on all
+            // callers.
+            if self.rights.may_read(graphs) || graph.is_some_and(|graph| RESERVED.is_system(&graph))
+            {
                 self.add(Read { path, graph });
             }
         }
@@ -139,7 +150,8 @@ impl Reads {
         paths.into_iter().for_each(|read| self.add(read));
     }
 
-    /// A pattern for each access path, in the same order in each run. Recording these gives the same read set.
+    /// A pattern for each access path, in the same order in each run. Recording these gives the
+    /// same read set.
     pub fn patterns(&self) -> Vec<Pattern> {
         let mut patterns = Vec::from_iter(self.paths.iter().map(|read| read.pattern()));
         patterns.sort_unstable();
@@ -155,9 +167,9 @@ impl Reads {
             AccessPath::Object(object),
             AccessPath::Everything,
         ];
-        paths
-            .into_iter()
-            .any(|path| [None, Some(graph)].into_iter().any(|graph| self.paths.contains(&Read { path, graph })))
+        paths.into_iter().any(|path| {
+            [None, Some(graph)].into_iter().any(|graph| self.paths.contains(&Read { path, graph }))
+        })
     }
 
     /// Whether recording a pattern would add nothing, because it has that very access path.
@@ -202,11 +214,14 @@ impl Reads {
         if self.paths.contains(&EVERYTHING) {
             return;
         }
-        let graph = graph.filter(|graph| self.graphs.len() < GRAPHS_APART_MAX || self.graphs.contains(graph));
+        let graph = graph
+            .filter(|graph| self.graphs.len() < GRAPHS_APART_MAX || self.graphs.contains(graph));
         let has = |path| self.paths.contains(&Read { path, graph });
         let path = match path {
             // The graph of the settings also has the receipts of all writers.
-            _ if self.width == Width::Graphs && graph.is_some_and(|graph| !RESERVED.is_system(&graph)) => {
+            _ if self.width == Width::Graphs
+                && graph.is_some_and(|graph| !RESERVED.is_system(&graph)) =>
+            {
                 AccessPath::Everything
             }
             AccessPath::SubjectPredicateObject(_, p, _)
@@ -243,7 +258,9 @@ impl Reads {
     pub fn hashes_for(&self, conflicts: Conflicts) -> Vec<u64> {
         let hash = |read: &Read| match (read.path, read.graph, conflicts) {
             (path, Some(graph), Conflicts::ByGraph) => path.hash_in(graph),
-            (AccessPath::Everything, Some(graph), Conflicts::InAnyGraph) => AccessPath::Graph(graph).hash(),
+            (AccessPath::Everything, Some(graph), Conflicts::InAnyGraph) => {
+                AccessPath::Graph(graph).hash()
+            }
             (path, ..) => path.hash(),
         };
         let mut hashes = Vec::from_iter(self.paths.iter().map(hash));

@@ -1,4 +1,5 @@
-//! Rights on graphs. They hold where facts enter an evaluation and where changes leave it, so no text can get around them.
+//! Rights on graphs. They hold where facts enter an evaluation and where changes leave it, so no
+//! text can get around them.
 
 use super::error::QueryError;
 use beam_sparql::algebra::{Operation, Transfer};
@@ -27,7 +28,11 @@ impl Rights {
                     advice: "name fewer",
                 });
             }
-            let named = graphs.named.iter().map(|iri| TermId::of(&Term::Iri(iri.clone()))).filter(|id| !is_alias(id));
+            let named = graphs
+                .named
+                .iter()
+                .map(|iri| TermId::of(&Term::Iri(iri.clone())))
+                .filter(|id| !is_alias(id));
             Ok(named.chain(graphs.default.then_some(TermId::DEFAULT_GRAPH)).collect())
         };
         Ok(Rights {
@@ -52,24 +57,33 @@ impl Rights {
         covers(self.read.as_ref(), graphs)
     }
 
-    /// Whether all of these graphs may be written. The effect of a write shows what was there, so that includes reading.
+    /// Whether all of these graphs may be written. The effect of a write shows what was there, so
+    /// that includes reading.
     pub(crate) fn may_write(&self, graphs: GraphPattern) -> bool {
         let is_protected = self.protects_settings && RESERVED.system().map(only).contains(&graphs);
         !is_protected && self.may_read(graphs) && covers(self.write.as_ref(), graphs)
     }
 
-    /// Why the graph of the settings or of the shapes may not be written: for the role, or for the rights on graphs.
+    /// Why the graph of the settings or of the shapes may not be written: for the role, or for the
+    /// rights on graphs.
     pub(crate) fn refusal_of_system(&self, graph: TermId) -> QueryError {
         let (iri, for_role) = match graph == RESERVED.shapes {
             true => (SHAPES_GRAPH, QueryError::writes_shapes()),
             false => (SETTINGS_GRAPH, QueryError::writes_settings()),
         };
-        if self.protects_settings { for_role } else { QueryError::Denied(format!("the graph <{iri}>")) }
+        if self.protects_settings {
+            for_role
+        } else {
+            QueryError::Denied(format!("the graph <{iri}>"))
+        }
     }
 
-    /// Refuses a COPY from a graph that may not be read: that graph seems empty, so the target would only be cleared.
+    /// Refuses a COPY from a graph that may not be read: that graph seems empty, so the target
+    /// would only be cleared.
     pub(crate) fn check_source(&self, operation: &Operation) -> Result<(), QueryError> {
-        let Operation::Transfer { kind: Transfer::Copy, from, to } = operation else { return Ok(()) };
+        let Operation::Transfer { kind: Transfer::Copy, from, to } = operation else {
+            return Ok(());
+        };
         let source = from.as_ref().map(|iri| iri.as_str()).filter(|iri| *iri != DEFAULT_GRAPH);
         let source = source.map(|iri| Term::Iri(iri.into()));
         let id = source.as_ref().map_or(TermId::DEFAULT_GRAPH, TermId::of);
@@ -78,12 +92,14 @@ impl Rights {
         }
         let name = graph_name(source.as_ref());
         let message = format!(
-            "permission denied: the update may not read {name}, so COPY would empty its target. Nothing was changed"
+            "permission denied: the update may not read {name}, so COPY would empty its target. \
+             Nothing was changed"
         );
         Err(CallError::never(Code::Denied, message).into())
     }
 
-    /// What "all graphs" and "all named graphs" mean with these rights. A single graph stays as it is.
+    /// What "all graphs" and "all named graphs" mean with these rights. A single graph stays as it
+    /// is.
     pub(crate) fn expand(&self, graphs: GraphPattern) -> Vec<GraphPattern> {
         match &self.read {
             Some(read) if single(graphs).is_none() => {
@@ -121,14 +137,18 @@ pub fn is_alias(name: &TermId) -> bool {
     *name == RESERVED.union || *name == RESERVED.default
 }
 
-/// Whether a graph is among some graphs. "All graphs" and "all named graphs" never include the settings and the shapes.
+/// Whether a graph is among some graphs. "All graphs" and "all named graphs" never include the
+/// settings and the shapes.
 pub fn includes(graphs: GraphPattern, graph: &TermId) -> bool {
     graphs.matches(graph) && (!RESERVED.is_system(graph) || graphs == GraphPattern::Named(*graph))
 }
 
 /// The graphs with these names that may be read.
 pub fn readable(mut names: Vec<TermId>, rights: &Rights) -> Graphs {
-    names.iter_mut().filter(|name| **name == RESERVED.default).for_each(|name| *name = TermId::DEFAULT_GRAPH);
+    names
+        .iter_mut()
+        .filter(|name| **name == RESERVED.default)
+        .for_each(|name| *name = TermId::DEFAULT_GRAPH);
     if !rights.may_read(GraphPattern::Any) {
         if names.contains(&RESERVED.union) {
             let id = |graph| if let GraphPattern::Named(id) = graph { Some(id) } else { None };

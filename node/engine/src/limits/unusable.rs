@@ -1,6 +1,8 @@
-//! The values that the spatial functions of a request could not use, for the notice at the end of its answer.
+//! The values that the spatial functions of a request could not use, for the notice at the end of
+//! its answer.
 //!
-//! Values are counted, and not rows: how many rows reach a function depends on the plan, and a function runs once for equal values.
+//! Values are counted, and not rows: how many rows reach a function depends on the plan, and a
+//! function runs once for equal values.
 
 use super::lock;
 use beam_functions::Unusable;
@@ -35,7 +37,8 @@ impl UnusableValues {
     /// Adds the notice of a view. Values that the request has met elsewhere then count twice.
     pub fn add(&self, notice: &UnusableGeometries) {
         let met = &mut *lock(&self.0);
-        let known = met.in_views.get_or_insert_with(|| UnusableGeometries { count: 0, ..notice.clone() });
+        let known =
+            met.in_views.get_or_insert_with(|| UnusableGeometries { count: 0, ..notice.clone() });
         known.count += notice.count;
     }
 

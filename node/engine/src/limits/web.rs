@@ -10,8 +10,8 @@ use futures::stream::BoxStream;
 use oxrdf::Variable;
 use std::sync::Arc;
 
-/// An error has this sentence if another server is down or overloaded. A gateway recognizes the case by it, because
-/// earlier clients could not decode a new error code.
+/// An error has this sentence if another server is down or overloaded. A gateway recognizes the
+/// case by it, because earlier clients could not decode a new error code.
 pub const UPSTREAM_FAILURE: &str = "The other server has failed: retry later, or ask its operator";
 
 /// A query for an endpoint.
@@ -28,7 +28,8 @@ pub struct Select {
 pub enum Selected {
     /// The endpoint has returned all rows.
     Complete(Solutions),
-    /// The endpoint has cut the result, or refused the size of the query. The error is for a query that cannot be split.
+    /// The endpoint has cut the result, or refused the size of the query. The error is for a query
+    /// that cannot be split.
     TooLarge(QueryError),
 }
 
@@ -40,15 +41,22 @@ pub struct Solutions {
     pub held: Held,
 }
 
-/// The servers that one request may call, with its limits. SILENT hides every error that comes from here.
+/// The servers that one request may call, with its limits. SILENT hides every error that comes from
+/// here.
 pub trait Web: Send + Sync + std::fmt::Debug {
     /// Refuses a URL that may not be called. It makes no request.
     fn check(&self, url: &str) -> Result<()>;
 
     /// Asks an endpoint. The response and its rows count against `memory`.
-    fn select<'a>(&'a self, url: &'a str, select: Select, memory: Arc<Memory>) -> BoxFuture<'a, Result<Selected>>;
+    fn select<'a>(
+        &'a self,
+        url: &'a str,
+        select: Select,
+        memory: Arc<Memory>,
+    ) -> BoxFuture<'a, Result<Selected>>;
 
-    /// The facts of a document, a bounded amount at a time. Its triples go into `graph`. `contexts` are those of the database.
+    /// The facts of a document, a bounded amount at a time. Its triples go into `graph`. `contexts`
+    /// are those of the database.
     fn load<'a>(
         &'a self,
         url: &'a str,
@@ -61,7 +69,11 @@ pub trait Web: Send + Sync + std::fmt::Debug {
 impl Limits {
     /// The way to a URL, unless that is refused.
     pub(crate) fn web_for(&self, url: &str) -> Result<&dyn Web> {
-        let missing = || QueryError::Unsupported("this node calls no other servers: upgrade all api nodes".into());
+        let missing = || {
+            QueryError::Unsupported(
+                "this node calls no other servers: upgrade all api nodes".into(),
+            )
+        };
         let web = self.resources.web.as_deref().ok_or_else(missing)?;
         web.check(url).map(|()| web)
     }

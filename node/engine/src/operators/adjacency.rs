@@ -1,13 +1,15 @@
-//! Index nested loop join on adjacency lists: the facts of one predicate in compressed sparse rows, as in graph databases.
+//! Index nested loop join on adjacency lists: the facts of one predicate in compressed sparse rows,
+//! as in graph databases.
 //!
-//! For `?a :knows ?b` with ?a bound, the id of ?a leads to the list of its ?b without reading a page. It is chosen in a view, for a constant
-//! predicate outside of `GRAPH ?g`, once there were enough keys. The view caches the lists for all queries, and
-//! bounds their memory itself. Recent triples come beside them, and keys that have lost facts
-//! are read in another way.
+//! For `?a :knows ?b` with ?a bound, the id of ?a leads to the list of its ?b without reading a
+//! page. It is chosen in a view, for a constant predicate outside of `GRAPH ?g`, once there were
+//! enough keys. The view caches the lists for all queries, and bounds their memory itself. Recent
+//! triples come beside them, and keys that have lost facts are read in another way.
 //!
-//! If the lists of all keys are too large, a *predicate scan* makes those of one batch: a semi-join of the predicate's rows with a bitmap of
-//! the keys. A row costs about a hundredth of a key that is found in its page, so that pays for the large batches that a join
-//! [gathers](super::gather). Those lists are held until the batch is joined.
+//! If the lists of all keys are too large, a *predicate scan* makes those of one batch: a semi-join
+//! of the predicate's rows with a bitmap of the keys. A row costs about a hundredth of a key that
+//! is found in its page, so that pays for the large batches that a join [gathers](super::gather).
+//! Those lists are held until the batch is joined.
 
 use crate::Result;
 use crate::context::Cx;
@@ -34,16 +36,21 @@ const CHANGED_KEY_BYTES: usize = 48;
 const SCAN_STEP_ROWS: usize = 8192;
 
 impl Index {
-    /// The lists of a pattern by the variable that a batch binds. None if the view refuses them, or they do not fit into memory.
-    pub fn get(cx: Cx<'_>, triple: &Triple, key @ (_, from): IndexKey) -> Result<Option<Arc<Index>>> {
+    /// The lists of a pattern by the variable that a batch binds. None if the view refuses them, or
+    /// they do not fit into memory.
+    pub fn get(
+        cx: Cx<'_>,
+        triple: &Triple,
+        key @ (_, from): IndexKey,
+    ) -> Result<Option<Arc<Index>>> {
         let keys = cx.experience().count_keys(key, KeyCount::default()).keys;
         let property = property(triple, from);
         let (predicate, graphs) = (property.predicate, property.graphs.clone());
         let name = ListsKey { predicate, graphs, from, is_incoming: triple.is_incoming };
         let asked = lock(&cx.state.kept.indexes).entry(name).or_default().clone();
 
-        // Morsels come in any order. So the view is asked for the same numbers of keys whichever is first, and a morsel with
-        // fewer keys than the view has wanted gets no lists.
+        // Morsels come in any order. So the view is asked for the same numbers of keys whichever is
+        // first, and a morsel with fewer keys than the view has wanted gets no lists.
         let has_morsels = cx.state.has_morsels.load(Relaxed);
         let mut asked = lock(&asked);
         while asked.index.is_none() {
@@ -56,7 +63,10 @@ impl Index {
                 break;
             }
             let control = &cx.options.limits.resources.control;
-            let facts = cx.options.cores.run_as(Work::Serial, || cx.data.indexed(property, next, control))?;
+            let facts = cx
+                .options
+                .cores
+                .run_as(Work::Serial, || cx.data.indexed(property, next, control))?;
             asked.index = facts.map_or(Ok(None), |facts| Index::hold(cx, facts, from, 0))?;
             asked.keys = if asked.index.is_some() && !has_morsels { 0 } else { next };
         }
@@ -68,8 +78,14 @@ impl Index {
         Ok(index)
     }
 
-    /// The lists of only the keys of a batch. None if a scan does not pay for these, or they do not fit into memory.
-    pub async fn scan(cx: Cx<'_>, triple: &Triple, key: IndexKey, batch: &Batch) -> Result<Option<Arc<Index>>> {
+    /// The lists of only the keys of a batch. None if a scan does not pay for these, or they do not
+    /// fit into memory.
+    pub async fn scan(
+        cx: Cx<'_>,
+        triple: &Triple,
+        key: IndexKey,
+        batch: &Batch,
+    ) -> Result<Option<Arc<Index>>> {
         let (_, from) = key;
         let keys = triple.slots[from].column(batch);
         let mut steps = cx.data.scan_lists(property(triple, from), &keys);
@@ -90,13 +106,20 @@ impl Index {
             cx.work(SCAN_STEP_ROWS).await;
         };
         if index.is_none() {
-            cx.experience().count_keys(key, KeyCount { unscanned_rows: batch.len, ..KeyCount::default() });
+            cx.experience()
+                .count_keys(key, KeyCount { unscanned_rows: batch.len, ..KeyCount::default() });
         }
         Ok(index)
     }
 
-    /// Makes the index and holds its memory. Returns none if the query cannot spare the memory for the corrections, and for the lists as far as they are its own.
-    fn hold(cx: Cx<'_>, mut facts: Indexed, from: usize, own_bytes: usize) -> Result<Option<Arc<Index>>> {
+    /// Makes the index and holds its memory. Returns none if the query cannot spare the memory for
+    /// the corrections, and for the lists as far as they are its own.
+    fn hold(
+        cx: Cx<'_>,
+        mut facts: Indexed,
+        from: usize,
+        own_bytes: usize,
+    ) -> Result<Option<Arc<Index>>> {
         let bytes = own_bytes + CHANGED_KEY_BYTES * (facts.changed.len() + facts.added.len());
         if !cx.resources.shortcuts.can_spare(bytes) {
             return Ok(None);
@@ -141,11 +164,15 @@ impl Index {
         batch: &'b Batch,
     ) -> impl Iterator<Item = Batch> + use<'b> {
         let added = &self.facts.added;
-        let keys = if added.is_empty() { Vec::new() } else { triple.slots[self.from].column(batch) };
+        let keys =
+            if added.is_empty() { Vec::new() } else { triple.slots[self.from].column(batch) };
         let with_added = (0u32..).zip(keys).filter(|(_, key)| self.added.contains(*key));
         let mut matches = with_added.flat_map(move |(row, key)| {
             let first = added.partition_point(|[own, _]| *own < key);
-            added[first..].iter().take_while(move |[own, _]| *own == key).map(move |[_, value]| (row, *value))
+            added[first..]
+                .iter()
+                .take_while(move |[own, _]| *own == key)
+                .map(move |[_, value]| (row, *value))
         });
 
         let other = triple.slots[2 - self.from];
@@ -156,7 +183,13 @@ impl Index {
         })
     }
 
-    pub fn join<'a>(self: Arc<Self>, cx: Cx<'a>, triple: &'a Triple, batch: Batch, needed: Bits) -> Rows<'a> {
+    pub fn join<'a>(
+        self: Arc<Self>,
+        cx: Cx<'a>,
+        triple: &'a Triple,
+        batch: Batch,
+        needed: Bits,
+    ) -> Rows<'a> {
         Box::pin(try_fn_stream(move |out| async move {
             let Indexed { adjacency, centres, .. } = &self.facts;
             let other = triple.slots[2 - self.from];
@@ -175,25 +208,35 @@ impl Index {
             let numbers = adjacency.keys.find(&triple.slots[self.from].column(&batch));
             let Some(var) = other.var().filter(|var| batch.get(*var).is_none()) else {
                 let wanted = other.column(&batch);
-                let has_fact = |row: usize| adjacency.lists.get(numbers[row]).binary_search(&wanted[row]).is_ok();
+                let has_fact = |row: usize| {
+                    adjacency.lists.get(numbers[row]).binary_search(&wanted[row]).is_ok()
+                };
                 out.emit(finish(batch.filter(has_fact))).await;
                 return Ok(());
             };
             if adjacency.lists.are_single() {
-                let mut joined =
-                    if numbers.contains(&ABSENT) { batch.filter(|row| numbers[row] != ABSENT) } else { batch };
+                let mut joined = if numbers.contains(&ABSENT) {
+                    batch.filter(|row| numbers[row] != ABSENT)
+                } else {
+                    batch
+                };
                 if needed.contains(var) || centres.is_some() {
-                    joined =
-                        joined.with(var, adjacency.lists.firsts(numbers.into_iter().filter(|list| *list != ABSENT)));
+                    joined = joined.with(
+                        var,
+                        adjacency.lists.firsts(numbers.into_iter().filter(|list| *list != ABSENT)),
+                    );
                 }
                 out.emit(finish(joined)).await;
                 return Ok(());
             }
             // The values are not needed, also not to leave out the centres of other id ranges.
-            if cx.weighs(&needed) && !needed.contains(var) && (other != triple.centre() || centres.is_none()) {
-                for weighted in
-                    batch.times(numbers.iter().map(|list| adjacency.lists.get(*list).len() as u32).collect())
-                {
+            if cx.weighs(&needed)
+                && !needed.contains(var)
+                && (other != triple.centre() || centres.is_none())
+            {
+                for weighted in batch.times(
+                    numbers.iter().map(|list| adjacency.lists.get(*list).len() as u32).collect(),
+                ) {
                     out.emit(finish(weighted)).await;
                 }
                 return Ok(());
@@ -208,7 +251,8 @@ impl Index {
 
 /// What a pattern reads by the keys at a position.
 fn property(triple: &Triple, from: usize) -> Property<'_> {
-    let (graphs, predicate) = triple.property().expect("only such patterns have their keys counted");
+    let (graphs, predicate) =
+        triple.property().expect("only such patterns have their keys counted");
     let object = if let Slot::Constant(object) = triple.slots[2] { Some(object) } else { None };
     Property { predicate, graphs, inverse: from == 2, by_object: triple.is_incoming, object }
 }

@@ -1,8 +1,9 @@
 //! One aggregate of all groups.
 //!
-//! Sums and extremes are [values](crate::rows::values) in a column. What these cannot take, such as a long text or a number of a hundred
-//! digits, goes to an accumulator of `beam-functions` for its group. In the end, the value joins that accumulator, if there is one.
-//! Accumulators take no further rows once they have filled the memory. Those rows are [deferred](super::deferred).
+//! Sums and extremes are [values](crate::rows::values) in a column. What these cannot take, such as
+//! a long text or a number of a hundred digits, goes to an accumulator of `beam-functions` for its
+//! group. In the end, the value joins that accumulator, if there is one. Accumulators take no
+//! further rows once they have filled the memory. Those rows are [deferred](super::deferred).
 
 use super::deferred::by_group;
 use super::distinct::first_rows;
@@ -37,7 +38,8 @@ const ACCUMULATOR_BYTES: usize = 192;
 /// The work of decoding a term for an accumulator, in nanoseconds.
 const ELEMENT_STEPS: usize = 100;
 
-/// The rows for accumulators have a term in this column, the number of their group as [`KEY`], and a [`WEIGHT`].
+/// The rows for accumulators have a term in this column, the number of their group as [`KEY`], and
+/// a [`WEIGHT`].
 const ELEMENT: Var = UNDECIDED + 1;
 
 /// Each column has a cell for each group, if the function needs it.
@@ -79,7 +81,11 @@ impl DistinctValues {
         if let Some(seen) = aggregation.bitmap(cx, keys) {
             return Some(DistinctValues::OfOneGroup { seen, held });
         }
-        Some(DistinctValues::InTable { seen: KeySet::new(&vars.with(KEY)), overflow: Overflow::default(), held })
+        Some(DistinctValues::InTable {
+            seen: KeySet::new(&vars.with(KEY)),
+            overflow: Overflow::default(),
+            held,
+        })
     }
 }
 
@@ -114,7 +120,8 @@ impl<'a> State<'a> {
         }
     }
 
-    /// The memory of its cells for one group. It counts its distinct values and its accumulators by itself.
+    /// The memory of its cells for one group. It counts its distinct values and its accumulators by
+    /// itself.
     pub fn group_bytes(&self) -> usize {
         let of_value = match self.aggregation.function {
             Function::Other(_) => size_of::<Scalar>() + size_of::<usize>() + size_of::<Id>(),
@@ -128,7 +135,9 @@ impl<'a> State<'a> {
         debug_assert_eq!(groups.len(), batch.len);
         let (seen, overflow, held) = match &mut self.distinct {
             None => return self.add_all(cx, batch, groups).await,
-            Some(_) if self.aggregation.is_merged(batch) => return self.add_all(cx, batch, groups).await,
+            Some(_) if self.aggregation.is_merged(batch) => {
+                return self.add_all(cx, batch, groups).await;
+            }
             Some(DistinctValues::OfOneGroup { seen, held }) => {
                 if let [count] = &mut self.counts[..] {
                     *count += seen.count_new(batch) as i128;
@@ -143,10 +152,13 @@ impl<'a> State<'a> {
         let new = if !self.aggregation.is_distinct_concat() {
             let (values, inserted) = overflow.insert(cx, values, seen, bytes)?;
             values.gather(&inserted.firsts)
-        } else if self.deferred.is_none() && (self.accumulators.len() == 1 || !Spilled::is_due(cx, bytes)) {
+        } else if self.deferred.is_none()
+            && (self.accumulators.len() == 1 || !Spilled::is_due(cx, bytes))
+        {
             seen.unseen(&values)
         } else {
-            // The files of an overflow would lose the order of the rows. Deferred rows keep it, and are made distinct later.
+            // The files of an overflow would lose the order of the rows. Deferred rows keep it, and
+            // are made distinct later.
             if self.deferred.is_none() {
                 self.deferred = Some(Spilled::create(cx)?);
             }
@@ -200,7 +212,8 @@ impl<'a> State<'a> {
             Function::Other(Aggregate::Sum | Aggregate::Avg) => self.sum(cx, batch, groups).await?,
             function => match function.extreme().filter(|_| cx.optimizes(Optimization::Kernels)) {
                 Some(better) => {
-                    let Some(rows) = aggregation.contenders(cx, batch, groups, better).await? else {
+                    let Some(rows) = aggregation.contenders(cx, batch, groups, better).await?
+                    else {
                         return self.extreme(cx, batch, groups, better).await;
                     };
                     let groups = Vec::from_iter(rows.iter().map(|row| groups[*row as usize]));
@@ -214,7 +227,11 @@ impl<'a> State<'a> {
         }
         let rest = batch.gather(&rows);
         let groups = Vec::from_iter(rows.iter().map(|row| groups[*row as usize]));
-        let weights = if aggregation.function.extreme().is_some() { vec![1; rest.len] } else { rest.weights() };
+        let weights = if aggregation.function.extreme().is_some() {
+            vec![1; rest.len]
+        } else {
+            rest.weights()
+        };
         self.accumulate(cx, elements(aggregation.ids(cx, &rest).await?, groups, weights)).await
     }
 
@@ -224,8 +241,11 @@ impl<'a> State<'a> {
         }
         let mut weights = batch.weights();
         if let Some(partial) = self.aggregation.partial_of(batch) {
-            for ((group, weight), count) in groups.iter().zip(weights).zip(cx.values_at_hand(partial)?) {
-                self.counts[*group as usize] += i128::from(weight) * count.to_exact().map_or(0, |(count, _)| count);
+            for ((group, weight), count) in
+                groups.iter().zip(weights).zip(cx.values_at_hand(partial)?)
+            {
+                self.counts[*group as usize] +=
+                    i128::from(weight) * count.to_exact().map_or(0, |(count, _)| count);
             }
             return Ok(());
         }
@@ -242,16 +262,20 @@ impl<'a> State<'a> {
     /// Adds the counts of partial rows. Returns false for other rows.
     fn add_counts(&mut self, batch: &Batch, groups: &[u32]) -> bool {
         let Some(counts) = self.aggregation.counts_in(batch) else { return false };
-        groups.iter().zip(counts).for_each(|(group, count)| self.counts[*group as usize] += i128::from(count));
+        groups
+            .iter()
+            .zip(counts)
+            .for_each(|(group, count)| self.counts[*group as usize] += i128::from(count));
         true
     }
 
     fn add_weights(&mut self, groups: &[u32], weights: &[u32]) {
         match &mut self.counts[..] {
             [only] => *only += i128::from(weights.iter().copied().map(u64::from).sum::<u64>()),
-            counts => {
-                groups.iter().zip(weights).for_each(|(group, weight)| counts[*group as usize] += i128::from(*weight))
-            }
+            counts => groups
+                .iter()
+                .zip(weights)
+                .for_each(|(group, weight)| counts[*group as usize] += i128::from(*weight)),
         }
     }
 
@@ -267,16 +291,29 @@ impl<'a> State<'a> {
         let values = self.aggregation.values(cx, batch).await?;
         Ok(batch.rows_where(|row| {
             let sum = &mut self.values[groups[row] as usize];
-            let has_failed = matches!(sum, Scalar::Error) || matches!(values[row], Scalar::Error | Scalar::Term(_));
-            let added = if has_failed { Some(Scalar::Error) } else { values[row].add_to(*sum, weights[row]) };
+            let has_failed = matches!(sum, Scalar::Error)
+                || matches!(values[row], Scalar::Error | Scalar::Term(_));
+            let added = if has_failed {
+                Some(Scalar::Error)
+            } else {
+                values[row].add_to(*sum, weights[row])
+            };
             added.map(|added| *sum = added).is_none()
         }))
     }
 
-    /// Keeps the best value of each group, and passes the terms that it cannot compare to the accumulators.
+    /// Keeps the best value of each group, and passes the terms that it cannot compare to the
+    /// accumulators.
     ///
-    /// The first IRI or text of a group is kept like a value. If it stays the only one, its text is never read.
-    async fn extreme(&mut self, cx: Cx<'_>, batch: &Batch, groups: &[u32], better: Ordering) -> Result<()> {
+    /// The first IRI or text of a group is kept like a value. If it stays the only one, its text is
+    /// never read.
+    async fn extreme(
+        &mut self,
+        cx: Cx<'_>,
+        batch: &Batch,
+        groups: &[u32],
+        better: Ordering,
+    ) -> Result<()> {
         let ids = self.aggregation.ids(cx, batch).await?;
         let values = cx.values(&ids).await?;
         let mut passed_ids = Vec::new();
@@ -341,14 +378,20 @@ impl<'a> State<'a> {
     async fn accumulate_extremes(&mut self, cx: Cx<'_>) -> Result<()> {
         for first in (0..self.ids.len()).step_by(cx.full_rows()) {
             let has_both = |group: &usize| {
-                self.ids[*group] != UNBOUND && (self.accumulators[*group].is_some() || self.deferred.is_some())
+                self.ids[*group] != UNBOUND
+                    && (self.accumulators[*group].is_some() || self.deferred.is_some())
             };
-            let groups = Vec::from_iter((first..self.ids.len().min(first + cx.full_rows())).filter(has_both));
+            let groups = Vec::from_iter(
+                (first..self.ids.len().min(first + cx.full_rows())).filter(has_both),
+            );
             if !groups.is_empty() {
                 let ids = groups.iter().map(|group| self.ids[*group]).collect();
                 let weights = vec![1; groups.len()];
-                self.accumulate(cx, elements(ids, groups.into_iter().map(|group| group as u32).collect(), weights))
-                    .await?;
+                self.accumulate(
+                    cx,
+                    elements(ids, groups.into_iter().map(|group| group as u32).collect(), weights),
+                )
+                .await?;
             }
         }
         Ok(())
@@ -370,7 +413,9 @@ impl<'a> State<'a> {
                         self.finish_accumulator(cx, last).await?;
                         seen = HashSet::default();
                     }
-                    if !self.aggregation.is_distinct_concat() || seen.insert(rows.cell(ELEMENT, row)) {
+                    if !self.aggregation.is_distinct_concat()
+                        || seen.insert(rows.cell(ELEMENT, row))
+                    {
                         self.add_element(cx, &mut meter, &rows, row, &terms).await?;
                     }
                 }
@@ -421,10 +466,15 @@ impl<'a> State<'a> {
     /// The results of some groups.
     pub async fn finish(&mut self, cx: Cx<'_>, groups: Range<usize>) -> Result<Vec<Id>> {
         let mut results = match &self.aggregation.function {
-            Function::Count => return cx.number(self.counts[groups].iter().map(|count| Scalar::integer(*count).id())),
+            Function::Count => {
+                return cx
+                    .number(self.counts[groups].iter().map(|count| Scalar::integer(*count).id()));
+            }
             Function::Sample => return Ok(self.ids[groups].to_vec()),
             Function::Other(Aggregate::Min | Aggregate::Max) => vec![UNBOUND; groups.len()],
-            Function::Other(_) => cx.number(groups.clone().map(|group| self.inline_result(group)))?,
+            Function::Other(_) => {
+                cx.number(groups.clone().map(|group| self.inline_result(group)))?
+            }
         };
         for (group, result) in groups.zip(&mut results) {
             let has_result = *result != UNBOUND || self.ids[group] != UNBOUND;
@@ -441,13 +491,23 @@ impl<'a> State<'a> {
     }
 
     /// Adds its cells to the [partial rows](super::group::partial) of some groups.
-    pub async fn add_partial_results(&mut self, cx: Cx<'_>, rows: Batch, groups: Range<usize>) -> Result<Batch> {
+    pub async fn add_partial_results(
+        &mut self,
+        cx: Cx<'_>,
+        rows: Batch,
+        groups: Range<usize>,
+    ) -> Result<Batch> {
         let aggregation = self.aggregation;
-        if !matches!(aggregation.function, Function::Count | Function::Other(Aggregate::Sum | Aggregate::Avg)) {
+        if !matches!(
+            aggregation.function,
+            Function::Count | Function::Other(Aggregate::Sum | Aggregate::Avg)
+        ) {
             return Ok(aggregation.with_terms(rows, self.finish(cx, groups).await?));
         }
         // A count stays below 2⁶⁴ for the first four billion rows, whatever their weights are.
-        let counts = self.counts[groups.clone()].iter().map(|count| u64::try_from(*count).unwrap_or(u64::MAX));
+        let counts = self.counts[groups.clone()]
+            .iter()
+            .map(|count| u64::try_from(*count).unwrap_or(u64::MAX));
         let rows = aggregation.with_counts(rows, counts);
         if let Function::Count = aggregation.function {
             return Ok(rows);
@@ -465,7 +525,8 @@ impl<'a> State<'a> {
         Ok(aggregation.with_terms(rows, self.ids[groups].to_vec()))
     }
 
-    /// Replaces the accumulator of a group by the id of its result. A group without one gets the result of no rows.
+    /// Replaces the accumulator of a group by the id of its result. A group without one gets the
+    /// result of no rows.
     async fn finish_accumulator(&mut self, cx: Cx<'_>, group: usize) -> Result<()> {
         let accumulator = self.accumulators[group].take();
         self.accumulator_bytes -= bytes_of(accumulator.as_deref());
@@ -479,7 +540,9 @@ impl<'a> State<'a> {
         } else {
             let accumulator = accumulator.unwrap_or_else(|| self.aggregation.accumulator());
             cx.work_steps(2 * accumulator.heap_bytes()).await;
-            self.term_result(cx, *accumulator, group).await?.map_or(Ok(UNBOUND), |term| cx.ids.add(term))?
+            self.term_result(cx, *accumulator, group)
+                .await?
+                .map_or(Ok(UNBOUND), |term| cx.ids.add(term))?
         };
         if self.ids[group] == UNBOUND {
             self.values[group] = Scalar::Error;
@@ -490,21 +553,30 @@ impl<'a> State<'a> {
     /// The count by which the sum of a group is divided.
     fn divisor(&self, group: usize) -> Option<i128> {
         let is_average = matches!(self.aggregation.function, Function::Other(Aggregate::Avg));
-        (is_average && self.yields == Yields::Results && self.counts[group] > 0).then(|| self.counts[group])
+        (is_average && self.yields == Yields::Results && self.counts[group] > 0)
+            .then(|| self.counts[group])
     }
 
     fn inline_result(&self, group: usize) -> Option<TermId> {
         let sum = self.values[group];
-        self.divisor(group).map_or(sum, |count| sum.compute(Operator::Divide, Scalar::integer(count))).id()
+        self.divisor(group)
+            .map_or(sum, |count| sum.compute(Operator::Divide, Scalar::integer(count)))
+            .id()
     }
 
-    async fn term_result(&self, cx: Cx<'_>, mut accumulator: Accumulator, group: usize) -> Result<Option<Term>> {
+    async fn term_result(
+        &self,
+        cx: Cx<'_>,
+        mut accumulator: Accumulator,
+        group: usize,
+    ) -> Result<Option<Term>> {
         let mut meter = cx.meter("its groups");
         if let Some(sum) = self.values[group].to_term() {
             accumulate(&mut accumulator, sum, &meter)?;
         }
-        let finish =
-            |meter: &Meter<'_>| accumulator.finish(meter).or_else(|error| meter.failure(error).map_or(Ok(None), Err));
+        let finish = |meter: &Meter<'_>| {
+            accumulator.finish(meter).or_else(|error| meter.failure(error).map_or(Ok(None), Err))
+        };
         let Some(result) = meter.run(finish).await? else { return Ok(None) };
         let Some(count) = self.divisor(group) else { return Ok(Some(result)) };
         match beam_functions::binary(
@@ -521,7 +593,8 @@ impl<'a> State<'a> {
 
 impl Aggregation {
     fn is_distinct_concat(&self) -> bool {
-        self.distinct.is_some() && matches!(self.function, Function::Other(Aggregate::GroupConcat(_)))
+        self.distinct.is_some()
+            && matches!(self.function, Function::Other(Aggregate::GroupConcat(_)))
     }
 
     /// The bitmap for its distinct values, if it counts those of a variable in a single group.
@@ -529,7 +602,11 @@ impl Aggregation {
         let Code::Variable(var) = self.argument.as_ref()?.code else { return None };
         let is_one_count = keys.is_empty() && matches!(self.function, Function::Count);
         let has_only_var = self.distinct.as_ref()?.iter().eq([var]);
-        if is_one_count && has_only_var && cx.optimizes(Optimization::Kernels) { SeenIds::new(cx, var) } else { None }
+        if is_one_count && has_only_var && cx.optimizes(Optimization::Kernels) {
+            SeenIds::new(cx, var)
+        } else {
+            None
+        }
     }
 
     /// What it aggregates in each row.
@@ -538,7 +615,9 @@ impl Aggregation {
             let ids = cx.number(values.iter().map(|value| value.id()))?;
             let Some(terms) = self.terms_in(batch) else { return Ok(ids) };
             let is_term = |row: usize| matches!(values[row], Scalar::Unknown);
-            return Ok((0..batch.len).map(|row| if is_term(row) { terms[row] } else { ids[row] }).collect());
+            return Ok((0..batch.len)
+                .map(|row| if is_term(row) { terms[row] } else { ids[row] })
+                .collect());
         }
         match self.evaluated_in(batch) {
             Some(ids) => Ok(ids.to_vec()),
@@ -562,7 +641,8 @@ impl Aggregation {
         self.partial_of(batch).or_else(|| self.terms_in(batch))
     }
 
-    /// For MIN and MAX of a formula, the rows that no other one of their group is known to beat. Only their results then get ids.
+    /// For MIN and MAX of a formula, the rows that no other one of their group is known to beat.
+    /// Only their results then get ids.
     async fn contenders(
         &self,
         cx: Cx<'_>,
@@ -570,9 +650,12 @@ impl Aggregation {
         groups: &[u32],
         better: Ordering,
     ) -> Result<Option<Vec<u32>>> {
-        let is_computed =
-            |argument: &&Expression| argument.formula.is_some() && !matches!(argument.code, Code::Variable(_));
-        let (Some(argument), None) = (self.argument.as_ref().filter(is_computed), self.evaluated_in(batch)) else {
+        let is_computed = |argument: &&Expression| {
+            argument.formula.is_some() && !matches!(argument.code, Code::Variable(_))
+        };
+        let (Some(argument), None) =
+            (self.argument.as_ref().filter(is_computed), self.evaluated_in(batch))
+        else {
             return Ok(None);
         };
         let values = argument.known_values(cx, batch).await?;

@@ -1,10 +1,13 @@
 //! Counts the distinct terms of each predicate, one predicate after the other.
 //!
-//! `?s ?p ?o` with `GROUP BY ?p` and `COUNT(DISTINCT ?o)` is how people describe a dataset. A scan by subject would mix all groups,
-//! so a hash table would need every pair of predicate and object. The order by predicate has the facts of one group together, and
-//! equal objects next to one another. Each group is then finished before the next begins, and needs only a [bitmap](super::seen).
+//! `?s ?p ?o` with `GROUP BY ?p` and `COUNT(DISTINCT ?o)` is how people describe a dataset. A scan
+//! by subject would mix all groups, so a hash table would need every pair of predicate and object.
+//! The order by predicate has the facts of one group together, and equal objects next to one
+//! another. Each group is then finished before the next begins, and needs only a
+//! [bitmap](super::seen).
 //!
-//! It is chosen in a view with all facts, if the predicates have a full batch of facts on average. Each predicate is a task.
+//! It is chosen in a view with all facts, if the predicates have a full batch of facts on average.
+//! Each predicate is a task.
 
 use super::parallel;
 use crate::Result;
@@ -27,18 +30,27 @@ pub struct ByPredicate<'a> {
 }
 
 impl<'a> ByPredicate<'a> {
-    /// Returns the count by predicate, or none unless it is chosen for these groups of a node's rows.
+    /// Returns the count by predicate, or none unless it is chosen for these groups of a node's
+    /// rows.
     pub fn of(cx: Cx<'_>, group: &'a Group, input: &'a Node) -> Option<ByPredicate<'a>> {
         let has_distinct = group.aggregates.iter().any(|aggregate| aggregate.distinct.is_some());
-        let has_all_facts = cx.setup.site == Site::View && cx.setup.centre.is_none() && !cx.runs_range();
-        if !(group.only_counts() && has_distinct && has_all_facts && cx.optimizes(Optimization::ByPredicate)) {
+        let has_all_facts =
+            cx.setup.site == Site::View && cx.setup.centre.is_none() && !cx.runs_range();
+        if !(group.only_counts()
+            && has_distinct
+            && has_all_facts
+            && cx.optimizes(Optimization::ByPredicate))
+        {
             return None;
         }
 
         let Node::Join(join) = input else { return None };
         let [step] = &join.steps[..] else { return None };
-        let triple = step.triple().filter(|triple| triple.slots.iter().all(|slot| slot.var().is_some()))?;
-        let var = triple.slots[1].var().filter(|var| group.keys.contains(*var) && !triple.repeats_variable())?;
+        let triple =
+            step.triple().filter(|triple| triple.slots.iter().all(|slot| slot.var().is_some()))?;
+        let var = triple.slots[1]
+            .var()
+            .filter(|var| group.keys.contains(*var) && !triple.repeats_variable())?;
 
         let predicates = cx.data.predicates(&triple.graphs)?;
         let are_large = triple.facts(cx) >= (predicates.len() * cx.full_rows()) as f64;

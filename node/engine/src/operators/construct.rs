@@ -1,8 +1,10 @@
 //! The triples of CONSTRUCT and DESCRIBE.
 //!
-//! CONSTRUCT is a projection with several outputs: `{ ?s :a ?x ; :b ?y }` makes two triples of each row. It holds one batch; a DISTINCT
-//! above it drops repeated triples. DESCRIBE returns concise bounded descriptions: the facts of a resource, and then, breadth first, those
-//! of the blank nodes among their objects. For RDF4J, it also goes the other way. It holds all resources that it has described.
+//! CONSTRUCT is a projection with several outputs: `{ ?s :a ?x ; :b ?y }` makes two triples of each
+//! row. It holds one batch; a DISTINCT above it drops repeated triples. DESCRIBE returns concise
+//! bounded descriptions: the facts of a resource, and then, breadth first, those of the blank nodes
+//! among their objects. For RDF4J, it also goes the other way. It holds all resources that it has
+//! described.
 
 use super::parallel::Stage;
 use crate::Result;
@@ -18,14 +20,16 @@ use async_fn_stream::try_fn_stream;
 use beam_wire::TermId;
 use futures::stream::TryStreamExt;
 
-/// A long template is filled for at least so many rows at a time, because each of its slots makes a column.
+/// A long template is filled for at least so many rows at a time, because each of its slots makes a
+/// column.
 const ROWS_TOGETHER_MIN: usize = 64;
 /// The triples of the first batch. Later batches grow.
 const FIRST_TRIPLES: usize = 256;
 /// A triple takes as long as so many rows of ids, because the kinds of its terms are looked up.
 const TRIPLE_WEIGHT: usize = 4;
 
-/// Fills templates, row by row, on the thread that has found the rows. What RDF does not allow is left out.
+/// Fills templates, row by row, on the thread that has found the rows. What RDF does not allow is
+/// left out.
 #[derive(Clone, Copy)]
 pub struct Filling<'a> {
     pub templates: &'a [Vec<Slot>],
@@ -49,7 +53,9 @@ impl Stage for Filling<'_> {
                 .max(rows_for(cx, fact.len() * templates.len()).min(ROWS_TOGETHER_MIN));
             for rows in batch.chunks(together) {
                 let mut triples = fill(&rows, templates, fact);
-                for (var, is_allowed) in fact.iter().copied().zip([is_subject, TermId::is_iri, is_any, is_subject]) {
+                for (var, is_allowed) in
+                    fact.iter().copied().zip([is_subject, TermId::is_iri, is_any, is_subject])
+                {
                     triples = cx.filter_by_kind(triples, var, is_allowed)?;
                 }
                 cx.work(together.min(batch.len) * templates.len()).await;
@@ -68,7 +74,10 @@ pub fn in_batches<'a>(cx: Cx<'a>, triples: Rows<'a>) -> Rows<'a> {
 fn fill(rows: &Batch, templates: &[Vec<Slot>], fact: &[Var]) -> Batch {
     (0..fact.len()).fold(Batch::of(rows.len * templates.len()), |triples, i| {
         let columns: Vec<_> = templates.iter().map(|template| template[i].column(rows)).collect();
-        triples.with(fact[i], (0..rows.len).flat_map(|row| columns.iter().map(move |column| column[row])).collect())
+        triples.with(
+            fact[i],
+            (0..rows.len).flat_map(|row| columns.iter().map(move |column| column[row])).collect(),
+        )
     })
 }
 
@@ -114,12 +123,21 @@ struct Walk {
 
 impl Walk {
     fn new(cx: Cx<'_>, [from, to]: [Var; 2], is_start: fn(&TermId) -> bool) -> Walk {
-        let (seen, held) = (KeySet::new(&Bits::from_iter([from])), cx.resources.memory.hold("the described resources"));
+        let (seen, held) = (
+            KeySet::new(&Bits::from_iter([from])),
+            cx.resources.memory.hold("the described resources"),
+        );
         Walk { from, to, is_start, seen, held }
     }
 
     /// The terms of one kind in a column that it has not met yet.
-    fn unseen(&mut self, cx: Cx<'_>, batch: &Batch, var: Var, kind: fn(&TermId) -> bool) -> Result<Batch> {
+    fn unseen(
+        &mut self,
+        cx: Cx<'_>,
+        batch: &Batch,
+        var: Var,
+        kind: fn(&TermId) -> bool,
+    ) -> Result<Batch> {
         let nodes = Batch::of(batch.len).with(self.from, batch.column(var).into_owned());
         let nodes = self.seen.unseen(&cx.filter_by_kind(nodes, self.from, kind)?);
         self.held.resize(self.seen.bytes()).map(|()| nodes)

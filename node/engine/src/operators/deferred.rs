@@ -1,7 +1,9 @@
-//! The rows of an aggregate whose accumulators have filled the memory, as MIN, MAX and GROUP_CONCAT of long texts do.
+//! The rows of an aggregate whose accumulators have filled the memory, as MIN, MAX and GROUP_CONCAT
+//! of long texts do.
 //!
-//! The ids of those rows wait in a file. After the last row they are read group by group, so that one more accumulator
-//! is enough. They are sorted for that by a radix sort, which keeps the order within each group.
+//! The ids of those rows wait in a file. After the last row they are read group by group, so that
+//! one more accumulator is enough. They are sorted for that by a radix sort, which keeps the order
+//! within each group.
 
 use crate::Result;
 use crate::context::Cx;
@@ -16,7 +18,8 @@ const PARTS: usize = 16;
 /// A row has three columns, which are held twice, and a position.
 const ROW_BYTES: usize = 28;
 
-/// The rows of a file, ascending by the numbers of their groups. These are in the column [`KEY`], and within `groups`.
+/// The rows of a file, ascending by the numbers of their groups. These are in the column [`KEY`],
+/// and within `groups`.
 pub fn by_group(cx: Cx<'_>, file: Spilled, groups: Range<usize>) -> Rows<'_> {
     if groups.len() == 1 || file.rows() == 0 {
         return file.read();

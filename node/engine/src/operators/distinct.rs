@@ -1,9 +1,11 @@
 //! DISTINCT: a hash table of the rows so far. A row is returned when it first comes.
 //!
-//! When the table is full, the rows that it lacks go to [files](Overflow), each of which is then a new input. If the order
-//! of the input matters, rows take their positions along. What is left of each file ascends by these, and is merged.
+//! When the table is full, the rows that it lacks go to [files](Overflow), each of which is then a
+//! new input. If the order of the input matters, rows take their positions along. What is left of
+//! each file ascends by these, and is merged.
 //!
-//! In a view, a table that has grown large is divided into [partitions](super::parallel::partitions), unless the order matters.
+//! In a view, a table that has grown large is divided into
+//! [partitions](super::parallel::partitions), unless the order matters.
 
 use super::parallel;
 use super::parallel::partitions::{self, PARTITIONS, Round};
@@ -29,8 +31,11 @@ pub fn distinct<'a>(cx: Cx<'a>, input: Rows<'a>, vars: &'a Bits, ordered: bool) 
     let with_positions = move |batch: Result<Batch>| {
         let batch = batch?.keep(vars);
         let first = next;
-        let too_many =
-            || crate::QueryError::Limit("DISTINCT has billions of sorted rows; make it more selective".into());
+        let too_many = || {
+            crate::QueryError::Limit(
+                "DISTINCT has billions of sorted rows; make it more selective".into(),
+            )
+        };
         next = first.checked_add(batch.len as u32).ok_or_else(too_many)?;
         Ok(batch.with(KEY, (first..next).collect()))
     };
@@ -38,7 +43,8 @@ pub fn distinct<'a>(cx: Cx<'a>, input: Rows<'a>, vars: &'a Bits, ordered: bool) 
     rows.map_ok(|batch| batch.keep(vars)).boxed()
 }
 
-/// The `kept` columns of the first row for each value of `vars`. If [`KEY`] is kept, the rows ascend by it.
+/// The `kept` columns of the first row for each value of `vars`. If [`KEY`] is kept, the rows
+/// ascend by it.
 pub fn first_rows<'a>(cx: Cx<'a>, input: Rows<'a>, vars: Bits, kept: Bits) -> Rows<'a> {
     let mut input = in_portions(cx, input, KeySet::ROW_BYTES);
     Box::pin(try_fn_stream(move |out| async move {
@@ -52,9 +58,15 @@ pub fn first_rows<'a>(cx: Cx<'a>, input: Rows<'a>, vars: Bits, kept: Bits) -> Ro
         drop(input);
 
         let overflow = table.into_overflow();
-        let parts = Vec::from_iter(overflow.read().map(|part| first_rows(cx, part, vars.clone(), kept.clone())));
+        let parts = Vec::from_iter(
+            overflow.read().map(|part| first_rows(cx, part, vars.clone(), kept.clone())),
+        );
         let is_ordered = kept.contains(KEY) && !vars.contains(KEY);
-        let mut rest = if is_ordered { merged(cx, parts) } else { futures::stream::iter(parts).flatten().boxed() };
+        let mut rest = if is_ordered {
+            merged(cx, parts)
+        } else {
+            futures::stream::iter(parts).flatten().boxed()
+        };
         while let Some(batch) = rest.try_next().await? {
             out.emit(batch).await;
         }
@@ -79,7 +91,8 @@ impl DistinctRows {
     async fn add(&mut self, cx: Cx<'_>, batch: Batch) -> Result<Batch> {
         cx.work(batch.len).await;
         let bytes = self.seen.bytes();
-        let (batch, Inserted { firsts: new, .. }) = self.overflow.insert(cx, batch, &mut self.seen, bytes)?;
+        let (batch, Inserted { firsts: new, .. }) =
+            self.overflow.insert(cx, batch, &mut self.seen, bytes)?;
         self.held.resize(self.seen.bytes())?;
         Ok(if new.len() == batch.len { batch } else { batch.gather(&new) })
     }
@@ -95,9 +108,11 @@ impl DistinctRows {
     }
 }
 
-/// The distinct values of some variables, in any order. It begins with one table, so that the first rows come at once.
+/// The distinct values of some variables, in any order. It begins with one table, so that the first
+/// rows come at once.
 fn in_partitions<'a>(cx: Cx<'a>, input: Rows<'a>, vars: &'a Bits) -> Rows<'a> {
-    let mut input = in_portions(cx, input.map_ok(|batch| batch.keep(vars)).boxed(), KeySet::ROW_BYTES);
+    let mut input =
+        in_portions(cx, input.map_ok(|batch| batch.keep(vars)).boxed(), KeySet::ROW_BYTES);
     Box::pin(try_fn_stream(move |out| async move {
         let mut first = DistinctRows::new(cx, vars);
         let mut returned = Round::empty(cx);
@@ -177,7 +192,8 @@ async fn add_round(
     parallel::all(cx, jobs).await
 }
 
-/// Merges streams that ascend by [`KEY`]. Each first runs to its end, so that only one holds its table at a time.
+/// Merges streams that ascend by [`KEY`]. Each first runs to its end, so that only one holds its
+/// table at a time.
 fn merged<'a>(cx: Cx<'a>, parts: Vec<Rows<'a>>) -> Rows<'a> {
     Box::pin(try_fn_stream(move |out| async move {
         // Each run with the position of the last row that was read of it.
@@ -191,7 +207,8 @@ fn merged<'a>(cx: Cx<'a>, parts: Vec<Rows<'a>>) -> Rows<'a> {
         }
 
         let mut heads = Batch::default();
-        while let Some((run, last)) = runs.iter_mut().filter(|(_, last)| *last != UNBOUND).min_by_key(|(_, last)| *last)
+        while let Some((run, last)) =
+            runs.iter_mut().filter(|(_, last)| *last != UNBOUND).min_by_key(|(_, last)| *last)
         {
             let batch = run.try_next().await?.unwrap_or_default();
             *last = batch.column(KEY).last().copied().unwrap_or(UNBOUND);

@@ -1,11 +1,14 @@
 //! Hash join on the values of two expressions.
 //!
-//! In `?a :code ?x . ?b :ref ?y FILTER(LCASE(?x) = LCASE(?y))`, the second pattern would pair each row with each of its facts. Instead,
-//! the steps that the filter's other side depends on run once by themselves, into a [table](super::hash_join) by the hash of that side.
-//! The filter still runs on the pairs with equal hashes. If the table does not fit, those steps run for each batch, and probe that.
+//! In `?a :code ?x . ?b :ref ?y FILTER(LCASE(?x) = LCASE(?y))`, the second pattern would pair each
+//! row with each of its facts. Instead, the steps that the filter's other side depends on run once
+//! by themselves, into a [table](super::hash_join) by the hash of that side. The filter still runs
+//! on the pairs with equal hashes. If the table does not fit, those steps run for each batch, and
+//! probe that.
 //!
-//! `=` is not transitive: a float is equal to all decimals that round to it. So a number has a *coarse* hash, as a float, and a *fine*
-//! one, as a double. A float leaves the fine one unbound, and so matches any.
+//! `=` is not transitive: a float is equal to all decimals that round to it. So a number has a
+//! *coarse* hash, as a float, and a *fine* one, as a double. A float leaves the fine one unbound,
+//! and so matches any.
 
 use super::join::Routing;
 use super::join_with;
@@ -43,21 +46,38 @@ pub struct EquiJoin<'a> {
 }
 
 impl<'a> EquiJoin<'a> {
-    /// Returns the equi-join at a place in a join, or none unless the chosen step leads to the unbound side of an equality, and would multiply the rows on its way.
+    /// Returns the equi-join at a place in a join, or none unless the chosen step leads to the
+    /// unbound side of an equality, and would multiply the rows on its way.
     pub fn at(cx: Cx<'_>, place: JoinCursor<'_, 'a>) -> Option<EquiJoin<'a>> {
         let JoinCursor { join, chosen, pending, bound, rows, .. } = place;
         let equalities = pending.iter().filter_map(|i| {
-            if let Action::Filter(filter) = &join.steps[i].action { filter.equality.as_deref() } else { None }
+            if let Action::Filter(filter) = &join.steps[i].action {
+                filter.equality.as_deref()
+            } else {
+                None
+            }
         });
-        equalities.flat_map(|equality| [(equality, 0), (equality, 1)]).find_map(|(equality, side)| {
-            let (probe, build) = (&equality.sides[side], &equality.sides[1 - side]);
-            let step = &join.steps[chosen];
-            let multiplies =
-                || step.cost(cx, bound, rows).rows > PAIRS_PER_ROW_MIN * step.cost(cx, &Bits::default(), 1.0).rows;
-            let is_due = probe.uses.vars.is_subset(bound) && !build.uses.vars.meets(bound) && multiplies();
-            let steps = is_due.then(|| steps_of(cx, place, &build.uses.vars))??;
-            steps.contains(chosen).then_some(EquiJoin { join, steps, probe, build, keys: equality.keys })
-        })
+        equalities.flat_map(|equality| [(equality, 0), (equality, 1)]).find_map(
+            |(equality, side)| {
+                let (probe, build) = (&equality.sides[side], &equality.sides[1 - side]);
+                let step = &join.steps[chosen];
+                let multiplies = || {
+                    step.cost(cx, bound, rows).rows
+                        > PAIRS_PER_ROW_MIN * step.cost(cx, &Bits::default(), 1.0).rows
+                };
+                let is_due = probe.uses.vars.is_subset(bound)
+                    && !build.uses.vars.meets(bound)
+                    && multiplies();
+                let steps = is_due.then(|| steps_of(cx, place, &build.uses.vars))??;
+                steps.contains(chosen).then_some(EquiJoin {
+                    join,
+                    steps,
+                    probe,
+                    build,
+                    keys: equality.keys,
+                })
+            },
+        )
     }
 
     /// Returns the number of the equi-join in an analysis.
@@ -77,7 +97,11 @@ impl<'a> EquiJoin<'a> {
                         .and_then(move |rows| with_hashes(cx, build, keys, rows))
                         .boxed()
                 };
-                let key = TableKey { origin: Origin::Equality(build.number, steps.clone()), on, vars: vars.clone() };
+                let key = TableKey {
+                    origin: Origin::Equality(build.number, steps.clone()),
+                    on,
+                    vars: vars.clone(),
+                };
                 let table = match cx.table_state(&key) {
                     TableState::Unavailable => None,
                     _ => HashTable::get(cx, &key, true, || Ok(side())).await?,
@@ -95,36 +119,59 @@ impl<'a> EquiJoin<'a> {
     }
 }
 
-/// The pending steps that are connected with some unbound variables, with their filters. None if they cannot run without the batch.
-fn steps_of(cx: Cx<'_>, JoinCursor { join, pending, bound, .. }: JoinCursor<'_, '_>, vars: &Bits) -> Option<Bits> {
+/// The pending steps that are connected with some unbound variables, with their filters. None if
+/// they cannot run without the batch.
+fn steps_of(
+    cx: Cx<'_>,
+    JoinCursor { join, pending, bound, .. }: JoinCursor<'_, '_>,
+    vars: &Bits,
+) -> Option<Bits> {
     let mut vars = vars.clone();
     let mut steps = Bits::default();
     let belongs = |step: &JoinStep, vars: &Bits| {
-        // A step that only drops rows may as well run for the pairs. Any other one may bind what it mentions.
-        let only_drops =
-            step.is_hint || matches!(step.action, Action::Filter(_) | Action::Correlated { mode: Mode::Exists(_), .. });
-        let is_ready = || !step.mentions.meets(bound) && (&step.needs | &step.binds).is_subset(vars);
-        step.mentions.meets(vars) && !matches!(step.action, Action::Copy { .. }) && (!only_drops || is_ready())
+        // A step that only drops rows may as well run for the pairs. Any other one may bind what it
+        // mentions.
+        let only_drops = step.is_hint
+            || matches!(
+                step.action,
+                Action::Filter(_) | Action::Correlated { mode: Mode::Exists(_), .. }
+            );
+        let is_ready =
+            || !step.mentions.meets(bound) && (&step.needs | &step.binds).is_subset(vars);
+        step.mentions.meets(vars)
+            && !matches!(step.action, Action::Copy { .. })
+            && (!only_drops || is_ready())
     };
-    while let Some(i) = pending.iter().find(|i| !steps.contains(*i) && belongs(&join.steps[*i], &vars)) {
+    while let Some(i) =
+        pending.iter().find(|i| !steps.contains(*i) && belongs(&join.steps[*i], &vars))
+    {
         steps.insert(i);
         vars |= &(&join.steps[i].mentions - bound);
     }
     let stands_alone = |step: &JoinStep| {
-        // The bound variables of a pattern become further keys. A transaction would then conflict with more writes.
+        // The bound variables of a pattern become further keys. A transaction would then conflict
+        // with more writes.
         let is_joined = step.triple().is_some() && !cx.has_read_set();
-        (is_joined || !step.mentions.meets(bound)) && (&step.after & pending).is_subset(&steps) && !step.is_volatile()
+        (is_joined || !step.mentions.meets(bound))
+            && (&step.after & pending).is_subset(&steps)
+            && !step.is_volatile()
     };
     let is_possible = steps.iter().all(|i| stands_alone(&join.steps[i]));
     is_possible.then_some(steps)
 }
 
 /// Adds the two hashes of an expression, and drops the rows in which it fails.
-async fn with_hashes(cx: Cx<'_>, expression: &Expression, keys: [Var; 2], batch: Batch) -> Result<Batch> {
+async fn with_hashes(
+    cx: Cx<'_>,
+    expression: &Expression,
+    keys: [Var; 2],
+    batch: Batch,
+) -> Result<Batch> {
     let ids = expression.ids(cx, &batch).await?;
     let mut hashes = Vec::from_iter(cx.values(&ids).await?.into_iter().map(of_scalar));
     let unknown = batch.rows_where(|row| hashes[row].is_none() && ids[row] != UNBOUND);
-    let wanted = Batch::of(unknown.len()).with(KEY, unknown.iter().map(|row| ids[*row as usize]).collect());
+    let wanted =
+        Batch::of(unknown.len()).with(KEY, unknown.iter().map(|row| ids[*row as usize]).collect());
     let mut slices = Slices::new(&wanted, Bits::from_iter([KEY]));
     while let Some((positions, terms)) = slices.next(cx).await? {
         for row in positions.map(|position| unknown[position] as usize) {
@@ -144,7 +191,11 @@ fn of_scalar(value: Scalar) -> Option<[Id; 2]> {
         Scalar::Value(InlineValue::Time(_, time)) => {
             [hash(i128::from(time.seconds - Timestamp::of_year(1).seconds)), 0]
         }
-        _ => of_number(value.to_float()?, value.to_double()?, matches!(value, Scalar::Value(InlineValue::Float(_)))),
+        _ => of_number(
+            value.to_float()?,
+            value.to_double()?,
+            matches!(value, Scalar::Value(InlineValue::Float(_))),
+        ),
     })
 }
 
@@ -163,7 +214,8 @@ fn of_term(term: &Term) -> [Id; 2] {
 }
 
 fn of_number(float: f32, double: f64, is_float: bool) -> [Id; 2] {
-    // Adding zero turns -0 into 0. A decimal that rounds to another float than its double does must match both.
+    // Adding zero turns -0 into 0. A decimal that rounds to another float than its double does must
+    // match both.
     let coarse = if float == double as f32 {
         hash((float + 0.0).to_bits())
     } else if float.is_nan() {

@@ -1,8 +1,11 @@
-//! Hash join. All rows of a pattern, a star or a sub-select are read once into a table, which each later batch probes.
+//! Hash join. All rows of a pattern, a star or a sub-select are read once into a table, which each
+//! later batch probes.
 //!
-//! In `?s :city ?c . ?c :label ?l` with a million people in a hundred cities, the hundred labels are read once, and not for each batch.
-//! It is chosen when reading by keys has [cost as much](TableState::pays) as the table would. The table stays in memory until the query
-//! ends. It never spills: if it grows beyond what the query can spare, it is dropped, and keys are read instead.
+//! In `?s :city ?c . ?c :label ?l` with a million people in a hundred cities, the hundred labels
+//! are read once, and not for each batch. It is chosen when reading by keys has [cost as
+//! much](TableState::pays) as the table would. The table stays in memory until the query ends. It
+//! never spills: if it grows beyond what the query can spare, it is dropped, and keys are read
+//! instead.
 
 use crate::Result;
 use crate::context::Cx;
@@ -17,7 +20,8 @@ use futures::TryStreamExt;
 use std::sync::Arc;
 
 impl HashTable {
-    /// The table with a key. If there is none yet, it is built from `rows`. None if it `is_optional` and too large.
+    /// The table with a key. If there is none yet, it is built from `rows`. None if it
+    /// `is_optional` and too large.
     pub async fn get<'a>(
         cx: Cx<'a>,
         key: &TableKey,
@@ -26,7 +30,8 @@ impl HashTable {
     ) -> Result<Option<Arc<HashTable>>> {
         let place = lock(&cx.state.kept.tables).entry(key.clone()).or_default().clone();
         let known = lock(&place).clone();
-        let building = cx.for_all_tasks(async { Ok(build(cx, key, rows()?, is_optional).await?.map(Arc::new)) });
+        let building = cx
+            .for_all_tasks(async { Ok(build(cx, key, rows()?, is_optional).await?.map(Arc::new)) });
         let table = match known {
             Some(table) => table,
             // The other threads wait, instead of building the same table.
@@ -39,7 +44,10 @@ impl HashTable {
                 lock(&place).get_or_insert(built).clone()
             }
         };
-        cx.experience().set_table_state(key, if table.is_some() { TableState::Built } else { TableState::Unavailable });
+        cx.experience().set_table_state(
+            key,
+            if table.is_some() { TableState::Built } else { TableState::Unavailable },
+        );
         Ok(table)
     }
 
@@ -55,7 +63,12 @@ impl HashTable {
     }
 }
 
-async fn build(cx: Cx<'_>, key: &TableKey, mut rows: Rows<'_>, is_optional: bool) -> Result<Option<HashTable>> {
+async fn build(
+    cx: Cx<'_>,
+    key: &TableKey,
+    mut rows: Rows<'_>,
+    is_optional: bool,
+) -> Result<Option<HashTable>> {
     let mut all = Batch::default();
     let memory = if is_optional { &cx.resources.shortcuts } else { &cx.resources.memory };
     let mut held = memory.hold("the rows of a sub-select");

@@ -1,9 +1,12 @@
-//! A pipelined join of any number of steps, which routes each batch by itself, as an eddy does (Avnur and Hellerstein, SIGMOD 2000).
+//! A pipelined join of any number of steps, which routes each batch by itself, as an eddy does
+//! (Avnur and Hellerstein, SIGMOD 2000).
 //!
-//! Every group of patterns is one such join. For a batch, it [chooses](Join::choose) one of the pending steps and runs it. Each batch that
-//! the step returns goes on with the remaining steps before the next is pulled. In `?s :job :pilot . ?s :name ?n . ?s :age ?a`, a batch
-//! of pilots gets its names, then its ages, and is returned before more pilots are read. A later batch may take another order, when the
-//! first ones have shown how many rows each step returns. The join holds a stack with one frame, and so a few batches, for each step.
+//! Every group of patterns is one such join. For a batch, it [chooses](Join::choose) one of the
+//! pending steps and runs it. Each batch that the step returns goes on with the remaining steps
+//! before the next is pulled. In `?s :job :pilot . ?s :name ?n . ?s :age ?a`, a batch of pilots
+//! gets its names, then its ages, and is returned before more pilots are read. A later batch may
+//! take another order, when the first ones have shown how many rows each step returns. The join
+//! holds a stack with one frame, and so a few batches, for each step.
 
 use super::fragment::Star;
 use super::gather::{gather, is_gathered, note_terms};
@@ -28,7 +31,8 @@ use std::future::ready;
 
 /// A row of very many columns counts as one more row of work for so many bytes.
 const WIDE_ROW_BYTES: usize = 256;
-/// A scan is divided if this fraction of its expected rows would be. Otherwise its batches may still be.
+/// A scan is divided if this fraction of its expected rows would be. Otherwise its batches may
+/// still be.
 const SCAN_DIVISOR: usize = 2;
 
 /// A step at work on one batch.
@@ -43,11 +47,14 @@ struct Frame<'a> {
     returned: usize,
     /// The frame returns at most one row, and no other frame will run its step.
     is_sole: bool,
-    /// The long scan; none unless the frame's ids are released on the way. With a scan, `rows` is the current stretch.
+    /// The long scan; none unless the frame's ids are released on the way. With a scan, `rows` is
+    /// the current stretch.
     scan: Option<LongScan<'a>>,
-    /// The supply of rows; none unless the frame's rows are [divided](super::parallel::division). With a supply, `rows` is empty.
+    /// The supply of rows; none unless the frame's rows are [divided](super::parallel::division).
+    /// With a supply, `rows` is empty.
     supply: Option<Supply<'a>>,
-    /// The input of a step that may be given up; none unless there is a better way for a step that multiplies rows.
+    /// The input of a step that may be given up; none unless there is a better way for a step that
+    /// multiplies rows.
     watched: Option<Watched>,
     /// The memory of its input.
     _held: Option<HeldBatch<'a>>,
@@ -57,7 +64,18 @@ impl<'a> Frame<'a> {
     /// Rows that are no step's.
     fn of(rows: Rows<'a>, pending: Bits) -> Frame<'a> {
         let (parts, input, scan, supply, watched, _held) = Default::default();
-        Frame { rows, parts, pending, input, returned: 0, is_sole: false, scan, supply, watched, _held }
+        Frame {
+            rows,
+            parts,
+            pending,
+            input,
+            returned: 0,
+            is_sole: false,
+            scan,
+            supply,
+            watched,
+            _held,
+        }
     }
 
     fn of_supply(supply: Supply<'a>, pending: Bits) -> Frame<'a> {
@@ -93,7 +111,8 @@ struct Input {
 #[derive(Clone, Copy, PartialEq)]
 pub enum Routing {
     Whole,
-    /// Many rows are returned as [morsels](super::parallel), before their further steps and a stage of this weight.
+    /// Many rows are returned as [morsels](super::parallel), before their further steps and a stage
+    /// of this weight.
     Dividing {
         stage_weight: usize,
     },
@@ -108,17 +127,25 @@ pub enum Routed {
     /// Rows that need no further step.
     Rows(Batch),
     Morsel(Morsel),
-    /// All rows so far must be consumed before the join goes on, because it measures or releases their ids.
+    /// All rows so far must be consumed before the join goes on, because it measures or releases
+    /// their ids.
     Barrier,
 }
 
 fn finished(routed: BoxStream<'_, Result<Routed>>) -> Rows<'_> {
-    routed.try_filter_map(|routed| ready(Ok(if let Routed::Rows(batch) = routed { Some(batch) } else { None }))).boxed()
+    routed
+        .try_filter_map(|routed| {
+            ready(Ok(if let Routed::Rows(batch) = routed { Some(batch) } else { None }))
+        })
+        .boxed()
 }
 
 impl Join {
     pub fn run<'a>(&'a self, cx: Cx<'a>, bindings: Batch, needed: &Bits) -> Rows<'a> {
-        cx.measure(self.number, finished(self.route(cx, bindings, self.all(), needed, Routing::Whole)))
+        cx.measure(
+            self.number,
+            finished(self.route(cx, bindings, self.all(), needed, Routing::Whole)),
+        )
     }
 
     /// Runs some steps. The bindings must have what the others have bound.
@@ -149,7 +176,8 @@ impl Join {
             if is_gathered(cx, len) && self.has_step_for_gathered(&steps) {
                 rows = gather(cx, rows, len);
             }
-            // Only the run of the whole join divides. Morsels and sides begin with the rows that they are given.
+            // Only the run of the whole join divides. Morsels and sides begin with the rows that
+            // they are given.
             let first = match (routing, cx.confinement(self.number)) {
                 (Routing::Dividing { .. }, Some(confinement)) => {
                     Box::pin(self.begin_range(cx, confinement, &needed)).await?
@@ -169,10 +197,13 @@ impl Join {
             while let (depth, Some(frame)) = (stack.len(), stack.last_mut()) {
                 if let Some(batch) = frame.parts.pop() {
                     let bound = batch.vars();
-                    let pending = self.without_idle(self.unspent(&frame.pending, &bound), &bound, &needed);
+                    let pending =
+                        self.without_idle(self.unspent(&frame.pending, &bound), &bound, &needed);
                     if pending.is_empty() {
                         out.emit(Routed::Rows(batch.keep(&needed))).await;
-                    } else if frame.supply.is_none() && division.divides(cx, batch.len, &bound, &pending) {
+                    } else if frame.supply.is_none()
+                        && division.divides(cx, batch.len, &bound, &pending)
+                    {
                         stack.push(Frame::of_supply(Supply::of_batch(batch), pending));
                     } else {
                         let batch = self.without_losers(cx, batch, &pending, consumer).await?;
@@ -184,7 +215,8 @@ impl Join {
                         }
                         if batch.len > 0 {
                             let run = Run { needed: &needed, consumer, division: &division };
-                            stack.push(self.advance(cx, batch, &pending, run, seen.as_mut()).await?);
+                            stack
+                                .push(self.advance(cx, batch, &pending, run, seen.as_mut()).await?);
                         }
                     }
                     continue;
@@ -221,13 +253,21 @@ impl Join {
                     note_terms(cx, frame.returned - scan.released, scan.stretches.bytes_max());
                 }
                 let Some((mut batch, listed)) = cx.next_listed(&mut frame.rows).await? else {
-                    if let Some(scan) = frame.scan.as_mut().filter(|scan| !scan.stretches.are_exhausted()) {
+                    if let Some(scan) =
+                        frame.scan.as_mut().filter(|scan| !scan.stretches.are_exhausted())
+                    {
                         frame.rows = stream::empty().boxed();
                         out.emit(Routed::Barrier).await;
                         seen.iter_mut().try_for_each(Seen::forget)?;
                         scan.stretches.release()?;
                         scan.released = frame.returned;
-                        frame.rows = self.in_batches(cx, scan.stretches.stretch(), scan.number, 1, &frame.pending);
+                        frame.rows = self.in_batches(
+                            cx,
+                            scan.stretches.stretch(),
+                            scan.number,
+                            1,
+                            &frame.pending,
+                        );
                         continue;
                     }
                     if let Some(input) = &frame.input {
@@ -237,7 +277,8 @@ impl Join {
                     continue;
                 };
                 if let Some(seen) = &mut seen
-                    && let Some(watched) = frame.watched.take_if(|watched| watched.is_exceeded_by(listed))
+                    && let Some(watched) =
+                        frame.watched.take_if(|watched| watched.is_exceeded_by(listed))
                     && let run = (Run { needed: &needed, consumer, division: &division })
                     && let Some(better) = Box::pin(self.remedy(cx, watched, run, seen)).await?
                 {
@@ -256,12 +297,20 @@ impl Join {
     }
 
     /// Begins with the scan of a range, whichever step would be chosen here.
-    async fn begin_range<'a>(&'a self, cx: Cx<'a>, confinement: &Confinement, needed: &Bits) -> Result<Frame<'a>> {
+    async fn begin_range<'a>(
+        &'a self,
+        cx: Cx<'a>,
+        confinement: &Confinement,
+        needed: &Bits,
+    ) -> Result<Frame<'a>> {
         let Confinement { step, var, terms, .. } = *confinement;
         let triple = self.steps[step].triple().expect("a plan is cut at a pattern");
         let pending = self.unspent(&self.all().without(step), &self.steps[step].binds);
         let vars = &(needed | &self.mentioned_by(&pending)).with(var) & &triple.vars().with(WEIGHT);
-        let extents = triple.extents_within(cx, Some((var, terms))).await?.ok_or_else(QueryError::range_declined)?;
+        let extents = triple
+            .extents_within(cx, Some((var, terms)))
+            .await?
+            .ok_or_else(QueryError::range_declined)?;
         let releaser = self.releases.then(|| Releaser::start(cx));
         Ok(Frame::of_supply(Supply::of_scan(step, vars, extents, releaser), pending))
     }
@@ -313,22 +362,35 @@ impl Join {
         cx.note_of(number, "first matches");
 
         let rows = semi_join(cx, self, batch, steps, needed | &self.mentioned_by(&pending));
-        let rows = rows.map_ok(move |batch| batch.into_rows_of(cx.setup.batch_rows)).try_flatten().boxed();
+        let rows =
+            rows.map_ok(move |batch| batch.into_rows_of(cx.setup.batch_rows)).try_flatten().boxed();
         let rows = coalesce(cx, rows, if cx.setup.has_limit { 1 } else { len });
         Ok(Frame { _held: Some(held), ..Frame::of(rows, pending) })
     }
 
     fn computes_texts(&self) -> bool {
-        self.steps.iter().any(|step| matches!(&step.action, Action::Bind(_, expression) if expression.is_slow()))
+        self.steps
+            .iter()
+            .any(|step| matches!(&step.action, Action::Bind(_, expression) if expression.is_slow()))
     }
 
-    /// Drops the rows that cannot be among the first ones of ORDER BY with LIMIT, whatever the pending steps add to them.
-    async fn without_losers(&self, cx: Cx<'_>, batch: Batch, pending: &Bits, consumer: &Consumer) -> Result<Batch> {
+    /// Drops the rows that cannot be among the first ones of ORDER BY with LIMIT, whatever the
+    /// pending steps add to them.
+    async fn without_losers(
+        &self,
+        cx: Cx<'_>,
+        batch: Batch,
+        pending: &Bits,
+        consumer: &Consumer,
+    ) -> Result<Batch> {
         if let Consumer::Top(sort) = consumer
             && batch.len > 2 * sort.limit
             && !cx.setup.site.lacks_terms()
             && cx.optimizes(Optimization::EarlyTopK)
-            && sort.vars().next().is_some_and(|first| batch.get(first).is_some_and(|ids| !ids.contains(&UNBOUND)))
+            && sort
+                .vars()
+                .next()
+                .is_some_and(|first| batch.get(first).is_some_and(|ids| !ids.contains(&UNBOUND)))
             && self.keeps_rows(pending, &batch.vars())
         {
             return Box::pin(sort.first_rows(cx, batch)).await;
@@ -353,11 +415,23 @@ impl Join {
         cx.work(cx.task.effort.renew()).await;
 
         let step = &self.steps[chosen];
-        let place = JoinCursor { join: self, chosen, pending, bound: &bound, rows: len as f64, needed, consumer };
+        let place = JoinCursor {
+            join: self,
+            chosen,
+            pending,
+            bound: &bound,
+            rows: len as f64,
+            needed,
+            consumer,
+        };
         let equi_join = EquiJoin::at(cx, place);
-        let is_prefetched = equi_join.is_none() && self.prefetch(cx, chosen, pending, &batch).await?;
+        let is_prefetched =
+            equi_join.is_none() && self.prefetch(cx, chosen, pending, &batch).await?;
         let star = if is_prefetched || equi_join.is_some() { None } else { Star::at(cx, place)? };
-        let taken = star.as_ref().map(|star| &star.steps).or(equi_join.as_ref().map(|equi_join| &equi_join.steps));
+        let taken = star
+            .as_ref()
+            .map(|star| &star.steps)
+            .or(equi_join.as_ref().map(|equi_join| &equi_join.steps));
         let first = taken.cloned().unwrap_or_else(|| Bits::from_iter([chosen]));
         // A hash join on an equality lists only pairs that are likely to pass.
         let remedy = seen.as_deref().and_then(|seen| match Remedy::at(place, &first, &batch)? {
@@ -365,16 +439,24 @@ impl Join {
             Remedy::SemiJoin { .. } if equi_join.is_some() => None,
             remedy => Some(remedy),
         });
-        let is_large = || step.cost(cx, &bound, len as f64).rows > (TESTED_FANOUT * len) as f64 + cx.few_rows();
+        let is_large = || {
+            step.cost(cx, &bound, len as f64).rows > (TESTED_FANOUT * len) as f64 + cx.few_rows()
+        };
         let watched = match (remedy, seen) {
-            (Some(Remedy::SemiJoin { first, others }), Some(seen)) if !is_prefetched && is_large() => {
+            (Some(Remedy::SemiJoin { first, others }), Some(seen))
+                if !is_prefetched && is_large() =>
+            {
                 return self.test(cx, batch, [first, others], pending, needed, seen);
             }
-            (remedy, _) => remedy.map(|remedy| Watched::new(cx, batch.clone(), pending.clone(), remedy)),
+            (remedy, _) => {
+                remedy.map(|remedy| Watched::new(cx, batch.clone(), pending.clone(), remedy))
+            }
         };
 
-        let pending =
-            taken.map_or_else(|| self.unspent(&pending.without(chosen), &step.binds), |steps| pending - steps);
+        let pending = taken.map_or_else(
+            || self.unspent(&pending.without(chosen), &step.binds),
+            |steps| pending - steps,
+        );
         let needed = needed | &self.mentioned_by(&pending);
         let number = equi_join.as_ref().map_or(step.number, EquiJoin::number);
         if let Some(star) = &star {
@@ -386,44 +468,74 @@ impl Join {
         let is_sole = batch.is_sole && equi_join.is_none() && step.is_expression();
         // No other row is under way then, and this one has no ids.
         let may_release = self.releases && batch.is_start() && !is_prefetched && watched.is_none();
-        let is_plain_scan = batch.is_unit() && equi_join.is_none() && star.is_none() && watched.is_none();
+        let is_plain_scan =
+            batch.is_unit() && equi_join.is_none() && star.is_none() && watched.is_none();
         let is_divided = |triple: &&Triple| {
             let rows = || triple.facts(cx) as usize / SCAN_DIVISOR;
-            is_plain_scan && division.is_on(cx) && division.divides(cx, rows(), &step.binds, &pending)
+            is_plain_scan
+                && division.is_on(cx)
+                && division.divides(cx, rows(), &step.binds, &pending)
         };
         // A large first scan is not read here. Morsels take it in parts.
         if let Some(triple) = step.triple().filter(is_divided)
             && let Some((vars, extents)) = Box::pin(triple.extents(cx, &needed)).await?
         {
-            let supply = Supply::of_scan(chosen, vars, extents, may_release.then(|| Releaser::start(cx)));
-            return Ok(Frame::of_supply(if batch.is_start() { supply.at_start() } else { supply }, pending));
+            let supply =
+                Supply::of_scan(chosen, vars, extents, may_release.then(|| Releaser::start(cx)));
+            return Ok(Frame::of_supply(
+                if batch.is_start() { supply.at_start() } else { supply },
+                pending,
+            ));
         }
 
         let mut scan = None;
         let mut first_stretch = |whole| {
-            let long = scan.insert(LongScan { stretches: Stretches::of(cx, whole), number, released: 0 });
+            let long =
+                scan.insert(LongScan { stretches: Stretches::of(cx, whole), number, released: 0 });
             long.stretches.stretch()
         };
-        let triple =
-            if let Action::Provider(provider) = &step.action { provider.scanned(cx, &bound) } else { step.triple() };
+        let triple = if let Action::Provider(provider) = &step.action {
+            provider.scanned(cx, &bound)
+        } else {
+            step.triple()
+        };
         let (rows, input) = match (equi_join, star, triple) {
             (Some(equi_join), ..) => (equi_join.run(cx, batch, needed), None),
-            (None, Some(star), _) if may_release => (first_stretch(star.scan_all(cx, needed)), None),
+            (None, Some(star), _) if may_release => {
+                (first_stretch(star.scan_all(cx, needed)), None)
+            }
             (None, Some(star), _) => (star.join(cx, batch, needed), None),
-            (None, None, Some(triple)) if may_release => (first_stretch(triple.scan_all(cx, needed)), None),
-            (None, None, _) => (step.run_gathered(cx, batch, needed), Some(Input { step: chosen, bound, rows: len })),
+            (None, None, Some(triple)) if may_release => {
+                (first_stretch(triple.scan_all(cx, needed)), None)
+            }
+            (None, None, _) => (
+                step.run_gathered(cx, batch, needed),
+                Some(Input { step: chosen, bound, rows: len }),
+            ),
         };
 
         let rows = match consumer {
-            Consumer::First => cx.measure(number, narrowed(cx, rows.try_filter(|batch| ready(batch.len > 0)).boxed())),
+            Consumer::First => cx.measure(
+                number,
+                narrowed(cx, rows.try_filter(|batch| ready(batch.len > 0)).boxed()),
+            ),
             _ => self.in_batches(cx, rows, number, len, &pending),
         };
         Ok(Frame { input, is_sole, scan, watched, _held: Some(held), ..Frame::of(rows, pending) })
     }
 
-    /// Gives what the step with a number returns for so many rows the size that suits the pending steps.
-    fn in_batches<'a>(&self, cx: Cx<'a>, rows: Rows<'a>, number: usize, input_rows: usize, pending: &Bits) -> Rows<'a> {
-        let can_wait = cx.setup.reads_all || cx.setup.site.sends_fragments() && !cx.setup.has_limit && input_rows > 1;
+    /// Gives what the step with a number returns for so many rows the size that suits the pending
+    /// steps.
+    fn in_batches<'a>(
+        &self,
+        cx: Cx<'a>,
+        rows: Rows<'a>,
+        number: usize,
+        input_rows: usize,
+        pending: &Bits,
+    ) -> Rows<'a> {
+        let can_wait = cx.setup.reads_all
+            || cx.setup.site.sends_fragments() && !cx.setup.has_limit && input_rows > 1;
         let first_rows = if can_wait { usize::MAX } else { input_rows };
         let rows = cx.measure(number, narrowed(cx, coalesce(cx, rows, first_rows)));
         if self.has_step_for_gathered(pending) { gather(cx, rows, input_rows) } else { rows }
@@ -434,20 +546,29 @@ impl Join {
         steps.iter().any(|i| self.steps[i].takes_gathered())
     }
 
-    /// Fetches a traversal from a step on, if one is planned. Returns whether the step is a pattern whose facts are all here then.
-    async fn prefetch(&self, cx: Cx<'_>, chosen: usize, pending: &Bits, batch: &Batch) -> Result<bool> {
-        let is_covered =
-            || matches!(&self.steps[chosen].action, Action::Triple(triple) if cx.state.traversed.covers(triple, batch));
+    /// Fetches a traversal from a step on, if one is planned. Returns whether the step is a pattern
+    /// whose facts are all here then.
+    async fn prefetch(
+        &self,
+        cx: Cx<'_>,
+        chosen: usize,
+        pending: &Bits,
+        batch: &Batch,
+    ) -> Result<bool> {
+        let is_covered = || matches!(&self.steps[chosen].action, Action::Triple(triple) if cx.state.traversed.covers(triple, batch));
         if is_covered() {
             return Ok(true);
         }
-        let Some((traversal, graphs)) = traversal::plan(cx, self, chosen, pending, batch)? else { return Ok(false) };
+        let Some((traversal, graphs)) = traversal::plan(cx, self, chosen, pending, batch)? else {
+            return Ok(false);
+        };
         Box::pin(cx.state.traversed.fetch(cx, traversal, graphs)).await?;
         Ok(is_covered())
     }
 }
 
-/// In a query of very many variables, batches have fewer rows, since any step may give them all those columns.
+/// In a query of very many variables, batches have fewer rows, since any step may give them all
+/// those columns.
 fn narrowed<'a>(cx: Cx<'a>, rows: Rows<'a>) -> Rows<'a> {
     if cx.setup.batch_rows == cx.full_rows() {
         return rows;

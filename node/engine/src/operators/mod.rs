@@ -1,6 +1,8 @@
-//! Runs a plan. Each operator is told which variables are `needed` above it, and may drop the others.
+//! Runs a plan. Each operator is told which variables are `needed` above it, and may drop the
+//! others.
 //!
-//! Operators are streams of batches, pulled from above: the iterator model, vectorised. Each file explains its algorithm.
+//! Operators are streams of batches, pulled from above: the iterator model, vectorised. Each file
+//! explains its algorithm.
 
 mod adjacency;
 mod aggregate;
@@ -64,13 +66,17 @@ impl Node {
             return stream::iter(cx.rows_of_ranges()).map(Ok).boxed();
         }
         match self {
-            Node::Join(join) => parallel::run_join(cx, join, bindings, needed, Unchanged, |rows| rows),
+            Node::Join(join) => {
+                parallel::run_join(cx, join, bindings, needed, Unchanged, |rows| rows)
+            }
             Node::Modified { number, input, modifier: Modifier::Partitioned(select) } => {
                 select.run(cx, *number, input, bindings, needed)
             }
-            Node::Modified { number, input, modifier: modifier @ Modifier::Templates(templates) } => {
-                templates.run(cx, *number, input, bindings, modifier.needs(needed))
-            }
+            Node::Modified {
+                number,
+                input,
+                modifier: modifier @ Modifier::Templates(templates),
+            } => templates.run(cx, *number, input, bindings, modifier.needs(needed)),
             // Another batch may ask for the same group, and must get the same sample.
             Node::Modified { number, input, modifier: modifier @ Modifier::Group(group) }
                 if group.depends_on_order && !bindings.is_sole =>
@@ -89,11 +95,19 @@ impl Node {
                 }
                 let consume = |rows| modifier.run(cx, rows, &bindings, below.clone());
                 let rows = match (modifier, Reduction::of(cx, modifier)) {
-                    (Modifier::Construct { templates, fact }, _) => {
-                        input.run_into(cx, bindings.clone(), &below, Filling { templates, fact }, consume)
+                    (Modifier::Construct { templates, fact }, _) => input.run_into(
+                        cx,
+                        bindings.clone(),
+                        &below,
+                        Filling { templates, fact },
+                        consume,
+                    ),
+                    (_, Some(stage)) => {
+                        input.run_for(cx, modifier, bindings.clone(), &below, stage, consume)
                     }
-                    (_, Some(stage)) => input.run_for(cx, modifier, bindings.clone(), &below, stage, consume),
-                    (_, None) => input.run_for(cx, modifier, bindings.clone(), &below, Unchanged, consume),
+                    (_, None) => {
+                        input.run_for(cx, modifier, bindings.clone(), &below, Unchanged, consume)
+                    }
                 };
                 cx.measure(*number, rows)
             }
@@ -112,15 +126,16 @@ impl Node {
     ) -> Rows<'a> {
         if bindings.is_unit()
             && !cx.runs_range()
-            && let Some(rows) =
-                ordered::scan(cx, self, modifier, needed).or_else(|| Nearest::scan(cx, self, modifier, needed))
+            && let Some(rows) = ordered::scan(cx, self, modifier, needed)
+                .or_else(|| Nearest::scan(cx, self, modifier, needed))
         {
             return consume(stage.run_here(cx, rows));
         }
         self.run_into(cx, bindings, needed, stage, consume)
     }
 
-    /// Hands `consume` what a stage makes of all its rows. Other threads may go on with them while that works.
+    /// Hands `consume` what a stage makes of all its rows. Other threads may go on with them while
+    /// that works.
     pub fn run_into<'a, S: Stage + 'a, U: Output>(
         &'a self,
         cx: Cx<'a>,
@@ -133,7 +148,9 @@ impl Node {
             Node::Join(join) if !cx.has_rows_of_ranges(join.number, &bindings) => {
                 parallel::run_join(cx, join, bindings, needed, stage, consume)
             }
-            _ => parallel::run_stage(cx, self.run(cx, bindings, needed), self.ids(), stage, consume),
+            _ => {
+                parallel::run_stage(cx, self.run(cx, bindings, needed), self.ids(), stage, consume)
+            }
         }
     }
 
@@ -169,7 +186,9 @@ impl Modifier {
             Modifier::Sort(sort) if cx.setup.site.lacks_terms() => sort.candidates(cx, input),
             Modifier::Sort(sort) => sort.run(cx, input, vars),
             Modifier::Slice { skip, take } => slice(input, *skip, *take),
-            Modifier::Partitioned(_) | Modifier::Templates(_) => unreachable!("it runs its input by itself"),
+            Modifier::Partitioned(_) | Modifier::Templates(_) => {
+                unreachable!("it runs its input by itself")
+            }
             Modifier::Construct { .. } => construct::in_batches(cx, input),
             Modifier::Describe { vars, facts, adds_incoming } => {
                 construct::describe(cx, input, vars, facts, *adds_incoming)

@@ -1,8 +1,11 @@
-//! Steps that run a pattern of their own: left outer join (OPTIONAL), lateral join, semi, anti and mark join (EXISTS, NOT EXISTS, MINUS).
+//! Steps that run a pattern of their own: left outer join (OPTIONAL), lateral join, semi, anti and
+//! mark join (EXISTS, NOT EXISTS, MINUS).
 //!
-//! The inner pattern runs once for each batch, with the distinct keys of the batch as its input bindings. For `?s :age ?a OPTIONAL
-//! { ?s :mail ?m }`, each distinct ?s gets a number, and each match carries it back; the rows whose number never came back follow at the end.
-//! The step holds the batch as a hash table, and a flag for each key. If the pattern is volatile, each row is a key.
+//! The inner pattern runs once for each batch, with the distinct keys of the batch as its input
+//! bindings. For `?s :age ?a OPTIONAL { ?s :mail ?m }`, each distinct ?s gets a number, and each
+//! match carries it back; the rows whose number never came back follow at the end. The step holds
+//! the batch as a hash table, and a flag for each key. If the pattern is volatile, each row is a
+//! key.
 
 use super::gather::is_gathered;
 use crate::Result;
@@ -62,11 +65,16 @@ pub fn correlate<'a>(
         let joins = mode.joins();
         let mut matched = vec![false; keys.len];
         let mut missing = keys.len;
-        let mut added = if joins { &(&needed & &pattern.mentions) - table.on() } else { Bits::default() };
+        let mut added =
+            if joins { &(&needed & &pattern.mentions) - table.on() } else { Bits::default() };
         if cx.optimizes(Optimization::Weights) && (!joins || needed.contains(WEIGHT)) {
             added.insert(WEIGHT);
         }
-        let mut rows = pattern.run(cx, keys.with(tag, (0..missing as u32).collect()), &added.with(tag).with(UNDECIDED));
+        let mut rows = pattern.run(
+            cx,
+            keys.with(tag, (0..missing as u32).collect()),
+            &added.with(tag).with(UNDECIDED),
+        );
         let mut undecided = vec![false; missing];
         let mut waiting = cx.resources.shortcuts.hold("the rows between its steps");
         if cx.setup.site.lacks_terms() && pattern.steps.iter().any(JoinStep::is_expression) {
@@ -76,7 +84,10 @@ pub fn correlate<'a>(
             && let Some(batch) = rows.try_next().await?
         {
             let keys = batch.column(tag).into_owned();
-            missing -= keys.iter().filter(|key| !std::mem::replace(&mut matched[**key as usize], true)).count();
+            missing -= keys
+                .iter()
+                .filter(|key| !std::mem::replace(&mut matched[**key as usize], true))
+                .count();
             if joins {
                 for joined in table.expand(cx, &batch, &keys, &needed) {
                     out.emit(joined).await;
@@ -90,7 +101,11 @@ pub fn correlate<'a>(
             }
             of_rows
         });
-        let input = if undecided.contains(&true) { table.rows.undecided(|row| undecided[row]) } else { table.rows };
+        let input = if undecided.contains(&true) {
+            table.rows.undecided(|row| undecided[row])
+        } else {
+            table.rows
+        };
         let rest = match mode {
             Mode::Optional => input.filter(|row| !exists[row]),
             Mode::Lateral => return Ok(()),
@@ -105,9 +120,15 @@ pub fn correlate<'a>(
     }))
 }
 
-/// In a fragment, a key with an undecided match gets none of its matches. It is marked, and the api node runs the step for its rows.
-/// If the matches are too many to wait in memory, all keys are left to the api node.
-async fn of_decided_keys(mut rows: Rows<'_>, tag: Var, undecided: &mut [bool], held: &mut Held) -> Result<Batch> {
+/// In a fragment, a key with an undecided match gets none of its matches. It is marked, and the api
+/// node runs the step for its rows. If the matches are too many to wait in memory, all keys are
+/// left to the api node.
+async fn of_decided_keys(
+    mut rows: Rows<'_>,
+    tag: Var,
+    undecided: &mut [bool],
+    held: &mut Held,
+) -> Result<Batch> {
     let mut matches = Batch::default();
     while let Some(batch) = rows.try_next().await? {
         let [decided, others] = batch.by_decision();
@@ -123,13 +144,16 @@ async fn of_decided_keys(mut rows: Rows<'_>, tag: Var, undecided: &mut [bool], h
     Ok(matches.filter(|row| !undecided[keys[row] as usize]))
 }
 
-/// Runs some steps of a long join on the columns that they mention. The other columns wait, and rejoin the rows by their numbers.
+/// Runs some steps of a long join on the columns that they mention. The other columns wait, and
+/// rejoin the rows by their numbers.
 pub fn part<'a>(cx: Cx<'a>, batch: Batch, join: &'a Join, tag: Var, needed: Bits) -> Rows<'a> {
     Box::pin(try_fn_stream(move |out| async move {
         let len = batch.len;
-        let (own, waiting): (Vec<_>, _) = batch.columns.into_iter().partition(|(var, _)| join.mentions.contains(*var));
+        let (own, waiting): (Vec<_>, _) =
+            batch.columns.into_iter().partition(|(var, _)| join.mentions.contains(*var));
         let mut waiting = Batch { columns: waiting, ..Batch::of(len) }.keep(&needed);
-        let bindings = Batch { columns: own, is_sole: batch.is_sole, len }.with(tag, (0..len as u32).collect());
+        let bindings = Batch { columns: own, is_sole: batch.is_sole, len }
+            .with(tag, (0..len as u32).collect());
         let mut rows = join.run(cx, bindings, &(&needed & &join.mentions).with(tag));
         let mut next = rows.try_next().await?;
         while let Some(batch) = next {
@@ -137,7 +161,8 @@ pub fn part<'a>(cx: Cx<'a>, batch: Batch, join: &'a Join, tag: Var, needed: Bits
             let numbers = batch.column(tag);
             // Most parts return each row once, and then nothing has to be copied.
             let is_same = next.is_none() && numbers.iter().copied().eq(0..len as u32);
-            let others = if is_same { std::mem::take(&mut waiting) } else { waiting.gather(&numbers) };
+            let others =
+                if is_same { std::mem::take(&mut waiting) } else { waiting.gather(&numbers) };
             cx.work(others.columns.len()).await;
             out.emit(batch.keep(&needed).beside(others)).await;
         }

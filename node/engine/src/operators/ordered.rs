@@ -1,13 +1,16 @@
-//! Ordered scan: MIN, MAX and ORDER BY with LIMIT read only their end of the objects of a predicate.
+//! Ordered scan: MIN, MAX and ORDER BY with LIMIT read only their end of the objects of a
+//! predicate.
 //!
-//! For `?p :price ?x ; :kind :Book` in the order of ?x with LIMIT 5, the join runs with ?x bound to the lowest prices, and then to more
-//! and more of the next ones, until it has returned five rows. Ids ascend by value only within a datatype, so that is done for each
-//! *lane* of ids with one type byte. The operator above sorts what all lanes have returned. Hashes have a [`ValueOrder`].
+//! For `?p :price ?x ; :kind :Book` in the order of ?x with LIMIT 5, the join runs with ?x bound to
+//! the lowest prices, and then to more and more of the next ones, until it has returned five rows.
+//! Ids ascend by value only within a datatype, so that is done for each *lane* of ids with one type
+//! byte. The operator above sorts what all lanes have returned. Hashes have a [`ValueOrder`].
 //!
 //! An api node has the views send the first objects instead, unless one fragment is the whole join.
 //!
-//! It is chosen if the join is expected to have rows for enough of the facts. If it has cost as much as the whole join would,
-//! that runs after all. So the scan holds the objects that it has tried, to leave their rows out then.
+//! It is chosen if the join is expected to have rows for enough of the facts. If it has cost as
+//! much as the whole join would, that runs after all. So the scan holds the objects that it has
+//! tried, to leave their rows out then.
 
 use super::fragment::Star;
 use crate::Result;
@@ -37,8 +40,14 @@ const RANGES_MAX: usize = 64;
 /// The full batches of objects that are tried at most, or read without a pause.
 const BATCHES_MAX: usize = 4;
 
-/// Rows of a node, among which are all that matter to a modifier. None if it takes all rows to find these.
-pub fn scan<'a>(cx: Cx<'a>, input: &'a Node, modifier: &Modifier, needed: &Bits) -> Option<Rows<'a>> {
+/// Rows of a node, among which are all that matter to a modifier. None if it takes all rows to find
+/// these.
+pub fn scan<'a>(
+    cx: Cx<'a>,
+    input: &'a Node,
+    modifier: &Modifier,
+    needed: &Bits,
+) -> Option<Rows<'a>> {
     let scans = Scan::all(cx, input, modifier)?;
     let needed = needed.clone();
     Some(stream::iter(scans).flat_map(move |scan| scan.run(needed.clone())).boxed())
@@ -55,7 +64,8 @@ struct Goal {
     var: Var,
     descends: bool,
     rows: usize,
-    /// Further keys decide between the rows that are equal to the last one, so all of those are needed.
+    /// Further keys decide between the rows that are equal to the last one, so all of those are
+    /// needed.
     has_more_keys: bool,
 }
 
@@ -99,9 +109,15 @@ impl<'a> Scan<'a> {
             Modifier::Sort(sort) if sort.limit <= cx.full_rows() => {
                 let &(var, descends) = sort.keys.first()?;
                 let has_more_keys = sort.keys.len() > 1 || cx.options.repeatable;
-                Some(vec![Scan::new(cx, input, Goal { var, descends, rows: sort.limit, has_more_keys })?])
+                Some(vec![Scan::new(
+                    cx,
+                    input,
+                    Goal { var, descends, rows: sort.limit, has_more_keys },
+                )?])
             }
-            Modifier::Group(group) if group.keys.is_empty() => group.aggregates.iter().map(extreme).collect(),
+            Modifier::Group(group) if group.keys.is_empty() => {
+                group.aggregates.iter().map(extreme).collect()
+            }
             _ => None,
         }
     }
@@ -113,7 +129,11 @@ impl<'a> Scan<'a> {
             .filter(|triple| !triple.is_incoming && triple.facts(cx) > goal.rows as f64)?;
         if !cx.setup.site.is_local() {
             let is_star = matches!(input, Node::Join(_))
-                && join.steps.iter().filter_map(JoinStep::triple).all(|other| other.slots[0] == triple.slots[0]);
+                && join
+                    .steps
+                    .iter()
+                    .filter_map(JoinStep::triple)
+                    .all(|other| other.slots[0] == triple.slots[0]);
             let has_long_ties = triple.facts(cx) / triple.distinct(cx, 2) > cx.full_rows() as f64;
             if is_star || has_long_ties {
                 return None;
@@ -126,7 +146,8 @@ impl<'a> Scan<'a> {
         }
         let budget = ((whole.work + EXPRESSION * whole.rows) / LOCAL_KEY) as usize;
         let budget = budget.min(BATCHES_MAX * cx.full_rows());
-        let first_facts = (goal.rows as f64 * triple.facts(cx) / whole.rows.max(1.0)).max(1.0) as usize;
+        let first_facts =
+            (goal.rows as f64 * triple.facts(cx) / whole.rows.max(1.0)).max(1.0) as usize;
         let tried = KeySet::new(&Bits::from_iter([goal.var]));
         (first_facts <= budget / GROWTH).then_some(Scan {
             cx,
@@ -164,14 +185,21 @@ impl<'a> Scan<'a> {
     /// Returns false if it has given up, or if the views would leave many rows undecided.
     async fn by_fragments(&mut self, needed: &Bits, out: &Out) -> Result<bool> {
         let (cx, Goal { var, descends, rows: mut missing, .. }) = (self.cx, self.goal);
-        let sample = cx.data.samples(Vec::from_iter(self.triple.slots[1].term_id(&cx.ids)?)).await?.concat();
+        let sample =
+            cx.data.samples(Vec::from_iter(self.triple.slots[1].term_id(&cx.ids)?)).await?.concat();
         if GROWTH * sample.iter().filter(|object| !object.is_inline()).count() >= sample.len() {
             return Ok(false);
         }
         // With a second key, ties are kept.
-        let mut order = Sort { keys: vec![(var, descends); 2], limit: GROWTH * self.first_facts, breaks_ties: false };
+        let mut order = Sort {
+            keys: vec![(var, descends); 2],
+            limit: GROWTH * self.first_facts,
+            breaks_ties: false,
+        };
         while missing > 0 && order.limit <= self.budget.min(cx.full_rows()) {
-            let Some(star) = Star::selection(cx, self.join, self.position, Some(&order))? else { break };
+            let Some(star) = Star::selection(cx, self.join, self.position, Some(&order))? else {
+                break;
+            };
             let mut rows = star.matches(cx, Batch::of(1), Bits::from_iter([var]));
             let mut first = Batch::default();
             while let Some(batch) = rows.try_next().await? {
@@ -182,7 +210,8 @@ impl<'a> Scan<'a> {
                 }
             }
             let bindings = self.tried.unseen(&first);
-            missing = missing.saturating_sub(self.emit_rows(bindings, usize::MAX, needed, out).await?);
+            missing =
+                missing.saturating_sub(self.emit_rows(bindings, usize::MAX, needed, out).await?);
             if first.len < order.limit {
                 return Ok(true);
             }
@@ -207,7 +236,10 @@ impl<'a> Scan<'a> {
                 if !self.follow(lane, needed, out).await? {
                     return Ok(false);
                 }
-                rest = rest.beyond(if self.goal.descends { of_type.first } else { of_type.last }, self.goal.descends);
+                rest = rest.beyond(
+                    if self.goal.descends { of_type.first } else { of_type.last },
+                    self.goal.descends,
+                );
             }
         }
         Ok(true)
@@ -218,26 +250,36 @@ impl<'a> Scan<'a> {
         ranges.map_or_else(|| vec![IdRange::ALL], |ranges| ranges.iter().collect())
     }
 
-    /// The lane of ids that are in no order. Its objects without values are all tried first. None if those are too many.
+    /// The lane of ids that are in no order. Its objects without values are all tried first. None
+    /// if those are too many.
     async fn list(&mut self, range: IdRange, needed: &Bits, out: &Out) -> Result<Option<Lane>> {
         let orders = match range.is_of_hashed_values() {
             true => self.cx.data.value_orders(self.predicate()?, range).await?,
             false => None,
         };
         let others = match &orders {
-            Some(orders) => {
-                Some(orders.iter().flat_map(|order| order.others()).copied().take(self.budget + 1).collect())
-            }
+            Some(orders) => Some(
+                orders
+                    .iter()
+                    .flat_map(|order| order.others())
+                    .copied()
+                    .take(self.budget + 1)
+                    .collect(),
+            ),
             None => self.few_objects(range)?,
         };
-        let Some(others) = others.filter(|others| others.len() <= self.budget) else { return Ok(None) };
+        let Some(others) = others.filter(|others| others.len() <= self.budget) else {
+            return Ok(None);
+        };
         self.try_objects(self.cx.ids.number(others)?, usize::MAX, needed, out).await?;
         Ok(Some(Lane::Hashed(orders.unwrap_or_default(), 0)))
     }
 
     /// All objects in a range, if they are few.
     fn few_objects(&self, range: IdRange) -> Result<Option<Vec<TermId>>> {
-        let Some(objects) = self.objects(range, self.first_facts * GROWTH)? else { return Ok(None) };
+        let Some(objects) = self.objects(range, self.first_facts * GROWTH)? else {
+            return Ok(None);
+        };
         let rest = objects.last().map_or(range, |last| range.beyond(*last, self.goal.descends));
         Ok(self.objects(rest, 1)?.is_some_and(|more| more.is_empty()).then_some(objects))
     }
@@ -262,7 +304,8 @@ impl<'a> Scan<'a> {
                 return Ok(false);
             }
             last = values[ids.len() - 1];
-            let enough = if ids.len() == 1 && !self.goal.has_more_keys { missing } else { usize::MAX };
+            let enough =
+                if ids.len() == 1 && !self.goal.has_more_keys { missing } else { usize::MAX };
             missing = missing.saturating_sub(self.try_objects(ids, enough, needed, out).await?);
             facts = if missing == 0 { GROWTH } else { (GROWTH * facts).min(self.cx.full_rows()) };
         }
@@ -277,8 +320,10 @@ impl<'a> Scan<'a> {
                 Ok(next)
             }
             Lane::Inline(range) => {
-                let objects = self.objects(*range, facts)?.expect("the data has listed the first object");
-                *range = objects.last().map_or(*range, |last| range.beyond(*last, self.goal.descends));
+                let objects =
+                    self.objects(*range, facts)?.expect("the data has listed the first object");
+                *range =
+                    objects.last().map_or(*range, |last| range.beyond(*last, self.goal.descends));
                 Ok(objects.into_iter().map(|object| Valued { canonical: object, object }).collect())
             }
         }
@@ -287,7 +332,11 @@ impl<'a> Scan<'a> {
     /// So many first objects of all orders together.
     fn outermost_values(&self, orders: &[Arc<ValueOrder>], count: usize) -> Vec<Valued> {
         let mut first = Vec::new();
-        for sorted in self.ranges().into_iter().flat_map(|range| orders.iter().map(move |order| order.within(range))) {
+        for sorted in self
+            .ranges()
+            .into_iter()
+            .flat_map(|range| orders.iter().map(move |order| order.within(range)))
+        {
             let start = if self.goal.descends { sorted.len().saturating_sub(count) } else { 0 };
             first.extend(sorted[start..].iter().take(count));
         }
@@ -301,15 +350,23 @@ impl<'a> Scan<'a> {
     }
 
     /// Emits the rows with some objects, until they are enough. Returns how many are certain.
-    async fn try_objects(&mut self, ids: Vec<Id>, enough: usize, needed: &Bits, out: &Out) -> Result<usize> {
+    async fn try_objects(
+        &mut self,
+        ids: Vec<Id>,
+        enough: usize,
+        needed: &Bits,
+        out: &Out,
+    ) -> Result<usize> {
         let count = ids.len();
         if count == 0 {
             return Ok(0);
         }
         self.budget = self.budget.saturating_sub(count);
         let bindings = self.tried.unseen(&Batch::of(ids.len()).with(self.goal.var, ids));
-        // The pattern goes first, so that no expression meets an object of another version, or of a graph that may not be read.
-        let mut facts = self.triple.join(self.cx, bindings, Bits::from_iter([WEIGHT, self.goal.var]));
+        // The pattern goes first, so that no expression meets an object of another version, or of a
+        // graph that may not be read.
+        let mut facts =
+            self.triple.join(self.cx, bindings, Bits::from_iter([WEIGHT, self.goal.var]));
         let mut present = KeySet::new(&Bits::from_iter([self.goal.var]));
         let mut bindings = Batch::default();
         while bindings.len < count
@@ -320,7 +377,13 @@ impl<'a> Scan<'a> {
         self.emit_rows(bindings, enough, needed, out).await
     }
 
-    async fn emit_rows(&self, bindings: Batch, enough: usize, needed: &Bits, out: &Out) -> Result<usize> {
+    async fn emit_rows(
+        &self,
+        bindings: Batch,
+        enough: usize,
+        needed: &Bits,
+        out: &Out,
+    ) -> Result<usize> {
         let mut rows = self.input.run(self.cx, bindings, needed);
         let mut found = 0;
         while found < enough
@@ -341,10 +404,13 @@ impl<'a> Scan<'a> {
     }
 }
 
-/// A pattern with a variable as its object that could run first. So the variable may be bound before the node.
+/// A pattern with a variable as its object that could run first. So the variable may be bound
+/// before the node.
 fn pattern_of(node: &Node, var: Var) -> Option<(&Join, usize)> {
     match node {
-        Node::Modified { input, modifier: Modifier::Distinct { vars, .. }, .. } if vars.contains(var) => {
+        Node::Modified { input, modifier: Modifier::Distinct { vars, .. }, .. }
+            if vars.contains(var) =>
+        {
             pattern_of(input, var)
         }
         Node::Modified { .. } => None,
@@ -354,7 +420,9 @@ fn pattern_of(node: &Node, var: Var) -> Option<(&Join, usize)> {
             let has_object = |triple: &Triple| matches!(triple.slots, [Slot::Var(_), Slot::Constant(_), Slot::Var(object)] if object == var);
             Some((
                 join,
-                join.steps.iter().position(|step| step.after.is_empty() && step.triple().is_some_and(has_object))?,
+                join.steps.iter().position(|step| {
+                    step.after.is_empty() && step.triple().is_some_and(has_object)
+                })?,
             ))
         }
     }

@@ -1,9 +1,11 @@
-//! Property paths: a breadth-first search over the product of the graph and the path's automaton, from many origins at once.
+//! Property paths: a breadth-first search over the product of the graph and the path's automaton,
+//! from many origins at once.
 //!
-//! For `?x :boss+ :ann`, the search starts at :ann, the cheaper end. Each level is one join of the frontier with `?a :boss ?b`, and drops the
-//! nodes that the same origin has reached in the same state before. It is chosen for `*`, `+` and `?`. It holds the visited pairs
-//! of origin and node for the origins that it walks together, and the origins that it has seen. If the pairs do not fit, it walks
-//! fewer origins again, without returning the levels that it has returned before.
+//! For `?x :boss+ :ann`, the search starts at :ann, the cheaper end. Each level is one join of the
+//! frontier with `?a :boss ?b`, and drops the nodes that the same origin has reached in the same
+//! state before. It is chosen for `*`, `+` and `?`. It holds the visited pairs of origin and node
+//! for the origins that it walks together, and the origins that it has seen. If the pairs do not
+//! fit, it walks fewer origins again, without returning the levels that it has returned before.
 
 use super::distinct::first_rows;
 use super::parallel::division::trial_rows;
@@ -33,7 +35,8 @@ const MEMORY_PER_PAIR: usize = 512;
 const PARTS: usize = 4;
 /// The pairs of several origins may take this fraction of the query's memory.
 const SHARED_ONE_IN: usize = 4;
-/// The origins that are walked before any morsel are this fraction of the rows in the trial of a join.
+/// The origins that are walked before any morsel are this fraction of the rows in the trial of a
+/// join.
 const TRIAL_ONE_IN: usize = 4;
 /// The origins of a morsel are at most this fraction of a full batch.
 const MORSEL_ONE_IN: usize = 8;
@@ -52,11 +55,15 @@ impl RowProvider for Path {
         let keys = input.keys();
         Box::pin(try_fn_stream(move |out| async move {
             let given = self.ends.map(|end| end.is_given(&keys.vars()));
-            let walks = |end: usize| KeySet::new(&self.ends[end].var().into_iter().collect()).unseen(&keys).len as f64;
+            let walks = |end: usize| {
+                KeySet::new(&self.ends[end].var().into_iter().collect()).unseen(&keys).len as f64
+            };
             let work = |end| walks(end) * self.fanout(cx, end);
             let from = usize::from(given[1] && (!given[0] || work(1) < work(0)));
-            // A constant is connected with itself in any case, the value of a variable only if the graph has it.
-            let has_constant = self.ends.iter().any(|end| end.var().is_none()) || self.witnesses.meets(&keys.vars());
+            // A constant is connected with itself in any case, the value of a variable only if the
+            // graph has it.
+            let has_constant = self.ends.iter().any(|end| end.var().is_none())
+                || self.witnesses.meets(&keys.vars());
             let is_checked = self.may_be_empty && given[from] && !has_constant;
             let candidates = self.origins(cx, keys, given[from].then_some(from));
             let origins = first_rows(cx, candidates, self.carried(), self.carried());
@@ -83,11 +90,13 @@ struct Start {
 struct Together(usize);
 
 impl Path {
-    /// The pairs of all origins. Once the first walks have shown how many pairs an origin has, the others become morsels.
+    /// The pairs of all origins. Once the first walks have shown how many pairs an origin has, the
+    /// others become morsels.
     fn pairs<'a>(&'a self, cx: Cx<'a>, mut all_origins: Rows<'a>, start: Start) -> Rows<'a> {
         Box::pin(try_fn_stream(move |out| async move {
             let mut together = Together(WALKS_GROWTH);
-            let trial_origins = if cx.divides() { trial_rows(cx).div_ceil(TRIAL_ONE_IN) } else { usize::MAX };
+            let trial_origins =
+                if cx.divides() { trial_rows(cx).div_ceil(TRIAL_ONE_IN) } else { usize::MAX };
             let mut tried = 0;
             let rest = loop {
                 let Some(origins) = all_origins.try_next().await? else { return Ok(()) };
@@ -110,8 +119,15 @@ impl Path {
         }))
     }
 
-    fn pairs_by_morsels<'a>(&'a self, cx: Cx<'a>, origins: Rows<'a>, start: Start, together: Together) -> Rows<'a> {
-        // The context goes on learning while the morsels are made, at moments that depend on the threads.
+    fn pairs_by_morsels<'a>(
+        &'a self,
+        cx: Cx<'a>,
+        origins: Rows<'a>,
+        start: Start,
+        together: Together,
+    ) -> Rows<'a> {
+        // The context goes on learning while the morsels are made, at moments that depend on the
+        // threads.
         let after_trial = cx.for_source();
         let origins_max = together.0.min(cx.full_rows().div_ceil(MORSEL_ONE_IN));
         let mut morsels = 0;
@@ -144,7 +160,11 @@ impl Path {
             next += some.len;
             let walks = some.len;
             let mut found = 1;
-            let mut pairs = if is_checked { self.walk_from_nodes(cx, some, from) } else { self.walk(cx, some, from) };
+            let mut pairs = if is_checked {
+                self.walk_from_nodes(cx, some, from)
+            } else {
+                self.walk(cx, some, from)
+            };
             while let Some(batch) = pairs.try_next().await? {
                 found += batch.len;
                 let ends = [(from, self.origin), (1 - from, self.node)];
@@ -154,7 +174,8 @@ impl Path {
                     out.emit(bound).await;
                 }
             }
-            *together = (walks * pairs_wanted / found).clamp(1, WALKS_GROWTH * *together).min(PAIRS);
+            *together =
+                (walks * pairs_wanted / found).clamp(1, WALKS_GROWTH * *together).min(PAIRS);
         }
         Ok(())
     }
@@ -170,7 +191,9 @@ impl Path {
             let origins = self.ends[end].column(&keys);
             return keys.with(self.origin, origins).into_rows(cx);
         }
-        let nodes_of = move |facts: Rows<'a>, node| facts.map_ok(move |batch| renamed(batch, node, self.origin));
+        let nodes_of = move |facts: Rows<'a>, node| {
+            facts.map_ok(move |batch| renamed(batch, node, self.origin))
+        };
         let is_first = |edge: &&Edge| !self.may_be_empty || edge.derived.is_some();
         let all_keys = keys.clone();
         let of_edges = self.edges.iter().filter(is_first).filter_map(move |edge| {
@@ -178,8 +201,9 @@ impl Path {
             Some(nodes_of(edge.join(cx, keys.clone(), self.carried().with(node))?, node))
         });
         let sides = self.sides(false).into_iter().filter(|_| self.may_be_empty);
-        let of_all =
-            sides.map(move |node| nodes_of(self.join_any(cx, all_keys.clone(), self.carried().with(node)), node));
+        let of_all = sides.map(move |node| {
+            nodes_of(self.join_any(cx, all_keys.clone(), self.carried().with(node)), node)
+        });
         stream::iter(of_all.chain(of_edges)).flatten().boxed()
     }
 
@@ -211,8 +235,9 @@ impl Path {
         Ok(origins.filter(|row| is_node[row]))
     }
 
-    /// As [`Path::walk`] for a path that may be empty, but only a node of the graph is connected with itself. An origin from which the
-    /// path leads elsewhere is one, so only the others are looked up.
+    /// As [`Path::walk`] for a path that may be empty, but only a node of the graph is connected
+    /// with itself. An origin from which the path leads elsewhere is one, so only the others are
+    /// looked up.
     fn walk_from_nodes<'a>(&'a self, cx: Cx<'a>, origins: Batch, from: usize) -> Rows<'a> {
         Box::pin(try_fn_stream(move |out| async move {
             let mut nodes = KeySet::new(&self.carried());
@@ -222,7 +247,8 @@ impl Path {
                 nodes.keep(&self.carried()).with(self.node, same)
             };
             while let Some(batch) = pairs.try_next().await? {
-                let [origin, node] = [self.origin, self.node].map(|var| batch.column(var).into_owned());
+                let [origin, node] =
+                    [self.origin, self.node].map(|var| batch.column(var).into_owned());
                 let others = batch.filter(|row| origin[row] != node[row]);
                 out.emit(with_themselves(nodes.unseen(&others))).await;
                 out.emit(others).await;
@@ -257,8 +283,11 @@ impl Path {
                     held: cx.resources.memory.hold("the nodes of a path"),
                 };
                 if walk.run(cx, &out).await?.is_break() {
-                    pending
-                        .extend(origins.chunks(origins.len.div_ceil(PARTS)).map(|some| (some, walk.returned_levels)));
+                    pending.extend(
+                        origins
+                            .chunks(origins.len.div_ceil(PARTS))
+                            .map(|some| (some, walk.returned_levels)),
+                    );
                 }
             }
             Ok(())
@@ -266,14 +295,28 @@ impl Path {
     }
 
     /// The nodes that an edge leads to; none unless it follows a fact.
-    fn follow<'a>(&'a self, cx: Cx<'a>, edge: &'a Edge, from: usize, at: &Batch) -> Option<Rows<'a>> {
+    fn follow<'a>(
+        &'a self,
+        cx: Cx<'a>,
+        edge: &'a Edge,
+        from: usize,
+        at: &Batch,
+    ) -> Option<Rows<'a>> {
         debug_assert!(edge.except.is_sorted());
         let [here, there] = self.sides(edge.inverse != (from == 1));
         let [_, predicate, _] = self.any.all_vars();
-        let facts = edge.join(cx, renamed(at.clone(), self.node, here), self.carried().with(there).with(predicate))?;
+        let facts = edge.join(
+            cx,
+            renamed(at.clone(), self.node, here),
+            self.carried().with(there).with(predicate),
+        )?;
         Some(Box::pin(facts.map_ok(move |batch| {
             let predicates = batch.column(predicate).into_owned();
-            renamed(batch.filter(|row| edge.except.binary_search(&predicates[row]).is_err()), there, self.node)
+            renamed(
+                batch.filter(|row| edge.except.binary_search(&predicates[row]).is_err()),
+                there,
+                self.node,
+            )
         })))
     }
 }
@@ -316,9 +359,14 @@ struct Walk<'a> {
 
 impl Walk<'_> {
     /// Returns pairs level by level. Breaks if the origins are too many for the memory.
-    async fn run(&mut self, cx: Cx<'_>, out: &TryStreamEmitter<Batch, QueryError>) -> Result<ControlFlow<()>> {
+    async fn run(
+        &mut self,
+        cx: Cx<'_>,
+        out: &TryStreamEmitter<Batch, QueryError>,
+    ) -> Result<ControlFlow<()>> {
         let nodes = self.origins.column(self.path.origin).into_owned();
-        let mut flow = self.arrive(cx, self.from, &self.origins.clone().with(self.path.node, nodes)).await?;
+        let mut flow =
+            self.arrive(cx, self.from, &self.origins.clone().with(self.path.node, nodes)).await?;
 
         let mut level = 0;
         while flow.is_continue() && !self.frontiers.is_empty() {
@@ -348,7 +396,9 @@ impl Walk<'_> {
             while let Some(batch) = batches.try_next().await? {
                 cx.work(batch.len).await;
                 for edge in leaving(self.edges, self.from, state) {
-                    let Some(mut reached) = self.path.follow(cx, edge, self.from, &batch) else { continue };
+                    let Some(mut reached) = self.path.follow(cx, edge, self.from, &batch) else {
+                        continue;
+                    };
                     while let Some(reached) = reached.try_next().await? {
                         if self.arrive(cx, edge.states[1 - self.from], &reached).await?.is_break() {
                             return Ok(ControlFlow::Break(()));
@@ -360,13 +410,18 @@ impl Walk<'_> {
         Ok(ControlFlow::Continue(()))
     }
 
-    /// Adds nodes to a state, and to those that follow without a fact. Only states in which something happens keep them.
+    /// Adds nodes to a state, and to those that follow without a fact. Only states in which
+    /// something happens keep them.
     async fn arrive(&mut self, cx: Cx<'_>, state: usize, nodes: &Batch) -> Result<ControlFlow<()>> {
         let mut states = vec![state];
         let mut passed = Bits::from_iter([state]);
         while let Some(state) = states.pop() {
             let leaving = leaving(self.edges, self.from, state);
-            for next in leaving.iter().filter(|edge| edge.triple.is_none()).map(|edge| edge.states[1 - self.from]) {
+            for next in leaving
+                .iter()
+                .filter(|edge| edge.triple.is_none())
+                .map(|edge| edge.states[1 - self.from])
+            {
                 if !passed.contains(next) {
                     passed.insert(next);
                     states.push(next);

@@ -1,4 +1,5 @@
-//! Joins a batch with a [provider](crate::plan::provider) of rows. This is a bind join, which holds only a hash table of the batch.
+//! Joins a batch with a [provider](crate::plan::provider) of rows. This is a bind join, which holds
+//! only a hash table of the batch.
 
 use super::join_with;
 use crate::context::Cx;
@@ -13,10 +14,20 @@ use crate::{QueryError, Result};
 use futures::stream::{self, StreamExt, TryStreamExt};
 
 /// Joins a batch with a provider, on the variables that both have.
-pub fn join<'a>(cx: Cx<'a>, provider: &'a dyn RowProvider, batch: Batch, on: &Bits, needed: Bits) -> Rows<'a> {
+pub fn join<'a>(
+    cx: Cx<'a>,
+    provider: &'a dyn RowProvider,
+    batch: Batch,
+    on: &Bits,
+    needed: Bits,
+) -> Rows<'a> {
     if !provider.is_ready(on) {
         return later(async {
-            Err(QueryError::Invalid("a pattern needs a variable that no other one binds: give the arguments of text:query, and the endpoint of SERVICE, a value in every row".into()))
+            Err(QueryError::Invalid(
+                "a pattern needs a variable that no other one binds: give the arguments of \
+                 text:query, and the endpoint of SERVICE, a value in every row"
+                    .into(),
+            ))
         });
     }
     let input = Table::new(cx, batch, on);
@@ -65,7 +76,8 @@ mod tests {
     use crate::testing::{Memory, run, with_plan};
     use oxrdf::{Literal, NamedNode, Quad};
 
-    /// Gives each key the ranks 1, 2 and 3 as candidates. It claims to be cheap, so it runs as early as it can.
+    /// Gives each key the ranks 1, 2 and 3 as candidates. It claims to be cheap, so it runs as
+    /// early as it can.
     struct Ranks {
         needs: Bits,
         rank: Var,
@@ -87,7 +99,9 @@ mod tests {
 
         fn rows<'a>(&'a self, cx: Cx<'a>, input: &Table) -> Rows<'a> {
             let keys = input.keys();
-            let ranked = move |rank| Ok(keys.clone().with(self.rank, vec![cx.ids.add(Literal::from(rank))?; keys.len]));
+            let ranked = move |rank| {
+                Ok(keys.clone().with(self.rank, vec![cx.ids.add(Literal::from(rank))?; keys.len]))
+            };
             stream::iter(1..=3i64).map(ranked).boxed()
         }
 
@@ -96,19 +110,26 @@ mod tests {
         }
     }
 
-    /// Joins `?s <x:p> ?o`, which has two facts, with ranks above 1. Returns the number of rows, and the first step of the plan.
+    /// Joins `?s <x:p> ?o`, which has two facts, with ranks above 1. Returns the number of rows,
+    /// and the first step of the plan.
     fn ranked(needs: &[&str]) -> Result<(usize, String)> {
         let iri = NamedNode::new_unchecked;
-        let facts =
-            Memory::new(["x:a", "x:b"].map(|s| Quad::new(iri(s), iri("x:p"), iri(s), oxrdf::GraphName::DefaultGraph)));
-        let query = "SELECT * { VALUES (?s ?rank ?unbound) { (UNDEF 0 UNDEF) } ?s <x:p> ?o FILTER(?rank > 1) }";
+        let facts = Memory::new(
+            ["x:a", "x:b"]
+                .map(|s| Quad::new(iri(s), iri("x:p"), iri(s), oxrdf::GraphName::DefaultGraph)),
+        );
+        let query = "SELECT * { VALUES (?s ?rank ?unbound) { (UNDEF 0 UNDEF) } ?s <x:p> ?o \
+                     FILTER(?rank > 1) }";
         run(with_plan(&facts, query, None, async |cx, mut plan| {
             let var = |name: &str| plan.names.iter().position(|own| own == name).unwrap();
             let (needs, rank) = (needs.iter().map(|name| var(name)).collect(), var("rank"));
             let Node::Join(join) = &mut plan.root else { panic!("the query has no modifier") };
-            let Action::Filter(condition) = join.steps.pop().unwrap().action else { panic!("the filter is last") };
+            let Action::Filter(condition) = join.steps.pop().unwrap().action else {
+                panic!("the filter is last")
+            };
             join.steps[0].action = Action::Provider(Box::new(Ranks { needs, rank, condition }));
-            let batches: Vec<Batch> = plan.root.run(cx, Batch::of(1), &Bits::default()).try_collect().await?;
+            let batches: Vec<Batch> =
+                plan.root.run(cx, Batch::of(1), &Bits::default()).try_collect().await?;
             let lines = explain(cx, &plan).await?;
             Ok((batches.iter().map(|batch| batch.len).sum(), lines[2].label.clone()))
         }))
@@ -116,7 +137,10 @@ mod tests {
 
     #[test]
     fn a_join_orders_a_provider_by_its_answers_and_rechecks_its_candidates() {
-        assert_eq!(ranked(&[]), Ok((4, format!("ranks, rechecked by (?rank > {})", Literal::from(1)))));
+        assert_eq!(
+            ranked(&[]),
+            Ok((4, format!("ranks, rechecked by (?rank > {})", Literal::from(1))))
+        );
         assert_eq!(ranked(&["s"]), Ok((4, "?s <x:p> ?o # index scan".into())));
         assert!(matches!(ranked(&["unbound"]), Err(QueryError::Invalid(_))));
     }

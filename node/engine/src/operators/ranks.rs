@@ -1,4 +1,5 @@
-//! Turns one key of ORDER BY into numbers: by the values in its ids if all have one, and otherwise by the texts of its distinct terms.
+//! Turns one key of ORDER BY into numbers: by the values in its ids if all have one, and otherwise
+//! by the texts of its distinct terms.
 
 use super::parallel::{self, buckets};
 use crate::Result;
@@ -45,7 +46,9 @@ pub async fn ranks(cx: Cx<'_>, rows: &Batch, var: Var, by: By, wanted: usize) ->
         None
     };
     let ranks = match keys {
-        Some(keys) => rank(cx, keys.into_iter().zip(0..).collect(), by, wanted, |a, b| a.0.cmp(&b.0)).await?,
+        Some(keys) => {
+            rank(cx, keys.into_iter().zip(0..).collect(), by, wanted, |a, b| a.0.cmp(&b.0)).await?
+        }
         None => by_texts(cx, &distinct, by, wanted).await?,
     };
     Ok(numbers.iter().map(|i| ranks[*i as usize]).collect())
@@ -74,10 +77,18 @@ struct Texts {
 type TextMemory = Mutex<(Held, usize)>;
 
 /// `can_divide` says whether the caller can try again with fewer rows.
-async fn read_texts(cx: Cx<'_>, terms: &Batch, by: By, memory: &TextMemory, can_divide: bool) -> Result<Texts> {
+async fn read_texts(
+    cx: Cx<'_>,
+    terms: &Batch,
+    by: By,
+    memory: &TextMemory,
+    can_divide: bool,
+) -> Result<Texts> {
     let (mut keys, mut ends) = (Vec::new(), vec![0]);
-    let ids = terms.columns.first().map_or_else(|| vec![UNBOUND; terms.len], |(_, ids)| ids.clone());
-    let mut slices = Slices::new(terms, if by == By::TermId { Bits::default() } else { terms.vars() });
+    let ids =
+        terms.columns.first().map_or_else(|| vec![UNBOUND; terms.len], |(_, ids)| ids.clone());
+    let mut slices =
+        Slices::new(terms, if by == By::TermId { Bits::default() } else { terms.vars() });
     while let Some((slice, terms)) = slices.next(cx).await? {
         let before = keys.len();
         for id in ids[slice].iter().copied() {
@@ -124,17 +135,22 @@ async fn by_texts(cx: Cx<'_>, distinct: &Batch, by: By, wanted: usize) -> Result
         keys.extend(ends.windows(2).map(|ends| &bytes[ends[0]..ends[1]]));
     }
     // Most comparisons are decided by the eight bytes after those that all keys share.
-    let shared = keys.iter().fold(keys[0].len(), |shared, key| match key.starts_with(&keys[0][..shared]) {
-        true => shared,
-        false => key.iter().zip(keys[0]).take_while(|(a, b)| a == b).count(),
-    });
-    let start = |key: &[u8]| u64::from_be_bytes(std::array::from_fn(|i| key.get(shared + i).copied().unwrap_or(0)));
-    let compare = |a: &(u64, usize), b: &(u64, usize)| a.0.cmp(&b.0).then_with(|| keys[a.1].cmp(keys[b.1]));
+    let shared =
+        keys.iter().fold(keys[0].len(), |shared, key| match key.starts_with(&keys[0][..shared]) {
+            true => shared,
+            false => key.iter().zip(keys[0]).take_while(|(a, b)| a == b).count(),
+        });
+    let start = |key: &[u8]| {
+        u64::from_be_bytes(std::array::from_fn(|i| key.get(shared + i).copied().unwrap_or(0)))
+    };
+    let compare =
+        |a: &(u64, usize), b: &(u64, usize)| a.0.cmp(&b.0).then_with(|| keys[a.1].cmp(keys[b.1]));
     let starts = Vec::from_iter(keys.iter().map(|key| start(key)).zip(0..));
     rank(cx, starts, by, wanted, compare).await
 }
 
-/// The rank of each key, which comes with its position. Ranks ascend as the keys do, and may have gaps.
+/// The rank of each key, which comes with its position. Ranks ascend as the keys do, and may have
+/// gaps.
 async fn rank<K: Copy + Send + Sync>(
     cx: Cx<'_>,
     mut keys: Vec<(K, usize)>,
@@ -142,7 +158,9 @@ async fn rank<K: Copy + Send + Sync>(
     wanted: usize,
     ascending: impl Fn(&(K, usize), &(K, usize)) -> Ordering + Sync,
 ) -> Result<Vec<u32>> {
-    let compare = |a: &(K, usize), b: &(K, usize)| if by == By::Descending { ascending(b, a) } else { ascending(a, b) };
+    let compare = |a: &(K, usize), b: &(K, usize)| {
+        if by == By::Descending { ascending(b, a) } else { ascending(a, b) }
+    };
     let mut ranks = vec![u32::MAX; keys.len()];
     if wanted < keys.len() {
         let last = *keys.select_nth_unstable_by(wanted, compare).1;
@@ -158,7 +176,9 @@ async fn rank<K: Copy + Send + Sync>(
     };
     let mut first = 0;
     for ranked in buckets::sort(cx, keys, compare, ranks_in_bucket).await? {
-        ranked.iter().for_each(|(position, rank): &(u32, u32)| ranks[*position as usize] = first + rank);
+        ranked
+            .iter()
+            .for_each(|(position, rank): &(u32, u32)| ranks[*position as usize] = first + rank);
         first += ranked.len() as u32;
     }
     Ok(ranks)

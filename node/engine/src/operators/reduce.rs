@@ -30,14 +30,17 @@ impl<'a> Reduction<'a> {
         }
         match modifier {
             Modifier::Group(group) => {
-                // A sum of floats depends on where batches end, and a replica must return the same one.
+                // A sum of floats depends on where batches end, and a replica must return the same
+                // one.
                 (!group.is_volatile() && (group.only_counts() || !cx.options.repeatable))
                     .then_some(Reduction::Groups(group))
             }
             Modifier::Distinct { vars, .. } => Some(Reduction::Distinct(vars)),
             Modifier::Sort(sort) => {
-                let has_few = sort.limit <= cx.full_rows().div_ceil(TOP_ONE_IN) && !sort.keys.is_empty();
-                (has_few && !cx.options.repeatable && !cx.setup.site.lacks_terms()).then_some(Reduction::Top(sort))
+                let has_few =
+                    sort.limit <= cx.full_rows().div_ceil(TOP_ONE_IN) && !sort.keys.is_empty();
+                (has_few && !cx.options.repeatable && !cx.setup.site.lacks_terms())
+                    .then_some(Reduction::Top(sort))
             }
             _ => None,
         }
@@ -49,7 +52,9 @@ impl Stage for Reduction<'_> {
 
     fn row_weight(self) -> usize {
         match self {
-            Reduction::Groups(group) if group.arguments().any(|argument| argument.is_slow()) => SLOW_ROW_WEIGHT,
+            Reduction::Groups(group) if group.arguments().any(|argument| argument.is_slow()) => {
+                SLOW_ROW_WEIGHT
+            }
             Reduction::Groups(group) => 1 + 2 * group.arguments().count().min(3),
             Reduction::Distinct(_) => 1,
             Reduction::Top(_) => 4,
@@ -69,8 +74,12 @@ impl Stage for Reduction<'_> {
             cx.work(batch.len / 2).await;
             match self {
                 Reduction::Groups(group) => group.reduce(cx, batch).await,
-                Reduction::Distinct(vars) if keys_repeat(cx, &batch, vars) => Ok(KeySet::new(vars).unseen(&batch)),
-                Reduction::Top(sort) if batch.len > 2 * sort.limit => sort.first_rows(cx, batch).await,
+                Reduction::Distinct(vars) if keys_repeat(cx, &batch, vars) => {
+                    Ok(KeySet::new(vars).unseen(&batch))
+                }
+                Reduction::Top(sort) if batch.len > 2 * sort.limit => {
+                    sort.first_rows(cx, batch).await
+                }
                 Reduction::Distinct(_) | Reduction::Top(_) => Ok(batch),
             }
         };
@@ -78,7 +87,8 @@ impl Stage for Reduction<'_> {
     }
 }
 
-/// Whether a batch would shrink to half if its rows with equal keys became one, judging by its first rows.
+/// Whether a batch would shrink to half if its rows with equal keys became one, judging by its
+/// first rows.
 pub fn keys_repeat(cx: Cx<'_>, batch: &Batch, keys: &Bits) -> bool {
     let sampled = batch.len.min(trial_rows(cx).max(SAMPLE_MIN));
     let sample = batch.gather_only(&Vec::from_iter(0..sampled as u32), keys);

@@ -1,6 +1,8 @@
-//! The values that `COUNT(DISTINCT ?x)` of a single group has had, as a bit for each id of a view's dictionary.
+//! The values that `COUNT(DISTINCT ?x)` of a single group has had, as a bit for each id of a view's
+//! dictionary.
 //!
-//! A hash table takes some 20 bytes for each value, and soon needs files. The bitmap for 75 million terms takes 9 MB.
+//! A hash table takes some 20 bytes for each value, and soon needs files. The bitmap for 75 million
+//! terms takes 9 MB.
 
 use crate::context::Cx;
 use crate::rows::batch::{Batch, Var};
@@ -8,7 +10,8 @@ use crate::rows::ids::UNBOUND;
 
 /// The bitmap is made in pages of so many ids, so that a few values take little memory.
 const PAGE_IDS: usize = 4096;
-/// A bitmap cannot spill, so all its pages together may take only this fraction of the query's memory.
+/// A bitmap cannot spill, so all its pages together may take only this fraction of the query's
+/// memory.
 const MEMORY_ONE_IN: usize = 16;
 
 type Page = [u64; PAGE_IDS / 64];
@@ -21,10 +24,15 @@ pub struct SeenIds {
 }
 
 impl SeenIds {
-    /// Returns an empty set of ids for a variable. Returns none at an api node, or if the view has too many ids.
+    /// Returns an empty set of ids for a variable. Returns none at an api node, or if the view has
+    /// too many ids.
     pub fn new(cx: Cx<'_>, var: Var) -> Option<SeenIds> {
         let bytes = cx.data.dictionary()?.ids() as usize / 8;
-        (bytes <= cx.resources.memory.max / MEMORY_ONE_IN).then(|| SeenIds { var, pages: Vec::new(), page_count: 0 })
+        (bytes <= cx.resources.memory.max / MEMORY_ONE_IN).then(|| SeenIds {
+            var,
+            pages: Vec::new(),
+            page_count: 0,
+        })
     }
 
     pub fn bytes(&self) -> usize {

@@ -1,11 +1,14 @@
-//! Semi-join: the rows of a batch for which some steps have a match. The search for a row ends at its first one.
+//! Semi-join: the rows of a batch for which some steps have a match. The search for a row ends at
+//! its first one.
 //!
-//! In `?a :kind ?k FILTER EXISTS { ?b :kind ?k FILTER(?a != ?b) }`, a *key* is a distinct pair of ?a and ?k. The first step reads only
-//! ?k, so it runs once for each *group* of keys with the same ?k. Each open key then tries one of its group's rows with the other steps,
-//! then four, then sixteen, until it has a match.
+//! In `?a :kind ?k FILTER EXISTS { ?b :kind ?k FILTER(?a != ?b)
+//! }`, a *key* is a distinct pair of ?a and ?k. The first step reads only ?k, so it runs once for
+//! each *group* of keys with the same ?k. Each open key then tries one of its group's rows with the
+//! other steps, then four, then sixteen, until it has a match.
 //!
-//! The first step runs for many groups together, and cannot skip a group that has no open key left. Once it has listed more rows of such
-//! groups than a new start would cost, it is given up, and runs for each half of the open groups instead.
+//! The first step runs for many groups together, and cannot skip a group that has no open key left.
+//! Once it has listed more rows of such groups than a new start would cost, it is given up, and
+//! runs for each half of the open groups instead.
 
 use super::join::Routing;
 use crate::Result;
@@ -22,8 +25,15 @@ use std::ops::Range;
 /// Each round tries this many times the rows of the one before.
 const GROWTH: usize = 4;
 
-/// Returns the rows of a batch that have a match in the `first` steps and the `others`, as soon as that is found.
-pub fn semi_join<'a>(cx: Cx<'a>, join: &'a Join, batch: Batch, [first, others]: [Bits; 2], needed: Bits) -> Rows<'a> {
+/// Returns the rows of a batch that have a match in the `first` steps and the `others`, as soon as
+/// that is found.
+pub fn semi_join<'a>(
+    cx: Cx<'a>,
+    join: &'a Join,
+    batch: Batch,
+    [first, others]: [Bits; 2],
+    needed: Bits,
+) -> Rows<'a> {
     Box::pin(try_fn_stream(move |out| async move {
         let mut held = cx.resources.shortcuts.hold("the rows between its steps");
         if held.memory().can_spare(2 * batch.len * Table::ROW_BYTES) {
@@ -34,7 +44,8 @@ pub fn semi_join<'a>(cx: Cx<'a>, join: &'a Join, batch: Batch, [first, others]: 
         let mut chunks = vec![Vec::from_iter(0..search.open.len() as u32)];
         while let Some(mut groups) = chunks.pop() {
             let mut candidates = search.candidates(&groups);
-            let mut restart_work = call_work(cx.setup.site) + groups.len() as f64 * key_work(cx.setup.site);
+            let mut restart_work =
+                call_work(cx.setup.site) + groups.len() as f64 * key_work(cx.setup.site);
             let mut wasted_work = 0.0;
             while !groups.is_empty()
                 && let Some((rows, listed)) = cx.next_listed(&mut candidates).await?
@@ -54,7 +65,8 @@ pub fn semi_join<'a>(cx: Cx<'a>, join: &'a Join, batch: Batch, [first, others]: 
             }
         }
 
-        let undecided = (0..search.states.len() as u32).filter(|key| search.states[*key as usize] == State::Undecided);
+        let undecided = (0..search.states.len() as u32)
+            .filter(|key| search.states[*key as usize] == State::Undecided);
         out.emit(search.rows_of(undecided.collect()).undecided(|_| true).keep(&needed)).await;
         Ok(())
     }))
@@ -102,20 +114,38 @@ impl<'a> Search<'a> {
         let groups = keys.keys();
         let open = (0..groups.len).map(|group| keys.rows_of(group).len() as u32).collect();
         let states = vec![State::Open; keys.rows.len];
-        Search { cx, join, first, others, input, keys, groups, states, open, first_pairs: cx.few_rows() as usize }
+        Search {
+            cx,
+            join,
+            first,
+            others,
+            input,
+            keys,
+            groups,
+            states,
+            open,
+            first_pairs: cx.few_rows() as usize,
+        }
     }
 
     /// The rows of the first steps for some groups.
     fn candidates(&self, groups: &[u32]) -> Rows<'a> {
-        let needed = (self.keys.on() | &self.join.mentioned_by(&self.others)).with(WEIGHT).with(UNDECIDED);
-        self.join.run_steps(self.cx, self.groups.gather(groups), self.first.clone(), &needed, Routing::Probe)
+        let needed =
+            (self.keys.on() | &self.join.mentioned_by(&self.others)).with(WEIGHT).with(UNDECIDED);
+        self.join.run_steps(
+            self.cx,
+            self.groups.gather(groups),
+            self.first.clone(),
+            &needed,
+            Routing::Probe,
+        )
     }
 
     /// Tries the open keys with some candidates, in rounds.
     async fn try_rows(&mut self, candidates: Batch) -> Result<Outcome> {
         let numbers = self.keys.find(&candidates);
-        let mut useful =
-            candidates.rows_where(|row| self.open.get(numbers[row] as usize).is_some_and(|open| *open > 0));
+        let mut useful = candidates
+            .rows_where(|row| self.open.get(numbers[row] as usize).is_some_and(|open| *open > 0));
         if useful.is_empty() {
             return Ok(Outcome::Useless);
         }
@@ -125,7 +155,11 @@ impl<'a> Search<'a> {
         let mut untried: Vec<(u32, Range<usize>)> = Vec::new();
         let mut start = 0;
         for rows in useful.chunk_by(|a, b| numbers[*a as usize] == numbers[*b as usize]) {
-            let keys = self.keys.rows_of(numbers[rows[0] as usize] as usize).iter().filter(|key| self.is_open(**key));
+            let keys = self
+                .keys
+                .rows_of(numbers[rows[0] as usize] as usize)
+                .iter()
+                .filter(|key| self.is_open(**key));
             untried.extend(keys.map(|key| (*key, start..start + rows.len())));
             start += rows.len();
         }
@@ -155,7 +189,8 @@ impl<'a> Search<'a> {
         Ok(Outcome::Matched(matched))
     }
 
-    /// Runs the other steps for keys with one candidate each, and adds the keys that have their first match.
+    /// Runs the other steps for keys with one candidate each, and adds the keys that have their
+    /// first match.
     async fn try_pairs(
         &mut self,
         [keys, rows]: [Vec<u32>; 2],
@@ -163,9 +198,15 @@ impl<'a> Search<'a> {
         matched: &mut Vec<u32>,
     ) -> Result<()> {
         let found = &candidates.vars().without(WEIGHT) - self.input.on();
-        let pairs = self.keys.rows.gather(&keys).beside(candidates.gather_only(&rows, &found)).with(KEY, keys);
+        let pairs = self
+            .keys
+            .rows
+            .gather(&keys)
+            .beside(candidates.gather_only(&rows, &found))
+            .with(KEY, keys);
         let needed = Bits::from_iter([WEIGHT, KEY, UNDECIDED]);
-        let mut matches = self.join.run_steps(self.cx, pairs, self.others.clone(), &needed, Routing::Whole);
+        let mut matches =
+            self.join.run_steps(self.cx, pairs, self.others.clone(), &needed, Routing::Whole);
         while let Some(batch) = matches.try_next().await? {
             for (row, key) in batch.column(KEY).iter().enumerate() {
                 match (self.states[*key as usize], batch.is_undecided(row)) {
@@ -187,7 +228,9 @@ impl<'a> Search<'a> {
 
     /// The rows of the batch that have some keys, in their order.
     fn rows_of(&self, keys: Vec<u32>) -> Batch {
-        let mut rows = Vec::from_iter(keys.into_iter().flat_map(|key| self.input.rows_of(key as usize)).copied());
+        let mut rows = Vec::from_iter(
+            keys.into_iter().flat_map(|key| self.input.rows_of(key as usize)).copied(),
+        );
         rows.sort_unstable();
         self.input.rows.gather(&rows)
     }

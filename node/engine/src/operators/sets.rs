@@ -1,11 +1,15 @@
-//! What a join saves if it [is read as a set](crate::plan::Join::is_set): below DISTINCT, EXISTS, ASK and templates.
+//! What a join saves if it [is read as a set](crate::plan::Join::is_set): below DISTINCT, EXISTS,
+//! ASK and templates.
 //!
-//! Each step first runs as in any join, and is watched. If it multiplies its rows, the join gives it up and takes a better way for the
-//! same batch. Rows that were returned before may then come again, which a set does not notice.
+//! Each step first runs as in any join, and is watched. If it multiplies its rows, the join gives
+//! it up and takes a better way for the same batch. Rows that were returned before may then come
+//! again, which a set does not notice.
 //!
-//! - If nothing needs the variables of the step, nor those of the steps connected with it, they become a [semi-join](super::semi_join).
-//! - Otherwise the batch loses its repeated rows, and so do all later batches at that point of the join. In
-//!   `SELECT DISTINCT ?b { ?a :city ?c . ?b :city ?c }`, the second pattern then runs once for each city.
+//! - If nothing needs the variables of the step, nor those of the steps connected with it, they
+//!   become a [semi-join](super::semi_join).
+//! - Otherwise the batch loses its repeated rows, and so do all later batches at that point of the
+//!   join. In `SELECT DISTINCT ?b { ?a :city ?c . ?b :city ?c
+//!   }`, the second pattern then runs once for each city.
 
 use crate::Result;
 use crate::context::Cx;
@@ -52,7 +56,8 @@ impl Remedy {
         if let Some(tested) = place.only_tested(first) {
             // This is the whole pattern of ASK, which ends at its first row.
             let is_whole_query = batch.is_sole && batch.is_unit() && tested == *pending;
-            return (!is_whole_query).then(|| Remedy::SemiJoin { first: first.clone(), others: &tested - first });
+            return (!is_whole_query)
+                .then(|| Remedy::SemiJoin { first: first.clone(), others: &tested - first });
         }
         (join.has_lost_variable(pending, bound) && batch.len > 1).then_some(Remedy::Distinct)
     }
@@ -60,8 +65,14 @@ impl Remedy {
 
 impl Watched {
     pub fn new(cx: Cx<'_>, batch: Batch, pending: Bits, remedy: Remedy) -> Watched {
-        let fanout = if matches!(remedy, Remedy::Distinct) { REPEATED_FANOUT } else { TESTED_FANOUT };
-        Watched { allowance: fanout * batch.len + cx.full_rows() / FREE_DIVISOR, batch, pending, remedy }
+        let fanout =
+            if matches!(remedy, Remedy::Distinct) { REPEATED_FANOUT } else { TESTED_FANOUT };
+        Watched {
+            allowance: fanout * batch.len + cx.full_rows() / FREE_DIVISOR,
+            batch,
+            pending,
+            remedy,
+        }
     }
 
     /// Counts what the step has listed. Returns whether that is too much by now.
@@ -83,21 +94,31 @@ pub struct Seen<'a> {
 
 impl<'a> Seen<'a> {
     pub fn new(cx: Cx<'a>, join: JoinId) -> Seen<'a> {
-        Seen { cx, join, points: HashMap::default(), held: cx.resources.shortcuts.hold("its distinct rows") }
+        Seen {
+            cx,
+            join,
+            points: HashMap::default(),
+            held: cx.resources.shortcuts.hold("its distinct rows"),
+        }
     }
 
     pub fn drops_at(&self, pending: &Bits, bound: &Bits) -> bool {
-        !self.points.is_empty() && self.points.contains_key(&(pending.clone(), bound.without(WEIGHT)))
+        !self.points.is_empty()
+            && self.points.contains_key(&(pending.clone(), bound.without(WEIGHT)))
     }
 
-    /// The rows of a batch that have not passed its point yet. Without memory to spare, earlier rows are forgotten.
+    /// The rows of a batch that have not passed its point yet. Without memory to spare, earlier
+    /// rows are forgotten.
     pub fn unseen(&mut self, pending: &Bits, batch: &Batch) -> Result<Batch> {
         if !self.held.memory().can_spare(batch.bytes() + batch.len * KeySet::ROW_BYTES) {
             self.forget()?;
         }
         let vars = batch.vars().without(WEIGHT);
-        let unseen =
-            self.points.entry((pending.clone(), vars.clone())).or_insert_with(|| KeySet::new(&vars)).unseen(batch);
+        let unseen = self
+            .points
+            .entry((pending.clone(), vars.clone()))
+            .or_insert_with(|| KeySet::new(&vars))
+            .unseen(batch);
         if 2 * unseen.len <= batch.len {
             self.cx.experience().note_repeats(self.join);
         }

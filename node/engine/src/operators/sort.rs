@@ -1,9 +1,11 @@
 //! ORDER BY: an external merge sort, which is a top-k sort below a LIMIT.
 //!
-//! Rows are sorted key by key. For `ORDER BY ?age ?name LIMIT 3`, the distinct ages are read and ranked; names are read only for the rows
-//! that are tied on their age and within the limit. It holds the ids of all rows, but with a limit it drops the surplus whenever that has
-//! grown large. When it runs short of memory, it writes sorted runs to [files](crate::limits::spill), and merges them.
-//! A merge holds the texts of a few rows of each run, so many runs of long texts are merged in several passes.
+//! Rows are sorted key by key. For `ORDER BY ?age ?name LIMIT 3`, the distinct ages are read and
+//! ranked; names are read only for the rows that are tied on their age and within the limit. It
+//! holds the ids of all rows, but with a limit it drops the surplus whenever that has grown large.
+//! When it runs short of memory, it writes sorted runs to [files](crate::limits::spill), and merges
+//! them. A merge holds the texts of a few rows of each run, so many runs of long texts are merged
+//! in several passes.
 
 use super::parallel::buckets;
 use super::ranks::{By, RUN_ROWS_MIN, SORTED_TERMS, ranks};
@@ -38,9 +40,13 @@ impl Sort {
             while let Some(batch) = input.try_next().await? {
                 let batch = batch.keep(&vars);
                 // Each new column is as long as all rows so far.
-                let new_columns = batch.columns.iter().filter(|(var, _)| rows.get(*var).is_none()).count();
+                let new_columns =
+                    batch.columns.iter().filter(|(var, _)| rows.get(*var).is_none()).count();
                 if rows.len > 0 && new_columns > 0 {
-                    held.resize(2 * (rows.bytes() + new_columns * rows.len * size_of::<u32>()) + rows.len * ROW_BYTES)?;
+                    held.resize(
+                        2 * (rows.bytes() + new_columns * rows.len * size_of::<u32>())
+                            + rows.len * ROW_BYTES,
+                    )?;
                 }
                 rows.append(batch);
                 if rows.len / 2 > self.limit.max(2 * cx.full_rows()) {
@@ -67,7 +73,8 @@ impl Sort {
         }))
     }
 
-    /// For a fragment: the rows that may be among the first ones. Those whose first key the view has no term for are undecided.
+    /// For a fragment: the rows that may be among the first ones. Those whose first key the view
+    /// has no term for are undecided.
     pub fn candidates<'a>(&'a self, cx: Cx<'a>, mut input: Rows<'a>) -> Rows<'a> {
         Box::pin(try_fn_stream(move |out| async move {
             let mut rows = Batch::default();
@@ -88,8 +95,9 @@ impl Sort {
         }))
     }
 
-    /// The rows within the limit by the first key, in any order, and those between which further keys must decide.
-    /// Dropping the other rows only saves work, so all rows stay if their texts do not fit into memory.
+    /// The rows within the limit by the first key, in any order, and those between which further
+    /// keys must decide. Dropping the other rows only saves work, so all rows stay if their texts
+    /// do not fit into memory.
     pub async fn first_rows(&self, cx: Cx<'_>, rows: Batch) -> Result<Batch> {
         if rows.len <= self.limit || self.limit == 0 {
             return Ok(rows);
@@ -110,8 +118,14 @@ impl Sort {
         Ok(rows.gather(&rows.rows_where(|row| ranks[row] <= last)))
     }
 
-    /// The first rows in order. If their texts are too long for that, they go to the runs, and none is returned.
-    async fn sorted_or_spilled(&self, cx: Cx<'_>, rows: Batch, runs: &mut Runs<'_>) -> Result<Batch> {
+    /// The first rows in order. If their texts are too long for that, they go to the runs, and none
+    /// is returned.
+    async fn sorted_or_spilled(
+        &self,
+        cx: Cx<'_>,
+        rows: Batch,
+        runs: &mut Runs<'_>,
+    ) -> Result<Batch> {
         if let Some(sorted) = runs.try_sort(cx, self, &rows).await? {
             return Ok(sorted);
         }
@@ -119,10 +133,12 @@ impl Sort {
         Ok(Batch::default())
     }
 
-    /// Sorts the heads of all runs together. That order is final up to the first row that is the last of its head.
+    /// Sorts the heads of all runs together. That order is final up to the first row that is the
+    /// last of its head.
     fn merge<'a>(&'a self, cx: Cx<'a>, mut runs: Vec<Rows<'a>>) -> Rows<'a> {
         Box::pin(try_fn_stream(move |out| async move {
-            // For each run: its rows among the heads, and the size of its batches, which is 0 after its end.
+            // For each run: its rows among the heads, and the size of its batches, which is 0 after
+            // its end.
             let mut counts = vec![(0, 1); runs.len()];
             let mut heads = Batch::default();
             loop {
@@ -164,7 +180,9 @@ impl Sort {
             }
             let tied: Vec<u32> = ties.iter().flat_map(|tie| &order[tie.clone()]).copied().collect();
             let wanted = if let [only] = &ties[..] { limit - only.start } else { usize::MAX };
-            let ranks = ranks(cx, &rows.gather_only(&tied, &Bits::from_iter([var])), var, by, wanted).await?;
+            let ranks =
+                ranks(cx, &rows.gather_only(&tied, &Bits::from_iter([var])), var, by, wanted)
+                    .await?;
             ties = refine(cx, &mut order, ties, &ranks, limit).await?;
             cx.work(tied.len()).await;
         }
@@ -216,19 +234,24 @@ impl<'a> Runs<'a> {
 
     fn write(&mut self, cx: Cx<'_>, sorted: Batch) -> Result<()> {
         let mut file = Spilled::create(cx)?;
-        sorted.chunks((sorted.len / RUN_BATCHES).max(4)).try_for_each(|batch| file.write(&batch))?;
+        sorted
+            .chunks((sorted.len / RUN_BATCHES).max(4))
+            .try_for_each(|batch| file.write(&batch))?;
         self.files.push(file.read());
         Ok(())
     }
 
-    /// All rows in order. No merge holds more than half of the rows that are known to fit into memory.
+    /// All rows in order. No merge holds more than half of the rows that are known to fit into
+    /// memory.
     async fn merge(mut self, cx: Cx<'a>, sort: &'a Sort) -> Result<Rows<'a>> {
         let fitting_rows = self.sorted_max.min(self.rows_max);
         loop {
             let runs_max = cx.sizes().limit(Size::MergedRuns, self.files.len());
             let count = runs_max.min((fitting_rows / ROWS_PER_MERGED_RUN).max(2));
             let head_rows = (fitting_rows / (4 * count)).max(1);
-            let in_heads = |run: Rows<'a>| run.map_ok(move |batch| batch.into_rows_of(head_rows)).try_flatten().boxed();
+            let in_heads = |run: Rows<'a>| {
+                run.map_ok(move |batch| batch.into_rows_of(head_rows)).try_flatten().boxed()
+            };
             let mut merged = sort.merge(cx, self.files.drain(..count).map(in_heads).collect());
             if self.files.is_empty() {
                 return Ok(merged);
@@ -243,7 +266,8 @@ impl<'a> Runs<'a> {
     }
 }
 
-/// Sorts each tie by the ranks of its rows. Rows beyond the limit may be lost. Returns the ties that are left.
+/// Sorts each tie by the ranks of its rows. Rows beyond the limit may be lost. Returns the ties
+/// that are left.
 async fn refine(
     cx: Cx<'_>,
     order: &mut [u32],
@@ -253,13 +277,17 @@ async fn refine(
 ) -> Result<Vec<Range<usize>>> {
     debug_assert_eq!(ranks.len(), ties.iter().map(Range::len).sum::<usize>());
     let mut ranks = ranks.iter();
-    // The rank in the high half of a number and the row in the low half, so that plain numbers are sorted.
+    // The rank in the high half of a number and the row in the low half, so that plain numbers are
+    // sorted.
     let mut ranked = Vec::new();
     let mut left = Vec::new();
     for tie in ties {
         ranked.clear();
         ranked.extend(
-            order[tie.clone()].iter().zip(&mut ranks).map(|(row, rank)| u64::from(*rank) << 32 | u64::from(*row)),
+            order[tie.clone()]
+                .iter()
+                .zip(&mut ranks)
+                .map(|(row, rank)| u64::from(*rank) << 32 | u64::from(*row)),
         );
         if tie.end > limit {
             let last = *ranked.select_nth_unstable(limit - tie.start - 1).1 >> 32;
@@ -292,7 +320,10 @@ async fn lacking_terms(cx: Cx<'_>, batch: &Batch, var: Var) -> Result<Vec<bool>>
     let mut slices = Slices::new(&wanted, wanted.vars());
     let mut lacking = vec![false; batch.len];
     while let Some((positions, terms)) = slices.next(cx).await? {
-        hashed[positions].iter().map(|row| *row as usize).for_each(|row| lacking[row] = terms.get(ids[row]).is_none());
+        hashed[positions]
+            .iter()
+            .map(|row| *row as usize)
+            .for_each(|row| lacking[row] = terms.get(ids[row]).is_none());
     }
     Ok(lacking)
 }

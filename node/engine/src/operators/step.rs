@@ -27,7 +27,10 @@ impl JoinStep {
         if !is_gathered(cx, batch.len) {
             self.run(cx, batch, needed)
         } else if self.takes_gathered() {
-            self.run(cx, batch, needed).map_ok(|batch| batch.into_rows_of(cx.full_rows())).try_flatten().boxed()
+            self.run(cx, batch, needed)
+                .map_ok(|batch| batch.into_rows_of(cx.full_rows()))
+                .try_flatten()
+                .boxed()
         } else {
             in_parts(cx, batch, move |part| self.run(cx, part, needed.clone()))
         }
@@ -42,13 +45,22 @@ impl JoinStep {
             Action::Provider(rows) => provided::join(cx, &**rows, batch, &on, needed),
             Action::Union(branches) => {
                 let run = move |i: usize| match batch.is_unit() {
-                    true => parallel::run_join(cx, &branches[i], batch.clone(), &needed, Unchanged, |rows| rows),
+                    true => parallel::run_join(
+                        cx,
+                        &branches[i],
+                        batch.clone(),
+                        &needed,
+                        Unchanged,
+                        |rows| rows,
+                    ),
                     false => branches[i].run(cx, batch.clone(), &needed),
                 };
                 stream::iter(0..branches.len()).flat_map(run).boxed()
             }
             Action::Subquery(subquery) => later(subquery.join(cx, self, batch, needed)),
-            Action::Correlated { pattern, tag, mode } => correlate(cx, batch, &on, pattern, *tag, *mode, needed),
+            Action::Correlated { pattern, tag, mode } => {
+                correlate(cx, batch, &on, pattern, *tag, *mode, needed)
+            }
             Action::Part { join, tag } => part(cx, batch, join, *tag, needed),
             Action::Filter(condition) => stream::once(condition.filter(cx, batch)).boxed(),
             Action::Bind(var, expression) => stream::once(expression.bind(cx, batch, *var)).boxed(),
@@ -64,7 +76,8 @@ impl JoinStep {
 /// Binds a variable to another, where that has a term which no other one is equal to.
 fn copy(cx: Cx<'_>, batch: Batch, from: Var, to: Var) -> Result<Batch> {
     let ids = batch.column(from);
-    let copied = |(id, term): (&_, TermId)| if is_equal_only_to_itself(&term) { *id } else { UNBOUND };
+    let copied =
+        |(id, term): (&_, TermId)| if is_equal_only_to_itself(&term) { *id } else { UNBOUND };
     let copies = ids.iter().zip(cx.ids.term_ids(&ids)?).map(copied).collect();
     Ok(batch.with(to, copies))
 }
@@ -72,8 +85,13 @@ fn copy(cx: Cx<'_>, batch: Batch, from: Var, to: Var) -> Result<Batch> {
 /// Binds a triple term from its parts.
 fn pack(cx: Cx<'_>, batch: Batch, term: Var, parts: &[Slot; 3]) -> Result<Batch> {
     let [s, p, o] = parts.map(|part| part.column(&batch));
-    let id =
-        |row: usize| Ok(TermId::of_triple([cx.ids.term_id(s[row])?, cx.ids.term_id(p[row])?, cx.ids.term_id(o[row])?]));
+    let id = |row: usize| {
+        Ok(TermId::of_triple([
+            cx.ids.term_id(s[row])?,
+            cx.ids.term_id(p[row])?,
+            cx.ids.term_id(o[row])?,
+        ]))
+    };
     let terms: Vec<TermId> = (0..batch.len).map(id).collect::<Result<_>>()?;
     Ok(batch.bind(term, cx.ids.number(terms)?))
 }
@@ -89,9 +107,11 @@ async fn unpack(cx: Cx<'_>, batch: Batch, term: Var, parts: &[Slot; 3]) -> Resul
             let Term::Triple(triple) = terms.term(batch.cell(term, row))? else {
                 return Err(crate::QueryError::term_missing());
             };
-            for (column, part) in
-                columns.iter_mut().zip([triple.subject.into(), triple.predicate.into(), triple.object])
-            {
+            for (column, part) in columns.iter_mut().zip([
+                triple.subject.into(),
+                triple.predicate.into(),
+                triple.object,
+            ]) {
                 column.push(cx.ids.add(part)?);
             }
         }

@@ -1,9 +1,10 @@
 //! Joins a batch with a sub-select, or with a group whose variables are hidden from it.
 //!
-//! A subquery runs for the distinct keys of each batch, or once for a [hash join](super::hash_join), whichever is
-//! cheaper. That is right only if each run has the same rows. With `LIMIT 1` or `UUID()`, it may not. So the rows of such
-//! a subquery are *settled*: the query keeps those of the first run, and all later batches join with them. Nothing is
-//! kept if the batch is the [only one](Batch::is_sole).
+//! A subquery runs for the distinct keys of each batch, or once for a [hash
+//! join](super::hash_join), whichever is cheaper. That is right only if each run has the same rows.
+//! With `LIMIT 1` or `UUID()`, it may not. So the rows of such a subquery are *settled*: the query
+//! keeps those of the first run, and all later batches join with them. Nothing is kept if the batch
+//! is the [only one](Batch::is_sole).
 
 use super::nested::join_with;
 use crate::Result;
@@ -28,20 +29,35 @@ const RUN_ROWS: f64 = 256.0;
 const SETTLED_BYTES: usize = 256;
 
 impl Subquery {
-    pub async fn join<'a>(&'a self, cx: Cx<'a>, step: &'a JoinStep, batch: Batch, needed: Bits) -> Result<Rows<'a>> {
+    pub async fn join<'a>(
+        &'a self,
+        cx: Cx<'a>,
+        step: &'a JoinStep,
+        batch: Batch,
+        needed: Bits,
+    ) -> Result<Rows<'a>> {
         let on = &batch.vars() & &step.mentions;
         if matches!(self.role, Role::Graphs) && !on.is_empty() {
             return Ok(batch.into_rows(cx));
         }
         let is_sole = batch.is_sole;
         // Without pushed variables all are kept, so that one table serves all batches.
-        let vars = if self.pushable.is_empty() { step.mentions.clone() } else { &(&needed & &step.mentions) | &on };
+        let vars = if self.pushable.is_empty() {
+            step.mentions.clone()
+        } else {
+            &(&needed & &step.mentions) | &on
+        };
 
         if !self.needs_keys(cx, &on) && !batch.is_unit() {
             cx.work(cx.task.effort.renew()).await;
             // Without variables to push there is no other way than the table.
-            let costs = (!self.pushable.is_empty()).then(|| self.table_costs(cx, &on, batch.len as f64));
-            let key = TableKey { origin: Origin::Subquery(step.number), on: on.clone(), vars: vars.clone() };
+            let costs =
+                (!self.pushable.is_empty()).then(|| self.table_costs(cx, &on, batch.len as f64));
+            let key = TableKey {
+                origin: Origin::Subquery(step.number),
+                on: on.clone(),
+                vars: vars.clone(),
+            };
             let all = || Ok(self.run(cx, step, Batch { is_sole, ..Batch::of(1) }, &on, &vars));
             if costs.is_none_or(|costs| cx.table_state(&key).pays(costs))
                 && let Some(table) = HashTable::get(cx, &key, costs.is_some(), all).await?
@@ -57,7 +73,14 @@ impl Subquery {
         Ok(join_with(cx, rows, Table::new(cx, batch, &on), needed))
     }
 
-    fn run<'a>(&'a self, cx: Cx<'a>, step: &'a JoinStep, keys: Batch, on: &Bits, vars: &Bits) -> Rows<'a> {
+    fn run<'a>(
+        &'a self,
+        cx: Cx<'a>,
+        step: &'a JoinStep,
+        keys: Batch,
+        on: &Bits,
+        vars: &Bits,
+    ) -> Rows<'a> {
         let vars = vars.clone();
         if self.runs != Runs::AsNeeded && !keys.is_sole {
             return for_each_key(keys, move |key| later(self.settled_rows(cx, step, key)));
@@ -69,22 +92,33 @@ impl Subquery {
                     if are_sliced_together(cx, input, &keys) =>
                 {
                     let rows = input.run(cx, keys.clone(), &(&vars | &keys.vars()).without(WEIGHT));
-                    cx.measure(*number, slice_each_key(cx, rows, keys, *skip..skip.saturating_add(*take)))
+                    cx.measure(
+                        *number,
+                        slice_each_key(cx, rows, keys, *skip..skip.saturating_add(*take)),
+                    )
                 }
                 _ => for_each_key(keys, move |key| self.node.run(cx, key, &vars)),
             },
             Role::Overlap(shared) => {
                 let shared = shared & on;
-                let overlapping = move |batch: Batch| {
-                    batch.gather(&batch.rows_where(|row| shared.iter().any(|var| batch.cell(var, row) != UNBOUND)))
-                };
+                let overlapping =
+                    move |batch: Batch| {
+                        batch.gather(&batch.rows_where(|row| {
+                            shared.iter().any(|var| batch.cell(var, row) != UNBOUND)
+                        }))
+                    };
                 self.node.run(cx, keys, &vars).map_ok(overlapping).boxed()
             }
         }
     }
 
     /// The rows of the first run for one key.
-    async fn settled_rows<'a>(&'a self, cx: Cx<'a>, step: &'a JoinStep, bindings: Batch) -> Result<Rows<'a>> {
+    async fn settled_rows<'a>(
+        &'a self,
+        cx: Cx<'a>,
+        step: &'a JoinStep,
+        bindings: Batch,
+    ) -> Result<Rows<'a>> {
         let mut key = SettledKey { step: step.number, bindings: Vec::new() };
         for (var, column) in &bindings.columns {
             key.bindings.push((*var, cx.ids.term_id(column[0])?));
@@ -111,7 +145,8 @@ impl Subquery {
         held.resize(SETTLED_BYTES)?;
         let mut all = Batch::default();
         // Without a key, this is the only run whose rows count.
-        let mut rows = self.node.run(cx, Batch { is_sole: self.forced.is_empty(), ..bindings }, vars);
+        let mut rows =
+            self.node.run(cx, Batch { is_sole: self.forced.is_empty(), ..bindings }, vars);
         while let Some(batch) = rows.try_next().await? {
             let batch = batch.keep(vars);
             let columns = (&all.vars() | &batch.vars()).iter().count();
@@ -122,14 +157,23 @@ impl Subquery {
     }
 }
 
-/// Whether the input of a LIMIT runs for all keys at once. Without a sort, a run for one key ends early, which pays for many rows.
+/// Whether the input of a LIMIT runs for all keys at once. Without a sort, a run for one key ends
+/// early, which pays for many rows.
 fn are_sliced_together(cx: Cx<'_>, input: &Node, keys: &Batch) -> bool {
-    let has_few_rows = || input.cost(cx, &keys.vars(), 1.0).rows <= RUN_ROWS + call_work(cx.setup.site);
-    keys.len > 1 && input.has_all_rows_of_join() && (matches!(input, Node::Modified { .. }) || has_few_rows())
+    let has_few_rows =
+        || input.cost(cx, &keys.vars(), 1.0).rows <= RUN_ROWS + call_work(cx.setup.site);
+    keys.len > 1
+        && input.has_all_rows_of_join()
+        && (matches!(input, Node::Modified { .. }) || has_few_rows())
 }
 
 /// The rows at some positions among those of their key.
-fn slice_each_key<'a>(cx: Cx<'_>, rows: Rows<'a>, keys: Batch, positions: Range<usize>) -> Rows<'a> {
+fn slice_each_key<'a>(
+    cx: Cx<'_>,
+    rows: Rows<'a>,
+    keys: Batch,
+    positions: Range<usize>,
+) -> Rows<'a> {
     let mut counts = vec![0; keys.len];
     let on = keys.vars();
     let keys = Table::new(cx, keys, &on);
@@ -144,7 +188,8 @@ fn slice_each_key<'a>(cx: Cx<'_>, rows: Rows<'a>, keys: Batch, positions: Range<
     rows.map_ok(slice).boxed()
 }
 
-/// Runs something for each key by itself. Its rows get the key back, since DISTINCT and GROUP BY drop other columns.
+/// Runs something for each key by itself. Its rows get the key back, since DISTINCT and GROUP BY
+/// drop other columns.
 fn for_each_key<'a>(keys: Batch, run: impl Fn(Batch) -> Rows<'a> + Send + 'a) -> Rows<'a> {
     let count = keys.len;
     let of_key = move |row: usize| {

@@ -1,8 +1,10 @@
 //! The rows that the templates of CONSTRUCT and of an update need.
 //!
-//! For `DELETE WHERE { ?s :p ?a ; :q ?b }`, no triple has both ?a and ?b. A subject with 40 values of each has 1,600 rows, where 80 would
-//! do. So the rows are watched. Once they are far more than the distinct values of each template's variables, the pattern runs again for
-//! each group of variables by itself, as a [set](super::sets). The other variables are then unbound, so their triples are left out.
+//! For `DELETE WHERE { ?s :p ?a ; :q ?b }`, no triple has both ?a and ?b. A subject with 40 values
+//! of each has 1,600 rows, where 80 would do. So the rows are watched. Once they are far more than
+//! the distinct values of each template's variables, the pattern runs again for each group of
+//! variables by itself, as a [set](super::sets). The other variables are then unbound, so their
+//! triples are left out.
 
 use crate::Result;
 use crate::context::Cx;
@@ -19,7 +21,14 @@ const ROWS_PER_VALUE_MAX: usize = 2;
 
 impl Templates {
     /// `number` is that of its operator, which an analysis shows only if the pattern runs again.
-    pub fn run<'a>(&'a self, cx: Cx<'a>, number: usize, input: &'a Node, bindings: Batch, needed: Bits) -> Rows<'a> {
+    pub fn run<'a>(
+        &'a self,
+        cx: Cx<'a>,
+        number: usize,
+        input: &'a Node,
+        bindings: Batch,
+        needed: Bits,
+    ) -> Rows<'a> {
         let bindings = Batch { is_sole: bindings.is_sole && !self.settles, ..bindings };
         Box::pin(try_fn_stream(move |out| async move {
             let mut rows = input.run(cx, bindings.clone(), &needed);
@@ -35,7 +44,8 @@ impl Templates {
             drop((rows, values));
 
             for group in &self.groups {
-                let mut rows = cx.measure(number, input.run(cx, bindings.clone(), &group.with(WEIGHT)));
+                let mut rows =
+                    cx.measure(number, input.run(cx, bindings.clone(), &group.with(WEIGHT)));
                 while let Some(batch) = rows.try_next().await? {
                     out.emit(batch.keep(group)).await;
                 }
@@ -53,10 +63,14 @@ struct Values {
 
 impl Values {
     fn new(cx: Cx<'_>, groups: &[Bits]) -> Values {
-        Values { groups: groups.iter().map(KeySet::new).collect(), held: cx.resources.shortcuts.hold("its templates") }
+        Values {
+            groups: groups.iter().map(KeySet::new).collect(),
+            held: cx.resources.shortcuts.hold("its templates"),
+        }
     }
 
-    /// The new values of all groups in a batch, or its rows if these are not far more. Without memory to spare, old ones are forgotten.
+    /// The new values of all groups in a batch, or its rows if these are not far more. Without
+    /// memory to spare, old ones are forgotten.
     fn new_in(&mut self, batch: &Batch) -> Result<usize> {
         let mut values = 0;
         for group in &mut self.groups {

@@ -1,8 +1,8 @@
 //! The rows of a triple pattern in the union of the data and the vocabulary.
 //!
-//! The compiler chooses this provider only if the vocabulary has a fact with the constants of the pattern. Other patterns keep
-//! all their access paths. It holds the vocabulary's matches for the keys of one batch, and drops those rows of the data that
-//! repeat one of them.
+//! The compiler chooses this provider only if the vocabulary has a fact with the constants of the
+//! pattern. Other patterns keep all their access paths. It holds the vocabulary's matches for the
+//! keys of one batch, and drops those rows of the data that repeat one of them.
 
 use crate::Result;
 use crate::context::Cx;
@@ -48,8 +48,11 @@ impl RowProvider for WithVocabulary {
             let mut held = cx.resources.memory.hold("the facts of its shapes graph");
             held.resize(MATCH_BYTES * facts.len())?;
 
-            let columns = [0, 1, 2].map(|position| facts.iter().map(|fact| fact[position]).collect());
-            let own = Slot::bind_all(Batch::of(facts.len()), self.stated.slots.into_iter().zip(columns)).into_rows(cx);
+            let columns =
+                [0, 1, 2].map(|position| facts.iter().map(|fact| fact[position]).collect());
+            let own =
+                Slot::bind_all(Batch::of(facts.len()), self.stated.slots.into_iter().zip(columns))
+                    .into_rows(cx);
             if self.sight == Sight::Vocabulary {
                 return Ok(own);
             }
@@ -84,6 +87,7 @@ impl WithVocabulary {
             return batch;
         }
         let [subjects, predicates, objects] = self.stated.slots.map(|slot| slot.column(&batch));
-        batch.filter(|row| !returned.facts.contains(&[subjects[row], predicates[row], objects[row]]))
+        batch
+            .filter(|row| !returned.facts.contains(&[subjects[row], predicates[row], objects[row]]))
     }
 }

@@ -1,9 +1,11 @@
 //! Access path selection: how a triple pattern is read for one batch of rows.
 //!
-//! The operator describes its [`Situation`], [`choose_access`] decides without I/O, and the operator acts. If an access then fails to
-//! deliver (the view has no adjacency lists, a table does not fit), the operator strikes it from the situation and asks again.
-//! If the facts are read by keys, it asks once more when it has counted the distinct ones. An index scan is always possible.
-//! A sub-select has only two ways, a hash table or its keys, and chooses by the same [rule](TableState::pays).
+//! The operator describes its [`Situation`], [`choose_access`] decides without I/O, and the
+//! operator acts. If an access then fails to deliver (the view has no adjacency lists, a table does
+//! not fit), the operator strikes it from the situation and asks again. If the facts are read by
+//! keys, it asks once more when it has counted the distinct ones. An index scan is always possible.
+//! A sub-select has only two ways, a hash table or its keys, and chooses by the same
+//! [rule](TableState::pays).
 
 use super::Triple;
 use super::cost::{call_work, key_work};
@@ -62,12 +64,14 @@ impl Context<'_> {
     }
 }
 
-/// The first access that is possible and pays. Traversals and stars span several steps, so the join has planned them before.
+/// The first access that is possible and pays. Traversals and stars span several steps, so the join
+/// has planned them before.
 pub fn choose_access(situation: &Situation) -> Access {
     let Situation { site, slots: [subject, _, object], .. } = *situation;
     let is_whole_predicate = subject == Given::Free && object == Given::Free;
     let can_be_fragment = site.sends_fragments()
-        && (situation.sends_centres || !is_by_object_only(situation.slots.map(|slot| slot != Given::Free)));
+        && (situation.sends_centres
+            || !is_by_object_only(situation.slots.map(|slot| slot != Given::Free)));
     let can_scan = site.is_local() && situation.has_rows_for_scan();
     if situation.is_prefetched {
         Access::Prefetched
@@ -84,7 +88,10 @@ pub fn choose_access(situation: &Situation) -> Access {
         Access::Fragment
     } else if site.is_local() && situation.is_only_counted && is_whole_predicate {
         Access::Counter
-    } else if site.is_local() && situation.is_counted_by_graph && situation.slots == [Given::Free; 3] {
+    } else if site.is_local()
+        && situation.is_counted_by_graph
+        && situation.slots == [Given::Free; 3]
+    {
         Access::GraphIndex
     } else {
         Access::IndexScan
@@ -112,7 +119,8 @@ pub struct Situation {
     pub is_star: bool,
     /// The facts that it is expected to have without keys.
     pub facts: f64,
-    /// The rows of the batch. For the choice between a fragment and an index scan, its distinct keys.
+    /// The rows of the batch. For the choice between a fragment and an index scan, its distinct
+    /// keys.
     pub rows: usize,
     /// A join has gathered the batch from several usual ones.
     pub is_gathered: bool,
@@ -135,7 +143,8 @@ pub struct Situation {
     pub table: TableState,
     /// The rows of the query's largest fragment without keys.
     pub largest_scan: f64,
-    /// The work of sending the distinct keys to views and of receiving their matches, once the keys are known.
+    /// The work of sending the distinct keys to views and of receiving their matches, once the keys
+    /// are known.
     pub sent_work: Option<f64>,
 }
 
@@ -158,8 +167,12 @@ impl Situation {
         };
         let vars = triple.vars();
         let is_start = rows == 1 && bound.is_empty();
-        let may_count = is_start && needed.contains(WEIGHT) && !triple.repeats_variable() && !triple.is_incoming;
-        let needs_triples = triple.slots.iter().filter_map(|slot| slot.var()).any(|var| needed.contains(var));
+        let may_count = is_start
+            && needed.contains(WEIGHT)
+            && !triple.repeats_variable()
+            && !triple.is_incoming;
+        let needs_triples =
+            triple.slots.iter().filter_map(|slot| slot.var()).any(|var| needed.contains(var));
         Situation {
             site: cx.setup.site,
             sends_centres: cx.sends_centres(),
@@ -171,7 +184,8 @@ impl Situation {
             has_keys: bound.meets(&vars),
             is_start,
             may_end_early: cx.setup.has_limit && !cx.setup.reads_all,
-            is_only_counted: may_count && !needed.meets(&(&vars - &triple.slots[1].var().into_iter().collect())),
+            is_only_counted: may_count
+                && !needed.meets(&(&vars - &triple.slots[1].var().into_iter().collect())),
             is_counted_by_graph: may_count && !needs_triples && triple.has_graph_variable(),
             largest_scan: cx.state.kept.largest_scan() as f64,
             ..Situation::default()
@@ -184,27 +198,39 @@ impl Situation {
         self.adjacency.is_some_and(|count| count.keys >= keys_min.max(2 * count.refused_at))
     }
 
-    /// Only a pattern that was refused its lists asks for a scan. After a refusal of that, it takes twice as large a batch.
+    /// Only a pattern that was refused its lists asks for a scan. After a refusal of that, it takes
+    /// twice as large a batch.
     fn has_rows_for_scan(&self) -> bool {
         let rows_min = |count: KeyCount| self.lookup_keys().max(2 * count.unscanned_rows);
         self.adjacency.is_some_and(|count| count.refused_at > 0 && self.rows >= rows_min(count))
     }
 
-    /// Returns the costs of building a table and of reading by keys, or none if a table is out of the question.
+    /// Returns the costs of building a table and of reading by keys, or none if a table is out of
+    /// the question.
     pub fn table_costs(&self) -> Option<TableCosts> {
         let [subject, predicate, object] = self.slots;
-        let key_costs = self.rows as f64 * if self.is_swept { SWEPT_KEY } else { key_work(self.site) };
+        let key_costs =
+            self.rows as f64 * if self.is_swept { SWEPT_KEY } else { key_work(self.site) };
         if self.is_star {
-            // Without keys, `?s ?p <o>` would read the object space, which is partitioned differently.
-            let is_possible = self.has_keys && self.rows > self.lookup_keys() && predicate == Given::Constant;
-            let factor = if subject == Given::Free { KEY_WITHOUT_SUBJECT } else { KEY_WITH_SUBJECT };
-            return is_possible
-                .then_some(TableCosts { by_keys: self.sent_work.unwrap_or(key_costs * factor), build: self.facts });
+            // Without keys, `?s ?p <o>` would read the object space, which is partitioned
+            // differently.
+            let is_possible =
+                self.has_keys && self.rows > self.lookup_keys() && predicate == Given::Constant;
+            let factor =
+                if subject == Given::Free { KEY_WITHOUT_SUBJECT } else { KEY_WITH_SUBJECT };
+            return is_possible.then_some(TableCosts {
+                by_keys: self.sent_work.unwrap_or(key_costs * factor),
+                build: self.facts,
+            });
         }
         let can_read_all = match self.site {
             Site::View => true,
             // All facts of `?s ?p <o>` are in the object space, perhaps on another view.
-            Site::Fragment => subject == Given::Constant || predicate == Given::Constant || object != Given::Constant,
+            Site::Fragment => {
+                subject == Given::Constant
+                    || predicate == Given::Constant
+                    || object != Given::Constant
+            }
             // Without statistics, the facts may be more than a look-up returns.
             Site::Api { has_fragments } => has_fragments,
         };
@@ -226,8 +252,12 @@ impl Situation {
 
     fn is_small(&self) -> bool {
         match self.slots {
-            [Given::Free, Given::Free, Given::Bound] => self.rows <= self.lookup_keys() && !self.is_weighed,
-            [Given::Free, _, object] => object == Given::Constant && self.facts <= self.lookup_keys() as f64,
+            [Given::Free, Given::Free, Given::Bound] => {
+                self.rows <= self.lookup_keys() && !self.is_weighed
+            }
+            [Given::Free, _, object] => {
+                object == Given::Constant && self.facts <= self.lookup_keys() as f64
+            }
             _ => self.rows <= self.lookup_keys(),
         }
     }
@@ -247,17 +277,32 @@ mod tests {
     #[test]
     fn each_situation_has_its_access() {
         // `?s :p ?o` with 100,000 facts: at the start of a query, and for 200 values of ?s.
-        let start = Situation { batch_rows: 16_384, slots: [Free, Constant, Free], facts: 1e5, ..Situation::default() };
-        let view = Situation { slots: [Bound, Constant, Free], rows: 200, has_keys: true, table: Spent(0.0), ..start };
+        let start = Situation {
+            batch_rows: 16_384,
+            slots: [Free, Constant, Free],
+            facts: 1e5,
+            ..Situation::default()
+        };
+        let view = Situation {
+            slots: [Bound, Constant, Free],
+            rows: 200,
+            has_keys: true,
+            table: Spent(0.0),
+            ..start
+        };
         let start = Situation { rows: 1, is_start: true, table: Spent(0.0), ..start };
         let api = Situation { site: Site::Api { has_fragments: true }, ..view };
         let old_views = Site::Api { has_fragments: false };
         let keys = |keys, refused_at| Some(KeyCount { keys, refused_at, unscanned_rows: 0 });
-        let unscanned = |unscanned_rows| Some(KeyCount { keys: 399, refused_at: 200, unscanned_rows });
+        let unscanned =
+            |unscanned_rows| Some(KeyCount { keys: 399, refused_at: 200, unscanned_rows });
         let cases = [
             (start, IndexScan),
             (Situation { is_only_counted: true, ..start }, Counter),
-            (Situation { is_only_counted: true, slots: [Free, Constant, Constant], ..start }, IndexScan),
+            (
+                Situation { is_only_counted: true, slots: [Free, Constant, Constant], ..start },
+                IndexScan,
+            ),
             (Situation { is_only_counted: true, site: api.site, ..start }, Fragment),
             (Situation { is_counted_by_graph: true, ..start }, IndexScan),
             (Situation { is_counted_by_graph: true, slots: [Free; 3], ..start }, GraphIndex),
@@ -266,7 +311,15 @@ mod tests {
             (Situation { adjacency: keys(399, 200), ..view }, PredicateScan),
             (Situation { adjacency: keys(399, 200), table: Built, ..view }, HashTable),
             (Situation { adjacency: keys(399, 200), table: Spent(1e5), ..view }, HashTable),
-            (Situation { adjacency: keys(399, 200), table: Spent(1e5), is_gathered: true, ..view }, PredicateScan),
+            (
+                Situation {
+                    adjacency: keys(399, 200),
+                    table: Spent(1e5),
+                    is_gathered: true,
+                    ..view
+                },
+                PredicateScan,
+            ),
             (Situation { adjacency: keys(399, 200), rows: 127, ..view }, IndexScan),
             (Situation { adjacency: unscanned(100), ..view }, PredicateScan),
             (Situation { adjacency: unscanned(101), ..view }, IndexScan),
@@ -277,20 +330,42 @@ mod tests {
             (Situation { table: Spent(94_000.0), is_swept: true, ..view }, IndexScan),
             (Situation { has_keys: false, ..view }, HashTable),
             (Situation { has_keys: false, may_end_early: true, ..view }, IndexScan),
-            (Situation { has_keys: false, may_end_early: true, table: Spent(5e4), ..view }, HashTable),
+            (
+                Situation { has_keys: false, may_end_early: true, table: Spent(5e4), ..view },
+                HashTable,
+            ),
             (Situation { has_keys: false, table: Unavailable, ..view }, IndexScan),
-            (Situation { site: Site::Fragment, slots: [Bound, Free, Constant], table: Built, ..view }, IndexScan),
+            (
+                Situation {
+                    site: Site::Fragment,
+                    slots: [Bound, Free, Constant],
+                    table: Built,
+                    ..view
+                },
+                IndexScan,
+            ),
             (Situation { adjacency: keys(200, 0), ..api }, Fragment),
             (Situation { rows: 128, ..api }, IndexScan),
             (Situation { slots: [Free, Free, Bound], ..api }, IndexScan),
-            (Situation { slots: [Free, Constant, Constant], facts: 128.0, is_start: true, ..api }, IndexScan),
+            (
+                Situation {
+                    slots: [Free, Constant, Constant],
+                    facts: 128.0,
+                    is_start: true,
+                    ..api
+                },
+                IndexScan,
+            ),
             (Situation { is_prefetched: true, table: Built, ..api }, Prefetched),
             (Situation { rows: 4096, largest_scan: 49_999.0, ..api }, Fragment),
             (Situation { rows: 4096, largest_scan: 50_000.0, ..api }, HashTable),
             (Situation { site: old_views, rows: 1_000_000, ..api }, IndexScan),
             (Situation { is_star: true, rows: 128, table: Built, ..api }, Fragment),
             (Situation { is_star: true, facts: 800.0, ..api }, Fragment),
-            (Situation { is_star: true, facts: 800.0, slots: [Free, Constant, Bound], ..api }, HashTable),
+            (
+                Situation { is_star: true, facts: 800.0, slots: [Free, Constant, Bound], ..api },
+                HashTable,
+            ),
         ];
         for (situation, access) in cases {
             assert_eq!(choose_access(&situation), access, "{situation:?}");

@@ -1,7 +1,8 @@
 //! What steps are expected to return and to cost, and which one a join takes next.
 //!
-//! The unit of work is one fact that is scanned into a hash table. The weights are in [`tuning`](crate::limits::tuning). They only have
-//! to rank the steps, and observed rows soon replace the estimates.
+//! The unit of work is one fact that is scanned into a hash table. The weights are in
+//! [`tuning`](crate::limits::tuning). They only have to rank the steps, and observed rows soon
+//! replace the estimates.
 
 use super::provider::RowProvider;
 use super::{Action, Join, JoinStep, Mode, Modifier, Node, Path, Role, Subquery, Triple};
@@ -12,9 +13,10 @@ use crate::context::join_cache::TableCosts;
 use crate::context::statistics::{Counts, FACTS_OF_SUBJECT};
 use crate::data::site::Site;
 use crate::limits::tuning::{
-    BIND, CANDIDATES, DISTINCT_FRACTION, EXISTS_SELECTIVITY, EXPRESSION, FEW_ROWS, ID_SELECTIVITY, KEY_WITHOUT_SUBJECT,
-    LATER_ROW, LOCAL_KEY, LOOKAHEAD_STEPS, MAGNITUDE, OBSERVED_MIN, OPTIONAL_FANOUT_MIN, PATH_FACTOR, PATH_HOPS,
-    REMOTE_CALL, REMOTE_KEY, SELECTIVITY, SKIPPED_PER_FACT,
+    BIND, CANDIDATES, DISTINCT_FRACTION, EXISTS_SELECTIVITY, EXPRESSION, FEW_ROWS, ID_SELECTIVITY,
+    KEY_WITHOUT_SUBJECT, LATER_ROW, LOCAL_KEY, LOOKAHEAD_STEPS, MAGNITUDE, OBSERVED_MIN,
+    OPTIONAL_FANOUT_MIN, PATH_FACTOR, PATH_HOPS, REMOTE_CALL, REMOTE_KEY, SELECTIVITY,
+    SKIPPED_PER_FACT,
 };
 use crate::rows::bits::Bits;
 use crate::rows::slot::Slot;
@@ -40,9 +42,14 @@ impl Triple {
         let Counts { facts, divisors } = cx.setup.statistics.counts(self.number);
         let is_bound = |i: &usize| self.slots[*i].var().is_some_and(|var| bound.contains(var));
         let found = (0..3).filter(is_bound).fold(facts, |facts, i| facts / divisors[i]);
-        // Views do not count the graphs of a pattern. There are taken to be as many as each has facts.
+        // Views do not count the graphs of a pattern. There are taken to be as many as each has
+        // facts.
         let has_graph = self.graph.and_then(Slot::var).is_some_and(|graph| bound.contains(graph));
-        if has_graph && !self.slots[0].is_given(bound) { found / facts.sqrt().max(1.0) } else { found }
+        if has_graph && !self.slots[0].is_given(bound) {
+            found / facts.sqrt().max(1.0)
+        } else {
+            found
+        }
     }
 
     /// About how many distinct terms it has at a position.
@@ -56,8 +63,11 @@ impl Triple {
 
     /// The work of reading all its facts.
     pub fn scan_work(&self, cx: &Context<'_>) -> f64 {
-        let others =
-            if self.is_incoming { cx.setup.statistics.all_facts.min(ROWS_MAX) / SKIPPED_PER_FACT } else { 0.0 };
+        let others = if self.is_incoming {
+            cx.setup.statistics.all_facts.min(ROWS_MAX) / SKIPPED_PER_FACT
+        } else {
+            0.0
+        };
         self.facts(cx) + others
     }
 
@@ -65,9 +75,17 @@ impl Triple {
         let found = rows * self.fanout(cx, bound);
         // In a transaction, a scan conflicts with every write of its predicate.
         let is_scan = !self.slots[0].is_given(bound) && !self.slots[2].is_given(bound);
-        let key = if cx.setup.site.sends_fragments() && !cx.has_read_set() { KEY_WITHOUT_SUBJECT } else { LOCAL_KEY };
+        let key = if cx.setup.site.sends_fragments() && !cx.has_read_set() {
+            KEY_WITHOUT_SUBJECT
+        } else {
+            LOCAL_KEY
+        };
         let scan = self.scan_work(cx) + rows;
-        let read = if self.is_incoming && !self.slots[2].is_given(bound) { scan } else { scan.min(rows * key) };
+        let read = if self.is_incoming && !self.slots[2].is_given(bound) {
+            scan
+        } else {
+            scan.min(rows * key)
+        };
         Cost { rows: found, work: read + found + if is_scan { cx.conflict_work() } else { 0.0 } }
     }
 }
@@ -78,7 +96,10 @@ impl Path {
         let fanout = |triple: &Triple, is_object: bool| {
             triple.fanout(cx, &triple.slots[2 * usize::from(is_object)].var().into_iter().collect())
         };
-        let steps = self.edges.iter().filter_map(|e| Some(fanout(e.triple.as_ref()?, e.inverse != (end == 1))));
+        let steps = self
+            .edges
+            .iter()
+            .filter_map(|e| Some(fanout(e.triple.as_ref()?, e.inverse != (end == 1))));
         1.0 + (PATH_FACTOR * steps.sum::<f64>().powi(PATH_HOPS)).min(self.facts(cx))
     }
 
@@ -103,7 +124,8 @@ impl Path {
 }
 
 impl Subquery {
-    /// Whether it must run for the keys of a batch: for its meaning, or because keys make a smaller read set.
+    /// Whether it must run for the keys of a batch: for its meaning, or because keys make a smaller
+    /// read set.
     pub fn needs_keys(&self, cx: &Context<'_>, bound: &Bits) -> bool {
         bound.meets(&self.forced) || cx.has_read_set() && bound.meets(&self.pushable)
     }
@@ -115,7 +137,10 @@ impl Subquery {
 
     /// The costs of computing it for the keys of these rows, and of computing all of it.
     fn costs(&self, cx: &Context<'_>, bound: &Bits, rows: f64) -> [Cost; 2] {
-        [self.node.cost(cx, &(bound & &self.pushable), rows), self.node.cost(cx, &(bound & &self.forced), 1.0)]
+        [
+            self.node.cost(cx, &(bound & &self.pushable), rows),
+            self.node.cost(cx, &(bound & &self.forced), 1.0),
+        ]
     }
 }
 
@@ -127,28 +152,41 @@ impl JoinStep {
         match &self.action {
             _ if self.is_spent(bound) => each(1.0, 0.0),
             Action::Triple(triple) => triple.cost(cx, bound, rows),
-            Action::Path(_) | Action::Union(_) | Action::Subquery(_) | Action::Correlated { .. }
+            Action::Path(_)
+            | Action::Union(_)
+            | Action::Subquery(_)
+            | Action::Correlated { .. }
                 if cx.task.effort.is_used_up() =>
             {
                 each(1.0, LOCAL_KEY)
             }
-            Action::Provider(provider) if cx.task.effort.is_used_up() && !provider.branches().is_empty() => {
+            Action::Provider(provider)
+                if cx.task.effort.is_used_up() && !provider.branches().is_empty() =>
+            {
                 each(1.0, LOCAL_KEY)
             }
             Action::Part { join, .. } => each(1.0, join.steps.len() as f64 * LOCAL_KEY),
             Action::Path(path) => path.cost(cx, bound, rows),
             // A UNION or a sub-select around it then waits for the steps that bind its arguments.
-            Action::Provider(provider) if !provider.is_ready(bound) => each(1.0, ROWS_MAX * ROWS_MAX),
+            Action::Provider(provider) if !provider.is_ready(bound) => {
+                each(1.0, ROWS_MAX * ROWS_MAX)
+            }
             Action::Provider(provider) => provider.cost(cx, bound, rows),
             Action::Union(branches) => branches.iter().fold(Cost::default(), |sum, branch| {
                 cx.task.effort.spend(1);
                 let cost = branch.cost(cx, bound, rows);
                 Cost { rows: sum.rows + cost.rows, work: sum.work + cost.work }
             }),
-            Action::Subquery(Subquery { role: Role::Graphs, .. }) if self.binds.meets(bound) => each(1.0, 0.0),
+            Action::Subquery(Subquery { role: Role::Graphs, .. }) if self.binds.meets(bound) => {
+                each(1.0, 0.0)
+            }
             Action::Subquery(subquery) => {
                 let [keyed, all] = subquery.costs(cx, bound, rows);
-                let found = if subquery.pushable.meets(bound) { keyed.rows } else { rows * joined(all.rows) };
+                let found = if subquery.pushable.meets(bound) {
+                    keyed.rows
+                } else {
+                    rows * joined(all.rows)
+                };
                 // The matches of an EXISTS are read without the keys of the rows around it.
                 let conflicts = if self.is_hint { cx.conflict_work() } else { 0.0 };
                 Cost { rows: found, work: keyed.work.min(all.work + rows) + found + conflicts }
@@ -163,8 +201,12 @@ impl JoinStep {
                 }
             }
             Action::Filter(condition) if condition.is_estimated => each(1.0, 0.0),
-            Action::Filter(condition) if condition.excludes_constants() => each(1.0 - ID_SELECTIVITY, 1.0),
-            Action::Filter(condition) if condition.uses.terms.is_empty() => each(ID_SELECTIVITY, 1.0),
+            Action::Filter(condition) if condition.excludes_constants() => {
+                each(1.0 - ID_SELECTIVITY, 1.0)
+            }
+            Action::Filter(condition) if condition.uses.terms.is_empty() => {
+                each(ID_SELECTIVITY, 1.0)
+            }
             Action::Filter(_) => each(SELECTIVITY, EXPRESSION),
             Action::Bind(..) | Action::Unpack { .. } => each(1.0, BIND),
             Action::Copy { .. } => each(1.0, 0.0),
@@ -198,7 +240,9 @@ impl Join {
         match &self.steps[..] {
             [] => Cost { rows, work: 0.0 },
             [only] => only.cost(cx, bound, rows),
-            steps if cx.task.effort.is_used_up() => Cost { rows, work: rows * steps.len() as f64 * LOCAL_KEY },
+            steps if cx.task.effort.is_used_up() => {
+                Cost { rows, work: rows * steps.len() as f64 * LOCAL_KEY }
+            }
             _ => self.cost_of(cx, &self.all(), bound, rows),
         }
     }
@@ -211,9 +255,12 @@ impl Join {
 
     /// The step to take next, of at least one.
     pub fn choose(&self, cx: &Context<'_>, pending: &Bits, bound: &Bits, rows: f64) -> usize {
-        // A filter on ids costs next to nothing, and one that the estimates include belongs to its pattern.
+        // A filter on ids costs next to nothing, and one that the estimates include belongs to its
+        // pattern.
         let is_free = |step: &JoinStep| matches!(&step.action, Action::Filter(condition) if condition.uses.terms.is_empty() || condition.is_estimated);
-        if let Some(step) = pending.iter().find(|i| is_free(&self.steps[*i]) && self.steps[*i].is_ready(bound, pending))
+        if let Some(step) = pending
+            .iter()
+            .find(|i| is_free(&self.steps[*i]) && self.steps[*i].is_ready(bound, pending))
         {
             return step;
         }
@@ -222,24 +269,32 @@ impl Join {
         let ranked = self.ranked(cx, observed.as_deref(), pending, bound, rows);
         let (step, cost) = ranked[0];
         let is_small = self.steps[step].mentions.meets(bound) && cost.rows < FEW_ROWS;
-        let best =
-            if self.is_part || ranked.len() == 1 || is_small { step } else { self.best(cx, pending, bound, rows).0 };
-        if !self.steps[best].expression().is_some_and(|expression| expression.uses.follows_look_ups) {
+        let best = if self.is_part || ranked.len() == 1 || is_small {
+            step
+        } else {
+            self.best(cx, pending, bound, rows).0
+        };
+        if !self.steps[best].expression().is_some_and(|expression| expression.uses.follows_look_ups)
+        {
             return best;
         }
         let is_look_up = |(i, cost): &&Choice| {
             let step = &self.steps[*i];
-            step.triple().is_some() && step.mentions.meets(bound) && cost.rows <= LOOK_UP_FANOUT_MAX * rows
+            step.triple().is_some()
+                && step.mentions.meets(bound)
+                && cost.rows <= LOOK_UP_FANOUT_MAX * rows
         };
         ranked.iter().find(is_look_up).map_or(best, |(look_up, _)| *look_up)
     }
 
-    /// The pending steps without each BIND of a constant that no other one waits for, unless nothing else is left.
-    /// The first pattern then begins without bindings, as a count or a long scan must.
+    /// The pending steps without each BIND of a constant that no other one waits for, unless
+    /// nothing else is left. The first pattern then begins without bindings, as a count or a long
+    /// scan must.
     fn without_constants(&self, pending: &Bits) -> Bits {
         let can_wait = |i: usize| {
             let step = &self.steps[i];
-            let is_awaited = |other: &JoinStep| other.mentions.meets(&step.binds) || other.after.contains(i);
+            let is_awaited =
+                |other: &JoinStep| other.mentions.meets(&step.binds) || other.after.contains(i);
             matches!(&step.action, Action::Bind(_, value) if value.uses.vars.is_empty() && !value.uses.volatile)
                 && !pending.without(i).iter().any(|other| is_awaited(&self.steps[other]))
         };
@@ -249,9 +304,20 @@ impl Join {
     }
 
     /// Notes how many rows a step has returned.
-    pub fn observe(&self, cx: &Context<'_>, step: usize, bound: &Bits, input: usize, output: usize) {
+    pub fn observe(
+        &self,
+        cx: &Context<'_>,
+        step: usize,
+        bound: &Bits,
+        input: usize,
+        output: usize,
+    ) {
         if input as f64 >= OBSERVED_MIN {
-            cx.experience().observe(self.id, (step, bound & &self.steps[step].mentions), [input as f64, output as f64]);
+            cx.experience().observe(
+                self.id,
+                (step, bound & &self.steps[step].mentions),
+                [input as f64, output as f64],
+            );
         }
     }
 
@@ -266,16 +332,18 @@ impl Join {
         let observed = observed.as_deref();
         let ranked = self.ranked(cx, observed, pending, bound, rows);
         let candidates = ranked.iter().copied().take(CANDIDATES);
-        let planned = candidates.filter_map(|first| Some((first.0, self.greedy(cx, observed, pending, bound, first)?)));
-        let (step, total) = planned.min_by(|a, b| a.1.work.total_cmp(&b.1.work)).unwrap_or(ranked[0]);
+        let planned = candidates
+            .filter_map(|first| Some((first.0, self.greedy(cx, observed, pending, bound, first)?)));
+        let (step, total) =
+            planned.min_by(|a, b| a.1.work.total_cmp(&b.1.work)).unwrap_or(ranked[0]);
 
         let choice = (step, Cost { rows: total.rows / rows, work: total.work / rows });
         cx.experience().remember(self.id, occasion, choice);
         choice
     }
 
-    /// The cost of the pending steps if the first is given, and then always the most promising one is taken. None if the effort is used
-    /// up.
+    /// The cost of the pending steps if the first is given, and then always the most promising one
+    /// is taken. None if the effort is used up.
     fn greedy(
         &self,
         cx: &Context<'_>,
@@ -311,8 +379,11 @@ impl Join {
         let mut ready: Vec<Choice> = self.ready(cx, observed, pending, bound, rows).collect();
         ready.sort_by(by_promise);
         if ready.is_empty() {
-            // No step is ready if the join is estimated without its input bindings, or if nothing binds what a provider needs.
-            ready.extend(pending.iter().next().map(|step| (step, self.steps[step].cost(cx, bound, rows))));
+            // No step is ready if the join is estimated without its input bindings, or if nothing
+            // binds what a provider needs.
+            ready.extend(
+                pending.iter().next().map(|step| (step, self.steps[step].cost(cx, bound, rows))),
+            );
         }
         ready
     }
@@ -328,7 +399,8 @@ impl Join {
         pending.iter().filter(|step| self.steps[*step].is_ready(bound, pending)).map(move |step| {
             let mut cost = self.steps[step].cost(cx, bound, rows);
             if let Some(observed) = observed
-                && let Some([input, output]) = observed.get(&(step, bound & &self.steps[step].mentions))
+                && let Some([input, output]) =
+                    observed.get(&(step, bound & &self.steps[step].mentions))
             {
                 cost.rows = rows * output / input;
             }

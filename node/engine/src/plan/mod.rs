@@ -48,7 +48,8 @@ pub enum Modifier {
         skip: usize,
         take: usize,
     },
-    /// A row of `fact` for each row and template. Both have three places, or a fourth for the graph.
+    /// A row of `fact` for each row and template. Both have three places, or a fourth for the
+    /// graph.
     Construct {
         templates: Vec<Vec<Slot>>,
         fact: Vec<Var>,
@@ -60,7 +61,8 @@ pub enum Modifier {
         /// The same follows from the objects of facts to their subjects.
         adds_incoming: bool,
     },
-    /// Rows for templates, each of which has only the variables of one of these [groups](crate::operators::templates).
+    /// Rows for templates, each of which has only the variables of one of these
+    /// [groups](crate::operators::templates).
     Templates(Templates),
     /// The input may run in each partition by itself.
     Partitioned(Box<Partitioned>),
@@ -84,7 +86,8 @@ pub struct Aggregation {
     pub function: Function,
     /// The argument of the aggregate; none for `*`.
     pub argument: Option<Expression>,
-    /// Where this variable is bound, it replaces the argument: a view has [aggregated](crate::operators::fragment) several rows.
+    /// Where this variable is bound, it replaces the argument: a view has
+    /// [aggregated](crate::operators::fragment) several rows.
     pub partial: Option<Var>,
     /// Rows that agree in these variables count once.
     pub distinct: Option<Bits>,
@@ -117,11 +120,13 @@ pub struct Join {
     /// One of its steps [is volatile](JoinStep::is_volatile).
     pub is_volatile: bool,
     pub consumer: Consumer,
-    /// What reads its rows ignores how often each comes, so it may [leave rows out](crate::operators::sets), or repeat them.
+    /// What reads its rows ignores how often each comes, so it may [leave rows
+    /// out](crate::operators::sets), or repeat them.
     pub is_set: bool,
     /// The join has SERVICE or a search, whose effect depends on the bindings that it gets.
     pub has_observer: bool,
-    /// The join is one of very many [parts](Action::Part), so it takes the most promising step without planning ahead.
+    /// The join is one of very many [parts](Action::Part), so it takes the most promising step
+    /// without planning ahead.
     pub is_part: bool,
     /// The ways in which a spatial index can find its first rows for the sort above it.
     pub nearest: Vec<Nearest>,
@@ -145,7 +150,8 @@ pub enum Consumer {
     Distinct {
         limit: usize,
     },
-    /// [Templates](crate::operators::templates) with these groups of variables. They stop reading once the rows are a product.
+    /// [Templates](crate::operators::templates) with these groups of variables. They stop reading
+    /// once the rows are a product.
     Templates(Vec<Bits>),
     Group {
         partials: Vec<Partial>,
@@ -247,7 +253,8 @@ pub struct Triple {
     pub graphs: Graphs,
     /// GRAPH names the union, the default graph or the settings.
     pub has_reserved_name: bool,
-    /// In a fragment: its object is the centre, and its subject is not. So it is read from the object space.
+    /// In a fragment: its object is the centre, and its subject is not. So it is read from the
+    /// object space.
     pub is_incoming: bool,
     /// A filter drops the rows with other objects.
     pub objects: Option<IdRanges>,
@@ -258,7 +265,8 @@ pub struct Path {
     pub text: String,
     pub ends: [Slot; 2],
     pub may_be_empty: bool,
-    /// If one of these variables is bound, an end has a term of the row around an EXISTS, and counts as a constant.
+    /// If one of these variables is bound, an end has a term of the row around an EXISTS, and
+    /// counts as a constant.
     pub witnesses: Bits,
     pub edges: Vec<Edge>,
     /// Matches all facts. The patterns of all edges have its subject and object.
@@ -274,7 +282,8 @@ pub struct Edge {
     pub states: [usize; 2],
     /// The pattern of the edge; none if the edge stays at its node.
     pub triple: Option<Triple>,
-    /// The source of the triple's facts, if these include inferred ones, or those of a shapes graph.
+    /// The source of the triple's facts, if these include inferred ones, or those of a shapes
+    /// graph.
     pub derived: Option<Box<dyn RowProvider>>,
     /// The edge leads from the object of a fact to its subject.
     pub inverse: bool,
@@ -303,12 +312,15 @@ pub enum Role {
 }
 
 impl Node {
-    /// Whether it is a join, perhaps sorted, that leaves out no row for a LIMIT and calls nobody. It can run for many keys at once.
+    /// Whether it is a join, perhaps sorted, that leaves out no row for a LIMIT and calls nobody.
+    /// It can run for many keys at once.
     pub fn has_all_rows_of_join(&self) -> bool {
         match self {
             Node::Join(join) => matches!(join.consumer, Consumer::Any) && !join.has_observer,
             Node::Modified { input, modifier: Modifier::Sort(sort), .. } => {
-                sort.limit == usize::MAX && matches!(**input, Node::Join(_)) && input.has_all_rows_of_join()
+                sort.limit == usize::MAX
+                    && matches!(**input, Node::Join(_))
+                    && input.has_all_rows_of_join()
             }
             Node::Modified { .. } => false,
         }
@@ -318,10 +330,12 @@ impl Node {
     pub fn join_below_distinct(&self) -> Option<(&Join, Option<&Bits>)> {
         match self {
             Node::Join(join) => Some((join, None)),
-            Node::Modified { input, modifier: Modifier::Distinct { vars, .. }, .. } => match &**input {
-                Node::Join(join) => Some((join, Some(vars))),
-                Node::Modified { .. } => None,
-            },
+            Node::Modified { input, modifier: Modifier::Distinct { vars, .. }, .. } => {
+                match &**input {
+                    Node::Join(join) => Some((join, Some(vars))),
+                    Node::Modified { .. } => None,
+                }
+            }
             Node::Modified { .. } => None,
         }
     }
@@ -344,15 +358,19 @@ impl Modifier {
     pub fn needs(&self, above: &Bits) -> Bits {
         let above = above.without(WEIGHT);
         match self {
-            Modifier::Group(group) => group.aggregates.iter().fold(group.keys.with(WEIGHT), |mut vars, aggregate| {
-                vars |= &aggregate.reads();
-                aggregate.partial.into_iter().for_each(|var| vars.insert(var));
-                vars
-            }),
+            Modifier::Group(group) => {
+                group.aggregates.iter().fold(group.keys.with(WEIGHT), |mut vars, aggregate| {
+                    vars |= &aggregate.reads();
+                    aggregate.partial.into_iter().for_each(|var| vars.insert(var));
+                    vars
+                })
+            }
             Modifier::Distinct { vars, .. } => vars.with(WEIGHT),
             Modifier::Sort(sort) => &above | &sort.vars().collect(),
             Modifier::Slice { .. } | Modifier::Partitioned(_) => above,
-            Modifier::Construct { templates, .. } => templates.iter().flatten().filter_map(|slot| slot.var()).collect(),
+            Modifier::Construct { templates, .. } => {
+                templates.iter().flatten().filter_map(|slot| slot.var()).collect()
+            }
             Modifier::Templates(_) => above.with(WEIGHT),
             Modifier::Describe { vars, .. } => vars.clone(),
         }
@@ -439,12 +457,15 @@ impl Triple {
     }
 
     pub fn repeats_variable(&self) -> bool {
-        self.vars().iter().count() < self.slots.iter().chain(&self.graph).filter_map(|slot| slot.var()).count()
+        self.vars().iter().count()
+            < self.slots.iter().chain(&self.graph).filter_map(|slot| slot.var()).count()
     }
 
     /// The adjacency lists that could serve rows which bind these variables.
     pub fn index_key(&self, bound: &Bits) -> Option<IndexKey> {
-        let from = [0, 2].into_iter().find(|i| self.slots[*i].var().is_some_and(|var| bound.contains(var)))?;
+        let from = [0, 2]
+            .into_iter()
+            .find(|i| self.slots[*i].var().is_some_and(|var| bound.contains(var)))?;
         self.property().map(|_| (self.number, from))
     }
 
@@ -483,7 +504,9 @@ impl JoinStep {
     /// Whether it has another result for each of several equal rows.
     pub fn is_volatile(&self) -> bool {
         match &self.action {
-            Action::Part { join, .. } | Action::Correlated { pattern: join, .. } => join.is_volatile,
+            Action::Part { join, .. } | Action::Correlated { pattern: join, .. } => {
+                join.is_volatile
+            }
             Action::Union(branches) => branches.iter().any(|branch| branch.is_volatile),
             Action::Bind(_, expression) | Action::Filter(expression) => expression.uses.volatile,
             _ => false,
@@ -493,7 +516,9 @@ impl JoinStep {
     pub fn is_ready(&self, bound: &Bits, pending: &Bits) -> bool {
         let has_input = match &self.action {
             Action::Copy { .. } => self.mentions.meets(bound),
-            Action::Unpack { term, parts } => bound.contains(*term) || parts.iter().all(|part| part.is_given(bound)),
+            Action::Unpack { term, parts } => {
+                bound.contains(*term) || parts.iter().all(|part| part.is_given(bound))
+            }
             Action::Provider(provider) => self.needs.is_subset(bound) && provider.is_ready(bound),
             _ => self.needs.is_subset(bound),
         };
@@ -502,7 +527,8 @@ impl JoinStep {
 }
 
 impl Join {
-    /// What it provides of the variables that are needed. Equal rows cannot share a weight if a step treats each differently.
+    /// What it provides of the variables that are needed. Equal rows cannot share a weight if a
+    /// step treats each differently.
     pub fn provides(&self, needed: &Bits) -> Bits {
         if self.is_volatile { needed.without(WEIGHT) } else { needed.clone() }
     }
@@ -512,7 +538,8 @@ impl Join {
         steps.iter().filter(|i| !self.steps[*i].is_spent(bound)).collect()
     }
 
-    /// Whether some steps return each row that binds these variables at least once, and leave those variables as they are.
+    /// Whether some steps return each row that binds these variables at least once, and leave those
+    /// variables as they are.
     pub fn keeps_rows(&self, steps: &Bits, bound: &Bits) -> bool {
         let mut bound = bound.clone();
         steps.iter().map(|i| &self.steps[i]).all(|step| {
@@ -530,17 +557,24 @@ impl Join {
     pub fn set_consumer(&mut self, consumer: Consumer) {
         if let [JoinStep { action: Action::Union(branches), .. }] = &mut self.steps[..] {
             let of_branch = match consumer {
-                Consumer::Slice { skip, take } => Consumer::Slice { skip: 0, take: skip.saturating_add(take) },
+                Consumer::Slice { skip, take } => {
+                    Consumer::Slice { skip: 0, take: skip.saturating_add(take) }
+                }
                 ref other => other.clone(),
             };
-            branches.iter_mut().take(CONSUMED_BRANCHES_MAX).for_each(|branch| branch.consumer = of_branch.clone());
+            branches
+                .iter_mut()
+                .take(CONSUMED_BRANCHES_MAX)
+                .for_each(|branch| branch.consumer = of_branch.clone());
         }
         self.consumer = consumer;
     }
 
     /// Returns the sub-select of the join, if the join only computes expressions besides.
     pub fn only_subquery(&self) -> Option<&Node> {
-        let (JoinStep { action: Action::Subquery(subquery), .. }, rest) = self.steps.split_first()? else {
+        let (JoinStep { action: Action::Subquery(subquery), .. }, rest) =
+            self.steps.split_first()?
+        else {
             return None;
         };
         rest.iter().all(JoinStep::is_expression).then_some(&subquery.node)

@@ -10,7 +10,8 @@ use crate::rows::terms::decode;
 /// Writes variables, terms and patterns.
 pub struct Printer<'a> {
     pub ids: &'a Ids<'a>,
-    /// The names that the variables have in the query. None in a fragment, where they are [numbered](name).
+    /// The names that the variables have in the query. None in a fragment, where they are
+    /// [numbered](name).
     pub names: Option<&'a [String]>,
 }
 

@@ -1,7 +1,8 @@
 //! The door for sources of rows: VALUES, property paths, text search, spatial indexes and SERVICE.
 //!
-//! A provider is joined by a bind join: it gets the keys of a batch, and its rows probe a hash table of that batch, which is all that the
-//! join holds in memory. The join orders it among the other steps by [`RowProvider::needs`] and [`RowProvider::cost`].
+//! A provider is joined by a bind join: it gets the keys of a batch, and its rows probe a hash
+//! table of that batch, which is all that the join holds in memory. The join orders it among the
+//! other steps by [`RowProvider::needs`] and [`RowProvider::cost`].
 
 use super::Triple;
 use super::cost::Cost;
@@ -18,10 +19,13 @@ use std::any::Any;
 ///
 /// The join does not know where the rows come from, so these duties are the provider's:
 ///
-/// - **Graphs.** Return only what is in the graphs that the compiler gives to a triple pattern in the same place. They follow from
-///   FROM, GRAPH and the caller's rights. Running such a pattern, as a property path does, meets this duty and the next.
-/// - **Read set.** In a transaction, add the predicates or keys on which the rows depend to [`Options::reads`](crate::Options::reads).
-/// - **Ids.** Keep no id from one call to the next but those of the plan: the join releases the others between batches.
+/// - **Graphs.** Return only what is in the graphs that the compiler gives to a triple pattern in
+///   the same place. They follow from FROM, GRAPH and the caller's rights. Running such a pattern,
+///   as a property path does, meets this duty and the next.
+/// - **Read set.** In a transaction, add the predicates or keys on which the rows depend to
+///   [`Options::reads`](crate::Options::reads).
+/// - **Ids.** Keep no id from one call to the next but those of the plan: the join releases the
+///   others between batches.
 /// - **Limits.** Hold memory through `cx.resources.memory.hold`, and call `cx.work` in each loop.
 /// - **Equal keys have equal rows.** The join asks once for all rows that have the same key.
 pub trait RowProvider: Any + Send + Sync {
@@ -35,7 +39,8 @@ pub trait RowProvider: Any + Send + Sync {
         self.needs().is_subset(bound)
     }
 
-    /// The expected result of joining it with so many rows that bind these variables. Planning calls this often, so it does no I/O.
+    /// The expected result of joining it with so many rows that bind these variables. Planning
+    /// calls this often, so it does no I/O.
     fn cost(&self, cx: Cx<'_>, bound: &Bits, rows: f64) -> Cost;
 
     /// Returns the provider's line in EXPLAIN.
@@ -46,10 +51,12 @@ pub trait RowProvider: Any + Send + Sync {
         None
     }
 
-    /// At least its rows that agree with one of the [keys](Table::keys) of the input, including their columns of the key.
+    /// At least its rows that agree with one of the [keys](Table::keys) of the input, including
+    /// their columns of the key.
     fn rows<'a>(&'a self, cx: Cx<'a>, input: &Table) -> Rows<'a>;
 
-    /// Learns that the query needs only some rows of its join with the input. It may still return all.
+    /// Learns that the query needs only some rows of its join with the input. It may still return
+    /// all.
     fn set_demand(&mut self, _: Demand) {}
 
     /// All its rows, if they are written in the query.
@@ -72,7 +79,8 @@ pub trait RowProvider: Any + Send + Sync {
         &mut []
     }
 
-    /// Returns none if the provider's rows are exact. Otherwise they are candidates, and only those count that pass this condition on the provider's own variables.
+    /// Returns none if the provider's rows are exact. Otherwise they are candidates, and only those
+    /// count that pass this condition on the provider's own variables.
     fn recheck(&self) -> Option<&Expression> {
         None
     }

@@ -25,7 +25,9 @@ impl JoinStep {
             Action::Triple(triple) => visit(triple),
             Action::Union(branches) => branches.iter().for_each(|branch| branch.triples(visit)),
             Action::Subquery(subquery) => subquery.node.triples(visit),
-            Action::Correlated { pattern: join, .. } | Action::Part { join, .. } => join.triples(visit),
+            Action::Correlated { pattern: join, .. } | Action::Part { join, .. } => {
+                join.triples(visit)
+            }
             _ => {}
         }
     }

@@ -11,11 +11,13 @@ use std::ops::Range;
 /// The number of a variable.
 pub type Var = usize;
 
-/// Not a term, but how often the row occurs; unbound means once. Rows have it only if their consumer asks for it.
+/// Not a term, but how often the row occurs; unbound means once. Rows have it only if their
+/// consumer asks for it.
 pub const WEIGHT: Var = 0;
 /// Not a term, but the number of the key of a fragment or of a semi-join.
 pub const KEY: Var = 1;
-/// Not a term. It is bound in the rows of a fragment about which the view cannot decide, because it lacks a term.
+/// Not a term. It is bound in the rows of a fragment about which the view cannot decide, because it
+/// lacks a term.
 pub const UNDECIDED: Var = 2;
 
 /// So many columns are searched one by one.
@@ -51,9 +53,11 @@ impl Batch {
         Batch { columns, ..Batch::of(len) }
     }
 
-    /// Whether each column has a cell for each row, and their variables ascend. All operators rely on both.
+    /// Whether each column has a cell for each row, and their variables ascend. All operators rely
+    /// on both.
     pub fn is_well_formed(&self) -> bool {
-        self.columns.iter().all(|(_, column)| column.len() == self.len) && self.columns.is_sorted_by(|a, b| a.0 < b.0)
+        self.columns.iter().all(|(_, column)| column.len() == self.len)
+            && self.columns.is_sorted_by(|a, b| a.0 < b.0)
     }
 
     /// Whether joining it changes nothing.
@@ -90,10 +94,14 @@ impl Batch {
 
     /// How often each row occurs.
     pub fn weights(&self) -> Vec<u32> {
-        self.column(WEIGHT).iter().map(|weight| if *weight == UNBOUND { 1 } else { *weight }).collect()
+        self.column(WEIGHT)
+            .iter()
+            .map(|weight| if *weight == UNBOUND { 1 } else { *weight })
+            .collect()
     }
 
-    /// Gives rows their counts as weights. A row comes again in further batches if its count is too large for one, and never if it is 0.
+    /// Gives rows their counts as weights. A row comes again in further batches if its count is too
+    /// large for one, and never if it is 0.
     pub fn weighted(mut self, mut counts: Vec<u64>) -> impl Iterator<Item = Batch> + Send {
         self.columns.retain(|(var, _)| *var != WEIGHT);
         std::iter::from_fn(move || {
@@ -103,7 +111,8 @@ impl Batch {
                 counts[*row as usize] -= weight;
                 weight as Id
             };
-            (!rows.is_empty()).then(|| self.gather(&rows).with(WEIGHT, rows.iter().map(take).collect()))
+            (!rows.is_empty())
+                .then(|| self.gather(&rows).with(WEIGHT, rows.iter().map(take).collect()))
         })
     }
 
@@ -118,7 +127,8 @@ impl Batch {
         self.weighted(counts)
     }
 
-    /// Equal neighbours become one row with their number as its weight, if that leaves at most half of the rows. It has no weights.
+    /// Equal neighbours become one row with their number as its weight, if that leaves at most half
+    /// of the rows. It has no weights.
     pub fn without_runs(self) -> Batch {
         let mut differs = vec![false; self.len];
         for (_, column) in &self.columns {
@@ -133,7 +143,8 @@ impl Batch {
         }
         let starts = self.rows_where(|row| row == 0 || differs[row]);
         let ends = starts[1..].iter().copied().chain([self.len as u32]);
-        self.gather(&starts).with(WEIGHT, ends.zip(&starts).map(|(end, start)| end - start).collect())
+        self.gather(&starts)
+            .with(WEIGHT, ends.zip(&starts).map(|(end, start)| end - start).collect())
     }
 
     pub fn is_undecided(&self, row: usize) -> bool {
@@ -142,14 +153,18 @@ impl Batch {
 
     /// Marks further rows as [`UNDECIDED`].
     pub fn undecided(self, is_marked: impl Fn(usize) -> bool) -> Batch {
-        let marks = Vec::from_iter((0..self.len).map(|row| if is_marked(row) { 0 } else { UNBOUND }));
+        let marks =
+            Vec::from_iter((0..self.len).map(|row| if is_marked(row) { 0 } else { UNBOUND }));
         if marks.contains(&0) { self.bind(UNDECIDED, marks) } else { self }
     }
 
     /// The decided rows, and the undecided ones.
     pub fn by_decision(self) -> [Batch; 2] {
         let Some(marks) = self.get(UNDECIDED) else { return [self, Batch::default()] };
-        let decided = self.gather_only(&self.rows_where(|row| marks[row] == UNBOUND), &self.vars().without(UNDECIDED));
+        let decided = self.gather_only(
+            &self.rows_where(|row| marks[row] == UNBOUND),
+            &self.vars().without(UNDECIDED),
+        );
         [decided, self.gather(&self.rows_where(|row| marks[row] != UNBOUND))]
     }
 
@@ -202,8 +217,10 @@ impl Batch {
     }
 
     pub fn gather_only(&self, rows: &[u32], vars: &Bits) -> Batch {
-        let gathered = |var: Var, column: &[Id]| (var, rows.iter().map(|row| column[*row as usize]).collect());
-        let columns = if self.columns.len() <= FEW_COLUMNS || vars.iter().nth(FEW_COLUMNS).is_some() {
+        let gathered =
+            |var: Var, column: &[Id]| (var, rows.iter().map(|row| column[*row as usize]).collect());
+        let columns = if self.columns.len() <= FEW_COLUMNS || vars.iter().nth(FEW_COLUMNS).is_some()
+        {
             let wanted = self.columns.iter().filter(|(var, _)| vars.contains(*var));
             wanted.map(|(var, column)| gathered(*var, column)).collect()
         } else {
@@ -229,7 +246,8 @@ impl Batch {
     }
 
     pub fn slice(&self, rows: Range<usize>) -> Batch {
-        let columns = self.columns.iter().map(|(var, column)| (*var, column[rows.clone()].to_vec()));
+        let columns =
+            self.columns.iter().map(|(var, column)| (*var, column[rows.clone()].to_vec()));
         Batch { columns: columns.collect(), ..Batch::of(rows.len()) }
     }
 
@@ -245,7 +263,9 @@ impl Batch {
         for (var, column) in other.columns {
             match self.position(var) {
                 Ok(position) => self.columns[position].1.extend(column),
-                Err(position) => self.columns.insert(position, (var, [vec![UNBOUND; self.len], column].concat())),
+                Err(position) => {
+                    self.columns.insert(position, (var, [vec![UNBOUND; self.len], column].concat()))
+                }
             }
         }
         self.len += other.len;
@@ -256,7 +276,11 @@ impl Batch {
     pub fn split(self, vars: &Bits) -> Vec<Batch> {
         let (mut parts, mut mixed) = (Vec::new(), vec![self]);
         while let Some(batch) = mixed.pop() {
-            match batch.columns.iter().find(|(var, column)| vars.contains(*var) && column.contains(&UNBOUND)) {
+            match batch
+                .columns
+                .iter()
+                .find(|(var, column)| vars.contains(*var) && column.contains(&UNBOUND))
+            {
                 Some((var, column)) => {
                     let unbound = batch.rows_where(|row| column[row] == UNBOUND);
                     mixed.push(batch.gather_only(&unbound, &batch.vars().without(*var)));
@@ -275,7 +299,8 @@ impl Batch {
             return stream::iter([Ok(self)]).boxed();
         }
         let starts = (0..self.len).step_by(rows);
-        stream::iter(starts.map(move |start| Ok(self.slice(start..self.len.min(start + rows))))).boxed()
+        stream::iter(starts.map(move |start| Ok(self.slice(start..self.len.min(start + rows)))))
+            .boxed()
     }
 }
 

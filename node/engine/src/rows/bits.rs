@@ -1,7 +1,8 @@
 //! Sets of small numbers: of variables, or of the steps of a join.
 //!
-//! Most queries have fewer than 64 of either, and a set is one word. Beyond that only the words that have a member are kept, so that the
-//! 10,000th step of a query, which names two variables, is as small as the first.
+//! Most queries have fewer than 64 of either, and a set is one word. Beyond that only the words
+//! that have a member are kept, so that the 10,000th step of a query, which names two variables, is
+//! as small as the first.
 
 use std::ops::{BitAnd, BitOr, BitOrAssign, Sub};
 
@@ -42,12 +43,14 @@ impl Bits {
     #[inline]
     pub fn meets(&self, other: &Bits) -> bool {
         let (short, long) = self.shorter_first(other);
-        self.low & other.low != 0 || short.high.iter().any(|(position, word)| word & long.word(*position) != 0)
+        self.low & other.low != 0
+            || short.high.iter().any(|(position, word)| word & long.word(*position) != 0)
     }
 
     #[inline]
     pub fn is_subset(&self, other: &Bits) -> bool {
-        self.low & !other.low == 0 && self.high.iter().all(|(position, word)| word & !other.word(*position) == 0)
+        self.low & !other.low == 0
+            && self.high.iter().all(|(position, word)| word & !other.word(*position) == 0)
     }
 
     /// Ascending.
@@ -72,7 +75,11 @@ impl Bits {
 
     #[inline]
     fn word(&self, position: usize) -> u64 {
-        if position == 0 { self.low } else { self.find(position).map_or(0, |index| self.high[index].1) }
+        if position == 0 {
+            self.low
+        } else {
+            self.find(position).map_or(0, |index| self.high[index].1)
+        }
     }
 
     #[inline]

@@ -25,8 +25,13 @@ pub trait Dictionary: Send + Sync {
     /// Adds the terms that it finds by their ids alone, until `found` is full. The ids ascend.
     fn stored_terms(&self, ids: &[Id], found: &mut EncodedTerms) -> Result<()>;
 
-    /// What a function makes of each encoded term, if that is remembered or cheap to find out. It must always be the same function.
-    fn digests(&self, ids: &[Id], derive: fn(&[u8]) -> Option<TermId>) -> Result<Vec<Option<TermId>>>;
+    /// What a function makes of each encoded term, if that is remembered or cheap to find out. It
+    /// must always be the same function.
+    fn digests(
+        &self,
+        ids: &[Id],
+        derive: fn(&[u8]) -> Option<TermId>,
+    ) -> Result<Vec<Option<TermId>>>;
 }
 
 /// Some ranges of ids.

@@ -68,7 +68,12 @@ impl KeySet {
             columns.iter().for_each(|column| keys.push(column[row]));
             added.push(row as u32);
         };
-        self.numbering.insert(&mut numbers, &mut self.keys, |keys, row, number| is(&columns, row, keys, number), add);
+        self.numbering.insert(
+            &mut numbers,
+            &mut self.keys,
+            |keys, row, number| is(&columns, row, keys, number),
+            add,
+        );
         Inserted { numbers, firsts: added }
     }
 
@@ -90,7 +95,8 @@ impl KeySet {
         let mut columns = Vec::from_iter(self.vars.iter().map(|var| batch.column(var)));
         for column in &columns {
             for (hash, id) in hashes.iter_mut().zip(column.iter()) {
-                // Each operation is a bijection, so keys with equal hashes and equal other ids have the same last id.
+                // Each operation is a bijection, so keys with equal hashes and equal other ids have
+                // the same last id.
                 let mixed = (*hash ^ id).wrapping_mul(0x9e37_79b1);
                 *hash = (mixed ^ mixed >> 15).wrapping_mul(0x85eb_ca6b);
             }

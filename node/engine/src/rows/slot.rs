@@ -33,7 +33,8 @@ impl Slot {
         }
     }
 
-    /// Binds slots to columns of terms, and drops the rows in which a slot has another value already.
+    /// Binds slots to columns of terms, and drops the rows in which a slot has another value
+    /// already.
     pub fn bind_all(mut batch: Batch, columns: impl IntoIterator<Item = (Slot, Vec<Id>)>) -> Batch {
         let mut compared = Vec::new();
         for (slot, column) in columns {
@@ -42,6 +43,10 @@ impl Slot {
                 _ => compared.push((slot.column(&batch), column)),
             }
         }
-        if compared.is_empty() { batch } else { batch.filter(|row| compared.iter().all(|(a, b)| a[row] == b[row])) }
+        if compared.is_empty() {
+            batch
+        } else {
+            batch.filter(|row| compared.iter().all(|(a, b)| a[row] == b[row]))
+        }
     }
 }

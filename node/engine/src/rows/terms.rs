@@ -50,7 +50,9 @@ impl EncodedTerms {
 }
 
 pub fn decode(encoded: &[u8]) -> Result<Term> {
-    let term = borrow(encoded).map(TermRef::into_owned).or_else(|| to_oxrdf(&codec::decode(encoded).ok()?).ok());
+    let term = borrow(encoded)
+        .map(TermRef::into_owned)
+        .or_else(|| to_oxrdf(&codec::decode(encoded).ok()?).ok());
     term.ok_or_else(QueryError::term_missing)
 }
 
@@ -63,18 +65,24 @@ pub fn borrow(encoded: &[u8]) -> Option<TermRef<'_>> {
     Some(match (variant, take_text(&mut rest)) {
         (0, _) => NamedNodeRef::new_unchecked(text).into(),
         (1, _) => BlankNodeRef::new_unchecked(text).into(),
-        (2, Some(kind)) if kind == xsd::STRING.as_str().as_bytes() => LiteralRef::new_simple_literal(text).into(),
-        (2, Some(kind)) => {
-            LiteralRef::new_typed_literal(text, NamedNodeRef::new_unchecked(str::from_utf8(kind).ok()?)).into()
+        (2, Some(kind)) if kind == xsd::STRING.as_str().as_bytes() => {
+            LiteralRef::new_simple_literal(text).into()
         }
+        (2, Some(kind)) => LiteralRef::new_typed_literal(
+            text,
+            NamedNodeRef::new_unchecked(str::from_utf8(kind).ok()?),
+        )
+        .into(),
         (3, Some(tag)) if rest == [0] => {
-            LiteralRef::new_language_tagged_literal_unchecked(text, str::from_utf8(tag).ok()?).into()
+            LiteralRef::new_language_tagged_literal_unchecked(text, str::from_utf8(tag).ok()?)
+                .into()
         }
         _ => return None,
     })
 }
 
-/// The UTF-8 of an encoded string, with or without a language. With `any`, also that of another literal or an IRI.
+/// The UTF-8 of an encoded string, with or without a language. With `any`, also that of another
+/// literal or an IRI.
 #[inline]
 pub fn lexical(encoded: &[u8], any: bool) -> Option<&[u8]> {
     let (variant, mut rest) = encoded.split_first()?;

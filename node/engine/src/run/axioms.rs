@@ -29,17 +29,19 @@ const LISTED_MAX: usize = 100;
 const UNSUPPORTED: [(&str, &str); 3] = [
     (
         "equality is not inferred",
-        "hasKey FunctionalProperty InverseFunctionalProperty maxCardinality maxQualifiedCardinality",
+        "hasKey FunctionalProperty InverseFunctionalProperty maxCardinality \
+         maxQualifiedCardinality",
     ),
     (
         "contradictions are not looked for: use SHACL",
-        "disjointWith propertyDisjointWith complementOf differentFrom AllDifferent AllDisjointClasses AllDisjointProperties \
-         AsymmetricProperty IrreflexiveProperty NegativePropertyAssertion",
+        "disjointWith propertyDisjointWith complementOf differentFrom AllDifferent \
+         AllDisjointClasses AllDisjointProperties AsymmetricProperty IrreflexiveProperty \
+         NegativePropertyAssertion",
     ),
     (
         "it is not supported",
-        "allValuesFrom oneOf disjointUnionOf ReflexiveProperty cardinality qualifiedCardinality minCardinality \
-         minQualifiedCardinality withRestrictions imports",
+        "allValuesFrom oneOf disjointUnionOf ReflexiveProperty cardinality qualifiedCardinality \
+         minCardinality minQualifiedCardinality withRestrictions imports",
     ),
 ];
 
@@ -58,14 +60,22 @@ pub fn check_axioms(
         let schema = schema_of(cx).await?;
         let mut findings = unsupported(cx).await?;
         findings.extend(equalities(cx, &schema).await?);
-        findings.extend(schema.ignored.iter().map(|ignored| (ignored.subject, ignored.predicate, ignored.reason)));
+        findings.extend(
+            schema
+                .ignored
+                .iter()
+                .map(|ignored| (ignored.subject, ignored.predicate, ignored.reason)),
+        );
 
         findings.extend(indirect(&schema));
         let variables = ["subject", "axiom", "about", "reason"].map(String::from).into();
         out.emit(Event::Head(Shape::Solutions { variables })).await;
         for (subject, axiom, reason) in findings {
-            let ids = cx.ids.number([subject, axiom].into_iter().chain(named_near(&schema, subject)))?;
-            let mut row = Vec::from_iter(terms_with(cx, ids).await?.into_iter().map(|term| from_oxrdf(term).ok()));
+            let ids =
+                cx.ids.number([subject, axiom].into_iter().chain(named_near(&schema, subject)))?;
+            let mut row = Vec::from_iter(
+                terms_with(cx, ids).await?.into_iter().map(|term| from_oxrdf(term).ok()),
+            );
             row.resize(3, None);
             row.push(Some(Term::string(reason)));
             out.emit(Event::Rows(codec::encode(&QueryReply::Rows(vec![row])).into())).await;
@@ -96,7 +106,8 @@ async fn unsupported(cx: Cx<'_>) -> Result<Vec<Finding>> {
             true => (Ruleset::RdfsPlus, "it needs `beam config set inference owl`, or rdfs-plus"),
             false => (Ruleset::Owl, "it needs `beam config set inference owl`"),
         };
-        words.extend((cx.options.limits.settings.inference < Some(level)).then_some((word, reason)));
+        words
+            .extend((cx.options.limits.settings.inference < Some(level)).then_some((word, reason)));
     }
 
     let graphs = OntologyGraphs::read(cx).await?.graphs;
@@ -105,9 +116,11 @@ async fn unsupported(cx: Cx<'_>) -> Result<Vec<Finding>> {
         let mut axioms = Axioms::new(cx, &graphs);
         axioms.read_predicates(&[word], LISTED_MAX).await?;
         axioms.read_instances(&[word], LISTED_MAX).await?;
-        let subjects =
-            BTreeSet::from_iter(axioms.pairs(word).chain(axioms.pairs(IDS.rdf_type)).map(|[subject, _]| subject));
-        findings.extend(subjects.into_iter().take(LISTED_MAX).map(|subject| (subject, word, reason)));
+        let subjects = BTreeSet::from_iter(
+            axioms.pairs(word).chain(axioms.pairs(IDS.rdf_type)).map(|[subject, _]| subject),
+        );
+        findings
+            .extend(subjects.into_iter().take(LISTED_MAX).map(|subject| (subject, word, reason)));
     }
     Ok(findings)
 }
@@ -115,8 +128,14 @@ async fn unsupported(cx: Cx<'_>) -> Result<Vec<Finding>> {
 /// The facts of `owl:sameAs`, except for those between known classes or properties.
 async fn equalities(cx: Cx<'_>, schema: &Schema) -> Result<Vec<Finding>> {
     let reason = match cx.options.limits.settings.inference {
-        Some(Ruleset::Owl) => "it counts only between classes or properties, and no axiom shows these terms to be such",
-        _ => "it needs `beam config set inference owl`, and then counts only between classes or properties",
+        Some(Ruleset::Owl) => {
+            "it counts only between classes or properties, and no axiom shows these terms to be \
+             such"
+        }
+        _ => {
+            "it needs `beam config set inference owl`, and then counts only between classes or \
+             properties"
+        }
     };
     let graphs = OntologyGraphs::read(cx).await?.graphs;
     let mut axioms = Axioms::new(cx, &graphs);
@@ -124,19 +143,27 @@ async fn equalities(cx: Cx<'_>, schema: &Schema) -> Result<Vec<Finding>> {
 
     let others = axioms.pairs(IDS.same_as).filter(|pair| !schema.same.contains(pair));
     let subjects = BTreeSet::from_iter(others.map(|[subject, _]| subject));
-    Ok(subjects.into_iter().take(LISTED_MAX).map(|subject| (subject, IDS.same_as, reason)).collect())
+    Ok(subjects
+        .into_iter()
+        .take(LISTED_MAX)
+        .map(|subject| (subject, IDS.same_as, reason))
+        .collect())
 }
 
 /// The properties whose facts would only imply axioms of OWL.
 fn indirect(schema: &Schema) -> Vec<Finding> {
     let predicates = IDS.of_owl().into_iter().chain([IDS.on_property, IDS.same_as]);
-    let predicates = predicates.filter(|word| ![IDS.equivalent_class, IDS.equivalent_property].contains(word));
+    let predicates =
+        predicates.filter(|word| ![IDS.equivalent_class, IDS.equivalent_property].contains(word));
     let mut findings = Vec::new();
-    for word in predicates.map(Concept::role).chain([IDS.symmetric, IDS.transitive].map(Concept::class)) {
+    for word in
+        predicates.map(Concept::role).chain([IDS.symmetric, IDS.transitive].map(Concept::class))
+    {
         let below = schema.reach(word, Direction::Down).into_iter();
         let roles = below.filter(|own| own.kind != Kind::Class && own.term != word.term);
-        findings
-            .extend(roles.map(|role| (role.term, word.term, "such an axiom counts only where it is stated directly")));
+        findings.extend(roles.map(|role| {
+            (role.term, word.term, "such an axiom counts only where it is stated directly")
+        }));
     }
     findings
 }

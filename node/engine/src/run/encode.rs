@@ -1,4 +1,5 @@
-//! Reads the terms of a result, and encodes its rows. Any thread does that for the batches which it has found.
+//! Reads the terms of a result, and encodes its rows. Any thread does that for the batches which it
+//! has found.
 
 use crate::context::Cx;
 use crate::context::slices::Slices;
@@ -17,8 +18,8 @@ use foldhash::HashMap;
 use std::ops::Range;
 use std::sync::Mutex;
 
-/// The usual [`Size::ResultChunkBytes`]: far below the frame limit, and large enough that the overhead of a frame is
-/// negligible.
+/// The usual [`Size::ResultChunkBytes`]: far below the frame limit, and large enough that the
+/// overhead of a frame is negligible.
 pub const CHUNK_BYTES: usize = 128 << 10;
 
 /// The maximum size of a row. Together with a part that was not sent yet, it fits into one frame.
@@ -70,7 +71,8 @@ impl Stage for Encoder<'_> {
             while let Some((mut slice, terms)) = slices.next(cx).await? {
                 while !slice.is_empty() {
                     let chunk = self.chunk(cx, &batch, &mut slice, &terms)?;
-                    // Few terms may fill many rows, and a reader that is always ready makes no pause.
+                    // Few terms may fill many rows, and a reader that is always ready makes no
+                    // pause.
                     cx.work(chunk.bytes.len() / CHUNK_BYTES_PER_ROW).await;
                     out.emit(chunk).await;
                 }
@@ -82,7 +84,13 @@ impl Stage for Encoder<'_> {
 
 impl Encoder<'_> {
     /// Takes rows until they fill a chunk.
-    fn chunk(self, cx: Cx<'_>, batch: &Batch, rows: &mut Range<usize>, terms: &EncodedTerms) -> Result<Chunk> {
+    fn chunk(
+        self,
+        cx: Cx<'_>,
+        batch: &Batch,
+        rows: &mut Range<usize>,
+        terms: &EncodedTerms,
+    ) -> Result<Chunk> {
         /// Room for the variant and the number of rows.
         const HEADER: usize = 8;
         let first = rows.start;
@@ -112,7 +120,10 @@ impl Encoder<'_> {
         }
         let header = codec::encode(&(1 + u8::from(self.is_graph), rows.start - first));
         bytes[HEADER - header.len()..HEADER].copy_from_slice(&header);
-        Ok(Chunk { rows: rows.start - first, bytes: Bytes::from(bytes).slice(HEADER - header.len()..) })
+        Ok(Chunk {
+            rows: rows.start - first,
+            bytes: Bytes::from(bytes).slice(HEADER - header.len()..),
+        })
     }
 
     fn relabel(self, cx: Cx<'_>, term: Term) -> Term {

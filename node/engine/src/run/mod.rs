@@ -1,4 +1,5 @@
-//! The entries that compile a request and run it: a whole query, a fragment, a traversal, or a check of the axioms.
+//! The entries that compile a request and run it: a whole query, a fragment, a traversal, or a
+//! check of the axioms.
 
 pub mod axioms;
 pub mod encode;

@@ -27,7 +27,8 @@ use futures::stream::{BoxStream, TryStreamExt};
 use std::ops::ControlFlow;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// Ends the first line of a plan that has a relation of GeoSPARQL, but compares no geometries for it.
+/// Ends the first line of a plan that has a relation of GeoSPARQL, but compares no geometries for
+/// it.
 const RELATIONS_ARE_OFF: &str = " # spatial-relations is off, so relations match only stored facts";
 
 /// What a query returns, in this order. If a plan is wanted, only the end.
@@ -35,7 +36,8 @@ const RELATIONS_ARE_OFF: &str = " # spatial-relations is off, so relations match
 pub enum Event {
     /// The head, which comes when the first rows are ready.
     Head(Shape),
-    /// An encoded `QueryReply` with rows or triples. Without a head before it, it is a [`SplitReply`].
+    /// An encoded `QueryReply` with rows or triples. Without a head before it, it is a
+    /// [`SplitReply`].
     Rows(Bytes),
     /// Nothing follows.
     End(Summary),
@@ -50,12 +52,17 @@ pub struct Summary {
     pub plan: Vec<Operator>,
     /// Empty unless [`Options::reads`] was given.
     pub reads: Reads,
-    /// The engine leaves this to the owner of [`Resources::unusable`](crate::Resources::unusable), who may have it from a view.
+    /// The engine leaves this to the owner of [`Resources::unusable`](crate::Resources::unusable),
+    /// who may have it from a view.
     pub notice: Option<UnusableGeometries>,
 }
 
 /// Runs a query.
-pub fn execute<'a>(query: &'a Query, data: &'a dyn Data, mut options: Options) -> BoxStream<'a, Result<Event>> {
+pub fn execute<'a>(
+    query: &'a Query,
+    data: &'a dyn Data,
+    mut options: Options,
+) -> BoxStream<'a, Result<Event>> {
     Box::pin(try_fn_stream(move |out| async move {
         if options.limits.settings.compares_geometries() {
             check_closures(&query.algebra.pattern)?;
@@ -92,11 +99,18 @@ pub fn execute<'a>(query: &'a Query, data: &'a dyn Data, mut options: Options) -
         let vars = compiled.columns.iter().copied().collect();
         let is_graph = compiled.shape == Shape::Graph;
         if let (Shape::Boolean(_), Wanted::Result | Wanted::Analysis) = (&compiled.shape, wanted) {
-            let first =
-                match split::first_or_offer(cx, &compiled, &mut compiled.root.run(cx, Batch::start(), &vars)).await? {
-                    ControlFlow::Continue(first) => first,
-                    ControlFlow::Break(offer) => return end_with(cx, SplitReply::Offer(offer), &out).await,
-                };
+            let first = match split::first_or_offer(
+                cx,
+                &compiled,
+                &mut compiled.root.run(cx, Batch::start(), &vars),
+            )
+            .await?
+            {
+                ControlFlow::Continue(first) => first,
+                ControlFlow::Break(offer) => {
+                    return end_with(cx, SplitReply::Offer(offer), &out).await;
+                }
+            };
             if first.is_some() {
                 head = head.map(|_| Shape::Boolean(true));
                 count = 1;
@@ -107,11 +121,15 @@ pub fn execute<'a>(query: &'a Query, data: &'a dyn Data, mut options: Options) -
             // The labels of a repeatable result are given out in the order of its rows.
             let mut chunks = match cx.options.repeatable {
                 true => encoder.run_here(cx, compiled.root.run(cx, Batch::start(), &vars)),
-                false => compiled.root.run_into(cx, Batch::start(), &vars, encoder, |chunks| chunks),
+                false => {
+                    compiled.root.run_into(cx, Batch::start(), &vars, encoder, |chunks| chunks)
+                }
             };
             let mut next = match split::first_or_offer(cx, &compiled, &mut chunks).await? {
                 ControlFlow::Continue(first) => first,
-                ControlFlow::Break(offer) => return end_with(cx, SplitReply::Offer(offer), &out).await,
+                ControlFlow::Break(offer) => {
+                    return end_with(cx, SplitReply::Offer(offer), &out).await;
+                }
             };
             while let Some(Chunk { rows, bytes }) = next {
                 count += rows as u64;
@@ -135,21 +153,39 @@ pub fn execute<'a>(query: &'a Query, data: &'a dyn Data, mut options: Options) -
             plan[0].rows = count;
             plan[0].time = time;
         }
-        if let (Some(result), Some(false)) = (plan.first_mut(), cx.options.limits.settings.spatial_relations) {
+        if let (Some(result), Some(false)) =
+            (plan.first_mut(), cx.options.limits.settings.spatial_relations)
+        {
             result.label += RELATIONS_ARE_OFF;
         }
-        let reads = cx.state.reads.as_ref().map(|reads| std::mem::take(&mut *lock(reads))).unwrap_or_default();
+        let reads = cx
+            .state
+            .reads
+            .as_ref()
+            .map(|reads| std::mem::take(&mut *lock(reads)))
+            .unwrap_or_default();
         if reads.is_widened() {
             cx.sizes().note_reached(Size::ReadPaths);
         }
-        out.emit(Event::End(Summary { facts: cx.state.facts.load(Relaxed), plan, reads, notice: None })).await;
+        out.emit(Event::End(Summary {
+            facts: cx.state.facts.load(Relaxed),
+            plan,
+            reads,
+            notice: None,
+        }))
+        .await;
         Ok(())
     }))
 }
 
 /// Ends a run that returns no result, because its query is split.
-async fn end_with(cx: &Context<'_>, reply: SplitReply, out: &TryStreamEmitter<Event, QueryError>) -> Result<()> {
+async fn end_with(
+    cx: &Context<'_>,
+    reply: SplitReply,
+    out: &TryStreamEmitter<Event, QueryError>,
+) -> Result<()> {
     out.emit(Event::Rows(codec::encode(&reply).into())).await;
-    out.emit(Event::End(Summary { facts: cx.state.facts.load(Relaxed), ..Summary::default() })).await;
+    out.emit(Event::End(Summary { facts: cx.state.facts.load(Relaxed), ..Summary::default() }))
+        .await;
     Ok(())
 }

@@ -11,12 +11,14 @@ use beam_wire::graphs::Graphs;
 use beam_wire::message::query::{AdjacencyLists, Traversal};
 use futures::TryStreamExt;
 
-/// A traversal stops before it has more lists and neighbours than this, for each node that it may begin at.
+/// A traversal stops before it has more lists and neighbours than this, for each node that it may
+/// begin at.
 const SIZE_PER_NODE: usize = 4;
 /// The same in all. Beyond it the estimates were wrong, and fragments are faster.
 const SIZE_MAX: usize = 1024;
 
-/// The lists of the nodes that it reaches in some graphs. `holds` tells the nodes of which `data` has all facts, as subjects and as objects.
+/// The lists of the nodes that it reaches in some graphs. `holds` tells the nodes of which `data`
+/// has all facts, as subjects and as objects.
 pub async fn execute_traversal(
     traversal: &Traversal,
     graphs: &Graphs,
@@ -60,7 +62,8 @@ fn next_level(
     let mut terms = ids.term_ids(&nodes)?.into_iter();
     automaton.frontier.retain(|_| terms.next().is_some_and(|node| holds(&node)));
 
-    let mut missing: Vec<_> = automaton.frontier.iter().flat_map(|at| automaton.missing(*at, lists)).collect();
+    let mut missing: Vec<_> =
+        automaton.frontier.iter().flat_map(|at| automaton.missing(*at, lists)).collect();
     missing.sort_unstable();
     missing.dedup_by_key(|(key, _)| *key);
     Ok(missing)
@@ -114,7 +117,11 @@ async fn facts<'a>(
     let mut facts = Vec::new();
     while let Some([subjects, predicates, objects, _]) = columns.try_next().await? {
         let (nodes, neighbours) = if inverse { (objects, subjects) } else { (subjects, objects) };
-        let keys = nodes.into_iter().zip(predicates).map(|(node, predicate)| Key { inverse, node, predicate });
+        let keys = nodes.into_iter().zip(predicates).map(|(node, predicate)| Key {
+            inverse,
+            node,
+            predicate,
+        });
         facts.extend(keys.zip(neighbours));
         if facts.len() > max {
             return Ok(None);

@@ -6,7 +6,8 @@ use beam_wire::fact::GraphPattern;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
-/// The ontology with the changes so far, until a further change concerns it. It only saves time, so all are equal.
+/// The ontology with the changes so far, until a further change concerns it. It only saves time, so
+/// all are equal.
 #[derive(Clone, Default)]
 pub struct SchemaMemo(pub OnceLock<Arc<Ontology>>);
 

@@ -1,8 +1,9 @@
 //! Axioms as a graph of implications, and the definitions that are more than that.
 //!
-//! Its nodes are classes and *roles*, which are properties in one direction. An edge leads from a class to a superclass, from a role to
-//! a wider role, and from a role to its domain. A range is the domain of the inverse role. So one search below a class finds all classes
-//! and roles that make a node its member.
+//! Its nodes are classes and *roles*, which are properties in one direction. An edge leads from a
+//! class to a superclass, from a role to a wider role, and from a role to its domain. A range is
+//! the domain of the inverse role. So one search below a class finds all classes and roles that
+//! make a node its member.
 
 pub mod memo;
 pub mod ontology;
@@ -81,7 +82,8 @@ pub enum PropertyRule {
     Reflexive(Vec<TermId>),
     /// The property links different nodes that this other property links in both directions.
     Mutual(TermId),
-    /// The property links the pair in those graphs in which the `witness` is the subject of the property `stated_by`.
+    /// The property links the pair in those graphs in which the `witness` is the subject of the
+    /// property `stated_by`.
     Implied {
         pair: [TermId; 2],
         witness: TermId,
@@ -117,7 +119,8 @@ pub struct Schema {
     /// All that its axioms name, and the vocabulary.
     pub terms: HashMap<TermId, Term>,
     pub ignored: Vec<Ignored>,
-    /// The subjects and objects of `owl:sameAs` that the ontology shows to be classes or properties.
+    /// The subjects and objects of `owl:sameAs` that the ontology shows to be classes or
+    /// properties.
     pub same: BTreeSet<[TermId; 2]>,
     /// All of the above, for the reasoner.
     pub rules: Rules,
@@ -136,7 +139,10 @@ impl Concept {
 
     /// A role in the other direction.
     pub fn inverse(self) -> Concept {
-        Concept { kind: if self.kind == Kind::Forward { Kind::Inverse } else { Kind::Forward }, ..self }
+        Concept {
+            kind: if self.kind == Kind::Forward { Kind::Inverse } else { Kind::Forward },
+            ..self
+        }
     }
 
     /// The two ends of a role, as the subject and the object of its property.
@@ -154,7 +160,8 @@ impl Schema {
         }
     }
 
-    /// Adds a subclass that a definition implies. `definition` is a node of it, and a predicate that this node has.
+    /// Adds a subclass that a definition implies. `definition` is a node of it, and a predicate
+    /// that this node has.
     pub fn add_implied_subclass(&mut self, pair: [TermId; 2], definition: [TermId; 2]) {
         let [witness, stated_by] = definition;
         self.add_edge(Concept::class(pair[0]), Concept::class(pair[1]));
@@ -220,10 +227,15 @@ impl Schema {
     /// Whether a fact with this property makes its subject, or its object, a member of a class.
     pub fn gives_class(&self, property: &str, is_object: bool, class: &str) -> bool {
         let [property, class] = [property, class].map(id_of);
-        let role = Concept { term: property, kind: if is_object { Kind::Inverse } else { Kind::Forward } };
-        let is_plain = |rule: &PropertyRule| matches!(rule, PropertyRule::Transitive | PropertyRule::Chain(_));
+        let role =
+            Concept { term: property, kind: if is_object { Kind::Inverse } else { Kind::Forward } };
+        let is_plain =
+            |rule: &PropertyRule| matches!(rule, PropertyRule::Transitive | PropertyRule::Chain(_));
         self.reach(role, Direction::Up).contains(&Concept::class(class))
-            && self.reach(role, Direction::Down).iter().all(|below| self.rules_of(*below).iter().all(is_plain))
+            && self
+                .reach(role, Direction::Down)
+                .iter()
+                .all(|below| self.rules_of(*below).iter().all(is_plain))
     }
 }
 

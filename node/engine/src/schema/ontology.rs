@@ -14,8 +14,9 @@ use std::sync::{Arc, LazyLock};
 /// An ontology adds about so many reads to a transaction at most.
 const FEW_READS: usize = 32;
 
-pub static SETTING: LazyLock<Key> =
-    LazyLock::new(|| [Some(RESERVED.settings), Some(TermId::of(&Term::Iri(ONTOLOGY_GRAPH.into()))), None]);
+pub static SETTING: LazyLock<Key> = LazyLock::new(|| {
+    [Some(RESERVED.settings), Some(TermId::of(&Term::Iri(ONTOLOGY_GRAPH.into()))), None]
+});
 
 /// The graphs whose axioms count for a caller.
 pub struct OntologyGraphs {
@@ -34,7 +35,8 @@ pub struct Ontology {
 }
 
 impl OntologyGraphs {
-    /// The graphs, if an admin has set a few aside for the ontology. The default graph usually has data, too.
+    /// The graphs, if an admin has set a few aside for the ontology. The default graph usually has
+    /// data, too.
     fn dedicated(&self) -> Option<&[TermId]> {
         if self.setting.is_empty() {
             return None;
@@ -49,12 +51,16 @@ impl Ontology {
         let mut reads = vec![Pattern { graph: only(RESERVED.settings), ..pattern(*SETTING) }];
         let keys = &schema.provenance.keys;
         if let Some(graphs) = of.dedicated() {
-            reads.extend(graphs.iter().map(|graph| Pattern { graph: only(*graph), ..pattern([None; 3]) }));
+            reads.extend(
+                graphs.iter().map(|graph| Pattern { graph: only(*graph), ..pattern([None; 3]) }),
+            );
         } else if keys.len() <= FEW_READS {
             reads.extend(keys.iter().copied().map(pattern));
         } else {
             // The cells of its lists are the only keys with a subject.
-            let wider = BTreeSet::from_iter(keys.iter().map(|&[_, predicate, object]| [None, predicate, object]));
+            let wider = BTreeSet::from_iter(
+                keys.iter().map(|&[_, predicate, object]| [None, predicate, object]),
+            );
             reads.extend(wider.into_iter().map(pattern));
         }
         Ontology { paths: hashes(&reads), schema, of, reads }
@@ -74,8 +80,8 @@ impl Ontology {
     pub fn depends_on(&self, fact: &Fact) -> bool {
         let [subject, predicate, object] = [fact.subject, fact.predicate, fact.object].map(Some);
         let keys = [[subject, predicate, None], [None, predicate, None], [None, predicate, object]];
-        let is_axiom =
-            self.of.graphs.contains(&fact.graph) && keys.iter().any(|key| self.schema.provenance.keys.contains(key));
+        let is_axiom = self.of.graphs.contains(&fact.graph)
+            && keys.iter().any(|key| self.schema.provenance.keys.contains(key));
         is_axiom || keys[0] == *SETTING
     }
 

@@ -1,8 +1,10 @@
-//! Unfolds a triple pattern into a union of joins of stated facts, where a small one has exactly its matches.
+//! Unfolds a triple pattern into a union of joins of stated facts, where a small one has exactly
+//! its matches.
 //!
-//! With `:Dog rdfs:subClassOf :Animal` and `:feeds rdfs:range :Animal`, the pattern `?x a :Animal` has two goals:
-//! `?x a ?c` with `?c` among the two classes, and `[] :feeds ?x`. A class that is needed for itself on the same node adds
-//! nothing, and is skipped. Recursive rules have no such union, and are left to the [reasoner](super::reasoner).
+//! With `:Dog rdfs:subClassOf :Animal` and `:feeds rdfs:range :Animal`, the pattern `?x a :Animal`
+//! has two goals: `?x a ?c` with `?c` among the two classes, and `[] :feeds ?x`. A class that is
+//! needed for itself on the same node adds nothing, and is skipped. Recursive rules have no such
+//! union, and are left to the [reasoner](super::reasoner).
 
 use super::vocabulary::{IDS, id_of};
 use super::{ClassRule, Concept, Direction, Kind, PropertyRule, Schema};
@@ -15,7 +17,8 @@ use std::collections::BTreeSet;
 
 /// Up to so many properties get a pattern each, which has statistics and adjacency lists.
 const PATTERNS_MAX: usize = 32;
-/// The searches in the schema for one pattern. Each adds a join, which costs time even if it finds no fact.
+/// The searches in the schema for one pattern. Each adds a join, which costs time even if it finds
+/// no fact.
 const SEARCHES_MAX: usize = 32;
 /// The work and the memory of a concept that a search has found.
 const CONCEPT_STEPS: usize = 100;
@@ -61,7 +64,10 @@ impl<'a> Unfolder<'a> {
         Unfolder { schema, meter, number, variables: 0, searches: 0 }
     }
 
-    pub fn triple(mut self, TriplePattern { subject, predicate, object }: &TriplePattern) -> crate::Result<Unfolded> {
+    pub fn triple(
+        mut self,
+        TriplePattern { subject, predicate, object }: &TriplePattern,
+    ) -> crate::Result<Unfolded> {
         if matches!(subject, TermPattern::Literal(_) | TermPattern::Triple(_)) {
             return Ok(Unfolded::Stated);
         }
@@ -69,8 +75,12 @@ impl<'a> Unfolder<'a> {
 
         let goals = match id_of(iri.as_str()) {
             property if property == IDS.rdf_type => self.types(subject, object),
-            property if self.schema.rules.has_answer_tier(property) => return Ok(Unfolded::Derived),
-            property if self.schema.terms.contains_key(&property) => self.related([subject, object], property),
+            property if self.schema.rules.has_answer_tier(property) => {
+                return Ok(Unfolded::Derived);
+            }
+            property if self.schema.terms.contains_key(&property) => {
+                self.related([subject, object], property)
+            }
             _ => return Ok(Unfolded::Stated),
         };
         Ok(match if_unfolded(goals)? {
@@ -80,7 +90,8 @@ impl<'a> Unfolder<'a> {
         })
     }
 
-    /// A path of stated facts that connects the same nodes as a property. None if the reasoner must find these.
+    /// A path of stated facts that connects the same nodes as a property. None if the reasoner must
+    /// find these.
     pub fn property_as_path(mut self, property: &NamedNode) -> crate::Result<Option<Path>> {
         match id_of(property.as_str()) {
             id if self.schema.is_equivalence(Concept::role(id)) => Ok(None),
@@ -92,13 +103,16 @@ impl<'a> Unfolder<'a> {
     fn types(&mut self, node: &TermPattern, class: &TermPattern) -> Unfolding<Vec<Goal>> {
         let known = match class {
             TermPattern::Variable(_) => return Err(Stop::NeedsReasoner),
-            TermPattern::Iri(iri) => Some(id_of(iri.as_str())).filter(|id| self.schema.terms.contains_key(id)),
+            TermPattern::Iri(iri) => {
+                Some(id_of(iri.as_str())).filter(|id| self.schema.terms.contains_key(id))
+            }
             _ => None,
         };
         let Some(known) = known else { return self.stated_types([node, class]) };
 
         // The facts of one node are fewer than the subclasses of a class can be.
-        let has_subclasses = !self.schema.next_to(Concept::class(known), Direction::Down).is_empty();
+        let has_subclasses =
+            !self.schema.next_to(Concept::class(known), Direction::Down).is_empty();
         if has_subclasses && matches!(node, TermPattern::Iri(_)) {
             return Err(Stop::NeedsReasoner);
         }
@@ -106,11 +120,17 @@ impl<'a> Unfolder<'a> {
     }
 
     /// A goal further up holds anyway if the node is in one of the `skipped` concepts.
-    fn members(&mut self, node: &TermPattern, class: TermId, skipped: &BTreeSet<Concept>) -> Unfolding<Vec<Goal>> {
+    fn members(
+        &mut self,
+        node: &TermPattern,
+        class: TermId,
+        skipped: &BTreeSet<Concept>,
+    ) -> Unfolding<Vec<Goal>> {
         let mut below = self.below(Concept::class(class))?;
         below.retain(|concept| !skipped.contains(concept));
         let skipped = skipped.iter().chain(&below).copied().collect();
-        let (classes, roles): (Vec<_>, Vec<_>) = below.into_iter().partition(|concept| concept.kind == Kind::Class);
+        let (classes, roles): (Vec<_>, Vec<_>) =
+            below.into_iter().partition(|concept| concept.kind == Kind::Class);
 
         let names = classes.iter().map(|class| class.term).collect();
         let mut goals = self.with_value(names, |this, class| this.stated_types([node, class]))?;
@@ -135,7 +155,9 @@ impl<'a> Unfolder<'a> {
         rule: &ClassRule,
         skipped: &BTreeSet<Concept>,
     ) -> Unfolding<Vec<Goal>> {
-        let has_skipped = |classes: &[TermId]| classes.iter().any(|class| skipped.contains(&Concept::class(*class)));
+        let has_skipped = |classes: &[TermId]| {
+            classes.iter().any(|class| skipped.contains(&Concept::class(*class)))
+        };
         match rule {
             ClassRule::HasValue { property, value } => {
                 self.with_value(vec![*value], |this, value| this.related([node, value], *property))
@@ -147,7 +169,9 @@ impl<'a> Unfolder<'a> {
                 Ok(vec![Goal::All(vec![link, Goal::Any(vec![value], member)])])
             }
             ClassRule::Intersection(parts) if !has_skipped(parts) => {
-                let member = |part: &TermId| Ok(Goal::Any(vec![node.clone()], self.members(node, *part, skipped)?));
+                let member = |part: &TermId| {
+                    Ok(Goal::Any(vec![node.clone()], self.members(node, *part, skipped)?))
+                };
                 Ok(vec![Goal::All(parts.iter().map(member).collect::<Unfolding<_>>()?)])
             }
             ClassRule::HasSelf(_) => Err(Stop::NeedsReasoner),
@@ -168,7 +192,10 @@ impl<'a> Unfolder<'a> {
         }
         let value = self.variable();
         let links = links(self, &TermPattern::Variable(value.clone()))?;
-        Ok(links.into_iter().map(|link| Goal::All(vec![Goal::OneOf(value.clone(), values.clone()), link])).collect())
+        Ok(links
+            .into_iter()
+            .map(|link| Goal::All(vec![Goal::OneOf(value.clone(), values.clone()), link]))
+            .collect())
     }
 
     /// The facts of `rdf:type` and of its subproperties.
@@ -193,7 +220,10 @@ impl<'a> Unfolder<'a> {
         for role in roles {
             goals.extend(self.chains(ends, role)?);
             if self.schema.is_transitive(role) {
-                goals.push(Goal::Path(role.oriented(ends).map(Clone::clone), self.closure(role.term)?));
+                goals.push(Goal::Path(
+                    role.oriented(ends).map(Clone::clone),
+                    self.closure(role.term)?,
+                ));
             }
         }
         Ok(goals)
@@ -207,7 +237,10 @@ impl<'a> Unfolder<'a> {
             nodes.extend((1..links.len()).map(|_| self.fresh()));
             nodes.push(last.clone());
 
-            let steps = nodes.windows(2).zip(links).map(|(ends, link)| self.link([&ends[0], &ends[1]], *link));
+            let steps = nodes
+                .windows(2)
+                .zip(links)
+                .map(|(ends, link)| self.link([&ends[0], &ends[1]], *link));
             goals.push(Goal::All(steps.collect::<Unfolding<_>>()?));
         }
         Ok(goals)
@@ -236,7 +269,9 @@ impl<'a> Unfolder<'a> {
     ) -> Unfolding<Path> {
         let mut paths = Vec::new();
         for role in self.below(Concept::role(property))? {
-            let oriented = |path: Path| if role.kind == Kind::Inverse { Path::Reverse(path.into()) } else { path };
+            let oriented = |path: Path| {
+                if role.kind == Kind::Inverse { Path::Reverse(path.into()) } else { path }
+            };
             paths.extend(paths_of(self, role)?.into_iter().map(oriented));
         }
         Ok(if paths.len() == 1 { paths.remove(0) } else { Path::Alternative(paths) })
@@ -246,7 +281,9 @@ impl<'a> Unfolder<'a> {
     fn single_steps(&mut self, role: Concept) -> Unfolding<Vec<Path>> {
         let mut paths = Vec::new();
         for links in self.schema.chains_of(role) {
-            paths.push(Path::Sequence(links.iter().map(|link| self.path(*link)).collect::<Unfolding<_>>()?));
+            paths.push(Path::Sequence(
+                links.iter().map(|link| self.path(*link)).collect::<Unfolding<_>>()?,
+            ));
         }
         paths.extend(self.iri(role.term).map(Path::Iri));
         Ok(paths)
@@ -254,13 +291,18 @@ impl<'a> Unfolder<'a> {
 
     fn stated(&mut self, ends: [&TermPattern; 2], roles: &[Concept]) -> Vec<Goal> {
         if roles.len() <= PATTERNS_MAX {
-            let goal = |role: &Concept| Some(fact(ends, role.kind, Name::Iri(self.iri(role.term)?)));
+            let goal =
+                |role: &Concept| Some(fact(ends, role.kind, Name::Iri(self.iri(role.term)?)));
             return roles.iter().filter_map(goal).collect();
         }
         let predicate = self.variable();
         let of_kind = |kind| {
-            let terms = roles.iter().filter(|role| role.kind == kind).map(|role| role.term).collect();
-            Goal::All(vec![Goal::OneOf(predicate.clone(), terms), fact(ends, kind, Name::Variable(predicate.clone()))])
+            let terms =
+                roles.iter().filter(|role| role.kind == kind).map(|role| role.term).collect();
+            Goal::All(vec![
+                Goal::OneOf(predicate.clone(), terms),
+                fact(ends, kind, Name::Variable(predicate.clone())),
+            ])
         };
         [Kind::Forward, Kind::Inverse].map(of_kind).into()
     }
@@ -273,8 +315,13 @@ impl<'a> Unfolder<'a> {
         self.meter.spend(below.len() * CONCEPT_STEPS).map_err(Stop::Failed)?;
 
         let mut roles = below.iter().filter(|own| own.kind != Kind::Class);
-        let has_only_paths = roles.all(|role| self.schema.rules_of(*role).iter().all(PropertyRule::is_path));
-        if has_only_paths && self.searches <= SEARCHES_MAX { Ok(below) } else { Err(Stop::NeedsReasoner) }
+        let has_only_paths =
+            roles.all(|role| self.schema.rules_of(*role).iter().all(PropertyRule::is_path));
+        if has_only_paths && self.searches <= SEARCHES_MAX {
+            Ok(below)
+        } else {
+            Err(Stop::NeedsReasoner)
+        }
     }
 
     fn iri(&self, term: TermId) -> Option<NamedNode> {
@@ -300,6 +347,7 @@ fn if_unfolded<T>(outcome: Unfolding<T>) -> crate::Result<Option<T>> {
 }
 
 fn fact([from, to]: [&TermPattern; 2], kind: Kind, predicate: Name) -> Goal {
-    let [subject, object] = if kind == Kind::Inverse { [to, from] } else { [from, to] }.map(Clone::clone);
+    let [subject, object] =
+        if kind == Kind::Inverse { [to, from] } else { [from, to] }.map(Clone::clone);
     Goal::Stated(TriplePattern { subject, predicate, object })
 }

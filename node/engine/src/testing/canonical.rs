@@ -1,7 +1,7 @@
 //! Compares tables whose new blank nodes and UUIDs differ by their names.
 //!
-//! Each new term is named after the rows in which it occurs (colour refinement). So one UUID in two rows differs from
-//! two UUIDs in one row each, whatever their values are.
+//! Each new term is named after the rows in which it occurs (colour refinement). So one UUID in two
+//! rows differs from two UUIDs in one row each, whatever their values are.
 
 use oxrdf::Term;
 use std::collections::HashMap;
@@ -51,7 +51,8 @@ pub fn sorted_lines(table: &Table) -> Vec<String> {
 
 /// Describes how two lists of rows differ, if they do.
 pub fn difference(found: &[String], expected: &[String]) -> Option<String> {
-    let row = (0..found.len().max(expected.len())).find(|row| found.get(*row) != expected.get(*row))?;
+    let row =
+        (0..found.len().max(expected.len())).find(|row| found.get(*row) != expected.get(*row))?;
     Some(format!(
         "{} rows instead of {}; row {row} is {:?} instead of {:?}",
         found.len(),
@@ -80,7 +81,9 @@ fn hash(value: impl Hash) -> u64 {
 #[test]
 fn tables_differ_by_how_they_share_new_terms_and_not_by_their_names() {
     let table = |labels: [&str; 2]| {
-        sorted_lines(&labels.map(|label| vec![Some(oxrdf::BlankNode::new_unchecked(label).into())]).into())
+        sorted_lines(
+            &labels.map(|label| vec![Some(oxrdf::BlankNode::new_unchecked(label).into())]).into(),
+        )
     };
     assert_eq!(table(["a", "b"]), table(["c", "d"]));
     assert_ne!(table(["a", "b"]), table(["a", "a"]));

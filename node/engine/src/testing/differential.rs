@@ -1,5 +1,5 @@
-//! Compares results with those of the [model](super::model): many queries over random data that is small and dense, to
-//! cover all cases of optional, negated and correlated parts.
+//! Compares results with those of the [model](super::model): many queries over random data that is
+//! small and dense, to cover all cases of optional, negated and correlated parts.
 
 use super::Database;
 #[cfg(test)]
@@ -8,7 +8,9 @@ use super::canonical::{self, STORED_BLANK};
 use super::generate::Generator;
 use super::model::{Failure, Model};
 use beam_wire::message::api::Shape;
-use oxrdf::{BlankNode, Dataset, GraphName, Literal, NamedNode, NamedOrBlankNode, Quad, Term, Triple};
+use oxrdf::{
+    BlankNode, Dataset, GraphName, Literal, NamedNode, NamedOrBlankNode, Quad, Term, Triple,
+};
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
@@ -60,7 +62,8 @@ const PATTERNS: &[&str] = &[
     "?s ?p ?o FILTER(?s IN (:n1, :n3) && ?o != :n0)",
     "?s ?p ?o FILTER(?s NOT IN (:n1, :n3))",
     "?s ?p ?o FILTER(!(?s = :n1))",
-    // OPTIONAL: a variable that the left may leave unbound, narrowed by what follows or surrounds it.
+    // OPTIONAL: a variable that the left may leave unbound, narrowed by what follows or surrounds
+    // it.
     "?s :p0 ?o OPTIONAL { ?o :p1 ?z }",
     "?s :p0 ?o OPTIONAL { ?o :p1 ?z } ?z :p2 ?w",
     "?z :p2 ?w { ?s :p0 ?o OPTIONAL { ?o :p1 ?z } }",
@@ -237,13 +240,15 @@ const PATTERNS: &[&str] = &[
     "GRAPH <urn:x-arq:UnionGraph> { ?s (:p0|:p1)+ ?o }",
     "GRAPH <urn:x-arq:UnionGraph> { SELECT (COUNT(*) AS ?n) { ?s :p0 ?o } }",
     "GRAPH <urn:x-arq:DefaultGraph> { ?s ?p ?o }",
-    "?s :p0 ?o GRAPH <urn:x-arq:UnionGraph> { ?s :p0 ?z } GRAPH <urn:x-arq:DefaultGraph> { ?s :p1 ?w }",
+    "?s :p0 ?o GRAPH <urn:x-arq:UnionGraph> { ?s :p0 ?z } GRAPH <urn:x-arq:DefaultGraph> { ?s :p1 \
+     ?w }",
     "GRAPH ?g { ?s :p0 ?o FILTER NOT EXISTS { GRAPH <urn:x-arq:DefaultGraph> { ?s :p0 ?o } } }",
     // Sub-selects
     "?s :p0 ?o { SELECT ?o { ?o :p1 ?s } }",
     "?s :p0 ?o { SELECT ?o (COUNT(*) AS ?n) { ?o ?p ?z } GROUP BY ?o }",
     "?s :p0 ?o { SELECT (COUNT(*) AS ?n) { ?o ?p ?z } }",
-    "?s :p0 ?o { SELECT ?o (COUNT(?z) AS ?n) { ?o :p1 ?x OPTIONAL { ?x :p2 ?z } } GROUP BY ?o HAVING(COUNT(?z) > 0) }",
+    "?s :p0 ?o { SELECT ?o (COUNT(?z) AS ?n) { ?o :p1 ?x OPTIONAL { ?x :p2 ?z } } GROUP BY ?o \
+     HAVING(COUNT(?z) > 0) }",
     "VALUES ?n { 1 2 } { SELECT (COUNT(*) AS ?n) { ?o ?p ?z } }",
     "VALUES ?o { :n1 } { SELECT ?o { ?o ?p ?z } ORDER BY ?o ?p ?z LIMIT 2 }",
     "{ SELECT DISTINCT ?o { ?s ?p ?o } } ?o :p0 ?z",
@@ -259,7 +264,8 @@ const PATTERNS: &[&str] = &[
     // LATERAL and counted paths
     "?s :p0 ?o LATERAL { SELECT ?o ?w { ?o :p1 ?w FILTER(isIRI(?w)) } ORDER BY DESC(?w) LIMIT 1 }",
     "?s :p0 ?o LATERAL { SELECT ?w { ?o :p1 ?w FILTER(isIRI(?w)) } ORDER BY ?w LIMIT 1 }",
-    "?s :p0 ?o LATERAL { SELECT ?s ?w { ?s ?q ?w FILTER(isIRI(?w)) } ORDER BY ?w OFFSET 1 LIMIT 2 } ?w :p1 ?x",
+    "?s :p0 ?o LATERAL { SELECT ?s ?w { ?s ?q ?w FILTER(isIRI(?w)) } ORDER BY ?w OFFSET 1 LIMIT 2 \
+     } ?w :p1 ?x",
     "?s :p0 ?o LATERAL { SELECT ?s { ?s ?q ?w } LIMIT 2 }",
     "?s :p0 ?o OPTIONAL { ?o :p1 ?y } LATERAL { ?y :p2 ?w FILTER(?w != ?s) }",
     "?s :p0 ?o LATERAL { BIND(?o AS ?w) }",
@@ -306,8 +312,8 @@ const PATTERNS: &[&str] = &[
     "{ ?a :p0 ?b } { ?c :p1 ?d }",
 ];
 
-/// Complete queries. Those that return only some of the rows, or one of several equal values, avoid equal values such as `1` and
-/// `01`: either would be correct.
+/// Complete queries. Those that return only some of the rows, or one of several equal values, avoid
+/// equal values such as `1` and `01`: either would be correct.
 const QUERIES: &[&str] = &[
     "SELECT ?s ?o { ?s :p0 ?o } ORDER BY ?s ?o",
     "SELECT DISTINCT ?s { ?s ?p ?o } ORDER BY DESC(?s)",
@@ -317,8 +323,10 @@ const QUERIES: &[&str] = &[
     "SELECT REDUCED ?s { ?s ?p ?o }",
     "SELECT (COUNT(*) AS ?n) { ?s ?p ?o }",
     "SELECT (COUNT(*) AS ?n) { :nowhere ?p ?o }",
-    "SELECT ?p (COUNT(DISTINCT ?s) AS ?n) (SUM(?o) AS ?t) (MIN(STR(?o)) AS ?m) { ?s ?p ?o } GROUP BY ?p",
-    "SELECT ?s (GROUP_CONCAT(STR(?o)) AS ?c) { { SELECT ?s ?o { ?s :p0 ?o } ORDER BY ?s ?o } } GROUP BY ?s",
+    "SELECT ?p (COUNT(DISTINCT ?s) AS ?n) (SUM(?o) AS ?t) (MIN(STR(?o)) AS ?m) { ?s ?p ?o } GROUP \
+     BY ?p",
+    "SELECT ?s (GROUP_CONCAT(STR(?o)) AS ?c) { { SELECT ?s ?o { ?s :p0 ?o } ORDER BY ?s ?o } } \
+     GROUP BY ?s",
     "SELECT ?s (COUNT(?o) AS ?n) { ?s :p0 ?o } GROUP BY ?s HAVING (COUNT(?o) > 1)",
     "SELECT ?s (AVG(?o) AS ?n) { ?s ?p ?o FILTER(isNumeric(?o)) } GROUP BY ?s ORDER BY ?n ?s",
     "SELECT * { ?s ?p ?o FILTER(!isNumeric(?o)) } ORDER BY ?s ?p ?o OFFSET 2 LIMIT 3",
@@ -337,7 +345,8 @@ const QUERIES: &[&str] = &[
     "SELECT (COUNT(*) AS ?n) { GRAPH ?g { ?s ?p ?o } }",
     "SELECT * FROM <urn:x-arq:UnionGraph> { ?s ?p ?o }",
     "SELECT * FROM <urn:x-arq:DefaultGraph> FROM :g1 { ?s :p0 ?o . ?o ?p ?z }",
-    "SELECT (COUNT(*) AS ?n) FROM <urn:x-arq:DefaultGraph> FROM <urn:x-arq:UnionGraph> { ?s ?p ?o }",
+    "SELECT (COUNT(*) AS ?n) FROM <urn:x-arq:DefaultGraph> FROM <urn:x-arq:UnionGraph> { ?s ?p ?o \
+     }",
     "SELECT * FROM :g1 { ?s ?p ?o }",
     "SELECT * FROM :g1 FROM :g2 { ?s ?p ?o }",
     "SELECT * FROM :g1 FROM NAMED :g2 { ?s :p0 ?o GRAPH ?g { ?o ?p ?z } }",
@@ -356,9 +365,12 @@ fn queries() -> Vec<String> {
     let ask = PATTERNS.iter().map(|p| format!("ASK {{ {p} }}"));
     let nested = PATTERNS.iter().map(|p| format!("SELECT * {{ ?s :p2 ?z OPTIONAL {{ {p} }} }}"));
     // Inside of EXISTS, the standard does not define a BIND to an outer variable.
-    let is_defined = |pattern: &&&str| !["AS ?s)", "AS ?z)"].iter().any(|part| pattern.contains(part));
-    let negated =
-        PATTERNS.iter().filter(is_defined).map(|p| format!("SELECT * {{ ?s :p2 ?z FILTER NOT EXISTS {{ {p} }} }}"));
+    let is_defined =
+        |pattern: &&&str| !["AS ?s)", "AS ?z)"].iter().any(|part| pattern.contains(part));
+    let negated = PATTERNS
+        .iter()
+        .filter(is_defined)
+        .map(|p| format!("SELECT * {{ ?s :p2 ?z FILTER NOT EXISTS {{ {p} }} }}"));
     let whole = QUERIES.iter().map(|q| q.to_string());
     select.chain(ask).chain(nested).chain(negated).chain(whole).collect()
 }
@@ -368,8 +380,11 @@ fn with_duplicates(dataset: &Dataset) -> Dataset {
     let graphs = [iri("g1").into(), iri("g2").into(), GraphName::DefaultGraph];
     let mut triples = Vec::from_iter(dataset.iter().map(|quad| Triple::from(quad.into_owned())));
     triples.sort_by_key(Triple::to_string);
-    let copies =
-        triples.into_iter().step_by(3).zip(graphs.into_iter().cycle()).map(|(triple, graph)| triple.in_graph(graph));
+    let copies = triples
+        .into_iter()
+        .step_by(3)
+        .zip(graphs.into_iter().cycle())
+        .map(|(triple, graph)| triple.in_graph(graph));
     dataset.iter().map(|quad| quad.into_owned()).chain(copies).collect()
 }
 
@@ -382,13 +397,19 @@ fn model_of(dataset: &Dataset, database: &dyn Database) -> Model {
 
 /// Describes how the result differs from the model's.
 pub fn difference(query: &str, dataset: &Dataset, database: &dyn Database) -> Option<String> {
-    difference_from(&model_of(dataset, database), query, database).unwrap_or_else(|why| panic!("{query}: {why:?}"))
+    difference_from(&model_of(dataset, database), query, database)
+        .unwrap_or_else(|why| panic!("{query}: {why:?}"))
 }
 
-fn difference_from(model: &Model, query: &str, database: &dyn Database) -> Result<Option<String>, Failure> {
+fn difference_from(
+    model: &Model,
+    query: &str,
+    database: &dyn Database,
+) -> Result<Option<String>, Failure> {
     let text = format!("{PREFIX} {query}");
     let expected = model.query(&text)?;
-    let found = match database.query(&text, None).unwrap_or_else(|error| panic!("{query}: {error}")) {
+    let found = match database.query(&text, None).unwrap_or_else(|error| panic!("{query}: {error}"))
+    {
         (Shape::Boolean(true), _) => vec![Vec::new()],
         (_, rows) => rows,
     };
@@ -403,11 +424,12 @@ fn difference_from(model: &Model, query: &str, database: &dyn Database) -> Resul
         }
         lines
     });
-    Ok(canonical::difference(&found, &expected).map(|difference| format!("{query}\n  {difference}")))
+    Ok(canonical::difference(&found, &expected)
+        .map(|difference| format!("{query}\n  {difference}")))
 }
 
-/// For each of some datasets, compares a share of the written queries, and generated ones. Every other dataset is read as the union
-/// of its graphs.
+/// For each of some datasets, compares a share of the written queries, and generated ones. Every
+/// other dataset is read as the union of its graphs.
 pub fn compare<D: Database>(
     database: &mut D,
     rounds: std::ops::Range<usize>,
@@ -415,12 +437,13 @@ pub fn compare<D: Database>(
     load: fn(&mut D, [&Dataset; 2], usize),
 ) {
     let (mut runner, mut differences) = (TestRunner::deterministic(), Vec::new());
-    let datasets: Vec<Dataset> =
-        (0..=rounds.end).map(|_| quads().new_tree(&mut runner).unwrap().current().into_iter().collect()).collect();
+    let datasets: Vec<Dataset> = (0..=rounds.end)
+        .map(|_| quads().new_tree(&mut runner).unwrap().current().into_iter().collect())
+        .collect();
     for round in rounds {
         let is_union = round % 2 == 1;
-        let [dataset, next] =
-            [round, round + 1].map(|i| if is_union { with_duplicates(&datasets[i]) } else { datasets[i].clone() });
+        let [dataset, next] = [round, round + 1]
+            .map(|i| if is_union { with_duplicates(&datasets[i]) } else { datasets[i].clone() });
         database.set_union(is_union);
         load(database, [&dataset, &next], round);
         let written = queries().into_iter().skip(round % one_in).step_by(one_in);
@@ -429,8 +452,11 @@ pub fn compare<D: Database>(
         let model = Model { is_patient: false, ..model_of(&dataset, database) };
         let mut generator = Generator::new(round as u64);
         // Of equal values such as `1` and `01`, these may take either.
-        let is_determined = |query: &String| !["ORDER BY", "MIN(", "MAX("].iter().any(|word| query.contains(word));
-        for query in std::iter::repeat_with(|| generator.query()).filter(is_determined).take(300 / one_in) {
+        let is_determined =
+            |query: &String| !["ORDER BY", "MIN(", "MAX("].iter().any(|word| query.contains(word));
+        for query in
+            std::iter::repeat_with(|| generator.query()).filter(is_determined).take(300 / one_in)
+        {
             differences.extend(difference_from(&model, &query, database).unwrap_or_default());
         }
     }
@@ -451,14 +477,17 @@ fn look_ups_give_the_results_of_the_model() {
 
 #[test]
 fn joins_in_parts_give_the_results_of_the_model() {
-    let mut memory = Memory { configure: Some(|options| options.join_steps_max = 2), ..Memory::default() };
+    let mut memory =
+        Memory { configure: Some(|options| options.join_steps_max = 2), ..Memory::default() };
     compare(&mut memory, 48..57, 3, |memory, [dataset, _], _| memory.replace(dataset));
 }
 
 #[test]
 fn plans_without_optimizations_give_the_results_of_the_model() {
     let mut memory = Memory {
-        configure: Some(|options| options.disabled = crate::algebra::rewrite::Optimization::ALL.into()),
+        configure: Some(|options| {
+            options.disabled = crate::algebra::rewrite::Optimization::ALL.into()
+        }),
         ..Memory::default()
     };
     compare(&mut memory, 57..63, 3, |memory, [dataset, _], _| memory.replace(dataset));
@@ -466,21 +495,29 @@ fn plans_without_optimizations_give_the_results_of_the_model() {
 
 #[test]
 fn functions_give_the_results_of_the_model() {
-    let terms = "UNDEF :a 0 1 01 -2 9223372036854775807 1.0 1e0 true '' 'a' 'A' 'ßä' '*' 'en' 'en-GB' 'i' '(' '$0' 'a'@en 'A'@en-gb \
-        'a'@ar--rtl 'x'^^xsd:integer '+1'^^xsd:int 'a'^^:t '2020-01-01T00:00:00Z'^^xsd:dateTime <<( :a :b 01 )>> <<( :a :b 1 )>>";
-    let unary = "STR LANG LANGDIR hasLANG hasLANGDIR DATATYPE STRLEN UCASE LCASE MD5 ENCODE_FOR_URI IRI isIRI isBlank isLiteral \
-        isNumeric isTriple OBJECT ABS ROUND YEAR TZ ! - + xsd:string xsd:integer xsd:boolean xsd:double";
-    let binary =
-        "CONTAINS STRSTARTS STRENDS STRBEFORE STRAFTER CONCAT LANGMATCHES REGEX SUBSTR STRDT STRLANG sameTerm COALESCE";
-    let others = "?a=?b ?a!=?b ?a<?b ?a>=?b ?a+?b ?a-?b ?a*?b ?a/?b ?a&&?b ?a||?b ?a=:a (?a)IN() (?a)IN(?b,1) (?a)IN('a',1) IF(?a,?b,2) \
-        !sameTerm(?a,?b) STRLEN(STR(?a)) CONTAINS(STR(?a),'a') STRSTARTS(?a,'a') STRENDS(?a,'ä') \
-        REGEX(?a,'^a','i') REGEX(?a,'a',?b) REPLACE(?a,'a',?b) REPLACE(?a,'a+','$0y') TRIPLE(?a,:p,?b) STRLANGDIR(?a,?b,'ltr')";
+    let terms = "UNDEF :a 0 1 01 -2 9223372036854775807 1.0 1e0 true '' 'a' 'A' 'ßä' '*' 'en' \
+                 'en-GB' 'i' '(' '$0' 'a'@en 'A'@en-gb 'a'@ar--rtl 'x'^^xsd:integer '+1'^^xsd:int \
+                 'a'^^:t '2020-01-01T00:00:00Z'^^xsd:dateTime <<( :a :b 01 )>> <<( :a :b 1 )>>";
+    let unary = "STR LANG LANGDIR hasLANG hasLANGDIR DATATYPE STRLEN UCASE LCASE MD5 \
+                 ENCODE_FOR_URI IRI isIRI isBlank isLiteral isNumeric isTriple OBJECT ABS ROUND \
+                 YEAR TZ ! - + xsd:string xsd:integer xsd:boolean xsd:double";
+    let binary = "CONTAINS STRSTARTS STRENDS STRBEFORE STRAFTER CONCAT LANGMATCHES REGEX SUBSTR \
+                  STRDT STRLANG sameTerm COALESCE";
+    let others = "?a=?b ?a!=?b ?a<?b ?a>=?b ?a+?b ?a-?b ?a*?b ?a/?b ?a&&?b ?a||?b ?a=:a (?a)IN() \
+                  (?a)IN(?b,1) (?a)IN('a',1) IF(?a,?b,2) !sameTerm(?a,?b) STRLEN(STR(?a)) \
+                  CONTAINS(STR(?a),'a') STRSTARTS(?a,'a') STRENDS(?a,'ä') REGEX(?a,'^a','i') \
+                  REGEX(?a,'a',?b) REPLACE(?a,'a',?b) REPLACE(?a,'a+','$0y') TRIPLE(?a,:p,?b) \
+                  STRLANGDIR(?a,?b,'ltr')";
     let unary = unary.split(' ').map(|name| format!("{name}(?a)"));
-    let all =
-        unary.chain(binary.split(' ').map(|name| format!("{name}(?a, ?b)"))).chain(others.split(' ').map(Into::into));
+    let all = unary
+        .chain(binary.split(' ').map(|name| format!("{name}(?a, ?b)")))
+        .chain(others.split(' ').map(Into::into));
     let differences = all.filter_map(|call| {
         let second = if call.contains("?b") { terms } else { "1" };
-        let query = format!("PREFIX xsd: <http://www.w3.org/2001/XMLSchema#> SELECT * {{ VALUES ?a {{ {terms} }} VALUES ?b {{ {second} }} BIND({call} AS ?x) }}");
+        let query = format!(
+            "PREFIX xsd: <http://www.w3.org/2001/XMLSchema#> SELECT * {{ VALUES ?a {{ {terms} }} \
+             VALUES ?b {{ {second} }} BIND({call} AS ?x) }}"
+        );
         Some(difference(&query, &Dataset::new(), &Memory::default())?.replace(&query, &call))
     });
     assert_eq!(differences.collect::<Vec<_>>().join("\n"), "");

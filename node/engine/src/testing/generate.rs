@@ -36,7 +36,8 @@ impl Generator {
         self.request("s", 1)
     }
 
-    /// The operations of one update. Half of the updates begin with data, which later operations must see.
+    /// The operations of one update. Half of the updates begin with data, which later operations
+    /// must see.
     pub fn operations(&mut self) -> Vec<String> {
         let first = if self.chance.random() { "d" } else { "U" };
         let others = std::iter::repeat_n("U", self.chance.random_range(1..=4));
@@ -50,7 +51,11 @@ impl Generator {
 
     fn expand(&mut self, symbol: &str, depth: u32) -> String {
         if symbol == "D" && self.chance.random_ratio(3, 4) {
-            return self.triples.choose(&mut self.chance).expect("facts come before updates").clone();
+            return self
+                .triples
+                .choose(&mut self.chance)
+                .expect("facts come before updates")
+                .clone();
         }
         let mut allowed = alternatives(symbol);
         if depth == 0 && matches!(symbol, "G" | "E" | "o") {
@@ -82,7 +87,9 @@ impl Generator {
         for _ in 0..count {
             let graph_name = self.graph();
             let quad = match quads.choose(&mut self.chance) {
-                Some(known) if self.chance.random_ratio(1, 5) => Quad { graph_name, ..known.clone() },
+                Some(known) if self.chance.random_ratio(1, 5) => {
+                    Quad { graph_name, ..known.clone() }
+                }
                 _ => {
                     let predicate = iri(&format!("p{}", self.chance.random_range(0..3)));
                     Quad::new(self.node(nodes), predicate, self.object(nodes), graph_name)
@@ -98,13 +105,19 @@ impl Generator {
 
     pub fn graph(&mut self) -> GraphName {
         let name = [None, None, None, Some("g1"), Some("g1"), Some("g2"), Some("g2"), Some("g3")];
-        name.choose(&mut self.chance).unwrap().map_or(GraphName::DefaultGraph, |name| iri(name).into())
+        name.choose(&mut self.chance)
+            .unwrap()
+            .map_or(GraphName::DefaultGraph, |name| iri(name).into())
     }
 
     /// The nodes that requests name are the most frequent.
     fn node(&mut self, nodes: usize) -> NamedOrBlankNode {
         match self.chance.random_range(0..10) {
-            0 => BlankNode::new_unchecked(format!("{STORED_BLANK}{}", self.chance.random_range(0..3))).into(),
+            0 => BlankNode::new_unchecked(format!(
+                "{STORED_BLANK}{}",
+                self.chance.random_range(0..3)
+            ))
+            .into(),
             1..4 => iri(&format!("n{}", self.chance.random_range(0..4))).into(),
             _ => iri(&format!("n{}", self.chance.random_range(0..nodes))).into(),
         }
@@ -119,7 +132,8 @@ impl Generator {
         }
     }
 
-    /// Tiny sizes. A few stay as usual, and some go down to where nearly every request reaches them.
+    /// Tiny sizes. A few stay as usual, and some go down to where nearly every request reaches
+    /// them.
     pub fn sizes(&mut self) -> Sizes {
         let least = [
             (Size::ReleasedBytes, 1),
@@ -133,7 +147,8 @@ impl Generator {
             (Size::FragmentIds, 6),
         ];
         let mut sizes = Sizes::tiny();
-        // These draws have a chance of their own, so that a new size changes no data and no request.
+        // These draws have a chance of their own, so that a new size changes no data and no
+        // request.
         let mut keeps_usual = StdRng::seed_from_u64(self.chance.random());
         for size in Size::ALL {
             if keeps_usual.random_ratio(1, 16) {
@@ -153,7 +168,8 @@ pub fn iri(name: &str) -> NamedNode {
     NamedNode::new_unchecked(format!("x:{name}"))
 }
 
-/// Facts that have no term of a request. As the largest segment, they leave the numbering of all others to the query.
+/// Facts that have no term of a request. As the largest segment, they leave the numbering of all
+/// others to the query.
 pub fn ballast(count: usize) -> Vec<Quad> {
     let quad = |i: usize| {
         let [subject, object] = [i / 16, i % 16].map(|number| iri(&format!("ballast{number}")));

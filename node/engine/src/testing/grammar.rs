@@ -1,7 +1,8 @@
 //! The grammar of generated queries and updates.
 //!
-//! `#X` and `#{word}` stand for one of the alternatives of a symbol, and `%` for a number that is new in each alternative. `$` is one
-//! variable throughout a request, and `#D` is often one of the stored triples.
+//! `#X` and `#{word}` stand for one of the alternatives of a symbol, and `%` for a number that is
+//! new in each alternative. `$` is one variable throughout a request, and `#D` is often one of the
+//! stored triples.
 
 use std::sync::LazyLock;
 
@@ -88,7 +89,8 @@ const UNCERTAIN: &[&str] = &[
     "VALUES ?g { #H #H UNDEF }",
 ];
 
-/// Patterns for which it matters whether a variable is bound by their own triples or by the row around an EXISTS.
+/// Patterns for which it matters whether a variable is bound by their own triples or by the row
+/// around an EXISTS.
 const OBSERVERS: &[&str] = &[
     "$ ?q ?x { FILTER($ != #K) }",
     "$ ?q ?x { ?y #P ?z FILTER(?y != $) } UNION { #G }",
@@ -155,7 +157,8 @@ const OPERATIONS: &[&str] = &[
     "DELETE WHERE { ?a #P ?b ; ?p ?c ; #P ?d }",
     "DELETE { #Y } INSERT { #Y [] #P #V } WHERE { #G }",
     "WITH #H DELETE { #Y } INSERT { #Y } WHERE { #G }",
-    "INSERT { ?u% :of ?a ; #P ?c } USING #H USING #H WHERE { ?a #P ?b BIND(#Z AS ?u%) OPTIONAL { ?a ?p ?c } }",
+    "INSERT { ?u% :of ?a ; #P ?c } USING #H USING #H WHERE { ?a #P ?b BIND(#Z AS ?u%) OPTIONAL { \
+     ?a ?p ?c } }",
 ];
 
 /// The texts that a symbol stands for.
@@ -186,15 +189,45 @@ pub fn alternatives(symbol: &str) -> &'static [&'static str] {
         "F" => &["", "", "", "", "FROM #H FROM #H", "FROM #H FROM NAMED #H FROM NAMED #H"],
         "H" => &[":g1", ":g2", ":g3"],
         "I" => &["GRAPH #H", "GRAPH #H", "GRAPH #H", "DEFAULT"],
-        "J" => &["DROP NAMED", "CLEAR ALL", "CREATE GRAPH #H", "INSERT { GRAPH ?b { #C } } WHERE { #S }"],
+        "J" => &[
+            "DROP NAMED",
+            "CLEAR ALL",
+            "CREATE GRAPH #H",
+            "INSERT { GRAPH ?b { #C } } WHERE { #S }",
+        ],
         "K" => &["#N", "#N", "#N", "1", "2", ":nowhere"],
         "L" => &["", "LIMIT 1", "LIMIT 5", "OFFSET 3 LIMIT 20"],
         "N" => &[":n0", ":n1", ":n2", ":n3"],
         "O" => &["#V", "#V", "#V", "#V", "#K"],
         "P" => &[":p0", ":p1", ":p2"],
-        "R" => &["#P+", "#P*", "#P?", "(#P|^#P)", "#P/#P?", "(#P/#P)*", "^(#P/#P?)+", "!#P", "#P{1,3}", "(#P|^#P){2}"],
-        "S" => &["?a ?p ?b .", "?a #P ?b .", "GRAPH #H { ?a ?p ?b }", "GRAPH #W { ?a ?p ?b }", "GRAPH ?g { ?a #P ?b }"],
-        "T" => &["#V #P #O .", "?a #P ?b .", "?a #P ?c .", "?b #P ?c .", "#N #P #V .", "#V ?p #O .", "#V #P [] ."],
+        "R" => &[
+            "#P+",
+            "#P*",
+            "#P?",
+            "(#P|^#P)",
+            "#P/#P?",
+            "(#P/#P)*",
+            "^(#P/#P?)+",
+            "!#P",
+            "#P{1,3}",
+            "(#P|^#P){2}",
+        ],
+        "S" => &[
+            "?a ?p ?b .",
+            "?a #P ?b .",
+            "GRAPH #H { ?a ?p ?b }",
+            "GRAPH #W { ?a ?p ?b }",
+            "GRAPH ?g { ?a #P ?b }",
+        ],
+        "T" => &[
+            "#V #P #O .",
+            "?a #P ?b .",
+            "?a #P ?c .",
+            "?b #P ?c .",
+            "#N #P #V .",
+            "#V ?p #O .",
+            "#V #P [] .",
+        ],
         "V" => &["?a", "?a", "?b", "?b", "?c", "?c", "?d"],
         "W" => &["?g", "?g", "#H"],
         "X" => &["EXISTS", "NOT EXISTS"],
@@ -243,7 +276,8 @@ fn of_values(symbol: &str) -> &'static [&'static str] {
             "OPTIONAL { ?s #{property} ?y ; :link ?o FILTER(?y > #{constant}) }",
             "{ ?s #{property} ?y } UNION { ?s :link ?o }",
             "MINUS { ?s :link ?o ; :kind :n0 }",
-            "OPTIONAL { ?s #{property} ?y FILTER(?y #{relation} ?x) } OPTIONAL { ?s :other ?y FILTER(?y #{relation} #{constant}) }",
+            "OPTIONAL { ?s #{property} ?y FILTER(?y #{relation} ?x) } OPTIONAL { ?s :other ?y \
+             FILTER(?y #{relation} #{constant}) }",
             "OPTIONAL { ?s :other ?y FILTER(?y < 'b') } FILTER(!BOUND(?y) || ?y != #{constant})",
             "FILTER NOT EXISTS { ?s #{property} ?v FILTER(?v #{relation} ?x) }",
             "MINUS { ?s :other ?v FILTER(?v #{relation} #{constant}) }",
@@ -303,7 +337,8 @@ fn of_values(symbol: &str) -> &'static [&'static str] {
     }
 }
 
-/// Queries whose patterns are mostly around `?c`, so that views can run them. `BODY` stands for a `star`.
+/// Queries whose patterns are mostly around `?c`, so that views can run them. `BODY` stands for a
+/// `star`.
 fn of_centres(symbol: &str) -> &'static [&'static str] {
     match symbol {
         "around" => &[
@@ -312,16 +347,22 @@ fn of_centres(symbol: &str) -> &'static [&'static str] {
             "SELECT DISTINCT ?c { BODY } ORDER BY DESC(?c) LIMIT 3",
             "SELECT (COUNT(*) AS ?x) (SUM(?k) AS ?y) { BODY }",
             "SELECT ?c (COUNT(*) AS ?x) (MAX(?k) AS ?y) { BODY } GROUP BY ?c HAVING(COUNT(*) > 1)",
-            "SELECT ?c (COUNT(DISTINCT ?a) AS ?x) { BODY } GROUP BY ?c ORDER BY DESC(?x) STR(?c) LIMIT 3",
+            "SELECT ?c (COUNT(DISTINCT ?a) AS ?x) { BODY } GROUP BY ?c ORDER BY DESC(?x) STR(?c) \
+             LIMIT 3",
             "SELECT ?c (COUNT(*) AS ?x) { BODY } GROUP BY ?c ORDER BY DESC(?x) ?c OFFSET 1 LIMIT 3",
-            "SELECT ?c ?a (COUNT(*) AS ?x) { BODY FILTER(isIRI(?a)) } GROUP BY ?c ?a ORDER BY DESC(?x) ?a ?c LIMIT 3",
+            "SELECT ?c ?a (COUNT(*) AS ?x) { BODY FILTER(isIRI(?a)) } GROUP BY ?c ?a ORDER BY \
+             DESC(?x) ?a ?c LIMIT 3",
             "SELECT ?v (COUNT(DISTINCT ?c) AS ?x) (COUNT(?b) AS ?y) { BODY } GROUP BY ?v",
-            "SELECT (COUNT(DISTINCT ?c) AS ?x) (MIN(?k) AS ?y) (ROUND(100 * AVG(?k)) AS ?z) { BODY }",
+            "SELECT (COUNT(DISTINCT ?c) AS ?x) (MIN(?k) AS ?y) (ROUND(100 * AVG(?k)) AS ?z) { \
+             BODY }",
             "SELECT (COUNT(DISTINCT *) AS ?x) { BODY }",
             "SELECT (COUNT(*) AS ?x) { SELECT DISTINCT ?c ?a { BODY } }",
-            "SELECT ?x (COUNT(*) AS ?y) { SELECT ?c (COUNT(*) AS ?x) { BODY } GROUP BY ?c } GROUP BY ?x",
-            "SELECT ?x (COUNT(*) AS ?y) { BODY BIND(CONCAT('a computed text, \\'', SUBSTR(STR(?c), 1, 21)) AS ?x) } GROUP BY ?x",
-            "SELECT ?c (STRLEN(GROUP_CONCAT(STR(?c); SEPARATOR='\\n')) AS ?x) (MIN(STR(?a)) AS ?y) { BODY } GROUP BY ?c",
+            "SELECT ?x (COUNT(*) AS ?y) { SELECT ?c (COUNT(*) AS ?x) { BODY } GROUP BY ?c } GROUP \
+             BY ?x",
+            "SELECT ?x (COUNT(*) AS ?y) { BODY BIND(CONCAT('a computed text, \\'', \
+             SUBSTR(STR(?c), 1, 21)) AS ?x) } GROUP BY ?x",
+            "SELECT ?c (STRLEN(GROUP_CONCAT(STR(?c); SEPARATOR='\\n')) AS ?x) (MIN(STR(?a)) AS \
+             ?y) { BODY } GROUP BY ?c",
             "SELECT ?k (STRLEN(GROUP_CONCAT(DISTINCT STR(?a))) AS ?x) { BODY } GROUP BY ?k",
             "SELECT * { ?e :q ?c { SELECT ?c (COUNT(*) AS ?x) { BODY } GROUP BY ?c } }",
             "SELECT * { BODY . ?e :q ?a . ?e :n ?x }",
@@ -364,19 +405,26 @@ fn of_centres(symbol: &str) -> &'static [&'static str] {
 }
 
 /// Sums of these are exact in any order.
-pub const NUMBERS: &str = "0 1 2 3 4 5 6 7 8 9 10 11 -1 -7 01 +5 007 1.0 1.5 1.50 -0.25 +2.5 '3'^^xsd:int '9'^^xsd:byte '04'^^xsd:long \
-    1.5E0 -2.0E0 8e0 '0.5'^^xsd:double '6'^^xsd:float '7.50'^^xsd:float";
-pub const TIMES: &str = "'2020-01-01T00:00:00Z'^^xsd:dateTime '2019-12-31T19:00:00-05:00'^^xsd:dateTime '2020-01-01T00:00:00'^^xsd:dateTime \
-    '2020-01-01T00:00:00+00:00'^^xsd:dateTime '2019-12-31T24:00:00Z'^^xsd:dateTime '2020-01-01T01:00:00+14:00'^^xsd:dateTime \
-    '2020-02-29T23:59:59.5Z'^^xsd:dateTime '2020-02-29T23:59:59.500Z'^^xsd:dateTime '1969-07-20T20:17:40'^^xsd:dateTime \
-    '2020-01-02T13:00:00Z'^^xsd:dateTime '2020-01-01T00:00:00Z'^^xsd:dateTimeStamp '12020-01-01T00:00:00Z'^^xsd:dateTime \
-    '2020-01-01'^^xsd:date '2020-01-01Z'^^xsd:date '2021-06-30+02:00'^^xsd:date '2020'^^xsd:gYear '2019Z'^^xsd:gYear '2020-02'^^xsd:gYearMonth";
-pub const OTHERS: &str = ":n1 :n2 '' 'a' 'ab' 'B' 'é' 'a-text-that-fits-into-no-id' 'http://example.com/n1' 'a'@en 'ab'@de 'a'@en-gb 'a'@ar--rtl \
-    'a-text-that-fits-into-no-id'@en true false '1'^^xsd:boolean 'x'^^xsd:integer 'a'^^:type 'P1D'^^xsd:dayTimeDuration \
-    'PT24H'^^xsd:duration 'P1M'^^xsd:yearMonthDuration '12:00:00'^^xsd:time <<(<x:a><x:b>1)>> <<(<x:a><x:b>01)>> 0.1 '0.1'^^xsd:float 1.0E-1 16777217 \
-    '16777216'^^xsd:float 9007199254740993 9.007199254740992E15 -0.0E0 'NaN'^^xsd:double '-INF'^^xsd:float 1.0E300 -2.5 -0.5E0 \
-    0.333333333333333333 0.1234567890123456789 170141183460469231731687303715884105727 -170141183460469231731687303715884105728 \
-    1701411834604692317316873037158841057270 '9999-12-31T23:00:00-05:00'^^xsd:dateTime '10000-01-01T04:00:00Z'^^xsd:dateTime";
+pub const NUMBERS: &str = "0 1 2 3 4 5 6 7 8 9 10 11 -1 -7 01 +5 007 1.0 1.5 1.50 -0.25 +2.5 \
+                           '3'^^xsd:int '9'^^xsd:byte '04'^^xsd:long 1.5E0 -2.0E0 8e0 \
+                           '0.5'^^xsd:double '6'^^xsd:float '7.50'^^xsd:float";
+pub const TIMES: &str = "'2020-01-01T00:00:00Z'^^xsd:dateTime '2019-12-31T19:00:00-05:00'^^xsd:dateTime \
+     '2020-01-01T00:00:00'^^xsd:dateTime '2020-01-01T00:00:00+00:00'^^xsd:dateTime \
+     '2019-12-31T24:00:00Z'^^xsd:dateTime '2020-01-01T01:00:00+14:00'^^xsd:dateTime \
+     '2020-02-29T23:59:59.5Z'^^xsd:dateTime '2020-02-29T23:59:59.500Z'^^xsd:dateTime \
+     '1969-07-20T20:17:40'^^xsd:dateTime '2020-01-02T13:00:00Z'^^xsd:dateTime \
+     '2020-01-01T00:00:00Z'^^xsd:dateTimeStamp '12020-01-01T00:00:00Z'^^xsd:dateTime \
+     '2020-01-01'^^xsd:date '2020-01-01Z'^^xsd:date '2021-06-30+02:00'^^xsd:date \
+     '2020'^^xsd:gYear '2019Z'^^xsd:gYear '2020-02'^^xsd:gYearMonth";
+pub const OTHERS: &str = ":n1 :n2 '' 'a' 'ab' 'B' 'é' 'a-text-that-fits-into-no-id' 'http://example.com/n1' 'a'@en \
+     'ab'@de 'a'@en-gb 'a'@ar--rtl 'a-text-that-fits-into-no-id'@en true false '1'^^xsd:boolean \
+     'x'^^xsd:integer 'a'^^:type 'P1D'^^xsd:dayTimeDuration 'PT24H'^^xsd:duration \
+     'P1M'^^xsd:yearMonthDuration '12:00:00'^^xsd:time <<(<x:a><x:b>1)>> <<(<x:a><x:b>01)>> 0.1 \
+     '0.1'^^xsd:float 1.0E-1 16777217 '16777216'^^xsd:float 9007199254740993 9.007199254740992E15 \
+     -0.0E0 'NaN'^^xsd:double '-INF'^^xsd:float 1.0E300 -2.5 -0.5E0 0.333333333333333333 \
+     0.1234567890123456789 170141183460469231731687303715884105727 \
+     -170141183460469231731687303715884105728 1701411834604692317316873037158841057270 \
+     '9999-12-31T23:00:00-05:00'^^xsd:dateTime '10000-01-01T04:00:00Z'^^xsd:dateTime";
 
 /// Each form of a query about values.
 pub const VALUE_QUERIES: &[&str] = &[
@@ -387,8 +435,10 @@ pub const VALUE_QUERIES: &[&str] = &[
     "SELECT (COUNT(*) AS ?n) { #{values} }",
     "SELECT (MIN(?x) AS ?least) (MAX(#{value}) AS ?most) { #{values} }",
     "SELECT (MAX(?x) AS ?most) (COUNT(*) AS ?n) { #{values} }",
-    "SELECT ?k (#{aggregate} AS ?a) (#{aggregate} AS ?b) { #{values} ?s :kind ?k ; :number ?n } GROUP BY ?k",
-    "SELECT ?k (#{aggregate} AS ?a) { ?s :number ?n ; :link ?o . ?o :link/:kind ?k ; #{property} ?x } GROUP BY ?k",
+    "SELECT ?k (#{aggregate} AS ?a) (#{aggregate} AS ?b) { #{values} ?s :kind ?k ; :number ?n } \
+     GROUP BY ?k",
+    "SELECT ?k (#{aggregate} AS ?a) { ?s :number ?n ; :link ?o . ?o :link/:kind ?k ; #{property} \
+     ?x } GROUP BY ?k",
     "SELECT (#{aggregate} AS ?a) (SUM(?m) AS ?b) { ?s :number ?n ; :link ?o . ?o :number ?m }",
     "SELECT ?k (COUNT(*) AS ?n) { #{values} } GROUP BY (#{function} AS ?k)",
     "SELECT ?x { #{values} } ORDER BY #{direction}(?x) #{limit}",
@@ -400,11 +450,13 @@ pub const VALUE_QUERIES: &[&str] = &[
     "SELECT (COUNT(*) AS ?n) { ?a #{property} ?x . ?b #{property} ?x }",
     "SELECT * { ?a :other ?x OPTIONAL { ?b :kind ?x } FILTER NOT EXISTS { ?c :number ?x } }",
     "SELECT (COUNT(*) AS ?n) { { SELECT DISTINCT ?x { #{values} } #{limit} } }",
-    "SELECT ?o (COUNT(*) AS ?n) { ?o :kind :n0 . ?a :link ?o OPTIONAL { ?b :other ?o } } GROUP BY ?o",
+    "SELECT ?o (COUNT(*) AS ?n) { ?o :kind :n0 . ?a :link ?o OPTIONAL { ?b :other ?o } } GROUP BY \
+     ?o",
 ];
 
-/// Wordings of one query each, between `<=>`. They have the same rows. `$k` and `$l` stand for properties with few values, `$m` and `$n`
-/// for those with several for each subject, `$v` for one with numbers, and `$x` for a subject.
+/// Wordings of one query each, between `<=>`. They have the same rows. `$k` and `$l` stand for
+/// properties with few values, `$m` and `$n` for those with several for each subject, `$v` for one
+/// with numbers, and `$x` for a subject.
 pub const WORDINGS: &[&str] = &[
     "SELECT ?a { ?a :rare ?r ; $k ?k FILTER EXISTS { ?b $k ?k FILTER(?a != ?b) } }
     <=> SELECT ?a { ?a :rare ?r ; $k ?k { SELECT ?k { ?b $k ?k } GROUP BY ?k HAVING(MIN(STR(?b)) != MAX(STR(?b))) } }
@@ -419,7 +471,8 @@ pub const WORDINGS: &[&str] = &[
     <=> SELECT ?k { ?a $k ?k ; $m ?m . ?b $k ?k ; $n ?n } GROUP BY ?k",
     "SELECT DISTINCT ?k ?l { ?a :rare ?r ; $k ?k . ?b $k ?k ; $l ?l }
     <=> SELECT DISTINCT ?k ?l { { SELECT DISTINCT ?k { ?a :rare ?r ; $k ?k } } ?b $k ?k ; $l ?l }",
-    "SELECT DISTINCT ?a { ?a :rare ?r OPTIONAL { ?a $k ?k . ?b $k ?k } } <=> SELECT DISTINCT ?a { ?a :rare ?r }",
+    "SELECT DISTINCT ?a { ?a :rare ?r OPTIONAL { ?a $k ?k . ?b $k ?k } } <=> SELECT DISTINCT ?a { \
+     ?a :rare ?r }",
     "SELECT (COUNT(DISTINCT ?a) AS ?n) { ?a :rare ?r ; $k ?k . ?b $k ?k ; $m ?m }
     <=> SELECT (COUNT(*) AS ?n) { ?a :rare ?r ; $k ?k FILTER EXISTS { ?b $k ?k ; $m ?m } }",
     "SELECT (1 AS ?one) { ?a $m ?b } LIMIT 1 <=> SELECT ?one { { SELECT * { ?a $m ?b } LIMIT 1 } BIND(1 AS ?one) }
@@ -436,12 +489,14 @@ pub const WORDINGS: &[&str] = &[
     <=> SELECT ?a ?p ?b { { ?a $v 7 ; ?p ?b } UNION { ?b $v 7 . ?a ?p ?b FILTER(?a != ?b) } }",
     "SELECT ?a { ?a :rare ?r ; $k ?k OPTIONAL { ?b $k ?k ; $m ?m FILTER(?a != ?b) } FILTER(!BOUND(?m)) }
     <=> SELECT ?a { ?a :rare ?r ; $k ?k FILTER NOT EXISTS { ?b $k ?k ; $m ?m FILTER(?a != ?b) } }",
-    "SELECT (COUNT(*) AS ?n) { ?a ?p ?b . ?b ?p ?c FILTER(?p = :rare) } <=> SELECT (COUNT(*) AS ?n) { ?a :rare ?b . ?b :rare ?c }",
+    "SELECT (COUNT(*) AS ?n) { ?a ?p ?b . ?b ?p ?c FILTER(?p = :rare) } <=> SELECT (COUNT(*) AS \
+     ?n) { ?a :rare ?b . ?b :rare ?c }",
     "CONSTRUCT { ?a :p ?b ; :q ?c ; :r ?d } { ?a :is :hub ; :one ?b ; :two ?c ; :three ?d }
     <=> CONSTRUCT { ?a :p ?b ; :q ?c ; :r ?d } { ?a :is :hub { ?a :one ?b } UNION { ?a :two ?c } UNION { ?a :three ?d } }",
     "SELECT ?m { ?a $m ?m BIND(?a AS ?b) ?b $v 7 } <=> SELECT ?m { ?a $m ?m ; $v 7 }
     <=> SELECT ?m { { SELECT (?a AS ?b) ?m { ?a $m ?m } } ?b $v 7 }",
-    "SELECT ?b { $x ?p ?b FILTER(?p = $m) } <=> SELECT ?b { ?a ?p ?b FILTER(?p IN ($m) && ?a = $x) } <=> SELECT ?b { $x $m ?b }",
+    "SELECT ?b { $x ?p ?b FILTER(?p = $m) } <=> SELECT ?b { ?a ?p ?b FILTER(?p IN ($m) && ?a = \
+     $x) } <=> SELECT ?b { $x $m ?b }",
     "SELECT ?a { ?a :rare ?r ; ?p ?b . ?b ?p $x FILTER(?p IN ($m, $n)) }
     <=> SELECT ?a { ?a :rare ?r { ?a $m ?b . ?b $m $x } UNION { ?a $n ?b . ?b $n $x } }",
     "SELECT ?a ?b { ?a :rare ?r LATERAL { SELECT ?a ?b { ?a :many ?b } ORDER BY ?b LIMIT 1 } }

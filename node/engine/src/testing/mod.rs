@@ -1,4 +1,5 @@
-//! For tests: a source in memory, which also checks how it is called, and the suites that run on any [`Database`].
+//! For tests: a source in memory, which also checks how it is called, and the suites that run on
+//! any [`Database`].
 
 pub mod canonical;
 pub mod differential;
@@ -59,11 +60,17 @@ impl Memory {
     pub fn new(quads: impl IntoIterator<Item = Quad>) -> Self {
         let mut memory = Memory { quads: quads.into_iter().collect(), ..Memory::default() };
         for quad in memory.quads.iter().map(|quad| from_quad(quad.clone()).unwrap()) {
-            let mut id = |term: Term| *memory.texts.entry(TermId::of(&term)).insert_entry(term).key();
+            let mut id =
+                |term: Term| *memory.texts.entry(TermId::of(&term)).insert_entry(term).key();
             let ([subject, predicate, object], graph) =
                 (quad.fact.map(&mut id), quad.graph.map_or(TermId::DEFAULT_GRAPH, id));
             for key in [None, Some(subject), Some(predicate), Some(object)] {
-                memory.index.entry(key).or_default().insert(Fact { subject, predicate, object, graph });
+                memory.index.entry(key).or_default().insert(Fact {
+                    subject,
+                    predicate,
+                    object,
+                    graph,
+                });
             }
         }
         memory
@@ -89,7 +96,8 @@ impl Database for Memory {
     }
 
     fn query(&self, text: &str, base: Option<&str>) -> Result<Table, String> {
-        let mut options = Options { reads: Some(Reads::default()), ..Options::new(&env(), self.limits()) };
+        let mut options =
+            Options { reads: Some(Reads::default()), ..Options::new(&env(), self.limits()) };
         self.configure.iter().for_each(|configure| configure(&mut options));
         let query = parse_query(text, base).map_err(|e| e.to_string())?;
         let found = run(evaluate(&query, self, options)).map_err(|e| e.to_string())?;
@@ -98,36 +106,65 @@ impl Database for Memory {
 
     fn update(&mut self, text: &str, base: Option<&str>) -> Result<Dataset, String> {
         let update = parse_update(text, base).map_err(|e| e.to_string())?;
-        let changes = run(plan_update(&update, self, self.limits(), &env())).map_err(|e| e.to_string())?;
+        let changes =
+            run(plan_update(&update, self, self.limits(), &env())).map_err(|e| e.to_string())?;
         assert!(update.needs_read() || changes.reads.is_empty(), "a blind update has reads");
-        let deleted: HashSet<Quad> = changes.deletes.iter().map(|quad| to_quad(quad).unwrap()).collect();
+        let deleted: HashSet<Quad> =
+            changes.deletes.iter().map(|quad| to_quad(quad).unwrap()).collect();
         let kept = self.quads.iter().filter(|quad| !deleted.contains(*quad)).cloned();
         Ok(kept.chain(changes.inserts.iter().map(|quad| to_quad(quad).unwrap())).collect())
     }
 }
 
 impl Source for Memory {
-    fn lookup(&self, patterns: Vec<Pattern>, limit: usize) -> BoxFuture<'_, Result<Found, CallError>> {
-        assert!((1..=BATCH_MAX).contains(&patterns.len()), "{} patterns in one look-up", patterns.len());
+    fn lookup(
+        &self,
+        patterns: Vec<Pattern>,
+        limit: usize,
+    ) -> BoxFuture<'_, Result<Found, CallError>> {
+        assert!(
+            (1..=BATCH_MAX).contains(&patterns.len()),
+            "{} patterns in one look-up",
+            patterns.len()
+        );
         assert!(limit > 0, "a look-up for nothing");
-        assert_eq!(patterns.iter().collect::<HashSet<_>>().len(), patterns.len(), "a pattern is asked twice");
+        assert_eq!(
+            patterns.iter().collect::<HashSet<_>>().len(),
+            patterns.len(),
+            "a pattern is asked twice"
+        );
         let mut facts = BTreeSet::new();
         for pattern in &patterns {
-            assert_ne!(pattern.graph, GraphPattern::Named(TermId::DEFAULT_GRAPH), "the default graph has no name");
+            assert_ne!(
+                pattern.graph,
+                GraphPattern::Named(TermId::DEFAULT_GRAPH),
+                "the default graph has no name"
+            );
             let key = pattern.subject.or(pattern.object).or(pattern.predicate);
             self.scans.fetch_add(key.is_none().into(), Ordering::Relaxed);
-            facts.extend(self.index.get(&key).into_iter().flatten().filter(|fact| pattern.matches(fact)));
+            facts.extend(
+                self.index.get(&key).into_iter().flatten().filter(|fact| pattern.matches(fact)),
+            );
         }
-        let found = Found { complete: facts.len() <= limit, facts: facts.into_iter().take(limit).collect() };
+        let found = Found {
+            complete: facts.len() <= limit,
+            facts: facts.into_iter().take(limit).collect(),
+        };
         self.facts.fetch_add(found.facts.len() as u64, Ordering::Relaxed);
         Box::pin(async move { Ok(found) })
     }
 
     fn terms(&self, ids: Vec<TermId>) -> BoxFuture<'_, Result<Vec<(TermId, Term)>, CallError>> {
         assert!((1..=BATCH_MAX).contains(&ids.len()), "{} terms at once", ids.len());
-        assert!(ids.iter().all(|id| id.inline().is_none()), "a term is looked up that its id contains");
+        assert!(
+            ids.iter().all(|id| id.inline().is_none()),
+            "a term is looked up that its id contains"
+        );
         self.terms.fetch_add(ids.len() as u64, Ordering::Relaxed);
-        let terms = ids.into_iter().map(|id| (id, self.texts.get(&id).expect("a fact holds it").clone())).collect();
+        let terms = ids
+            .into_iter()
+            .map(|id| (id, self.texts.get(&id).expect("a fact holds it").clone()))
+            .collect();
         Box::pin(async move { Ok(terms) })
     }
 }
@@ -163,11 +200,20 @@ pub fn answer(query: &Query, source: &dyn Source) -> Result<Answer, QueryError> 
 }
 
 /// Evaluates as a transaction does.
-pub fn answer_within(query: &Query, source: &dyn Source, limits: Limits) -> Result<Answer, QueryError> {
-    run(evaluate(query, source, Options { reads: Some(Reads::default()), ..Options::new(&env(), limits) }))
+pub fn answer_within(
+    query: &Query,
+    source: &dyn Source,
+    limits: Limits,
+) -> Result<Answer, QueryError> {
+    run(evaluate(
+        query,
+        source,
+        Options { reads: Some(Reads::default()), ..Options::new(&env(), limits) },
+    ))
 }
 
-/// Compiles a query as for EXPLAIN ANALYZE, perhaps as if for another site, and hands its plan to a test.
+/// Compiles a query as for EXPLAIN ANALYZE, perhaps as if for another site, and hands its plan to a
+/// test.
 #[cfg(test)]
 pub(crate) async fn with_plan<T>(
     source: &Memory,
@@ -194,21 +240,33 @@ pub fn rows(answer: &Answer) -> Vec<Vec<Option<oxrdf::Term>>> {
 }
 
 pub fn convert(rows: &[Vec<Option<Term>>]) -> Vec<Vec<Option<oxrdf::Term>>> {
-    let term = |term: &Option<Term>| term.as_ref().map(|term| to_oxrdf(term).expect("an RDF 1.2 term"));
+    let term =
+        |term: &Option<Term>| term.as_ref().map(|term| to_oxrdf(term).expect("an RDF 1.2 term"));
     rows.iter().map(|row| row.iter().map(term).collect()).collect()
 }
 
 /// Parses a query with the default limits, under which parsing never pauses.
 pub fn parse_query(sparql: &str, base: Option<&str>) -> Result<Query, QueryError> {
-    Text { base, ..Text::new(sparql) }.query(&Limits::default(), &ENV).now_or_never().expect("it does not pause")
+    Text { base, ..Text::new(sparql) }
+        .query(&Limits::default(), &ENV)
+        .now_or_never()
+        .expect("it does not pause")
 }
 
 /// As [`parse_query`].
 pub fn parse_update(sparql: &str, base: Option<&str>) -> Result<Update, QueryError> {
-    Text { base, ..Text::new(sparql) }.update(&Limits::default(), &ENV).now_or_never().expect("it does not pause")
+    Text { base, ..Text::new(sparql) }
+        .update(&Limits::default(), &ENV)
+        .now_or_never()
+        .expect("it does not pause")
 }
 
 /// Runs on a thread with the stack that nodes give their queries.
 pub fn on_a_query_thread(work: impl FnOnce() + Send + 'static) {
-    std::thread::Builder::new().stack_size(STACK_BYTES).spawn(work).expect("a thread").join().expect("it succeeds");
+    std::thread::Builder::new()
+        .stack_size(STACK_BYTES)
+        .spawn(work)
+        .expect("a thread")
+        .join()
+        .expect("it succeeds");
 }

@@ -1,5 +1,5 @@
-//! For tests: random queries over numbers, times and texts of all forms. A database must answer them as the engine does over facts in
-//! memory with all optimizations switched off.
+//! For tests: random queries over numbers, times and texts of all forms. A database must answer
+//! them as the engine does over facts in memory with all optimizations switched off.
 
 use super::differential::iri;
 use super::generate::Generator;
@@ -12,12 +12,15 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 
-pub const PREFIXES: &str = "PREFIX : <http://example.com/> PREFIX xsd: <http://www.w3.org/2001/XMLSchema#>";
+pub const PREFIXES: &str =
+    "PREFIX : <http://example.com/> PREFIX xsd: <http://www.w3.org/2001/XMLSchema#>";
 
 /// The engine without optimizations.
 pub fn plain(dataset: &Dataset) -> Memory {
-    let mut memory =
-        Memory { configure: Some(|options| options.disabled = Optimization::ALL.into()), ..Memory::default() };
+    let mut memory = Memory {
+        configure: Some(|options| options.disabled = Optimization::ALL.into()),
+        ..Memory::default()
+    };
     memory.replace(dataset);
     memory
 }
@@ -25,8 +28,9 @@ pub fn plain(dataset: &Dataset) -> Memory {
 /// Facts about some subjects. A subject has the same facts in all datasets.
 pub fn dataset(subjects: std::ops::Range<u64>) -> Dataset {
     let parsed = |terms: &str| -> Vec<Term> {
-        let (_, rows) =
-            Memory::default().query(&format!("{PREFIXES} SELECT * {{ VALUES ?x {{ {terms} }} }}"), None).unwrap();
+        let (_, rows) = Memory::default()
+            .query(&format!("{PREFIXES} SELECT * {{ VALUES ?x {{ {terms} }} }}"), None)
+            .unwrap();
         rows.into_iter().flatten().flatten().collect()
     };
     let nodes = |count| Vec::from_iter((0..count).map(|i| iri(&format!("n{i}")).into()));
@@ -61,12 +65,14 @@ pub fn compare(database: &dyn Database, dataset: &Dataset, seeds: std::ops::Rang
     let plain = plain(dataset);
     let mut differences = Vec::new();
     for seed in seeds {
-        let query = Generator::new(seed).fill(VALUE_QUERIES[seed as usize % VALUE_QUERIES.len()], u32::MAX);
+        let query =
+            Generator::new(seed).fill(VALUE_QUERIES[seed as usize % VALUE_QUERIES.len()], u32::MAX);
         let [found, expected] = [database, &plain].map(|database| answer(database, &query));
-        let first = (0..found.len().max(expected.len())).find(|row| found.get(*row) != expected.get(*row));
-        differences.extend(
-            first.map(|row| format!("{query}\n  row {row}: {:?} instead of {:?}", found.get(row), expected.get(row))),
-        );
+        let first =
+            (0..found.len().max(expected.len())).find(|row| found.get(*row) != expected.get(*row));
+        differences.extend(first.map(|row| {
+            format!("{query}\n  row {row}: {:?} instead of {:?}", found.get(row), expected.get(row))
+        }));
     }
     assert!(
         differences.is_empty(),
@@ -76,13 +82,17 @@ pub fn compare(database: &dyn Database, dataset: &Dataset, seeds: std::ops::Rang
     );
 }
 
-/// Returns the rows of a query for comparison. ORDER BY, MIN and MAX may choose any of several equal values, so their rows are compared by their sort keys.
+/// Returns the rows of a query for comparison. ORDER BY, MIN and MAX may choose any of several
+/// equal values, so their rows are compared by their sort keys.
 fn answer(database: &dyn Database, query: &str) -> Vec<Vec<Option<String>>> {
-    let (_, rows) =
-        database.query(&format!("{PREFIXES} {query}"), None).unwrap_or_else(|error| panic!("{query}: {error}"));
+    let (_, rows) = database
+        .query(&format!("{PREFIXES} {query}"), None)
+        .unwrap_or_else(|error| panic!("{query}: {error}"));
     let is_by_value = ["ORDER BY", "MIN(", "MAX("].iter().any(|word| query.contains(word));
     let text = |term: Term| if is_by_value { sort_key(&term) } else { term.to_string() };
-    let mut rows = Vec::from_iter(rows.into_iter().map(|row| row.into_iter().map(|cell| cell.map(text)).collect()));
+    let mut rows = Vec::from_iter(
+        rows.into_iter().map(|row| row.into_iter().map(|cell| cell.map(text)).collect()),
+    );
     if !query.contains("ORDER BY") {
         rows.sort();
     }

@@ -1,14 +1,18 @@
-//! The W3C's tests of SPARQL 1.0, 1.1 and 1.2: syntax, query evaluation, update evaluation and result formats.
+//! The W3C's tests of SPARQL 1.0, 1.1 and 1.2: syntax, query evaluation, update evaluation and
+//! result formats.
 //!
-//! The suites aren't part of the repository. `BEAM_W3C` names their folder, beside which `w3c-more` has further ones. A suite that is
-//! missing is skipped with a message; with `CI=true` the test fails.
+//! The suites aren't part of the repository. `BEAM_W3C` names their folder, beside which `w3c-more`
+//! has further ones. A suite that is missing is skipped with a message; with `CI=true` the test
+//! fails.
 
 use super::{Database, parse_query, parse_update};
 use crate::QueryError;
 use beam_wire::message::api::Shape;
 use oxrdf::dataset::CanonicalizationAlgorithm;
 use oxrdf::vocab::rdf;
-use oxrdf::{BlankNode, Dataset, Graph, GraphName, NamedNode, NamedOrBlankNode, Quad, Term, TermRef};
+use oxrdf::{
+    BlankNode, Dataset, Graph, GraphName, NamedNode, NamedOrBlankNode, Quad, Term, TermRef,
+};
 use oxrdfio::{RdfFormat, RdfParser};
 use sparesults::{QueryResultsFormat, QueryResultsParser, SliceQueryResultsParserOutput};
 use std::collections::BTreeMap;
@@ -16,8 +20,12 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 /// The folders of the suites.
-const SUITES: [(&str, &str); 4] =
-    [("w3c", "sparql11"), ("w3c-more", "sparql10"), ("w3c-more", "sparql11"), ("w3c-more", "sparql12")];
+const SUITES: [(&str, &str); 4] = [
+    ("w3c", "sparql11"),
+    ("w3c-more", "sparql10"),
+    ("w3c-more", "sparql11"),
+    ("w3c-more", "sparql12"),
+];
 
 /// Groups that need more than a database.
 const OTHER_GROUPS: [&str; 2] = ["entailment", "service"];
@@ -26,17 +34,23 @@ const OTHER_GROUPS: [&str; 2] = ["entailment", "service"];
 const OTHER_KINDS: [&str; 3] = ["ProtocolTest", "GraphStoreProtocolTest", "ServiceDescriptionTest"];
 
 fn mf(name: &str) -> NamedNode {
-    NamedNode::new_unchecked(format!("http://www.w3.org/2001/sw/DataAccess/tests/test-manifest#{name}"))
+    NamedNode::new_unchecked(format!(
+        "http://www.w3.org/2001/sw/DataAccess/tests/test-manifest#{name}"
+    ))
 }
 fn qt(name: &str) -> NamedNode {
-    NamedNode::new_unchecked(format!("http://www.w3.org/2001/sw/DataAccess/tests/test-query#{name}"))
+    NamedNode::new_unchecked(format!(
+        "http://www.w3.org/2001/sw/DataAccess/tests/test-query#{name}"
+    ))
 }
 fn ut(name: &str) -> NamedNode {
     NamedNode::new_unchecked(format!("http://www.w3.org/2009/sparql/tests/test-update#{name}"))
 }
 
 fn rs(name: &str) -> NamedNode {
-    NamedNode::new_unchecked(format!("http://www.w3.org/2001/sw/DataAccess/tests/result-set#{name}"))
+    NamedNode::new_unchecked(format!(
+        "http://www.w3.org/2001/sw/DataAccess/tests/result-set#{name}"
+    ))
 }
 
 /// Numbers compare by value, since the files spell them differently.
@@ -96,7 +110,10 @@ impl Manifest {
             Term::BlankNode(n) => n.clone().into(),
             _ => return vec![],
         };
-        self.graph.objects_for_subject_predicate(&subject, predicate).map(TermRef::into_owned).collect()
+        self.graph
+            .objects_for_subject_predicate(&subject, predicate)
+            .map(TermRef::into_owned)
+            .collect()
     }
 
     fn list(&self, mut at: Term) -> Vec<Term> {
@@ -122,7 +139,9 @@ impl Manifest {
 
     fn path(&self, file: &Term) -> PathBuf {
         let Term::NamedNode(file) = file else { panic!("{file} is no file") };
-        self.root.join(file.as_str().strip_prefix(BASE).unwrap_or_else(|| panic!("{file} lies elsewhere")))
+        self.root.join(
+            file.as_str().strip_prefix(BASE).unwrap_or_else(|| panic!("{file} lies elsewhere")),
+        )
     }
 
     fn text(&self, file: &Term) -> String {
@@ -138,9 +157,13 @@ fn read(path: &Path, base: &str, graph: GraphName) -> Vec<Quad> {
         Some("trig") => RdfFormat::TriG,
         _ => RdfFormat::Turtle,
     };
-    let parser = RdfParser::from_format(format).with_base_iri(base).unwrap().with_default_graph(graph);
+    let parser =
+        RdfParser::from_format(format).with_base_iri(base).unwrap().with_default_graph(graph);
     let text = std::fs::read(path).unwrap_or_else(|e| panic!("{}: {e}", path.display()));
-    parser.for_slice(&text).collect::<Result<_, _>>().unwrap_or_else(|e| panic!("{}: {e}", path.display()))
+    parser
+        .for_slice(&text)
+        .collect::<Result<_, _>>()
+        .unwrap_or_else(|e| panic!("{}: {e}", path.display()))
 }
 
 /// The data of an action or a result: `data` into the default graph, `graphData` into named ones.
@@ -161,7 +184,9 @@ fn dataset(manifest: &Manifest, of: &Term, kind: fn(&str) -> NamedNode) -> Datas
         match (&data, manifest.one(&data, &kind("graph"))) {
             (_, Some(file)) => {
                 let label = NamedNode::new_unchecked("http://www.w3.org/2000/01/rdf-schema#label");
-                let Some(Term::Literal(name)) = manifest.one(&data, &label) else { panic!("a graph has a name") };
+                let Some(Term::Literal(name)) = manifest.one(&data, &label) else {
+                    panic!("a graph has a name")
+                };
                 add(&file, NamedNode::new_unchecked(name.value()).into());
             }
             (Term::NamedNode(name), None) => add(&data, name.clone().into()),
@@ -198,15 +223,28 @@ fn as_graph(rows: &[BTreeMap<String, Term>]) -> Dataset {
         let node: NamedOrBlankNode = if has_blank {
             BlankNode::new_unchecked(format!("row{i}")).into()
         } else {
-            let text = format!("{:?}", row.values().cloned().map(plain).zip(row.keys()).collect::<Vec<_>>());
+            let text = format!(
+                "{:?}",
+                row.values().cloned().map(plain).zip(row.keys()).collect::<Vec<_>>()
+            );
             let n = counts.entry(text.clone()).and_modify(|n| *n += 1).or_insert(1);
             NamedNode::new_unchecked(format!("row:{n}:{text}")).into()
         };
         for (variable, term) in row {
             let predicate = NamedNode::new_unchecked(format!("variable:{variable}"));
-            dataset.insert(&Quad::new(node.clone(), predicate, plain(term.clone()), GraphName::DefaultGraph));
+            dataset.insert(&Quad::new(
+                node.clone(),
+                predicate,
+                plain(term.clone()),
+                GraphName::DefaultGraph,
+            ));
         }
-        dataset.insert(&Quad::new(node, rdf::TYPE, NamedNode::new_unchecked("a:row"), GraphName::DefaultGraph));
+        dataset.insert(&Quad::new(
+            node,
+            rdf::TYPE,
+            NamedNode::new_unchecked("a:row"),
+            GraphName::DefaultGraph,
+        ));
     }
     dataset
 }
@@ -226,7 +264,9 @@ fn query_test(database: &mut dyn Database, manifest: &Manifest, test: &Term) -> 
     let query = parse_query(&text, Some(base.as_str())).map_err(|e| e.to_string())?;
     let mut data = dataset(manifest, &action, qt);
     // Graphs that only FROM names are there as well.
-    for graph in query.algebra.dataset.iter().flat_map(|d| d.default.iter().chain(d.named.iter().flatten())) {
+    for graph in
+        query.algebra.dataset.iter().flat_map(|d| d.default.iter().chain(d.named.iter().flatten()))
+    {
         let path = manifest.path(&graph.clone().into());
         for quad in read(&path, graph.as_str(), graph.clone().into()) {
             data.insert(&own_labels(quad, 1_000_000));
@@ -238,21 +278,34 @@ fn query_test(database: &mut dyn Database, manifest: &Manifest, test: &Term) -> 
     let path = manifest.path(&file);
     match path.extension().and_then(|e| e.to_str()) {
         Some("ttl" | "rdf") if shape != Shape::Graph => {
-            let graph =
-                read(&path, base.as_str(), GraphName::DefaultGraph).into_iter().map(oxrdf::Triple::from).collect();
+            let graph = read(&path, base.as_str(), GraphName::DefaultGraph)
+                .into_iter()
+                .map(oxrdf::Triple::from)
+                .collect();
             let results = Manifest { graph, root: PathBuf::new() };
-            let expected = results.graph.subjects_for_predicate_object(rdf::TYPE, &rs("ResultSet")).next();
+            let expected =
+                results.graph.subjects_for_predicate_object(rdf::TYPE, &rs("ResultSet")).next();
             let expected = results.rows(&Term::from(expected.expect("a result set").into_owned()));
-            let Shape::Solutions { variables } = &shape else { return Err(format!("got {:?}", shape)) };
+            let Shape::Solutions { variables } = &shape else {
+                return Err(format!("got {:?}", shape));
+            };
             same(as_graph(&named(variables, &found)), as_graph(&expected))
         }
         Some("ttl" | "rdf" | "nt") => {
-            let expected: Dataset = read(&path, base.as_str(), GraphName::DefaultGraph).into_iter().collect();
+            let expected: Dataset =
+                read(&path, base.as_str(), GraphName::DefaultGraph).into_iter().collect();
             let triple = |row: Vec<Option<Term>>| {
-                let [Some(s), Some(Term::NamedNode(p)), Some(o)] = <[_; 3]>::try_from(row).expect("three terms") else {
+                let [Some(s), Some(Term::NamedNode(p)), Some(o)] =
+                    <[_; 3]>::try_from(row).expect("three terms")
+                else {
                     panic!("not a triple")
                 };
-                Quad::new(NamedOrBlankNode::try_from(s).expect("a subject"), p, o, GraphName::DefaultGraph)
+                Quad::new(
+                    NamedOrBlankNode::try_from(s).expect("a subject"),
+                    p,
+                    o,
+                    GraphName::DefaultGraph,
+                )
             };
             same(found.into_iter().map(triple).collect(), expected)
         }
@@ -264,8 +317,13 @@ fn query_test(database: &mut dyn Database, manifest: &Manifest, test: &Term) -> 
                 lines.sort();
                 lines
             };
-            let (ours, expected) = (masked(ours), masked(text.lines().skip(1).map(str::to_owned).collect()));
-            if ours == expected { Ok(()) } else { Err(format!("got {ours:?}\nexpected {expected:?}")) }
+            let (ours, expected) =
+                (masked(ours), masked(text.lines().skip(1).map(str::to_owned).collect()));
+            if ours == expected {
+                Ok(())
+            } else {
+                Err(format!("got {ours:?}\nexpected {expected:?}"))
+            }
         }
         extension => {
             let format = match extension {
@@ -275,7 +333,10 @@ fn query_test(database: &mut dyn Database, manifest: &Manifest, test: &Term) -> 
                 other => panic!("results in {other:?}"),
             };
             let bytes = std::fs::read(&path).expect("a file");
-            match (QueryResultsParser::from_format(format).for_slice(&bytes).expect("results"), &shape) {
+            match (
+                QueryResultsParser::from_format(format).for_slice(&bytes).expect("results"),
+                &shape,
+            ) {
                 (SliceQueryResultsParserOutput::Boolean(expected), Shape::Boolean(ours)) => {
                     if expected == *ours {
                         Ok(())
@@ -283,7 +344,10 @@ fn query_test(database: &mut dyn Database, manifest: &Manifest, test: &Term) -> 
                         Err(format!("got {ours}, expected {expected}"))
                     }
                 }
-                (SliceQueryResultsParserOutput::Solutions(expected), Shape::Solutions { variables }) => {
+                (
+                    SliceQueryResultsParserOutput::Solutions(expected),
+                    Shape::Solutions { variables },
+                ) => {
                     let expected_rows: Vec<BTreeMap<String, Term>> = expected
                         .map(|row| {
                             let row = row.expect("a row");
@@ -313,10 +377,17 @@ fn csv(row: &[Option<Term>]) -> String {
 }
 
 fn mask_labels(line: &str) -> String {
-    line.split(',').map(|c| if c.starts_with("_:") { "_:" } else { c }).collect::<Vec<_>>().join(",")
+    line.split(',')
+        .map(|c| if c.starts_with("_:") { "_:" } else { c })
+        .collect::<Vec<_>>()
+        .join(",")
 }
 
-fn update_test(database: &mut dyn Database, manifest: &Manifest, test: &Term) -> Result<(), String> {
+fn update_test(
+    database: &mut dyn Database,
+    manifest: &Manifest,
+    test: &Term,
+) -> Result<(), String> {
     let action = manifest.one(test, &mf("action")).expect("an action");
     let request = manifest.one(&action, &ut("request")).expect("a request");
     let Term::NamedNode(base) = &request else { panic!("{request} is no file") };
@@ -338,7 +409,9 @@ fn syntax_test(manifest: &Manifest, test: &Term, kind: &str) -> Result<(), Strin
     match (kind.starts_with("Positive"), parsed) {
         (true, Err(e @ QueryError::Syntax { .. })) => Err(e.to_string()),
         (false, Ok(())) => Err("it is taken".into()),
-        (false, Err(e)) if !matches!(e, QueryError::Syntax { .. }) => Err(format!("another error: {e}")),
+        (false, Err(e)) if !matches!(e, QueryError::Syntax { .. }) => {
+            Err(format!("another error: {e}"))
+        }
         _ => Ok(()),
     }
 }
@@ -348,12 +421,13 @@ fn w3c_suites_pass_by_look_ups() {
     run_suites(&mut super::Memory::default());
 }
 
-/// A folder of suites, such as `w3c/sparql11`. If it is missing, says so even when the output of tests is captured, or panics with
-/// `CI=true`.
+/// A folder of suites, such as `w3c/sparql11`. If it is missing, says so even when the output of
+/// tests is captured, or panics with `CI=true`.
 pub fn suite(collection: &str, version: &str) -> Option<PathBuf> {
     let beside = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/w3c");
     let w3c = std::env::var_os("BEAM_W3C").map_or_else(beside, PathBuf::from);
-    let folder = if collection == "w3c" { w3c } else { w3c.with_file_name(collection) }.join(version);
+    let folder =
+        if collection == "w3c" { w3c } else { w3c.with_file_name(collection) }.join(version);
     if folder.is_dir() {
         return Some(folder);
     }
@@ -365,28 +439,42 @@ pub fn suite(collection: &str, version: &str) -> Option<PathBuf> {
 
 /// Panics unless the database passes all tests.
 pub fn run_suites(database: &mut dyn Database) {
-    let suites: Vec<PathBuf> = SUITES.iter().filter_map(|(collection, version)| suite(collection, version)).collect();
+    let suites: Vec<PathBuf> =
+        SUITES.iter().filter_map(|(collection, version)| suite(collection, version)).collect();
     let mut counts: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
     let (mut failures, mut others) = (vec![], 0);
-    let mut folders: Vec<PathBuf> =
-        suites.iter().flat_map(|suite| std::fs::read_dir(suite).unwrap()).map(|e| e.unwrap().path()).collect();
+    let mut folders: Vec<PathBuf> = suites
+        .iter()
+        .flat_map(|suite| std::fs::read_dir(suite).unwrap())
+        .map(|e| e.unwrap().path())
+        .collect();
     folders.retain(|folder| !OTHER_GROUPS.iter().any(|group| folder.ends_with(group)));
     folders.sort();
     for folder in folders {
         let name = folder.file_name().unwrap().to_str().unwrap().to_owned();
         let (manifest, tests) = Manifest::of(&folder);
-        assert!(!tests.is_empty() || name.ends_with("protocol"), "{} has no tests", folder.display());
+        assert!(
+            !tests.is_empty() || name.ends_with("protocol"),
+            "{} has no tests",
+            folder.display()
+        );
         for test in tests {
-            let Some(Term::NamedNode(kind)) = manifest.one(&test, &rdf::TYPE.into_owned()) else { continue };
+            let Some(Term::NamedNode(kind)) = manifest.one(&test, &rdf::TYPE.into_owned()) else {
+                continue;
+            };
             let kind = kind.as_str().rsplit('#').next().unwrap().to_owned();
             if OTHER_KINDS.contains(&kind.as_str()) {
                 others += 1;
                 continue;
             }
             let (group, result) = match kind.as_str() {
-                "QueryEvaluationTest" | "CSVResultFormatTest" => ("query", query_test(database, &manifest, &test)),
+                "QueryEvaluationTest" | "CSVResultFormatTest" => {
+                    ("query", query_test(database, &manifest, &test))
+                }
                 "UpdateEvaluationTest" => ("update", update_test(database, &manifest, &test)),
-                kind if kind.contains("SyntaxTest") => ("syntax", syntax_test(&manifest, &test, kind)),
+                kind if kind.contains("SyntaxTest") => {
+                    ("syntax", syntax_test(&manifest, &test, kind))
+                }
                 other => ("unknown", Err(format!("a test of kind {other}"))),
             };
             let count = counts.entry(group).or_default();
@@ -412,15 +500,17 @@ pub fn run_suites(database: &mut dyn Database) {
 pub fn run_entailment(database: &mut dyn Database) {
     let Some(suite) = suite("w3c-more", "sparql11") else { return };
     let (manifest, mut tests) = Manifest::of(&suite.join("entailment"));
-    let regime = NamedNode::new_unchecked("http://www.w3.org/ns/sparql-service-description#entailmentRegime");
+    let regime = NamedNode::new_unchecked(
+        "http://www.w3.org/ns/sparql-service-description#entailmentRegime",
+    );
     tests.retain(|test| {
         let named = manifest.one(&manifest.one(test, &mf("action")).unwrap(), &regime).unwrap();
         let regimes = if named.is_blank_node() { manifest.list(named) } else { vec![named] };
         regimes.iter().any(|own| own.to_string().ends_with("/RDFS>"))
     });
     assert!(tests.len() >= 36, "{} tests", tests.len());
-    let failures = Vec::from_iter(
-        tests.iter().filter_map(|test| Some(format!("{test}: {}", query_test(database, &manifest, test).err()?))),
-    );
+    let failures = Vec::from_iter(tests.iter().filter_map(|test| {
+        Some(format!("{test}: {}", query_test(database, &manifest, test).err()?))
+    }));
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }

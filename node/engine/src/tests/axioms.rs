@@ -1,24 +1,29 @@
-//! `owl:hasSelf` and `owl:sameAs`. `node/tests/queries/` compares inference in a cluster with another reasoner.
+//! `owl:hasSelf` and `owl:sameAs`. `node/tests/queries/` compares inference in a cluster with
+//! another reasoner.
 
 use crate::testing::{Database, Memory};
 use beam_wire::settings::Ruleset;
 use oxrdfio::{RdfFormat, RdfParser};
 
-const PREFIXES: &str =
-    "PREFIX : <x:> PREFIX rdfs: <http://www.w3.org/2000/01/rdf-schema#> PREFIX owl: <http://www.w3.org/2002/07/owl#>";
+const PREFIXES: &str = "PREFIX : <x:> PREFIX rdfs: <http://www.w3.org/2000/01/rdf-schema#> PREFIX owl: <http://www.w3.org/2002/07/owl#>";
 
 fn inferring(facts: &str) -> Memory {
     let text = format!("{PREFIXES} {facts} .");
-    let mut memory = Memory::new(RdfParser::from_format(RdfFormat::Turtle).for_slice(&text).map(Result::unwrap));
+    let mut memory =
+        Memory::new(RdfParser::from_format(RdfFormat::Turtle).for_slice(&text).map(Result::unwrap));
     memory.configure = Some(|options| options.limits.settings.inference = Some(Ruleset::Owl));
     memory
 }
 
 /// The values of `?x` that have names, in ascending order.
 fn found(memory: &Memory, pattern: &str) -> String {
-    let (_, rows) =
-        memory.query(&format!("{PREFIXES} SELECT ?x {{ {pattern} FILTER isIRI(?x) }} ORDER BY ?x"), None).unwrap();
-    Vec::from_iter(rows.into_iter().flatten().flatten().map(|term| term.to_string().replace(['<', '>'], ""))).join(" ")
+    let (_, rows) = memory
+        .query(&format!("{PREFIXES} SELECT ?x {{ {pattern} FILTER isIRI(?x) }} ORDER BY ?x"), None)
+        .unwrap();
+    Vec::from_iter(
+        rows.into_iter().flatten().flatten().map(|term| term.to_string().replace(['<', '>'], "")),
+    )
+    .join(" ")
 }
 
 #[test]
@@ -74,7 +79,8 @@ fn same_classes_and_properties_are_equivalent() {
 
 #[test]
 fn a_few_links_need_no_declarations() {
-    let memory = inferring(":Person owl:sameAs :E21 . :P1 owl:sameAs :knows . :ann a :Person ; :knows :bob");
+    let memory =
+        inferring(":Person owl:sameAs :E21 . :P1 owl:sameAs :knows . :ann a :Person ; :knows :bob");
     assert_eq!(found(&memory, "?x a :E21"), "x:ann");
     assert_eq!(found(&memory, ":ann :P1 ?x"), "x:bob");
 }

@@ -1,4 +1,5 @@
-//! Queries and updates that are very long, very deep or very hungry: each is answered, or refused within its limits.
+//! Queries and updates that are very long, very deep or very hungry: each is answered, or refused
+//! within its limits.
 
 use crate::testing::{Database, Memory, answer, env, on_a_query_thread, parse_query, rows, run};
 use crate::update::answer::evaluate;
@@ -18,7 +19,11 @@ fn facts() -> Memory {
     let iri = |name: &str| NamedNode::new_unchecked(format!("urn:x:{name}"));
     let objects: [Term; 2] = [Literal::from(1).into(), iri("s").into()];
     let graphs = [GraphName::DefaultGraph, iri("g").into()];
-    Memory::new(graphs.iter().flat_map(|g| objects.iter().map(|o| Quad::new(iri("s"), iri("p"), o.clone(), g.clone()))))
+    Memory::new(
+        graphs.iter().flat_map(|g| {
+            objects.iter().map(|o| Quad::new(iri("s"), iri("p"), o.clone(), g.clone()))
+        }),
+    )
 }
 
 /// Repeats each part between `«` and `»`. `№` counts from 0, and `①` from 1.
@@ -27,7 +32,10 @@ fn repeated(text: &str, times: usize) -> String {
     for (position, part) in text.split(['«', '»']).enumerate() {
         match position % 2 {
             0 => made += &part.replace('№', &times.to_string()),
-            _ => made.extend((0..times).map(|i| part.replace('№', &i.to_string()).replace('①', &(i + 1).to_string()))),
+            _ => made.extend(
+                (0..times)
+                    .map(|i| part.replace('№', &i.to_string()).replace('①', &(i + 1).to_string())),
+            ),
         }
     }
     made
@@ -69,7 +77,8 @@ fn flat_lists_are_answered() {
         ("CONSTRUCT { «[] :p № . »} {}", "10000 rows, 0"),
         ("DESCRIBE «:n№ »:s", "2 rows"),
     ] {
-        let found = outline(&repeated(text, 10_000)).unwrap_or_else(|error| panic!("{text}: {error}"));
+        let found =
+            outline(&repeated(text, 10_000)).unwrap_or_else(|error| panic!("{text}: {error}"));
         assert!(found.starts_with(expected), "{text}: {found}");
     }
     let values = repeated("SELECT (COUNT(*) AS ?n) { VALUES ?year { «'①'^^xsd:gYear »} }", 100_000);
@@ -78,14 +87,12 @@ fn flat_lists_are_answered() {
 
 #[test]
 fn ten_thousand_operations_see_each_other() {
-    let steps = "INSERT DATA { :c :is 0 } ; «DELETE { ?c :is № } INSERT { ?c :is ① ; :was № } WHERE { ?c :is № } ; »";
+    let steps = "INSERT DATA { :c :is 0 } ; «DELETE { ?c :is № } INSERT { ?c :is ① ; :was № } \
+                 WHERE { ?c :is № } ; »";
     let after = facts().update(&repeated(steps, 10_000), None).unwrap();
     assert_eq!(after.len(), 4 + 10_000 + 1);
-    assert!(
-        after
-            .iter()
-            .any(|quad| quad.predicate.as_str() == "urn:x:is" && quad.object == Literal::from(10_000).as_ref().into())
-    );
+    assert!(after.iter().any(|quad| quad.predicate.as_str() == "urn:x:is"
+        && quad.object == Literal::from(10_000).as_ref().into()));
 }
 
 #[test]
@@ -103,11 +110,16 @@ fn the_deepest_texts_are_answered_explained_and_dropped() {
             ("SELECT * { «BIND(EXISTS { »«} AS ?x)» }", 2, "1 rows, true"),
             ("SELECT * { «GRAPH ?g { ?s :p 1 »«}» }", 1, "1 rows"),
             (
-                "SELECT * { «SELECT DISTINCT ?o (COUNT(*) AS ?n) { »:s :p ?o« } GROUP BY ?o HAVING (true) ORDER BY ?o LIMIT 5» }",
+                "SELECT * { «SELECT DISTINCT ?o (COUNT(*) AS ?n) { »:s :p ?o« } GROUP BY ?o \
+                 HAVING (true) ORDER BY ?o LIMIT 5» }",
                 1,
                 "2 rows",
             ),
-            ("SELECT * { «:s :p ?o { SELECT DISTINCT ?o { »:s :p ?o« } ORDER BY ?o }» }", 2, "2 rows"),
+            (
+                "SELECT * { «:s :p ?o { SELECT DISTINCT ?o { »:s :p ?o« } ORDER BY ?o }» }",
+                2,
+                "2 rows",
+            ),
             ("SELECT * { :s «(:q|^:q/»:p«)*» :s }", 1, "1 rows"),
             ("SELECT * { :s «(:q|:p/»:p«)» 1 }", 1, "1 rows"),
             ("SELECT * { :s :p «[ :p »1« ]» }", 1, "1 rows"),
@@ -117,9 +129,14 @@ fn the_deepest_texts_are_answered_explained_and_dropped() {
             let found = outline(&text).unwrap_or_else(|error| panic!("{text:.120}: {error}"));
             assert!(found.starts_with(expected), "{text:.120}: {found}");
             let (query, source) = (parse_query(&text, None).unwrap(), facts());
-            let options = Options { wanted: Wanted::Analysis, ..Options::new(&env(), Limits::default()) };
-            run(execute(&query, &Remote { source: &source, facts_max: 100, sizes: env().sizes().clone() }, options)
-                .try_collect::<Vec<_>>())
+            let options =
+                Options { wanted: Wanted::Analysis, ..Options::new(&env(), Limits::default()) };
+            run(execute(
+                &query,
+                &Remote { source: &source, facts_max: 100, sizes: env().sizes().clone() },
+                options,
+            )
+            .try_collect::<Vec<_>>())
             .unwrap();
         }
     });
@@ -144,15 +161,36 @@ fn whatever_grows_is_refused_at_the_limit_of_memory() {
         (format!("ASK {{ ?s «:p|»:p '{long}' }}"), 1000, "its text"),
         ("ASK «FROM :g№ »{ «?s :p ?o . »}".into(), 1000, "its plan"),
         (
-            "SELECT (STRLEN(«REPLACE(»'aaaaaaaaaa'«, 'a+', '$0$0$0$0$0$0$0$0$0$0')») AS ?n) {}".into(),
+            "SELECT (STRLEN(«REPLACE(»'aaaaaaaaaa'«, 'a+', '$0$0$0$0$0$0$0$0$0$0')») AS ?n) {}"
+                .into(),
             6,
             "its functions",
         ),
-        (format!("ASK {{ BIND('{long}' AS ?x) FILTER(CONCAT(«UCASE(?x), »'')) }}"), 1000, "its functions"),
-        ("SELECT * { BIND('a' AS ?x0) «BIND(CONCAT(?x№, ?x№) AS ?x①) »}".into(), 40, "need more than"),
-        (format!("SELECT (GROUP_CONCAT('{long}') AS ?x) {{ VALUES ?i {{ «№ »}} }}"), 1000, "GROUP_CONCAT"),
-        (format!("INSERT {{ :s :p <<( :s ?p '{long}' )>> }} WHERE {{ VALUES ?p {{ «:p№ »}} }}"), 1000, "its changes"),
-        (format!("INSERT {{ :s ?p '{long}' }} WHERE {{ VALUES ?p {{ «:p№ »}} }}"), 1000, "its changes"),
+        (
+            format!("ASK {{ BIND('{long}' AS ?x) FILTER(CONCAT(«UCASE(?x), »'')) }}"),
+            1000,
+            "its functions",
+        ),
+        (
+            "SELECT * { BIND('a' AS ?x0) «BIND(CONCAT(?x№, ?x№) AS ?x①) »}".into(),
+            40,
+            "need more than",
+        ),
+        (
+            format!("SELECT (GROUP_CONCAT('{long}') AS ?x) {{ VALUES ?i {{ «№ »}} }}"),
+            1000,
+            "GROUP_CONCAT",
+        ),
+        (
+            format!("INSERT {{ :s :p <<( :s ?p '{long}' )>> }} WHERE {{ VALUES ?p {{ «:p№ »}} }}"),
+            1000,
+            "its changes",
+        ),
+        (
+            format!("INSERT {{ :s ?p '{long}' }} WHERE {{ VALUES ?p {{ «:p№ »}} }}"),
+            1000,
+            "its changes",
+        ),
     ] {
         let limits = Limits { memory_bytes_max: 8 << 20, ..Limits::default() };
         let error = run(attempt(&repeated(&text, times), limits)).expect_err(&text[..30]);
@@ -163,7 +201,8 @@ fn whatever_grows_is_refused_at_the_limit_of_memory() {
     }
 }
 
-/// Texts that work for long without a pause: in the parser, the compiler, a function, and the templates of an update.
+/// Texts that work for long without a pause: in the parser, the compiler, a function, and the
+/// templates of an update.
 fn long_steps() -> [String; 4] {
     let doubled = "BIND('ab' AS ?x0) «BIND(CONCAT(?x№, ?x№) AS ?x①) »";
     [
@@ -177,7 +216,9 @@ fn long_steps() -> [String; 4] {
 #[test]
 fn long_steps_end_at_the_deadline_and_when_they_are_stopped() {
     for text in long_steps() {
-        let late = run(async { attempt(&text, Limits { deadline: Some(env().now()), ..Limits::default() }).await });
+        let late = run(async {
+            attempt(&text, Limits { deadline: Some(env().now()), ..Limits::default() }).await
+        });
         assert_eq!(late, Err(QueryError::Deadline), "{text:.120}");
         let limits = Limits::default();
         limits.resources.control.stop();
@@ -190,9 +231,14 @@ fn only_long_steps_leave_the_thread_that_serves_the_network() {
     let small = repeated("SELECT * { ?s :p ?o FILTER REGEX(STR(?o), '1') }", 0);
     for (text, moves) in long_steps().map(|text| (text, true)).into_iter().chain([(small, false)]) {
         let (control, shown) = (Control::default(), format!("{text:.120}"));
-        let limits =
-            Limits { resources: Resources { control: control.clone(), ..Resources::default() }, ..Limits::default() };
-        let call = Box::pin(async move { attempt(&text, limits).await.map(|()| std::thread::current().id()) });
+        let limits = Limits {
+            resources: Resources { control: control.clone(), ..Resources::default() },
+            ..Limits::default()
+        };
+        let call =
+            Box::pin(
+                async move { attempt(&text, limits).await.map(|()| std::thread::current().id()) },
+            );
         let ended_on = run(control.supervise(&env(), call)).unwrap();
         assert_eq!(ended_on != std::thread::current().id(), moves, "{shown}");
     }
@@ -201,12 +247,14 @@ fn only_long_steps_leave_the_thread_that_serves_the_network() {
 #[test]
 fn a_call_that_is_dropped_stops_its_thread() {
     // Without a stop, this function runs for minutes.
-    let text =
-        "ASK { BIND('a' AS ?x0) «BIND(CONCAT(?x№, ?x№) AS ?x①) » FILTER REGEX(?x№, 'a{0,5000}b|(a|aa){4000}c') }";
+    let text = "ASK { BIND('a' AS ?x0) «BIND(CONCAT(?x№, ?x№) AS ?x①) » FILTER REGEX(?x№, \
+                'a{0,5000}b|(a|aa){4000}c') }";
     let (text, control) = (repeated(text, 23), Control::default());
     let has_ended = Arc::new(std::sync::atomic::AtomicBool::new(false));
-    let limits =
-        Limits { resources: Resources { control: control.clone(), ..Resources::default() }, ..Limits::default() };
+    let limits = Limits {
+        resources: Resources { control: control.clone(), ..Resources::default() },
+        ..Limits::default()
+    };
     let call = Box::pin({
         let has_ended = has_ended.clone();
         async move {

@@ -1,4 +1,5 @@
-//! Tests of property paths and of the scope of GRAPH: their results, and how much is fetched for them.
+//! Tests of property paths and of the scope of GRAPH: their results, and how much is fetched for
+//! them.
 
 use crate::testing::{Memory, answer, answer_within, env, parse_query, parse_update, rows, run};
 use crate::update::answer::Answer;
@@ -44,7 +45,8 @@ fn holds(source: &Memory, query: &str) -> bool {
     answer.shape == beam_wire::message::api::Shape::Boolean(true)
 }
 
-/// A path of length zero connects a given term with itself (SPARQL 1.1 Query, 18.4). `Memory` refuses to look up terms that it does not have.
+/// A path of length zero connects a given term with itself (SPARQL 1.1 Query, 18.4). `Memory`
+/// refuses to look up terms that it does not have.
 #[test]
 fn a_path_may_begin_at_a_term_that_the_database_lacks() {
     let none = memory("");
@@ -61,14 +63,18 @@ fn a_path_may_begin_at_a_term_that_the_database_lacks() {
 
     let some = memory(":a :class :C . :C :sub :D .");
     assert_eq!(ask(&some, "SELECT ?s ?k { VALUES ?k { :D :typo } ?s :class/:sub* ?k }"), [":a :D"]);
-    assert_eq!(ask(&some, "SELECT * { ?s :class ?c OPTIONAL { :typo :sub* ?x } }"), [":a :C :typo"]);
+    assert_eq!(
+        ask(&some, "SELECT * { ?s :class ?c OPTIONAL { :typo :sub* ?x } }"),
+        [":a :C :typo"]
+    );
     assert_eq!(ask(&some, "SELECT * { ?s :class ?c OPTIONAL { ?c :sub* :typo } }"), [":a :C"]);
     // A value of a variable is not given as an end: it must be a node of the graph.
     assert_eq!(ask(&some, "SELECT * { VALUES ?s { :typo :C } ?s :sub* ?x }"), [":C :C", ":C :D"]);
     // A term that FROM NAMED alone holds.
     assert_eq!(ask(&some, "SELECT ?g FROM NAMED :typo { GRAPH ?g {} }"), [":typo"]);
 
-    let update = parse_update("INSERT { ?x <x:reached> 1 } WHERE { <x:typo> <x:p>* ?x }", None).unwrap();
+    let update =
+        parse_update("INSERT { ?x <x:reached> 1 } WHERE { <x:typo> <x:p>* ?x }", None).unwrap();
     let changes = run(plan_update(&update, &some, Limits::default(), &env())).unwrap();
     let [made] = &changes.inserts[..] else { panic!("{changes:?}") };
     assert_eq!(made.fact[0], Term::Iri("x:typo".into()));
@@ -77,7 +83,8 @@ fn a_path_may_begin_at_a_term_that_the_database_lacks() {
 /// If these paths were followed from everywhere, they would connect 4.5 million pairs.
 #[test]
 fn a_path_is_followed_from_what_is_known() {
-    let source = memory(&format!("{} :l :name 'list' ; :items :n1 . :n3000 :name 'last' .", chain(3_000)));
+    let source =
+        memory(&format!("{} :l :name 'list' ; :items :n1 . :n3000 :name 'last' .", chain(3_000)));
     let small = Limits { memory_bytes_max: 8 << 20, ..Limits::default() };
     for pattern in [
         ":n1 :next+ ?x",
@@ -95,7 +102,8 @@ fn a_path_is_followed_from_what_is_known() {
         "{ SELECT ?s { :l :items ?s } } ?s :next+ ?x",
         "?l :items ?s OPTIONAL { ?s :next+ ?x }",
     ] {
-        let counted = within(&source, &format!("SELECT (COUNT(*) AS ?n) {{ {pattern} }}"), small.clone());
+        let counted =
+            within(&source, &format!("SELECT (COUNT(*) AS ?n) {{ {pattern} }}"), small.clone());
         let counted = rows(&counted.unwrap_or_else(|e| panic!("{pattern}: {e}")));
         assert_eq!(counted[0][0], Some(oxrdf::Literal::from(3_000).into()), "{pattern}");
         assert!(source.facts.swap(0, Relaxed) < 10_000, "{pattern}");
@@ -126,11 +134,13 @@ fn a_path_is_followed_no_further_than_needed() {
     assert_eq!(ask(&source, "SELECT ?x { :n1999 :next+ ?x } LIMIT 3").len(), 2);
     assert_eq!(ask(&source, "SELECT * { ?s :next+ ?x } LIMIT 3").len(), 3);
     // A transaction conflicts with no more than these look-ups.
-    let short = within(&memory(&chain(30)), "SELECT ?x { :n1 :next+ ?x }", Limits::default()).unwrap();
+    let short =
+        within(&memory(&chain(30)), "SELECT ?x { :n1 :next+ ?x }", Limits::default()).unwrap();
     assert_eq!(short.reads.hashes().len(), 31);
 }
 
-/// SPARQL 1.1 Query, 18.6: the pattern of GRAPH is evaluated in each graph by itself, and the graph is joined to its rows.
+/// SPARQL 1.1 Query, 18.6: the pattern of GRAPH is evaluated in each graph by itself, and the graph
+/// is joined to its rows.
 #[test]
 fn graph_is_evaluated_in_each_graph_by_itself() {
     let source = memory(
@@ -140,8 +150,14 @@ fn graph_is_evaluated_in_each_graph_by_itself() {
     let ask = |query: &str| ask(&source, query);
     assert_eq!(ask("SELECT * { GRAPH ?g {} }"), [":g1", ":g2", ":g3"]);
     // A sub-select reads the same graph, whether or not it returns it.
-    assert_eq!(ask("SELECT ?g ?o { GRAPH ?g { ?s :q ?o { SELECT ?s { ?z :p ?s } } } }"), [":g1 :c", ":g2 :d"]);
-    assert_eq!(ask("SELECT ?g ?n { GRAPH ?g { SELECT (COUNT(*) AS ?n) { ?s :p ?o } } }"), [":g1 2", ":g2 1", ":g3 0"]);
+    assert_eq!(
+        ask("SELECT ?g ?o { GRAPH ?g { ?s :q ?o { SELECT ?s { ?z :p ?s } } } }"),
+        [":g1 :c", ":g2 :d"]
+    );
+    assert_eq!(
+        ask("SELECT ?g ?n { GRAPH ?g { SELECT (COUNT(*) AS ?n) { ?s :p ?o } } }"),
+        [":g1 2", ":g2 1", ":g3 0"]
+    );
     assert_eq!(
         ask("SELECT ?g ?s ?n { GRAPH ?g { SELECT ?s (COUNT(*) AS ?n) { ?s :p ?o } GROUP BY ?s } }"),
         [":g1 :a 2", ":g2 :a 1"]
@@ -149,14 +165,20 @@ fn graph_is_evaluated_in_each_graph_by_itself() {
     assert_eq!(ask("SELECT ?g ?s { GRAPH ?g { SELECT ?s { ?s ?p ?o } LIMIT 1 } }").len(), 3);
     assert_eq!(ask("SELECT * { GRAPH :none { SELECT (COUNT(*) AS ?n) { ?s :p ?o } } }"), [""; 0]);
     // The graph is no variable that both sides of MINUS share.
-    assert_eq!(ask("SELECT ?g ?o { GRAPH ?g { ?s :p ?o MINUS { ?x :q ?y } } }"), [":g1 :b", ":g1 :c", ":g2 :d"]);
+    assert_eq!(
+        ask("SELECT ?g ?o { GRAPH ?g { ?s :p ?o MINUS { ?x :q ?y } } }"),
+        [":g1 :b", ":g1 :c", ":g2 :d"]
+    );
     assert_eq!(ask("SELECT ?g ?o { GRAPH ?g { ?s :p ?o MINUS { ?x :q ?o } } }"), [":g1 :b"]);
     // Inside, the graph's variable is bound only by what binds it there.
     assert_eq!(ask("SELECT * { GRAPH ?g { ?s :p ?o FILTER(BOUND(?g)) } }"), [""; 0]);
     assert_eq!(ask("SELECT ?g { GRAPH ?g { ?s :p :d } FILTER(?g = :g2) }"), [":g2"]);
     assert_eq!(ask("SELECT ?g ?l { GRAPH ?g { ?g :label ?l FILTER(?g = :g1) } }"), [":g1 one"]);
     assert_eq!(ask("SELECT ?g ?x { GRAPH ?g { ?s :p :d BIND(?g AS ?x) } }"), [":g2 -"]);
-    assert_eq!(ask("SELECT ?g ?n { GRAPH ?g { SELECT (COUNT(?g) AS ?n) { ?g :p ?o } } }"), [":g1 2", ":g2 1", ":g3 0"]);
+    assert_eq!(
+        ask("SELECT ?g ?n { GRAPH ?g { SELECT (COUNT(?g) AS ?n) { ?g :p ?o } } }"),
+        [":g1 2", ":g2 1", ":g3 0"]
+    );
     // In :g1 the label belongs to the graph. Elsewhere there is none, and the rows stay.
     assert_eq!(
         ask("SELECT ?g ?o ?l { GRAPH ?g { ?s :p ?o OPTIONAL { ?g :label ?l } } }"),
@@ -165,11 +187,20 @@ fn graph_is_evaluated_in_each_graph_by_itself() {
     assert_eq!(ask("SELECT ?g { GRAPH ?g { ?s :p ?o OPTIONAL { ?g :q ?l } } }"), [""; 0]);
     // Groups without triples, and graphs in graphs.
     assert_eq!(ask("SELECT * { GRAPH ?g { VALUES ?x { 1 } } }"), [":g1 1", ":g2 1", ":g3 1"]);
-    assert_eq!(ask("SELECT ?g ?h { GRAPH ?g { GRAPH ?h { :x :q ?y } } }"), [":g1 :g3", ":g2 :g3", ":g3 :g3"]);
+    assert_eq!(
+        ask("SELECT ?g ?h { GRAPH ?g { GRAPH ?h { :x :q ?y } } }"),
+        [":g1 :g3", ":g2 :g3", ":g3 :g3"]
+    );
     assert_eq!(ask("SELECT ?g { GRAPH ?g { GRAPH ?g { :x :q ?y } } }"), [":g3"]);
-    assert_eq!(ask("SELECT ?g { ?g :kind :K . GRAPH ?g { { SELECT (COUNT(*) AS ?n) {} } } }"), [":g1"]);
+    assert_eq!(
+        ask("SELECT ?g { ?g :kind :K . GRAPH ?g { { SELECT (COUNT(*) AS ?n) {} } } }"),
+        [":g1"]
+    );
     // A given term is connected with itself in every graph.
-    assert_eq!(ask("SELECT * { GRAPH ?g { :typo :p* ?x } }"), [":g1 :typo", ":g2 :typo", ":g3 :typo"]);
+    assert_eq!(
+        ask("SELECT * { GRAPH ?g { :typo :p* ?x } }"),
+        [":g1 :typo", ":g2 :typo", ":g3 :typo"]
+    );
     assert_eq!(ask("SELECT * { GRAPH :g3 { :typo :p* ?x } }"), [":typo"]);
     assert_eq!(ask("SELECT * { GRAPH :none { :typo :p* ?x } }"), [""; 0]);
 }
@@ -179,7 +210,10 @@ fn an_aggregate_is_computed_in_each_of_many_graphs() {
     let source = memory(&(0..1_001).map(|i| format!(":g{i} {{ :a :p :b }} ")).collect::<String>());
     let each = "GRAPH ?g { SELECT (COUNT(*) AS ?n) { ?s :p ?o } }";
     assert_eq!(ask(&source, &format!("SELECT * {{ {each} }}")).len(), 1_001);
-    assert_eq!(ask(&source, &format!("SELECT * {{ VALUES ?g {{ :g1 :g2 }} {each} }}")), [":g1 1", ":g2 1"]);
+    assert_eq!(
+        ask(&source, &format!("SELECT * {{ VALUES ?g {{ :g1 :g2 }} {each} }}")),
+        [":g1 1", ":g2 1"]
+    );
     let outside = "SELECT ?g (COUNT(*) AS ?n) { GRAPH ?g { ?s :p ?o } } GROUP BY ?g";
     assert_eq!(ask(&source, outside).len(), 1_001);
 }

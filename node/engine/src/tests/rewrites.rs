@@ -39,11 +39,17 @@ struct Script {
 impl Runner for Script {
     type Command = Command;
 
-    fn run(&mut self, command: &Command, context: &Context) -> Result<String, Box<dyn std::error::Error>> {
+    fn run(
+        &mut self,
+        command: &Command,
+        context: &Context,
+    ) -> Result<String, Box<dyn std::error::Error>> {
         let text = &command.name;
         let name = context.tags.first().ok_or("the tag is missing")?;
         self.shown.insert(name.clone());
-        let output = if let Some(shown) = Optimization::ALL.iter().find(|known| format!("{known:?}") == *name) {
+        let output = if let Some(shown) =
+            Optimization::ALL.iter().find(|known| format!("{known:?}") == *name)
+        {
             let [with, without] = [vec![], vec![*shown]].map(|disabled| analysis(text, disabled));
             assert_ne!(with, without, "{name} has no effect");
             format!("with: {with}without: {without}")
@@ -52,7 +58,9 @@ impl Runner for Script {
         } else {
             format!("[{}] {}", ask(&people(), text).join(" | "), analysis(text, Vec::new()))
         };
-        Ok(output.replace("http://example.com/", ":").replace("http://www.w3.org/2001/XMLSchema#", ""))
+        Ok(output
+            .replace("http://example.com/", ":")
+            .replace("http://www.w3.org/2001/XMLSchema#", ""))
     }
 }
 
@@ -60,12 +68,25 @@ impl Runner for Script {
 fn analysis(query: &str, disabled: Vec<Optimization>) -> String {
     let query = parse_query(&format!("{PREFIX}{query}"), None).unwrap();
     let source = people();
-    let options = Options { wanted: Wanted::Analysis, disabled, ..Options::new(&env(), Limits::default()) };
-    let data = Remote { source: &source, facts_max: options.limits.facts_max, sizes: env().sizes().clone() };
-    let Ok(Some(Event::End(summary))) = run(execute(&query, &data, options).try_next()) else { panic!("no plan") };
-    let mut text = format!("facts={} terms={}\n", source.facts.into_inner(), source.terms.into_inner());
+    let options =
+        Options { wanted: Wanted::Analysis, disabled, ..Options::new(&env(), Limits::default()) };
+    let data = Remote {
+        source: &source,
+        facts_max: options.limits.facts_max,
+        sizes: env().sizes().clone(),
+    };
+    let Ok(Some(Event::End(summary))) = run(execute(&query, &data, options).try_next()) else {
+        panic!("no plan")
+    };
+    let mut text =
+        format!("facts={} terms={}\n", source.facts.into_inner(), source.terms.into_inner());
     for operator in &summary.plan[1..] {
-        text += &format!("{}{}  rows={}\n", "  ".repeat(operator.depth as usize), operator.label, operator.rows);
+        text += &format!(
+            "{}{}  rows={}\n",
+            "  ".repeat(operator.depth as usize),
+            operator.label,
+            operator.rows
+        );
     }
     text
 }

@@ -1,9 +1,11 @@
-//! Tests of queries and updates: which facts are fetched, what is rejected, and what an update changes.
+//! Tests of queries and updates: which facts are fetched, what is rejected, and what an update
+//! changes.
 
 use crate::testing::{Memory, answer, answer_within, env, parse_query, parse_update, rows, run};
 use crate::update::answer::evaluate;
 use crate::{
-    ChangedFacts, Changes, Event, Found, Limits, Options, QueryError, Remote, Resources, Source, execute, plan_update,
+    ChangedFacts, Changes, Event, Found, Limits, Options, QueryError, Remote, Resources, Source,
+    execute, plan_update,
 };
 use beam_rdf::read::Quad;
 use beam_wire::command::{AccessPath, READS_MAX};
@@ -38,7 +40,12 @@ pub(super) fn ask(source: &Memory, query: &str) -> Vec<String> {
     let query = parse_query(&format!("{PREFIX}{query}"), None).unwrap();
     let mut lines: Vec<String> = rows(&answer(&query, source).unwrap())
         .iter()
-        .map(|row| row.iter().map(|t| t.as_ref().map_or("-".into(), |t| t.to_string())).collect::<Vec<_>>().join(" "))
+        .map(|row| {
+            row.iter()
+                .map(|t| t.as_ref().map_or("-".into(), |t| t.to_string()))
+                .collect::<Vec<_>>()
+                .join(" ")
+        })
         .collect();
     lines.sort();
     lines
@@ -78,8 +85,13 @@ fn reads(paths: &[AccessPath]) -> Vec<u64> {
 fn distinct_rows_are_sorted_by_a_variable_that_is_not_selected() {
     let source = memory(":a :score 2, 9 . :b :score 1, 5 . :c :score 3, 7 .");
     let person = |order, offset| {
-        ask(&source, &format!("SELECT DISTINCT ?s {{ ?s :score ?n }} ORDER BY {order} OFFSET {offset} LIMIT 1"))
-            .concat()
+        ask(
+            &source,
+            &format!(
+                "SELECT DISTINCT ?s {{ ?s :score ?n }} ORDER BY {order} OFFSET {offset} LIMIT 1"
+            ),
+        )
+        .concat()
     };
     let iris = |names: [&str; 3]| names.map(|name| format!("<http://example.com/{name}>"));
 
@@ -91,7 +103,10 @@ fn distinct_rows_are_sorted_by_a_variable_that_is_not_selected() {
 fn a_selective_query_fetches_little() {
     let mut text = String::new();
     for i in 0..2_000 {
-        text += &format!(":p{i} a :Person ; :name 'someone whose name is {i}' ; :knows :p{} .", (i + 1) % 2_000);
+        text += &format!(
+            ":p{i} a :Person ; :name 'someone whose name is {i}' ; :knows :p{} .",
+            (i + 1) % 2_000
+        );
     }
     let source = memory(&text);
     assert_eq!(
@@ -120,9 +135,13 @@ fn each_solution_counts_as_often_as_there_are_ways_to_it() {
     assert_eq!(one("SELECT (SUM(?v) AS ?t) { :o (:price|:fee) ?v }"), number(10));
     assert_eq!(one("SELECT (SUM(?v) AS ?t) { ?v ^(:price|:fee) :o }"), number(10));
     assert_eq!(one("SELECT (COUNT(?z) AS ?n) { :x (:p/:q)|:none ?z }"), number(2));
-    assert_eq!(one("SELECT (COUNT(STR(?n)) AS ?c) { ?s a :P OPTIONAL { ?s :name ?n } }"), number(1));
+    assert_eq!(
+        one("SELECT (COUNT(STR(?n)) AS ?c) { ?s a :P OPTIONAL { ?s :name ?n } }"),
+        number(1)
+    );
     assert_eq!(one("SELECT (COUNT(DISTINCT *) AS ?n) { ?s :p/:q ?o }"), number(1));
-    let made = ask(&source, "CONSTRUCT { ?s :addr ?b . ?b ?p ?o } WHERE { ?s :addr ?b . ?b ?p ?o }");
+    let made =
+        ask(&source, "CONSTRUCT { ?s :addr ?b . ?b ?p ?o } WHERE { ?s :addr ?b . ?b ?p ?o }");
     assert_eq!(made.len(), 3, "{made:#?}");
 }
 
@@ -130,12 +149,19 @@ fn each_solution_counts_as_often_as_there_are_ways_to_it() {
 fn a_star_shows_columns_as_written() {
     for (query, expected) in [
         ("select distinct*{ ?z :a ?b } LIMIT 1", "z b"),
-        ("SELECT * { ?z :p ?y OPTIONAL { ?y :q ?a } MINUS { ?z :r ?hidden } BIND(1 AS ?b) }", "z y a b"),
+        (
+            "SELECT * { ?z :p ?y OPTIONAL { ?y :q ?a } MINUS { ?z :r ?hidden } BIND(1 AS ?b) }",
+            "z y a b",
+        ),
         ("SELECT * { GRAPH ?g { ?z :p/:q [ :r ?a ] } FILTER EXISTS { ?hidden :p 1 } }", "g z a"),
-        ("SELECT * { ?r ?q <<( ?z ?y <<( ?x ?b ?a )>> )>> { SELECT ?w ?r { ?w ?hidden ?r } } }", "r q z y x b a w"),
+        (
+            "SELECT * { ?r ?q <<( ?z ?y <<( ?x ?b ?a )>> )>> { SELECT ?w ?r { ?w ?hidden ?r } } }",
+            "r q z y x b a w",
+        ),
     ] {
         let query = parse_query(&format!("{PREFIX}{query}"), None).unwrap();
-        let names: Vec<&str> = query.algebra.pattern.projected().iter().map(|variable| variable.as_str()).collect();
+        let names: Vec<&str> =
+            query.algebra.pattern.projected().iter().map(|variable| variable.as_str()).collect();
         assert_eq!(names.join(" "), expected);
     }
 }
@@ -150,10 +176,11 @@ fn a_limit_without_an_order_fetches_only_the_first_facts() {
     answer(&query, &source).unwrap();
     assert_eq!(source.facts.load(Ordering::Relaxed), 3 * 8);
     // A large delete can be split into several with LIMIT.
-    let part = plan(&source, "DELETE { ?s ?p ?o } WHERE { SELECT * { ?s ?p ?o } LIMIT 7 }").unwrap();
+    let part =
+        plan(&source, "DELETE { ?s ?p ?o } WHERE { SELECT * { ?s ?p ?o } LIMIT 7 }").unwrap();
     assert_eq!((part.deletes.len(), source.facts.load(Ordering::Relaxed)), (7, 4 * 8));
-    // The sub-select may return a row whose facts were fetched for another part of the query. Then the other facts of that row are
-    // needed, too.
+    // The sub-select may return a row whose facts were fetched for another part of the query. Then
+    // the other facts of that row are needed, too.
     let two = memory(":a a :X ; :name 'A' . :b a :X ; :name 'B' .");
     let names = ask(&two, "SELECT ?n { :b a ?t . { SELECT ?s { ?s a :X } LIMIT 1 } ?s :name ?n }");
     assert_eq!(names.len(), 1, "{names:?}");
@@ -164,10 +191,18 @@ fn a_limit_without_an_order_fetches_only_the_first_facts() {
 #[test]
 fn a_look_up_beyond_its_limit_is_refused() {
     let source = memory(&(0..500).map(|i| format!(":s{i} :p {i} .")).collect::<String>());
-    let within =
-        |text| answer_within(&parse_query(text, None)?, &source, Limits { facts_max: 100, ..Limits::default() });
+    let within = |text| {
+        answer_within(
+            &parse_query(text, None)?,
+            &source,
+            Limits { facts_max: 100, ..Limits::default() },
+        )
+    };
     let refused = CallError::from(within("SELECT * { ?s ?p ?o }").unwrap_err());
-    assert!(refused.code == Code::QueryTooLarge && refused.message.contains("100 facts"), "{refused}");
+    assert!(
+        refused.code == Code::QueryTooLarge && refused.message.contains("100 facts"),
+        "{refused}"
+    );
     assert!(within("SELECT * { ?s ?p 1 }").is_ok());
 }
 
@@ -178,16 +213,26 @@ fn streamed(
     memory_bytes_max: usize,
     room: Option<fn(&std::path::Path) -> u64>,
 ) -> Result<Vec<Vec<Option<Term>>>, QueryError> {
-    let (query, limits) =
-        (parse_query(&format!("{PREFIX}{query}"), None)?, Limits { memory_bytes_max, ..Limits::default() });
+    let (query, limits) = (
+        parse_query(&format!("{PREFIX}{query}"), None)?,
+        Limits { memory_bytes_max, ..Limits::default() },
+    );
     let data = Remote { source, facts_max: limits.facts_max, sizes: env().sizes().clone() };
     let directory = std::env::temp_dir().into();
-    let scratch = room.map(|room| crate::ScratchSpace { directory, budget: beam_disk::budget::Budget::new(room) });
-    let options = Options::new(&env(), Limits { resources: Resources { scratch, ..limits.resources }, ..limits });
+    let scratch = room.map(|room| crate::ScratchSpace {
+        directory,
+        budget: beam_disk::budget::Budget::new(room),
+    });
+    let options = Options::new(
+        &env(),
+        Limits { resources: Resources { scratch, ..limits.resources }, ..limits },
+    );
     let mut all = Vec::new();
     for event in run(execute(&query, &data, options).try_collect::<Vec<_>>())? {
         let Event::Rows(chunk) = event else { continue };
-        let Ok(QueryReply::Rows(rows)) = beam_wire::codec::decode(&chunk) else { panic!("no rows") };
+        let Ok(QueryReply::Rows(rows)) = beam_wire::codec::decode(&chunk) else {
+            panic!("no rows")
+        };
         assert!(!rows.is_empty() && chunk.len() < 2 * crate::CHUNK_BYTES);
         all.extend(rows);
     }
@@ -204,9 +249,15 @@ fn what_does_not_fit_into_memory_is_spilled_or_refused() {
     ] {
         let refused = streamed(&source, query, 100_000, None);
         assert!(matches!(refused, Err(QueryError::TooLarge { .. })), "{query}");
-        let refused = beam_wire::CallError::from(streamed(&source, query, 100_000, Some(|_| 1000)).unwrap_err());
-        assert!(refused.message.contains("disk space") && !refused.is_retryable(), "{query}: {refused}");
-        let mut both = [100_000, 1 << 30].map(|memory| streamed(&source, query, memory, Some(|_| u64::MAX)).unwrap());
+        let refused = beam_wire::CallError::from(
+            streamed(&source, query, 100_000, Some(|_| 1000)).unwrap_err(),
+        );
+        assert!(
+            refused.message.contains("disk space") && !refused.is_retryable(),
+            "{query}: {refused}"
+        );
+        let mut both = [100_000, 1 << 30]
+            .map(|memory| streamed(&source, query, memory, Some(|_| u64::MAX)).unwrap());
         both.iter_mut().filter(|_| !query.contains("ORDER")).for_each(|rows| rows.sort());
         assert!(both[0] == both[1] && both[0].len() == 8100, "{query}");
     }
@@ -217,13 +268,20 @@ fn a_query_pauses_so_that_it_can_be_ended() {
     let text: String = (0..300).map(|i| format!(":s{i} :p {i} .")).collect();
     let source = memory(&text);
     let query = parse_query(
-        &format!("{PREFIX} SELECT (COUNT(*) AS ?n) {{ ?a :p ?b . ?c :p ?d . ?e :p ?f . ?g :p ?h . ?i :p ?j }}"),
+        &format!(
+            "{PREFIX} SELECT (COUNT(*) AS ?n) {{ ?a :p ?b . ?c :p ?d . ?e :p ?f . ?g :p ?h . ?i \
+             :p ?j }}"
+        ),
         None,
     )
     .unwrap();
     let late = run(async {
         let env = env();
-        env.timeout(Duration::from_millis(300), evaluate(&query, &source, Options::new(&env, Limits::default()))).await
+        env.timeout(
+            Duration::from_millis(300),
+            evaluate(&query, &source, Options::new(&env, Limits::default())),
+        )
+        .await
     });
     assert!(late.is_err(), "{late:?}");
 }
@@ -234,8 +292,14 @@ fn what_is_not_sparql_is_told_with_its_place() {
     assert!(matches!(e, QueryError::Syntax { at: Some((2, 12)), .. }), "{e}");
     assert!(e.to_string().starts_with("line 2, column 12: "), "{e}");
     assert_eq!(CallError::from(e).code, Code::Invalid);
-    assert!(matches!(parse_query("ASK {}", Some("no base")), Err(QueryError::Syntax { at: None, .. })));
-    assert!(matches!(parse_update("INSERT DATA {", None), Err(QueryError::Syntax { at: Some((1, _)), .. })));
+    assert!(matches!(
+        parse_query("ASK {}", Some("no base")),
+        Err(QueryError::Syntax { at: None, .. })
+    ));
+    assert!(matches!(
+        parse_update("INSERT DATA {", None),
+        Err(QueryError::Syntax { at: Some((1, _)), .. })
+    ));
 }
 
 #[test]
@@ -246,9 +310,14 @@ fn what_beam_does_not_do_is_refused_clearly() {
         ("<x:p>/<http://jena.apache.org/ARQ/list#member>+", "rdf:first"),
         ("^<http://jena.apache.org/text#query>", "triple of its own"),
     ] {
-        let e = parse_query(&format!("ASK {{ FILTER NOT EXISTS {{ ?s {predicate} 'a' }} }}"), None).unwrap_err();
+        let e = parse_query(&format!("ASK {{ FILTER NOT EXISTS {{ ?s {predicate} 'a' }} }}"), None)
+            .unwrap_err();
         assert!(matches!(&e, QueryError::Unsupported(m) if m.contains(remedy)), "{e}");
-        assert!(parse_query(&format!("ASK {{ SERVICE <x:e> {{ ?s {predicate} 'a' }} }}"), None).unwrap().calls_out);
+        assert!(
+            parse_query(&format!("ASK {{ SERVICE <x:e> {{ ?s {predicate} 'a' }} }}"), None)
+                .unwrap()
+                .calls_out
+        );
     }
     let function = parse_query("SELECT (<http://x/f>(1) AS ?x) {}", None).unwrap();
     assert!(matches!(answer(&function, &people()), Err(QueryError::Unsupported(_))));
@@ -260,11 +329,15 @@ fn triple_terms_pass_through_as_values() {
     let all = ask(&source, "SELECT ?o { :a :says ?o }");
     assert_eq!(
         all,
-        ["<<( <http://example.com/b> <http://example.com/likes> \"a text that is too long for an id\" )>>"]
+        ["<<( <http://example.com/b> <http://example.com/likes> \"a text that is too long for an \
+          id\" )>>"]
     );
     let whole = "SELECT ?s { ?s :says <<( :b :likes 'a text that is too long for an id' )>> }";
     assert_eq!(ask(&source, whole), ["<http://example.com/a>"]);
-    assert_eq!(ask(&source, "SELECT (SUBJECT(?o) AS ?x) { :a :says ?o }"), ["<http://example.com/b>"]);
+    assert_eq!(
+        ask(&source, "SELECT (SUBJECT(?o) AS ?x) { :a :says ?o }"),
+        ["<http://example.com/b>"]
+    );
 }
 
 #[test]
@@ -275,33 +348,61 @@ fn annotations_are_asked_for_constructed_and_updated() {
          :bob :name 'a name that is longer than an id' .",
     );
     let since = ask(&source, "SELECT ?x ?y { :alice :knows ?x {| :since ?y |} FILTER(?y < 2010) }");
-    assert_eq!(since, [r#"<http://example.com/bob> "2001"^^<http://www.w3.org/2001/XMLSchema#integer>"#]);
     assert_eq!(
-        ask(&source, "SELECT ?r { <<( ?a ?b :dave )>> ^<http://www.w3.org/1999/02/22-rdf-syntax-ns#reifies> ?r }")
-            .len(),
+        since,
+        [r#"<http://example.com/bob> "2001"^^<http://www.w3.org/2001/XMLSchema#integer>"#]
+    );
+    assert_eq!(
+        ask(
+            &source,
+            "SELECT ?r { <<( ?a ?b :dave )>> \
+             ^<http://www.w3.org/1999/02/22-rdf-syntax-ns#reifies> ?r }"
+        )
+        .len(),
         1
     );
-    assert_eq!(ask(&source, "SELECT ?r { << ?a :knows ?b ~ ?r >> :since ?y . ?b :name ?n }").len(), 1);
-    assert_eq!(ask(&source, "SELECT ?b { << :alice ?p ?b ~ :r1 >> :since [] }"), ["<http://example.com/dave>"]);
+    assert_eq!(
+        ask(&source, "SELECT ?r { << ?a :knows ?b ~ ?r >> :since ?y . ?b :name ?n }").len(),
+        1
+    );
+    assert_eq!(
+        ask(&source, "SELECT ?b { << :alice ?p ?b ~ :r1 >> :since [] }"),
+        ["<http://example.com/dave>"]
+    );
     assert_eq!(ask(&source, "SELECT * { << ?a ?p 'x' >> :since [] }"), [""; 0]);
     assert_eq!(source.scans.load(Ordering::Relaxed), 0);
-    let nested = memory("<< :s1 :p <<( :s2 :p :o )>> >> :q 1 . << :s3 :p << :s2 :p :o >> >> :q 1 .");
-    assert_eq!(ask(&nested, "SELECT ?s { << ?s ?p << ?a ?b ?c >> >> :q 1 }"), ["<http://example.com/s3>"]);
-    assert_eq!(ask(&nested, "SELECT ?s { << ?s ?p <<( ?a ?b ?c )>> >> :q 1 }"), ["<http://example.com/s1>"]);
-    let made = ask(&source, "CONSTRUCT { ?a :met ?b {| :in ?y |} } WHERE { ?a :knows ?b {| :since ?y |} }");
+    let nested =
+        memory("<< :s1 :p <<( :s2 :p :o )>> >> :q 1 . << :s3 :p << :s2 :p :o >> >> :q 1 .");
+    assert_eq!(
+        ask(&nested, "SELECT ?s { << ?s ?p << ?a ?b ?c >> >> :q 1 }"),
+        ["<http://example.com/s3>"]
+    );
+    assert_eq!(
+        ask(&nested, "SELECT ?s { << ?s ?p <<( ?a ?b ?c )>> >> :q 1 }"),
+        ["<http://example.com/s1>"]
+    );
+    let made = ask(
+        &source,
+        "CONSTRUCT { ?a :met ?b {| :in ?y |} } WHERE { ?a :knows ?b {| :since ?y |} }",
+    );
     assert_eq!(made.len(), 6, "{made:#?}");
-    let whole = ask(&source, "CONSTRUCT { :all :of <<( ?a :knows ?b )>> } WHERE { ?a :knows ?b ; ?p ?o }");
+    let whole =
+        ask(&source, "CONSTRUCT { :all :of <<( ?a :knows ?b )>> } WHERE { ?a :knows ?b ; ?p ?o }");
     assert_eq!(whole.len(), 3, "each triple once: {whole:#?}");
 
     let changes = plan(
         &source,
-        "DELETE { ?r :since ?y } INSERT { ?r :until <<( ?a :knows ?b )>> } WHERE { ?a :knows ?b ~ ?r {| :since ?y |} . ?b :name ?n }",
+        "DELETE { ?r :since ?y } INSERT { ?r :until <<( ?a :knows ?b )>> } WHERE { ?a :knows ?b ~ \
+         ?r {| :since ?y |} . ?b :name ?n }",
     );
     let changes = changes.unwrap();
     assert_eq!(short(&changes.deletes), ["_: :since 2001"]);
     assert_eq!(changes.inserts.len(), 1);
-    let data =
-        plan(&source, "INSERT DATA { :a :p :b ~ :r {| :q 1 |} } ; DELETE WHERE { :r1 ?p <<( ?a ?b ?c )>> }").unwrap();
+    let data = plan(
+        &source,
+        "INSERT DATA { :a :p :b ~ :r {| :q 1 |} } ; DELETE WHERE { :r1 ?p <<( ?a ?b ?c )>> }",
+    )
+    .unwrap();
     assert_eq!((data.inserts.len(), data.deletes.len()), (3, 1));
 }
 
@@ -310,7 +411,10 @@ fn annotations_are_asked_for_constructed_and_updated() {
 fn few_facts_are_fetched_for_triple_terms() {
     let mut text = String::new();
     for i in 0..500 {
-        text += &format!(":p{i} :knows :p{} {{| :since {i} |}} ; :name 'someone whose name is {i}' .", (i + 1) % 500);
+        text += &format!(
+            ":p{i} :knows :p{} {{| :since {i} |}} ; :name 'someone whose name is {i}' .",
+            (i + 1) % 500
+        );
     }
     let source = memory(&text);
     let named = ask(&source, "SELECT ?n { ?r :since 7 . << ?a :knows ?b ~ ?r >> . ?a :name ?n }");
@@ -326,7 +430,13 @@ fn each_operation_has_the_prefixes_and_the_base_before_it() {
     let update = "BASE <http://a/> PREFIX p: <x#> INSERT DATA { p:a p:b <c> } ; # ; PREFIX
         PREFIX q: <http://q/> INSERT DATA { q:a p:b 'x ; PREFIX p: <y>' } ;
         BASE <http://b/> PREFIX p: <y#> INSERT { p:a q:b ?x } WHERE { BIND(IRI('c') AS ?x) } ; CLEAR SILENT GRAPH <g> ;";
-    let changes = run(plan_update(&parse_update(update, None).unwrap(), &people(), Limits::default(), &env())).unwrap();
+    let changes = run(plan_update(
+        &parse_update(update, None).unwrap(),
+        &people(),
+        Limits::default(),
+        &env(),
+    ))
+    .unwrap();
     assert_eq!(
         short(&changes.inserts),
         [
@@ -335,7 +445,9 @@ fn each_operation_has_the_prefixes_and_the_base_before_it() {
             "http://q/a http://a/x#b x ; PREFIX p: <y>",
         ]
     );
-    let error = parse_update("CLEAR ALL ;\n CLEAR ALL ; PREFIX a: <x:> INSERT DATA { a:b c:d 1 }", None).unwrap_err();
+    let error =
+        parse_update("CLEAR ALL ;\n CLEAR ALL ; PREFIX a: <x:> INSERT DATA { a:b c:d 1 }", None)
+            .unwrap_err();
     assert!(matches!(error, QueryError::Syntax { at: Some((2, 47..=50)), .. }), "{error:?}");
     let shared = "INSERT DATA { _:a <x:p> 1 } ; PREFIX a: <x:> INSERT DATA { _:a a:p 2 }";
     assert!(parse_update(shared, None).unwrap_err().to_string().contains("_:a"));
@@ -343,9 +455,11 @@ fn each_operation_has_the_prefixes_and_the_base_before_it() {
 
 #[test]
 fn triple_terms_are_subjects_only_of_patterns_without_rows() {
-    for pattern in
-        ["?s ?p <<( <<( :a :b :c )>> :p [] )>>", "<< <<( :a :b :c )>> :p :o >> ?p ?o", "<<( ?a ?b ?c )>> ?p ?o"]
-    {
+    for pattern in [
+        "?s ?p <<( <<( :a :b :c )>> :p [] )>>",
+        "<< <<( :a :b :c )>> :p :o >> ?p ?o",
+        "<<( ?a ?b ?c )>> ?p ?o",
+    ] {
         assert_eq!(ask(&people(), &format!("SELECT * {{ {pattern} }}")), [""; 0]);
     }
     for wrong in [
@@ -359,30 +473,46 @@ fn triple_terms_are_subjects_only_of_patterns_without_rows() {
         );
     }
     assert!(
-        parse_query(&format!("{PREFIX} ASK {{ << << :a :b :c >> :p <<( :a :b <<( :a :b :c )>> )>> >> :q 1 }}"), None)
-            .is_ok()
+        parse_query(
+            &format!(
+                "{PREFIX} ASK {{ << << :a :b :c >> :p <<( :a :b <<( :a :b :c )>> )>> >> :q 1 }}"
+            ),
+            None
+        )
+        .is_ok()
     );
 }
 
 #[test]
 fn a_result_may_be_larger_than_the_memory() {
-    let source =
-        memory(&(0..3_000).map(|i| format!(":s{i} :p 'a text that is too long {i}' ; :q {i} .")).collect::<String>());
+    let source = memory(
+        &(0..3_000)
+            .map(|i| format!(":s{i} :p 'a text that is too long {i}' ; :q {i} ."))
+            .collect::<String>(),
+    );
     let query = "SELECT * { ?s :p ?o ; :q ?n BIND(UCASE(?o) AS ?u) }";
-    let [small, large] = [50_000, 1 << 30].map(|memory| streamed(&source, query, memory, None).unwrap());
+    let [small, large] =
+        [50_000, 1 << 30].map(|memory| streamed(&source, query, memory, None).unwrap());
     assert!(small.len() == 3_000 && BTreeSet::from_iter(small) == BTreeSet::from_iter(large));
 }
 
 #[test]
 fn data_is_written_blindly() {
     let source = people();
-    let changes = plan(&source, "INSERT DATA { :a :p _:x . _:x :q 1 GRAPH :g { :a :p 2 } } ; DELETE DATA { :b :p 3 }");
+    let changes = plan(
+        &source,
+        "INSERT DATA { :a :p _:x . _:x :q 1 GRAPH :g { :a :p 2 } } ; DELETE DATA { :b :p 3 }",
+    );
     let changes = changes.unwrap();
     assert_eq!(short(&changes.inserts), [":a :p 2 :g", ":a :p _:", "_: :q 1"]);
     assert_eq!(short(&changes.deletes), [":b :p 3"]);
     assert!(changes.reads.is_empty());
     let [x, y] = [&changes.inserts, &plan(&source, "INSERT DATA { :a :p _:x }").unwrap().inserts]
-        .map(|quads| quads.iter().find_map(|q| Some(&q.fact[2]).filter(|t| matches!(t, Term::Blank(_))).cloned()));
+        .map(|quads| {
+            quads
+                .iter()
+                .find_map(|q| Some(&q.fact[2]).filter(|t| matches!(t, Term::Blank(_))).cloned())
+        });
     assert!(x.is_some() && y.is_some() && x != y, "labels are new in every update");
 }
 
@@ -391,7 +521,8 @@ fn a_condition_names_what_it_read() {
     let source = people();
     let changes = plan(
         &source,
-        "DELETE { ?s :name ?n } INSERT { ?s :name 'Bobby' } WHERE { ?s :name ?n . :alice :knows ?s FILTER(?n = 'Bob') }",
+        "DELETE { ?s :name ?n } INSERT { ?s :name 'Bobby' } WHERE { ?s :name ?n . :alice :knows \
+         ?s FILTER(?n = 'Bob') }",
     );
     let changes = changes.unwrap();
     assert_eq!(short(&changes.deletes), [":bob :name Bob"]);
@@ -400,12 +531,21 @@ fn a_condition_names_what_it_read() {
         changes.reads,
         reads(&[
             AccessPath::SubjectPredicate(id("alice"), id("knows")),
-            AccessPath::SubjectPredicateObject(id("bob"), id("name"), TermId::of_text("Bob").unwrap()),
-            AccessPath::SubjectPredicateObject(id("carol"), id("name"), TermId::of_text("Bob").unwrap()),
+            AccessPath::SubjectPredicateObject(
+                id("bob"),
+                id("name"),
+                TermId::of_text("Bob").unwrap()
+            ),
+            AccessPath::SubjectPredicateObject(
+                id("carol"),
+                id("name"),
+                TermId::of_text("Bob").unwrap()
+            ),
         ])
     );
     // Look-ups without results are in the read set, too.
-    let nothing = plan(&source, "INSERT { :x :p 1 } WHERE { FILTER NOT EXISTS { :dave :name ?n } }").unwrap();
+    let nothing =
+        plan(&source, "INSERT { :x :p 1 } WHERE { FILTER NOT EXISTS { :dave :name ?n } }").unwrap();
     assert_eq!(nothing.reads, reads(&[AccessPath::SubjectPredicate(id("dave"), id("name"))]));
     assert_eq!(short(&nothing.inserts), [":x :p 1"]);
 }
@@ -437,14 +577,17 @@ fn later_operations_see_earlier_ones() {
 #[test]
 fn one_operation_deletes_before_it_inserts() {
     let source = memory(":a :next :b . :b :next :a .");
-    let changes = plan(&source, "DELETE { ?x :next ?y } INSERT { ?y :next ?x } WHERE { ?x :next ?y }").unwrap();
+    let changes =
+        plan(&source, "DELETE { ?x :next ?y } INSERT { ?y :next ?x } WHERE { ?x :next ?y }")
+            .unwrap();
     assert_eq!(short(&changes.inserts), [":a :next :b", ":b :next :a"]);
     assert!(changes.deletes.is_empty());
 }
 
 #[test]
 fn template_blanks_are_new_in_every_solution() {
-    let changes = plan(&people(), "INSERT { _:e :who ?s ; :label ?n } WHERE { ?s :name ?n }").unwrap();
+    let changes =
+        plan(&people(), "INSERT { _:e :who ?s ; :label ?n } WHERE { ?s :name ?n }").unwrap();
     let subjects: BTreeSet<&Term> = changes.inserts.iter().map(|q| &q.fact[0]).collect();
     assert_eq!((changes.inserts.len(), subjects.len()), (6, 3));
 }
@@ -452,31 +595,47 @@ fn template_blanks_are_new_in_every_solution() {
 #[test]
 fn templates_that_make_no_fact_are_left_out() {
     let update = "INSERT { ?n :p ?s . ?s ?n ?s . ?s :p ?unbound . ?s :ok 1 } WHERE { ?s :name ?n }";
-    assert_eq!(short(&plan(&people(), update).unwrap().inserts), [":alice :ok 1", ":bob :ok 1", ":carol :ok 1"]);
+    assert_eq!(
+        short(&plan(&people(), update).unwrap().inserts),
+        [":alice :ok 1", ":bob :ok 1", ":carol :ok 1"]
+    );
 }
 
 #[test]
 fn only_facts_that_change_are_counted() {
     let source = people();
     for (update, inserted, deleted) in [
-        ("INSERT DATA { :alice :name 'Alice' . :dave :name 'Dave' GRAPH :g { :alice :name 'Alice' } }", 2, 0),
-        ("DELETE DATA { :alice :name 'Alicia' . :bob :name 'Bob' GRAPH :g { :bob :name 'Bob' } }", 0, 1),
+        (
+            "INSERT DATA { :alice :name 'Alice' . :dave :name 'Dave' GRAPH :g { :alice :name \
+             'Alice' } }",
+            2,
+            0,
+        ),
+        (
+            "DELETE DATA { :alice :name 'Alicia' . :bob :name 'Bob' GRAPH :g { :bob :name 'Bob' } \
+             }",
+            0,
+            1,
+        ),
         ("DELETE { ?s :name ?n } INSERT { ?s :name ?n ; :label ?n } WHERE { ?s :name ?n }", 3, 0),
         ("DELETE WHERE { :alice ?p ?o } ; INSERT DATA { :alice :name 'Alice' }", 0, 2),
         ("CLEAR ALL", 0, 8),
         ("DELETE WHERE { :nobody ?p ?o }", 0, 0),
     ] {
-        let effect =
-            run(ChangedFacts::of(&plan(&source, update).unwrap(), &Limits::default()).unwrap().effect(&source, 0))
-                .unwrap();
-        assert_eq!(effect, Effect { inserted, deleted, exact: true }, "{update}");
-    }
-    let many: String = (0..70_000).map(|i| format!(":alice :knows {i} .")).collect();
-    let effect =
-        run(ChangedFacts::of(&plan(&source, &format!("INSERT DATA {{ {many} }}")).unwrap(), &Limits::default())
+        let effect = run(ChangedFacts::of(&plan(&source, update).unwrap(), &Limits::default())
             .unwrap()
             .effect(&source, 0))
         .unwrap();
+        assert_eq!(effect, Effect { inserted, deleted, exact: true }, "{update}");
+    }
+    let many: String = (0..70_000).map(|i| format!(":alice :knows {i} .")).collect();
+    let effect = run(ChangedFacts::of(
+        &plan(&source, &format!("INSERT DATA {{ {many} }}")).unwrap(),
+        &Limits::default(),
+    )
+    .unwrap()
+    .effect(&source, 0))
+    .unwrap();
     assert_eq!(effect, Effect { inserted: 70_000, deleted: 0, exact: false });
 }
 
@@ -487,7 +646,10 @@ fn clearing_reads_what_it_removes() {
     assert_eq!(short(&one.deletes), [":alice :likes :bob :g"]);
     assert_eq!(one.reads, reads(&[AccessPath::Graph(id("g"))]));
     let default = plan(&source, "CLEAR DEFAULT").unwrap();
-    assert_eq!((default.deletes.len(), default.reads), (7, reads(&[AccessPath::Graph(TermId::DEFAULT_GRAPH)])));
+    assert_eq!(
+        (default.deletes.len(), default.reads),
+        (7, reads(&[AccessPath::Graph(TermId::DEFAULT_GRAPH)]))
+    );
     assert!(matches!(plan(&source, "CREATE GRAPH :g"), Err(QueryError::Invalid(_))));
     assert!(matches!(
         plan(&source, "INSERT DATA { GRAPH :h { :a :p 1 } } ; CREATE GRAPH :h"),
@@ -503,7 +665,11 @@ fn clearing_reads_what_it_removes() {
 struct Damaged(Memory);
 
 impl Source for Damaged {
-    fn lookup(&self, patterns: Vec<Pattern>, limit: usize) -> BoxFuture<'_, Result<Found, CallError>> {
+    fn lookup(
+        &self,
+        patterns: Vec<Pattern>,
+        limit: usize,
+    ) -> BoxFuture<'_, Result<Found, CallError>> {
         self.0.lookup(patterns, limit)
     }
 
@@ -532,7 +698,10 @@ fn many_reads_coarsen() {
     let source = memory(&text);
     let changes = plan(&source, "INSERT { :n :c ?o } WHERE { ?s :a :x . ?s :b ?o }").unwrap();
     assert_eq!(changes.inserts.len(), READS_MAX + 10);
-    assert_eq!(changes.reads, reads(&[AccessPath::Predicate(id("a")), AccessPath::Predicate(id("b"))]));
+    assert_eq!(
+        changes.reads,
+        reads(&[AccessPath::Predicate(id("a")), AccessPath::Predicate(id("b"))])
+    );
     let changes = plan(&source, "INSERT { :n :c ?o } WHERE { ?s :a :x . ?s ?p ?o }").unwrap();
     assert_eq!(changes.reads, reads(&[AccessPath::Graph(TermId::DEFAULT_GRAPH)]));
 }
@@ -556,7 +725,8 @@ const CONDITIONS: [&str; 12] = [
 proptest! {
     #![proptest_config(ProptestConfig { cases: 60, ..ProptestConfig::default() })]
 
-    /// The guarantee of read sets: a write that affects none of their access paths does not change the condition.
+    /// The guarantee of read sets: a write that affects none of their access paths does not change
+    /// the condition.
     #[test]
     fn a_write_that_changes_a_condition_touches_its_reads(
         facts in prop::collection::vec((0..4u8, 0..3u8, 0..4u8, 0..3u8), 0..25),
@@ -591,13 +761,18 @@ proptest! {
 #[test]
 fn the_values_of_independent_triples_are_not_multiplied() {
     let values = Vec::from_iter((0..40).map(|n| n.to_string())).join(", ");
-    let facts = memory(&format!(":e :p {values} ; :q {values} ; :r {values} ; :s {values} . :f :p 1 ; :q 1 ; :r 1 ."));
+    let facts = memory(&format!(
+        ":e :p {values} ; :q {values} ; :r {values} ; :s {values} . :f :p 1 ; :q 1 ; :r 1 ."
+    ));
     for subject in [":e", "?e"] {
-        let changes = plan(&facts, &format!("DELETE WHERE {{ {subject} :p ?a ; :q ?b ; :r ?c ; :s ?d }}")).unwrap();
+        let changes =
+            plan(&facts, &format!("DELETE WHERE {{ {subject} :p ?a ; :q ?b ; :r ?c ; :s ?d }}"))
+                .unwrap();
         assert_eq!(changes.deletes.len(), 160);
         assert!(short(&changes.deletes).iter().all(|fact| fact.starts_with(":e ")));
     }
     // A blank node is new in each row, so all rows count.
-    let changes = plan(&facts, "INSERT { [] :of ?a . :e :has ?b } WHERE { :e :p ?a ; :q ?b }").unwrap();
+    let changes =
+        plan(&facts, "INSERT { [] :of ?a . :e :has ?b } WHERE { :e :p ?a ; :q ?b }").unwrap();
     assert_eq!(changes.inserts.len(), 1600 + 40);
 }

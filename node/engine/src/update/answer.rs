@@ -22,8 +22,13 @@ pub struct Answer {
 }
 
 /// Runs a query to its end. The result counts towards the limit of memory by itself.
-pub async fn evaluate(query: &Query, source: &dyn Source, options: Options) -> Result<Answer, QueryError> {
-    let data = Remote { source, facts_max: options.limits.facts_max, sizes: options.env.sizes().clone() };
+pub async fn evaluate(
+    query: &Query,
+    source: &dyn Source,
+    options: Options,
+) -> Result<Answer, QueryError> {
+    let data =
+        Remote { source, facts_max: options.limits.facts_max, sizes: options.env.sizes().clone() };
     let bytes_max = options.limits.memory_bytes_max;
     collect(execute(query, &data, options), bytes_max).await
 }
@@ -42,16 +47,22 @@ pub async fn collect(
             Event::Rows(chunk) => {
                 let rows = match codec::decode(&chunk).map_err(CallError::from)? {
                     QueryReply::Rows(rows) => rows,
-                    QueryReply::Triples(triples) => triples.into_iter().map(|triple| triple.map(Some).into()).collect(),
+                    QueryReply::Triples(triples) => {
+                        triples.into_iter().map(|triple| triple.map(Some).into()).collect()
+                    }
                     other => unreachable!("the engine has encoded {other:?}"),
                 };
-                bytes += chunk.len() + rows.iter().map(|row| size_of_val(row) + size_of_val(&**row)).sum::<usize>();
+                bytes += chunk.len()
+                    + rows.iter().map(|row| size_of_val(row) + size_of_val(&**row)).sum::<usize>();
                 answer.rows.extend(rows);
             }
         }
         if bytes > bytes_max {
             let what = format!("its solutions need more than {} MiB", bytes_max >> 20);
-            return Err(QueryError::TooLarge { what, advice: "split it, by a sub-select with a LIMIT" });
+            return Err(QueryError::TooLarge {
+                what,
+                advice: "split it, by a sub-select with a LIMIT",
+            });
         }
     }
     Ok(answer)

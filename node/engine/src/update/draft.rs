@@ -1,9 +1,11 @@
 //! The changes of a transaction that is planned in several steps.
 //!
-//! A draft is an update that is not finished. Each step continues its plan with the limits of its own request, so the steps have
-//! the same effect as the operations of one update. Between two steps, the changes stay reserved in the memory of the node's queries.
+//! A draft is an update that is not finished. Each step continues its plan with the limits of its
+//! own request, so the steps have the same effect as the operations of one update. Between two
+//! steps, the changes stay reserved in the memory of the node's queries.
 //!
-//! Queries read the [`Unwritten`] changes while later steps go on. A step copies the changes only if a query still holds them.
+//! Queries read the [`Unwritten`] changes while later steps go on. A step copies the changes only
+//! if a query still holds them.
 
 use super::{ChangedGraphs, Changes, Large, Plan, StreamedMap, WholeViews, within_deadline};
 use crate::Result;
@@ -27,13 +29,15 @@ use std::sync::Arc;
 /// The named graphs of a caller's rights, the default graph, the settings and the shapes.
 const WRITTEN_APART_MAX: usize = GRAPHS_MAX + 3;
 
-/// The steps of a transaction so far. A step that fails consumes the draft. A clone shares the changes until its next step.
+/// The steps of a transaction so far. A step that fails consumes the draft. A clone shares the
+/// changes until its next step.
 #[derive(Clone, Default)]
 pub struct Draft {
     unwritten: Arc<Unwritten>,
     pub(super) streamed: Vec<StreamedMap>,
     reads: Reads,
-    /// The reads of the updates that only insert. They are apart, because a weaker level of isolation counts them as those of queries.
+    /// The reads of the updates that only insert. They are apart, because a weaker level of
+    /// isolation counts them as those of queries.
     reads_of_inserts: Reads,
     written: ChangedGraphs,
 }
@@ -68,7 +72,8 @@ impl Draft {
         Box::pin(async move {
             let readable = &Restricted { source, rights: &limits.rights };
             let mut all_written = std::mem::take(&mut self.written);
-            let only_inserts = matches!(step, DraftInput::Update(update, _) if update.only_inserts());
+            let only_inserts =
+                matches!(step, DraftInput::Update(update, _) if update.only_inserts());
             let mut other_reads = std::mem::take(&mut self.reads_of_inserts);
             if only_inserts {
                 std::mem::swap(&mut self.reads, &mut other_reads);
@@ -85,7 +90,13 @@ impl Draft {
                     DraftInput::Edits(edits) => plan.edit(edits).await,
                     DraftInput::PrepareToRead => {
                         let graph = GraphPattern::Any;
-                        plan.prepare_to_read(Pattern { subject: None, predicate: None, object: None, graph }).await
+                        plan.prepare_to_read(Pattern {
+                            subject: None,
+                            predicate: None,
+                            object: None,
+                            graph,
+                        })
+                        .await
                     }
                 }
             };
@@ -99,8 +110,13 @@ impl Draft {
                 all_written.insert(GraphPattern::Any);
             }
             meter.release()?;
-            let unwritten = Arc::new(Unwritten { planned, bytes: meter.reserved(), held: Some(meter.into_held()) });
-            let (reads, reads_of_inserts) = if only_inserts { (other_reads, reads) } else { (reads, other_reads) };
+            let unwritten = Arc::new(Unwritten {
+                planned,
+                bytes: meter.reserved(),
+                held: Some(meter.into_held()),
+            });
+            let (reads, reads_of_inserts) =
+                if only_inserts { (other_reads, reads) } else { (reads, other_reads) };
             Ok(Draft { unwritten, streamed, reads, reads_of_inserts, written: all_written })
         })
     }
@@ -118,7 +134,8 @@ impl Draft {
         })
     }
 
-    /// Takes the changes of all steps for parts of the log, with their memory. What the steps have read and where they have written stays.
+    /// Takes the changes of all steps for parts of the log, with their memory. What the steps have
+    /// read and where they have written stays.
     pub fn take_large(&mut self) -> (Large, Option<Held>) {
         let Unwritten { mut planned, held, .. } = take_or_copy(std::mem::take(&mut self.unwritten));
         planned.index = None;
@@ -133,7 +150,8 @@ impl Draft {
         reads
     }
 
-    /// Lets the commit succeed even if the WHERE of an update that only inserts has other rows by then.
+    /// Lets the commit succeed even if the WHERE of an update that only inserts has other rows by
+    /// then.
     pub fn forget_reads_of_inserts(&mut self) {
         self.reads_of_inserts = Reads::default();
     }
@@ -167,7 +185,8 @@ impl Draft {
     /// Whether the changes take so much of the limits that they should leave for the log.
     pub fn is_full(&self, limits: &Limits) -> bool {
         let Unwritten { planned, bytes, .. } = &*self.unwritten;
-        *bytes > limits.memory_bytes_max / 3 || planned.deletes.len() + planned.inserts.len() > limits.facts_max / 2
+        *bytes > limits.memory_bytes_max / 3
+            || planned.deletes.len() + planned.inserts.len() > limits.facts_max / 2
     }
 
     /// The changes for a query. None unless [`DraftInput::PrepareToRead`] would change nothing.
@@ -181,10 +200,20 @@ impl Draft {
         &self.unwritten.planned
     }
 
-    fn resume<'p>(self, source: &'p dyn Source, limits: &'p Limits, env: &'p Env) -> Result<Plan<'p>> {
+    fn resume<'p>(
+        self,
+        source: &'p dyn Source,
+        limits: &'p Limits,
+        env: &'p Env,
+    ) -> Result<Plan<'p>> {
         let Unwritten { planned, bytes, held } = take_or_copy(self.unwritten);
         drop(held);
-        let mut plan = Plan { planned, streamed: self.streamed, reads: self.reads, ..Plan::new(source, limits, env) };
+        let mut plan = Plan {
+            planned,
+            streamed: self.streamed,
+            reads: self.reads,
+            ..Plan::new(source, limits, env)
+        };
         plan.reads.continue_with(&limits.rights, env.sizes());
         plan.meter.take(bytes)?;
         Ok(plan)
@@ -210,6 +239,10 @@ impl Unwritten {
 
 /// A query that still reads the changes keeps their memory reserved, so a copy has none.
 fn take_or_copy(unwritten: Arc<Unwritten>) -> Unwritten {
-    let copy = |shared: Arc<Unwritten>| Unwritten { planned: shared.planned.clone(), bytes: shared.bytes, held: None };
+    let copy = |shared: Arc<Unwritten>| Unwritten {
+        planned: shared.planned.clone(),
+        bytes: shared.bytes,
+        held: None,
+    };
     Arc::try_unwrap(unwritten).unwrap_or_else(copy)
 }

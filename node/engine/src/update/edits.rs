@@ -1,6 +1,8 @@
-//! Plans changes that come as terms, and not as SPARQL. Unlike INSERT DATA and DELETE DATA, they can name stored blank nodes.
+//! Plans changes that come as terms, and not as SPARQL. Unlike INSERT DATA and DELETE DATA, they
+//! can name stored blank nodes.
 //!
-//! Neighbouring edits of one kind are planned together, so deleting a thousand patterns takes one look-up.
+//! Neighbouring edits of one kind are planned together, so deleting a thousand patterns takes one
+//! look-up.
 
 use super::{Change, FACT_STEPS, Plan, keep};
 use crate::data::overlay::{FACT_BYTES, Overlay, Planned};
@@ -31,9 +33,15 @@ impl Plan<'_> {
         let mut batch = Batch::Patterns(Vec::new());
         for edit in edits {
             let next = match edit {
-                Edit::Insert(fact, graph) => Batch::Facts(Change::Insert, vec![self.fact(fact, graph)?]),
-                Edit::Delete(fact, graph) => Batch::Facts(Change::Delete, vec![self.fact(fact, graph)?]),
-                Edit::DeleteMatching { pattern, graphs } => Batch::Patterns(vec![self.pattern(pattern, graphs)?]),
+                Edit::Insert(fact, graph) => {
+                    Batch::Facts(Change::Insert, vec![self.fact(fact, graph)?])
+                }
+                Edit::Delete(fact, graph) => {
+                    Batch::Facts(Change::Delete, vec![self.fact(fact, graph)?])
+                }
+                Edit::DeleteMatching { pattern, graphs } => {
+                    Batch::Patterns(vec![self.pattern(pattern, graphs)?])
+                }
                 _ => return Err(unknown_edit()),
             };
             if let Some(unjoined) = batch.join(next) {
@@ -45,7 +53,11 @@ impl Plan<'_> {
     }
 
     /// A fact that may be written. Its terms are kept.
-    fn fact(&mut self, [subject, predicate, object]: [Term; 3], graph: Option<Term>) -> Result<Fact> {
+    fn fact(
+        &mut self,
+        [subject, predicate, object]: [Term; 3],
+        graph: Option<Term>,
+    ) -> Result<Fact> {
         subject.can_be_subject().and(predicate.can_be_predicate()).map_err(invalid)?;
         let graph = self.graph(graph)?;
         self.check_write(only(graph))?;
@@ -87,8 +99,12 @@ impl Plan<'_> {
         match batch {
             Batch::Facts(change, facts) => self.change(change, facts).await,
             Batch::Patterns(patterns) => {
-                let Some(graphs) = patterns.first().map(|pattern| pattern.graph) else { return Ok(()) };
-                let is_clear = |pattern: &Pattern| pattern.subject.or(pattern.predicate).or(pattern.object).is_none();
+                let Some(graphs) = patterns.first().map(|pattern| pattern.graph) else {
+                    return Ok(());
+                };
+                let is_clear = |pattern: &Pattern| {
+                    pattern.subject.or(pattern.predicate).or(pattern.object).is_none()
+                };
                 if patterns.iter().any(is_clear) {
                     return self.clear(graphs).await;
                 }
@@ -99,9 +115,12 @@ impl Plan<'_> {
         }
     }
 
-    /// The facts that match any of at most [`BATCH_MAX`] patterns of the same graphs. Their memory is reserved.
+    /// The facts that match any of at most [`BATCH_MAX`] patterns of the same graphs. Their memory
+    /// is reserved.
     pub(super) async fn find(&mut self, patterns: Vec<Pattern>) -> Result<Vec<Fact>> {
-        let Some(graphs) = patterns.first().map(|pattern| pattern.graph) else { return Ok(Vec::new()) };
+        let Some(graphs) = patterns.first().map(|pattern| pattern.graph) else {
+            return Ok(Vec::new());
+        };
         self.meter.prepare_for(FACT_STEPS * patterns.len()).await?;
         for pattern in &patterns {
             self.prepare_to_read(*pattern).await?;
@@ -109,7 +128,8 @@ impl Plan<'_> {
         }
 
         let facts_max = self.limits.facts_max;
-        let mut found = Overlay::new(self.source, &self.planned).lookup(patterns, facts_max).await?;
+        let mut found =
+            Overlay::new(self.source, &self.planned).lookup(patterns, facts_max).await?;
         if !found.complete {
             return Err(Planned::too_many(facts_max));
         }
@@ -123,11 +143,14 @@ impl Batch {
     /// Adds the next edit, or returns it if it must wait for this batch.
     fn join(&mut self, next: Batch) -> Option<Batch> {
         match (self, next) {
-            (Batch::Facts(own, facts), Batch::Facts(change, next)) if *own == change && facts.len() < BATCH_MAX => {
+            (Batch::Facts(own, facts), Batch::Facts(change, next))
+                if *own == change && facts.len() < BATCH_MAX =>
+            {
                 facts.extend(next);
             }
             (Batch::Patterns(patterns), Batch::Patterns(next))
-                if patterns.len() < BATCH_MAX && patterns.first().is_none_or(|first| first.graph == next[0].graph) =>
+                if patterns.len() < BATCH_MAX
+                    && patterns.first().is_none_or(|first| first.graph == next[0].graph) =>
             {
                 patterns.extend(next);
             }

@@ -1,7 +1,8 @@
-//! Operations whose WHERE is one triple pattern: `DELETE WHERE { ?s :p ?o }`, and what COPY, MOVE and ADD mean.
+//! Operations whose WHERE is one triple pattern: `DELETE WHERE { ?s :p ?o }`, and what COPY, MOVE
+//! and ADD mean.
 //!
-//! Each fact is mapped on its own, by the ids of its terms. So nothing is evaluated, no term is looked up, and the facts need not be
-//! in memory all at once.
+//! Each fact is mapped on its own, by the ids of its terms. So nothing is evaluated, no term is
+//! looked up, and the facts need not be in memory all at once.
 
 use super::template::constant;
 use crate::algebra::parse::all_graphs::{is_all_graphs, is_in_all_graphs};
@@ -13,7 +14,8 @@ use beam_wire::settings::{DEFAULT_GRAPH, RESERVED, UNION_GRAPH};
 use beam_wire::{Term, TermId};
 use oxrdf::Variable;
 
-/// Templates with more triples or bytes are filled row by row, which counts against the limits of the update.
+/// Templates with more triples or bytes are filled row by row, which counts against the limits of
+/// the update.
 const TRIPLES_MAX: usize = 64;
 const BYTES_MAX: usize = 64 << 10;
 
@@ -40,16 +42,23 @@ enum TemplateTerm {
 struct Variables<'u>([Option<&'u Variable>; 4]);
 
 impl FactMap {
-    /// The map of an operation, and the terms of its templates; none if it needs more than one triple pattern.
+    /// The map of an operation, and the terms of its templates; none if it needs more than one
+    /// triple pattern.
     pub(super) fn of(modify: &Modify, is_union: bool) -> Option<(FactMap, Vec<Term>)> {
         let Modify { delete, insert, using: None, pattern, .. } = modify else { return None };
         let (graph, graph_variable, inner) = match pattern {
-            Where::Graph(Name::Iri(iri), inner) if iri.as_str() == DEFAULT_GRAPH => (In::Default, None, &**inner),
-            Where::Graph(Name::Iri(iri), inner) if iri.as_str() == UNION_GRAPH => (In::AnyNamed, None, &**inner),
+            Where::Graph(Name::Iri(iri), inner) if iri.as_str() == DEFAULT_GRAPH => {
+                (In::Default, None, &**inner)
+            }
+            Where::Graph(Name::Iri(iri), inner) if iri.as_str() == UNION_GRAPH => {
+                (In::AnyNamed, None, &**inner)
+            }
             Where::Graph(Name::Iri(iri), inner) => {
                 (In::Named(TermId::of(&Term::Iri(iri.as_str().into()))), None, &**inner)
             }
-            Where::Graph(Name::Variable(variable), inner) => (In::AnyNamed, Some(variable), &**inner),
+            Where::Graph(Name::Variable(variable), inner) => {
+                (In::AnyNamed, Some(variable), &**inner)
+            }
             other => (if is_union { In::Any } else { In::Default }, None, other),
         };
         let Where::Triples(triples) = inner else { return None };
@@ -58,12 +67,21 @@ impl FactMap {
             return None;
         }
         // Only a pattern that is matched in all graphs shows which graphs have a triple.
-        let mut in_all_graphs = delete.iter().filter(|quads| is_in_all_graphs(quads)).flat_map(|quads| &quads.triples);
+        let mut in_all_graphs =
+            delete.iter().filter(|quads| is_in_all_graphs(quads)).flat_map(|quads| &quads.triples);
         if in_all_graphs.any(|deleted| graph != In::Any || deleted != triple) {
             return None;
         }
-        let templates = || delete.iter().chain(insert).flat_map(|quads| quads.triples.iter().map(move |t| (quads, t)));
-        let bytes = || templates().map(|(quads, t)| t.bytes() + quads.graph.as_ref().map_or(0, |g| g.as_str().len()));
+        let templates = || {
+            delete
+                .iter()
+                .chain(insert)
+                .flat_map(|quads| quads.triples.iter().map(move |t| (quads, t)))
+        };
+        let bytes = || {
+            templates()
+                .map(|(quads, t)| t.bytes() + quads.graph.as_ref().map_or(0, |g| g.as_str().len()))
+        };
         if templates().nth(TRIPLES_MAX).is_some() || bytes().sum::<usize>() > BYTES_MAX {
             return None;
         }
@@ -85,10 +103,15 @@ impl FactMap {
             place(object, TemplateTerm::Object),
             TemplateTerm::Given(TermId::DEFAULT_GRAPH),
         ];
-        // What only other graphs have cannot be deleted from the default graph, so these need not be read.
-        let is_default_enough = graph == In::Any && inserts.is_empty() && deletes == [in_default_graph];
+        // What only other graphs have cannot be deleted from the default graph, so these need not
+        // be read.
+        let is_default_enough =
+            graph == In::Any && inserts.is_empty() && deletes == [in_default_graph];
         let graph = if is_default_enough { In::Default } else { graph };
-        Some((FactMap { pattern: Pattern { subject, predicate, object, graph }, deletes, inserts }, terms))
+        Some((
+            FactMap { pattern: Pattern { subject, predicate, object, graph }, deletes, inserts },
+            terms,
+        ))
     }
 
     /// Whether it maps a fact.
@@ -96,10 +119,13 @@ impl FactMap {
         self.pattern.matches(fact) && includes(self.pattern.graph, &fact.graph)
     }
 
-    /// Whether it stays within these rights, whatever the facts are. They are not checked one by one.
+    /// Whether it stays within these rights, whatever the facts are. They are not checked one by
+    /// one.
     pub(super) fn is_within(&self, rights: &Rights) -> bool {
         rights.may_read(self.pattern.graph)
-            && self.written().all(|graphs| graphs != only(RESERVED.union) && rights.may_write(graphs))
+            && self
+                .written()
+                .all(|graphs| graphs != only(RESERVED.union) && rights.may_write(graphs))
     }
 
     /// The graphs that it may change.
@@ -112,7 +138,9 @@ impl FactMap {
 
     /// The graphs that it clears, if it deletes exactly all of their facts and does nothing else.
     pub fn clears(&self) -> Option<In> {
-        let Pattern { subject: None, predicate: None, object: None, graph } = self.pattern else { return None };
+        let Pattern { subject: None, predicate: None, object: None, graph } = self.pattern else {
+            return None;
+        };
         let itself = match graph {
             In::Named(id) => TemplateTerm::Given(id),
             In::Default => TemplateTerm::Given(TermId::DEFAULT_GRAPH),
@@ -150,12 +178,15 @@ impl FactMap {
     /// Whether it may delete a fact that another map inserts.
     pub(super) fn may_delete_inserts_of(&self, other: &FactMap) -> bool {
         let mut deleted = self.deletes.iter().map(|template| self.outputs(template));
-        deleted.any(|deleted| other.inserts.iter().any(|template| overlap(deleted, other.outputs(template))))
+        deleted.any(|deleted| {
+            other.inserts.iter().any(|template| overlap(deleted, other.outputs(template)))
+        })
     }
 
     /// Whether a template names the graph of the settings or of the shapes.
     pub(super) fn names_system_graph(&self) -> bool {
-        self.templates().any(|[.., graph]| matches!(graph, TemplateTerm::Given(id) if RESERVED.is_system(id)))
+        self.templates()
+            .any(|[.., graph]| matches!(graph, TemplateTerm::Given(id) if RESERVED.is_system(id)))
     }
 
     fn templates(&self) -> impl Iterator<Item = &[TemplateTerm; 4]> {
@@ -164,13 +195,20 @@ impl FactMap {
 
     /// A pattern that matches all facts that a template can make.
     fn outputs(&self, [subject, predicate, object, graph]: &[TemplateTerm; 4]) -> Pattern {
-        let given = |place: &TemplateTerm| if let TemplateTerm::Given(id) = place { Some(*id) } else { None };
+        let given = |place: &TemplateTerm| {
+            if let TemplateTerm::Given(id) = place { Some(*id) } else { None }
+        };
         let graph = match graph {
             TemplateTerm::Given(id) => only(*id),
             TemplateTerm::Graph => self.pattern.graph,
             TemplateTerm::Subject | TemplateTerm::Predicate | TemplateTerm::Object => In::Any,
         };
-        Pattern { subject: given(subject), predicate: given(predicate), object: given(object), graph }
+        Pattern {
+            subject: given(subject),
+            predicate: given(predicate),
+            object: given(object),
+            graph,
+        }
     }
 }
 
@@ -182,7 +220,10 @@ fn overlap(a: Pattern, b: Pattern) -> bool {
         (None, Some(graph)) => a.graph.matches(&graph),
         (None, None) => true,
     };
-    share_a_graph && agree(a.subject, b.subject) && agree(a.predicate, b.predicate) && agree(a.object, b.object)
+    share_a_graph
+        && agree(a.subject, b.subject)
+        && agree(a.predicate, b.predicate)
+        && agree(a.object, b.object)
 }
 
 /// The fact that a template makes of another one; none if a term is not allowed at its place.
@@ -194,10 +235,15 @@ fn fill(template: &[TemplateTerm; 4], fact: &Fact) -> Option<Fact> {
         TemplateTerm::Object => fact.object,
         TemplateTerm::Graph => fact.graph,
     });
-    let graph =
-        if graph == RESERVED.default && template[3] != TemplateTerm::Graph { TermId::DEFAULT_GRAPH } else { graph };
+    let graph = if graph == RESERVED.default && template[3] != TemplateTerm::Graph {
+        TermId::DEFAULT_GRAPH
+    } else {
+        graph
+    };
     let is_node = |id: &TermId| id.is_iri() || id.is_blank();
-    let valid = is_node(&subject) && predicate.is_iri() && (graph == TermId::DEFAULT_GRAPH || is_node(&graph));
+    let valid = is_node(&subject)
+        && predicate.is_iri()
+        && (graph == TermId::DEFAULT_GRAPH || is_node(&graph));
     valid.then_some(Fact { subject, predicate, object, graph })
 }
 
@@ -221,7 +267,9 @@ impl Variables<'_> {
         for Quads { graph, triples } in template {
             let graph = match graph {
                 Some(name) if is_all_graphs(name) => TemplateTerm::Graph,
-                Some(name) if name.as_str() != DEFAULT_GRAPH => self.place(&name.clone().into(), terms)?,
+                Some(name) if name.as_str() != DEFAULT_GRAPH => {
+                    self.place(&name.clone().into(), terms)?
+                }
                 _ => TemplateTerm::Given(TermId::DEFAULT_GRAPH),
             };
             for triple in triples {
@@ -233,12 +281,18 @@ impl Variables<'_> {
         Some(places)
     }
 
-    /// Returns the template term for a term of a pattern. Returns none for a blank node, a triple term, and a variable that the pattern doesn't bind.
+    /// Returns the template term for a term of a pattern. Returns none for a blank node, a triple
+    /// term, and a variable that the pattern doesn't bind.
     fn place(&self, term: &TermPattern, terms: &mut Vec<Term>) -> Option<TemplateTerm> {
         if let TermPattern::Variable(variable) = term {
             let position = self.0.iter().position(|own| *own == Some(variable))?;
             return Some(
-                [TemplateTerm::Subject, TemplateTerm::Predicate, TemplateTerm::Object, TemplateTerm::Graph][position],
+                [
+                    TemplateTerm::Subject,
+                    TemplateTerm::Predicate,
+                    TemplateTerm::Object,
+                    TemplateTerm::Graph,
+                ][position],
             );
         }
         terms.push(constant(term)?);

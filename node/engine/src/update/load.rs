@@ -1,4 +1,5 @@
-//! LOAD. A document is read to its end before any of its facts becomes a change, so the log holds facts, and never a URL.
+//! LOAD. A document is read to its end before any of its facts becomes a change, so the log holds
+//! facts, and never a URL.
 
 use super::{Change, FACT_STEPS, Plan, keep, named};
 use crate::data::overlay::{FACT_BYTES, Planned};
@@ -13,7 +14,12 @@ use oxrdf::NamedNode;
 use std::collections::BTreeMap;
 
 impl Plan<'_> {
-    pub(super) async fn load(&mut self, url: &str, into: Option<&NamedNode>, is_silent: bool) -> Result<()> {
+    pub(super) async fn load(
+        &mut self,
+        url: &str,
+        into: Option<&NamedNode>,
+        is_silent: bool,
+    ) -> Result<()> {
         let into = into.filter(|graph| graph.as_str() != DEFAULT_GRAPH);
         into.map_or(Ok(()), |graph| self.check_write(named(graph)))?;
         let reserved = self.meter.reserved();
@@ -26,7 +32,8 @@ impl Plan<'_> {
                 return Ok(());
             }
             Err(QueryError::TooLarge { what, .. }) => {
-                return Err(QueryError::TooLarge { what, advice: "use `beam load URL`" }.of_clause("LOAD", url));
+                return Err(QueryError::TooLarge { what, advice: "use `beam load URL`" }
+                    .of_clause("LOAD", url));
             }
             Err(error) => return Err(error.of_clause("LOAD", url)),
         }
@@ -34,13 +41,22 @@ impl Plan<'_> {
         self.change(Change::Insert, document.inserts.into_iter().collect()).await
     }
 
-    /// The JSON-LD contexts of the database, by their URLs. They hold for every writer, whichever graphs it may read.
+    /// The JSON-LD contexts of the database, by their URLs. They hold for every writer, whichever
+    /// graphs it may read.
     async fn stored_contexts(&mut self) -> Result<BTreeMap<String, String>> {
         let predicate = Some(TermId::of(&Term::Iri(CONTEXT.into())));
-        let pattern = Pattern { subject: None, predicate, object: None, graph: GraphPattern::Named(RESERVED.settings) };
+        let pattern = Pattern {
+            subject: None,
+            predicate,
+            object: None,
+            graph: GraphPattern::Named(RESERVED.settings),
+        };
         let mut contexts = BTreeMap::new();
-        for Fact { subject, object, .. } in self.unrestricted.lookup(vec![pattern], BATCH_MAX).await?.facts {
-            let mut terms = BTreeMap::from_iter(self.unrestricted.terms(vec![subject, object]).await?);
+        for Fact { subject, object, .. } in
+            self.unrestricted.lookup(vec![pattern], BATCH_MAX).await?.facts
+        {
+            let mut terms =
+                BTreeMap::from_iter(self.unrestricted.terms(vec![subject, object]).await?);
             if let (Some(Term::Iri(url)), Some(Term::Literal { lexical, .. })) =
                 (terms.remove(&subject), terms.remove(&object))
             {
@@ -51,7 +67,12 @@ impl Plan<'_> {
         Ok(contexts)
     }
 
-    async fn read_document(&mut self, url: &str, into: Option<&str>, document: &mut Planned) -> Result<()> {
+    async fn read_document(
+        &mut self,
+        url: &str,
+        into: Option<&str>,
+        document: &mut Planned,
+    ) -> Result<()> {
         let web = self.limits.web_for(url)?;
         let mut parts = web.load(url, into, Ok(self.stored_contexts().await?), self.memory.clone());
         while let Some(quads) = parts.try_next().await? {

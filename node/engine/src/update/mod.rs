@@ -1,19 +1,23 @@
-//! Turns an update into the facts that it deletes and inserts, and the access paths that it has read.
+//! Turns an update into the facts that it deletes and inserts, and the access paths that it has
+//! read.
 //!
-//! Operations are planned in order; each sees what those before it changed, through an overlay on the
-//! source. The result is one set of changes, to be written by one transaction: a fact that is deleted
-//! and inserted again is only inserted.
+//! Operations are planned in order; each sees what those before it changed, through an overlay on
+//! the source. The result is one set of changes, to be written by one transaction: a fact that is
+//! deleted and inserted again is only inserted.
 //!
-//! Blank nodes of an INSERT template are new in every solution, those of INSERT DATA in every update;
-//! their labels are drawn here, before the log, so that every view stores the same.
+//! Blank nodes of an INSERT template are new in every solution, those of INSERT DATA in every
+//! update; their labels are drawn here, before the log, so that every view stores the same.
 //!
-//! A WHERE reads the graphs that a query would ([`crate::data::dataset`]). Templates, CLEAR, ADD, COPY and MOVE mean the stored default graph,
-//! and "all graphs" leaves out the settings. A request may ask that deletes without a graph reach [all graphs](all_graphs) instead.
+//! A WHERE reads the graphs that a query would ([`crate::data::dataset`]). Templates, CLEAR, ADD,
+//! COPY and MOVE mean the stored default graph, and "all graphs" leaves out the settings. A request
+//! may ask that deletes without a graph reach [all graphs](all_graphs) instead.
 //!
-//! Graphs exist while they contain facts: CREATE changes nothing and fails if its graph has facts; DROP equals CLEAR, and never fails.
+//! Graphs exist while they contain facts: CREATE changes nothing and fails if its graph has facts;
+//! DROP equals CLEAR, and never fails.
 //!
-//! Changes that do not fit into one entry of the log are [`Large`], and so are those that clear graphs by name. An operation that
-//! maps many facts one by one is left to the caller, who reads them as a [stream](streamed).
+//! Changes that do not fit into one entry of the log are [`Large`], and so are those that clear
+//! graphs by name. An operation that maps many facts one by one is left to the caller, who reads
+//! them as a [stream](streamed).
 
 mod all_graphs;
 pub mod answer;
@@ -68,11 +72,12 @@ use template::{Blanks, Row, bytes_of};
 const FACT_STEPS: usize = 500;
 const OPERATION_STEPS: usize = 20_000;
 
-/// Facts that are larger together, each with copies of its terms, are [`Large`] changes, which have each term once.
+/// Facts that are larger together, each with copies of its terms, are [`Large`] changes, which have
+/// each term once.
 const QUADS_BYTES_MAX: usize = 32 << 20;
 
-/// An update clears so many graphs by name without looking at them. An entry cannot name any number of graphs, so
-/// further ones are cleared fact by fact if they are small.
+/// An update clears so many graphs by name without looking at them. An entry cannot name any number
+/// of graphs, so further ones are cleared fact by fact if they are small.
 pub const BLIND_CLEARS_MAX: usize = CLEARS_MAX / 2;
 
 /// The changes of an update.
@@ -84,11 +89,13 @@ pub struct Changes {
     pub inserts: Vec<Quad>,
     /// All changes, if they are too many: then `deletes` and `inserts` are empty.
     pub large: Option<Large>,
-    /// Hashes of the access paths that were read, sorted, each once. Empty for an unconditional update.
+    /// Hashes of the access paths that were read, sorted, each once. Empty for an unconditional
+    /// update.
     pub reads: Vec<u64>,
 }
 
-/// Changes that do not fit into one entry of the log: first the graphs are cleared, then all facts are deleted, then all are inserted.
+/// Changes that do not fit into one entry of the log: first the graphs are cleared, then all facts
+/// are deleted, then all are inserted.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Large {
     /// Facts to delete and to insert one by one, and the graphs to clear.
@@ -104,12 +111,16 @@ impl Large {
         let facts = |facts: &[FactRef]| facts.iter().map(|fact| fact.fact(&ids)).collect();
         let terms = ids.iter().copied().zip(transact.terms.iter().cloned()).collect();
         let [deletes, inserts] = [&transact.deletes[..], &transact.inserts].map(facts);
-        Large { planned: Planned { deletes, inserts, terms, ..Planned::default() }, maps: Vec::new() }
+        Large {
+            planned: Planned { deletes, inserts, terms, ..Planned::default() },
+            maps: Vec::new(),
+        }
     }
 }
 
 impl Update {
-    /// Whether planning reads the source. INSERT DATA doesn't, and DELETE DATA only to find facts in all graphs.
+    /// Whether planning reads the source. INSERT DATA doesn't, and DELETE DATA only to find facts
+    /// in all graphs.
     pub fn needs_read(&self) -> bool {
         self.operations.iter().any(reads)
     }
@@ -143,7 +154,8 @@ pub fn plan_update_in<'a>(
     Box::pin(async move {
         let readable = &Restricted { source, rights: &limits.rights };
         let planning = async {
-            let mut plan = Plan { unrestricted: source, views, ..Plan::new(readable, &limits, env) };
+            let mut plan =
+                Plan { unrestricted: source, views, ..Plan::new(readable, &limits, env) };
             plan.memory.include(update.footprint.bytes);
             limits.settings.record(&mut plan.reads);
             plan.update(update).await?;
@@ -230,10 +242,14 @@ impl<'p> Plan<'p> {
         Err(QueryError::Denied(match graphs {
             _ if self.limits.rights.may_write(graphs) => return Ok(()),
             In::Default => graph_name(None),
-            In::Named(id) if RESERVED.is_system(&id) => return Err(self.limits.rights.refusal_of_system(id)),
-            In::Named(id) => {
-                self.planned.terms.get(&id).map_or("one of its graphs".into(), |graph| graph_name(Some(graph)))
+            In::Named(id) if RESERVED.is_system(&id) => {
+                return Err(self.limits.rights.refusal_of_system(id));
             }
+            In::Named(id) => self
+                .planned
+                .terms
+                .get(&id)
+                .map_or("one of its graphs".into(), |graph| graph_name(Some(graph))),
             In::AnyNamed | In::Any => "all graphs".into(),
         }))
     }
@@ -246,24 +262,34 @@ impl<'p> Plan<'p> {
     ) -> Result<(), QueryError> {
         match &update.operations[position] {
             Operation::InsertData(data) => {
-                let facts = self.fill(Change::Insert, data, &HashMap::new(), &[], data_blanks).await?;
+                let facts =
+                    self.fill(Change::Insert, data, &HashMap::new(), &[], data_blanks).await?;
                 self.change(Change::Insert, facts).await
             }
             Operation::DeleteData(data) => {
-                let facts = self.fill(Change::Delete, data, &HashMap::new(), &[], data_blanks).await?;
+                let facts =
+                    self.fill(Change::Delete, data, &HashMap::new(), &[], data_blanks).await?;
                 let facts = Box::pin(self.find_in_all_graphs(facts)).await?;
                 self.change(Change::Delete, facts).await
             }
             Operation::Modify(modify) => {
                 self.check_settings(modify).await?;
-                let compares = self.limits.settings.compares_geometries() && names_relation(&modify.pattern);
-                let map =
-                    if compares { None } else { FactMap::of(modify, self.limits.settings.default_graph.is_union) };
-                let is_of_stated =
-                    |map: &FactMap| !self.limits.settings.infers() || is_transfer(modify) || map.clears().is_some();
-                match map.filter(|(map, _)| map.is_within(&self.limits.rights) && is_of_stated(map)) {
+                let compares =
+                    self.limits.settings.compares_geometries() && names_relation(&modify.pattern);
+                let map = if compares {
+                    None
+                } else {
+                    FactMap::of(modify, self.limits.settings.default_graph.is_union)
+                };
+                let is_of_stated = |map: &FactMap| {
+                    !self.limits.settings.infers() || is_transfer(modify) || map.clears().is_some()
+                };
+                match map.filter(|(map, _)| map.is_within(&self.limits.rights) && is_of_stated(map))
+                {
                     Some((map, terms)) => {
-                        terms.into_iter().try_for_each(|term| keep(&mut self.planned, &self.meter, term).map(drop))?;
+                        terms.into_iter().try_for_each(|term| {
+                            keep(&mut self.planned, &self.meter, term).map(drop)
+                        })?;
                         match map.clears() {
                             Some(graphs) => self.clear(graphs).await,
                             None => self.map_facts(map).await,
@@ -282,14 +308,18 @@ impl<'p> Plan<'p> {
         }
     }
 
-    /// Refuses a WHERE whose meaning an earlier operation has changed: a request follows one value of each setting.
+    /// Refuses a WHERE whose meaning an earlier operation has changed: a request follows one value
+    /// of each setting.
     async fn check_settings(&mut self, modify: &Modify) -> Result<(), QueryError> {
         let patterns = QuerySettings::patterns();
-        if is_transfer(modify) || !patterns.iter().any(|pattern| self.planned.may_change_subject(*pattern)) {
+        if is_transfer(modify)
+            || !patterns.iter().any(|pattern| self.planned.may_change_subject(*pattern))
+        {
             return Ok(());
         }
         let overlay = Overlay::new(self.source, &self.planned);
-        let before = QuerySettings::of(&self.source.lookup(patterns.into(), BATCH_MAX).await?.facts);
+        let before =
+            QuerySettings::of(&self.source.lookup(patterns.into(), BATCH_MAX).await?.facts);
         let now = QuerySettings::of(&overlay.lookup(patterns.into(), BATCH_MAX).await?.facts);
 
         let setting = if before.is_union != now.is_union
@@ -297,17 +327,21 @@ impl<'p> Plan<'p> {
             && follows_union(modify)
         {
             "union-default-graph"
-        } else if before.ruleset != now.ruleset && self.limits.settings.inference.is_some() && follows_inference(modify)
+        } else if before.ruleset != now.ruleset
+            && self.limits.settings.inference.is_some()
+            && follows_inference(modify)
         {
             "inference"
-        } else if before.has_spatial_relations != now.has_spatial_relations && names_relation(&modify.pattern) {
+        } else if before.has_spatial_relations != now.has_spatial_relations
+            && names_relation(&modify.pattern)
+        {
             "spatial-relations"
         } else {
             return Ok(());
         };
         Err(QueryError::Invalid(format!(
-            "the update changes the setting `{setting}`, and a later WHERE depends on it: \
-             change the setting in an update of its own. Nothing was changed"
+            "the update changes the setting `{setting}`, and a later WHERE depends on it: change \
+             the setting in an update of its own. Nothing was changed"
         )))
     }
 
@@ -340,7 +374,10 @@ impl<'p> Plan<'p> {
             let graph = match graph {
                 Some(name) if is_all_graphs(name) => all_graphs::id(),
                 Some(name) => {
-                    let term = self.meter.transient(|meter| Row { columns, values, env, meter }.graph(name)).await?;
+                    let term = self
+                        .meter
+                        .transient(|meter| Row { columns, values, env, meter }.graph(name))
+                        .await?;
                     let Some(term) = term else { continue };
                     match keep(&mut self.planned, &self.meter, term)? {
                         id if id == RESERVED.union => return Err(QueryError::writes_union()),
@@ -351,13 +388,20 @@ impl<'p> Plan<'p> {
                 None => TermId::DEFAULT_GRAPH,
             };
             for triple in triples {
-                let terms =
-                    self.meter.transient(|meter| Row { columns, values, env, meter }.triple(triple, blanks)).await?;
+                let terms = self
+                    .meter
+                    .transient(|meter| Row { columns, values, env, meter }.triple(triple, blanks))
+                    .await?;
                 // The other annotations of a quoted triple still need its link.
                 let stays = change == Change::Delete && triple.quoted().is_some();
                 let Some([subject, predicate, object]) = terms.filter(|_| !stays) else { continue };
                 let mut id = |term| keep(&mut self.planned, &self.meter, term);
-                facts.push(Fact { subject: id(subject)?, predicate: id(predicate)?, object: id(object)?, graph });
+                facts.push(Fact {
+                    subject: id(subject)?,
+                    predicate: id(predicate)?,
+                    object: id(object)?,
+                    graph,
+                });
                 self.meter.take(FACT_BYTES)?;
             }
         }
@@ -381,7 +425,9 @@ impl<'p> Plan<'p> {
             self.written.insert(only(fact.graph));
             match change {
                 Change::Delete => self.planned.delete(*fact),
-                Change::Insert if fact.graph == RESERVED.union => return Err(QueryError::writes_union()),
+                Change::Insert if fact.graph == RESERVED.union => {
+                    return Err(QueryError::writes_union());
+                }
                 Change::Insert => self.planned.insert(*fact),
             }
         }
@@ -391,8 +437,19 @@ impl<'p> Plan<'p> {
         Ok(())
     }
 
-    async fn modify(&mut self, update: &Update, position: usize, modify: &Modify) -> Result<(), QueryError> {
-        self.prepare_to_read(Pattern { subject: None, predicate: None, object: None, graph: In::Any }).await?;
+    async fn modify(
+        &mut self,
+        update: &Update,
+        position: usize,
+        modify: &Modify,
+    ) -> Result<(), QueryError> {
+        self.prepare_to_read(Pattern {
+            subject: None,
+            predicate: None,
+            object: None,
+            graph: In::Any,
+        })
+        .await?;
         let columns: HashMap<_, _> = solutions::columns(modify).into_iter().zip(0..).collect();
         let Answer { rows, .. } = self.solutions(update, position, modify).await?;
 
@@ -400,11 +457,18 @@ impl<'p> Plan<'p> {
         let mut inserts = vec![];
         let mut in_all_graphs = vec![];
         for row in rows {
-            let mut deletes = self.fill(Change::Delete, &modify.delete, &columns, &row, &mut Blanks::new()).await?;
+            let mut deletes = self
+                .fill(Change::Delete, &modify.delete, &columns, &row, &mut Blanks::new())
+                .await?;
             in_all_graphs.extend(deletes.extract_if(.., |fact| fact.graph == all_graphs::id()));
             self.change(Change::Delete, deletes).await?;
-            inserts.extend(self.fill(Change::Insert, &modify.insert, &columns, &row, &mut Blanks::new()).await?);
-            self.planned.within(self.limits.facts_max.saturating_sub(inserts.len() + in_all_graphs.len()))?;
+            inserts.extend(
+                self.fill(Change::Insert, &modify.insert, &columns, &row, &mut Blanks::new())
+                    .await?,
+            );
+            self.planned.within(
+                self.limits.facts_max.saturating_sub(inserts.len() + in_all_graphs.len()),
+            )?;
         }
         let deletes = Box::pin(self.find_in_all_graphs(in_all_graphs)).await?;
         self.change(Change::Delete, deletes).await?;
@@ -415,7 +479,11 @@ impl<'p> Plan<'p> {
         let pattern = Pattern { subject: None, predicate: None, object: None, graph: named(graph) };
         self.prepare_to_read(pattern).await?;
         self.reads.record(&pattern);
-        Ok(!Overlay::new(self.source, &self.planned).lookup(vec![pattern], 1).await?.facts.is_empty())
+        Ok(!Overlay::new(self.source, &self.planned)
+            .lookup(vec![pattern], 1)
+            .await?
+            .facts
+            .is_empty())
     }
 
     /// Fails if the graph has a fact (SPARQL 1.1 Update, 3.2.1).
@@ -424,7 +492,10 @@ impl<'p> Plan<'p> {
             return Ok(());
         }
         let advice = "write CREATE SILENT GRAPH to go on in that case. Nothing was changed";
-        Err(QueryError::Invalid(format!("the graph <{:.200}> exists already: {advice}", graph.as_str())))
+        Err(QueryError::Invalid(format!(
+            "the graph <{:.200}> exists already: {advice}",
+            graph.as_str()
+        )))
     }
 
     async fn clear(&mut self, graphs: In) -> Result<(), QueryError> {
@@ -459,7 +530,8 @@ impl<'p> Plan<'p> {
         Ok(())
     }
 
-    /// All facts that match a pattern; none if they are too many for one entry, and the cluster can write more.
+    /// All facts that match a pattern; none if they are too many for one entry, and the cluster can
+    /// write more.
     async fn look_up(&mut self, pattern: Pattern) -> Result<Option<Vec<Fact>>, QueryError> {
         let max = self.limits.entry_facts_max.unwrap_or(self.limits.facts_max);
         let mut found = Overlay::new(self.source, &self.planned).lookup(vec![pattern], max).await?;
@@ -469,7 +541,8 @@ impl<'p> Plan<'p> {
             false if self.limits.entry_facts_max.is_some() => Ok(None),
             false => Err(QueryError::TooLarge {
                 what: format!("it changes more than {max} facts"),
-                advice: "put command format 2 in force with `beam log upgrade 2`, or split the update",
+                advice: "put command format 2 in force with `beam log upgrade 2`, or split the \
+                         update",
             }),
         }
     }
@@ -499,7 +572,9 @@ impl<'p> Plan<'p> {
             return Ok(Changes { large, reads, ..Changes::default() });
         }
         let terms = &self.planned.terms;
-        let text = |id: TermId| terms.get(&id).cloned().or_else(|| id.inline()).expect("every changed term is known");
+        let text = |id: TermId| {
+            terms.get(&id).cloned().or_else(|| id.inline()).expect("every changed term is known")
+        };
         let quad = |fact: &Fact| Quad {
             fact: [fact.subject, fact.predicate, fact.object].map(text),
             graph: (fact.graph != TermId::DEFAULT_GRAPH).then(|| text(fact.graph)),
@@ -516,15 +591,22 @@ impl<'p> Plan<'p> {
     fn quads_bytes(&self) -> usize {
         let facts = self.planned.deletes.iter().chain(&self.planned.inserts);
         let term = |id: TermId| size_of::<Term>() + self.planned.terms.get(&id).map_or(0, bytes_of);
-        facts.flat_map(|fact| [fact.subject, fact.predicate, fact.object, fact.graph]).map(term).sum()
+        facts
+            .flat_map(|fact| [fact.subject, fact.predicate, fact.object, fact.graph])
+            .map(term)
+            .sum()
     }
 
     /// Fetches the terms of facts that were read by their ids only.
     async fn fetch_terms(&mut self) -> Result<(), QueryError> {
         let facts = self.planned.deletes.iter().chain(&self.planned.inserts);
-        let ids: BTreeSet<TermId> = facts.flat_map(|f| [f.subject, f.predicate, f.object, f.graph]).collect();
-        let is_unknown =
-            |id: &TermId| *id != TermId::DEFAULT_GRAPH && !self.planned.terms.contains_key(id) && id.inline().is_none();
+        let ids: BTreeSet<TermId> =
+            facts.flat_map(|f| [f.subject, f.predicate, f.object, f.graph]).collect();
+        let is_unknown = |id: &TermId| {
+            *id != TermId::DEFAULT_GRAPH
+                && !self.planned.terms.contains_key(id)
+                && id.inline().is_none()
+        };
         let unknown: Vec<TermId> = ids.into_iter().filter(is_unknown).collect();
         for batch in unknown.chunks(BATCH_MAX) {
             let fetched = self.source.terms(batch.to_vec()).await?;
@@ -554,7 +636,10 @@ fn reads(operation: &Operation) -> bool {
     match operation {
         Operation::DeleteData(data) => data.iter().any(is_in_all_graphs),
         Operation::Require { .. } => true,
-        other => matches!(other, Operation::Modify(_) | Operation::Clear(_) | Operation::Create { silent: false, .. }),
+        other => matches!(
+            other,
+            Operation::Modify(_) | Operation::Clear(_) | Operation::Create { silent: false, .. }
+        ),
     }
 }
 

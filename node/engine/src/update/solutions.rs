@@ -1,8 +1,10 @@
-//! Finds the rows of an update's WHERE, where a SELECT would: in a view that holds all facts, or else here.
+//! Finds the rows of an update's WHERE, where a SELECT would: in a view that holds all facts, or
+//! else here.
 //!
-//! A view gets the text of the one operation, and returns the rows with their read set. Views know nothing of the changes that earlier
-//! operations have planned, also when they run only fragments. So their rows count only if none of these changes is in the read set. That
-//! is the test by which the log judges a conflict, and it is enough for the [same reason](crate::limits::reads).
+//! A view gets the text of the one operation, and returns the rows with their read set. Views know
+//! nothing of the changes that earlier operations have planned, also when they run only fragments.
+//! So their rows count only if none of these changes is in the read set. That is the test by which
+//! the log judges a conflict, and it is enough for the [same reason](crate::limits::reads).
 
 use super::answer::{Answer, collect, evaluate};
 use super::{Plan, template};
@@ -21,7 +23,8 @@ use beam_wire::{CallError, Code};
 use futures::stream::BoxStream;
 use oxrdf::Variable;
 
-/// After so many operations that have read the changes of earlier ones, the rest of the update is likely to do so, too.
+/// After so many operations that have read the changes of earlier ones, the rest of the update is
+/// likely to do so, too.
 const DISCARDED_MAX: usize = 4;
 
 /// Views that hold all facts of the version that an update reads.
@@ -30,30 +33,35 @@ pub trait WholeViews: Send + Sync {
     fn text(&self) -> &str;
 
     /// Has one of them run [`Text::solutions`] for a text with one operation. None if they cannot.
-    fn solutions(&self, operation: String, limits: &Limits) -> Option<BoxStream<'_, Result<Event>>>;
+    fn solutions(&self, operation: String, limits: &Limits)
+    -> Option<BoxStream<'_, Result<Event>>>;
 }
 
 impl Text<'_> {
-    /// Parses an update that is one DELETE or INSERT with a WHERE. The query has the rows that its templates need.
+    /// Parses an update that is one DELETE or INSERT with a WHERE. The query has the rows that its
+    /// templates need.
     pub async fn solutions(self, limits: &Limits, env: &Env) -> Result<Query> {
         let Update { operations, footprint, .. } = self.update(limits, env).await?;
         match &operations[..] {
             // New blank nodes must differ from those of the same operation in any other update.
-            [Operation::Modify(modify)] => Ok(Query { hash: env.random::<32>().into(), ..query_of(modify, footprint) }),
+            [Operation::Modify(modify)] => {
+                Ok(Query { hash: env.random::<32>().into(), ..query_of(modify, footprint) })
+            }
             _ => Err(QueryError::Invalid("the text is not one operation with a WHERE".into())),
         }
     }
 }
 
 impl Update {
-    /// The operation at a position as an update of its own, with all declarations before it. `text` is the whole update.
-    /// None if a rewrite has made the operation.
+    /// The operation at a position as an update of its own, with all declarations before it. `text`
+    /// is the whole update. None if a rewrite has made the operation.
     fn operation_text(&self, position: usize, text: &str) -> Option<String> {
         let (own, earlier) = self.places[..=*self.written.get(&position)?].split_last()?;
         let part = |from: usize, to: usize| &text[text.len() - from..text.len() - to];
 
         let mark = part(text.len(), self.places[0].prologue);
-        let declarations = earlier.iter().chain([own]).map(|place| part(place.prologue, place.start));
+        let declarations =
+            earlier.iter().chain([own]).map(|place| part(place.prologue, place.start));
         Some([mark].into_iter().chain(declarations).chain([part(own.start, own.end)]).collect())
     }
 }
@@ -64,15 +72,29 @@ pub fn columns(modify: &Modify) -> Vec<&Variable> {
 }
 
 fn query_of(modify: &Modify, footprint: Footprint) -> Query {
-    let pattern =
-        algebra::Pattern::Project(modify.pattern.clone().into(), columns(modify).into_iter().cloned().collect());
-    let algebra =
-        algebra::Query { form: Form::Select, dataset: modify.using.clone(), pattern, base: modify.base.clone() };
+    let pattern = algebra::Pattern::Project(
+        modify.pattern.clone().into(),
+        columns(modify).into_iter().cloned().collect(),
+    );
+    let algebra = algebra::Query {
+        form: Form::Select,
+        dataset: modify.using.clone(),
+        pattern,
+        base: modify.base.clone(),
+    };
     let templates = variables_of_triples(modify);
-    Query { algebra, is_explicit: false, calls_out: false, hash: blake3::hash(&[]), templates, footprint }
+    Query {
+        algebra,
+        is_explicit: false,
+        calls_out: false,
+        hash: blake3::hash(&[]),
+        templates,
+        footprint,
+    }
 }
 
-/// The variables of each triple of the templates. None if these make blank nodes, so that each row counts.
+/// The variables of each triple of the templates. None if these make blank nodes, so that each row
+/// counts.
 fn variables_of_triples(modify: &Modify) -> Option<Vec<Vec<Variable>>> {
     let mut all = Vec::new();
     for quads in modify.delete.iter().chain(&modify.insert) {
@@ -99,12 +121,21 @@ fn has_blank(triple: &TriplePattern) -> bool {
 }
 
 impl Plan<'_> {
-    /// The rows of the operation at a position of an update. What they depend on is added to the read set.
-    pub(super) async fn solutions(&mut self, update: &Update, position: usize, modify: &Modify) -> Result<Answer> {
+    /// The rows of the operation at a position of an update. What they depend on is added to the
+    /// read set.
+    pub(super) async fn solutions(
+        &mut self,
+        update: &Update,
+        position: usize,
+        modify: &Modify,
+    ) -> Result<Answer> {
         let may_try = !update.calls_out && self.discarded < DISCARDED_MAX;
-        if may_try && let Some(outcome) = Box::pin(self.without_changes(update, position, modify)).await {
+        if may_try
+            && let Some(outcome) = Box::pin(self.without_changes(update, position, modify)).await
+        {
             // A rewrite may have given other names to its variables in the text by itself.
-            let variables = columns(modify).into_iter().map(|variable| variable.as_str().into()).collect();
+            let variables =
+                columns(modify).into_iter().map(|variable| variable.as_str().into()).collect();
             let expected = Shape::Solutions { variables };
             match outcome {
                 Ok(answer) if answer.shape == expected && !self.planned.is_in(&answer.reads) => {
@@ -113,7 +144,9 @@ impl Plan<'_> {
                 }
                 Ok(_) => self.discarded += 1,
                 // With the changes, the rows may be fewer.
-                Err(error) if !self.planned.is_empty() && is_too_large(&error) => self.discarded += 1,
+                Err(error) if !self.planned.is_empty() && is_too_large(&error) => {
+                    self.discarded += 1
+                }
                 Err(error) => return Err(error),
             }
         }
@@ -124,8 +157,14 @@ impl Plan<'_> {
         Ok(answer)
     }
 
-    /// The rows of an operation in the stored version. None unless views find these faster than the rows with the changes.
-    async fn without_changes(&mut self, update: &Update, position: usize, modify: &Modify) -> Option<Result<Answer>> {
+    /// The rows of an operation in the stored version. None unless views find these faster than the
+    /// rows with the changes.
+    async fn without_changes(
+        &mut self,
+        update: &Update,
+        position: usize,
+        modify: &Modify,
+    ) -> Option<Result<Answer>> {
         let in_a_view = self.views.and_then(|views| {
             let text = update.operation_text(position, views.text())?;
             views.solutions(text, self.limits)
@@ -137,7 +176,8 @@ impl Plan<'_> {
         }
     }
 
-    /// Runs the WHERE of an operation at this node, after the changes so far or before them. It adds to a read set.
+    /// Runs the WHERE of an operation at this node, after the changes so far or before them. It
+    /// adds to a read set.
     async fn here(&mut self, modify: &Modify, facts: Facts, reads: Reads) -> Result<Answer> {
         let query = query_of(modify, Footprint { bytes: self.memory.used(), held: None });
         let mut limits = self.limits.clone();

@@ -1,15 +1,20 @@
-//! Operations that map too many facts to hold them, and their place among the other operations of an update.
+//! Operations that map too many facts to hold them, and their place among the other operations of
+//! an update.
 //!
-//! A transaction has no order: its clears come first, then its deletes, then its inserts. A [`StreamedMap`] also runs
-//! late, at the commit, and on the stored facts. Three rules give it the effect that it has at its place in the text:
+//! A transaction has no order: its clears come first, then its deletes, then its inserts. A
+//! [`StreamedMap`] also runs late, at the commit, and on the stored facts. Three rules give it the
+//! effect that it has at its place in the text:
 //!
-//! 1. It skips the stored facts that earlier operations have deleted. Those that they have inserted are mapped at once.
-//! 2. It leaves alone the facts that later operations change. Its other changes override those of earlier operations.
-//! 3. If a later operation may read what it writes, its changes are brought into memory first. The same happens if a
-//!    later streamed map may delete what it inserts. If the changes do not fit, the update is refused.
+//! 1. It skips the stored facts that earlier operations have deleted. Those that they have inserted
+//!    are mapped at once.
+//! 2. It leaves alone the facts that later operations change. Its other changes override those of
+//!    earlier operations.
+//! 3. If a later operation may read what it writes, its changes are brought into memory first. The
+//!    same happens if a later streamed map may delete what it inserts. If the changes do not fit,
+//!    the update is refused.
 //!
-//! In `DELETE DATA { GRAPH :g { :a :p 1 } } ; ADD :g TO :h ; DELETE DATA { GRAPH :h { :b :p 2 } }`, the first rule
-//! keeps `:a` out of `:h`, and the second one `:b`.
+//! In `DELETE DATA { GRAPH :g { :a :p 1 } } ; ADD :g TO :h ; DELETE DATA { GRAPH :h { :b :p 2 }
+//! }`, the first rule keeps `:a` out of `:h`, and the second one `:b`.
 
 use super::{FACT_STEPS, FactMap, Plan};
 use crate::data::overlay::{FACT_BYTES, Planned};
@@ -58,7 +63,8 @@ impl StreamedMap {
         self.map.pattern.graph
     }
 
-    /// The changes for a stored fact. A delete cancels a planned insert of the same fact, but no insert of a map.
+    /// The changes for a stored fact. A delete cancels a planned insert of the same fact, but no
+    /// insert of a map.
     pub fn changes(&self, stored: &Fact) -> impl Iterator<Item = (Change, Fact)> {
         let deletes = self.map.deletes(stored).map(|fact| (Change::Delete, fact));
         let inserts = self.map.inserts(stored).map(|fact| (Change::Insert, fact));
@@ -79,8 +85,16 @@ impl Plan<'_> {
         match self.look_up(map.pattern).await? {
             Some(facts) => {
                 self.meter.take(facts.len() * map.changes() * FACT_BYTES)?;
-                self.change(Change::Delete, facts.iter().flat_map(|fact| map.deletes(fact)).collect()).await?;
-                self.change(Change::Insert, facts.iter().flat_map(|fact| map.inserts(fact)).collect()).await
+                self.change(
+                    Change::Delete,
+                    facts.iter().flat_map(|fact| map.deletes(fact)).collect(),
+                )
+                .await?;
+                self.change(
+                    Change::Insert,
+                    facts.iter().flat_map(|fact| map.inserts(fact)).collect(),
+                )
+                .await
             }
             None => Box::pin(self.stream(map)).await,
         }
@@ -94,14 +108,18 @@ impl Plan<'_> {
             facts: self.planned.deletes.iter().copied().filter(|fact| map.matches(fact)).collect(),
             graphs: self.planned.clears.clone(),
         };
-        self.meter.take(deleted_earlier.facts.len() * FACT_BYTES + size_of_val(&*deleted_earlier.graphs))?;
+        self.meter.take(
+            deleted_earlier.facts.len() * FACT_BYTES + size_of_val(&*deleted_earlier.graphs),
+        )?;
 
-        let inserted_earlier = Vec::from_iter(self.planned.inserted(map.pattern).filter(|fact| map.matches(fact)));
+        let inserted_earlier =
+            Vec::from_iter(self.planned.inserted(map.pattern).filter(|fact| map.matches(fact)));
         self.meter.take(inserted_earlier.len() * map.changes() * FACT_BYTES)?;
         let deletes = inserted_earlier.iter().flat_map(|fact| map.deletes(fact)).collect();
         let inserts = inserted_earlier.iter().flat_map(|fact| map.inserts(fact)).collect();
 
-        // All deletes of an operation come before all of its inserts, so the stream has its place between these two.
+        // All deletes of an operation come before all of its inserts, so the stream has its place
+        // between these two.
         self.change(Change::Delete, deletes).await?;
         self.streamed.push(StreamedMap { map, deleted_earlier, changed_later: FactSet::default() });
         self.change(Change::Insert, inserts).await?;
@@ -113,7 +131,9 @@ impl Plan<'_> {
     /// Tells the streamed maps so far that the current operation decides about these facts.
     pub(super) async fn override_facts(&mut self, facts: &[Fact]) -> Result<()> {
         for StreamedMap { map, changed_later, .. } in &mut self.streamed {
-            self.meter.prepare_for((FACT_STEPS + MATCH_STEPS * map.changes()) * facts.len()).await?;
+            self.meter
+                .prepare_for((FACT_STEPS + MATCH_STEPS * map.changes()) * facts.len())
+                .await?;
             let before = changed_later.facts.len();
             changed_later.facts.extend(facts.iter().filter(|fact| map.may_change(fact)));
             self.meter.take((changed_later.facts.len() - before) * FACT_BYTES)?;
@@ -136,11 +156,15 @@ impl Plan<'_> {
 
     /// Turns streamed maps into planned changes, in their order, up to the last one that is needed.
     async fn materialize(&mut self, is_needed: impl Fn(&FactMap) -> bool) -> Result<()> {
-        let Some(last) = self.streamed.iter().rposition(|streamed| is_needed(&streamed.map)) else { return Ok(()) };
+        let Some(last) = self.streamed.iter().rposition(|streamed| is_needed(&streamed.map)) else {
+            return Ok(());
+        };
         for streamed in Vec::from_iter(self.streamed.drain(..=last)) {
             Box::pin(self.materialize_one(streamed)).await.map_err(|error| match error {
                 QueryError::TooLarge { what, .. } => QueryError::TooLarge {
-                    what: format!("the changes of a large operation are needed before the commit, and {what}"),
+                    what: format!(
+                        "the changes of a large operation are needed before the commit, and {what}"
+                    ),
                     advice: "send the operations as separate updates. Nothing was changed",
                 },
                 other => other,
@@ -161,7 +185,9 @@ impl Plan<'_> {
         for wanted in [Change::Delete, Change::Insert] {
             for facts in stored.facts.chunks(BATCH_MAX) {
                 let changes = facts.iter().flat_map(|fact| streamed.changes(fact));
-                let changed = Vec::from_iter(changes.filter(|(change, _)| *change == wanted).map(|(_, fact)| fact));
+                let changed = Vec::from_iter(
+                    changes.filter(|(change, _)| *change == wanted).map(|(_, fact)| fact),
+                );
                 self.apply(wanted, &changed).await?;
             }
         }

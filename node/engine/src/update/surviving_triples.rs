@@ -1,7 +1,7 @@
 //! Finds a named graph that keeps a triple which an update deletes without naming a graph.
 //!
-//! Under the union, such an update seems to have failed: queries still find the triple. The search only serves a notice.
-//! So it is in no read set, and of a large update it takes a sample.
+//! Under the union, such an update seems to have failed: queries still find the triple. The search
+//! only serves a notice. So it is in no read set, and of a large update it takes a sample.
 
 use super::all_graphs::in_graphs;
 use super::{Changes, Draft, FactMap, Large, StreamedMap};
@@ -20,7 +20,8 @@ use std::collections::BTreeSet;
 /// The most triples that are looked up: four look-ups.
 const SAMPLE_MAX: usize = 4 * BATCH_MAX;
 
-/// The limits of the first and the second look-up for some patterns. The first facts may be settings, or deleted ones.
+/// The limits of the first and the second look-up for some patterns. The first facts may be
+/// settings, or deleted ones.
 const FACTS_MAX: [usize; 2] = [64, 16 * BATCH_MAX];
 
 /// The changes that include those of an update.
@@ -56,13 +57,17 @@ impl Update {
             Operation::Modify(modify) => deleted_matches(modify),
             _ => None,
         });
-        let patterns = BTreeSet::from_iter(matched.take(SAMPLE_MAX).chain(changed.sample_of_default_graph()));
+        let patterns =
+            BTreeSet::from_iter(matched.take(SAMPLE_MAX).chain(changed.sample_of_default_graph()));
 
         for batch in Vec::from_iter(patterns).chunks(BATCH_MAX) {
             for limit in FACTS_MAX {
                 let found = source.lookup(batch.to_vec(), limit).await?;
-                let is_kept = |fact: &&Fact| includes(GraphPattern::AnyNamed, &fact.graph) && !changed.decides(fact);
-                if let Some(graph) = found.facts.iter().filter(is_kept).map(|fact| fact.graph).min() {
+                let is_kept = |fact: &&Fact| {
+                    includes(GraphPattern::AnyNamed, &fact.graph) && !changed.decides(fact)
+                };
+                if let Some(graph) = found.facts.iter().filter(is_kept).map(|fact| fact.graph).min()
+                {
                     return name_of(graph, &source).await;
                 }
                 if found.complete {
@@ -74,8 +79,9 @@ impl Update {
     }
 }
 
-/// The pattern in the named graphs, if an operation deletes the matches of its only triple pattern without a graph. The
-/// plan of such an operation may not list these facts, or may not even have read them.
+/// The pattern in the named graphs, if an operation deletes the matches of its only triple pattern
+/// without a graph. The plan of such an operation may not list these facts, or may not even have
+/// read them.
 fn deleted_matches(modify: &Modify) -> Option<Pattern> {
     let (map, _) = FactMap::of(modify, true)?;
     let (inner, graph) = match &modify.pattern {
@@ -83,7 +89,10 @@ fn deleted_matches(modify: &Modify) -> Option<Pattern> {
         other => (other, GraphPattern::AnyNamed),
     };
     let Where::Triples(matched) = inner else { return None };
-    let is_deleted = modify.delete.iter().any(|quads| quads.graph.is_none() && quads.triples.contains(&matched[0]));
+    let is_deleted = modify
+        .delete
+        .iter()
+        .any(|quads| quads.graph.is_none() && quads.triples.contains(&matched[0]));
     (is_deleted && graph != GraphPattern::Default).then_some(Pattern { graph, ..map.pattern })
 }
 
@@ -104,11 +113,18 @@ impl Changed<'_> {
     fn of(changes: ChangesSoFar<'_>) -> Changed<'_> {
         let fact = |Quad { fact, graph }: &Quad| {
             let [subject, predicate, object] = fact.each_ref().map(TermId::of);
-            Fact { subject, predicate, object, graph: graph.as_ref().map_or(TermId::DEFAULT_GRAPH, TermId::of) }
+            Fact {
+                subject,
+                predicate,
+                object,
+                graph: graph.as_ref().map_or(TermId::DEFAULT_GRAPH, TermId::of),
+            }
         };
         let facts = |quads: &[Quad]| quads.iter().map(fact).collect();
         match changes {
-            ChangesSoFar::Open(draft) => Changed::Planned { planned: draft.planned(), maps: &draft.streamed },
+            ChangesSoFar::Open(draft) => {
+                Changed::Planned { planned: draft.planned(), maps: &draft.streamed }
+            }
             ChangesSoFar::Finished(Changes { large: Some(Large { planned, maps }), .. }) => {
                 Changed::Planned { planned, maps }
             }
@@ -132,9 +148,12 @@ impl Changed<'_> {
     /// Whether the update deletes a stored fact, or inserts it on purpose.
     fn decides(&self, fact: &Fact) -> bool {
         match self {
-            Changed::Listed { deletes, inserts } => deletes.contains(fact) || inserts.contains(fact),
+            Changed::Listed { deletes, inserts } => {
+                deletes.contains(fact) || inserts.contains(fact)
+            }
             Changed::Planned { planned, maps } => {
-                let is_mapped = maps.iter().flat_map(|map| map.changes(fact)).any(|(_, own)| own == *fact);
+                let is_mapped =
+                    maps.iter().flat_map(|map| map.changes(fact)).any(|(_, own)| own == *fact);
                 is_mapped || planned.has_deleted(fact) || planned.inserts.contains(fact)
             }
         }

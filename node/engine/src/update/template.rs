@@ -10,7 +10,8 @@ use beam_wire::term::DEPTH_MAX;
 use oxrdf::{BlankNode, Variable};
 use std::collections::{BTreeSet, HashMap};
 
-/// The work of a term besides its bytes, and of a byte: it is copied and hashed, and its id is looked up. In nanoseconds.
+/// The work of a term besides its bytes, and of a byte: it is copied and hashed, and its id is
+/// looked up. In nanoseconds.
 const TERM_STEPS: usize = 300;
 const BYTE_STEPS: usize = 2;
 
@@ -28,7 +29,8 @@ pub struct Row<'r> {
 }
 
 impl Row<'_> {
-    /// Returns the terms of a triple pattern in this row, or none if a variable is unbound, or has a term that isn't allowed in its place.
+    /// Returns the terms of a triple pattern in this row, or none if a variable is unbound, or has
+    /// a term that isn't allowed in its place.
     pub fn triple<'u>(
         &self,
         triple: &'u TriplePattern,
@@ -41,7 +43,10 @@ impl Row<'_> {
         let subject = self.term(&triple.subject, blanks)?.filter(is_node);
         let predicate = self.name(&triple.predicate)?.filter(|term| matches!(term, Term::Iri(_)));
         let object = self.term(&triple.object, blanks)?;
-        Ok(subject.zip(predicate).zip(object).map(|((subject, predicate), object)| [subject, predicate, object]))
+        Ok(subject
+            .zip(predicate)
+            .zip(object)
+            .map(|((subject, predicate), object)| [subject, predicate, object]))
     }
 
     /// Returns the term of a graph's name in this row, or none as for [`Row::triple`].
@@ -51,15 +56,23 @@ impl Row<'_> {
 
     fn name(&self, name: &Name) -> Result<Option<Term>, QueryError> {
         match name {
-            Name::Iri(iri) => self.pay(iri.as_str().len()).map(|()| Some(Term::Iri(iri.as_str().into()))),
+            Name::Iri(iri) => {
+                self.pay(iri.as_str().len()).map(|()| Some(Term::Iri(iri.as_str().into())))
+            }
             Name::Variable(variable) => self.value(variable),
         }
     }
 
-    fn term<'u>(&self, term: &'u TermPattern, blanks: &mut Blanks<'u>) -> Result<Option<Term>, QueryError> {
+    fn term<'u>(
+        &self,
+        term: &'u TermPattern,
+        blanks: &mut Blanks<'u>,
+    ) -> Result<Option<Term>, QueryError> {
         match term {
             TermPattern::Variable(variable) => self.value(variable),
-            TermPattern::Iri(_) | TermPattern::Literal(_) => self.pay(term.heap_bytes()).map(|()| constant(term)),
+            TermPattern::Iri(_) | TermPattern::Literal(_) => {
+                self.pay(term.heap_bytes()).map(|()| constant(term))
+            }
             TermPattern::Blank(node) if term.is_quoted() => {
                 let reifier = blanks.get(node);
                 self.pay(reifier.map_or(0, bytes_of)).map(|()| reifier.cloned())
@@ -107,7 +120,9 @@ pub fn variables<'u>(templates: impl Iterator<Item = &'u Quads>) -> BTreeSet<&'u
         if let Some(Name::Variable(variable)) = graph {
             found.insert(variable);
         }
-        triples.iter().for_each(|triple| triple.variables(&mut |variable| found.extend([variable])));
+        triples
+            .iter()
+            .for_each(|triple| triple.variables(&mut |variable| found.extend([variable])));
     }
     found
 }
@@ -116,9 +131,8 @@ pub fn variables<'u>(templates: impl Iterator<Item = &'u Quads>) -> BTreeSet<&'u
 pub fn bytes_of(term: &Term) -> usize {
     match term {
         Term::Iri(text) | Term::Blank(text) => text.len(),
-        Term::Literal { lexical, datatype: kind } | Term::LangLiteral { lexical, language: kind, .. } => {
-            lexical.len() + kind.len()
-        }
+        Term::Literal { lexical, datatype: kind }
+        | Term::LangLiteral { lexical, language: kind, .. } => lexical.len() + kind.len(),
         Term::Triple(parts) => size_of::<[Term; 3]>() + parts.iter().map(bytes_of).sum::<usize>(),
     }
 }

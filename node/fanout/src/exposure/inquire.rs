@@ -1,4 +1,5 @@
-//! Answers what a client asks about its request: what became of it on other nodes, and why it has no answer yet.
+//! Answers what a client asks about its request: what became of it on other nodes, and why it has
+//! no answer yet.
 
 use super::{RETRIES_MAX, Requests};
 use beam_remote::view::Views;
@@ -14,14 +15,16 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A node that does not answer within this time counts as lost: enough for a connection around the world and a lost packet.
+/// A node that does not answer within this time counts as lost: enough for a connection around the
+/// world and a lost packet.
 const SILENT_AFTER: Duration = Duration::from_millis(1500);
 
 /// The most nodes that a client can have counted: those of each place, and their api nodes.
 const NAMED_MAX: usize = 4 * NODES_MAX;
 
 impl Requests {
-    /// Notes that the next request with this trace id is a retry, and finds out what became of it on these nodes.
+    /// Notes that the next request with this trace id is a retry, and finds out what became of it
+    /// on these nodes.
     pub async fn retry(&self, trace: u128, nodes: &[Name]) -> Result<ApiRetryReply, CallError> {
         if nodes.len() > NAMED_MAX {
             return Err(CallError::never(
@@ -47,12 +50,16 @@ impl Requests {
     /// Whether a request is being evaluated, and the views that it needs respond.
     pub async fn is_evaluating(&self, views: &impl Views, trace: u128, deadline: Instant) -> bool {
         let exposure = self.shard(trace).under_way.get(&trace).and_then(Weak::upgrade);
-        let Some(exposure) = exposure.filter(|exposure| exposure.is_evaluating.load(Ordering::Relaxed)) else {
+        let Some(exposure) =
+            exposure.filter(|exposure| exposure.is_evaluating.load(Ordering::Relaxed))
+        else {
             return false;
         };
         let running = exposure.places().running();
         let table = views.table();
-        let asked = table.iter().map(|view| async move { (view, self.ask(&view.node, trace, deadline).await) });
+        let asked = table
+            .iter()
+            .map(|view| async move { (view, self.ask(&view.node, trace, deadline).await) });
         let mut answers: FuturesUnordered<_> = asked.collect();
         let (mut served, mut one_runs) = (Vec::new(), running.is_empty());
         while let Some((view, involvement)) = answers.next().await {
@@ -60,7 +67,8 @@ impl Requests {
                 continue;
             }
             one_runs |= running.contains(&view.node);
-            let subjects = view.status.serves.iter().filter(|served| served.space == Space::Subject);
+            let subjects =
+                view.status.serves.iter().filter(|served| served.space == Space::Subject);
             served.extend(subjects.map(|served| (served.range, ())));
             if one_runs && overlay(&served).iter().all(|(_, views)| !views.is_empty()) {
                 return true;
@@ -83,14 +91,17 @@ impl Requests {
         self.env.timeout_at(deadline, asking).await.ok().flatten().unwrap_or(Involvement::Silent)
     }
 
-    /// The other nodes of the datacenter that all these nodes are in; none if they are not in one. The request has not run on them, so
-    /// if they are silent, too, it is not the cause.
+    /// The other nodes of the datacenter that all these nodes are in; none if they are not in one.
+    /// The request has not run on them, so if they are silent, too, it is not the cause.
     fn neighbours(&self, nodes: &[Name]) -> Vec<NodeAddress> {
         let datacenters: BTreeSet<_> =
             nodes.iter().map(|node| self.directory.find(node).map(|at| at.datacenter)).collect();
-        let (1, Some(Some(datacenter))) = (datacenters.len(), datacenters.first()) else { return Vec::new() };
-        let all =
-            [Role::Log, Role::View, Role::Api].into_iter().flat_map(|role| self.directory.nodes(role, datacenter));
+        let (1, Some(Some(datacenter))) = (datacenters.len(), datacenters.first()) else {
+            return Vec::new();
+        };
+        let all = [Role::Log, Role::View, Role::Api]
+            .into_iter()
+            .flat_map(|role| self.directory.nodes(role, datacenter));
         all.filter(|address| !nodes.contains(&address.node)).collect()
     }
 }

@@ -1,11 +1,14 @@
 //! Keeps a query or an update from reaching a third node after two were lost under it.
 //!
-//! A text that meets a bug ends every node that runs it, so hedges and retries would carry it to all replicas. Therefore a view needs
-//! one of two [`places`] before it gets the text, or a fragment of it. The first call costs nothing more. Before the second place is
-//! taken, the view must show that it is alive, so that one which was dead before does not count. And the client must grant the place:
-//! it is the only one that knows all api nodes that have the request, and it outlives this one.
+//! A text that meets a bug ends every node that runs it, so hedges and retries would carry it to
+//! all replicas. Therefore a view needs one of two [`places`] before it gets the text, or a
+//! fragment of it. The first call costs nothing more. Before the second place is taken, the view
+//! must show that it is alive, so that one which was dead before does not count. And the client
+//! must grant the place: it is the only one that knows all api nodes that have the request, and it
+//! outlives this one.
 //!
-//! [`inquire`] answers what a client asks about its request. Look-ups of facts and terms carry no text, and are not limited.
+//! [`inquire`] answers what a client asks about its request. Look-ups of facts and terms carry no
+//! text, and are not limited.
 
 mod inquire;
 mod places;
@@ -31,7 +34,8 @@ const CLAIM_AGAIN: Duration = Duration::from_millis(250);
 /// How long a failing request waits for its client to take note of a lost view.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How many announced retries a shard remembers. The request follows its announcement within a round trip.
+/// How many announced retries a shard remembers. The request follows its announcement within a
+/// round trip.
 const RETRIES_MAX: usize = 64;
 
 /// A faster query is hardly ever computing on two nodes at the moment when both are killed.
@@ -49,7 +53,8 @@ pub struct Requests {
 
 #[derive(Default)]
 struct Shard {
-    /// The requests under way, by trace id. Of several requests with one trace id, the last is known.
+    /// The requests under way, by trace id. Of several requests with one trace id, the last is
+    /// known.
     under_way: foldhash::HashMap<u128, Weak<Exposure>>,
     /// The trace ids of announced retries.
     retries: VecDeque<u128>,
@@ -109,12 +114,20 @@ impl Origin {
 
 impl Requests {
     /// Begins a request with this text, unless that is quarantined.
-    pub async fn expose(self: &Arc<Self>, origin: Origin, query: QueryText) -> Result<Arc<Exposure>, CallError> {
+    pub async fn expose(
+        self: &Arc<Self>,
+        origin: Origin,
+        query: QueryText,
+    ) -> Result<Arc<Exposure>, CallError> {
         self.guard.quarantine.check(query.fingerprint).await?;
         let (requests, trace) = (self.clone(), origin.trace.trace);
         let is_retry = {
             let retries = &mut self.shard(trace).retries;
-            retries.iter().position(|retry| *retry == trace).and_then(|position| retries.remove(position)).is_some()
+            retries
+                .iter()
+                .position(|retry| *retry == trace)
+                .and_then(|position| retries.remove(position))
+                .is_some()
         };
         let exposure = Arc::new(Exposure {
             requests,
@@ -133,7 +146,12 @@ impl Requests {
 
     /// The work of this node on a request, if it parses and evaluates the text itself.
     pub fn work(&self, exposure: &Exposure) -> Work {
-        self.guard.running.begin(exposure.origin.trace.trace, exposure.query.clone(), None, exposure.control().clone())
+        self.guard.running.begin(
+            exposure.origin.trace.trace,
+            exposure.query.clone(),
+            None,
+            exposure.control().clone(),
+        )
     }
 
     /// A request has been evaluated to its end, which speaks for its text.
@@ -153,7 +171,11 @@ impl Exposure {
     ///
     /// # Errors
     /// If the view is unreachable; a permanent one if too many nodes were lost under the request.
-    pub async fn enter(&self, view: &Name, shares: impl Fn() -> bool) -> Result<Pass<'_>, CallError> {
+    pub async fn enter(
+        &self,
+        view: &Name,
+        shares: impl Fn() -> bool,
+    ) -> Result<Pass<'_>, CallError> {
         let place = self.places().enter(view, shares());
         match place {
             Some(place) => Ok(self.pass(place, view)),
@@ -161,7 +183,11 @@ impl Exposure {
         }
     }
 
-    async fn enter_checked(&self, view: &Name, shares: impl Fn() -> bool) -> Result<Pass<'_>, CallError> {
+    async fn enter_checked(
+        &self,
+        view: &Name,
+        shares: impl Fn() -> bool,
+    ) -> Result<Pass<'_>, CallError> {
         let mut is_alive = false;
         loop {
             let mut changed = pin!(self.changed.notified());
@@ -172,8 +198,13 @@ impl Exposure {
                 return Ok(self.pass(place, view));
             }
             if !is_alive && self.places().has_room() {
-                if self.requests.ask(view, self.origin.trace.trace, self.origin.deadline).await == Involvement::Silent {
-                    return Err(CallError::elsewhere(Code::Unavailable, format!("{view} does not respond")));
+                if self.requests.ask(view, self.origin.trace.trace, self.origin.deadline).await
+                    == Involvement::Silent
+                {
+                    return Err(CallError::elsewhere(
+                        Code::Unavailable,
+                        format!("{view} does not respond"),
+                    ));
                 }
                 is_alive = true;
                 continue;
@@ -208,10 +239,16 @@ impl Exposure {
         Pass { exposure: self, place, view: view.clone() }
     }
 
-    /// Asks the client whether these views may run the request, and tells it of those that were lost.
+    /// Asks the client whether these views may run the request, and tells it of those that were
+    /// lost.
     async fn claim(&self, running: Vec<Name>) -> Result<bool, CallError> {
         let Origin { client, trace: TraceContext { trace, span }, deadline, .. } = &self.origin;
-        let claim = ClientClaim { trace: *trace, span: *span, running, lost: self.places().lost().to_vec() };
+        let claim = ClientClaim {
+            trace: *trace,
+            span: *span,
+            running,
+            lost: self.places().lost().to_vec(),
+        };
         // Without its client, the request is about to be dropped.
         let Some(client) = self.requests.peers.connection_of(client) else { return Ok(false) };
         match client.ask(&claim, *deadline).await {
@@ -248,12 +285,14 @@ impl Exposure {
         self.is_evaluating.store(is_evaluating, Ordering::Relaxed);
     }
 
-    /// The error for the client. Before the client retries elsewhere, it learns of a view that was lost.
+    /// The error for the client. Before the client retries elsewhere, it learns of a view that was
+    /// lost.
     pub async fn failed(&self, error: CallError) -> CallError {
         if !error.is_retryable() || self.places().lost().is_empty() {
             return error;
         }
-        let reported = self.requests.env.timeout(REPORT_TIMEOUT, Box::pin(self.claim(Vec::new()))).await;
+        let reported =
+            self.requests.env.timeout(REPORT_TIMEOUT, Box::pin(self.claim(Vec::new()))).await;
         reported.ok().and_then(Result::err).unwrap_or(error)
     }
 

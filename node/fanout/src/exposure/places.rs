@@ -1,9 +1,11 @@
 //! Counts the views that run one request, and those that were lost while they did. No I/O.
 //!
-//! There are [`NODES_MAX`] places. A view takes one while it has a call of the request, and a lost view keeps its place. The first
-//! place is free to take. The client must grant the second, because it may have sent the request to another api node as well.
+//! There are [`NODES_MAX`] places. A view takes one while it has a call of the request, and a lost
+//! view keeps its place. The first place is free to take. The client must grant the second, because
+//! it may have sent the request to another api node as well.
 //!
-//! The fragments of a query go to all partitions at once. If a fragment is known to be harmless, these calls *share* a place.
+//! The fragments of a query go to all partitions at once. If a fragment is known to be harmless,
+//! these calls *share* a place.
 
 use beam_wire::Name;
 use beam_wire::message::contain::NODES_MAX;
@@ -37,12 +39,14 @@ impl Places {
         Places { is_retry, ..Places::default() }
     }
 
-    /// A place for a call that needs no check and no grant: that of its view, a shared one, or the first.
+    /// A place for a call that needs no check and no grant: that of its view, a shared one, or the
+    /// first.
     pub fn enter(&mut self, view: &Name, shares: bool) -> Option<PlaceId> {
         if self.is_exhausted() {
             return None;
         }
-        let fits = |place: &&mut ViewReservation| place.is_granted && (shares || place.view == *view);
+        let fits =
+            |place: &&mut ViewReservation| place.is_granted && (shares || place.view == *view);
         if let Some(place) = self.taken.iter_mut().find(fits) {
             place.calls += 1;
             return Some(place.id);
@@ -50,7 +54,8 @@ impl Places {
         (self.is_empty() && !self.is_retry).then(|| self.take(view, true))
     }
 
-    /// A place for a view that has just shown that it is alive, and whether the client must still grant it.
+    /// A place for a view that has just shown that it is alive, and whether the client must still
+    /// grant it.
     pub fn reserve(&mut self, view: &Name) -> Option<(PlaceId, bool)> {
         let is_first = self.is_empty();
         self.has_room().then(|| (self.take(view, is_first), !is_first))
@@ -66,7 +71,10 @@ impl Places {
 
     /// The client has granted a reserved place.
     pub fn grant(&mut self, id: PlaceId) {
-        self.taken.iter_mut().filter(|place| place.id == id).for_each(|place| place.is_granted = true);
+        self.taken
+            .iter_mut()
+            .filter(|place| place.id == id)
+            .for_each(|place| place.is_granted = true);
     }
 
     /// A call has ended.
@@ -75,8 +83,8 @@ impl Places {
         self.taken.retain(|place| place.calls > 0);
     }
 
-    /// The view of a call was lost. Of the calls that share a place, only the first loss counts: their views were not checked, and may
-    /// have been dead before.
+    /// The view of a call was lost. Of the calls that share a place, only the first loss counts:
+    /// their views were not checked, and may have been dead before.
     pub fn lose(&mut self, id: PlaceId, view: &Name) {
         let was_taken = self.taken.extract_if(.., |place| place.id == id).count() > 0;
         let is_known = self.lost.contains(view) && id.0 < self.first_id_after_loss;
@@ -86,7 +94,8 @@ impl Places {
         }
     }
 
-    /// Views have answered a fragment. Further ones need no check only because the request is a retry.
+    /// Views have answered a fragment. Further ones need no check only because the request is a
+    /// retry.
     pub fn answered(&mut self) {
         self.is_retry = false;
     }
@@ -151,7 +160,11 @@ mod tests {
         assert!(!places.is_exhausted(), "both calls were of one process");
         let (again, _) = places.reserve(&a).unwrap();
         places.lose(again, &a);
-        assert!(places.is_exhausted() && places.enter(&b, true).is_none() && places.reserve(&b).is_none());
+        assert!(
+            places.is_exhausted()
+                && places.enter(&b, true).is_none()
+                && places.reserve(&b).is_none()
+        );
     }
 
     #[test]

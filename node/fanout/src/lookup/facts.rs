@@ -10,9 +10,11 @@ use beam_wire::message::view::{LookupChunk, ViewLookup};
 use beam_wire::{CallError, Code, Fact, Point, Range, Space, TermId, Version};
 use std::collections::BTreeSet;
 
-/// Patterns, grouped by how they are looked up: by subject, else by object, else with a scan of the whole subject space.
+/// Patterns, grouped by how they are looked up: by subject, else by object, else with a scan of the
+/// whole subject space.
 ///
-/// A fact that several patterns match counts for the first of them, in this order, so that each fact is found once.
+/// A fact that several patterns match counts for the first of them, in this order, so that each
+/// fact is found once.
 #[derive(Default)]
 pub(super) struct Keys {
     /// Ascending by points.
@@ -59,7 +61,9 @@ impl Keys {
 
     /// The patterns that find in the subject space what some referrals stand for.
     pub(super) fn referred(&self, referrals: &[Fact]) -> Vec<Pattern> {
-        let of_referral = |referral| self.objects.iter().filter_map(move |(_, pattern)| pattern.referred(referral));
+        let of_referral = |referral| {
+            self.objects.iter().filter_map(move |(_, pattern)| pattern.referred(referral))
+        };
         BTreeSet::from_iter(referrals.iter().flat_map(of_referral)).into_iter().collect()
     }
 
@@ -84,7 +88,8 @@ impl Keys {
     fn found_before(&self, kind: Kind, fact: &Fact) -> bool {
         let at = |keys: &[(Point, Pattern)], term: TermId| {
             let point = || Range { first: term.point(), last: term.point() };
-            !keys.is_empty() && in_range(keys, point(), |(point, _)| *point).iter().any(|(_, p)| p.matches(fact))
+            !keys.is_empty()
+                && in_range(keys, point(), |(point, _)| *point).iter().any(|(_, p)| p.matches(fact))
         };
         kind > Kind::Subjects && at(&self.subjects, fact.subject)
             || kind > Kind::Objects && at(&self.objects, fact.object)
@@ -109,7 +114,9 @@ impl Question for Lookup<'_> {
     }
 
     fn request(&self, range: Range) -> ViewLookup {
-        let keys = |keys| in_range(keys, range, |(point, _)| *point).iter().map(|(_, pattern)| *pattern).collect();
+        let keys = |keys| {
+            in_range(keys, range, |(point, _)| *point).iter().map(|(_, pattern)| *pattern).collect()
+        };
         let (space, patterns) = match self.kind {
             Kind::Subjects => (Space::Subject, keys(&self.keys.subjects)),
             Kind::Objects => (Space::Object, keys(&self.keys.objects)),
@@ -133,8 +140,12 @@ impl Question for Lookup<'_> {
             // Patterns are sorted, so those of the same key are adjacent.
             let mut before = request.patterns[..number].iter().rev();
             let found_here = match self.kind {
-                Kind::Subjects => before.take_while(|p| p.subject == pattern.subject).any(|p| p.matches(&fact)),
-                Kind::Objects => before.take_while(|p| p.object == pattern.object).any(|p| p.matches(&fact)),
+                Kind::Subjects => {
+                    before.take_while(|p| p.subject == pattern.subject).any(|p| p.matches(&fact))
+                }
+                Kind::Objects => {
+                    before.take_while(|p| p.object == pattern.object).any(|p| p.matches(&fact))
+                }
                 Kind::Scans => before.any(|p| p.matches(&fact)),
             };
             if !found_here && !self.keys.found_before(self.kind, &fact) {

@@ -23,7 +23,8 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// The hashes of pieces with filters that views have run without harm. Others go to two views at a time.
+/// The hashes of pieces with filters that views have run without harm. Others go to two views at a
+/// time.
 pub struct HarmlessPieces(pub(super) Cache<u64, ()>);
 
 /// The tag of `PartialOptions::ranges`.
@@ -53,16 +54,29 @@ impl Fragments for Lookups<'_> {
             let is_spread = piece.given.len() == 1
                 && matches!(centres, Centres::Given(_))
                 && self.fanout.sizes().is_exceeded(Size::SpreadKeys, keys_of_view);
-            let wanted =
-                if points.is_empty() || is_spread { vec![Range::ALL] } else { ranges_of(points.iter().copied()) };
+            let wanted = if points.is_empty() || is_spread {
+                vec![Range::ALL]
+            } else {
+                ranges_of(points.iter().copied())
+            };
 
             let has_expression = piece.sparql.contains("FILTER") || piece.sparql.contains(" AS ");
             let filtered = has_expression.then(|| self.hash_of_piece(piece.sparql.as_bytes()));
             let spool_error = OnceLock::new();
-            let rows =
-                Rows { source: self, fragment, spool, spool_error, points, wanted, served, replies_max, filtered };
+            let rows = Rows {
+                source: self,
+                fragment,
+                spool,
+                spool_error,
+                points,
+                wanted,
+                served,
+                replies_max,
+                filtered,
+            };
             let answer = self.fanout.ask(&rows, self.deadline, &self.tally).await;
-            let answer = answer.map_err(|error| rows.spool_error.get().cloned().unwrap_or(error))?;
+            let answer =
+                answer.map_err(|error| rows.spool_error.get().cloned().unwrap_or(error))?;
             rows.has_done_no_harm();
             self.exposure.inspect(|exposure| exposure.answered());
             Ok(answer.complete.then_some(answer.found))
@@ -93,7 +107,10 @@ impl Fragments for Lookups<'_> {
         Box::pin(self.ask_for_estimates(patterns))
     }
 
-    fn samples(&self, predicates: Vec<TermId>) -> BoxFuture<'_, Result<Vec<Arc<[TermId]>>, CallError>> {
+    fn samples(
+        &self,
+        predicates: Vec<TermId>,
+    ) -> BoxFuture<'_, Result<Vec<Arc<[TermId]>>, CallError>> {
         Box::pin(self.ask_for_samples(predicates))
     }
 
@@ -101,11 +118,17 @@ impl Fragments for Lookups<'_> {
         Box::pin(self.ask_for_languages(ids))
     }
 
-    fn search<'a>(&'a self, search: &'a Search) -> BoxFuture<'a, Result<Vec<SearchReply>, CallError>> {
+    fn search<'a>(
+        &'a self,
+        search: &'a Search,
+    ) -> BoxFuture<'a, Result<Vec<SearchReply>, CallError>> {
         Box::pin(self.ask_for_hits(search))
     }
 
-    fn search_windows<'a>(&'a self, search: &'a WindowSearch) -> BoxFuture<'a, Result<Vec<WindowReply>, CallError>> {
+    fn search_windows<'a>(
+        &'a self,
+        search: &'a WindowSearch,
+    ) -> BoxFuture<'a, Result<Vec<WindowReply>, CallError>> {
         Box::pin(self.ask_for_windows(search))
     }
 
@@ -113,7 +136,11 @@ impl Fragments for Lookups<'_> {
         (&self.estimates.schemas, self.at)
     }
 
-    fn last_write(&self, request: ViewLastWrite, clears: Clears) -> BoxFuture<'_, Result<LastWrite, CallError>> {
+    fn last_write(
+        &self,
+        request: ViewLastWrite,
+        clears: Clears,
+    ) -> BoxFuture<'_, Result<LastWrite, CallError>> {
         Box::pin(self.ask_for_last_write(request, clears))
     }
 
@@ -123,7 +150,8 @@ impl Fragments for Lookups<'_> {
 }
 
 impl Lookups<'_> {
-    /// The key in [`HarmlessPieces`]. A piece that is harmless in one database need not be so with the data of another.
+    /// The key in [`HarmlessPieces`]. A piece that is harmless in one database need not be so with
+    /// the data of another.
     pub(super) fn hash_of_piece(&self, piece: &[u8]) -> u64 {
         xxh3_64_with_seed(piece, self.fanout.database().0)
     }
@@ -169,19 +197,27 @@ struct Rows<'a> {
     wanted: Vec<Range>,
     /// The ranges of all views.
     served: Vec<Range>,
-    /// The hash of the piece, unless it consists of patterns alone, which are as harmless as look-ups.
+    /// The hash of the piece, unless it consists of patterns alone, which are as harmless as
+    /// look-ups.
     filtered: Option<u64>,
 }
 
 impl Rows<'_> {
     fn check(&self, PieceRows { ids, keys, columns, counts }: &PieceRows) -> Result<(), CallError> {
-        let is_cell = |position: &u32| (*position as usize) < ids.len() / size_of::<TermId>() || *position == u32::MAX;
+        let is_cell = |position: &u32| {
+            (*position as usize) < ids.len() / size_of::<TermId>() || *position == u32::MAX
+        };
         let is_valid = columns.len() >= self.fragment.piece.returned.len()
-            && columns.iter().all(|column| column.len() == keys.len() && column.iter().all(is_cell))
+            && columns
+                .iter()
+                .all(|column| column.len() == keys.len() && column.iter().all(is_cell))
             && keys.iter().all(|key| (*key as usize) < self.fragment.piece.numbers.len())
             && counts.len() == if self.fragment.piece.counted { keys.len() } else { 0 };
         if !is_valid {
-            return Err(CallError::elsewhere(Code::Internal, "the view sent rows that do not fit the piece"));
+            return Err(CallError::elsewhere(
+                Code::Internal,
+                "the view sent rows that do not fit the piece",
+            ));
         }
         self.has_done_no_harm();
         Ok(())
@@ -193,8 +229,12 @@ impl Rows<'_> {
         if !self.points.is_empty() {
             let width = size_of::<TermId>() * piece.given.len();
             let mut keys = Vec::with_capacity(piece.keys.len());
-            piece.numbers.retain(|row| ranges.iter().any(|range| range.contains(self.points[*row as usize])));
-            piece.numbers.iter().for_each(|row| keys.extend_from_slice(&piece.keys[*row as usize * width..][..width]));
+            piece.numbers.retain(|row| {
+                ranges.iter().any(|range| range.contains(self.points[*row as usize]))
+            });
+            piece.numbers.iter().for_each(|row| {
+                keys.extend_from_slice(&piece.keys[*row as usize * width..][..width])
+            });
             piece.keys = keys.into();
         }
         piece
@@ -202,7 +242,10 @@ impl Rows<'_> {
 
     fn request_with(&self, range: Range, piece: Piece) -> FragmentRequest {
         // A validation has no text of a client, so the fragment stands for itself.
-        let query = self.source.exposure.map_or_else(|| query_text(&piece.sparql), |exposure| exposure.query.clone());
+        let query = self
+            .source
+            .exposure
+            .map_or_else(|| query_text(&piece.sparql), |exposure| exposure.query.clone());
         FragmentRequest {
             at: self.source.at,
             range,
@@ -226,7 +269,12 @@ impl Question for Rows<'_> {
     type Found = Spooled;
 
     fn topic(&self) -> Topic<'_> {
-        Topic { asking: Asking::Query, at: self.source.at, space: Some(Space::Subject), wanted: &self.wanted }
+        Topic {
+            asking: Asking::Query,
+            at: self.source.at,
+            space: Some(Space::Subject),
+            wanted: &self.wanted,
+        }
     }
 
     fn exposure(&self) -> Option<&Exposure> {
@@ -234,7 +282,11 @@ impl Question for Rows<'_> {
     }
 
     fn accepts(&self, view: &View) -> bool {
-        if self.fragment.options.are_ignorable() { view.supports(Kind::ViewFragment) } else { takes_options(view) }
+        if self.fragment.options.are_ignorable() {
+            view.supports(Kind::ViewFragment)
+        } else {
+            takes_options(view)
+        }
     }
 
     fn is_harmless(&self) -> bool {
@@ -258,21 +310,29 @@ impl Question for Rows<'_> {
 
     fn request(&self, range: Range) -> FragmentRequest {
         let piece = self.piece_for(&[range]);
-        // Keys select their subjects by themselves, and a view that is asked for all that it holds need not test any point.
-        let around =
-            self.served.iter().copied().filter(|served| served.first <= range.first && range.last <= served.last);
-        let common = around.reduce(|a, b| Range { first: a.first.max(b.first), last: a.last.min(b.last) });
+        // Keys select their subjects by themselves, and a view that is asked for all that it holds
+        // need not test any point.
+        let around = self
+            .served
+            .iter()
+            .copied()
+            .filter(|served| served.first <= range.first && range.last <= served.last);
+        let common =
+            around.reduce(|a, b| Range { first: a.first.max(b.first), last: a.last.min(b.last) });
         let range = if self.points.is_empty() { range } else { common.unwrap_or(range) };
         self.request_with(range, piece)
     }
 
     fn take(&self, _: &FragmentRequest, reply: FragmentReply) -> Result<Vec<Spooled>, CallError> {
         match &reply {
-            FragmentReply::Rows(heartbeat) if heartbeat.rows.keys.is_empty() => return Ok(Vec::new()),
+            FragmentReply::Rows(heartbeat) if heartbeat.rows.keys.is_empty() => {
+                return Ok(Vec::new());
+            }
             FragmentReply::Rows(chunk) => self.check(&chunk.rows)?,
             FragmentReply::Terms(_) | FragmentReply::LeftOut(_) | FragmentReply::LacksTerm => {}
         }
-        // A final error blames no view, and asks no other. The caller gets the real one, which it may be able to retry.
+        // A final error blames no view, and asks no other. The caller gets the real one, which it
+        // may be able to retry.
         let give_up = |error: QueryError| {
             let error = self.spool_error.get_or_init(|| error.into());
             CallError::never(Code::QueryTooLarge, error.message.clone())

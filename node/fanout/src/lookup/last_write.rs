@@ -10,11 +10,20 @@ use beam_wire::message::view::{LastWrite, ViewLastWrite};
 use beam_wire::{CallError, Code, Range};
 
 impl Lookups<'_> {
-    pub(super) async fn ask_for_last_write(&self, read: ViewLastWrite, clears: Clears) -> Result<LastWrite, CallError> {
-        let request =
-            LastWriteRequest { read, options: LastWriteOptions { ignores_clears: clears == Clears::AreIgnored } };
+    pub(super) async fn ask_for_last_write(
+        &self,
+        read: ViewLastWrite,
+        clears: Clears,
+    ) -> Result<LastWrite, CallError> {
+        let request = LastWriteRequest {
+            read,
+            options: LastWriteOptions { ignores_clears: clears == Clears::AreIgnored },
+        };
         let mut answer = self.fanout.ask(&request, self.deadline, &self.tally).await?;
-        answer.found.pop().ok_or_else(|| CallError::elsewhere(Code::Internal, "the view named no last write"))
+        answer
+            .found
+            .pop()
+            .ok_or_else(|| CallError::elsewhere(Code::Internal, "the view named no last write"))
     }
 }
 

@@ -40,7 +40,8 @@ pub struct Lookups<'a> {
     pub at: Version,
     /// Statistics that any query has asked for before.
     pub estimates: &'a Estimates,
-    /// All views ran fragments when the query began. Otherwise it is answered from look-ups and scans.
+    /// All views ran fragments when the query began. Otherwise it is answered from look-ups and
+    /// scans.
     pub runs_fragments: bool,
     /// The deadline of the query.
     pub deadline: Instant,
@@ -70,7 +71,8 @@ impl Lookups<'_> {
 
     async fn ask_for_facts(&self, keys: &Keys, limit: usize) -> Result<Found, CallError> {
         let questions = keys.questions(self.at, limit);
-        let asked = questions.iter().map(|question| self.fanout.ask(question, self.deadline, &self.tally));
+        let asked =
+            questions.iter().map(|question| self.fanout.ask(question, self.deadline, &self.tally));
         let answers = try_join_all(asked).await?;
         let complete = answers.iter().all(|answer| answer.complete);
         Ok(Found { facts: answers.into_iter().flat_map(|answer| answer.found).collect(), complete })
@@ -84,7 +86,8 @@ impl Lookups<'_> {
         let (mut known, unknown) = self.terms.find(ids);
         let questions = TermsById::split(&unknown, self.at, limit);
         let asked = questions.iter().map(|q| self.fanout.ask(q, self.deadline, &self.tally));
-        let found: Vec<(TermId, Term)> = try_join_all(asked).await?.into_iter().flat_map(|a| a.found).collect();
+        let found: Vec<(TermId, Term)> =
+            try_join_all(asked).await?.into_iter().flat_map(|a| a.found).collect();
         self.terms.keep(&found);
         known.extend(found);
         Ok(known)
@@ -92,7 +95,11 @@ impl Lookups<'_> {
 }
 
 impl Source for Lookups<'_> {
-    fn lookup(&self, patterns: Vec<Pattern>, limit: usize) -> BoxFuture<'_, Result<Found, CallError>> {
+    fn lookup(
+        &self,
+        patterns: Vec<Pattern>,
+        limit: usize,
+    ) -> BoxFuture<'_, Result<Found, CallError>> {
         Box::pin(async move {
             let keys = Keys::sort(patterns);
             let mut found = self.ask_for_facts(&keys, limit).await?;

@@ -1,4 +1,5 @@
-//! Asks the views of the object space to search their text indexes, and reads which indexes are defined.
+//! Asks the views of the object space to search their text indexes, and reads which indexes are
+//! defined.
 
 use super::Lookups;
 use crate::exposure::Exposure;
@@ -15,7 +16,8 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-/// A database that is replaced by another one has the same versions again, so no definition is kept for long.
+/// A database that is replaced by another one has the same versions again, so no definition is kept
+/// for long.
 const AGE_MAX: Duration = Duration::from_secs(10);
 
 /// More than any database has indexes.
@@ -46,13 +48,22 @@ impl MissedIndexes {
 
 /// Whether a view has the terms of all its objects, and so can have indexes.
 pub fn has_indexes(view: &View) -> bool {
-    let ranges =
-        |space| view.status.serves.iter().filter(move |served| served.space == space).map(|served| served.range);
-    view.supports(Kind::ViewSearch) && Space::ALL.into_iter().all(|space| ranges(space).eq(ranges(Space::Object)))
+    let ranges = |space| {
+        view.status
+            .serves
+            .iter()
+            .filter(move |served| served.space == space)
+            .map(|served| served.range)
+    };
+    view.supports(Kind::ViewSearch)
+        && Space::ALL.into_iter().all(|space| ranges(space).eq(ranges(Space::Object)))
 }
 
 impl Lookups<'_> {
-    pub(super) async fn read_indexes(&self, is_exact: bool) -> Result<Vec<IndexDefinition>, CallError> {
+    pub(super) async fn read_indexes(
+        &self,
+        is_exact: bool,
+    ) -> Result<Vec<IndexDefinition>, CallError> {
         let last = || self.estimates.indexes.lock().expect("no holder panics");
         let now = self.fanout.env.now();
         if let Some((at, then, indexes)) = &*last()
@@ -61,18 +72,29 @@ impl Lookups<'_> {
         {
             return Ok(indexes.clone());
         }
-        let indexes =
-            IndexDefinition::defined_by(&self.lookup(IndexDefinition::patterns().into(), DEFINITIONS_MAX).await?.facts);
+        let indexes = IndexDefinition::defined_by(
+            &self.lookup(IndexDefinition::patterns().into(), DEFINITIONS_MAX).await?.facts,
+        );
         *last() = Some((self.at, now, indexes.clone()));
         Ok(indexes)
     }
 
-    pub(super) async fn ask_for_hits(&self, search: &Search) -> Result<Vec<SearchReply>, CallError> {
-        let Some(exposure) = self.exposure.filter(|_| self.fanout.views().table().iter().all(has_indexes)) else {
+    pub(super) async fn ask_for_hits(
+        &self,
+        search: &Search,
+    ) -> Result<Vec<SearchReply>, CallError> {
+        let Some(exposure) =
+            self.exposure.filter(|_| self.fanout.views().table().iter().all(has_indexes))
+        else {
             return Ok(vec![SearchReply::Unready]);
         };
         let hash = self.hash_of_piece(&beam_wire::codec::encode(&search.query));
-        let question = Searching { at: self.at, search, exposure, is_harmless: self.harmless.0.get(&hash).is_some() };
+        let question = Searching {
+            at: self.at,
+            search,
+            exposure,
+            is_harmless: self.harmless.0.get(&hash).is_some(),
+        };
         let replies = self.fanout.ask(&question, self.deadline, &self.tally).await?.found;
         exposure.answered();
         match replies.contains(&SearchReply::Unready) {
@@ -95,7 +117,12 @@ impl Question for Searching<'_> {
     type Found = SearchReply;
 
     fn topic(&self) -> Topic<'_> {
-        Topic { asking: Asking::Query, at: self.at, space: Some(Space::Object), wanted: &[Range::ALL] }
+        Topic {
+            asking: Asking::Query,
+            at: self.at,
+            space: Some(Space::Object),
+            wanted: &[Range::ALL],
+        }
     }
 
     fn accepts(&self, view: &View) -> bool {
@@ -111,7 +138,12 @@ impl Question for Searching<'_> {
     }
 
     fn request(&self, range: Range) -> ViewSearch {
-        ViewSearch { at: self.at, range, search: self.search.clone(), query: self.exposure.query.clone() }
+        ViewSearch {
+            at: self.at,
+            range,
+            search: self.search.clone(),
+            query: self.exposure.query.clone(),
+        }
     }
 
     fn take(&self, _: &ViewSearch, reply: SearchReply) -> Result<Vec<SearchReply>, CallError> {

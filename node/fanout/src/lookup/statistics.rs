@@ -25,8 +25,8 @@ const PATTERNS_MAX: usize = 16_384;
 /// A sample takes about 4 KiB for each partition.
 const SAMPLES_MAX: usize = 512;
 
-/// Views count the facts of all databases together, which hides the growth of a small one. So with several databases, any change of
-/// that number outdates statistics of this age.
+/// Views count the facts of all databases together, which hides the growth of a small one. So with
+/// several databases, any change of that number outdates statistics of this age.
 const SHARED_AGE_MAX: Duration = Duration::from_secs(10);
 
 /// The statistics that views have sent about one database.
@@ -63,7 +63,11 @@ impl Estimates {
         if !database.is_default() {
             self.note_several_databases();
         }
-        Estimates { schemas: self.schemas.of(database), indexes: KnownIndexes::default(), shared: self.shared.clone() }
+        Estimates {
+            schemas: self.schemas.of(database),
+            indexes: KnownIndexes::default(),
+            shared: self.shared.clone(),
+        }
     }
 
     /// Notes that the cluster has another database than `default`.
@@ -85,24 +89,33 @@ impl Estimates {
 }
 
 impl Lookups<'_> {
-    /// The facts of a rare object are counted by its owner alone. All partitions are asked about anything else.
-    pub(super) async fn ask_for_estimates(&self, patterns: Vec<Pattern>) -> Result<Vec<Estimate>, CallError> {
+    /// The facts of a rare object are counted by its owner alone. All partitions are asked about
+    /// anything else.
+    pub(super) async fn ask_for_estimates(
+        &self,
+        patterns: Vec<Pattern>,
+    ) -> Result<Vec<Estimate>, CallError> {
         let now = self.learnt_now();
         let known = &self.estimates.shared.patterns;
         let is_new_object = |pattern: &&Pattern| {
-            pattern.subject.is_none() && pattern.object.is_some() && self.current(known, **pattern, now).is_none()
+            pattern.subject.is_none()
+                && pattern.object.is_some()
+                && self.current(known, **pattern, now).is_none()
         };
-        let objects = Vec::from_iter(patterns.iter().filter(is_new_object).take(BATCH_MAX).copied());
+        let objects =
+            Vec::from_iter(patterns.iter().filter(is_new_object).take(BATCH_MAX).copied());
         if objects.is_empty() || self.partitions() == 1 {
             return self.ask_all_for_estimates(patterns).await;
         }
 
         let without_object = |pattern: &Pattern| Pattern { object: None, ..*pattern };
         let others = patterns.iter().filter(|pattern| !objects.contains(pattern)).copied();
-        let general = self.ask_all_for_estimates(objects.iter().map(without_object).chain(others).collect());
+        let general =
+            self.ask_all_for_estimates(objects.iter().map(without_object).chain(others).collect());
         let limit = self.fanout.sizes().get(Size::RareFacts) as u64;
         let counting = CountByObject::new(self.at, &objects, limit);
-        let (general, counted) = try_join(general, self.fanout.ask(&counting, self.deadline, &self.tally)).await?;
+        let (general, counted) =
+            try_join(general, self.fanout.ask(&counting, self.deadline, &self.tally)).await?;
 
         let counts = HashMap::from_iter(counted.found);
         for (pattern, estimate) in objects.iter().zip(general) {
@@ -116,9 +129,19 @@ impl Lookups<'_> {
         self.ask_all_for_estimates(patterns).await
     }
 
-    async fn ask_all_for_estimates(&self, patterns: Vec<Pattern>) -> Result<Vec<Estimate>, CallError> {
+    async fn ask_all_for_estimates(
+        &self,
+        patterns: Vec<Pattern>,
+    ) -> Result<Vec<Estimate>, CallError> {
         let question = |asked| Statistics { at: self.at, asked };
-        self.known_or_asked(&self.estimates.shared.patterns, PATTERNS_MAX, patterns, question, unite).await
+        self.known_or_asked(
+            &self.estimates.shared.patterns,
+            PATTERNS_MAX,
+            patterns,
+            question,
+            unite,
+        )
+        .await
     }
 
     fn learnt_now(&self) -> Learnt {
@@ -126,10 +149,22 @@ impl Lookups<'_> {
         Learnt { size, time: self.fanout.env.now() }
     }
 
-    pub(super) async fn ask_for_samples(&self, predicates: Vec<TermId>) -> Result<Vec<Arc<[TermId]>>, CallError> {
+    pub(super) async fn ask_for_samples(
+        &self,
+        predicates: Vec<TermId>,
+    ) -> Result<Vec<Arc<[TermId]>>, CallError> {
         let question = |asked| Samples { at: self.at, asked };
-        let unite = |all: Arc<[TermId]>, part: &ObjectSample| all.iter().chain(&part.objects).copied().collect();
-        self.known_or_asked(&self.estimates.shared.samples, SAMPLES_MAX, predicates, question, unite).await
+        let unite = |all: Arc<[TermId]>, part: &ObjectSample| {
+            all.iter().chain(&part.objects).copied().collect()
+        };
+        self.known_or_asked(
+            &self.estimates.shared.samples,
+            SAMPLES_MAX,
+            predicates,
+            question,
+            unite,
+        )
+        .await
     }
 
     /// Asks all partitions for what is not known, or was learnt when the database had another size.
@@ -146,7 +181,8 @@ impl Lookups<'_> {
         let mut found: HashMap<K, T> = keys.iter().filter_map(current).collect();
         let unknown: Vec<K> = keys.iter().copied().filter(|key| !found.contains_key(key)).collect();
         for asked in unknown.chunks(BATCH_MAX) {
-            let parts = self.fanout.ask(&question(asked.to_vec()), self.deadline, &self.tally).await?.found;
+            let parts =
+                self.fanout.ask(&question(asked.to_vec()), self.deadline, &self.tally).await?.found;
 
             for (i, key) in asked.iter().enumerate() {
                 let united = parts.iter().skip(i).step_by(asked.len()).fold(T::default(), unite);
@@ -158,7 +194,12 @@ impl Lookups<'_> {
     }
 
     /// What was learnt when the database had about its present size.
-    fn current<K: Eq + Hash, T: Clone>(&self, known: &StatisticsCache<K, T>, key: K, now: Learnt) -> Option<T> {
+    fn current<K: Eq + Hash, T: Clone>(
+        &self,
+        known: &StatisticsCache<K, T>,
+        key: K,
+        now: Learnt,
+    ) -> Option<T> {
         let known = known.lock().expect("no holder panics");
         let (then, value) = known.get(&(self.fanout.database(), key))?;
         let is_shared = self.estimates.shared.has_several_databases.load(Ordering::Relaxed);
@@ -167,7 +208,13 @@ impl Lookups<'_> {
         (then.size.abs_diff(now.size) <= tolerance).then(|| value.clone())
     }
 
-    fn keep<K: Eq + Hash, T>(&self, known: &StatisticsCache<K, T>, known_max: usize, key: K, value: (Learnt, T)) {
+    fn keep<K: Eq + Hash, T>(
+        &self,
+        known: &StatisticsCache<K, T>,
+        known_max: usize,
+        key: K,
+        value: (Learnt, T),
+    ) {
         let mut known = known.lock().expect("no holder panics");
         if known.len() >= known_max {
             known.clear();
@@ -178,7 +225,8 @@ impl Lookups<'_> {
 
 /// Partitions have different subjects. They share an object the more likely, the more facts it has.
 fn unite(a: Estimate, b: &Estimate) -> Estimate {
-    let unshared = a.objects.min(b.objects) as f64 * b.objects as f64 / b.subjects.max(b.objects).max(1) as f64;
+    let unshared = a.objects.min(b.objects) as f64 * b.objects as f64
+        / b.subjects.max(b.objects).max(1) as f64;
     Estimate {
         facts: a.facts + b.facts,
         subjects: a.subjects + b.subjects,
@@ -196,7 +244,12 @@ impl Question for Statistics {
     type Found = Estimate;
 
     fn topic(&self) -> Topic<'_> {
-        Topic { asking: Asking::Count, at: self.at, space: Some(Space::Subject), wanted: &[Range::ALL] }
+        Topic {
+            asking: Asking::Count,
+            at: self.at,
+            space: Some(Space::Subject),
+            wanted: &[Range::ALL],
+        }
     }
 
     fn request(&self, range: Range) -> ViewEstimate {
@@ -218,7 +271,12 @@ impl Question for Samples {
     type Found = ObjectSample;
 
     fn topic(&self) -> Topic<'_> {
-        Topic { asking: Asking::Count, at: self.at, space: Some(Space::Subject), wanted: &[Range::ALL] }
+        Topic {
+            asking: Asking::Count,
+            at: self.at,
+            space: Some(Space::Subject),
+            wanted: &[Range::ALL],
+        }
     }
 
     fn accepts(&self, view: &View) -> bool {
@@ -244,8 +302,15 @@ struct CountByObject {
 
 impl CountByObject {
     fn new(at: Version, patterns: &[Pattern], limit: u64) -> CountByObject {
-        let patterns = Vec::from_iter(patterns.iter().filter_map(|pattern| Some((pattern.object?.point(), *pattern))));
-        CountByObject { at, wanted: ranges_of(patterns.iter().map(|(point, _)| *point)), patterns, limit }
+        let patterns = Vec::from_iter(
+            patterns.iter().filter_map(|pattern| Some((pattern.object?.point(), *pattern))),
+        );
+        CountByObject {
+            at,
+            wanted: ranges_of(patterns.iter().map(|(point, _)| *point)),
+            patterns,
+            limit,
+        }
     }
 }
 
@@ -254,7 +319,12 @@ impl Question for CountByObject {
     type Found = (Pattern, u64);
 
     fn topic(&self) -> Topic<'_> {
-        Topic { asking: Asking::Count, at: self.at, space: Some(Space::Object), wanted: &self.wanted }
+        Topic {
+            asking: Asking::Count,
+            at: self.at,
+            space: Some(Space::Object),
+            wanted: &self.wanted,
+        }
     }
 
     fn request(&self, range: Range) -> ViewCount {

@@ -1,10 +1,12 @@
-//! Terms that were looked up recently. The term of an id never changes, so nothing is ever invalidated.
+//! Terms that were looked up recently. The term of an id never changes, so nothing is ever
+//! invalidated.
 //!
-//! Queries read many thousand terms at once, and a cache that tracks each use would take most of their time. This one has two
-//! generations, which readers do not change. When the younger is full, the older is dropped.
+//! Queries read many thousand terms at once, and a cache that tracks each use would take most of
+//! their time. This one has two generations, which readers do not change. When the younger is full,
+//! the older is dropped.
 //!
-//! All databases share the generations, but each finds only the terms that were looked up in it. Otherwise a write that names a term
-//! by its id alone could bring it over from another database.
+//! All databases share the generations, but each finds only the terms that were looked up in it.
+//! Otherwise a write that names a term by its id alone could bring it over from another database.
 
 use beam_segments::numbering::Numbering;
 use beam_wire::{DatabaseId, Term, TermId, codec};
@@ -42,14 +44,22 @@ struct Generation {
 }
 
 impl Generation {
-    /// Sets the terms of the keys that it has. Each loop is one in which the processor waits for many addresses at once.
+    /// Sets the terms of the keys that it has. Each loop is one in which the processor waits for
+    /// many addresses at once.
     fn find<'a>(&'a self, keys: &[Key], terms: &mut [Option<&'a [u8]>]) {
         let mut numbers: Vec<u32> = keys.iter().map(hash).collect();
         self.numbering.find(&mut numbers, |_, _| true);
-        let span =
-            |number: &u32| self.spans.get(*number as usize).map_or(0..0, |span| span.start as usize..span.end as usize);
+        let span = |number: &u32| {
+            self.spans
+                .get(*number as usize)
+                .map_or(0..0, |span| span.start as usize..span.end as usize)
+        };
         let entries: Vec<&[u8]> = numbers.iter().map(|number| &self.bytes[span(number)]).collect();
-        black_box(entries.iter().fold(0, |all, entry| all ^ entry.first().unwrap_or(&0) ^ entry.last().unwrap_or(&0)));
+        black_box(
+            entries.iter().fold(0, |all, entry| {
+                all ^ entry.first().unwrap_or(&0) ^ entry.last().unwrap_or(&0)
+            }),
+        );
         for ((key, entry), term) in keys.iter().zip(entries).zip(terms) {
             *term = entry.strip_prefix(key).or(*term);
         }
@@ -57,7 +67,8 @@ impl Generation {
 
     /// Adds entries, each of which is a key and its encoded term.
     fn insert(&mut self, entries: &[Bytes]) {
-        let hash_of = |entry: &Bytes| hash(entry.first_chunk().expect("an entry begins with its key"));
+        let hash_of =
+            |entry: &Bytes| hash(entry.first_chunk().expect("an entry begins with its key"));
         let mut hashes = Vec::from_iter(entries.iter().map(hash_of));
         let add = |bytes: &mut Vec<u8>, position: usize| {
             let start = bytes.len() as u32;
@@ -86,7 +97,11 @@ impl TermCache {
 
     /// The cache of a database, within the same memory.
     pub fn of(&self, database: DatabaseId) -> TermCache {
-        TermCache { database, generation_bytes: self.generation_bytes, generations: self.generations.clone() }
+        TermCache {
+            database,
+            generation_bytes: self.generation_bytes,
+            generations: self.generations.clone(),
+        }
     }
 
     fn key(&self, id: &TermId) -> Key {
@@ -100,12 +115,16 @@ impl TermCache {
     /// The terms that are in the cache, and the ids that are not.
     pub fn find(&self, ids: Vec<TermId>) -> (Vec<(TermId, Term)>, Vec<TermId>) {
         let mut terms: Vec<Option<Term>> = ids.iter().map(TermId::inline).collect();
-        self.encoded(&ids, |i, term| terms[i] = Some(codec::decode(term).expect("it was encoded here")));
-        let unknown = ids.iter().zip(&terms).filter(|(_, term)| term.is_none()).map(|(id, _)| *id).collect();
+        self.encoded(&ids, |i, term| {
+            terms[i] = Some(codec::decode(term).expect("it was encoded here"))
+        });
+        let unknown =
+            ids.iter().zip(&terms).filter(|(_, term)| term.is_none()).map(|(id, _)| *id).collect();
         (ids.into_iter().zip(terms).filter_map(|(id, term)| Some((id, term?))).collect(), unknown)
     }
 
-    /// Gives `found` the position of each id that is in the cache, and its term as it is in results.
+    /// Gives `found` the position of each id that is in the cache, and its term as it is in
+    /// results.
     pub fn encoded(&self, ids: &[TermId], mut found: impl FnMut(usize, &[u8])) {
         let [younger, older] = &*self.generations.read().expect("no holder panics");
         let mut keys = Vec::with_capacity(ids.len().min(TOGETHER));
@@ -117,7 +136,10 @@ impl TermCache {
             if terms.contains(&None) {
                 older.find(&keys, terms);
             }
-            (first..).zip(terms).filter_map(|(i, term)| Some((i, (*term)?))).for_each(|(i, term)| found(i, term));
+            (first..)
+                .zip(terms)
+                .filter_map(|(i, term)| Some((i, (*term)?)))
+                .for_each(|(i, term)| found(i, term));
         }
     }
 
@@ -175,9 +197,16 @@ mod tests {
         cache.keep(&terms[..100]);
         let ids = |terms: &[(TermId, Term)]| terms.iter().map(|(id, _)| *id).collect::<Vec<_>>();
         assert_eq!(cache.find(ids(&terms[..100])), (terms[..100].to_vec(), vec![]));
-        assert_eq!(cache.of(DatabaseId(7)).find(ids(&terms[..100])).0, vec![], "they are of another database");
+        assert_eq!(
+            cache.of(DatabaseId(7)).find(ids(&terms[..100])).0,
+            vec![],
+            "they are of another database"
+        );
         cache.keep(&terms);
-        assert!(cache.generations.read().unwrap().iter().map(Generation::size).sum::<usize>() <= 1 << 20);
+        assert!(
+            cache.generations.read().unwrap().iter().map(Generation::size).sum::<usize>()
+                <= 1 << 20
+        );
         let (known, unknown) = cache.find(ids(&terms));
         assert!(known.len() > 1000 && !unknown.is_empty(), "{} are known", known.len());
         // A term too large for the cache is not kept, and evicts nothing.

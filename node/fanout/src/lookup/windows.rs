@@ -9,7 +9,10 @@ use beam_wire::message::spatial::{ViewSearchWindows, WindowReply, WindowResult, 
 use beam_wire::{CallError, Code, Range, Space, Version};
 
 impl Lookups<'_> {
-    pub(super) async fn ask_for_windows(&self, search: &WindowSearch) -> Result<Vec<WindowReply>, CallError> {
+    pub(super) async fn ask_for_windows(
+        &self,
+        search: &WindowSearch,
+    ) -> Result<Vec<WindowReply>, CallError> {
         if !self.fanout.views().table().iter().all(has_spatial_indexes) {
             return Ok(vec![WindowReply::Unready]);
         }
@@ -36,7 +39,12 @@ impl Question for Windows<'_> {
     type Found = WindowReply;
 
     fn topic(&self) -> Topic<'_> {
-        Topic { asking: Asking::Query, at: self.at, space: Some(Space::Object), wanted: &[Range::ALL] }
+        Topic {
+            asking: Asking::Query,
+            at: self.at,
+            space: Some(Space::Object),
+            wanted: &[Range::ALL],
+        }
     }
 
     fn accepts(&self, view: &View) -> bool {
@@ -47,20 +55,27 @@ impl Question for Windows<'_> {
         ViewSearchWindows { at: self.at, range, search: self.search.clone() }
     }
 
-    fn take(&self, _: &ViewSearchWindows, reply: WindowReply) -> Result<Vec<WindowReply>, CallError> {
+    fn take(
+        &self,
+        _: &ViewSearchWindows,
+        reply: WindowReply,
+    ) -> Result<Vec<WindowReply>, CallError> {
         let windows = self.search.windows.len();
         let is_count = self.search.wanted == WindowResult::Count;
         let fits = match &reply {
             WindowReply::Objects(found) if found.is_empty() => return Ok(Vec::new()),
-            WindowReply::Objects(found) => !is_count && found.iter().all(|(window, _)| (*window as usize) < windows),
+            WindowReply::Objects(found) => {
+                !is_count && found.iter().all(|(window, _)| (*window as usize) < windows)
+            }
             WindowReply::Counts(counts) => is_count && counts.len() == windows,
             WindowReply::TooMany | WindowReply::Unready => true,
         };
         match fits {
             true => Ok(vec![reply]),
-            false => {
-                Err(CallError::elsewhere(Code::Internal, "a view has answered for other windows than were asked for"))
-            }
+            false => Err(CallError::elsewhere(
+                Code::Internal,
+                "a view has answered for other windows than were asked for",
+            )),
         }
     }
 }

@@ -31,7 +31,9 @@ pub async fn copy<V: Views>(
     report: impl Fn(Progress) + Send + Sync + 'static,
 ) -> Result<(impl Future<Output = Result<LogIndex, CallError>>, Facts), CallError> {
     let live = move |versions: &[FactVersion]| {
-        let live = versions.iter().filter(|(fact, _, deleted)| deleted.is_none() && wanted.graphs.matches(&fact.graph));
+        let live = versions
+            .iter()
+            .filter(|(fact, _, deleted)| deleted.is_none() && wanted.graphs.matches(&fact.graph));
         live.map(|(fact, ..)| *fact).collect()
     };
     copy_versions(env, views, wanted, live, report).await
@@ -51,8 +53,9 @@ pub fn stream<V: Views>(env: &Env, views: V, wanted: Wanted) -> FactPages<'_> {
     }))
 }
 
-/// As [`copy`], with a choice of facts from their versions up to the wanted one. All versions of a fact are in one slice, one after the
-/// other. When the returned future ends, versions that were deleted at or before its index may have been missing.
+/// As [`copy`], with a choice of facts from their versions up to the wanted one. All versions of a
+/// fact are in one slice, one after the other. When the returned future ends, versions that were
+/// deleted at or before its index may have been missing.
 pub async fn copy_versions<V: Views>(
     env: &Env,
     views: V,
@@ -67,20 +70,23 @@ pub async fn copy_versions<V: Views>(
     let read = AtomicU64::new(0);
     let report = Box::new(move |read| report(Progress { read, all }));
     let (select, oldest) = (Box::new(select), AtomicU64::new(0));
-    let sink = Sink(Arc::new(Shared { copy, select, batches, room: room.clone(), read, oldest, report }));
+    let sink =
+        Sink(Arc::new(Shared { copy, select, batches, room: room.clone(), read, oldest, report }));
     let shared = sink.0.clone();
     let refused = move |error: BootstrapError<Infallible>| match error {
         BootstrapError::Storage(never) => match never {},
         BootstrapError::TooOld { .. } => {
-            let why = "the export took longer than the views keep it. Export a newer version; if it happens again, raise \
-                       [view] history in topology.toml";
+            let why = "the export took longer than the views keep it. Export a newer version; if \
+                       it happens again, raise [view] history in topology.toml";
             CallError::never(Code::TooOld, format!("version {at} is no longer kept: {why}"))
         }
         BootstrapError::NoReplicas => no_views(),
     };
     // The caller is no view: any name that no view has will do.
     let me = Name::new("export").expect("a valid name");
-    let bootstrap = Bootstrap::begin(env.clone(), me, views, sink, &[ALL_FACTS], LogIndex(0)).await.map_err(refused)?;
+    let bootstrap = Bootstrap::begin(env.clone(), me, views, sink, &[ALL_FACTS], LogIndex(0))
+        .await
+        .map_err(refused)?;
     let copying = async move {
         bootstrap.finish().await.map_err(refused)?;
         Ok(LogIndex(shared.oldest.load(Ordering::Relaxed)))
@@ -103,7 +109,8 @@ impl Facts {
         Facts { batches, room: Arc::new(Semaphore::new(0)), taken: false }
     }
 
-    /// The next batch; none after the last one, or when the copy has failed. The previous batch is done with.
+    /// The next batch; none after the last one, or when the copy has failed. The previous batch is
+    /// done with.
     pub async fn next(&mut self) -> Option<Vec<Fact>> {
         if std::mem::take(&mut self.taken) {
             self.room.add_permits(1);
@@ -172,7 +179,12 @@ impl CopyDestination for Sink {
         Box::pin(async { self.0.room.acquire().await.expect("it is never closed").forget() })
     }
 
-    fn put(&self, _: Space, versions: &[FactVersion], _: Vec<(TermId, Bytes)>) -> Result<(), Infallible> {
+    fn put(
+        &self,
+        _: Space,
+        versions: &[FactVersion],
+        _: Vec<(TermId, Bytes)>,
+    ) -> Result<(), Infallible> {
         let Shared { select, batches, room, read, report, .. } = &*self.0;
         let facts = select(versions);
         // Without a receiver, the export has failed, and this copy ends soon.

@@ -1,10 +1,12 @@
 //! Reads all facts of one version, with their terms: for exports, and for changes of any size.
 //!
-//! Facts are copied from views by the same code as a new replica ([`facts`]): it uses several views at once, continues when one dies or
-//! the cluster is repartitioned, and keeps the version readable. Facts consist of ids, so their terms are looked up, some thousand at a
-//! time ([`terms`]). Each step waits for the next one, so memory is bounded.
+//! Facts are copied from views by the same code as a new replica ([`facts`]): it uses several views
+//! at once, continues when one dies or the cluster is repartitioned, and keeps the version
+//! readable. Facts consist of ids, so their terms are looked up, some thousand at a time
+//! ([`terms`]). Each step waits for the next one, so memory is bounded.
 //!
-//! A copy reads all facts of the database. One named graph is read by its index instead ([`graph_facts`]).
+//! A copy reads all facts of the database. One named graph is read by its index instead
+//! ([`graph_facts`]).
 
 mod checksum;
 pub mod facts;
@@ -62,7 +64,8 @@ pub struct Batch {
     pub terms: HashMap<TermId, Term>,
 }
 
-/// Begins to read all wanted facts with their terms. They arrive while the returned future runs, and are complete if it succeeds.
+/// Begins to read all wanted facts with their terms. They arrive while the returned future runs,
+/// and are complete if it succeeds.
 pub async fn read<V: Views + Clone>(
     env: &Env,
     views: V,
@@ -93,7 +96,11 @@ pub async fn read<V: Views + Clone>(
 }
 
 /// All wanted facts, if they are those of one named graph, and few.
-async fn small_graph<V: Views + Clone>(env: &Env, views: &V, wanted: Wanted) -> Result<Option<Vec<Fact>>, CallError> {
+async fn small_graph<V: Views + Clone>(
+    env: &Env,
+    views: &V,
+    wanted: Wanted,
+) -> Result<Option<Vec<Fact>>, CallError> {
     if !matches!(wanted.graphs, GraphPattern::Named(_)) {
         return Ok(None);
     }
@@ -128,8 +135,14 @@ pub fn with_terms<V: Views>(
     }))
 }
 
-/// The facts of the wanted graphs in pages, if that costs less than a copy: for one named graph, from views that send pages.
-pub fn graph_facts<'a>(env: &'a Env, fanout: &'a Fanout, wanted: Wanted, tally: &'a Tally) -> Option<FactPages<'a>> {
+/// The facts of the wanted graphs in pages, if that costs less than a copy: for one named graph,
+/// from views that send pages.
+pub fn graph_facts<'a>(
+    env: &'a Env,
+    fanout: &'a Fanout,
+    wanted: Wanted,
+    tally: &'a Tally,
+) -> Option<FactPages<'a>> {
     let send_pages = || fanout.all_support(Kind::ViewScan);
     let pattern = Pattern { subject: None, predicate: None, object: None, graph: wanted.graphs };
     (matches!(wanted.graphs, GraphPattern::Named(_)) && send_pages())
@@ -153,7 +166,8 @@ pub fn pages_with_terms<'a>(
     }))
 }
 
-/// Divides facts into batches. These shrink while their terms are too large, and grow again afterwards.
+/// Divides facts into batches. These shrink while their terms are too large, and grow again
+/// afterwards.
 struct Batches<'a> {
     terms: Terms<'a>,
     sizes: Sizes,
@@ -165,7 +179,11 @@ impl<'a> Batches<'a> {
         Batches { terms, sizes: env.sizes().clone(), at_once: env.sizes().get(Size::ExportFacts) }
     }
 
-    async fn emit(&mut self, mut facts: &[Fact], out: &TryStreamEmitter<Batch, CallError>) -> Result<(), CallError> {
+    async fn emit(
+        &mut self,
+        mut facts: &[Fact],
+        out: &TryStreamEmitter<Batch, CallError>,
+    ) -> Result<(), CallError> {
         let usual = self.sizes.get(Size::ExportFacts);
         if facts.len() > usual {
             self.sizes.note_reached(Size::ExportFacts);

@@ -17,9 +17,13 @@ const CONNECTED_WITHIN: Duration = Duration::from_secs(2);
 /// The interval for checking whether time is up.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// Waits until views can read the version, as long as they come closer to it. Returns what to copy, and the number of all facts if the
-/// views report it.
-pub async fn plan(env: &Env, views: &impl Views, wanted: Wanted) -> Result<(Unfinished, Option<u64>), CallError> {
+/// Waits until views can read the version, as long as they come closer to it. Returns what to copy,
+/// and the number of all facts if the views report it.
+pub async fn plan(
+    env: &Env,
+    views: &impl Views,
+    wanted: Wanted,
+) -> Result<(Unfinished, Option<u64>), CallError> {
     let Wanted { at, idle, .. } = wanted;
     let too_old_at = env.now() + CONNECTED_WITHIN.min(idle);
     let (mut reached, mut give_up) = (0, env.now() + idle);
@@ -54,15 +58,16 @@ pub async fn plan(env: &Env, views: &impl Views, wanted: Wanted) -> Result<(Unfi
 
 /// The number of facts of a range, if a view holds exactly this one.
 fn facts_of(served: Served, views: &[View]) -> Option<u64> {
-    let only = |view: &&View| view.status.serves.iter().filter(|s| s.space == served.space).eq([&served]);
+    let only =
+        |view: &&View| view.status.serves.iter().filter(|s| s.space == served.space).eq([&served]);
     views.iter().find(only).map(|view| view.status.facts)
 }
 
 fn behind(at: Version, views: &[View]) -> CallError {
     let applied = views.iter().map(|view| view.status.applied).min().unwrap_or_default();
     let message = format!(
-        "the views do not reach version {at}: one has applied entries up to {applied} only. See `beam status`, or export \
-         --at recent"
+        "the views do not reach version {at}: one has applied entries up to {applied} only. See \
+         `beam status`, or export --at recent"
     );
     CallError::later(Code::Unavailable, 500, message)
 }
@@ -70,11 +75,16 @@ fn behind(at: Version, views: &[View]) -> CallError {
 fn too_old(at: Version, views: &[View]) -> CallError {
     let index = views.iter().map(|view| view.status.oldest).max().unwrap_or_default();
     let oldest = Version { index, ..at };
-    let message = format!("version {at} is no longer kept: the oldest readable version is {oldest}");
+    let message =
+        format!("version {at} is no longer kept: the oldest readable version is {oldest}");
     CallError::never(Code::TooOld, message)
 }
 
 /// The error if some partition has no view.
 pub fn no_views() -> CallError {
-    CallError::later(Code::Unavailable, 500, "no usable views cover all partitions: run `beam status`")
+    CallError::later(
+        Code::Unavailable,
+        500,
+        "no usable views cover all partitions: run `beam status`",
+    )
 }

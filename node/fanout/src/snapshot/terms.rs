@@ -39,17 +39,21 @@ impl<'a> Terms<'a> {
 
     /// All terms of these facts; none if they are too large. Those of one fact never are.
     pub async fn of(&self, facts: &[Fact]) -> Result<Option<Found>, CallError> {
-        let ids = facts.iter().flat_map(|fact| [fact.subject, fact.predicate, fact.object, fact.graph]);
+        let ids =
+            facts.iter().flat_map(|fact| [fact.subject, fact.predicate, fact.object, fact.graph]);
         let mut seen = HashSet::with_capacity_and_hasher(facts.len(), Default::default());
-        let ids: Vec<TermId> = ids.filter(|id| *id != TermId::DEFAULT_GRAPH && seen.insert(*id)).collect();
+        let ids: Vec<TermId> =
+            ids.filter(|id| *id != TermId::DEFAULT_GRAPH && seen.insert(*id)).collect();
         let (known, mut unknown) = self.cache.find(ids);
         // In ascending order, views read adjacent terms together.
         unknown.sort_unstable();
         let usual_bytes = self.env.sizes().get(Size::ExportTermBytes);
         let max = if facts.len() > 1 { usual_bytes } else { usize::MAX };
         let limit = BytesLimit { received: AtomicUsize::new(0), max };
-        let questions: Vec<_> =
-            unknown.chunks(KEYS_MAX).flat_map(|ids| TermsById::split(ids, self.at, Some(&limit))).collect();
+        let questions: Vec<_> = unknown
+            .chunks(KEYS_MAX)
+            .flat_map(|ids| TermsById::split(ids, self.at, Some(&limit)))
+            .collect();
         let found = match try_join_all(questions.iter().map(|question| self.ask(question))).await {
             Ok(found) => found.into_iter().flatten().collect::<Vec<_>>(),
             Err(_) if limit.received.load(Ordering::Relaxed) > limit.max => {
@@ -61,8 +65,10 @@ impl<'a> Terms<'a> {
         self.cache.keep(&found);
         let terms: HashMap<TermId, Term> = known.into_iter().chain(found).collect();
         if let Some(missing) = unknown.iter().find(|id| !terms.contains_key(id)) {
-            let message =
-                format!("no view has the term {missing} of a fact: compare the views with `beam verify --scan`");
+            let message = format!(
+                "no view has the term {missing} of a fact: compare the views with `beam verify \
+                 --scan`"
+            );
             return Err(CallError::never(Code::Internal, message));
         }
         Ok(Some(Found { terms, is_small: limit.received.into_inner() < usual_bytes / 4 }))
@@ -74,7 +80,9 @@ impl<'a> Terms<'a> {
         loop {
             match self.fanout.ask(question, give_up, &Tally::default()).await {
                 Ok(answer) => return Ok(answer.found),
-                Err(error) if error.is_retryable() && self.env.now() + PAUSE < give_up => self.env.sleep(PAUSE).await,
+                Err(error) if error.is_retryable() && self.env.now() + PAUSE < give_up => {
+                    self.env.sleep(PAUSE).await
+                }
                 Err(error) => return Err(error),
             }
         }

@@ -2,7 +2,8 @@
 
 use super::*;
 
-/// The near view stops answering. The far one is asked after the hedge delay, and the request to the near one is cancelled.
+/// The near view stops answering. The far one is asked after the hedge delay, and the request to
+/// the near one is cancelled.
 #[tokio::test(start_paused = true)]
 async fn a_slow_request_is_hedged_and_the_loser_cancelled() {
     let views = FakeViews::new();
@@ -20,13 +21,16 @@ async fn a_slow_request_is_hedged_and_the_loser_cancelled() {
     assert_eq!(views.asked(), "near far");
     assert_eq!(views.dropped(), [Name::new("near").unwrap()]);
     let took = views.env.now() - asked;
-    assert!(took >= ms(82) && took <= ms(90), "{took:?} is not what the near view takes and the far view's 80");
+    assert!(
+        took >= ms(82) && took <= ms(90),
+        "{took:?} is not what the near view takes and the far view's 80"
+    );
     assert_eq!(asker.fanout.total.hedges(), 1);
     assert_eq!(views.table().iter().map(|v| v.record.in_flight()).sum::<u32>(), 0);
 }
 
-/// A view stops. The first few requests to it are hedged; then it is ejected and costs nothing but a probe now and then. When it answers
-/// again, it is readmitted.
+/// A view stops. The first few requests to it are hedged; then it is ejected and costs nothing but
+/// a probe now and then. When it answers again, it is readmitted.
 #[tokio::test(start_paused = true)]
 async fn a_view_that_stops_costs_a_few_hedges_and_then_nothing() {
     let views = FakeViews::new();
@@ -55,7 +59,11 @@ async fn a_view_that_stops_costs_a_few_hedges_and_then_nothing() {
     let asked = views.asked();
     let to = |view: &str| asked.split(' ').filter(|asked| *asked == view).count() as u64;
     assert_eq!(to("a"), 4 + asker.fanout.total.probes());
-    assert!((3..=8).contains(&asker.fanout.total.probes()), "{} probes in 15 s", asker.fanout.total.probes());
+    assert!(
+        (3..=8).contains(&asker.fanout.total.probes()),
+        "{} probes in 15 s",
+        asker.fanout.total.probes()
+    );
     assert_eq!(to("away"), 0);
 
     views.set("a", Behavior::AnswersAfter(ms(2)));
@@ -74,7 +82,8 @@ async fn eject_a(views: &FakeViews, asker: &Asker, question: &[Pattern]) {
     assert_eq!(asker.fanout.ejected(), [Name::new("a").unwrap()]);
 }
 
-/// An ejected view has recovered. The budget is emptied before each request, as the hedges for an overloaded replica would do.
+/// An ejected view has recovered. The budget is emptied before each request, as the hedges for an
+/// overloaded replica would do.
 #[tokio::test(start_paused = true)]
 async fn a_view_is_readmitted_while_hedges_use_up_the_budget() {
     let views = FakeViews::new();
@@ -93,7 +102,8 @@ async fn a_view_is_readmitted_while_hedges_use_up_the_budget() {
     assert_eq!(asker.fanout.ejected(), []);
 }
 
-/// An ejected view has recovered. Every other probe finds it behind the log and waits there, as it would at any view.
+/// An ejected view has recovered. Every other probe finds it behind the log and waits there, as it
+/// would at any view.
 #[tokio::test(start_paused = true)]
 async fn a_view_is_readmitted_although_it_lags_now_and_then() {
     let views = FakeViews::new();
@@ -112,8 +122,8 @@ async fn a_view_is_readmitted_although_it_lags_now_and_then() {
     assert_eq!(asker.fanout.ejected(), []);
 }
 
-/// Both views of the home datacenter stop. Another datacenter answers, and requests no longer wait for those at home. When they have
-/// recovered, no request leaves the datacenter.
+/// Both views of the home datacenter stop. Another datacenter answers, and requests no longer wait
+/// for those at home. When they have recovered, no request leaves the datacenter.
 #[tokio::test(start_paused = true)]
 async fn when_all_views_at_home_stop_others_answer_until_they_recover() {
     let views = FakeViews::new();
@@ -152,7 +162,8 @@ async fn two_slower_views(question: &[Pattern], slower: u64) -> Asker {
     asker
 }
 
-/// All views become slower by any factor at once. Hedges would make that worse: they stay within their budget, and no view is ejected.
+/// All views become slower by any factor at once. Hedges would make that worse: they stay within
+/// their budget, and no view is ejected.
 #[tokio::test(start_paused = true)]
 async fn a_slowdown_of_all_views_stays_within_the_budget() {
     for slower in [3, 10, 100, 1000] {
@@ -167,12 +178,20 @@ async fn a_slowdown_of_all_views_stays_within_the_budget() {
         let wanted = asker.fanout.total.requests() - before - extra;
         assert_eq!(wanted, 1000);
         let reserve = hedge::BUDGET.reserve;
-        assert!(extra <= wanted / 20 + reserve, "{extra} extra requests for {wanted}, {slower} times slower");
-        assert!(asker.fanout.ejected().is_empty(), "{:?} are ejected, {slower} times slower", asker.fanout.ejected());
+        assert!(
+            extra <= wanted / 20 + reserve,
+            "{extra} extra requests for {wanted}, {slower} times slower"
+        );
+        assert!(
+            asker.fanout.ejected().is_empty(),
+            "{:?} are ejected, {slower} times slower",
+            asker.fanout.ejected()
+        );
     }
 }
 
-/// All of these requests are sent before the new latencies are known: all are slow, and only the budget limits their hedges.
+/// All of these requests are sent before the new latencies are known: all are slow, and only the
+/// budget limits their hedges.
 #[tokio::test(start_paused = true)]
 async fn the_first_moment_of_a_slowdown_stays_within_the_budget() {
     for slower in [10, 100, 1000] {
@@ -184,8 +203,15 @@ async fn the_first_moment_of_a_slowdown_stays_within_the_budget() {
             let extra = asker.fanout.total.hedges() + asker.fanout.total.probes();
             let wanted = asker.fanout.total.requests() - before - extra;
             assert_eq!(wanted, 200 * (round + 1));
-            assert!(extra > 0 && extra <= wanted / 20 + hedge::BUDGET.reserve, "{extra} extra requests for {wanted}");
-            assert_eq!(asker.fanout.ejected(), [], "both are {slower} times slower, in round {round}");
+            assert!(
+                extra > 0 && extra <= wanted / 20 + hedge::BUDGET.reserve,
+                "{extra} extra requests for {wanted}"
+            );
+            assert_eq!(
+                asker.fanout.ejected(),
+                [],
+                "both are {slower} times slower, in round {round}"
+            );
         }
     }
 }
@@ -204,7 +230,8 @@ async fn a_view_that_is_removed_is_no_longer_ejected() {
     assert_eq!(asker.fanout.ejected(), []);
 }
 
-/// Views refuse because they are overloaded. Two are asked for each part, and then it fails: asking all in turn would add load.
+/// Views refuse because they are overloaded. Two are asked for each part, and then it fails: asking
+/// all in turn would add load.
 #[tokio::test(start_paused = true)]
 async fn refused_requests_are_not_multiplied() {
     let views = FakeViews::new();
@@ -234,8 +261,8 @@ async fn a_slow_view_may_still_answer_when_others_refuse() {
     assert!(views.asked().split(' ').count() > 2, "two others were asked, and refused");
 }
 
-/// Where no single view serves all that is asked for, it is asked of several in parts, each of which may be hedged. Their requests are
-/// counted once, so hedges stay one in twenty.
+/// Where no single view serves all that is asked for, it is asked of several in parts, each of
+/// which may be hedged. Their requests are counted once, so hedges stay one in twenty.
 #[tokio::test(start_paused = true)]
 async fn parts_of_parts_earn_no_hedges_twice() {
     let views = FakeViews::new();

@@ -2,8 +2,8 @@
 
 use super::*;
 
-/// Each fact is found once: for any bound terms and overlapping patterns, any mix of partitionings, and any failed or slow views, as long
-/// as the views of one partitioning all answer.
+/// Each fact is found once: for any bound terms and overlapping patterns, any mix of partitionings,
+/// and any failed or slow views, as long as the views of one partitioning all answer.
 #[tokio::test(start_paused = true)]
 async fn every_fact_is_found_once_over_any_mix_of_partitionings() {
     let questions: [&[Pattern]; 6] = [
@@ -11,8 +11,16 @@ async fn every_fact_is_found_once_over_any_mix_of_partitionings() {
         &[pattern(None, None, Some("o2")), pattern(None, Some("p1"), Some("o2"))],
         &[pattern(None, Some("p2"), None)],
         &[pattern(None, None, None)],
-        &[pattern(Some("s3"), None, None), pattern(None, None, Some("o3")), pattern(None, Some("p0"), None)],
-        &[pattern(Some("s1"), Some("p1"), None), pattern(Some("s1"), None, None), pattern(Some("unknown"), None, None)],
+        &[
+            pattern(Some("s3"), None, None),
+            pattern(None, None, Some("o3")),
+            pattern(None, Some("p0"), None),
+        ],
+        &[
+            pattern(Some("s1"), Some("p1"), None),
+            pattern(Some("s1"), None, None),
+            pattern(Some("unknown"), None, None),
+        ],
     ];
     for round in 0..30u64 {
         let views = FakeViews::new();
@@ -31,7 +39,11 @@ async fn every_fact_is_found_once_over_any_mix_of_partitionings() {
         let asker = Asker::new(&views);
         for question in questions {
             let found = asker.lookup(question).await.unwrap();
-            assert!(found == matching(question), "round {round}: {question:?} found {} facts", found.len());
+            assert!(
+                found == matching(question),
+                "round {round}: {question:?} found {} facts",
+                found.len()
+            );
         }
     }
 }
@@ -51,7 +63,8 @@ async fn a_part_that_fails_is_split_over_other_partitions() {
     assert_eq!(asker.fanout.total.hedges(), 0, "a retry after an error is no hedge");
 }
 
-/// An error that any view would return fails the question at once. Temporary errors are retried, until the missing points are reported.
+/// An error that any view would return fails the question at once. Temporary errors are retried,
+/// until the missing points are reported.
 #[tokio::test(start_paused = true)]
 async fn errors_fail_the_whole_question_with_a_reason() {
     let views = FakeViews::new();
@@ -71,12 +84,13 @@ async fn errors_fail_the_whole_question_with_a_reason() {
 
     views.shared.fakes.lock().unwrap().remove(&Name::new("bad").unwrap());
     let error = asker.lookup(&scan).await.unwrap_err();
-    let uncovered = "no view serves 0000000000000000..=7fffffffffffffff of the subject space at version 1.10";
+    let uncovered =
+        "no view serves 0000000000000000..=7fffffffffffffff of the subject space at version 1.10";
     assert_eq!(error.message, uncovered);
 }
 
-/// When a view no longer keeps a version, another one that does is asked. When none does, the question fails at once and names the oldest
-/// readable version.
+/// When a view no longer keeps a version, another one that does is asked. When none does, the
+/// question fails at once and names the oldest readable version.
 #[tokio::test(start_paused = true)]
 async fn a_version_is_too_old_when_no_view_keeps_it() {
     let views = FakeViews::new();
@@ -95,7 +109,10 @@ async fn a_version_is_too_old_when_no_view_keeps_it() {
     let asked = views.env.now();
     let error = asker.lookup(&question).await.unwrap_err();
     assert_eq!((error.code, error.is_retryable(), views.env.now()), (Code::TooOld, false, asked));
-    assert_eq!(error.message, "version 1.10 is no longer kept: the oldest readable version is 1.11");
+    assert_eq!(
+        error.message,
+        "version 1.10 is no longer kept: the oldest readable version is 1.11"
+    );
     assert_eq!(views.asked(), "");
 }
 
@@ -113,7 +130,10 @@ async fn a_lookup_stops_at_its_limit() {
 
     let question = vec![pattern(Some("s3"), None, None)];
     let found = asker.source().lookup(question, 3).await.unwrap();
-    assert!(found.complete && found.facts.len() == 3, "exactly as many as the limit are a complete answer");
+    assert!(
+        found.complete && found.facts.len() == 3,
+        "exactly as many as the limit are a complete answer"
+    );
 }
 
 /// Terms are asked for once, and never if their id contains them.
@@ -149,7 +169,8 @@ async fn a_wrong_term_is_no_answer() {
     assert!(asker.source().terms(ids).await.is_err());
 }
 
-/// No view has a term: the question asked for what does not exist. It is answered as soon as all views have said so, and none is to blame.
+/// No view has a term: the question asked for what does not exist. It is answered as soon as all
+/// views have said so, and none is to blame.
 #[tokio::test(start_paused = true)]
 async fn a_term_that_no_view_has_is_left_out_and_no_view_is_blamed() {
     let held = [term("x"), term("y")].map(|term| (TermId::of(&term), term));
@@ -180,14 +201,22 @@ async fn a_view_that_lacks_what_another_has_is_ejected() {
     for _ in 0..50 {
         let cache = TermCache::new(1 << 20);
         let source = Lookups { terms: &cache, ..asker.source() };
-        assert_eq!(source.terms(vec![TermId::of(&text)]).await.unwrap(), [(TermId::of(&text), text.clone())]);
+        assert_eq!(
+            source.terms(vec![TermId::of(&text)]).await.unwrap(),
+            [(TermId::of(&text), text.clone())]
+        );
     }
     assert_eq!(asker.fanout.ejected(), [Name::new("damaged").unwrap()]);
     views.env.sleep(ms(20_000)).await;
-    assert_eq!(asker.fanout.ejected(), [], "without requests, nothing shows that it is still damaged");
+    assert_eq!(
+        asker.fanout.ejected(),
+        [],
+        "without requests, nothing shows that it is still damaged"
+    );
 }
 
-/// A view that lags is asked for versions that it has applied, and not for others while another view has them.
+/// A view that lags is asked for versions that it has applied, and not for others while another
+/// view has them.
 #[tokio::test(start_paused = true)]
 async fn a_view_that_lags_answers_at_older_versions() {
     let views = FakeViews::new();

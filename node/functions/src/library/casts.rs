@@ -54,20 +54,27 @@ const fn to(datatype: Name, summary: &'static str) -> Function {
 
 /// Casts to the datatype with this IRI.
 pub fn cast<'a>(cell: &Cell<'a>, datatype: &str, budget: &dyn Budget) -> Result<Cell<'a>, Error> {
-    let typed = |text: String| Cell::Owned(Literal::new_typed_literal(text, NamedNode::new_unchecked(datatype)).into());
-    budget.work(cell.simple().map_or(0, |text| text.len().min(DIGITS_MAX as usize) * DIGIT_STEPS))?;
+    let typed = |text: String| {
+        Cell::Owned(Literal::new_typed_literal(text, NamedNode::new_unchecked(datatype)).into())
+    };
+    budget
+        .work(cell.simple().map_or(0, |text| text.len().min(DIGITS_MAX as usize) * DIGIT_STEPS))?;
     let name = &datatype[XSD.len()..];
     match name {
         "string" => copied(&to_text(cell)?, budget),
         "anyURI" => match cell.term() {
             Some(TermRef::NamedNode(iri)) => Ok(typed(collapse_spaces(iri.as_str(), budget)?)),
-            Some(TermRef::Literal(text)) if [xsd::STRING, xsd::ANY_URI].contains(&text.datatype()) => {
+            Some(TermRef::Literal(text))
+                if [xsd::STRING, xsd::ANY_URI].contains(&text.datatype()) =>
+            {
                 Ok(typed(collapse_spaces(text.value(), budget)?))
             }
             _ => Err(Error::Type),
         },
         _ if is_derived_from_integer(name) => match to_value(cell, "integer") {
-            Some(Value::Number(Number::Integer(integer))) if is_in_range(name, &integer) == Some(true) => {
+            Some(Value::Number(Number::Integer(integer)))
+                if is_in_range(name, &integer) == Some(true) =>
+            {
                 Ok(typed(integer.to_string()))
             }
             _ => Err(Error::Type),

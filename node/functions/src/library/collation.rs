@@ -1,7 +1,8 @@
-//! The order of texts in a language: the Unicode Collation Algorithm (UTS #10) with the tailorings of CLDR.
+//! The order of texts in a language: the Unicode Collation Algorithm (UTS #10) with the tailorings
+//! of CLDR.
 //!
-//! The result is the sort key in hexadecimal digits. Such keys are ordinary strings, so every way of sorting, comparing and
-//! aggregating strings follows the language without knowing of it.
+//! The result is the sort key in hexadecimal digits. Such keys are ordinary strings, so every way
+//! of sorting, comparing and aggregating strings follows the language without knowing of it.
 
 use super::texts::text;
 use crate::budget::{Context, Error, OrTypeError, reserve_term};
@@ -28,7 +29,8 @@ const TAG_BYTES_MAX: usize = 64;
 const KEY_STEPS: usize = 50;
 const RULES_STEPS: usize = 2000;
 
-/// The scratch space for each byte of a text. The ligature U+FDFA has three bytes, and stands for 18 letters.
+/// The scratch space for each byte of a text. The ligature U+FDFA has three bytes, and stands for
+/// 18 letters.
 const SCRATCH_BYTES: usize = 64;
 
 /// One use of `afn:collation`.
@@ -41,9 +43,12 @@ impl CollationCall {
     /// Refuses a constant that is no language tag.
     pub fn new(language: Option<&Term>, cx: &dyn Context) -> Result<CollationCall, Error> {
         let Some(language) = language else { return Ok(CollationCall { constant: None }) };
-        let Some(locale) = Cell::Borrowed(language.as_ref()).text().and_then(|tag| locale(tag.value())) else {
+        let Some(locale) =
+            Cell::Borrowed(language.as_ref()).text().and_then(|tag| locale(tag.value()))
+        else {
             return Err(Error::Refused(format!(
-                "the first argument of afn:collation is {:.100}, which is no language tag: write one such as \"fi\" or \"de-AT\"",
+                "the first argument of afn:collation is {:.100}, which is no language tag: write \
+                 one such as \"fi\" or \"de-AT\"",
                 language.to_string()
             )));
         };
@@ -51,13 +56,19 @@ impl CollationCall {
         Ok(CollationCall { constant: Some(Box::new(rules(&locale, cx)?)) })
     }
 
-    pub fn evaluate<'a>(&self, arguments: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<'a>, Error> {
+    pub fn evaluate<'a>(
+        &self,
+        arguments: &[Cell<'a>],
+        cx: &dyn Context,
+    ) -> Result<Cell<'a>, Error> {
         let of_row;
         let collator = match &self.constant {
             Some(constant) => &**constant,
-            // Stored tags such as `x-klingon` name no language. Their texts get the order that languages share.
+            // Stored tags such as `x-klingon` name no language. Their texts get the order that
+            // languages share.
             None => {
-                of_row = rules(&locale(text(&arguments[0])?.value()).unwrap_or(Locale::UNKNOWN), cx)?;
+                of_row =
+                    rules(&locale(text(&arguments[0])?.value()).unwrap_or(Locale::UNKNOWN), cx)?;
                 &of_row
             }
         };
@@ -69,7 +80,8 @@ impl CollationCall {
     }
 }
 
-/// The longest beginning of a tag that is a locale: `zh` for `zh-classical`. The empty tag stands for no particular language.
+/// The longest beginning of a tag that is a locale: `zh` for `zh-classical`. The empty tag stands
+/// for no particular language.
 fn locale(tag: &str) -> Option<Locale> {
     if tag.is_empty() {
         return Some(Locale::UNKNOWN);
@@ -88,7 +100,11 @@ fn rules(locale: &Locale, cx: &dyn Context) -> Result<CollatorBorrowed<'static>,
     CollatorBorrowed::try_new(locale.into(), CollatorOptions::default()).ok().or_type_error()
 }
 
-fn key<'a>(collator: &CollatorBorrowed<'_>, text: &str, cx: &dyn Context) -> Result<Cell<'a>, Error> {
+fn key<'a>(
+    collator: &CollatorBorrowed<'_>,
+    text: &str,
+    cx: &dyn Context,
+) -> Result<Cell<'a>, Error> {
     let text = beginning(text, TEXT_BYTES_MAX);
     cx.work(text.len() * KEY_STEPS)?;
     cx.reserve(text.len() * SCRATCH_BYTES)?;

@@ -1,7 +1,9 @@
-//! The entries of the table, by group. Each file begins with its entries, and their implementations follow.
+//! The entries of the table, by group. Each file begins with its entries, and their implementations
+//! follow.
 //!
-//! Keywords follow SPARQL 1.2, section 17.4; `fn:` and `math:` follow XPath and XQuery Functions and Operators 3.1. Where XPath returns
-//! an empty sequence, the result is unbound. `geof:` follows GeoSPARQL 1.1. To add a function, add its entry to one of these files.
+//! Keywords follow SPARQL 1.2, section 17.4; `fn:` and `math:` follow XPath and XQuery Functions
+//! and Operators 3.1. Where XPath returns an empty sequence, the result is unbound. `geof:` follows
+//! GeoSPARQL 1.1. To add a function, add its entry to one of these files.
 
 /// The name of a function by its prefix and local name.
 macro_rules! iri {
@@ -72,6 +74,11 @@ pub const PREFIXES: [(&str, &str); 6] = [
 ];
 
 /// The entry of a function that needs no preparation.
-const fn plain(name: Name, arity: RangeInclusive<usize>, summary: &'static str, evaluate: Evaluate) -> Function {
+const fn plain(
+    name: Name,
+    arity: RangeInclusive<usize>,
+    summary: &'static str,
+    evaluate: Evaluate,
+) -> Function {
     Function::new(name, arity, summary, Implementation::Plain(evaluate))
 }

@@ -1,4 +1,5 @@
-//! Functions of numbers. Those of `math:` are computed by `libm`, so that all replicas have the same result, whatever their system.
+//! Functions of numbers. Those of `math:` are computed by `libm`, so that all replicas have the
+//! same result, whatever their system.
 
 use super::plain;
 use crate::Name::Keyword;
@@ -19,9 +20,14 @@ pub static FUNCTIONS: &[Function] = &[
     }),
     plain(iri!(fn: "round"), 1..=2, ROUND, |a, cx| round(a, Half::Up, cx)),
     plain(iri!(fn: "round-half-to-even"), 1..=2, ROUND, |a, cx| round(a, Half::ToEven, cx)),
-    plain(Keyword("RAND"), 0..=0, "a random double, at least 0 and less than 1", random).with_volatility(Volatile),
-    plain(iri!(math: "pi"), 0..=0, "that constant", |_, _| Ok(Number::Double(std::f64::consts::PI).into())),
-    plain(iri!(math: "e"), 0..=0, "that constant", |_, _| Ok(Number::Double(std::f64::consts::E).into())),
+    plain(Keyword("RAND"), 0..=0, "a random double, at least 0 and less than 1", random)
+        .with_volatility(Volatile),
+    plain(iri!(math: "pi"), 0..=0, "that constant", |_, _| {
+        Ok(Number::Double(std::f64::consts::PI).into())
+    }),
+    plain(iri!(math: "e"), 0..=0, "that constant", |_, _| {
+        Ok(Number::Double(std::f64::consts::E).into())
+    }),
     plain(iri!(math: "sqrt"), 1..=1, DOUBLE, |a, _| of_double(a, libm::sqrt)),
     plain(iri!(math: "exp"), 1..=1, DOUBLE, |a, _| of_double(a, libm::exp)),
     plain(iri!(math: "exp10"), 1..=1, DOUBLE, |a, _| of_double(a, libm::exp10)),
@@ -33,8 +39,12 @@ pub static FUNCTIONS: &[Function] = &[
     plain(iri!(math: "asin"), 1..=1, DOUBLE, |a, _| of_double(a, libm::asin)),
     plain(iri!(math: "acos"), 1..=1, DOUBLE, |a, _| of_double(a, libm::acos)),
     plain(iri!(math: "atan"), 1..=1, DOUBLE, |a, _| of_double(a, libm::atan)),
-    plain(iri!(math: "atan2"), 2..=2, "the angle of the point (y, x)", |a, _| of_doubles(a, libm::atan2)),
-    plain(iri!(math: "pow"), 2..=2, "the first number to the power of the second", |a, _| of_doubles(a, libm::pow)),
+    plain(iri!(math: "atan2"), 2..=2, "the angle of the point (y, x)", |a, _| {
+        of_doubles(a, libm::atan2)
+    }),
+    plain(iri!(math: "pow"), 2..=2, "the first number to the power of the second", |a, _| {
+        of_doubles(a, libm::pow)
+    }),
 ];
 
 const ROUND: &str = "the number rounded to that many digits after the point, or to none";
@@ -78,6 +88,13 @@ fn of_double<'a>(arguments: &[Cell<'_>], function: fn(f64) -> f64) -> Result<Cel
     Ok(Number::Double(function(number(&arguments[0])?.to_double())).into())
 }
 
-fn of_doubles<'a>(arguments: &[Cell<'_>], function: fn(f64, f64) -> f64) -> Result<Cell<'a>, Error> {
-    Ok(Number::Double(function(number(&arguments[0])?.to_double(), number(&arguments[1])?.to_double())).into())
+fn of_doubles<'a>(
+    arguments: &[Cell<'_>],
+    function: fn(f64, f64) -> f64,
+) -> Result<Cell<'a>, Error> {
+    Ok(Number::Double(function(
+        number(&arguments[0])?.to_double(),
+        number(&arguments[1])?.to_double(),
+    ))
+    .into())
 }

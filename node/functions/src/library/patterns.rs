@@ -1,6 +1,7 @@
 //! REGEX and REPLACE: their arguments, and when a pattern is compiled.
 //!
-//! A constant that is invalid refuses the query, because it would hide all rows. An invalid pattern from the data is an error of its row.
+//! A constant that is invalid refuses the query, because it would hide all rows. An invalid pattern
+//! from the data is an error of its row.
 
 use super::texts::{like, simple, slice, text};
 use crate::Name::Keyword;
@@ -21,10 +22,11 @@ pub static FUNCTIONS: &[Function] = &[
 ];
 
 const MATCHES: &str = "whether the text contains a match of the pattern; flags come last";
-const REPLACE: &str = "the text with each match of the pattern replaced by the third argument; flags come last";
+const REPLACE: &str =
+    "the text with each match of the pattern replaced by the third argument; flags come last";
 
-/// The memory for the compiled patterns of one call that takes them from the data: 150 small ones, or `.{0,5000}`. A larger pattern is
-/// compiled for each row.
+/// The memory for the compiled patterns of one call that takes them from the data: 150 small ones,
+/// or `.{0,5000}`. A larger pattern is compiled for each row.
 const CACHE_BYTES: usize = 128 << 10;
 
 /// What the cache holds for a pattern besides its text and its program.
@@ -78,10 +80,20 @@ impl Purpose {
 }
 
 impl PatternCall {
-    pub fn new(purpose: Purpose, constants: &[Option<&Term>], budget: &dyn Budget) -> Result<Self, Error> {
+    pub fn new(
+        purpose: Purpose,
+        constants: &[Option<&Term>],
+        budget: &dyn Budget,
+    ) -> Result<Self, Error> {
         let pattern = constant_text(constants[1], "pattern")?;
-        let replacement = if purpose == Purpose::Replace { constant_text(constants[2], "replacement")? } else { None };
-        let flags = constants.get(purpose.flags()).map_or(Ok(Some("")), |flags| constant_text(*flags, "flags"))?;
+        let replacement = if purpose == Purpose::Replace {
+            constant_text(constants[2], "replacement")?
+        } else {
+            None
+        };
+        let flags = constants
+            .get(purpose.flags())
+            .map_or(Ok(Some("")), |flags| constant_text(*flags, "flags"))?;
         let flags = flags.map(|letters| parse_flags(letters, budget)).transpose()?;
         if let Some((replacement, flags)) = replacement.zip(flags) {
             Replacement::new(replacement, flags, budget)?;
@@ -113,7 +125,11 @@ impl PatternCall {
         }
     }
 
-    pub fn evaluate<'a>(&self, arguments: &[Cell<'a>], budget: &dyn Budget) -> Result<Cell<'a>, Error> {
+    pub fn evaluate<'a>(
+        &self,
+        arguments: &[Cell<'a>],
+        budget: &dyn Budget,
+    ) -> Result<Cell<'a>, Error> {
         let text = text(&arguments[0])?;
         let compiled;
         let (regex, flags) = match &self.source {
@@ -121,15 +137,20 @@ impl PatternCall {
             Source::Data(cache) => {
                 let letters = arguments.get(self.purpose.flags()).map_or(Ok(""), simple)?;
                 let flags = blame(parse_flags(letters, budget), false)?;
-                compiled = blame(self.cached(cache, simple(&arguments[1])?, flags, budget), self.has_constant_pattern)?;
+                compiled = blame(
+                    self.cached(cache, simple(&arguments[1])?, flags, budget),
+                    self.has_constant_pattern,
+                )?;
                 (&compiled, flags)
             }
         };
         if self.purpose == Purpose::Match {
             return Ok(regex.is_match(text.value().as_bytes(), budget)?.into());
         }
-        let replacement =
-            blame(Replacement::new(simple(&arguments[2])?, flags, budget), self.has_constant_replacement)?;
+        let replacement = blame(
+            Replacement::new(simple(&arguments[2])?, flags, budget),
+            self.has_constant_replacement,
+        )?;
         match regex.replace(text.value(), replacement, budget)? {
             Some(replaced) => like(text, replaced, budget),
             None => slice(&arguments[0], 0..text.value().len(), budget),
@@ -144,7 +165,8 @@ impl PatternCall {
         budget: &dyn Budget,
     ) -> Result<Arc<Regex>, Error> {
         let lock = || cache.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(regex) = lock().patterns.get(&flags).and_then(|patterns| patterns.get(pattern)) {
+        if let Some(regex) = lock().patterns.get(&flags).and_then(|patterns| patterns.get(pattern))
+        {
             return Ok(regex.clone());
         }
         let regex = Arc::new(self.purpose.compile(pattern, flags, budget)?);
@@ -167,7 +189,8 @@ fn constant_text<'t>(constant: Option<&'t Term>, role: &str) -> Result<Option<&'
         None => Ok(None),
         Some(Term::Literal(text)) if text.datatype() == xsd::STRING => Ok(Some(text.value())),
         Some(_) => Err(Error::Refused(format!(
-            "the {role} of a regular expression must be a string without a language; put STR(…) around it"
+            "the {role} of a regular expression must be a string without a language; put STR(…) \
+             around it"
         ))),
     }
 }

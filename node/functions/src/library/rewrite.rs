@@ -1,4 +1,5 @@
-//! Functions that change a text character by character. All of them work in chunks, so that they can be stopped.
+//! Functions that change a text character by character. All of them work in chunks, so that they
+//! can be stopped.
 
 use super::plain;
 use super::texts::{like, simple, text};
@@ -13,25 +14,52 @@ use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::{canonical_combining_class, decompose_compatible};
 
 pub static FUNCTIONS: &[Function] = &[
-    plain(Keyword("UCASE"), 1..=1, "the text in upper case", upper_case).with_kernel(KernelKind::UpperCase),
-    plain(iri!(fn: "upper-case"), 1..=1, "the text in upper case", upper_case).with_kernel(KernelKind::UpperCase),
-    plain(Keyword("LCASE"), 1..=1, "the text in lower case", lower_case).with_kernel(KernelKind::LowerCase),
-    plain(iri!(fn: "lower-case"), 1..=1, "the text in lower case", lower_case).with_kernel(KernelKind::LowerCase),
+    plain(Keyword("UCASE"), 1..=1, "the text in upper case", upper_case)
+        .with_kernel(KernelKind::UpperCase),
+    plain(iri!(fn: "upper-case"), 1..=1, "the text in upper case", upper_case)
+        .with_kernel(KernelKind::UpperCase),
+    plain(Keyword("LCASE"), 1..=1, "the text in lower case", lower_case)
+        .with_kernel(KernelKind::LowerCase),
+    plain(iri!(fn: "lower-case"), 1..=1, "the text in lower case", lower_case)
+        .with_kernel(KernelKind::LowerCase),
     plain(Keyword("ENCODE_FOR_URI"), 1..=1, ENCODE, encode_for_uri),
     plain(iri!(fn: "encode-for-uri"), 1..=1, ENCODE, encode_for_uri),
-    plain(iri!(fn: "iri-to-uri"), 1..=1, "the text with the characters that no URI has percent-encoded", |a, cx| {
-        percent_encode(&a[0], |byte| byte.is_ascii_graphic() && !br#"<>"{}|\^`"#.contains(&byte), cx)
-    }),
-    plain(iri!(fn: "escape-html-uri"), 1..=1, "the text with all but printable ASCII percent-encoded", |a, cx| {
-        percent_encode(&a[0], |byte| (b' '..=b'~').contains(&byte), cx)
-    }),
-    plain(iri!(fn: "normalize-space"), 1..=1, "the words of the text, with one space between them", normalize_space),
-    plain(iri!(fn: "normalize-unicode"), 1..=2, "the text in NFC, or in the form NFD, NFKC or NFKD", normalize_unicode),
+    plain(
+        iri!(fn: "iri-to-uri"),
+        1..=1,
+        "the text with the characters that no URI has percent-encoded",
+        |a, cx| {
+            percent_encode(
+                &a[0],
+                |byte| byte.is_ascii_graphic() && !br#"<>"{}|\^`"#.contains(&byte),
+                cx,
+            )
+        },
+    ),
+    plain(
+        iri!(fn: "escape-html-uri"),
+        1..=1,
+        "the text with all but printable ASCII percent-encoded",
+        |a, cx| percent_encode(&a[0], |byte| (b' '..=b'~').contains(&byte), cx),
+    ),
+    plain(
+        iri!(fn: "normalize-space"),
+        1..=1,
+        "the words of the text, with one space between them",
+        normalize_space,
+    ),
+    plain(
+        iri!(fn: "normalize-unicode"),
+        1..=2,
+        "the text in NFC, or in the form NFD, NFKC or NFKD",
+        normalize_unicode,
+    ),
     plain(iri!(fn: "translate"), 3..=3, TRANSLATE, translate),
 ];
 
 const ENCODE: &str = "the text with all but `A-Z a-z 0-9 - _ . ~` percent-encoded";
-const TRANSLATE: &str = "the text with each character of the second argument replaced by its counterpart in the third";
+const TRANSLATE: &str =
+    "the text with each character of the second argument replaced by its counterpart in the third";
 
 /// The steps for each byte whose character is looked up in a table.
 pub const LOOKUP_STEPS: usize = 16;
@@ -39,10 +67,12 @@ pub const LOOKUP_STEPS: usize = 16;
 /// The steps for each byte that is normalized.
 const NORMALIZE_STEPS: usize = 64;
 
-/// The combining marks in a row that can be normalized. They are sorted in one step, and no script needs more than 30 (UAX 15).
+/// The combining marks in a row that can be normalized. They are sorted in one step, and no script
+/// needs more than 30 (UAX 15).
 const MARKS_MAX: usize = 10_000;
 
-/// The characters on each side of a chunk that show whether a sigma in it ends a word. Only accents and the like are skipped for that.
+/// The characters on each side of a chunk that show whether a sigma in it ends a word. Only accents
+/// and the like are skipped for that.
 const SIGMA_CONTEXT: usize = 64;
 
 fn upper_case<'a>(arguments: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<'a>, Error> {
@@ -71,9 +101,11 @@ fn lower_case<'a>(arguments: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<'a>, 
             append_ascii(&mut lower, chunk, str::make_ascii_lowercase, cx)?;
             continue;
         }
-        // Σ becomes ς at the end of a word and σ elsewhere, so the chunk is converted with its neighbours. Both have the same length.
+        // Σ becomes ς at the end of a word and σ elsewhere, so the chunk is converted with its
+        // neighbours. Both have the same length.
         let end = start + chunk.len();
-        let before: usize = whole[..start].chars().rev().take(SIGMA_CONTEXT).map(char::len_utf8).sum();
+        let before: usize =
+            whole[..start].chars().rev().take(SIGMA_CONTEXT).map(char::len_utf8).sum();
         let after: usize = whole[end..].chars().take(SIGMA_CONTEXT).map(char::len_utf8).sum();
         let converted = whole[start - before..end + after].to_lowercase();
         let from = whole[start - before..start].to_lowercase().len();
@@ -83,7 +115,12 @@ fn lower_case<'a>(arguments: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<'a>, 
     like(text, lower, cx)
 }
 
-fn append_ascii(text: &mut String, more: &str, convert: fn(&mut str), budget: &dyn Budget) -> Result<(), Error> {
+fn append_ascii(
+    text: &mut String,
+    more: &str,
+    convert: fn(&mut str),
+    budget: &dyn Budget,
+) -> Result<(), Error> {
     let start = text.len();
     append(text, more, budget)?;
     convert(&mut text[start..]);
@@ -91,15 +128,27 @@ fn append_ascii(text: &mut String, more: &str, convert: fn(&mut str), budget: &d
 }
 
 fn encode_for_uri<'a>(arguments: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<'a>, Error> {
-    percent_encode(&arguments[0], |byte| byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte), cx)
+    percent_encode(
+        &arguments[0],
+        |byte| byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte),
+        cx,
+    )
 }
 
-fn percent_encode<'a>(cell: &Cell<'_>, stays: impl Fn(u8) -> bool, budget: &dyn Budget) -> Result<Cell<'a>, Error> {
+fn percent_encode<'a>(
+    cell: &Cell<'_>,
+    stays: impl Fn(u8) -> bool,
+    budget: &dyn Budget,
+) -> Result<Cell<'a>, Error> {
     let digit = |value: u8| char::from(b"0123456789ABCDEF"[usize::from(value)]);
     let mut encoded = String::new();
     for chunk in chunks(text(cell)?.value(), LOOKUP_STEPS, budget) {
         let (_, chunk) = chunk?;
-        make_room(&mut encoded, chunk.bytes().map(|byte| if stays(byte) { 1 } else { 3 }).sum(), budget)?;
+        make_room(
+            &mut encoded,
+            chunk.bytes().map(|byte| if stays(byte) { 1 } else { 3 }).sum(),
+            budget,
+        )?;
         for byte in chunk.bytes() {
             if stays(byte) {
                 encoded.push(char::from(byte));
@@ -166,9 +215,13 @@ fn check_marks(text: &str, budget: &dyn Budget) -> Result<(), Error> {
     let mut marks = 0;
     for chunk in chunks(text, NORMALIZE_STEPS, budget) {
         for c in chunk?.1.chars() {
-            decompose_compatible(c, |part| marks = if canonical_combining_class(part) == 0 { 0 } else { marks + 1 });
+            decompose_compatible(c, |part| {
+                marks = if canonical_combining_class(part) == 0 { 0 } else { marks + 1 }
+            });
             if marks > MARKS_MAX {
-                let reason = format!("fn:normalize-unicode takes at most {MARKS_MAX} combining marks in a row");
+                let reason = format!(
+                    "fn:normalize-unicode takes at most {MARKS_MAX} combining marks in a row"
+                );
                 return Err(Error::TooLarge(reason));
             }
         }

@@ -8,29 +8,58 @@ use crate::budget::{Budget, Context, Error, OrTypeError, TRIPLE_DEPTH_MAX, chunk
 use crate::function::Function;
 use crate::values::{Cell, Value, term_bytes};
 use oxrdf::vocab::rdf;
-use oxrdf::{BaseDirection, BlankNode, Literal, LiteralRef, NamedNode, NamedOrBlankNode, Term, TermRef, Triple};
+use oxrdf::{
+    BaseDirection, BlankNode, Literal, LiteralRef, NamedNode, NamedOrBlankNode, Term, TermRef,
+    Triple,
+};
 
 pub static FUNCTIONS: &[Function] = &[
-    plain(Keyword("isIRI"), 1..=1, KIND, |a, _| Ok(matches!(a[0].term(), Some(TermRef::NamedNode(_))).into())),
-    plain(Keyword("isBLANK"), 1..=1, KIND, |a, _| Ok(matches!(a[0].term(), Some(TermRef::BlankNode(_))).into())),
-    plain(Keyword("isLITERAL"), 1..=1, KIND, |a, _| Ok(a[0].term().is_none_or(|term| term.is_literal()).into())),
+    plain(Keyword("isIRI"), 1..=1, KIND, |a, _| {
+        Ok(matches!(a[0].term(), Some(TermRef::NamedNode(_))).into())
+    }),
+    plain(Keyword("isBLANK"), 1..=1, KIND, |a, _| {
+        Ok(matches!(a[0].term(), Some(TermRef::BlankNode(_))).into())
+    }),
+    plain(Keyword("isLITERAL"), 1..=1, KIND, |a, _| {
+        Ok(a[0].term().is_none_or(|term| term.is_literal()).into())
+    }),
     plain(Keyword("isNUMERIC"), 1..=1, KIND, |a, _| {
         Ok(matches!(a[0].value().as_deref(), Some(Value::Number(_))).into())
     }),
     plain(Keyword("isTRIPLE"), 1..=1, KIND, |a, _| Ok(triple_of(&a[0]).is_ok().into())),
-    plain(Keyword("hasLANG"), 1..=1, HAS, |a, _| Ok(a[0].literal().and_then(LiteralRef::language).is_some().into())),
+    plain(Keyword("hasLANG"), 1..=1, HAS, |a, _| {
+        Ok(a[0].literal().and_then(LiteralRef::language).is_some().into())
+    }),
     plain(Keyword("hasLANGDIR"), 1..=1, HAS, |a, _| {
         Ok(a[0].literal().and_then(LiteralRef::direction).is_some().into())
     }),
-    plain(Keyword("sameTerm"), 2..=2, "whether both are written the same", |a, _| Ok(same_term(&a[0], &a[1]).into())),
-    plain(Keyword("STR"), 1..=1, "the text of an IRI, or of a literal as it was written", |a, cx| str(&a[0], cx)),
+    plain(Keyword("sameTerm"), 2..=2, "whether both are written the same", |a, _| {
+        Ok(same_term(&a[0], &a[1]).into())
+    }),
+    plain(
+        Keyword("STR"),
+        1..=1,
+        "the text of an IRI, or of a literal as it was written",
+        |a, cx| str(&a[0], cx),
+    ),
     plain(Keyword("LANG"), 1..=1, PART, language),
     plain(Keyword("LANGDIR"), 1..=1, PART, direction),
     plain(Keyword("DATATYPE"), 1..=1, PART, datatype),
-    plain(Keyword("IRI"), 1..=1, "the IRI with this text, resolved against BASE", iri).with_volatility(Stable),
-    plain(Keyword("BNODE"), 0..=1, "a new blank node; in one solution, the same for the same text", blank_node)
-        .with_volatility(Volatile),
-    plain(Iri("urn:beam:function:blank-node"), 1..=1, "the blank node that results show with this label", labelled),
+    plain(Keyword("IRI"), 1..=1, "the IRI with this text, resolved against BASE", iri)
+        .with_volatility(Stable),
+    plain(
+        Keyword("BNODE"),
+        0..=1,
+        "a new blank node; in one solution, the same for the same text",
+        blank_node,
+    )
+    .with_volatility(Volatile),
+    plain(
+        Iri("urn:beam:function:blank-node"),
+        1..=1,
+        "the blank node that results show with this label",
+        labelled,
+    ),
     plain(
         Iri(crate::USUAL_CASE),
         1..=1,
@@ -39,16 +68,32 @@ pub static FUNCTIONS: &[Function] = &[
     ),
     plain(Keyword("STRDT"), 2..=2, "the literal with this text and datatype", typed),
     plain(Keyword("STRLANG"), 2..=2, "the literal with this text and language", tagged),
-    plain(Keyword("STRLANGDIR"), 3..=3, "the literal with this text, language and direction", tagged),
+    plain(
+        Keyword("STRLANGDIR"),
+        3..=3,
+        "the literal with this text, language and direction",
+        tagged,
+    ),
     plain(Keyword("UUID"), 0..=0, UUID, |_, cx| {
         Ok(Cell::Owned(NamedNode::new_unchecked(format!("urn:uuid:{}", uuid(cx))).into()))
     })
     .with_volatility(Volatile),
     plain(Keyword("STRUUID"), 0..=0, UUID, |_, cx| Ok(uuid(cx).into())).with_volatility(Volatile),
-    plain(Keyword("TRIPLE"), 3..=3, "the triple term with this subject, predicate and object", triple),
-    plain(Keyword("SUBJECT"), 1..=1, OF_TRIPLE, |a, cx| owned(triple_of(&a[0])?.subject.as_ref().into(), cx)),
-    plain(Keyword("PREDICATE"), 1..=1, OF_TRIPLE, |a, cx| owned(triple_of(&a[0])?.predicate.as_ref().into(), cx)),
-    plain(Keyword("OBJECT"), 1..=1, OF_TRIPLE, |a, cx| owned(triple_of(&a[0])?.object.as_ref(), cx)),
+    plain(
+        Keyword("TRIPLE"),
+        3..=3,
+        "the triple term with this subject, predicate and object",
+        triple,
+    ),
+    plain(Keyword("SUBJECT"), 1..=1, OF_TRIPLE, |a, cx| {
+        owned(triple_of(&a[0])?.subject.as_ref().into(), cx)
+    }),
+    plain(Keyword("PREDICATE"), 1..=1, OF_TRIPLE, |a, cx| {
+        owned(triple_of(&a[0])?.predicate.as_ref().into(), cx)
+    }),
+    plain(Keyword("OBJECT"), 1..=1, OF_TRIPLE, |a, cx| {
+        owned(triple_of(&a[0])?.object.as_ref(), cx)
+    }),
     plain(iri!(afn: "namespace"), 1..=1, OF_IRI, |a, cx| copied(split_iri(&a[0], cx)?.0, cx)),
     plain(iri!(afn: "localname"), 1..=1, OF_IRI, |a, cx| copied(split_iri(&a[0], cx)?.1, cx)),
 ];
@@ -128,7 +173,9 @@ fn iri<'a>(arguments: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<'a>, Error> 
     reserve_term(bytes, cx)?;
     cx.work(bytes * PARSE_STEPS)?;
     let iri = match cx.base_iri() {
-        Some(base) => oxiri::IriRef::parse(text).ok().and_then(|_| NamedNode::new(beam_iri::resolve(base, text)).ok()),
+        Some(base) => oxiri::IriRef::parse(text)
+            .ok()
+            .and_then(|_| NamedNode::new(beam_iri::resolve(base, text)).ok()),
         None => NamedNode::new(text).ok(),
     };
     Ok(Cell::Owned(iri.or_type_error()?.into()))
@@ -136,14 +183,19 @@ fn iri<'a>(arguments: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<'a>, Error> 
 
 /// With a text, the label is made of that text and of the blank node that stands for the solution.
 fn blank_node<'a>(arguments: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<'a>, Error> {
-    let Some(text) = arguments.first().map(simple).transpose()? else { return Ok(Cell::Owned(cx.new_blank().into())) };
+    let Some(text) = arguments.first().map(simple).transpose()? else {
+        return Ok(Cell::Owned(cx.new_blank().into()));
+    };
     let Some(solution) = arguments.get(1) else { return Ok(Cell::Owned(cx.new_blank().into())) };
     let Some(TermRef::BlankNode(solution)) = solution.term() else { return Err(Error::Type) };
     let hash = blake3::hash(text.as_bytes()).to_hex();
-    Ok(Cell::Owned(BlankNode::new_unchecked(format!("{}y{}", solution.as_str(), &hash[..32])).into()))
+    Ok(Cell::Owned(
+        BlankNode::new_unchecked(format!("{}y{}", solution.as_str(), &hash[..32])).into(),
+    ))
 }
 
-/// Returns the blank node with a label, and reads no data. A pattern with the node finds only facts of the graphs that the query may read.
+/// Returns the blank node with a label, and reads no data. A pattern with the node finds only facts
+/// of the graphs that the query may read.
 fn labelled<'a>(arguments: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<'a>, Error> {
     let label = simple(&arguments[0])?;
     reserve_term(label.len(), cx)?;
@@ -168,8 +220,12 @@ fn tagged<'a>(arguments: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<'a>, Erro
     cx.work(language.len() * PARSE_STEPS)?;
     let literal = match arguments.get(2).map(simple).transpose()? {
         None => Literal::new_language_tagged_literal(text, language),
-        Some("ltr") => Literal::new_directional_language_tagged_literal(text, language, BaseDirection::Ltr),
-        Some("rtl") => Literal::new_directional_language_tagged_literal(text, language, BaseDirection::Rtl),
+        Some("ltr") => {
+            Literal::new_directional_language_tagged_literal(text, language, BaseDirection::Ltr)
+        }
+        Some("rtl") => {
+            Literal::new_directional_language_tagged_literal(text, language, BaseDirection::Rtl)
+        }
         Some(_) => return Err(Error::Type),
     };
     Ok(Cell::Owned(literal.ok().or_type_error()?.into()))
@@ -185,15 +241,24 @@ fn uuid(cx: &dyn Context) -> String {
 }
 
 fn triple<'a>(arguments: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<'a>, Error> {
-    let Some(subject @ (TermRef::NamedNode(_) | TermRef::BlankNode(_))) = arguments[0].term() else {
+    let Some(subject @ (TermRef::NamedNode(_) | TermRef::BlankNode(_))) = arguments[0].term()
+    else {
         return Err(Error::Type);
     };
     let Some(TermRef::NamedNode(predicate)) = arguments[1].term() else { return Err(Error::Type) };
     arguments[2].with_term(|object| {
         if depth(object) >= TRIPLE_DEPTH_MAX {
-            return Err(Error::TooLarge(format!("TRIPLE would nest more than {TRIPLE_DEPTH_MAX} triple terms")));
+            return Err(Error::TooLarge(format!(
+                "TRIPLE would nest more than {TRIPLE_DEPTH_MAX} triple terms"
+            )));
         }
-        reserve_term(size_of::<Triple>() + term_bytes(subject) + predicate.as_str().len() + term_bytes(object), cx)?;
+        reserve_term(
+            size_of::<Triple>()
+                + term_bytes(subject)
+                + predicate.as_str().len()
+                + term_bytes(object),
+            cx,
+        )?;
         let subject = NamedOrBlankNode::try_from(subject.into_owned()).ok().or_type_error()?;
         Ok(Cell::Owned(Triple::new(subject, predicate, object).into()))
     })
@@ -220,8 +285,9 @@ fn owned<'a>(term: TermRef<'_>, budget: &dyn Budget) -> Result<Cell<'a>, Error> 
 /// Splits an IRI as RDF/XML does: before the longest name without a colon at its end.
 fn split_iri<'c>(cell: &'c Cell<'_>, budget: &dyn Budget) -> Result<(&'c str, &'c str), Error> {
     let Some(TermRef::NamedNode(iri)) = cell.term() else { return Err(Error::Type) };
-    let is_in =
-        |ranges: &[(char, char)], c: char| c != ':' && ranges.iter().any(|range| (range.0..=range.1).contains(&c));
+    let is_in = |ranges: &[(char, char)], c: char| {
+        c != ':' && ranges.iter().any(|range| (range.0..=range.1).contains(&c))
+    };
     let mut start = None;
     for chunk in chunks(iri.as_str(), PARSE_STEPS, budget) {
         let (offset, chunk) = chunk?;
@@ -257,5 +323,10 @@ pub const XML_NAME_START: &[(char, char)] = &[
 ];
 
 /// The other characters of a name of XML (XML 1.0, production 4a).
-pub const XML_NAME_REST: &[(char, char)] =
-    &[('-', '.'), ('0', '9'), ('\u{b7}', '\u{b7}'), ('\u{300}', '\u{36f}'), ('\u{203f}', '\u{2040}')];
+pub const XML_NAME_REST: &[(char, char)] = &[
+    ('-', '.'),
+    ('0', '9'),
+    ('\u{b7}', '\u{b7}'),
+    ('\u{300}', '\u{36f}'),
+    ('\u{203f}', '\u{2040}'),
+];

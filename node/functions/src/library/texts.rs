@@ -2,7 +2,9 @@
 
 use super::{casts, plain};
 use crate::Name::Keyword;
-use crate::budget::{Budget, Context, Error, OrTypeError, Stopped, append, chunks, make_room, reserve_term};
+use crate::budget::{
+    Budget, Context, Error, OrTypeError, Stopped, append, chunks, make_room, reserve_term,
+};
 use crate::function::Function;
 use crate::kernel::KernelKind;
 use crate::values::{Cell, Number};
@@ -24,14 +26,27 @@ pub static FUNCTIONS: &[Function] = &[
     plain(iri!(fn: "substring-before"), 2..=2, BEFORE, before).with_kernel(KernelKind::Before),
     plain(Keyword("STRAFTER"), 2..=2, AFTER, after).with_kernel(KernelKind::After),
     plain(iri!(fn: "substring-after"), 2..=2, AFTER, after).with_kernel(KernelKind::After),
-    plain(Keyword("CONCAT"), 0..=usize::MAX, "the texts joined, with their language if all have the same", concat),
-    plain(iri!(fn: "concat"), 0..=usize::MAX, "the arguments cast to `xsd:string` and joined", concat_values),
+    plain(
+        Keyword("CONCAT"),
+        0..=usize::MAX,
+        "the texts joined, with their language if all have the same",
+        concat,
+    ),
+    plain(
+        iri!(fn: "concat"),
+        0..=usize::MAX,
+        "the arguments cast to `xsd:string` and joined",
+        concat_values,
+    ),
     plain(iri!(fn: "compare"), 2..=2, "-1, 0 or 1, by the code points of two texts", |a, _| {
         Ok(Cell::Integer(text(&a[0])?.value().cmp(text(&a[1])?.value()) as i64))
     }),
-    plain(iri!(fn: "codepoint-equal"), 2..=2, "whether two texts have the same characters", |a, _| {
-        Ok((text(&a[0])?.value() == text(&a[1])?.value()).into())
-    }),
+    plain(
+        iri!(fn: "codepoint-equal"),
+        2..=2,
+        "whether two texts have the same characters",
+        |a, _| Ok((text(&a[0])?.value() == text(&a[1])?.value()).into()),
+    ),
     plain(
         Keyword("LANGMATCHES"),
         2..=2,
@@ -51,7 +66,8 @@ const AFTER: &str = "the first text after the first occurrence of the second";
 /// The steps for each byte that is searched or searched for, at worst.
 pub const SEARCH_STEPS: usize = 2;
 
-/// A text of this length is too short for vector instructions, and is searched fastest by a plain loop.
+/// A text of this length is too short for vector instructions, and is searched fastest by a plain
+/// loop.
 const SHORT_BYTES: usize = 24;
 
 /// The positions that are searched between two calls of [`Budget::work`].
@@ -64,7 +80,11 @@ fn length<'a>(arguments: &[Cell<'a>], _: &dyn Context) -> Result<Cell<'a>, Error
 /// The number of characters of a text in UTF-8.
 #[inline]
 pub fn count_characters(bytes: &[u8]) -> usize {
-    if bytes.is_ascii() { bytes.len() } else { bytes.iter().filter(|byte| **byte & 0xc0 != 0x80).count() }
+    if bytes.is_ascii() {
+        bytes.len()
+    } else {
+        bytes.iter().filter(|byte| **byte & 0xc0 != 0x80).count()
+    }
 }
 
 fn contains<'a>(arguments: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<'a>, Error> {
@@ -115,9 +135,14 @@ fn find(text: &str, part: &str, budget: &dyn Budget) -> Result<Option<usize>, St
     search(text.as_bytes(), &Finder::new(part), budget)
 }
 
-/// The offset of the first occurrence of a part. It takes linear time, in windows that overlap by the length of the part.
+/// The offset of the first occurrence of a part. It takes linear time, in windows that overlap by
+/// the length of the part.
 #[inline]
-pub fn search(text: &[u8], part: &Finder<'_>, budget: &dyn Budget) -> Result<Option<usize>, Stopped> {
+pub fn search(
+    text: &[u8],
+    part: &Finder<'_>,
+    budget: &dyn Budget,
+) -> Result<Option<usize>, Stopped> {
     if text.len() <= SHORT_BYTES {
         budget.work(SHORT_BYTES)?;
         return Ok(search_short(text, part.needle()));
@@ -150,7 +175,8 @@ fn substring<'a>(arguments: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<'a>, E
     };
     let text = text(&arguments[0])?.value();
     let first = rounded(&arguments[1])?;
-    let beyond = arguments.get(2).map(rounded).transpose()?.map_or(f64::INFINITY, |length| first + length);
+    let beyond =
+        arguments.get(2).map(rounded).transpose()?.map_or(f64::INFINITY, |length| first + length);
     if first.is_nan() || beyond.is_nan() {
         return slice(&arguments[0], 0..0, cx);
     }
@@ -225,7 +251,11 @@ pub fn copied<'a>(text: &str, budget: &dyn Budget) -> Result<Cell<'a>, Error> {
 }
 
 /// Some bytes of a string, in its language. They are copied only if the cell owns them.
-pub fn slice<'a>(cell: &Cell<'a>, bytes: std::ops::Range<usize>, budget: &dyn Budget) -> Result<Cell<'a>, Error> {
+pub fn slice<'a>(
+    cell: &Cell<'a>,
+    bytes: std::ops::Range<usize>,
+    budget: &dyn Budget,
+) -> Result<Cell<'a>, Error> {
     if let Some(oxrdf::TermRef::Literal(whole)) = cell.borrowed() {
         let part = &whole.value()[bytes];
         let literal = match (whole.language(), whole.direction()) {
@@ -243,13 +273,19 @@ pub fn slice<'a>(cell: &Cell<'a>, bytes: std::ops::Range<usize>, budget: &dyn Bu
 }
 
 /// A new text in the language of another.
-pub fn like<'a>(model: LiteralRef<'_>, mut text: String, budget: &dyn Budget) -> Result<Cell<'a>, Error> {
+pub fn like<'a>(
+    model: LiteralRef<'_>,
+    mut text: String,
+    budget: &dyn Budget,
+) -> Result<Cell<'a>, Error> {
     let Some(tag) = model.language() else { return Ok(text.into()) };
     crate::budget::check_term(text.len() + tag.len())?;
     budget.reserve(tag.len())?;
     text.shrink_to_fit();
     let literal = match model.direction() {
-        Some(direction) => Literal::new_directional_language_tagged_literal_unchecked(text, tag, direction),
+        Some(direction) => {
+            Literal::new_directional_language_tagged_literal_unchecked(text, tag, direction)
+        }
         None => Literal::new_language_tagged_literal_unchecked(text, tag),
     };
     Ok(Cell::Owned(literal.into()))

@@ -29,15 +29,30 @@ pub static FUNCTIONS: &[Function] = &[
     plain(iri!(fn: "hours-from-time"), 1..=1, SAME, hours),
     plain(iri!(fn: "minutes-from-time"), 1..=1, SAME, minutes),
     plain(iri!(fn: "seconds-from-time"), 1..=1, SAME, seconds),
-    plain(iri!(fn: "years-from-duration"), 1..=1, OF_DURATION, |a, _| Ok(Cell::Integer(duration(&a[0])?.years()))),
-    plain(iri!(fn: "months-from-duration"), 1..=1, OF_DURATION, |a, _| Ok(Cell::Integer(duration(&a[0])?.months()))),
-    plain(iri!(fn: "days-from-duration"), 1..=1, OF_DURATION, |a, _| Ok(Cell::Integer(duration(&a[0])?.days()))),
-    plain(iri!(fn: "hours-from-duration"), 1..=1, OF_DURATION, |a, _| Ok(Cell::Integer(duration(&a[0])?.hours()))),
-    plain(iri!(fn: "minutes-from-duration"), 1..=1, OF_DURATION, |a, _| Ok(Cell::Integer(duration(&a[0])?.minutes()))),
-    plain(iri!(fn: "seconds-from-duration"), 1..=1, OF_DURATION, |a, _| decimal(duration(&a[0])?.seconds())),
-    plain(Keyword("TZ"), 1..=1, "the time zone as a text, which is empty if there is none", |a, _| {
-        Ok(moment(&a[0])?.zone().map_or_else(String::new, |zone| zone.to_string()).into())
+    plain(iri!(fn: "years-from-duration"), 1..=1, OF_DURATION, |a, _| {
+        Ok(Cell::Integer(duration(&a[0])?.years()))
     }),
+    plain(iri!(fn: "months-from-duration"), 1..=1, OF_DURATION, |a, _| {
+        Ok(Cell::Integer(duration(&a[0])?.months()))
+    }),
+    plain(iri!(fn: "days-from-duration"), 1..=1, OF_DURATION, |a, _| {
+        Ok(Cell::Integer(duration(&a[0])?.days()))
+    }),
+    plain(iri!(fn: "hours-from-duration"), 1..=1, OF_DURATION, |a, _| {
+        Ok(Cell::Integer(duration(&a[0])?.hours()))
+    }),
+    plain(iri!(fn: "minutes-from-duration"), 1..=1, OF_DURATION, |a, _| {
+        Ok(Cell::Integer(duration(&a[0])?.minutes()))
+    }),
+    plain(iri!(fn: "seconds-from-duration"), 1..=1, OF_DURATION, |a, _| {
+        decimal(duration(&a[0])?.seconds())
+    }),
+    plain(
+        Keyword("TZ"),
+        1..=1,
+        "the time zone as a text, which is empty if there is none",
+        |a, _| Ok(moment(&a[0])?.zone().map_or_else(String::new, |zone| zone.to_string()).into()),
+    ),
     plain(Keyword("TIMEZONE"), 1..=1, ZONE, zone),
     plain(iri!(fn: "timezone-from-dateTime"), 1..=1, ZONE, zone),
     plain(iri!(fn: "timezone-from-date"), 1..=1, ZONE, zone),
@@ -59,14 +74,18 @@ const PART: &str = "that part of any date or time that has it";
 const SAME: &str = "the same as the keyword for that part";
 const OF_DURATION: &str = "that part of a duration in its canonical form";
 const ZONE: &str = "the time zone as a duration";
-const ADJUST: &str = "the dateTime, date or time in the zone that a duration gives; `\"\"` removes the zone";
+const ADJUST: &str =
+    "the dateTime, date or time in the zone that a duration gives; `\"\"` removes the zone";
 const ADJUST_OR_UTC: &str = "the same as `ADJUST`; the default zone is UTC";
 
 fn now<'a>(_: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<'a>, Error> {
     let epoch = Moment::parse("dateTime", "1970-01-01T00:00:00Z").expect("it is a dateTime");
     let since = DayTimeDuration::try_from(cx.now()).ok();
     let now = since.and_then(|since| epoch.plus(Duration::of_seconds(since.as_seconds())));
-    Ok(Value::Moment(now.ok_or_else(|| Error::Refused("the clock of this node is out of range".into()))?).into())
+    Ok(Value::Moment(
+        now.ok_or_else(|| Error::Refused("the clock of this node is out of range".into()))?,
+    )
+    .into())
 }
 
 fn year<'a>(arguments: &[Cell<'a>], _: &dyn Context) -> Result<Cell<'a>, Error> {
@@ -109,11 +128,19 @@ fn adjust<'a>(arguments: &[Cell<'a>], _: &dyn Context) -> Result<Cell<'a>, Error
 }
 
 fn moment(cell: &Cell<'_>) -> Result<Moment, Error> {
-    if let Some(Value::Moment(moment)) = cell.value().as_deref() { Ok(*moment) } else { Err(Error::Type) }
+    if let Some(Value::Moment(moment)) = cell.value().as_deref() {
+        Ok(*moment)
+    } else {
+        Err(Error::Type)
+    }
 }
 
 fn duration(cell: &Cell<'_>) -> Result<Duration, Error> {
-    if let Some(Value::Duration(duration)) = cell.value().as_deref() { Ok(*duration) } else { Err(Error::Type) }
+    if let Some(Value::Duration(duration)) = cell.value().as_deref() {
+        Ok(*duration)
+    } else {
+        Err(Error::Type)
+    }
 }
 
 fn integer<'a>(part: Option<impl Into<i64>>) -> Result<Cell<'a>, Error> {

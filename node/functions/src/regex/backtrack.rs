@@ -1,11 +1,13 @@
-//! A backtracking matcher: it follows the preferred way of each fork, and keeps the other on a stack.
+//! A backtracking matcher: it follows the preferred way of each fork, and keeps the other on a
+//! stack.
 //!
-//! It remembers at which positions it has taken each fork. A way that has failed once would fail again, so it is not tried twice, and
-//! `(a*)*b` takes linear time (Cox, "Regular Expression Matching in the Wild", bit state). That takes a bit for each fork and position,
-//! so the matcher gives up when an attempt reaches too far into the text. With little memory it does so earlier.
+//! It remembers at which positions it has taken each fork. A way that has failed once would fail
+//! again, so it is not tried twice, and `(a*)*b` takes linear time (Cox, "Regular Expression
+//! Matching in the Wild", bit state). That takes a bit for each fork and position, so the matcher
+//! gives up when an attempt reaches too far into the text. With little memory it does so earlier.
 //!
-//! With back-references, the result of a way also depends on the groups, and nothing can be remembered. The time can then be
-//! exponential, so the number of instructions is limited.
+//! With back-references, the result of a way also depends on the groups, and nothing can be
+//! remembered. The time can then be exponential, so the number of instructions is limited.
 
 use super::class::case_variants;
 use super::meter::Meter;
@@ -14,13 +16,15 @@ use super::text::character_at;
 use crate::budget::{Error, Stopped};
 use smallvec::SmallVec;
 
-/// The size of the table of forks that have been taken. It fits into the processor's cache, and bounds the stack.
+/// The size of the table of forks that have been taken. It fits into the processor's cache, and
+/// bounds the stack.
 const VISITED_BITS_MAX: usize = 1 << 20;
 
 /// The entries of the stack before the matcher gives up, unless there are back-references.
 const STACK_MAX: usize = 1 << 18;
 
-/// The instructions that a pattern with back-references may run on one text: about half a second, and more for a long text.
+/// The instructions that a pattern with back-references may run on one text: about half a second,
+/// and more for a long text.
 const INSTRUCTIONS_BASE: usize = 100_000_000;
 const INSTRUCTIONS_PER_BYTE: usize = 100;
 
@@ -35,7 +39,8 @@ pub enum Outcome {
 
 pub struct Backtracker {
     stack: SmallVec<[Undo; 16]>,
-    /// Bit `(position - base) * forks + number` is set when that fork has been taken at that position.
+    /// Bit `(position - base) * forks + number` is set when that fork has been taken at that
+    /// position.
     visited: SmallVec<[u64; 8]>,
     base: usize,
     instructions_left: usize,
@@ -78,7 +83,8 @@ impl Backtracker {
         self.visited.clear();
         self.base = from;
         while let Some(start) = program.next_start(text, from, meter)? {
-            // The table moves on when it holds nothing of use, or when half of it is behind. So no position is tried more than twice.
+            // The table moves on when it holds nothing of use, or when half of it is behind. So no
+            // position is tried more than twice.
             let behind = (start - self.base) * program.forks;
             if behind >= self.visited.len() * 64 || behind > self.visited_bits_max / 2 {
                 self.visited.clear();
@@ -141,7 +147,8 @@ impl Backtracker {
                     }
                     let is_new = program.has_back_references || self.visit(bit, meter)?;
                     if is_new {
-                        let other = if jumps_first { std::mem::replace(&mut address, to) } else { to };
+                        let other =
+                            if jumps_first { std::mem::replace(&mut address, to) } else { to };
                         meter.push(&mut self.stack, Undo::Try { address: other, at: at as u32 })?;
                     }
                     is_new.then_some(at)
@@ -158,7 +165,8 @@ impl Backtracker {
                     return Ok(Outcome::Found);
                 }
             };
-            let Some(next) = after.map(|after| (address, after)).or_else(|| self.back(slots)) else {
+            let Some(next) = after.map(|after| (address, after)).or_else(|| self.back(slots))
+            else {
                 return Ok(Outcome::NotFound);
             };
             (address, at) = next;
@@ -194,15 +202,16 @@ impl Backtracker {
 
     #[inline]
     fn count(&mut self, instructions: usize) -> Result<(), Error> {
-        let reason = "a regular expression with back-references takes too many steps for this text; remove nested \
-                      repetitions, or anchor it with `^`";
+        let reason = "a regular expression with back-references takes too many steps for this \
+                      text; remove nested repetitions, or anchor it with `^`";
         let left = self.instructions_left.checked_sub(instructions);
         self.instructions_left = left.ok_or_else(|| Error::TooLarge(reason.into()))?;
         Ok(())
     }
 }
 
-/// Compares the text at an offset with an earlier part. Returns the number of bytes that agree, and the offset after them if all do.
+/// Compares the text at an offset with an earlier part. Returns the number of bytes that agree, and
+/// the offset after them if all do.
 fn repeats(
     earlier: &[u8],
     text: &[u8],
@@ -216,7 +225,8 @@ fn repeats(
     let mut agreed = 0;
     while let Some((expected, next)) = character_at(earlier, agreed) {
         meter.work(if ignores_case { 4 * INSTRUCTION_STEPS } else { INSTRUCTION_STEPS })?;
-        let is_variant = |c| ignores_case && case_variants((expected, expected)).contains(&(expected, c));
+        let is_variant =
+            |c| ignores_case && case_variants((expected, expected)).contains(&(expected, c));
         match character_at(text, at) {
             Some((c, after)) if c == expected || is_variant(c) => (agreed, at) = (next, after),
             _ => return Ok((agreed, None)),

@@ -1,8 +1,10 @@
-//! A deterministic automaton that is built while it runs (Cox, "Regular Expression Matching Can Be Simple And Fast", lazy DFA).
+//! A deterministic automaton that is built while it runs (Cox, "Regular Expression Matching Can Be
+//! Simple And Fast", lazy DFA).
 //!
-//! A state is the set of instructions at which attempts wait after some text, with the kind of the last character. A transition is
-//! computed when it is first taken, and is one look-up in a table from then on, for all rows of the query. The cache has a fixed size.
-//! When it is full, a text that needs another transition is left to the other matchers.
+//! A state is the set of instructions at which attempts wait after some text, with the kind of the
+//! last character. A transition is computed when it is first taken, and is one look-up in a table
+//! from then on, for all rows of the query. The cache has a fixed size. When it is full, a text
+//! that needs another transition is left to the other matchers.
 
 use super::meter::Meter;
 use super::program::{INSTRUCTION_STEPS, Instruction, Program};
@@ -12,12 +14,14 @@ use foldhash::HashMap;
 use smallvec::SmallVec;
 use std::sync::Arc;
 
-/// The cache has room for about one state for each instruction, which is what lists of words and most other patterns need.
+/// The cache has room for about one state for each instruction, which is what lists of words and
+/// most other patterns need.
 const CACHE_BYTES_BASE: usize = 1024;
 const CACHE_BYTES_PER_INSTRUCTION: usize = 256;
 const CACHE_BYTES_MAX: usize = 4 << 20;
 
-/// What a state holds besides its addresses and transitions, and what a transition beyond ASCII holds, with room for growth.
+/// What a state holds besides its addresses and transitions, and what a transition beyond ASCII
+/// holds, with room for growth.
 const STATE_BYTES: usize = 112;
 const TRANSITION_BYTES: usize = 32;
 
@@ -31,7 +35,8 @@ const MATCHED: u32 = u32::MAX - 1;
 const FAILED: u32 = u32::MAX - 2;
 
 pub struct Dfa {
-    /// The column of each ASCII character. Characters that no instruction tells apart share one. Column 0 is for the end of the text.
+    /// The column of each ASCII character. Characters that no instruction tells apart share one.
+    /// Column 0 is for the end of the text.
     columns: [u8; 128],
     row_length: usize,
     table: Vec<u32>,
@@ -44,7 +49,8 @@ pub struct Dfa {
     /// Whether the program tells the kinds of [`Side`] apart, other than the edge.
     has_looks: bool,
     bytes_left: usize,
-    /// The part of the cache that is kept for states, since a text can have thousands of characters beyond ASCII.
+    /// The part of the cache that is kept for states, since a text can have thousands of characters
+    /// beyond ASCII.
     bytes_for_states: usize,
 }
 
@@ -59,12 +65,14 @@ impl Dfa {
     pub fn new(program: &Program, budget: &dyn Budget) -> Result<Dfa, Error> {
         use super::text::Look::{TextEnd, TextStart};
         let instructions = &program.instructions;
-        let bytes = (CACHE_BYTES_BASE + CACHE_BYTES_PER_INSTRUCTION * instructions.len()).min(CACHE_BYTES_MAX);
+        let bytes = (CACHE_BYTES_BASE + CACHE_BYTES_PER_INSTRUCTION * instructions.len())
+            .min(CACHE_BYTES_MAX);
         budget.reserve(bytes)?;
         let mut meter = Meter::new(budget);
         meter.work(2 * instructions.len())?;
-        let has_looks =
-            instructions.iter().any(|i| matches!(i, Instruction::Look(l) if ![TextStart, TextEnd].contains(l)));
+        let has_looks = instructions
+            .iter()
+            .any(|i| matches!(i, Instruction::Look(l) if ![TextStart, TextEnd].contains(l)));
         let (columns, row_length) = columns(program, has_looks, &mut meter)?;
         Ok(Dfa {
             columns,
@@ -89,7 +97,8 @@ impl Dfa {
         from: usize,
         budget: &dyn Budget,
     ) -> Result<Option<bool>, Error> {
-        let before = if self.has_looks || from == 0 { Side::before(text, from) } else { Side::Other };
+        let before =
+            if self.has_looks || from == 0 { Side::before(text, from) } else { Side::Other };
         if self.starts[before as usize] == UNKNOWN {
             self.starts[before as usize] = self.row(before, &[]);
         }
@@ -109,7 +118,8 @@ impl Dfa {
         Ok((state != UNKNOWN).then_some(state == MATCHED))
     }
 
-    /// Takes known transitions between states for ASCII characters. Returns the last state and the number of bytes read.
+    /// Takes known transitions between states for ASCII characters. Returns the last state and the
+    /// number of bytes read.
     #[inline]
     fn run(&self, mut state: u32, bytes: &[u8]) -> (u32, usize) {
         for (read, byte) in bytes.iter().enumerate() {
@@ -123,7 +133,8 @@ impl Dfa {
         (state, bytes.len())
     }
 
-    /// The target for a character, or for the end of the text. [`UNKNOWN`] if the cache has no room for it.
+    /// The target for a character, or for the end of the text. [`UNKNOWN`] if the cache has no room
+    /// for it.
     #[inline]
     fn next(
         &mut self,
@@ -146,7 +157,8 @@ impl Dfa {
         }
         let cell = state as usize + character.map_or(0, |c| usize::from(self.columns[c as usize]));
         if self.table[cell] == UNKNOWN {
-            self.table[cell] = meter.scoped(|meter| self.compute(program, state, character, meter))?;
+            self.table[cell] =
+                meter.scoped(|meter| self.compute(program, state, character, meter))?;
         }
         Ok(self.table[cell])
     }
@@ -215,7 +227,8 @@ impl Dfa {
             return *row;
         }
         // The table grows by a quarter.
-        let bytes = STATE_BYTES + size_of_val(addresses) + self.row_length * size_of::<u32>() * 5 / 4;
+        let bytes =
+            STATE_BYTES + size_of_val(addresses) + self.row_length * size_of::<u32>() * 5 / 4;
         let Some(left) = self.bytes_left.checked_sub(bytes) else { return UNKNOWN };
         self.bytes_left = left;
         let row = self.table.len();
@@ -229,8 +242,13 @@ impl Dfa {
     }
 }
 
-/// Splits ASCII by each set that the program tests. Returns the column of each character, and the number of columns.
-fn columns(program: &Program, has_looks: bool, meter: &mut Meter<'_>) -> Result<([u8; 128], usize), Error> {
+/// Splits ASCII by each set that the program tests. Returns the column of each character, and the
+/// number of columns.
+fn columns(
+    program: &Program,
+    has_looks: bool,
+    meter: &mut Meter<'_>,
+) -> Result<([u8; 128], usize), Error> {
     let bit = |c: char| 1u128.checked_shl(c as u32).unwrap_or(0);
     let mut singles = if has_looks { bit('\n') } else { 0 };
     for instruction in &program.instructions {
@@ -238,7 +256,8 @@ fn columns(program: &Program, has_looks: bool, meter: &mut Meter<'_>) -> Result<
             singles |= bit(*c);
         }
     }
-    let word = has_looks.then(|| ('\0'..='\x7f').filter(|c| Side::of(Some(*c)) == Side::Word).map(bit).sum());
+    let word = has_looks
+        .then(|| ('\0'..='\x7f').filter(|c| Side::of(Some(*c)) == Side::Word).map(bit).sum());
     let mut parts = vec![!singles];
     for set in program.classes.iter().map(|class| class.ascii.bits()).chain(word) {
         meter.work(2 * parts.len())?;

@@ -5,12 +5,13 @@ use crate::library::texts::SEARCH_STEPS;
 use memchr::memmem::Finder;
 use smallvec::{Array, SmallVec};
 
-/// Portions of work double from the first to the largest, so that a short call asks for little, and a long one seldom.
+/// Portions of work double from the first to the largest, so that a short call asks for little, and
+/// a long one seldom.
 const PORTION_STEPS_FIRST: usize = 256;
 const PORTION_STEPS_MAX: usize = 256 << 10;
 
-/// Scratch memory that is not reserved. What compiling reserves stays reserved for the whole query, so thousands of small patterns
-/// would otherwise pay for memory that each of them has freed again.
+/// Scratch memory that is not reserved. What compiling reserves stays reserved for the whole query,
+/// so thousands of small patterns would otherwise pay for memory that each of them has freed again.
 const SCRATCH_BYTES_FREE: usize = 32 << 10;
 
 /// The size of one stack or table. Copying it when it grows takes about 30 ms.
@@ -28,7 +29,13 @@ pub struct Meter<'b> {
 
 impl<'b> Meter<'b> {
     pub fn new(budget: &'b dyn Budget) -> Self {
-        Self { budget, credit: 0, portion: PORTION_STEPS_FIRST, held_bytes: 0, granted_bytes: SCRATCH_BYTES_FREE }
+        Self {
+            budget,
+            credit: 0,
+            portion: PORTION_STEPS_FIRST,
+            held_bytes: 0,
+            granted_bytes: SCRATCH_BYTES_FREE,
+        }
     }
 
     /// As [`Budget::work`].
@@ -70,7 +77,11 @@ impl<'b> Meter<'b> {
 
     /// Makes room for more elements in a vector of scratch memory.
     #[inline]
-    pub fn make_room<A: Array>(&mut self, vector: &mut SmallVec<A>, more: usize) -> Result<(), Error> {
+    pub fn make_room<A: Array>(
+        &mut self,
+        vector: &mut SmallVec<A>,
+        more: usize,
+    ) -> Result<(), Error> {
         if more > vector.capacity() - vector.len() { self.grow(vector, more) } else { Ok(()) }
     }
 
@@ -80,7 +91,8 @@ impl<'b> Meter<'b> {
         let bytes = capacity * size_of::<A::Item>();
         if bytes > SCRATCH_BYTES_MAX {
             return Err(Error::TooLarge(format!(
-                "a regular expression needs more than {} MiB for this text; use fewer groups and back-references",
+                "a regular expression needs more than {} MiB for this text; use fewer groups and \
+                 back-references",
                 SCRATCH_BYTES_MAX >> 20
             )));
         }
@@ -93,14 +105,19 @@ impl<'b> Meter<'b> {
 
     /// Appends to a vector of scratch memory.
     #[inline]
-    pub fn push<A: Array>(&mut self, vector: &mut SmallVec<A>, element: A::Item) -> Result<(), Error> {
+    pub fn push<A: Array>(
+        &mut self,
+        vector: &mut SmallVec<A>,
+        element: A::Item,
+    ) -> Result<(), Error> {
         self.make_room(vector, 1)?;
         vector.push(element);
         Ok(())
     }
 
-    /// The offset of the first occurrence of a part. The windows that are searched double, so the work that is counted is in proportion
-    /// to that offset, and finding all occurrences counts as linear.
+    /// The offset of the first occurrence of a part. The windows that are searched double, so the
+    /// work that is counted is in proportion to that offset, and finding all occurrences counts as
+    /// linear.
     pub fn search(&mut self, text: &[u8], part: &Finder<'_>) -> Result<Option<usize>, Stopped> {
         let overlap = part.needle().len();
         let mut start = 0;

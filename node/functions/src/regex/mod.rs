@@ -1,7 +1,8 @@
 //! Regular expressions of XPath (Functions 3.1, section 5.6; XML Schema 1.1, part 2, appendix G).
 //!
-//! A pattern is [parsed](parse) into a tree and compiled into a [program] over characters. A class is one instruction, however many
-//! characters it has, so `\p{L}{2,1000}` is as small as `a{2,1000}`. Three matchers run a program:
+//! A pattern is [parsed](parse) into a tree and compiled into a [program] over characters. A class
+//! is one instruction, however many characters it has, so `\p{L}{2,1000}` is as small as
+//! `a{2,1000}`. Three matchers run a program:
 //!
 //! | matcher | finds | steps for each character | is used |
 //! | --- | --- | --- | --- |
@@ -9,8 +10,8 @@
 //! | [`backtrack`] | the match and its groups | few, up to the size of the program | next, and for back-references |
 //! | [`pike`] | the match and its groups | up to the size of the program | when a match is too long for the backtracker |
 //!
-//! The `regex` crate is not used, because its searches can't be interrupted, and it has no back-references. Here, all work and memory
-//! go through a [`Meter`], and no matcher recurses.
+//! The `regex` crate is not used, because its searches can't be interrupted, and it has no
+//! back-references. Here, all work and memory go through a [`Meter`], and no matcher recurses.
 
 mod backtrack;
 mod class;
@@ -75,7 +76,8 @@ impl Regex {
 
     /// The memory that it holds, without that of [`Regex::with_dfa`].
     pub fn bytes(&self) -> usize {
-        let required = self.required.as_ref().map_or(0, |text| size_of::<Finder<'_>>() + text.needle().len());
+        let required =
+            self.required.as_ref().map_or(0, |text| size_of::<Finder<'_>>() + text.needle().len());
         size_of::<Regex>() + self.program.bytes() + required
     }
 
@@ -111,7 +113,9 @@ struct Matches<'m> {
 impl<'m> Matches<'m> {
     fn new(regex: &'m Regex, text: &'m [u8], budget: &'m dyn Budget) -> Result<Self, Error> {
         if text.len() >= program::UNSET as usize {
-            return Err(Error::TooLarge("a regular expression can't search a text of 4 GiB".into()));
+            return Err(Error::TooLarge(
+                "a regular expression can't search a text of 4 GiB".into(),
+            ));
         }
         let slots = regex.program.new_slots();
         let backtracker = Backtracker::new(text.len(), budget.shortcut_bytes());
@@ -130,7 +134,9 @@ impl<'m> Matches<'m> {
         match backtracker.find(&regex.program, text, from, slots, meter)? {
             Outcome::Found => Ok(true),
             Outcome::NotFound => Ok(false),
-            Outcome::TooLong { start } => meter.scoped(|meter| pike::find(&regex.program, text, start, slots, meter)),
+            Outcome::TooLong { start } => {
+                meter.scoped(|meter| pike::find(&regex.program, text, start, slots, meter))
+            }
         }
     }
 
@@ -141,7 +147,12 @@ impl<'m> Matches<'m> {
 }
 
 /// Runs a pattern with each matcher that can, and panics if they disagree. For tests and fuzzing.
-pub fn compare_matchers(pattern: &str, flags: &str, text: &str, budget: &dyn Budget) -> Result<(), Error> {
+pub fn compare_matchers(
+    pattern: &str,
+    flags: &str,
+    text: &str,
+    budget: &dyn Budget,
+) -> Result<(), Error> {
     let regex = Regex::new(pattern, Flags::parse(flags)?, budget)?.with_dfa(budget)?;
     let bytes = text.as_bytes();
     let mut matches = Matches::new(&regex, bytes, budget)?;
@@ -152,8 +163,13 @@ pub fn compare_matchers(pattern: &str, flags: &str, text: &str, budget: &dyn Bud
     }
     if !regex.program.has_back_references {
         let mut slots = regex.program.new_slots();
-        let found_by_pike = pike::find(&regex.program, bytes, 0, &mut slots, &mut Meter::new(budget))?;
-        assert_eq!(found_by_pike.then_some(slots), found.then_some(matches.slots), "{pattern:?} {flags:?} in {text:?}");
+        let found_by_pike =
+            pike::find(&regex.program, bytes, 0, &mut slots, &mut Meter::new(budget))?;
+        assert_eq!(
+            found_by_pike.then_some(slots),
+            found.then_some(matches.slots),
+            "{pattern:?} {flags:?} in {text:?}"
+        );
     }
     Ok(())
 }

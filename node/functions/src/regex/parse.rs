@@ -1,8 +1,9 @@
 //! Parses a pattern by recursive descent, in linear time.
 //!
-//! Beyond XPath, it accepts what other dialects have made a habit, where XPath gives the same text no meaning: `\b`, `\B`, `\A`, `\z`,
-//! `(?i)`, `(?i:…)`, named groups, `\x41`, `\u0041`, `\f`, `\v`, any escaped punctuation, `]` and `}` without a backslash, `-` in the
-//! middle of a class, `[[:alpha:]]`, and scripts and properties in `\p{…}`.
+//! Beyond XPath, it accepts what other dialects have made a habit, where XPath gives the same text
+//! no meaning: `\b`, `\B`, `\A`, `\z`, `(?i)`, `(?i:…)`, named groups, `\x41`, `\u0041`, `\f`,
+//! `\v`, any escaped punctuation, `]` and `}` without a backslash, `-` in the middle of a class,
+//! `[[:alpha:]]`, and scripts and properties in `\p{…}`.
 
 use super::class::{self, Class, Range, Shared};
 use super::excerpt;
@@ -55,7 +56,9 @@ impl Flags {
                 'g' => "remove it, since REPLACE always replaces all matches",
                 _ => "the flags are s, m, i, x and q",
             };
-            let unknown = || Error::Refused(format!("`{letter}` is not a flag of regular expressions; {advice}"));
+            let unknown = || {
+                Error::Refused(format!("`{letter}` is not a flag of regular expressions; {advice}"))
+            };
             *flags.by_letter(letter).ok_or_else(unknown)? = true;
         }
         Ok(flags)
@@ -75,7 +78,10 @@ impl Flags {
 
 pub fn parse(pattern: &str, flags: Flags, meter: &mut Meter<'_>) -> Result<Tree, Error> {
     if pattern.len() > PATTERN_BYTES_MAX {
-        return Err(too_large(pattern, &format!("is longer than {} MiB; split it", PATTERN_BYTES_MAX >> 20)));
+        return Err(too_large(
+            pattern,
+            &format!("is longer than {} MiB; split it", PATTERN_BYTES_MAX >> 20),
+        ));
     }
     meter.work(pattern.len())?;
     let mut parser = Parser {
@@ -187,7 +193,9 @@ impl Parser<'_, '_> {
         let body = self.alternatives()?;
         self.depth -= 1;
         if !self.eat(')') {
-            return Err(self.invalid(start, "`(` is not closed; add `)`, or write `\\(` to match it"));
+            return Err(
+                self.invalid(start, "`(` is not closed; add `)`, or write `\\(` to match it")
+            );
         }
         self.flags = outer_flags;
         if !captures {
@@ -199,7 +207,10 @@ impl Parser<'_, '_> {
 
     fn open_group(&mut self) -> Result<(), Error> {
         if self.closed_groups.len() == GROUPS_MAX {
-            return Err(too_large(self.pattern, &format!("has more than {GROUPS_MAX} groups; write `(?:` for `(`")));
+            return Err(too_large(
+                self.pattern,
+                &format!("has more than {GROUPS_MAX} groups; write `(?:` for `(`"),
+            ));
         }
         self.closed_groups.push(false);
         Ok(())
@@ -209,14 +220,18 @@ impl Parser<'_, '_> {
     fn group_name(&mut self, start: usize) -> Result<bool, Error> {
         let rest = self.rest();
         if ["=", "!", "<=", "<!"].iter().any(|look| rest.starts_with(look)) {
-            let reason = "XPath has no look-ahead or look-behind; combine several calls of REGEX with `&&` and `!`, \
-                          or capture the context in a group";
+            let reason = "XPath has no look-ahead or look-behind; combine several calls of REGEX \
+                          with `&&` and `!`, or capture the context in a group";
             return Err(self.invalid(start, reason));
         }
-        let Some(name) = rest.strip_prefix("P<").or_else(|| rest.strip_prefix('<')) else { return Ok(false) };
+        let Some(name) = rest.strip_prefix("P<").or_else(|| rest.strip_prefix('<')) else {
+            return Ok(false);
+        };
         let after = name.trim_start_matches(|c: char| c.is_alphanumeric() || c == '_');
         if after.len() == name.len() || !after.starts_with('>') {
-            return Err(self.invalid(start, "the name of this group is invalid; write `(` without a name"));
+            return Err(
+                self.invalid(start, "the name of this group is invalid; write `(` without a name")
+            );
         }
         self.at = self.pattern.len() - after.len() + 1;
         Ok(true)
@@ -233,9 +248,16 @@ impl Parser<'_, '_> {
                 Some('-') if value => value = false,
                 // Java needs it to ignore the case of letters beyond ASCII.
                 Some('u') if value => has_flags = true,
-                letter => match letter.filter(|c| *c != 'q').and_then(|letter| self.flags.by_letter(letter)) {
+                letter => match letter
+                    .filter(|c| *c != 'q')
+                    .and_then(|letter| self.flags.by_letter(letter))
+                {
                     Some(flag) => (*flag, has_flags) = (value, true),
-                    None => return Err(self.invalid(start, "XPath has no such group; write `(…)` or `(?:…)`")),
+                    None => {
+                        return Err(
+                            self.invalid(start, "XPath has no such group; write `(…)` or `(?:…)`")
+                        );
+                    }
                 },
             }
         }
@@ -244,10 +266,16 @@ impl Parser<'_, '_> {
     /// `c` has been read, and began at `start`.
     fn atom(&mut self, c: char, start: usize) -> Result<Node, Error> {
         match c {
-            '^' => Ok(Node::Look(if self.flags.has_lines { Look::LineStart } else { Look::TextStart })),
+            '^' => {
+                Ok(Node::Look(if self.flags.has_lines { Look::LineStart } else { Look::TextStart }))
+            }
             '$' => Ok(Node::Look(if self.flags.has_lines { Look::LineEnd } else { Look::TextEnd })),
             '.' => {
-                let excluded = if self.flags.dot_matches_all { vec![] } else { vec![('\n', '\n'), ('\r', '\r')] };
+                let excluded = if self.flags.dot_matches_all {
+                    vec![]
+                } else {
+                    vec![('\n', '\n'), ('\r', '\r')]
+                };
                 self.add_class(Class::new(excluded, &[], true, None))
             }
             '[' => {
@@ -258,9 +286,10 @@ impl Parser<'_, '_> {
                 self.add_class(class)
             }
             '\\' => self.escaped_atom(start),
-            '?' | '*' | '+' | '{' => {
-                Err(self.invalid(start, &format!("`{c}` has nothing to repeat; write `\\{c}` to match it")))
-            }
+            '?' | '*' | '+' | '{' => Err(self.invalid(
+                start,
+                &format!("`{c}` has nothing to repeat; write `\\{c}` to match it"),
+            )),
             _ => self.character(c),
         }
     }
@@ -298,7 +327,10 @@ impl Parser<'_, '_> {
             self.at += 1;
         }
         if self.closed_groups.get(group as usize - 1) != Some(&true) {
-            let reason = format!("`\\{group}` refers to no group that ends before it; groups are counted by their `(`");
+            let reason = format!(
+                "`\\{group}` refers to no group that ends before it; groups are counted by their \
+                 `(`"
+            );
             return Err(self.invalid(start, &reason));
         }
         self.has_back_references = true;
@@ -330,7 +362,9 @@ impl Parser<'_, '_> {
         };
         let is_greedy = !self.eat('?');
         if let Some(second @ ('?' | '*' | '+' | '{')) = self.peek() {
-            let reason = format!("`{second}` follows another quantifier; remove it, or put the first in `(?:…)`");
+            let reason = format!(
+                "`{second}` follows another quantifier; remove it, or put the first in `(?:…)`"
+            );
             return Err(self.invalid(self.at, &reason));
         }
         Ok(Node::Repeat { body: Box::new(atom), count: Count { least, most, is_greedy } })
@@ -341,10 +375,15 @@ impl Parser<'_, '_> {
         let least = self.number();
         let most = if self.eat(',') { self.number() } else { least };
         let Some(least) = least.filter(|_| self.eat('}')) else {
-            return Err(self.invalid(start, "a count is `{2}`, `{2,}` or `{2,5}`; write `\\{` to match a brace"));
+            return Err(self.invalid(
+                start,
+                "a count is `{2}`, `{2,}` or `{2,5}`; write `\\{` to match a brace",
+            ));
         };
         if most.is_some_and(|most| most < least) {
-            return Err(self.invalid(start, "the first count is greater than the second; swap them"));
+            return Err(
+                self.invalid(start, "the first count is greater than the second; swap them")
+            );
         }
         Ok((least, most))
     }
@@ -383,7 +422,9 @@ impl Parser<'_, '_> {
                 .strip_prefix('-')
                 .is_some_and(|after| !after.starts_with([']', '[']) && !after.starts_with("-["));
             match member {
-                Member::Character(low) if is_range => self.range(&mut members, low, member_start, start)?,
+                Member::Character(low) if is_range => {
+                    self.range(&mut members, low, member_start, start)?
+                }
                 member => self.add_member(&mut members, member)?,
             }
         }
@@ -399,20 +440,33 @@ impl Parser<'_, '_> {
         let class = self.class(start)?;
         self.depth -= 1;
         if !self.eat(']') {
-            return Err(self.invalid(self.at, "a subtraction is the last part of its class; add `]` after it"));
+            return Err(self.invalid(
+                self.at,
+                "a subtraction is the last part of its class; add `]` after it",
+            ));
         }
         Ok(class)
     }
 
     /// At the `-` after `low`.
-    fn range(&mut self, members: &mut Members, low: char, start: usize, class_start: usize) -> Result<(), Error> {
+    fn range(
+        &mut self,
+        members: &mut Members,
+        low: char,
+        start: usize,
+        class_start: usize,
+    ) -> Result<(), Error> {
         self.at += 1;
         match self.member(class_start)? {
             Member::Character(high) if low <= high => self.add_range(members, (low, high)),
             Member::Character(_) => {
-                Err(self.invalid(start, "the range ends before it begins; write `\\-` to match `-`"))
+                Err(self
+                    .invalid(start, "the range ends before it begins; write `\\-` to match `-`"))
             }
-            _ => Err(self.invalid(start, "a range ends with one character; write `\\-` to match `-`")),
+            _ => {
+                Err(self
+                    .invalid(start, "a range ends with one character; write `\\-` to match `-`"))
+            }
         }
     }
 
@@ -420,17 +474,21 @@ impl Parser<'_, '_> {
         self.meter.work(NODE_STEPS)?;
         let start = self.at;
         match self.next() {
-            None => Err(self.invalid(class_start, "`[` is not closed; add `]`, or write `\\[` to match it")),
+            None => {
+                Err(self
+                    .invalid(class_start, "`[` is not closed; add `]`, or write `\\[` to match it"))
+            }
             Some('\\') => self.escape(start),
             Some('[') => {
                 self.meter.work(PROPERTY_STEPS)?;
-                let length = self.rest().bytes().take("[:xdigit:]".len()).position(|byte| byte == b']');
+                let length =
+                    self.rest().bytes().take("[:xdigit:]".len()).position(|byte| byte == b']');
                 let end = self.at + length.map_or(0, |length| length + 1);
                 let ranges = class::posix(&self.pattern[start..end]);
                 self.at = end;
-                ranges
-                    .map(Member::Ranges)
-                    .ok_or_else(|| self.invalid(start, "`[` stands in a class; write `\\[` to match it"))
+                ranges.map(Member::Ranges).ok_or_else(|| {
+                    self.invalid(start, "`[` stands in a class; write `\\[` to match it")
+                })
             }
             Some(c) => Ok(Member::Character(c)),
         }
@@ -439,7 +497,9 @@ impl Parser<'_, '_> {
     /// After `\`.
     fn escape(&mut self, start: usize) -> Result<Member, Error> {
         let Some(letter) = self.next() else {
-            return Err(self.invalid(start, "nothing follows the backslash; write `\\\\` to match it"));
+            return Err(
+                self.invalid(start, "nothing follows the backslash; write `\\\\` to match it")
+            );
         };
         Ok(Member::Character(match letter {
             'n' => '\n',
@@ -453,16 +513,25 @@ impl Parser<'_, '_> {
             'p' | 'P' => return self.property(start, letter == 'P'),
             _ if !letter.is_alphanumeric() => letter,
             _ => {
-                let reason = || format!("XPath has no escape `\\{letter}` here; write `\\\\` to match a backslash");
-                return class::escape(letter).map(Member::Shared).ok_or_else(|| self.invalid(start, &reason()));
+                let reason = || {
+                    format!(
+                        "XPath has no escape `\\{letter}` here; write `\\\\` to match a backslash"
+                    )
+                };
+                return class::escape(letter)
+                    .map(Member::Shared)
+                    .ok_or_else(|| self.invalid(start, &reason()));
             }
         }))
     }
 
     fn code_point(&mut self, start: usize, digits: usize) -> Result<char, Error> {
-        let hex = self.argument(digits).filter(|hex| hex.bytes().all(|digit| digit.is_ascii_hexdigit()));
+        let hex =
+            self.argument(digits).filter(|hex| hex.bytes().all(|digit| digit.is_ascii_hexdigit()));
         let character = hex.and_then(|hex| char::from_u32(u32::from_str_radix(&hex, 16).ok()?));
-        character.ok_or_else(|| self.invalid(start, "this is not the code of a character; write the character itself"))
+        character.ok_or_else(|| {
+            self.invalid(start, "this is not the code of a character; write the character itself")
+        })
     }
 
     fn property(&mut self, start: usize, is_negated: bool) -> Result<Member, Error> {
@@ -471,8 +540,11 @@ impl Parser<'_, '_> {
             return Ok(Member::Shared(category));
         }
         self.meter.work(PROPERTY_STEPS)?;
-        let reason = "Unicode has no such category or block; write them as `\\p{Lu}` or `\\p{IsBasicLatin}`";
-        class::property(&name, is_negated).map(Member::Ranges).ok_or_else(|| self.invalid(start, reason))
+        let reason =
+            "Unicode has no such category or block; write them as `\\p{Lu}` or `\\p{IsBasicLatin}`";
+        class::property(&name, is_negated)
+            .map(Member::Ranges)
+            .ok_or_else(|| self.invalid(start, reason))
     }
 
     /// A name or a code in braces, or else that many characters.
@@ -509,7 +581,8 @@ impl Parser<'_, '_> {
     fn add_range(&mut self, members: &mut Members, range: Range) -> Result<(), Error> {
         let pairs = if self.flags.ignores_case { class::case_variants(range) } else { &[] };
         self.meter.work(pairs.len())?;
-        let variants = pairs.iter().map(|(_, variant)| *variant).filter(|c| !(range.0..=range.1).contains(c));
+        let variants =
+            pairs.iter().map(|(_, variant)| *variant).filter(|c| !(range.0..=range.1).contains(c));
         self.count_ranges(1 + variants.clone().count())?;
         members.ranges.push(range);
         members.ranges.extend(variants.map(|c| (c, c)));
@@ -547,7 +620,10 @@ impl<'p> Parser<'p, '_> {
     fn descend(&mut self) -> Result<(), Error> {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
-            return Err(too_large(self.pattern, &format!("is nested more than {DEPTH_MAX} levels deep; flatten it")));
+            return Err(too_large(
+                self.pattern,
+                &format!("is nested more than {DEPTH_MAX} levels deep; flatten it"),
+            ));
         }
         Ok(())
     }
@@ -573,6 +649,8 @@ impl<'p> Parser<'p, '_> {
     fn invalid(&self, at: usize, reason: &str) -> Error {
         let position = self.pattern[..at].chars().count() + 1;
         let pattern = excerpt(self.pattern);
-        Error::Refused(format!("the regular expression {pattern} is invalid at character {position}: {reason}"))
+        Error::Refused(format!(
+            "the regular expression {pattern} is invalid at character {position}: {reason}"
+        ))
     }
 }

@@ -1,8 +1,9 @@
-//! Pike's matcher: it follows all ways through the program at once, one character at a time (Cox, "Regular Expression Matching: the
-//! Virtual Machine Approach").
+//! Pike's matcher: it follows all ways through the program at once, one character at a time (Cox,
+//! "Regular Expression Matching: the Virtual Machine Approach").
 //!
-//! Each way is a thread with its own slots. Threads are kept in the order of preference, and only the first that reaches an instruction
-//! goes on, so the match is the one that the backtracker finds. Its memory does not depend on the text. It knows no back-references.
+//! Each way is a thread with its own slots. Threads are kept in the order of preference, and only
+//! the first that reaches an instruction goes on, so the match is the one that the backtracker
+//! finds. Its memory does not depend on the text. It knows no back-references.
 
 use super::meter::Meter;
 use super::program::{INSTRUCTION_STEPS, Instruction, Program, Slots, UNSET};
@@ -39,7 +40,8 @@ pub fn find(
         machine.threads.clear();
         let character = character_at(text, at);
         for thread in current.chunks_exact_mut(1 + slots.len()) {
-            let (address, slots) = thread.split_first_mut().expect("a thread begins with its address");
+            let (address, slots) =
+                thread.split_first_mut().expect("a thread begins with its address");
             let instruction = program.instructions[*address as usize];
             meter.work(INSTRUCTION_STEPS + slots.len())?;
             if let Instruction::Match = instruction {
@@ -60,7 +62,8 @@ pub fn find(
     }
 }
 
-/// For each thread, the address of an instruction that reads a character or ends the match, and then its slots.
+/// For each thread, the address of an instruction that reads a character or ends the match, and
+/// then its slots.
 type Threads = SmallVec<[u32; 32]>;
 
 struct Machine<'m> {
@@ -84,11 +87,24 @@ impl<'m> Machine<'m> {
         let instructions = program.instructions.len();
         meter.scratch(instructions * size_of::<u32>())?;
         meter.work(instructions)?;
-        Ok(Self { program, text, threads: Threads::new(), reached: vec![UNSET; instructions], stack: SmallVec::new() })
+        Ok(Self {
+            program,
+            text,
+            threads: Threads::new(),
+            reached: vec![UNSET; instructions],
+            stack: SmallVec::new(),
+        })
     }
 
-    /// Adds the threads that an instruction leads to without reading a character. `slots` are the same afterwards.
-    fn spread(&mut self, address: u32, at: usize, slots: &mut [u32], meter: &mut Meter<'_>) -> Result<(), Error> {
+    /// Adds the threads that an instruction leads to without reading a character. `slots` are the
+    /// same afterwards.
+    fn spread(
+        &mut self,
+        address: u32,
+        at: usize,
+        slots: &mut [u32],
+        meter: &mut Meter<'_>,
+    ) -> Result<(), Error> {
         meter.work(slots.len())?;
         self.follow(address, at, slots, meter)?;
         while let Some(task) = self.stack.pop() {
@@ -102,7 +118,13 @@ impl<'m> Machine<'m> {
 
     /// Follows the preferred way, and leaves the others on the stack.
     #[inline]
-    fn follow(&mut self, mut address: u32, at: usize, slots: &mut [u32], meter: &mut Meter<'_>) -> Result<(), Error> {
+    fn follow(
+        &mut self,
+        mut address: u32,
+        at: usize,
+        slots: &mut [u32],
+        meter: &mut Meter<'_>,
+    ) -> Result<(), Error> {
         while std::mem::replace(&mut self.reached[address as usize], at as u32) != at as u32 {
             meter.work(INSTRUCTION_STEPS)?;
             address = match self.program.instructions[address as usize] {
@@ -115,7 +137,8 @@ impl<'m> Machine<'m> {
                 }
                 Instruction::Jump(to) => to,
                 Instruction::Fork { to, jumps_first, .. } => {
-                    let (first, second) = if jumps_first { (to, address + 1) } else { (address + 1, to) };
+                    let (first, second) =
+                        if jumps_first { (to, address + 1) } else { (address + 1, to) };
                     meter.push(&mut self.stack, Task::Follow(second))?;
                     first
                 }

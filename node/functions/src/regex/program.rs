@@ -15,7 +15,8 @@ use super::tree::{Count, Node, Tree};
 use crate::budget::{Error, Stopped};
 use smallvec::SmallVec;
 
-/// The size of a program. One character of a text can take a step for each instruction, which is then about 10 ms.
+/// The size of a program. One character of a text can take a step for each instruction, which is
+/// then about 10 ms.
 const INSTRUCTIONS_MAX: usize = 1_000_000;
 
 /// The steps of writing or running one instruction.
@@ -27,7 +28,8 @@ const TABLE_STEPS: usize = 16;
 /// The bytes that are skipped between two looks at the meter.
 const SKIP_BYTES: usize = 64 << 10;
 
-/// Offsets in the text: slots `2n` and `2n + 1` are the start and the end of group `n`. The slots of loops follow.
+/// Offsets in the text: slots `2n` and `2n + 1` are the start and the end of group `n`. The slots
+/// of loops follow.
 pub type Slots = SmallVec<[u32; 8]>;
 
 /// In a slot whose group has not matched.
@@ -46,7 +48,8 @@ pub struct Program {
     slots: usize,
     /// The ASCII characters with which a match can begin. `None` if it can be empty.
     first: Option<Ascii>,
-    /// The characters of the longest match, if there is a bound and all matches end at the end of the text.
+    /// The characters of the longest match, if there is a bound and all matches end at the end of
+    /// the text.
     longest_suffix: Option<usize>,
 }
 
@@ -59,7 +62,8 @@ pub enum Instruction {
     /// Notes the position in a slot.
     Save(u32),
     Jump(u32),
-    /// Goes on both with the next instruction and at `to`. The way that is taken first wins if both match.
+    /// Goes on both with the next instruction and at `to`. The way that is taken first wins if both
+    /// match.
     Fork {
         to: u32,
         jumps_first: bool,
@@ -69,8 +73,8 @@ pub enum Instruction {
         group: u32,
         ignores_case: bool,
     },
-    /// Leaves a loop if its last round, whose start is in the slot, matched nothing. Only programs with back-references need it: other
-    /// programs never take a fork twice at one position.
+    /// Leaves a loop if its last round, whose start is in the slot, matched nothing. Only programs
+    /// with back-references need it: other programs never take a fork twice at one position.
     JumpIfEmpty {
         slot: u32,
         to: u32,
@@ -85,12 +89,14 @@ impl Program {
         let size = root.size(if has_back_references { 4 } else { 2 }).saturating_add(1);
         if size > INSTRUCTIONS_MAX {
             let reason = format!(
-                "has more than {INSTRUCTIONS_MAX} parts when its counts are written out; use `*` or `+`, and test the \
-                 length with STRLEN"
+                "has more than {INSTRUCTIONS_MAX} parts when its counts are written out; use `*` \
+                 or `+`, and test the length with STRLEN"
             );
             return Err(too_large(pattern, &reason));
         }
-        meter.budget.reserve(size * size_of::<Instruction>() + classes.iter().map(Class::bytes).sum::<usize>())?;
+        meter.budget.reserve(
+            size * size_of::<Instruction>() + classes.iter().map(Class::bytes).sum::<usize>(),
+        )?;
         classes.shrink_to_fit();
         let beginning = root.beginning(&classes);
         let mut program = Program {
@@ -125,9 +131,12 @@ impl Program {
                 self.add(body, free_slot, meter)?;
                 self.instructions.push(Instruction::Save(2 * number + 1));
             }
-            Node::Sequence(nodes) => nodes.iter().try_for_each(|node| self.add(node, free_slot, meter))?,
+            Node::Sequence(nodes) => {
+                nodes.iter().try_for_each(|node| self.add(node, free_slot, meter))?
+            }
             Node::Alternatives(nodes) => {
-                let (last, others) = nodes.split_last().expect("there are two alternatives or more");
+                let (last, others) =
+                    nodes.split_last().expect("there are two alternatives or more");
                 let mut exits = UNSET;
                 for node in others {
                     let fork = self.add_fork(UNSET, false);
@@ -143,9 +152,16 @@ impl Program {
         Ok(())
     }
 
-    fn add_repetition(&mut self, body: &Node, count: Count, slot: usize, meter: &mut Meter<'_>) -> Result<(), Stopped> {
+    fn add_repetition(
+        &mut self,
+        body: &Node,
+        count: Count,
+        slot: usize,
+        meter: &mut Meter<'_>,
+    ) -> Result<(), Stopped> {
         // Without an upper bound, the last required round is the first of the loop.
-        let required = if count.most.is_some() { count.least } else { count.least.saturating_sub(1) };
+        let required =
+            if count.most.is_some() { count.least } else { count.least.saturating_sub(1) };
         for _ in 0..required {
             self.add(body, slot, meter)?;
         }
@@ -179,8 +195,9 @@ impl Program {
         self.add_open(Instruction::Fork { to, jumps_first, number: self.forks as u32 - 1 })
     }
 
-    /// Adds an instruction whose target is not known yet, and returns its address. Until [`Program::close`], its target is the previous
-    /// instruction that waits for the same one, or [`UNSET`].
+    /// Adds an instruction whose target is not known yet, and returns its address. Until
+    /// [`Program::close`], its target is the previous instruction that waits for the same one, or
+    /// [`UNSET`].
     fn add_open(&mut self, instruction: Instruction) -> u32 {
         self.instructions.push(instruction);
         self.instructions.len() as u32 - 1
@@ -189,15 +206,19 @@ impl Program {
     /// Lets a chain of open instructions go to the instruction that is added next.
     fn close(&mut self, mut open: u32) {
         let target = self.instructions.len() as u32;
-        while let Some(Instruction::Jump(to) | Instruction::Fork { to, .. } | Instruction::JumpIfEmpty { to, .. }) =
-            self.instructions.get_mut(open as usize)
+        while let Some(
+            Instruction::Jump(to)
+            | Instruction::Fork { to, .. }
+            | Instruction::JumpIfEmpty { to, .. },
+        ) = self.instructions.get_mut(open as usize)
         {
             open = std::mem::replace(to, target);
         }
     }
 
     pub fn bytes(&self) -> usize {
-        self.instructions.capacity() * size_of::<Instruction>() + self.classes.iter().map(Class::bytes).sum::<usize>()
+        self.instructions.capacity() * size_of::<Instruction>()
+            + self.classes.iter().map(Class::bytes).sum::<usize>()
     }
 
     pub fn new_slots(&self) -> Slots {
@@ -206,7 +227,12 @@ impl Program {
 
     /// Whether an instruction reads this character.
     #[inline]
-    pub fn accepts(&self, instruction: Instruction, c: char, meter: &mut Meter<'_>) -> Result<bool, Stopped> {
+    pub fn accepts(
+        &self,
+        instruction: Instruction,
+        c: char,
+        meter: &mut Meter<'_>,
+    ) -> Result<bool, Stopped> {
         Ok(match instruction {
             Instruction::Character(expected) => c == expected,
             Instruction::Class(class) => {
@@ -227,19 +253,30 @@ impl Program {
         if text[start..].is_ascii() {
             return start;
         }
-        character_start(text, text.len().saturating_sub(characters.saturating_mul(size_of::<char>())))
+        character_start(
+            text,
+            text.len().saturating_sub(characters.saturating_mul(size_of::<char>())),
+        )
     }
 
     /// The first offset at `from` or later at which a match might begin.
     #[inline]
-    pub fn next_start(&self, text: &[u8], from: usize, meter: &mut Meter<'_>) -> Result<Option<usize>, Stopped> {
+    pub fn next_start(
+        &self,
+        text: &[u8],
+        from: usize,
+        meter: &mut Meter<'_>,
+    ) -> Result<Option<usize>, Stopped> {
         if from > text.len() || (self.is_anchored && from > 0) {
             return Ok(None);
         }
         let Some(first) = self.first.filter(|_| !self.is_anchored) else {
-            return Ok((from..=text.len()).find(|at| text.get(*at).is_none_or(|byte| !is_continuation(*byte))));
+            return Ok((from..=text.len())
+                .find(|at| text.get(*at).is_none_or(|byte| !is_continuation(*byte))));
         };
-        let can_begin = |byte: &u8| if byte.is_ascii() { first.contains(*byte) } else { !is_continuation(*byte) };
+        let can_begin = |byte: &u8| {
+            if byte.is_ascii() { first.contains(*byte) } else { !is_continuation(*byte) }
+        };
         for (number, chunk) in text[from..].chunks(SKIP_BYTES).enumerate() {
             let found = chunk.iter().position(can_begin);
             meter.work(found.unwrap_or(chunk.len()))?;

@@ -7,8 +7,8 @@ use crate::budget::{Budget, Error, append};
 /// The steps for each match and for each piece of a replacement, besides their bytes.
 const PIECE_STEPS: usize = 32;
 
-/// The text that takes the place of each match. `$1` is a group, `\$` a dollar sign and `\\` a backslash. As an extension, `${1}` is
-/// a group, too.
+/// The text that takes the place of each match. `$1` is a group, `\$` a dollar sign and `\\` a
+/// backslash. As an extension, `${1}` is a group, too.
 #[derive(Clone, Copy)]
 pub struct Replacement<'r> {
     text: &'r str,
@@ -34,18 +34,27 @@ impl<'r> Replacement<'r> {
     }
 
     /// The piece that begins at an offset, and the offset after it.
-    fn piece(&self, at: usize, groups: usize, meter: &mut Meter<'_>) -> Result<(Piece<'r>, usize), Error> {
+    fn piece(
+        &self,
+        at: usize,
+        groups: usize,
+        meter: &mut Meter<'_>,
+    ) -> Result<(Piece<'r>, usize), Error> {
         let rest = &self.text[at..];
         let (piece, bytes) = match rest.as_bytes() {
             _ if self.is_literal => (Piece::Text(rest), rest.len()),
             [b'\\', b'\\' | b'$', ..] => (Piece::Text(&rest[1..2]), 2),
             [b'\\', ..] => {
-                return Err(self
-                    .invalid(at, "`\\` escapes only `\\` and `$`; write `\\\\` for a backslash, or `$1` for a group"));
+                return Err(self.invalid(
+                    at,
+                    "`\\` escapes only `\\` and `$`; write `\\\\` for a backslash, or `$1` for a \
+                     group",
+                ));
             }
             [b'$', after @ ..] => {
                 let reason = "`$` needs the number of a group; write `\\$` for a dollar sign";
-                let (group, bytes) = group_number(after, groups).ok_or_else(|| self.invalid(at, reason))?;
+                let (group, bytes) =
+                    group_number(after, groups).ok_or_else(|| self.invalid(at, reason))?;
                 (Piece::Group(group), 1 + bytes)
             }
             bytes => {
@@ -59,12 +68,15 @@ impl<'r> Replacement<'r> {
 
     fn invalid(&self, at: usize, reason: &str) -> Error {
         let position = self.text[..at].chars().count() + 1;
-        Error::Refused(format!("the replacement {} is invalid at character {position}: {reason}", excerpt(self.text)))
+        Error::Refused(format!(
+            "the replacement {} is invalid at character {position}: {reason}",
+            excerpt(self.text)
+        ))
     }
 }
 
-/// The number after `$`, and its bytes. Digits belong to it as long as it is below 10, or the number of a group: with one group, `$10` is
-/// that group and a zero.
+/// The number after `$`, and its bytes. Digits belong to it as long as it is below 10, or the
+/// number of a group: with one group, `$10` is that group and a zero.
 fn group_number(text: &[u8], groups: usize) -> Option<(usize, usize)> {
     let braced = text.strip_prefix(b"{");
     let most = if braced.is_some() { u16::MAX.into() } else { groups.max(9) };
@@ -92,14 +104,20 @@ impl Regex {
             return Ok(());
         }
         Err(Error::Refused(format!(
-            "the regular expression {} matches the empty text, which REPLACE does not allow; write `+` for `*`, or add \
-             text with CONCAT",
+            "the regular expression {} matches the empty text, which REPLACE does not allow; \
+             write `+` for `*`, or add text with CONCAT",
             excerpt(pattern)
         )))
     }
 
-    /// The text with all matches replaced that don't overlap an earlier one. `None` if there is no match.
-    pub fn replace(&self, text: &str, with: Replacement<'_>, budget: &dyn Budget) -> Result<Option<String>, Error> {
+    /// The text with all matches replaced that don't overlap an earlier one. `None` if there is no
+    /// match.
+    pub fn replace(
+        &self,
+        text: &str,
+        with: Replacement<'_>,
+        budget: &dyn Budget,
+    ) -> Result<Option<String>, Error> {
         let mut matches = Matches::new(self, text.as_bytes(), budget)?;
         let mut from = self.program.earliest_start(text.as_bytes());
         let mut replaced = None;

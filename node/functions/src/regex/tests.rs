@@ -1,4 +1,5 @@
-//! Patterns against the rules of XPath, the matchers against each other, and both against the `regex` crate.
+//! Patterns against the rules of XPath, the matchers against each other, and both against the
+//! `regex` crate.
 
 use super::compare_matchers;
 use crate::tests::{Counter, call, function};
@@ -20,7 +21,11 @@ fn check(cases: &[Case<'_>]) {
     for (pattern, flags, matching, others) in cases {
         for text in matching.iter().chain(*others) {
             let expected = Ok(matching.contains(text).to_string());
-            assert_eq!(run("REGEX", &[text, pattern, flags], true), expected, "{pattern} {flags} in {text:?}");
+            assert_eq!(
+                run("REGEX", &[text, pattern, flags], true),
+                expected,
+                "{pattern} {flags} in {text:?}"
+            );
             compare_matchers(pattern, flags, text, &Unlimited).unwrap();
         }
     }
@@ -85,9 +90,12 @@ fn habits_of_other_dialects_are_accepted() {
 #[test]
 fn large_counts_work() {
     let letters = |count| "é".repeat(count);
-    for (pattern, most) in
-        [(r"^\w{3,30}$", 30), (r"^\w{1,255}$", 255), (r"^\p{L}{2,1000}$", 1000), ("^.{0,5000}$", 5000)]
-    {
+    for (pattern, most) in [
+        (r"^\w{3,30}$", 30),
+        (r"^\w{1,255}$", 255),
+        (r"^\p{L}{2,1000}$", 1000),
+        ("^.{0,5000}$", 5000),
+    ] {
         check(&[(pattern, "", &[&letters(most), "anna"], &[&letters(most + 1)])]);
     }
 }
@@ -152,7 +160,10 @@ fn invalid_constants_are_refused_and_invalid_data_is_an_error_of_its_row() {
     ] {
         let arguments = ["no match", pattern, replacement, flags];
         let refusal = run("REPLACE", &arguments, true);
-        assert!(matches!(&refusal, Err(Error::Refused(text)) if text.contains(reason)), "{pattern}: {refusal:?}");
+        assert!(
+            matches!(&refusal, Err(Error::Refused(text)) if text.contains(reason)),
+            "{pattern}: {refusal:?}"
+        );
         assert_eq!(run("REPLACE", &arguments, false), Err(Error::Type), "{pattern}");
     }
 }
@@ -163,10 +174,14 @@ fn a_constant_is_refused_when_other_arguments_come_from_the_data() {
     let constant = Term::from(Literal::from("("));
     let regex = function("REGEX");
     assert!(matches!(regex.prepare(&[None, None, Some(&constant)], &cx), Err(Error::Refused(_))));
-    assert!(matches!(regex.prepare(&[None, Some(&Literal::from(1).into())], &cx), Err(Error::Refused(_))));
+    assert!(matches!(
+        regex.prepare(&[None, Some(&Literal::from(1).into())], &cx),
+        Err(Error::Refused(_))
+    ));
     let call = regex.prepare(&[None, Some(&constant), None], &cx).unwrap();
-    let with_flags =
-        |flags| call.evaluate(["(", "(", flags].into_iter().map(Cell::from).collect(), &cx).map(Cell::truth);
+    let with_flags = |flags| {
+        call.evaluate(["(", "(", flags].into_iter().map(Cell::from).collect(), &cx).map(Cell::truth)
+    };
     assert_eq!(with_flags("q"), Ok(Some(true)));
     assert!(matches!(with_flags(""), Err(Error::Refused(_))));
 }
@@ -186,10 +201,14 @@ fn patterns_beyond_a_limit_fail_the_query() {
         (r"(a+)+\1b".into(), "takes too many steps"),
     ] {
         let failure = run("REGEX", &[&"a".repeat(50), &pattern], false);
-        assert!(matches!(&failure, Err(Error::TooLarge(text)) if text.contains(reason)), "{reason}: {failure:?}");
+        assert!(
+            matches!(&failure, Err(Error::TooLarge(text)) if text.contains(reason)),
+            "{reason}: {failure:?}"
+        );
     }
-    let deepest =
-        std::thread::Builder::new().stack_size(512 << 10).spawn(move || run("REGEX", &["a", &nested(256)], true));
+    let deepest = std::thread::Builder::new()
+        .stack_size(512 << 10)
+        .spawn(move || run("REGEX", &["a", &nested(256)], true));
     assert_eq!(deepest.unwrap().join().unwrap().unwrap(), "true");
 }
 
@@ -198,7 +217,9 @@ fn patterns_beyond_a_limit_fail_the_query() {
 fn matches_that_are_too_long_for_the_backtracker_are_found() {
     let long = "ab".repeat(400_000);
     let text = format!("x{long}y x{long}z");
-    assert!(run("REPLACE", &[&text, "x((?:a|b)*)(y)", "$2$1"], true) == Ok(format!("y{long} x{long}z")));
+    assert!(
+        run("REPLACE", &[&text, "x((?:a|b)*)(y)", "$2$1"], true) == Ok(format!("y{long} x{long}z"))
+    );
     compare_matchers("(a|b)+(z)", "", &text, &Unlimited).unwrap();
 }
 
@@ -222,9 +243,14 @@ fn a_stopped_search_can_be_repeated() {
 fn random_pattern(random: &mut StdRng, depth: usize, repeats_empty: bool) -> (String, bool) {
     let part = |random: &mut StdRng| random_pattern(random, depth - 1, repeats_empty);
     match if depth == 0 { 0 } else { random.random_range(0..8) } {
-        0 if random.random_bool(0.2) => (["^", "$", r"\b", r"\B", ""].choose(random).unwrap().to_string(), true),
+        0 if random.random_bool(0.2) => {
+            (["^", "$", r"\b", r"\B", ""].choose(random).unwrap().to_string(), true)
+        }
         0 => (
-            ["a", "a", "b", "é", "ab", ".", "[ab]", "[^a]", r"\s", r"\p{Lu}"].choose(random).unwrap().to_string(),
+            ["a", "a", "b", "é", "ab", ".", "[ab]", "[^a]", r"\s", r"\p{Lu}"]
+                .choose(random)
+                .unwrap()
+                .to_string(),
             false,
         ),
         1..=3 => {
@@ -237,9 +263,19 @@ fn random_pattern(random: &mut StdRng, depth: usize, repeats_empty: bool) -> (St
         }
         _ => {
             let (body, is_empty) = part(random);
-            let counts = [("?", true), ("*", true), ("+", false), ("{2}", false), ("{0,2}", true), ("{2,}", false)];
-            let (count, is_optional) =
-                if is_empty && !repeats_empty { counts[0] } else { *counts.choose(random).unwrap() };
+            let counts = [
+                ("?", true),
+                ("*", true),
+                ("+", false),
+                ("{2}", false),
+                ("{0,2}", true),
+                ("{2,}", false),
+            ];
+            let (count, is_optional) = if is_empty && !repeats_empty {
+                counts[0]
+            } else {
+                *counts.choose(random).unwrap()
+            };
             let reluctant = if random.random_bool(0.3) { "?" } else { "" };
             (format!("({body}){count}{reluctant}"), is_empty || is_optional)
         }
@@ -263,7 +299,11 @@ fn the_matchers_agree() {
             compare_matchers(&pattern, flags, &text, &Unlimited).unwrap();
             // A reference to an empty group changes only how the pattern is run.
             let with_reference = run("REGEX", &[&text, &format!(r"()\1{pattern}"), flags], true);
-            assert_eq!(with_reference, run("REGEX", &[&text, &pattern, flags], true), "{pattern} in {text:?}");
+            assert_eq!(
+                with_reference,
+                run("REGEX", &[&text, &pattern, flags], true),
+                "{pattern} in {text:?}"
+            );
         }
     }
 }

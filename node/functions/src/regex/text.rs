@@ -29,8 +29,12 @@ impl Look {
             Look::TextStart => before == Side::Edge,
             Look::TextEnd => after == Side::Edge,
             // In XPath, no line follows a newline at the end of the text.
-            Look::LineStart => before == Side::Edge || (before == Side::Newline && after != Side::Edge),
-            Look::LineEnd => after == Side::Newline || (after == Side::Edge && before != Side::Newline),
+            Look::LineStart => {
+                before == Side::Edge || (before == Side::Newline && after != Side::Edge)
+            }
+            Look::LineEnd => {
+                after == Side::Newline || (after == Side::Edge && before != Side::Newline)
+            }
             Look::WordBoundary => (before == Side::Word) != (after == Side::Word),
             Look::NoWordBoundary => (before == Side::Word) == (after == Side::Word),
         }
@@ -41,7 +45,9 @@ impl Look {
         match self {
             Look::TextStart => at == 0,
             Look::TextEnd => at == text.len(),
-            _ => self.holds(Side::before(text, at), Side::of(character_at(text, at).map(|(c, _)| c))),
+            _ => {
+                self.holds(Side::before(text, at), Side::of(character_at(text, at).map(|(c, _)| c)))
+            }
         }
     }
 }
@@ -62,7 +68,8 @@ impl Side {
     }
 }
 
-/// The character that begins at an offset, and the offset after it. A byte that is not UTF-8 counts as U+FFFD.
+/// The character that begins at an offset, and the offset after it. A byte that is not UTF-8 counts
+/// as U+FFFD.
 #[inline]
 pub fn character_at(text: &[u8], at: usize) -> Option<(char, usize)> {
     let first = *text.get(at)?;

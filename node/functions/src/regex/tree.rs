@@ -5,7 +5,8 @@ use super::meter::Meter;
 use super::text::Look;
 use crate::budget::Stopped;
 
-/// The length of the text that is searched for before a pattern is run. A longer one would exclude hardly more.
+/// The length of the text that is searched for before a pattern is run. A longer one would exclude
+/// hardly more.
 const REQUIRED_BYTES_MAX: usize = 4096;
 
 pub struct Tree {
@@ -52,10 +53,12 @@ pub struct Beginning {
 }
 
 impl Node {
-    /// An upper bound of its instructions, with `loop_instructions` for each unbounded repetition. It is at least 1, so that it also bounds
-    /// the work of repeating nothing.
+    /// An upper bound of its instructions, with `loop_instructions` for each unbounded repetition.
+    /// It is at least 1, so that it also bounds the work of repeating nothing.
     pub fn size(&self, loop_instructions: usize) -> usize {
-        let sum = |nodes: &[Node]| nodes.iter().map(|node| node.size(loop_instructions)).fold(0, usize::saturating_add);
+        let sum = |nodes: &[Node]| {
+            nodes.iter().map(|node| node.size(loop_instructions)).fold(0, usize::saturating_add)
+        };
         match self {
             Node::Character(_) | Node::Class(_) | Node::Look(_) | Node::BackReference { .. } => 1,
             Node::Group(_, body) => body.size(loop_instructions).saturating_add(2),
@@ -63,7 +66,8 @@ impl Node {
             Node::Alternatives(nodes) => sum(nodes).saturating_add(2 * (nodes.len() - 1)),
             Node::Repeat { body, count } => {
                 let copies = count.most.unwrap_or(count.least).max(1) as usize;
-                let forks = count.most.map_or(loop_instructions, |most| (most - count.least) as usize);
+                let forks =
+                    count.most.map_or(loop_instructions, |most| (most - count.least) as usize);
                 body.size(loop_instructions).saturating_mul(copies).saturating_add(forks)
             }
         }
@@ -81,16 +85,22 @@ impl Node {
             Node::Sequence(nodes) => {
                 let mut all = empty;
                 for next in nodes.iter().map(|node| node.beginning(classes)) {
-                    all = Beginning { ascii: all.ascii | next.ascii, can_be_empty: next.can_be_empty };
+                    all = Beginning {
+                        ascii: all.ascii | next.ascii,
+                        can_be_empty: next.can_be_empty,
+                    };
                     if !all.can_be_empty {
                         break;
                     }
                 }
                 all
             }
-            Node::Alternatives(nodes) => nodes.iter().map(|node| node.beginning(classes)).fold(one_of(0), |a, b| {
-                Beginning { ascii: a.ascii | b.ascii, can_be_empty: a.can_be_empty || b.can_be_empty }
-            }),
+            Node::Alternatives(nodes) => {
+                nodes.iter().map(|node| node.beginning(classes)).fold(one_of(0), |a, b| Beginning {
+                    ascii: a.ascii | b.ascii,
+                    can_be_empty: a.can_be_empty || b.can_be_empty,
+                })
+            }
             Node::Repeat { body, count } => {
                 let body = body.beginning(classes);
                 Beginning { can_be_empty: body.can_be_empty || count.least == 0, ..body }
@@ -119,18 +129,27 @@ impl Node {
             Node::Look(_) => Some(0),
             Node::Group(_, body) => body.longest(),
             Node::BackReference { .. } => None,
-            Node::Sequence(nodes) => nodes.iter().try_fold(0usize, |sum, node| sum.checked_add(node.longest()?)),
-            Node::Alternatives(nodes) => nodes.iter().try_fold(0, |most, node| Some(node.longest()?.max(most))),
+            Node::Sequence(nodes) => {
+                nodes.iter().try_fold(0usize, |sum, node| sum.checked_add(node.longest()?))
+            }
+            Node::Alternatives(nodes) => {
+                nodes.iter().try_fold(0, |most, node| Some(node.longest()?.max(most)))
+            }
             Node::Repeat { body, count } => body.longest()?.checked_mul(count.most? as usize),
         }
     }
 
-    /// The longest run of plain characters that every match contains, and whether that is the whole pattern.
+    /// The longest run of plain characters that every match contains, and whether that is the whole
+    /// pattern.
     pub fn longest_literal(&self, meter: &mut Meter<'_>) -> Result<(String, bool), Stopped> {
-        let nodes = if let Node::Sequence(nodes) = self { &nodes[..] } else { std::slice::from_ref(self) };
+        let nodes =
+            if let Node::Sequence(nodes) = self { &nodes[..] } else { std::slice::from_ref(self) };
         meter.work(nodes.len())?;
         let character = |node: &Node| if let Node::Character(c) = node { Some(*c) } else { None };
-        let run = nodes.split(|node| character(node).is_none()).max_by_key(|run| run.len()).unwrap_or_default();
+        let run = nodes
+            .split(|node| character(node).is_none())
+            .max_by_key(|run| run.len())
+            .unwrap_or_default();
         let run = &run[..run.len().min(REQUIRED_BYTES_MAX / size_of::<char>())];
         Ok((run.iter().filter_map(character).collect(), run.len() == nodes.len()))
     }

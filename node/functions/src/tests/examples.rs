@@ -1,4 +1,5 @@
-//! What each function returns, mostly at the edges that the specifications of SPARQL and XPath describe.
+//! What each function returns, mostly at the edges that the specifications of SPARQL and XPath
+//! describe.
 
 use super::{Counter, call, check, function, short, term};
 use crate::{Aggregate, Error, Name, Unlimited, all, by_iri, by_keyword, manual};
@@ -17,7 +18,10 @@ fn functions_are_found_by_their_names() {
     }
     assert_eq!(by_keyword("uri"), by_keyword("IRI"));
     assert_eq!(by_keyword("ISURI").unwrap().name, Name::Keyword("isIRI"));
-    assert_eq!(by_iri("http://jena.hpl.hp.com/ARQ/function#localname"), Some(function("afn:localname")));
+    assert_eq!(
+        by_iri("http://jena.hpl.hp.com/ARQ/function#localname"),
+        Some(function("afn:localname"))
+    );
     for unknown in ["", "STR ", "SUM", "ENCODE_FOR_URI_OR_IRI", "ſtr"] {
         assert_eq!(by_keyword(unknown), None);
     }
@@ -310,8 +314,14 @@ fn groups_are_aggregated() {
     assert_eq!(aggregate(Aggregate::Sum, &["1", "1.0", "2e0"]), "4^^double");
     assert_eq!(aggregate(Aggregate::Sum, &["1", "'x'", "2"]), "-");
     assert_eq!(aggregate(Aggregate::Avg, &["1", "2"]), "1.5^^decimal");
-    assert_eq!(aggregate(Aggregate::Avg, &["xsd:dayTimeDuration('P2D')"; 2]), "P2D^^dayTimeDuration");
-    assert_eq!([Aggregate::Sum, Aggregate::Avg, Aggregate::Min].map(|empty| aggregate(empty, &[])), ["0", "0", "-"]);
+    assert_eq!(
+        aggregate(Aggregate::Avg, &["xsd:dayTimeDuration('P2D')"; 2]),
+        "P2D^^dayTimeDuration"
+    );
+    assert_eq!(
+        [Aggregate::Sum, Aggregate::Avg, Aggregate::Min].map(|empty| aggregate(empty, &[])),
+        ["0", "0", "-"]
+    );
     assert_eq!(aggregate(Aggregate::Min, &["2", "01", "'a'"]), "01");
     assert_eq!(aggregate(Aggregate::Max, &["xsd:date('2024-01-01')", "NOW()"]), "2024-01-01^^date");
 }
@@ -320,7 +330,8 @@ fn groups_are_aggregated() {
 fn collation_keys_follow_the_alphabet_of_a_language() {
     let key = |language: &str, text: &str, is_constant| {
         let arguments = [language, text].map(|text| oxrdf::Literal::from(text).into());
-        call(function("afn:collation"), &arguments, is_constant, &Counter::new()).map(|key| short(Some(key)))
+        call(function("afn:collation"), &arguments, is_constant, &Counter::new())
+            .map(|key| short(Some(key)))
     };
     for (language, sorted) in [
         ("de", " apfel Apfel Äpfel Birne Zebra"),
@@ -335,11 +346,15 @@ fn collation_keys_follow_the_alphabet_of_a_language() {
         ("zh-classical", "阿 波 次"),
     ] {
         for is_constant in [true, false] {
-            let keys = Vec::from_iter(sorted.split(' ').map(|text| key(language, text, is_constant).unwrap()));
+            let keys = Vec::from_iter(
+                sorted.split(' ').map(|text| key(language, text, is_constant).unwrap()),
+            );
             assert!(keys.is_sorted_by(|a, b| a < b), "{language}: {keys:?}");
         }
     }
-    assert!(matches!(key("fi_FI", "a", true), Err(Error::Refused(reason)) if reason.contains("no language tag")));
+    assert!(
+        matches!(key("fi_FI", "a", true), Err(Error::Refused(reason)) if reason.contains("no language tag"))
+    );
     assert_eq!(key("x-klingon", "ä", false), key("", "ä", true));
     assert_eq!(key("fi", &"東".repeat(5000), true), key("fi", &"東".repeat(9000), true));
     check(

@@ -1,4 +1,5 @@
-//! Memory is reserved before it is allocated, work is asked for in short portions, and terms have a limit.
+//! Memory is reserved before it is allocated, work is asked for in short portions, and terms have a
+//! limit.
 
 use super::{Counter, call, function, term};
 use crate::{Aggregate, Cell, Error, List, TERM_BYTES_MAX, TRIPLE_DEPTH_MAX, Unlimited};
@@ -6,7 +7,8 @@ use oxrdf::{Literal, Term};
 
 const MIB: usize = 1 << 20;
 
-/// What a call may allocate without reserving it: a chunk of its text, or the first scratch memory of a pattern.
+/// What a call may allocate without reserving it: a chunk of its text, or the first scratch memory
+/// of a pattern.
 const UNRESERVED_BYTES: usize = 256 << 10;
 
 fn text(text: impl Into<String>) -> Term {
@@ -74,11 +76,21 @@ fn memory_is_reserved_before_it_is_allocated() {
 fn long_calls_stop_when_their_steps_are_used_up() {
     let stopped = |name, arguments: &[Term]| {
         let cx = Counter::with_limits(usize::MAX, 30 * MIB);
-        assert_eq!(call(function(name), arguments, true, &cx).err(), Some(Error::Stopped), "{name}");
-        assert!(cx.longest.get() <= 17 * MIB, "{name} asked for {} steps at once", cx.longest.get());
+        assert_eq!(
+            call(function(name), arguments, true, &cx).err(),
+            Some(Error::Stopped),
+            "{name}"
+        );
+        assert!(
+            cx.longest.get() <= 17 * MIB,
+            "{name} asked for {} steps at once",
+            cx.longest.get()
+        );
     };
     let long = text("éa".repeat(5 * MIB));
-    for name in ["UCASE", "LCASE", "ENCODE_FOR_URI", "SHA1", "fn:normalize-space", "fn:normalize-unicode"] {
+    for name in
+        ["UCASE", "LCASE", "ENCODE_FOR_URI", "SHA1", "fn:normalize-space", "fn:normalize-unicode"]
+    {
         stopped(name, std::slice::from_ref(&long));
     }
     stopped("CONTAINS", &[long.clone(), text("ab")]);
@@ -100,24 +112,37 @@ fn work_is_linear_in_the_text() {
         });
         calls.into_iter().map(|(name, arguments)| {
             let cx = Counter::new();
-            assert!(matches!(call(function(name), &arguments, true, &cx), Ok(_) | Err(Error::Type)), "{name}");
+            assert!(
+                matches!(call(function(name), &arguments, true, &cx), Ok(_) | Err(Error::Type)),
+                "{name}"
+            );
             (name, cx.steps.get())
         })
     };
     for ((name, short), (_, long)) in steps(MIB / 4).zip(steps(MIB)) {
-        assert!(long <= 5 * short, "{name} takes {short} steps, and {long} for four times the text");
+        assert!(
+            long <= 5 * short,
+            "{name} takes {short} steps, and {long} for four times the text"
+        );
     }
 }
 
 #[test]
 fn long_texts_are_not_cut_at_the_ends_of_chunks() {
-    let result = |name, arguments: &[Term]| call(function(name), arguments, false, &Counter::new()).unwrap();
+    let result =
+        |name, arguments: &[Term]| call(function(name), arguments, false, &Counter::new()).unwrap();
     for padding in 0..8 {
         let greek = format!("{}{}", "a".repeat(padding), "ΑΣΑΣ ".repeat(20_000));
         assert!(result("LCASE", &[text(&greek)]) == text(greek.to_lowercase()));
-        assert!(result("SUBSTR", &[text(&greek), term(&(padding + 90_001).to_string()), term("2")]) == text("ΑΣ"));
+        assert!(
+            result("SUBSTR", &[text(&greek), term(&(padding + 90_001).to_string()), term("2")])
+                == text("ΑΣ")
+        );
         let before = "a".repeat(MIB - padding);
-        assert!(result("STRBEFORE", &[text(format!("{before}needle..")), text("needle")]) == text(before));
+        assert!(
+            result("STRBEFORE", &[text(format!("{before}needle..")), text("needle")])
+                == text(before)
+        );
     }
 }
 
@@ -125,11 +150,16 @@ fn long_texts_are_not_cut_at_the_ends_of_chunks() {
 fn computed_terms_have_a_limit() {
     let too_large = |name, arguments: &[Term]| {
         let cx = Counter::new();
-        assert!(matches!(call(function(name), arguments, true, &cx), Err(Error::TooLarge(_))), "{name}");
+        assert!(
+            matches!(call(function(name), arguments, true, &cx), Err(Error::TooLarge(_))),
+            "{name}"
+        );
         assert!(cx.bytes.get() <= TERM_BYTES_MAX + MIB);
     };
     let half = text(" ".repeat(TERM_BYTES_MAX / 2));
-    assert!(call(function("CONCAT"), &[half.clone(), half.clone()], false, &Counter::new()).is_ok());
+    assert!(
+        call(function("CONCAT"), &[half.clone(), half.clone()], false, &Counter::new()).is_ok()
+    );
     too_large("CONCAT", &[half.clone(), half.clone(), text("a")]);
     too_large("ENCODE_FOR_URI", std::slice::from_ref(&half));
     too_large("UCASE", &[text("ΐ".repeat(TERM_BYTES_MAX / 6 + 1))]);
@@ -149,15 +179,17 @@ fn computed_terms_have_a_limit() {
 
 #[test]
 fn prepared_calls_hold_no_more_than_they_reserve() {
-    let texts: Vec<Term> =
-        (0..500).map(|n| text(format!("{n:b} é{n}ab{}", char::from_u32(0x4e00 + n).unwrap()))).collect();
+    let texts: Vec<Term> = (0..500)
+        .map(|n| text(format!("{n:b} é{n}ab{}", char::from_u32(0x4e00 + n).unwrap())))
+        .collect();
     for pattern in [Some("ab"), Some("^a.c$"), Some(r"[\w-]+\d\s"), Some("1[01]{7}x"), None] {
         let pattern = pattern.map(text);
         let cx = Counter::new();
         let hold = || {
             let call = function("REGEX").prepare(&[None, pattern.as_ref()], &cx).unwrap();
             for row in &texts {
-                let arguments = [row, pattern.as_ref().unwrap_or(row)].map(|term| Cell::Borrowed(term.as_ref()));
+                let arguments = [row, pattern.as_ref().unwrap_or(row)]
+                    .map(|term| Cell::Borrowed(term.as_ref()));
                 call.evaluate(arguments.into(), &Counter::new()).unwrap();
             }
             call
@@ -188,7 +220,8 @@ fn a_look_up_in_a_list_does_not_depend_on_its_length() {
     let constants = || (0..100_000).map(|n| Literal::from(n * 2).into()).collect::<Vec<Term>>();
     let cx = Counter::new();
     let mut list = None;
-    let held = allocation_counter::measure(|| list = List::new(constants(), &cx).ok()).bytes_current as usize;
+    let held = allocation_counter::measure(|| list = List::new(constants(), &cx).ok()).bytes_current
+        as usize;
     assert!(held <= cx.bytes.get(), "it holds {held} bytes");
     let list = list.unwrap();
     for n in 0..100_000 {

@@ -1,11 +1,15 @@
-//! Tests of the whole crate, and what they share: a context that counts, and an evaluator of expressions as users write them.
+//! Tests of the whole crate, and what they share: a context that counts, and an evaluator of
+//! expressions as users write them.
 
 mod examples;
 mod limits;
 mod properties;
 mod spatial;
 
-use crate::{Budget, Cell, Context, Error, Function, Operator, Stopped, binary, by_iri, by_keyword, minus, plus};
+use crate::{
+    Budget, Cell, Context, Error, Function, Operator, Stopped, binary, by_iri, by_keyword, minus,
+    plus,
+};
 use oxiri::Iri;
 use oxrdf::{BlankNode, Term};
 use spargebra::algebra::{Expression, GraphPattern};
@@ -69,10 +73,13 @@ impl Context for Counter {
 
 /// A function by its keyword or its prefixed name.
 pub fn function(name: &str) -> &'static Function {
-    let expand =
-        |(prefix, namespace)| Some(format!("{namespace}{}", name.strip_prefix::<&str>(prefix)?.strip_prefix(':')?));
+    let expand = |(prefix, namespace)| {
+        Some(format!("{namespace}{}", name.strip_prefix::<&str>(prefix)?.strip_prefix(':')?))
+    };
     let iri = crate::library::PREFIXES.into_iter().find_map(expand);
-    by_keyword(name).or_else(|| by_iri(iri.as_deref().unwrap_or(name))).unwrap_or_else(|| panic!("no function {name}"))
+    by_keyword(name)
+        .or_else(|| by_iri(iri.as_deref().unwrap_or(name)))
+        .unwrap_or_else(|| panic!("no function {name}"))
 }
 
 /// Calls a function whose arguments are all constants, or all from the data.
@@ -110,7 +117,8 @@ fn evaluate(expression: &Expression) -> Result<Cell<'_>, Error> {
     let cx = &Counter::new();
     let operate = |operator, a, b| binary(operator, evaluate(a)?, evaluate(b)?, cx);
     let apply = |name: &str, arguments: Vec<_>| {
-        let cells: crate::Arguments<'_> = arguments.into_iter().map(evaluate).collect::<Result<_, _>>()?;
+        let cells: crate::Arguments<'_> =
+            arguments.into_iter().map(evaluate).collect::<Result<_, _>>()?;
         function(name).prepare(&vec![None; cells.len()], cx)?.evaluate(cells, cx)
     };
     match expression {
@@ -136,10 +144,13 @@ fn evaluate(expression: &Expression) -> Result<Cell<'_>, Error> {
     }
 }
 
-/// Strings, integers and booleans as they are, other terms with their datatypes, and `-` for no term.
+/// Strings, integers and booleans as they are, other terms with their datatypes, and `-` for no
+/// term.
 fn short(term: Option<Term>) -> String {
     let Some(term) = term else { return "-".into() };
-    let Term::Literal(literal) = &term else { return term.to_string().replace("http://example.com/", ":") };
+    let Term::Literal(literal) = &term else {
+        return term.to_string().replace("http://example.com/", ":");
+    };
     match literal.datatype().as_str().strip_prefix(crate::values::XSD) {
         Some("string" | "integer" | "boolean") => literal.value().into(),
         Some(datatype) => format!("{}^^{datatype}", literal.value()),

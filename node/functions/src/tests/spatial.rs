@@ -117,30 +117,55 @@ fn each_function_has_an_example_that_holds() {
     for line in expanded(REFUSALS).lines().filter(|line| !line.is_empty()) {
         let (arguments, expected) = line.trim().rsplit_once(" => ").unwrap();
         let (name, arguments) = arguments.split_once("; ").unwrap();
-        let result = call(function(name), &Vec::from_iter(arguments.split("; ").map(term)), true, &Counter::new());
-        assert!(matches!(&result, Err(Error::Refused(reason)) if reason.contains(expected)), "{line}: {result:?}");
+        let result = call(
+            function(name),
+            &Vec::from_iter(arguments.split("; ").map(term)),
+            true,
+            &Counter::new(),
+        );
+        assert!(
+            matches!(&result, Err(Error::Refused(reason)) if reason.contains(expected)),
+            "{line}: {result:?}"
+        );
     }
 
-    let names =
-        all().filter(|function| function.is_spatial()).filter_map(|function| function.name.as_str().rsplit('/').next());
+    let names = all()
+        .filter(|function| function.is_spatial())
+        .filter_map(|function| function.name.as_str().rsplit('/').next());
     for name in names.filter(|name| Relation::ALL.iter().all(|relation| relation.name() != *name)) {
-        assert!(EXAMPLES.contains(&format!(":{name}(")) || REFUSALS.contains(&format!(":{name};")), "{name}");
+        assert!(
+            EXAMPLES.contains(&format!(":{name}(")) || REFUSALS.contains(&format!(":{name};")),
+            "{name}"
+        );
     }
 }
 
 #[test]
 fn each_relation_has_its_own_entry() {
-    let square =
-        |low: i32, high: i32| format!("{{POLYGON(({low} {low},{high} {low},{high} {high},{low} {high},{low} {low}))}}");
-    let texts = [square(0, 4), square(0, 2), square(1, 2), square(3, 5), square(4, 6), "{LINESTRING(1 1,9 9)}".into()];
+    let square = |low: i32, high: i32| {
+        format!("{{POLYGON(({low} {low},{high} {low},{high} {high},{low} {high},{low} {low}))}}")
+    };
+    let texts = [
+        square(0, 4),
+        square(0, 2),
+        square(1, 2),
+        square(3, 5),
+        square(4, 6),
+        "{LINESTRING(1 1,9 9)}".into(),
+    ];
     let terms = texts.map(|text| term(&expanded(&text)));
     for relation in Relation::ALL {
         let function = function(&format!("geof:{}", relation.name()));
         assert_eq!(function.reach(&[]).is_some(), relation.needs_contact());
         for pair in terms.iter().flat_map(|a| terms.iter().map(move |b| [a.clone(), b.clone()])) {
             let [a, b] = pair.each_ref().map(|term| constant_geometry(term, &Unlimited).unwrap());
-            let expected = oxrdf::Literal::from(relation.holds(&a, &b, &beam_geo::Unlimited).unwrap());
-            assert_eq!(call(function, &pair, false, &Counter::new()), Ok(expected.into()), "{function:?}");
+            let expected =
+                oxrdf::Literal::from(relation.holds(&a, &b, &beam_geo::Unlimited).unwrap());
+            assert_eq!(
+                call(function, &pair, false, &Counter::new()),
+                Ok(expected.into()),
+                "{function:?}"
+            );
         }
     }
 }
@@ -150,40 +175,72 @@ fn the_engine_learns_about_constants() {
     let reach = |name, rest: &str| function(name).reach(&[Some(&term(rest))]);
     assert_eq!(reach("geof:relate", "'****0****'"), Some(Reach::Contact));
     assert_eq!(reach("geof:relate", "'FFTFFTTTT'"), None);
-    assert_eq!(reach("geof:distance", "uom:kilometre"), Some(Reach::Distance { metres_per_unit: 1000.0 }));
-    assert_eq!(function("geof:metricDistance").reach(&[]), Some(Reach::Distance { metres_per_unit: 1.0 }));
+    assert_eq!(
+        reach("geof:distance", "uom:kilometre"),
+        Some(Reach::Distance { metres_per_unit: 1000.0 })
+    );
+    assert_eq!(
+        function("geof:metricDistance").reach(&[]),
+        Some(Reach::Distance { metres_per_unit: 1.0 })
+    );
     assert_eq!([&[][..], &[None]].map(|rest| function("geof:distance").reach(rest)), [None; 2]);
 
     let read = |text: &str| constant_geometry(&term(&expanded(text)), &Unlimited);
-    for (text, expected) in [("{POINT(1)}", "at character"), ("'POINT(1 1)'", "^^geo:wktLiteral"), (":a", "geo:asWKT")]
+    for (text, expected) in
+        [("{POINT(1)}", "at character"), ("'POINT(1 1)'", "^^geo:wktLiteral"), (":a", "geo:asWKT")]
     {
-        assert!(matches!(read(text), Err(Error::Refused(reason)) if reason.contains(expected)), "{text}");
+        assert!(
+            matches!(read(text), Err(Error::Refused(reason)) if reason.contains(expected)),
+            "{text}"
+        );
     }
     let call = function("geof:metricDistance").prepare(&[None, None], &Counter::new()).unwrap();
-    let accepts = |text| call.spatial().unwrap().check_constant(&read(text).unwrap(), &Unlimited).is_ok();
-    assert!(accepts("$square") && !accepts("{POINT EMPTY}") && !accepts("{POINT(35.6 139.7)}") && !accepts("$grid"));
+    let accepts =
+        |text| call.spatial().unwrap().check_constant(&read(text).unwrap(), &Unlimited).is_ok();
+    assert!(
+        accepts("$square")
+            && !accepts("{POINT EMPTY}")
+            && !accepts("{POINT(35.6 139.7)}")
+            && !accepts("$grid")
+    );
 }
 
 #[test]
 fn no_spatial_function_panics() {
     let terms = |texts: &str| Vec::from_iter(expanded(texts).split("; ").map(term));
     let geometries = terms(
-        "$square; $json; $grid; $gml; $kml; $dutch; {SRID=3857;LINESTRING(-1e300 0,1e7 1e7)}; {}; {POLYGON EMPTY}; {LINESTRING(1 1,1 1)}; {POLYGON((0 0,0 0,0 0,0 0))}; \
-         {LINESTRING(-1.7e308 0,1.7e308 90)}; {MULTIPOINT(5e-324 0,0 -90)}; {GEOMETRYCOLLECTION(POINT EMPTY,POINT(0 1e300))}",
+        "$square; $json; $grid; $gml; $kml; $dutch; {SRID=3857;LINESTRING(-1e300 0,1e7 1e7)}; {}; \
+         {POLYGON EMPTY}; {LINESTRING(1 1,1 1)}; {POLYGON((0 0,0 0,0 0,0 0))}; \
+         {LINESTRING(-1.7e308 0,1.7e308 90)}; {MULTIPOINT(5e-324 0,0 -90)}; \
+         {GEOMETRYCOLLECTION(POINT EMPTY,POINT(0 1e300))}",
     );
-    let others = terms("uom:metre; uom:degree; 1; -1; 1e308; 18446744073709551616; 'T********'; 'ééééT'; :a");
+    let others = terms(
+        "uom:metre; uom:degree; 1; -1; 1e308; 18446744073709551616; 'T********'; 'ééééT'; :a",
+    );
     for function in all().filter(|function| function.is_spatial()) {
         let count = *function.arity.end();
         let Ok(prepared) = function.prepare(&vec![None; count], &Counter::new()) else { continue };
         let mut cases: Vec<Vec<Term>> = vec![vec![]];
         for position in 0..count {
-            let choices = if position < prepared.spatial().unwrap().geometries() { &geometries } else { &others };
+            let choices = if position < prepared.spatial().unwrap().geometries() {
+                &geometries
+            } else {
+                &others
+            };
             let extended = |case: &Vec<Term>| {
-                Vec::from_iter(choices.iter().map(|next| [&case[..], std::slice::from_ref(next)].concat()))
+                Vec::from_iter(
+                    choices.iter().map(|next| [&case[..], std::slice::from_ref(next)].concat()),
+                )
             };
             cases = cases.iter().flat_map(extended).collect();
         }
-        let results = cases.iter().filter(|case| call(function, case, false, &Counter::new()).is_ok()).count();
-        assert!(results > 0 || function.name.as_str().ends_with('Z'), "{function:?} never has a result");
+        let results = cases
+            .iter()
+            .filter(|case| call(function, case, false, &Counter::new()).is_ok())
+            .count();
+        assert!(
+            results > 0 || function.name.as_str().ends_with('Z'),
+            "{function:?} never has a result"
+        );
     }
 }

@@ -1,7 +1,8 @@
-//! SUM, AVG, MIN, MAX, GROUP_CONCAT, statistics and the aggregates of GeoSPARQL. COUNT and SAMPLE need no terms, and are left to the engine.
+//! SUM, AVG, MIN, MAX, GROUP_CONCAT, statistics and the aggregates of GeoSPARQL. COUNT and SAMPLE
+//! need no terms, and are left to the engine.
 //!
-//! An expression that fails for one solution, because a variable is unbound for example, leaves the whole aggregate unbound (SPARQL 1.1,
-//! 18.5.1): the caller sees to that.
+//! An expression that fails for one solution, because a variable is unbound for example, leaves the
+//! whole aggregate unbound (SPARQL 1.1, 18.5.1): the caller sees to that.
 
 use super::cell::{Cell, term_bytes};
 use super::compare::append_sort_key;
@@ -30,7 +31,9 @@ pub enum Aggregate {
 impl Aggregate {
     /// The aggregate with an IRI.
     pub fn named(iri: &str) -> Option<Aggregate> {
-        Statistic::named(iri).map(Aggregate::Statistic).or_else(|| SpatialAggregate::named(iri).map(Aggregate::Spatial))
+        Statistic::named(iri)
+            .map(Aggregate::Statistic)
+            .or_else(|| SpatialAggregate::named(iri).map(Aggregate::Spatial))
     }
 
     /// Starts a group.
@@ -38,11 +41,17 @@ impl Aggregate {
         Accumulator(match self {
             Aggregate::Sum => State::Sum(Sum::default()),
             Aggregate::Avg => State::Average(Sum::default()),
-            Aggregate::Min => State::Extreme(Extreme { order: Ordering::Less, best: None, is_last: false }),
-            Aggregate::Max => State::Extreme(Extreme { order: Ordering::Greater, best: None, is_last: false }),
-            Aggregate::GroupConcat(separator) => {
-                State::Concat(Concat { separator: separator.clone(), text: String::new(), is_first: true })
+            Aggregate::Min => {
+                State::Extreme(Extreme { order: Ordering::Less, best: None, is_last: false })
             }
+            Aggregate::Max => {
+                State::Extreme(Extreme { order: Ordering::Greater, best: None, is_last: false })
+            }
+            Aggregate::GroupConcat(separator) => State::Concat(Concat {
+                separator: separator.clone(),
+                text: String::new(),
+                is_first: true,
+            }),
             Aggregate::Statistic(statistic) => State::Statistic(Numbers::new(*statistic)),
             Aggregate::Spatial(aggregate) => State::Spatial(Geometries::new(*aggregate)),
         })
@@ -64,7 +73,8 @@ enum State {
 }
 
 impl Accumulator {
-    /// Adds an element. One of the wrong type is no error here: it leaves the result unbound. After an error, nothing has been added.
+    /// Adds an element. One of the wrong type is no error here: it leaves the result unbound. After
+    /// an error, nothing has been added.
     pub fn accumulate(&mut self, element: Term, budget: &dyn Budget) -> Result<(), Error> {
         budget.work(Cell::Borrowed(element.as_ref()).steps())?;
         let added = match &mut self.0 {
@@ -95,7 +105,8 @@ impl Accumulator {
                 Some(total.unwrap_or_else(zero).to_term())
             }
             State::Average(Sum { total: Some(total), count }) => {
-                arithmetic(Operator::Divide, &total, &Value::Number(Number::integer(count))).map(|mean| mean.to_term())
+                arithmetic(Operator::Divide, &total, &Value::Number(Number::integer(count)))
+                    .map(|mean| mean.to_term())
             }
             State::Extreme(extreme) => extreme.best.map(|(_, term)| term),
             State::Concat(concat) => Some(Cell::from(concat.text).into_term()),
@@ -112,7 +123,9 @@ impl Accumulator {
     pub fn heap_bytes(&self) -> usize {
         match &self.0 {
             State::Sum(sum) | State::Average(sum) => sum.total.as_ref().map_or(0, Value::digits),
-            State::Extreme(Extreme { best: Some((key, term)), .. }) => key.capacity() + term_bytes(term.as_ref()),
+            State::Extreme(Extreme { best: Some((key, term)), .. }) => {
+                key.capacity() + term_bytes(term.as_ref())
+            }
             State::Concat(concat) => concat.separator.len() + concat.text.capacity(),
             State::Statistic(numbers) => numbers.heap_bytes(),
             State::Spatial(geometries) => geometries.heap_bytes(),
@@ -130,11 +143,15 @@ struct Sum {
 
 impl Sum {
     fn add(&mut self, element: &Term, budget: &dyn Budget) -> Result<(), Error> {
-        let Some(value @ (Value::Number(_) | Value::Duration(_))) = Value::of(element) else { return Err(Error::Type) };
+        let Some(value @ (Value::Number(_) | Value::Duration(_))) = Value::of(element) else {
+            return Err(Error::Type);
+        };
         self.total = Some(match &self.total {
             None if matches!(value, Value::Duration(_)) => value,
-            // A sum begins with the integer 0 (SPARQL 1.1 Query, 18.5.1.3), so it is never a negative zero.
-            None => arithmetic(Operator::Add, &Value::Number(Number::integer(0)), &value).ok_or(Error::Type)?,
+            // A sum begins with the integer 0 (SPARQL 1.1 Query, 18.5.1.3), so it is never a
+            // negative zero.
+            None => arithmetic(Operator::Add, &Value::Number(Number::integer(0)), &value)
+                .ok_or(Error::Type)?,
             Some(total) => {
                 budget.work(total.steps())?;
                 arithmetic(Operator::Add, total, &value).ok_or(Error::Type)?

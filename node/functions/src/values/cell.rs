@@ -59,7 +59,9 @@ impl<'a> Cell<'a> {
     /// The value, if it is a literal that has one besides its text.
     pub fn value(&self) -> Option<Cow<'_, Value>> {
         match self {
-            Cell::Borrowed(_) | Cell::Owned(_) => Value::of_literal(self.literal()?).map(Cow::Owned),
+            Cell::Borrowed(_) | Cell::Owned(_) => {
+                Value::of_literal(self.literal()?).map(Cow::Owned)
+            }
             Cell::Valued(_, value) => Some(Cow::Borrowed(value)),
             Cell::Computed(value) => Some(Cow::Borrowed(value)),
             Cell::Boolean(value) => Some(Cow::Owned(Value::Boolean(*value))),
@@ -72,7 +74,8 @@ impl<'a> Cell<'a> {
         if let Value::Number(number) = self.value()?.into_owned() { Some(number) } else { None }
     }
 
-    /// Returns the literal of the cell, or none for computed values, and for terms that are not literals.
+    /// Returns the literal of the cell, or none for computed values, and for terms that are not
+    /// literals.
     pub fn literal(&self) -> Option<LiteralRef<'_>> {
         if let TermRef::Literal(literal) = self.term()? { Some(literal) } else { None }
     }
@@ -91,7 +94,12 @@ impl<'a> Cell<'a> {
     pub fn integer(&self) -> Option<i64> {
         match self {
             Cell::Integer(number) => Some(*number),
-            _ => self.literal().filter(|literal| literal.datatype() == xsd::INTEGER)?.value().parse().ok(),
+            _ => self
+                .literal()
+                .filter(|literal| literal.datatype() == xsd::INTEGER)?
+                .value()
+                .parse()
+                .ok(),
         }
     }
 
@@ -122,7 +130,8 @@ impl<'a> Cell<'a> {
         }
     }
 
-    /// The work of reading it once, and of computing with it if it is a number. See [`Budget::work`](crate::Budget::work).
+    /// The work of reading it once, and of computing with it if it is a number. See
+    /// [`Budget::work`](crate::Budget::work).
     #[inline]
     pub fn steps(&self) -> usize {
         match (self, self.term()) {
@@ -133,7 +142,11 @@ impl<'a> Cell<'a> {
                 match literal.language() {
                     Some(language) => bytes + language.len(),
                     None if literal.datatype() == xsd::STRING => bytes,
-                    None => bytes + literal.datatype().as_str().len() + bytes.min(DIGITS_MAX as usize) * DIGIT_STEPS,
+                    None => {
+                        bytes
+                            + literal.datatype().as_str().len()
+                            + bytes.min(DIGITS_MAX as usize) * DIGIT_STEPS
+                    }
                 }
             }
             (_, Some(term)) => term_bytes(term),
@@ -170,10 +183,13 @@ pub fn term_bytes(mut term: TermRef<'_>) -> usize {
             TermRef::Literal(literal) if is_text(literal) => {
                 return bytes + literal.value().len() + literal.language().map_or(0, str::len);
             }
-            TermRef::Literal(literal) => return bytes + literal.value().len() + literal.datatype().as_str().len(),
+            TermRef::Literal(literal) => {
+                return bytes + literal.value().len() + literal.datatype().as_str().len();
+            }
             TermRef::Triple(triple) => {
-                bytes +=
-                    size_of::<Triple>() + term_bytes(triple.subject.as_ref().into()) + triple.predicate.as_str().len();
+                bytes += size_of::<Triple>()
+                    + term_bytes(triple.subject.as_ref().into())
+                    + triple.predicate.as_str().len();
                 term = triple.object.as_ref();
             }
         }
@@ -204,7 +220,11 @@ impl From<Number> for Cell<'_> {
 
 impl From<Value> for Cell<'_> {
     fn from(value: Value) -> Self {
-        if let Value::Boolean(value) = value { Cell::Boolean(value) } else { Cell::Computed(Box::new(value)) }
+        if let Value::Boolean(value) = value {
+            Cell::Boolean(value)
+        } else {
+            Cell::Computed(Box::new(value))
+        }
     }
 }
 

@@ -1,4 +1,5 @@
-//! Equality and order of terms: `=`, `<` and the like, which may have no result, and the total order of ORDER BY, MIN and MAX.
+//! Equality and order of terms: `=`, `<` and the like, which may have no result, and the total
+//! order of ORDER BY, MIN and MAX.
 
 use super::cell::{Cell, is_text};
 use super::number::{Exact, Number};
@@ -17,7 +18,8 @@ pub fn equal(a: &Cell<'_>, b: &Cell<'_>) -> Option<bool> {
             (Value::Moment(a), Value::Moment(b)) if a.datatype() == b.datatype() => {
                 Some(a.compare(b)? == Ordering::Equal)
             }
-            // A date and a dateTime are unequal unless they are known to be equal: the W3C's test `date-2` demands that.
+            // A date and a dateTime are unequal unless they are known to be equal: the W3C's test
+            // `date-2` demands that.
             (Value::Moment(a), Value::Moment(b)) => Some(a.compare(b) == Some(Ordering::Equal)),
             (Value::Duration(a), Value::Duration(b)) => Some(a.equals(b)),
             _ => Some(false),
@@ -37,19 +39,23 @@ fn equal_terms(a: TermRef<'_>, b: TermRef<'_>) -> Option<bool> {
         }
         _ if a == b => Some(true),
         // No datatype has texts with a language among its values.
-        (TermRef::Literal(a), TermRef::Literal(b)) if a.language().is_none() && b.language().is_none() => {
+        (TermRef::Literal(a), TermRef::Literal(b))
+            if a.language().is_none() && b.language().is_none() =>
+        {
             (!is_unknown(a) && !is_unknown(b)).then_some(false)
         }
         _ => Some(false),
     }
 }
 
-/// Whether the value of a literal can't be known: its datatype is not one of XML Schema's, or does not allow its lexical form.
+/// Whether the value of a literal can't be known: its datatype is not one of XML Schema's, or does
+/// not allow its lexical form.
 pub fn is_unknown(literal: LiteralRef<'_>) -> bool {
     !is_text(literal) && Value::of_literal(literal).is_none()
 }
 
-/// Whether `fits` holds for the order of two terms, for `<` and the like. `None` if they have no order.
+/// Whether `fits` holds for the order of two terms, for `<` and the like. `None` if they have no
+/// order.
 pub fn ordered(a: &Cell<'_>, b: &Cell<'_>, fits: fn(Ordering) -> bool) -> Option<bool> {
     if let (Some(a), Some(b)) = (a.value(), b.value()) {
         return match (&*a, &*b) {
@@ -62,7 +68,9 @@ pub fn ordered(a: &Cell<'_>, b: &Cell<'_>, fits: fn(Ordering) -> bool) -> Option
         };
     }
     match (a.term()?, b.term()?) {
-        (TermRef::Triple(a), TermRef::Triple(b)) if a.subject == b.subject && a.predicate == b.predicate => {
+        (TermRef::Triple(a), TermRef::Triple(b))
+            if a.subject == b.subject && a.predicate == b.predicate =>
+        {
             ordered(&Cell::Borrowed(a.object.as_ref()), &Cell::Borrowed(b.object.as_ref()), fits)
         }
         (a, b) if a == b => Some(fits(Ordering::Equal)),
@@ -75,8 +83,9 @@ pub fn ordered(a: &Cell<'_>, b: &Cell<'_>, fits: fn(Ordering) -> bool) -> Option
     }
 }
 
-/// A text whose order is that of ORDER BY: blank nodes, IRIs, literals, triple terms. Literals are sorted by kind: numbers, booleans, dates
-/// and times, durations, texts, others. Equal values have the same key.
+/// A text whose order is that of ORDER BY: blank nodes, IRIs, literals, triple terms. Literals are
+/// sorted by kind: numbers, booleans, dates and times, durations, texts, others. Equal values have
+/// the same key.
 pub fn sort_key(term: &Term) -> String {
     let mut key = Vec::new();
     append_sort_key(term.as_ref(), &mut key);
@@ -85,8 +94,9 @@ pub fn sort_key(term: &Term) -> String {
 
 /// Appends the [`sort_key`], without a copy in between.
 pub fn append_sort_key(term: TermRef<'_>, key: &mut Vec<u8>) {
-    let append =
-        |key: &mut Vec<u8>, parts: &[&str]| parts.iter().for_each(|part| key.extend_from_slice(part.as_bytes()));
+    let append = |key: &mut Vec<u8>, parts: &[&str]| {
+        parts.iter().for_each(|part| key.extend_from_slice(part.as_bytes()))
+    };
     match term {
         TermRef::BlankNode(node) => append(key, &["a", node.as_str()]),
         TermRef::NamedNode(node) => append(key, &["b", node.as_str()]),
@@ -102,7 +112,8 @@ pub fn append_sort_key(term: TermRef<'_>, key: &mut Vec<u8>) {
             Some(Value::Number(number)) => append(key, &["c", &number_key(&number)]),
             Some(Value::Boolean(b)) => append(key, &["d", if b { "1" } else { "0" }]),
             Some(Value::Moment(moment)) => {
-                let kind = if let Moment::Date(_) = moment { "dateTime" } else { moment.datatype() };
+                let kind =
+                    if let Moment::Date(_) = moment { "dateTime" } else { moment.datatype() };
                 append(key, &["e", kind, &place_key(moment.place())]);
             }
             Some(Value::Duration(duration)) => append(key, &["f", &place_key(duration.place())]),
@@ -124,8 +135,11 @@ fn place_key(place: i128) -> String {
 /// Sign, power of ten and digits. For negative numbers, all of them are reversed.
 fn number_key(number: &Number) -> String {
     // `<` promotes a float to a double, and the float 0.1 is greater than the double 0.1.
-    let exact =
-        if let Number::Float(_) = number { Number::Double(number.to_double()).to_exact() } else { number.to_exact() };
+    let exact = if let Number::Float(_) = number {
+        Number::Double(number.to_double()).to_exact()
+    } else {
+        number.to_exact()
+    };
     let Some(exact) = exact else {
         let double = number.to_double();
         let place = if double.is_nan() {
@@ -147,7 +161,8 @@ fn exact_key(number: &Exact) -> String {
         Sign::NoSign => "b".into(),
         Sign::Plus => format!("c{:05}{digits}", MIDDLE + exponent),
         Sign::Minus => {
-            let reversed: String = digits.bytes().map(|digit| char::from(b'0' + b'9' - digit)).collect();
+            let reversed: String =
+                digits.bytes().map(|digit| char::from(b'0' + b'9' - digit)).collect();
             // Fewer digits are a smaller number before the sign is considered.
             format!("a{:05}{reversed}~", MIDDLE - exponent)
         }
@@ -190,7 +205,11 @@ mod tests {
             (&text, &literal("\"1\"^^<http://example.com/t>"), None),
             (&literal("\"a\"@en"), &literal("\"a\"@en"), Some(true)),
             (&literal("<http://example.com/a>"), &text, Some(false)),
-            (&literal("<http://example.com/a>"), &literal("\"1\"^^<http://example.com/t>"), Some(false)),
+            (
+                &literal("<http://example.com/a>"),
+                &literal("\"1\"^^<http://example.com/t>"),
+                Some(false),
+            ),
         ] {
             assert_eq!(eq(a, b), result, "{a} = {b}");
         }

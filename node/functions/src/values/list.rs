@@ -16,7 +16,8 @@ const CONSTANT_BYTES: usize = 400;
 /// The steps of finding or adding a key.
 const LOOKUP_STEPS: usize = 200;
 
-/// The constants of IN. A look-up has the result that comparing with each of them by `=` would have.
+/// The constants of IN. A look-up has the result that comparing with each of them by `=` would
+/// have.
 #[derive(Clone, Debug, Default)]
 pub struct List {
     /// Terms without a value, which are equal only to themselves.
@@ -25,11 +26,13 @@ pub struct List {
     values: HashSet<Key>,
     /// The types of the numbers among them.
     precisions: Vec<Precision>,
-    /// Dates and times: for each datatype, those with a zone and those without, by their place on the time line.
+    /// Dates and times: for each datatype, those with a zone and those without, by their place on
+    /// the time line.
     moments: BTreeMap<(&'static str, bool), BTreeMap<i128, Moment>>,
     /// The objects of triple terms, by subject and predicate.
     triples: HashMap<(NamedOrBlankNode, NamedNode), List>,
-    /// Whether there is a literal without a language, which can't be compared with one of unknown value.
+    /// Whether there is a literal without a language, which can't be compared with one of unknown
+    /// value.
     has_typed: bool,
     /// Whether there is a literal of unknown value.
     has_unknown: bool,
@@ -80,7 +83,9 @@ impl List {
                     self.precisions.push(own);
                 }
                 let others = [Precision::Exact, Precision::Float, Precision::Double];
-                self.values.extend(others.into_iter().filter_map(|other| number_key(&number, own, own.max(other))));
+                self.values.extend(
+                    others.into_iter().filter_map(|other| number_key(&number, own, own.max(other))),
+                );
             }
             (Some(Value::Moment(moment)), _) => {
                 let kind = (moment.datatype(), moment.zone().is_some());
@@ -88,14 +93,18 @@ impl List {
             }
             (None, Term::Triple(triple)) => {
                 budget.reserve(3 * size_of::<List>())?;
-                self.triples.entry((triple.subject, triple.predicate)).or_default().insert(triple.object, budget)?;
+                self.triples
+                    .entry((triple.subject, triple.predicate))
+                    .or_default()
+                    .insert(triple.object, budget)?;
             }
             (None, term) => self.terms.extend([term]),
         }
         Ok(())
     }
 
-    /// Whether a constant is equal to the operand. [`Error::Type`] if none is, and one of them can't be compared with it.
+    /// Whether a constant is equal to the operand. [`Error::Type`] if none is, and one of them
+    /// can't be compared with it.
     pub fn contains(&self, operand: &Cell<'_>, budget: &dyn Budget) -> Result<bool, Error> {
         budget.work(LOOKUP_STEPS + operand.steps())?;
         if let Some(value) = operand.value() {
@@ -107,8 +116,9 @@ impl List {
         let is_comparable = match term {
             TermRef::Triple(triple) => {
                 let objects = self.triples.get(&(triple.subject.clone(), triple.predicate.clone()));
-                return objects
-                    .map_or(Ok(false), |list| list.contains(&Cell::Borrowed(triple.object.as_ref()), budget));
+                return objects.map_or(Ok(false), |list| {
+                    list.contains(&Cell::Borrowed(triple.object.as_ref()), budget)
+                });
             }
             TermRef::Literal(literal) if is_unknown(literal) => !self.has_typed,
             TermRef::Literal(literal) if literal.language().is_none() => !self.has_unknown,
@@ -123,11 +133,14 @@ impl List {
             Value::Boolean(boolean) => self.values.contains(&Key::Boolean(*boolean)),
             Value::Duration(duration) => self.values.contains(&duration_key(*duration)),
             Value::Number(number) => {
-                let key = |constant: &Precision| number_key(number, *constant, precision(number).max(*constant));
+                let key = |constant: &Precision| {
+                    number_key(number, *constant, precision(number).max(*constant))
+                };
                 self.precisions.iter().filter_map(key).any(|key| self.values.contains(&key))
             }
             Value::Moment(moment) => {
-                // If any constant is equal, or so near that a missing zone matters, then a neighbour on the time line is.
+                // If any constant is equal, or so near that a missing zone matters, then a
+                // neighbour on the time line is.
                 let place = moment.place();
                 let neighbours = self
                     .moments
@@ -160,7 +173,8 @@ fn precision(number: &Number) -> Precision {
     }
 }
 
-/// The key of the constants of one type that are equal to `number` when both are promoted. NaN is equal to nothing.
+/// The key of the constants of one type that are equal to `number` when both are promoted. NaN is
+/// equal to nothing.
 fn number_key(number: &Number, constant: Precision, promoted: Precision) -> Option<Key> {
     let double = match promoted {
         Precision::Exact => return Some(Key::Exact(number.to_string())),

@@ -2,7 +2,8 @@
 //!
 //! - Numbers are exact and of any size, up to [`DIGITS_MAX`] digits.
 //! - All datatypes of XML Schema for dates, times and durations are compared and added.
-//! - A literal keeps the lexical form in which it was written; only computed ones have a canonical form.
+//! - A literal keeps the lexical form in which it was written; only computed ones have a canonical
+//!   form.
 //! - ORDER BY, MIN and MAX sort all terms by one total order.
 
 mod aggregate;

@@ -1,14 +1,16 @@
-//! Numbers: exact integers and decimals of any size, floats and doubles, with the promotions of XPath.
+//! Numbers: exact integers and decimals of any size, floats and doubles, with the promotions of
+//! XPath.
 
 use num_bigint::{BigInt, Sign};
 use std::cmp::Ordering;
 use std::fmt;
 
-/// The maximum number of digits of a literal or a result, before and after the point. Without it, a few multiplications of a number with
-/// itself would fill the memory.
+/// The maximum number of digits of a literal or a result, before and after the point. Without it, a
+/// few multiplications of a number with itself would fill the memory.
 pub const DIGITS_MAX: u32 = 4096;
 
-/// The steps for each digit of a number that is parsed, multiplied or written. That takes quadratic time, so it is the rate of the longest.
+/// The steps for each digit of a number that is parsed, multiplied or written. That takes quadratic
+/// time, so it is the rate of the longest.
 pub const DIGIT_STEPS: usize = 32;
 
 /// The number of fraction digits at which a quotient ends.
@@ -46,8 +48,12 @@ impl Number {
 
     fn pair<'n>(&'n self, other: &'n Self) -> Pair<'n> {
         match (self, other) {
-            (Number::Double(_), _) | (_, Number::Double(_)) => Pair::Double(self.to_double(), other.to_double()),
-            (Number::Float(_), _) | (_, Number::Float(_)) => Pair::Float(self.to_float(), other.to_float()),
+            (Number::Double(_), _) | (_, Number::Double(_)) => {
+                Pair::Double(self.to_double(), other.to_double())
+            }
+            (Number::Float(_), _) | (_, Number::Float(_)) => {
+                Pair::Float(self.to_float(), other.to_float())
+            }
             (Number::Integer(a), Number::Integer(b)) => Pair::Exact(a, b, true),
             (Number::Integer(a) | Number::Decimal(a), Number::Integer(b) | Number::Decimal(b)) => {
                 Pair::Exact(a, b, false)
@@ -128,7 +134,12 @@ impl Number {
     }
 
     /// Applies the function for its datatype.
-    pub fn map(self, exact: fn(&Exact) -> Exact, float: fn(f32) -> f32, double: fn(f64) -> f64) -> Self {
+    pub fn map(
+        self,
+        exact: fn(&Exact) -> Exact,
+        float: fn(f32) -> f32,
+        double: fn(f64) -> f64,
+    ) -> Self {
         match self {
             Number::Integer(n) => Number::Integer(exact(&n)),
             Number::Decimal(n) => Number::Decimal(exact(&n)),
@@ -150,26 +161,35 @@ impl Number {
         self.map(Exact::rounded, |n| half_up(f64::from(n)) as f32, half_up)
     }
 
-    /// The nearest multiple of ten to the power of `-precision`. `None` if that has too many digits.
+    /// The nearest multiple of ten to the power of `-precision`. `None` if that has too many
+    /// digits.
     pub fn rounded_to(&self, precision: i16, half: Half) -> Option<Self> {
         /// No double has more digits after the point.
         const FRACTION_DIGITS: usize = 1074;
         // The exact value of a double decides: 35.425e0 is a little less than 35.425.
-        let floating = |n: f64| Exact::decimal(&format!("{n:.FRACTION_DIGITS$}"))?.rounded_to(precision, half);
+        let floating =
+            |n: f64| Exact::decimal(&format!("{n:.FRACTION_DIGITS$}"))?.rounded_to(precision, half);
         Some(match self {
             Number::Integer(n) => Number::Integer(n.rounded_to(precision, half)?),
             Number::Decimal(n) => Number::Decimal(n.rounded_to(precision, half)?),
             _ if !self.to_double().is_finite() => self.clone(),
-            Number::Float(n) => Number::Float(Number::Decimal(floating(f64::from(*n))?).to_float().copysign(*n)),
+            Number::Float(n) => {
+                Number::Float(Number::Decimal(floating(f64::from(*n))?).to_float().copysign(*n))
+            }
             Number::Double(n) => Number::Double(floating(*n)?.to_double().copysign(*n)),
         })
     }
 
-    /// The text of a cast to `xsd:string`: very large and very small floats and doubles have an exponent (XPath Functions 3.1, 19.1.2.2).
+    /// The text of a cast to `xsd:string`: very large and very small floats and doubles have an
+    /// exponent (XPath Functions 3.1, 19.1.2.2).
     pub fn to_xpath_string(&self) -> String {
         let scientific = match self {
-            Number::Float(n) if n.is_finite() && *n != 0.0 && !(1e-6..1e6).contains(&n.abs()) => format!("{n:E}"),
-            Number::Double(n) if n.is_finite() && *n != 0.0 && !(1e-6..1e6).contains(&n.abs()) => format!("{n:E}"),
+            Number::Float(n) if n.is_finite() && *n != 0.0 && !(1e-6..1e6).contains(&n.abs()) => {
+                format!("{n:E}")
+            }
+            Number::Double(n) if n.is_finite() && *n != 0.0 && !(1e-6..1e6).contains(&n.abs()) => {
+                format!("{n:E}")
+            }
             _ => return self.to_string(),
         };
         if scientific.contains('.') { scientific } else { scientific.replace('E', ".0E") }
@@ -190,8 +210,12 @@ impl fmt::Display for Number {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Number::Integer(n) | Number::Decimal(n) => write!(f, "{n}"),
-            Number::Float(n) if n.is_infinite() => f.write_str(if *n > 0.0 { "INF" } else { "-INF" }),
-            Number::Double(n) if n.is_infinite() => f.write_str(if *n > 0.0 { "INF" } else { "-INF" }),
+            Number::Float(n) if n.is_infinite() => {
+                f.write_str(if *n > 0.0 { "INF" } else { "-INF" })
+            }
+            Number::Double(n) if n.is_infinite() => {
+                f.write_str(if *n > 0.0 { "INF" } else { "-INF" })
+            }
             Number::Float(n) => write!(f, "{n}"),
             Number::Double(n) => write!(f, "{n}"),
         }
@@ -241,7 +265,9 @@ impl Exact {
         if lexical.ends_with('.') && whole.trim_start_matches(['+', '-']).is_empty() {
             return None;
         }
-        if whole.len() + fraction.len() >= DIGITS_MAX as usize || !fraction.bytes().all(|c| c.is_ascii_digit()) {
+        if whole.len() + fraction.len() >= DIGITS_MAX as usize
+            || !fraction.bytes().all(|c| c.is_ascii_digit())
+        {
             return None;
         }
         // The last zero makes digits of `.0`.
@@ -277,7 +303,11 @@ impl Exact {
     }
 
     fn at_scale(&self, scale: u32) -> BigInt {
-        if scale == self.scale { self.digits.clone() } else { &self.digits * power(scale - self.scale) }
+        if scale == self.scale {
+            self.digits.clone()
+        } else {
+            &self.digits * power(scale - self.scale)
+        }
     }
 
     /// `None` if it has too many digits.
@@ -300,11 +330,13 @@ impl Exact {
             return None;
         }
         let scale = self.quotient_scale().max(other.quotient_scale());
-        let digits = &self.digits * power(other.scale + scale) / (&other.digits * power(self.scale));
+        let digits =
+            &self.digits * power(other.scale + scale) / (&other.digits * power(self.scale));
         Self { digits, scale }.within()
     }
 
-    /// The fraction digits of a quotient with this operand. They depend on its value, and not on how it was computed.
+    /// The fraction digits of a quotient with this operand. They depend on its value, and not on
+    /// how it was computed.
     fn quotient_scale(&self) -> u32 {
         if self.scale <= QUOTIENT_DIGITS || self.sign() == Sign::NoSign {
             return QUOTIENT_DIGITS;
@@ -328,7 +360,8 @@ impl Exact {
 
     pub fn floor(&self) -> Self {
         let whole = self.truncated();
-        let digits = if whole.cmp(self) == Ordering::Greater { whole.digits - 1 } else { whole.digits };
+        let digits =
+            if whole.cmp(self) == Ordering::Greater { whole.digits - 1 } else { whole.digits };
         Self { digits, scale: 0 }
     }
 
@@ -352,7 +385,8 @@ impl Exact {
         // The digits that stay are the whole part of `shifted`.
         let shifted = Self { digits: self.digits.clone(), scale: dropped as u32 };
         let mut whole = shifted.rounded().digits;
-        let was_half = || (&whole * power(shifted.scale) - &shifted.digits) * 2 == power(shifted.scale);
+        let was_half =
+            || (&whole * power(shifted.scale) - &shifted.digits) * 2 == power(shifted.scale);
         if half == Half::ToEven && whole.bit(0) && was_half() {
             whole -= 1;
         }
@@ -363,7 +397,8 @@ impl Exact {
         .within()
     }
 
-    /// Sign, power of ten of the first digit, and the digits without zeros at either end: a form that is the same for equal numbers.
+    /// Sign, power of ten of the first digit, and the digits without zeros at either end: a form
+    /// that is the same for equal numbers.
     pub fn normal(&self) -> (Sign, i64, String) {
         let text = self.absolute().digits.to_string();
         let exponent = text.len() as i64 - 1 - i64::from(self.scale);
@@ -402,14 +437,16 @@ impl PartialEq for Exact {
 
 impl Eq for Exact {}
 
-/// The canonical form: without zeros at the end of a fraction, and without a point if there is no fraction.
+/// The canonical form: without zeros at the end of a fraction, and without a point if there is no
+/// fraction.
 impl fmt::Display for Exact {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.scale == 0 {
             return write!(f, "{}", self.digits);
         }
         let sign = if self.sign() == Sign::Minus { "-" } else { "" };
-        let digits = format!("{:0>1$}", self.absolute().digits.to_string(), self.scale as usize + 1);
+        let digits =
+            format!("{:0>1$}", self.absolute().digits.to_string(), self.scale as usize + 1);
         let (whole, fraction) = digits.split_at(digits.len() - self.scale as usize);
         match fraction.trim_end_matches('0') {
             "" => write!(f, "{sign}{whole}"),
@@ -446,7 +483,9 @@ mod tests {
         ] {
             assert_eq!(exact(text).to_string(), canonical, "{text}");
         }
-        for bad in ["", ".", "+", "-.", "1.2.3", "1e3", "1_000", " 1", "1.-2", "1.+2", "--1", "+-1", "٣"] {
+        for bad in
+            ["", ".", "+", "-.", "1.2.3", "1e3", "1_000", " 1", "1.-2", "1.+2", "--1", "+-1", "٣"]
+        {
             assert!(Exact::decimal(bad).is_none(), "{bad}");
         }
         let long = "9".repeat(DIGITS_MAX as usize);
@@ -457,7 +496,10 @@ mod tests {
     #[test]
     fn arithmetic_is_exact() {
         let (a, b) = (exact("0.1"), exact("-20000000000000000000000000000000000000000.02"));
-        assert_eq!(a.plus(&b).unwrap().to_string(), "-19999999999999999999999999999999999999999.92");
+        assert_eq!(
+            a.plus(&b).unwrap().to_string(),
+            "-19999999999999999999999999999999999999999.92"
+        );
         assert_eq!(a.times(&a).unwrap().to_string(), "0.01");
         assert_eq!(exact("10").over(&exact("3")).unwrap().to_string(), "3.333333333333333333");
         assert_eq!(exact("-1").over(&exact("0.25")).unwrap().to_string(), "-4");
@@ -477,7 +519,10 @@ mod tests {
             ("-4", "-4", "-4", "-4"),
         ] {
             let n = exact(n);
-            assert_eq!([n.floor(), n.ceiling(), n.rounded()].map(|n| n.to_string()), [floor, ceiling, rounded]);
+            assert_eq!(
+                [n.floor(), n.ceiling(), n.rounded()].map(|n| n.to_string()),
+                [floor, ceiling, rounded]
+            );
             let double = Number::Double(n.to_double()).rounded().to_exact().unwrap();
             assert_eq!(double.to_string(), rounded);
         }
@@ -491,7 +536,11 @@ mod tests {
         assert!(matches!(integer.over(&integer), Some(Number::Decimal(_))));
         assert!(matches!(integer.plus(&decimal), Some(Number::Decimal(_))));
         assert!(matches!(decimal.plus(&Number::Float(1.0)), Some(Number::Float(n)) if n == 1.5));
-        assert!(matches!(Number::Float(0.5).plus(&Number::Double(1.0)), Some(Number::Double(n)) if n == 1.5));
-        assert!(matches!(Number::Double(1.0).over(&Number::integer(0)), Some(Number::Double(n)) if n.is_infinite()));
+        assert!(
+            matches!(Number::Float(0.5).plus(&Number::Double(1.0)), Some(Number::Double(n)) if n == 1.5)
+        );
+        assert!(
+            matches!(Number::Double(1.0).over(&Number::integer(0)), Some(Number::Double(n)) if n.is_infinite())
+        );
     }
 }

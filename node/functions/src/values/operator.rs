@@ -21,11 +21,18 @@ pub enum Operator {
 }
 
 /// Applies an operator. Small integers and strings take a short cut that allocates nothing.
-pub fn binary<'a>(operator: Operator, a: Cell<'_>, b: Cell<'_>, budget: &dyn Budget) -> Result<Cell<'a>, Error> {
+pub fn binary<'a>(
+    operator: Operator,
+    a: Cell<'_>,
+    b: Cell<'_>,
+    budget: &dyn Budget,
+) -> Result<Cell<'a>, Error> {
     budget.work(a.steps() + b.steps())?;
     let integers = a.integer().and_then(|a| Some((a, b.integer()?)));
     let order = || integers.map(|(a, b)| a.cmp(&b)).or_else(|| Some(a.simple()?.cmp(b.simple()?)));
-    let compare = |fits: fn(Ordering) -> bool| order().map(fits).or_else(|| ordered(&a, &b, fits)).map(Cell::from);
+    let compare = |fits: fn(Ordering) -> bool| {
+        order().map(fits).or_else(|| ordered(&a, &b, fits)).map(Cell::from)
+    };
     let general = || Some(Cell::from(arithmetic(operator, &*a.value()?, &*b.value()?)?));
     let compute = |small: fn(i64, i64) -> Option<i64>| {
         integers.and_then(|(a, b)| small(a, b)).map(Cell::Integer).or_else(general)
@@ -56,7 +63,9 @@ pub fn plus<'a>(a: Cell<'_>) -> Result<Cell<'a>, Error> {
 pub fn minus<'a>(a: Cell<'_>) -> Result<Cell<'a>, Error> {
     match a.value().or_type_error()?.into_owned() {
         Value::Number(number) => Ok(number.negative().into()),
-        Value::Duration(duration) => Ok(Value::Duration(duration.negative().or_type_error()?).into()),
+        Value::Duration(duration) => {
+            Ok(Value::Duration(duration.negative().or_type_error()?).into())
+        }
         _ => Err(Error::Type),
     }
 }
@@ -70,16 +79,24 @@ pub fn arithmetic(operator: Operator, a: &Value, b: &Value) -> Option<Value> {
         (O::Multiply, Value::Number(a), Value::Number(b)) => Value::Number(a.times(b)?),
         (O::Divide, Value::Number(a), Value::Number(b)) => Value::Number(a.over(b)?),
         (O::Add, Value::Moment(moment), Value::Duration(duration))
-        | (O::Add, Value::Duration(duration), Value::Moment(moment)) => Value::Moment(moment.plus(*duration)?),
+        | (O::Add, Value::Duration(duration), Value::Moment(moment)) => {
+            Value::Moment(moment.plus(*duration)?)
+        }
         (O::Subtract, Value::Moment(moment), Value::Duration(duration)) => {
             Value::Moment(moment.plus(duration.negative()?)?)
         }
         (O::Subtract, Value::Moment(a), Value::Moment(b)) => Value::Duration(a.since(*b)?),
         (O::Add, Value::Duration(a), Value::Duration(b)) => Value::Duration(a.plus(*b)?),
-        (O::Subtract, Value::Duration(a), Value::Duration(b)) => Value::Duration(a.plus(b.negative()?)?),
+        (O::Subtract, Value::Duration(a), Value::Duration(b)) => {
+            Value::Duration(a.plus(b.negative()?)?)
+        }
         (O::Multiply, Value::Duration(duration), Value::Number(factor))
-        | (O::Multiply, Value::Number(factor), Value::Duration(duration)) => Value::Duration(duration.times(factor)?),
-        (O::Divide, Value::Duration(duration), Value::Number(divisor)) => Value::Duration(duration.over(divisor)?),
+        | (O::Multiply, Value::Number(factor), Value::Duration(duration)) => {
+            Value::Duration(duration.times(factor)?)
+        }
+        (O::Divide, Value::Duration(duration), Value::Number(divisor)) => {
+            Value::Duration(duration.over(divisor)?)
+        }
         (O::Divide, Value::Duration(a), Value::Duration(b)) => Value::Number(a.ratio(*b)?),
         _ => return None,
     })

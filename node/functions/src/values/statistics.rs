@@ -1,4 +1,5 @@
-//! The aggregates that Jena adds to SPARQL: MEDIAN, and the variance and standard deviation of a sample or a population.
+//! The aggregates that Jena adds to SPARQL: MEDIAN, and the variance and standard deviation of a
+//! sample or a population.
 
 use super::number::Number;
 use super::value::Value;
@@ -89,7 +90,8 @@ impl Numbers {
                 all.push((double, number));
                 *digits += own_digits;
             }
-            // The distances from the first number are added, because the squares of large numbers would lose their differences.
+            // The distances from the first number are added, because the squares of large numbers
+            // would lose their differences.
             Numbers::Moments { count, first, sum, squares, .. } => {
                 if *count == 0.0 {
                     *first = double;
@@ -103,27 +105,35 @@ impl Numbers {
         Ok(())
     }
 
-    /// Returns the statistic, or none if there are too few numbers. The median of no numbers is 0, as their average is.
+    /// Returns the statistic, or none if there are too few numbers. The median of no numbers is 0,
+    /// as their average is.
     pub fn result(&mut self, budget: &dyn Budget) -> Result<Option<Term>, Error> {
         match self {
             Numbers::Median(all, _) if all.is_empty() => Ok(Some(Literal::from(0).into())),
             Numbers::Median(all, _) => {
                 budget.work(SELECTION_STEPS * all.len())?;
                 let middles = [(all.len() - 1) / 2, all.len() / 2];
-                let [low, high] = middles.map(|position| all.select_nth_unstable_by(position, by_value).1.1.clone());
+                let [low, high] = middles
+                    .map(|position| all.select_nth_unstable_by(position, by_value).1.1.clone());
                 let mean = low.plus(&high).and_then(|sum| sum.over(&Number::integer(2)));
                 Ok(mean.map(|mean| Value::Number(mean).to_term()))
             }
             Numbers::Moments { statistic, count, sum, squares, .. } => {
-                let is_sample =
-                    matches!(statistic, Statistic::Variance(Spread::Sample) | Statistic::Deviation(Spread::Sample));
+                let is_sample = matches!(
+                    statistic,
+                    Statistic::Variance(Spread::Sample) | Statistic::Deviation(Spread::Sample)
+                );
                 let divisor = if is_sample { *count - 1.0 } else { *count };
                 if divisor < 1.0 {
                     return Ok(None);
                 }
                 let variance = (*squares - *sum * *sum / *count) / divisor;
                 let variance = if variance < 0.0 { 0.0 } else { variance };
-                let result = if matches!(statistic, Statistic::Deviation(_)) { variance.sqrt() } else { variance };
+                let result = if matches!(statistic, Statistic::Deviation(_)) {
+                    variance.sqrt()
+                } else {
+                    variance
+                };
                 Ok(Some(Value::Number(Number::Double(result)).to_term()))
             }
         }
@@ -137,7 +147,8 @@ impl Numbers {
     }
 }
 
-/// A total order. Among the numbers with the same double, the exact ones come last, in their own order.
+/// A total order. Among the numbers with the same double, the exact ones come last, in their own
+/// order.
 fn by_value((a_double, a): &(f64, Number), (b_double, b): &(f64, Number)) -> Ordering {
     let is_exact = |number: &Number| !matches!(number, Number::Float(_) | Number::Double(_));
     let exactly = || match (is_exact(a), is_exact(b)) {

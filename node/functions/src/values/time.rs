@@ -1,10 +1,11 @@
 //! Dates, times and durations, and their arithmetic (XPath Functions 3.1, sections 8 and 9).
 //!
-//! A value without a time zone is compared with one that has a zone as XML Schema says: there is no result if it depends on the zone. A
-//! difference takes UTC for a missing zone.
+//! A value without a time zone is compared with one that has a zone as XML Schema says: there is no
+//! result if it depends on the zone. A difference takes UTC for a missing zone.
 //!
-//! A date is compared with a dateTime as its first instant. If only the dateTime has a zone, they have no order while the dateTime may
-//! fall on that day in some zone. The W3C's test `date-3` demands that.
+//! A date is compared with a dateTime as its first instant. If only the dateTime has a zone, they
+//! have no order while the dateTime may fall on that day in some zone. The W3C's test `date-3`
+//! demands that.
 
 use super::number::{Exact, Number};
 use oxsdatatypes as xsd;
@@ -51,8 +52,10 @@ impl Moment {
             "gYear" => Moment::Year(lexical.parse().ok()?),
             "gYearMonth" => Moment::YearMonth(lexical.parse().ok()?),
             "gMonthDay" => {
-                // The library's parser refuses February 29, so the text is read as a date of a leap year.
-                let date: xsd::Date = format!("1972-{}", lexical.strip_prefix("--")?).parse().ok()?;
+                // The library's parser refuses February 29, so the text is read as a date of a leap
+                // year.
+                let date: xsd::Date =
+                    format!("1972-{}", lexical.strip_prefix("--")?).parse().ok()?;
                 Moment::MonthDay(date.into())
             }
             "gMonth" => Moment::Month(lexical.parse().ok()?),
@@ -98,13 +101,16 @@ impl Moment {
         })
     }
 
-    /// `None` for different datatypes, except for a date and a dateTime, and where the result depends on a missing time zone.
+    /// `None` for different datatypes, except for a date and a dateTime, and where the result
+    /// depends on a missing time zone.
     pub fn compare(&self, other: &Self) -> Option<Ordering> {
         match (self, other) {
             (Moment::DateTime(a), Moment::DateTime(b)) => a.partial_cmp(b),
             (Moment::Date(a), Moment::Date(b)) => a.partial_cmp(b),
             (Moment::Date(date), Moment::DateTime(instant)) => compare_date(*date, *instant),
-            (Moment::DateTime(instant), Moment::Date(date)) => compare_date(*date, *instant).map(Ordering::reverse),
+            (Moment::DateTime(instant), Moment::Date(date)) => {
+                compare_date(*date, *instant).map(Ordering::reverse)
+            }
             (Moment::Time(a), Moment::Time(b)) => a.partial_cmp(b),
             (Moment::Year(a), Moment::Year(b)) => a.partial_cmp(b),
             (Moment::YearMonth(a), Moment::YearMonth(b)) => a.partial_cmp(b),
@@ -170,7 +176,9 @@ impl Moment {
         let after = |start: xsd::DateTime| {
             // In two steps, because the library counts the days of both one month at a time.
             let months = xsd::YearMonthDuration::new(duration.months);
-            start.checked_add_year_month_duration(months)?.checked_add_day_time_duration(duration.day_time())
+            start
+                .checked_add_year_month_duration(months)?
+                .checked_add_day_time_duration(duration.day_time())
         };
         Some(match self {
             Moment::DateTime(t) => Moment::DateTime(after(t)?),
@@ -198,12 +206,14 @@ impl Moment {
         if self.zone().is_some() { Some(self) } else { self.adjusted(Some(TimezoneOffset::UTC)) }
     }
 
-    /// The same dateTime, date or time in another zone. If it has no zone or gets none, its local time stays.
+    /// The same dateTime, date or time in another zone. If it has no zone or gets none, its local
+    /// time stays.
     pub fn adjusted(self, zone: Option<TimezoneOffset>) -> Option<Self> {
         Some(match self {
             Moment::DateTime(t) => Moment::DateTime(t.adjust(zone)?),
             Moment::Date(d) => Moment::Date(d.adjust(zone)?),
-            // A time is kept as an instant of one fixed day. Reading its text again returns it to that day.
+            // A time is kept as an instant of one fixed day. Reading its text again returns it to
+            // that day.
             Moment::Time(t) => Moment::Time(t.adjust(zone)?.to_string().parse().ok()?),
             _ => return None,
         })
@@ -216,14 +226,18 @@ impl Moment {
             (Some(a), Some(b)) if a != b => return None,
             (a, b) => a.or(b),
         };
-        Self::parse("dateTime", &format!("{}T{}", self.adjusted(None)?, time.adjusted(None)?))?.adjusted(zone)
+        Self::parse("dateTime", &format!("{}T{}", self.adjusted(None)?, time.adjusted(None)?))?
+            .adjusted(zone)
     }
 }
 
 fn compare_date(date: xsd::Date, instant: xsd::DateTime) -> Option<Ordering> {
     let start = xsd::DateTime::try_from(date).ok()?;
     let order = start.partial_cmp(&instant)?;
-    if order == Ordering::Less && date.timezone_offset().is_none() && instant.timezone_offset().is_some() {
+    if order == Ordering::Less
+        && date.timezone_offset().is_none()
+        && instant.timezone_offset().is_some()
+    {
         let end = start.checked_add_day_time_duration(xsd::DayTimeDuration::new(DAY_SECONDS))?;
         return (end < instant).then_some(order);
     }
@@ -272,13 +286,23 @@ impl Duration {
                 let bytes = lexical.parse::<xsd::Duration>().ok()?.to_be_bytes();
                 let (months, seconds) = bytes.split_first_chunk().expect("it has 24 bytes");
                 let seconds = seconds.first_chunk().expect("16 remain");
-                Self { kind: Kind::Any, months: i64::from_be_bytes(*months), seconds: Decimal::from_be_bytes(*seconds) }
+                Self {
+                    kind: Kind::Any,
+                    months: i64::from_be_bytes(*months),
+                    seconds: Decimal::from_be_bytes(*seconds),
+                }
             }
             "yearMonthDuration" => {
                 let months = lexical.parse::<xsd::YearMonthDuration>().ok()?.to_be_bytes();
-                Self { kind: Kind::YearMonth, months: i64::from_be_bytes(months), seconds: Decimal::default() }
+                Self {
+                    kind: Kind::YearMonth,
+                    months: i64::from_be_bytes(months),
+                    seconds: Decimal::default(),
+                }
             }
-            "dayTimeDuration" => Self::of_seconds(lexical.parse::<xsd::DayTimeDuration>().ok()?.as_seconds()),
+            "dayTimeDuration" => {
+                Self::of_seconds(lexical.parse::<xsd::DayTimeDuration>().ok()?.as_seconds())
+            }
             _ => return None,
         })
     }
@@ -306,7 +330,9 @@ impl Duration {
     pub fn cast(self, datatype: &str) -> Option<Self> {
         Some(match datatype {
             "duration" => Self { kind: Kind::Any, ..self },
-            "yearMonthDuration" => Self { kind: Kind::YearMonth, seconds: Decimal::default(), ..self },
+            "yearMonthDuration" => {
+                Self { kind: Kind::YearMonth, seconds: Decimal::default(), ..self }
+            }
             "dayTimeDuration" => Self::of_seconds(self.seconds),
             _ => return None,
         })
@@ -326,7 +352,8 @@ impl Duration {
         (self.months, place(&self.seconds.to_be_bytes()))
     }
 
-    /// The years of the canonical form. This and the following parts are negative in a negative duration.
+    /// The years of the canonical form. This and the following parts are negative in a negative
+    /// duration.
     pub fn years(&self) -> i64 {
         self.months / 12
     }
@@ -364,7 +391,12 @@ impl Duration {
             return Some(self.months.cmp(&other.months));
         }
         // XML Schema 1.1, part 2, 3.3.6: the order of the sums with these four.
-        let starts = ["1696-09-01T00:00:00Z", "1697-02-01T00:00:00Z", "1903-03-01T00:00:00Z", "1903-07-01T00:00:00Z"];
+        let starts = [
+            "1696-09-01T00:00:00Z",
+            "1697-02-01T00:00:00Z",
+            "1903-03-01T00:00:00Z",
+            "1903-07-01T00:00:00Z",
+        ];
         let mut orders = starts.into_iter().map(|start| {
             let start = Moment::DateTime(start.parse().expect("a dateTime"));
             start.plus(*self)?.compare(&start.plus(*other)?)
@@ -395,11 +427,19 @@ impl Duration {
 
     pub fn plus(self, other: Self) -> Option<Self> {
         let kind = if self.kind == other.kind { self.kind } else { Kind::Any };
-        Self::new(kind, self.months.checked_add(other.months)?, self.seconds.checked_add(other.seconds)?)
+        Self::new(
+            kind,
+            self.months.checked_add(other.months)?,
+            self.seconds.checked_add(other.seconds)?,
+        )
     }
 
     pub fn negative(self) -> Option<Self> {
-        Some(Self { months: self.months.checked_neg()?, seconds: self.seconds.checked_neg()?, ..self })
+        Some(Self {
+            months: self.months.checked_neg()?,
+            seconds: self.seconds.checked_neg()?,
+            ..self
+        })
     }
 
     /// Months are rounded to whole ones. Only the two datatypes of XPath can be multiplied.
@@ -453,7 +493,11 @@ impl fmt::Display for Duration {
         match self.kind {
             Kind::YearMonth => write!(f, "{}", xsd::YearMonthDuration::new(self.months)),
             Kind::DayTime => write!(f, "{}", self.day_time()),
-            Kind::Any => write!(f, "{}", xsd::Duration::new(self.months, self.seconds).map_err(|_| fmt::Error)?),
+            Kind::Any => write!(
+                f,
+                "{}",
+                xsd::Duration::new(self.months, self.seconds).map_err(|_| fmt::Error)?
+            ),
         }
     }
 }
@@ -494,9 +538,17 @@ mod tests {
 
     #[test]
     fn differences_take_utc_for_a_missing_zone() {
-        let since = |kind: &str, a: &str, b: &str| moment(kind, a).since(moment(kind, b)).map(|d| d.to_string());
-        assert_eq!(since("dateTime", "2024-03-01T00:00:00Z", "2024-02-28T00:00:00Z").unwrap(), "P2D");
-        assert_eq!(since("dateTime", "2024-03-01T00:00:00", "2024-03-01T02:00:00+01:00").unwrap(), "-PT1H");
+        let since = |kind: &str, a: &str, b: &str| {
+            moment(kind, a).since(moment(kind, b)).map(|d| d.to_string())
+        };
+        assert_eq!(
+            since("dateTime", "2024-03-01T00:00:00Z", "2024-02-28T00:00:00Z").unwrap(),
+            "P2D"
+        );
+        assert_eq!(
+            since("dateTime", "2024-03-01T00:00:00", "2024-03-01T02:00:00+01:00").unwrap(),
+            "-PT1H"
+        );
         assert_eq!(since("date", "2024-01-01", "2023-01-01").unwrap(), "P365D");
         assert_eq!(since("date", "2024-01-01", "2024-01-01Z").unwrap(), "PT0S");
         assert_eq!(since("time", "10:00:00", "09:59:59.5Z").unwrap(), "PT0.5S");
@@ -521,7 +573,10 @@ mod tests {
     fn durations_are_multiplied_and_divided() {
         let day_time = |text: &str| Duration::parse("dayTimeDuration", text).unwrap();
         let months = |text: &str| Duration::parse("yearMonthDuration", text).unwrap();
-        assert_eq!(day_time("P1D").over(&Number::integer(7)).unwrap().to_string(), "PT3H25M42.857142857142857142S");
+        assert_eq!(
+            day_time("P1D").over(&Number::integer(7)).unwrap().to_string(),
+            "PT3H25M42.857142857142857142S"
+        );
         assert_eq!(day_time("PT1H").times(&Number::Double(1.5)).unwrap().to_string(), "PT1H30M");
         assert_eq!(months("P1Y").over(&Number::integer(5)).unwrap().to_string(), "P2M");
         assert_eq!(day_time("P1D").ratio(day_time("PT1H")).unwrap().to_string(), "24");

@@ -20,7 +20,8 @@ pub enum Value {
 }
 
 impl Value {
-    /// The value of a literal. `None` for other terms, texts, unknown datatypes, and literals that their datatype does not allow.
+    /// The value of a literal. `None` for other terms, texts, unknown datatypes, and literals that
+    /// their datatype does not allow.
     pub fn of(term: &Term) -> Option<Self> {
         let Term::Literal(literal) = term else { return None };
         Self::of_literal(literal.as_ref())
@@ -52,7 +53,8 @@ impl Value {
                     return Some(Value::Duration(duration));
                 }
                 let integer = Exact::parse(lexical)?;
-                return is_in_range(datatype, &integer)?.then_some(Value::Number(Number::Integer(integer)));
+                return is_in_range(datatype, &integer)?
+                    .then_some(Value::Number(Number::Integer(integer)));
             }
         })
     }
@@ -70,9 +72,14 @@ impl Value {
         }
     }
 
-    /// The digits of an exact number, which are more than the bytes that it holds. Other values have a fixed size.
+    /// The digits of an exact number, which are more than the bytes that it holds. Other values
+    /// have a fixed size.
     pub(crate) fn digits(&self) -> usize {
-        if let Value::Number(Number::Integer(exact) | Number::Decimal(exact)) = self { exact.digits() } else { 0 }
+        if let Value::Number(Number::Integer(exact) | Number::Decimal(exact)) = self {
+            exact.digits()
+        } else {
+            0
+        }
     }
 
     /// The work of computing with it.
@@ -98,9 +105,11 @@ impl fmt::Display for Value {
     }
 }
 
-/// Whether the number is in the range of a datatype that is derived from `xsd:integer`. `None` for other datatypes.
+/// Whether the number is in the range of a datatype that is derived from `xsd:integer`. `None` for
+/// other datatypes.
 pub fn is_in_range(datatype: &str, integer: &Exact) -> Option<bool> {
-    let within = |min: i128, max: i128| integer.to_integer().is_some_and(|n: i128| (min..=max).contains(&n));
+    let within =
+        |min: i128, max: i128| integer.to_integer().is_some_and(|n: i128| (min..=max).contains(&n));
     Some(match datatype {
         "long" => within(i64::MIN.into(), i64::MAX.into()),
         "int" => within(i32::MIN.into(), i32::MAX.into()),

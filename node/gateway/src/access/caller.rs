@@ -24,7 +24,8 @@ pub struct Limits {
     pub transfer_timeout: Duration,
     /// The memory of a query; none for the limit of the api node, which always holds.
     pub memory_bytes: Option<u64>,
-    /// The size of a body, before and after decompression. Also that of all results that wait in temporary files.
+    /// The size of a body, before and after decompression. Also that of all results that wait in
+    /// temporary files.
     pub body_bytes: u64,
 }
 
@@ -45,12 +46,14 @@ impl Limits {
 /// The sender of a request.
 #[derive(Clone)]
 pub struct Caller {
-    /// The name of its token or user, for the history and for api nodes. None if the gateway has no tokens.
+    /// The name of its token or user, for the history and for api nodes. None if the gateway has no
+    /// tokens.
     pub token: Option<Name>,
     pub holder: Holder,
     pub role: ClientRole,
     pub databases: Grant,
-    /// The caller's token lists its databases, so the caller learns nothing about the whole cluster.
+    /// The caller's token lists its databases, so the caller learns nothing about the whole
+    /// cluster.
     pub is_confined: bool,
     pub read: Option<GraphSet>,
     pub write: Option<GraphSet>,
@@ -134,7 +137,8 @@ impl Caller {
         matches!(self.holder, Holder::Anonymous(_))
     }
 
-    /// What keeps its idempotency keys apart from those of other callers. No name of a token has a colon.
+    /// What keeps its idempotency keys apart from those of other callers. No name of a token has a
+    /// colon.
     pub fn identity(&self) -> String {
         match &self.holder {
             Holder::User(user) => format!("user:{:032x}", user.id),
@@ -144,9 +148,12 @@ impl Caller {
 
     /// Whether it may do in a database what another caller may.
     pub(super) fn has_rights_of(&self, other: &Caller, database: Option<&DatabaseName>) -> bool {
-        let has_role = other.is_anonymous() || (self.role >= other.role && self.monitor == other.monitor);
-        let has_database = database.map_or(self.databases == other.databases, |name| self.databases.allows(name));
-        let [written, other_written] = [self, other].map(|caller| caller.write.as_ref().or(caller.read.as_ref()));
+        let has_role =
+            other.is_anonymous() || (self.role >= other.role && self.monitor == other.monitor);
+        let has_database =
+            database.map_or(self.databases == other.databases, |name| self.databases.allows(name));
+        let [written, other_written] =
+            [self, other].map(|caller| caller.write.as_ref().or(caller.read.as_ref()));
         has_role
             && has_database
             && includes(self.read.as_ref(), other.read.as_ref())
@@ -159,7 +166,8 @@ impl Caller {
         Scope { dataset: None, read, write, memory_bytes: self.limits.memory_bytes }
     }
 
-    /// The same statement with all rights and limits of this caller, and within its share of each api node.
+    /// The same statement with all rights and limits of this caller, and within its share of each
+    /// api node.
     pub fn own(&self, statement: Statement) -> Statement {
         let scope = Scope { dataset: statement.scope.dataset.clone(), ..self.scope() };
         let mut statement = statement.scope(scope);
@@ -184,7 +192,9 @@ impl Caller {
     /// A client that acts for it. The history names it as the writer.
     pub fn client(&self, cluster: Client) -> Client {
         match &self.token {
-            Some(token) if self.has(Right::ChangeShapes) => cluster.on_behalf_of_admin(token.clone()),
+            Some(token) if self.has(Right::ChangeShapes) => {
+                cluster.on_behalf_of_admin(token.clone())
+            }
             Some(token) => cluster.on_behalf_of(token.clone()),
             None => cluster,
         }
@@ -204,5 +214,9 @@ impl std::fmt::Display for Caller {
 
 /// Whether some graphs include some others. None stands for all.
 fn includes(own: Option<&GraphSet>, other: Option<&GraphSet>) -> bool {
-    own.is_none_or(|own| other.is_some_and(|other| own.default >= other.default && own.named.is_superset(&other.named)))
+    own.is_none_or(|own| {
+        other.is_some_and(|other| {
+            own.default >= other.default && own.named.is_superset(&other.named)
+        })
+    })
 }

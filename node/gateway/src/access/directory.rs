@@ -33,13 +33,16 @@ pub struct Directory {
     callers: HashMap<Credential, Arc<Caller>>,
     /// In the order of the file.
     pub issuers: Vec<Listed>,
-    /// The JWTs that were verified since the file was read, so each is verified at most once a second.
+    /// The JWTs that were verified since the file was read, so each is verified at most once a
+    /// second.
     verified: Mutex<HashMap<Credential, Arc<Caller>>>,
 }
 
 impl Directory {
     pub fn get(&self, credential: &Credential) -> Option<Arc<Caller>> {
-        let verified = || self.verified.lock().unwrap_or_else(PoisonError::into_inner).get(credential).cloned();
+        let verified = || {
+            self.verified.lock().unwrap_or_else(PoisonError::into_inner).get(credential).cloned()
+        };
         self.callers.get(credential).cloned().or_else(verified)
     }
 
@@ -58,7 +61,11 @@ pub struct Reader {
 
 impl Reader {
     /// Reads the file for the first time.
-    pub fn open(env: &Env, options: TokenOptions, limits: Limits) -> Result<(Reader, Arc<Directory>), TokensError> {
+    pub fn open(
+        env: &Env,
+        options: TokenOptions,
+        limits: Limits,
+    ) -> Result<(Reader, Arc<Directory>), TokensError> {
         let read = tokens::read(&options.file);
         let mut reader = Reader { env: env.clone(), options, limits, last: Arc::default() };
         let directory = reader.accept(read)?;
@@ -86,7 +93,10 @@ impl Reader {
         }
     }
 
-    fn accept(&mut self, read: Result<Vec<Token>, TokensError>) -> Result<Arc<Directory>, TokensError> {
+    fn accept(
+        &mut self,
+        read: Result<Vec<Token>, TokensError>,
+    ) -> Result<Arc<Directory>, TokensError> {
         let options = &mut self.options;
         options.is_optional &= matches!(read, Err(TokensError::Missing(_)));
         let mut tokens = if options.is_optional { Vec::new() } else { read? };

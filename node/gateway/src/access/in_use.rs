@@ -1,4 +1,5 @@
-//! Values that are kept only while a request uses them, so that the number of users and addresses needs no limit.
+//! Values that are kept only while a request uses them, so that the number of users and addresses
+//! needs no limit.
 
 use std::collections::HashMap;
 use std::hash::Hash;

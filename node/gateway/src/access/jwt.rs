@@ -1,11 +1,13 @@
 //! Signed JSON Web Tokens (RFC 7519), and the keys that verify them (RFC 7517).
 //!
-//! A token chooses among the keys of its issuer, and nothing else: keys and URLs in its header are ignored, and its algorithm must
-//! fit the type of the key.
+//! A token chooses among the keys of its issuer, and nothing else: keys and URLs in its header are
+//! ignored, and its algorithm must fit the type of the key.
 
 use crate::tokens::{Claim, Issuer};
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
-use ring::signature::{self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
+use ring::signature::{
+    self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm,
+};
 use serde::Deserialize;
 use serde_json::Value;
 use std::time::Duration;
@@ -16,7 +18,8 @@ const SLACK_SECONDS: f64 = 60.0;
 /// Claims whose value is a list of words in one string.
 const SCOPES: [&str; 2] = ["/scope", "/scp"];
 
-/// Claims of which another, with `_verified` after their name, says whether the issuer has checked them.
+/// Claims of which another, with `_verified` after their name, says whether the issuer has checked
+/// them.
 const VERIFIABLE: [&str; 2] = ["/email", "/phone_number"];
 
 /// A message shows so much of a claim.
@@ -58,7 +61,9 @@ impl<'t> Jwt<'t> {
     }
 
     pub fn is_for(&self, issuer: &Issuer) -> bool {
-        self.values(&format!("/{}", issuer.audience_claim())).iter().any(|value| *value == *issuer.audience)
+        self.values(&format!("/{}", issuer.audience_claim()))
+            .iter()
+            .any(|value| *value == *issuer.audience)
     }
 
     /// The value at a pointer, for messages.
@@ -66,18 +71,25 @@ impl<'t> Jwt<'t> {
         let Some(value) = self.claims.pointer(pointer) else { return "nothing".into() };
         let text = value.to_string();
         let rest = if text.chars().count() > SHOWN_CHARACTERS_MAX { "…" } else { "" };
-        let doubt = if self.is_unverified(pointer) { ", which does not count until it is verified" } else { "" };
+        let doubt = if self.is_unverified(pointer) {
+            ", which does not count until it is verified"
+        } else {
+            ""
+        };
         format!("{text:.SHOWN_CHARACTERS_MAX$}{rest}{doubt}")
     }
 
-    /// Whether the issuer says that its user has merely typed in the address or the number at this pointer.
+    /// Whether the issuer says that its user has merely typed in the address or the number at this
+    /// pointer.
     fn is_unverified(&self, pointer: &str) -> bool {
         // Cognito writes the Boolean as a string.
         let is_false = |value: &Value| *value == false || value == "false";
-        VERIFIABLE.contains(&pointer) && self.claims.pointer(&format!("{pointer}_verified")).is_some_and(is_false)
+        VERIFIABLE.contains(&pointer)
+            && self.claims.pointer(&format!("{pointer}_verified")).is_some_and(is_false)
     }
 
-    /// Whether the issuer has a value for this claim, and has left it out, as Entra ID does with more than 200 groups.
+    /// Whether the issuer has a value for this claim, and has left it out, as Entra ID does with
+    /// more than 200 groups.
     pub fn withholds(&self, claim: &Claim) -> bool {
         let is_elsewhere = self.claims["_claim_names"].pointer(&claim.pointer).is_some();
         let has_groups = claim.pointer == "/groups" && self.claims["hasgroups"] == true;
@@ -92,7 +104,9 @@ impl<'t> Jwt<'t> {
         self.values(&claim.pointer).iter().any(|value| match value {
             Value::String(words) if is_scope => words.split(' ').any(|word| word == claim.value),
             Value::String(text) => *text == claim.value,
-            Value::Bool(_) | Value::Number(_) => claim.value.parse::<Value>().is_ok_and(|wanted| wanted == *value),
+            Value::Bool(_) | Value::Number(_) => {
+                claim.value.parse::<Value>().is_ok_and(|wanted| wanted == *value)
+            }
             _ => false,
         })
     }
@@ -113,9 +127,11 @@ impl<'t> Jwt<'t> {
         if now >= expires + SLACK_SECONDS {
             return Err("the JWT has expired. Sign in again");
         }
-        let has_begun = |begins: &Value| begins.as_f64().is_some_and(|begins| now >= begins - SLACK_SECONDS);
+        let has_begun =
+            |begins: &Value| begins.as_f64().is_some_and(|begins| now >= begins - SLACK_SECONDS);
         if !self.claims.get("nbf").is_none_or(has_begun) {
-            return Err("the JWT is not valid yet (`nbf`). Check the clocks of its issuer and of the gateway");
+            return Err("the JWT is not valid yet (`nbf`). Check the clocks of its issuer and of \
+                        the gateway");
         }
         Ok(())
     }
@@ -178,7 +194,8 @@ enum Material {
 impl Keys {
     /// Reads a JWK set. Keys of other types, and those for encryption, are skipped.
     pub fn of(set: &Value) -> Result<Keys, &'static str> {
-        let listed = set["keys"].as_array().ok_or("it is no JWK set, because it has no list `keys`")?;
+        let listed =
+            set["keys"].as_array().ok_or("it is no JWK set, because it has no list `keys`")?;
         Ok(Keys(listed.iter().filter_map(Key::of).collect()))
     }
 
@@ -187,11 +204,13 @@ impl Keys {
     }
 
     pub fn verify(&self, jwt: &Jwt<'_>) -> bool {
-        let is_named = |key: &&Key| jwt.header.kid.is_none() || key.id.is_none() || key.id == jwt.header.kid;
+        let is_named =
+            |key: &&Key| jwt.header.kid.is_none() || key.id.is_none() || key.id == jwt.header.kid;
         self.0.iter().filter(is_named).any(|key| key.verifies(jwt))
     }
 
-    /// Whether the token names one of the keys. Asking the issuer for newer ones would then not help it.
+    /// Whether the token names one of the keys. Asking the issuer for newer ones would then not
+    /// help it.
     pub fn has_key_of(&self, jwt: &Jwt<'_>) -> bool {
         jwt.header.kid.is_some() && self.0.iter().any(|key| key.id == jwt.header.kid)
     }
@@ -200,9 +219,11 @@ impl Keys {
 impl Key {
     fn of(jwk: &Value) -> Option<Key> {
         let text = |name: &str| jwk[name].as_str();
-        let bytes = |name: &str| BASE64_URL_SAFE_NO_PAD.decode(text(name)?.trim_end_matches('=')).ok();
+        let bytes =
+            |name: &str| BASE64_URL_SAFE_NO_PAD.decode(text(name)?.trim_end_matches('=')).ok();
         // Some issuers put a zero before a number whose first bit is set.
-        let number = |name: &str| Some(bytes(name)?.into_iter().skip_while(|byte| *byte == 0).collect());
+        let number =
+            |name: &str| Some(bytes(name)?.into_iter().skip_while(|byte| *byte == 0).collect());
         let point = |bytes| Some(Material::Point { curve: text("crv")?.to_owned(), bytes });
         if text("use").is_some_and(|purpose| purpose != "sig") {
             return None;
@@ -215,7 +236,11 @@ impl Key {
             "OKP" => point(bytes("x")?)?,
             _ => return None,
         };
-        Some(Key { id: text("kid").map(str::to_owned), algorithm: text("alg").map(str::to_owned), material })
+        Some(Key {
+            id: text("kid").map(str::to_owned),
+            algorithm: text("alg").map(str::to_owned),
+            material,
+        })
     }
 
     fn verifies(&self, jwt: &Jwt<'_>) -> bool {
@@ -226,7 +251,9 @@ impl Key {
             (Material::Rsa(key), Some(Algorithm::Rsa(padding))) => {
                 key.verify(padding, jwt.signed, &jwt.signature).is_ok()
             }
-            (Material::Point { curve, bytes }, Some(Algorithm::Curve(needed, algorithm))) if curve == needed => {
+            (Material::Point { curve, bytes }, Some(Algorithm::Curve(needed, algorithm)))
+                if curve == needed =>
+            {
                 UnparsedPublicKey::new(algorithm, bytes).verify(jwt.signed, &jwt.signature).is_ok()
             }
             _ => false,
@@ -249,8 +276,10 @@ mod tests {
     }
 
     fn token(header: &Value, claims: &Value, seed: u8) -> Vec<u8> {
-        let signed = [header, claims].map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
-        format!("{signed}.{}", BASE64_URL_SAFE_NO_PAD.encode(pair(seed).sign(signed.as_bytes()))).into()
+        let signed =
+            [header, claims].map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
+        format!("{signed}.{}", BASE64_URL_SAFE_NO_PAD.encode(pair(seed).sign(signed.as_bytes())))
+            .into()
     }
 
     #[test]
@@ -287,7 +316,11 @@ mod tests {
         ];
         for (claims, is_valid) in table {
             let text = token(&json!({ "alg": "EdDSA" }), &claims, 1);
-            assert_eq!(Jwt::parse(&text).unwrap().check_time(Duration::from_secs(1000)).is_ok(), is_valid, "{claims}");
+            assert_eq!(
+                Jwt::parse(&text).unwrap().check_time(Duration::from_secs(1000)).is_ok(),
+                is_valid,
+                "{claims}"
+            );
         }
     }
 
@@ -298,7 +331,13 @@ mod tests {
         });
         let text = token(&json!({ "alg": "EdDSA" }), &claims, 1);
         let has = |claim: &str| Jwt::parse(&text).unwrap().has(&claim.parse().unwrap());
-        for claim in ["/groups=a", "/groups=b c", "/realm/role=x y", "/scope=write", "/https:~1~1e.org~1ok=true"] {
+        for claim in [
+            "/groups=a",
+            "/groups=b c",
+            "/realm/role=x y",
+            "/scope=write",
+            "/https:~1~1e.org~1ok=true",
+        ] {
             assert!(has(claim), "{claim}");
         }
         for claim in ["/groups=b", "/realm/role=x", "/scope=writ", "/missing=null", "/realm=x y"] {

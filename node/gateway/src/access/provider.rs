@@ -1,7 +1,8 @@
-//! An identity provider: its keys, which are fetched in the background, and where the page signs in.
+//! An identity provider: its keys, which are fetched in the background, and where the page signs
+//! in.
 //!
-//! The provider may be in the datacenter that is lost. So a request with a known key never waits for it, and the last keys are kept
-//! for a day, also in a file for the next start.
+//! The provider may be in the datacenter that is lost. So a request with a known key never waits
+//! for it, and the last keys are kept for a day, also in a file for the next start.
 
 use super::jwt::{Jwt, Keys};
 use crate::http::problem::Problem;
@@ -84,7 +85,8 @@ pub struct Endpoints {
 impl Provider {
     /// `directory` keeps the keys for the next start.
     pub fn start(env: &Env, source: Source, directory: &Path) -> Provider {
-        let name = format!("issuer-{}.json", &blake3::hash(source.issuer.as_bytes()).to_hex()[..32]);
+        let name =
+            format!("issuer-{}.json", &blake3::hash(source.issuer.as_bytes()).to_hex()[..32]);
         let copy = source.file.is_none().then(|| directory.join(name));
         let (sender, state) = watch::channel(State::default());
         let wanted = Arc::new(Notify::new());
@@ -101,7 +103,10 @@ impl Provider {
             _ => self.ask_again().await,
         }
         self.known().map(|known| known.keys.verify(jwt)).ok_or_else(|| {
-            let detail = format!("the gateway has no keys of the issuer {}: see its log", self.source.issuer);
+            let detail = format!(
+                "the gateway has no keys of the issuer {}: see its log",
+                self.source.issuer
+            );
             Problem::of_code(Code::Unavailable, detail)
         })
     }
@@ -110,12 +115,16 @@ impl Provider {
     pub fn endpoints(&self) -> Option<Endpoints> {
         let known = self.known()?;
         let url = |name: &str| check_provider_url(known.documents.discovery[name].as_str()?).ok();
-        Some(Endpoints { authorization: url("authorization_endpoint")?, token: url("token_endpoint")? })
+        Some(Endpoints {
+            authorization: url("authorization_endpoint")?,
+            token: url("token_endpoint")?,
+        })
     }
 
     fn known(&self) -> Option<Arc<ProviderMetadata>> {
         let known = self.state.borrow().known.clone();
-        known.filter(|known| self.env.unix_time() < known.documents.fetched.saturating_add(KEPT_FOR))
+        known
+            .filter(|known| self.env.unix_time() < known.documents.fetched.saturating_add(KEPT_FOR))
     }
 
     /// Waits for newer keys, unless the provider was asked for them a short while ago.
@@ -148,12 +157,15 @@ impl Follower {
         let mut was_failing = false;
         loop {
             let fetched = self.env.timeout(FETCH_WITHIN, self.fetch()).await;
-            let known = fetched.unwrap_or_else(|_| Err("it does not answer".to_owned())).and_then(ProviderMetadata::of);
+            let known = fetched
+                .unwrap_or_else(|_| Err("it does not answer".to_owned()))
+                .and_then(ProviderMetadata::of);
             match &known {
                 Ok(known) => self.save(&known.documents).await,
                 Err(_) if was_failing => {}
                 Err(why) => tracing::warn!(
-                    "cannot get the keys of the issuer {}: {why}. Its last keys, if any, hold for a day",
+                    "cannot get the keys of the issuer {}: {why}. Its last keys, if any, hold for \
+                     a day",
                     self.source.issuer
                 ),
             }
@@ -163,7 +175,8 @@ impl Follower {
                 state.known = known.ok().or(state.known.take());
             });
 
-            let pause = if was_failing || self.source.file.is_some() { RETRY_EVERY } else { FETCH_EVERY };
+            let pause =
+                if was_failing || self.source.file.is_some() { RETRY_EVERY } else { FETCH_EVERY };
             tokio::select! { biased;
                 () = wanted.notified() => {}
                 () = self.env.sleep(pause) => {}
@@ -180,15 +193,22 @@ impl Follower {
 
         let issuer = &self.source.issuer;
         let web = self.env.blocking(Web::unrestricted).await.map_err(|error| error.to_string())?;
-        let discovery =
-            get(&web, &format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'))).await?;
+        let discovery = get(
+            &web,
+            &format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/')),
+        )
+        .await?;
         if discovery["issuer"] != *issuer {
             return Err(format!(
                 "it calls itself {:.300}, and --issuer must be exactly that",
                 discovery["issuer"].to_string()
             ));
         }
-        let keys = get(&web, discovery["jwks_uri"].as_str().ok_or("its discovery document has no `jwks_uri`")?).await?;
+        let keys = get(
+            &web,
+            discovery["jwks_uri"].as_str().ok_or("its discovery document has no `jwks_uri`")?,
+        )
+        .await?;
         Ok(Documents { fetched, discovery, keys })
     }
 
@@ -198,13 +218,16 @@ impl Follower {
         let known = match self.env.blocking(move || std::fs::read(copy)).await {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return,
             Err(error) => Err(error.to_string()),
-            Ok(bytes) => {
-                serde_json::from_slice(&bytes).map_err(|error| error.to_string()).and_then(ProviderMetadata::of)
-            }
+            Ok(bytes) => serde_json::from_slice(&bytes)
+                .map_err(|error| error.to_string())
+                .and_then(ProviderMetadata::of),
         };
         match known {
             Ok(known) => self.state.send_modify(|state| state.known = Some(known)),
-            Err(why) => tracing::warn!("the kept keys of the issuer {} are ignored: {why}", self.source.issuer),
+            Err(why) => tracing::warn!(
+                "the kept keys of the issuer {} are ignored: {why}",
+                self.source.issuer
+            ),
         }
     }
 
@@ -212,7 +235,10 @@ impl Follower {
         let Some(copy) = self.copy.clone() else { return };
         let documents = documents.clone();
         if let Err(error) = self.env.blocking(move || documents.write(&copy)).await {
-            tracing::warn!("the keys of the issuer {} are not kept for the next start: {error}", self.source.issuer);
+            tracing::warn!(
+                "the keys of the issuer {} are not kept for the next start: {error}",
+                self.source.issuer
+            );
         }
     }
 }

@@ -1,4 +1,5 @@
-//! The users of identity providers. Each gets the rights of the first token that matches their JWT, and limits of their own.
+//! The users of identity providers. Each gets the rights of the first token that matches their JWT,
+//! and limits of their own.
 
 use super::account::Account;
 use super::caller::Caller;
@@ -43,25 +44,43 @@ pub struct Users(InUse<u128, Account>);
 
 impl Users {
     /// The caller who presents a JWT.
-    pub async fn identify(&self, env: &Env, listed: &[Listed], jwt: &Jwt<'_>) -> Result<Caller, Problem> {
+    pub async fn identify(
+        &self,
+        env: &Env,
+        listed: &[Listed],
+        jwt: &Jwt<'_>,
+    ) -> Result<Caller, Problem> {
         jwt.check_kind().map_err(Problem::unauthenticated)?;
         jwt.check_time(env.unix_time()).map_err(Problem::unauthenticated)?;
-        let subject = jwt.text("sub").ok_or_else(|| Problem::unauthenticated("the JWT has no subject (`sub`)"))?;
+        let subject = jwt
+            .text("sub")
+            .ok_or_else(|| Problem::unauthenticated("the JWT has no subject (`sub`)"))?;
         let Listed { issuer, rights, .. } = find(listed, jwt).await?;
 
         let id = fingerprint([issuer.url.as_str(), subject]);
         let name = NAME_CLAIMS.iter().find_map(|claim| jwt.text(claim)).unwrap_or(subject);
         let token = rights.token.clone();
-        let user = User { id, issuer: issuer.url.clone(), subject: subject.into(), name: name.into(), token };
+        let user = User {
+            id,
+            issuer: issuer.url.clone(),
+            subject: subject.into(),
+            name: name.into(),
+            token,
+        };
         Ok(rights.for_user(short_name(name, id), user, self.0.get(id, Account::default)))
     }
 }
 
 /// The first token that matches a JWT of its issuer.
 async fn find<'l>(listed: &'l [Listed], jwt: &Jwt<'_>) -> Result<&'l Listed, Problem> {
-    let of_issuer = Vec::from_iter(listed.iter().filter(|own| jwt.text("iss") == Some(own.issuer.url.as_str())));
-    let for_audience = Vec::from_iter(of_issuer.iter().copied().filter(|own| jwt.is_for(&own.issuer)));
-    let may_match = |own: &&Listed| own.issuer.claims.iter().all(|claim| jwt.has(claim) || jwt.withholds(claim));
+    let of_issuer = Vec::from_iter(
+        listed.iter().filter(|own| jwt.text("iss") == Some(own.issuer.url.as_str())),
+    );
+    let for_audience =
+        Vec::from_iter(of_issuer.iter().copied().filter(|own| jwt.is_for(&own.issuer)));
+    let may_match = |own: &&Listed| {
+        own.issuer.claims.iter().all(|claim| jwt.has(claim) || jwt.withholds(claim))
+    };
     let matching = for_audience.iter().copied().find(may_match);
 
     // The signature is checked before any answer shows which claims would match.
@@ -78,7 +97,8 @@ async fn find<'l>(listed: &'l [Listed], jwt: &Jwt<'_>) -> Result<&'l Listed, Pro
         [] => refusal::of_audience(jwt, &of_issuer),
         _ => refusal::of_claims(jwt, &for_audience),
     })?;
-    // With the rights of a later token, graphs would be missing from answers, and nobody would know why.
+    // With the rights of a later token, graphs would be missing from answers, and nobody would know
+    // why.
     match matching.issuer.claims.iter().find(|claim| jwt.withholds(claim)) {
         Some(claim) => Err(refusal::of_withheld(jwt, claim)),
         None => Ok(matching),
@@ -88,10 +108,13 @@ async fn find<'l>(listed: &'l [Listed], jwt: &Jwt<'_>) -> Result<&'l Listed, Pro
 /// A name that fits the history and the api nodes, such as `ada-lovelace-5f0c9a31d2e47b68`.
 fn short_name(name: &str, id: u128) -> Name {
     let local_part = name.split('@').next().unwrap_or_default().to_ascii_lowercase();
-    let words = local_part.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
-    let joined: String = words.collect::<Vec<_>>().join("-").chars().take(NAME_CHARACTERS_MAX).collect();
+    let words =
+        local_part.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+    let joined: String =
+        words.collect::<Vec<_>>().join("-").chars().take(NAME_CHARACTERS_MAX).collect();
     let readable = if joined.is_empty() { "user" } else { joined.trim_end_matches('-') };
-    Name::new(format!("{readable}-{:016x}", id >> 64)).expect("it has only letters, digits and inner hyphens")
+    Name::new(format!("{readable}-{:016x}", id >> 64))
+        .expect("it has only letters, digits and inner hyphens")
 }
 
 #[cfg(test)]
@@ -108,7 +131,10 @@ mod tests {
             (&long, "abcdefghijklmnopqrstuvw"),
         ];
         for (name, expected) in table {
-            assert_eq!(short_name(name, 0xab << 64).as_str(), format!("{expected}-00000000000000ab"));
+            assert_eq!(
+                short_name(name, 0xab << 64).as_str(),
+                format!("{expected}-00000000000000ab")
+            );
         }
     }
 }

@@ -1,7 +1,8 @@
 //! Anonymous callers, who are told apart by their addresses.
 //!
-//! Together they are one token, so they leave room for all other tokens. One address gets only a small part of that token's share,
-//! and its further requests wait here, where they hold up no other address.
+//! Together they are one token, so they leave room for all other tokens. One address gets only a
+//! small part of that token's share, and its further requests wait here, where they hold up no
+//! other address.
 
 use super::caller::Limits;
 use super::in_use::InUse;
@@ -12,7 +13,8 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// The requests of one address that run at once. An api node runs 12 for a token, and has memory for three of its largest.
+/// The requests of one address that run at once. An api node runs 12 for a token, and has memory
+/// for three of its largest.
 pub const RUNNING_MAX: u32 = 2;
 /// The requests of one address that run or wait.
 const REQUESTS_MAX: usize = 64;
@@ -43,7 +45,12 @@ impl Visit {
 
 impl Visitors {
     /// Waits until it is the turn of a request from this address.
-    pub async fn enter(&self, env: &Env, address: IpAddr, limits: &Limits) -> Result<Visit, Problem> {
+    pub async fn enter(
+        &self,
+        env: &Env,
+        address: IpAddr,
+        limits: &Limits,
+    ) -> Result<Visit, Problem> {
         let running_max = RUNNING_MAX.min(limits.queries / 2).max(1);
         let visitor = self.0.get(network_of(address), || Visitor {
             places: Arc::new(Semaphore::new(REQUESTS_MAX)),
@@ -52,12 +59,16 @@ impl Visitors {
         });
         let too_many = || {
             Problem::too_many(format!(
-                "without a token, one address runs at most {running_max} at once. Retry when one has ended"
+                "without a token, one address runs at most {running_max} at once. Retry when one \
+                 has ended"
             ))
         };
 
         let place = visitor.places.clone().try_acquire_owned().map_err(|_| too_many())?;
-        let turn = env.timeout(limits.timeout, visitor.turns.clone().acquire_owned()).await.map_err(|_| too_many())?;
+        let turn = env
+            .timeout(limits.timeout, visitor.turns.clone().acquire_owned())
+            .await
+            .map_err(|_| too_many())?;
         Ok(Visit { visitor, _place: place, _turn: turn.expect("it is never closed") })
     }
 }

@@ -34,7 +34,10 @@ impl Body for Watched {
     type Data = Bytes;
     type Error = hyper::Error;
 
-    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
         let frame = ready!(Pin::new(&mut self.body).poll_frame(cx));
         self.is_read.store(frame.is_none() || self.body.is_end_stream(), Relaxed);
         Poll::Ready(frame)
@@ -58,7 +61,10 @@ pub fn empty(status: StatusCode) -> Response {
 
 /// A response whose length is known.
 pub fn whole(media_type: &'static str, content: impl Into<Bytes>) -> Response {
-    typed(media_type, Response::new(Full::new(content.into()).map_err(|never| match never {}).boxed_unsync()))
+    typed(
+        media_type,
+        Response::new(Full::new(content.into()).map_err(|never| match never {}).boxed_unsync()),
+    )
 }
 
 /// A response that is made as fast as the client reads it.
@@ -79,7 +85,8 @@ fn typed(media_type: &'static str, mut response: Response) -> Response {
     response
 }
 
-/// The first value of a header. One that is not ASCII is returned as a replacement character, which no header allows.
+/// The first value of a header. One that is not ASCII is returned as a replacement character, which
+/// no header allows.
 pub fn header(headers: &HeaderMap, name: impl AsHeaderName) -> Option<&str> {
     headers.get(name).map(|value| value.to_str().unwrap_or("\u{FFFD}"))
 }
@@ -99,7 +106,8 @@ pub struct SizeLimit {
 
 impl SizeLimit {
     pub fn check(self, bytes: u64) -> Result<(), Problem> {
-        let detail = || format!("the body exceeds the limit of {} bytes: {}", self.bytes, self.advice);
+        let detail =
+            || format!("the body exceeds the limit of {} bytes: {}", self.bytes, self.advice);
         if bytes > self.bytes { Err(Problem::of_code(Code::TooLarge, detail())) } else { Ok(()) }
     }
 }
@@ -112,7 +120,8 @@ pub fn chunks(
     limit.check(body.size_hint().lower())?;
     let mut received = 0;
     Ok(body.into_data_stream().map(move |chunk| {
-        let chunk = chunk.map_err(|error| Problem::invalid(format!("the body is not complete: {error}")))?;
+        let chunk = chunk
+            .map_err(|error| Problem::invalid(format!("the body is not complete: {error}")))?;
         received += chunk.len() as u64;
         limit.check(received).map(|()| chunk)
     }))

@@ -1,8 +1,9 @@
 //! Which connections are open, which of them are idle, and which one makes room for a new one.
 //!
-//! An idle connection costs its client nothing, so one client could take all places with them. When the server is full, it closes the
-//! connection that has been idle longest. A request whose caller is not admitted yet costs as little, and does not protect its
-//! connection. The others are bounded by the limits of their tokens.
+//! An idle connection costs its client nothing, so one client could take all places with them. When
+//! the server is full, it closes the connection that has been idle longest. A request whose caller
+//! is not admitted yet costs as little, and does not protect its connection. The others are bounded
+//! by the limits of their tokens.
 
 use crate::tokens::Credential;
 use beam_wire::env::Env;
@@ -16,12 +17,13 @@ use tokio::time::Instant;
 
 /// Connections at once, if the process may open enough files.
 const CONNECTIONS_MAX: u32 = 16_384;
-/// A connection takes two files. A third is left for temporary files, and for nodes in the same process.
+/// A connection takes two files. A third is left for temporary files, and for nodes in the same
+/// process.
 const FILES_EACH: u64 = 3;
 /// The time for the handshake and the head of the first request.
 pub const FIRST_REQUEST_WITHIN: Duration = Duration::from_secs(10);
-/// How long an idle connection stays open. A proxy must be the one that closes it, or it may send a request just then. Google's load
-/// balancers keep theirs longest, for 600 s.
+/// How long an idle connection stays open. A proxy must be the one that closes it, or it may send a
+/// request just then. Google's load balancers keep theirs longest, for 600 s.
 const KEEP_ALIVE: Duration = Duration::from_secs(620);
 /// How often a full server without idle connections looks for one again.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -57,7 +59,9 @@ impl Connections {
             if self.places.available_permits() == 0 {
                 self.evict_idlest();
             }
-            if let Ok(place) = self.env.timeout(LOOK_EVERY, self.places.clone().acquire_owned()).await {
+            if let Ok(place) =
+                self.env.timeout(LOOK_EVERY, self.places.clone().acquire_owned()).await
+            {
                 break place.expect("it is never closed");
             }
         };
@@ -70,7 +74,9 @@ impl Connections {
 
     fn evict_idlest(&self) {
         let open = lock(&self.open);
-        let idle = open.values().filter_map(|connection| Some((connection.unprotected_since()?, connection)));
+        let idle = open
+            .values()
+            .filter_map(|connection| Some((connection.unprotected_since()?, connection)));
         if let Some((_, idlest)) = idle.min_by_key(|(since, _)| *since) {
             idlest.eviction.notify_one();
         }
@@ -124,7 +130,12 @@ pub struct Protected(Arc<Connection>);
 
 impl Connection {
     fn new(env: &Env, from: IpAddr) -> Connection {
-        let activity = Mutex::new(Activity { running: 0, admitted: 0, since: env.now(), has_had_request: false });
+        let activity = Mutex::new(Activity {
+            running: 0,
+            admitted: 0,
+            since: env.now(),
+            has_had_request: false,
+        });
         let (certificate, host) = (OnceLock::new(), OnceLock::new());
         Connection { from, certificate, host, env: env.clone(), activity, eviction: Notify::new() }
     }
@@ -209,7 +220,8 @@ mod tests {
             let connections = Connections::new(&env);
             let from = [127, 0, 0, 1].into();
             let (served, waiting) = (connections.admit(from).await, connections.admit(from).await);
-            let _held = (served.connection.busy(), served.connection.protect(), waiting.connection.busy());
+            let _held =
+                (served.connection.busy(), served.connection.protect(), waiting.connection.busy());
 
             connections.evict_idlest();
             assert!(env.timeout(LOOK_EVERY, waiting.connection.evicted()).await.is_ok());

@@ -1,10 +1,11 @@
 //! Sends a response of any size so that its client can tell whether it has all of it.
 //!
-//! HTTP/1.1 and HTTP/2 mark the end of a body, so it is streamed. In HTTP/1.0, which nginx speaks to its upstreams by default, a body
-//! of unknown length ends when the connection does, whatever the cause. There, it is written to a temporary file first, and sent with
-//! its length.
+//! HTTP/1.1 and HTTP/2 mark the end of a body, so it is streamed. In HTTP/1.0, which nginx speaks
+//! to its upstreams by default, a body of unknown length ends when the connection does, whatever
+//! the cause. There, it is written to a temporary file first, and sent with its length.
 //!
-//! hyper does not poll a body that its client does not read. So a task of its own feeds the body, and gives up on such a client.
+//! hyper does not poll a body that its client does not read. So a task of its own feeds the body,
+//! and gives up on such a client.
 
 use crate::http::body::{Response, streamed};
 use crate::http::problem::Problem;
@@ -30,7 +31,8 @@ const READ_BYTES: u64 = 128 << 10;
 /// The chunks of a body. After an error there are none.
 pub type Chunks = BoxStream<'static, Result<Bytes, Problem>>;
 
-/// Responds with these chunks. `held` is dropped when the last one is on its way, or the response has failed.
+/// Responds with these chunks. `held` is dropped when the last one is on its way, or the response
+/// has failed.
 pub async fn respond(
     exchange: &Exchange<'_>,
     media_type: &'static str,
@@ -46,13 +48,14 @@ pub async fn respond(
     let mut spooled = exchange.spooled_result();
     let (file, bytes) = spool(exchange, chunks, &mut spooled).await?;
     let chunks = read(exchange.env(), file, bytes);
-    let mut response = streamed(media_type, watched(exchange, chunks, (held, spooled), OnError::Abort)?);
+    let mut response =
+        streamed(media_type, watched(exchange, chunks, (held, spooled), OnError::Abort)?);
     response.headers_mut().insert(CONTENT_LENGTH, bytes.into());
     Ok(response)
 }
 
-/// As [`respond`], for server-sent events. They are streamed in every version of HTTP, because they have no end to mark.
-/// The chunk before an error must report it to the client.
+/// As [`respond`], for server-sent events. They are streamed in every version of HTTP, because they
+/// have no end to mark. The chunk before an error must report it to the client.
 pub fn respond_with_events(
     exchange: &Exchange<'_>,
     media_type: &'static str,
@@ -73,14 +76,16 @@ enum OnError {
     End,
 }
 
-/// The same chunks. They end with an error if the client takes none for as long as its time limit, or if the request is ended.
+/// The same chunks. They end with an error if the client takes none for as long as its time limit,
+/// or if the request is ended.
 fn watched(
     exchange: &Exchange<'_>,
     mut chunks: Chunks,
     held: impl Send + 'static,
     on_error: OnError,
 ) -> Result<Chunks, Problem> {
-    let (env, patience) = (exchange.env().clone(), exchange.timeout()?.min(exchange.caller.limits.transfer_timeout));
+    let (env, patience) =
+        (exchange.env().clone(), exchange.timeout()?.min(exchange.caller.limits.transfer_timeout));
     let (errors, route, is_hasty) =
         (exchange.gateway.monitor.errors.clone(), exchange.route.family.name, exchange.is_hasty());
     let busy = (exchange.connection.busy(), exchange.connection.protect());
@@ -91,13 +96,19 @@ fn watched(
         let send = |chunk| {
             let sending = env.timeout(patience, sender.send(chunk));
             sending.map_ok(|sent| sent.is_ok()).map_err(|_| {
-                let detail = format!("its client has read nothing for {} s", patience.as_secs_f64());
-                (Problem::new(StatusCode::REQUEST_TIMEOUT, "request_timeout", detail), OnError::Abort)
+                let detail =
+                    format!("its client has read nothing for {} s", patience.as_secs_f64());
+                (
+                    Problem::new(StatusCode::REQUEST_TIMEOUT, "request_timeout", detail),
+                    OnError::Abort,
+                )
             })
         };
         // The result says whether the client is still there.
         let sending_all = async {
-            while let Some(chunk) = chunks.try_next().await.map_err(|problem| (problem, on_error))? {
+            while let Some(chunk) =
+                chunks.try_next().await.map_err(|problem| (problem, on_error))?
+            {
                 if !send(Some(chunk)).await? {
                     return Ok(false);
                 }
@@ -139,7 +150,8 @@ fn watched(
     Ok(body.boxed())
 }
 
-/// Writes all chunks to a file without a name, which is gone when it is closed. Returns that, and its size.
+/// Writes all chunks to a file without a name, which is gone when it is closed. Returns that, and
+/// its size.
 async fn spool(
     exchange: &Exchange<'_>,
     mut chunks: Chunks,
@@ -172,8 +184,8 @@ fn read(env: &Env, file: Arc<File>, bytes: u64) -> Chunks {
 
 fn no_file(error: io::Error) -> Problem {
     let detail = format!(
-        "a large result for HTTP/1.0 needs a temporary file, and that failed: {error}. Make room in the gateway's TMPDIR, or use \
-         HTTP/1.1 (in nginx: `proxy_http_version 1.1`)"
+        "a large result for HTTP/1.0 needs a temporary file, and that failed: {error}. Make room \
+         in the gateway's TMPDIR, or use HTTP/1.1 (in nginx: `proxy_http_version 1.1`)"
     );
     Problem::of_code(Code::Storage, detail)
 }

@@ -19,19 +19,25 @@ pub enum Coding {
     Zstd,
 }
 
-const CODINGS: &[(&str, Coding)] = &[("zstd", Coding::Zstd), ("gzip", Coding::Gzip), ("identity", Coding::Identity)];
+const CODINGS: &[(&str, Coding)] =
+    &[("zstd", Coding::Zstd), ("gzip", Coding::Gzip), ("identity", Coding::Identity)];
 
 impl Coding {
     /// The coding that a client prefers for the response.
     pub fn accepted(headers: &HeaderMap) -> Coding {
-        best(&qualities(headers, ACCEPT_ENCODING), CODINGS).map_or(Coding::Identity, |(_, coding)| coding)
+        best(&qualities(headers, ACCEPT_ENCODING), CODINGS)
+            .map_or(Coding::Identity, |(_, coding)| coding)
     }
 
     /// The coding of a request's body.
     pub fn of_request(headers: &HeaderMap) -> Result<Coding, Problem> {
         let name = header(headers, CONTENT_ENCODING).unwrap_or("identity");
         let known = CODINGS.iter().find(|(known, _)| known.eq_ignore_ascii_case(name));
-        let unknown = || Problem::media_type(format!("Content-Encoding {name:?} is not supported: use gzip or zstd"));
+        let unknown = || {
+            Problem::media_type(format!(
+                "Content-Encoding {name:?} is not supported: use gzip or zstd"
+            ))
+        };
         known.map(|(_, coding)| *coding).ok_or_else(unknown)
     }
 
@@ -56,7 +62,9 @@ impl Coding {
 
     /// Names this coding in a response.
     pub fn label(self, mut response: Response) -> Response {
-        if let Some((name, _)) = CODINGS.iter().find(|(_, coding)| *coding == self && self != Coding::Identity) {
+        if let Some((name, _)) =
+            CODINGS.iter().find(|(_, coding)| *coding == self && self != Coding::Identity)
+        {
             response.headers_mut().insert(CONTENT_ENCODING, HeaderValue::from_static(name));
         }
         response
@@ -65,8 +73,12 @@ impl Coding {
     pub fn encoder(self) -> Result<Encoder, Problem> {
         Ok(match self {
             Coding::Identity => Encoder::Identity,
-            Coding::Gzip => Encoder::Gzip(Box::new(GzEncoder::new(Vec::new(), flate2::Compression::fast()))),
-            Coding::Zstd => Encoder::Zstd(Box::new(zstd::Encoder::new(Vec::new(), 1).map_err(failed)?)),
+            Coding::Gzip => {
+                Encoder::Gzip(Box::new(GzEncoder::new(Vec::new(), flate2::Compression::fast())))
+            }
+            Coding::Zstd => {
+                Encoder::Zstd(Box::new(zstd::Encoder::new(Vec::new(), 1).map_err(failed)?))
+            }
         })
     }
 }
@@ -83,12 +95,14 @@ impl Encoder {
     pub fn encode(&mut self, chunk: Vec<u8>, is_last: bool) -> Result<Vec<u8>, Problem> {
         let (written, output) = match self {
             Encoder::Identity => return Ok(chunk),
-            Encoder::Gzip(e) => {
-                (e.write_all(&chunk).and_then(|()| if is_last { e.try_finish() } else { e.flush() }), e.get_mut())
-            }
-            Encoder::Zstd(e) => {
-                (e.write_all(&chunk).and_then(|()| if is_last { e.do_finish() } else { e.flush() }), e.get_mut())
-            }
+            Encoder::Gzip(e) => (
+                e.write_all(&chunk).and_then(|()| if is_last { e.try_finish() } else { e.flush() }),
+                e.get_mut(),
+            ),
+            Encoder::Zstd(e) => (
+                e.write_all(&chunk).and_then(|()| if is_last { e.do_finish() } else { e.flush() }),
+                e.get_mut(),
+            ),
         };
         written.map(|()| std::mem::take(output)).map_err(failed)
     }

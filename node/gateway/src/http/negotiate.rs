@@ -1,7 +1,8 @@
-//! Content negotiation: by the parameter `format`, or else by quality values (RFC 9110, section 12).
+//! Content negotiation: by the parameter `format`, or else by quality values (RFC 9110, section
+//! 12).
 //!
-//! The URLs of Fuseki and RDF4J have the formats of these stores, too. Like Fuseki, its URLs answer in a default format if a request
-//! accepts none.
+//! The URLs of Fuseki and RDF4J have the formats of these stores, too. Like Fuseki, its URLs answer
+//! in a default format if a request accepts none.
 
 use crate::http::parameters::Parameters;
 use crate::http::problem::Problem;
@@ -88,8 +89,10 @@ pub const BINARY_RDF: &str = "application/x-binary-rdf";
 const BOOLEAN: &str = "text/boolean";
 
 /// What Fuseki's URLs add for rows.
-const FUSEKI_ROWS: &Offers<RowFormat> =
-    &[("text/plain; charset=utf-8", RowFormat::Table), ("application/sparql-results+thrift", RowFormat::Thrift)];
+const FUSEKI_ROWS: &Offers<RowFormat> = &[
+    ("text/plain; charset=utf-8", RowFormat::Table),
+    ("application/sparql-results+thrift", RowFormat::Thrift),
+];
 const FUSEKI_ROW_NAMES: &Names<RowFormat> =
     &[(&["text"], FUSEKI_ROWS[0]), (&["sparql"], ROWS[1]), (&["thrift"], FUSEKI_ROWS[1])];
 
@@ -123,14 +126,16 @@ impl<F: Copy + PartialEq> Menu<F> {
     fn only(mut self, is_offered: impl Fn(F) -> bool) -> Menu<F> {
         self.offers.retain(|(_, format)| is_offered(*format));
         self.names.retain(|(_, (_, format))| is_offered(*format));
-        self.fallback = self.fallback.map(|own| if is_offered(own.1) { own } else { self.offers[0] });
+        self.fallback =
+            self.fallback.map(|own| if is_offered(own.1) { own } else { self.offers[0] });
         self
     }
 
     fn choose(&self, exchange: &Exchange<'_>) -> Result<(&'static str, F), Problem> {
         match named(&exchange.parameters, &self.names, &self.offers)? {
             Some(offer) => Ok(offer),
-            None => choose(&exchange.head.headers, &self.offers).or_else(|refusal| self.fallback.ok_or(refusal)),
+            None => choose(&exchange.head.headers, &self.offers)
+                .or_else(|refusal| self.fallback.ok_or(refusal)),
         }
     }
 }
@@ -154,7 +159,11 @@ fn of_facts(exchange: &Exchange<'_>) -> Menu<Syntax> {
     match exchange.peer() {
         Some(Peer::Fuseki) => {
             menu.offers.extend([THRIFT, RDF_JSON]);
-            menu.names.extend([(&["text"][..], text(GRAPHS[0])), (&["json-rdf"], RDF_JSON), (&["thrift"], THRIFT)]);
+            menu.names.extend([
+                (&["text"][..], text(GRAPHS[0])),
+                (&["json-rdf"], RDF_JSON),
+                (&["thrift"], THRIFT),
+            ]);
             menu.fallback = Some(text(GRAPHS[0]));
         }
         Some(Peer::Rdf4j) => menu.offers.extend([(BINARY_RDF, Syntax::Binary), RDF_JSON]),
@@ -170,9 +179,13 @@ pub fn rows(exchange: &Exchange<'_>) -> Result<(&'static str, RowFormat), Proble
 
 /// The format in which a request wants a boolean; none for a bare word.
 pub fn boolean(exchange: &Exchange<'_>) -> Result<(&'static str, Option<RowFormat>), Problem> {
-    let (menu, headers) = (of_rows(exchange).only(|format| format != RowFormat::Thrift), &exchange.head.headers);
+    let (menu, headers) =
+        (of_rows(exchange).only(|format| format != RowFormat::Thrift), &exchange.head.headers);
     let is_unnamed = names(&exchange.parameters).next().is_none();
-    if is_unnamed && choose(headers, &menu.offers).is_err() && choose(headers, &[(BOOLEAN, ())]).is_ok() {
+    if is_unnamed
+        && choose(headers, &menu.offers).is_err()
+        && choose(headers, &[(BOOLEAN, ())]).is_ok()
+    {
         return Ok((BOOLEAN, None));
     }
     menu.choose(exchange).map(|(media_type, format)| (media_type, Some(format)))
@@ -183,14 +196,17 @@ pub fn triples(exchange: &Exchange<'_>) -> Result<(&'static str, Syntax), Proble
     of_facts(exchange).choose(exchange)
 }
 
-/// The syntax in which a request wants facts with their graphs. One without graphs is used only if the request prefers it.
+/// The syntax in which a request wants facts with their graphs. One without graphs is used only if
+/// the request prefers it.
 pub fn statements(exchange: &Exchange<'_>) -> Result<(&'static str, Syntax), Problem> {
     let mut menu = of_facts(exchange);
-    menu.offers.sort_by_key(|(_, syntax)| !matches!(syntax, Syntax::Text(_) if syntax.has_graphs()));
+    menu.offers
+        .sort_by_key(|(_, syntax)| !matches!(syntax, Syntax::Text(_) if syntax.has_graphs()));
     menu.choose(exchange)
 }
 
-/// The syntax in which a request to RDF4J's graph store wants one graph. A client of GraphDB that accepts anything expects N-Triples.
+/// The syntax in which a request to RDF4J's graph store wants one graph. A client of GraphDB that
+/// accepts anything expects N-Triples.
 pub fn statements_of_graph(exchange: &Exchange<'_>) -> Result<(&'static str, Syntax), Problem> {
     let mut menu = of_facts(exchange);
     menu.offers.sort_by_key(|(_, syntax)| *syntax != Syntax::Text(Format::NTriples));
@@ -199,17 +215,24 @@ pub fn statements_of_graph(exchange: &Exchange<'_>) -> Result<(&'static str, Syn
 
 /// The syntax in which a request wants the facts of all graphs. Jena's RDF/JSON has no graphs.
 pub fn dataset(exchange: &Exchange<'_>) -> Result<(&'static str, Syntax), Problem> {
-    of_facts(exchange).only(|syntax| syntax.has_graphs() && syntax != Syntax::RdfJson).choose(exchange)
+    of_facts(exchange)
+        .only(|syntax| syntax.has_graphs() && syntax != Syntax::RdfJson)
+        .choose(exchange)
 }
 
 /// The format in which a request wants a short document of the gateway's own.
 pub fn graph(exchange: &Exchange<'_>) -> Result<(&'static str, Format), Problem> {
-    named(&exchange.parameters, GRAPH_NAMES, GRAPHS)?.map_or_else(|| choose(&exchange.head.headers, GRAPHS), Ok)
+    named(&exchange.parameters, GRAPH_NAMES, GRAPHS)?
+        .map_or_else(|| choose(&exchange.head.headers, GRAPHS), Ok)
 }
 
-/// The values of `format`, and of `output`, as Fuseki calls it. Some clients send several, in the hope that one is known.
+/// The values of `format`, and of `output`, as Fuseki calls it. Some clients send several, in the
+/// hope that one is known.
 pub fn names(parameters: &Parameters) -> impl Iterator<Item = &str> {
-    parameters.all("format").chain(parameters.all("output")).filter(|name| !matches!(*name, "" | "auto"))
+    parameters
+        .all("format")
+        .chain(parameters.all("output"))
+        .filter(|name| !matches!(*name, "" | "auto"))
 }
 
 /// The first offer that the parameters name; none if they name nothing.
@@ -222,8 +245,10 @@ fn named<F: Copy>(
     let offer = |name: &str| {
         // A plus sign that was not encoded has become a space.
         let name = essence(name).replace(' ', "+").to_ascii_lowercase();
-        let by_name = known.iter().find(|(names, _)| names.contains(&name.as_str())).map(|(_, offer)| *offer);
-        by_name.or_else(|| offers.iter().find(|(media_type, _)| essence(media_type) == name).copied())
+        let by_name =
+            known.iter().find(|(names, _)| names.contains(&name.as_str())).map(|(_, offer)| *offer);
+        by_name
+            .or_else(|| offers.iter().find(|(media_type, _)| essence(media_type) == name).copied())
     };
     let unknown = || {
         let known = known.iter().map(|(names, _)| names[0]).collect::<Vec<_>>().join(", ");
@@ -234,7 +259,10 @@ fn named<F: Copy>(
 }
 
 /// The offer that the Accept header prefers.
-fn choose<F: Copy + PartialEq>(headers: &HeaderMap, offers: &Offers<F>) -> Result<(&'static str, F), Problem> {
+fn choose<F: Copy + PartialEq>(
+    headers: &HeaderMap,
+    offers: &Offers<F>,
+) -> Result<(&'static str, F), Problem> {
     // Programs mostly name one type.
     let mut values = headers.get_all(ACCEPT).into_iter();
     if let (Some(only), None) = (values.next(), values.next())
@@ -254,11 +282,13 @@ fn choose<F: Copy + PartialEq>(headers: &HeaderMap, offers: &Offers<F>) -> Resul
     })
 }
 
-/// The offer with the highest quality above 0. Each has that of the most specific range that matches it.
+/// The offer with the highest quality above 0. Each has that of the most specific range that
+/// matches it.
 pub fn best<F: Copy>(ranges: &[(&str, u16)], offers: &Offers<F>) -> Option<(&'static str, F)> {
     let rated = offers.iter().rev().filter_map(|offer| {
-        let matching =
-            ranges.iter().filter_map(|(range, quality)| Some((specificity(range, essence(offer.0))?, *quality)));
+        let matching = ranges
+            .iter()
+            .filter_map(|(range, quality)| Some((specificity(range, essence(offer.0))?, *quality)));
         let (specificity, quality) = matching.max().filter(|(_, quality)| *quality > 0)?;
         Some(((quality, specificity), *offer))
     });
@@ -267,22 +297,31 @@ pub fn best<F: Copy>(ranges: &[(&str, u16)], offers: &Offers<F>) -> Option<(&'st
 
 /// The elements of a header, with their qualities in thousandths.
 pub fn qualities(headers: &HeaderMap, name: HeaderName) -> Vec<(&str, u16)> {
-    let elements =
-        headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok()).flat_map(|value| value.split(','));
+    let elements = headers
+        .get_all(name)
+        .into_iter()
+        .filter_map(|value| value.to_str().ok())
+        .flat_map(|value| value.split(','));
     let quality = |element: &str| {
         let mut parameters = element.split(';').filter_map(|parameter| parameter.split_once('='));
         let given = parameters.find(|(name, _)| name.trim().eq_ignore_ascii_case("q"));
         let quality = given.and_then(|(_, value)| value.trim().parse::<f32>().ok()).unwrap_or(1.0);
         (quality.clamp(0.0, 1.0) * 1000.0).round() as u16
     };
-    elements.map(|element| (essence(element), quality(element))).filter(|(range, _)| !range.is_empty()).collect()
+    elements
+        .map(|element| (essence(element), quality(element)))
+        .filter(|(range, _)| !range.is_empty())
+        .collect()
 }
 
 /// Returns how specifically a media range matches an offer, or none if it does not match.
 fn specificity(range: &str, offer: &str) -> Option<u8> {
     match range.strip_suffix("/*") {
         _ if matches!(range, "*" | "*/*") => Some(0),
-        Some(kind) => offer.split_once('/').is_some_and(|(own, _)| own.eq_ignore_ascii_case(kind)).then_some(1),
+        Some(kind) => offer
+            .split_once('/')
+            .is_some_and(|(own, _)| own.eq_ignore_ascii_case(kind))
+            .then_some(1),
         None => range.eq_ignore_ascii_case(offer).then_some(2),
     }
 }
@@ -294,7 +333,8 @@ pub fn essence(media_type: &str) -> &str {
 
 /// The standard media types, for a message.
 pub fn list<F: PartialEq>(offers: &Offers<F>) -> String {
-    let is_first = |(i, offer): &(usize, &(&str, F))| offers[..*i].iter().all(|earlier| earlier.1 != offer.1);
+    let is_first =
+        |(i, offer): &(usize, &(&str, F))| offers[..*i].iter().all(|earlier| earlier.1 != offer.1);
     offers
         .iter()
         .enumerate()

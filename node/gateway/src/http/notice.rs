@@ -1,7 +1,8 @@
 //! The notice of a query in its response. It is known only after the last row.
 //!
-//! The header `Beam-Notice` has its code if the result is sent whole, and a trailer has it otherwise. The text follows the document as a
-//! comment where every reader of the format allows one. With `notice=true`, it is also in the formats whose readers may not expect it.
+//! The header `Beam-Notice` has its code if the result is sent whole, and a trailer has it
+//! otherwise. The text follows the document as a comment where every reader of the format allows
+//! one. With `notice=true`, it is also in the formats whose readers may not expect it.
 
 use crate::http::body::{Response, header};
 use crate::http::negotiate::essence;
@@ -35,13 +36,18 @@ impl Room {
         Ok(match essence(media_type) {
             "text/turtle" | "application/trig" => Room::Line,
             "application/sparql-results+xml" | "application/rdf+xml" => Room::XmlComment,
-            "application/n-triples" | "application/n-quads" | "text/tab-separated-values" if is_asked => Room::Line,
+            "application/n-triples" | "application/n-quads" | "text/tab-separated-values"
+                if is_asked =>
+            {
+                Room::Line
+            }
             "application/sparql-results+json" if is_asked => Room::JsonMember,
             _ => Room::None,
         })
     }
 
-    /// Adds a notice to the last part of a document, which has at least the end of its outermost element.
+    /// Adds a notice to the last part of a document, which has at least the end of its outermost
+    /// element.
     pub fn add(self, notice: &Notice, end: &mut Vec<u8>) {
         let text = match self {
             Room::None => return,
@@ -50,9 +56,14 @@ impl Room {
                 format!("{}# notice: {notice}\n", if lacks_line_end { "\n" } else { "" })
             }
             // A comment must not have two hyphens in a row.
-            Room::XmlComment => format!("<!-- notice: {} -->\n", notice.to_string().replace("--", "- - ")),
+            Room::XmlComment => {
+                format!("<!-- notice: {} -->\n", notice.to_string().replace("--", "- - "))
+            }
             Room::JsonMember => {
-                let brace = end.iter().rposition(|byte| *byte == b'}').expect("a result in JSON is an object");
+                let brace = end
+                    .iter()
+                    .rposition(|byte| *byte == b'}')
+                    .expect("a result in JSON is an object");
                 end.truncate(brace);
                 format!(",\"notice\":{}}}\n", document(notice))
             }
@@ -79,8 +90,13 @@ pub fn with_notice(mut response: Response, notice: Option<&Notice>) -> Response 
 }
 
 /// Names a notice in a trailer, if the client takes trailers. `notice` is set before the body ends.
-pub fn with_trailer(exchange: &Exchange<'_>, mut response: Response, notice: Arc<OnceLock<Notice>>) -> Response {
-    let takes_trailers = header(&exchange.head.headers, TE).is_some_and(|codings| codings.contains("trailers"));
+pub fn with_trailer(
+    exchange: &Exchange<'_>,
+    mut response: Response,
+    notice: Arc<OnceLock<Notice>>,
+) -> Response {
+    let takes_trailers =
+        header(&exchange.head.headers, TE).is_some_and(|codings| codings.contains("trailers"));
     if !takes_trailers || exchange.head.version == hyper::Version::HTTP_10 {
         return response;
     }

@@ -5,7 +5,8 @@ use beam_wire::Code;
 use percent_encoding::percent_decode;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-/// More than the graphs that fit into a request to an api node. A short parameter takes some thirty times its size.
+/// More than the graphs that fit into a request to an api node. A short parameter takes some thirty
+/// times its size.
 const PARAMETERS_MAX: usize = 100_000;
 
 /// Names and values, in their order.
@@ -28,22 +29,29 @@ pub enum Charset {
 }
 
 impl Parameters {
-    /// Adds those of a query string or a form. What is not UTF-8 is refused, since replacing it would change the data.
+    /// Adds those of a query string or a form. What is not UTF-8 is refused, since replacing it
+    /// would change the data.
     pub fn add(&mut self, encoded: &[u8], charset: Charset) -> Result<(), Problem> {
         for pair in encoded.split(|byte| *byte == b'&').filter(|pair| !pair.is_empty()) {
             if self.0.len() == PARAMETERS_MAX {
-                let detail = format!("the request has more than {PARAMETERS_MAX} parameters: send fewer");
+                let detail =
+                    format!("the request has more than {PARAMETERS_MAX} parameters: send fewer");
                 return Err(Problem::of_code(Code::TooLarge, detail));
             }
             let mut parts = pair.splitn(2, |byte| *byte == b'=');
-            let name = String::from_utf8_lossy(&decode(parts.next().unwrap_or_default())).into_owned();
+            let name =
+                String::from_utf8_lossy(&decode(parts.next().unwrap_or_default())).into_owned();
             let value = match String::from_utf8(decode(parts.next().unwrap_or_default())) {
                 Ok(value) => value,
-                Err(error) if charset == Charset::Latin1 => error.into_bytes().into_iter().map(char::from).collect(),
+                Err(error) if charset == Charset::Latin1 => {
+                    error.into_bytes().into_iter().map(char::from).collect()
+                }
                 Err(_) => {
                     let name: String = name.chars().take(100).collect();
                     let advice = "encode it as UTF-8, then with percent signs";
-                    return Err(Problem::invalid(format!("the parameter {name:?} is not UTF-8: {advice}")));
+                    return Err(Problem::invalid(format!(
+                        "the parameter {name:?} is not UTF-8: {advice}"
+                    )));
                 }
             };
             self.push(&name, value);
@@ -71,19 +79,29 @@ impl Parameters {
 
     /// The names and values that were read by their name.
     pub fn used(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.0.iter().filter(|own| own.is_used.load(Relaxed)).map(|own| (own.name.as_str(), own.value.as_str()))
+        self.0
+            .iter()
+            .filter(|own| own.is_used.load(Relaxed))
+            .map(|own| (own.name.as_str(), own.value.as_str()))
     }
 
     /// The parameters whose names begin with a character: the rest of each name, and the value.
     pub fn with_prefix(&self, prefix: char) -> impl Iterator<Item = (&str, &str)> {
-        self.0.iter().filter_map(move |own| Some((own.name.strip_prefix(prefix)?, own.value.as_str())))
+        self.0
+            .iter()
+            .filter_map(move |own| Some((own.name.strip_prefix(prefix)?, own.value.as_str())))
     }
 
     /// Refuses unknown parameters, where a misspelt one would do harm.
     pub fn only(&self, known: &[&str]) -> Result<(), Problem> {
-        let Some(unknown) = self.0.iter().find(|own| !known.contains(&own.name.as_str())) else { return Ok(()) };
+        let Some(unknown) = self.0.iter().find(|own| !known.contains(&own.name.as_str())) else {
+            return Ok(());
+        };
         let name: String = unknown.name.chars().take(100).collect();
-        Err(Problem::invalid(format!("the parameter {name:?} is unknown: use only {}", known.join(", "))))
+        Err(Problem::invalid(format!(
+            "the parameter {name:?} is unknown: use only {}",
+            known.join(", ")
+        )))
     }
 
     /// The value of a parameter that may be given once at most.
@@ -91,13 +109,16 @@ impl Parameters {
         let mut values = self.all(name);
         match (values.next(), values.next()) {
             (value, None) => Ok(value),
-            _ => Err(Problem::invalid(format!("the request has more than one `{name}`: send only one"))),
+            _ => Err(Problem::invalid(format!(
+                "the request has more than one `{name}`: send only one"
+            ))),
         }
     }
 
     /// The value of a parameter that must be given exactly once.
     pub fn required(&self, name: &'static str) -> Result<&str, Problem> {
-        self.one(name)?.ok_or_else(|| Problem::invalid(format!("the request needs the parameter `{name}`")))
+        self.one(name)?
+            .ok_or_else(|| Problem::invalid(format!("the request needs the parameter `{name}`")))
     }
 
     /// The value of a parameter that is true or false. Its name alone means true.
@@ -131,7 +152,8 @@ mod tests {
         let form = b"a+b=+1%2B1++%C3%A9+&&empty=&bare&odd=%+4%zz%4=%";
         let mut parameters = Parameters::default();
         assert!(parameters.add(form, Charset::Utf8).is_ok());
-        let decoded = Vec::from_iter(parameters.0.iter().map(|own| (own.name.clone(), own.value.clone())));
+        let decoded =
+            Vec::from_iter(parameters.0.iter().map(|own| (own.name.clone(), own.value.clone())));
         assert_eq!(decoded, url::form_urlencoded::parse(form).into_owned().collect::<Vec<_>>());
         assert!(parameters.add(b"a=%E9", Charset::Utf8).is_err());
         assert!(parameters.add(&b"a&".repeat(PARAMETERS_MAX), Charset::Utf8).is_err());

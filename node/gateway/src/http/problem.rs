@@ -68,10 +68,15 @@ struct Unknown {
 pub struct Challenge(&'static str);
 
 impl Challenge {
-    /// For Basic, browsers would open a dialog over the page that asks. Jena 4 fails on a header that begins with Bearer.
+    /// For Basic, browsers would open a dialog over the page that asks. Jena 4 fails on a header
+    /// that begins with Bearer.
     pub fn for_request(headers: &HeaderMap) -> Challenge {
         let is_page = headers.contains_key("x-requested-with");
-        Challenge(if is_page { r#"Bearer realm="beam""# } else { r#"Basic realm="beam", Bearer realm="beam""# })
+        Challenge(if is_page {
+            r#"Bearer realm="beam""#
+        } else {
+            r#"Basic realm="beam", Bearer realm="beam""#
+        })
     }
 }
 
@@ -134,18 +139,25 @@ impl Problem {
     pub fn method(allowed: &str) -> Problem {
         let detail = format!("this method is not allowed here: use {allowed}");
         let headers = vec![(ALLOW, allowed.try_into().expect("the names of methods are ASCII"))];
-        Problem { headers, ..Problem::new(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", detail) }
+        Problem {
+            headers,
+            ..Problem::new(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", detail)
+        }
     }
 
     /// The problem of an error code of the cluster.
     pub fn of_code(code: Code, detail: impl Into<String>) -> Problem {
         let detail: String = detail.into();
         let status = match code {
-            Code::Rejected if detail.contains(beam_engine::UPSTREAM_FAILURE) => StatusCode::BAD_GATEWAY,
+            Code::Rejected if detail.contains(beam_engine::UPSTREAM_FAILURE) => {
+                StatusCode::BAD_GATEWAY
+            }
             Code::Invalid | Code::Unsupported | Code::Rejected => StatusCode::BAD_REQUEST,
             Code::Denied => StatusCode::FORBIDDEN,
             Code::NoDatabase | Code::NoTransaction => StatusCode::NOT_FOUND,
-            Code::Conflict | Code::WrongEpoch | Code::Ahead | Code::DatabaseExists => StatusCode::CONFLICT,
+            Code::Conflict | Code::WrongEpoch | Code::Ahead | Code::DatabaseExists => {
+                StatusCode::CONFLICT
+            }
             Code::TooOld | Code::Discarded => StatusCode::GONE,
             Code::TooLarge | Code::QueryTooLarge => StatusCode::PAYLOAD_TOO_LARGE,
             Code::Storage if is_no_room(code, &detail) => StatusCode::INSUFFICIENT_STORAGE,
@@ -178,7 +190,8 @@ impl Problem {
         Problem { malformed: self.is(Code::Invalid).then_some(malformed), ..self }
     }
 
-    /// Asks an anonymous caller for a token, where one might help. Java's clients send their password only after a 401.
+    /// Asks an anonymous caller for a token, where one might help. Java's clients send their
+    /// password only after a 401.
     pub fn for_anonymous(self) -> Problem {
         if !self.is(Code::Denied) {
             return self;
@@ -191,34 +204,49 @@ impl Problem {
 
     /// Names the ways to authenticate, if that is the problem.
     pub fn with_challenge(self, challenge: Challenge) -> Problem {
-        if self.status == StatusCode::UNAUTHORIZED { self.with(WWW_AUTHENTICATE, challenge.0) } else { self }
+        if self.status == StatusCode::UNAUTHORIZED {
+            self.with(WWW_AUTHENTICATE, challenge.0)
+        } else {
+            self
+        }
     }
 
-    /// Says how to learn the outcome, if it is unknown. `own` is the key of the request, and `url` that of `/outcome`.
+    /// Says how to learn the outcome, if it is unknown. `own` is the key of the request, and `url`
+    /// that of `/outcome`.
     pub fn with_outcome(mut self, own: Option<&str>, url: &str) -> Problem {
         let Some(Unknown { key, outcome }) = self.unknown.as_deref_mut() else { return self };
         if let Some(own) = own {
             own.clone_into(key);
         }
-        let url = format!("{url}?key={}", url::form_urlencoded::byte_serialize(key.as_bytes()).collect::<String>());
+        let url = format!(
+            "{url}?key={}",
+            url::form_urlencoded::byte_serialize(key.as_bytes()).collect::<String>()
+        );
         self.detail += &format!(
-            ". Send the same request with the header `Idempotency-Key: {key}`, and it is applied at most once; or ask {url}"
+            ". Send the same request with the header `Idempotency-Key: {key}`, and it is applied \
+             at most once; or ask {url}"
         );
         *outcome = Some(url);
         self
     }
 
-    /// Adds the report, if the problem is a violation of the shapes. With a format of RDF, that is the whole response.
+    /// Adds the report, if the problem is a violation of the shapes. With a format of RDF, that is
+    /// the whole response.
     pub fn with_report(mut self, reads_all: bool, rdf: Option<(&'static str, Format)>) -> Problem {
-        let Some(Report::Unchecked(violation)) = self.report.take().map(|report| *report) else { return self };
+        let Some(Report::Unchecked(violation)) = self.report.take().map(|report| *report) else {
+            return self;
+        };
         let violation = if reads_all { violation } else { violation.restrict() };
         let written = |format| {
-            let mut triples = Triples::start(format, Vec::new()).with_prefixes([("sh", beam_wire::shacl::SH)]);
+            let mut triples =
+                Triples::start(format, Vec::new()).with_prefixes([("sh", beam_wire::shacl::SH)]);
             triples.write(&violation.report.triples).and_then(|()| triples.finish()).ok()
         };
         // RDF/XML cannot hold every text.
-        let body = rdf.and_then(|(media_type, format)| Some(Report::Body(media_type, written(format)?)));
-        let report = body.or_else(|| Some(Report::Member(String::from_utf8(written(Format::NTriples)?).ok()?)));
+        let body =
+            rdf.and_then(|(media_type, format)| Some(Report::Body(media_type, written(format)?)));
+        let report = body
+            .or_else(|| Some(Report::Member(String::from_utf8(written(Format::NTriples)?).ok()?)));
         Problem { detail: violation.to_string(), report: report.map(Box::new), ..self }
     }
 
@@ -227,9 +255,11 @@ impl Problem {
         Problem { is_hasty, ..self }
     }
 
-    /// Returns the name of the problem in metrics. Any client could raise an alert if the errors of a short time limit counted as those of the server.
+    /// Returns the name of the problem in metrics. Any client could raise an alert if the errors of
+    /// a short time limit counted as those of the server.
     pub fn cause(&self) -> &'static str {
-        let is_late = matches!(self.status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT);
+        let is_late =
+            matches!(self.status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT);
         if self.is_hasty && is_late { "client_timeout" } else { self.code }
     }
 
@@ -255,7 +285,8 @@ impl Problem {
         with_status(response, status, headers)
     }
 
-    /// The response in the form that RDF4J's clients read: plain text after the kind of the error, or a validation report.
+    /// The response in the form that RDF4J's clients read: plain text after the kind of the error,
+    /// or a validation report.
     pub fn into_rdf4j_response(self) -> Response {
         let Problem { status, detail, headers, report, malformed, .. } = self;
         let kind = match malformed {
@@ -267,8 +298,12 @@ impl Problem {
         };
         let response = match report.map(|report| *report) {
             Some(Report::Member(triples)) => {
-                let comments = String::from_iter(detail.split(['\r', '\n']).map(|line| format!("# {line}\n")));
-                whole("application/shacl-validation-report+n-quads; charset=utf-8", comments + &triples)
+                let comments =
+                    String::from_iter(detail.split(['\r', '\n']).map(|line| format!("# {line}\n")));
+                whole(
+                    "application/shacl-validation-report+n-quads; charset=utf-8",
+                    comments + &triples,
+                )
             }
             Some(Report::Body(media_type, body)) => whole(media_type, body),
             _ => whole("text/plain; charset=utf-8", format!("{kind}{detail}\n")),
@@ -277,7 +312,11 @@ impl Problem {
     }
 }
 
-fn with_status(mut response: Response, status: StatusCode, mut headers: Vec<(HeaderName, HeaderValue)>) -> Response {
+fn with_status(
+    mut response: Response,
+    status: StatusCode,
+    mut headers: Vec<(HeaderName, HeaderValue)>,
+) -> Response {
     if matches!(status, StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE) {
         headers.push((RETRY_AFTER, HeaderValue::from_static("1")));
     }
@@ -310,16 +349,23 @@ impl From<ClientError> for Problem {
             return Problem::of_code(error.code, error.message.clone());
         }
         let unknown = match &error {
-            ClientError::OutcomeUnknown { id, .. } => Some(Box::new(Unknown { key: key::issue(*id), outcome: None })),
+            ClientError::OutcomeUnknown { id, .. } => {
+                Some(Box::new(Unknown { key: key::issue(*id), outcome: None }))
+            }
             _ => None,
         };
-        Problem { unknown, ..Problem::of_code(error.code().unwrap_or(Code::Unavailable), error.to_string()) }
+        Problem {
+            unknown,
+            ..Problem::of_code(error.code().unwrap_or(Code::Unavailable), error.to_string())
+        }
     }
 }
 
 impl From<DatabaseNameError> for Problem {
     fn from(error: DatabaseNameError) -> Problem {
-        Problem::invalid(DatabaseNameError { text: error.text.chars().take(200).collect() }.to_string())
+        Problem::invalid(
+            DatabaseNameError { text: error.text.chars().take(200).collect() }.to_string(),
+        )
     }
 }
 
@@ -336,13 +382,18 @@ impl From<QueryError> for Problem {
 
 impl From<ReadError> for Problem {
     fn from(error: ReadError) -> Problem {
-        Problem { place: error.line.zip(error.column), ..Problem::invalid(format!("{error}. Nothing was changed")) }
+        Problem {
+            place: error.line.zip(error.column),
+            ..Problem::invalid(format!("{error}. Nothing was changed"))
+        }
     }
 }
 
 impl From<WriteError> for Problem {
     fn from(error: WriteError) -> Problem {
-        Problem::not_acceptable(format!("{error}. Ask for another format, with the Accept header or `format`"))
+        Problem::not_acceptable(format!(
+            "{error}. Ask for another format, with the Accept header or `format`"
+        ))
     }
 }
 
@@ -361,7 +412,10 @@ mod tests {
         ];
         for (code, status, retry) in table {
             let response = Problem::of_code(code, "why").into_response();
-            assert_eq!((response.status().as_u16(), response.headers().contains_key(RETRY_AFTER)), (status, retry));
+            assert_eq!(
+                (response.status().as_u16(), response.headers().contains_key(RETRY_AFTER)),
+                (status, retry)
+            );
         }
     }
 }

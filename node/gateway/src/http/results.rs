@@ -1,4 +1,5 @@
-//! A result as the body of a response: serialized and compressed chunk by chunk, as fast as the client reads.
+//! A result as the body of a response: serialized and compressed chunk by chunk, as fast as the
+//! client reads.
 
 use crate::http::body::Response;
 use crate::http::encoding::Coding;
@@ -23,7 +24,8 @@ use std::collections::BTreeMap;
 use std::io::{self, BufWriter, Write};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-/// The text in one chunk. A shorter result is sent whole, with its length, and its errors have their own status.
+/// The text in one chunk. A shorter result is sent whole, with its length, and its errors have
+/// their own status.
 const CHUNK_BYTES: usize = 128 << 10;
 
 /// Responds in the format that the request prefers. `held` is kept until the end.
@@ -52,22 +54,30 @@ pub async fn respond(
             let facts = Box::new(start_rdf(exchange, syntax, answer.version(), &text).await?);
             (
                 media_type,
-                Serializer::Constructed { facts, has_graphs: syntax.has_graphs() && syntax != Syntax::RdfJson },
+                Serializer::Constructed {
+                    facts,
+                    has_graphs: syntax.has_graphs() && syntax != Syntax::RdfJson,
+                },
             )
         }
         Shape::Solutions { variables } => {
             let (media_type, format) = negotiate::rows(exchange)?;
-            (media_type, Serializer::Rows(Box::new(Rows::start(format, text.output(), &variables)?)))
+            (
+                media_type,
+                Serializer::Rows(Box::new(Rows::start(format, text.output(), &variables)?)),
+            )
         }
         Shape::Graph => {
             let (media_type, syntax) = negotiate::triples(exchange)?;
             (media_type, start_rdf(exchange, syntax, answer.version(), &text).await?)
         }
     };
-    send(exchange, media_type, Chunks::new(exchange, media_type, answer, serializer, text)?, held).await
+    send(exchange, media_type, Chunks::new(exchange, media_type, answer, serializer, text)?, held)
+        .await
 }
 
-/// Responds with the facts of all graphs. Each row has a subject, a predicate, an object, and a graph unless it is the default graph.
+/// Responds with the facts of all graphs. Each row has a subject, a predicate, an object, and a
+/// graph unless it is the default graph.
 pub async fn respond_with_quads(
     exchange: &Exchange<'_>,
     answer: Answer,
@@ -84,7 +94,11 @@ pub fn table<const N: usize>(
 ) -> Result<Response, Problem> {
     let (media_type, format) = negotiate::rows(exchange)?;
     let text = Text::default();
-    let serializer = Serializer::Rows(Box::new(Rows::start(format, text.output(), &variables.map(str::to_owned))?));
+    let serializer = Serializer::Rows(Box::new(Rows::start(
+        format,
+        text.output(),
+        &variables.map(str::to_owned),
+    )?));
     send_whole(exchange, media_type, serializer, &text, rows)
 }
 
@@ -92,10 +106,17 @@ pub fn table<const N: usize>(
 pub fn graph(exchange: &Exchange<'_>, triples: Vec<[Term; 3]>) -> Result<Response, Problem> {
     let (media_type, syntax) = negotiate::triples(exchange)?;
     let text = Text::default();
-    send_whole(exchange, media_type, Serializer::of_facts(syntax, BTreeMap::new(), &text)?, &text, triples.into_iter())
+    send_whole(
+        exchange,
+        media_type,
+        Serializer::of_facts(syntax, BTreeMap::new(), &text)?,
+        &text,
+        triples.into_iter(),
+    )
 }
 
-/// Responds with facts, in a syntax that the caller has negotiated. `held` is kept until the response has ended.
+/// Responds with facts, in a syntax that the caller has negotiated. `held` is kept until the
+/// response has ended.
 pub async fn respond_with_facts(
     exchange: &Exchange<'_>,
     (media_type, syntax): (&'static str, Syntax),
@@ -104,10 +125,12 @@ pub async fn respond_with_facts(
 ) -> Result<Response, Problem> {
     let text = Text::default();
     let serializer = start_rdf(exchange, syntax, answer.version(), &text).await?;
-    send(exchange, media_type, Chunks::new(exchange, media_type, answer, serializer, text)?, held).await
+    send(exchange, media_type, Chunks::new(exchange, media_type, answer, serializer, text)?, held)
+        .await
 }
 
-/// A document with the prefixes of the database, if its format has prefixes and the caller may see them.
+/// A document with the prefixes of the database, if its format has prefixes and the caller may see
+/// them.
 async fn start_rdf(
     exchange: &Exchange<'_>,
     syntax: Syntax,
@@ -116,7 +139,9 @@ async fn start_rdf(
 ) -> Result<Serializer, Problem> {
     let has_prefixes = matches!(
         syntax,
-        Syntax::Binary | Syntax::Thrift | Syntax::Text(Format::Turtle | Format::TriG | Format::RdfXml)
+        Syntax::Binary
+            | Syntax::Thrift
+            | Syntax::Text(Format::Turtle | Format::TriG | Format::RdfXml)
     );
     let prefixes = match has_prefixes && exchange.caller.has(Right::ReadPrefixes) {
         true => exchange.known.settings(&exchange.client()?, version).await?.prefixes.clone(),
@@ -163,7 +188,8 @@ async fn send(
         Ok(Some((encoder.encode(chunk, chunks.has_ended())?.into(), (chunks, encoder))))
     });
     let chunks = stream::iter([Ok(first)]).chain(rest).boxed();
-    let response = coding.label(Box::pin(deliver::respond(exchange, media_type, chunks, held)).await?);
+    let response =
+        coding.label(Box::pin(deliver::respond(exchange, media_type, chunks, held)).await?);
     // A response for HTTP/1.0 has been written to its end by now.
     Ok(with_trailer(exchange, with_notice(response, notice.get()), notice))
 }
@@ -208,7 +234,9 @@ impl Chunks {
         // All rows of a chunk are decoded into this one.
         let mut row = Row::new();
         self.text.bytes().reserve(if self.rows > 0 { CHUNK_BYTES + CHUNK_BYTES / 8 } else { 0 });
-        while let Some(serializer) = self.serializer.as_mut().filter(|_| self.text.bytes().len() < CHUNK_BYTES) {
+        while let Some(serializer) =
+            self.serializer.as_mut().filter(|_| self.text.bytes().len() < CHUNK_BYTES)
+        {
             if self.window.next_into(&mut self.answer, &mut row).await? {
                 self.case.apply(&mut row).await?;
                 serializer.write(&mut row)?;
@@ -216,7 +244,8 @@ impl Chunks {
             } else if let Some(serializer) = self.serializer.take() {
                 serializer.finish()?;
                 if let Some(notice) = self.answer.notice() {
-                    self.room.add(self.notice.get_or_init(|| notice.clone()), &mut self.text.bytes());
+                    self.room
+                        .add(self.notice.get_or_init(|| notice.clone()), &mut self.text.bytes());
                 }
             }
         }
@@ -237,7 +266,8 @@ enum Serializer {
     Binary(BinaryRdf<BufWriter<Text>>),
     Thrift(Thrift<BufWriter<Text>>),
     RdfJson(RdfJson<BufWriter<Text>>),
-    /// For a CONSTRUCT with GRAPH. As in Fuseki, a format without graphs gets only the default graph.
+    /// For a CONSTRUCT with GRAPH. As in Fuseki, a format without graphs gets only the default
+    /// graph.
     Constructed {
         facts: Box<Serializer>,
         has_graphs: bool,
@@ -245,16 +275,27 @@ enum Serializer {
 }
 
 impl Serializer {
-    fn of_facts(syntax: Syntax, prefixes: BTreeMap<String, String>, text: &Text) -> Result<Serializer, WriteError> {
+    fn of_facts(
+        syntax: Syntax,
+        prefixes: BTreeMap<String, String>,
+        text: &Text,
+    ) -> Result<Serializer, WriteError> {
         Ok(match syntax {
             Syntax::Text(format) => {
-                let document = Box::new(Triples::start(format, text.output()).with_prefixes(prefixes));
-                if syntax.has_graphs() { Serializer::Quads(document) } else { Serializer::Triples(document) }
+                let document =
+                    Box::new(Triples::start(format, text.output()).with_prefixes(prefixes));
+                if syntax.has_graphs() {
+                    Serializer::Quads(document)
+                } else {
+                    Serializer::Triples(document)
+                }
             }
             Syntax::Binary => Serializer::Binary(BinaryRdf::start(text.output(), prefixes)?),
             Syntax::Thrift => {
                 let mut document = Thrift(text.output());
-                prefixes.iter().try_for_each(|(name, namespace)| document.prefix(name, namespace))?;
+                prefixes
+                    .iter()
+                    .try_for_each(|(name, namespace)| document.prefix(name, namespace))?;
                 Serializer::Thrift(document)
             }
             Syntax::RdfJson => Serializer::RdfJson(RdfJson::start(text.output())),
@@ -265,13 +306,21 @@ impl Serializer {
     fn write(&mut self, row: &mut [Option<Term>]) -> Result<(), WriteError> {
         match self {
             Serializer::Rows(rows) => rows.write_row(row),
-            Serializer::Triples(triples) => with_fact(row, |triple, _| triples.write_in_graph(triple, None)),
-            Serializer::Quads(quads) => with_fact(row, |triple, graph| quads.write_in_graph(triple, graph)),
+            Serializer::Triples(triples) => {
+                with_fact(row, |triple, _| triples.write_in_graph(triple, None))
+            }
+            Serializer::Quads(quads) => {
+                with_fact(row, |triple, graph| quads.write_in_graph(triple, graph))
+            }
             Serializer::Binary(quads) => with_fact(row, |triple, graph| quads.write(triple, graph)),
             Serializer::Thrift(quads) => with_fact(row, |triple, graph| quads.fact(triple, graph)),
-            Serializer::RdfJson(quads) => with_fact(row, |triple, graph| quads.write(triple, graph)),
+            Serializer::RdfJson(quads) => {
+                with_fact(row, |triple, graph| quads.write(triple, graph))
+            }
             Serializer::Constructed { facts, has_graphs } => match row {
-                [triple @ .., Some(Term::Iri(graph))] if graph == DEFAULT_GRAPH => facts.write(triple),
+                [triple @ .., Some(Term::Iri(graph))] if graph == DEFAULT_GRAPH => {
+                    facts.write(triple)
+                }
                 _ if *has_graphs || row.len() == 3 => facts.write(row),
                 _ => Ok(()),
             },
@@ -291,21 +340,25 @@ impl Serializer {
     }
 }
 
-/// Lends the triple in the first three columns of a row, and the graph in the fourth, if it has one.
+/// Lends the triple in the first three columns of a row, and the graph in the fourth, if it has
+/// one.
 fn with_fact(
     row: &mut [Option<Term>],
     write: impl FnOnce(&[Term; 3], Option<&Term>) -> Result<(), WriteError>,
 ) -> Result<(), WriteError> {
     let incomplete = || WriteError::Row("a fact without three terms".into());
     let (columns, rest) = row.split_first_chunk_mut().ok_or_else(incomplete)?;
-    let [Some(subject), Some(predicate), Some(object)] = std::mem::take(columns) else { return Err(incomplete()) };
+    let [Some(subject), Some(predicate), Some(object)] = std::mem::take(columns) else {
+        return Err(incomplete());
+    };
     let triple = [subject, predicate, object];
     write(&triple, rest.first().and_then(Option::as_ref))?;
     *columns = triple.map(Some);
     Ok(())
 }
 
-/// What a serializer has written. It is shared, because serializers keep their output until the end.
+/// What a serializer has written. It is shared, because serializers keep their output until the
+/// end.
 #[derive(Clone, Default)]
 struct Text(Arc<Mutex<Vec<u8>>>);
 

@@ -1,7 +1,8 @@
 //! ETags, and the headers that name them (RFC 9110, section 8.8.3 and 13.1).
 //!
-//! ETags are weak: codings differ, and so may the rows that a LIMIT without ORDER BY takes. Unlike the RFC, `If-Match` accepts them:
-//! they do identify the facts, and those are what a writer wants to protect.
+//! ETags are weak: codings differ, and so may the rows that a LIMIT without ORDER BY takes. Unlike
+//! the RFC, `If-Match` accepts them: they do identify the facts, and those are what a writer wants
+//! to protect.
 
 use crate::pipeline::settings_cache::{Origin, State};
 use beam_wire::{Epoch, LogIndex, Version};
@@ -35,7 +36,9 @@ impl Resource {
 
 impl Tag {
     fn parse(text: &str) -> Option<Tag> {
-        let [version, origin, resource, variant] = text.split('-').collect::<Vec<_>>()[..] else { return None };
+        let [version, origin, resource, variant] = text.split('-').collect::<Vec<_>>()[..] else {
+            return None;
+        };
         let number = |hex| u64::from_str_radix(hex, 16).ok();
         let state = State { version: parse_version(version)?, origin: Origin(number(origin)?) };
         Some(Tag { state, resource: Resource(number(resource)?), variant: number(variant)? })
@@ -72,16 +75,22 @@ impl Tags {
         matches!(self, Tags::These(tags) if tags.iter().any(|known| Tag::parse(known) == Some(tag)))
     }
 
-    /// The newest version, up to `now`, at which they show that the client has seen a resource. A bare version counts, too.
+    /// The newest version, up to `now`, at which they show that the client has seen a resource. A
+    /// bare version counts, too.
     pub fn newest(&self, resource: Resource, now: State) -> Option<Version> {
         let Tags::These(tags) = self else { return None };
         let is_of_resource = |tag: &Tag| {
             let is_either_whole = [resource, tag.resource].contains(&Resource::DATABASE);
             tag.state.origin == now.origin && (tag.resource == resource || is_either_whole)
         };
-        let version =
-            |tag: &String| parse_version(tag).or_else(|| Some(Tag::parse(tag).filter(is_of_resource)?.state.version));
-        tags.iter().filter_map(version).filter(|seen| seen.epoch == now.version.epoch && *seen <= now.version).max()
+        let version = |tag: &String| {
+            parse_version(tag)
+                .or_else(|| Some(Tag::parse(tag).filter(is_of_resource)?.state.version))
+        };
+        tags.iter()
+            .filter_map(version)
+            .filter(|seen| seen.epoch == now.version.epoch && *seen <= now.version)
+            .max()
     }
 }
 
@@ -98,7 +107,10 @@ mod tests {
 
     #[test]
     fn a_tag_counts_only_for_its_database_its_epoch_and_its_graph() {
-        let state = |version, origin| State { version: parse_version(version).unwrap(), origin: Origin(origin) };
+        let state = |version, origin| State {
+            version: parse_version(version).unwrap(),
+            origin: Origin(origin),
+        };
         let (graph, other) = (Resource::graph(Some("urn:g")), Resource::graph(None));
         let tag = |state, resource| Tag { state, resource, variant: 9 }.to_string();
         let table = [
@@ -112,8 +124,14 @@ mod tests {
             (String::new(), None),
         ];
         for (header, expected) in table {
-            let tags = Tags::of(&HeaderMap::from_iter([(IF_MATCH, header.parse().unwrap())]), IF_MATCH).unwrap();
-            assert_eq!(tags.newest(graph, state("2.10", 7)), expected.and_then(parse_version), "{header}");
+            let tags =
+                Tags::of(&HeaderMap::from_iter([(IF_MATCH, header.parse().unwrap())]), IF_MATCH)
+                    .unwrap();
+            assert_eq!(
+                tags.newest(graph, state("2.10", 7)),
+                expected.and_then(parse_version),
+                "{header}"
+            );
         }
     }
 }

@@ -1,7 +1,8 @@
-//! Passes the page's requests for tokens on to a provider that demands a client secret, as Google does.
+//! Passes the page's requests for tokens on to a provider that demands a client secret, as Google
+//! does.
 //!
-//! Anybody can call this route. So it passes on only a refresh token, or a code for the page with its proof (PKCE), and never a grant
-//! for which the secret alone is enough.
+//! Anybody can call this route. So it passes on only a refresh token, or a code for the page with
+//! its proof (PKCE), and never a grant for which the secret alone is enough.
 
 use super::{Login, read_secret};
 use crate::access::read_document;
@@ -24,7 +25,12 @@ const SIZE: SizeLimit = SizeLimit { bytes: 64 << 10, advice: "a request for toke
 const WITHIN: Duration = Duration::from_secs(10);
 
 /// Answers `/api/login/token` with the answer of the provider.
-pub(crate) async fn serve(gateway: &Gateway, head: &Parts, body: Incoming, base: &str) -> Result<Response, Problem> {
+pub(crate) async fn serve(
+    gateway: &Gateway,
+    head: &Parts,
+    body: Incoming,
+    base: &str,
+) -> Result<Response, Problem> {
     let Some(Login { client, secret: Some(file), .. }) = gateway.login.clone() else {
         return Err(Problem::not_found("this gateway runs without --login-secret"));
     };
@@ -33,11 +39,18 @@ pub(crate) async fn serve(gateway: &Gateway, head: &Parts, body: Incoming, base:
     }
     let env = gateway.client.env();
     let reading = chunks(body, SIZE)?.map_ok(Vec::from).try_concat();
-    let asked = env.timeout(WITHIN, reading).await.map_err(|_| Problem::invalid("the body is not complete"))??;
+    let asked = env
+        .timeout(WITHIN, reading)
+        .await
+        .map_err(|_| Problem::invalid("the body is not complete"))??;
     let grant = passed_on(&asked, base)?;
 
-    let _turn = gateway.relayed.try_acquire().map_err(|_| Problem::too_many("too many users sign in at once"))?;
-    let (_, endpoints) = gateway.access.sign_in().ok_or_else(|| unavailable("the provider is not known yet"))?;
+    let _turn = gateway
+        .relayed
+        .try_acquire()
+        .map_err(|_| Problem::too_many("too many users sign in at once"))?;
+    let (_, endpoints) =
+        gateway.access.sign_in().ok_or_else(|| unavailable("the provider is not known yet"))?;
     let secret = env.blocking(move || read_secret(&file)).await.map_err(unavailable)?;
     let form = form_urlencoded::Serializer::new(grant)
         .extend_pairs([("client_id", client), ("client_secret", secret)])
@@ -56,7 +69,11 @@ fn passed_on(asked: &[u8], base: &str) -> Result<String, Problem> {
     let needed: &[&str] = match &**get("grant_type")? {
         "authorization_code" => &["grant_type", "code", "code_verifier", "redirect_uri"],
         "refresh_token" => &["grant_type", "refresh_token"],
-        _ => return Err(Problem::invalid("`grant_type` must be authorization_code or refresh_token")),
+        _ => {
+            return Err(Problem::invalid(
+                "`grant_type` must be authorization_code or refresh_token",
+            ));
+        }
     };
     let origin = |url: &str| Url::parse(url).ok().map(|url| url.origin());
     if needed.contains(&"redirect_uri") && origin(get("redirect_uri")?) != origin(base) {
@@ -86,5 +103,8 @@ async fn ask(gateway: &Gateway, endpoint: Url, form: String) -> Result<Response,
 /// Only the log has the cause, which may name a file.
 fn unavailable(why: impl std::fmt::Display) -> Problem {
     tracing::warn!("a user cannot sign in: {why}");
-    Problem::of_code(Code::Unavailable, "the gateway gets no tokens from the identity provider: see its log")
+    Problem::of_code(
+        Code::Unavailable,
+        "the gateway gets no tokens from the identity provider: see its log",
+    )
 }

@@ -20,15 +20,19 @@ pub fn language(arguments: &Arguments) -> &str {
     arguments.text(LANGUAGE.name).unwrap_or("en")
 }
 
-/// One label for each IRI that has any: in the wanted language, else without a language, else in English, else in any other.
+/// One label for each IRI that has any: in the wanted language, else without a language, else in
+/// English, else in any other.
 pub async fn read<'t>(
     reader: &Reader<'_>,
     arguments: &Arguments,
     terms: impl IntoIterator<Item = &'t Term>,
 ) -> Result<Labels, Problem> {
-    // The least text is the best label, because one character for its language and one for its property precede it.
+    // The least text is the best label, because one character for its language and one for its
+    // property precede it.
     let resources = values(terms);
-    let properties = String::from_iter(NAMES.iter().zip('a'..).map(|(iri, rank)| format!("(<{iri}> '{rank}') ")));
+    let properties = String::from_iter(
+        NAMES.iter().zip('a'..).map(|(iri, rank)| format!("(<{iri}> '{rank}') ")),
+    );
     let text = format!(
         "{SKOS_XL} SELECT ?resource (MIN(?ranked) AS ?best) {{
             {{ {resources} VALUES (?property ?rank) {{ {properties}}} ?resource ?property ?label }}
@@ -39,7 +43,9 @@ pub async fn read<'t>(
             BIND (CONCAT(?fit, ?rank, SUBSTR(STR(?label), 1, {CHARACTERS_MAX})) AS ?ranked)
         }} GROUP BY ?resource"
     );
-    let rows = reader.select(reader.statement(&text)?.bind("language", Term::string(language(arguments)))).await?;
+    let rows = reader
+        .select(reader.statement(&text)?.bind("language", Term::string(language(arguments))))
+        .await?;
 
     let labels = rows.iter().filter_map(|row| match &row[0] {
         Some(Term::Iri(iri)) => Some((iri.clone(), lexical(row[1].as_ref()).get(2..)?.to_owned())),

@@ -1,4 +1,5 @@
-//! Finds resources by the ends of their IRIs. Many classes and properties have no label, but a telling name.
+//! Finds resources by the ends of their IRIs. Many classes and properties have no label, but a
+//! telling name.
 
 use super::reader::Reader;
 use crate::http::problem::Problem;
@@ -17,7 +18,8 @@ pub enum Among {
     Subjects,
 }
 
-/// Rows of a resource and its local name, the shortest first. The words must have only letters and digits. None if time has run out.
+/// Rows of a resource and its local name, the shortest first. The words must have only letters and
+/// digits. None if time has run out.
 pub async fn find(
     reader: &Reader<'_>,
     among: Among,
@@ -26,10 +28,14 @@ pub async fn find(
 ) -> Result<Option<Vec<Row>>, Problem> {
     let distinct = |pattern| format!("{{ SELECT DISTINCT ?resource {{ {pattern} }} }}");
     let resources = match among {
-        Among::Vocabulary => format!("{} UNION {}", distinct("?s ?resource ?o"), distinct("?s a ?resource")),
+        Among::Vocabulary => {
+            format!("{} UNION {}", distinct("?s ?resource ?o"), distinct("?s a ?resource"))
+        }
         Among::Subjects => distinct("?resource ?p ?o"),
     };
-    let has_words = String::from_iter((0..words.len()).map(|i| format!(" && REGEX(STR(?resource), ?word{i}, 'i')")));
+    let has_words = String::from_iter(
+        (0..words.len()).map(|i| format!(" && REGEX(STR(?resource), ?word{i}, 'i')")),
+    );
     let text = format!(
         "SELECT DISTINCT ?resource ?name {{
             {{ {resources} FILTER (isIRI(?resource){has_words}) }}
@@ -39,7 +45,8 @@ pub async fn find(
 
     let mut statement = reader.statement(&text)?.infer(false);
     for (i, word) in words.iter().enumerate() {
-        statement = statement.bind(&format!("word{i}"), Term::string(format!("{word}[^/#:]*[/#]?$")));
+        statement =
+            statement.bind(&format!("word{i}"), Term::string(format!("{word}[^/#:]*[/#]?$")));
     }
     match reader.select_within(statement, TIME_MAX.min(reader.time_left() / 3)).await {
         Err(problem) if problem.is(Code::Deadline) || problem.is(Code::QueryTooLarge) => Ok(None),

@@ -20,7 +20,8 @@ const CAPABILITIES_KEY: &str = "io.modelcontextprotocol/clientCapabilities";
 /// The two generations of the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Era {
-    /// One of [`HANDSHAKE_REVISIONS`]. The gateway needs nothing from the handshake, so it does not insist on one.
+    /// One of [`HANDSHAKE_REVISIONS`]. The gateway needs nothing from the handshake, so it does not
+    /// insist on one.
     Handshake,
     /// [`REVISION`].
     Stateless,
@@ -58,9 +59,11 @@ pub enum Fault {
 }
 
 impl Message {
-    /// Returns none for a notification or a response, which need no answer. The error is the response that refuses the body.
+    /// Returns none for a notification or a response, which need no answer. The error is the
+    /// response that refuses the body.
     pub fn parse(content: Vec<u8>, headers: &HeaderMap) -> Result<Option<Message>, Box<Response>> {
-        let mut reply = Reply { id: Value::Null, era: Era::Handshake, coding: Coding::accepted(headers) };
+        let mut reply =
+            Reply { id: Value::Null, era: Era::Handshake, coding: Coding::accepted(headers) };
         let mut document = match document(content) {
             Ok(document) => document,
             Err(fault) => return Err(reply.fault(fault).into()),
@@ -70,9 +73,11 @@ impl Message {
         }
 
         match check(&document, headers) {
-            Ok(Some((method, era))) => {
-                Ok(Some(Message { reply: Reply { era, ..reply }, method, parameters: document["params"].take() }))
-            }
+            Ok(Some((method, era))) => Ok(Some(Message {
+                reply: Reply { era, ..reply },
+                method,
+                parameters: document["params"].take(),
+            })),
             Ok(None) => Ok(None),
             Err(fault) => Err(reply.fault(fault).into()),
         }
@@ -80,10 +85,13 @@ impl Message {
 }
 
 fn document(content: Vec<u8>) -> Result<Value, Fault> {
-    let text = beam_engine::decode(content).map_err(|line| Fault::Parse(format!("line {line}: this is not UTF-8")))?;
+    let text = beam_engine::decode(content)
+        .map_err(|line| Fault::Parse(format!("line {line}: this is not UTF-8")))?;
     match serde_json::from_str(text.trim_start_matches('\u{FEFF}')) {
         Ok(object @ Value::Object(_)) => Ok(object),
-        Ok(_) => Err(Fault::Request("the body must be one JSON object: send each message in a request of its own")),
+        Ok(_) => Err(Fault::Request(
+            "the body must be one JSON object: send each message in a request of its own",
+        )),
         Err(error) => Err(Fault::Parse(format!("the body is not JSON: {error}"))),
     }
 }
@@ -94,9 +102,13 @@ fn check(document: &Value, headers: &HeaderMap) -> Result<Option<(String, Era)>,
         return Err(Fault::Request("`jsonrpc` must be \"2.0\""));
     }
     let Some(method) = document["method"].as_str() else {
-        let is_response =
-            document.get("method").is_none() && document.get("result").or(document.get("error")).is_some();
-        return if is_response { Ok(None) } else { Err(Fault::Request("`method` must be a string")) };
+        let is_response = document.get("method").is_none()
+            && document.get("result").or(document.get("error")).is_some();
+        return if is_response {
+            Ok(None)
+        } else {
+            Err(Fault::Request("`method` must be a string"))
+        };
     };
     let parameters = &document["params"];
     if !parameters.is_object() && !parameters.is_null() {
@@ -112,7 +124,11 @@ fn check(document: &Value, headers: &HeaderMap) -> Result<Option<(String, Era)>,
     let is_handshake = |revision: &str| HANDSHAKE_REVISIONS.contains(&revision);
     let era = match header(headers, REVISION_HEADER) {
         _ if method == "initialize" => Era::Handshake,
-        in_header if in_body.is_none() && in_header.is_none_or(is_handshake) && method != "server/discover" => {
+        in_header
+            if in_body.is_none()
+                && in_header.is_none_or(is_handshake)
+                && method != "server/discover" =>
+        {
             Era::Handshake
         }
         Some(unknown) if in_body.is_none() && unknown != REVISION && !is_handshake(unknown) => {
@@ -126,8 +142,12 @@ fn check(document: &Value, headers: &HeaderMap) -> Result<Option<(String, Era)>,
 /// A stateless request names its revision, and repeats in headers what a proxy may decide by.
 fn check_envelope(method: &str, parameters: &Value, headers: &HeaderMap) -> Result<(), Fault> {
     let envelope = &parameters["_meta"];
-    let Some(revision) = envelope[REVISION_KEY].as_str().filter(|_| envelope[CAPABILITIES_KEY].is_object()) else {
-        let detail = format!("`params._meta` needs the string {REVISION_KEY} and the object {CAPABILITIES_KEY}");
+    let Some(revision) =
+        envelope[REVISION_KEY].as_str().filter(|_| envelope[CAPABILITIES_KEY].is_object())
+    else {
+        let detail = format!(
+            "`params._meta` needs the string {REVISION_KEY} and the object {CAPABILITIES_KEY}"
+        );
         return Err(Fault::Envelope(detail));
     };
 
@@ -140,14 +160,21 @@ fn check_envelope(method: &str, parameters: &Value, headers: &HeaderMap) -> Resu
 }
 
 fn check_header(headers: &HeaderMap, name: &str, expected: &str) -> Result<(), Fault> {
-    let says_it = |value: &[u8]| match value.strip_prefix(b"=?base64?").and_then(|rest| rest.strip_suffix(b"?=")) {
-        Some(encoded) => BASE64_STANDARD.decode(encoded).is_ok_and(|decoded| decoded == expected.as_bytes()),
+    let says_it = |value: &[u8]| match value
+        .strip_prefix(b"=?base64?")
+        .and_then(|rest| rest.strip_suffix(b"?="))
+    {
+        Some(encoded) => {
+            BASE64_STANDARD.decode(encoded).is_ok_and(|decoded| decoded == expected.as_bytes())
+        }
         None => value == expected.as_bytes(),
     };
     let mut values = headers.get_all(name).iter();
     match (values.next(), values.next()) {
         (Some(value), None) if says_it(value.as_bytes()) => Ok(()),
-        _ => Err(Fault::Header(format!("the request needs one header `{name}: {expected:.100}`, as its body says"))),
+        _ => Err(Fault::Header(format!(
+            "the request needs one header `{name}: {expected:.100}`, as its body says"
+        ))),
     }
 }
 
@@ -180,7 +207,10 @@ impl Reply {
             Fault::Revision(requested) => {
                 let supported = [&[REVISION][..], &HANDSHAKE_REVISIONS].concat();
                 error["data"] = json!({ "supported": supported, "requested": requested });
-                format!("this revision of MCP is not supported: use {REVISION}, or begin with `initialize`")
+                format!(
+                    "this revision of MCP is not supported: use {REVISION}, or begin with \
+                     `initialize`"
+                )
             }
             Fault::Parse(message)
             | Fault::Envelope(message)

@@ -1,4 +1,5 @@
-//! The text of a result: its version, the prefixes that it uses, and tables whose terms can be pasted into SPARQL.
+//! The text of a result: its version, the prefixes that it uses, and tables whose terms can be
+//! pasted into SPARQL.
 
 use super::labels::Labels;
 use crate::pipeline::write::CommittedWrite;
@@ -131,19 +132,23 @@ impl<'a> Output<'a> {
         text += &self.lines;
 
         if self.has_cut_literal {
-            text += "\nThe literals that are followed by … are truncated at 8 KiB. Read the rest with SUBSTR.\n";
+            text += "\nThe literals that are followed by … are truncated at 8 KiB. Read the rest \
+                     with SUBSTR.\n";
         }
         let limit = match self.reached {
             None => return Finished { text, version: self.version, written: None },
             Some(Limit::Rows) => format!("{ROWS_MAX} rows"),
             Some(Limit::Bytes) => format!("{} KiB, after {} rows", BYTES_MAX >> 10, self.rows),
         };
-        text += &format!("\nThis result is truncated: it stops at {limit}, and there are more. {advice}\n");
+        text += &format!(
+            "\nThis result is truncated: it stops at {limit}, and there are more. {advice}\n"
+        );
         Finished { text, version: self.version, written: None }
     }
 
     fn add(&mut self, line: Line<'a>) {
-        let declarations = line.declared.iter().map(|(name, namespace)| declaration_bytes(name, namespace));
+        let declarations =
+            line.declared.iter().map(|(name, namespace)| declaration_bytes(name, namespace));
         let bytes = self.bytes + line.text.len() + 1 + declarations.sum::<usize>();
         if bytes > BYTES_MAX {
             self.reached.get_or_insert(Limit::Bytes);
@@ -186,7 +191,9 @@ impl<'a> Output<'a> {
         match term {
             Term::Iri(iri) => self.write_iri(iri, line),
             Term::Blank(label) => line.text.extend(["_:", label]),
-            Term::Literal { lexical, datatype } if is_bare(lexical, datatype) => line.text += lexical,
+            Term::Literal { lexical, datatype } if is_bare(lexical, datatype) => {
+                line.text += lexical
+            }
             Term::Literal { lexical, datatype } => {
                 line.write_string(lexical);
                 if datatype != XSD_STRING {
@@ -215,7 +222,9 @@ impl<'a> Output<'a> {
     }
 
     fn write_iri(&self, iri: &str, line: &mut Line<'a>) {
-        let Some(short) = self.prefixes.shorten(iri) else { return line.text.extend(["<", iri, ">"]) };
+        let Some(short) = self.prefixes.shorten(iri) else {
+            return line.text.extend(["<", iri, ">"]);
+        };
         let name = short.split(':').next().unwrap_or_default();
         if !self.declared.contains_key(name) {
             line.declared.extend(self.prefixes.iter().find(|(own, _)| *own == name));
@@ -246,7 +255,9 @@ impl Line<'_> {
                 '\n' => self.text += "\\n",
                 '\r' => self.text += "\\r",
                 '\t' => self.text += "\\t",
-                _ if is_invisible(c) => write!(self.text, "\\u{:04X}", u32::from(c)).expect("a string takes it"),
+                _ if is_invisible(c) => {
+                    write!(self.text, "\\u{:04X}", u32::from(c)).expect("a string takes it")
+                }
                 _ => self.text.push(c),
             }
         }
@@ -259,7 +270,8 @@ impl Line<'_> {
     }
 }
 
-/// Frees the part of a literal that no result shows. What remains is still long enough to be marked as cut.
+/// Frees the part of a literal that no result shows. What remains is still long enough to be marked
+/// as cut.
 pub fn shorten(term: &mut Term) {
     match term {
         Term::Literal { lexical, .. } | Term::LangLiteral { lexical, .. } => {
@@ -289,7 +301,9 @@ fn is_bare(lexical: &str, datatype: &str) -> bool {
         _ if lexical.len() > LITERAL_BYTES_MAX => false,
         Some("boolean") => matches!(lexical, "true" | "false"),
         Some("integer") => is_digits(unsigned),
-        Some("decimal") => unsigned.split_once('.').is_some_and(|(whole, rest)| is_digits(whole) && is_digits(rest)),
+        Some("decimal") => unsigned
+            .split_once('.')
+            .is_some_and(|(whole, rest)| is_digits(whole) && is_digits(rest)),
         _ => false,
     }
 }
@@ -300,15 +314,20 @@ mod tests {
     use beam_wire::{Epoch, LogIndex};
 
     fn table(terms: impl IntoIterator<Item = Term>) -> String {
-        let (prefixes, labels) = (Prefixes::common(), Labels::from([("urn:q1".to_owned(), "One\n".to_owned())]));
-        let mut output = Output::new(Version { epoch: Epoch(1), index: LogIndex(7) }, &prefixes, &labels);
+        let (prefixes, labels) =
+            (Prefixes::common(), Labels::from([("urn:q1".to_owned(), "One\n".to_owned())]));
+        let mut output =
+            Output::new(Version { epoch: Epoch(1), index: LogIndex(7) }, &prefixes, &labels);
         terms.into_iter().for_each(|term| output.row([Cell::Term(Some(&term))]));
         output.finish("Ask for less.").text
     }
 
     #[test]
     fn terms_are_sparql_and_only_their_prefixes_are_declared() {
-        let typed = |lexical: &str, name| Term::Literal { lexical: lexical.into(), datatype: format!("{XSD}{name}") };
+        let typed = |lexical: &str, name| Term::Literal {
+            lexical: lexical.into(),
+            datatype: format!("{XSD}{name}"),
+        };
         let name = Term::Iri("http://xmlns.com/foaf/0.1/name".into());
         let terms = [
             typed("-42", "integer"),
@@ -341,7 +360,11 @@ PREFIX xsd: <http://www.w3.org/2001/XMLSchema#>
 
         for bytes in [163, 1000, 9000] {
             let text = repeated("x".repeat(bytes), ROWS_MAX);
-            assert!(text.len() <= BYTES_MAX && text.contains("it stops at 32 KiB"), "{bytes}: {}", text.len());
+            assert!(
+                text.len() <= BYTES_MAX && text.contains("it stops at 32 KiB"),
+                "{bytes}: {}",
+                text.len()
+            );
         }
     }
 }

@@ -15,16 +15,21 @@ use beam_wire::Position;
 pub const TOOL: Tool = Tool {
     name: "query",
     title: "Run a SPARQL query",
-    description: "Runs a SPARQL query (SELECT, ASK, CONSTRUCT or DESCRIBE), and returns a table with tabs between its columns. Declare \
-                  every prefix that you use. The result stops at 200 rows or 32 KiB, and says so: count and aggregate in the query. \
-                  It cannot change data, and SERVICE is off.",
-    arguments: &[Argument { name: "query", kind: Kind::RequiredText, description: "The SPARQL query." }, AT, BINDINGS],
+    description: "Runs a SPARQL query (SELECT, ASK, CONSTRUCT or DESCRIBE), and returns a table \
+                  with tabs between its columns. Declare every prefix that you use. The result \
+                  stops at 200 rows or 32 KiB, and says so: count and aggregate in the query. It \
+                  cannot change data, and SERVICE is off.",
+    arguments: &[
+        Argument { name: "query", kind: Kind::RequiredText, description: "The SPARQL query." },
+        AT,
+        BINDINGS,
+    ],
     operation: Operation::Query,
     run: |exchange, arguments| Box::pin(run(exchange, arguments)),
 };
 
-const ADVICE: &str =
-    "Aggregate, select less, or read on with ORDER BY, LIMIT and OFFSET and with this version as `at`.";
+const ADVICE: &str = "Aggregate, select less, or read on with ORDER BY, LIMIT and OFFSET and with \
+                      this version as `at`.";
 
 async fn run(exchange: &Exchange<'_>, arguments: &Arguments) -> Result<Finished, Problem> {
     let text = arguments.text("query").unwrap_or_default();
@@ -34,7 +39,9 @@ async fn run(exchange: &Exchange<'_>, arguments: &Arguments) -> Result<Finished,
     let client = exchange.client()?;
     let mut answer = match client.query_statement(&statement, position).await {
         Ok(answer) => answer,
-        Err(error) => return Err(Box::pin(sparql::explain(exchange, Request::Query, text, error)).await),
+        Err(error) => {
+            return Err(Box::pin(sparql::explain(exchange, Request::Query, text, error)).await);
+        }
     };
 
     let settings = exchange.known.settings(&client, answer.version()).await?;
@@ -50,7 +57,10 @@ async fn run(exchange: &Exchange<'_>, arguments: &Arguments) -> Result<Finished,
         Shape::Boolean(value) => output.say(value.to_string()),
         Shape::Graph => output.say("\nsubject\tpredicate\tobject"),
         Shape::Solutions { variables } => {
-            output.say(format!("\n{}", Vec::from_iter(variables.iter().map(|name| format!("?{name}"))).join("\t")));
+            output.say(format!(
+                "\n{}",
+                Vec::from_iter(variables.iter().map(|name| format!("?{name}"))).join("\t")
+            ));
         }
     }
     while !output.is_full()
@@ -72,27 +82,39 @@ async fn run(exchange: &Exchange<'_>, arguments: &Arguments) -> Result<Finished,
     Ok(finished)
 }
 
-/// Refuses a text that would call another server: data could instruct an assistant to send other data there.
+/// Refuses a text that would call another server: data could instruct an assistant to send other
+/// data there.
 pub fn check_local(text: &str) -> Result<(), Problem> {
     if beam_engine::calls_out(text) {
-        return Err(Problem::denied("SERVICE and LOAD are off for MCP. Use only the data of this database"));
+        return Err(Problem::denied(
+            "SERVICE and LOAD are off for MCP. Use only the data of this database",
+        ));
     }
     Ok(())
 }
 
-/// Advice for an invalid text: the declarations that it lacks, as far as the database knows them. Otherwise empty.
+/// Advice for an invalid text: the declarations that it lacks, as far as the database knows them.
+/// Otherwise empty.
 pub async fn missing_prefixes(exchange: &Exchange<'_>, text: &str) -> String {
     let undeclared = SourceText::undeclared(text);
     if undeclared.is_empty() {
         return String::new();
     }
     // The mistake in the text is the error to report, also if the settings cannot be read.
-    let Ok(settings) = exchange.client_within(exchange.caller.limits.timeout).settings(Position::Recent).await else {
+    let Ok(settings) =
+        exchange.client_within(exchange.caller.limits.timeout).settings(Position::Recent).await
+    else {
         return String::new();
     };
 
     let known = visible_prefixes(exchange, &settings);
     let missing = known.iter().filter(|(name, _)| undeclared.contains(name));
-    let declarations = String::from_iter(missing.map(|(name, namespace)| format!("\nPREFIX {name}: <{namespace}>")));
-    if declarations.is_empty() { declarations } else { format!("\nThe text lacks these declarations:{declarations}") }
+    let declarations = String::from_iter(
+        missing.map(|(name, namespace)| format!("\nPREFIX {name}: <{namespace}>")),
+    );
+    if declarations.is_empty() {
+        declarations
+    } else {
+        format!("\nThe text lacks these declarations:{declarations}")
+    }
 }

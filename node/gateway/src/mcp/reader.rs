@@ -1,7 +1,8 @@
-//! The queries of one call: all at one version, with the caller's rights, and within one time limit.
+//! The queries of one call: all at one version, with the caller's rights, and within one time
+//! limit.
 //!
-//! At an exact version, a result is repeatable, so LIMIT first sorts all matches. A tool therefore takes its samples in its
-//! first query, whose version the others then read.
+//! At an exact version, a result is repeatable, so LIMIT first sorts all matches. A tool therefore
+//! takes its samples in its first query, whose version the others then read.
 
 use super::output::shorten;
 use crate::http::problem::Problem;
@@ -51,9 +52,14 @@ impl<'e> Reader<'e> {
         Ok(sparql::statement(self.exchange, Request::Query, text)?.union_default_graph(true))
     }
 
-    /// As [`Reader::select`], for the first query. Unless the call has named its version, the reader moves on to that of the result.
+    /// As [`Reader::select`], for the first query. Unless the call has named its version, the
+    /// reader moves on to that of the result.
     pub async fn select_first(&mut self, statement: Statement) -> Result<Vec<Row>, Problem> {
-        let position = if self.is_exact { Position::Exact(self.version) } else { Position::AtLeast(self.version) };
+        let position = if self.is_exact {
+            Position::Exact(self.version)
+        } else {
+            Position::AtLeast(self.version)
+        };
         let (version, rows) = self.read(statement, position, self.time_left()).await?;
         self.version = version;
         Ok(rows)
@@ -65,7 +71,11 @@ impl<'e> Reader<'e> {
     }
 
     /// The same within a part of the time that is left.
-    pub async fn select_within(&self, statement: Statement, time: Duration) -> Result<Vec<Row>, Problem> {
+    pub async fn select_within(
+        &self,
+        statement: Statement,
+        time: Duration,
+    ) -> Result<Vec<Row>, Problem> {
         Ok(self.read(statement, Position::Exact(self.version), time).await?.1)
     }
 
@@ -75,7 +85,8 @@ impl<'e> Reader<'e> {
         position: Position,
         time: Duration,
     ) -> Result<(Version, Vec<Row>), Problem> {
-        let mut answer = self.exchange.client_within(time).query_statement(&statement, position).await?;
+        let mut answer =
+            self.exchange.client_within(time).query_statement(&statement, position).await?;
         let mut rows = Vec::new();
         while let Some(mut row) = answer.next().await? {
             row.iter_mut().flatten().for_each(shorten);
@@ -84,22 +95,30 @@ impl<'e> Reader<'e> {
         Ok((answer.version(), rows))
     }
 
-    /// The term that an argument names: `<IRI>`, a prefixed name, an IRI without brackets, or `_:label`.
+    /// The term that an argument names: `<IRI>`, a prefixed name, an IRI without brackets, or
+    /// `_:label`.
     pub fn resource(&self, argument: &str, text: &str) -> Result<Term, Problem> {
         let text = text.trim();
-        let namespace = |name| self.prefixes.iter().find(|(own, _)| *own == name).map(|(_, namespace)| namespace);
-        let term = match (text.strip_prefix('<').and_then(|rest| rest.strip_suffix('>')), text.split_once(':')) {
+        let namespace = |name| {
+            self.prefixes.iter().find(|(own, _)| *own == name).map(|(_, namespace)| namespace)
+        };
+        let term = match (
+            text.strip_prefix('<').and_then(|rest| rest.strip_suffix('>')),
+            text.split_once(':'),
+        ) {
             (Some(iri), _) => Term::Iri(iri.to_owned()),
             (None, Some(("_", label))) => Term::Blank(label.to_owned()),
-            (None, Some((name, local))) if !local.starts_with("//") => {
-                Term::Iri(namespace(name).map_or_else(|| text.to_owned(), |namespace| [namespace, local].concat()))
-            }
+            (None, Some((name, local))) if !local.starts_with("//") => Term::Iri(
+                namespace(name)
+                    .map_or_else(|| text.to_owned(), |namespace| [namespace, local].concat()),
+            ),
             (None, _) => Term::Iri(text.to_owned()),
         };
         match term.check() {
             Ok(()) => Ok(term),
             Err(error) => Err(Problem::invalid(format!(
-                "`{argument}` must be an IRI or a prefixed name, which `search` and `schema` find: {error}"
+                "`{argument}` must be an IRI or a prefixed name, which `search` and `schema` \
+                 find: {error}"
             ))),
         }
     }
@@ -108,9 +127,12 @@ impl<'e> Reader<'e> {
 /// The common prefixes, and those of the database if the caller may see them.
 pub fn visible_prefixes(exchange: &Exchange<'_>, settings: &Settings) -> Prefixes {
     if exchange.caller.has(Right::ReadPrefixes) {
-        // Any writer may add a prefix with the name of a scheme, which would hide the IRIs of that scheme.
+        // Any writer may add a prefix with the name of a scheme, which would hide the IRIs of that
+        // scheme.
         let is_scheme = |name: &str| name == "urn" || SCHEMES.contains(&name);
-        Prefixes::of_database(&settings.prefixes.clone().into_iter().filter(|(name, _)| !is_scheme(name)).collect())
+        Prefixes::of_database(
+            &settings.prefixes.clone().into_iter().filter(|(name, _)| !is_scheme(name)).collect(),
+        )
     } else {
         Prefixes::common()
     }
@@ -118,14 +140,18 @@ pub fn visible_prefixes(exchange: &Exchange<'_>, settings: &Settings) -> Prefixe
 
 /// The union of some sub-selects, each with its number as `?part`.
 pub fn parts(selects: impl IntoIterator<Item = String>) -> String {
-    let numbered =
-        selects.into_iter().enumerate().map(|(part, select)| format!("{{ {{ {select} }} BIND ({part} AS ?part) }}"));
+    let numbered = selects
+        .into_iter()
+        .enumerate()
+        .map(|(part, select)| format!("{{ {{ {select} }} BIND ({part} AS ?part) }}"));
     Vec::from_iter(numbered).join(" UNION ")
 }
 
-/// Takes the rows of one of the [`parts`] out of a result whose last column is `?part`, and drops that column.
+/// Takes the rows of one of the [`parts`] out of a result whose last column is `?part`, and drops
+/// that column.
 pub fn take_part(rows: &mut Vec<Row>, part: usize) -> Vec<Row> {
-    let taken = rows.extract_if(.., |row| lexical(row.last().and_then(Option::as_ref)).parse() == Ok(part));
+    let taken =
+        rows.extract_if(.., |row| lexical(row.last().and_then(Option::as_ref)).parse() == Ok(part));
     Vec::from_iter(taken.map(|mut row| {
         row.pop();
         row
@@ -140,7 +166,8 @@ pub fn lexical(term: Option<&Term>) -> &str {
     }
 }
 
-/// `VALUES ?resource` with the IRIs among some terms of a result. An IRI that SPARQL cannot write is left out.
+/// `VALUES ?resource` with the IRIs among some terms of a result. An IRI that SPARQL cannot write
+/// is left out.
 pub fn values<'t>(terms: impl IntoIterator<Item = &'t Term>) -> String {
     let iris = terms.into_iter().filter_map(|term| match term {
         Term::Iri(iri) => beam_rdf::convert::check_iri(iri).is_ok().then(|| format!("<{iri}> ")),

@@ -15,16 +15,18 @@ use beam_wire::DatabaseName;
 pub const TOOL: Tool = Tool {
     name: "update",
     title: "Change the data",
-    description: "Runs a SPARQL update as one transaction. Declare every prefix that you use, and try the WHERE with `query` first. To \
-                  change facts of a named graph, name that graph. Returns how many facts were inserted and deleted, and the command \
-                  that undoes it: show that command to the user. SERVICE and LOAD are off.",
+    description: "Runs a SPARQL update as one transaction. Declare every prefix that you use, and \
+                  try the WHERE with `query` first. To change facts of a named graph, name that \
+                  graph. Returns how many facts were inserted and deleted, and the command that \
+                  undoes it: show that command to the user. SERVICE and LOAD are off.",
     arguments: &[
         Argument { name: "update", kind: Kind::RequiredText, description: "The SPARQL update." },
         BINDINGS,
         Argument {
             name: "delete-from-all-graphs",
             kind: Kind::Switch,
-            description: "Lets a DELETE without GRAPH delete from all graphs, and not only from the default graph.",
+            description: "Lets a DELETE without GRAPH delete from all graphs, and not only from \
+                          the default graph.",
         },
     ],
     operation: Operation::Update,
@@ -43,7 +45,8 @@ async fn run(exchange: &Exchange<'_>, arguments: &Arguments) -> Result<Finished,
     };
 
     let Committed { version, notice, .. } = &written.committed;
-    let mut text = format!("Version {version}\n{}\n", summary(&written.committed, exchange.database));
+    let mut text =
+        format!("Version {version}\n{}\n", summary(&written.committed, exchange.database));
     if let Some(notice) = notice {
         text += &format!("{:.2000}\n", notice.to_string());
     }
@@ -51,13 +54,19 @@ async fn run(exchange: &Exchange<'_>, arguments: &Arguments) -> Result<Finished,
 }
 
 fn summary(committed: &Committed, database: &DatabaseName) -> String {
-    // An update without effect returns the version that it has read. A revert of that version would undo another's write.
+    // An update without effect returns the version that it has read. A revert of that version would
+    // undo another's write.
     let counts = match committed.effect {
         Some(Effect { inserted: 0, deleted: 0, .. }) => return NO_CHANGE.to_owned(),
-        Some(Effect { inserted, deleted, exact: true }) => format!("inserted {inserted}, deleted {deleted}"),
-        Some(Effect { inserted, deleted, .. }) => format!("inserted at most {inserted}, deleted at most {deleted}"),
+        Some(Effect { inserted, deleted, exact: true }) => {
+            format!("inserted {inserted}, deleted {deleted}")
+        }
+        Some(Effect { inserted, deleted, .. }) => {
+            format!("inserted at most {inserted}, deleted at most {deleted}")
+        }
         None => "the facts were not counted".to_owned(),
     };
-    let option = if database.is_default() { String::new() } else { format!(" --database {database}") };
+    let option =
+        if database.is_default() { String::new() } else { format!(" --database {database}") };
     format!("Committed: {counts}.\nTo undo it: beam revert {}{option}", committed.version)
 }

@@ -138,8 +138,8 @@ pub const ASSETS: &[(&str, &str)] = &[
     ("world.js", include_str!("assets/world.js")),
 ];
 
-/// The questions of `beam demo`, which the page offers as examples if the sample is loaded. Each begins with a
-/// comment, which is the question.
+/// The questions of `beam demo`, which the page offers as examples if the sample is loaded. Each
+/// begins with a comment, which is the question.
 pub const QUESTIONS: [&str; 6] = [
     include_str!("questions/1_neighbours.rq"),
     include_str!("questions/2_most_neighbours.rq"),

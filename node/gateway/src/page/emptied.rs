@@ -13,7 +13,9 @@ use serde_json::{Value, json};
 pub async fn emptied(exchange: &mut Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
     let _long_text = sparql::read_body(exchange, body).await?;
     let Some((Request::Update, text)) = sparql::operation(exchange)? else {
-        return Err(Problem::invalid("only an update empties graphs: send one as application/sparql-update"));
+        return Err(Problem::invalid(
+            "only an update empties graphs: send one as application/sparql-update",
+        ));
     };
     let _permit = exchange.permit(Work::Parse).await?;
     let text = text.to_owned();

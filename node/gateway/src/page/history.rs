@@ -28,9 +28,11 @@ const LIMIT: u32 = 100;
 /// A difference ends after so many bytes of terms.
 const DIFFERENCE_BYTES_MAX: usize = 4 << 20;
 
-/// The newest transactions after `since` up to `until`, also with one row for each load. `page` continues those rows.
+/// The newest transactions after `since` up to `until`, also with one row for each load. `page`
+/// continues those rows.
 pub async fn list(exchange: &Exchange<'_>) -> Result<Response, Problem> {
-    let (client, subset, limit) = (exchange.client()?, readable_subset(exchange)?, limit(exchange)?);
+    let (client, subset, limit) =
+        (exchange.client()?, readable_subset(exchange)?, limit(exchange)?);
     let first_readable = creation::first_readable(exchange).await?;
     let after = match when(exchange, "since")? {
         Some(since) => match client.beginning_of(since).await {
@@ -40,12 +42,16 @@ pub async fn list(exchange: &Exchange<'_>) -> Result<Response, Problem> {
         },
         None => None,
     };
-    let HistoryPage { until, listed } = match (parsed(exchange, "page")?, when(exchange, "until")?) {
-        (Some(_), Some(_)) => return Err(Problem::invalid("`page` names where the list goes on: leave out `until`")),
-        (Some(page), None) => page,
-        (None, until) => {
-            HistoryPage { until: client.named_version(until.unwrap_or(When::Latest)).await?, listed: Vec::new() }
+    let HistoryPage { until, listed } = match (parsed(exchange, "page")?, when(exchange, "until")?)
+    {
+        (Some(_), Some(_)) => {
+            return Err(Problem::invalid("`page` names where the list goes on: leave out `until`"));
         }
+        (Some(page), None) => page,
+        (None, until) => HistoryPage {
+            until: client.named_version(until.unwrap_or(When::Latest)).await?,
+            listed: Vec::new(),
+        },
     };
     creation::check(exchange, first_readable, until)?;
     let until = Position::Exact(until);
@@ -56,7 +62,8 @@ pub async fn list(exchange: &Exchange<'_>) -> Result<Response, Problem> {
 
 /// The first facts in which the versions `after` and `until` differ, or that a `load` has changed.
 pub async fn difference(exchange: &Exchange<'_>) -> Result<Response, Problem> {
-    let (client, subset, limit) = (exchange.client()?, readable_subset(exchange)?, limit(exchange)?);
+    let (client, subset, limit) =
+        (exchange.client()?, readable_subset(exchange)?, limit(exchange)?);
     let load = parsed(exchange, "load")?;
     let (after, until) = versions(exchange, &client, load).await?;
     let mut difference = client.difference_of(load, after, until, &subset).await?;
@@ -70,7 +77,9 @@ pub async fn difference(exchange: &Exchange<'_>) -> Result<Response, Problem> {
         changes.push(documents::change(&change).map_err(not_rdf)?);
     };
     let (after, until) = (after.to_string(), until.to_string());
-    Ok(json(&json!({ "after": after, "until": until, "changes": changes, "complete": is_complete })))
+    Ok(json(
+        &json!({ "after": after, "until": until, "changes": changes, "complete": is_complete }),
+    ))
 }
 
 /// Undoes what has changed between the versions `after` and `until`, or what a `load` has changed.
@@ -81,7 +90,16 @@ pub async fn revert(exchange: &Exchange<'_>, body: Incoming) -> Result<Response,
         exchange.may_write(graph)?;
     }
     // To overlook `plan` or `graph` would undo more than the caller wants.
-    exchange.parameters.only(&["after", "until", "load", "graph", "subject", "plan", "conflicts", "timeout"])?;
+    exchange.parameters.only(&[
+        "after",
+        "until",
+        "load",
+        "graph",
+        "subject",
+        "plan",
+        "conflicts",
+        "timeout",
+    ])?;
     if exchange.has_content(body).await? {
         return Err(Problem::invalid("a revert takes no body: put its parameters into the URL"));
     }
@@ -90,7 +108,9 @@ pub async fn revert(exchange: &Exchange<'_>, body: Incoming) -> Result<Response,
         Some("skip") => OnConflict::Skip,
         Some("force") => OnConflict::Force,
         Some(other) => {
-            return Err(Problem::invalid(format!("`conflicts` must be refuse, skip or force, not {other:?}")));
+            return Err(Problem::invalid(format!(
+                "`conflicts` must be refuse, skip or force, not {other:?}"
+            )));
         }
     };
     let is_plan = exchange.parameters.switch("plan")?.unwrap_or(false);
@@ -107,7 +127,9 @@ pub async fn revert(exchange: &Exchange<'_>, body: Incoming) -> Result<Response,
             let reverted = reverted.insert(send(exchange, client, load, &mut revert, false).await?);
             match reverted.version {
                 Some(version) => Ok(version),
-                None if reverted.conflicts > 0 && on_conflict == OnConflict::Refuse => Err(has_conflicts()),
+                None if reverted.conflicts > 0 && on_conflict == OnConflict::Refuse => {
+                    Err(has_conflicts())
+                }
                 // As for an update without effect, the version is one that needs no change.
                 None => Ok(resolve(exchange, Position::AtLeast(until)).await?.version),
             }
@@ -115,19 +137,22 @@ pub async fn revert(exchange: &Exchange<'_>, body: Incoming) -> Result<Response,
         written = Some(write(exchange, Change::Call(Box::pin(reverting))).await?);
     }
 
-    let mut document = documents::reverted(&reverted.expect("it was planned or made")).map_err(not_rdf)?;
+    let mut document =
+        documents::reverted(&reverted.expect("it was planned or made")).map_err(not_rdf)?;
     let will_undo_all = is_plan && client.reverts_settings(&revert);
-    document["not_undone"] = if will_undo_all { json!([]) } else { not_undone(client, load, &revert).await };
+    document["not_undone"] =
+        if will_undo_all { json!([]) } else { not_undone(client, load, &revert).await };
     Ok(written.map_or_else(|| json(&document), |written| written.label(json(&document))))
 }
 
 fn has_conflicts() -> Problem {
-    let detail = "nothing was changed, because later transactions have changed the same values: see them with plan=true, and \
-                  choose conflicts=skip or conflicts=force";
+    let detail = "nothing was changed, because later transactions have changed the same values: \
+                  see them with plan=true, and choose conflicts=skip or conflicts=force";
     Problem::of_code(Code::Conflict, detail)
 }
 
-/// Plans or makes a revert. That of an admin gets the settings and the shapes, if the api node knows how.
+/// Plans or makes a revert. That of an admin gets the settings and the shapes, if the api node
+/// knows how.
 async fn send(
     exchange: &Exchange<'_>,
     client: &Client,
@@ -142,7 +167,10 @@ async fn send(
     {
         let reverted = send_as_it_is(client, load, &with_settings, is_plan).await?;
         // An api node of an earlier release finds nothing in a subset with the settings.
-        if !matches!(reverted, Reverted { version: None, inserted: 0, deleted: 0, conflicts: 0, .. }) {
+        if !matches!(
+            reverted,
+            Reverted { version: None, inserted: 0, deleted: 0, conflicts: 0, .. }
+        ) {
             *revert = with_settings;
             return Ok(reverted);
         }
@@ -156,7 +184,11 @@ async fn send_as_it_is(
     revert: &Revert,
     is_plan: bool,
 ) -> Result<Reverted, Problem> {
-    Ok(if is_plan { client.plan_revert_of(load, revert).await? } else { client.revert_of(load, revert, drop).await? })
+    Ok(if is_plan {
+        client.plan_revert_of(load, revert).await?
+    } else {
+        client.revert_of(load, revert, drop).await?
+    })
 }
 
 /// Null if that is unknown. The revert may be committed, so the request must not fail.
@@ -164,7 +196,9 @@ async fn not_undone(client: &Client, load: Option<LoadId>, revert: &Revert) -> V
     match client.not_undone_of(load, revert).await {
         Ok(all) => all.iter().map(|left| documents::not_undone(left.graph, left.changes)).collect(),
         Err(error) => {
-            tracing::warn!("it is unknown whether a revert has left changes of shapes or settings: {error}");
+            tracing::warn!(
+                "it is unknown whether a revert has left changes of shapes or settings: {error}"
+            );
             Value::Null
         }
     }
@@ -173,7 +207,8 @@ async fn not_undone(client: &Client, load: Option<LoadId>, revert: &Revert) -> V
 /// The facts that `graph` and `subject` name, if the caller may read them.
 fn readable_subset(exchange: &Exchange<'_>) -> Result<Subset, Problem> {
     let node = |name: &'static str| {
-        let parse = |text| parse_node(text).map_err(|why| Problem::invalid(format!("`{name}`: {why}")));
+        let parse =
+            |text| parse_node(text).map_err(|why| Problem::invalid(format!("`{name}`: {why}")));
         exchange.parameters.one(name)?.map(parse).transpose()
     };
     let subset = Subset { graph: node("graph")?, subject: node("subject")? };
@@ -188,7 +223,8 @@ fn readable_subset(exchange: &Exchange<'_>) -> Result<Subset, Problem> {
     Ok(subset)
 }
 
-/// The one graph of a subset, as rights name it. A subset of all graphs is refused if the rights are on some.
+/// The one graph of a subset, as rights name it. A subset of all graphs is refused if the rights
+/// are on some.
 fn named_graph<'s>(
     subset: &'s Subset,
     for_all: Right,
@@ -198,13 +234,15 @@ fn named_graph<'s>(
         Some(Term::Iri(iri)) if iri == DEFAULT_GRAPH => Ok(Some(None)),
         Some(graph) => Ok(Some(Some(graph))),
         None if exchange.caller.has(for_all) => Ok(None),
-        None => {
-            Err(Problem::denied(format!("{} has rights on some graphs only: name one with `graph`", exchange.caller)))
-        }
+        None => Err(Problem::denied(format!(
+            "{} has rights on some graphs only: name one with `graph`",
+            exchange.caller
+        ))),
     }
 }
 
-/// The versions that `after` and `until` name. The second is the latest by default. A load has its own.
+/// The versions that `after` and `until` name. The second is the latest by default. A load has its
+/// own.
 async fn versions(
     exchange: &Exchange<'_>,
     client: &Client,
@@ -213,13 +251,16 @@ async fn versions(
     let after = when(exchange, "after")?;
     if let Some(load) = load {
         if after.is_some() || when(exchange, "until")?.is_some() {
-            return Err(Problem::invalid("`load` names the transactions: leave out `after` and `until`"));
+            return Err(Problem::invalid(
+                "`load` names the transactions: leave out `after` and `until`",
+            ));
         }
         let LoadSpan { after, until } = client.find_load(load).await?;
         return Ok((after, until));
     }
-    let after =
-        after.ok_or_else(|| Problem::invalid("name the version or the time before the changes with `after`"))?;
+    let after = after.ok_or_else(|| {
+        Problem::invalid("name the version or the time before the changes with `after`")
+    })?;
     let until = when(exchange, "until")?.unwrap_or(When::Latest);
     let first_readable = creation::first_readable(exchange).await?;
     let (after, until) = (client.named_version(after).await?, client.named_version(until).await?);
@@ -231,15 +272,21 @@ fn when(exchange: &Exchange<'_>, name: &'static str) -> Result<Option<When>, Pro
     exchange.parameters.one(name)?.map(|text| parse_when(name, text)).transpose()
 }
 
-fn parsed<T: FromStr<Err = String>>(exchange: &Exchange<'_>, name: &'static str) -> Result<Option<T>, Problem> {
-    let parse = |text: &str| text.parse().map_err(|why| Problem::invalid(format!("`{name}`: {why}")));
+fn parsed<T: FromStr<Err = String>>(
+    exchange: &Exchange<'_>,
+    name: &'static str,
+) -> Result<Option<T>, Problem> {
+    let parse =
+        |text: &str| text.parse().map_err(|why| Problem::invalid(format!("`{name}`: {why}")));
     exchange.parameters.one(name)?.map(parse).transpose()
 }
 
 fn limit(exchange: &Exchange<'_>) -> Result<u32, Problem> {
     let Some(text) = exchange.parameters.one("limit")? else { return Ok(LIMIT) };
     let limit = text.parse().ok().filter(|limit| (1..=HISTORY_MAX).contains(limit));
-    limit.ok_or_else(|| Problem::invalid(format!("`limit` must be from 1 to {HISTORY_MAX}, not {text:?}")))
+    limit.ok_or_else(|| {
+        Problem::invalid(format!("`limit` must be from 1 to {HISTORY_MAX}, not {text:?}"))
+    })
 }
 
 fn not_rdf(error: TermError) -> Problem {

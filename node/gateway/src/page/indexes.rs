@@ -19,7 +19,8 @@ enum Kind {
 pub async fn list(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let IndexList { indexes, unknown, .. } = exchange.client()?.indexes().await?;
     let describe = |IndexStatus { kind, predicate, percent, bytes, .. }: &IndexStatus| {
-        let analyzer = if let IndexKind::Text(analyzer) = kind { Some(analyzer.name()) } else { None };
+        let analyzer =
+            if let IndexKind::Text(analyzer) = kind { Some(analyzer.name()) } else { None };
         let kind = if analyzer.is_some() { "text" } else { "spatial" };
         json!({ "kind": kind, "predicate": predicate, "analyzer": analyzer, "percent": percent, "bytes": bytes })
     };
@@ -29,7 +30,8 @@ pub async fn list(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     ))
 }
 
-/// Defines an index, or gives a text index another analyzer. The views then build it in the background.
+/// Defines an index, or gives a text index another analyzer. The views then build it in the
+/// background.
 pub async fn add(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let (client, (kind, predicate)) = (exchange.client()?, named(exchange)?);
     match (kind, exchange.parameters.one("analyzer")?) {
@@ -37,7 +39,9 @@ pub async fn add(exchange: &Exchange<'_>) -> Result<Response, Problem> {
             let analyzer = name.map_or(Ok(Analyzer::default()), analyzer_of)?;
             commit(exchange, async { Ok(client.set_text_index(predicate, analyzer).await?) }).await
         }
-        (Kind::Spatial, None) => commit(exchange, async { Ok(client.set_spatial_index(predicate, true).await?) }).await,
+        (Kind::Spatial, None) => {
+            commit(exchange, async { Ok(client.set_spatial_index(predicate, true).await?) }).await
+        }
         (Kind::Spatial, Some(_)) => Err(Problem::invalid("a spatial index has no `analyzer`")),
     }
 }
@@ -54,7 +58,11 @@ pub async fn remove(exchange: &Exchange<'_>) -> Result<Response, Problem> {
             Kind::Spatial if settings.spatial_indexes.contains(predicate) => {
                 client.set_spatial_index(predicate, false).await?
             }
-            _ => return Err(Problem::not_found(format!("<{predicate:.200}> has no such index. Nothing was changed"))),
+            _ => {
+                return Err(Problem::not_found(format!(
+                    "<{predicate:.200}> has no such index. Nothing was changed"
+                )));
+            }
         })
     };
     commit(exchange, removing).await
@@ -66,7 +74,11 @@ fn named<'e>(exchange: &'e Exchange<'_>) -> Result<(Kind, &'e str), Problem> {
     let kind = match exchange.parameters.required("kind")? {
         "text" => Kind::Text,
         "spatial" => Kind::Spatial,
-        other => return Err(Problem::invalid(format!("`kind` must be text or spatial, not {other:.100?}"))),
+        other => {
+            return Err(Problem::invalid(format!(
+                "`kind` must be text or spatial, not {other:.100?}"
+            )));
+        }
     };
     let predicate = exchange.parameters.required("predicate")?;
     check_iri(predicate).map_err(|reason| Problem::invalid(format!("`predicate`: {reason}")))?;
@@ -75,6 +87,7 @@ fn named<'e>(exchange: &'e Exchange<'_>) -> Result<(Kind, &'e str), Problem> {
 
 fn analyzer_of(name: &str) -> Result<Analyzer, Problem> {
     let names = Analyzer::ALL.map(Analyzer::name).join(", ");
-    let unknown = || Problem::invalid(format!("`analyzer` must be one of {names}, not {name:.100?}"));
+    let unknown =
+        || Problem::invalid(format!("`analyzer` must be one of {names}, not {name:.100?}"));
     Analyzer::ALL.into_iter().find(|analyzer| analyzer.name() == name).ok_or_else(unknown)
 }

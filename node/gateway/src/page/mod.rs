@@ -33,7 +33,8 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 /// Nothing from other hosts, no inline scripts, and no frame around the page.
 const POLICY: &str = "default-src 'self'; frame-ancestors 'none'; base-uri 'none'";
-/// The editor adds a style sheet of its own, which must name the nonce that replaces this text in the page.
+/// The editor adds a style sheet of its own, which must name the nonce that replaces this text in
+/// the page.
 const NONCE: &str = "STYLE-NONCE";
 
 /// Stops and starts the datacenters of a cluster in this process.
@@ -60,7 +61,8 @@ pub(crate) fn asset(gateway: &Gateway, head: &Parts) -> Result<Response, Problem
     let path = head.uri.path();
     let wanted = if path == "/" { Some("index.html") } else { path.strip_prefix("/assets/") };
     let found = ASSETS.iter().find(|(name, _)| Some(*name) == wanted);
-    let (name, content) = found.filter(|_| matches!(head.method, Method::GET | Method::HEAD)).ok_or_else(unknown)?;
+    let (name, content) =
+        found.filter(|_| matches!(head.method, Method::GET | Method::HEAD)).ok_or_else(unknown)?;
     let media_type = match name.rsplit('.').next() {
         Some("html") => "text/html; charset=utf-8",
         Some("css") => "text/css; charset=utf-8",
@@ -91,7 +93,8 @@ pub(crate) async fn status(exchange: &Exchange<'_>) -> Result<Response, Problem>
 
 pub(crate) async fn activity(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let Gateway { monitor, controls, .. } = exchange.gateway;
-    let stopped = || controls.as_ref().map(|controls| controls.stopped.borrow().clone()).unwrap_or_default();
+    let stopped =
+        || controls.as_ref().map(|controls| controls.stopped.borrow().clone()).unwrap_or_default();
     let none_runs = stopped().len() == monitor.topology.datacenters.len();
     let mut document = if none_runs { monitor.no_activity() } else { monitor.activity().await? };
     document["stopped"] = json!(stopped());
@@ -133,12 +136,16 @@ pub(crate) async fn info(exchange: &Exchange<'_>) -> Result<Response, Problem> {
 
 /// Starts or stops the datacenter that the path names.
 pub(crate) async fn control(exchange: &Exchange<'_>) -> Result<Response, Problem> {
-    let Some((name, verb @ ("start" | "stop"))) = exchange.wildcard().split_once('/') else { return Err(unknown()) };
+    let Some((name, verb @ ("start" | "stop"))) = exchange.wildcard().split_once('/') else {
+        return Err(unknown());
+    };
     let (runs, datacenters) = (verb == "start", &exchange.gateway.monitor.topology.datacenters);
     let controls = exchange.gateway.controls.as_ref();
-    let controls = controls.ok_or_else(|| Problem::not_found("only `beam dev` stops and starts datacenters"))?;
+    let controls = controls
+        .ok_or_else(|| Problem::not_found("only `beam dev` stops and starts datacenters"))?;
     let datacenter = datacenters.iter().find(|known| known.as_str() == name).cloned();
-    let datacenter = datacenter.ok_or_else(|| Problem::not_found(format!("the topology has no datacenter {name}")))?;
+    let datacenter = datacenter
+        .ok_or_else(|| Problem::not_found(format!("the topology has no datacenter {name}")))?;
     let (done, outcome) = oneshot::channel();
     let stopping = || Problem::of_code(Code::Unavailable, "the cluster is stopping");
     controls.orders.send(Order { datacenter, runs, done }).await.map_err(|_| stopping())?;
@@ -157,6 +164,7 @@ async fn commit(
 
 pub(crate) fn unknown() -> Problem {
     Problem::not_found(
-        "nothing is here: queries and updates go to /sparql, graphs to /store. Both also exist below /db/NAME",
+        "nothing is here: queries and updates go to /sparql, graphs to /store. Both also exist \
+         below /db/NAME",
     )
 }

@@ -10,11 +10,14 @@ use beam_client::Operator;
 use beam_engine::Request;
 use serde_json::{Value, json};
 
-/// Answers with the operators of the query in the body, each followed by its inputs. With `analyze=true`, the query is run and measured.
+/// Answers with the operators of the query in the body, each followed by its inputs. With
+/// `analyze=true`, the query is run and measured.
 pub async fn plan(exchange: &mut Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
     let _long_text = sparql::read_body(exchange, body).await?;
     let Some((Request::Query, text)) = sparql::operation(exchange)? else {
-        return Err(Problem::invalid("only a query has a plan: send one as application/sparql-query"));
+        return Err(Problem::invalid(
+            "only a query has a plan: send one as application/sparql-query",
+        ));
     };
     exchange.ticket.set_query(text);
     explain(exchange, text).await
@@ -29,14 +32,16 @@ async fn explain(exchange: &Exchange<'_>, text: &str) -> Result<Response, Proble
             Err(error) => return Err(sparql::explain(exchange, Request::Query, text, error).await),
         };
         let reads_all = exchange.caller.has(Right::ReadAll);
-        let operators = Vec::from_iter(plan.operators.iter().map(|operator| describe(operator, reads_all)));
+        let operators =
+            Vec::from_iter(plan.operators.iter().map(|operator| describe(operator, reads_all)));
         let document = json!({ "version": plan.version.to_string(), "operators": operators, "confined": !reads_all });
         Ok((plan.version, std::future::ready(Ok(json(&document)))))
     };
     read(exchange, Wanted::volatile(), begin).await
 }
 
-/// Nodes of earlier releases estimate by the facts of all graphs, so only a caller who may read those gets estimates.
+/// Nodes of earlier releases estimate by the facts of all graphs, so only a caller who may read
+/// those gets estimates.
 fn describe(operator: &Operator, shows_estimate: bool) -> Value {
     json!({
         "depth": operator.depth,

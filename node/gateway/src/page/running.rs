@@ -1,7 +1,7 @@
 //! Lists and cancels what runs: queries, other long requests, and open transactions.
 //!
-//! Each token sees its own. An admin who may read all graphs of all databases sees all of them, and also those that other clients have
-//! sent to the api nodes.
+//! Each token sees its own. An admin who may read all graphs of all databases sees all of them, and
+//! also those that other clients have sent to the api nodes.
 
 use crate::http::body::{Response, empty, json};
 use crate::http::problem::Problem;
@@ -20,8 +20,8 @@ use std::time::Duration;
 /// How long the list waits for an api node that is down.
 const NODE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A younger query of an api node is not listed: it may be one that began on this gateway while the list was made. Neither is a younger
-/// request without a query.
+/// A younger query of an api node is not listed: it may be one that began on this gateway while the
+/// list was made. Neither is a younger request without a query.
 const LISTED_AFTER: Duration = Duration::from_millis(200);
 
 /// Answers with all that the caller may see, and with the api nodes whose queries are unknown.
@@ -30,7 +30,8 @@ pub async fn list(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     for ticket in visible(exchange) {
         let (Asked { route, method, caller, database, .. }, time) =
             (&ticket.asked, exchange.env().now() - ticket.since);
-        let mut document = json!({ "id": format!("{:016x}", ticket.id), "time_ms": time.as_secs_f64() * 1e3 });
+        let mut document =
+            json!({ "id": format!("{:016x}", ticket.id), "time_ms": time.as_secs_f64() * 1e3 });
         (document["token"], document["database"]) = (json!(caller.token), json!(database));
         if let Some(query) = ticket.query() {
             document["query"] = json!(query);
@@ -66,14 +67,20 @@ pub async fn cancel(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let cancelled = || Ok(empty(StatusCode::NO_CONTENT));
     if let Some(ticket) = visible(exchange).into_iter().find(|ticket| ticket.id == id) {
         let what = if ticket.query().is_some() { "query" } else { "request" };
-        ticket
-            .end(Problem::of_code(Code::Rejected, format!("the {what} was cancelled in the list of running queries")));
+        ticket.end(Problem::of_code(
+            Code::Rejected,
+            format!("the {what} was cancelled in the list of running queries"),
+        ));
         return cancelled();
     }
 
     if transactions(exchange).await.iter().any(|(_, transaction)| transaction.id == id) {
         let nodes = owner(exchange).cancel_transaction(id).await;
-        return if nodes.iter().any(|(_, found)| is_found(found)) { cancelled() } else { Err(ended()) };
+        return if nodes.iter().any(|(_, found)| is_found(found)) {
+            cancelled()
+        } else {
+            Err(ended())
+        };
     }
     if !exchange.caller.has(Right::Operate) {
         return Err(ended());
@@ -98,7 +105,9 @@ fn is_found<T, E>(records: &Result<Vec<T>, E>) -> bool {
 /// The other requests on this gateway that the caller may see.
 fn visible(exchange: &Exchange<'_>) -> Vec<Arc<Ticket>> {
     let mut tickets = exchange.gateway.running.all();
-    tickets.retain(|ticket| ticket.belongs_to(&exchange.caller) && ticket.asked.route.pattern() != "/api/queries");
+    tickets.retain(|ticket| {
+        ticket.belongs_to(&exchange.caller) && ticket.asked.route.pattern() != "/api/queries"
+    });
     tickets
 }
 
@@ -111,11 +120,15 @@ fn owner(exchange: &Exchange<'_>) -> Client {
     }
 }
 
-/// The open transactions that the caller may see, each with its api node. Those of a node that does not answer are missing.
+/// The open transactions that the caller may see, each with its api node. Those of a node that does
+/// not answer are missing.
 async fn transactions(exchange: &Exchange<'_>) -> Vec<(Name, OpenRecord)> {
     let mut all = Vec::new();
     for (node, found) in owner(exchange).open_transactions().await {
-        let visible = found.into_iter().flatten().filter(|found| exchange.caller.databases.allows(&found.database));
+        let visible = found
+            .into_iter()
+            .flatten()
+            .filter(|found| exchange.caller.databases.allows(&found.database));
         all.extend(visible.map(|transaction| (node.clone(), transaction)));
     }
     all
@@ -129,11 +142,16 @@ fn describe_transaction((node, transaction): &(Name, OpenRecord)) -> Value {
     })
 }
 
-/// The running queries of an api node, without one for each of the gateway's own that has the same text.
+/// The running queries of an api node, without one for each of the gateway's own that has the same
+/// text.
 fn of_other_clients((node, queries): &NodeQueries, own: &[Value]) -> Vec<Value> {
     let mut own_texts: Vec<_> = own.iter().filter_map(|query| query["query"].as_str()).collect();
     let mut others = Vec::new();
-    for query in queries.iter().flatten().filter(|query| query.outcome.is_none() && query.time >= LISTED_AFTER) {
+    for query in queries
+        .iter()
+        .flatten()
+        .filter(|query| query.outcome.is_none() && query.time >= LISTED_AFTER)
+    {
         if let Some(same) = own_texts.iter().position(|text| *text == query.sparql) {
             own_texts.swap_remove(same);
             continue;

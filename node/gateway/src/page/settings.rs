@@ -25,11 +25,14 @@ async fn describe(exchange: &Exchange<'_>, version: Version) -> Result<Response,
     }
     // Some values name graphs, which other callers may not know of.
     let values = exchange.caller.has(Right::ChangeSettings).then(|| {
-        let named = settings::values(settings.clone()).into_iter().filter(|(key, _)| !matches!(key, Key::Prefix(_)));
+        let named = settings::values(settings.clone())
+            .into_iter()
+            .filter(|(key, _)| !matches!(key, Key::Prefix(_)));
         Map::from_iter(named.map(|(key, value)| (key.to_string(), value)))
     });
-    let indexes =
-        BTreeMap::from_iter(settings.text_indexes.iter().map(|(predicate, analyzer)| (predicate, analyzer.name())));
+    let indexes = BTreeMap::from_iter(
+        settings.text_indexes.iter().map(|(predicate, analyzer)| (predicate, analyzer.name())),
+    );
     Ok(json(&json!({
         "union_default_graph": settings.union_default_graph,
         "prefixes": settings.prefixes,
@@ -41,10 +44,12 @@ async fn describe(exchange: &Exchange<'_>, version: Version) -> Result<Response,
     })))
 }
 
-/// The texts of the stored JSON-LD contexts by their URLs, for `beam load --url`, which reads its files itself.
+/// The texts of the stored JSON-LD contexts by their URLs, for `beam load --url`, which reads its
+/// files itself.
 pub async fn contexts(exchange: &Exchange<'_>) -> Result<Response, Problem> {
-    let respond =
-        |version| async move { Ok(json(&json!(exchange.client()?.contexts(Position::Exact(version)).await?))) };
+    let respond = |version| async move {
+        Ok(json(&json!(exchange.client()?.contexts(Position::Exact(version)).await?)))
+    };
     read_version(exchange, Wanted::volatile(), respond).await
 }
 
@@ -57,9 +62,13 @@ pub async fn write(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, 
 
     let key = key_in(exchange)?;
     if let Key::Context(url) = &key {
-        let limit = SizeLimit { bytes: CONTEXTS_BYTES_MAX as u64, advice: "send a smaller context" };
+        let limit =
+            SizeLimit { bytes: CONTEXTS_BYTES_MAX as u64, advice: "send a smaller context" };
         let content = exchange.short_body(body, limit).await?;
-        return commit(exchange, async { Ok(settings::set_context(&client, url, content, "the file").await?) }).await;
+        return commit(exchange, async {
+            Ok(settings::set_context(&client, url, content, "the file").await?)
+        })
+        .await;
     }
     let value = exchange.parameters.required("value")?;
     commit(exchange, async { Ok(settings::set(&client, &key, value).await?) }).await

@@ -1,7 +1,8 @@
 //! The one way into a handler: finds the row of a request, and does all that the row says.
 //!
-//! The checks come in this order: Host, Origin, credential, database, method, places, size, right, and the headers that the route cannot
-//! honour. Until its response has ended, the request is [listed](crate::pipeline::running), and ends with its caller's rights.
+//! The checks come in this order: Host, Origin, credential, database, method, places, size, right,
+//! and the headers that the route cannot honour. Until its response has ended, the request is
+//! [listed](crate::pipeline::running), and ends with its caller's rights.
 
 use crate::access::{Caller, Sender};
 use crate::gateway::Gateway;
@@ -43,7 +44,11 @@ struct Arrival<'a> {
 }
 
 /// Answers a request, and records it.
-pub async fn answer(gateway: Arc<Gateway>, request: Request, connection: Arc<Connection>) -> Response {
+pub async fn answer(
+    gateway: Arc<Gateway>,
+    request: Request,
+    connection: Arc<Connection>,
+) -> Response {
     let (gateway, connection, (head, body)) = (&*gateway, &connection, request.into_parts());
     let (env, to, headers) = (gateway.client.env(), &Address::of(&head), &head.headers);
     let (began, method, family) = (env.now(), head.method.clone(), to.route.family);
@@ -54,11 +59,17 @@ pub async fn answer(gateway: Arc<Gateway>, request: Request, connection: Arc<Con
     let has_plain_errors = family.errors == Errors::Rdf4j && !problem::is_accepted(headers);
 
     let parent = header(headers, "traceparent").and_then(traces::parse_traceparent);
-    let mut span =
-        if family.is_traced { Span::of_request(method.as_str(), family.name, parent) } else { Span::default() };
-    let is_routine = matches!(to.route.handler, Handler::Probe(_)) || head.uri.path().starts_with("/assets/");
+    let mut span = if family.is_traced {
+        Span::of_request(method.as_str(), family.name, parent)
+    } else {
+        Span::default()
+    };
+    let is_routine =
+        matches!(to.route.handler, Handler::Probe(_)) || head.uri.path().starts_with("/assets/");
     let record = &match &gateway.audit {
-        Some(audit) if !is_routine => Record::begin(audit, &head, address, span.trace_or(env.random_u128())),
+        Some(audit) if !is_routine => {
+            Record::begin(audit, &head, address, span.trace_or(env.random_u128()))
+        }
         _ => Record::default(),
     };
     if let Ok(Some(database)) = database_of(to) {
@@ -68,9 +79,11 @@ pub async fn answer(gateway: Arc<Gateway>, request: Request, connection: Arc<Con
     let arrival = Arrival { gateway, to, connection, sender, is_public, readers: &readers, record };
     let mut response = match span.within(Box::pin(admit(&arrival, head, body))).await {
         Ok(response) => {
-            let is_streaming = method != Method::HEAD && response.body().size_hint().exact().is_none();
+            let is_streaming =
+                method != Method::HEAD && response.body().size_hint().exact().is_none();
             record.responded(&response, is_streaming);
-            // A handler that reports a failure in a form of its own attaches the problem to its response.
+            // A handler that reports a failure in a form of its own attaches the problem to its
+            // response.
             if let Some(problem) = response.extensions().get::<Problem>() {
                 gateway.monitor.errors.count(family.name, problem.cause());
                 record.failed_with(problem, response.status());
@@ -94,8 +107,10 @@ pub async fn answer(gateway: Arc<Gateway>, request: Request, connection: Arc<Con
 
 /// The database that a request is about; none if it is about the cluster, or needs no caller.
 fn database_of(Address { route, database, .. }: &Address) -> Result<Option<DatabaseName>, Problem> {
-    let is_about_default =
-        matches!((route.handler, route.about), (Handler::Caller(_), About::Database | About::UnreadDatabase));
+    let is_about_default = matches!(
+        (route.handler, route.about),
+        (Handler::Caller(_), About::Database | About::UnreadDatabase)
+    );
     Ok(database.clone().transpose()?.or_else(|| is_about_default.then(DatabaseName::default)))
 }
 
@@ -123,23 +138,36 @@ async fn admit(arrival: &Arrival<'_>, head: Parts, body: Incoming) -> Result<Res
     }
 
     match identify(arrival, head, body, base).await {
-        Err(problem) if to.route.family.errors == Errors::Mcp => mcp::sign_in::challenge(problem, to, gateway, base),
+        Err(problem) if to.route.family.errors == Errors::Mcp => {
+            mcp::sign_in::challenge(problem, to, gateway, base)
+        }
         served => served,
     }
 }
 
 /// Finds the caller, and serves the request with that caller's rights.
-async fn identify(arrival: &Arrival<'_>, head: Parts, body: Incoming, base: &str) -> Result<Response, Problem> {
+async fn identify(
+    arrival: &Arrival<'_>,
+    head: Parts,
+    body: Incoming,
+    base: &str,
+) -> Result<Response, Problem> {
     let Arrival { gateway, to, connection, sender, record, .. } = *arrival;
     let challenge = Challenge::for_request(&head.headers);
-    let caller = gateway.access.identify(sender).await.map_err(|problem| problem.with_challenge(challenge))?;
+    let caller = gateway
+        .access
+        .identify(sender)
+        .await
+        .map_err(|problem| problem.with_challenge(challenge))?;
     let _protected = connection.protect();
     record.caller(&caller);
 
     let is_anonymous = caller.is_anonymous();
     let step = WriteStep::of(&gateway.client, to, &head, &caller);
     let served = step.finish(serve(arrival, caller, head, body, base).await).await;
-    served.map_err(|problem| if is_anonymous { problem.for_anonymous() } else { problem }.with_challenge(challenge))
+    served.map_err(|problem| {
+        if is_anonymous { problem.for_anonymous() } else { problem }.with_challenge(challenge)
+    })
 }
 
 async fn serve(
@@ -194,16 +222,21 @@ async fn serve(
 
 /// Refuses a database as if it did not exist. Only the audit file has the true reason.
 pub fn may_use(caller: &Caller, database: &DatabaseName, record: &Record) -> Result<(), Problem> {
-    caller.may_use(database).inspect_err(|_| record.hidden_refusal(&format!("{caller} may not use this database")))
+    caller
+        .may_use(database)
+        .inspect_err(|_| record.hidden_refusal(&format!("{caller} may not use this database")))
 }
 
 async fn follow_row(exchange: &mut Exchange<'_>, mut body: Incoming) -> Result<Response, Problem> {
     let route = exchange.route;
     if !exchange.head.method.is_safe() && exchange.head.headers.contains_key(CONTENT_RANGE) {
-        return Err(Problem::invalid("a write cannot be resumed: send the whole body, without Content-Range"));
+        return Err(Problem::invalid(
+            "a write cannot be resumed: send the whole body, without Content-Range",
+        ));
     }
     let advice = "split it, or use `beam load`";
-    SizeLimit { bytes: exchange.caller.limits.body_bytes, advice }.check(body.size_hint().lower())?;
+    SizeLimit { bytes: exchange.caller.limits.body_bytes, advice }
+        .check(body.size_hint().lower())?;
     if route.about == About::NewDatabase {
         Box::pin(datasets::read_name(exchange, std::mem::take(&mut body))).await?;
     }
@@ -214,7 +247,9 @@ async fn follow_row(exchange: &mut Exchange<'_>, mut body: Incoming) -> Result<R
     match route.effect {
         Effect::Reads | Effect::Writes => {}
         Effect::Reports | Effect::WritesPlainly => precondition::refuse(exchange)?,
-        Effect::Steps | Effect::WritesInTransaction => precondition::refuse(exchange).and(key::refuse(exchange))?,
+        Effect::Steps | Effect::WritesInTransaction => {
+            precondition::refuse(exchange).and(key::refuse(exchange))?
+        }
     }
     let is_unread = route.about == About::UnreadDatabase || route.about == About::Cluster;
     if is_unread && !exchange.database.is_default() {
@@ -225,21 +260,30 @@ async fn follow_row(exchange: &mut Exchange<'_>, mut body: Incoming) -> Result<R
         None => None,
     };
 
-    let Handler::Caller(serve) = route.handler else { unreachable!("other routes are answered without a caller") };
+    let Handler::Caller(serve) = route.handler else {
+        unreachable!("other routes are answered without a caller")
+    };
     serve(exchange, body).await
 }
 
 /// Adds to a problem what its caller may know, and what it can do.
 fn complete(exchange: &Exchange<'_>, problem: Problem) -> Problem {
     let Exchange { route, head, .. } = exchange;
-    let takes_report = route.family.errors == Errors::ProblemsOrReports && !problem::is_accepted(&head.headers);
+    let takes_report =
+        route.family.errors == Errors::ProblemsOrReports && !problem::is_accepted(&head.headers);
     let format = takes_report.then(|| negotiate::graph(exchange).ok()).flatten();
-    let problem = problem.with_report(exchange.caller.has(Right::ReadAll), format).of_hasty_client(exchange.is_hasty());
+    let problem = problem
+        .with_report(exchange.caller.has(Right::ReadAll), format)
+        .of_hasty_client(exchange.is_hasty());
     if route.effect == Effect::WritesPlainly {
         return problem;
     }
 
     // `/outcome` has the key as a parameter.
-    let asked_key = || exchange.parameters.all("key").next().filter(|_| route.effect == Effect::Reports);
-    problem.with_outcome(header(&head.headers, key::HEADER).or_else(asked_key), &exchange.url("outcome"))
+    let asked_key =
+        || exchange.parameters.all("key").next().filter(|_| route.effect == Effect::Reports);
+    problem.with_outcome(
+        header(&head.headers, key::HEADER).or_else(asked_key),
+        &exchange.url("outcome"),
+    )
 }

@@ -21,7 +21,8 @@ const CHARACTERS_MAX: usize = 1000;
 /// So many values of one parameter, and so many graphs, are recorded.
 const VALUES_MAX: usize = 1000;
 
-/// These parameters of the URL have fields of their own, so that the line of a refused request has them, too.
+/// These parameters of the URL have fields of their own, so that the line of a refused request has
+/// them, too.
 const PARAMETERS: [&str; 6] = ["graph", "context", "action", "at", "after", "until"];
 /// Parameters that may quote data. They are treated as texts are.
 const TERMS: [&str; 3] = ["subj", "obj", "subject"];
@@ -63,7 +64,11 @@ impl Drop for Entry {
     fn drop(&mut self) {
         let Gathered { selection, graphs } = std::mem::take(&mut *self.gathered());
         self.set("selection", (!selection.is_empty()).then(|| json!(selection)));
-        self.set("graphs", (!graphs.is_empty()).then(|| Vec::from_iter(graphs.iter().map(|graph| beginning(graph)))));
+        self.set(
+            "graphs",
+            (!graphs.is_empty())
+                .then(|| Vec::from_iter(graphs.iter().map(|graph| beginning(graph)))),
+        );
     }
 }
 
@@ -74,11 +79,13 @@ impl Record {
         line.set("method", beginning(head.method.as_str()));
         line.set("path", beginning(&crate::protocols::rdf4j::without_secret(head.uri.path())));
         line.set("trace", format!("{trace:032x}"));
-        // This outcome stays if the client leaves, or the gateway stops, before the request has ended.
+        // This outcome stays if the client leaves, or the gateway stops, before the request has
+        // ended.
         line.set("outcome", CANCELLED);
 
         let query = head.uri.query().unwrap_or_default();
-        let known = url::form_urlencoded::parse(query.as_bytes()).filter(|(name, _)| PARAMETERS.contains(&&**name));
+        let known = url::form_urlencoded::parse(query.as_bytes())
+            .filter(|(name, _)| PARAMETERS.contains(&&**name));
         known.for_each(|(name, value)| line.set(&name, beginning(&value)));
         Record(Some(Arc::new(Entry { line, gathered: Mutex::default() })))
     }
@@ -110,7 +117,8 @@ impl Record {
     pub fn select<'p>(&self, parameters: impl Iterator<Item = (&'p str, &'p str)>) {
         let Some(entry) = &self.0 else { return };
         let selecting = parameters.filter(|(name, _)| !UNSELECTING.contains(name));
-        let (terms, others): (Vec<_>, Vec<_>) = selecting.partition(|(name, _)| TERMS.contains(name));
+        let (terms, others): (Vec<_>, Vec<_>) =
+            selecting.partition(|(name, _)| TERMS.contains(name));
         entry.set_terms(terms.into_iter());
 
         let selection = &mut entry.gathered().selection;

@@ -1,7 +1,8 @@
 //! Commits an update or an upload once, and only if its preconditions hold.
 //!
-//! It looks at the latest version for a receipt of its [key](crate::pipeline::key) and at its [preconditions](crate::pipeline::precondition), and commits
-//! on the condition that neither has changed since. After a conflict it looks again. All attempts have one id.
+//! It looks at the latest version for a receipt of its [key](crate::pipeline::key) and at its
+//! [preconditions](crate::pipeline::precondition), and commits on the condition that neither has
+//! changed since. After a conflict it looks again. All attempts have one id.
 
 use crate::http::problem::Problem;
 use crate::pipeline::exchange::Exchange;
@@ -71,7 +72,12 @@ impl<'a> Write<'a> {
     /// Checks the headers.
     pub fn of(exchange: &'a Exchange<'a>, subject: Subject<'a>) -> Result<Write<'a>, Problem> {
         let precondition = Precondition::of(exchange, subject);
-        Ok(Write { exchange, key: Key::of(exchange)?, precondition, session: Session::of(exchange)? })
+        Ok(Write {
+            exchange,
+            key: Key::of(exchange)?,
+            precondition,
+            session: Session::of(exchange)?,
+        })
     }
 
     /// Whether it has neither a key nor a precondition.
@@ -79,7 +85,8 @@ impl<'a> Write<'a> {
         self.key.is_none() && self.precondition.is_empty()
     }
 
-    /// Checks that no recovery has lost what the session has seen. Returns the id of the transaction, and the first look.
+    /// Checks that no recovery has lost what the session has seen. Returns the id of the
+    /// transaction, and the first look.
     pub async fn begin(&mut self) -> Result<(TransactionId, Look), Problem> {
         if let Some(seen) = self.session.0 {
             resolve(self.exchange, Position::AtLeast(seen)).await?;
@@ -100,7 +107,11 @@ impl<'a> Write<'a> {
             },
         };
         // The earlier request itself may be why the preconditions no longer hold.
-        let unchanged = if earlier.is_none() { self.precondition.check(self.exchange, now).await? } else { None };
+        let unchanged = if earlier.is_none() {
+            self.precondition.check(self.exchange, now).await?
+        } else {
+            None
+        };
         if is_mutated(Mutant::PreconditionNotCommitted) {
             return Ok(Look { version: now.version, earlier, unchanged: None });
         }
@@ -125,7 +136,8 @@ impl<'a> Write<'a> {
             if let Some(earlier) = look.earlier {
                 return self.repeat(earlier, look.version, record).await;
             }
-            let error = match self.attempt(&look, &mut change, &record, deadline - env.now()).await {
+            let error = match self.attempt(&look, &mut change, &record, deadline - env.now()).await
+            {
                 Ok(written) => return Ok(written),
                 Err(error) => error,
             };
@@ -137,9 +149,13 @@ impl<'a> Write<'a> {
                 unknown = Some(problem.clone());
             }
             let wait = pause.scattered(|n| env.random_below(n));
-            // An update may have failed on what a request with the same key has just committed, such as a graph that it creates.
-            let may_have_lost_race = self.key.is_some() && problem.status.is_client_error() && !is_conflict;
-            if may_have_lost_race && let Ok(Look { earlier: Some(earlier), version, .. }) = self.look().await {
+            // An update may have failed on what a request with the same key has just committed,
+            // such as a graph that it creates.
+            let may_have_lost_race =
+                self.key.is_some() && problem.status.is_client_error() && !is_conflict;
+            if may_have_lost_race
+                && let Ok(Look { earlier: Some(earlier), version, .. }) = self.look().await
+            {
                 return self.repeat(earlier, version, record).await;
             }
             if !may_succeed || env.now() + wait >= deadline {
@@ -173,22 +189,34 @@ impl<'a> Write<'a> {
             Attempted::Update(statement) => {
                 let client = self.exchange.client_within(timeout);
                 let counted = self.exchange.wants_representation();
-                let report = client.update_if_with_report(record.id, statement, &condition, counted).await?;
-                Ok(Committed { effect: report.effect, notice: report.notice, ..written(report.outcome.version) })
+                let report =
+                    client.update_if_with_report(record.id, statement, &condition, counted).await?;
+                Ok(Committed {
+                    effect: report.effect,
+                    notice: report.notice,
+                    ..written(report.outcome.version)
+                })
             }
-            Attempted::Upload(transaction) => Ok(written(transaction.commit_if(&condition, timeout).await?)),
+            Attempted::Upload(transaction) => {
+                Ok(written(transaction.commit_if(&condition, timeout).await?))
+            }
         }
     }
 
-    async fn repeat(&self, earlier: Earlier, now: Version, own: Record) -> Result<Committed, Problem> {
+    async fn repeat(
+        &self,
+        earlier: Earlier,
+        now: Version,
+        own: Record,
+    ) -> Result<Committed, Problem> {
         let (version, record) = match earlier {
             Earlier::Transaction(version) => (version, own),
             Earlier::Receipt(first) if first.request == own.request => {
                 (self.exchange.client()?.version_of_commit(first.id, now).await?, first)
             }
             Earlier::Receipt(_) => {
-                let detail =
-                    "another write was committed with this Idempotency-Key. Nothing was changed: use a new key";
+                let detail = "another write was committed with this Idempotency-Key. Nothing was \
+                              changed: use a new key";
                 return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "key_reused", detail));
             }
         };

@@ -1,4 +1,5 @@
-//! What a handler has of its request: the caller, the parameters, the time limit, and the way to the cluster.
+//! What a handler has of its request: the caller, the parameters, the time limit, and the way to
+//! the cluster.
 
 use crate::access::Caller;
 use crate::gateway::Gateway;
@@ -51,9 +52,11 @@ impl Exchange<'_> {
         &self.head.uri.path()[self.prefix_bytes..]
     }
 
-    /// The store whose meaning the request has. Beam's own clients use some URLs of others, and say that they want that of `/sparql`.
+    /// The store whose meaning the request has. Beam's own clients use some URLs of others, and say
+    /// that they want that of `/sparql`.
     pub fn peer(&self) -> Option<Peer> {
-        let is_python = || self.head.headers.get(USER_AGENT).is_some_and(|agent| agent == "beam-rdf");
+        let is_python =
+            || self.head.headers.get(USER_AGENT).is_some_and(|agent| agent == "beam-rdf");
         let is_own = || is_python() || self.parameters.all("dialect").any(|name| name == "beam");
         self.route.peer(self.prefix_bytes > 0).filter(|_| !is_own())
     }
@@ -75,16 +78,24 @@ impl Exchange<'_> {
     /// The caller's time limit, or a shorter one that the request names.
     pub fn timeout(&self) -> Result<Duration, Problem> {
         let limit = self.caller.limits.timeout;
-        let Some(text) = self.parameters.one("timeout")?.filter(|text| !text.is_empty()) else { return Ok(limit) };
+        let Some(text) = self.parameters.one("timeout")?.filter(|text| !text.is_empty()) else {
+            return Ok(limit);
+        };
         // Fuseki takes one limit for the first row, and a second one for all.
-        let whole = text.split_once(',').filter(|_| self.is_for_fuseki()).map_or(text, |(_, all)| all.trim());
+        let whole = text
+            .split_once(',')
+            .filter(|_| self.is_for_fuseki())
+            .map_or(text, |(_, all)| all.trim());
         match whole.parse().map(Duration::try_from_secs_f64) {
             Ok(Ok(asked)) => Ok(if asked.is_zero() { limit } else { asked.min(limit) }),
-            _ => Err(Problem::invalid(format!("`timeout` must be a number of seconds, not {text:?}"))),
+            _ => Err(Problem::invalid(format!(
+                "`timeout` must be a number of seconds, not {text:?}"
+            ))),
         }
     }
 
-    /// Whether the request has shortened its time limit. If it then runs out of time, the server may not be at fault.
+    /// Whether the request has shortened its time limit. If it then runs out of time, the server
+    /// may not be at fault.
     pub fn is_hasty(&self) -> bool {
         self.timeout().is_ok_and(|timeout| timeout < self.caller.limits.timeout)
     }
@@ -112,7 +123,8 @@ impl Exchange<'_> {
 
     /// Whether the response to a write is to say what was written.
     pub fn wants_representation(&self) -> bool {
-        header(&self.head.headers, "prefer").is_some_and(|prefer| prefer.contains("return=representation"))
+        header(&self.head.headers, "prefer")
+            .is_some_and(|prefer| prefer.contains("return=representation"))
     }
 
     /// Waits for the body, or a part of it.
@@ -122,7 +134,10 @@ impl Exchange<'_> {
         receiving: impl Future<Output = Result<T, Problem>>,
     ) -> Result<T, Problem> {
         self.env().timeout(within, receiving).await.unwrap_or_else(|_| {
-            let detail = format!("receiving the body timed out after {} s. Nothing was changed", within.as_secs_f64());
+            let detail = format!(
+                "receiving the body timed out after {} s. Nothing was changed",
+                within.as_secs_f64()
+            );
             Err(Problem::new(StatusCode::REQUEST_TIMEOUT, "request_timeout", detail))
         })
     }
@@ -130,7 +145,8 @@ impl Exchange<'_> {
     /// A whole body that has at most so many bytes.
     pub async fn short_body(&self, body: Incoming, limit: SizeLimit) -> Result<Vec<u8>, Problem> {
         let limit = SizeLimit { bytes: limit.bytes.min(self.caller.limits.body_bytes), ..limit };
-        self.receive(self.timeout()?, body::chunks(body, limit)?.map_ok(Vec::from).try_concat()).await
+        self.receive(self.timeout()?, body::chunks(body, limit)?.map_ok(Vec::from).try_concat())
+            .await
     }
 
     /// Whether a body is not empty.

@@ -1,9 +1,11 @@
 //! Idempotency keys, after draft-ietf-httpapi-idempotency-key-header.
 //!
-//! A write with a key commits a receipt in the same transaction. So every gateway finds it, and no failure or recovery keeps one of
-//! them without the other. Each day's receipts lie on one of three shelves, and are deleted on the second day after.
+//! A write with a key commits a receipt in the same transaction. So every gateway finds it, and no
+//! failure or recovery keeps one of them without the other. Each day's receipts lie on one of three
+//! shelves, and are deleted on the second day after.
 //!
-//! A write without a key has only the id of its transaction. If its outcome is unknown, the client gets that id as its key.
+//! A write without a key has only the id of its transaction. If its outcome is unknown, the client
+//! gets that id as its key.
 
 use crate::http::body::{Response, json};
 use crate::http::problem::Problem;
@@ -63,14 +65,18 @@ impl Key {
         match (values.next(), values.next()) {
             (None, _) => Ok(None),
             (Some(only), None) => Key::parse(exchange, only.to_str().unwrap_or_default()).map(Some),
-            _ => Err(Problem::invalid("the request has more than one Idempotency-Key: send only one")),
+            _ => Err(Problem::invalid(
+                "the request has more than one Idempotency-Key: send only one",
+            )),
         }
     }
 
     fn parse(exchange: &Exchange<'_>, text: &str) -> Result<Key, Problem> {
         let text = text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(text);
         if !(1..=KEY_BYTES_MAX).contains(&text.len()) || !text.is_ascii() {
-            let detail = format!("an Idempotency-Key has 1 to {KEY_BYTES_MAX} ASCII characters: use a new UUID");
+            let detail = format!(
+                "an Idempotency-Key has 1 to {KEY_BYTES_MAX} ASCII characters: use a new UUID"
+            );
             return Err(Problem::invalid(detail));
         }
         Ok(Key { hash: fingerprint([&exchange.caller.identity(), text]), id: issued_for(text) })
@@ -79,17 +85,27 @@ impl Key {
     /// The write with this key that the latest version, `now`, includes.
     pub async fn earlier(&self, client: &Client, now: Version) -> Result<Option<Earlier>, Problem> {
         if let Some(text) = client.receipt(self.hash, now).await? {
-            let damaged =
-                |error| Problem::of_code(Code::Internal, format!("the receipt of the key is damaged: {error}"));
+            let damaged = |error| {
+                Problem::of_code(
+                    Code::Internal,
+                    format!("the receipt of the key is damaged: {error}"),
+                )
+            };
             return Ok(Some(Earlier::Receipt(serde_json::from_str(&text).map_err(damaged)?)));
         }
         let Some(id) = self.id else { return Ok(None) };
         Ok(client.committed(id).await?.1.map(Earlier::Transaction))
     }
 
-    /// The version at which the transaction `id` committed the receipt that the version `now` has. If neither the log
-    /// nor the history reaches back that far, the result is `now`. Nothing is appended to the log.
-    async fn version_of_receipt(&self, client: &Client, id: TransactionId, now: Version) -> Result<Version, Problem> {
+    /// The version at which the transaction `id` committed the receipt that the version `now` has.
+    /// If neither the log nor the history reaches back that far, the result is `now`. Nothing is
+    /// appended to the log.
+    async fn version_of_receipt(
+        &self,
+        client: &Client,
+        id: TransactionId,
+        now: Version,
+    ) -> Result<Version, Problem> {
         match client.committed(id).await {
             Ok((_, Some(version))) => return Ok(version),
             Err(error) if error.is_retryable() => return Err(error.into()),
@@ -98,7 +114,8 @@ impl Key {
         }
 
         // The receipt exists, so its newest change has inserted it.
-        let receipt = Subset { graph: Some(Receipt::graph()), subject: Some(Receipt::subject(self.hash)) };
+        let receipt =
+            Subset { graph: Some(Receipt::graph()), subject: Some(Receipt::subject(self.hash)) };
         match client.history(None, Position::Exact(now), &receipt, 1).await {
             Ok(history) => Ok(history.transactions.first().map_or(now, |newest| newest.version)),
             Err(error) => match error.code() {
@@ -125,34 +142,43 @@ pub fn refuse(exchange: &Exchange<'_>) -> Result<(), Problem> {
     Ok(())
 }
 
-/// The key that stands for a transaction. Its 128 random bits are known only to the client that gets it.
+/// The key that stands for a transaction. Its 128 random bits are known only to the client that
+/// gets it.
 pub fn issue(id: TransactionId) -> String {
     format!("{ISSUED}{}-{:032x}", id.born, id.random)
 }
 
 fn issued_for(key: &str) -> Option<TransactionId> {
     let (born, random) = key.strip_prefix(ISSUED)?.split_once('-')?;
-    let id = TransactionId::new(LogIndex(born.parse().ok()?), u128::from_str_radix(random, 16).ok()?);
+    let id =
+        TransactionId::new(LogIndex(born.parse().ok()?), u128::from_str_radix(random, 16).ok()?);
     (issue(id) == key).then_some(id)
 }
 
-/// Answers `/outcome?key=KEY`: whether the write with a key is committed so far. With `source=NAME`: how far the patches of a
-/// source are applied.
+/// Answers `/outcome?key=KEY`: whether the write with a key is committed so far. With
+/// `source=NAME`: how far the patches of a source are applied.
 pub async fn outcome(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     if let Some(source) = exchange.parameters.one("source")? {
         exchange.caller.require(Right::WriteAll)?;
         let (version, position) = exchange.client()?.source_position(source).await?;
         return Ok(json(&json!({ "position": position, "version": version.to_string() })));
     }
-    let key = exchange.parameters.one("key")?.ok_or_else(|| Problem::invalid("name a key: /outcome?key=KEY"))?;
+    let key = exchange
+        .parameters
+        .one("key")?
+        .ok_or_else(|| Problem::invalid("name a key: /outcome?key=KEY"))?;
     let (key, client) = (Key::parse(exchange, key)?, exchange.client()?);
     let now = exchange.known.confirmed(&client).await?.version;
     let version = match key.earlier(&client, now).await? {
-        Some(Earlier::Receipt(record)) => Some(key.version_of_receipt(&client, record.id, now).await?),
+        Some(Earlier::Receipt(record)) => {
+            Some(key.version_of_receipt(&client, record.id, now).await?)
+        }
         Some(Earlier::Transaction(version)) => Some(version),
         None => None,
     };
-    Ok(json(&json!({ "committed": version.is_some(), "version": version.map(|version| version.to_string()) })))
+    Ok(json(
+        &json!({ "committed": version.is_some(), "version": version.map(|version| version.to_string()) }),
+    ))
 }
 
 /// Deletes old receipts for as long as the gateway runs.
@@ -164,12 +190,17 @@ pub async fn sweep(client: Client) {
             Ok(databases) => {
                 for Database { name, .. } in databases {
                     let shelf = oldest_shelf(env.unix_time());
-                    if let Err(error) = client.database(name.as_str()).delete_receipts(shelf).await {
-                        tracing::debug!("old idempotency keys of `{name}` are kept for another hour: {error}");
+                    if let Err(error) = client.database(name.as_str()).delete_receipts(shelf).await
+                    {
+                        tracing::debug!(
+                            "old idempotency keys of `{name}` are kept for another hour: {error}"
+                        );
                     }
                 }
             }
-            Err(error) => tracing::debug!("old idempotency keys are kept for another hour: {error}"),
+            Err(error) => {
+                tracing::debug!("old idempotency keys are kept for another hour: {error}")
+            }
         }
         env.sleep(SWEEP_EVERY).await;
     }
@@ -203,8 +234,9 @@ mod tests {
     fn a_receipt_is_kept_for_one_to_two_days() {
         let hour = Duration::from_secs(3600);
         for written in (0..72).map(|hours| hour * hours + hour / 2) {
-            let swept_after =
-                (0..).find(|hours| oldest_shelf(written + hour * *hours) == Receipt::shelf_at(written)).unwrap();
+            let swept_after = (0..)
+                .find(|hours| oldest_shelf(written + hour * *hours) == Receipt::shelf_at(written))
+                .unwrap();
             assert!((25..=48).contains(&swept_after), "{swept_after} hours after {written:?}");
         }
     }

@@ -1,4 +1,5 @@
-//! What all routes share: one function [admits](admit) a request, one [reads](read::read), and one [writes](write::write).
+//! What all routes share: one function [admits](admit) a request, one [reads](read::read), and one
+//! [writes](write::write).
 
 pub mod admit;
 pub mod archived;

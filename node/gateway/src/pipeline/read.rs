@@ -1,4 +1,5 @@
-//! The one way in which a request reads a version, and in which its response names that: positions, sessions, ETags and caching.
+//! The one way in which a request reads a version, and in which its response names that: positions,
+//! sessions, ETags and caching.
 
 use crate::http::body::{Response, empty, header};
 use crate::http::negotiate;
@@ -11,7 +12,9 @@ use crate::rights::Right;
 use beam_wire::time::{When, parse_seconds_or_duration};
 use beam_wire::{Position, Timestamp, Version};
 use hyper::StatusCode;
-use hyper::header::{ACCEPT, CACHE_CONTROL, ETAG, HeaderName, HeaderValue, IF_MATCH, IF_NONE_MATCH};
+use hyper::header::{
+    ACCEPT, CACHE_CONTROL, ETAG, HeaderName, HeaderValue, IF_MATCH, IF_NONE_MATCH,
+};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
@@ -27,7 +30,9 @@ pub struct Session(pub Option<Version>);
 impl Session {
     pub fn of(exchange: &Exchange<'_>) -> Result<Session, Problem> {
         let invalid = |text| {
-            Problem::invalid(format!("Beam-Session must be that of an earlier response, such as 1.42, not {text:?}"))
+            Problem::invalid(format!(
+                "Beam-Session must be that of an earlier response, such as 1.42, not {text:?}"
+            ))
         };
         let given = header(&exchange.head.headers, SESSION).filter(|text| !text.is_empty());
         given.map(|text| parse_version(text).ok_or_else(|| invalid(text))).transpose().map(Session)
@@ -68,8 +73,8 @@ impl Wanted {
     }
 }
 
-/// Answers a request that reads. `begin` reads at a position, until it knows the version. It returns that, and what makes the response if
-/// the preconditions hold.
+/// Answers a request that reads. `begin` reads at a position, until it knows the version. It
+/// returns that, and what makes the response if the preconditions hold.
 pub async fn read<Beginning, Responding>(
     exchange: &Exchange<'_>,
     wanted: Wanted,
@@ -116,13 +121,17 @@ struct Reading {
     session: Session,
     origin: Origin,
     resource: Resource,
-    /// A hash of all that the response depends on besides the version, which includes the settings. None if it differs each time.
+    /// A hash of all that the response depends on besides the version, which includes the settings.
+    /// None if it differs each time.
     variant: Option<u64>,
     caching: &'static str,
 }
 
 impl Reading {
-    async fn of(exchange: &Exchange<'_>, Wanted { resource, asked }: Wanted) -> Result<Reading, Problem> {
+    async fn of(
+        exchange: &Exchange<'_>,
+        Wanted { resource, asked }: Wanted,
+    ) -> Result<Reading, Problem> {
         let (headers, session) = (&exchange.head.headers, Session::of(exchange)?);
         let at = exchange.parameters.one("at")?.or(header(headers, AT));
         let when = at.map(|at| parse_when("at", at)).transpose()?;
@@ -138,7 +147,10 @@ impl Reading {
         };
         let position = match max_age {
             Some(max_age) => {
-                let fresh = exchange.known.resolve(&exchange.client()?.with_max_age(max_age), position).await?;
+                let fresh = exchange
+                    .known
+                    .resolve(&exchange.client()?.with_max_age(max_age), position)
+                    .await?;
                 Position::AtLeast(fresh.version)
             }
             None => position,
@@ -172,12 +184,18 @@ impl Reading {
         }
         let State { version, origin } = resolve(exchange, self.position).await?;
         self.origin = origin;
-        let has_it = Tags::of(&exchange.head.headers, IF_NONE_MATCH).is_some_and(|tags| self.is_among(&tags, version));
+        let has_it = Tags::of(&exchange.head.headers, IF_NONE_MATCH)
+            .is_some_and(|tags| self.is_among(&tags, version));
         if has_it { self.preconditions(exchange, version) } else { Ok(None) }
     }
 
-    /// Evaluates `If-Match` and `If-None-Match` for a result that exists (RFC 9110, section 13.2.2). Returns 304, or fails with 412.
-    fn preconditions(&self, exchange: &Exchange<'_>, version: Version) -> Result<Option<Response>, Problem> {
+    /// Evaluates `If-Match` and `If-None-Match` for a result that exists (RFC 9110, section
+    /// 13.2.2). Returns 304, or fails with 412.
+    fn preconditions(
+        &self,
+        exchange: &Exchange<'_>,
+        version: Version,
+    ) -> Result<Option<Response>, Problem> {
         let headers = &exchange.head.headers;
         let is_current = |tags: Tags| matches!(tags, Tags::Any) || self.is_among(&tags, version);
         let is_seen = |tags: Tags| {
@@ -185,9 +203,12 @@ impl Reading {
             matches!(tags, Tags::Any) || newest == Some(version)
         };
         if !Tags::of(headers, IF_MATCH).is_none_or(is_seen) {
-            return Err(Problem::precondition(format!("If-Match does not name the version that is read, {version}")));
+            return Err(Problem::precondition(format!(
+                "If-Match does not name the version that is read, {version}"
+            )));
         }
-        let has_it = exchange.head.method.is_safe() && Tags::of(headers, IF_NONE_MATCH).is_some_and(is_current);
+        let has_it = exchange.head.method.is_safe()
+            && Tags::of(headers, IF_NONE_MATCH).is_some_and(is_current);
         Ok(has_it.then(|| self.label(empty(StatusCode::NOT_MODIFIED), version)))
     }
 
@@ -210,20 +231,25 @@ impl Reading {
     }
 }
 
-/// The greatest age that a request names, or else its token. None if the version that it names leaves no choice.
+/// The greatest age that a request names, or else its token. None if the version that it names
+/// leaves no choice.
 fn max_age(exchange: &Exchange<'_>, when: Option<When>) -> Result<Option<Duration>, Problem> {
-    let parse = |text| parse_seconds_or_duration(text).map_err(|error| Problem::invalid(format!("`max-age`: {error}")));
+    let parse = |text| {
+        parse_seconds_or_duration(text)
+            .map_err(|error| Problem::invalid(format!("`max-age`: {error}")))
+    };
     let named = exchange.parameters.one("max-age")?.map(parse).transpose()?;
     match when {
         None | Some(When::Recent) => Ok(named.or(exchange.caller.max_age)),
-        Some(past) if past != When::Latest && named.is_some() => {
-            Err(Problem::invalid("`at` names one version, which `max-age` cannot change: send only one of them"))
-        }
+        Some(past) if past != When::Latest && named.is_some() => Err(Problem::invalid(
+            "`at` names one version, which `max-age` cannot change: send only one of them",
+        )),
         Some(_) => Ok(None),
     }
 }
 
-/// Refuses an earlier version to a caller who may only read the present. That caller may still name the present one.
+/// Refuses an earlier version to a caller who may only read the present. That caller may still name
+/// the present one.
 async fn check_past(exchange: &Exchange<'_>, when: When) -> Result<(), Problem> {
     let Err(refusal) = exchange.caller.require(Right::ReadPast) else { return Ok(()) };
     let is_present = match when {

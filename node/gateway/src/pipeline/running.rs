@@ -1,6 +1,7 @@
 //! The requests that run on a gateway. Each has an owner and a longest life, and can be cancelled.
 //!
-//! Once a second, the credentials of all are checked again. So a revocation also ends uploads, downloads and feeds.
+//! Once a second, the credentials of all are checked again. So a revocation also ends uploads,
+//! downloads and feeds.
 
 use crate::access::{Access, Caller, Charge, Sender};
 use crate::http::problem::Problem;
@@ -19,11 +20,14 @@ use tokio::time::Instant;
 
 /// The file of tokens is read as often.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
-/// While the tokens or a provider's keys cannot be read, as during a copy of their file, a request survives so many checks.
+/// While the tokens or a provider's keys cannot be read, as during a copy of their file, a request
+/// survives so many checks.
 const DOUBTS_MAX: u32 = 10;
-/// A request may run so long, or longer if its caller's time limits allow that. Only feeds have no shorter limit.
+/// A request may run so long, or longer if its caller's time limits allow that. Only feeds have no
+/// shorter limit.
 const LIFE_MIN: Duration = Duration::from_secs(2 * 3600);
-/// How much of a query is listed. Api nodes keep as much, so that their records can be compared with the gateway's.
+/// How much of a query is listed. Api nodes keep as much, so that their records can be compared
+/// with the gateway's.
 const TEXT_CHARACTERS_MAX: usize = 2000;
 
 /// The requests by their ids.
@@ -117,7 +121,8 @@ impl Ticket {
 
     /// Whether a caller may see and cancel it.
     pub fn belongs_to(&self, caller: &Caller) -> bool {
-        let has_database = self.asked.database.as_ref().is_none_or(|database| caller.databases.allows(database));
+        let has_database =
+            self.asked.database.as_ref().is_none_or(|database| caller.databases.allows(database));
         (self.asked.caller.token == caller.token && has_database) || caller.has(Right::Operate)
     }
 
@@ -129,7 +134,10 @@ impl Ticket {
 
     async fn check_rights(&self, access: &Access) -> Result<(), Problem> {
         match self.confirm(access).await {
-            Err(problem) if problem.status.is_server_error() && self.doubts.fetch_add(1, Relaxed) < DOUBTS_MAX => {
+            Err(problem)
+                if problem.status.is_server_error()
+                    && self.doubts.fetch_add(1, Relaxed) < DOUBTS_MAX =>
+            {
                 Ok(())
             }
             confirmed => confirmed.inspect(|()| self.doubts.store(0, Relaxed)),
@@ -139,11 +147,15 @@ impl Ticket {
     fn check_age(&self, now: Instant) -> Result<(), Problem> {
         let limits = self.asked.caller.limits;
         // The body and the commit of an upload may each take the time of a transfer.
-        let life = LIFE_MIN.max(limits.transfer_timeout.saturating_mul(2).saturating_add(limits.timeout));
+        let life =
+            LIFE_MIN.max(limits.transfer_timeout.saturating_mul(2).saturating_add(limits.timeout));
         if now - self.since < life {
             return Ok(());
         }
-        Err(Problem::of_code(Code::Unavailable, format!("a request runs for {} s at most: reconnect", life.as_secs())))
+        Err(Problem::of_code(
+            Code::Unavailable,
+            format!("a request runs for {} s at most: reconnect", life.as_secs()),
+        ))
     }
 
     /// Makes the request fail, or aborts its response.
@@ -160,13 +172,19 @@ impl Ticket {
         }
         let problem = self.ending.get().expect("it is set before waiters are woken").clone();
         if self.is_committing.load(Relaxed) {
-            return Problem::of_code(Code::OutcomeUnknown, format!("{problem}. The write may be committed"));
+            return Problem::of_code(
+                Code::OutcomeUnknown,
+                format!("{problem}. The write may be committed"),
+            );
         }
         problem
     }
 
     /// Does some work of the request, unless that is ended first.
-    pub async fn unless_ended<T>(&self, work: impl Future<Output = Result<T, Problem>>) -> Result<T, Problem> {
+    pub async fn unless_ended<T>(
+        &self,
+        work: impl Future<Output = Result<T, Problem>>,
+    ) -> Result<T, Problem> {
         tokio::select! { biased;
             done = work => done,
             problem = self.ended() => Err(problem),

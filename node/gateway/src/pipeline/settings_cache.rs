@@ -18,7 +18,8 @@ pub struct SettingsCache {
     settings: Mutex<VecDeque<KnownSettings>>,
 }
 
-/// A name and a version identify a database, so a later database of that name never gets these settings.
+/// A name and a version identify a database, so a later database of that name never gets these
+/// settings.
 struct KnownSettings {
     database: String,
     version: Version,
@@ -32,7 +33,8 @@ pub struct State {
     pub origin: Origin,
 }
 
-/// Tells apart the databases that have versions with the same numbers: those of one cluster, and those of another log.
+/// Tells apart the databases that have versions with the same numbers: those of one cluster, and
+/// those of another log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Origin(pub u64);
 
@@ -52,7 +54,8 @@ impl SettingsCache {
         Ok(self.state_of(client, Box::pin(client.version_to_read(position)).await?))
     }
 
-    /// The latest version as a quorum confirms it. A write or its outcome must not depend on clocks.
+    /// The latest version as a quorum confirms it. A write or its outcome must not depend on
+    /// clocks.
     pub async fn confirmed(&self, client: &Client) -> Result<State, ClientError> {
         Ok(self.state_of(client, Box::pin(client.version_of(Position::Latest)).await?))
     }
@@ -63,8 +66,9 @@ impl SettingsCache {
         State { version, origin: Origin::of(log, client) }
     }
 
-    /// The origin by the log that was last asked for. That suffices to label a result: an outdated label matches nothing,
-    /// because labels are only compared with what [`SettingsCache::resolve`] returns. `position` is one at which the database exists.
+    /// The origin by the log that was last asked for. That suffices to label a result: an outdated
+    /// label matches nothing, because labels are only compared with what [`SettingsCache::resolve`]
+    /// returns. `position` is one at which the database exists.
     pub async fn origin(&self, client: &Client, position: Position) -> Result<Origin, ClientError> {
         let known = *self.log.lock().unwrap_or_else(PoisonError::into_inner);
         match known {
@@ -76,14 +80,22 @@ impl SettingsCache {
     /// The settings of the client's database that were read last, at any version.
     pub fn last_settings(&self, client: &Client) -> Option<Arc<Settings>> {
         let all = self.settings.lock().unwrap_or_else(PoisonError::into_inner);
-        all.iter().find(|known| known.database == client.database_name()).map(|known| known.settings.clone())
+        all.iter()
+            .find(|known| known.database == client.database_name())
+            .map(|known| known.settings.clone())
     }
 
     /// The settings of the client's database at a version.
-    pub async fn settings(&self, client: &Client, at: Version) -> Result<Arc<Settings>, ClientError> {
+    pub async fn settings(
+        &self,
+        client: &Client,
+        at: Version,
+    ) -> Result<Arc<Settings>, ClientError> {
         let name = client.database_name();
         let all = || self.settings.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(known) = all().iter().find(|known| known.version == at && known.database == name) {
+        if let Some(known) =
+            all().iter().find(|known| known.version == at && known.database == name)
+        {
             return Ok(known.settings.clone());
         }
 
@@ -93,7 +105,11 @@ impl SettingsCache {
         if all.len() == SETTINGS_MAX {
             all.pop_front();
         }
-        all.push_back(KnownSettings { database: name.to_owned(), version: at, settings: settings.clone() });
+        all.push_back(KnownSettings {
+            database: name.to_owned(),
+            version: at,
+            settings: settings.clone(),
+        });
         Ok(settings)
     }
 }

@@ -22,7 +22,8 @@ use beam_client::{Builder, BulkTransaction, Receipt};
 use beam_client_core::{LoadId, NamedLoad};
 use beam_engine::MEMORY_BYTES;
 use beam_rdf::read::{
-    Allowance, Contexts, Encoding, Format, Neighbours, Options, PeerFormat, Progress, Quad, ReadError,
+    Allowance, Contexts, Encoding, Format, Neighbours, Options, PeerFormat, Progress, Quad,
+    ReadError,
 };
 use beam_wire::{Code, Term};
 use bytes::{Buf, Bytes};
@@ -36,12 +37,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use tokio::sync::mpsc;
 
-/// Chunks that wait for the parser, and batches that wait for the transaction: enough to keep both busy.
+/// Chunks that wait for the parser, and batches that wait for the transaction: enough to keep both
+/// busy.
 pub const WAITING_MAX: usize = 4;
 /// The size of a batch of facts.
 pub const BATCH_BYTES: usize = 256 << 10;
 
-/// How many times the limit of a body its facts may have, with all names written out. Otherwise, long prefixes would evade that limit.
+/// How many times the limit of a body its facts may have, with all names written out. Otherwise,
+/// long prefixes would evade that limit.
 const EXPANSION_MAX: u64 = 100;
 
 /// The prefixes and the ignored keys that are kept of all files of a form.
@@ -64,7 +67,8 @@ const PACKED: [&str; 9] = [
 pub enum Destination {
     /// Into one graph; none is the default graph. Facts that name another one are refused.
     Graph(Option<Term>),
-    /// Into the graphs that they name. Others go into this one, but in a format for datasets into the default graph.
+    /// Into the graphs that they name. Others go into this one, but in a format for datasets into
+    /// the default graph.
     Dataset(Option<Term>),
 }
 
@@ -73,7 +77,8 @@ impl Destination {
     fn options(&self, syntax: Syntax, store: String) -> Options {
         let (Destination::Graph(graph) | Destination::Dataset(graph)) = self;
         let keeps_default_graph = matches!(self, Destination::Dataset(_));
-        let has_graphs = matches!(syntax.format.or(syntax.expected), Some(Format::NQuads | Format::TriG));
+        let has_graphs =
+            matches!(syntax.format.or(syntax.expected), Some(Format::NQuads | Format::TriG));
         let base = match graph {
             Some(Term::Iri(iri)) if !(keeps_default_graph && has_graphs) => iri.clone(),
             _ => store,
@@ -156,8 +161,11 @@ impl<'e> Upload<'e> {
     pub fn of(exchange: &'e Exchange<'e>, body: Incoming) -> Result<Upload<'e>, Problem> {
         // The parser recognizes the coding by itself.
         Coding::of_request(&exchange.head.headers)?;
-        let (media_type, choices) = (body::media_type(&exchange.head.headers), Choices::of(exchange)?);
-        let form = media_type.as_ref().filter(|media_type| media_type.essence_str() == "multipart/form-data");
+        let (media_type, choices) =
+            (body::media_type(&exchange.head.headers), Choices::of(exchange)?);
+        let form = media_type
+            .as_ref()
+            .filter(|media_type| media_type.essence_str() == "multipart/form-data");
         let content = match form.and_then(|form| form.get_param(mime::BOUNDARY)) {
             Some(boundary) => Content::Multipart(boundary.to_string()),
             None => Content::Document(Syntax::of_body(media_type.as_ref(), &choices)?, None),
@@ -174,8 +182,15 @@ impl<'e> Upload<'e> {
         transaction: Option<&mut BulkTransaction>,
     ) -> Result<Uploaded, Problem> {
         let exchange = self.reader.exchange;
-        let sink =
-            self.read(Sink { to, transaction, kept: None, forward: None, uploaded: Uploaded::default() }).await?;
+        let sink = self
+            .read(Sink {
+                to,
+                transaction,
+                kept: None,
+                forward: None,
+                uploaded: Uploaded::default(),
+            })
+            .await?;
         let Sink { transaction, mut uploaded, .. } = sink;
         if let Some(transaction) = transaction {
             uploaded.load = name_in_history(exchange, &uploaded, transaction).await?;
@@ -199,7 +214,13 @@ impl<'e> Upload<'e> {
     pub async fn forward(self, forward: &Forward) -> Result<Uploaded, Problem> {
         let (to, forward) = (&Destination::Dataset(None), Some(forward));
         Ok(self
-            .read(Sink { to, transaction: None, kept: None, forward, uploaded: Uploaded::default() })
+            .read(Sink {
+                to,
+                transaction: None,
+                kept: None,
+                forward,
+                uploaded: Uploaded::default(),
+            })
             .await?
             .uploaded)
     }
@@ -211,13 +232,27 @@ impl<'e> Upload<'e> {
 
         let reading = async {
             match content {
-                Content::Multipart(boundary) => form::read(&reader, chunks, boundary, &mut sink).await,
+                Content::Multipart(boundary) => {
+                    form::read(&reader, chunks, boundary, &mut sink).await
+                }
                 Content::Document(syntax, url) => {
-                    let may_need_contexts =
-                        matches!(syntax.format, None | Some(Format::JsonLd)) && syntax.peer_format.is_none();
-                    let contexts = if may_need_contexts { reader.contexts(None).await } else { Contexts::default() };
+                    let may_need_contexts = matches!(syntax.format, None | Some(Format::JsonLd))
+                        && syntax.peer_format.is_none();
+                    let contexts = if may_need_contexts {
+                        reader.contexts(None).await
+                    } else {
+                        Contexts::default()
+                    };
                     sink.uploaded.files.extend(url.clone());
-                    reader.insert(url.as_deref().unwrap_or("body"), syntax, &contexts, chunks, &mut sink).await
+                    reader
+                        .insert(
+                            url.as_deref().unwrap_or("body"),
+                            syntax,
+                            &contexts,
+                            chunks,
+                            &mut sink,
+                        )
+                        .await
                 }
             }
         };
@@ -229,7 +264,8 @@ impl<'e> Upload<'e> {
 impl Uploaded {
     /// Only a body that says so stands for an empty graph, and none of which nothing is left.
     fn check_has_facts(&self, exchange: &Exchange<'_>) -> Result<(), Problem> {
-        let replaces = exchange.head.method == hyper::Method::PUT && !exchange.path().contains("/transactions/");
+        let replaces = exchange.head.method == hyper::Method::PUT
+            && !exchange.path().contains("/transactions/");
         let why = match self.findings.first_skipped() {
             _ if self.facts > 0 => return Ok(()),
             Some(first) if replaces => format!("the body has no valid fact: {first}"),
@@ -244,7 +280,10 @@ impl Uploaded {
 
 /// The limit of a body with RDF, and what its parser may use.
 pub fn limits(exchange: &Exchange<'_>) -> (SizeLimit, Allowance) {
-    let limit = SizeLimit { bytes: exchange.caller.limits.body_bytes, advice: "split it, or use `beam load`" };
+    let limit = SizeLimit {
+        bytes: exchange.caller.limits.body_bytes,
+        advice: "split it, or use `beam load`",
+    };
     let allowance = match exchange.upload_bytes() {
         Some(memory_bytes) => Allowance::new(limit.bytes, memory_bytes).holding_little_text(),
         None => Allowance::new(limit.bytes, MEMORY_BYTES as u64),
@@ -254,14 +293,16 @@ pub fn limits(exchange: &Exchange<'_>) -> (SizeLimit, Allowance) {
 
 /// The encoding that the `charset` of a media type names, unless that is UTF-8.
 pub fn encoding(media_type: Option<&Mime>) -> Result<Option<Encoding>, Problem> {
-    let charset =
-        media_type.and_then(|media_type| media_type.get_param(mime::CHARSET)).filter(|name| *name != mime::UTF_8);
+    let charset = media_type
+        .and_then(|media_type| media_type.get_param(mime::CHARSET))
+        .filter(|name| *name != mime::UTF_8);
     let unknown = |name| Problem::media_type(format!("the charset {name} is unknown: use UTF-8"));
     charset.map(|name| Encoding::from_name(name.as_str()).ok_or_else(|| unknown(name))).transpose()
 }
 
-/// Makes the transaction a load with the names in the parameters `file`, or else with those of the form. The
-/// [sweep](crate::pipeline::key::sweep) deletes the receipts: another write right now would outdate the version that the response names.
+/// Makes the transaction a load with the names in the parameters `file`, or else with those of the
+/// form. The [sweep](crate::pipeline::key::sweep) deletes the receipts: another write right now
+/// would outdate the version that the response names.
 async fn name_in_history(
     exchange: &Exchange<'_>,
     uploaded: &Uploaded,
@@ -277,7 +318,8 @@ async fn name_in_history(
             transaction.insert(receipt, Some(Receipt::graph())).await?;
         }
     }
-    // Views take the first receipt in the entry of a commit for that of its key, so these travel in a part.
+    // Views take the first receipt in the entry of a commit for that of its key, so these travel in
+    // a part.
     if load.id().is_some() && exchange.head.headers.contains_key(crate::pipeline::key::HEADER) {
         transaction.flush().await?;
     }
@@ -297,14 +339,16 @@ impl Syntax {
     fn of_body(media_type: Option<&Mime>, choices: &Choices) -> Result<Syntax, Problem> {
         let star = media_type.and_then(|media_type| Format::of_star_name(media_type.essence_str()));
         let format = choices.format.or(star).or(format_of(media_type));
-        let peer_format = media_type.and_then(|media_type| PeerFormat::from_name(media_type.essence_str()));
+        let peer_format =
+            media_type.and_then(|media_type| PeerFormat::from_name(media_type.essence_str()));
         if format.is_none()
             && peer_format.is_none()
             && !media_type.is_some_and(|media_type| PACKED.contains(&media_type.essence_str()))
         {
             let types = list(GRAPHS);
             let detail = format!(
-                "Content-Type must be one of {types}, application/zip, or application/octet-stream to let the content decide"
+                "Content-Type must be one of {types}, application/zip, or \
+                 application/octet-stream to let the content decide"
             );
             return Err(Problem::media_type(detail));
         }
@@ -318,18 +362,35 @@ impl Syntax {
     }
 
     /// Browsers and curl guess the types of files badly, so a file's name counts first.
-    fn of_file(media_type: Option<&Mime>, file: Option<&str>, choices: &Choices) -> Result<Syntax, Problem> {
+    fn of_file(
+        media_type: Option<&Mime>,
+        file: Option<&str>,
+        choices: &Choices,
+    ) -> Result<Syntax, Problem> {
         let star = media_type.and_then(|media_type| Format::of_star_name(media_type.essence_str()));
-        let expected = file.and_then(|file| Format::of_input(Path::new(file))).or(star).or(format_of(media_type));
+        let expected = file
+            .and_then(|file| Format::of_input(Path::new(file)))
+            .or(star)
+            .or(format_of(media_type));
         let encoding = choices.encoding.or(encoding(media_type)?);
-        let peer_format = media_type.and_then(|media_type| PeerFormat::from_name(media_type.essence_str()));
-        Ok(Syntax { format: choices.format, peer_format, expected, encoding, is_rdf_star: star.is_some() })
+        let peer_format =
+            media_type.and_then(|media_type| PeerFormat::from_name(media_type.essence_str()));
+        Ok(Syntax {
+            format: choices.format,
+            peer_format,
+            expected,
+            encoding,
+            is_rdf_star: star.is_some(),
+        })
     }
 }
 
 fn format_of(media_type: Option<&Mime>) -> Option<Format> {
     let essence_of_type = media_type.map(Mime::essence_str);
-    GRAPHS.iter().find(|(known, _)| Some(essence(known)) == essence_of_type).map(|(_, format)| *format)
+    GRAPHS
+        .iter()
+        .find(|(known, _)| Some(essence(known)) == essence_of_type)
+        .map(|(_, format)| *format)
 }
 
 /// Reads the documents of one body.
@@ -342,7 +403,8 @@ struct Reader<'e> {
     fact_bytes: Arc<AtomicU64>,
 }
 
-/// The parser has a thread of its own, which would go on after the request has timed out or its client has left.
+/// The parser has a thread of its own, which would go on after the request has timed out or its
+/// client has left.
 impl Drop for Reader<'_> {
     fn drop(&mut self) {
         self.allowance.cancel();
@@ -362,10 +424,14 @@ impl Reader<'_> {
 
     fn options(&self, syntax: Syntax, contexts: &Contexts, sink: &Sink<'_>) -> Options {
         let Choices { base, is_rdf_star, odd_terms, kept_labels, .. } = &self.choices;
-        let store = sink.forward.and_then(|forward| forward.base.clone()).unwrap_or_else(|| self.exchange.url("store"));
+        let store = sink
+            .forward
+            .and_then(|forward| forward.base.clone())
+            .unwrap_or_else(|| self.exchange.url("store"));
         let options = sink.to.options(syntax, store);
         // Jena's client for Fuseki finds its blank nodes again by their labels.
-        let is_of_jena = syntax.peer_format == Some(PeerFormat::Thrift) && self.exchange.is_for_fuseki();
+        let is_of_jena =
+            syntax.peer_format == Some(PeerFormat::Thrift) && self.exchange.is_for_fuseki();
         Options {
             base: base.clone().or(options.base),
             literals: self.choices.literals,
@@ -393,19 +459,30 @@ impl Reader<'_> {
         let (output, mut batches) = mpsc::channel(WAITING_MAX);
         let (receiving, input) = pipe(self.exchange, chunks);
         let skipped = self.choices.skips_invalid.then(|| sink.uploaded.findings.clone());
-        let parsing = self.parse(name.to_owned(), self.options(syntax, contexts, sink), skipped, input, output);
+        let parsing = self.parse(
+            name.to_owned(),
+            self.options(syntax, contexts, sink),
+            skipped,
+            input,
+            output,
+        );
         let inserting = async {
             let (Destination::Graph(own) | Destination::Dataset(own)) = sink.to;
             while let Some(batch) = batches.recv().await {
                 if let Some(forward) = sink.forward {
                     sink.uploaded.facts += batch.len() as u64;
-                    let ended = |_| Problem::of_code(Code::Internal, "the request has ended before its body");
+                    let ended = |_| {
+                        Problem::of_code(Code::Internal, "the request has ended before its body")
+                    };
                     forward.batches.send(batch).await.map_err(ended)?;
                     continue;
                 }
                 if let Some(kept) = &mut sink.kept {
-                    SizeLimit { bytes: beam_client::TEXT_BYTES_MAX as u64, advice: "send fewer shapes" }
-                        .check(self.fact_bytes.load(Relaxed))?;
+                    SizeLimit {
+                        bytes: beam_client::TEXT_BYTES_MAX as u64,
+                        advice: "send fewer shapes",
+                    }
+                    .check(self.fact_bytes.load(Relaxed))?;
                     sink.uploaded.facts += batch.len() as u64;
                     kept.extend(batch.into_iter().map(|quad| quad.fact));
                     continue;
@@ -413,7 +490,8 @@ impl Reader<'_> {
                 for Quad { fact, graph } in batch {
                     if matches!(sink.to, Destination::Graph(_)) && graph != *own {
                         return Err(Problem::invalid(format!(
-                            "{name} has facts of another graph: POST it to /store?dataset, which puts facts into the graphs that they name"
+                            "{name} has facts of another graph: POST it to /store?dataset, which \
+                             puts facts into the graphs that they name"
                         )));
                     }
                     self.exchange.may_write(graph.as_ref())?;
@@ -438,7 +516,10 @@ impl Reader<'_> {
         uploaded.ignored_keys.extend(progress.ignored_keys());
         uploaded.ignored_keys.truncate(NAMES_MAX);
         uploaded.has_context |= progress.is_only_context();
-        progress.warnings().iter().for_each(|warning| uploaded.findings.warn(format!("{name}: {warning}")));
+        progress
+            .warnings()
+            .iter()
+            .for_each(|warning| uploaded.findings.warn(format!("{name}: {warning}")));
         Ok(())
     }
 
@@ -452,14 +533,16 @@ impl Reader<'_> {
         output: mpsc::Sender<Vec<Quad>>,
     ) -> Result<Progress, Problem> {
         let (load, allowance) = (self.exchange.env().random_u64(), self.allowance.clone());
-        let (fact_bytes, fact_bytes_max) = (self.fact_bytes.clone(), self.limit.bytes.saturating_mul(EXPANSION_MAX));
+        let (fact_bytes, fact_bytes_max) =
+            (self.fact_bytes.clone(), self.limit.bytes.saturating_mul(EXPANSION_MAX));
         let parse = move || {
             let problem = |error: ReadError| match allowance.is_exceeded() {
                 true => Problem::of_code(Code::TooLarge, format!("{error}. Nothing was changed")),
                 false => error.into(),
             };
-            let mut quads =
-                options.read_body(input, &name, options.format, load, allowance.clone()).map_err(problem)?;
+            let mut quads = options
+                .read_body(input, &name, options.format, load, allowance.clone())
+                .map_err(problem)?;
             loop {
                 let (mut batch, mut bytes) = (Vec::new(), 0);
                 while bytes < BATCH_BYTES
@@ -467,7 +550,9 @@ impl Reader<'_> {
                 {
                     allowance.release();
                     let quad = match (next, &skipped) {
-                        (Err(error), Some(findings)) if error.skipped.is_some() && !allowance.is_cancelled() => {
+                        (Err(error), Some(findings))
+                            if error.skipped.is_some() && !allowance.is_cancelled() =>
+                        {
                             findings.skip(&error);
                             continue;
                         }
@@ -476,7 +561,8 @@ impl Reader<'_> {
                     let own_bytes = Builder::bytes_of(&quad.fact, quad.graph.as_ref());
                     if fact_bytes.fetch_add(own_bytes as u64, Relaxed) > fact_bytes_max {
                         let detail = format!(
-                            "with all names written out, the facts exceed {EXPANSION_MAX} times the limit of the body: split it"
+                            "with all names written out, the facts exceed {EXPANSION_MAX} times \
+                             the limit of the body: split it"
                         );
                         return Err(Problem::of_code(Code::TooLarge, detail));
                     }
@@ -493,7 +579,8 @@ impl Reader<'_> {
         self.limit.check(self.allowance.used())?;
         if self.allowance.holds_too_much() {
             let detail = format!(
-                "a statement or a JSON-LD document exceeds the {} bytes that the memory limit allows: split it, or send N-Quads",
+                "a statement or a JSON-LD document exceeds the {} bytes that the memory limit \
+                 allows: split it, or send N-Quads",
                 self.allowance.held_bytes_max()
             );
             return Err(Problem::of_code(Code::TooLarge, detail));

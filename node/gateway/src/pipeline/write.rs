@@ -1,7 +1,7 @@
 //! The one way in which a request writes. Protocols only say what is to change.
 //!
-//! [`write`] honours or refuses a key and preconditions, checks the caller's rights again before the commit, records the version, keeps
-//! the prefixes of an upload, and waits for a backup.
+//! [`write`] honours or refuses a key and preconditions, checks the caller's rights again before
+//! the commit, records the version, keeps the prefixes of an upload, and waits for a backup.
 
 use crate::http::body::Response;
 use crate::http::problem::Problem;
@@ -31,9 +31,11 @@ pub enum Change<'a> {
     CountedUpdate(&'a Statement),
     /// Facts in the body, which go to this graph or to any.
     Facts(Subject<'a>, &'a mut dyn Facts),
-    /// A call that commits by itself. It can store no receipt, and has no read set for preconditions.
+    /// A call that commits by itself. It can store no receipt, and has no read set for
+    /// preconditions.
     Call(BoxFuture<'a, Result<Version, Problem>>),
-    /// The commit of an open transaction. Its URL makes it safe to repeat, so a key adds nothing. Readers may send it, too.
+    /// The commit of an open transaction. Its URL makes it safe to repeat, so a key adds nothing.
+    /// Readers may send it, too.
     Commit(BoxFuture<'a, Result<Version, Problem>>),
 }
 
@@ -48,7 +50,8 @@ pub struct Draft {
     pub id: TransactionId,
     /// The latest version at its beginning.
     pub version: Version,
-    /// An earlier request with the same key is committed. The body is then read only to see that it is the same.
+    /// An earlier request with the same key is committed. The body is then read only to see that it
+    /// is the same.
     pub is_repeat: bool,
     pub transaction: BulkTransaction,
 }
@@ -80,24 +83,34 @@ impl CommittedWrite {
             response.headers_mut().insert("idempotent-replayed", HeaderValue::from_static("true"));
         }
         if self.is_archived {
-            response.headers_mut().insert("preference-applied", HeaderValue::from_static("archived"));
+            response
+                .headers_mut()
+                .insert("preference-applied", HeaderValue::from_static("archived"));
         }
         self.session.label(response, self.committed.version)
     }
 }
 
 /// Commits a change.
-pub async fn write<'a>(exchange: &'a Exchange<'a>, change: Change<'a>) -> Result<CommittedWrite, Problem> {
+pub async fn write<'a>(
+    exchange: &'a Exchange<'a>,
+    change: Change<'a>,
+) -> Result<CommittedWrite, Problem> {
     let mut write = check(exchange, &change)?;
     archived::check(exchange).await?;
 
     let mut prefixes = Vec::new();
     let committed = match change {
         Change::Update(statement, timeout) => {
-            update(exchange, &mut write, statement, exchange.wants_representation(), timeout).await?
+            update(exchange, &mut write, statement, exchange.wants_representation(), timeout)
+                .await?
         }
-        Change::CountedUpdate(statement) => update(exchange, &mut write, statement, true, exchange.timeout()?).await?,
-        Change::Facts(_, facts) => Box::pin(upload(exchange, &mut write, facts, &mut prefixes)).await?,
+        Change::CountedUpdate(statement) => {
+            update(exchange, &mut write, statement, true, exchange.timeout()?).await?
+        }
+        Change::Facts(_, facts) => {
+            Box::pin(upload(exchange, &mut write, facts, &mut prefixes)).await?
+        }
         Change::Call(call) | Change::Commit(call) => {
             begin_commit(exchange).await?;
             Committed::at(call.await?)
@@ -118,7 +131,9 @@ fn check<'a>(exchange: &'a Exchange<'a>, change: &Change<'a>) -> Result<Write<'a
     if !is_commit {
         exchange.caller.require(Right::Write)?;
     }
-    if exchange.route.effect != Effect::Writes || matches!(change, Change::Call(_) | Change::Commit(_)) {
+    if exchange.route.effect != Effect::Writes
+        || matches!(change, Change::Call(_) | Change::Commit(_))
+    {
         precondition::refuse(exchange)?;
         if !is_commit {
             key::refuse(exchange)?;
@@ -150,11 +165,19 @@ async fn update(
 ) -> Result<Committed, Problem> {
     begin_commit(exchange).await?;
     if write.is_plain() {
-        let report = exchange.client_within(timeout).update_with_report(statement, write.session.0, is_counted).await?;
+        let report = exchange
+            .client_within(timeout)
+            .update_with_report(statement, write.session.0, is_counted)
+            .await?;
         // An update without effect returns the version that it has read.
         let nothing = beam_client::Effect { inserted: 0, deleted: 0, exact: true };
-        let effect = report.effect.or((is_counted && report.outcome.attempts == 0).then_some(nothing));
-        return Ok(Committed { effect, notice: report.notice, ..Committed::at(report.outcome.version) });
+        let effect =
+            report.effect.or((is_counted && report.outcome.attempts == 0).then_some(nothing));
+        return Ok(Committed {
+            effect,
+            notice: report.notice,
+            ..Committed::at(report.outcome.version)
+        });
     }
     let committing = async {
         let (id, look) = write.begin().await?;
@@ -166,13 +189,17 @@ async fn update(
 
 /// The hash of what an update asks for, however it was encoded.
 fn request_of(statement: &Statement) -> u128 {
-    let dataset = statement.scope.dataset.as_ref().map(|dataset| (&dataset.default, &dataset.named));
-    let choices = json!([dataset, statement.options.union_default_graph, statement.options.infer]).to_string();
+    let dataset =
+        statement.scope.dataset.as_ref().map(|dataset| (&dataset.default, &dataset.named));
+    let choices = json!([dataset, statement.options.union_default_graph, statement.options.infer])
+        .to_string();
     // Version 0.1.0 has stored receipts with the hash of the first two parts.
     let Statement { bindings, deletes_from_all_graphs, .. } = statement;
     let template_graphs = statement.template_graphs();
-    let has_more = !bindings.is_empty() || *deletes_from_all_graphs || *template_graphs != Default::default();
-    let more = has_more.then(|| codec::encode(&(bindings, deletes_from_all_graphs, template_graphs)));
+    let has_more =
+        !bindings.is_empty() || *deletes_from_all_graphs || *template_graphs != Default::default();
+    let more =
+        has_more.then(|| codec::encode(&(bindings, deletes_from_all_graphs, template_graphs)));
     // The mark of a dialect may differ between attempts, because it depends on the settings.
     let (_, text) = beam_engine::Dialect::of(&statement.sparql);
     fingerprint([text.as_bytes(), choices.as_bytes()].into_iter().chain(more.as_deref()))
@@ -188,28 +215,37 @@ async fn upload(
     let client = exchange.client()?;
     let transaction = client.bulk_as(id, look.version);
     let mut draft = Draft { id, version: look.version, is_repeat: look.is_repeat(), transaction };
-    let Gathered { request, facts, has_created, prefixes, advance } = facts.gather(&mut draft).await?;
+    let Gathered { request, facts, has_created, prefixes, advance } =
+        facts.gather(&mut draft).await?;
     exchange.record.rows(facts);
     *all_prefixes = prefixes;
 
     begin_commit(exchange).await?;
-    let (record, timeout) = (Record { id, request, facts, has_created }, exchange.caller.limits.commit_timeout(facts));
+    let (record, timeout) =
+        (Record { id, request, facts, has_created }, exchange.caller.limits.commit_timeout(facts));
     let Some(advance) = advance else {
-        return write.commit(look, Attempted::Upload(&mut draft.transaction), record, timeout).await;
+        return write
+            .commit(look, Attempted::Upload(&mut draft.transaction), record, timeout)
+            .await;
     };
     let has_moved = || {
         Problem::precondition(
-            "the source is not at the position `from`. Nothing was changed: /outcome?source=NAME has its position",
+            "the source is not at the position `from`. Nothing was changed: /outcome?source=NAME \
+             has its position",
         )
     };
-    Ok(Committed::at(client.commit_advance(draft.transaction, &advance, timeout).await?.ok_or_else(has_moved)?))
+    Ok(Committed::at(
+        client.commit_advance(draft.transaction, &advance, timeout).await?.ok_or_else(has_moved)?,
+    ))
 }
 
-/// Prefixes serve all users, so a token that is confined to some graphs adds none. The write succeeds whatever happens here.
+/// Prefixes serve all users, so a token that is confined to some graphs adds none. The write
+/// succeeds whatever happens here.
 pub async fn keep_prefixes(exchange: &Exchange<'_>, prefixes: Vec<(String, String)>) {
     let caller = &exchange.caller;
     if caller.has(Right::WriteAll)
-        && let Err(error) = exchange.cluster.within(caller.limits.timeout).add_prefixes(prefixes).await
+        && let Err(error) =
+            exchange.cluster.within(caller.limits.timeout).add_prefixes(prefixes).await
     {
         tracing::warn!("the prefixes of an upload are not kept: {error}");
     }

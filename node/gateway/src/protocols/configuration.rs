@@ -17,24 +17,38 @@ pub struct Configuration {
 /// All three stores return `en-GB`.
 impl Default for Configuration {
     fn default() -> Configuration {
-        Configuration { ruleset: Ruleset::None, is_union: false, language_tags: LanguageTags::Usual, title: None }
+        Configuration {
+            ruleset: Ruleset::None,
+            is_union: false,
+            language_tags: LanguageTags::Usual,
+            title: None,
+        }
     }
 }
 
 impl Configuration {
     /// Returns the version that has all settings.
-    pub async fn create(&self, exchange: &Exchange<'_>, name: &DatabaseName) -> Result<Version, Problem> {
+    pub async fn create(
+        &self,
+        exchange: &Exchange<'_>,
+        name: &DatabaseName,
+    ) -> Result<Version, Problem> {
         let client = exchange.client()?.database(name.as_str());
         let created = client.create_database(name.as_str()).await?;
         self.set_on_new(&client, created).await.map_err(|error| {
             let detail = format!(
-                "the database `{name}` was created, but may lack its settings ({error}): drop it, and create it again"
+                "the database `{name}` was created, but may lack its settings ({error}): drop it, \
+                 and create it again"
             );
             Problem::of_code(Code::OutcomeUnknown, detail)
         })
     }
 
-    async fn set_on_new(&self, client: &Client, mut version: Version) -> Result<Version, ClientError> {
+    async fn set_on_new(
+        &self,
+        client: &Client,
+        mut version: Version,
+    ) -> Result<Version, ClientError> {
         if self.language_tags != LanguageTags::default() {
             version = client.set_language_tags(self.language_tags).await?;
         }
@@ -53,7 +67,9 @@ impl Configuration {
 
 /// The refusal of an option that would change answers or rights.
 pub fn unsupported(asked: &str, remedy: &str) -> Problem {
-    let detail =
-        format!("the configuration asks for `{asked:.200}`, which Beam does not have. Nothing was changed: {remedy}");
+    let detail = format!(
+        "the configuration asks for `{asked:.200}`, which Beam does not have. Nothing was \
+         changed: {remedy}"
+    );
     Problem::of_code(Code::Unsupported, detail)
 }

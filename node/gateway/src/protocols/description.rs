@@ -23,17 +23,27 @@ pub async fn respond(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let settings = exchange.known.settings(&exchange.client()?, version).await?;
     let regime = if settings.inference == beam_client::Inference::None { "Simple" } else { "RDFS" };
     let sd = |name: &str| format!("{SD}{name}");
-    let mut properties = vec![(RDF_TYPE.to_owned(), sd("Service")), (sd("endpoint"), endpoint.to_owned())];
+    let mut properties =
+        vec![(RDF_TYPE.to_owned(), sd("Service")), (sd("endpoint"), endpoint.to_owned())];
     properties.extend(LANGUAGES.map(|language| (sd("supportedLanguage"), sd(language))));
     let formats = ROW_FORMATS.iter().chain(&RDF_FORMATS);
-    properties.extend(formats.map(|name| (sd("resultFormat"), format!("http://www.w3.org/ns/formats/{name}"))));
-    properties.push((sd("defaultEntailmentRegime"), format!("http://www.w3.org/ns/entailment/{regime}")));
-    properties.extend(settings.union_default_graph.then(|| (sd("feature"), sd("UnionDefaultGraph"))));
+    properties.extend(
+        formats.map(|name| (sd("resultFormat"), format!("http://www.w3.org/ns/formats/{name}"))),
+    );
+    properties
+        .push((sd("defaultEntailmentRegime"), format!("http://www.w3.org/ns/entailment/{regime}")));
+    properties
+        .extend(settings.union_default_graph.then(|| (sd("feature"), sd("UnionDefaultGraph"))));
 
     properties.push((sd("propertyFeature"), beam_engine::TEXT_QUERY.to_owned()));
-    if exchange.caller.federate && exchange.cluster.topology().is_some_and(|own| !own.federation.allow.is_empty()) {
+    if exchange.caller.federate
+        && exchange.cluster.topology().is_some_and(|own| !own.federation.allow.is_empty())
+    {
         properties.push((sd("feature"), sd("BasicFederatedQuery")));
-        properties.extend(RDF_FORMATS.map(|name| (sd("inputFormat"), format!("http://www.w3.org/ns/formats/{name}"))));
+        properties.extend(
+            RDF_FORMATS
+                .map(|name| (sd("inputFormat"), format!("http://www.w3.org/ns/formats/{name}"))),
+        );
     }
     let (media_type, format) = negotiate::graph(exchange)?;
     let mut triples = Triples::start(format, Vec::new());

@@ -1,4 +1,5 @@
-//! The protocols. They translate requests for the [pipeline](crate::pipeline), and its results into their responses.
+//! The protocols. They translate requests for the [pipeline](crate::pipeline), and its results into
+//! their responses.
 
 pub mod bindings;
 pub mod changes;

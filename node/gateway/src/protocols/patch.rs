@@ -1,7 +1,9 @@
-//! RDF Patch in the body of a request to the graph store. A patch is one transaction, however many blocks it has.
+//! RDF Patch in the body of a request to the graph store. A patch is one transaction, however many
+//! blocks it has.
 //!
-//! The whole body is read before anything goes to the log, because a later row may undo an earlier one. A follower of another system
-//! names its source and two positions instead of an idempotency key, and the patch is committed only together with that step.
+//! The whole body is read before anything goes to the log, because a later row may undo an earlier
+//! one. A follower of another system names its source and two positions instead of an idempotency
+//! key, and the patch is committed only together with that step.
 
 use crate::access::Caller;
 use crate::http::body::{self, Incoming, Response, SizeLimit, empty, json};
@@ -47,16 +49,29 @@ const POSITION_BYTES_MAX: usize = 2048;
 /// Whether a request to the graph store is a patch by its method or its media type.
 pub fn is_sent(exchange: &Exchange<'_>) -> bool {
     let media_type = body::media_type(&exchange.head.headers);
-    let has_type = media_type.is_some_and(|media_type| MEDIA_TYPES.contains(&media_type.essence_str()));
+    let has_type =
+        media_type.is_some_and(|media_type| MEDIA_TYPES.contains(&media_type.essence_str()));
     exchange.head.method == Method::PATCH || (exchange.head.method == Method::POST && has_type)
 }
 
-/// Applies a patch. If the subject is a graph, rows without a graph are for that one, and no row may name another.
-pub async fn serve(exchange: &Exchange<'_>, subject: Subject<'_>, body: Incoming) -> Result<Response, Problem> {
+/// Applies a patch. If the subject is a graph, rows without a graph are for that one, and no row
+/// may name another.
+pub async fn serve(
+    exchange: &Exchange<'_>,
+    subject: Subject<'_>,
+    body: Incoming,
+) -> Result<Response, Problem> {
     exchange.parameters.only(&PARAMETERS)?;
     let (advance, encoding) = (advance(exchange)?, encoding(exchange)?);
-    let mut patch =
-        Patch { exchange, subject, advance, encoding, body, totals: Totals::default(), findings: Findings::default() };
+    let mut patch = Patch {
+        exchange,
+        subject,
+        advance,
+        encoding,
+        body,
+        totals: Totals::default(),
+        findings: Findings::default(),
+    };
     let written = write(exchange, Change::Facts(subject, &mut patch)).await?;
     Ok(written.label(respond(exchange, written.committed.version, &patch)))
 }
@@ -77,13 +92,20 @@ impl Facts for Patch<'_> {
         Box::pin(async move {
             let exchange = self.exchange;
             let _permit = exchange.permit(Work::Upload).await?;
-            let only = if let Subject::Graph(graph) = self.subject { Some(term(graph)) } else { None };
+            let only =
+                if let Subject::Graph(graph) = self.subject { Some(term(graph)) } else { None };
             let (caller, file) = (exchange.caller.clone(), exchange.temporary_file().into());
             let guard = Arc::new(RowGuard { caller, only, file, refusal: OnceLock::new() });
 
-            let reading =
-                read(exchange, &guard, self.encoding, std::mem::take(&mut self.body), self.findings.repairs());
-            let (content, mut changes) = exchange.receive(exchange.caller.limits.transfer_timeout, reading).await?;
+            let reading = read(
+                exchange,
+                &guard,
+                self.encoding,
+                std::mem::take(&mut self.body),
+                self.findings.repairs(),
+            );
+            let (content, mut changes) =
+                exchange.receive(exchange.caller.limits.transfer_timeout, reading).await?;
             self.totals = changes.totals();
             let prefixes = Vec::from_iter(std::mem::take(&mut changes.prefixes));
             if !draft.is_repeat {
@@ -91,7 +113,13 @@ impl Facts for Patch<'_> {
             }
 
             let (request, facts) = (request(exchange, content), self.totals.rows());
-            Ok(Gathered { request, facts, has_created: false, prefixes, advance: self.advance.take() })
+            Ok(Gathered {
+                request,
+                facts,
+                has_created: false,
+                prefixes,
+                advance: self.advance.take(),
+            })
         })
     }
 }
@@ -110,7 +138,8 @@ impl RowGuard {
     fn check(&self, FactChange { graph, .. }: &FactChange, bytes: u64) -> Result<(), Problem> {
         if self.only.as_ref().is_some_and(|only| only != graph) {
             return Err(Problem::invalid(
-                "the patch has rows of another graph: name no graph in the URL. Nothing was changed",
+                "the patch has rows of another graph: name no graph in the URL. Nothing was \
+                 changed",
             ));
         }
         self.caller.may_write(graph.as_ref())?;
@@ -120,25 +149,35 @@ impl RowGuard {
     }
 }
 
-/// The step that the parameters name. All writers of a database share its positions, so a token that is confined to some graphs
-/// moves none.
+/// The step that the parameters name. All writers of a database share its positions, so a token
+/// that is confined to some graphs moves none.
 fn advance(exchange: &Exchange<'_>) -> Result<Option<Advance>, Problem> {
     let parameter = |name| exchange.parameters.one(name);
     let (source, from, to) = match (parameter("source")?, parameter("from")?, parameter("to")?) {
         (None, None, None) => return Ok(None),
         (Some(source), from, Some(to)) => (source, from, to),
-        _ => return Err(Problem::invalid("a position needs `source` and `to`, and `from` unless it is the first one")),
+        _ => {
+            return Err(Problem::invalid(
+                "a position needs `source` and `to`, and `from` unless it is the first one",
+            ));
+        }
     };
     exchange.caller.require(Right::WriteAll)?;
     if is_conditional(exchange) || exchange.head.headers.contains_key(key::HEADER) {
-        return Err(Problem::invalid("a patch with a `source` takes no Idempotency-Key, If-Match or If-None-Match"));
+        return Err(Problem::invalid(
+            "a patch with a `source` takes no Idempotency-Key, If-Match or If-None-Match",
+        ));
     }
     if to.len() > POSITION_BYTES_MAX || from == Some(to) {
         return Err(Problem::invalid(format!(
             "`to` must differ from `from`, and have at most {POSITION_BYTES_MAX} bytes"
         )));
     }
-    Ok(Some(Advance { source: source.to_owned(), from: from.map(str::to_owned), to: to.to_owned() }))
+    Ok(Some(Advance {
+        source: source.to_owned(),
+        from: from.map(str::to_owned),
+        to: to.to_owned(),
+    }))
 }
 
 /// Checks what the headers say of the body.
@@ -148,13 +187,15 @@ fn encoding(exchange: &Exchange<'_>) -> Result<Option<Encoding>, Problem> {
     let media_type = body::media_type(&exchange.head.headers);
     let essence = media_type.as_ref().map_or(FORM, |media_type| media_type.essence_str());
     if essence != FORM && !MEDIA_TYPES.contains(&essence) {
-        let problem = Problem::media_type(format!("the Content-Type of a patch must be {MEDIA_TYPE}"));
+        let problem =
+            Problem::media_type(format!("the Content-Type of a patch must be {MEDIA_TYPE}"));
         return Err(problem.with(HeaderName::from_static("accept-patch"), MEDIA_TYPE));
     }
     upload::encoding(media_type.as_ref())
 }
 
-/// Stops a reader's thread, which would go on after the request has timed out or its client has left.
+/// Stops a reader's thread, which would go on after the request has timed out or its client has
+/// left.
 struct Reading(Allowance);
 
 impl Drop for Reading {
@@ -196,7 +237,8 @@ async fn read(
         reader.with_graph(graph).with_checks(checks).read_all(&mut changes)?;
         Ok(changes)
     };
-    let problem = |error| guard.refusal.get().cloned().unwrap_or_else(|| explain(error, limit, &reading.0));
+    let problem =
+        |error| guard.refusal.get().cloned().unwrap_or_else(|| explain(error, limit, &reading.0));
     let parsing = async { exchange.env().blocking(parse).await.map_err(problem) };
     futures::try_join!(receiving, parsing)
 }
@@ -210,7 +252,10 @@ fn explain(error: ReadError, limit: SizeLimit, allowance: &Allowance) -> Problem
         return problem;
     }
     if allowance.holds_too_much() {
-        let detail = format!("a line exceeds the {} bytes that the memory limit allows", allowance.held_bytes_max());
+        let detail = format!(
+            "a line exceeds the {} bytes that the memory limit allows",
+            allowance.held_bytes_max()
+        );
         return Problem::of_code(Code::TooLarge, detail);
     }
     if allowance.is_exceeded() {
@@ -221,11 +266,17 @@ fn explain(error: ReadError, limit: SizeLimit, allowance: &Allowance) -> Problem
 }
 
 /// Adds the net changes to the transaction.
-async fn add(exchange: &Exchange<'_>, changes: Changes, transaction: &mut BulkTransaction) -> Result<(), Problem> {
+async fn add(
+    exchange: &Exchange<'_>,
+    changes: Changes,
+    transaction: &mut BulkTransaction,
+) -> Result<(), Problem> {
     let (output, mut batches) = mpsc::channel(WAITING_MAX);
     let selecting = async {
         let selected = exchange.env().blocking(move || send_net(changes, &output)).await;
-        selected.map_err(|error| Problem::of_code(Code::Internal, format!("{error}. Nothing was changed")))
+        selected.map_err(|error| {
+            Problem::of_code(Code::Internal, format!("{error}. Nothing was changed"))
+        })
     };
 
     let adding = async {
@@ -254,7 +305,8 @@ fn send_net(changes: Changes, output: &mpsc::Sender<Vec<FactChange>>) -> io::Res
         while bytes < BATCH_BYTES
             && let Some(change) = net.next().transpose()?
         {
-            bytes += size_of::<FactChange>() + Builder::bytes_of(&change.fact, change.graph.as_ref());
+            bytes +=
+                size_of::<FactChange>() + Builder::bytes_of(&change.fact, change.graph.as_ref());
             batch.push(change);
         }
         // Without a receiver, the request has ended.
@@ -264,7 +316,11 @@ fn send_net(changes: Changes, output: &mpsc::Sender<Vec<FactChange>>) -> io::Res
     }
 }
 
-fn respond(exchange: &Exchange<'_>, version: Version, Patch { totals, findings, .. }: &Patch<'_>) -> Response {
+fn respond(
+    exchange: &Exchange<'_>,
+    version: Version,
+    Patch { totals, findings, .. }: &Patch<'_>,
+) -> Response {
     let report = json!({ "version": version.to_string(), "inserts": totals.inserts, "deletes": totals.deletes });
     match exchange.wants_representation() {
         _ if findings.has_changes() => json(&findings.add_to(report)),

@@ -19,14 +19,22 @@ const SKIP_UNUSABLE: &str = "skip-unusable-shapes";
 /// Answers with the report, whether the data conforms or not.
 pub async fn serve(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
     let of_fuseki: &[&str] = if exchange.is_for_fuseki() { &["default", "target"] } else { &[] };
-    exchange
-        .parameters
-        .only(&[&["graph", "at", "max-age", "timeout", "format", "output", SKIP_UNUSABLE], of_fuseki].concat())?;
+    exchange.parameters.only(
+        &[&["graph", "at", "max-age", "timeout", "format", "output", SKIP_UNUSABLE], of_fuseki]
+            .concat(),
+    )?;
     negotiate::triples(exchange)?;
-    let target = exchange.parameters.one("target")?.map(|iri| check_iri(iri).map(|_| Term::Iri(iri.to_owned())));
-    let target = target.transpose().map_err(|reason| Problem::invalid(format!("`target`: {reason}")))?;
+    let target = exchange
+        .parameters
+        .one("target")?
+        .map(|iri| check_iri(iri).map(|_| Term::Iri(iri.to_owned())));
+    let target =
+        target.transpose().map_err(|reason| Problem::invalid(format!("`target`: {reason}")))?;
     let caller = &exchange.caller;
-    let graph = match exchange.parameters.one("graph")?.or(exchange.parameters.one("default")?.and(Some(DEFAULT_GRAPH)))
+    let graph = match exchange
+        .parameters
+        .one("graph")?
+        .or(exchange.parameters.one("default")?.and(Some(DEFAULT_GRAPH)))
     {
         None => None,
         Some("union" | UNION_GRAPH) => Some(UNION_GRAPH),
@@ -64,19 +72,25 @@ fn about(node: &Term, report: Vec<[Term; 3]>) -> Result<Vec<[Term; 3]>, Problem>
     let is = |predicate: &Term, name| matches!(predicate, Term::Iri(iri) if iri.strip_prefix(SH) == Some(name));
     if report.iter().filter(|[_, predicate, _]| is(predicate, "result")).count() >= RESULTS_MAX {
         let detail = format!(
-            "the graph has {RESULTS_MAX} results or more, so those of `target` may be missing: give the shapes an sh:targetNode"
+            "the graph has {RESULTS_MAX} results or more, so those of `target` may be missing: \
+             give the shapes an sh:targetNode"
         );
         return Err(Problem::of_code(Code::TooLarge, detail));
     }
-    let focused = report.iter().filter(|[_, predicate, object]| is(predicate, "focusNode") && object == node);
+    let focused =
+        report.iter().filter(|[_, predicate, object]| is(predicate, "focusNode") && object == node);
     let wanted = BTreeSet::from_iter(focused.map(|[result, ..]| result.clone()));
 
     let (mut by_subject, mut next) = (BTreeMap::<Term, Vec<[Term; 3]>>::new(), Vec::new());
-    for mut triple in
-        report.into_iter().filter(|[_, predicate, object]| !is(predicate, "result") || wanted.contains(object))
+    for mut triple in report
+        .into_iter()
+        .filter(|[_, predicate, object]| !is(predicate, "result") || wanted.contains(object))
     {
         if is(&triple[1], "conforms") {
-            triple[2] = Term::Literal { lexical: wanted.is_empty().to_string(), datatype: format!("{XSD}boolean") };
+            triple[2] = Term::Literal {
+                lexical: wanted.is_empty().to_string(),
+                datatype: format!("{XSD}boolean"),
+            };
             next.push(triple[0].clone());
         }
         by_subject.entry(triple[0].clone()).or_default().push(triple);

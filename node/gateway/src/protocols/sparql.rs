@@ -27,7 +27,8 @@ use hyper::{HeaderMap, Method, StatusCode};
 use serde_json::json;
 use std::time::Duration;
 
-/// A longer body or text needs a place of its own at the gateway, and is too long to be searched on the threads of the network.
+/// A longer body or text needs a place of its own at the gateway, and is too long to be searched on
+/// the threads of the network.
 const SHORT_BYTES_MAX: usize = 1 << 20;
 
 /// What a form may have in addition to its text.
@@ -54,7 +55,8 @@ pub enum Endpoint {
     Update,
 }
 
-/// Whether a request to `/db/NAME` itself is a query or an update. As in Fuseki, all others are for the graph store.
+/// Whether a request to `/db/NAME` itself is a query or an update. As in Fuseki, all others are for
+/// the graph store.
 pub fn is_sent(head: &Parts) -> bool {
     let parameters = url::form_urlencoded::parse(head.uri.query().unwrap_or_default().as_bytes());
     let has = |names: [&str; 2]| parameters.into_iter().any(|(name, _)| names.contains(&&*name));
@@ -67,28 +69,36 @@ pub fn is_sent(head: &Parts) -> bool {
 }
 
 /// Answers a request to a SPARQL endpoint.
-pub async fn serve(exchange: &mut Exchange<'_>, endpoint: Endpoint, body: Incoming) -> Result<Response, Problem> {
+pub async fn serve(
+    exchange: &mut Exchange<'_>,
+    endpoint: Endpoint,
+    body: Incoming,
+) -> Result<Response, Problem> {
     let is_post = exchange.head.method == Method::POST;
     let _long_text = match is_post {
         true if exchange.is_for_fuseki() && !exchange.head.headers.contains_key(CONTENT_TYPE) => {
             // Without a text in the URL, Fuseki takes the body for the update.
             let has_text = operation(exchange)?.is_some();
-            if has_text || endpoint == Endpoint::Query { None } else { read_as(exchange, Some("update"), body).await? }
+            if has_text || endpoint == Endpoint::Query {
+                None
+            } else {
+                read_as(exchange, Some("update"), body).await?
+            }
         }
         true => read_body(exchange, body).await?,
         false => None,
     };
     match operation(exchange)? {
-        Some((Request::Query, _)) if endpoint == Endpoint::Update => Err(Problem::invalid(format!(
-            "this endpoint takes only updates: send queries to {}",
-            exchange.url("query")
-        ))),
-        Some((Request::Update, _)) if endpoint == Endpoint::Query => Err(Problem::invalid(format!(
-            "this endpoint takes only queries: send updates to {}",
-            exchange.url("update")
-        ))),
+        Some((Request::Query, _)) if endpoint == Endpoint::Update => Err(Problem::invalid(
+            format!("this endpoint takes only updates: send queries to {}", exchange.url("query")),
+        )),
+        Some((Request::Update, _)) if endpoint == Endpoint::Query => Err(Problem::invalid(
+            format!("this endpoint takes only queries: send updates to {}", exchange.url("update")),
+        )),
         Some((Request::Query, text)) => query(exchange, text).await,
-        Some((Request::Update, text)) if is_post => Box::pin(update(exchange, endpoint, text)).await,
+        Some((Request::Update, text)) if is_post => {
+            Box::pin(update(exchange, endpoint, text)).await
+        }
         Some((Request::Update, _)) => Err(Problem::method("POST")),
         None if is_post => Err(no_operation()),
         None => {
@@ -105,8 +115,12 @@ pub async fn check(exchange: &mut Exchange<'_>, body: Incoming) -> Result<Respon
     parse(exchange, request, text).await.map(|_| empty(StatusCode::NO_CONTENT))
 }
 
-/// Adds the body to the parameters. Returns the place of a long one, which must be held as long as its text.
-pub async fn read_body(exchange: &mut Exchange<'_>, body: Incoming) -> Result<Option<Permit>, Problem> {
+/// Adds the body to the parameters. Returns the place of a long one, which must be held as long as
+/// its text.
+pub async fn read_body(
+    exchange: &mut Exchange<'_>,
+    body: Incoming,
+) -> Result<Option<Permit>, Problem> {
     read_as(exchange, parameter_of(&exchange.head.headers)?, body).await
 }
 
@@ -116,10 +130,15 @@ async fn read_as(
     parameter: Option<&'static str>,
     body: Incoming,
 ) -> Result<Option<Permit>, Problem> {
-    let charset =
-        if exchange.is_for_fuseki() && names_latin_1(&exchange.head.headers) { Charset::Latin1 } else { Charset::Utf8 };
+    let charset = if exchange.is_for_fuseki() && names_latin_1(&exchange.head.headers) {
+        Charset::Latin1
+    } else {
+        Charset::Utf8
+    };
     // A form may have three bytes for each one of the text.
-    let bytes = if parameter.is_some() { TEXT_BYTES_MAX } else { 3 * TEXT_BYTES_MAX + FORM_BYTES_MAX } as u64;
+    let bytes =
+        if parameter.is_some() { TEXT_BYTES_MAX } else { 3 * TEXT_BYTES_MAX + FORM_BYTES_MAX }
+            as u64;
     let advice = "split it, send data to /store, or use `beam load`";
     let limit = SizeLimit { bytes: bytes.min(exchange.caller.limits.body_bytes), advice };
     let coding = Coding::of_request(&exchange.head.headers)?;
@@ -140,7 +159,11 @@ async fn read_as(
     let place = exchange.permit(Work::LongText).await?;
     receive(exchange, &mut chunks, &mut content, usize::MAX).await?;
     let decode = move || {
-        let content = if coding == Coding::Identity { content } else { coding.decode(&content, limit.bytes + 1)? };
+        let content = if coding == Coding::Identity {
+            content
+        } else {
+            coding.decode(&content, limit.bytes + 1)?
+        };
         limit.check(content.len() as u64)?;
         parameters_of(content, parameter, charset)
     };
@@ -168,9 +191,14 @@ async fn receive(
 }
 
 /// The parameters of a form, or the one whose value the body is.
-fn parameters_of(content: Vec<u8>, parameter: Option<&str>, charset: Charset) -> Result<Parameters, Problem> {
+fn parameters_of(
+    content: Vec<u8>,
+    parameter: Option<&str>,
+    charset: Charset,
+) -> Result<Parameters, Problem> {
     let mut parameters = Parameters::default();
-    let not_text = |line| Problem::invalid(format!("line {line}: this is not UTF-8 text. Send it as UTF-8"));
+    let not_text =
+        |line| Problem::invalid(format!("line {line}: this is not UTF-8 text. Send it as UTF-8"));
     match parameter {
         Some(parameter) => parameters.push(parameter, decode(content).map_err(not_text)?),
         None => parameters.add(&content, charset)?,
@@ -179,27 +207,38 @@ fn parameters_of(content: Vec<u8>, parameter: Option<&str>, charset: Charset) ->
 }
 
 fn names_latin_1(headers: &HeaderMap) -> bool {
-    let has_charset = header(headers, CONTENT_TYPE).is_some_and(|media_type| media_type.contains(';'));
+    let has_charset =
+        header(headers, CONTENT_TYPE).is_some_and(|media_type| media_type.contains(';'));
     let is_latin_1 = |media_type: mime::Mime| {
-        media_type.get_param(mime::CHARSET).is_some_and(|name| name == "iso-8859-1" || name == "latin1")
+        media_type
+            .get_param(mime::CHARSET)
+            .is_some_and(|name| name == "iso-8859-1" || name == "latin1")
     };
     has_charset && body::media_type(headers).is_some_and(is_latin_1)
 }
 
 /// The parameter whose value the body is; none if it is a form.
 fn parameter_of(headers: &HeaderMap) -> Result<Option<&'static str>, Problem> {
-    let find = |name: &str| BODIES.iter().find(|(known, _)| *known == name).map(|(_, parameter)| *parameter);
+    let find = |name: &str| {
+        BODIES.iter().find(|(known, _)| *known == name).map(|(_, parameter)| *parameter)
+    };
     // Programs mostly send a plain type, which needs no parsing.
     if let Some(parameter) = header(headers, CONTENT_TYPE).and_then(find) {
         return Ok(parameter);
     }
     let media_type = body::media_type(headers);
     let Some(parameter) = media_type.as_ref().map(mime::Mime::essence_str).and_then(find) else {
-        let types = "application/sparql-query, application/sparql-update or application/x-www-form-urlencoded";
-        return Err(Problem::media_type(format!("Content-Type must be {types}. RDF goes to /store")));
+        let types = "application/sparql-query, application/sparql-update or \
+                     application/x-www-form-urlencoded";
+        return Err(Problem::media_type(format!(
+            "Content-Type must be {types}. RDF goes to /store"
+        )));
     };
     match media_type.as_ref().and_then(|media_type| media_type.get_param(mime::CHARSET)) {
-        Some(charset) if parameter.is_some() && !["utf-8", "utf8", "us-ascii"].iter().any(|name| charset == *name) => {
+        Some(charset)
+            if parameter.is_some()
+                && !["utf-8", "utf8", "us-ascii"].iter().any(|name| charset == *name) =>
+        {
             Err(Problem::media_type(format!("SPARQL must be sent as UTF-8, not as {charset}")))
         }
         _ => Ok(parameter),
@@ -215,7 +254,9 @@ pub fn operation<'e>(exchange: &'e Exchange<'_>) -> Result<Option<(Request, &'e 
         exchange.record.bindings(exchange.parameters.with_prefix('$'));
     }
     match (query, update) {
-        (Some(_), Some(_)) => Err(Problem::invalid("the request has a query and an update: send only one")),
+        (Some(_), Some(_)) => {
+            Err(Problem::invalid("the request has a query and an update: send only one"))
+        }
         (Some(query), None) => Ok(Some((Request::Query, query))),
         (None, update) => Ok(update.map(|update| (Request::Update, update))),
     }
@@ -223,7 +264,8 @@ pub fn operation<'e>(exchange: &'e Exchange<'_>) -> Result<Option<(Request, &'e 
 
 fn no_operation() -> Problem {
     Problem::invalid(
-        "the form has no `query` or `update`. For plain SPARQL, set Content-Type to application/sparql-query or application/sparql-update",
+        "the form has no `query` or `update`. For plain SPARQL, set Content-Type to \
+         application/sparql-query or application/sparql-update",
     )
 }
 
@@ -234,25 +276,42 @@ pub async fn query(exchange: &Exchange<'_>, text: &str) -> Result<Response, Prob
 }
 
 /// Answers with the result of a statement from [`query_statement`].
-pub async fn run_query(exchange: &Exchange<'_>, statement: &Statement) -> Result<Response, Problem> {
+pub async fn run_query(
+    exchange: &Exchange<'_>,
+    statement: &Statement,
+) -> Result<Response, Problem> {
     let text = statement.sparql.as_str();
-    let may_be_cached = text.len() <= SHORT_BYTES_MAX && !is_volatile(text) && !beam_engine::calls_out(text);
+    let may_be_cached =
+        text.len() <= SHORT_BYTES_MAX && !is_volatile(text) && !beam_engine::calls_out(text);
     let choices = (statement.options.union_default_graph, statement.options.infer);
-    let asked = (text, &statement.scope.dataset, choices, &statement.bindings, exchange.parameters.switch("notice")?);
+    let asked = (
+        text,
+        &statement.scope.dataset,
+        choices,
+        &statement.bindings,
+        exchange.parameters.switch("notice")?,
+    );
 
     let begin = |position| async move {
         match tags::query(exchange, statement, position).await {
             Ok((answer, run)) => {
                 let version = answer.version();
-                Ok((version, async move { Ok(tags::with_notice(results::respond(exchange, answer, ()).await?, &run)) }))
+                Ok((version, async move {
+                    Ok(tags::with_notice(results::respond(exchange, answer, ()).await?, &run))
+                }))
             }
             Err(error) => Err(Box::pin(explain(exchange, Request::Query, text, error)).await),
         }
     };
-    read(exchange, if may_be_cached { Wanted::result(asked) } else { Wanted::volatile() }, begin).await
+    read(exchange, if may_be_cached { Wanted::result(asked) } else { Wanted::volatile() }, begin)
+        .await
 }
 
-async fn update(exchange: &Exchange<'_>, endpoint: Endpoint, text: &str) -> Result<Response, Problem> {
+async fn update(
+    exchange: &Exchange<'_>,
+    endpoint: Endpoint,
+    text: &str,
+) -> Result<Response, Problem> {
     exchange.caller.require(Right::Write)?;
     let statement = tags::complete(exchange, statement(exchange, Request::Update, text)?).await?;
     run_update(exchange, endpoint, &statement, exchange.timeout()?).await
@@ -267,7 +326,9 @@ pub async fn run_update(
 ) -> Result<Response, Problem> {
     let reply = Reply::of(exchange, endpoint);
     match write(exchange, Change::Update(statement, timeout)).await {
-        Ok(written) => Ok(written.label(tags::with_notice(reply.respond(&written.committed), statement))),
+        Ok(written) => {
+            Ok(written.label(tags::with_notice(reply.respond(&written.committed), statement)))
+        }
         Err(problem) => Err(explain(exchange, Request::Update, &statement.sparql, problem).await),
     }
 }
@@ -286,7 +347,11 @@ impl Reply {
         match endpoint {
             _ if exchange.wants_representation() => Reply::Counts,
             Endpoint::Both => Reply::Nothing,
-            _ if parameter_of(&exchange.head.headers).is_ok_and(|parameter| parameter.is_none()) => Reply::Confirmation,
+            _ if parameter_of(&exchange.head.headers)
+                .is_ok_and(|parameter| parameter.is_none()) =>
+            {
+                Reply::Confirmation
+            }
             _ => Reply::Nothing,
         }
     }
@@ -311,33 +376,49 @@ impl Reply {
     }
 }
 
-/// As [`statement`], for a query that is to run. Api nodes cannot hide only the graph of the settings, so that is done here.
+/// As [`statement`], for a query that is to run. Api nodes cannot hide only the graph of the
+/// settings, so that is done here.
 pub async fn query_statement(exchange: &Exchange<'_>, text: &str) -> Result<Statement, Problem> {
     let statement = statement(exchange, Request::Query, text)?;
     let Err(refusal) = exchange.caller.check_settings() else { return Ok(statement) };
-    let lists_it = |dataset: &Dataset| dataset.default.iter().chain(&dataset.named).any(|iri| iri == SETTINGS_GRAPH);
-    // However prefixes and bases divide an IRI, its scheme stands whole in the text, or has an escape.
-    let binds_it = statement.bindings.values().any(|term| matches!(term, Term::Iri(iri) if iri == SETTINGS_GRAPH));
+    let lists_it = |dataset: &Dataset| {
+        dataset.default.iter().chain(&dataset.named).any(|iri| iri == SETTINGS_GRAPH)
+    };
+    // However prefixes and bases divide an IRI, its scheme stands whole in the text, or has an
+    // escape.
+    let binds_it = statement
+        .bindings
+        .values()
+        .any(|term| matches!(term, Term::Iri(iri) if iri == SETTINGS_GRAPH));
     let has_own_base = rdf4j::base_iri(exchange)?.is_some();
     let may_name_it = binds_it || has_own_base || text.contains("urn:") || text.contains('\\');
     let names_it = statement.scope.dataset.as_ref().is_some_and(lists_it)
-        || (may_name_it && Box::pin(parse(exchange, Request::Query, &statement.sparql)).await?.names_settings);
+        || (may_name_it
+            && Box::pin(parse(exchange, Request::Query, &statement.sparql)).await?.names_settings);
     if names_it { Err(refusal) } else { Ok(statement) }
 }
 
-/// The text with the dataset, the bindings and the options that the parameters name, and with the caller's rights.
-pub fn statement(exchange: &Exchange<'_>, request: Request, text: &str) -> Result<Statement, Problem> {
+/// The text with the dataset, the bindings and the options that the parameters name, and with the
+/// caller's rights.
+pub fn statement(
+    exchange: &Exchange<'_>,
+    request: Request,
+    text: &str,
+) -> Result<Statement, Problem> {
     let (default, named) = match request {
         Request::Query => ("default-graph-uri", "named-graph-uri"),
         Request::Update => ("using-graph-uri", "using-named-graph-uri"),
     };
     // Forms send their empty fields, too.
-    let graphs = |name| exchange.parameters.all(name).filter(|iri| !iri.is_empty()).map(str::to_owned).collect();
-    let dataset =
-        Some(Dataset { default: graphs(default), named: graphs(named) }).filter(|given| *given != Dataset::default());
+    let graphs = |name| {
+        exchange.parameters.all(name).filter(|iri| !iri.is_empty()).map(str::to_owned).collect()
+    };
+    let dataset = Some(Dataset { default: graphs(default), named: graphs(named) })
+        .filter(|given| *given != Dataset::default());
     let is_union = exchange.parameters.switch("union-default-graph")?;
     // RDF4J and Stardog have these names.
-    let infers = exchange.parameters.switch("infer")?.or(exchange.parameters.switch("reasoning")?);
+    let infers =
+        exchange.parameters.switch("infer")?.or(exchange.parameters.switch("reasoning")?);
     let deletes_from_all = exchange.parameters.switch("delete-from-all-graphs")?.unwrap_or(false);
 
     let has_triples = text.contains("<<") || text.contains("{|");
@@ -352,7 +433,10 @@ pub fn statement(exchange: &Exchange<'_>, request: Request, text: &str) -> Resul
     let mut statement = exchange.caller.own(Statement::new(text).base_iri(base_iri(exchange)?));
     statement.scope.dataset = dataset;
     statement.bindings = bindings::of(&exchange.parameters)?;
-    Ok(statement.infer(infers).union_default_graph(is_union).delete_from_all_graphs(deletes_from_all))
+    Ok(statement
+        .infer(infers)
+        .union_default_graph(is_union)
+        .delete_from_all_graphs(deletes_from_all))
 }
 
 /// What the relative IRIs of a text are relative to.
@@ -367,7 +451,12 @@ fn is_volatile(text: &str) -> bool {
 }
 
 /// Adds the place to an error of syntax. Valid texts are parsed by api nodes only.
-pub async fn explain(exchange: &Exchange<'_>, request: Request, text: &str, error: impl Into<Problem>) -> Problem {
+pub async fn explain(
+    exchange: &Exchange<'_>,
+    request: Request,
+    text: &str,
+    error: impl Into<Problem>,
+) -> Problem {
     let problem = error.into();
     if !problem.is(Code::Invalid) {
         return problem;
@@ -380,9 +469,15 @@ pub async fn explain(exchange: &Exchange<'_>, request: Request, text: &str, erro
 pub fn limits(exchange: &Exchange<'_>, control: Control) -> Limits {
     let allowed = &exchange.caller.limits;
     Limits {
-        memory_bytes_max: allowed.memory_bytes.map_or(MEMORY_BYTES, |bytes| MEMORY_BYTES.min(bytes as usize)),
+        memory_bytes_max: allowed
+            .memory_bytes
+            .map_or(MEMORY_BYTES, |bytes| MEMORY_BYTES.min(bytes as usize)),
         deadline: Some(exchange.env().now() + allowed.timeout),
-        resources: Resources { pool: exchange.gateway.budgets.texts.clone(), control, ..Resources::default() },
+        resources: Resources {
+            pool: exchange.gateway.budgets.texts.clone(),
+            control,
+            ..Resources::default()
+        },
         ..Limits::default()
     }
 }

@@ -1,9 +1,11 @@
 //! The SPARQL 1.1 Graph Store HTTP Protocol. Each write is one transaction, whatever its size.
 //!
-//! A named graph exists while it has facts. The default graph is always the stored one, never the union.
+//! A named graph exists while it has facts. The default graph is always the stored one, never the
+//! union.
 //!
-//! Fuseki's endpoints differ from `/store` as they do there: without a graph they stand for the whole database, they know
-//! `graph=default` and `graph=union`, and they answer an upload with its counts.
+//! Fuseki's endpoints differ from `/store` as they do there: without a graph they stand for the
+//! whole database, they know `graph=default` and `graph=union`, and they answer an upload with its
+//! counts.
 
 use crate::http::body::{Incoming, Response, empty, json, streamed};
 use crate::http::problem::Problem;
@@ -31,7 +33,8 @@ use serde_json::json;
 /// All stated facts outside of the settings and the shapes, which GRAPH with a variable skips.
 const ALL_QUADS: &str = "SELECT ?s ?p ?o ?g { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } }";
 
-/// The parameters of a request for the whole database. With a misspelt `graph`, a PUT would replace all graphs.
+/// The parameters of a request for the whole database. With a misspelt `graph`, a PUT would replace
+/// all graphs.
 const DATASET_PARAMETERS: [&str; 5] = ["at", "max-age", "timeout", "output", "file"];
 
 /// What a URL names.
@@ -67,7 +70,8 @@ pub async fn read(exchange: &Exchange<'_>, endpoint: Endpoint) -> Result<Respons
     match endpoint.target(exchange)? {
         Resource::Graph(graph) => read_graph(exchange, graph.as_deref()).await,
         Resource::Union => {
-            let text = format!("CONSTRUCT {{ ?s ?p ?o }} {{ GRAPH <{UNION_GRAPH}> {{ ?s ?p ?o }} }}");
+            let text =
+                format!("CONSTRUCT {{ ?s ?p ?o }} {{ GRAPH <{UNION_GRAPH}> {{ ?s ?p ?o }} }}");
             sparql::query(exchange, &own_statement(&text)).await
         }
         Resource::Dataset if endpoint != Endpoint::Own => read_dataset(exchange).await,
@@ -76,20 +80,49 @@ pub async fn read(exchange: &Exchange<'_>, endpoint: Endpoint) -> Result<Respons
 }
 
 /// Answers PUT, POST, PATCH and DELETE.
-pub async fn write(exchange: &Exchange<'_>, endpoint: Endpoint, body: Incoming) -> Result<Response, Problem> {
+pub async fn write(
+    exchange: &Exchange<'_>,
+    endpoint: Endpoint,
+    body: Incoming,
+) -> Result<Response, Problem> {
     let (method, target) = (&exchange.head.method, endpoint.target(exchange)?);
-    let subject =
-        if let Resource::Graph(graph) = &target { Subject::Graph(graph.as_deref()) } else { Subject::Database };
+    let subject = if let Resource::Graph(graph) = &target {
+        Subject::Graph(graph.as_deref())
+    } else {
+        Subject::Database
+    };
     match target {
-        Resource::Union => Err(Problem::invalid("the union of the named graphs cannot be written: name one graph")),
-        _ if endpoint == Endpoint::Patch || patch::is_sent(exchange) => patch::serve(exchange, subject, body).await,
-        Resource::Store | Resource::Dataset if endpoint == Endpoint::Own && method != Method::POST => Err(no_graph()),
-        Resource::Dataset if method == Method::DELETE => Err(Problem::method("GET, HEAD, PUT, POST, PATCH")),
+        Resource::Union => {
+            Err(Problem::invalid("the union of the named graphs cannot be written: name one graph"))
+        }
+        _ if endpoint == Endpoint::Patch || patch::is_sent(exchange) => {
+            patch::serve(exchange, subject, body).await
+        }
+        Resource::Store | Resource::Dataset
+            if endpoint == Endpoint::Own && method != Method::POST =>
+        {
+            Err(no_graph())
+        }
+        Resource::Dataset if method == Method::DELETE => {
+            Err(Problem::method("GET, HEAD, PUT, POST, PATCH"))
+        }
         _ => {
-            let mut graphs = Graphs { exchange, target: &target, body: Some(body), uploaded: Uploaded::default() };
-            let written = crate::pipeline::write::write(exchange, Change::Facts(subject, &mut graphs)).await?;
+            let mut graphs = Graphs {
+                exchange,
+                target: &target,
+                body: Some(body),
+                uploaded: Uploaded::default(),
+            };
+            let written =
+                crate::pipeline::write::write(exchange, Change::Facts(subject, &mut graphs))
+                    .await?;
             if graphs.uploaded.has_shapes && exchange.wants_representation() {
-                Box::pin(upload::warn_of_shapes(exchange, written.committed.version, &graphs.uploaded.findings)).await;
+                Box::pin(upload::warn_of_shapes(
+                    exchange,
+                    written.committed.version,
+                    &graphs.uploaded.findings,
+                ))
+                .await;
             }
             Ok(written.label(graphs.respond(endpoint, &written.committed)))
         }
@@ -97,7 +130,9 @@ pub async fn write(exchange: &Exchange<'_>, endpoint: Endpoint, body: Incoming) 
 }
 
 fn no_graph() -> Problem {
-    Problem::invalid("name a graph: /store?default or /store?graph=IRI. `beam export` writes all graphs")
+    Problem::invalid(
+        "name a graph: /store?default or /store?graph=IRI. `beam export` writes all graphs",
+    )
 }
 
 fn target(exchange: &Exchange<'_>) -> Result<Resource, Problem> {
@@ -107,12 +142,15 @@ fn target(exchange: &Exchange<'_>) -> Result<Resource, Problem> {
     let iri = match (direct, parameter("graph")?, parameter("default")?, parameter("dataset")?) {
         (None, None, None, None) => return Ok(Resource::Store),
         (None, None, None, Some(_)) => return Ok(Resource::Dataset),
-        (None, None, Some(_), None) | (None, Some(DEFAULT_GRAPH), None, None) => return Ok(Resource::Graph(None)),
+        (None, None, Some(_), None) | (None, Some(DEFAULT_GRAPH), None, None) => {
+            return Ok(Resource::Graph(None));
+        }
         (None, Some(UNION_GRAPH), None, None) => return Ok(Resource::Union),
         (None, Some(iri), None, None) => iri.to_owned(),
         (Some(iri), None, None, None) => iri,
         _ => {
-            let detail = "the URL names two graphs: use only one of a path, `graph`, `default` and `dataset`";
+            let detail = "the URL names two graphs: use only one of a path, `graph`, `default` \
+                          and `dataset`";
             return Err(Problem::invalid(detail));
         }
     };
@@ -123,8 +161,13 @@ fn target(exchange: &Exchange<'_>) -> Result<Resource, Problem> {
 fn fuseki_target(exchange: &Exchange<'_>) -> Result<Resource, Problem> {
     match (exchange.parameters.one("graph")?, exchange.parameters.one("default")?) {
         (None, None) => {
-            let advice = |problem| Problem::invalid(format!("{problem}, or name a graph with `graph` or `default`"));
-            exchange.parameters.only(&[&DATASET_PARAMETERS[..], &upload::PARAMETERS].concat()).map_err(advice)?;
+            let advice = |problem| {
+                Problem::invalid(format!("{problem}, or name a graph with `graph` or `default`"))
+            };
+            exchange
+                .parameters
+                .only(&[&DATASET_PARAMETERS[..], &upload::PARAMETERS].concat())
+                .map_err(advice)?;
             Ok(Resource::Dataset)
         }
         (None, Some(_)) | (Some("default" | DEFAULT_GRAPH), None) => Ok(Resource::Graph(None)),
@@ -133,7 +176,9 @@ fn fuseki_target(exchange: &Exchange<'_>) -> Result<Resource, Problem> {
             check_iri(iri).map_err(Problem::invalid)?;
             Ok(Resource::Graph(Some(iri.to_owned())))
         }
-        (Some(_), Some(_)) => Err(Problem::invalid("the URL names two graphs: use only one of `graph` and `default`")),
+        (Some(_), Some(_)) => {
+            Err(Problem::invalid("the URL names two graphs: use only one of `graph` and `default`"))
+        }
     }
 }
 
@@ -170,11 +215,14 @@ async fn read_dataset(exchange: &Exchange<'_>) -> Result<Response, Problem> {
         if exchange.head.method == Method::HEAD {
             return Ok(streamed(media_type, futures::stream::empty()));
         }
-        let statement = Statement::new(own_statement(ALL_QUADS)).infer(false).union_default_graph(false);
+        let statement =
+            Statement::new(own_statement(ALL_QUADS)).infer(false).union_default_graph(false);
         let statement = exchange.caller.own(statement);
         let permit = exchange.permit(Work::Download).await?;
         let client = exchange.client_within(exchange.caller.limits.transfer_timeout);
-        let answer = download::begin(exchange, client.query_statement(&statement, Position::Exact(version))).await?;
+        let answer =
+            download::begin(exchange, client.query_statement(&statement, Position::Exact(version)))
+                .await?;
         results::respond_with_quads(exchange, answer, permit).await
     };
     read_version(exchange, Wanted::result(()), respond).await
@@ -204,8 +252,15 @@ impl Facts for Graphs<'_> {
             }
 
             let Uploaded { facts, triples, prefixes, content, .. } = &mut self.uploaded;
-            let (request, prefixes) = (request(exchange, content.finalize()), std::mem::take(prefixes));
-            Ok(Gathered { request, facts: *facts, has_created: is_new && *triples > 0, prefixes, advance: None })
+            let (request, prefixes) =
+                (request(exchange, content.finalize()), std::mem::take(prefixes));
+            Ok(Gathered {
+                request,
+                facts: *facts,
+                has_created: is_new && *triples > 0,
+                prefixes,
+                advance: None,
+            })
         })
     }
 }
@@ -216,7 +271,8 @@ impl Graphs<'_> {
         let (exchange, method) = (self.exchange, &self.exchange.head.method);
         match self.target {
             Resource::Graph(iri) => {
-                let (_, exists) = look_for(exchange, iri.as_deref(), Position::Exact(draft.version)).await?;
+                let (_, exists) =
+                    look_for(exchange, iri.as_deref(), Position::Exact(draft.version)).await?;
                 if method == Method::DELETE && !exists && !draft.is_repeat {
                     return Err(missing(iri.as_deref()));
                 }
@@ -226,7 +282,9 @@ impl Graphs<'_> {
                 }
                 Ok((Destination::Graph(graph), !exists))
             }
-            Resource::Store => Ok((Destination::Dataset(Some(Term::Iri(new_graph(exchange, draft.id)))), true)),
+            Resource::Store => {
+                Ok((Destination::Dataset(Some(Term::Iri(new_graph(exchange, draft.id)))), true))
+            }
             Resource::Dataset | Resource::Union => {
                 if method == Method::PUT {
                     exchange.caller.require(Right::WriteAll)?;
@@ -239,21 +297,28 @@ impl Graphs<'_> {
 
     fn respond(&self, endpoint: Endpoint, committed: &Committed) -> Response {
         let Graphs { exchange, uploaded, .. } = self;
-        let Record { id, facts, has_created, .. } = committed.record.expect("an upload has a record");
-        let mut response =
-            if exchange.wants_representation() || (endpoint == Endpoint::Own && uploaded.findings.has_changes()) {
-                let load = if committed.is_repeat { None } else { uploaded.load };
-                json(&uploaded.findings.add_to(json!({
+        let Record { id, facts, has_created, .. } =
+            committed.record.expect("an upload has a record");
+        let mut response = if exchange.wants_representation()
+            || (endpoint == Endpoint::Own && uploaded.findings.has_changes())
+        {
+            let load = if committed.is_repeat { None } else { uploaded.load };
+            json(&uploaded.findings.add_to(json!({
                     "version": committed.version.to_string(), "facts": facts, "ignored_keys": uploaded.ignored_keys,
                     "load": load.map(|load| load.to_string()),
                 })))
-            } else if endpoint == Endpoint::Own || exchange.head.method == Method::DELETE {
-                empty(StatusCode::NO_CONTENT)
+        } else if endpoint == Endpoint::Own || exchange.head.method == Method::DELETE {
+            empty(StatusCode::NO_CONTENT)
+        } else {
+            let Uploaded { facts, triples, .. } = uploaded;
+            let counts =
+                json!({ "count": facts, "tripleCount": triples, "quadCount": facts - triples });
+            json(&if uploaded.findings.has_changes() {
+                uploaded.findings.add_to(counts)
             } else {
-                let Uploaded { facts, triples, .. } = uploaded;
-                let counts = json!({ "count": facts, "tripleCount": triples, "quadCount": facts - triples });
-                json(&if uploaded.findings.has_changes() { uploaded.findings.add_to(counts) } else { counts })
-            };
+                counts
+            })
+        };
 
         if has_created {
             *response.status_mut() = StatusCode::CREATED;
@@ -271,11 +336,15 @@ fn new_graph(exchange: &Exchange<'_>, id: TransactionId) -> String {
     exchange.url(&format!("store/{:032x}", fingerprint([id.random.to_be_bytes()])))
 }
 
-/// The hash of what a write asks for. It leaves out what differs between gateways and between retries, such as the boundary of a form.
+/// The hash of what a write asks for. It leaves out what differs between gateways and between
+/// retries, such as the boundary of a form.
 pub fn request(exchange: &Exchange<'_>, content: blake3::Hash) -> u128 {
     let given = |name| exchange.parameters.all(name).next().map(|value| format!("{name}={value}"));
-    let mut target = ["graph", "default", "dataset"].into_iter().find_map(given).unwrap_or_default();
-    target.extend(upload::PARAMETERS.into_iter().filter_map(given).map(|option| format!("&{option}")));
+    let mut target =
+        ["graph", "default", "dataset"].into_iter().find_map(given).unwrap_or_default();
+    target.extend(
+        upload::PARAMETERS.into_iter().filter_map(given).map(|option| format!("&{option}")),
+    );
     let (method, path) = (exchange.head.method.as_str(), exchange.head.uri.path());
     fingerprint([method.as_bytes(), path.as_bytes(), target.as_bytes(), content.as_bytes()])
 }

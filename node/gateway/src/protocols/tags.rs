@@ -1,6 +1,8 @@
-//! The case of language tags: the setting `language-tags`, and the notice for a comparison that is never true.
+//! The case of language tags: the setting `language-tags`, and the notice for a comparison that is
+//! never true.
 //!
-//! Reading the setting takes a call, so a request asks for it only if its text or its result depends on it.
+//! Reading the setting takes a call, so a request asks for it only if its text or its result
+//! depends on it.
 
 use crate::http::body::Response;
 use crate::http::problem::Problem;
@@ -21,8 +23,13 @@ pub enum Case {
 
 impl Case {
     pub fn of(exchange: &Exchange<'_>, version: Version) -> Case {
-        let (known, client) = (exchange.gateway.known.clone(), exchange.client_within(exchange.caller.limits.timeout));
-        Case::Unknown(Box::pin(async move { Ok(known.settings(&client, version).await?.language_tags) }))
+        let (known, client) = (
+            exchange.gateway.known.clone(),
+            exchange.client_within(exchange.caller.limits.timeout),
+        );
+        Case::Unknown(Box::pin(
+            async move { Ok(known.settings(&client, version).await?.language_tags) },
+        ))
     }
 
     pub async fn apply(&mut self, row: &mut Row) -> Result<(), ClientError> {
@@ -46,9 +53,11 @@ fn tag_of(term: &mut Term) -> Option<&mut String> {
     }
 }
 
-/// Begins a query with the setting of the version that it reads. Returns the statement as it has run, too.
+/// Begins a query with the setting of the version that it reads. Returns the statement as it has
+/// run, too.
 ///
-/// It runs with the setting that was read last, and again if that was outdated. So it waits only once for the latest version.
+/// It runs with the setting that was read last, and again if that was outdated. So it waits only
+/// once for the latest version.
 pub async fn query<'s>(
     exchange: &Exchange<'_>,
     statement: &'s Statement,
@@ -59,7 +68,11 @@ pub async fn query<'s>(
         return Ok((client.query_statement(statement, at).await?, Cow::Borrowed(statement)));
     }
     let trying = async {
-        let guess = exchange.known.last_settings(&client).map(|settings| settings.language_tags).unwrap_or_default();
+        let guess = exchange
+            .known
+            .last_settings(&client)
+            .map(|settings| settings.language_tags)
+            .unwrap_or_default();
         let guessed = with_case(statement.clone(), guess);
         let answer = client.query_statement(&guessed, at).await?;
 
@@ -70,7 +83,10 @@ pub async fn query<'s>(
         }
         drop(answer);
         let statement = with_case(guessed, case);
-        Ok((client.query_statement(&statement, Position::Exact(version)).await?, Cow::Owned(statement)))
+        Ok((
+            client.query_statement(&statement, Position::Exact(version)).await?,
+            Cow::Owned(statement),
+        ))
     };
     Box::pin(trying).await
 }
@@ -81,14 +97,23 @@ pub async fn complete(exchange: &Exchange<'_>, statement: Statement) -> Result<S
         return Ok(statement);
     }
     let version = resolve(exchange, Position::Latest).await?.version;
-    Ok(with_case(statement, exchange.known.settings(&exchange.client()?, version).await?.language_tags))
+    Ok(with_case(
+        statement,
+        exchange.known.settings(&exchange.client()?, version).await?.language_tags,
+    ))
 }
 
 /// Adds the notice, if the statement compares LANG with a tag that it never returns.
 pub fn with_notice(mut response: Response, statement: &Statement) -> Response {
     let (dialect, text) = Dialect::of(&statement.sparql);
-    if dialect.peer.is_none() && !dialect.has_usual_case && matches!(tag_use(text), TagUse::Capitals(_)) {
-        response.headers_mut().entry(crate::http::notice::NOTICE).or_insert(HeaderValue::from_static("language_case"));
+    if dialect.peer.is_none()
+        && !dialect.has_usual_case
+        && matches!(tag_use(text), TagUse::Capitals(_))
+    {
+        response
+            .headers_mut()
+            .entry(crate::http::notice::NOTICE)
+            .or_insert(HeaderValue::from_static("language_case"));
     }
     response
 }
@@ -99,6 +124,7 @@ fn depends_on_case(statement: &Statement) -> bool {
 
 fn with_case(mut statement: Statement, case: LanguageTags) -> Statement {
     let (dialect, text) = Dialect::of(&statement.sparql);
-    statement.sparql = Dialect { has_usual_case: case == LanguageTags::Usual, ..dialect }.mark(text).into_owned();
+    statement.sparql =
+        Dialect { has_usual_case: case == LanguageTags::Usual, ..dialect }.mark(text).into_owned();
     statement
 }

@@ -23,7 +23,8 @@ impl Address {
         let (mount, database, prefix_bytes) = mount_of(head.uri.path());
         let path = &head.uri.path()[prefix_bytes..];
         let is_mounted = |route: &Route| {
-            route.mount == mount || route.mount == Mount::Database && matches!(mount, Mount::Root | Mount::Dataset)
+            route.mount == mount
+                || route.mount == Mount::Database && matches!(mount, Mount::Root | Mount::Dataset)
         };
         let first = ROUTES.iter().find(|route| is_mounted(route) && route.has_path(path));
         let first = first.expect("each mount has a row for any path");
@@ -49,16 +50,24 @@ impl Address {
 }
 
 /// The rows with the same path that fit a request, whatever its method.
-fn rows_beside<'h>(route: &'static Route, head: &'h Parts) -> impl Iterator<Item = &'static Route> + 'h {
-    let same_path = ROUTES.iter().filter(move |other| (other.mount, other.path) == (route.mount, route.path));
+fn rows_beside<'h>(
+    route: &'static Route,
+    head: &'h Parts,
+) -> impl Iterator<Item = &'static Route> + 'h {
+    let same_path =
+        ROUTES.iter().filter(move |other| (other.mount, other.path) == (route.mount, route.path));
     same_path.filter(move |other| other.when.is_none_or(|holds| holds(head)))
 }
 
 fn mount_of(path: &str) -> (Mount, Option<Result<DatabaseName, DatabaseNameError>>, usize) {
-    for (beginning, mount) in
-        [("/db/", Mount::Dataset), ("/repositories/", Mount::Repository), ("/rest/repositories/", Mount::GraphDb)]
-    {
-        let Some(below) = path.strip_prefix(beginning).filter(|below| !below.trim_matches('/').is_empty()) else {
+    for (beginning, mount) in [
+        ("/db/", Mount::Dataset),
+        ("/repositories/", Mount::Repository),
+        ("/rest/repositories/", Mount::GraphDb),
+    ] {
+        let Some(below) =
+            path.strip_prefix(beginning).filter(|below| !below.trim_matches('/').is_empty())
+        else {
             continue;
         };
         let segment = below.split('/').next().unwrap_or_default();

@@ -1,8 +1,9 @@
 //! A request for each row, so that one test covers all of them.
 //!
-//! They expect a database `shop`, with a fact in `<urn:g>`, the prefix `ex` and a text index of `ex:p`.
-//! In their URLs, `{version}` stands for the version before
-//! its last change, `{transaction}` for the last segment of the URL of an open transaction, and `unknown` for what does not exist.
+//! They expect a database `shop`, with a fact in `<urn:g>`, the prefix `ex` and a text index of
+//! `ex:p`. In their URLs, `{version}` stands for the version before its last change,
+//! `{transaction}` for the last segment of the URL of an open transaction, and `unknown` for what
+//! does not exist.
 
 use super::table::ROUTES;
 use super::{About, Handler, Mount, Route};
@@ -34,7 +35,11 @@ pub struct Example {
 
 /// Returns the examples of all rows that need a caller.
 pub fn all() -> Vec<Example> {
-    ROUTES.iter().filter(|route| matches!(route.handler, Handler::Caller(_))).map(example_of).collect()
+    ROUTES
+        .iter()
+        .filter(|route| matches!(route.handler, Handler::Caller(_)))
+        .map(example_of)
+        .collect()
 }
 
 fn example_of(route: &Route) -> Example {
@@ -49,7 +54,12 @@ fn example_of(route: &Route) -> Example {
     let [rest, media_type, body] = route.example;
     let url = [mount, route.path.trim_end_matches('*'), rest].concat();
     Example {
-        method: route.methods.split(", ").next().filter(|method| !method.is_empty()).unwrap_or("GET"),
+        method: route
+            .methods
+            .split(", ")
+            .next()
+            .filter(|method| !method.is_empty())
+            .unwrap_or("GET"),
         names_database: url.contains("/shop"),
         url,
         media_type,

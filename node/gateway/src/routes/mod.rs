@@ -1,7 +1,9 @@
-//! What a route is. Each is a row of one [`table`], and [`crate::pipeline::admit`] does all that a row says before its handler runs.
+//! What a route is. Each is a row of one [`table`], and [`crate::pipeline::admit`] does all that a
+//! row says before its handler runs.
 //!
-//! The routes for data exist twice: at the root for the database `default`, and below `/db/NAME` for any database. There they have
-//! Fuseki's endpoints beside them, and `/db/$` has Fuseki's administration. So `/db` is the base URL of a Fuseki.
+//! The routes for data exist twice: at the root for the database `default`, and below `/db/NAME`
+//! for any database. There they have Fuseki's endpoints beside them, and `/db/$` has Fuseki's
+//! administration. So `/db` is the base URL of a Fuseki.
 
 mod address;
 pub mod examples;
@@ -56,7 +58,8 @@ pub(crate) struct Family {
 /// The form of errors.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Errors {
-    /// Problem documents. A violation of the shapes is a report in RDF, if the request accepts that.
+    /// Problem documents. A violation of the shapes is a report in RDF, if the request accepts
+    /// that.
     ProblemsOrReports,
     Problems,
     /// Plain text, unless the request accepts problem documents.
@@ -98,10 +101,12 @@ pub(crate) enum Handler {
 
 type ForCaller = for<'a, 'g> fn(&'a mut Exchange<'g>, Incoming) -> Answering<'a>;
 
-/// What a route does to the database, and so what `If-Match`, `Idempotency-Key` and `Prefer: archived` mean to it.
+/// What a route does to the database, and so what `If-Match`, `Idempotency-Key` and
+/// `Prefer: archived` mean to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// The route reads a version, and honours preconditions. The other two headers ask nothing of a read.
+    /// The route reads a version, and honours preconditions. The other two headers ask nothing of a
+    /// read.
     Reads,
     /// The route changes nothing and has no ETag, so it refuses `If-Match`.
     Reports,
@@ -109,7 +114,8 @@ pub enum Effect {
     Writes,
     /// The route honours `Prefer: archived`, and refuses preconditions and keys.
     WritesPlainly,
-    /// The route changes something that has no version, such as an open transaction. It refuses preconditions and keys.
+    /// The route changes something that has no version, such as an open transaction. It refuses
+    /// preconditions and keys.
     Steps,
     /// The same for a step that writes. If it fails, its transaction is rolled back.
     WritesInTransaction,
@@ -118,7 +124,8 @@ pub enum Effect {
 /// What a request is about.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum About {
-    /// The database that the URL names, or else `default`. The calls of its handler show whether that exists.
+    /// The database that the URL names, or else `default`. The calls of its handler show whether
+    /// that exists.
     Database,
     /// The same, but its handler reads no data.
     UnreadDatabase,
@@ -183,7 +190,8 @@ impl Route {
         Route { work: Some(work), ..self }
     }
 
-    /// For feeds, which have places of their own, and for what a busy caller needs to see and to cancel its requests.
+    /// For feeds, which have places of their own, and for what a busy caller needs to see and to
+    /// cancel its requests.
     const fn uncounted(self) -> Route {
         Route { is_counted: false, ..self }
     }
@@ -202,7 +210,9 @@ impl Route {
     pub fn peer(&self, names_database: bool) -> Option<Peer> {
         match self.mount {
             Mount::Dataset => Some(Peer::Fuseki),
-            Mount::Database if names_database && matches!(self.path, "/sparql" | "/shacl") => Some(Peer::Fuseki),
+            Mount::Database if names_database && matches!(self.path, "/sparql" | "/shacl") => {
+                Some(Peer::Fuseki)
+            }
             Mount::Repository => Some(Peer::Rdf4j),
             _ => None,
         }

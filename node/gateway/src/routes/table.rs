@@ -1,4 +1,5 @@
-//! All routes. The first row with the path of a request decides which path it has, and the first of its rows that fits serves it.
+//! All routes. The first row with the path of a request decides which path it has, and the first of
+//! its rows that fits serves it.
 
 use super::About::{Cluster, NewDatabase, UnreadDatabase};
 use super::Effect::{Reads, Reports, Steps, Writes, WritesInTransaction, WritesPlainly};
@@ -19,7 +20,8 @@ use crate::rights::Right;
 use crate::share::Work;
 use crate::{login, mcp};
 
-const SPARQL: Family = Family { name: "/sparql", is_traced: true, errors: Errors::ProblemsOrReports };
+const SPARQL: Family =
+    Family { name: "/sparql", is_traced: true, errors: Errors::ProblemsOrReports };
 const STORE: Family = Family { name: "/store", ..SPARQL };
 const RDF4J: Family = Family { name: "/repositories", is_traced: true, errors: Errors::Rdf4j };
 const MCP: Family = Family { name: "/mcp", is_traced: true, errors: Errors::Mcp };
@@ -39,13 +41,14 @@ const NO_BODY: [&str; 2] = ["", ""];
 const QUERY: [&str; 2] = ["application/sparql-query", "ASK { ?s ?p ?o }"];
 const UPDATE: [&str; 2] = ["application/sparql-update", "INSERT DATA { <urn:new> <urn:p> 1 }"];
 const TURTLE: [&str; 2] = ["text/turtle", "<urn:new> <urn:p> 1 ."];
-const SHAPES: [&str; 2] = ["text/turtle", "<urn:shape> <http://www.w3.org/ns/shacl#targetClass> <urn:Class> ."];
+const SHAPES: [&str; 2] =
+    ["text/turtle", "<urn:shape> <http://www.w3.org/ns/shacl#targetClass> <urn:Class> ."];
 const PATCH: [&str; 2] = ["application/rdf-patch", "TX .\nA <urn:new> <urn:p> <urn:o> .\nTC .\n"];
 const NEW_DATASET: [&str; 2] = ["application/x-www-form-urlencoded", "dbName=shop-new"];
 const CONFIG: [&str; 2] = [
     "text/turtle",
-    "@prefix c: <tag:rdf4j.org,2023:config/> . [] a c:Repository ; c:rep.impl [ c:rep.type 'openrdf:SailRepository' ; \
-     c:sail.impl [ c:sail.type 'openrdf:MemoryStore' ] ] .",
+    "@prefix c: <tag:rdf4j.org,2023:config/> . [] a c:Repository ; c:rep.impl [ c:rep.type \
+     'openrdf:SailRepository' ; c:sail.impl [ c:sail.type 'openrdf:MemoryStore' ] ] .",
 ];
 const NEW_REPOSITORY: [&str; 2] = ["application/json", r#"{"id": "shop-new"}"#];
 const TOOL_CALL: [&str; 2] = [
@@ -56,7 +59,11 @@ const TOOL_CALL: [&str; 2] = [
 
 fn metrics<'a>(exchange: &'a mut Exchange<'_>, _: Incoming) -> Answering<'a> {
     let gateway = exchange.gateway;
-    Box::pin(gateway.monitor.prometheus(exchange, gateway.site.tls.as_deref(), gateway.audit.as_ref()))
+    Box::pin(gateway.monitor.prometheus(
+        exchange,
+        gateway.site.tls.as_deref(),
+        gateway.audit.as_ref(),
+    ))
 }
 
 pub static ROUTES: &[Route] = &[
@@ -99,9 +106,13 @@ pub static ROUTES: &[Route] = &[
     })
     .public()
     .example("?graph=urn:g", NO_BODY),
-    Route::new(&STORE, Database, ("PUT, POST, PATCH, DELETE", "/store"), Writes, |exchange, body| {
-        Box::pin(store::write(exchange, Store::Own, body))
-    })
+    Route::new(
+        &STORE,
+        Database,
+        ("PUT, POST, PATCH, DELETE", "/store"),
+        Writes,
+        |exchange, body| Box::pin(store::write(exchange, Store::Own, body)),
+    )
     .needs(Right::Write)
     .example("?graph=urn:g", TURTLE),
     Route::new(&STORE, Database, ("GET, HEAD", "/store/*"), Reads, |exchange, _| {
@@ -109,9 +120,13 @@ pub static ROUTES: &[Route] = &[
     })
     .public()
     .example("unknown", NO_BODY),
-    Route::new(&STORE, Database, ("PUT, POST, PATCH, DELETE", "/store/*"), Writes, |exchange, body| {
-        Box::pin(store::write(exchange, Store::Own, body))
-    })
+    Route::new(
+        &STORE,
+        Database,
+        ("PUT, POST, PATCH, DELETE", "/store/*"),
+        Writes,
+        |exchange, body| Box::pin(store::write(exchange, Store::Own, body)),
+    )
     .needs(Right::Write)
     .example("new", TURTLE),
     Route::new(&STORE, Dataset, ("GET, HEAD", "/data"), Reads, |exchange, _| {
@@ -124,10 +139,12 @@ pub static ROUTES: &[Route] = &[
     })
     .needs(Right::Write)
     .example("?graph=urn:g", TURTLE),
-    Route::new(&STORE, Dataset, ("GET, HEAD", ""), Reads, |exchange, _| Box::pin(store::read(exchange, Store::Fuseki)))
-        .when(|head| !sparql::is_sent(head))
-        .public()
-        .example("?graph=urn:g", NO_BODY),
+    Route::new(&STORE, Dataset, ("GET, HEAD", ""), Reads, |exchange, _| {
+        Box::pin(store::read(exchange, Store::Fuseki))
+    })
+    .when(|head| !sparql::is_sent(head))
+    .public()
+    .example("?graph=urn:g", NO_BODY),
     Route::new(&STORE, Dataset, ("PUT, POST, PATCH, DELETE", ""), Writes, |exchange, body| {
         Box::pin(store::write(exchange, Store::Fuseki, body))
     })
@@ -149,20 +166,26 @@ pub static ROUTES: &[Route] = &[
     .needs(Right::Write)
     .example("", PATCH),
     // Other routes of a database.
-    Route::new(&SHACL, Database, ("POST", "/shacl"), Reads, |exchange, body| Box::pin(shacl::serve(exchange, body)))
-        .example("", SHAPES),
-    Route::new(&OUTCOME, Database, ("GET, HEAD", "/outcome"), Reports, |exchange, _| Box::pin(key::outcome(exchange)))
-        .needs(Right::Write)
-        .takes(Work::History)
-        .example("?key=a", NO_BODY),
+    Route::new(&SHACL, Database, ("POST", "/shacl"), Reads, |exchange, body| {
+        Box::pin(shacl::serve(exchange, body))
+    })
+    .example("", SHAPES),
+    Route::new(&OUTCOME, Database, ("GET, HEAD", "/outcome"), Reports, |exchange, _| {
+        Box::pin(key::outcome(exchange))
+    })
+    .needs(Right::Write)
+    .takes(Work::History)
+    .example("?key=a", NO_BODY),
     Route::new(&CHANGES, Database, ("GET, HEAD", "/changes"), Reports, |exchange, _| {
         Box::pin(changes::serve(exchange))
     })
     .needs(Right::ReadPast)
     .uncounted(),
-    Route::new(&MCP, Database, ("POST", "/mcp"), WritesPlainly, |exchange, body| Box::pin(mcp::serve(exchange, body)))
-        .public()
-        .example("", TOOL_CALL),
+    Route::new(&MCP, Database, ("POST", "/mcp"), WritesPlainly, |exchange, body| {
+        Box::pin(mcp::serve(exchange, body))
+    })
+    .public()
+    .example("", TOOL_CALL),
     // What the web page asks.
     Route::open(
         &API,
@@ -173,40 +196,56 @@ pub static ROUTES: &[Route] = &[
     Route::open(
         &API,
         "/api/login/token",
-        Handler::SignIn(|gateway, head, body, base| Box::pin(login::relay::serve(gateway, head, body, base))),
+        Handler::SignIn(|gateway, head, body, base| {
+            Box::pin(login::relay::serve(gateway, head, body, base))
+        }),
     )
     .at(Database),
-    Route::new(&API, Database, ("GET, HEAD", "/api/info"), Reports, |exchange, _| Box::pin(page::info(exchange)))
-        .about(Cluster)
-        .public()
-        .uncounted(),
-    Route::new(&API, Database, ("GET, HEAD", "/api/status"), Reports, |exchange, _| Box::pin(page::status(exchange)))
-        .about(Cluster)
-        .needs(Right::Monitor)
-        .uncounted(),
+    Route::new(&API, Database, ("GET, HEAD", "/api/info"), Reports, |exchange, _| {
+        Box::pin(page::info(exchange))
+    })
+    .about(Cluster)
+    .public()
+    .uncounted(),
+    Route::new(&API, Database, ("GET, HEAD", "/api/status"), Reports, |exchange, _| {
+        Box::pin(page::status(exchange))
+    })
+    .about(Cluster)
+    .needs(Right::Monitor)
+    .uncounted(),
     Route::new(&API, Database, ("GET, HEAD", "/api/activity"), Reports, |exchange, _| {
         Box::pin(page::activity(exchange))
     })
     .about(Cluster)
     .needs(Right::Monitor)
     .uncounted(),
-    Route::new(&API, Database, ("GET, HEAD", "/api/queries"), Reports, |exchange, _| Box::pin(running::list(exchange)))
-        .about(Cluster)
-        .uncounted(),
-    Route::new(&API, Database, ("DELETE", "/api/queries/*"), Steps, |exchange, _| Box::pin(running::cancel(exchange)))
-        .about(Cluster)
-        .uncounted()
-        .example("unknown", NO_BODY),
-    Route::new(&API, Database, ("POST", "/api/datacenters/*"), Steps, |exchange, _| Box::pin(page::control(exchange)))
-        .about(Cluster)
-        .needs(Right::Operate)
-        .example("unknown/stop", NO_BODY),
-    Route::new(&API, Database, ("GET, HEAD", "/api/questions"), Reports, |_, _| Box::pin(page::questions()))
-        .about(UnreadDatabase)
-        .public()
-        .uncounted(),
-    Route::new(&API, Database, ("GET, HEAD", "/api/settings"), Reads, |exchange, _| Box::pin(settings::read(exchange)))
-        .public(),
+    Route::new(&API, Database, ("GET, HEAD", "/api/queries"), Reports, |exchange, _| {
+        Box::pin(running::list(exchange))
+    })
+    .about(Cluster)
+    .uncounted(),
+    Route::new(&API, Database, ("DELETE", "/api/queries/*"), Steps, |exchange, _| {
+        Box::pin(running::cancel(exchange))
+    })
+    .about(Cluster)
+    .uncounted()
+    .example("unknown", NO_BODY),
+    Route::new(&API, Database, ("POST", "/api/datacenters/*"), Steps, |exchange, _| {
+        Box::pin(page::control(exchange))
+    })
+    .about(Cluster)
+    .needs(Right::Operate)
+    .example("unknown/stop", NO_BODY),
+    Route::new(&API, Database, ("GET, HEAD", "/api/questions"), Reports, |_, _| {
+        Box::pin(page::questions())
+    })
+    .about(UnreadDatabase)
+    .public()
+    .uncounted(),
+    Route::new(&API, Database, ("GET, HEAD", "/api/settings"), Reads, |exchange, _| {
+        Box::pin(settings::read(exchange))
+    })
+    .public(),
     Route::new(&API, Database, ("GET, HEAD", "/api/contexts"), Reads, |exchange, _| {
         Box::pin(settings::contexts(exchange))
     })
@@ -221,33 +260,43 @@ pub static ROUTES: &[Route] = &[
     })
     .needs(Right::ChangeSettings)
     .example("?setting=prefix.ex", NO_BODY),
-    Route::new(&API, Database, ("GET, HEAD", "/api/indexes"), Reports, |exchange, _| Box::pin(indexes::list(exchange)))
-        .needs(Right::ChangeSettings),
-    Route::new(&API, Database, ("POST", "/api/indexes"), WritesPlainly, |exchange, _| Box::pin(indexes::add(exchange)))
-        .needs(Right::ChangeSettings)
-        .example("?kind=spatial&predicate=urn:ex:p", NO_BODY),
+    Route::new(&API, Database, ("GET, HEAD", "/api/indexes"), Reports, |exchange, _| {
+        Box::pin(indexes::list(exchange))
+    })
+    .needs(Right::ChangeSettings),
+    Route::new(&API, Database, ("POST", "/api/indexes"), WritesPlainly, |exchange, _| {
+        Box::pin(indexes::add(exchange))
+    })
+    .needs(Right::ChangeSettings)
+    .example("?kind=spatial&predicate=urn:ex:p", NO_BODY),
     Route::new(&API, Database, ("DELETE", "/api/indexes"), WritesPlainly, |exchange, _| {
         Box::pin(indexes::remove(exchange))
     })
     .needs(Right::ChangeSettings)
     .example("?kind=text&predicate=urn:ex:p", NO_BODY),
-    Route::new(&API, Database, ("GET, HEAD", "/api/size"), Reports, |exchange, _| Box::pin(databases::size(exchange)))
-        .needs(Right::ReadAll),
+    Route::new(&API, Database, ("GET, HEAD", "/api/size"), Reports, |exchange, _| {
+        Box::pin(databases::size(exchange))
+    })
+    .needs(Right::ReadAll),
     Route::new(&API, Database, ("GET, HEAD", "/api/databases"), Reports, |exchange, _| {
         Box::pin(databases::list(exchange))
     })
     .about(Cluster),
-    Route::new(&API, Database, ("POST", "/api/copy"), WritesPlainly, |exchange, _| Box::pin(databases::copy(exchange)))
-        .about(Cluster)
-        .needs(Right::ManageDatabases)
-        .takes(Work::Download)
-        .example("?from=shop&to=shop-new", NO_BODY),
+    Route::new(&API, Database, ("POST", "/api/copy"), WritesPlainly, |exchange, _| {
+        Box::pin(databases::copy(exchange))
+    })
+    .about(Cluster)
+    .needs(Right::ManageDatabases)
+    .takes(Work::Download)
+    .example("?from=shop&to=shop-new", NO_BODY),
     Route::new(&API, Database, ("GET, HEAD", "/api/where"), Reads, |exchange, _| {
         Box::pin(settings::where_facts_are(exchange))
     })
     .public(),
-    Route::new(&API, Database, ("GET, HEAD", "/api/history"), Reports, |exchange, _| Box::pin(history::list(exchange)))
-        .takes(Work::History),
+    Route::new(&API, Database, ("GET, HEAD", "/api/history"), Reports, |exchange, _| {
+        Box::pin(history::list(exchange))
+    })
+    .takes(Work::History),
     Route::new(&API, Database, ("GET, HEAD", "/api/difference"), Reports, |exchange, _| {
         Box::pin(history::difference(exchange))
     })
@@ -259,9 +308,11 @@ pub static ROUTES: &[Route] = &[
     .needs(Right::Write)
     .takes(Work::History)
     .example("?after={version}", NO_BODY),
-    Route::new(&API, Database, ("POST", "/api/plan"), Reads, |exchange, body| Box::pin(plan::plan(exchange, body)))
-        .public()
-        .example("", QUERY),
+    Route::new(&API, Database, ("POST", "/api/plan"), Reads, |exchange, body| {
+        Box::pin(plan::plan(exchange, body))
+    })
+    .public()
+    .example("", QUERY),
     Route::new(&API, Database, ("POST", "/api/emptied"), Reports, |exchange, body| {
         Box::pin(emptied::emptied(exchange, body))
     })
@@ -274,12 +325,18 @@ pub static ROUTES: &[Route] = &[
     .about(UnreadDatabase)
     .public()
     .example("", QUERY),
-    Route::new(&API, Database, ("", "/api/*"), Reports, |_, _| Box::pin(async { Err(page::unknown()) }))
-        .uncounted()
-        .example("unknown", NO_BODY),
+    Route::new(&API, Database, ("", "/api/*"), Reports, |_, _| {
+        Box::pin(async { Err(page::unknown()) })
+    })
+    .uncounted()
+    .example("unknown", NO_BODY),
     // Fuseki's administration.
-    Route::open(&FUSEKI, "/ping", Handler::Probe(|gateway, _| Box::pin(datasets::ping(gateway.client.env()))))
-        .at(Administration),
+    Route::open(
+        &FUSEKI,
+        "/ping",
+        Handler::Probe(|gateway, _| Box::pin(datasets::ping(gateway.client.env()))),
+    )
+    .at(Administration),
     Route::new(&FUSEKI, Administration, ("GET, HEAD", "/datasets"), Reports, |exchange, _| {
         Box::pin(datasets::list(exchange))
     })
@@ -348,14 +405,18 @@ pub static ROUTES: &[Route] = &[
     })
     .about(Cluster)
     .public(),
-    Route::new(&FUSEKI, Administration, ("", "*"), Reports, |_, _| Box::pin(async { Err(datasets::unknown()) }))
-        .about(Cluster)
-        .public()
-        .example("/unknown", NO_BODY),
+    Route::new(&FUSEKI, Administration, ("", "*"), Reports, |_, _| {
+        Box::pin(async { Err(datasets::unknown()) })
+    })
+    .about(Cluster)
+    .public()
+    .example("/unknown", NO_BODY),
     // The RDF4J protocol.
-    Route::new(&RDF4J, Root, ("GET, HEAD", "/protocol"), Reports, |_, _| Box::pin(rdf4j::protocol()))
-        .about(Cluster)
-        .public(),
+    Route::new(&RDF4J, Root, ("GET, HEAD", "/protocol"), Reports, |_, _| {
+        Box::pin(rdf4j::protocol())
+    })
+    .about(Cluster)
+    .public(),
     Route::new(&RDF4J, Root, ("GET, HEAD", "/repositories"), Reports, |exchange, _| {
         Box::pin(repositories::list(exchange))
     })
@@ -461,29 +522,47 @@ pub static ROUTES: &[Route] = &[
     Route::new(&RDF4J, Repository, ("POST", "/transactions"), Steps, |exchange, body| {
         Box::pin(transaction::begin(exchange, body))
     }),
-    Route::new(&RDF4J, Repository, ("PUT, POST, DELETE", "/transactions/*"), Reports, |exchange, body| {
-        Box::pin(transaction::serve(exchange, body))
-    })
+    Route::new(
+        &RDF4J,
+        Repository,
+        ("PUT, POST, DELETE", "/transactions/*"),
+        Reports,
+        |exchange, body| Box::pin(transaction::serve(exchange, body)),
+    )
     .when(transaction::only_reads)
     .example("{transaction}?action=SIZE", NO_BODY),
-    Route::new(&RDF4J, Repository, ("PUT, POST, DELETE", "/transactions/*"), WritesPlainly, |exchange, body| {
-        Box::pin(transaction::serve(exchange, body))
-    })
+    Route::new(
+        &RDF4J,
+        Repository,
+        ("PUT, POST, DELETE", "/transactions/*"),
+        WritesPlainly,
+        |exchange, body| Box::pin(transaction::serve(exchange, body)),
+    )
     .when(transaction::commits)
     .example("{transaction}?action=COMMIT", NO_BODY),
-    Route::new(&RDF4J, Repository, ("PUT, POST, DELETE", "/transactions/*"), Reports, |exchange, body| {
-        Box::pin(transaction::serve(exchange, body))
-    })
+    Route::new(
+        &RDF4J,
+        Repository,
+        ("PUT, POST, DELETE", "/transactions/*"),
+        Reports,
+        |exchange, body| Box::pin(transaction::serve(exchange, body)),
+    )
     .when(transaction::rolls_back)
     .example("{transaction}?action=ROLLBACK", NO_BODY),
     // An unknown action may be a mistyped write.
-    Route::new(&RDF4J, Repository, ("PUT, POST, DELETE", "/transactions/*"), WritesInTransaction, |exchange, body| {
-        Box::pin(transaction::serve(exchange, body))
-    })
+    Route::new(
+        &RDF4J,
+        Repository,
+        ("PUT, POST, DELETE", "/transactions/*"),
+        WritesInTransaction,
+        |exchange, body| Box::pin(transaction::serve(exchange, body)),
+    )
     .example("{transaction}?action=ADD", TURTLE),
-    Route::new(&RDF4J, Repository, ("", "*"), Reports, |_, _| Box::pin(async { Err(rdf4j::unknown()) }))
-        .public()
-        .example("/unknown", NO_BODY),
+    Route::new(&RDF4J, Repository, ("", "*"), Reports, |_, _| {
+        Box::pin(async { Err(rdf4j::unknown()) })
+    })
+    .public()
+    .example("/unknown", NO_BODY),
     // GraphDB's administration.
     Route::open(
         &RDF4J,
@@ -495,9 +574,13 @@ pub static ROUTES: &[Route] = &[
         "/rest/login/*",
         Handler::SignIn(|gateway, head, body, _| Box::pin(graphdb::log_in(gateway, head, body))),
     ),
-    Route::new(&RDF4J, Root, ("GET, HEAD", "/rest/security/authenticated-user"), Reports, |exchange, _| {
-        Box::pin(graphdb::user(exchange))
-    })
+    Route::new(
+        &RDF4J,
+        Root,
+        ("GET, HEAD", "/rest/security/authenticated-user"),
+        Reports,
+        |exchange, _| Box::pin(graphdb::user(exchange)),
+    )
     .about(Cluster),
     Route::new(&RDF4J, Root, ("GET, HEAD", "/rest/repositories"), Reports, |exchange, _| {
         Box::pin(graphdb::list(exchange))
@@ -510,17 +593,24 @@ pub static ROUTES: &[Route] = &[
     .about(Cluster)
     .needs(Right::ManageDatabases)
     .example("", NEW_REPOSITORY),
-    Route::new(&RDF4J, GraphDb, ("GET, HEAD", ""), Reads, |exchange, _| Box::pin(graphdb::describe(exchange))).public(),
-    Route::new(&RDF4J, GraphDb, ("PUT", ""), WritesPlainly, |exchange, body| Box::pin(graphdb::put(exchange, body)))
-        .needs(Right::ManageDatabases)
-        .example("-new", NEW_REPOSITORY),
+    Route::new(&RDF4J, GraphDb, ("GET, HEAD", ""), Reads, |exchange, _| {
+        Box::pin(graphdb::describe(exchange))
+    })
+    .public(),
+    Route::new(&RDF4J, GraphDb, ("PUT", ""), WritesPlainly, |exchange, body| {
+        Box::pin(graphdb::put(exchange, body))
+    })
+    .needs(Right::ManageDatabases)
+    .example("-new", NEW_REPOSITORY),
     Route::new(&RDF4J, GraphDb, ("DELETE", ""), WritesPlainly, |exchange, body| {
         Box::pin(graphdb::drop_database(exchange, body))
     })
     .needs(Right::ManageDatabases),
-    Route::new(&RDF4J, GraphDb, ("", "*"), Reports, |_, _| Box::pin(async { Err(graphdb::unknown()) }))
-        .public()
-        .example("/unknown", NO_BODY),
+    Route::new(&RDF4J, GraphDb, ("", "*"), Reports, |_, _| {
+        Box::pin(async { Err(graphdb::unknown()) })
+    })
+    .public()
+    .example("/unknown", NO_BODY),
     // Monitoring, signing in, and the files of the web page.
     Route::new(&METRICS, Root, ("GET, HEAD", "/metrics"), Reports, metrics)
         .about(Cluster)
@@ -536,11 +626,17 @@ pub static ROUTES: &[Route] = &[
         "/health/write",
         Handler::Probe(|gateway, _| Box::pin(gateway.health.takes_writes(&gateway.access))),
     ),
-    Route::open(&LIVENESS, "/health/live", Handler::Probe(|gateway, _| Box::pin(async { gateway.health.liveness() }))),
+    Route::open(
+        &LIVENESS,
+        "/health/live",
+        Handler::Probe(|gateway, _| Box::pin(async { gateway.health.liveness() })),
+    ),
     Route::open(
         &MCP,
         "/.well-known/oauth-protected-resource*",
-        Handler::SignIn(|gateway, head, _, base| Box::pin(async { mcp::sign_in::metadata(head, gateway, base) })),
+        Handler::SignIn(|gateway, head, _, base| {
+            Box::pin(async { mcp::sign_in::metadata(head, gateway, base) })
+        }),
     ),
     Route::open(&PAGE, "*", Handler::File(page::asset)).at(Database),
 ];

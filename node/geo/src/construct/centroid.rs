@@ -4,7 +4,8 @@ use super::Parts;
 use super::exact::{determinant, dot};
 use geo_types::Coord;
 
-/// The centre of the polygons. If they have no area, it is that of the lines and rings; without length, that of the points.
+/// The centre of the polygons. If they have no area, it is that of the lines and rings; without
+/// length, that of the points.
 pub(super) fn of(parts: &Parts) -> Option<Coord> {
     let mut area = Mass::default();
     for ring in &parts.rings {
@@ -28,7 +29,11 @@ pub(super) fn of(parts: &Parts) -> Option<Coord> {
     }
     length.centre().or_else(|| {
         let mut points = Mass::default();
-        parts.points.iter().chain(parts.paths().map(|path| &path[0])).for_each(|point| points.add(*point, 1.0));
+        parts
+            .points
+            .iter()
+            .chain(parts.paths().map(|path| &path[0]))
+            .for_each(|point| points.add(*point, 1.0));
         points.centre()
     })
 }

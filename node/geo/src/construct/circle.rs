@@ -1,4 +1,5 @@
-//! The smallest circle around points, by Welzl's algorithm without recursion. In a shuffled order, it takes linear time.
+//! The smallest circle around points, by Welzl's algorithm without recursion. In a shuffled order,
+//! it takes linear time.
 
 use super::Meter;
 use super::exact::{determinant, dot};
@@ -7,13 +8,15 @@ use geo_types::Coord;
 use std::f64::consts::TAU;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Edges of the polygon that stands for a full circle. Their middles are 0.12% closer to the centre than their ends.
+/// Edges of the polygon that stands for a full circle. Their middles are 0.12% closer to the centre
+/// than their ends.
 pub(super) const CIRCLE_EDGES: usize = 64;
 
 /// A point that is outside by less than this share of the radius counts as on the circle.
 const ROUNDING: f64 = 1e-10;
 
-/// The corners of a regular polygon whose edges touch the smallest circle around the corners of a convex hull.
+/// The corners of a regular polygon whose edges touch the smallest circle around the corners of a
+/// convex hull.
 pub(super) fn around(mut hull: Vec<Coord>, meter: &mut Meter) -> Result<Vec<Coord>> {
     if hull.len() < 2 {
         return Ok(hull);
@@ -26,7 +29,8 @@ pub(super) fn around(mut hull: Vec<Coord>, meter: &mut Meter) -> Result<Vec<Coor
     let centre = origin + smallest(&points, meter)?.centre;
 
     // The radius is measured again, so that the polygon covers every point whatever was rounded.
-    let radius = hull.iter().map(|point| dot(*point - centre, *point - centre)).fold(0.0, f64::max).sqrt();
+    let radius =
+        hull.iter().map(|point| dot(*point - centre, *point - centre)).fold(0.0, f64::max).sqrt();
     let margin = radius * ROUNDING + 4.0 * f64::EPSILON * centre.x.abs().max(centre.y.abs());
     let step = TAU / CIRCLE_EDGES as f64;
     let reach = (radius + margin) / libm::cos(step / 2.0);
@@ -82,13 +86,15 @@ impl Circle {
     /// `None` if the points are on one line.
     fn through(a: Coord, b: Coord, c: Coord) -> Option<Self> {
         let (b, c) = (b - a, c - a);
-        let scaled = Coord { x: c.y * dot(b, b) - b.y * dot(c, c), y: b.x * dot(c, c) - c.x * dot(b, b) };
+        let scaled =
+            Coord { x: c.y * dot(b, b) - b.y * dot(c, c), y: b.x * dot(c, c) - c.x * dot(b, b) };
         let offset = scaled / (2.0 * determinant(b, c));
         let radius_squared = dot(offset, offset);
         radius_squared.is_finite().then_some(Self { centre: a + offset, radius_squared })
     }
 
     fn covers(&self, point: Coord) -> bool {
-        dot(point - self.centre, point - self.centre) <= self.radius_squared * (1.0 + 2.0 * ROUNDING)
+        dot(point - self.centre, point - self.centre)
+            <= self.radius_squared * (1.0 + 2.0 * ROUNDING)
     }
 }

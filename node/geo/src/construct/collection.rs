@@ -34,7 +34,15 @@ impl Collection {
     /// An empty collection for geometries like this one.
     pub fn like(model: &Geometry, needed: Needed) -> Collection {
         let (system, format) = (model.system().clone(), model.format());
-        Collection { needed, system, format, members: Vec::new(), points: 0, hull_points: 0, member_bytes: 0 }
+        Collection {
+            needed,
+            system,
+            format,
+            members: Vec::new(),
+            points: 0,
+            hull_points: 0,
+            member_bytes: 0,
+        }
     }
 
     /// The system of its members.
@@ -51,7 +59,8 @@ impl Collection {
     pub fn add(&mut self, geometry: &Geometry, budget: &dyn Budget) -> Result<()> {
         assert!(*geometry.system() == self.system, "a collection has one system");
         geometry.check_magnitude()?;
-        if self.needed == Needed::Hull && self.points > 2 * self.hull_points + POINTS_BETWEEN_HULLS {
+        if self.needed == Needed::Hull && self.points > 2 * self.hull_points + POINTS_BETWEEN_HULLS
+        {
             self.reduce(budget)?;
         }
 
@@ -76,12 +85,20 @@ impl Collection {
         budget.reserve(self.bytes())?;
         budget.work(self.bytes() / 8)?;
         let shape = Shape::GeometryCollection(GeometryCollection(self.members.clone()));
-        Ok(Geometry::new(shape, Kind::GeometryCollection, self.system.clone(), self.format, Ordinates::default()))
+        Ok(Geometry::new(
+            shape,
+            Kind::GeometryCollection,
+            self.system.clone(),
+            self.format,
+            Ordinates::default(),
+        ))
     }
 
     fn reduce(&mut self, budget: &dyn Budget) -> Result<()> {
         let whole = self.whole(budget)?;
-        let corners = Meter::run(budget, |meter| hull::convex(&Parts::of(whole.shape()).vertices(meter)?, meter))?;
+        let corners = Meter::run(budget, |meter| {
+            hull::convex(&Parts::of(whole.shape()).vertices(meter)?, meter)
+        })?;
         (self.points, self.hull_points) = (corners.len(), corners.len());
         self.member_bytes = size_of_val(&*corners);
         self.members = vec![MultiPoint::from(corners).into()];

@@ -9,7 +9,8 @@ use std::ops::{Add, Mul, Sub};
 /// Smaller coordinates count as 0. Their products would underflow.
 const COORDINATE_MIN: f64 = 1e-100;
 
-/// The point without -0 and without coordinates that are too small. The other functions here expect such points.
+/// The point without -0 and without coordinates that are too small. The other functions here expect
+/// such points.
 pub(super) fn clean(point: Coord) -> Coord {
     let flush = |number: f64| if number.abs() < COORDINATE_MIN { 0.0 } else { number };
     Coord { x: flush(point.x), y: flush(point.y) }
@@ -32,7 +33,8 @@ pub(super) fn cross([a, b]: [Coord; 2], [c, d]: [Coord; 2]) -> bool {
     are_opposite(side(a, b, c), side(a, b, d)) && are_opposite(side(c, d, a), side(c, d, b))
 }
 
-/// The point at which two edges [`cross`], computed with twice the precision of a double and then rounded.
+/// The point at which two edges [`cross`], computed with twice the precision of a double and then
+/// rounded.
 pub(super) fn crossing([a, b]: [Coord; 2], [c, d]: [Coord; 2]) -> Coord {
     let from_to = |from: Coord, to: Coord| [Wide::sum(to.x, -from.x), Wide::sum(to.y, -from.y)];
     let (ab, ac, cd) = (from_to(a, b), from_to(a, c), from_to(c, d));
@@ -41,7 +43,8 @@ pub(super) fn crossing([a, b]: [Coord; 2], [c, d]: [Coord; 2]) -> Coord {
 
     let along = |step: Wide, [a, b, c, d]: [f64; 4]| {
         let value = (Wide(a, 0.0) * denominator + numerator * step).divided_by(denominator);
-        // Edges that are almost parallel can exhaust even this precision. The crossing is in both boxes.
+        // Edges that are almost parallel can exhaust even this precision. The crossing is in both
+        // boxes.
         value.max(a.min(b).max(c.min(d))).min(a.max(b).min(c.max(d)))
     };
     clean(Coord { x: along(ab[0], [a.x, b.x, c.x, d.x]), y: along(ab[1], [a.y, b.y, c.y, d.y]) })
@@ -62,7 +65,8 @@ pub(super) fn double_area(ring: &[Coord]) -> f64 {
     ring.windows(2).map(|edge| determinant(edge[0] - ring[0], edge[1] - ring[0])).sum()
 }
 
-/// The box of an edge, relative to `origin`. A box has single precision, which would blur a small shape far from 0.
+/// The box of an edge, relative to `origin`. A box has single precision, which would blur a small
+/// shape far from 0.
 pub(super) fn bounds([a, b]: [Coord; 2], origin: Coord) -> Bounds {
     let (a, b) = (a - origin, b - origin);
     Bounds::around([a.x.min(b.x), a.y.min(b.y), a.x.max(b.x), a.y.max(b.y)])

@@ -8,7 +8,8 @@ use geo_types::Coord;
 /// A concave hull keeps edges that are shorter than this share of the diagonal of the envelope.
 const EDGE_SHARE_MIN: f64 = 0.1;
 
-/// Points and edges that a concave hull may look at in all. A geometry of a million points gets 50 attempts.
+/// Points and edges that a concave hull may look at in all. A geometry of a million points gets 50
+/// attempts.
 const LOOKS_MAX: usize = 100_000_000;
 
 /// Andrew's monotone chain, on distinct points in their order.
@@ -34,8 +35,9 @@ pub(super) fn convex(vertices: &[Coord], meter: &mut Meter) -> Result<Vec<Coord>
     Ok(corners)
 }
 
-/// The characteristic shape of Duckham and others (2008): from the convex hull, the Delaunay triangle behind the longest edge
-/// is taken away, again and again. A triangle stays if the hull would touch itself, or would lose a part of the geometry.
+/// The characteristic shape of Duckham and others (2008): from the convex hull, the Delaunay
+/// triangle behind the longest edge is taken away, again and again. A triangle stays if the hull
+/// would touch itself, or would lose a part of the geometry.
 pub(super) fn concave(parts: &Parts, meter: &mut Meter) -> Result<Vec<Coord>> {
     let vertices = parts.vertices(meter)?;
     let corners = convex(&vertices, meter)?;
@@ -52,8 +54,11 @@ pub(super) fn concave(parts: &Parts, meter: &mut Meter) -> Result<Vec<Coord>> {
     let mut hull = Vec::from_iter(ends.map(|(a, b)| HullEdge { ends: [*a, *b], is_final: false }));
     let looks = vertices.len() + parts.paths().map(<[Coord]>::len).sum::<usize>();
     for _ in 0..LOOKS_MAX / looks {
-        let open = (0..hull.len()).filter(|&i| !hull[i].is_final && hull[i].length_squared() > length_squared_min);
-        let Some(index) = open.max_by(|&i, &j| hull[i].length_squared().total_cmp(&hull[j].length_squared())) else {
+        let open = (0..hull.len())
+            .filter(|&i| !hull[i].is_final && hull[i].length_squared() > length_squared_min);
+        let Some(index) =
+            open.max_by(|&i, &j| hull[i].length_squared().total_cmp(&hull[j].length_squared()))
+        else {
             break;
         };
         meter.spend(15 * (looks + hull.len()))?;
@@ -82,18 +87,24 @@ impl HullEdge {
     }
 }
 
-/// A vertex on the edge, or else the vertex to its left that sees it at the widest angle. Their triangle has no other vertex.
+/// A vertex on the edge, or else the vertex to its left that sees it at the widest angle. Their
+/// triangle has no other vertex.
 fn apex([a, b]: [Coord; 2], vertices: &[Coord]) -> Option<Coord> {
     let others = || vertices.iter().copied().filter(|point| *point != a && *point != b);
-    let cotangent = |point: Coord| dot(a - point, b - point) / determinant(a - point, b - point).abs();
+    let cotangent =
+        |point: Coord| dot(a - point, b - point) / determinant(a - point, b - point).abs();
     let behind = others().filter(|point| side(a, b, *point).is_gt() || is_on([a, b], *point));
-    let (_, widest) = behind.map(|point| (cotangent(point), point)).min_by(|one, other| one.0.total_cmp(&other.0))?;
+    let (_, widest) = behind
+        .map(|point| (cotangent(point), point))
+        .min_by(|one, other| one.0.total_cmp(&other.0))?;
     if is_on([a, b], widest) {
         return Some(widest);
     }
 
     // The angles are rounded, so they may have hidden a vertex.
-    let is_inside = |point: Coord| [[a, b], [b, widest], [widest, a]].iter().all(|[p, q]| side(*p, *q, point).is_ge());
+    let is_inside = |point: Coord| {
+        [[a, b], [b, widest], [widest, a]].iter().all(|[p, q]| side(*p, *q, point).is_ge())
+    };
     others().all(|point| point == widest || !is_inside(point)).then_some(widest)
 }
 
@@ -103,7 +114,8 @@ fn can_lose([a, apex, b]: [Coord; 3], hull: &[HullEdge], parts: &Parts) -> bool 
         return true;
     }
     let is_crossed = |edge: [Coord; 2]| cross([a, apex], edge) || cross([apex, b], edge);
-    let mut edges = parts.paths().flat_map(|path| path.windows(2)).map(|edge| [clean(edge[0]), clean(edge[1])]);
+    let mut edges =
+        parts.paths().flat_map(|path| path.windows(2)).map(|edge| [clean(edge[0]), clean(edge[1])]);
     !hull.iter().any(|edge| is_on(edge.ends, apex) || is_crossed(edge.ends))
         && !edges.any(|edge| is_crossed(edge) || is_on(edge, a) && is_on(edge, b))
 }

@@ -2,13 +2,15 @@
 
 use crate::{Budget, Error, Result};
 
-/// The work of one construction, in steps of about a nanosecond. The union of two borders of a million points takes a fifth of it.
+/// The work of one construction, in steps of about a nanosecond. The union of two borders of a
+/// million points takes a fifth of it.
 const STEPS_MAX: u64 = 20_000_000_000;
 
 /// Steps that are collected before the budget hears of them.
 const STEPS_PER_REPORT: usize = 1_000_000;
 
-/// Edges in memory at once, after they are cut where they cross. Two geometries of a million points fit.
+/// Edges in memory at once, after they are cut where they cross. Two geometries of a million points
+/// fit.
 const EDGES_MAX: usize = 3_000_000;
 
 /// The memory for one edge, with its box, its place in a sweep and its copy in the result.
@@ -24,7 +26,10 @@ pub(super) struct Meter<'a> {
 
 impl<'a> Meter<'a> {
     /// Runs one construction.
-    pub fn run<T>(budget: &'a dyn Budget, construct: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+    pub fn run<T>(
+        budget: &'a dyn Budget,
+        construct: impl FnOnce(&mut Self) -> Result<T>,
+    ) -> Result<T> {
         let mut meter = Self { budget, steps: 0, unreported_steps: 0, reserved_bytes: 0 };
         let result = construct(&mut meter)?;
         meter.report()?;
@@ -38,7 +43,8 @@ impl<'a> Meter<'a> {
         if self.unreported_steps < STEPS_PER_REPORT { Ok(()) } else { self.report() }
     }
 
-    /// Says how much memory the construction needs now. Only growth beyond the peak so far is reserved.
+    /// Says how much memory the construction needs now. Only growth beyond the peak so far is
+    /// reserved.
     pub fn hold(&mut self, bytes: usize) -> Result<()> {
         if bytes > self.reserved_bytes {
             let peak = bytes.max(self.reserved_bytes + self.reserved_bytes / 16);
@@ -52,7 +58,8 @@ impl<'a> Meter<'a> {
     pub fn hold_edges(&mut self, edges: usize) -> Result<()> {
         if edges > EDGES_MAX {
             return Err(Error::TooLarge(format!(
-                "computing the geometry needs more than {EDGES_MAX} edges and crossings; simplify its arguments"
+                "computing the geometry needs more than {EDGES_MAX} edges and crossings; simplify \
+                 its arguments"
             )));
         }
         self.hold(edges * EDGE_BYTES)
@@ -63,8 +70,8 @@ impl<'a> Meter<'a> {
         self.steps = self.steps.saturating_add(steps as u64);
         if self.steps > STEPS_MAX {
             return Err(Error::TooLarge(
-                "computing the geometry takes too much work, because too many edges cross or lie close together; \
-                 simplify its arguments"
+                "computing the geometry takes too much work, because too many edges cross or lie \
+                 close together; simplify its arguments"
                     .into(),
             ));
         }

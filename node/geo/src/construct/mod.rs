@@ -1,10 +1,13 @@
-//! Geometries that are computed from others: set operations, buffers, hulls, centroids and boundaries.
+//! Geometries that are computed from others: set operations, buffers, hulls, centroids and
+//! boundaries.
 //!
-//! Everything here works in the plane, except for a buffer on the sphere. A result has the system and the format of its
-//! first argument, and no Z or M. Shells run counterclockwise, and holes clockwise.
+//! Everything here works in the plane, except for a buffer on the sphere. A result has the system
+//! and the format of its first argument, and no Z or M. Shells run counterclockwise, and holes
+//! clockwise.
 //!
-//! The algorithms of `geo` are not used: they snap to a grid, cannot be stopped, and call the standard library's sine and
-//! `hypot`, which differ between machines. Here, every loop charges a [`Meter`], which also enforces the fixed limits.
+//! The algorithms of `geo` are not used: they snap to a grid, cannot be stopped, and call the
+//! standard library's sine and `hypot`, which differ between machines. Here, every loop charges a
+//! [`Meter`], which also enforces the fixed limits.
 
 mod buffer;
 mod centroid;
@@ -24,7 +27,9 @@ pub use collection::{Collection, Needed};
 use crate::sphere::EARTH_RADIUS;
 use crate::{Budget, Error, Geometry, Result};
 use buffer::Surface;
-use geo_types::{Coord, Geometry as Shape, GeometryCollection, LineString, MultiPoint, Point, Polygon, Rect};
+use geo_types::{
+    Coord, Geometry as Shape, GeometryCollection, LineString, MultiPoint, Point, Polygon, Rect,
+};
 use meter::Meter;
 use overlay::Operation;
 use parts::{Parts, Pieces};
@@ -35,8 +40,9 @@ const COORDINATE_MAX: f64 = 1e100;
 impl Geometry {
     /// The points that both geometries have. Polygons that share only an edge intersect in a line.
     ///
-    /// In all four set operations, the points of the arguments keep their coordinates, and crossings are rounded to the
-    /// nearest doubles. A polygon that is not valid counts as the area that its rings wind around.
+    /// In all four set operations, the points of the arguments keep their coordinates, and
+    /// crossings are rounded to the nearest doubles. A polygon that is not valid counts as the area
+    /// that its rings wind around.
     pub fn intersection(&self, other: &Self, budget: &dyn Budget) -> Result<Self> {
         self.combine(Operation::Intersection, other, budget)
     }
@@ -48,7 +54,9 @@ impl Geometry {
 
     /// The union of the parts of this geometry.
     pub fn dissolve(&self, budget: &dyn Budget) -> Result<Self> {
-        self.construct(budget, |parts, meter| Ok(overlay::dissolve(parts, meter)?.into_shape(self.dimension())))
+        self.construct(budget, |parts, meter| {
+            Ok(overlay::dissolve(parts, meter)?.into_shape(self.dimension()))
+        })
     }
 
     /// The points that only this geometry has, with their boundary.
@@ -61,17 +69,19 @@ impl Geometry {
         self.combine(Operation::SymDifference, other, budget)
     }
 
-    /// The points within `radius` in the plane, in the units of the coordinates. The outline is off by at most 0.5% of the
-    /// radius. Lines and rings of more than 50,000 points may be off by 2% if they are longer than 5,000 radii, and by 10% if
-    /// they are longer than 30,000.
+    /// The points within `radius` in the plane, in the units of the coordinates. The outline is off
+    /// by at most 0.5% of the radius. Lines and rings of more than 50,000 points may be off by 2%
+    /// if they are longer than 5,000 radii, and by 10% if they are longer than 30,000.
     ///
-    /// A negative radius shrinks polygons. Points and lines have an empty buffer unless the radius is positive.
+    /// A negative radius shrinks polygons. Points and lines have an empty buffer unless the radius
+    /// is positive.
     pub fn buffer(&self, radius: f64, budget: &dyn Budget) -> Result<Self> {
         check_magnitude(radius)?;
         self.buffer_on(Surface::Plane, radius, budget)
     }
 
-    /// Like [`Geometry::buffer`], but in metres, for a geometry that is [on the sphere](Geometry::on_sphere).
+    /// Like [`Geometry::buffer`], but in metres, for a geometry that is [on the
+    /// sphere](Geometry::on_sphere).
     pub(crate) fn buffer_on_sphere(&self, metres: f64, budget: &dyn Budget) -> Result<Self> {
         self.buffer_on(Surface::Sphere, metres / EARTH_RADIUS, budget)
     }
@@ -84,16 +94,20 @@ impl Geometry {
 
     /// The smallest convex geometry that covers this one: a polygon, a line or a point.
     pub fn convex_hull(&self, budget: &dyn Budget) -> Result<Self> {
-        self.construct(budget, |parts, meter| Ok(enclosed_by(hull::convex(&parts.vertices(meter)?, meter)?)))
+        self.construct(budget, |parts, meter| {
+            Ok(enclosed_by(hull::convex(&parts.vertices(meter)?, meter)?))
+        })
     }
 
-    /// A polygon without holes that covers this geometry, and follows it more closely than the convex hull: edges that are
-    /// longer than a tenth of the envelope's diagonal are pushed inwards where that is possible.
+    /// A polygon without holes that covers this geometry, and follows it more closely than the
+    /// convex hull: edges that are longer than a tenth of the envelope's diagonal are pushed
+    /// inwards where that is possible.
     pub fn concave_hull(&self, budget: &dyn Budget) -> Result<Self> {
         self.construct(budget, |parts, meter| Ok(enclosed_by(hull::concave(parts, meter)?)))
     }
 
-    /// A regular polygon of 64 edges around the smallest circle that covers the geometry. A single point is its own circle.
+    /// A regular polygon of 64 edges around the smallest circle that covers the geometry. A single
+    /// point is its own circle.
     pub fn bounding_circle(&self, budget: &dyn Budget) -> Result<Self> {
         self.construct(budget, |parts, meter| {
             let hull = hull::convex(&parts.vertices(meter)?, meter)?;
@@ -101,17 +115,21 @@ impl Geometry {
         })
     }
 
-    /// The centre of mass of the parts with the highest dimension. An empty geometry has an empty centroid.
+    /// The centre of mass of the parts with the highest dimension. An empty geometry has an empty
+    /// centroid.
     pub fn centroid(&self, budget: &dyn Budget) -> Result<Self> {
         self.construct(budget, |parts, _| {
             Ok(centroid::of(parts).map_or(MultiPoint(vec![]).into(), |centre| Point(centre).into()))
         })
     }
 
-    /// The rings of polygons, and the points at which an odd number of lines end. A collection has the boundary of its union.
+    /// The rings of polygons, and the points at which an odd number of lines end. A collection has
+    /// the boundary of its union.
     pub fn boundary(&self, budget: &dyn Budget) -> Result<Self> {
         self.construct(budget, |parts, meter| match self.shape() {
-            Shape::Point(_) | Shape::MultiPoint(_) => Ok(Shape::GeometryCollection(GeometryCollection(vec![]))),
+            Shape::Point(_) | Shape::MultiPoint(_) => {
+                Ok(Shape::GeometryCollection(GeometryCollection(vec![])))
+            }
             Shape::LineString(_) | Shape::MultiLineString(_) => {
                 Ok(MultiPoint::from(parts.boundary(meter)?.points).into())
             }
@@ -123,8 +141,9 @@ impl Geometry {
         })
     }
 
-    /// Whether the geometry is simple as Simple Features defines it: no point is repeated, no line or ring meets itself, and
-    /// lines meet each other only at their ends. A collection is simple if each member is.
+    /// Whether the geometry is simple as Simple Features defines it: no point is repeated, no line
+    /// or ring meets itself, and lines meet each other only at their ends. A collection is simple
+    /// if each member is.
     pub fn is_simple(&self, budget: &dyn Budget) -> Result<bool> {
         self.check_magnitude()?;
         Meter::run(budget, |meter| simple::is_simple(self.shape(), meter))
@@ -141,7 +160,8 @@ impl Geometry {
             Operation::Union | Operation::SymDifference => self.dimension().max(other.dimension()),
         };
         let has_foreign_system = self.is_empty() && self.system() != other.system();
-        let (model, operand) = if has_foreign_system { (other, operands[1]) } else { (self, operands[0]) };
+        let (model, operand) =
+            if has_foreign_system { (other, operands[1]) } else { (self, operands[0]) };
         model.in_own_system(operand.with_shape(pieces.into_shape(dimension_if_empty)), budget)
     }
 
@@ -150,7 +170,8 @@ impl Geometry {
             return Err(Error::Undefined);
         }
         self.construct(budget, |parts, meter| {
-            // The members of a collection may overlap or share edges. Only their common outline moves inwards.
+            // The members of a collection may overlap or share edges. Only their common outline
+            // moves inwards.
             let is_collection = matches!(self.shape(), Shape::GeometryCollection(_));
             let polygons = if radius == 0.0 {
                 overlay::dissolve(parts, meter)?.polygons
@@ -164,7 +185,11 @@ impl Geometry {
         })
     }
 
-    fn construct(&self, budget: &dyn Budget, build: impl FnOnce(&Parts, &mut Meter) -> Result<Shape>) -> Result<Self> {
+    fn construct(
+        &self,
+        budget: &dyn Budget,
+        build: impl FnOnce(&Parts, &mut Meter) -> Result<Shape>,
+    ) -> Result<Self> {
         self.check_magnitude()?;
         let shape = Meter::run(budget, |meter| {
             meter.spend(10 * self.points())?;
@@ -182,8 +207,8 @@ impl Geometry {
 fn check_magnitude(number: f64) -> Result<()> {
     if number.abs() > COORDINATE_MAX {
         return Err(Error::TooLarge(format!(
-            "the coordinate or radius {number:e} is beyond {COORDINATE_MAX:e}, the limit for computing geometries; use \
-             larger units"
+            "the coordinate or radius {number:e} is beyond {COORDINATE_MAX:e}, the limit for \
+             computing geometries; use larger units"
         )));
     }
     Ok(())

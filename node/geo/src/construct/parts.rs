@@ -4,7 +4,10 @@ use super::Meter;
 use super::exact::{clean, double_area, order};
 use crate::Result;
 use crate::geometry::{Part, for_each_part};
-use geo_types::{Coord, Geometry as Shape, GeometryCollection, LineString, MultiLineString, MultiPoint, MultiPolygon};
+use geo_types::{
+    Coord, Geometry as Shape, GeometryCollection, LineString, MultiLineString, MultiPoint,
+    MultiPolygon,
+};
 use geo_types::{Point, Polygon};
 
 /// The parts of a shape that are not empty.
@@ -53,7 +56,8 @@ impl<'a> Parts<'a> {
         meter.spend(100 * count)?;
 
         let mut vertices = Vec::with_capacity(count);
-        vertices.extend(self.points.iter().chain(self.paths().flatten()).map(|point| clean(*point)));
+        vertices
+            .extend(self.points.iter().chain(self.paths().flatten()).map(|point| clean(*point)));
         vertices.sort_unstable_by(|a, b| order(*a, *b));
         vertices.dedup();
         Ok(vertices)
@@ -65,10 +69,16 @@ impl<'a> Parts<'a> {
         meter.hold((ring_points + 4 * self.lines.len()) * size_of::<Coord>())?;
         meter.spend(200 * self.lines.len())?;
 
-        let mut ends = Vec::from_iter(self.lines.iter().flat_map(|line| [line[0], line[line.len() - 1]]).map(clean));
+        let mut ends = Vec::from_iter(
+            self.lines.iter().flat_map(|line| [line[0], line[line.len() - 1]]).map(clean),
+        );
         ends.sort_unstable_by(|a, b| order(*a, *b));
         Ok(Pieces {
-            points: ends.chunk_by(|a, b| a == b).filter(|same| same.len() % 2 == 1).map(|same| same[0]).collect(),
+            points: ends
+                .chunk_by(|a, b| a == b)
+                .filter(|same| same.len() % 2 == 1)
+                .map(|same| same[0])
+                .collect(),
             lines: self.rings.iter().map(|ring| LineString(ring.points.to_vec())).collect(),
             polygons: vec![],
         })
@@ -101,8 +111,11 @@ impl Pieces {
             (0, _, 0) => MultiLineString(lines).into(),
             (0, 0, _) => MultiPolygon(polygons).into(),
             _ => {
-                let members = polygons.into_iter().map(Shape::from).chain(lines.into_iter().map(Shape::from));
-                Shape::GeometryCollection(members.chain(points.into_iter().map(|point| Point(point).into())).collect())
+                let members =
+                    polygons.into_iter().map(Shape::from).chain(lines.into_iter().map(Shape::from));
+                Shape::GeometryCollection(
+                    members.chain(points.into_iter().map(|point| Point(point).into())).collect(),
+                )
             }
         }
     }

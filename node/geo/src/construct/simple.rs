@@ -8,11 +8,15 @@ use geo_types::{Coord, Geometry as Shape};
 
 pub(super) fn is_simple(shape: &Shape, meter: &mut Meter) -> Result<bool> {
     if let Shape::GeometryCollection(members) = shape {
-        return members.iter().try_fold(true, |so_far, member| Ok(so_far && is_simple(member, meter)?));
+        return members
+            .iter()
+            .try_fold(true, |so_far, member| Ok(so_far && is_simple(member, meter)?));
     }
     let parts = Parts::of(shape);
     match shape {
-        Shape::Point(_) | Shape::MultiPoint(_) => Ok(parts.vertices(meter)?.len() == parts.points.len()),
+        Shape::Point(_) | Shape::MultiPoint(_) => {
+            Ok(parts.vertices(meter)?.len() == parts.points.len())
+        }
         Shape::LineString(_) | Shape::MultiLineString(_) => are_simple(&parts.lines, meter),
         _ => parts.paths().try_fold(true, |so_far, ring| Ok(so_far && are_simple(&[ring], meter)?)),
     }
@@ -36,7 +40,8 @@ fn are_simple(lines: &[&[Coord]], meter: &mut Meter) -> Result<bool> {
     for (line, points) in lines.iter().enumerate() {
         let first = edges.len();
         let is_closed = points.first() == points.last();
-        let all_ends = points.windows(2).map(|pair| [clean(pair[0]), clean(pair[1])]).filter(|[a, b]| a != b);
+        let all_ends =
+            points.windows(2).map(|pair| [clean(pair[0]), clean(pair[1])]).filter(|[a, b]| a != b);
         edges.extend(all_ends.map(|ends| Edge { ends, line, is_tip: [false; 2], is_closed }));
         if let Some(last) = edges.len().checked_sub(1).filter(|last| *last >= first) {
             edges[first].is_tip[0] = true;
@@ -45,7 +50,9 @@ fn are_simple(lines: &[&[Coord]], meter: &mut Meter) -> Result<bool> {
     }
     let Some(origin) = edges.first().map(|edge| edge.ends[0]) else { return Ok(true) };
 
-    let tree = BoxTree::new(edges.iter().zip(0..).map(|(edge, index)| (bounds(edge.ends, origin), index)).collect());
+    let tree = BoxTree::new(
+        edges.iter().zip(0..).map(|(edge, index)| (bounds(edge.ends, origin), index)).collect(),
+    );
     for (index, edge) in edges.iter().enumerate() {
         let mut pairs = 0;
         let mut is_simple = true;
@@ -64,7 +71,8 @@ fn are_simple(lines: &[&[Coord]], meter: &mut Meter) -> Result<bool> {
 
 /// Whether two edges are apart, or share only an end at which they may meet.
 fn are_compatible(first: &Edge, second: &Edge, are_consecutive: bool) -> bool {
-    let has_inside = |edge: &Edge, point: &Coord| !edge.ends.contains(point) && is_on(edge.ends, *point);
+    let has_inside =
+        |edge: &Edge, point: &Coord| !edge.ends.contains(point) && is_on(edge.ends, *point);
     let sorted = |[a, b]: [Coord; 2]| if order(a, b).is_lt() { [a, b] } else { [b, a] };
     let meet_inside = cross(first.ends, second.ends)
         || second.ends.iter().any(|end| has_inside(first, end))
@@ -83,5 +91,7 @@ fn are_compatible(first: &Edge, second: &Edge, are_consecutive: bool) -> bool {
             false => are_tips && !first.is_closed && !second.is_closed,
         }
     };
-    [(0, 0), (0, 1), (1, 0), (1, 1)].into_iter().all(|(i, j)| first.ends[i] != second.ends[j] || may_meet(i, j))
+    [(0, 0), (0, 1), (1, 0), (1, 1)]
+        .into_iter()
+        .all(|(i, j)| first.ends[i] != second.ends[j] || may_meet(i, j))
 }

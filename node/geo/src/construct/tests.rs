@@ -1,4 +1,5 @@
-//! Cases with known answers, and laws on seeded shapes. `tests/clients/with_shapely.py` compares with other libraries.
+//! Cases with known answers, and laws on seeded shapes. `tests/clients/with_shapely.py` compares
+//! with other libraries.
 
 use crate::budget::Steps;
 use crate::{Error, Format, Geometry, Result, Unlimited};
@@ -23,10 +24,14 @@ fn assert_is(result: Result<Geometry>, expected: &str) {
 fn border(points: usize, octaves: i32) -> Geometry {
     let vertex = |index: usize| {
         let angle = TAU * index as f64 / points as f64;
-        let waves = (1..=octaves).map(|octave| libm::sin(angle * 4_f64.powi(octave)) / 3.5_f64.powi(octave));
+        let waves = (1..=octaves)
+            .map(|octave| libm::sin(angle * 4_f64.powi(octave)) / 3.5_f64.powi(octave));
         let radius = 10.0 + 4.0 * waves.sum::<f64>();
         let round = |degrees: f64| (degrees * 1e4).round() / 1e4;
-        Coord { x: round(10.0 + radius * libm::cos(angle)), y: round(45.0 + radius * libm::sin(angle)) }
+        Coord {
+            x: round(10.0 + radius * libm::cos(angle)),
+            y: round(45.0 + radius * libm::sin(angle)),
+        }
     };
     wkt(SQUARE).with_shape(Polygon::new((0..points).map(vertex).collect(), vec![]).into())
 }
@@ -42,7 +47,10 @@ fn set_operations_keep_coordinates_and_parts_of_lower_dimension() {
     assert_is(meet("LINESTRING(7 7,8 8)"), "LINESTRING EMPTY");
 
     let notch = wkt("POLYGON((0 2,2 1,2 3,0 2))");
-    assert_is(square.difference(&notch, &Unlimited), "POLYGON((0 0,4 0,4 4,0 4,0 2,0 0),(0 2,2 3,2 1,0 2))");
+    assert_is(
+        square.difference(&notch, &Unlimited),
+        "POLYGON((0 0,4 0,4 4,0 4,0 2,0 0),(0 2,2 3,2 1,0 2))",
+    );
     let park = "POLYGON((-83.6 34.1,-83.2 34.1,-83.2 34.5,-83.6 34.5,-83.6 34.1))";
     assert_is(wkt(park).union(&wkt(park), &Unlimited), park);
     assert_is(wkt(park).sym_difference(&wkt(park), &Unlimited), "POLYGON EMPTY");
@@ -55,22 +63,32 @@ fn set_operations_keep_coordinates_and_parts_of_lower_dimension() {
 #[test]
 fn degenerate_shapes_have_results() {
     let bow_tie = wkt("POLYGON((0 0,2 2,2 0,0 2,0 0))");
-    assert_is(bow_tie.buffer(0.0, &Unlimited), "MULTIPOLYGON(((0 0,1 1,0 2,0 0)),((1 1,2 0,2 2,1 1)))");
+    assert_is(
+        bow_tie.buffer(0.0, &Unlimited),
+        "MULTIPOLYGON(((0 0,1 1,0 2,0 0)),((1 1,2 0,2 2,1 1)))",
+    );
     assert_eq!(bow_tie.is_simple(&Unlimited), Ok(false));
     assert_is(wkt(SQUARE).buffer(-1.0, &Unlimited), "POLYGON((1 1,3 1,3 3,1 3,1 1))");
     assert_is(wkt(SQUARE).buffer(-2.0, &Unlimited), "POLYGON EMPTY");
     assert_is(wkt("POINT(1 2)").metric_buffer(0.0, &Unlimited), "POLYGON EMPTY");
-    assert_is(wkt("POINT(1 2)").metric_buffer(3e7, &Unlimited), "POLYGON((-180 -90,180 -90,180 90,-180 90,-180 -90))");
+    assert_is(
+        wkt("POINT(1 2)").metric_buffer(3e7, &Unlimited),
+        "POLYGON((-180 -90,180 -90,180 90,-180 90,-180 -90))",
+    );
     assert_is(wkt("LINESTRING(0 1,5 1,3 1)").envelope(&Unlimited), "LINESTRING(0 1,5 1)");
     assert_is(wkt("POLYGON((0 0,2 0,4 0,0 0))").centroid(&Unlimited), "POINT(2 0)");
 
     let letter = "POLYGON((0 0,3 0,3 9,2 9,2 1,1 1,1 9,0 9,0 0))";
     assert_is(wkt(letter).concave_hull(&Unlimited), letter);
     assert!(matches!(wkt("POINT(1e200 0)").buffer(1.0, &Unlimited), Err(Error::TooLarge(_))));
-    assert!(matches!(wkt("POINT(0 91)").metric_buffer(1.0, &Unlimited), Err(Error::Unsupported(_))));
+    assert!(matches!(
+        wkt("POINT(0 91)").metric_buffer(1.0, &Unlimited),
+        Err(Error::Unsupported(_))
+    ));
 }
 
-/// Rounded crossings lie almost on the edges that they came from, so each result is a hard argument for the next operation.
+/// Rounded crossings lie almost on the edges that they came from, so each result is a hard argument
+/// for the next operation.
 #[test]
 fn areas_add_up_when_results_are_combined_again() {
     let random = &mut StdRng::seed_from_u64(1);
@@ -79,15 +97,25 @@ fn areas_add_up_when_results_are_combined_again() {
         let mut scribble = || {
             let mut tenths = || f64::from(random.random_range(0..12)) / 10.0;
             let ring = LineString::from_iter((0..7).map(|_| (tenths(), 50.0 + tenths())));
-            wkt(SQUARE).with_shape(Polygon::new(ring, vec![]).into()).buffer(0.0, &Unlimited).unwrap()
+            wkt(SQUARE)
+                .with_shape(Polygon::new(ring, vec![]).into())
+                .buffer(0.0, &Unlimited)
+                .unwrap()
         };
         let mut shapes = vec![scribble(), scribble(), scribble()];
         for _ in 0..12 {
             let [a, b] = [0; 2].map(|_| &shapes[random.random_range(0..shapes.len())]);
-            let operations = [Geometry::intersection, Geometry::union, Geometry::difference, Geometry::sym_difference];
+            let operations = [
+                Geometry::intersection,
+                Geometry::union,
+                Geometry::difference,
+                Geometry::sym_difference,
+            ];
             let results = operations.map(|operation| operation(a, b, &Unlimited).unwrap());
             let [both, either, first, one] = results.each_ref().map(area);
-            for error in [both + either - area(a) - area(b), first + both - area(a), one + both - either] {
+            for error in
+                [both + either - area(a) - area(b), first + both - area(a), one + both - either]
+            {
                 assert!(error.abs() < 1e-11, "{error} for {:?} and {:?}", a.shape(), b.shape());
             }
             shapes.extend(results);
@@ -95,12 +123,12 @@ fn areas_add_up_when_results_are_combined_again() {
     }
 }
 
-/// Each long edge has its side of the buffer deep inside of that of the opposite edge, where a loop in it would leave a hole.
+/// Each long edge has its side of the buffer deep inside of that of the opposite edge, where a loop
+/// in it would leave a hole.
 #[test]
 fn the_buffer_of_a_thin_polygon_near_a_pole_has_no_holes() {
-    let strip = wkt(
-        "POLYGON((6.3 -83.74,2.15 -84.09,52.83 -83.89,78.27 -83.83,90.45 -83.61,50.94 -83.64,10.32 -83.45,6.3 -83.74))",
-    );
+    let strip = wkt("POLYGON((6.3 -83.74,2.15 -84.09,52.83 -83.89,78.27 -83.83,90.45 \
+                     -83.61,50.94 -83.64,10.32 -83.45,6.3 -83.74))");
     for kilometres in 230..270 {
         let buffer = strip.metric_buffer(f64::from(kilometres) * 1e3, &Unlimited).unwrap();
         let is_whole = matches!(buffer.shape(), geo::Geometry::Polygon(polygon) if polygon.interiors().is_empty());
@@ -114,16 +142,28 @@ fn the_buffer_of_a_thin_polygon_near_a_pole_has_no_holes() {
 fn the_buffer_of_a_long_border_agrees_with_the_distance() {
     let random = &mut StdRng::seed_from_u64(1);
     let (rough, long) = (border(2000, 8), border(51_000, 3));
-    let cases = [(&rough, 20e3, 0.005), (&rough, 400e3, 0.005), (&rough, 4500e3, 0.005), (&long, 1000.0, 0.02)];
+    let cases = [
+        (&rough, 20e3, 0.005),
+        (&rough, 400e3, 0.005),
+        (&rough, 4500e3, 0.005),
+        (&long, 1000.0, 0.02),
+    ];
     for (country, metres, tolerance) in cases {
         let buffer = country.metric_buffer(metres, &Unlimited).unwrap();
         let outline = buffer.boundary(&Unlimited).unwrap();
         let vertices = Vec::from_iter(geo::CoordsIter::coords_iter(outline.shape()));
-        let on_curve = Vec::from_iter(vertices.iter().filter(|vertex| vertex.x.abs() < 180.0 && vertex.y.abs() < 90.0));
+        let on_curve = Vec::from_iter(
+            vertices.iter().filter(|vertex| vertex.x.abs() < 180.0 && vertex.y.abs() < 90.0),
+        );
         for _ in 0..200 {
-            let vertex = country.with_shape(Point(*on_curve[random.random_range(0..on_curve.len())]).into());
+            let vertex =
+                country.with_shape(Point(*on_curve[random.random_range(0..on_curve.len())]).into());
             let share = vertex.distance(country, &Unlimited).unwrap() / metres;
-            assert!((share - 1.0).abs() < tolerance, "{:?} is at {share} of {metres} m", vertex.shape());
+            assert!(
+                (share - 1.0).abs() < tolerance,
+                "{:?} is at {share} of {metres} m",
+                vertex.shape()
+            );
         }
     }
 }
@@ -131,7 +171,8 @@ fn the_buffer_of_a_long_border_agrees_with_the_distance() {
 #[test]
 fn work_is_limited_and_can_be_stopped() {
     let stripes = |line: fn(f64) -> Vec<(f64, f64)>| {
-        wkt(SQUARE).with_shape(MultiLineString::from_iter((0..1300).map(|i| line(f64::from(i)))).into())
+        wkt(SQUARE)
+            .with_shape(MultiLineString::from_iter((0..1300).map(|i| line(f64::from(i)))).into())
     };
     let rows = stripes(|y| vec![(-1.0, y), (2000.0, y)]);
     let columns = stripes(|x| vec![(x, -1.0), (x, 2000.0)]);

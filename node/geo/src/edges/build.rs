@@ -16,8 +16,9 @@ const STEPS_PER_PART: usize = 150;
 impl Edges {
     /// At most the memory of the index for that many points and parts.
     pub fn bytes(points: usize, parts: usize) -> usize {
-        // A chain with more than `FAN_OUT` edges has less than one box for four points. Only lines have ends.
-        // While the tree of chains is built, it holds each box twice, and a key to sort by.
+        // A chain with more than `FAN_OUT` edges has less than one box for four points. Only lines
+        // have ends. While the tree of chains is built, it holds each box twice, and a key to sort
+        // by.
         let per_point = size_of::<Coord>() + size_of::<Extent>() / 4;
         let per_part = size_of::<Chain>() + 2 * size_of::<(Bounds, u32)>() + size_of::<u64>();
         let ends = 2 * parts.min(points.saturating_sub(parts));
@@ -39,7 +40,8 @@ impl Edges {
         };
         let mut is_finite = true;
         for_each_part(shape, &mut |part| {
-            is_finite &= part.points().iter().all(|point| point.x.is_finite() && point.y.is_finite());
+            is_finite &=
+                part.points().iter().all(|point| point.x.is_finite() && point.y.is_finite());
             if is_finite {
                 edges.add(part);
             }
@@ -53,29 +55,39 @@ impl Edges {
         edges.find_ends();
         edges.is_rectangle = edges.has_one_rectangle();
         if edges.chains.len() > CHAINS_WITHOUT_TREE {
-            let bounds = edges.chains.iter().map(|chain| Extent::around(edges.points_of(chain)).bounds());
+            let bounds =
+                edges.chains.iter().map(|chain| Extent::around(edges.points_of(chain)).bounds());
             edges.tree = Some(BoxTree::new(bounds.zip(0..).collect()));
         }
         Ok(edges)
     }
 
-    /// Adds a part without its repeated points. A part that has collapsed to a line or a point becomes one.
+    /// Adds a part without its repeated points. A part that has collapsed to a line or a point
+    /// becomes one.
     fn add(&mut self, part: Part<'_>) {
         let start = self.points.len();
-        self.points.extend(part.points().chunk_by(|one, next| one == next).map(|repeats| repeats[0]));
+        self.points
+            .extend(part.points().chunk_by(|one, next| one == next).map(|repeats| repeats[0]));
         let points = &mut self.points[start..];
         let role = match part {
             _ if points.is_empty() => return,
             _ if points.len() == 1 => Role::Point,
             Part::Point(_) | Part::Line(_) => Role::Line,
-            _ if points.iter().all(|point| orientation(points[0], points[1], *point).is_eq()) => Role::Line,
+            _ if points.iter().all(|point| orientation(points[0], points[1], *point).is_eq()) => {
+                Role::Line
+            }
             Part::Shell(_) | Part::Hole(_) => Role::Ring,
         };
         if role == Role::Ring && is_counterclockwise(points) != matches!(part, Part::Shell(_)) {
             points.reverse();
         }
 
-        let chain = Chain { start: start as u32, edges: points.len() as u32 - 1, boxes: self.boxes.len() as u32, role };
+        let chain = Chain {
+            start: start as u32,
+            edges: points.len() as u32 - 1,
+            boxes: self.boxes.len() as u32,
+            role,
+        };
         self.chains.push(chain);
         self.add_boxes(&chain);
     }
@@ -83,8 +95,10 @@ impl Edges {
     /// Adds the levels of a chain's boxes, from the top down.
     fn add_boxes(&mut self, chain: &Chain) {
         let edges = chain.edges as usize;
-        let spans =
-            || std::iter::successors(Some(FAN_OUT), |span| Some(span * FAN_OUT)).take_while(|span| *span < edges);
+        let spans = || {
+            std::iter::successors(Some(FAN_OUT), |span| Some(span * FAN_OUT))
+                .take_while(|span| *span < edges)
+        };
         let mut end = self.boxes.len() + spans().map(|span| edges.div_ceil(span)).sum::<usize>();
         self.boxes.resize(end, Extent::of(Coord::zero()));
 
@@ -97,8 +111,11 @@ impl Edges {
                 self.boxes[at] = if span == FAN_OUT {
                     Extent::around(&points[first..=edges.min(first + FAN_OUT)])
                 } else {
-                    let children = &self.boxes[below.clone()][first..below.len().min(first + FAN_OUT)];
-                    children.iter().fold(children[0], |all, child| all.with(child.min).with(child.max))
+                    let children =
+                        &self.boxes[below.clone()][first..below.len().min(first + FAN_OUT)];
+                    children
+                        .iter()
+                        .fold(children[0], |all, child| all.with(child.min).with(child.max))
                 };
             }
             end = level.start;
@@ -109,10 +126,14 @@ impl Edges {
     /// Finds the points at which an odd number of lines end.
     fn find_ends(&mut self) {
         let lines = self.chains(Role::Line).iter().map(|chain| self.points_of(chain));
-        let mut ends: Vec<Coord> = lines.flat_map(|points| [points[0], points[points.len() - 1]]).collect();
+        let mut ends: Vec<Coord> =
+            lines.flat_map(|points| [points[0], points[points.len() - 1]]).collect();
         ends.sort_unstable_by(lexical);
-        self.ends =
-            ends.chunk_by(|one, next| one == next).filter(|same| same.len() % 2 == 1).map(|same| same[0]).collect();
+        self.ends = ends
+            .chunk_by(|one, next| one == next)
+            .filter(|same| same.len() % 2 == 1)
+            .map(|same| same[0])
+            .collect();
         self.ends.shrink_to_fit();
     }
 
@@ -126,8 +147,9 @@ impl Edges {
     }
 }
 
-/// The direction of a closed ring without repeated points. The area decides where rounding can't have changed its sign,
-/// because a ring that crosses itself may turn the wrong way at any one corner.
+/// The direction of a closed ring without repeated points. The area decides where rounding can't
+/// have changed its sign, because a ring that crosses itself may turn the wrong way at any one
+/// corner.
 fn is_counterclockwise(ring: &[Coord]) -> bool {
     let mut area = 0.0;
     let mut magnitude = 0.0;
@@ -143,5 +165,6 @@ fn is_counterclockwise(ring: &[Coord]) -> bool {
 
     let corners = ring.len() - 1;
     let least = (0..corners).min_by(|one, other| lexical(&ring[*one], &ring[*other])).unwrap_or(0);
-    orientation(ring[(least + corners - 1) % corners], ring[least], ring[least + 1]) != Ordering::Less
+    orientation(ring[(least + corners - 1) % corners], ring[least], ring[least + 1])
+        != Ordering::Less
 }

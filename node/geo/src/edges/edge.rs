@@ -43,7 +43,8 @@ impl Edge {
         side.is_ne() && side == other.side_of(self.to)
     }
 
-    /// `Greater` if a point is on the left of the line through this edge, and `Less` if it is on the right.
+    /// `Greater` if a point is on the left of the line through this edge, and `Less` if it is on
+    /// the right.
     #[inline]
     pub fn side_of(&self, point: Coord) -> Ordering {
         orientation(self.from, self.to, point)
@@ -60,7 +61,11 @@ impl Edge {
         }
         let Extent { min, max } = *extent;
         let is_rising = (self.from.x < self.to.x) == (self.from.y < self.to.y);
-        let corners = if is_rising { [Coord { x: min.x, y: max.y }, Coord { x: max.x, y: min.y }] } else { [min, max] };
+        let corners = if is_rising {
+            [Coord { x: min.x, y: max.y }, Coord { x: max.x, y: min.y }]
+        } else {
+            [min, max]
+        };
         let side = self.side_of(corners[0]);
         side.is_eq() || side != self.side_of(corners[1])
     }
@@ -110,7 +115,10 @@ impl Extent {
     /// Whether a point is in the box, and not on one of its sides.
     #[inline]
     pub fn surrounds(&self, point: Coord) -> bool {
-        (self.min.x < point.x) & (point.x < self.max.x) & (self.min.y < point.y) & (point.y < self.max.y)
+        (self.min.x < point.x)
+            & (point.x < self.max.x)
+            & (self.min.y < point.y)
+            & (point.y < self.max.y)
     }
 
     pub fn contains(&self, other: &Self) -> bool {

@@ -1,17 +1,19 @@
-//! Predicates that are exact for all finite coordinates. Each tries floating point first, with a bound on its error.
+//! Predicates that are exact for all finite coordinates. Each tries floating point first, with a
+//! bound on its error.
 
 use geo_types::Coord;
 use num_bigint::{BigInt, Sign};
 use std::cmp::Ordering;
 
-/// Bounds the error of a determinant, relative to the sum of its products (Shewchuk, "Adaptive Precision Floating-Point
-/// Arithmetic and Fast Robust Geometric Predicates", 1997, has 3.4e-16).
+/// Bounds the error of a determinant, relative to the sum of its products (Shewchuk, "Adaptive
+/// Precision Floating-Point Arithmetic and Fast Robust Geometric Predicates", 1997, has 3.4e-16).
 const RELATIVE_ERROR: f64 = 2.0 * f64::EPSILON;
 
 /// Bounds what products lose by underflow.
 const ABSOLUTE_ERROR: f64 = 1e-300;
 
-/// Where `point` lies, seen along the line from `from` to `to`: `Greater` on the left, `Less` on the right, `Equal` on it.
+/// Where `point` lies, seen along the line from `from` to `to`: `Greater` on the left, `Less` on
+/// the right, `Equal` on it.
 #[inline]
 pub(crate) fn orientation(from: Coord, to: Coord, point: Coord) -> Ordering {
     let (area, error) = estimate(from, to, point);
@@ -24,7 +26,8 @@ pub(crate) fn orientation(from: Coord, to: Coord, point: Coord) -> Ordering {
     }
 }
 
-/// Twice the signed area of a triangle, and a bound on its error. After an overflow, no comparison of the two holds.
+/// Twice the signed area of a triangle, and a bound on its error. After an overflow, no comparison
+/// of the two holds.
 #[inline]
 fn estimate(from: Coord, to: Coord, point: Coord) -> (f64, f64) {
     let left = (to.x - from.x) * (point.y - from.y);
@@ -45,23 +48,36 @@ fn exact_orientation(from: Coord, to: Coord, point: Coord) -> Ordering {
     robust::orient2d(from, to, point).partial_cmp(&0.0).expect("moderate numbers have an area")
 }
 
-/// The order in which the way from `from` to `to` crosses two lines, or `None` if floating point can't tell.
-/// Each line has `from` on its left and `to` on its right.
-pub(crate) fn estimate_crossings(from: Coord, to: Coord, first: [Coord; 2], second: [Coord; 2]) -> Option<Ordering> {
+/// The order in which the way from `from` to `to` crosses two lines, or `None` if floating point
+/// can't tell. Each line has `from` on its left and `to` on its right.
+pub(crate) fn estimate_crossings(
+    from: Coord,
+    to: Coord,
+    first: [Coord; 2],
+    second: [Coord; 2],
+) -> Option<Ordering> {
     let product = |(one, one_error): (f64, f64), (other, other_error): (f64, f64)| {
         let error = one.abs() * other_error + other.abs() * one_error + one_error * other_error;
         (one * other, 2.0 * error + ABSOLUTE_ERROR)
     };
-    let (left, left_error) = product(estimate(second[0], second[1], from), estimate(first[0], first[1], to));
-    let (right, right_error) = product(estimate(first[0], first[1], from), estimate(second[0], second[1], to));
+    let (left, left_error) =
+        product(estimate(second[0], second[1], from), estimate(first[0], first[1], to));
+    let (right, right_error) =
+        product(estimate(first[0], first[1], from), estimate(second[0], second[1], to));
     let gap = (left - right).abs();
     (gap.is_finite() && gap > left_error + right_error).then(|| left.total_cmp(&right))
 }
 
 /// As [`estimate_crossings`], but always right, and a hundred times slower.
 ///
-/// A line with the areas `a` at `from` and `b` at `to` is crossed after the fraction `a / (a - b)` of the way.
-pub(crate) fn order_crossings(from: Coord, to: Coord, first: [Coord; 2], second: [Coord; 2]) -> Ordering {
+/// A line with the areas `a` at `from` and `b` at `to` is crossed after the fraction `a / (a - b)`
+/// of the way.
+pub(crate) fn order_crossings(
+    from: Coord,
+    to: Coord,
+    first: [Coord; 2],
+    second: [Coord; 2],
+) -> Ordering {
     let [from, to, a, b, c, d] = integers([from, to, first[0], first[1], second[0], second[1]]);
     (area(&c, &d, &from) * area(&a, &b, &to)).cmp(&(area(&a, &b, &from) * area(&c, &d, &to)))
 }
@@ -69,9 +85,15 @@ pub(crate) fn order_crossings(from: Coord, to: Coord, first: [Coord; 2], second:
 /// Scales points by one power of two, so that all their coordinates are whole.
 fn integers<const N: usize>(points: [Coord; N]) -> [[BigInt; 2]; N] {
     let points = points.map(|point| [point.x, point.y].map(mantissa_and_exponent));
-    let exponents = points.iter().flatten().filter(|(mantissa, _)| *mantissa != 0).map(|(_, exponent)| *exponent);
+    let exponents = points
+        .iter()
+        .flatten()
+        .filter(|(mantissa, _)| *mantissa != 0)
+        .map(|(_, exponent)| *exponent);
     let least = exponents.min().unwrap_or(0);
-    points.map(|point| point.map(|(mantissa, exponent)| BigInt::from(mantissa) << exponent.saturating_sub(least)))
+    points.map(|point| {
+        point.map(|(mantissa, exponent)| BigInt::from(mantissa) << exponent.saturating_sub(least))
+    })
 }
 
 /// The exponent counts from that of the smallest `f64`.

@@ -3,7 +3,8 @@
 use crate::{Budget, Error, Result};
 use std::cmp::Ordering;
 
-/// The most steps of one relation: about half a minute. Two borders that share a million edges take an eighth of that.
+/// The most steps of one relation: about half a minute. Two borders that share a million edges take
+/// an eighth of that.
 const STEPS_MAX: u64 = 20_000_000_000;
 
 /// The steps between two reports to the budget.
@@ -42,20 +43,27 @@ impl<'a> Meter<'a> {
     pub fn report(&mut self) -> Result<()> {
         let steps = std::mem::take(&mut self.unreported);
         self.steps_left = self.steps_left.checked_sub(steps as u64).ok_or_else(|| {
-            let message = "relating two geometries takes too much work, because too many of their edges cross or lie close \
-                           together; simplify the geometries, or split them into smaller ones";
+            let message = "relating two geometries takes too much work, because too many of their \
+                           edges cross or lie close together; simplify the geometries, or split \
+                           them into smaller ones";
             Error::TooLarge(message.into())
         })?;
         self.budget.work(steps)
     }
 
     /// A heapsort. Unlike the sorts of the standard library, it can be stopped.
-    pub fn sort<T>(&mut self, items: &mut [T], order: impl Fn(&T, &T, &mut Self) -> Ordering) -> Result<()> {
+    pub fn sort<T>(
+        &mut self,
+        items: &mut [T],
+        order: impl Fn(&T, &T, &mut Self) -> Ordering,
+    ) -> Result<()> {
         let mut sift = |heap: &mut [T], mut parent: usize| {
             while 2 * parent + 1 < heap.len() {
                 let mut child = 2 * parent + 1;
                 self.spend(STEPS_PER_SIFT)?;
-                child += usize::from(child + 1 < heap.len() && order(&heap[child], &heap[child + 1], self).is_lt());
+                child += usize::from(
+                    child + 1 < heap.len() && order(&heap[child], &heap[child + 1], self).is_lt(),
+                );
                 if order(&heap[parent], &heap[child], self).is_ge() {
                     break;
                 }

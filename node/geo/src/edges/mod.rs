@@ -1,11 +1,12 @@
 //! The edges and points of one geometry, indexed.
 //!
-//! Each line, ring or point is a *chain*. Neighbours in a chain are near each other, so its index needs no sorting: one box
-//! around every 8 edges, one around every 8 of those, and so on. A packed tree finds the chains.
+//! Each line, ring or point is a *chain*. Neighbours in a chain are near each other, so its index
+//! needs no sorting: one box around every 8 edges, one around every 8 of those, and so on. A packed
+//! tree finds the chains.
 //!
-//! The same boxes tell whether a point is inside of the polygons. If a box does not hold the point, how often its edges cross a
-//! ray from the point follows from their first and last point alone. So only the boxes around the point are opened, however
-//! often the ray crosses the border.
+//! The same boxes tell whether a point is inside of the polygons. If a box does not hold the point,
+//! how often its edges cross a ray from the point follows from their first and last point alone. So
+//! only the boxes around the point are opened, however often the ray crosses the border.
 
 mod build;
 mod edge;
@@ -78,9 +79,11 @@ impl Edges {
         mut visit: impl FnMut(Edge, &mut Meter<'_>) -> Result<ControlFlow<T>>,
     ) -> Result<ControlFlow<T>> {
         self.visit_chains(window, meter, |chain, meter| {
-            self.search(chain, &|extent| extent.meets(window), meter, &mut |found, meter| match found {
-                Found::Edge(edge) if edge.extent().meets(window) => visit(edge, meter),
-                _ => Ok(ControlFlow::Continue(())),
+            self.search(chain, &|extent| extent.meets(window), meter, &mut |found, meter| {
+                match found {
+                    Found::Edge(edge) if edge.extent().meets(window) => visit(edge, meter),
+                    _ => Ok(ControlFlow::Continue(())),
+                }
             })
         })
     }
@@ -93,17 +96,23 @@ impl Edges {
         mut visit: impl FnMut(Edge) -> Result<ControlFlow<T>>,
     ) -> Result<ControlFlow<T>> {
         self.visit_chains(&edge.extent(), meter, |chain, meter| {
-            self.search(chain, &|extent| edge.enters(extent), meter, &mut |found, meter| match found {
-                Found::Edge(other) if edge.touches(&other) => {
-                    meter.add(STEPS_PER_EDGE);
-                    visit(other)
-                }
-                _ => Ok(ControlFlow::Continue(())),
-            })
+            self.search(
+                chain,
+                &|extent| edge.enters(extent),
+                meter,
+                &mut |found, meter| match found {
+                    Found::Edge(other) if edge.touches(&other) => {
+                        meter.add(STEPS_PER_EDGE);
+                        visit(other)
+                    }
+                    _ => Ok(ControlFlow::Continue(())),
+                },
+            )
         })
     }
 
-    /// Visits at least the edges and points that are within `reach` of a box. `visit` may lower the reach.
+    /// Visits at least the edges and points that are within `reach` of a box. `visit` may lower the
+    /// reach.
     pub fn visit_near(
         &self,
         extent: &Extent,
@@ -114,12 +123,17 @@ impl Edges {
         let corner = Coord { x: reach.get(), y: reach.get() };
         let window = Extent { min: extent.min - corner, max: extent.max + corner };
         let _: ControlFlow<()> = self.visit_chains(&window, meter, |chain, meter| {
-            self.search(chain, &|other| extent.gap(other) <= reach.get(), meter, &mut |found, meter| {
-                if let Found::Edge(edge) = found {
-                    visit(edge, meter);
-                }
-                Ok(ControlFlow::Continue(()))
-            })
+            self.search(
+                chain,
+                &|other| extent.gap(other) <= reach.get(),
+                meter,
+                &mut |found, meter| {
+                    if let Found::Edge(edge) = found {
+                        visit(edge, meter);
+                    }
+                    Ok(ControlFlow::Continue(()))
+                },
+            )
         })?;
         Ok(())
     }
@@ -135,7 +149,8 @@ impl Edges {
         meter.spend(STEPS_PER_BOX * (self.chains.len() + 1).ilog2() as usize / 2)?;
         let mut visit_all = |indexes: &mut dyn Iterator<Item = usize>| {
             while let (Ok(ControlFlow::Continue(())), Some(index)) = (&outcome, indexes.next()) {
-                outcome = meter.spend(STEPS_PER_EDGE).and_then(|()| visit(&self.chains[index], meter));
+                outcome =
+                    meter.spend(STEPS_PER_EDGE).and_then(|()| visit(&self.chains[index], meter));
             }
         };
         match &self.tree {
@@ -147,8 +162,9 @@ impl Edges {
         outcome
     }
 
-    /// How often the rings wind around a point, which is the number of polygons that cover it. For a point on a ring, the
-    /// count is that of a point just to its right and still less above it. `touching` gets the edges that have the point.
+    /// How often the rings wind around a point, which is the number of polygons that cover it. For
+    /// a point on a ring, the count is that of a point just to its right and still less above it.
+    /// `touching` gets the edges that have the point.
     pub fn winding(
         &self,
         point: Coord,
@@ -167,9 +183,12 @@ impl Edges {
                         }
                         if side as i32 == rise(edge.from, edge.to) { side as i32 } else { 0 }
                     }
-                    Found::Edge(edge) => i32::from(edge.from.x > point.x) * rise(edge.from, edge.to),
+                    Found::Edge(edge) => {
+                        i32::from(edge.from.x > point.x) * rise(edge.from, edge.to)
+                    }
                     Found::Passed(first, last) => {
-                        i32::from(self.points[first].x > point.x) * rise(self.points[first], self.points[last])
+                        i32::from(self.points[first].x > point.x)
+                            * rise(self.points[first], self.points[last])
                     }
                 };
                 winding += if chain.role == Role::Ring { crossings } else { 0 };
@@ -213,10 +232,17 @@ impl Edges {
             let flow = if level.shift == 0 {
                 found(Found::Edge(self.edge(chain.role, (start + at) as u32)), meter)?
             } else if is_wanted(&self.boxes[level.boxes + at]) {
-                let below = Level { shift: level.shift - FAN_OUT.ilog2(), boxes: level.boxes + count };
+                let below =
+                    Level { shift: level.shift - FAN_OUT.ilog2(), boxes: level.boxes + count };
                 self.search_level(chain, below, at * FAN_OUT, is_wanted, meter, found)?
             } else {
-                found(Found::Passed(start + (at << level.shift), start + edges.min((at + 1) << level.shift)), meter)?
+                found(
+                    Found::Passed(
+                        start + (at << level.shift),
+                        start + edges.min((at + 1) << level.shift),
+                    ),
+                    meter,
+                )?
             };
             if flow.is_break() {
                 return Ok(flow);
@@ -278,5 +304,7 @@ struct Level {
 
 /// The error for a computed shape whose numbers have overflowed.
 pub(crate) fn not_finite() -> Error {
-    Error::Unsupported("a computed geometry has a coordinate that is not finite; use smaller coordinates".into())
+    Error::Unsupported(
+        "a computed geometry has a coordinate that is not finite; use smaller coordinates".into(),
+    )
 }

@@ -78,8 +78,13 @@ impl Kind {
         }
     }
 
-    /// The type of a member of a collection, where an empty `MultiPoint` most often stands for `POINT EMPTY`.
+    /// The type of a member of a collection, where an empty `MultiPoint` most often stands for
+    /// `POINT EMPTY`.
     pub(crate) fn of_member(shape: &Shape) -> Self {
-        if matches!(shape, Shape::MultiPoint(points) if points.0.is_empty()) { Self::Point } else { Self::of(shape) }
+        if matches!(shape, Shape::MultiPoint(points) if points.0.is_empty()) {
+            Self::Point
+        } else {
+            Self::of(shape)
+        }
     }
 }

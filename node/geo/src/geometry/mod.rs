@@ -16,14 +16,16 @@ use std::sync::OnceLock;
 /// The memory of a point in the shape, and in the tree that distances on the sphere build.
 const POINT_BYTES: usize = size_of::<Coord>() + crate::sphere::OUTLINE_POINT_BYTES;
 
-/// The Z and M of all points, in the order of the literal. An axis that no point has is `None`; a point that lacks it has NaN.
+/// The Z and M of all points, in the order of the literal. An axis that no point has is `None`; a
+/// point that lacks it has NaN.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Ordinates {
     pub z: Option<Vec<f64>>,
     pub m: Option<Vec<f64>>,
 }
 
-/// A geometry, read from a literal or computed. Keep a large one for repeated calls: the first call indexes its edges.
+/// A geometry, read from a literal or computed. Keep a large one for repeated calls: the first call
+/// indexes its edges.
 #[derive(Clone, Debug)]
 pub struct Geometry {
     shape: Shape,
@@ -39,10 +41,17 @@ pub struct Geometry {
 }
 
 impl Geometry {
-    pub(crate) fn new(shape: Shape, kind: Kind, system: System, format: Format, ordinates: Ordinates) -> Self {
+    pub(crate) fn new(
+        shape: Shape,
+        kind: Kind,
+        system: System,
+        format: Format,
+        ordinates: Ordinates,
+    ) -> Self {
         let mut size = Size::NOTHING;
         for_each_part(&shape, &mut |part| size.add(part));
-        let ordinates = (ordinates.z.is_some() || ordinates.m.is_some()).then(|| Box::new(ordinates));
+        let ordinates =
+            (ordinates.z.is_some() || ordinates.m.is_some()).then(|| Box::new(ordinates));
         Self {
             shape,
             kind,
@@ -79,8 +88,9 @@ impl Geometry {
         Self::new(shape, kind, self.system.clone(), self.format, Ordinates::default())
     }
 
-    /// The shape in the plane. It holds no `Line`, `Rect` or `Triangle`, but may have empty parts. An empty point is an
-    /// empty `MultiPoint`. Rings are closed, and may run either way; polygons are not checked for validity.
+    /// The shape in the plane. It holds no `Line`, `Rect` or `Triangle`, but may have empty parts.
+    /// An empty point is an empty `MultiPoint`. Rings are closed, and may run either way; polygons
+    /// are not checked for validity.
     pub fn shape(&self) -> &Shape {
         &self.shape
     }
@@ -115,7 +125,8 @@ impl Geometry {
         (!self.is_empty()).then(|| Rect::new(self.size.min, self.size.max))
     }
 
-    /// The memory of the geometry, with the index of edges and the copy in degrees that it may still build.
+    /// The memory of the geometry, with the index of edges and the copy in degrees that it may
+    /// still build.
     pub fn bytes(&self) -> usize {
         let copies = if self.system.grid().is_some() { 2 } else { 1 };
         copies * self.bytes_of_one_copy()
@@ -132,12 +143,17 @@ impl Geometry {
         let ordinates = (self.coordinate_dimension() - 2) * size_of::<f64>() * points;
         match self.shape {
             Shape::Point(_) => own + ordinates,
-            _ => own + ordinates + points * POINT_BYTES + self.size.list_bytes + Edges::bytes(points, parts),
+            _ => {
+                own + ordinates
+                    + points * POINT_BYTES
+                    + self.size.list_bytes
+                    + Edges::bytes(points, parts)
+            }
         }
     }
 
-    /// 0 for points, 1 for lines and 2 for polygons, also if they are empty. A collection has the highest dimension of its
-    /// members, and `None` without members.
+    /// 0 for points, 1 for lines and 2 for polygons, also if they are empty. A collection has the
+    /// highest dimension of its members, and `None` without members.
     pub fn dimension(&self) -> Option<usize> {
         dimension_of(&self.shape)
     }
@@ -172,7 +188,8 @@ impl Geometry {
         self.z()?.iter().copied().filter(|z| !z.is_nan()).reduce(f64::max)
     }
 
-    /// The number of members of a collection or multi-geometry. Any other geometry is its own member, unless it is empty.
+    /// The number of members of a collection or multi-geometry. Any other geometry is its own
+    /// member, unless it is empty.
     pub fn members(&self) -> usize {
         match &self.shape {
             Shape::MultiPoint(points) => points.0.len(),
@@ -183,9 +200,14 @@ impl Geometry {
         }
     }
 
-    /// The member at `index`, counted from 0, with its Z and M. Fails with [`Error::Undefined`] if there is none.
+    /// The member at `index`, counted from 0, with its Z and M. Fails with [`Error::Undefined`] if
+    /// there is none.
     pub fn member(&self, index: usize, budget: &dyn Budget) -> Result<Self> {
-        fn pick<T: Clone + Into<Shape>>(members: &[T], index: usize, points: fn(&T) -> usize) -> (Shape, usize) {
+        fn pick<T: Clone + Into<Shape>>(
+            members: &[T],
+            index: usize,
+            points: fn(&T) -> usize,
+        ) -> (Shape, usize) {
             (members[index].clone().into(), members[..index].iter().map(points).sum())
         }
 
@@ -234,9 +256,9 @@ fn in_simple_features(shape: Shape) -> Shape {
         Shape::Line(line) => LineString::from(line).into(),
         Shape::Rect(rectangle) => rectangle.to_polygon().into(),
         Shape::Triangle(triangle) => triangle.to_polygon().into(),
-        Shape::GeometryCollection(members) => {
-            Shape::GeometryCollection(GeometryCollection(members.into_iter().map(in_simple_features).collect()))
-        }
+        Shape::GeometryCollection(members) => Shape::GeometryCollection(GeometryCollection(
+            members.into_iter().map(in_simple_features).collect(),
+        )),
         other => other,
     }
 }

@@ -20,7 +20,8 @@ impl<'a> Part<'a> {
     }
 }
 
-/// Visits the parts of a [`Geometry::shape`] in the order of its literal, also the empty lines and rings.
+/// Visits the parts of a [`Geometry::shape`] in the order of its literal, also the empty lines and
+/// rings.
 pub(crate) fn for_each_part<'a>(shape: &'a Shape, visit: &mut impl FnMut(Part<'a>)) {
     fn rings<'a>(polygon: &'a Polygon, visit: &mut impl FnMut(Part<'a>)) {
         visit(Part::Shell(&polygon.exterior().0));
@@ -34,8 +35,12 @@ pub(crate) fn for_each_part<'a>(shape: &'a Shape, visit: &mut impl FnMut(Part<'a
         Shape::MultiPoint(points) => points.iter().for_each(|point| visit(Part::Point(&point.0))),
         Shape::MultiLineString(lines) => lines.iter().for_each(|line| visit(Part::Line(&line.0))),
         Shape::MultiPolygon(polygons) => polygons.iter().for_each(|polygon| rings(polygon, visit)),
-        Shape::GeometryCollection(members) => members.iter().for_each(|member| for_each_part(member, visit)),
-        Shape::Line(_) | Shape::Rect(_) | Shape::Triangle(_) => unreachable!("`with_shape` replaces these types"),
+        Shape::GeometryCollection(members) => {
+            members.iter().for_each(|member| for_each_part(member, visit))
+        }
+        Shape::Line(_) | Shape::Rect(_) | Shape::Triangle(_) => {
+            unreachable!("`with_shape` replaces these types")
+        }
     }
 }
 

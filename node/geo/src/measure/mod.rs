@@ -1,7 +1,8 @@
 //! Distances, lengths, areas and buffers in metres, in any system.
 //!
-//! A geometry of a national grid is measured in the plane of that grid, as its publisher does. All others are measured on the
-//! [sphere](crate::sphere), and so is the distance between geometries of two systems.
+//! A geometry of a national grid is measured in the plane of that grid, as its publisher does. All
+//! others are measured on the [sphere](crate::sphere), and so is the distance between geometries of
+//! two systems.
 
 pub(crate) mod plane;
 
@@ -11,8 +12,8 @@ use crate::{Budget, Error, Geometry, Result};
 impl Geometry {
     /// The least distance to another geometry, in metres. It is 0 if the two intersect.
     ///
-    /// The distance to an empty geometry is [`Error::Undefined`]. Like all measures, it is [`Error::Unsupported`] for a geometry that has
-    /// no place on the earth.
+    /// The distance to an empty geometry is [`Error::Undefined`]. Like all measures, it is
+    /// [`Error::Unsupported`] for a geometry that has no place on the earth.
     pub fn distance(&self, other: &Geometry, budget: &dyn Budget) -> Result<f64> {
         if self.is_empty() || other.is_empty() {
             return Err(Error::Undefined);
@@ -29,7 +30,8 @@ impl Geometry {
         finite(lengths.lines + lengths.rings.unwrap_or(0.0))
     }
 
-    /// The length of all rings in metres, those of holes included. A geometry without polygons has its length as its perimeter.
+    /// The length of all rings in metres, those of holes included. A geometry without polygons has
+    /// its length as its perimeter.
     pub fn perimeter(&self, budget: &dyn Budget) -> Result<f64> {
         let lengths = self.lengths(budget)?;
         finite(lengths.rings.unwrap_or(lengths.lines))
@@ -43,16 +45,18 @@ impl Geometry {
         }
     }
 
-    /// Like [`Geometry::buffer`], but in metres. On the sphere, the result is cut at the antimeridian, and has an edge along latitude
-    /// 90 or -90 if it contains a pole.
+    /// Like [`Geometry::buffer`], but in metres. On the sphere, the result is cut at the
+    /// antimeridian, and has an edge along latitude 90 or -90 if it contains a pole.
     pub fn metric_buffer(&self, metres: f64, budget: &dyn Budget) -> Result<Geometry> {
         match self.metres_per_unit() {
             Some(unit) => self.buffer(metres / unit, budget),
-            None => self.in_own_system(self.on_sphere(budget)?.buffer_on_sphere(metres, budget)?, budget),
+            None => self
+                .in_own_system(self.on_sphere(budget)?.buffer_on_sphere(metres, budget)?, budget),
         }
     }
 
-    /// Like [`Geometry::buffer`], but in the plane of longitudes and latitudes if the geometry is in a grid.
+    /// Like [`Geometry::buffer`], but in the plane of longitudes and latitudes if the geometry is
+    /// in a grid.
     pub fn buffer_in_degrees(&self, degrees: f64, budget: &dyn Budget) -> Result<Geometry> {
         let geometry = if self.system().grid().is_some() { self.in_degrees(budget)? } else { self };
         self.in_own_system(geometry.buffer(degrees, budget)?, budget)
@@ -66,14 +70,17 @@ impl Geometry {
     fn lengths(&self, budget: &dyn Budget) -> Result<Lengths> {
         match self.metres_per_unit() {
             Some(metres) => Lengths::of(self, |path| Ok(plane::length(path, budget)? * metres)),
-            None => Lengths::of(self.on_sphere(budget)?, |path| crate::sphere::length(path, budget)),
+            None => {
+                Lengths::of(self.on_sphere(budget)?, |path| crate::sphere::length(path, budget))
+            }
         }
     }
 
     /// Whether the geometry is in longitudes, and in latitudes from -90 to 90, as it is.
     pub(crate) fn is_on_sphere(&self) -> bool {
-        self.extent()
-            .is_none_or(|extent| self.system().is_geographic() && extent.min().y >= -90.0 && extent.max().y <= 90.0)
+        self.extent().is_none_or(|extent| {
+            self.system().is_geographic() && extent.min().y >= -90.0 && extent.max().y <= 90.0
+        })
     }
 
     /// Returns the metres per unit, or none unless the geometry is measured in its plane.
@@ -102,12 +109,16 @@ struct Lengths {
 }
 
 impl Lengths {
-    fn of(geometry: &Geometry, length: impl Fn(&[geo_types::Coord]) -> Result<f64>) -> Result<Lengths> {
+    fn of(
+        geometry: &Geometry,
+        length: impl Fn(&[geo_types::Coord]) -> Result<f64>,
+    ) -> Result<Lengths> {
         let mut lengths = Lengths { lines: 0.0, rings: None };
         try_each_part(geometry.shape(), &mut |part| {
             for path in part.paths() {
                 let is_ring = matches!(part, Part::Polygon(_));
-                let sum = if is_ring { lengths.rings.get_or_insert(0.0) } else { &mut lengths.lines };
+                let sum =
+                    if is_ring { lengths.rings.get_or_insert(0.0) } else { &mut lengths.lines };
                 *sum += length(path)?;
             }
             Ok(())
@@ -117,7 +128,9 @@ impl Lengths {
 }
 
 fn finite(measure: f64) -> Result<f64> {
-    let overflow = || Error::Unsupported("a measure is too large for a double; use smaller coordinates".into());
+    let overflow = || {
+        Error::Unsupported("a measure is too large for a double; use smaller coordinates".into())
+    };
     if measure.is_finite() { Ok(measure) } else { Err(overflow()) }
 }
 

@@ -23,7 +23,9 @@ pub(super) fn distance(a: &Geometry, b: &Geometry, budget: &dyn Budget) -> Resul
     let (walked, searched) = (smaller.edges(budget)?, larger.edges(budget)?);
     let least = Cell::new(f64::INFINITY);
     let mut meter = Meter::new(budget);
-    for chain in [Role::Point, Role::Line, Role::Ring].into_iter().flat_map(|role| walked.chains(role)) {
+    for chain in
+        [Role::Point, Role::Line, Role::Ring].into_iter().flat_map(|role| walked.chains(role))
+    {
         for edge in chain.indexes().map(|index| walked.edge(chain.role, index)) {
             searched.visit_near(&edge.extent(), &least, &mut meter, |other, meter| {
                 meter.add(PAIR_STEPS);
@@ -56,7 +58,8 @@ pub(super) fn area(geometry: &Geometry, budget: &dyn Budget) -> Result<f64> {
     Ok(sum)
 }
 
-/// The corners are taken from the first one, because the coordinates of a grid are millions of metres.
+/// The corners are taken from the first one, because the coordinates of a grid are millions of
+/// metres.
 fn ring_area(ring: &[Coord]) -> f64 {
     let doubled = |edge: &[Coord]| cross(edge[0] - ring[0], edge[1] - ring[0]);
     ring.windows(2).map(doubled).sum::<f64>().abs() / 2.0

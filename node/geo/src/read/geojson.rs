@@ -1,9 +1,11 @@
-//! GeoJSON (RFC 7946): a geometry object, or a Feature around one. Members may come in any order, and unknown ones are skipped.
+//! GeoJSON (RFC 7946): a geometry object, or a Feature around one. Members may come in any order,
+//! and unknown ones are skipped.
 
 use super::{DEPTH_MAX, Reading, fitted, line, nothing, polygon, push, ring, too_deep};
 use crate::{Error, Kind, Result, System};
 use geo_types::{
-    Coord, Geometry as Shape, GeometryCollection, LineString, MultiLineString, MultiPoint, MultiPolygon, Point, Polygon,
+    Coord, Geometry as Shape, GeometryCollection, LineString, MultiLineString, MultiPoint,
+    MultiPolygon, Point, Polygon,
 };
 use json_event_parser::{JsonEvent, LowLevelJsonParser};
 use std::borrow::Cow;
@@ -68,14 +70,21 @@ impl<'a> Reader<'_, 'a> {
         while let JsonEvent::ObjectKey(key) = self.next()? {
             match (&*key, self.next()?) {
                 ("type", JsonEvent::String(value)) if name.is_none() => name = Some(value),
-                ("type", _) => return Err(self.invalid("an object needs one \"type\", which is a string")),
-                ("coordinates" | "geometries" | "geometry", _) if content.is_some() => {
-                    return Err(
-                        self.invalid("an object has only one of \"coordinates\", \"geometries\" and \"geometry\"")
-                    );
+                ("type", _) => {
+                    return Err(self.invalid("an object needs one \"type\", which is a string"));
                 }
-                ("coordinates", JsonEvent::StartArray) => content = Some(Content::Coordinates(self.array(1)?)),
-                ("geometries", JsonEvent::StartArray) => content = Some(Content::Geometries(self.members(depth)?)),
+                ("coordinates" | "geometries" | "geometry", _) if content.is_some() => {
+                    return Err(self.invalid(
+                        "an object has only one of \"coordinates\", \"geometries\" and \
+                         \"geometry\"",
+                    ));
+                }
+                ("coordinates", JsonEvent::StartArray) => {
+                    content = Some(Content::Coordinates(self.array(1)?))
+                }
+                ("geometries", JsonEvent::StartArray) => {
+                    content = Some(Content::Geometries(self.members(depth)?))
+                }
                 ("coordinates" | "geometries", _) => return Err(self.invalid("expected an array")),
                 ("geometry", value) => content = Some(self.feature_geometry(&value, depth)?),
                 ("crs", value) => self.system(value)?,
@@ -87,23 +96,36 @@ impl<'a> Reader<'_, 'a> {
 
     fn assemble(&self, name: Option<&str>, content: Option<Content>) -> Result<(Kind, Shape)> {
         let is_in_geojson = |kind: &Kind| !matches!(kind, Kind::LinearRing | Kind::Triangle);
-        let is_named = |expected: &str| name.is_some_and(|name| name.eq_ignore_ascii_case(expected));
+        let is_named =
+            |expected: &str| name.is_some_and(|name| name.eq_ignore_ascii_case(expected));
         let kind = Kind::ALL.into_iter().filter(is_in_geojson).find(|kind| is_named(kind.name()));
         match (kind, content) {
             (Some(kind @ Kind::GeometryCollection), Some(Content::Geometries(members))) => {
                 Ok((kind, Shape::GeometryCollection(GeometryCollection(members))))
             }
-            (Some(Kind::GeometryCollection), _) => Err(self.invalid("a GeometryCollection needs \"geometries\"")),
+            (Some(Kind::GeometryCollection), _) => {
+                Err(self.invalid("a GeometryCollection needs \"geometries\""))
+            }
             (Some(kind), Some(Content::Coordinates(array))) => {
                 Ok((kind, array.into_shape(kind).map_err(|problem| self.invalid(problem))?))
             }
-            (Some(kind), _) => Err(self.invalid(&format!("a {} needs \"coordinates\"", kind.name()))),
-            (None, Some(Content::Geometry(kind, shape))) if name.is_none() || is_named("Feature") => Ok((kind, shape)),
+            (Some(kind), _) => {
+                Err(self.invalid(&format!("a {} needs \"coordinates\"", kind.name())))
+            }
+            (None, Some(Content::Geometry(kind, shape)))
+                if name.is_none() || is_named("Feature") =>
+            {
+                Ok((kind, shape))
+            }
             (None, _) if is_named("Feature") => Err(self.invalid("a Feature needs \"geometry\"")),
             (None, _) if is_named("FeatureCollection") => Err(Error::Unsupported(
-                "a GeoJSON FeatureCollection is not supported as a geometry; write one literal for each of its features".into(),
+                "a GeoJSON FeatureCollection is not supported as a geometry; write one literal \
+                 for each of its features"
+                    .into(),
             )),
-            (None, _) => Err(self.invalid("an object needs a \"type\" such as \"Point\" or \"Polygon\"")),
+            (None, _) => {
+                Err(self.invalid("an object needs a \"type\" such as \"Point\" or \"Polygon\""))
+            }
         }
     }
 
@@ -141,7 +163,9 @@ impl<'a> Reader<'_, 'a> {
             match self.next()? {
                 JsonEvent::Number(x) if is_first => return self.position(&x).map(Array::Position),
                 JsonEvent::StartArray if depth < ARRAYS_MAX => match self.array(depth + 1)? {
-                    Array::Position(position) => push(&mut positions, position, self.reading.budget)?,
+                    Array::Position(position) => {
+                        push(&mut positions, position, self.reading.budget)?
+                    }
                     array => {
                         // `Array::into_shape` makes a second list, of lines or polygons.
                         self.reading.budget.reserve(size_of::<Polygon>())?;
@@ -159,12 +183,15 @@ impl<'a> Reader<'_, 'a> {
         }
     }
 
-    /// Reads the rest of a position. Numbers after the altitude have no meaning in RFC 7946, and are skipped.
+    /// Reads the rest of a position. Numbers after the altitude have no meaning in RFC 7946, and
+    /// are skipped.
     fn position(&mut self, x: &str) -> Result<Coord> {
         let mut numbers = [self.reading.number(x), None, None];
         for index in 1.. {
             match self.next()? {
-                JsonEvent::Number(digits) if index < numbers.len() => numbers[index] = self.reading.number(&digits),
+                JsonEvent::Number(digits) if index < numbers.len() => {
+                    numbers[index] = self.reading.number(&digits)
+                }
                 JsonEvent::Number(_) => self.reading.report()?,
                 JsonEvent::EndArray => break,
                 _ => return Err(self.invalid("expected a number")),
@@ -176,7 +203,8 @@ impl<'a> Reader<'_, 'a> {
         }
     }
 
-    /// Reads the member `crs` of the GeoJSON of 2008, which must name a known system. Positions have x first in all of them.
+    /// Reads the member `crs` of the GeoJSON of 2008, which must name a known system. Positions
+    /// have x first in all of them.
     fn system(&mut self, value: JsonEvent<'a>) -> Result<()> {
         let mut named = (value == JsonEvent::Null).then(System::default);
         self.skip(value, |text| match System::named(&text) {
@@ -185,21 +213,26 @@ impl<'a> Reader<'_, 'a> {
             _ => {}
         })?;
         if named.is_none_or(|named| *self.system.get_or_insert_with(|| named.clone()) != named) {
-            let message = "GeoJSON with an unknown \"crs\", or with several, is not supported; write it as WKT after the IRI of \
-                           its system";
+            let message = "GeoJSON with an unknown \"crs\", or with several, is not supported; \
+                           write it as WKT after the IRI of its system";
             self.reading.unsupported.get_or_insert_with(|| message.into());
         }
         Ok(())
     }
 
     /// Reads the rest of the value that begins with `event`, and passes its strings to `found`.
-    fn skip(&mut self, mut event: JsonEvent<'a>, mut found: impl FnMut(Cow<'a, str>)) -> Result<()> {
+    fn skip(
+        &mut self,
+        mut event: JsonEvent<'a>,
+        mut found: impl FnMut(Cow<'a, str>),
+    ) -> Result<()> {
         let mut depth = 0;
         loop {
             match event {
                 JsonEvent::StartArray | JsonEvent::StartObject if depth == SKIPPED_DEPTH_MAX => {
                     return Err(Error::TooLarge(format!(
-                        "a member of a GeoJSON object is nested more than {SKIPPED_DEPTH_MAX} deep; remove the member"
+                        "a member of a GeoJSON object is nested more than {SKIPPED_DEPTH_MAX} \
+                         deep; remove the member"
                     )));
                 }
                 JsonEvent::StartArray | JsonEvent::StartObject => depth += 1,
@@ -221,7 +254,8 @@ impl<'a> Reader<'_, 'a> {
     fn next(&mut self) -> Result<JsonEvent<'a>> {
         self.reading.budget.work(STEPS_PER_EVENT)?;
         loop {
-            let parsed = self.parser.parse_next(&self.reading.text.as_bytes()[self.reading.at..], true);
+            let parsed =
+                self.parser.parse_next(&self.reading.text.as_bytes()[self.reading.at..], true);
             self.reading.at += parsed.consumed_bytes;
             if let Some(event) = parsed.event {
                 return event.map_err(|error| self.invalid(&format!("{:.200}", error.message())));
@@ -242,7 +276,9 @@ impl Array {
         Ok(match (kind, self) {
             (Kind::Point, Self::Position(position)) => Point(position).into(),
             (Kind::Point, Self::Empty) => MultiPoint(Vec::new()).into(),
-            (Kind::MultiPoint, array) => MultiPoint(fitted(array.positions()?.into_iter().map(Point).collect())).into(),
+            (Kind::MultiPoint, array) => {
+                MultiPoint(fitted(array.positions()?.into_iter().map(Point).collect())).into()
+            }
             (Kind::LineString, array) => array.line()?.into(),
             (Kind::MultiLineString, array) => MultiLineString(array.each(Self::line)?).into(),
             (Kind::Polygon, array) => array.polygon()?.into(),
@@ -270,7 +306,9 @@ impl Array {
     fn each<T>(self, convert: impl Fn(Self) -> Checked<T>) -> Checked<Vec<T>> {
         match self {
             Self::Empty => Ok(Vec::new()),
-            Self::Arrays(arrays) => arrays.into_iter().map(convert).collect::<Checked<_>>().map(fitted),
+            Self::Arrays(arrays) => {
+                arrays.into_iter().map(convert).collect::<Checked<_>>().map(fitted)
+            }
             Self::Position(_) | Self::Positions(_) => Err(WRONG_NESTING),
         }
     }

@@ -1,10 +1,11 @@
 //! Reads geometry literals.
 //!
-//! All readers count depth, points and memory as they go, so that no literal can overflow the stack or allocate without its
-//! [`Budget`]. They check the syntax and that rings are closed, but not whether a polygon is valid.
+//! All readers count depth, points and memory as they go, so that no literal can overflow the stack
+//! or allocate without its [`Budget`]. They check the syntax and that rings are closed, but not
+//! whether a polygon is valid.
 //!
-//! The crate `wkt` is not used for this. It ignores text after the geometry, reports no positions, refuses a Z without its
-//! keyword, allocates for every number, and can't be stopped.
+//! The crate `wkt` is not used for this. It ignores text after the geometry, reports no positions,
+//! refuses a Z without its keyword, allocates for every number, and can't be stopped.
 
 mod geojson;
 mod gml;
@@ -15,12 +16,15 @@ mod wkt;
 
 use crate::geometry::Ordinates;
 use crate::{Budget, Error, Format, Geometry, Kind, Result, System};
-use geo_types::{Coord, Geometry as Shape, GeometryCollection, LineString, MultiPolygon, Polygon, Rect};
+use geo_types::{
+    Coord, Geometry as Shape, GeometryCollection, LineString, MultiPolygon, Polygon, Rect,
+};
 
 /// How deep collections may be nested. Every function that follows a shape recurses this far.
 pub const DEPTH_MAX: usize = 32;
 
-/// The most points of a geometry, and the most parts. The longest literal holds more only if its numbers have at most five characters.
+/// The most points of a geometry, and the most parts. The longest literal holds more only if its
+/// numbers have at most five characters.
 pub const POINTS_MAX: usize = 4_000_000;
 
 /// The longest IRI of a system. Results repeat the IRI, and rows compare it.
@@ -35,25 +39,32 @@ const BYTES_PER_REPORT: usize = 1 << 18;
 impl Geometry {
     /// Reads a literal. The empty literal of any geometry datatype is the empty geometry.
     ///
-    /// Fails with [`Error::Invalid`] for other datatypes and ill-formed text, with [`Error::Unsupported`] for KML, DGGS,
-    /// curves, surfaces and numbers beyond `f64`, and with [`Error::TooLarge`] beyond [`DEPTH_MAX`] or [`POINTS_MAX`].
+    /// Fails with [`Error::Invalid`] for other datatypes and ill-formed text, with
+    /// [`Error::Unsupported`] for KML, DGGS, curves, surfaces and numbers beyond `f64`, and with
+    /// [`Error::TooLarge`] beyond [`DEPTH_MAX`] or [`POINTS_MAX`].
     pub fn read(lexical: &str, datatype: &str, budget: &dyn Budget) -> Result<Self> {
-        let Some(syntax) = Syntax::of(datatype).or_else(|| Syntax::of_xml(lexical, datatype)) else {
+        let Some(syntax) = Syntax::of(datatype).or_else(|| Syntax::of_xml(lexical, datatype))
+        else {
             return Err(Error::Invalid(format!(
-                "a literal of the datatype <{datatype:.200}> is no geometry; give it the datatype geo:wktLiteral, \
-                 geo:geoJSONLiteral or geo:gmlLiteral"
+                "a literal of the datatype <{datatype:.200}> is no geometry; give it the datatype \
+                 geo:wktLiteral, geo:geoJSONLiteral or geo:gmlLiteral"
             )));
         };
         if let (Syntax::Served(Format::Wkt), Some(point)) = (&syntax, wkt::plain_point(lexical)) {
             budget.work(lexical.len() * STEPS_PER_BYTE)?;
             return Ok(Self::point(point));
         }
-        let start = lexical.len() - lexical.trim_start_matches(|c: char| c.is_whitespace() || c == '\u{feff}').len();
+        let start = lexical.len()
+            - lexical.trim_start_matches(|c: char| c.is_whitespace() || c == '\u{feff}').len();
         let mut reading = Reading::new(lexical, start, budget);
 
         let ((kind, shape), system, format) = match syntax {
-            Syntax::Served(format) if start == lexical.len() => (nothing(), System::default(), format),
-            Syntax::Other(_) if start == lexical.len() => (nothing(), System::default(), Format::Wkt),
+            Syntax::Served(format) if start == lexical.len() => {
+                (nothing(), System::default(), format)
+            }
+            Syntax::Other(_) if start == lexical.len() => {
+                (nothing(), System::default(), Format::Wkt)
+            }
             Syntax::Served(Format::Wkt) => {
                 let (geometry, system) = wkt::read(&mut reading)?;
                 (geometry, system, Format::Wkt)
@@ -77,7 +88,8 @@ impl Geometry {
         Ok(Self::new(shape, kind, system, format, reading.finish()?))
     }
 
-    /// Whether literals of `datatype` are geometries, also in a format that [`Geometry::read`] does not support.
+    /// Whether literals of `datatype` are geometries, also in a format that [`Geometry::read`] does
+    /// not support.
     pub fn is_datatype(datatype: &str) -> bool {
         Syntax::of(datatype).is_some()
     }
@@ -117,7 +129,9 @@ impl Syntax {
 /// Catalogues use the page of a media type as its datatype.
 fn is_geojson_media_type(datatype: &str) -> bool {
     let address = datatype.strip_prefix("https://").or_else(|| datatype.strip_prefix("http://"));
-    let name = address.and_then(|address| address.strip_prefix("www.iana.org/assignments/media-types/application/"));
+    let name = address.and_then(|address| {
+        address.strip_prefix("www.iana.org/assignments/media-types/application/")
+    });
     matches!(name, Some("vnd.geo+json" | "geo+json"))
 }
 
@@ -137,13 +151,23 @@ struct Reading<'a> {
     points: usize,
     parts: usize,
     ordinates: Ordinates,
-    /// The first thing that is valid but not supported. Reading goes on, because a later mistake makes the literal invalid.
+    /// The first thing that is valid but not supported. Reading goes on, because a later mistake
+    /// makes the literal invalid.
     unsupported: Option<String>,
 }
 
 impl<'a> Reading<'a> {
     fn new(text: &'a str, at: usize, budget: &'a dyn Budget) -> Self {
-        Self { text, at, reported: 0, budget, points: 0, parts: 0, ordinates: Ordinates::default(), unsupported: None }
+        Self {
+            text,
+            at,
+            reported: 0,
+            budget,
+            points: 0,
+            parts: 0,
+            ordinates: Ordinates::default(),
+            unsupported: None,
+        }
     }
 
     /// Counts a point, and keeps its Z and M.
@@ -169,24 +193,32 @@ impl<'a> Reading<'a> {
         let number: f64 = digits.parse().ok()?;
         if !number.is_finite() && self.unsupported.is_none() {
             self.unsupported = Some(format!(
-                "the coordinate {digits:.40} at character {} is not finite; use numbers between -1.7e308 and 1.7e308",
+                "the coordinate {digits:.40} at character {} is not finite; use numbers between \
+                 -1.7e308 and 1.7e308",
                 self.character(self.at.saturating_sub(digits.len()))
             ));
         }
         Some(number + 0.0)
     }
 
-    /// The area between two corners. In degrees, a west that is east of the east means that the box crosses the antimeridian.
-    /// A box without a width or a height is a line or a point.
+    /// The area between two corners. In degrees, a west that is east of the east means that the box
+    /// crosses the antimeridian. A box without a width or a height is a line or a point.
     fn rectangle(&mut self, lower: Coord, upper: Coord, system: &System) -> Result<(Kind, Shape)> {
         let is_longitude = |x: f64| x.abs() <= 180.0;
-        let wraps = system.is_geographic() && lower.x > upper.x && is_longitude(lower.x) && is_longitude(upper.x);
+        let wraps = system.is_geographic()
+            && lower.x > upper.x
+            && is_longitude(lower.x)
+            && is_longitude(upper.x);
         let shape = if wraps {
             let western = self.enclosed(Rect::new(lower, Coord { x: 180.0, ..upper }))?;
             let eastern = self.enclosed(Rect::new(Coord { x: -180.0, ..lower }, upper))?;
             match (western, eastern) {
-                (Shape::Polygon(western), Shape::Polygon(eastern)) => MultiPolygon(vec![western, eastern]).into(),
-                (western, eastern) => Shape::GeometryCollection(GeometryCollection(vec![western, eastern])),
+                (Shape::Polygon(western), Shape::Polygon(eastern)) => {
+                    MultiPolygon(vec![western, eastern]).into()
+                }
+                (western, eastern) => {
+                    Shape::GeometryCollection(GeometryCollection(vec![western, eastern]))
+                }
             }
         } else {
             self.enclosed(Rect::new(lower, upper))?
@@ -197,7 +229,8 @@ impl<'a> Reading<'a> {
     fn enclosed(&mut self, rectangle: Rect) -> Result<Shape> {
         self.budget.reserve(2 * size_of::<Shape>() + 5 * size_of::<Coord>())?;
         let shape = crate::construct::box_shape(rectangle);
-        (0..crate::geometry::points_of(&shape)).try_for_each(|_| self.point(0.0, 0.0, None, None).map(drop))?;
+        (0..crate::geometry::points_of(&shape))
+            .try_for_each(|_| self.point(0.0, 0.0, None, None).map(drop))?;
         Ok(shape)
     }
 
@@ -235,7 +268,12 @@ impl<'a> Reading<'a> {
 }
 
 /// Adds the Z or M of a point that follows `points` others.
-fn keep(axis: &mut Option<Vec<f64>>, value: Option<f64>, points: usize, budget: &dyn Budget) -> Result<()> {
+fn keep(
+    axis: &mut Option<Vec<f64>>,
+    value: Option<f64>,
+    points: usize,
+    budget: &dyn Budget,
+) -> Result<()> {
     if axis.is_none() {
         budget.reserve(points * size_of::<f64>())?;
     }
@@ -262,13 +300,19 @@ fn fitted<T>(mut list: Vec<T>) -> Vec<T> {
 
 /// Makes a line of points, or says what is wrong with them.
 fn line(points: Vec<Coord>) -> std::result::Result<LineString, &'static str> {
-    if points.len() == 1 { Err("a line needs at least two points") } else { Ok(LineString(fitted(points))) }
+    if points.len() == 1 {
+        Err("a line needs at least two points")
+    } else {
+        Ok(LineString(fitted(points)))
+    }
 }
 
 /// Makes a ring of points, or says what is wrong with them.
 fn ring(points: Vec<Coord>) -> std::result::Result<LineString, &'static str> {
     match points.len() {
-        _ if points.first() != points.last() => Err("a ring is not closed; repeat its first point at its end"),
+        _ if points.first() != points.last() => {
+            Err("a ring is not closed; repeat its first point at its end")
+        }
         1..4 => Err("a ring needs at least four points"),
         _ => Ok(LineString(fitted(points))),
     }
@@ -287,18 +331,23 @@ fn polygon(mut rings: Vec<LineString>) -> std::result::Result<Polygon, &'static 
 /// The system with an IRI that is not too long.
 fn system(iri: &str) -> Result<System> {
     if iri.len() > IRI_BYTES_MAX {
-        let message = format!("the IRI of a reference system has more than {IRI_BYTES_MAX} bytes; shorten it");
+        let message = format!(
+            "the IRI of a reference system has more than {IRI_BYTES_MAX} bytes; shorten it"
+        );
         return Err(Error::TooLarge(message));
     }
     Ok(System::named(iri))
 }
 
 fn too_many(what: &str) -> Error {
-    Error::TooLarge(format!("a geometry has more than {POINTS_MAX} {what}; simplify it, or split it into several"))
+    Error::TooLarge(format!(
+        "a geometry has more than {POINTS_MAX} {what}; simplify it, or split it into several"
+    ))
 }
 
 fn too_deep() -> Error {
     Error::TooLarge(format!(
-        "a geometry has collections nested more than {DEPTH_MAX} deep; put their members into one collection"
+        "a geometry has collections nested more than {DEPTH_MAX} deep; put their members into one \
+         collection"
     ))
 }

@@ -1,7 +1,8 @@
 //! The numbers that most literals have, without the detours of a general parser.
 
-/// Up to this many digits, the digits as a whole number and their power of ten are both exact in an `f64`. One division then
-/// rounds correctly (Clinger, "How to Read Floating Point Numbers Accurately", 1990).
+/// Up to this many digits, the digits as a whole number and their power of ten are both exact in an
+/// `f64`. One division then rounds correctly (Clinger, "How to Read Floating Point Numbers
+/// Accurately", 1990).
 const DIGITS_MAX: usize = 15;
 
 const POWERS_OF_TEN: [f64; DIGITS_MAX + 1] =
@@ -13,8 +14,9 @@ pub(super) fn is_in_number(byte: u8) -> bool {
     matches!(byte, b'0'..=b'9' | b'.' | b'-' | b'+' | b'e' | b'E')
 }
 
-/// Reads a number such as `-13.405` at the start of `text`, and returns it with the rest. Negative zero becomes zero.
-/// Returns `None` for more than 15 digits, for an exponent, and for what is no number.
+/// Reads a number such as `-13.405` at the start of `text`, and returns it with the rest. Negative
+/// zero becomes zero. Returns `None` for more than 15 digits, for an exponent, and for what is no
+/// number.
 #[inline]
 pub(super) fn short_decimal(text: &[u8]) -> Option<(f64, &[u8])> {
     let (sign, mut rest) = text.strip_prefix(b"-").map_or((1.0, text), |rest| (-1.0, rest));

@@ -1,4 +1,6 @@
-use crate::{Budget, DEPTH_MAX, Error, Format, Geometry, Kind, POINTS_MAX, Result, System, Unlimited};
+use crate::{
+    Budget, DEPTH_MAX, Error, Format, Geometry, Kind, POINTS_MAX, Result, System, Unlimited,
+};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use std::cell::Cell;
@@ -8,7 +10,9 @@ use wkt::TryFromWkt;
 pub(crate) fn read(text: &str) -> Result<Geometry> {
     let format = match text {
         _ if text.starts_with(['{', '[']) => Format::GeoJson,
-        _ if text.starts_with("<gml:") || text.trim_end().ends_with('>') && text.contains("</") => Format::Gml,
+        _ if text.starts_with("<gml:") || text.trim_end().ends_with('>') && text.contains("</") => {
+            Format::Gml
+        }
         _ => Format::Wkt,
     };
     Geometry::read(text, format.datatype(), &Unlimited)
@@ -26,17 +30,26 @@ fn every_usual_spelling_is_read() {
         ("<https://www.opengis.net/def/crs/OGC/1.3/CRS84>POINT(1 2)", "POINT(1 2)"),
         ("srid=4326;POINT(1 2)", "POINT(1 2)"),
         ("SRID=3857; POINT(1 2)", "<http://www.opengis.net/def/crs/EPSG/0/3857> POINT(1 2)"),
-        ("<urn:ogc:def:crs:EPSG::4326> POINT(1 2)", "<http://www.opengis.net/def/crs/EPSG/0/4326> POINT(1 2)"),
+        (
+            "<urn:ogc:def:crs:EPSG::4326> POINT(1 2)",
+            "<http://www.opengis.net/def/crs/EPSG/0/4326> POINT(1 2)",
+        ),
         ("POINT(1 2 3)", "POINT Z (1 2 3)"),
         ("POINTM(1 2 3)", "POINT M (1 2 3)"),
         ("LINESTRING(1 2 3 4, 5 6)", "LINESTRING ZM (1 2 3 4,5 6 0 0)"),
         ("point z empty", "POINT EMPTY"),
         ("MULTIPOINT(1 2, (3 4), EMPTY)", "MULTIPOINT((1 2),(3 4))"),
         ("MULTILINESTRING(EMPTY, (1 2, 3 4))", "MULTILINESTRING(EMPTY,(1 2,3 4))"),
-        ("MULTIPOLYGON(EMPTY, ((0 0, 1 0, 1 1, 0 0), EMPTY))", "MULTIPOLYGON(EMPTY,((0 0,1 0,1 1,0 0)))"),
+        (
+            "MULTIPOLYGON(EMPTY, ((0 0, 1 0, 1 1, 0 0), EMPTY))",
+            "MULTIPOLYGON(EMPTY,((0 0,1 0,1 1,0 0)))",
+        ),
         ("LinearRing(0 0, 1 0, 1 1, 0 0)", "LINEARRING(0 0,1 0,1 1,0 0)"),
         ("Triangle((0 0, 1 0, 1 1, 0 0))", "TRIANGLE((0 0,1 0,1 1,0 0))"),
-        ("GEOMCOLLECTION M (POINT EMPTY, POINT(1 2 3))", "GEOMETRYCOLLECTION M (POINT M EMPTY,POINT M (1 2 3))"),
+        (
+            "GEOMCOLLECTION M (POINT EMPTY, POINT(1 2 3))",
+            "GEOMETRYCOLLECTION M (POINT M EMPTY,POINT M (1 2 3))",
+        ),
         (" ", "GEOMETRYCOLLECTION EMPTY"),
         ("BOX(13 52,14 53)", "POLYGON((13 52,14 52,14 53,13 53,13 52))"),
         ("box2d (13 53, 14 52)", "POLYGON((13 52,14 52,14 53,13 53,13 52))"),
@@ -45,10 +58,14 @@ fn every_usual_spelling_is_read() {
         ("ENVELOPE(13,13,52,52)", "POINT(13 52)"),
         (
             "ENVELOPE(170,-170,1,0)",
-            "MULTIPOLYGON(((170 0,180 0,180 1,170 1,170 0)),((-180 0,-170 0,-170 1,-180 1,-180 0)))",
+            "MULTIPOLYGON(((170 0,180 0,180 1,170 1,170 0)),((-180 0,-170 0,-170 1,-180 1,-180 \
+             0)))",
         ),
         ("<http://www.wikidata.org/entity/Q2> Point(13 52)", "POINT(13 52)"),
-        ("<urn:ogc:def:crs:EPSG::28992> POINT(1 2)", "<http://www.opengis.net/def/crs/EPSG/0/28992> POINT(1 2)"),
+        (
+            "<urn:ogc:def:crs:EPSG::28992> POINT(1 2)",
+            "<http://www.opengis.net/def/crs/EPSG/0/28992> POINT(1 2)",
+        ),
         (
             "<https://www.opengis.net/def/crs/EPSG/0/1> POINT(1 2)",
             "<http://www.opengis.net/def/crs/EPSG/0/1> POINT(1 2)",
@@ -58,15 +75,24 @@ fn every_usual_spelling_is_read() {
             "<http://www.opengis.net/def/crs/EPSG/0/2100> POINT(1 2)",
         ),
         ("POINT(1 2); <http://www.opengis.net/def/EPSG/0/4326>", "POINT(1 2)"),
-        ("<urn:adv:crs:ETRS89_UTM32> POINT(1 2)", "<http://www.opengis.net/def/crs/EPSG/0/25832> POINT(1 2)"),
+        (
+            "<urn:adv:crs:ETRS89_UTM32> POINT(1 2)",
+            "<http://www.opengis.net/def/crs/EPSG/0/25832> POINT(1 2)",
+        ),
         ("SRID=3035;POINT(1 2)", "<http://www.opengis.net/def/crs/EPSG/0/3035> POINT(2 1)"),
         (
             r#"{"type":"Point","coordinates":[1,2],"crs":{"properties":{"name":"urn:ogc:def:crs:EPSG::3035"}}}"#,
             "<http://www.opengis.net/def/crs/EPSG/0/3035> POINT(2 1)",
         ),
-        (r#"{"coordinates": [1, 2, 3, 4], "bbox": [1, 2, 1, 2], "type": "Point"}"#, "POINT Z (1 2 3)"),
+        (
+            r#"{"coordinates": [1, 2, 3, 4], "bbox": [1, 2, 1, 2], "type": "Point"}"#,
+            "POINT Z (1 2 3)",
+        ),
         (r#"{"type": "Point", "coordinates": []}"#, "POINT EMPTY"),
-        (r#"{"type": "Point", "crs": {"properties": {"name": "EPSG:4326"}}, "coordinates": [1, 2]}"#, "POINT(1 2)"),
+        (
+            r#"{"type": "Point", "crs": {"properties": {"name": "EPSG:4326"}}, "coordinates": [1, 2]}"#,
+            "POINT(1 2)",
+        ),
         (r#"{"geometry": null}"#, "GEOMETRYCOLLECTION EMPTY"),
         (
             r#"{"properties": {"type": [{}]}, "geometry": {"type": "MultiPoint", "coordinates": [[1, 2]]}, "type": "Feature"}"#,
@@ -121,20 +147,28 @@ fn mistakes_are_invalid_and_have_a_position() {
 
 #[test]
 fn what_is_valid_but_not_served_is_unsupported() {
-    let other_system = r#"{"type":"Point","coordinates":[1,2],"crs":{"properties":{"name":"EPSG:1"}}}"#;
+    let other_system =
+        r#"{"type":"Point","coordinates":[1,2],"crs":{"properties":{"name":"EPSG:1"}}}"#;
     let too_far = r#"{"type":"Point","coordinates":[1,-1e999]}"#;
-    for text in ["POINT(1e999 0)", "CircularString(0 0,1 1,2 0)", "TIN Z EMPTY", other_system, too_far] {
+    for text in
+        ["POINT(1e999 0)", "CircularString(0 0,1 1,2 0)", "TIN Z EMPTY", other_system, too_far]
+    {
         assert!(matches!(read(text), Err(Error::Unsupported(_))), "{text}");
     }
-    let kml = |text| Geometry::read(text, "http://www.opengis.net/ont/geosparql#kmlLiteral", &Unlimited);
+    let kml =
+        |text| Geometry::read(text, "http://www.opengis.net/ont/geosparql#kmlLiteral", &Unlimited);
     assert!(matches!(kml("<Point/>"), Err(Error::Unsupported(_))));
     assert!(kml("").unwrap().is_empty());
 
-    let [local, global, empty] = ["<urn:grid> POINT(1 2)", "POINT(1 2)", "POINT EMPTY"].map(|text| read(text).unwrap());
+    let [local, global, empty] =
+        ["<urn:grid> POINT(1 2)", "POINT(1 2)", "POINT EMPTY"].map(|text| read(text).unwrap());
     assert!(matches!(local.write(Format::GeoJson, &Unlimited), Err(Error::Unsupported(_))));
     assert!(matches!(local.in_one_system(&global, &Unlimited), Err(Error::Unsupported(_))));
     assert!(local.in_one_system(&empty, &Unlimited).is_ok());
-    assert_eq!(System::named("http://www.opengis.net/def/crs/EPSG/0/4326").key(), global.system().key());
+    assert_eq!(
+        System::named("http://www.opengis.net/def/crs/EPSG/0/4326").key(),
+        global.system().key()
+    );
     assert_ne!(local.system().key(), 0);
 }
 
@@ -160,7 +194,9 @@ fn the_datatypes_of_publishers_are_read() {
 
 #[test]
 fn accessors_tell_what_was_written() {
-    let geometry = read("GEOMETRYCOLLECTION(POINT(1 2), POLYGON EMPTY, LINESTRING Z (0 0 5, 1 1 -3))").unwrap();
+    let geometry =
+        read("GEOMETRYCOLLECTION(POINT(1 2), POLYGON EMPTY, LINESTRING Z (0 0 5, 1 1 -3))")
+            .unwrap();
     assert_eq!((geometry.kind(), geometry.dimension()), (Kind::GeometryCollection, Some(2)));
     assert_eq!((geometry.members(), geometry.points()), (3, 3));
     assert_eq!((geometry.coordinate_dimension(), geometry.is_measured()), (3, false));
@@ -173,12 +209,18 @@ fn accessors_tell_what_was_written() {
 
 #[test]
 fn depth_and_points_are_bounded() {
-    let nested = |open: &str, core: &str, close: &str, depth| open.repeat(depth) + core + &close.repeat(depth);
+    let nested = |open: &str, core: &str, close: &str, depth| {
+        open.repeat(depth) + core + &close.repeat(depth)
+    };
     let point = r#"{"type":"Point","coordinates":[1,2]}"#;
     let collections = [
         ("GEOMETRYCOLLECTION(", "POINT(1 2)", ")"),
         (r#"{"type":"GeometryCollection","geometries":["#, point, "]}"),
-        ("<MultiGeometry><geometryMember>", "<Point><pos>1 2</pos></Point>", "</geometryMember></MultiGeometry>"),
+        (
+            "<MultiGeometry><geometryMember>",
+            "<Point><pos>1 2</pos></Point>",
+            "</geometryMember></MultiGeometry>",
+        ),
     ];
     for (open, core, close) in collections {
         assert_eq!(read(&nested(open, core, close, DEPTH_MAX)).unwrap().points(), 1);
@@ -186,14 +228,22 @@ fn depth_and_points_are_bounded() {
             assert!(matches!(read(&nested(open, core, close, depth)), Err(Error::TooLarge(_))));
         }
     }
-    for (open, close) in [("<MultiCurve><curveMember>", "</curveMember></MultiCurve>"), ("<name>", "</name>")] {
+    for (open, close) in
+        [("<MultiCurve><curveMember>", "</curveMember></MultiCurve>"), ("<name>", "</name>")]
+    {
         assert!(matches!(read(&nested(open, "", close, 50_000)), Err(Error::TooLarge(_))));
     }
     let arrays = nested("[", "", "]", 50_000);
     assert!(matches!(read(&format!(r#"{{"coordinates":{arrays}}}"#)), Err(Error::Invalid(_))));
     assert!(matches!(read(&format!(r#"{{"properties":{arrays}}}"#)), Err(Error::TooLarge(_))));
-    assert!(matches!(read(&nested(r#"{"geometry":"#, point, "}", 50_000)), Err(Error::TooLarge(_))));
-    assert!(matches!(read(&format!("LINESTRING({}0 0)", "1 1,".repeat(POINTS_MAX))), Err(Error::TooLarge(_))));
+    assert!(matches!(
+        read(&nested(r#"{"geometry":"#, point, "}", 50_000)),
+        Err(Error::TooLarge(_))
+    ));
+    assert!(matches!(
+        read(&format!("LINESTRING({}0 0)", "1 1,".repeat(POINTS_MAX))),
+        Err(Error::TooLarge(_))
+    ));
 }
 
 #[test]
@@ -202,8 +252,10 @@ fn plain_points_are_read_as_by_the_general_path_and_the_standard_library() {
     let mut plain = 0;
     for _ in 0..5000 {
         let [x, y] = [(); 2].map(|()| {
-            let mut number: String = (0..random.random_range(0..19)).map(|_| random.random_range('0'..='9')).collect();
-            let insertion = [".", ".", ".", ".", "", "-", "e", "..", " "][random.random_range(0..9)];
+            let mut number: String =
+                (0..random.random_range(0..19)).map(|_| random.random_range('0'..='9')).collect();
+            let insertion =
+                [".", ".", ".", ".", "", "-", "e", "..", " "][random.random_range(0..9)];
             number.insert_str(random.random_range(0..=number.len()), insertion);
             if random.random() { format!("-{number}") } else { number }
         });
@@ -243,7 +295,10 @@ fn the_budget_stops_reading_and_writing() {
         // Reading stops before it sees the mistake at the end.
         let text = line.write(format, &Unlimited).unwrap() + "x";
         for (bytes, steps) in [(100_000, usize::MAX), (usize::MAX, 100_000)] {
-            assert_eq!(Geometry::read(&text, format.datatype(), &left(bytes, steps)).err(), Some(Error::Stopped));
+            assert_eq!(
+                Geometry::read(&text, format.datatype(), &left(bytes, steps)).err(),
+                Some(Error::Stopped)
+            );
             assert_eq!(line.write(format, &left(bytes, steps)), Err(Error::Stopped));
         }
     }
@@ -260,9 +315,13 @@ fn generated_shapes_are_read_as_the_wkt_crate_reads_them_and_survive_all_formats
             1 => random.random_range(-1.0..1.0),
             _ => f64::from_bits(random.random_range(1..f64::MAX.to_bits())),
         });
-        let spell =
-            |symbol: char| symbol.to_digit(10).map_or(symbol.into(), |digit| format!("{:?}", numbers[digit as usize]));
-        let text: String = crate::relate::tests::any_shape(&mut random, 9).chars().map(spell).collect();
+        let spell = |symbol: char| {
+            symbol
+                .to_digit(10)
+                .map_or(symbol.into(), |digit| format!("{:?}", numbers[digit as usize]))
+        };
+        let text: String =
+            crate::relate::tests::any_shape(&mut random, 9).chars().map(spell).collect();
 
         let geometry = read(&text).unwrap();
         assert_eq!(geometry.shape(), &geo::Geometry::try_from_wkt_str(&text).unwrap(), "{text}");
@@ -270,7 +329,13 @@ fn generated_shapes_are_read_as_the_wkt_crate_reads_them_and_survive_all_formats
             let mut text = geometry.write(format, &Unlimited).unwrap();
             assert_eq!(read(&text).unwrap().shape(), geometry.shape(), "{text}");
             text.truncate(random.random_range(1..text.len()));
-            assert!(matches!(Geometry::read(&text, format.datatype(), &Unlimited), Err(Error::Invalid(_))), "{text}");
+            assert!(
+                matches!(
+                    Geometry::read(&text, format.datatype(), &Unlimited),
+                    Err(Error::Invalid(_))
+                ),
+                "{text}"
+            );
         }
     }
 }

@@ -1,22 +1,36 @@
-//! Well-known text (OGC 06-103r4, section 7), after an optional `<IRI>` of GeoSPARQL or `SRID=n;` of PostGIS.
+//! Well-known text (OGC 06-103r4, section 7), after an optional `<IRI>` of GeoSPARQL or `SRID=n;`
+//! of PostGIS.
 //!
-//! Also the boxes that other programs write in its place: `BOX(west south, east north)` and `ENVELOPE(west, east, north, south)`.
+//! Also the boxes that other programs write in its place: `BOX(west south, east north)` and
+//! `ENVELOPE(west, east, north, south)`.
 
 use super::number::{is_in_number, short_decimal};
 use super::{DEPTH_MAX, Reading, fitted, nothing, push, too_deep};
 use crate::{Error, Kind, Result, System};
 use geo_types::{
-    Coord, Geometry as Shape, GeometryCollection, LineString, MultiLineString, MultiPoint, MultiPolygon, Point, Polygon,
+    Coord, Geometry as Shape, GeometryCollection, LineString, MultiLineString, MultiPoint,
+    MultiPolygon, Point, Polygon,
 };
 
 /// The types of ISO 13249-3 that are not made of points, straight lines and polygons in the plane.
-const UNSUPPORTED_TYPES: [&str; 7] =
-    ["CIRCULARSTRING", "COMPOUNDCURVE", "CURVEPOLYGON", "MULTICURVE", "MULTISURFACE", "POLYHEDRALSURFACE", "TIN"];
+const UNSUPPORTED_TYPES: [&str; 7] = [
+    "CIRCULARSTRING",
+    "COMPOUNDCURVE",
+    "CURVEPOLYGON",
+    "MULTICURVE",
+    "MULTISURFACE",
+    "POLYHEDRALSURFACE",
+    "TIN",
+];
 
-/// Reads `POINT(13.4 52.5)`, as most stored geometries are written. Any other text is left to [`read`].
+/// Reads `POINT(13.4 52.5)`, as most stored geometries are written. Any other text is left to
+/// [`read`].
 #[inline]
 pub(super) fn plain_point(text: &str) -> Option<Coord> {
-    let (_, rest) = text.as_bytes().split_first_chunk::<5>().filter(|(word, _)| word.eq_ignore_ascii_case(b"POINT"))?;
+    let (_, rest) = text
+        .as_bytes()
+        .split_first_chunk::<5>()
+        .filter(|(word, _)| word.eq_ignore_ascii_case(b"POINT"))?;
     let (x, rest) = short_decimal(rest.strip_prefix(b"(").or_else(|| rest.strip_prefix(b" ("))?)?;
     let (y, rest) = short_decimal(rest.strip_prefix(b" ")?)?;
     (rest == b")").then_some(Coord { x, y })
@@ -54,7 +68,8 @@ impl Axes {
         names.into_iter().find(|(name, _)| word.eq_ignore_ascii_case(name)).map(|(_, axes)| axes)
     }
 
-    /// The axes that `word` names if it is `name`, with or without axes at its end, as in `POINTZM`.
+    /// The axes that `word` names if it is `name`, with or without axes at its end, as in
+    /// `POINTZM`.
     fn after(name: &str, word: &str) -> Option<Self> {
         let (head, tail) = word.split_at_checked(name.len())?;
         head.eq_ignore_ascii_case(name).then(|| Self::named(tail))?
@@ -83,7 +98,10 @@ impl<'a> Reader<'_, 'a> {
         }
         self.expect(b'=', "`=`")?;
         self.peek();
-        let code = self.take_while(|byte| byte.is_ascii_digit()).parse().map_err(|_| self.expected("an EPSG code"))?;
+        let code = self
+            .take_while(|byte| byte.is_ascii_digit())
+            .parse()
+            .map_err(|_| self.expected("an EPSG code"))?;
         self.expect(b';', "`;`")?;
         Ok(System::of_srid(code))
     }
@@ -101,7 +119,8 @@ impl<'a> Reader<'_, 'a> {
         }
     }
 
-    /// Reads a box, if one follows, and returns its south-western and its north-eastern corner. Heights are skipped.
+    /// Reads a box, if one follows, and returns its south-western and its north-eastern corner.
+    /// Heights are skipped.
     fn corners(&mut self) -> Result<Option<[Coord; 2]>> {
         if !["BOX2D", "BOX3D", "BOX", "ENVELOPE"].into_iter().any(|word| self.take_word(word)) {
             return Ok(None);
@@ -109,8 +128,11 @@ impl<'a> Reader<'_, 'a> {
         self.expect(b'(', "`(`")?;
         let first = self.number()?;
         let corners = if self.take(b',') {
-            let mut next = |end, what| self.number().and_then(|number| self.expect(end, what).map(|()| number));
-            let [second, third, fourth] = [next(b',', "`,`")?, next(b',', "`,`")?, next(b')', "`)`")?];
+            let mut next = |end, what| {
+                self.number().and_then(|number| self.expect(end, what).map(|()| number))
+            };
+            let [second, third, fourth] =
+                [next(b',', "`,`")?, next(b',', "`,`")?, next(b')', "`)`")?];
             [[first, fourth], [second, third]]
         } else {
             let lower = [first, self.number()?];
@@ -121,7 +143,9 @@ impl<'a> Reader<'_, 'a> {
             self.expect(b')', "`)`")?;
             [lower, upper]
         };
-        Ok(Some(corners.map(|[first, second]| if self.has_y_first { (second, first) } else { (first, second) }.into())))
+        Ok(Some(corners.map(|[first, second]| {
+            if self.has_y_first { (second, first) } else { (first, second) }.into()
+        })))
     }
 
     /// Reads a geometry inside of `depth` collections, whose axes it has unless it names its own.
@@ -137,8 +161,12 @@ impl<'a> Reader<'_, 'a> {
             Kind::LinearRing => self.ring(axes)?.into(),
             Kind::Polygon | Kind::Triangle => self.polygon(axes)?.into(),
             Kind::MultiPoint => MultiPoint(self.list(|reader| reader.member_point(axes))?).into(),
-            Kind::MultiLineString => MultiLineString(self.list(|reader| reader.line(axes).map(Some))?).into(),
-            Kind::MultiPolygon => MultiPolygon(self.list(|reader| reader.polygon(axes).map(Some))?).into(),
+            Kind::MultiLineString => {
+                MultiLineString(self.list(|reader| reader.line(axes).map(Some))?).into()
+            }
+            Kind::MultiPolygon => {
+                MultiPolygon(self.list(|reader| reader.polygon(axes).map(Some))?).into()
+            }
             Kind::GeometryCollection if depth == DEPTH_MAX => return Err(too_deep()),
             Kind::GeometryCollection => {
                 let members = self.list(|reader| Ok(Some(reader.geometry(axes, depth + 1)?.1)))?;
@@ -153,17 +181,21 @@ impl<'a> Reader<'_, 'a> {
         self.peek();
         let start = self.reading.at;
         let word = self.take_while(|byte| byte.is_ascii_alphabetic());
-        let known = Kind::ALL.into_iter().find_map(|kind| Some((kind, Axes::after(kind.name(), word)?)));
-        let Some((kind, axes)) =
-            known.or_else(|| Some((Kind::GeometryCollection, Axes::after("GEOMCOLLECTION", word)?)))
+        let known =
+            Kind::ALL.into_iter().find_map(|kind| Some((kind, Axes::after(kind.name(), word)?)));
+        let Some((kind, axes)) = known
+            .or_else(|| Some((Kind::GeometryCollection, Axes::after("GEOMCOLLECTION", word)?)))
         else {
             self.reading.at = start;
-            return Err(match UNSUPPORTED_TYPES.into_iter().find(|name| Axes::after(name, word).is_some()) {
-                Some(name) => Error::Unsupported(format!(
-                    "geometries of the type {name} are not supported; write them as lines or polygons with straight edges"
-                )),
-                None => self.expected("a type such as POINT or POLYGON"),
-            });
+            return Err(
+                match UNSUPPORTED_TYPES.into_iter().find(|name| Axes::after(name, word).is_some()) {
+                    Some(name) => Error::Unsupported(format!(
+                        "geometries of the type {name} are not supported; write them as lines or \
+                         polygons with straight edges"
+                    )),
+                    None => self.expected("a type such as POINT or POLYGON"),
+                },
+            );
         };
         if axes != Axes::Unnamed || self.peek() == Some(b'(') {
             return Ok((kind, axes));
@@ -188,15 +220,21 @@ impl<'a> Reader<'_, 'a> {
 
     /// Reads a point of a MULTIPOINT, whose parentheses are optional.
     fn member_point(&mut self, axes: Axes) -> Result<Option<Point>> {
-        if self.is_at_number() { Ok(Some(Point(self.coordinates(axes)?))) } else { self.point(axes) }
+        if self.is_at_number() {
+            Ok(Some(Point(self.coordinates(axes)?)))
+        } else {
+            self.point(axes)
+        }
     }
 
     fn line(&mut self, axes: Axes) -> Result<LineString> {
-        super::line(self.points(axes)?).map_err(|problem| self.invalid(self.reading.at - 1, problem))
+        super::line(self.points(axes)?)
+            .map_err(|problem| self.invalid(self.reading.at - 1, problem))
     }
 
     fn ring(&mut self, axes: Axes) -> Result<LineString> {
-        super::ring(self.points(axes)?).map_err(|problem| self.invalid(self.reading.at - 1, problem))
+        super::ring(self.points(axes)?)
+            .map_err(|problem| self.invalid(self.reading.at - 1, problem))
     }
 
     fn polygon(&mut self, axes: Axes) -> Result<Polygon> {
@@ -224,7 +262,8 @@ impl<'a> Reader<'_, 'a> {
         if has_more {
             // Most lines and rings are short, and fit without growing.
             let rest = self.reading.text.as_bytes()[self.reading.at..].iter().take(512);
-            let expected = 1 + rest.take_while(|byte| **byte != b')').filter(|byte| **byte == b',').count();
+            let expected =
+                1 + rest.take_while(|byte| **byte != b')').filter(|byte| **byte == b',').count();
             self.reading.budget.reserve(expected * size_of::<Coord>())?;
             points.reserve_exact(expected);
         }
@@ -332,13 +371,19 @@ impl<'a> Reader<'_, 'a> {
     fn expected(&self, what: &str) -> Error {
         let problem = match &self.reading.text[self.reading.at..] {
             "" => format!("expected {what}, but the text ends"),
-            rest => format!("expected {what}, but found {:?}", rest.chars().take(20).collect::<String>()),
+            rest => format!(
+                "expected {what}, but found {:?}",
+                rest.chars().take(20).collect::<String>()
+            ),
         };
         self.invalid(self.reading.at, &problem)
     }
 
     #[cold]
     fn invalid(&self, offset: usize, problem: &str) -> Error {
-        Error::Invalid(format!("invalid WKT at character {}: {problem}", self.reading.character(offset)))
+        Error::Invalid(format!(
+            "invalid WKT at character {}: {problem}",
+            self.reading.character(offset)
+        ))
     }
 }

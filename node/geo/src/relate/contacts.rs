@@ -1,7 +1,8 @@
 //! Chooses the edges that are walked for a matrix.
 //!
-//! Edges that touch the other geometry are all walked. The rest form *runs*, each wholly inside or outside of the other geometry.
-//! A run is walked only while it can add something that the goal wants, which is rarely beyond its first edge.
+//! Edges that touch the other geometry are all walked. The rest form *runs*, each wholly inside or
+//! outside of the other geometry. A run is walked only while it can add something that the goal
+//! wants, which is rarely beyond its first edge.
 
 use super::locate::locate;
 use super::walk::Walker;
@@ -17,11 +18,23 @@ const BYTES_PER_TOUCH: usize = 16;
 const STEPS_PER_TOUCH: usize = 50;
 
 /// The matrix of two geometries that are not empty, at least as far as `goal` needs it.
-pub(super) fn matrix(a: &Geometry, b: &Geometry, goal: &Goal, meter: &mut Meter<'_>) -> Result<Matrix> {
+pub(super) fn matrix(
+    a: &Geometry,
+    b: &Geometry,
+    goal: &Goal,
+    meter: &mut Meter<'_>,
+) -> Result<Matrix> {
     let edges = [a.edges(meter.budget)?, b.edges(meter.budget)?];
-    let extents = [a, b].map(|geometry| extent(geometry).expect("the boxes of the geometries meet"));
-    let mut pair =
-        Pair { geometries: [a, b], edges, extents, goal, walker: Walker::new(edges), touched: Default::default() };
+    let extents =
+        [a, b].map(|geometry| extent(geometry).expect("the boxes of the geometries meet"));
+    let mut pair = Pair {
+        geometries: [a, b],
+        edges,
+        extents,
+        goal,
+        walker: Walker::new(edges),
+        touched: Default::default(),
+    };
 
     let small = usize::from(a.points() > b.points());
     pair.walk_touching(small, meter)?;
@@ -51,7 +64,8 @@ struct Pair<'a> {
 }
 
 impl Pair<'_> {
-    /// Finds and walks the edges of both geometries that touch the other, by a search for each edge of the smaller one.
+    /// Finds and walks the edges of both geometries that touch the other, by a search for each edge
+    /// of the smaller one.
     fn walk_touching(&mut self, small: usize, meter: &mut Meter<'_>) -> Result<()> {
         let large = 1 - small;
         let flow = self.edges[small].visit(&self.extents[large], meter, |edge, meter| {
@@ -99,7 +113,8 @@ impl Pair<'_> {
         Ok(())
     }
 
-    /// Looks at the starts of chains and the ends of lines, until all is known of the other geometry's exterior.
+    /// Looks at the starts of chains and the ends of lines, until all is known of the other
+    /// geometry's exterior.
     fn walk_runs_outside(&mut self, owner: usize, meter: &mut Meter<'_>) -> Result<()> {
         let edges = self.edges[owner];
         for role in [Role::Ring, Role::Line, Role::Point] {
@@ -119,14 +134,18 @@ impl Pair<'_> {
         Ok(())
     }
 
-    /// Looks at the starts of chains and the ends of lines in the other geometry's box, until all is known of its polygons.
+    /// Looks at the starts of chains and the ends of lines in the other geometry's box, until all
+    /// is known of its polygons.
     fn walk_runs_inside(&mut self, owner: usize, meter: &mut Meter<'_>) -> Result<()> {
         let edges = self.edges[owner];
         let window = self.extents[1 - owner];
-        let Some(highest) = edges.highest_role().filter(|_| self.edges[1 - owner].has_area()) else { return Ok(()) };
+        let Some(highest) = edges.highest_role().filter(|_| self.edges[1 - owner].has_area())
+        else {
+            return Ok(());
+        };
         let _: ControlFlow<()> = edges.visit_chains(&window, meter, |chain, meter| {
-            let wants_ends =
-                !edges.ends().is_empty() && self.wants(owner, Location::Boundary, Location::Interior, Dimension::Point);
+            let wants_ends = !edges.ends().is_empty()
+                && self.wants(owner, Location::Boundary, Location::Interior, Dimension::Point);
             if !wants_ends && !self.wants_run(owner, highest, Location::Interior) {
                 return Ok(ControlFlow::Break(()));
             }
@@ -143,8 +162,15 @@ impl Pair<'_> {
         Ok(())
     }
 
-    /// Walks edges of a chain until one touches the other geometry, or the goal wants no more of them.
-    fn walk_run(&mut self, owner: usize, role: Role, indexes: Range<u32>, meter: &mut Meter<'_>) -> Result<()> {
+    /// Walks edges of a chain until one touches the other geometry, or the goal wants no more of
+    /// them.
+    fn walk_run(
+        &mut self,
+        owner: usize,
+        role: Role,
+        indexes: Range<u32>,
+        meter: &mut Meter<'_>,
+    ) -> Result<()> {
         let mut known = None;
         for index in indexes {
             meter.spend(STEPS_PER_TOUCH)?;
@@ -166,13 +192,14 @@ impl Pair<'_> {
     }
 
     fn note_point(&mut self, point: Coord, meter: &mut Meter<'_>) -> Result<()> {
-        let locations = [locate(self.geometries[0], point, meter)?, locate(self.geometries[1], point, meter)?];
+        let locations =
+            [locate(self.geometries[0], point, meter)?, locate(self.geometries[1], point, meter)?];
         self.walker.matrix.raise(locations, Dimension::Point);
         meter.spend(STEPS_PER_TOUCH)
     }
 
-    /// Whether a run with that role, at that location in the other geometry, can add something. What a line or a point
-    /// adds on a ring of its own geometry, that ring adds too.
+    /// Whether a run with that role, at that location in the other geometry, can add something.
+    /// What a line or a point adds on a ring of its own geometry, that ring adds too.
     fn wants_run(&self, owner: usize, role: Role, location: Location) -> bool {
         let wants = |own, dimension| self.wants(owner, own, location, dimension);
         match role {
@@ -188,11 +215,17 @@ impl Pair<'_> {
 
     fn wants(&self, owner: usize, own: Location, other: Location, dimension: Dimension) -> bool {
         let locations = if owner == 0 { [own, other] } else { [other, own] };
-        self.goal.wants(&self.walker.matrix, locations, dimension) && !self.goal.is_reached(&self.walker.matrix)
+        self.goal.wants(&self.walker.matrix, locations, dimension)
+            && !self.goal.is_reached(&self.walker.matrix)
     }
 }
 
-fn touch(touched: &mut BTreeMap<u32, Touch>, edge: &Edge, is_walked: bool, meter: &mut Meter<'_>) -> Result<()> {
+fn touch(
+    touched: &mut BTreeMap<u32, Touch>,
+    edge: &Edge,
+    is_walked: bool,
+    meter: &mut Meter<'_>,
+) -> Result<()> {
     meter.spend(STEPS_PER_TOUCH)?;
     if let Some(touch) = touched.get_mut(&edge.index) {
         touch.is_walked |= is_walked;

@@ -8,7 +8,9 @@ use geo_types::{Coord, Geometry as Shape};
 use std::ops::ControlFlow;
 
 pub(super) fn locate(geometry: &Geometry, point: Coord, meter: &mut Meter<'_>) -> Result<Location> {
-    let Some(extent) = extent(geometry).filter(|extent| extent.has(point)) else { return Ok(Location::Exterior) };
+    let Some(extent) = extent(geometry).filter(|extent| extent.has(point)) else {
+        return Ok(Location::Exterior);
+    };
     if let Shape::Point(_) = geometry.shape() {
         return Ok(Location::Interior);
     }
@@ -23,10 +25,13 @@ pub(super) fn locate(geometry: &Geometry, point: Coord, meter: &mut Meter<'_>) -
     star.location(Some(point), winding, edges, meter)
 }
 
-/// Whether two geometries have a point in common: if a part of one begins in the other, or if two edges touch.
+/// Whether two geometries have a point in common: if a part of one begins in the other, or if two
+/// edges touch.
 pub(super) fn intersects(a: &Geometry, b: &Geometry, meter: &mut Meter<'_>) -> Result<bool> {
     let (small, large) = if a.points() <= b.points() { (a, b) } else { (b, a) };
-    let (Some(small_extent), Some(large_extent)) = (extent(small), extent(large)) else { return Ok(false) };
+    let (Some(small_extent), Some(large_extent)) = (extent(small), extent(large)) else {
+        return Ok(false);
+    };
     if !small_extent.meets(&large_extent) {
         return Ok(false);
     }
@@ -45,7 +50,12 @@ pub(super) fn intersects(a: &Geometry, b: &Geometry, meter: &mut Meter<'_>) -> R
 }
 
 /// Whether a part of `inner` begins in `outer`, if `outer` has polygons.
-fn begins_in(inner: &Geometry, outer: &Geometry, outer_extent: &Extent, meter: &mut Meter<'_>) -> Result<bool> {
+fn begins_in(
+    inner: &Geometry,
+    outer: &Geometry,
+    outer_extent: &Extent,
+    meter: &mut Meter<'_>,
+) -> Result<bool> {
     if !outer.edges(meter.budget)?.has_area() {
         return Ok(false);
     }

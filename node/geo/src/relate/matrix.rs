@@ -1,4 +1,5 @@
-//! The dimensionally extended nine-intersection matrix (DE-9IM; OGC 06-103r4, section 6.1.15), and patterns over it.
+//! The dimensionally extended nine-intersection matrix (DE-9IM; OGC 06-103r4, section 6.1.15), and
+//! patterns over it.
 
 use crate::{Error, Result};
 use std::fmt::{self, Write as _};
@@ -22,8 +23,8 @@ pub(super) enum Dimension {
 
 use Dimension::{Area, Empty, Line, Point};
 
-/// For the interior, boundary and exterior of two geometries, the dimension of what they have in common. It is displayed row by
-/// row, as in `212101212`.
+/// For the interior, boundary and exterior of two geometries, the dimension of what they have in
+/// common. It is displayed row by row, as in `212101212`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Matrix([Dimension; 9]);
 
@@ -65,7 +66,9 @@ impl Matrix {
 
 impl fmt::Display for Matrix {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|entry| formatter.write_char(['F', '0', '1', '2'][*entry as usize]))
+        self.0
+            .iter()
+            .try_for_each(|entry| formatter.write_char(['F', '0', '1', '2'][*entry as usize]))
     }
 }
 
@@ -80,13 +83,14 @@ impl fmt::Debug for Matrix {
 pub struct Pattern([(Dimension, Dimension); 9]);
 
 impl Pattern {
-    /// Reads nine of `T` (not empty), `F` (empty), `*` (anything), `0`, `1` and `2`, in either case. Fails with
-    /// [`Error::Invalid`] for any other text.
+    /// Reads nine of `T` (not empty), `F` (empty), `*` (anything), `0`, `1` and `2`, in either
+    /// case. Fails with [`Error::Invalid`] for any other text.
     pub fn parse(text: &str) -> Result<Self> {
         text.as_bytes().try_into().ok().and_then(Self::from_symbols).ok_or_else(|| {
             let text: String = text.chars().take(40).collect();
             Error::Invalid(format!(
-                "{text:?} is no DE-9IM pattern; write nine of T, F, *, 0, 1 and 2, as in \"T*F**F***\""
+                "{text:?} is no DE-9IM pattern; write nine of T, F, *, 0, 1 and 2, as in \
+                 \"T*F**F***\""
             ))
         })
     }
@@ -120,7 +124,10 @@ impl Pattern {
     }
 
     pub(super) fn accepts(&self, matrix: &Matrix) -> bool {
-        self.0.iter().zip(&matrix.0).all(|((least, greatest), entry)| least <= entry && entry <= greatest)
+        self.0
+            .iter()
+            .zip(&matrix.0)
+            .all(|((least, greatest), entry)| least <= entry && entry <= greatest)
     }
 
     pub(super) fn transposed(self) -> Self {
@@ -156,7 +163,8 @@ impl Goal {
 
     /// Whether no rise of any entry can change the answer.
     pub fn is_reached(&self, matrix: &Matrix) -> bool {
-        (0..9).any(|at| matrix.0[at] > self.greatest[at]) || (0..9).all(|at| matrix.0[at] >= self.enough[at])
+        (0..9).any(|at| matrix.0[at] > self.greatest[at])
+            || (0..9).all(|at| matrix.0[at] >= self.enough[at])
     }
 }
 

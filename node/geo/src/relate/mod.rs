@@ -1,15 +1,19 @@
-//! How two geometries lie to each other in the plane: the DE-9IM matrix, and the relations that are patterns over it.
+//! How two geometries lie to each other in the plane: the DE-9IM matrix, and the relations that are
+//! patterns over it.
 //!
-//! A geometry is the union of its parts, so the polygons of a collection may overlap or share edges. The boundary of lines
-//! follows the mod-2 rule. A polygon that is not valid covers the points around which its rings wind. Every decision is exact:
-//! no point of intersection is ever computed.
+//! A geometry is the union of its parts, so the polygons of a collection may overlap or share
+//! edges. The boundary of lines follows the mod-2 rule. A polygon that is not valid covers the
+//! points around which its rings wind. Every decision is exact: no point of intersection is ever
+//! computed.
 //!
-//! Boxes, single points and rectangles decide where they can. Otherwise [`contacts`] finds the few edges that matter, and
-//! [`walk`] follows each of them through both geometries. The work grows with the edges that touch, not with the size of the
-//! larger geometry, and is reported to the budget as it is done.
+//! Boxes, single points and rectangles decide where they can. Otherwise [`contacts`] finds the few
+//! edges that matter, and [`walk`] follows each of them through both geometries. The work grows
+//! with the edges that touch, not with the size of the larger geometry, and is reported to the
+//! budget as it is done.
 //!
-//! `geo::Relate` is only the oracle of the tests. It can't be stopped, reads all edges of both geometries for each pair, is wrong
-//! for overlapping members and empty parts, and panics on some polygons that are not valid.
+//! `geo::Relate` is only the oracle of the tests. It can't be stopped, reads all edges of both
+//! geometries for each pair, is wrong for overlapping members and empty parts, and panics on some
+//! polygons that are not valid.
 
 mod contacts;
 mod locate;
@@ -28,20 +32,24 @@ use crate::{Budget, Geometry, Result};
 use geo_types::{Coord, Geometry as Shape};
 use matrix::{Dimension, Goal, Location};
 
-/// The DE-9IM matrix of two geometries. Fails if they have no system in common, or if too many of their edges cross.
+/// The DE-9IM matrix of two geometries. Fails if they have no system in common, or if too many of
+/// their edges cross.
 pub fn relate(a: &Geometry, b: &Geometry, budget: &dyn Budget) -> Result<Matrix> {
     metered(a, b, budget, |a, b, meter| matrix(a, b, &Goal::WHOLE, meter))
 }
 
 impl Pattern {
-    /// Whether the matrix of two geometries matches. Faster than [`relate`], because only the entries that matter are computed.
+    /// Whether the matrix of two geometries matches. Faster than [`relate`], because only the
+    /// entries that matter are computed.
     pub fn holds(&self, a: &Geometry, b: &Geometry, budget: &dyn Budget) -> Result<bool> {
         metered(a, b, budget, |a, b, meter| self.is_met(a, b, meter))
     }
 
     fn is_met(&self, a: &Geometry, b: &Geometry, meter: &mut Meter<'_>) -> Result<bool> {
         if let (Some(a), Some(b)) = (extent(a), extent(b)) {
-            let juts_out = |pattern: Pattern, inner, outer: Extent| pattern.demands_cover() && !outer.contains(inner);
+            let juts_out = |pattern: Pattern, inner, outer: Extent| {
+                pattern.demands_cover() && !outer.contains(inner)
+            };
             if juts_out(*self, &a, b) || juts_out(self.transposed(), &b, a) {
                 return Ok(false);
             }
@@ -93,7 +101,8 @@ fn matrix(a: &Geometry, b: &Geometry, goal: &Goal, meter: &mut Meter<'_>) -> Res
 fn matrix_of_point(point: Coord, other: &Geometry, meter: &mut Meter<'_>) -> Result<Matrix> {
     let location = locate::locate(other, point, meter)?;
     let is_all_of_other = extent(other) == Some(Extent::of(point));
-    let rest = if is_all_of_other { [Dimension::Empty; 2] } else { dimensions(other, meter.budget)? };
+    let rest =
+        if is_all_of_other { [Dimension::Empty; 2] } else { dimensions(other, meter.budget)? };
 
     let mut matrix = Matrix::apart([Dimension::Empty; 2], rest);
     matrix.raise([Location::Interior, location], Dimension::Point);
@@ -102,7 +111,9 @@ fn matrix_of_point(point: Coord, other: &Geometry, meter: &mut Meter<'_>) -> Res
 
 fn is_inside_of_rectangle(inner: &Geometry, outer: &Geometry, budget: &dyn Budget) -> Result<bool> {
     let (Some(inside), Some(around)) = (extent(inner), extent(outer)) else { return Ok(false) };
-    Ok(around.surrounds(inside.min) && around.surrounds(inside.max) && outer.edges(budget)?.is_rectangle())
+    Ok(around.surrounds(inside.min)
+        && around.surrounds(inside.max)
+        && outer.edges(budget)?.is_rectangle())
 }
 
 /// The dimensions of the interior and of the boundary. Empty parts don't count.

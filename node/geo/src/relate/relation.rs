@@ -5,11 +5,12 @@ use super::{Dimension, Pattern, boxes_meet, dimensions, metered};
 use crate::edges::Meter;
 use crate::{Budget, Geometry, Result};
 
-/// A relation of the Simple Features family, of Egenhofer's, or of the region connection calculus RCC8.
+/// A relation of the Simple Features family, of Egenhofer's, or of the region connection calculus
+/// RCC8.
 ///
-/// The standard prints `TFFFTFFFT` for the three kinds of equality, which no point and no closed line matches. Here, as in JTS,
-/// they hold if two geometries have the same points, and so also if both are empty. The other relations of RCC8 hold only between
-/// polygons.
+/// The standard prints `TFFFTFFFT` for the three kinds of equality, which no point and no closed
+/// line matches. Here, as in JTS, they hold if two geometries have the same points, and so also if
+/// both are empty. The other relations of RCC8 hold only between polygons.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Relation {
     SfEquals,
@@ -104,12 +105,14 @@ impl Relation {
         }
     }
 
-    /// Whether the relation holds only if the two geometries have a point in common, or are both empty.
+    /// Whether the relation holds only if the two geometries have a point in common, or are both
+    /// empty.
     pub const fn needs_contact(self) -> bool {
         !matches!(self, Self::SfDisjoint | Self::EhDisjoint | Self::Rcc8Dc)
     }
 
-    /// Whether `a` has this relation to `b`. Fails if they have no system in common, or if too many of their edges cross.
+    /// Whether `a` has this relation to `b`. Fails if they have no system in common, or if too many
+    /// of their edges cross.
     pub fn holds(self, a: &Geometry, b: &Geometry, budget: &dyn Budget) -> Result<bool> {
         metered(a, b, budget, |a, b, meter| self.is_met(a, b, meter))
     }
@@ -127,7 +130,9 @@ impl Relation {
 
         let pattern = match self {
             Self::SfIntersects => return intersects(a, b, meter),
-            Self::SfDisjoint | Self::EhDisjoint | Self::Rcc8Dc => return Ok(!intersects(a, b, meter)?),
+            Self::SfDisjoint | Self::EhDisjoint | Self::Rcc8Dc => {
+                return Ok(!intersects(a, b, meter)?);
+            }
             Self::SfTouches | Self::EhMeet if !intersects(a, b, meter)? => return Ok(false),
             Self::SfTouches | Self::EhMeet => pattern!(b"F********"),
             Self::SfEquals | Self::EhEquals | Self::Rcc8Eq => pattern!(b"T*F**FFF*"),

@@ -1,7 +1,9 @@
-//! What one geometry looks like around one point: the edges that leave it, and the polygons between them.
+//! What one geometry looks like around one point: the edges that leave it, and the polygons between
+//! them.
 //!
-//! Angles count counterclockwise from just above the positive x axis. The *winding* of a point is the number of polygons that
-//! cover the sector at the angle 0, as [`Edges::winding`] returns it. Each ray of a ring changes that number by one.
+//! Angles count counterclockwise from just above the positive x axis. The *winding* of a point is
+//! the number of polygons that cover the sector at the angle 0, as [`Edges::winding`] returns it.
+//! Each ray of a ring changes that number by one.
 
 use super::Location;
 use crate::edges::{Edge, Edges, Meter, Role, orientation, push};
@@ -9,8 +11,8 @@ use crate::{Budget, Result};
 use geo_types::Coord;
 use std::cmp::Ordering;
 
-/// The direction from `tail` to `head`. The centre of the star lies between them, or at `tail`, and may have no exact
-/// coordinates.
+/// The direction from `tail` to `head`. The centre of the star lies between them, or at `tail`, and
+/// may have no exact coordinates.
 #[derive(Clone, Copy)]
 pub(super) struct Direction {
     pub tail: Coord,
@@ -22,7 +24,9 @@ impl Direction {
     #[inline]
     fn order(&self, other: &Self) -> Ordering {
         let is_downward = |ray: &Self| (ray.head.y, ray.tail.x) < (ray.tail.y, ray.head.x);
-        is_downward(self).cmp(&is_downward(other)).then_with(|| orientation(self.tail, self.head, other.head).reverse())
+        is_downward(self)
+            .cmp(&is_downward(other))
+            .then_with(|| orientation(self.tail, self.head, other.head).reverse())
     }
 }
 
@@ -66,7 +70,8 @@ impl Star {
         Ok(())
     }
 
-    /// The location of the centre in the geometry that has `edges`. A polygon hides the lines in it, and a line the points.
+    /// The location of the centre in the geometry that has `edges`. A polygon hides the lines in
+    /// it, and a line the points.
     pub fn location(
         &mut self,
         centre: Option<Coord>,
@@ -79,7 +84,9 @@ impl Star {
         }
         Ok(match self.role {
             _ if winding != 0 => Location::Interior,
-            Some(Role::Line) if centre.is_some_and(|centre| edges.is_end(centre)) => Location::Boundary,
+            Some(Role::Line) if centre.is_some_and(|centre| edges.is_end(centre)) => {
+                Location::Boundary
+            }
             Some(_) => Location::Interior,
             None => Location::Exterior,
         })
@@ -88,15 +95,18 @@ impl Star {
     /// Whether a sector is in no polygon.
     fn has_gap(&mut self, mut winding: i32, meter: &mut Meter<'_>) -> Result<bool> {
         meter.sort(&mut self.rays, |one, other, _| one.direction.order(&other.direction))?;
-        Ok(self.rays.chunk_by(|one, next| one.direction.order(&next.direction).is_eq()).any(|rays| {
-            winding += rays.iter().map(|ray| ray.step).sum::<i32>();
-            winding == 0
-        }))
+        Ok(self.rays.chunk_by(|one, next| one.direction.order(&next.direction).is_eq()).any(
+            |rays| {
+                winding += rays.iter().map(|ray| ray.step).sum::<i32>();
+                winding == 0
+            },
+        ))
     }
 
     /// The winding of the centre, from the number of polygons on the right of a direction.
     pub fn winding(&self, direction: &Direction, right: i32) -> i32 {
-        let before = self.rays.iter().filter(|ray| ray.step != 0 && ray.direction.order(direction).is_lt());
+        let before =
+            self.rays.iter().filter(|ray| ray.step != 0 && ray.direction.order(direction).is_lt());
         right - before.map(|ray| ray.step).sum::<i32>()
     }
 

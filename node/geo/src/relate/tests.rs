@@ -44,13 +44,19 @@ POINT(0.1 0.30000000000000004) | LINESTRING(0 0,1 3) | FF0FFF102 | sfDisjoint eh
 #[test]
 fn cases_have_their_matrices_and_relations() {
     for case in CASES.replace("SQUARE", "POLYGON((0 0,4 0,4 4,0 4,0 0))").lines() {
-        let [a, b, matrix, relations] = case.split(" | ").collect::<Vec<_>>()[..] else { panic!("{case}") };
+        let [a, b, matrix, relations] = case.split(" | ").collect::<Vec<_>>()[..] else {
+            panic!("{case}")
+        };
         let [a, b] = [a, b].map(read);
         assert_eq!(relate(&a, &b, &Unlimited).unwrap().to_string(), matrix, "{case}");
 
         let holds = |relation: &Relation| relation.holds(&a, &b, &Unlimited).unwrap();
         let holding = Relation::ALL.into_iter().filter(holds).map(Relation::name);
-        assert_eq!(holding.filter(|name| *name != "sfIntersects").collect::<Vec<_>>().join(" "), relations, "{case}");
+        assert_eq!(
+            holding.filter(|name| *name != "sfIntersects").collect::<Vec<_>>().join(" "),
+            relations,
+            "{case}"
+        );
         assert_ne!(holds(&Relation::SfIntersects), holds(&Relation::SfDisjoint), "{case}");
     }
 }
@@ -72,7 +78,9 @@ pub(crate) fn any_shape(random: &mut StdRng, size: u32) -> String {
         (0..random.random_range(1..=most)).map(|_| make(random)).collect::<Vec<_>>().join(",")
     }
 
-    let point = |random: &mut StdRng| format!("{} {}", random.random_range(0..=size), random.random_range(0..=size));
+    let point = |random: &mut StdRng| {
+        format!("{} {}", random.random_range(0..=size), random.random_range(0..=size))
+    };
     let line = |random: &mut StdRng| {
         let most = if random.random_ratio(1, 20) { 30 } else { 3 };
         format!("({},{})", point(random), some(random, most, point))
@@ -106,7 +114,9 @@ fn plain_matrix(a: &Geometry, b: &Geometry) -> Matrix {
     let mut walker = Walker::new(edges);
     let meter = &mut Meter::new(&Unlimited);
     for (owner, own) in edges.into_iter().enumerate() {
-        for chain in [Role::Point, Role::Line, Role::Ring].into_iter().flat_map(|role| own.chains(role)) {
+        for chain in
+            [Role::Point, Role::Line, Role::Ring].into_iter().flat_map(|role| own.chains(role))
+        {
             for edge in chain.indexes().map(|index| own.edge(chain.role, index)) {
                 walker.begin(owner, &edge, meter).unwrap();
                 walker.finish(owner, &edge, meter).unwrap();
@@ -118,7 +128,8 @@ fn plain_matrix(a: &Geometry, b: &Geometry) -> Matrix {
 
 /// Whether every polygon is valid, whatever the polygons are to each other.
 fn has_valid_polygons(shape: &Shape) -> bool {
-    let is_valid = |polygon: &Polygon| polygon.is_valid() && geo::Area::unsigned_area(polygon) > 0.0;
+    let is_valid =
+        |polygon: &Polygon| polygon.is_valid() && geo::Area::unsigned_area(polygon) > 0.0;
     match shape {
         Shape::Polygon(polygon) => is_valid(polygon),
         Shape::MultiPolygon(polygons) => polygons.iter().all(is_valid),
@@ -161,9 +172,15 @@ fn shortcuts_agree_with_the_plain_matrix_and_that_with_geo() {
             continue;
         }
         assert_eq!(matrix, plain, "{case}");
-        assert_eq!(Relation::SfDisjoint.holds(&a, &b, &Unlimited), plain.matches("FF*FF****"), "{case}");
+        assert_eq!(
+            Relation::SfDisjoint.holds(&a, &b, &Unlimited),
+            plain.matches("FF*FF****"),
+            "{case}"
+        );
         for _ in 0..4 {
-            let symbol = |entry| [entry, entry, 'T', 'F', '1', '*', '*', '*', '*', '*'][random.random_range(0..10)];
+            let symbol = |entry| {
+                [entry, entry, 'T', 'F', '1', '*', '*', '*', '*', '*'][random.random_range(0..10)]
+            };
             let pattern: String = plain.to_string().chars().map(symbol).collect();
             let holds = Pattern::parse(&pattern).unwrap().holds(&a, &b, &Unlimited);
             assert_eq!(holds, plain.matches(&pattern), "{case} with {pattern}");
@@ -171,13 +188,18 @@ fn shortcuts_agree_with_the_plain_matrix_and_that_with_geo() {
 
         // A power of two changes no relation, but makes floating point overflow or underflow.
         if seed % 30 == 1 {
-            let scale = f64::from_bits([1, 200 << 52, 1400 << 52, 2040 << 52][random.random_range(0..4)]);
-            let [a, b] =
-                [&a, &b].map(|geometry| geometry.with_shape(geometry.shape().map_coords(|point| point * scale)));
+            let scale =
+                f64::from_bits([1, 200 << 52, 1400 << 52, 2040 << 52][random.random_range(0..4)]);
+            let [a, b] = [&a, &b].map(|geometry| {
+                geometry.with_shape(geometry.shape().map_coords(|point| point * scale))
+            });
             assert_eq!(relate(&a, &b, &Unlimited), Ok(plain), "{case} times {scale:e}");
         }
         if suits_geo(a.shape()) && suits_geo(b.shape()) {
-            assert!(a.shape().relate(b.shape()).matches(&plain.to_string()).unwrap(), "{case}: {plain}");
+            assert!(
+                a.shape().relate(b.shape()).matches(&plain.to_string()).unwrap(),
+                "{case}: {plain}"
+            );
             compared_with_geo += 1;
         }
     }
@@ -193,17 +215,22 @@ fn a_small_shape_costs_little_against_a_long_border() {
         Coord { x: f64::from(x), y: height }
     });
     let coast: Vec<Coord> = coast.collect();
-    let ring = coast.iter().copied().chain([Coord { x: 5000.0, y: 9000.0 }, Coord { x: -1.0, y: 9000.0 }]);
+    let ring =
+        coast.iter().copied().chain([Coord { x: 5000.0, y: 9000.0 }, Coord { x: -1.0, y: 9000.0 }]);
     let border = read("").with_shape(Polygon::new(LineString::from_iter(ring), Vec::new()).into());
     border.edges(&Unlimited).unwrap();
 
     let mut compared = 0;
     while compared < 60 {
         let offset = coast[random.random_range(0..coast.len())] - Coord { x: 4.0, y: 4.0 };
-        let small = border.with_shape(read(&any_shape(random, 8)).shape().map_coords(|point| point + offset));
+        let small = border
+            .with_shape(read(&any_shape(random, 8)).shape().map_coords(|point| point + offset));
         if suits_geo(small.shape()) {
             let matrix = relate(&small, &border, &Steps::at_most(100_000)).unwrap();
-            assert!(small.shape().relate(border.shape()).matches(&matrix.to_string()).unwrap(), "{small:?}: {matrix}");
+            assert!(
+                small.shape().relate(border.shape()).matches(&matrix.to_string()).unwrap(),
+                "{small:?}: {matrix}"
+            );
             compared += 1;
         }
     }
@@ -221,7 +248,9 @@ fn many_crossings_are_stopped_by_the_budget_and_by_the_limit() {
     assert_eq!(relate(&upright, &level, &budget), Err(Error::Stopped));
     assert!(budget.done.get() < 7_000_000);
 
-    let decide = |relation: Relation| relation.is_met(&upright, &level, &mut Meter::with_limit(&Unlimited, 5_000_000));
+    let decide = |relation: Relation| {
+        relation.is_met(&upright, &level, &mut Meter::with_limit(&Unlimited, 5_000_000))
+    };
     assert!(matches!(decide(Relation::SfCrosses), Err(Error::TooLarge(_))));
     assert_eq!(decide(Relation::SfIntersects), Ok(true));
     assert_eq!(decide(Relation::SfTouches), Ok(false));

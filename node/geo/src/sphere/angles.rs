@@ -29,7 +29,8 @@ pub fn wrap(longitude: f64) -> f64 {
     }
 }
 
-/// The degrees to the east on the shorter way between two longitudes. Half a turn keeps the direction in which it is written.
+/// The degrees to the east on the shorter way between two longitudes. Half a turn keeps the
+/// direction in which it is written.
 #[inline]
 pub fn eastward(from: f64, to: f64) -> f64 {
     let written = to - from;
@@ -38,8 +39,8 @@ pub fn eastward(from: f64, to: f64) -> f64 {
 
 /// The central angle between two points, in radians.
 ///
-/// The haversine of the angle and its complement to 1 are both sums of squares here. So neither cancels, and the result is accurate
-/// for neighbours and for antipodes.
+/// The haversine of the angle and its complement to 1 are both sums of squares here. So neither
+/// cancels, and the result is accurate for neighbours and for antipodes.
 #[inline]
 pub fn between(a: Coord, b: Coord) -> f64 {
     let (sin_east, cos_east) = squared_sin_cos(eastward(a.x, b.x) / 2.0);
@@ -51,7 +52,8 @@ pub fn between(a: Coord, b: Coord) -> f64 {
     2.0 * libm::atan((haversine / complement).sqrt())
 }
 
-/// The squares of the sine and the cosine of an angle from -90 to 90 degrees. The greater one follows from the lesser without loss.
+/// The squares of the sine and the cosine of an angle from -90 to 90 degrees. The greater one
+/// follows from the lesser without loss.
 #[inline]
 fn squared_sin_cos(degrees: f64) -> (f64, f64) {
     let degrees = degrees.abs();

@@ -1,11 +1,13 @@
 //! The bounding volume of edges: all points of space within a radius of a straight segment.
 //!
-//! A capsule around a smooth border gets thinner with the square of its length, where a box or a ball would shrink only with the length.
-//! A search for the nearest edge therefore visits a few capsules on each level of a tree.
+//! A capsule around a smooth border gets thinner with the square of its length, where a box or a
+//! ball would shrink only with the length. A search for the nearest edge therefore visits a few
+//! capsules on each level of a tree.
 
 use super::vector::Vector;
 
-/// Covers the rounding of all computations with unit vectors. It is less than a micrometre on the earth.
+/// Covers the rounding of all computations with unit vectors. It is less than a micrometre on the
+/// earth.
 const MARGIN: f64 = 1e-13;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -16,7 +18,8 @@ pub struct Capsule {
 }
 
 impl Capsule {
-    /// A capsule around one edge, which is at most `sag` away from its chord. Each point of the axis is then as near to the edge.
+    /// A capsule around one edge, which is at most `sag` away from its chord. Each point of the
+    /// axis is then as near to the edge.
     #[inline]
     pub fn of_edge([from, to]: [Vector; 2], sag: f64) -> Capsule {
         Capsule { from, to, radius: sag + MARGIN }
@@ -29,7 +32,10 @@ impl Capsule {
                 let square = (end - origin).square();
                 if square > best.0 { (square, end) } else { best }
             };
-            edges.clone().fold((0.0, origin), |best, edge| further(further(best, edge.from), edge.to)).1
+            edges
+                .clone()
+                .fold((0.0, origin), |best, edge| further(further(best, edge.from), edge.to))
+                .1
         };
         let from = farthest(edges.clone().next().unwrap_or_default().from);
         Capsule::along([from, farthest(from)], edges)
@@ -42,7 +48,11 @@ impl Capsule {
         let mut widest = 0.0_f64;
         let mut thickest = 0.0_f64;
         for edge in edges {
-            widest = widest.max(off_axis(edge.from - from, axis, scale)).max(off_axis(edge.to - from, axis, scale));
+            widest = widest.max(off_axis(edge.from - from, axis, scale)).max(off_axis(
+                edge.to - from,
+                axis,
+                scale,
+            ));
             thickest = thickest.max(edge.radius);
         }
         Capsule { from, to, radius: widest.sqrt() + thickest }
@@ -81,18 +91,23 @@ impl Capsule {
         let (our_offset, their_offset) = (ours.dot(offset), theirs.dot(offset));
         let share = |part: f64, whole: f64| (part * inverse(whole)).clamp(0.0, 1.0);
 
-        let guess = share(our_offset * their_square - their_offset * both, our_square * their_square - both * both);
+        let guess = share(
+            our_offset * their_square - their_offset * both,
+            our_square * their_square - both * both,
+        );
         let along_theirs = share(guess * both - their_offset, their_square);
         let along_ours = share(along_theirs * both + our_offset, our_square);
         let between = offset + theirs * along_theirs - ours * along_ours;
 
-        // The gap along any direction is a lower bound, so the rounding of nearly parallel axes does no harm.
+        // The gap along any direction is a lower bound, so the rounding of nearly parallel axes
+        // does no harm.
         let direction = between * inverse(between.square().sqrt());
         -other.reach(direction * -1.0) - self.reach(direction)
     }
 }
 
-/// The square of the distance from a point to an axis, both given from the start of the axis. `scale` is the inverse of its square.
+/// The square of the distance from a point to an axis, both given from the start of the axis.
+/// `scale` is the inverse of its square.
 #[inline]
 fn off_axis(point: Vector, axis: Vector, scale: f64) -> f64 {
     (point - axis * (point.dot(axis) * scale).clamp(0.0, 1.0)).square()

@@ -1,18 +1,23 @@
-//! The course of an edge on the sphere: longitude and latitude change evenly from one end to the other.
+//! The course of an edge on the sphere: longitude and latitude change evenly from one end to the
+//! other.
 //!
-//! Only the equator and the meridians are great circles among these curves. All bounds here follow from one fact: a curve whose
-//! parameter runs from 0 to 1 strays from its chord by at most an eighth of its greatest acceleration.
+//! Only the equator and the meridians are great circles among these curves. All bounds here follow
+//! from one fact: a curve whose parameter runs from 0 to 1 strays from its chord by at most an
+//! eighth of its greatest acceleration.
 
 use super::angles::{sin_cos, wrap};
 use geo_types::Coord;
 
-/// The degrees of longitude or latitude that one step of the quadrature covers. Its error is then below 1e-9 of the length.
+/// The degrees of longitude or latitude that one step of the quadrature covers. Its error is then
+/// below 1e-9 of the length.
 const QUADRATURE_DEGREES: f64 = 5.0;
 /// Up to this many degrees, the speed in the middle of an edge gives its length as accurately.
 const MIDPOINT_DEGREES_MAX: f64 = 0.005;
-/// Gauss and Legendre's rule with three points has one in the middle of a step, and one this share of the step to each side.
+/// Gauss and Legendre's rule with three points has one in the middle of a step, and one this share
+/// of the step to each side.
 const QUADRATURE_OFFSET: f64 = 0.387_298_334_620_741_7;
-/// The degrees of longitude or latitude up to which a great-circle arc is short enough to count as a chord.
+/// The degrees of longitude or latitude up to which a great-circle arc is short enough to count as
+/// a chord.
 const ARC_DEGREES_MAX: f64 = 30.0;
 
 #[derive(Clone, Copy)]
@@ -22,7 +27,8 @@ pub struct Course {
 }
 
 impl Course {
-    /// The point after that share of the edge. Its longitude may differ by whole turns from the one in the plane.
+    /// The point after that share of the edge. Its longitude may differ by whole turns from the one
+    /// in the plane.
     #[inline]
     pub fn at(self, share: f64) -> Coord {
         if share == 1.0 {
@@ -72,16 +78,18 @@ impl Course {
         sum / steps as f64
     }
 
-    /// How far the course is at most from the straight line through the sphere that joins its ends. `radii` are the distances of the
-    /// ends from the axis.
+    /// How far the course is at most from the straight line through the sphere that joins its ends.
+    /// `radii` are the distances of the ends from the axis.
     pub fn sag(self, radii: [f64; 2]) -> f64 {
         let [east, north] = self.radians().map(|change| change * change);
         let radius = self.greatest_radius(radii);
-        let acceleration = (north * north + 4.0 * north * east + radius * radius * east * east).sqrt();
+        let acceleration =
+            (north * north + 4.0 * north * east + radius * radius * east * east).sqrt();
         (acceleration / 8.0).min(2.0)
     }
 
-    /// Into how many equal parts the course must be cut, so that great-circle arcs follow it within `tolerance` radians.
+    /// Into how many equal parts the course must be cut, so that great-circle arcs follow it within
+    /// `tolerance` radians.
     pub fn arcs(self, tolerance: f64) -> usize {
         let [east, north] = self.radians();
         let (from_height, from_radius) = sin_cos(self.from.y);
@@ -90,7 +98,8 @@ impl Course {
         let along_parallel = east * self.greatest_radius([from_radius, to_radius]);
 
         // Only the acceleration along the surface leads away from a great circle.
-        let acceleration = height * east.abs() * (4.0 * north * north + along_parallel * along_parallel).sqrt();
+        let acceleration =
+            height * east.abs() * (4.0 * north * north + along_parallel * along_parallel).sqrt();
         let arcs = (acceleration / 8.0 / tolerance).sqrt().max(self.degrees() / ARC_DEGREES_MAX);
         arcs as usize + 1
     }

@@ -1,9 +1,11 @@
 //! The point of an edge that is nearest to another point.
 //!
-//! The haversine of the distance is a smooth function along the edge, which can have several minima. Between two samples, it stays above
-//! the parabola through them that bends as much as the function does at most. The search takes its next sample at the bottom of that
-//! parabola, unless the bottom is no better than the best sample (Breiman and Cutler, "A deterministic algorithm for global
-//! optimization", 1993). The bend is bounded anew for each range, so the parabolas soon fit the function closely.
+//! The haversine of the distance is a smooth function along the edge, which can have several
+//! minima. Between two samples, it stays above the parabola through them that bends as much as the
+//! function does at most. The search takes its next sample at the bottom of that parabola, unless
+//! the bottom is no better than the best sample (Breiman and Cutler, "A deterministic algorithm for
+//! global optimization", 1993). The bend is bounded anew for each range, so the parabolas soon fit
+//! the function closely.
 
 use super::EDGE_STEPS;
 use super::angles::{between, eastward, sin_cos};
@@ -12,7 +14,8 @@ use super::outline::{Edge, Vertex};
 use crate::{Budget, Result};
 use geo_types::Coord;
 
-/// A point must be nearer than the best sample by this share, and by [`GAIN_MIN`], to be searched for.
+/// A point must be nearer than the best sample by this share, and by [`GAIN_MIN`], to be searched
+/// for.
 const GAIN_SHARE: f64 = 1e-14;
 /// Half of a chord of 13 nanometres on the earth, which is about the rounding of a longitude.
 const GAIN_MIN: f64 = 1e-15;
@@ -21,8 +24,8 @@ const GAIN_MIN: f64 = 1e-15;
 pub fn angle_to_edge(vertex: &Vertex, edge: Edge<'_>, budget: &dyn Budget) -> Result<f64> {
     budget.work(EDGE_STEPS)?;
     let [from, to] = edge.ends;
-    // The velocity along an edge differs from its chord by at most four times the sag. If the chord leads towards the point or away
-    // from it by more than that, so does the whole edge.
+    // The velocity along an edge differs from its chord by at most four times the sag. If the chord
+    // leads towards the point or away from it by more than that, so does the whole edge.
     let approach = (to.vector - from.vector).dot(vertex.vector);
     if edge.is_point() || approach.abs() > 4.0 * edge.capsule().radius() {
         return Ok(between(vertex.point, if approach > 0.0 { to.point } else { from.point }));
@@ -66,17 +69,20 @@ impl Haversine<'_> {
         let (height, radius) = sin_cos(place.y);
         let (sin_half_east, cos_half_east) = sin_cos(eastward(self.point.x, place.x) / 2.0);
         let sin_half_north = libm::sin((place.y - self.point.y).to_radians() / 2.0);
-        let value = sin_half_north * sin_half_north + self.radius * radius * sin_half_east * sin_half_east;
+        let value =
+            sin_half_north * sin_half_north + self.radius * radius * sin_half_east * sin_half_east;
 
         let [east, north] = self.course.radians();
         let sin_east = 2.0 * sin_half_east * cos_half_east;
         let cos_east = 1.0 - 2.0 * sin_half_east * sin_half_east;
-        let by_longitude = self.radius * east * (radius * cos_east * east - 2.0 * height * sin_east * north);
+        let by_longitude =
+            self.radius * east * (radius * cos_east * east - 2.0 * height * sin_east * north);
         let second_derivative = (north * north * (1.0 - 2.0 * value) + by_longitude) / 2.0;
         Ok(Sample { share, value, second_derivative, radius })
     }
 
-    /// A bound of the magnitude of the fourth derivative on the whole edge, whose ends are that far from the axis.
+    /// A bound of the magnitude of the fourth derivative on the whole edge, whose ends are that far
+    /// from the axis.
     fn fourth_derivative(&self, radii: [f64; 2]) -> f64 {
         let [east, north] = self.course.radians().map(f64::abs);
         let by_latitude = north * north * north * north;
@@ -86,7 +92,12 @@ impl Haversine<'_> {
     }
 
     /// Replaces `best` by the least sample between two others, if that is better.
-    fn improve(&self, best: &mut Sample, [first, last]: [Sample; 2], fourth_derivative: f64) -> Result<()> {
+    fn improve(
+        &self,
+        best: &mut Sample,
+        [first, last]: [Sample; 2],
+        fourth_derivative: f64,
+    ) -> Result<()> {
         let width = last.share - first.share;
         let at_ends = first.second_derivative.max(last.second_derivative);
         let second_derivative = at_ends + fourth_derivative * width * width / 8.0;
@@ -110,7 +121,11 @@ impl Haversine<'_> {
         if middle.value < best.value {
             *best = middle;
         }
-        let sides = if rise >= 0.0 { [[first, middle], [middle, last]] } else { [[middle, last], [first, middle]] };
+        let sides = if rise >= 0.0 {
+            [[first, middle], [middle, last]]
+        } else {
+            [[middle, last], [first, middle]]
+        };
         sides.into_iter().try_for_each(|side| self.improve(best, side, fourth_derivative))
     }
 }

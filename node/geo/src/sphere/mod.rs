@@ -1,8 +1,9 @@
 //! Distances, lengths and areas on a sphere with the mean radius of the earth.
 //!
-//! An edge is straight in longitude and latitude, as it is for relations (RFC 7946, section 3.1.1). So an edge from longitude 170 to -170
-//! passes 0, and the inside of a polygon is its inside in the plane. Only the way from one geometry to another follows a great circle,
-//! also across the antimeridian and the poles. Longitudes that differ by whole turns are the same meridian.
+//! An edge is straight in longitude and latitude, as it is for relations (RFC 7946, section 3.1.1).
+//! So an edge from longitude 170 to -170 passes 0, and the inside of a polygon is its inside in the
+//! plane. Only the way from one geometry to another follows a great circle, also across the
+//! antimeridian and the poles. Longitudes that differ by whole turns are the same meridian.
 //!
 //! All trigonometry comes from `libm`, whose results are the same on every machine.
 
@@ -42,15 +43,21 @@ const EDGE_STEPS: usize = 100;
 const CHUNK_EDGES: usize = 8192;
 
 impl Geometry {
-    /// The least distance in metres between two geometries that are [on the sphere](Geometry::on_sphere), and not empty. It is 0 if
-    /// they have a place in common.
+    /// The least distance in metres between two geometries that are [on the
+    /// sphere](Geometry::on_sphere), and not empty. It is 0 if they have a place in common.
     #[inline]
     pub(crate) fn distance_on_sphere(&self, other: &Geometry, budget: &dyn Budget) -> Result<f64> {
         let angle = match (self.shape(), other.shape()) {
-            (geo_types::Geometry::Point(a), geo_types::Geometry::Point(b)) => angles::between(a.0, b.0),
+            (geo_types::Geometry::Point(a), geo_types::Geometry::Point(b)) => {
+                angles::between(a.0, b.0)
+            }
             _ if turns::intersect(self, other, budget)? => 0.0,
-            (geo_types::Geometry::Point(point), _) => nearest::to_point(other.outline(budget)?, point.0, budget)?,
-            (_, geo_types::Geometry::Point(point)) => nearest::to_point(self.outline(budget)?, point.0, budget)?,
+            (geo_types::Geometry::Point(point), _) => {
+                nearest::to_point(other.outline(budget)?, point.0, budget)?
+            }
+            (_, geo_types::Geometry::Point(point)) => {
+                nearest::to_point(self.outline(budget)?, point.0, budget)?
+            }
             _ => nearest::between(self.outline(budget)?, other.outline(budget)?, budget)?,
         };
         Ok(angle * EARTH_RADIUS)

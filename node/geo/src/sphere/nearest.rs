@@ -1,12 +1,15 @@
 //! The least angle between outlines that do not cross, by branch and bound.
 //!
-//! As in the plane, two edges are nearest at an end of one of them. The haversine of a distance is hav(Δφ) + cos φ₁ cos φ₂ hav(Δλ). If two
-//! points slide along their edges and keep Δφ, the logarithm of the second term is concave, so the term is least at an end or where Δλ
-//! is 0. From there they can slide and keep Δλ, and the distance |Δφ| is again least at an end, unless the edges cross.
+//! As in the plane, two edges are nearest at an end of one of them. The haversine of a distance is
+//! hav(Δφ) + cos φ₁ cos φ₂ hav(Δλ). If two points slide along their edges and keep Δφ, the
+//! logarithm of the second term is concave, so the term is least at an end or where Δλ is 0. From
+//! there they can slide and keep Δλ, and the distance |Δφ| is again least at an end, unless the
+//! edges cross.
 //!
-//! A search enters the nearer of two nodes first, and skips a node whose capsule is further away than the best pair so far. A long edge
-//! has a thick capsule, so the search halves it as it goes. The result is the least of all pairs of an end and a whole edge to the last
-//! bit, whatever the shape of the trees is.
+//! A search enters the nearer of two nodes first, and skips a node whose capsule is further away
+//! than the best pair so far. A long edge has a thick capsule, so the search halves it as it goes.
+//! The result is the least of all pairs of an end and a whole edge to the last bit, whatever the
+//! shape of the trees is.
 
 use super::EDGE_STEPS;
 use super::capsule::Capsule;
@@ -16,7 +19,8 @@ use super::outline::{Edge, LEAF_EDGES, Node, Outline, VISIT_STEPS, Vertex};
 use crate::{Budget, Result};
 use geo_types::Coord;
 
-/// A part of an edge that sags less, about 6 m on the earth, is not halved. A whole parallel then has at most 4,096 parts.
+/// A part of an edge that sags less, about 6 m on the earth, is not halved. A whole parallel then
+/// has at most 4,096 parts.
 const HALVED_SAG_MIN: f64 = 1e-6;
 
 /// The angle between an outline and a point, in radians.
@@ -38,7 +42,8 @@ pub fn between(a: &Outline, b: &Outline, budget: &dyn Budget) -> Result<f64> {
 struct Search<'b> {
     /// The least angle so far.
     best: f64,
-    /// The chord of the result is at most this long. Capsules that are further apart have no better pair.
+    /// The chord of the result is at most this long. Capsules that are further apart have no better
+    /// pair.
     chord: f64,
     budget: &'b dyn Budget,
 }
@@ -69,7 +74,9 @@ impl<'b> Search<'b> {
             }
             return Ok(());
         };
-        for (gap, child) in self.nearer_first(children, |child| other_capsule.gap(longer.capsule(*child)))? {
+        for (gap, child) in
+            self.nearer_first(children, |child| other_capsule.gap(longer.capsule(*child)))?
+        {
             if self.may_improve(gap) {
                 self.nodes((longer, child), other)?;
             }
@@ -78,10 +85,19 @@ impl<'b> Search<'b> {
     }
 
     /// Searches the edges below a node that are near a stretch of `edge`.
-    fn edge_and_node(&mut self, edge: Edge<'_>, stretch: &Stretch, outline: &Outline, node: Node) -> Result<()> {
-        let Some(children) = node.children() else { return self.edge_and_leaf(edge, stretch, outline, node) };
+    fn edge_and_node(
+        &mut self,
+        edge: Edge<'_>,
+        stretch: &Stretch,
+        outline: &Outline,
+        node: Node,
+    ) -> Result<()> {
+        let Some(children) = node.children() else {
+            return self.edge_and_leaf(edge, stretch, outline, node);
+        };
         let capsule = outline.capsule(node);
-        if stretch.capsule.radius() > HALVED_SAG_MIN && stretch.capsule.length() > capsule.length() {
+        if stretch.capsule.radius() > HALVED_SAG_MIN && stretch.capsule.length() > capsule.length()
+        {
             self.budget.work(2 * EDGE_STEPS)?;
             let halves = stretch.course.halves().map(Stretch::of);
             for (gap, half) in self.nearer_first(halves, |half| half.capsule.gap(capsule))? {
@@ -91,7 +107,9 @@ impl<'b> Search<'b> {
             }
             return Ok(());
         }
-        for (gap, child) in self.nearer_first(children, |child| stretch.capsule.gap(outline.capsule(*child)))? {
+        for (gap, child) in
+            self.nearer_first(children, |child| stretch.capsule.gap(outline.capsule(*child)))?
+        {
             if self.may_improve(gap) {
                 self.edge_and_node(edge, stretch, outline, child)?;
             }
@@ -99,8 +117,15 @@ impl<'b> Search<'b> {
         Ok(())
     }
 
-    /// Chords need no trigonometry, so all pairs of a leaf first lower the bound by theirs. Few pairs are left to be measured then.
-    fn edge_and_leaf(&mut self, edge: Edge<'_>, stretch: &Stretch, outline: &Outline, leaf: Node) -> Result<()> {
+    /// Chords need no trigonometry, so all pairs of a leaf first lower the bound by theirs. Few
+    /// pairs are left to be measured then.
+    fn edge_and_leaf(
+        &mut self,
+        edge: Edge<'_>,
+        stretch: &Stretch,
+        outline: &Outline,
+        leaf: Node,
+    ) -> Result<()> {
         self.budget.work(4 * EDGE_STEPS)?;
         let mut gaps = [f64::INFINITY; LEAF_EDGES];
         for (other, gap) in outline.edges(leaf).zip(&mut gaps) {
@@ -147,7 +172,8 @@ impl<'b> Search<'b> {
     }
 }
 
-/// Visits the ends of each of two edges with the other edge, and with the capsule of that edge or of its stretch.
+/// Visits the ends of each of two edges with the other edge, and with the capsule of that edge or
+/// of its stretch.
 #[inline]
 fn each_pair(
     edge: Edge<'_>,

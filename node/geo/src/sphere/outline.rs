@@ -1,7 +1,7 @@
 //! The points and edges of a geometry on the sphere, in a binary tree of capsules.
 //!
-//! A node's edges are a slice, which its children halve: in the order of a long path, or else at the median along the node's axis.
-//! Node `n` has the children `2n` and `2n + 1`.
+//! A node's edges are a slice, which its children halve: in the order of a long path, or else at
+//! the median along the node's axis. Node `n` has the children `2n` and `2n + 1`.
 
 use super::capsule::Capsule;
 use super::course::Course;
@@ -58,7 +58,9 @@ pub struct Node {
 impl Outline {
     pub fn new(shape: &geo_types::Geometry, budget: &dyn Budget) -> Result<Outline> {
         let mut outline = Outline::with_room_for(shape, budget)?;
-        try_each_part(shape, &mut |part| part.paths().try_for_each(|path| outline.add_path(path, budget)))?;
+        try_each_part(shape, &mut |part| {
+            part.paths().try_for_each(|path| outline.add_path(path, budget))
+        })?;
         outline.build(outline.root(), budget)?;
         Ok(outline)
     }
@@ -76,7 +78,11 @@ impl Outline {
         })?;
 
         let capsules = 2 * usize::div_ceil(links, LEAF_EDGES).next_power_of_two();
-        budget.reserve(vertices * size_of::<Vertex>() + links * size_of::<Link>() + capsules * size_of::<Capsule>())?;
+        budget.reserve(
+            vertices * size_of::<Vertex>()
+                + links * size_of::<Link>()
+                + capsules * size_of::<Capsule>(),
+        )?;
         Ok(Outline {
             vertices: Vec::with_capacity(vertices),
             links: Vec::with_capacity(links),
@@ -92,7 +98,8 @@ impl Outline {
         }
         for course in paced_courses(path, budget) {
             let next = self.add_vertex(course?.to);
-            let sag = Edge::between(&self.vertices[last as usize], &self.vertices[next as usize]).sag;
+            let sag =
+                Edge::between(&self.vertices[last as usize], &self.vertices[next as usize]).sag;
             self.links.push(Link { ends: [last, next], sag: (sag as f32).next_up() });
             last = next;
         }
@@ -110,7 +117,9 @@ impl Outline {
         let vector = |link: &Link, end: usize| vertices[link.ends[end] as usize].vector;
         let capsules = links.iter().map(|link| link.edge(vertices).capsule());
         let capsule = match &*links {
-            [first, .., last] if is_path(links) => Capsule::along([vector(first, 0), vector(last, 1)], capsules),
+            [first, .., last] if is_path(links) => {
+                Capsule::along([vector(first, 0), vector(last, 1)], capsules)
+            }
             _ => Capsule::around(capsules),
         };
         self.capsules[node.index] = capsule;
@@ -119,7 +128,9 @@ impl Outline {
         if !is_path(&links[links.len() / 4..links.len() * 3 / 4]) {
             let axis = capsule.axis();
             let position = |link: &Link| axis.dot(vector(link, 0));
-            links.select_nth_unstable_by(first.end - first.start, |a, b| position(a).total_cmp(&position(b)));
+            links.select_nth_unstable_by(first.end - first.start, |a, b| {
+                position(a).total_cmp(&position(b))
+            });
         }
         self.build(first, budget)?;
         self.build(second, budget)
@@ -175,7 +186,10 @@ impl<'v> Edge<'v> {
 impl Link {
     #[inline]
     fn edge<'v>(&self, vertices: &'v [Vertex]) -> Edge<'v> {
-        Edge { ends: [&vertices[self.ends[0] as usize], &vertices[self.ends[1] as usize]], sag: f64::from(self.sag) }
+        Edge {
+            ends: [&vertices[self.ends[0] as usize], &vertices[self.ends[1] as usize]],
+            sag: f64::from(self.sag),
+        }
     }
 }
 

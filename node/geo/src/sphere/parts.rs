@@ -18,7 +18,9 @@ impl<'g> Part<'g> {
             Part::Path(path) => (path, &[][..]),
             Part::Polygon(polygon) => (&polygon.exterior().0[..], polygon.interiors()),
         };
-        std::iter::once(first).chain(holes.iter().map(|hole| &hole.0[..])).filter(|path| !path.is_empty())
+        std::iter::once(first)
+            .chain(holes.iter().map(|hole| &hole.0[..]))
+            .filter(|path| !path.is_empty())
     }
 }
 
@@ -31,7 +33,10 @@ pub fn each_part(shape: &Geometry, mut visit: impl FnMut(Part<'_>)) {
 }
 
 /// Visits the parts in their order, up to the first error.
-pub fn try_each_part<E>(shape: &Geometry, visit: &mut dyn FnMut(Part<'_>) -> Result<(), E>) -> Result<(), E> {
+pub fn try_each_part<E>(
+    shape: &Geometry,
+    visit: &mut dyn FnMut(Part<'_>) -> Result<(), E>,
+) -> Result<(), E> {
     match shape {
         Geometry::Point(point) => visit(Part::Path(&[point.0])),
         Geometry::Line(line) => visit(Part::Path(&[line.start, line.end])),
@@ -39,9 +44,17 @@ pub fn try_each_part<E>(shape: &Geometry, visit: &mut dyn FnMut(Part<'_>) -> Res
         Geometry::Polygon(polygon) => visit(Part::Polygon(polygon)),
         Geometry::Rect(rectangle) => visit(Part::Polygon(&rectangle.to_polygon())),
         Geometry::Triangle(triangle) => visit(Part::Polygon(&triangle.to_polygon())),
-        Geometry::MultiPoint(points) => points.iter().try_for_each(|point| visit(Part::Path(&[point.0]))),
-        Geometry::MultiLineString(lines) => lines.iter().try_for_each(|line| visit(Part::Path(&line.0))),
-        Geometry::MultiPolygon(polygons) => polygons.iter().try_for_each(|polygon| visit(Part::Polygon(polygon))),
-        Geometry::GeometryCollection(members) => members.iter().try_for_each(|member| try_each_part(member, visit)),
+        Geometry::MultiPoint(points) => {
+            points.iter().try_for_each(|point| visit(Part::Path(&[point.0])))
+        }
+        Geometry::MultiLineString(lines) => {
+            lines.iter().try_for_each(|line| visit(Part::Path(&line.0)))
+        }
+        Geometry::MultiPolygon(polygons) => {
+            polygons.iter().try_for_each(|polygon| visit(Part::Polygon(polygon)))
+        }
+        Geometry::GeometryCollection(members) => {
+            members.iter().try_for_each(|member| try_each_part(member, visit))
+        }
     }
 }

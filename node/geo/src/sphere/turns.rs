@@ -1,10 +1,12 @@
-//! Longitudes that differ by whole turns are different in the plane, and the same meridian on the sphere.
+//! Longitudes that differ by whole turns are different in the plane, and the same meridian on the
+//! sphere.
 
 use super::parts::{Part, each_part};
 use crate::{Budget, Error, Geometry, Relation, Result};
 use geo_types::{Coord, Geometry as Shape, LineString, Point, Polygon, Rect};
 
-/// The turns around the axis that a geometry may span, if it is measured. The work for a distance or a length grows with them.
+/// The turns around the axis that a geometry may span, if it is measured. The work for a distance
+/// or a length grows with them.
 const TURNS_MAX: u32 = 4;
 
 /// The steps for copying one point.
@@ -27,18 +29,21 @@ impl Geometry {
 #[cold]
 fn too_many_turns() -> Error {
     Error::TooLarge(format!(
-        "the longitudes of a geometry span more than {} degrees, the limit for measuring it on the earth; write them from -180 to 180",
+        "the longitudes of a geometry span more than {} degrees, the limit for measuring it on \
+         the earth; write them from -180 to 180",
         360 * TURNS_MAX
     ))
 }
 
-/// Whether two geometries intersect as they are written, or after one is moved by whole turns. Both have few turns.
+/// Whether two geometries intersect as they are written, or after one is moved by whole turns. Both
+/// have few turns.
 pub fn intersect(a: &Geometry, b: &Geometry, budget: &dyn Budget) -> Result<bool> {
     if Relation::SfIntersects.holds(a, b, budget)? {
         return Ok(true);
     }
     let Some((ours, theirs)) = a.extent().zip(b.extent()) else { return Ok(false) };
-    let is_within_a_turn = ours.max().x - theirs.min().x < 360.0 && theirs.max().x - ours.min().x < 360.0;
+    let is_within_a_turn =
+        ours.max().x - theirs.min().x < 360.0 && theirs.max().x - ours.min().x < 360.0;
     if is_within_a_turn {
         return Ok(false);
     }
@@ -48,9 +53,11 @@ pub fn intersect(a: &Geometry, b: &Geometry, budget: &dyn Budget) -> Result<bool
         if east == 0.0 || !boxes_meet(ours, east, theirs) {
             continue;
         }
-        // Moving rounds the longitudes, so the order of the arguments must not decide which geometry moves.
+        // Moving rounds the longitudes, so the order of the arguments must not decide which
+        // geometry moves.
         let moves_a = a.points() < b.points() || (a.points() == b.points() && east < 0.0);
-        let (copy, other) = if moves_a { (moved(a, east, budget)?, b) } else { (moved(b, -east, budget)?, a) };
+        let (copy, other) =
+            if moves_a { (moved(a, east, budget)?, b) } else { (moved(b, -east, budget)?, a) };
         if Relation::SfIntersects.holds(&copy, other, budget)? {
             return Ok(true);
         }

@@ -1,7 +1,8 @@
 //! National grids and older datums, and the conversion of a point between one of them and WGS 84.
 //!
-//! `grids.txt` lists them, and `proj4rs` computes. That library calls the sine of the platform, whose last bit may differ between
-//! machines. So each result is rounded to about a millimetre, which is a million times coarser than such a difference.
+//! `grids.txt` lists them, and `proj4rs` computes. That library calls the sine of the platform,
+//! whose last bit may differ between machines. So each result is rounded to about a millimetre,
+//! which is a million times coarser than such a difference.
 
 use geo_types::Coord;
 use proj4rs::Proj;
@@ -11,10 +12,12 @@ use std::sync::{LazyLock, OnceLock};
 const STEPS_PER_DEGREE: f64 = 1e8;
 const STEPS_PER_UNIT: f64 = 1e3;
 
-/// Publishers use a grid beyond its official area, so it is converted up to so many degrees from there.
+/// Publishers use a grid beyond its official area, so it is converted up to so many degrees from
+/// there.
 const BEYOND_AREA_DEGREES: f64 = 10.0;
 
-/// Far from its area, a projection or its inverse can return any numbers. A result counts if it leads back to within this.
+/// Far from its area, a projection or its inverse can return any numbers. A result counts if it
+/// leads back to within this.
 const ROUND_TRIP_UNITS: f64 = 1.0;
 const ROUND_TRIP_DEGREES: f64 = 1e-3;
 
@@ -23,7 +26,11 @@ const MERCATOR: &str = "+proj=merc ";
 const DEGREES: &str = "+proj=longlat ";
 
 static GRIDS: LazyLock<Vec<Grid>> = LazyLock::new(|| {
-    include_str!("grids.txt").lines().filter(|line| !line.starts_with('#')).map(Grid::parse).collect()
+    include_str!("grids.txt")
+        .lines()
+        .filter(|line| !line.starts_with('#'))
+        .map(Grid::parse)
+        .collect()
 });
 
 static WGS_84: LazyLock<Proj> = LazyLock::new(|| projection("+proj=longlat +datum=WGS84"));
@@ -34,7 +41,8 @@ pub(crate) struct Grid {
     pub code: u32,
     pub name: &'static str,
     pub has_y_first: bool,
-    /// West, south, east and north, in degrees. The west is greater than the east if the area crosses the antimeridian.
+    /// West, south, east and north, in degrees. The west is greater than the east if the area
+    /// crosses the antimeridian.
     pub area: [f64; 4],
     definition: &'static str,
     projection: OnceLock<Box<Proj>>,
@@ -53,7 +61,9 @@ impl Grid {
 
     fn parse(line: &'static str) -> Grid {
         let columns = Vec::from_iter(line.split('|'));
-        let [code, name, first_axis, area, definition] = columns[..] else { panic!("a grid has five columns: {line}") };
+        let [code, name, first_axis, area, definition] = columns[..] else {
+            panic!("a grid has five columns: {line}")
+        };
         let mut sides = area.split(' ').map(|side| side.parse().expect("a side is a number"));
         Grid {
             code: code.parse().expect("a code is a number"),
@@ -67,7 +77,8 @@ impl Grid {
 
     /// The metres of one unit, if lengths in the plane of the grid are nearly those on the earth.
     pub fn metres_per_unit(&self) -> Option<f64> {
-        (!self.has_degrees() && !self.definition.starts_with(MERCATOR)).then(|| self.projection().to_meter())
+        (!self.has_degrees() && !self.definition.starts_with(MERCATOR))
+            .then(|| self.projection().to_meter())
     }
 
     pub fn has_degrees(&self) -> bool {
@@ -76,14 +87,17 @@ impl Grid {
 
     /// The longitude and the latitude of a point; none if it is far from the area of the grid.
     pub fn unproject(&self, point: Coord) -> Option<Coord> {
-        let place = Grid::convert(self.projection(), &WGS_84, point).filter(|place| self.is_near(*place))?;
+        let place = Grid::convert(self.projection(), &WGS_84, point)
+            .filter(|place| self.is_near(*place))?;
         let error = Grid::convert(&WGS_84, self.projection(), place)? - point;
         (error.x.abs().max(error.y.abs()) <= ROUND_TRIP_UNITS).then_some(place)
     }
 
-    /// The point at a longitude and a latitude; none if that place is far from the area of the grid.
+    /// The point at a longitude and a latitude; none if that place is far from the area of the
+    /// grid.
     pub fn project(&self, place: Coord) -> Option<Coord> {
-        let point = self.is_near(place).then(|| Grid::convert(&WGS_84, self.projection(), place))??;
+        let point =
+            self.is_near(place).then(|| Grid::convert(&WGS_84, self.projection(), place))??;
         let error = Grid::convert(self.projection(), &WGS_84, point)? - place;
         let eastward = if place.y.abs() == 90.0 { 0.0 } else { crate::sphere::wrap(error.x) };
         (eastward.abs().max(error.y.abs()) <= ROUND_TRIP_DEGREES).then_some(point)
@@ -93,7 +107,8 @@ impl Grid {
         let [west, south, east, north] = self.area;
         let width = if west <= east { east - west } else { east - west + 360.0 };
         let eastward = (place.x - west + BEYOND_AREA_DEGREES).rem_euclid(360.0);
-        let latitudes = (south - BEYOND_AREA_DEGREES).max(-90.0)..=(north + BEYOND_AREA_DEGREES).min(90.0);
+        let latitudes =
+            (south - BEYOND_AREA_DEGREES).max(-90.0)..=(north + BEYOND_AREA_DEGREES).min(90.0);
         eastward <= width + 2.0 * BEYOND_AREA_DEGREES && latitudes.contains(&place.y)
     }
 
@@ -104,7 +119,8 @@ impl Grid {
             false => rounded(number, STEPS_PER_UNIT),
         };
         // The library fails for a point that has no image.
-        let (x, y) = proj4rs::adaptors::transform_xy(from, to, input(point.x), input(point.y)).ok()?;
+        let (x, y) =
+            proj4rs::adaptors::transform_xy(from, to, input(point.x), input(point.y)).ok()?;
         (x.is_finite() && y.is_finite()).then(|| Coord { x: output(x), y: output(y) })
     }
 

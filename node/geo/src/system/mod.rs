@@ -1,7 +1,8 @@
 //! Coordinate reference systems, known by their IRIs.
 //!
-//! There are three kinds. Longitudes and latitudes within two metres of WGS 84 count as one system. A [`Grid`] has a conversion to
-//! these. Of any other system, such as that of the Moon, only the name is known, so its geometries meet only one another.
+//! There are three kinds. Longitudes and latitudes within two metres of WGS 84 count as one system.
+//! A [`Grid`] has a conversion to these. Of any other system, such as that of the Moon, only the
+//! name is known, so its geometries meet only one another.
 
 mod grid;
 
@@ -15,14 +16,17 @@ const EPSG: &str = "http://www.opengis.net/def/crs/EPSG/0/";
 /// Wikidata names the globe of a place where GeoSPARQL has the system.
 const WIKIDATA_EARTH: &str = "http://www.wikidata.org/entity/Q2";
 
-/// The systems of the EPSG whose latitudes and longitudes are within about two metres of WGS 84: WGS 84, ETRS89 and its national forms,
-/// NAD83, SIRGAS 2000, GDA94, GDA2020, NZGD2000, JGD2011 and CGCS2000.
-const NEAR_WGS_84: [u32; 16] =
-    [4326, 4979, 4258, 4937, 4171, 4619, 6706, 4269, 4617, 6318, 4674, 4283, 7844, 4167, 6668, 4490];
+/// The systems of the EPSG whose latitudes and longitudes are within about two metres of WGS 84:
+/// WGS 84, ETRS89 and its national forms, NAD83, SIRGAS 2000, GDA94, GDA2020, NZGD2000, JGD2011 and
+/// CGCS2000.
+const NEAR_WGS_84: [u32; 16] = [
+    4326, 4979, 4258, 4937, 4171, 4619, 6706, 4269, 4617, 6318, 4674, 4283, 7844, 4167, 6668, 4490,
+];
 
 /// The coordinate reference system of a geometry.
 ///
-/// Systems that differ only in the order in which literals have the axes are equal. In memory, x is the longitude or the easting.
+/// Systems that differ only in the order in which literals have the axes are equal. In memory, x is
+/// the longitude or the easting.
 #[derive(Clone, Debug, Default)]
 pub struct System(Name);
 
@@ -37,13 +41,18 @@ enum Name {
 }
 
 impl System {
-    /// The system that `iri` names. Those of the EPSG and the OGC are known in their usual spellings, also as URNs.
+    /// The system that `iri` names. Those of the EPSG and the OGC are known in their usual
+    /// spellings, also as URNs.
     pub fn named(iri: &str) -> Self {
         let is_one_of = |code, names: &[&str]| names.iter().any(|name| is(code, name));
         let other = || Self(Name::Other(iri.into()));
         match authority_and_code(iri) {
-            Some((authority, code)) if is(authority, "EPSG") => code.parse().map_or_else(|_| other(), Self::of_epsg),
-            Some((authority, code)) if is(authority, "OGC") && is_one_of(code, &["CRS84", "CRS84h", "CRS83"]) => {
+            Some((authority, code)) if is(authority, "EPSG") => {
+                code.parse().map_or_else(|_| other(), Self::of_epsg)
+            }
+            Some((authority, code))
+                if is(authority, "OGC") && is_one_of(code, &["CRS84", "CRS84h", "CRS83"]) =>
+            {
                 Self::default()
             }
             Some((authority, "84")) if is(authority, "CRS") => Self::default(),
@@ -59,11 +68,13 @@ impl System {
 
     /// Whether each point of the system with this name has a third number.
     pub(crate) fn has_heights(iri: &str) -> bool {
-        authority_and_code(iri)
-            .is_some_and(|(_, code)| ["4979", "4937", "7415", "7405", "CRS84h"].iter().any(|own| is(code, own)))
+        authority_and_code(iri).is_some_and(|(_, code)| {
+            ["4979", "4937", "7415", "7405", "CRS84h"].iter().any(|own| is(code, own))
+        })
     }
 
-    /// The system of a code where x comes first, as in PostGIS's `SRID=code;`. The code 0 names no system.
+    /// The system of a code where x comes first, as in PostGIS's `SRID=code;`. The code 0 names no
+    /// system.
     pub(crate) fn of_srid(code: u32) -> Self {
         if matches!(code, 0 | 4326) { Self::default() } else { Self::of_epsg(code) }
     }
@@ -83,9 +94,14 @@ impl System {
         Self(Grid::of(code).map_or_else(|| Name::Other(format!("{EPSG}{code}").into()), Name::Grid))
     }
 
-    /// 0 for longitude and latitude, and otherwise a hash of the IRI. Indexes store the key, so a change needs a new version of them.
+    /// 0 for longitude and latitude, and otherwise a hash of the IRI. Indexes store the key, so a
+    /// change needs a new version of them.
     pub fn key(&self) -> u32 {
-        if self.is_geographic() { 0 } else { (xxhash_rust::xxh3::xxh3_64(self.iri().as_bytes()) as u32).max(1) }
+        if self.is_geographic() {
+            0
+        } else {
+            (xxhash_rust::xxh3::xxh3_64(self.iri().as_bytes()) as u32).max(1)
+        }
     }
 
     /// The IRI. For a system of the EPSG or the OGC, it is the spelling of the GeoSPARQL standard.
@@ -103,7 +119,8 @@ impl System {
         matches!(self.0, Name::Crs84 | Name::LatitudeFirst(_))
     }
 
-    /// Whether literals have the latitude or the northing first, so that the first number of a point is its y in memory.
+    /// Whether literals have the latitude or the northing first, so that the first number of a
+    /// point is its y in memory.
     pub fn has_y_first(&self) -> bool {
         matches!(self.0, Name::LatitudeFirst(_) | Name::Grid(Grid { has_y_first: true, .. }))
     }
@@ -149,16 +166,23 @@ impl PartialEq for System {
 
 impl Eq for System {}
 
-/// Splits `http://www.opengis.net/def/crs/EPSG/0/4326`, `urn:ogc:def:crs:EPSG::4326` or `EPSG:4326`. The version is ignored.
+/// Splits `http://www.opengis.net/def/crs/EPSG/0/4326`, `urn:ogc:def:crs:EPSG::4326` or
+/// `EPSG:4326`. The version is ignored.
 fn authority_and_code(iri: &str) -> Option<(&str, &str)> {
-    let (path, separator) = match iri.strip_prefix("http://").or_else(|| iri.strip_prefix("https://")) {
+    let (path, separator) = match iri
+        .strip_prefix("http://")
+        .or_else(|| iri.strip_prefix("https://"))
+    {
         Some(address) => {
-            let path = address.strip_prefix("www.").unwrap_or(address).strip_prefix("opengis.net/def/")?;
+            let path =
+                address.strip_prefix("www.").unwrap_or(address).strip_prefix("opengis.net/def/")?;
             // Some catalogues leave this part out.
             (path.strip_prefix("crs/").unwrap_or(path), '/')
         }
         None => {
-            let urn = iri.strip_prefix("urn:ogc:def:crs:").or_else(|| iri.strip_prefix("urn:x-ogc:def:crs:"));
+            let urn = iri
+                .strip_prefix("urn:ogc:def:crs:")
+                .or_else(|| iri.strip_prefix("urn:x-ogc:def:crs:"));
             (urn.unwrap_or(iri), ':')
         }
     };

@@ -55,13 +55,18 @@ fn each_grid_converts_its_area_and_stretches_no_way_too_much() {
     for grid in Grid::all() {
         for beyond in [0.0, 9.9].repeat(20) {
             let place = place_near(grid, beyond, random);
-            let Some((point, back)) = grid.project(place).and_then(|point| Some((point, grid.unproject(point)?)))
+            let Some((point, back)) =
+                grid.project(place).and_then(|point| Some((point, grid.unproject(point)?)))
             else {
                 // The cone of Krovak's projection has its tip in Finland.
                 assert!(grid.code == 5514 && place.y > 57.0, "{}: {place:?}", grid.code);
                 continue;
             };
-            assert!(metres(&Geometry::point(place), &Geometry::point(back)) < 0.1, "{}: {place:?}", grid.code);
+            assert!(
+                metres(&Geometry::point(place), &Geometry::point(back)) < 0.1,
+                "{}: {place:?}",
+                grid.code
+            );
 
             let Some(unit) = grid.metres_per_unit() else { continue };
             for step in [Coord { x: 100.0, y: 0.0 }, Coord { x: 0.0, y: 100.0 }] {
@@ -75,12 +80,16 @@ fn each_grid_converts_its_area_and_stretches_no_way_too_much() {
 
 #[test]
 fn a_grid_is_measured_in_its_plane() {
-    let square = in_epsg(28992, "POLYGON((0 0,100 0,100 100,0 100,0 0),(10 10,20 10,20 20,10 20,10 10))");
+    let square =
+        in_epsg(28992, "POLYGON((0 0,100 0,100 100,0 100,0 0),(10 10,20 10,20 20,10 20,10 10))");
     assert_eq!(square.area(&Unlimited), Ok(9900.0));
     assert_eq!(square.perimeter(&Unlimited), Ok(440.0));
-    for (other, expected) in
-        [("POINT(130 140)", 50.0), ("POINT(50 50)", 0.0), ("POINT(15 13)", 3.0), ("LINESTRING(-7 -50,-7 500)", 7.0)]
-    {
+    for (other, expected) in [
+        ("POINT(130 140)", 50.0),
+        ("POINT(50 50)", 0.0),
+        ("POINT(15 13)", 3.0),
+        ("LINESTRING(-7 -50,-7 500)", 7.0),
+    ] {
         assert_eq!(metres(&square, &in_epsg(28992, other)), expected, "{other}");
     }
     let buffer = in_epsg(28992, "POINT(155000 463000)").metric_buffer(10.0, &Unlimited).unwrap();
@@ -99,13 +108,19 @@ fn distances_in_a_grid_are_those_of_the_geo_crate() {
     let random = &mut StdRng::seed_from_u64(1);
     for _ in 0..300 {
         let [a, b] = [(); 2].map(|()| {
-            let mut point = Coord { x: random.random_range(0.0..3e3), y: random.random_range(0.0..3e3) };
+            let mut point =
+                Coord { x: random.random_range(0.0..3e3), y: random.random_range(0.0..3e3) };
             let count = random.random_range(2..200);
             let mut next = |_| {
-                point = point + Coord { x: random.random_range(-50.0..50.0), y: random.random_range(-50.0..50.0) };
+                point = point
+                    + Coord {
+                        x: random.random_range(-50.0..50.0),
+                        y: random.random_range(-50.0..50.0),
+                    };
                 point
             };
-            let lines = (0..12).map(|_| geo::LineString::from_iter((0..count / 12 + 2).map(&mut next)));
+            let lines =
+                (0..12).map(|_| geo::LineString::from_iter((0..count / 12 + 2).map(&mut next)));
             in_epsg(28992, "POINT(0 0)").with_shape(geo::MultiLineString::from_iter(lines).into())
         });
         assert!((metres(&a, &b) - Euclidean.distance(a.shape(), b.shape())).abs() < 1e-9);
@@ -116,7 +131,10 @@ fn distances_in_a_grid_are_those_of_the_geo_crate() {
 fn systems_near_wgs_84_are_one_system() {
     let berlin = read("POINT(13.4 52.5)").unwrap();
     for code in [4258, 4269, 7844] {
-        assert_eq!(Relation::SfEquals.holds(&in_epsg(code, "POINT(52.5 13.4)"), &berlin, &Unlimited), Ok(true));
+        assert_eq!(
+            Relation::SfEquals.holds(&in_epsg(code, "POINT(52.5 13.4)"), &berlin, &Unlimited),
+            Ok(true)
+        );
     }
 }
 
@@ -127,16 +145,24 @@ fn a_converted_edge_keeps_its_course_and_its_heights() {
     assert!((50..1000).contains(&converted.points()), "{}", converted.points());
     assert!(converted.z().unwrap().is_sorted() && converted.max_z() == Some(1000.0));
     for share in [0.013, 0.37, 0.5, 0.91] {
-        let on_edge = in_epsg(27700, &format!("POINT({} {})", 1e5 + share * 5e5, 1e5 + share * 8e5));
+        let on_edge =
+            in_epsg(27700, &format!("POINT({} {})", 1e5 + share * 5e5, 1e5 + share * 8e5));
         assert!(metres(&on_edge, &converted) < 1.2 * STRAY_METRES, "{share}");
     }
     assert_eq!(Relation::SfEquals.holds(&edge, &converted, &Unlimited), Ok(true));
 
-    let parcel = in_epsg(27700, "POLYGON((400000 100000,401000 100000,401000 101000,400000 100000))");
+    let parcel =
+        in_epsg(27700, "POLYGON((400000 100000,401000 100000,401000 101000,400000 100000))");
     assert_eq!(parcel.transform(System::default(), &Unlimited).unwrap().points(), 4);
-    let world = read("BOX(-180 -80,180 80)").unwrap().transform(System::named("EPSG:3857"), &Unlimited).unwrap();
+    let world = read("BOX(-180 -80,180 80)")
+        .unwrap()
+        .transform(System::named("EPSG:3857"), &Unlimited)
+        .unwrap();
     assert!(world.points() < 10);
-    assert_eq!(written("SRID=3857;POINT(0 0)", Format::GeoJson), r#"{"type":"Point","coordinates":[0,0]}"#);
+    assert_eq!(
+        written("SRID=3857;POINT(0 0)", Format::GeoJson),
+        r#"{"type":"Point","coordinates":[0,0]}"#
+    );
 }
 
 #[test]
@@ -157,23 +183,33 @@ fn what_has_no_place_is_refused_with_its_reason() {
         ("<EPSG:3031> BOX(-1000 -1000,1000 1000)", "crosses the antimeridian or a pole"),
     ] {
         let outcome = read(text).unwrap().transform(System::default(), &Unlimited);
-        assert!(matches!(&outcome, Err(Error::Unsupported(why)) if why.contains(expected)), "{text}: {outcome:?}");
+        assert!(
+            matches!(&outcome, Err(Error::Unsupported(why)) if why.contains(expected)),
+            "{text}: {outcome:?}"
+        );
     }
     let sydney = read("POINT(151 -34)").unwrap();
-    assert!(matches!(sydney.transform(System::named("EPSG:28992"), &Unlimited), Err(Error::Unsupported(_))));
+    assert!(matches!(
+        sydney.transform(System::named("EPSG:28992"), &Unlimited),
+        Err(Error::Unsupported(_))
+    ));
 }
 
 #[test]
 fn windows_find_the_neighbours_in_all_systems() {
     let random = &mut StdRng::seed_from_u64(1);
-    let systems = ["CRS:84", "EPSG:28992", "EPSG:3035", "EPSG:3857", "EPSG:4289"].map(System::named);
+    let systems =
+        ["CRS:84", "EPSG:28992", "EPSG:3035", "EPSG:3857", "EPSG:4289"].map(System::named);
     let mut touching = 0;
     for _ in 0..1000 {
         let size = 10_f64.powf(random.random_range(-5.0..0.0));
         let [a, b] = [(); 2].map(|()| {
             let [x, y, u, v] = [(); 4].map(|()| size * random.random::<f64>());
-            let line = read(&format!("LINESTRING({} {},{} {})", 5.0 + x, 52.0 + y, 5.0 + u, 52.0 + v)).unwrap();
-            line.transform(systems[random.random_range(0..systems.len())].clone(), &Unlimited).unwrap()
+            let line =
+                read(&format!("LINESTRING({} {},{} {})", 5.0 + x, 52.0 + y, 5.0 + u, 52.0 + v))
+                    .unwrap();
+            line.transform(systems[random.random_range(0..systems.len())].clone(), &Unlimited)
+                .unwrap()
         });
         let stored = b.index_place(&Unlimited).unwrap().unwrap();
         let distance = metres(&a, &b);
@@ -193,7 +229,8 @@ fn windows_find_the_neighbours_in_all_systems() {
 fn the_manual_lists_the_grids() {
     let page = include_str!("../../../../docs/reference/systems.md");
     let table = page.split("## Grids").nth(1).unwrap().split("\n## ").next().unwrap();
-    let cells = table.lines().filter_map(|line| line.strip_suffix(" |")?.rsplit("| ").next()).skip(2);
+    let cells =
+        table.lines().filter_map(|line| line.strip_suffix(" |")?.rsplit("| ").next()).skip(2);
     let mut listed = Vec::new();
     for range in cells.flat_map(|cell| cell.split(", ")) {
         let (first, last) = range.split_once(" to ").unwrap_or((range, range));

@@ -5,10 +5,12 @@ use crate::geometry::Ordinates;
 use crate::system::Grid;
 use crate::{Budget, EARTH_RADIUS, Error, Geometry, POINTS_MAX, Result};
 use geo_types::{
-    Coord, Geometry as Shape, GeometryCollection, LineString, MultiLineString, MultiPoint, MultiPolygon, Point, Polygon,
+    Coord, Geometry as Shape, GeometryCollection, LineString, MultiLineString, MultiPoint,
+    MultiPolygon, Point, Polygon,
 };
 
-/// How far a converted edge may be from the image of the edge. Edges of up to about 3 km get no further points.
+/// How far a converted edge may be from the image of the edge. Edges of up to about 3 km get no
+/// further points.
 pub(crate) const STRAY_METRES: f64 = 0.5;
 
 /// An edge is halved at most so often. An image that still strays then has a jump.
@@ -38,7 +40,8 @@ pub(super) fn trace(
     budget: &dyn Budget,
 ) -> Result<(Shape, Ordinates)> {
     budget.reserve(geometry.bytes())?;
-    let ordinates = Ordinates { z: geometry.z().map(|_| Vec::new()), m: geometry.m().map(|_| Vec::new()) };
+    let ordinates =
+        Ordinates { z: geometry.z().map(|_| Vec::new()), m: geometry.m().map(|_| Vec::new()) };
     let mut tracer = Tracer { geometry, grid, direction, budget, read: 0, written: 0, ordinates };
     Ok((tracer.shape(geometry.shape())?, tracer.ordinates))
 }
@@ -70,12 +73,18 @@ impl Tracer<'_> {
             Shape::LineString(line) => self.line(line)?.into(),
             Shape::Polygon(polygon) => self.polygon(polygon)?.into(),
             Shape::MultiPoint(points) => MultiPoint(self.each(&points.0, Self::point)?).into(),
-            Shape::MultiLineString(lines) => MultiLineString(self.each(&lines.0, Self::line)?).into(),
-            Shape::MultiPolygon(polygons) => MultiPolygon(self.each(&polygons.0, Self::polygon)?).into(),
+            Shape::MultiLineString(lines) => {
+                MultiLineString(self.each(&lines.0, Self::line)?).into()
+            }
+            Shape::MultiPolygon(polygons) => {
+                MultiPolygon(self.each(&polygons.0, Self::polygon)?).into()
+            }
             Shape::GeometryCollection(members) => {
                 Shape::GeometryCollection(GeometryCollection(self.each(&members.0, Self::shape)?))
             }
-            Shape::Line(_) | Shape::Rect(_) | Shape::Triangle(_) => unreachable!("`with_shape` replaces these types"),
+            Shape::Line(_) | Shape::Rect(_) | Shape::Triangle(_) => {
+                unreachable!("`with_shape` replaces these types")
+            }
         })
     }
 
@@ -93,7 +102,10 @@ impl Tracer<'_> {
     }
 
     fn polygon(&mut self, polygon: &Polygon) -> Result<Polygon> {
-        Ok(Polygon::new(self.line(polygon.exterior())?, self.each(polygon.interiors(), Self::line)?))
+        Ok(Polygon::new(
+            self.line(polygon.exterior())?,
+            self.each(polygon.interiors(), Self::line)?,
+        ))
     }
 
     fn line(&mut self, line: &LineString) -> Result<LineString> {
@@ -112,7 +124,13 @@ impl Tracer<'_> {
     }
 
     /// Adds the points that an edge needs between its ends.
-    fn add_between(&mut self, from: &Vertex, to: &Vertex, halvings: usize, points: &mut Vec<Coord>) -> Result<()> {
+    fn add_between(
+        &mut self,
+        from: &Vertex,
+        to: &Vertex,
+        halvings: usize,
+        points: &mut Vec<Coord>,
+    ) -> Result<()> {
         if self.is_short(from, to) {
             return Ok(());
         }
@@ -137,11 +155,13 @@ impl Tracer<'_> {
         step.x.abs() < SHORT_DEGREES && step.y.abs() * METRES_PER_DEGREE < SHORT_METRES
     }
 
-    /// Whether the image of a point is too far from the straight edge between the images of two others.
+    /// Whether the image of a point is too far from the straight edge between the images of two
+    /// others.
     fn strays(&self, vertex: &Vertex, from: &Vertex, to: &Vertex) -> bool {
         let has_degrees = self.direction == Direction::Unproject || self.grid.has_degrees();
         let metres_per_unit = if has_degrees { METRES_PER_DEGREE } else { 1.0 };
-        crate::measure::plane::gap_to_edge(vertex.image, from.image, to.image) * metres_per_unit > STRAY_METRES
+        crate::measure::plane::gap_to_edge(vertex.image, from.image, to.image) * metres_per_unit
+            > STRAY_METRES
     }
 
     /// The longitude and the latitude of a vertex.
@@ -150,15 +170,18 @@ impl Tracer<'_> {
     }
 
     fn next_vertex(&mut self, point: Coord) -> Result<Vertex> {
-        let ordinates = [self.geometry.z(), self.geometry.m()].map(|all| all.map_or(f64::NAN, |all| all[self.read]));
+        let ordinates = [self.geometry.z(), self.geometry.m()]
+            .map(|all| all.map_or(f64::NAN, |all| all[self.read]));
         self.read += 1;
         self.vertex(point, ordinates)
     }
 
-    /// Both directions of an edge give the same points, so that neighbours still share their border.
+    /// Both directions of an edge give the same points, so that neighbours still share their
+    /// border.
     fn vertex_between(&self, from: &Vertex, to: &Vertex, share: f64) -> Result<Vertex> {
         let mix = |from: f64, to: f64| from * (1.0 - share) + to * share;
-        let point = Coord { x: mix(from.source.x, to.source.x), y: mix(from.source.y, to.source.y) };
+        let point =
+            Coord { x: mix(from.source.x, to.source.x), y: mix(from.source.y, to.source.y) };
         self.vertex(point, [0, 1].map(|axis| mix(from.ordinates[axis], to.ordinates[axis])))
     }
 
@@ -174,11 +197,15 @@ impl Tracer<'_> {
     /// Counts a point of the result, and keeps its Z and M.
     fn keep(&mut self, vertex: &Vertex) -> Result<Coord> {
         if self.written == POINTS_MAX {
-            let message = format!("a transformed geometry would have more than {POINTS_MAX} points; split it");
+            let message = format!(
+                "a transformed geometry would have more than {POINTS_MAX} points; split it"
+            );
             return Err(Error::TooLarge(message));
         }
         self.written += 1;
-        for (axis, value) in [&mut self.ordinates.z, &mut self.ordinates.m].into_iter().zip(vertex.ordinates) {
+        for (axis, value) in
+            [&mut self.ordinates.z, &mut self.ordinates.m].into_iter().zip(vertex.ordinates)
+        {
             if let Some(axis) = axis {
                 push(axis, value, self.budget)?;
             }
@@ -196,15 +223,20 @@ impl Tracer<'_> {
         };
         let advice = match self.direction {
             Direction::Project => "choose a system for its area".into(),
-            Direction::Unproject => format!("check the system, and that each point has its {first} first"),
+            Direction::Unproject => {
+                format!("check the system, and that each point has its {first} first")
+            }
         };
-        Error::Unsupported(format!("a point is far from the area of EPSG:{code} ({name}); {advice}"))
+        Error::Unsupported(format!(
+            "a point is far from the area of EPSG:{code} ({name}); {advice}"
+        ))
     }
 
     #[cold]
     fn torn(&self) -> Error {
         Error::Unsupported(format!(
-            "an edge in EPSG:{} crosses the antimeridian or a pole, so it has no course in degrees; split the geometry there",
+            "an edge in EPSG:{} crosses the antimeridian or a pole, so it has no course in \
+             degrees; split the geometry there",
             self.grid.code
         ))
     }

@@ -1,10 +1,13 @@
-//! Covers many boxes with a few. Starting with one group, it always makes the cut along an axis that leaves out the most area.
+//! Covers many boxes with a few. Starting with one group, it always makes the cut along an axis
+//! that leaves out the most area.
 
 use super::{Extent, NOWHERE, area, union};
 
-/// Another window must leave out this share of the area that the windows have so far, to be worth a search.
+/// Another window must leave out this share of the area that the windows have so far, to be worth a
+/// search.
 const GAIN_SHARE: f64 = 0.02;
-/// Each side of a box counts as longer by this share of the whole, so that points in a row have an area.
+/// Each side of a box counts as longer by this share of the whole, so that points in a row have an
+/// area.
 const PADDING_SHARE: f64 = 1e-4;
 
 /// Boxes in the order of their best cut.
@@ -23,8 +26,12 @@ pub fn group(boxes: &mut [Extent], all: Extent, max: usize) -> Vec<Extent> {
     let mut groups = vec![Group::new(boxes, padding)];
     while groups.len() < max {
         let covered: f64 = groups.iter().map(|group| area(group.extent, padding)).sum();
-        let worthwhile = (0..groups.len()).filter(|group| groups[*group].gain > covered * GAIN_SHARE);
-        let Some(best) = worthwhile.max_by(|a, b| groups[*a].gain.total_cmp(&groups[*b].gain)) else { break };
+        let worthwhile =
+            (0..groups.len()).filter(|group| groups[*group].gain > covered * GAIN_SHARE);
+        let Some(best) = worthwhile.max_by(|a, b| groups[*a].gain.total_cmp(&groups[*b].gain))
+        else {
+            break;
+        };
 
         let Group { boxes, cut, .. } = groups.swap_remove(best);
         let (first, second) = boxes.split_at_mut(cut);
@@ -62,6 +69,8 @@ impl<'b> Group<'b> {
 
 /// Sorts by the centres along an axis, and then along the other one.
 fn sort(boxes: &mut [Extent], axis: usize) {
-    let compare = |a: &Extent, b: &Extent, axis: usize| (a[axis] + a[axis + 2]).total_cmp(&(b[axis] + b[axis + 2]));
+    let compare = |a: &Extent, b: &Extent, axis: usize| {
+        (a[axis] + a[axis + 2]).total_cmp(&(b[axis] + b[axis + 2]))
+    };
     boxes.sort_unstable_by(|a, b| compare(a, b, axis).then_with(|| compare(a, b, 1 - axis)));
 }

@@ -1,9 +1,10 @@
-//! The boxes that a spatial index stores for a geometry, and the boxes in which it searches for the neighbours of one.
+//! The boxes that a spatial index stores for a geometry, and the boxes in which it searches for the
+//! neighbours of one.
 //!
 //! Relations and distances take an edge for the same straight line, so one stored box serves both.
 //!
-//! To cover a geometry with windows, its large parts are cut into strips from south to north. The strips and the small parts are then
-//! divided into the groups that leave out the most area.
+//! To cover a geometry with windows, its large parts are cut into strips from south to north. The
+//! strips and the small parts are then divided into the groups that leave out the most area.
 
 mod groups;
 pub(crate) mod places;
@@ -28,7 +29,8 @@ const STRIPS_MAX: usize = 32;
 const STRIPS_SHARE: f64 = 1.0 / 16.0;
 /// Many boxes are first merged by the cells of a grid with this many rows and columns.
 const GRID: usize = 32;
-/// A geometry of less than a kilometre gets a single window, because more searches would cost more than its false candidates.
+/// A geometry of less than a kilometre gets a single window, because more searches would cost more
+/// than its false candidates.
 const TINY_DEGREES: f64 = 0.01;
 /// Products of larger coordinates could overflow, so a geometry that has one gets a single window.
 const COORDINATE_MAX: f64 = 1e30;
@@ -44,22 +46,27 @@ impl Geometry {
         Some(if has_too_many_turns { Bounds::ALL } else { Bounds::around(extent) })
     }
 
-    /// At most `max` boxes, but at least one, that cover the geometry in the plane. An empty geometry has none.
+    /// At most `max` boxes, but at least one, that cover the geometry in the plane. An empty
+    /// geometry has none.
     pub(crate) fn windows(&self, max: usize) -> Vec<Bounds> {
         self.cover(max).into_iter().map(Bounds::around).collect()
     }
 
-    /// Boxes that meet the [`index_bounds`](Self::index_bounds) of every geometry in CRS84 whose distance from this one is at most
-    /// `metres`, or fails. None if this geometry has no distances.
+    /// Boxes that meet the [`index_bounds`](Self::index_bounds) of every geometry in CRS84 whose
+    /// distance from this one is at most `metres`, or fails. None if this geometry has no
+    /// distances.
     ///
-    /// There are at most `max` boxes. Four of them are outside of the usual longitudes and latitudes, where most indexes have nothing,
-    /// and the antimeridian may cut a box in two. So the only box is the whole plane if `max` is less than 6.
+    /// There are at most `max` boxes. Four of them are outside of the usual longitudes and
+    /// latitudes, where most indexes have nothing, and the antimeridian may cut a box in two. So
+    /// the only box is the whole plane if `max` is less than 6.
     pub(crate) fn windows_within(&self, metres: f64, max: usize) -> Option<Vec<Bounds>> {
         if self.is_empty() || !self.is_on_sphere() || !self.has_few_turns() {
             return None;
         }
         let degrees = (metres.max(0.0) / EARTH_RADIUS).to_degrees() * (1.0 + MARGIN) + MARGIN;
-        let Some(room) = max.checked_sub(4).filter(|room| *room >= 2) else { return Some(vec![Bounds::ALL]) };
+        let Some(room) = max.checked_sub(4).filter(|room| *room >= 2) else {
+            return Some(vec![Bounds::ALL]);
+        };
         let mut windows = Vec::with_capacity(6);
         for count in [room, room / 2] {
             windows.clear();
@@ -94,12 +101,14 @@ impl Geometry {
                 areas += area(extent, 0.0);
             }
         });
-        let is_tiny = self.system().is_geographic() && (all[2] - all[0]).max(all[3] - all[1]) < TINY_DEGREES;
+        let is_tiny =
+            self.system().is_geographic() && (all[2] - all[0]).max(all[3] - all[1]) < TINY_DEGREES;
         if max <= 1 || is_tiny || whole.iter().any(|side| side.abs() > COORDINATE_MAX) {
             return vec![all];
         }
 
-        let mut boxes = if parts > GRID * GRID / 4 { vec![NOWHERE; GRID * GRID] } else { Vec::new() };
+        let mut boxes =
+            if parts > GRID * GRID / 4 { vec![NOWHERE; GRID * GRID] } else { Vec::new() };
         let has_grid = !boxes.is_empty();
         each_part(self.shape(), |part| {
             let extent = part_extent(part);
@@ -121,15 +130,24 @@ impl Geometry {
 }
 
 fn part_extent(part: Part<'_>) -> Extent {
-    part.paths().flatten().fold(NOWHERE, |extent, point| union(extent, [point.x, point.y, point.x, point.y]))
+    part.paths()
+        .flatten()
+        .fold(NOWHERE, |extent, point| union(extent, [point.x, point.y, point.x, point.y]))
 }
 
-/// Cuts the box of a part into strips, each from the lowest to the highest edge in it. The inside of a polygon is between these edges.
+/// Cuts the box of a part into strips, each from the lowest to the highest edge in it. The inside
+/// of a polygon is between these edges.
 fn strips(part: Part<'_>, [west, _, east, _]: Extent, count: usize) -> Vec<Extent> {
     let border = |strip: usize| {
-        if strip == count { east } else { (west + (east - west) * (strip as f64 / count as f64)).min(east) }
+        if strip == count {
+            east
+        } else {
+            (west + (east - west) * (strip as f64 / count as f64)).min(east)
+        }
     };
-    let mut strips = Vec::from_iter((0..count).map(|strip| [border(strip), NOWHERE[1], border(strip + 1), NOWHERE[3]]));
+    let mut strips = Vec::from_iter(
+        (0..count).map(|strip| [border(strip), NOWHERE[1], border(strip + 1), NOWHERE[3]]),
+    );
 
     let mut first = 0;
     for path in part.paths() {

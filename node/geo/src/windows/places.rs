@@ -1,7 +1,7 @@
 //! The boxes of a geometry in the system in which an index has it.
 //!
-//! A geometry of a grid is indexed in degrees, so that a window in any known system finds it. Only a geometry that has no place on
-//! the earth keeps its own coordinates.
+//! A geometry of a grid is indexed in degrees, so that a window in any known system finds it. Only
+//! a geometry that has no place on the earth keeps its own coordinates.
 
 use crate::transform::STRAY_METRES;
 use crate::{Bounds, Budget, EARTH_RADIUS, Error, Geometry, Result};
@@ -23,18 +23,31 @@ impl Geometry {
     /// The box that an index stores; none if the geometry is empty. It takes linear time.
     pub fn index_place(&self, budget: &dyn Budget) -> Result<Option<SystemBoxes<Bounds>>> {
         let indexed = self.indexed(budget)?;
-        let place = |bounds| SystemBoxes { system: indexed.system().key(), boxes: self.with_margin(indexed, bounds) };
+        let place = |bounds| SystemBoxes {
+            system: indexed.system().key(),
+            boxes: self.with_margin(indexed, bounds),
+        };
         Ok(indexed.index_bounds().map(place))
     }
 
-    /// At most `max` boxes that meet the [stored box](Self::index_place) of every geometry of their system that intersects this one.
-    pub fn search_place(&self, max: usize, budget: &dyn Budget) -> Result<SystemBoxes<Vec<Bounds>>> {
+    /// At most `max` boxes that meet the [stored box](Self::index_place) of every geometry of their
+    /// system that intersects this one.
+    pub fn search_place(
+        &self,
+        max: usize,
+        budget: &dyn Budget,
+    ) -> Result<SystemBoxes<Vec<Bounds>>> {
         let indexed = self.indexed(budget)?;
-        let boxes = indexed.windows(max).into_iter().map(|bounds| self.with_margin(indexed, bounds)).collect();
+        let boxes = indexed
+            .windows(max)
+            .into_iter()
+            .map(|bounds| self.with_margin(indexed, bounds))
+            .collect();
         Ok(SystemBoxes { system: indexed.system().key(), boxes })
     }
 
-    /// The same for the geometries whose distance is at most `metres`. None if this geometry is empty or has no place on the earth.
+    /// The same for the geometries whose distance is at most `metres`. None if this geometry is
+    /// empty or has no place on the earth.
     pub fn search_place_within(
         &self,
         metres: f64,
@@ -62,6 +75,11 @@ impl Geometry {
             return bounds;
         }
         let ([west, south], [east, north]) = (bounds.min.map(f64::from), bounds.max.map(f64::from));
-        Bounds::around([west - STRAY_DEGREES, south - STRAY_DEGREES, east + STRAY_DEGREES, north + STRAY_DEGREES])
+        Bounds::around([
+            west - STRAY_DEGREES,
+            south - STRAY_DEGREES,
+            east + STRAY_DEGREES,
+            north + STRAY_DEGREES,
+        ])
     }
 }

@@ -13,7 +13,8 @@ impl Writer<'_> {
         let iri = quick_xml::escape::escape(&iri);
         self.budget.reserve(2 * iri.len())?;
         let dimension = self.geometry.spatial_dimension();
-        let attributes = format!(" xmlns:gml=\"{NAMESPACE}\" srsName=\"{iri}\" srsDimension=\"{dimension}\"");
+        let attributes =
+            format!(" xmlns:gml=\"{NAMESPACE}\" srsName=\"{iri}\" srsDimension=\"{dimension}\"");
         self.gml(self.geometry.kind(), self.geometry.shape(), &attributes)
     }
 
@@ -29,20 +30,25 @@ impl Writer<'_> {
             Shape::Point(point) => writer.positions("pos", &[point.0]),
             Shape::LineString(line) => writer.positions("posList", &line.0),
             Shape::Polygon(polygon) => writer.boundaries(polygon),
-            Shape::MultiPoint(points) => {
-                points.iter().try_for_each(|point| writer.within(["pointMember", "Point"], "pos", &[point.0]))
-            }
-            Shape::MultiLineString(lines) => {
-                lines.iter().try_for_each(|line| writer.within(["curveMember", "LineString"], "posList", &line.0))
-            }
+            Shape::MultiPoint(points) => points
+                .iter()
+                .try_for_each(|point| writer.within(["pointMember", "Point"], "pos", &[point.0])),
+            Shape::MultiLineString(lines) => lines.iter().try_for_each(|line| {
+                writer.within(["curveMember", "LineString"], "posList", &line.0)
+            }),
             Shape::MultiPolygon(polygons) => polygons.iter().try_for_each(|polygon| {
-                writer
-                    .element("surfaceMember", "", |writer| writer.element("Polygon", "", |own| own.boundaries(polygon)))
+                writer.element("surfaceMember", "", |writer| {
+                    writer.element("Polygon", "", |own| own.boundaries(polygon))
+                })
             }),
             Shape::GeometryCollection(members) => members.iter().try_for_each(|member| {
-                writer.element("geometryMember", "", |writer| writer.gml(Kind::of_member(member), member, ""))
+                writer.element("geometryMember", "", |writer| {
+                    writer.gml(Kind::of_member(member), member, "")
+                })
             }),
-            Shape::Line(_) | Shape::Rect(_) | Shape::Triangle(_) => unreachable!("`with_shape` replaces these types"),
+            Shape::Line(_) | Shape::Rect(_) | Shape::Triangle(_) => {
+                unreachable!("`with_shape` replaces these types")
+            }
         })
     }
 
@@ -57,7 +63,9 @@ impl Writer<'_> {
 
     /// Writes positions inside of two elements.
     fn within(&mut self, [outer, inner]: [&str; 2], name: &str, points: &[Coord]) -> Result<()> {
-        self.element(outer, "", |writer| writer.element(inner, "", |writer| writer.positions(name, points)))
+        self.element(outer, "", |writer| {
+            writer.element(inner, "", |writer| writer.positions(name, points))
+        })
     }
 
     fn positions(&mut self, name: &str, points: &[Coord]) -> Result<()> {
@@ -71,7 +79,12 @@ impl Writer<'_> {
         })
     }
 
-    fn element(&mut self, name: &str, attributes: &str, content: impl FnOnce(&mut Self) -> Result<()>) -> Result<()> {
+    fn element(
+        &mut self,
+        name: &str,
+        attributes: &str,
+        content: impl FnOnce(&mut Self) -> Result<()>,
+    ) -> Result<()> {
         self.make_room()?;
         self.text.extend(["<gml:", name, attributes, ">"]);
         content(self)?;

@@ -6,7 +6,8 @@ use crate::{Budget, Error, Format, Geometry, Kind, Result};
 use geo_types::{Coord, Geometry as Shape, LineString, Polygon};
 use std::fmt::Write as _;
 
-/// The longest text that is written. A million computed points, with 17 digits in each number, take 40 MB.
+/// The longest text that is written. A million computed points, with 17 digits in each number, take
+/// 40 MB.
 pub const WRITTEN_BYTES_MAX: usize = 64 << 20;
 
 /// Room for the longest point, or for the longest words around a geometry.
@@ -19,14 +20,17 @@ const STEPS_PER_BYTE: usize = 20;
 const BYTES_PER_REPORT: usize = 1 << 17;
 
 impl Geometry {
-    /// The lexical form of a literal. WKT begins with the IRI of the system unless that is CRS84. GeoJSON is in degrees. Only WKT has M.
+    /// The lexical form of a literal. WKT begins with the IRI of the system unless that is CRS84.
+    /// GeoJSON is in degrees. Only WKT has M.
     ///
-    /// Fails with [`Error::Unsupported`] for GeoJSON of a geometry that has no place on the earth and for coordinates that are not
-    /// finite, and with [`Error::TooLarge`] beyond [`WRITTEN_BYTES_MAX`].
+    /// Fails with [`Error::Unsupported`] for GeoJSON of a geometry that has no place on the earth
+    /// and for coordinates that are not finite, and with [`Error::TooLarge`] beyond
+    /// [`WRITTEN_BYTES_MAX`].
     pub fn write(&self, format: Format, budget: &dyn Budget) -> Result<String> {
         let geometry = if format == Format::GeoJson { self.in_degrees(budget)? } else { self };
         let system = geometry.system();
-        let mut writer = Writer { geometry, format, budget, text: String::new(), points: 0, reported: 0 };
+        let mut writer =
+            Writer { geometry, format, budget, text: String::new(), points: 0, reported: 0 };
         if format == Format::Wkt && !system.is_default() {
             budget.reserve(system.bytes())?;
             writer.text = format!("<{}> ", system.iri());
@@ -65,10 +69,11 @@ impl Writer<'_> {
             Shape::MultiPoint(points) => self.list(points, |writer, point| writer.point(point.0)),
             Shape::MultiLineString(lines) => self.list(lines, Self::line),
             Shape::MultiPolygon(polygons) => self.list(polygons, Self::polygon),
-            Shape::GeometryCollection(members) => {
-                self.list(members, |writer, member| writer.geometry(Kind::of_member(member), member))
+            Shape::GeometryCollection(members) => self
+                .list(members, |writer, member| writer.geometry(Kind::of_member(member), member)),
+            Shape::Line(_) | Shape::Rect(_) | Shape::Triangle(_) => {
+                unreachable!("`with_shape` replaces these types")
             }
-            Shape::Line(_) | Shape::Rect(_) | Shape::Triangle(_) => unreachable!("`with_shape` replaces these types"),
         }?;
         if self.format == Format::GeoJson {
             self.make_room()?;
@@ -140,7 +145,9 @@ impl Writer<'_> {
         let or_zero = |value: f64| if value.is_nan() { 0.0 } else { value };
         let (first, second) = if self.geometry.system().has_y_first() { (y, x) } else { (x, y) };
         let (open, separator, close, numbers) = match self.format {
-            Format::Wkt => ("", " ", "", [Some(first), Some(second), z.map(or_zero), m.map(or_zero)]),
+            Format::Wkt => {
+                ("", " ", "", [Some(first), Some(second), z.map(or_zero), m.map(or_zero)])
+            }
             Format::Gml => ("", " ", "", [Some(first), Some(second), z.map(or_zero), None]),
             Format::GeoJson => ("[", ",", "]", [Some(x), Some(y), z.filter(|z| !z.is_nan()), None]),
         };
@@ -157,7 +164,11 @@ impl Writer<'_> {
             return Err(crate::edges::not_finite());
         }
         let is_plain = number == 0.0 || (1e-7..1e21).contains(&number.abs());
-        let written = if is_plain { write!(self.text, "{}", number + 0.0) } else { write!(self.text, "{number:e}") };
+        let written = if is_plain {
+            write!(self.text, "{}", number + 0.0)
+        } else {
+            write!(self.text, "{number:e}")
+        };
         written.expect("a string takes any text");
         Ok(())
     }

@@ -10,7 +10,8 @@ use beam_rdf::read::patch::Changes;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A database that commits changes, and keeps the positions of sources. An error that may pass is a [`Temporary`].
+/// A database that commits changes, and keeps the positions of sources. An error that may pass is a
+/// [`Temporary`].
 #[async_trait(?Send)]
 pub trait Destination {
     /// Commits changes as one transaction.
@@ -19,7 +20,8 @@ pub trait Destination {
     /// Reads the position of a source, if it has one.
     async fn position(&self, source: &str) -> Result<Option<String>>;
 
-    /// Commits changes together with a position. Returns none if the source was no longer at the old position.
+    /// Commits changes together with a position. Returns none if the source was no longer at the
+    /// old position.
     async fn advance(&self, changes: Changes, advance: &Advance) -> Result<Option<Version>>;
 }
 
@@ -50,7 +52,11 @@ impl Destination for Nodes {
         let (transaction, prefixes) = transaction_of(&self.client, changes)
             .await
             .map_err(|error| error.downcast().map_or_else(|other| other, classify))?;
-        let version = self.client.commit_advance(transaction, advance, self.timeout).await.map_err(classify)?;
+        let version = self
+            .client
+            .commit_advance(transaction, advance, self.timeout)
+            .await
+            .map_err(classify)?;
         if version.is_some() {
             self.keep_prefixes(prefixes).await;
         }
@@ -62,14 +68,18 @@ impl Nodes {
     /// The facts are committed whatever happens here.
     async fn keep_prefixes(&self, prefixes: Prefixes) {
         if let Err(error) = self.client.add_prefixes(prefixes).await {
-            self.observer.note(&format!("warning: the prefixes of the patch are not kept: {error}"));
+            self.observer
+                .note(&format!("warning: the prefixes of the patch are not kept: {error}"));
         }
     }
 }
 
 type Prefixes = Vec<(String, String)>;
 
-async fn transaction_of(client: &Client, mut changes: Changes) -> Result<(BulkTransaction, Prefixes)> {
+async fn transaction_of(
+    client: &Client,
+    mut changes: Changes,
+) -> Result<(BulkTransaction, Prefixes)> {
     let prefixes = Vec::from_iter(std::mem::take(&mut changes.prefixes));
     let mut transaction = client.bulk().await?;
     for change in changes.net()? {
@@ -83,9 +93,11 @@ async fn transaction_of(client: &Client, mut changes: Changes) -> Result<(BulkTr
     Ok((transaction, prefixes))
 }
 
-/// The position decides what is committed, so an unknown outcome and a recovery are no reason to stop.
+/// The position decides what is committed, so an unknown outcome and a recovery are no reason to
+/// stop.
 fn classify(error: ClientError) -> anyhow::Error {
-    let is_undecided = matches!(error, ClientError::OutcomeUnknown { .. } | ClientError::EpochChanged { .. });
+    let is_undecided =
+        matches!(error, ClientError::OutcomeUnknown { .. } | ClientError::EpochChanged { .. });
     if (error.is_retryable() || is_undecided) && !error.is_repeated_panic() {
         return Temporary(error.to_string()).into();
     }

@@ -6,7 +6,9 @@ use super::follow::{AtEnd, Batch, Next};
 use super::invalid::broken;
 use super::listing::{Earlier, Entry, Listing, Order, shifts_of};
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use beam_rdf::read::patch::{Block, Changes, Checks, PatchReader, RowBoundary, is_cut_off, is_plain};
+use beam_rdf::read::patch::{
+    Block, Changes, Checks, PatchReader, RowBoundary, is_cut_off, is_plain,
+};
 use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
@@ -14,7 +16,8 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// The bytes at the beginning of a file, and those before a position, that must be unchanged for the position to hold.
+/// The bytes at the beginning of a file, and those before a position, that must be unchanged for
+/// the position to hold.
 const CHECKED_BYTES: u64 = 4096;
 
 const HOW_TO_RESTART: &str = "To apply all patches again, add --from-start";
@@ -56,20 +59,30 @@ impl Files {
         Ok(Batch { next: next?, ..batch })
     }
 
-    fn read_listed(&self, listing: &Listing, at: Option<&Position>, batch: &mut Batch) -> Result<Next> {
+    fn read_listed(
+        &self,
+        listing: &Listing,
+        at: Option<&Position>,
+        batch: &mut Batch,
+    ) -> Result<Next> {
         let path = self.path.display();
         if let Some([plain, compressed]) = listing.copies() {
-            return Ok(Next::Awaited(anyhow!("{path} has both {plain} and {compressed}: keep only one of them")));
+            return Ok(Next::Awaited(anyhow!(
+                "{path} has both {plain} and {compressed}: keep only one of them"
+            )));
         }
         if let Some([base, other]) = listing.unordered() {
             bail!(
-                "the order of {base} and {other} in {path} is unknown. Give each newer file a later name, or keep only {base} \
-                 and older files such as {base}.1 there"
+                "the order of {base} and {other} in {path} is unknown. Give each newer file a \
+                 later name, or keep only {base} and older files such as {base}.1 there"
             );
         }
 
         let (first, mut mark) = match at {
-            Some(at) => (self.find(listing, at)?, RowBoundary { bytes: at.bytes, lines: at.line.saturating_sub(1) }),
+            Some(at) => (
+                self.find(listing, at)?,
+                RowBoundary { bytes: at.bytes, lines: at.line.saturating_sub(1) },
+            ),
             None if listing.entries.is_empty() && self.at_end == AtEnd::Wait => {
                 return Ok(Next::Awaited(anyhow!("{path} has no files yet")));
             }
@@ -77,8 +90,8 @@ impl Files {
         };
         if let Some(late) = at.and_then(|at| listing.late(first, &at.earlier)) {
             bail!(
-                "{} is new or has grown, but comes before {}, which is being applied. Give new patches later names, and each log \
-                 its own directory. {HOW_TO_RESTART}",
+                "{} is new or has grown, but comes before {}, which is being applied. Give new \
+                 patches later names, and each log its own directory. {HOW_TO_RESTART}",
                 late.path.display(),
                 listing.entries[first].name
             );
@@ -86,7 +99,8 @@ impl Files {
 
         for (index, entry) in listing.entries.iter().enumerate().skip(first) {
             let file = OpenFile {
-                file: File::open(&entry.path).with_context(|| format!("cannot read {}", entry.path.display()))?,
+                file: File::open(&entry.path)
+                    .with_context(|| format!("cannot read {}", entry.path.display()))?,
                 entry,
                 listing,
                 index,
@@ -100,7 +114,8 @@ impl Files {
         Ok(Next::Nothing)
     }
 
-    /// The index of the file in which a position is. Without that file, nothing shows whether it had further patches.
+    /// The index of the file in which a position is. Without that file, nothing shows whether it
+    /// had further patches.
     fn find(&self, listing: &Listing, at: &Position) -> Result<usize> {
         let (entries, path) = (&listing.entries, self.path.display());
         let has_position = |index: &usize| {
@@ -109,8 +124,9 @@ impl Files {
         };
         let is_gone = || {
             anyhow!(
-                "{path} no longer has the file {}, which is applied up to line {} and may have had more patches. Put it back as it \
-                 was. Or remove all files that are applied, and add --from-start to go on with the others",
+                "{path} no longer has the file {}, which is applied up to line {} and may have \
+                 had more patches. Put it back as it was. Or remove all files that are applied, \
+                 and add --from-start to go on with the others",
                 at.file,
                 at.line
             )
@@ -119,19 +135,26 @@ impl Files {
         if listing.order == Order::Shifted {
             ensure!(
                 at.order == Order::Shifted || shifts_of(&at.file).is_none(),
-                "the files of {path} were applied in the order of their names, but now turn out to be shifted. {HOW_TO_RESTART}"
+                "the files of {path} were applied in the order of their names, but now turn out \
+                 to be shifted. {HOW_TO_RESTART}"
             );
             let candidates = Vec::from_iter((0..entries.len()).filter(has_position));
             let same = candidates.iter().find(|index| entries[**index].inode == at.inode);
-            return same.or(candidates.first().filter(|_| candidates.len() == 1)).copied().ok_or_else(is_gone);
+            return same
+                .or(candidates.first().filter(|_| candidates.len() == 1))
+                .copied()
+                .ok_or_else(is_gone);
         }
 
         let is_single = !self.path.is_dir();
-        let index = entries.iter().position(|entry| is_single || entry.name == at.file).ok_or_else(is_gone)?;
+        let index = entries
+            .iter()
+            .position(|entry| is_single || entry.name == at.file)
+            .ok_or_else(is_gone)?;
         ensure!(
             has_position(&index),
-            "{} was replaced, or changed before line {}, up to which it is applied. If it is rotated, follow its directory. \
-             {HOW_TO_RESTART}",
+            "{} was replaced, or changed before line {}, up to which it is applied. If it is \
+             rotated, follow its directory. {HOW_TO_RESTART}",
             entries[index].path.display(),
             at.line
         );
@@ -192,7 +215,8 @@ impl OpenFile<'_> {
                 Ok(Block::Unfinished(error)) if self.may_grow => break Next::Awaited(error.into()),
                 // The row may have a prefix that was declared before the position.
                 Err(_) if !std::mem::replace(&mut knows_prefixes, true) => {
-                    reader = self.resume_with_prefixes(reader.mark())?.with_checks(batch.checks.clone())
+                    reader =
+                        self.resume_with_prefixes(reader.mark())?.with_checks(batch.checks.clone())
                 }
                 Ok(Block::Unfinished(error)) | Err(error) => break Next::Failure(broken(error)),
             }
@@ -207,15 +231,24 @@ impl OpenFile<'_> {
     /// A compressed or UTF-16 file cannot be read from the middle, so it is one patch.
     fn read_whole(&self, mark: RowBoundary, batch: &mut Batch) -> Result<Next> {
         let name = self.name();
-        ensure!(mark.bytes == 0, "{name} has grown, which only a plain file in UTF-8 may. {HOW_TO_RESTART}");
+        ensure!(
+            mark.bytes == 0,
+            "{name} has grown, which only a plain file in UTF-8 may. {HOW_TO_RESTART}"
+        );
         let input = self.from(0)?.take(self.entry.bytes);
         let end = self.position(RowBoundary { bytes: self.entry.bytes, lines: 0 })?;
         let before = batch.changes.savepoint();
-        let reader = PatchReader::new(input, &name).map(|reader| reader.with_checks(batch.checks.clone()));
+        let reader =
+            PatchReader::new(input, &name).map(|reader| reader.with_checks(batch.checks.clone()));
         if let Err(error) = reader.and_then(|mut reader| reader.read_all(&mut batch.changes)) {
             batch.changes.restore(before)?;
-            let may_be_mended = self.may_grow && is_cut_off(self.from(0)?.take(self.entry.bytes), &error);
-            return Ok(if may_be_mended { Next::Awaited(error.into()) } else { Next::Failure(broken(error)) });
+            let may_be_mended =
+                self.may_grow && is_cut_off(self.from(0)?.take(self.entry.bytes), &error);
+            return Ok(if may_be_mended {
+                Next::Awaited(error.into())
+            } else {
+                Next::Failure(broken(error))
+            });
         }
         batch.patches += 1;
         batch.end_at(&end, format!("the patch {name}"));
@@ -229,9 +262,14 @@ impl OpenFile<'_> {
 
     /// As [`OpenFile::resume`], after reading all that comes before the place.
     fn resume_with_prefixes(&self, mark: RowBoundary) -> Result<PatchReader> {
-        let earlier = PatchReader::resume(self.from(0)?.take(mark.bytes), &self.name(), RowBoundary::default());
+        let earlier = PatchReader::resume(
+            self.from(0)?.take(mark.bytes),
+            &self.name(),
+            RowBoundary::default(),
+        );
         // An invalid row before the place was skipped, and reported then.
-        let mut earlier = earlier.with_checks(Checks { skip: Some(Arc::new(|_| Ok(()))), ..Checks::default() });
+        let mut earlier =
+            earlier.with_checks(Checks { skip: Some(Arc::new(|_| Ok(()))), ..Checks::default() });
         let mut ignored = Changes::new(MEMORY_BYTES);
         while earlier.read_block(&mut ignored)? == Block::Complete {
             ignored.restore(Default::default())?;
@@ -265,6 +303,7 @@ impl OpenFile<'_> {
 
 /// The name of a file or directory as a source.
 pub fn name_of(path: &Path) -> Result<String> {
-    let absolute = path.canonicalize().with_context(|| format!("cannot read {}", path.display()))?;
+    let absolute =
+        path.canonicalize().with_context(|| format!("cannot read {}", path.display()))?;
     Ok(absolute.display().to_string())
 }

@@ -1,7 +1,8 @@
-//! Applies the patches of a source exactly once: in batches, each of which is committed together with the position after it.
+//! Applies the patches of a source exactly once: in batches, each of which is committed together
+//! with the position after it.
 //!
-//! The database has the only copy of the position. So a follower may be killed at any time, and several may run at once: all but
-//! one find that the position has moved, and go on from there.
+//! The database has the only copy of the position. So a follower may be killed at any time, and
+//! several may run at once: all but one find that the position has moved, and go on from there.
 
 use super::files::Files;
 use super::web::{Feed, Log};
@@ -21,14 +22,17 @@ use std::time::Duration;
 const POLL: Duration = Duration::from_millis(250);
 /// The pause after a failure that may pass.
 const AFTER_FAILURE: Duration = Duration::from_secs(2);
-/// A position that has moved without a change is committed so often. A quiet feed would otherwise outgrow its history.
+/// A position that has moved without a change is committed so often. A quiet feed would otherwise
+/// outgrow its history.
 const IDLE_COMMIT: Duration = Duration::from_secs(60);
-/// How often a follower without work reads its position. A restore or a recovery may have put that back.
+/// How often a follower without work reads its position. A restore or a recovery may have put that
+/// back.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
 /// A follower says what it waits for after so many polls, which take ten seconds.
 const POLLS_UNTIL_NOTE: u64 = 40;
 
-/// A batch ends with the patch that reaches one of these sizes. Views apply that much within a second.
+/// A batch ends with the patch that reaches one of these sizes. Views apply that much within a
+/// second.
 const BATCH_ROWS: u64 = 100_000;
 const BATCH_BYTES: u64 = 16 << 20;
 const BATCH_PATCHES: u64 = 10_000;
@@ -73,7 +77,8 @@ pub enum Next {
 /// What the database keeps of a source.
 #[derive(Serialize, Deserialize)]
 struct Stored {
-    /// The number of commits so far. No text comes twice, even if the source is read again from its beginning.
+    /// The number of commits so far. No text comes twice, even if the source is read again from its
+    /// beginning.
     batch: u64,
     at: Value,
 }
@@ -112,7 +117,8 @@ pub struct Follower<'a> {
     report: &'a mut dyn FnMut(Event<'_>),
     /// The text of the position in the database, as it was last seen.
     stored: Option<String>,
-    /// The position from which the source is read. It is ahead of the stored one only by patches without changes.
+    /// The position from which the source is read. It is ahead of the stored one only by patches
+    /// without changes.
     at: Option<Value>,
     patches_max: u64,
     /// The Unix time of the last commit.
@@ -121,17 +127,27 @@ pub struct Follower<'a> {
 
 impl Batch {
     pub fn new(patches_max: u64, checks: Checks) -> Batch {
-        Batch { changes: Changes::new(MEMORY_BYTES), checks, patches: 0, patches_max, end: None, next: Next::More }
+        Batch {
+            changes: Changes::new(MEMORY_BYTES),
+            checks,
+            patches: 0,
+            patches_max,
+            end: None,
+            next: Next::More,
+        }
     }
 
     pub fn is_full(&self) -> bool {
         let totals = self.changes.totals();
-        self.patches >= self.patches_max || totals.rows() >= BATCH_ROWS || totals.bytes >= BATCH_BYTES
+        self.patches >= self.patches_max
+            || totals.rows() >= BATCH_ROWS
+            || totals.bytes >= BATCH_BYTES
     }
 
     /// Notes the position after the patches so far, and what messages call the last of them.
     pub fn end_at(&mut self, position: &impl Serialize, patch: String) {
-        let position = serde_json::to_value(position).expect("a position has only texts and numbers");
+        let position =
+            serde_json::to_value(position).expect("a position has only texts and numbers");
         self.end = Some(End { position, patch });
     }
 
@@ -155,14 +171,17 @@ impl Source {
 
 fn position_of<P: DeserializeOwned>(at: Option<&Value>) -> Result<Option<P>> {
     let position = at.map(|at| serde_json::from_value(at.clone())).transpose();
-    position
-        .ok()
-        .context("the stored position is that of another kind of source: choose another --name, or add --from-start")
+    position.ok().context(
+        "the stored position is that of another kind of source: choose another --name, or add \
+         --from-start",
+    )
 }
 
 fn stored_of(text: Option<&str>) -> Result<Option<Stored>> {
     let stored = text.map(serde_json::from_str).transpose();
-    stored.ok().context("another program has stored the position of this source: choose another --name")
+    stored
+        .ok()
+        .context("another program has stored the position of this source: choose another --name")
 }
 
 impl<'a> Follower<'a> {
@@ -205,12 +224,13 @@ impl<'a> Follower<'a> {
         loop {
             let mut next = self.step().await.unwrap_or_else(Next::Failure);
             let is_idle = matches!(next, Next::Nothing | Next::Awaited(_));
-            if is_idle && (self.at_end == AtEnd::Stop || is_failing || env.now() >= checked + CHECK_EVERY) {
+            if is_idle
+                && (self.at_end == AtEnd::Stop || is_failing || env.now() >= checked + CHECK_EVERY)
+            {
                 checked = env.now();
-                next = self
-                    .has_moved()
-                    .await
-                    .map_or_else(Next::Failure, |has_moved| if has_moved { Next::More } else { next });
+                next = self.has_moved().await.map_or_else(Next::Failure, |has_moved| {
+                    if has_moved { Next::More } else { next }
+                });
             }
             if !matches!(next, Next::Failure(_)) && std::mem::take(&mut is_failing) {
                 (self.report)(Event::Recovered);
@@ -249,9 +269,13 @@ impl<'a> Follower<'a> {
     /// Reads one batch, and commits it.
     async fn step(&mut self) -> Result<Next> {
         let env = self.env.clone();
-        let batch = self.source.read(&env, self.at.as_ref(), Batch::new(self.patches_max, self.checks.clone())).await?;
+        let batch = self
+            .source
+            .read(&env, self.at.as_ref(), Batch::new(self.patches_max, self.checks.clone()))
+            .await?;
         let is_last = self.at_end == AtEnd::Stop && !matches!(batch.next, Next::More);
-        let is_due = batch.has_changes() || is_last || env.unix_time() >= self.committed_at + IDLE_COMMIT;
+        let is_due =
+            batch.has_changes() || is_last || env.unix_time() >= self.committed_at + IDLE_COMMIT;
         let Batch { changes, patches, end, next, .. } = batch;
         let Some(End { position: end, patch }) = end else { return Ok(next) };
         if !is_due {
@@ -284,7 +308,8 @@ impl<'a> Follower<'a> {
         }
     }
 
-    /// Reads the stored position, and goes on from there if another follower, or a commit with an unknown outcome, has moved it.
+    /// Reads the stored position, and goes on from there if another follower, or a commit with an
+    /// unknown outcome, has moved it.
     async fn has_moved(&mut self) -> Result<bool> {
         let stored = self.destination.position(&self.name).await?;
         if stored == self.stored {

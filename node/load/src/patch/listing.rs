@@ -1,7 +1,9 @@
-//! The order of the files of a log, and whether those before a position are still the ones that were applied.
+//! The order of the files of a log, and whether those before a position are still the ones that
+//! were applied.
 //!
-//! Most of Jena's policies give each new file a later name, such as `log-2027-01-02` or `log.0007`. The policy `shift` always writes
-//! to `log`, and renames older files to `log.001`, `log.002` and so on. So does logrotate, which may also compress them.
+//! Most of Jena's policies give each new file a later name, such as `log-2027-01-02` or `log.0007`.
+//! The policy `shift` always writes to `log`, and renames older files to `log.001`, `log.002` and
+//! so on. So does logrotate, which may also compress them.
 
 use anyhow::{Context, Result};
 use beam_rdf::format::Compression;
@@ -52,13 +54,15 @@ pub struct Earlier {
 }
 
 impl Listing {
-    /// Lists a directory, or one file. `at` is the name and the order of the file that has the position.
+    /// Lists a directory, or one file. `at` is the name and the order of the file that has the
+    /// position.
     pub fn of(path: &Path, at: Option<(&str, Order)>) -> Result<Listing> {
         let unreadable = || format!("cannot read {}", path.display());
         if !path.is_dir() {
             let entry = Entry::of(path.to_owned()).with_context(unreadable)?;
-            let entry =
-                entry.with_context(|| format!("{} is no regular file, so it has no position", path.display()))?;
+            let entry = entry.with_context(|| {
+                format!("{} is no regular file, so it has no position", path.display())
+            })?;
             return Ok(Listing { entries: vec![entry], order: Order::ByName });
         }
 
@@ -72,11 +76,17 @@ impl Listing {
             }
         }
 
-        // Between a shift and the creation of the next file, only the position has the name without a number.
-        let mut bases = entries.first().map(|first| first.name.as_str()).into_iter().chain(at.map(|(name, _)| name));
+        // Between a shift and the creation of the next file, only the position has the name without
+        // a number.
+        let mut bases = entries
+            .first()
+            .map(|first| first.name.as_str())
+            .into_iter()
+            .chain(at.map(|(name, _)| name));
         let is_base = |base: &str| {
             let mut others = entries.iter().filter(|entry| entry.name != base).peekable();
-            others.peek().is_some() && others.all(|entry| shifts_of(&entry.name).is_some_and(|(own, _)| own == base))
+            others.peek().is_some()
+                && others.all(|entry| shifts_of(&entry.name).is_some_and(|(own, _)| own == base))
         };
         if !bases.any(is_base) && at.is_none_or(|(_, order)| order == Order::ByName) {
             return Ok(Listing { entries, order: Order::ByName });
@@ -86,7 +96,8 @@ impl Listing {
     }
 
     pub fn has_files_of(&self, other: &Listing) -> bool {
-        let [own, other] = [self, other].map(|listing| listing.entries.iter().map(|entry| (&entry.name, entry.inode)));
+        let [own, other] = [self, other]
+            .map(|listing| listing.entries.iter().map(|entry| (&entry.name, entry.inode)));
         own.eq(other)
     }
 
@@ -97,13 +108,13 @@ impl Listing {
         pairs.find(|[plain, name]| plain != name && names.contains(plain))
     }
 
-    /// Two files such as `log` and `log-20270102`. The shorter name comes first, but is probably that of the newest file.
+    /// Two files such as `log` and `log-20270102`. The shorter name comes first, but is probably
+    /// that of the newest file.
     pub fn unordered(&self) -> Option<[&str; 2]> {
         let names = self.names();
-        let mut pairs = names
-            .iter()
-            .copied()
-            .flat_map(|name| name.match_indices(['.', '-', '_']).map(move |(at, _)| [&name[..at], name]));
+        let mut pairs = names.iter().copied().flat_map(|name| {
+            name.match_indices(['.', '-', '_']).map(move |(at, _)| [&name[..at], name])
+        });
         let is_shift = |name| self.order == Order::Shifted && shifts_of(name).is_some();
         pairs.find(|[base, name]| names.contains(base) && !is_shift(*name))
     }
@@ -115,18 +126,32 @@ impl Listing {
     /// The files before the one with an index.
     pub fn earlier(&self, index: usize) -> Earlier {
         let mut files = self.entries[..index].iter().rev().filter(|entry| entry.bytes > 0);
-        let newest = files.by_ref().take(REMEMBERED_MAX).map(|entry| (self.key(&entry.name), entry.bytes)).collect();
-        Earlier { newest, older_files: files.clone().count(), older_bytes: files.map(|entry| entry.bytes).sum() }
+        let newest = files
+            .by_ref()
+            .take(REMEMBERED_MAX)
+            .map(|entry| (self.key(&entry.name), entry.bytes))
+            .collect();
+        Earlier {
+            newest,
+            older_files: files.clone().count(),
+            older_bytes: files.map(|entry| entry.bytes).sum(),
+        }
     }
 
-    /// A file before the one with an index that is not among the `applied` ones. Those may have been deleted or compressed.
+    /// A file before the one with an index that is not among the `applied` ones. Those may have
+    /// been deleted or compressed.
     pub fn late(&self, index: usize, applied: &Earlier) -> Option<&Entry> {
         let Earlier { mut newest, mut older_files, mut older_bytes } = applied.clone();
         for entry in self.entries[..index].iter().filter(|entry| entry.bytes > 0) {
             let (plain, compression) = Compression::of_name(&entry.name);
             let is_same = |known: &(u32, u64)| *known == (self.key(&entry.name), entry.bytes);
-            let is_compressed = |(key, _): &(u32, u64)| compression.is_some() && *key == self.key(plain);
-            match newest.iter().rposition(is_same).or_else(|| newest.iter().rposition(is_compressed)) {
+            let is_compressed =
+                |(key, _): &(u32, u64)| compression.is_some() && *key == self.key(plain);
+            match newest
+                .iter()
+                .rposition(is_same)
+                .or_else(|| newest.iter().rposition(is_compressed))
+            {
                 Some(known) => {
                     newest.remove(known);
                 }
@@ -152,15 +177,22 @@ impl Entry {
     fn of(path: PathBuf) -> io::Result<Option<Entry>> {
         let metadata = path.metadata()?;
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        Ok(metadata.is_file().then(|| Entry { path, name, bytes: metadata.len(), inode: metadata.ino() }))
+        Ok(metadata.is_file().then(|| Entry {
+            path,
+            name,
+            bytes: metadata.len(),
+            inode: metadata.ino(),
+        }))
     }
 }
 
-/// The names of the patches in the directory, in order and without gaps. One pass may miss a file that is created meanwhile,
-/// and yet see a later one. So a second pass returns the files up to the last one of the first.
+/// The names of the patches in the directory, in order and without gaps. One pass may miss a file
+/// that is created meanwhile, and yet see a later one. So a second pass returns the files up to the
+/// last one of the first.
 fn names(directory: &Path) -> io::Result<Vec<OsString>> {
     let pass = || -> io::Result<Vec<_>> {
-        let names: Vec<_> = directory.read_dir()?.map(|entry| Ok(entry?.file_name())).collect::<io::Result<_>>()?;
+        let names: Vec<_> =
+            directory.read_dir()?.map(|entry| Ok(entry?.file_name())).collect::<io::Result<_>>()?;
         let patches = names.into_iter().filter(|name| is_patch(&name.to_string_lossy()));
         Ok(patches.map(|name| (order_of(&name.to_string_lossy()), name)).collect())
     };
@@ -189,9 +221,11 @@ fn order_of(name: &str) -> (Vec<u8>, String) {
     (key, name.to_owned())
 }
 
-/// Splits the name of a shifted file, such as `log.002` or `log.2.gz`, into `log` and 2. The policy `index` writes `log.0002`.
+/// Splits the name of a shifted file, such as `log.002` or `log.2.gz`, into `log` and 2. The policy
+/// `index` writes `log.0002`.
 pub fn shifts_of(name: &str) -> Option<(&str, u64)> {
     let (base, digits) = Compression::of_name(name).0.rsplit_once('.')?;
-    let is_count = digits.len() < 4 || (digits.len() <= SHIFT_DIGITS_MAX && !digits.starts_with('0'));
+    let is_count =
+        digits.len() < 4 || (digits.len() <= SHIFT_DIGITS_MAX && !digits.starts_with('0'));
     Some((base, digits.parse().ok().filter(|_| is_count)?))
 }

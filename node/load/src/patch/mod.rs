@@ -1,7 +1,8 @@
 //! Applies RDF Patch.
 //!
-//! One file is one transaction. A directory, a log on another server, and a file that is followed are *sources*: the database keeps
-//! their position, and a [`Follower`] reads on from there. A [`Destination`] commits.
+//! One file is one transaction. A directory, a log on another server, and a file that is followed
+//! are *sources*: the database keeps their position, and a [`Follower`] reads on from there. A
+//! [`Destination`] commits.
 
 mod destination;
 mod files;

@@ -1,10 +1,12 @@
 //! The backlog of a leader: the entries that it has proposed, and that no majority has yet.
 //!
-//! Entries commit in order, so each one waits for the whole backlog. A [`Window`] therefore limits it to what the links carry in a
-//! moment. Bulk entries beyond it wait outside of the log, where small entries pass them, and where they are dropped if their caller leaves.
+//! Entries commit in order, so each one waits for the whole backlog. A [`Window`] therefore limits
+//! it to what the links carry in a moment. Bulk entries beyond it wait outside of the log, where
+//! small entries pass them, and where they are dropped if their caller leaves.
 //!
-//! A caller whose append takes long sends it again, perhaps through another node. The leader remembers its recent bulk entries by a
-//! hash, and answers such a retry with the index of the first copy. So a retry never adds to the backlog that it waits for.
+//! A caller whose append takes long sends it again, perhaps through another node. The leader
+//! remembers its recent bulk entries by a hash, and answers such a retry with the index of the
+//! first copy. So a retry never adds to the backlog that it waits for.
 
 use super::stragglers::Stragglers;
 use crate::types::Vote;
@@ -18,16 +20,19 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The first window is less than the largest entry, so that on a slow link only one of these is ever in front of a small one.
+/// The first window is less than the largest entry, so that on a slow link only one of these is
+/// ever in front of a small one.
 const FIRST_WINDOW_BYTES: usize = 256 << 10;
-/// Small entries may exceed the window by this factor, and by two of the largest entries. Only a flood of them has to wait.
+/// Small entries may exceed the window by this factor, and by two of the largest entries. Only a
+/// flood of them has to wait.
 const SMALL_FACTOR: usize = 4;
 const SMALL_EXTRA_BYTES: usize = 2 << 20;
 /// With a larger window, the links are fast, and have room for a follower to catch up.
 const THIN_WINDOW_BYTES: usize = 2 << 20;
 /// A copy is remembered for several time limits of a client's call.
 const REMEMBERED_FOR: Duration = Duration::from_secs(120);
-/// The most copies that are remembered, in 1 MB. If more commit in that time, the links are fast, and a second copy costs little.
+/// The most copies that are remembered, in 1 MB. If more commit in that time, the links are fast,
+/// and a second copy costs little.
 const COPIES_MAX: usize = 8192;
 
 /// What two copies of a bulk entry have in common.
@@ -40,8 +45,8 @@ pub(super) enum Copy {
     Committed(LogIndex),
 }
 
-/// A copy stands for a later one only while both of these stay the same. After a marked entry, views may judge the later one
-/// differently.
+/// A copy stands for a later one only while both of these stay the same. After a marked entry,
+/// views may judge the later one differently.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Generation {
     pub vote: Option<Vote>,
@@ -72,8 +77,8 @@ pub(super) struct Proposed {
     vote: Option<Vote>,
     class: Class,
     bytes: usize,
-    /// The backlog up to and including it. None for small entries behind a bulk entry: most of that may have passed the link already,
-    /// so their time would show a faster one.
+    /// The backlog up to and including it. None for small entries behind a bulk entry: most of that
+    /// may have passed the link already, so their time would show a faster one.
     ahead_bytes: Option<usize>,
     at: Instant,
 }
@@ -106,7 +111,8 @@ impl Backlog {
         self.state.changed_since(version).await;
     }
 
-    /// The bytes of a class that may be proposed now. With any room at all, one entry of any size may.
+    /// The bytes of a class that may be proposed now. With any room at all, one entry of any size
+    /// may.
     pub(super) fn room(&self, class: Class, generation: Generation) -> usize {
         if self.state.read(|state| state.generation != generation) {
             self.state.update(|state| state.begin(generation));
@@ -124,7 +130,8 @@ impl Backlog {
         })
     }
 
-    /// Whether bulk entries [pause](super::stragglers) for one of the followers, which have the entries up to these indexes.
+    /// Whether bulk entries [pause](super::stragglers) for one of the followers, which have the
+    /// entries up to these indexes.
     pub(super) fn pauses(&self, matched: &[u64], usual_lag: Duration) -> bool {
         let now = self.env.now() - self.began;
         self.state.update_silently(|state| {
@@ -138,12 +145,14 @@ impl Backlog {
         self.state.update_silently(|state| {
             state.bytes += bytes;
             state.bulk_batches += usize::from(class == Class::Bulk);
-            let ahead_bytes = (class == Class::Bulk || state.bulk_batches == 0).then_some(state.bytes);
+            let ahead_bytes =
+                (class == Class::Bulk || state.bulk_batches == 0).then_some(state.bytes);
             Proposed { vote: state.generation.vote, class, bytes, ahead_bytes, at: self.env.now() }
         })
     }
 
-    /// Removes a batch. If it was committed, `horizon` is the time that this should have taken at most.
+    /// Removes a batch. If it was committed, `horizon` is the time that this should have taken at
+    /// most.
     pub(super) fn remove(&self, batch: Proposed, horizon: Option<Duration>) {
         let now = self.env.now();
         self.state.update(|state| {
@@ -158,7 +167,8 @@ impl Backlog {
         });
     }
 
-    /// The first copy of an entry. If there is none, the caller must propose the entry, and then call [`Backlog::settle`].
+    /// The first copy of an entry. If there is none, the caller must propose the entry, and then
+    /// call [`Backlog::settle`].
     pub(super) fn claim(&self, key: Key) -> Option<Copy> {
         self.state.update_silently(|state| {
             state.forget_old_copies(self.env.now());
@@ -186,7 +196,9 @@ impl Backlog {
 
     /// Waits until the first copy of an entry is committed, refused or forgotten.
     pub(super) async fn settled(&self, key: Key) {
-        self.state.wait_for(|state| (state.copies.get(&key) != Some(&Copy::Proposed)).then_some(())).await;
+        self.state
+            .wait_for(|state| (state.copies.get(&key) != Some(&Copy::Proposed)).then_some(()))
+            .await;
     }
 }
 
@@ -212,12 +224,18 @@ impl State {
     }
 }
 
-/// Two api nodes put different fences on the same transaction. All fences from the newest mark on have the same effect.
+/// Two api nodes put different fences on the same transaction. All fences from the newest mark on
+/// have the same effect.
 pub(super) fn key_of(body: &[u8], generation: Generation) -> Key {
-    let (stamp, command) = Stamp::split(body).map_or((None, body), |(stamp, command)| (Some(stamp), command));
+    let (stamp, command) =
+        Stamp::split(body).map_or((None, body), |(stamp, command)| (Some(stamp), command));
     let fence = Fence::of(body);
     let passes = fence != Fence::NEVER && fence.checked_at.0 >= generation.newest_mark;
-    let fence = if passes { Fence { checked_at: LogIndex(generation.newest_mark), ..fence } } else { fence };
+    let fence = if passes {
+        Fence { checked_at: LogIndex(generation.newest_mark), ..fence }
+    } else {
+        fence
+    };
     blake3::Hasher::new().update(&codec::encode(&(stamp, fence))).update(command).finalize().into()
 }
 
@@ -231,7 +249,10 @@ mod tests {
     fn copies_have_one_key_only_if_views_judge_them_alike() {
         let key = |client, checked_at, is_marked, command: &str| {
             let stamp = Stamp::untimed(Writer { client: name(client), user: None });
-            let body = stamp.put_with(Fence { checked_at: LogIndex(checked_at), is_marked }, command.as_bytes());
+            let body = stamp.put_with(
+                Fence { checked_at: LogIndex(checked_at), is_marked },
+                command.as_bytes(),
+            );
             key_of(&body, Generation { vote: None, newest_mark: 10 })
         };
         let first = key("app", 10, false, "facts");

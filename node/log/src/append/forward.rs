@@ -12,12 +12,13 @@ use std::pin::{Pin, pin};
 
 /// The size of a frame to the leader: with names and lengths it stays below 1 MiB.
 const FRAME_BYTES_MAX: usize = BODY_BYTES_MAX + 64 * 1024;
-/// The bytes of small entries in flight to the leader: the bandwidth-delay product of 100 Mbit/s and 300 ms.
+/// The bytes of small entries in flight to the leader: the bandwidth-delay product of 100 Mbit/s
+/// and 300 ms.
 const IN_FLIGHT_BYTES_MAX: usize = 4 << 20;
 
 impl Appends {
-    /// Forwards proposals until another node leads or the stream breaks. Undecided ones then return to the queue. False
-    /// when openraft has ended; its metrics then still name the last leader.
+    /// Forwards proposals until another node leads or the stream breaks. Undecided ones then return
+    /// to the queue. False when openraft has ended; its metrics then still name the last leader.
     pub(super) async fn forward(&self, leader: u64, node: &Name) -> Result<bool, CallError> {
         let mut replaced = pin!(self.replaced(leader));
         let open = LogAppend { epoch: Some(self.readiness.epoch()?), forwarded: true };
@@ -46,7 +47,8 @@ impl Appends {
         let mut changes = self.transfers.changes();
         loop {
             changes.mark_seen();
-            if !matches!(self.transfers.proposals_go_to(), Leader::Other { id, .. } if id == leader) {
+            if !matches!(self.transfers.proposals_go_to(), Leader::Other { id, .. } if id == leader)
+            {
                 return true;
             }
             if !changes.changed().await {
@@ -92,7 +94,8 @@ impl Appends {
     }
 }
 
-/// Passes on the answers that the old leader still gives, until another leads. The rest returns to the queue.
+/// Passes on the answers that the old leader still gives, until another leads. The rest returns to
+/// the queue.
 async fn settle(appends: Appends, leader: u64, mut pipeline: Pipeline<Queued>) {
     let mut changes = appends.group.changes();
     let replaced = async {

@@ -26,23 +26,34 @@ impl Appends {
     /// Proposes one batch, or waits a moment for room. The answers arrive in a task of their own.
     pub(super) async fn propose(&self) -> Result<(), LogCallError> {
         let Appends { group, backlog, readiness, .. } = self;
-        let generation = Generation { vote: readiness.store.vote(), newest_mark: readiness.store.newest_mark() };
+        let generation =
+            Generation { vote: readiness.store.vote(), newest_mark: readiness.store.newest_mark() };
         let version = backlog.version();
         let room_bytes = backlog.room(self.class, generation);
-        if room_bytes == 0 || self.class == Class::Bulk && backlog.pauses(&group.matched(), self.horizon()) {
+        if room_bytes == 0
+            || self.class == Class::Bulk && backlog.pauses(&group.matched(), self.horizon())
+        {
             let _timed_out = group.env.timeout(LOOK_EVERY, backlog.changed_since(version)).await;
             return Ok(());
         }
 
         let taken = self.line().take(room_bytes.min(BATCH_BYTES_MAX));
-        let batch = Vec::from_iter(taken.into_iter().filter_map(|queued| self.unless_copied(queued, generation)));
+        let batch = Vec::from_iter(
+            taken.into_iter().filter_map(|queued| self.unless_copied(queued, generation)),
+        );
         if batch.is_empty() {
             return Ok(());
         }
         let time = readiness.store.advance_time(self.clocks.now(&group.env));
-        let commands: Vec<LogCommand> = batch.iter().map(|(queued, _)| command(&queued.proposal, time)).collect();
-        let proposed = backlog.add(self.class, batch.iter().map(|(queued, _)| queued.bytes()).sum());
-        let mut answers = group.raft.client_write_many(commands, WriteOption::default()).await.map_err(stopped)?;
+        let commands: Vec<LogCommand> =
+            batch.iter().map(|(queued, _)| command(&queued.proposal, time)).collect();
+        let proposed =
+            backlog.add(self.class, batch.iter().map(|(queued, _)| queued.bytes()).sum());
+        let mut answers = group
+            .raft
+            .client_write_many(commands, WriteOption::default())
+            .await
+            .map_err(stopped)?;
 
         let appends = self.clone();
         let answering = async move {
@@ -51,19 +62,30 @@ impl Appends {
                 // openraft has stopped, and so does this node.
                 let Some(Ok(answer)) = answers.next().await else { return };
                 if let Some(key) = key {
-                    appends.backlog.settle(key, answer.as_ref().ok().map(|written| written.response));
+                    appends
+                        .backlog
+                        .settle(key, answer.as_ref().ok().map(|written| written.response));
                 }
                 match answer {
                     Ok(written) if appends.group.hold.holds(written.response.0) => {
                         held.push((queued, written.response))
                     }
                     Ok(written) => queued.answer(Ok(written.response)),
-                    // This node is not the leader, or not yet, or no longer: the queue finds the leader.
-                    Err(ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_)) => {
+                    // This node is not the leader, or not yet, or no longer: the queue finds the
+                    // leader.
+                    Err(
+                        ClientWriteError::ForwardToLeader(_)
+                        | ClientWriteError::LogEntryDiscarded(_),
+                    ) => {
                         undecided.push(queued);
                     }
-                    Err(e @ (ClientWriteError::ChangeMembershipError(_) | ClientWriteError::PreconditionFailed(_))) => {
-                        unreachable!("a plain write neither changes members nor has preconditions: {e}")
+                    Err(
+                        e @ (ClientWriteError::ChangeMembershipError(_)
+                        | ClientWriteError::PreconditionFailed(_)),
+                    ) => {
+                        unreachable!(
+                            "a plain write neither changes members nor has preconditions: {e}"
+                        )
                     }
                 }
             }
@@ -87,8 +109,13 @@ impl Appends {
         queued.answer(Ok(index));
     }
 
-    /// Returns a proposal that must be appended, with its key if it is a bulk entry. One whose copy is in the log gets that index.
-    fn unless_copied(&self, queued: Queued, generation: Generation) -> Option<(Queued, Option<Key>)> {
+    /// Returns a proposal that must be appended, with its key if it is a bulk entry. One whose copy
+    /// is in the log gets that index.
+    fn unless_copied(
+        &self,
+        queued: Queued,
+        generation: Generation,
+    ) -> Option<(Queued, Option<Key>)> {
         if self.class == Class::Small {
             return Some((queued, None));
         }
@@ -97,7 +124,11 @@ impl Appends {
             None => return Some((queued, Some(key))),
             Some(Copy::Committed(index)) => {
                 reached(Branch::CopyReused);
-                self.group.env.tasks().serve("log.append.copy", self.clone().answer_at_release(queued, index)).detach();
+                self.group
+                    .env
+                    .tasks()
+                    .serve("log.append.copy", self.clone().answer_at_release(queued, index))
+                    .detach();
             }
             Some(Copy::Proposed) => {
                 let appends = self.clone();
@@ -111,11 +142,13 @@ impl Appends {
         None
     }
 
-    /// How long a commit may take before the backlog shrinks. A heartbeat covers a round trip, and an entry may wait for two writes.
-    /// The heartbeat in force grows with queues, which the backlog would then keep full.
+    /// How long a commit may take before the backlog shrinks. A heartbeat covers a round trip, and
+    /// an entry may wait for two writes. The heartbeat in force grows with queues, which the
+    /// backlog would then keep full.
     fn horizon(&self) -> Duration {
         let group = &self.group;
-        let heartbeat = group.usual_heartbeat.read(|usual| usual.unwrap_or_else(|| group.timers().heartbeat));
+        let heartbeat =
+            group.usual_heartbeat.read(|usual| usual.unwrap_or_else(|| group.timers().heartbeat));
         heartbeat + self.readiness.store.usual_write_time() * 2 + QUEUE_TARGET
     }
 }

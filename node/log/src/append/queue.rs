@@ -1,4 +1,5 @@
-//! The proposals that this node has accepted and not yet answered. Each class of entries waits in a [`Line`] of its own.
+//! The proposals that this node has accepted and not yet answered. Each class of entries waits in a
+//! [`Line`] of its own.
 
 use crate::error::LogCallError;
 use beam_remote::log::pipeline::{Class, InFlight};
@@ -51,7 +52,8 @@ pub(super) struct Queued {
 
 type Answer = Result<LogIndex, LogCallError>;
 
-/// The callers that wait for an answer, by a number: the sequence of their origin, if this node has given it.
+/// The callers that wait for an answer, by a number: the sequence of their origin, if this node has
+/// given it.
 #[derive(Default)]
 struct Waiting {
     callers: Mutex<BTreeMap<u64, oneshot::Sender<Answer>>>,
@@ -134,7 +136,10 @@ impl Memory {
     fn reserve(self: &Arc<Self>, bytes: usize) -> Result<Reserved, LogCallError> {
         let mut used = self.used_bytes.lock().unwrap_or_else(PoisonError::into_inner);
         if *used + bytes > self.limit_bytes {
-            return Err(LogCallError::QueueFull { waiting_bytes: *used, limit_bytes: self.limit_bytes });
+            return Err(LogCallError::QueueFull {
+                waiting_bytes: *used,
+                limit_bytes: self.limit_bytes,
+            });
         }
         *used += bytes;
         Ok(Reserved { memory: self.clone(), bytes })
@@ -151,7 +156,14 @@ impl Queue {
     /// `boot` is drawn at random at each start: it makes origins unique.
     pub fn new(boot: u64, bytes_max: usize) -> Self {
         let (sequence, seen_from, waiting) = (AtomicU64::new(0), AtomicU64::new(0), Arc::default());
-        Self { boot, sequence, seen_from, waiting, small: Line::new(bytes_max), bulk: Line::new(bytes_max) }
+        Self {
+            boot,
+            sequence,
+            seen_from,
+            waiting,
+            small: Line::new(bytes_max),
+            bulk: Line::new(bytes_max),
+        }
     }
 
     pub(super) fn line(&self, class: Class) -> &Line {
@@ -179,7 +191,8 @@ impl Queue {
         !self.waiting.callers().is_empty()
     }
 
-    /// An entry of this origin is chosen. If this node has accepted it from a client, that client has its answer.
+    /// An entry of this origin is chosen. If this node has accepted it from a client, that client
+    /// has its answer.
     pub(crate) fn chosen(&self, me: &Name, origin: &Origin, at: LogIndex) {
         let is_own = origin.boot == self.boot && origin.node == *me;
         if is_own && origin.sequence >= self.seen_from.load(Ordering::Relaxed) {
@@ -187,8 +200,8 @@ impl Queue {
         }
     }
 
-    /// Entries were chosen whose origins this node has not seen. A later entry may be the second copy of any proposal so far, so the
-    /// leader answers these: it names the first.
+    /// Entries were chosen whose origins this node has not seen. A later entry may be the second
+    /// copy of any proposal so far, so the leader answers these: it names the first.
     pub(crate) fn missed_entries(&self) {
         self.seen_from.store(self.sequence.load(Ordering::Relaxed), Ordering::Relaxed);
     }
@@ -263,7 +276,8 @@ impl Line {
     pub(super) fn refuse(&self, which: impl Fn(&Queued) -> bool, why: &LogCallError) {
         let refused = {
             let mut state = self.state();
-            let (refused, kept): (VecDeque<_>, _) = state.queued.drain(..).partition(|proposal| which(proposal));
+            let (refused, kept): (VecDeque<_>, _) =
+                state.queued.drain(..).partition(|proposal| which(proposal));
             state.queued = kept;
             refused
         };
@@ -309,8 +323,11 @@ mod tests {
     use bytes::Bytes;
     use std::time::Duration;
 
-    /// A queue, and a function that pushes a body of the given size into it, from a client or forwarded.
-    fn queue(bytes_max: usize) -> (Queue, impl Fn(&Queue, usize, bool) -> Result<PendingAnswer, LogCallError>) {
+    /// A queue, and a function that pushes a body of the given size into it, from a client or
+    /// forwarded.
+    fn queue(
+        bytes_max: usize,
+    ) -> (Queue, impl Fn(&Queue, usize, bool) -> Result<PendingAnswer, LogCallError>) {
         let push = |queue: &Queue, bytes: usize, forwarded: bool| {
             let origin = forwarded.then(|| Origin { node: name("log-or"), boot: 1, sequence: 7 });
             let proposal = Proposal { origin, body: Bytes::from(vec![0; bytes]) };
@@ -330,7 +347,10 @@ mod tests {
         fn srv<'a>(
             &'a self,
             name: &'a str,
-        ) -> futures::future::BoxFuture<'a, Result<beam_wire::env::SrvAnswer, beam_wire::env::DnsError>> {
+        ) -> futures::future::BoxFuture<
+            'a,
+            Result<beam_wire::env::SrvAnswer, beam_wire::env::DnsError>,
+        > {
             Box::pin(async move { Err(beam_wire::env::DnsError::NoSuchName(name.into())) })
         }
     }
@@ -342,7 +362,8 @@ mod tests {
     #[test]
     fn proposals_are_taken_in_order_up_to_a_limit_and_at_least_one() {
         let (queue, push) = queue(1 << 20);
-        let _answers: Vec<_> = [100, 100, 5000, 100].map(|bytes| push(&queue, bytes, false).unwrap()).into();
+        let _answers: Vec<_> =
+            [100, 100, 5000, 100].map(|bytes| push(&queue, bytes, false).unwrap()).into();
         assert_eq!(sequences(&queue.small.take(2 * (100 + PROPOSAL_BYTES))), [0, 1]);
         assert_eq!(sequences(&queue.small.take(1000)), [2], "at least one");
         assert_eq!(sequences(&queue.small.take(1000)), [3]);
@@ -386,8 +407,14 @@ mod tests {
         let _own = push(&queue, 1, false).unwrap();
         let _others = push(&queue, 1, true).unwrap();
         let taken = queue.small.take(1 << 20);
-        assert_eq!(taken[0].proposal.origin, Some(Origin { node: name("log-va"), boot: 9, sequence: 0 }));
-        assert_eq!(taken[1].proposal.origin, Some(Origin { node: name("log-or"), boot: 1, sequence: 7 }));
+        assert_eq!(
+            taken[0].proposal.origin,
+            Some(Origin { node: name("log-va"), boot: 9, sequence: 0 })
+        );
+        assert_eq!(
+            taken[1].proposal.origin,
+            Some(Origin { node: name("log-or"), boot: 1, sequence: 7 })
+        );
     }
 
     #[test]

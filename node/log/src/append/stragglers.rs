@@ -1,8 +1,9 @@
 //! When bulk entries pause for a *straggler*: a follower that has fallen a little behind.
 //!
-//! A load fills the thin links to all followers alike. One that has lost a second would therefore lag until the load ends, and so would
-//! each read in its datacenter. Pauses give it a quarter of the time at most. A follower that falls far behind all the same is slower
-//! than the majority, and gets none.
+//! A load fills the thin links to all followers alike. One that has lost a second would therefore
+//! lag until the load ends, and so would each read in its datacenter. Pauses give it a quarter of
+//! the time at most. A follower that falls far behind all the same is slower than the majority, and
+//! gets none.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -33,10 +34,15 @@ impl Stragglers {
         self.commits.push_back((now, index));
     }
 
-    /// Whether bulk entries pause now. `matched` has the newest entry of each follower, which may lag by `usual_lag`.
+    /// Whether bulk entries pause now. `matched` has the newest entry of each follower, which may
+    /// lag by `usual_lag`.
     pub fn pause(&mut self, matched: &[u64], usual_lag: Duration, now: Duration) -> bool {
         self.forget_old_commits(now);
-        let due = self.commits.iter().rfind(|(at, _)| *at + usual_lag <= now).map_or(0, |(_, index)| *index);
+        let due = self
+            .commits
+            .iter()
+            .rfind(|(at, _)| *at + usual_lag <= now)
+            .map_or(0, |(_, index)| *index);
         let has_straggler = matched.iter().any(|index| (self.far_behind..due).contains(index));
 
         match self.paused_since {
@@ -64,12 +70,14 @@ impl Stragglers {
 mod tests {
     use super::*;
 
-    /// The paused ticks of 100 ms in 20 s. Each other tick commits an entry, and the follower has `matched(tick, newest)`.
+    /// The paused ticks of 100 ms in 20 s. Each other tick commits an entry, and the follower has
+    /// `matched(tick, newest)`.
     fn paused_ticks(matched: impl Fn(u64, u64) -> u64) -> u64 {
         let (mut stragglers, mut newest) = (Stragglers::default(), 0);
         for tick in 0..200 {
             let now = Duration::from_millis(100 * tick);
-            if !stragglers.pause(&[newest, matched(tick, newest)], Duration::from_millis(300), now) {
+            if !stragglers.pause(&[newest, matched(tick, newest)], Duration::from_millis(300), now)
+            {
                 newest += 1;
                 stragglers.committed(newest, now);
             }
@@ -80,8 +88,16 @@ mod tests {
     #[test]
     fn only_a_follower_that_is_a_little_behind_gets_pauses() {
         assert_eq!(paused_ticks(|_, newest| newest), 0);
-        assert_eq!(paused_ticks(|_, newest| newest.saturating_sub(2)), 0, "its lag is the usual one");
-        assert_eq!(paused_ticks(|_, newest| newest.saturating_sub(10)), 50, "a quarter of the time");
+        assert_eq!(
+            paused_ticks(|_, newest| newest.saturating_sub(2)),
+            0,
+            "its lag is the usual one"
+        );
+        assert_eq!(
+            paused_ticks(|_, newest| newest.saturating_sub(10)),
+            50,
+            "a quarter of the time"
+        );
         assert_eq!(paused_ticks(|_, _| 0), 18, "a dead one is soon far behind");
     }
 }

@@ -1,6 +1,7 @@
 //! The [`Ownership`] of each backup, and the refusal of writes once the cluster has a successor.
 //!
-//! The file `ownership` keeps the values. A node that was down when a writer reported them learns them from its peers.
+//! The file `ownership` keeps the values. A node that was down when a writer reported them learns
+//! them from its peers.
 
 use super::KnownBackups;
 use crate::consensus::group::Group;
@@ -25,8 +26,14 @@ const SPREAD_EVERY: Duration = Duration::from_secs(1);
 /// By URL.
 pub(super) type Ownerships = BTreeMap<String, Ownership>;
 
-/// Notes on the disk of a restored log that its cluster is to continue the backup at `url`, which ended at `newest`.
-pub fn expect_backup(disk: &dyn Disk, epoch: Epoch, url: String, newest: Version) -> Result<(), StoreError> {
+/// Notes on the disk of a restored log that its cluster is to continue the backup at `url`, which
+/// ended at `newest`.
+pub fn expect_backup(
+    disk: &dyn Disk,
+    epoch: Epoch,
+    url: String,
+    newest: Version,
+) -> Result<(), StoreError> {
     let ownership = Ownership { restored_at: Some(newest), ..Ownership::initial(epoch) };
     FILE.write(disk, &Ownerships::from([(url, ownership)]))
 }
@@ -35,11 +42,15 @@ impl KnownBackups {
     /// Fails if a successor has taken a backup of this cluster over.
     pub fn check_fence(&self, readiness: &Readiness) -> Result<(), CallError> {
         for (url, ownership) in self.ownerships(readiness) {
-            let Some(refusal) = ownership.refusal.filter(|refusal| refusal.kind == RefusalKind::Fenced) else {
+            let Some(refusal) =
+                ownership.refusal.filter(|refusal| refusal.kind == RefusalKind::Fenced)
+            else {
                 continue;
             };
             let why = refusal.why;
-            return Err(CallError::fenced(format!("it has lost its backup in {url}: {why}. See `beam status`")));
+            return Err(CallError::fenced(format!(
+                "it has lost its backup in {url}: {why}. See `beam status`"
+            )));
         }
         Ok(())
     }
@@ -53,16 +64,30 @@ impl KnownBackups {
 }
 
 /// Passes the values that are not clear on to the other log nodes, and adopts their newer ones.
-pub(crate) async fn spread(backups: Arc<KnownBackups>, group: Group, network: Network, readiness: Readiness) {
+pub(crate) async fn spread(
+    backups: Arc<KnownBackups>,
+    group: Group,
+    network: Network,
+    readiness: Readiness,
+) {
     loop {
-        backups.known.wait_for(|table| table.ownerships.values().any(|value| !value.is_clear()).then_some(())).await;
-        for (url, ownership) in backups.ownerships(&readiness).into_iter().filter(|(_, value)| !value.is_clear()) {
+        backups
+            .known
+            .wait_for(|table| {
+                table.ownerships.values().any(|value| !value.is_clear()).then_some(())
+            })
+            .await;
+        for (url, ownership) in
+            backups.ownerships(&readiness).into_iter().filter(|(_, value)| !value.is_clear())
+        {
             let call = LogBackupUpdate::Ownership(url.clone(), ownership.clone());
             let others = group.others();
-            let answers = join_all(others.iter().map(|node| network.ask(node, &call, SPREAD_EVERY))).await;
+            let answers =
+                join_all(others.iter().map(|node| network.ask(node, &call, SPREAD_EVERY))).await;
 
             // A peer that does not answer is asked again in the next round.
-            let theirs = answers.into_iter().flatten().filter_map(|mut known| known.ownerships.remove(&url));
+            let theirs =
+                answers.into_iter().flatten().filter_map(|mut known| known.ownerships.remove(&url));
             if let Some(newer) = theirs.filter(|theirs| theirs.epoch == ownership.epoch).max()
                 && let Err(error) = backups.adopt(&readiness, url, newer).await
             {

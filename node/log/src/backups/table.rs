@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// A report of less progress is that of a slower writer, unless the other one has been silent for this long.
+/// A report of less progress is that of a slower writer, unless the other one has been silent for
+/// this long.
 const OUTDATED_AFTER: Duration = Duration::from_secs(30);
 /// The writers that are remembered for each backup: one in each datacenter, over many restarts.
 const WRITERS_MAX: usize = 32;
@@ -29,7 +30,8 @@ pub struct ReceivedReport {
     #[serde(skip)]
     uptime: Option<Duration>,
     drill: Option<DrillReport>,
-    /// The beginning of the period that was reported when a drill failed. The writer reports another once it has a new base.
+    /// The beginning of the period that was reported when a drill failed. The writer reports
+    /// another once it has a new base.
     #[serde(skip)]
     disproved_from: Option<Timestamp>,
     #[serde(skip)]
@@ -55,10 +57,17 @@ pub enum Save {
 }
 
 impl Table {
-    pub fn report(&mut self, report: BackupReport, activity: WriterActivity, now: Now) -> Result<Save, CallError> {
+    pub fn report(
+        &mut self,
+        report: BackupReport,
+        activity: WriterActivity,
+        now: Now,
+    ) -> Result<Save, CallError> {
         let is_new = !self.reports.contains_key(&report.url);
         if is_new && self.reports.len() >= BACKUPS_MAX {
-            let message = format!("the cluster has {BACKUPS_MAX} backups: end one with `beam backup forget URL`");
+            let message = format!(
+                "the cluster has {BACKUPS_MAX} backups: end one with `beam backup forget URL`"
+            );
             return Err(CallError::never(Code::TooLarge, message));
         }
         let known = self.expect(&report.url, now);
@@ -85,7 +94,11 @@ impl Table {
 
     /// Takes an ownership if it is newer than the known one.
     pub fn adopt(&mut self, url: String, ownership: Ownership, now: Now) -> Save {
-        if self.ownerships.get(&url).is_some_and(|known| known.epoch == ownership.epoch && *known >= ownership) {
+        if self
+            .ownerships
+            .get(&url)
+            .is_some_and(|known| known.epoch == ownership.epoch && *known >= ownership)
+        {
             return Save::Later;
         }
         if !ownership.is_clear() {
@@ -126,7 +139,8 @@ impl Table {
 
 impl ReceivedReport {
     pub fn note_drill(&mut self, drill: DrillReport) {
-        self.disproved_from = self.report.restorable.map(|period| period.from).filter(|_| drill.outcome.is_err());
+        self.disproved_from =
+            self.report.restorable.map(|period| period.from).filter(|_| drill.outcome.is_err());
         self.drill = Some(drill);
     }
 
@@ -148,17 +162,23 @@ impl ReceivedReport {
         }
     }
 
-    /// The age grows also when the time of day is set back, or a dead writer would seem to be at work.
+    /// The age grows also when the time of day is set back, or a dead writer would seem to be at
+    /// work.
     fn age(&self, now: Now) -> Duration {
-        self.uptime
-            .map_or_else(|| now.time.since(self.received).max(now.uptime), |then| now.uptime.saturating_sub(then))
+        self.uptime.map_or_else(
+            || now.time.since(self.received).max(now.uptime),
+            |then| now.uptime.saturating_sub(then),
+        )
     }
 }
 
 /// Whether a backup can be restored to a version of this log, or to a later one.
 pub fn restores(report: &BackupReport, version: Version, epochs: &[EpochStart]) -> bool {
-    let Some(archived) = report.archived.filter(|_| report.restorable.is_some()) else { return false };
-    shared_up_to(epochs, archived.epoch).is_some_and(|kept| version.index <= archived.index.min(kept))
+    let Some(archived) = report.archived.filter(|_| report.restorable.is_some()) else {
+        return false;
+    };
+    shared_up_to(epochs, archived.epoch)
+        .is_some_and(|kept| version.index <= archived.index.min(kept))
 }
 
 #[cfg(test)]
@@ -200,11 +220,20 @@ mod tests {
     fn progress_goes_back_only_when_the_last_report_is_outdated() {
         let mut table = Table::default();
         // The second, the reported index, and the index that is known afterwards.
-        for (second, reported, known) in
-            [(0, Some(5), 5), (1, Some(9), 9), (2, Some(7), 9), (3, None, 9), (40, None, 9), (41, Some(7), 7)]
-        {
+        for (second, reported, known) in [
+            (0, Some(5), 5),
+            (1, Some(9), 9),
+            (2, Some(7), 9),
+            (3, None, 9),
+            (40, None, 9),
+            (41, Some(7), 7),
+        ] {
             table.report(report(reported), WriterActivity::default(), at(second, second)).unwrap();
-            assert_eq!(table.reports["s3://b"].report.archived, Some(version(1, known)), "second {second}");
+            assert_eq!(
+                table.reports["s3://b"].report.archived,
+                Some(version(1, known)),
+                "second {second}"
+            );
         }
     }
 
@@ -213,6 +242,10 @@ mod tests {
         let epochs = [EpochStart { epoch: Epoch(9), kept: LogIndex(50) }];
         assert!(restores(&report(Some(70)), version(1, 50), &epochs));
         assert!(!restores(&report(Some(70)), version(9, 60), &epochs));
-        assert!(!restores(&BackupReport { restorable: None, ..report(Some(70)) }, version(1, 50), &epochs));
+        assert!(!restores(
+            &BackupReport { restorable: None, ..report(Some(70)) },
+            version(1, 50),
+            &epochs
+        ));
     }
 }

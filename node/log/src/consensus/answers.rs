@@ -1,6 +1,8 @@
-//! When each member last acknowledged a packet of the leader: decided here, without I/O and without a clock.
+//! When each member last acknowledged a packet of the leader: decided here, without I/O and without
+//! a clock.
 //!
-//! QUIC acknowledges each keepalive, so a leader learns within a few keepalives that either direction is cut, and needs no message for it.
+//! QUIC acknowledges each keepalive, so a leader learns within a few keepalives that either
+//! direction is cut, and needs no message for it.
 
 use super::quorum::is_majority;
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,15 +46,18 @@ impl Answers {
         self.members.get(&member).is_some_and(|member| now.duration_since(member.last) < within)
     }
 
-    /// Whether a majority of each set of voters was heard within this time. The leader counts as heard.
+    /// Whether a majority of each set of voters was heard within this time. The leader counts as
+    /// heard.
     pub fn has_majority(&self, now: Instant, within: Duration) -> bool {
-        self.voters.is_empty() || is_majority(&self.voters, |id| *id == self.me || self.has(*id, now, within))
+        self.voters.is_empty()
+            || is_majority(&self.voters, |id| *id == self.me || self.has(*id, now, within))
     }
 
     /// Whether a member is not in a long silence, and has not just ended one.
     pub fn is_steady(&self, member: u64, now: Instant, long: Duration) -> bool {
         let resumed = self.members.get(&member).and_then(|member| member.resumed);
-        self.has(member, now, long) && resumed.is_none_or(|resumed| now.duration_since(resumed) >= long)
+        self.has(member, now, long)
+            && resumed.is_none_or(|resumed| now.duration_since(resumed) >= long)
     }
 }
 

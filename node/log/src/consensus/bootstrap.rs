@@ -1,9 +1,10 @@
 //! Bootstrap of the cluster, once.
 //!
-//! A log node whose disk is empty draws a random Raft id. The first log node of the topology asks all others; when all
-//! answer and none has ever held an entry or voted, and no view [has data](super::old_data), it makes them the first members. The first leader then appends
-//! the first entry, with the settings that all views must agree on, before any other proposal. A node that has lost its disk
-//! has another Raft id, so it is no longer a member and does not vote.
+//! A log node whose disk is empty draws a random Raft id. The first log node of the topology asks
+//! all others; when all answer and none has ever held an entry or voted, and no view [has
+//! data](super::old_data), it makes them the first members. The first leader then appends the first
+//! entry, with the settings that all views must agree on, before any other proposal. A node that
+//! has lost its disk has another Raft id, so it is no longer a member and does not vote.
 
 use super::group::{Group, names};
 use super::machine::OnApply;
@@ -32,7 +33,8 @@ use std::time::Duration;
 const ASK_EVERY: Duration = Duration::from_millis(250);
 /// How long a log node may take to answer.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
-/// A node that is not initialized says why after this time, in which the nodes of a new cluster have usually found one another.
+/// A node that is not initialized says why after this time, in which the nodes of a new cluster
+/// have usually found one another.
 const REPORT_FIRST_AFTER: Duration = Duration::from_secs(5);
 /// The interval at which it says so again.
 const REPORT_EVERY: Duration = Duration::from_secs(60);
@@ -82,27 +84,38 @@ impl fmt::Display for Blocker {
             }
             Self::DiskLost { me, members } => write!(
                 f,
-                "the disk of {me} is empty, but {} have the log, with {me} under another Raft id: it is replaced \
-                 automatically while they have a quorum, or by beam log replace {me}",
+                "the disk of {me} is empty, but {} have the log, with {me} under another Raft id: \
+                 it is replaced automatically while they have a quorum, or by beam log replace \
+                 {me}",
                 names(members)
             ),
             Self::NotAMember { me, members } => {
-                write!(f, "{me} is empty and not a member, but {} have the log: run beam log add {me}", names(members))
+                write!(
+                    f,
+                    "{me} is empty and not a member, but {} have the log: run beam log add {me}",
+                    names(members)
+                )
             }
             Self::Unreachable(nodes) => {
-                let nodes: Vec<String> = nodes.iter().map(|(node, why)| format!("{node} ({why})")).collect();
+                let nodes: Vec<String> =
+                    nodes.iter().map(|(node, why)| format!("{node} ({why})")).collect();
                 write!(f, "log nodes not responding: {}", nodes.join(", "))
             }
-            Self::DuplicateRaftId => f.write_str("two log nodes have drawn the same Raft id: empty the disk of one"),
+            Self::DuplicateRaftId => {
+                f.write_str("two log nodes have drawn the same Raft id: empty the disk of one")
+            }
             Self::ViewsHaveData(views) => write!(
                 f,
-                "all log nodes are empty, but the views of {} have data of an existing log, so no new log is created. If the \
-                 log's disks are missing, check their mounts and --data. If they are lost, run beam log recover to continue \
-                 from the views. To start an empty database instead, stop these views and move their directories away. \
-                 Views of an older release count as having data until they are upgraded",
+                "all log nodes are empty, but the views of {} have data of an existing log, so no \
+                 new log is created. If the log's disks are missing, check their mounts and \
+                 --data. If they are lost, run beam log recover to continue from the views. To \
+                 start an empty database instead, stop these views and move their directories \
+                 away. Views of an older release count as having data until they are upgraded",
                 names(views)
             ),
-            Self::WaitingForViews(views) => write!(f, "asking the views of {} whether they have data", names(views)),
+            Self::WaitingForViews(views) => {
+                write!(f, "asking the views of {} whether they have data", names(views))
+            }
             Self::WaitingFor(node) => write!(f, "waiting for {node} to bootstrap the cluster"),
         }
     }
@@ -169,8 +182,13 @@ pub(crate) struct Bootstrapper {
 }
 
 impl Bootstrapper {
-    /// Bootstraps the cluster, and after every election makes sure that the log has its first entry.
-    pub async fn run(self, first_entry: Bytes, mut truncated: Watch<Option<LogId>>) -> Result<(), String> {
+    /// Bootstraps the cluster, and after every election makes sure that the log has its first
+    /// entry.
+    pub async fn run(
+        self,
+        first_entry: Bytes,
+        mut truncated: Watch<Option<LogId>>,
+    ) -> Result<(), String> {
         let Self { group, bootstrap, .. } = &self;
         let fatal = |e: openraft::errors::Fatal<_>| e.to_string();
         let mut old_data = OldData::default();
@@ -203,7 +221,8 @@ impl Bootstrapper {
                 tokio::select! { biased;
                     changed = changes.changed() => changed.map_err(|_| "Raft has stopped".to_string())?,
                     _ = bootstrap.initialized() => {}
-                    // Only a log with data is truncated, and a member that joins after that need not see the first entry.
+                    // Only a log with data is truncated, and a member that joins after that need
+                    // not see the first entry.
                     changed = truncated.changed() => changed.map_err(|_| "the state machine has stopped".to_string())?,
                 }
             }
@@ -211,17 +230,25 @@ impl Bootstrapper {
         std::future::pending().await
     }
 
-    /// The first members, if this node is to create the cluster: all log nodes of the topology answer, and all are empty. Spares and those
-    /// of read regions are not waited for, and [add themselves](crate::membership::rejoin) later.
-    /// (This node may have created it already, and lost power before that was on its disk: then it does so again.)
-    async fn find_members(&self, old_data: &mut OldData) -> Result<BTreeMap<u64, LogNode>, Blocker> {
+    /// The first members, if this node is to create the cluster: all log nodes of the topology
+    /// answer, and all are empty. Spares and those of read regions are not waited for, and [add
+    /// themselves](crate::membership::rejoin) later. (This node may have created it already, and
+    /// lost power before that was on its disk: then it does so again.)
+    async fn find_members(
+        &self,
+        old_data: &mut OldData,
+    ) -> Result<BTreeMap<u64, LogNode>, Blocker> {
         let options = &self.group.options;
         let me = options.node.clone();
         let layout = options.layout();
         let answers = join_all(layout.log_nodes.iter().map(|node| async move {
             let info = match node.node == options.node {
                 true => Ok(info(&self.group, &self.store)),
-                false => self.network.ask(&node.node, &LogInfo, ANSWER_WITHIN).await.map_err(|e| e.to_string()),
+                false => self
+                    .network
+                    .ask(&node.node, &LogInfo, ANSWER_WITHIN)
+                    .await
+                    .map_err(|e| e.to_string()),
             };
             (node, info)
         }))
@@ -257,7 +284,8 @@ impl Bootstrapper {
             return Err(Blocker::Unreachable(unreachable));
         }
         let distinct: BTreeSet<_> = empty.values().map(|m| &m.node).collect();
-        let voters: Vec<&LogNode> = layout.log_nodes.iter().filter(|node| layout.votes_at_first(node)).collect();
+        let voters: Vec<&LogNode> =
+            layout.log_nodes.iter().filter(|node| layout.votes_at_first(node)).collect();
         if distinct.len() != voters.len() {
             return Err(Blocker::DuplicateRaftId);
         }
@@ -299,9 +327,16 @@ impl Bootstrapper {
                 return Ok(());
             }
             let origin = self.queue.origin(&group.options.node);
-            match group.raft.client_write(LogCommand::Data { origin, body: first_entry.clone() }).await {
+            match group
+                .raft
+                .client_write(LogCommand::Data { origin, body: first_entry.clone() })
+                .await
+            {
                 Ok(written) => {
-                    tracing::info!("cluster initialized: first entry at index {}", LogIndex(written.log_id.index));
+                    tracing::info!(
+                        "cluster initialized: first entry at index {}",
+                        LogIndex(written.log_id.index)
+                    );
                     bootstrap.set(Stage::Initialized);
                     return Ok(());
                 }
@@ -317,8 +352,8 @@ impl Bootstrapper {
         Ok(())
     }
 
-    /// Looks for data from the start of the log. It is within the first few entries, or there is none;
-    /// a truncated log had data.
+    /// Looks for data from the start of the log. It is within the first few entries, or there is
+    /// none; a truncated log had data.
     async fn holds_data(&self) -> Result<bool, String> {
         let Some(committed) = self.group.committed() else { return Ok(false) };
         if self.store.state().purged.is_some() {

@@ -1,7 +1,8 @@
 //! Whether an entry is chosen, judged from what the voters have flushed.
 //!
-//! A leader counts the voters that have flushed an entry, and then tells its followers. Followers that hear from the voters
-//! themselves know it sooner: [`chosen`] counts the same facts. docs/internals/log.md has the argument.
+//! A leader counts the voters that have flushed an entry, and then tells its followers. Followers
+//! that hear from the voters themselves know it sooner: [`chosen`] counts the same facts.
+//! docs/internals/log.md has the argument.
 
 use super::messages::form;
 use crate::types::{LogId, Vote};
@@ -21,20 +22,26 @@ pub struct Flushed {
 }
 
 impl Flushed {
-    /// The newest entry of the leader itself that this node holds. Up to it, the log of this node is the leader's. Entries of earlier
-    /// leaders prove nothing: a later leader may not have them.
+    /// The newest entry of the leader itself that this node holds. Up to it, the log of this node
+    /// is the leader's. Entries of earlier leaders prove nothing: a later leader may not have them.
     pub(super) fn of_leader(&self, vote: &Vote) -> Option<u64> {
         let last = self.last.filter(|last| last.committed_leader_id() == &vote.leader_id)?;
         (self.vote == *vote && vote.committed).then_some(last.index)
     }
 }
 
-/// The newest index that is chosen, judged by node `me`: a majority of the voters, and of each set of voters while they change, has
-/// flushed it under the vote that `me` follows. `voters` are in force from the entry `since` on, and at the last entry of `me`.
+/// The newest index that is chosen, judged by node `me`: a majority of the voters, and of each set
+/// of voters while they change, has flushed it under the vote that `me` follows. `voters` are in
+/// force from the entry `since` on, and at the last entry of `me`.
 ///
-/// The leader must be among those that report, since only such leaders include entries in linearizable reads that others have
-/// acknowledged.
-pub fn chosen(me: u64, flushed: &BTreeMap<u64, Flushed>, since: u64, voters: &[BTreeSet<u64>]) -> Option<u64> {
+/// The leader must be among those that report, since only such leaders include entries in
+/// linearizable reads that others have acknowledged.
+pub fn chosen(
+    me: u64,
+    flushed: &BTreeMap<u64, Flushed>,
+    since: u64,
+    voters: &[BTreeSet<u64>],
+) -> Option<u64> {
     let own = flushed.get(&me)?;
     let held = |id: &u64| flushed.get(id).and_then(|flushed| flushed.of_leader(&own.vote));
     held(&own.vote.leader_id.node_id)?;
@@ -65,7 +72,8 @@ mod tests {
     }
 
     fn judged(me: u64, others: &[(u64, Flushed)], since: u64, voters: &[&[u64]]) -> Option<u64> {
-        let voters: Vec<BTreeSet<u64>> = voters.iter().map(|set| set.iter().copied().collect()).collect();
+        let voters: Vec<BTreeSet<u64>> =
+            voters.iter().map(|set| set.iter().copied().collect()).collect();
         chosen(me, &others.iter().copied().collect(), since, &voters)
     }
 
@@ -75,22 +83,50 @@ mod tests {
         let three: &[&[u64]] = &[&[1, 2, 3]];
         let table = [
             ("leader and follower", 2, vec![(1, at(9)), (2, at(7))], three, Some(7)),
-            ("only what this node has flushed", 2, vec![(1, at(9)), (2, at(5)), (3, at(9))], three, Some(5)),
+            (
+                "only what this node has flushed",
+                2,
+                vec![(1, at(9)), (2, at(5)), (3, at(9))],
+                three,
+                Some(5),
+            ),
             ("its own flush alone", 2, vec![(2, at(7))], three, None),
             ("a leader that has not reported", 2, vec![(2, at(7)), (3, at(7))], three, None),
-            ("an entry of an earlier leader", 2, vec![(1, at(9)), (2, flushed((2, true), (1, 7)))], three, None),
-            ("a vote that is not committed", 2, vec![(1, at(9)), (2, flushed((2, false), (2, 7)))], three, None),
+            (
+                "an entry of an earlier leader",
+                2,
+                vec![(1, at(9)), (2, flushed((2, true), (1, 7)))],
+                three,
+                None,
+            ),
+            (
+                "a vote that is not committed",
+                2,
+                vec![(1, at(9)), (2, flushed((2, false), (2, 7)))],
+                three,
+                None,
+            ),
             ("another vote", 2, vec![(1, flushed((3, true), (3, 9))), (2, at(7))], three, None),
             ("a learner doesn't count", 4, vec![(1, at(9)), (4, at(7))], three, None),
             ("a learner learns", 4, vec![(1, at(9)), (2, at(8)), (4, at(7))], three, Some(7)),
             ("two of five", 2, vec![(1, at(9)), (2, at(7))], &[&[1, 2, 3, 4, 5]], None),
-            ("both sets of voters", 2, vec![(1, at(9)), (2, at(7)), (4, at(6))], &[&[1, 2, 3], &[1, 4, 5]], Some(6)),
+            (
+                "both sets of voters",
+                2,
+                vec![(1, at(9)), (2, at(7)), (4, at(6))],
+                &[&[1, 2, 3], &[1, 4, 5]],
+                Some(6),
+            ),
             ("one set of two", 2, vec![(1, at(9)), (2, at(7))], &[&[1, 2, 3], &[1, 4, 5]], None),
             ("no voters", 2, vec![(1, at(9)), (2, at(7))], &[], None),
         ];
         for (what, me, others, voters, expected) in table {
             assert_eq!(judged(me, &others, 3, voters), expected, "{what}");
         }
-        assert_eq!(judged(2, &[(1, at(9)), (2, at(7))], 8, three), None, "before the voters were in force");
+        assert_eq!(
+            judged(2, &[(1, at(9)), (2, at(7))], 8, three),
+            None,
+            "before the voters were in force"
+        );
     }
 }

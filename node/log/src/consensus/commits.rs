@@ -1,10 +1,12 @@
-//! The newest entry that this node knows to be committed: from the leader, or sooner from the voters themselves.
+//! The newest entry that this node knows to be committed: from the leader, or sooner from the
+//! voters themselves.
 //!
-//! All log nodes tell one another what they have flushed. A follower then knows an entry to be committed as soon as the leader does,
-//! and answers its own clients and readers after one round trip to the leader instead of two.
+//! All log nodes tell one another what they have flushed. A follower then knows an entry to be
+//! committed as soon as the leader does, and answers its own clients and readers after one round
+//! trip to the leader instead of two.
 //!
-//! Either way an index counts only once the store holds the committed entries up to it, and no others. With
-//! [local reads](crate::local_reads), it must also be released.
+//! Either way an index counts only once the store holds the committed entries up to it, and no
+//! others. With [local reads](crate::local_reads), it must also be released.
 
 use super::chosen::{Flushed, chosen};
 use super::group::Group;
@@ -25,10 +27,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// The pause before a member is told again that did not listen. It may run an earlier version, which knows no such reports.
+/// The pause before a member is told again that did not listen. It may run an earlier version,
+/// which knows no such reports.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
-/// A member with a shorter round trip is told nothing: the leader's own report reaches it hardly later.
+/// A member with a shorter round trip is told nothing: the leader's own report reaches it hardly
+/// later.
 const DISTANT: Duration = Duration::from_millis(2);
 
 /// See the top of this file.
@@ -105,10 +109,16 @@ impl Commits {
 
     fn judge(&self, reports: MutexGuard<'_, Reports>) {
         let me = self.group.id();
-        let Some(own @ Flushed { vote, last: Some(last) }) = reports.flushed.get(&me).copied() else { return };
-        let mut judged = self.store.with_voters(last, |since, voters| chosen(me, &reports.flushed, since, voters));
+        let Some(own @ Flushed { vote, last: Some(last) }) = reports.flushed.get(&me).copied()
+        else {
+            return;
+        };
+        let mut judged = self
+            .store
+            .with_voters(last, |since, voters| chosen(me, &reports.flushed, since, voters));
         if let Some(released) = reports.released.filter(|released| released.flushed.vote == vote) {
-            judged = judged.min(released.may_release).max(released.by_leader.min(own.of_leader(&vote)));
+            judged =
+                judged.min(released.may_release).max(released.by_leader.min(own.of_leader(&vote)));
         }
         drop(reports);
         self.raise(judged);
@@ -170,7 +180,10 @@ pub(crate) async fn answer(commits: Arc<Commits>, queue: Arc<Queue>) {
     let mut next = newest.borrow_and_update().map_or(0, |index| index + 1);
     while newest.changed().await.is_ok() {
         let Some(index) = *newest.borrow_and_update() else { continue };
-        assert!(next <= index + 1, "the commit index fell to {index}, although entries before {next} were answered");
+        assert!(
+            next <= index + 1,
+            "the commit index fell to {index}, although entries before {next} were answered"
+        );
         let answer = |at, origin: &_| queue.chosen(&group.options.node, origin, at);
         if queue.is_waited_for() && !store.for_each_origin(next, index, answer) {
             queue.missed_entries();
@@ -179,7 +192,8 @@ pub(crate) async fn answer(commits: Arc<Commits>, queue: Arc<Queue>) {
     }
 }
 
-/// Tells the other members what this node flushes, as long as it votes. The leader hears it from openraft.
+/// Tells the other members what this node flushes, as long as it votes. The leader hears it from
+/// openraft.
 pub(crate) async fn tell(group: Group, network: Network) {
     let mut changes = group.changes();
     let mut told: BTreeMap<u64, Task> = BTreeMap::new();
@@ -188,12 +202,22 @@ pub(crate) async fn tell(group: Group, network: Network) {
             let metrics = changes.current();
             let membership = metrics.membership_config.membership();
             let votes = membership.voter_ids().any(|id| id == metrics.id);
-            let listens = |id: &u64| votes && *id != metrics.id && metrics.current_leader != Some(*id);
-            membership.nodes().filter(|(id, _)| listens(id)).map(|(id, node)| (*id, node.clone())).collect()
+            let listens =
+                |id: &u64| votes && *id != metrics.id && metrics.current_leader != Some(*id);
+            membership
+                .nodes()
+                .filter(|(id, _)| listens(id))
+                .map(|(id, node)| (*id, node.clone()))
+                .collect()
         };
         told.retain(|id, _| members.contains_key(id));
         for (id, node) in members {
-            let tell = || group.env.tasks().serve("log.flushed", tell_one(group.clone(), network.clone(), id, node));
+            let tell = || {
+                group
+                    .env
+                    .tasks()
+                    .serve("log.flushed", tell_one(group.clone(), network.clone(), id, node))
+            };
             told.entry(id).or_insert_with(tell);
         }
         if changes.changed().await.is_err() {
@@ -211,19 +235,26 @@ async fn tell_one(group: Group, network: Network, id: u64, node: LogNode) {
     }
 }
 
-async fn tell_on_one_stream(group: &Group, network: &Network, id: u64, node: &Name) -> Result<(), CallError> {
+async fn tell_on_one_stream(
+    group: &Group,
+    network: &Network,
+    id: u64,
+    node: &Name,
+) -> Result<(), CallError> {
     let mut flushed = group.raft.watch_log_progress();
     let peer = network.peer(node, QUICK).await?;
     let body = encode(&HeartbeatBody::Flushed);
-    let mut call =
-        peer.call(&RaftHeartbeat { envelope: network.envelope(node, id), body }, CallOptions::default()).await?;
+    let mut call = peer
+        .call(&RaftHeartbeat { envelope: network.envelope(node, id), body }, CallOptions::default())
+        .await?;
     loop {
         if peer.rtt() < DISTANT && !peer.is_closed() {
             group.env.sleep(RETRY_AFTER).await;
             continue;
         }
         // A member of an earlier version would release held entries on the report of their leader.
-        let is_stated = |vote: &Vote| group.options.local_reads && vote.leader_id.node_id == group.id();
+        let is_stated =
+            |vote: &Vote| group.options.local_reads && vote.leader_id.node_id == group.id();
         if let Some(point) = flushed.get().filter(|point| !is_stated(&point.vote)) {
             let report = Flushed { vote: point.vote, last: point.last_log_id };
             call.send(&encode(&report)).await?;

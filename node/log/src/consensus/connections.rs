@@ -14,7 +14,11 @@ pub(crate) async fn run(group: Group, network: Network) {
     let mut kept: BTreeMap<Name, [Task; 3]> = BTreeMap::new();
     loop {
         changes.current();
-        let topology = group.options.topology.as_ref().map(|topology| topology.changed_since(topology.version()));
+        let topology = group
+            .options
+            .topology
+            .as_ref()
+            .map(|topology| topology.changed_since(topology.version()));
         let others = group.others();
         kept.retain(|node, _| others.contains(node));
         for node in others {

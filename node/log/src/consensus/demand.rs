@@ -1,7 +1,9 @@
-//! Where the leader would serve best, by the round trips between the log nodes and the requests that each receives.
+//! Where the leader would serve best, by the round trips between the log nodes and the requests
+//! that each receives.
 //!
-//! An append or a linearizable read takes a round trip to the leader, and no less than the leader needs to reach a majority. The leader
-//! adds that up for the last minute, with each voter in its place. [`super::leader_placement`] moves it if no datacenter is preferred.
+//! An append or a linearizable read takes a round trip to the leader, and no less than the leader
+//! needs to reach a majority. The leader adds that up for the last minute, with each voter in its
+//! place. [`super::leader_placement`] moves it if no datacenter is preferred.
 
 use super::group::Group;
 use super::messages::{HeartbeatBody, encode};
@@ -27,7 +29,8 @@ const SAMPLES: usize = 7;
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 /// With fewer requests in that time, the place of the leader does not matter.
 const REQUESTS_MIN: u64 = 30;
-/// A move must save a fifth of the time, so that noise and an even load do not move the leader back.
+/// A move must save a fifth of the time, so that noise and an even load do not move the leader
+/// back.
 const SAVED_ONE_IN: u32 = 5;
 /// A move must also save more than the jitter between machines of one site.
 const SAVED_MIN: Duration = Duration::from_millis(2);
@@ -43,7 +46,10 @@ impl Requests {
 
     /// The answer to [`HeartbeatBody::Demand`].
     pub async fn report(&self, group: &Group, network: &Network) -> Demand {
-        Demand { requests: self.0.load(Ordering::Relaxed), round_trips: round_trips::now(group, network).await }
+        Demand {
+            requests: self.0.load(Ordering::Relaxed),
+            round_trips: round_trips::now(group, network).await,
+        }
     }
 }
 
@@ -70,14 +76,20 @@ pub(crate) type Demands = Watched<Option<Better>>;
 /// The reports of the members that have answered at one time.
 type Sample = BTreeMap<Name, Demand>;
 
-pub(crate) async fn run(group: Group, network: Network, requests: Arc<Requests>, better: Arc<Demands>) {
+pub(crate) async fn run(
+    group: Group,
+    network: Network,
+    requests: Arc<Requests>,
+    better: Arc<Demands>,
+) {
     let mut samples = VecDeque::new();
     let mut led_under = None;
     loop {
         group.env.sleep(SAMPLE_EVERY).await;
         let layout = group.options.layout();
         let vote = group.raft.server_metrics().borrow_watched().vote;
-        let has_choice = group.is_leader() && layout.preferred.is_none() && !group.other_voters().is_empty();
+        let has_choice =
+            group.is_leader() && layout.preferred.is_none() && !group.other_voters().is_empty();
         if led_under.replace(vote) != Some(vote) || !has_choice {
             samples.clear();
         }
@@ -86,7 +98,10 @@ pub(crate) async fn run(group: Group, network: Network, requests: Arc<Requests>,
             samples.drain(..samples.len().saturating_sub(SAMPLES));
         }
 
-        let me = LogNode { node: group.options.node.clone(), datacenter: group.options.datacenter.clone() };
+        let me = LogNode {
+            node: group.options.node.clone(),
+            datacenter: group.options.datacenter.clone(),
+        };
         let others = Vec::from_iter(group.other_voters().into_values());
         let may_lead = |voter: &LogNode| !layout.witnesses.contains(&voter.datacenter);
         let found = better_place(samples.make_contiguous(), &me, &others, may_lead);
@@ -100,8 +115,10 @@ async fn sample(group: &Group, network: &Network, requests: &Requests) -> Sample
         if *id == group.id() {
             return Some((member.node.clone(), requests.report(group, network).await));
         }
-        let call =
-            RaftHeartbeat { envelope: network.envelope(&member.node, *id), body: encode(&HeartbeatBody::Demand) };
+        let call = RaftHeartbeat {
+            envelope: network.envelope(&member.node, *id),
+            body: encode(&HeartbeatBody::Demand),
+        };
         let answer = network.ask(&member.node, &call, ANSWER_WITHIN).await.ok()?;
         Some((member.node.clone(), codec::decode(&answer.0).ok()?))
     };
@@ -112,7 +129,8 @@ async fn sample(group: &Group, network: &Network, requests: &Requests) -> Sample
     join_all(asked).await.into_iter().flatten().collect()
 }
 
-/// Returns a datacenter where the leader would serve much better, if there is one. Returns none also if the samples span less than a minute, or if a voter has not reported in all of them.
+/// Returns a datacenter where the leader would serve much better, if there is one. Returns none
+/// also if the samples span less than a minute, or if a voter has not reported in all of them.
 fn better_place(
     samples: &[Sample],
     leader: &LogNode,
@@ -120,7 +138,8 @@ fn better_place(
     may_lead: impl Fn(&LogNode) -> bool,
 ) -> Option<Better> {
     let voters = Vec::from_iter(others.iter().chain([leader]));
-    let has_all_voters = |sample: &Sample| voters.iter().all(|voter| sample.contains_key(&voter.node));
+    let has_all_voters =
+        |sample: &Sample| voters.iter().all(|voter| sample.contains_key(&voter.node));
     if samples.len() < SAMPLES || !samples.iter().all(has_all_voters) {
         return None;
     }
@@ -130,7 +149,10 @@ fn better_place(
         demand.requests.saturating_sub(oldest.get(node).unwrap_or(demand).requests)
     };
     let load = Vec::from_iter(
-        newest.iter().map(|report| (report.0, since_oldest(report))).filter(|(_, requests)| *requests > 0),
+        newest
+            .iter()
+            .map(|report| (report.0, since_oldest(report)))
+            .filter(|(_, requests)| *requests > 0),
     );
     let all: u64 = load.iter().map(|(_, requests)| requests).sum();
     if all < REQUESTS_MIN {
@@ -138,18 +160,26 @@ fn better_place(
     }
 
     let mean_with = |leader: &LogNode| {
-        let mut to_voters =
-            voters.iter().map(|voter| round_trip(samples, &leader.node, &voter.node)).collect::<Option<Vec<_>>>()?;
+        let mut to_voters = voters
+            .iter()
+            .map(|voter| round_trip(samples, &leader.node, &voter.node))
+            .collect::<Option<Vec<_>>>()?;
         to_voters.sort_unstable();
         let to_majority = to_voters[voters.len() / 2];
         let share = |(node, requests): &(&Name, u64)| {
-            Some(round_trip(samples, node, &leader.node)?.max(to_majority).mul_f64(*requests as f64 / all as f64))
+            Some(
+                round_trip(samples, node, &leader.node)?
+                    .max(to_majority)
+                    .mul_f64(*requests as f64 / all as f64),
+            )
         };
         load.iter().map(share).sum::<Option<Duration>>()
     };
     let here = mean_with(leader)?;
-    let elsewhere = others.iter().filter(|voter| may_lead(voter) && voter.datacenter != leader.datacenter);
-    let (there, datacenter) = elsewhere.filter_map(|voter| Some((mean_with(voter)?, &voter.datacenter))).min()?;
+    let elsewhere =
+        others.iter().filter(|voter| may_lead(voter) && voter.datacenter != leader.datacenter);
+    let (there, datacenter) =
+        elsewhere.filter_map(|voter| Some((mean_with(voter)?, &voter.datacenter))).min()?;
     let is_worth_it = here.saturating_sub(there) >= (here / SAVED_ONE_IN).max(SAVED_MIN);
     is_worth_it.then(|| Better { datacenter: datacenter.clone(), there, here })
 }
@@ -160,7 +190,10 @@ fn round_trip(samples: &[Sample], one: &Name, other: &Name) -> Option<Duration> 
         return Some(Duration::ZERO);
     }
     let reported = |from, to: &Name| {
-        let all = samples.iter().filter_map(|sample| sample.get::<Name>(from)).flat_map(|demand| &demand.round_trips);
+        let all = samples
+            .iter()
+            .filter_map(|sample| sample.get::<Name>(from))
+            .flat_map(|demand| &demand.round_trips);
         all.filter(|round_trip| round_trip.node == *to).map(|round_trip| round_trip.micros).min()
     };
     let micros = reported(one, other).into_iter().chain(reported(other, one)).min()?;
@@ -177,14 +210,18 @@ mod tests {
     /// Where a leader moves if the datacenters send so many requests in each ten seconds.
     fn moves(leader: &str, requests: [u64; 3], round_trips_ms: [[u32; 3]; 3]) -> Option<String> {
         let demand = |time: u64, at: usize| {
-            let round_trip = |(place, ms): (&str, u32)| RoundTrip { node: name(place), micros: ms * 1000 };
+            let round_trip =
+                |(place, ms): (&str, u32)| RoundTrip { node: name(place), micros: ms * 1000 };
             let round_trips = PLACES.into_iter().zip(round_trips_ms[at]).map(round_trip).collect();
             (name(PLACES[at]), Demand { requests: time * requests[at], round_trips })
         };
-        let samples = Vec::from_iter((0..SAMPLES as u64).map(|time| (0..3).map(|at| demand(time, at)).collect()));
+        let samples = Vec::from_iter(
+            (0..SAMPLES as u64).map(|time| (0..3).map(|at| demand(time, at)).collect()),
+        );
         let node = |place| LogNode { node: name(place), datacenter: name(place) };
         let others = Vec::from_iter(PLACES.into_iter().filter(|place| *place != leader).map(node));
-        better_place(&samples, &node(leader), &others, |_| true).map(|better| better.datacenter.to_string())
+        better_place(&samples, &node(leader), &others, |_| true)
+            .map(|better| better.datacenter.to_string())
     }
 
     #[test]
@@ -200,7 +237,11 @@ mod tests {
             ("ie", [1, 1, 1], None),
         ];
         for (leader, requests, expected) in table {
-            assert_eq!(moves(leader, requests, wan).as_deref(), expected, "{leader} with {requests:?}");
+            assert_eq!(
+                moves(leader, requests, wan).as_deref(),
+                expected,
+                "{leader} with {requests:?}"
+            );
         }
         assert_eq!(moves("ie", [10, 10, 10], [[0, 1, 1], [1, 0, 3], [1, 3, 0]]), None, "one site");
     }

@@ -1,5 +1,6 @@
-//! Starts an election as soon as no leader was heard for a lease: openraft alone would wait for another election
-//! timeout. Members that still hear the leader refuse their vote, and nothing changes.
+//! Starts an election as soon as no leader was heard for a lease: openraft alone would wait for
+//! another election timeout. Members that still hear the leader refuse their vote, and nothing
+//! changes.
 
 use super::group::Group;
 use super::leader_placement::abstains;
@@ -11,7 +12,12 @@ use openraft::async_runtime::WatchReceiver;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub(crate) async fn run(group: Group, leadership: Arc<Leadership>, store: LogStore, superseded: Arc<Superseded>) {
+pub(crate) async fn run(
+    group: Group,
+    leadership: Arc<Leadership>,
+    store: LogStore,
+    superseded: Arc<Superseded>,
+) {
     let (env, options) = (&group.env, &group.options);
     let mut heard = leadership.messages();
     loop {
@@ -39,13 +45,14 @@ pub(crate) async fn run(group: Group, leadership: Arc<Leadership>, store: LogSto
         }
         tracing::info!("leader not responding: starting an election");
         loop {
-            let running = group.raft.server_metrics().borrow_watched().state == ServerState::Candidate;
+            let running =
+                group.raft.server_metrics().borrow_watched().state == ServerState::Candidate;
             let may_lead = superseded.check().is_ok() && !abstains(&group, &store, &leadership);
             if !running && may_lead && group.raft.trigger().elect(true).await.is_err() {
                 return;
             }
-            // Members that heard the leader recently refuse their votes for a while. Retry only after the answers had
-            // time to arrive.
+            // Members that heard the leader recently refuse their votes for a while. Retry only
+            // after the answers had time to arrive.
             let pause = group.timers().heartbeat * 2;
             let jitter = Duration::from_micros(env.random_below(pause.as_micros() as usize) as u64);
             match env.timeout(pause + jitter, heard.changed()).await {

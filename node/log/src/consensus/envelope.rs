@@ -1,4 +1,5 @@
-//! The checks that every Raft message passes before it reaches openraft: cluster, epoch, sender and target.
+//! The checks that every Raft message passes before it reaches openraft: cluster, epoch, sender and
+//! target.
 
 use crate::types::StoredMembership;
 use beam_wire::error::{CallError, Code};
@@ -26,7 +27,10 @@ pub enum Misdirected {
     SenderId { raft_id: u64, member: Name, claimed: Name },
     #[error("the message is for {meant}, this is {me}")]
     Target { meant: Name, me: Name },
-    #[error("the message is for the Raft id {meant}, but {node} has lost its disk and has the Raft id {now} now")]
+    #[error(
+        "the message is for the Raft id {meant}, but {node} has lost its disk and has the Raft id \
+         {now} now"
+    )]
     TargetId { node: Name, meant: u64, now: u64 },
     #[error(
         "the message is of epoch {}, this node is in epoch {}: the log was recovered or restored without one of the two. \
@@ -41,19 +45,32 @@ fn or_none(epoch: &Option<u64>) -> String {
 
 impl From<Misdirected> for CallError {
     fn from(e: Misdirected) -> Self {
-        let code = if matches!(e, Misdirected::Epoch { .. }) { Code::WrongEpoch } else { Code::Denied };
+        let code =
+            if matches!(e, Misdirected::Epoch { .. }) { Code::WrongEpoch } else { Code::Denied };
         CallError::never(code, e.to_string())
     }
 }
 
 /// Refuses a message that is not for this node, or whose sender does not match its certificate.
-pub(super) fn check(envelope: &Envelope, certified: &Identity, me: &Receiver<'_>) -> Result<(), Misdirected> {
+pub(super) fn check(
+    envelope: &Envelope,
+    certified: &Identity,
+    me: &Receiver<'_>,
+) -> Result<(), Misdirected> {
     if envelope.cluster != *me.cluster {
-        return Err(Misdirected::Cluster { theirs: envelope.cluster.clone(), mine: me.cluster.clone() });
+        return Err(Misdirected::Cluster {
+            theirs: envelope.cluster.clone(),
+            mine: me.cluster.clone(),
+        });
     }
     match certified {
         Identity::Node { node, .. } if *node == envelope.from => {}
-        other => return Err(Misdirected::Sender { claimed: envelope.from.clone(), certified: other.to_string() }),
+        other => {
+            return Err(Misdirected::Sender {
+                claimed: envelope.from.clone(),
+                certified: other.to_string(),
+            });
+        }
     }
     if envelope.to != *me.node {
         return Err(Misdirected::Target { meant: envelope.to.clone(), me: me.node.clone() });
@@ -62,8 +79,8 @@ pub(super) fn check(envelope: &Envelope, certified: &Identity, me: &Receiver<'_>
         let (node, meant) = (me.node.clone(), envelope.to_raft_id);
         return Err(Misdirected::TargetId { node, meant, now: me.raft_id });
     }
-    // An unknown Raft id passes: its node may have become a member without our knowing yet. The certificate proves its
-    // name.
+    // An unknown Raft id passes: its node may have become a member without our knowing yet. The
+    // certificate proves its name.
     let member = me.membership.nodes().find(|(id, _)| **id == envelope.from_raft_id);
     if let Some((raft_id, member)) = member
         && member.node != envelope.from
@@ -74,7 +91,9 @@ pub(super) fn check(envelope: &Envelope, certified: &Identity, me: &Receiver<'_>
     match (envelope.epoch, me.epoch) {
         (Some(_), None) => Ok(()),
         (Some(theirs), Some(mine)) if theirs == mine => Ok(()),
-        (theirs, mine) => Err(Misdirected::Epoch { theirs: theirs.map(|e| e.0), mine: mine.map(|e| e.0) }),
+        (theirs, mine) => {
+            Err(Misdirected::Epoch { theirs: theirs.map(|e| e.0), mine: mine.map(|e| e.0) })
+        }
     }
 }
 
@@ -90,7 +109,11 @@ mod tests {
     }
 
     /// How node `a` judges a valid message of `b` after `change`.
-    fn verdict(epoch: Option<u64>, certified: &Identity, change: impl Fn(&mut Envelope)) -> Result<(), String> {
+    fn verdict(
+        epoch: Option<u64>,
+        certified: &Identity,
+        change: impl Fn(&mut Envelope),
+    ) -> Result<(), String> {
         let mut envelope = Envelope {
             cluster: name("beam"),
             epoch: Some(Epoch(1)),
@@ -115,26 +138,33 @@ mod tests {
         let b = certified("b");
         assert_eq!(verdict(Some(1), &b, |_| {}), Ok(()));
         assert_eq!(verdict(None, &b, |_| {}), Ok(()), "a node without an epoch accepts any");
-        let refused =
-            |certified: &Identity, change: &dyn Fn(&mut Envelope)| verdict(Some(1), certified, change).unwrap_err();
+        let refused = |certified: &Identity, change: &dyn Fn(&mut Envelope)| {
+            verdict(Some(1), certified, change).unwrap_err()
+        };
         type Change<'a> = &'a dyn Fn(&mut Envelope);
         let table: [(Change<'_>, &str); 6] = [
-            (&|e| e.cluster = name("other"), "the sender belongs to cluster other, this node to beam"),
+            (
+                &|e| e.cluster = name("other"),
+                "the sender belongs to cluster other, this node to beam",
+            ),
             (&|e| e.to = name("c"), "the message is for c, this is a"),
             (
                 &|e| e.to_raft_id = 9,
-                "the message is for the Raft id 9, but a has lost its disk and has the Raft id 1 now",
+                "the message is for the Raft id 9, but a has lost its disk and has the Raft id 1 \
+                 now",
             ),
             (&|e| e.from_raft_id = 1, "the Raft id 1 belongs to a, not to b"),
             (
                 &|e| e.epoch = Some(Epoch(2)),
-                "the message is of epoch 2, this node is in epoch 1: the log was recovered or restored without one of the \
-                 two. `beam log recover` shows which, and archives its log",
+                "the message is of epoch 2, this node is in epoch 1: the log was recovered or \
+                 restored without one of the two. `beam log recover` shows which, and archives \
+                 its log",
             ),
             (
                 &|e| e.epoch = None,
-                "the message is of epoch none, this node is in epoch 1: the log was recovered or restored without one of \
-                 the two. `beam log recover` shows which, and archives its log",
+                "the message is of epoch none, this node is in epoch 1: the log was recovered or \
+                 restored without one of the two. `beam log recover` shows which, and archives \
+                 its log",
             ),
         ];
         for (change, why) in table {

@@ -1,18 +1,21 @@
 //! Where a proposal was committed first.
 //!
-//! A log node proposes again what a leader has left undecided, under the same origin. If both copies commit, its client must
-//! learn the index of the first: a transaction takes effect there. So each node remembers the origins of the newest entries.
+//! A log node proposes again what a leader has left undecided, under the same origin. If both
+//! copies commit, its client must learn the index of the first: a transaction takes effect there.
+//! So each node remembers the origins of the newest entries.
 
 use beam_wire::ids::{LogIndex, Origin};
 use std::collections::{BTreeMap, VecDeque};
 
-/// An origin is remembered for this many entries, in 4 MiB. A proposal is given up after 5 s, in which a log commits fewer.
+/// An origin is remembered for this many entries, in 4 MiB. A proposal is given up after 5 s, in
+/// which a log commits fewer.
 const ENTRIES_REMEMBERED: u64 = 1 << 18;
 
 /// See the top of this file.
 #[derive(Debug, Default)]
 pub struct FirstCopies {
-    /// By the random number of a log node's start: sequence numbers with their indexes, in the order of the numbers.
+    /// By the random number of a log node's start: sequence numbers with their indexes, in the
+    /// order of the numbers.
     by_boot: BTreeMap<u64, VecDeque<(u64, LogIndex)>>,
 }
 
@@ -46,8 +49,14 @@ mod tests {
         let mut copies = FirstCopies::default();
         let later = ENTRIES_REMEMBERED + 100;
         // Boot, sequence number, index, and the index of the first copy.
-        let table =
-            [(1, 5, 10, 10), (2, 5, 11, 11), (1, 3, 12, 12), (1, 5, 13, 10), (1, 3, 14, 12), (3, 5, later, later)];
+        let table = [
+            (1, 5, 10, 10),
+            (2, 5, 11, 11),
+            (1, 3, 12, 12),
+            (1, 5, 13, 10),
+            (1, 3, 14, 12),
+            (3, 5, later, later),
+        ];
         for (boot, sequence, at, first) in table {
             let origin = Origin { node: "a".parse().unwrap(), boot, sequence };
             assert_eq!(copies.note(&origin, LogIndex(at)), LogIndex(first), "at {at}");

@@ -1,6 +1,8 @@
-//! What a voter knows against its own leadership: links that have failed it as leader, and a disk that hangs again and again.
+//! What a voter knows against its own leadership: links that have failed it as leader, and a disk
+//! that hangs again and again.
 //!
-//! Other nodes cannot see either. So the voter itself stays out of elections, and declines when a leader wants to hand over to it.
+//! Other nodes cannot see either. So the voter itself stays out of elections, and declines when a
+//! leader wants to hand over to it.
 
 use super::group::names;
 use super::lost_leaders::LostLeaders;
@@ -15,7 +17,8 @@ pub(crate) struct Fitness {
     pub slow_links: Option<SlowLinks>,
     /// What this leader reports while its entries do not commit.
     pub stall: Option<String>,
-    /// Until then, it has not passed the examination of a stalled leader. It may share that leader's links, and have the newest log.
+    /// Until then, it has not passed the examination of a stalled leader. It may share that
+    /// leader's links, and have the newest log.
     pub doubted_until: Option<Instant>,
     hangs: LostLeaders,
     last_hang: Option<Instant>,
@@ -40,9 +43,11 @@ impl Fitness {
         self.slow_links.is_some() || self.doubted_until.is_some_and(|until| now < until)
     }
 
-    /// Whether leadership may return to this voter. After its first hang it waits for `stable_for`, and then for longer each time.
+    /// Whether leadership may return to this voter. After its first hang it waits for `stable_for`,
+    /// and then for longer each time.
     pub fn may_take_over(&self, now: Instant, stable_for: Duration) -> bool {
-        let has_rested = self.last_hang.is_none_or(|at| now >= at + self.hangs.wait(0, now, stable_for));
+        let has_rested =
+            self.last_hang.is_none_or(|at| now >= at + self.hangs.wait(0, now, stable_for));
         has_rested && self.slow_links.is_none()
     }
 
@@ -50,8 +55,9 @@ impl Fitness {
     pub fn warning(&self) -> Option<String> {
         let stepped_down = |SlowLinks { to, probe_bytes }: &SlowLinks| {
             format!(
-                "this node has stepped down as leader: its links to {} do not carry {} KiB in time, and those between the other \
-                 voters do. Check their bandwidth, packet loss and MTU. It can lead again as soon as they do",
+                "this node has stepped down as leader: its links to {} do not carry {} KiB in \
+                 time, and those between the other voters do. Check their bandwidth, packet loss \
+                 and MTU. It can lead again as soon as they do",
                 names(to),
                 probe_bytes >> 10
             )

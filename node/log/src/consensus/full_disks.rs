@@ -1,6 +1,6 @@
-//! Full disks: a leader whose disk is full accepts no more proposals, and hands over to a healthy voter
-//! (see [`super::leader_placement`]). When the disks of a majority are full, no leader accepts proposals. The log's own
-//! commands are still accepted: a truncation frees space.
+//! Full disks: a leader whose disk is full accepts no more proposals, and hands over to a healthy
+//! voter (see [`super::leader_placement`]). When the disks of a majority are full, no leader
+//! accepts proposals. The log's own commands are still accepted: a truncation frees space.
 
 use super::group::Group;
 use super::network::Network;
@@ -39,7 +39,10 @@ impl FullDisks {
     pub fn blocking(&self) -> Option<Vec<Name>> {
         let own = self.store.is_full();
         let others = self.group.other_voters();
-        let full = others.iter().filter(|(id, _)| self.of(**id) == Some(true)).map(|(_, node)| node.node.clone());
+        let full = others
+            .iter()
+            .filter(|(id, _)| self.of(**id) == Some(true))
+            .map(|(_, node)| node.node.clone());
         let me = &self.group.options.node;
         let is_voter = self.group.is_voter();
         let mut full: Vec<Name> = full.chain((own && is_voter).then(|| me.clone())).collect();

@@ -1,4 +1,5 @@
-//! This node as a member of the Raft group: the leader, the members, and what is committed, as far as this node knows.
+//! This node as a member of the Raft group: the leader, the members, and what is committed, as far
+//! as this node knows.
 
 use super::group_changes::GroupChanges;
 use super::machine::Machine;
@@ -60,7 +61,11 @@ impl Group {
         let metrics = metrics.borrow_watched();
         let Some(id) = metrics.current_leader else { return Leader::Unknown };
         if id == metrics.id {
-            return if metrics.state == ServerState::Leader { Leader::ThisNode } else { Leader::Unknown };
+            return if metrics.state == ServerState::Leader {
+                Leader::ThisNode
+            } else {
+                Leader::Unknown
+            };
         }
         match metrics.membership_config.membership().get_node(&id) {
             Some(node) => Leader::Other { id, node: node.clone() },
@@ -83,15 +88,22 @@ impl Group {
         *self.committed.borrow()
     }
 
-    /// The names of all voters. Before the cluster is initialized: of the log nodes in the topology.
+    /// The names of all voters. Before the cluster is initialized: of the log nodes in the
+    /// topology.
     pub fn voter_names(&self) -> Vec<Name> {
         let metrics = self.raft.server_metrics();
         let metrics = metrics.borrow_watched();
         let membership = metrics.membership_config.membership();
-        let voters: Vec<_> = membership.voter_ids().filter_map(|id| membership.get_node(&id)).collect();
+        let voters: Vec<_> =
+            membership.voter_ids().filter_map(|id| membership.get_node(&id)).collect();
         if voters.is_empty() {
             let layout = self.options.layout();
-            return layout.log_nodes.iter().filter(|n| layout.votes_at_first(n)).map(|n| n.node.clone()).collect();
+            return layout
+                .log_nodes
+                .iter()
+                .filter(|n| layout.votes_at_first(n))
+                .map(|n| n.node.clone())
+                .collect();
         }
         voters.into_iter().map(|n| n.node.clone()).collect()
     }
@@ -109,7 +121,12 @@ impl Group {
     pub fn matched(&self) -> Vec<u64> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
-        metrics.replication.iter().flatten().filter_map(|(_, matched)| Some(matched.as_ref()?.index)).collect()
+        metrics
+            .replication
+            .iter()
+            .flatten()
+            .filter_map(|(_, matched)| Some(matched.as_ref()?.index))
+            .collect()
     }
 
     /// The Raft ids of the members in witness datacenters.
@@ -118,7 +135,10 @@ impl Group {
         let metrics = self.raft.server_metrics();
         let metrics = metrics.borrow_watched();
         let members = metrics.membership_config.nodes();
-        members.filter(|(_, node)| witnesses.contains(&node.datacenter)).map(|(id, _)| *id).collect()
+        members
+            .filter(|(_, node)| witnesses.contains(&node.datacenter))
+            .map(|(id, _)| *id)
+            .collect()
     }
 
     /// All other log nodes: members, and those of the topology.

@@ -1,7 +1,7 @@
 //! Signals when the vote, the leader or the members of the group change.
 //!
-//! openraft signals its server metrics at each message of the leader, too. A task that asks the other voters again at each signal would
-//! fill a thin link with its questions.
+//! openraft signals its server metrics at each message of the leader, too. A task that asks the
+//! other voters again at each signal would fill a thin link with its questions.
 
 use crate::types::{LogTypes, Watch};
 use openraft::async_runtime::WatchReceiver;

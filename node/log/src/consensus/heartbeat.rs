@@ -1,10 +1,13 @@
-//! Keepalives: while this node leads, it sends one-way messages to every member, on streams of their own. No answer is
-//! awaited, so the round trip does not delay the detection of a dead leader.
+//! Keepalives: while this node leads, it sends one-way messages to every member, on streams of
+//! their own. No answer is awaited, so the round trip does not delay the detection of a dead
+//! leader.
 //!
-//! A lost packet holds up its stream for more than a round trip. So the messages take turns on several streams.
+//! A lost packet holds up its stream for more than a round trip. So the messages take turns on
+//! several streams.
 //!
-//! A cut may stop packets in one direction only. Keepalives then say that the leader no longer hears the member, or no majority
-//! ([`super::answers`]), and the member acts as if it heard no leader.
+//! A cut may stop packets in one direction only. Keepalives then say that the leader no longer
+//! hears the member, or no majority ([`super::answers`]), and the member acts as if it heard no
+//! leader.
 
 use super::answers::Answers;
 use super::group::Group;
@@ -27,7 +30,8 @@ use std::sync::Arc;
 /// The streams to each member.
 const STREAMS: usize = 5;
 
-/// The content of a keepalive while the leader does not hear the member, or no majority. Other keepalives are empty.
+/// The content of a keepalive while the leader does not hear the member, or no majority. Other
+/// keepalives are empty.
 pub(super) const UNHEARD: &[u8] = &[1];
 
 /// What a leader needs to send keepalives.
@@ -48,9 +52,15 @@ pub(crate) async fn run(keepalives: Keepalives) {
         let (vote, members, voters) = {
             let metrics = changes.current();
             let leads = metrics.state == ServerState::Leader && metrics.vote.is_committed();
-            let nodes = metrics.membership_config.nodes().filter(|(id, _)| leads && **id != metrics.id);
-            let members: BTreeMap<u64, LogNode> = nodes.map(|(id, node)| (*id, node.clone())).collect();
-            (metrics.vote, members, metrics.membership_config.membership().get_joint_config().clone())
+            let nodes =
+                metrics.membership_config.nodes().filter(|(id, _)| leads && **id != metrics.id);
+            let members: BTreeMap<u64, LogNode> =
+                nodes.map(|(id, node)| (*id, node.clone())).collect();
+            (
+                metrics.vote,
+                members,
+                metrics.membership_config.membership().get_joint_config().clone(),
+            )
         };
         let is_elected = !members.is_empty() && led.replace(vote) != Some(vote);
         if is_elected {
@@ -61,7 +71,9 @@ pub(crate) async fn run(keepalives: Keepalives) {
         if is_elected && group.raft.trigger().heartbeat().await.is_err() {
             return;
         }
-        let send = |(id, node)| group.env.tasks().serve("log.keepalive", keepalives.clone().send(vote, id, node));
+        let send = |(id, node)| {
+            group.env.tasks().serve("log.keepalive", keepalives.clone().send(vote, id, node))
+        };
         let _senders: Vec<Task> = members.into_iter().map(send).collect();
         if changes.changed().await.is_err() {
             return;
@@ -80,7 +92,12 @@ impl Keepalives {
         }
     }
 
-    async fn send_on_one_connection(&self, vote: Vote, id: u64, node: &Name) -> Result<(), CallError> {
+    async fn send_on_one_connection(
+        &self,
+        vote: Vote,
+        id: u64,
+        node: &Name,
+    ) -> Result<(), CallError> {
         let (env, every) = (&self.group.env, self.group.options.keepalive.min(KEEPALIVE));
         let peer = self.network.peer(node, QUICK).await?;
         let body = encode(&HeartbeatBody::Keepalives(vote));
@@ -107,7 +124,8 @@ impl Keepalives {
         }
     }
 
-    /// Notes whether a member has answered since its last keepalive, and returns the content of the next one.
+    /// Notes whether a member has answered since its last keepalive, and returns the content of the
+    /// next one.
     fn content(&self, id: u64, has_answered: bool) -> Bytes {
         let (now, options) = (self.group.env.now(), &self.group.options);
         let mut answers = self.leadership.answers();

@@ -1,12 +1,15 @@
 //! A disk that hangs: one write has been waiting for a second.
 //!
-//! The other voters commit without the leader's disk, so nothing fails, while the leader's unwritten entries pile up. So:
+//! The other voters commit without the leader's disk, so nothing fails, while the leader's
+//! unwritten entries pile up. So:
 //!
-//! - a leader hands over to any healthy voter ([`super::leader_placement`]), and proposes nothing while too many entries wait
-//!   ([`LogStore::is_behind`]);
-//! - the node stands for no election, and answers no heartbeat, so that no leader takes it for healthy;
-//! - once openraft waits for the disk, as for the vote for the next leader, it learns nothing more: an old leader believes
-//!   that it still leads. This task then silences it, and [turns its clients away](crate::outage).
+//! - a leader hands over to any healthy voter ([`super::leader_placement`]), and proposes nothing
+//!   while too many entries wait ([`LogStore::is_behind`]);
+//! - the node stands for no election, and answers no heartbeat, so that no leader takes it for
+//!   healthy;
+//! - once openraft waits for the disk, as for the vote for the next leader, it learns nothing more:
+//!   an old leader believes that it still leads. This task then silences it, and [turns its clients
+//!   away](crate::outage).
 
 use super::group::Group;
 use super::leadership::Leadership;
@@ -18,7 +21,12 @@ use std::time::Duration;
 /// How often the disk is looked at. Clients of an old leader wait this much longer for the new one.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-pub(crate) async fn run(group: Group, store: LogStore, leadership: Arc<Leadership>, outage: Arc<Outage>) {
+pub(crate) async fn run(
+    group: Group,
+    store: LogStore,
+    leadership: Arc<Leadership>,
+    outage: Arc<Outage>,
+) {
     let mut hung = false;
     loop {
         group.env.sleep(LOOK_EVERY).await;
@@ -43,8 +51,9 @@ pub(crate) fn warning(store: &LogStore) -> Option<String> {
     let seconds = store.busy_for().as_secs();
     store.hangs().then(|| {
         format!(
-            "the log's disk hangs: a write has been waiting for {seconds} s. This node acknowledges no entries and does not \
-             lead until the write ends; it then continues by itself. Check the disk"
+            "the log's disk hangs: a write has been waiting for {seconds} s. This node \
+             acknowledges no entries and does not lead until the write ends; it then continues by \
+             itself. Check the disk"
         )
     })
 }

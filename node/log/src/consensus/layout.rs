@@ -24,7 +24,8 @@ pub(crate) struct Layout {
     pub read_regions: BTreeSet<Name>,
     /// The log nodes that join as learners.
     pub spares: BTreeSet<Name>,
-    /// For how long a voter may be silent before a learner of its datacenter replaces it; for ever if none.
+    /// For how long a voter may be silent before a learner of its datacenter replaces it; for ever
+    /// if none.
     pub spare_after: Option<Duration>,
 }
 
@@ -37,11 +38,17 @@ impl Layout {
 
 impl LogOptions {
     pub(crate) fn layout(&self) -> Layout {
-        let Some((topology, additions)) = self.topology.as_ref().map(|topology| (topology.get(), topology.additions()))
+        let Some((topology, additions)) =
+            self.topology.as_ref().map(|topology| (topology.get(), topology.additions()))
         else {
-            return Layout { log_nodes: self.members.clone(), preferred: self.preferred.clone(), ..Layout::default() };
+            return Layout {
+                log_nodes: self.members.clone(),
+                preferred: self.preferred.clone(),
+                ..Layout::default()
+            };
         };
-        let log_node = |node: &Node| LogNode { node: node.name.clone(), datacenter: node.datacenter.clone() };
+        let log_node =
+            |node: &Node| LogNode { node: node.name.clone(), datacenter: node.datacenter.clone() };
         Layout {
             log_nodes: topology.nodes_with(Role::Log).map(log_node).collect(),
             views: topology.nodes_with(Role::View).map(|view| view.name.clone()).collect(),
@@ -49,7 +56,9 @@ impl LogOptions {
             witnesses: topology.witnesses.clone(),
             read_regions: topology.read_regions.clone(),
             spares: additions.log_spares,
-            spare_after: Some(additions.log_spare_after.or(topology.view.spare_after).unwrap_or(SPARE_AFTER)),
+            spare_after: Some(
+                additions.log_spare_after.or(topology.view.spare_after).unwrap_or(SPARE_AFTER),
+            ),
         }
     }
 }

@@ -1,13 +1,15 @@
-//! Leader placement: the leader is in the datacenter that the topology prefers while that is healthy, and never in a
-//! drained one, in a witness, or on a full disk, while another voter can lead. If the topology prefers none, the place where it
-//! [serves best](super::demand) counts as preferred.
+//! Leader placement: the leader is in the datacenter that the topology prefers while that is
+//! healthy, and never in a drained one, in a witness, or on a full disk, while another voter can
+//! lead. If the topology prefers none, the place where it [serves best](super::demand) counts as
+//! preferred.
 //!
-//! The voter of a witness stands for election like any other, and then hands over: it may be the only one that has the last entries
-//! of a leader that was lost.
+//! The voter of a witness stands for election like any other, and then hands over: it may be the
+//! only one that has the last entries of a leader that was lost.
 //!
-//! It moves by [transfer](super::transfer), not by election: the old leader chooses a voter that has caught up, and
-//! accepts no proposals until that voter leads. A voter that was lost as leader again and again must be healthy for
-//! longer before leadership returns to it ([`super::lost_leaders`]). The voter must also agree, after a [probe](super::link_probe) of its
+//! It moves by [transfer](super::transfer), not by election: the old leader chooses a voter that
+//! has caught up, and accepts no proposals until that voter leads. A voter that was lost as leader
+//! again and again must be healthy for longer before leadership returns to it
+//! ([`super::lost_leaders`]). The voter must also agree, after a [probe](super::link_probe) of its
 //! links.
 
 use super::demand::{Better, Demands};
@@ -33,10 +35,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// When no leader responds, the voters of a drained datacenter do not stand for election for this many leases. If there
-/// is still no leader then, none of the others can lead: they lack entries, or are too few. A leader in a datacenter
-/// that is about to be switched off is better than a log that accepts no writes. So then any voter may lead, and hands
-/// over as soon as another can.
+/// When no leader responds, the voters of a drained datacenter do not stand for election for this
+/// many leases. If there is still no leader then, none of the others can lead: they lack entries,
+/// or are too few. A leader in a datacenter that is about to be switched off is better than a log
+/// that accepts no writes. So then any voter may lead, and hands over as soon as another can.
 const ABSTAIN_LEASES: u32 = 10;
 
 /// A voter, as the leader sees it.
@@ -80,7 +82,11 @@ impl Rules<'_> {
             _ if self.drained.contains(self.here) => "its datacenter is drained".into(),
             _ if self.witnesses.contains(self.here) => "its datacenter is a witness".into(),
             Some(Better { there, here, .. }) => {
-                format!("requests take {} ms with the leader there, and {} ms now", there.as_millis(), here.as_millis())
+                format!(
+                    "requests take {} ms with the leader there, and {} ms now",
+                    there.as_millis(),
+                    here.as_millis()
+                )
             }
             None => "the topology prefers that datacenter".into(),
         }
@@ -90,16 +96,26 @@ impl Rules<'_> {
 impl Placement {
     /// The voter to which the leader should hand over now, if any.
     fn choose(&mut self, now: Instant, rules: &Rules<'_>, others: &[Voter]) -> Option<u64> {
-        self.healthy_since.retain(|id, _| others.iter().any(|voter| voter.id == *id && voter.healthy));
+        self.healthy_since
+            .retain(|id, _| others.iter().any(|voter| voter.id == *id && voter.healthy));
         for voter in others.iter().filter(|voter| voter.healthy) {
             self.healthy_since.entry(voter.id).or_insert(now);
         }
         let is_preferred = |voter: &Voter| rules.preferred == Some(&voter.datacenter);
         let may_lead = |voter: &&Voter| !rules.drained.contains(&voter.datacenter);
-        let healthy = others.iter().filter(may_lead).filter_map(|v| Some((v, *self.healthy_since.get(&v.id)?)));
+        let healthy = others
+            .iter()
+            .filter(may_lead)
+            .filter_map(|v| Some((v, *self.healthy_since.get(&v.id)?)));
         let is_witness = |voter: &Voter| rules.witnesses.contains(&voter.datacenter);
         let rank = |(voter, since): &(&Voter, Instant)| {
-            (is_witness(voter), rules.lost.was_lost(voter.id, now), !is_preferred(voter), *since, voter.id)
+            (
+                is_witness(voter),
+                rules.lost.was_lost(voter.id, now),
+                !is_preferred(voter),
+                *since,
+                voter.id,
+            )
         };
         let chosen = if rules.full || rules.drained.contains(rules.here) {
             healthy.min_by_key(rank)
@@ -108,10 +124,13 @@ impl Placement {
         } else if rules.preferred == Some(rules.here) {
             None
         } else {
-            // A voter that flaps is never healthy for long enough, so the leader does not follow it.
+            // A voter that flaps is never healthy for long enough, so the leader does not follow
+            // it.
             let wait = |voter: &Voter| rules.lost.wait(voter.id, now, rules.stable_for);
             healthy
-                .filter(|(voter, since)| is_preferred(voter) && now.duration_since(*since) >= wait(voter))
+                .filter(|(voter, since)| {
+                    is_preferred(voter) && now.duration_since(*since) >= wait(voter)
+                })
                 .min_by_key(|(v, since)| (*since, v.id))
         };
         chosen.map(|(voter, _)| voter.id)
@@ -155,16 +174,34 @@ impl LeaderPlacement {
                 self.demands.update(|better| *better = None);
                 continue;
             }
-            // Even a drained datacenter is a better place than a disk that hangs: see `super::hung_disk`.
-            let drained = if store.hangs() { BTreeSet::new() } else { store.machine().course.drained.clone() };
+            // Even a drained datacenter is a better place than a disk that hangs: see
+            // `super::hung_disk`.
+            let drained = if store.hangs() {
+                BTreeSet::new()
+            } else {
+                store.machine().course.drained.clone()
+            };
             let layout = group.options.layout();
-            let better = if layout.preferred.is_some() { None } else { self.demands.read(Option::clone) };
-            let preferred = layout.preferred.as_ref().or(better.as_ref().map(|better| &better.datacenter));
+            let better =
+                if layout.preferred.is_some() { None } else { self.demands.read(Option::clone) };
+            let preferred =
+                layout.preferred.as_ref().or(better.as_ref().map(|better| &better.datacenter));
             let (here, witnesses) = (&group.options.datacenter, &layout.witnesses);
             let (full, stable_for) = (store.is_full() || store.hangs(), group.options.stable_for);
             let (now, others) = (group.env.now(), self.others());
-            others.iter().filter(|voter| !voter.healthy).for_each(|voter| lost.unhealthy(voter.id, now));
-            let rules = Rules { here, preferred, drained: &drained, witnesses, full, stable_for, lost: &lost };
+            others
+                .iter()
+                .filter(|voter| !voter.healthy)
+                .for_each(|voter| lost.unhealthy(voter.id, now));
+            let rules = Rules {
+                here,
+                preferred,
+                drained: &drained,
+                witnesses,
+                full,
+                stable_for,
+                lost: &lost,
+            };
             if let Some(to) = placement.choose(now, &rules, &others) {
                 let reason = rules.reason(better.as_ref());
                 let is_ordered = rules.must_leave() || layout.preferred.is_some();
@@ -184,14 +221,20 @@ impl LeaderPlacement {
         }
     }
 
-    /// A pause does not keep a leader where it cannot work, nor from the datacenter that the topology prefers, so this is only recorded.
+    /// A pause does not keep a leader where it cannot work, nor from the datacenter that the
+    /// topology prefers, so this is only recorded.
     fn record_departure(&self, to: u64, reason: &str) {
         let Group { env, options, .. } = &self.group;
         let Some(voter) = self.group.other_voters().remove(&to) else { return };
         let action = Action::MoveLeader { to: voter.node };
         let (remote, record) = (
             self.remote.clone(),
-            Record::new(Timestamp::from_unix(env.unix_time()), options.node.clone(), action, reason),
+            Record::new(
+                Timestamp::from_unix(env.unix_time()),
+                options.node.clone(),
+                action,
+                reason,
+            ),
         );
         env.tasks().serve("log.record", async move { remote.record_repair(record).await }).detach();
     }
@@ -199,7 +242,9 @@ impl LeaderPlacement {
     /// Whether a voter finds itself fit to take over, and this node still leads.
     async fn agrees(&self, id: u64) -> bool {
         let Some(voter) = self.group.other_voters().remove(&id) else { return false };
-        let answer = examine(&self.group, &self.network, (id, &voter), Examination::BeforeTransfer, QUICK).await;
+        let answer =
+            examine(&self.group, &self.network, (id, &voter), Examination::BeforeTransfer, QUICK)
+                .await;
         // A voter of an earlier version knows no examination.
         answer.unwrap_or_else(|error| error.code == Code::Invalid) && self.group.is_leader()
     }
@@ -232,11 +277,13 @@ impl LeaderPlacement {
     }
 }
 
-/// Whether this node does not stand for election, because its datacenter is drained, its links are slow, or its disk hangs.
+/// Whether this node does not stand for election, because its datacenter is drained, its links are
+/// slow, or its disk hangs.
 pub(crate) fn abstains(group: &Group, store: &LogStore, leadership: &Leadership) -> bool {
     let is_drained = store.machine().course.drained.contains(&group.options.datacenter);
     let is_unwanted = is_drained || leadership.fitness().has_bad_links(group.env.now());
-    store.hangs() || is_unwanted && leadership.silence() < group.timers().election_max * ABSTAIN_LEASES
+    store.hangs()
+        || is_unwanted && leadership.silence() < group.timers().election_max * ABSTAIN_LEASES
 }
 
 #[cfg(test)]
@@ -258,7 +305,8 @@ mod tests {
 
     #[derive(goldenscript::Command)]
     enum Command {
-        /// A new leader in this datacenter. A voter must have been healthy for 5 s before leadership returns to it.
+        /// A new leader in this datacenter. A voter must have been healthy for 5 s before
+        /// leadership returns to it.
         Leader {
             datacenter: String,
             #[arg(key)]
@@ -287,7 +335,11 @@ mod tests {
     impl goldenscript::Runner for Story {
         type Command = Command;
 
-        fn run(&mut self, command: &Command, _: &goldenscript::Context) -> Result<String, Box<dyn Error>> {
+        fn run(
+            &mut self,
+            command: &Command,
+            _: &goldenscript::Context,
+        ) -> Result<String, Box<dyn Error>> {
             match command {
                 Command::Leader { datacenter, preferred, drained, witnesses, full } => {
                     self.witnesses = witnesses.split_whitespace().map(name).collect();

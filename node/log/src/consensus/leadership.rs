@@ -1,5 +1,5 @@
-//! Leader state beyond openraft's metrics: when this node last heard a leader, and for how long it has been leading
-//! itself.
+//! Leader state beyond openraft's metrics: when this node last heard a leader, and for how long it
+//! has been leading itself.
 
 use super::answers::Answers;
 use super::fitness::Fitness;
@@ -17,8 +17,8 @@ use tokio::time::Instant;
 pub(crate) struct Leadership {
     env: Env,
     started: Instant,
-    /// When a leader was last heard. Only [`super::election`] waits for it: tokio wakes several waiters in random
-    /// order, which simulations could not reproduce.
+    /// When a leader was last heard. Only [`super::election`] waits for it: tokio wakes several
+    /// waiters in random order, which simulations could not reproduce.
     heard: watch::Sender<Option<Instant>>,
     pauses: Mutex<Pauses>,
     answers: Mutex<Answers>,
@@ -66,7 +66,8 @@ impl Leadership {
         self.heard.send_replace(Some(now));
     }
 
-    /// A keepalive has just arrived from the leader of this vote, which says whether that hears this node and a majority.
+    /// A keepalive has just arrived from the leader of this vote, which says whether that hears
+    /// this node and a majority.
     pub fn heard_keepalive(&self, vote: &Vote, is_heard: bool) {
         self.heard_leader(vote);
         self.pauses().set_heard(vote, is_heard, self.env.now());
@@ -82,7 +83,8 @@ impl Leadership {
         self.answers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The longest time between two messages of the same leader that is remembered: see [`super::pauses`].
+    /// The longest time between two messages of the same leader that is remembered: see
+    /// [`super::pauses`].
     pub fn longest_pause(&self) -> Duration {
         self.pauses().longest()
     }
@@ -121,9 +123,12 @@ impl Leadership {
         self.since.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// While a leader has stepped down it sends no heartbeats: see [`super::step_down`], [`super::hung_disk`] and [`super::stall`].
+    /// While a leader has stepped down it sends no heartbeats: see [`super::step_down`],
+    /// [`super::hung_disk`] and [`super::stall`].
     pub fn has_stepped_down(&self) -> bool {
-        [&self.stepped_down, &self.stuck, &self.resigned].iter().any(|flag| flag.load(Ordering::Relaxed))
+        [&self.stepped_down, &self.stuck, &self.resigned]
+            .iter()
+            .any(|flag| flag.load(Ordering::Relaxed))
     }
 
     pub fn set_resigned(&self, resigned: bool) {

@@ -1,7 +1,8 @@
 //! Probes: whether the links of a voter carry entries, and not only keepalives.
 //!
-//! A probe sends some bytes to another voter, which answers with a few full packets. It passes if that ends in time. Probes use the
-//! lane of bulk data, so one that is stuck holds up neither votes nor entries.
+//! A probe sends some bytes to another voter, which answers with a few full packets. It passes if
+//! that ends in time. Probes use the lane of bulk data, so one that is stuck holds up neither votes
+//! nor entries.
 
 use super::group::Group;
 use super::messages::{HeartbeatBody, encode};
@@ -25,7 +26,8 @@ use std::time::Duration;
 pub(super) const BYTES_MIN: u32 = 16 << 10;
 /// The largest probe. A link that carries it in time has about 100 Mbit/s.
 pub(super) const BYTES_MAX: u32 = 16 << 20;
-/// A probe must end within this time and [`ROUND_TRIPS`], in which the window of a connection opens.
+/// A probe must end within this time and [`ROUND_TRIPS`], in which the window of a connection
+/// opens.
 const WITHIN: Duration = Duration::from_secs(1);
 const ROUND_TRIPS: u32 = 4;
 /// The queue of a sick link must not prolong its own probe.
@@ -38,7 +40,8 @@ static FILLING: [u8; BYTES_MIN as usize] = [0; BYTES_MIN as usize];
 pub enum Examination {
     /// The leader commits nothing. Probes of this size must pass to a majority without it.
     InPlaceOfSender { bytes: u32 },
-    /// The leader is about to hand over to the voter, for no other reason than its preferred datacenter.
+    /// The leader is about to hand over to the voter, for no other reason than its preferred
+    /// datacenter.
     BeforeTransfer,
 }
 
@@ -47,19 +50,30 @@ pub(super) fn time_limit(group: &Group) -> Duration {
     WITHIN + group.timers().heartbeat.min(ROUND_TRIP_MAX) * ROUND_TRIPS
 }
 
-/// Probes the links to the other voters, except for one, until a majority has passed. Otherwise returns those that have failed.
+/// Probes the links to the other voters, except for one, until a majority has passed. Otherwise
+/// returns those that have failed.
 pub(super) async fn reaches_majority(
     group: &Group,
     network: &Network,
     bytes: u32,
     except: Option<u64>,
 ) -> Result<(), Vec<Name>> {
-    let voters = group.raft.server_metrics().borrow_watched().membership_config.membership().get_joint_config().clone();
+    let voters = group
+        .raft
+        .server_metrics()
+        .borrow_watched()
+        .membership_config
+        .membership()
+        .get_joint_config()
+        .clone();
     let mut unproven: BTreeMap<u64, LogNode> = group.other_voters();
     let probe_of = |(id, voter): (u64, LogNode)| async move {
-        let probed = group.env.timeout(time_limit(group), probe(network, id, &voter.node, bytes)).await;
+        let probed =
+            group.env.timeout(time_limit(group), probe(network, id, &voter.node, bytes)).await;
         // A node of an earlier version refuses the call, which shows nothing of its link.
-        probed.is_ok_and(|probed| probed.err().is_none_or(|error| error.code == Code::Invalid)).then_some(id)
+        probed
+            .is_ok_and(|probed| probed.err().is_none_or(|error| error.code == Code::Invalid))
+            .then_some(id)
     };
     let mut probes: FuturesUnordered<_> =
         unproven.clone().into_iter().filter(|(id, _)| Some(*id) != except).map(probe_of).collect();
@@ -76,7 +90,8 @@ pub(super) async fn reaches_majority(
 
 async fn probe(network: &Network, id: u64, node: &Name, bytes: u32) -> Result<(), CallError> {
     let peer = network.peer(node, Lane::Bulk).await?;
-    let open = RaftHeartbeat { envelope: network.envelope(node, id), body: encode(&HeartbeatBody::Probe) };
+    let open =
+        RaftHeartbeat { envelope: network.envelope(node, id), body: encode(&HeartbeatBody::Probe) };
     let (mut items, mut replies) = peer.call(&open, CallOptions::default()).await?.split();
     let sending = async {
         for _ in 0..bytes.min(BYTES_MAX).div_ceil(BYTES_MIN) {
@@ -112,6 +127,7 @@ pub(super) async fn examine(
     let call = RaftHeartbeat { envelope: network.envelope(&voter.node, id), body };
     let deadline = group.env.now() + time_limit(group) + group.timers().election_max;
     let asking = async { network.peer(&voter.node, lane).await?.ask(&call, deadline).await };
-    let timed_out = |_| CallError::elsewhere(Code::Deadline, format!("{voter} has not reported on its links"));
+    let timed_out =
+        |_| CallError::elsewhere(Code::Deadline, format!("{voter} has not reported on its links"));
     Ok(codec::decode(&group.env.timeout_at(deadline, asking).await.map_err(timed_out)??.0)?)
 }

@@ -1,15 +1,15 @@
-//! The state machine of the log: it applies only the log's own commands. It keeps the applied position, the
-//! membership, the truncation point, the drained datacenters and the epochs.
+//! The state machine of the log: it applies only the log's own commands. It keeps the applied
+//! position, the membership, the truncation point, the drained datacenters and the epochs.
 //!
-//! All of it is derived from the log, and becomes durable lazily: after a restart, the entries since then are applied
-//! again.
+//! All of it is derived from the log, and becomes durable lazily: after a restart, the entries
+//! since then are applied again.
 
 use super::first_copies::FirstCopies;
 use crate::storage::machine_state::MachineState;
 use crate::storage::store::LogStore;
 use crate::types::{
-    Entry, EpochStart, LogCommand, LogId, LogTypes, Snapshot, SnapshotData, SnapshotMeta, StoredMembership, Watch,
-    WatchSender,
+    Entry, EpochStart, LogCommand, LogId, LogTypes, Snapshot, SnapshotData, SnapshotMeta,
+    StoredMembership, Watch, WatchSender,
 };
 use beam_wire::ids::LogIndex;
 use beam_wire::probe::{Branch, reached};
@@ -21,8 +21,8 @@ use openraft::{EntryPayload, OptionalSend};
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Called for every committed entry, in order, before the entry counts as applied; after a restart again
-/// for the entries since the position was last durable. It must not block.
+/// Called for every committed entry, in order, before the entry counts as applied; after a restart
+/// again for the entries since the position was last durable. It must not block.
 pub type OnApply = Arc<dyn Fn(&Entry) + Send + Sync>;
 
 /// The most entries that are applied before waiters are notified.
@@ -44,23 +44,36 @@ impl Machine {
     pub fn new(store: LogStore, on_apply: OnApply) -> Self {
         let state = MachineState::clone(&store.machine());
         let (truncated, _) = LogTypes::watch_channel(state.truncated);
-        Self { store, on_apply, state, first_copies: FirstCopies::default(), truncated, built: Built::default() }
+        Self {
+            store,
+            on_apply,
+            state,
+            first_copies: FirstCopies::default(),
+            truncated,
+            built: Built::default(),
+        }
     }
 
-    /// The newest entry that a committed truncation removes, whether or not it is purged already. The owner of the
-    /// `Raft` must act on each value, including the one at the start: trigger a snapshot (it will be of this entry),
-    /// wait until the metrics show it, then purge up to it.
+    /// The newest entry that a committed truncation removes, whether or not it is purged already.
+    /// The owner of the `Raft` must act on each value, including the one at the start: trigger a
+    /// snapshot (it will be of this entry), wait until the metrics show it, then purge up to it.
     pub fn truncated(&self) -> Watch<Option<LogId>> {
         self.truncated.subscribe()
     }
 
     async fn apply_one(&mut self, entry: &Entry) -> io::Result<()> {
         let applied = self.state.applied.map(|id| id.index);
-        debug_assert!(applied < Some(entry.log_id.index), "entry {} is applied after {applied:?}", entry.log_id);
+        debug_assert!(
+            applied < Some(entry.log_id.index),
+            "entry {} is applied after {applied:?}",
+            entry.log_id
+        );
         match &entry.payload {
             EntryPayload::Blank | EntryPayload::Normal(LogCommand::Data { .. }) => {}
             EntryPayload::Membership(membership) => {
-                self.state.memberships.push(StoredMembership::new(Some(entry.log_id), membership.clone()));
+                self.state
+                    .memberships
+                    .push(StoredMembership::new(Some(entry.log_id), membership.clone()));
             }
             // A truncation removes only entries before itself.
             EntryPayload::Normal(LogCommand::Discard { before }) => {
@@ -72,7 +85,8 @@ impl Machine {
                 self.state.course.drained.clone_from(datacenters);
             }
             EntryPayload::Normal(LogCommand::Begin { epoch, kept, .. }) => {
-                // The log nodes that are left may all be in datacenters that the old epoch had drained.
+                // The log nodes that are left may all be in datacenters that the old epoch had
+                // drained.
                 self.state.course.drained.clear();
                 // Applied again after a restart or a snapshot.
                 if self.state.course.epochs.last().is_none_or(|last| last.epoch < *epoch) {
@@ -88,7 +102,9 @@ impl Machine {
     fn first_copy(&mut self, entry: &Entry) -> LogIndex {
         let index = LogIndex(entry.log_id.index);
         match &entry.payload {
-            EntryPayload::Normal(LogCommand::Data { origin, .. }) => self.first_copies.note(origin, index),
+            EntryPayload::Normal(LogCommand::Data { origin, .. }) => {
+                self.first_copies.note(origin, index)
+            }
             _ => index,
         }
     }
@@ -155,10 +171,16 @@ impl RaftStateMachine<LogTypes> for Machine {
     }
 
     /// The entries of this node are before the snapshot, and openraft will purge them.
-    async fn install_snapshot(&mut self, meta: &SnapshotMeta, data: SnapshotData) -> io::Result<()> {
+    async fn install_snapshot(
+        &mut self,
+        meta: &SnapshotMeta,
+        data: SnapshotData,
+    ) -> io::Result<()> {
         match (self.store.epoch(), data.epoch) {
             (Some(own), Some(other)) if own != other => {
-                return Err(io::Error::other(format!("snapshot of epoch {other} refused: this log is in epoch {own}")));
+                return Err(io::Error::other(format!(
+                    "snapshot of epoch {other} refused: this log is in epoch {own}"
+                )));
             }
             (None, Some(epoch)) => self.store.set_epoch(epoch).await?,
             _ => {}
@@ -193,15 +215,23 @@ pub struct Builder {
 impl RaftSnapshotBuilder<LogTypes> for Builder {
     type SnapshotData = SnapshotData;
 
-    /// A snapshot of the truncation point, not of the last applied entry, so that a member that starts from it
-    /// is sent all entries that are kept. It is of the last entry only if the log was never truncated.
+    /// A snapshot of the truncation point, not of the last applied entry, so that a member that
+    /// starts from it is sent all entries that are kept. It is of the last entry only if the log
+    /// was never truncated.
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
-        let truncated = self.state.truncated.max(self.store.state().purged).max(self.store.truncated_elsewhere());
+        let truncated = self
+            .state
+            .truncated
+            .max(self.store.state().purged)
+            .max(self.store.truncated_elsewhere());
         let at = truncated.or(self.state.applied);
         let meta = SnapshotMeta { last_log_id: at, last_membership: self.state.membership_at(at) };
-        let snapshot =
-            Snapshot { meta, snapshot: SnapshotData { epoch: self.store.epoch(), course: self.state.course.clone() } };
-        // Otherwise this state does not know the members at that entry, as when a snapshot was installed meanwhile.
+        let snapshot = Snapshot {
+            meta,
+            snapshot: SnapshotData { epoch: self.store.epoch(), course: self.state.course.clone() },
+        };
+        // Otherwise this state does not know the members at that entry, as when a snapshot was
+        // installed meanwhile.
         if self.state.applied >= self.store.state().purged {
             *self.built.lock().unwrap_or_else(PoisonError::into_inner) = Some(snapshot.clone());
         }

@@ -1,8 +1,9 @@
 //! The bytes of the messages between log nodes.
 //!
-//! Nodes of different releases exchange them during an upgrade, so they must not follow the types of openraft. That library is built
-//! without serde, and each of its messages has a [`Form`] here. Variants are only ever added at the end, and sent only to nodes that
-//! know them. `tests/compat/raft/messages.txt` has a sample of each.
+//! Nodes of different releases exchange them during an upgrade, so they must not follow the types
+//! of openraft. That library is built without serde, and each of its messages has a [`Form`] here.
+//! Variants are only ever added at the end, and sent only to nodes that know them.
+//! `tests/compat/raft/messages.txt` has a sample of each.
 
 use super::link_probe::Examination;
 use super::succession::Missed;
@@ -13,8 +14,8 @@ use beam_wire::codec::{self, DecodeError};
 use beam_wire::message::raft::RaftBytes;
 use openraft::EntryPayload;
 use openraft::raft::{
-    AppendEntriesRequest, AppendError, AppendResult, ConflictHint, SnapshotResponse, TransferLeaderError,
-    TransferLeaderRequest, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, ConflictHint, SnapshotResponse,
+    TransferLeaderError, TransferLeaderRequest, VoteRequest, VoteResponse,
 };
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -62,7 +63,8 @@ pub enum HeartbeatBody {
     Ask(#[serde(with = "form")] AppendEntriesRequest<LogTypes>),
     /// Keepalives follow, one item each: the sender leads under this vote. None is answered.
     Keepalives(#[serde(with = "form")] Vote),
-    /// Reports follow of what the sender has flushed ([`super::chosen::Flushed`]), one item each. None is answered.
+    /// Reports follow of what the sender has flushed ([`super::chosen::Flushed`]), one item each.
+    /// None is answered.
     Flushed,
     /// The answer is where the receiver stands ([`super::read_index::Position`]).
     Position,
@@ -72,21 +74,25 @@ pub enum HeartbeatBody {
     Lease(#[serde(with = "form")] Vote),
     /// Retired, and refused: a leader of version 0.2.0 does.
     Promise(#[serde(with = "form")] Vote),
-    /// The sender's proposals get no answer from this leader ([`super::stall`]). The answer is empty.
+    /// The sender's proposals get no answer from this leader ([`super::stall`]). The answer is
+    /// empty.
     Stalled,
     /// Items follow that only fill the link, and so does the answer ([`super::link_probe`]).
     Probe,
-    /// The receiver probes its own links. The answer is a `bool`: whether it would be a sound leader.
+    /// The receiver probes its own links. The answer is a `bool`: whether it would be a sound
+    /// leader.
     Examine(Examination),
     /// The answer is the load and the round trips of the receiver ([`super::demand::Demand`]).
     Demand,
     /// The answer is a [`Promise`](crate::local_reads::messages::Promise).
     Renew(Renewal),
-    /// [Statements](crate::local_reads::messages::Statement) of the leader of this vote follow, one item each. None is answered.
+    /// [Statements](crate::local_reads::messages::Statement) of the leader of this vote follow, one
+    /// item each. None is answered.
     Statements(#[serde(with = "form")] Vote),
 }
 
-/// The answer to [`HeartbeatBody::Ask`]. Unlike the answers of a pipe, it does not repeat the ids of the request.
+/// The answer to [`HeartbeatBody::Ask`]. Unlike the answers of a pipe, it does not repeat the ids
+/// of the request.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum HeartbeatAnswer {
     Accepted,
@@ -126,14 +132,16 @@ impl HeartbeatAnswer {
             HeartbeatAnswer::HigherVote(vote) => Err(AppendError::HigherVote(vote)),
             HeartbeatAnswer::Conflict => {
                 let why = "a request without a preceding entry cannot conflict".into();
-                let log_id = request.prev.ok_or(DecodeError::Malformed { what: "HeartbeatAnswer", why })?;
+                let log_id =
+                    request.prev.ok_or(DecodeError::Malformed { what: "HeartbeatAnswer", why })?;
                 Err(AppendError::Conflict { log_id, hint: None })
             }
         })
     }
 }
 
-/// The body with which a `RaftPipe` opens if its sender reads [`Refusal::ConflictWithHint`]. Earlier versions send and ignore an empty one.
+/// The body with which a `RaftPipe` opens if its sender reads [`Refusal::ConflictWithHint`].
+/// Earlier versions send and ignore an empty one.
 pub const READS_HINTS: &[u8] = &[1];
 
 /// Why the receiver of a pipe has not accepted a request.
@@ -153,9 +161,14 @@ impl Form for AppendResult<LogTypes> {
         match self {
             Ok(matching) => Ok(matching.map(Into::into)),
             Err(AppendError::HigherVote(vote)) => Err(Refusal::HigherVote((*vote).into())),
-            Err(AppendError::Conflict { log_id, hint: None }) => Err(Refusal::Conflict((*log_id).into())),
+            Err(AppendError::Conflict { log_id, hint: None }) => {
+                Err(Refusal::Conflict((*log_id).into()))
+            }
             Err(AppendError::Conflict { log_id, hint: Some(hint) }) => {
-                Err(Refusal::ConflictWithHint((*log_id).into(), hint.log_ids.iter().map(|id| (*id).into()).collect()))
+                Err(Refusal::ConflictWithHint(
+                    (*log_id).into(),
+                    hint.log_ids.iter().map(|id| (*id).into()).collect(),
+                ))
             }
         }
     }
@@ -163,7 +176,9 @@ impl Form for AppendResult<LogTypes> {
     fn from_sent(sent: Self::Sent) -> Result<Self, DecodeError> {
         Ok(sent.map(|matching| matching.map(Into::into)).map_err(|refusal| match refusal {
             Refusal::HigherVote(vote) => AppendError::HigherVote(vote.into()),
-            Refusal::Conflict(log_id) => AppendError::Conflict { log_id: log_id.into(), hint: None },
+            Refusal::Conflict(log_id) => {
+                AppendError::Conflict { log_id: log_id.into(), hint: None }
+            }
             Refusal::ConflictWithHint(log_id, ids) => {
                 let hint = ConflictHint::new(ids.into_iter().map(Into::into).collect());
                 AppendError::Conflict { log_id: log_id.into(), hint: Some(hint) }
@@ -188,20 +203,28 @@ pub struct Candidacy {
     pub vote: Vote,
     #[serde(with = "form")]
     pub last: Option<LogId>,
-    /// Whether it takes over from the leader of the term before, so that the lease of that leader does not count.
+    /// Whether it takes over from the leader of the term before, so that the lease of that leader
+    /// does not count.
     pub is_transfer: bool,
 }
 
 impl Candidacy {
     pub fn of(request: &VoteRequest<LogTypes>) -> Candidacy {
         let VoteRequest { vote, last_log_id, leadership_transfer_from } = request;
-        Candidacy { vote: *vote, last: *last_log_id, is_transfer: leadership_transfer_from.is_some() }
+        Candidacy {
+            vote: *vote,
+            last: *last_log_id,
+            is_transfer: leadership_transfer_from.is_some(),
+        }
     }
 
-    /// The request for a voter that has the vote `own`. A late transfer does not end the lease of a later leader.
+    /// The request for a voter that has the vote `own`. A late transfer does not end the lease of a
+    /// later leader.
     pub fn request(self, own: Option<Vote>) -> VoteRequest<LogTypes> {
-        let hands_over = |own: &Vote| self.is_transfer && own.leader_id.term + 1 == self.vote.leader_id.term;
-        let leadership_transfer_from = own.filter(hands_over).map(|own| Vote { committed: true, ..own });
+        let hands_over =
+            |own: &Vote| self.is_transfer && own.leader_id.term + 1 == self.vote.leader_id.term;
+        let leadership_transfer_from =
+            own.filter(hands_over).map(|own| Vote { committed: true, ..own });
         VoteRequest { vote: self.vote, last_log_id: self.last, leadership_transfer_from }
     }
 }
@@ -344,7 +367,8 @@ impl Form for SnapshotResponse<LogTypes> {
 }
 
 impl Form for TransferLeaderRequest<LogTypes> {
-    /// The vote of the leader, the Raft id of its target, and the last entry that the target must have.
+    /// The vote of the leader, the Raft id of its target, and the last entry that the target must
+    /// have.
     type Sent = (StoredVote, u64, Option<StoredLogId>);
 
     fn to_sent(&self) -> Self::Sent {
@@ -356,7 +380,8 @@ impl Form for TransferLeaderRequest<LogTypes> {
     }
 }
 
-/// Why the target of a transfer does not stand for election: what the leader has expected, and what the target has.
+/// Why the target of a transfer does not stand for election: what the leader has expected, and what
+/// the target has.
 #[derive(Serialize, Deserialize)]
 pub enum TransferRefusal {
     VoteChanged(StoredVote, StoredVote),
@@ -379,13 +404,16 @@ impl Form for Result<(), TransferLeaderError<LogTypes>> {
 
     fn from_sent(sent: Self::Sent) -> Result<Self, DecodeError> {
         Ok(sent.map_err(|refusal| match refusal {
-            TransferRefusal::VoteChanged(expected, actual) => {
-                TransferLeaderError::VoteChanged { expected: expected.into(), actual: actual.into() }
-            }
-            TransferRefusal::LogNotFlushed(expected, actual) => TransferLeaderError::LogNotFlushed {
-                expected: expected.map(Into::into),
-                actual: actual.map(Into::into),
+            TransferRefusal::VoteChanged(expected, actual) => TransferLeaderError::VoteChanged {
+                expected: expected.into(),
+                actual: actual.into(),
             },
+            TransferRefusal::LogNotFlushed(expected, actual) => {
+                TransferLeaderError::LogNotFlushed {
+                    expected: expected.map(Into::into),
+                    actual: actual.map(Into::into),
+                }
+            }
         }))
     }
 }

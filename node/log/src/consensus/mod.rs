@@ -1,4 +1,5 @@
-//! Raft: openraft with this node's storage, network, clock and tasks, and what keeps a healthy leader in place.
+//! Raft: openraft with this node's storage, network, clock and tasks, and what keeps a healthy
+//! leader in place.
 
 mod answers;
 pub(crate) mod bootstrap;

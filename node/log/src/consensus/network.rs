@@ -1,16 +1,19 @@
 //! openraft's network: the messages to the other log nodes.
 //!
-//! A message goes to a node *name*: [`Peers`] refuses a peer whose certificate names another node, and
-//! the receiver compares the [`Envelope`] with itself and with the sender's certificate ([`super::envelope`]). So wrong DNS
-//! records cost availability at most: the acknowledgement of one node never counts as another's.
+//! A message goes to a node *name*: [`Peers`] refuses a peer whose certificate names another node,
+//! and the receiver compares the [`Envelope`] with itself and with the sender's certificate
+//! ([`super::envelope`]). So wrong DNS records cost availability at most: the acknowledgement of
+//! one node never counts as another's.
 //!
-//! Replication is pipelined: one ordered stream carries requests as openraft makes them, and the answers arrive in the
-//! same order. This module answers for a peer only from what the peer has reported: where its log ended when it voted
-//! ([`search`]), and that it followed this leader a moment ago ([`Client::has_accepted`]).
+//! Replication is pipelined: one ordered stream carries requests as openraft makes them, and the
+//! answers arrive in the same order. This module answers for a peer only from what the peer has
+//! reported: where its log ended when it voted ([`search`]), and that it followed this leader a
+//! moment ago ([`Client::has_accepted`]).
 
 use super::envelope::{Misdirected, Receiver, check};
 use super::messages::{
-    Candidacy, Form, HeartbeatAnswer, HeartbeatBody, READS_HINTS, SnapshotBody, Span, VoteBody, encode,
+    Candidacy, Form, HeartbeatAnswer, HeartbeatBody, READS_HINTS, SnapshotBody, Span, VoteBody,
+    encode,
 };
 use super::raft_clock;
 use super::search;
@@ -19,7 +22,9 @@ use crate::local_reads::hold::Hold;
 use crate::membership::witness;
 use crate::membership::witness::Witness;
 use crate::storage::store::LogStore;
-use crate::types::{LogId, LogNode, LogTypes, Snapshot, SnapshotData, StoredMembership, Vote, Watch};
+use crate::types::{
+    LogId, LogNode, LogTypes, Snapshot, SnapshotData, StoredMembership, Vote, Watch,
+};
 use beam_wire::codec;
 use beam_wire::env::{Env, Task};
 use beam_wire::error::{CallError, Code};
@@ -27,7 +32,9 @@ use beam_wire::identity::Role;
 use beam_wire::ids::Name;
 use beam_wire::message::Call;
 use beam_wire::message::log::Lineage;
-use beam_wire::message::raft::{Envelope, RaftBytes, RaftHeartbeat, RaftPipe, RaftSnapshot, RaftTransfer, RaftVote};
+use beam_wire::message::raft::{
+    Envelope, RaftBytes, RaftHeartbeat, RaftPipe, RaftSnapshot, RaftTransfer, RaftVote,
+};
 use beam_wire::quic::directory::Directory;
 use beam_wire::quic::{CallOptions, Lane, Peer, PeerInfo, Peers, Target};
 use futures::{Stream, StreamExt, stream};
@@ -37,8 +44,8 @@ use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
-    VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -49,9 +56,11 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 
 /// Pauses between attempts to reach a peer that does not respond.
-const BACKOFF: [Duration; 3] = [Duration::from_millis(50), Duration::from_millis(100), Duration::from_millis(200)];
+const BACKOFF: [Duration; 3] =
+    [Duration::from_millis(50), Duration::from_millis(100), Duration::from_millis(200)];
 
-/// A member may take this many heartbeats to answer one, about as long as a lease. openraft waits for one heartbeat only.
+/// A member may take this many heartbeats to answer one, about as long as a lease. openraft waits
+/// for one heartbeat only.
 const LATE_HEARTBEATS: u32 = 3;
 
 /// How often a new leader checks whether the vote of a far voter has arrived.
@@ -78,7 +87,8 @@ struct Shared {
     hold: Arc<Hold>,
     /// Why each sender was refused last.
     refused: Mutex<BTreeMap<Name, Misdirected>>,
-    /// Whether this node stands for election as the successor of a silent leader, and not because that hands over.
+    /// Whether this node stands for election as the successor of a silent leader, and not because
+    /// that hands over.
     succeeds: AtomicBool,
     /// Whether this leader sends no entries and no heartbeats, so that the others replace it.
     is_muted: AtomicBool,
@@ -146,7 +156,10 @@ impl Network {
     }
 
     /// A request as a member may see it.
-    fn without_held_commits(&self, mut request: AppendEntriesRequest<LogTypes>) -> AppendEntriesRequest<LogTypes> {
+    fn without_held_commits(
+        &self,
+        mut request: AppendEntriesRequest<LogTypes>,
+    ) -> AppendEntriesRequest<LogTypes> {
         if let Some(limit) = self.shared.hold.limit() {
             request.leader_commit = request.leader_commit.min(Some(limit));
         }
@@ -162,7 +175,10 @@ impl Network {
     pub async fn peer(&self, node: &Name, lane: Lane) -> Result<Peer, CallError> {
         let directory = &self.shared.directory;
         let Some(address) = directory.find(node).or_else(|| directory.former_log_node(node)) else {
-            return Err(CallError::elsewhere(Code::Unavailable, format!("DNS has no address of the log node {node}")));
+            return Err(CallError::elsewhere(
+                Code::Unavailable,
+                format!("DNS has no address of the log node {node}"),
+            ));
         };
         let target = Target { role: Some(Role::Log), ..address.target() };
         self.shared.peers.peer(&target, lane).await
@@ -170,16 +186,27 @@ impl Network {
 
     /// A connection to a view node by name; none if it cannot be reached.
     pub async fn view_peer(&self, node: &Name) -> Option<Peer> {
-        let target = Target { role: Some(Role::View), ..self.shared.directory.find(node)?.target() };
+        let target =
+            Target { role: Some(Role::View), ..self.shared.directory.find(node)?.target() };
         self.shared.peers.peer(&target, Lane::Calls).await.ok()
     }
 
     /// Calls another log node. `within` limits the connection and the answer together.
-    pub async fn ask<C: Call>(&self, node: &Name, call: &C, within: Duration) -> Result<C::Reply, CallError> {
+    pub async fn ask<C: Call>(
+        &self,
+        node: &Name,
+        call: &C,
+        within: Duration,
+    ) -> Result<C::Reply, CallError> {
         let env = &self.shared.env;
         let deadline = env.now() + within;
         let asking = async { self.peer(node, QUICK).await?.ask(call, deadline).await };
-        let timed_out = |_| Err(CallError::elsewhere(Code::Deadline, format!("{node}: no answer within {within:?}")));
+        let timed_out = |_| {
+            Err(CallError::elsewhere(
+                Code::Deadline,
+                format!("{node}: no answer within {within:?}"),
+            ))
+        };
         env.timeout_at(deadline, asking).await.unwrap_or_else(timed_out)
     }
 
@@ -195,8 +222,8 @@ impl Network {
         }
     }
 
-    /// Refuses a message that is not for this node, or whose sender does not match its certificate. A node without an
-    /// epoch takes that of the first message that passes.
+    /// Refuses a message that is not for this node, or whose sender does not match its certificate.
+    /// A node without an epoch takes that of the first message that passes.
     pub fn check(
         &self,
         envelope: &Envelope,
@@ -217,7 +244,8 @@ impl Network {
         )
     }
 
-    /// Says why this node will stand for election by transfer: because a leader is silent, or because it hands over.
+    /// Says why this node will stand for election by transfer: because a leader is silent, or
+    /// because it hands over.
     pub fn set_succeeds(&self, succeeds: bool) {
         self.shared.succeeds.store(succeeds, Ordering::SeqCst);
     }
@@ -247,7 +275,10 @@ impl Network {
 
     /// Where a voter's log ended when it elected the leader of `vote`.
     pub fn log_ended(&self, voter: u64, vote: &Vote) -> Option<Option<LogId>> {
-        self.voters().get(&voter).filter(|voted| voted.vote.leader_id == vote.leader_id).map(|voted| voted.last)
+        self.voters()
+            .get(&voter)
+            .filter(|voted| voted.vote.leader_id == vote.leader_id)
+            .map(|voted| voted.last)
     }
 
     fn voters(&self) -> MutexGuard<'_, BTreeMap<u64, Voted>> {
@@ -259,7 +290,11 @@ impl Network {
         let mut refused = self.shared.refused.lock().unwrap_or_else(PoisonError::into_inner);
         let before = refused.insert(from.identity.name().clone(), why.clone());
         if before.as_ref() != Some(why) {
-            tracing::warn!("refused a Raft message from {} at {}: {why}", from.identity.name(), from.remote);
+            tracing::warn!(
+                "refused a Raft message from {} at {}: {why}",
+                from.identity.name(),
+                from.remote
+            );
         }
     }
 }
@@ -308,9 +343,19 @@ impl Client {
     ) -> Result<RaftBytes, CallError> {
         let env = &self.network.shared.env;
         let deadline = env.now() + within;
-        let timed_out = |_| CallError::elsewhere(Code::Deadline, format!("{}: no answer within {within:?}", self.node));
-        let peer = env.timeout_at(deadline, self.network.peer(&self.node, QUICK)).await.map_err(timed_out)??;
-        env.timeout_at(deadline, peer.ask(&call(self.envelope()), deadline)).await.map_err(timed_out)?
+        let timed_out = |_| {
+            CallError::elsewhere(
+                Code::Deadline,
+                format!("{}: no answer within {within:?}", self.node),
+            )
+        };
+        let peer = env
+            .timeout_at(deadline, self.network.peer(&self.node, QUICK))
+            .await
+            .map_err(timed_out)??;
+        env.timeout_at(deadline, peer.ask(&call(self.envelope()), deadline))
+            .await
+            .map_err(timed_out)?
     }
 
     /// A request for entries outside of the pipe.
@@ -325,25 +370,31 @@ impl Client {
         Ok(codec::decode::<HeartbeatAnswer>(&answer.0)?.result(span)?)
     }
 
-    /// Whether this member has just said that it follows the leader that sends this heartbeat, which is then answered
-    /// locally:
+    /// Whether this member has just said that it follows the leader that sends this heartbeat,
+    /// which is then answered locally:
     ///
-    /// - by a vote. openraft accepts proposals a round trip sooner: it waits for a majority to confirm the leader, and a
-    ///   majority has just voted for it.
-    /// - by an answer to an earlier heartbeat that came too late for openraft. On a busy machine all of them may, and the
-    ///   leader would refuse proposals and step down.
+    /// - by a vote. openraft accepts proposals a round trip sooner: it waits for a majority to
+    ///   confirm the leader, and a majority has just voted for it.
+    /// - by an answer to an earlier heartbeat that came too late for openraft. On a busy machine
+    ///   all of them may, and the leader would refuse proposals and step down.
     ///
-    /// What was said is a round trip old, so it must prove nothing to later reads: a linearizable read discards it before
-    /// it asks ([`Network::require_new_answers`]), and openraft counts for it only answers to later requests.
+    /// What was said is a round trip old, so it must prove nothing to later reads: a linearizable
+    /// read discards it before it asks ([`Network::require_new_answers`]), and openraft counts for
+    /// it only answers to later requests.
     fn has_accepted(&self, request: &AppendEntriesRequest<LogTypes>) -> bool {
         let given = self.network.accepted().votes.remove(&self.raft_id);
         given.is_some_and(|given| given.leader_id == request.vote.leader_id)
     }
 
-    async fn ask_heartbeat(&self, request: AppendEntriesRequest<LogTypes>, within: Duration) -> Appended {
+    async fn ask_heartbeat(
+        &self,
+        request: AppendEntriesRequest<LogTypes>,
+        within: Duration,
+    ) -> Appended {
         let has_accepted = self.has_accepted(&request);
         let (vote, prev) = (request.vote, request.prev_log_id);
-        let (client, env, reads) = (self.copy(), self.network.shared.env.clone(), self.network.accepted().reads);
+        let (client, env, reads) =
+            (self.copy(), self.network.shared.env.clone(), self.network.accepted().reads);
         let late_from = env.now() + within;
         let (done, answered) = oneshot::channel();
         let asking = async move {
@@ -359,11 +410,20 @@ impl Client {
             return Ok(Ok(prev));
         }
         let answer = self.network.shared.env.timeout_at(late_from, answered).await;
-        let late = |_| unreachable(CallError::elsewhere(Code::Deadline, format!("no answer within {within:?}")));
+        let late = |_| {
+            unreachable(CallError::elsewhere(
+                Code::Deadline,
+                format!("no answer within {within:?}"),
+            ))
+        };
         answer.map_err(late)?.map_err(stopped)?.map_err(unreachable)
     }
 
-    async fn ask_vote(&self, body: VoteBody, within: Duration) -> Result<VoteResponse<LogTypes>, RPCError<LogTypes>> {
+    async fn ask_vote(
+        &self,
+        body: VoteBody,
+        within: Duration,
+    ) -> Result<VoteResponse<LogTypes>, RPCError<LogTypes>> {
         witness::before_asking(&self.network, &self.node).await.map_err(unreachable)?;
         let body = encode(&body);
         read(self.ask(within, |envelope| RaftVote { envelope, body }).await).map_err(unreachable)
@@ -399,16 +459,22 @@ impl RaftNetworkV2<LogTypes> for Client {
         S: Stream<Item = AppendEntriesRequest<LogTypes>> + OptionalSend + Unpin + 'static,
     {
         Box::pin(async move {
-            // openraft backs off inside `input`: failing before a request is read from it would cause a busy loop.
+            // openraft backs off inside `input`: failing before a request is read from it would
+            // cause a busy loop.
             let Some(first) = input.next().await else { return Ok(stream::empty().boxed()) };
             if self.network.shared.is_muted.load(Ordering::SeqCst) {
-                return Err(unreachable(CallError::elsewhere(Code::Unavailable, "this leader has stepped down")));
+                return Err(unreachable(CallError::elsewhere(
+                    Code::Unavailable,
+                    "this leader has stepped down",
+                )));
             }
             if self.heartbeat {
                 let answer = self.ask_heartbeat(first, time_limit(&option)).await?;
                 return Ok(stream::iter([Ok(answer)]).boxed());
             }
-            if let Some(answer) = self.search(&first).await.map_err(|e| RPCError::Network(NetworkError::new(&e)))? {
+            if let Some(answer) =
+                self.search(&first).await.map_err(|e| RPCError::Network(NetworkError::new(&e)))?
+            {
                 return Ok(stream::iter([Ok(answer)]).boxed());
             }
             let answers = self.pipe(first, input).await.map_err(unreachable)?;
@@ -416,11 +482,16 @@ impl RaftNetworkV2<LogTypes> for Client {
         })
     }
 
-    async fn append_entries(&mut self, request: AppendEntriesRequest<LogTypes>, option: RPCOption) -> Appended {
+    async fn append_entries(
+        &mut self,
+        request: AppendEntriesRequest<LogTypes>,
+        option: RPCOption,
+    ) -> Appended {
         self.ask_append(request, time_limit(&option)).await.map_err(unreachable)
     }
 
-    /// The answer is noted, also if a majority has elected the node before: [`Client::search`] needs it.
+    /// The answer is noted, also if a majority has elected the node before: [`Client::search`]
+    /// needs it.
     async fn vote(
         &mut self,
         request: VoteRequest<LogTypes>,
@@ -430,7 +501,8 @@ impl RaftNetworkV2<LogTypes> for Client {
         network.asked().insert(raft_id, vote);
         let candidacy = Candidacy::of(&request);
         let succeeds = candidacy.is_transfer && network.shared.succeeds.load(Ordering::SeqCst);
-        let body = if succeeds { VoteBody::Succession(candidacy) } else { VoteBody::Vote(candidacy) };
+        let body =
+            if succeeds { VoteBody::Succession(candidacy) } else { VoteBody::Vote(candidacy) };
         let (client, within, reads) = (self.copy(), time_limit(&option), network.accepted().reads);
         let (done, answered) = oneshot::channel();
         let asking = async move {
@@ -439,7 +511,10 @@ impl RaftNetworkV2<LogTypes> for Client {
                 && answer.vote_granted
                 && answer.vote == vote
             {
-                network.voted(raft_id, Voted { vote, last: answer.last_log_id, reads, is_outdated: false });
+                network.voted(
+                    raft_id,
+                    Voted { vote, last: answer.last_log_id, reads, is_outdated: false },
+                );
             }
             if network.asked().get(&raft_id) == Some(&vote) {
                 network.asked().remove(&raft_id);
@@ -465,7 +540,8 @@ impl RaftNetworkV2<LogTypes> for Client {
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<LogTypes>, RPCError<LogTypes>> {
         let body = request.encode();
-        read(self.ask(time_limit(&option), |envelope| RaftTransfer { envelope, body }).await).map_err(unreachable)
+        read(self.ask(time_limit(&option), |envelope| RaftTransfer { envelope, body }).await)
+            .map_err(unreachable)
     }
 
     async fn full_snapshot(
@@ -500,13 +576,22 @@ impl RaftNetworkV2<LogTypes> for Client {
 
 impl Client {
     /// The answer to a request that need not be sent: see [`search`].
-    async fn search(&self, request: &AppendEntriesRequest<LogTypes>) -> io::Result<Option<AppendResult<LogTypes>>> {
+    async fn search(
+        &self,
+        request: &AppendEntriesRequest<LogTypes>,
+    ) -> io::Result<Option<AppendResult<LogTypes>>> {
         // A majority may have elected this node before this voter has answered.
-        while self.network.asked().get(&self.raft_id).is_some_and(|asked| asked.leader_id == request.vote.leader_id) {
+        while self
+            .network
+            .asked()
+            .get(&self.raft_id)
+            .is_some_and(|asked| asked.leader_id == request.vote.leader_id)
+        {
             self.network.shared.env.sleep(ANSWER_PAUSE).await;
         }
         let voted = self.network.voters().get(&self.raft_id).copied();
-        let voted = voted.filter(|voted| voted.vote.leader_id == request.vote.leader_id && !voted.is_outdated);
+        let voted = voted
+            .filter(|voted| voted.vote.leader_id == request.vote.leader_id && !voted.is_outdated);
         let Some(Voted { vote, last, reads, .. }) = voted else { return Ok(None) };
         let answer = match last.filter(|_| reads == self.network.accepted().reads) {
             Some(last) => search::answer(last, request, &self.network.shared.store).await?,
@@ -514,7 +599,9 @@ impl Client {
         };
 
         // Only a conflict is followed by another probe.
-        if let Some(voted) = self.network.voters().get_mut(&self.raft_id).filter(|voted| voted.vote == vote) {
+        if let Some(voted) =
+            self.network.voters().get_mut(&self.raft_id).filter(|voted| voted.vote == vote)
+        {
             voted.is_outdated |= !matches!(answer, Some(Err(_)));
         }
         Ok(answer)
@@ -547,8 +634,10 @@ impl Client {
                 tracing::debug!("replication to {node} failed: {e}");
             }
         };
-        // `input` notes when each request is sent. On another clock, those times would hide the answers to later heartbeats.
-        let writer = self.network.shared.env.tasks().serve("log.replicate", raft_clock::inherit(writing));
+        // `input` notes when each request is sent. On another clock, those times would hide the
+        // answers to later heartbeats.
+        let writer =
+            self.network.shared.env.tasks().serve("log.replicate", raft_clock::inherit(writing));
         Ok(stream::unfold(Some((replies, writer)), |open| async move {
             let (mut replies, writer): (_, Task) = open?;
             match replies.next().await {

@@ -1,8 +1,9 @@
 //! Whether views have data of an existing log, while all log nodes are empty.
 //!
-//! Then the log's disks are lost or not mounted, and a new log would begin a second database under the name of the first. Views that
-//! cannot be reached are not waited for long, because a new cluster may start its log nodes first. If such a view has data, it refuses
-//! the new log when it returns.
+//! Then the log's disks are lost or not mounted, and a new log would begin a second database under
+//! the name of the first. Views that cannot be reached are not waited for long, because a new
+//! cluster may start its log nodes first. If such a view has data, it refuses the new log when it
+//! returns.
 
 use super::bootstrap::Blocker;
 use super::group::Group;
@@ -17,7 +18,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long views that cannot be reached are waited for: enough for nodes that were started together.
+/// How long views that cannot be reached are waited for: enough for nodes that were started
+/// together.
 const UNREACHABLE_MAX: Duration = Duration::from_secs(3);
 /// How long a view may take to answer: a handshake and a call across the world.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
@@ -25,14 +27,16 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 /// What this node has found out so far.
 #[derive(Default)]
 pub(super) struct OldData {
-    /// Nodes whose last answer was that they have data. Stopping them does not make that data go away.
+    /// Nodes whose last answer was that they have data. Stopping them does not make that data go
+    /// away.
     with_data: BTreeSet<Name>,
     first_asked: Option<Instant>,
 }
 
 /// What a view node answers.
 enum Answer {
-    /// The node says that it has data, or is of an older release, which does not answer log nodes and could not apply a new log either.
+    /// The node says that it has data, or is of an older release, which does not answer log nodes
+    /// and could not apply a new log either.
     HasData,
     IsEmpty,
     /// The node runs, and is opening its views.
@@ -85,5 +89,7 @@ async fn ask(group: &Group, network: &Network, node: &Name) -> Answer {
 
 /// A view that is damaged, or still computes its checksums, has no place, but data.
 fn has_data(view: &ViewPlace) -> bool {
-    view.place.is_some() || view.status.checkpoint > LogIndex(0) || view.status.state == ViewState::Damaged
+    view.place.is_some()
+        || view.status.checkpoint > LogIndex(0)
+        || view.status.state == ViewState::Damaged
 }

@@ -35,17 +35,22 @@ pub struct LogOptions {
     pub cluster: Name,
     pub node: Name,
     pub datacenter: Name,
-    /// The log nodes of the topology that may vote, in its order: they are the first members of a new or a restored log.
+    /// The log nodes of the topology that may vote, in its order: they are the first members of a
+    /// new or a restored log.
     pub members: Vec<LogNode>,
-    /// The topology as it changes while the node runs (default: none). It replaces `members` and `preferred`: see [`super::layout`].
+    /// The topology as it changes while the node runs (default: none). It replaces `members` and
+    /// `preferred`: see [`super::layout`].
     pub topology: Option<LiveTopology>,
-    /// The timers that the topology sets. The others are derived from the measured round trips: see [`super::timers`].
+    /// The timers that the topology sets. The others are derived from the measured round trips: see
+    /// [`super::timers`].
     pub timer_settings: TimerSettings,
     /// Whether log nodes answer reads of the latest version without asking one another.
     pub local_reads: bool,
-    /// How far the wall clock may be from the true time (default: it is not used for local reads). `topology` replaces it.
+    /// How far the wall clock may be from the true time (default: it is not used for local reads).
+    /// `topology` replaces it.
     pub clock_error: Option<Duration>,
-    /// The interval of one-way keepalives that this node expects of a leader. As leader it may send them more often.
+    /// The interval of one-way keepalives that this node expects of a leader. As leader it may send
+    /// them more often.
     pub keepalive: Duration,
     /// Every proposal is answered within this time, if only with an error (default: 5 s).
     pub append_timeout: Duration,
@@ -53,14 +58,16 @@ pub struct LogOptions {
     pub queue_bytes_max: usize,
     /// The datacenter where the leader should be.
     pub preferred: Option<Name>,
-    /// How long a voter of the preferred datacenter must have been healthy before leadership is transferred to it
-    /// (default: 5 s).
+    /// How long a voter of the preferred datacenter must have been healthy before leadership is
+    /// transferred to it (default: 5 s).
     pub stable_for: Duration,
-    /// Once the log takes more than this on disk, truncation waits for no member (default: it always waits).
+    /// Once the log takes more than this on disk, truncation waits for no member (default: it
+    /// always waits).
     pub hold_bytes: u64,
     /// The body of the entry with which an epoch begins (default: a line of text).
     pub begin_body: AnnouncementBody,
-    /// The command format that the first entry of a log puts in force, given its body (default: none).
+    /// The command format that the first entry of a log puts in force, given its body (default:
+    /// none).
     pub first_format: fn(&[u8]) -> Option<u16>,
     /// Which entries a caller may propose (default: all).
     pub admission: Admission,
@@ -101,12 +108,14 @@ impl LogOptions {
         self.topology.as_ref().map_or(self.clock_error, |topology| topology.additions().clock_error)
     }
 
-    /// A follower misses a leader after this silence, unless the leader is known to pause for longer.
+    /// A follower misses a leader after this silence, unless the leader is known to pause for
+    /// longer.
     pub(crate) fn missed_after(&self) -> Duration {
         self.keepalive * MISSED_AFTER_HALVES / 2
     }
 
-    /// A leader no longer hears a member after this silence: at least five acknowledgements of keepalives were lost.
+    /// A leader no longer hears a member after this silence: at least five acknowledgements of
+    /// keepalives were lost.
     pub(crate) fn unheard_after(&self) -> Duration {
         self.keepalive * 11 / 2
     }
@@ -124,8 +133,8 @@ impl LogOptions {
             enable_pre_vote: Some(true),
             // A snapshot takes a round trip, and a flush at the member.
             install_snapshot_timeout: ms(SNAPSHOT_WITHIN.max(timers.election_max * 4)),
-            // A leader steps down when it has lost its quorum, but not as soon as one answer times out,
-            // which is what openraft would do: see `step_down`.
+            // A leader steps down when it has lost its quorum, but not as soon as one answer times
+            // out, which is what openraft would do: see `step_down`.
             quorum_loss_probe_interval: None,
             // Only a truncation removes entries.
             snapshot_policy: SnapshotPolicy::Never,

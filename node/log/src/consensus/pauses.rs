@@ -1,10 +1,13 @@
-//! How long leaders were silent, and then heard again. Voters wait longer for a leader that has paused lately.
+//! How long leaders were silent, and then heard again. Voters wait longer for a leader that has
+//! paused lately.
 //!
-//! Every pause that is remembered delays the next fail-over. So one that did no harm is forgotten soon after the overload or the packet
-//! loss that caused it. One that cost an election is remembered for longer.
+//! Every pause that is remembered delays the next fail-over. So one that did no harm is forgotten
+//! soon after the overload or the packet loss that caused it. One that cost an election is
+//! remembered for longer.
 //!
-//! Keepalives also say when the leader does not hear this node, or no majority. A pause of either node has the same effect for a moment,
-//! so this counts only if the leader's messages have arrived without a gap: then the way back is cut.
+//! Keepalives also say when the leader does not hear this node, or no majority. A pause of either
+//! node has the same effect for a moment, so this counts only if the leader's messages have arrived
+//! without a gap: then the way back is cut.
 
 use crate::types::Vote;
 use std::time::Duration;
@@ -14,14 +17,16 @@ use tokio::time::Instant;
 const HARMLESS_REMEMBERED: Duration = Duration::from_secs(30);
 /// The same for a pause in which it was replaced.
 const COSTLY_REMEMBERED: Duration = Duration::from_secs(600);
-/// A time between two messages that may explain why the leader hears nothing: three keepalives and a half.
+/// A time between two messages that may explain why the leader hears nothing: three keepalives and
+/// a half.
 const GAP: Duration = Duration::from_millis(70);
 
 /// See the top of this file.
 pub(super) struct Pauses {
     /// The newest leader, and when it was heard last.
     leader: Option<(Vote, Instant)>,
-    /// The same of the one before it. If it is heard again, it was only busy, and was replaced too soon.
+    /// The same of the one before it. If it is heard again, it was only busy, and was replaced too
+    /// soon.
     replaced: Option<(Vote, Instant)>,
     /// When the newest leader was heard first, or again after a long silence. It may still connect.
     first: Instant,
@@ -39,7 +44,8 @@ pub(super) struct Pauses {
 pub(crate) enum Hearing {
     /// The leader hears this node and a majority.
     Heard,
-    /// The leader does not hear both this node and a majority, but it is new, or one of the two nodes has paused.
+    /// The leader does not hear both this node and a majority, but it is new, or one of the two
+    /// nodes has paused.
     NotYet,
     /// The leader does not hear both this node and a majority, although its own messages arrive.
     Cut,
@@ -47,7 +53,12 @@ pub(crate) enum Hearing {
 
 impl Pauses {
     pub fn new(now: Instant, max: Duration) -> Self {
-        let longest = |period| Longest { period, began: now, current: Duration::ZERO, previous: Duration::ZERO };
+        let longest = |period| Longest {
+            period,
+            began: now,
+            current: Duration::ZERO,
+            previous: Duration::ZERO,
+        };
         let (harmless, costly) = (longest(HARMLESS_REMEMBERED), longest(COSTLY_REMEMBERED));
         Self {
             leader: None,
@@ -71,7 +82,8 @@ impl Pauses {
         self.hearing
     }
 
-    /// The message that has just arrived was a keepalive, which says whether the leader of this vote hears this node and a majority.
+    /// The message that has just arrived was a keepalive, which says whether the leader of this
+    /// vote hears this node and a majority.
     pub fn set_heard(&mut self, vote: &Vote, is_heard: bool, now: Instant) {
         if self.leader.is_none_or(|(leader, _)| leader != *vote) {
             return;
@@ -88,14 +100,16 @@ impl Pauses {
     pub fn end(&mut self, vote: &Vote, now: Instant) {
         self.harmless.advance(now);
         self.costly.advance(now);
-        let pause = |last: Instant| Some(now.duration_since(last)).filter(|pause| *pause < self.max);
+        let pause =
+            |last: Instant| Some(now.duration_since(last)).filter(|pause| *pause < self.max);
         match self.leader {
             Some((leader, last)) if leader == *vote => {
                 if now.duration_since(last) >= GAP {
                     self.regular_since = now;
                 }
                 match pause(last) {
-                    // Without acknowledgements QUIC sends ever less, which is no pause of the leader.
+                    // Without acknowledgements QUIC sends ever less, which is no pause of the
+                    // leader.
                     Some(_) if self.hearing == Hearing::Cut => {}
                     Some(pause) if last > self.first + self.max => self.harmless.add(pause),
                     Some(_) => {}
@@ -108,7 +122,8 @@ impl Pauses {
                 return;
             }
             before => {
-                // A leader that was replaced because it heard nothing has not paused, however long its messages go on.
+                // A leader that was replaced because it heard nothing has not paused, however long
+                // its messages go on.
                 self.replaced = before.filter(|_| self.hearing != Hearing::Cut);
                 (self.first, self.regular_since, self.hearing) = (now, now, Hearing::NotYet);
             }
@@ -188,6 +203,10 @@ mod tests {
         assert_eq!(hear(1, 50, 20, true).0, Hearing::Heard);
         assert_eq!(hear(1, 1, 20, false), (Hearing::Cut, 130));
         hear(2, 1, 190, true);
-        assert_eq!(hear(1, 1, 10, false), (Hearing::Heard, 130), "the replaced leader changes nothing");
+        assert_eq!(
+            hear(1, 1, 10, false),
+            (Hearing::Heard, 130),
+            "the replaced leader changes nothing"
+        );
     }
 }

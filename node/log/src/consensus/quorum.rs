@@ -1,4 +1,5 @@
-//! What a majority of the voters is, and how many voters this node is connected with: an error says that when the log makes no progress.
+//! What a majority of the voters is, and how many voters this node is connected with: an error says
+//! that when the log makes no progress.
 
 use super::group::{Group, names};
 use super::network::Network;
@@ -7,10 +8,11 @@ use beam_wire::ids::Name;
 use std::collections::BTreeSet;
 use std::fmt;
 
-/// Whether the voters that `counts` accepts are a majority. While the voters change there are two sets, and each needs its majority.
-/// False if no voters are known.
+/// Whether the voters that `counts` accepts are a majority. While the voters change there are two
+/// sets, and each needs its majority. False if no voters are known.
 pub(crate) fn is_majority(voters: &[BTreeSet<u64>], counts: impl Fn(&u64) -> bool) -> bool {
-    !voters.is_empty() && voters.iter().all(|set| set.iter().filter(|id| counts(id)).count() > set.len() / 2)
+    !voters.is_empty()
+        && voters.iter().all(|set| set.iter().filter(|id| counts(id)).count() > set.len() / 2)
 }
 
 /// The voters, as the connections of this node show them.
@@ -24,7 +26,8 @@ pub struct Quorum {
 
 impl Quorum {
     pub(crate) async fn now(group: &Group, network: &Network) -> Quorum {
-        let connected: BTreeSet<Name> = round_trips::now(group, network).await.into_iter().map(|to| to.node).collect();
+        let connected: BTreeSet<Name> =
+            round_trips::now(group, network).await.into_iter().map(|to| to.node).collect();
         let responds = |node: &Name| *node == group.options.node || connected.contains(node);
         let mut voters = group.voter_names();
         voters.sort();
@@ -42,9 +45,14 @@ impl fmt::Display for Quorum {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Quorum { responding, silent } = self;
         if !self.is_lost() {
-            return write!(f, "no quorum of the log nodes ({})", names(responding.iter().chain(silent)));
+            return write!(
+                f,
+                "no quorum of the log nodes ({})",
+                names(responding.iter().chain(silent))
+            );
         }
-        let (verb, voters) = (if silent.len() == 1 { "does" } else { "do" }, responding.len() + silent.len());
+        let (verb, voters) =
+            (if silent.len() == 1 { "does" } else { "do" }, responding.len() + silent.len());
         write!(
             f,
             "no quorum of the log nodes: {} of {voters} voters {verb} not respond ({})",
@@ -73,15 +81,21 @@ mod tests {
     #[test]
     fn a_lost_majority_is_named() {
         let quorum = |responding: &[&str], silent: &[&str]| {
-            let [responding, silent] =
-                [responding, silent].map(|all| all.iter().map(|n| Name::new(*n).unwrap()).collect());
+            let [responding, silent] = [responding, silent]
+                .map(|all| all.iter().map(|n| Name::new(*n).unwrap()).collect());
             Quorum { responding, silent }
         };
         let table = [
             (quorum(&["a", "b", "c"], &[]), "no quorum of the log nodes (a, b, c)"),
             (quorum(&["a", "b"], &["c"]), "no quorum of the log nodes (a, b, c)"),
-            (quorum(&["a"], &["b"]), "no quorum of the log nodes: 1 of 2 voters does not respond (b)"),
-            (quorum(&["a"], &["b", "c"]), "no quorum of the log nodes: 2 of 3 voters do not respond (b, c)"),
+            (
+                quorum(&["a"], &["b"]),
+                "no quorum of the log nodes: 1 of 2 voters does not respond (b)",
+            ),
+            (
+                quorum(&["a"], &["b", "c"]),
+                "no quorum of the log nodes: 2 of 3 voters do not respond (b, c)",
+            ),
         ];
         for (quorum, text) in table {
             assert_eq!(quorum.to_string(), text);

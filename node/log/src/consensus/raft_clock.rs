@@ -1,9 +1,10 @@
 //! The clock that openraft reads. Its speed sets the timers of a running node.
 //!
-//! openraft takes its timers once, at its start, but it takes the time from its [runtime](crate::runtime). On a clock
-//! of half the speed, a heartbeat of 100 ms and a lease of 300 ms last 200 ms and 600 ms. The clock never jumps and
-//! never goes back. So a lease that spans a change lasts at least as long as the shorter of the old and the new one. A
-//! sleep or a timeout that has begun keeps its real length.
+//! openraft takes its timers once, at its start, but it takes the time from its
+//! [runtime](crate::runtime). On a clock of half the speed, a heartbeat of 100 ms and a lease of
+//! 300 ms last 200 ms and 600 ms. The clock never jumps and never goes back. So a lease that spans
+//! a change lasts at least as long as the shorter of the old and the new one. A sleep or a timeout
+//! that has begun keeps its real length.
 //!
 //! Raft's safety does not depend on the speed of any clock, and no other node sees this one.
 //! The promises of [local reads](crate::local_reads) are counted in real time.
@@ -69,7 +70,8 @@ impl RaftClock {
 impl Speed {
     fn read(&self, real: Instant) -> RaftInstant {
         let passed = (real - self.since.real).as_nanos();
-        let shown = passed * self.configured.election_max.as_nanos() / self.in_force.election_max.as_nanos();
+        let shown = passed * self.configured.election_max.as_nanos()
+            / self.in_force.election_max.as_nanos();
         RaftInstant { shown: self.since.shown + nanoseconds(shown), real }
     }
 
@@ -89,7 +91,8 @@ pub(crate) fn inherit<F: Future>(task: F) -> impl Future<Output = F::Output> {
     CURRENT.scope(CURRENT.try_with(Clone::clone).ok().flatten(), task)
 }
 
-/// Reads the clock of the current task. `real_now` is called under its lock, so no change of speed comes in between.
+/// Reads the clock of the current task. `real_now` is called under its lock, so no change of speed
+/// comes in between.
 pub(crate) fn now(real_now: fn() -> Instant) -> RaftInstant {
     with_speed(|speed| speed.read(real_now())).unwrap_or_else(|| RaftInstant::real(real_now()))
 }
@@ -101,7 +104,8 @@ pub(crate) fn real_duration(shown: Duration) -> Duration {
 
 /// When the clock of the current task will show a deadline.
 pub(crate) fn real_deadline(deadline: RaftInstant) -> Instant {
-    with_speed(|speed| speed.since.real + speed.real_duration(deadline - speed.since)).unwrap_or(deadline.shown)
+    with_speed(|speed| speed.since.real + speed.real_duration(deadline - speed.since))
+        .unwrap_or(deadline.shown)
 }
 
 fn with_speed<T>(read: impl FnOnce(&Speed) -> T) -> Option<T> {
@@ -112,7 +116,8 @@ fn with_speed<T>(read: impl FnOnce(&Speed) -> T) -> Option<T> {
 #[derive(Clone, Copy, Debug)]
 pub struct RaftInstant {
     pub(crate) shown: Instant,
-    /// When the clock was read. By this, any task can compute the real age of a time in openraft's metrics.
+    /// When the clock was read. By this, any task can compute the real age of a time in openraft's
+    /// metrics.
     pub(crate) real: Instant,
 }
 
@@ -195,7 +200,10 @@ mod tests {
             let began = clock.scope(async { RaftInstant::now() }).await;
             env.sleep(lease).await;
 
-            clock.set_timers(&env, clock.timers_for(Timers { election_max: lease * 3, ..configured }));
+            clock.set_timers(
+                &env,
+                clock.timers_for(Timers { election_max: lease * 3, ..configured }),
+            );
             let task = async move {
                 assert_eq!(RaftInstant::now() - began, lease);
                 Runtime::sleep_until(began + lease * 2).await;

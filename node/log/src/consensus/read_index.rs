@@ -1,8 +1,9 @@
-//! The newest entry that a linearizable read must include, judged from what the voters answer to its own question.
+//! The newest entry that a linearizable read must include, judged from what the voters answer to
+//! its own question.
 //!
-//! The leader alone can't tell: it may have been replaced without knowing. [`read_index`] takes its answer together with those of a
-//! majority which still follows it. The reader asks all of them at once, so it waits for one round trip only. docs/internals/log.md has the
-//! argument.
+//! The leader alone can't tell: it may have been replaced without knowing. [`read_index`] takes its
+//! answer together with those of a majority which still follows it. The reader asks all of them at
+//! once, so it waits for one round trip only. docs/internals/log.md has the argument.
 
 use super::group::Group;
 use super::leadership::Leadership;
@@ -26,19 +27,22 @@ pub struct Position {
 /// What a leader knows.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Leads {
-    /// The last entry of its log, which it has proposed itself. It may not be chosen yet, and yet others may have acknowledged it.
+    /// The last entry of its log, which it has proposed itself. It may not be chosen yet, and yet
+    /// others may have acknowledged it.
     #[serde(with = "form")]
     pub last: LogId,
     /// The voters. While they change, there are two sets.
     pub voters: Vec<BTreeSet<u64>>,
 }
 
-/// The index that a linearizable read must wait for. `positions` were taken after the read began. None if no majority follows a leader
-/// that has answered.
+/// The index that a linearizable read must wait for. `positions` were taken after the read began.
+/// None if no majority follows a leader that has answered.
 pub fn read_index(positions: &BTreeMap<u64, Position>) -> Option<u64> {
     positions.values().find_map(|position| {
         let Leads { last, voters } = position.leads.as_ref()?;
-        let follows = |id: &u64| positions.get(id).is_some_and(|other| other.vote.leader_id == position.vote.leader_id);
+        let follows = |id: &u64| {
+            positions.get(id).is_some_and(|other| other.vote.leader_id == position.vote.leader_id)
+        };
         is_majority(voters, follows).then_some(last.index)
     })
 }
@@ -48,8 +52,8 @@ pub fn position(group: &Group, store: &LogStore, leadership: &Leadership) -> Opt
     let last = store.state().last;
     // Read after the end of the log: if the node follows its own vote now, it did so then.
     let vote = store.vote()?;
-    // A restarted leader still has its vote, but may have lost entries that others have acknowledged: only openraft knows that it no
-    // longer leads.
+    // A restarted leader still has its vote, but may have lost entries that others have
+    // acknowledged: only openraft knows that it no longer leads.
     let own = vote.committed && vote.leader_id.node_id == group.id();
     let leads = own && group.is_leader() && !leadership.has_stepped_down();
     let last = last.filter(|last| leads && last.leader_id == vote.leader_id);
@@ -66,7 +70,10 @@ mod tests {
     use openraft::vote::leader_id_adv::LeaderId;
 
     fn follows(term: u64) -> Position {
-        Position { vote: Vote { leader_id: LeaderId { term, node_id: term }, committed: true }, leads: None }
+        Position {
+            vote: Vote { leader_id: LeaderId { term, node_id: term }, committed: true },
+            leads: None,
+        }
     }
 
     fn leads(term: u64, last: u64, voters: &[&[u64]]) -> Position {
@@ -83,10 +90,22 @@ mod tests {
             ("leader and follower", vec![(1, leads(1, 9, three)), (3, follows(1))], Some(9)),
             ("the leader alone", vec![(1, leads(1, 9, three))], None),
             ("followers without their leader", vec![(2, follows(1)), (3, follows(1))], None),
-            ("a replaced leader", vec![(1, leads(1, 9, three)), (2, leads(2, 5, three)), (3, follows(2))], Some(5)),
-            ("a later vote of a minority", vec![(1, leads(1, 9, three)), (2, follows(2)), (3, follows(1))], Some(9)),
+            (
+                "a replaced leader",
+                vec![(1, leads(1, 9, three)), (2, leads(2, 5, three)), (3, follows(2))],
+                Some(5),
+            ),
+            (
+                "a later vote of a minority",
+                vec![(1, leads(1, 9, three)), (2, follows(2)), (3, follows(1))],
+                Some(9),
+            ),
             ("a learner", vec![(1, leads(1, 9, three)), (4, follows(1))], None),
-            ("one of two sets", vec![(1, leads(1, 9, &[&[1, 2, 3], &[1, 4, 5]])), (2, follows(1))], None),
+            (
+                "one of two sets",
+                vec![(1, leads(1, 9, &[&[1, 2, 3], &[1, 4, 5]])), (2, follows(1))],
+                None,
+            ),
         ];
         for (what, positions, expected) in table {
             assert_eq!(read_index(&positions.into_iter().collect()), expected, "{what}");

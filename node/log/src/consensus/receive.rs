@@ -8,7 +8,9 @@ use super::heartbeat::UNHEARD;
 use super::leader_placement::abstains;
 use super::leadership::Leadership;
 use super::link_probe::{self, Examination};
-use super::messages::{Form, HeartbeatAnswer, HeartbeatBody, READS_HINTS, SnapshotBody, Span, VoteBody, encode};
+use super::messages::{
+    Form, HeartbeatAnswer, HeartbeatBody, READS_HINTS, SnapshotBody, Span, VoteBody, encode,
+};
 use super::network::Network;
 use super::read_index::position;
 use super::succession::Succession;
@@ -21,7 +23,9 @@ use crate::storage::store::LogStore;
 use crate::types::{LogTypes, Vote};
 use beam_wire::codec;
 use beam_wire::error::{CallError, Code};
-use beam_wire::message::raft::{Envelope, RaftBytes, RaftHeartbeat, RaftPipe, RaftSnapshot, RaftTransfer, RaftVote};
+use beam_wire::message::raft::{
+    Envelope, RaftBytes, RaftHeartbeat, RaftPipe, RaftSnapshot, RaftTransfer, RaftVote,
+};
 use beam_wire::quic::{Handle, ItemReader, PeerInfo};
 use futures::stream::FuturesUnordered;
 use futures::{StreamExt, stream};
@@ -32,11 +36,12 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-/// The limit of keepalives that openraft has not processed yet. Further ones, as during a long stall of the disk, are
-/// ignored.
+/// The limit of keepalives that openraft has not processed yet. Further ones, as during a long
+/// stall of the disk, are ignored.
 const KEEPALIVES_MAX: usize = 64;
 
-/// A voter that has failed an examination leaves the election after it to others. That may wait for promises, and need a second attempt.
+/// A voter that has failed an examination leaves the election after it to others. That may wait for
+/// promises, and need a second attempt.
 const DOUBTED_FOR: Duration = Duration::from_secs(5);
 
 /// How often the answer to a snapshot looks whether the disk has caught up.
@@ -58,16 +63,21 @@ pub(crate) struct Receive {
 }
 
 impl Receive {
-    /// Checks the receiver and the sender of a message. A node without an epoch takes that of the message.
+    /// Checks the receiver and the sender of a message. A node without an epoch takes that of the
+    /// message.
     async fn admit(&self, envelope: &Envelope, from: &PeerInfo) -> Result<(), CallError> {
-        let membership = self.group.raft.server_metrics().borrow_watched().membership_config.clone();
+        let membership =
+            self.group.raft.server_metrics().borrow_watched().membership_config.clone();
         if let Err(e) = self.network.check(envelope, from, &membership) {
             self.network.log_refused(from, &e);
             return Err(e.into());
         }
         witness::before_accepting(&self.network, &envelope.from).await?;
         if let (Some(epoch), None) = (envelope.epoch, self.store.epoch()) {
-            self.store.set_epoch(epoch).await.map_err(|e| CallError::elsewhere(Code::Storage, e.to_string()))?;
+            self.store
+                .set_epoch(epoch)
+                .await
+                .map_err(|e| CallError::elsewhere(Code::Storage, e.to_string()))?;
         }
         Ok(())
     }
@@ -90,14 +100,17 @@ impl Receive {
             self.identity.learn(&self.group, codec::decode(lineage)?).await?;
         }
         let last = meta.last_log_id.map(|id| id.index);
-        let answer = self.group.raft.install_full_snapshot(vote, Snapshot { meta, snapshot: data }).await;
+        let answer =
+            self.group.raft.install_full_snapshot(vote, Snapshot { meta, snapshot: data }).await;
         let answer = answer.map_err(stopped)?;
-        // openraft answers at once if the entries are committed here, even if only in memory. The leader takes them for flushed.
+        // openraft answers at once if the entries are committed here, even if only in memory. The
+        // leader takes them for flushed.
         self.wait_until_flushed(last).await?;
         call.reply(&answer.encode()).await
     }
 
-    /// Waits until the log is on disk up to an index, or up to its end if it is shorter. Fails if the disk hangs or is full.
+    /// Waits until the log is on disk up to an index, or up to its end if it is shorter. Fails if
+    /// the disk hangs or is full.
     async fn wait_until_flushed(&self, index: Option<u64>) -> Result<(), CallError> {
         loop {
             let state = self.store.state();
@@ -105,7 +118,10 @@ impl Receive {
                 return Ok(());
             }
             if self.store.hangs() || self.store.waits_for_space() {
-                return Err(CallError::elsewhere(Code::Storage, "the disk of this log node hangs or is full"));
+                return Err(CallError::elsewhere(
+                    Code::Storage,
+                    "the disk of this log node hangs or is full",
+                ));
             }
             self.group.env.sleep(LOOK_EVERY).await;
         }
@@ -149,9 +165,13 @@ impl Receive {
         match codec::decode(&call.request.body.0)? {
             HeartbeatBody::Ask(request) => {
                 self.leadership.heard_leader(&request.vote);
-                // In an idle log, the leader would take this node for healthy, and might hand over to it.
+                // In an idle log, the leader would take this node for healthy, and might hand over
+                // to it.
                 if self.store.hangs() {
-                    return Err(CallError::elsewhere(Code::Storage, "the disk of this log node hangs"));
+                    return Err(CallError::elsewhere(
+                        Code::Storage,
+                        "the disk of this log node hangs",
+                    ));
                 }
                 let span = Span::of(&request);
                 let answer = self.group.raft.append_entries(request).await.map_err(stopped)?;
@@ -168,15 +188,24 @@ impl Receive {
             }
             HeartbeatBody::Position => match position(&self.group, &self.store, &self.leadership) {
                 Some(position) => call.reply(&encode(&position)).await,
-                None => Err(CallError::elsewhere(Code::Unavailable, "this log node has never voted")),
+                None => {
+                    Err(CallError::elsewhere(Code::Unavailable, "this log node has never voted"))
+                }
             },
-            HeartbeatBody::Lease(_) | HeartbeatBody::Promise(_) => {
-                Err(CallError::elsewhere(Code::Unavailable, "a leader of an earlier version gets no read lease"))
+            HeartbeatBody::Lease(_) | HeartbeatBody::Promise(_) => Err(CallError::elsewhere(
+                Code::Unavailable,
+                "a leader of an earlier version gets no read lease",
+            )),
+            HeartbeatBody::Renew(renewal) => {
+                call.reply(&encode(&self.member.promise(renewal))).await
             }
-            HeartbeatBody::Renew(renewal) => call.reply(&encode(&self.member.promise(renewal))).await,
             HeartbeatBody::Statements(vote) => {
                 while let Some(statement) = call.item().await? {
-                    self.member.hear(&call.request.envelope.from, vote, codec::decode(&statement.0)?);
+                    self.member.hear(
+                        &call.request.envelope.from,
+                        vote,
+                        codec::decode(&statement.0)?,
+                    );
                 }
                 Ok(())
             }
@@ -189,11 +218,15 @@ impl Receive {
                 call.reply(&RaftBytes(bytes::Bytes::new())).await
             }
             HeartbeatBody::Demand => {
-                call.reply(&encode(&Box::pin(self.requests.report(&self.group, &self.network)).await)).await
+                call.reply(&encode(
+                    &Box::pin(self.requests.report(&self.group, &self.network)).await,
+                ))
+                .await
             }
             HeartbeatBody::Probe => Box::pin(link_probe::answer(call)).await,
             HeartbeatBody::Examine(examination) => {
-                let is_sound = Box::pin(self.examine(examination, call.request.envelope.from_raft_id)).await;
+                let is_sound =
+                    Box::pin(self.examine(examination, call.request.envelope.from_raft_id)).await;
                 call.reply(&encode(&is_sound)).await
             }
         }
@@ -202,7 +235,9 @@ impl Receive {
     /// Whether this voter would be a sound leader.
     async fn examine(&self, examination: Examination, leader: u64) -> bool {
         let Receive { group, store, network, leadership, .. } = self;
-        let probe = async |bytes, except| link_probe::reaches_majority(group, network, bytes, except).await.is_ok();
+        let probe = async |bytes, except| {
+            link_probe::reaches_majority(group, network, bytes, except).await.is_ok()
+        };
         match examination {
             Examination::InPlaceOfSender { bytes } => {
                 leadership.fitness().doubted_until = None;
@@ -216,14 +251,19 @@ impl Receive {
                 has_passed
             }
             Examination::BeforeTransfer => {
-                let is_fit = leadership.fitness().may_take_over(group.env.now(), group.options.stable_for);
+                let is_fit =
+                    leadership.fitness().may_take_over(group.env.now(), group.options.stable_for);
                 is_fit && probe(link_probe::BYTES_MIN, None).await
             }
         }
     }
 
     /// Passes each keepalive to openraft.
-    async fn keepalives(&self, vote: Vote, mut call: Handle<RaftHeartbeat>) -> Result<(), CallError> {
+    async fn keepalives(
+        &self,
+        vote: Vote,
+        mut call: Handle<RaftHeartbeat>,
+    ) -> Result<(), CallError> {
         let mut unprocessed = FuturesUnordered::new();
         loop {
             tokio::select! { biased;
@@ -247,8 +287,8 @@ impl Receive {
     }
 }
 
-/// An empty append request, which extends the leader's lease. It matches every log and announces no commit, so it changes nothing
-/// else. openraft refuses it if the leader was replaced.
+/// An empty append request, which extends the leader's lease. It matches every log and announces no
+/// commit, so it changes nothing else. openraft refuses it if the leader was replaced.
 fn keepalive(vote: Vote) -> AppendEntriesRequest<LogTypes> {
     AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None }
 }
@@ -275,7 +315,8 @@ impl Requests {
             Ok(request) => {
                 self.leadership.heard_leader(&request.vote);
                 // openraft would wait itself, and then neither vote nor truncate.
-                let data_bytes = request.entries.iter().filter(|entry| is_data(entry)).map(entry_bytes).sum();
+                let data_bytes =
+                    request.entries.iter().filter(|entry| is_data(entry)).map(entry_bytes).sum();
                 self.store.wait_for_room(data_bytes).await;
                 Some(request)
             }

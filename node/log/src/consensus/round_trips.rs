@@ -1,4 +1,5 @@
-//! Measures the round trips to the other log nodes: at the start, and from then on for [`super::tuning`].
+//! Measures the round trips to the other log nodes: at the start, and from then on for
+//! [`super::tuning`].
 
 use super::group::Group;
 use super::network::{Network, QUICK};
@@ -15,10 +16,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long a starting node tries to reach the others. Two round trips of handshake and three of measurement fit,
-/// over any ocean.
+/// How long a starting node tries to reach the others. Two round trips of handshake and three of
+/// measurement fit, over any ocean.
 const MEASURE_WITHIN: Duration = Duration::from_secs(1);
-/// Questions per measurement. The quickest answer counts: a busy machine delays most of them, a distance all.
+/// Questions per measurement. The quickest answer counts: a busy machine delays most of them, a
+/// distance all.
 const QUESTIONS: usize = 5;
 /// Between two attempts to reach a node that is starting as well.
 const RETRY_EVERY: Duration = Duration::from_millis(50);
@@ -28,7 +30,11 @@ const DELAYED_MAX: Duration = Duration::from_secs(3);
 const CONNECTED_WITHIN: Duration = Duration::from_millis(1);
 
 /// The round trips to other log nodes; none for a node that does not answer within a second.
-pub(crate) async fn measure(env: &Env, network: &Network, others: &[LogNode]) -> BTreeMap<Name, Option<Duration>> {
+pub(crate) async fn measure(
+    env: &Env,
+    network: &Network,
+    others: &[LogNode],
+) -> BTreeMap<Name, Option<Duration>> {
     let deadline = env.now() + MEASURE_WITHIN;
     let measuring = others.iter().map(|other| async move {
         let measured = env.timeout_at(deadline, async {
@@ -45,7 +51,8 @@ pub(crate) async fn measure(env: &Env, network: &Network, others: &[LogNode]) ->
     join_all(measuring).await.into_iter().collect()
 }
 
-/// The quickest answer of several; none without any. A refusal takes a round trip, too, but a question that is cut short does not.
+/// The quickest answer of several; none without any. A refusal takes a round trip, too, but a
+/// question that is cut short does not.
 async fn quickest(env: &Env, peer: &Peer, deadline: Instant) -> Option<Duration> {
     let mut times = Vec::new();
     for _ in 0..QUESTIONS {
@@ -58,13 +65,19 @@ async fn quickest(env: &Env, peer: &Peer, deadline: Instant) -> Option<Duration>
     times.into_iter().min()
 }
 
-/// The round trips to all other log nodes; none for a node that is not connected, or does not answer in time.
-pub(crate) async fn sample(group: &Group, network: &Network, within: Duration) -> BTreeMap<Name, Option<Duration>> {
+/// The round trips to all other log nodes; none for a node that is not connected, or does not
+/// answer in time.
+pub(crate) async fn sample(
+    group: &Group,
+    network: &Network,
+    within: Duration,
+) -> BTreeMap<Name, Option<Duration>> {
     let env = &group.env;
     let deadline = env.now() + within;
     let measuring = group.others().into_iter().map(|node| async move {
         let round_trip = async {
-            let peer = env.timeout(CONNECTED_WITHIN, network.peer(&node, QUICK)).await.ok()?.ok()?;
+            let peer =
+                env.timeout(CONNECTED_WITHIN, network.peer(&node, QUICK)).await.ok()?.ok()?;
             env.timeout_at(deadline, quickest(env, &peer, deadline)).await.ok()?
         };
         (node.clone(), round_trip.await)
@@ -75,16 +88,21 @@ pub(crate) async fn sample(group: &Group, network: &Network, within: Duration) -
 /// The current round trips to the log nodes that this one is connected to.
 pub(crate) async fn now(group: &Group, network: &Network) -> Vec<RoundTrip> {
     let asked = group.others().into_iter().map(|node| async move {
-        let peer = group.env.timeout(CONNECTED_WITHIN, network.peer(&node, QUICK)).await.ok()?.ok()?;
+        let peer =
+            group.env.timeout(CONNECTED_WITHIN, network.peer(&node, QUICK)).await.ok()?.ok()?;
         let micros = u32::try_from(peer.rtt().as_micros()).unwrap_or(u32::MAX);
         Some(RoundTrip { node, micros })
     });
     join_all(asked).await.into_iter().flatten().collect()
 }
 
-/// The round trip to a majority of the voters, if it exceeds `usual` now. The estimates of the connections say when to measure it: they
-/// also stay high for a while after a cut.
-pub(crate) async fn delayed_majority(group: &Group, network: &Network, usual: Duration) -> Option<Duration> {
+/// The round trip to a majority of the voters, if it exceeds `usual` now. The estimates of the
+/// connections say when to measure it: they also stay high for a while after a cut.
+pub(crate) async fn delayed_majority(
+    group: &Group,
+    network: &Network,
+    usual: Duration,
+) -> Option<Duration> {
     let (env, others) = (&group.env, group.other_voters());
     let needed = others.len().div_ceil(2);
     let connected = |voter: &LogNode| network.peer(&voter.node, QUICK).now_or_never()?.ok();
@@ -95,8 +113,10 @@ pub(crate) async fn delayed_majority(group: &Group, network: &Network, usual: Du
 
     let asked = env.now();
     let deadline = asked + DELAYED_MAX;
-    let answers: FuturesUnordered<_> = peers.iter().map(|peer| peer.ask(&LogInfo, deadline)).collect();
+    let answers: FuturesUnordered<_> =
+        peers.iter().map(|peer| peer.ask(&LogInfo, deadline)).collect();
     let of_majority = answers.filter(|answer| ready(answer.is_ok())).take(needed).count();
-    let has_answered = env.timeout_at(deadline, of_majority).await.is_ok_and(|count| count == needed);
+    let has_answered =
+        env.timeout_at(deadline, of_majority).await.is_ok_and(|count| count == needed);
     Some(env.now() - asked).filter(|round_trip| has_answered && *round_trip > usual)
 }

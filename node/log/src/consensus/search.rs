@@ -1,31 +1,35 @@
 //! The last entry that the log of a voter shares with that of the leader it has elected.
 //!
-//! openraft probes for that entry, a round trip for each step, and sends no new entries meanwhile. But the voter has reported where its
-//! log ends when it voted: the vote was written after all its entries, and since then it accepts entries from that leader alone. If the
-//! leader's log has that same entry, both logs are equal up to there. So the transport answers the probes itself, and the first message
-//! on the network begins the stream of entries.
+//! openraft probes for that entry, a round trip for each step, and sends no new entries meanwhile.
+//! But the voter has reported where its log ends when it voted: the vote was written after all its
+//! entries, and since then it accepts entries from that leader alone. If the leader's log has that
+//! same entry, both logs are equal up to there. So the transport answers the probes itself, and the
+//! first message on the network begins the stream of entries.
 //!
-//! openraft also takes such an answer as proof that the voter has followed the leader when the probe was made. So there is none once a
-//! linearizable read has begun: see [`super::votes`].
+//! openraft also takes such an answer as proof that the voter has followed the leader when the
+//! probe was made. So there is none once a linearizable read has begun: see [`super::votes`].
 
 use crate::storage::store::LogStore;
 use crate::types::{LogId, LogTypes};
 use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult, ConflictHint};
 use std::io;
 
-/// The answer to a probe for a voter whose log ends with `voter_last`. It acknowledges none of the probe's entries. None if only the
-/// voter can answer.
+/// The answer to a probe for a voter whose log ends with `voter_last`. It acknowledges none of the
+/// probe's entries. None if only the voter can answer.
 pub async fn answer(
     voter_last: LogId,
     probe: &AppendEntriesRequest<LogTypes>,
     store: &LogStore,
 ) -> io::Result<Option<AppendResult<LogTypes>>> {
-    let Some(prev) = probe.prev_log_id.filter(|_| !probe.entries.is_empty()) else { return Ok(None) };
+    let Some(prev) = probe.prev_log_id.filter(|_| !probe.entries.is_empty()) else {
+        return Ok(None);
+    };
     if prev == voter_last {
         return Ok(Some(Ok(Some(prev))));
     }
 
-    let is_behind = voter_last.index < prev.index && store.log_id(voter_last.index).await? == Some(voter_last);
+    let is_behind =
+        voter_last.index < prev.index && store.log_id(voter_last.index).await? == Some(voter_last);
     let hint = Some(ConflictHint::new(vec![voter_last]));
     Ok(is_behind.then_some(Err(AppendError::Conflict { log_id: prev, hint })))
 }

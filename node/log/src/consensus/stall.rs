@@ -1,7 +1,9 @@
-//! A leader must commit. Keepalives do not show that it does: they also pass a link that is thin, or that drops large packets.
+//! A leader must commit. Keepalives do not show that it does: they also pass a link that is thin,
+//! or that drops large packets.
 //!
-//! A leader is *stalled* if an entry has waited for a majority for two seconds, or if a follower's proposals have. It then compares its
-//! links with those of the other voters, by [probes](super::link_probe) that need four times its own speed:
+//! A leader is *stalled* if an entry has waited for a majority for two seconds, or if a follower's
+//! proposals have. It then compares its links with those of the other voters, by
+//! [probes](super::link_probe) that need four times its own speed:
 //!
 //! | its own probes | those between the other voters | what it does |
 //! | --- | --- | --- |
@@ -34,19 +36,22 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// See the top of this file. With the probes and an election, a leader is replaced within five seconds.
+/// See the top of this file. With the probes and an election, a leader is replaced within five
+/// seconds.
 pub(crate) const STALLED_AFTER: Duration = Duration::from_secs(2);
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 /// The speed of the links is that of the last looks: of nearly [`STALLED_AFTER`].
 const SPEED_LOOKS: usize = 7;
 /// Other links must be so many times as fast.
 const BETTER_BY: u64 = 4;
-/// The pause between two examinations after which the leader has stayed, and between two probes of an unfit voter. Probes fill a link.
+/// The pause between two examinations after which the leader has stayed, and between two probes of
+/// an unfit voter. Probes fill a link.
 const BETWEEN_PROBES: Backoff = Backoff::new(Duration::from_secs(4), Duration::from_secs(30));
-/// A leader that steps down is silent for this many leases at most. It goes on if no other has been elected by then.
+/// A leader that steps down is silent for this many leases at most. It goes on if no other has been
+/// elected by then.
 const SILENT_LEASES: u32 = 8;
-/// Other voters may have a longer lease than the leader, during which they refuse to vote. The leader assumes this one at first, and
-/// doubles it whenever its silence was in vain.
+/// Other voters may have a longer lease than the leader, during which they refuse to vote. The
+/// leader assumes this one at first, and doubles it whenever its silence was in vain.
 const OTHERS_LEASE: Duration = Duration::from_secs(1);
 const OTHERS_LEASE_MAX: Duration = Duration::from_secs(16);
 
@@ -75,8 +80,11 @@ impl Stalls {
             self.group.env.sleep(LOOK_EVERY).await;
             if self.group.is_leader() && !is_planted(Bug::LeaderJudgedByKeepalives) {
                 self.watch_as_leader(others_lease).await;
-                others_lease =
-                    if self.group.is_leader() { OTHERS_LEASE_MAX.min(others_lease * 2) } else { OTHERS_LEASE };
+                others_lease = if self.group.is_leader() {
+                    OTHERS_LEASE_MAX.min(others_lease * 2)
+                } else {
+                    OTHERS_LEASE
+                };
                 self.leadership.fitness().stall = None;
             }
             self.wait_until_fit().await;
@@ -88,7 +96,8 @@ impl Stalls {
         let env = &self.group.env;
         let mut looks: VecDeque<Look> = VecDeque::new();
         let mut pause = BETWEEN_PROBES;
-        // Until when the last examination holds, unless the links fall far below the speed that they had then.
+        // Until when the last examination holds, unless the links fall far below the speed that
+        // they had then.
         let mut examined: Option<(Instant, u64)> = None;
         self.leadership.take_complaint();
         while self.group.is_leader() {
@@ -103,15 +112,21 @@ impl Stalls {
             self.leadership.fitness().stall = is_stalled.then(|| self.describe(&looks));
 
             let has_complaint = self.leadership.take_complaint();
-            let is_due = examined.is_none_or(|(until, then)| env.now() >= until || bytes_per_second * BETTER_BY < then);
+            let is_due = examined.is_none_or(|(until, then)| {
+                env.now() >= until || bytes_per_second * BETTER_BY < then
+            });
             if (is_stalled || has_complaint) && is_due {
-                // The way in which entries are stuck may hold up other calls on their connection, too.
+                // The way in which entries are stuck may hold up other calls on their connection,
+                // too.
                 let lane = if is_stalled { QUICK } else { Lane::Raft };
                 if let Some(slow_links) = self.examine(bytes_per_second, lane).await {
                     return self.step_down(slow_links, others_lease).await;
                 }
-                examined = Some((env.now() + pause.jittered(|n| env.random_below(n)), bytes_per_second));
-            } else if !is_stalled && examined.is_some_and(|(until, _)| env.now() >= until + STALLED_AFTER * 2) {
+                examined =
+                    Some((env.now() + pause.jittered(|n| env.random_below(n)), bytes_per_second));
+            } else if !is_stalled
+                && examined.is_some_and(|(until, _)| env.now() >= until + STALLED_AFTER * 2)
+            {
                 (examined, pause) = (None, BETWEEN_PROBES);
             }
             env.sleep(LOOK_EVERY).await;
@@ -138,9 +153,11 @@ impl Stalls {
 
     fn describe(&self, looks: &VecDeque<Look>) -> String {
         let link = |node: Name| format!("{} kbit/s to {node}", speed_to(looks, &node) * 8 / 1000);
-        let links = Vec::from_iter(self.group.other_voters().into_values().map(|voter| link(voter.node)));
+        let links =
+            Vec::from_iter(self.group.other_voters().into_values().map(|voter| link(voter.node)));
         format!(
-            "{STALLED_LEADER}: {} KiB wait for a majority, and it sends {}. Check those links, and the disks of those nodes",
+            "{STALLED_LEADER}: {} KiB wait for a majority, and it sends {}. Check those links, \
+             and the disks of those nodes",
             self.backlog.bytes().div_ceil(1 << 10),
             if links.is_empty() { "nothing".into() } else { links.join(", ") },
         )
@@ -151,23 +168,33 @@ impl Stalls {
         let Stalls { group, network, .. } = self;
         let milliseconds = link_probe::time_limit(group).as_millis() as u64;
         let bytes = u32::try_from(bytes_per_second * BETTER_BY * milliseconds / 1000).ok();
-        let probe_bytes = bytes.filter(|bytes| *bytes <= link_probe::BYTES_MAX)?.max(link_probe::BYTES_MIN);
+        let probe_bytes =
+            bytes.filter(|bytes| *bytes <= link_probe::BYTES_MAX)?.max(link_probe::BYTES_MIN);
 
         let voters = group.other_voters();
         let examination = Examination::InPlaceOfSender { bytes: probe_bytes };
-        let ask = |(id, voter): (&u64, _)| link_probe::examine(group, network, (*id, voter), examination, lane);
+        let ask = |(id, voter): (&u64, _)| {
+            link_probe::examine(group, network, (*id, voter), examination, lane)
+        };
         let answers: FuturesUnordered<_> = voters.iter().map(ask).collect();
         let has_better = answers.any(|answer| std::future::ready(answer == Ok(true)));
-        let (own, has_better) = futures::join!(reaches_majority(group, network, probe_bytes, None), has_better);
+        let (own, has_better) =
+            futures::join!(reaches_majority(group, network, probe_bytes, None), has_better);
 
-        own.err().filter(|_| has_better && group.is_leader()).map(|to| SlowLinks { to, probe_bytes })
+        own.err()
+            .filter(|_| has_better && group.is_leader())
+            .map(|to| SlowLinks { to, probe_bytes })
     }
 
-    /// Sends nothing until another node leads. A transfer would wait for entries that do not arrive.
+    /// Sends nothing until another node leads. A transfer would wait for entries that do not
+    /// arrive.
     async fn step_down(&self, slow_links: SlowLinks, others_lease: Duration) {
         let Stalls { group, network, leadership, .. } = self;
         reached(Branch::LeaderResigned);
-        tracing::warn!("this leader steps down: its links to {} are too slow for entries", names(&slow_links.to));
+        tracing::warn!(
+            "this leader steps down: its links to {} are too slow for entries",
+            names(&slow_links.to)
+        );
         leadership.fitness().slow_links = Some(slow_links);
         leadership.set_resigned(true);
         network.set_muted(true);
@@ -187,11 +214,15 @@ impl Stalls {
         let mut pause = BETWEEN_PROBES;
         let mut probe_at = group.env.now() + pause.jittered(|n| group.env.random_below(n));
         loop {
-            let Some(probe_bytes) = leadership.fitness().slow_links.as_ref().map(|links| links.probe_bytes) else {
+            let Some(probe_bytes) =
+                leadership.fitness().slow_links.as_ref().map(|links| links.probe_bytes)
+            else {
                 return;
             };
             let is_due = group.env.now() >= probe_at;
-            if group.is_leader() || is_due && reaches_majority(group, network, probe_bytes, None).await.is_ok() {
+            if group.is_leader()
+                || is_due && reaches_majority(group, network, probe_bytes, None).await.is_ok()
+            {
                 tracing::info!("this node can lead again");
                 leadership.fitness().slow_links = None;
             } else if is_due {
@@ -204,19 +235,25 @@ impl Stalls {
 
 /// The bytes that all voters together have acknowledged in a second.
 fn speed(looks: &VecDeque<Look>) -> u64 {
-    looks.back().map_or(0, |newest| newest.acknowledged_bytes.keys().map(|node| speed_to(looks, node)).sum())
+    looks.back().map_or(0, |newest| {
+        newest.acknowledged_bytes.keys().map(|node| speed_to(looks, node)).sum()
+    })
 }
 
 fn speed_to(looks: &VecDeque<Look>, node: &Name) -> u64 {
     let Some(newest) = looks.back() else { return 0 };
     let older = &looks[looks.len().saturating_sub(SPEED_LOOKS + 1)];
-    let [now, before] = [newest, older].map(|look| look.acknowledged_bytes.get(node).copied().unwrap_or(0));
+    let [now, before] =
+        [newest, older].map(|look| look.acknowledged_bytes.get(node).copied().unwrap_or(0));
     now.saturating_sub(before) * 1000 / (newest.at - older.at).as_millis().max(1) as u64
 }
 
 /// Reports to the leader that this follower's proposals get no answer. They may not even reach it.
 pub(crate) fn report(group: &Group, network: &Network, leader: u64, node: &Name) {
-    let call = RaftHeartbeat { envelope: network.envelope(node, leader), body: encode(&HeartbeatBody::Stalled) };
+    let call = RaftHeartbeat {
+        envelope: network.envelope(node, leader),
+        body: encode(&HeartbeatBody::Stalled),
+    };
     let (env, network, node) = (group.env.clone(), network.clone(), node.clone());
     let reporting = async move {
         let deadline = env.now() + STALLED_AFTER;

@@ -1,14 +1,16 @@
-//! A leader that has lost its quorum steps down from time to time. Otherwise members that still hear it would never
-//! elect one that has a quorum (openraft, issue 2080).
+//! A leader that has lost its quorum steps down from time to time. Otherwise members that still
+//! hear it would never elect one that has a quorum (openraft, issue 2080).
 
 use super::group::Group;
 use super::leadership::Leadership;
 use openraft::async_runtime::WatchReceiver;
 use std::sync::Arc;
 
-/// The quorum counts as lost after this many leases without an answer from it: several heartbeats in a row.
+/// The quorum counts as lost after this many leases without an answer from it: several heartbeats
+/// in a row.
 const LEASES_LOST: u32 = 4;
-/// A leader that steps down is silent for this many leases: enough for the others' leases to end, and for an election.
+/// A leader that steps down is silent for this many leases: enough for the others' leases to end,
+/// and for an election.
 const SILENT_LEASES: u32 = 4;
 
 pub(crate) async fn run(group: Group, leadership: Arc<Leadership>) {

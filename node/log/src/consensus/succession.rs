@@ -1,14 +1,17 @@
-//! Succession: once a majority of the voters misses the leader, they agree on the next one without waiting for an election timeout.
+//! Succession: once a majority of the voters misses the leader, they agree on the next one without
+//! waiting for an election timeout.
 //!
-//! An election timeout must be long, since a single voter that misses the leader would start an election. Here voters tell one
-//! another that they miss it, after a few keepalives only. As soon as a majority does, the one with the newest log stands for
-//! election, and the others already forward their proposals to it. Raft elects it as it does the target of a leadership transfer:
+//! An election timeout must be long, since a single voter that misses the leader would start an
+//! election. Here voters tell one another that they miss it, after a few keepalives only. As soon
+//! as a majority does, the one with the newest log stands for election, and the others already
+//! forward their proposals to it. Raft elects it as it does the target of a leadership transfer:
 //! the voters need not wait until the lease of the old leader ends.
 //!
-//! A voter also misses a leader whose keepalives say that it no longer hears this voter, or no majority ([`super::heartbeat`]).
+//! A voter also misses a leader whose keepalives say that it no longer hears this voter, or no
+//! majority ([`super::heartbeat`]).
 //!
-//! Nothing depends on this agreement. If the voters don't come to one, or their successor isn't elected, the election timeout does
-//! its work ([`super::election`]).
+//! Nothing depends on this agreement. If the voters don't come to one, or their successor isn't
+//! elected, the election timeout does its work ([`super::election`]).
 
 use super::group::Group;
 use super::leader_placement::abstains;
@@ -29,7 +32,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// If a timer fires this much too late, the machine was busy, and messages of the leader may be waiting.
+/// If a timer fires this much too late, the machine was busy, and messages of the leader may be
+/// waiting.
 const LATE: Duration = Duration::from_millis(10);
 /// For this many keepalives, a report counts. It is repeated as long as the leader is missed.
 const REPORT_LASTS: u32 = 5;
@@ -93,8 +97,10 @@ impl Succession {
         state.missed.insert(voter, (report, until));
         state.missed.retain(|_, (_, until)| *until >= now);
         let Some((own, _)) = state.missed.get(&self.group.id()).cloned() else { return };
-        let still_missed = self.leadership.silence() >= self.patience() || self.leadership.hearing() == Hearing::Cut;
-        if !still_missed || state.replaced == Some(own.vote) || self.store.vote() != Some(own.vote) {
+        let still_missed = self.leadership.silence() >= self.patience()
+            || self.leadership.hearing() == Hearing::Cut;
+        if !still_missed || state.replaced == Some(own.vote) || self.store.vote() != Some(own.vote)
+        {
             return;
         }
         let same = state.missed.iter().filter(|(_, (report, _))| report.vote == own.vote);
@@ -109,7 +115,8 @@ impl Succession {
         if chosen == self.group.id() {
             let patience = self.patience();
             tracing::info!(
-                "a majority of the voters misses the leader, this node after {patience:.0?}: it stands for election"
+                "a majority of the voters misses the leader, this node after {patience:.0?}: it \
+                 stands for election"
             );
             let Group { raft, clock, .. } = self.group.clone();
             let store = self.store.clone();
@@ -126,14 +133,16 @@ impl Succession {
         }
     }
 
-    /// A keepalive has arrived from the leader of this vote. If the way back to it is cut, the other voters are told.
+    /// A keepalive has arrived from the leader of this vote. If the way back to it is cut, the
+    /// other voters are told.
     pub fn report_if_unheard(&self, vote: Vote) {
         if self.leadership.hearing() == Hearing::Cut && self.followed() == Some(vote) {
             self.report(vote);
         }
     }
 
-    /// How long the leader may be silent before it is missed: four keepalives and a half, or longer if it has lately paused for longer.
+    /// How long the leader may be silent before it is missed: four keepalives and a half, or longer
+    /// if it has lately paused for longer.
     fn patience(&self) -> Duration {
         let options = &self.group.options;
         let pause = self.leadership.longest_pause();
@@ -142,7 +151,10 @@ impl Succession {
 
     /// The vote of the leader that this voter follows.
     fn followed(&self) -> Option<Vote> {
-        let vote = self.store.vote().filter(|vote| vote.committed && vote.leader_id.node_id != self.group.id())?;
+        let vote = self
+            .store
+            .vote()
+            .filter(|vote| vote.committed && vote.leader_id.node_id != self.group.id())?;
         self.group.is_voter().then_some(vote)
     }
 
@@ -153,8 +165,13 @@ impl Succession {
             && !self.store.is_full();
         let report = Missed { vote, last: self.store.state().last, may_lead };
         let body = encode(&HeartbeatBody::Missed(report.clone()));
-        for (id, voter) in self.group.other_voters().into_iter().filter(|(id, _)| *id != vote.leader_id.node_id) {
-            let message = RaftHeartbeat { envelope: self.network.envelope(&voter.node, id), body: body.clone() };
+        for (id, voter) in
+            self.group.other_voters().into_iter().filter(|(id, _)| *id != vote.leader_id.node_id)
+        {
+            let message = RaftHeartbeat {
+                envelope: self.network.envelope(&voter.node, id),
+                body: body.clone(),
+            };
             let (network, within) = (self.network.clone(), self.group.timers().election_max);
             let tell = async move {
                 if let Err(e) = network.ask(&voter.node, &message, within).await {
@@ -194,13 +211,20 @@ pub(crate) async fn run(succession: Arc<Succession>) {
     }
 }
 
-/// The next leader: of those that miss the present one and may lead, the voter with the newest log. Of equal logs, that of a witness
-/// comes last. None unless those that would vote for it are a majority of each set of voters.
-fn successor(missed: &BTreeMap<u64, &Missed>, voters: &[BTreeSet<u64>], witnesses: &BTreeSet<u64>) -> Option<u64> {
+/// The next leader: of those that miss the present one and may lead, the voter with the newest log.
+/// Of equal logs, that of a witness comes last. None unless those that would vote for it are a
+/// majority of each set of voters.
+fn successor(
+    missed: &BTreeMap<u64, &Missed>,
+    voters: &[BTreeSet<u64>],
+    witnesses: &BTreeSet<u64>,
+) -> Option<u64> {
     let votes = |id: &u64| voters.iter().any(|set| set.contains(id));
     let able = missed.iter().filter(|(id, report)| report.may_lead && votes(id));
-    let (id, best) = able.max_by_key(|(id, report)| (report.last, !witnesses.contains(id), Reverse(**id)))?;
-    is_majority(voters, |voter| missed.get(voter).is_some_and(|report| report.last <= best.last)).then_some(*id)
+    let (id, best) =
+        able.max_by_key(|(id, report)| (report.last, !witnesses.contains(id), Reverse(**id)))?;
+    is_majority(voters, |voter| missed.get(voter).is_some_and(|report| report.last <= best.last))
+        .then_some(*id)
 }
 
 #[cfg(test)]
@@ -213,10 +237,15 @@ mod tests {
 
     fn missed(last: u64, may_lead: bool) -> Missed {
         let leader_id = LeaderId { term: 3, node_id: 1 };
-        Missed { vote: Vote { leader_id, committed: true }, last: Some(LogId::new(leader_id, last)), may_lead }
+        Missed {
+            vote: Vote { leader_id, committed: true },
+            last: Some(LogId::new(leader_id, last)),
+            may_lead,
+        }
     }
 
-    /// With 3 % packet loss and 10 ms of jitter, each of two voters sometimes misses a healthy leader, but never both at once.
+    /// With 3 % packet loss and 10 ms of jitter, each of two voters sometimes misses a healthy
+    /// leader, but never both at once.
     #[test]
     fn a_day_of_packet_loss_causes_no_election() {
         const JITTER_MS: f64 = 10.0;
@@ -233,14 +262,20 @@ mod tests {
                 }
                 let arrived = message as f64 * keepalive + random.random_range(0.0..JITTER_MS);
                 if arrived - last > patience {
-                    voter.push((last + patience, arrived + keepalive * f64::from(REPORT_LASTS) + 150.0));
+                    voter.push((
+                        last + patience,
+                        arrived + keepalive * f64::from(REPORT_LASTS) + 150.0,
+                    ));
                 }
                 last = arrived;
             }
         }
         let [one, other] = &missed;
         assert!(!one.is_empty() && !other.is_empty());
-        let both = one.iter().filter(|(from, to)| other.iter().any(|(begin, end)| begin < to && from < end)).count();
+        let both = one
+            .iter()
+            .filter(|(from, to)| other.iter().any(|(begin, end)| begin < to && from < end))
+            .count();
         assert_eq!(both, 0, "{missed:?}");
     }
 
@@ -252,14 +287,35 @@ mod tests {
             ("equal logs", vec![(2, missed(7, true)), (3, missed(7, true))], three, Some(2)),
             ("one voter alone", vec![(2, missed(7, true))], three, None),
             ("a learner", vec![(2, missed(7, true)), (4, missed(9, true))], three, None),
-            ("one that may not lead", vec![(2, missed(7, false)), (3, missed(7, true))], three, Some(3)),
-            ("one that would refuse its vote", vec![(2, missed(7, true)), (3, missed(9, false))], three, None),
+            (
+                "one that may not lead",
+                vec![(2, missed(7, false)), (3, missed(7, true))],
+                three,
+                Some(3),
+            ),
+            (
+                "one that would refuse its vote",
+                vec![(2, missed(7, true)), (3, missed(9, false))],
+                three,
+                None,
+            ),
             ("none may lead", vec![(2, missed(7, false)), (3, missed(9, false))], three, None),
-            ("two of five", vec![(2, missed(7, true)), (3, missed(9, true))], &[&[1, 2, 3, 4, 5]], None),
-            ("one set of two", vec![(2, missed(7, true)), (3, missed(9, true))], &[&[1, 2, 3], &[1, 4, 5]], None),
+            (
+                "two of five",
+                vec![(2, missed(7, true)), (3, missed(9, true))],
+                &[&[1, 2, 3, 4, 5]],
+                None,
+            ),
+            (
+                "one set of two",
+                vec![(2, missed(7, true)), (3, missed(9, true))],
+                &[&[1, 2, 3], &[1, 4, 5]],
+                None,
+            ),
         ];
         for (what, reports, voters, expected) in table {
-            let voters: Vec<BTreeSet<u64>> = voters.iter().map(|set| set.iter().copied().collect()).collect();
+            let voters: Vec<BTreeSet<u64>> =
+                voters.iter().map(|set| set.iter().copied().collect()).collect();
             let reports = reports.iter().map(|(id, report)| (*id, report)).collect();
             assert_eq!(successor(&reports, &voters, &BTreeSet::new()), expected, "{what}");
         }
@@ -267,6 +323,10 @@ mod tests {
             let (witness, other) = (missed(last, true), missed(7, true));
             successor(&[(2, &witness), (3, &other)].into(), &[[1, 2, 3].into()], &[2].into())
         };
-        assert_eq!([with_witness(7), with_witness(8)], [Some(3), Some(2)], "a witness leads only with a newer log");
+        assert_eq!(
+            [with_witness(7), with_witness(8)],
+            [Some(3), Some(2)],
+            "a witness leads only with a newer log"
+        );
     }
 }

@@ -1,22 +1,28 @@
-//! The Raft timers of a log node: how often a leader sends signs of life, and how soon its silence counts.
+//! The Raft timers of a log node: how often a leader sends signs of life, and how soon its silence
+//! counts.
 //!
-//! Safety never depends on these times. They decide how soon a dead leader is replaced, and keep a live one from being
-//! replaced. Each node derives its own from the longest round trip to another log node:
+//! Safety never depends on these times. They decide how soon a dead leader is replaced, and keep a
+//! live one from being replaced. Each node derives its own from the longest round trip to another
+//! log node:
 //!
-//! - *heartbeat*: openraft sends each member one heartbeat at a time, and an answer that takes longer than this
-//!   interval is lost. So it is the longest round trip plus an eighth, for jitter.
-//! - *lease* (`election_max`): for this long, a member that heard the leader refuses its vote to others, and a leader
-//!   that a majority answered accepts proposals. When it is idle, its newest answer is as old as a heartbeat, its
-//!   [delay](tick) and a round trip. So the lease is their sum, plus [`JITTER`].
-//! - *election_min*: openraft waits between this and the lease before it starts an election by itself, and waits this
-//!   long for a vote. It is 5/7 of the lease: longer than a heartbeat and than any round trip.
-//! - *keepalive*: the interval of the leader's one-way messages, which need no round trip. After four and a half of them, voters tell
-//!   one another that they miss the leader ([`super::succession`]). A long lease in the topology makes a voter wait for longer keepalives,
-//!   but as leader it still sends them each [`KEEPALIVE`].
+//! - *heartbeat*: openraft sends each member one heartbeat at a time, and an answer that takes
+//!   longer than this interval is lost. So it is the longest round trip plus an eighth, for jitter.
+//! - *lease* (`election_max`): for this long, a member that heard the leader refuses its vote to
+//!   others, and a leader that a majority answered accepts proposals. When it is idle, its newest
+//!   answer is as old as a heartbeat, its [delay](tick) and a round trip. So the lease is their
+//!   sum, plus [`JITTER`].
+//! - *election_min*: openraft waits between this and the lease before it starts an election by
+//!   itself, and waits this long for a vote. It is 5/7 of the lease: longer than a heartbeat and
+//!   than any round trip.
+//! - *keepalive*: the interval of the leader's one-way messages, which need no round trip. After
+//!   four and a half of them, voters tell one another that they miss the leader
+//!   ([`super::succession`]). A long lease in the topology makes a voter wait for longer
+//!   keepalives, but as leader it still sends them each [`KEEPALIVE`].
 //!
-//! Within one building these times would be a few milliseconds, less than the pauses of a busy machine: hence the
-//! minimums. Timers that the topology sets are used as they are, with a warning when they do not fit. If it sets none,
-//! they follow the round trips while the node runs ([`super::tuning`]).
+//! Within one building these times would be a few milliseconds, less than the pauses of a busy
+//! machine: hence the minimums. Timers that the topology sets are used as they are, with a warning
+//! when they do not fit. If it sets none, they follow the round trips while the node runs
+//! ([`super::tuning`]).
 
 use beam_wire::ids::Name;
 use std::collections::BTreeMap;
@@ -29,9 +35,11 @@ const JITTER: Duration = Duration::from_millis(35);
 const UNKNOWN: Duration = Duration::from_millis(130);
 const HEARTBEAT_MIN: Duration = Duration::from_millis(100);
 const LEASE_MIN: Duration = Duration::from_millis(300);
-/// No leader sends keepalives more rarely, whatever its own timers: its followers may have the default ones.
+/// No leader sends keepalives more rarely, whatever its own timers: its followers may have the
+/// default ones.
 pub(super) const KEEPALIVE: Duration = Duration::from_millis(20);
-/// After this many halves of a keepalive without a message, the leader is missed: at least four messages were lost.
+/// After this many halves of a keepalive without a message, the leader is missed: at least four
+/// messages were lost.
 pub(super) const MISSED_AFTER_HALVES: u32 = 9;
 /// What an answer needs beyond the round trip.
 const MARGIN: Duration = Duration::from_millis(5);
@@ -101,15 +109,20 @@ pub enum TimerProblem {
 impl fmt::Display for TimerWarning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { problem, node, fitting, .. } = self;
-        let round_trip = format!("the round trip to {node} ({:.1} ms)", self.round_trip.as_secs_f64() * 1000.0);
+        let round_trip =
+            format!("the round trip to {node} ({:.1} ms)", self.round_trip.as_secs_f64() * 1000.0);
         match problem {
             TimerProblem::HeartbeatTooShort(heartbeat) => {
-                write!(f, "the heartbeat of {heartbeat:?} is shorter than {round_trip}: answers of {node} are lost")?;
+                write!(
+                    f,
+                    "the heartbeat of {heartbeat:?} is shorter than {round_trip}: answers of \
+                     {node} are lost"
+                )?;
             }
             TimerProblem::LeaseTooShort(lease) => write!(
                 f,
-                "the election timeout of {lease:?} is shorter than a heartbeat, a tick and {round_trip} together: an idle \
-                 leader refuses writes for a moment"
+                "the election timeout of {lease:?} is shorter than a heartbeat, a tick and \
+                 {round_trip} together: an idle leader refuses writes for a moment"
             )?,
             TimerProblem::LeaseTooLong(lease) => write!(
                 f,
@@ -119,8 +132,8 @@ impl fmt::Display for TimerWarning {
         }
         write!(
             f,
-            ". Restart this node without timers in the topology, so that it computes them, or with [log] heartbeat_ms = {}, \
-             election_min_ms = {}, election_max_ms = {}",
+            ". Restart this node without timers in the topology, so that it computes them, or \
+             with [log] heartbeat_ms = {}, election_min_ms = {}, election_max_ms = {}",
             fitting.heartbeat.as_millis(),
             fitting.election_min.as_millis(),
             fitting.election_max.as_millis()
@@ -137,8 +150,9 @@ impl Default for Timers {
 impl Timers {
     /// `others` are the other log nodes, with the round trips that were measured.
     pub fn derive(settings: &TimerSettings, others: &BTreeMap<Name, Option<Duration>>) -> Self {
-        let known =
-            |(node, measured): (&Name, &Option<Duration>)| measured.unwrap_or(settings.assumed_round_trip(node));
+        let known = |(node, measured): (&Name, &Option<Duration>)| {
+            measured.unwrap_or(settings.assumed_round_trip(node))
+        };
         let longest = others.iter().map(known).max().unwrap_or_default();
         Self::for_round_trip(longest, settings)
     }
@@ -146,7 +160,8 @@ impl Timers {
     pub(super) fn for_round_trip(round_trip: Duration, settings: &TimerSettings) -> Self {
         let derived = whole(round_trip + (round_trip / 8).max(MARGIN * 2)).max(HEARTBEAT_MIN);
         // openraft does not start with an election_min that is no longer than the heartbeat.
-        let at_most = settings.election.map_or(derived, |(min, _)| min.saturating_sub(MARGIN).max(MARGIN));
+        let at_most =
+            settings.election.map_or(derived, |(min, _)| min.saturating_sub(MARGIN).max(MARGIN));
         let heartbeat = settings.heartbeat.unwrap_or(derived.min(at_most));
         let (election_min, election_max) = settings.election.unwrap_or_else(|| {
             let lease = whole(heartbeat + tick(heartbeat) + round_trip + JITTER).max(LEASE_MIN);
@@ -158,12 +173,16 @@ impl Timers {
         Self { heartbeat, keepalive, election_min, election_max }
     }
 
-    /// Multiplies these timers by the lowest factor that gives the heartbeat and the lease of `needed`, or longer ones.
+    /// Multiplies these timers by the lowest factor that gives the heartbeat and the lease of
+    /// `needed`, or longer ones.
     pub(super) fn scaled_to(self, needed: Timers) -> Timers {
         let scale = |timer: Duration, to: Duration, from: Duration| {
-            Duration::from_micros((timer.as_micros() * to.as_micros()).div_ceil(from.as_micros()) as u64)
+            Duration::from_micros(
+                (timer.as_micros() * to.as_micros()).div_ceil(from.as_micros()) as u64
+            )
         };
-        let lease = needed.election_max.max(scale(self.election_max, needed.heartbeat, self.heartbeat));
+        let lease =
+            needed.election_max.max(scale(self.election_max, needed.heartbeat, self.heartbeat));
         Timers {
             heartbeat: scale(self.heartbeat, lease, self.election_max),
             keepalive: self.keepalive,
@@ -186,7 +205,14 @@ impl Timers {
             (self.election_max > lease_max, TimerProblem::LeaseTooLong(self.election_max)),
         ];
         let found = problems.into_iter().filter(|(is_so, _)| *is_so);
-        found.map(|(_, problem)| TimerWarning { problem, node: node.clone(), round_trip: *longest, fitting }).collect()
+        found
+            .map(|(_, problem)| TimerWarning {
+                problem,
+                node: node.clone(),
+                round_trip: *longest,
+                fitting,
+            })
+            .collect()
     }
 }
 
@@ -212,15 +238,27 @@ mod tests {
     fn timers(heartbeat: u64, keepalive: u64, election_min: u64, election_max: u64) -> Timers {
         let (heartbeat, keepalive) = (ms(heartbeat), ms(keepalive));
         let round = |d: Duration| Duration::from_millis(d.as_millis() as u64);
-        Timers { heartbeat, keepalive, election_min: round(ms(election_min)), election_max: ms(election_max) }
+        Timers {
+            heartbeat,
+            keepalive,
+            election_min: round(ms(election_min)),
+            election_max: ms(election_max),
+        }
     }
 
     /// Whole milliseconds are what openraft takes.
     fn derive(settings: &TimerSettings, round_trips: &[Option<u64>]) -> Timers {
-        let others = (0..).zip(round_trips).map(|(n, rtt)| (name(&format!("n{n}")), rtt.map(ms))).collect();
-        let Timers { heartbeat, keepalive, election_min, election_max } = Timers::derive(settings, &others);
+        let others =
+            (0..).zip(round_trips).map(|(n, rtt)| (name(&format!("n{n}")), rtt.map(ms))).collect();
+        let Timers { heartbeat, keepalive, election_min, election_max } =
+            Timers::derive(settings, &others);
         let whole = |d: Duration| ms(d.as_millis() as u64);
-        Timers { heartbeat, keepalive: whole(keepalive), election_min: whole(election_min), election_max }
+        Timers {
+            heartbeat,
+            keepalive: whole(keepalive),
+            election_min: whole(election_min),
+            election_max,
+        }
     }
 
     #[test]
@@ -250,14 +288,19 @@ mod tests {
             ..TimerSettings::default()
         };
         assert_eq!(derive(&settings, &[None, None]), timers(340, 20, 535, 750));
-        assert_eq!(derive(&settings, &[None, Some(1)]), timers(100, 20, 214, 300), "measurements take precedence");
+        assert_eq!(
+            derive(&settings, &[None, Some(1)]),
+            timers(100, 20, 214, 300),
+            "measurements take precedence"
+        );
     }
 
     #[test]
     fn timers_of_the_topology_are_kept_and_the_others_fit_them() {
         let heartbeat = TimerSettings { heartbeat: Some(ms(500)), ..TimerSettings::default() };
         assert_eq!(derive(&heartbeat, &[Some(1)]), timers(500, 20, 505, 640));
-        let election = TimerSettings { election: Some((ms(90), ms(120))), ..TimerSettings::default() };
+        let election =
+            TimerSettings { election: Some((ms(90), ms(120))), ..TimerSettings::default() };
         assert_eq!(derive(&election, &[Some(60)]), timers(85, 20, 90, 120));
         let both = TimerSettings {
             heartbeat: Some(ms(150)),
@@ -272,7 +315,12 @@ mod tests {
     fn timers_are_consistent_for_any_round_trip() {
         for rtt in 0..2000 {
             let t = Timers::for_round_trip(ms(rtt), &TimerSettings::default());
-            assert!(t.heartbeat > ms(rtt) && t.election_min > t.heartbeat && t.election_max > t.election_min, "{t:?}");
+            assert!(
+                t.heartbeat > ms(rtt)
+                    && t.election_min > t.heartbeat
+                    && t.election_max > t.election_min,
+                "{t:?}"
+            );
             assert!(t.election_min > ms(rtt), "a vote arrives in time: {t:?}");
             assert!(t.election_max >= t.heartbeat + tick(t.heartbeat) + ms(rtt), "{t:?}");
             assert!(t.keepalive * 4 <= t.election_max, "{t:?}");
@@ -282,12 +330,20 @@ mod tests {
 
     #[test]
     fn scaled_timers_fit_any_other_round_trip() {
-        let fitting = |round_trip| Timers::for_round_trip(ms(round_trip), &TimerSettings::default());
+        let fitting =
+            |round_trip| Timers::for_round_trip(ms(round_trip), &TimerSettings::default());
         for at_start in (0..=130).step_by(5) {
             for later in 0..=1000 {
                 let scaled = fitting(at_start).scaled_to(fitting(later));
-                assert_eq!(scaled.warnings(&[(name("other"), ms(later))].into()), [], "{at_start} ms, then {later} ms");
-                assert!(scaled.election_max <= fitting(later).election_max * 3 / 2, "{scaled:?} for {later} ms");
+                assert_eq!(
+                    scaled.warnings(&[(name("other"), ms(later))].into()),
+                    [],
+                    "{at_start} ms, then {later} ms"
+                );
+                assert!(
+                    scaled.election_max <= fitting(later).election_max * 3 / 2,
+                    "{scaled:?} for {later} ms"
+                );
             }
         }
     }
@@ -297,18 +353,28 @@ mod tests {
         let far = [(name("near"), ms(1)), (name("far"), ms(200))].into();
         let warnings = Timers::default().warnings(&far);
         let problems: Vec<TimerProblem> = warnings.iter().map(|warning| warning.problem).collect();
-        assert_eq!(problems, [TimerProblem::HeartbeatTooShort(ms(150)), TimerProblem::LeaseTooShort(ms(350))]);
+        assert_eq!(
+            problems,
+            [TimerProblem::HeartbeatTooShort(ms(150)), TimerProblem::LeaseTooShort(ms(350))]
+        );
         assert_eq!(
             warnings[0].to_string(),
-            "the heartbeat of 150ms is shorter than the round trip to far (200.0 ms): answers of far are lost. Restart \
-             this node without timers in the topology, so that it computes them, or with [log] heartbeat_ms = 230, \
-             election_min_ms = 371, election_max_ms = 520"
+            "the heartbeat of 150ms is shorter than the round trip to far (200.0 ms): answers of \
+             far are lost. Restart this node without timers in the topology, so that it computes \
+             them, or with [log] heartbeat_ms = 230, election_min_ms = 371, election_max_ms = 520"
         );
         let slow = Timers { election_max: ms(5000), election_min: ms(4000), ..Timers::default() };
-        let [warning] = &slow.warnings(&[(name("near"), ms(1))].into())[..] else { panic!("one warning") };
+        let [warning] = &slow.warnings(&[(name("near"), ms(1))].into())[..] else {
+            panic!("one warning")
+        };
         assert_eq!(warning.problem, TimerProblem::LeaseTooLong(ms(5000)));
         let text = warning.to_string();
-        assert!(text.starts_with("a dead leader is replaced only after 5s; 300ms is enough for the round"), "{text}");
+        assert!(
+            text.starts_with(
+                "a dead leader is replaced only after 5s; 300ms is enough for the round"
+            ),
+            "{text}"
+        );
         assert_eq!(slow.warnings(&BTreeMap::new()), [], "nothing was measured");
     }
 }

@@ -1,8 +1,9 @@
-//! Leadership transfer: the leader hands over to a chosen voter, without waiting for an election timeout.
+//! Leadership transfer: the leader hands over to a chosen voter, without waiting for an election
+//! timeout.
 //!
-//! A leader that hands over accepts no more proposals, and its target leads only once it is elected, two round trips
-//! later. Meanwhile all nodes that know of the transfer already forward their proposals to the target, which queues
-//! them until it leads.
+//! A leader that hands over accepts no more proposals, and its target leads only once it is
+//! elected, two round trips later. Meanwhile all nodes that know of the transfer already forward
+//! their proposals to the target, which queues them until it leads.
 
 use super::group::{Group, Leader};
 use super::group_changes::GroupChanges;
@@ -36,8 +37,8 @@ struct TransferTarget {
 /// The newest transfer that this node knows of.
 pub(crate) struct Transfers {
     group: Group,
-    /// Only the task that forwards appends waits for it: tokio wakes several waiters in random order, which simulations
-    /// could not reproduce.
+    /// Only the task that forwards appends waits for it: tokio wakes several waiters in random
+    /// order, which simulations could not reproduce.
     newest: watch::Sender<Option<TransferTarget>>,
 }
 
@@ -61,7 +62,8 @@ impl Transfers {
             let metrics = self.group.raft.server_metrics();
             let metrics = metrics.borrow_watched();
             let node = metrics.membership_config.membership().get_node(&id).cloned();
-            let (from, vote, until) = (metrics.current_leader, metrics.vote, self.group.env.now() + TRANSFER_WITHIN);
+            let (from, vote, until) =
+                (metrics.current_leader, metrics.vote, self.group.env.now() + TRANSFER_WITHIN);
             node.map(|node| TransferTarget { id, node, from, vote, answers, until })
         };
         self.newest.send_replace(target);
@@ -80,7 +82,8 @@ impl Transfers {
         // Writes would otherwise wait until the promises of the voters have ended.
         let _pause = self.group.hold.pause().await;
         self.begin(to);
-        let stopped = |e| CallError::elsewhere(Code::Unavailable, format!("this log node has stopped: {e}"));
+        let stopped =
+            |e| CallError::elsewhere(Code::Unavailable, format!("this log node has stopped: {e}"));
         raft.trigger().transfer_leader(to).await.map_err(stopped)?;
         let replaced = async {
             while changes.current().current_leader == Some(me) {
@@ -92,7 +95,8 @@ impl Transfers {
         match self.group.env.timeout(NEW_LEADER_WITHIN, replaced).await {
             Ok(()) => Ok(()),
             Err(_) => {
-                let message = format!("leadership transfer to {name} timed out after {NEW_LEADER_WITHIN:?}");
+                let message =
+                    format!("leadership transfer to {name} timed out after {NEW_LEADER_WITHIN:?}");
                 Err(CallError::later(Code::Unavailable, 500, message))
             }
         }
@@ -111,7 +115,8 @@ impl Transfers {
         self.newest.borrow().as_ref().is_some_and(|target| target.vote == *vote)
     }
 
-    /// Whether the leader of this vote has itself chosen the next one, and was not replaced for its silence.
+    /// Whether the leader of this vote has itself chosen the next one, and was not replaced for its
+    /// silence.
     pub fn has_handed_over(&self, vote: &Vote) -> bool {
         self.newest.borrow().as_ref().is_some_and(|target| target.vote == *vote && target.answers)
     }
@@ -121,11 +126,14 @@ impl Transfers {
         self.target().is_some()
     }
 
-    /// Whether the leader of this vote has tried to hand over, and failed. openraft then accepts no more proposals
-    /// under that vote: the others must elect a leader, which they do only when they hear none.
+    /// Whether the leader of this vote has tried to hand over, and failed. openraft then accepts no
+    /// more proposals under that vote: the others must elect a leader, which they do only when they
+    /// hear none.
     pub fn has_failed(&self, vote: &Vote) -> bool {
         let newest = self.newest.borrow();
-        newest.as_ref().is_some_and(|target| target.vote == *vote && self.group.env.now() >= target.until)
+        newest
+            .as_ref()
+            .is_some_and(|target| target.vote == *vote && self.group.env.now() >= target.until)
     }
 
     /// Whether a leader is handing over, and still answers the proposals that it has accepted.
@@ -142,11 +150,7 @@ impl Transfers {
     pub fn proposals_go_to(&self) -> Leader {
         match (self.target(), self.group.leader()) {
             (Some(target), leader) if target.id == self.group.id() => {
-                if leader == Leader::ThisNode {
-                    leader
-                } else {
-                    Leader::Unknown
-                }
+                if leader == Leader::ThisNode { leader } else { Leader::Unknown }
             }
             (Some(target), _) => Leader::Other { id: target.id, node: target.node },
             (None, leader) => leader,
@@ -155,7 +159,11 @@ impl Transfers {
 
     /// Signals when [`Transfers::proposals_go_to`] may have changed.
     pub fn changes(&self) -> LeaderChanges<'_> {
-        LeaderChanges { transfers: self, group: self.group.changes(), newest: self.newest.subscribe() }
+        LeaderChanges {
+            transfers: self,
+            group: self.group.changes(),
+            newest: self.newest.subscribe(),
+        }
     }
 }
 

@@ -1,11 +1,12 @@
 //! Keeps the timers of a running node in line with its round trips.
 //!
-//! The round trip to a node is the lowest of its last samples, since a busy machine delays some answers, and a distance
-//! all of them. So timers shrink after one quick sample, and grow after a minute of slow ones. If the topology sets a
-//! timer, none changes, and those that do not fit are reported.
+//! The round trip to a node is the lowest of its last samples, since a busy machine delays some
+//! answers, and a distance all of them. So timers shrink after one quick sample, and grow after a
+//! minute of slow ones. If the topology sets a timer, none changes, and those that do not fit are
+//! reported.
 //!
-//! A link that is full delays all packets at once. If that would lose the answers of a majority, timers grow within a moment, and shrink
-//! again soon after the queue has drained.
+//! A link that is full delays all packets at once. If that would lose the answers of a majority,
+//! timers grow within a moment, and shrink again soon after the queue has drained.
 
 use super::group::Group;
 use super::leadership::Leadership;
@@ -26,7 +27,8 @@ const SAMPLES: usize = 6;
 /// How often the node looks for queues, and how long it remembers one.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 const QUEUE_REMEMBERED: Duration = Duration::from_secs(10);
-/// No distance explains a longer round trip, so a node that hangs cannot slow the timers down any further.
+/// No distance explains a longer round trip, so a node that hangs cannot slow the timers down any
+/// further.
 const ROUND_TRIP_MAX: Duration = Duration::from_secs(1);
 
 /// The parts of a log node that depend on its timers.
@@ -51,16 +53,20 @@ impl Tuning {
         if !settings.is_automatic() {
             return;
         }
-        let timers_for = |round_trip| group.clock.timers_for(Timers::for_round_trip(round_trip, settings));
+        let timers_for =
+            |round_trip| group.clock.timers_for(Timers::for_round_trip(round_trip, settings));
         let at_start = group.timers();
         let mut queued: VecDeque<(Instant, Duration)> = VecDeque::new();
         loop {
             group.env.sleep(LOOK_EVERY).await;
             let usual = distance.read(|distance| distance.map_or(at_start, timers_for));
             group.usual_heartbeat.update_silently(|heartbeat| *heartbeat = Some(usual.heartbeat));
-            let delayed = round_trips::delayed_majority(group, &self.network, usual.heartbeat).await;
+            let delayed =
+                round_trips::delayed_majority(group, &self.network, usual.heartbeat).await;
             let now = group.env.now();
-            queued.retain(|(at, round_trip)| now < *at + QUEUE_REMEMBERED && *round_trip > usual.heartbeat);
+            queued.retain(|(at, round_trip)| {
+                now < *at + QUEUE_REMEMBERED && *round_trip > usual.heartbeat
+            });
             queued.extend(delayed.map(|round_trip| (now, round_trip)));
 
             let longest = queued.iter().map(|(_, round_trip)| *round_trip).max();
@@ -72,7 +78,11 @@ impl Tuning {
     }
 
     /// Keeps `distance` at the round trip that the timers must fit.
-    async fn sample_distance(&self, first: BTreeMap<Name, Option<Duration>>, distance: &Watched<Option<Duration>>) {
+    async fn sample_distance(
+        &self,
+        first: BTreeMap<Name, Option<Duration>>,
+        distance: &Watched<Option<Duration>>,
+    ) {
         let group = &self.group;
         let settings = &group.options.timer_settings;
         let mut samples = Samples::default();
@@ -83,8 +93,11 @@ impl Tuning {
             samples.add(round_trips::sample(group, &self.network, SAMPLE_EVERY).await);
             let voters = group.voter_names();
 
-            // A node without a majority keeps its timers, since it needs the votes of nodes that it cannot measure.
-            let responding = voters.iter().filter(|voter| **voter == group.options.node || samples.responds(voter));
+            // A node without a majority keeps its timers, since it needs the votes of nodes that it
+            // cannot measure.
+            let responding = voters
+                .iter()
+                .filter(|voter| **voter == group.options.node || samples.responds(voter));
             if responding.count() > voters.len() / 2 {
                 distance.update(|distance| *distance = Some(samples.longest(settings)));
             }
@@ -92,19 +105,22 @@ impl Tuning {
             let mut warnings = group.timers().warnings(&samples.lasting(&voters));
             if settings.is_automatic() {
                 // Such a lease is as long as a far learner or a silent voter needs it.
-                warnings.retain(|warning| !matches!(warning.problem, TimerProblem::LeaseTooLong(_)));
+                warnings
+                    .retain(|warning| !matches!(warning.problem, TimerProblem::LeaseTooLong(_)));
             }
             self.warnings.set(warnings);
         }
     }
 
-    /// Puts other timers in force. No other node needs to know, since the interval of keepalives stays the same.
+    /// Puts other timers in force. No other node needs to know, since the interval of keepalives
+    /// stays the same.
     fn change(&self, timers: Timers) {
         let Group { env, clock, .. } = &self.group;
         clock.set_timers(env, timers);
         self.leadership.set_pause_max(timers.election_max);
         tracing::info!(
-            "the round trips have changed: the heartbeat is now {} ms, and the election timeout {} ms",
+            "the round trips have changed: the heartbeat is now {} ms, and the election timeout \
+             {} ms",
             timers.heartbeat.as_millis(),
             timers.election_max.as_millis()
         );
@@ -162,7 +178,8 @@ impl Samples {
     fn longest(&self, settings: &TimerSettings) -> Duration {
         let round_trip = |(node, known): (&Name, &NodeSamples)| match known.lowest() {
             Some(lowest) if known.missed < SAMPLES => lowest,
-            // The samples may be from a busy time, and a node that is lost would never correct them.
+            // The samples may be from a busy time, and a node that is lost would never correct
+            // them.
             Some(lowest) => lowest.min(settings.assumed_round_trip(node)),
             None => settings.assumed_round_trip(node),
         };
@@ -172,7 +189,10 @@ impl Samples {
     /// The round trips to those of the voters that respond, and have been measured for a minute.
     fn lasting(&self, voters: &[Name]) -> BTreeMap<Name, Duration> {
         let round_trip = |voter: &Name| {
-            let known = self.0.get(voter).filter(|known| known.missed == 0 && known.round_trips.len() == SAMPLES)?;
+            let known = self
+                .0
+                .get(voter)
+                .filter(|known| known.missed == 0 && known.round_trips.len() == SAMPLES)?;
             Some((voter.clone(), known.lowest()?))
         };
         voters.iter().filter_map(round_trip).collect()
@@ -188,7 +208,8 @@ impl TimerWarnings {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Replaces the warnings. They are logged only if their number has changed, as their figures vary all the time.
+    /// Replaces the warnings. They are logged only if their number has changed, as their figures
+    /// vary all the time.
     fn set(&self, found: Vec<TimerWarning>) {
         let mut warnings = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if found.len() != warnings.len() {
@@ -222,7 +243,11 @@ mod tests {
         for (what, count, sampled_ms, expected_ms) in story {
             for _ in 0..count {
                 samples.add([(name("other"), sampled_ms.map(Duration::from_millis))].into());
-                assert_eq!(samples.longest(&TimerSettings::default()).as_millis(), expected_ms, "{what}");
+                assert_eq!(
+                    samples.longest(&TimerSettings::default()).as_millis(),
+                    expected_ms,
+                    "{what}"
+                );
             }
         }
     }

@@ -1,5 +1,5 @@
-//! What proves that this node leads although openraft has not counted it: the votes that have elected it, and answers to heartbeats
-//! that came late.
+//! What proves that this node leads although openraft has not counted it: the votes that have
+//! elected it, and answers to heartbeats that came late.
 
 use crate::types::Vote;
 use std::collections::BTreeMap;
@@ -9,7 +9,8 @@ use std::collections::BTreeMap;
 pub struct Accepted {
     /// By Raft id, the leader that each voter follows.
     pub votes: BTreeMap<u64, Vote>,
-    /// The number of linearizable reads. An answer that was asked for before the last of them proves nothing to it.
+    /// The number of linearizable reads. An answer that was asked for before the last of them
+    /// proves nothing to it.
     pub reads: u64,
 }
 

@@ -1,8 +1,9 @@
 //! What a member knows of the leader's clock. Plain data in, plain data out.
 //!
-//! The clock has passed the time in each statement. It has not run further since an echo than the member's own clock has. These two
-//! bounds are a round trip apart, and hold however that round trip divides into its directions. Wall clocks with a known error give
-//! narrower ones. Bounds that contradict each other show that a clock is wrong.
+//! The clock has passed the time in each statement. It has not run further since an echo than the
+//! member's own clock has. These two bounds are a round trip apart, and hold however that round
+//! trip divides into its directions. Wall clocks with a known error give narrower ones. Bounds that
+//! contradict each other show that a clock is wrong.
 
 use super::messages::{DRIFT, Reading};
 use beam_wire::probe::{Branch, Bug, is_planted, reached};
@@ -54,12 +55,19 @@ pub struct LeaderClock {
 }
 
 impl LeaderClock {
-    /// A statement with the clocks `theirs` had arrived at `ours`. In its echo, this member's time comes first.
+    /// A statement with the clocks `theirs` had arrived at `ours`. In its echo, this member's time
+    /// comes first.
     pub fn hear(&mut self, theirs: Reading, echo: Option<(Duration, Duration)>, ours: Reading) {
         let now = ours.steady;
-        let since_echo = |(sent, heard): (Duration, Duration)| heard.as_secs_f64() + between(sent, now) * (1.0 + DRIFT);
-        let stated = Bounds { lower: theirs.steady.as_secs_f64(), upper: echo.map_or(f64::INFINITY, since_echo) };
-        let earlier = self.by_messages.map_or(stated, |(at, bounds)| bounds.after(between(at, now)));
+        let since_echo = |(sent, heard): (Duration, Duration)| {
+            heard.as_secs_f64() + between(sent, now) * (1.0 + DRIFT)
+        };
+        let stated = Bounds {
+            lower: theirs.steady.as_secs_f64(),
+            upper: echo.map_or(f64::INFINITY, since_echo),
+        };
+        let earlier =
+            self.by_messages.map_or(stated, |(at, bounds)| bounds.after(between(at, now)));
         let bounds = stated.within(earlier).unwrap_or_else(|_| {
             reached(Branch::ClockSpeedDoubted);
             self.speed_doubted_until = now + DOUBTED_FOR;
@@ -78,12 +86,15 @@ impl LeaderClock {
         }
 
         let (their_wall, our_wall) = (theirs.wall?, ours.wall?);
-        let (stated, error) = (theirs.steady.as_secs_f64(), (their_wall.error + our_wall.error).as_secs_f64());
+        let (stated, error) =
+            (theirs.steady.as_secs_f64(), (their_wall.error + our_wall.error).as_secs_f64());
         let spread = error * (1.0 + DRIFT);
         let by_wall = Bounds { lower: stated - spread, upper: stated + spread };
 
         match by_wall.after(between(their_wall.unix, our_wall.unix)).within(bounds) {
-            Ok(narrowed) => self.wall_doubted.is_none_or(|(until, _)| until <= ours.steady).then_some(narrowed),
+            Ok(narrowed) => {
+                self.wall_doubted.is_none_or(|(until, _)| until <= ours.steady).then_some(narrowed)
+            }
             Err(gap) => {
                 reached(Branch::WallClockDoubted);
                 let difference = Duration::try_from_secs_f64(gap + error).unwrap_or(Duration::MAX);
@@ -93,9 +104,11 @@ impl LeaderClock {
         }
     }
 
-    /// The bounds at a time of the member. None while nothing is known, or the speed of a clock is in doubt.
+    /// The bounds at a time of the member. None while nothing is known, or the speed of a clock is
+    /// in doubt.
     pub fn at(&self, time: Duration) -> Option<Bounds> {
-        let (at, by_messages) = self.by_messages.filter(|(at, _)| *at >= self.speed_doubted_until)?;
+        let (at, by_messages) =
+            self.by_messages.filter(|(at, _)| *at >= self.speed_doubted_until)?;
         let bounds = self.narrowed.unwrap_or(by_messages).after(between(at, time));
         if is_planted(Bug::MiddleOfBounds) && bounds.upper.is_finite() {
             let middle = bounds.lower.midpoint(bounds.upper);
@@ -105,7 +118,10 @@ impl LeaderClock {
     }
 
     pub fn doubt(&self, now: Duration) -> Option<Doubt> {
-        let wall = self.wall_doubted.filter(|(until, _)| now < *until).map(|(_, difference)| Doubt::Wall(difference));
+        let wall = self
+            .wall_doubted
+            .filter(|(until, _)| now < *until)
+            .map(|(_, difference)| Doubt::Wall(difference));
         (now < self.speed_doubted_until).then_some(Doubt::Speed).or(wall)
     }
 }
@@ -135,7 +151,8 @@ mod tests {
         clock_error: Option<f64>,
     }
 
-    const EVEN: Pair = Pair { to_member: 40.0, to_leader: 40.0, speed: 1.0, offset: 0.0, clock_error: None };
+    const EVEN: Pair =
+        Pair { to_member: 40.0, to_leader: 40.0, speed: 1.0, offset: 0.0, clock_error: None };
 
     fn ms(ms: f64) -> Duration {
         Duration::from_secs_f64(ms / 1000.0)
@@ -152,11 +169,17 @@ mod tests {
 
         /// A statement arrives at a time.
         fn state(&self, clock: &mut LeaderClock, arrives: f64) {
-            let wall = |time: f64| self.clock_error.map(|error| WallTime { unix: ms(1e12 + time), error: ms(error) });
+            let wall = |time: f64| {
+                self.clock_error.map(|error| WallTime { unix: ms(1e12 + time), error: ms(error) })
+            };
             let (sent, heard) = (arrives - self.to_member, arrives - self.to_member - 3.0);
             let theirs = Reading { steady: self.leader(sent), wall: wall(sent + self.offset) };
             let echo = (self.member(heard - self.to_leader), self.leader(heard));
-            clock.hear(theirs, Some(echo), Reading { steady: self.member(arrives), wall: wall(arrives) });
+            clock.hear(
+                theirs,
+                Some(echo),
+                Reading { steady: self.member(arrives), wall: wall(arrives) },
+            );
         }
 
         /// The clock after the statements of ten seconds.
@@ -177,7 +200,8 @@ mod tests {
 
             let (mut clock, mut now) = (LeaderClock::default(), 0.0);
             for _ in 0..100 {
-                (pair.to_member, pair.to_leader) = (random.random_range(0.1..200.0), random.random_range(0.1..200.0));
+                (pair.to_member, pair.to_leader) =
+                    (random.random_range(0.1..200.0), random.random_range(0.1..200.0));
                 pair.offset = random.random_range(-2.0 * error..2.0 * error);
                 now += random.random_range(0.0..50.0);
                 pair.state(&mut clock, now);
@@ -204,14 +228,19 @@ mod tests {
         for offset in [-100.0, 100.0] {
             let mut pair = Pair { offset, clock_error: Some(1.0), ..EVEN };
             let mut clock = pair.clock();
-            let Some(Doubt::Wall(difference)) = clock.doubt(pair.member(10_000.0)) else { panic!("{offset}") };
+            let Some(Doubt::Wall(difference)) = clock.doubt(pair.member(10_000.0)) else {
+                panic!("{offset}")
+            };
             assert!((ms(55.0)..=ms(100.0)).contains(&difference), "{difference:?}");
 
             pair.offset = 0.0;
             for (now, is_doubted) in [(29_000.0, true), (31_000.0, false)] {
                 pair.state(&mut clock, now);
                 let Bounds { lower, upper } = clock.at(pair.member(now)).unwrap();
-                assert_eq!((clock.doubt(pair.member(now)).is_some(), upper - lower > 0.08), (is_doubted, is_doubted));
+                assert_eq!(
+                    (clock.doubt(pair.member(now)).is_some(), upper - lower > 0.08),
+                    (is_doubted, is_doubted)
+                );
             }
         }
     }

@@ -1,4 +1,5 @@
-//! The entries that this leader holds. Whatever tells a client or a member that an entry is committed must pass [`Hold::limit`].
+//! The entries that this leader holds. Whatever tells a client or a member that an entry is
+//! committed must pass [`Hold::limit`].
 
 use crate::types::LogId;
 use beam_wire::env::Env;
@@ -67,10 +68,15 @@ impl Hold {
         }
     }
 
-    /// Holds the entries after the last one. `state` is told whether it may hold any, and returns that entry and the end of the hold.
+    /// Holds the entries after the last one. `state` is told whether it may hold any, and returns
+    /// that entry and the end of the hold.
     ///
-    /// Nothing is released while `state` runs: an entry after the one that it reads might otherwise pass before its hold begins.
-    pub(super) fn extend(&self, state: impl FnOnce(bool) -> Option<(LogId, Duration)>) -> Option<Stated> {
+    /// Nothing is released while `state` runs: an entry after the one that it reads might otherwise
+    /// pass before its hold begins.
+    pub(super) fn extend(
+        &self,
+        state: impl FnOnce(bool) -> Option<(LogId, Duration)>,
+    ) -> Option<Stated> {
         let mut held = self.state();
         let (last, until) = state(held.pauses == 0)?;
         let before = held.steps.iter().rfind(|(earlier, _)| earlier.index < last.index);
@@ -84,7 +90,8 @@ impl Hold {
         Some(Stated { last, release, until })
     }
 
-    /// The leader is about to ask for a promise of this length. Returns the length that it may ask for.
+    /// The leader is about to ask for a promise of this length. Returns the length that it may ask
+    /// for.
     pub(super) fn ask(&self, lasts: Duration) -> Duration {
         let mut state = self.state();
         if state.pauses > 0 {
@@ -101,7 +108,10 @@ impl Hold {
             state.pauses += 1;
             (
                 Pause(self.clone()),
-                state.steps.back().map_or(state.asked_until, |(_, until)| state.asked_until.max(*until)),
+                state
+                    .steps
+                    .back()
+                    .map_or(state.asked_until, |(_, until)| state.asked_until.max(*until)),
             )
         };
         crate::time::outlast(&self.env, end).await;
@@ -134,10 +144,15 @@ mod tests {
         SimWorld::run(1, |world| async move {
             let env = world.env("log");
             let (hold, began) = (Hold::new(&env), env.steady_time());
-            // The last entry, the end of the statement, and the release of that entry. The hold shrinks at entry 8.
-            for (last, until, release) in
-                [(5, 60, None), (5, 65, None), (7, 70, Some(65)), (8, 30, Some(70)), (9, 80, Some(70))]
-            {
+            // The last entry, the end of the statement, and the release of that entry. The hold
+            // shrinks at entry 8.
+            for (last, until, release) in [
+                (5, 60, None),
+                (5, 65, None),
+                (7, 70, Some(65)),
+                (8, 30, Some(70)),
+                (9, 80, Some(70)),
+            ] {
                 let stated = hold.extend(|_| Some((id(last), began + ms(until)))).unwrap();
                 assert_eq!(stated.release.checked_sub(began), release.map(ms), "{last}");
             }
@@ -155,11 +170,15 @@ mod tests {
         SimWorld::run(2, |world| async move {
             let env = world.env("log");
             let (hold, began) = (Arc::new(Hold::new(&env)), env.steady_time());
-            let may_hold = || hold.extend(|may_hold| may_hold.then(|| (id(1), began + ms(60)))).is_some();
+            let may_hold =
+                || hold.extend(|may_hold| may_hold.then(|| (id(1), began + ms(60)))).is_some();
             assert_eq!((hold.ask(ms(150)), may_hold()), (ms(150), true));
 
             let pause = hold.pause().await;
-            assert_eq!((env.steady_time() - began, hold.ask(ms(150)), may_hold()), (ms(150), ms(0), false));
+            assert_eq!(
+                (env.steady_time() - began, hold.ask(ms(150)), may_hold()),
+                (ms(150), ms(0), false)
+            );
             drop(pause);
             assert_eq!((hold.ask(ms(150)), may_hold()), (ms(150), true));
         });

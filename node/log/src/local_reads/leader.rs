@@ -1,4 +1,5 @@
-//! The leader's side of local reads: it renews its lease, makes statements, and sends them to all members.
+//! The leader's side of local reads: it renews its lease, makes statements, and sends them to all
+//! members.
 
 use super::lease::{Lease, RENEW_EVERY, STATE_EVERY};
 use super::messages::{Reading, Renewal, Statement};
@@ -22,7 +23,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// A lost packet holds up its stream for more than a round trip, so the statements to a member take turns on several.
+/// A lost packet holds up its stream for more than a round trip, so the statements to a member take
+/// turns on several.
 const STREAMS: usize = 16;
 /// The pause before the statements to a member begin again.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
@@ -62,10 +64,16 @@ impl Term {
             (self.is_logged, self.agreed_at) = (has_lease, now);
             match has_lease {
                 true => {
-                    tracing::info!("local reads are in effect: new entries are held for {} ms", self.hold.as_millis())
+                    tracing::info!(
+                        "local reads are in effect: new entries are held for {} ms",
+                        self.hold.as_millis()
+                    )
                 }
                 false => {
-                    tracing::warn!("local reads have ended: no majority of the voters gives promises to this leader")
+                    tracing::warn!(
+                        "local reads have ended: no majority of the voters gives promises to this \
+                         leader"
+                    )
                 }
             }
         }
@@ -80,7 +88,8 @@ impl Leader {
         self.term.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The index that a read must wait for, if this node leads under a lease. The read must have arrived before.
+    /// The index that a read must wait for, if this node leads under a lease. The read must have
+    /// arrived before.
     pub(super) fn read_index(&self) -> Option<u64> {
         if let Some(limit) = self.group.hold.limit() {
             return Some(limit.index);
@@ -91,11 +100,14 @@ impl Leader {
         let term = self.term();
         // Read after the end of the log.
         let now = self.group.env.steady_time();
-        (term.vote == Some(vote) && now < term.lease.end(self.group.id(), &voters)).then_some(last.index)
+        (term.vote == Some(vote) && now < term.lease.end(self.group.id(), &voters))
+            .then_some(last.index)
     }
 
     fn leads(&self, vote: Vote) -> Option<Leads> {
-        position(&self.group, &self.store, &self.leadership).filter(|position| position.vote == vote)?.leads
+        position(&self.group, &self.store, &self.leadership)
+            .filter(|position| position.vote == vote)?
+            .leads
     }
 
     /// Runs for as long as the node does, and acts whenever it leads.
@@ -105,12 +117,15 @@ impl Leader {
             let (vote, members, voters) = {
                 let metrics = changes.current();
                 let leads = metrics.state == ServerState::Leader && metrics.vote.is_committed();
-                let others = metrics.membership_config.nodes().filter(|(id, _)| leads && **id != metrics.id);
-                let members: BTreeMap<u64, LogNode> = others.map(|(id, node)| (*id, node.clone())).collect();
+                let others =
+                    metrics.membership_config.nodes().filter(|(id, _)| leads && **id != metrics.id);
+                let members: BTreeMap<u64, LogNode> =
+                    others.map(|(id, node)| (*id, node.clone())).collect();
                 (leads.then_some(metrics.vote), members, self.group.other_voters())
             };
             let witnesses = self.group.witnesses();
-            let readers = members.keys().map(|id| (*id, voters.contains_key(id) && !witnesses.contains(id)));
+            let readers =
+                members.keys().map(|id| (*id, voters.contains_key(id) && !witnesses.contains(id)));
             self.begin(vote, readers.collect());
 
             let _tasks = vote.map(|vote| self.start_tasks(vote, members));
@@ -130,10 +145,15 @@ impl Leader {
 
     fn start_tasks(self: &Arc<Self>, vote: Vote, members: BTreeMap<u64, LogNode>) -> Vec<Task> {
         let (tasks, newest) = (self.group.env.tasks(), Arc::new(Newest::default()));
-        let mut started = vec![tasks.serve("log.state", self.clone().keep_stating(vote, newest.clone()))];
+        let mut started =
+            vec![tasks.serve("log.state", self.clone().keep_stating(vote, newest.clone()))];
         for (id, node) in members {
-            started.push(tasks.serve("log.renew", self.clone().keep_renewing(vote, id, node.clone())));
-            started.push(tasks.serve("log.statements", self.clone().keep_sending(vote, id, node, newest.clone())));
+            started
+                .push(tasks.serve("log.renew", self.clone().keep_renewing(vote, id, node.clone())));
+            started.push(tasks.serve(
+                "log.statements",
+                self.clone().keep_sending(vote, id, node, newest.clone()),
+            ));
         }
         started
     }
@@ -142,7 +162,10 @@ impl Leader {
     async fn keep_stating(self: Arc<Self>, vote: Vote, newest: Arc<Newest>) {
         let mut flushed = self.group.raft.watch_log_progress();
         loop {
-            let on_disk = flushed.get().filter(|point| point.vote == vote).and_then(|point| point.last_log_id);
+            let on_disk = flushed
+                .get()
+                .filter(|point| point.vote == vote)
+                .and_then(|point| point.last_log_id);
             if let Some(statement) = self.state(vote) {
                 newest.update(|newest| *newest = Some(Statement { flushed: on_disk, ..statement }));
             }
@@ -161,7 +184,15 @@ impl Leader {
             Some((leads.last, self.until(vote, &leads, clock.steady, may_hold).unwrap_or_default()))
         })?;
         let (last, release, until) = (stated.last.index, stated.release, stated.until);
-        Some(Statement { clock, last, release, until, flushed: None, released: self.commits.newest(), echo: None })
+        Some(Statement {
+            clock,
+            last,
+            release,
+            until,
+            flushed: None,
+            released: self.commits.newest(),
+            echo: None,
+        })
     }
 
     /// The time up to which this leader can vouch for its log. None without a lease.
@@ -169,11 +200,16 @@ impl Leader {
         let (me, write_time) = (self.group.id(), self.store.usual_write_time());
         let mut term = self.term();
         let is_held = may_hold && term.lease.has_one_version();
-        term.hold = if is_held { term.lease.hold(me, &leads.voters, write_time, now) } else { Duration::ZERO };
+        term.hold = if is_held {
+            term.lease.hold(me, &leads.voters, write_time, now)
+        } else {
+            Duration::ZERO
+        };
         term.promise = term.lease.promise_for(term.hold, me, &leads.voters, now);
 
         let is_same_term = term.vote == Some(vote);
-        let leased = if is_same_term { term.lease.end(me, &leads.voters).checked_sub(now) } else { None };
+        let leased =
+            if is_same_term { term.lease.end(me, &leads.voters).checked_sub(now) } else { None };
         term.log_change(leased.is_some(), now);
         let leased = leased?;
         Some(now + self.store.promise(vote, term.hold.min(leased))?)
@@ -194,10 +230,12 @@ impl Leader {
         }
     }
 
-    /// Whether the [pause](Lease::pause) since the last message of a kind has ended. If so, the next one begins now.
+    /// Whether the [pause](Lease::pause) since the last message of a kind has ended. If so, the
+    /// next one begins now.
     fn take_turn(&self, id: u64, sent_at: &mut Option<Duration>) -> bool {
         let now = self.group.env.steady_time();
-        let is_due = sent_at.is_none_or(|sent_at| now >= sent_at + self.term().lease.pause(id, now));
+        let is_due =
+            sent_at.is_none_or(|sent_at| now >= sent_at + self.term().lease.pause(id, now));
         if is_due {
             *sent_at = Some(now);
         }
@@ -207,7 +245,8 @@ impl Leader {
     async fn renew(&self, vote: Vote, id: u64, node: &LogNode) {
         let env = &self.group.env;
         let wanted = if self.may_bind_voters(vote) { self.term().promise } else { Duration::ZERO };
-        let body = encode(&HeartbeatBody::Renew(Renewal { vote, lasts: self.group.hold.ask(wanted) }));
+        let body =
+            encode(&HeartbeatBody::Renew(Renewal { vote, lasts: self.group.hold.ask(wanted) }));
         let call = RaftHeartbeat { envelope: self.network.envelope(&node.node, id), body };
 
         let asked = env.steady_time();
@@ -220,7 +259,10 @@ impl Leader {
             Ok(promise) => term.lease.hear(id, asked, promise, env.steady_time()),
             Err(error) if error.code == Code::Invalid => {
                 if term.lease.hear_refusal(id) {
-                    tracing::warn!("{node} runs an earlier version, so no reads are local until it is upgraded");
+                    tracing::warn!(
+                        "{node} runs an earlier version, so no reads are local until it is \
+                         upgraded"
+                    );
                 }
             }
             Err(error) => {
@@ -230,14 +272,21 @@ impl Leader {
         }
     }
 
-    /// Promises would delay the successor of a leader that is about to be replaced, or that does not hear their answers.
+    /// Promises would delay the successor of a leader that is about to be replaced, or that does
+    /// not hear their answers.
     fn may_bind_voters(&self, vote: Vote) -> bool {
         let (now, within) = (self.group.env.now(), self.group.options.unheard_after());
         let is_leaving = self.leadership.has_stepped_down() || self.transfers.has_begun(&vote);
         !is_leaving && self.leadership.answers().has_majority(now, within)
     }
 
-    async fn keep_sending(self: Arc<Self>, vote: Vote, id: u64, node: LogNode, newest: Arc<Newest>) {
+    async fn keep_sending(
+        self: Arc<Self>,
+        vote: Vote,
+        id: u64,
+        node: LogNode,
+        newest: Arc<Newest>,
+    ) {
         loop {
             if let Err(error) = self.send_on_one_connection(vote, id, &node, &newest).await {
                 tracing::debug!("statements to {node} have failed: {error}");
@@ -263,7 +312,8 @@ impl Leader {
 
         let (mut seen, mut sent_at, mut turn) = (None, None, 0);
         loop {
-            let statement = newest.wait_for(|newest| if *newest == seen { None } else { *newest }).await;
+            let statement =
+                newest.wait_for(|newest| if *newest == seen { None } else { *newest }).await;
             seen = Some(statement);
             if self.take_turn(id, &mut sent_at) {
                 let echo = self.term().lease.echo(id);

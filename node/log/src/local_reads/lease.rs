@@ -1,4 +1,5 @@
-//! What the members have answered the leader: their promises, and how long a hold they need. Plain data in, plain data out.
+//! What the members have answered the leader: their promises, and how long a hold they need. Plain
+//! data in, plain data out.
 
 use super::messages::{DRIFT, Echo, Promise};
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,9 +14,11 @@ const SLACK: Duration = Duration::from_millis(4);
 const HOLD_MAX: Duration = Duration::from_millis(400);
 /// A member that has been silent for this long does not count for the length of holds and promises.
 const SILENT_AFTER: Duration = Duration::from_millis(200);
-/// A delay counts once it has lasted one to two times this long. Queues come and go, and distances stay.
+/// A delay counts once it has lasted one to two times this long. Queues come and go, and distances
+/// stay.
 const LASTING: Duration = Duration::from_secs(2);
-/// The link to a member has a queue if all round trips of a short time exceed the least one of a long time.
+/// The link to a member has a queue if all round trips of a short time exceed the least one of a
+/// long time.
 const QUEUE_LASTS: Duration = Duration::from_millis(100);
 const DISTANCE_LASTS: Duration = Duration::from_secs(60);
 /// The longest pause between two statements or renewals. It is shorter than [`SILENT_AFTER`].
@@ -91,7 +94,8 @@ impl Member {
 }
 
 impl Lease {
-    /// Sets all members but the leader, each with whether it has readers that the hold should serve.
+    /// Sets all members but the leader, each with whether it has readers that the hold should
+    /// serve.
     pub fn set_members(&mut self, members: BTreeMap<u64, bool>) {
         self.members.retain(|id, _| members.contains_key(id));
         for (id, has_readers) in members {
@@ -104,7 +108,8 @@ impl Lease {
         let Some(member) = self.members.get_mut(&id) else { return };
         member.version = Version::Current;
         if !promise.lasts.is_zero() {
-            member.promised_until = member.promised_until.max(asked + promise.lasts.mul_f64(1.0 - DRIFT));
+            member.promised_until =
+                member.promised_until.max(asked + promise.lasts.mul_f64(1.0 - DRIFT));
         }
         member.echo = Some(Echo { sent: promise.clock, heard: now });
 
@@ -119,13 +124,18 @@ impl Lease {
 
     /// A member has not understood a renewal. Returns whether that is news.
     pub fn hear_refusal(&mut self, id: u64) -> bool {
-        let refuse = |member: &mut Member| std::mem::replace(&mut member.version, Version::Earlier) != Version::Earlier;
+        let refuse = |member: &mut Member| {
+            std::mem::replace(&mut member.version, Version::Earlier) != Version::Earlier
+        };
         self.members.get_mut(&id).is_some_and(refuse)
     }
 
-    /// A member has not answered. The others need not wait for it, since an earlier version releases nothing early either.
+    /// A member has not answered. The others need not wait for it, since an earlier version
+    /// releases nothing early either.
     pub fn hear_nothing(&mut self, id: u64) {
-        if let Some(member) = self.members.get_mut(&id).filter(|member| member.version == Version::Unknown) {
+        if let Some(member) =
+            self.members.get_mut(&id).filter(|member| member.version == Version::Unknown)
+        {
             member.version = Version::Current;
         }
     }
@@ -139,14 +149,17 @@ impl Lease {
         self.members.get(&id)?.echo
     }
 
-    /// The least time between two statements to a member, and between two renewals. It is zero unless the link is full or silent.
+    /// The least time between two statements to a member, and between two renewals. It is zero
+    /// unless the link is full or silent.
     ///
-    /// At their usual rate, these messages would take much of a thin link from entries and heartbeats, and arrive late anyway.
+    /// At their usual rate, these messages would take much of a thin link from entries and
+    /// heartbeats, and arrive late anyway.
     pub fn pause(&self, id: u64, now: Duration) -> Duration {
         self.members.get(&id).map_or(PAUSE_MAX, |member| member.pause(now))
     }
 
-    /// Until when a majority of each set of voters has promised to elect no other leader. The leader itself counts without end.
+    /// Until when a majority of each set of voters has promised to elect no other leader. The
+    /// leader itself counts without end.
     pub fn end(&self, leader: u64, voters: &[BTreeSet<u64>]) -> Duration {
         let promised = |id: &u64| match self.members.get(id) {
             _ if *id == leader => Duration::MAX,
@@ -161,32 +174,61 @@ impl Lease {
         voters.iter().map(of_majority).min().filter(|_| self.has_one_version()).unwrap_or_default()
     }
 
-    /// How long new entries should be held: until they are committed, and until the next statement has reached all readers.
-    pub fn hold(&self, leader: u64, voters: &[BTreeSet<u64>], write_time: Duration, now: Duration) -> Duration {
-        let readers = self.members.values().filter(|member| member.has_readers && member.responds(now));
+    /// How long new entries should be held: until they are committed, and until the next statement
+    /// has reached all readers.
+    pub fn hold(
+        &self,
+        leader: u64,
+        voters: &[BTreeSet<u64>],
+        write_time: Duration,
+        now: Duration,
+    ) -> Duration {
+        let readers =
+            self.members.values().filter(|member| member.has_readers && member.responds(now));
         let lag = readers.filter_map(|member| member.lag.get()).max();
-        let commit = self.to_majority(leader, voters, now).map(|round_trip| round_trip + write_time);
+        let commit =
+            self.to_majority(leader, voters, now).map(|round_trip| round_trip + write_time);
         let reach = lag.map(|lag| lag + STATE_EVERY);
         commit.max(reach).map_or(Duration::ZERO, |longest| (longest + SLACK).min(HOLD_MAX))
     }
 
-    /// How long a promise must last for the lease to reach beyond such a hold, until the next promise arrives.
-    pub fn promise_for(&self, hold: Duration, leader: u64, voters: &[BTreeSet<u64>], now: Duration) -> Duration {
+    /// How long a promise must last for the lease to reach beyond such a hold, until the next
+    /// promise arrives.
+    pub fn promise_for(
+        &self,
+        hold: Duration,
+        leader: u64,
+        voters: &[BTreeSet<u64>],
+        now: Duration,
+    ) -> Duration {
         let round_trip = self.to_majority(leader, voters, now).filter(|_| self.has_one_version());
         let responding = self.members.values().filter(|member| member.responds(now));
         let pause = responding.map(|member| member.pause(now)).max().unwrap_or_default();
         let renewed_after = RENEW_EVERY + pause;
-        round_trip
-            .map_or(Duration::ZERO, |round_trip| (round_trip + hold + renewed_after + SLACK * 2).div_f64(1.0 - DRIFT))
+        round_trip.map_or(Duration::ZERO, |round_trip| {
+            (round_trip + hold + renewed_after + SLACK * 2).div_f64(1.0 - DRIFT)
+        })
     }
 
-    /// The round trip to the nearest majority. None if the leader is one by itself, or none responds.
-    fn to_majority(&self, leader: u64, voters: &[BTreeSet<u64>], now: Duration) -> Option<Duration> {
+    /// The round trip to the nearest majority. None if the leader is one by itself, or none
+    /// responds.
+    fn to_majority(
+        &self,
+        leader: u64,
+        voters: &[BTreeSet<u64>],
+        now: Duration,
+    ) -> Option<Duration> {
         let of_set = |set: &BTreeSet<u64>| {
-            let members = set.iter().filter_map(|id| self.members.get(id)).filter(|member| member.responds(now));
-            let mut round_trips = Vec::from_iter(members.filter_map(|member| member.round_trip.get()));
+            let members = set
+                .iter()
+                .filter_map(|id| self.members.get(id))
+                .filter(|member| member.responds(now));
+            let mut round_trips =
+                Vec::from_iter(members.filter_map(|member| member.round_trip.get()));
             round_trips.sort_unstable();
-            round_trips.get((set.len() / 2).checked_sub(usize::from(set.contains(&leader)))?).copied()
+            round_trips
+                .get((set.len() / 2).checked_sub(usize::from(set.contains(&leader)))?)
+                .copied()
         };
         voters.iter().filter_map(of_set).max()
     }
@@ -213,7 +255,8 @@ mod tests {
         lease.hear(id, now - ms(round_trip), promise, now);
     }
 
-    /// Node 1 leads. The others have answered after 60, 76 and 200 ms, and node 4 is in a read region.
+    /// Node 1 leads. The others have answered after 60, 76 and 200 ms, and node 4 is in a read
+    /// region.
     fn lease(lags: [u64; 3]) -> Lease {
         let mut lease = Lease::default();
         lease.set_members([(2, true), (3, true), (4, false)].into());
@@ -233,7 +276,11 @@ mod tests {
             (&[&[1, 5, 6]], None),
         ];
         for (voters, left) in table {
-            assert_eq!(lease([0; 3]).end(1, &sets(voters)).checked_sub(NOW), left.map(ms), "{voters:?}");
+            assert_eq!(
+                lease([0; 3]).end(1, &sets(voters)).checked_sub(NOW),
+                left.map(ms),
+                "{voters:?}"
+            );
         }
     }
 
@@ -274,7 +321,8 @@ mod tests {
     fn a_member_of_an_earlier_version_ends_the_lease_until_it_has_promised() {
         let (mut lease, voters) = (lease([0; 3]), sets(&[&[1, 2, 3]]));
         let is_used = |lease: &Lease| {
-            [lease.end(1, &voters), lease.promise_for(ms(60), 1, &voters, NOW)].map(|time| time > ms(0))
+            [lease.end(1, &voters), lease.promise_for(ms(60), 1, &voters, NOW)]
+                .map(|time| time > ms(0))
         };
         lease.hear_refusal(4);
         lease.hear_nothing(4);

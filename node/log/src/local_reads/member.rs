@@ -1,4 +1,5 @@
-//! A member's side of local reads: it reads by the statements of the leader, releases entries at their times, and gives promises.
+//! A member's side of local reads: it reads by the statements of the leader, releases entries at
+//! their times, and gives promises.
 //!
 //! A member without `local_reads` only releases entries.
 
@@ -66,7 +67,11 @@ impl Member {
             let heard = heard.get_or_insert_with(|| Heard::new(leader.clone(), vote));
             if heard.vote() == vote {
                 let now = Reading::now(&self.group.env, clock_error);
-                heard.clock.hear(statement.clock, echo.map(|echo| (echo.sent.steady, echo.heard)), now);
+                heard.clock.hear(
+                    statement.clock,
+                    echo.map(|echo| (echo.sent.steady, echo.heard)),
+                    now,
+                );
                 heard.add(statement, now.steady);
             }
         });
@@ -102,7 +107,8 @@ impl Member {
             heard.map_or((None, None), |heard| (heard.lag, heard.clock.doubt(now)))
         });
         let takes_part = self.group.options.local_reads && doubt != Some(Doubt::Speed);
-        let lasts = takes_part.then(|| self.store.promise(vote, lasts)).flatten().unwrap_or_default();
+        let lasts =
+            takes_part.then(|| self.store.promise(vote, lasts)).flatten().unwrap_or_default();
         let clock = ProcessTime { process: self.process, steady: now };
         Promise { clock, lasts, lag: lag.filter(|_| takes_part) }
     }
@@ -111,14 +117,18 @@ impl Member {
     pub fn warning(&self) -> Option<ClockWarning> {
         self.heard.read(|heard| {
             let heard = heard.as_ref()?;
-            Some(ClockWarning { leader: heard.leader.clone(), doubt: heard.clock.doubt(self.group.env.steady_time())? })
+            Some(ClockWarning {
+                leader: heard.leader.clone(),
+                doubt: heard.clock.doubt(self.group.env.steady_time())?,
+            })
         })
     }
 }
 
 impl Heard {
     fn new(leader: Name, vote: Vote) -> Heard {
-        let released = Released { flushed: Flushed { vote, last: None }, may_release: None, by_leader: None };
+        let released =
+            Released { flushed: Flushed { vote, last: None }, may_release: None, by_leader: None };
         let (clock, statements, held) = Default::default();
         Heard { leader, clock, statements, held, released, lag: None }
     }
@@ -143,14 +153,17 @@ impl Heard {
             self.statements.insert(statement.until, statement.last);
         }
 
-        let age = self.clock.at(now).map(|bounds| bounds.upper - statement.clock.steady.as_secs_f64());
+        let age =
+            self.clock.at(now).map(|bounds| bounds.upper - statement.clock.steady.as_secs_f64());
         self.lag = age.and_then(|age| Duration::try_from_secs_f64(age).ok());
     }
 
-    /// The oldest statement that had surely not ended when the read began has the entries that are released first.
+    /// The oldest statement that had surely not ended when the read began has the entries that are
+    /// released first.
     fn read_index(&self, began: Duration) -> Option<u64> {
         let latest = Duration::try_from_secs_f64(self.clock.at(began)?.upper).ok()?;
-        let index = self.statements.iter().find(|(until, _)| **until > latest).map(|(_, last)| *last);
+        let index =
+            self.statements.iter().find(|(until, _)| **until > latest).map(|(_, last)| *last);
         if is_planted(Bug::StatementExpired) {
             return index.or(self.statements.values().next_back().copied());
         }
@@ -187,15 +200,17 @@ impl fmt::Display for ClockWarning {
         match self.doubt {
             Doubt::Speed => write!(
                 f,
-                "its clock and that of the leader {leader} differ in speed by more than 1 %, or one of them has stood still. Some \
-                 reads at `latest` may have been stale, and none is local here now. Check the clock sources of both machines, and \
-                 do not suspend them"
+                "its clock and that of the leader {leader} differ in speed by more than 1 %, or \
+                 one of them has stood still. Some reads at `latest` may have been stale, and \
+                 none is local here now. Check the clock sources of both machines, and do not \
+                 suspend them"
             ),
             Doubt::Wall(difference) => write!(
                 f,
-                "its wall clock and that of the leader {leader} differ by at least {} ms, which `[log] clock_error` does not allow. \
-                 Some reads at `latest` may have been stale. The wall clocks are ignored now, so reads and writes are slower. \
-                 Correct the clocks, or raise `clock_error`",
+                "its wall clock and that of the leader {leader} differ by at least {} ms, which \
+                 `[log] clock_error` does not allow. Some reads at `latest` may have been stale. \
+                 The wall clocks are ignored now, so reads and writes are slower. Correct the \
+                 clocks, or raise `clock_error`",
                 difference.as_millis()
             ),
         }

@@ -1,4 +1,5 @@
-//! What a leader with local reads and its members send each other. All times are those of [`Env::steady_time`].
+//! What a leader with local reads and its members send each other. All times are those of
+//! [`Env::steady_time`].
 
 use crate::consensus::messages::form;
 use crate::types::{LogId, Vote};
@@ -6,10 +7,12 @@ use beam_wire::env::Env;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-/// The speeds of two steady clocks differ by this fraction at most. Those of healthy machines differ by less than a thousandth.
+/// The speeds of two steady clocks differ by this fraction at most. Those of healthy machines
+/// differ by less than a thousandth.
 pub const DRIFT: f64 = 0.01;
 
-/// Where the log of the leader ends, and for how long no client sees more. Each statement stands alone, so any may be late or lost.
+/// Where the log of the leader ends, and for how long no client sees more. Each statement stands
+/// alone, so any may be late or lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Statement {
     pub clock: Reading,
@@ -17,7 +20,8 @@ pub struct Statement {
     pub last: u64,
     /// The entries up to `last` may be released from this time on.
     pub release: Duration,
-    /// Before this time, no later entry is released, and no other leader is elected. Zero if the leader has no lease.
+    /// Before this time, no later entry is released, and no other leader is elected. Zero if the
+    /// leader has no lease.
     pub until: Duration,
     /// The last entry on the leader's disk.
     #[serde(with = "form")]

@@ -1,17 +1,21 @@
-//! Local reads: each log node answers reads of the latest version without asking another. Off by default (`[log] local_reads`).
+//! Local reads: each log node answers reads of the latest version without asking another. Off by
+//! default (`[log] local_reads`).
 //!
-//! The leader [holds](hold) new entries: it [states](messages::Statement) that no entry after its last one is released before a time, and
-//! no client learns of an entry before its release. So a [member] that has a statement whose time has not come knows all
-//! that any client can have seen. It judges that by its [bounds] of the leader's clock.
+//! The leader [holds](hold) new entries: it [states](messages::Statement) that no entry after its
+//! last one is released before a time, and no client learns of an entry before its release. So a
+//! [member] that has a statement whose time has not come knows all that any client can have seen.
+//! It judges that by its [bounds] of the leader's clock.
 //!
-//! A statement also excludes a later leader, because the [leader] states no time beyond its [lease]: a majority has
-//! [promised](crate::storage::store::promises) to vote for no other leader until then.
+//! A statement also excludes a later leader, because the [leader] states no time beyond its
+//! [lease]: a majority has [promised](crate::storage::store::promises) to vote for no other leader
+//! until then.
 //!
-//! A member learns that an entry is committed only from the leader, or with a report of the leader. The leader gives both only with the
-//! time of the release, or after it. So a member that has restarted, or runs an earlier version, releases nothing early.
+//! A member learns that an entry is committed only from the leader, or with a report of the leader.
+//! The leader gives both only with the time of the release, or after it. So a member that has
+//! restarted, or runs an earlier version, releases nothing early.
 //!
-//! Clocks decide only when entries are released, and what reads return. What is committed, and in which order, is left to Raft.
-//! docs/internals/log.md has the argument.
+//! Clocks decide only when entries are released, and what reads return. What is committed, and in
+//! which order, is left to Raft. docs/internals/log.md has the argument.
 
 mod bounds;
 pub(crate) mod hold;
@@ -29,7 +33,8 @@ use member::Member;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often a simulator sees what this node would read. Few reads fall into the short time in which a wrong index is stale.
+/// How often a simulator sees what this node would read. Few reads fall into the short time in
+/// which a wrong index is stale.
 const JUDGED_EVERY: Duration = Duration::from_millis(4);
 
 /// Both sides of a log node, which may lead or follow. Cheap to clone.
@@ -40,7 +45,8 @@ pub(crate) struct LocalReads {
 }
 
 impl LocalReads {
-    /// The index that a read must wait for, if it had arrived at the steady time `began`. None if this node cannot tell yet.
+    /// The index that a read must wait for, if it had arrived at the steady time `began`. None if
+    /// this node cannot tell yet.
     pub fn index(&self, began: Duration) -> Option<u64> {
         self.leader.read_index().or_else(|| self.member.read_index(began))
     }

@@ -1,10 +1,12 @@
 //! Changes of the log's members, of its leader and of the drained datacenters, while the log runs.
 //!
-//! The leader collects the state of the members, [`members`] plans, and the leader takes one step after the other,
-//! with a new plan before each. openraft checks once more, when it writes a step, that the members are still those of the
-//! plan: otherwise nothing happens.
+//! The leader collects the state of the members, [`members`] plans, and the leader takes one step
+//! after the other, with a new plan before each. openraft checks once more, when it writes a step,
+//! that the members are still those of the plan: otherwise nothing happens.
 
-use super::members::{self, Candidate, FormerVoters, Health, MembershipStep, PlanInput, Precondition, Unanswered};
+use super::members::{
+    self, Candidate, FormerVoters, Health, MembershipStep, PlanInput, Precondition, Unanswered,
+};
 use crate::consensus::group::Group;
 use crate::consensus::layout::Layout;
 use crate::consensus::network::QUICK;
@@ -24,9 +26,11 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long a member may take to report its state. It is longer than the retransmission of a lost packet takes.
+/// How long a member may take to report its state. It is longer than the retransmission of a lost
+/// packet takes.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
-/// How long a call waits until the next step is possible. After that it returns the progress so far.
+/// How long a call waits until the next step is possible. After that it returns the progress so
+/// far.
 const WAIT_WITHIN: Duration = Duration::from_secs(2);
 /// Between two checks of what the next step needs.
 const CHECK_EVERY: Duration = Duration::from_millis(100);
@@ -64,11 +68,16 @@ impl Changes {
             let Some(known) = self.collect(Some(&call.change)).await? else { return Ok(None) };
             let members::Decision { plan, step } = members::decide(&known, &call.change);
             let plan: beam_wire::message::log::Plan = plan.into();
-            let Some(apply) = &call.apply else { return Ok(Some(LogChangeReply { plan, done: None })) };
+            let Some(apply) = &call.apply else {
+                return Ok(Some(LogChangeReply { plan, done: None }));
+            };
             if let Some(seen) = agreed.take()
                 && seen != plan.at
             {
-                let message = format!("the members have changed at {} since the plan was made: plan again", plan.at);
+                let message = format!(
+                    "the members have changed at {} since the plan was made: plan again",
+                    plan.at
+                );
                 return Err(CallError::never(Code::Conflict, message));
             }
             let forbidden = plan.refused.as_ref().filter(|_| !apply.force);
@@ -79,7 +88,10 @@ impl Changes {
                 MembershipStep::Nothing => {
                     let index = LogIndex(group.committed().map_or(plan.at.0, |id| id.index));
                     group.hold.release_of(index.0).await;
-                    return Ok(Some(LogChangeReply { plan, done: Some(Version { epoch: known.epoch, index }) }));
+                    return Ok(Some(LogChangeReply {
+                        plan,
+                        done: Some(Version { epoch: known.epoch, index }),
+                    }));
                 }
                 MembershipStep::Wait if group.env.now() >= wait_until => {
                     return Ok(Some(LogChangeReply { plan, done: None }));
@@ -92,7 +104,9 @@ impl Changes {
                     self.transfers.transfer(to).await?;
                     return Ok(None);
                 }
-                MembershipStep::Members(change) => self.write_members(&known, change, FormerVoters::Leave).await?,
+                MembershipStep::Members(change) => {
+                    self.write_members(&known, change, FormerVoters::Leave).await?
+                }
                 MembershipStep::Drain(datacenters) => {
                     match group.raft.client_write(LogCommand::Drain { datacenters }).await {
                         Ok(_) => true,
@@ -106,8 +120,8 @@ impl Changes {
         }
     }
 
-    /// Writes a change of members, unless they have changed meanwhile. False if it was not written, and another attempt
-    /// may succeed.
+    /// Writes a change of members, unless they have changed meanwhile. False if it was not written,
+    /// and another attempt may succeed.
     pub(super) async fn write_members(
         &self,
         known: &PlanInput,
@@ -115,12 +129,14 @@ impl Changes {
         former: FormerVoters,
     ) -> Result<bool, CallError> {
         let raft = &self.group().raft;
-        let last_membership_log_id = *raft.server_metrics().borrow_watched().membership_config.log_id();
+        let last_membership_log_id =
+            *raft.server_metrics().borrow_watched().membership_config.log_id();
         if last_membership_log_id.index() != Some(known.at) {
             return Ok(false);
         }
         tracing::info!("changing the members of the log: {change}");
-        // New voters alone could elect a leader while a statement lasts that only the old ones have promised to keep.
+        // New voters alone could elect a leader while a statement lasts that only the old ones have
+        // promised to keep.
         let _pause = self.group().hold.pause().await;
         let unchanged = [Precondition::LastMembershipLogId { last_membership_log_id }];
         match raft.change_membership_if(change, former == FormerVoters::Learn, unchanged).await {
@@ -129,8 +145,12 @@ impl Changes {
         }
     }
 
-    /// The state of the members, and of the node that a change is about; none if this node does not lead.
-    pub(super) async fn collect(&self, change: Option<&Change>) -> Result<Option<PlanInput>, CallError> {
+    /// The state of the members, and of the node that a change is about; none if this node does not
+    /// lead.
+    pub(super) async fn collect(
+        &self,
+        change: Option<&Change>,
+    ) -> Result<Option<PlanInput>, CallError> {
         let Forwarder { group, readiness, .. } = &self.forwarder;
         let epoch = readiness.epoch()?;
         let (membership, at, last, leader, matched) = {
@@ -139,16 +159,29 @@ impl Changes {
             if metrics.state != ServerState::Leader {
                 return Ok(None);
             }
-            let matched: BTreeMap<u64, Option<u64>> =
-                metrics.replication.iter().flatten().map(|(id, at)| (*id, at.as_ref().map(|at| at.index))).collect();
+            let matched: BTreeMap<u64, Option<u64>> = metrics
+                .replication
+                .iter()
+                .flatten()
+                .map(|(id, at)| (*id, at.as_ref().map(|at| at.index)))
+                .collect();
             let config = &metrics.membership_config;
             let at = config.log_id().index().unwrap_or(0);
-            (config.membership().clone(), at, metrics.last_log_index.unwrap_or(0), metrics.id, matched)
+            (
+                config.membership().clone(),
+                at,
+                metrics.last_log_index.unwrap_or(0),
+                metrics.id,
+                matched,
+            )
         };
-        let nodes: Vec<(u64, LogNode)> = membership.nodes().map(|(id, node)| (*id, node.clone())).collect();
+        let nodes: Vec<(u64, LogNode)> =
+            membership.nodes().map(|(id, node)| (*id, node.clone())).collect();
         let healths = nodes.iter().map(|(id, node)| async {
-            let (responds, full) = if *id == leader { (true, false) } else { self.ask_member(*id, &node.node).await };
-            let matched = if *id == leader { Some(last) } else { matched.get(id).copied().flatten() };
+            let (responds, full) =
+                if *id == leader { (true, false) } else { self.ask_member(*id, &node.node).await };
+            let matched =
+                if *id == leader { Some(last) } else { matched.get(id).copied().flatten() };
             (*id, Health { matched, responds, full })
         });
         let subject = match change {
@@ -197,12 +230,19 @@ impl Changes {
         let asking = async {
             if *node == group.options.node {
                 let (raft_id, epoch) = (group.id(), readiness.store.epoch());
-                return Ok(Candidate { raft_id, datacenter: group.options.datacenter.clone(), epoch });
+                return Ok(Candidate {
+                    raft_id,
+                    datacenter: group.options.datacenter.clone(),
+                    epoch,
+                });
             }
             let peer = network.peer(node, QUICK).await?;
             let info = peer.ask(&LogInfo, deadline).await?;
             let Identity::Node { datacenter, .. } = peer.info().identity.clone() else {
-                return Err(CallError::never(Code::Denied, "its certificate is not that of a node"));
+                return Err(CallError::never(
+                    Code::Denied,
+                    "its certificate is not that of a node",
+                ));
             };
             Ok(Candidate { raft_id: info.raft_id, datacenter, epoch: info.epoch })
         };
@@ -217,7 +257,9 @@ impl Changes {
 fn retryable(e: RaftError<LogTypes, ClientWriteError<LogTypes>>) -> Result<bool, CallError> {
     use ChangeMembershipError::{InProgress, UncommittedLeaderLog};
     match e {
-        RaftError::Fatal(e) => Err(CallError::elsewhere(Code::Unavailable, format!("this log node has stopped: {e}"))),
+        RaftError::Fatal(e) => {
+            Err(CallError::elsewhere(Code::Unavailable, format!("this log node has stopped: {e}")))
+        }
         RaftError::APIError(
             ClientWriteError::ForwardToLeader(_)
             | ClientWriteError::LogEntryDiscarded(_)
@@ -239,7 +281,9 @@ pub(crate) async fn finish(changes: Changes) {
             let metrics = metrics.borrow_watched();
             let config = &metrics.membership_config;
             let joint = config.membership().get_joint_config().len() > 1;
-            (metrics.state == ServerState::Leader && joint).then(|| config.log_id().index()).flatten()
+            (metrics.state == ServerState::Leader && joint)
+                .then(|| config.log_id().index())
+                .flatten()
         };
         let now = group.env.now();
         half_done = match (joint_at, half_done) {

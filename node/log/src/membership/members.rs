@@ -1,11 +1,13 @@
-//! Plans a change of the log's members, of its leader or of the drained datacenters, from data alone. [`super::change`]
-//! collects the data, and acts.
+//! Plans a change of the log's members, of its leader or of the drained datacenters, from data
+//! alone. [`super::change`] collects the data, and acts.
 //!
-//! Every new set of voters is checked for two things: that a majority of it responds now (else nothing could be
-//! written any more, and not even the change itself could be finished or undone), and that a majority is
-//! left when any one datacenter is lost.
+//! Every new set of voters is checked for two things: that a majority of it responds now (else
+//! nothing could be written any more, and not even the change itself could be finished or undone),
+//! and that a majority is left when any one datacenter is lost.
 
-use super::plan::{Behind, ChangePlan, FatalDatacenter, Impossible, Note, Quorum, Refusal, Role, Wait, Warning};
+use super::plan::{
+    Behind, ChangePlan, FatalDatacenter, Impossible, Note, Quorum, Refusal, Role, Wait, Warning,
+};
 use crate::types::{LAG_MAX, LogNode, LogTypes, Membership};
 use beam_wire::ids::{Epoch, LogIndex, Name};
 use beam_wire::message::log::{Change, Member, MemberName};
@@ -103,8 +105,8 @@ pub fn decide(known: &PlanInput, change: &Change) -> Decision {
     draft.decide(step)
 }
 
-/// How to finish a joint change of members whose leader was replaced halfway: forward if a majority of the new voters
-/// responds, else back if a majority of the old ones does.
+/// How to finish a joint change of members whose leader was replaced halfway: forward if a majority
+/// of the new voters responds, else back if a majority of the old ones does.
 pub fn finish(known: &PlanInput) -> Option<(ChangeMembers, FormerVoters)> {
     let configs = known.membership.get_joint_config();
     let (Some(old), Some(new)) = (configs.first(), configs.last()) else { return None };
@@ -124,7 +126,8 @@ pub fn finish(known: &PlanInput) -> Option<(ChangeMembers, FormerVoters)> {
 /// Whether a change gives the vote of one node to another, as [`exchange`] does.
 fn is_exchange(known: &PlanInput, old: &BTreeSet<u64>, new: &BTreeSet<u64>) -> bool {
     let changed = old.symmetric_difference(new).filter_map(|id| known.membership.get_node(id));
-    old.len() == new.len() && matches!(Vec::from_iter(changed)[..], [one, other] if one.node != other.node)
+    old.len() == new.len()
+        && matches!(Vec::from_iter(changed)[..], [one, other] if one.node != other.node)
 }
 
 /// The change that gives the vote of a dead voter to a learner, if that is safe now.
@@ -132,11 +135,17 @@ pub fn exchange(known: &PlanInput, dead: u64, spare: u64) -> Option<ChangeMember
     let [voters] = &known.membership.get_joint_config()[..] else { return None };
     let LogNode { node, datacenter } = known.membership.get_node(&spare)?;
     // A learner with a second Raft id is replacing its own former one.
-    let is_free = !voters.contains(&spare) && known.ids_of(node).len() == 1 && !known.read_regions.contains(datacenter);
+    let is_free = !voters.contains(&spare)
+        && known.ids_of(node).len() == 1
+        && !known.read_regions.contains(datacenter);
     let is_fit = known.caught_up(spare) && !known.health(spare).full;
     let staying = BTreeSet::from_iter(voters.iter().copied().filter(|id| *id != dead));
-    let has_majority = staying.len() < voters.len() && known.responding(&staying) >= quorum(voters).size();
-    let steps = vec![ChangeMembers::AddVoterIds([spare].into()), ChangeMembers::RemoveVoters([dead].into())];
+    let has_majority =
+        staying.len() < voters.len() && known.responding(&staying) >= quorum(voters).size();
+    let steps = vec![
+        ChangeMembers::AddVoterIds([spare].into()),
+        ChangeMembers::RemoveVoters([dead].into()),
+    ];
     (is_free && is_fit && has_majority).then_some(ChangeMembers::Batch(steps))
 }
 
@@ -180,12 +189,15 @@ impl PlanInput {
         self.membership.nodes().filter(|(_, n)| n.node == *node).map(|(id, _)| *id).collect()
     }
 
-    /// The voter that should lead next: one that has caught up, outside the drained datacenters, in the preferred one if
-    /// possible, and in a witness only if there is no other.
+    /// The voter that should lead next: one that has caught up, outside the drained datacenters, in
+    /// the preferred one if possible, and in a witness only if there is no other.
     fn transfer_target(&self, voters: &BTreeSet<u64>, drained: &BTreeSet<Name>) -> Option<u64> {
         let at = |id: &u64| self.membership.get_node(id).map(|n| &n.datacenter);
-        let can =
-            |id: &u64| *id != self.leader && self.caught_up(*id) && at(id).is_some_and(|dc| !drained.contains(dc));
+        let can = |id: &u64| {
+            *id != self.leader
+                && self.caught_up(*id)
+                && at(id).is_some_and(|dc| !drained.contains(dc))
+        };
         let matched = |id: &u64| self.health(*id).matched;
         let has_views = |id: &u64| at(id).is_some_and(|dc| !self.witnesses.contains(dc));
         let rank = |id: &u64| (has_views(id), at(id) == self.preferred.as_ref(), matched(id), *id);
@@ -336,7 +348,8 @@ impl<'a> Draft<'a> {
             return Ok(MembershipStep::Wait);
         }
         let old_learners: BTreeSet<u64> = old.difference(&old_voters).copied().collect();
-        let mut steps = vec![ChangeMembers::AddVoterIds([new].into()), ChangeMembers::RemoveVoters(old_voters)];
+        let mut steps =
+            vec![ChangeMembers::AddVoterIds([new].into()), ChangeMembers::RemoveVoters(old_voters)];
         if !old_learners.is_empty() {
             steps.push(ChangeMembers::RemoveNodes(old_learners));
         }
@@ -361,7 +374,9 @@ impl<'a> Draft<'a> {
             return Err(Impossible::Witness { node, datacenter });
         }
         let preferred = self.known.preferred.as_ref();
-        if let Some(preferred) = preferred.filter(|p| **p != datacenter && !self.drained.contains(*p)) {
+        if let Some(preferred) =
+            preferred.filter(|p| **p != datacenter && !self.drained.contains(*p))
+        {
             self.warnings.push(Warning::PreferredElsewhere { preferred: preferred.clone() });
         }
         if id == self.known.leader {
@@ -390,7 +405,8 @@ impl<'a> Draft<'a> {
         } else if left < of.size() {
             self.refused = Some(Refusal::NoQuorumWithout { drained: drained.clone(), left, of });
         } else if let Some(down) = rest.iter().find(|id| !self.known.responds(**id)) {
-            self.refused = Some(Refusal::DownAlready { node: self.name(*down), drained: drained.clone() });
+            self.refused =
+                Some(Refusal::DownAlready { node: self.name(*down), drained: drained.clone() });
         }
         if let Some(spare) = left.checked_sub(of.size()) {
             self.notes.push(Note::SpareWhileDrained { drained: drained.clone(), spare });
@@ -425,16 +441,21 @@ impl<'a> Draft<'a> {
 
     /// The node that a change adds or replaces, if that is possible.
     fn candidate(&self, node: &Name) -> Result<&'a Candidate, Impossible> {
-        let unreachable = |why: &str| Impossible::CandidateUnreachable { node: node.clone(), why: why.into() };
+        let unreachable =
+            |why: &str| Impossible::CandidateUnreachable { node: node.clone(), why: why.into() };
         let candidate = match &self.known.candidate {
             Some(Ok(candidate)) => candidate,
-            Some(Err(Unanswered::NoAddress)) => return Err(Impossible::NoAddress { node: node.clone() }),
+            Some(Err(Unanswered::NoAddress)) => {
+                return Err(Impossible::NoAddress { node: node.clone() });
+            }
             Some(Err(Unanswered::Failed(why))) => return Err(unreachable(why)),
             None => return Err(unreachable("it was not asked")),
         };
         let ours = self.known.epoch;
         match candidate.epoch {
-            Some(theirs) if theirs != ours => Err(Impossible::OtherEpoch { node: node.clone(), theirs, ours }),
+            Some(theirs) if theirs != ours => {
+                Err(Impossible::OtherEpoch { node: node.clone(), theirs, ours })
+            }
             _ => Ok(candidate),
         }
     }
@@ -451,13 +472,15 @@ impl<'a> Draft<'a> {
     fn check_majorities(&mut self, newcomers: &BTreeSet<u64>) -> Result<(), Impossible> {
         let (of, responding) = (quorum(&self.voters), self.known.responding(&self.voters));
         if responding < of.size() {
-            let down = self.voters.iter().filter(|id| !self.known.responds(**id)).map(|id| self.name(*id));
+            let down =
+                self.voters.iter().filter(|id| !self.known.responds(**id)).map(|id| self.name(*id));
             return Err(Impossible::NoQuorum { of, responding, down: down.collect() });
         }
         let before = self.known.membership.get_joint_config().last().cloned().unwrap_or_default();
         let fatal_before = fatal(&before, &self.known.nodes());
         let fatal = fatal(&self.voters, &self.nodes);
-        let is_new = |new: &FatalDatacenter| fatal_before.iter().all(|old| old.datacenter != new.datacenter);
+        let is_new =
+            |new: &FatalDatacenter| fatal_before.iter().all(|old| old.datacenter != new.datacenter);
         if fatal.iter().any(is_new) && !is_planted(Bug::StatusIgnoresVoters) {
             self.refused = Some(Refusal::Fatal(fatal));
         } else if !fatal.is_empty() {
@@ -479,7 +502,8 @@ impl<'a> Draft<'a> {
         Ok(())
     }
 
-    /// Whether all of these may vote or lead now; otherwise records their progress as what the plan waits for.
+    /// Whether all of these may vote or lead now; otherwise records their progress as what the plan
+    /// waits for.
     fn have_caught_up(&mut self, ids: &BTreeSet<u64>) -> bool {
         let behind = ids.iter().copied().filter(|id| !self.known.caught_up(*id)).map(|id| {
             let Health { matched, responds, .. } = self.known.health(id);
@@ -521,7 +545,10 @@ impl<'a> Draft<'a> {
     /// The name of a member; of one that is not known, its Raft id.
     fn name(&self, id: u64) -> Name {
         let node = self.nodes.get(&id).or(self.known.membership.get_node(&id));
-        node.map_or_else(|| Name::new(format!("{id:x}")).expect("hexadecimal digits are a name"), |n| n.node.clone())
+        node.map_or_else(
+            || Name::new(format!("{id:x}")).expect("hexadecimal digits are a name"),
+            |n| n.node.clone(),
+        )
     }
 
     fn role(&self, id: u64) -> Role {
@@ -533,8 +560,11 @@ impl<'a> Draft<'a> {
             Ok(step) => (step, None),
             Err(why) => (MembershipStep::Nothing, Some(why)),
         };
-        // Drained datacenters and the leader may change while another change of members is under way; members may not.
-        if self.known.membership.get_joint_config().len() > 1 && matches!(step, MembershipStep::Members(_)) {
+        // Drained datacenters and the leader may change while another change of members is under
+        // way; members may not.
+        if self.known.membership.get_joint_config().len() > 1
+            && matches!(step, MembershipStep::Members(_))
+        {
             self.waits = Some(Wait::EarlierChange);
             step = MembershipStep::Wait;
         }
@@ -564,7 +594,9 @@ impl<'a> Draft<'a> {
             matched: self.known.health(*id).matched.map(LogIndex),
         };
         let mut members: Vec<Member> = nodes.iter().map(member).collect();
-        members.sort_by(|a, b| (&a.datacenter, &a.node, a.raft_id).cmp(&(&b.datacenter, &b.node, b.raft_id)));
+        members.sort_by(|a, b| {
+            (&a.datacenter, &a.node, a.raft_id).cmp(&(&b.datacenter, &b.node, b.raft_id))
+        });
         members
     }
 }
@@ -576,7 +608,10 @@ fn fatal(voters: &BTreeSet<u64>, nodes: &BTreeMap<u64, LogNode>) -> Vec<FatalDat
         *voters_in.entry(node.datacenter.clone()).or_default() += 1;
     }
     let of = quorum(voters);
-    let datacenters =
-        voters_in.into_iter().map(|(datacenter, count)| FatalDatacenter { datacenter, left: voters.len() - count, of });
+    let datacenters = voters_in.into_iter().map(|(datacenter, count)| FatalDatacenter {
+        datacenter,
+        left: voters.len() - count,
+        of,
+    });
     datacenters.filter(|datacenter| datacenter.left < of.size()).collect()
 }

@@ -1,5 +1,5 @@
-//! A plan for a change of the log's members, of its leader or of the drained datacenters, as data. [`super::members`] makes it,
-//! [`super::text`] turns it into sentences.
+//! A plan for a change of the log's members, of its leader or of the drained datacenters, as data.
+//! [`super::members`] makes it, [`super::text`] turns it into sentences.
 
 use beam_wire::ids::{Epoch, Name};
 use beam_wire::message::log::Member;
@@ -53,7 +53,8 @@ pub enum Note {
     JoinsAsLearner {
         node: Name,
     },
-    /// A node learns under its new Raft id, and votes in place of the old ones once it has caught up.
+    /// A node learns under its new Raft id, and votes in place of the old ones once it has caught
+    /// up.
     Replaces {
         node: Name,
         new: u64,

@@ -1,14 +1,16 @@
 //! A member whose disk is empty or outdated takes its place again, under a new Raft id.
 //!
-//! An empty node that the members list under another Raft id asks the leader to replace that id, as `beam log replace` does. A node
-//! with an outdated log first restarts and archives it. The log is outdated if the node has [lost data](super::witness), or if its
-//! Raft id was replaced after this copy of its disk was made.
+//! An empty node that the members list under another Raft id asks the leader to replace that id, as
+//! `beam log replace` does. A node with an outdated log first restarts and archives it. The log is
+//! outdated if the node has [lost data](super::witness), or if its Raft id was replaced after this
+//! copy of its disk was made.
 //!
-//! Nothing is done unless a quorum of the other voters confirms a leader: without one, a recovery may need this node's files. A node
-//! that the members do not list under any id never adds itself, since an operator may have removed it.
+//! Nothing is done unless a quorum of the other voters confirms a leader: without one, a recovery
+//! may need this node's files. A node that the members do not list under any id never adds itself,
+//! since an operator may have removed it.
 //!
-//! A spare and the node of a read region add themselves as learners whenever they are empty. The latter has no vote to lose or to gain,
-//! so it also archives a log that a recovery has superseded.
+//! A spare and the node of a read region add themselves as learners whenever they are empty. The
+//! latter has no vote to lose or to gain, so it also archives a log that a recovery has superseded.
 
 use crate::consensus::group::Group;
 use crate::consensus::leadership::Leadership;
@@ -32,10 +34,11 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// The pause between two steps. The leader's answers do not wait until this node has caught up, which takes long if it needs the
-/// whole log.
+/// The pause between two steps. The leader's answers do not wait until this node has caught up,
+/// which takes long if it needs the whole log.
 const STEP_EVERY: Duration = Duration::from_secs(1);
-/// A voter that has heard no leader for this long asks whether it is still one. Elections are over sooner.
+/// A voter that has heard no leader for this long asks whether it is still one. Elections are over
+/// sooner.
 const SILENT_FOR: Duration = Duration::from_secs(3);
 /// How long a log node may take to report its state, or a leader to have itself confirmed.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
@@ -64,7 +67,8 @@ enum RejoinStep {
 }
 
 impl Rejoin {
-    /// Runs until the node must restart. `has_marker` says that its log was rebuilt, and it has not been a voter since.
+    /// Runs until the node must restart. `has_marker` says that its log was rebuilt, and it has not
+    /// been a voter since.
     pub async fn run(self, mut has_marker: bool) {
         let mut is_recorded = has_marker;
         while self.restart.borrow().is_none() {
@@ -74,7 +78,8 @@ impl Rejoin {
             let is_learning = self.is_learner_for_good() && self.leadership.last_heard().is_some();
             let has_its_place = self.group.is_voter() || is_learning;
             if has_lost_data && self.group.is_leader() {
-                self.restart.send_replace(Some("to give up leadership, since it has lost data".into()));
+                self.restart
+                    .send_replace(Some("to give up leadership, since it has lost data".into()));
             } else if has_lost_data || !has_leader || !has_its_place {
                 if let Err(e) = self.step(has_lost_data, &mut is_recorded).await {
                     tracing::info!("this node cannot rejoin the members yet: {e}");
@@ -90,16 +95,23 @@ impl Rejoin {
     /// Whether this node is a learner, and not one that is replacing its former Raft id.
     fn is_learner_for_good(&self) -> bool {
         let own = info(&self.group, &self.store);
-        let mut ids = own.members.iter().filter(|member| member.node == own.node).map(|member| member.raft_id);
+        let mut ids = own
+            .members
+            .iter()
+            .filter(|member| member.node == own.node)
+            .map(|member| member.raft_id);
         ids.next() == Some(own.raft_id) && ids.next().is_none()
     }
 
     async fn repair_scanned_damage(&self) -> Result<(), String> {
-        let Some(found) = self.store.scan_warning().filter(|text| text.starts_with(SCAN_FOUND_DAMAGE)) else {
+        let Some(found) =
+            self.store.scan_warning().filter(|text| text.starts_with(SCAN_FOUND_DAMAGE))
+        else {
             return Ok(());
         };
         let Group { env, options, .. } = &self.group;
-        damage::permit_rebuild(env, &self.remote, &options.node, Service::InService, &found).await?;
+        damage::permit_rebuild(env, &self.remote, &options.node, Service::InService, &found)
+            .await?;
         reached(Branch::DamagedLogRebuilt);
         self.archive("damaged").await.map_err(|error| error.message)
     }
@@ -112,15 +124,21 @@ impl Rejoin {
     async fn step(&self, has_lost_data: bool, is_recorded: &mut bool) -> Result<(), CallError> {
         // Read first: a leader that has sent entries to this node lists it in any later answer.
         let own = info(&self.group, &self.store);
-        let ask = |node: Name| async move { self.network.ask(&node, &LogInfo, ANSWER_WITHIN).await };
+        let ask =
+            |node: Name| async move { self.network.ask(&node, &LogInfo, ANSWER_WITHIN).await };
         let answers = join_all(self.group.others().into_iter().map(ask)).await;
         let others: Vec<LogInfoReply> = answers.into_iter().flatten().collect();
         let leaders = others.iter().filter(|info| info.leader.as_ref() == Some(&info.node));
-        let Some(leader) = leaders.max_by_key(|info| (info.epoch, info.term)) else { return Ok(()) };
-        let in_read_region = || decide_in_read_region(&own, leader).filter(|_| self.is_in_read_region());
+        let Some(leader) = leaders.max_by_key(|info| (info.epoch, info.term)) else {
+            return Ok(());
+        };
+        let in_read_region =
+            || decide_in_read_region(&own, leader).filter(|_| self.is_in_read_region());
         let is_spare = self.group.options.layout().spares.contains(&own.node);
         let as_spare = || decide_as_spare(&own, leader).filter(|_| is_spare);
-        let Some(step) = decide(&own, has_lost_data, leader).or_else(in_read_region).or_else(as_spare) else {
+        let Some(step) =
+            decide(&own, has_lost_data, leader).or_else(in_read_region).or_else(as_spare)
+        else {
             return Ok(());
         };
         // This node does not count for that quorum: it abstains, or has an id that is no voter's.
@@ -129,13 +147,23 @@ impl Rejoin {
         match step {
             RejoinStep::Archive => {
                 let reason = "its disk has an older copy of the log";
-                let permitted = self.remote.begin_repair(&own.node, Action::RebuildLog, reason).await;
-                permitted.map_err(|withheld| CallError::elsewhere(Code::Unavailable, withheld.to_string()))?;
+                let permitted =
+                    self.remote.begin_repair(&own.node, Action::RebuildLog, reason).await;
+                permitted.map_err(|withheld| {
+                    CallError::elsewhere(Code::Unavailable, withheld.to_string())
+                })?;
             }
             // A pause protects files, and this node has none.
             RejoinStep::Replace if !*is_recorded && own.last.is_none() => {
                 let now = Timestamp::from_unix(self.group.env.unix_time());
-                self.remote.record_repair(Record::new(now, own.node, Action::RebuildLog, "its disk is empty")).await;
+                self.remote
+                    .record_repair(Record::new(
+                        now,
+                        own.node,
+                        Action::RebuildLog,
+                        "its disk is empty",
+                    ))
+                    .await;
                 *is_recorded = true;
             }
             RejoinStep::Replace | RejoinStep::Add => {}
@@ -149,14 +177,19 @@ impl Rejoin {
 
     /// Leaves the marker of a rebuild, which the next start completes.
     async fn archive(&self, adjective: &str) -> Result<(), CallError> {
-        let former =
-            FormerIdentity { raft_id: Some(self.store.raft_id()), cluster: Some(self.store.cluster().clone()) };
+        let former = FormerIdentity {
+            raft_id: Some(self.store.raft_id()),
+            cluster: Some(self.store.cluster().clone()),
+        };
         let (disk, marker) = (self.disk.clone(), RejoinMarker::RemovingOldLog(former));
-        let failed = |why: String| CallError::never(Code::Storage, format!("cannot archive its log: {why}"));
+        let failed =
+            |why: String| CallError::never(Code::Storage, format!("cannot archive its log: {why}"));
         let written = self.group.env.blocking(move || rejoin_marker::write(&*disk, &marker)).await;
         written.map_err(|e| failed(e.to_string()))?;
         self.disk.settled().await.map_err(|e| failed(e.to_string()))?;
-        self.restart.send_replace(Some(format!("to archive its {adjective} log, and to rejoin under a new Raft id")));
+        self.restart.send_replace(Some(format!(
+            "to archive its {adjective} log, and to rejoin under a new Raft id"
+        )));
         Ok(())
     }
 
@@ -169,19 +202,32 @@ impl Rejoin {
             return Ok(());
         }
         if let Some(first) = waits_for(self.group.id(), &plan.before, others) {
-            return Err(CallError::elsewhere(Code::Unavailable, format!("{first} is being replaced first")));
+            return Err(CallError::elsewhere(
+                Code::Unavailable,
+                format!("{first} is being replaced first"),
+            ));
         }
         let apply = Some(Apply { seen: plan.at, force: false });
-        if self.network.ask(leader, &LogChange { apply, ..call }, CHANGE_WITHIN).await?.done.is_some() {
+        if self
+            .network
+            .ask(leader, &LogChange { apply, ..call }, CHANGE_WITHIN)
+            .await?
+            .done
+            .is_some()
+        {
             reached(Branch::VoterRejoined);
-            tracing::warn!("this node had lost its log, and is a member again under the Raft id {:x}", self.group.id());
+            tracing::warn!(
+                "this node had lost its log, and is a member again under the Raft id {:x}",
+                self.group.id()
+            );
         }
         Ok(())
     }
 
     async fn add(&self, leader: &Name) -> Result<(), CallError> {
         let options = &self.group.options;
-        let change = Change::Add { node: options.node.clone(), datacenter: options.datacenter.clone() };
+        let change =
+            Change::Add { node: options.node.clone(), datacenter: options.datacenter.clone() };
         let call = LogChange { epoch: None, change, apply: None, forwarded: false };
         let plan = self.network.ask(leader, &call, CHANGE_WITHIN).await?.plan;
         let apply = Some(Apply { seen: plan.at, force: false });
@@ -203,7 +249,9 @@ fn decide(own: &LogInfoReply, has_lost_data: bool, leader: &LogInfoReply) -> Opt
     if own.epoch.is_some() && own.epoch != leader.epoch {
         return None;
     }
-    let ids = || leader.members.iter().filter(|member| member.node == own.node).map(|member| member.raft_id);
+    let ids = || {
+        leader.members.iter().filter(|member| member.node == own.node).map(|member| member.raft_id)
+    };
     let is_listed = ids().any(|id| id == own.raft_id);
     let has_former_id = ids().any(|id| id != own.raft_id);
     let was_replaced = has_former_id && !is_listed && own.last.is_some();
@@ -211,8 +259,10 @@ fn decide(own: &LogInfoReply, has_lost_data: bool, leader: &LogInfoReply) -> Opt
         // A leader that knows less than this node is outdated itself.
         let is_current = leader.term >= own.term && leader.committed >= own.committed;
         // Without a member in common, this may be the last copy of another log.
-        let is_related =
-            own.members.iter().any(|mine| leader.members.iter().any(|theirs| theirs.raft_id == mine.raft_id));
+        let is_related = own
+            .members
+            .iter()
+            .any(|mine| leader.members.iter().any(|theirs| theirs.raft_id == mine.raft_id));
         return (is_current && (is_listed || is_related)).then_some(RejoinStep::Archive);
     }
     has_former_id.then_some(RejoinStep::Replace)
@@ -232,10 +282,11 @@ fn decide_as_spare(own: &LogInfoReply, leader: &LogInfoReply) -> Option<RejoinSt
     (own.last.is_none() && !is_listed).then_some(RejoinStep::Add)
 }
 
-/// Another node that is being replaced and responds, unless the replacement of this one has begun, too. Nodes take turns, so that
-/// the leader sends its whole log to one at a time.
+/// Another node that is being replaced and responds, unless the replacement of this one has begun,
+/// too. Nodes take turns, so that the leader sends its whole log to one at a time.
 fn waits_for<'a>(me: u64, members: &'a [Member], others: &[LogInfoReply]) -> Option<&'a Name> {
-    let replaces = |new: &&Member| !new.voter && members.iter().any(|old| old.voter && old.node == new.node);
+    let replaces =
+        |new: &&Member| !new.voter && members.iter().any(|old| old.voter && old.node == new.node);
     let responds = |new: &&Member| others.iter().any(|info| info.raft_id == new.raft_id);
     let has_begun = members.iter().any(|member| member.raft_id == me);
     members.iter().filter(replaces).find(responds).map(|member| &member.node).filter(|_| !has_begun)
@@ -247,7 +298,13 @@ mod tests {
     use beam_wire::ids::{Epoch, LogIndex};
 
     fn member(node: &str, raft_id: u64, voter: bool) -> Member {
-        Member { node: node.parse().unwrap(), datacenter: "va".parse().unwrap(), raft_id, voter, matched: None }
+        Member {
+            node: node.parse().unwrap(),
+            datacenter: "va".parse().unwrap(),
+            raft_id,
+            voter,
+            matched: None,
+        }
     }
 
     /// `last` is none for an empty node.
@@ -268,7 +325,9 @@ mod tests {
 
     #[test]
     fn a_node_rejoins_only_in_place_of_itself() {
-        let leader = |members: &[Member]| node("a", 1, Some(100), &[&[member("a", 1, true)], members].concat());
+        let leader = |members: &[Member]| {
+            node("a", 1, Some(100), &[&[member("a", 1, true)], members].concat())
+        };
         let (old, learner) = (member("b", 2, true), member("b", 9, false));
         let voter = leader(std::slice::from_ref(&old));
         let (learning, removed) = (leader(&[old, learner]), leader(&[]));
@@ -278,9 +337,21 @@ mod tests {
             ("empty", b(9, None), false, &voter, Some(RejoinStep::Replace)),
             ("catching up", b(9, Some(50)), false, &learning, Some(RejoinStep::Replace)),
             ("an older disk", b(2, Some(50)), true, &voter, Some(RejoinStep::Archive)),
-            ("a disk from before a replacement", b(7, Some(50)), false, &voter, Some(RejoinStep::Archive)),
+            (
+                "a disk from before a replacement",
+                b(7, Some(50)),
+                false,
+                &voter,
+                Some(RejoinStep::Archive),
+            ),
             ("more than the leader has", b(7, Some(500)), false, &voter, None),
-            ("another epoch", LogInfoReply { epoch: Some(Epoch(5)), ..b(7, Some(50)) }, false, &voter, None),
+            (
+                "another epoch",
+                LogInfoReply { epoch: Some(Epoch(5)), ..b(7, Some(50)) },
+                false,
+                &voter,
+                None,
+            ),
             ("another log", node("b", 7, Some(50), &[member("a", 6, true)]), false, &voter, None),
             ("removed, and empty", b(9, None), false, &removed, None),
             ("removed, with an older disk", b(2, Some(50)), true, &removed, None),
@@ -298,16 +369,29 @@ mod tests {
         assert_eq!(decide_in_read_region(&empty, &leader), Some(RejoinStep::Add));
         assert_eq!(decide_in_read_region(&with_log, &leader), None, "an operator has removed it");
         assert_eq!(decide_in_read_region(&with_log, &recovered), Some(RejoinStep::Archive));
-        assert_eq!(decide_in_read_region(&recovered, &leader), None, "the leader is the superseded one");
+        assert_eq!(
+            decide_in_read_region(&recovered, &leader),
+            None,
+            "the leader is the superseded one"
+        );
     }
 
     #[test]
     fn nodes_are_replaced_one_at_a_time() {
-        let members = [member("b", 2, true), member("b", 9, false), member("c", 3, true), member("d", 4, false)];
+        let members = [
+            member("b", 2, true),
+            member("b", 9, false),
+            member("c", 3, true),
+            member("d", 4, false),
+        ];
         let (b, d) = (node("b", 9, None, &[]), node("d", 4, None, &[]));
         let both = [b, d];
         assert_eq!(waits_for(8, &members, &both).map(Name::as_str), Some("b"));
         assert_eq!(waits_for(9, &members, &both), None, "its own turn");
-        assert_eq!(waits_for(8, &members, &both[1..]), None, "b has stopped, and d is an ordinary learner");
+        assert_eq!(
+            waits_for(8, &members, &both[1..]),
+            None,
+            "b has stopped, and d is an ordinary learner"
+        );
     }
 }

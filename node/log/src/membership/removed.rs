@@ -1,5 +1,6 @@
-//! A node that was removed from the members gets no message about it: the leader sends it nothing any more. It finds out by
-//! itself, so that readers do not stay with a log that has stopped growing.
+//! A node that was removed from the members gets no message about it: the leader sends it nothing
+//! any more. It finds out by itself, so that readers do not stay with a log that has stopped
+//! growing.
 
 use crate::consensus::group::Group;
 use crate::consensus::leadership::Leadership;
@@ -16,7 +17,8 @@ use openraft::async_runtime::{WatchReceiver, WatchSender};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// When no leader was heard for this long, a node asks whether it is still a member. Elections are over sooner.
+/// When no leader was heard for this long, a node asks whether it is still a member. Elections are
+/// over sooner.
 const SILENT_FOR: Duration = Duration::from_secs(5);
 /// How often it asks.
 const ASK_EVERY: Duration = Duration::from_secs(2);
@@ -52,29 +54,40 @@ pub(crate) async fn watch(
 ) {
     loop {
         group.env.sleep(ASK_EVERY).await;
-        let is_removed = leadership.silence() >= SILENT_FOR && is_unknown_to_leader(&group, &network, &store).await;
+        let is_removed = leadership.silence() >= SILENT_FOR
+            && is_unknown_to_leader(&group, &network, &store).await;
         if removed.0.send_if_different(is_removed) && is_removed {
             tracing::warn!("this node was removed from the members of the log");
         }
     }
 }
 
-/// Whether a leader of this log responds, and this node is not among its members. (A node that leads itself, or was never
-/// a member, was not removed.)
+/// Whether a leader of this log responds, and this node is not among its members. (A node that
+/// leads itself, or was never a member, was not removed.)
 async fn is_unknown_to_leader(group: &Group, network: &Network, store: &LogStore) -> bool {
     let (me, term, was_member) = {
         let metrics = group.raft.server_metrics();
         let metrics = metrics.borrow_watched();
-        (metrics.id, metrics.vote.leader_id.term, metrics.membership_config.nodes().next().is_some())
+        (
+            metrics.id,
+            metrics.vote.leader_id.term,
+            metrics.membership_config.nodes().next().is_some(),
+        )
     };
     if !was_member {
         return false;
     }
-    let asked =
-        group.others().into_iter().map(|node| async move { network.ask(&node, &LogInfo, ANSWER_WITHIN).await.ok() });
+    let asked = group
+        .others()
+        .into_iter()
+        .map(|node| async move { network.ask(&node, &LogInfo, ANSWER_WITHIN).await.ok() });
     let answers = join_all(asked).await;
     let leads = |info: &&LogInfoReply| {
         info.leader.as_ref() == Some(&info.node) && info.epoch == store.epoch() && info.term >= term
     };
-    answers.iter().flatten().find(leads).is_some_and(|info| info.members.iter().all(|member| member.raft_id != me))
+    answers
+        .iter()
+        .flatten()
+        .find(leads)
+        .is_some_and(|info| info.members.iter().all(|member| member.raft_id != me))
 }

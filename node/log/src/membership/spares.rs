@@ -1,8 +1,10 @@
-//! The leader replaces a dead voter by a learner of the same datacenter. The two exchange their places in one change of members, so
-//! each datacenter keeps its number of votes, and the dead node is a spare when it returns.
+//! The leader replaces a dead voter by a learner of the same datacenter. The two exchange their
+//! places in one change of members, so each datacenter keeps its number of votes, and the dead node
+//! is a spare when it returns.
 //!
-//! The silence of a voter counts only while such a learner responds and the datacenter is not drained. Otherwise it says nothing about
-//! that one machine: after an outage of the whole datacenter, the spare may merely have started first.
+//! The silence of a voter counts only while such a learner responds and the datacenter is not
+//! drained. Otherwise it says nothing about that one machine: after an outage of the whole
+//! datacenter, the spare may merely have started first.
 
 use super::change::Changes;
 use super::members::{self, FormerVoters};
@@ -43,7 +45,11 @@ impl Spares {
         loop {
             group.env.sleep(LOOK_EVERY).await;
             let now = group.env.now();
-            since = self.pairs().into_iter().map(|pair| (pair, since.get(&pair).copied().unwrap_or(now))).collect();
+            since = self
+                .pairs()
+                .into_iter()
+                .map(|pair| (pair, since.get(&pair).copied().unwrap_or(now)))
+                .collect();
             if since.is_empty() {
                 continue;
             }
@@ -53,7 +59,9 @@ impl Spares {
                 match self.exchange(*pair, patience).await {
                     Ok(false) => continue,
                     Ok(true) => {}
-                    Err(error) => tracing::warn!("a spare cannot replace a dead voter yet: {error}"),
+                    Err(error) => {
+                        tracing::warn!("a spare cannot replace a dead voter yet: {error}")
+                    }
                 }
                 group.env.sleep(ATTEMPT_PAUSE).await;
                 break;
@@ -61,9 +69,11 @@ impl Spares {
         }
     }
 
-    /// Returns the pairs of a silent voter and a learner that could replace it. There are none unless this node leads.
+    /// Returns the pairs of a silent voter and a learner that could replace it. There are none
+    /// unless this node leads.
     fn pairs(&self) -> Vec<Pair> {
-        let (group, store) = (&self.changes.forwarder.group, &self.changes.forwarder.readiness.store);
+        let (group, store) =
+            (&self.changes.forwarder.group, &self.changes.forwarder.readiness.store);
         if !group.is_leader() {
             return Vec::new();
         }
@@ -75,21 +85,27 @@ impl Spares {
             let answered = metrics.heartbeat.as_ref().and_then(|answers| *answers.get(id)?);
             answered.map(|at| at.elapsed())
         };
-        let is_silent =
-            |id: &u64| *id != metrics.id && silence(id).unwrap_or(self.leadership.leading_for()) > silence_max;
+        let is_silent = |id: &u64| {
+            *id != metrics.id && silence(id).unwrap_or(self.leadership.leading_for()) > silence_max
+        };
         let responds = |id: &u64| silence(id).is_some_and(|silence| silence <= silence_max);
         let are_neighbours = |voter: &LogNode, learner: &LogNode| {
             if is_planted(Bug::SpareFromAnywhere) {
                 return true;
             }
-            voter.datacenter == learner.datacenter && !machine.course.drained.contains(&voter.datacenter)
+            voter.datacenter == learner.datacenter
+                && !machine.course.drained.contains(&voter.datacenter)
         };
-        let pairs = membership
-            .voter_ids()
-            .filter(is_silent)
-            .flat_map(|voter| membership.non_write_voter_ids().filter(responds).map(move |learner| (voter, learner)));
-        let nodes = |(voter, learner): &Pair| membership.get_node(voter).zip(membership.get_node(learner));
-        pairs.filter(|pair| nodes(pair).is_some_and(|(voter, learner)| are_neighbours(voter, learner))).collect()
+        let pairs = membership.voter_ids().filter(is_silent).flat_map(|voter| {
+            membership.non_write_voter_ids().filter(responds).map(move |learner| (voter, learner))
+        });
+        let nodes =
+            |(voter, learner): &Pair| membership.get_node(voter).zip(membership.get_node(learner));
+        pairs
+            .filter(|pair| {
+                nodes(pair).is_some_and(|(voter, learner)| are_neighbours(voter, learner))
+            })
+            .collect()
     }
 
     /// Returns whether it was attempted.
@@ -100,8 +116,10 @@ impl Spares {
         let (dead, spare) = (name(dead), name(spare));
 
         let reason = format!("it has not responded for {}", display_duration(silence));
-        if let Err(withheld) =
-            self.remote.begin_repair(&dead, Action::ReplaceVoter { spare: spare.clone() }, &reason).await
+        if let Err(withheld) = self
+            .remote
+            .begin_repair(&dead, Action::ReplaceVoter { spare: spare.clone() }, &reason)
+            .await
         {
             tracing::info!("{spare} does not replace {dead}: {withheld}");
             return Ok(false);

@@ -1,6 +1,8 @@
 //! The sentences of a [`ChangePlan`], as its callers get them.
 
-use super::plan::{Behind, ChangePlan, FatalDatacenter, Impossible, Note, Quorum, Refusal, Role, Wait, Warning};
+use super::plan::{
+    Behind, ChangePlan, FatalDatacenter, Impossible, Note, Quorum, Refusal, Role, Wait, Warning,
+};
 use beam_wire::ids::LogIndex;
 use beam_wire::message::log::Plan;
 use std::fmt::{self, Display};
@@ -55,18 +57,31 @@ impl Display for Note {
             Self::LeaderTransfersFirst { leader } => {
                 write!(f, "{leader} is the leader, and transfers leadership first")
             }
-            Self::FilesStay => f.write_str("a removed node keeps its files, and can be added again"),
+            Self::FilesStay => {
+                f.write_str("a removed node keeps its files, and can be added again")
+            }
             Self::DrainedAlready { datacenter } => write!(f, "{datacenter} is already drained"),
             Self::NotDrained { datacenter } => write!(f, "{datacenter} is not drained"),
             Self::SpareWhileDrained { drained, spare } => {
                 let nodes = if *spare == 1 { "node" } else { "nodes" };
-                write!(f, "while {} is off, writes survive the loss of {spare} more log {nodes}", list(drained))
+                write!(
+                    f,
+                    "while {} is off, writes survive the loss of {spare} more log {nodes}",
+                    list(drained)
+                )
             }
-            Self::DrainedNodesVote => f.write_str("its log nodes stay voters: they replicate and vote while they run"),
+            Self::DrainedNodesVote => {
+                f.write_str("its log nodes stay voters: they replicate and vote while they run")
+            }
             Self::LeaderReturns { datacenter } => {
-                write!(f, "the leader returns to {datacenter} once that has been healthy for a while")
+                write!(
+                    f,
+                    "the leader returns to {datacenter} once that has been healthy for a while"
+                )
             }
-            Self::AnyDatacenterMayFail => f.write_str("writes survive the loss of any one datacenter"),
+            Self::AnyDatacenterMayFail => {
+                f.write_str("writes survive the loss of any one datacenter")
+            }
             Self::Quorum(quorum) => {
                 write!(f, "{quorum}: {} may fail", quorum.voters - quorum.size())
             }
@@ -79,14 +94,20 @@ impl Display for Warning {
         match self {
             Self::StillFatal(datacenters) => write!(f, "as before, {}", Fatal(datacenters)),
             Self::EvenVoters { voters } => {
-                write!(f, "even number of voters: {voters} survive no more failures than {}", voters - 1)
+                write!(
+                    f,
+                    "even number of voters: {voters} survive no more failures than {}",
+                    voters - 1
+                )
             }
-            Self::VotersDown { responding, voters } => write!(f, "only {responding} of {voters} voters respond"),
+            Self::VotersDown { responding, voters } => {
+                write!(f, "only {responding} of {voters} voters respond")
+            }
             Self::DiskFull { node } => write!(f, "disk full on {node}"),
             Self::PreferredElsewhere { preferred } => write!(
                 f,
-                "the topology prefers {preferred}: the leader returns there once it has been healthy for a while; to keep \
-                 the leader out of {preferred}, drain it"
+                "the topology prefers {preferred}: the leader returns there once it has been \
+                 healthy for a while; to keep the leader out of {preferred}, drain it"
             ),
         }
     }
@@ -99,9 +120,15 @@ impl Display for Wait {
                 f.write_str(&behind.iter().map(Behind::to_string).collect::<Vec<_>>().join("; "))
             }
             Self::NoTargetOutside { leader } => {
-                write!(f, "{leader} is still the leader: no voter outside the drained datacenters has caught up")
+                write!(
+                    f,
+                    "{leader} is still the leader: no voter outside the drained datacenters has \
+                     caught up"
+                )
             }
-            Self::NoTargetRemains => f.write_str("no remaining voter has caught up to take over leadership"),
+            Self::NoTargetRemains => {
+                f.write_str("no remaining voter has caught up to take over leadership")
+            }
             Self::EarlierChange => f.write_str("an earlier change of members is being finished"),
         }
     }
@@ -131,7 +158,11 @@ impl Display for Refusal {
                 )
             }
             Self::DownAlready { node, drained } => {
-                write!(f, "{node}, outside {}, is already down: restart or replace it first", list(drained))
+                write!(
+                    f,
+                    "{node}, outside {}, is already down: restart or replace it first",
+                    list(drained)
+                )
             }
         }
     }
@@ -146,46 +177,63 @@ impl Display for Impossible {
             }
             Self::NoAddress { node } => write!(
                 f,
-                "the leader has no address of {node}: add the node to topology.toml on the leader's machine, and to DNS if the \
-                 cluster uses it"
+                "the leader has no address of {node}: add the node to topology.toml on the \
+                 leader's machine, and to DNS if the cluster uses it"
             ),
             Self::ReadRegion { node, datacenter } => write!(
                 f,
-                "{node} is in the read region `{datacenter}`, which has no vote: to give it one, first remove `read_region` from \
-                 topology.toml on all machines"
+                "{node} is in the read region `{datacenter}`, which has no vote: to give it one, \
+                 first remove `read_region` from topology.toml on all machines"
             ),
             Self::Witness { node, datacenter } => {
                 write!(
                     f,
-                    "{node} is in the witness `{datacenter}`, which hands leadership on: choose a voter of another datacenter"
+                    "{node} is in the witness `{datacenter}`, which hands leadership on: choose a \
+                     voter of another datacenter"
                 )
             }
             Self::OtherEpoch { node, theirs, ours } => write!(
                 f,
-                "{node} has a log of epoch {theirs}, but this log is in epoch {ours}: to archive it, run beam log recover"
+                "{node} has a log of epoch {theirs}, but this log is in epoch {ours}: to archive \
+                 it, run beam log recover"
             ),
             Self::OtherDatacenter { node, certified, requested } => {
-                write!(f, "{node} is in {certified} according to its certificate, not in {requested}")
+                write!(
+                    f,
+                    "{node} is in {certified} according to its certificate, not in {requested}"
+                )
             }
             Self::DiskLost { node, old, new } => write!(
                 f,
-                "{node} is a member under the Raft id {old:x}, but has lost its disk and has the Raft id {new:x} now: beam log \
-                 replace {node}"
+                "{node} is a member under the Raft id {old:x}, but has lost its disk and has the \
+                 Raft id {new:x} now: beam log replace {node}"
             ),
             Self::NotAMember { node } => write!(f, "{node} is not a member: beam log add {node}"),
-            Self::SeveralRaftIds { node } => write!(f, "{node} is a member under several Raft ids: remove all but one"),
+            Self::SeveralRaftIds { node } => {
+                write!(f, "{node} is a member under several Raft ids: remove all but one")
+            }
             Self::Learner { node } => {
                 write!(f, "{node} is a learner, and only voters can lead: beam log promote {node}")
             }
             Self::Drained { datacenter } => {
-                write!(f, "{datacenter} is drained; to let the leader return: beam log return {datacenter}")
+                write!(
+                    f,
+                    "{datacenter} is drained; to let the leader return: beam log return \
+                     {datacenter}"
+                )
             }
             Self::NoLogNodeIn { datacenter, others } => {
                 write!(f, "no log node in {datacenter}; there are some in {}", list(others))
             }
-            Self::LastVoter => f.write_str("the last voter cannot be removed: all writes would stop"),
+            Self::LastVoter => {
+                f.write_str("the last voter cannot be removed: all writes would stop")
+            }
             Self::NoQuorum { of, responding, down } => {
-                write!(f, "all writes would stop: {of}, available: {responding} (not responding: {})", list(down))
+                write!(
+                    f,
+                    "all writes would stop: {of}, available: {responding} (not responding: {})",
+                    list(down)
+                )
             }
         }
     }
@@ -204,7 +252,10 @@ impl Display for Fatal<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sentence = |FatalDatacenter { datacenter, left, of }: &FatalDatacenter| {
             let (voters, needed) = (of.voters, of.size());
-            format!("the loss of {datacenter} would stop all writes: {left} of {voters} voters left, {needed} needed")
+            format!(
+                "the loss of {datacenter} would stop all writes: {left} of {voters} voters left, \
+                 {needed} needed"
+            )
         };
         f.write_str(&self.0.iter().map(sentence).collect::<Vec<_>>().join("; "))
     }

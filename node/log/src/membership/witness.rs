@@ -1,17 +1,22 @@
-//! Notices that this node's disk has gone back in time, as when a snapshot of its machine was restored.
+//! Notices that this node's disk has gone back in time, as when a snapshot of its machine was
+//! restored.
 //!
-//! Such a node has forgotten entries that it acknowledged and votes that it gave, so it could help to elect a leader that lacks
-//! committed entries. Its own disk cannot show that, but the other nodes can. Every second, each node reports to the others what it
-//! has [`Promised`]. They remember the most that they have heard, also on their disks, so that it outlives leaders and restarts. A
-//! leader adds what the node has acknowledged. The answer to a report is what is remembered: a node that has less has lost data.
+//! Such a node has forgotten entries that it acknowledged and votes that it gave, so it could help
+//! to elect a leader that lacks committed entries. Its own disk cannot show that, but the other
+//! nodes can. Every second, each node reports to the others what it has [`Promised`]. They remember
+//! the most that they have heard, also on their disks, so that it outlives leaders and restarts. A
+//! leader adds what the node has acknowledged. The answer to a report is what is remembered: a node
+//! that has less has lost data.
 //!
-//! A new leader would fill the gap and hide it. So after its start, a node exchanges no Raft message with another node before it has
-//! *met* that node, that is, has compared its answer with what the disk held at the start.
+//! A new leader would fill the gap and hide it. So after its start, a node exchanges no Raft
+//! message with another node before it has *met* that node, that is, has compared its answer with
+//! what the disk held at the start.
 //!
-//! A node that has lost data takes no further part in Raft under its id. [`super::rejoin`] gives it a new one.
+//! A node that has lost data takes no further part in Raft under its id. [`super::rejoin`] gives it
+//! a new one.
 //!
-//! A loss stays unnoticed if no running node knows of it: that of the last second's promises after a change of the leader, or of the
-//! last three seconds' after all nodes have stopped.
+//! A loss stays unnoticed if no running node knows of it: that of the last second's promises after
+//! a change of the leader, or of the last three seconds' after all nodes have stopped.
 
 use crate::consensus::group::Group;
 use crate::consensus::network::Network;
@@ -40,9 +45,11 @@ const REPORT_EVERY: Duration = Duration::from_secs(1);
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 /// The pause between attempts to meet a node.
 const RETRY_EVERY: Duration = Duration::from_millis(50);
-/// How often a leader notes what the members have acknowledged. openraft forgets that when the leader changes.
+/// How often a leader notes what the members have acknowledged. openraft forgets that when the
+/// leader changes.
 const NOTE_EVERY: Duration = Duration::from_millis(100);
-/// How often what is remembered is saved if it has changed. Saving takes two syncs of the log's disk.
+/// How often what is remembered is saved if it has changed. Saving takes two syncs of the log's
+/// disk.
 const SAVE_EVERY: Duration = Duration::from_secs(2);
 
 /// What this node remembers of the others, and what they have said about it.
@@ -82,7 +89,10 @@ impl fmt::Display for Loss {
             Forgotten::Entries { up_to } => write!(f, "had the entries up to {up_to}")?,
             Forgotten::Vote { term } => write!(f, "voted in term {term}")?,
         }
-        write!(f, ". It does not vote, and is replaced automatically once the other voters have a quorum")
+        write!(
+            f,
+            ". It does not vote, and is replaced automatically once the other voters have a quorum"
+        )
     }
 }
 
@@ -97,7 +107,8 @@ struct Holding {
 impl Holding {
     fn of(store: &LogStore) -> Self {
         let state = store.state();
-        // A later leader may replace entries that are not committed, and a crash loses those that are not flushed.
+        // A later leader may replace entries that are not committed, and a crash loses those that
+        // are not flushed.
         let committed = state.flushed.min(state.committed.map(|id| id.index)).map(LogIndex);
         // After a crash, the log may still end before a snapshot that was installed.
         let ends = [state.last, state.committed, store.machine().applied];
@@ -109,7 +120,9 @@ impl Holding {
     fn lacks(&self, known: &LogWitnessReply) -> Option<Forgotten> {
         let has_seen_later_leader = self.promised.vote > known.promised.vote;
         let matched = known.matched.filter(|_| !has_seen_later_leader);
-        if let Some(up_to) = known.promised.committed.max(matched).filter(|up_to| self.last < Some(*up_to)) {
+        if let Some(up_to) =
+            known.promised.committed.max(matched).filter(|up_to| self.last < Some(*up_to))
+        {
             return Some(Forgotten::Entries { up_to });
         }
         let (term, _) = known.promised.vote.filter(|vote| self.promised.vote < Some(*vote))?;
@@ -127,7 +140,8 @@ impl Witness {
         Self { env, at_start: Holding::of(&store), store, state: Mutex::default() }
     }
 
-    /// Reads what this node remembered before its start. The log does not depend on it, so a damaged file is only reported.
+    /// Reads what this node remembered before its start. The log does not depend on it, so a
+    /// damaged file is only reported.
     pub async fn load(&self, disk: Arc<dyn Disk>) {
         match self.env.blocking(move || witness_file::read(&*disk)).await {
             Ok(remembered) => self.state().remembered = remembered,
@@ -146,19 +160,28 @@ impl Witness {
     /// Remembers the report of a member, and returns the most that is known of it.
     pub fn answer(&self, group: &Group, caller: &Name, call: &LogWitness) -> LogWitnessReply {
         let membership = group.raft.server_metrics().borrow_watched().membership_config.clone();
-        if membership.membership().get_node(&call.raft_id).is_some_and(|member| member.node == *caller) {
+        if membership
+            .membership()
+            .get_node(&call.raft_id)
+            .is_some_and(|member| member.node == *caller)
+        {
             self.remember(call.raft_id, call.promised);
         }
-        let acknowledged = self.note_acknowledged(group).into_iter().find(|ack| ack.raft_id == call.raft_id);
+        let acknowledged =
+            self.note_acknowledged(group).into_iter().find(|ack| ack.raft_id == call.raft_id);
         let promised = self.state().remembered.get(&call.raft_id).copied().unwrap_or_default();
-        let matched = acknowledged.filter(|ack| Some(ack.vote) == promised.vote).map(|ack| ack.matched);
+        let matched =
+            acknowledged.filter(|ack| Some(ack.vote) == promised.vote).map(|ack| ack.matched);
         LogWitnessReply { promised, matched }
     }
 
     fn remember(&self, raft_id: u64, promised: Promised) {
         let mut state = self.state();
         let known = state.remembered.entry(raft_id).or_default();
-        *known = Promised { vote: known.vote.max(promised.vote), committed: known.committed.max(promised.committed) };
+        *known = Promised {
+            vote: known.vote.max(promised.vote),
+            committed: known.committed.max(promised.committed),
+        };
     }
 
     /// If this node leads, remembers and returns what the other members have acknowledged.
@@ -168,14 +191,20 @@ impl Witness {
             let metrics = metrics.borrow_watched();
             let vote = leader_of(&metrics.vote);
             let leads = metrics.state == ServerState::Leader && vote.1 == metrics.id;
-            let others = metrics.replication.iter().flatten().filter(|(id, _)| leads && **id != metrics.id);
+            let others =
+                metrics.replication.iter().flatten().filter(|(id, _)| leads && **id != metrics.id);
             let matched = others.filter_map(|(id, at)| Some((*id, LogIndex(at.as_ref()?.index))));
             matched.map(|(raft_id, matched)| Acknowledged { raft_id, vote, matched }).collect()
         };
-        // Only entries of this leader itself are certain to be those that the members have acknowledged to it.
-        let committed = group.committed().map(|id| ((id.leader_id.term, id.leader_id.node_id), LogIndex(id.index)));
+        // Only entries of this leader itself are certain to be those that the members have
+        // acknowledged to it.
+        let committed = group
+            .committed()
+            .map(|id| ((id.leader_id.term, id.leader_id.node_id), LogIndex(id.index)));
         for Acknowledged { raft_id, vote, matched } in &acknowledged {
-            let committed = committed.filter(|(leader, _)| leader == vote).map(|(_, index)| index.min(*matched));
+            let committed = committed
+                .filter(|(leader, _)| leader == vote)
+                .map(|(_, index)| index.min(*matched));
             self.remember(*raft_id, Promised { vote: Some(*vote), committed });
         }
         acknowledged
@@ -185,7 +214,10 @@ impl Witness {
     fn check(&self) -> Result<(), CallError> {
         match self.loss() {
             None => Ok(()),
-            Some(loss) => Err(CallError::elsewhere(Code::Unavailable, format!("this log node abstains, since {loss}"))),
+            Some(loss) => Err(CallError::elsewhere(
+                Code::Unavailable,
+                format!("this log node abstains, since {loss}"),
+            )),
         }
     }
 
@@ -213,14 +245,21 @@ struct Acknowledged {
 /// Reports to another node, and compares its answer with what this node has.
 async fn compare(network: &Network, node: &Name) -> Result<(), CallError> {
     let witness = network.witness();
-    let report = LogWitness { raft_id: witness.store.raft_id(), promised: witness.holding_for(node).promised };
+    let report = LogWitness {
+        raft_id: witness.store.raft_id(),
+        promised: witness.holding_for(node).promised,
+    };
     let known = match network.ask(node, &report, ANSWER_WITHIN).await {
         // An older release remembers nothing.
         Err(e) if e.code == Code::UnknownKind => LogWitnessReply::default(),
         answer => answer?,
     };
     // Taken after the answer, so that it includes all that the answer can know of.
-    let forgotten = if is_planted(Bug::OlderDiskUnnoticed) { None } else { witness.holding_for(node).lacks(&known) };
+    let forgotten = if is_planted(Bug::OlderDiskUnnoticed) {
+        None
+    } else {
+        witness.holding_for(node).lacks(&known)
+    };
     let mut state = witness.state();
     if let Some(forgotten) = forgotten.filter(|_| state.loss.is_none()) {
         let loss = Loss { witness: node.clone(), forgotten };
@@ -232,7 +271,8 @@ async fn compare(network: &Network, node: &Name) -> Result<(), CallError> {
     Ok(())
 }
 
-/// Waits until this node may ask another for its vote. Fails if it has lost data, or cannot meet the other.
+/// Waits until this node may ask another for its vote. Fails if it has lost data, or cannot meet
+/// the other.
 pub(crate) async fn before_asking(network: &Network, node: &Name) -> Result<(), CallError> {
     if !network.witness().has_met(node) {
         compare(network, node).await?;
@@ -246,13 +286,19 @@ pub(crate) async fn before_accepting(network: &Network, node: &Name) -> Result<(
     if !witness.has_met(node) {
         // In a task, because the sender may give up sooner each time.
         let (done, met) = oneshot::channel();
-        witness.env.tasks().serve("log.meet", meet_or_give_up(network.clone(), node.clone(), done)).detach();
-        met.await.map_err(|_| CallError::elsewhere(Code::Unavailable, "the node is shutting down"))?;
+        witness
+            .env
+            .tasks()
+            .serve("log.meet", meet_or_give_up(network.clone(), node.clone(), done))
+            .detach();
+        met.await
+            .map_err(|_| CallError::elsewhere(Code::Unavailable, "the node is shutting down"))?;
     }
     witness.check()
 }
 
-/// A node may reach this one although this one cannot reach it, as with a wrong DNS record. Raft works then, and must go on.
+/// A node may reach this one although this one cannot reach it, as with a wrong DNS record. Raft
+/// works then, and must go on.
 async fn meet_or_give_up(network: Network, node: Name, done: oneshot::Sender<()>) {
     let witness = network.witness();
     let give_up = witness.env.now() + ANSWER_WITHIN;
@@ -276,7 +322,8 @@ pub(crate) async fn report(group: Group, network: Network) {
         let comparing = others.into_iter().map(|node| async move {
             let witness = network.witness();
             while let Err(e) = compare(network, &node).await {
-                // A node is met as soon as it has started, so that no election has to wait for that.
+                // A node is met as soon as it has started, so that no election has to wait for
+                // that.
                 if witness.has_met(&node) || witness.env.now() >= next_at {
                     tracing::debug!("cannot report to {node} what this node has on disk: {e}");
                     break;
@@ -300,7 +347,10 @@ pub(crate) async fn keep(group: Group, network: Network, disk: Arc<dyn Disk>) {
             witness.note_acknowledged(&group);
         }
         let membership = group.raft.server_metrics().borrow_watched().membership_config.clone();
-        witness.state().remembered.retain(|raft_id, _| membership.membership().get_node(raft_id).is_some());
+        witness
+            .state()
+            .remembered
+            .retain(|raft_id, _| membership.membership().get_node(raft_id).is_some());
         let remembered = witness.state().remembered.clone();
         if remembered == saved || witness.store.is_full() {
             continue;
@@ -320,7 +370,10 @@ mod tests {
 
     #[test]
     fn only_what_no_crash_and_no_later_leader_can_take_away_counts_as_lost() {
-        let holding = Holding { promised: Promised { vote: Some((3, 7)), committed: None }, last: Some(LogIndex(50)) };
+        let holding = Holding {
+            promised: Promised { vote: Some((3, 7)), committed: None },
+            last: Some(LogIndex(50)),
+        };
         let lacks = |vote, committed: u64, matched: Option<u64>| {
             let promised = Promised { vote: Some(vote), committed: Some(LogIndex(committed)) };
             holding.lacks(&LogWitnessReply { promised, matched: matched.map(LogIndex) })
@@ -329,9 +382,17 @@ mod tests {
         assert_eq!(holding.lacks(&LogWitnessReply::default()), None, "nothing is remembered");
         assert_eq!(lacks((3, 7), 50, Some(50)), None);
         assert_eq!(lacks((2, 9), 51, None), entries(51), "a committed entry, under any leader");
-        assert_eq!(lacks((3, 7), 40, Some(60)), entries(60), "acknowledged to the leader that it still follows");
+        assert_eq!(
+            lacks((3, 7), 40, Some(60)),
+            entries(60),
+            "acknowledged to the leader that it still follows"
+        );
         assert_eq!(lacks((2, 9), 40, Some(60)), None, "a later leader has replaced these entries");
         assert_eq!(lacks((4, 1), 50, None), Some(Forgotten::Vote { term: 4 }));
-        assert_eq!(lacks((3, 8), 50, None), Some(Forgotten::Vote { term: 3 }), "a term can have two leaders");
+        assert_eq!(
+            lacks((3, 8), 50, None),
+            Some(Forgotten::Vote { term: 3 }),
+            "a term can have two leaders"
+        );
     }
 }

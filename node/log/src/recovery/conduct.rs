@@ -1,8 +1,8 @@
-//! What an operator does when the log has lost its majority: ask the views and the log nodes, confirm a plan, carry it out, and
-//! make the other log nodes voters again.
+//! What an operator does when the log has lost its majority: ask the views and the log nodes,
+//! confirm a plan, carry it out, and make the other log nodes voters again.
 //!
-//! [`crate::recovery::plan`] makes the plan; this communicates with the nodes. If it is interrupted, run it
-//! again: the new plan contains what is left to do.
+//! [`crate::recovery::plan`] makes the plan; this communicates with the nodes. If it is
+//! interrupted, run it again: the new plan contains what is left to do.
 
 use crate::recovery::logs::LEADER_SILENT_MS;
 use crate::recovery::plan::Plan;
@@ -13,7 +13,9 @@ use beam_remote::view;
 use beam_wire::env::Env;
 use beam_wire::internal::LiveTopologyInternals;
 use beam_wire::message::log::Member;
-use beam_wire::message::log::{Apply, Change, LogRecover, LogStatusReply, Place, RecoverOrder, RecoverPart};
+use beam_wire::message::log::{
+    Apply, Change, LogRecover, LogStatusReply, Place, RecoverOrder, RecoverPart,
+};
 use beam_wire::message::view::{Rollback, ViewPlace, ViewState};
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::topology::LiveTopology;
@@ -60,7 +62,8 @@ impl fmt::Display for RecoveryStep {
             Self::Promoted { nodes } => write!(f, "new voters: {}", names(nodes)),
             Self::NotPromoted { nodes, why } => write!(
                 f,
-                "not promoted yet: {} ({why}). Start a log node in a further datacenter, and run `beam log recover` again",
+                "not promoted yet: {} ({why}). Start a log node in a further datacenter, and run \
+                 `beam log recover` again",
                 names(nodes)
             ),
         }
@@ -73,8 +76,9 @@ fn names(nodes: &[Name]) -> String {
 
 /// Asks all views that DNS names for their state, and then these log nodes.
 ///
-/// The log nodes of read regions are left out, if the directory of `log` follows a topology: the plan would make them voters. Their
-/// views count, and they [join the new epoch](crate::membership::rejoin) by themselves.
+/// The log nodes of read regions are left out, if the directory of `log` follows a topology: the
+/// plan would make them voters. Their views count, and they [join the new
+/// epoch](crate::membership::rejoin) by themselves.
 pub async fn survey(env: &Env, log: &RemoteLog, nodes: &[Name]) -> Survey {
     let (peers, directory) = log.network();
     let mut survey = Survey::default();
@@ -104,16 +108,20 @@ pub async fn survey(env: &Env, log: &RemoteLog, nodes: &[Name]) -> Survey {
         Ok::<_, CallError>(LogNodeState { datacenter, reply, proof })
     };
     let states = join_all(nodes.iter().map(ask)).await;
-    let states = nodes.iter().cloned().zip(states.into_iter().map(|state| state.map_err(|e| e.to_string())));
+    let states =
+        nodes.iter().cloned().zip(states.into_iter().map(|state| state.map_err(|e| e.to_string())));
     let topology = directory.topology().map(|topology| topology.get());
-    let has_no_vote = |node: &Name| topology.as_ref().is_some_and(|topology| topology.is_in_read_region(node));
-    let (in_read_regions, others): (Vec<_>, Vec<_>) = states.partition(|(node, _)| has_no_vote(node));
+    let has_no_vote =
+        |node: &Name| topology.as_ref().is_some_and(|topology| topology.is_in_read_region(node));
+    let (in_read_regions, others): (Vec<_>, Vec<_>) =
+        states.partition(|(node, _)| has_no_vote(node));
     survey.nodes = others;
     for (node, state) in &in_read_regions {
         if let Some(version) = state.as_ref().ok().and_then(|state| only_copy(state, &survey)) {
             tracing::warn!(
-                "{node} is in a read region, so no recovery continues from its log, but only that log has version {version}. To keep \
-                 that version, start the views of its datacenter, or remove `read_region` from topology.toml, and plan again"
+                "{node} is in a read region, so no recovery continues from its log, but only that \
+                 log has version {version}. To keep that version, start the views of its \
+                 datacenter, or remove `read_region` from topology.toml, and plan again"
             );
         }
     }
@@ -124,7 +132,8 @@ pub async fn survey(env: &Env, log: &RemoteLog, nodes: &[Name]) -> Survey {
 fn only_copy(log: &LogNodeState, survey: &Survey) -> Option<Version> {
     let info = &log.reply.status.info;
     let version = Version { epoch: info.epoch?, index: info.committed? };
-    let infos = survey.nodes.iter().flat_map(|(_, state)| state).map(|state| &state.reply.status.info);
+    let infos =
+        survey.nodes.iter().flat_map(|(_, state)| state).map(|state| &state.reply.status.info);
     let in_logs = infos.filter_map(|info| Some(Version { epoch: info.epoch?, index: info.last? }));
     let mut others = in_logs.chain(survey.views.iter().map(|view| view.place.version));
     others.all(|other| other < version).then_some(version)
@@ -140,8 +149,8 @@ fn view_data(node: &Name, ViewPlace { status, place, .. }: ViewPlace) -> Option<
     Some(ViewData { node: node.clone(), serves: status.serves, place: place?, oldest, checkpoint })
 }
 
-/// Carries out the orders of a plan: first the new epoch begins, then the other logs are archived. `report` gets each step when
-/// it is complete.
+/// Carries out the orders of a plan: first the new epoch begins, then the other logs are archived.
+/// `report` gets each step when it is complete.
 pub async fn carry_out(
     env: &Env,
     log: &RemoteLog,
@@ -161,7 +170,10 @@ pub async fn carry_out(
         let leads = |status: &LogStatusReply| {
             status.info.epoch == Some(plan.epoch)
                 && status.info.leader.as_ref() == Some(&node)
-                && status.epochs.last().is_some_and(|start| status.info.committed > Some(start.kept))
+                && status
+                    .epochs
+                    .last()
+                    .is_some_and(|start| status.info.committed > Some(start.kept))
         };
         wait_until(env, log, &node, deadline, leads).await?;
         report(RecoveryStep::EpochBegan { node, epoch: plan.epoch });
@@ -169,7 +181,8 @@ pub async fn carry_out(
     Ok(())
 }
 
-/// Adds the joining nodes of a plan, and promotes them together. Fails if a step makes no progress for the time `patience`.
+/// Adds the joining nodes of a plan, and promotes them together. Fails if a step makes no progress
+/// for the time `patience`.
 pub async fn add_voters(
     env: &Env,
     log: &RemoteLog,
@@ -183,7 +196,8 @@ pub async fn add_voters(
     // Other nodes may still have an old log, or none.
     let log = log.at(plan.founder.clone());
     for joining in &plan.joining {
-        let add = Change::Add { node: joining.node.clone(), datacenter: joining.datacenter.clone() };
+        let add =
+            Change::Add { node: joining.node.clone(), datacenter: joining.datacenter.clone() };
         if let Some(why) = change(env, &log, &add, patience, &mut report).await? {
             return Err(CallError::never(Code::Rejected, why));
         }
@@ -194,7 +208,8 @@ pub async fn add_voters(
     if nodes.is_empty() {
         return Ok(());
     }
-    let refused = change(env, &log, &Change::Promote { nodes: nodes.clone() }, patience, &mut report).await?;
+    let refused =
+        change(env, &log, &Change::Promote { nodes: nodes.clone() }, patience, &mut report).await?;
     report(match refused {
         None => RecoveryStep::Promoted { nodes },
         Some(why) => RecoveryStep::NotPromoted { nodes, why },
@@ -202,18 +217,28 @@ pub async fn add_voters(
     Ok(())
 }
 
-/// The joining nodes that get a vote. A datacenter with spares gets only as many voters as it had at first.
-fn without_spares(joining: &[LogNode], members: &[Member], topology: Option<LiveTopology>) -> Vec<Name> {
-    let mut voters = Vec::from_iter(members.iter().filter(|member| member.voter).map(|member| &member.datacenter));
+/// The joining nodes that get a vote. A datacenter with spares gets only as many voters as it had
+/// at first.
+fn without_spares(
+    joining: &[LogNode],
+    members: &[Member],
+    topology: Option<LiveTopology>,
+) -> Vec<Name> {
+    let mut voters = Vec::from_iter(
+        members.iter().filter(|member| member.voter).map(|member| &member.datacenter),
+    );
     let places = |datacenter: &Name| {
-        let (topology, additions) = topology.as_ref().map(|topology| (topology.get(), topology.additions()))?;
+        let (topology, additions) =
+            topology.as_ref().map(|topology| (topology.get(), topology.additions()))?;
         let log_nodes = topology.voters().filter(|node| node.datacenter == *datacenter).count();
         let spares = additions.log_spares_in(&topology, datacenter);
         (spares > 0).then(|| log_nodes.saturating_sub(spares))
     };
     let mut promoted = Vec::new();
     for LogNode { node, datacenter } in joining {
-        if places(datacenter).is_none_or(|places| voters.iter().filter(|at| **at == datacenter).count() < places) {
+        if places(datacenter)
+            .is_none_or(|places| voters.iter().filter(|at| **at == datacenter).count() < places)
+        {
             voters.push(datacenter);
             promoted.push(node.clone());
         }
@@ -238,32 +263,47 @@ async fn change(
             }
             log.change(change, Some(Apply { seen: planned.plan.at, force: false }), deadline).await
         };
-        // A node that has just restarted may not be reachable for the leader yet, which makes the change impossible for a moment.
+        // A node that has just restarted may not be reachable for the leader yet, which makes the
+        // change impossible for a moment.
         let why = match attempt.await {
             Ok(reply) if reply.done.is_some() => return Ok(None),
             Ok(reply) if reply.plan.impossible.is_none() && reply.plan.refused.is_some() => {
                 return Ok(reply.plan.refused);
             }
             Ok(reply) => {
-                if let Some(why) = reply.plan.waits.clone().filter(|why| Some(why) != waits.as_ref()) {
+                if let Some(why) =
+                    reply.plan.waits.clone().filter(|why| Some(why) != waits.as_ref())
+                {
                     (deadline, waits) = (env.now() + patience, Some(why.clone()));
                     report(RecoveryStep::Waiting { why });
                 }
-                reply.plan.impossible.or(reply.plan.waits).unwrap_or_else(|| "the change is not complete".into())
+                reply
+                    .plan
+                    .impossible
+                    .or(reply.plan.waits)
+                    .unwrap_or_else(|| "the change is not complete".into())
             }
             Err(e) => e.to_string(),
         };
         if env.now() + ASK_EVERY >= deadline {
-            let message = format!("the log works, but not all its nodes vote yet: {why}. Run `beam log recover` again");
+            let message = format!(
+                "the log works, but not all its nodes vote yet: {why}. Run `beam log recover` \
+                 again"
+            );
             return Err(CallError::later(Code::Unavailable, LEADER_SILENT_MS as u32, message));
         }
         env.sleep(ASK_EVERY).await;
     }
 }
 
-/// Archives a superseded log. If its nodes still have a majority, they may elect a leader until they notice the new epoch. That
-/// changes the log and voids the order, which is then given again.
-async fn archive(env: &Env, log: &RemoteLog, order: &RecoverOrder, deadline: Instant) -> Result<(), CallError> {
+/// Archives a superseded log. If its nodes still have a majority, they may elect a leader until
+/// they notice the new epoch. That changes the log and voids the order, which is then given again.
+async fn archive(
+    env: &Env,
+    log: &RemoteLog,
+    order: &RecoverOrder,
+    deadline: Instant,
+) -> Result<(), CallError> {
     let mut last = "it does not respond".to_owned();
     while env.now() + ASK_EVERY < deadline {
         let within = deadline.min(env.now() + REPLY_TIMEOUT);
@@ -272,7 +312,9 @@ async fn archive(env: &Env, log: &RemoteLog, order: &RecoverOrder, deadline: Ins
             Ok(reply) if reply.pending.is_some() => last = "it has not restarted".into(),
             Ok(reply) => {
                 let order = Some(RecoverOrder { seen: reply.end(), ..order.clone() });
-                if let Err(e) = log.recover(&reply.status.info.node, &LogRecover { order }, within).await {
+                if let Err(e) =
+                    log.recover(&reply.status.info.node, &LogRecover { order }, within).await
+                {
                     last = e.to_string();
                 }
             }
@@ -280,12 +322,20 @@ async fn archive(env: &Env, log: &RemoteLog, order: &RecoverOrder, deadline: Ins
         }
         env.sleep(ASK_EVERY).await;
     }
-    let message = format!("{} has not archived its log in time ({last}). Run `beam log recover` again", order.node);
+    let message = format!(
+        "{} has not archived its log in time ({last}). Run `beam log recover` again",
+        order.node
+    );
     Err(CallError::later(Code::Unavailable, LEADER_SILENT_MS as u32, message))
 }
 
 /// Sends an order, and retries while that may help: a node accepts the same order twice.
-async fn send(env: &Env, log: &RemoteLog, order: &RecoverOrder, deadline: Instant) -> Result<(), CallError> {
+async fn send(
+    env: &Env,
+    log: &RemoteLog,
+    order: &RecoverOrder,
+    deadline: Instant,
+) -> Result<(), CallError> {
     loop {
         match log.recover(&order.node, &LogRecover { order: Some(order.clone()) }, deadline).await {
             Ok(_) => return Ok(()),
@@ -313,9 +363,10 @@ async fn wait_until(
         env.sleep(ASK_EVERY).await;
     }
     let message = format!(
-        "{node} accepted its order, but has not completed it in time ({last}). Check the log of that node. If it is down, it \
-         completes the order when it starts, and supersedes the old log. If a majority of the old log nodes returns \
-         before that, and you want their writes, run `beam log rebuild` on {node} before you start it"
+        "{node} accepted its order, but has not completed it in time ({last}). Check the log of \
+         that node. If it is down, it completes the order when it starts, and supersedes the old \
+         log. If a majority of the old log nodes returns before that, and you want their writes, \
+         run `beam log rebuild` on {node} before you start it"
     );
     Err(CallError::later(Code::Unavailable, LEADER_SILENT_MS as u32, message))
 }
@@ -329,14 +380,21 @@ mod tests {
     #[test]
     fn a_view_starts_if_it_has_data_but_no_place_yet() {
         let view = |state, checkpoint, rollback| {
-            let status = ViewStatusReply { state, checkpoint: LogIndex(checkpoint), ..status(Vec::new(), 0) };
+            let status = ViewStatusReply {
+                state,
+                checkpoint: LogIndex(checkpoint),
+                ..status(Vec::new(), 0)
+            };
             ViewPlace { status, place: None, rollback }
         };
         let opening = view(ViewState::Booting, 40, Rollback::No);
         assert!(is_starting(&opening));
         assert!(is_starting(&view(ViewState::Booting, 0, Rollback::Able)), "it may go back");
         assert!(is_starting(&view(ViewState::Booting, 0, Rollback::Begun)), "it goes back");
-        assert!(!is_starting(&view(ViewState::Booting, 0, Rollback::No)), "it is empty, and may wait for ever");
+        assert!(
+            !is_starting(&view(ViewState::Booting, 0, Rollback::No)),
+            "it is empty, and may wait for ever"
+        );
         assert!(!is_starting(&view(ViewState::Damaged, 40, Rollback::No)), "its data is of no use");
         let place = Some(Place::of(Version { epoch: Epoch(1), index: LogIndex(50) }));
         assert!(!is_starting(&ViewPlace { place, ..opening }), "the survey has its place");

@@ -1,8 +1,10 @@
-//! The views as copies of the database: how each relates to the newest log, and which version they hold whole.
+//! The views as copies of the database: how each relates to the newest log, and which version they
+//! hold whole.
 //!
-//! Views apply only committed entries. So a view that has an entry of the log's uncommitted tail proves that entry committed, and a
-//! view that is ahead of the log has acknowledged writes which the log lacks. A version is *whole* if for every point of every space,
-//! a view can read it. For example, with the views of one partition at 215 and those of the other at 213, that is 213.
+//! Views apply only committed entries. So a view that has an entry of the log's uncommitted tail
+//! proves that entry committed, and a view that is ahead of the log has acknowledged writes which
+//! the log lacks. A version is *whole* if for every point of every space, a view can read it. For
+//! example, with the views of one partition at 215 and those of the other at 213, that is 213.
 
 use super::survey::{LogNodeState, Survey, ViewData};
 use beam_wire::ids::{Epoch, LogIndex, Name, Version};
@@ -15,7 +17,8 @@ use std::collections::BTreeSet;
 pub(super) enum Relation {
     /// The log has them, or had them before it was truncated.
     Within,
-    /// The view's entries are of the log's epoch, and the log lacks the last ones, or may have others in their place.
+    /// The view's entries are of the log's epoch, and the log lacks the last ones, or may have
+    /// others in their place.
     Ahead,
     /// An earlier recovery or restore has not kept the last ones.
     Lost,
@@ -37,7 +40,8 @@ pub(super) struct Copies<'a> {
 pub(super) struct Whole {
     pub version: Version,
     pub log: Option<LogIdentity>,
-    /// The command format in force there; none if a view that has the version is of an older release.
+    /// The command format in force there; none if a view that has the version is of an older
+    /// release.
     pub format: Option<u16>,
     /// The nodes that have a part of it.
     pub views: Vec<Name>,
@@ -46,8 +50,14 @@ pub(super) struct Whole {
 }
 
 impl<'a> Copies<'a> {
-    /// `committed` is what log nodes know. A log that `has_majority` has every entry that was ever committed in it.
-    pub fn new(survey: &'a Survey, log: Option<&'a LogNodeState>, committed: LogIndex, has_majority: bool) -> Self {
+    /// `committed` is what log nodes know. A log that `has_majority` has every entry that was ever
+    /// committed in it.
+    pub fn new(
+        survey: &'a Survey,
+        log: Option<&'a LogNodeState>,
+        committed: LogIndex,
+        has_majority: bool,
+    ) -> Self {
         let mut copies = Copies { has_views: survey.has_views, log, views: Vec::new(), committed };
         for (number, view) in survey.views.iter().enumerate() {
             let Some(log) = log else {
@@ -68,7 +78,9 @@ impl<'a> Copies<'a> {
             // A leader never replaces its own entries, so its later entry proves the earlier one.
             let last_leader = log.proof.as_ref().and_then(|proof| proof.last_leader);
             let has_same_leader = view.place.leader.is_some() && view.place.leader == last_leader;
-            if is_current && (standing == Standing::Holds || (relation == Relation::Ahead && has_same_leader)) {
+            if is_current
+                && (standing == Standing::Holds || (relation == Relation::Ahead && has_same_leader))
+            {
                 copies.committed = copies.committed.max(index);
             }
             copies.views.push((view, relation));
@@ -83,22 +95,31 @@ impl<'a> Copies<'a> {
         self.views.iter().filter(move |(_, relation)| *relation == wanted).map(|(view, _)| *view)
     }
 
-    /// Whether the database can be built from the log: it was never truncated, or views hold everything up to its first entry.
+    /// Whether the database can be built from the log: it was never truncated, or views hold
+    /// everything up to its first entry.
     pub fn continue_with_log(&self) -> bool {
         let Some(log) = self.log else { return false };
         let first = log.reply.status.info.first;
         if first <= LogIndex(1) || !self.has_views {
             return true;
         }
-        let resumed =
-            self.views.iter().filter_map(|(view, relation)| Some((*view, self.resumes(log, view, *relation)?)));
+        let resumed = self
+            .views
+            .iter()
+            .filter_map(|(view, relation)| Some((*view, self.resumes(log, view, *relation)?)));
         let usable: Vec<_> = resumed.filter(|(_, (at, _))| at.next() >= first).collect();
         let has_checkpoint = usable.iter().any(|(_, (_, checkpoint))| checkpoint.next() >= first);
         has_checkpoint && cover_everything(usable.iter().map(|(view, _)| *view))
     }
 
-    /// The indexes of the facts and of the verdict checkpoint with which a view follows the log; none if it must be rebuilt.
-    fn resumes(&self, log: &LogNodeState, view: &ViewData, relation: Relation) -> Option<(LogIndex, LogIndex)> {
+    /// The indexes of the facts and of the verdict checkpoint with which a view follows the log;
+    /// none if it must be rebuilt.
+    fn resumes(
+        &self,
+        log: &LogNodeState,
+        view: &ViewData,
+        relation: Relation,
+    ) -> Option<(LogIndex, LogIndex)> {
         let Version { epoch, index } = view.place.version;
         let epochs = &log.reply.status.epochs;
         if let Some(base) = log.proof.as_ref().and_then(|proof| proof.lineage?.base)
@@ -115,8 +136,10 @@ impl<'a> Copies<'a> {
             Relation::Lost => shared_up_to(epochs, epoch)?,
             Relation::Apart => return None,
         };
-        let has_checkpoint = view.checkpoint <= kept && view.checkpoint.next() >= log.reply.status.info.first;
-        (view.place.format.is_some() && view.has(kept) && has_checkpoint).then_some((kept, view.checkpoint))
+        let has_checkpoint =
+            view.checkpoint <= kept && view.checkpoint.next() >= log.reply.status.info.first;
+        (view.place.format.is_some() && view.has(kept) && has_checkpoint)
+            .then_some((kept, view.checkpoint))
     }
 
     /// Whether views that follow the log hold all ranges.
@@ -130,10 +153,14 @@ impl<'a> Copies<'a> {
             (view.place.version.epoch, *relation == Relation::Apart, view.place.log)
         };
         let histories: BTreeSet<_> = self.views.iter().map(history).collect();
-        histories.into_iter().filter_map(|(epoch, is_apart, log)| self.newest_whole(epoch, is_apart, log)).collect()
+        histories
+            .into_iter()
+            .filter_map(|(epoch, is_apart, log)| self.newest_whole(epoch, is_apart, log))
+            .collect()
     }
 
-    /// The newest version that the log's epoch shares with views that a recovery has left behind, if all views together hold it whole.
+    /// The newest version that the log's epoch shares with views that a recovery has left behind,
+    /// if all views together hold it whole.
     pub fn common_past(&self) -> Option<Whole> {
         let status = &self.log?.reply.status;
         let shared = |view: &ViewData| shared_up_to(&status.epochs, view.place.version.epoch);
@@ -154,22 +181,37 @@ impl<'a> Copies<'a> {
     }
 
     /// Views that do not know their log count for any.
-    fn newest_whole(&self, epoch: Epoch, is_apart: bool, log: Option<LogIdentity>) -> Option<Whole> {
+    fn newest_whole(
+        &self,
+        epoch: Epoch,
+        is_apart: bool,
+        log: Option<LogIdentity>,
+    ) -> Option<Whole> {
         let belongs = |(view, relation): &&(&ViewData, Relation)| {
             let is_of_log = view.place.log.is_none() || view.place.log == log;
-            view.place.version.epoch == epoch && (*relation == Relation::Apart) == is_apart && is_of_log
+            view.place.version.epoch == epoch
+                && (*relation == Relation::Apart) == is_apart
+                && is_of_log
         };
-        let views: Vec<&ViewData> = self.views.iter().filter(belongs).map(|(view, _)| *view).collect();
+        let views: Vec<&ViewData> =
+            self.views.iter().filter(belongs).map(|(view, _)| *view).collect();
         let having = |index: LogIndex| views.iter().copied().filter(move |view| view.has(index));
         let applied = views.iter().map(|view| view.place.version.index);
         let index = applied.filter(|index| cover_everything(having(*index))).max()?;
         let format = having(index).find(|view| view.place.version.index == index)?.place.format;
         let format = format.filter(|_| having(index).all(|view| view.place.format.is_some()));
-        Some(Whole { version: Version { epoch, index }, log, format, views: nodes_of(having(index)), is_apart })
+        Some(Whole {
+            version: Version { epoch, index },
+            log,
+            format,
+            views: nodes_of(having(index)),
+            is_apart,
+        })
     }
 }
 
-/// What a log node says of a view. For a node of an older release, it follows from epochs and indexes alone.
+/// What a log node says of a view. For a node of an older release, it follows from epochs and
+/// indexes alone.
 fn standing(log: &LogNodeState, number: usize, view: &ViewData, committed: LogIndex) -> Standing {
     if let Some(standing) = log.proof.as_ref().and_then(|proof| proof.standings.get(number)) {
         return *standing;

@@ -1,4 +1,5 @@
-//! The logs of the nodes that respond: which is the newest, and whether its voters still have a majority.
+//! The logs of the nodes that respond: which is the newest, and whether its voters still have a
+//! majority.
 
 use super::plan::NoRecovery;
 use super::survey::{LogNodeState, Survey};
@@ -8,8 +9,8 @@ use beam_wire::message::log::{Lineage, LogInfoReply, shared_up_to};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-/// A leader that was heard more recently than this may still lead where it can't be reached from here. Elections take a
-/// second.
+/// A leader that was heard more recently than this may still lead where it can't be reached from
+/// here. Elections take a second.
 pub const LEADER_SILENT_MS: u64 = 10_000;
 
 /// A log node that responds.
@@ -37,22 +38,31 @@ impl<'a> Responding<'a> {
 /// The log nodes that respond.
 pub(super) struct Logs<'a> {
     pub all: Vec<Responding<'a>>,
-    /// The node with the newest log. As in a Raft election, it has every acknowledged entry that any of these nodes has.
+    /// The node with the newest log. As in a Raft election, it has every acknowledged entry that
+    /// any of these nodes has.
     pub newest: Option<Responding<'a>>,
 }
 
 impl<'a> Logs<'a> {
     /// Fails if the logs have no common history.
     pub fn of(survey: &'a Survey) -> Result<Logs<'a>, NoRecovery> {
-        let responding =
-            |(name, state): &'a (Name, Result<_, _>)| Some(Responding { name, state: state.as_ref().ok()? });
+        let responding = |(name, state): &'a (Name, Result<_, _>)| {
+            Some(Responding { name, state: state.as_ref().ok()? })
+        };
         let all: Vec<Responding<'a>> = survey.nodes.iter().filter_map(responding).collect();
         let with_log = || all.iter().copied().filter(|node| node.epoch().is_some());
-        // openraft's order. One term can have two leaders, of which the one with the higher Raft id is the later.
+        // openraft's order. One term can have two leaders, of which the one with the higher Raft id
+        // is the later.
         let leaders_are_known = with_log().all(|node| node.state.proof.is_some());
         let rank = |node: &Responding<'a>| {
-            let leader = node.state.proof.as_ref().and_then(|proof| proof.last_leader).filter(|_| leaders_are_known);
-            let newness = (node.epoch(), node.state.reply.status.last_term, leader, node.info().last);
+            let leader = node
+                .state
+                .proof
+                .as_ref()
+                .and_then(|proof| proof.last_leader)
+                .filter(|_| leaders_are_known);
+            let newness =
+                (node.epoch(), node.state.reply.status.last_term, leader, node.info().last);
             (newness, Reverse(node.info().first), node.name)
         };
         let newest = with_log().max_by_key(rank);
@@ -68,10 +78,14 @@ impl<'a> Logs<'a> {
         self.all.iter().copied().filter(move |node| node.epoch().is_some() && node.epoch() == epoch)
     }
 
-    /// The nodes of an earlier epoch. One that has joined it, but has got no entry yet, refuses the newer epoch like the others.
+    /// The nodes of an earlier epoch. One that has joined it, but has got no entry yet, refuses the
+    /// newer epoch like the others.
     pub fn superseded(&self) -> impl Iterator<Item = Responding<'a>> {
         let epoch = self.newest.and_then(|newest| newest.epoch());
-        self.all.iter().copied().filter(move |node| node.info().epoch.is_some() && node.info().epoch < epoch)
+        self.all
+            .iter()
+            .copied()
+            .filter(move |node| node.info().epoch.is_some() && node.info().epoch < epoch)
     }
 
     /// The last entry that one of them knows to be committed.
@@ -79,11 +93,14 @@ impl<'a> Logs<'a> {
         self.current().filter_map(|node| node.info().committed).max().unwrap_or_default()
     }
 
-    /// Why the log may still have its majority. None if the responding nodes can't form one, and there is no sign of one elsewhere.
+    /// Why the log may still have its majority. None if the responding nodes can't form one, and
+    /// there is no sign of one elsewhere.
     pub fn majority(&self) -> Option<NoRecovery> {
         let newest = self.newest?;
         for node in self.current() {
-            if let Some(ms_ago) = node.state.reply.majority_ms_ago.filter(|ms| *ms < LEADER_SILENT_MS) {
+            if let Some(ms_ago) =
+                node.state.reply.majority_ms_ago.filter(|ms| *ms < LEADER_SILENT_MS)
+            {
                 return Some(NoRecovery::HasLeader { leader: node.name.clone(), ms_ago });
             }
         }
@@ -92,14 +109,24 @@ impl<'a> Logs<'a> {
         let sets: Vec<BTreeSet<u64>> =
             newest.state.reply.voters.iter().map(|set| set.iter().copied().collect()).collect();
         if sets.is_empty() || is_majority(&sets, |id| ids.contains(id)) {
-            let (responding, voters) = sets.first().map_or((0, 0), |set| (set.intersection(&ids).count(), set.len()));
-            return Some(NoRecovery::HasMajority { responding, voters, leader: newest.info().leader.clone() });
+            let (responding, voters) =
+                sets.first().map_or((0, 0), |set| (set.intersection(&ids).count(), set.len()));
+            return Some(NoRecovery::HasMajority {
+                responding,
+                voters,
+                leader: newest.info().leader.clone(),
+            });
         }
         self.current().find_map(|node| {
             let leader = &node.info().leader;
             let responds = self.all.iter().any(|other| Some(other.name) == leader.as_ref());
-            let ms_ago = node.state.reply.leader_ms_ago.filter(|ms| *ms < LEADER_SILENT_MS && !responds)?;
-            Some(NoRecovery::LeaderElsewhere { node: node.name.clone(), leader: leader.clone(), ms_ago })
+            let ms_ago =
+                node.state.reply.leader_ms_ago.filter(|ms| *ms < LEADER_SILENT_MS && !responds)?;
+            Some(NoRecovery::LeaderElsewhere {
+                node: node.name.clone(),
+                leader: leader.clone(),
+                ms_ago,
+            })
         })
     }
 }
@@ -108,11 +135,17 @@ fn check_related(newest: Responding<'_>, other: Responding<'_>) -> Result<(), No
     let (a, b) = (newest.name.clone(), other.name.clone());
     let (Some(epoch_a), Some(epoch_b)) = (newest.epoch(), other.epoch()) else { return Ok(()) };
     // A recovery from views supersedes every log, whatever its history.
-    if epoch_b < epoch_a && newest.lineage().and_then(|lineage| lineage.base).is_some_and(|base| base.epoch == epoch_a)
+    if epoch_b < epoch_a
+        && newest
+            .lineage()
+            .and_then(|lineage| lineage.base)
+            .is_some_and(|base| base.epoch == epoch_a)
     {
         return Ok(());
     }
-    if let Some((of_a, of_b)) = newest.lineage().zip(other.lineage()).filter(|(of_a, of_b)| of_a.log != of_b.log) {
+    if let Some((of_a, of_b)) =
+        newest.lineage().zip(other.lineage()).filter(|(of_a, of_b)| of_a.log != of_b.log)
+    {
         return Err(NoRecovery::TwoLogs { a, log_a: of_a.log, b, log_b: of_b.log });
     }
     match epoch_a == epoch_b || shared_up_to(&newest.state.reply.status.epochs, epoch_b).is_some() {

@@ -1,7 +1,7 @@
 //! The file `pending`: what a log node has to do at its next start, before it opens its log.
 //!
-//! A running node accepts the order, and the next start carries it out, while nothing else uses the files. The file is
-//! removed afterwards, so that an interrupted start repeats the order.
+//! A running node accepts the order, and the next start carries it out, while nothing else uses the
+//! files. The file is removed afterwards, so that an interrupted start repeats the order.
 //!
 //! The value in the marker file is one of these variants:
 //!
@@ -15,9 +15,10 @@
 //! base                 { version { epoch u64, index u64 }, epoch u64, command format u16 }
 //! ```
 //!
-//! To continue a log, the node appends two entries: where the epoch begins, and its only member. It then writes the new
-//! Raft id, the epoch, the vote, `committed` and `course` in one transaction of `meta`. To archive a log, the node
-//! renames every file and syncs the directory. That needs atomic renames, as ext4, xfs and btrfs have.
+//! To continue a log, the node appends two entries: where the epoch begins, and its only member. It
+//! then writes the new Raft id, the epoch, the vote, `committed` and `course` in one transaction of
+//! `meta`. To archive a log, the node renames every file and syncs the directory. That needs atomic
+//! renames, as ext4, xfs and btrfs have.
 
 use crate::storage::error::StoreError;
 use crate::storage::marker_file::MarkerFile;
@@ -29,21 +30,28 @@ use serde::{Deserialize, Serialize};
 pub const PENDING: &str = "pending";
 /// The name of the file `pending` until it is durable.
 const PENDING_NEW: &str = "pending.new";
-const FILE: MarkerFile =
-    MarkerFile { name: PENDING, temporary_name: PENDING_NEW, format: 1, if_damaged: ": remove the file" };
+const FILE: MarkerFile = MarkerFile {
+    name: PENDING,
+    temporary_name: PENDING_NEW,
+    format: 1,
+    if_damaged: ": remove the file",
+};
 
 /// An order. Variants are only ever added, at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PendingOrder {
-    /// As [`PendingOrder::ContinueLog`], from an older release, which took all entries for committed.
+    /// As [`PendingOrder::ContinueLog`], from an older release, which took all entries for
+    /// committed.
     BeginEpoch(BeginEpoch),
     /// Rename all files of the log, and start with an empty one.
     ArchiveLog(ArchiveLog),
-    /// Begin a new epoch with the log of this node, as the only member. Its entries are known to be committed up to the index.
+    /// Begin a new epoch with the log of this node, as the only member. Its entries are known to be
+    /// committed up to the index.
     ContinueLog(BeginEpoch, LogIndex),
     /// Archive the log, and then do as [`PendingOrder::FoundLog`].
     ReplaceLog(FoundLog),
-    /// Create a log that continues a version of the views. Whatever files of a log there are, an interrupted attempt has left them.
+    /// Create a log that continues a version of the views. Whatever files of a log there are, an
+    /// interrupted attempt has left them.
     FoundLog(FoundLog),
 }
 
@@ -105,7 +113,8 @@ pub fn read(disk: &dyn Disk) -> Result<Option<PendingOrder>, StoreError> {
     FILE.read(disk)
 }
 
-/// Replaces the order. It is durable on return (on a simulated disk, once [`Disk::settled`] returns).
+/// Replaces the order. It is durable on return (on a simulated disk, once [`Disk::settled`]
+/// returns).
 pub fn write(disk: &dyn Disk, order: &PendingOrder) -> Result<(), StoreError> {
     FILE.write(disk, order)
 }
@@ -121,8 +130,10 @@ mod tests {
     use beam_wire::codec;
 
     fn orders() -> [PendingOrder; 2] {
-        let seen = LogEnd { raft_id: 300, epoch: Some(Epoch(1)), term: Some(4), last: Some(LogIndex(5)) };
-        let refounding = BeginEpoch { token: 7, seen: seen.clone(), epoch: Epoch(70_001), raft_id: 9 };
+        let seen =
+            LogEnd { raft_id: 300, epoch: Some(Epoch(1)), term: Some(4), last: Some(LogIndex(5)) };
+        let refounding =
+            BeginEpoch { token: 7, seen: seen.clone(), epoch: Epoch(70_001), raft_id: 9 };
         let setting_aside = ArchiveLog { token: 7, seen, epoch: Epoch(70_001) };
         [PendingOrder::BeginEpoch(refounding), PendingOrder::ArchiveLog(setting_aside)]
     }

@@ -1,13 +1,15 @@
 //! Decides how a database continues whose log has lost its majority. Data in, data out.
 //!
-//! It continues from the newest version that is left whole. That is the end of the newest [log](super::logs), unless the
-//! [views](super::copies) hold a newer one: then a new log begins after theirs. Either way one node begins a new epoch, the logs of
-//! the others are archived, and they join it.
+//! It continues from the newest version that is left whole. That is the end of the newest
+//! [log](super::logs), unless the [views](super::copies) hold a newer one: then a new log begins
+//! after theirs. Either way one node begins a new epoch, the logs of the others are archived, and
+//! they join it.
 //!
-//! There is no plan while the log may still have its majority and views follow it, nor if no version is whole. Nothing is done twice:
-//! the token of a plan is a hash of everything it depends on, and each node compares its state with the one that the plan saw. The
-//! number of the new epoch comes from the same hash: two plans, made on two sides of a partition, get two epochs, and the nodes of one
-//! refuse those of the other.
+//! There is no plan while the log may still have its majority and views follow it, nor if no
+//! version is whole. Nothing is done twice: the token of a plan is a hash of everything it depends
+//! on, and each node compares its state with the one that the plan saw. The number of the new epoch
+//! comes from the same hash: two plans, made on two sides of a partition, get two epochs, and the
+//! nodes of one refuse those of the other.
 
 use super::copies::{Copies, Relation, Whole, nodes_of};
 use super::logs::{Logs, Responding};
@@ -15,11 +17,14 @@ use super::survey::{Survey, ViewData};
 use crate::types::LogNode;
 use beam_wire::codec;
 use beam_wire::ids::{Epoch, LogIndex, Name, Version};
-use beam_wire::message::log::{Base, EpochStart, LogEnd, LogIdentity, Member, RecoverOrder, RecoverPart, shared_up_to};
+use beam_wire::message::log::{
+    Base, EpochStart, LogEnd, LogIdentity, Member, RecoverOrder, RecoverPart, shared_up_to,
+};
 use beam_wire::probe::{Bug, is_planted};
 use serde::Serialize;
 
-/// The range from which the step to the new epoch is drawn: two plans get the same epoch once in a million times.
+/// The range from which the step to the new epoch is drawn: two plans get the same epoch once in a
+/// million times.
 const EPOCHS_DRAWN: u64 = 1 << 20;
 
 /// How the database continues.
@@ -64,9 +69,11 @@ pub enum Source {
 pub enum Warning {
     /// Acknowledged entries after this one are lost, if there are any.
     EntriesLost { after: LogIndex },
-    /// The last entries are kept without knowing whether they were committed. A later leader may have acknowledged others in their place.
+    /// The last entries are kept without knowing whether they were committed. A later leader may
+    /// have acknowledged others in their place.
     MaybeUncommitted { count: u64, last: LogIndex },
-    /// These views have acknowledged entries up to `applied` that the views of other ranges lack. They go back to `kept`.
+    /// These views have acknowledged entries up to `applied` that the views of other ranges lack.
+    /// They go back to `kept`.
     ViewsGoBack { views: Vec<Name>, applied: LogIndex, kept: LogIndex },
     /// These views have data that the plan does not continue.
     ViewsApart { views: Vec<Name> },
@@ -76,7 +83,8 @@ pub enum Warning {
     OlderEntries { node: Name, first: LogIndex, chosen: Name, chosen_first: LogIndex },
     /// The newest log has entries that the views don't. They are archived.
     LogNotKept { node: Name, last: Version, is_apart: bool },
-    /// A superseded log has committed entries up to `committed`, of which the database has kept those up to `kept`.
+    /// A superseded log has committed entries up to `committed`, of which the database has kept
+    /// those up to `kept`.
     LostEntriesArchived { node: Name, kept: LogIndex, committed: LogIndex },
     /// The entries up to the views' version are in no log.
     NoEarlierEntries,
@@ -105,7 +113,8 @@ pub enum NoRecovery {
     TwoLogs { a: Name, log_a: LogIdentity, b: Name, log_b: LogIdentity },
     /// Views follow the log, and others hold a version of another history.
     TwoDatabases { following: Vec<Name>, version: Version, apart: Vec<Name> },
-    /// Only views have this version, and a node that is needed to continue from it is of an older release.
+    /// Only views have this version, and a node that is needed to continue from it is of an older
+    /// release.
     OlderRelease { version: Version },
     /// A node has not carried out an earlier plan yet.
     OtherPlanPending { node: Name, token: u64 },
@@ -115,8 +124,10 @@ pub enum NoRecovery {
 pub fn plan(cluster: &Name, survey: &Survey) -> Result<Plan, NoRecovery> {
     let logs = Logs::of(survey)?;
     let majority = logs.majority();
-    let has_majority = matches!(majority, Some(NoRecovery::HasLeader { .. } | NoRecovery::HasMajority { .. }));
-    let copies = Copies::new(survey, logs.newest.map(|newest| newest.state), logs.committed(), has_majority);
+    let has_majority =
+        matches!(majority, Some(NoRecovery::HasLeader { .. } | NoRecovery::HasMajority { .. }));
+    let copies =
+        Copies::new(survey, logs.newest.map(|newest| newest.state), logs.committed(), has_majority);
     let newest_whole = copies.whole_versions().iter().map(|whole| whole.version).max();
     if logs.all.is_empty() {
         return Err(NoRecovery::NoReply { whole: newest_whole });
@@ -134,7 +145,8 @@ pub fn plan(cluster: &Name, survey: &Survey) -> Result<Plan, NoRecovery> {
         first: newest.info().first,
         whole: newest_whole,
     };
-    let are_views_stranded = !is_log_usable && planner.copies.that_are(Relation::Lost).next().is_some();
+    let are_views_stranded =
+        !is_log_usable && planner.copies.that_are(Relation::Lost).next().is_some();
     let plan = match (newer.filter(|_| rivals.is_none()), planner.logs.newest, majority) {
         (Some(whole), ..) => planner.continue_views(&whole)?,
         (None, Some(newest), Some(majority)) => {
@@ -144,7 +156,9 @@ pub fn plan(cluster: &Name, survey: &Survey) -> Result<Plan, NoRecovery> {
         (None, Some(newest), None) if is_log_usable => planner.continue_log(newest),
         (None, Some(newest), None) => return Err(not_whole(newest)),
         (None, None, _) => {
-            return Err(NoRecovery::NoLog { nodes: planner.logs.all.iter().map(|node| node.name.clone()).collect() });
+            return Err(NoRecovery::NoLog {
+                nodes: planner.logs.all.iter().map(|node| node.name.clone()).collect(),
+            });
         }
     };
     planner.with_token(plan)
@@ -165,29 +179,45 @@ impl Planner<'_> {
             let Version { epoch, index } = whole.version;
             match logs.newest {
                 Some(newest) if !whole.is_apart && Some(epoch) == newest.epoch() => {
-                    !has_majority && (index > copies.committed || (index == copies.committed && !is_log_usable))
+                    !has_majority
+                        && (index > copies.committed
+                            || (index == copies.committed && !is_log_usable))
                 }
-                // An earlier recovery gave these entries up. That is undone only if it has left nothing whole.
+                // An earlier recovery gave these entries up. That is undone only if it has left
+                // nothing whole.
                 Some(newest) if !whole.is_apart => {
-                    !is_log_usable && Some(index) > shared_up_to(&newest.state.reply.status.epochs, epoch)
+                    !is_log_usable
+                        && Some(index) > shared_up_to(&newest.state.reply.status.epochs, epoch)
                 }
                 _ => true,
             }
         };
-        let newest =
-            copies.whole_versions().into_iter().filter(is_newer).max_by_key(|whole| (whole.version, whole.log));
-        // The common past gives up all writes since an earlier recovery. Any view that is still to come may make that needless.
-        let are_all_views_known = self.survey.silent_views.is_empty() && !self.survey.has_starting_views;
+        let newest = copies
+            .whole_versions()
+            .into_iter()
+            .filter(is_newer)
+            .max_by_key(|whole| (whole.version, whole.log));
+        // The common past gives up all writes since an earlier recovery. Any view that is still to
+        // come may make that needless.
+        let are_all_views_known =
+            self.survey.silent_views.is_empty() && !self.survey.has_starting_views;
         newest.or_else(|| copies.common_past().filter(|_| !is_log_usable && are_all_views_known))
     }
 
     fn two_databases(&self, whole: &Whole) -> Option<NoRecovery> {
-        // After a recovery, such a view would take its own entry at that index for the one that was kept.
-        let is_mistakable = |view: &ViewData| view.place.log == whole.log && view.place.version >= whole.version;
+        // After a recovery, such a view would take its own entry at that index for the one that was
+        // kept.
+        let is_mistakable =
+            |view: &ViewData| view.place.log == whole.log && view.place.version >= whole.version;
         let following = || self.copies.that_are(Relation::Within);
-        let are_two = whole.is_apart && (self.copies.follow_log() || following().any(is_mistakable));
+        let are_two =
+            whole.is_apart && (self.copies.follow_log() || following().any(is_mistakable));
         let (version, apart) = (whole.version, whole.views.clone());
-        are_two.then(|| NoRecovery::TwoDatabases { following: nodes_of(following()), version, apart })
+        are_two.then(|| NoRecovery::TwoDatabases {
+            following: nodes_of(following()),
+            version,
+            apart,
+        })
     }
 
     /// The newest log begins an epoch.
@@ -195,7 +225,9 @@ impl Planner<'_> {
         let (first, last) = (newest.info().first, newest.info().last.unwrap_or_default());
         let (epoch, committed) = (self.new_epoch(newest, None), self.copies.committed);
         let part = match newest.state.proof {
-            Some(_) if is_planted(Bug::RecoveryKeepsOtherReaders) => RecoverPart::Continue { epoch, committed: last },
+            Some(_) if is_planted(Bug::RecoveryKeepsOtherReaders) => {
+                RecoverPart::Continue { epoch, committed: last }
+            }
             Some(_) => RecoverPart::Continue { epoch, committed },
             None => RecoverPart::Refound { epoch },
         };
@@ -237,8 +269,10 @@ impl Planner<'_> {
         let holders = self.survey.views.iter().filter(|view| views.contains(&view.node));
         warnings.extend(going_back(holders, version.index));
         if let Some(newest) = self.logs.newest {
-            let last =
-                Version { epoch: newest.epoch().unwrap_or(epoch), index: newest.info().last.unwrap_or_default() };
+            let last = Version {
+                epoch: newest.epoch().unwrap_or(epoch),
+                index: newest.info().last.unwrap_or_default(),
+            };
             if is_apart || last > version {
                 warnings.push(Warning::LogNotKept { node: newest.name.clone(), last, is_apart });
             }
@@ -261,10 +295,13 @@ impl Planner<'_> {
     ) -> Plan {
         let others = || self.logs.all.iter().copied().filter(|node| node.name != founder.name);
         let archive = RecoverPart::SetAside { epoch, founder: founder.name.clone() };
-        let archived = others().filter(|node| node.info().epoch.is_some()).map(|node| order(node, archive.clone()));
+        let archived = others()
+            .filter(|node| node.info().epoch.is_some())
+            .map(|node| order(node, archive.clone()));
         let orders = [order(founder, part)].into_iter().chain(archived).collect();
         let (unreachable, silent) = (self.unreachable(), &self.survey.silent_views);
-        warnings.extend((!silent.is_empty()).then(|| Warning::ViewsSilent { views: silent.clone() }));
+        warnings
+            .extend((!silent.is_empty()).then(|| Warning::ViewsSilent { views: silent.clone() }));
         warnings.extend((!unreachable.is_empty()).then_some(Warning::UnreachableMayRun));
         let (founder, joining) = (founder.name.clone(), others().map(log_node).collect());
         Plan { token: 0, epoch, source, founder, orders, joining, unreachable, warnings }
@@ -272,7 +309,8 @@ impl Planner<'_> {
 
     /// The log works. What an earlier recovery or a restore has left to do, if anything.
     fn complete(&self, newest: Responding<'_>) -> Option<Plan> {
-        let (epoch, founder, members) = (newest.epoch()?, newest.name.clone(), &newest.info().members);
+        let (epoch, founder, members) =
+            (newest.epoch()?, newest.name.clone(), &newest.info().members);
         let archive = RecoverPart::SetAside { epoch, founder: founder.clone() };
         let orders = self.logs.superseded().map(|node| order(node, archive.clone())).collect();
         let should_vote = |node: &Responding<'_>| {
@@ -284,9 +322,12 @@ impl Planner<'_> {
                 Some(_) => listed.all(|member| !member.voter) && depend_on_one_datacenter(members),
             }
         };
-        let joining: Vec<_> = self.logs.all.iter().copied().filter(should_vote).map(log_node).collect();
-        let (source, unreachable, warnings) = (Source::Begun, self.unreachable(), self.lost_entries(newest));
-        let plan = Plan { token: 0, epoch, source, founder, orders, joining, unreachable, warnings };
+        let joining: Vec<_> =
+            self.logs.all.iter().copied().filter(should_vote).map(log_node).collect();
+        let (source, unreachable, warnings) =
+            (Source::Begun, self.unreachable(), self.lost_entries(newest));
+        let plan =
+            Plan { token: 0, epoch, source, founder, orders, joining, unreachable, warnings };
         (!plan.orders.is_empty() || !plan.joining.is_empty()).then_some(plan)
     }
 
@@ -302,26 +343,35 @@ impl Planner<'_> {
 
     /// An epoch above all that a log node or the views' version is in.
     fn new_epoch(&self, founder: Responding<'_>, base: Option<Version>) -> Epoch {
-        let newest =
-            self.logs.all.iter().map(|node| node.info().epoch).max().flatten().max(base.map(|base| base.epoch));
+        let newest = self
+            .logs
+            .all
+            .iter()
+            .map(|node| node.info().epoch)
+            .max()
+            .flatten()
+            .max(base.map(|base| base.epoch));
         let drawn = hash(&(self.cluster, "epoch", founder.name, base, self.facts())) % EPOCHS_DRAWN;
         Epoch(newest.map_or(1, |epoch| epoch.0) + 1 + drawn)
     }
 
     fn unreachable(&self) -> Vec<(Name, String)> {
-        let why = |(node, state): &(Name, Result<_, String>)| Some((node.clone(), state.as_ref().err()?.clone()));
+        let why = |(node, state): &(Name, Result<_, String>)| {
+            Some((node.clone(), state.as_ref().err()?.clone()))
+        };
         self.survey.nodes.iter().filter_map(why).collect()
     }
 
     /// The state of the log nodes that a new epoch depends on.
     fn facts(&self) -> Vec<(&Name, LogEnd)> {
-        let mut facts: Vec<_> = self.logs.all.iter().map(|node| (node.name, node.state.reply.end())).collect();
+        let mut facts: Vec<_> =
+            self.logs.all.iter().map(|node| (node.name, node.state.reply.end())).collect();
         facts.sort();
         facts
     }
 
-    /// Sets the token, unless a node still has to carry out another plan. What changes without affecting the plan is not included,
-    /// such as the end of a log that works.
+    /// Sets the token, unless a node still has to carry out another plan. What changes without
+    /// affecting the plan is not included, such as the end of a log that works.
     fn with_token(&self, mut plan: Plan) -> Result<Plan, NoRecovery> {
         let ordered: Vec<_> = plan.orders.iter().map(|order| (&order.node, &order.seen)).collect();
         let token = hash(&(self.cluster, "plan", plan.epoch, ordered, &plan.joining));
@@ -355,7 +405,8 @@ fn going_back<'a>(views: impl Iterator<Item = &'a ViewData>, kept: LogIndex) -> 
 /// Whether the loss of one datacenter would leave the voters without a majority.
 fn depend_on_one_datacenter(members: &[Member]) -> bool {
     let voters: Vec<_> = members.iter().filter(|member| member.voter).collect();
-    let left_without = |lost: &Name| voters.iter().filter(|voter| voter.datacenter != *lost).count();
+    let left_without =
+        |lost: &Name| voters.iter().filter(|voter| voter.datacenter != *lost).count();
     voters.iter().any(|voter| 2 * left_without(&voter.datacenter) <= voters.len())
 }
 

@@ -1,6 +1,6 @@
-//! Rebuilds the log of a node that has lost data: its files are archived or deleted, and the node rejoins as a new
-//! member with an empty log, which the others fill. It never votes again under its old Raft id, since it may have lost
-//! votes, too.
+//! Rebuilds the log of a node that has lost data: its files are archived or deleted, and the node
+//! rejoins as a new member with an empty log, which the others fill. It never votes again under its
+//! old Raft id, since it may have lost votes, too.
 
 use super::pending_order;
 use crate::storage::error::StoreError;
@@ -23,8 +23,9 @@ pub struct Rebuilt {
     pub bytes: u64,
 }
 
-/// Archives or deletes the log's files, and leaves the marker that the node has to rejoin. After a crash no log opens
-/// in the directory until this is run again, which the start of the node does. An order of a recovery is withdrawn.
+/// Archives or deletes the log's files, and leaves the marker that the node has to rejoin. After a
+/// crash no log opens in the directory until this is run again, which the start of the node does.
+/// An order of a recovery is withdrawn.
 pub fn rebuild(disk: &dyn Disk, delete: bool) -> Result<Rebuilt, StoreError> {
     let names = disk.list()?;
     if names.iter().any(|name| name == pending_order::PENDING) {
@@ -36,7 +37,9 @@ pub fn rebuild(disk: &dyn Disk, delete: bool) -> Result<Rebuilt, StoreError> {
         // The node has not started since the last rebuild.
         Ok(Some(RejoinMarker::Rejoin(former))) if files.is_empty() => former,
         Ok(None) if files.is_empty() => return Err(StoreError::NoLog),
-        Ok(Some(RejoinMarker::Rejoin(_)) | None) | Err(StoreError::Corrupt { .. }) => read_identity(disk)?,
+        Ok(Some(RejoinMarker::Rejoin(_)) | None) | Err(StoreError::Corrupt { .. }) => {
+            read_identity(disk)?
+        }
         Err(e) => return Err(e),
     };
     rejoin_marker::write(disk, &RejoinMarker::RemovingOldLog(former.clone()))?;
@@ -71,7 +74,9 @@ fn read_identity(disk: &dyn Disk) -> Result<FormerIdentity, StoreError> {
             file.close()?;
             Ok(FormerIdentity { raft_id: Some(metadata.raft_id), cluster: Some(metadata.cluster) })
         }
-        Err(StoreError::Corrupt { .. } | StoreError::Database { .. }) => Ok(FormerIdentity::default()),
+        Err(StoreError::Corrupt { .. } | StoreError::Database { .. }) => {
+            Ok(FormerIdentity::default())
+        }
         Err(e) => Err(e),
     }
 }
@@ -80,6 +85,7 @@ fn read_identity(disk: &dyn Disk) -> Result<FormerIdentity, StoreError> {
 fn unused_prefix(disk: &dyn Disk) -> Result<String, StoreError> {
     let names = disk.list()?;
     let prefixes = (1u64..).map(|n| format!("aside-rebuilt-{n}-"));
-    let mut unused = prefixes.filter(|prefix| !names.iter().any(|name| name.starts_with(prefix.as_str())));
+    let mut unused =
+        prefixes.filter(|prefix| !names.iter().any(|name| name.starts_with(prefix.as_str())));
     Ok(unused.next().expect("there are more numbers than files"))
 }

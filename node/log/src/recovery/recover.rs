@@ -9,7 +9,8 @@ use crate::types::EntryContent;
 use beam_wire::error::{CallError, Code};
 use beam_wire::ids::{Epoch, LogIndex, Name};
 use beam_wire::message::log::{
-    LogEnd, LogIdentity, LogProve, LogRecover, LogRecoverReply, LogStatus, RecoverOrder, RecoverPart, shared_up_to,
+    LogEnd, LogIdentity, LogProve, LogRecover, LogRecoverReply, LogStatus, RecoverOrder,
+    RecoverPart, shared_up_to,
 };
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver;
@@ -25,7 +26,10 @@ const RESTART_AFTER: Duration = Duration::from_millis(300);
 pub enum RecoverError {
     #[error("this order is for {meant}, not for {this}")]
     OtherNode { meant: Name, this: Name },
-    #[error("the plan is outdated: it was made for a log {planned}; now it is {found}. Run `beam log recover` again")]
+    #[error(
+        "the plan is outdated: it was made for a log {planned}; now it is {found}. Run `beam log \
+         recover` again"
+    )]
     Changed { planned: LogEnd, found: LogEnd },
     #[error("{this} has not carried out the plan {token:016x} yet")]
     OtherPlanPending { this: Name, token: u64 },
@@ -35,7 +39,10 @@ pub enum RecoverError {
     HasMajority { ms_ago: u64 },
     #[error("{this} has no appended entries: an epoch can't begin with its log")]
     NoData { this: Name },
-    #[error("{founder} does not confirm that epoch {epoch} has begun and follows from this node's: {why}")]
+    #[error(
+        "{founder} does not confirm that epoch {epoch} has begun and follows from this node's: \
+         {why}"
+    )]
     NotConfirmed { founder: Name, epoch: Epoch, why: String },
     #[error("cannot save the order: {0}")]
     Storage(String),
@@ -81,7 +88,12 @@ async fn report(log: &Log) -> Result<LogRecoverReply, CallError> {
 
 /// How long ago a majority responded to this node as their leader.
 fn majority_ms_ago(log: &Log) -> Option<u64> {
-    log.group.raft.data_metrics().borrow_watched().last_quorum_acked.map(|at| whole_ms(at.elapsed()))
+    log.group
+        .raft
+        .data_metrics()
+        .borrow_watched()
+        .last_quorum_acked
+        .map(|at| whole_ms(at.elapsed()))
 }
 
 fn whole_ms(duration: Duration) -> u64 {
@@ -91,13 +103,19 @@ fn whole_ms(duration: Duration) -> u64 {
 async fn accept(log: &Log, order: &RecoverOrder) -> Result<(), CallError> {
     let this = &log.group.options.node;
     if order.node != *this {
-        return Err(RecoverError::OtherNode { meant: order.node.clone(), this: this.clone() }.into());
+        return Err(
+            RecoverError::OtherNode { meant: order.node.clone(), this: this.clone() }.into()
+        );
     }
     match read_pending(log).await? {
         // A retry: the first reply was lost.
         Some(accepted) if accepted.token() == order.token => return Ok(()),
         Some(other) => {
-            return Err(RecoverError::OtherPlanPending { this: this.clone(), token: other.token() }.into());
+            return Err(RecoverError::OtherPlanPending {
+                this: this.clone(),
+                token: other.token(),
+            }
+            .into());
         }
         None => {}
     }
@@ -107,14 +125,23 @@ async fn accept(log: &Log, order: &RecoverOrder) -> Result<(), CallError> {
     }
     let pending = match &order.part {
         RecoverPart::Refound { epoch } => continue_log(log, order, *epoch, LogIndex(0)).await?,
-        RecoverPart::Continue { epoch, committed } => continue_log(log, order, *epoch, *committed).await?,
+        RecoverPart::Continue { epoch, committed } => {
+            continue_log(log, order, *epoch, *committed).await?
+        }
         RecoverPart::Found { base, epochs, log: identity } => {
             check_newer(log, base.epoch)?;
             let identity = identity.unwrap_or_else(|| LogIdentity(log.group.env.random_u64()));
             let begin = begin(log, order, base.epoch);
-            PendingOrder::ReplaceLog(FoundLog { begin, log: identity, base: *base, epochs: epochs.clone() })
+            PendingOrder::ReplaceLog(FoundLog {
+                begin,
+                log: identity,
+                base: *base,
+                epochs: epochs.clone(),
+            })
         }
-        RecoverPart::SetAside { epoch, founder } => archive_log(log, order, *epoch, founder).await?,
+        RecoverPart::SetAside { epoch, founder } => {
+            archive_log(log, order, *epoch, founder).await?
+        }
     };
     let disk = log.disk.clone();
     let written = log.group.env.blocking(move || pending_order::write(&*disk, &pending)).await;
@@ -146,11 +173,19 @@ async fn continue_log(
         return Err(RecoverError::NoData { this: log.group.options.node.clone() });
     }
     let committed = committed.max(LogIndex(log.commits.newest().unwrap_or(0)));
-    Ok(PendingOrder::ContinueLog(begin(log, order, epoch), committed.min(order.seen.last.unwrap_or_default())))
+    Ok(PendingOrder::ContinueLog(
+        begin(log, order, epoch),
+        committed.min(order.seen.last.unwrap_or_default()),
+    ))
 }
 
 fn begin(log: &Log, order: &RecoverOrder, epoch: Epoch) -> BeginEpoch {
-    BeginEpoch { token: order.token, seen: order.seen.clone(), epoch, raft_id: log.group.env.random_u64() }
+    BeginEpoch {
+        token: order.token,
+        seen: order.seen.clone(),
+        epoch,
+        raft_id: log.group.env.random_u64(),
+    }
 }
 
 /// A log is archived only after another has superseded it: its node must confirm that.
@@ -161,19 +196,25 @@ async fn archive_log(
     founder: &Name,
 ) -> Result<PendingOrder, RecoverError> {
     let own = check_newer(log, epoch)?;
-    let not_confirmed = |why: String| RecoverError::NotConfirmed { founder: founder.clone(), epoch, why };
+    let not_confirmed =
+        |why: String| RecoverError::NotConfirmed { founder: founder.clone(), epoch, why };
     let asked = log.network.ask(founder, &LogStatus, FOUNDER_TIMEOUT).await;
     let status = asked.map_err(|e| not_confirmed(e.to_string()))?;
-    let supersedes = shared_up_to(&status.epochs, own).is_some() || continues_views(log, founder, epoch).await;
+    let supersedes =
+        shared_up_to(&status.epochs, own).is_some() || continues_views(log, founder, epoch).await;
     if status.info.epoch != Some(epoch) || !supersedes {
         let found = status.info.epoch.map_or("no epoch".into(), |epoch| format!("epoch {epoch}"));
         let epochs: Vec<_> = status.epochs.iter().map(|start| start.epoch.to_string()).collect();
-        return Err(not_confirmed(format!("it is in {found}, after the epochs [{}]", epochs.join(", "))));
+        return Err(not_confirmed(format!(
+            "it is in {found}, after the epochs [{}]",
+            epochs.join(", ")
+        )));
     }
     Ok(PendingOrder::ArchiveLog(ArchiveLog { token: order.token, seen: order.seen.clone(), epoch }))
 }
 
-/// Whether an epoch has begun from a version of the views. It then supersedes every log, whatever its history.
+/// Whether an epoch has begun from a version of the views. It then supersedes every log, whatever
+/// its history.
 async fn continues_views(log: &Log, founder: &Name, epoch: Epoch) -> bool {
     let asked = log.network.ask(founder, &LogProve { places: Vec::new() }, FOUNDER_TIMEOUT).await;
     asked.ok().and_then(|reply| reply.lineage?.base).is_some_and(|base| base.epoch == epoch)
@@ -191,8 +232,8 @@ async fn read_pending(log: &Log) -> Result<Option<PendingOrder>, RecoverError> {
     read.map_err(|e| RecoverError::Storage(e.to_string()))
 }
 
-/// Whether a client ever appended an entry. Only the first few entries are read: the first one of a client follows
-/// soon, and a truncated log had some.
+/// Whether a client ever appended an entry. Only the first few entries are read: the first one of a
+/// client follows soon, and a truncated log had some.
 async fn has_data(log: &Log) -> Result<bool, RecoverError> {
     /// More than the entries of the first elections.
     const CHECKED_MAX: u64 = 4096;

@@ -22,7 +22,8 @@ use std::sync::Arc;
 /// The term of all restored entries: a backup does not hold the original terms.
 const RESTORED_TERM: u64 = 1;
 
-const STAGE: MarkerFile = MarkerFile { name: "restore", temporary_name: "restore.new", format: 1, if_damaged: "" };
+const STAGE: MarkerFile =
+    MarkerFile { name: "restore", temporary_name: "restore.new", format: 1, if_damaged: "" };
 
 /// How far a node is with a restore that it carries out by itself. The file `restore` has it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,17 +48,22 @@ impl Stage {
     /// Begins to write, and removes what an interrupted attempt has written.
     pub fn begin(disk: &dyn Disk) -> Result<(), StoreError> {
         Stage::Writing.write(disk)?;
-        disk.list()?.iter().filter(|name| *name != STAGE.name).try_for_each(|name| disk.remove(name))?;
+        disk.list()?
+            .iter()
+            .filter(|name| *name != STAGE.name)
+            .try_for_each(|name| disk.remove(name))?;
         Ok(disk.sync_dir()?)
     }
 
     /// Whether a disk has no log, or only that of an interrupted restore.
     pub fn is_vacant(disk: &dyn Disk) -> Result<bool, StoreError> {
-        let is_no_log = |name: &String| name == STAGE.temporary_name || standby_file::has_name(name);
+        let is_no_log =
+            |name: &String| name == STAGE.temporary_name || standby_file::has_name(name);
         Ok(Stage::read(disk)? == Some(Stage::Writing) || disk.list()?.iter().all(is_no_log))
     }
 
-    /// Whether a disk has a log that was restored completely, or that has been a member of a cluster.
+    /// Whether a disk has a log that was restored completely, or that has been a member of a
+    /// cluster.
     pub fn has_log(disk: &dyn Disk) -> Result<bool, StoreError> {
         Ok(match Stage::read(disk)? {
             Some(stage) => stage == Stage::AddingMembers,
@@ -85,8 +91,8 @@ pub struct RestoredLog {
 }
 
 impl RestoredLog {
-    /// Creates the log on an empty disk. `epochs` began at one of the entries, or before the first. `log` is the
-    /// identity of the log that was backed up, if the backup knows it.
+    /// Creates the log on an empty disk. `epochs` began at one of the entries, or before the first.
+    /// `log` is the identity of the log that was backed up, if the backup knows it.
     pub fn create(
         disk: Arc<dyn Disk>,
         options: StoreOptions,
@@ -96,12 +102,14 @@ impl RestoredLog {
         new_epoch: NewEpoch,
     ) -> Result<Self, StoreError> {
         let mut metadata = Metadata::new(options.cluster.clone(), new_epoch.raft_id);
-        metadata.purged = first.0.checked_sub(1).map(|index| new_epoch.log_id(RESTORED_TERM, index));
+        metadata.purged =
+            first.0.checked_sub(1).map(|index| new_epoch.log_id(RESTORED_TERM, index));
         let OpenedLog { queue, metadata, .. } = open(disk.clone(), &options, metadata)?;
         if let Some(log) = log {
             lineage_file::write(&*disk, &Lineage { log, base: None })?;
         }
-        let unannounced = epochs.iter().rev().filter(|start| start.kept.next() >= first).copied().collect();
+        let unannounced =
+            epochs.iter().rev().filter(|start| start.kept.next() >= first).copied().collect();
         Ok(Self { queue, metadata, epochs, unannounced, new_epoch, next: first.0, has_data: false })
     }
 
@@ -114,7 +122,8 @@ impl RestoredLog {
     pub fn append(mut self, contents: Vec<EntryContent>) -> Result<Self, StoreError> {
         let mut entries = Vec::with_capacity(contents.len());
         for content in contents {
-            // Members that join learn of an epoch from the first entry with data after those that it has kept.
+            // Members that join learn of an epoch from the first entry with data after those that
+            // it has kept.
             let has_data = matches!(content, EntryContent::Data { .. });
             let began = self.unannounced.pop_if(|start| has_data && start.kept.0 < self.next);
             let payload = match (content, began) {
@@ -127,7 +136,8 @@ impl RestoredLog {
                     EntryPayload::Normal(LogCommand::Begin { epoch, kept, origin, body })
                 }
             };
-            entries.push(Entry { log_id: self.new_epoch.log_id(RESTORED_TERM, self.next), payload });
+            entries
+                .push(Entry { log_id: self.new_epoch.log_id(RESTORED_TERM, self.next), payload });
             self.next += 1;
         }
         self.queue.write_now(vec![Change::Append(entries)])?;
@@ -143,7 +153,14 @@ impl RestoredLog {
             memberships: Vec::new(),
             course: Course { epochs: self.epochs, ..Course::default() },
         };
-        self.new_epoch.begin(&mut self.queue, &self.metadata, machine, RESTORED_TERM, last, last)?;
+        self.new_epoch.begin(
+            &mut self.queue,
+            &self.metadata,
+            machine,
+            RESTORED_TERM,
+            last,
+            last,
+        )?;
         self.queue.write_now(vec![Change::Close])?;
         self.queue.finish()
     }

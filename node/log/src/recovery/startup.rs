@@ -1,4 +1,5 @@
-//! Carries out a [pending order](super::pending_order) when the node starts, before its log is opened.
+//! Carries out a [pending order](super::pending_order) when the node starts, before its log is
+//! opened.
 
 use super::new_epoch::{AnnouncementBody, NewEpoch};
 use super::pending_order::{self, BeginEpoch, FoundLog, PendingOrder};
@@ -49,27 +50,42 @@ impl fmt::Display for Outcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::EpochBegan { epoch, kept } => {
-                write!(f, "epoch {epoch} begins with the log of this node: all entries up to {kept} are kept")
+                write!(
+                    f,
+                    "epoch {epoch} begins with the log of this node: all entries up to {kept} are \
+                     kept"
+                )
             }
             Self::Founded { epoch, version } => {
                 write!(
                     f,
-                    "epoch {epoch} begins with a new log on this node: it continues version {version} of the views"
+                    "epoch {epoch} begins with a new log on this node: it continues version \
+                     {version} of the views"
                 )
             }
             Self::Archived { files } => {
-                write!(f, "the old log is archived, and this node starts with an empty one: {}", files.join(", "))
+                write!(
+                    f,
+                    "the old log is archived, and this node starts with an empty one: {}",
+                    files.join(", ")
+                )
             }
-            Self::Ignored(WhyIgnored::NoLog) => write!(f, "the recovery order was ignored: there is no log here"),
+            Self::Ignored(WhyIgnored::NoLog) => {
+                write!(f, "the recovery order was ignored: there is no log here")
+            }
             Self::Ignored(WhyIgnored::Changed { planned, found }) => {
-                write!(f, "the recovery order was ignored: the log is {found}, but the plan was made for one {planned}")
+                write!(
+                    f,
+                    "the recovery order was ignored: the log is {found}, but the plan was made \
+                     for one {planned}"
+                )
             }
         }
     }
 }
 
-/// Carries out the pending order, if there is one. The caller waits for [`Disk::settled`]. An interrupted order is
-/// carried out at the next start.
+/// Carries out the pending order, if there is one. The caller waits for [`Disk::settled`]. An
+/// interrupted order is carried out at the next start.
 pub fn carry_out_pending(
     disk: Arc<dyn Disk>,
     options: &StoreOptions,
@@ -78,14 +94,22 @@ pub fn carry_out_pending(
 ) -> Result<Option<Outcome>, StoreError> {
     pending_order::remove_incomplete(&*disk)?;
     let Some(order) = pending_order::read(&*disk)? else { return Ok(None) };
-    let new_epoch =
-        |order: &BeginEpoch| NewEpoch { epoch: order.epoch, raft_id: order.raft_id, node: node.clone(), body };
+    let new_epoch = |order: &BeginEpoch| NewEpoch {
+        epoch: order.epoch,
+        raft_id: order.raft_id,
+        node: node.clone(),
+        body,
+    };
     let outcome = match order {
-        PendingOrder::BeginEpoch(order) => begin_epoch(disk.clone(), options, &order, None, &new_epoch(&order))?,
+        PendingOrder::BeginEpoch(order) => {
+            begin_epoch(disk.clone(), options, &order, None, &new_epoch(&order))?
+        }
         PendingOrder::ContinueLog(order, committed) => {
             begin_epoch(disk.clone(), options, &order, Some(committed), &new_epoch(&order))?
         }
-        PendingOrder::ArchiveLog(order) => archive(disk.clone(), options, order.token, &order.seen)?,
+        PendingOrder::ArchiveLog(order) => {
+            archive(disk.clone(), options, order.token, &order.seen)?
+        }
         PendingOrder::ReplaceLog(order) => {
             let BeginEpoch { token, seen, .. } = &order.begin;
             let archived = match seen.last {
@@ -95,13 +119,16 @@ pub fn carry_out_pending(
             match archived {
                 Some(ignored @ Outcome::Ignored(_)) => ignored,
                 _ => {
-                    // From here on, an interrupted start must not take the new files for the old log.
+                    // From here on, an interrupted start must not take the new files for the old
+                    // log.
                     pending_order::write(&*disk, &PendingOrder::FoundLog(order.clone()))?;
                     found(disk.clone(), options, &order, &new_epoch(&order.begin))?
                 }
             }
         }
-        PendingOrder::FoundLog(order) => found(disk.clone(), options, &order, &new_epoch(&order.begin))?,
+        PendingOrder::FoundLog(order) => {
+            found(disk.clone(), options, &order, &new_epoch(&order.begin))?
+        }
     };
     pending_order::remove(&*disk)?;
     Ok(Some(outcome))
@@ -114,7 +141,9 @@ fn begin_epoch(
     committed: Option<LogIndex>,
     new_epoch: &NewEpoch,
 ) -> Result<Outcome, StoreError> {
-    let Some(mut log) = open_existing(disk, options)? else { return Ok(Outcome::Ignored(WhyIgnored::NoLog)) };
+    let Some(mut log) = open_existing(disk, options)? else {
+        return Ok(Outcome::Ignored(WhyIgnored::NoLog));
+    };
     let kept = order.seen.last.unwrap_or_default();
     let done = Outcome::EpochBegan { epoch: order.epoch, kept };
     if log.metadata.epoch == Some(order.epoch) && log.metadata.raft_id == order.raft_id {
@@ -130,7 +159,10 @@ fn begin_epoch(
         let found = log_end(&log.metadata, log.last);
         if found != order.seen {
             log.queue.write_now(vec![Change::Close])?;
-            return Ok(Outcome::Ignored(WhyIgnored::Changed { planned: order.seen.clone(), found }));
+            return Ok(Outcome::Ignored(WhyIgnored::Changed {
+                planned: order.seen.clone(),
+                found,
+            }));
         }
         found.term
     };
@@ -163,7 +195,12 @@ fn found(
     Ok(Outcome::Founded { epoch: new_epoch.epoch, version: order.base.version })
 }
 
-fn archive(disk: Arc<dyn Disk>, options: &StoreOptions, token: u64, seen: &LogEnd) -> Result<Outcome, StoreError> {
+fn archive(
+    disk: Arc<dyn Disk>,
+    options: &StoreOptions,
+    token: u64,
+    seen: &LogEnd,
+) -> Result<Outcome, StoreError> {
     let prefix = format!("{ARCHIVE_PREFIX}{token:016x}-");
     let is_interrupted = disk.list()?.iter().any(|name| name.starts_with(&prefix));
     if !is_interrupted && let Some(why) = changed(disk.clone(), options, seen)? {
@@ -183,7 +220,11 @@ fn stays(name: &str) -> bool {
 }
 
 /// How the log differs from the one that a plan has seen, if it does.
-fn changed(disk: Arc<dyn Disk>, options: &StoreOptions, seen: &LogEnd) -> Result<Option<WhyIgnored>, StoreError> {
+fn changed(
+    disk: Arc<dyn Disk>,
+    options: &StoreOptions,
+    seen: &LogEnd,
+) -> Result<Option<WhyIgnored>, StoreError> {
     let Some(mut log) = open_existing(disk, options)? else { return Ok(Some(WhyIgnored::NoLog)) };
     log.queue.write_now(vec![Change::Close])?;
     let found = log_end(&log.metadata, log.last);
@@ -191,7 +232,10 @@ fn changed(disk: Arc<dyn Disk>, options: &StoreOptions, seen: &LogEnd) -> Result
 }
 
 /// Opens the log if there is one. `last` is then the last entry, or the last removed one.
-fn open_existing(disk: Arc<dyn Disk>, options: &StoreOptions) -> Result<Option<OpenedLog>, StoreError> {
+fn open_existing(
+    disk: Arc<dyn Disk>,
+    options: &StoreOptions,
+) -> Result<Option<OpenedLog>, StoreError> {
     if !has_log(&*disk)? {
         return Ok(None);
     }

@@ -1,9 +1,10 @@
 //! Detects that the log continues without this node.
 //!
-//! A recovery begins a new epoch without the nodes that did not respond. If they return, they may be a majority of the
-//! old epoch, and would accept writes that no other node has. So every log node asks the others for their epoch. Once
-//! one reports an epoch that continues its own, it refuses all calls except those that inspect it. Its log stays until
-//! `beam log recover` archives it.
+//! A recovery begins a new epoch without the nodes that did not respond. If they return, they may
+//! be a majority of the old epoch, and would accept writes that no other node has. So every log
+//! node asks the others for their epoch. Once one reports an epoch that continues its own, it
+//! refuses all calls except those that inspect it. Its log stays until `beam log recover` archives
+//! it.
 
 use crate::consensus::group::Group;
 use crate::consensus::network::Network;
@@ -48,9 +49,9 @@ impl Superseded {
             Some(NewerEpoch { node, epoch, kept }) => Err(CallError::elsewhere(
                 Code::WrongEpoch,
                 format!(
-                    "this log node is superseded: the log was recovered or restored, and {node} is in epoch {epoch}, \
-                     which kept the entries up to {kept}. Run `beam log recover` to archive this node's log and \
-                     make it a voter again"
+                    "this log node is superseded: the log was recovered or restored, and {node} \
+                     is in epoch {epoch}, which kept the entries up to {kept}. Run `beam log \
+                     recover` to archive this node's log and make it a voter again"
                 ),
             )),
         }
@@ -64,18 +65,28 @@ impl Superseded {
 }
 
 /// Asks the other log nodes for their epoch until this node is superseded.
-pub(crate) async fn watch(group: Group, network: Network, store: LogStore, superseded: Arc<Superseded>) {
+pub(crate) async fn watch(
+    group: Group,
+    network: Network,
+    store: LogStore,
+    superseded: Arc<Superseded>,
+) {
     loop {
-        // The first relevant reply counts, without waiting for the others: they may elect this node meanwhile.
-        let replies = group.others().into_iter().map(|node| ask(&network, node)).collect::<FuturesUnordered<_>>();
+        // The first relevant reply counts, without waiting for the others: they may elect this node
+        // meanwhile.
+        let replies = group
+            .others()
+            .into_iter()
+            .map(|node| ask(&network, node))
+            .collect::<FuturesUnordered<_>>();
         let newer = replies.filter_map(async |reply| {
             let (node, status) = reply?;
             newer_epoch(store.epoch()?, node, &status)
         });
         if let Some(newer) = pin!(newer).next().await {
             tracing::error!(
-                "this log node is superseded: it is in epoch {}, {} is in epoch {}. Run `beam log recover` to archive \
-                 its log",
+                "this log node is superseded: it is in epoch {}, {} is in epoch {}. Run `beam log \
+                 recover` to archive its log",
                 store.epoch().map_or(0, |epoch| epoch.0),
                 newer.node,
                 newer.epoch

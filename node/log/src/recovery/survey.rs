@@ -11,7 +11,8 @@ pub struct Survey {
     pub nodes: Vec<(Name, Result<LogNodeState, String>)>,
     /// Whether the cluster has view nodes.
     pub has_views: bool,
-    /// The views that have intact data. They were asked before the log nodes, so a working log has all their entries.
+    /// The views that have intact data. They were asked before the log nodes, so a working log has
+    /// all their entries.
     pub views: Vec<ViewData>,
     /// The view nodes that do not respond.
     pub silent_views: Vec<Name>,
@@ -33,8 +34,8 @@ pub struct LogNodeState {
 pub struct ViewData {
     pub node: Name,
     pub serves: Vec<Served>,
-    /// The last entry that it has applied. It has no format if the node is of an older release, which cannot go back or continue
-    /// without its log.
+    /// The last entry that it has applied. It has no format if the node is of an older release,
+    /// which cannot go back or continue without its log.
     pub place: Place,
     /// The oldest index that it can read.
     pub oldest: LogIndex,

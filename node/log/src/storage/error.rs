@@ -7,8 +7,8 @@ use std::io;
 
 /// The remedy for damaged files.
 pub(crate) const REBUILDS_ITSELF: &str = "This node sets its files aside and copies the log by itself while the other voters are a \
-    sound majority, as `beam log rebuild --data DIR` does on a stopped node (`beam log verify` lists all damage). Otherwise see \
-    \"A log node reports damage\" in docs/recover/recovery.md";
+     sound majority, as `beam log rebuild --data DIR` does on a stopped node (`beam log verify` \
+     lists all damage). Otherwise see \"A log node reports damage\" in docs/recover/recovery.md";
 
 /// Why a log does not open, or can no longer be used.
 #[derive(Debug, thiserror::Error)]
@@ -19,7 +19,10 @@ pub enum StoreError {
     Database { file: String, source: redb::Error },
     #[error("{file} is open in another process: one log node per directory")]
     InUse { file: String },
-    #[error("{file} has format {found}, but this version of Beam reads up to {known}: start the version that wrote it")]
+    #[error(
+        "{file} has format {found}, but this version of Beam reads up to {known}: start the \
+         version that wrote it"
+    )]
     UnknownFormat { file: String, found: u32, known: u32 },
     #[error("the log was closed while its disk was full ({space}): pending writes were dropped")]
     Full { space: DiskSpace },
@@ -31,7 +34,9 @@ pub enum StoreError {
     RebuildInterrupted,
     #[error("this log belongs to the cluster {found}, not to {wanted}")]
     OtherCluster { found: Name, wanted: Name },
-    #[error("{file} exists, but the metadata file `meta` is missing. {DAMAGED_LOG}. {REBUILDS_ITSELF}")]
+    #[error(
+        "{file} exists, but the metadata file `meta` is missing. {DAMAGED_LOG}. {REBUILDS_ITSELF}"
+    )]
     NoMetadata { file: String },
 }
 
@@ -68,7 +73,8 @@ impl StoreError {
         matches!(self, Self::Corrupt { .. } | Self::NoMetadata { .. })
     }
 
-    /// Whether the disk is full or has failed, and not the node's setup or the contents of its files.
+    /// Whether the disk is full or has failed, and not the node's setup or the contents of its
+    /// files.
     pub fn is_disk_failure(&self) -> bool {
         match self {
             Self::Io(e) | Self::Database { source: redb::Error::Io(e), .. } => {
@@ -81,7 +87,9 @@ impl StoreError {
 
     /// Whether the disk is full, and nothing else is wrong.
     pub(crate) fn is_disk_full(&self) -> bool {
-        let full = |e: &io::Error| matches!(e.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);
+        let full = |e: &io::Error| {
+            matches!(e.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+        };
         match self {
             Self::Io(e) | Self::Database { source: redb::Error::Io(e), .. } => full(e),
             _ => false,

@@ -1,9 +1,10 @@
 //! What a log node does about the free space of its disk: a decision from numbers alone.
 //!
-//! Below the reserve, clients' proposals are refused, but replicated entries are still written, so that a truncation
-//! of the log can still be committed and free space. Below a quarter of the reserve, clients' entries wait,
-//! unless an [urgent change](super::files::change::Change::is_urgent) follows them. To avoid
-//! flapping, each state ends only with 1/8 of the reserve more space than it began with.
+//! Below the reserve, clients' proposals are refused, but replicated entries are still written, so
+//! that a truncation of the log can still be committed and free space. Below a quarter of the
+//! reserve, clients' entries wait, unless an [urgent
+//! change](super::files::change::Change::is_urgent) follows them. To avoid flapping, each state
+//! ends only with 1/8 of the reserve more space than it began with.
 
 use beam_disk::DiskSpace;
 use beam_wire::message::space::Room;
@@ -45,7 +46,8 @@ pub fn reserve(space: DiskSpace, reserve_bytes: u64) -> u64 {
     reserve_bytes.min(space.total_bytes / 20)
 }
 
-/// The room for inserts. Api nodes refuse them at one and a half times the reserve, so that the log still takes deletes and drops.
+/// The room for inserts. Api nodes refuse them at one and a half times the reserve, so that the log
+/// still takes deletes and drops.
 pub fn room(space: DiskSpace, reserve_bytes: u64) -> Room {
     Room { free_bytes: space.free_bytes, reserve_bytes: reserve(space, reserve_bytes) / 2 * 3 }
 }

@@ -1,4 +1,5 @@
-//! The file `lineage`: which log this directory has, and whether it continues a version that only views had.
+//! The file `lineage`: which log this directory has, and whether it continues a version that only
+//! views had.
 
 use super::error::StoreError;
 use super::marker_file::MarkerFile;

@@ -2,7 +2,8 @@
 
 use crate::types::{Course, LogId, StoredMembership};
 
-/// What the state machine keeps over a restart. It may lag behind the log; the missing entries are then applied again.
+/// What the state machine keeps over a restart. It may lag behind the log; the missing entries are
+/// then applied again.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MachineState {
     /// The newest applied entry.
@@ -23,7 +24,8 @@ impl MachineState {
         self.memberships.iter().rev().find(in_force).cloned().unwrap_or_default()
     }
 
-    /// The state that a snapshot of an earlier entry would have. None if the membership there is forgotten.
+    /// The state that a snapshot of an earlier entry would have. None if the membership there is
+    /// forgotten.
     pub fn rewound(&self, to: LogId) -> Option<MachineState> {
         let is_known = self.memberships.first().is_none_or(|oldest| *oldest.log_id() <= Some(to));
         is_known.then(|| MachineState {

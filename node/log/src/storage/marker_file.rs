@@ -7,8 +7,9 @@
 //!  +--------+----------+------------------+
 //! ```
 //!
-//! The checksum is the first 8 bytes of BLAKE3 of the value. Any later format keeps this header, and hashes its format byte before
-//! the value. Only a file with such a checksum is that of a newer release: all others with an unknown format byte are damaged.
+//! The checksum is the first 8 bytes of BLAKE3 of the value. Any later format keeps this header,
+//! and hashes its format byte before the value. Only a file with such a checksum is that of a newer
+//! release: all others with an unknown format byte are damaged.
 
 use super::error::StoreError;
 use super::reserve_file::drawing_on_reserve;
@@ -36,8 +37,10 @@ impl MarkerFile {
         if !disk.list()?.iter().any(|name| name == self.name) {
             return Ok(None);
         }
-        let corrupt =
-            |why: String| StoreError::Corrupt { file: self.name.into(), why: format!("{why}{}", self.if_damaged) };
+        let corrupt = |why: String| StoreError::Corrupt {
+            file: self.name.into(),
+            why: format!("{why}{}", self.if_damaged),
+        };
         let file = disk.open(self.name)?;
         let mut bytes = vec![0; file.len()? as usize];
         file.read(0, &mut bytes)?;
@@ -62,7 +65,8 @@ impl MarkerFile {
         codec::decode(value).map(Some).map_err(|e| corrupt(e.to_string()))
     }
 
-    /// Replaces the value. It is durable on return (on a simulated disk, once [`Disk::settled`] returns).
+    /// Replaces the value. It is durable on return (on a simulated disk, once [`Disk::settled`]
+    /// returns).
     pub fn write<T: Serialize>(&self, disk: &dyn Disk, value: &T) -> Result<(), StoreError> {
         let value = codec::encode(value);
         let bytes = [&[self.format][..], &checksum(&value), &value].concat();
@@ -94,7 +98,8 @@ mod tests {
     use super::*;
     use beam_disk::Directory;
 
-    const FILE: MarkerFile = MarkerFile { name: "marker", temporary_name: "marker.new", format: 1, if_damaged: "" };
+    const FILE: MarkerFile =
+        MarkerFile { name: "marker", temporary_name: "marker.new", format: 1, if_damaged: "" };
 
     #[test]
     fn no_damage_passes_for_a_newer_format() {

@@ -3,8 +3,8 @@
 use crate::types::{Entry, LogCommand};
 use openraft::EntryPayload;
 
-/// The bytes of entries that a read may still return. The first entry is always returned, so that every reader makes
-/// progress.
+/// The bytes of entries that a read may still return. The first entry is always returned, so that
+/// every reader makes progress.
 #[derive(Clone, Copy, Debug)]
 pub struct ReadBudget {
     left: usize,
@@ -51,11 +51,14 @@ impl ReadBudget {
     }
 }
 
-/// What an entry counts for where bytes are limited: its body, and 128 bytes for its origin and the rest.
+/// What an entry counts for where bytes are limited: its body, and 128 bytes for its origin and the
+/// rest.
 pub fn entry_bytes(entry: &Entry) -> usize {
     const FIXED: usize = 128;
     match &entry.payload {
-        EntryPayload::Normal(LogCommand::Data { body, .. } | LogCommand::Begin { body, .. }) => FIXED + body.len(),
+        EntryPayload::Normal(LogCommand::Data { body, .. } | LogCommand::Begin { body, .. }) => {
+            FIXED + body.len()
+        }
         _ => FIXED,
     }
 }

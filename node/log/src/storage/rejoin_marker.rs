@@ -1,9 +1,10 @@
 //! The file `renewal`: this node has lost data, and has to rejoin the log as a new member.
 //!
-//! The file is durable before the first file of the old log is touched, and stays until the node is a voter again.
+//! The file is durable before the first file of the old log is touched, and stays until the node is
+//! a voter again.
 //!
-//! The value in the marker file is written as variant 0 before the first file is renamed, and as variant 1 after the
-//! last one:
+//! The value in the marker file is written as variant 0 before the first file is renamed, and as
+//! variant 1 after the last one:
 //!
 //! ```text
 //! 0 old   the files are being archived: no log starts here before `beam log rebuild` is run again
@@ -18,12 +19,14 @@ use beam_wire::ids::Name;
 use serde::{Deserialize, Serialize};
 
 pub const REJOIN_MARKER: &str = "renewal";
-const FILE: MarkerFile = MarkerFile { name: REJOIN_MARKER, temporary_name: "renewal.new", format: 1, if_damaged: "" };
+const FILE: MarkerFile =
+    MarkerFile { name: REJOIN_MARKER, temporary_name: "renewal.new", format: 1, if_damaged: "" };
 
 /// How far the rebuild is. Variants and fields are only ever added, at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RejoinMarker {
-    /// The old files are being archived or deleted. The node must not start before that is complete.
+    /// The old files are being archived or deleted. The node must not start before that is
+    /// complete.
     RemovingOldLog(FormerIdentity),
     /// The log is empty, and the node has to rejoin in place of its old Raft id.
     Rejoin(FormerIdentity),
@@ -74,7 +77,11 @@ mod tests {
             write(&disk, &RejoinMarker::RemovingOldLog(FormerIdentity::default())).unwrap();
             assert!(hex(&disk).ends_with("000000"), "{}", hex(&disk));
             write(&disk, &RejoinMarker::Rejoin(former())).unwrap();
-            assert!(hex(&disk).starts_with("01") && hex(&disk).ends_with("0101ac0201046265616d"), "{}", hex(&disk));
+            assert!(
+                hex(&disk).starts_with("01") && hex(&disk).ends_with("0101ac0201046265616d"),
+                "{}",
+                hex(&disk)
+            );
             assert_eq!(read(&disk).unwrap(), Some(RejoinMarker::Rejoin(former())));
             for at in 0..disk.bytes(REJOIN_MARKER).unwrap().len() {
                 disk.corrupt(REJOIN_MARKER, at as u64).unwrap();
@@ -97,7 +104,11 @@ mod tests {
                     let written = write(&disk, &RejoinMarker::Rejoin(former()));
                     disk.crash(loss);
                     let found = read(&disk).unwrap().unwrap();
-                    let wanted = if written.is_ok() { RejoinMarker::Rejoin(former()) } else { found.clone() };
+                    let wanted = if written.is_ok() {
+                        RejoinMarker::Rejoin(former())
+                    } else {
+                        found.clone()
+                    };
                     assert_eq!(found, wanted);
                 }
             }

@@ -1,8 +1,10 @@
-//! The file `reserve`: disk space that the log takes while there is room, and gives back when it needs some.
+//! The file `reserve`: disk space that the log takes while there is room, and gives back when it
+//! needs some.
 //!
-//! Other programs can fill a disk to the last byte, and a log can only be truncated by a leader that writes an entry. So a
-//! write that a start, an election or a truncation needs shortens this file when it fails. The file shrinks in steps, and
-//! only after a failure: the program that has filled the disk may take all space that is free.
+//! Other programs can fill a disk to the last byte, and a log can only be truncated by a leader
+//! that writes an entry. So a write that a start, an election or a truncation needs shortens this
+//! file when it fails. The file shrinks in steps, and only after a failure: the program that has
+//! filled the disk may take all space that is free.
 
 use super::error::StoreError;
 use beam_disk::Disk;
@@ -11,13 +13,15 @@ use std::io::ErrorKind;
 
 pub const RESERVE: &str = "reserve";
 
-/// The size of the file beside a small log, and the unit in which it grows: enough for the largest entry and the journal.
+/// The size of the file beside a small log, and the unit in which it grows: enough for the largest
+/// entry and the journal.
 const BYTES_MIN: u64 = 4 << 20;
 /// The size beside a large log: as much as may wait for the disk when it fills up.
 const BYTES_MAX: u64 = 64 << 20;
 /// Between both sizes, the file has this part of the log's.
 const ONE_IN: u64 = 4;
-/// The first step in which space is given back. Each further one doubles what is given back, but leaves half of the rest.
+/// The first step in which space is given back. Each further one doubles what is given back, but
+/// leaves half of the rest.
 const STEP_BYTES: u64 = 256 << 10;
 
 /// See the top of this file.
@@ -91,7 +95,10 @@ impl ReserveFile {
         }
         // Some file systems reuse freed blocks only after this.
         file.sync_data()?;
-        tracing::warn!("the disk of the log is full: its reserve file shrinks to {} KiB", left >> 10);
+        tracing::warn!(
+            "the disk of the log is full: its reserve file shrinks to {} KiB",
+            left >> 10
+        );
         self.bytes = left;
         Ok(true)
     }
@@ -146,7 +153,8 @@ mod tests {
             reserve.fit(0, u64::MAX);
             reserve.fill(&disk).unwrap();
             disk.set_capacity(Some(disk.used()));
-            let write = |bytes| drawing_on_reserve(&disk, || Ok(disk.create("file")?.set_len(bytes)?));
+            let write =
+                |bytes| drawing_on_reserve(&disk, || Ok(disk.create("file")?.set_len(bytes)?));
             write(100).unwrap();
             assert_eq!(disk.len(RESERVE).unwrap(), BYTES_MIN - STEP_BYTES);
             assert!(write(BYTES_MIN + 1).unwrap_err().is_disk_full());

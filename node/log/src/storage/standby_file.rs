@@ -1,4 +1,5 @@
-//! The file `standby`, which a standby keeps in place of a log. A restore or a recovery replaces it by a log.
+//! The file `standby`, which a standby keeps in place of a log. A restore or a recovery replaces it
+//! by a log.
 
 use super::error::StoreError;
 use super::marker_file::MarkerFile;
@@ -6,7 +7,8 @@ use beam_disk::Disk;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-const FILE: MarkerFile = MarkerFile { name: "standby", temporary_name: "standby.new", format: 1, if_damaged: "" };
+const FILE: MarkerFile =
+    MarkerFile { name: "standby", temporary_name: "standby.new", format: 1, if_damaged: "" };
 
 /// Reads the value; none if the file is absent.
 pub fn read<T: DeserializeOwned>(disk: &dyn Disk) -> Result<Option<T>, StoreError> {

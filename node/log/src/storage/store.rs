@@ -1,7 +1,7 @@
 //! The log on disk, as openraft and readers use it.
 //!
-//! An appended entry is readable at once, from the cache. The writer makes it durable and reports that later. Older
-//! entries are read from the segments, by any number of readers at the same time.
+//! An appended entry is readable at once, from the cache. The writer makes it durable and reports
+//! that later. Older entries are read from the segments, by any number of readers at the same time.
 
 mod entry_cache;
 mod memberships;
@@ -39,15 +39,15 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use writer::{Report, Request};
 
-/// The bytes of entries that may wait for the disk. Further appends wait: the disk is then seconds behind, and
-/// accepting more would only hide it.
+/// The bytes of entries that may wait for the disk. Further appends wait: the disk is then seconds
+/// behind, and accepting more would only hide it.
 const UNFLUSHED_BYTES_MAX: usize = 64 << 20;
 
 /// The delay before a read is repeated while the writer reopens a file after a full disk.
 const RETRY_READ_AFTER: Duration = Duration::from_millis(50);
 
-/// A disk hangs if one write takes this long. A healthy one writes the largest group of entries in a tenth of it, and a
-/// leader has another second to hand over.
+/// A disk hangs if one write takes this long. A healthy one writes the largest group of entries in
+/// a tenth of it, and a leader has another second to hand over.
 const HANGS_AFTER: Duration = Duration::from_secs(1);
 
 /// The positions of a log.
@@ -57,7 +57,8 @@ pub struct StoreState {
     pub first: u64,
     /// The newest entry, flushed or not; if there is none, the last removed one.
     pub last: Option<LogId>,
-    /// The newest entry up to which all entries of this log are known to be committed ones. It may be removed already.
+    /// The newest entry up to which all entries of this log are known to be committed ones. It may
+    /// be removed already.
     pub committed: Option<LogId>,
     /// The newest removed entry.
     pub purged: Option<LogId>,
@@ -67,8 +68,8 @@ pub struct StoreState {
     pub bytes: u64,
 }
 
-/// The log of one node. Cheap to clone. Its files are closed some time after the last clone is dropped;
-/// [`LogStore::close`] waits for that.
+/// The log of one node. Cheap to clone. Its files are closed some time after the last clone is
+/// dropped; [`LogStore::close`] waits for that.
 #[derive(Clone)]
 pub struct LogStore {
     shared: Arc<Shared>,
@@ -76,8 +77,13 @@ pub struct LogStore {
 }
 
 impl LogStore {
-    /// Opens the log of a directory, or creates one if the directory is empty. Reads only the last entry.
-    pub async fn open(env: &Env, disk: Arc<dyn Disk>, options: StoreOptions) -> Result<Self, StoreError> {
+    /// Opens the log of a directory, or creates one if the directory is empty. Reads only the last
+    /// entry.
+    pub async fn open(
+        env: &Env,
+        disk: Arc<dyn Disk>,
+        options: StoreOptions,
+    ) -> Result<Self, StoreError> {
         let new = Metadata::new(options.cluster.clone(), env.random_u64());
         let cache_bytes = options.cache_bytes;
         let opened_disk = disk.clone();
@@ -85,8 +91,10 @@ impl LogStore {
         let OpenedLog { queue, metadata, last, leaders, journaled } = opened;
         disk.settled().await?;
         let last = last.or(metadata.purged);
-        let next = journaled.first().map(|entry| entry.log_id.index).or(last.map(|id| id.index + 1));
-        let (mut cache, mut memberships) = (EntryCache::new(next, cache_bytes), Memberships::new(next.unwrap_or(0)));
+        let next =
+            journaled.first().map(|entry| entry.log_id.index).or(last.map(|id| id.index + 1));
+        let (mut cache, mut memberships) =
+            (EntryCache::new(next, cache_bytes), Memberships::new(next.unwrap_or(0)));
         for entry in journaled {
             memberships.push(&entry);
             cache.push(entry);
@@ -130,17 +138,22 @@ impl LogStore {
             segments: SegmentReader::default(),
         });
         let (requests, received) = mpsc::unbounded_channel();
-        env.tasks().own("log.writer", writer::write(env.clone(), queue, received, shared.clone())).detach();
+        env.tasks()
+            .own("log.writer", writer::write(env.clone(), queue, received, shared.clone()))
+            .detach();
         let mut store = Self { shared, requests };
-        // A crash has interrupted the installation of a snapshot. The old entries may never have been committed.
-        if let Some(snapshot) = store.machine().applied.filter(|id| last.is_none_or(|last| last.index < id.index)) {
+        // A crash has interrupted the installation of a snapshot. The old entries may never have
+        // been committed.
+        if let Some(snapshot) =
+            store.machine().applied.filter(|id| last.is_none_or(|last| last.index < id.index))
+        {
             store.purge(snapshot).await?;
         }
         Ok(store)
     }
 
-    /// The node's id in Raft. It is drawn at random when the directory is empty, so a node that lost its data gets a
-    /// new one.
+    /// The node's id in Raft. It is drawn at random when the directory is empty, so a node that
+    /// lost its data gets a new one.
     pub fn raft_id(&self) -> u64 {
         self.shared.raft_id
     }
@@ -183,8 +196,8 @@ impl LogStore {
 
     /// Follows [`StoreState::committed`]. For a single waiter: tokio wakes several in random order.
     ///
-    /// openraft's own commit progress is no substitute. It says what openraft has decided, while this log may still hold
-    /// other entries at these indexes.
+    /// openraft's own commit progress is no substitute. It says what openraft has decided, while
+    /// this log may still hold other entries at these indexes.
     pub(crate) fn watch_committed(&self) -> watch::Receiver<Option<LogId>> {
         self.shared.committed.subscribe()
     }
@@ -208,15 +221,17 @@ impl LogStore {
         drop(self.shared.unflushed.acquire().await);
     }
 
-    /// A full disk still accepts a few entries, since a truncation may follow them. They must be written before that, and
-    /// before the next vote. So they may take half of the space that is left: the files need more than the entries.
+    /// A full disk still accepts a few entries, since a truncation may follow them. They must be
+    /// written before that, and before the next vote. So they may take half of the space that is
+    /// left: the files need more than the entries.
     fn admit(&self, data_bytes: u64) -> bool {
         let mut state = self.shared.state();
         let (status, space) = state.space;
         if status != SpaceStatus::Exhausted || data_bytes == 0 {
             return true;
         }
-        let fits = state.admitted_bytes + data_bytes <= (space.free_bytes + state.reserve_bytes) / 2;
+        let fits =
+            state.admitted_bytes + data_bytes <= (space.free_bytes + state.reserve_bytes) / 2;
         if fits {
             state.admitted_bytes += data_bytes;
         }
@@ -259,7 +274,8 @@ impl LogStore {
         self.shared.state().failure.clone()
     }
 
-    /// The newest entry that no other log node holds any more, nor any before it. This one may remove them, too.
+    /// The newest entry that no other log node holds any more, nor any before it. This one may
+    /// remove them, too.
     pub fn truncated_elsewhere(&self) -> Option<LogId> {
         self.shared.state().truncated_elsewhere
     }
@@ -273,13 +289,15 @@ impl LogStore {
         self.shared.state().space.1
     }
 
-    /// No later entry of this store has a marked fence. Entries that it has not appended since its start count as marked.
+    /// No later entry of this store has a marked fence. Entries that it has not appended since its
+    /// start count as marked.
     pub fn newest_mark(&self) -> u64 {
         self.shared.state().newest_mark
     }
 
-    /// The time for the next stamps: that of a clock, unless the log has a slightly later one. A [setback](is_setback) shows in
-    /// the stamps, so that a restore by time can refuse the times around it.
+    /// The time for the next stamps: that of a clock, unless the log has a slightly later one. A
+    /// [setback](is_setback) shows in the stamps, so that a restore by time can refuse the times
+    /// around it.
     pub fn advance_time(&self, clock: Timestamp) -> Timestamp {
         let mut state = self.shared.state();
         state.time = if is_setback(state.time, clock) { clock } else { state.time.max(clock) };
@@ -290,13 +308,22 @@ impl LogStore {
         self.shared.state().vote
     }
 
-    /// The entries within `from..=to` that the log holds: at least one, then as many as fit into `max_bytes` (the
-    /// bodies, and 128 bytes for each entry). Fails with `NotFound` if `from` was removed.
-    pub async fn read(&self, from: u64, to: u64, max_bytes: usize) -> io::Result<Vec<(u64, EntryContent)>> {
+    /// The entries within `from..=to` that the log holds: at least one, then as many as fit into
+    /// `max_bytes` (the bodies, and 128 bytes for each entry). Fails with `NotFound` if `from` was
+    /// removed.
+    pub async fn read(
+        &self,
+        from: u64,
+        to: u64,
+        max_bytes: usize,
+    ) -> io::Result<Vec<(u64, EntryContent)>> {
         let entries = self.entries(from, to, max_bytes).await?;
         let first = self.state().first;
         if entries.first().is_none_or(|entry| entry.log_id.index != from) && from < first {
-            return Err(io::Error::new(io::ErrorKind::NotFound, format!("the log begins at {first}, not at {from}")));
+            return Err(io::Error::new(
+                io::ErrorKind::NotFound,
+                format!("the log begins at {first}, not at {from}"),
+            ));
         }
         Ok(entries.iter().map(|e| (e.log_id.index, content(e))).collect())
     }
@@ -316,15 +343,16 @@ impl LogStore {
         self.shared.state().machine.clone()
     }
 
-    /// Keeps the state of the state machine. It becomes durable within half a second, but not before the entries that
-    /// it names.
+    /// Keeps the state of the state machine. It becomes durable within half a second, but not
+    /// before the entries that it names.
     pub(crate) fn set_machine(&self, machine: Arc<MachineState>) -> io::Result<()> {
         let mut state = self.shared.state();
         state.machine = machine.clone();
         self.send(&state, Request::new(Change::SaveMachine(machine), Report::None))
     }
 
-    /// Ends the last segment, and overwrites the journal. Returns the index at which the next segment begins.
+    /// Ends the last segment, and overwrites the journal. Returns the index at which the next
+    /// segment begins.
     pub(crate) async fn seal(&self) -> io::Result<beam_wire::LogIndex> {
         let mut next = 0;
         self.change(|state| {
@@ -340,13 +368,19 @@ impl LogStore {
         self.change(|_| Change::Save).await
     }
 
-    /// The entries within `from..=to` that the log holds: at least one if there is one, then as many as fit into
-    /// `max_bytes`. Damage ends the log role.
-    pub(crate) async fn entries(&self, from: u64, to: u64, max_bytes: usize) -> io::Result<Vec<Entry>> {
+    /// The entries within `from..=to` that the log holds: at least one if there is one, then as
+    /// many as fit into `max_bytes`. Damage ends the log role.
+    pub(crate) async fn entries(
+        &self,
+        from: u64,
+        to: u64,
+        max_bytes: usize,
+    ) -> io::Result<Vec<Entry>> {
         self.entries_or(from, to, max_bytes, |error| self.report_failure(error)).await
     }
 
-    /// As [`LogStore::entries`], but `on_failure` decides what follows from a failure of the disk, or from damage.
+    /// As [`LogStore::entries`], but `on_failure` decides what follows from a failure of the disk,
+    /// or from damage.
     async fn entries_or(
         &self,
         from: u64,
@@ -367,7 +401,9 @@ impl LogStore {
                         return Err(state.ended_error());
                     }
                     next = next.max(state.first());
-                    let Some(to) = state.last.map(|last| to.min(last.index)) else { return Ok(found) };
+                    let Some(to) = state.last.map(|last| to.min(last.index)) else {
+                        return Ok(found);
+                    };
                     if next > to {
                         return Ok(found);
                     }
@@ -379,11 +415,17 @@ impl LogStore {
                     (state.segments_of(next, to.min(cached - 1)), to.min(cached - 1))
                 };
                 let (shared, mut left) = (self.shared.clone(), budget);
-                let read =
-                    move || shared.segments.read(&segments, next, disk_to, &mut left).map(|entries| (entries, left));
+                let read = move || {
+                    shared
+                        .segments
+                        .read(&segments, next, disk_to, &mut left)
+                        .map(|entries| (entries, left))
+                };
                 match self.shared.env.blocking(read).await {
                     // A full disk has interrupted the writer, which reopens the file.
-                    Err(StoreError::Database { source: redb::Error::PreviousIo, .. }) if !self.has_ended() => {
+                    Err(StoreError::Database { source: redb::Error::PreviousIo, .. })
+                        if !self.has_ended() =>
+                    {
                         self.shared.env.sleep(RETRY_READ_AFTER).await;
                         continue 'again;
                     }
@@ -407,8 +449,8 @@ impl LogStore {
         }
     }
 
-    /// Judges by the voters in force at an entry, and the index from which on they are. None if the log has no such entry any more, or
-    /// they are not known yet.
+    /// Judges by the voters in force at an entry, and the index from which on they are. None if the
+    /// log has no such entry any more, or they are not known yet.
     pub(crate) fn with_voters<T>(
         &self,
         at: LogId,
@@ -422,8 +464,14 @@ impl LogStore {
         judge(since, membership.get_joint_config())
     }
 
-    /// The origins of the entries within `from..=to`. Returns false, and gives none, unless all are still in memory.
-    pub(crate) fn for_each_origin(&self, from: u64, to: u64, each: impl FnMut(LogIndex, &Origin)) -> bool {
+    /// The origins of the entries within `from..=to`. Returns false, and gives none, unless all are
+    /// still in memory.
+    pub(crate) fn for_each_origin(
+        &self,
+        from: u64,
+        to: u64,
+        each: impl FnMut(LogIndex, &Origin),
+    ) -> bool {
         self.shared.state().cache.for_each_origin(from, to, each)
     }
 
@@ -432,7 +480,8 @@ impl LogStore {
         self.shared.state().segments.len()
     }
 
-    /// Damage ends the writer, and with it the log role: other parts of the disk may be damaged, too.
+    /// Damage ends the writer, and with it the log role: other parts of the disk may be damaged,
+    /// too.
     fn report_failure(&self, error: StoreError) {
         let mut state = self.shared.state();
         state.failure = Some(error.to_string());
@@ -446,7 +495,8 @@ impl LogStore {
         self.shared.state().ended.is_some()
     }
 
-    /// Requests a change, in the same order as the changes to `State`, and waits until it is durable.
+    /// Requests a change, in the same order as the changes to `State`, and waits until it is
+    /// durable.
     async fn change(&self, change: impl FnOnce(&mut State) -> Change) -> io::Result<()> {
         let (reply, replied) = oneshot::channel();
         {
@@ -461,7 +511,8 @@ impl LogStore {
         }
     }
 
-    /// The caller holds the lock of `state`, which keeps requests in the order of the changes to it.
+    /// The caller holds the lock of `state`, which keeps requests in the order of the changes to
+    /// it.
     fn send(&self, state: &State, request: Request) -> io::Result<()> {
         match &state.ended {
             None => self.requests.send(request).map_err(|_| state.ended_error()),

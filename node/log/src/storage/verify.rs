@@ -52,9 +52,12 @@ pub struct Progress {
     pub of: usize,
 }
 
-/// Verifies the log of a directory. The last segment is repaired first if a crash has left it open, as at a start.
-/// Fails only for other reasons than damage.
-pub fn verify(disk: Arc<dyn Disk>, mut progress: impl FnMut(Progress)) -> Result<Verified, StoreError> {
+/// Verifies the log of a directory. The last segment is repaired first if a crash has left it open,
+/// as at a start. Fails only for other reasons than damage.
+pub fn verify(
+    disk: Arc<dyn Disk>,
+    mut progress: impl FnMut(Progress),
+) -> Result<Verified, StoreError> {
     let mut verified = Verified::default();
     if !has_log(&*disk)? {
         return Err(StoreError::NoLog);
@@ -105,7 +108,12 @@ impl Verified {
         self.last = last.max(self.last);
     }
 
-    fn read_segment(&mut self, disk: Arc<dyn Disk>, metadata: &Metadata, number: usize) -> Result<(), StoreError> {
+    fn read_segment(
+        &mut self,
+        disk: Arc<dyn Disk>,
+        metadata: &Metadata,
+        number: usize,
+    ) -> Result<(), StoreError> {
         let record = metadata.segments[number];
         let segment = Segment::listed(disk, record);
         if !segment.exists()? {
@@ -122,7 +130,9 @@ impl Verified {
         }
         let next = metadata.segments.get(number + 1).map(|next| next.first);
         // The end of the last segment is known only from its entries.
-        if let Some(end) = next.map(|next| next - 1).or(segment.index_range()?.map(|(_, last)| last)) {
+        if let Some(end) =
+            next.map(|next| next - 1).or(segment.index_range()?.map(|(_, last)| last))
+        {
             self.read_entries(&segment, record.first, end)?;
         }
         segment.close()
@@ -134,10 +144,15 @@ impl Verified {
         let mut reported = 0;
         while at <= end {
             match segment.entries(at, end, &mut ReadBudget::new(READ_BYTES)) {
-                Ok(entries) if entries.is_empty() => return Err(corrupt(format!("entry {at} is missing"))),
+                Ok(entries) if entries.is_empty() => {
+                    return Err(corrupt(format!("entry {at} is missing")));
+                }
                 Ok(entries) => {
-                    if let Some((entry, index)) = entries.iter().zip(at..).find(|(e, index)| e.log_id.index != *index) {
-                        let why = format!("entry {index} is missing before entry {}", entry.log_id.index);
+                    if let Some((entry, index)) =
+                        entries.iter().zip(at..).find(|(e, index)| e.log_id.index != *index)
+                    {
+                        let why =
+                            format!("entry {index} is missing before entry {}", entry.log_id.index);
                         return Err(corrupt(why));
                     }
                     self.add_entries(entries.len(), entries.last().map(|e| e.log_id));
@@ -149,14 +164,21 @@ impl Verified {
                         let next = segment.next_row(at)?.map_or(end + 1, |next| next.min(end + 1));
                         match segment.entries(at, next - 1, &mut ReadBudget::new(usize::MAX)) {
                             Ok(entries) if (entries.len() as u64) < next - at => {
-                                return Err(corrupt(format!("entry {} is missing", at + entries.len() as u64)));
+                                return Err(corrupt(format!(
+                                    "entry {} is missing",
+                                    at + entries.len() as u64
+                                )));
                             }
-                            Ok(entries) => self.add_entries(entries.len(), entries.last().map(|e| e.log_id)),
+                            Ok(entries) => {
+                                self.add_entries(entries.len(), entries.last().map(|e| e.log_id))
+                            }
                             Err(e) => {
                                 self.add_damage(e)?;
                                 reported += 1;
                                 if reported == REPORTED_MAX {
-                                    return Err(corrupt(format!("entries from {next} on were not checked")));
+                                    return Err(corrupt(format!(
+                                        "entries from {next} on were not checked"
+                                    )));
                                 }
                             }
                         }

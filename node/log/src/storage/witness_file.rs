@@ -6,7 +6,8 @@ use beam_disk::Disk;
 use beam_wire::message::log::Promised;
 use std::collections::BTreeMap;
 
-const FILE: MarkerFile = MarkerFile { name: "witness", temporary_name: "witness.new", format: 1, if_damaged: "" };
+const FILE: MarkerFile =
+    MarkerFile { name: "witness", temporary_name: "witness.new", format: 1, if_damaged: "" };
 
 /// By Raft id.
 pub type Remembered = BTreeMap<u64, Promised>;
@@ -35,7 +36,10 @@ mod tests {
         assert_eq!(read(&disk).unwrap(), Remembered::new());
         // A crash has left this behind.
         std::fs::write(directory.path().join(FILE.temporary_name), [7; 100]).unwrap();
-        let remembered = Remembered::from([(300, Promised { vote: Some((4, 9)), committed: Some(LogIndex(5)) })]);
+        let remembered = Remembered::from([(
+            300,
+            Promised { vote: Some((4, 9)), committed: Some(LogIndex(5)) },
+        )]);
         write(&disk, &remembered).unwrap();
         let bytes = std::fs::read(directory.path().join(FILE.name)).unwrap();
         assert_eq!((bytes[0], &bytes[9..]), (1, &[1, 0xac, 2, 1, 4, 9, 1, 5][..]));

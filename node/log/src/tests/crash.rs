@@ -1,8 +1,8 @@
 //! Power fails at every single operation of the disk.
 //!
-//! The script appends, votes, begins segments, and removes entries at both ends. After a crash the log must be as it
-//! was after some step, not before the last acknowledged one: without a gap, and with nothing of a later step (a vote,
-//! for example) without the earlier ones.
+//! The script appends, votes, begins segments, and removes entries at both ends. After a crash the
+//! log must be as it was after some step, not before the last acknowledged one: without a gap, and
+//! with nothing of a later step (a vote, for example) without the earlier ones.
 
 use super::*;
 use crate::storage::files::segment::is_segment_name;
@@ -90,9 +90,12 @@ impl Model {
             false => (after, before),
         };
         let of_a_part = Model { entries: self.entries.clone(), ..before.clone() };
-        let in_part = long.entries.starts_with(&self.entries) && self.entries.starts_with(&short.entries);
+        let in_part =
+            long.entries.starts_with(&self.entries) && self.entries.starts_with(&short.entries);
         // A purge is atomic: it changes where the log begins.
-        *self == *before || *self == *after || *self == of_a_part && before.purged == after.purged && in_part
+        *self == *before
+            || *self == *after
+            || *self == of_a_part && before.purged == after.purged && in_part
     }
 }
 
@@ -109,7 +112,9 @@ pub async fn perform(store: &mut LogStore, progress: &Mutex<Progress>) {
     for (i, step) in SCRIPT.iter().enumerate() {
         progress.lock().unwrap().requested = i + 1;
         let result = match *step {
-            Append { term, first, count } => append(store, (first..first + count).map(|i| data(term, i))).await,
+            Append { term, first, count } => {
+                append(store, (first..first + count).map(|i| data(term, i))).await
+            }
             Pipeline { term, first, count } => {
                 match append_only(store, (first..first + count).map(|i| data(term, i))).await {
                     Ok(flushed) => {
@@ -126,19 +131,23 @@ pub async fn perform(store: &mut LogStore, progress: &Mutex<Progress>) {
         };
         if result.is_err() {
             for is_flushed in in_flight {
-                progress.lock().unwrap().acknowledged += usize::from(matches!(is_flushed.await, Ok(Ok(()))));
+                progress.lock().unwrap().acknowledged +=
+                    usize::from(matches!(is_flushed.await, Ok(Ok(()))));
             }
             return;
         }
         for is_flushed in in_flight.drain(..) {
-            is_flushed.await.unwrap().expect("a later step is acknowledged, so this one is flushed");
+            is_flushed
+                .await
+                .unwrap()
+                .expect("a later step is acknowledged, so this one is flushed");
         }
         progress.lock().unwrap().acknowledged = i + 1;
     }
 }
 
-/// Checks that the log is as it was after some requested step, or during one, and not before the last acknowledged
-/// step.
+/// Checks that the log is as it was after some requested step, or during one, and not before the
+/// last acknowledged step.
 pub fn check(found: &Model, progress: Progress) {
     let Progress { acknowledged, requested } = progress;
     let mut before = Model::default();
@@ -213,7 +222,8 @@ async fn crash_at(n: u64, loss: Loss, journal_blocks: u64) -> bool {
 /// The quick tier tries each kind of loss with one size of the journal.
 fn crash_everywhere(loss: Loss, quick_journal_blocks: u64) {
     run(async {
-        for journal_blocks in beam_wire::env::sim::amount(vec![quick_journal_blocks], vec![0, 3, 5]) {
+        for journal_blocks in beam_wire::env::sim::amount(vec![quick_journal_blocks], vec![0, 3, 5])
+        {
             println!("with a journal of {journal_blocks} blocks");
             let mut n = 1;
             while crash_at(n, loss, journal_blocks).await {
@@ -242,8 +252,8 @@ fn a_killed_process_loses_nothing_acknowledged() {
     crash_everywhere(Loss::Nothing, 0);
 }
 
-/// The reason why openraft's `enable_leader_restore` is off: a leader may lose its unflushed entries in a crash. None
-/// of them was reported as flushed.
+/// The reason why openraft's `enable_leader_restore` is off: a leader may lose its unflushed
+/// entries in a crash. None of them was reported as flushed.
 #[test]
 fn unflushed_entries_may_be_lost_and_were_not_reported() {
     run(async {
@@ -252,18 +262,25 @@ fn unflushed_entries_may_be_lost_and_were_not_reported() {
         let mut store = open(&disk).await.unwrap();
         append(&mut store, [data(1, 0), data(1, 1)]).await.unwrap();
         let flushed = append_only(&mut store, [data(1, 2), data(1, 3)]).await.unwrap();
-        assert_eq!(indexes(&all(&store).await), [0, 1, 2, 3], "an appended entry is readable at once");
+        assert_eq!(
+            indexes(&all(&store).await),
+            [0, 1, 2, 3],
+            "an appended entry is readable at once"
+        );
         assert_eq!(store.state().flushed, Some(1));
         disk.crash(Loss::Unsynced);
         assert!(flushed.await.unwrap().is_err());
-        assert!(append_only(&mut store, [data(1, 4)]).await.is_err(), "no write succeeds after a failed one");
+        assert!(
+            append_only(&mut store, [data(1, 4)]).await.is_err(),
+            "no write succeeds after a failed one"
+        );
         let store = open(&disk).await.unwrap();
         assert_eq!(indexes(&all(&store).await), [0, 1]);
     });
 }
 
-/// A leader with a slow disk truncates entries that only the others have flushed. If it told them that it has these on disk, it
-/// would be taken for an older copy after a crash.
+/// A leader with a slow disk truncates entries that only the others have flushed. If it told them
+/// that it has these on disk, it would be taken for an older copy after a crash.
 #[test]
 fn a_truncation_that_waits_for_the_disk_makes_no_entry_count_as_flushed() {
     run(async {
@@ -285,13 +302,18 @@ fn a_truncation_that_waits_for_the_disk_makes_no_entry_count_as_flushed() {
     });
 }
 
-/// Prevents acknowledgements before a sync ends. Here syncs take time, and stall; the crash comes at any moment.
+/// Prevents acknowledgements before a sync ends. Here syncs take time, and stall; the crash comes
+/// at any moment.
 #[test]
 fn a_crash_of_a_slow_disk_loses_nothing_acknowledged() {
     run(async {
         tokio::time::pause();
         let world = Env::current();
-        let slow = SimDiskOptions { sync: Duration::from_millis(1), stall_one_in: 4, stall: Duration::from_millis(20) };
+        let slow = SimDiskOptions {
+            sync: Duration::from_millis(1),
+            stall_one_in: 4,
+            stall: Duration::from_millis(20),
+        };
         for n in 0..120 {
             println!("crash {n}");
             let disk = SimDisk::seeded(&world, n, slow);

@@ -1,5 +1,5 @@
-//! Damaged bytes anywhere in any file: the log is unchanged, or reports the damage. It never returns other entries,
-//! fewer entries, or another vote, and nothing panics.
+//! Damaged bytes anywhere in any file: the log is unchanged, or reports the damage. It never
+//! returns other entries, fewer entries, or another vote, and nothing panics.
 
 use super::*;
 use crate::storage::files::journal::JOURNAL;
@@ -10,7 +10,8 @@ use redb::StorageBackend;
 
 const ENTRIES: u64 = 14;
 
-/// A log of several segments, closed or left open by a crash. If it has a journal, its last entries are there.
+/// A log of several segments, closed or left open by a crash. If it has a journal, its last entries
+/// are there.
 async fn log(closed: bool, journal_blocks: u64) -> SimDisk {
     let disk = SimDisk::new(&Env::current(), SimDiskOptions::default());
     let mut store = open_with_journal(&disk, journal_blocks).await.unwrap();
@@ -51,12 +52,14 @@ async fn look(disk: &SimDisk) -> Seen {
     match read.await {
         Err(e) => Seen::Error(e.to_string()),
         Ok(entries) if entries == wanted && store.vote() == Some(vote(3)) => Seen::Unchanged,
-        Ok(entries) => Seen::Other(format!("{:?} and the vote {:?}", indexes(&entries), store.vote())),
+        Ok(entries) => {
+            Seen::Other(format!("{:?} and the vote {:?}", indexes(&entries), store.vote()))
+        }
     }
 }
 
-/// Flips one bit at a time, in one of `every` bytes that are not zero, and in some zeros. The quick tier takes a third
-/// of these places.
+/// Flips one bit at a time, in one of `every` bytes that are not zero, and in some zeros. The quick
+/// tier takes a third of these places.
 async fn damage_everywhere(closed: bool, journal_blocks: u64, every: usize) {
     let step = beam_wire::env::sim::amount(3, 1);
     let intact = log(closed, journal_blocks).await;
@@ -70,11 +73,13 @@ async fn damage_everywhere(closed: bool, journal_blocks: u64, every: usize) {
             let disk = intact.copy();
             disk.flip(&name, at as u64, bits).unwrap();
             // Verified first: opening a log repairs it.
-            let verified = verify(Arc::new(disk.copy()), |_| ()).map(|v| (v.entries, v.damages.is_empty()));
+            let verified =
+                verify(Arc::new(disk.copy()), |_| ()).map(|v| (v.entries, v.damages.is_empty()));
             match look(&disk).await {
                 Seen::Unchanged => harmless += 1,
                 Seen::Error(why) => {
-                    let names_a_file = ["segment-", METADATA, JOURNAL].iter().any(|file| why.contains(file));
+                    let names_a_file =
+                        ["segment-", METADATA, JOURNAL].iter().any(|file| why.contains(file));
                     assert!(names_a_file, "{name} at {at}, bits {bits}: {why}");
                     assert!(
                         !matches!(verified, Ok((_, true))),
@@ -107,7 +112,9 @@ fn damage_in_a_journal_after_a_crash_is_found_or_harmless() {
 
 /// Damages an entry, and returns its file.
 fn damage_entry(disk: &SimDisk, index: u64) -> String {
-    let EntryPayload::Normal(LogCommand::Data { body, .. }) = data(1, index).payload else { panic!("it is data") };
+    let EntryPayload::Normal(LogCommand::Data { body, .. }) = data(1, index).payload else {
+        panic!("it is data")
+    };
     let names = disk.list().unwrap().into_iter().filter(|name| name.starts_with("segment-"));
     let mut damaged = None;
     // Unused pages may hold a copy.
@@ -143,7 +150,8 @@ fn damage_that_a_reader_finds_ends_the_writer() {
 fn verify_reports_all_damage() {
     run(async {
         let disk = log(true, 0).await;
-        let names: Vec<String> = disk.list().unwrap().into_iter().filter(|name| name.starts_with("segment-")).collect();
+        let names: Vec<String> =
+            disk.list().unwrap().into_iter().filter(|name| name.starts_with("segment-")).collect();
         assert!(names.len() >= 4);
         let [first, again, third] = [1, 2, 10].map(|index| damage_entry(&disk, index));
         assert!(first == names[0] && again == names[0] && third == names[2], "{names:?}");
@@ -152,8 +160,13 @@ fn verify_reports_all_damage() {
         let mut reported = Vec::new();
         let verified = verify(Arc::new(disk), |progress| reported.push(progress.segments)).unwrap();
         assert_eq!(reported, Vec::from_iter(0..=names.len()));
-        let has = |name: &str, what: &str| verified.damages.iter().any(|d| d.file == name && d.why.contains(what));
-        assert!(has(&names[0], "entry 1") && has(&names[0], "entry 2") && has(&names[2], "entry 10"), "{verified:?}");
+        let has = |name: &str, what: &str| {
+            verified.damages.iter().any(|d| d.file == name && d.why.contains(what))
+        };
+        assert!(
+            has(&names[0], "entry 1") && has(&names[0], "entry 2") && has(&names[2], "entry 10"),
+            "{verified:?}"
+        );
         assert!(has(&names[1], "bytes long, but was"), "{verified:?}");
     });
 }

@@ -1,5 +1,5 @@
-//! A full disk: interrupted changes are repaired, pending writes continue in order once there is space, and nothing is
-//! reported as durable before.
+//! A full disk: interrupted changes are repaired, pending writes continue in order once there is
+//! space, and nothing is reported as durable before.
 
 use super::crash::{Model, Progress, SCRIPT, check, check_usable, look, perform};
 use super::*;
@@ -22,7 +22,8 @@ async fn with_reserve(disk: &SimDisk, reserve_bytes: u64) -> LogStore {
     LogStore::open(&Env::current(), Arc::new(disk.clone()), options).await.unwrap()
 }
 
-/// Prevents a node from stopping because its disk is full, and a vote from becoming durable before earlier entries.
+/// Prevents a node from stopping because its disk is full, and a vote from becoming durable before
+/// earlier entries.
 #[test]
 fn pending_writes_continue_in_order_once_there_is_space() {
     run_paused(async {
@@ -41,7 +42,8 @@ fn pending_writes_continue_in_order_once_there_is_space() {
         // Reads continue, from disk and from memory.
         assert_eq!(indexes(&all(&store).await), Vec::from_iter(0..60));
         assert_eq!(store.state().flushed, Some(49));
-        // openraft waits for a vote. It takes the last reserve, for itself and for the entries before it.
+        // openraft waits for a vote. It takes the last reserve, for itself and for the entries
+        // before it.
         store.save_vote(&vote(2)).await.unwrap();
         flushed.await.unwrap().unwrap();
         full();
@@ -64,7 +66,8 @@ fn a_truncation_frees_space_while_writes_wait() {
     run_paused(async {
         let disk = disk();
         let options = StoreOptions { reserve_bytes: 256 << 10, ..options() };
-        let mut store = LogStore::open(&Env::current(), Arc::new(disk.clone()), options).await.unwrap();
+        let mut store =
+            LogStore::open(&Env::current(), Arc::new(disk.clone()), options).await.unwrap();
         append(&mut store, (0..40).map(|i| data(1, i))).await.unwrap();
         disk.set_capacity(Some(disk.used() + (60 << 10)));
         Env::current().sleep(MOMENT).await;
@@ -99,8 +102,9 @@ fn a_log_closes_while_its_disk_is_full() {
 #[test]
 fn pending_writes_are_limited() {
     run_paused(async {
-        let has_room =
-            async |store: &LogStore| Env::current().timeout(MOMENT, store.wait_for_room(1 << 20)).await.is_ok();
+        let has_room = async |store: &LogStore| {
+            Env::current().timeout(MOMENT, store.wait_for_room(1 << 20)).await.is_ok()
+        };
         let disk = disk();
         let mut store = with_reserve(&disk, 64 << 10).await;
         append(&mut store, [data(1, 0)]).await.unwrap();
@@ -126,8 +130,9 @@ fn pending_writes_are_limited() {
     });
 }
 
-/// Prevents a failed write, at any operation of any step, from leaving a change incomplete, made twice, or lost; also
-/// after a later crash. Another program fills the disk, so the log can't foresee it.
+/// Prevents a failed write, at any operation of any step, from leaving a change incomplete, made
+/// twice, or lost; also after a later crash. Another program fills the disk, so the log can't
+/// foresee it.
 #[test]
 fn all_changes_are_made_although_the_disk_is_full_at_any_operation() {
     run_paused(async {

@@ -19,16 +19,24 @@ async fn check_after_restart(fault: impl Fn(&SimDisk)) {
         let mut store = open_with_journal(&disk, journal_blocks).await.unwrap();
         append(&mut store, [data(1, 0)]).await.unwrap();
         fault(&disk);
-        let result = if votes { store.save_vote(&vote(2)).await } else { append(&mut store, [data(1, 1)]).await };
+        let result = if votes {
+            store.save_vote(&vote(2)).await
+        } else {
+            append(&mut store, [data(1, 1)]).await
+        };
         disk.crash(Loss::Nothing);
         disk.fail_syncs(false);
         let after_restart = believed(&disk, journal_blocks).await;
         let after_power_cut = believed(&disk, journal_blocks).await;
-        assert_eq!(after_restart, after_power_cut, "journal of {journal_blocks} blocks, after {result:?}");
+        assert_eq!(
+            after_restart, after_power_cut,
+            "journal of {journal_blocks} blocks, after {result:?}"
+        );
     }
 }
 
-/// Prevents the acknowledgement of an entry that only the page cache has: the leader sends it again, and the node finds it.
+/// Prevents the acknowledgement of an entry that only the page cache has: the leader sends it
+/// again, and the node finds it.
 #[test]
 fn what_a_killed_process_has_not_synced_is_durable_or_gone_after_a_start() {
     run(async {
@@ -68,7 +76,13 @@ fn no_body_passes_for_a_record() {
         let mut record = Vec::new();
         encode_records(&[data(1, 1000)], [0; 8], 50, &mut record);
         // The large entry goes to a segment, and the journal then begins again at its first block.
-        let entries = [data(1, 0), hiding(1, &record), with_body(2, vec![7; 40 << 10]), data(1, 3), data(1, 4)];
+        let entries = [
+            data(1, 0),
+            hiding(1, &record),
+            with_body(2, vec![7; 40 << 10]),
+            data(1, 3),
+            data(1, 4),
+        ];
         let disk = SimDisk::new(&Env::current(), SimDiskOptions::default());
         let mut store = open_with_journal(&disk, 64).await.unwrap();
         for (count, entry) in (1..).zip(entries.clone()) {

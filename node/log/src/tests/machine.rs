@@ -38,7 +38,10 @@ fn on_apply_is_called_in_order_before_an_entry_counts_as_applied() {
         let store = written(&disk()).await;
         let seen = Arc::new(Mutex::new(Vec::new()));
         let shown = seen.clone();
-        let mut machine = Machine::new(store.clone(), Arc::new(move |e: &Entry| shown.lock().unwrap().push(e.log_id)));
+        let mut machine = Machine::new(
+            store.clone(),
+            Arc::new(move |e: &Entry| shown.lock().unwrap().push(e.log_id)),
+        );
         apply(&mut machine, &store, 0..6).await;
         assert_eq!(store.machine().applied, Some(id(1, 5)));
         apply(&mut machine, &store, 6..10).await;
@@ -46,7 +49,8 @@ fn on_apply_is_called_in_order_before_an_entry_counts_as_applied() {
     });
 }
 
-/// Prevents: a restart that has forgotten the voters, or claims to have applied entries that it does not have.
+/// Prevents: a restart that has forgotten the voters, or claims to have applied entries that it
+/// does not have.
 #[test]
 fn a_restart_knows_the_membership_and_no_more_than_the_log_holds() {
     run(async {
@@ -63,8 +67,8 @@ fn a_restart_knows_the_membership_and_no_more_than_the_log_holds() {
     });
 }
 
-/// Prevents: an applied position beyond the log's end, which openraft interprets as a purged log: the
-/// node would then never get these entries.
+/// Prevents: an applied position beyond the log's end, which openraft interprets as a purged log:
+/// the node would then never get these entries.
 #[test]
 fn the_applied_position_is_durable_only_after_its_entries() {
     run(async {
@@ -84,15 +88,16 @@ fn the_applied_position_is_durable_only_after_its_entries() {
             }
             disk.crash(Loss::Torn);
             let store = open(&disk).await.unwrap();
-            let applied =
-                crate::consensus::machine::Machine::new(store.clone(), Arc::new(|_| {})).applied_state().await;
+            let applied = crate::consensus::machine::Machine::new(store.clone(), Arc::new(|_| {}))
+                .applied_state()
+                .await;
             assert!(applied.unwrap().0 <= store.state().last, "crash before operation {n}");
         }
     });
 }
 
-/// Prevents: a new member that starts after the newest snapshot instead of at the truncation point, and cannot
-/// serve the entries between.
+/// Prevents: a new member that starts after the newest snapshot instead of at the truncation point,
+/// and cannot serve the entries between.
 #[test]
 fn a_snapshot_is_of_the_truncation_point_with_the_membership_there() {
     run(async {
@@ -106,15 +111,24 @@ fn a_snapshot_is_of_the_truncation_point_with_the_membership_there() {
         assert_eq!(*truncated.borrow_watched(), Some(id(1, 3)));
         let snapshot = machine.get_snapshot_builder().await.build_snapshot().await.unwrap();
         assert_eq!(snapshot.meta.last_log_id, Some(id(1, 3)));
-        assert_eq!(snapshot.meta.last_membership, StoredMembership::new(Some(id(1, 0)), super::membership(&[1])));
-        assert_eq!(snapshot.snapshot, SnapshotData { epoch: Some(beam_wire::Epoch(3)), course: Course::default() });
+        assert_eq!(
+            snapshot.meta.last_membership,
+            StoredMembership::new(Some(id(1, 0)), super::membership(&[1]))
+        );
+        assert_eq!(
+            snapshot.snapshot,
+            SnapshotData { epoch: Some(beam_wire::Epoch(3)), course: Course::default() }
+        );
         // The point survives a restart, before and after the entries are purged.
         store.purge(id(1, 3)).await.unwrap();
         store.close().await.unwrap();
         let store = open(&disk).await.unwrap();
         let mut machine = super::machine::machine(&store);
         assert_eq!(*machine.truncated().borrow_watched(), Some(id(1, 3)));
-        assert_eq!(machine.get_snapshot_builder().await.build_snapshot().await.unwrap().meta, snapshot.meta);
+        assert_eq!(
+            machine.get_snapshot_builder().await.build_snapshot().await.unwrap().meta,
+            snapshot.meta
+        );
         assert_eq!(indexes(&all(&store).await), Vec::from_iter(4..10));
 
         // A new member installs it, and continues from there.
@@ -135,12 +149,14 @@ fn a_snapshot_is_of_the_truncation_point_with_the_membership_there() {
     });
 }
 
-/// Prevents: a truncation that removes entries that are not applied yet, or moves the point backwards.
+/// Prevents: a truncation that removes entries that are not applied yet, or moves the point
+/// backwards.
 #[test]
 fn a_truncation_reaches_no_further_than_itself_and_never_back() {
     run(async {
         let mut store = open(&disk()).await.unwrap();
-        let entries = [members(1, 0, &[1]), truncation(1, 1, 99), truncation(1, 2, 0), truncation(1, 3, 1)];
+        let entries =
+            [members(1, 0, &[1]), truncation(1, 1, 99), truncation(1, 2, 0), truncation(1, 3, 1)];
         append(&mut store, entries).await.unwrap();
         let mut machine = machine(&store);
         let truncated = machine.truncated();
@@ -156,7 +172,8 @@ fn a_truncation_reaches_no_further_than_itself_and_never_back() {
 fn a_snapshot_of_another_epoch_is_refused() {
     run(async {
         let store = written(&disk()).await;
-        let meta = crate::types::SnapshotMeta { last_log_id: Some(id(9, 99)), ..Default::default() };
+        let meta =
+            crate::types::SnapshotMeta { last_log_id: Some(id(9, 99)), ..Default::default() };
         let other = SnapshotData { epoch: Some(beam_wire::Epoch(4)), course: Course::default() };
         let error = machine(&store).install_snapshot(&meta, other).await.unwrap_err().to_string();
         assert_eq!(error, "snapshot of epoch 4 refused: this log is in epoch 3");

@@ -1,12 +1,15 @@
 //! Plans of changes, as stories in `membership/members/stories/`.
 //!
-//! `cluster "va1 va2 or3 !or4 ie5? ie6<100"` describes a cluster: voters by datacenter and Raft id. `!` does not
-//! respond, `?` is a learner, `<100` has the entries up to 99. Nodes are named after their datacenter and id; `va1=va9`
-//! is the node `va9` under the Raft id 1. The leader is the first, and its log ends at entry 9999. Settings of the
-//! other commands apply until the next `cluster`. Run with `UPDATE_GOLDENFILES=1` to write the current plans.
+//! `cluster "va1 va2 or3 !or4 ie5? ie6<100"` describes a cluster: voters by datacenter and Raft id.
+//! `!` does not respond, `?` is a learner, `<100` has the entries up to 99. Nodes are named after
+//! their datacenter and id; `va1=va9` is the node `va9` under the Raft id 1. The leader is the
+//! first, and its log ends at entry 9999. Settings of the other commands apply until the next
+//! `cluster`. Run with `UPDATE_GOLDENFILES=1` to write the current plans.
 
 use super::name;
-use crate::membership::members::{Candidate, Decision, Health, MembershipStep, PlanInput, Unanswered, decide, finish};
+use crate::membership::members::{
+    Candidate, Decision, Health, MembershipStep, PlanInput, Unanswered, decide, finish,
+};
 use crate::types::{LogNode, Membership};
 use beam_remote::testing::stories;
 use beam_wire::ids::{Epoch, LogIndex, Name};
@@ -128,8 +131,11 @@ impl goldenscript::Runner for Story {
                 return Ok(String::new());
             }
             Command::HalfDone { old, new } => {
-                let voters = |ids: &String| ids.split(' ').map(|id| id.parse().unwrap()).collect::<BTreeSet<u64>>();
-                let nodes: BTreeMap<u64, LogNode> = known.membership.nodes().map(|(id, n)| (*id, n.clone())).collect();
+                let voters = |ids: &String| {
+                    ids.split(' ').map(|id| id.parse().unwrap()).collect::<BTreeSet<u64>>()
+                };
+                let nodes: BTreeMap<u64, LogNode> =
+                    known.membership.nodes().map(|(id, n)| (*id, n.clone())).collect();
                 known.membership = Membership::new(vec![voters(old), voters(new)], nodes)?;
                 return Ok(String::new());
             }
@@ -149,11 +155,15 @@ impl goldenscript::Runner for Story {
                     None => "nothing can be done".into(),
                 });
             }
-            Command::Add { node, datacenter } => Change::Add { node: name(node), datacenter: name(datacenter) },
+            Command::Add { node, datacenter } => {
+                Change::Add { node: name(node), datacenter: name(datacenter) }
+            }
             Command::Promote(nodes) => Change::Promote { nodes: names(nodes) },
             Command::Remove(members) => {
                 let member = |text: &String| match text.split_once('/') {
-                    Some((node, id)) => MemberName { node: name(node), raft_id: Some(id.parse().unwrap()) },
+                    Some((node, id)) => {
+                        MemberName { node: name(node), raft_id: Some(id.parse().unwrap()) }
+                    }
                     None => MemberName { node: name(text), raft_id: None },
                 };
                 Change::Remove { members: members.iter().map(member).collect() }
@@ -169,7 +179,8 @@ impl goldenscript::Runner for Story {
 
 /// `va1 or3?`: the voters and learners of a plan.
 fn drawn(members: &[Member]) -> String {
-    let draw = |m: &Member| format!("{}{}{}", m.datacenter, m.raft_id, if m.voter { "" } else { "?" });
+    let draw =
+        |m: &Member| format!("{}{}{}", m.datacenter, m.raft_id, if m.voter { "" } else { "?" });
     members.iter().map(draw).collect::<Vec<_>>().join(" ")
 }
 
@@ -177,9 +188,14 @@ fn drawn(members: &[Member]) -> String {
 fn rendered(Decision { plan, step }: Decision) -> String {
     let plan = Plan::from(plan);
     assert_eq!(plan.at, LogIndex(7));
-    assert_eq!(step == MembershipStep::Wait, plan.waits.is_some(), "it waits for something: {step:?}");
+    assert_eq!(
+        step == MembershipStep::Wait,
+        plan.waits.is_some(),
+        "it waits for something: {step:?}"
+    );
     let mut text = String::new();
-    let line = |text: &mut String, what: &str, text_of: &str| writeln!(text, "{what}: {text_of}").unwrap();
+    let line =
+        |text: &mut String, what: &str, text_of: &str| writeln!(text, "{what}: {text_of}").unwrap();
     if let Some(why) = &plan.impossible {
         line(&mut text, "impossible", why);
         return text;
@@ -189,7 +205,9 @@ fn rendered(Decision { plan, step }: Decision) -> String {
     }
     match &step {
         MembershipStep::Nothing => line(&mut text, "step", "nothing"),
-        MembershipStep::Wait => line(&mut text, "step", &format!("wait: {}", plan.waits.as_ref().unwrap())),
+        MembershipStep::Wait => {
+            line(&mut text, "step", &format!("wait: {}", plan.waits.as_ref().unwrap()))
+        }
         MembershipStep::Members(change) => {
             line(&mut text, "step", &format!("{change:?}"));
             line(&mut text, "members", &drawn(&plan.after));
@@ -199,10 +217,15 @@ fn rendered(Decision { plan, step }: Decision) -> String {
             line(
                 &mut text,
                 "step",
-                &format!("drained: {}", if datacenters.is_empty() { "none".into() } else { datacenters.join(" ") }),
+                &format!(
+                    "drained: {}",
+                    if datacenters.is_empty() { "none".into() } else { datacenters.join(" ") }
+                ),
             );
         }
-        MembershipStep::Transfer(to) => line(&mut text, "step", &format!("transfer leadership to {to}")),
+        MembershipStep::Transfer(to) => {
+            line(&mut text, "step", &format!("transfer leadership to {to}"))
+        }
     }
     plan.warnings.iter().for_each(|warning| line(&mut text, "warning", warning));
     plan.notes.iter().for_each(|note| line(&mut text, "note", note));

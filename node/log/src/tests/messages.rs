@@ -5,15 +5,19 @@ use crate::consensus::messages::{
 };
 use crate::consensus::read_index::{Leads, Position};
 use crate::consensus::succession::Missed;
-use crate::local_reads::messages::{Echo, ProcessTime, Promise, Reading, Renewal, Statement, WallTime};
-use crate::types::{Course, Entry, LogCommand, LogId, LogTypes, SnapshotData, SnapshotMeta, StoredMembership, Vote};
+use crate::local_reads::messages::{
+    Echo, ProcessTime, Promise, Reading, Renewal, Statement, WallTime,
+};
+use crate::types::{
+    Course, Entry, LogCommand, LogId, LogTypes, SnapshotData, SnapshotMeta, StoredMembership, Vote,
+};
 use beam_wire::codec;
 use beam_wire::ids::{Epoch, Origin};
 use beam_wire::message::raft::RaftBytes;
 use openraft::EntryPayload;
 use openraft::raft::{
-    AppendEntriesRequest, AppendError, AppendResult, ConflictHint, SnapshotResponse, TransferLeaderError,
-    TransferLeaderRequest, TransferLeaderResponse, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, ConflictHint, SnapshotResponse,
+    TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse, VoteResponse,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -68,8 +72,14 @@ fn append() -> AppendEntriesRequest<LogTypes> {
         EntryPayload::Normal(LogCommand::Discard { before: 300 }),
         EntryPayload::Membership(two_voters()),
     ];
-    let entries = (5..).zip(payloads).map(|(index, payload)| Entry { log_id: id(index), payload }).collect();
-    AppendEntriesRequest { vote: vote(3), prev_log_id: Some(id(4)), entries, leader_commit: Some(id(2)) }
+    let entries =
+        (5..).zip(payloads).map(|(index, payload)| Entry { log_id: id(index), payload }).collect();
+    AppendEntriesRequest {
+        vote: vote(3),
+        prev_log_id: Some(id(4)),
+        entries,
+        leader_commit: Some(id(2)),
+    }
 }
 
 #[test]
@@ -77,9 +87,12 @@ fn raft_messages_keep_their_bytes() {
     let appended = of_openraft::<AppendResult<LogTypes>>;
     let transferred = of_openraft::<TransferLeaderResponse<LogTypes>>;
     let conflict = |hint| Err(AppendError::Conflict { log_id: id(4), hint });
-    let candidacy = |is_transfer| Candidacy { vote: Vote::new(4, 7), last: Some(id(8)), is_transfer };
-    let meta =
-        SnapshotMeta { last_log_id: Some(id(8)), last_membership: StoredMembership::new(Some(id(2)), two_voters()) };
+    let candidacy =
+        |is_transfer| Candidacy { vote: Vote::new(4, 7), last: Some(id(8)), is_transfer };
+    let meta = SnapshotMeta {
+        last_log_id: Some(id(8)),
+        last_membership: StoredMembership::new(Some(id(2)), two_voters()),
+    };
     let data = SnapshotData { epoch: Some(Epoch(1)), course: Course::default() };
     let leads = Leads { last: id(8), voters: vec![[1, 2].into()] };
     let samples = [
@@ -87,13 +100,19 @@ fn raft_messages_keep_their_bytes() {
         ("appended", appended(Ok(Some(id(8))))),
         ("append_conflict", appended(conflict(None))),
         ("append_higher_vote", appended(Err(AppendError::HigherVote(vote(4))))),
-        ("heartbeat", own(HeartbeatBody::Ask(AppendEntriesRequest { entries: Vec::new(), ..append() }))),
+        (
+            "heartbeat",
+            own(HeartbeatBody::Ask(AppendEntriesRequest { entries: Vec::new(), ..append() })),
+        ),
         ("heartbeat_accepted", own(HeartbeatAnswer::Accepted)),
         ("heartbeat_accepted_up_to", own(HeartbeatAnswer::AcceptedUpTo(Some(id(4))))),
         ("heartbeat_conflict", own(HeartbeatAnswer::Conflict)),
         ("heartbeat_higher_vote", own(HeartbeatAnswer::HigherVote(vote(4)))),
         ("keepalives", own(HeartbeatBody::Keepalives(vote(3)))),
-        ("missed", own(HeartbeatBody::Missed(Missed { vote: vote(3), last: Some(id(8)), may_lead: true }))),
+        (
+            "missed",
+            own(HeartbeatBody::Missed(Missed { vote: vote(3), last: Some(id(8)), may_lead: true })),
+        ),
         ("promise", own(HeartbeatBody::Promise(vote(3)))),
         ("flushed", own(Flushed { vote: vote(3), last: Some(id(8)) })),
         ("position", own(Position { vote: vote(3), leads: Some(leads) })),
@@ -107,13 +126,22 @@ fn raft_messages_keep_their_bytes() {
         ("transferred", transferred(Ok(()))),
         (
             "transfer_vote_changed",
-            transferred(Err(TransferLeaderError::VoteChanged { expected: vote(3), actual: vote(4) })),
+            transferred(Err(TransferLeaderError::VoteChanged {
+                expected: vote(3),
+                actual: vote(4),
+            })),
         ),
         (
             "transfer_not_flushed",
-            transferred(Err(TransferLeaderError::LogNotFlushed { expected: Some(id(8)), actual: None })),
+            transferred(Err(TransferLeaderError::LogNotFlushed {
+                expected: Some(id(8)),
+                actual: None,
+            })),
         ),
-        ("append_conflict_with_hint", appended(conflict(Some(ConflictHint::new(vec![id(1), id(3)]))))),
+        (
+            "append_conflict_with_hint",
+            appended(conflict(Some(ConflictHint::new(vec![id(1), id(3)])))),
+        ),
         ("renew", own(HeartbeatBody::Renew(Renewal { vote: vote(3), lasts: ms(150) }))),
         ("renewed", own(Promise { clock: process_time(), lasts: ms(150), lag: Some(ms(40)) })),
         ("statements", own(HeartbeatBody::Statements(vote(3)))),
@@ -130,14 +158,19 @@ fn a_late_transfer_does_not_end_the_lease_of_a_later_leader() {
         let candidacy = Candidacy { vote: Vote::new(4, 2), last: None, is_transfer };
         candidacy.request(Some(vote(followed))).leadership_transfer_from == Some(vote(followed))
     };
-    assert_eq!([ends_lease(true, 3), ends_lease(true, 4), ends_lease(false, 3)], [true, false, false]);
+    assert_eq!(
+        [ends_lease(true, 3), ends_lease(true, 4), ends_lease(false, 3)],
+        [true, false, false]
+    );
 }
 
 #[test]
 fn an_answer_to_a_heartbeat_means_the_same_to_both_sides() {
     let span = Span::of(&append());
     let conflict = AppendError::Conflict { log_id: id(4), hint: None };
-    for result in [Ok(Some(id(8))), Ok(Some(id(6))), Err(conflict), Err(AppendError::HigherVote(vote(4)))] {
+    for result in
+        [Ok(Some(id(8))), Ok(Some(id(6))), Err(conflict), Err(AppendError::HigherVote(vote(4)))]
+    {
         assert_eq!(HeartbeatAnswer::of(result.clone(), span).result(span), Ok(result));
     }
 }

@@ -38,10 +38,17 @@ fn run<T>(test: impl Future<Output = T>) -> T {
     LogTypes::run(test)
 }
 
-/// Small enough that a handful of entries makes several segments, and leaves the cache. Without a journal.
+/// Small enough that a handful of entries makes several segments, and leaves the cache. Without a
+/// journal.
 fn options() -> StoreOptions {
     let usual = StoreOptions::new(name("test"));
-    StoreOptions { segment_bytes: 400, journal_bytes: 0, cache_bytes: 600, reserve_bytes: 0, ..usual }
+    StoreOptions {
+        segment_bytes: 400,
+        journal_bytes: 0,
+        cache_bytes: 600,
+        reserve_bytes: 0,
+        ..usual
+    }
 }
 
 fn disk() -> SimDisk {
@@ -88,7 +95,10 @@ fn data(term: u64, index: u64) -> Entry {
     let origin = beam_wire::Origin { node: "a".parse().unwrap(), boot: term, sequence: index };
     let mut body = vec![term as u8; 100];
     body[..8].copy_from_slice(&index.to_le_bytes());
-    Entry { log_id: id(term, index), payload: EntryPayload::Normal(LogCommand::Data { origin, body: body.into() }) }
+    Entry {
+        log_id: id(term, index),
+        payload: EntryPayload::Normal(LogCommand::Data { origin, body: body.into() }),
+    }
 }
 
 fn members(term: u64, index: u64, voters: &[u64]) -> Entry {
@@ -96,12 +106,16 @@ fn members(term: u64, index: u64, voters: &[u64]) -> Entry {
 }
 
 fn membership(voters: &[u64]) -> Membership {
-    let nodes: BTreeMap<u64, LogNode> = voters.iter().map(|id| (*id, node(&format!("n{id}")))).collect();
+    let nodes: BTreeMap<u64, LogNode> =
+        voters.iter().map(|id| (*id, node(&format!("n{id}")))).collect();
     Membership::new(vec![BTreeSet::from_iter(voters.iter().copied())], nodes).unwrap()
 }
 
 /// Appends, and waits until the flush is reported.
-async fn append(store: &mut LogStore, entries: impl IntoIterator<Item = Entry> + Send) -> io::Result<()> {
+async fn append(
+    store: &mut LogStore,
+    entries: impl IntoIterator<Item = Entry> + Send,
+) -> io::Result<()> {
     let flushed = append_only(store, entries).await?;
     flushed.await.map_err(io::Error::other)?
 }

@@ -1,26 +1,30 @@
-//! A small model of Raft in which every order of events is tried. It tests the two rules by which log nodes conclude
-//! more than their leader has told them: [`chosen`] and [`read_index`].
+//! A small model of Raft in which every order of events is tried. It tests the two rules by which
+//! log nodes conclude more than their leader has told them: [`chosen`] and [`read_index`].
 //!
-//! A few nodes elect leaders, append, replicate, flush and crash, within the bounds of a [`Setting`]. Whatever they do,
-//! two promises hold:
+//! A few nodes elect leaders, append, replicate, flush and crash, within the bounds of a
+//! [`Setting`]. Whatever they do, two promises hold:
 //!
-//! - An acknowledged entry is in the log of every later leader, and no other is ever acknowledged at its index.
+//! - An acknowledged entry is in the log of every later leader, and no other is ever acknowledged
+//!   at its index.
 //! - A linearizable read includes all that was acknowledged before it began.
 //!
-//! A model that finds nothing may be blind. So mistakes are planted, and each of them must break a promise.
+//! A model that finds nothing may be blind. So mistakes are planted, and each of them must break a
+//! promise.
 //!
 //! Some events are left out, since those that remain show all that could go wrong:
 //!
-//! - A candidate gets its votes at once, or none. It needs one beside its own, or there is no other candidate. A vote
-//!   that elects no leader only makes nodes refuse messages.
+//! - A candidate gets its votes at once, or none. It needs one beside its own, or there is no other
+//!   candidate. A vote that elects no leader only makes nodes refuse messages.
 //! - Leaders are elected in the order of their terms, as any two majorities share a voter.
-//! - A follower flushes what it accepts at once. It votes only after that, so until then a crash makes it as if nothing
-//!   had arrived.
-//! - An entry is acknowledged as soon as any node can conclude that it is chosen, from the best reports that were ever
-//!   made, since reports may arrive late. The sooner it is acknowledged, the more can contradict it.
-//! - A read gets all positions at one moment. If it asked one node after another, only a replaced leader and those who
-//!   follow it could mislead it. What these do meanwhile they could also do while all others wait. Then there is a
-//!   moment at which they stand as they have answered, and no less is acknowledged.
+//! - A follower flushes what it accepts at once. It votes only after that, so until then a crash
+//!   makes it as if nothing had arrived.
+//! - An entry is acknowledged as soon as any node can conclude that it is chosen, from the best
+//!   reports that were ever made, since reports may arrive late. The sooner it is acknowledged, the
+//!   more can contradict it.
+//! - A read gets all positions at one moment. If it asked one node after another, only a replaced
+//!   leader and those who follow it could mislead it. What these do meanwhile they could also do
+//!   while all others wait. Then there is a moment at which they stand as they have answered, and
+//!   no less is acknowledged.
 
 use crate::consensus::chosen::{Flushed, chosen};
 use crate::consensus::read_index::{Leads, Position, read_index};
@@ -52,8 +56,11 @@ const ENTRIES_MAX: usize = 3;
 /// The voters before, during and after a change.
 const VOTERS: [&[&[u64]]; 3] = [&[&[0, 1, 2]], &[&[0, 1, 2], &[0, 1, 3]], &[&[0, 1, 3]]];
 /// For each of them, the smallest groups that are a majority of every set.
-const MAJORITIES: [&[&[usize]]; 3] =
-    [&[&[0, 1], &[0, 2], &[1, 2]], &[&[0, 1], &[0, 2, 3], &[1, 2, 3]], &[&[0, 1], &[0, 3], &[1, 3]]];
+const MAJORITIES: [&[&[usize]]; 3] = [
+    &[&[0, 1], &[0, 2], &[1, 2]],
+    &[&[0, 1], &[0, 2, 3], &[1, 2, 3]],
+    &[&[0, 1], &[0, 3], &[1, 3]],
+];
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Entry {
@@ -97,7 +104,9 @@ impl Log {
 
     /// How many entries both begin with.
     fn shared(&self, other: &Log) -> usize {
-        (0..ENTRIES_MAX).find(|i| self.0[*i] != other.0[*i] || self.0[*i].term == 0).unwrap_or(ENTRIES_MAX)
+        (0..ENTRIES_MAX)
+            .find(|i| self.0[*i] != other.0[*i] || self.0[*i].term == 0)
+            .unwrap_or(ENTRIES_MAX)
     }
 
     fn starts_with(&self, other: &Log) -> bool {
@@ -139,8 +148,8 @@ impl State {
         Vote { leader_id: LeaderId { term: term.into(), node_id }, committed: true }
     }
 
-    /// States with the same essence have the same future: nodes that are alike may change places, and no node listens to
-    /// leaders before the oldest vote any more.
+    /// States with the same essence have the same future: nodes that are alike may change places,
+    /// and no node listens to leaders before the oldest vote any more.
     fn essence(mut self, setting: &Setting) -> State {
         let nodes = &mut self.nodes[..setting.nodes];
         let oldest = nodes.iter().map(|node| node.vote).min().unwrap_or(0).into();
@@ -198,7 +207,8 @@ struct Model {
 
 impl Model {
     fn new(setting: Setting) -> Model {
-        let voters = VOTERS.map(|sets| sets.iter().map(|set| set.iter().copied().collect()).collect());
+        let voters =
+            VOTERS.map(|sets| sets.iter().map(|set| set.iter().copied().collect()).collect());
         Model { setting, chosen, read_index, mistake: None, voters }
     }
 
@@ -210,7 +220,9 @@ impl Model {
         while let Some((state, _)) = reached.get(next).copied() {
             for step in self.steps(&state) {
                 match self.take(state, step) {
-                    Ok(state) if seen.insert(state.essence(&self.setting)) => reached.push((state, Some((next, step)))),
+                    Ok(state) if seen.insert(state.essence(&self.setting)) => {
+                        reached.push((state, Some((next, step))))
+                    }
                     Ok(_) => {}
                     Err(broken) => return Err((broken, way(&reached, next, step))),
                 }
@@ -262,7 +274,8 @@ impl Model {
                 return None;
             }
             let entries = self.known(state, node);
-            (!state.acknowledged.starts_with(&log.first(entries))).then_some(RaftEvent::Acknowledges { node, entries })
+            (!state.acknowledged.starts_with(&log.first(entries)))
+                .then_some(RaftEvent::Acknowledges { node, entries })
         })
     }
 
@@ -276,7 +289,8 @@ impl Model {
             let log = state.nodes[node].log;
             let elects = |voter: &usize| state.nodes[*voter].log.newness() <= log.newness();
             let majorities = MAJORITIES[usize::from(log.last().voters)].iter();
-            let elected = majorities.filter(|voters| voters.contains(&node) && voters.iter().all(elects));
+            let elected =
+                majorities.filter(|voters| voters.contains(&node) && voters.iter().all(elects));
             steps.extend(elected.map(|voters| RaftEvent::Elects { node, voters }));
         }
     }
@@ -308,7 +322,9 @@ impl Model {
     /// How many entries a node knows to be chosen.
     fn known(&self, state: &State, node: usize) -> usize {
         let Node { vote, leads, log, .. } = state.nodes[node];
-        let reports = (0..self.setting.nodes).map(|other| (other as u64, self.report_of(state, other, vote))).collect();
+        let reports = (0..self.setting.nodes)
+            .map(|other| (other as u64, self.report_of(state, other, vote)))
+            .collect();
         let voters = &self.voters[usize::from(log.last().voters)];
         let index = (self.chosen)(node as u64, &reports, log.voters_since() as u64, voters);
         let entries = index.map_or(0, |index| index as usize + 1);
@@ -321,7 +337,10 @@ impl Model {
         let flushed = |voter: &usize| state.nodes[*voter].reported[usize::from(vote)];
         let majorities = MAJORITIES[usize::from(log.last().voters)].iter();
         let flushed = majorities.filter_map(|voters| voters.iter().map(flushed).min()).max();
-        flushed.map(usize::from).filter(|entries| *entries > 0 && log.0[entries - 1].term == vote).unwrap_or(0)
+        flushed
+            .map(usize::from)
+            .filter(|entries| *entries > 0 && log.0[entries - 1].term == vote)
+            .unwrap_or(0)
     }
 
     /// The newest report of a node under this vote. If it has made none, the newest of all.
@@ -330,23 +349,32 @@ impl Model {
         let vote = if node.reported[usize::from(vote)] > 0 { vote } else { node.vote };
         let index = usize::from(node.reported[usize::from(vote)]) - 1;
         let last = state.sent[usize::from(vote)].0[index];
-        Flushed { vote: state.vote(vote), last: Some(LogId::new(state.vote(last.term).leader_id, index as u64)) }
+        Flushed {
+            vote: state.vote(vote),
+            last: Some(LogId::new(state.vote(last.term).leader_id, index as u64)),
+        }
     }
 
     fn read(&self, state: &State) -> Option<u64> {
         let nodes = state.nodes[..self.setting.nodes].iter();
-        (self.read_index)(&nodes.zip(0..).map(|(node, id)| (id, self.position(state, node))).collect())
+        (self.read_index)(
+            &nodes.zip(0..).map(|(node, id)| (id, self.position(state, node))).collect(),
+        )
     }
 
     fn position(&self, state: &State, node: &Node) -> Position {
         let (vote, log) = (state.vote(node.vote), node.log);
         let leads = match self.mistake {
-            Some(Mistake::AnswersAfterCrash) => node.has_led[usize::from(node.vote)] && log.last().term == node.vote,
+            Some(Mistake::AnswersAfterCrash) => {
+                node.has_led[usize::from(node.vote)] && log.last().term == node.vote
+            }
             _ => node.leads,
         };
         let last = match self.mistake {
             // It has heard of no flush yet, and so answers with its first entry.
-            Some(Mistake::AnswersCommitted) => log.0.iter().position(|entry| entry.term == node.vote).unwrap_or(0),
+            Some(Mistake::AnswersCommitted) => {
+                log.0.iter().position(|entry| entry.term == node.vote).unwrap_or(0)
+            }
             _ => log.len() - 1,
         };
         let leads = leads.then(|| Leads {
@@ -417,7 +445,8 @@ impl Model {
 
     fn report(&self, state: &mut State, node: usize) {
         let node = &mut state.nodes[node];
-        let log = if self.mistake == Some(Mistake::ReportsUnflushed) { node.log } else { node.disk };
+        let log =
+            if self.mistake == Some(Mistake::ReportsUnflushed) { node.log } else { node.disk };
         let vote = usize::from(node.vote);
         node.reported[vote] = log.shared(&state.sent[vote]) as u8;
     }
@@ -435,7 +464,11 @@ fn acknowledge(state: &mut State, node: usize, entries: usize) -> Result<(), Bro
 }
 
 /// The steps to a state, and one more.
-fn way(reached: &[(State, Option<(usize, RaftEvent)>)], mut to: usize, last: RaftEvent) -> Vec<RaftEvent> {
+fn way(
+    reached: &[(State, Option<(usize, RaftEvent)>)],
+    mut to: usize,
+    last: RaftEvent,
+) -> Vec<RaftEvent> {
     let mut steps = vec![last];
     while let Some((from, step)) = reached[to].1 {
         steps.push(step);
@@ -542,7 +575,8 @@ fn every_planted_mistake_is_found() {
         ("a leader that has lost entries in a crash", mistaken(Mistake::AnswersAfterCrash)),
         ("answers from before the read", mistaken(Mistake::RemembersReads)),
     ];
-    let acknowledgements = acknowledgements.into_iter().map(|(what, model)| (what, model, Broken::Acknowledgement));
+    let acknowledgements =
+        acknowledgements.into_iter().map(|(what, model)| (what, model, Broken::Acknowledgement));
     let reads = reads.into_iter().map(|(what, model)| (what, model, Broken::Read));
     for (what, model, expected) in acknowledgements.chain(reads) {
         let (broken, steps) = model.search().expect_err(what);

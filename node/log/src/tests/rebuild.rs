@@ -32,7 +32,10 @@ fn a_rebuilt_node_is_empty_and_has_a_new_id() {
         let rebuilt = rebuild(&disk, false).unwrap();
         let old = FormerIdentity { raft_id: Some(raft_id), cluster: Some("test".parse().unwrap()) };
         assert_eq!(rebuilt.former, old);
-        assert_eq!(rebuilt.archived, before.iter().map(|name| format!("aside-rebuilt-1-{name}")).collect::<Vec<_>>());
+        assert_eq!(
+            rebuilt.archived,
+            before.iter().map(|name| format!("aside-rebuilt-1-{name}")).collect::<Vec<_>>()
+        );
         assert_eq!(rejoin_marker::read(&disk).unwrap(), Some(RejoinMarker::Rejoin(old.clone())));
         // Repeating it changes nothing.
         assert_eq!(rebuild(&disk, false).unwrap().former, old);
@@ -68,8 +71,8 @@ fn a_node_is_rebuilt_whatever_is_damaged() {
     });
 }
 
-/// Prevents a crash after which a part of the old files counts as a log, or the node no longer knows that it has to
-/// rejoin.
+/// Prevents a crash after which a part of the old files counts as a log, or the node no longer
+/// knows that it has to rejoin.
 #[test]
 fn a_crash_during_a_rebuild_leaves_the_old_log_or_none() {
     run(async {
@@ -85,10 +88,15 @@ fn a_crash_during_a_rebuild_leaves_the_old_log_or_none() {
                 }
                 disk.crash(loss);
                 match open(&disk).await {
-                    Ok(store) if store.raft_id() == raft_id => assert_eq!(all(&store).await.len(), 10),
+                    Ok(store) if store.raft_id() == raft_id => {
+                        assert_eq!(all(&store).await.len(), 10)
+                    }
                     Ok(store) => {
                         assert!(store.is_pristine());
-                        assert!(matches!(rejoin_marker::read(&disk).unwrap(), Some(RejoinMarker::Rejoin(_))));
+                        assert!(matches!(
+                            rejoin_marker::read(&disk).unwrap(),
+                            Some(RejoinMarker::Rejoin(_))
+                        ));
                     }
                     Err(StoreError::RebuildInterrupted) => {
                         rebuild(&disk, false).unwrap();

@@ -6,11 +6,21 @@ use openraft::raft::{AppendEntriesRequest, AppendError, ConflictHint};
 #[test]
 fn a_probe_is_answered_only_if_the_log_has_the_last_entry_of_the_voter() {
     run(async {
-        let mut store = open(&SimDisk::new(&Env::current(), SimDiskOptions::default())).await.unwrap();
-        append(&mut store, (0..10).map(|index| data(if index < 5 { 1 } else { 3 }, index))).await.unwrap();
+        let mut store =
+            open(&SimDisk::new(&Env::current(), SimDiskOptions::default())).await.unwrap();
+        append(&mut store, (0..10).map(|index| data(if index < 5 { 1 } else { 3 }, index)))
+            .await
+            .unwrap();
         let (prev, entries) = (id(3, 9), vec![data(4, 10)]);
-        let probe = AppendEntriesRequest { vote: vote(4), prev_log_id: Some(prev), entries, leader_commit: None };
-        let ends_with = |last| Err(AppendError::Conflict { log_id: prev, hint: Some(ConflictHint::new(vec![last])) });
+        let probe = AppendEntriesRequest {
+            vote: vote(4),
+            prev_log_id: Some(prev),
+            entries,
+            leader_commit: None,
+        };
+        let ends_with = |last| {
+            Err(AppendError::Conflict { log_id: prev, hint: Some(ConflictHint::new(vec![last])) })
+        };
 
         let table = [
             (prev, Some(Ok(Some(prev)))),

@@ -1,4 +1,5 @@
-//! Orders of a recovery plan, carried out at the start of a node while power fails at every operation of the disk.
+//! Orders of a recovery plan, carried out at the start of a node while power fails at every
+//! operation of the disk.
 
 use super::*;
 use crate::recovery::pending_order;
@@ -30,30 +31,54 @@ async fn log(disk: &SimDisk) -> LogEnd {
     append(&mut store, (1..10).map(|i| data(3, i))).await.unwrap();
     store.save_committed(Some(id(3, 4))).await.unwrap();
     store.close().await.unwrap();
-    LogEnd { raft_id: store.raft_id(), epoch: Some(Epoch(1)), term: Some(3), last: Some(LogIndex(9)) }
+    LogEnd {
+        raft_id: store.raft_id(),
+        epoch: Some(Epoch(1)),
+        term: Some(3),
+        last: Some(LogIndex(9)),
+    }
 }
 
 async fn check_new_epoch(disk: &SimDisk) {
     let store = open(disk).await.unwrap();
     let entries = all(&store).await;
     assert_eq!(indexes(&entries), (0..=11).collect::<Vec<_>>());
-    assert_eq!(entries[1..10], (1..10).map(|i| data(3, i)).collect::<Vec<_>>(), "old entries are unchanged");
-    let EntryPayload::Normal(LogCommand::Begin { epoch, kept, body, .. }) = &entries[10].payload else { panic!() };
+    assert_eq!(
+        entries[1..10],
+        (1..10).map(|i| data(3, i)).collect::<Vec<_>>(),
+        "old entries are unchanged"
+    );
+    let EntryPayload::Normal(LogCommand::Begin { epoch, kept, body, .. }) = &entries[10].payload
+    else {
+        panic!()
+    };
     assert_eq!((*epoch, *kept, &body[..]), (NEW_EPOCH, LogIndex(4), &b"begin 1234 9"[..]));
     let EntryPayload::Membership(alone) = &entries[11].payload else { panic!() };
     assert_eq!(alone.voter_ids().collect::<Vec<_>>(), [NEW_ID]);
     assert_eq!((store.raft_id(), store.epoch()), (NEW_ID, Some(NEW_EPOCH)));
-    assert_eq!(store.state().committed.map(|id| id.index), Some(11), "the new entries count as committed");
+    assert_eq!(
+        store.state().committed.map(|id| id.index),
+        Some(11),
+        "the new entries count as committed"
+    );
     assert!(store.vote().unwrap().leader_id.term > 3 && entries[11].log_id.leader_id.term > 3);
     let began = store.machine().course.epochs.last().map(|began| (began.epoch, began.kept));
-    assert_eq!(began, Some((NEW_EPOCH, LogIndex(4))), "the old epoch may have committed other entries after 4");
+    assert_eq!(
+        began,
+        Some((NEW_EPOCH, LogIndex(4))),
+        "the old epoch may have committed other entries after 4"
+    );
     store.close().await.unwrap();
 }
 
-/// Runs a story on a new disk with a crash before operation 1, 2, 3 and so on, until it returns that it was done before its crash.
-/// Returns the number of crashes.
+/// Runs a story on a new disk with a crash before operation 1, 2, 3 and so on, until it returns
+/// that it was done before its crash. Returns the number of crashes.
 fn until_done(story: impl AsyncFn(SimDisk, u64) -> bool) -> usize {
-    let is_done = |n| run(async { story(SimDisk::seeded(&Env::current(), n, SimDiskOptions::default()), n).await });
+    let is_done = |n| {
+        run(async {
+            story(SimDisk::seeded(&Env::current(), n, SimDiskOptions::default()), n).await
+        })
+    };
     (1..).take_while(|n| !is_done(*n)).count()
 }
 
@@ -68,7 +93,9 @@ fn an_epoch_begins_although_power_fails_at_any_operation() {
         let done = first.is_ok();
         disk.crash(if n % 2 == 0 { Loss::Torn } else { Loss::Unsynced });
         match start(&disk).unwrap() {
-            Some(Outcome::EpochBegan { epoch, kept }) => assert_eq!((epoch, kept), (NEW_EPOCH, LogIndex(9))),
+            Some(Outcome::EpochBegan { epoch, kept }) => {
+                assert_eq!((epoch, kept), (NEW_EPOCH, LogIndex(9)))
+            }
             None => {}
             other => panic!("crash {n}: {other:?}"),
         }
@@ -91,8 +118,13 @@ fn a_log_is_archived_although_power_fails_at_any_operation() {
         // Renames must be atomic here. In a torn crash this disk may lose both names.
         disk.crash(Loss::Unsynced);
         start(&disk).unwrap();
-        let archived: Vec<_> = before.iter().map(|name| format!("aside-0000000000000005-{name}")).collect();
-        assert_eq!(disk.list().unwrap(), archived, "crash {n}: all files exist under their new names");
+        let archived: Vec<_> =
+            before.iter().map(|name| format!("aside-0000000000000005-{name}")).collect();
+        assert_eq!(
+            disk.list().unwrap(),
+            archived,
+            "crash {n}: all files exist under their new names"
+        );
         let store = open(&disk).await.unwrap();
         assert!(store.is_pristine());
         store.close().await.unwrap();
@@ -103,10 +135,16 @@ fn a_log_is_archived_although_power_fails_at_any_operation() {
 
 #[test]
 fn a_log_is_replaced_by_one_that_continues_the_views_although_power_fails_at_any_operation() {
-    let base = Base { version: Version { epoch: Epoch(1), index: LogIndex(50) }, epoch: NEW_EPOCH, format: 2 };
+    let base = Base {
+        version: Version { epoch: Epoch(1), index: LogIndex(50) },
+        epoch: NEW_EPOCH,
+        format: 2,
+    };
     let crashes = until_done(async |disk, n| {
-        let begin = BeginEpoch { token: 5, seen: log(&disk).await, epoch: NEW_EPOCH, raft_id: NEW_ID };
-        let segments: Vec<_> = disk.list().unwrap().into_iter().filter(|name| is_segment_name(name)).collect();
+        let begin =
+            BeginEpoch { token: 5, seen: log(&disk).await, epoch: NEW_EPOCH, raft_id: NEW_ID };
+        let segments: Vec<_> =
+            disk.list().unwrap().into_iter().filter(|name| is_segment_name(name)).collect();
         let sizes: Vec<_> = segments.iter().map(|name| disk.len(name).unwrap()).collect();
         let order = FoundLog { begin, log: LogIdentity(3), base, epochs: Vec::new() };
         pending_order::write(&disk, &PendingOrder::ReplaceLog(order)).unwrap();
@@ -115,11 +153,21 @@ fn a_log_is_replaced_by_one_that_continues_the_views_although_power_fails_at_any
         disk.crash(Loss::Unsynced);
         start(&disk).unwrap();
         for (name, bytes) in segments.iter().zip(&sizes).take(segments.len() - 1) {
-            assert_eq!(disk.len(&format!("aside-0000000000000005-{name}")).unwrap(), *bytes, "crash {n}");
+            assert_eq!(
+                disk.len(&format!("aside-0000000000000005-{name}")).unwrap(),
+                *bytes,
+                "crash {n}"
+            );
         }
-        assert_eq!(lineage_file::read(&disk).unwrap(), Some(Lineage { log: LogIdentity(3), base: Some(base) }));
+        assert_eq!(
+            lineage_file::read(&disk).unwrap(),
+            Some(Lineage { log: LogIdentity(3), base: Some(base) })
+        );
         let store = open(&disk).await.unwrap();
-        assert_eq!((store.raft_id(), store.epoch(), store.state().first), (NEW_ID, Some(NEW_EPOCH), 52));
+        assert_eq!(
+            (store.raft_id(), store.epoch(), store.state().first),
+            (NEW_ID, Some(NEW_EPOCH), 52)
+        );
         assert_eq!(indexes(&all(&store).await), [52], "crash {n}");
         store.close().await.unwrap();
         done
@@ -131,8 +179,13 @@ fn a_log_is_replaced_by_one_that_continues_the_views_although_power_fails_at_any
 fn a_rebuild_withdraws_an_order_that_was_interrupted() {
     run(async {
         let disk = SimDisk::seeded(&Env::current(), 1, SimDiskOptions::default());
-        let base = Base { version: Version { epoch: Epoch(1), index: LogIndex(50) }, epoch: NEW_EPOCH, format: 2 };
-        let begin = BeginEpoch { token: 5, seen: log(&disk).await, epoch: NEW_EPOCH, raft_id: NEW_ID };
+        let base = Base {
+            version: Version { epoch: Epoch(1), index: LogIndex(50) },
+            epoch: NEW_EPOCH,
+            format: 2,
+        };
+        let begin =
+            BeginEpoch { token: 5, seen: log(&disk).await, epoch: NEW_EPOCH, raft_id: NEW_ID };
         let order = FoundLog { begin, log: LogIdentity(3), base, epochs: Vec::new() };
         pending_order::write(&disk, &PendingOrder::FoundLog(order)).unwrap();
         rebuild(&disk, false).unwrap();
@@ -147,12 +200,19 @@ fn an_order_is_ignored_if_the_log_has_changed() {
             let disk = SimDisk::seeded(&Env::current(), 1, SimDiskOptions::default());
             let seen = LogEnd { last: Some(LogIndex(8)), ..log(&disk).await };
             let order = match order {
-                true => PendingOrder::BeginEpoch(BeginEpoch { token: 5, seen, epoch: NEW_EPOCH, raft_id: NEW_ID }),
+                true => PendingOrder::BeginEpoch(BeginEpoch {
+                    token: 5,
+                    seen,
+                    epoch: NEW_EPOCH,
+                    raft_id: NEW_ID,
+                }),
                 false => PendingOrder::ArchiveLog(ArchiveLog { token: 5, seen, epoch: NEW_EPOCH }),
             };
             pending_order::write(&disk, &order).unwrap();
             let refused = start(&disk).unwrap();
-            let Some(Outcome::Ignored(WhyIgnored::Changed { found, .. })) = refused else { panic!("{refused:?}") };
+            let Some(Outcome::Ignored(WhyIgnored::Changed { found, .. })) = refused else {
+                panic!("{refused:?}")
+            };
             assert_eq!(found.last, Some(LogIndex(9)));
             assert_eq!(start(&disk).unwrap(), None, "the order is removed");
             let store = open(&disk).await.unwrap();

@@ -10,7 +10,10 @@ use beam_disk::Directory;
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_wire::message::log::Entry as EntryContent;
 use openraft::storage::RaftLogReader;
-use redb::{Builder, ReadableDatabase, ReadableTable, ReadableTableMetadata, StorageBackend, TableDefinition};
+use redb::{
+    Builder, ReadableDatabase, ReadableTable, ReadableTableMetadata, StorageBackend,
+    TableDefinition,
+};
 
 fn segments(disk: &SimDisk) -> Vec<String> {
     disk.list().unwrap().into_iter().filter(|name| name.starts_with("segment-")).collect()
@@ -28,10 +31,12 @@ async fn filled(disk: &SimDisk, count: u64) -> LogStore {
 #[test]
 fn pending_entries_are_flushed_together() {
     run(async {
-        let slow = SimDiskOptions { sync: std::time::Duration::from_millis(5), ..Default::default() };
+        let slow =
+            SimDiskOptions { sync: std::time::Duration::from_millis(5), ..Default::default() };
         let disk = SimDisk::new(&Env::current(), slow);
         let roomy = StoreOptions { segment_bytes: 1 << 20, ..options() };
-        let mut store = LogStore::open(&Env::current(), Arc::new(disk.clone()), roomy).await.unwrap();
+        let mut store =
+            LogStore::open(&Env::current(), Arc::new(disk.clone()), roomy).await.unwrap();
         append(&mut store, [data(1, 0)]).await.unwrap();
         let before = disk.syncs();
         let mut flushed = Vec::new();
@@ -56,11 +61,19 @@ fn entries_are_read_from_memory_and_disk_as_one_log() {
         assert_eq!(everything, (0..40).map(|i| data(1, i)).collect::<Vec<_>>());
         for from in 0..40 {
             let wanted: Vec<_> = (from..40.min(from + 7)).collect();
-            assert_eq!(indexes(&store.clone().try_get_log_entries(from..from + 7).await.unwrap()), wanted);
+            assert_eq!(
+                indexes(&store.clone().try_get_log_entries(from..from + 7).await.unwrap()),
+                wanted
+            );
             // Three of 228 bytes each fit.
             let bounded = store.read(from, 99, 700).await.unwrap();
-            assert_eq!(bounded.iter().map(|(i, _)| *i).collect::<Vec<_>>(), Vec::from_iter(from..40.min(from + 3)));
-            let (index, EntryContent::Data { origin, .. }) = &store.read(from, from, 0).await.unwrap()[0] else {
+            assert_eq!(
+                bounded.iter().map(|(i, _)| *i).collect::<Vec<_>>(),
+                Vec::from_iter(from..40.min(from + 3))
+            );
+            let (index, EntryContent::Data { origin, .. }) =
+                &store.read(from, from, 0).await.unwrap()[0]
+            else {
                 panic!("entry {from} is data")
             };
             assert_eq!((*index, origin.sequence), (from, from));
@@ -77,7 +90,12 @@ fn opening_reads_only_the_last_segment_and_reading_finds_damage() {
         filled(&disk, 40).await.close().await.unwrap();
         let name = &segments(&disk)[1];
         let body = [&5u64.to_le_bytes()[..], &[1; 92]].concat();
-        let at = disk.bytes(name).unwrap().windows(100).position(|w| w == body).expect("the second segment holds 5");
+        let at = disk
+            .bytes(name)
+            .unwrap()
+            .windows(100)
+            .position(|w| w == body)
+            .expect("the second segment holds 5");
         disk.corrupt(name, at as u64 + 50).unwrap();
         let store = open(&disk).await.unwrap();
         let state = store.state();
@@ -199,7 +217,8 @@ fn a_missing_segment_is_reported() {
     });
 }
 
-/// Prevents a segment of another log, an older copy, or a truncated file from being taken for the sealed one.
+/// Prevents a segment of another log, an older copy, or a truncated file from being taken for the
+/// sealed one.
 #[test]
 fn a_sealed_segment_of_another_size_is_reported() {
     run(async {
@@ -211,8 +230,10 @@ fn a_sealed_segment_of_another_size_is_reported() {
             let bytes = file.len().unwrap();
             file.set_len(bytes.strict_add_signed(change)).unwrap();
             let error = open(&disk).await.err().unwrap().to_string();
-            let wanted =
-                format!("{name}: it is {} bytes long, but was {bytes} bytes when", bytes.strict_add_signed(change));
+            let wanted = format!(
+                "{name}: it is {} bytes long, but was {bytes} bytes when",
+                bytes.strict_add_signed(change)
+            );
             assert!(error.starts_with(&wanted), "{error}");
         }
     });
@@ -236,7 +257,8 @@ fn a_start_opens_the_last_segment_only() {
     });
 }
 
-/// Prevents starts that take longer the more leaders a log has had. Each file has at most three entries.
+/// Prevents starts that take longer the more leaders a log has had. Each file has at most three
+/// entries.
 #[test]
 fn a_start_searches_leaders_in_the_last_segment_only() {
     run(async {
@@ -264,7 +286,8 @@ fn a_start_searches_leaders_in_the_last_segment_only() {
     });
 }
 
-/// Prevents that a node takes entries for those of another leader after an earlier version ran for a while.
+/// Prevents that a node takes entries for those of another leader after an earlier version ran for
+/// a while.
 #[test]
 fn leaders_are_searched_again_after_an_earlier_version_has_changed_the_log() {
     run(async {
@@ -273,7 +296,11 @@ fn leaders_are_searched_again_after_an_earlier_version_has_changed_the_log() {
         let mut kept = Vec::new();
         change_table(&disk, "leaders", |table| {
             kept.extend(
-                table.iter().unwrap().map(|row| row.unwrap()).map(|(k, v)| (k.value().to_owned(), v.value().to_vec())),
+                table
+                    .iter()
+                    .unwrap()
+                    .map(|row| row.unwrap())
+                    .map(|(k, v)| (k.value().to_owned(), v.value().to_vec())),
             );
         });
         assert_eq!(kept.len(), 2);
@@ -293,7 +320,8 @@ fn leaders_are_searched_again_after_an_earlier_version_has_changed_the_log() {
     });
 }
 
-/// Prevents that a log of an earlier version can't be opened, or that every start opens all of its segments.
+/// Prevents that a log of an earlier version can't be opened, or that every start opens all of its
+/// segments.
 #[test]
 fn metadata_of_format_1_is_read_and_upgraded() {
     run(async {
@@ -315,8 +343,8 @@ fn metadata_of_format_1_is_read_and_upgraded() {
     });
 }
 
-/// Converts a log to the format of earlier versions: one row for each entry, and metadata of format 1. (Format 2 has
-/// the sizes of sealed segments, which the conversion changes.)
+/// Converts a log to the format of earlier versions: one row for each entry, and metadata of
+/// format 1. (Format 2 has the sizes of sealed segments, which the conversion changes.)
 fn downgrade(disk: &SimDisk) {
     for name in segments(disk) {
         let db = Builder::new().create_with_backend(disk.open(&name).unwrap()).unwrap();
@@ -350,7 +378,11 @@ fn the_log_of_an_earlier_version_is_read_appended_to_and_truncated() {
         for last_kept in [21, 19, 18, 17, 10] {
             let disk = disk();
             let roomy = StoreOptions { segment_bytes: 2000, ..options() };
-            let reopen = async || LogStore::open(&Env::current(), Arc::new(disk.clone()), roomy.clone()).await.unwrap();
+            let reopen = async || {
+                LogStore::open(&Env::current(), Arc::new(disk.clone()), roomy.clone())
+                    .await
+                    .unwrap()
+            };
             let mut store = reopen().await;
             append(&mut store, (0..20).map(|i| data(1, i))).await.unwrap();
             store.close().await.unwrap();
@@ -359,7 +391,8 @@ fn the_log_of_an_earlier_version_is_read_appended_to_and_truncated() {
             assert_eq!(all(&store).await, Vec::from_iter((0..20).map(|i| data(1, i))));
             append(&mut store, (20..25).map(|i| data(1, i))).await.unwrap();
             store.truncate_after(Some(id(1, last_kept))).await.unwrap();
-            let wanted: Vec<Entry> = (0..=last_kept).map(|i| data(1, i)).chain([data(2, last_kept + 1)]).collect();
+            let wanted: Vec<Entry> =
+                (0..=last_kept).map(|i| data(1, i)).chain([data(2, last_kept + 1)]).collect();
             append(&mut store, [data(2, last_kept + 1)]).await.unwrap();
             store.close().await.unwrap();
             let store = reopen().await;
@@ -391,7 +424,10 @@ fn an_earlier_version_refuses_a_log_with_new_entries() {
                 break;
             }
             disk.crash([Loss::Torn, Loss::Unsynced, Loss::Nothing][n as usize % 3]);
-            assert!(!has_runs(&disk) || has_format(&disk, METADATA_FORMAT), "power failed before operation {n}");
+            assert!(
+                !has_runs(&disk) || has_format(&disk, METADATA_FORMAT),
+                "power failed before operation {n}"
+            );
             n += 1;
         }
         assert!(n > 5, "only {n} operations");
@@ -407,7 +443,8 @@ fn has_runs(disk: &SimDisk) -> bool {
 
 fn has_format(disk: &SimDisk, format: u32) -> bool {
     let db = Builder::new().create_with_backend(disk.open(METADATA).unwrap()).unwrap();
-    let table = db.begin_read().unwrap().open_table(TableDefinition::<&str, &[u8]>::new("meta")).unwrap();
+    let table =
+        db.begin_read().unwrap().open_table(TableDefinition::<&str, &[u8]>::new("meta")).unwrap();
     table.get("format").unwrap().is_some_and(|found| found.value() == format.to_le_bytes())
 }
 
@@ -429,7 +466,11 @@ fn change_meta(disk: &SimDisk, change: impl FnOnce(&mut redb::Table<'_, &str, &[
     change_table(disk, "meta", change);
 }
 
-fn change_table(disk: &SimDisk, table: &str, change: impl FnOnce(&mut redb::Table<'_, &str, &[u8]>)) {
+fn change_table(
+    disk: &SimDisk,
+    table: &str,
+    change: impl FnOnce(&mut redb::Table<'_, &str, &[u8]>),
+) {
     let db = Builder::new().create_with_backend(disk.open(METADATA).unwrap()).unwrap();
     let write = db.begin_write().unwrap();
     change(&mut write.open_table(TableDefinition::<&str, &[u8]>::new(table)).unwrap());
@@ -482,7 +523,8 @@ fn metadata_of_an_unknown_format_is_refused() {
             table.insert("format", &5u32.to_le_bytes()[..]).unwrap();
         });
         let error = open(&disk).await.err().unwrap().to_string();
-        let wanted = "meta has format 5, but this version of Beam reads up to 4: start the version that wrote it";
+        let wanted = "meta has format 5, but this version of Beam reads up to 4: start the \
+                      version that wrote it";
         assert_eq!(error, wanted);
     });
 }
@@ -494,7 +536,8 @@ fn a_log_of_another_cluster_is_refused() {
         let disk = disk();
         filled(&disk, 1).await.close().await.unwrap();
         let other = StoreOptions::new("other".parse().unwrap());
-        let error = LogStore::open(&Env::current(), Arc::new(disk), other).await.err().unwrap().to_string();
+        let error =
+            LogStore::open(&Env::current(), Arc::new(disk), other).await.err().unwrap().to_string();
         assert_eq!(error, "this log belongs to the cluster test, not to other");
     });
 }
@@ -510,7 +553,10 @@ fn a_directory_is_locked() {
         };
         let error = Directory::open(dir.path()).unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::ResourceBusy);
-        assert!(error.to_string().ends_with("is in use by another process: one log node per directory"), "{error}");
+        assert!(
+            error.to_string().ends_with("is in use by another process: one log node per directory"),
+            "{error}"
+        );
         store.close().await.unwrap();
         drop(store);
         // The writer's task unlocks the directory some time later.
@@ -541,7 +587,10 @@ fn a_log_in_a_real_directory_is_durable() {
         assert!(!store.is_pristine());
         store.close().await.unwrap();
         let mut store = LogStore::open(&Env::current(), disk, options()).await.unwrap();
-        assert_eq!((store.raft_id(), store.vote(), store.epoch()), (raft_id, Some(vote(3)), Some(beam_wire::Epoch(1))));
+        assert_eq!(
+            (store.raft_id(), store.vote(), store.epoch()),
+            (raft_id, Some(vote(3)), Some(beam_wire::Epoch(1)))
+        );
         assert_eq!(store.read_committed().await.unwrap(), Some(id(1, 20)));
         assert_eq!(indexes(&all(&store).await), Vec::from_iter(8..25));
         append(&mut store, [data(3, 25)]).await.unwrap();

@@ -1,4 +1,5 @@
-//! Makes some chunks into batches. Most lines repeat the words of earlier ones, and each word becomes a term only once.
+//! Makes some chunks into batches. Most lines repeat the words of earlier ones, and each word
+//! becomes a term only once.
 
 use crate::read::lines::Line;
 use crate::read::plain::{self, Words};
@@ -14,7 +15,8 @@ use foldhash::HashMap;
 use std::sync::Arc;
 use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128};
 
-/// Size of the terms and facts of one entry before compression. The rest is format, epoch, id, index and counts.
+/// Size of the terms and facts of one entry before compression. The rest is format, epoch, id,
+/// index and counts.
 const BATCH_BYTES_MAX: usize = BODY_BYTES_MAX - 128;
 /// A fact is at most so much larger than its line: it may get a datatype, and longer labels.
 const GROWTH_BYTES: usize = 256;
@@ -36,7 +38,8 @@ pub(super) struct Piece {
     pub content: Result<(Chunk, Arc<Source>), ReadError>,
 }
 
-/// Something that a chunk has, perhaps with the number of its file. A batch follows the errors among its facts.
+/// Something that a chunk has, perhaps with the number of its file. A batch follows the errors
+/// among its facts.
 pub(super) enum Outcome {
     Batch(Filled),
     Shape(usize, Quad),
@@ -87,19 +90,23 @@ struct Filler<'a> {
     file: usize,
     rules: Rules,
     output: &'a mut Output,
-    /// The words of the open batch. Graphs are apart, because the default graph has names that mean something else elsewhere.
+    /// The words of the open batch. Graphs are apart, because the default graph has names that mean
+    /// something else elsewhere.
     terms: HashMap<&'a str, BatchTerm>,
     graphs: HashMap<Option<&'a str>, Option<BatchTerm>>,
 }
 
-/// An error drops the open batch, but must not cost the files before its own. So those get a batch of their own then.
+/// An error drops the open batch, but must not cost the files before its own. So those get a batch
+/// of their own then.
 pub(super) fn batches(mut pieces: Vec<Piece>, rules: Rules) -> Vec<Outcome> {
     if pieces.first().map(|piece| piece.file) == pieces.last().map(|piece| piece.file) {
         return fill(pieces, rules);
     }
     let outcomes = fill(pieces.clone(), rules);
     let failed = outcomes.iter().find_map(|outcome| match outcome {
-        Outcome::Invalid(file, error) if !rules.skips_invalid || error.skipped.is_none() => Some(*file),
+        Outcome::Invalid(file, error) if !rules.skips_invalid || error.skipped.is_none() => {
+            Some(*file)
+        }
         _ => None,
     });
     let Some(failed) = failed else { return outcomes };
@@ -133,7 +140,9 @@ fn add_chunk(chunk: Chunk, source: &Source, file: usize, rules: Rules, output: &
                     line.read(source, |found| filler.add(found));
                 }
             }
-            output.outcomes.extend(lines.failure(source).map(|error| Outcome::Invalid(file, error)));
+            output
+                .outcomes
+                .extend(lines.failure(source).map(|error| Outcome::Invalid(file, error)));
         }
     }
 }
@@ -150,11 +159,13 @@ impl<'a> Filler<'a> {
         self.graphs.clear();
     }
 
-    /// Adds a fact after the links of its quoted triples. Only the fact counts for a [`FactPosition`](super::FactPosition), so that a line is one fact.
+    /// Adds a fact after the links of its quoted triples. Only the fact counts for a
+    /// [`FactPosition`](super::FactPosition), so that a line is one fact.
     fn add(&mut self, found: Result<(Quad, Vec<Quad>), ReadError>) {
         let added = found.and_then(|(quad, links)| {
             links.into_iter().try_for_each(|link| self.add_quad(link, None))?;
-            let hash = hash_fact(quad.fact.each_ref().map(hash_term), quad.graph.as_ref().map(hash_term));
+            let hash =
+                hash_fact(quad.fact.each_ref().map(hash_term), quad.graph.as_ref().map(hash_term));
             self.add_quad(quad, Some(hash))
         });
         if let Err(error) = added {
@@ -173,7 +184,12 @@ impl<'a> Filler<'a> {
             return Ok(());
         }
         // A fact that fills a batch alone is a transaction of its own.
-        if self.output.open.as_ref().is_some_and(|open| open.builder.bytes() + bytes > BATCH_BYTES_MAX) {
+        if self
+            .output
+            .open
+            .as_ref()
+            .is_some_and(|open| open.builder.bytes() + bytes > BATCH_BYTES_MAX)
+        {
             self.close();
         }
 
@@ -194,9 +210,12 @@ impl<'a> Filler<'a> {
         self.rules.diverts_shapes && matches!(graph, Some(Term::Iri(iri)) if iri == SHAPES_GRAPH)
     }
 
-    /// Adds the fact of a plain line to the open batch, as [`Filler::add_quad`] would. Changes nothing if it returns none.
+    /// Adds the fact of a plain line to the open batch, as [`Filler::add_quad`] would. Changes
+    /// nothing if it returns none.
     fn add_plain(&mut self, line: Line<'a>) -> Option<()> {
-        let bytes = line.bytes() + self.source.graph.as_ref().map_or(0, Builder::bytes_of_term) + GROWTH_BYTES;
+        let bytes = line.bytes()
+            + self.source.graph.as_ref().map_or(0, Builder::bytes_of_term)
+            + GROWTH_BYTES;
         let fits = self.output.open.as_ref()?.builder.bytes() + bytes <= BATCH_BYTES_MAX;
         if !fits || bytes > self.source.sizes.get(Size::FileFactBytes) {
             return None;
@@ -224,7 +243,12 @@ impl<'a> Filler<'a> {
         }
 
         let [subject, predicate, object] = fact.map(|term| term.number);
-        open.builder.insert_numbered(FactRef { subject, predicate, object, graph: graph.map(|term| term.number) });
+        open.builder.insert_numbered(FactRef {
+            subject,
+            predicate,
+            object,
+            graph: graph.map(|term| term.number),
+        });
         open.count(hash_fact(fact.map(|term| term.hash), graph.map(|term| term.hash)));
         Some(())
     }

@@ -18,7 +18,12 @@ fn line(n: usize) -> String {
 }
 
 fn transact(batch: Batch) -> Transact {
-    batch.builder.build(Epoch(1), TransactionId { born: LogIndex(1), random: 1 }, LogIndex(1), vec![])
+    batch.builder.build(
+        Epoch(1),
+        TransactionId { born: LogIndex(1), random: 1 },
+        LogIndex(1),
+        vec![],
+    )
 }
 
 #[test]
@@ -39,13 +44,20 @@ fn facts_that_a_file_repeats_are_counted_but_sent_once() {
 
 #[test]
 fn invalid_lines_are_skipped_and_reported() {
-    let text: String = (0..25).map(|n| if n % 10 == 7 { "oops\n".into() } else { line(n) }).collect();
+    let text: String =
+        (0..25).map(|n| if n % 10 == 7 { "oops\n".into() } else { line(n) }).collect();
     let (sender, reported) = std::sync::mpsc::channel();
-    let report = move |error: &ReadError| sender.send((error.line, error.skipped.clone())).map_err(io::Error::other);
-    let sizes: Vec<u64> = of(text.clone(), 10).skip_invalid(report).map(|batch| batch.unwrap().read).collect();
+    let report = move |error: &ReadError| {
+        sender.send((error.line, error.skipped.clone())).map_err(io::Error::other)
+    };
+    let sizes: Vec<u64> =
+        of(text.clone(), 10).skip_invalid(report).map(|batch| batch.unwrap().read).collect();
     assert_eq!(sizes, [9, 9, 5]);
     let skipped = Some("oops".to_owned());
-    assert_eq!(reported.iter().collect::<Vec<_>>(), [(Some(8), skipped.clone()), (Some(18), skipped)]);
+    assert_eq!(
+        reported.iter().collect::<Vec<_>>(),
+        [(Some(8), skipped.clone()), (Some(18), skipped)]
+    );
     let mut full = of(text, 10).skip_invalid(|_| Err(io::Error::other("the disk is full")));
     let error = full.next().unwrap().unwrap_err().to_string();
     assert!(error.starts_with("data.nt:8:") && error.contains("the disk is full"), "{error}");
@@ -54,9 +66,11 @@ fn invalid_lines_are_skipped_and_reported() {
 
 #[test]
 fn facts_of_an_earlier_load_are_recognised() {
-    let text =
-        |corrected: &str| -> String { (0..25).map(|n| if n == 17 { corrected.to_owned() } else { line(n) }).collect() };
-    let FactPosition { facts, hash, sample, .. } = of(text("oops\n"), 10).next().unwrap().unwrap().end;
+    let text = |corrected: &str| -> String {
+        (0..25).map(|n| if n == 17 { corrected.to_owned() } else { line(n) }).collect()
+    };
+    let FactPosition { facts, hash, sample, .. } =
+        of(text("oops\n"), 10).next().unwrap().unwrap().end;
     assert_eq!((facts, &sample.fact[2]), (10, &Term::string("0")));
     let mut corrected = of(text(&line(17)), 10);
     assert_eq!(corrected.skip_to(facts, &hash), Ok(true));
@@ -91,7 +105,8 @@ fn large_facts_make_small_batches_that_fit_into_an_entry() {
         });
         letters.collect::<String>()
     };
-    let text: String = (0..7).map(|n| format!("<http://a/s{n}> <http://a/p> \"{}\" .\n", noise())).collect();
+    let text: String =
+        (0..7).map(|n| format!("<http://a/s{n}> <http://a/p> \"{}\" .\n", noise())).collect();
     let batches: Vec<_> = of(text, 1000).map(|batch| batch.unwrap()).collect();
     assert_eq!(batches.iter().map(|batch| batch.read).collect::<Vec<_>>(), [3, 3, 1]);
     for batch in batches {
@@ -104,12 +119,18 @@ fn large_facts_make_small_batches_that_fit_into_an_entry() {
 #[test]
 fn a_fact_above_the_limit_is_invalid_like_other_lines() {
     let fact_bytes_max = tiny(Size::FileFactBytes);
-    let text = format!("{}<http://a/s> <http://a/p> \"{}\" .\n{}", line(1), "x".repeat(fact_bytes_max), line(2));
+    let text = format!(
+        "{}<http://a/s> <http://a/p> \"{}\" .\n{}",
+        line(1),
+        "x".repeat(fact_bytes_max),
+        line(2)
+    );
     let error = of(text.clone(), 1000).next().unwrap().unwrap_err();
     assert_eq!((error.taken, error.cause.line), (0, Some(2)));
     let expected = format!("the limit is {fact_bytes_max}");
     assert!(error.cause.message.starts_with("a fact about <http://a/s> has "), "{error}");
     assert!(error.cause.message.ends_with(&expected), "{error}");
-    let batches: Vec<_> = of(text, 1000).skip_invalid(|_| Ok(())).map(|batch| batch.unwrap().read).collect();
+    let batches: Vec<_> =
+        of(text, 1000).skip_invalid(|_| Ok(())).map(|batch| batch.unwrap().read).collect();
     assert_eq!(batches, [2]);
 }

@@ -1,8 +1,10 @@
-//! Colours the blank nodes of a component by their facts alone, so that equal components get equal colours.
+//! Colours the blank nodes of a component by their facts alone, so that equal components get equal
+//! colours.
 //!
-//! Nodes of one colour are split by the colours of their neighbours until nothing changes. Only the neighbours of nodes with a new
-//! colour are looked at, so a list of any length takes linear time. Nodes that still share a colour are nearly always interchangeable:
-//! one of them gets a colour of its own, and splitting goes on. Where that choice matters, [`search`] tries the others.
+//! Nodes of one colour are split by the colours of their neighbours until nothing changes. Only the
+//! neighbours of nodes with a new colour are looked at, so a list of any length takes linear time.
+//! Nodes that still share a colour are nearly always interchangeable: one of them gets a colour of
+//! its own, and splitting goes on. Where that choice matters, [`search`] tries the others.
 
 use foldhash::HashMap;
 use std::collections::BTreeSet;
@@ -22,7 +24,8 @@ pub(super) struct Component {
 
 impl Component {
     pub fn new<'f>(facts: impl Iterator<Item = (u64, &'f [u32])>) -> Component {
-        let (mut component, mut numbers) = (Component { facts: Vec::new(), facts_of: Vec::new() }, HashMap::default());
+        let (mut component, mut numbers) =
+            (Component { facts: Vec::new(), facts_of: Vec::new() }, HashMap::default());
         for (fact, (shape, nodes)) in facts.enumerate() {
             let own = nodes.iter().map(|node| {
                 let next = numbers.len();
@@ -94,7 +97,9 @@ impl<'c> Colouring<'c> {
     /// The nodes of which one must get a colour of its own next.
     fn choices(&self) -> impl Iterator<Item = usize> {
         let colour = self.shared.first().into_iter();
-        colour.flat_map(|colour| self.members.range((*colour, 0)..=(*colour, usize::MAX))).map(|(_, node)| *node)
+        colour
+            .flat_map(|colour| self.members.range((*colour, 0)..=(*colour, usize::MAX)))
+            .map(|(_, node)| *node)
     }
 
     fn first_choice(&self) -> Option<usize> {
@@ -110,7 +115,10 @@ impl<'c> Colouring<'c> {
     fn split(&mut self) {
         while !self.changed.is_empty() {
             self.step += 1;
-            let changed = self.changed.drain(..).map(|node| (self.colours[node], self.signatures[node], node));
+            let changed = self
+                .changed
+                .drain(..)
+                .map(|node| (self.colours[node], self.signatures[node], node));
             let mut changed = Vec::from_iter(changed);
             changed.sort_unstable();
             changed.dedup();
@@ -119,8 +127,12 @@ impl<'c> Colouring<'c> {
                 let groups = || of_colour.chunk_by(|a, b| a.1 == b.1);
                 // The nodes that have not changed keep the colour, or else the largest group does.
                 let is_whole = self.sizes[&of_colour[0].0] == of_colour.len();
-                let keeps = groups().max_by_key(|group| group.len()).filter(|_| is_whole).map(|group| group[0].1);
-                for (colour, signature, node) in of_colour.iter().filter(|own| Some(own.1) != keeps) {
+                let keeps = groups()
+                    .max_by_key(|group| group.len())
+                    .filter(|_| is_whole)
+                    .map(|group| group[0].1);
+                for (colour, signature, node) in of_colour.iter().filter(|own| Some(own.1) != keeps)
+                {
                     self.recolour(*node, mix(mix(*colour, *signature), self.step));
                 }
             }
@@ -158,8 +170,8 @@ impl<'c> Colouring<'c> {
     }
 }
 
-/// Whether two components are equal: whether any choices in the second lead where the first choices in the first do. `budget` counts
-/// the facts that may still be copied. At 0, the answer is no.
+/// Whether two components are equal: whether any choices in the second lead where the first choices
+/// in the first do. `budget` counts the facts that may still be copied. At 0, the answer is no.
 pub(super) fn search(one: &Component, other: &Component, budget: &mut usize) -> bool {
     let mut own = Colouring::new(one);
     let mut invariants = vec![own.sum];

@@ -9,7 +9,9 @@ use std::collections::BTreeSet;
 pub(crate) fn are_equal(one: &[Quad], other: &[Quad]) -> bool {
     let [mut first, mut second] = [BlankFacts::default(), BlankFacts::default()];
     let ground = |blank: &mut BlankFacts, quads: &[Quad]| {
-        BTreeSet::from_iter(quads.iter().filter(|quad| !blank.add(&quad.fact, quad.graph.as_ref())).cloned())
+        BTreeSet::from_iter(
+            quads.iter().filter(|quad| !blank.add(&quad.fact, quad.graph.as_ref())).cloned(),
+        )
     };
     let has_same_ground = ground(&mut first, one) == ground(&mut second, other);
     assert!(!match_up(&mut first, &mut second).has_given_up);
@@ -27,7 +29,10 @@ fn graph(edges: &[(usize, usize)]) -> Vec<Quad> {
     let blank = |node: usize| Term::Blank(format!("n{node}"));
     edges
         .iter()
-        .map(|(from, to)| Quad { fact: [blank(*from), Term::Iri("urn:p".into()), blank(*to)], graph: None })
+        .map(|(from, to)| Quad {
+            fact: [blank(*from), Term::Iri("urn:p".into()), blank(*to)],
+            graph: None,
+        })
         .collect()
 }
 
@@ -43,7 +48,9 @@ fn shuffled(count: usize, random: &mut StdRng) -> Vec<usize> {
 
 fn permutations(count: usize) -> Vec<Vec<usize>> {
     let Some(last) = count.checked_sub(1) else { return vec![Vec::new()] };
-    let with_last = |shorter: Vec<usize>| (0..count).map(move |at| [&shorter[..at], &[last], &shorter[at..]].concat());
+    let with_last = |shorter: Vec<usize>| {
+        (0..count).map(move |at| [&shorter[..at], &[last], &shorter[at..]].concat())
+    };
     permutations(last).into_iter().flat_map(with_last).collect()
 }
 
@@ -62,7 +69,9 @@ fn small_graphs_are_equal_exactly_if_some_renaming_makes_them_so() {
         let count = random.random_range(2..=5);
         let (one, other) = (regular(count, &mut random), regular(count, &mut random));
         let as_set = |edges: Vec<(usize, usize)>| BTreeSet::from_iter(edges);
-        let expected = permutations(count).iter().any(|names| as_set(renamed(&one, names)) == as_set(other.clone()));
+        let expected = permutations(count)
+            .iter()
+            .any(|names| as_set(renamed(&one, names)) == as_set(other.clone()));
         assert_eq!(are_equal(&graph(&one), &graph(&other)), expected, "{one:?} {other:?}");
         equal += usize::from(expected);
     }
@@ -74,7 +83,10 @@ fn a_regular_graph_equals_its_renaming_although_the_choice_of_nodes_matters() {
     let mut random = StdRng::seed_from_u64(2);
     for _ in 0..50 {
         let edges = regular(40, &mut random);
-        assert!(are_equal(&graph(&edges), &graph(&renamed(&edges, &shuffled(40, &mut random)))), "{edges:?}");
+        assert!(
+            are_equal(&graph(&edges), &graph(&renamed(&edges, &shuffled(40, &mut random)))),
+            "{edges:?}"
+        );
     }
 }
 
@@ -82,7 +94,9 @@ fn a_regular_graph_equals_its_renaming_although_the_choice_of_nodes_matters() {
 fn long_lists_and_wide_trees_are_matched() {
     const COUNT: usize = 30_000;
     let list = Vec::from_iter((1..COUNT).map(|node| (node - 1, node)));
-    let tree = Vec::from_iter((1..COUNT).map(|node| (if node < COUNT / 3 { 0 } else { node % (COUNT / 3) }, node)));
+    let tree = Vec::from_iter(
+        (1..COUNT).map(|node| (if node < COUNT / 3 { 0 } else { node % (COUNT / 3) }, node)),
+    );
     for edges in [list, tree] {
         let mut other = renamed(&edges, &shuffled(COUNT, &mut StdRng::seed_from_u64(3)));
         assert!(are_equal(&graph(&edges), &graph(&other)));

@@ -1,16 +1,19 @@
-//! Limits input that others send: a small compressed body may hold gigabytes, and its sender may leave at any time.
+//! Limits input that others send: a small compressed body may hold gigabytes, and its sender may
+//! leave at any time.
 
 use std::io::{self, BufRead, Read};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
-/// The text that a parser holds is at most this fraction of its memory, which leaves room for the facts.
+/// The text that a parser holds is at most this fraction of its memory, which leaves room for the
+/// facts.
 const HELD_ONE_IN: u64 = 8;
 
 /// Parsers read ahead and return facts in batches, so they need this much for any document.
 const MEMORY_BYTES_MIN: u64 = 8 << 20;
 
-/// What some documents may use: bytes after decompression, and memory while they are parsed. Clones share it.
+/// What some documents may use: bytes after decompression, and memory while they are parsed. Clones
+/// share it.
 #[derive(Clone, Debug)]
 pub struct Allowance {
     bytes_max: u64,
@@ -32,19 +35,33 @@ struct State {
 impl Allowance {
     /// Nothing is used yet. Less memory than 8 MiB counts as that much.
     pub fn new(bytes_max: u64, memory_bytes: u64) -> Allowance {
-        Allowance { bytes_max, memory_bytes: Some(memory_bytes.max(MEMORY_BYTES_MIN)), ..Allowance::of_file() }
+        Allowance {
+            bytes_max,
+            memory_bytes: Some(memory_bytes.max(MEMORY_BYTES_MIN)),
+            ..Allowance::of_file()
+        }
     }
 
-    /// Also limits the text that a parser may read before it returns a fact, to an eighth of the memory.
+    /// Also limits the text that a parser may read before it returns a fact, to an eighth of the
+    /// memory.
     pub fn holding_little_text(self) -> Allowance {
-        Allowance { held_bytes_max: self.memory_bytes.map_or(u64::MAX, |bytes| bytes / HELD_ONE_IN), ..self }
+        Allowance {
+            held_bytes_max: self.memory_bytes.map_or(u64::MAX, |bytes| bytes / HELD_ONE_IN),
+            ..self
+        }
     }
 
     pub(super) fn of_file() -> Allowance {
-        Allowance { bytes_max: u64::MAX, memory_bytes: None, held_bytes_max: u64::MAX, state: Arc::default() }
+        Allowance {
+            bytes_max: u64::MAX,
+            memory_bytes: None,
+            held_bytes_max: u64::MAX,
+            state: Arc::default(),
+        }
     }
 
-    /// The text that a parser may read before it returns a fact: a statement, or a JSON-LD document.
+    /// The text that a parser may read before it returns a fact: a statement, or a JSON-LD
+    /// document.
     pub fn held_bytes_max(&self) -> u64 {
         self.held_bytes_max
     }
@@ -66,7 +83,8 @@ impl Allowance {
         self.state.used.load(Relaxed)
     }
 
-    /// Whether an error was returned because parsing needs too much memory or work. The text may be valid.
+    /// Whether an error was returned because parsing needs too much memory or work. The text may be
+    /// valid.
     pub fn is_exceeded(&self) -> bool {
         self.state.is_exceeded.load(Relaxed)
     }
@@ -98,7 +116,8 @@ impl Allowance {
         Limited { text, allowance: self.clone() }
     }
 
-    /// Makes each read fail after [`Allowance::cancel`]. That stops a library which returns nothing for a long time.
+    /// Makes each read fail after [`Allowance::cancel`]. That stops a library which returns nothing
+    /// for a long time.
     pub(super) fn until_cancelled<R>(&self, input: R) -> UntilCancelled<R> {
         UntilCancelled { input, allowance: self.clone() }
     }
@@ -128,7 +147,11 @@ pub(super) struct UntilCancelled<R> {
 
 impl<R> UntilCancelled<R> {
     fn check(&self) -> io::Result<()> {
-        if self.allowance.is_cancelled() { Err(io::Error::other("parsing was cancelled")) } else { Ok(()) }
+        if self.allowance.is_cancelled() {
+            Err(io::Error::other("parsing was cancelled"))
+        } else {
+            Ok(())
+        }
     }
 }
 

@@ -1,7 +1,8 @@
-//! Reads the members of a zip archive as streams. Nothing is unpacked under its name, so no name can do harm.
+//! Reads the members of a zip archive as streams. Nothing is unpacked under its name, so no name
+//! can do harm.
 //!
-//! The `zip` library reads the directory. Its readers of members borrow the archive, but a parser must own its input. So this file
-//! finds the bytes of a member, and checks them.
+//! The `zip` library reads the directory. Its readers of members borrow the archive, but a parser
+//! must own its input. So this file finds the bytes of a member, and checks them.
 
 use super::{BUFFER_BYTES, Neighbours};
 use std::collections::HashMap;
@@ -16,7 +17,8 @@ use zip::unstable::read::ZipIterable;
 const MEMBERS_MAX: usize = 100_000;
 /// The names of these members together.
 const NAMES_BYTES_MAX: usize = 16 << 20;
-/// How many times its own size all members of an archive may have. Dumps of RDF shrink to between a tenth and a hundredth.
+/// How many times its own size all members of an archive may have. Dumps of RDF shrink to between a
+/// tenth and a hundredth.
 const EXPANSION_MAX: u64 = 1000;
 /// What any archive may hold, however small it is.
 const EXPANDED_BYTES_MIN: u64 = 16 << 20;
@@ -62,7 +64,8 @@ impl Limits {
 }
 
 fn too_much() -> io::Error {
-    let message = format!("the archive expands to more than {EXPANSION_MAX} times its size: unpack it first");
+    let message =
+        format!("the archive expands to more than {EXPANSION_MAX} times its size: unpack it first");
     io::Error::new(io::ErrorKind::QuotaExceeded, message)
 }
 
@@ -113,12 +116,20 @@ pub(super) struct Member {
 }
 
 /// The files of an archive by name, without hidden ones, links, and what macOS adds.
-pub(super) fn members(mut archive: Box<dyn Seekable>, limits: &mut Limits) -> io::Result<Vec<Member>> {
-    let damaged = |error| io::Error::other(format!("the zip archive is damaged or incomplete: {error}"));
+pub(super) fn members(
+    mut archive: Box<dyn Seekable>,
+    limits: &mut Limits,
+) -> io::Result<Vec<Member>> {
+    let damaged =
+        |error| io::Error::other(format!("the zip archive is damaged or incomplete: {error}"));
     let too_many = |what: String| {
-        io::Error::new(io::ErrorKind::QuotaExceeded, format!("the archive has more than {what}: unpack it first"))
+        io::Error::new(
+            io::ErrorKind::QuotaExceeded,
+            format!("the archive has more than {what}: unpack it first"),
+        )
     };
-    let mut directory = ZipIterable::try_new(&mut archive, zip::read::Config::default()).map_err(damaged)?;
+    let mut directory =
+        ZipIterable::try_new(&mut archive, zip::read::Config::default()).map_err(damaged)?;
     let left = limits.members.checked_sub(directory.len());
     limits.members = left.ok_or_else(|| too_many(format!("{MEMBERS_MAX} members")))?;
 
@@ -128,9 +139,11 @@ pub(super) fn members(mut archive: Box<dyn Seekable>, limits: &mut Limits) -> io
     for entry in directory.files().map_err(damaged)? {
         let entry = entry.map_err(damaged)?;
         let left = limits.names_bytes.checked_sub(entry.name_raw().len());
-        limits.names_bytes = left.ok_or_else(|| too_many(format!("{} MiB of names", NAMES_BYTES_MAX >> 20)))?;
+        limits.names_bytes =
+            left.ok_or_else(|| too_many(format!("{} MiB of names", NAMES_BYTES_MAX >> 20)))?;
         // Many programs write UTF-8 without saying so.
-        let name = str::from_utf8(entry.name_raw()).map_or_else(|_| entry.name(), |name| Ok(name.into()));
+        let name =
+            str::from_utf8(entry.name_raw()).map_or_else(|_| entry.name(), |name| Ok(name.into()));
         let name = name.map_err(damaged)?.replace('\\', "/").replace(char::is_control, "?");
         if entry.is_file() && !name.split('/').any(is_hidden) {
             members.push(Member {
@@ -157,7 +170,8 @@ fn is_hidden(part: &str) -> bool {
 }
 
 impl Member {
-    /// Opens the content of the member. Reading fails at the end if the content is not what the directory says.
+    /// Opens the content of the member. Reading fails at the end if the content is not what the
+    /// directory says.
     pub fn open(&self) -> io::Result<impl Read + Send + use<>> {
         if self.is_encrypted {
             return Err(io::Error::other("it is encrypted: unpack the archive first"));
@@ -165,7 +179,9 @@ impl Member {
         let mut header = [0; LOCAL_HEADER_BYTES];
         let mut bytes = Slice { archive: self.archive.clone(), at: self.header_start };
         if bytes.read_exact(&mut header).is_err() || !header.starts_with(b"PK\x03\x04") {
-            return Err(io::Error::other("the zip archive is damaged: the header of this member is missing"));
+            return Err(io::Error::other(
+                "the zip archive is damaged: the header of this member is missing",
+            ));
         }
         let length = |at: usize| u64::from(u16::from_le_bytes([header[at], header[at + 1]]));
         let (name_bytes, extra_bytes) = (length(26), length(28));
@@ -176,15 +192,23 @@ impl Member {
         let content: Box<dyn Read + Send> = match self.method {
             CompressionMethod::Stored => Box::new(bytes),
             CompressionMethod::Deflated => Box::new(flate2::bufread::DeflateDecoder::new(bytes)),
-            CompressionMethod::Deflate64 => Box::new(deflate64::Deflate64Decoder::with_buffer(bytes)),
-            method if method == CompressionMethod::BZIP2 => Box::new(bzip2::bufread::BzDecoder::new(bytes)),
+            CompressionMethod::Deflate64 => {
+                Box::new(deflate64::Deflate64Decoder::with_buffer(bytes))
+            }
+            method if method == CompressionMethod::BZIP2 => {
+                Box::new(bzip2::bufread::BzDecoder::new(bytes))
+            }
             _ => {
-                let message =
-                    "its method of compression is none of Deflate, Deflate64 and bzip2: unpack the archive first";
+                let message = "its method of compression is none of Deflate, Deflate64 and bzip2: \
+                               unpack the archive first";
                 return Err(io::Error::other(message));
             }
         };
-        Ok(Checked { content: flate2::CrcReader::new(content), left: self.bytes, checksum: self.checksum })
+        Ok(Checked {
+            content: flate2::CrcReader::new(content),
+            left: self.bytes,
+            checksum: self.checksum,
+        })
     }
 }
 
@@ -212,11 +236,15 @@ struct Checked {
 
 impl Read for Checked {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        let damaged =
-            || io::Error::other("the zip archive is damaged: the size or the checksum of this member is wrong");
+        let damaged = || {
+            io::Error::other(
+                "the zip archive is damaged: the size or the checksum of this member is wrong",
+            )
+        };
         let count = self.content.read(into)?;
         self.left = self.left.checked_sub(count as u64).ok_or_else(damaged)?;
-        // The last bytes are held back unless all are right, so that a small damaged member gives no facts.
+        // The last bytes are held back unless all are right, so that a small damaged member gives
+        // no facts.
         let has_ended = self.left == 0 || (count == 0 && !into.is_empty());
         if has_ended && (self.left > 0 || self.content.crc().sum() != self.checksum) {
             return Err(damaged());

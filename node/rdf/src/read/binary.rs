@@ -11,10 +11,12 @@ use std::collections::BTreeMap;
 /// The bytes that [`is_binary`] needs.
 pub(super) const HEAD_BYTES: u64 = 5;
 
-/// The memory of a declared value without its strings: its place in a node of the map that is half full.
+/// The memory of a declared value without its strings: its place in a node of the map that is half
+/// full.
 const DECLARATION_BYTES: usize = 4 * size_of::<Term>();
 
-/// Whether a document with these first bytes is binary RDF. No text has the zero byte that begins the version.
+/// Whether a document with these first bytes is binary RDF. No text has the zero byte that begins
+/// the version.
 pub(super) fn is_binary(head: &[u8]) -> bool {
     head.strip_prefix(MAGIC).is_some_and(|rest| rest.first() == Some(&0))
 }
@@ -63,18 +65,25 @@ impl Layout for Binary {
 
     fn record(&mut self, input: &mut Input) -> Result<Option<Quad>, Fault> {
         let State::Records(version) = self.state else {
-            self.state =
-                State::Records(Reader { input, version: Version::Two, declared: &mut self.declared }.header()?);
+            self.state = State::Records(
+                Reader { input, version: Version::Two, declared: &mut self.declared }.header()?,
+            );
             return Ok(None);
         };
         let mut reader = Reader { input, version, declared: &mut self.declared };
         match reader.input.byte()? {
-            record::STATEMENT => return Ok(Some(Quad { fact: reader.triple(DEPTH_MAX)?, graph: reader.value(0)? })),
+            record::STATEMENT => {
+                return Ok(Some(Quad { fact: reader.triple(DEPTH_MAX)?, graph: reader.value(0)? }));
+            }
             record::DECLARATION => reader.declare()?,
             record::NAMESPACE => self.progress.found_prefix(&reader.string()?, &reader.string()?),
             record::COMMENT => drop(reader.string()?),
             record::END if reader.input.is_empty()? => self.state = State::Ended,
-            record::END => return malformed("more bytes follow the end of the document: send each document by itself"),
+            record::END => {
+                return malformed(
+                    "more bytes follow the end of the document: send each document by itself",
+                );
+            }
             kind => return malformed(format!("{kind} is no kind of record")),
         }
         Ok(None)
@@ -95,7 +104,9 @@ impl Reader<'_> {
                     beginning(&charset)
                 )),
             },
-            other => malformed(format!("the document has version {other}: write it in version 1 or 2")),
+            other => {
+                malformed(format!("the document has version {other}: write it in version 1 or 2"))
+            }
         }
     }
 
@@ -104,7 +115,8 @@ impl Reader<'_> {
         self.input.reserve(DECLARATION_BYTES)?;
         let term = self.term(DEPTH_MAX)?;
 
-        let replaced = self.declared.insert(number, Declared { term, bytes: self.input.record_bytes });
+        let replaced =
+            self.declared.insert(number, Declared { term, bytes: self.input.record_bytes });
         self.input.declared_bytes += self.input.record_bytes;
         self.input.declared_bytes -= replaced.map_or(0, |replaced| replaced.bytes);
         Ok(())
@@ -116,7 +128,8 @@ impl Reader<'_> {
     }
 
     fn term(&mut self, depth: usize) -> Result<Term, Fault> {
-        self.value(depth)?.map_or_else(|| malformed("only the graph of a statement may be null"), Ok)
+        self.value(depth)?
+            .map_or_else(|| malformed("only the graph of a statement may be null"), Ok)
     }
 
     /// A valid term; none for null.
@@ -144,7 +157,9 @@ impl Reader<'_> {
                 language.make_ascii_lowercase();
                 Term::LangLiteral { lexical, language, direction: None }
             }
-            value::TYPED_LITERAL => Term::Literal { lexical: self.string()?, datatype: self.string()? },
+            value::TYPED_LITERAL => {
+                Term::Literal { lexical: self.string()?, datatype: self.string()? }
+            }
             kind => return malformed(format!("{kind} is no kind of value")),
         };
         term.check()?;
@@ -177,7 +192,11 @@ impl Reader<'_> {
             Version::One => u32::from_be_bytes(self.input.bytes()?).into(),
             Version::Two => self.input.leb128(32)?,
         };
-        if number > i32::MAX as u64 { malformed("a length or a number is negative") } else { Ok(number as u32) }
+        if number > i32::MAX as u64 {
+            malformed("a length or a number is negative")
+        } else {
+            Ok(number as u32)
+        }
     }
 }
 

@@ -1,25 +1,29 @@
-//! Bounds the memory and the work of parsing, which the size of a text does not: each short name may stand for a long IRI.
+//! Bounds the memory and the work of parsing, which the size of a text does not: each short name
+//! may stand for a long IRI.
 //!
-//! The library for Turtle allocates without asking. So the [`Cost`] of a part is estimated from its text before the library sees it,
-//! and [`Facts`] counts what comes out. The other parsers count as they go. Work is counted in steps: one step is about the time to copy or check one byte. A text earns
-//! steps with each of its bytes, so parsing takes linear time, or is refused.
+//! The library for Turtle allocates without asking. So the [`Cost`] of a part is estimated from its
+//! text before the library sees it, and [`Facts`] counts what comes out. The other parsers count as
+//! they go. Work is counted in steps: one step is about the time to copy or check one byte. A text
+//! earns steps with each of its bytes, so parsing takes linear time, or is refused.
 
 use super::{Allowance, OddTerms, Options, Quad};
 use beam_wire::Term;
 use beam_wire::env::Sizes;
 use std::cell::Cell;
 
-/// The memory for one part of a file: this much, and more for a long part. A dense statement needs about 50 times its size.
+/// The memory for one part of a file: this much, and more for a long part. A dense statement needs
+/// about 50 times its size.
 const FILE_MEMORY_BYTES: usize = 512 << 20;
 const FILE_MEMORY_PER_BYTE: usize = 128;
 const FILE_MEMORY_BYTES_MAX: usize = 16 << 30;
 
-/// The steps that any text may take, and those that each of its bytes earns. The densest text without long IRIs, a Turtle list of
-/// digits, takes 600 for each byte.
+/// The steps that any text may take, and those that each of its bytes earns. The densest text
+/// without long IRIs, a Turtle list of digits, takes 600 for each byte.
 const FREE_STEPS: usize = 512 << 20;
 const STEPS_PER_BYTE: usize = 2000;
 
-/// What several statements or nodes that are parsed together should take at most. Larger parts are no faster.
+/// What several statements or nodes that are parsed together should take at most. Larger parts are
+/// no faster.
 pub(super) const PART_MEMORY_BYTES: usize = 32 << 20;
 
 /// The memory of a fact without its strings: its place in a vector that grows by doubling.
@@ -56,7 +60,13 @@ pub(super) struct Budget {
 impl Budget {
     pub(super) fn new(allowance: Allowance, options: &Options) -> Budget {
         let (sizes, odd_terms) = (options.sizes.clone(), options.odd_terms);
-        Budget { allowance, steps_spent: Cell::new(0), included_bytes: Cell::new(0), sizes, odd_terms }
+        Budget {
+            allowance,
+            steps_spent: Cell::new(0),
+            included_bytes: Cell::new(0),
+            sizes,
+            odd_terms,
+        }
     }
 
     pub(super) fn allowance(&self) -> &Allowance {
@@ -67,7 +77,9 @@ impl Budget {
     pub(super) fn memory_max(&self, text_bytes: usize) -> usize {
         match self.allowance.memory_bytes() {
             Some(bytes) => usize::try_from(bytes).unwrap_or(usize::MAX),
-            None => (FILE_MEMORY_BYTES + FILE_MEMORY_PER_BYTE * text_bytes).min(FILE_MEMORY_BYTES_MAX),
+            None => {
+                (FILE_MEMORY_BYTES + FILE_MEMORY_PER_BYTE * text_bytes).min(FILE_MEMORY_BYTES_MAX)
+            }
         }
     }
 
@@ -91,14 +103,20 @@ impl Budget {
         if self.steps_spent.get() > earned { Err(Excess::Work) } else { Ok(()) }
     }
 
-    /// The message for an error that is returned to the caller. `part` is what the format calls the text that was refused.
+    /// The message for an error that is returned to the caller. `part` is what the format calls the
+    /// text that was refused.
     pub(super) fn refuse(&self, excess: Excess, part: &str) -> String {
         let advice = "shorten its namespaces, or convert the file to N-Quads";
         let message = match excess {
             Excess::Memory(max) => {
-                format!("parsing this {part} needs more than {} MiB of memory: split it, {advice}", max >> 20)
+                format!(
+                    "parsing this {part} needs more than {} MiB of memory: split it, {advice}",
+                    max >> 20
+                )
             }
-            Excess::Work => format!("up to this {part}, the text expands to too much for its size: {advice}"),
+            Excess::Work => {
+                format!("up to this {part}, the text expands to too much for its size: {advice}")
+            }
             Excess::Cancelled => return "parsing was cancelled".into(),
         };
         self.allowance.note_exceeded();
@@ -116,7 +134,11 @@ pub(super) struct Facts<'b> {
 
 impl<'b> Facts<'b> {
     /// Begins a part, for which the library will need `cost` in addition to the facts.
-    pub(super) fn begin(budget: &'b Budget, cost: Cost, memory_max: usize) -> Result<Facts<'b>, Excess> {
+    pub(super) fn begin(
+        budget: &'b Budget,
+        cost: Cost,
+        memory_max: usize,
+    ) -> Result<Facts<'b>, Excess> {
         let mut facts = Facts { budget, quads: Vec::new(), memory: 0, memory_max };
         facts.add(cost)?;
         Ok(facts)

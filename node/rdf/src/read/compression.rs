@@ -27,7 +27,9 @@ pub(super) fn decompressed(
     let (first, input) = peek(input, MAGIC_BYTES)?;
     match Compression::of_bytes(&first) {
         Some(compression) => decompress(compression, input, allowance),
-        None if super::archive::is_zip(&first) => Err(io::Error::other("this is a zip archive: unpack it first")),
+        None if super::archive::is_zip(&first) => {
+            Err(io::Error::other("this is a zip archive: unpack it first"))
+        }
         None => Ok(Box::new(input)),
     }
 }
@@ -67,11 +69,15 @@ impl Read for Decompressed {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         self.text.read(into).map_err(|error| {
             // The errors of Zstandard have no kinds.
-            if error.kind() != io::ErrorKind::OutOfMemory && !error.to_string().contains("too much memory") {
+            if error.kind() != io::ErrorKind::OutOfMemory
+                && !error.to_string().contains("too much memory")
+            {
                 return error;
             }
             self.allowance.note_exceeded();
-            io::Error::other("decompression needs more memory than the limit allows: compress at a lower level")
+            io::Error::other(
+                "decompression needs more memory than the limit allows: compress at a lower level",
+            )
         })
     }
 }

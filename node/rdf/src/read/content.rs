@@ -1,7 +1,7 @@
 //! Recognises a format by the beginning of a text, for files whose names are unknown or wrong.
 //!
-//! A name stays in force unless the text clearly is something else. So a damaged line of N-Triples is still reported as that, and
-//! can be skipped.
+//! A name stays in force unless the text clearly is something else. So a damaged line of N-Triples
+//! is still reported as that, and can be skipped.
 
 use super::statements::Statements;
 use super::{Format, OddTerms, lines};
@@ -34,9 +34,13 @@ pub(super) enum Content {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Refusal(Content);
 
-/// The format of a text that begins with `head`. `named` is the format that its name or its media type suggests, and `extension`
-/// that of its name.
-pub(super) fn choose(head: &[u8], named: Option<Format>, extension: &str) -> Result<Format, Refusal> {
+/// The format of a text that begins with `head`. `named` is the format that its name or its media
+/// type suggests, and `extension` that of its name.
+pub(super) fn choose(
+    head: &[u8],
+    named: Option<Format>,
+    extension: &str,
+) -> Result<Format, Refusal> {
     use Format::*;
     let content = Content::of(head);
     match (content, named) {
@@ -44,14 +48,20 @@ pub(super) fn choose(head: &[u8], named: Option<Format>, extension: &str) -> Res
         (Content::Rdf(TriG), _) if extension == "n3" => Ok(Turtle),
         (Content::Rdf(NTriples), Some(named @ (NQuads | Turtle | TriG))) => Ok(named),
         (Content::Rdf(Turtle), Some(TriG)) => Ok(TriG),
-        (Content::Rdf(Turtle | TriG), Some(named @ (NTriples | NQuads))) if !begins_with_directive(head) => Ok(named),
+        (Content::Rdf(Turtle | TriG), Some(named @ (NTriples | NQuads)))
+            if !begins_with_directive(head) =>
+        {
+            Ok(named)
+        }
         (Content::Rdf(format), _) => Ok(format),
         (Content::Xml, Some(RdfXml)) => Ok(RdfXml),
         (Content::Json, Some(JsonLd)) => Ok(JsonLd),
         // The keywords may follow later, and the parser refuses JSON that holds no RDF.
         (Content::Json, _) if extension == "json" => Ok(JsonLd),
         (Content::Unknown, Some(named)) => Ok(named),
-        (Content::Unknown, None) if matches!(extension, "csv" | "tsv") => Err(Refusal(Content::Table)),
+        (Content::Unknown, None) if matches!(extension, "csv" | "tsv") => {
+            Err(Refusal(Content::Table))
+        }
         _ => Err(Refusal(content)),
     }
 }
@@ -60,18 +70,29 @@ impl Refusal {
     /// `how_to_name` tells the sender how to name a format.
     pub(super) fn message(self, how_to_name: &str) -> String {
         match self.0 {
-            Content::Table => {
-                "this is a table (CSV or TSV), not RDF: convert it first, for example with Tarql or an RML mapper"
-                    .into()
+            Content::Table => "this is a table (CSV or TSV), not RDF: convert it first, for \
+                               example with Tarql or an RML mapper"
+                .into(),
+            Content::Html => {
+                "this is a web page (HTML), not RDF: get the file that it links to".into()
             }
-            Content::Html => "this is a web page (HTML), not RDF: get the file that it links to".into(),
-            Content::Binary(kind) => format!("this is {kind}, which Beam does not read: unpack it first, or use zip"),
-            Content::Xml => format!("this is XML, but it does not begin as RDF/XML does. If it is RDF, {how_to_name}"),
+            Content::Binary(kind) => {
+                format!("this is {kind}, which Beam does not read: unpack it first, or use zip")
+            }
+            Content::Xml => format!(
+                "this is XML, but it does not begin as RDF/XML does. If it is RDF, {how_to_name}"
+            ),
             Content::Json => {
-                format!("this is JSON, but it does not begin as JSON-LD does. If it is RDF, {how_to_name}")
+                format!(
+                    "this is JSON, but it does not begin as JSON-LD does. If it is RDF, \
+                     {how_to_name}"
+                )
             }
             Content::Rdf(_) | Content::Unknown => {
-                format!("neither its name nor its content shows an RDF format. If it is RDF, {how_to_name}")
+                format!(
+                    "neither its name nor its content shows an RDF format. If it is RDF, \
+                     {how_to_name}"
+                )
             }
         }
     }
@@ -91,13 +112,18 @@ impl Content {
 
         let Some(first) = statement_lines(start).next() else { return Content::Unknown };
         if graph_of_line(first).is_some() {
-            let has_graph = statement_lines(start).take(LINES_MAX).any(|line| graph_of_line(line) == Some(true));
+            let has_graph = statement_lines(start)
+                .take(LINES_MAX)
+                .any(|line| graph_of_line(line) == Some(true));
             if has_graph {
                 return Content::Rdf(Format::NQuads);
             }
             // The last line may be cut off.
             let is_complete = (head.len() as u64) < HEAD_BYTES;
-            let complete = start.rsplit_once(['\n', '\r']).filter(|_| !is_complete).map_or(start, |(lines, _)| lines);
+            let complete = start
+                .rsplit_once(['\n', '\r'])
+                .filter(|_| !is_complete)
+                .map_or(start, |(lines, _)| lines);
             if statement_lines(complete).take(LINES_MAX).all(|line| graph_of_line(line).is_some()) {
                 return Content::Rdf(Format::NTriples);
             }
@@ -119,7 +145,9 @@ fn binary_kind(head: &[u8]) -> Option<&'static str> {
     match head {
         [b'7', b'z', 0xbc, 0xaf, ..] => Some("a 7z archive"),
         [b'R', b'a', b'r', b'!', 0x1a, ..] => Some("a RAR archive"),
-        _ if matches!(head.get(257..263), Some(b"ustar\0" | b"ustar ")) && head[..100].contains(&0) => {
+        _ if matches!(head.get(257..263), Some(b"ustar\0" | b"ustar "))
+            && head[..100].contains(&0) =>
+        {
             Some("a tar archive")
         }
         _ => None,
@@ -130,8 +158,10 @@ fn binary_kind(head: &[u8]) -> Option<&'static str> {
 fn markup(text: &str) -> Option<Content> {
     let (tag, _) = text.strip_prefix('<')?.split_once('>')?;
     let name = tag.split(char::is_whitespace).next().unwrap_or_default();
-    let is_declaration = name == "?xml" || name.starts_with("!--") || name.eq_ignore_ascii_case("!doctype");
-    let declares_namespace = tag.split_whitespace().skip(1).any(|attribute| attribute.starts_with("xmlns"));
+    let is_declaration =
+        name == "?xml" || name.starts_with("!--") || name.eq_ignore_ascii_case("!doctype");
+    let declares_namespace =
+        tag.split_whitespace().skip(1).any(|attribute| attribute.starts_with("xmlns"));
     if !is_declaration && !declares_namespace && !name.eq_ignore_ascii_case("html") {
         return None;
     }
@@ -148,13 +178,16 @@ fn markup(text: &str) -> Option<Content> {
 fn json(text: &str) -> Option<Content> {
     let object = text.strip_prefix('[').unwrap_or(text).trim_start();
     object.strip_prefix('{')?.trim_start().strip_prefix('"')?;
-    let has_keyword = ["\"@context\"", "\"@graph\"", "\"@id\""].iter().any(|keyword| text.contains(keyword));
+    let has_keyword =
+        ["\"@context\"", "\"@graph\"", "\"@id\""].iter().any(|keyword| text.contains(keyword));
     Some(if has_keyword { Content::Rdf(Format::JsonLd) } else { Content::Json })
 }
 
 /// The lines that are neither empty nor comments.
 fn statement_lines(text: &str) -> impl Iterator<Item = &str> {
-    text.split(['\n', '\r']).map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'))
+    text.split(['\n', '\r'])
+        .map(str::trim)
+        .filter(|line| !line.is_empty() && !line.starts_with('#'))
 }
 
 /// Whether a line of N-Quads names a graph. None if it is no such line.
@@ -164,10 +197,16 @@ fn graph_of_line(line: &str) -> Option<bool> {
     }
     if lines::has_quoted_triple(line) {
         // Without a graph, the line is Turtle of RDF 1.2, too.
-        let quad = lines::parse_star(&mut &*line, RdfFormat::NQuads, OddTerms::Keep, &mut Vec::new()).ok()?;
+        let quad =
+            lines::parse_star(&mut &*line, RdfFormat::NQuads, OddTerms::Keep, &mut Vec::new())
+                .ok()?;
         return quad.graph.map(|_| true);
     }
-    let quads = lines::parse_line(&RdfParser::from_format(RdfFormat::NQuads), line.as_bytes(), &Sizes::default());
+    let quads = lines::parse_line(
+        &RdfParser::from_format(RdfFormat::NQuads),
+        line.as_bytes(),
+        &Sizes::default(),
+    );
     Some(quads.ok()?.first()?.graph.is_some())
 }
 
@@ -175,9 +214,11 @@ fn graph_of_line(line: &str) -> Option<bool> {
 pub(super) fn declares_version(head: &[u8]) -> bool {
     let is_version = |word: &str| word == "@version" || word.eq_ignore_ascii_case("version");
     let text = String::from_utf8_lossy(head);
-    let mut prologue =
-        statement_lines(&text).map(|line| (line, line.split([' ', '\t', '"', '\'']).next().unwrap_or_default()));
-    prologue.find(|(line, word)| is_version(word) || !is_directive(line)).is_some_and(|(_, word)| is_version(word))
+    let mut prologue = statement_lines(&text)
+        .map(|line| (line, line.split([' ', '\t', '"', '\'']).next().unwrap_or_default()));
+    prologue
+        .find(|(line, word)| is_version(word) || !is_directive(line))
+        .is_some_and(|(_, word)| is_version(word))
 }
 
 fn begins_with_directive(head: &[u8]) -> bool {
@@ -186,17 +227,23 @@ fn begins_with_directive(head: &[u8]) -> bool {
 
 fn is_directive(line: &str) -> bool {
     let keyword = line.split(|c: char| c.is_whitespace() || c == '<').next().unwrap_or_default();
-    let is_sparql = ["prefix", "base"].iter().any(|own| own.eq_ignore_ascii_case(keyword)) && line.contains('<');
-    is_sparql || ["@prefix", "@base", "@version", "@keywords", "@forAll", "@forSome"].contains(&keyword)
+    let is_sparql = ["prefix", "base"].iter().any(|own| own.eq_ignore_ascii_case(keyword))
+        && line.contains('<');
+    is_sparql
+        || ["@prefix", "@base", "@version", "@keywords", "@forAll", "@forSome"].contains(&keyword)
 }
 
-/// Without prefixes, a statement begins with an IRI or a blank node. A tag such as `<rdf:RDF>` looks like an IRI.
+/// Without prefixes, a statement begins with an IRI or a blank node. A tag such as `<rdf:RDF>`
+/// looks like an IRI.
 fn begins_with_node(line: &str) -> bool {
     let line = line.strip_prefix("GRAPH ").unwrap_or(line);
     let iri = line.strip_prefix('<').and_then(|rest| rest.split_once('>')).map(|(iri, _)| iri);
     let goes_on = line.ends_with(['.', ';', ',', '{', '}']);
-    let is_iri = iri.is_some_and(|iri| !iri.contains(char::is_whitespace) && (goes_on || iri.contains("://")));
-    is_iri || line.starts_with("_:") || (goes_on && (line.starts_with("[] ") || line.starts_with("<<")))
+    let is_iri = iri
+        .is_some_and(|iri| !iri.contains(char::is_whitespace) && (goes_on || iri.contains("://")));
+    is_iri
+        || line.starts_with("_:")
+        || (goes_on && (line.starts_with("[] ") || line.starts_with("<<")))
 }
 
 /// Whether the first brace opens a graph of TriG, and not a formula of N3.
@@ -208,7 +255,8 @@ fn has_graphs(text: &str) -> bool {
         }
     }
     let name = String::from_utf8_lossy(statements.graph().expect("the loop has found it"));
-    let words = statement_lines(&name).filter(|line| !is_directive(line)).flat_map(str::split_whitespace);
+    let words =
+        statement_lines(&name).filter(|line| !is_directive(line)).flat_map(str::split_whitespace);
     match words.filter(|word| !word.eq_ignore_ascii_case("graph")).count() {
         0 => !["=>", "<=", "swap/log#"].iter().any(|rule| text.contains(rule)),
         words => words == 1,
@@ -219,9 +267,11 @@ fn has_graphs(text: &str) -> bool {
 fn is_table(text: &str) -> bool {
     let mut lines = statement_lines(text).filter(|line| !line.ends_with(['.', ';']));
     let (Some(header), Some(row)) = (lines.next(), lines.next()) else { return false };
-    let is_header = statement_lines(text).next() == Some(header) && !header.contains(['<', ':', '[', '{']);
+    let is_header =
+        statement_lines(text).next() == Some(header) && !header.contains(['<', ':', '[', '{']);
     let fits = |separator: char| {
-        header.contains(separator) && header.matches(separator).count() == row.matches(separator).count()
+        header.contains(separator)
+            && header.matches(separator).count() == row.matches(separator).count()
     };
     is_header && [',', ';', '\t'].into_iter().any(fits)
 }

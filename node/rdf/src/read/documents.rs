@@ -1,4 +1,5 @@
-//! Finds the documents of a file: itself, or the members of its archives. Each gets the parser for its format.
+//! Finds the documents of a file: itself, or the members of its archives. Each gets the parser for
+//! its format.
 
 use super::archive::{self, Catalog, Limits, Member, Seekable};
 use super::binary::{self, Binary};
@@ -11,7 +12,8 @@ use super::rdfjson::RdfJson;
 use super::records::{Layout, Records};
 use super::thrift::Thrift;
 use super::{
-    Allowance, Format, Options, Parser, PeerFormat, Progress, ReadError, Source, encoding, failure, jsonld, turtle, xml,
+    Allowance, Format, Options, Parser, PeerFormat, Progress, ReadError, Source, encoding, failure,
+    jsonld, turtle, xml,
 };
 use crate::format::Compression;
 use oxiri::Iri;
@@ -35,7 +37,8 @@ const HEAD_BYTES_MIN: u64 = 1024;
 const VERSION_BYTES_MAX: u64 = 16 << 10;
 
 /// Members with these extensions are no data, although their text may begin like it.
-const NO_DATA: [&str; 12] = ["md", "rst", "html", "htm", "pdf", "rq", "ru", "sparql", "shex", "xsl", "xslt", "svg"];
+const NO_DATA: [&str; 12] =
+    ["md", "rst", "html", "htm", "pdf", "rq", "ru", "sparql", "shex", "xsl", "xslt", "svg"];
 
 /// Where a text comes from.
 pub(super) enum Origin {
@@ -136,8 +139,12 @@ impl Documents {
             Unpacked::Archive => self.next()?.ok_or_else(|| {
                 self.progress.found_no_rdf();
                 let others = self.progress.other_members();
-                let example = others.names.first().map(|name| format!(", but other files, such as {name}"));
-                failure(&self.file, format!("the archive has no RDF file{}", example.unwrap_or_default()))
+                let example =
+                    others.names.first().map(|name| format!(", but other files, such as {name}"));
+                failure(
+                    &self.file,
+                    format!("the archive has no RDF file{}", example.unwrap_or_default()),
+                )
             }),
         }
     }
@@ -177,7 +184,11 @@ impl Documents {
         self.unpack(Box::new(self.progress.count(stream)), FileLocation::default())
     }
 
-    fn unpack(&mut self, mut bytes: Box<dyn Read + Send>, mut place: FileLocation) -> io::Result<Unpacked> {
+    fn unpack(
+        &mut self,
+        mut bytes: Box<dyn Read + Send>,
+        mut place: FileLocation,
+    ) -> io::Result<Unpacked> {
         loop {
             let (first, input) = peek(bytes, MAGIC_BYTES)?;
             let compression = Compression::of_bytes(&first);
@@ -209,10 +220,14 @@ impl Documents {
             let count = input.read(&mut buffer)?;
             self.spooled += count as u64;
             if self.spooled > self.allowance.bytes_max() {
-                let message = format!("the archives in it have more than {} bytes", self.allowance.bytes_max());
+                let message = format!(
+                    "the archives in it have more than {} bytes",
+                    self.allowance.bytes_max()
+                );
                 return Err(io::Error::new(io::ErrorKind::QuotaExceeded, message));
             }
-            // The size of a stream is known only at its end, so the bytes that it has had so far count.
+            // The size of a stream is known only at its end, so the bytes that it has had so far
+            // count.
             if self.limits.is_none() {
                 Limits::new(self.progress.bytes()).check(self.spooled)?;
             }
@@ -221,15 +236,21 @@ impl Documents {
                 return Ok(Box::new(copy));
             }
             io::Write::write_all(&mut copy, &buffer[..count]).map_err(|error| {
-                io::Error::other(format!("the archive cannot be copied into the temporary directory (TMPDIR): {error}"))
+                io::Error::other(format!(
+                    "the archive cannot be copied into the temporary directory (TMPDIR): {error}"
+                ))
             })?;
         }
     }
 
     fn enter(&mut self, archive: Box<dyn Seekable>, place: &FileLocation) -> io::Result<Unpacked> {
-        let members = archive::members(archive, self.limits.as_mut().expect("the first archive has set them"))?;
-        let placed =
-            |member: Member| (FileLocation { member: format!("{}/{}", place.member, member.name), ..*place }, member);
+        let members = archive::members(
+            archive,
+            self.limits.as_mut().expect("the first archive has set them"),
+        )?;
+        let placed = |member: Member| {
+            (FileLocation { member: format!("{}/{}", place.member, member.name), ..*place }, member)
+        };
         let members = Vec::from_iter(members.into_iter().rev().map(placed));
         self.catalog.add(members.iter().map(|(place, member)| (place.member.as_str(), member)));
         self.waiting.extend(members);
@@ -244,15 +265,26 @@ impl Documents {
         }
         match self.options.peer_format.or_else(|| PeerFormat::from_name(&extension(&self.file))) {
             Some(PeerFormat::Thrift) => {
-                return Ok(self.records("RDF Thrift", Box::new(Thrift::new(self.progress.clone())), text));
+                return Ok(self.records(
+                    "RDF Thrift",
+                    Box::new(Thrift::new(self.progress.clone())),
+                    text,
+                ));
             }
-            Some(PeerFormat::RdfJson) => return self.rdf_json(text).map_err(|error| self.failed(&place, &error)),
+            Some(PeerFormat::RdfJson) => {
+                return self.rdf_json(text).map_err(|error| self.failed(&place, &error));
+            }
             None => {}
         }
-        let (first, text) = peek(text, binary::HEAD_BYTES).map_err(|error| self.failed(&place, &error))?;
+        let (first, text) =
+            peek(text, binary::HEAD_BYTES).map_err(|error| self.failed(&place, &error))?;
         let text = Box::new(text);
         if binary::is_binary(&first) {
-            return Ok(self.records("binary RDF", Box::new(Binary::new(self.progress.clone())), text));
+            return Ok(self.records(
+                "binary RDF",
+                Box::new(Binary::new(self.progress.clone())),
+                text,
+            ));
         }
         let named = self.options.expected.or_else(|| Format::of_input(Path::new(&self.file)));
         let (head, text) = self.head(text).map_err(|error| self.failed(&place, &error))?;
@@ -265,7 +297,12 @@ impl Documents {
     }
 
     /// The document of a file in a binary format, which has no encoding.
-    fn records(&self, name: &'static str, layout: Box<dyn Layout>, bytes: Box<dyn Read + Send>) -> Document {
+    fn records(
+        &self,
+        name: &'static str,
+        layout: Box<dyn Layout>,
+        bytes: Box<dyn Read + Send>,
+    ) -> Document {
         let bytes = BufReader::new(self.allowance.until_cancelled(self.allowance.limit(bytes)));
         let budget = Budget::new(self.allowance.clone(), &self.options);
         self.without_base(Box::new(Records::new(name, layout, Box::new(bytes), budget)))
@@ -274,13 +311,20 @@ impl Documents {
     fn rdf_json(&self, text: Box<dyn Read + Send>) -> io::Result<Document> {
         let text = BufReader::new(self.allowance.until_cancelled(self.allowance.limit(text)));
         let text = encoding::decoded(text, self.options.encoding, false)?;
-        Ok(self.without_base(Box::new(RdfJson::new(text, Budget::new(self.allowance.clone(), &self.options)))))
+        Ok(self.without_base(Box::new(RdfJson::new(
+            text,
+            Budget::new(self.allowance.clone(), &self.options),
+        ))))
     }
 
     /// The document of a whole file, in a format that has graphs, and no relative IRIs.
     fn without_base(&self, parser: Box<dyn Parser>) -> Document {
         let graph = self.options.graph.clone().filter(|_| !self.options.keeps_default_graph);
-        Document { source: Arc::new(Source { graph, ..self.source(self.file.clone()) }), parser, directory: None }
+        Document {
+            source: Arc::new(Source { graph, ..self.source(self.file.clone()) }),
+            parser,
+            directory: None,
+        }
     }
 
     /// The source of the document that was taken last, as far as it does not depend on the format.
@@ -291,7 +335,8 @@ impl Documents {
             graph: None,
             lacks_base: false,
             encoding_example: if self.is_body() {
-                "with the option encoding=windows-1252, or with charset=windows-1252 in Content-Type"
+                "with the option encoding=windows-1252, or with charset=windows-1252 in \
+                 Content-Type"
             } else {
                 "--encoding windows-1252"
             },
@@ -308,7 +353,11 @@ impl Documents {
     }
 
     /// The document of a member. None for an archive, and for a file that is no RDF.
-    fn member(&mut self, place: &FileLocation, member: &Member) -> Result<Option<Document>, ReadError> {
+    fn member(
+        &mut self,
+        place: &FileLocation,
+        member: &Member,
+    ) -> Result<Option<Document>, ReadError> {
         let (name, extension) = (self.name(place), extension(&member.name));
         // Most files that end in `.xml` are no RDF, such as the catalog beside an ontology.
         let named = Format::of_input(Path::new(&member.name)).filter(|_| extension != "xml");
@@ -318,7 +367,9 @@ impl Documents {
         }
 
         let limits = self.limits.as_ref().expect("the first archive has set them");
-        let bytes = member.open().map(|bytes| self.allowance.until_cancelled(limits.count(bytes, &self.expanded)));
+        let bytes = member
+            .open()
+            .map(|bytes| self.allowance.until_cancelled(limits.count(bytes, &self.expanded)));
         let text = match bytes.and_then(|bytes| self.unpack(Box::new(bytes), place.clone())) {
             Ok(Unpacked::Archive) => return Ok(None),
             Ok(Unpacked::Text(text)) => text,
@@ -326,8 +377,12 @@ impl Documents {
         };
         let (head, text) = self.head(text).map_err(|error| self.failed(place, &error))?;
         let format = match content::choose(&head, named, &extension) {
-            Ok(format) if named.is_some() || matches!(Content::of(&head), Content::Rdf(_)) => format,
-            Err(refusal) if named.is_some() => return Err(failure(&name, refusal.message("give it its extension"))),
+            Ok(format) if named.is_some() || matches!(Content::of(&head), Content::Rdf(_)) => {
+                format
+            }
+            Err(refusal) if named.is_some() => {
+                return Err(failure(&name, refusal.message("give it its extension")));
+            }
             _ => {
                 self.progress.found_other_member(name);
                 return Ok(None);
@@ -343,7 +398,8 @@ impl Documents {
         let (first, text) = peek_until_error(text, HEAD_BYTES);
         let mut head = Vec::new();
         // The parser reports bytes that are invalid in the encoding, with their line.
-        let _ = encoding::decoded(Cursor::new(first), self.options.encoding, false)?.read_to_end(&mut head);
+        let _ = encoding::decoded(Cursor::new(first), self.options.encoding, false)?
+            .read_to_end(&mut head);
         Ok((head, Box::new(text)))
     }
 
@@ -357,7 +413,8 @@ impl Documents {
         let Documents { options, allowance, progress, .. } = self;
         let name = self.name(place);
         if options.keeps_labels && format == Format::RdfXml {
-            let message = "RDF/XML changes the labels of blank nodes: export another format for --blank-nodes";
+            let message = "RDF/XML changes the labels of blank nodes: export another format for \
+                           --blank-nodes";
             return Err(failure(&name, message.into()));
         }
         let text = BufReader::new(allowance.until_cancelled(allowance.limit(text)));
@@ -368,10 +425,12 @@ impl Documents {
             let (head, whole) = peek_until_error(text, VERSION_BYTES_MAX);
             (may_be_star, text) = (!content::declares_version(&head), Box::new(whole));
         }
-        let is_rdf_star = may_be_star && (options.is_rdf_star || Format::of_star_path(Path::new(&name)).is_some());
+        let is_rdf_star = may_be_star
+            && (options.is_rdf_star || Format::of_star_path(Path::new(&name)).is_some());
 
         let is_named_dataset = matches!(format, Format::NQuads | Format::TriG);
-        let graph = options.graph.clone().filter(|_| !(is_named_dataset && options.keeps_default_graph));
+        let graph =
+            options.graph.clone().filter(|_| !(is_named_dataset && options.keeps_default_graph));
         let path = self.path.as_ref().map(|path| path.join(place.member.trim_start_matches('/')));
         let path = path.map(|path| PathBuf::from_iter(path.components()));
         let url = |path: &Path| Url::from_file_path(path).ok().map(String::from);
@@ -385,12 +444,23 @@ impl Documents {
 
         let budget = Budget::new(allowance.clone(), options);
         let parser: Box<dyn Parser> = match (format, evidence) {
-            (Format::NTriples, Evidence::Name) => Box::new(Lines::new(RdfFormat::NTriples, text, options)),
+            (Format::NTriples, Evidence::Name) => {
+                Box::new(Lines::new(RdfFormat::NTriples, text, options))
+            }
             // An export may have many triples before its first quad.
-            (Format::NTriples | Format::NQuads, _) => Box::new(Lines::new(RdfFormat::NQuads, text, options)),
+            (Format::NTriples | Format::NQuads, _) => {
+                Box::new(Lines::new(RdfFormat::NQuads, text, options))
+            }
             (Format::Turtle | Format::TriG, _) => {
                 let (has_graphs, warns) = (format == Format::TriG, may_be_star && !is_rdf_star);
-                Box::new(turtle::Turtle::new(has_graphs, warns, base, text, budget, progress.clone()))
+                Box::new(turtle::Turtle::new(
+                    has_graphs,
+                    warns,
+                    base,
+                    text,
+                    budget,
+                    progress.clone(),
+                ))
             }
             (Format::RdfXml, _) => Box::new(xml::Xml::new(base, text, budget, progress.clone())),
             (Format::JsonLd, _) => {
@@ -400,12 +470,18 @@ impl Documents {
         };
         let is_n3 = format == Format::Turtle && extension(&name) == "n3";
         let source = Source { graph, lacks_base, is_n3, is_rdf_star, ..self.source(name) };
-        let directory = directory.filter(|_| options.base.is_none() && may_be_relative).and_then(url);
+        let directory =
+            directory.filter(|_| options.base.is_none() && may_be_relative).and_then(url);
         Ok(Document { source: Arc::new(source), parser, directory })
     }
 
     /// Where a document of JSON-LD finds its contexts.
-    fn contexts(&self, place: &FileLocation, base: Option<&str>, budget: &Budget) -> jsonld::Sources {
+    fn contexts(
+        &self,
+        place: &FileLocation,
+        base: Option<&str>,
+        budget: &Budget,
+    ) -> jsonld::Sources {
         let sources = jsonld::Sources::new(&self.options, base, &self.file, budget);
         match &self.path {
             _ if !place.member.is_empty() => {
@@ -422,7 +498,9 @@ impl Documents {
 
     fn how_to_name(&self) -> String {
         match self.is_body() {
-            true => "give it the extension or the media type of its format, or add the option format".into(),
+            true => "give it the extension or the media type of its format, or add the option \
+                     format"
+                .into(),
             false => format!("add --format ({})", Format::NAMES.join(", ")),
         }
     }

@@ -1,7 +1,7 @@
 //! Text as UTF-8, whatever encoding the file has.
 //!
-//! A byte-order mark decides. Without one, it is the encoding that the caller names, or the one that an XML file declares, or UTF-16 if every
-//! other byte at the beginning is zero, or UTF-8.
+//! A byte-order mark decides. Without one, it is the encoding that the caller names, or the one
+//! that an XML file declares, or UTF-16 if every other byte at the beginning is zero, or UTF-8.
 
 use super::compression::peek;
 use encoding_rs::{DecoderResult, UTF_8, UTF_16BE, UTF_16LE};
@@ -13,7 +13,8 @@ use std::ops::Range;
 pub struct Encoding(&'static encoding_rs::Encoding);
 
 impl Encoding {
-    /// The encoding of this name, as web pages and XML files write it: `windows-1252`, `iso-8859-15`, `shift_jis`.
+    /// The encoding of this name, as web pages and XML files write it: `windows-1252`,
+    /// `iso-8859-15`, `shift_jis`.
     pub fn from_name(name: &str) -> Option<Encoding> {
         encoding_rs::Encoding::for_label(name.as_bytes()).map(Encoding)
     }
@@ -31,7 +32,9 @@ pub(super) fn decoded(
     let (first, input) = peek(input, DECLARATION_BYTES_MAX)?;
     let (encoding, mark) = match first.as_slice() {
         [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => {
-            return Err(io::Error::other("this is UTF-32: convert it to UTF-8, for example with iconv"));
+            return Err(io::Error::other(
+                "this is UTF-32: convert it to UTF-8, for example with iconv",
+            ));
         }
         [0xef, 0xbb, 0xbf, ..] => (UTF_8, 3),
         [0xff, 0xfe, ..] => (UTF_16LE, 2),
@@ -67,10 +70,13 @@ fn declared(first: &[u8]) -> Option<String> {
 
 fn of_declaration(name: &str) -> io::Result<&'static encoding_rs::Encoding> {
     match Encoding::from_name(name) {
-        // The declaration itself was readable as ASCII, so the program that wrote it was wrong: XML from .NET often says so.
+        // The declaration itself was readable as ASCII, so the program that wrote it was wrong: XML
+        // from .NET often says so.
         Some(Encoding(encoding)) if encoding == UTF_16LE || encoding == UTF_16BE => Ok(UTF_8),
         Some(Encoding(encoding)) => Ok(encoding),
-        None => Err(io::Error::other(format!("the encoding {name:?} is unknown: convert the file to UTF-8"))),
+        None => Err(io::Error::other(format!(
+            "the encoding {name:?} is unknown: convert the file to UTF-8"
+        ))),
     }
 }
 
@@ -90,11 +96,15 @@ impl<R: BufRead> Read for Decoded<R> {
         while self.ready.is_empty() && !self.ended {
             if self.invalid {
                 let name = self.decoder.encoding().name();
-                return Err(io::Error::new(io::ErrorKind::InvalidData, format!("these bytes are not valid {name}")));
+                return Err(io::Error::new(
+                    io::ErrorKind::InvalidData,
+                    format!("these bytes are not valid {name}"),
+                ));
             }
             let bytes = self.input.fill_buf()?;
             let last = bytes.is_empty();
-            let (result, read, written) = self.decoder.decode_to_utf8_without_replacement(bytes, &mut self.text, last);
+            let (result, read, written) =
+                self.decoder.decode_to_utf8_without_replacement(bytes, &mut self.text, last);
             self.input.consume(read);
             self.ready = 0..written;
             match result {
@@ -118,7 +128,8 @@ mod tests {
     fn text(bytes: &[u8], named: Option<&str>, is_xml: bool) -> Result<String, String> {
         let named = named.map(|name| Encoding::from_name(name).expect(name));
         let mut text = String::new();
-        let mut input = decoded(Cursor::new(bytes.to_vec()), named, is_xml).map_err(|e| e.to_string())?;
+        let mut input =
+            decoded(Cursor::new(bytes.to_vec()), named, is_xml).map_err(|e| e.to_string())?;
         input.read_to_string(&mut text).map_err(|e| e.to_string())?;
         Ok(text)
     }
@@ -132,10 +143,17 @@ mod tests {
     #[test]
     fn marks_are_no_text_and_name_the_encoding() {
         let marked = format!("\u{feff}{LINE}");
-        for bytes in [marked.clone().into_bytes(), utf_16(&marked, u16::to_le_bytes), utf_16(&marked, u16::to_be_bytes)]
-        {
+        for bytes in [
+            marked.clone().into_bytes(),
+            utf_16(&marked, u16::to_le_bytes),
+            utf_16(&marked, u16::to_be_bytes),
+        ] {
             assert_eq!(text(&bytes, None, false).as_deref(), Ok(LINE));
-            assert_eq!(text(&bytes, Some("latin1"), true).as_deref(), Ok(LINE), "the mark is certain");
+            assert_eq!(
+                text(&bytes, Some("latin1"), true).as_deref(),
+                Ok(LINE),
+                "the mark is certain"
+            );
         }
         assert_eq!(text(b"\xef\xbb\xbf", None, false).as_deref(), Ok(""));
         assert!(text(b"\xff\xfe\0\0<\0\0\0", None, false).unwrap_err().contains("UTF-32"));
@@ -155,8 +173,9 @@ mod tests {
         let xml = |name: &str, e: &[u8]| {
             [b"<?xml version='1.0' encoding = '", name.as_bytes(), b"'?><a>", e, b"</a>"].concat()
         };
-        let value =
-            |bytes: &[u8]| text(bytes, None, true).map(|text| text.split(['<', '>']).nth(4).unwrap().to_owned());
+        let value = |bytes: &[u8]| {
+            text(bytes, None, true).map(|text| text.split(['<', '>']).nth(4).unwrap().to_owned())
+        };
         assert_eq!(value(&xml("ISO-8859-1", b"\xe9")).as_deref(), Ok("é"));
         assert_eq!(value(&xml("Windows-1251", b"\xe9")).as_deref(), Ok("й"));
         assert_eq!(value(&xml("utf-16", "é".as_bytes())).as_deref(), Ok("é"));

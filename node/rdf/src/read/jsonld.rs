@@ -1,11 +1,14 @@
-//! JSON-LD 1.1 (Processing Algorithms and API, sections 4, 5 and 8). The whole text must fit into memory, because its meaning can
-//! depend on its end. The nodes of a top-level array or `@graph` are then read one at a time.
+//! JSON-LD 1.1 (Processing Algorithms and API, sections 4, 5 and 8). The whole text must fit into
+//! memory, because its meaning can depend on its end. The nodes of a top-level array or `@graph`
+//! are then read one at a time.
 //!
-//! `jsonld/json.rs` makes a tree of a node, `expand.rs`, `values.rs` and `literals.rs` expand it, and `facts.rs` converts the result. `context.rs` and
-//! `define.rs` process contexts, and `sources.rs` finds those that a document refers to. `work.rs` bounds all of that.
+//! `jsonld/json.rs` makes a tree of a node, `expand.rs`, `values.rs` and `literals.rs` expand it,
+//! and `facts.rs` converts the result. `context.rs` and `define.rs` process contexts, and
+//! `sources.rs` finds those that a document refers to. `work.rs` bounds all of that.
 //!
-//! Nothing is lost without a word: what the standard drops silently is an error or a warning here. JSON without any fact is an error,
-//! unless it says that its graph is empty. Otherwise, the error page of a web service could replace a graph.
+//! Nothing is lost without a word: what the standard drops silently is an error or a warning here.
+//! JSON without any fact is an error, unless it says that its graph is empty. Otherwise, the error
+//! page of a web service could replace a graph.
 
 mod context;
 mod define;
@@ -61,7 +64,12 @@ struct Around {
 }
 
 impl JsonLd {
-    pub(super) fn new(sources: Sources, text: Box<dyn Read + Send>, budget: Budget, progress: Progress) -> JsonLd {
+    pub(super) fn new(
+        sources: Sources,
+        text: Box<dyn Read + Send>,
+        budget: Budget,
+        progress: Progress,
+    ) -> JsonLd {
         JsonLd {
             input: Some(Text::new(text)),
             text: Vec::new(),
@@ -81,10 +89,14 @@ impl JsonLd {
         input.fill(sizes.get(Size::FilePartBytes) + 1);
         input.end::<()>()?;
         if input.bytes().trim_ascii().is_empty() {
-            return Err(Invalid::fatal(None, format!("this is empty, which is not JSON. {EMPTY_GRAPH}")));
+            return Err(Invalid::fatal(
+                None,
+                format!("this is empty, which is not JSON. {EMPTY_GRAPH}"),
+            ));
         }
         if input.bytes().len() > sizes.get(Size::FilePartBytes) {
-            let message = format!("{}: convert it to N-Quads", too_large("JSON-LD document", sizes));
+            let message =
+                format!("{}: convert it to N-Quads", too_large("JSON-LD document", sizes));
             return Err(Invalid::fatal(None, message));
         }
 
@@ -163,7 +175,9 @@ impl JsonLd {
     /// The errors and the facts that were found since the last call.
     fn take_found(&mut self) -> Vec<Found> {
         let problems = self.work.take_problems();
-        let placed = problems.into_iter().map(|(at, problem)| Err(Invalid { place: Some(self.place(at)), ..problem }));
+        let placed = problems
+            .into_iter()
+            .map(|(at, problem)| Err(Invalid { place: Some(self.place(at)), ..problem }));
         let mut found = Vec::from_iter(placed);
         found.extend(self.facts.take().into_iter().map(Ok));
         self.has_rdf |= !found.is_empty();
@@ -173,7 +187,8 @@ impl JsonLd {
     /// Ascending offsets take one pass over the text. No offset lies within a line end.
     fn place(&mut self, at: u32) -> LineAndColumn {
         let at = at as usize;
-        let (from, place) = if at < self.cursor.0 { (0, LineAndColumn::START) } else { self.cursor };
+        let (from, place) =
+            if at < self.cursor.0 { (0, LineAndColumn::START) } else { self.cursor };
         self.cursor = (at, place.at(&self.text[from..], at - from));
         self.cursor.1
     }
@@ -199,7 +214,9 @@ impl Parser for JsonLd {
                 Invalid::fatal(Some(self.place(at)), message)
             }
             Fault::Fatal(None, message) => Invalid::fatal(None, message),
-            Fault::Excess(excess) => Invalid::fatal(None, self.work.budget.refuse(excess, "JSON-LD object")),
+            Fault::Excess(excess) => {
+                Invalid::fatal(None, self.work.budget.refuse(excess, "JSON-LD object"))
+            }
         })
     }
 }

@@ -1,7 +1,8 @@
 //! New labels for blank nodes, so that `_:b` of two files stays distinct.
 //!
-//! They begin with 16 hexadecimal digits that distinguish the file. These are a hash of its content, so that loading it again describes the
-//! same nodes and not new ones, or a number that the caller chooses.
+//! They begin with 16 hexadecimal digits that distinguish the file. These are a hash of its
+//! content, so that loading it again describes the same nodes and not new ones, or a number that
+//! the caller chooses.
 
 use crate::label::{LabelEncoding, from_foreign};
 use beam_wire::Term;
@@ -30,7 +31,8 @@ impl From<u64> for FileNumber {
 
 pub(super) struct Labels {
     number: FileNumber,
-    /// The file, if its content determines the number; and what else does. The thread that hashes it holds the lock.
+    /// The file, if its content determines the number; and what else does. The thread that hashes
+    /// it holds the lock.
     content: Option<Mutex<(PathBuf, String)>>,
     /// Set if only nodes without a label are renamed.
     kept: Option<LabelEncoding>,
@@ -41,10 +43,14 @@ impl Labels {
         Labels { number, content: None, kept: None }
     }
 
-    /// Hashes the content when the first blank node is met: many large files have none. `seed`: the same file has other nodes with another
-    /// seed.
+    /// Hashes the content when the first blank node is met: many large files have none. `seed`: the
+    /// same file has other nodes with another seed.
     pub(super) fn of_content(path: PathBuf, seed: String) -> Labels {
-        Labels { number: FileNumber::default(), content: Some(Mutex::new((path, seed))), kept: None }
+        Labels {
+            number: FileNumber::default(),
+            content: Some(Mutex::new((path, seed))),
+            kept: None,
+        }
     }
 
     pub(super) fn keeping(self, encoding: LabelEncoding) -> Labels {
@@ -55,8 +61,9 @@ impl Labels {
         self.number.clone()
     }
 
-    /// After the digits follows the label, if it is ASCII; for a node without one its number, as `-1`; otherwise a dot, with which no label
-    /// begins, and the bytes of the label in hexadecimal digits. `member` counts the files of an archive from 1, and is 0 for any other file.
+    /// After the digits follows the label, if it is ASCII; for a node without one its number, as
+    /// `-1`; otherwise a dot, with which no label begins, and the bytes of the label in hexadecimal
+    /// digits. `member` counts the files of an archive from 1, and is 0 for any other file.
     pub(super) fn rename(&self, term: &mut Term, member: u64) -> io::Result<()> {
         match term {
             Term::Blank(label) if self.kept.is_some() && !label.starts_with('-') => {
@@ -67,12 +74,15 @@ impl Labels {
                 match label.strip_prefix('-').unwrap_or(label) {
                     ascii if is_label(ascii) => label.insert_str(0, &format!("{number:016x}")),
                     other => {
-                        let digits: String = other.bytes().map(|byte| format!("{byte:02x}")).collect();
+                        let digits: String =
+                            other.bytes().map(|byte| format!("{byte:02x}")).collect();
                         *label = format!("{number:016x}.{digits}");
                     }
                 }
             }
-            Term::Triple(parts) => parts.iter_mut().try_for_each(|part| self.rename(part, member))?,
+            Term::Triple(parts) => {
+                parts.iter_mut().try_for_each(|part| self.rename(part, member))?
+            }
             Term::Iri(_) | Term::Literal { .. } | Term::LangLiteral { .. } => {}
         }
         Ok(())
@@ -95,8 +105,8 @@ impl Labels {
     }
 }
 
-/// The blank node for a label of a format that allows any text. A label that is empty, or looks like the number of an unnamed node,
-/// gets a dot in front.
+/// The blank node for a label of a format that allows any text. A label that is empty, or looks
+/// like the number of an unnamed node, gets a dot in front.
 pub(super) fn written_blank(label: &str) -> Term {
     let is_odd = label.is_empty() || label.starts_with(['-', '.']);
     Term::Blank(if is_odd { format!(".{label}") } else { label.to_owned() })

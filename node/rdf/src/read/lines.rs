@@ -3,7 +3,10 @@
 use super::odd_terms::{ADVICE, OddTerms, READ_LENIENTLY};
 use super::spelling::respelled;
 use super::text::{LineAndColumn, Text};
-use super::{CHUNK_BYTES, EXCERPT_BYTES, Found, Invalid, Options, PART_BYTES, Parser, Quad, ReadError, Source};
+use super::{
+    CHUNK_BYTES, EXCERPT_BYTES, Found, Invalid, Options, PART_BYTES, Parser, Quad, ReadError,
+    Source,
+};
 use super::{admit, check, check_size, nesting, plain, too_large};
 use crate::{convert, star};
 use beam_wire::Term;
@@ -11,7 +14,8 @@ use beam_wire::env::{Size, Sizes};
 use oxrdfio::{RdfFormat, RdfParser};
 use std::io::Read;
 
-/// Lines that are parsed at a time. Their facts are then still in the processor's cache when they are used.
+/// Lines that are parsed at a time. Their facts are then still in the processor's cache when they
+/// are used.
 const LINES_MAX: usize = 64;
 
 pub(super) struct Lines {
@@ -55,7 +59,13 @@ impl Lines {
     /// The next lines, of which up to so many may have a fact; none at the end.
     pub(super) fn cut(&mut self, facts_max: usize) -> Option<SomeLines> {
         let text = Vec::with_capacity(CHUNK_BYTES.min(self.cut_bytes + self.cut_bytes / 4));
-        let mut cut = SomeLines { text, facts: 0, first: self.text.place().line, format: self.format, failure: None };
+        let mut cut = SomeLines {
+            text,
+            facts: 0,
+            first: self.text.place().line,
+            format: self.format,
+            failure: None,
+        };
         while cut.facts < facts_max && cut.text.len() < CHUNK_BYTES {
             match self.complete() {
                 Ok(true) => {}
@@ -77,7 +87,8 @@ impl Lines {
         (!cut.text.is_empty()).then_some(cut)
     }
 
-    /// Reads until the text begins with complete lines. Returns false at its end. A line that is too long is skipped.
+    /// Reads until the text begins with complete lines. Returns false at its end. A line that is
+    /// too long is skipped.
     fn complete(&mut self) -> Result<bool, Invalid> {
         let mut wanted = PART_BYTES;
         while self.complete_bytes == 0 {
@@ -97,7 +108,11 @@ impl Lines {
                 return ended.map(|_| false);
             }
             if bytes.len() >= self.sizes.get(Size::FilePartBytes) {
-                let error = Invalid::part(self.text.place(), too_large("line", &self.sizes), &bytes[..EXCERPT_BYTES]);
+                let error = Invalid::part(
+                    self.text.place(),
+                    too_large("line", &self.sizes),
+                    &bytes[..EXCERPT_BYTES],
+                );
                 // The end of the line stays, as an empty line.
                 self.text.skip_until(|bytes, _| memchr::memchr2(b'\r', b'\n', bytes));
                 return Err(error);
@@ -160,7 +175,8 @@ impl<'t> Line<'t> {
         plain::words(short, self.format.supports_datasets())
     }
 
-    /// Calls `each` with its fact as the database gets it and the links of its quoted triples, or with its error.
+    /// Calls `each` with its fact as the database gets it and the links of its quoted triples, or
+    /// with its error.
     pub fn read(self, source: &Source, mut each: impl FnMut(Result<(Quad, Vec<Quad>), ReadError>)) {
         self.parse(&source.sizes, source.odd_terms, |found| match found {
             Ok(quad) => each(source.place(quad)),
@@ -175,20 +191,26 @@ impl<'t> Line<'t> {
         // Joined files have byte-order marks within.
         let line = self.text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(self.text);
         let place = |column| LineAndColumn { line: self.number, column };
-        let (column, message) = match parse_line(&RdfParser::from_format(self.format), line, sizes) {
+        let (column, message) = match parse_line(&RdfParser::from_format(self.format), line, sizes)
+        {
             Ok(quads) => return quads.into_iter().for_each(|quad| each(Ok(quad))),
             Err(error) => error,
         };
 
         let mut repairs = Vec::new();
-        let mut lenient = |odd_terms| parse_leniently(line, self.format, odd_terms, sizes, &mut repairs);
+        let mut lenient =
+            |odd_terms| parse_leniently(line, self.format, odd_terms, sizes, &mut repairs);
         let (column, message) = match (lenient(odd_terms), odd_terms) {
             (Ok(quads), OddTerms::Keep | OddTerms::Repair) | (Ok(quads @ Parsed::Star(_)), _) => {
-                repairs.into_iter().for_each(|repair| each(Err(Invalid::repaired(Some(place(column)), repair))));
+                repairs
+                    .into_iter()
+                    .for_each(|repair| each(Err(Invalid::repaired(Some(place(column)), repair))));
                 return quads.into_quads().into_iter().for_each(|quad| each(Ok(quad)));
             }
             (Err(Some(in_star)), _) => in_star,
-            (_, OddTerms::Refuse) if lenient(OddTerms::Repair).is_ok() => (column, message + ADVICE),
+            (_, OddTerms::Refuse) if lenient(OddTerms::Repair).is_ok() => {
+                (column, message + ADVICE)
+            }
             _ => (column, message),
         };
         each(Err(Invalid::part(place(column), message, line)));
@@ -210,7 +232,8 @@ impl Parsed {
     }
 }
 
-/// The error has a column and a message only for a line of RDF-star. For any other, that of the strict parser is the better one.
+/// The error has a column and a message only for a line of RDF-star. For any other, that of the
+/// strict parser is the better one.
 fn parse_leniently(
     line: &[u8],
     format: RdfFormat,
@@ -221,7 +244,8 @@ fn parse_leniently(
     let text = if odd_terms == OddTerms::Repair { respelled(line, repairs) } else { line.to_vec() };
     if let Some(text) = str::from_utf8(&text).ok().filter(|text| has_quoted_triple(text)) {
         let mut rest = text;
-        let quad = parse_star(&mut rest, format, odd_terms, repairs).and_then(|quad| check_size(quad, sizes));
+        let quad = parse_star(&mut rest, format, odd_terms, repairs)
+            .and_then(|quad| check_size(quad, sizes));
         let column = text[..text.len() - rest.len()].chars().count() as u64 + 1;
         return quad.map(Parsed::Star).map_err(|message| Some((column, message)));
     }
@@ -230,21 +254,25 @@ fn parse_leniently(
     }
 
     let parser = RdfParser::from_format(format).lenient().for_slice(&*text);
-    let quads =
-        parser.map(|quad| admit(quad.ok()?, odd_terms, sizes, repairs).ok()).collect::<Option<_>>().ok_or(None)?;
+    let quads = parser
+        .map(|quad| admit(quad.ok()?, odd_terms, sizes, repairs).ok())
+        .collect::<Option<_>>()
+        .ok_or(None)?;
     if repairs.is_empty() {
         repairs.extend((odd_terms == OddTerms::Repair).then(|| READ_LENIENTLY.into()));
     }
     Ok(Parsed::Odd(quads))
 }
 
-/// Whether `<<` without a parenthesis stands before the first string of a line. A quoted triple cannot follow a string.
+/// Whether `<<` without a parenthesis stands before the first string of a line. A quoted triple
+/// cannot follow a string.
 pub(super) fn has_quoted_triple(line: &str) -> bool {
     let before_strings = line.split('"').next().unwrap_or_default();
     before_strings.split("<<").skip(1).any(|after| !after.starts_with('('))
 }
 
-/// Reads a line of N-Triples-star or N-Quads-star. Its quoted triples become reifiers. After an error, the text begins with its cause.
+/// Reads a line of N-Triples-star or N-Quads-star. Its quoted triples become reifiers. After an
+/// error, the text begins with its cause.
 pub(super) fn parse_star(
     rest: &mut &str,
     format: RdfFormat,
@@ -261,10 +289,15 @@ pub(super) fn parse_star(
     let graph = has_graph.then(|| term(rest)).transpose()?;
 
     *rest = rest.trim_start();
-    let after = rest.strip_prefix('.').map(str::trim).filter(|after| after.is_empty() || after.starts_with('#'));
+    let after = rest
+        .strip_prefix('.')
+        .map(str::trim)
+        .filter(|after| after.is_empty() || after.starts_with('#'));
     after.ok_or("the `.` that ends the line is expected here")?;
-    let places =
-        fact[0].can_be_subject().and(fact[1].can_be_predicate()).and(graph.iter().try_for_each(Term::can_be_graph));
+    let places = fact[0]
+        .can_be_subject()
+        .and(fact[1].can_be_predicate())
+        .and(graph.iter().try_for_each(Term::can_be_graph));
     places.map(|()| Quad { fact, graph }).map_err(|error| error.to_string())
 }
 
@@ -273,7 +306,8 @@ pub(crate) fn parse_term(word: &str) -> Option<Term> {
     let line = format!("<x:> <x:> {word} .\n");
     let plain = plain::words(&line, false).and_then(|words| plain::term(words.fact[2]));
     plain.or_else(|| {
-        let quad = RdfParser::from_format(RdfFormat::NTriples).lenient().for_slice(&line).next()?.ok()?;
+        let quad =
+            RdfParser::from_format(RdfFormat::NTriples).lenient().for_slice(&line).next()?.ok()?;
         convert::from_oxrdf(quad.object).ok()
     })
 }
@@ -283,7 +317,11 @@ fn numbered(text: &[u8], first: u64, format: RdfFormat) -> impl Iterator<Item = 
 }
 
 /// The fact of a line, if it has one; or the column of the first error and its message.
-pub(super) fn parse_line(parser: &RdfParser, line: &[u8], sizes: &Sizes) -> Result<Vec<Quad>, (u64, String)> {
+pub(super) fn parse_line(
+    parser: &RdfParser,
+    line: &[u8],
+    sizes: &Sizes,
+) -> Result<Vec<Quad>, (u64, String)> {
     if nesting::is_deep(line) {
         return Err((1, nesting::message()));
     }
@@ -322,7 +360,8 @@ fn split(mut text: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-/// The end of the last complete line. A carriage return at the end may belong to a line feed that follows.
+/// The end of the last complete line. A carriage return at the end may belong to a line feed that
+/// follows.
 fn last_end(text: &[u8]) -> usize {
     let last = |text: &[u8], end| text.iter().rposition(|c| *c == end).map(|at| at + 1);
     last(text, b'\n').or_else(|| last(&text[..text.len().saturating_sub(1)], b'\r')).unwrap_or(0)

@@ -1,6 +1,7 @@
-//! Rejects triple terms that are nested so deeply that the parser would overflow the stack (dropping a term with a million levels
-//! aborts the process). In a line of N-Triples it sees only bytes, so it also counts brackets in strings. That is why its limit is far
-//! above that of terms, and the count restarts after each full stop.
+//! Rejects triple terms that are nested so deeply that the parser would overflow the stack
+//! (dropping a term with a million levels aborts the process). In a line of N-Triples it sees only
+//! bytes, so it also counts brackets in strings. That is why its limit is far above that of terms,
+//! and the count restarts after each full stop.
 
 use beam_wire::term::{DEPTH_MAX, Term};
 

@@ -1,7 +1,8 @@
-//! Terms that RDF does not allow, although files have them: IRIs against RFC 3987, and language tags against BCP 47.
+//! Terms that RDF does not allow, although files have them: IRIs against RFC 3987, and language
+//! tags against BCP 47.
 //!
-//! The SDK stores those that the grammar of N-Triples allows, so an export may have some. Only the reader's caller decides what happens
-//! to them, and never the text.
+//! The SDK stores those that the grammar of N-Triples allows, so an export may have some. Only the
+//! reader's caller decides what happens to them, and never the text.
 
 use super::{ReadError, check_well_formed};
 use crate::convert::{as_oxrdf, beginning};
@@ -12,10 +13,12 @@ use std::sync::Arc;
 use std::{fmt, io};
 
 /// Follows the error about such a term.
-pub(super) const ADVICE: &str = "; set the option odd-terms to repair, or to keep if Beam has exported the term";
+pub(super) const ADVICE: &str =
+    "; set the option odd-terms to repair, or to keep if Beam has exported the term";
 
 /// Reports what [`repair::without_lone_surrogates`] has done.
-pub(super) const LONE_SURROGATES: &str = "replaced each \\u that is only half of a character by U+FFFD";
+pub(super) const LONE_SURROGATES: &str =
+    "replaced each \\u that is only half of a character by U+FFFD";
 
 /// Reports a text that only the lenient parser takes, although no term had to be changed.
 pub(super) const READ_LENIENTLY: &str =
@@ -67,11 +70,14 @@ impl fmt::Debug for Repairs {
 }
 
 impl OddTerms {
-    /// Checks a term, except for the labels of blank nodes. If the term is changed, `repairs` gets a message.
+    /// Checks a term, except for the labels of blank nodes. If the term is changed, `repairs` gets
+    /// a message.
     pub(super) fn admit(self, term: &mut Term, repairs: &mut Vec<String>) -> Result<(), String> {
         match term {
             Term::Blank(_) => return Ok(()),
-            Term::Triple(parts) => return parts.iter_mut().try_for_each(|part| self.admit(part, repairs)),
+            Term::Triple(parts) => {
+                return parts.iter_mut().try_for_each(|part| self.admit(part, repairs));
+            }
             _ => {}
         }
         let unstorable = term.check().err().map(|error| beginning(&error.to_string()).to_owned());
@@ -94,17 +100,22 @@ impl OddTerms {
 
 /// Returns the repaired term, or none for a relative IRI, which needs a base and no repair.
 fn repaired(term: &Term) -> Option<Term> {
-    let iri = |iri: &str| Some(iri.trim()).filter(|iri| beam_iri::is_absolute(iri)).map(repair::iri);
+    let iri =
+        |iri: &str| Some(iri.trim()).filter(|iri| beam_iri::is_absolute(iri)).map(repair::iri);
     Some(match term {
         Term::Iri(text) => Term::Iri(iri(text)?),
         Term::Literal { lexical, datatype } => match datatype.strip_prefix(RDF) {
             Some("langString" | "dirLangString") => Term::string(lexical),
             _ => Term::Literal { lexical: lexical.clone(), datatype: iri(datatype)? },
         },
-        Term::LangLiteral { lexical, language, direction } => match repair::language_tag(language) {
-            Some(language) => Term::LangLiteral { lexical: lexical.clone(), language, direction: *direction },
-            None => Term::string(lexical),
-        },
+        Term::LangLiteral { lexical, language, direction } => {
+            match repair::language_tag(language) {
+                Some(language) => {
+                    Term::LangLiteral { lexical: lexical.clone(), language, direction: *direction }
+                }
+                None => Term::string(lexical),
+            }
+        }
         Term::Blank(_) | Term::Triple(_) => return None,
     })
 }
@@ -114,6 +125,8 @@ fn shown(term: &Term) -> String {
     match term {
         Term::LangLiteral { language, .. } => format!("@{}", beginning(language)),
         Term::Literal { datatype, .. } => format!("^^<{}>", beginning(datatype)),
-        term => as_oxrdf(term).map_or_else(String::new, |term| beginning(&term.to_string()).to_owned()),
+        term => {
+            as_oxrdf(term).map_or_else(String::new, |term| beginning(&term.to_string()).to_owned())
+        }
     }
 }

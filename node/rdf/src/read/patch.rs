@@ -1,4 +1,5 @@
-//! Reads [RDF Patch](https://afs.github.io/rdf-delta/rdf-patch.html), the format in which Apache Jena logs changes.
+//! Reads [RDF Patch](https://afs.github.io/rdf-delta/rdf-patch.html), the format in which Apache
+//! Jena logs changes.
 //!
 //! ```text
 //! H id <uuid:0686c69d-8f89-4496-acb5-744f0157a8db> .
@@ -9,9 +10,10 @@
 //! TC .
 //! ```
 //!
-//! A patch consists of *blocks*: a transaction, or a run of rows outside of any. [`PatchReader`] adds the rows of a block to
-//! [`Changes`], all or none of them. Labels name the blank nodes of the database, and are kept. `tokens.rs` reads the terms,
-//! `checks.rs` checks them, and `changes.rs` turns rows that count in order into one transaction.
+//! A patch consists of *blocks*: a transaction, or a run of rows outside of any. [`PatchReader`]
+//! adds the rows of a block to [`Changes`], all or none of them. Labels name the blank nodes of the
+//! database, and are kept. `tokens.rs` reads the terms, `checks.rs` checks them, and `changes.rs`
+//! turns rows that count in order into one transaction.
 
 mod changes;
 mod checks;
@@ -47,16 +49,19 @@ const DEFAULT_GRAPHS: [&str; 2] = [DEFAULT_GRAPH, "urn:x-arq:DefaultGraphNode"];
 const DECLARED_MAX: usize = 10 * PREFIXES_MAX;
 const PREFIX_BYTES_MAX: usize = 2048;
 
-/// How many times the limit of a body its rows may have, with all names written out. They take that room in a temporary file.
+/// How many times the limit of a body its rows may have, with all names written out. They take that
+/// room in a temporary file.
 pub const EXPANSION_MAX: u64 = 20;
 
-/// Whether a file with these first bytes is neither compressed nor UTF-16, so that [`PatchReader::resume`] can read it.
+/// Whether a file with these first bytes is neither compressed nor UTF-16, so that
+/// [`PatchReader::resume`] can read it.
 pub fn is_plain(first: &[u8]) -> bool {
     let is_utf_16 = matches!(first, [0xfe | 0xff, ..] | [0, ..] | [_, 0, ..]);
     !is_utf_16 && Compression::of_bytes(first).is_none() && !super::archive::is_zip(first)
 }
 
-/// Whether more bytes may mend an error in a file that is not [plain](is_plain). `input` is the whole file.
+/// Whether more bytes may mend an error in a file that is not [plain](is_plain). `input` is the
+/// whole file.
 pub fn is_cut_off(input: impl Read + Send + 'static, error: &ReadError) -> bool {
     let (first, input) = compression::peek_until_error(input, compression::MAGIC_BYTES);
     if Compression::of_bytes(&first).is_none() {
@@ -90,7 +95,8 @@ pub struct PatchReader {
 pub enum Block {
     /// A whole block. Its rows were added, unless it ends with `TA`.
     Complete,
-    /// The text ends within a block, of which nothing was added. The error is for a text that will not grow.
+    /// The text ends within a block, of which nothing was added. The error is for a text that will
+    /// not grow.
     Unfinished(ReadError),
     /// The text has no further block.
     End,
@@ -146,7 +152,8 @@ impl PatchReader {
         PatchReader::of_body(input, file, None, Allowance::of_file())
     }
 
-    /// As [`PatchReader::new`], for the body of a request, which has limits and may name its encoding.
+    /// As [`PatchReader::new`], for the body of a request, which has limits and may name its
+    /// encoding.
     ///
     /// # Errors
     /// If the first bytes cannot be read.
@@ -165,13 +172,18 @@ impl PatchReader {
         Ok(PatchReader::of_text(text, name, RowBoundary::default(), allowance))
     }
 
-    /// Reads the rest of a [plain](is_plain) file, from a place that [`PatchReader::mark`] has returned. The input begins there.
-    /// Prefixes that were declared before that place are unknown.
+    /// Reads the rest of a [plain](is_plain) file, from a place that [`PatchReader::mark`] has
+    /// returned. The input begins there. Prefixes that were declared before that place are unknown.
     pub fn resume(input: impl Read + Send + 'static, file: &str, mark: RowBoundary) -> PatchReader {
         PatchReader::of_text(Box::new(input), file, mark, Allowance::of_file())
     }
 
-    fn of_text(text: Box<dyn Read + Send>, file: &str, mark: RowBoundary, allowance: Allowance) -> PatchReader {
+    fn of_text(
+        text: Box<dyn Read + Send>,
+        file: &str,
+        mark: RowBoundary,
+        allowance: Allowance,
+    ) -> PatchReader {
         PatchReader {
             file: file.to_owned(),
             tokens: Tokens::new(text, mark, allowance.clone()),
@@ -186,7 +198,8 @@ impl PatchReader {
         }
     }
 
-    /// For a file that another program is writing: a last line without a line end is not read, unless it ends a transaction.
+    /// For a file that another program is writing: a last line without a line end is not read,
+    /// unless it ends a transaction.
     pub fn growing(mut self) -> PatchReader {
         self.tokens.is_growing = true;
         self
@@ -223,7 +236,9 @@ impl PatchReader {
     /// As [`PatchReader::read_rest`].
     pub fn read_all(&mut self, changes: &mut Changes) -> Result<(), ReadError> {
         if self.read_rest(changes)? == 0 {
-            let message = format!("the patch is incomplete: it has no transaction, from `{BEGIN}` to `{COMMIT}`");
+            let message = format!(
+                "the patch is incomplete: it has no transaction, from `{BEGIN}` to `{COMMIT}`"
+            );
             return Err(failure(&self.file, message));
         }
         Ok(())
@@ -264,15 +279,23 @@ impl PatchReader {
         match ending {
             Ok(Ending::Kept | Ending::Aborted) => Ok(Block::Complete),
             Ok(Ending::NoBlock) => Ok(Block::End),
-            Err(Stop::Ended) => Ok(Block::Unfinished(self.error(self.tokens.line_number(), incomplete(within)))),
+            Err(Stop::Ended) => {
+                Ok(Block::Unfinished(self.error(self.tokens.line_number(), incomplete(within))))
+            }
             Err(Stop::Unreadable(message)) => Err(self.error(self.tokens.line_number(), message)),
-            Err(Stop::Invalid(message)) if self.tokens.is_cut_off() && matches!(within, Within::Transaction(_)) => {
-                Err(self.error(self.row_line, format!("{message}. The patch may be incomplete: it ends on this line")))
+            Err(Stop::Invalid(message))
+                if self.tokens.is_cut_off() && matches!(within, Within::Transaction(_)) =>
+            {
+                Err(self.error(
+                    self.row_line,
+                    format!("{message}. The patch may be incomplete: it ends on this line"),
+                ))
             }
             Err(Stop::Invalid(message)) => Err(self.error(self.row_line, message)),
-            Err(Stop::Skippable(message)) => {
-                Err(ReadError { skipped: Some(String::new()), ..self.error(self.row_line, message) })
-            }
+            Err(Stop::Skippable(message)) => Err(ReadError {
+                skipped: Some(String::new()),
+                ..self.error(self.row_line, message)
+            }),
         }
     }
 
@@ -285,7 +308,9 @@ impl PatchReader {
             };
             let code = match (next, *within) {
                 (None, Within::Nothing) => break (Ending::NoBlock, self.mark),
-                (None | Some((Code::Begin | Code::Header, _)), Within::Run) => break (Ending::Kept, end_of_run),
+                (None | Some((Code::Begin | Code::Header, _)), Within::Run) => {
+                    break (Ending::Kept, end_of_run);
+                }
                 (None, Within::Transaction(_)) => return Err(Stop::Ended),
                 (Some((code, bytes)), _) => {
                     self.tokens.pass(bytes);
@@ -301,7 +326,9 @@ impl PatchReader {
                 (Code::Begin, Within::Transaction(line)) => return Err(nested(line)),
                 (Code::Begin, _) => *within = Within::Transaction(self.row_line),
                 (Code::Commit | Code::Abort, Within::Nothing | Within::Run) => {
-                    return Err(Stop::Invalid(format!("this row ends a transaction, but no `{BEGIN}` has begun one")));
+                    return Err(Stop::Invalid(format!(
+                        "this row ends a transaction, but no `{BEGIN}` has begun one"
+                    )));
                 }
                 (Code::Commit | Code::Abort | Code::Segment, _) => {}
                 (Code::AddPrefix | Code::DeletePrefix, _) => self.prefix(code)?,
@@ -339,9 +366,9 @@ impl PatchReader {
             "PD" => Code::DeletePrefix,
             "Z" => Code::Segment,
             _ => {
-                return Err(self
-                    .tokens
-                    .unexpected("a row of RDF Patch, which begins with A, D, TX, TC, TA, PA, PD or H"));
+                return Err(self.tokens.unexpected(
+                    "a row of RDF Patch, which begins with A, D, TX, TC, TA, PA, PD or H",
+                ));
             }
         };
         Ok((code, word.len()))
@@ -356,14 +383,19 @@ impl PatchReader {
         }
     }
 
-    /// Reads the rest of `PA` or `PD`. Beam has one set of prefixes for all graphs, so the graph of such a row is ignored.
+    /// Reads the rest of `PA` or `PD`. Beam has one set of prefixes for all graphs, so the graph of
+    /// such a row is ignored.
     fn prefix(&mut self, code: Code) -> Result<(), Stop> {
         let name = self.tokens.name()?;
         let name = name.strip_suffix(':').unwrap_or(&name).to_owned();
         let namespace = match code {
             Code::AddPrefix if self.tokens.peek()?.starts_with('<') => Some(self.tokens.iri()?),
-            Code::AddPrefix if self.tokens.peek()?.starts_with(['"', '\'']) => Some(self.tokens.name()?),
-            Code::AddPrefix => return Err(self.tokens.unexpected("a namespace in `<>` or in quotes")),
+            Code::AddPrefix if self.tokens.peek()?.starts_with(['"', '\'']) => {
+                Some(self.tokens.name()?)
+            }
+            Code::AddPrefix => {
+                return Err(self.tokens.unexpected("a namespace in `<>` or in quotes"));
+            }
             _ => None,
         };
         // rdflib's form of `PD` repeats the namespace, which reads like a graph.
@@ -372,7 +404,9 @@ impl PatchReader {
         }
 
         if name.len() + namespace.as_ref().map_or(0, String::len) > PREFIX_BYTES_MAX {
-            return Err(Stop::Invalid(format!("a prefix and its namespace may have {PREFIX_BYTES_MAX} bytes")));
+            return Err(Stop::Invalid(format!(
+                "a prefix and its namespace may have {PREFIX_BYTES_MAX} bytes"
+            )));
         }
         let before = match namespace {
             Some(namespace) => self.prefixes.insert(name.clone(), namespace),
@@ -380,7 +414,9 @@ impl PatchReader {
         };
         self.replaced.entry(name).or_insert(before);
         if self.prefixes.len().max(self.replaced.len()) > DECLARED_MAX {
-            return Err(Stop::Invalid(format!("a patch may declare {DECLARED_MAX} prefixes: split it")));
+            return Err(Stop::Invalid(format!(
+                "a patch may declare {DECLARED_MAX} prefixes: split it"
+            )));
         }
         Ok(())
     }
@@ -415,10 +451,13 @@ impl PatchReader {
         if changes.totals().bytes > self.allowance.bytes_max().saturating_mul(EXPANSION_MAX) {
             self.allowance.note_exceeded();
             return Err(Stop::Invalid(format!(
-                "with all names written out, the rows exceed {EXPANSION_MAX} times the limit of the body: split it"
+                "with all names written out, the rows exceed {EXPANSION_MAX} times the limit of \
+                 the body: split it"
             )));
         }
-        own.iter().try_for_each(|change| changes.add(change)).map_err(|error| Stop::Unreadable(error.to_string()))
+        own.iter()
+            .try_for_each(|change| changes.add(change))
+            .map_err(|error| Stop::Unreadable(error.to_string()))
     }
 
     fn terms(&mut self, code: Code) -> Result<FactChange, Stop> {
@@ -437,7 +476,11 @@ impl PatchReader {
     fn check_size(&self, FactChange { fact, graph, .. }: &FactChange) -> Result<(), String> {
         let bytes = Builder::bytes_of(fact, graph.as_ref());
         if self.tokens.sizes.is_exceeded(Size::FileFactBytes, bytes) {
-            return Err(fact_too_large(&Quad { fact: fact.clone(), graph: graph.clone() }, bytes, &self.tokens.sizes));
+            return Err(fact_too_large(
+                &Quad { fact: fact.clone(), graph: graph.clone() },
+                bytes,
+                &self.tokens.sizes,
+            ));
         }
         Ok(())
     }
@@ -445,8 +488,12 @@ impl PatchReader {
     /// Reports the current row as skipped, or fails if rows are not to be skipped.
     fn skip(&self, message: String) -> Result<(), Stop> {
         let Some(skip) = &self.checks.skip else { return Err(Stop::Skippable(message)) };
-        let error = ReadError { skipped: Some(self.tokens.line().to_owned()), ..self.error(self.row_line, message) };
-        skip(&error).map_err(|error| Stop::Unreadable(format!("cannot list the skipped row: {error}")))
+        let error = ReadError {
+            skipped: Some(self.tokens.line().to_owned()),
+            ..self.error(self.row_line, message)
+        };
+        skip(&error)
+            .map_err(|error| Stop::Unreadable(format!("cannot list the skipped row: {error}")))
     }
 
     fn graph_of_row(&mut self) -> Result<Option<Term>, Stop> {
@@ -490,7 +537,8 @@ fn incomplete(within: Within) -> String {
     match within {
         Within::Transaction(line) => {
             format!(
-                "the patch is incomplete: the transaction that begins on line {line} lacks its last row, `{COMMIT}`"
+                "the patch is incomplete: the transaction that begins on line {line} lacks its \
+                 last row, `{COMMIT}`"
             )
         }
         Within::Nothing | Within::Run => "the patch is incomplete: it ends within a row".into(),
@@ -499,7 +547,8 @@ fn incomplete(within: Within) -> String {
 
 fn nested(line: u64) -> Stop {
     Stop::Invalid(format!(
-        "the transaction that begins on line {line} has no end: put `{COMMIT}` before this row to apply it, or `TA .` to discard it"
+        "the transaction that begins on line {line} has no end: put `{COMMIT}` before this row to \
+         apply it, or `TA .` to discard it"
     ))
 }
 

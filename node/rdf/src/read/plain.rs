@@ -1,14 +1,17 @@
-//! A shortcut for the lines that nearly all of a dump consists of: N-Triples and N-Quads without comments, triple terms, and escapes in IRIs.
+//! A shortcut for the lines that nearly all of a dump consists of: N-Triples and N-Quads without
+//! comments, triple terms, and escapes in IRIs.
 //!
-//! It accepts only what the library accepts, with the same result. All other lines, and so all errors, are the library's.
-//! A line is first divided into words, so that a caller who has seen a word before need not make its term again.
+//! It accepts only what the library accepts, with the same result. All other lines, and so all
+//! errors, are the library's. A line is first divided into words, so that a caller who has seen a
+//! word before need not make its term again.
 
 use super::Quad;
 use beam_wire::term::{Term, XSD_STRING};
 use memchr::{memchr, memchr_iter, memchr2};
 use oxrdf::NamedNodeRef;
 
-/// The texts of the terms of a fact. Each has the form that its place demands, but may still be invalid.
+/// The texts of the terms of a fact. Each has the form that its place demands, but may still be
+/// invalid.
 pub(crate) struct Words<'t> {
     pub fact: [&'t str; 3],
     pub graph: Option<&'t str>,
@@ -30,8 +33,13 @@ pub(super) fn words(mut line: &str, has_graphs: bool) -> Option<Words<'_>> {
     let rest = &mut line;
     let subject = take(rest, node_bytes)?;
     let predicate = take(rest, iri_bytes)?;
-    let object = take(rest, |text| if text.starts_with(b"\"") { literal_bytes(text) } else { node_bytes(text) })?;
-    let graph = if has_graphs && !rest.starts_with('.') { Some(take(rest, node_bytes)?) } else { None };
+    let object =
+        take(
+            rest,
+            |text| if text.starts_with(b"\"") { literal_bytes(text) } else { node_bytes(text) },
+        )?;
+    let graph =
+        if has_graphs && !rest.starts_with('.') { Some(take(rest, node_bytes)?) } else { None };
     matches!(*rest, ".\n" | ".\r\n").then_some(Words { fact: [subject, predicate, object], graph })
 }
 
@@ -94,24 +102,29 @@ fn iri(word: &str) -> Option<&str> {
     (is_web_address(iri) || NamedNodeRef::new(iri).is_ok()).then_some(iri)
 }
 
-/// Whether it is an HTTP IRI of only unreserved ASCII characters, percent-encoded bytes, slashes and at most one `#`. Each of those is valid.
+/// Whether it is an HTTP IRI of only unreserved ASCII characters, percent-encoded bytes, slashes
+/// and at most one `#`. Each of those is valid.
 pub(super) fn is_web_address(iri: &str) -> bool {
     /// 0 for the bytes that may be anywhere, 1 for `#`, 2 for the others.
     static WEIGHTS: [u8; 256] = {
         let (mut weights, mut c) = ([2; 256], 0u8);
         while c < 128 {
-            if c.is_ascii_alphanumeric() || matches!(c, b'-' | b'.' | b'_' | b'~' | b'/' | b'%' | b'#') {
+            if c.is_ascii_alphanumeric()
+                || matches!(c, b'-' | b'.' | b'_' | b'~' | b'/' | b'%' | b'#')
+            {
                 weights[c as usize] = (c == b'#') as u8;
             }
             c += 1;
         }
         weights
     };
-    let is_encoded =
-        |at: usize| iri.as_bytes().get(at + 1..at + 3).is_some_and(|two| two.iter().all(u8::is_ascii_hexdigit));
+    let is_encoded = |at: usize| {
+        iri.as_bytes().get(at + 1..at + 3).is_some_and(|two| two.iter().all(u8::is_ascii_hexdigit))
+    };
     let rest = iri.strip_prefix("http://").or_else(|| iri.strip_prefix("https://"));
-    rest.is_some_and(|rest| rest.bytes().map(|c| usize::from(WEIGHTS[usize::from(c)])).sum::<usize>() <= 1)
-        && memchr_iter(b'%', iri.as_bytes()).all(is_encoded)
+    rest.is_some_and(|rest| {
+        rest.bytes().map(|c| usize::from(WEIGHTS[usize::from(c)])).sum::<usize>() <= 1
+    }) && memchr_iter(b'%', iri.as_bytes()).all(is_encoded)
 }
 
 fn literal(word: &str) -> Option<Term> {
@@ -149,15 +162,21 @@ fn unescaped(mut rest: &str) -> Option<String> {
 
 /// The character with these hexadecimal digits.
 fn character(digits: &[u8]) -> Option<char> {
-    let number = digits.iter().try_fold(0, |number, digit| Some(number << 4 | char::from(*digit).to_digit(16)?));
+    let number = digits
+        .iter()
+        .try_fold(0, |number, digit| Some(number << 4 | char::from(*digit).to_digit(16)?));
     char::from_u32(number?)
 }
 
 /// A language of two or three letters, perhaps with a region of two.
 fn language(tag: &str) -> Option<String> {
-    let (language, region) = tag.split_once('-').map_or((tag, None), |(language, region)| (language, Some(region)));
-    let fits = |part: &str, most| (2..=most).contains(&part.len()) && part.bytes().all(|c| c.is_ascii_alphabetic());
-    (fits(language, 3) && region.is_none_or(|region| fits(region, 2))).then(|| tag.to_ascii_lowercase())
+    let (language, region) =
+        tag.split_once('-').map_or((tag, None), |(language, region)| (language, Some(region)));
+    let fits = |part: &str, most| {
+        (2..=most).contains(&part.len()) && part.bytes().all(|c| c.is_ascii_alphabetic())
+    };
+    (fits(language, 3) && region.is_none_or(|region| fits(region, 2)))
+        .then(|| tag.to_ascii_lowercase())
 }
 
 #[cfg(test)]
@@ -178,12 +197,19 @@ mod tests {
             r#"<x:s> <x:p> "\t\"\\n\uD7fF\U0010FFFF\'\r\\"@de ."#,
             "<x:s> <x:p> \"\"^^<http://www.w3.org/1999/02/22-rdf-syntax-ns#langStrinG> .",
         ];
-        let characters = ('\0'..'\u{81}').chain(['é', '\u{feff}', '\u{ffff}']).filter(|c| !"\r\n".contains(*c));
-        let changes: Vec<String> = characters.map(String::from).chain([String::new(), "\\u0041".into()]).collect();
+        let characters =
+            ('\0'..'\u{81}').chain(['é', '\u{feff}', '\u{ffff}']).filter(|c| !"\r\n".contains(*c));
+        let changes: Vec<String> =
+            characters.map(String::from).chain([String::new(), "\\u0041".into()]).collect();
         for line in lines {
             assert!(parse(&format!("{line}\r\n"), true).is_some(), "{line}");
-            for (from, to) in line.char_indices().flat_map(|(at, c)| [(at, at), (at, at + c.len_utf8())]) {
-                for line in changes.iter().map(|change| format!("{}{change}{}\n", &line[..from], &line[to..])) {
+            for (from, to) in
+                line.char_indices().flat_map(|(at, c)| [(at, at), (at, at + c.len_utf8())])
+            {
+                for line in changes
+                    .iter()
+                    .map(|change| format!("{}{change}{}\n", &line[..from], &line[to..]))
+                {
                     for format in [RdfFormat::NTriples, RdfFormat::NQuads] {
                         let Some(ours) = parse(&line, format.supports_datasets()) else { continue };
                         let theirs = RdfParser::from_format(format)

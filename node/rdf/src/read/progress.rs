@@ -53,7 +53,8 @@ impl Progress {
         self.0.has_relative_iris.load(Relaxed)
     }
 
-    /// The names and namespaces that the file has declared so far, by name: the first 256 that Turtle could declare, of at most 512 bytes.
+    /// The names and namespaces that the file has declared so far, by name: the first 256 that
+    /// Turtle could declare, of at most 512 bytes.
     pub fn prefixes(&self) -> Vec<(String, String)> {
         locked(&self.0.prefixes).clone().into_iter().collect()
     }
@@ -63,12 +64,14 @@ impl Progress {
         locked(&self.0.undefined_keys).iter().cloned().collect()
     }
 
-    /// The first 10 things that were read as the standards say, but perhaps not as the author has meant them.
+    /// The first 10 things that were read as the standards say, but perhaps not as the author has
+    /// meant them.
     pub fn warnings(&self) -> Vec<String> {
         locked(&self.0.warnings).iter().cloned().collect()
     }
 
-    /// Whether the file is a JSON-LD context for other files. It has no facts, and does not stand for an empty graph.
+    /// Whether the file is a JSON-LD context for other files. It has no facts, and does not stand
+    /// for an empty graph.
     pub fn is_only_context(&self) -> bool {
         self.0.is_only_context.load(Relaxed)
     }
@@ -97,7 +100,8 @@ impl Progress {
 
     pub(super) fn found_prefix(&self, name: &str, namespace: &str) {
         let mut prefixes = locked(&self.0.prefixes);
-        let fits = prefixes.len() < PREFIXES_MAX && name.len() + namespace.len() <= PREFIX_BYTES_MAX;
+        let fits =
+            prefixes.len() < PREFIXES_MAX && name.len() + namespace.len() <= PREFIX_BYTES_MAX;
         if fits && !prefixes.contains_key(name) && is_prefix(name, namespace) {
             prefixes.insert(name.to_owned(), namespace.to_owned());
         }

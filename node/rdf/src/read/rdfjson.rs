@@ -1,6 +1,8 @@
-//! RDF/JSON: `{"SUBJECT": {"PREDICATE": [{"type": "uri", "value": "…"}]}}`, with RDF4J's key `graphs` in a value.
+//! RDF/JSON: `{"SUBJECT": {"PREDICATE": [{"type": "uri", "value":
+//! "…"}]}}`, with RDF4J's key `graphs` in a value.
 //!
-//! The text is held in memory, as that of JSON-LD is. An invalid term costs its fact, and any other fault ends the document.
+//! The text is held in memory, as that of JSON-LD is. An invalid term costs its fact, and any other
+//! fault ends the document.
 
 use super::budget::{Budget, FACT_BYTES};
 use super::labels::written_blank;
@@ -102,29 +104,41 @@ impl RdfJson {
     fn next_quad(&mut self) -> Option<Quad> {
         let (object, graphs) = self.waiting.as_mut()?;
         let graph = graphs.next()?.as_deref().map(node);
-        Some(Quad { fact: [node(&self.subject), Term::Iri(self.predicate.clone()), object.clone()], graph })
+        Some(Quad {
+            fact: [node(&self.subject), Term::Iri(self.predicate.clone()), object.clone()],
+            graph,
+        })
     }
 
     /// Returns the memory of what it has added.
     fn add(&mut self, mut quad: Quad, found: &mut Vec<Found>) -> Result<usize, Invalid> {
         let bytes = FACT_BYTES + Builder::bytes_of(&quad.fact, quad.graph.as_ref());
-        self.budget.spend(bytes).map_err(|excess| self.fatal(self.budget.refuse(excess, "value")))?;
+        self.budget
+            .spend(bytes)
+            .map_err(|excess| self.fatal(self.budget.refuse(excess, "value")))?;
 
         let mut repairs = Vec::new();
         let mut terms = quad.fact.iter_mut().chain(&mut quad.graph);
         let admitted = terms.try_for_each(|term| self.budget.odd_terms.admit(term, &mut repairs));
         let admitted = admitted.and_then(|()| check_size(quad, &self.budget.sizes));
-        found.extend(repairs.into_iter().map(|repair| Err(Invalid::repaired(Some(self.place()), repair))));
+        found.extend(
+            repairs.into_iter().map(|repair| Err(Invalid::repaired(Some(self.place()), repair))),
+        );
         found.push(admitted.map_err(|message| Invalid::skippable(Some(self.place()), message)));
         Ok(bytes)
     }
 
     fn advance(&mut self) -> Result<(), Invalid> {
         self.level = match (self.level, self.event()?) {
-            (Level::Start, JsonEvent::StartObject) | (Level::Predicates, JsonEvent::EndObject) => Level::Subjects,
+            (Level::Start, JsonEvent::StartObject) | (Level::Predicates, JsonEvent::EndObject) => {
+                Level::Subjects
+            }
             (Level::Subjects, JsonEvent::ObjectKey(subject)) => {
                 self.subject = subject.into_owned();
-                self.expect(&JsonEvent::StartObject, "an object with the predicates of the subject")?;
+                self.expect(
+                    &JsonEvent::StartObject,
+                    "an object with the predicates of the subject",
+                )?;
                 Level::Predicates
             }
             (Level::Predicates, JsonEvent::ObjectKey(predicate)) => {
@@ -134,12 +148,21 @@ impl RdfJson {
             }
             (Level::Values, JsonEvent::StartObject) => {
                 let mut value = self.value()?;
-                let graphs = if value.graphs.is_empty() { vec![None] } else { std::mem::take(&mut value.graphs) };
-                self.waiting = Some((value.term().map_err(|message| self.fatal(message))?, graphs.into_iter()));
+                let graphs = if value.graphs.is_empty() {
+                    vec![None]
+                } else {
+                    std::mem::take(&mut value.graphs)
+                };
+                self.waiting = Some((
+                    value.term().map_err(|message| self.fatal(message))?,
+                    graphs.into_iter(),
+                ));
                 Level::Values
             }
             (Level::Values, JsonEvent::EndArray) => Level::Predicates,
-            (Level::Subjects, JsonEvent::EndObject) => self.expect(&JsonEvent::Eof, "the end").map(|()| Level::End)?,
+            (Level::Subjects, JsonEvent::EndObject) => {
+                self.expect(&JsonEvent::Eof, "the end").map(|()| Level::End)?
+            }
             _ => return Err(self.fatal("an object is expected here".into())),
         };
         Ok(())
@@ -180,22 +203,31 @@ impl RdfJson {
             match self.event()? {
                 JsonEvent::EndArray => return Ok(graphs),
                 JsonEvent::Null => graphs.push(None),
-                JsonEvent::String(name) => graphs.push(Some(name.into_owned()).filter(|name| name != "null")),
+                JsonEvent::String(name) => {
+                    graphs.push(Some(name.into_owned()).filter(|name| name != "null"))
+                }
                 _ => return Err(self.fatal("the name of a graph is a string".into())),
             }
             if graphs.len() > GRAPHS_MAX {
-                return Err(self.fatal(format!("a value has more than {GRAPHS_MAX} graphs: repeat it for the others")));
+                return Err(self.fatal(format!(
+                    "a value has more than {GRAPHS_MAX} graphs: repeat it for the others"
+                )));
             }
         }
     }
 
     fn expect(&mut self, expected: &JsonEvent<'_>, what: &str) -> Result<(), Invalid> {
-        if self.event()? == *expected { Ok(()) } else { Err(self.fatal(format!("{what} is expected here"))) }
+        if self.event()? == *expected {
+            Ok(())
+        } else {
+            Err(self.fatal(format!("{what} is expected here")))
+        }
     }
 
     fn event(&mut self) -> Result<JsonEvent<'static>, Invalid> {
         let rest = &self.text[self.event.1..];
-        let between = rest.iter().take_while(|c| c.is_ascii_whitespace() || matches!(c, b',' | b':')).count();
+        let between =
+            rest.iter().take_while(|c| c.is_ascii_whitespace() || matches!(c, b',' | b':')).count();
         let parsed = self.parser.parse_next(rest, true);
         self.event = (self.event.1 + between, self.event.1 + parsed.consumed_bytes);
 
@@ -233,12 +265,15 @@ impl Value {
         Ok(match (self.kind.as_deref(), self.language.filter(|tag| !tag.is_empty())) {
             (Some("uri"), _) => Term::Iri(text),
             (Some("bnode"), _) => written_blank(text.strip_prefix("_:").unwrap_or(&text)),
-            (Some("literal"), Some(tag)) => {
-                Term::LangLiteral { lexical: text, language: tag.to_ascii_lowercase(), direction: None }
-            }
-            (Some("literal"), None) => {
-                Term::Literal { lexical: text, datatype: self.datatype.unwrap_or_else(|| XSD_STRING.into()) }
-            }
+            (Some("literal"), Some(tag)) => Term::LangLiteral {
+                lexical: text,
+                language: tag.to_ascii_lowercase(),
+                direction: None,
+            },
+            (Some("literal"), None) => Term::Literal {
+                lexical: text,
+                datatype: self.datatype.unwrap_or_else(|| XSD_STRING.into()),
+            },
             _ => return Err("the \"type\" of a value must be uri, bnode or literal".into()),
         })
     }

@@ -1,7 +1,9 @@
-//! What the two binary formats share: a document is a sequence of records, and each is read within the [`Budget`].
+//! What the two binary formats share: a document is a sequence of records, and each is read within
+//! the [`Budget`].
 //!
-//! A document has no lines, so an error names the offset of its record. Nothing shows where the next record begins, so every error
-//! ends the document. The exception is a whole statement that fails only [`check_well_formed`](super::check_well_formed).
+//! A document has no lines, so an error names the offset of its record. Nothing shows where the
+//! next record begins, so every error ends the document. The exception is a whole statement that
+//! fails only [`check_well_formed`](super::check_well_formed).
 //!
 //! No length or number in the input decides what is allocated: a string grows as its bytes arrive.
 
@@ -57,7 +59,11 @@ pub(super) enum Fault {
 
 impl From<io::Error> for Fault {
     fn from(error: io::Error) -> Fault {
-        if error.kind() == io::ErrorKind::UnexpectedEof { Fault::CutOff } else { Fault::Input(error) }
+        if error.kind() == io::ErrorKind::UnexpectedEof {
+            Fault::CutOff
+        } else {
+            Fault::Input(error)
+        }
     }
 }
 
@@ -66,15 +72,27 @@ pub(super) fn malformed<T>(message: impl Into<String>) -> Result<T, Fault> {
 }
 
 impl Records {
-    pub fn new(name: &'static str, layout: Box<dyn Layout>, bytes: Box<dyn BufRead + Send>, budget: Budget) -> Records {
-        Records { name, layout, input: Input { bytes, offset: 0, record_bytes: 0, declared_bytes: 0, budget } }
+    pub fn new(
+        name: &'static str,
+        layout: Box<dyn Layout>,
+        bytes: Box<dyn BufRead + Send>,
+        budget: Budget,
+    ) -> Records {
+        Records {
+            name,
+            layout,
+            input: Input { bytes, offset: 0, record_bytes: 0, declared_bytes: 0, budget },
+        }
     }
 
-    /// Checks the terms of a fact. Both formats come from stores of RDF-star, so a triple becomes a reifier, unless `rdf:reifies` shows
-    /// RDF 1.2.
+    /// Checks the terms of a fact. Both formats come from stores of RDF-star, so a triple becomes a
+    /// reifier, unless `rdf:reifies` shows RDF 1.2.
     fn admit(&self, mut quad: Quad, repairs: &mut Vec<String>) -> Result<Quad, String> {
         let odd_terms = self.input.budget.odd_terms;
-        quad.fact.iter_mut().chain(&mut quad.graph).try_for_each(|term| odd_terms.admit(term, repairs))?;
+        quad.fact
+            .iter_mut()
+            .chain(&mut quad.graph)
+            .try_for_each(|term| odd_terms.admit(term, repairs))?;
         star::replace_quoted(&mut quad.fact).map(|()| quad)
     }
 }
@@ -98,7 +116,9 @@ impl Parser for Records {
 
             let mut repairs = Vec::new();
             let admitted = self.admit(quad, &mut repairs);
-            found.extend(repairs.into_iter().map(|repair| Err(Invalid::repaired(None, placed(repair)))));
+            found.extend(
+                repairs.into_iter().map(|repair| Err(Invalid::repaired(None, placed(repair)))),
+            );
             found.push(admitted.map_err(|message| Invalid::skippable(None, placed(message))));
         }
         Ok((!found.is_empty()).then_some(found))
@@ -155,8 +175,8 @@ impl Input {
     /// A string of so many bytes.
     pub fn utf8(&mut self, length: usize) -> Result<String, Fault> {
         self.reserve_string(length, 1)?;
-        let mut string =
-            String::from_utf8(self.take(length)?).or_else(|_| malformed("a string is not valid in its charset"))?;
+        let mut string = String::from_utf8(self.take(length)?)
+            .or_else(|_| malformed("a string is not valid in its charset"))?;
         string.shrink_to_fit();
         Ok(string)
     }
@@ -168,8 +188,9 @@ impl Input {
         let bytes = self.take(2 * length)?;
         let units = bytes.as_chunks().0.iter().map(|unit| u16::from_be_bytes(*unit));
         let decoded: Result<String, _> = char::decode_utf16(units).collect();
-        let mut string =
-            decoded.or_else(|_| malformed("a string has half of a surrogate pair, which is no character"))?;
+        let mut string = decoded.or_else(|_| {
+            malformed("a string has half of a surrogate pair, which is no character")
+        })?;
         string.shrink_to_fit();
         Ok(string)
     }
@@ -177,7 +198,9 @@ impl Input {
     fn reserve_string(&mut self, length: usize, unit_bytes: usize) -> Result<(), Fault> {
         let limit = self.budget.sizes.get(Size::FileFactBytes);
         if length > limit {
-            return malformed(format!("a string has the length {length}; the limit of a fact is {limit} bytes"));
+            return malformed(format!(
+                "a string has the length {length}; the limit of a fact is {limit} bytes"
+            ));
         }
         self.reserve(unit_bytes * length)
     }
@@ -195,7 +218,8 @@ impl Input {
         Ok(Term::Blank(label::from_foreign(label)))
     }
 
-    /// Counts memory for the current record, before it is allocated. The record counts twice, for the buffers that decode it.
+    /// Counts memory for the current record, before it is allocated. The record counts twice, for
+    /// the buffers that decode it.
     pub fn reserve(&mut self, bytes: usize) -> Result<(), Fault> {
         self.record_bytes += bytes;
         let memory_max = self.budget.memory_max(0);

@@ -1,7 +1,9 @@
-//! What the Turtle library holds and does besides making facts, estimated from the tokens of a text.
+//! What the Turtle library holds and does besides making facts, estimated from the tokens of a
+//! text.
 //!
-//! It keeps all prefixes, a subject and a predicate for each open bracket, and reserves room for the base in each IRI. Any of these
-//! may be as long as the longest namespace, and a relative `@base` makes the base longer each time.
+//! It keeps all prefixes, a subject and a predicate for each open bracket, and reserves room for
+//! the base in each IRI. Any of these may be as long as the longest namespace, and a relative
+//! `@base` makes the base longer each time.
 
 use super::budget::Cost;
 
@@ -14,7 +16,8 @@ pub(super) const PREFIX_BYTES: usize = 128;
 /// A prefix is held by the library, and in the contexts before and after a part.
 const PREFIX_COPIES: usize = 3;
 
-/// The library replaces each occurrence of this word in an error message by the token, also within a name that the message quotes.
+/// The library replaces each occurrence of this word in an error message by the token, also within
+/// a name that the message quotes.
 const PLACEHOLDER: &[u8] = b"TOKEN";
 
 /// Names up to this length make no message that matters, so shorter text is not searched for them.
@@ -36,7 +39,9 @@ impl Purpose {
         let is_in_name = |c: &u8| c.is_ascii_alphanumeric() || matches!(c, b':' | b'_' | b'-');
         match text.split_last_chunk::<4>() {
             _ if text.ends_with(b":") => Purpose::Prefix,
-            Some((before, word)) if word.eq_ignore_ascii_case(b"base") && !before.last().is_some_and(is_in_name) => {
+            Some((before, word))
+                if word.eq_ignore_ascii_case(b"base") && !before.last().is_some_and(is_in_name) =>
+            {
                 Purpose::Base
             }
             _ => Purpose::Term,
@@ -112,7 +117,9 @@ impl Shape {
         self.has_dot_segments |= may_keep_dot_segments(purpose, iri);
         match purpose {
             Purpose::Term => {}
-            Purpose::Base if is_absolute() => self.longest_base_bytes = self.longest_base_bytes.max(bytes),
+            Purpose::Base if is_absolute() => {
+                self.longest_base_bytes = self.longest_base_bytes.max(bytes)
+            }
             Purpose::Base => self.relative_base_bytes += bytes,
             Purpose::Prefix => {
                 self.prefixes += 1;
@@ -130,7 +137,8 @@ impl Shape {
         }
         let mut is_escaped = false;
         let ends_name = |c: &u8| {
-            let ends = !is_escaped && (c.is_ascii_whitespace() || matches!(c, b',' | b';' | b'(' | b'[' | b']'));
+            let ends = !is_escaped
+                && (c.is_ascii_whitespace() || matches!(c, b',' | b';' | b'(' | b'[' | b']'));
             is_escaped = !is_escaped && *c == b'\\';
             ends
         };
@@ -170,13 +178,16 @@ impl Shape {
         let namespace = before.longest_prefix.max(base + self.longest_prefix_bytes);
         let prefixes = before.prefixes + self.prefix_bytes + self.prefixes * (PREFIX_BYTES + base);
         let levels = (self.brackets.deepest + 1) * (LEVEL_BYTES + 2 * namespace);
-        let message = self.message_bytes + self.longest_name_bytes * (namespace / PLACEHOLDER.len());
+        let message =
+            self.message_bytes + self.longest_name_bytes * (namespace / PLACEHOLDER.len());
         let memory = text_bytes + PREFIX_COPIES * prefixes + levels + message;
         Cost { memory, steps: text_bytes + PREFIX_COPIES * prefixes + self.iris * base }
     }
 }
 
-/// Whether an IRI in its brackets may be a base, or begin with `//`, and have `.` or `..` in its path. The library would keep those.
+/// Whether an IRI in its brackets may be a base, or begin with `//`, and have `.` or `..` in its
+/// path. The library would keep those.
 pub(super) fn may_keep_dot_segments(purpose: Purpose, iri: &[u8]) -> bool {
-    (purpose == Purpose::Base || iri.starts_with(b"<//")) && memchr::memmem::find(iri, b"/.").is_some()
+    (purpose == Purpose::Base || iri.starts_with(b"<//"))
+        && memchr::memmem::find(iri, b"/.").is_some()
 }

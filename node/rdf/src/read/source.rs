@@ -21,7 +21,8 @@ pub(crate) struct Source {
     /// Whether the name of the file says N3, of which only Turtle is read.
     pub(super) is_n3: bool,
     pub(super) labels: Arc<Labels>,
-    /// The number of the file in its archive, which keeps its blank nodes apart from those of other members.
+    /// The number of the file in its archive, which keeps its blank nodes apart from those of other
+    /// members.
     pub(super) member: u64,
     pub sizes: Sizes,
     pub literals: Literals,
@@ -33,8 +34,12 @@ pub(crate) struct Source {
 }
 
 impl Source {
-    /// A fact of the text as the database gets it, and the facts that link its quoted triples to their reifiers.
-    pub(super) fn place(&self, Quad { mut fact, graph }: Quad) -> Result<(Quad, Vec<Quad>), ReadError> {
+    /// A fact of the text as the database gets it, and the facts that link its quoted triples to
+    /// their reifiers.
+    pub(super) fn place(
+        &self,
+        Quad { mut fact, graph }: Quad,
+    ) -> Result<(Quad, Vec<Quad>), ReadError> {
         fact.iter_mut().try_for_each(|term| self.rename(term))?;
         self.literals.apply(&mut fact[2]);
         let mut quad = Quad { fact, graph: self.place_graph(graph)? };
@@ -48,13 +53,17 @@ impl Source {
             self.rename(term).map_err(|error| error.message)
         };
         let [subject, _, object] = &mut quad.fact;
-        let converted =
-            [subject, object].into_iter().try_for_each(|term| star::convert(term, &mut prepare, &mut links));
+        let converted = [subject, object]
+            .into_iter()
+            .try_for_each(|term| star::convert(term, &mut prepare, &mut links));
         converted.map_err(|message| self.refuse(format!("in a quoted triple: {message}")))?;
-        repairs.into_iter().try_for_each(|message| self.report(Invalid::repaired(None, message)))?;
+        repairs
+            .into_iter()
+            .try_for_each(|message| self.report(Invalid::repaired(None, message)))?;
 
         links.retain(|link| !self.is_for_deleting && *link != quad.fact);
-        let links = Vec::from_iter(links.into_iter().map(|fact| Quad { fact, graph: quad.graph.clone() }));
+        let links =
+            Vec::from_iter(links.into_iter().map(|fact| Quad { fact, graph: quad.graph.clone() }));
         Ok((check_size(quad, &self.sizes).map_err(|message| self.refuse(message))?, links))
     }
 
@@ -70,7 +79,9 @@ impl Source {
 
     /// Gives the blank nodes of a term their new labels.
     pub fn rename(&self, term: &mut Term) -> Result<(), ReadError> {
-        self.labels.rename(term, self.member).map_err(|error| failure(&self.file, format!("reading failed: {error}")))
+        self.labels
+            .rename(term, self.member)
+            .map_err(|error| failure(&self.file, format!("reading failed: {error}")))
     }
 
     /// An error about a fact that is well-formed but can't be stored.
@@ -92,7 +103,10 @@ impl Source {
             message += ": add --base IRI, which relative IRIs are relative to";
         }
         if message.contains("UTF-8") && !message.starts_with("the context") {
-            message = format!("this is not UTF-8: name the encoding, for example {}", self.encoding_example);
+            message = format!(
+                "this is not UTF-8: name the encoding, for example {}",
+                self.encoding_example
+            );
         }
         if self.is_n3 && skipped.is_some() && !message.contains("N3") {
             message += " (Beam reads only the part of N3 that is Turtle)";

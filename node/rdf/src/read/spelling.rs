@@ -1,5 +1,6 @@
-//! Repairs the odd terms of Turtle and N-Triples at which even a lenient parser stops, or which it would misread. Their text is
-//! changed before it is parsed. All others are [repaired as terms](super::odd_terms).
+//! Repairs the odd terms of Turtle and N-Triples at which even a lenient parser stops, or which it
+//! would misread. Their text is changed before it is parsed. All others are [repaired as
+//! terms](super::odd_terms).
 
 use super::odd_terms::LONE_SURROGATES;
 use crate::convert::beginning;
@@ -31,7 +32,8 @@ pub(super) fn respelled(text: &[u8], repairs: &mut Vec<String>) -> Vec<u8> {
     output.into_bytes()
 }
 
-/// The length of the comment, IRI, string or tag that a text begins with. Anything else is one character, or two after a backslash.
+/// The length of the comment, IRI, string or tag that a text begins with. Anything else is one
+/// character, or two after a backslash.
 fn token_bytes(text: &str) -> usize {
     let characters = |count| text.chars().take(count).map(char::len_utf8).sum();
     match text.as_bytes() {
@@ -39,7 +41,10 @@ fn token_bytes(text: &str) -> usize {
         [b'<', b'<', ..] | [b'\\', ..] => characters(2),
         [b'<', ..] => text.find('>').map_or(text.len(), |at| at + 1),
         [b'@', tag @ ..] => {
-            1 + tag.iter().take_while(|c| c.is_ascii_alphanumeric() || matches!(c, b'-' | b'_')).count()
+            1 + tag
+                .iter()
+                .take_while(|c| c.is_ascii_alphanumeric() || matches!(c, b'-' | b'_'))
+                .count()
         }
         [a @ (b'"' | b'\''), b, c, ..] if a == b && b == c => string_bytes(text, &text[..3]),
         [b'"' | b'\'', ..] => string_bytes(text, &text[..1]),
@@ -63,14 +68,19 @@ fn language_tag(token: &str) -> Option<String> {
     let whole = token.strip_prefix('@')?;
     let tag = whole.strip_suffix("--ltr").or(whole.strip_suffix("--rtl")).unwrap_or(whole);
     let is_word = |part: &str| !part.is_empty() && !part.contains('_');
-    let begins_with_letters = tag.bytes().take_while(|c| *c != b'-').all(|c| c.is_ascii_alphabetic());
+    let begins_with_letters =
+        tag.bytes().take_while(|c| *c != b'-').all(|c| c.is_ascii_alphabetic());
     if tag.split('-').all(is_word) && begins_with_letters {
         return None;
     }
-    Some(repair::language_tag(tag).map_or_else(String::new, |new| format!("@{new}{}", &whole[tag.len()..])))
+    Some(
+        repair::language_tag(tag)
+            .map_or_else(String::new, |new| format!("@{new}{}", &whole[tag.len()..])),
+    )
 }
 
-/// Another spelling of an absolute IRI that spaces would make relative, or whose backslash begins no escape sequence.
+/// Another spelling of an absolute IRI that spaces would make relative, or whose backslash begins
+/// no escape sequence.
 fn iri(token: &str) -> Option<String> {
     let written = token.strip_prefix('<')?.strip_suffix('>')?;
     let iri = Some(written.trim()).filter(|iri| beam_iri::is_absolute(iri)).unwrap_or(written);

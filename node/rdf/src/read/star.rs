@@ -1,4 +1,5 @@
-//! What is left of the conversion of RDF-star ([`crate::star`]) once a parser has returned its facts in their order.
+//! What is left of the conversion of RDF-star ([`crate::star`]) once a parser has returned its
+//! facts in their order.
 
 use super::Quad;
 use crate::star::{self, DEPTH_MAX, TEXT_BYTES_MAX};
@@ -7,14 +8,17 @@ use beam_wire::command::Builder;
 use foldhash::{HashMap, HashSet};
 use xxhash_rust::xxh3::xxh3_128;
 
-/// The links that are remembered. A later annotation of a forgotten triple repeats its link, which does no harm.
+/// The links that are remembered. A later annotation of a forgotten triple repeats its link, which
+/// does no harm.
 const LINKS_MAX: usize = 1 << 16;
 
 /// The warning for Turtle whose meaning depends on how it is read.
-pub const MAY_BE_STAR: &str = "each `<< … >>` of the same triple has got a reifier of its own, as RDF 1.2 says. \
-    If the data is RDF-star, as from Fuseki 4, RDF4J or GraphDB, revert the load, and repeat it with the option rdf-star";
+pub const MAY_BE_STAR: &str = "each `<< … >>` of the same triple has got a reifier of its own, as \
+                               RDF 1.2 says. If the data is RDF-star, as from Fuseki 4, RDF4J or \
+                               GraphDB, revert the load, and repeat it with the option rdf-star";
 
-/// Turns the unnamed reifiers that the parser of Turtle makes for `<< … >>` and `{| … |}` into those of quoted triples.
+/// Turns the unnamed reifiers that the parser of Turtle makes for `<< … >>` and `{| … |}` into
+/// those of quoted triples.
 #[derive(Default)]
 pub(super) struct Quotations {
     /// The triples by the labels of their reifiers.
@@ -25,7 +29,9 @@ impl Quotations {
     /// Collects the quotations of one part. No other part has that part's unnamed nodes.
     pub fn of<'q>(quads: impl Iterator<Item = &'q Quad>) -> Quotations {
         let links = quads.filter_map(|quad| unnamed_link(&quad.fact));
-        Quotations { triples: links.map(|(label, triple)| (label.to_owned(), triple.clone())).collect() }
+        Quotations {
+            triples: links.map(|(label, triple)| (label.to_owned(), triple.clone())).collect(),
+        }
     }
 
     pub fn convert(&self, fact: &mut [Term; 3]) -> Result<(), String> {
@@ -45,7 +51,8 @@ impl Quotations {
         Ok(())
     }
 
-    /// A copy of a term, with quoted triples in the places of reifiers. `bytes` counts what is copied.
+    /// A copy of a term, with quoted triples in the places of reifiers. `bytes` counts what is
+    /// copied.
     fn expanded(&self, term: &Term, depth: usize, bytes: &mut usize) -> Result<Term, String> {
         let triple = if let Term::Blank(label) = term { self.triples.get(label) } else { None };
         let Some([subject, predicate, object]) = triple else {
@@ -68,7 +75,8 @@ fn unnamed_link(fact: &[Term; 3]) -> Option<(&str, &[Term; 3])> {
     }
 }
 
-/// Whether some facts give one triple several unnamed reifiers in one graph, where RDF-star would mean only one.
+/// Whether some facts give one triple several unnamed reifiers in one graph, where RDF-star would
+/// mean only one.
 pub(super) fn repeats_a_triple<'q>(quads: impl Iterator<Item = &'q Quad>) -> bool {
     let mut seen = HashSet::default();
     let mut triples = quads.filter_map(|quad| Some((unnamed_link(&quad.fact)?.1, &quad.graph)));

@@ -1,8 +1,10 @@
-//! Finds where the statements of Turtle and TriG end, without parsing them: so that a file can be parsed in parts, and after an error from the
-//! next statement on. On the way, it notes their [`Shape`].
+//! Finds where the statements of Turtle and TriG end, without parsing them: so that a file can be
+//! parsed in parts, and after an error from the next statement on. On the way, it notes their
+//! [`Shape`].
 //!
-//! A statement ends with a full stop that white space, a comment or a brace follows. So do the parts of a TriG graph: `GRAPH <g> {`,
-//! its triples and `}`. In a valid file no other full stop or brace looks like that, except within strings, IRIs and comments.
+//! A statement ends with a full stop that white space, a comment or a brace follows. So do the
+//! parts of a TriG graph: `GRAPH <g> {`, its triples and `}`. In a valid file no other full stop or
+//! brace looks like that, except within strings, IRIs and comments.
 
 use super::shape::{Purpose, Shape, may_keep_dot_segments};
 use std::ops::Range;
@@ -34,11 +36,13 @@ pub(super) struct Statements {
     /// The statement is a graph that must not be divided: its name is a new blank node.
     whole_graph: bool,
     shape: Shape,
-    /// The purpose of the next IRI. It is noted before a comment, too, which may separate the IRI from its keyword.
+    /// The purpose of the next IRI. It is noted before a comment, too, which may separate the IRI
+    /// from its keyword.
     purpose: Purpose,
     /// Where the last IRI begins.
     iri_begin: usize,
-    /// Where the text after the last IRI, string, comment or statement begins, if the search is in it.
+    /// Where the text after the last IRI, string, comment or statement begins, if the search is in
+    /// it.
     names_begin: Option<usize>,
     /// If set, it collects the IRIs for [`remove_dot_segments`], with their brackets.
     dotted: Option<Vec<Range<usize>>>,
@@ -58,7 +62,8 @@ enum Token {
 }
 
 impl Statements {
-    /// For a text that begins within a graph. What precedes its brace is parsed again with the text, so it counts for the shape.
+    /// For a text that begins within a graph. What precedes its brace is parsed again with the
+    /// text, so it counts for the shape.
     pub(super) fn within(graph: Option<Graph>) -> Statements {
         let mut before = Statements::default();
         while graph.as_ref().is_some_and(|name| before.next(name, true).is_some()) {}
@@ -83,7 +88,8 @@ impl Statements {
         self.names_begin = None;
     }
 
-    /// The end of the next statement; none if the text ends before. Called again with more text, it goes on.
+    /// The end of the next statement; none if the text ends before. Called again with more text, it
+    /// goes on.
     pub(super) fn next(&mut self, text: &[u8], is_all: bool) -> Option<usize> {
         let end = self.search(text, is_all);
         if end.is_some() || is_all {
@@ -109,7 +115,8 @@ impl Statements {
                     }
                 }
                 Token::String { quote, long } => {
-                    // A line break ends an invalid string, so that it spoils no more than two statements.
+                    // A line break ends an invalid string, so that it spoils no more than two
+                    // statements.
                     let ends = |c| c == quote || c == b'\\' || !long && matches!(c, b'\n' | b'\r');
                     let Some(at) = rest.iter().position(|c| ends(*c)) else {
                         self.at = text.len();
@@ -153,7 +160,9 @@ impl Statements {
     fn end_iri(&mut self, text: &[u8]) {
         let (purpose, range) = (std::mem::take(&mut self.purpose), self.iri_begin..self.at);
         self.shape.iri(purpose, &text[range.clone()]);
-        if let Some(dotted) = self.dotted.as_mut().filter(|_| may_keep_dot_segments(purpose, &text[range.clone()])) {
+        if let Some(dotted) =
+            self.dotted.as_mut().filter(|_| may_keep_dot_segments(purpose, &text[range.clone()]))
+        {
             dotted.push(range);
         }
     }
@@ -172,11 +181,15 @@ impl Statements {
         let (length, token) = match *rest {
             [b'#', ..] => (1, Token::Comment),
             // Triple terms, an escaped character of a name, the braces of an annotation.
-            [b'<', b'<', ..] | [b'>', b'>', ..] | [b'\\', _, ..] | [b'{', b'|', ..] | [b'|', b'}', ..] => {
-                (2, Token::Other)
-            }
+            [b'<', b'<', ..]
+            | [b'>', b'>', ..]
+            | [b'\\', _, ..]
+            | [b'{', b'|', ..]
+            | [b'|', b'}', ..] => (2, Token::Other),
             [b'<', ..] => (1, Token::Iri),
-            [quote @ (b'"' | b'\''), b, c, ..] if quote == b && b == c => (3, Token::String { quote, long: true }),
+            [quote @ (b'"' | b'\''), b, c, ..] if quote == b && b == c => {
+                (3, Token::String { quote, long: true })
+            }
             [quote @ (b'"' | b'\''), b, ..] if quote == b => (2, Token::Other),
             [quote @ (b'"' | b'\''), ..] => (1, Token::String { quote, long: false }),
             _ => (1, Token::Other),
@@ -193,7 +206,9 @@ impl Statements {
         self.token = token;
         match *rest {
             [b'.'] => !self.whole_graph,
-            [b'.', next, ..] => !self.whole_graph && (next.is_ascii_whitespace() || matches!(next, b'#' | b'}')),
+            [b'.', next, ..] => {
+                !self.whole_graph && (next.is_ascii_whitespace() || matches!(next, b'#' | b'}'))
+            }
             [b'{', ..] if length == 1 && !self.whole_graph => {
                 let name = &text[self.begin..self.at - 1];
                 self.whole_graph = name.contains(&b'[');
@@ -209,16 +224,18 @@ impl Statements {
     }
 }
 
-/// Removes `.` and `..` from each absolute base, and from each IRI that begins with `//`, as RFC 3986 demands when they are resolved.
-/// Spaces fill the gaps, so that all else keeps its place.
+/// Removes `.` and `..` from each absolute base, and from each IRI that begins with `//`, as RFC
+/// 3986 demands when they are resolved. Spaces fill the gaps, so that all else keeps its place.
 pub(super) fn remove_dot_segments(text: &mut [u8]) {
     let mut statements = Statements { dotted: Some(Vec::new()), ..Statements::default() };
     while statements.next(text, true).is_some() {}
 
     for range in statements.dotted.unwrap_or_default() {
         let before = text[..range.start].trim_ascii_end();
-        let word = before.rsplit(|c| c.is_ascii_whitespace() || *c == b'>').next().unwrap_or_default();
-        let is_base = word.eq_ignore_ascii_case(b"base") || word == b"@base" || word.ends_with(b".@base");
+        let word =
+            before.rsplit(|c| c.is_ascii_whitespace() || *c == b'>').next().unwrap_or_default();
+        let is_base =
+            word.eq_ignore_ascii_case(b"base") || word == b"@base" || word.ends_with(b".@base");
         let Ok(iri) = str::from_utf8(&text[range.start + 1..range.end - 1]) else { continue };
         if iri.starts_with("//") || (is_base && beam_iri::is_absolute(iri)) {
             let short = format!("<{}>", beam_iri::without_dot_segments(iri));
@@ -237,7 +254,8 @@ mod tests {
         let (mut statements, mut begin, mut found) = (Statements::default(), 0, Vec::new());
         for end in (chunk..text.len()).step_by(chunk).chain([text.len()]) {
             while let Some(at) = statements.next(&text.as_bytes()[..end], end == text.len()) {
-                let graph = statements.graph().map(|name| String::from_utf8_lossy(name).trim().to_owned());
+                let graph =
+                    statements.graph().map(|name| String::from_utf8_lossy(name).trim().to_owned());
                 found.push((text[begin..at].trim(), graph));
                 begin = at;
             }
@@ -258,19 +276,28 @@ mod tests {
             "a:last a:p a:one .",
         ];
         // A comment is a part of the next statement.
-        let expected =
-            [&statements[..2], &["a:b a:p \"\", '' , a:it\\'s .", "# don't. \n a:c a:p 1."], &statements[3..]].concat();
+        let expected = [
+            &statements[..2],
+            &["a:b a:p \"\", '' , a:it\\'s .", "# don't. \n a:c a:p 1."],
+            &statements[3..],
+        ]
+        .concat();
         let text = statements.join("\n");
         for chunk in [1, 2, 3, 7, 1000] {
             let found = split(&text, chunk);
-            assert_eq!(found.iter().map(|(text, _)| *text).collect::<Vec<_>>(), expected, "{chunk}");
+            assert_eq!(
+                found.iter().map(|(text, _)| *text).collect::<Vec<_>>(),
+                expected,
+                "{chunk}"
+            );
             assert!(found.iter().all(|(_, graph)| graph.is_none()));
         }
     }
 
     #[test]
     fn graphs_are_divided_unless_their_name_is_new() {
-        let text = "GRAPH <g> { <a> <b> 1 . <a> <b> 2 } [] { <a> <b> 1 . <a> <b> 2 . } { <a> <b> 3 . }";
+        let text =
+            "GRAPH <g> { <a> <b> 1 . <a> <b> 2 } [] { <a> <b> 1 . <a> <b> 2 . } { <a> <b> 3 . }";
         let (named, default) = (Some("GRAPH <g>".to_owned()), Some(String::new()));
         let expected = [
             ("GRAPH <g> {", named.clone()),

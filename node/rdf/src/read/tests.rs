@@ -23,7 +23,11 @@ pub(crate) fn read_tiny(
     options.read(Input::Stream(Box::new(input)), file, Origin::Stream, Labels::new(load.into()))
 }
 
-fn read_with(options: &Options, input: impl Read + Send + 'static, format: Format) -> Result<Quads, ReadError> {
+fn read_with(
+    options: &Options,
+    input: impl Read + Send + 'static,
+    format: Format,
+) -> Result<Quads, ReadError> {
     let options = Options { format: Some(format), ..options.clone() };
     options.read(Input::Stream(Box::new(input)), "data", Origin::Stream, Labels::new(1.into()))
 }
@@ -42,7 +46,8 @@ fn facts(text: impl Into<Vec<u8>>, format: Format) -> Result<Vec<String>, ReadEr
         Term::Blank(_) => "[]".to_owned(),
         term => convert::to_oxrdf(term).unwrap().to_string(),
     };
-    let fact = |quad: Quad| quad.fact.iter().chain(&quad.graph).map(term).collect::<Vec<_>>().join(" ");
+    let fact =
+        |quad: Quad| quad.fact.iter().chain(&quad.graph).map(term).collect::<Vec<_>>().join(" ");
     let mut facts: Vec<String> = quads(text, format)?.into_iter().map(fact).collect();
     facts.sort_unstable();
     Ok(facts)
@@ -97,7 +102,11 @@ fn rdf_1_2_is_read() {
 #[test]
 fn nesting_that_would_exhaust_the_stack_is_a_fault() {
     for depth in [64, 65, 2000, 50_000] {
-        let text = format!("{}<x:s> <x:p> <x:o>{} .", "<x:s> <x:p> <<( ".repeat(depth), " )>>".repeat(depth));
+        let text = format!(
+            "{}<x:s> <x:p> <x:o>{} .",
+            "<x:s> <x:p> <<( ".repeat(depth),
+            " )>>".repeat(depth)
+        );
         let read = quads(text, Format::NTriples);
         assert_eq!(read.is_ok(), depth <= 64, "{depth}");
         assert!(depth <= 64 || read.unwrap_err().message.contains("nested deeper than 64"));
@@ -121,14 +130,20 @@ fn compressed_files_are_recognised_by_their_bytes() {
         let error = quads(&file[..file.len() / 2], Format::NTriples).unwrap_err();
         assert!(error.skipped.is_none(), "{error}");
     }
-    assert!(quads("PK\u{3}\u{4}...", Format::NTriples).unwrap_err().message.contains("zip archive"));
+    assert!(
+        quads("PK\u{3}\u{4}...", Format::NTriples).unwrap_err().message.contains("zip archive")
+    );
 }
 
 #[test]
 fn a_file_that_was_cut_is_read_as_far_as_possible() {
-    let text: String = (0..100_000_u64).map(|n| format!("<x:s> <x:p> <x:{}> .\n", n * 48271 % 2_147_483_647)).collect();
+    let text: String = (0..100_000_u64)
+        .map(|n| format!("<x:s> <x:p> <x:{}> .\n", n * 48271 % 2_147_483_647))
+        .collect();
     let whole = zstd::stream::encode_all(text.as_bytes(), 1).unwrap();
-    let mut quads = read(io::Cursor::new(whole[..whole.len() / 2].to_vec()), "data", Format::NTriples, 1).unwrap();
+    let mut quads =
+        read(io::Cursor::new(whole[..whole.len() / 2].to_vec()), "data", Format::NTriples, 1)
+            .unwrap();
     assert!(quads.by_ref().take(20_000).all(|quad| quad.is_ok()));
     let error = quads.find_map(Result::err).unwrap();
     assert!(error.message.starts_with("reading failed") && error.skipped.is_none(), "{error}");
@@ -159,7 +174,8 @@ fn faults_have_their_place() {
     let xml = "<?xml version=\"1.0\"?>\n<rdf:RDF xmlns:rdf=\"http://www.w3.org/1999/02/22-rdf-syntax-ns#\">\n  \
                <rdf:Description rdf:about=\"é\"\n  /></rdf:RDF>";
     assert_eq!(fault(xml, Format::RdfXml).0, 3);
-    let xml = "<rdf:RDF xmlns:rdf=\"http://www.w3.org/1999/02/22-rdf-syntax-ns#\">\n\n <rdf:li></b></rdf:RDF>";
+    let xml = "<rdf:RDF xmlns:rdf=\"http://www.w3.org/1999/02/22-rdf-syntax-ns#\">\n\n \
+               <rdf:li></b></rdf:RDF>";
     assert_eq!(fault(xml, Format::RdfXml).0, 3);
 }
 
@@ -169,7 +185,8 @@ fn other_encodings_must_be_named() {
     for format in [Format::NTriples, Format::Turtle] {
         let error = quads(*bytes, format).unwrap_err();
         assert!(error.message.contains("--encoding windows-1252"), "{error}");
-        let options = Options { encoding: Encoding::from_name("windows-1252"), ..Options::default() };
+        let options =
+            Options { encoding: Encoding::from_name("windows-1252"), ..Options::default() };
         let mut quads = read_with(&options, io::Cursor::new(bytes), format).unwrap();
         assert_eq!(quads.next().unwrap().unwrap().fact[2], Term::string("café"));
     }
@@ -180,7 +197,10 @@ fn labels_of_two_loads_and_of_other_scripts_stay_apart() {
     let text = "_:b <x:p> _:é .\n_:bc3a9 <x:p> _:c3a9 .\n";
     let load = |load| -> Vec<Term> {
         let quads = read(io::Cursor::new(text), "data", Format::NTriples, load).unwrap();
-        quads.flat_map(|quad| quad.unwrap().fact).filter(|term| matches!(term, Term::Blank(_))).collect()
+        quads
+            .flat_map(|quad| quad.unwrap().fact)
+            .filter(|term| matches!(term, Term::Blank(_)))
+            .collect()
     };
     let mut all = [load(1), load(2)].concat();
     assert!(all.iter().all(|term| term.check().is_ok()), "{all:?}");
@@ -225,7 +245,8 @@ fn byte_order_marks_and_utf_16_are_read_in_every_format() {
     for (text, format) in documents {
         let expected = Ok(vec!["<urn:a> <urn:p> \"é\"".to_owned()]);
         let marked = format!("\u{feff}{text}");
-        let utf_16 = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>();
+        let utf_16 =
+            |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>();
         for bytes in [marked.clone().into_bytes(), utf_16(&marked), utf_16(text)] {
             assert_eq!(facts(bytes, format), expected, "{format:?}");
         }
@@ -241,10 +262,13 @@ fn relative_iris_belong_to_the_file_or_to_the_base() {
     std::fs::create_dir(home.path().join("my data")).unwrap();
     let directory = home.path().join("my data/../my data");
     let json = r##"{"@context": "context.jsonld", "@id": "#me", "name": "A"}"##;
-    std::fs::write(directory.join("context.jsonld"), r#"{"@context": {"name": "urn:name"}}"#).unwrap();
-    let xml = "<r:RDF xmlns:r=\"http://www.w3.org/1999/02/22-rdf-syntax-ns#\" xmlns:e=\"urn:\">\
-               <r:Description r:about=\"#me\" e:name=\"A\"/></r:RDF>";
-    for (name, text) in [("card.ttl", "<#me> <urn:name> 'A' ."), ("card.rdf", xml), ("card.jsonld", json)] {
+    std::fs::write(directory.join("context.jsonld"), r#"{"@context": {"name": "urn:name"}}"#)
+        .unwrap();
+    let xml = "<r:RDF xmlns:r=\"http://www.w3.org/1999/02/22-rdf-syntax-ns#\" \
+               xmlns:e=\"urn:\"><r:Description r:about=\"#me\" e:name=\"A\"/></r:RDF>";
+    for (name, text) in
+        [("card.ttl", "<#me> <urn:name> 'A' ."), ("card.rdf", xml), ("card.jsonld", json)]
+    {
         let path = directory.join(name);
         std::fs::write(&path, text).unwrap();
         let subject = |options: &Options| {
@@ -255,16 +279,21 @@ fn relative_iris_belong_to_the_file_or_to_the_base() {
             iri.clone()
         };
         let own = subject(&Options::default());
-        assert!(own.starts_with("file:///") && own.ends_with(&format!("/my%20data/{name}#me")), "{own}");
+        assert!(
+            own.starts_with("file:///") && own.ends_with(&format!("/my%20data/{name}#me")),
+            "{own}"
+        );
         assert!(!own.contains(".."), "{own}");
         if name != "card.jsonld" {
-            let based = Options { base: Some("http://example.org/card".into()), ..Options::default() };
+            let based =
+                Options { base: Some("http://example.org/card".into()), ..Options::default() };
             assert_eq!(subject(&based), "http://example.org/card#me");
         }
     }
     let error = quads("<#me> <urn:name> 'A' .", Format::Turtle).unwrap_err();
     assert!(error.message.contains("--base IRI"), "{error}");
-    let wrong = Options { base: Some("card".into()), ..Options::default() }.open(&directory.join("card.ttl"), None);
+    let wrong = Options { base: Some("card".into()), ..Options::default() }
+        .open(&directory.join("card.ttl"), None);
     assert!(wrong.err().unwrap().message.contains("the base IRI is invalid"));
 }
 
@@ -275,7 +304,8 @@ fn facts_without_a_graph_go_where_the_caller_wants() {
         .unwrap();
     let graph = |name: &str| Some(Term::Iri(name.into()));
     let options = Options { graph: graph("x:default"), ..Options::default() };
-    let graphs: Vec<_> = options.open(file.path(), Some(1)).unwrap().map(|quad| quad.unwrap().graph).collect();
+    let graphs: Vec<_> =
+        options.open(file.path(), Some(1)).unwrap().map(|quad| quad.unwrap().graph).collect();
     assert_eq!(graphs, [graph("x:default"), graph("x:g"), graph("x:default")]);
 }
 
@@ -294,7 +324,12 @@ fn a_file_that_is_read_again_has_the_same_blank_nodes() {
     let first = read("a.ttl", &text, None);
     assert_eq!(first, read("b.ttl", &text, None));
     let nodes = |quads: &[Quad]| -> std::collections::BTreeSet<Term> {
-        quads.iter().flat_map(|quad| &quad.fact).filter(|term| matches!(term, Term::Blank(_))).cloned().collect()
+        quads
+            .iter()
+            .flat_map(|quad| &quad.fact)
+            .filter(|term| matches!(term, Term::Blank(_)))
+            .cloned()
+            .collect()
     };
     // Each statement has a subject, an object and two nodes of a list.
     let nodes_of_first = nodes(&first);
@@ -310,10 +345,17 @@ fn the_prefixes_of_a_file_are_found_within_bounds() {
     let prefixes = |text: String, format| -> Vec<String> {
         let mut quads = read(io::Cursor::new(text), "data", format, 1).unwrap();
         quads.by_ref().for_each(|quad| drop(quad.unwrap()));
-        quads.progress().prefixes().iter().map(|(name, namespace)| format!("{name}: {namespace}")).collect()
+        quads
+            .progress()
+            .prefixes()
+            .iter()
+            .map(|(name, namespace)| format!("{name}: {namespace}"))
+            .collect()
     };
     let long = format!("urn:{}:", "x".repeat(600));
-    let turtle = format!("BASE <http://a/> @prefix : <d#> . PREFIX yso-meta: <m/> PREFIX long: <{long}> :s :p :o .");
+    let turtle = format!(
+        "BASE <http://a/> @prefix : <d#> . PREFIX yso-meta: <m/> PREFIX long: <{long}> :s :p :o ."
+    );
     let expected = [": http://a/d#", "yso-meta: http://a/m/"];
     assert_eq!(prefixes(turtle.clone(), Format::Turtle), expected);
     assert_eq!(prefixes(turtle, Format::TriG), expected);
@@ -325,7 +367,10 @@ fn the_prefixes_of_a_file_are_found_within_bounds() {
     );
     assert_eq!(prefixes(xml, Format::RdfXml), [": http://a/d#", "in: http://a/in#", rdf]);
     let json = r#"[{"@context": {"a": "http://a/", "b": "a:b/", "go": {"@id": "http://a/GO_", "@prefix": true}, "p": "a:p"}, "p": 1}]"#;
-    assert_eq!(prefixes(json.into(), Format::JsonLd), ["a: http://a/", "b: http://a/b/", "go: http://a/GO_"]);
+    assert_eq!(
+        prefixes(json.into(), Format::JsonLd),
+        ["a: http://a/", "b: http://a/b/", "go: http://a/GO_"]
+    );
     let many = (0..1000).map(|n| format!("PREFIX p{n}: <urn:{n}:>\n")).collect();
     assert_eq!(prefixes(many, Format::Turtle).len(), 256);
 }

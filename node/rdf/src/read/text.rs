@@ -15,7 +15,8 @@ pub(super) struct LineAndColumn {
 impl LineAndColumn {
     pub(super) const START: LineAndColumn = LineAndColumn { line: 1, column: 1 };
 
-    /// The place after this text. As for the parsers, `\n`, `\r\n` and `\r` end a line. After a `\r` at the end, `\n` is expected.
+    /// The place after this text. As for the parsers, `\n`, `\r\n` and `\r` end a line. After a
+    /// `\r` at the end, `\n` is expected.
     pub(super) fn after(self, text: &[u8]) -> LineAndColumn {
         let feeds = memchr::memchr_iter(b'\n', text).count();
         let returns = match memchr::memchr(b'\r', text).is_some() {
@@ -24,7 +25,9 @@ impl LineAndColumn {
         };
         let last = text.iter().rposition(|c| matches!(c, b'\n' | b'\r'));
         // Continuation bytes of UTF-8 are no characters.
-        let characters = text[last.map_or(0, |at| at + 1)..].iter().filter(|c| !matches!(c, 0x80..0xc0)).count() as u64;
+        let characters =
+            text[last.map_or(0, |at| at + 1)..].iter().filter(|c| !matches!(c, 0x80..0xc0)).count()
+                as u64;
         let column = if last.is_some() { 1 } else { self.column };
         LineAndColumn { line: self.line + (feeds + returns) as u64, column: column + characters }
     }
@@ -52,7 +55,14 @@ pub(super) struct Text {
 
 impl Text {
     pub(super) fn new(input: Box<dyn Read + Send>) -> Text {
-        Text { input, buffer: Vec::new(), passed: 0, place: LineAndColumn::START, ended: false, failed: None }
+        Text {
+            input,
+            buffer: Vec::new(),
+            passed: 0,
+            place: LineAndColumn::START,
+            ended: false,
+            failed: None,
+        }
     }
 
     /// Reads until `count` bytes are here, or there are no more.
@@ -108,7 +118,8 @@ impl Text {
         self.passed += count;
     }
 
-    /// Drops text until `end` finds the place to go on. What it has seen before is not given to it again.
+    /// Drops text until `end` finds the place to go on. What it has seen before is not given to it
+    /// again.
     pub(super) fn skip_until(&mut self, mut end: impl FnMut(&[u8], bool) -> Option<usize>) {
         loop {
             let found = end(self.bytes(), self.ended);
@@ -128,9 +139,16 @@ mod tests {
     #[test]
     fn lines_are_counted_whatever_ends_them() {
         for text in ["a\nb\ncé", "a\r\nb\r\ncé", "a\rb\rcé", "\n\rcé"] {
-            assert_eq!(LineAndColumn::START.after(text.as_bytes()), LineAndColumn { line: 3, column: 3 }, "{text:?}");
+            assert_eq!(
+                LineAndColumn::START.after(text.as_bytes()),
+                LineAndColumn { line: 3, column: 3 },
+                "{text:?}"
+            );
         }
-        assert_eq!(LineAndColumn { line: 7, column: 4 }.after(b"ab"), LineAndColumn { line: 7, column: 6 });
+        assert_eq!(
+            LineAndColumn { line: 7, column: 4 }.after(b"ab"),
+            LineAndColumn { line: 7, column: 6 }
+        );
     }
 
     #[test]
@@ -145,7 +163,10 @@ mod tests {
         text.fill(100);
         assert!(text.has_ended() && text.has_failed());
         text.pass(4);
-        assert_eq!((text.bytes(), text.place()), (&b"two"[..], LineAndColumn { line: 2, column: 1 }));
+        assert_eq!(
+            (text.bytes(), text.place()),
+            (&b"two"[..], LineAndColumn { line: 2, column: 1 })
+        );
         let error = text.end::<()>().unwrap_err();
         assert_eq!(
             (error.place, error.message.as_str()),

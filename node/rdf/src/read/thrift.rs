@@ -1,7 +1,7 @@
 //! Reads the graphs of [RDF Thrift](crate::thrift), as [records](super::records).
 //!
-//! The crate `thrift` allocates whatever a length asks for, and knows no offsets. Jena writes the fields of a struct in the order of its
-//! schema, and no other order is read.
+//! The crate `thrift` allocates whatever a length asks for, and knows no offsets. Jena writes the
+//! fields of a struct in the order of its schema, and no other order is read.
 
 use super::records::{self, Fault, Input, Layout, malformed};
 use super::{Progress, Quad};
@@ -92,11 +92,15 @@ impl Reader<'_> {
                 return self.stop().map(|()| Term::Triple(Box::new(triple)));
             }
             Some((term::IRI, kind::STRUCT)) => self.strings().map(|[iri]| Term::Iri(iri))?,
-            Some((term::BLANK, kind::STRUCT)) => self.strings().and_then(|[label]| self.input.blank(&label))?,
+            Some((term::BLANK, kind::STRUCT)) => {
+                self.strings().and_then(|[label]| self.input.blank(&label))?
+            }
             Some((term::LITERAL, kind::STRUCT)) => self.literal()?,
             Some((term::PREFIXED_NAME, kind::STRUCT)) => Term::Iri(self.prefixed_name()?),
             Some((term::INTEGER, kind::I64)) => typed(self.integer()?.to_string(), "integer"),
-            Some((term::DOUBLE, kind::DOUBLE)) => typed(java_text(f64::from_le_bytes(self.input.bytes()?)), "double"),
+            Some((term::DOUBLE, kind::DOUBLE)) => {
+                typed(java_text(f64::from_le_bytes(self.input.bytes()?)), "double")
+            }
             Some((term::DECIMAL, kind::STRUCT)) => typed(self.decimal()?, "decimal"),
             _ => return malformed("a term of RDF is expected"),
         };
@@ -113,14 +117,19 @@ impl Reader<'_> {
             match field {
                 (literal::LANGUAGE, kind::STRING) => language = self.string()?.to_ascii_lowercase(),
                 (literal::DATATYPE, kind::STRING) => datatype = Some(self.string()?),
-                (literal::PREFIXED_DATATYPE, kind::STRUCT) => datatype = Some(self.prefixed_name()?),
+                (literal::PREFIXED_DATATYPE, kind::STRUCT) => {
+                    datatype = Some(self.prefixed_name()?)
+                }
                 (literal::DIRECTION, kind::STRING) => direction = self.direction()?,
                 _ => return unexpected(field),
             }
             last = field.0;
         }
         Ok(match language.is_empty() {
-            true => Term::Literal { lexical, datatype: datatype.unwrap_or_else(|| XSD_STRING.to_owned()) },
+            true => Term::Literal {
+                lexical,
+                datatype: datatype.unwrap_or_else(|| XSD_STRING.to_owned()),
+            },
             false => Term::LangLiteral { lexical, language, direction },
         })
     }
@@ -137,7 +146,10 @@ impl Reader<'_> {
     fn prefixed_name(&mut self) -> Result<String, Fault> {
         let [name, local] = self.strings()?;
         let Some(namespace) = self.prefixes.get(&name) else {
-            return malformed(format!("the prefix {:?} is used before it is declared", beginning(&name)));
+            return malformed(format!(
+                "the prefix {:?} is used before it is declared",
+                beginning(&name)
+            ));
         };
         self.input.reserve(namespace.len() + local.len())?;
         Ok(format!("{namespace}{local}"))
@@ -187,7 +199,8 @@ impl Reader<'_> {
         let head = self.input.byte()?;
         let number = match head >> 4 {
             _ if head == STOP => return Ok(None),
-            0 => u8::try_from(self.integer()?).or_else(|_| malformed("a field has no number that RDF Thrift knows"))?,
+            0 => u8::try_from(self.integer()?)
+                .or_else(|_| malformed("a field has no number that RDF Thrift knows"))?,
             difference => last + difference,
         };
         Ok(Some((number, head & 0xf)))
@@ -202,7 +215,11 @@ impl Reader<'_> {
     }
 
     fn stop(&mut self) -> Result<(), Fault> {
-        if self.input.byte()? == STOP { Ok(()) } else { malformed("a struct has more fields than RDF Thrift allows") }
+        if self.input.byte()? == STOP {
+            Ok(())
+        } else {
+            malformed("a struct has more fields than RDF Thrift allows")
+        }
     }
 }
 

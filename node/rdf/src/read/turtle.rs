@@ -1,8 +1,9 @@
 //! Turtle and TriG, some statements at a time.
 //!
-//! Many statements are parsed together, because each parser must be given all prefixes. If one of them is invalid, or they need too
-//! much memory together, the next part has one statement, and each part after it twice as many as the one before.
-//! `turtle/parallel.rs` parses several parts at a time, as long as they are valid and declare nothing.
+//! Many statements are parsed together, because each parser must be given all prefixes. If one of
+//! them is invalid, or they need too much memory together, the next part has one statement, and
+//! each part after it twice as many as the one before. `turtle/parallel.rs` parses several parts at
+//! a time, as long as they are valid and declare nothing.
 
 mod parallel;
 
@@ -13,7 +14,10 @@ use super::spelling::respelled;
 use super::statements::{Graph, Statements, remove_dot_segments};
 use super::text::{LineAndColumn, Text};
 use super::unnamed::Unnamed;
-use super::{Found, Invalid, PART_BYTES, Parser, Progress, Quad, admit, check, excerpt, nesting, star, too_large};
+use super::{
+    Found, Invalid, PART_BYTES, Parser, Progress, Quad, admit, check, excerpt, nesting, star,
+    too_large,
+};
 use crate::convert::beginning;
 use crate::repair;
 use beam_wire::env::{Env, Size};
@@ -23,8 +27,8 @@ use oxttl::trig::SliceTriGParser;
 use std::borrow::Cow;
 use std::io::Read;
 
-const NO_GRAPHS: &str =
-    "Turtle has no braces, and Beam reads no formulas or rules of N3. For named graphs, use --format trig";
+const NO_GRAPHS: &str = "Turtle has no braces, and Beam reads no formulas or rules of N3. For \
+                         named graphs, use --format trig";
 
 /// The repairs of a statement that a further one is compared with.
 const RECENT_REPAIRS: usize = 8;
@@ -105,7 +109,8 @@ impl From<Excess> for Fault {
 impl Parser for Turtle {
     fn next(&mut self) -> Result<Option<Vec<Found>>, Invalid> {
         // With many prefixes, parts must be long enough to pay for their parsers.
-        let part_bytes = self.budget.sizes.get(Size::TurtleBytes).max(self.context.sizes.prefixes / 8);
+        let part_bytes =
+            self.budget.sizes.get(Size::TurtleBytes).max(self.context.sizes.prefixes / 8);
         if let Some(found) = self.read_in_parallel(part_bytes) {
             return Ok(Some(found));
         }
@@ -157,8 +162,14 @@ impl Turtle {
         }
     }
 
-    /// The part that begins after so many bytes; none if the text that was read has no complete statement there.
-    fn find_part(&self, start: usize, statements: &mut Statements, part_bytes: usize) -> Option<Part> {
+    /// The part that begins after so many bytes; none if the text that was read has no complete
+    /// statement there.
+    fn find_part(
+        &self,
+        start: usize,
+        statements: &mut Statements,
+        part_bytes: usize,
+    ) -> Option<Part> {
         let (text, is_all) = (&self.text.bytes()[start..], self.text.has_ended());
         let (mut bytes, mut count) = (0, 0);
         let mut has_braces = false;
@@ -180,7 +191,8 @@ impl Turtle {
         (bytes > 0).then_some(Part { bytes, statements: count, shape, has_braces, graph_after })
     }
 
-    /// Parses a part and passes it. If it has several statements and fails, it stays, and nothing is returned.
+    /// Parses a part and passes it. If it has several statements and fails, it stays, and nothing
+    /// is returned.
     fn read(&mut self, part: Part) -> Result<Vec<Found>, Invalid> {
         if self.graph_is_invalid {
             self.pass(part);
@@ -189,7 +201,8 @@ impl Turtle {
         let whole = &self.text.bytes()[..part.bytes];
         let text = whole.trim_ascii_start();
         let place = self.text.place().at(self.text.bytes(), whole.len() - text.len());
-        let surroundings = Surroundings::of(&self.context, self.graph.as_ref(), self.has_graphs, &self.budget);
+        let surroundings =
+            Surroundings::of(&self.context, self.graph.as_ref(), self.has_graphs, &self.budget);
         let mut aside = Aside::default();
         let mut parsed = surroundings.parse(text, place, &part, &mut aside);
         let mut found = Vec::new();
@@ -199,15 +212,19 @@ impl Turtle {
             match (surroundings.repair(text, place, &part), self.budget.odd_terms) {
                 (Ok((facts, repaired)), OddTerms::Repair) => {
                     found.extend(
-                        repaired.repairs.iter().map(|repair| Err(Invalid::repaired(Some(*at), repair.clone()))),
+                        repaired
+                            .repairs
+                            .iter()
+                            .map(|repair| Err(Invalid::repaired(Some(*at), repair.clone()))),
                     );
                     (parsed, aside) = (Ok(facts), repaired);
                 }
                 (Ok(_), OddTerms::Refuse) => message.push_str(ADVICE),
                 // The first error may be about a term that can be repaired.
-                (Err(Some(Fault::Invalid { place, message: other, in_graph: false })), OddTerms::Repair)
-                    if place.line > at.line =>
-                {
+                (
+                    Err(Some(Fault::Invalid { place, message: other, in_graph: false })),
+                    OddTerms::Repair,
+                ) if place.line > at.line => {
                     (*at, *message) = (place, other);
                 }
                 _ => {}
@@ -235,19 +252,29 @@ impl Turtle {
             }
             Err(fault) => {
                 // The name was valid if triples of the graph were.
-                let may_be_in_name = self.graph.is_none() || matches!(fault, Fault::Invalid { in_graph: true, .. });
+                let may_be_in_name =
+                    self.graph.is_none() || matches!(fault, Fault::Invalid { in_graph: true, .. });
                 self.graph_is_invalid = part.graph_after.is_some() && may_be_in_name;
                 self.statements_max = 1;
                 let (place, message, text) = match fault {
                     Fault::Invalid { place, message, .. } => (place, message, text),
-                    Fault::Excess(excess) => (place, self.budget.refuse(excess, "statement"), excerpt(text)),
+                    Fault::Excess(excess) => {
+                        (place, self.budget.refuse(excess, "statement"), excerpt(text))
+                    }
                 };
-                let skipped = if self.graph_is_invalid && self.has_graphs { " (its graph is skipped)" } else { "" };
+                let skipped = if self.graph_is_invalid && self.has_graphs {
+                    " (its graph is skipped)"
+                } else {
+                    ""
+                };
                 vec![Err(Invalid::part(place, format!("{message}{skipped}"), text))]
             }
         };
         if let Some(context) = aside.context {
-            context.prefixes.iter().for_each(|(name, namespace)| self.progress.found_prefix(name, namespace));
+            context
+                .prefixes
+                .iter()
+                .for_each(|(name, namespace)| self.progress.found_prefix(name, namespace));
             self.context = context;
         }
         self.pass(part);
@@ -255,7 +282,10 @@ impl Turtle {
     }
 
     fn warn_if_star(&mut self, part: &Part, quads: &[Quad]) {
-        if self.may_be_star && part.shape.has_reified_triples() && star::repeats_a_triple(quads.iter()) {
+        if self.may_be_star
+            && part.shape.has_reified_triples()
+            && star::repeats_a_triple(quads.iter())
+        {
             self.progress.warn(star::MAY_BE_STAR.into());
             self.may_be_star = false;
         }
@@ -272,7 +302,8 @@ impl Turtle {
         let bytes = self.text.bytes();
         let statement = bytes.trim_ascii_start();
         let place = self.text.place().at(bytes, bytes.len() - statement.len());
-        let error = Invalid::part(place, too_large("statement", &self.budget.sizes), excerpt(statement));
+        let error =
+            Invalid::part(place, too_large("statement", &self.budget.sizes), excerpt(statement));
         self.text.skip_until(|bytes, is_all| {
             let end = statements.next(bytes, is_all);
             statements.removed(end.unwrap_or(bytes.len()));
@@ -295,21 +326,35 @@ impl Turtle {
 }
 
 impl<'a> Surroundings<'a> {
-    fn of(context: &'a Context, graph: Option<&'a Graph>, has_graphs: bool, budget: &'a Budget) -> Surroundings<'a> {
-        let odd_terms = if budget.odd_terms == OddTerms::Keep { OddTerms::Keep } else { OddTerms::Refuse };
+    fn of(
+        context: &'a Context,
+        graph: Option<&'a Graph>,
+        has_graphs: bool,
+        budget: &'a Budget,
+    ) -> Surroundings<'a> {
+        let odd_terms =
+            if budget.odd_terms == OddTerms::Keep { OddTerms::Keep } else { OddTerms::Refuse };
         Surroundings { context, graph, has_graphs, budget, odd_terms }
     }
 
-    /// The facts of a statement that is invalid, if only its terms are to blame. Otherwise perhaps the fault that remains.
-    fn repair(&self, text: &[u8], place: LineAndColumn, part: &Part) -> Result<(Facts<'a>, Aside), Option<Fault>> {
+    /// The facts of a statement that is invalid, if only its terms are to blame. Otherwise perhaps
+    /// the fault that remains.
+    fn repair(
+        &self,
+        text: &[u8],
+        place: LineAndColumn,
+        part: &Part,
+    ) -> Result<(Facts<'a>, Aside), Option<Fault>> {
         let mut aside = Aside::default();
         let whole = respelled(text, &mut aside.repairs);
-        let facts = Surroundings { odd_terms: OddTerms::Repair, ..*self }.parse(&whole, place, part, &mut aside)?;
+        let facts = Surroundings { odd_terms: OddTerms::Repair, ..*self }
+            .parse(&whole, place, part, &mut aside)?;
         if let Some(context) = &mut aside.context {
             context.repair(&mut aside.repairs).ok_or(None)?;
         }
         if aside.repairs.is_empty() {
-            // The lenient parser also takes a line end within a string, which is rather a missing quote.
+            // The lenient parser also takes a line end within a string, which is rather a missing
+            // quote.
             memchr::memchr(b'\\', text).ok_or(None)?;
             aside.repairs.push(READ_LENIENTLY.into());
         }
@@ -317,7 +362,13 @@ impl<'a> Surroundings<'a> {
     }
 
     /// The facts of the part with this text, if all are valid.
-    fn parse(&self, text: &[u8], place: LineAndColumn, part: &Part, aside: &mut Aside) -> Result<Facts<'a>, Fault> {
+    fn parse(
+        &self,
+        text: &[u8],
+        place: LineAndColumn,
+        part: &Part,
+        aside: &mut Aside,
+    ) -> Result<Facts<'a>, Fault> {
         let invalid = |message| Fault::Invalid { place, message, in_graph: false };
         let before = self.graph.map_or(Vec::new(), |graph| [graph, &b"{\n"[..]].concat());
         let after: &[u8] = if part.graph_after.is_some() { b"\n}" } else { b"" };
@@ -328,29 +379,42 @@ impl<'a> Surroundings<'a> {
         if part.shape.has_dot_segments() {
             remove_dot_segments(text.to_mut());
         }
-        // The parser would take the formula of a rule for the default graph, and assert its triples.
+        // The parser would take the formula of a rule for the default graph, and assert its
+        // triples.
         if part.has_braces && !self.has_graphs {
             return Err(invalid(NO_GRAPHS.into()));
         }
         if part.shape.triple_depth() > DEPTH_MAX {
             return Err(invalid(nesting::message()));
         }
-        let mut facts =
-            Facts::begin(self.budget, part.shape.cost(text.len(), self.context.sizes), self.memory_max(part))?;
-        let mut parser = self.context.parser(self.budget, self.odd_terms, invalid)?.for_slice(text.as_ref());
+        let mut facts = Facts::begin(
+            self.budget,
+            part.shape.cost(text.len(), self.context.sizes),
+            self.memory_max(part),
+        )?;
+        let mut parser =
+            self.context.parser(self.budget, self.odd_terms, invalid)?.for_slice(text.as_ref());
         let parsed = parser.try_for_each(|quad| match quad {
             Ok(quad) => match self.check(quad, &mut aside.repairs).map_err(invalid)? {
                 quad if quad.graph.is_some() && !self.has_graphs => Err(invalid(NO_GRAPHS.into())),
                 quad => Ok(facts.push(quad)?),
             },
             Err(error) => {
-                let (at, lines_before) = (error.location().start, LineAndColumn::START.after(&before).line - 1);
+                let (at, lines_before) =
+                    (error.location().start, LineAndColumn::START.after(&before).line - 1);
                 let place = match at.line.checked_sub(lines_before) {
                     // The part may begin within a line.
                     Some(0) => LineAndColumn { line: place.line, column: place.column + at.column },
-                    line => LineAndColumn { line: place.line + line.unwrap_or(0), column: at.column + 1 },
+                    line => LineAndColumn {
+                        line: place.line + line.unwrap_or(0),
+                        column: at.column + 1,
+                    },
                 };
-                Err(Fault::Invalid { place, message: error.message().to_owned(), in_graph: at.line < lines_before })
+                Err(Fault::Invalid {
+                    place,
+                    message: error.message().to_owned(),
+                    in_graph: at.line < lines_before,
+                })
             }
         });
         aside.context = part.shape.declares().then(|| Context::of(&parser));
@@ -364,7 +428,9 @@ impl<'a> Surroundings<'a> {
         }
         let mut own = Vec::new();
         let quad = admit(quad, self.odd_terms, &self.budget.sizes, &mut own)?;
-        own.retain(|repair| !repairs.iter().rev().take(RECENT_REPAIRS).any(|known| known == repair));
+        own.retain(|repair| {
+            !repairs.iter().rev().take(RECENT_REPAIRS).any(|known| known == repair)
+        });
         repairs.append(&mut own);
         Ok(quad)
     }
@@ -372,7 +438,11 @@ impl<'a> Surroundings<'a> {
     /// One statement may take all memory. Several are rather parsed in smaller parts.
     fn memory_max(&self, part: &Part) -> usize {
         let all = self.budget.memory_max(part.bytes);
-        if part.statements == 1 { all } else { all.min(PART_MEMORY_BYTES + 16 * self.context.sizes.prefixes) }
+        if part.statements == 1 {
+            all
+        } else {
+            all.min(PART_MEMORY_BYTES + 16 * self.context.sizes.prefixes)
+        }
     }
 }
 
@@ -381,19 +451,24 @@ impl Context {
         let sizes = Declared {
             base: base.as_ref().map_or(0, String::len),
             longest_prefix: prefixes.iter().map(|(_, iri)| iri.len()).max().unwrap_or(0),
-            prefixes: prefixes.iter().map(|(name, iri)| PREFIX_BYTES + name.len() + iri.len()).sum(),
+            prefixes: prefixes
+                .iter()
+                .map(|(name, iri)| PREFIX_BYTES + name.len() + iri.len())
+                .sum(),
         };
         Context { base, prefixes, sizes }
     }
 
     fn of(parser: &SliceTriGParser<'_>) -> Context {
-        let mut prefixes: Vec<_> = parser.prefixes().map(|(name, iri)| (name.to_owned(), iri.to_owned())).collect();
+        let mut prefixes: Vec<_> =
+            parser.prefixes().map(|(name, iri)| (name.to_owned(), iri.to_owned())).collect();
         // The parser's order is random, and only the first ones are kept.
         prefixes.sort_unstable();
         Context::new(parser.base_iri().map(str::to_owned), prefixes)
     }
 
-    /// Makes the base and the namespaces valid, as each later parser demands. None if one of them is relative.
+    /// Makes the base and the namespaces valid, as each later parser demands. None if one of them
+    /// is relative.
     fn repair(&mut self, repairs: &mut Vec<String>) -> Option<()> {
         let iris = self.base.iter_mut().chain(self.prefixes.iter_mut().map(|(_, iri)| iri));
         for iri in iris.filter(|iri| oxiri::Iri::parse(iri.as_str()).is_err()) {

@@ -1,7 +1,7 @@
 //! Numbers the blank nodes that have no label in the text, such as `[]` in Turtle.
 //!
-//! The parser draws random labels for them. A file that is read again must give the same labels, or the rest of an interrupted load would
-//! describe other nodes than its beginning.
+//! The parser draws random labels for them. A file that is read again must give the same labels, or
+//! the rest of an interrupted load would describe other nodes than its beginning.
 
 use super::Quad;
 use beam_wire::Term;
@@ -16,8 +16,9 @@ const DIGITS_MAX: usize = 32;
 pub(super) struct Unnamed(u64);
 
 impl Unnamed {
-    /// Changes the labels that `text`, which the facts were parsed from, does not contain: into `-1`, `-2` and so on, which no label in
-    /// a text looks like. No other part of the file may refer to these nodes.
+    /// Changes the labels that `text`, which the facts were parsed from, does not contain: into
+    /// `-1`, `-2` and so on, which no label in a text looks like. No other part of the file may
+    /// refer to these nodes.
     pub(super) fn number(&mut self, quads: &mut [Quad], text: &[u8]) {
         let (mut written, mut numbers) = (SourceLabels::of(text), HashMap::new());
         for quad in quads {
@@ -27,7 +28,12 @@ impl Unnamed {
         }
     }
 
-    fn number_term(&mut self, term: &mut Term, written: &mut SourceLabels<'_>, numbers: &mut HashMap<String, u64>) {
+    fn number_term(
+        &mut self,
+        term: &mut Term,
+        written: &mut SourceLabels<'_>,
+        numbers: &mut HashMap<String, u64>,
+    ) {
         match term {
             Term::Blank(label) if written.is_random(label) => {
                 let number = numbers.entry(std::mem::take(label)).or_insert_with(|| {
@@ -36,7 +42,9 @@ impl Unnamed {
                 });
                 *label = format!("-{number}");
             }
-            Term::Triple(parts) => parts.iter_mut().for_each(|part| self.number_term(part, written, numbers)),
+            Term::Triple(parts) => {
+                parts.iter_mut().for_each(|part| self.number_term(part, written, numbers))
+            }
             _ => {}
         }
     }
@@ -56,7 +64,8 @@ impl<'a> SourceLabels<'a> {
 
     fn is_random(&mut self, label: &str) -> bool {
         let (text, label) = (self.text, label.as_bytes());
-        may_be_random(label) && !self.words.get_or_insert_with(|| digits(text).collect()).contains(label)
+        may_be_random(label)
+            && !self.words.get_or_insert_with(|| digits(text).collect()).contains(label)
     }
 }
 
@@ -94,7 +103,9 @@ mod tests {
         unnamed.number(&mut quads, format!("[] <x:p> <<( [] <x:p> _:{written} )>> .").as_bytes());
         let labels = |quad: &Quad| -> Vec<String> {
             let Term::Triple(parts) = &quad.fact[2] else { panic!("{quad:?}") };
-            let label = |term: &Term| if let Term::Blank(label) = term { label.clone() } else { panic!("{term:?}") };
+            let label = |term: &Term| {
+                if let Term::Blank(label) = term { label.clone() } else { panic!("{term:?}") }
+            };
             vec![label(&quad.fact[0]), label(&parts[0]), label(&parts[2])]
         };
         assert_eq!(labels(&quads[0]), ["-1", "-1", written]);

@@ -1,9 +1,12 @@
-//! RDF/XML, as a stream: memory is bounded by the open elements, and not by the size of a description.
+//! RDF/XML, as a stream: memory is bounded by the open elements, and not by the size of a
+//! description.
 //!
-//! `xml/tokens.rs` divides the text, and `doctype.rs` reads the declarations of entities and of attributes. `events.rs` replaces the
-//! entities and resolves the namespaces. `grammar.rs` makes facts of those events, with `attributes.rs`, `terms.rs` and `literal.rs`.
+//! `xml/tokens.rs` divides the text, and `doctype.rs` reads the declarations of entities and of
+//! attributes. `events.rs` replaces the entities and resolves the namespaces. `grammar.rs` makes
+//! facts of those events, with `attributes.rs`, `terms.rs` and `literal.rs`.
 //!
-//! Text that is not well-formed ends the document. An element that RDF/XML does not allow is skipped with its content.
+//! Text that is not well-formed ends the document. An element that RDF/XML does not allow is
+//! skipped with its content.
 
 mod attributes;
 mod doctype;
@@ -32,7 +35,12 @@ pub(super) struct Xml {
 }
 
 impl Xml {
-    pub(super) fn new(base: Option<String>, text: Box<dyn Read + Send>, budget: Budget, progress: Progress) -> Xml {
+    pub(super) fn new(
+        base: Option<String>,
+        text: Box<dyn Read + Send>,
+        budget: Budget,
+        progress: Progress,
+    ) -> Xml {
         let grammar = Grammar::new(base, &budget, progress);
         Xml { events: Events::new(text, &budget), grammar, budget, failure: None }
     }
@@ -46,9 +54,15 @@ impl Xml {
 
         match self.grammar.add(event, place) {
             Ok(()) => {}
-            Err(Refusal::Invalid(message)) if is_root => return Err(Invalid::fatal(Some(place), message)),
+            Err(Refusal::Invalid(message)) if is_root => {
+                return Err(Invalid::fatal(Some(place), message));
+            }
             Err(Refusal::Invalid(message)) => {
-                let text = if is_start { self.events.skip_element()? } else { self.events.written().to_owned() };
+                let text = if is_start {
+                    self.events.skip_element()?
+                } else {
+                    self.events.written().to_owned()
+                };
                 self.grammar.report(Invalid::part(place, message, text.as_bytes()));
             }
             Err(Refusal::Limit(message)) => return Err(Invalid::fatal(Some(place), message)),
@@ -59,7 +73,8 @@ impl Xml {
         if self.events.held_bytes() + self.grammar.held_bytes() > memory_max {
             return Err(self.refuse(Excess::Memory(memory_max), place));
         }
-        let steps = EVENT_STEPS + self.grammar.take_steps() + self.grammar.found_bytes() - found_before;
+        let steps =
+            EVENT_STEPS + self.grammar.take_steps() + self.grammar.found_bytes() - found_before;
         self.budget.spend(steps).map_err(|excess| self.refuse(excess, place))?;
         Ok(true)
     }

@@ -57,7 +57,8 @@ impl<'t> Reader<'t, '_, '_> {
         Ok(())
     }
 
-    /// `depth` triple terms are around the term. Some endpoints write `null` for an unbound variable.
+    /// `depth` triple terms are around the term. Some endpoints write `null` for an unbound
+    /// variable.
     fn term(&mut self, depth: usize) -> Result<Option<Term>> {
         check_depth(depth, DEPTH_MAX)?;
         match self.event()? {
@@ -87,7 +88,9 @@ impl<'t> Reader<'t, '_, '_> {
         Ok(Some(match (kind.as_deref(), text) {
             (Some("uri"), Some(text)) => self.builder.iri(&text)?.into(),
             (Some("bnode"), Some(label)) => self.builder.blank_node(&label)?.into(),
-            (Some("literal" | "typed-literal"), Some(text)) => self.builder.literal(text, annotations)?.into(),
+            (Some("literal" | "typed-literal"), Some(text)) => {
+                self.builder.literal(text, annotations)?.into()
+            }
             (Some("triple"), None) => self.builder.triple(parts)?,
             _ => return Err(invalid("a term has no known type, or no value")),
         }))

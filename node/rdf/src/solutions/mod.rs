@@ -1,8 +1,9 @@
 //! Reads the results of SELECT that other servers send, which may be anything.
 //!
-//! The document must be complete, but its [terms](term) need not be valid, because a user cannot repair the data of
-//! another server. `sparesults` refuses such terms and buffers without a bound, so the two formats are read here from
-//! the events of their tokenizers. Each binding names its variable, so the head is skipped wherever it stands.
+//! The document must be complete, but its [terms](term) need not be valid, because a user cannot
+//! repair the data of another server. `sparesults` refuses such terms and buffers without a bound,
+//! so the two formats are read here from the events of their tokenizers. Each binding names its
+//! variable, so the head is skipped wherever it stands.
 
 mod json;
 mod term;
@@ -16,7 +17,8 @@ use oxrdf::{Term, Variable};
 use std::collections::HashMap;
 use std::ops::ControlFlow;
 
-/// The nesting of a part that is skipped, for which the tokenizers keep a stack. A triple term takes two levels.
+/// The nesting of a part that is skipped, for which the tokenizers keep a stack. A triple term
+/// takes two levels.
 const SKIPPED_LEVELS_MAX: usize = 2 * DEPTH_MAX + 2;
 
 /// A cell for each variable that was asked for.
@@ -47,8 +49,8 @@ pub enum SolutionsError {
 
 type Result<T> = std::result::Result<T, SolutionsError>;
 
-/// Reads the rows of a result. `meter` gets the bytes of each row and term before they are allocated, and is called at
-/// least once for each token, so that it can stop the work.
+/// Reads the rows of a result. `meter` gets the bytes of each row and term before they are
+/// allocated, and is called at least once for each token, so that it can stop the work.
 ///
 /// # Errors
 /// See [`SolutionsError`].
@@ -71,7 +73,11 @@ pub fn read(
     match text.first() {
         Some(b'{') => json::read(text, &mut builder)?,
         Some(b'<') if media_type != "text/html" => xml::read(text, &mut builder)?,
-        _ => return Err(invalid(format!("its type is {media_type:?}. Check the URL of the endpoint"))),
+        _ => {
+            return Err(invalid(format!(
+                "its type is {media_type:?}. Check the URL of the endpoint"
+            )));
+        }
     }
     Ok(builder.rows)
 }

@@ -1,7 +1,8 @@
 //! Makes terms of what an endpoint has written.
 //!
-//! Terms are later printed without escapes, in results and in the requests to other endpoints. So an IRI or a language
-//! tag that the grammar of SPARQL does not allow gets the nearest spelling that it allows.
+//! Terms are later printed without escapes, in results and in the requests to other endpoints. So
+//! an IRI or a language tag that the grammar of SPARQL does not allow gets the nearest spelling
+//! that it allows.
 
 use super::{Result, RowBuilder, invalid};
 use crate::repair::{self, is_forbidden_in_iri, percent_encoded};
@@ -48,7 +49,11 @@ impl RowBuilder<'_> {
         Ok(BlankNode::new_unchecked(format!("s{:016x}x{:x}", self.number, self.labels[label])))
     }
 
-    pub(super) fn literal(&mut self, text: Cow<'_, str>, annotations: Annotations<'_>) -> Result<Literal> {
+    pub(super) fn literal(
+        &mut self,
+        text: Cow<'_, str>,
+        annotations: Annotations<'_>,
+    ) -> Result<Literal> {
         let language = annotations.language.unwrap_or_default();
         self.take(2 * ALLOCATION_BYTES + text.len() + language.len())?;
         if let Some(tag) = language_tag(&language) {
@@ -57,7 +62,9 @@ impl RowBuilder<'_> {
                 Some("rtl") => BaseDirection::Rtl,
                 _ => return Ok(Literal::new_language_tagged_literal_unchecked(text, tag)),
             };
-            return Ok(Literal::new_directional_language_tagged_literal_unchecked(text, tag, direction));
+            return Ok(Literal::new_directional_language_tagged_literal_unchecked(
+                text, tag, direction,
+            ));
         }
 
         let unusable = ["", rdf::LANG_STRING.as_str(), rdf::DIR_LANG_STRING.as_str()];
@@ -81,11 +88,17 @@ pub fn position_in_triple(name: &[u8]) -> Option<usize> {
     ["subject", "predicate", "object"].iter().position(|own| own.as_bytes() == name)
 }
 
-/// Joins the runs of letters and digits by hyphens, so that `en_US` becomes `en-us`. None if there are none.
+/// Joins the runs of letters and digits by hyphens, so that `en_US` becomes `en-us`. None if there
+/// are none.
 fn language_tag(text: &str) -> Option<String> {
-    let mut parts = text.split(|c: char| !c.is_ascii_alphanumeric()).filter(|part| !part.is_empty());
+    let mut parts =
+        text.split(|c: char| !c.is_ascii_alphanumeric()).filter(|part| !part.is_empty());
     let first = parts.next()?;
-    let mut tag = if first.bytes().all(|c| c.is_ascii_alphabetic()) { first.into() } else { format!("und-{first}") };
+    let mut tag = if first.bytes().all(|c| c.is_ascii_alphabetic()) {
+        first.into()
+    } else {
+        format!("und-{first}")
+    };
     tag.extend(parts.flat_map(|part| ["-", part]));
     tag.make_ascii_lowercase();
     Some(tag)

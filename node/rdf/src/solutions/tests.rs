@@ -16,7 +16,8 @@ fn written(terms: &[Term]) -> [Vec<u8>; 2] {
     [QueryResultsFormat::Json, QueryResultsFormat::Xml].map(|format| {
         let variables = ["other", "x"].map(Variable::new_unchecked);
         let serializer = QueryResultsSerializer::from_format(format);
-        let mut writer = serializer.serialize_solutions_to_writer(Vec::new(), variables.to_vec()).unwrap();
+        let mut writer =
+            serializer.serialize_solutions_to_writer(Vec::new(), variables.to_vec()).unwrap();
         for term in terms {
             writer.serialize(variables.iter().map(|variable| (variable, term))).unwrap();
         }
@@ -35,14 +36,17 @@ fn valid_terms_come_back_and_no_beginning_of_a_document_is_a_result() {
         Literal::from(" <a> & \"b\"\r\n😀 ").into(),
         Literal::from("").into(),
         Literal::from(7).into(),
-        Literal::new_directional_language_tagged_literal_unchecked("a", "ar", BaseDirection::Rtl).into(),
+        Literal::new_directional_language_tagged_literal_unchecked("a", "ar", BaseDirection::Rtl)
+            .into(),
         nested(1),
     ];
     for body in written(&all) {
         assert_eq!(terms(&body).unwrap(), all);
         assert!((0..body.len()).all(|end| terms(&body[..end]).is_err()));
     }
-    for (depth, is_read) in [(beam_wire::term::DEPTH_MAX, true), (beam_wire::term::DEPTH_MAX + 1, false)] {
+    for (depth, is_read) in
+        [(beam_wire::term::DEPTH_MAX, true), (beam_wire::term::DEPTH_MAX + 1, false)]
+    {
         assert_eq!(written(&[nested(depth)]).map(|body| terms(&body).is_ok()), [is_read; 2]);
     }
     assert!(terms(br#"{"head":{},"boolean":true}"#).is_err());
@@ -54,7 +58,8 @@ fn odd_terms_get_a_spelling_that_can_be_printed() {
     let iri = |text| Term::from(NamedNode::new_unchecked(text));
     let blank = |label| Term::from(oxrdf::BlankNode::new_unchecked(label));
     let tagged = |tag| Term::from(Literal::new_language_tagged_literal_unchecked("a", tag));
-    let typed = |datatype| Term::from(Literal::new_typed_literal("a", NamedNode::new_unchecked(datatype)));
+    let typed =
+        |datatype| Term::from(Literal::new_typed_literal("a", NamedNode::new_unchecked(datatype)));
     let (odd, expected): (Vec<_>, Vec<_>) = [
         (blank("nodeID://b1"), "_:s0000000000000001x0"),
         (blank("a b"), "_:s0000000000000001x1"),
@@ -81,7 +86,8 @@ fn odd_terms_get_a_spelling_that_can_be_printed() {
 
 #[test]
 fn the_meter_sees_rows_before_the_head_and_can_stop_in_the_head() {
-    let rows = vec![format!(r#"{{"x":{{"value":"{}","type":"literal"}}}}"#, "a".repeat(1000)); 100].join(",");
+    let rows = vec![format!(r#"{{"x":{{"value":"{}","type":"literal"}}}}"#, "a".repeat(1000)); 100]
+        .join(",");
     let late_head = format!(r#"{{"results":{{"bindings":[{rows}]}},"head":{{"vars":["x"]}}}}"#);
     let mut total = 0;
     let found = metered(late_head.as_bytes(), &mut |bytes| {
@@ -95,7 +101,8 @@ fn the_meter_sees_rows_before_the_head_and_can_stop_in_the_head() {
     let xml = format!("<sparql><head>{}", "<variable name='v'/>".repeat(100));
     for head in [json, xml] {
         let mut calls = 0..50;
-        let mut meter = |_| calls.next().map_or(ControlFlow::Break(()), |_| ControlFlow::Continue(()));
+        let mut meter =
+            |_| calls.next().map_or(ControlFlow::Break(()), |_| ControlFlow::Continue(()));
         assert_eq!(metered(head.as_bytes(), &mut meter), Err(SolutionsError::Stopped));
     }
 }

@@ -35,7 +35,9 @@ impl<'t> Reader<'t, '_, '_> {
     fn row(&mut self) -> Result<()> {
         let mut row = self.builder.empty_row()?;
         while let Some(binding) = self.child_named("binding")? {
-            let name = self.attribute(&binding, "name")?.ok_or_else(|| invalid("a <binding> has no name"))?;
+            let name = self
+                .attribute(&binding, "name")?
+                .ok_or_else(|| invalid("a <binding> has no name"))?;
             match self.builder.columns.get(&*name).copied() {
                 Some(column) => row[column] = self.term(0)?,
                 None => self.skip_element()?,
@@ -45,7 +47,8 @@ impl<'t> Reader<'t, '_, '_> {
         Ok(())
     }
 
-    /// Reads the rest of an element that holds a term or nothing. `depth` triple terms are around it.
+    /// Reads the rest of an element that holds a term or nothing. `depth` triple terms are around
+    /// it.
     fn term(&mut self, depth: usize) -> Result<Option<Term>> {
         check_depth(depth, DEPTH_MAX)?;
         let Some(element) = self.child()? else { return Ok(None) };
@@ -60,7 +63,8 @@ impl<'t> Reader<'t, '_, '_> {
         let mut parts = [const { None }; 3];
         while let Some(element) = self.child()? {
             let position = position_in_triple(element.local_name().as_ref());
-            parts[position.ok_or_else(|| invalid("a <triple> has an unknown part"))?] = self.term(depth)?;
+            parts[position.ok_or_else(|| invalid("a <triple> has an unknown part"))?] =
+                self.term(depth)?;
         }
         self.builder.triple(parts)
     }
@@ -97,13 +101,20 @@ impl<'t> Reader<'t, '_, '_> {
         }
     }
 
-    fn attribute<'e>(&mut self, element: &'e BytesStart<'_>, local_name: &str) -> Result<Option<Cow<'e, str>>> {
+    fn attribute<'e>(
+        &mut self,
+        element: &'e BytesStart<'_>,
+        local_name: &str,
+    ) -> Result<Option<Cow<'e, str>>> {
         // The check for duplicates would take quadratic time.
         for attribute in element.attributes().with_checks(false) {
             self.builder.take(0)?;
             let attribute = attribute.map_err(invalid)?;
             if attribute.key.local_name().as_ref() == local_name.as_bytes() {
-                return attribute.decode_and_unescape_value(self.parser.decoder()).map(Some).map_err(invalid);
+                return attribute
+                    .decode_and_unescape_value(self.parser.decoder())
+                    .map(Some)
+                    .map_err(invalid);
             }
         }
         Ok(None)

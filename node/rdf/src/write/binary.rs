@@ -18,7 +18,10 @@ impl<W: Write> BinaryRdf<W> {
     ///
     /// # Errors
     /// If the output fails.
-    pub fn start(output: W, prefixes: impl IntoIterator<Item = (String, String)>) -> Result<Self, WriteError> {
+    pub fn start(
+        output: W,
+        prefixes: impl IntoIterator<Item = (String, String)>,
+    ) -> Result<Self, WriteError> {
         let mut document = BinaryRdf { output };
         document.output.write_all(MAGIC)?;
         document.output.write_all(&VERSION.to_be_bytes())?;
@@ -31,7 +34,8 @@ impl<W: Write> BinaryRdf<W> {
     /// Writes a triple of a graph; none is the default graph.
     ///
     /// # Errors
-    /// If RDF does not allow a term at its position, a literal has a base direction, or the output fails.
+    /// If RDF does not allow a term at its position, a literal has a base direction, or the output
+    /// fails.
     pub fn write(&mut self, triple: &[Term; 3], graph: Option<&Term>) -> Result<(), WriteError> {
         check_places(triple.each_ref())?;
         graph.map(Term::can_be_graph).transpose()?;
@@ -56,13 +60,19 @@ impl<W: Write> BinaryRdf<W> {
         match term {
             Term::Iri(iri) => self.strings(value::IRI, &[iri])?,
             Term::Blank(label) => self.strings(value::BLANK, &[label])?,
-            Term::Literal { lexical, datatype } if datatype == XSD_STRING => self.strings(value::STRING, &[lexical])?,
-            Term::Literal { lexical, datatype } => self.strings(value::TYPED_LITERAL, &[lexical, datatype])?,
+            Term::Literal { lexical, datatype } if datatype == XSD_STRING => {
+                self.strings(value::STRING, &[lexical])?
+            }
+            Term::Literal { lexical, datatype } => {
+                self.strings(value::TYPED_LITERAL, &[lexical, datatype])?
+            }
             Term::LangLiteral { lexical, language, direction: None } => {
                 self.strings(value::LANGUAGE_STRING, &[lexical, language])?
             }
             Term::LangLiteral { direction: Some(_), .. } => {
-                return Err(WriteError::Row("binary RDF has no literals with a base direction".into()));
+                return Err(WriteError::Row(
+                    "binary RDF has no literals with a base direction".into(),
+                ));
             }
             Term::Triple(parts) => {
                 self.output.write_all(&[value::TRIPLE])?;

@@ -1,4 +1,5 @@
-//! Writes rows as CSV (SPARQL 1.2 Query Results CSV and TSV Formats; RFC 4180). The serializer of the library quotes only literals.
+//! Writes rows as CSV (SPARQL 1.2 Query Results CSV and TSV Formats; RFC 4180). The serializer of
+//! the library quotes only literals.
 
 use beam_wire::Term;
 use std::borrow::Cow;
@@ -14,7 +15,11 @@ pub(super) struct Csv<W> {
 
 impl<W: Write> Csv<W> {
     /// Writes the header.
-    pub(super) fn start(mut output: W, variables: &[String], for_spreadsheet: bool) -> io::Result<Csv<W>> {
+    pub(super) fn start(
+        mut output: W,
+        variables: &[String],
+        for_spreadsheet: bool,
+    ) -> io::Result<Csv<W>> {
         // Without the byte-order mark, Excel reads the file in the encoding of its locale.
         let mark = if for_spreadsheet { "\u{feff}" } else { "" };
         write!(output, "{mark}{}\r\n", variables.join(","))?;
@@ -46,11 +51,15 @@ impl<W: Write> Csv<W> {
 /// The text of a term, before the quoting of the cell.
 fn cell(term: &Term) -> Cow<'_, str> {
     match term {
-        Term::Iri(text) | Term::Literal { lexical: text, .. } | Term::LangLiteral { lexical: text, .. } => text.into(),
+        Term::Iri(text)
+        | Term::Literal { lexical: text, .. }
+        | Term::LangLiteral { lexical: text, .. } => text.into(),
         Term::Blank(label) => format!("_:{label}").into(),
         Term::Triple(parts) => {
             let [subject, predicate, object] = parts.each_ref().map(|part| match part {
-                Term::Literal { lexical, .. } | Term::LangLiteral { lexical, .. } => quoted(lexical).into(),
+                Term::Literal { lexical, .. } | Term::LangLiteral { lexical, .. } => {
+                    quoted(lexical).into()
+                }
                 part => cell(part),
             });
             format!("<<( {subject} {predicate} {object} )>>").into()
@@ -62,13 +71,15 @@ fn quoted(text: &str) -> String {
     format!("\"{}\"", text.replace('"', "\"\""))
 }
 
-/// The cell with an apostrophe wherever a formula may begin. A spreadsheet that splits lines at semicolons or tabs does not see the quotes
-/// of later columns, so a cell may also begin after one of these, or after a line end.
+/// The cell with an apostrophe wherever a formula may begin. A spreadsheet that splits lines at
+/// semicolons or tabs does not see the quotes of later columns, so a cell may also begin after one
+/// of these, or after a line end.
 fn without_formulas(cell: &str) -> String {
     const SEPARATORS: [char; 4] = [';', '\t', '\r', '\n'];
     let mut text = String::from(if may_be_formula(cell) { "'" } else { "" });
     for (number, piece) in cell.split_inclusive(SEPARATORS).enumerate() {
-        if number > 0 && may_be_formula(piece.trim_end_matches(SEPARATORS).trim_start_matches('"')) {
+        if number > 0 && may_be_formula(piece.trim_end_matches(SEPARATORS).trim_start_matches('"'))
+        {
             text.push('\'');
         }
         text += piece;

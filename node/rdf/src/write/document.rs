@@ -1,7 +1,7 @@
 //! Facts as one document, in any RDF syntax.
 //!
-//! Prefixes are declared at the top, but which ones are useful shows only in the facts. So the beginning of the text is held back. Later
-//! IRIs in other namespaces are written in full.
+//! Prefixes are declared at the top, but which ones are useful shows only in the facts. So the
+//! beginning of the text is held back. Later IRIs in other namespaces are written in full.
 
 use super::jsonld::JsonLd;
 use super::namespaces::{Declare, Namespaces};
@@ -41,7 +41,13 @@ impl<W: Write> Document<W> {
             Format::RdfXml => Syntax::RdfXml(RdfXml::default()),
             Format::JsonLd => Syntax::JsonLd(JsonLd::default()),
         };
-        Document { output, syntax, namespaces: Namespaces::default(), text: Vec::new(), has_head: false }
+        Document {
+            output,
+            syntax,
+            namespaces: Namespaces::default(),
+            text: Vec::new(),
+            has_head: false,
+        }
     }
 
     /// Uses these prefixes and the common ones, if the syntax has prefixes.
@@ -49,12 +55,15 @@ impl<W: Write> Document<W> {
         assert!(!self.has_head && self.text.is_empty(), "prefixes are set before the first fact");
         match self.syntax {
             Syntax::Turtle(_) => self.namespaces = Namespaces::new(prefixes, declare, |_, _| true),
-            Syntax::RdfXml(_) => self.namespaces = Namespaces::new(prefixes, declare, rdfxml::may_declare),
+            Syntax::RdfXml(_) => {
+                self.namespaces = Namespaces::new(prefixes, declare, rdfxml::may_declare)
+            }
             Syntax::Lines | Syntax::JsonLd(_) => {}
         }
     }
 
-    /// Writes a fact. It has a graph only if the format has graphs. After an error, the document is incomplete.
+    /// Writes a fact. It has a graph only if the format has graphs. After an error, the document is
+    /// incomplete.
     pub(crate) fn write(&mut self, fact: Fact<'_>, graph: Option<&Term>) -> Result<(), WriteError> {
         check_places(fact)?;
         graph.map(Term::can_be_graph).transpose()?;

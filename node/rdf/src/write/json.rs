@@ -1,4 +1,5 @@
-//! SPARQL Query Results JSON. Most results have this format, and the library's writer takes several times as long.
+//! SPARQL Query Results JSON. Most results have this format, and the library's writer takes several
+//! times as long.
 
 use super::WriteError;
 use crate::convert;
@@ -25,7 +26,11 @@ impl<W: Write> Json<W> {
             key.push(b':');
             Ok(key)
         };
-        Ok(Json { output, keys: names.iter().map(key).collect::<io::Result<_>>()?, has_rows: false })
+        Ok(Json {
+            output,
+            keys: names.iter().map(key).collect::<io::Result<_>>()?,
+            has_rows: false,
+        })
     }
 
     pub fn write(&mut self, row: &[Option<Term>]) -> Result<(), WriteError> {
@@ -71,7 +76,8 @@ fn write_term(output: &mut impl Write, term: &Term) -> io::Result<()> {
             }
         }
         Term::Triple(parts) => {
-            let keys: [&[u8]; 3] = [br#"{"type":"triple","value":{"subject":"#, br#","predicate":"#, br#","object":"#];
+            let keys: [&[u8]; 3] =
+                [br#"{"type":"triple","value":{"subject":"#, br#","predicate":"#, br#","object":"#];
             for (key, part) in keys.into_iter().zip(parts.iter()) {
                 output.write_all(key)?;
                 write_term(output, part)?;
@@ -90,7 +96,9 @@ fn write_member(output: &mut impl Write, before: &[u8], text: &str) -> io::Resul
 
 fn write_text(output: &mut impl Write, text: &str) -> io::Result<()> {
     // Without an early exit, the compiler tests many bytes at once.
-    let needs_escapes = text.bytes().fold(false, |any, byte| any | (byte < b' ') | (byte == b'"') | (byte == b'\\'));
+    let needs_escapes = text
+        .bytes()
+        .fold(false, |any, byte| any | (byte < b' ') | (byte == b'"') | (byte == b'\\'));
     if needs_escapes {
         return Ok(serde_json::to_writer(output, text)?);
     }
@@ -108,31 +116,57 @@ mod tests {
     #[test]
     fn the_bytes_are_those_of_the_library() {
         let text = String::from_iter(('\0'..='\u{a0}').chain(['\u{2028}', '\u{1F600}']));
-        let typed =
-            |lexical: &str, datatype: &str| Term::Literal { lexical: lexical.into(), datatype: datatype.into() };
-        let tagged = |direction| Term::LangLiteral { lexical: "é".into(), language: "ar".into(), direction };
+        let typed = |lexical: &str, datatype: &str| Term::Literal {
+            lexical: lexical.into(),
+            datatype: datatype.into(),
+        };
+        let tagged =
+            |direction| Term::LangLiteral {
+                lexical: "é".into(), language: "ar".into(), direction
+            };
         let iri = Term::Iri("http://a/é".into());
-        let triple = |object| Term::Triple(Box::new([Term::Blank("b".into()), iri.clone(), object]));
-        let mut terms =
-            vec![iri.clone(), typed(&text, xsd::STRING.as_str()), typed("", "x:t"), triple(triple(tagged(None)))];
+        let triple =
+            |object| Term::Triple(Box::new([Term::Blank("b".into()), iri.clone(), object]));
+        let mut terms = vec![
+            iri.clone(),
+            typed(&text, xsd::STRING.as_str()),
+            typed("", "x:t"),
+            triple(triple(tagged(None))),
+        ];
         terms.extend([Direction::Ltr, Direction::Rtl].map(Some).map(tagged));
         terms.extend(["\"", "\\", "\x1f"].map(|one| typed(one, "x:t")));
 
         let names = ["a", "é"].map(String::from);
         let variables = names.each_ref().map(Variable::new_unchecked);
         let library = QueryResultsSerializer::from_format(QueryResultsFormat::Json);
-        let mut expected = library.serialize_solutions_to_writer(Vec::new(), variables.to_vec()).unwrap();
+        let mut expected =
+            library.serialize_solutions_to_writer(Vec::new(), variables.to_vec()).unwrap();
         let mut found = Json::start(Vec::new(), &names).unwrap();
         let rows_of = |term: Term| {
-            [[Some(term.clone()), None], [None, Some(term.clone())], [Some(term.clone()), Some(term)], [None, None]]
+            [
+                [Some(term.clone()), None],
+                [None, Some(term.clone())],
+                [Some(term.clone()), Some(term)],
+                [None, None],
+            ]
         };
         for row in terms.into_iter().flat_map(rows_of) {
             found.write(&row).unwrap();
-            let terms = row.each_ref().map(|term| term.as_ref().map(|term| convert::to_oxrdf(term).unwrap()));
+            let terms = row
+                .each_ref()
+                .map(|term| term.as_ref().map(|term| convert::to_oxrdf(term).unwrap()));
             expected
-                .serialize(variables.iter().zip(&terms).filter_map(|(variable, term)| Some((variable, term.as_ref()?))))
+                .serialize(
+                    variables
+                        .iter()
+                        .zip(&terms)
+                        .filter_map(|(variable, term)| Some((variable, term.as_ref()?))),
+                )
                 .unwrap();
         }
-        assert_eq!(String::from_utf8(found.finish().unwrap()), String::from_utf8(expected.finish().unwrap()));
+        assert_eq!(
+            String::from_utf8(found.finish().unwrap()),
+            String::from_utf8(expected.finish().unwrap())
+        );
     }
 }

@@ -1,7 +1,9 @@
-//! Writes JSON-LD in its expanded form: an array, with a line for each run of facts with one graph and subject.
+//! Writes JSON-LD in its expanded form: an array, with a line for each run of facts with one graph
+//! and subject.
 //!
-//! There is no context, because a prefix such as `geo` would change the meaning of the IRI `geo:48.2,16.3`. The serializer of the library
-//! writes a whole graph as one object, which readers must hold in memory, and terms that readers skip without an error.
+//! There is no context, because a prefix such as `geo` would change the meaning of the IRI
+//! `geo:48.2,16.3`. The serializer of the library writes a whole graph as one object, which readers
+//! must hold in memory, and terms that readers skip without an error.
 
 use super::{Fact, WriteError};
 use crate::convert::{as_oxrdf, ill_formed};
@@ -27,7 +29,12 @@ struct Node {
 }
 
 impl JsonLd {
-    pub(super) fn write(&mut self, text: &mut Vec<u8>, fact: Fact<'_>, graph: Option<&Term>) -> Result<(), WriteError> {
+    pub(super) fn write(
+        &mut self,
+        text: &mut Vec<u8>,
+        fact: Fact<'_>,
+        graph: Option<&Term>,
+    ) -> Result<(), WriteError> {
         fact.into_iter().chain(graph).try_for_each(check)?;
         let [subject, predicate, object] = fact;
         let goes_on = |node: &&mut Node| node.subject == *subject && node.graph.as_ref() == graph;
@@ -72,7 +79,8 @@ impl JsonLd {
         }
         begin_object(text, subject)?;
         let properties = vec![predicate.clone()];
-        self.node = Some(Node { graph: graph.cloned(), subject: subject.clone(), properties, facts: 1 });
+        self.node =
+            Some(Node { graph: graph.cloned(), subject: subject.clone(), properties, facts: 1 });
         key(text, predicate)
     }
 
@@ -85,9 +93,12 @@ impl JsonLd {
 }
 
 fn check(term: &Term) -> Result<(), WriteError> {
-    let term = as_oxrdf(term).ok_or_else(|| WriteError::Row("JSON-LD has no triple terms".into()))?;
+    let term =
+        as_oxrdf(term).ok_or_else(|| WriteError::Row("JSON-LD has no triple terms".into()))?;
     match ill_formed(term) {
-        Some((_, why)) => Err(WriteError::Row(format!("readers of JSON-LD would skip a fact, because {why}"))),
+        Some((_, why)) => {
+            Err(WriteError::Row(format!("readers of JSON-LD would skip a fact, because {why}")))
+        }
         None => Ok(()),
     }
 }
@@ -111,7 +122,11 @@ fn value(text: &mut Vec<u8>, object: &Term) -> io::Result<()> {
             entry(text, r#"{"@value":"#, lexical)?;
             entry(text, r#","@language":"#, language)?;
             if let Some(direction) = direction {
-                entry(text, r#","@direction":"#, if *direction == Direction::Ltr { "ltr" } else { "rtl" })?;
+                entry(
+                    text,
+                    r#","@direction":"#,
+                    if *direction == Direction::Ltr { "ltr" } else { "rtl" },
+                )?;
             }
         }
         node => begin_object(text, node)?,

@@ -1,4 +1,5 @@
-//! The prefixes of a document that is being written: those that the caller gives, and the common ones. None is made up.
+//! The prefixes of a document that is being written: those that the caller gives, and the common
+//! ones. None is made up.
 
 use crate::prefixes::{COMMON, is_name_char, is_prefix};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -31,20 +32,29 @@ struct Prefix {
 }
 
 impl Namespaces {
-    /// The caller's prefixes take precedence over the common ones. `is_allowed` says whether the syntax can declare a name and namespace.
-    pub(super) fn new(own: BTreeMap<String, String>, declare: Declare, is_allowed: fn(&str, &str) -> bool) -> Self {
+    /// The caller's prefixes take precedence over the common ones. `is_allowed` says whether the
+    /// syntax can declare a name and namespace.
+    pub(super) fn new(
+        own: BTreeMap<String, String>,
+        declare: Declare,
+        is_allowed: fn(&str, &str) -> bool,
+    ) -> Self {
         let prefix = |name: &str, namespace: &str, is_declared| Prefix {
             name: name.to_owned(),
             namespace: namespace.to_owned(),
             is_declared,
         };
-        let mut prefixes: Vec<Prefix> =
-            own.iter().map(|(name, namespace)| prefix(name, namespace, declare == Declare::All)).collect();
+        let mut prefixes: Vec<Prefix> = own
+            .iter()
+            .map(|(name, namespace)| prefix(name, namespace, declare == Declare::All))
+            .collect();
         // Of two prefixes for one namespace, a name says more than the empty one.
         prefixes.sort_by_key(|prefix| prefix.name.is_empty());
         let common = COMMON.iter().filter(|(name, _)| !own.contains_key(*name));
         prefixes.extend(common.map(|(name, namespace)| prefix(name, namespace, false)));
-        prefixes.retain(|Prefix { name, namespace, .. }| is_prefix(name, namespace) && is_allowed(name, namespace));
+        prefixes.retain(|Prefix { name, namespace, .. }| {
+            is_prefix(name, namespace) && is_allowed(name, namespace)
+        });
         let mut numbers = HashMap::new();
         for (number, prefix) in prefixes.iter().enumerate() {
             numbers.entry(prefix.namespace.clone()).or_insert(number);
@@ -53,8 +63,13 @@ impl Namespaces {
         Namespaces { prefixes, numbers, lengths, is_open: true }
     }
 
-    /// The prefix with the longest namespace after which the rest of the IRI `is_local`, and that rest.
-    pub(super) fn shorten<'i>(&mut self, iri: &'i str, is_local: fn(&str) -> bool) -> Option<(&str, &'i str)> {
+    /// The prefix with the longest namespace after which the rest of the IRI `is_local`, and that
+    /// rest.
+    pub(super) fn shorten<'i>(
+        &mut self,
+        iri: &'i str,
+        is_local: fn(&str) -> bool,
+    ) -> Option<(&str, &'i str)> {
         let shortest = iri.trim_end_matches(|c| c == '.' || is_name_char(c)).len();
         let (number, local) = self.lengths.range(shortest..iri.len()).rev().find_map(|length| {
             let (namespace, local) = iri.split_at_checked(*length)?;

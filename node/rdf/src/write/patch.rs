@@ -8,8 +8,9 @@
 //! TC .
 //! ```
 //!
-//! Terms are written as in N-Quads, with two differences. A blank node is `<_:label>`, because Jena's reader drops the first character
-//! of `_:label`. And every character that some reader takes for the end of a line is escaped, so a row is one line for all of them.
+//! Terms are written as in N-Quads, with two differences. A blank node is `<_:label>`, because
+//! Jena's reader drops the first character of `_:label`. And every character that some reader takes
+//! for the end of a line is escaped, so a row is one line for all of them.
 
 use crate::label::to_foreign;
 use beam_wire::Version;
@@ -129,7 +130,8 @@ impl PatchWriter {
     fn string(&mut self, lexical: &str) {
         self.text.push('"');
         // Without branches, so that many bytes are compared at once.
-        let is_special = |byte: u8| !(b' '..=b'~').contains(&byte) | (byte == b'"') | (byte == b'\\');
+        let is_special =
+            |byte: u8| !(b' '..=b'~').contains(&byte) | (byte == b'"') | (byte == b'\\');
         if lexical.bytes().fold(false, |any, byte| any | is_special(byte)) {
             lexical.chars().for_each(|c| self.character_of_string(c));
         } else {
@@ -159,7 +161,8 @@ impl PatchWriter {
     }
 }
 
-/// Controls, white space, the byte-order mark, and what is no character. Readers split lines at them, drop them or refuse them.
+/// Controls, white space, the byte-order mark, and what is no character. Readers split lines at
+/// them, drop them or refuse them.
 fn is_invisible(c: char) -> bool {
     c.is_control() || c.is_whitespace() || matches!(c, '\u{FEFF}' | '\u{FFFE}' | '\u{FFFF}')
 }
@@ -177,10 +180,20 @@ mod tests {
             (Term::Blank("b.1".into()), "<_:b.1>"),
             (Term::Blank(from_foreign("a:b> \n")), r"<_:a:b\u003E\u0020\u000A>"),
             (Term::string("\"\\\r\nTC .\n\nid: 1\t"), r#""\"\\\r\nTC .\n\nid: 1\t""#),
-            (Term::string("\0\u{b}\u{7f}\u{85}\u{2029} 😀"), r#""\u0000\u000B\u007F\u0085\u2029 😀""#),
-            (Term::Literal { lexical: "007".into(), datatype: "urn:t".into() }, r#""007"^^<urn:t>"#),
             (
-                Term::LangLiteral { lexical: "x".into(), language: "ar".into(), direction: Some(Direction::Rtl) },
+                Term::string("\0\u{b}\u{7f}\u{85}\u{2029} 😀"),
+                r#""\u0000\u000B\u007F\u0085\u2029 😀""#,
+            ),
+            (
+                Term::Literal { lexical: "007".into(), datatype: "urn:t".into() },
+                r#""007"^^<urn:t>"#,
+            ),
+            (
+                Term::LangLiteral {
+                    lexical: "x".into(),
+                    language: "ar".into(),
+                    direction: Some(Direction::Rtl),
+                },
                 r#""x"@ar--rtl"#,
             ),
             (

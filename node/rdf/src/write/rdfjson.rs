@@ -1,4 +1,5 @@
-//! Writes RDF/JSON, with RDF4J's key `graphs`. Each subject is one key of an object, so the whole document waits in memory.
+//! Writes RDF/JSON, with RDF4J's key `graphs`. Each subject is one key of an object, so the whole
+//! document waits in memory.
 
 use super::WriteError;
 use beam_wire::term::{Term, XSD_STRING};
@@ -31,12 +32,17 @@ impl<W: Write> RdfJson<W> {
     ///
     /// # Errors
     /// If the format cannot express a term, or the document gets too large.
-    pub fn write(&mut self, [subject, predicate, object]: &[Term; 3], graph: Option<&Term>) -> Result<(), WriteError> {
+    pub fn write(
+        &mut self,
+        [subject, predicate, object]: &[Term; 3],
+        graph: Option<&Term>,
+    ) -> Result<(), WriteError> {
         let mut value = value(object)?;
         if let Some(graph) = graph {
             value["graphs"] = json!([name(graph)?]);
         }
-        let [subject, predicate, value] = [name(subject)?, name(predicate)?, value].map(|json| json.to_string());
+        let [subject, predicate, value] =
+            [name(subject)?, name(predicate)?, value].map(|json| json.to_string());
 
         let RdfJson { subjects, bytes, .. } = self;
         let properties = subjects.entry(subject).or_insert_with_key(|key| {
@@ -66,9 +72,15 @@ impl<W: Write> RdfJson<W> {
     pub fn finish(mut self) -> Result<W, WriteError> {
         self.output.write_all(b"{")?;
         for (number, (subject, properties)) in self.subjects.into_iter().enumerate() {
-            let entries =
-                Vec::from_iter(properties.into_iter().map(|(predicate, values)| format!("{predicate}:[{values}]")));
-            write!(self.output, "{}\n{subject}:{{{}}}", if number > 0 { "," } else { "" }, entries.join(","))?;
+            let entries = Vec::from_iter(
+                properties.into_iter().map(|(predicate, values)| format!("{predicate}:[{values}]")),
+            );
+            write!(
+                self.output,
+                "{}\n{subject}:{{{}}}",
+                if number > 0 { "," } else { "" },
+                entries.join(",")
+            )?;
         }
         self.output.write_all(b"\n}\n")?;
         Ok(self.output)
@@ -79,14 +91,20 @@ fn name(node: &Term) -> Result<Value, WriteError> {
     match node {
         Term::Iri(iri) => Ok(json!(iri)),
         Term::Blank(label) => Ok(json!(format!("_:{label}"))),
-        _ => Err(WriteError::Row("RDF/JSON has no triple terms, and no literals with a base direction".into())),
+        _ => Err(WriteError::Row(
+            "RDF/JSON has no triple terms, and no literals with a base direction".into(),
+        )),
     }
 }
 
 fn value(term: &Term) -> Result<Value, WriteError> {
     Ok(match term {
-        Term::Literal { lexical, datatype } if datatype == XSD_STRING => json!({ "type": "literal", "value": lexical }),
-        Term::Literal { lexical, datatype } => json!({ "type": "literal", "value": lexical, "datatype": datatype }),
+        Term::Literal { lexical, datatype } if datatype == XSD_STRING => {
+            json!({ "type": "literal", "value": lexical })
+        }
+        Term::Literal { lexical, datatype } => {
+            json!({ "type": "literal", "value": lexical, "datatype": datatype })
+        }
         Term::LangLiteral { lexical, language, direction: None } => {
             json!({ "type": "literal", "value": lexical, "lang": language })
         }

@@ -1,7 +1,7 @@
 //! Writes triples as RDF/XML: a description for each run of triples with one subject.
 //!
-//! The serializer of the library writes classes, properties and blank nodes that are no names in XML, so that other programs refuse
-//! the whole document.
+//! The serializer of the library writes classes, properties and blank nodes that are no names in
+//! XML, so that other programs refuse the whole document.
 
 use super::namespaces::Namespaces;
 use super::xml::{Escaping, check_xml};
@@ -15,7 +15,8 @@ use std::io::{self, Write};
 /// The namespace of the attribute for the direction of a text.
 const ITS: &str = "http://www.w3.org/2005/11/its";
 
-/// The names in the namespace of RDF that are no properties in RDF/XML. `li` would be read as `rdf:_1`.
+/// The names in the namespace of RDF that are no properties in RDF/XML. `li` would be read as
+/// `rdf:_1`.
 const SYNTAX_NAMES: [&str; 15] = [
     "RDF",
     "Description",
@@ -35,7 +36,8 @@ const SYNTAX_NAMES: [&str; 15] = [
 ];
 
 /// No document may declare these.
-const RESERVED_NAMESPACES: [&str; 2] = ["http://www.w3.org/2000/xmlns/", "http://www.w3.org/XML/1998/namespace"];
+const RESERVED_NAMESPACES: [&str; 2] =
+    ["http://www.w3.org/2000/xmlns/", "http://www.w3.org/XML/1998/namespace"];
 
 #[derive(Default)]
 pub(super) struct RdfXml {
@@ -120,12 +122,16 @@ fn property(
             write!(text, r#" xml:lang="{language}""#)?;
             if let Some(direction) = direction {
                 let direction = if *direction == Direction::Ltr { "ltr" } else { "rtl" };
-                write!(text, r#" rdf:version="1.2-basic" xmlns:its="{ITS}" its:version="2.0" its:dir="{direction}""#)?;
+                write!(
+                    text,
+                    r#" rdf:version="1.2-basic" xmlns:its="{ITS}" its:version="2.0" its:dir="{direction}""#
+                )?;
             }
             content(text, lexical)?;
         }
         Term::Triple(parts) => {
-            // Elements within must not inherit the default namespace that this one may have declared.
+            // Elements within must not inherit the default namespace that this one may have
+            // declared.
             let mut none = Namespaces::default();
             text.extend_from_slice(br#" rdf:version="1.2" rdf:parseType="Triple">"#);
             start_description(text, &parts[0])?;
@@ -137,11 +143,16 @@ fn property(
 }
 
 /// Writes the beginning of the start tag, and returns the name of the element.
-fn start_property(text: &mut Vec<u8>, namespaces: &mut Namespaces, iri: &str) -> Result<String, WriteError> {
-    let (namespace, local) =
-        split_property(iri).ok_or_else(|| WriteError::Row(format!("RDF/XML has no name for the property <{iri}>")))?;
+fn start_property(
+    text: &mut Vec<u8>,
+    namespaces: &mut Namespaces,
+    iri: &str,
+) -> Result<String, WriteError> {
+    let (namespace, local) = split_property(iri)
+        .ok_or_else(|| WriteError::Row(format!("RDF/XML has no name for the property <{iri}>")))?;
     let is_local = |local: &str| local.starts_with(may_begin) && local.chars().all(is_portable);
-    let shortened = if namespace == RDF { Some(("rdf", local)) } else { namespaces.shorten(iri, is_local) };
+    let shortened =
+        if namespace == RDF { Some(("rdf", local)) } else { namespaces.shorten(iri, is_local) };
     let name = match shortened {
         Some(("", local)) => local.to_owned(),
         Some((prefix, local)) => format!("{prefix}:{local}"),
@@ -159,15 +170,18 @@ fn content(text: &mut Vec<u8>, lexical: &str) -> io::Result<()> {
     write!(Escaping { output: text, is_xml: true }, ">{}", escape(lexical))
 }
 
-/// A namespace, and the longest name in XML that the IRI ends with: a portable one, if it has any. None if there is no such name.
+/// A namespace, and the longest name in XML that the IRI ends with: a portable one, if it has any.
+/// None if there is no such name.
 fn split_property(iri: &str) -> Option<(&str, &str)> {
     split_name(iri, is_portable).or_else(|| split_name(iri, |c| c == '.' || is_name_char(c)))
 }
 
 fn split_name(iri: &str, is_in_name: fn(char) -> bool) -> Option<(&str, &str)> {
     let tail = &iri[iri.trim_end_matches(is_in_name).len()..];
-    let mut splits = tail.match_indices(may_begin).map(|(at, _)| iri.split_at(iri.len() - tail.len() + at));
-    let (namespace, name) = splits.find(|(namespace, _)| !RESERVED_NAMESPACES.contains(namespace))?;
+    let mut splits =
+        tail.match_indices(may_begin).map(|(at, _)| iri.split_at(iri.len() - tail.len() + at));
+    let (namespace, name) =
+        splits.find(|(namespace, _)| !RESERVED_NAMESPACES.contains(namespace))?;
     (namespace != RDF || !SYNTAX_NAMES.contains(&name)).then_some((namespace, name))
 }
 
@@ -176,12 +190,19 @@ fn may_begin(c: char) -> bool {
     c == '_' || is_letter(c)
 }
 
-/// Whether the fourth edition of XML 1.0, which expat and Xerces follow, certainly allows this character in a name. The fifth edition
-/// allows many more, such as `ț`. These are the common letters of appendix B.
+/// Whether the fourth edition of XML 1.0, which expat and Xerces follow, certainly allows this
+/// character in a name. The fifth edition allows many more, such as `ț`. These are the common
+/// letters of appendix B.
 fn is_portable(c: char) -> bool {
-    let is_latin = matches!(c, 'À'..='Ö' | 'Ø'..='ö' | 'ø'..='ı' | 'Ĵ'..='ľ' | 'Ł'..='ň' | 'Ŋ'..='ž');
+    let is_latin =
+        matches!(c, 'À'..='Ö' | 'Ø'..='ö' | 'ø'..='ı' | 'Ĵ'..='ľ' | 'Ł'..='ň' | 'Ŋ'..='ž');
     let is_greek = matches!(c, '\u{391}'..='\u{3A1}' | '\u{3A3}'..='\u{3CE}');
     let is_cyrillic = matches!(c, '\u{40E}'..='\u{44F}' | '\u{451}'..='\u{45C}');
     let is_east_asian = matches!(c, '\u{3041}'..='\u{3094}' | '\u{30A1}'..='\u{30FA}' | '\u{4E00}'..='\u{9FA5}' | '\u{AC00}'..='\u{D7A3}');
-    c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.') || is_latin || is_greek || is_cyrillic || is_east_asian
+    c.is_ascii_alphanumeric()
+        || matches!(c, '-' | '_' | '.')
+        || is_latin
+        || is_greek
+        || is_cyrillic
+        || is_east_asian
 }

@@ -1,4 +1,5 @@
-//! Writes rows as a table of text, as Fuseki does for `output=text`. The first rows set the widths of the columns.
+//! Writes rows as a table of text, as Fuseki does for `output=text`. The first rows set the widths
+//! of the columns.
 
 use crate::readable::in_quotes;
 use beam_wire::Term;
@@ -24,7 +25,9 @@ impl<W: Write> Table<W> {
     }
 
     pub fn write(&mut self, row: &[Option<Term>]) -> io::Result<()> {
-        let cells = Vec::from_iter(row.iter().map(|term| term.as_ref().map_or_else(String::new, in_quotes)));
+        let cells = Vec::from_iter(
+            row.iter().map(|term| term.as_ref().map_or_else(String::new, in_quotes)),
+        );
         if self.waiting.is_empty() {
             return self.line(&cells);
         }
@@ -41,8 +44,14 @@ impl<W: Write> Table<W> {
     fn write_waiting(&mut self) -> io::Result<()> {
         let waiting = std::mem::take(&mut self.waiting);
         let Some((names, rows)) = waiting.split_first() else { return Ok(()) };
-        let width =
-            |column: usize| waiting.iter().map(|cells| cells[column].chars().count()).max().unwrap_or(0).min(WIDTH_MAX);
+        let width = |column: usize| {
+            waiting
+                .iter()
+                .map(|cells| cells[column].chars().count())
+                .max()
+                .unwrap_or(0)
+                .min(WIDTH_MAX)
+        };
         self.widths = (0..names.len()).map(width).collect();
 
         self.rule("-")?;
@@ -52,11 +61,18 @@ impl<W: Write> Table<W> {
     }
 
     fn line(&mut self, cells: &[String]) -> io::Result<()> {
-        cells.iter().zip(&self.widths).try_for_each(|(cell, width)| write!(self.output, "| {cell:width$} "))?;
+        cells
+            .iter()
+            .zip(&self.widths)
+            .try_for_each(|(cell, width)| write!(self.output, "| {cell:width$} "))?;
         writeln!(self.output, "|")
     }
 
     fn rule(&mut self, sign: &str) -> io::Result<()> {
-        writeln!(self.output, "{}", sign.repeat(1 + self.widths.iter().map(|width| width + 3).sum::<usize>()))
+        writeln!(
+            self.output,
+            "{}",
+            sign.repeat(1 + self.widths.iter().map(|width| width + 3).sum::<usize>())
+        )
     }
 }

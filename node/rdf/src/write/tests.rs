@@ -6,7 +6,8 @@ mod round_trip;
 fn rows(format: RowFormat) -> String {
     let variables = ["a".to_string(), "b".to_string()];
     let mut rows = Rows::start(format, Vec::new(), &variables).unwrap();
-    let label = Term::LangLiteral { lexical: "a \"b\", c".into(), language: "en".into(), direction: None };
+    let label =
+        Term::LangLiteral { lexical: "a \"b\", c".into(), language: "en".into(), direction: None };
     rows.write(&[vec![Some(Term::Iri("http://a/s".into())), Some(label)]]).unwrap();
     rows.write(&[vec![None, Some(Term::Blank("b1".into()))]]).unwrap();
     String::from_utf8(rows.finish().unwrap()).unwrap()
@@ -19,8 +20,13 @@ fn rows_are_written_in_every_format() {
     let json: serde_json::Value = serde_json::from_str(&rows(RowFormat::Json)).unwrap();
     assert_eq!(json["head"]["vars"], serde_json::json!(["a", "b"]));
     assert_eq!(json["results"]["bindings"][0]["b"]["xml:lang"], "en");
-    assert_eq!(json["results"]["bindings"][1], serde_json::json!({"b": {"type": "bnode", "value": "b1"}}));
-    assert!(rows(RowFormat::Xml).ends_with("<bnode>b1</bnode></binding></result></results></sparql>"));
+    assert_eq!(
+        json["results"]["bindings"][1],
+        serde_json::json!({"b": {"type": "bnode", "value": "b1"}})
+    );
+    assert!(
+        rows(RowFormat::Xml).ends_with("<bnode>b1</bnode></binding></result></results></sparql>")
+    );
 }
 
 #[test]
@@ -39,7 +45,10 @@ fn an_ask_is_written() {
 fn rows_that_do_not_fit_their_head_are_refused() {
     let mut rows = Rows::start(RowFormat::Csv, Vec::new(), &["a".to_string()]).unwrap();
     assert!(matches!(rows.write(&[vec![]]), Err(WriteError::Row(_))));
-    assert!(matches!(Rows::start(RowFormat::Csv, Vec::new(), &["a b".to_string()]), Err(WriteError::Row(_))));
+    assert!(matches!(
+        Rows::start(RowFormat::Csv, Vec::new(), &["a b".to_string()]),
+        Err(WriteError::Row(_))
+    ));
 }
 
 fn xml(triples: &[[Term; 3]]) -> Result<String, WriteError> {
@@ -54,8 +63,12 @@ fn a_carriage_return_is_a_reference_in_xml() {
     let mut rows = Rows::start(RowFormat::Xml, Vec::new(), &["a".to_string()]).unwrap();
     rows.write(&[vec![Some(text.clone())]]).unwrap();
     let rows = String::from_utf8(rows.finish().unwrap()).unwrap();
-    for written in [rows, xml(&[[Term::Iri("x:s".into()), Term::Iri("x:p".into()), text]]).unwrap()] {
-        assert!(written.contains(">one&#13;\ntwo&#13;three<") && !written.contains('\r'), "{written}");
+    for written in [rows, xml(&[[Term::Iri("x:s".into()), Term::Iri("x:p".into()), text]]).unwrap()]
+    {
+        assert!(
+            written.contains(">one&#13;\ntwo&#13;three<") && !written.contains('\r'),
+            "{written}"
+        );
     }
 }
 
@@ -63,23 +76,41 @@ fn a_carriage_return_is_a_reference_in_xml() {
 fn rdf_xml_has_only_names_that_xml_allows() {
     const RDF: &str = "http://www.w3.org/1999/02/22-rdf-syntax-ns#";
     let iri = |text: &str| Term::Iri(text.into());
-    let language = |direction| Term::LangLiteral { lexical: " <a> ".into(), language: "ar".into(), direction };
+    let language =
+        |direction| Term::LangLiteral { lexical: " <a> ".into(), language: "ar".into(), direction };
     let triples = [
         [iri("x:s?a&b"), iri(&format!("{RDF}type")), iri("http://example.org/id/73211009")],
         [iri("x:s?a&b"), iri("http://a/?a&b=1st.näme"), language(None)],
-        [iri("x:t"), iri("http://www.w3.org/2000/xmlns/ab"), language(Some(beam_wire::term::Direction::Rtl))],
-        [iri("x:t"), iri(&format!("{RDF}_1")), Term::Literal { lexical: String::new(), datatype: "x:&".into() }],
-        [iri("x:t"), iri("x:p"), Term::Triple(Box::new([iri("x:s"), iri("y:q"), Term::string("")]))],
+        [
+            iri("x:t"),
+            iri("http://www.w3.org/2000/xmlns/ab"),
+            language(Some(beam_wire::term::Direction::Rtl)),
+        ],
+        [
+            iri("x:t"),
+            iri(&format!("{RDF}_1")),
+            Term::Literal { lexical: String::new(), datatype: "x:&".into() },
+        ],
+        [
+            iri("x:t"),
+            iri("x:p"),
+            Term::Triple(Box::new([iri("x:s"), iri("y:q"), Term::string("")])),
+        ],
     ];
     let read = |text: String| -> Vec<[Term; 3]> {
         let quads = crate::read::read(io::Cursor::new(text), "answer", Format::RdfXml, 1).unwrap();
         quads.map(|quad| quad.unwrap().fact).collect()
     };
     let text = xml(&triples).unwrap();
-    assert!(text.contains(r#"<rdf:type rdf:resource="http://example.org/id/73211009"/>"#), "{text}");
+    assert!(
+        text.contains(r#"<rdf:type rdf:resource="http://example.org/id/73211009"/>"#),
+        "{text}"
+    );
     assert_eq!(read(text), triples);
     assert!(read(xml(&[]).unwrap()).is_empty());
-    for (property, start) in [("x:țară", r#"<ară xmlns="x:ț""#), ("x:județ", r#"<județ xmlns="x:""#)] {
+    for (property, start) in
+        [("x:țară", r#"<ară xmlns="x:ț""#), ("x:județ", r#"<județ xmlns="x:""#)]
+    {
         let text = xml(&[[iri("x:s"), iri(property), iri("x:o")]]).unwrap();
         assert!(text.contains(start), "{text}");
     }
@@ -112,7 +143,10 @@ fn triples_are_written_and_can_be_read_again() {
         assert_eq!(back, triples, "{format:?}");
     }
     let mut output = Triples::start(Format::NTriples, Vec::new());
-    assert!(matches!(output.write(&[[Term::string("s"), iri("x:p"), iri("x:o")]]), Err(WriteError::Term(_))));
+    assert!(matches!(
+        output.write(&[[Term::string("s"), iri("x:p"), iri("x:o")]]),
+        Err(WriteError::Term(_))
+    ));
 }
 
 fn cells(format: RowFormat, terms: impl IntoIterator<Item = Option<Term>>) -> String {
@@ -124,7 +158,11 @@ fn cells(format: RowFormat, terms: impl IntoIterator<Item = Option<Term>>) -> St
 #[test]
 fn csv_quotes_any_term_and_keeps_empty_rows() {
     let city = Term::Iri("http://dbpedia.org/resource/Washington,_D.C.".into());
-    let triple = Term::Triple(Box::new([Term::Blank("s".into()), Term::Iri("urn:p".into()), Term::string("x, y")]));
+    let triple = Term::Triple(Box::new([
+        Term::Blank("s".into()),
+        Term::Iri("urn:p".into()),
+        Term::string("x, y"),
+    ]));
     let lines = [
         "a",
         r#""http://dbpedia.org/resource/Washington,_D.C.""#,
@@ -133,7 +171,10 @@ fn csv_quotes_any_term_and_keeps_empty_rows() {
         "=1",
         "",
     ];
-    assert_eq!(cells(RowFormat::Csv, [Some(city), Some(triple), None, Some(Term::string("=1"))]), lines.join("\r\n"));
+    assert_eq!(
+        cells(RowFormat::Csv, [Some(city), Some(triple), None, Some(Term::string("=1"))]),
+        lines.join("\r\n")
+    );
 }
 
 #[test]
@@ -142,7 +183,17 @@ fn formulas_stay_text_and_numbers_stay_numbers_in_a_spreadsheet() {
         let file = cells(RowFormat::Spreadsheet, [Some(Term::string(text))]);
         independent::csv_cells(file.strip_prefix('\u{feff}').unwrap())[1][0].clone()
     };
-    for formula in ["=1+1", "@SUM(1,1)", "=HYPERLINK(\"x\",\"y\")", "-1+A1", "+A1", "-INF", " =1", "\tx", "＝1"] {
+    for formula in [
+        "=1+1",
+        "@SUM(1,1)",
+        "=HYPERLINK(\"x\",\"y\")",
+        "-1+A1",
+        "+A1",
+        "-INF",
+        " =1",
+        "\tx",
+        "＝1",
+    ] {
         assert_eq!(cell(formula), format!("'{formula}"));
     }
     assert_eq!(cell("x;=1+1;-5\t@y\n=2"), "x;'=1+1;-5\t'@y\n'=2");
@@ -156,13 +207,15 @@ fn the_given_prefixes_are_used_and_none_is_made_up() {
     let yso = |name: &str| Term::Iri(format!("http://www.yso.fi/onto/{name}"));
     let label = Term::Iri("http://www.w3.org/2004/02/skos/core#prefLabel".into());
     let written = |format, triples: &[[Term; 3]]| {
-        let prefixes = [("yso", "http://www.yso.fi/onto/yso/"), ("late", "urn:late:"), ("dc", "urn:dc:")];
+        let prefixes =
+            [("yso", "http://www.yso.fi/onto/yso/"), ("late", "urn:late:"), ("dc", "urn:dc:")];
         let mut output = Triples::start(format, Vec::new()).with_prefixes(prefixes);
         output.write(triples).unwrap();
         String::from_utf8(output.finish().unwrap()).unwrap()
     };
     let title = Term::Iri("http://purl.org/dc/elements/1.1/title".into());
-    let triples = [[yso("yso/p570"), label, yso("yso-meta/A")], [yso("yso/p570"), title, yso("yso/a/b.")]];
+    let triples =
+        [[yso("yso/p570"), label, yso("yso-meta/A")], [yso("yso/p570"), title, yso("yso/a/b.")]];
     let turtle = "@prefix skos: <http://www.w3.org/2004/02/skos/core#> .\n@prefix yso: <http://www.yso.fi/onto/yso/> .\n\n\
         yso:p570 skos:prefLabel <http://www.yso.fi/onto/yso-meta/A> ;\n\
         \t<http://purl.org/dc/elements/1.1/title> <http://www.yso.fi/onto/yso/a/b.> .\n";
@@ -180,7 +233,8 @@ fn the_given_prefixes_are_used_and_none_is_made_up() {
 
 #[test]
 fn json_ld_refuses_terms_that_its_readers_would_skip() {
-    let tagged = Term::LangLiteral { lexical: "x".into(), language: "en-a".into(), direction: None };
+    let tagged =
+        Term::LangLiteral { lexical: "x".into(), language: "en-a".into(), direction: None };
     for object in [Term::Iri("http://a/100%".into()), tagged] {
         let triple = [Term::Iri("x:s".into()), Term::Iri("x:p".into()), object];
         let error = Triples::start(Format::JsonLd, Vec::new()).write(&[triple]).unwrap_err();
@@ -191,12 +245,19 @@ fn json_ld_refuses_terms_that_its_readers_would_skip() {
 #[test]
 fn turtle_quotes_numbers_that_a_reader_would_spell_differently() {
     let is_bare = |(lexical, datatype): (&str, &str)| {
-        let number = Term::Literal { lexical: lexical.into(), datatype: format!("{}{datatype}", beam_wire::term::XSD) };
+        let number = Term::Literal {
+            lexical: lexical.into(),
+            datatype: format!("{}{datatype}", beam_wire::term::XSD),
+        };
         let mut output = Triples::start(Format::Turtle, Vec::new());
         output.write(&[[Term::Iri("x:s".into()), Term::Iri("x:p".into()), number]]).unwrap();
         !output.finish().unwrap().contains(&b'"')
     };
-    assert_eq!([("-5", "integer"), ("1.50", "decimal"), ("true", "boolean")].map(is_bare), [true; 3]);
-    let others = [("007", "integer"), ("+1", "integer"), ("0.0000001", "decimal"), ("1e3", "double")];
+    assert_eq!(
+        [("-5", "integer"), ("1.50", "decimal"), ("true", "boolean")].map(is_bare),
+        [true; 3]
+    );
+    let others =
+        [("007", "integer"), ("+1", "integer"), ("0.0000001", "decimal"), ("1e3", "double")];
     assert_eq!(others.map(is_bare), [false; 4]);
 }

@@ -62,10 +62,11 @@ impl<W: Write> Thrift<W> {
                 self.strings(&[(literal::LEXICAL, lexical), (literal::DATATYPE, datatype)])?
             }
             Some(Term::LangLiteral { lexical, language, direction }) => {
-                let mut fields = vec![(literal::LEXICAL, lexical.as_str()), (literal::LANGUAGE, language)];
-                fields.extend(
-                    direction.map(|own| (literal::DIRECTION, if own == Direction::Ltr { "ltr" } else { "rtl" })),
-                );
+                let mut fields =
+                    vec![(literal::LEXICAL, lexical.as_str()), (literal::LANGUAGE, language)];
+                fields.extend(direction.map(|own| {
+                    (literal::DIRECTION, if own == Direction::Ltr { "ltr" } else { "rtl" })
+                }));
                 self.strings(&fields)?;
             }
             Some(Term::Triple(parts)) => self.terms(parts.iter())?,

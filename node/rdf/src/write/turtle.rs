@@ -1,7 +1,8 @@
 //! Writes Turtle and TriG, and their subsets N-Triples and N-Quads.
 //!
-//! It keeps to the forms on which readers agree. The serializer of the library also writes local names with escapes, such as `p:a\/b\.`,
-//! and numbers such as `007` without quotes; other programs read these as other terms, or not at all.
+//! It keeps to the forms on which readers agree. The serializer of the library also writes local
+//! names with escapes, such as `p:a\/b\.`, and numbers such as `007` without quotes; other programs
+//! read these as other terms, or not at all.
 
 use super::Fact;
 use super::namespaces::Namespaces;
@@ -39,7 +40,9 @@ impl Turtle {
         }
         let indent = if graph.is_some() { "\t" } else { "" };
         match &mut self.statement {
-            Some((open, last)) if open == subject && last == predicate => text.extend_from_slice(b" ,"),
+            Some((open, last)) if open == subject && last == predicate => {
+                text.extend_from_slice(b" ,")
+            }
             Some((open, last)) if open == subject => {
                 write!(text, " ;\n\t{indent}")?;
                 verb(text, namespaces, predicate)?;
@@ -121,7 +124,9 @@ fn verb(text: &mut Vec<u8>, namespaces: &mut Namespaces, predicate: &Term) -> io
 fn short(text: &mut Vec<u8>, namespaces: &mut Namespaces, term: &Term) -> io::Result<()> {
     match term {
         Term::Iri(iri) => name(text, namespaces, iri),
-        Term::Literal { lexical, datatype } if needs_no_quotes(lexical, datatype) => text.write_all(lexical.as_bytes()),
+        Term::Literal { lexical, datatype } if needs_no_quotes(lexical, datatype) => {
+            text.write_all(lexical.as_bytes())
+        }
         Term::Literal { lexical, datatype } if datatype != XSD_STRING => {
             write!(text, "{}^^", LiteralRef::new_simple_literal(lexical))?;
             name(text, namespaces, datatype)
@@ -138,7 +143,8 @@ fn name(text: &mut Vec<u8>, namespaces: &mut Namespaces, iri: &str) -> io::Resul
     }
 }
 
-/// Whether this is a boolean or a number whose text stays the same in a reader that converts it to its value.
+/// Whether this is a boolean or a number whose text stays the same in a reader that converts it to
+/// its value.
 fn needs_no_quotes(lexical: &str, datatype: &str) -> bool {
     let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|c| c.is_ascii_digit());
     let is_whole = |text: &str| is_digits(text) && (text == "0" || !text.starts_with('0'));
@@ -148,7 +154,9 @@ fn needs_no_quotes(lexical: &str, datatype: &str) -> bool {
         Some("integer") => is_whole(unsigned) && lexical != "-0",
         // Python gives smaller ones an exponent.
         Some("decimal") if unsigned.starts_with("0.000000") => false,
-        Some("decimal") => unsigned.split_once('.').is_some_and(|(whole, rest)| is_whole(whole) && is_digits(rest)),
+        Some("decimal") => {
+            unsigned.split_once('.').is_some_and(|(whole, rest)| is_whole(whole) && is_digits(rest))
+        }
         _ => false,
     }
 }

@@ -4,7 +4,8 @@ use super::WriteError;
 use beam_wire::Term;
 use std::io::{self, Write};
 
-/// Writes each carriage return in XML as a reference: readers turn a plain one into a line feed (XML 1.0, 2.11).
+/// Writes each carriage return in XML as a reference: readers turn a plain one into a line feed
+/// (XML 1.0, 2.11).
 pub(super) struct Escaping<W> {
     pub output: W,
     pub is_xml: bool,
@@ -33,17 +34,19 @@ impl<W: Write> Write for Escaping<W> {
 
 /// XML 1.0 has no way to write most control characters.
 pub(super) fn check_xml(term: &Term) -> Result<(), WriteError> {
-    let is_forbidden =
-        |c: &char| matches!(c, '\0'..='\x08' | '\x0B' | '\x0C' | '\x0E'..='\x1F' | '\u{FFFE}' | '\u{FFFF}');
+    let is_forbidden = |c: &char| matches!(c, '\0'..='\x08' | '\x0B' | '\x0C' | '\x0E'..='\x1F' | '\u{FFFE}' | '\u{FFFF}');
     let check = |what: &str, text: &str| match text.chars().find(is_forbidden) {
-        Some(c) => {
-            Err(WriteError::Row(format!("{what} has the character U+{:04X}, which XML does not allow", c as u32)))
-        }
+        Some(c) => Err(WriteError::Row(format!(
+            "{what} has the character U+{:04X}, which XML does not allow",
+            c as u32
+        ))),
         None => Ok(()),
     };
     match term {
         Term::Iri(iri) => check("an IRI", iri),
-        Term::Literal { lexical, datatype } => check("a literal", lexical).and_then(|()| check("an IRI", datatype)),
+        Term::Literal { lexical, datatype } => {
+            check("a literal", lexical).and_then(|()| check("an IRI", datatype))
+        }
         Term::LangLiteral { lexical, .. } => check("a literal", lexical),
         Term::Triple(parts) => parts.iter().try_for_each(check_xml),
         Term::Blank(_) => Ok(()),

@@ -1,4 +1,5 @@
-//! Begins a copy: chooses the version, and copies the verdict checkpoint from which the log is followed later.
+//! Begins a copy: chooses the version, and copies the verdict checkpoint from which the log is
+//! followed later.
 
 use super::error::{BootstrapError, NO_REPLICAS_MAX, PAUSE, SILENCE_MAX, silent};
 use super::progress::Unfinished;
@@ -23,7 +24,8 @@ const CHECKPOINT_WITHIN: Duration = Duration::from_secs(3600);
 /// Minimum interval between repeated log lines.
 const REPORT_EVERY: Duration = Duration::from_secs(10);
 
-/// Waits for replicas to copy from, copies the verdict checkpoint of one, and saves the list of ranges to copy.
+/// Waits for replicas to copy from, copies the verdict checkpoint of one, and saves the list of
+/// ranges to copy.
 pub async fn begin<T: CopyDestination>(
     env: &Env,
     node: &Name,
@@ -42,19 +44,30 @@ pub async fn begin<T: CopyDestination>(
         let source = with_checkpoint(&usable, first).max_by_key(rank);
         let complete = hold_all(&usable, serves);
         if let Some(source) = source.filter(|_| complete) {
-            match take_checkpoint(env, views, source, target).await.map_err(BootstrapError::Storage)? {
+            match take_checkpoint(env, views, source, target)
+                .await
+                .map_err(BootstrapError::Storage)?
+            {
                 Ok(at) => {
-                    // The newest version, because the copy must be finished before replicas drop it. Its epoch may be
-                    // newer than the checkpoint's: views answer only for the newest epoch.
-                    let now = source.status.epoch.map(|epoch| Version { epoch, index: source.status.applied });
+                    // The newest version, because the copy must be finished before replicas drop
+                    // it. Its epoch may be newer than the checkpoint's: views answer only for the
+                    // newest epoch.
+                    let now = source
+                        .status
+                        .epoch
+                        .map(|epoch| Version { epoch, index: source.status.applied });
                     let at = now.filter(|now| now.index >= at.index).unwrap_or(at);
-                    let ranges = serves.iter().filter_map(|served| parts(*served, &usable)).flatten();
+                    let ranges =
+                        serves.iter().filter_map(|served| parts(*served, &usable)).flatten();
                     let copy = Unfinished::new(at, ranges);
                     target.save_unfinished_copy(&copy).map_err(BootstrapError::Storage)?;
                     return Ok(copy);
                 }
                 Err(why) => {
-                    tracing::info!("taking a verdict checkpoint from {} failed: {why}", source.node);
+                    tracing::info!(
+                        "taking a verdict checkpoint from {} failed: {why}",
+                        source.node
+                    );
                     failed = Some(source.node.clone());
                     env.sleep(PAUSE).await;
                     continue;
@@ -69,15 +82,18 @@ pub async fn begin<T: CopyDestination>(
                 false => "they do not hold all ranges",
                 true => "none has a recent verdict checkpoint",
             };
-            tracing::info!("waiting for replicas to copy from: {} are usable, but {missing}", usable.len());
+            tracing::info!(
+                "waiting for replicas to copy from: {} are usable, but {missing}",
+                usable.len()
+            );
             report_at = env.now() + REPORT_EVERY;
         }
         let _ = env.timeout(PAUSE, views.changed()).await;
     }
 }
 
-/// Copies a view's verdict checkpoint, and returns its version. The outer error is the target's, the inner one the
-/// view's.
+/// Copies a view's verdict checkpoint, and returns its version. The outer error is the target's,
+/// the inner one the view's.
 pub async fn take_checkpoint<T: CopyDestination>(
     env: &Env,
     views: &impl Views,
@@ -98,7 +114,10 @@ pub async fn take_checkpoint<T: CopyDestination>(
         let ends = chunk.is_none();
         if let Some(CheckpointChunk { at: of, pieces: more }) = chunk {
             if at.is_some_and(|at| at != of) {
-                return Ok(Err(CallError::elsewhere(Code::Internal, "it sent parts of two checkpoints")));
+                return Ok(Err(CallError::elsewhere(
+                    Code::Internal,
+                    "it sent parts of two checkpoints",
+                )));
             }
             at = Some(of);
             bytes += more.iter().map(|(key, value)| key.len() + value.len()).sum::<usize>();
@@ -110,19 +129,23 @@ pub async fn take_checkpoint<T: CopyDestination>(
             env.blocking(move || target.put_checkpoint(&pieces)).await?;
         }
         if ends {
-            return Ok(at.ok_or_else(|| CallError::elsewhere(Code::Internal, "it has no checkpoint")));
+            return Ok(
+                at.ok_or_else(|| CallError::elsewhere(Code::Internal, "it has no checkpoint"))
+            );
         }
     }
 }
 
-/// Asks for a checkpoint. Packed pieces take a fifth of the bytes on the network, but views of older releases send none.
+/// Asks for a checkpoint. Packed pieces take a fifth of the bytes on the network, but views of
+/// older releases send none.
 fn checkpoint_chunks(
     views: &impl Views,
     source: &View,
     deadline: Instant,
 ) -> BoxStream<'static, Result<CheckpointChunk, CallError>> {
     let is_packed = packs_checkpoints(&source.record.support());
-    let request = CheckpointRequest { epoch: source.status.epoch, options: CheckpointOptions { is_packed } };
+    let request =
+        CheckpointRequest { epoch: source.status.epoch, options: CheckpointOptions { is_packed } };
     let chunks = views.call(source, Asking::Copy, request, deadline);
     if is_packed { chunks.map(|chunk| unpacked(chunk?)).boxed() } else { chunks }
 }

@@ -17,7 +17,9 @@ impl Intervals {
     /// Intervals that another node sent. None unless they are ascending, disjoint and not empty.
     pub fn checked(intervals: Vec<KeyInterval>) -> Option<Intervals> {
         let full = intervals.iter().all(|i| i.to.as_ref().is_none_or(|to| i.from < *to));
-        let ascend = intervals.windows(2).all(|pair| pair[0].to.as_ref().is_some_and(|to| *to <= pair[1].from));
+        let ascend = intervals
+            .windows(2)
+            .all(|pair| pair[0].to.as_ref().is_some_and(|to| *to <= pair[1].from));
         (full && ascend).then_some(Intervals(intervals))
     }
 
@@ -40,7 +42,10 @@ impl Intervals {
                 continue;
             }
             if interval.from < removed.from {
-                left.push(KeyInterval { from: interval.from.clone(), to: Some(removed.from.clone()) });
+                left.push(KeyInterval {
+                    from: interval.from.clone(),
+                    to: Some(removed.from.clone()),
+                });
             }
             if let Some(end) = &removed.to
                 && interval.to.as_ref().is_none_or(|to| end < to)
@@ -62,9 +67,14 @@ impl Intervals {
 
     /// The first key at or after `from` that it contains.
     pub fn next_from(&self, from: &[u8]) -> Option<Bytes> {
-        let reaches = |interval: &&KeyInterval| interval.to.as_ref().is_none_or(|to| from < &to[..]);
+        let reaches =
+            |interval: &&KeyInterval| interval.to.as_ref().is_none_or(|to| from < &to[..]);
         let interval = self.0.iter().find(reaches)?;
-        Some(if &interval.from[..] < from { Bytes::copy_from_slice(from) } else { interval.from.clone() })
+        Some(if &interval.from[..] < from {
+            Bytes::copy_from_slice(from)
+        } else {
+            interval.from.clone()
+        })
     }
 }
 
@@ -127,7 +137,8 @@ mod tests {
     #[test]
     fn invalid_intervals_are_refused() {
         let checked = |list: &[(u8, Option<u8>)]| {
-            Intervals::checked(list.iter().map(|(from, to)| interval(*from, *to)).collect()).is_some()
+            Intervals::checked(list.iter().map(|(from, to)| interval(*from, *to)).collect())
+                .is_some()
         };
         assert!(checked(&[]) && checked(&[(0, None)]) && checked(&[(1, Some(2)), (2, None)]));
         assert!(!checked(&[(2, Some(2))]), "empty");

@@ -1,7 +1,8 @@
 //! Receives all rows of some ranges from views, as of one version.
 //!
-//! The copy ([`receive`]) picks replicas ([`replicas`]), takes a verdict checkpoint ([`begin`]), the catalog, and then all ranges of
-//! each database. It checks what arrives ([`received`]), and saves its progress ([`progress`]), so that it can resume. It writes to a
+//! The copy ([`receive`]) picks replicas ([`replicas`]), takes a verdict checkpoint ([`begin`]),
+//! the catalog, and then all ranges of each database. It checks what arrives ([`received`]), and
+//! saves its progress ([`progress`]), so that it can resume. It writes to a
 //! [`target`]: a view's store, a backup or an export.
 
 pub mod begin;

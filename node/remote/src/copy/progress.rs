@@ -7,8 +7,8 @@ use beam_wire::{LogIndex, Version};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The state of an unfinished copy. Stores keep it in postcard, backups in JSON: the names of its fields are part of
-/// that format.
+/// The state of an unfinished copy. Stores keep it in postcard, backups in JSON: the names of its
+/// fields are part of that format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Unfinished {
     /// The version that is copied.
@@ -17,7 +17,8 @@ pub struct Unfinished {
     pub oldest: LogIndex,
     /// The ranges to copy of the first database, each from one view at a time.
     pub units: Vec<Unit>,
-    /// The databases to copy. Postcard cannot read the state without this field: see [`WithoutScope`].
+    /// The databases to copy. Postcard cannot read the state without this field: see
+    /// [`WithoutScope`].
     #[serde(default, skip_serializing_if = "Scope::is_unlisted")]
     pub scope: Scope,
 }
@@ -38,7 +39,8 @@ pub struct Unit {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Scope {
-    /// All, of which only `default` is known. The copy asks for the catalog whenever it begins or resumes.
+    /// All, of which only `default` is known. The copy asks for the catalog whenever it begins or
+    /// resumes.
     #[default]
     Unlisted,
     /// Only the database that the caller's views are asked about.
@@ -47,12 +49,14 @@ pub enum Scope {
     Several(Others),
 }
 
-/// What is missing of the databases other than `default`. A complete database appears nowhere in it.
+/// What is missing of the databases other than `default`. A complete database appears nowhere in
+/// it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Others {
     /// The databases of which no rows were requested yet.
     pub waiting: Vec<DatabaseId>,
-    /// The ranges that they lack: those that no cut has covered. None until the first rows are requested.
+    /// The ranges that they lack: those that no cut has covered. None until the first rows are
+    /// requested.
     pub ranges: Option<Vec<Served>>,
     /// The units of the databases that are being copied.
     pub begun: BTreeMap<DatabaseId, Vec<Unit>>,
@@ -80,7 +84,9 @@ impl Unfinished {
     /// The units of a database that is being copied.
     pub(super) fn units_of(&mut self, database: DatabaseId) -> &mut Vec<Unit> {
         match &mut self.scope {
-            Scope::Several(others) if !database.is_default() => others.begun.get_mut(&database).expect("it has begun"),
+            Scope::Several(others) if !database.is_default() => {
+                others.begun.get_mut(&database).expect("it has begun")
+            }
             _ => &mut self.units,
         }
     }

@@ -1,9 +1,10 @@
 //! Copies all ranges of a view from its replicas, in all databases, as of one version.
 //!
-//! Ranges are copied from several views at once, those of the own datacenter first, whatever their partitioning. The
-//! progress of each range is saved with the data. So a killed copy resumes, and if a source fails, another one sends
-//! the rest. If the cluster is repartitioned meanwhile, the missing ranges are split along the new boundaries. Counters
-//! and checksums are computed at the end, from the copied data.
+//! Ranges are copied from several views at once, those of the own datacenter first, whatever their
+//! partitioning. The progress of each range is saved with the data. So a killed copy resumes, and
+//! if a source fails, another one sends the rest. If the cluster is repartitioned meanwhile, the
+//! missing ranges are split along the new boundaries. Counters and checksums are computed at the
+//! end, from the copied data.
 
 mod cuts;
 mod databases;
@@ -31,13 +32,15 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-/// How often replicas are asked to keep the copied version readable. They may drop it once they have applied a whole
-/// history since the last request, which takes much longer.
+/// How often replicas are asked to keep the copied version readable. They may drop it once they
+/// have applied a whole history since the last request, which takes much longer.
 const KEEP_EVERY: Duration = Duration::from_secs(5);
-/// With several databases, small writes share a save of the progress, which syncs the disk. A killed copy repeats this much.
+/// With several databases, small writes share a save of the progress, which syncs the disk. A
+/// killed copy repeats this much.
 const SAVE_EVERY: Duration = Duration::from_secs(2);
-/// Units that are copied at the same time: enough for all that a view holds of two partitionings, and to use several
-/// sources at once. Each may take 16 MiB of memory, and is a subscriber of its source's shared scan.
+/// Units that are copied at the same time: enough for all that a view holds of two partitionings,
+/// and to use several sources at once. Each may take 16 MiB of memory, and is a subscriber of its
+/// source's shared scan.
 pub const UNITS_MAX: usize = 8;
 
 /// A copy in progress.
@@ -104,8 +107,9 @@ enum Source {
 }
 
 impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
-    /// Resumes the unfinished copy of the target. If there is none, waits until there are replicas, and begins one.
-    /// `first` is the first entry of the log, which must continue from the copied version; 0 if it is unknown.
+    /// Resumes the unfinished copy of the target. If there is none, waits until there are replicas,
+    /// and begins one. `first` is the first entry of the log, which must continue from the copied
+    /// version; 0 if it is unknown.
     pub async fn begin(
         env: Env,
         node: Name,
@@ -119,9 +123,19 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
             None => begin(&env, &node, &views, &target, serves, first).await?,
         };
         tracing::info!("copying version {} from replicas", copy.at);
-        let state = Mutex::new(State { copy, sending: BTreeMap::new(), unsaved: 0, saved_at: env.now() });
+        let state =
+            Mutex::new(State { copy, sending: BTreeMap::new(), unsaved: 0, saved_at: env.now() });
         let permits = Semaphore::new(UNITS_MAX);
-        let bootstrap = Bootstrap { env, node, views, target, first, on_progress: Box::new(drop), state, permits };
+        let bootstrap = Bootstrap {
+            env,
+            node,
+            views,
+            target,
+            first,
+            on_progress: Box::new(drop),
+            state,
+            permits,
+        };
         bootstrap.list_databases(serves).await?;
         Ok(bootstrap)
     }
@@ -131,12 +145,16 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
         Bootstrap { on_progress: Box::new(report), ..self }
     }
 
-    /// Copies all that is missing. Afterwards the target is as if it had applied the log up to the returned index.
+    /// Copies all that is missing. Afterwards the target is as if it had applied the log up to the
+    /// returned index.
     pub async fn finish(self) -> Result<LogIndex, BootstrapError<T::Error>> {
         self.while_readable(self.copy_databases()).await?;
         let Unfinished { at, oldest, .. } = self.state().copy.clone();
         let target = self.target.clone();
-        self.env.blocking(move || target.finish_copy(at, oldest)).await.map_err(BootstrapError::Storage)?;
+        self.env
+            .blocking(move || target.finish_copy(at, oldest))
+            .await
+            .map_err(BootstrapError::Storage)?;
         Ok(at.index)
     }
 
@@ -149,18 +167,22 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
         }
     }
 
-    /// Asks all views that can read the version to keep it readable. This includes those that send nothing now: they
-    /// may be needed if a source fails.
+    /// Asks all views that can read the version to keep it readable. This includes those that send
+    /// nothing now: they may be needed if a source fails.
     async fn keep_readable(&self) -> Infallible {
         let at = self.state().copy.at;
         loop {
-            // Keeping a version takes disk space on the replicas. They need not do so while this copy waits for disk
-            // space.
+            // Keeping a version takes disk space on the replicas. They need not do so while this
+            // copy waits for disk space.
             let replicas = if self.target.has_room() { self.readable(at) } else { Vec::new() };
-            let held = replicas.iter().flat_map(|view| view.status.serves.iter().map(move |served| (view, served)));
+            let held = replicas
+                .iter()
+                .flat_map(|view| view.status.serves.iter().map(move |served| (view, served)));
             let asked = held.map(|(view, served)| async move {
-                let request = ViewCopy { at, space: served.space, range: served.range, wanted: Vec::new() };
-                let mut nothing = self.views.call(view, Asking::Copy, request, self.env.now() + KEEP_EVERY);
+                let request =
+                    ViewCopy { at, space: served.space, range: served.range, wanted: Vec::new() };
+                let mut nothing =
+                    self.views.call(view, Asking::Copy, request, self.env.now() + KEEP_EVERY);
                 if let Ok(Some(Err(why))) = self.env.timeout(KEEP_EVERY, nothing.next()).await {
                     tracing::debug!("{} may not keep version {at} readable: {why}", view.node);
                 }
@@ -172,7 +194,8 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
 
     /// Views that can read a version, and can be copied from.
     fn readable(&self, at: Version) -> Vec<View> {
-        let can_read = |view: &View| view.status.epoch == Some(at.epoch) && view.status.oldest <= at.index;
+        let can_read =
+            |view: &View| view.status.epoch == Some(at.epoch) && view.status.oldest <= at.index;
         usable(&self.views.table(), self.first).into_iter().filter(can_read).collect()
     }
 
@@ -195,9 +218,12 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
                 }
                 Source::None => {
                     drop(permit);
-                    // The view that failed may be the only one that holds this, so it is asked again after the pause.
+                    // The view that failed may be the only one that holds this, so it is asked
+                    // again after the pause.
                     failed = None;
-                    if self.env.now() - *no_replicas_since.get_or_insert(self.env.now()) >= NO_REPLICAS_MAX {
+                    if self.env.now() - *no_replicas_since.get_or_insert(self.env.now())
+                        >= NO_REPLICAS_MAX
+                    {
                         return Err(BootstrapError::NoReplicas);
                     }
                     let _ = self.env.timeout(PAUSE, self.views.changed()).await;
@@ -210,7 +236,12 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
             drop((sending, permit));
             let got_nothing = self.state().unit(key).missing == missing;
             if let Err(why) = &copied {
-                tracing::info!("copying {} {} from {} failed: {why}", served.space, served.range, source.node);
+                tracing::info!(
+                    "copying {} {} from {} failed: {why}",
+                    served.space,
+                    served.range,
+                    source.node
+                );
                 refusals.note(&source, why);
             }
             if copied.is_err() || got_nothing {
@@ -232,8 +263,12 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
         missing: &Intervals,
     ) -> Result<Result<(), CallError>, BootstrapError<T::Error>> {
         let wanted = missing.as_slice().iter().take(INTERVALS_MAX).cloned().collect();
-        let request = InDatabase::new(key.database, ViewCopy { at, space: served.space, range: served.range, wanted });
-        let mut chunks = self.views.call(source, Asking::Copy, request, self.env.now() + COPY_WITHIN);
+        let request = InDatabase::new(
+            key.database,
+            ViewCopy { at, space: served.space, range: served.range, wanted },
+        );
+        let mut chunks =
+            self.views.call(source, Asking::Copy, request, self.env.now() + COPY_WITHIN);
         let mut received = Received::default();
         loop {
             let chunk = match self.env.timeout(SILENCE_MAX, chunks.next()).await {
@@ -241,7 +276,11 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
                 Ok(None) => return self.write(source, key, received.take_complete()).await.map(Ok),
                 ended => {
                     self.write(source, key, received.take_complete()).await?;
-                    return Ok(Err(ended.ok().flatten().and_then(Result::err).unwrap_or_else(silent)));
+                    return Ok(Err(ended
+                        .ok()
+                        .flatten()
+                        .and_then(Result::err)
+                        .unwrap_or_else(silent)));
                 }
             };
             if let Err(invalid) = received.add(chunk, at.index, served) {
@@ -254,7 +293,12 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
     }
 
     /// Writes the received records, then notes that they are no longer missing.
-    async fn write(&self, source: &View, key: UnitKey, received: Received) -> Result<(), BootstrapError<T::Error>> {
+    async fn write(
+        &self,
+        source: &View,
+        key: UnitKey,
+        received: Received,
+    ) -> Result<(), BootstrapError<T::Error>> {
         let Received { facts, terms, done, oldest, .. } = received;
         let space = self.state().unit(key).served.space;
         let records = facts.len() + terms.len();
@@ -288,13 +332,16 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
             state.copy.clone()
         };
         let target = self.target.clone();
-        self.env.blocking(move || target.save_unfinished_copy(&copy)).await.map_err(BootstrapError::Storage)
+        self.env
+            .blocking(move || target.save_unfinished_copy(&copy))
+            .await
+            .map_err(BootstrapError::Storage)
     }
 
-    /// Chooses the source of a unit. Of the views that hold it, another view of this node comes first, then those of
-    /// the own datacenter, then the one that sends the fewest units. Ties are broken by a hash that depends on the
-    /// copying node, but not on the unit. So views that start together do not all copy from the same source, which may
-    /// have undetected damage.
+    /// Chooses the source of a unit. Of the views that hold it, another view of this node comes
+    /// first, then those of the own datacenter, then the one that sends the fewest units. Ties are
+    /// broken by a hash that depends on the copying node, but not on the unit. So views that start
+    /// together do not all copy from the same source, which may have undetected damage.
     fn source(
         &self,
         at: Version,
@@ -326,8 +373,8 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
         })
     }
 
-    /// Replaces a unit that no single view holds any more by parts that are each held by one. Each part gets the unit's
-    /// missing keys.
+    /// Replaces a unit that no single view holds any more by parts that are each held by one. Each
+    /// part gets the unit's missing keys.
     fn split(&self, key: UnitKey, parts: Vec<Served>) {
         let mut state = self.state();
         let missing = std::mem::take(&mut state.unit(key).missing);

@@ -1,4 +1,5 @@
-//! Data that a copy has received and not written yet. All of it is checked first, because the source may be faulty.
+//! Data that a copy has received and not written yet. All of it is checked first, because the
+//! source may be faulty.
 
 use super::target::FactVersion;
 use beam_segments::keys::{ID_BYTES, Order, read_live};
@@ -72,7 +73,12 @@ pub fn check_term(id: &TermId, text: &[u8]) -> Result<(), InvalidChunk> {
 
 impl Received {
     /// Adds a chunk, if it is what was requested.
-    pub fn add(&mut self, chunk: CopyChunk, at: LogIndex, served: Served) -> Result<(), InvalidChunk> {
+    pub fn add(
+        &mut self,
+        chunk: CopyChunk,
+        at: LogIndex,
+        served: Served,
+    ) -> Result<(), InvalidChunk> {
         let mut key: Vec<u8> = Vec::new();
         self.facts.reserve(chunk.facts.len());
         for copied in chunk.facts {
@@ -108,7 +114,8 @@ impl Received {
         }
         if let Some(done) = chunk.done {
             self.done.push(done);
-            self.complete = Complete { facts: self.facts.len(), terms: self.terms.len(), bytes: self.bytes };
+            self.complete =
+                Complete { facts: self.facts.len(), terms: self.terms.len(), bytes: self.bytes };
         }
         self.oldest = self.oldest.max(chunk.oldest);
         Ok(())
@@ -120,12 +127,18 @@ impl Received {
             || self.complete.bytes >= BYTES_MAX
     }
 
-    /// Takes the complete intervals. If the source fails before the last one is complete, another source sends all of
-    /// it again: so each record is written once.
+    /// Takes the complete intervals. If the source fails before the last one is complete, another
+    /// source sends all of it again: so each record is written once.
     pub fn take_complete(&mut self) -> Received {
         let Complete { facts, terms, bytes } = std::mem::take(&mut self.complete);
         let (facts, terms) = (self.facts.split_off(facts), self.terms.split_off(terms));
-        let mut rest = Received { facts, terms, bytes: self.bytes - bytes, oldest: self.oldest, ..Received::default() };
+        let mut rest = Received {
+            facts,
+            terms,
+            bytes: self.bytes - bytes,
+            oldest: self.oldest,
+            ..Received::default()
+        };
         // About as many will follow.
         rest.facts.reserve(self.facts.len() + self.facts.len() / 8);
         std::mem::replace(self, rest)
@@ -150,19 +163,38 @@ mod tests {
         let key = Bytes::copy_from_slice(Key::live(Order::Spog, &fact).as_ref());
         let here = fact.subject.point();
         let add = |change: &dyn Fn(&mut CopiedFact), space, point| {
-            let mut copied = CopiedFact { shared: 0, rest: key.clone(), inserted: LogIndex(3), deleted: None };
+            let mut copied =
+                CopiedFact { shared: 0, rest: key.clone(), inserted: LogIndex(3), deleted: None };
             change(&mut copied);
-            let chunk = CopyChunk { oldest: LogIndex(0), done: None, facts: vec![copied], terms: Vec::new() };
-            Received::default().add(chunk, LogIndex(5), Served { space, range: Range { first: point, last: point } })
+            let chunk = CopyChunk {
+                oldest: LogIndex(0),
+                done: None,
+                facts: vec![copied],
+                terms: Vec::new(),
+            };
+            Received::default().add(
+                chunk,
+                LogIndex(5),
+                Served { space, range: Range { first: point, last: point } },
+            )
         };
         let subject = Space::Subject;
         assert_eq!(add(&|_| {}, subject, here), Ok(()));
         assert_eq!(add(&|_| {}, subject, Point(here.0 ^ 1)), Err(InvalidChunk::OutOfRange));
         assert_eq!(add(&|_| {}, Space::Term, here), Err(InvalidChunk::FactsForTerms));
         assert_eq!(add(&|fact| fact.shared = 1, subject, here), Err(InvalidChunk::NoPreviousKey));
-        assert_eq!(add(&|fact| fact.rest = Bytes::from_static(b"x"), subject, here), Err(InvalidChunk::InvalidKey));
-        assert_eq!(add(&|fact| fact.inserted = LogIndex(6), subject, here), Err(InvalidChunk::TooNew));
-        assert_eq!(add(&|fact| fact.deleted = Some(LogIndex(6)), subject, here), Err(InvalidChunk::TooNew));
+        assert_eq!(
+            add(&|fact| fact.rest = Bytes::from_static(b"x"), subject, here),
+            Err(InvalidChunk::InvalidKey)
+        );
+        assert_eq!(
+            add(&|fact| fact.inserted = LogIndex(6), subject, here),
+            Err(InvalidChunk::TooNew)
+        );
+        assert_eq!(
+            add(&|fact| fact.deleted = Some(LogIndex(6)), subject, here),
+            Err(InvalidChunk::TooNew)
+        );
     }
 
     #[test]
@@ -175,7 +207,13 @@ mod tests {
         let mut received = Received::default();
         let add = |received: &mut Received, terms: Vec<CopiedTerm>, done: bool| {
             let done = done.then(|| KeyInterval { from: Bytes::new(), to: None });
-            received.add(CopyChunk { oldest: LogIndex(0), done, facts: Vec::new(), terms }, LogIndex(5), all).unwrap();
+            received
+                .add(
+                    CopyChunk { oldest: LogIndex(0), done, facts: Vec::new(), terms },
+                    LogIndex(5),
+                    all,
+                )
+                .unwrap();
         };
         add(&mut received, vec![term(1), term(2)], false);
         let taken = received.take_complete();
@@ -195,8 +233,17 @@ mod tests {
         let (id, point) = (TermId::of(&term), TermId::of(&term).point());
         let add = |space, text: &[u8]| {
             let copied = CopiedTerm { id, text: Bytes::copy_from_slice(text) };
-            let chunk = CopyChunk { oldest: LogIndex(0), done: None, facts: Vec::new(), terms: vec![copied] };
-            Received::default().add(chunk, LogIndex(5), Served { space, range: Range { first: point, last: point } })
+            let chunk = CopyChunk {
+                oldest: LogIndex(0),
+                done: None,
+                facts: Vec::new(),
+                terms: vec![copied],
+            };
+            Received::default().add(
+                chunk,
+                LogIndex(5),
+                Served { space, range: Range { first: point, last: point } },
+            )
         };
         let bytes = codec::encode(&term);
         assert_eq!(add(Space::Term, &bytes), Ok(()));

@@ -7,11 +7,17 @@ use beam_wire::{LogIndex, Name, Point, Range};
 /// Applying this many facts takes seconds, however few entries they are in.
 const FACTS_WORTH_COPYING: u64 = 250_000;
 
-/// Views that a copy may come from: they answer, are not being bootstrapped themselves, and the log, which begins at
-/// `first`, continues from their position.
+/// Views that a copy may come from: they answer, are not being bootstrapped themselves, and the
+/// log, which begins at `first`, continues from their position.
 pub fn usable(table: &[View], first: LogIndex) -> Vec<View> {
-    let has_data = |view: &&View| view.status.state.answers() && view.status.checkpoint > LogIndex(0);
-    table.iter().filter(has_data).filter(|view| view.status.applied.next() >= first).cloned().collect()
+    let has_data =
+        |view: &&View| view.status.state.answers() && view.status.checkpoint > LogIndex(0);
+    table
+        .iter()
+        .filter(has_data)
+        .filter(|view| view.status.applied.next() >= first)
+        .cloned()
+        .collect()
 }
 
 /// The usable views that have a verdict checkpoint from which the log continues.
@@ -19,15 +25,18 @@ pub fn with_checkpoint(usable: &[View], first: LogIndex) -> impl Iterator<Item =
     usable.iter().filter(move |view| view.status.checkpoint.next() >= first)
 }
 
-/// Whether views hold all of these ranges, and one has applied more than `entries` entries or has many facts:
-/// copying is then faster than reading the log.
+/// Whether views hold all of these ranges, and one has applied more than `entries` entries or has
+/// many facts: copying is then faster than reading the log.
 pub fn are_ahead(table: &[View], serves: &[Served], entries: u64) -> bool {
     let usable = usable(table, LogIndex(0));
     hold_all(&usable, serves)
-        && usable.iter().any(|view| view.status.applied.0 > entries || view.status.facts > FACTS_WORTH_COPYING)
+        && usable
+            .iter()
+            .any(|view| view.status.applied.0 > entries || view.status.facts > FACTS_WORTH_COPYING)
 }
 
-/// Whether all of these ranges can be copied, and the log, which begins at `first`, continues from the copy.
+/// Whether all of these ranges can be copied, and the log, which begins at `first`, continues from
+/// the copy.
 pub fn can_bootstrap(table: &[View], serves: &[Served], first: LogIndex) -> bool {
     let usable = usable(table, first);
     hold_all(&usable, serves) && with_checkpoint(&usable, first).next().is_some()
@@ -47,7 +56,8 @@ pub fn holds(view: &View, served: Served) -> bool {
 /// Splits a range so that each part is held by one view. None if no view holds some point of it.
 pub fn parts(served: Served, usable: &[View]) -> Option<Vec<Served>> {
     let space = served.space;
-    let held = || usable.iter().flat_map(|view| &view.status.serves).filter(move |s| s.space == space);
+    let held =
+        || usable.iter().flat_map(|view| &view.status.serves).filter(move |s| s.space == space);
     let mut parts = Vec::new();
     let mut first = served.range.first;
     loop {
@@ -61,11 +71,12 @@ pub fn parts(served: Served, usable: &[View]) -> Option<Vec<Served>> {
     }
 }
 
-/// The views whose image a node can copy, best first: they hold exactly its ranges. Those of other datacenters count only if
-/// the own one does not have the data in any partitioning.
+/// The views whose image a node can copy, best first: they hold exactly its ranges. Those of other
+/// datacenters count only if the own one does not have the data in any partitioning.
 pub fn with_image(table: &[View], node: &Name, serves: &[Served], first: LogIndex) -> Vec<View> {
     let (usable, at_home) = (usable(table, first), are_at_home(table, serves, first));
-    let same = with_checkpoint(&usable, first).filter(|view| view.status.serves == serves && view.home == at_home);
+    let same = with_checkpoint(&usable, first)
+        .filter(|view| view.status.serves == serves && view.home == at_home);
     let mut sources: Vec<View> = same.filter(|view| view.node != *node).cloned().collect();
     sources.sort_by_cached_key(|view| tie_break(node, &view.node));
     sources

@@ -28,31 +28,39 @@ pub trait CopyDestination: Clone + Send + Sync + 'static {
     /// Adds pieces of a verdict checkpoint.
     fn put_checkpoint(&self, pieces: &[(Bytes, Bytes)]) -> Result<(), Self::Error>;
 
-    /// Sets the catalog of the copied version, before any rows or cuts. A copy of `default` alone does not call it.
+    /// Sets the catalog of the copied version, before any rows or cuts. A copy of `default` alone
+    /// does not call it.
     fn put_catalog(&self, catalog: Catalog) -> Result<(), Self::Error>;
 
-    /// The same target, for the rows of a database of the catalog. A new target takes those of `default`.
+    /// The same target, for the rows of a database of the catalog. A new target takes those of
+    /// `default`.
     fn for_database(&self, database: DatabaseId) -> Self;
 
     /// Notes that versions of its database that were deleted at or before an index may be missing.
     fn put_oldest(&self, oldest: LogIndex) -> Result<(), Self::Error>;
 
-    /// Waits until the target can take the next [`CopyDestination::put`]: for targets that pass the data on.
+    /// Waits until the target can take the next [`CopyDestination::put`]: for targets that pass the
+    /// data on.
     fn ready(&self) -> BoxFuture<'_, ()> {
         Box::pin(std::future::ready(()))
     }
 
-    /// Adds versions of facts of a space, or terms. One copy adds each of them once; what an interrupted copy has added may be
-    /// there already.
-    fn put(&self, space: Space, facts: &[FactVersion], terms: Vec<(TermId, Bytes)>) -> Result<(), Self::Error>;
+    /// Adds versions of facts of a space, or terms. One copy adds each of them once; what an
+    /// interrupted copy has added may be there already.
+    fn put(
+        &self,
+        space: Space,
+        facts: &[FactVersion],
+        terms: Vec<(TermId, Bytes)>,
+    ) -> Result<(), Self::Error>;
 
     /// Whether its disk has space for more.
     fn has_room(&self) -> bool {
         true
     }
 
-    /// Marks the copy as complete, of version `at`. In any database, versions that were deleted at or before `oldest`
-    /// may be missing.
+    /// Marks the copy as complete, of version `at`. In any database, versions that were deleted at
+    /// or before `oldest` may be missing.
     fn finish_copy(&self, at: Version, oldest: LogIndex) -> Result<(), Self::Error>;
 }
 

@@ -1,9 +1,11 @@
 //! Appends over one long-lived stream, to any log node that accepts them.
 //!
-//! The stream leaves a log node that does not respond or is cut off from the majority ([`super::contact`]), and returns to its own
-//! datacenter once a log node there responds: that is checked in the background.
+//! The stream leaves a log node that does not respond or is cut off from the majority
+//! ([`super::contact`]), and returns to its own datacenter once a log node there responds: that is
+//! checked in the background.
 //!
-//! Bulk entries wait here while the window of their stream is full, and one whose caller has left meanwhile is never sent.
+//! Bulk entries wait here while the window of their stream is full, and one whose caller has left
+//! meanwhile is never sent.
 
 use super::pipeline::{Class, InFlight, Pipeline};
 use super::round::Tried;
@@ -26,13 +28,15 @@ use tokio::time::Instant;
 
 /// How often a stream to another datacenter checks whether a log node of its own responds again.
 const CHECK_HOME_EVERY: Duration = Duration::from_secs(1);
-/// How long that stream then waits for its answers. The other node may be behind a link that cannot pass the proposals on.
+/// How long that stream then waits for its answers. The other node may be behind a link that cannot
+/// pass the proposals on.
 const ANSWERS_FROM_AWAY_WITHIN: Duration = Duration::from_secs(2);
-/// How long a log node may owe an answer before it gets a health check. It finds failed nodes of earlier versions, which
-/// don't report whether they are in contact, and nodes that report but receive nothing.
+/// How long a log node may owe an answer before it gets a health check. It finds failed nodes of
+/// earlier versions, which don't report whether they are in contact, and nodes that report but
+/// receive nothing.
 const SILENT_MAX: Duration = Duration::from_millis(500);
-/// The timeout of that health check. With less, a node that is merely busy, or behind a bad link, would be abandoned, and the
-/// proposals sent to it would be in the log twice.
+/// The timeout of that health check. With less, a node that is merely busy, or behind a bad link,
+/// would be abandoned, and the proposals sent to it would be in the log twice.
 const LIVES_WITHIN: Duration = Duration::from_secs(1);
 /// Proposals that wait for the stream. Beyond it the caller waits.
 const APPENDS_WAITING_MAX: usize = 1024;
@@ -83,7 +87,11 @@ impl InFlight for Job {
     fn committed(self, at: Version, newest_mark: LogIndex) {
         *self.last_error.lock().unwrap_or_else(PoisonError::into_inner) = None;
         // The receiver is gone if its caller is.
-        let _ = self.done.send(Ok(Receipt { version: at, newest_mark, is_resent: self.sends.into_inner() > 1 }));
+        let _ = self.done.send(Ok(Receipt {
+            version: at,
+            newest_mark,
+            is_resent: self.sends.into_inner() > 1,
+        }));
     }
 }
 
@@ -91,13 +99,18 @@ impl Appender {
     pub(super) fn new(log: RemoteLog, class: Class) -> Self {
         let (jobs, waiting) = mpsc::channel(APPENDS_WAITING_MAX);
         let (env, last_error) = (log.env.clone(), LastError::default());
-        let stream = Stream { log, class, waiting, unsent: VecDeque::new(), last_error: last_error.clone() };
+        let stream =
+            Stream { log, class, waiting, unsent: VecDeque::new(), last_error: last_error.clone() };
         let task = env.tasks().serve("remote.appender", stream.run());
         Appender { env, jobs, last_error, _task: Arc::new(task) }
     }
 
     /// Appends bodies in this order, and waits until all are committed.
-    pub(super) async fn append_all(&self, bodies: Vec<Bytes>, deadline: Instant) -> Result<Vec<Version>, CallError> {
+    pub(super) async fn append_all(
+        &self,
+        bodies: Vec<Bytes>,
+        deadline: Instant,
+    ) -> Result<Vec<Version>, CallError> {
         let appending = async {
             let mut answers = Vec::with_capacity(bodies.len());
             for body in bodies {
@@ -119,13 +132,17 @@ impl Appender {
     }
 
     /// As [`Appender::append`], and returns whether the body may be in the log twice.
-    pub async fn append_with_receipt(&self, body: Bytes, deadline: Instant) -> Result<Receipt, CallError> {
+    pub async fn append_with_receipt(
+        &self,
+        body: Bytes,
+        deadline: Instant,
+    ) -> Result<Receipt, CallError> {
         let appending = async { self.push(body).await?.await.map_err(|_| stopping())? };
         self.within(deadline, appending).await
     }
 
-    /// As [`Appender::append_with_receipt`], for a body that may have to wait for its turn. From `patience` on, it fails as soon as a
-    /// log node has failed, and nothing was committed since.
+    /// As [`Appender::append_with_receipt`], for a body that may have to wait for its turn. From
+    /// `patience` on, it fails as soon as a log node has failed, and nothing was committed since.
     pub async fn append_in_turn(
         &self,
         body: Bytes,
@@ -152,9 +169,13 @@ impl Appender {
     }
 
     /// Queues a body, in order.
-    async fn push(&self, body: Bytes) -> Result<oneshot::Receiver<Result<Receipt, CallError>>, CallError> {
+    async fn push(
+        &self,
+        body: Bytes,
+    ) -> Result<oneshot::Receiver<Result<Receipt, CallError>>, CallError> {
         if bare(&body).len() > BODY_BYTES_MAX {
-            let message = format!("the body has {} bytes, the limit is {BODY_BYTES_MAX}", body.len());
+            let message =
+                format!("the body has {} bytes, the limit is {BODY_BYTES_MAX}", body.len());
             return Err(CallError::never(Code::TooLarge, message));
         }
         let (done, answer) = oneshot::channel();
@@ -183,10 +204,14 @@ pub const APPEND_TIMED_OUT: &str = "append timed out; the entry may still commit
 fn timed_out(last: Option<CallError>) -> CallError {
     let message = APPEND_TIMED_OUT;
     match last {
-        // The error is of a whole stream. The node, or another, may have accepted this entry before, and the
-        // caller would conclude from the error that nothing was done.
+        // The error is of a whole stream. The node, or another, may have accepted this entry
+        // before, and the caller would conclude from the error that nothing was done.
         Some(CallError { code: Code::Overloaded | Code::Unsupported, message: why, retry }) => {
-            CallError { code: Code::Deadline, message: format!("{message}. The last log node: {why}"), retry }
+            CallError {
+                code: Code::Deadline,
+                message: format!("{message}. The last log node: {why}"),
+                retry,
+            }
         }
         Some(other) => other,
         None => CallError::later(Code::Deadline, 100, message),
@@ -220,7 +245,8 @@ enum Ended {
 impl Stream {
     async fn run(mut self) {
         let mut tried = Tried::default();
-        // The node that a stream has left its own for. The next stream opens at once, so that the node is watched.
+        // The node that a stream has left its own for. The next stream opens at once, so that the
+        // node is watched.
         let mut next = None;
         loop {
             if self.unsent.is_empty() && next.is_none() {
@@ -267,14 +293,15 @@ impl Stream {
         }
     }
 
-    /// The log nodes in the order in which to try them. On a full link, one late answer ejects the own one. Bulk entries still go there:
-    /// by any other, they would cross a link once more.
+    /// The log nodes in the order in which to try them. On a full link, one late answer ejects the
+    /// own one. Bulk entries still go there: by any other, they would cross a link once more.
     fn nodes(&self) -> Vec<NodeAddress> {
         let mut nodes = self.log.healthy();
         if self.class == Class::Bulk {
             let is_own = |node: &NodeAddress| node.datacenter == self.log.datacenter;
-            let ejected =
-                Vec::from_iter(self.log.nodes().into_iter().filter(|node| is_own(node) && !nodes.contains(node)));
+            let ejected = Vec::from_iter(
+                self.log.nodes().into_iter().filter(|node| is_own(node) && !nodes.contains(node)),
+            );
             let first_away = nodes.iter().position(|node| !is_own(node)).unwrap_or(nodes.len());
             nodes.splice(first_away..first_away, ejected);
         }
@@ -286,7 +313,8 @@ impl Stream {
         let mut last = self.last_error.lock().unwrap_or_else(PoisonError::into_inner);
         let was = last.is_some();
         // A missing quorum says more than that the next node does not respond either.
-        if e.code == Code::NoQuorum || last.as_ref().is_none_or(|last| last.code != Code::NoQuorum) {
+        if e.code == Code::NoQuorum || last.as_ref().is_none_or(|last| last.code != Code::NoQuorum)
+        {
             *last = Some(e);
         }
         was
@@ -313,7 +341,11 @@ impl Stream {
         ended
     }
 
-    async fn feed(&mut self, pipeline: &mut Pipeline<Job>, node: &NodeAddress) -> Result<Ended, CallError> {
+    async fn feed(
+        &mut self,
+        pipeline: &mut Pipeline<Job>,
+        node: &NodeAddress,
+    ) -> Result<Ended, CallError> {
         let env = self.log.env.clone();
         let away = node.datacenter != self.log.datacenter;
         let mut home = pin!(home_responds(self.log.clone()));
@@ -327,7 +359,9 @@ impl Stream {
                 pipeline.send(next_frame(&mut self.unsent)).await?;
                 continue;
             }
-            if let Some((home, _)) = goes_home.take_if(|(_, until)| pipeline.is_empty() || env.now() >= *until) {
+            if let Some((home, _)) =
+                goes_home.take_if(|(_, until)| pipeline.is_empty() || env.now() >= *until)
+            {
                 return Ok(Ended::GoesHome(home));
             }
             let (owes_answers, silent_at) = (!pipeline.is_empty(), pipeline.heard() + SILENT_MAX);
@@ -345,7 +379,8 @@ impl Stream {
                 found = &mut home, if away && goes_home.is_none() => {
                     goes_home = Some((found, env.now() + ANSWERS_FROM_AWAY_WITHIN));
                 }
-                // Nothing more is sent, so that what is in flight can be answered before the stream returns home.
+                // Nothing more is sent, so that what is in flight can be answered before the stream
+                // returns home.
                 job = self.waiting.recv(), if goes_home.is_none() => {
                     let Some(job) = job else { return Ok(Ended::Done) };
                     self.unsent.push_back(job);
@@ -392,10 +427,17 @@ mod tests {
 
     #[test]
     fn a_timeout_never_says_that_nothing_was_done() {
-        let full = CallError::later(Code::Overloaded, 700, "append queue full: 67108864 bytes are waiting");
+        let full = CallError::later(
+            Code::Overloaded,
+            700,
+            "append queue full: 67108864 bytes are waiting",
+        );
         let error = timed_out(Some(full.clone()));
         assert_eq!((error.code, &error.retry), (Code::Deadline, &full.retry));
-        assert!(error.message.contains("may still commit") && error.message.contains(&full.message), "{error}");
+        assert!(
+            error.message.contains("may still commit") && error.message.contains(&full.message),
+            "{error}"
+        );
         let lost = CallError::later(Code::NoQuorum, 500, "no quorum");
         assert_eq!(timed_out(Some(lost.clone())), lost);
         assert_eq!(timed_out(None).code, Code::Deadline);

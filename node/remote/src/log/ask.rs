@@ -20,8 +20,8 @@ use tokio::time::Instant;
 const PLACE_WITHIN: Duration = Duration::from_millis(500);
 
 impl RemoteLog {
-    /// Proves a place, and returns it with the parts that it lacks. If no healthy log node can tell, it is returned as it is, so that
-    /// readers outlast the log.
+    /// Proves a place, and returns it with the parts that it lacks. If no healthy log node can
+    /// tell, it is returned as it is, so that readers outlast the log.
     pub async fn complete(&self, place: Place) -> Result<Place, CallError> {
         let (nodes, healthy) = self.in_order();
         for node in &nodes[..healthy] {
@@ -40,7 +40,8 @@ impl RemoteLog {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// All log nodes, the ejected ones last, and how many are healthy. Probes the others, if it is time.
+    /// All log nodes, the ejected ones last, and how many are healthy. Probes the others, if it is
+    /// time.
     fn in_order(&self) -> (Vec<NodeAddress>, usize) {
         let (mut nodes, now) = (self.nodes(), self.env.now());
         let (healthy, probes, asks_for_leader) = {
@@ -79,11 +80,13 @@ impl RemoteLog {
         }
     }
 
-    /// Whether a node can forward a call to the leader. If so, it is readmitted. Takes [`PROBE_EVERY`] at most.
+    /// Whether a node can forward a call to the leader. If so, it is readmitted. Takes
+    /// [`PROBE_EVERY`] at most.
     pub(super) async fn probe(&self, node: &NodeAddress) -> bool {
         let until = self.env.now() + PROBE_EVERY;
         let tail = LogTail { linearizable: true, forwarded: false };
-        let answers = matches!(self.env.timeout_at(until, self.ask(node, &tail, until)).await, Ok(Ok(_)));
+        let answers =
+            matches!(self.env.timeout_at(until, self.ask(node, &tail, until)).await, Ok(Ok(_)));
         if answers && self.known().answered(&node.node, self.env.now()) {
             tracing::info!("log node {} readmitted: it answers again", node.node);
         }
@@ -104,7 +107,8 @@ impl RemoteLog {
     pub(super) fn eject(&self, node: &Name) {
         if self.known().failed(node, self.env.now()) {
             tracing::info!(
-                "log node {node} ejected: it does not respond. Other log nodes are used, and it is probed each second"
+                "log node {node} ejected: it does not respond. Other log nodes are used, and it \
+                 is probed each second"
             );
         }
     }
@@ -138,19 +142,27 @@ impl RemoteLog {
         self.peer(node).await?.ask(call, deadline).await
     }
 
-    /// The first answer to a question that may be asked twice: when a log node is slower than the hedge delay, all others are asked as well.
-    pub(super) async fn ask_tail(&self, call: &TailRequest, deadline: Instant) -> Result<Version, CallError> {
+    /// The first answer to a question that may be asked twice: when a log node is slower than the
+    /// hedge delay, all others are asked as well.
+    pub(super) async fn ask_tail(
+        &self,
+        call: &TailRequest,
+        deadline: Instant,
+    ) -> Result<Version, CallError> {
         let mut reason = no_log_node();
         loop {
             match self.env.timeout_at(deadline, self.ask_round(call, deadline, &mut reason)).await {
                 Ok(Some(answer)) => return answer,
-                Ok(None) if self.env.now() + BETWEEN_ROUNDS < deadline => self.env.sleep(BETWEEN_ROUNDS).await,
+                Ok(None) if self.env.now() + BETWEEN_ROUNDS < deadline => {
+                    self.env.sleep(BETWEEN_ROUNDS).await
+                }
                 _ => return Err(reason),
             }
         }
     }
 
-    /// Asks one node after another until one answers. Returns none when all have refused, and keeps the best reason.
+    /// Asks one node after another until one answers. Returns none when all have refused, and keeps
+    /// the best reason.
     async fn ask_round(
         &self,
         call: &TailRequest,
@@ -171,7 +183,9 @@ impl RemoteLog {
                     if asked.is_empty() {
                         keep_better(reason, not_responding(node));
                     }
-                    asked.push(async move { (number, since, self.ask(node, call, reasons_by).await) });
+                    asked.push(
+                        async move { (number, since, self.ask(node, call, reasons_by).await) },
+                    );
                     continue;
                 }
                 Next::WaitUntil(at) => Some(began + at),
@@ -205,8 +219,13 @@ impl RemoteLog {
         }
     }
 
-    /// Asks one log node after another, never two at once, until one answers or the deadline has passed.
-    pub(super) async fn ask_any<C: Call>(&self, call: &C, deadline: Instant) -> Result<C::Reply, CallError> {
+    /// Asks one log node after another, never two at once, until one answers or the deadline has
+    /// passed.
+    pub(super) async fn ask_any<C: Call>(
+        &self,
+        call: &C,
+        deadline: Instant,
+    ) -> Result<C::Reply, CallError> {
         let mut reason = no_log_node();
         loop {
             let nodes = self.healthy();
@@ -234,7 +253,8 @@ impl RemoteLog {
     }
 }
 
-/// Keeps the more informative reason: the answer of one node says more than that another does not respond.
+/// Keeps the more informative reason: the answer of one node says more than that another does not
+/// respond.
 fn keep_better(reason: &mut CallError, e: CallError) {
     if !is_vague(&e) || is_vague(reason) {
         *reason = e;

@@ -4,7 +4,9 @@ use super::{RemoteLog, no_log_node};
 use beam_wire::message::Call;
 use beam_wire::message::backup::{BackupReport, Backups};
 use beam_wire::message::log::Place;
-use beam_wire::message::ownership::{DetailedBackups, LogBackupDetails, LogBackupUpdate, WriterActivity};
+use beam_wire::message::ownership::{
+    DetailedBackups, LogBackupDetails, LogBackupUpdate, WriterActivity,
+};
 use beam_wire::{CallError, Code, Name, Version};
 use futures::StreamExt;
 use futures::future::join_all;
@@ -17,14 +19,17 @@ impl RemoteLog {
         self.backup_details(deadline).await.map(Backups::from)
     }
 
-    /// All that the responding log nodes know of backups. Nodes of older releases know less, or no backups.
+    /// All that the responding log nodes know of backups. Nodes of older releases know less, or no
+    /// backups.
     pub async fn backup_details(&self, deadline: Instant) -> Result<DetailedBackups, CallError> {
         let mut known = Vec::new();
         let mut failure = no_log_node();
         for (_, answer) in self.ask_all(&LogBackupDetails { archived: None }, deadline).await {
             match answer {
                 Ok(backups) => known.push(backups),
-                Err(error) if error.code == Code::UnknownKind => known.push(DetailedBackups::default()),
+                Err(error) if error.code == Code::UnknownKind => {
+                    known.push(DetailedBackups::default())
+                }
                 Err(error) => failure = error,
             }
         }
@@ -32,9 +37,14 @@ impl RemoteLog {
     }
 
     /// Waits until a log node knows that a version can be restored from a backup.
-    pub async fn archived(&self, version: Version, deadline: Instant) -> Result<DetailedBackups, CallError> {
+    pub async fn archived(
+        &self,
+        version: Version,
+        deadline: Instant,
+    ) -> Result<DetailedBackups, CallError> {
         let (nodes, call) = (self.nodes(), LogBackupDetails { archived: Some(version) });
-        let mut asked: FuturesUnordered<_> = nodes.iter().map(|at| self.ask_one(&at.node, &call, deadline)).collect();
+        let mut asked: FuturesUnordered<_> =
+            nodes.iter().map(|at| self.ask_one(&at.node, &call, deadline)).collect();
         let mut failure = no_log_node();
         while let Some(answer) = asked.next().await {
             match answer {
@@ -57,7 +67,11 @@ impl RemoteLog {
     }
 
     /// The answer of each log node.
-    pub async fn ask_all<C: Call>(&self, call: &C, deadline: Instant) -> Vec<(Name, Result<C::Reply, CallError>)> {
+    pub async fn ask_all<C: Call>(
+        &self,
+        call: &C,
+        deadline: Instant,
+    ) -> Vec<(Name, Result<C::Reply, CallError>)> {
         let ask = async |node: Name| {
             let answer = self.ask_one(&node, call, deadline).await;
             (node, answer)

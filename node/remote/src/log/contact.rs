@@ -1,8 +1,9 @@
 //! When a stream of appends or entries leaves its log node, and for which.
 //!
-//! Each log node reports ten times a second whether it is in contact with the majority. A stream leaves a node that denies it, or falls
-//! silent, but only for another node that confirms it. So streams stay where they are while a leader is elected, and while their whole
-//! datacenter is cut off: a move would gain nothing, and put the appends under way into the log twice.
+//! Each log node reports ten times a second whether it is in contact with the majority. A stream
+//! leaves a node that denies it, or falls silent, but only for another node that confirms it. So
+//! streams stay where they are while a leader is elected, and while their whole datacenter is cut
+//! off: a move would gain nothing, and put the appends under way into the log twice.
 
 use super::RemoteLog;
 use async_fn_stream::{StreamEmitter, fn_stream};
@@ -27,13 +28,15 @@ const OVERDUE: Duration = CONTACT_EVERY.saturating_add(Duration::from_millis(20)
 const SILENCE: Duration = Duration::from_millis(50);
 /// Enough to send a lost packet again, twice.
 const ROUND_TRIPS: u32 = 3;
-/// A node counts as silent if a connection takes longer: two round trips across an ocean, with time to spare.
+/// A node counts as silent if a connection takes longer: two round trips across an ocean, with time
+/// to spare.
 const CONNECT_WITHIN: Duration = Duration::from_millis(500);
-/// A node is left only after it was out of contact or silent for this long. Voters agree on the next leader sooner, and most pauses of
-/// a busy machine are shorter. The other nodes are asked meanwhile.
+/// A node is left only after it was out of contact or silent for this long. Voters agree on the
+/// next leader sooner, and most pauses of a busy machine are shorter. The other nodes are asked
+/// meanwhile.
 const GRACE: Duration = Duration::from_millis(125);
-/// A node that has not been seen in contact yet gets this much longer. When a cluster starts, the leader is in contact a few round trips
-/// before its followers.
+/// A node that has not been seen in contact yet gets this much longer. When a cluster starts, the
+/// leader is in contact a few round trips before its followers.
 const FIRST_CONTACT_WITHIN: Duration = Duration::from_millis(700);
 /// The pause before a node is asked again whose reports have failed.
 const AFTER_FAILURE: Duration = Duration::from_millis(200);
@@ -49,11 +52,13 @@ pub(super) type Replacement = Shared<BoxFuture<'static, NodeAddress>>;
 pub(super) type Watched = BTreeMap<Name, WeakShared<BoxFuture<'static, NodeAddress>>>;
 
 impl RemoteLog {
-    /// Keeps connections to all log nodes open, so that a stream that changes to another one need not wait for a handshake.
+    /// Keeps connections to all log nodes open, so that a stream that changes to another one need
+    /// not wait for a handshake.
     pub async fn stay_connected(self) {
         loop {
             let targets: Vec<_> = self.nodes().iter().map(NodeAddress::target).collect();
-            let dialled = join_all(targets.iter().map(|target| self.peers.peer(target, Lane::Calls))).await;
+            let dialled =
+                join_all(targets.iter().map(|target| self.peers.peer(target, Lane::Calls))).await;
             for e in dialled.into_iter().filter_map(Result::err) {
                 tracing::debug!("a log node is not connected: {e}");
             }
@@ -61,7 +66,8 @@ impl RemoteLog {
         }
     }
 
-    /// Watches a log node for as long as the result is kept. When that resolves, the node is ejected.
+    /// Watches a log node for as long as the result is kept. When that resolves, the node is
+    /// ejected.
     pub(super) fn replacement(&self, node: &NodeAddress) -> Replacement {
         if self.only.is_some() {
             return pending().boxed().shared();
@@ -116,11 +122,13 @@ impl RemoteLog {
         }
     }
 
-    /// Returns the nearest of the other log nodes that are in contact after [`GRACE`] or later: the first that has said so.
+    /// Returns the nearest of the other log nodes that are in contact after [`GRACE`] or later: the
+    /// first that has said so.
     async fn other_in_contact(&self, node: &NodeAddress) -> NodeAddress {
         let mut others = self.nodes();
         others.retain(|other| other.node != node.node);
-        let mut reports = select_all((0..others.len()).map(|number| self.numbered_reports(&others, number)));
+        let mut reports =
+            select_all((0..others.len()).map(|number| self.numbered_reports(&others, number)));
         let mut in_contact: Vec<usize> = Vec::new();
         let earliest = self.env.now() + GRACE;
         loop {
@@ -141,16 +149,24 @@ impl RemoteLog {
         }
     }
 
-    fn numbered_reports<'a>(&'a self, nodes: &'a [NodeAddress], number: usize) -> BoxStream<'a, (usize, bool)> {
+    fn numbered_reports<'a>(
+        &'a self,
+        nodes: &'a [NodeAddress],
+        number: usize,
+    ) -> BoxStream<'a, (usize, bool)> {
         self.reports(&nodes[number]).map(move |in_contact| (number, in_contact)).boxed()
     }
 
-    /// Whether a node is in contact with the majority, again and again without end. Silence and failures count as a denial.
+    /// Whether a node is in contact with the majority, again and again without end. Silence and
+    /// failures count as a denial.
     fn reports<'a>(&'a self, node: &'a NodeAddress) -> BoxStream<'a, bool> {
         Box::pin(fn_stream(move |out| async move {
             loop {
                 let Err(e) = self.listen(node, &out).await;
-                tracing::debug!("log node {} does not report whether it is in contact: {e}", node.node);
+                tracing::debug!(
+                    "log node {} does not report whether it is in contact: {e}",
+                    node.node
+                );
                 // A node of an earlier version has at least answered.
                 let is_older = e.code == Code::UnknownKind;
                 out.emit(is_older).await;
@@ -159,7 +175,11 @@ impl RemoteLog {
         }))
     }
 
-    async fn listen(&self, node: &NodeAddress, out: &StreamEmitter<bool>) -> Result<Infallible, CallError> {
+    async fn listen(
+        &self,
+        node: &NodeAddress,
+        out: &StreamEmitter<bool>,
+    ) -> Result<Infallible, CallError> {
         let mut connecting = pin!(self.peer(node));
         let peer = match self.env.timeout(CONNECT_WITHIN, &mut connecting).await {
             Ok(peer) => peer?,
@@ -169,13 +189,17 @@ impl RemoteLog {
             }
         };
         let mut call = peer.call(&LogContact, CallOptions::default()).await?;
-        // Set while a report is overdue. On a slow or lossy link it may wait behind entries, and other packets show that the node lives.
+        // Set while a report is overdue. On a slow or lossy link it may wait behind entries, and
+        // other packets show that the node lives.
         let mut datagrams = None;
         loop {
-            let patience = if datagrams.is_none() { OVERDUE } else { SILENCE + peer.rtt() * ROUND_TRIPS };
+            let patience =
+                if datagrams.is_none() { OVERDUE } else { SILENCE + peer.rtt() * ROUND_TRIPS };
             match self.env.timeout(patience, call.next()).await {
                 Ok(report) => {
-                    let ended = || CallError::elsewhere(Code::Disconnected, "the log node ended its reports");
+                    let ended = || {
+                        CallError::elsewhere(Code::Disconnected, "the log node ended its reports")
+                    };
                     out.emit(report?.ok_or_else(ended)?.in_contact).await;
                     datagrams = None;
                 }

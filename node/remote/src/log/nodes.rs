@@ -1,13 +1,16 @@
 //! Which log nodes to ask first: decided here, without I/O and without a clock.
 //!
-//! A node that did not answer when it was asked last is ejected: no call waits for it as long as there are others. It is probed beside
-//! their answers, and readmitted when it has answered. Where the caller's datacenter has no other log node, the leader comes first,
-//! because all others would forward the call to it. Otherwise priority and weight in DNS decide (RFC 2782). Each caller draws by weight
-//! once, so that it stays with its log node.
+//! A node that did not answer when it was asked last is ejected: no call waits for it as long as
+//! there are others. It is probed beside their answers, and readmitted when it has answered. Where
+//! the caller's datacenter has no other log node, the leader comes first, because all others would
+//! forward the call to it. Otherwise priority and weight in DNS decide (RFC 2782). Each caller
+//! draws by weight once, so that it stays with its log node.
 
 use beam_wire::ids::Name;
 use beam_wire::quic::directory::NodeAddress;
-use beam_wire::resilience::{Ejector, HealthOptions, HedgePolicy, Latency, LatencyOptions, Outcome};
+use beam_wire::resilience::{
+    Ejector, HealthOptions, HedgePolicy, Latency, LatencyOptions, Outcome,
+};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -27,12 +30,18 @@ const HEALTH: HealthOptions = HealthOptions {
     relapse: 0,
 };
 
-/// How often log nodes are asked for the leader, once it is known. A leader that was replaced since forwards calls to the new one.
+/// How often log nodes are asked for the leader, once it is known. A leader that was replaced since
+/// forwards calls to the new one.
 const LEADER_EVERY: Duration = Duration::from_secs(10);
 
-/// The latency of linearizable answers. The hedge delay is the median, plus 100 ms for a lost packet or a new connection.
-const LATENCY: LatencyOptions =
-    LatencyOptions { assumed: Duration::from_millis(100), assumed_weight: 4, assumed_until: 256, samples_max: 256 };
+/// The latency of linearizable answers. The hedge delay is the median, plus 100 ms for a lost
+/// packet or a new connection.
+const LATENCY: LatencyOptions = LatencyOptions {
+    assumed: Duration::from_millis(100),
+    assumed_weight: 4,
+    assumed_until: 256,
+    samples_max: 256,
+};
 const HEDGE: HedgePolicy = HedgePolicy {
     percentile: 50,
     factor: 1.0,
@@ -60,8 +69,9 @@ impl LogNodes {
         LogNodes { started: now, caller, ejector, leader: None, leader_asked: None, latency }
     }
 
-    /// Moves nodes of other datacenters behind those of `home`, with the leader first, and ejected nodes behind all others. Those of one
-    /// datacenter are in the order of their priority, and then as drawn. Returns the number of healthy nodes.
+    /// Moves nodes of other datacenters behind those of `home`, with the leader first, and ejected
+    /// nodes behind all others. Those of one datacenter are in the order of their priority, and
+    /// then as drawn. Returns the number of healthy nodes.
     pub fn sort(&self, home: &Name, nodes: &mut [NodeAddress]) -> usize {
         let is_ejected = |node: &NodeAddress| self.ejector.is_ejected(&node.node);
         nodes.sort_by_key(|node| {
@@ -72,8 +82,8 @@ impl LogNodes {
         nodes.partition_point(|node| !is_ejected(node))
     }
 
-    /// The lower, the sooner this caller asks the node. Over many callers, each node is first as often as its weight says (weighted
-    /// rendezvous hashing). A weight of 0 has a small chance.
+    /// The lower, the sooner this caller asks the node. Over many callers, each node is first as
+    /// often as its weight says (weighted rendezvous hashing). A weight of 0 has a small chance.
     fn draw(&self, node: &NodeAddress) -> u64 {
         let mut hasher = DefaultHasher::new();
         (self.caller, &node.node).hash(&mut hasher);
@@ -104,7 +114,8 @@ impl LogNodes {
         nodes.iter().filter(|node| self.ejector.probe(&node.node, now, || true)).cloned().collect()
     }
 
-    /// Records that a node did not answer. Returns true if it is ejected because of that, and was not before.
+    /// Records that a node did not answer. Returns true if it is ejected because of that, and was
+    /// not before.
     pub fn failed(&mut self, node: &Name, now: Instant) -> bool {
         let now = now - self.started;
         self.ejector.record(node, Outcome::Failed, now, &[], now)
@@ -140,7 +151,14 @@ mod tests {
         [("a", "home"), ("b", "home"), ("c", "near"), ("d", "off")].map(|(node, datacenter)| {
             let (node, datacenter) = (name(node), name(datacenter));
             let priority = if node.as_str() == "b" { 1 } else { 0 };
-            NodeAddress { node, datacenter, role: Role::Log, priority, weight: 0, addresses: vec![] }
+            NodeAddress {
+                node,
+                datacenter,
+                role: Role::Log,
+                priority,
+                weight: 0,
+                addresses: vec![],
+            }
         })
     }
 
@@ -154,7 +172,8 @@ mod tests {
         let [a, b, c, _] = nodes();
         let home = name("home");
         let c = NodeAddress { datacenter: home.clone(), priority: 1, weight: 99, ..c };
-        let all = [NodeAddress { weight: 30, ..a }, NodeAddress { priority: 0, weight: 10, ..b }, c];
+        let all =
+            [NodeAddress { weight: 30, ..a }, NodeAddress { priority: 0, weight: 10, ..b }, c];
         let mut first = std::collections::BTreeMap::new();
         for number in 0..1000 {
             let mut nodes = all.clone();
@@ -189,7 +208,10 @@ mod tests {
         assert_eq!(probes(&mut known, 999), "");
         assert_eq!(probes(&mut known, 1000), "a");
         assert!(!known.failed(&name("a"), at(1900)), "one more failure postpones no probe");
-        assert_eq!((probes(&mut known, 1999), probes(&mut known, 2000)), (String::new(), "a".into()));
+        assert_eq!(
+            (probes(&mut known, 1999), probes(&mut known, 2000)),
+            (String::new(), "a".into())
+        );
 
         assert!(known.answered(&name("a"), at(2001)) && !known.answered(&name("a"), at(2002)));
         assert_eq!(order(&known), ("abcd".into(), 4));
@@ -207,10 +229,18 @@ mod tests {
     fn the_leader_comes_first_of_those_elsewhere() {
         let started = Instant::now();
         let mut known = LogNodes::new(started, caller(1));
-        let asks = |known: &mut LogNodes, s| known.asks_for_leader(started + Duration::from_secs(s));
-        assert_eq!([0, 0, 1].map(|s| asks(&mut known, s)), [true, false, true], "no leader is known");
+        let asks =
+            |known: &mut LogNodes, s| known.asks_for_leader(started + Duration::from_secs(s));
+        assert_eq!(
+            [0, 0, 1].map(|s| asks(&mut known, s)),
+            [true, false, true],
+            "no leader is known"
+        );
         known.leads(name("b"));
-        assert_eq!([2, 10, 11, 20, 25].map(|s| asks(&mut known, s)), [false, false, true, false, true]);
+        assert_eq!(
+            [2, 10, 11, 20, 25].map(|s| asks(&mut known, s)),
+            [false, false, true, false, true]
+        );
 
         assert_eq!(order(&known).0, "abcd");
         known.leads(name("d"));

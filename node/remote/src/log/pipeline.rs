@@ -1,14 +1,17 @@
-//! Appends to one log node over one stream: batches go out without waiting for answers, and the answers arrive in the
-//! same order.
+//! Appends to one log node over one stream: batches go out without waiting for answers, and the
+//! answers arrive in the same order.
 //!
-//! The caller limits what is in flight, for bulk entries by [`Pipeline::has_room`]. When the stream breaks, the outcome of unanswered proposals is not known:
-//! the caller gets them back ([`Pipeline::into_unanswered`]) and sends them again, to this node or another. So
-//! appends are at least once.
+//! The caller limits what is in flight, for bulk entries by [`Pipeline::has_room`]. When the stream
+//! breaks, the outcome of unanswered proposals is not known: the caller gets them back
+//! ([`Pipeline::into_unanswered`]) and sends them again, to this node or another. So appends are at
+//! least once.
 
 use beam_wire::env::Env;
 use beam_wire::error::{CallError, Code};
 use beam_wire::ids::{LogIndex, Version};
-use beam_wire::message::log::{Appended, AppendedMarked, LogAppend, LogAppendMarked, Proposal, Proposals};
+use beam_wire::message::log::{
+    Appended, AppendedMarked, LogAppend, LogAppendMarked, Proposal, Proposals,
+};
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::quic::{CallOptions, ItemWriter, Lane, Peer, ReplyReader};
 use beam_wire::resilience::Window;
@@ -17,18 +20,21 @@ use std::pin::pin;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The window of a stream has the bytes that commit within this time. An entry may cross two slow links on its way, and both should
-/// stay busy. What is sent cannot be taken back, so the rest waits where its caller can still cancel it.
+/// The window of a stream has the bytes that commit within this time. An entry may cross two slow
+/// links on its way, and both should stay busy. What is sent cannot be taken back, so the rest
+/// waits where its caller can still cancel it.
 const HORIZON: Duration = Duration::from_millis(1500);
 /// The first window of a stream admits three of the largest entries.
 const FIRST_WINDOW_BYTES: usize = 2 << 20;
 
-/// The two kinds of entries. Each has its own streams, connections and queues, so that small entries pass large ones.
+/// The two kinds of entries. Each has its own streams, connections and queues, so that small
+/// entries pass large ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Class {
     /// Small entries are appended as they come.
     Small,
-    /// Bulk entries wait until the log has room in its window. One that is in the log already is not appended again.
+    /// Bulk entries wait until the log has room in its window. One that is in the log already is
+    /// not appended again.
     Bulk,
 }
 
@@ -52,7 +58,8 @@ pub trait InFlight {
     fn proposal(&self) -> Proposal;
     /// What it counts for in [`Pipeline::in_flight_bytes`].
     fn bytes(&self) -> usize;
-    /// Reports that the proposal is committed at this version. No entry between `newest_mark` and that version has a marked fence.
+    /// Reports that the proposal is committed at this version. No entry between `newest_mark` and
+    /// that version has a marked fence.
     fn committed(self, at: Version, newest_mark: LogIndex);
 }
 
@@ -78,7 +85,8 @@ struct Unanswered<P> {
 
 impl<P: InFlight> Pipeline<P> {
     pub async fn open(env: &Env, peer: &Peer, append: LogAppend) -> Result<Self, CallError> {
-        let (items, replies) = peer.call(&LogAppendMarked { append }, CallOptions::default()).await?.split();
+        let (items, replies) =
+            peer.call(&LogAppendMarked { append }, CallOptions::default()).await?.split();
         let unanswered = Unanswered {
             env: env.clone(),
             replies,
@@ -92,8 +100,8 @@ impl<P: InFlight> Pipeline<P> {
         Ok(Self { items, sending: false, unanswered })
     }
 
-    /// Sends a batch as one frame, and passes on answers meanwhile. After a failure, or if this is cancelled, the
-    /// pipeline can send no more; the batch is unanswered.
+    /// Sends a batch as one frame, and passes on answers meanwhile. After a failure, or if this is
+    /// cancelled, the pipeline can send no more; the batch is unanswered.
     pub async fn send(&mut self, batch: Vec<P>) -> Result<(), CallError> {
         let Self { items, sending, unanswered } = self;
         let frame = Proposals { proposals: batch.iter().map(P::proposal).collect() };
@@ -110,7 +118,8 @@ impl<P: InFlight> Pipeline<P> {
             tokio::select! { biased;
                 done = &mut sent => {
                     *sending = false;
-                    // A node that has refused the call has stopped its stream. The reason is in the replies.
+                    // A node that has refused the call has stopped its stream. The reason is in the
+                    // replies.
                     while done.as_ref().is_err_and(|error| error.code != Code::TooLarge) {
                         unanswered.next().await?;
                     }
@@ -174,8 +183,12 @@ impl<P: InFlight> Pipeline<P> {
 impl<P: InFlight> Unanswered<P> {
     async fn next(&mut self) -> Result<(), CallError> {
         let reply = self.replies.next().await?;
-        let Some(AppendedMarked { appended: Appended { epoch, indexes }, newest_mark }) = reply else {
-            return Err(CallError::elsewhere(Code::Disconnected, "the log node closed the stream of appends"));
+        let Some(AppendedMarked { appended: Appended { epoch, indexes }, newest_mark }) = reply
+        else {
+            return Err(CallError::elsewhere(
+                Code::Disconnected,
+                "the log node closed the stream of appends",
+            ));
         };
         self.heard = self.env.now();
         for index in indexes {

@@ -1,11 +1,14 @@
 //! The log as a stream of entries, from whichever log node has them.
 //!
-//! A log node may stall and keep its connections, for example when its disk is full. To a reader this looks like an idle log. So after some
-//! silence another node is asked for its newest index, and the reader switches to it if it has more.
+//! A log node may stall and keep its connections, for example when its disk is full. To a reader
+//! this looks like an idle log. So after some silence another node is asked for its newest index,
+//! and the reader switches to it if it has more.
 //!
-//! A stream is dropped only when its replacement has delivered a frame. Over a bad link, a frame that has partly arrived took long, and
-//! would take as long again. A stream from another datacenter is replaced by one from the caller's own, once a log node there has kept up.
-//! Only a node that is silent altogether, or cut off from the majority, is left at once ([`super::contact`]).
+//! A stream is dropped only when its replacement has delivered a frame. Over a bad link, a frame
+//! that has partly arrived took long, and would take as long again. A stream from another
+//! datacenter is replaced by one from the caller's own, once a log node there has kept up. Only a
+//! node that is silent altogether, or cut off from the majority, is left at once
+//! ([`super::contact`]).
 
 use super::contact::Replacement;
 use super::round::Tried;
@@ -21,21 +24,25 @@ use futures::future::OptionFuture;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long a stream stays with a log node of another datacenter before it tries a node of its own again, beside it.
+/// How long a stream stays with a log node of another datacenter before it tries a node of its own
+/// again, beside it.
 const TRY_HOME_AFTER: Duration = Duration::from_secs(1);
 
 /// How long that node may take to keep up, before another one of the datacenter is tried.
 const KEEP_UP_WITHIN: Duration = Duration::from_secs(30);
 
-/// After two to four seconds without a frame, another log node is asked whether it has more. The time is random, because all views of an
-/// idle log have received its last entry at the same moment. Writes are refused when views are four seconds behind.
+/// After two to four seconds without a frame, another log node is asked whether it has more. The
+/// time is random, because all views of an idle log have received its last entry at the same
+/// moment. Writes are refused when views are four seconds behind.
 const SILENCE_MAX: Duration = Duration::from_secs(2);
 
-/// How long a log node may take to send an entry that it has: over a bad link a large entry takes long, and longer when it is sent twice.
+/// How long a log node may take to send an entry that it has: over a bad link a large entry takes
+/// long, and longer when it is sent twice.
 const TRANSFER_MAX: Duration = Duration::from_secs(15);
 
-/// A log node that advances has kept up if it lacks at most this many entries: during heavy writes, a node of the caller's datacenter may
-/// always receive the last ones later than the leader elsewhere.
+/// A log node that advances has kept up if it lacks at most this many entries: during heavy writes,
+/// a node of the caller's datacenter may always receive the last ones later than the leader
+/// elsewhere.
 const NEARLY: u64 = 1000;
 
 /// A stream of entries, from whichever log node has them.
@@ -48,9 +55,11 @@ pub struct Reader {
     trail: Trail,
     ended: bool,
     open: Option<Open>,
-    /// A stream from the caller's datacenter, opened beside one from elsewhere: it takes over when it has kept up.
+    /// A stream from the caller's datacenter, opened beside one from elsewhere: it takes over when
+    /// it has kept up.
     returning: Option<Open>,
-    /// A stream from a log node that has more than the silent one: it takes over with its first entries.
+    /// A stream from a log node that has more than the silent one: it takes over with its first
+    /// entries.
     ahead: Option<Open>,
     silence: Option<Silence>,
     /// Which of the others to ask next whether it has more.
@@ -84,7 +93,13 @@ struct Silence {
 }
 
 impl Reader {
-    pub(super) fn new(log: RemoteLog, epoch: Option<Epoch>, next: LogIndex, follow: bool, trail: Trail) -> Reader {
+    pub(super) fn new(
+        log: RemoteLog,
+        epoch: Option<Epoch>,
+        next: LogIndex,
+        follow: bool,
+        trail: Trail,
+    ) -> Reader {
         let (open, returning, ahead, silence, last_error) = (None, None, None, None, None);
         Reader {
             log,
@@ -106,9 +121,10 @@ impl Reader {
         }
     }
 
-    /// The next entries, which begin where the last ones ended. Frames without entries report how far the log is committed. None at the
-    /// end, if this does not follow. Temporary failures are retried without a limit; an error that is returned is permanent. Safe to
-    /// cancel: nothing is lost.
+    /// The next entries, which begin where the last ones ended. Frames without entries report how
+    /// far the log is committed. None at the end, if this does not follow. Temporary failures are
+    /// retried without a limit; an error that is returned is permanent. Safe to cancel: nothing is
+    /// lost.
     #[allow(clippy::should_implement_trait, reason = "it returns a future")]
     pub fn next(&mut self) -> BoxFuture<'_, Result<Option<Entries>, CallError>> {
         Box::pin(async move {
@@ -131,8 +147,9 @@ impl Reader {
         })
     }
 
-    /// Closes the stream until the next call of [`Reader::next`]. The entries of the meantime then come in a few large frames, instead
-    /// of one for each commit, and the first of them says where the log ends by then.
+    /// Closes the stream until the next call of [`Reader::next`]. The entries of the meantime then
+    /// come in a few large frames, instead of one for each commit, and the first of them says where
+    /// the log ends by then.
     pub fn suspend(&mut self) {
         let Some(open) = self.open.take() else { return };
         self.returning = None;
@@ -204,9 +221,11 @@ impl Reader {
                 if ahead.is_none() {
                     log.env.sleep_until(silence.ask_at).await;
                 }
-                Box::pin(log.first_from_ahead(silence, &request, &open.node, *other_rank, ahead)).await
+                Box::pin(log.first_from_ahead(silence, &request, &open.node, *other_rank, ahead))
+                    .await
             };
-            // Over a bad link a frame takes long: a partly received one is dropped only when another stream has delivered something.
+            // Over a bad link a frame takes long: a partly received one is dropped only when
+            // another stream has delivered something.
             let next = tokio::select! { biased;
                 first = first_from_home => match first {
                     Ok(first) => {
@@ -245,7 +264,10 @@ impl Reader {
             };
             let entries = &mut frame.entries;
             if entries.first > self.next {
-                let message = format!("{} sent entries from {}, not from {}", node.node, entries.first, self.next);
+                let message = format!(
+                    "{} sent entries from {}, not from {}",
+                    node.node, entries.first, self.next
+                );
                 return Err(CallError::elsewhere(Code::Internal, message));
             }
             // Entries that the replaced stream has brought meanwhile are dropped.
@@ -282,7 +304,8 @@ impl RemoteLog {
         Ok(Open { call, node, try_home_at, reported: None, replacement })
     }
 
-    /// The first frame of a stream from the caller's datacenter that has kept up. Safe to cancel: `opened` is kept.
+    /// The first frame of a stream from the caller's datacenter that has kept up. Safe to cancel:
+    /// `opened` is kept.
     async fn first_from_home(
         &self,
         request: &LogFollow,
@@ -292,7 +315,8 @@ impl RemoteLog {
         if opened.is_none() {
             let is_home = |node: &NodeAddress| node.datacenter == self.datacenter;
             let mut home = Vec::from_iter(self.healthy().into_iter().filter(is_home));
-            // On a full link, late answers keep a sound node ejected, and a stream from elsewhere keeps the link full.
+            // On a full link, late answers keep a sound node ejected, and a stream from elsewhere
+            // keeps the link full.
             if home.is_empty() {
                 home.extend(self.nodes().into_iter().filter(is_home));
             }
@@ -304,10 +328,12 @@ impl RemoteLog {
             let frame = match *reported {
                 None => call.next().await?,
                 // It may have stalled, and another one may not.
-                Some((_, since)) => match self.env.timeout_at(since + KEEP_UP_WITHIN, call.next()).await {
-                    Ok(frame) => frame?,
-                    Err(_) => return Err(has_no_more(node)),
-                },
+                Some((_, since)) => {
+                    match self.env.timeout_at(since + KEEP_UP_WITHIN, call.next()).await {
+                        Ok(frame) => frame?,
+                        Err(_) => return Err(has_no_more(node)),
+                    }
+                }
             };
             let frame = frame.ok_or_else(|| ended(node))?;
             let (first, _) = *reported.get_or_insert((frame.entries.committed, self.env.now()));
@@ -316,7 +342,9 @@ impl RemoteLog {
                 continue;
             }
             // A node that is cut off from the majority also has all entries of an idle log.
-            if frame.entries.committed > first || self.healthy().iter().any(|healthy| healthy.node == node.node) {
+            if frame.entries.committed > first
+                || self.healthy().iter().any(|healthy| healthy.node == node.node)
+            {
                 return Ok(frame);
             }
             if first.next() >= request.read.from {
@@ -325,7 +353,8 @@ impl RemoteLog {
         }
     }
 
-    /// The first entries from another log node, if one has more than the silent `from`. Safe to cancel: `opened` is kept.
+    /// The first entries from another log node, if one has more than the silent `from`. Safe to
+    /// cancel: `opened` is kept.
     async fn first_from_ahead(
         &self,
         silence: &mut Silence,
@@ -342,7 +371,8 @@ impl RemoteLog {
             let node = others.get(rank % others.len().max(1)).cloned().ok_or_else(no_log_node)?;
             let other = self.newest_of(&node).await?;
             // An idle log does not need this second question.
-            let own = if other >= request.read.from { self.newest_of(from).await.ok() } else { None };
+            let own =
+                if other >= request.read.from { self.newest_of(from).await.ok() } else { None };
             let silent_for = self.env.now() - silence.since;
             if !has_stalled(own, other, request.read.from, silent_for) {
                 return Err(has_no_more(&node));
@@ -368,19 +398,26 @@ impl RemoteLog {
 
     fn silence(&self) -> Silence {
         let (since, most) = (self.env.now(), SILENCE_MAX.as_millis() as usize);
-        let ask_at = since + SILENCE_MAX + Duration::from_millis(self.env.random_below(most) as u64);
+        let ask_at =
+            since + SILENCE_MAX + Duration::from_millis(self.env.random_below(most) as u64);
         Silence { since, ask_at }
     }
 }
 
-/// Whether a log node has stalled: a reader waits for `next`, and another node's newest index `other` includes it. `own` is the newest
-/// index of the node itself, if it reports one.
-fn has_stalled(own: Option<LogIndex>, other: LogIndex, next: LogIndex, silent_for: Duration) -> bool {
+/// Whether a log node has stalled: a reader waits for `next`, and another node's newest index
+/// `other` includes it. `own` is the newest index of the node itself, if it reports one.
+fn has_stalled(
+    own: Option<LogIndex>,
+    other: LogIndex,
+    next: LogIndex,
+    silent_for: Duration,
+) -> bool {
     other >= next && (own.is_some_and(|own| own < next) || silent_for >= TRANSFER_MAX)
 }
 
-/// Whether a log node, whose newest index was `first` when it was asked and is `now`, has what a reader needs that continues at `next`, or will
-/// in a moment. A node that has stalled never does, however close it is.
+/// Whether a log node, whose newest index was `first` when it was asked and is `now`, has what a
+/// reader needs that continues at `next`, or will in a moment. A node that has stalled never does,
+/// however close it is.
 fn has_kept_up(first: LogIndex, now: LogIndex, next: LogIndex) -> bool {
     now.next() >= next || (now > first && now.0 + NEARLY >= next.0)
 }
@@ -390,7 +427,10 @@ fn has_no_more(node: &NodeAddress) -> CallError {
 }
 
 fn ended(node: &NodeAddress) -> CallError {
-    CallError::elsewhere(Code::Disconnected, format!("log node {} ended the stream of entries", node.node))
+    CallError::elsewhere(
+        Code::Disconnected,
+        format!("log node {} ended the stream of entries", node.node),
+    )
 }
 
 #[cfg(test)]
@@ -424,7 +464,12 @@ mod tests {
             (None, 101, 101, 3, false),
             (None, 101, 101, 15, true),
         ] {
-            let found = has_stalled(own.map(LogIndex), LogIndex(other), LogIndex(next), Duration::from_secs(seconds));
+            let found = has_stalled(
+                own.map(LogIndex),
+                LogIndex(other),
+                LogIndex(next),
+                Duration::from_secs(seconds),
+            );
             assert_eq!(found, expected, "{own:?}, {other}, {next}, {seconds} s");
         }
     }

@@ -1,6 +1,7 @@
 //! Reads and extends the record of automatic repairs, which each log node keeps.
 //!
-//! Each exchange waits for a majority of the voters, so it meets the news of every earlier one that has reached a majority.
+//! Each exchange waits for a majority of the voters, so it meets the news of every earlier one that
+//! has reached a majority.
 
 use super::RemoteLog;
 use beam_wire::message::repairs::{Action, LogRepairs, Outcome, Record, Repairs, Withheld};
@@ -29,11 +30,15 @@ pub struct Exchanged {
 impl RemoteLog {
     /// Gives news to the log nodes, and returns what they know.
     pub async fn exchange_repairs(&self, news: Repairs) -> Exchanged {
-        let (call, deadline, nodes) = (LogRepairs { news }, self.env.now() + ANSWER_WITHIN, self.nodes());
+        let (call, deadline, nodes) =
+            (LogRepairs { news }, self.env.now() + ANSWER_WITHIN, self.nodes());
         let ask = |node| self.ask_one(node, &call, deadline).map(move |answer| (node, answer));
         let mut asked: FuturesUnordered<_> = nodes.iter().map(|node| ask(&node.node)).collect();
-        let mut exchanged =
-            Exchanged { repairs: Repairs::default(), answers: 0, shortfall: Some(super::no_log_node()) };
+        let mut exchanged = Exchanged {
+            repairs: Repairs::default(),
+            answers: 0,
+            shortfall: Some(super::no_log_node()),
+        };
         let (mut answered, mut voters) = (BTreeSet::new(), BTreeSet::new());
         while let Some((node, answer)) = asked.next().await {
             match answer {
@@ -46,7 +51,8 @@ impl RemoteLog {
                 Err(error) => exchanged.shortfall = Some(error),
             }
             // The nodes may know of different voters while these change.
-            if voters.iter().any(|voters| voters.intersection(&answered).count() > voters.len() / 2) {
+            if voters.iter().any(|voters| voters.intersection(&answered).count() > voters.len() / 2)
+            {
                 return Exchanged { shortfall: None, ..exchanged };
             }
         }
@@ -58,17 +64,30 @@ impl RemoteLog {
         self.exchange_repairs(Repairs::default()).await.repairs
     }
 
-    /// Records that an action begins now, unless it is withheld. If no log node responds, no pause is known, and the record follows later.
-    pub async fn begin_repair(&self, node: &Name, action: Action, reason: &str) -> Result<(), Withheld> {
+    /// Records that an action begins now, unless it is withheld. If no log node responds, no pause
+    /// is known, and the record follows later.
+    pub async fn begin_repair(
+        &self,
+        node: &Name,
+        action: Action,
+        reason: &str,
+    ) -> Result<(), Withheld> {
         let record = self.permit_repair(node, action, reason).await?;
         self.record_repair(record).await;
         Ok(())
     }
 
-    /// Returns the record with which an action may begin now. If it is needed too often, records that it is given up.
-    pub async fn permit_repair(&self, node: &Name, action: Action, reason: &str) -> Result<Record, Withheld> {
+    /// Returns the record with which an action may begin now. If it is needed too often, records
+    /// that it is given up.
+    pub async fn permit_repair(
+        &self,
+        node: &Name,
+        action: Action,
+        reason: &str,
+    ) -> Result<Record, Withheld> {
         let known = self.repairs().await;
-        let record = Record::new(Timestamp::from_unix(self.env.unix_time()), node.clone(), action, reason);
+        let record =
+            Record::new(Timestamp::from_unix(self.env.unix_time()), node.clone(), action, reason);
         let Err(withheld) = known.permits(&record) else { return Ok(record) };
         if withheld == Withheld::TooOften {
             self.record_repair(Record { outcome: Outcome::GivenUp, ..record }).await;
@@ -92,7 +111,8 @@ impl RemoteLog {
 
     /// Returns whether the record was taken, or never will be: a standby keeps none.
     async fn offer(&self, record: &Record) -> bool {
-        let Exchanged { answers, shortfall, .. } = self.exchange_repairs(record.clone().into()).await;
+        let Exchanged { answers, shortfall, .. } =
+            self.exchange_repairs(record.clone().into()).await;
         answers > 0 || shortfall.is_some_and(|error| error.code == Code::UnknownKind)
     }
 }

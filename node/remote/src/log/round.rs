@@ -1,20 +1,21 @@
 //! Which log node is next: decided here, without I/O and without a clock.
 //!
-//! A question goes to one log node. When that refuses, the next is asked; when it is slower than the hedge delay, all others are asked
-//! as well, since the same cut may hide the next one, too. The first answer counts ([`Round`]). A stream is open to one log node at a time ([`Tried`]).
+//! A question goes to one log node. When that refuses, the next is asked; when it is slower than
+//! the hedge delay, all others are asked as well, since the same cut may hide the next one, too.
+//! The first answer counts ([`Round`]). A stream is open to one log node at a time ([`Tried`]).
 
 use beam_wire::ids::Name;
 use beam_wire::quic::directory::NodeAddress;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// One question to all log nodes in turn. They are numbered in the order in which they are asked. Times are durations since the beginning
-/// of the round.
+/// One question to all log nodes in turn. They are numbered in the order in which they are asked.
+/// Times are durations since the beginning of the round.
 #[derive(Debug)]
 pub struct Round {
     nodes: usize,
-    /// The number of healthy nodes, which come first. The round waits for them. The ejected ones after them are asked only when these are
-    /// slow.
+    /// The number of healthy nodes, which come first. The round waits for them. The ejected ones
+    /// after them are asked only when these are slow.
     healthy: usize,
     hedge_delay: Duration,
     asked: usize,
@@ -39,7 +40,14 @@ impl Round {
     /// No node is asked yet. If all nodes are ejected, the round waits for all of them.
     pub fn new(nodes: usize, healthy: usize, hedge_delay: Duration) -> Self {
         let healthy = if healthy == 0 { nodes } else { healthy };
-        Self { nodes, healthy, hedge_delay, asked: 0, next_at: Duration::ZERO, unanswered: BTreeSet::new() }
+        Self {
+            nodes,
+            healthy,
+            hedge_delay,
+            asked: 0,
+            next_at: Duration::ZERO,
+            unanswered: BTreeSet::new(),
+        }
     }
 
     /// What to do at `now`.
@@ -141,7 +149,8 @@ mod tests {
                 }
                 // answers NODE
                 "answers" => {
-                    let slower: Vec<String> = round.slower_than(number as usize).map(|node| node.to_string()).collect();
+                    let slower: Vec<String> =
+                        round.slower_than(number as usize).map(|node| node.to_string()).collect();
                     return Ok(format!(
                         "slower: {}",
                         if slower.is_empty() { "none".into() } else { slower.join(", ") }
@@ -153,7 +162,9 @@ mod tests {
             loop {
                 match round.next(now) {
                     Next::Ask(node) => done.push(format!("ask {node}")),
-                    Next::WaitUntil(at) => break done.push(format!("wait until {}", at.as_millis())),
+                    Next::WaitUntil(at) => {
+                        break done.push(format!("wait until {}", at.as_millis()));
+                    }
                     Next::Wait => break done.push("wait".into()),
                     Next::Ended => break done.push("ended".into()),
                 }
@@ -177,11 +188,20 @@ mod tests {
             next.map_or("none".to_owned(), |node| node.node.to_string())
         };
         let mut tried = Tried::default();
-        for (expected, made_progress) in
-            [("home", false), ("near", false), ("far", true), ("home", false), ("near", false), ("none", false)]
-        {
+        for (expected, made_progress) in [
+            ("home", false),
+            ("near", false),
+            ("far", true),
+            ("home", false),
+            ("near", false),
+            ("none", false),
+        ] {
             assert_eq!(next(&mut tried), expected);
-            assert_eq!(next(&mut tried), if expected == "none" { "home" } else { expected }, "asking changes nothing");
+            assert_eq!(
+                next(&mut tried),
+                if expected == "none" { "home" } else { expected },
+                "asking changes nothing"
+            );
             if expected != "none" {
                 tried.failed(&Name::new(expected).unwrap(), made_progress);
             }

@@ -6,7 +6,8 @@ use beam_wire::message::log::{Entries, Followed, LeaderId, LogIdentity, Place, P
 /// What a reader knows of the entries that it has read.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Trail {
-    /// The newest entry that the reader has. It is ahead of the frames while the reader reads entries again.
+    /// The newest entry that the reader has. It is ahead of the frames while the reader reads
+    /// entries again.
     pub place: Option<Place>,
     pub log: Option<LogIdentity>,
     /// The leader of the newest frame.
@@ -30,8 +31,10 @@ impl Trail {
         self.proposed_before = self.proposed;
         let last = self.places(&frame.entries).last();
         self.proposed = last.map_or(self.proposed, |last| last.proposed);
-        let is_newest = |last: &Place| self.place.is_none_or(|place| place.version.index <= last.version.index);
-        self.place = last.filter(is_newest).or(self.place).map(|place| Place { log: self.log, ..place });
+        let is_newest =
+            |last: &Place| self.place.is_none_or(|place| place.version.index <= last.version.index);
+        self.place =
+            last.filter(is_newest).or(self.place).map(|place| Place { log: self.log, ..place });
     }
 
     /// The place of each entry of the newest frame.
@@ -39,7 +42,13 @@ impl Trail {
         let Trail { log, leader, proposed_before: mut proposed, .. } = *self;
         (frame.first.0..).map(LogIndex).zip(&frame.entries).map(move |(index, entry)| {
             proposed = Proposed::of(index, entry).or(proposed);
-            Place { log, version: Version { epoch: frame.epoch, index }, leader, proposed, format: None }
+            Place {
+                log,
+                version: Version { epoch: frame.epoch, index },
+                leader,
+                proposed,
+                format: None,
+            }
         })
     }
 }

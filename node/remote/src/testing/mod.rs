@@ -26,7 +26,8 @@ pub fn status(serves: Vec<Served>, applied: u64) -> ViewStatusReply {
 
 /// A view of our datacenter with that [`status`].
 pub fn view(name: &str, serves: &[(Space, Range)], applied: u64) -> View {
-    let status = status(serves.iter().map(|&(space, range)| Served { space, range }).collect(), applied);
+    let status =
+        status(serves.iter().map(|&(space, range)| Served { space, range }).collect(), applied);
     let (node, datacenter) = (Name::new(name).unwrap(), Name::new("va").unwrap());
     let (status, record) = (Arc::new(status), Arc::new(Record::new(true)));
     View { node, datacenter, home: true, priority: 0, weight: 10, status, record }

@@ -21,7 +21,8 @@ pub(super) fn call(
     mut waiting: Waiting,
 ) -> EncodedReplies {
     Box::pin(try_fn_stream(move |out| async move {
-        let unnamed = || CallError::elsewhere(Code::Unavailable, format!("DNS no longer names view {node}"));
+        let unnamed =
+            || CallError::elsewhere(Code::Unavailable, format!("DNS no longer names view {node}"));
         let calling = async {
             let peer = shared.peers.peer(&shared.target(&node).ok_or_else(unnamed)?, lane).await?;
             // A view may read its disk on the thread that serves a call.

@@ -28,12 +28,20 @@ pub(super) async fn follow_all(shared: Arc<Shared>) {
             None => Some(shared.directory.version()),
             Some(seen) => Some(shared.directory.changed(seen).await),
         };
-        let named = shared.directory.nodes_everywhere(Role::View).into_iter().map(|n| (n.node.clone(), n)).collect();
+        let named = shared
+            .directory
+            .nodes_everywhere(Role::View)
+            .into_iter()
+            .map(|n| (n.node.clone(), n))
+            .collect();
         let (new, kept) = shared.update_nodes(named);
         followers.retain(|node, _| kept.contains(node));
         for address in new {
             let node = address.node.clone();
-            followers.insert(node, shared.env.tasks().serve("views.follow", follow(shared.clone(), address)));
+            followers.insert(
+                node,
+                shared.env.tasks().serve("views.follow", follow(shared.clone(), address)),
+            );
         }
     }
 }
@@ -57,7 +65,8 @@ async fn follow(shared: Arc<Shared>, address: NodeAddress) {
 
 async fn listen(shared: &Shared, address: &NodeAddress, heard: &mut bool) -> Result<(), CallError> {
     let peer = shared.peers.peer(&address.target(), Lane::Calls).await?;
-    let mut reports = pin!(peer.call(&ViewInstances { watch: true }, CallOptions { deadline: None }).await?);
+    let mut reports =
+        pin!(peer.call(&ViewInstances { watch: true }, CallOptions { deadline: None }).await?);
     if let Some(record) = shared.record(&address.node) {
         // The node may have restarted with other data, or with another program.
         record.set_log(None);

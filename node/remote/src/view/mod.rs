@@ -1,7 +1,8 @@
 //! Typed calls to views, and a live table of all views that DNS names.
 //!
-//! [`RemoteViews`] stays connected with each view and follows its reports: what it serves, and how far it has applied the log. It also
-//! records what only the caller can measure: requests in flight, and latencies ([`Record`]). The caller chooses which view to ask.
+//! [`RemoteViews`] stays connected with each view and follows its reports: what it serves, and how
+//! far it has applied the log. It also records what only the caller can measure: requests in
+//! flight, and latencies ([`Record`]). The caller chooses which view to ask.
 
 mod call;
 mod follow;
@@ -25,8 +26,8 @@ use tokio::time::Instant;
 
 /// The views that can be asked, and calls to them. Over the network, or in memory in tests.
 pub trait Views: Send + Sync + 'static {
-    /// All views that are connected and have reported their state, by the names of their nodes. If a node has several views, it passes each
-    /// call to the one that can answer.
+    /// All views that are connected and have reported their state, by the names of their nodes. If
+    /// a node has several views, it passes each call to the one that can answer.
     fn table(&self) -> Arc<[View]>;
 
     /// The view of a node, if it is in the table.
@@ -43,7 +44,13 @@ pub trait Views: Send + Sync + 'static {
     fn changed(&self) -> BoxFuture<'_, ()>;
 
     /// Calls a view's node. Dropping the stream cancels the call at once.
-    fn call_encoded(&self, view: &View, asking: Asking, request: Encoded, deadline: Instant) -> EncodedReplies;
+    fn call_encoded(
+        &self,
+        view: &View,
+        asking: Asking,
+        request: Encoded,
+        deadline: Instant,
+    ) -> EncodedReplies;
 
     /// As [`Views::call_encoded`], with the types of a call.
     fn call<C: Call>(
@@ -77,7 +84,13 @@ impl Views for Arc<dyn Views> {
         (**self).changed()
     }
 
-    fn call_encoded(&self, view: &View, asking: Asking, request: Encoded, deadline: Instant) -> EncodedReplies {
+    fn call_encoded(
+        &self,
+        view: &View,
+        asking: Asking,
+        request: Encoded,
+        deadline: Instant,
+    ) -> EncodedReplies {
         (**self).call_encoded(view, asking, request, deadline)
     }
 }
@@ -91,7 +104,8 @@ pub struct View {
     pub datacenter: Name,
     /// Whether the view is in the caller's datacenter.
     pub home: bool,
-    /// The priority in the view's SRV record: views of its datacenter with a lower value are asked first (RFC 2782).
+    /// The priority in the view's SRV record: views of its datacenter with a lower value are asked
+    /// first (RFC 2782).
     pub priority: u16,
     /// The weight in the view's SRV record: its share of requests.
     pub weight: u16,

@@ -16,13 +16,20 @@ pub async fn places(
 ) -> Vec<(Name, Result<Vec<ViewPlace>, CallError>)> {
     let ask = |node: NodeAddress| async move {
         let timed_out = |_| Err(CallError::elsewhere(Code::Deadline, "no answer in time"));
-        let views = env.timeout_at(deadline, of_node(peers, &node, deadline)).await.unwrap_or_else(timed_out);
+        let views = env
+            .timeout_at(deadline, of_node(peers, &node, deadline))
+            .await
+            .unwrap_or_else(timed_out);
         (node.node, views)
     };
     join_all(directory.nodes_everywhere(Role::View).into_iter().map(ask)).await
 }
 
-async fn of_node(peers: &Peers, node: &NodeAddress, deadline: Instant) -> Result<Vec<ViewPlace>, CallError> {
+async fn of_node(
+    peers: &Peers,
+    node: &NodeAddress,
+    deadline: Instant,
+) -> Result<Vec<ViewPlace>, CallError> {
     let peer = peers.peer(&node.target(), Lane::Calls).await?;
     let mut replies = peer.call(&ViewPlaces, CallOptions { deadline: Some(deadline) }).await?;
     let mut views = Vec::new();

@@ -35,9 +35,15 @@ pub enum Asking {
 
 const ASKINGS: usize = 9;
 
-/// A dozen answers outweigh the assumed latency. The samples are halved at 256, and the p95 of the remaining 128 still rests on six.
+/// A dozen answers outweigh the assumed latency. The samples are halved at 256, and the p95 of the
+/// remaining 128 still rests on six.
 fn latency(assumed: Duration) -> Latency {
-    Latency::new(LatencyOptions { assumed, assumed_weight: 4, assumed_until: 256, samples_max: 256 })
+    Latency::new(LatencyOptions {
+        assumed,
+        assumed_weight: 4,
+        assumed_until: 256,
+        samples_max: 256,
+    })
 }
 
 /// What a caller has measured of a view. Latencies are those of the first chunk.
@@ -50,7 +56,8 @@ pub struct Record {
 }
 
 impl Record {
-    /// Nothing is measured yet. A view of another datacenter is assumed to be a long round trip away.
+    /// Nothing is measured yet. A view of another datacenter is assumed to be a long round trip
+    /// away.
     pub fn new(home: bool) -> Record {
         let assumed = Duration::from_millis(if home { 30 } else { 250 });
         Record {
@@ -86,13 +93,15 @@ impl Record {
         self.in_flight.load(Ordering::Relaxed)
     }
 
-    /// The shortest round trip of the connection to its node: the distance, without the time that a busy node adds.
+    /// The shortest round trip of the connection to its node: the distance, without the time that a
+    /// busy node adds.
     pub fn round_trip(&self) -> Duration {
         Duration::from_micros(self.round_trip_us.load(Ordering::Relaxed).into())
     }
 
     pub(super) fn set_round_trip(&self, round_trip: Duration) {
-        self.round_trip_us.store(round_trip.as_micros().try_into().unwrap_or(u32::MAX), Ordering::Relaxed);
+        self.round_trip_us
+            .store(round_trip.as_micros().try_into().unwrap_or(u32::MAX), Ordering::Relaxed);
     }
 
     /// The mean latency of its recent answers of this kind; see [`Latency::mean`].
@@ -128,7 +137,13 @@ impl Waiting {
     /// The request is sent now.
     pub fn start(env: &Env, view: &View, asking: Asking) -> Waiting {
         view.record.in_flight.fetch_add(1, Ordering::Relaxed);
-        Waiting { env: env.clone(), record: view.record.clone(), asking, since: env.now(), answered: false }
+        Waiting {
+            env: env.clone(),
+            record: view.record.clone(),
+            asking,
+            since: env.now(),
+            answered: false,
+        }
     }
 
     /// The first chunk, or the end, has come.
@@ -148,8 +163,9 @@ impl Waiting {
 impl Drop for Waiting {
     fn drop(&mut self) {
         self.record.in_flight.fetch_sub(1, Ordering::Relaxed);
-        // The request was cancelled, usually because another view was faster. If it was already slow, its waiting time is recorded, because
-        // there will be no better measurement. Otherwise the time says nothing.
+        // The request was cancelled, usually because another view was faster. If it was already
+        // slow, its waiting time is recorded, because there will be no better measurement.
+        // Otherwise the time says nothing.
         let waited = self.env.now() - self.since;
         let latency = &mut self.record.latencies()[self.asking as usize];
         if !self.answered && waited >= latency.percentile(95) {

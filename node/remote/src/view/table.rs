@@ -53,17 +53,20 @@ impl RemoteViews {
     /// Starts to follow every view that DNS names, now and later. `datacenter` is the caller's own.
     pub fn start(env: &Env, peers: Peers, directory: Directory, datacenter: Name) -> RemoteViews {
         let (state, changed) = (Mutex::default(), Notify::new());
-        let shared = Arc::new(Shared { env: env.clone(), peers, directory, datacenter, state, changed });
+        let shared =
+            Arc::new(Shared { env: env.clone(), peers, directory, datacenter, state, changed });
         let following = env.tasks().serve("views.find", follow_all(shared.clone()));
         RemoteViews { shared, _following: Arc::new(following) }
     }
 
-    /// Every view that DNS names, by datacenter and name, and what it reported last or why nothing is known. A node with several views
-    /// is listed once for each.
+    /// Every view that DNS names, by datacenter and name, and what it reported last or why nothing
+    /// is known. A node with several views is listed once for each.
     pub fn all(&self) -> Vec<(NodeAddress, Result<Arc<ViewStatusReply>, CallError>)> {
         let state = self.shared.state();
         let each = |known: &ViewNode| match &known.views {
-            Ok(views) => views.iter().map(|status| (known.address.clone(), Ok(status.clone()))).collect(),
+            Ok(views) => {
+                views.iter().map(|status| (known.address.clone(), Ok(status.clone()))).collect()
+            }
             Err(error) => vec![(known.address.clone(), Err(error.clone()))],
         };
         let mut all: Vec<_> = state.nodes.values().flat_map(each).collect();
@@ -72,7 +75,11 @@ impl RemoteViews {
     }
 
     /// The load of a view node.
-    pub async fn load(&self, address: &NodeAddress, deadline: Instant) -> Result<ViewLoadReply, CallError> {
+    pub async fn load(
+        &self,
+        address: &NodeAddress,
+        deadline: Instant,
+    ) -> Result<ViewLoadReply, CallError> {
         let peer = self.shared.peers.peer(&address.target(), Lane::Calls).await?;
         peer.ask(&ViewLoad, deadline).await
     }
@@ -81,7 +88,8 @@ impl RemoteViews {
 impl Views for RemoteViews {
     fn table(&self) -> Arc<[View]> {
         let State { nodes, table } = &mut *self.shared.state();
-        let views = || nodes.iter().flat_map(|(node, known)| known.table(node, &self.shared.datacenter));
+        let views =
+            || nodes.iter().flat_map(|(node, known)| known.table(node, &self.shared.datacenter));
         table.get_or_insert_with(|| views().collect()).clone()
     }
 
@@ -96,7 +104,13 @@ impl Views for RemoteViews {
         changed
     }
 
-    fn call_encoded(&self, view: &View, asking: Asking, request: Encoded, deadline: Instant) -> EncodedReplies {
+    fn call_encoded(
+        &self,
+        view: &View,
+        asking: Asking,
+        request: Encoded,
+        deadline: Instant,
+    ) -> EncodedReplies {
         let waiting = Waiting::start(&self.shared.env, view, asking);
         // Bulk copies must not delay requests that a client waits for.
         let lane = if asking == Asking::Copy { Lane::Bulk } else { Lane::Calls };
@@ -123,16 +137,22 @@ impl Shared {
     }
 
     /// Takes over the view nodes that DNS names now. Returns those that are new.
-    pub fn update_nodes(&self, named: BTreeMap<Name, NodeAddress>) -> (Vec<NodeAddress>, BTreeSet<Name>) {
+    pub fn update_nodes(
+        &self,
+        named: BTreeMap<Name, NodeAddress>,
+    ) -> (Vec<NodeAddress>, BTreeSet<Name>) {
         let mut state = self.state();
         state.table = None;
         state.nodes.retain(|node, known| named.get(node) == Some(&known.address));
         let kept: BTreeSet<Name> = state.nodes.keys().cloned().collect();
-        let new: Vec<NodeAddress> = named.into_values().filter(|address| !kept.contains(&address.node)).collect();
+        let new: Vec<NodeAddress> =
+            named.into_values().filter(|address| !kept.contains(&address.node)).collect();
         for address in &new {
             let record = Arc::new(Record::new(address.datacenter == self.datacenter));
             let views = Err(CallError::later(Code::Unavailable, 500, "not connected yet"));
-            state.nodes.insert(address.node.clone(), ViewNode { address: address.clone(), record, views });
+            state
+                .nodes
+                .insert(address.node.clone(), ViewNode { address: address.clone(), record, views });
         }
         drop(state);
         self.changed.notify_waiters();

@@ -56,17 +56,24 @@ pub struct DnsServer {
 
 impl DnsServer {
     /// Starts to serve at `bind`; port 0 takes any free port.
-    pub async fn start(env: &Env, topology: &Topology, bind: SocketAddr) -> Result<DnsServer, DnsServerError> {
+    pub async fn start(
+        env: &Env,
+        topology: &Topology,
+        bind: SocketAddr,
+    ) -> Result<DnsServer, DnsServerError> {
         let origin = absolute(&topology.zone)?;
         let records = records(env, topology)?;
-        let zone = InMemoryZoneHandler::new(origin.clone(), records, ZoneType::Primary, AxfrPolicy::Deny)
-            .map_err(DnsServerError::Record)?;
+        let zone =
+            InMemoryZoneHandler::new(origin.clone(), records, ZoneType::Primary, AxfrPolicy::Deny)
+                .map_err(DnsServerError::Record)?;
         let zone = Arc::new(zone);
         let mut catalog = Catalog::new();
         catalog.upsert(LowerName::new(&origin), vec![zone.clone() as Arc<dyn ZoneHandler>]);
 
-        let (udp, tcp) = bound(bind).await.map_err(|source| DnsServerError::Bind { address: bind, source })?;
-        let address = udp.local_addr().map_err(|source| DnsServerError::Bind { address: bind, source })?;
+        let (udp, tcp) =
+            bound(bind).await.map_err(|source| DnsServerError::Bind { address: bind, source })?;
+        let address =
+            udp.local_addr().map_err(|source| DnsServerError::Bind { address: bind, source })?;
         let task = env.tasks().own("dns.serve", async move {
             // hickory keeps its tasks in the server, so they end with this one.
             let mut server = Server::new(catalog);
@@ -103,7 +110,10 @@ async fn bound(bind: SocketAddr) -> io::Result<(UdpSocket, TcpListener)> {
         match TcpListener::bind(udp.local_addr()?).await {
             Ok(tcp) => return Ok((udp, tcp)),
             // Another process uses the TCP port with this number.
-            Err(e) if e.kind() == io::ErrorKind::AddrInUse && bind.port() == 0 && tried < PORTS_TRIED_MAX => {}
+            Err(e)
+                if e.kind() == io::ErrorKind::AddrInUse
+                    && bind.port() == 0
+                    && tried < PORTS_TRIED_MAX => {}
             Err(e) => return Err(e),
         }
     }
@@ -119,13 +129,23 @@ fn records(env: &Env, topology: &Topology) -> Result<Records, DnsServerError> {
     let serial = env.unix_time().as_secs() as u32;
     let [refresh, retry, expire, minimum] = SOA_SECONDS;
     let mailbox = absolute(&format!("hostmaster.{}", topology.zone))?;
-    let soa = SOA::new(server.clone(), mailbox, serial, refresh as i32, retry as i32, expire as i32, minimum);
+    let soa = SOA::new(
+        server.clone(),
+        mailbox,
+        serial,
+        refresh as i32,
+        retry as i32,
+        expire as i32,
+        minimum,
+    );
 
     let mut records = Records::new();
     let mut add = |name: Name, data: RData| {
         let record = Record::from_rdata(name.clone(), ttl, data);
         let key = RrKey::new(LowerName::new(&name), record.record_type());
-        let set = records.entry(key).or_insert_with(|| RecordSet::with_ttl(name, record.record_type(), ttl));
+        let set = records
+            .entry(key)
+            .or_insert_with(|| RecordSet::with_ttl(name, record.record_type(), ttl));
         set.insert(record, serial);
     };
     add(origin.clone(), RData::SOA(soa));
@@ -175,18 +195,27 @@ mod tests {
     async fn every_target_is_resolved_by_itself() {
         let (_env, server) = server().await;
         let resolver = Resolver::new(&[server.address()]).unwrap();
-        for name in ["_beam-view._udp.or.beam.test", "_beam-view._udp.or.beam.test.", "_BEAM-view._udp.OR.beam.test"] {
+        for name in [
+            "_beam-view._udp.or.beam.test",
+            "_beam-view._udp.or.beam.test.",
+            "_BEAM-view._udp.OR.beam.test",
+        ] {
             let mut answer = resolver.srv(name).await.unwrap();
             assert_eq!(answer.ttl, TTL);
             answer.targets.sort_by(|a, b| a.target.cmp(&b.target));
             let found: Vec<(&str, u16, String)> = answer
                 .targets
                 .iter()
-                .map(|t| (t.target.as_str(), t.port, t.addresses.iter().map(IpAddr::to_string).collect()))
+                .map(|t| {
+                    (t.target.as_str(), t.port, t.addresses.iter().map(IpAddr::to_string).collect())
+                })
                 .collect();
-            let expected = [("1a", 7202), ("1b", 7203), ("2a", 7204), ("2b", 7205)]
-                .map(|(node, port)| (format!("view-or-{node}.or.beam.test"), port, "127.0.0.1".to_owned()));
-            let found: Vec<_> = found.into_iter().map(|(host, port, ip)| (host.to_owned(), port, ip)).collect();
+            let expected =
+                [("1a", 7202), ("1b", 7203), ("2a", 7204), ("2b", 7205)].map(|(node, port)| {
+                    (format!("view-or-{node}.or.beam.test"), port, "127.0.0.1".to_owned())
+                });
+            let found: Vec<_> =
+                found.into_iter().map(|(host, port, ip)| (host.to_owned(), port, ip)).collect();
             assert_eq!(found, expected);
         }
     }
@@ -218,7 +247,10 @@ mod tests {
         moved.nodes[0].address = "[::1]:9000".parse().unwrap();
         server.set(&env, &moved).await.unwrap();
         let answer = resolver.srv(name).await.unwrap();
-        assert_eq!((answer.targets[0].port, &answer.targets[0].addresses[..]), (9000, &["::1".parse().unwrap()][..]));
+        assert_eq!(
+            (answer.targets[0].port, &answer.targets[0].addresses[..]),
+            (9000, &["::1".parse().unwrap()][..])
+        );
         moved.nodes.remove(0);
         server.set(&env, &moved).await.unwrap();
         assert_eq!(resolver.srv(name).await, Err(DnsError::NoSuchName(name.into())));
@@ -229,8 +261,12 @@ mod tests {
     #[tokio::test]
     async fn an_address_in_use_is_reported() {
         let (env, server) = server().await;
-        let error = DnsServer::start(&env, &topology(), server.address()).await.err().unwrap().to_string();
-        assert!(error.starts_with(&format!("can't serve DNS at {}: ", server.address())), "{error}");
+        let error =
+            DnsServer::start(&env, &topology(), server.address()).await.err().unwrap().to_string();
+        assert!(
+            error.starts_with(&format!("can't serve DNS at {}: ", server.address())),
+            "{error}"
+        );
     }
 
     #[tokio::test]
@@ -248,7 +284,10 @@ mod tests {
         directory.ready(&env, Duration::from_secs(20)).await.unwrap();
         for node in &topology.nodes {
             let found = directory.find(&node.name).unwrap();
-            assert_eq!((found.datacenter, found.addresses), (node.datacenter.clone(), vec![node.address]));
+            assert_eq!(
+                (found.datacenter, found.addresses),
+                (node.datacenter.clone(), vec![node.address])
+            );
         }
         let views = directory.nodes(Role::View, &NodeName::new("ie").unwrap());
         assert_eq!(views.len(), 4);

@@ -6,17 +6,24 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::net::IpAddr;
 
-/// A whole zone, which DNS servers load as it is. `serial` must grow with each change. The name server is `ns` with the addresses in
-/// `[dns] servers`; without any it is `localhost`, which does for servers that are asked directly.
+/// A whole zone, which DNS servers load as it is. `serial` must grow with each change. The name
+/// server is `ns` with the addresses in `[dns] servers`; without any it is `localhost`, which does
+/// for servers that are asked directly.
 pub fn text(topology: &Topology, serial: u32) -> String {
     let servers: BTreeSet<IpAddr> = topology.dns.servers.iter().map(|server| server.ip()).collect();
     let server = if servers.is_empty() { "localhost." } else { "ns" };
     let [refresh, retry, expire, minimum] = SOA_SECONDS;
     let mut first = vec![
-        ("@".to_owned(), "SOA", format!("{server} hostmaster {serial} {refresh} {retry} {expire} {minimum}")),
+        (
+            "@".to_owned(),
+            "SOA",
+            format!("{server} hostmaster {serial} {refresh} {retry} {expire} {minimum}"),
+        ),
         ("@".to_owned(), "NS", server.to_owned()),
     ];
-    first.extend(servers.into_iter().map(|address| ("ns".to_owned(), kind(address), address.to_string())));
+    first.extend(
+        servers.into_iter().map(|address| ("ns".to_owned(), kind(address), address.to_string())),
+    );
     lines(topology, first)
 }
 
@@ -30,11 +37,15 @@ type Line = (String, &'static str, String);
 
 fn lines(topology: &Topology, mut lines: Vec<Line>) -> String {
     let zone = &topology.zone;
-    let short = |name: &str| name.strip_suffix(zone).and_then(|name| name.strip_suffix('.')).unwrap_or(name).to_owned();
+    let short = |name: &str| {
+        name.strip_suffix(zone).and_then(|name| name.strip_suffix('.')).unwrap_or(name).to_owned()
+    };
     let service = |SrvRecord { service, priority, weight, port, target }: SrvRecord| {
         (short(&service), "SRV", format!("{priority} {weight} {port} {}", short(&target)))
     };
-    let host = |AddressRecord { host, address }: AddressRecord| (short(&host), kind(address), address.to_string());
+    let host = |AddressRecord { host, address }: AddressRecord| {
+        (short(&host), kind(address), address.to_string())
+    };
     lines.extend(topology.srv_records().into_iter().map(service));
     lines.extend(topology.address_records().into_iter().map(host));
     let aliases = topology.nodes.iter().filter_map(|node| alias(node, zone));
@@ -48,7 +59,8 @@ fn lines(topology: &Topology, mut lines: Vec<Line>) -> String {
     text
 }
 
-/// The name of a node in the zone, and the host name that it stands for. None if it has an IP address, or if both are the same.
+/// The name of a node in the zone, and the host name that it stands for. None if it has an IP
+/// address, or if both are the same.
 fn alias(node: &Node, zone: &str) -> Option<(String, String)> {
     let target = node.address().host_name()?.trim_end_matches('.').to_owned();
     let host = host_name(&node.name, &node.datacenter, zone);
@@ -82,9 +94,14 @@ address = "[2001:db8::2]:7102"
 
     #[test]
     fn a_host_name_is_an_alias() {
-        let named = TOPOLOGY.replace("192.0.2.1", "db1.example.org").replace("[2001:db8::2]", "two.va.beam.test");
+        let named = TOPOLOGY
+            .replace("192.0.2.1", "db1.example.org")
+            .replace("[2001:db8::2]", "two.va.beam.test");
         let records = records(&Topology::parse(&named, "t.toml").unwrap());
-        assert!(records.ends_with("7102 two.va\none.va              IN CNAME db1.example.org.\n"), "{records}");
+        assert!(
+            records.ends_with("7102 two.va\none.va              IN CNAME db1.example.org.\n"),
+            "{records}"
+        );
     }
 
     #[test]
@@ -106,8 +123,9 @@ $TTL 30
 ";
         assert_eq!(text(&topology, 7), format!("{zone}{nodes}"));
 
-        topology.dns.servers =
-            ["192.0.2.53:53", "[2001:db8::53]:53", "192.0.2.53:54"].map(|at| at.parse().unwrap()).into();
+        topology.dns.servers = ["192.0.2.53:53", "[2001:db8::53]:53", "192.0.2.53:54"]
+            .map(|at| at.parse().unwrap())
+            .into();
         let zone = "\
 $ORIGIN beam.test.
 $TTL 30

@@ -6,10 +6,12 @@ use futures::future::BoxFuture;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// Knows the nodes of the topology before any query is answered, so that no start depends on a time limit of DNS.
+/// Knows the nodes of the topology before any query is answered, so that no start depends on a time
+/// limit of DNS.
 ///
-/// The 18 nodes of `beam dev` begin with hundreds of queries, which share one resolver, and whose server shares their
-/// threads. On a busy machine, a client's query can wait behind these for longer than the client waits for discovery.
+/// The 18 nodes of `beam dev` begin with hundreds of queries, which share one resolver, and whose
+/// server shares their threads. On a busy machine, a client's query can wait behind these for
+/// longer than the client waits for discovery.
 pub struct LocalDns {
     topology: TopologyDns,
     resolver: Arc<dyn Dns>,

@@ -21,24 +21,29 @@ impl Lock {
     pub fn take(directory: &Path) -> Result<Lock> {
         let cannot = || format!("cannot write to the data directory {}", directory.display());
         fs::create_dir_all(directory).with_context(cannot)?;
-        let opened = File::options().write(true).create(true).truncate(false).open(directory.join(FILE));
+        let opened =
+            File::options().write(true).create(true).truncate(false).open(directory.join(FILE));
         let mut file = opened.with_context(cannot)?;
         match lock_exclusively(&file) {
             Ok(()) => {}
             Err(TryLockError::Error(error)) => return Err(error).with_context(cannot),
             Err(TryLockError::WouldBlock) => bail!(
-                "Beam runs already with the data in {}{}. Commands such as `beam load` and `beam status` use that process; \
-                 a second database needs a directory of its own",
+                "Beam runs already with the data in {}{}. Commands such as `beam load` and `beam \
+                 status` use that process; a second database needs a directory of its own",
                 directory.display(),
-                last_holder(directory).map_or_else(String::new, |pid| format!(", as process {pid}")),
+                last_holder(directory)
+                    .map_or_else(String::new, |pid| format!(", as process {pid}")),
             ),
         }
-        file.set_len(0).and_then(|()| writeln!(file, "{}", std::process::id())).with_context(cannot)?;
+        file.set_len(0)
+            .and_then(|()| writeln!(file, "{}", std::process::id()))
+            .with_context(cannot)?;
         Ok(Lock { _file: file })
     }
 }
 
-/// Whether a process has used this directory, or the one that it is a copy of, and none uses it now.
+/// Whether a process has used this directory, or the one that it is a copy of, and none uses it
+/// now.
 pub fn holder_has_ended(directory: &Path) -> bool {
     File::open(directory.join(FILE)).is_ok_and(|file| file.try_lock_shared().is_ok())
 }

@@ -1,8 +1,9 @@
 //! The nodes of one process: a whole cluster for `demo` and `dev`, or the one node of `serve`.
 //!
-//! Every node has its own tasks, its own endpoint on a real UDP socket and its own certificate; the nodes share only the process.
-//! Killing a node aborts all its tasks at one instant and closes its socket without a message, as the loss of a machine would. Unsynced
-//! writes survive, though; the simulation covers their loss.
+//! Every node has its own tasks, its own endpoint on a real UDP socket and its own certificate; the
+//! nodes share only the process. Killing a node aborts all its tasks at one instant and closes its
+//! socket without a message, as the loss of a machine would. Unsynced writes survive, though; the
+//! simulation covers their loss.
 
 pub mod checks;
 mod dns;
@@ -44,7 +45,8 @@ pub const CLIENTS: [(&str, ClientRole); 3] =
 /// The directory of certificates and data, beside the topology.
 pub const DATA: &str = "beam-data";
 
-/// How often certificates are checked. An authority is replaced in its last two hours, so this must be shorter.
+/// How often certificates are checked. An authority is replaced in its last two hours, so this must
+/// be shorter.
 const CERTIFY_EVERY: Duration = Duration::from_secs(3600);
 
 /// A running cluster, or its part in this process.
@@ -85,8 +87,8 @@ pub struct LocalOptions {
 }
 
 impl Local {
-    /// Starts a DNS server at `dns` (any free port for 0) unless that is `None`, then every node of the topology.
-    /// `directory` keeps certificates and data between runs.
+    /// Starts a DNS server at `dns` (any free port for 0) unless that is `None`, then every node of
+    /// the topology. `directory` keeps certificates and data between runs.
     pub async fn start(
         topology: Topology,
         directory: &Path,
@@ -117,7 +119,8 @@ impl Local {
         local.run(&env).await
     }
 
-    /// Starts one node beside a gateway. The others of the topology, if there are any, run elsewhere.
+    /// Starts one node beside a gateway. The others of the topology, if there are any, run
+    /// elsewhere.
     pub async fn start_one(
         (topology, additions): (Topology, Additions),
         directory: &Path,
@@ -130,7 +133,9 @@ impl Local {
         let env = Env::real(resolver.clone());
         let local = Local::new(topology, directory, wan);
         local.live.set_additions(additions);
-        Local { own: vec![node], has_gateway: true, resolver, backup, audit, ..local }.run(&env).await
+        Local { own: vec![node], has_gateway: true, resolver, backup, audit, ..local }
+            .run(&env)
+            .await
     }
 
     fn new(topology: Topology, directory: &Path, wan: Wan) -> Local {
@@ -165,18 +170,27 @@ impl Local {
         Ok(self)
     }
 
-    /// Lets the nodes and the clients of this process follow the changes of their topology file. It starts no further nodes.
+    /// Lets the nodes and the clients of this process follow the changes of their topology file. It
+    /// starts no further nodes.
     pub fn follow(&mut self, file: &Path) {
         let env = Env::real(self.resolver.clone());
-        let file = TopologyFile { path: file.to_owned(), topology: self.live.clone(), own: self.own.clone() };
+        let file = TopologyFile {
+            path: file.to_owned(),
+            topology: self.live.clone(),
+            own: self.own.clone(),
+        };
         // SIGHUP is left alone: it ends the process when its terminal closes.
-        let following = env.tasks().serve("topology.follow", file.follow(env.clone(), futures::stream::empty()));
+        let following = env
+            .tasks()
+            .serve("topology.follow", file.follow(env.clone(), futures::stream::empty()));
         let publishing = self.dns.clone().map(|dns| publish(env.clone(), dns, self.live.clone()));
-        self.following = publishing.map(|task| env.tasks().serve("dns.publish", task)).into_iter().collect();
+        self.following =
+            publishing.map(|task| env.tasks().serve("dns.publish", task)).into_iter().collect();
         self.following.push(following);
     }
 
-    /// Takes over a file with other settings. Nodes use those that need a restart when they next start.
+    /// Takes over a file with other settings. Nodes use those that need a restart when they next
+    /// start.
     pub fn read_topology(&self, file: &Path) -> Result<()> {
         self.live.set(Topology::load(file)?);
         self.live.set_additions(Additions::load(file)?);
@@ -199,7 +213,11 @@ impl Local {
     }
 
     fn env_of(&self, datacenter: &Name, roles: &[Role]) -> Env {
-        Env::with_sizes(self.resolver.clone(), self.wan.sockets(datacenter, roles), self.sizes.clone())
+        Env::with_sizes(
+            self.resolver.clone(),
+            self.wan.sockets(datacenter, roles),
+            self.sizes.clone(),
+        )
     }
 
     /// The certificate of one of [`CLIENTS`], or of a node.
@@ -212,7 +230,8 @@ impl Local {
         self.start_nodes(self.own.clone()).await
     }
 
-    /// Starts those of these nodes that don't run, all at once: a log node waits for the others while it starts.
+    /// Starts those of these nodes that don't run, all at once: a log node waits for the others
+    /// while it starts.
     async fn start_nodes(&mut self, mut names: Vec<Name>) -> Result<()> {
         names.retain(|name| !self.running.contains_key(name));
         let started = join_all(names.iter().map(|name| self.start_node(name))).await;
@@ -227,11 +246,19 @@ impl Local {
     }
 
     async fn start_node(&self, name: &Name) -> Result<Node> {
-        let node = self.topology.node(name).with_context(|| format!("the topology has no node {name}"))?;
+        let node =
+            self.topology.node(name).with_context(|| format!("the topology has no node {name}"))?;
         let env = self.env_of(&node.datacenter, &node.roles).child(name.as_str());
         let directory = node_directory(&self.directory, name);
-        let options = NodeOptions::in_directory(&env, self.live.get(), name.clone(), &self.certs(), &directory)?;
-        let mut options = NodeOptions { backup: self.backup.clone(), audit: self.audit.clone(), ..options };
+        let options = NodeOptions::in_directory(
+            &env,
+            self.live.get(),
+            name.clone(),
+            &self.certs(),
+            &directory,
+        )?;
+        let mut options =
+            NodeOptions { backup: self.backup.clone(), audit: self.audit.clone(), ..options };
         if let Some(cores) = &self.cores {
             options.view_store.cores = cores.clone();
         }
@@ -268,7 +295,8 @@ impl Local {
     pub async fn destroy(&mut self) -> Result<()> {
         self.kill(&self.own.clone()).await;
         for directory in self.own.iter().map(|node| node_directory(&self.directory, node)) {
-            std::fs::remove_dir_all(&directory).with_context(|| format!("cannot delete {}", directory.display()))?;
+            std::fs::remove_dir_all(&directory)
+                .with_context(|| format!("cannot delete {}", directory.display()))?;
         }
         Ok(())
     }
@@ -278,11 +306,15 @@ impl Local {
         self.start_nodes(self.nodes_of(datacenter)).await
     }
 
-    /// A client with the role admin in a datacenter, which uses the api nodes of the `allowed` ones. If these are all, it also uses
-    /// those of datacenters that are added later.
+    /// A client with the role admin in a datacenter, which uses the api nodes of the `allowed`
+    /// ones. If these are all, it also uses those of datacenters that are added later.
     pub async fn connect(&self, datacenter: &Name, allowed: &[Name]) -> Result<Client> {
         let env = self.env(datacenter).child("client");
-        let options = ClientOptions::new(&self.topology.zone, allowed.to_vec(), self.credentials("admin")?.tls(&env)?);
+        let options = ClientOptions::new(
+            &self.topology.zone,
+            allowed.to_vec(),
+            self.credentials("admin")?.tls(&env)?,
+        );
         let client = Client::connect(env, options.prefer(datacenter)).await?;
         client.share_process_with(self.only_node.clone());
         client.watch_certificate(self.certs(), "admin")?;
@@ -295,12 +327,17 @@ impl Local {
     /// Whether a log node of this process knows a leader.
     pub async fn knows_leader(&self, name: &Name) -> bool {
         let Some(node) = self.running.get(name) else { return false };
-        node.metrics()().await.is_ok_and(|metrics| metrics.log.is_some_and(|log| log.info.leader.is_some()))
+        node.metrics()()
+            .await
+            .is_ok_and(|metrics| metrics.log.is_some_and(|log| log.info.leader.is_some()))
     }
 
     /// Waits until a node must stop or restart. Safe to cancel.
     pub async fn ended(&self) -> (Name, Ending) {
-        let ends = self.running.iter().map(|(name, node)| async { (name.clone(), node.ended().await) }.boxed_local());
+        let ends = self
+            .running
+            .iter()
+            .map(|(name, node)| async { (name.clone(), node.ended().await) }.boxed_local());
         // All datacenters may be stopped.
         select_all(ends.chain([pending().boxed_local()])).await.0
     }
@@ -351,17 +388,17 @@ async fn certify_regularly(env: Env, topology: Arc<Topology>, certs: PathBuf) {
     }
 }
 
-/// Issues the certificates of all nodes and of [`CLIENTS`] that are missing in `certs` or about to expire. If the key of the
-/// authority was moved elsewhere, that is left to its holder.
+/// Issues the certificates of all nodes and of [`CLIENTS`] that are missing in `certs` or about to
+/// expire. If the key of the authority was moved elsewhere, that is left to its holder.
 pub fn certify(env: &Env, topology: &Topology, certs: &Path) -> Result<()> {
     if certs.join("ca.pem").exists() && !certs.join("ca.key").exists() {
         return Ok(());
     }
     let cluster = &topology.cluster;
     let nodes = topology.nodes.iter().map(|n| topology.identity(n));
-    let clients = CLIENTS
-        .iter()
-        .map(|(name, role)| Identity::client(cluster.clone(), Name::new(*name).expect("these are names"), *role));
+    let clients = CLIENTS.iter().map(|(name, role)| {
+        Identity::client(cluster.clone(), Name::new(*name).expect("these are names"), *role)
+    });
     let identities: Vec<Identity> = nodes.chain(clients).collect();
     beam_certs::ensure(env, certs, cluster, &identities)?;
     Ok(())
@@ -376,10 +413,12 @@ mod tests {
     async fn a_client_connects_while_the_dns_server_does_not_answer() {
         let home = tempfile::tempdir().unwrap();
         let datacenter = Name::new("va").unwrap();
-        let topology = Topology::parse(&template::single_node(&datacenter).unwrap(), "topology.toml").unwrap();
+        let topology =
+            Topology::parse(&template::single_node(&datacenter).unwrap(), "topology.toml").unwrap();
         let wan = Wan::new(Lab::None, &topology).unwrap();
         let any_port = SocketAddr::from(([127, 0, 0, 1], 0));
-        let mut cluster = Box::pin(Local::start(topology, home.path(), any_port, wan)).await.unwrap();
+        let mut cluster =
+            Box::pin(Local::start(topology, home.path(), any_port, wan)).await.unwrap();
 
         // The server stops when it is dropped.
         cluster.dns = None;

@@ -1,4 +1,5 @@
-//! Writers and readers that keep running while datacenters fail and return, and the record of acknowledged writes.
+//! Writers and readers that keep running while datacenters fail and return, and the record of
+//! acknowledged writes.
 
 use beam_client::{Client, ClientError};
 use beam_wire::env::{Env, Task};
@@ -13,13 +14,15 @@ use tokio::time::Instant;
 const WRITERS: usize = 3;
 /// Readers in each datacenter.
 const READERS: usize = 2;
-/// The pause between two calls of a writer or reader: steady traffic that doesn't saturate the cluster.
+/// The pause between two calls of a writer or reader: steady traffic that doesn't saturate the
+/// cluster.
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// The subject of a write is this, and its number.
 pub const WRITE: &str = "urn:beam:demo:write:";
 
-/// A write as a pattern of SPARQL. Writes have a graph of their own, so that they never mix with the data that was loaded.
+/// A write as a pattern of SPARQL. Writes have a graph of their own, so that they never mix with
+/// the data that was loaded.
 pub fn pattern(write: &str, datacenter: &str) -> String {
     format!("GRAPH <urn:beam:demo> {{ {write} <urn:beam:demo:written-in> {datacenter} }}")
 }
@@ -69,7 +72,8 @@ impl Ledger {
         acknowledged.gap.max(acknowledged.last.map_or(Duration::ZERO, |last| now - last))
     }
 
-    /// As [`Ledger::gap`], but only of the gaps that have ended since the last call, or that still last.
+    /// As [`Ledger::gap`], but only of the gaps that have ended since the last call, or that still
+    /// last.
     pub fn take_recent_gap(&self, now: Instant) -> Duration {
         let mut acknowledged = self.lock();
         let open = acknowledged.last.map_or(Duration::ZERO, |last| now - last);
@@ -108,8 +112,8 @@ pub struct Traffic {
 }
 
 impl Traffic {
-    /// Starts writers and readers for each client, by datacenter. Readers look for acknowledged writes, and sometimes run one of
-    /// `queries`.
+    /// Starts writers and readers for each client, by datacenter. Readers look for acknowledged
+    /// writes, and sometimes run one of `queries`.
     pub fn start(env: &Env, clients: &BTreeMap<Name, Client>, queries: Vec<String>) -> Traffic {
         let ledger = Arc::new(Ledger::default());
         // The wait for the first acknowledgement is a gap, too.
@@ -141,11 +145,15 @@ impl Traffic {
 async fn write(env: Env, ledger: Arc<Ledger>, client: Client, datacenter: Name) {
     while !ledger.stop.load(Relaxed) {
         let number = ledger.next.fetch_add(1, Relaxed);
-        let update =
-            format!("INSERT DATA {{ {} }}", pattern(&format!("<{WRITE}{number}>"), &format!("'{datacenter}'")));
+        let update = format!(
+            "INSERT DATA {{ {} }}",
+            pattern(&format!("<{WRITE}{number}>"), &format!("'{datacenter}'"))
+        );
         match client.update(&update).await {
             Ok(_) => ledger.acknowledge(number, env.now()),
-            Err(error) => ledger.fail(&ledger.writes_failed, format!("a write from `{datacenter}`: {error}")),
+            Err(error) => {
+                ledger.fail(&ledger.writes_failed, format!("a write from `{datacenter}`: {error}"))
+            }
         }
         env.sleep(PAUSE).await;
     }
@@ -158,7 +166,10 @@ async fn read(env: Env, ledger: Arc<Ledger>, client: Client, queries: Vec<String
         let known = ledger.lock().numbers.last().copied();
         let (sparql, position, must_find) = match known {
             Some(number) if turn % 4 != 0 || queries.is_empty() => {
-                let sparql = format!("SELECT ?in WHERE {{ {} }}", pattern(&format!("<{WRITE}{number}>"), "?in"));
+                let sparql = format!(
+                    "SELECT ?in WHERE {{ {} }}",
+                    pattern(&format!("<{WRITE}{number}>"), "?in")
+                );
                 (sparql, Position::Latest, true)
             }
             _ if queries.is_empty() => ("ASK {}".to_owned(), Position::Recent, false),

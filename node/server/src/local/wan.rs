@@ -34,10 +34,14 @@ impl Lab {
         let name = |n: &str| Name::new(n).expect("a lab's datacenters have names");
         let us_eu = [("va", "or", 60), ("va", "ie", 76), ("or", "ie", 130)];
         match self {
-            Lab::UsEu => us_eu.map(|(a, b, ms)| (name(a), name(b), Duration::from_millis(ms))).into(),
-            Lab::Topology => {
-                topology.links.iter().map(|l| (l.between.0.clone(), l.between.1.clone(), l.round_trip)).collect()
+            Lab::UsEu => {
+                us_eu.map(|(a, b, ms)| (name(a), name(b), Duration::from_millis(ms))).into()
             }
+            Lab::Topology => topology
+                .links
+                .iter()
+                .map(|l| (l.between.0.clone(), l.between.1.clone(), l.round_trip))
+                .collect(),
             Lab::None => vec![],
         }
     }
@@ -68,8 +72,11 @@ impl Wan {
         Ok(Wan::with_sockets(move |datacenter, _| emulated.sockets(datacenter.clone())))
     }
 
-    /// A network of the caller's own: `sockets` gets the datacenter and the roles of a node. A client has no roles.
-    pub fn with_sockets(sockets: impl Fn(&Name, &[Role]) -> Arc<dyn Sockets> + Send + Sync + 'static) -> Wan {
+    /// A network of the caller's own: `sockets` gets the datacenter and the roles of a node. A
+    /// client has no roles.
+    pub fn with_sockets(
+        sockets: impl Fn(&Name, &[Role]) -> Arc<dyn Sockets> + Send + Sync + 'static,
+    ) -> Wan {
         Wan(Box::new(sockets))
     }
 

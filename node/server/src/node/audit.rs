@@ -1,5 +1,5 @@
-//! What the audit file says of the calls of clients. Calls between nodes are not recorded, and a gateway in the node's own process
-//! records its requests by itself.
+//! What the audit file says of the calls of clients. Calls between nodes are not recorded, and a
+//! gateway in the node's own process records its requests by itself.
 
 use beam_control::telemetry::audit::{Audit, Line};
 use beam_control::telemetry::calls::{CANCELLED, OK};
@@ -14,7 +14,8 @@ use beam_wire::message::open::{ApiBegin, ApiCommit, ApiKeepAlive, ApiRollback, A
 use beam_wire::message::options::ApiAddPrefixes;
 use beam_wire::message::request::VersionRequest;
 use beam_wire::message::request::{
-    ApiEvaluate, ApiModify, ApiPlan, DifferenceRequest, RevertRequest, TransactRequest, WatchRequest,
+    ApiEvaluate, ApiModify, ApiPlan, DifferenceRequest, RevertRequest, TransactRequest,
+    WatchRequest,
 };
 use beam_wire::message::space::ApiSize;
 use beam_wire::quic::{Incoming, PeerInfo};

@@ -6,7 +6,9 @@ use beam_wire::dispatch;
 use beam_wire::message::config::NodeConfig;
 use beam_wire::message::contain::{NodeRequest, NodeSuspects};
 use beam_wire::message::metrics::NodeMetrics;
-use beam_wire::message::node::{NodeKinds, NodeKindsReply, NodeOwnRenewal, NodeRenewals, NodeRevocations};
+use beam_wire::message::node::{
+    NodeKinds, NodeKindsReply, NodeOwnRenewal, NodeRenewals, NodeRevocations,
+};
 use beam_wire::message::space::NodeSpace;
 use beam_wire::message::turn::{NodeTurn, Standing};
 use beam_wire::message::vitals::NodeVitals;

@@ -1,9 +1,10 @@
 //! Checks the configuration of a running node, for `beam status`.
 //!
-//! An open connection outlives a change of the peer's address, so a wrong address would show only after the next
-//! restart. A node therefore tries each address that changes. For a report, it also tries each address that differs
-//! from the one at which the asking api node reaches that peer. If all addresses agree, a report opens no connection.
-//! Host names are resolved for each report, since a node that restarts would have to resolve them, too.
+//! An open connection outlives a change of the peer's address, so a wrong address would show only
+//! after the next restart. A node therefore tries each address that changes. For a report, it also
+//! tries each address that differs from the one at which the asking api node reaches that peer. If
+//! all addresses agree, a report opens no connection. Host names are resolved for each report,
+//! since a node that restarts would have to resolve them, too.
 
 use crate::trust::Trust;
 use beam_certs::Validity;
@@ -56,14 +57,20 @@ impl ConfigChecks {
         call.reply(&NodeConfigReply { reports }).await
     }
 
-    /// Skips the nodes of older releases, and those that do not respond, which the status of the api node lists.
+    /// Skips the nodes of older releases, and those that do not respond, which the status of the
+    /// api node lists.
     async fn ask_all(&self) -> Vec<ConfigReport> {
         let connecting = self.directory.all_nodes().into_iter().map(|node| async move {
-            self.env.timeout(CONNECT_TIMEOUT, self.peers.peer(&node.target(), Lane::Calls)).await.ok()?.ok()
+            self.env
+                .timeout(CONNECT_TIMEOUT, self.peers.peer(&node.target(), Lane::Calls))
+                .await
+                .ok()?
+                .ok()
         });
         let peers: Vec<_> = join_all(connecting).await.into_iter().flatten().collect();
 
-        let reached = peers.iter().map(|peer| (peer.info().hello.name.clone(), peer.info().remote)).collect();
+        let reached =
+            peers.iter().map(|peer| (peer.info().hello.name.clone(), peer.info().remote)).collect();
         let request = NodeConfig::Own { reached };
         let deadline = self.env.now() + REPORT_TIMEOUT;
         let replies = join_all(peers.iter().map(|peer| peer.ask(&request, deadline))).await;
@@ -72,7 +79,9 @@ impl ConfigChecks {
 
     async fn report(&self, reached: &[(Name, SocketAddr)]) -> ConfigReport {
         let mut doubtful = self.directory.all_nodes();
-        doubtful.retain(|known| reached.iter().any(|(node, at)| *node == known.node && !known.addresses.contains(at)));
+        doubtful.retain(|known| {
+            reached.iter().any(|(node, at)| *node == known.node && !known.addresses.contains(at))
+        });
         ConfigReport {
             node: self.node.clone(),
             unanswered: self.unanswered(doubtful, reached).await,
@@ -91,20 +100,30 @@ impl ConfigChecks {
             seen = self.directory.changed(seen).await;
             let before = std::mem::replace(&mut nodes, self.directory.all_nodes());
             let mut moved = nodes.clone();
-            moved.retain(|new| before.iter().any(|old| old.node == new.node && old.addresses != new.addresses));
+            moved.retain(|new| {
+                before.iter().any(|old| old.node == new.node && old.addresses != new.addresses)
+            });
             for (node, error) in self.unanswered(moved, &[]).await {
-                tracing::warn!("{node} does not answer at its new address, so new connections to it fail: {error}");
+                tracing::warn!(
+                    "{node} does not answer at its new address, so new connections to it fail: \
+                     {error}"
+                );
             }
         }
     }
 
     /// The nodes that do not answer at their addresses, each with the error.
-    async fn unanswered(&self, nodes: Vec<NodeAddress>, reached: &[(Name, SocketAddr)]) -> Vec<(Name, String)> {
+    async fn unanswered(
+        &self,
+        nodes: Vec<NodeAddress>,
+        reached: &[(Name, SocketAddr)],
+    ) -> Vec<(Name, String)> {
         let checks = nodes.into_iter().map(|node| async move {
             let error = match self.env.timeout(ADDRESS_TIMEOUT, self.check(&node, reached)).await {
                 Ok(checked) => checked.err()?.message,
                 Err(_) => {
-                    let addresses: Vec<String> = node.addresses().map(|address| address.to_string()).collect();
+                    let addresses: Vec<String> =
+                        node.addresses().map(|address| address.to_string()).collect();
                     format!("{}: timed out", addresses.join(", "))
                 }
             };
@@ -114,10 +133,15 @@ impl ConfigChecks {
     }
 
     /// Connects to a node, unless it is known to be reached at one of its addresses.
-    async fn check(&self, node: &NodeAddress, reached: &[(Name, SocketAddr)]) -> Result<(), CallError> {
+    async fn check(
+        &self,
+        node: &NodeAddress,
+        reached: &[(Name, SocketAddr)],
+    ) -> Result<(), CallError> {
         let target = node.target();
         let addresses = self.peers.resolve(&target).await?;
-        let is_reached = reached.iter().any(|(name, at)| *name == node.node && addresses.contains(at));
+        let is_reached =
+            reached.iter().any(|(name, at)| *name == node.node && addresses.contains(at));
         if is_reached { Ok(()) } else { self.peers.check_address(&target).await }
     }
 }
@@ -128,7 +152,8 @@ fn client_certificate(connection: &Peer) -> Option<ClientCertificate> {
     Some(ClientCertificate {
         client: peer.identity.name().clone(),
         boot: peer.hello.boot,
-        is_admin: peer.identity.client_role()? == ClientRole::Admin && **connection.grant() == Grant::All,
+        is_admin: peer.identity.client_role()? == ClientRole::Admin
+            && **connection.grant() == Grant::All,
         not_before,
         not_after,
     })

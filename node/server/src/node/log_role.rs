@@ -1,7 +1,9 @@
-//! Runs the log role of a node, opens the log again after its disk has failed, and rebuilds it if it is damaged.
+//! Runs the log role of a node, opens the log again after its disk has failed, and rebuilds it if
+//! it is damaged.
 //!
-//! Many such errors pass: a limit of open files, a volume that was detached for a moment, one failed sync. Opening the log reads what
-//! the disk has really kept, as a restart does, so nothing that was not synced is taken for durable.
+//! Many such errors pass: a limit of open files, a volume that was detached for a moment, one
+//! failed sync. Opening the log reads what the disk has really kept, as a restart does, so nothing
+//! that was not synced is taken for durable.
 
 use super::roles::Roles;
 use beam_disk::Disk;
@@ -38,17 +40,27 @@ pub(super) struct LogStart {
 }
 
 impl LogStart {
-    /// Starts the role, or notes why its disk keeps it out of service. Damaged files count as that only `despite_damage`.
+    /// Starts the role, or notes why its disk keeps it out of service. Damaged files count as that
+    /// only `despite_damage`.
     pub async fn start(self, despite_damage: bool) -> Result<(), LogError> {
         let role = self.open(despite_damage).await?;
         self.env.clone().tasks().own("node.log", self.keep_running(role)).detach();
         Ok(())
     }
 
-    async fn open(&self, despite_damage: bool) -> Result<Result<Arc<LogRole>, CallError>, LogError> {
+    async fn open(
+        &self,
+        despite_damage: bool,
+    ) -> Result<Result<Arc<LogRole>, CallError>, LogError> {
         let LogStart { env, options, peers, directory, disk, genesis, roles, .. } = self;
-        let starting =
-            LogRole::start(env, options.clone(), peers.clone(), directory.clone(), disk.clone(), genesis.clone());
+        let starting = LogRole::start(
+            env,
+            options.clone(),
+            peers.clone(),
+            directory.clone(),
+            disk.clone(),
+            genesis.clone(),
+        );
         let role = match starting.await {
             Ok(role) => Ok(role),
             Err(error) => Err(error.outage(despite_damage).ok_or(error)?),
@@ -58,7 +70,9 @@ impl LogStart {
         {
             tracing::error!("{}", refusal.message);
         }
-        roles.start(|running| (running.log, running.log_outage) = (role.clone().ok(), role.clone().err()));
+        roles.start(|running| {
+            (running.log, running.log_outage) = (role.clone().ok(), role.clone().err())
+        });
         Ok(role)
     }
 
@@ -80,7 +94,8 @@ impl LogStart {
             self.env.sleep(pause.pause()).await;
 
             // Dropping the role closes its files.
-            self.roles.start(|running| (running.log, running.log_outage) = (None, Some(refusal.clone())));
+            self.roles
+                .start(|running| (running.log, running.log_outage) = (None, Some(refusal.clone())));
             if refusal.message.contains(DAMAGED_LOG) {
                 self.rebuild(&refusal.message).await;
             }
@@ -93,11 +108,14 @@ impl LogStart {
         }
     }
 
-    /// Sets the damaged files aside, as soon as that is safe. If the disk fails meanwhile, the next start of the role reports that.
+    /// Sets the damaged files aside, as soon as that is safe. If the disk fails meanwhile, the next
+    /// start of the role reports that.
     async fn rebuild(&self, damage: &str) {
         let LogStart { env, log, options, .. } = self;
         let mut reported = None;
-        while let Err(why) = damage::permit_rebuild(env, log, &options.node, Service::OutOfService, damage).await {
+        while let Err(why) =
+            damage::permit_rebuild(env, log, &options.node, Service::OutOfService, damage).await
+        {
             if reported.as_ref() != Some(&why) {
                 tracing::warn!("this node keeps its damaged log for now: {why}");
                 reported = Some(why);

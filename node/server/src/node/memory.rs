@@ -1,4 +1,5 @@
-//! Divides the memory of a node's machine or container, so that all budgets of its process together stay below that limit.
+//! Divides the memory of a node's machine or container, so that all budgets of its process together
+//! stay below that limit.
 
 use beam_engine::{MEMORY_BYTES, pool_bytes};
 use beam_wire::Role;
@@ -8,9 +9,11 @@ use std::fs::read_to_string;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-/// This fraction of the limit is in no budget. It covers what the allocator holds back, and what is not counted.
+/// This fraction of the limit is in no budget. It covers what the allocator holds back, and what is
+/// not counted.
 const SLACK_ONE_IN: u64 = 8;
-/// What a process and each of its roles take whatever the settings: buffers, queues, recent writes and drafts.
+/// What a process and each of its roles take whatever the settings: buffers, queues, recent writes
+/// and drafts.
 const PROCESS_BYTES: u64 = 48 << 20;
 const LOG_BYTES: u64 = 192 << 20;
 const VIEW_BYTES: u64 = 96 << 20;
@@ -18,7 +21,8 @@ const VIEW_BYTES: u64 = 96 << 20;
 /// A view's cache takes at most this fraction of the memory, so that the rest can hold its files.
 const CACHE_ONE_IN: u64 = 4;
 const CACHE_BYTES_MIN: u64 = 16 << 20;
-/// A view may take so many eighths of its cache: once for reading, once for a merge, and once for adjacency lists.
+/// A view may take so many eighths of its cache: once for reading, once for a merge, and once for
+/// adjacency lists.
 const VIEW_EIGHTHS: u64 = 24;
 /// An api node's cache of terms has this fraction of the cache of a view.
 const TERM_CACHE_ONE_IN: u64 = 4;
@@ -39,16 +43,24 @@ pub struct MemoryPlan {
 }
 
 impl MemoryPlan {
-    /// Returns the plan for a node, or none if the system does not report its memory as Linux does. `root` is the directory that has `proc` and `sys`.
+    /// Returns the plan for a node, or none if the system does not report its memory as Linux does.
+    /// `root` is the directory that has `proc` and `sys`.
     pub fn of(root: &Path, topology: &Topology, node: &Node) -> Option<MemoryPlan> {
         MemoryPlan::beside(0, root, topology, node)
     }
 
     /// The same in a process that needs so many bytes for other work.
-    pub(super) fn beside(other_bytes: u64, root: &Path, topology: &Topology, node: &Node) -> Option<MemoryPlan> {
+    pub(super) fn beside(
+        other_bytes: u64,
+        root: &Path,
+        topology: &Topology,
+        node: &Node,
+    ) -> Option<MemoryPlan> {
         let limit_bytes = memory_limit_bytes(root)?;
-        let views =
-            topology.nodes_with(Role::View).filter(|view| view.address().is_on_host_of(&node.address())).count();
+        let views = topology
+            .nodes_with(Role::View)
+            .filter(|view| view.address().is_on_host_of(&node.address()))
+            .count();
         let if_role = |role, bytes: u64| if node.has_role(role) { bytes } else { 0 };
         let mib = |mib: u32| u64::from(mib) << 20;
 
@@ -63,15 +75,21 @@ impl MemoryPlan {
                 + if_role(Role::Api, term_cache_bytes(cache_bytes) as u64)
         };
 
-        // Queries get what they want, up to half of the memory. The caches get the rest, and the queries what those leave.
-        let one_query_bytes = topology.query.memory_mib.map_or(MEMORY_BYTES, |memory_mib| mib(memory_mib) as usize);
+        // Queries get what they want, up to half of the memory. The caches get the rest, and the
+        // queries what those leave.
+        let one_query_bytes =
+            topology.query.memory_mib.map_or(MEMORY_BYTES, |memory_mib| mib(memory_mib) as usize);
         let wanted_bytes = pool_bytes(one_query_bytes) as u64;
         let wanted_bytes = if_role(Role::View, wanted_bytes).max(if_role(Role::Api, wanted_bytes));
         let eighths = if_role(Role::View, VIEW_EIGHTHS) + 8 / TERM_CACHE_ONE_IN;
         let fitting_bytes = (free_bytes - wanted_bytes.min(free_bytes / 2)) / eighths * 8;
-        let usual_bytes = fitting_bytes.min(limit_bytes / CACHE_ONE_IN / views.max(1) as u64).max(CACHE_BYTES_MIN);
-        let cache_bytes = topology.view.cache_mib.filter(|_| node.has_role(Role::View)).map_or(usual_bytes, mib);
-        let queries_bytes = free_bytes.saturating_sub(caches_of(cache_bytes)).max(QUERIES_BYTES_MIN);
+        let usual_bytes = fitting_bytes
+            .min(limit_bytes / CACHE_ONE_IN / views.max(1) as u64)
+            .max(CACHE_BYTES_MIN);
+        let cache_bytes =
+            topology.view.cache_mib.filter(|_| node.has_role(Role::View)).map_or(usual_bytes, mib);
+        let queries_bytes =
+            free_bytes.saturating_sub(caches_of(cache_bytes)).max(QUERIES_BYTES_MIN);
 
         let needed_bytes = fixed_bytes + caches_of(cache_bytes) + queries_bytes.min(wanted_bytes);
         Some(MemoryPlan { cache_bytes, queries_bytes, needed_bytes, limit_bytes })
@@ -80,7 +98,8 @@ impl MemoryPlan {
     /// Set if even the smallest budgets, or those of the settings, exceed the limit.
     pub(super) fn ailment(self) -> Option<Ailment> {
         let MemoryPlan { needed_bytes, limit_bytes, .. } = self;
-        (needed_bytes > limit_bytes).then_some(Ailment::TooLittleMemory { needed_bytes, limit_bytes })
+        (needed_bytes > limit_bytes)
+            .then_some(Ailment::TooLittleMemory { needed_bytes, limit_bytes })
     }
 }
 
@@ -96,7 +115,10 @@ pub enum GatewayPlace {
 impl GatewayPlace {
     /// What its budgets may take. None unless a container or a systemd unit limits the process.
     pub fn memory_bytes(self, root: &Path) -> Option<u64> {
-        let limit_bytes = group_limits(root).into_iter().min().filter(|limit| Some(*limit) < machine_bytes(root))?;
+        let limit_bytes = group_limits(root)
+            .into_iter()
+            .min()
+            .filter(|limit| Some(*limit) < machine_bytes(root))?;
         Some(match self {
             GatewayPlace::Alone => limit_bytes / 3 * 2,
             GatewayPlace::BesideNode => limit_bytes / 6,
@@ -106,7 +128,8 @@ impl GatewayPlace {
 
 /// The cache of terms of an api node, on a machine whose views would have a cache of so many bytes.
 pub fn term_cache_bytes(view_cache_bytes: u64) -> usize {
-    (view_cache_bytes / TERM_CACHE_ONE_IN).clamp(*TERM_CACHE_BYTES.start(), *TERM_CACHE_BYTES.end()) as usize
+    (view_cache_bytes / TERM_CACHE_ONE_IN).clamp(*TERM_CACHE_BYTES.start(), *TERM_CACHE_BYTES.end())
+        as usize
 }
 
 /// The lowest limit of the machine and of the process's control groups.
@@ -120,17 +143,21 @@ fn machine_bytes(root: &Path) -> Option<u64> {
     Some(total.split_whitespace().next()?.parse::<u64>().ok()? << 10)
 }
 
-/// The limits of the process's control group, and of those around it. Containers and systemd's `MemoryMax` set them.
+/// The limits of the process's control group, and of those around it. Containers and systemd's
+/// `MemoryMax` set them.
 fn group_limits(root: &Path) -> Vec<u64> {
     let mut limits = Vec::new();
     for line in read_to_string(root.join("proc/self/cgroup")).unwrap_or_default().lines() {
-        let (mount, files, group): (_, &[&str], _) = match line.splitn(3, ':').collect::<Vec<_>>()[..] {
+        let (mount, files, group): (_, &[&str], _) = match line.splitn(3, ':').collect::<Vec<_>>()[..]
+        {
             [_, "", group] => ("sys/fs/cgroup", &["memory.max", "memory.high"], group),
             [_, "memory", group] => ("sys/fs/cgroup/memory", &["memory.limit_in_bytes"], group),
             _ => continue,
         };
         for group in Path::new(group.trim_start_matches('/')).ancestors() {
-            let texts = files.iter().filter_map(|file| read_to_string(root.join(mount).join(group).join(file)).ok());
+            let texts = files
+                .iter()
+                .filter_map(|file| read_to_string(root.join(mount).join(group).join(file)).ok());
             // A group without a limit has the word `max`.
             limits.extend(texts.filter_map(|text| text.trim().parse::<u64>().ok()));
         }
@@ -152,20 +179,27 @@ mod tests {
             std::fs::create_dir_all(path.parent().unwrap()).unwrap();
             std::fs::write(path, text).unwrap();
         }
-        let mut topology = beam_testbed::TopologyBuilder::new(&["va"]).node("node", "va", roles).build();
+        let mut topology =
+            beam_testbed::TopologyBuilder::new(&["va"]).node("node", "va", roles).build();
         topology.view.cache_mib = cache_mib;
         MemoryPlan::of(root.path(), &topology, &topology.nodes[0])
     }
 
     fn in_container(roles: &[Role], cache_mib: Option<u32>, limit_mib: u64) -> MemoryPlan {
         let limit = (limit_mib << 20).to_string();
-        plan(roles, cache_mib, &[MACHINE, ("proc/self/cgroup", "0::/\n"), ("sys/fs/cgroup/memory.max", &limit)])
-            .unwrap()
+        plan(
+            roles,
+            cache_mib,
+            &[MACHINE, ("proc/self/cgroup", "0::/\n"), ("sys/fs/cgroup/memory.max", &limit)],
+        )
+        .unwrap()
     }
 
     #[test]
     fn the_limit_is_the_lowest_of_the_machine_and_its_groups() {
-        let limit_mib = |files: &[(&str, &str)]| plan(&[Role::View], None, files).map(|plan| plan.limit_bytes >> 20);
+        let limit_mib = |files: &[(&str, &str)]| {
+            plan(&[Role::View], None, files).map(|plan| plan.limit_bytes >> 20)
+        };
         assert_eq!(limit_mib(&[]), None);
         assert_eq!(limit_mib(&[MACHINE]), Some(65_536));
 
@@ -182,20 +216,30 @@ mod tests {
 
     #[test]
     fn all_budgets_together_stay_below_the_limit() {
-        for roles in [&[Role::Log][..], &[Role::View], &[Role::Api], &[Role::View, Role::Api], &Role::ALL] {
+        for roles in
+            [&[Role::Log][..], &[Role::View], &[Role::Api], &[Role::View, Role::Api], &Role::ALL]
+        {
             for limit_mib in [768, 1024, 2048, 8192, 65_536] {
                 let plan = in_container(roles, None, limit_mib);
                 assert!(plan.needed_bytes <= plan.limit_bytes / 8 * 7, "{roles:?}: {plan:?}");
             }
         }
         let large = in_container(&[Role::View], None, 65_536);
-        assert!(large.cache_bytes == 16 << 30 && large.queries_bytes >= pool_bytes(MEMORY_BYTES) as u64, "{large:?}");
+        assert!(
+            large.cache_bytes == 16 << 30 && large.queries_bytes >= pool_bytes(MEMORY_BYTES) as u64,
+            "{large:?}"
+        );
     }
 
     #[test]
     fn a_limit_that_is_too_small_for_the_settings_is_an_ailment() {
-        let is_sick = |cache_mib, limit_mib| in_container(&Role::ALL, cache_mib, limit_mib).ailment().is_some();
-        assert_eq!([is_sick(None, 1024), is_sick(Some(512), 1024), is_sick(None, 256)], [false, true, true]);
+        let is_sick = |cache_mib, limit_mib| {
+            in_container(&Role::ALL, cache_mib, limit_mib).ailment().is_some()
+        };
+        assert_eq!(
+            [is_sick(None, 1024), is_sick(Some(512), 1024), is_sick(None, 256)],
+            [false, true, true]
+        );
     }
 
     #[test]

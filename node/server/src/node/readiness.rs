@@ -1,10 +1,12 @@
 //! Whether a node has caught up with the log, so that a rolling restart may stop the next one.
 //!
-//! The node asks the log for its latest version, and is ready if all its roles reach that version within [`CATCH_UP_WITHIN`]. From then
-//! on it asks no other node: it stays ready until one of its own roles is out of service. So a loss of the quorum or a burst of writes
-//! does not take all views and api nodes out of a load balancer at once.
+//! The node asks the log for its latest version, and is ready if all its roles reach that version
+//! within [`CATCH_UP_WITHIN`]. From then on it asks no other node: it stays ready until one of its
+//! own roles is out of service. So a loss of the quorum or a burst of writes does not take all
+//! views and api nodes out of a load balancer at once.
 //!
-//! Nothing in a node waits for readiness. Log nodes form their first log, and views copy their data, while they are not ready.
+//! Nothing in a node waits for readiness. Log nodes form their first log, and views copy their
+//! data, while they are not ready.
 
 use super::roles::{Roles, Running};
 use beam_control::telemetry::vitals::UNSAVED_MAX;
@@ -20,7 +22,8 @@ use futures::future::OptionFuture;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How far a node may be behind when it becomes ready. Under steady writes, it is never at the very end of the log.
+/// How far a node may be behind when it becomes ready. Under steady writes, it is never at the very
+/// end of the log.
 const CATCH_UP_WITHIN: Duration = Duration::from_secs(2);
 
 /// How long the log may take to return its latest version.
@@ -96,7 +99,8 @@ impl Monitor {
         }
     }
 
-    /// Returns when the goal is outdated before it was reached, or when the node is no longer ready.
+    /// Returns when the goal is outdated before it was reached, or when the node is no longer
+    /// ready.
     async fn follow(&self, goal: Version) {
         let outdated = self.env.now() + CATCH_UP_WITHIN;
         loop {
@@ -111,7 +115,8 @@ impl Monitor {
     }
 
     async fn check(&self, goal: Version) -> Result<(), NotReady> {
-        let Running { log, log_outage, standby, restore, view, api, .. } = self.roles.running().clone();
+        let Running { log, log_outage, standby, restore, view, api, .. } =
+            self.roles.running().clone();
         if restore.is_some() {
             return Err(NotReady::Restoring);
         }
@@ -129,12 +134,17 @@ impl Monitor {
         }
 
         if let Some(log) = log {
-            let has_spares = |own: &Node| self.topology.additions().log_spares_in(&topology, &own.datacenter) > 0;
-            let may_learn = topology.is_in_read_region(&self.node) || topology.node(&self.node).is_some_and(has_spares);
+            let has_spares = |own: &Node| {
+                self.topology.additions().log_spares_in(&topology, &own.datacenter) > 0
+            };
+            let may_learn = topology.is_in_read_region(&self.node)
+                || topology.node(&self.node).is_some_and(has_spares);
             check_log(&log.status().await.info, may_learn, goal)?;
         }
         match view {
-            Some(view) if view.vitals().saving_for(self.env.now()) >= UNSAVED_MAX => Err(NotReady::Unsaved),
+            Some(view) if view.vitals().saving_for(self.env.now()) >= UNSAVED_MAX => {
+                Err(NotReady::Unsaved)
+            }
             Some(view) if !view.is_free() => check_views(&view.reply(false).await, goal),
             _ => Ok(()),
         }
@@ -155,10 +165,15 @@ impl Monitor {
 }
 
 /// Keeps up to date why the node must be restarted. Never returns.
-pub(super) async fn watch_liveness(env: Env, roles: Arc<Roles>, needs_restart: Arc<Watched<Option<String>>>) {
+pub(super) async fn watch_liveness(
+    env: Env,
+    roles: Arc<Roles>,
+    needs_restart: Arc<Watched<Option<String>>>,
+) {
     loop {
         let view = roles.running().view.clone();
-        let why = OptionFuture::from(view.as_ref().map(|view| view.needs_restart())).await.flatten();
+        let why =
+            OptionFuture::from(view.as_ref().map(|view| view.needs_restart())).await.flatten();
         if let Some(why) = why.as_ref().filter(|_| needs_restart.read(Option::is_none)) {
             tracing::error!("this node fails its liveness check, so that it is restarted: {why}");
         }
@@ -173,7 +188,8 @@ fn check_log(info: &LogInfoReply, may_learn: bool, goal: Version) -> Result<(), 
     if may_learn && member.is_none() {
         return Err(NotReady::NoMember);
     }
-    let awaits_vote = !may_learn || info.members.iter().any(|member| member.voter && member.node == info.node);
+    let awaits_vote =
+        !may_learn || info.members.iter().any(|member| member.voter && member.node == info.node);
     if awaits_vote && !member.is_some_and(|member| member.voter) {
         return Err(NotReady::NoVoter);
     }
@@ -185,12 +201,21 @@ fn check_log(info: &LogInfoReply, may_learn: bool, goal: Version) -> Result<(), 
 
 /// One view is enough: during a repartitioning, the old one serves while the new one copies.
 fn check_views(views: &ViewInstancesReply, goal: Version) -> Result<(), NotReady> {
-    let serving = views.instances.iter().map(|view| &view.status).filter(|status| status.state == ViewState::Serving);
-    let newest = serving.map(|status| (status.epoch, status.applied)).max().ok_or(NotReady::NotServing)?;
+    let serving = views
+        .instances
+        .iter()
+        .map(|view| &view.status)
+        .filter(|status| status.state == ViewState::Serving);
+    let newest =
+        serving.map(|status| (status.epoch, status.applied)).max().ok_or(NotReady::NotServing)?;
     check_version(Role::View, newest, goal)
 }
 
-fn check_version(role: Role, (epoch, index): (Option<Epoch>, LogIndex), goal: Version) -> Result<(), NotReady> {
+fn check_version(
+    role: Role,
+    (epoch, index): (Option<Epoch>, LogIndex),
+    goal: Version,
+) -> Result<(), NotReady> {
     match (epoch, index) >= (Some(goal.epoch), goal.index) {
         true => Ok(()),
         false => Err(NotReady::Behind { role, at: index.0, goal: goal.index.0 }),

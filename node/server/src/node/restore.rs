@@ -1,9 +1,10 @@
 //! A node that starts from a backup, to be restored or to follow it as a standby.
 //!
-//! The first log node of the topology restores the log once all others are there and empty, and then makes them
-//! members. A view that has no data waits for the log, and fetches a base unless it has replicas to copy from. Roles
-//! that have data start as usual. So a node may be killed and started again at any step, nothing is restored into a
-//! cluster that has a log, and a node whose peers have its data never needs the backup.
+//! The first log node of the topology restores the log once all others are there and empty, and
+//! then makes them members. A view that has no data waits for the log, and fetches a base unless it
+//! has replicas to copy from. Roles that have data start as usual. So a node may be killed and
+//! started again at any step, nothing is restored into a cluster that has a log, and a node whose
+//! peers have its data never needs the backup.
 
 mod log;
 mod step;
@@ -93,7 +94,8 @@ impl BackupUse {
 impl RestoreRequest {
     /// Finds the goal in a backup, or says why it is refused.
     pub async fn plan<'a>(self, backup: &'a Backup<'a>) -> Result<Plan<'a>, ContinuousError> {
-        let views = if self.kind == RestoreKind::Promotion { Views::OfStandby } else { Views::Empty };
+        let views =
+            if self.kind == RestoreKind::Promotion { Views::OfStandby } else { Views::Empty };
         backup.plan(self.goal, self.consent, views).await
     }
 }
@@ -110,9 +112,11 @@ impl RestoreKind {
 /// Starts the roles of a node. Ends only with an error.
 pub(super) async fn run(start: Start, backup: FromBackup) -> Result<(), String> {
     Box::pin(start_roles(&start, &backup)).await.map_err(|error| match error.downcast_ref() {
-        Some(ContinuousError::Bucket(BucketError::Missing { .. } | BucketError::Unreadable { .. })) => format!(
-            "{error:#}. `beam verify-backup {}` lists all damage. Start again with empty directories, and with --to before a damaged \
-             entry or base",
+        Some(ContinuousError::Bucket(
+            BucketError::Missing { .. } | BucketError::Unreadable { .. },
+        )) => format!(
+            "{error:#}. `beam verify-backup {}` lists all damage. Start again with empty \
+             directories, and with --to before a damaged entry or base",
             backup.bucket.url()
         ),
         Some(ContinuousError::OtherCluster { .. }) => {
@@ -154,11 +158,17 @@ fn start_standby(start: &Start, bucket: &Bucket, limit: Limit) -> Result<()> {
     let count = topology.nodes_with(Role::Log).count();
     ensure!(
         count == 1,
-        "the topology of a standby needs one node with the role log, which reads the backup, and not {count}"
+        "the topology of a standby needs one node with the role log, which reads the backup, and \
+         not {count}"
     );
     if let Some(disk) = start.log_disk.clone() {
         let member = LogNode { node: node.name.clone(), datacenter: node.datacenter.clone() };
-        let views = RemoteViews::start(env, start.peers.clone(), start.directory.clone(), node.datacenter.clone());
+        let views = RemoteViews::start(
+            env,
+            start.peers.clone(),
+            start.directory.clone(),
+            node.datacenter.clone(),
+        );
         let node = StandbyNode { cluster: topology.cluster.clone(), member, disk, views };
         let standby = StandbyLog::start(env, bucket.clone(), node, limit);
         start.roles.start(|running| running.standby = Some(standby));
@@ -166,7 +176,8 @@ fn start_standby(start: &Start, bucket: &Bucket, limit: Limit) -> Result<()> {
     Ok(())
 }
 
-/// Whether another attempt may succeed. A failing disk counts, since it must not end the node's other roles.
+/// Whether another attempt may succeed. A failing disk counts, since it must not end the node's
+/// other roles.
 fn may_pass(error: &ContinuousError) -> bool {
     error.is_transient() || error.is_disk_failure()
 }

@@ -49,7 +49,8 @@ pub struct Roles {
     vitals: Mutex<Vitals>,
 }
 
-/// Roles hold the node's peers, which hold the roles as their service: [`Roles::clear`] breaks this reference cycle.
+/// Roles hold the node's peers, which hold the roles as their service: [`Roles::clear`] breaks this
+/// reference cycle.
 #[derive(Clone, Default)]
 pub struct Running {
     pub peers: Option<Peers>,
@@ -101,7 +102,12 @@ impl Roles {
         let (name, datacenter) = (node.name.clone(), node.datacenter.clone());
         Arc::new_cyclic(|this| Roles {
             this: this.clone(),
-            vitals: Mutex::new(Vitals { node: name, datacenter, counters: Default::default(), ailments: Vec::new() }),
+            vitals: Mutex::new(Vitals {
+                node: name,
+                datacenter,
+                counters: Default::default(),
+                ailments: Vec::new(),
+            }),
             env: env.clone(),
             started: env.unix_time(),
             calls,
@@ -138,7 +144,8 @@ impl Roles {
             (running.log.as_ref().and_then(|log| log.room()), running.view.clone())
         };
         async move {
-            let of_views = OptionFuture::from(view.as_ref().map(|view| view.space(request.database)));
+            let of_views =
+                OptionFuture::from(view.as_ref().map(|view| view.space(request.database)));
             let (views, instances) = of_views.await.unwrap_or_default();
             NodeSpaceReply { log, views, instances }
         }
@@ -158,10 +165,12 @@ impl Roles {
     pub fn metrics(&self) -> impl Future<Output = Result<NodeMetricsReply, CallError>> + use<> {
         let Running { peers, log, standby, view, api, .. } = self.running().clone();
         let Hello { software, roles, .. } = self.hello.clone();
-        let (started, panics, calls) = (self.started, self.env.tasks().panics(), self.calls.report());
+        let (started, panics, calls) =
+            (self.started, self.env.tasks().panics(), self.calls.report());
         async move {
-            let peers =
-                peers.ok_or_else(|| CallError::elsewhere(Code::Unavailable, "the node is starting or stopping"))?;
+            let peers = peers.ok_or_else(|| {
+                CallError::elsewhere(Code::Unavailable, "the node is starting or stopping")
+            })?;
             let tls = peers.endpoint().tls();
             Ok(NodeMetricsReply {
                 software,
@@ -251,11 +260,24 @@ impl Roles {
             Server::Log if call.kind == Kind::LogContact => self.running().serve_log(call),
             Server::Log => {
                 let running = self.running();
-                let refusal = || running.log_outage.clone().map(|error| futures::future::ready(Err(error)).boxed());
+                let refusal = || {
+                    running
+                        .log_outage
+                        .clone()
+                        .map(|error| futures::future::ready(Err(error)).boxed())
+                };
                 running.serve_log(call).or_else(refusal)
             }
-            Server::View => self.running().view.as_ref().map(|view| self.calls.observe(call, |call| view.serve(call))),
-            Server::Api(_) => self.running().api.as_ref().map(|api| self.calls.observe(call, |call| api.serve(call))),
+            Server::View => self
+                .running()
+                .view
+                .as_ref()
+                .map(|view| self.calls.observe(call, |call| view.serve(call))),
+            Server::Api(_) => self
+                .running()
+                .api
+                .as_ref()
+                .map(|api| self.calls.observe(call, |call| api.serve(call))),
             Server::Client | Server::Translated => None,
         }
     }
@@ -264,7 +286,8 @@ impl Roles {
         if let Some(state) = self.restoring() {
             return state.refusal();
         }
-        let message = format!("node {} is starting, or doesn't have the role for this call", self.hello.name);
+        let message =
+            format!("node {} is starting, or doesn't have the role for this call", self.hello.name);
         CallError::elsewhere(Code::Unavailable, message)
     }
 }

@@ -1,6 +1,8 @@
-//! A free view node takes over from a dead replica, and a replica that was replaced becomes free when it returns.
+//! A free view node takes over from a dead replica, and a replica that was replaced becomes free
+//! when it returns.
 //!
-//! The topology says which nodes were spares at first, and the record of repairs says which have exchanged their places since.
+//! The topology says which nodes were spares at first, and the record of repairs says which have
+//! exchanged their places since.
 
 use beam_control::partitions::describe;
 use beam_control::repartition::{Nodes, Takeover, Watch, is_surplus};
@@ -37,8 +39,9 @@ impl Spare {
             let patience = self.topology.get().view.spare_after.unwrap_or(SPARE_AFTER);
             env.sleep((patience / 10).min(PAUSE_MAX)).await;
             let file = self.topology.get();
-            let has_spares =
-                file.node(&self.name).is_some_and(|own| file.nodes_in(&own.datacenter).any(Node::is_spare));
+            let has_spares = file
+                .node(&self.name)
+                .is_some_and(|own| file.nodes_in(&own.datacenter).any(Node::is_spare));
             if !has_spares && !self.view.is_free() {
                 self.view.assign(None);
                 continue;
@@ -52,7 +55,8 @@ impl Spare {
             }
             let topology = known.repairs.applied_to(&file);
             let Some(own) = topology.node(&self.name) else { continue };
-            self.view.assign(Some(own.serves.clone()).filter(|_| file.node(&self.name) != Some(own)));
+            self.view
+                .assign(Some(own.serves.clone()).filter(|_| file.node(&self.name) != Some(own)));
 
             if !self.view.is_free() {
                 watch = Watch::default();
@@ -60,8 +64,11 @@ impl Spare {
             } else if !own.is_spare() {
                 self.hold(own.serves.clone()).await;
             } else {
-                let (reports, log) = join(self.nodes.survey(), self.nodes.log_state(&own.datacenter, &self.log)).await;
-                if let Some(takeover) = watch.look(env.now() - began, own, &topology, &reports, log) {
+                let (reports, log) =
+                    join(self.nodes.survey(), self.nodes.log_state(&own.datacenter, &self.log))
+                        .await;
+                if let Some(takeover) = watch.look(env.now() - began, own, &topology, &reports, log)
+                {
                     self.take_over(takeover, patience).await;
                 }
             }
@@ -74,7 +81,11 @@ impl Spare {
         if let Err(withheld) = self.log.begin_repair(&from, action, &reason).await {
             return tracing::info!("this spare does not take over from {from}: {withheld}");
         }
-        tracing::warn!("spare {} takes over partition {} from {from}: {reason}", self.name, describe(&serves));
+        tracing::warn!(
+            "spare {} takes over partition {} from {from}: {reason}",
+            self.name,
+            describe(&serves)
+        );
         self.hold(serves).await;
     }
 
@@ -90,17 +101,22 @@ impl Spare {
             return;
         }
         let reports = self.nodes.survey().await;
-        if !is_surplus(own, &held, topology, &reports) && !is_planted(Bug::ReplacedViewLeavesEarly) {
+        if !is_surplus(own, &held, topology, &reports) && !is_planted(Bug::ReplacedViewLeavesEarly)
+        {
             return;
         }
 
-        let reason = format!("it has returned, and other nodes serve partition {}", describe(&held));
-        if let Err(withheld) = self.log.begin_repair(&self.name, Action::BecomeSpare, &reason).await {
+        let reason =
+            format!("it has returned, and other nodes serve partition {}", describe(&held));
+        if let Err(withheld) = self.log.begin_repair(&self.name, Action::BecomeSpare, &reason).await
+        {
             return tracing::info!("this node keeps its view for now: {withheld}");
         }
         match self.view.give_up(held).await {
             Ok(()) => reached(Branch::ReplacedViewFreed),
-            Err(error) => tracing::error!("this node cannot become a spare, and tries again later: {error}"),
+            Err(error) => {
+                tracing::error!("this node cannot become a spare, and tries again later: {error}")
+            }
         }
     }
 }

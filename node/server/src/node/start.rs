@@ -71,10 +71,12 @@ impl Start {
     pub async fn log(&self) -> Result<()> {
         let Start { env, topology, node, roles, .. } = self;
         let Some(disk) = self.log_disk.clone() else { return Ok(()) };
-        let mut options = LogOptions { store: self.log_store.clone(), ..log_options(topology, node) };
+        let mut options =
+            LogOptions { store: self.log_store.clone(), ..log_options(topology, node) };
         options.topology = Some(self.live.clone());
         let format = self.format;
-        options.admission = Admission(Arc::new(move |who, body| upgrade::may_propose(who, body, format)));
+        options.admission =
+            Admission(Arc::new(move |who, body| upgrade::may_propose(who, body, format)));
         let start = LogStart {
             env: env.clone(),
             options,
@@ -110,7 +112,11 @@ impl Start {
             view: role.clone(),
             name: self.node.name.clone(),
             topology: self.live.clone(),
-            nodes: Nodes { env: self.env.clone(), peers: self.peers.clone(), directory: self.directory.clone() },
+            nodes: Nodes {
+                env: self.env.clone(),
+                peers: self.peers.clone(),
+                directory: self.directory.clone(),
+            },
             log: self.log.clone(),
         };
         self.env.tasks().serve("view.spare", spare.run()).detach();
@@ -122,26 +128,51 @@ impl Start {
     pub fn api(&self) {
         if self.node.has_role(Role::Api) {
             let names = (self.node.name.clone(), self.node.datacenter.clone());
-            let (guard, peers, directory) = (self.guard.clone(), self.peers.clone(), self.directory.clone());
-            let mut options = ApiOptions { topology: Some(self.live.clone()), ..api_options(&self.topology) };
+            let (guard, peers, directory) =
+                (self.guard.clone(), self.peers.clone(), self.directory.clone());
+            let mut options =
+                ApiOptions { topology: Some(self.live.clone()), ..api_options(&self.topology) };
             options.term_cache_bytes = memory::term_cache_bytes(self.view_store.cache_bytes);
             options.limits.resources.pool = self.pool.clone();
             let budget = self.view_store.budget.clone();
             options.limits.resources.scratch =
                 Some(ScratchSpace { directory: self.scratch_directory.as_path().into(), budget });
-            let api = ApiRole::start(&self.env, options, names, guard, peers, directory, self.log.clone());
+            let api = ApiRole::start(
+                &self.env,
+                options,
+                names,
+                guard,
+                peers,
+                directory,
+                self.log.clone(),
+            );
             self.roles.start(|running| running.api = Some(api));
         }
     }
 
     pub fn view_options(&self) -> ViewOptions {
-        let options = view_options(&self.topology, &self.node, self.view_directory.clone(), self.view_store.clone());
-        ViewOptions { format: self.format, guard: self.guard.clone(), pool: self.pool.clone(), ..options }
+        let options = view_options(
+            &self.topology,
+            &self.node,
+            self.view_directory.clone(),
+            self.view_store.clone(),
+        );
+        ViewOptions {
+            format: self.format,
+            guard: self.guard.clone(),
+            pool: self.pool.clone(),
+            ..options
+        }
     }
 }
 
 /// View settings of the topology, else the view's defaults.
-fn view_options(topology: &Topology, node: &topology::Node, directory: PathBuf, store: StoreOptions) -> ViewOptions {
+fn view_options(
+    topology: &Topology,
+    node: &topology::Node,
+    directory: PathBuf,
+    store: StoreOptions,
+) -> ViewOptions {
     let mut options = ViewOptions::new(topology.cluster.clone(), node.serves.clone(), directory);
     let topology::View {
         history,
@@ -158,7 +189,10 @@ fn view_options(topology: &Topology, node: &topology::Node, directory: PathBuf, 
     // Heartbeats of the log must not wait for a view. A single node sends none.
     options.reads_inline = !node.has_role(Role::Log) || topology.nodes.len() == 1;
     options.store = StoreOptions { cache_bytes, ..store };
-    options.history = history.map(History::Entries).or(history_time.map(History::Time)).unwrap_or(options.history);
+    options.history = history
+        .map(History::Entries)
+        .or(history_time.map(History::Time))
+        .unwrap_or(options.history);
     options.history_bytes = history_bytes.unwrap_or(options.history_bytes);
     options.timeline = topology.log.retained_for().unwrap_or_default();
     options.checkpoint_indexes = checkpoint.unwrap_or(options.checkpoint_indexes);
@@ -181,9 +215,11 @@ fn api_options(topology: &Topology) -> ApiOptions {
     }
     options.hedging = hedge.unwrap_or(options.hedging);
     let admit = &mut options.admit;
-    for (set, max) in
-        [(running, &mut admit.running_max), (waiting, &mut admit.waiting_max), (writes, &mut admit.writes_max)]
-    {
+    for (set, max) in [
+        (running, &mut admit.running_max),
+        (waiting, &mut admit.waiting_max),
+        (writes, &mut admit.writes_max),
+    ] {
         *max = set.map_or(*max, |set| set as usize);
     }
     options

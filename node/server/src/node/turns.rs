@@ -1,7 +1,9 @@
-//! A node that is told to stop can wait for its turn: until the others keep the quorum and its partitions without it.
+//! A node that is told to stop can wait for its turn: until the others keep the quorum and its
+//! partitions without it.
 //!
-//! No node hands out turns. A node first says that it leaves, then asks the others, and counts only those that do not say so. Of two
-//! that do this at once, at least one therefore sees the other. It takes its word back, and tries again after a random time.
+//! No node hands out turns. A node first says that it leaves, then asks the others, and counts only
+//! those that do not say so. Of two that do this at once, at least one therefore sees the other. It
+//! takes its word back, and tries again after a random time.
 
 use super::config::ConfigChecks;
 use super::readiness::Readiness;
@@ -22,7 +24,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(250);
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 /// The longest pause between two attempts.
 const PAUSE_MAX_MS: usize = 1500;
-/// A node that has not been ready for this long is of no use to the others, and its restart may be the repair. An election is shorter.
+/// A node that has not been ready for this long is of no use to the others, and its restart may be
+/// the repair. An election is shorter.
 const USELESS_AFTER: Duration = Duration::from_secs(30);
 
 /// What decides the answer of a node to [`NodeTurn`].
@@ -41,7 +44,12 @@ impl Turn {
 }
 
 /// Keeps the turn of a node in line with its readiness. Never returns.
-pub(super) async fn follow_readiness(env: Env, roles: Arc<Roles>, readiness: Readiness, settle: Duration) {
+pub(super) async fn follow_readiness(
+    env: Env,
+    roles: Arc<Roles>,
+    readiness: Readiness,
+    settle: Duration,
+) {
     let mut ready_since = None;
     loop {
         let (now, is_ready) = (env.now(), readiness().is_ok());
@@ -71,7 +79,11 @@ impl Leaver<'_> {
                 tracing::warn!("this node waits for its turn to stop, because {obstacle}");
                 reported = Some(obstacle);
             }
-            self.env.sleep(LOOK_EVERY + Duration::from_millis(self.env.random_below(PAUSE_MAX_MS) as u64)).await;
+            self.env
+                .sleep(
+                    LOOK_EVERY + Duration::from_millis(self.env.random_below(PAUSE_MAX_MS) as u64),
+                )
+                .await;
         }
     }
 
@@ -102,7 +114,8 @@ impl Leaver<'_> {
 
         let network = self.roles.running().config.clone()?;
         let asked = duties.deputies(own, &topology).into_iter().map(async |node| {
-            let standing = self.env.timeout(ANSWER_WITHIN, self.ask(&network, &node)).await.ok()??;
+            let standing =
+                self.env.timeout(ANSWER_WITHIN, self.ask(&network, &node)).await.ok()??;
             let Standing::Stays(serves) = standing else { return None };
             Some((node, serves))
         });
@@ -112,7 +125,10 @@ impl Leaver<'_> {
 
     async fn duties(&self) -> Duties {
         let Running { log, view, .. } = self.roles.running().clone();
-        let mut duties = Duties { serves: view.map(|view| view.serves()).unwrap_or_default(), ..Duties::default() };
+        let mut duties = Duties {
+            serves: view.map(|view| view.serves()).unwrap_or_default(),
+            ..Duties::default()
+        };
         if let Some(log) = log {
             let info = log.status().await.info;
             let voters = info.members.iter().filter(|member| member.voter);
@@ -125,10 +141,13 @@ impl Leaver<'_> {
 
     /// Asks a node for its standing. Returns none if the node does not respond.
     async fn ask(&self, network: &ConfigChecks, node: &Name) -> Option<Standing> {
-        let peer = network.peers.peer(&network.directory.find(node)?.target(), Lane::Calls).await.ok()?;
+        let peer =
+            network.peers.peer(&network.directory.find(node)?.target(), Lane::Calls).await.ok()?;
         match peer.ask(&NodeTurn, self.env.now() + ANSWER_WITHIN).await {
             // A node of an earlier release takes no turns.
-            Err(error) if error.code == Code::UnknownKind => Some(Standing::Stays(peer.info().hello.serves.clone())),
+            Err(error) if error.code == Code::UnknownKind => {
+                Some(Standing::Stays(peer.info().hello.serves.clone()))
+            }
             standing => standing.ok(),
         }
     }

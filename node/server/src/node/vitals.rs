@@ -1,4 +1,5 @@
-//! Samples what a node can observe of its own disks, links and process. [`Samples`] says what that means.
+//! Samples what a node can observe of its own disks, links and process. [`Samples`] says what that
+//! means.
 
 use super::MemoryPlan;
 use super::roles::{Roles, Running};
@@ -20,7 +21,8 @@ const SPACE_WITHIN: Duration = Duration::from_millis(200);
 
 /// Keeps the vitals of a node up to date. Never returns.
 pub(super) async fn watch(env: Env, roles: Arc<Roles>, memory: Option<MemoryPlan>) {
-    let (mut counters, mut samples, mut links) = (Counters::default(), Samples::default(), Links::default());
+    let (mut counters, mut samples, mut links) =
+        (Counters::default(), Samples::default(), Links::default());
     let too_little_memory = memory.and_then(MemoryPlan::ailment);
     if let Some(Ailment::TooLittleMemory { needed_bytes, limit_bytes }) = too_little_memory {
         tracing::warn!(
@@ -42,7 +44,10 @@ pub(super) async fn watch(env: Env, roles: Arc<Roles>, memory: Option<MemoryPlan
         }
         sample_at = env.now() + SAMPLE_EVERY;
 
-        let space = env.timeout(SPACE_WITHIN, roles.space(NodeSpace { database: None })).await.unwrap_or_default();
+        let space = env
+            .timeout(SPACE_WITHIN, roles.space(NodeSpace { database: None }))
+            .await
+            .unwrap_or_default();
         let Running { peers, log, log_reopenings, view, .. } = roles.running().clone();
         let of_views = view.map(|view| view.vitals());
         peers.iter().for_each(|peers| links.count(peers));
@@ -53,14 +58,27 @@ pub(super) async fn watch(env: Env, roles: Arc<Roles>, memory: Option<MemoryPlan
             pauses: counters.pauses,
             log_reopenings,
             view_rebuilds: of_views.as_ref().map_or(0, |views| views.rebuilds),
-            uncommitted_bytes: space.instances.iter().flat_map(|view| &view.uncommitted).map(|parts| parts.bytes).sum(),
+            uncommitted_bytes: space
+                .instances
+                .iter()
+                .flat_map(|view| &view.uncommitted)
+                .map(|parts| parts.bytes)
+                .sum(),
         };
         samples.add(counters.clone());
 
-        let differing = of_views.as_ref().map(|views| views.differing.clone()).filter(|nodes| !nodes.is_empty());
-        let unsaved = of_views.map(|views| views.saving_for(env.now())).filter(|unsaved| *unsaved >= UNSAVED_MAX);
+        let differing = of_views
+            .as_ref()
+            .map(|views| views.differing.clone())
+            .filter(|nodes| !nodes.is_empty());
+        let unsaved = of_views
+            .map(|views| views.saving_for(env.now()))
+            .filter(|unsaved| *unsaved >= UNSAVED_MAX);
         if let Some(unsaved) = unsaved.filter(|_| !was_unsaved) {
-            tracing::warn!("the disk of the view hangs: it has saved nothing for {} s", unsaved.as_secs());
+            tracing::warn!(
+                "the disk of the view hangs: it has saved nothing for {} s",
+                unsaved.as_secs()
+            );
         }
         was_unsaved = unsaved.is_some();
 
@@ -99,7 +117,9 @@ impl Links {
             let Some(datacenter) = hello.datacenter.clone() else { continue };
             let (sent, lost) = peer.packets_sent_and_lost();
             // A new connection counts from zero.
-            let counted = before.get(&hello.name).filter(|counted| counted.sent <= sent && counted.lost <= lost);
+            let counted = before
+                .get(&hello.name)
+                .filter(|counted| counted.sent <= sent && counted.lost <= lost);
             let counted = counted.copied().unwrap_or_default();
 
             let total = self.totals.entry(datacenter).or_default();

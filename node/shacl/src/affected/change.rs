@@ -1,7 +1,8 @@
 //! Changed facts, and where paths meet them.
 //!
-//! The data before the change is not needed. A path reads the same before and after, up to the first changed fact that it
-//! meets. The way to that fact is unchanged, so it can be followed backwards in the new data.
+//! The data before the change is not needed. A path reads the same before and after, up to the
+//! first changed fact that it meets. The way to that fact is unchanged, so it can be followed
+//! backwards in the new data.
 
 use crate::model::Direction;
 use crate::sets::{Nodes, Pairs, nodes_in, swapped, values_in};
@@ -33,7 +34,8 @@ pub(super) struct Delta<'a> {
 
 impl Change {
     pub fn of_write(write: &Planned) -> Change {
-        let [inserted, deleted] = [&write.inserts, &write.deletes].map(|facts| facts.iter().copied().collect());
+        let [inserted, deleted] =
+            [&write.inserts, &write.deletes].map(|facts| facts.iter().copied().collect());
         Change { inserted, deleted, is_of_write: true }
     }
 
@@ -47,18 +49,23 @@ impl Change {
         };
         let mut present = BTreeSet::new();
         for facts in facts.chunks(BATCH_MAX) {
-            present.extend(data.lookup(facts.iter().map(exactly).collect(), BATCH_MAX + 1).await?.facts);
+            present.extend(
+                data.lookup(facts.iter().map(exactly).collect(), BATCH_MAX + 1).await?.facts,
+            );
         }
         let (inserted, deleted) = facts.iter().partition(|fact| present.contains(*fact));
         Ok(Change { inserted, deleted, is_of_write: false })
     }
 
     pub fn within(&self, graphs: &Graphs) -> Change {
-        let within = |facts: &[Fact]| facts.iter().copied().filter(|fact| graphs.contains(&fact.graph)).collect();
+        let within = |facts: &[Fact]| {
+            facts.iter().copied().filter(|fact| graphs.contains(&fact.graph)).collect()
+        };
         Change { inserted: within(&self.inserted), deleted: within(&self.deleted), ..*self }
     }
 
-    /// Whether it can show or hide the blank nodes of the vocabulary, on which the result of any target may depend.
+    /// Whether it can show or hide the blank nodes of the vocabulary, on which the result of any
+    /// target may depend.
     pub async fn may_change_vocabulary(&self, cx: Cx<'_>) -> Result<bool> {
         let Some(reader) = &cx.setup.vocabulary else { return Ok(false) };
         reader.may_change_copy(cx, [&self.inserted, &self.deleted]).await
@@ -94,7 +101,11 @@ impl<'a> Delta<'a> {
     }
 
     /// The nodes from which a path meets one of the facts.
-    pub fn origins<'f>(&'f self, path: &'f Path, direction: Direction) -> BoxFuture<'f, Result<Nodes>> {
+    pub fn origins<'f>(
+        &'f self,
+        path: &'f Path,
+        direction: Direction,
+    ) -> BoxFuture<'f, Result<Nodes>> {
         Box::pin(async move {
             let mut nodes = Vec::new();
             match path {
@@ -109,21 +120,33 @@ impl<'a> Delta<'a> {
                 }
                 Path::Sequence(parts) => {
                     for part in direction.reversed().order(parts) {
-                        nodes = self.validator.reach(sorted(nodes), part, direction.reversed()).await?;
+                        nodes =
+                            self.validator.reach(sorted(nodes), part, direction.reversed()).await?;
                         nodes.extend(self.origins(part, direction).await?);
                     }
                 }
                 Path::ZeroOrMore(inner) | Path::OneOrMore(inner) => {
-                    let met = self.origins(inner, direction).await?.into_iter().map(|node| (0, node)).collect();
-                    nodes = values_in(&self.validator.repeat(met, inner, direction.reversed()).await?);
+                    let met = self
+                        .origins(inner, direction)
+                        .await?
+                        .into_iter()
+                        .map(|node| (0, node))
+                        .collect();
+                    nodes =
+                        values_in(&self.validator.repeat(met, inner, direction.reversed()).await?);
                 }
             }
             Ok(sorted(nodes))
         })
     }
 
-    /// The nodes and values that a path connects through one of the facts. These must be in the data.
-    pub fn pairs<'f>(&'f self, path: &'f Path, direction: Direction) -> BoxFuture<'f, Result<Pairs>> {
+    /// The nodes and values that a path connects through one of the facts. These must be in the
+    /// data.
+    pub fn pairs<'f>(
+        &'f self,
+        path: &'f Path,
+        direction: Direction,
+    ) -> BoxFuture<'f, Result<Pairs>> {
         Box::pin(async move {
             let validator = self.validator;
             let mut pairs = Vec::new();
@@ -150,7 +173,11 @@ impl<'a> Delta<'a> {
                 }
                 Path::ZeroOrMore(inner) | Path::OneOrMore(inner) => {
                     let back = validator
-                        .repeat(swapped(self.pairs(inner, direction).await?), inner, direction.reversed())
+                        .repeat(
+                            swapped(self.pairs(inner, direction).await?),
+                            inner,
+                            direction.reversed(),
+                        )
                         .await?;
                     pairs = validator.repeat(swapped(back), inner, direction).await?;
                 }

@@ -1,4 +1,5 @@
-//! Finds what a change touches directly: the constraints that read a changed fact, and the new targets.
+//! Finds what a change touches directly: the constraints that read a changed fact, and the new
+//! targets.
 
 use super::change::{Change, Delta};
 use super::triggers::{Effect, Trigger};
@@ -69,7 +70,9 @@ impl Touched {
         constraint: ConstraintId,
         values: &[Id],
     ) -> Result<()> {
-        let pairs = validator.pairs_with(validator.shapes.all[constraint.shape].path.as_ref(), values).await?;
+        let pairs = validator
+            .pairs_with(validator.shapes.all[constraint.shape].path.as_ref(), values)
+            .await?;
         match validator.shapes.constraint(constraint).test.is_of_single_values() {
             true => self.add_pairs(constraint, &pairs),
             false => self.add_nodes(constraint, &nodes_in(&pairs)),
@@ -89,14 +92,19 @@ impl Touched {
 }
 
 impl Search<'_> {
-    /// The positions of the triggers for the changed predicates, and for the classes of their subjects.
+    /// The positions of the triggers for the changed predicates, and for the classes of their
+    /// subjects.
     async fn triggers(&self) -> Result<BTreeSet<usize>> {
         let validator = self.validator;
         let mut lists = BTreeMap::new();
         let mut subjects = Vec::new();
-        for (predicate, pairs) in self.inserted.by_predicate.iter().chain(&self.deleted.by_predicate) {
+        for (predicate, pairs) in
+            self.inserted.by_predicate.iter().chain(&self.deleted.by_predicate)
+        {
             for key in [Some(*predicate), None] {
-                let Some(listed) = validator.shapes.triggers.by_predicate.get(&key) else { continue };
+                let Some(listed) = validator.shapes.triggers.by_predicate.get(&key) else {
+                    continue;
+                };
                 lists.insert(key, listed);
                 if !listed.by_class.is_empty() {
                     subjects.extend(nodes_in(pairs));
@@ -105,11 +113,17 @@ impl Search<'_> {
         }
 
         let types = values_in(&validator.stated_types(&sorted(subjects)).await?);
-        let classes = validator.cx.ids.term_ids(&values_in(&validator.hierarchy(&types, Direction::Forward).await?))?;
+        let classes = validator
+            .cx
+            .ids
+            .term_ids(&values_in(&validator.hierarchy(&types, Direction::Forward).await?))?;
         let mut triggers = BTreeSet::new();
         for listed in lists.into_values() {
             triggers.extend(
-                listed.always.iter().chain(classes.iter().filter_map(|class| listed.by_class.get(class)).flatten()),
+                listed
+                    .always
+                    .iter()
+                    .chain(classes.iter().filter_map(|class| listed.by_class.get(class)).flatten()),
             );
         }
         Ok(triggers)
@@ -152,8 +166,8 @@ impl Search<'_> {
         Ok(self.origins(path).await?.contains(&node))
     }
 
-    /// A new value cannot break a minimum, and a lost one nothing but that and `sh:equals`. Either may mend a constraint,
-    /// which matters only under a negation.
+    /// A new value cannot break a minimum, and a lost one nothing but that and `sh:equals`. Either
+    /// may mend a constraint, which matters only under a negation.
     async fn follow_values(&mut self, shape: ShapeId, path: &Path) -> Result<()> {
         let shapes = self.validator.shapes;
         let gained = self.inserted.pairs(path, Direction::Forward).await?;
@@ -185,8 +199,9 @@ impl Search<'_> {
         let Test::Closed(allowed) = &self.validator.shapes.constraint(constraint).test else {
             unreachable!("only sh:closed has this effect")
         };
-        let forbidden =
-            |delta: &Delta<'_>| delta.steps_where(Direction::Forward, |predicate| !allowed.contains(predicate));
+        let forbidden = |delta: &Delta<'_>| {
+            delta.steps_where(Direction::Forward, |predicate| !allowed.contains(predicate))
+        };
         let mut facts = forbidden(&self.inserted);
         if self.is_negated(constraint.shape) {
             facts.extend(forbidden(&self.deleted));
@@ -244,11 +259,14 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// For the classes that shapes name, at least the nodes whose way to them has one of some types, or a changed subclass.
+    /// For the classes that shapes name, at least the nodes whose way to them has one of some
+    /// types, or a changed subclass.
     async fn members(&self, delta: &Delta<'_>, types: &Pairs) -> Result<BTreeMap<TermId, Nodes>> {
         let validator = self.validator;
         let triggers = &validator.shapes.triggers;
-        let is_named = |class: &TermId| triggers.targeting.contains_key(class) || triggers.testing.contains_key(class);
+        let is_named = |class: &TermId| {
+            triggers.targeting.contains_key(class) || triggers.testing.contains_key(class)
+        };
 
         let mut members = BTreeMap::new();
         let by_class = swapped(validator.with_superclasses(types).await?);
@@ -256,13 +274,19 @@ impl Search<'_> {
             members.insert(validator.cx.ids.term_id(own[0].0)?, values_in(own));
         }
 
-        // A way may have had several deleted facts, so all nodes below any of them count for all classes above any.
+        // A way may have had several deleted facts, so all nodes below any of them count for all
+        // classes above any.
         let subclasses = delta.steps(&rdfs::SUB_CLASS_OF.into(), Direction::Forward);
-        let above = values_in(&validator.hierarchy(&values_in(&subclasses), Direction::Forward).await?);
+        let above =
+            values_in(&validator.hierarchy(&values_in(&subclasses), Direction::Forward).await?);
         let above = Vec::from_iter(validator.cx.ids.term_ids(&above)?.into_iter().filter(is_named));
         if !above.is_empty() {
             let moved = nodes_in(&subclasses);
-            let below = [validator.instances(&moved).await?, validator.named_values(&moved).await?, nodes_in(types)];
+            let below = [
+                validator.instances(&moved).await?,
+                validator.named_values(&moved).await?,
+                nodes_in(types),
+            ];
             let below = sorted(below.concat());
             validator.check_room(below.len().saturating_mul(above.len()) / 4)?;
             members.extend(above.into_iter().map(|class| (class, below.clone())));
@@ -270,7 +294,8 @@ impl Search<'_> {
         Ok(members)
     }
 
-    /// A node of the vocabulary that a query selects becomes a target when the data gives it a type.
+    /// A node of the vocabulary that a query selects becomes a target when the data gives it a
+    /// type.
     fn follow_types_of_vocabulary(&mut self) -> Result<()> {
         let selecting = &self.validator.shapes.triggers.selecting;
         if selecting.is_empty() {

@@ -1,6 +1,9 @@
-//! The index that leads from a changed fact to the shapes that it can concern. It is made once for a set of shapes.
+//! The index that leads from a changed fact to the shapes that it can concern. It is made once for
+//! a set of shapes.
 
-use crate::model::{ConstraintId, Direction, Reach, ShapeId, ShapeTarget, Shapes, Test, ValueTest, properties_of};
+use crate::model::{
+    ConstraintId, Direction, Reach, ShapeId, ShapeTarget, Shapes, Test, ValueTest, properties_of,
+};
 use beam_sparql::algebra::Path;
 use beam_wire::TermId;
 use foldhash::HashMap;
@@ -23,7 +26,8 @@ pub struct Triggers {
 #[derive(Debug, Default)]
 pub(super) struct Listed {
     pub always: Vec<usize>,
-    /// The triggers that count only if the subject of the fact has a class. Thousands of shapes may share `rdfs:label`.
+    /// The triggers that count only if the subject of the fact has a class. Thousands of shapes may
+    /// share `rdfs:label`.
     pub by_class: HashMap<TermId, Vec<usize>>,
 }
 
@@ -41,7 +45,8 @@ pub(super) enum Effect {
     Values,
     /// A constraint may have another result for the node at which the path begins.
     Node(ConstraintId),
-    /// The same for all nodes, if the path meets the fact from its [start](crate::model::Unconnected::start).
+    /// The same for all nodes, if the path meets the fact from its
+    /// [start](crate::model::Unconnected::start).
     AllNodes(ConstraintId, Option<TermId>),
     /// The subject of the fact may have a predicate that a closed shape forbids.
     Predicates(ConstraintId),
@@ -56,7 +61,9 @@ pub(super) enum Effect {
 impl Triggers {
     pub fn of(shapes: &Shapes) -> Triggers {
         let mut triggers = Triggers::default();
-        for (shape, own) in shapes.all.iter().enumerate().filter(|(_, own)| !own.constraints.is_empty()) {
+        for (shape, own) in
+            shapes.all.iter().enumerate().filter(|(_, own)| !own.constraints.is_empty())
+        {
             let mut effects = Vec::from_iter(own.path.clone().map(|path| (path, Effect::Values)));
             for target in &own.targets {
                 effects.extend(triggers.add_target(shape, target));
@@ -77,7 +84,11 @@ impl Triggers {
             ShapeTarget::Class(class) => self.targeting.entry(*class).or_default().push(shape),
             ShapeTarget::Having(property, direction) => {
                 let step = Path::Iri(property.clone());
-                let path = if *direction == Direction::Forward { step } else { Path::Reverse(step.into()) };
+                let path = if *direction == Direction::Forward {
+                    step
+                } else {
+                    Path::Reverse(step.into())
+                };
                 return vec![(path, Effect::FirstValue)];
             }
             ShapeTarget::Query(query) => {
@@ -94,21 +105,30 @@ impl Triggers {
                 classes.iter().for_each(|class| self.testing.entry(*class).or_default().push(id));
                 Vec::new()
             }
-            Test::Equals(path) | Test::Disjoint(path) | Test::Less(path, _) => vec![(path.clone(), Effect::Node(id))],
+            Test::Equals(path) | Test::Disjoint(path) | Test::Less(path, _) => {
+                vec![(path.clone(), Effect::Node(id))]
+            }
             Test::Closed(_) => vec![(Path::Except(Vec::new()), Effect::Predicates(id))],
-            Test::Sparql(sparql) => of_query(&sparql.reach, Effect::Node(id), |start| Effect::AllNodes(id, start)),
-            Test::Each(_) | Test::Count(..) | Test::UniqueLanguages(_) | Test::Property(_) => Vec::new(),
+            Test::Sparql(sparql) => {
+                of_query(&sparql.reach, Effect::Node(id), |start| Effect::AllNodes(id, start))
+            }
+            Test::Each(_) | Test::Count(..) | Test::UniqueLanguages(_) | Test::Property(_) => {
+                Vec::new()
+            }
         }
     }
 
     fn add(&mut self, shapes: &Shapes, trigger: Trigger) {
         let classes = trigger.classes_of_subject(shapes);
         for property in properties_of(&trigger.path) {
-            let listed = self.by_predicate.entry(property.map(|property| shapes.properties[property].id)).or_default();
+            let listed = self
+                .by_predicate
+                .entry(property.map(|property| shapes.properties[property].id))
+                .or_default();
             match &classes {
-                Some(classes) => {
-                    classes.iter().for_each(|class| listed.by_class.entry(*class).or_default().push(self.all.len()))
-                }
+                Some(classes) => classes.iter().for_each(|class| {
+                    listed.by_class.entry(*class).or_default().push(self.all.len())
+                }),
                 None => listed.always.push(self.all.len()),
             }
         }
@@ -117,7 +137,8 @@ impl Triggers {
 }
 
 impl Trigger {
-    /// The classes of which the subject of a changed fact must have one. None if that does not decide.
+    /// The classes of which the subject of a changed fact must have one. None if that does not
+    /// decide.
     fn classes_of_subject(&self, shapes: &Shapes) -> Option<Vec<TermId>> {
         let shape = &shapes.all[self.shape];
         let is_subject_focus = match self.effect {
@@ -127,11 +148,19 @@ impl Trigger {
         };
         let owners = shape.structure.owners.as_ref().filter(|_| is_subject_focus)?;
         let targets = owners.iter().flat_map(|owner| &shapes.all[*owner].targets);
-        targets.map(|target| if let ShapeTarget::Class(class) = target { Some(*class) } else { None }).collect()
+        targets
+            .map(|target| if let ShapeTarget::Class(class) = target { Some(*class) } else { None })
+            .collect()
     }
 }
 
-fn of_query(reach: &Reach, connected: Effect, unconnected: impl Fn(Option<TermId>) -> Effect) -> Vec<(Path, Effect)> {
+fn of_query(
+    reach: &Reach,
+    connected: Effect,
+    unconnected: impl Fn(Option<TermId>) -> Effect,
+) -> Vec<(Path, Effect)> {
     let connected = reach.paths.iter().map(|path| (path.clone(), connected));
-    connected.chain(reach.unconnected.iter().map(|own| (own.path.clone(), unconnected(own.start)))).collect()
+    connected
+        .chain(reach.unconnected.iter().map(|own| (own.path.clone(), unconnected(own.start))))
+        .collect()
 }

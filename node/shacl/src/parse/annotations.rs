@@ -1,4 +1,5 @@
-//! The annotations of SHACL 1.2, which concern one constraint of a shape: `sh:minCount 1 {| sh:severity sh:Warning |}`.
+//! The annotations of SHACL 1.2, which concern one constraint of a shape:
+//! `sh:minCount 1 {| sh:severity sh:Warning |}`.
 
 use crate::graph::ShapesGraph;
 use beam_engine::Result;
@@ -47,9 +48,10 @@ impl<'g> Annotations<'g> {
         }
 
         if severities.len() > 1 && !annotation.is_deactivated {
-            return Err(
-                graph.wrong(shape, "the annotations of a constraint have several values of sh:severity: keep one")
-            );
+            return Err(graph.wrong(
+                shape,
+                "the annotations of a constraint have several values of sh:severity: keep one",
+            ));
         }
         Ok(Annotation { severity: severities.pop_first().cloned(), ..annotation })
     }

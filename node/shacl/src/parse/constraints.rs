@@ -16,41 +16,57 @@ impl<'g> Parser<'g> {
     pub(super) fn test(&mut self, parameter: Parameter<'g>) -> Result<Option<(Test, String)>> {
         let Parameter { graph, shape, name, value } = parameter;
         let named = shown(value);
-        let needs_path = ["minCount", "maxCount", "uniqueLang", "lessThan", "lessThanOrEquals"].contains(&name);
+        let needs_path =
+            ["minCount", "maxCount", "uniqueLang", "lessThan", "lessThanOrEquals"].contains(&name);
         if needs_path && graph.one(shape, "path")?.is_none() {
             return Err(graph.wrong(shape, format!("sh:{name} needs an sh:path")));
         }
         Ok(Some(match name {
             "minCount" | "maxCount" => parameter.counted(Vec::new(), "")?,
-            "qualifiedMinCount" | "qualifiedMaxCount" => match graph.one(shape, "qualifiedValueShape")? {
-                Some(qualified) => parameter
-                    .counted(self.qualified(shape, qualified)?, " that conform to its sh:qualifiedValueShape")?,
-                None => return Ok(None),
-            },
+            "qualifiedMinCount" | "qualifiedMaxCount" => {
+                match graph.one(shape, "qualifiedValueShape")? {
+                    Some(qualified) => parameter.counted(
+                        self.qualified(shape, qualified)?,
+                        " that conform to its sh:qualifiedValueShape",
+                    )?,
+                    None => return Ok(None),
+                }
+            }
             "hasValue" => (
                 Test::Count(1..=usize::MAX, vec![ValueTest::In([TermId::of(value)].into())]),
                 format!("must have the value {named}"),
             ),
             "uniqueLang" if graph.is_on(shape, name) => {
                 let language = Element::Bind(Variable::new_unchecked(THIS), call("LANG"));
-                let pattern = self.add_pattern(Pattern::Sequence(vec![language]), &[VALUE], Sight::Data);
-                (Test::UniqueLanguages(pattern), "must have at most one value in each language".into())
+                let pattern =
+                    self.add_pattern(Pattern::Sequence(vec![language]), &[VALUE], Sight::Data);
+                (
+                    Test::UniqueLanguages(pattern),
+                    "must have at most one value in each language".into(),
+                )
             }
-            "equals" => {
-                (Test::Equals(Path::Iri(self.step(parameter.iri()?))), format!("must have the same values as {named}"))
-            }
-            "disjoint" => {
-                (Test::Disjoint(Path::Iri(self.step(parameter.iri()?))), format!("must not be a value of {named}, too"))
-            }
+            "equals" => (
+                Test::Equals(Path::Iri(self.step(parameter.iri()?))),
+                format!("must have the same values as {named}"),
+            ),
+            "disjoint" => (
+                Test::Disjoint(Path::Iri(self.step(parameter.iri()?))),
+                format!("must not be a value of {named}, too"),
+            ),
             "lessThan" | "lessThanOrEquals" => {
                 let (operator, words) = comparison(name);
-                let filter = self.add_filter(Expression::Compare(operator, [variable(VALUE), variable(THIS)].into()));
+                let filter = self.add_filter(Expression::Compare(
+                    operator,
+                    [variable(VALUE), variable(THIS)].into(),
+                ));
                 (
                     Test::Less(Path::Iri(self.step(parameter.iri()?)), filter),
                     format!("must be {words} each value of {named}"),
                 )
             }
-            "property" if graph.one(value, "path")?.is_none() && !graph.is_on(value, "deactivated") => {
+            "property"
+                if graph.one(value, "path")?.is_none() && !graph.is_on(value, "deactivated") =>
+            {
                 return Err(parameter.must_be("a shape with an sh:path"));
             }
             "property" => (Test::Property(self.shape(value)?), String::new()),
@@ -61,21 +77,28 @@ impl<'g> Parser<'g> {
                     ..parameter
                 });
                 let ignored = ignored.map(|list| self.items(list)).transpose()?.unwrap_or_default();
-                let lacks_path =
-                    |own: &Term| graph.all(own, "path").next().is_none() && !graph.is_on(own, "deactivated");
+                let lacks_path = |own: &Term| {
+                    graph.all(own, "path").next().is_none() && !graph.is_on(own, "deactivated")
+                };
                 if graph.all(shape, "property").any(lacks_path) {
-                    return Err(
-                        graph.wrong(shape, "its sh:closed needs an sh:path in each of its properties".to_owned())
-                    );
+                    return Err(graph.wrong(
+                        shape,
+                        "its sh:closed needs an sh:path in each of its properties".to_owned(),
+                    ));
                 }
-                let declared = graph.all(shape, "property").flat_map(|property| graph.all(property, "path"));
+                let declared =
+                    graph.all(shape, "property").flat_map(|property| graph.all(property, "path"));
                 (
                     Test::Closed(declared.chain(ignored).map(TermId::of).collect()),
                     "must not have this property: the shape is closed".into(),
                 )
             }
             "js" | "expression" => return Err(parameter.unsupported()),
-            _ => return Ok(self.value_test(parameter)?.map(|(test, expects)| (Test::Each(test), expects))),
+            _ => {
+                return Ok(self
+                    .value_test(parameter)?
+                    .map(|(test, expects)| (Test::Each(test), expects)));
+            }
         }))
     }
 
@@ -86,12 +109,19 @@ impl<'g> Parser<'g> {
             _ => named.clone(),
         };
         Ok(Some(match parameter.name {
-            "class" => match self.graph.list(parameter.value).filter(|_| matches!(parameter.value, Term::Blank(_))) {
+            "class" => match self
+                .graph
+                .list(parameter.value)
+                .filter(|_| matches!(parameter.value, Term::Blank(_)))
+            {
                 Some(classes) => (
                     ValueTest::Class(classes.iter().copied().map(TermId::of).collect()),
                     format!("must be an instance of one of {}", listed(&classes)),
                 ),
-                None => (ValueTest::Class(vec![parameter.node()?]), format!("must be an instance of {named}")),
+                None => (
+                    ValueTest::Class(vec![parameter.node()?]),
+                    format!("must be an instance of {named}"),
+                ),
             },
             "in" => {
                 let items = self.items(parameter)?;
@@ -109,30 +139,44 @@ impl<'g> Parser<'g> {
                 format!("must not conform to the shape {inner}"),
             ),
             name @ ("and" | "or" | "xone") => {
-                let shapes =
-                    self.items(parameter)?.into_iter().map(|item| self.shape(item)).collect::<Result<Vec<_>>>()?;
+                let shapes = self
+                    .items(parameter)?
+                    .into_iter()
+                    .map(|item| self.shape(item))
+                    .collect::<Result<Vec<_>>>()?;
                 let (range, words) = match name {
                     "and" => (shapes.len()..=shapes.len(), "all"),
                     "or" => (1..=usize::MAX, "at least one"),
                     _ => (1..=1, "exactly one"),
                 };
-                (ValueTest::Conforms(range, shapes), format!("must conform to {words} of the shapes of sh:{name}"))
+                (
+                    ValueTest::Conforms(range, shapes),
+                    format!("must conform to {words} of the shapes of sh:{name}"),
+                )
             }
             "datatype" => (self.datatype(parameter.iri()?), format!("must be a valid {named}")),
             _ => {
-                return Ok(self
-                    .condition(parameter)?
-                    .map(|(condition, expects)| (ValueTest::Filter(self.add_filter(condition)), expects)));
+                return Ok(self.condition(parameter)?.map(|(condition, expects)| {
+                    (ValueTest::Filter(self.add_filter(condition)), expects)
+                }));
             }
         }))
     }
 
     fn datatype(&mut self, datatype: NamedNode) -> ValueTest {
-        let test = if datatypes::is_parsed(datatype.as_str()) { ValueTest::Datatype } else { ValueTest::Filter };
+        let test = if datatypes::is_parsed(datatype.as_str()) {
+            ValueTest::Datatype
+        } else {
+            ValueTest::Filter
+        };
         let grammar = datatypes::grammar(datatype.as_str());
-        let mut condition = Expression::Compare(Operator::Equal, [call("DATATYPE"), Expression::Iri(datatype)].into());
+        let mut condition = Expression::Compare(
+            Operator::Equal,
+            [call("DATATYPE"), Expression::Iri(datatype)].into(),
+        );
         if let Some(grammar) = grammar {
-            let matches = Expression::call("REGEX", vec![call("STR"), Expression::Literal(grammar.into())]);
+            let matches =
+                Expression::call("REGEX", vec![call("STR"), Expression::Literal(grammar.into())]);
             condition = Expression::And(vec![condition, matches]);
         }
         test(self.add_filter(condition))
@@ -142,8 +186,12 @@ impl<'g> Parser<'g> {
     fn condition(&mut self, parameter: Parameter<'g>) -> Result<Option<(Expression, String)>> {
         let Parameter { graph, shape, name, value } = parameter;
         let (operator, words) = comparison(name);
-        let compared =
-            |left| Ok::<_, beam_engine::QueryError>(Expression::Compare(operator, [left, parameter.literal()?].into()));
+        let compared = |left| {
+            Ok::<_, beam_engine::QueryError>(Expression::Compare(
+                operator,
+                [left, parameter.literal()?].into(),
+            ))
+        };
         let text = lexical(value).unwrap_or_default();
         Ok(Some(match name {
             "minInclusive" | "minExclusive" | "maxInclusive" | "maxExclusive" => {
@@ -165,7 +213,10 @@ impl<'g> Parser<'g> {
             "languageIn" => {
                 let ranges = self.items(parameter)?;
                 let matches = |value: &&'g Term| {
-                    Ok(Expression::call("LANGMATCHES", vec![call("LANG"), Parameter { value, ..parameter }.literal()?]))
+                    Ok(Expression::call(
+                        "LANGMATCHES",
+                        vec![call("LANG"), Parameter { value, ..parameter }.literal()?],
+                    ))
                 };
                 (
                     any(ranges.iter().map(matches).collect::<Result<_>>()?),
@@ -180,25 +231,36 @@ impl<'g> Parser<'g> {
                     _ => Err(parameter.must_be("a kind of node, such as sh:IRI")),
                 };
                 let iri = parameter.iri()?;
-                let (tests, words): (_, Vec<_>) =
-                    iri.as_str().trim_start_matches(SH).split("Or").map(kind).collect::<Result<_>>()?;
+                let (tests, words): (_, Vec<_>) = iri
+                    .as_str()
+                    .trim_start_matches(SH)
+                    .split("Or")
+                    .map(kind)
+                    .collect::<Result<_>>()?;
                 (any(tests), format!("must be {}", words.join(" or ")))
             }
             _ => return Ok(None),
         }))
     }
 
-    /// With `sh:qualifiedValueShapesDisjoint`, a value that conforms to the shape of a sibling does not count.
+    /// With `sh:qualifiedValueShapesDisjoint`, a value that conforms to the shape of a sibling does
+    /// not count.
     fn qualified(&mut self, shape: &Term, qualified: &'g Term) -> Result<Vec<ValueTest>> {
         let graph = self.graph;
         let mut tests = vec![ValueTest::Conforms(1..=1, vec![self.shape(qualified)?])];
         if graph.is_on(shape, "qualifiedValueShapesDisjoint") {
             self.meter.spend(PART_STEPS * graph.0.len())?;
-            let parents = graph.0.keys().filter(|parent| graph.all(parent, "property").any(|own| own == shape));
+            let parents = graph
+                .0
+                .keys()
+                .filter(|parent| graph.all(parent, "property").any(|own| own == shape));
             let siblings = parents
                 .flat_map(|parent| graph.all(parent, "property"))
                 .flat_map(|own| graph.all(own, "qualifiedValueShape"));
-            let others = siblings.filter(|own| *own != qualified).map(|own| self.shape(own)).collect::<Result<_>>()?;
+            let others = siblings
+                .filter(|own| *own != qualified)
+                .map(|own| self.shape(own))
+                .collect::<Result<_>>()?;
             tests.push(ValueTest::Conforms(0..=0, others));
         }
         Ok(tests)
@@ -210,7 +272,10 @@ impl Parameter<'_> {
         let count = self.count()?;
         let (operator, words) = comparison(self.name);
         let range = if operator == Operator::LessOrEqual { 0..=count } else { count..=usize::MAX };
-        Ok((Test::Count(range, tests), format!("the number of values{which} must be {words} {count}")))
+        Ok((
+            Test::Count(range, tests),
+            format!("the number of values{which} must be {words} {count}"),
+        ))
     }
 }
 
@@ -219,7 +284,9 @@ fn comparison(name: &str) -> (Operator, &'static str) {
     match name {
         "minExclusive" => (Operator::Greater, "greater than"),
         "maxExclusive" | "lessThan" => (Operator::Less, "less than"),
-        "minInclusive" | "minLength" | "minCount" | "qualifiedMinCount" => (Operator::GreaterOrEqual, "at least"),
+        "minInclusive" | "minLength" | "minCount" | "qualifiedMinCount" => {
+            (Operator::GreaterOrEqual, "at least")
+        }
         _ => (Operator::LessOrEqual, "at most"),
     }
 }

@@ -1,12 +1,15 @@
-//! Which literals are well-formed: those of XML Schema's datatypes (XML Schema 1.1, part 2, sections 3.3 and 3.4), and geometries.
+//! Which literals are well-formed: those of XML Schema's datatypes (XML Schema 1.1, part 2,
+//! sections 3.3 and 3.4), and geometries.
 
 use beam_geo::Geometry;
 use beam_wire::term::XSD;
 
 /// The datatypes whose values the engine parses.
-const PARSED: &str = "boolean integer decimal float double long int short byte unsignedLong unsignedInt unsignedShort \
-    unsignedByte positiveInteger negativeInteger nonNegativeInteger nonPositiveInteger dateTime dateTimeStamp date time \
-    gYear gYearMonth gMonthDay gMonth gDay duration yearMonthDuration dayTimeDuration";
+const PARSED: &str = "boolean integer decimal float double long int short byte unsignedLong \
+                      unsignedInt unsignedShort unsignedByte positiveInteger negativeInteger \
+                      nonNegativeInteger nonPositiveInteger dateTime dateTimeStamp date time \
+                      gYear gYearMonth gMonthDay gMonth gDay duration yearMonthDuration \
+                      dayTimeDuration";
 
 /// A name without a colon.
 const LOCAL_NAME: &str = r"[\i-[:]][\c-[:]]*";
@@ -15,7 +18,8 @@ const DIGIT: &str = "([A-Za-z0-9+/] ?)";
 
 /// Whether a literal of a datatype is well-formed only if the engine finds its value.
 pub fn is_parsed(datatype: &str) -> bool {
-    Geometry::is_datatype(datatype) || PARSED.split(' ').any(|name| datatype.strip_prefix(XSD) == Some(name))
+    Geometry::is_datatype(datatype)
+        || PARSED.split(' ').any(|name| datatype.strip_prefix(XSD) == Some(name))
 }
 
 /// The regular expression, in XPath's syntax, that a literal of a datatype must match.
@@ -26,7 +30,8 @@ pub fn grammar(datatype: &str) -> Option<String> {
         "hexBinary" => "([0-9a-fA-F]{2})*".into(),
         "base64Binary" => {
             format!(
-                "(({DIGIT}{{4}})*({DIGIT}{{3}}[A-Za-z0-9+/]|{DIGIT}{{2}}[AEIMQUYcgkosw048] ?=|{DIGIT}[AQgw] ?= ?=))?"
+                "(({DIGIT}{{4}})*({DIGIT}{{3}}[A-Za-z0-9+/]|{DIGIT}{{2}}[AEIMQUYcgkosw048] \
+                 ?=|{DIGIT}[AQgw] ?= ?=))?"
             )
         }
         "language" => "[a-zA-Z]{1,8}(-[a-zA-Z0-9]{1,8})*".into(),

@@ -1,4 +1,5 @@
-//! Turns the patterns in `GRAPH $shapesGraph` into tables, because the shapes need not be in the database.
+//! Turns the patterns in `GRAPH $shapesGraph` into tables, because the shapes need not be in the
+//! database.
 
 use super::Parser;
 use crate::graph::to_oxrdf;
@@ -11,8 +12,12 @@ use std::collections::{BTreeMap, BTreeSet};
 type Pairs<'g> = BTreeSet<[&'g Term; 2]>;
 
 impl<'g> Parser<'g> {
-    pub fn matches(&self, TriplePattern { subject, predicate, object }: &TriplePattern) -> Result<Pattern> {
-        let facts = self.facts(|own| matches!(predicate, Name::Variable(_)) || predicate.as_str() == own);
+    pub fn matches(
+        &self,
+        TriplePattern { subject, predicate, object }: &TriplePattern,
+    ) -> Result<Pattern> {
+        let facts =
+            self.facts(|own| matches!(predicate, Name::Variable(_)) || predicate.as_str() == own);
         let rows = facts.map(|([s, o], p)| [s.clone(), Term::Iri(p.into()), o.clone()]);
         self.table([subject.clone(), predicate.clone().into(), object.clone()], rows)
     }
@@ -22,22 +27,34 @@ impl<'g> Parser<'g> {
     }
 
     /// The subject and the object of each fact with some predicates, and its predicate.
-    fn facts(&self, is_wanted: impl Fn(&str) -> bool) -> impl Iterator<Item = ([&'g Term; 2], &'g str)> {
-        let properties = self.graph.0.iter().flat_map(|(subject, own)| std::iter::repeat(subject).zip(own));
+    fn facts(
+        &self,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> impl Iterator<Item = ([&'g Term; 2], &'g str)> {
+        let properties =
+            self.graph.0.iter().flat_map(|(subject, own)| std::iter::repeat(subject).zip(own));
         let wanted = properties.filter(move |(_, (predicate, _))| is_wanted(predicate));
         wanted.flat_map(|(s, (p, objects))| objects.iter().map(move |o| ([s, o], p.as_str())))
     }
 
     fn pairs(&self, path: &Path) -> Result<Pairs<'g>> {
-        let steps = |is_wanted: &dyn Fn(&str) -> bool| Pairs::from_iter(self.facts(is_wanted).map(|(pair, _)| pair));
-        let empty = || Pairs::from_iter(steps(&|_| true).into_iter().flatten().map(|node| [node; 2]));
-        let all = |parts: &[Path]| parts.iter().map(|part| self.pairs(part)).collect::<Result<Vec<_>>>();
+        let steps = |is_wanted: &dyn Fn(&str) -> bool| {
+            Pairs::from_iter(self.facts(is_wanted).map(|(pair, _)| pair))
+        };
+        let empty =
+            || Pairs::from_iter(steps(&|_| true).into_iter().flatten().map(|node| [node; 2]));
+        let all =
+            |parts: &[Path]| parts.iter().map(|part| self.pairs(part)).collect::<Result<Vec<_>>>();
         let pairs = match path {
             Path::Iri(iri) => steps(&|own| iri == own),
             Path::Except(iris) => steps(&|own| iris.iter().all(|iri| iri != own)),
-            Path::Reverse(inner) => self.pairs(inner)?.into_iter().map(|[from, to]| [to, from]).collect(),
+            Path::Reverse(inner) => {
+                self.pairs(inner)?.into_iter().map(|[from, to]| [to, from]).collect()
+            }
             Path::Alternative(parts) => all(parts)?.into_iter().flatten().collect(),
-            Path::Sequence(parts) => all(parts)?.iter().try_fold(empty(), |so_far, next| self.joined(&so_far, next))?,
+            Path::Sequence(parts) => {
+                all(parts)?.iter().try_fold(empty(), |so_far, next| self.joined(&so_far, next))?
+            }
             Path::ZeroOrOne(inner) => &empty() | &self.pairs(inner)?,
             Path::ZeroOrMore(inner) => &empty() | &self.repeated(inner)?,
             Path::OneOrMore(inner) => self.repeated(inner)?,

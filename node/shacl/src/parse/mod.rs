@@ -1,4 +1,5 @@
-//! Reads the shapes that have targets, and all that they refer to. It goes on after an obstacle, to list them all.
+//! Reads the shapes that have targets, and all that they refer to. It goes on after an obstacle, to
+//! list them all.
 
 mod annotations;
 mod constraints;
@@ -13,7 +14,8 @@ mod sparql;
 use super::affected::Triggers;
 use super::graph::{ShapesGraph, lexical, obstacle, sh, to_oxrdf};
 use super::model::{
-    Constraint, Direction, PATH, PatternId, Property, Shape, ShapeId, ShapeTarget, Shapes, THIS, VALUE,
+    Constraint, Direction, PATH, PatternId, Property, Shape, ShapeId, ShapeTarget, Shapes, THIS,
+    VALUE,
 };
 use super::structure::{self, Structure};
 use annotations::Annotations;
@@ -34,13 +36,16 @@ const PART_BYTES: usize = 512;
 const PART_STEPS: usize = 2000;
 const OWL_CLASS: &str = "http://www.w3.org/2002/07/owl#Class";
 /// An instance of these classes is both a shape and a class.
-const SHAPE_CLASSES: [&str; 2] = ["http://www.w3.org/ns/shacl#ShapeClass", "http://datashapes.org/dash#ShapeClass"];
+const SHAPE_CLASSES: [&str; 2] =
+    ["http://www.w3.org/ns/shacl#ShapeClass", "http://datashapes.org/dash#ShapeClass"];
 /// The namespaces of the properties of node expressions.
-const OF_EXPRESSIONS: [&str; 3] = [SH, "http://www.w3.org/ns/shacl-node-expr#", "http://www.w3.org/ns/sparql#"];
+const OF_EXPRESSIONS: [&str; 3] =
+    [SH, "http://www.w3.org/ns/shacl-node-expr#", "http://www.w3.org/ns/sparql#"];
 /// If a node of a path has several of these properties, the first one counts.
 pub const PATH_OPERATORS: [&str; 5] =
     ["alternativePath", "inversePath", "zeroOrMorePath", "oneOrMorePath", "zeroOrOnePath"];
-const TARGETS: [&str; 5] = ["targetNode", "targetClass", "targetSubjectsOf", "targetObjectsOf", "target"];
+const TARGETS: [&str; 5] =
+    ["targetNode", "targetClass", "targetSubjectsOf", "targetObjectsOf", "target"];
 
 /// For how long the verdicts of shapes must hold.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -69,14 +74,20 @@ struct Parser<'g> {
     weakened: BTreeSet<ShapeId>,
     /// The constraint components that the graph defines.
     components: Vec<&'g Term>,
-    /// The nodes of the shapes so far, with their names. Those beyond [`Shapes::all`] are still to be read.
+    /// The nodes of the shapes so far, with their names. Those beyond [`Shapes::all`] are still to
+    /// be read.
     nodes: Vec<(&'g Term, String)>,
     positions: BTreeMap<&'g Term, ShapeId>,
     /// The pattern of each condition so far, by its text.
     filters: BTreeMap<String, PatternId>,
 }
 
-pub fn shapes(graph: &ShapesGraph, usage: Usage, unusable: Unusable, meter: &Meter<'_>) -> Result<Shapes> {
+pub fn shapes(
+    graph: &ShapesGraph,
+    usage: Usage,
+    unusable: Unusable,
+    meter: &Meter<'_>,
+) -> Result<Shapes> {
     let mut parser = Parser {
         graph,
         meter,
@@ -95,7 +106,9 @@ pub fn shapes(graph: &ShapesGraph, usage: Usage, unusable: Unusable, meter: &Met
 
     for node in graph.0.keys().filter(|node| !graph.is_on(node, "deactivated")) {
         meter.spend(PART_STEPS)?;
-        let is_start = |parameter: Parameter<'_>| TARGETS.contains(&parameter.name) || parameter.name == "entailment";
+        let is_start = |parameter: Parameter<'_>| {
+            TARGETS.contains(&parameter.name) || parameter.name == "entailment"
+        };
         if parser.parameters(node).any(is_start) || parser.is_own_target(node) {
             parser.add_node(node, graph.name(node));
         }
@@ -130,17 +143,26 @@ pub fn components(graph: &ShapesGraph) -> Vec<&Term> {
 }
 
 /// The node with the query that checks a component, in a shape with or without a path.
-pub fn validator_of<'g>(graph: &'g ShapesGraph, component: &Term, has_path: bool) -> Option<&'g Term> {
+pub fn validator_of<'g>(
+    graph: &'g ShapesGraph,
+    component: &Term,
+    has_path: bool,
+) -> Option<&'g Term> {
     let own = if has_path { "propertyValidator" } else { "nodeValidator" };
-    graph.all(component, own).chain(graph.all(component, "validator")).find(|node| graph.has_query(node))
+    graph
+        .all(component, own)
+        .chain(graph.all(component, "validator"))
+        .find(|node| graph.has_query(node))
 }
 
 /// Whether a value of `sh:targetNode` is a node expression of SHACL 1.2, and not the target itself.
 pub fn is_expression(graph: &ShapesGraph, value: &Term) -> bool {
     let is_of_expression = |predicate: &String| {
-        predicate == rdf::FIRST.as_str() || OF_EXPRESSIONS.iter().any(|namespace| predicate.starts_with(namespace))
+        predicate == rdf::FIRST.as_str()
+            || OF_EXPRESSIONS.iter().any(|namespace| predicate.starts_with(namespace))
     };
-    matches!(value, Term::Blank(_)) && graph.0.get(value).is_some_and(|own| own.keys().any(is_of_expression))
+    matches!(value, Term::Blank(_))
+        && graph.0.get(value).is_some_and(|own| own.keys().any(is_of_expression))
 }
 
 impl<'g> Parser<'g> {
@@ -152,13 +174,17 @@ impl<'g> Parser<'g> {
             .into_iter()
             .flatten()
             .filter_map(|(predicate, values)| Some((predicate.strip_prefix(SH)?, values)));
-        own.flat_map(move |(name, values)| values.iter().map(move |value| Parameter { graph, shape, name, value }))
+        own.flat_map(move |(name, values)| {
+            values.iter().map(move |value| Parameter { graph, shape, name, value })
+        })
     }
 
     /// Whether a node is both a shape and a class.
     fn is_own_target(&self, node: &Term) -> bool {
-        let is_shape = self.graph.is_a(node, &[&format!("{SH}NodeShape"), &format!("{SH}PropertyShape")]);
-        (is_shape && self.graph.is_a(node, &[rdfs::CLASS.as_str(), OWL_CLASS])) || self.graph.is_a(node, &SHAPE_CLASSES)
+        let is_shape =
+            self.graph.is_a(node, &[&format!("{SH}NodeShape"), &format!("{SH}PropertyShape")]);
+        (is_shape && self.graph.is_a(node, &[rdfs::CLASS.as_str(), OWL_CLASS]))
+            || self.graph.is_a(node, &SHAPE_CLASSES)
     }
 
     /// The position of a shape that the current one refers to.
@@ -170,7 +196,8 @@ impl<'g> Parser<'g> {
             return Ok(*known);
         }
         let own = self.graph.name(node);
-        let name = if own.starts_with("_:") { self.nodes[self.shapes.all.len()].1.clone() } else { own };
+        let name =
+            if own.starts_with("_:") { self.nodes[self.shapes.all.len()].1.clone() } else { own };
         Ok(self.add_node(node, name))
     }
 
@@ -207,7 +234,9 @@ impl<'g> Parser<'g> {
             return Ok(shape);
         }
 
-        let path = self.attempt(|this| graph.one(node, "path")?.map(|path| this.path(node, path, 0)).transpose())?;
+        let path = self.attempt(|this| {
+            graph.one(node, "path")?.map(|path| this.path(node, path, 0)).transpose()
+        })?;
         let is_path_readable = path.is_some();
         shape.path = path.flatten();
         shape.targets = self.targets(&shape, node)?;
@@ -217,7 +246,9 @@ impl<'g> Parser<'g> {
         let earlier_obstacles = self.shapes.obstacles.len();
         for parameter in self.parameters(node) {
             self.pay(1)?;
-            shape.constraints.extend(self.attempt(|this| this.constraint(parameter, &severity))?.flatten());
+            shape
+                .constraints
+                .extend(self.attempt(|this| this.constraint(parameter, &severity))?.flatten());
         }
         self.add_sparql_constraints(&mut shape, &severity)?;
 
@@ -230,9 +261,16 @@ impl<'g> Parser<'g> {
         Ok(shape)
     }
 
-    /// Returns the constraint that a parameter states. Returns none if it states no constraint of SHACL Core, or an annotation deactivates it.
-    fn constraint(&mut self, parameter: Parameter<'g>, of_shape: &Term) -> Result<Option<Constraint>> {
-        let annotation = self.annotations.on(parameter.shape, &[(&[SH, parameter.name].concat(), parameter.value)])?;
+    /// Returns the constraint that a parameter states. Returns none if it states no constraint of
+    /// SHACL Core, or an annotation deactivates it.
+    fn constraint(
+        &mut self,
+        parameter: Parameter<'g>,
+        of_shape: &Term,
+    ) -> Result<Option<Constraint>> {
+        let annotation = self
+            .annotations
+            .on(parameter.shape, &[(&[SH, parameter.name].concat(), parameter.value)])?;
         if annotation.is_deactivated {
             return Ok(None);
         }
@@ -245,12 +283,15 @@ impl<'g> Parser<'g> {
     }
 
     fn targets(&mut self, shape: &Shape, node: &'g Term) -> Result<Vec<ShapeTarget>> {
-        let mut targets = Vec::from_iter(self.is_own_target(node).then(|| ShapeTarget::Class(TermId::of(node))));
+        let mut targets =
+            Vec::from_iter(self.is_own_target(node).then(|| ShapeTarget::Class(TermId::of(node))));
         for parameter in self.parameters(node) {
-            targets.extend(self.attempt(|this| this.target(shape, parameter))?.into_iter().flatten());
+            targets
+                .extend(self.attempt(|this| this.target(shape, parameter))?.into_iter().flatten());
         }
 
-        let listed = self.graph.all(node, "targetNode").filter(|own| !is_expression(self.graph, own));
+        let listed =
+            self.graph.all(node, "targetNode").filter(|own| !is_expression(self.graph, own));
         let listed = listed.map(|own| Ok((TermId::of(own), to_oxrdf(own)?)));
         let listed: BTreeMap<_, _> = listed.collect::<Result<_>>()?;
         targets.extend((!listed.is_empty()).then_some(ShapeTarget::Nodes(listed)));
@@ -260,10 +301,17 @@ impl<'g> Parser<'g> {
     fn target(&mut self, shape: &Shape, parameter: Parameter<'g>) -> Result<Vec<ShapeTarget>> {
         Ok(match parameter.name {
             "targetClass" => vec![ShapeTarget::Class(parameter.node()?)],
-            "targetSubjectsOf" => vec![ShapeTarget::Having(self.step(parameter.iri()?), Direction::Forward)],
-            "targetObjectsOf" => vec![ShapeTarget::Having(self.step(parameter.iri()?), Direction::Backward)],
+            "targetSubjectsOf" => {
+                vec![ShapeTarget::Having(self.step(parameter.iri()?), Direction::Forward)]
+            }
+            "targetObjectsOf" => {
+                vec![ShapeTarget::Having(self.step(parameter.iri()?), Direction::Backward)]
+            }
             "target" => self.query_targets(shape, parameter)?,
-            "targetNode" if is_expression(self.graph, parameter.value) && self.graph.has_query(parameter.value) => {
+            "targetNode"
+                if is_expression(self.graph, parameter.value)
+                    && self.graph.has_query(parameter.value) =>
+            {
                 vec![self.select_expression(shape, parameter.value)?]
             }
             "entailment" => return Err(parameter.unsupported()),
@@ -273,8 +321,12 @@ impl<'g> Parser<'g> {
 
     fn path(&mut self, shape: &Term, node: &'g Term, depth: usize) -> Result<Path> {
         let graph = self.graph;
-        let wrong =
-            || graph.wrong(shape, format!("its sh:path is no path of SHACL, or is nested more than {DEPTH_MAX} deep"));
+        let wrong = || {
+            graph.wrong(
+                shape,
+                format!("its sh:path is no path of SHACL, or is nested more than {DEPTH_MAX} deep"),
+            )
+        };
         self.pay(1)?;
         match node {
             _ if depth > DEPTH_MAX => return Err(wrong()),
@@ -288,7 +340,8 @@ impl<'g> Parser<'g> {
             return parts(items).map(Path::Sequence);
         }
         if let Some(list) = graph.one(node, "alternativePath")? {
-            return parts(graph.list(list).filter(|items| !items.is_empty()).ok_or_else(wrong)?).map(Path::Alternative);
+            return parts(graph.list(list).filter(|items| !items.is_empty()).ok_or_else(wrong)?)
+                .map(Path::Alternative);
         }
         let operators = [
             ("inversePath", Path::Reverse as fn(_) -> _),
@@ -304,7 +357,10 @@ impl<'g> Parser<'g> {
     }
 
     fn items(&self, parameter: Parameter<'g>) -> Result<Vec<&'g Term>> {
-        let items = self.graph.list(parameter.value).ok_or_else(|| parameter.must_be("a list, such as ( a b )"))?;
+        let items = self
+            .graph
+            .list(parameter.value)
+            .ok_or_else(|| parameter.must_be("a list, such as ( a b )"))?;
         self.pay(items.len()).map(|()| items)
     }
 
@@ -328,7 +384,11 @@ impl<'g> Parser<'g> {
         if let Some(known) = self.filters.get(&text) {
             return *known;
         }
-        let pattern = self.add_pattern(Pattern::default().filtered(vec![condition]), &[THIS, VALUE], Sight::Data);
+        let pattern = self.add_pattern(
+            Pattern::default().filtered(vec![condition]),
+            &[THIS, VALUE],
+            Sight::Data,
+        );
         self.filters.insert(text, pattern);
         pattern
     }
@@ -341,6 +401,7 @@ impl<'g> Parser<'g> {
 }
 
 fn fact(predicate: Name) -> Pattern {
-    let [subject, object] = [THIS, VALUE].map(|name| TermPattern::Variable(Variable::new_unchecked(name)));
+    let [subject, object] =
+        [THIS, VALUE].map(|name| TermPattern::Variable(Variable::new_unchecked(name)));
     Pattern::Triples(vec![TriplePattern { subject, predicate, object }])
 }

@@ -1,7 +1,7 @@
 //! Prepares a query for its pre-bound variables, and refuses what appendix A of SHACL forbids.
 //!
-//! A pre-bound variable is compiled as one from outside of an EXISTS, so one run serves many focus nodes. Patterns in
-//! `GRAPH $shapesGraph` become tables of their matches.
+//! A pre-bound variable is compiled as one from outside of an EXISTS, so one run serves many focus
+//! nodes. Patterns in `GRAPH $shapesGraph` become tables of their matches.
 
 use super::sparql::{GRAPH_VARIABLE, invalid};
 use super::{Parser, Usage};
@@ -19,12 +19,18 @@ pub struct PreBinding<'p, 'g> {
 }
 
 impl PreBinding<'_, '_> {
-    pub fn visit(&mut self, node: Child<&mut Pattern, &mut Expression, &mut Variable>, in_shapes: bool) -> Result<()> {
+    pub fn visit(
+        &mut self,
+        node: Child<&mut Pattern, &mut Expression, &mut Variable>,
+        in_shapes: bool,
+    ) -> Result<()> {
         let mut children = Vec::new();
         match node {
             Child::Pattern(pattern) => {
                 match pattern {
-                    Pattern::Graph(Name::Variable(name), inner) if name.as_str() == GRAPH_VARIABLE => {
+                    Pattern::Graph(Name::Variable(name), inner)
+                        if name.as_str() == GRAPH_VARIABLE =>
+                    {
                         *pattern = std::mem::take(&mut **inner);
                         return self.visit(Child::Pattern(pattern), true);
                     }
@@ -38,7 +44,9 @@ impl PreBinding<'_, '_> {
                         return Ok(());
                     }
                     Pattern::Path(way) if in_shapes => {
-                        *pattern = self.parser.path_matches([way.subject.clone(), way.object.clone()], &way.path)?;
+                        *pattern = self
+                            .parser
+                            .path_matches([way.subject.clone(), way.object.clone()], &way.path)?;
                         return Ok(());
                     }
                     Pattern::Group(_, keys, _) if keys.is_empty() && !self.given.is_empty() => {
@@ -51,12 +59,13 @@ impl PreBinding<'_, '_> {
                 pattern.children_mut(&mut |child| children.push(child));
             }
             Child::Expression(expression) => {
-                if let Some((name @ ("NOW" | "RAND" | "UUID" | "STRUUID"), _)) = expression.as_call()
+                if let Some((name @ ("NOW" | "RAND" | "UUID" | "STRUUID"), _)) =
+                    expression.as_call()
                     && self.parser.usage == Usage::Stored
                 {
                     return Err(invalid(&format!(
-                        "a shape of the database cannot call {name}, because data could break it without a write: \
-                         check it with `beam validate`"
+                        "a shape of the database cannot call {name}, because data could break it \
+                         without a write: check it with `beam validate`"
                     )));
                 }
                 expression.children_mut(&mut |child| children.push(child));
@@ -71,14 +80,20 @@ impl PreBinding<'_, '_> {
         let has_focus = self.given.contains(&THIS);
         match pattern {
             Pattern::Service(..) => return Err(invalid("SHACL allows no SERVICE")),
-            Pattern::Values(_) if has_focus => return Err(invalid("SHACL allows no VALUES: use FILTER with IN")),
-            Pattern::Sequence(elements) => elements.iter().try_for_each(|element| match element {
-                Element::Minus(_) if has_focus => Err(invalid("SHACL allows no MINUS: use FILTER NOT EXISTS")),
-                Element::Bind(variable, _) if self.given.contains(&variable.as_str()) => {
-                    Err(invalid(&format!("{variable} is bound already")))
-                }
-                _ => Ok(()),
-            })?,
+            Pattern::Values(_) if has_focus => {
+                return Err(invalid("SHACL allows no VALUES: use FILTER with IN"));
+            }
+            Pattern::Sequence(elements) => {
+                elements.iter().try_for_each(|element| match element {
+                    Element::Minus(_) if has_focus => {
+                        Err(invalid("SHACL allows no MINUS: use FILTER NOT EXISTS"))
+                    }
+                    Element::Bind(variable, _) if self.given.contains(&variable.as_str()) => {
+                        Err(invalid(&format!("{variable} is bound already")))
+                    }
+                    _ => Ok(()),
+                })?
+            }
             Pattern::Project(_, variables) => {
                 if std::mem::replace(&mut self.is_nested, true)
                     && has_focus
@@ -94,7 +109,8 @@ impl PreBinding<'_, '_> {
         Ok(())
     }
 
-    /// Without GROUP BY there is one group even if no row matches. The pre-bound keys have taken that away.
+    /// Without GROUP BY there is one group even if no row matches. The pre-bound keys have taken
+    /// that away.
     fn add_empty_group(&self, group: &mut Pattern) -> Result<()> {
         let mut parts = 1;
         group.variables(&mut |_| parts += 1);

@@ -1,9 +1,10 @@
 //! Finds the paths along which a query reads from its focus node.
 //!
-//! `$this :code ?c . ?other :code ?c` reads along `:code` and `:code/^:code`. Its rows for a node can change only if one
-//! of these paths meets a changed fact. That holds because a pattern is reached only through others that every row with
-//! a match of it must match, too. A pattern that nothing connects with the focus node can change the rows of all nodes.
-//! If one of its ends is an IRI, as in `?p a :Relation`, that takes a changed fact which the path from this IRI meets.
+//! `$this :code ?c . ?other :code ?c` reads along `:code` and `:code/^:code`. Its rows for a node
+//! can change only if one of these paths meets a changed fact. That holds because a pattern is
+//! reached only through others that every row with a match of it must match, too. A pattern that
+//! nothing connects with the focus node can change the rows of all nodes. If one of its ends is an
+//! IRI, as in `?p a :Relation`, that takes a changed fact which the path from this IRI meets.
 
 use crate::model::{Reach, Unconnected};
 use beam_engine::parts::Meter;
@@ -25,7 +26,8 @@ const LOOK_STEPS: usize = 200;
 pub struct QueryBindings {
     /// For some variables, the steps from the focus node to each value that matters.
     steps: BTreeMap<String, Vec<Path>>,
-    /// The variables that the group has certainly bound so far. Only these restrict OPTIONAL and EXISTS.
+    /// The variables that the group has certainly bound so far. Only these restrict OPTIONAL and
+    /// EXISTS.
     bound: BTreeSet<String>,
 }
 
@@ -88,7 +90,8 @@ impl Atom {
 }
 
 impl Analysis<'_> {
-    /// Analyses a pattern that is joined with rows of which something is known. Returns what is known of its own rows.
+    /// Analyses a pattern that is joined with rows of which something is known. Returns what is
+    /// known of its own rows.
     pub fn joined(&mut self, pattern: &Pattern, outer: &QueryBindings) -> Result<QueryBindings> {
         self.group(pattern, QueryBindings { steps: outer.steps.clone(), bound: BTreeSet::new() })
     }
@@ -96,7 +99,9 @@ impl Analysis<'_> {
     fn group(&mut self, pattern: &Pattern, mut known: QueryBindings) -> Result<QueryBindings> {
         self.meter.spend(LOOK_STEPS * (1 + known.steps.len()))?;
         known.merge(self.everywhere.clone());
-        let among = |variables: &[Variable], name: &str| variables.iter().any(|variable| variable.as_str() == name);
+        let among = |variables: &[Variable], name: &str| {
+            variables.iter().any(|variable| variable.as_str() == name)
+        };
         let mut open = Vec::new();
         match pattern {
             Pattern::Triples(_) | Pattern::Path(_) => self.join(pattern, &mut known, &mut open)?,
@@ -112,7 +117,9 @@ impl Analysis<'_> {
                 known.merge(inside.only(|name| among(variables, name)));
             }
             // Which rows are first depends on the rows of all values.
-            Pattern::Slice(inner, ..) => known.merge(self.joined(inner, &QueryBindings::default())?),
+            Pattern::Slice(inner, ..) => {
+                known.merge(self.joined(inner, &QueryBindings::default())?)
+            }
             Pattern::Graph(_, inner) => {
                 // Without a triple of its own, GRAPH asks whether the graph has any fact.
                 if !matches!(&**inner, Pattern::Triples(triples) if !triples.is_empty()) {
@@ -134,7 +141,12 @@ impl Analysis<'_> {
         Ok(known)
     }
 
-    fn element(&mut self, element: &Element, known: &mut QueryBindings, open: &mut Vec<Atom>) -> Result<()> {
+    fn element(
+        &mut self,
+        element: &Element,
+        known: &mut QueryBindings,
+        open: &mut Vec<Atom>,
+    ) -> Result<()> {
         match element {
             Element::Join(pattern) => self.join(pattern, known, open)?,
             Element::Optional(pattern, conditions) => {
@@ -142,7 +154,9 @@ impl Analysis<'_> {
                 both.merge(self.joined(pattern, &both)?);
                 conditions.iter().try_for_each(|condition| self.expression(condition, &both))?;
             }
-            Element::Lateral(pattern) | Element::Minus(pattern) => _ = self.joined(pattern, &known.only_bound())?,
+            Element::Lateral(pattern) | Element::Minus(pattern) => {
+                _ = self.joined(pattern, &known.only_bound())?
+            }
             Element::Bind(alias, Expression::Variable(variable)) => {
                 if let Some(steps) = known.only_bound().steps.remove(variable.as_str()) {
                     known.merge(QueryBindings::default().with(alias.as_str(), steps));
@@ -154,11 +168,22 @@ impl Analysis<'_> {
     }
 
     /// `open` has the atoms of the group that are not connected yet.
-    fn join(&mut self, pattern: &Pattern, known: &mut QueryBindings, open: &mut Vec<Atom>) -> Result<()> {
+    fn join(
+        &mut self,
+        pattern: &Pattern,
+        known: &mut QueryBindings,
+        open: &mut Vec<Atom>,
+    ) -> Result<()> {
         match pattern {
-            Pattern::Triples(triples) => open.extend(triples.iter().map(|triple| self.atom(triple))),
-            Pattern::Path(own) => open.push(self.between([&own.subject, &own.object], own.path.clone())),
-            Pattern::Sequence(elements) if elements.iter().all(|element| matches!(element, Element::Join(_))) => {
+            Pattern::Triples(triples) => {
+                open.extend(triples.iter().map(|triple| self.atom(triple)))
+            }
+            Pattern::Path(own) => {
+                open.push(self.between([&own.subject, &own.object], own.path.clone()))
+            }
+            Pattern::Sequence(elements)
+                if elements.iter().all(|element| matches!(element, Element::Join(_))) =>
+            {
                 elements.iter().try_for_each(|element| self.element(element, known, open))?
             }
             _ => known.merge(self.joined(pattern, known)?),
@@ -176,16 +201,22 @@ impl Analysis<'_> {
             };
             // The step from a class to its instances leads to many nodes, so it is the last choice.
             let rank = |&(position, end): &(usize, usize)| {
-                end * (1 + usize::from(matches!(&open[position].path, Path::Iri(iri) if *iri == rdf::TYPE)))
+                end * (1 + usize::from(
+                    matches!(&open[position].path, Path::Iri(iri) if *iri == rdf::TYPE),
+                ))
             };
             let ends = (0..open.len()).flat_map(|position| [(position, 0), (position, 1)]);
-            let connected = ends.filter(|(position, end)| steps_to(&open[*position], *end).is_some());
+            let connected =
+                ends.filter(|(position, end)| steps_to(&open[*position], *end).is_some());
             let Some((position, end)) = connected.min_by_key(rank) else { return Ok(()) };
 
             let mut steps = steps_to(&open[position], end).expect("it is connected").clone();
             let Atom { ends, path, .. } = open.remove(position);
-            // An empty path between two free variables matches the focus node once that has any fact.
-            let is_free = |end: &Option<String>| end.as_ref().is_some_and(|end| !self.everywhere.bound.contains(end));
+            // An empty path between two free variables matches the focus node once that has any
+            // fact.
+            let is_free = |end: &Option<String>| {
+                end.as_ref().is_some_and(|end| !self.everywhere.bound.contains(end))
+            };
             if ends.iter().all(is_free) && steps.iter().chain([&path]).all(Path::may_be_empty) {
                 self.reach.paths.extend([any_predicate(), Path::Reverse(any_predicate().into())]);
             }
@@ -206,7 +237,9 @@ impl Analysis<'_> {
         }
         let mut common = QueryBindings::default();
         for variable in all.first().into_iter().flat_map(|first| first.steps.keys()) {
-            if let Some(paths) = all.iter().map(|own| own.steps.get(variable).cloned().map(sequence)).collect() {
+            if let Some(paths) =
+                all.iter().map(|own| own.steps.get(variable).cloned().map(sequence)).collect()
+            {
                 common = common.with(variable, vec![Path::Alternative(paths)]);
             }
         }
@@ -250,9 +283,11 @@ impl Analysis<'_> {
     fn between(&self, ends: [&TermPattern; 2], path: Path) -> Atom {
         let iri = |end: &TermPattern| match end {
             TermPattern::Iri(iri) => Some(TermId::of(&Term::Iri(iri.as_str().into()))),
-            TermPattern::Variable(variable) => {
-                self.arguments.get(variable.as_str()).map(|term| TermId::of(term)).filter(TermId::is_iri)
-            }
+            TermPattern::Variable(variable) => self
+                .arguments
+                .get(variable.as_str())
+                .map(|term| TermId::of(term))
+                .filter(TermId::is_iri),
             _ => None,
         };
         Atom { ends: ends.map(|end| self.end(end)), iris: ends.map(iri), path }

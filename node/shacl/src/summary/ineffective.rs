@@ -1,4 +1,5 @@
-//! Finds the terms of a shapes graph that have no effect: unknown ones, and known ones where the parser does not look for them.
+//! Finds the terms of a shapes graph that have no effect: unknown ones, and known ones where the
+//! parser does not look for them.
 
 use super::places::{CONSTRAINTS, NodeRole, Places, known_terms};
 use crate::graph::{ShapesGraph, boolean, sh};
@@ -10,11 +11,14 @@ use oxrdf::vocab::rdf;
 use std::collections::BTreeMap;
 
 /// The classes of SHACL that say what a node is, and need no code.
-const CLASSES: &str = "Shape NodeShape PropertyShape ShapeClass ConstraintComponent Parameter Parameterizable PropertyGroup \
-    SPARQLConstraint SPARQLTarget SPARQLTargetType Target TargetType SPARQLAskValidator SPARQLSelectValidator Validator \
-    SPARQLExecutable SPARQLAskExecutable SPARQLSelectExecutable SelectExpression PrefixDeclaration Severity NodeKind Rule \
-    TripleRule SPARQLRule";
-const SWITCHES: [&str; 5] = ["closed", "uniqueLang", "deactivated", "qualifiedValueShapesDisjoint", "optional"];
+const CLASSES: &str = "Shape NodeShape PropertyShape ShapeClass ConstraintComponent Parameter \
+                       Parameterizable PropertyGroup SPARQLConstraint SPARQLTarget \
+                       SPARQLTargetType Target TargetType SPARQLAskValidator \
+                       SPARQLSelectValidator Validator SPARQLExecutable SPARQLAskExecutable \
+                       SPARQLSelectExecutable SelectExpression PrefixDeclaration Severity \
+                       NodeKind Rule TripleRule SPARQLRule";
+const SWITCHES: [&str; 5] =
+    ["closed", "uniqueLang", "deactivated", "qualifiedValueShapesDisjoint", "optional"];
 /// Properties that count only beside one of some others.
 const COMPANIONS: [(&str, &[&str]); 6] = [
     ("flags", &["pattern"]),
@@ -33,7 +37,8 @@ const FOREIGN: [&str; 4] = [
 ];
 const IMPORTS: &str = "http://www.w3.org/2002/07/owl#imports";
 const UNKNOWN: &str = "it is no term of SHACL Core or SHACL-SPARQL 1.0";
-const NOT_INHERITED: &str = "the results of sh:property take it from the property shape, so write it there";
+const NOT_INHERITED: &str =
+    "the results of sh:property take it from the property shape, so write it there";
 
 /// The nodes in which a term has no effect, by the IRI of the term and the reason.
 pub type Uses<'g> = BTreeMap<(&'g str, String), Vec<&'g Term>>;
@@ -46,7 +51,11 @@ struct Search<'g> {
     components: BTreeMap<&'g str, Vec<&'g Term>>,
 }
 
-pub fn without_effect<'g>(graph: &'g ShapesGraph, shapes: &'g Shapes, places: &'g Places<'g>) -> Uses<'g> {
+pub fn without_effect<'g>(
+    graph: &'g ShapesGraph,
+    shapes: &'g Shapes,
+    places: &'g Places<'g>,
+) -> Uses<'g> {
     let in_force = shapes.all.iter().map(|shape| (&shape.node, shape)).collect();
     let mut search = Search { graph, places, in_force, components: BTreeMap::new() };
     for component in parse::components(graph) {
@@ -57,10 +66,14 @@ pub fn without_effect<'g>(graph: &'g ShapesGraph, shapes: &'g Shapes, places: &'
 
     let mut uses = Uses::new();
     for (node, properties) in &graph.0 {
-        let of_properties = properties.keys().map(|predicate| (predicate, search.why_not(node, predicate)));
+        let of_properties =
+            properties.keys().map(|predicate| (predicate, search.why_not(node, predicate)));
         let classes = graph.objects(node, rdf::TYPE.as_str());
-        let classes = classes.filter_map(|class| if let Term::Iri(iri) = class { Some(iri) } else { None });
-        for (term, reason) in of_properties.chain(classes.map(|class| (class, why_not_class(class)))) {
+        let classes =
+            classes.filter_map(|class| if let Term::Iri(iri) = class { Some(iri) } else { None });
+        for (term, reason) in
+            of_properties.chain(classes.map(|class| (class, why_not_class(class))))
+        {
             if let Some(reason) = reason {
                 uses.entry((term, reason)).or_default().push(node);
             }
@@ -72,15 +85,18 @@ pub fn without_effect<'g>(graph: &'g ShapesGraph, shapes: &'g Shapes, places: &'
 impl<'g> Search<'g> {
     fn why_not(&self, node: &Term, predicate: &str) -> Option<String> {
         match (self.components.get(predicate), predicate.strip_prefix(SH)) {
-            (Some(components), Some(name)) => {
-                self.why_not_parameter(node, components).and_then(|_| self.why_not_of_shacl(node, name))
-            }
+            (Some(components), Some(name)) => self
+                .why_not_parameter(node, components)
+                .and_then(|_| self.why_not_of_shacl(node, name)),
             (Some(components), None) => self.why_not_parameter(node, components).map(String::from),
             (None, Some(name)) => self.why_not_of_shacl(node, name),
-            _ if predicate == IMPORTS => Some("other files are not fetched, so load them with this one".into()),
-            _ if FOREIGN.iter().any(|namespace| predicate.starts_with(namespace)) => {
-                Some("it is no term of SHACL, and no constraint component of these shapes defines it".into())
+            _ if predicate == IMPORTS => {
+                Some("other files are not fetched, so load them with this one".into())
             }
+            _ if FOREIGN.iter().any(|namespace| predicate.starts_with(namespace)) => Some(
+                "it is no term of SHACL, and no constraint component of these shapes defines it"
+                    .into(),
+            ),
             _ => None,
         }
     }
@@ -97,13 +113,19 @@ impl<'g> Search<'g> {
     /// Why none of the components with some parameter checks a node.
     fn why_not_parameter(&self, node: &Term, components: &[&Term]) -> Option<&'static str> {
         let graph = self.graph;
-        let is_checked = |component: &&&Term, has_path| parse::validator_of(graph, component, has_path).is_some();
-        if !components.iter().any(|component| is_checked(&component, true) || is_checked(&component, false)) {
+        let is_checked = |component: &&&Term, has_path| {
+            parse::validator_of(graph, component, has_path).is_some()
+        };
+        if !components
+            .iter()
+            .any(|component| is_checked(&component, true) || is_checked(&component, false))
+        {
             return Some("its constraint component has no validator in SPARQL");
         }
 
         let has_path = self.in_force.get(node)?.path.is_some();
-        let fitting = Vec::from_iter(components.iter().filter(|component| is_checked(component, has_path)));
+        let fitting =
+            Vec::from_iter(components.iter().filter(|component| is_checked(component, has_path)));
         let is_given = |(parameter, property): &(&Term, &str)| {
             graph.is_on(parameter, "optional") || graph.objects(node, property).next().is_some()
         };
@@ -135,12 +157,17 @@ impl<'g> Search<'g> {
     fn why_not_value(&self, node: &Term, name: &str) -> Option<&'static str> {
         let graph = self.graph;
         graph.all(node, name).find_map(|value| match name {
-            "closed" if *value == sh("ByTypes") => Some("sh:ByTypes is not supported, so the shape stays open"),
+            "closed" if *value == sh("ByTypes") => {
+                Some("sh:ByTypes is not supported, so the shape stays open")
+            }
             "targetNode" if parse::is_expression(graph, value) && !graph.has_query(value) => {
                 Some("of all node expressions, only one with sh:select is supported")
             }
             "targetClass" if matches!(value, Term::Blank(_)) && graph.0.contains_key(value) => {
-                Some("a list or a class expression selects nothing, so write one sh:targetClass for each class")
+                Some(
+                    "a list or a class expression selects nothing, so write one sh:targetClass \
+                     for each class",
+                )
             }
             _ if SWITCHES.contains(&name) && ![true, false].map(boolean).contains(value) => {
                 Some("write true or false, without quotes")
@@ -158,15 +185,23 @@ impl<'g> Search<'g> {
                 .then(|| format!("it needs sh:{}", companions.join(" or sh:")));
         }
         let reason = match name {
-            "deactivated" | "severity" | "message" if self.places.has(node, NodeRole::Annotation) => {
+            "deactivated" | "severity" | "message"
+                if self.places.has(node, NodeRole::Annotation) =>
+            {
                 self.why_not_annotation(node, name)?
             }
-            "severity" | "message" if self.has_only_properties(node) && !self.is_default(node, name) => NOT_INHERITED,
+            "severity" | "message"
+                if self.has_only_properties(node) && !self.is_default(node, name) =>
+            {
+                NOT_INHERITED
+            }
             "ask" if has("select") => "the sh:select of the same node is run instead",
             _ if PATH_OPERATORS.contains(&name) => {
-                let is_first =
-                    graph.list(node).is_none() && PATH_OPERATORS.into_iter().find(|own| has(own)) == Some(name);
-                (!is_first).then_some("a node of a path is one list or has one operator, so nest the others in it")?
+                let is_first = graph.list(node).is_none()
+                    && PATH_OPERATORS.into_iter().find(|own| has(own)) == Some(name);
+                (!is_first).then_some(
+                    "a node of a path is one list or has one operator, so nest the others in it",
+                )?
             }
             _ => return None,
         };
@@ -177,8 +212,8 @@ impl<'g> Search<'g> {
         let mut reason = "an annotation counts only on a constraint that its shape states";
         for (shape, predicate, value) in self.graph.reified_by(reifier) {
             let own = predicate.strip_prefix(SH).unwrap_or_default();
-            let is_constraint =
-                CONSTRAINTS.split(' ').any(|known| known == own) || self.components.contains_key(predicate);
+            let is_constraint = CONSTRAINTS.split(' ').any(|known| known == own)
+                || self.components.contains_key(predicate);
             let is_stated = self.graph.objects(shape, predicate).any(|stated| stated == value);
             if own == "property" && name != "deactivated" {
                 reason = NOT_INHERITED;
@@ -192,7 +227,8 @@ impl<'g> Search<'g> {
     /// Whether a node is a shape in force that has no results of its own.
     fn has_only_properties(&self, node: &Term) -> bool {
         let constraints = self.in_force.get(node).map_or(&[][..], |shape| &shape.constraints);
-        !constraints.is_empty() && constraints.iter().all(|constraint| matches!(constraint.test, Test::Property(_)))
+        !constraints.is_empty()
+            && constraints.iter().all(|constraint| matches!(constraint.test, Test::Property(_)))
     }
 
     fn is_default(&self, node: &Term, name: &str) -> bool {
@@ -209,5 +245,7 @@ fn why_not_class(class: &str) -> Option<String> {
 }
 
 fn why_unknown(name: &str, mut known: impl Iterator<Item = &'static str>) -> String {
-    known.find(|known| known.eq_ignore_ascii_case(name)).map_or(UNKNOWN.into(), |meant| format!("write sh:{meant}"))
+    known
+        .find(|known| known.eq_ignore_ascii_case(name))
+        .map_or(UNKNOWN.into(), |meant| format!("write sh:{meant}"))
 }

@@ -1,4 +1,5 @@
-//! Tells the author of a shapes graph how many shapes are in force, what is skipped, and what has no effect.
+//! Tells the author of a shapes graph how many shapes are in force, what is skipped, and what has
+//! no effect.
 
 mod ineffective;
 mod places;
@@ -25,7 +26,8 @@ pub struct ShapesSummary {
     pub with_targets: usize,
     /// A sentence for each term that has no effect.
     pub warnings: Vec<String>,
-    /// A sentence for each constraint or target that cannot run. Shapes with any are accepted only under `skip-unusable-shapes`.
+    /// A sentence for each constraint or target that cannot run. Shapes with any are accepted only
+    /// under `skip-unusable-shapes`.
     pub skipped: Vec<String>,
     /// The names of the shapes with a query that a write must run for all targets.
     pub slow: Vec<String>,
@@ -40,19 +42,30 @@ impl ShapesSummary {
         let graph = &ShapesGraph::of(triples.iter().cloned());
         let limits = Limits::default();
         let memory = Memory::new(limits.memory_bytes_max, limits.resources.pool.clone());
-        let shapes = parse::shapes(graph, usage, Unusable::Skip, &Meter::new(&limits, env, &memory, "the shapes"))?;
+        let shapes = parse::shapes(
+            graph,
+            usage,
+            Unusable::Skip,
+            &Meter::new(&limits, env, &memory, "the shapes"),
+        )?;
 
         let places = Places::of(graph, &shapes);
         let mut warnings = Vec::new();
         for ((iri, reason), nodes) in ineffective::without_effect(graph, &shapes, &places) {
-            let term = iri.strip_prefix(SH).map_or_else(|| format!("<{iri:.200}>"), |name| format!("sh:{name:.200}"));
+            let term = iri
+                .strip_prefix(SH)
+                .map_or_else(|| format!("<{iri:.200}>"), |name| format!("sh:{name:.200}"));
             warnings.push(format!("{term} has no effect in {}: {reason}", some_of(graph, &nodes)));
         }
         warnings.extend(unused(graph, &shapes, &places));
 
         let slow = shapes.all.iter().filter(|shape| has_unconnected_query(shape));
         Ok(ShapesSummary {
-            in_force: shapes.all.iter().filter(|shape| !graph.is_on(&shape.node, "deactivated")).count(),
+            in_force: shapes
+                .all
+                .iter()
+                .filter(|shape| !graph.is_on(&shape.node, "deactivated"))
+                .count(),
             with_targets: shapes.all.iter().filter(|shape| !shape.targets.is_empty()).count(),
             warnings,
             skipped: shapes.skipped.clone(),
@@ -62,20 +75,26 @@ impl ShapesSummary {
 
     /// A sentence for all that is skipped or has no effect.
     pub fn all_warnings(&self) -> impl Iterator<Item = String> {
-        let skipped = self.skipped.iter().map(|reason| format!("a constraint or target is skipped, because {reason}"));
+        let skipped = self
+            .skipped
+            .iter()
+            .map(|reason| format!("a constraint or target is skipped, because {reason}"));
         skipped.chain(self.warnings.iter().cloned())
     }
 }
 
-/// The shapes that are not in force, although nothing has deactivated them. A part of such a shape is not listed.
+/// The shapes that are not in force, although nothing has deactivated them. A part of such a shape
+/// is not listed.
 fn unused(graph: &ShapesGraph, shapes: &Shapes, places: &Places<'_>) -> Option<String> {
     let in_force = BTreeSet::from_iter(shapes.all.iter().map(|shape| &shape.node));
     let mut nodes = Vec::new();
     for (node, properties) in &graph.0 {
-        let has_constraint = properties.keys().any(|predicate| predicate.strip_prefix(SH).is_some_and(is_of_shapes));
-        let is_outermost = has_constraint && places.has(node, NodeRole::Shape) && !places.nested.contains(node);
-        let is_node_shape =
-            graph.all(node, "property").next().is_some() || graph.is_a(node, &[&format!("{SH}NodeShape")]);
+        let has_constraint =
+            properties.keys().any(|predicate| predicate.strip_prefix(SH).is_some_and(is_of_shapes));
+        let is_outermost =
+            has_constraint && places.has(node, NodeRole::Shape) && !places.nested.contains(node);
+        let is_node_shape = graph.all(node, "property").next().is_some()
+            || graph.is_a(node, &[&format!("{SH}NodeShape")]);
         let is_listed = is_outermost || (is_node_shape && matches!(node, Term::Iri(_)));
         if is_listed && !in_force.contains(node) && !graph.is_on(node, "deactivated") {
             nodes.push(node);
@@ -89,7 +108,8 @@ fn some_of(graph: &ShapesGraph, nodes: &[&Term]) -> String {
     if nodes.len() == 1 { first } else { format!("{first} and {} more", nodes.len() - 1) }
 }
 
-/// People find a blank node by its path or its target, or else by the nearest node with a name that leads to it.
+/// People find a blank node by its path or its target, or else by the nearest node with a name that
+/// leads to it.
 fn located(graph: &ShapesGraph, node: &Term) -> String {
     let mut here = node;
     for _ in 0..OWNERS_MAX {
@@ -103,7 +123,8 @@ fn located(graph: &ShapesGraph, node: &Term) -> String {
         }
 
         let annotated = graph.reified_by(here).next().map(|(shape, ..)| shape);
-        let owner = || graph.0.iter().find(|(_, own)| own.values().any(|objects| objects.contains(here)));
+        let owner =
+            || graph.0.iter().find(|(_, own)| own.values().any(|objects| objects.contains(here)));
         let Some(outer) = annotated.or_else(|| owner().map(|(owner, _)| owner)) else { break };
         here = outer;
     }
@@ -111,8 +132,9 @@ fn located(graph: &ShapesGraph, node: &Term) -> String {
 }
 
 fn has_unconnected_query(shape: &Shape) -> bool {
-    let in_target =
-        |target: &ShapeTarget| matches!(target, ShapeTarget::Query(query) if !query.reach.unconnected.is_empty());
-    let in_test = |test: &Test| matches!(test, Test::Sparql(query) if !query.reach.unconnected.is_empty());
-    shape.targets.iter().any(in_target) || shape.constraints.iter().any(|constraint| in_test(&constraint.test))
+    let in_target = |target: &ShapeTarget| matches!(target, ShapeTarget::Query(query) if !query.reach.unconnected.is_empty());
+    let in_test =
+        |test: &Test| matches!(test, Test::Sparql(query) if !query.reach.unconnected.is_empty());
+    shape.targets.iter().any(in_target)
+        || shape.constraints.iter().any(|constraint| in_test(&constraint.test))
 }

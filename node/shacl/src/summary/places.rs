@@ -1,4 +1,5 @@
-//! The places of a shapes graph, such as a path or a query, and the terms of SHACL that count in each.
+//! The places of a shapes graph, such as a path or a query, and the terms of SHACL that count in
+//! each.
 
 use crate::graph::ShapesGraph;
 use crate::model::Shapes;
@@ -9,12 +10,15 @@ use oxrdf::vocab::rdf;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The properties each of whose values is a constraint.
-pub const CONSTRAINTS: &str = "class datatype nodeKind minCount maxCount minInclusive minExclusive maxInclusive maxExclusive \
-    minLength maxLength pattern languageIn uniqueLang equals disjoint lessThan lessThanOrEquals not and or xone node property \
-    qualifiedMinCount qualifiedMaxCount closed hasValue in sparql";
+pub const CONSTRAINTS: &str = "class datatype nodeKind minCount maxCount minInclusive \
+                               minExclusive maxInclusive maxExclusive minLength maxLength pattern \
+                               languageIn uniqueLang equals disjoint lessThan lessThanOrEquals \
+                               not and or xone node property qualifiedMinCount qualifiedMaxCount \
+                               closed hasValue in sparql";
 
 const IN_SHAPE: &str = "in a shape";
-/// The terms that validation follows or that are meant for people, the places where they count, and those places in words.
+/// The terms that validation follows or that are meant for people, the places where they count, and
+/// those places in words.
 const TERMS: [(&str, &[NodeRole], &str); 13] = [
     (CONSTRAINTS, &[NodeRole::Shape, NodeRole::Parameter], IN_SHAPE),
     (
@@ -22,7 +26,11 @@ const TERMS: [(&str, &[NodeRole], &str); 13] = [
         &[NodeRole::Shape, NodeRole::Parameter],
         IN_SHAPE,
     ),
-    ("targetNode targetClass targetSubjectsOf targetObjectsOf target", &[NodeRole::Shape], IN_SHAPE),
+    (
+        "targetNode targetClass targetSubjectsOf targetObjectsOf target",
+        &[NodeRole::Shape],
+        IN_SHAPE,
+    ),
     (
         "deactivated severity",
         &[NodeRole::Shape, NodeRole::Query, NodeRole::Annotation],
@@ -30,7 +38,13 @@ const TERMS: [(&str, &[NodeRole], &str); 13] = [
     ),
     (
         "message",
-        &[NodeRole::Shape, NodeRole::Query, NodeRole::Annotation, NodeRole::Validator, NodeRole::Component],
+        &[
+            NodeRole::Shape,
+            NodeRole::Query,
+            NodeRole::Annotation,
+            NodeRole::Validator,
+            NodeRole::Component,
+        ],
         "in a shape, a value of sh:sparql, an annotation, a constraint component and a validator",
     ),
     (
@@ -55,7 +69,11 @@ const TERMS: [(&str, &[NodeRole], &str); 13] = [
         &[NodeRole::Component],
         "in an sh:ConstraintComponent with an sh:parameter",
     ),
-    ("subject predicate object construct condition", &[NodeRole::Inert], "in rules, which are not run"),
+    (
+        "subject predicate object construct condition",
+        &[NodeRole::Inert],
+        "in rules, which are not run",
+    ),
     ("shapesGraph declare labelTemplate name description order group defaultValue", &[], ""),
 ];
 
@@ -93,19 +111,33 @@ pub fn known_terms() -> impl Iterator<Item = &'static str> {
 
 /// Whether a term constrains nodes, or says which ones.
 pub fn is_of_shapes(name: &str) -> bool {
-    TERMS.iter().any(|(names, _, words)| *words == IN_SHAPE && names.split(' ').any(|own| own == name))
+    TERMS
+        .iter()
+        .any(|(names, _, words)| *words == IN_SHAPE && names.split(' ').any(|own| own == name))
 }
 
 impl<'g> Places<'g> {
     pub fn of(graph: &'g ShapesGraph, shapes: &'g Shapes) -> Places<'g> {
-        let values_of = |name: &'static str| graph.0.keys().flat_map(move |node| graph.all(node, name));
-        let lists = ["and", "or", "xone"].into_iter().flat_map(values_of).filter_map(|list| graph.list(list));
-        let single = ["property", "node", "not", "qualifiedValueShape"].into_iter().flat_map(values_of);
-        let mut places = Places { graph, by_node: BTreeMap::new(), nested: single.chain(lists.flatten()).collect() };
+        let values_of =
+            |name: &'static str| graph.0.keys().flat_map(move |node| graph.all(node, name));
+        let lists = ["and", "or", "xone"]
+            .into_iter()
+            .flat_map(values_of)
+            .filter_map(|list| graph.list(list));
+        let single =
+            ["property", "node", "not", "qualifiedValueShape"].into_iter().flat_map(values_of);
+        let mut places = Places {
+            graph,
+            by_node: BTreeMap::new(),
+            nested: single.chain(lists.flatten()).collect(),
+        };
 
         places.add(NodeRole::Shape, places.nested.clone());
         places.add(NodeRole::Shape, shapes.all.iter().map(|shape| &shape.node));
-        places.add(NodeRole::Path, places.with_blank_parts(values_of("path").filter(is_blank), is_part_of_path));
+        places.add(
+            NodeRole::Path,
+            places.with_blank_parts(values_of("path").filter(is_blank), is_part_of_path),
+        );
         places.add(NodeRole::Query, values_of("sparql"));
         places.add(
             NodeRole::Validator,
@@ -113,19 +145,30 @@ impl<'g> Places<'g> {
         );
         places.add(NodeRole::Parameter, values_of("parameter"));
         places.add(NodeRole::Declaration, values_of("declare"));
-        places.add(NodeRole::Annotation, graph.0.keys().filter(|node| graph.reified_by(node).next().is_some()));
+        places.add(
+            NodeRole::Annotation,
+            graph.0.keys().filter(|node| graph.reified_by(node).next().is_some()),
+        );
 
         let is_core = |node: &&Term| matches!(node, Term::Iri(iri) if iri.starts_with(SH));
-        places.add(NodeRole::Component, parse::components(graph).into_iter().chain(graph.0.keys().filter(is_core)));
+        places.add(
+            NodeRole::Component,
+            parse::components(graph).into_iter().chain(graph.0.keys().filter(is_core)),
+        );
 
-        let types_of_targets = values_of("target").flat_map(|target| graph.objects(target, rdf::TYPE.as_str()));
+        let types_of_targets =
+            values_of("target").flat_map(|target| graph.objects(target, rdf::TYPE.as_str()));
         let expressions = values_of("targetNode").filter(|node| parse::is_expression(graph, node));
-        let (selecting, others): (Vec<_>, Vec<_>) = expressions.partition(|node| graph.has_query(node));
+        let (selecting, others): (Vec<_>, Vec<_>) =
+            expressions.partition(|node| graph.has_query(node));
         places.add(NodeRole::Target, values_of("target").chain(types_of_targets).chain(selecting));
 
-        let functions = graph.0.keys().filter(|node| graph.is_a(node, &[&format!("{SH}SPARQLFunction")]));
-        places
-            .add(NodeRole::Inert, places.with_blank_parts(values_of("rule").chain(functions).chain(others), |_| true));
+        let functions =
+            graph.0.keys().filter(|node| graph.is_a(node, &[&format!("{SH}SPARQLFunction")]));
+        places.add(
+            NodeRole::Inert,
+            places.with_blank_parts(values_of("rule").chain(functions).chain(others), |_| true),
+        );
         places
     }
 
@@ -148,7 +191,13 @@ impl<'g> Places<'g> {
         let mut reached = BTreeSet::new();
         while let Some(node) = open.pop() {
             if reached.insert(node) {
-                let followed = self.graph.0.get(node).into_iter().flatten().filter(|(own, _)| is_followed(own));
+                let followed = self
+                    .graph
+                    .0
+                    .get(node)
+                    .into_iter()
+                    .flatten()
+                    .filter(|(own, _)| is_followed(own));
                 open.extend(followed.flat_map(|(_, objects)| objects).filter(is_blank));
             }
         }
@@ -161,7 +210,8 @@ impl<'g> Places<'g> {
 
     /// Why a known term has no effect in a node. None if that is a place for it.
     pub fn why_misplaced(&self, node: &Term, name: &str) -> Option<String> {
-        let (_, places, words) = TERMS.iter().find(|(names, ..)| names.split(' ').any(|own| own == name))?;
+        let (_, places, words) =
+            TERMS.iter().find(|(names, ..)| names.split(' ').any(|own| own == name))?;
         let is_placed = places.is_empty() || places.iter().any(|place| self.has(node, *place));
         (!is_placed && !self.has(node, NodeRole::Inert)).then(|| format!("it counts only {words}"))
     }

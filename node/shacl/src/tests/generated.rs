@@ -1,4 +1,5 @@
-//! Generated shapes with a vocabulary: writes agree with whole validation, and that agrees with the vocabulary as data.
+//! Generated shapes with a vocabulary: writes agree with whole validation, and that agrees with the
+//! vocabulary as data.
 
 use super::{database, quads, refusal, transaction, validate_all};
 use beam_wire::Term;
@@ -16,7 +17,8 @@ const TARGETS: [&str; 6] = [
     "sh:targetNode :n% ; sh:targetObjectsOf :t",
     "sh:target [ sh:select 'SELECT ?this { ?this a/<SUB>* <x:C%> }' ]",
     "sh:target [ sh:select 'SELECT ?this { ?this <x:t> [ <x:p%>/a <x:C%> ] }' ]",
-    "sh:target [ sh:select 'SELECT ?this { ?this <x:t> ?o FILTER NOT EXISTS { ?this <x:p%>/a/<SUB> <x:C%> } }' ]",
+    "sh:target [ sh:select 'SELECT ?this { ?this <x:t> ?o FILTER NOT EXISTS { ?this \
+     <x:p%>/a/<SUB> <x:C%> } }' ]",
 ];
 /// Each in SHACL and in SPARQL.
 const PATHS: [[&str; 2]; 7] = [
@@ -46,14 +48,21 @@ const CONSTRAINTS: [&str; 26] = [
     "sh:qualifiedValueShape [ sh:class :C% ] ; sh:qualifiedMinCount 1",
     "sh:qualifiedValueShape [ sh:class :C% ] ; sh:qualifiedMaxCount 0",
     "sh:sparql [ sh:select 'SELECT $this ?value { $this $PATH ?value . ?value a/<SUB>* <x:C%> }' ]",
-    "sh:sparql [ sh:select 'SELECT $this ?value { $this $PATH ?value FILTER NOT EXISTS { ?value a/<SUB>* <x:C%> } }' ]",
-    "sh:sparql [ sh:select 'SELECT $this ?value { $this ?p ?value . ?p rdfs:subPropertyOf+ <x:p%> }' ; sh:prefixes :prefixes ]",
-    "sh:sparql [ sh:select 'SELECT $this ?value { $this <x:p%> ?key . ?value <x:p%> ?key FILTER(?value != $this) }' ]",
-    "sh:sparql [ sh:select 'SELECT $this { $this <x:p%>/<x:p%> ?v } GROUP BY $this HAVING(COUNT(*) > 1)' ]",
-    "sh:sparql [ sh:select 'SELECT $this ?value { $this a ?c . ?c <SUB>+ ?value OPTIONAL { ?value <x:p%> ?v } FILTER(!BOUND(?v)) }' ]",
+    "sh:sparql [ sh:select 'SELECT $this ?value { $this $PATH ?value FILTER NOT EXISTS { ?value \
+     a/<SUB>* <x:C%> } }' ]",
+    "sh:sparql [ sh:select 'SELECT $this ?value { $this ?p ?value . ?p rdfs:subPropertyOf+ <x:p%> \
+     }' ; sh:prefixes :prefixes ]",
+    "sh:sparql [ sh:select 'SELECT $this ?value { $this <x:p%> ?key . ?value <x:p%> ?key \
+     FILTER(?value != $this) }' ]",
+    "sh:sparql [ sh:select 'SELECT $this { $this <x:p%>/<x:p%> ?v } GROUP BY $this \
+     HAVING(COUNT(*) > 1)' ]",
+    "sh:sparql [ sh:select 'SELECT $this ?value { $this a ?c . ?c <SUB>+ ?value OPTIONAL { ?value \
+     <x:p%> ?v } FILTER(!BOUND(?v)) }' ]",
     "sh:sparql [ sh:select 'SELECT $this ?value { $this <x:p%> ?value . <x:v%> <x:p%>* ?value }' ]",
-    "sh:sparql [ sh:select 'SELECT $this ?value { ?p rdfs:subPropertyOf+ <x:p%> . $this ?p ?value }' ; sh:prefixes :prefixes ]",
-    "sh:sparql [ sh:select 'SELECT $this { $this <x:p%> [] FILTER NOT EXISTS { [] <x:p%>/a/<SUB>* <x:C%> } }' ]",
+    "sh:sparql [ sh:select 'SELECT $this ?value { ?p rdfs:subPropertyOf+ <x:p%> . $this ?p ?value \
+     }' ; sh:prefixes :prefixes ]",
+    "sh:sparql [ sh:select 'SELECT $this { $this <x:p%> [] FILTER NOT EXISTS { [] <x:p%>/a/<SUB>* \
+     <x:C%> } }' ]",
     ":kind :C%",
 ];
 const DEFINITIONS: &str = ":prefixes sh:declare [ sh:prefix 'rdfs' ; sh:namespace 'http://www.w3.org/2000/01/rdf-schema#'^^<ANY_URI> ] .
@@ -80,8 +89,13 @@ const DATA: [&str; 8] = [
     ":n% :t :n% .",
 ];
 /// Facts of either side that break that separation.
-const MIXED: [&str; 5] =
-    [":n% :p% :v% .", ":n% a :C% .", ":v% :p% [ a :C% ; :p% :v% ] .", ":v% :t :n% .", ":v% :p% :n% ."];
+const MIXED: [&str; 5] = [
+    ":n% :p% :v% .",
+    ":n% a :C% .",
+    ":v% :p% [ a :C% ; :p% :v% ] .",
+    ":v% :t :n% .",
+    ":v% :p% :n% .",
+];
 
 /// A shape with its vocabulary, and data for it.
 pub struct Case {
@@ -96,16 +110,26 @@ impl Case {
         let draw = |constraint: &str| {
             let target = TARGETS.choose(random).unwrap();
             let [path, in_sparql] = PATHS.choose(random).unwrap();
-            // In a property shape, Jena skips a query for nodes without values, and takes a composite `$PATH` for a variable.
+            // In a property shape, Jena skips a query for nodes without values, and takes a
+            // composite `$PATH` for a variable.
             let constraint = match constraint.starts_with("sh:sparql") {
                 true => constraint.replace("$PATH", in_sparql),
                 false => format!("sh:property [ sh:path {path} ; {constraint} ]"),
             };
             let shape = format!(":S {target} ; {constraint} . {DEFINITIONS}");
-            let shape = shape.replace("ONE", &numbered("<x:p%>", random)).replace("TWO", &numbered("<x:p%>", random));
+            let shape = shape
+                .replace("ONE", &numbered("<x:p%>", random))
+                .replace("TWO", &numbered("<x:p%>", random));
             let shape = shape.replace("SUB", "http://www.w3.org/2000/01/rdf-schema#subClassOf");
-            let shape = numbered(&shape.replace("ANY_URI", "http://www.w3.org/2001/XMLSchema#anyURI"), random);
-            Case { shape, vocabulary: drawn(&VOCABULARY, 14, random), data: drawn(&DATA, 16, random) }
+            let shape = numbered(
+                &shape.replace("ANY_URI", "http://www.w3.org/2001/XMLSchema#anyURI"),
+                random,
+            );
+            Case {
+                shape,
+                vocabulary: drawn(&VOCABULARY, 14, random),
+                data: drawn(&DATA, 16, random),
+            }
         };
         CONSTRAINTS.map(draw).into()
     }
@@ -117,17 +141,27 @@ impl Case {
 
 /// Replaces each `%` by one of three digits.
 fn numbered(template: &str, random: &mut StdRng) -> String {
-    template.chars().map(|c| if c == '%' { char::from(b'0' + random.random_range(0..3)) } else { c }).collect()
+    template
+        .chars()
+        .map(|c| if c == '%' { char::from(b'0' + random.random_range(0..3)) } else { c })
+        .collect()
 }
 
 fn drawn(templates: &[&str], count: usize, random: &mut StdRng) -> String {
-    numbered(&Vec::from_iter((0..count).map(|_| *templates.choose(random).unwrap())).join(" "), random)
+    numbered(
+        &Vec::from_iter((0..count).map(|_| *templates.choose(random).unwrap())).join(" "),
+        random,
+    )
 }
 
 /// The focus node, the component and the value of each result.
 pub fn results(report: &ValidationReport) -> BTreeSet<[String; 3]> {
     let text = |term: Option<Term>| term.as_ref().map(shown).unwrap_or_default();
-    report.results().into_iter().map(|own| [Some(own.focus), Some(own.component), own.value].map(text)).collect()
+    report
+        .results()
+        .into_iter()
+        .map(|own| [Some(own.focus), Some(own.component), own.value].map(text))
+        .collect()
 }
 
 /// The results about the nodes of the data.
@@ -142,10 +176,12 @@ fn a_vocabulary_acts_as_data_that_need_not_conform() {
         for case in Case::draw_all(&mut StdRng::seed_from_u64(seed)) {
             let Case { shape, vocabulary, data } = &case;
             let found = results(&validate_all(&quads(data), &case.shapes_graph()).unwrap());
-            let as_data = validate_all(&quads(&format!("{data} {vocabulary}")), &quads(shape)).unwrap();
+            let as_data =
+                validate_all(&quads(&format!("{data} {vocabulary}")), &quads(shape)).unwrap();
             assert_eq!(found, results_of_data(&as_data), "{shape}\n{vocabulary}\n{data}");
 
-            changed_by_vocabulary += usize::from(found != results(&validate_all(&quads(data), &quads(shape)).unwrap()));
+            changed_by_vocabulary +=
+                usize::from(found != results(&validate_all(&quads(data), &quads(shape)).unwrap()));
         }
     }
     assert!(changed_by_vocabulary > 0, "no case has needed its vocabulary");
@@ -169,7 +205,11 @@ fn writes_agree_with_whole_validation() {
                 let count = random.random_range(0..3);
                 let deletes = Vec::from_iter(data.choose_multiple(random, count).cloned());
                 let is_copy = random.random_ratio(1, 20);
-                let mut inserts = if is_copy { case.shapes_graph() } else { quads(&drawn(&all_facts, 2, random)) };
+                let mut inserts = if is_copy {
+                    case.shapes_graph()
+                } else {
+                    quads(&drawn(&all_facts, 2, random))
+                };
                 inserts.retain(|quad| !deletes.contains(quad));
 
                 let mut after = data.clone();
@@ -179,7 +219,9 @@ fn writes_agree_with_whole_validation() {
                 let refused = refusal(&database(&data, &shapes), &transaction(&deletes, &inserts));
 
                 let found = refused.as_ref().map(results).unwrap_or_default();
-                let lines = |quads: &[Quad]| String::from_iter(quads.iter().map(|quad| format!("{quad} .\n")));
+                let lines = |quads: &[Quad]| {
+                    String::from_iter(quads.iter().map(|quad| format!("{quad} .\n")))
+                };
                 assert!(
                     found.is_subset(&all) && refused.is_none() == all.is_empty(),
                     "{found:?} instead of {all:?} under {} {}\nwith\n{}deleting\n{}inserting\n{}",

@@ -1,7 +1,7 @@
 //! Whole validation has the results of Apache Jena's `jena-shacl`, which `.ci/install` fetches.
 //!
-//! Jena validates the data together with the shapes graph, as the publishers of ontologies do. Its results about the
-//! vocabulary itself are dropped.
+//! Jena validates the data together with the shapes graph, as the publishers of ontologies do. Its
+//! results about the vocabulary itself are dropped.
 
 use super::generated::{Case, results, results_of_data};
 use super::{quads, triples, validate_all};
@@ -15,7 +15,8 @@ use rand::seq::IndexedRandom;
 use std::process::Command;
 
 const SEEDS: u64 = 30;
-const PROGRAM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/clients/ValidateWithJena.java");
+const PROGRAM: &str =
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/clients/ValidateWithJena.java");
 
 /// The data and the shapes graph of a validation.
 type Input = [Vec<Quad>; 2];
@@ -47,13 +48,19 @@ fn whole_validation_agrees_with_jena() {
 fn with_published_shapes() -> Vec<Input> {
     let Some(directory) = w3c::suite("data", "ontologies") else { return Vec::new() };
     let mut shapes = Vec::new();
-    for (number, name) in (1..).zip(["dcat-ap-shapes", "dcat-ap-range", "dcat-ap-shapes_recommended"]) {
-        let file = beam_rdf::read::open(&directory.join(format!("{name}.ttl.zst")), None, number).unwrap();
+    for (number, name) in
+        (1..).zip(["dcat-ap-shapes", "dcat-ap-range", "dcat-ap-shapes_recommended"])
+    {
+        let file =
+            beam_rdf::read::open(&directory.join(format!("{name}.ttl.zst")), None, number).unwrap();
         shapes.extend(file.map(|quad| to_quad(&quad.unwrap()).unwrap()));
     }
     let [classes, properties] = ["targetClass", "path"].map(|name| {
-        let own = shapes.iter().filter(|quad| quad.predicate.as_str().strip_prefix(SH) == Some(name));
-        Vec::from_iter(own.filter(|quad| quad.object.is_named_node()).map(|quad| quad.object.to_string()))
+        let own =
+            shapes.iter().filter(|quad| quad.predicate.as_str().strip_prefix(SH) == Some(name));
+        Vec::from_iter(
+            own.filter(|quad| quad.object.is_named_node()).map(|quad| quad.object.to_string()),
+        )
     });
 
     let values = [":n0", ":n1", ":n2", ":n3", "'text'", "'Text'@de", "7", "1.5"];
@@ -63,8 +70,11 @@ fn with_published_shapes() -> Vec<Input> {
         for node in 0..20 {
             data += &format!(":n{node} a {} . ", classes.choose(random).unwrap());
             for _ in 0..30 {
-                data +=
-                    &format!(":n{node} {} {} . ", properties.choose(random).unwrap(), values.choose(random).unwrap());
+                data += &format!(
+                    ":n{node} {} {} . ",
+                    properties.choose(random).unwrap(),
+                    values.choose(random).unwrap()
+                );
             }
         }
         [quads(&data), shapes.clone()]
@@ -82,10 +92,16 @@ fn reports_of_jena(inputs: &[Input]) -> Vec<ValidationReport> {
 
     let classes = std::env::var("BEAM_JENA_5").expect("tests/clients/install.sh sets BEAM_JENA_5");
     let mut java = Command::new("java");
-    let output = java.args(["-cp", &classes, PROGRAM]).arg(home.path()).arg(inputs.len().to_string()).output().unwrap();
+    let output = java
+        .args(["-cp", &classes, PROGRAM])
+        .arg(home.path())
+        .arg(inputs.len().to_string())
+        .output()
+        .unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 
-    let report = |number| triples(&quads(&std::fs::read_to_string(file(number, "report")).unwrap()));
+    let report =
+        |number| triples(&quads(&std::fs::read_to_string(file(number, "report")).unwrap()));
     (0..inputs.len()).map(|number| ValidationReport { triples: report(number) }).collect()
 }
 

@@ -39,7 +39,10 @@ fn triples(quads: &[Quad]) -> Vec<[Term; 3]> {
 
 /// A database with some data and some stored shapes.
 fn database(data: &[Quad], shapes: &[Quad]) -> Memory {
-    let stored = |quad: &Quad| Quad { graph_name: NamedNode::new_unchecked(SHAPES_GRAPH).into(), ..quad.clone() };
+    let stored = |quad: &Quad| Quad {
+        graph_name: NamedNode::new_unchecked(SHAPES_GRAPH).into(),
+        ..quad.clone()
+    };
     Memory::new(shapes.iter().map(stored).chain(data.iter().cloned()))
 }
 
@@ -57,11 +60,17 @@ fn transaction(deletes: &[Quad], inserts: &[Quad]) -> Transact {
 /// Validates what a write affects, and returns the read set.
 fn validate_write(stored: &Memory, transaction: &Transact) -> Result<BTreeSet<u64>> {
     let mut write = Write::clearing(&[], &Limits::default());
-    write.add(&transaction.terms, &transaction.term_ids(), &transaction.deletes, &transaction.inserts)?;
+    write.add(
+        &transaction.terms,
+        &transaction.term_ids(),
+        &transaction.deletes,
+        &transaction.inserts,
+    )?;
     run(async {
         let shape_facts = write.shape_facts(stored).await?;
         let shapes = write.shapes(&shape_facts, stored, Limits::default(), &env()).await?;
-        let reads = write.validate(&shapes, &Affected::ByWrite, stored, Limits::default(), &env()).await?;
+        let reads =
+            write.validate(&shapes, &Affected::ByWrite, stored, Limits::default(), &env()).await?;
         Ok(reads.into_iter().collect())
     })
 }
@@ -79,8 +88,13 @@ fn validate_all(data: &[Quad], shapes: &[Quad]) -> Result<ValidationReport> {
     let source = Memory::new(data.iter().cloned());
     let data = Remote { source: &source, facts_max: limits.facts_max, sizes: env.sizes().clone() };
     run(async {
-        let validation =
-            Validation::decode(&request::Validation::new(&triples(shapes), None), None, &limits, &env).await?;
+        let validation = Validation::decode(
+            &request::Validation::new(&triples(shapes), None),
+            None,
+            &limits,
+            &env,
+        )
+        .await?;
         let mut events = crate::validate(&validation, &data, Options::new(&env, limits));
         let mut report = ValidationReport::default();
         while let Some(event) = events.try_next().await? {
@@ -94,7 +108,8 @@ fn validate_all(data: &[Quad], shapes: &[Quad]) -> Result<ValidationReport> {
     })
 }
 
-/// Whether some shapes let each of some inserts into an empty database. A whole validation must say the same.
+/// Whether some shapes let each of some inserts into an empty database. A whole validation must say
+/// the same.
 #[track_caller]
 fn passing<const N: usize>(shapes: &str, inserts: [&str; N]) -> [bool; N] {
     let shapes = quads(&format!("{shapes} ."));
@@ -104,7 +119,11 @@ fn passing<const N: usize>(shapes: &str, inserts: [&str; N]) -> [bool; N] {
     inserts.map(|facts| {
         let inserted = quads(&format!("{facts} ."));
         let passes = refusal(&database(&[], &shapes), &transaction(&[], &inserted)).is_none();
-        assert_eq!(passes, conforms(&inserted), "the write of {facts} differs from a whole validation");
+        assert_eq!(
+            passes,
+            conforms(&inserted),
+            "the write of {facts} differs from a whole validation"
+        );
         passes
     })
 }

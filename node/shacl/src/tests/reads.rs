@@ -19,7 +19,10 @@ fn writers_of_different_items_do_not_conflict() {
         let reads = validate_write(&stored, &insert(20, 20)).unwrap();
 
         assert!(reads.is_disjoint(&written_paths(&insert(21, 21))));
-        assert!(!reads.is_disjoint(&written_paths(&insert(21, 20))), "two writers of one key must conflict");
+        assert!(
+            !reads.is_disjoint(&written_paths(&insert(21, 20))),
+            "two writers of one key must conflict"
+        );
         assert!(refusal(&stored, &insert(20, 7)).is_some());
     }
 }
@@ -27,12 +30,17 @@ fn writers_of_different_items_do_not_conflict() {
 #[test]
 fn a_pattern_without_the_focus_node_matters_only_if_a_write_changes_its_rows() {
     let query = "SELECT $this { ?p a/rdfs:subClassOf* <x:Secret> . $this ?p ?o }";
-    let shapes =
-        format!(":S sh:targetClass :Item ; sh:sparql [ sh:select '{query}' ] . :Pin rdfs:subClassOf :Secret .");
+    let shapes = format!(
+        ":S sh:targetClass :Item ; sh:sparql [ sh:select '{query}' ] . :Pin rdfs:subClassOf \
+         :Secret ."
+    );
     let stored = database(&quads(&item(1, 1)), &quads(&shapes));
 
     let reads = validate_write(&stored, &insert(20, 20)).unwrap();
-    assert!(reads.is_disjoint(&written_paths(&insert(21, 21))), "the write has checked all targets");
+    assert!(
+        reads.is_disjoint(&written_paths(&insert(21, 21))),
+        "the write has checked all targets"
+    );
     assert!(refusal(&stored, &transaction(&[], &quads(":code a :Pin ."))).is_some());
 }
 

@@ -22,7 +22,10 @@ fn skip_each_obstacle() {
         (":S sh:property [ sh:path 1 ; sh:class :None ]", "no path of SHACL"),
         (":S sh:js []", "sh:js is not supported"),
         (":S sh:not :S", "refers to itself"),
-        (":S sh:target [ sh:select 'SELECT ?this { ?this ?p ?o FILTER(<x:function>(?o)) }' ]", "x:function"),
+        (
+            ":S sh:target [ sh:select 'SELECT ?this { ?this ?p ?o FILTER(<x:function>(?o)) }' ]",
+            "x:function",
+        ),
         (":S sh:targetClass 1", "must be an IRI"),
         (&format!("{deep} :S sh:node :D0"), "nested more than"),
     ] {
@@ -31,7 +34,11 @@ fn skip_each_obstacle() {
         assert!(error.contains(says) && error.contains("skip-unusable-shapes"), "{error}");
 
         let shapes = format!("{SKIP} {shapes}");
-        assert_eq!(passing(&shapes, [":car a :Car ; :seats 2", ":car a :Car"]), [true, false], "{unusable}");
+        assert_eq!(
+            passing(&shapes, [":car a :Car ; :seats 2", ":car a :Car"]),
+            [true, false],
+            "{unusable}"
+        );
         let skipped = validate_all(&[], &quads(&format!("{shapes} ."))).unwrap().skipped();
         assert!(skipped.iter().any(|reason| reason.contains(says)), "{skipped:?}");
     }
@@ -44,19 +51,28 @@ fn the_negation_of_a_weakened_shape_refuses_nothing() {
         "sh:not :Wreck",
         "sh:not [ sh:node :Wreck ]",
         "sh:xone (:Wreck [ sh:class :Car ])",
-        "sh:property [ sh:path [ sh:zeroOrOnePath :tows ] ; sh:qualifiedValueShape :Wreck ; sh:qualifiedMaxCount 0 ]",
+        "sh:property [ sh:path [ sh:zeroOrOnePath :tows ] ; sh:qualifiedValueShape :Wreck ; \
+         sh:qualifiedMaxCount 0 ]",
     ] {
         let shapes = format!("{SKIP} {USABLE} {wreck} :S {negation}");
         let writes = [":car a :Car ; :seats 2 ; :state 'new'", ":car a :Car ; :state 'new'"];
         assert_eq!(passing(&shapes, writes), [true, false], "{negation}");
     }
-    assert_eq!(passing(&format!("{SKIP} {wreck} :S sh:targetClass :Car ; sh:node :Wreck"), [":car a :Car"]), [false]);
+    assert_eq!(
+        passing(
+            &format!("{SKIP} {wreck} :S sh:targetClass :Car ; sh:node :Wreck"),
+            [":car a :Car"]
+        ),
+        [false]
+    );
 }
 
 #[test]
 fn the_setting_of_the_database_counts_for_writes_and_requests() {
     let setting = quads(&format!("<urn:beam:config> {{ {SKIP} }}"));
-    let shapes = quads(&format!("{USABLE} :S sh:sparql [ sh:select 'SELECT $this {{ FILTER(<x:function>()) }}' ] ."));
+    let shapes = quads(&format!(
+        "{USABLE} :S sh:sparql [ sh:select 'SELECT $this {{ FILTER(<x:function>()) }}' ] ."
+    ));
     assert_eq!(validate_all(&setting, &shapes).unwrap().skipped().len(), 1);
 
     let stored = database(&setting, &shapes);

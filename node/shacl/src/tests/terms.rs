@@ -20,19 +20,25 @@ fn a_select_expression_and_a_shape_class_make_targets() {
         "a sh:ShapeClass",
         "a <http://datashapes.org/dash#ShapeClass>",
     ] {
-        let shapes = format!(":Car {target} ; sh:property [ sh:path :seats ; sh:minCount 1 ; sh:maxCount 1 ]");
+        let shapes = format!(
+            ":Car {target} ; sh:property [ sh:path :seats ; sh:minCount 1 ; sh:maxCount 1 ]"
+        );
         let writes = [":a a :Car ; :seats 1", ":a a :Car ; :seats 1, 2", ":a :seats 1, 2"];
         assert_eq!(passing(&shapes, writes), [true, false, true], "{target}");
         assert_eq!(summary(&shapes).warnings, [""; 0]);
     }
-    assert_eq!(summary(":S sh:targetNode [ sh:select 'SELECT ?x { ?x a <x:Car> }' ]").slow, [""; 0]);
+    assert_eq!(
+        summary(":S sh:targetNode [ sh:select 'SELECT ?x { ?x a <x:Car> }' ]").slow,
+        [""; 0]
+    );
     let skipped = summary(":S sh:targetNode [ sh:select 'SELECT * { ?x a ?y }' ]").skipped;
     assert!(skipped.concat().contains("exactly one variable"), "{skipped:?}");
 }
 
 #[test]
 fn an_annotation_concerns_its_own_constraint() {
-    let query = "sh:sparql [ sh:select 'SELECT $this { $this <x:seats> 0 }' ; sh:severity sh:Info ]";
+    let query =
+        "sh:sparql [ sh:select 'SELECT $this { $this <x:seats> 0 }' ; sh:severity sh:Info ]";
     for constraint in ["sh:minInclusive 1", query, ":high 9 ; :low 1"] {
         let results = |annotation: &str| {
             let shapes = format!(
@@ -40,17 +46,25 @@ fn an_annotation_concerns_its_own_constraint() {
                     {constraint} {{| {annotation} |}}"
             );
             assert_eq!(summary(&shapes).warnings, [""; 0]);
-            let report = validate_all(&quads(":a a :Car ; :seats 0 ."), &quads(&format!("{shapes} ."))).unwrap();
-            let results = report.results().into_iter().map(|own| format!("{} {}", shown(&own.severity), own.message));
+            let report =
+                validate_all(&quads(":a a :Car ; :seats 0 ."), &quads(&format!("{shapes} .")))
+                    .unwrap();
+            let results = report
+                .results()
+                .into_iter()
+                .map(|own| format!("{} {}", shown(&own.severity), own.message));
             let mut results = Vec::from_iter(results.map(|text| text.replace(SH, "")));
             results.sort();
             results
         };
         assert_eq!(results("sh:deactivated true"), ["<Violation> few"], "{constraint}");
-        assert_eq!(results("sh:severity sh:Warning ; sh:message 'none'"), ["<Violation> few", "<Warning> none"]);
+        assert_eq!(
+            results("sh:severity sh:Warning ; sh:message 'none'"),
+            ["<Violation> few", "<Warning> none"]
+        );
     }
-    let deactivated =
-        ":S sh:targetClass :Car ; sh:property [ sh:path :seats ; sh:minCount 1 ] {| sh:deactivated true |}";
+    let deactivated = ":S sh:targetClass :Car ; sh:property [ sh:path :seats ; sh:minCount 1 ] {| \
+                       sh:deactivated true |}";
     assert_eq!(passing(deactivated, [":a a :Car"]), [true]);
 }
 
@@ -59,12 +73,21 @@ fn known_terms_in_places_without_effect_are_named() {
     let query = "sh:select 'SELECT $this { $this <x:p> 0 }'";
     for (terms, says) in [
         ("sh:closed sh:ByTypes", "sh:closed has no effect in <x:S>: sh:ByTypes is not supported"),
-        ("sh:targetNode [ sh:path :p ]", "sh:targetNode has no effect in <x:S>: of all node expressions"),
-        ("sh:targetClass (:A :B)", "sh:targetClass has no effect in <x:S>: a list or a class expression"),
+        (
+            "sh:targetNode [ sh:path :p ]",
+            "sh:targetNode has no effect in <x:S>: of all node expressions",
+        ),
+        (
+            "sh:targetClass (:A :B)",
+            "sh:targetClass has no effect in <x:S>: a list or a class expression",
+        ),
         (query, "sh:select has no effect in <x:S>: it counts only in the node of a query"),
         (&format!("sh:hasValue [ {query} ]"), "sh:select has no effect in a part of <x:S>"),
         (&format!("sh:prefixes :P ; sh:sparql [ {query} ]"), "sh:prefixes has no effect in <x:S>"),
-        (&format!("sh:sparql [ {query} ; sh:minCount 1 ]"), "sh:minCount has no effect in a part of <x:S>"),
+        (
+            &format!("sh:sparql [ {query} ; sh:minCount 1 ]"),
+            "sh:minCount has no effect in a part of <x:S>",
+        ),
         (&format!("sh:sparql [ {query} ; sh:ask 'ASK {{}}' ]"), "sh:ask has no effect"),
         (&format!("sh:target [ {query} ; sh:deactivated true ]"), "sh:deactivated has no effect"),
         ("sh:inversePath :p", "sh:inversePath has no effect in <x:S>"),
@@ -72,7 +95,10 @@ fn known_terms_in_places_without_effect_are_named() {
         ("sh:path [ sh:inversePath :p ; sh:oneOrMorePath :p ]", "sh:oneOrMorePath has no effect"),
         ("sh:optional true", "sh:optional has no effect"),
         ("sh:object :o", "sh:object has no effect"),
-        ("sh:severity sh:Warning ; sh:property [ sh:path :p ; sh:minCount 1 ]", "sh:severity has no effect in <x:S>"),
+        (
+            "sh:severity sh:Warning ; sh:property [ sh:path :p ; sh:minCount 1 ]",
+            "sh:severity has no effect in <x:S>",
+        ),
         ("sh:property [ sh:path :p ] {| sh:severity sh:Info |}", "take it from the property shape"),
         ("sh:targetClass :Van {| sh:deactivated true |}", "counts only on a constraint"),
         ("sh:class :C {| sh:minCount 1 |}", "sh:minCount has no effect in a part of <x:S>"),
@@ -80,13 +106,24 @@ fn known_terms_in_places_without_effect_are_named() {
         ("sh:class [ sh:datatype :d ]", "no target leads to a part of <x:S>"),
         ("sh:class :C . :T sh:class :D", "no target leads to <x:T>"),
         ("a sh:Nodeshape", "write sh:NodeShape"),
-        (&format!("sh:class :C . :f a sh:SPARQLFunction ; sh:parameter [ sh:path :x ] ; {query}"), "are not run"),
-        ("sh:class :C . :K sh:validator [ sh:ask 'ASK {}' ]", "sh:validator has no effect in <x:K>"),
+        (
+            &format!(
+                "sh:class :C . :f a sh:SPARQLFunction ; sh:parameter [ sh:path :x ] ; {query}"
+            ),
+            "are not run",
+        ),
+        (
+            "sh:class :C . :K sh:validator [ sh:ask 'ASK {}' ]",
+            "sh:validator has no effect in <x:K>",
+        ),
         (":low 1 ; :high 2", "no validator for shapes without an sh:path"),
         ("sh:path :p ; :low 1", "lacks another parameter"),
     ] {
         let warnings = summary(&format!("{COMPONENT} :S sh:targetClass :Car ; {terms}")).warnings;
-        assert!(!warnings.is_empty() && warnings.iter().all(|warning| warning.contains(says)), "{terms}: {warnings:?}");
+        assert!(
+            !warnings.is_empty() && warnings.iter().all(|warning| warning.contains(says)),
+            "{terms}: {warnings:?}"
+        );
     }
 }
 
@@ -113,12 +150,20 @@ fn a_geometry_must_be_well_formed() {
     ] {
         let writes = [valid, invalid].map(|text| format!(":a :at '{text}'^^{datatype}"));
         let shapes = format!(":S sh:targetObjectsOf :at ; sh:datatype {datatype}");
-        assert_eq!(passing(&shapes, writes.each_ref().map(String::as_str)), [true, false], "{valid}");
+        assert_eq!(
+            passing(&shapes, writes.each_ref().map(String::as_str)),
+            [true, false],
+            "{valid}"
+        );
     }
 
     let gml = r#"<gml:Point xmlns:gml="http://www.opengis.net/gml/3.2"><gml:pos>5 52</gml:pos></gml:Point>"#;
     for (datatype, text) in [("geo:gmlLiteral", gml), ("rdf:XMLLiteral", "<p>no place</p>")] {
         let shapes = format!(":S sh:targetObjectsOf :at ; sh:datatype {datatype}");
-        assert_eq!(passing(&shapes, [&format!(":a :at '{text}'^^{datatype}")]), [true], "{datatype}");
+        assert_eq!(
+            passing(&shapes, [&format!(":a :at '{text}'^^{datatype}")]),
+            [true],
+            "{datatype}"
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! Aggregates. Each is taken out of its expression, and a variable stands in its place (SPARQL 1.1 Query, 18.2.4.1).
+//! Aggregates. Each is taken out of its expression, and a variable stands in its place (SPARQL 1.1
+//! Query, 18.2.4.1).
 
 use super::Parser;
 use crate::Child;
@@ -18,11 +19,13 @@ pub struct Clause<'t> {
     pub used: Vec<Use<'t>>,
     /// Each with the variable that stands for it.
     pub aggregates: Vec<(Variable, Aggregate)>,
-    /// The positions of the aggregates by their texts, so that one that is written twice is computed once.
+    /// The positions of the aggregates by their texts, so that one that is written twice is
+    /// computed once.
     positions: HashMap<&'t str, usize>,
 }
 
-/// The part of a query in which an expression stands. It decides whether the expression may have aggregates.
+/// The part of a query in which an expression stands. It decides whether the expression may have
+/// aggregates.
 #[derive(Clone, Copy, Default, PartialEq)]
 pub enum ClausePart {
     /// FILTER and BIND.
@@ -54,7 +57,8 @@ impl<'t> Parser<'t> {
         if self.is(")") {
             return Err(word.wrong(format!("{name} needs an argument, such as {name}(?x)")));
         }
-        let argument = if name == "COUNT" && self.take("*")? { None } else { Some(self.expression()?) };
+        let argument =
+            if name == "COUNT" && self.take("*")? { None } else { Some(self.expression()?) };
         let function = match name {
             "GROUP_CONCAT" => AggregateFunction::GroupConcat(self.separator()?),
             _ if self.is(",") => return Err(self.wrong(format!("{name} takes one argument"))),
@@ -72,35 +76,43 @@ impl<'t> Parser<'t> {
 
     fn separator(&mut self) -> Read<String> {
         if self.is(",") {
-            return Err(self.wrong("the separator of GROUP_CONCAT follows a semicolon: (?x; SEPARATOR=\", \")"));
+            return Err(self.wrong(
+                "the separator of GROUP_CONCAT follows a semicolon: (?x; SEPARATOR=\", \")",
+            ));
         }
         if !self.take(";")? {
             return Ok(" ".into());
         }
         let is_separator = self.take_word("SEPARATOR")? && self.take("=")?;
         if !is_separator || self.next.kind != Kind::String {
-            return Err(self.wrong("the separator of GROUP_CONCAT is a string: (?x; SEPARATOR=\", \")"));
+            return Err(
+                self.wrong("the separator of GROUP_CONCAT is a string: (?x; SEPARATOR=\", \")")
+            );
         }
         self.string()
     }
 
     /// Checks that an aggregate may stand here, and returns that place.
     pub(super) fn begin_aggregate(&mut self, name: Token<'t>) -> Read<ClausePart> {
-        let name_shown = || if name.kind == Kind::Word { name.text.to_uppercase() } else { short(name.text) };
+        let name_shown =
+            || if name.kind == Kind::Word { name.text.to_uppercase() } else { short(name.text) };
         match replace(&mut self.clause.place, ClausePart::Aggregate) {
             ClausePart::Selection => Ok(ClausePart::Selection),
             ClausePart::Pattern => {
                 let advice = "use HAVING after GROUP BY, or a SELECT in braces";
-                let message =
-                    format!("{} computes a value from all solutions, not within a pattern: {advice}", name_shown());
+                let message = format!(
+                    "{} computes a value from all solutions, not within a pattern: {advice}",
+                    name_shown()
+                );
                 Err(name.wrong(message))
             }
             ClausePart::GroupBy => {
-                Err(name.wrong("GROUP BY cannot have an aggregate: compute it in a SELECT in braces"))
+                Err(name
+                    .wrong("GROUP BY cannot have an aggregate: compute it in a SELECT in braces"))
             }
-            ClausePart::Aggregate => {
-                Err(name.wrong("an aggregate cannot contain another aggregate: use a sub-select for the inner one"))
-            }
+            ClausePart::Aggregate => Err(name.wrong(
+                "an aggregate cannot contain another aggregate: use a sub-select for the inner one",
+            )),
         }
     }
 
@@ -116,8 +128,15 @@ impl<'t> Parser<'t> {
         self.options.budget.work(written.len())?;
         let count = self.clause.aggregates.len();
         // Aggregates with the same text have the same value, unless they depend on chance.
-        let is_volatile = aggregate.argument.as_ref().is_some_and(|argument| Child::Expression(argument).is_volatile());
-        let position = if is_volatile { count } else { *self.clause.positions.entry(written).or_insert(count) };
+        let is_volatile = aggregate
+            .argument
+            .as_ref()
+            .is_some_and(|argument| Child::Expression(argument).is_volatile());
+        let position = if is_volatile {
+            count
+        } else {
+            *self.clause.positions.entry(written).or_insert(count)
+        };
         if position == count {
             let result = Variable::new_unchecked(self.make_name());
             self.clause.aggregates.push((result, aggregate));

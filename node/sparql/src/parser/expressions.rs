@@ -12,8 +12,11 @@ use oxrdf::NamedNode;
 impl<'t> Parser<'t> {
     /// Reads an expression to its end.
     pub(super) fn expression(&mut self) -> Read<Expression> {
-        let expression =
-            self.logic("||", |this| this.logic("&&", Self::comparison, Expression::And), Expression::Or)?;
+        let expression = self.logic(
+            "||",
+            |this| this.logic("&&", Self::comparison, Expression::And),
+            Expression::Or,
+        )?;
         self.no_foreign_operator().map_or(Ok(expression), Err)
     }
 
@@ -79,8 +82,9 @@ impl<'t> Parser<'t> {
     }
 
     fn sum(&mut self) -> Read<Expression> {
-        let product =
-            |this: &mut Self| this.arithmetic([("*", Operator::Multiply), ("/", Operator::Divide)], Self::unary);
+        let product = |this: &mut Self| {
+            this.arithmetic([("*", Operator::Multiply), ("/", Operator::Divide)], Self::unary)
+        };
         self.arithmetic([("+", Operator::Add), ("-", Operator::Subtract)], product)
     }
 
@@ -97,7 +101,9 @@ impl<'t> Parser<'t> {
             if self.next.kind == Kind::Number && self.next.text.starts_with(['+', '-']) {
                 self.split(Kind::Sign, 1);
             }
-            let Some((_, operator)) = operators.iter().find(|(sign, _)| self.is(sign)) else { break };
+            let Some((_, operator)) = operators.iter().find(|(sign, _)| self.is(sign)) else {
+                break;
+            };
             self.advance()?;
             rest.push((*operator, operand(self)?));
         }
@@ -134,10 +140,13 @@ impl<'t> Parser<'t> {
             "|" => "\"or\" is written `||`",
             _ if self.is_word("AND") => "\"and\" is written `&&`",
             _ if self.is_word("OR") => "\"or\" is written `||`",
-            _ if self.is_word("LIKE") => "SPARQL has no LIKE: use CONTAINS(?x, \"…\"), STRSTARTS or REGEX",
+            _ if self.is_word("LIKE") => {
+                "SPARQL has no LIKE: use CONTAINS(?x, \"…\"), STRSTARTS or REGEX"
+            }
             _ if self.is_word("IS") => "SPARQL has no IS: use BOUND(?x) or !BOUND(?x)",
             _ if self.next.kind == Kind::Iri => {
-                "this is read as an IRI, and an operator is missing before it: if `<` means less-than, write a space after it"
+                "this is read as an IRI, and an operator is missing before it: if `<` means \
+                 less-than, write a space after it"
             }
             _ => return None,
         }))
@@ -206,7 +215,10 @@ impl<'t> Parser<'t> {
     pub(super) fn end_of_expression(&mut self, open: Token<'t>) -> Read {
         let is_value = !matches!(self.next.kind, Kind::End | Kind::Sign) || self.is("(");
         if is_value && !self.is_word("AS") {
-            return Err(self.wrong(format!("an operator, a comma or `)` is missing before `{}`", self.shown())));
+            return Err(self.wrong(format!(
+                "an operator, a comma or `)` is missing before `{}`",
+                self.shown()
+            )));
         }
         self.close(open, ")")
     }
@@ -231,8 +243,10 @@ impl<'t> Parser<'t> {
 
     /// Whether a condition comes next that needs no parentheses, or one in parentheses.
     pub(super) fn begins_constraint(&self) -> bool {
-        let is_function = || self.next.kind == Kind::Word && beam_functions::by_keyword(self.next.text).is_some();
-        let is_keyword = self.word_of(&["NOT", "EXISTS"]).or_else(|| self.word_of(&AGGREGATES)).is_some();
+        let is_function =
+            || self.next.kind == Kind::Word && beam_functions::by_keyword(self.next.text).is_some();
+        let is_keyword =
+            self.word_of(&["NOT", "EXISTS"]).or_else(|| self.word_of(&AGGREGATES)).is_some();
         self.is("(") || self.begins_iri() || is_keyword || is_function()
     }
 
@@ -259,19 +273,24 @@ impl<'t> Parser<'t> {
         if distinct || spatial.is_some() || is_statistic {
             let outer = self.begin_aggregate(first)?;
             let arguments = self.rest_of_arguments(open)?;
-            if spatial.is_some_and(|aggregate| !(1..=aggregate.arguments_max()).contains(&arguments.len())) {
+            if spatial.is_some_and(|aggregate| {
+                !(1..=aggregate.arguments_max()).contains(&arguments.len())
+            }) {
                 return Err(first.wrong(format!("{} takes one geometry", short(first.text))));
             }
             if is_statistic && arguments.len() != 1 {
                 return Err(first.wrong(format!("{} takes one argument", short(first.text))));
             }
             let argument = arguments.into_iter().next();
-            let aggregate = Aggregate { function: AggregateFunction::Named(iri), argument, distinct };
+            let aggregate =
+                Aggregate { function: AggregateFunction::Named(iri), argument, distinct };
             return self.end_aggregate(first, outer, aggregate);
         }
         let arguments = self.rest_of_arguments(open)?;
         Ok(match beam_functions::by_iri(iri.as_str()) {
-            Some(function) if function.arity.contains(&arguments.len()) => Expression::Call(function, arguments),
+            Some(function) if function.arity.contains(&arguments.len()) => {
+                Expression::Call(function, arguments)
+            }
             _ => Expression::Unknown(iri, arguments),
         })
     }
@@ -290,7 +309,9 @@ impl<'t> Parser<'t> {
         if is_negated {
             return Err(word.wrong("\"not\" is written `!`: !BOUND(?x)"));
         }
-        let Some(function) = beam_functions::by_keyword(word.text) else { return Err(self.no_function()?) };
+        let Some(function) = beam_functions::by_keyword(word.text) else {
+            return Err(self.no_function()?);
+        };
         let name = function.name.as_str();
         self.advance()?;
         if !self.is("(") {
@@ -299,7 +320,11 @@ impl<'t> Parser<'t> {
         let used = self.clause.used.len();
         let arguments = self.arguments()?;
         if !function.arity.contains(&arguments.len()) {
-            let message = format!("{name} takes {}, not {}", words::arguments(&function.arity), arguments.len());
+            let message = format!(
+                "{name} takes {}, not {}",
+                words::arguments(&function.arity),
+                arguments.len()
+            );
             return Err(Fault::new(word.at..self.end, message));
         }
         if name == "BOUND" && !matches!(arguments[0], Expression::Variable(_)) {

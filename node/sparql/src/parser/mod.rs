@@ -1,6 +1,8 @@
-//! The grammar, by recursive descent. Each file has the rules of one topic, with the mistakes that people make there.
+//! The grammar, by recursive descent. Each file has the rules of one topic, with the mistakes that
+//! people make there.
 //!
-//! This file has what all rules use: the next token, brackets, and the budget. The first mistake ends the reading.
+//! This file has what all rules use: the next token, brackets, and the budget. The first mistake
+//! ends the reading.
 
 mod aggregates;
 mod expressions;
@@ -26,19 +28,22 @@ use oxiri::Iri;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-/// How deep brackets of all kinds, and `!`, may nest. Sub-selects and `FILTER(EXISTS { … })` take two brackets for each level, and 256
-/// such levels fit with room to spare.
+/// How deep brackets of all kinds, and `!`, may nest. Sub-selects and `FILTER(EXISTS { … })` take
+/// two brackets for each level, and 256 such levels fit with room to spare.
 pub const DEPTH_MAX: usize = 600;
 
-/// After `VERSION` with this string, the templates of an update are SPARQL-star: `<< … >>` and `{| … |}` without `~` stand for the one
-/// reifier of their triple. See [`TermPattern::is_quoted`](crate::algebra::TermPattern::is_quoted).
+/// After `VERSION` with this string, the templates of an update are SPARQL-star: `<< … >>` and
+/// `{| … |}` without `~` stand for the one reifier of their triple. See
+/// [`TermPattern::is_quoted`](crate::algebra::TermPattern::is_quoted).
 pub const STAR_VERSION: &str = "rdf-star";
 
-/// With its abbreviations written out, a text may have this many bytes, and so many more for each of its own.
+/// With its abbreviations written out, a text may have this many bytes, and so many more for each
+/// of its own.
 const EXPANDED_BYTES: usize = 64 << 20;
 const EXPANSION_FACTOR: usize = 64;
 
-/// The memory of what one token adds to the algebra, without its text: a term, or an operand in a list.
+/// The memory of what one token adds to the algebra, without its text: a term, or an operand in a
+/// list.
 const TOKEN_BYTES: usize = 72;
 
 /// The work of a token and of a byte, in nanoseconds.
@@ -54,7 +59,8 @@ pub struct Options<'a> {
     pub prefixes: &'a [(&'a str, &'a str)],
     /// Prefixes that a message offers if the text uses one without a declaration.
     pub suggestions: &'a [(&'a str, &'a str)],
-    /// The names of variables that the caller binds, as SHACL does `$this`. They have one value in each group.
+    /// The names of variables that the caller binds, as SHACL does `$this`. They have one value in
+    /// each group.
     pub pre_bound: &'a [&'a str],
     /// What is reserved from it is about the memory of the result.
     pub budget: &'a dyn Budget,
@@ -82,11 +88,16 @@ pub fn parse_update(text: &str, options: &Options<'_>) -> Result<Update, Error> 
     parse(text, *options, Parser::update)
 }
 
-fn parse<'t, T>(text: &'t str, options: Options<'t>, rule: fn(&mut Parser<'t>) -> Read<T>) -> Result<T, Error> {
+fn parse<'t, T>(
+    text: &'t str,
+    options: Options<'t>,
+    rule: fn(&mut Parser<'t>) -> Read<T>,
+) -> Result<T, Error> {
     let (dialect, text) = Dialect::of(text);
     // Editors don't count a byte order mark as a column.
     let text = text.strip_prefix('\u{FEFF}').unwrap_or(text);
-    let read = |mut parser: Parser<'t>| rule(&mut parser).map_err(|fault| parser.naming_extension(fault));
+    let read =
+        |mut parser: Parser<'t>| rule(&mut parser).map_err(|fault| parser.naming_extension(fault));
     Parser::new(text, dialect, options).and_then(read).map_err(|fault| fault.in_text(text))
 }
 
@@ -143,12 +154,14 @@ impl<'t> Parser<'t> {
         // A single token may be as long as the text.
         options.budget.work(text.len() + options.base.map_or(0, str::len) * BYTE_STEPS)?;
         let base = match options.base {
-            Some(base) => {
-                Some(Iri::parse(base.to_owned()).map_err(|e| Error::Base(format!("{:?}: {e}", short(base))))?)
-            }
+            Some(base) => Some(
+                Iri::parse(base.to_owned())
+                    .map_err(|e| Error::Base(format!("{:?}: {e}", short(base))))?,
+            ),
             None => None,
         };
-        let predeclared = RDF4J_PREFIXES.iter().filter(|_| dialect.has_prefixes).chain(options.prefixes);
+        let predeclared =
+            RDF4J_PREFIXES.iter().filter(|_| dialect.has_prefixes).chain(options.prefixes);
         let mut lexer = Lexer::new(text);
         Ok(Parser {
             text,
@@ -174,10 +187,12 @@ impl<'t> Parser<'t> {
         })
     }
 
-    /// Goes to the next token, and returns the one before. What is made of that token is paid for here.
+    /// Goes to the next token, and returns the one before. What is made of that token is paid for
+    /// here.
     fn advance(&mut self) -> Read<Token<'t>> {
         let token = self.next;
-        let is_punctuation = token.kind == Kind::Sign && matches!(token.text, "." | "," | ";" | ")" | "}" | "]");
+        let is_punctuation =
+            token.kind == Kind::Sign && matches!(token.text, "." | "," | ";" | ")" | "}" | "]");
         if !is_punctuation {
             self.options.budget.reserve(TOKEN_BYTES + token.text.len())?;
         }
@@ -192,7 +207,8 @@ impl<'t> Parser<'t> {
         self.next = Token { kind, text: &self.next.text[..length], at: self.next.at };
     }
 
-    /// Pays for bytes that the text does not spell out: a prefix, the base, or another copy of a term.
+    /// Pays for bytes that the text does not spell out: a prefix, the base, or another copy of a
+    /// term.
     fn expand(&mut self, bytes: usize) -> Read {
         self.options.budget.reserve(bytes)?;
         self.options.budget.work(bytes * BYTE_STEPS)?;
@@ -244,7 +260,9 @@ impl<'t> Parser<'t> {
     fn open(&mut self) -> Read<Token<'t>> {
         if self.depth == DEPTH_MAX {
             let advice = "write the parts one after another, for example with BIND";
-            return Err(self.wrong(format!("brackets nest deeper than {DEPTH_MAX} levels: {advice}")));
+            return Err(
+                self.wrong(format!("brackets nest deeper than {DEPTH_MAX} levels: {advice}"))
+            );
         }
         self.depth += 1;
         self.advance()
@@ -252,7 +270,11 @@ impl<'t> Parser<'t> {
 
     /// Reads `{`. `after` is what stands before it.
     fn open_brace(&mut self, after: &str) -> Read<Token<'t>> {
-        if self.is("{") { self.open() } else { Err(self.unexpected(&format!("`{{` after {after}"))) }
+        if self.is("{") {
+            self.open()
+        } else {
+            Err(self.unexpected(&format!("`{{` after {after}")))
+        }
     }
 
     /// Reads the bracket that closes another one.
@@ -265,10 +287,14 @@ impl<'t> Parser<'t> {
         let opened = format!("the `{}` of line {line}, column {column}", open.text);
         Err(match self.next.text {
             "" => open.wrong(format!("this `{}` is never closed: `{sign}` is missing", open.text)),
-            ")" | "}" | "]" => {
-                self.wrong(format!("`{sign}` is missing before `{}`: it closes {opened}", self.next.text))
-            }
-            _ => self.wrong(format!("`{}` is not expected before the `{sign}` that closes {opened}", self.shown())),
+            ")" | "}" | "]" => self.wrong(format!(
+                "`{sign}` is missing before `{}`: it closes {opened}",
+                self.next.text
+            )),
+            _ => self.wrong(format!(
+                "`{}` is not expected before the `{sign}` that closes {opened}",
+                self.shown()
+            )),
         })
     }
 

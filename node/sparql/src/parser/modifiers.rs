@@ -31,7 +31,8 @@ pub struct GroupBy<'t> {
 }
 
 impl<'t> Parser<'t> {
-    /// Reads GROUP BY, HAVING, ORDER BY, LIMIT, OFFSET and VALUES. Afterwards the scope is what the expressions of SELECT see.
+    /// Reads GROUP BY, HAVING, ORDER BY, LIMIT, OFFSET and VALUES. Afterwards the scope is what the
+    /// expressions of SELECT see.
     pub(super) fn modifiers(&mut self) -> Read<Modifiers<'t>> {
         let mut modifiers = Modifiers::default();
         let mut seen: Vec<&str> = Vec::new();
@@ -56,7 +57,11 @@ impl<'t> Parser<'t> {
         }
         if modifiers.group_by.is_some() || !self.clause.aggregates.is_empty() {
             self.scope.clear();
-            modifiers.group_by.iter().flat_map(|group| &group.names).for_each(|name| self.scope.insert(name));
+            modifiers
+                .group_by
+                .iter()
+                .flat_map(|group| &group.names)
+                .for_each(|name| self.scope.insert(name));
         }
         if self.take_word("VALUES")? {
             modifiers.values = Some(self.values()?);
@@ -69,10 +74,14 @@ impl<'t> Parser<'t> {
 
     fn check_order(&self, keyword: &str, seen: &[&str]) -> Read {
         // LIMIT and OFFSET may change places.
-        let rank = |keyword: &str| MODIFIERS.iter().position(|known| *known == keyword.replace("OFFSET", "LIMIT"));
+        let rank = |keyword: &str| {
+            MODIFIERS.iter().position(|known| *known == keyword.replace("OFFSET", "LIMIT"))
+        };
         match seen.last() {
             _ if seen.contains(&keyword) => Err(self.wrong(format!("{keyword} is there twice"))),
-            Some(last) if rank(last) > rank(keyword) => Err(self.wrong(format!("{keyword} comes before {last}"))),
+            Some(last) if rank(last) > rank(keyword) => {
+                Err(self.wrong(format!("{keyword} comes before {last}")))
+            }
             _ => Ok(()),
         }
     }
@@ -80,7 +89,8 @@ impl<'t> Parser<'t> {
     fn group_by(&mut self) -> Read<GroupBy<'t>> {
         self.clause.place = ClausePart::GroupBy;
         let mut group = GroupBy::default();
-        while group.keys.is_empty() || self.next.kind == Kind::Variable || self.begins_constraint() {
+        while group.keys.is_empty() || self.next.kind == Kind::Variable || self.begins_constraint()
+        {
             let (expression, first, name) = self.group_condition()?;
             let is_variable = matches!(expression, Expression::Variable(_));
             // With `(?a AS ?b)`, both variables have one value in each group.
@@ -101,13 +111,16 @@ impl<'t> Parser<'t> {
             group.binds.push(Element::Bind(bound, expression));
         }
         if self.is(",") {
-            return Err(self.wrong("the variables of GROUP BY are separated by spaces: remove the comma"));
+            return Err(
+                self.wrong("the variables of GROUP BY are separated by spaces: remove the comma")
+            );
         }
         self.clause.place = ClausePart::Selection;
         Ok(group)
     }
 
-    /// Reads a condition of GROUP BY. Returns its expression, the last variable in that, and its name after AS.
+    /// Reads a condition of GROUP BY. Returns its expression, the last variable in that, and its
+    /// name after AS.
     fn group_condition(&mut self) -> Read<(Expression, Option<Token<'t>>, Option<Token<'t>>)> {
         let mut name = None;
         let expression = if self.next.kind == Kind::Variable {
@@ -124,7 +137,9 @@ impl<'t> Parser<'t> {
             self.end_of_expression(open)?;
             expression
         } else if self.begins_constraint() {
-            self.constraint("GROUP BY takes variables, calls of functions, and expressions in parentheses")?
+            self.constraint(
+                "GROUP BY takes variables, calls of functions, and expressions in parentheses",
+            )?
         } else {
             return Err(self.unexpected("a variable to group by"));
         };
@@ -135,7 +150,9 @@ impl<'t> Parser<'t> {
         let start = self.next.at;
         let mut conditions = Vec::new();
         while conditions.is_empty() || self.begins_constraint() {
-            conditions.push(self.constraint("the condition of HAVING stands in parentheses: HAVING(COUNT(?x) > 1)")?);
+            conditions.push(self.constraint(
+                "the condition of HAVING stands in parentheses: HAVING(COUNT(?x) > 1)",
+            )?);
         }
         self.clause.used.clear();
         // The conditions will be searched for the names of SELECT.
@@ -151,15 +168,21 @@ impl<'t> Parser<'t> {
                 let word = self.advance()?;
                 if !self.is("(") {
                     let form = format!("ORDER BY {direction}(?x)");
-                    return Err(word.wrong(format!("{direction} stands before its variable, in parentheses: {form}")));
+                    return Err(word.wrong(format!(
+                        "{direction} stands before its variable, in parentheses: {form}"
+                    )));
                 }
                 self.parenthesized()?
             } else if self.next.kind == Kind::Variable {
                 self.used_variable()?
             } else if self.begins_constraint() {
-                self.constraint("ORDER BY takes variables, calls of functions, and expressions in parentheses")?
+                self.constraint(
+                    "ORDER BY takes variables, calls of functions, and expressions in parentheses",
+                )?
             } else if self.is(",") {
-                return Err(self.wrong("the conditions of ORDER BY are separated by spaces: remove the comma"));
+                return Err(self.wrong(
+                    "the conditions of ORDER BY are separated by spaces: remove the comma",
+                ));
             } else if keys.is_empty() {
                 return Err(self.unexpected("a variable to order by"));
             } else {

@@ -13,11 +13,20 @@ const REPETITIONS_MAX: usize = 32;
 impl Parser<'_> {
     /// Reads a path, which may be a single IRI.
     pub(super) fn path(&mut self) -> Read<Path> {
-        self.path_list("|", |this| this.path_list("/", Self::path_step, Path::Sequence), Path::Alternative)
+        self.path_list(
+            "|",
+            |this| this.path_list("/", Self::path_step, Path::Sequence),
+            Path::Alternative,
+        )
     }
 
     /// Reads parts with a sign between them.
-    fn path_list(&mut self, sign: &str, part: fn(&mut Self) -> Read<Path>, join: fn(Vec<Path>) -> Path) -> Read<Path> {
+    fn path_list(
+        &mut self,
+        sign: &str,
+        part: fn(&mut Self) -> Read<Path>,
+        join: fn(Vec<Path>) -> Path,
+    ) -> Read<Path> {
         let first = part(self)?;
         if !self.is(sign) {
             return Ok(first);
@@ -53,17 +62,24 @@ impl Parser<'_> {
         Ok(if is_reverse { Path::Reverse(Box::new(path)) } else { path })
     }
 
-    /// Reads `{n}`, `{n,m}`, `{n,}` or `{,m}` after a step, and writes the repetitions out. As in Jena, each way counts.
+    /// Reads `{n}`, `{n,m}`, `{n,}` or `{,m}` after a step, and writes the repetitions out. As in
+    /// Jena, each way counts.
     fn counted(&mut self, step: Path) -> Read<Path> {
         let open = self.open()?;
         let first = self.repetitions()?;
-        let [least, most] = if self.take(",")? { [first.or(Some(0)), self.repetitions()?] } else { [first, first] };
+        let [least, most] =
+            if self.take(",")? { [first.or(Some(0)), self.repetitions()?] } else { [first, first] };
         let Some(least) = least.filter(|_| self.is("}")) else {
-            return Err(self.wrong("braces after a property have its repetitions: :p{2}, :p{1,3}, :p{2,} or :p{,3}"));
+            return Err(self.wrong(
+                "braces after a property have its repetitions: :p{2}, :p{1,3}, :p{2,} or :p{,3}",
+            ));
         };
         self.close(open, "}")?;
         if most.is_some_and(|most| most < least) {
-            return Err(Fault::new(open.at..self.end, "the smaller number of repetitions comes first: :p{1,3}"));
+            return Err(Fault::new(
+                open.at..self.end,
+                "the smaller number of repetitions comes first: :p{1,3}",
+            ));
         }
         self.expand(2 * most.unwrap_or(least + 1) * step.bytes())?;
 
@@ -72,7 +88,9 @@ impl Parser<'_> {
         match most {
             None => parts.push(Path::ZeroOrMore(Box::new(step))),
             Some(most) if most == least => {}
-            Some(most) if least == 0 => parts.push(Path::Alternative(vec![none(), up_to(&step, most)])),
+            Some(most) if least == 0 => {
+                parts.push(Path::Alternative(vec![none(), up_to(&step, most)]))
+            }
             Some(most) => parts[least - 1] = up_to(&step, most - least + 1),
         }
         Ok(if parts.len() == 1 { parts.remove(0) } else { Path::Sequence(parts) })
@@ -83,15 +101,17 @@ impl Parser<'_> {
         if self.next.kind != Kind::Number {
             return Ok(None);
         }
-        let Some(count) = self.next.text.parse().ok().filter(|count| *count <= REPETITIONS_MAX) else {
-            return Err(
-                self.wrong(format!("a path repeats 0 to {REPETITIONS_MAX} times: for any number, write `+` or `*`"))
-            );
+        let Some(count) = self.next.text.parse().ok().filter(|count| *count <= REPETITIONS_MAX)
+        else {
+            return Err(self.wrong(format!(
+                "a path repeats 0 to {REPETITIONS_MAX} times: for any number, write `+` or `*`"
+            )));
         };
         self.advance().map(|_| Some(count))
     }
 
-    /// Reads what follows `!`. Properties with `^` exclude facts that are followed backwards (SPARQL 1.1 Query, 18.2.2.3).
+    /// Reads what follows `!`. Properties with `^` exclude facts that are followed backwards
+    /// (SPARQL 1.1 Query, 18.2.2.3).
     fn negated_properties(&mut self) -> Read<Path> {
         let mut forward = Vec::new();
         let mut backward = Vec::new();
@@ -109,7 +129,11 @@ impl Parser<'_> {
             return Ok(Path::Except(forward));
         }
         let backward = Path::Reverse(Box::new(Path::Except(backward)));
-        Ok(if forward.is_empty() { backward } else { Path::Alternative(vec![Path::Except(forward), backward]) })
+        Ok(if forward.is_empty() {
+            backward
+        } else {
+            Path::Alternative(vec![Path::Except(forward), backward])
+        })
     }
 
     /// Reads an IRI or `a`.
@@ -125,15 +149,22 @@ impl Parser<'_> {
     fn no_property(&self) -> Fault {
         let text = self.shown();
         match self.next.kind {
-            Kind::End => self.wrong("the text ends within a triple: property and object are missing"),
-            Kind::Sign if self.is_one_of(&[".", ";", ",", "}", "]"]) => {
-                self.wrong(format!("this triple is not complete: property and object are missing before `{text}`"))
+            Kind::End => {
+                self.wrong("the text ends within a triple: property and object are missing")
             }
-            Kind::Word if self.is_word("a") => self.wrong("the property `a` is written in lower case"),
-            Kind::Word => self.wrong(format!(
-                "`{text}` is not a property: it needs a prefix, as in foaf:{text}, or is an IRI in angle brackets"
+            Kind::Sign if self.is_one_of(&[".", ";", ",", "}", "]"]) => self.wrong(format!(
+                "this triple is not complete: property and object are missing before `{text}`"
             )),
-            Kind::String | Kind::Number => self.wrong(format!("{text} can't be a property, which is an IRI")),
+            Kind::Word if self.is_word("a") => {
+                self.wrong("the property `a` is written in lower case")
+            }
+            Kind::Word => self.wrong(format!(
+                "`{text}` is not a property: it needs a prefix, as in foaf:{text}, or is an IRI \
+                 in angle brackets"
+            )),
+            Kind::String | Kind::Number => {
+                self.wrong(format!("{text} can't be a property, which is an IRI"))
+            }
             Kind::Blank => self.wrong("a blank node can't be a property: use a variable"),
             _ => self.unexpected("a property"),
         }
@@ -142,6 +173,7 @@ impl Parser<'_> {
 
 /// One step, or up to so many.
 fn up_to(step: &Path, most: usize) -> Path {
-    (1..most)
-        .fold(step.clone(), |rest, _| Path::Alternative(vec![step.clone(), Path::Sequence(vec![step.clone(), rest])]))
+    (1..most).fold(step.clone(), |rest, _| {
+        Path::Alternative(vec![step.clone(), Path::Sequence(vec![step.clone(), rest])])
+    })
 }

@@ -36,7 +36,11 @@ impl<'t> Parser<'t> {
         let outer_clause = take(&mut self.clause);
         let outer_scope = self.scope.enter();
         self.labels.owner = self.end;
-        let group = if self.is_word("SELECT") { (self.select(false)?.0, Vec::new()) } else { self.elements(open)? };
+        let group = if self.is_word("SELECT") {
+            (self.select(false)?.0, Vec::new())
+        } else {
+            self.elements(open)?
+        };
         self.close(open, "}")?;
         self.labels.owner = self.end;
         self.scope.leave(outer_scope);
@@ -56,9 +60,13 @@ impl<'t> Parser<'t> {
                 let element = self.element(open)?;
                 self.elements.push(element);
             } else if self.is_one_of(&[".", ";", ","]) {
-                return Err(self.wrong(format!("this `{}` ends nothing: remove it", self.next.text)));
+                return Err(
+                    self.wrong(format!("this `{}` ends nothing: remove it", self.next.text))
+                );
             } else if self.is_one_of(&[")", "]"]) {
-                return Err(self.wrong(format!("this `{}` closes nothing: remove it", self.next.text)));
+                return Err(
+                    self.wrong(format!("this `{}` closes nothing: remove it", self.next.text))
+                );
             } else {
                 self.same_subject()?;
                 self.dot()?;
@@ -94,7 +102,11 @@ impl<'t> Parser<'t> {
             "BIND" => self.bind()?,
             "VALUES" => Element::Join(Pattern::Values(self.values()?)),
             "UNION" => return Err(word.wrong("UNION stands between two groups: { … } UNION { … }")),
-            _ => return Err(word.wrong("a SELECT inside of a pattern has its own braces: { SELECT … }")),
+            _ => {
+                return Err(
+                    word.wrong("a SELECT inside of a pattern has its own braces: { SELECT … }")
+                );
+            }
         })
     }
 
@@ -107,7 +119,8 @@ impl<'t> Parser<'t> {
         self.options.budget.work(self.end - keyword.at)?;
         match assigned(&pattern, &|variable| left.contains(variable.as_str())) {
             Some(variable) => Err(keyword.wrong(format!(
-                "`{}` has a value before LATERAL, so BIND, VALUES and AS cannot give it another: use a FILTER, or a new name",
+                "`{}` has a value before LATERAL, so BIND, VALUES and AS cannot give it another: \
+                 use a FILTER, or a new name",
                 short(&variable.to_string())
             ))),
             None => Ok(Element::Lateral(pattern)),
@@ -133,13 +146,17 @@ impl<'t> Parser<'t> {
             let (line, column) = place::line_column(self.text, open.at);
             let word = word.to_uppercase();
             let opened = format!("the `{{` of line {line}, column {column} is still open");
-            return self.wrong(format!("{word} stands after the closing `}}` of the pattern: {opened}"));
+            return self
+                .wrong(format!("{word} stands after the closing `}}` of the pattern: {opened}"));
         }
         if words::is_one_of(word, &["EXISTS", "NOT", "REGEX"]) {
-            return self.wrong(format!("{} is a condition: write FILTER before it", word.to_uppercase()));
+            return self
+                .wrong(format!("{} is a condition: write FILTER before it", word.to_uppercase()));
         }
         match words::nearest(word, PATTERNS) {
-            Some(keyword) => self.wrong(format!("`{word}` is not a keyword: did you mean {keyword}?")),
+            Some(keyword) => {
+                self.wrong(format!("`{word}` is not a keyword: did you mean {keyword}?"))
+            }
             None => self.no_term("a pattern"),
         }
     }
@@ -148,10 +165,13 @@ impl<'t> Parser<'t> {
     fn filter(&mut self) -> Read<Expression> {
         // A filter does not end a basic graph pattern, even if it has EXISTS.
         let owner = self.labels.owner;
-        let condition = self.constraint("the condition of FILTER stands in parentheses: FILTER(?x > 1)")?;
+        let condition =
+            self.constraint("the condition of FILTER stands in parentheses: FILTER(?x > 1)")?;
         self.labels.owner = owner;
         if self.is_one_of(&["&&", "||", "=", "!=", "<", ">", "<=", ">=", "+", "-", "*", "/"]) {
-            return Err(self.wrong("the whole condition of FILTER stands in one pair of parentheses: FILTER(… && …)"));
+            return Err(self.wrong(
+                "the whole condition of FILTER stands in one pair of parentheses: FILTER(… && …)",
+            ));
         }
         Ok(condition)
     }
@@ -183,7 +203,11 @@ impl<'t> Parser<'t> {
         let variables = match self.next.kind {
             Kind::Variable => vec![self.bound_variable()?],
             _ if has_rows => self.variables_of_values()?,
-            _ => return Err(self.wrong("VALUES has variables and rows: VALUES (?x ?y) { (1 2) (3 4) }")),
+            _ => {
+                return Err(
+                    self.wrong("VALUES has variables and rows: VALUES (?x ?y) { (1 2) (3 4) }")
+                );
+            }
         };
         let mut values = Values { variables, ..Values::default() };
         let open = self.open_brace("VALUES and its variables")?;
@@ -206,7 +230,10 @@ impl<'t> Parser<'t> {
         let mut names = HashSet::new();
         while self.next.kind == Kind::Variable {
             if !names.insert(&self.next.text[1..]) {
-                return Err(self.wrong(format!("VALUES has `{}` twice: remove one of the two columns", self.shown())));
+                return Err(self.wrong(format!(
+                    "VALUES has `{}` twice: remove one of the two columns",
+                    self.shown()
+                )));
             }
             variables.push(self.bound_variable()?);
         }
@@ -216,7 +243,8 @@ impl<'t> Parser<'t> {
 
     fn row(&mut self, values: &mut Values) -> Read {
         if !self.is("(") {
-            return Err(self.wrong("with several variables, each row of VALUES stands in parentheses: (1 2)"));
+            return Err(self
+                .wrong("with several variables, each row of VALUES stands in parentheses: (1 2)"));
         }
         let open = self.open()?;
         let before = values.cells.len();
@@ -226,8 +254,10 @@ impl<'t> Parser<'t> {
         self.close(open, ")")?;
         let count = values.cells.len() - before;
         if count != values.variables.len() {
-            let message =
-                format!("this row needs {} values, not {count}: UNDEF leaves one out", values.variables.len());
+            let message = format!(
+                "this row needs {} values, not {count}: UNDEF leaves one out",
+                values.variables.len()
+            );
             return Err(Fault::new(open.at..self.end, message));
         }
         Ok(())
@@ -236,29 +266,41 @@ impl<'t> Parser<'t> {
     fn value(&mut self) -> Read<Option<Term>> {
         match self.next.kind {
             Kind::Word if self.is_word("UNDEF") => self.advance().map(|_| None),
-            Kind::Sign if self.is(",") => Err(self.wrong("values are separated by spaces: remove the comma")),
+            Kind::Sign if self.is(",") => {
+                Err(self.wrong("values are separated by spaces: remove the comma"))
+            }
             Kind::Iri if self.begins_stored_blank() => {
                 Ok(Some(BlankNode::new_unchecked(self.variable()?.into_string()).into()))
             }
             Kind::Iri | Kind::Name => Ok(Some(self.iri("a value")?.into())),
             _ if self.begins_literal() => Ok(Some(self.literal("a value")?.into())),
-            _ => Ok(Some(self.term("a value")?.ground().expect("the template of VALUES allows only such terms"))),
+            _ => Ok(Some(
+                self.term("a value")?
+                    .ground()
+                    .expect("the template of VALUES allows only such terms"),
+            )),
         }
     }
 }
 
 /// A variable of some kind to which BIND, VALUES or AS gives a value in the rows of a pattern.
-fn assigned<'p>(pattern: &'p Pattern, is_wanted: &dyn Fn(&Variable) -> bool) -> Option<&'p Variable> {
+fn assigned<'p>(
+    pattern: &'p Pattern,
+    is_wanted: &dyn Fn(&Variable) -> bool,
+) -> Option<&'p Variable> {
     match pattern {
         Pattern::Values(values) => values.variables.iter().find(|variable| is_wanted(variable)),
         Pattern::Sequence(elements) => elements.iter().find_map(|element| match element {
-            Element::Join(inner) | Element::Optional(inner, _) | Element::Lateral(inner) => assigned(inner, is_wanted),
+            Element::Join(inner) | Element::Optional(inner, _) | Element::Lateral(inner) => {
+                assigned(inner, is_wanted)
+            }
             Element::Bind(variable, _) => is_wanted(variable).then_some(variable),
             Element::Minus(_) => None,
         }),
         Pattern::Union(branches) => branches.iter().find_map(|branch| assigned(branch, is_wanted)),
         Pattern::Project(inner, kept) | Pattern::Group(inner, kept, _) => {
-            let kept: HashSet<&Variable> = kept.iter().filter(|variable| is_wanted(variable)).collect();
+            let kept: HashSet<&Variable> =
+                kept.iter().filter(|variable| is_wanted(variable)).collect();
             assigned(inner, &|variable| kept.contains(variable))
         }
         Pattern::Filter(inner, _)
@@ -271,12 +313,15 @@ fn assigned<'p>(pattern: &'p Pattern, is_wanted: &dyn Fn(&Variable) -> bool) -> 
     }
 }
 
-/// In RDF-star, `<< s p o >> ?p ?o` finds the annotations. These conditions keep it from finding the reifier's link, too.
+/// In RDF-star, `<< s p o >> ?p ?o` finds the annotations. These conditions keep it from finding
+/// the reifier's link, too.
 fn without_links(element: &Element) -> impl Iterator<Item = Expression> {
-    let triples = if let Element::Join(Pattern::Triples(triples)) = element { &triples[..] } else { &[] };
+    let triples =
+        if let Element::Join(Pattern::Triples(triples)) = element { &triples[..] } else { &[] };
     triples.iter().filter_map(|TriplePattern { subject, predicate, .. }| match predicate {
         Name::Variable(predicate) if subject.is_quoted() => {
-            let terms = vec![Expression::Variable(predicate.clone()), Expression::Iri(rdf::REIFIES.into())];
+            let terms =
+                vec![Expression::Variable(predicate.clone()), Expression::Iri(rdf::REIFIES.into())];
             Some(Expression::call("sameTerm", terms).negated())
         }
         _ => None,

@@ -14,7 +14,8 @@ use std::sync::Arc;
 const COMPARED_MAX: usize = 1000;
 
 /// RDF4J's names for the default graph, and Beam's.
-const NIL: [&str; 2] = ["http://rdf4j.org/schema/rdf4j#nil", "http://www.openrdf.org/schema/sesame#nil"];
+const NIL: [&str; 2] =
+    ["http://rdf4j.org/schema/rdf4j#nil", "http://www.openrdf.org/schema/sesame#nil"];
 const DEFAULT_GRAPH: &str = "urn:x-arq:DefaultGraph";
 
 impl<'t> Parser<'t> {
@@ -22,7 +23,8 @@ impl<'t> Parser<'t> {
     pub(super) fn prologue(&mut self) -> Read {
         loop {
             // No name can stand here, so this is `PREFIX:` or `PREFIXex:` without its space.
-            let is_joined = self.next.text.get(..6).is_some_and(|start| start.eq_ignore_ascii_case("PREFIX"));
+            let is_joined =
+                self.next.text.get(..6).is_some_and(|start| start.eq_ignore_ascii_case("PREFIX"));
             if self.next.kind == Kind::Name && is_joined {
                 self.split(Kind::Word, 6);
             }
@@ -34,7 +36,8 @@ impl<'t> Parser<'t> {
             } else if self.take_word("PREFIX")? {
                 self.prefix()?;
             } else if self.take_word("VERSION")? {
-                let is_long = ["\"\"\"", "'''"].iter().any(|quotes| self.next.text.starts_with(quotes));
+                let is_long =
+                    ["\"\"\"", "'''"].iter().any(|quotes| self.next.text.starts_with(quotes));
                 if self.next.kind != Kind::String || is_long {
                     return Err(self.wrong("the version of SPARQL is a string: VERSION \"1.2\""));
                 }
@@ -48,16 +51,19 @@ impl<'t> Parser<'t> {
                 return Ok(());
             }
             if self.is_one_of(&[".", ";"]) {
-                let message = format!("there is no `{}` after a declaration in SPARQL: remove it", self.next.text);
+                let message = format!(
+                    "there is no `{}` after a declaration in SPARQL: remove it",
+                    self.next.text
+                );
                 return Err(self.wrong(message));
             }
         }
     }
 
     fn prefix(&mut self) -> Read {
-        let advice =
-            "a prefix is declared with a colon, and an IRI in angle brackets: PREFIX ex: <http://example.org/>";
-        let (Kind::Name, Some((name, ""))) = (self.next.kind, self.next.text.split_once(':')) else {
+        let advice = "a prefix is declared with a colon, and an IRI in angle brackets: PREFIX ex: <http://example.org/>";
+        let (Kind::Name, Some((name, ""))) = (self.next.kind, self.next.text.split_once(':'))
+        else {
             return Err(self.wrong(advice));
         };
         self.advance()?;
@@ -73,7 +79,8 @@ impl<'t> Parser<'t> {
         matches!(self.next.kind, Kind::Iri | Kind::Name)
     }
 
-    /// Reads an IRI, in brackets or with a prefix. `role` says what is expected, in case there is none.
+    /// Reads an IRI, in brackets or with a prefix. `role` says what is expected, in case there is
+    /// none.
     pub(super) fn iri(&mut self, role: &str) -> Read<NamedNode> {
         let iri = match self.next.kind {
             Kind::Iri => self.whole_iri()?,
@@ -97,11 +104,14 @@ impl<'t> Parser<'t> {
             _ if beam_iri::is_absolute(&written) => Iri::parse(written.into_owned()),
             Some(base) => {
                 self.expand(base.len())?;
-                IriRef::parse(&*written).and_then(|_| Iri::parse(beam_iri::resolve(&base, &written)))
+                IriRef::parse(&*written)
+                    .and_then(|_| Iri::parse(beam_iri::resolve(&base, &written)))
             }
             None => {
                 let advice = "write it in full, or begin with a base: BASE <http://example.org/>";
-                return Err(token.wrong(format!("the IRI <{}> is relative: {advice}", short(&written))));
+                return Err(
+                    token.wrong(format!("the IRI <{}> is relative: {advice}", short(&written)))
+                );
             }
         };
         resolved.map_err(|error| invalid(token, &error))
@@ -121,26 +131,34 @@ impl<'t> Parser<'t> {
         Iri::parse(iri).map_err(|error| invalid(token, &error))
     }
 
-    /// What to do about a prefix that isn't declared: the nearest one that is, or the declaration that is missing.
+    /// What to do about a prefix that isn't declared: the nearest one that is, or the declaration
+    /// that is missing.
     fn declaration_of(&self, prefix: &str) -> String {
         if let Some(message) = words::extension(&format!("{prefix}:")) {
             return message;
         }
         let suggestions = self.options.suggestions;
         let declaration = |name: &str| suggestions.iter().find(|(known, _)| *known == name);
-        let mut declared: Vec<&str> = self.prefixes.keys().copied().filter(|name| !name.is_empty()).collect();
+        let mut declared: Vec<&str> =
+            self.prefixes.keys().copied().filter(|name| !name.is_empty()).collect();
         if declared.len() > COMPARED_MAX {
             declared.clear();
         }
         declared.sort_unstable();
-        let similar = || words::nearest(prefix, suggestions.iter().map(|(name, _)| *name)).and_then(declaration);
+        let similar = || {
+            words::nearest(prefix, suggestions.iter().map(|(name, _)| *name)).and_then(declaration)
+        };
         let shown = short(prefix);
         let advice = match (declaration(prefix), words::nearest(prefix, declared)) {
             (Some((name, iri)), _) => format!("add PREFIX {name}: <{iri}>"),
             (None, Some(declared)) => format!("did you mean `{declared}:`?"),
             (None, None) => match similar() {
-                Some((name, iri)) => format!("did you mean `{name}:`? It needs PREFIX {name}: <{iri}>"),
-                None => format!("add its IRI at the beginning, as in PREFIX {shown}: <http://example.org/>"),
+                Some((name, iri)) => {
+                    format!("did you mean `{name}:`? It needs PREFIX {name}: <{iri}>")
+                }
+                None => format!(
+                    "add its IRI at the beginning, as in PREFIX {shown}: <http://example.org/>"
+                ),
             },
         };
         format!("the prefix `{shown}:` is not declared: {advice}")
@@ -171,5 +189,8 @@ fn unescaped_iri(token: Token<'_>) -> Read<Cow<'_, str>> {
 
 fn invalid(token: Token<'_>, error: &oxiri::IriParseError) -> Fault {
     let reason: String = error.to_string().chars().take(200).collect();
-    token.wrong(format!("this IRI is not valid: {}", reason.replace(crate::place::is_invisible, "\u{FFFD}")))
+    token.wrong(format!(
+        "this IRI is not valid: {}",
+        reason.replace(crate::place::is_invisible, "\u{FFFD}")
+    ))
 }

@@ -43,7 +43,8 @@ impl Parser<'_> {
 
     fn construct(&mut self) -> Read<Parts> {
         self.advance()?;
-        let template = if self.is("{") { Some(self.construct_template(Template::CONSTRUCT)?) } else { None };
+        let template =
+            if self.is("{") { Some(self.construct_template(Template::CONSTRUCT)?) } else { None };
         self.scope.clear();
         let dataset = self.dataset("FROM")?;
         let (template, pattern) = match template {
@@ -57,7 +58,9 @@ impl Parser<'_> {
         };
         let form = match template.iter().any(|quads| quads.graph.is_some()) {
             true => Form::ConstructQuads(template),
-            false => Form::Construct(template.into_iter().flat_map(|quads| quads.triples).collect()),
+            false => {
+                Form::Construct(template.into_iter().flat_map(|quads| quads.triples).collect())
+            }
         };
         Ok((form, dataset, self.modified(pattern, Selection::None)?))
     }
@@ -76,10 +79,15 @@ impl Parser<'_> {
             Selection::All(self.advance()?)
         } else {
             let mut items = Vec::new();
-            while items.len() + resources.len() == 0 || self.next.kind == Kind::Variable || self.begins_iri() {
+            while items.len() + resources.len() == 0
+                || self.next.kind == Kind::Variable
+                || self.begins_iri()
+            {
                 match self.next.kind {
                     Kind::Variable => items.push(self.selected_variable()?),
-                    Kind::Iri if self.begins_stored_blank() => items.push(self.selected_variable()?),
+                    Kind::Iri if self.begins_stored_blank() => {
+                        items.push(self.selected_variable()?)
+                    }
                     _ => resources.push(self.iri("an IRI or variable to describe")?),
                 }
             }
@@ -88,7 +96,11 @@ impl Parser<'_> {
         let dataset = self.dataset("FROM")?;
         let has_pattern = self.is_word("WHERE") || self.is("{");
         let pattern = if has_pattern { self.where_clause("DESCRIBE")? } else { Pattern::default() };
-        Ok((Form::Describe(resources, self.dialect.peer), dataset, self.modified(pattern, selection)?))
+        Ok((
+            Form::Describe(resources, self.dialect.peer),
+            dataset,
+            self.modified(pattern, selection)?,
+        ))
     }
 
     /// Reads any number of graphs, each after FROM or USING.
@@ -121,19 +133,34 @@ impl Parser<'_> {
     /// The text does not begin with one of these keywords.
     pub(super) fn no_request(&self, expected: &[&'static str]) -> Fault {
         if self.word_of(&UPDATES).is_some() {
-            return self.wrong("this is an update, not a query: run it with `beam update`, or `update` of the SDK");
+            return self.wrong(
+                "this is an update, not a query: run it with `beam update`, or `update` of the SDK",
+            );
         }
         if self.word_of(&QUERIES).is_some() {
-            return self.wrong("this is a query, not an update: run it with `beam query`, or `query` of the SDK");
+            return self.wrong(
+                "this is a query, not an update: run it with `beam query`, or `query` of the SDK",
+            );
         }
         let word = self.shown();
         let keywords = expected.join(", ");
-        self.wrong(match (self.next.kind, words::nearest(&word, expected.iter().copied().chain(PROLOGUE))) {
-            (Kind::End, _) if self.end == 0 => format!("the text is empty: it begins with one of {keywords}"),
-            (Kind::End, _) => format!("only declarations are here: one of {keywords} is missing after them"),
-            (Kind::Word, Some(keyword)) => format!("`{word}` is not a keyword: did you mean {keyword}?"),
-            _ => format!("`{word}` begins neither a query nor an update: one of {keywords} does"),
-        })
+        self.wrong(
+            match (self.next.kind, words::nearest(&word, expected.iter().copied().chain(PROLOGUE)))
+            {
+                (Kind::End, _) if self.end == 0 => {
+                    format!("the text is empty: it begins with one of {keywords}")
+                }
+                (Kind::End, _) => {
+                    format!("only declarations are here: one of {keywords} is missing after them")
+                }
+                (Kind::Word, Some(keyword)) => {
+                    format!("`{word}` is not a keyword: did you mean {keyword}?")
+                }
+                _ => {
+                    format!("`{word}` begins neither a query nor an update: one of {keywords} does")
+                }
+            },
+        )
     }
 
     fn no_end_of_query(&self) -> Fault {

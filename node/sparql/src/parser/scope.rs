@@ -1,7 +1,9 @@
-//! The variables that are in scope (SPARQL 1.1 Query, 18.2.1), in the order in which the text names them.
+//! The variables that are in scope (SPARQL 1.1 Query, 18.2.1), in the order in which the text names
+//! them.
 //!
-//! A group's variables are also those of the group around it. Copying them outwards would cost their number times the depth. So all
-//! open groups share one stack, in which a group's variables are those from its start on.
+//! A group's variables are also those of the group around it. Copying them outwards would cost
+//! their number times the depth. So all open groups share one stack, in which a group's variables
+//! are those from its start on.
 
 use std::collections::HashMap;
 
@@ -53,6 +55,9 @@ impl<'t> Scope<'t> {
     /// Returns the names of the current group's variables, each once.
     pub fn names(&self) -> impl Iterator<Item = &'t str> {
         let is_first = |before: &Option<usize>| before.is_none_or(|position| position < self.start);
-        self.stack[self.start..].iter().filter(move |(_, before)| is_first(before)).map(|(name, _)| *name)
+        self.stack[self.start..]
+            .iter()
+            .filter(move |(_, before)| is_first(before))
+            .map(|(name, _)| *name)
     }
 }

@@ -1,4 +1,5 @@
-//! SELECT, and how it and the modifiers apply to a pattern, in the order of SPARQL 1.1 Query, 18.2.4 and 18.2.5.
+//! SELECT, and how it and the modifiers apply to a pattern, in the order of SPARQL 1.1 Query,
+//! 18.2.4 and 18.2.5.
 
 use super::Parser;
 use super::aggregates::{ClausePart, Use};
@@ -29,14 +30,16 @@ pub struct Item<'t> {
 }
 
 impl<'t> Parser<'t> {
-    /// Reads a SELECT, whose variables are then the ones in scope. `is_query`: it is no part of a pattern, so that it may have FROM.
+    /// Reads a SELECT, whose variables are then the ones in scope. `is_query`: it is no part of a
+    /// pattern, so that it may have FROM.
     pub(super) fn select(&mut self, is_query: bool) -> Read<(Pattern, Option<Dataset>)> {
         self.advance()?;
         let duplicates = self.word_of(&["DISTINCT", "REDUCED"]);
         if duplicates.is_some() {
             self.advance()?;
         }
-        let selection = if self.is("*") { Selection::All(self.advance()?) } else { self.selection()? };
+        let selection =
+            if self.is("*") { Selection::All(self.advance()?) } else { self.selection()? };
         let dataset = if is_query { self.dataset("FROM")? } else { None };
         let pattern = self.where_clause("SELECT")?;
         let mut modifiers = self.modifiers()?;
@@ -64,13 +67,19 @@ impl<'t> Parser<'t> {
                 Kind::Variable => items.push(self.selected_variable()?),
                 Kind::Sign if self.is("(") => items.push(self.selected_expression()?),
                 Kind::Sign if self.is(",") => {
-                    return Err(self.wrong("variables of SELECT are separated by spaces: remove the comma"));
+                    return Err(
+                        self.wrong("variables of SELECT are separated by spaces: remove the comma")
+                    );
                 }
                 _ if self.begins_constraint() => {
-                    return Err(self.wrong("an expression in SELECT has parentheses and a name: (COUNT(?x) AS ?count)"));
+                    return Err(self.wrong(
+                        "an expression in SELECT has parentheses and a name: (COUNT(?x) AS ?count)",
+                    ));
                 }
                 _ if !items.is_empty() => return Ok(Selection::Some(items)),
-                Kind::Word if self.word_of(&["WHERE", "FROM"]).is_none() => return Err(self.no_variable()),
+                Kind::Word if self.word_of(&["WHERE", "FROM"]).is_none() => {
+                    return Err(self.no_variable());
+                }
                 _ => return Err(self.wrong("SELECT needs variables such as ?name, or `*` for all")),
             }
         }
@@ -88,12 +97,18 @@ impl<'t> Parser<'t> {
         if !self.take_word("AS")? {
             self.end_of_expression(open)?;
             let advice = "write AS and a variable before the `)`, as in (COUNT(?x) AS ?count)";
-            return Err(Fault::new(open.at..self.end, format!("this result has no name: {advice}")));
+            return Err(Fault::new(
+                open.at..self.end,
+                format!("this result has no name: {advice}"),
+            ));
         }
         let name = match self.next.kind {
             Kind::Variable => self.advance()?,
             Kind::Word => {
-                return Err(self.wrong(format!("the name of a result is a variable: write ?{}", self.shown())));
+                return Err(self.wrong(format!(
+                    "the name of a result is a variable: write ?{}",
+                    self.shown()
+                )));
             }
             _ => return Err(self.unexpected("a variable for the result")),
         };
@@ -105,7 +120,9 @@ impl<'t> Parser<'t> {
     pub(super) fn no_variable(&self) -> Fault {
         let word = self.shown();
         match words::nearest(&word, ["WHERE", "FROM", "DISTINCT"]) {
-            Some(keyword) => self.wrong(format!("`{word}` is not a keyword: did you mean {keyword}?")),
+            Some(keyword) => {
+                self.wrong(format!("`{word}` is not a keyword: did you mean {keyword}?"))
+            }
             None => self.wrong(format!("`{word}` is not a variable: write ?{word}")),
         }
     }
@@ -127,9 +144,10 @@ impl<'t> Parser<'t> {
         let (variables, items) = match selection {
             Selection::None => (None, Vec::new()),
             Selection::All(star) if is_grouped => {
-                return Err(
-                    star.wrong("with GROUP BY or an aggregate, SELECT names its variables: `*` is not possible")
-                );
+                return Err(star.wrong(
+                    "with GROUP BY or an aggregate, SELECT names its variables: `*` is not \
+                     possible",
+                ));
             }
             Selection::All(_) => {
                 let mut variables = self.variables_in_scope()?;
@@ -138,9 +156,13 @@ impl<'t> Parser<'t> {
             }
             Selection::Some(items) => (Some(self.check_selection(&items, is_grouped)?), items),
         };
-        // The standard applies HAVING before the names of SELECT have values. Nobody means that, so such a condition waits for them.
-        let aliases: HashSet<&str> =
-            items.iter().filter(|item| item.expression.is_some()).map(|item| &item.name.text[1..]).collect();
+        // The standard applies HAVING before the names of SELECT have values. Nobody means that, so
+        // such a condition waits for them.
+        let aliases: HashSet<&str> = items
+            .iter()
+            .filter(|item| item.expression.is_some())
+            .map(|item| &item.name.text[1..])
+            .collect();
         let mut early = Vec::new();
         let mut late = Vec::new();
         for condition in take(&mut modifiers.having) {
@@ -149,8 +171,9 @@ impl<'t> Parser<'t> {
             if has_alias { late.push(condition) } else { early.push(condition) }
         }
         let values = modifiers.values.take().map(|values| Element::Join(Pattern::Values(values)));
-        let bind =
-            |item: Item<'t>| Some(Element::Bind(Variable::new_unchecked(&item.name.text[1..]), item.expression?));
+        let bind = |item: Item<'t>| {
+            Some(Element::Bind(Variable::new_unchecked(&item.name.text[1..]), item.expression?))
+        };
         let elements = values.into_iter().chain(items.into_iter().filter_map(bind)).collect();
         pattern = pattern.filtered(early).followed_by(elements).filtered(late);
         if !modifiers.order_by.is_empty() {
@@ -171,7 +194,8 @@ impl<'t> Parser<'t> {
         Ok(names.into_iter().map(Variable::new_unchecked).collect())
     }
 
-    /// The variables before a LATERAL that a sub-select reads, but does not have in scope. `SELECT *` hides none of them.
+    /// The variables before a LATERAL that a sub-select reads, but does not have in scope.
+    /// `SELECT *` hides none of them.
     fn outer_variables(&self, pattern: &Pattern, order: &[OrderKey]) -> Read<BTreeSet<Variable>> {
         let mut outer = BTreeSet::new();
         if self.laterals.is_empty() {
@@ -191,7 +215,8 @@ impl<'t> Parser<'t> {
         Ok(outer)
     }
 
-    /// Checks the items of a SELECT against the scope, which then has their names only. Returns these, each once.
+    /// Checks the items of a SELECT against the scope, which then has their names only. Returns
+    /// these, each once.
     fn check_selection(&mut self, items: &[Item<'t>], is_grouped: bool) -> Read<Vec<Variable>> {
         let many_values = |token: Token<'t>| {
             let name = short(token.text);
@@ -202,19 +227,29 @@ impl<'t> Parser<'t> {
         for Item { name, expression, used } in items {
             self.options.budget.work(100 * (1 + used.len()))?;
             // An expression may use the names of the results before it.
-            let is_known =
-                |token: &Token<'t>| self.scope.contains(&token.text[1..]) || selected.contains(&token.text[1..]);
-            let is_pre_bound = |token: &Token<'t>| self.options.pre_bound.contains(&&token.text[1..]);
-            let mut needed = used.iter().filter(|variable| !variable.is_guarded).map(|variable| variable.token);
-            if is_grouped && let Some(unknown) = needed.find(|token| !is_known(token) && !is_pre_bound(token)) {
+            let is_known = |token: &Token<'t>| {
+                self.scope.contains(&token.text[1..]) || selected.contains(&token.text[1..])
+            };
+            let is_pre_bound =
+                |token: &Token<'t>| self.options.pre_bound.contains(&&token.text[1..]);
+            let mut needed =
+                used.iter().filter(|variable| !variable.is_guarded).map(|variable| variable.token);
+            if is_grouped
+                && let Some(unknown) = needed.find(|token| !is_known(token) && !is_pre_bound(token))
+            {
                 return Err(many_values(unknown));
             }
             match (expression, is_known(name)) {
                 (Some(_), true) => {
-                    let message = format!("`{}` has a value already: choose another name after AS", short(name.text));
+                    let message = format!(
+                        "`{}` has a value already: choose another name after AS",
+                        short(name.text)
+                    );
                     return Err(name.wrong(message));
                 }
-                (None, false) if is_grouped && !is_pre_bound(name) => return Err(many_values(*name)),
+                (None, false) if is_grouped && !is_pre_bound(name) => {
+                    return Err(many_values(*name));
+                }
                 _ => selected.insert(&name.text[1..]),
             };
         }

@@ -1,4 +1,5 @@
-//! SERVICE. Its group is checked like any other, and kept as text, so that an endpoint gets what the user has written.
+//! SERVICE. Its group is checked like any other, and kept as text, so that an endpoint gets what
+//! the user has written.
 
 use super::Parser;
 use crate::algebra::{Name, Pattern, Service};
@@ -10,7 +11,8 @@ use std::collections::BTreeSet;
 impl Parser<'_> {
     /// Reads what follows the keyword.
     pub(super) fn service(&mut self) -> Read<Pattern> {
-        let mut service = Box::new(Service { is_silent: self.take_word("SILENT")?, ..Service::default() });
+        let mut service =
+            Box::new(Service { is_silent: self.take_word("SILENT")?, ..Service::default() });
         let name = match self.next.kind {
             Kind::Variable => Name::Variable(self.variable()?),
             _ => Name::Iri(self.iri("the IRI or variable of SERVICE")?),
@@ -41,8 +43,9 @@ impl Parser<'_> {
             }
         }
         let base = self.base.iter().filter(|_| needs_base).map(|base| format!("BASE <{base}>\n"));
-        let declared =
-            prefixes.into_iter().filter_map(|name| Some(format!("PREFIX {name}: <{}>\n", self.prefixes.get(name)?)));
+        let declared = prefixes
+            .into_iter()
+            .filter_map(|name| Some(format!("PREFIX {name}: <{}>\n", self.prefixes.get(name)?)));
         base.chain(declared).collect()
     }
 }
@@ -53,8 +56,12 @@ impl Service {
         let tokens = Vec::from_iter(tokens(&self.group));
         let mut group = String::new();
         let mut copied = 0;
-        for (i, token) in tokens.iter().enumerate().filter(|(_, token)| token.kind == Kind::Variable) {
-            let Some((_, term)) = terms.iter().find(|(variable, _)| variable.as_str() == &token.text[1..]) else {
+        for (i, token) in
+            tokens.iter().enumerate().filter(|(_, token)| token.kind == Kind::Variable)
+        {
+            let Some((_, term)) =
+                terms.iter().find(|(variable, _)| variable.as_str() == &token.text[1..])
+            else {
                 continue;
             };
             // BOUND takes only a variable. Its brackets stay.

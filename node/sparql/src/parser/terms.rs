@@ -10,7 +10,8 @@ use oxrdf::vocab::{rdf, xsd};
 use oxrdf::{BaseDirection, BlankNode, Literal, Variable};
 use std::collections::HashMap;
 
-/// Where labels of blank nodes were used. A label belongs to one basic graph pattern, or to one INSERT DATA.
+/// Where labels of blank nodes were used. A label belongs to one basic graph pattern, or to one
+/// INSERT DATA.
 #[derive(Default)]
 pub struct Labels<'t> {
     /// The current pattern or operation, named by the byte at which it begins.
@@ -45,8 +46,12 @@ impl<'t> Parser<'t> {
         })
     }
 
-    /// Reads a subject by a rule. Data must be RDF, while a pattern with any other subject merely has no rows.
-    pub(super) fn subject(&mut self, rule: fn(&mut Self, &str) -> Read<TermPattern>) -> Read<TermPattern> {
+    /// Reads a subject by a rule. Data must be RDF, while a pattern with any other subject merely
+    /// has no rows.
+    pub(super) fn subject(
+        &mut self,
+        rule: fn(&mut Self, &str) -> Read<TermPattern>,
+    ) -> Read<TermPattern> {
         if self.template.is_some_and(|template| !template.variables) {
             self.no_value_as_subject()?;
         }
@@ -55,7 +60,8 @@ impl<'t> Parser<'t> {
 
     pub(super) fn no_value_as_subject(&self) -> Read {
         if self.is("<<(") {
-            return Err(self.wrong("a triple term cannot be the subject of a triple: use a reifier, << … >>"));
+            return Err(self
+                .wrong("a triple term cannot be the subject of a triple: use a reifier, << … >>"));
         }
         if self.begins_literal() {
             return Err(self.wrong("a literal cannot be the subject of a triple"));
@@ -82,11 +88,18 @@ impl<'t> Parser<'t> {
     /// Reads a variable, which is in scope from here on.
     pub(super) fn bound_variable(&mut self) -> Read<Variable> {
         match self.template {
-            Some(Template::VALUES) => return Err(self.wrong("VALUES has no variables in its rows: use BIND")),
+            Some(Template::VALUES) => {
+                return Err(self.wrong("VALUES has no variables in its rows: use BIND"));
+            }
             Some(Template { name, variables: false, .. }) => {
-                let advice =
-                    if name.starts_with("INSERT") { "INSERT { … } WHERE { … }" } else { "DELETE WHERE { … }" };
-                return Err(self.wrong(format!("{name} takes facts without variables: use {advice}")));
+                let advice = if name.starts_with("INSERT") {
+                    "INSERT { … } WHERE { … }"
+                } else {
+                    "DELETE WHERE { … }"
+                };
+                return Err(
+                    self.wrong(format!("{name} takes facts without variables: use {advice}"))
+                );
             }
             _ => {}
         }
@@ -105,8 +118,8 @@ impl<'t> Parser<'t> {
         self.is_for(Peer::Fuseki) && self.next.kind == Kind::Iri && has_label && !self.is_in_service
     }
 
-    /// Reads that as a blank node in data, and elsewhere as a variable that the caller must bind. See
-    /// [`stored_label`](crate::algebra::stored_label).
+    /// Reads that as a blank node in data, and elsewhere as a variable that the caller must bind.
+    /// See [`stored_label`](crate::algebra::stored_label).
     fn stored_blank(&mut self) -> Read<TermPattern> {
         let variable = self.variable()?;
         Ok(match self.template {
@@ -123,13 +136,20 @@ impl<'t> Parser<'t> {
         let owner = self.labels.owner;
         match self.template {
             None if *self.labels.in_patterns.entry(label).or_insert(owner) != owner => {
-                let message =
-                    format!("`{}` stands for another node in each group: use a variable instead", self.shown());
+                let message = format!(
+                    "`{}` stands for another node in each group: use a variable instead",
+                    self.shown()
+                );
                 return Err(self.wrong(message));
             }
-            Some(Template::INSERT_DATA) if *self.labels.in_data.entry(label).or_insert(owner) != owner => {
+            Some(Template::INSERT_DATA)
+                if *self.labels.in_data.entry(label).or_insert(owner) != owner =>
+            {
                 let advice = "insert both in one operation, or change the label";
-                return Err(self.wrong(format!("`{}` is in an earlier INSERT DATA, too: {advice}", self.shown())));
+                return Err(self.wrong(format!(
+                    "`{}` is in an earlier INSERT DATA, too: {advice}",
+                    self.shown()
+                )));
             }
             _ => {}
         }
@@ -148,14 +168,18 @@ impl<'t> Parser<'t> {
             Some(Template::VALUES) => Err(self.wrong("VALUES has no blank nodes")),
             Some(Template { name, blanks: false, .. }) => {
                 let advice = "use a variable in WHERE";
-                Err(self.wrong(format!("{name} takes no blank nodes, which match nothing there: {advice}")))
+                Err(self.wrong(format!(
+                    "{name} takes no blank nodes, which match nothing there: {advice}"
+                )))
             }
             _ => Ok(()),
         }
     }
 
     pub(super) fn begins_literal(&self) -> bool {
-        matches!(self.next.kind, Kind::String | Kind::Number) || self.is_word("true") || self.is_word("false")
+        matches!(self.next.kind, Kind::String | Kind::Number)
+            || self.is_word("true")
+            || self.is_word("false")
     }
 
     /// Reads a string, a number or a boolean.
@@ -171,7 +195,8 @@ impl<'t> Parser<'t> {
         };
         self.options.budget.reserve(datatype.as_str().len())?;
         self.advance()?;
-        let lexical = if datatype == xsd::BOOLEAN { text.to_ascii_lowercase() } else { text.to_owned() };
+        let lexical =
+            if datatype == xsd::BOOLEAN { text.to_ascii_lowercase() } else { text.to_owned() };
         Ok(Literal::new_typed_literal(lexical, datatype))
     }
 
@@ -182,7 +207,9 @@ impl<'t> Parser<'t> {
             let token = self.next;
             let datatype = self.iri("a datatype such as xsd:date")?;
             if datatype == rdf::LANG_STRING || datatype == rdf::DIR_LANG_STRING {
-                return Err(token.wrong("a literal of this datatype is written with its language: \"chat\"@fr"));
+                return Err(token.wrong(
+                    "a literal of this datatype is written with its language: \"chat\"@fr",
+                ));
             }
             return Ok(Literal::new_typed_literal(value, datatype));
         }
@@ -191,18 +218,34 @@ impl<'t> Parser<'t> {
         }
         let token = self.advance()?;
         let tag = &token.text[1..];
-        let (language, direction) = tag.split_once("--").map_or((tag, None), |(tag, direction)| (tag, Some(direction)));
+        let (language, direction) =
+            tag.split_once("--").map_or((tag, None), |(tag, direction)| (tag, Some(direction)));
         if language.contains('_') {
             let advice = short(&language.replace('_', "-"));
-            return Err(token.wrong(format!("a language tag has hyphens, not underscores: @{advice}")));
+            return Err(
+                token.wrong(format!("a language tag has hyphens, not underscores: @{advice}"))
+            );
         }
         let literal = match direction {
             None => Literal::new_language_tagged_literal(value, language),
-            Some("ltr") => Literal::new_directional_language_tagged_literal(value, language, BaseDirection::Ltr),
-            Some("rtl") => Literal::new_directional_language_tagged_literal(value, language, BaseDirection::Rtl),
+            Some("ltr") => Literal::new_directional_language_tagged_literal(
+                value,
+                language,
+                BaseDirection::Ltr,
+            ),
+            Some("rtl") => Literal::new_directional_language_tagged_literal(
+                value,
+                language,
+                BaseDirection::Rtl,
+            ),
             Some(_) => return Err(token.wrong("the direction of a text is --ltr or --rtl")),
         };
-        literal.map_err(|_| token.wrong(format!("`@{}` is not a language tag, such as @en or @de-CH", short(language))))
+        literal.map_err(|_| {
+            token.wrong(format!(
+                "`@{}` is not a language tag, such as @en or @de-CH",
+                short(language)
+            ))
+        })
     }
 
     /// Reads the next token, which is a string, and returns its characters.
@@ -226,17 +269,21 @@ impl<'t> Parser<'t> {
         let text = self.shown();
         match self.next.kind {
             Kind::Word => {
-                let forms =
-                    format!("a variable is ?{text}, a name has a prefix as in ex:{text}, a string is \"{text}\"");
+                let forms = format!(
+                    "a variable is ?{text}, a name has a prefix as in ex:{text}, a string is \
+                     \"{text}\""
+                );
                 self.wrong(format!("`{text}` has no meaning here: {forms}"))
             }
-            Kind::Sign if self.is("<") => {
-                self.wrong("an IRI begins here, but it has no `>`, or a space or quotation mark before it")
-            }
-            Kind::Sign if role == "an object" && self.is_one_of(&[".", ";", ",", "}", "]"]) => {
-                self.wrong(format!("this triple is not complete: the object is missing before `{text}`"))
-            }
-            Kind::Language => self.wrong(format!("`{text}` is a language tag, which follows a string: \"…\"{text}")),
+            Kind::Sign if self.is("<") => self.wrong(
+                "an IRI begins here, but it has no `>`, or a space or quotation mark before it",
+            ),
+            Kind::Sign if role == "an object" && self.is_one_of(&[".", ";", ",", "}", "]"]) => self
+                .wrong(format!(
+                    "this triple is not complete: the object is missing before `{text}`"
+                )),
+            Kind::Language => self
+                .wrong(format!("`{text}` is a language tag, which follows a string: \"…\"{text}")),
             _ => self.unexpected(role),
         }
     }

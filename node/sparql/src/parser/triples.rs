@@ -1,9 +1,12 @@
 //! Triples and their abbreviations: `;` and `,`, `[ … ]`, lists, reified triples and annotations.
 //!
-//! Each rule adds the triples that it stands for to [`Parser::triples`], and returns the term that stands for it.
+//! Each rule adds the triples that it stands for to [`Parser::triples`], and returns the term that
+//! stands for it.
 
 use super::{Parser, STAR_VERSION};
-use crate::algebra::{Element, Name, Path, PathPattern, Pattern, QUOTED, Quads, TermPattern, TriplePattern};
+use crate::algebra::{
+    Element, Name, Path, PathPattern, Pattern, QUOTED, Quads, TermPattern, TriplePattern,
+};
 use crate::dialect::Peer;
 use crate::error::{Fault, Read};
 use crate::tokens::Kind;
@@ -23,11 +26,14 @@ pub struct Template {
 
 impl Template {
     pub const CONSTRUCT: Template = Template { name: "CONSTRUCT", variables: true, blanks: true };
-    pub const CONSTRUCT_WHERE: Template = Template { name: "CONSTRUCT WHERE", ..Template::CONSTRUCT };
+    pub const CONSTRUCT_WHERE: Template =
+        Template { name: "CONSTRUCT WHERE", ..Template::CONSTRUCT };
     pub const INSERT: Template = Template { name: "INSERT", variables: true, blanks: true };
-    pub const INSERT_DATA: Template = Template { name: "INSERT DATA", variables: false, ..Template::INSERT };
+    pub const INSERT_DATA: Template =
+        Template { name: "INSERT DATA", variables: false, ..Template::INSERT };
     pub const DELETE: Template = Template { name: "DELETE", blanks: false, ..Template::INSERT };
-    pub const DELETE_DATA: Template = Template { name: "DELETE DATA", variables: false, ..Template::DELETE };
+    pub const DELETE_DATA: Template =
+        Template { name: "DELETE DATA", variables: false, ..Template::DELETE };
     pub const DELETE_WHERE: Template = Template { name: "DELETE WHERE", ..Template::DELETE };
     pub const VALUES: Template = Template { name: "VALUES", variables: false, blanks: false };
 }
@@ -53,7 +59,8 @@ impl Parser<'_> {
                 self.take(".")?;
             } else {
                 self.template_triples(template)?;
-                // Released versions have taken a missing dot here, and updates that rely on it must keep working.
+                // Released versions have taken a missing dot here, and updates that rely on it must
+                // keep working.
                 if !self.begins_subject() {
                     self.dot()?;
                 }
@@ -89,15 +96,26 @@ impl Parser<'_> {
     }
 
     fn template_triples(&mut self, template: Template) -> Read {
-        if self.is_word("GRAPH") && template.name.starts_with("CONSTRUCT") && !self.is_for(Peer::Fuseki) {
-            let advice = "select the graph with SELECT, or use the routes of Fuseki (docs/applications/peers.md)";
-            return Err(self.wrong(format!("GRAPH in the template of CONSTRUCT is an extension of Jena: {advice}")));
+        if self.is_word("GRAPH")
+            && template.name.starts_with("CONSTRUCT")
+            && !self.is_for(Peer::Fuseki)
+        {
+            let advice = "select the graph with SELECT, or use the routes of Fuseki \
+                          (docs/applications/peers.md)";
+            return Err(self.wrong(format!(
+                "GRAPH in the template of CONSTRUCT is an extension of Jena: {advice}"
+            )));
         }
         if let Some(keyword) = self.word_of(&PATTERNS) {
-            return Err(self.wrong(format!("{} takes only triples: {keyword} belongs in WHERE", template.name)));
+            return Err(self.wrong(format!(
+                "{} takes only triples: {keyword} belongs in WHERE",
+                template.name
+            )));
         }
         if self.is("{") {
-            return Err(self.wrong(format!("{} takes only triples, without more braces", template.name)));
+            return Err(
+                self.wrong(format!("{} takes only triples, without more braces", template.name))
+            );
         }
         self.same_subject()
     }
@@ -127,7 +145,9 @@ impl Parser<'_> {
     }
 
     fn begins_subject(&self) -> bool {
-        matches!(self.next.kind, Kind::Variable | Kind::Blank) || self.begins_iri() || self.is_one_of(&["[", "(", "<<"])
+        matches!(self.next.kind, Kind::Variable | Kind::Blank)
+            || self.begins_iri()
+            || self.is_one_of(&["[", "(", "<<"])
     }
 
     /// Reads the dot after triples, unless something follows that needs none.
@@ -142,16 +162,24 @@ impl Parser<'_> {
     fn no_dot(&self) -> Fault {
         match self.next.kind {
             Kind::Language => self.no_term("the end of the triple"),
-            Kind::String | Kind::Number => {
-                self.wrong(format!("a comma is missing before `{}`: it separates objects", self.shown()))
+            Kind::String | Kind::Number => self.wrong(format!(
+                "a comma is missing before `{}`: it separates objects",
+                self.shown()
+            )),
+            Kind::Sign if !self.is_one_of(&["[", "(", "<<", "<<("]) => {
+                self.unexpected("the end of the triple")
             }
-            Kind::Sign if !self.is_one_of(&["[", "(", "<<", "<<("]) => self.unexpected("the end of the triple"),
-            _ => self.wrong(format!("a `.` is missing before `{}`: it ends a triple", self.shown())),
+            _ => {
+                self.wrong(format!("a `.` is missing before `{}`: it ends a triple", self.shown()))
+            }
         }
     }
 
     fn begins_property(&self) -> bool {
-        self.next.kind == Kind::Variable || self.begins_iri() || self.is_word("a") || self.is_one_of(&["^", "!", "("])
+        self.next.kind == Kind::Variable
+            || self.begins_iri()
+            || self.is_word("a")
+            || self.is_one_of(&["^", "!", "("])
     }
 
     /// Reads one or more properties with their objects.
@@ -193,7 +221,10 @@ impl Parser<'_> {
         let first = self.next;
         let path = self.path()?;
         if let Some(template) = self.template.filter(|_| self.end > first.end()) {
-            return Err(first.wrong(format!("{} takes no paths: write one triple for each step", template.name)));
+            return Err(first.wrong(format!(
+                "{} takes no paths: write one triple for each step",
+                template.name
+            )));
         }
         Ok(match path {
             Path::Iri(iri) => Verb::Name(Name::Iri(iri)),
@@ -212,7 +243,9 @@ impl Parser<'_> {
                 self.triples.push(triple);
             }
             Verb::Path(_) if self.is_one_of(&["~", "{|"]) => {
-                return Err(self.wrong("a path has no reifier and no annotation: write one triple for each step"));
+                return Err(self.wrong(
+                    "a path has no reifier and no annotation: write one triple for each step",
+                ));
             }
             Verb::Path(path) => {
                 self.end_triples();
@@ -223,7 +256,8 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// Reads any number of `~ reifier` and `{| … |}`. A block is about the reifier directly before it, or else about a new one.
+    /// Reads any number of `~ reifier` and `{| … |}`. A block is about the reifier directly before
+    /// it, or else about a new one.
     fn annotations(&mut self, triple: &TriplePattern) -> Read {
         while self.is_one_of(&["~", "{|"]) {
             let reifier = self.reifier()?;
@@ -242,19 +276,26 @@ impl Parser<'_> {
     fn reifier(&mut self) -> Read<TermPattern> {
         let is_quoted = self.is_star && !self.is("~");
         let is_named = self.take("~")?
-            && (matches!(self.next.kind, Kind::Variable | Kind::Blank) || self.begins_iri() || self.is("["));
+            && (matches!(self.next.kind, Kind::Variable | Kind::Blank)
+                || self.begins_iri()
+                || self.is("["));
         match self.template {
             _ if is_named => self.term("a reifier"),
             Some(Template::DELETE_WHERE) if is_quoted => {
                 Ok(TermPattern::Variable(Variable::new_unchecked(self.make_quoted_name())))
             }
-            None | Some(Template::INSERT | Template::INSERT_DATA | Template::DELETE | Template::DELETE_DATA) if is_quoted => {
+            None
+            | Some(
+                Template::INSERT | Template::INSERT_DATA | Template::DELETE | Template::DELETE_DATA,
+            ) if is_quoted => {
                 Ok(TermPattern::Blank(BlankNode::new_unchecked(self.make_quoted_name())))
             }
-            Some(Template { name, blanks: false, .. }) if name.starts_with("DELETE") => Err(self.wrong(format!(
-                "{name} takes no blank nodes, and this triple has one as its reifier: name the reifier after `~`. For data of \
-                 RDF-star, begin the update with VERSION \"{STAR_VERSION}\""
-            ))),
+            Some(Template { name, blanks: false, .. }) if name.starts_with("DELETE") => Err(self
+                .wrong(format!(
+                    "{name} takes no blank nodes, and this triple has one as its reifier: name \
+                     the reifier after `~`. For data of RDF-star, begin the update with VERSION \
+                     \"{STAR_VERSION}\""
+                ))),
             _ => self.new_blank(),
         }
     }
@@ -309,14 +350,27 @@ impl Parser<'_> {
         let object = self.reified_or_term("an object")?;
         let reifier = self.reifier()?;
         self.close(open, ">>")?;
-        self.add(&reifier, rdf::REIFIES, TermPattern::Triple(Box::new(TriplePattern { subject, predicate, object })))?;
+        self.add(
+            &reifier,
+            rdf::REIFIES,
+            TermPattern::Triple(Box::new(TriplePattern { subject, predicate, object })),
+        )?;
         Ok(reifier)
     }
 
     /// Adds a triple that the text does not spell out.
-    fn add(&mut self, subject: &TermPattern, predicate: NamedNodeRef<'_>, object: TermPattern) -> Read {
+    fn add(
+        &mut self,
+        subject: &TermPattern,
+        predicate: NamedNodeRef<'_>,
+        object: TermPattern,
+    ) -> Read {
         self.expand(size_of::<TriplePattern>() + subject.heap_bytes() + predicate.as_str().len())?;
-        self.triples.push(TriplePattern { subject: subject.clone(), predicate: Name::Iri(predicate.into()), object });
+        self.triples.push(TriplePattern {
+            subject: subject.clone(),
+            predicate: Name::Iri(predicate.into()),
+            object,
+        });
         Ok(())
     }
 }

@@ -3,7 +3,8 @@
 use super::Parser;
 use super::triples::Template;
 use crate::algebra::{
-    Dataset, Element, Graphs, Modify, Name, Operation, OperationSpan, Pattern, Quads, Transfer, TriplePattern, Update,
+    Dataset, Element, Graphs, Modify, Name, Operation, OperationSpan, Pattern, Quads, Transfer,
+    TriplePattern, Update,
 };
 use crate::dialect::Peer;
 use crate::error::{Fault, Read};
@@ -25,7 +26,9 @@ impl Parser<'_> {
             if self.next.kind == Kind::End {
                 return Ok(Update { operations, places });
             }
-            let Some(keyword) = self.word_of(&UPDATES) else { return Err(self.no_request(&UPDATES)) };
+            let Some(keyword) = self.word_of(&UPDATES) else {
+                return Err(self.no_request(&UPDATES));
+            };
             self.advance()?;
             self.labels.owner = self.end;
             self.labels.in_patterns = HashMap::new();
@@ -35,7 +38,8 @@ impl Parser<'_> {
             if let Operation::Transfer { from: Some(graph), .. } = &operation
                 && self.is_for(Peer::Fuseki)
             {
-                operations.push(Operation::Require { graph: graph.clone(), skips: silent.then_some(1) });
+                operations
+                    .push(Operation::Require { graph: graph.clone(), skips: silent.then_some(1) });
             }
             operations.push(operation);
             places.push(OperationSpan { prologue, start, end: self.text.len() - self.end });
@@ -53,16 +57,24 @@ impl Parser<'_> {
         let text = self.shown();
         self.wrong(match self.word_of(&UPDATES) {
             Some(keyword) => format!("a `;` is missing before {keyword}: it separates operations"),
-            None if self.is_one_of(&["}", ")", "]"]) => format!("this `{text}` closes nothing: remove it"),
-            None => format!("`{text}` stands after the end of the operation: a `;` separates operations"),
+            None if self.is_one_of(&["}", ")", "]"]) => {
+                format!("this `{text}` closes nothing: remove it")
+            }
+            None => format!(
+                "`{text}` stands after the end of the operation: a `;` separates operations"
+            ),
         })
     }
 
     /// Reads what follows the first keyword of an operation.
     fn operation(&mut self, keyword: &str) -> Read<Operation> {
         match keyword {
-            "INSERT" if self.take_word("DATA")? => return self.quads(Template::INSERT_DATA).map(Operation::InsertData),
-            "DELETE" if self.take_word("DATA")? => return self.quads(Template::DELETE_DATA).map(Operation::DeleteData),
+            "INSERT" if self.take_word("DATA")? => {
+                return self.quads(Template::INSERT_DATA).map(Operation::InsertData);
+            }
+            "DELETE" if self.take_word("DATA")? => {
+                return self.quads(Template::DELETE_DATA).map(Operation::DeleteData);
+            }
             "DELETE" if self.take_word("WHERE")? => return self.delete_where(),
             "INSERT" | "DELETE" => return self.modify(keyword, None),
             "WITH" => {
@@ -79,12 +91,14 @@ impl Parser<'_> {
         match keyword {
             "LOAD" => {
                 let source = self.iri("the IRI of a file")?;
-                let into = if self.take_word("INTO")? { Some(self.graph("GRAPH <…>")?) } else { None };
+                let into =
+                    if self.take_word("INTO")? { Some(self.graph("GRAPH <…>")?) } else { None };
                 Ok(Operation::Load { silent, source, into })
             }
-            "CREATE" => {
-                Ok(Operation::Create { silent: silent || self.is_for(Peer::Fuseki), graph: self.graph("GRAPH <…>")? })
-            }
+            "CREATE" => Ok(Operation::Create {
+                silent: silent || self.is_for(Peer::Fuseki),
+                graph: self.graph("GRAPH <…>")?,
+            }),
             "CLEAR" | "DROP" => self.graphs().map(Operation::Clear),
             "ADD" => self.transfer(keyword, Transfer::Add),
             "COPY" => self.transfer(keyword, Transfer::Copy),
@@ -146,8 +160,16 @@ impl Parser<'_> {
         let mut delete = self.quads(Template::DELETE_WHERE)?;
         let pattern = self.pattern_of(&delete)?;
         // The other annotations of a quoted triple still need its link.
-        delete.iter_mut().for_each(|quads| quads.triples.retain(|triple| triple.quoted().is_none()));
-        Ok(Operation::Modify(Box::new(Modify { delete, insert: Vec::new(), using: None, pattern, base: None })))
+        delete
+            .iter_mut()
+            .for_each(|quads| quads.triples.retain(|triple| triple.quoted().is_none()));
+        Ok(Operation::Modify(Box::new(Modify {
+            delete,
+            insert: Vec::new(),
+            using: None,
+            pattern,
+            base: None,
+        })))
     }
 
     /// Reads the templates and the pattern after INSERT or DELETE.
@@ -155,34 +177,49 @@ impl Parser<'_> {
         if !self.is("{") {
             return Err(self.no_template(keyword, with.is_some()));
         }
-        let mut delete = if keyword == "DELETE" { self.quads(Template::DELETE)? } else { Vec::new() };
+        let mut delete =
+            if keyword == "DELETE" { self.quads(Template::DELETE)? } else { Vec::new() };
         let inserts = keyword == "INSERT" || self.take_word("INSERT")?;
         if inserts && self.is_word("DATA") {
-            return Err(self.wrong("after DELETE { … }, INSERT has a template without DATA, and WHERE follows"));
+            return Err(self.wrong(
+                "after DELETE { … }, INSERT has a template without DATA, and WHERE follows",
+            ));
         }
         let mut insert = if inserts { self.quads(Template::INSERT)? } else { Vec::new() };
         let mut using = self.dataset("USING")?;
         if !self.take_word("WHERE")? {
             let advice = format!("facts without a condition need {keyword} DATA {{ … }}");
-            return Err(self.wrong(format!("WHERE {{ … }} is missing after {keyword} {{ … }}: {advice}")));
+            return Err(
+                self.wrong(format!("WHERE {{ … }} is missing after {keyword} {{ … }}: {advice}"))
+            );
         }
         let mut pattern = self.group("WHERE")?;
         language::rewrite(&mut pattern, self.dialect);
         if let Some(with) = with {
-            for quads in delete.iter_mut().chain(&mut insert).filter(|quads| quads.graph.is_none()) {
+            for quads in delete.iter_mut().chain(&mut insert).filter(|quads| quads.graph.is_none())
+            {
                 self.expand(with.as_str().len())?;
                 quads.graph = Some(Name::Iri(with.clone()));
             }
             using.get_or_insert(Dataset { default: vec![with], named: None });
         }
-        Ok(Operation::Modify(Box::new(Modify { delete, insert, using, pattern, base: self.base.clone() })))
+        Ok(Operation::Modify(Box::new(Modify {
+            delete,
+            insert,
+            using,
+            pattern,
+            base: self.base.clone(),
+        })))
     }
 
     fn no_template(&self, keyword: &str, has_with: bool) -> Fault {
         let known = ["DATA", "WHERE"].into_iter().take(if keyword == "INSERT" { 1 } else { 2 });
         self.wrong(match words::nearest(self.next.text, known) {
             _ if has_with => {
-                format!("after WITH, {keyword} has a template and a pattern: {keyword} {{ … }} WHERE {{ … }}")
+                format!(
+                    "after WITH, {keyword} has a template and a pattern: {keyword} {{ … }} WHERE \
+                     {{ … }}"
+                )
             }
             Some(known) => format!("`{}` is not a keyword: did you mean {known}?", self.shown()),
             None => format!("{keyword} needs facts in braces: {keyword} DATA {{ … }}"),

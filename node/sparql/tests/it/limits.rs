@@ -1,4 +1,5 @@
-//! Long, deep and repetitive texts: work and memory grow linearly, and the budget can stop the parser.
+//! Long, deep and repetitive texts: work and memory grow linearly, and the budget can stop the
+//! parser.
 
 use beam_functions::{Budget, Stopped};
 use beam_sparql::{DEPTH_MAX, Error, Options, parse_query, parse_update};
@@ -43,7 +44,8 @@ fn repeated(text: &str, times: usize) -> String {
     format!("{before}{parts}{after}")
 }
 
-/// The test's thread has a small stack, which a tree that is as deep as the list would overflow when it is dropped.
+/// The test's thread has a small stack, which a tree that is as deep as the list would overflow
+/// when it is dropped.
 #[test]
 fn flat_lists_stay_flat_and_cost_linear_time_and_memory() {
     for text in [
@@ -67,7 +69,8 @@ fn flat_lists_stay_flat_and_cost_linear_time_and_memory() {
         "DESCRIBE «:s№ »",
         "«INSERT DATA { _:b№ :p 1 } ; »",
     ] {
-        let [small, large] = [10_000, 40_000].map(|times| cost(&repeated(text, times), usize::MAX).expect(text));
+        let [small, large] =
+            [10_000, 40_000].map(|times| cost(&repeated(text, times), usize::MAX).expect(text));
         assert!(large[0] < 5 * small[0] && large[1] < 5 * small[1], "{text}: {small:?}, {large:?}");
     }
 }
@@ -89,7 +92,9 @@ fn nesting_is_read_up_to_the_limit_and_refused_beyond_it() {
             ["ASK { ?s :p ", "<<( :s :p ", "1", " )>>", "}"],
             ["ASK { ?s :p 1 ", "{| :p 1 ", "", " |}", "}"],
         ] {
-            let nested = |depth| format!("{before}{}{inner}{}{after}", open.repeat(depth), close.repeat(depth));
+            let nested = |depth| {
+                format!("{before}{}{inner}{}{after}", open.repeat(depth), close.repeat(depth))
+            };
             assert!(cost(&nested(DEPTH_MAX - 2), usize::MAX).is_ok(), "{open}");
             for depth in [DEPTH_MAX + 1, 100_000] {
                 let error = cost(&nested(depth), usize::MAX).unwrap_err().to_string();
@@ -98,8 +103,10 @@ fn nesting_is_read_up_to_the_limit_and_refused_beyond_it() {
         }
     };
     // Half of what the main thread of a program has.
-    std::thread::scope(|scope| std::thread::Builder::new().stack_size(4 << 20).spawn_scoped(scope, check).map(drop))
-        .unwrap();
+    std::thread::scope(|scope| {
+        std::thread::Builder::new().stack_size(4 << 20).spawn_scoped(scope, check).map(drop)
+    })
+    .unwrap();
 }
 
 #[test]

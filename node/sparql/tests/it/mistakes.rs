@@ -10,7 +10,8 @@ enum Request {
 }
 
 fn parse(text: &str, request: Request) -> Result<(), Error> {
-    let suggestions = [("foaf", "http://xmlns.com/foaf/0.1/"), ("skos", "http://www.w3.org/2004/02/skos/core#")];
+    let suggestions =
+        [("foaf", "http://xmlns.com/foaf/0.1/"), ("skos", "http://www.w3.org/2004/02/skos/core#")];
     let options = Options { suggestions: &suggestions, ..Options::default() };
     match request {
         Request::Query => parse_query(text, &options).map(drop),
@@ -27,15 +28,22 @@ fn check(request: Request, cases: &[(&str, &str)]) {
         let (inside, _) = rest.split_once('»').expect("its end");
         let line = before.matches('\n').count() + 1;
         let column = before.rsplit('\n').next().unwrap().chars().count() + 1;
-        let marker = "^".repeat(inside.chars().map(|c| if c == '（' { 2 } else { 1 }).sum::<usize>().max(1));
-        let found =
-            parse(&marked.replace(['«', '»'], ""), request).map_or_else(|e| e.to_string(), |()| "nothing".into());
+        let marker =
+            "^".repeat(inside.chars().map(|c| if c == '（' { 2 } else { 1 }).sum::<usize>().max(1));
+        let found = parse(&marked.replace(['«', '»'], ""), request)
+            .map_or_else(|e| e.to_string(), |()| "nothing".into());
         let expected = format!("line {line}, column {column}: {reason}\n");
         if !found.starts_with(&expected) || !found.ends_with(&format!(" {marker}")) {
             wrong.push(format!("{marked}\n     says {found}\n     not  {expected}"));
         }
     }
-    assert!(wrong.is_empty(), "{} of {} differ:\n\n{}", wrong.len(), cases.len(), wrong.join("\n\n"));
+    assert!(
+        wrong.is_empty(),
+        "{} of {} differ:\n\n{}",
+        wrong.len(),
+        cases.len(),
+        wrong.join("\n\n")
+    );
 }
 
 #[test]
@@ -73,7 +81,10 @@ fn prefixes_and_iris() {
                 "an IRI can't contain a space: write %20, or end the IRI with `>`",
             ),
             ("ASK { ?s <http://example.org/«{»id}> ?o }", "an IRI can't contain `{`"),
-            ("ASK { ?s «<http://example.org/%zz>» ?o }", "this IRI is not valid: Invalid IRI percent encoding '%zz'"),
+            (
+                "ASK { ?s «<http://example.org/%zz>» ?o }",
+                "this IRI is not valid: Invalid IRI percent encoding '%zz'",
+            ),
             (
                 "PREFIX «ex» <http://example.org/> ASK {}",
                 "a prefix is declared with a colon, and an IRI in angle brackets: PREFIX ex: <http://example.org/>",
@@ -86,7 +97,10 @@ fn prefixes_and_iris() {
                 "«@prefix» ex: <http://example.org/> . ASK {}",
                 "`@prefix` is Turtle: SPARQL has PREFIX, without `@` before and `.` after it",
             ),
-            ("PREFIX ex: <http://example.org/> «.» ASK {}", "there is no `.` after a declaration in SPARQL: remove it"),
+            (
+                "PREFIX ex: <http://example.org/> «.» ASK {}",
+                "there is no `.` after a declaration in SPARQL: remove it",
+            ),
             ("ASK { ?s ?p <urn:a«\\»b> }", "an IRI can't contain a backslash: write %5C"),
             ("VERSION «1.2» ASK {}", "the version of SPARQL is a string: VERSION \"1.2\""),
         ],
@@ -108,9 +122,13 @@ fn brackets() {
             ),
             (
                 "SELECT ?s { ?s ?p ?o «ORDER» BY ?s",
-                "ORDER stands after the closing `}` of the pattern: the `{` of line 1, column 11 is still open",
+                "ORDER stands after the closing `}` of the pattern: the `{` of line 1, column 11 \
+                 is still open",
             ),
-            ("ASK { ?s ?p [ ?q ?r «}»", "`]` is missing before `}`: it closes the `[` of line 1, column 13"),
+            (
+                "ASK { ?s ?p [ ?q ?r «}»",
+                "`]` is missing before `}`: it closes the `[` of line 1, column 13",
+            ),
             ("SELECT * WHERE «?s» ?p ?o", "the pattern stands in braces: WHERE { … }"),
             ("ASK { ?s ?p ?o } «;»", "a query has no `;` at its end: remove it"),
             (
@@ -134,9 +152,14 @@ fn requests() {
             ("«»", "the text is empty: it begins with one of SELECT, ASK, CONSTRUCT, DESCRIBE"),
             (
                 "PREFIX ex: <urn:x:>«»\n",
-                "only declarations are here: one of SELECT, ASK, CONSTRUCT, DESCRIBE is missing after them",
+                "only declarations are here: one of SELECT, ASK, CONSTRUCT, DESCRIBE is missing \
+                 after them",
             ),
-            ("«people»", "`people` begins neither a query nor an update: one of SELECT, ASK, CONSTRUCT, DESCRIBE does"),
+            (
+                "«people»",
+                "`people` begins neither a query nor an update: one of SELECT, ASK, CONSTRUCT, \
+                 DESCRIBE does",
+            ),
             ("ASK {} «ASK» {}", "a second query begins here: send one at a time"),
         ],
     );
@@ -159,7 +182,8 @@ fn strings() {
         &[
             (
                 "ASK { ?s ?p «\"Ada }»\n}",
-                "the closing \" of this string is missing; a text of several lines stands in \"\"\"",
+                "the closing \" of this string is missing; a text of several lines stands in \
+                 \"\"\"",
             ),
             ("ASK { ?s ?p «'''Ada }»\n}", "the closing ''' of this string is missing"),
             (
@@ -167,14 +191,20 @@ fn strings() {
                 "`\\d` is no escape in a string: write `\\\\` for a backslash, so `\\\\d`",
             ),
             ("ASK { ?s ?p \"«\\u00e»x\" }", "\\u needs 4 hexadecimal digits of a character"),
-            ("ASK { ?s ?p \"Ada\"«@en_GB» }", "a language tag has hyphens, not underscores: @en-GB"),
+            (
+                "ASK { ?s ?p \"Ada\"«@en_GB» }",
+                "a language tag has hyphens, not underscores: @en-GB",
+            ),
             (
                 "ASK { ?s ?p \"Ada\"«@englishlanguage» }",
                 "`@englishlanguage` is not a language tag, such as @en or @de-CH",
             ),
             ("ASK { ?s ?p \"Ada\"«@en--up» }", "the direction of a text is --ltr or --rtl"),
             ("ASK { ?s ?p ?o«@en» }", "`@en` is a language tag, which follows a string: \"…\"@en"),
-            ("ASK { ?s ?p «“»Ada” }", "`“` is a typographic quotation mark: strings stand in \"…\""),
+            (
+                "ASK { ?s ?p «“»Ada” }",
+                "`“` is a typographic quotation mark: strings stand in \"…\"",
+            ),
             ("ASK { ?s ?p «（»?o }", "`（` is a full-width character: write `(`"),
             ("ASK { FILTER(?x = 'it'«s»') }", "an operator, a comma or `)` is missing before `s`"),
         ],
@@ -189,27 +219,38 @@ fn patterns() {
             ("ASK { ?s ?p ?o «FILTR»(?o > 1) }", "`FILTR` is not a keyword: did you mean FILTER?"),
             (
                 "ASK { ?s «name» ?o }",
-                "`name` is not a property: it needs a prefix, as in foaf:name, or is an IRI in angle brackets",
+                "`name` is not a property: it needs a prefix, as in foaf:name, or is an IRI in \
+                 angle brackets",
             ),
             (
                 "ASK { ?s a «Person» }",
-                "`Person` has no meaning here: a variable is ?Person, a name has a prefix as in ex:Person, a string is \"Person\"",
+                "`Person` has no meaning here: a variable is ?Person, a name has a prefix as in \
+                 ex:Person, a string is \"Person\"",
             ),
             ("ASK { ?s «A» ?o }", "the property `a` is written in lower case"),
             ("ASK { VALUES (?x «?x») {} }", "VALUES has `?x` twice: remove one of the two columns"),
-            ("ASK { VALUES ?x { <<( «1» a 2 )>> } }", "a literal cannot be the subject of a triple"),
+            (
+                "ASK { VALUES ?x { <<( «1» a 2 )>> } }",
+                "a literal cannot be the subject of a triple",
+            ),
             (
                 "ASK { ?s a/a ?o «{|» ?p ?q |} }",
                 "a path has no reifier and no annotation: write one triple for each step",
             ),
-            ("ASK { ?s «}»", "this triple is not complete: property and object are missing before `}`"),
+            (
+                "ASK { ?s «}»",
+                "this triple is not complete: property and object are missing before `}`",
+            ),
             ("ASK { ?s ?p «.» }", "this triple is not complete: the object is missing before `.`"),
             ("ASK { ?s ?p ?o «?a» ?b ?c }", "a `.` is missing before `?a`: it ends a triple"),
             ("ASK { ?s ?p 1 «2» }", "a comma is missing before `2`: it separates objects"),
             ("ASK { ?s ?p ?o . «.» }", "this `.` ends nothing: remove it"),
             ("ASK { ?s «'p'» ?o }", "'p' can't be a property, which is an IRI"),
             ("ASK { ?s ?p«/»<urn:q> ?o }", "a path has no variables: write its properties as IRIs"),
-            ("ASK { FILTER «?x» > 1 }", "the condition of FILTER stands in parentheses: FILTER(?x > 1)"),
+            (
+                "ASK { FILTER «?x» > 1 }",
+                "the condition of FILTER stands in parentheses: FILTER(?x > 1)",
+            ),
             (
                 "ASK { ?s ?p ?x FILTER(?x > 1) «&&» (?x < 5) }",
                 "the whole condition of FILTER stands in one pair of parentheses: FILTER(… && …)",
@@ -221,13 +262,19 @@ fn patterns() {
                 "`?x` has a value already: choose another name for the result of BIND",
             ),
             ("ASK { BIND(1 «?x») }", "`?x` stands where AS, as in BIND(?x + 1 AS ?y), is expected"),
-            ("ASK { VALUES (?x ?y) { (1 2) «(3)» } }", "this row needs 2 values, not 1: UNDEF leaves one out"),
+            (
+                "ASK { VALUES (?x ?y) { (1 2) «(3)» } }",
+                "this row needs 2 values, not 1: UNDEF leaves one out",
+            ),
             ("ASK { VALUES ?x { 1«,» 2 } }", "values are separated by spaces: remove the comma"),
             (
                 "ASK { _:a ?p ?o OPTIONAL { «_:a» ?q ?r } }",
                 "`_:a` stands for another node in each group: use a variable instead",
             ),
-            ("CONSTRUCT { ?s ?p ?o «FILTER»(?o) } WHERE {}", "CONSTRUCT takes only triples: FILTER belongs in WHERE"),
+            (
+                "CONSTRUCT { ?s ?p ?o «FILTER»(?o) } WHERE {}",
+                "CONSTRUCT takes only triples: FILTER belongs in WHERE",
+            ),
             (
                 "CONSTRUCT { ?s «<urn:p>»/<urn:q> ?o } WHERE {}",
                 "CONSTRUCT takes no paths: write one triple for each step",
@@ -238,36 +285,53 @@ fn patterns() {
 
 #[test]
 fn selections() {
-    let several = "has many values in each group: add it to GROUP BY, or use an aggregate such as SAMPLE";
+    let several =
+        "has many values in each group: add it to GROUP BY, or use an aggregate such as SAMPLE";
     check(
         Request::Query,
         &[
             ("SELECT «?s» (COUNT(?o) AS ?n) { ?s ?p ?o }", &format!("`?s` {several}(?s)")),
             ("SELECT ?s «?p» { ?s ?p ?o } GROUP BY ?s", &format!("`?p` {several}(?p)")),
-            ("SELECT ?s (STR(«?p») AS ?n) { ?s ?p ?o } GROUP BY ?s", &format!("`?p` {several}(?p)")),
+            (
+                "SELECT ?s (STR(«?p») AS ?n) { ?s ?p ?o } GROUP BY ?s",
+                &format!("`?p` {several}(?p)"),
+            ),
             ("ASK { { SELECT ?s «?p» { ?s ?p ?o } GROUP BY ?s } }", &format!("`?p` {several}(?p)")),
             (
                 "SELECT «*» { ?s ?p ?o } GROUP BY ?s",
                 "with GROUP BY or an aggregate, SELECT names its variables: `*` is not possible",
             ),
-            ("SELECT (1 AS «?s») { ?s ?p ?o }", "`?s` has a value already: choose another name after AS"),
+            (
+                "SELECT (1 AS «?s») { ?s ?p ?o }",
+                "`?s` has a value already: choose another name after AS",
+            ),
             ("SELECT ?x (1 AS «?x») {}", "`?x` has a value already: choose another name after AS"),
             (
                 "SELECT (SUM(«COUNT»(*)) AS ?x) {}",
                 "an aggregate cannot contain another aggregate: use a sub-select for the inner one",
             ),
-            ("SELECT ?s {} GROUP BY «MAX»(?s)", "GROUP BY cannot have an aggregate: compute it in a SELECT in braces"),
+            (
+                "SELECT ?s {} GROUP BY «MAX»(?s)",
+                "GROUP BY cannot have an aggregate: compute it in a SELECT in braces",
+            ),
             ("SELECT ?s {} LIMIT 1 OFFSET 1 «LIMIT» 2", "LIMIT is there twice"),
-            ("SELECT ?s«,» ?p { ?s ?p ?o }", "variables of SELECT are separated by spaces: remove the comma"),
+            (
+                "SELECT ?s«,» ?p { ?s ?p ?o }",
+                "variables of SELECT are separated by spaces: remove the comma",
+            ),
             (
                 "SELECT «COUNT»(?s) { ?s ?p ?o }",
                 "an expression in SELECT has parentheses and a name: (COUNT(?x) AS ?count)",
             ),
             (
                 "SELECT «(COUNT(?s))» { ?s ?p ?o }",
-                "this result has no name: write AS and a variable before the `)`, as in (COUNT(?x) AS ?count)",
+                "this result has no name: write AS and a variable before the `)`, as in \
+                 (COUNT(?x) AS ?count)",
             ),
-            ("SELECT (COUNT(?s) AS «n») { ?s ?p ?o }", "the name of a result is a variable: write ?n"),
+            (
+                "SELECT (COUNT(?s) AS «n») { ?s ?p ?o }",
+                "the name of a result is a variable: write ?n",
+            ),
             ("SELECT «name» { ?s ?p ?o }", "`name` is not a variable: write ?name"),
             ("SELECT ?s «WHRE» { ?s ?p ?o }", "`WHRE` is not a keyword: did you mean WHERE?"),
             ("SELECT «{» ?s ?p ?o }", "SELECT needs variables such as ?name, or `*` for all"),
@@ -278,9 +342,18 @@ fn selections() {
                 "DESC stands before its variable, in parentheses: ORDER BY DESC(?x)",
             ),
             ("SELECT ?s { ?s ?p ?o } «LIMT» 5", "`LIMT` is not a keyword: did you mean LIMIT?"),
-            ("SELECT ?s { ?s ?p ?o } LIMIT «?s»", "`?s` stands where a whole number after LIMIT is expected"),
-            ("SELECT ?s { ?s ?p ?o } LIMIT 5«,» 10", "SPARQL writes LIMIT 10 OFFSET 20, without a comma"),
-            ("SELECT ?s { ?s ?p ?o } «FILTER»(?s)", "FILTER stands within the braces of the pattern"),
+            (
+                "SELECT ?s { ?s ?p ?o } LIMIT «?s»",
+                "`?s` stands where a whole number after LIMIT is expected",
+            ),
+            (
+                "SELECT ?s { ?s ?p ?o } LIMIT 5«,» 10",
+                "SPARQL writes LIMIT 10 OFFSET 20, without a comma",
+            ),
+            (
+                "SELECT ?s { ?s ?p ?o } «FILTER»(?s)",
+                "FILTER stands within the braces of the pattern",
+            ),
         ],
     );
 }
@@ -293,24 +366,39 @@ fn expressions() {
             ("ASK { FILTER(?x «==» 1) }", "\"equal\" is written `=`"),
             ("ASK { FILTER(?x «<>» 1) }", "\"not equal\" is written `!=`"),
             ("ASK { FILTER(?x = 1 «AND» ?y = 2) }", "\"and\" is written `&&`"),
-            ("ASK { FILTER(?x «LIKE» 'a%') }", "SPARQL has no LIKE: use CONTAINS(?x, \"…\"), STRSTARTS or REGEX"),
-            ("ASK { FILTER(1 < ?x «<» 3) }", "comparisons can't be chained: write ?a < ?b && ?b < ?c"),
-            ("ASK { FILTER(«LENGTH»(?x) > 1) }", "SPARQL has no function `LENGTH`: did you mean STRLEN?"),
-            ("ASK { FILTER(«CONTAIN»(?x, 'a')) }", "SPARQL has no function `CONTAIN`: did you mean CONTAINS?"),
+            (
+                "ASK { FILTER(?x «LIKE» 'a%') }",
+                "SPARQL has no LIKE: use CONTAINS(?x, \"…\"), STRSTARTS or REGEX",
+            ),
+            (
+                "ASK { FILTER(1 < ?x «<» 3) }",
+                "comparisons can't be chained: write ?a < ?b && ?b < ?c",
+            ),
+            (
+                "ASK { FILTER(«LENGTH»(?x) > 1) }",
+                "SPARQL has no function `LENGTH`: did you mean STRLEN?",
+            ),
+            (
+                "ASK { FILTER(«CONTAIN»(?x, 'a')) }",
+                "SPARQL has no function `CONTAIN`: did you mean CONTAINS?",
+            ),
             ("ASK { FILTER(«CONTAINS(?x)») }", "CONTAINS takes 2 arguments, not 1"),
             ("ASK { FILTER(«BOUND(1)») }", "BOUND takes a variable: BOUND(?x)"),
             (
                 "ASK { FILTER(?x«<?a&&?b>»?y) }",
-                "this is read as an IRI, and an operator is missing before it: if `<` means less-than, write a space after it",
+                "this is read as an IRI, and an operator is missing before it: if `<` means \
+                 less-than, write a space after it",
             ),
             ("ASK { FILTER(?x + «)») }", "a value is missing before `)`"),
             (
                 "ASK { FILTER(?x = «Ada») }",
-                "`Ada` has no meaning here: a variable is ?Ada, a name has a prefix as in ex:Ada, a string is \"Ada\"",
+                "`Ada` has no meaning here: a variable is ?Ada, a name has a prefix as in ex:Ada, \
+                 a string is \"Ada\"",
             ),
             (
                 "ASK { ?s ?p ?o FILTER(«COUNT»(?s) > 1) }",
-                "COUNT computes a value from all solutions, not within a pattern: use HAVING after GROUP BY, or a SELECT in braces",
+                "COUNT computes a value from all solutions, not within a pattern: use HAVING \
+                 after GROUP BY, or a SELECT in braces",
             ),
             (
                 "SELECT (GROUP_CONCAT(?s«,» ', ') AS ?x) { ?s ?p ?o }",
@@ -331,27 +419,40 @@ fn updates() {
             ),
             (
                 "DELETE DATA { <urn:a> <urn:b> «_:x» }",
-                "DELETE DATA takes no blank nodes, which match nothing there: use a variable in WHERE",
+                "DELETE DATA takes no blank nodes, which match nothing there: use a variable in \
+                 WHERE",
             ),
             (
                 "DELETE WHERE { <urn:a> <urn:b> «[» <urn:c> ?x ] }",
-                "DELETE WHERE takes no blank nodes, which match nothing there: use a variable in WHERE",
+                "DELETE WHERE takes no blank nodes, which match nothing there: use a variable in \
+                 WHERE",
             ),
             (
                 "INSERT { <urn:a> <urn:b> 1 }«»",
-                "WHERE { … } is missing after INSERT { … }: facts without a condition need INSERT DATA { … }",
+                "WHERE { … } is missing after INSERT { … }: facts without a condition need INSERT \
+                 DATA { … }",
             ),
             ("INSERT «DATE» { <urn:a> <urn:b> 1 }", "`DATE` is not a keyword: did you mean DATA?"),
             ("INSERT «<urn:a>» <urn:b> 1", "INSERT needs facts in braces: INSERT DATA { … }"),
-            ("INSERT DATA { <urn:a> «}»", "this triple is not complete: property and object are missing before `}`"),
+            (
+                "INSERT DATA { <urn:a> «}»",
+                "this triple is not complete: property and object are missing before `}`",
+            ),
             ("INSERT DATA «{»", "this `{` is never closed: `}` is missing"),
             ("CLEAR ALL «DROP» ALL", "a `;` is missing before DROP: it separates operations"),
-            ("CLEAR «<urn:a>»", "`<urn:a>` stands where GRAPH <…>, DEFAULT, NAMED or ALL is expected"),
+            (
+                "CLEAR «<urn:a>»",
+                "`<urn:a>` stands where GRAPH <…>, DEFAULT, NAMED or ALL is expected",
+            ),
             (
                 "INSERT DATA { _:x <urn:b> 1 } ; INSERT DATA { «_:x» <urn:b> 2 }",
-                "`_:x` is in an earlier INSERT DATA, too: insert both in one operation, or change the label",
+                "`_:x` is in an earlier INSERT DATA, too: insert both in one operation, or change \
+                 the label",
             ),
-            ("COPY <urn:a> «<urn:b>»", "`<urn:b>` stands where TO, as in COPY <urn:a> TO <urn:b>, is expected"),
+            (
+                "COPY <urn:a> «<urn:b>»",
+                "`<urn:b>` stands where TO, as in COPY <urn:a> TO <urn:b>, is expected",
+            ),
         ],
     );
 }
@@ -361,7 +462,10 @@ fn places_are_exact_in_files_of_any_kind() {
     let text = "\u{FEFF}# größe 日本\r\nASK {\r\n\t?ß ?p '日本' .\r\n\t?s\u{A0}?p oops }";
     let error = parse(text, Request::Query).unwrap_err();
     assert!(matches!(error, Error::Syntax { line: 4, column: 8, .. }), "{error}");
-    assert!(error.to_string().ends_with("\n  4 |     ?s ?p oops }\n    |           ^^^^"), "{error}");
+    assert!(
+        error.to_string().ends_with("\n  4 |     ?s ?p oops }\n    |           ^^^^"),
+        "{error}"
+    );
 }
 
 /// Queries and updates that the parser accepts, and that use all of the grammar.
@@ -414,10 +518,15 @@ fn every_refused_text_is_explained() {
         let words: Vec<&str> = text.split_inclusive([' ', '(', ')', '{', '}']).collect();
         for i in 0..words.len() {
             let (before, after) = (words[..i].concat(), words[i + 1..].concat());
-            for changed in ["", "oops ", "} ", "( ", "' ", "?x "].map(|word| format!("{before}{word}{after}")) {
+            for changed in
+                ["", "oops ", "} ", "( ", "' ", "?x "].map(|word| format!("{before}{word}{after}"))
+            {
                 let Err(error) = parse(&changed, request) else { continue };
                 let end = changed.chars().count() + 1;
-                assert!(matches!(error, Error::Syntax { line: 1, column, .. } if column <= end), "{changed}: {error}");
+                assert!(
+                    matches!(error, Error::Syntax { line: 1, column, .. } if column <= end),
+                    "{changed}: {error}"
+                );
                 refused += 1;
             }
         }

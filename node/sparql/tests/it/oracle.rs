@@ -1,6 +1,8 @@
-//! Compares the parser with spargebra on random texts: both accept the same ones, and build the same algebra.
+//! Compares the parser with spargebra on random texts: both accept the same ones, and build the
+//! same algebra.
 //!
-//! The texts avoid what spargebra reads against the standard, or translates in another place. `mistakes.rs` has such texts.
+//! The texts avoid what spargebra reads against the standard, or translates in another place.
+//! `mistakes.rs` has such texts.
 
 use beam_sparql::algebra::{Expression, Operation, Pattern, Quads};
 use beam_sparql::{Options, oracle, parse_query, parse_update};
@@ -12,14 +14,17 @@ use spargebra::{GraphUpdateOperation, SparqlParser};
 
 const PROLOGUE: &str = "BASE <http://a/b/c> PREFIX : <urn:x:> PREFIX e.x: <../d#> ";
 
-/// The alternatives of each symbol, with a space around each token. The first two are taken when the depth is used up.
+/// The alternatives of each symbol, with a space around each token. The first two are taken when
+/// the depth is used up.
 const GRAMMAR: [(char, &[&str]); 15] = [
     (
         'Q',
         &[
             "SELECT * { #G }",
-            "SELECT DISTINCT ?a ( #E AS ?x ) FROM #I FROM NAMED #I WHERE { #G } ORDER BY DESC ( #E ) ?b STR ( #E ) OFFSET 1 LIMIT 2",
-            "select reduced ?a ( #A as ?x ) { #G } group by ?a ( - ?b AS ?y ) STR ( ?c ) having ( #A > 1 ) ( ?y ) order by #A",
+            "SELECT DISTINCT ?a ( #E AS ?x ) FROM #I FROM NAMED #I WHERE { #G } ORDER BY DESC ( \
+             #E ) ?b STR ( #E ) OFFSET 1 LIMIT 2",
+            "select reduced ?a ( #A as ?x ) { #G } group by ?a ( - ?b AS ?y ) STR ( ?c ) having ( \
+             #A > 1 ) ( ?y ) order by #A",
             "SELECT ?a ?b { #G } LIMIT 5 VALUES ( ?a ?z ) { ( #L UNDEF ) }",
             "CONSTRUCT { #T } WHERE { #G } LIMIT 1",
             "ASK { #G }",
@@ -28,8 +33,10 @@ const GRAMMAR: [(char, &[&str]); 15] = [
     (
         'U',
         &[
-            "INSERT DATA { #I #I #L , #I ; a [ #I ( #L ) ] GRAPH #I { #I a #I {| #I #L |} } . #I a <<( #I a #L )>> }",
-            "DELETE { ?a #I #L } INSERT { #T GRAPH ?g { #T } } USING #I USING NAMED #I WHERE { #G }",
+            "INSERT DATA { #I #I #L , #I ; a [ #I ( #L ) ] GRAPH #I { #I a #I {| #I #L |} } . #I \
+             a <<( #I a #L )>> }",
+            "DELETE { ?a #I #L } INSERT { #T GRAPH ?g { #T } } USING #I USING NAMED #I WHERE { #G \
+             }",
             "WITH #I INSERT { #T } WHERE { #G }",
         ],
     ),
@@ -62,7 +69,20 @@ const GRAMMAR: [(char, &[&str]); 15] = [
             "#R .",
         ],
     ),
-    ('N', &["#V", "#L", "#I", "[ ]", "( )", "[ #W #N ; #W #N ]", "( #N #N )", "<<( #V #W #L )>>", "#R"]),
+    (
+        'N',
+        &[
+            "#V",
+            "#L",
+            "#I",
+            "[ ]",
+            "( )",
+            "[ #W #N ; #W #N ]",
+            "( #N #N )",
+            "<<( #V #W #L )>>",
+            "#R",
+        ],
+    ),
     ('R', &["<< #V #W #L >>", "<< #I #W #V ~ #I >>", "<< #R #W #R ~ >>"]),
     ('P', &["#I *", "! #I", "( #H ) +", "( #H ) ?", "#I | #H", "! ( #I | ^ a | #I )"]),
     ('H', &["#I", "a", "^ #I *", "#I / #H", "#H | #H", "^ ( #H )", "! ^ #I"]),
@@ -154,12 +174,14 @@ enum Tree {
     List(Vec<Tree>),
 }
 
-/// Reads spargebra's notation of its algebra, without what has no meaning: the names of what parsers make, and the order and nesting of
-/// joins and conjunctions.
+/// Reads spargebra's notation of its algebra, without what has no meaning: the names of what
+/// parsers make, and the order and nesting of joins and conjunctions.
 fn normal(notation: &str) -> Tree {
     let mut open = vec![vec![]];
     for word in notation.replace('(', " ( ").replace(')', " ) ").split_whitespace() {
-        let is_made = word.starts_with("_:") || word.starts_with("?#") || word.starts_with('?') && word.len() > 20;
+        let is_made = word.starts_with("_:")
+            || word.starts_with("?#")
+            || word.starts_with('?') && word.len() > 20;
         let tree = match word {
             "(" => {
                 open.push(vec![]);
@@ -209,15 +231,22 @@ fn our_query(text: &str) -> Result<Tree, String> {
 /// The text from where spargebra has stopped.
 fn their_error(text: &str, error: &spargebra::SparqlSyntaxError) -> String {
     let message = error.to_string();
-    let column = message.split(':').nth(1).and_then(|column| column.parse::<usize>().ok()).unwrap_or(0);
-    format!("{message:.80} near {}", text.chars().skip(column.saturating_sub(30)).take(60).collect::<String>())
+    let column =
+        message.split(':').nth(1).and_then(|column| column.parse::<usize>().ok()).unwrap_or(0);
+    format!(
+        "{message:.80} near {}",
+        text.chars().skip(column.saturating_sub(30)).take(60).collect::<String>()
+    )
 }
 
 fn their_query(text: &str) -> Result<Tree, String> {
     use spargebra::algebra::GraphPattern::{Project, Slice};
-    let mut query = SparqlParser::new().parse_query(text).map_err(|error| their_error(text, &error))?;
+    let mut query =
+        SparqlParser::new().parse_query(text).map_err(|error| their_error(text, &error))?;
     // These two forms need no projection.
-    if let spargebra::Query::Ask { pattern, .. } | spargebra::Query::Construct { pattern, .. } = &mut query {
+    if let spargebra::Query::Ask { pattern, .. } | spargebra::Query::Construct { pattern, .. } =
+        &mut query
+    {
         let projected = if let Slice { inner, .. } = pattern { inner } else { pattern };
         let Project { inner, .. } = std::mem::take(projected) else { panic!("{text}") };
         *projected = *inner;
@@ -230,7 +259,9 @@ fn our_update(text: &str) -> Result<Tree, String> {
     let quads = |all: &[Quads]| -> Vec<QuadPattern> {
         let quad = |graph: &Option<_>, triple| {
             let triple = oracle::triple(triple);
-            let graph = graph.as_ref().map_or(GraphNamePattern::DefaultGraph, |graph| oracle::name(graph).into());
+            let graph = graph
+                .as_ref()
+                .map_or(GraphNamePattern::DefaultGraph, |graph| oracle::name(graph).into());
             QuadPattern {
                 subject: triple.subject,
                 predicate: triple.predicate,
@@ -238,14 +269,19 @@ fn our_update(text: &str) -> Result<Tree, String> {
                 graph_name: graph,
             }
         };
-        all.iter().flat_map(|quads| quads.triples.iter().map(|triple| quad(&quads.graph, triple))).collect()
+        all.iter()
+            .flat_map(|quads| quads.triples.iter().map(|triple| quad(&quads.graph, triple)))
+            .collect()
     };
     let operation = |operation: &Operation| match operation {
-        Operation::InsertData(data) => {
-            GraphUpdateOperation::InsertData { data: quads(data).into_iter().map(|q| q.try_into().unwrap()).collect() }
-        }
+        Operation::InsertData(data) => GraphUpdateOperation::InsertData {
+            data: quads(data).into_iter().map(|q| q.try_into().unwrap()).collect(),
+        },
         Operation::Modify(modify) => GraphUpdateOperation::DeleteInsert {
-            delete: quads(&modify.delete).into_iter().map(|quad| quad.try_into().unwrap()).collect(),
+            delete: quads(&modify.delete)
+                .into_iter()
+                .map(|quad| quad.try_into().unwrap())
+                .collect(),
             insert: quads(&modify.insert),
             using: modify.using.as_ref().map(oracle::dataset),
             pattern: Box::new(oracle::pattern(&modify.pattern)),
@@ -257,20 +293,27 @@ fn our_update(text: &str) -> Result<Tree, String> {
 }
 
 fn their_update(text: &str) -> Result<Tree, String> {
-    let update = SparqlParser::new().parse_update(text).map_err(|error| their_error(text, &error))?;
+    let update =
+        SparqlParser::new().parse_update(text).map_err(|error| their_error(text, &error))?;
     Ok(normal(&spargebra::Update { base_iri: None, ..update }.to_sse()))
 }
 
 /// A random text, and what both parsers make of it. `change` may damage its words.
-fn compare(seed: u64, change: fn(&mut Vec<&str>, &mut StdRng)) -> (String, [Result<Tree, String>; 2]) {
+fn compare(
+    seed: u64,
+    change: fn(&mut Vec<&str>, &mut StdRng),
+) -> (String, [Result<Tree, String>; 2]) {
     let mut chance = StdRng::seed_from_u64(seed);
     let is_update = seed.is_multiple_of(4);
     let text = expand(if is_update { "#U" } else { "#Q" }, chance.random_range(1..5), &mut chance);
     let mut words: Vec<&str> = text.split(' ').collect();
     change(&mut words, &mut chance);
     let text = format!("{PROLOGUE}{}", words.join(" "));
-    let parsed =
-        if is_update { [our_update(&text), their_update(&text)] } else { [our_query(&text), their_query(&text)] };
+    let parsed = if is_update {
+        [our_update(&text), their_update(&text)]
+    } else {
+        [our_query(&text), their_query(&text)]
+    };
     (text, parsed)
 }
 
@@ -279,7 +322,10 @@ fn random_texts_have_the_algebra_of_the_oracle() {
     let mut accepted = 0;
     for seed in 0..3000 {
         let (text, [ours, theirs]) = compare(seed, |_, _| ());
-        assert!(ours.as_ref().ok() == theirs.as_ref().ok(), "seed {seed}: {text}\n{ours:?}\n{theirs:?}");
+        assert!(
+            ours.as_ref().ok() == theirs.as_ref().ok(),
+            "seed {seed}: {text}\n{ours:?}\n{theirs:?}"
+        );
         accepted += usize::from(ours.is_ok());
     }
     assert!(accepted > 2700, "{accepted}");
@@ -325,12 +371,15 @@ fn damaged_texts_are_refused_if_the_oracle_refuses_them() {
 const ONLY_WE_ACCEPT: [&str; 3] = ["?a ?a", "?b ?b", "! ( )"];
 
 /// Our messages for invalid texts that spargebra accepts.
-const ONLY_WE_REFUSE: [&str; 2] = ["a literal cannot be the subject", "GROUP BY cannot have an aggregate"];
+const ONLY_WE_REFUSE: [&str; 2] =
+    ["a literal cannot be the subject", "GROUP BY cannot have an aggregate"];
 
 #[test]
 fn a_printed_expression_is_read_as_the_same() {
     let parse = |expression: &str| -> Option<Expression> {
-        let query = parse_query(&format!("{PROLOGUE} ASK {{ FILTER({expression}) }}"), &Options::default()).ok()?;
+        let query =
+            parse_query(&format!("{PROLOGUE} ASK {{ FILTER({expression}) }}"), &Options::default())
+                .ok()?;
         let Pattern::Filter(_, mut conditions) = query.pattern else { panic!("{query:?}") };
         conditions.pop()
     };

@@ -1,4 +1,5 @@
-//! The parts of a spatial index. Each is a tree of boxes whose values are local ids. A search reads only the parts that its windows meet.
+//! The parts of a spatial index. Each is a tree of boxes whose values are local ids. A search reads
+//! only the parts that its windows meet.
 
 use super::objects::Objects;
 use super::packing::{Packer, Summary};
@@ -45,9 +46,11 @@ pub struct BoxPart {
 }
 
 impl Snapshot {
-    /// The spatial index of each layer that may have facts of a predicate at an index; none if a large one has no file for it.
+    /// The spatial index of each layer that may have facts of a predicate at an index; none if a
+    /// large one has no file for it.
     ///
-    /// Small layers are indexed here. Before any long step, the query with this `control` leaves the threads of the network.
+    /// Small layers are indexed here. Before any long step, the query with this `control` leaves
+    /// the threads of the network.
     pub async fn box_parts(
         &self,
         predicate: TermId,
@@ -73,7 +76,11 @@ impl Snapshot {
                 Some(cached) => cached,
                 None => {
                     let built = Arc::new(self.build_boxes(layer, predicate, control).await?);
-                    layer.segment().keep_derived(key, built.clone(), built.trees.iter().map(|tree| tree.bytes()).sum());
+                    layer.segment().keep_derived(
+                        key,
+                        built.clone(),
+                        built.trees.iter().map(|tree| tree.bytes()).sum(),
+                    );
                     built
                 }
             };
@@ -86,10 +93,17 @@ impl Snapshot {
     fn may_have_objects(&self, layer: &Layer, at: LogIndex) -> bool {
         let [_, past] = TABLES;
         let live = self.deletions(layer, Order::Opsg).lifetimes();
-        [live, layer.segment().lifetimes(past)].iter().any(|lifetimes| lifetimes.overlap(&facts_at(at)))
+        [live, layer.segment().lifetimes(past)]
+            .iter()
+            .any(|lifetimes| lifetimes.overlap(&facts_at(at)))
     }
 
-    async fn build_boxes(&self, layer: &Layer, predicate: TermId, control: &Control) -> Result<Built> {
+    async fn build_boxes(
+        &self,
+        layer: &Layer,
+        predicate: TermId,
+        control: &Control,
+    ) -> Result<Built> {
         let mut objects = Objects::of(self, layer, IndexDefinition::Spatial(predicate))?;
         let mut packer = Packer::new(self, layer);
         let mut bytes = 0;
@@ -103,8 +117,11 @@ impl Snapshot {
             }
             packer.add(local, term.as_deref());
         }
-        let (summaries, trees) =
-            packer.take_parts().into_iter().map(|(summary, tree)| (summary, Arc::new(tree))).unzip();
+        let (summaries, trees) = packer
+            .take_parts()
+            .into_iter()
+            .map(|(summary, tree)| (summary, Arc::new(tree)))
+            .unzip();
         Ok(Built { summaries, trees })
     }
 }
@@ -122,10 +139,15 @@ impl BoxParts<'_> {
     pub fn open(&self, number: usize) -> Result<BoxPart> {
         let Held { content, file } = match &self.source {
             Source::File(held) => held,
-            Source::Built(built) => return Ok(BoxPart { tree: built.trees[number].clone(), was_read: false }),
+            Source::Built(built) => {
+                return Ok(BoxPart { tree: built.trees[number].clone(), was_read: false });
+            }
         };
         let segment = self.layer.segment();
-        let hash = file.as_ref().and_then(|file| file.id().first_chunk()).expect("an index is written to a file");
+        let hash = file
+            .as_ref()
+            .and_then(|file| file.id().first_chunk())
+            .expect("an index is written to a file");
         let key = u128::from_le_bytes(*hash) ^ number as u128;
         if let Some(tree) = segment.derived(key) {
             return Ok(BoxPart { tree, was_read: false });
@@ -136,7 +158,10 @@ impl BoxParts<'_> {
                 && tree.values().iter().all(|local| *local < segment.ids())
         };
         let tree = BoxTree::decode(&content.pieces.read(number)?.unpack()?).filter(is_valid);
-        let tree = Arc::new(tree.ok_or_else(|| StorageError::Damaged("a part of a spatial index is invalid".into()))?);
+        let tree =
+            Arc::new(tree.ok_or_else(|| {
+                StorageError::Damaged("a part of a spatial index is invalid".into())
+            })?);
         segment.keep_derived(key, tree.clone(), tree.bytes());
         Ok(BoxPart { tree, was_read: true })
     }

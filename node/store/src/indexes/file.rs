@@ -1,4 +1,5 @@
-//! The file of one index of one layer. It is a file of pieces: the parts, and then an empty piece whose key is the label.
+//! The file of one index of one layer. It is a file of pieces: the parts, and then an empty piece
+//! whose key is the label.
 //!
 //! ```text
 //! label   postcard: version of the method, number of the segment, predicate(17), method
@@ -40,7 +41,8 @@ pub(crate) struct Label {
     method: Method,
 }
 
-/// How objects are indexed. The first three have the numbers of their [`Analyzer`], which layout 3 has in this place.
+/// How objects are indexed. The first three have the numbers of their [`Analyzer`], which layout 3
+/// has in this place.
 #[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
 enum Method {
     Words,
@@ -57,11 +59,17 @@ impl Label {
             Some(Analyzer::Keyword) => Method::Keyword,
             None => Method::Boxes,
         };
-        Label { version: method.version(), layer: layer.number, predicate: index.predicate(), method }
+        Label {
+            version: method.version(),
+            layer: layer.number,
+            predicate: index.predicate(),
+            method,
+        }
     }
 
     pub(super) fn index(&self) -> IndexDefinition {
-        let text = |analyzer| IndexDefinition::Text(TextIndex { predicate: self.predicate, analyzer });
+        let text =
+            |analyzer| IndexDefinition::Text(TextIndex { predicate: self.predicate, analyzer });
         match self.method {
             Method::Words => text(Analyzer::Words),
             Method::Stemmed => text(Analyzer::Stemmed),
@@ -102,7 +110,11 @@ impl Content for IndexFile {
 
 impl Snapshot {
     /// Writes the files that a layer lacks. The layer need not be one of the snapshot.
-    pub(crate) fn write_index_files(&self, layer: &Layer, is_cancelled: Cancelled<'_>) -> Result<Vec<Held<IndexFile>>> {
+    pub(crate) fn write_index_files(
+        &self,
+        layer: &Layer,
+        is_cancelled: Cancelled<'_>,
+    ) -> Result<Vec<Held<IndexFile>>> {
         let missing = self.store.missing_indexes(&self.state, layer)?;
         missing.into_iter().map(|index| self.write_index_file(layer, index, is_cancelled)).collect()
     }
@@ -116,7 +128,11 @@ impl Snapshot {
         let label = Label::of(layer, index);
         let report = |rows| {
             lock(&self.store.indexing).building = Some((label, rows));
-            if is_cancelled() { Err(io::Error::other("the view is closing").into()) } else { Ok(()) }
+            if is_cancelled() {
+                Err(io::Error::other("the view is closing").into())
+            } else {
+                Ok(())
+            }
         };
         let mut objects = Objects::of(self, layer, index)?;
 
@@ -151,7 +167,8 @@ impl Snapshot {
         next_part: &mut dyn FnMut() -> Result<Option<Piece>>,
     ) -> Result<Held<IndexFile>> {
         let mut failure = None;
-        let parts = std::iter::from_fn(|| next_part().map_err(|error| failure = Some(error)).ok()?);
+        let parts =
+            std::iter::from_fn(|| next_part().map_err(|error| failure = Some(error)).ok()?);
         let pieces = parts.chain([(codec::encode(&label), Vec::new())]);
         let mut pieces = pieces.map(|(key, content)| Ok((key, Packed::bytes(&content))));
         let file = self.store.files.hold(Some(is_cancelled), |out| Pieces::write(&mut pieces, out));

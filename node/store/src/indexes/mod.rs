@@ -1,10 +1,13 @@
-//! Text indexes and spatial indexes: for each definition and each large layer, a [file](mod@file) that goes when the layer does.
+//! Text indexes and spatial indexes: for each definition and each large layer, a [file](mod@file)
+//! that goes when the layer does.
 //!
-//! An index lists the [objects] of a predicate in the layer's rows by object, live or past. An index has no versions: the facts decide
-//! which objects count. Its *parts* have a bounded size, and are cached as wholes. The parts of a small layer are built when a query
-//! first needs them. A merge indexes its result before the switch, so no search has to scan because of a merge.
+//! An index lists the [objects] of a predicate in the layer's rows by object, live or past. An
+//! index has no versions: the facts decide which objects count. Its *parts* have a bounded size,
+//! and are cached as wholes. The parts of a small layer are built when a query first needs them. A
+//! merge indexes its result before the switch, so no search has to scan because of a merge.
 //!
-//! The parts of a text index are [inverted indexes](texts), and those of a spatial index are [trees of boxes](boxes).
+//! The parts of a text index are [inverted indexes](texts), and those of a spatial index are [trees
+//! of boxes](boxes).
 
 mod boxes;
 mod facts;
@@ -34,11 +37,13 @@ use beam_wire::{DatabaseId, Space, Version};
 use file::Label;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A query indexes a layer of up to so many times [`Size::DirectRows`] by itself, in some tens of milliseconds.
+/// A query indexes a layer of up to so many times [`Size::DirectRows`] by itself, in some tens of
+/// milliseconds.
 const SMALL_LAYER_FACTOR: u64 = 16;
 const TABLES: [Table; 2] = [Table::Live(Order::Opsg), Table::Past(Order::Opsg)];
 
-/// A kind of index. The definitions of each kind have a version of their own, since api nodes of version 0.1.0 announce only text indexes.
+/// A kind of index. The definitions of each kind have a version of their own, since api nodes of
+/// version 0.1.0 announce only text indexes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum IndexKind {
     /// Text indexes.
@@ -62,7 +67,8 @@ impl IndexKind {
 /// What a store remembers of indexes while it is open.
 #[derive(Default)]
 pub(super) struct Indexing {
-    /// The newest definitions that the store has heard of. Until then, its files show which indexes there are.
+    /// The newest definitions that the store has heard of. Until then, its files show which indexes
+    /// there are.
     defined: BTreeMap<(DatabaseId, IndexKind), (Version, Vec<IndexDefinition>)>,
     /// The file that is being written, and the rows that were read for it.
     building: Option<(Label, u64)>,
@@ -107,12 +113,19 @@ impl Store {
     }
 
     /// The indexes for which a layer should have a file, and has none.
-    pub(super) fn missing_indexes(&self, state: &State, layer: &Layer) -> Result<Vec<IndexDefinition>> {
+    pub(super) fn missing_indexes(
+        &self,
+        state: &State,
+        layer: &Layer,
+    ) -> Result<Vec<IndexDefinition>> {
         let mut missing = Vec::new();
         for index in self.indexes(state) {
-            let is_due =
-                layer.size() >= self.sizes().get(Size::DirectRows) as u64 && state.index_file(layer, index).is_none();
-            if is_due && layer.segment.file.is_some() && layer.segment().local_id(&index.predicate())?.is_some() {
+            let is_due = layer.size() >= self.sizes().get(Size::DirectRows) as u64
+                && state.index_file(layer, index).is_none();
+            if is_due
+                && layer.segment.file.is_some()
+                && layer.segment().local_id(&index.predicate())?.is_some()
+            {
                 missing.push(index);
             }
         }
@@ -123,8 +136,9 @@ impl Store {
     pub(super) fn drop_unused_index_files(&self) -> Result<()> {
         let state = self.state();
         let defined = self.indexes(&state);
-        let is_used =
-            |file: &Held<IndexFile>| file.content.label.is_current() && defined.contains(&file.content.label.index());
+        let is_used = |file: &Held<IndexFile>| {
+            file.content.label.is_current() && defined.contains(&file.content.label.index())
+        };
         if !state.indexes.iter().all(is_used) {
             self.change(|state| {
                 state.indexes.retain(is_used);
@@ -144,9 +158,11 @@ impl Store {
             progress.bytes += file.map_or(0, |file| file.hashes().bytes);
 
             if self.missing_indexes(&state, layer)?.contains(&progress.index) {
-                let building =
-                    lock(&self.indexing).building.filter(|(label, _)| *label == Label::of(layer, progress.index));
-                progress.missing_rows += rows.saturating_sub(building.map_or(0, |(_, read)| read)).max(1);
+                let building = lock(&self.indexing)
+                    .building
+                    .filter(|(label, _)| *label == Label::of(layer, progress.index));
+                progress.missing_rows +=
+                    rows.saturating_sub(building.map_or(0, |(_, read)| read)).max(1);
             }
         }
         Ok(())

@@ -28,7 +28,11 @@ pub(super) struct Objects<'s> {
 
 impl<'s> Objects<'s> {
     /// A text index has only literals, and a spatial index has all objects.
-    pub fn of(snapshot: &'s Snapshot, layer: &'s Layer, index: IndexDefinition) -> Result<Objects<'s>> {
+    pub fn of(
+        snapshot: &'s Snapshot,
+        layer: &'s Layer,
+        index: IndexDefinition,
+    ) -> Result<Objects<'s>> {
         let segment = layer.segment();
         let (Ok(first_literal) | Err(first_literal)) = segment.search(&LOWEST_LITERAL)?;
         let first = if index.text().is_some() { first_literal } else { 0 };
@@ -37,7 +41,15 @@ impl<'s> Objects<'s> {
 
         let predicate = segment.local_id(&index.predicate())?;
         let texts = TextReader::default();
-        Ok(Objects { snapshot, segment, predicate, first_literal, next: Some(first), tables, texts })
+        Ok(Objects {
+            snapshot,
+            segment,
+            predicate,
+            first_literal,
+            next: Some(first),
+            tables,
+            texts,
+        })
     }
 
     /// The local id of the next object.
@@ -51,7 +63,10 @@ impl<'s> Objects<'s> {
                 && let Some(block) = blocks.read()?
             {
                 let rows = (0..block.len()).map(|i| block.row(i));
-                objects.extend(rows.filter(|row| Some(row[1]) == self.predicate && row[0] >= next).map(|row| row[0]));
+                objects.extend(
+                    rows.filter(|row| Some(row[1]) == self.predicate && row[0] >= next)
+                        .map(|row| row[0]),
+                );
             }
         }
         let first = self.tables.iter().filter_map(|(_, objects)| objects.front().copied()).min();
@@ -68,7 +83,8 @@ impl<'s> Objects<'s> {
         self.tables.iter().map(|(blocks, _)| blocks.position()).sum()
     }
 
-    /// The encoded term of the object that was read last. It is empty unless the object is a literal. See also [`term_elsewhere`].
+    /// The encoded term of the object that was read last. It is empty unless the object is a
+    /// literal. See also [`term_elsewhere`].
     pub fn literal(&mut self, local: u32) -> Result<Option<Bytes>> {
         if local < self.first_literal {
             Ok(Some(Bytes::new()))
@@ -80,7 +96,8 @@ impl<'s> Objects<'s> {
     }
 }
 
-/// A literal that its own layer does not store is in its id, or in a layer that lends it. Only a faulty writer leaves it in none.
+/// A literal that its own layer does not store is in its id, or in a layer that lends it. Only a
+/// faulty writer leaves it in none.
 pub(super) fn term_elsewhere(snapshot: &Snapshot, id: &TermId) -> Result<Option<Bytes>> {
     let mut inline = Vec::new();
     if id.encode_inline(&mut inline) { Ok(Some(inline.into())) } else { snapshot.term(id) }

@@ -1,10 +1,12 @@
 //! Packs the objects of a layer into the parts of a spatial index.
 //!
-//! Objects come in the order of their hashes. A *run* of them, as many as may be in memory, is divided into [groups](Group). Each group
-//! is sorted along a Hilbert curve, and cut into parts. So a small window meets one or two parts of each run.
+//! Objects come in the order of their hashes. A *run* of them, as many as may be in memory, is
+//! divided into [groups](Group). Each group is sorted along a Hilbert curve, and cut into parts. So
+//! a small window meets one or two parts of each run.
 //!
-//! A run has up to 1,048,576 objects, or one for every 448 bytes of `cache_mib` if that is fewer. A part has up to
-//! 16,384 objects. A search keeps a part as a packed R-tree in the cache, at 21 bytes an object.
+//! A run has up to 1,048,576 objects, or one for every 448 bytes of `cache_mib` if that is fewer. A
+//! part has up to 16,384 objects. A search keeps a part as a packed R-tree in the cache, at 21
+//! bytes an object.
 //!
 //! ```text
 //! key      postcard: group, box around the part, number of objects
@@ -12,8 +14,8 @@
 //! object   least x(4)  least y(4)  greatest x(4)  greatest y(4)  local id(4)
 //! ```
 //!
-//! Coordinates are little-endian floats, rounded outwards. Frequent objects of the predicate are proposed for every
-//! window. Each other object is in one group:
+//! Coordinates are little-endian floats, rounded outwards. Frequent objects of the predicate are
+//! proposed for every window. Each other object is in one group:
 //!
 //! | group | objects | proposed for |
 //! | --- | --- | --- |
@@ -40,7 +42,8 @@ const PART_ONE_IN: usize = 4;
 const RUN_PARTS_MAX: usize = 64;
 /// The memory of an object while its run is sorted.
 const SORTED_BYTES: usize = 56;
-/// A run has at most so many groups of its own for unusual reference systems. The geometries of further ones are always proposed.
+/// A run has at most so many groups of its own for unusual reference systems. The geometries of
+/// further ones are always proposed.
 const GROUPS_MAX: usize = 64;
 /// The first byte of an encoded `Term::Literal`.
 const TYPED_LITERAL: u8 = 2;
@@ -83,7 +86,11 @@ impl Packer {
     }
 
     /// The parts of the next objects; none at the end.
-    pub fn next_run(&mut self, objects: &mut Objects<'_>, report: Report<'_>) -> Result<Vec<(Summary, BoxTree)>> {
+    pub fn next_run(
+        &mut self,
+        objects: &mut Objects<'_>,
+        report: Report<'_>,
+    ) -> Result<Vec<(Summary, BoxTree)>> {
         for _ in 0..self.run_objects {
             let Some(local) = objects.read()? else { break };
             report(objects.rows_read())?;
@@ -115,7 +122,8 @@ impl Packer {
     }
 }
 
-/// The group and the box of an encoded term. A panic in a parser would otherwise stop all merges of the term's layer.
+/// The group and the box of an encoded term. A panic in a parser would otherwise stop all merges of
+/// the term's layer.
 fn place_of(term: &[u8]) -> (Group, Bounds) {
     let [TYPED_LITERAL, texts @ ..] = term else { return (Group::Boxless, Bounds::ALL) };
     let Ok(((lexical, datatype), _)) = codec::take_borrowed::<(&str, &str)>(texts) else {

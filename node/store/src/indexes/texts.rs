@@ -1,4 +1,5 @@
-//! The parts of a text index. Each is an inverted index of some literals, whose [facts](super::facts) a search counts.
+//! The parts of a text index. Each is an inverted index of some literals, whose
+//! [facts](super::facts) a search counts.
 
 use super::IndexFile;
 use super::objects::{Objects, Report, term_elsewhere};
@@ -12,7 +13,8 @@ use serde::Serialize;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_128;
 
-/// A part has so many bytes of texts for each row of [`Size::SmallSegmentRows`]: 16 MiB. Building it takes about five times that.
+/// A part has so many bytes of texts for each row of [`Size::SmallSegmentRows`]: 16 MiB. Building
+/// it takes about five times that.
 const PART_BYTES_PER_ROW: usize = 256;
 /// A part must fit into the cache several times.
 const PARTS_CACHED_MIN: usize = 4;
@@ -26,7 +28,8 @@ pub struct TextPart<'s> {
     index: TextIndex,
     /// The local id of the predicate.
     pub(super) predicate: u32,
-    /// The file of the part, and its number in that file. Without a file, the part has the whole layer.
+    /// The file of the part, and its number in that file. Without a file, the part has the whole
+    /// layer.
     stored: Option<(&'s IndexFile, usize)>,
 }
 
@@ -37,8 +40,14 @@ impl Snapshot {
         for layer in &self.state.layers {
             let Some(predicate) = layer.segment().local_id(&index.predicate)? else { continue };
             let part = |stored| TextPart { snapshot: self, layer, index, predicate, stored };
-            match self.state.index_file(layer, IndexDefinition::Text(index)).map(|file| &*file.content) {
-                Some(file) => parts.extend((0..file.pieces.keys().len() - 1).map(|number| part(Some((file, number))))),
+            match self
+                .state
+                .index_file(layer, IndexDefinition::Text(index))
+                .map(|file| &*file.content)
+            {
+                Some(file) => parts.extend(
+                    (0..file.pieces.keys().len() - 1).map(|number| part(Some((file, number)))),
+                ),
                 None if self.is_small(layer) => parts.push(part(None)),
                 None => return Ok(None),
             }
@@ -48,7 +57,8 @@ impl Snapshot {
 }
 
 impl TextPart<'_> {
-    /// Returns the content of the part, whose keys are local ids. This function pauses before it reads or builds the content.
+    /// Returns the content of the part, whose keys are local ids. This function pauses before it
+    /// reads or builds the content.
     pub async fn open(&self) -> Result<Arc<InvertedIndex>> {
         let (segment, key) = (self.layer.segment(), self.cache_key(&()));
         if let Some(cached) = segment.derived(key) {
@@ -59,7 +69,8 @@ impl TextPart<'_> {
             Some((file, number)) => InvertedIndex::decode(&file.pieces.read(number)?.unpack()?)
                 .ok_or_else(|| StorageError::Damaged("a part of a text index is invalid".into()))?,
             None => {
-                let mut objects = Objects::of(self.snapshot, self.layer, IndexDefinition::Text(self.index))?;
+                let mut objects =
+                    Objects::of(self.snapshot, self.layer, IndexDefinition::Text(self.index))?;
                 next_part(&mut objects, self.index.analyzer, usize::MAX, &|_| Ok(()))?.finish()
             }
         });

@@ -28,7 +28,8 @@ pub(crate) struct Converted {
 impl Converted {
     pub fn write(store: &Store, state: &State, is_cancelled: Cancelled<'_>) -> Result<Converted> {
         let source = state.released.clone().expect("the job is for this data");
-        let mut output = Output { store, is_cancelled, builder: Builder::default(), result: State::default() };
+        let mut output =
+            Output { store, is_cancelled, builder: Builder::default(), result: State::default() };
         for orders in [Space::Subject, Space::Object].map(orders) {
             let selection = Selection::of(orders[0], Lifetimes::outliving(state.expired_until()));
             for row in Sorted::of(source.versions(&selection)?)? {
@@ -45,8 +46,9 @@ impl Converted {
         for term in Sorted::of(source.data.terms_from(&TermId::DEFAULT_GRAPH)?)?.distinct() {
             let (id, text) = term?;
             // The new files get new checksums, so no scan would find it later.
-            check_term(&id, &text)
-                .map_err(|_| StorageError::Damaged(format!("the term {id} is not as it was written")))?;
+            check_term(&id, &text).map_err(|_| {
+                StorageError::Damaged(format!("the term {id} is not as it was written"))
+            })?;
             store.add_copied_term(&mut output.builder, &id, &text)?;
             output.write_if_above(LAYER_BYTES_MAX)?;
         }
@@ -58,14 +60,19 @@ impl Converted {
     pub fn switch(mut self, store: &Store, state: &mut State) -> Result<()> {
         let now = state.released.take().expect("no other job converts it");
         let is_new = |(row, _): &(&(Order, _), _)| self.source.deleted.get(*row).is_none();
-        let deletions = now.deleted.into_iter().filter(is_new).map(|((order, fact), (inserted, deleted))| Deletion {
-            fact: *fact,
-            orders: &Order::ALL[*order as usize..][..1],
-            inserted: *inserted,
-            deleted: *deleted,
-        });
+        let deletions =
+            now.deleted.into_iter().filter(is_new).map(|((order, fact), (inserted, deleted))| {
+                Deletion {
+                    fact: *fact,
+                    orders: &Order::ALL[*order as usize..][..1],
+                    inserted: *inserted,
+                    deleted: *deleted,
+                }
+            });
         self.result.delete(store, &deletions.collect::<Vec<_>>())?;
-        now.clears[self.source.clears.len()..].iter().try_for_each(|clear| self.result.clear(*clear))?;
+        now.clears[self.source.clears.len()..]
+            .iter()
+            .try_for_each(|clear| self.result.clear(*clear))?;
         state.tombstones.append(&mut self.result.tombstones);
         state.replace_layers(&[], self.result.layers);
         Ok(())
@@ -89,10 +96,16 @@ impl Output<'_> {
             return Err(io::Error::other("the view is closing").into());
         }
         let (store, lends) = (self.store, self.builder.term_bytes() > 0);
-        self.result.replace_layers(&[], store.write_layer(std::mem::take(&mut self.builder), lends)?);
+        self.result
+            .replace_layers(&[], store.write_layer(std::mem::take(&mut self.builder), lends)?);
         while let Some(chosen) = store.candidates(&self.result, &self.result.layers).similar() {
             let inputs = self.result.layers[chosen].to_vec();
-            let merged = self.result.merge(store, &inputs, store.new_layer_number(), Some(self.is_cancelled))?;
+            let merged = self.result.merge(
+                store,
+                &inputs,
+                store.new_layer_number(),
+                Some(self.is_cancelled),
+            )?;
             self.result.replace_layers(&inputs, merged);
         }
         store.remove_unused()

@@ -1,7 +1,8 @@
 //! The facts and terms of layouts 1 and 2.
 //!
-//! Live rows are in a stack, in which the newest row of a fact counts: *generations* in fjall, above segments of the
-//! [first format](first_format). `key` is [that of a fact](keys), and indexes in keys are big-endian.
+//! Live rows are in a stack, in which the newest row of a fact counts: *generations* in fjall,
+//! above segments of the [first format](first_format). `key` is [that of a fact](keys), and indexes
+//! in keys are big-endian.
 //!
 //! ```text
 //! fresh-N      order(1) key                    inserted(LEB128); 0x80: deleted; empty: hot
@@ -63,10 +64,15 @@ impl Table {
     }
 
     /// The keys with a prefix from one on, without their tags, and their values.
-    fn rows(&self, prefix: &[u8], from: &[u8]) -> impl Iterator<Item = Result<(Vec<u8>, Slice)>> + Send + use<> {
+    fn rows(
+        &self,
+        prefix: &[u8],
+        from: &[u8],
+    ) -> impl Iterator<Item = Result<(Vec<u8>, Slice)>> + Send + use<> {
         // It is longer than any key, and of the highest bytes.
         let end = [&self.key(prefix)[..], &[0xff; 100]].concat();
-        let (rows, tagged) = (self.keyspace.as_ref().map(|k| k.range(self.key(from)..end)), self.tag.iter().len());
+        let (rows, tagged) =
+            (self.keyspace.as_ref().map(|k| k.range(self.key(from)..end)), self.tag.iter().len());
         rows.into_iter().flatten().map(move |row| {
             let (key, value) = row.into_inner()?;
             Ok((key[tagged..].to_vec(), value))
@@ -84,7 +90,9 @@ impl Released {
         history: Option<Arc<StoredFile>>,
         written: LogIndex,
     ) -> Result<Released> {
-        let table = |name: &str, tag| Ok::<_, StorageError>(Table { keyspace: engine.keyspace(name)?, tag });
+        let table = |name: &str, tag| {
+            Ok::<_, StorageError>(Table { keyspace: engine.keyspace(name)?, tag })
+        };
         let mut generations = Vec::new();
         for number in manifest.generations.into_iter().rev() {
             let [a, b, c, d] = [0, 1, 2, 3].map(|i| match number {
@@ -97,13 +105,26 @@ impl Released {
             }
             generations.push(tables);
         }
-        let mut files =
-            manifest.segments.into_iter().map(|record| store.files.read(record)).collect::<Result<Vec<_>>>()?;
-        let segment = |file: &Arc<StoredFile>| Ok(first_format::open(file.clone(), &store.files.memory)?);
+        let mut files = manifest
+            .segments
+            .into_iter()
+            .map(|record| store.files.read(record))
+            .collect::<Result<Vec<_>>>()?;
+        let segment =
+            |file: &Arc<StoredFile>| Ok(first_format::open(file.clone(), &store.files.memory)?);
         let segments = files.iter().rev().map(segment).collect::<Result<_>>()?;
         files.extend(history);
-        let past = [table("past-spog", None)?, table("past-posg", None)?, table("past-opsg", None)?];
-        Ok(Released { generations, segments, hot: table("hot", None)?, past, files, written, engine })
+        let past =
+            [table("past-spog", None)?, table("past-posg", None)?, table("past-opsg", None)?];
+        Ok(Released {
+            generations,
+            segments,
+            hot: table("hot", None)?,
+            past,
+            files,
+            written,
+            engine,
+        })
     }
 
     pub fn engine_bytes(&self) -> Result<u64> {
@@ -119,7 +140,9 @@ impl Released {
         }
         let terms = order.arrange(fact);
         for segment in &self.segments {
-            if let Some(row) = first_format::rows(segment, order, &terms, &terms)?.and_then(|mut rows| rows.next()) {
+            if let Some(row) =
+                first_format::rows(segment, order, &terms, &terms)?.and_then(|mut rows| rows.next())
+            {
                 return self.inserted(fact, row?.1);
             }
         }
@@ -144,18 +167,25 @@ impl Released {
         }
         let (data, Selection { from, prefix, .. }) = (self.clone(), *selection);
         let rows = Sorted::of(stack)?.distinct();
-        let rows =
-            rows.take_while(move |row| row.as_ref().map_or(true, |(terms, _)| terms.starts_with(&from[..prefix])));
-        let live = move |(terms, value)| Ok(data.inserted(&order.restore(terms), value)?.map(|at| (terms, at)));
+        let rows = rows.take_while(move |row| {
+            row.as_ref().map_or(true, |(terms, _)| terms.starts_with(&from[..prefix]))
+        });
+        let live = move |(terms, value)| {
+            Ok(data.inserted(&order.restore(terms), value)?.map(|at| (terms, at)))
+        };
         Ok(rows.filter_map(move |row| row.and_then(&live).transpose()))
     }
 
     /// The past versions with the terms of a selection.
-    pub(super) fn past(self: &Arc<Self>, selection: &Selection) -> impl Iterator<Item = Result<Row>> + Send + use<> {
+    pub(super) fn past(
+        self: &Arc<Self>,
+        selection: &Selection,
+    ) -> impl Iterator<Item = Result<Row>> + Send + use<> {
         let (data, Selection { from, prefix, .. }) = (self.clone(), *selection);
         let rows = selected(&self.past[selection.order as usize], selection).map(move |row| {
             let (_keeps_the_engine_open, (key, _)) = (&data, row?);
-            let (live, indexes) = key.split_last_chunk::<16>().ok_or_else(|| damaged("a past version"))?;
+            let (live, indexes) =
+                key.split_last_chunk::<16>().ok_or_else(|| damaged("a past version"))?;
             let index = |i: usize| LogIndex(u64::from_be_bytes(indexes.as_chunks().0[i]));
             Ok(((keys::read_terms(live)?, index(1)), Some(index(0))))
         });
@@ -170,13 +200,18 @@ impl Released {
                 return Ok(Some(Bytes::copy_from_slice(&text)));
             }
         }
-        let text = self.segments.iter().find_map(|segment| segment.term(id).transpose()).transpose()?;
+        let text =
+            self.segments.iter().find_map(|segment| segment.term(id).transpose()).transpose()?;
         Ok(text.map(Bytes::from_owner))
     }
 
     /// The terms of each generation and segment, from an id on.
     pub fn terms_from(self: &Arc<Self>, first: &TermId) -> Result<Vec<TermScan>> {
-        let mut scans = self.segments.iter().map(|segment| terms_of(segment, first)).collect::<Result<Vec<_>>>()?;
+        let mut scans = self
+            .segments
+            .iter()
+            .map(|segment| terms_of(segment, first))
+            .collect::<Result<Vec<_>>>()?;
         for generation in &self.generations {
             let data = self.clone();
             scans.push(Box::new(generation[TERMS].rows(&[], &first.0).map(move |row| {
@@ -200,8 +235,12 @@ impl Released {
     }
 }
 
-/// The rows of a table from where a selection begins, until its first three terms differ at the latest. Keys omit the default graph.
-fn selected(table: &Table, selection: &Selection) -> impl Iterator<Item = Result<(Vec<u8>, Slice)>> + Send + use<> {
+/// The rows of a table from where a selection begins, until its first three terms differ at the
+/// latest. Keys omit the default graph.
+fn selected(
+    table: &Table,
+    selection: &Selection,
+) -> impl Iterator<Item = Result<(Vec<u8>, Slice)>> + Send + use<> {
     let from = Key::live(selection.order, &selection.order.restore(selection.from));
     table.rows(Key::prefix(&selection.from[..selection.prefix.min(3)]).as_ref(), from.as_ref())
 }

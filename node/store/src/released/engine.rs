@@ -2,14 +2,17 @@
 
 use crate::Result;
 use crate::error::StorageError;
-use fjall::{AbstractTree, CompressionType, Database, Error, Keyspace, KeyspaceCreateOptions, LsmError};
+use fjall::{
+    AbstractTree, CompressionType, Database, Error, Keyspace, KeyspaceCreateOptions, LsmError,
+};
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::task::block_in_place;
 
-/// The maximum number of open files of one view: a dozen views stay below the usual limit of a process.
+/// The maximum number of open files of one view: a dozen views stay below the usual limit of a
+/// process.
 const FILES_MAX: usize = 64;
 
 /// The open engine of one store.
@@ -17,10 +20,12 @@ pub(super) struct Engine(Option<Database>);
 
 impl Engine {
     pub fn open(path: &Path, cache_bytes: u64) -> Result<Engine> {
-        let builder = Database::builder(path).cache_size(cache_bytes).max_cached_files(Some(FILES_MAX));
+        let builder =
+            Database::builder(path).cache_size(cache_bytes).max_cached_files(Some(FILES_MAX));
         let builder = builder.journal_compression(CompressionType::None).worker_threads(1);
         // It panics on some journals with flipped bits.
-        let opened = catch_unwind(AssertUnwindSafe(|| builder.open())).unwrap_or(Err(Error::Unrecoverable));
+        let opened =
+            catch_unwind(AssertUnwindSafe(|| builder.open())).unwrap_or(Err(Error::Unrecoverable));
         Ok(Engine(Some(opened?)))
     }
 
@@ -30,18 +35,25 @@ impl Engine {
 
     /// Returns the keyspace with a name, or none if it does not exist.
     pub fn keyspace(&self, name: &str) -> Result<Option<Keyspace>> {
-        let keyspace =
-            self.db().keyspace_exists(name).then(|| self.db().keyspace(name, KeyspaceCreateOptions::default));
+        let keyspace = self
+            .db()
+            .keyspace_exists(name)
+            .then(|| self.db().keyspace(name, KeyspaceCreateOptions::default));
         Ok(keyspace.transpose()?)
     }
 
-    /// After a damaged entry, the engine ignores the rest of its journal. Tables that it wrote earlier may contain later data, so
-    /// parts of the view would be of different indexes. Each batch has written to `meta`, so no table may be newer than that.
+    /// After a damaged entry, the engine ignores the rest of its journal. Tables that it wrote
+    /// earlier may contain later data, so parts of the view would be of different indexes. Each
+    /// batch has written to `meta`, so no table may be newer than that.
     pub fn check_journal(&self, meta: &Keyspace) -> Result<()> {
         for name in self.db().list_keyspace_names() {
-            let tables = self.keyspace(&name)?.and_then(|keyspace| keyspace.tree.get_highest_persisted_seqno());
+            let tables = self
+                .keyspace(&name)?
+                .and_then(|keyspace| keyspace.tree.get_highest_persisted_seqno());
             if tables > meta.tree.get_highest_seqno() {
-                return Err(StorageError::Damaged("its journal ends before the data in its tables".into()));
+                return Err(StorageError::Damaged(
+                    "its journal ends before the data in its tables".into(),
+                ));
             }
         }
         Ok(())
@@ -52,8 +64,8 @@ impl Engine {
     }
 }
 
-/// Closing waits for a compaction that is under way, which takes seconds. The last user of a store is often a task, whose thread has
-/// other tasks to run.
+/// Closing waits for a compaction that is under way, which takes seconds. The last user of a store
+/// is often a task, whose thread has other tasks to run.
 impl Drop for Engine {
     fn drop(&mut self) {
         let db = self.0.take();
@@ -74,7 +86,9 @@ impl From<Error> for StorageError {
             | Error::Decompress(_)
             | Error::InvalidTrailer
             | Error::InvalidTag(_)
-            | Error::Unrecoverable => StorageError::Damaged(format!("the files of its earlier layout: {error}")),
+            | Error::Unrecoverable => {
+                StorageError::Damaged(format!("the files of its earlier layout: {error}"))
+            }
             _ => StorageError::Io(io::Error::other(error)),
         }
     }

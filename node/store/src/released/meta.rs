@@ -45,12 +45,16 @@ pub(super) struct Manifest {
     history: Option<FileRecord>,
 }
 
-/// The state of a store whose engine is in a directory. None if it has applied nothing, or has only a part of a copy.
+/// The state of a store whose engine is in a directory. None if it has applied nothing, or has only
+/// a part of a copy.
 pub(crate) fn open(store: &Store, directory: &Path) -> Result<Option<Whole>> {
     let engine = Engine::open(directory, store.options.cache_bytes / 8)?;
     let Some(meta) = engine.keyspace("meta")? else { return Ok(None) };
     let mut progress = read_progress(&meta)?;
-    if progress.applied == LogIndex(0) || meta.contains_key("unfinished")? || meta.contains_key("image")? {
+    if progress.applied == LogIndex(0)
+        || meta.contains_key("unfinished")?
+        || meta.contains_key("image")?
+    {
         return Ok(None);
     }
     engine.check_journal(&meta)?;
@@ -58,18 +62,29 @@ pub(crate) fn open(store: &Store, directory: &Path) -> Result<Option<Whole>> {
         Some(manifest) => decode(&manifest, "the manifest")?,
         None => {
             let is_layout_1 = engine.keyspace("terms")?.is_some();
-            Manifest { segments: Vec::new(), generations: vec![u64::from(!is_layout_1)], history: None }
+            Manifest {
+                segments: Vec::new(),
+                generations: vec![u64::from(!is_layout_1)],
+                history: None,
+            }
         }
     };
     let history = manifest.history.take().map(|record| store.files.read(record)).transpose()?;
 
     let (mut whole, mut state) = (Whole::default(), State::default());
-    // The rows of these clears are subtracted from checksums and counters in part, so both are computed again.
+    // The rows of these clears are subtracted from checksums and counters in part, so both are
+    // computed again.
     let clears = std::mem::take(&mut progress.unsettled.clears);
     if clears.is_empty() {
-        whole.checksums = read_checksums(&meta, &ChecksumRanges::of(store.held()), progress.applied)?;
+        whole.checksums =
+            read_checksums(&meta, &ChecksumRanges::of(store.held()), progress.applied)?;
     }
-    for row in engine.keyspace("counts")?.iter().filter(|_| whole.checksums.is_some()).flat_map(Keyspace::iter) {
+    for row in engine
+        .keyspace("counts")?
+        .iter()
+        .filter(|_| whole.checksums.is_some())
+        .flat_map(Keyspace::iter)
+    {
         let (key, count) = row.into_inner()?;
         let (named, predicate) = key.split_last().ok_or_else(|| damaged("a counter"))?;
         let count = u64::from_le_bytes(count[..].try_into().map_err(|_| damaged("a counter"))?);
@@ -98,7 +113,8 @@ pub(crate) fn open(store: &Store, directory: &Path) -> Result<Option<Whole>> {
     drop(meta);
     let data = Arc::new(Released::open(store, engine, manifest, history, progress.written())?);
     *lock(&store.released) = Some(data.clone());
-    state.released = Some(ReleasedLayer { data, deleted: Default::default(), clears: Arc::new(clears) });
+    state.released =
+        Some(ReleasedLayer { data, deleted: Default::default(), clears: Arc::new(clears) });
     whole.set_progress(&progress);
     whole.put(DatabaseId::DEFAULT, State { progress, ..state });
     Ok(Some(whole))
@@ -106,22 +122,36 @@ pub(crate) fn open(store: &Store, directory: &Path) -> Result<Option<Whole>> {
 
 fn read_progress(meta: &Keyspace) -> Result<Progress> {
     let Some(value) = meta.get("progress")? else { return Ok(Progress::default()) };
-    let (mut progress, rest): (Progress, _) = codec::take(&value).map_err(|_| damaged("the progress"))?;
+    let (mut progress, rest): (Progress, _) =
+        codec::take(&value).map_err(|_| damaged("the progress"))?;
     if !rest.is_empty() {
         (progress.unsettled.clears, progress.unsettled.applying) = decode(rest, "the progress")?;
     }
     Ok(progress)
 }
 
-/// Reads the checksums. Returns none if they are of another index: a program without checksums has applied entries since.
-fn read_checksums(meta: &Keyspace, ranges: &ChecksumRanges, applied: LogIndex) -> Result<Option<Arc<[Checksum]>>> {
+/// Reads the checksums. Returns none if they are of another index: a program without checksums has
+/// applied entries since.
+fn read_checksums(
+    meta: &Keyspace,
+    ranges: &ChecksumRanges,
+    applied: LogIndex,
+) -> Result<Option<Arc<[Checksum]>>> {
     let Some(summed) = meta.get("summed")? else { return Ok(None) };
-    if decode::<(u16, LogIndex)>(&summed, "the index of the checksums")? != (CHECKSUM_FORMAT, applied) {
+    if decode::<(u16, LogIndex)>(&summed, "the index of the checksums")?
+        != (CHECKSUM_FORMAT, applied)
+    {
         return Ok(None);
     }
     let together = meta.get("sums")?;
     let read = |(position, Served { space, range }): (usize, &Served)| {
-        let key = [&b"sum/"[..], &[*space as u8], &range.first.0.to_be_bytes(), &range.last.0.to_be_bytes()].concat();
+        let key = [
+            &b"sum/"[..],
+            &[*space as u8],
+            &range.first.0.to_be_bytes(),
+            &range.last.0.to_be_bytes(),
+        ]
+        .concat();
         let checksum = match (meta.get(key)?, &together) {
             _ if *space == Space::Term => Some(Checksum::default()),
             (Some(row), _) => read_checksum(&row),

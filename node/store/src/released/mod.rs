@@ -1,7 +1,9 @@
-//! The data of layouts 1 and 2, which kept all or some of their rows in fjall. Nothing else uses that library.
+//! The data of layouts 1 and 2, which kept all or some of their rows in fjall. Nothing else uses
+//! that library.
 //!
-//! Such data is only read. It is one more layer of the state, so the view answers and applies entries at once, while a job
-//! [converts](convert) it. No manifest is written until then: after a crash, the view begins again from the old files.
+//! Such data is only read. It is one more layer of the state, so the view answers and applies
+//! entries at once, while a job [converts](convert) it. No manifest is written until then: after a
+//! crash, the view begins again from the old files.
 
 mod convert;
 mod data;
@@ -49,7 +51,10 @@ impl ReleasedLayer {
 
     /// The index at which a fact was inserted; none if it is not live.
     pub fn find(&self, order: Order, fact: &Fact) -> Result<Option<LogIndex>> {
-        Ok(self.data.find(order, fact)?.filter(|inserted| self.deleted_at(order, fact, *inserted).is_none()))
+        Ok(self
+            .data
+            .find(order, fact)?
+            .filter(|inserted| self.deleted_at(order, fact, *inserted).is_none()))
     }
 
     /// The selected versions among its live rows, and among its past ones.
@@ -57,7 +62,9 @@ impl ReleasedLayer {
         let Selection { order, lifetimes, .. } = *selection;
         assert_ne!(order, Order::Gspo, "earlier layouts have no order by graph");
         let is_wanted = move |row: &Result<Row>| match row {
-            Ok(((_, inserted), deleted)) => lifetimes.contain(inserted.0, deleted.map_or(NEVER, |deleted| deleted.0)),
+            Ok(((_, inserted), deleted)) => {
+                lifetimes.contain(inserted.0, deleted.map_or(NEVER, |deleted| deleted.0))
+            }
             Err(_) => true,
         };
         let layer = self.clone();
@@ -73,7 +80,12 @@ impl ReleasedLayer {
     }
 
     fn deleted_at(&self, order: Order, fact: &Fact, inserted: LogIndex) -> Option<LogIndex> {
-        let cleared = || self.clears.iter().find(|clear| clear.deletes(&fact.graph, inserted)).map(|clear| clear.at);
+        let cleared = || {
+            self.clears
+                .iter()
+                .find(|clear| clear.deletes(&fact.graph, inserted))
+                .map(|clear| clear.at)
+        };
         self.deleted.get(&(order, *fact)).map(|(_, deleted)| *deleted).or_else(cleared)
     }
 }
@@ -81,10 +93,16 @@ impl ReleasedLayer {
 impl Store {
     /// Closes the old data and removes the engine's files, once no state has it.
     pub(super) fn remove_unused_engine(&self) -> Result<()> {
-        let Some(unused) = lock(&self.released).take_if(|data| Arc::strong_count(data) == 1) else { return Ok(()) };
+        let Some(unused) = lock(&self.released).take_if(|data| Arc::strong_count(data) == 1) else {
+            return Ok(());
+        };
         drop(unused);
         remove_if_present(&self.directory.join(ENGINE))?;
-        tracing::info!("the view in {} is converted to layout {}", self.directory.display(), super::LAYOUT);
+        tracing::info!(
+            "the view in {} is converted to layout {}",
+            self.directory.display(),
+            super::LAYOUT
+        );
         Ok(())
     }
 }

@@ -7,7 +7,8 @@ use beam_wire::Role;
 use serde_json::Value;
 use std::process::Command;
 
-/// A root with P-384 and an intermediate with RSA, both for 90 days as those of cert-manager, and functions that use them.
+/// A root with P-384 and an intermediate with RSA, both for 90 days as those of cert-manager, and
+/// functions that use them.
 const AUTHORITY: &str = r#"
 set -e
 beam() { "$0" "$@"; }
@@ -90,19 +91,31 @@ fn certificates_of_another_authority_work_with_each_kind_of_key() {
         assert!(succeeds(&ask(&["--client", client])).contains("true"), "{client}");
     }
     assert!(succeeds(&ask(&["--certs", "secret"])).contains("true"));
-    fails(&ask(&["--certs", "secret", "--client", "bob"]), 1, &["is the certificate of admin, not of bob"]);
+    fails(
+        &ask(&["--certs", "secret", "--client", "bob"]),
+        1,
+        &["is the certificate of admin, not of bob"],
+    );
     fails(&ask(&["--client", "bare"]), 1, &["Append its intermediate certificates"]);
     fails(&ask(&["--client", "server"]), 1, &["lacks clientAuth"]);
     fails(&ask(&["--client", "short"]), 1, &["short.key is invalid", "RSA with 2048"]);
     fails(&ask(&["--client", "locked"]), 1, &["locked.key is invalid: it is encrypted"]);
-    fails(&ask(&["--client", "stranger", "--timeout", "2"]), 5, &["its trust domain is example.org"]);
+    fails(
+        &ask(&["--client", "stranger", "--timeout", "2"]),
+        5,
+        &["its trust domain is example.org"],
+    );
     let healthy = status(&home);
     assert!(healthy.contains("HEALTHY"), "{healthy}");
 
-    let shown: Value = serde_json::from_str(&succeeds(&home.run(&["cert", "show", "--output", "json"]))).unwrap();
-    let rows = shown["certificates"].as_array().unwrap().iter().filter(|row| row["file"] == "one/tls.crt");
-    let rows: Vec<String> = rows.map(|row| format!("{} {} {}", row["names"], row["issuer"], row["state"])).collect();
-    let leaf = r#""spiffe://example.org/beam/beam/dc/va/node/one/role/log.view.api" "outside" "ok""#;
+    let shown: Value =
+        serde_json::from_str(&succeeds(&home.run(&["cert", "show", "--output", "json"]))).unwrap();
+    let rows =
+        shown["certificates"].as_array().unwrap().iter().filter(|row| row["file"] == "one/tls.crt");
+    let rows: Vec<String> =
+        rows.map(|row| format!("{} {} {}", row["names"], row["issuer"], row["state"])).collect();
+    let leaf =
+        r#""spiffe://example.org/beam/beam/dc/va/node/one/role/log.view.api" "outside" "ok""#;
     assert_eq!(rows, [leaf, r#""CN=beam authority 2" "outside" "ok""#]);
 
     server.stop().unwrap();

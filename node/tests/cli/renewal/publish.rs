@@ -1,4 +1,5 @@
-//! `beam cert renew --publish`. `tests/deploy/renewal.sh` does the same under load, with certificates that expire meanwhile.
+//! `beam cert renew --publish`. `tests/deploy/renewal.sh` does the same under load, with
+//! certificates that expire meanwhile.
 
 use super::{env, home_with, metrics, node};
 use beam_certs::{CredentialFiles, Credentials};
@@ -13,14 +14,17 @@ fn script(home: &Home, script: &str) {
     succeeds(&home.script(&format!("set -e; {script}")).output().unwrap());
 }
 
-/// Waits until `name` would start with the certificate that the authority has for it, although its own files are older.
+/// Waits until `name` would start with the certificate that the authority has for it, although its
+/// own files are older.
 fn await_renewal(home: &Home, name: &str) {
     let newest = Credentials::load(&home.path().join("certs"), name).unwrap();
     let copied = home.path().join("copied");
     assert_ne!(Credentials::load(&copied, name).unwrap().certificate(), newest.certificate());
     let files = CredentialFiles::new(copied, name, Some(home.path().join(name)));
     let is_renewed = || files.load(&env()).unwrap().certificate() == newest.certificate();
-    eventually(format!("{name} has its renewal")).sees_blocking(is_renewed, |is_so| *is_so).unwrap();
+    eventually(format!("{name} has its renewal"))
+        .sees_blocking(is_renewed, |is_so| *is_so)
+        .unwrap();
 }
 
 #[test]
@@ -33,27 +37,44 @@ fn renewals_reach_nodes_and_gateways_without_copying_files() {
            cp -r certs second; rm second/one.key second/thief.key
            cp -r certs copied; rm copied/ca.key"#,
     );
-    fails(&home.run(&["cert", "renew", "--publish", "one"]), 1, &["nothing was renewed, because no node answers"]);
+    fails(
+        &home.run(&["cert", "renew", "--publish", "one"]),
+        1,
+        &["nothing was renewed, because no node answers"],
+    );
 
     let address = free_address().unwrap().to_string();
     let start_one = || node(&home, "one", &["--certs", "copied", "--metrics", &address]);
     let mut one = start_one();
-    let arguments =
-        ["http", "--listen", "127.0.0.1:0", "--certs", "copied", "--client", "gateway", "--state", "gateway"];
+    let arguments = [
+        "http",
+        "--listen",
+        "127.0.0.1:0",
+        "--certs",
+        "copied",
+        "--client",
+        "gateway",
+        "--state",
+        "gateway",
+    ];
     let _gateway = Process::spawn(&mut home.command(&arguments)).unwrap();
     let key = fs::read(home.path().join("certs/one.key")).unwrap();
-    let renewed = home.run(&["cert", "renew", "--publish", "one", "two", "gateway", "--output", "json"]);
+    let renewed =
+        home.run(&["cert", "renew", "--publish", "one", "two", "gateway", "--output", "json"]);
     let report: Value = serde_json::from_str(&succeeds(&renewed)).unwrap();
     assert_eq!(report["files"], json!(["certs/gateway.pem", "certs/one.pem", "certs/two.pem"]));
-    let states: Vec<&Value> = report["nodes"].as_array().unwrap().iter().map(|node| &node["state"]).collect();
+    let states: Vec<&Value> =
+        report["nodes"].as_array().unwrap().iter().map(|node| &node["state"]).collect();
     assert_eq!(states, ["stored", "unreachable"]);
     assert_eq!(fs::read(home.path().join("certs/one.key")).unwrap(), key);
     await_renewal(&home, "one");
-    let expiry = Credentials::load(&home.path().join("certs"), "one").unwrap().not_after().as_secs();
+    let expiry =
+        Credentials::load(&home.path().join("certs"), "one").unwrap().not_after().as_secs();
     let has_renewal = |metrics: &String| metrics.contains(&format!("node=\"one\"}} {expiry}\n"));
     eventually("it uses the renewal").sees_blocking(|| metrics(&address), has_renewal).unwrap();
 
-    // After a restart, the first node still has its own renewal, and that of the node that was down.
+    // After a restart, the first node still has its own renewal, and that of the node that was
+    // down.
     one.stop().unwrap();
     let _one = start_one();
     assert!(has_renewal(&metrics(&address)));
@@ -65,7 +86,11 @@ fn renewals_reach_nodes_and_gateways_without_copying_files() {
 
     // A second machine with the authority learns from the cluster that a key was revoked.
     script(&home, "$0 cert revoke thief; $0 cert renew --publish");
-    fails(&home.run(&["cert", "renew", "--publish", "thief", "--certs", "second"]), 1, &["its key was revoked"]);
+    fails(
+        &home.run(&["cert", "renew", "--publish", "thief", "--certs", "second"]),
+        1,
+        &["its key was revoked"],
+    );
     let certificate = |dir: &str| fs::read(home.path().join(dir).join("thief.pem")).unwrap();
     assert_eq!(certificate("second"), certificate("copied"));
 }

@@ -10,7 +10,8 @@ use std::process::Command;
 
 /// Runs a program of `tests/clients` with Jena.
 fn jena(program: &str) -> Command {
-    let libraries = std::env::var("BEAM_JENA_5").expect("tests/clients/install.sh sets BEAM_JENA_5");
+    let libraries =
+        std::env::var("BEAM_JENA_5").expect("tests/clients/install.sh sets BEAM_JENA_5");
     let mut command = Command::new("java");
     command
         .args(["-XX:TieredStopAtLevel=1", "-Dfile.encoding=UTF-8", "-cp", &libraries])
@@ -21,7 +22,9 @@ fn jena(program: &str) -> Command {
 /// A real Fuseki with TDB2, which serves `/ds`.
 pub fn start_fuseki(home: &Path) -> Server {
     let address = free_address().unwrap();
-    let mut process = Process::spawn(jena("Fuseki.java").arg("serve").arg(home).arg(address.to_string())).unwrap();
+    let mut process =
+        Process::spawn(jena("Fuseki.java").arg("serve").arg(home).arg(address.to_string()))
+            .unwrap();
     process.wait_until("Fuseki listens", |_| TcpStream::connect(address).is_ok()).unwrap();
     let fuseki = Server::at(format!("http://{address}"), process);
     fuseki.get("/ds/sparql?query=ASK%7B%7D").expect(200);
@@ -54,7 +57,8 @@ fn jenas_client_for_fuseki_does_its_jobs_as_with_fuseki() {
 fn rdf4j_passes_its_suite_for_repositories() {
     let home = Home::small();
     let beam = home.dev();
-    let libraries = std::env::var("BEAM_RDF4J_5").expect("tests/clients/install.sh sets BEAM_RDF4J_5");
+    let libraries =
+        std::env::var("BEAM_RDF4J_5").expect("tests/clients/install.sh sets BEAM_RDF4J_5");
     let classes = home.path("classes");
     output_of(
         Command::new("javac")
@@ -63,15 +67,26 @@ fn rdf4j_passes_its_suite_for_repositories() {
             .arg(source("tests/clients/Rdf4jSuite.java")),
     );
     let class_path = format!("{libraries}:{}", classes.display());
-    let report =
-        output_of(Command::new("java").args(["-XX:TieredStopAtLevel=1", "-cp", &class_path, "Rdf4jSuite", &beam.url]));
+    let report = output_of(Command::new("java").args([
+        "-XX:TieredStopAtLevel=1",
+        "-cp",
+        &class_path,
+        "Rdf4jSuite",
+        &beam.url,
+    ]));
 
     let manual = std::fs::read_to_string(source("docs/reference/conformance.md")).unwrap();
-    let outcomes = report.lines().filter_map(|line| Some((line.split_once('\t')?.0, line.split('\t').nth(1)?, line)));
+    let outcomes = report
+        .lines()
+        .filter_map(|line| Some((line.split_once('\t')?.0, line.split('\t').nth(1)?, line)));
     let mut counts = BTreeMap::<_, usize>::new();
     for (outcome, name, line) in outcomes {
         *counts.entry(outcome).or_default() += 1;
-        assert!(outcome != "failed" || manual.contains(&format!("`{}`", name.rsplit('.').next().unwrap())), "{line}");
+        assert!(
+            outcome != "failed"
+                || manual.contains(&format!("`{}`", name.rsplit('.').next().unwrap())),
+            "{line}"
+        );
     }
     assert!(counts["passed"] >= 990, "{counts:?}");
 }

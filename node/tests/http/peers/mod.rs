@@ -26,12 +26,17 @@ fn update(server: &Server, path: &str, text: &str) -> RequestBuilder {
 
 /// The lines of N-Quads, sorted, without `urn:` and the labels of blank nodes.
 fn facts(request: RequestBuilder) -> String {
-    lines(&request.header("accept", "application/n-quads").expect(200)).join(" ").replace("urn:", "")
+    lines(&request.header("accept", "application/n-quads").expect(200))
+        .join(" ")
+        .replace("urn:", "")
 }
 
 fn lines(reply: &Reply) -> Vec<String> {
     let line = |line: &str| {
-        Vec::from_iter(line.split_whitespace().map(|word| if word.starts_with("_:") { "[]" } else { word })).join(" ")
+        Vec::from_iter(
+            line.split_whitespace().map(|word| if word.starts_with("_:") { "[]" } else { word }),
+        )
+        .join(" ")
     };
     let mut lines = Vec::from_iter(reply.text().lines().map(line));
     lines.sort();

@@ -23,21 +23,34 @@ fn replace_values(server: &Server, path: &str, requests: &mut Requests, times: u
         let document = format!("<urn:doc:{}>", turn % 7);
         let graph = if turn % 7 < 3 { "" } else { "GRAPH <urn:g>" };
         let [first, second, third] = [(); 3].map(|()| requests.value());
-        let delete = format!("DELETE WHERE {{ {graph} {{ {document} <urn:has> ?node . ?node <urn:value> ?value }} }}");
+        let delete = format!(
+            "DELETE WHERE {{ {graph} {{ {document} <urn:has> ?node . ?node <urn:value> ?value }} \
+             }}"
+        );
         let delete = format!("{delete} ; DELETE WHERE {{ {graph} {{ {document} ?p ?o }} }}");
         let insert = format!(
-            "INSERT DATA {{ {graph} {{ {document} <urn:p> {first} ; <urn:q> {second} ; <urn:has> [ <urn:value> {third} ] }} }}"
+            "INSERT DATA {{ {graph} {{ {document} <urn:p> {first} ; <urn:q> {second} ; <urn:has> \
+             [ <urn:value> {third} ] }} }}"
         );
         let text = format!("{delete} ; {insert}");
-        update(server, path, &if graph.is_empty() { text.replace("{  {", "{").replace("} }", "}") } else { text })
-            .expect(204);
+        update(
+            server,
+            path,
+            &if graph.is_empty() { text.replace("{  {", "{").replace("} }", "}") } else { text },
+        )
+        .expect(204);
     }
 }
 
 /// Returns the path of the file.
 fn back_up(home: &Home, fuseki: &Server, name: &str) -> String {
-    let task = fuseki.request(Method::POST, "/$/backup/ds").expect(200).json()["taskId"].as_str().unwrap().to_owned();
-    becomes(true, || fuseki.get(&format!("/$/tasks/{task}")).expect(200).json()["finished"].is_string());
+    let task = fuseki.request(Method::POST, "/$/backup/ds").expect(200).json()["taskId"]
+        .as_str()
+        .unwrap()
+        .to_owned();
+    becomes(true, || {
+        fuseki.get(&format!("/$/tasks/{task}")).expect(200).json()["finished"].is_string()
+    });
     let file = fs::read_dir(home.path("fuseki/backups")).unwrap().next().unwrap().unwrap();
     fs::rename(file.path(), home.path(name)).unwrap();
     name.to_owned()
@@ -49,7 +62,8 @@ fn a_move_from_fuseki_and_back_ends_with_equal_facts() {
     let home = Home::small();
     let guide = fs::read_to_string(source("docs/start/migrating.md")).unwrap();
     assert!(
-        guide.contains(&format!("beam load {OF_BACKUP}")) && guide.contains("beam patch --literals tdb2 --name fuseki")
+        guide.contains(&format!("beam load {OF_BACKUP}"))
+            && guide.contains("beam patch --literals tdb2 --name fuseki")
     );
     let (_, logged) = guide.split_once("```turtle").unwrap();
     let configuration = format!("{}{SERVICE}", logged.split_once("```").unwrap().0);
@@ -60,7 +74,8 @@ fn a_move_from_fuseki_and_back_ends_with_equal_facts() {
         configuration.replace("/var/lib/fuseki", &directory).replace("HOME", &directory),
     )
     .unwrap();
-    let (beam, fuseki, requests) = (home.dev(), start_fuseki(&home.path("fuseki")), &mut Requests::new(1));
+    let (beam, fuseki, requests) =
+        (home.dev(), start_fuseki(&home.path("fuseki")), &mut Requests::new(1));
 
     // Steps B and C.
     replace_values(&fuseki, "/ds/update", requests, 50);
@@ -70,7 +85,8 @@ fn a_move_from_fuseki_and_back_ends_with_equal_facts() {
     update(
         &fuseki,
         "/ds/update",
-        "COPY <urn:g> TO <urn:h> ; MOVE <urn:h> TO <urn:i> ; ADD DEFAULT TO <urn:j> ; DROP GRAPH <urn:j>",
+        "COPY <urn:g> TO <urn:h> ; MOVE <urn:h> TO <urn:i> ; ADD DEFAULT TO <urn:j> ; DROP GRAPH \
+         <urn:j>",
     )
     .expect(204);
 
@@ -79,7 +95,10 @@ fn a_move_from_fuseki_and_back_ends_with_equal_facts() {
     drop(follower);
     home.run(PATCH).unwrap();
     let compare = |backup: &str| {
-        let output = home.command(&format!("load --compare {OF_BACKUP} --output json {backup}")).output().unwrap();
+        let output = home
+            .command(&format!("load --compare {OF_BACKUP} --output json {backup}"))
+            .output()
+            .unwrap();
         let report: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
         assert!(output.status.success() && report["facts"] == 44, "{report:#}");
         assert!(!String::from_utf8_lossy(&output.stderr).contains("warning"), "the labels differ");
@@ -92,7 +111,12 @@ fn a_move_from_fuseki_and_back_ends_with_equal_facts() {
         replace_values(&beam, "/db/default/update", requests, 60);
         let patch = home.run(&format!("changes --after {place}")).unwrap();
         fuseki.post("/ds/patch", "application/rdf-patch", patch.clone() + "\n").expect(200);
-        patch.lines().filter_map(|line| line.strip_prefix("# place ")).next_back().unwrap().clone_into(&mut place);
+        patch
+            .lines()
+            .filter_map(|line| line.strip_prefix("# place "))
+            .next_back()
+            .unwrap()
+            .clone_into(&mut place);
     }
     compare(&back_up(&home, &fuseki, "back.nq.gz"));
 }

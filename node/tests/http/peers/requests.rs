@@ -6,7 +6,8 @@ use rand::{Rng, SeedableRng};
 
 const NODES: [&str; 4] = ["<urn:a>", "<urn:b>", "<urn:c>", "<urn:d>"];
 const PREDICATES: [&str; 3] = ["<urn:p>", "<urn:q>", "<urn:r>"];
-const LITERALS: [&str; 8] = ["1", "2", "2.5", "true", "'text'", "'colour'@en-GB", "'color'@en", "'字'@zh-Hant"];
+const LITERALS: [&str; 8] =
+    ["1", "2", "2.5", "true", "'text'", "'colour'@en-GB", "'color'@en", "'字'@zh-Hant"];
 const GRAPHS: [&str; 3] = ["<urn:g>", "<urn:h>", "<urn:i>"];
 const CONDITIONS: [&str; 9] = [
     "LANG(?o) = 'en-GB'",
@@ -37,7 +38,11 @@ impl Requests {
     }
 
     fn perhaps_in_graph(&mut self, triples: &str) -> String {
-        if self.0.random_bool(0.4) { triples.into() } else { format!("GRAPH {} {{ {triples} }}", self.pick(&GRAPHS)) }
+        if self.0.random_bool(0.4) {
+            triples.into()
+        } else {
+            format!("GRAPH {} {{ {triples} }}", self.pick(&GRAPHS))
+        }
     }
 
     fn data(&mut self) -> String {
@@ -78,7 +83,9 @@ impl Requests {
             0 => (format!("DESCRIBE {}", self.pick(&NODES)), ""),
             1 => ("DESCRIBE ?s".into(), ""),
             2 => (
-                "CONSTRUCT { <urn:x> <urn:with> ?s . GRAPH ?g { <urn:x> <urn:has> ?o } GRAPH <urn:all> { <urn:x> ?p ?o } }".into(),
+                "CONSTRUCT { <urn:x> <urn:with> ?s . GRAPH ?g { <urn:x> <urn:has> ?o } GRAPH \
+                 <urn:all> { <urn:x> ?p ?o } }"
+                    .into(),
                 "",
             ),
             3 => ("SELECT ?s (COUNT(DISTINCT ?o) AS ?n)".into(), "GROUP BY ?s"),
@@ -90,13 +97,23 @@ impl Requests {
     }
 
     pub fn update(&mut self) -> String {
-        let [from, to] = [(); 2].map(|()| self.pick(&["<urn:g>", "<urn:h>", "<urn:i>", "<urn:typo>", "DEFAULT"]));
+        let [from, to] = [(); 2]
+            .map(|()| self.pick(&["<urn:g>", "<urn:h>", "<urn:i>", "<urn:typo>", "DEFAULT"]));
         match self.0.random_range(0..10) {
             0 => format!("DELETE DATA {{ {} }}", self.data()),
-            1 | 2 => format!("{} {} {from} TO {to}", self.pick(&["ADD", "COPY", "MOVE"]), self.pick(&["", "SILENT"])),
-            3 => format!("{} {}", self.pick(&["DROP GRAPH", "CLEAR SILENT GRAPH", "CREATE GRAPH"]), self.pick(&GRAPHS)),
+            1 | 2 => format!(
+                "{} {} {from} TO {to}",
+                self.pick(&["ADD", "COPY", "MOVE"]),
+                self.pick(&["", "SILENT"])
+            ),
+            3 => format!(
+                "{} {}",
+                self.pick(&["DROP GRAPH", "CLEAR SILENT GRAPH", "CREATE GRAPH"]),
+                self.pick(&GRAPHS)
+            ),
             4 => {
-                let [delete, insert] = ["?s <urn:p> ?o", "?s <urn:q> ?o"].map(|triple| self.perhaps_in_graph(triple));
+                let [delete, insert] =
+                    ["?s <urn:p> ?o", "?s <urn:q> ?o"].map(|triple| self.perhaps_in_graph(triple));
                 format!("DELETE {{ {delete} }} INSERT {{ {insert} }} WHERE {}", self.pattern())
             }
             _ => format!("INSERT DATA {{ {} {} }}", self.data(), self.data()),
@@ -107,14 +124,27 @@ impl Requests {
     pub fn value(&mut self) -> String {
         let sign = self.pick(&["", "", "-", "+"]);
         let (whole, fraction) = (self.0.random_range(0..1000), self.0.random_range(0..1000));
-        let zone = self.pick(&["", "Z", "+00:00", "-00:00", "+05:30", "-08:00", "+01:07", "-00:15"]);
+        let zone =
+            self.pick(&["", "Z", "+00:00", "-00:00", "+05:30", "-08:00", "+01:07", "-00:15"]);
         let (lexical, datatype) = match self.0.random_range(0..9) {
-            0 => (format!("{sign}{whole:04}"), self.pick(&["integer", "int", "long", "byte", "nonNegativeInteger"])),
-            1 => (format!("{sign}0{}", self.0.random::<u64>() >> self.0.random_range(0..20)), "integer"),
-            2 => (format!("{sign}{whole:03}.{fraction}{}", self.pick(&["1", "0000000000001"])), "decimal"),
+            0 => (
+                format!("{sign}{whole:04}"),
+                self.pick(&["integer", "int", "long", "byte", "nonNegativeInteger"]),
+            ),
+            1 => (
+                format!("{sign}0{}", self.0.random::<u64>() >> self.0.random_range(0..20)),
+                "integer",
+            ),
+            2 => (
+                format!("{sign}{whole:03}.{fraction}{}", self.pick(&["1", "0000000000001"])),
+                "decimal",
+            ),
             3 => (format!("{sign}{whole}.{fraction}0"), self.pick(&["double", "float"])),
             4 => (format!("{sign}{whole}e{}", self.0.random_range(-90..90)), "double"),
-            5 => (format!("2026-05-01T10:00:00.{fraction:03}{}{zone}", self.pick(&["", "0", "45"])), "dateTime"),
+            5 => (
+                format!("2026-05-01T10:00:00.{fraction:03}{}{zone}", self.pick(&["", "0", "45"])),
+                "dateTime",
+            ),
             6 if fraction < 500 => (format!("2026-05-01T24:00:00.0{zone}"), "dateTime"),
             6 => (format!("2026-05-01{zone}"), "date"),
             7 => (self.pick(&["0", "1", "true"]).into(), "boolean"),

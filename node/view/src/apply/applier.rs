@@ -1,5 +1,5 @@
-//! Applies runs of entries: judges them, and commits what they change in one batch. A large transaction takes several
-//! batches ([`bulk`](super::bulk)).
+//! Applies runs of entries: judges them, and commits what they change in one batch. A large
+//! transaction takes several batches ([`bulk`](super::bulk)).
 
 use super::bulk::BulkApply;
 use super::decode::decode_ahead;
@@ -17,7 +17,9 @@ use super::writes::Transactions;
 use crate::integrity::load_checksums;
 use crate::lookup::{SharedState, UncommittedParts};
 use crate::verdicts::outcomes::Outcome;
-use crate::verdicts::{CommittedBulk, Judged, Owner, StoredParts, Timeline, VerdictState, WrittenFacts, checkpoint};
+use crate::verdicts::{
+    CommittedBulk, Judged, Owner, StoredParts, Timeline, VerdictState, WrittenFacts, checkpoint,
+};
 use beam_disk::budget::Share;
 use beam_store::checksums::{ChecksumChanges, ChecksumRanges, Checksums, ChecksumsAt};
 use beam_store::{Batch, Clear, Progress, Snapshot, StorageError, Store, Unsettled};
@@ -55,11 +57,12 @@ pub struct ApplyOptions {
     pub checkpoint_indexes: u64,
 }
 
-/// The default interval between verdict checkpoints. A restart judges at most this many entries again, which takes
-/// seconds.
+/// The default interval between verdict checkpoints. A restart judges at most this many entries
+/// again, which takes seconds.
 pub const CHECKPOINT_INDEXES: u64 = 65_536;
 
-/// The most uncommitted transactions that a view reports. Others follow when these are committed or released.
+/// The most uncommitted transactions that a view reports. Others follow when these are committed or
+/// released.
 const UNCOMMITTED_MAX: usize = 1024;
 
 /// The state of a view after a run.
@@ -69,7 +72,8 @@ pub struct Applied {
     pub progress: Progress,
     /// The last entry judged. Lower than what is applied while a restarted view catches up.
     pub judged: LogIndex,
-    /// The view needs the log after this index: that of the newest verdict checkpoint, or the one before the first evicted part.
+    /// The view needs the log after this index: that of the newest verdict checkpoint, or the one
+    /// before the first evicted part.
     pub checkpoint: LogIndex,
 }
 
@@ -111,27 +115,40 @@ impl Applier {
         let ranges = ChecksumRanges::of(store.held());
         let checksums = load_checksums(&store, &ranges, drop)?;
         let progress = store.overall_progress();
-        let own = store.databases().into_iter().map(|database| (database, store.of(database).progress()));
+        let own =
+            store.databases().into_iter().map(|database| (database, store.of(database).progress()));
         let unsettled: BTreeMap<_, _> = own.filter(|(_, own)| !own.unsettled.is_empty()).collect();
         let (mut verdicts, outcomes) = checkpoint::load(&store.snapshot())?;
         let (judged, applied) = (verdicts.judged(), progress.applied);
         if judged > applied {
-            let why =
-                format!("the verdict checkpoint is of entry {judged}, but only entries up to {applied} are applied");
+            let why = format!(
+                "the verdict checkpoint is of entry {judged}, but only entries up to {applied} \
+                 are applied"
+            );
             return Err(StorageError::Damaged(why));
         }
         verdicts.set_newest_format(options.format);
         verdicts.set_threads(store.threads());
         let newest = ChecksumsAt { ranges: checksums, verdicts: verdicts.hash() };
-        let checksums =
-            Checksums::new(ranges.clone(), newest, applied, judged, unsettled.is_empty(), store.sizes().clone());
+        let checksums = Checksums::new(
+            ranges.clone(),
+            newest,
+            applied,
+            judged,
+            unsettled.is_empty(),
+            store.sizes().clone(),
+        );
         let mut parts_share = store.budget().share(store.directory());
         parts_share.set(verdicts.staged().stored_bytes());
         let mut applier = Applier {
             pace: Pace::default(),
             parts_share,
             options,
-            shared: Arc::new(SharedState::new(outcomes, Timeline::load(&store.snapshot())?, checksums)),
+            shared: Arc::new(SharedState::new(
+                outcomes,
+                Timeline::load(&store.snapshot())?,
+                checksums,
+            )),
             verdicts,
             progress,
             unsettled,
@@ -170,8 +187,10 @@ impl Applier {
 
     /// The current state.
     pub fn applied(&self) -> Applied {
-        let before_evicted = self.verdicts.staged().first_evicted().map(|first| LogIndex(first.0 - 1));
-        let checkpoint = before_evicted.map_or(self.checkpoint, |before| before.min(self.checkpoint));
+        let before_evicted =
+            self.verdicts.staged().first_evicted().map(|first| LogIndex(first.0 - 1));
+        let checkpoint =
+            before_evicted.map_or(self.checkpoint, |before| before.min(self.checkpoint));
         Applied { progress: self.progress.clone(), judged: self.verdicts.judged(), checkpoint }
     }
 
@@ -185,8 +204,8 @@ impl Applier {
         self.pace = pace;
     }
 
-    /// Applies a run. If it ends with a large transaction, that is applied by [`Applier::advance`]. An `Ok` result is the same on
-    /// every view; an `Err` stops only this one.
+    /// Applies a run. If it ends with a large transaction, that is applied by [`Applier::advance`].
+    /// An `Ok` result is the same on every view; an `Err` stops only this one.
     ///
     /// # Panics
     /// If the run does not begin at [`Applier::next`].
@@ -268,7 +287,8 @@ impl Applier {
         Ok(())
     }
 
-    /// Adds to a batch what transactions write to a database. `prepare` may change its progress, and returns what is cleared first.
+    /// Adds to a batch what transactions write to a database. `prepare` may change its progress,
+    /// and returns what is cleared first.
     pub(super) fn write(
         &mut self,
         batch: &mut Batch<'_>,
@@ -281,15 +301,21 @@ impl Applier {
         clears.iter().for_each(|clear| batch.clear(*clear));
 
         let unhashed = own.unsettled.unhashed.last().copied();
-        let facts = FactWriter { store: &self.store, snapshot, ranges: &self.ranges, clears, unhashed };
+        let facts =
+            FactWriter { store: &self.store, snapshot, ranges: &self.ranges, clears, unhashed };
         facts.write(transactions, batch, &mut self.changes, &mut own)?;
         self.terms.write(batch, snapshot, transactions)?;
         self.close_database(batch, database, own);
         Ok(())
     }
 
-    /// Directs a batch to a database. Returns what that has before the batch, and its progress for [`Applier::close_database`].
-    pub(super) fn open_database(&self, batch: &mut Batch<'_>, database: DatabaseId) -> (Snapshot, Progress) {
+    /// Directs a batch to a database. Returns what that has before the batch, and its progress for
+    /// [`Applier::close_database`].
+    pub(super) fn open_database(
+        &self,
+        batch: &mut Batch<'_>,
+        database: DatabaseId,
+    ) -> (Snapshot, Progress) {
         batch.select(database);
         let snapshot = self.store.of(database).snapshot();
         let own = snapshot.progress().clone();
@@ -297,7 +323,12 @@ impl Applier {
     }
 
     /// Adds the progress of a database to the batch that is directed to it.
-    pub(super) fn close_database(&mut self, batch: &mut Batch<'_>, database: DatabaseId, own: Progress) {
+    pub(super) fn close_database(
+        &mut self,
+        batch: &mut Batch<'_>,
+        database: DatabaseId,
+        own: Progress,
+    ) {
         match own.unsettled.is_empty() {
             true => self.unsettled.remove(&database),
             false => self.unsettled.insert(database, own.clone()),
@@ -306,11 +337,21 @@ impl Applier {
         batch.put_own_progress(own);
     }
 
-    /// Commits a batch, after which all entries up to `last` are applied. With `checkpoint`, it also has the state of
-    /// the verdicts.
-    pub(super) fn commit(&mut self, mut batch: Batch<'_>, last: LogIndex, checkpoint: bool) -> Result<(), ApplyError> {
+    /// Commits a batch, after which all entries up to `last` are applied. With `checkpoint`, it
+    /// also has the state of the verdicts.
+    pub(super) fn commit(
+        &mut self,
+        mut batch: Batch<'_>,
+        last: LogIndex,
+        checkpoint: bool,
+    ) -> Result<(), ApplyError> {
         if checkpoint {
-            checkpoint::write(&mut batch, &mut self.verdicts, &self.shared.outcomes(), self.checkpoint);
+            checkpoint::write(
+                &mut batch,
+                &mut self.verdicts,
+                &self.shared.outcomes(),
+                self.checkpoint,
+            );
             let mut timeline = self.shared.timeline();
             timeline.forget(&mut batch, self.progress.oldest, self.options.timeline);
             timeline.write(&mut batch, self.checkpoint);
@@ -326,16 +367,22 @@ impl Applier {
         self.give_up_history(&mut batch);
         let Progress { applied, oldest, .. } = self.progress;
         debug_assert!(oldest <= applied, "the oldest readable version {oldest} is not applied");
-        debug_assert!(!checkpoint || self.verdicts.judged() <= applied, "a restart would skip entries after {applied}");
+        debug_assert!(
+            !checkpoint || self.verdicts.judged() <= applied,
+            "a restart would skip entries after {applied}"
+        );
         batch.put_progress(&self.progress);
         self.update_checksums();
         batch.put_checksums(self.shared.checksums().newest());
         batch.commit()?;
         self.progress = self.store.overall_progress();
-        std::mem::take(&mut self.searches.written).into_iter().for_each(|database| self.note_growth(database));
+        std::mem::take(&mut self.searches.written)
+            .into_iter()
+            .for_each(|database| self.note_growth(database));
         self.parts_share.set(self.verdicts.staged().stored_bytes() + self.drafts.bytes());
         if checkpoint {
-            // The log is truncated up to a checkpoint as soon as its entry is durable, and this entry may be so already.
+            // The log is truncated up to a checkpoint as soon as its entry is durable, and this
+            // entry may be so already.
             if !has_advanced {
                 self.store.persist()?;
             }
@@ -347,12 +394,18 @@ impl Applier {
 
     /// Whether a checkpoint would save a restart, or a replica that copies this view, much judging.
     pub fn wants_checkpoint(&self) -> bool {
-        self.bulk.is_none() && self.store.sizes().is_reached(Size::RestingCheckpointBytes, self.unsaved_bytes as usize)
+        self.bulk.is_none()
+            && self
+                .store
+                .sizes()
+                .is_reached(Size::RestingCheckpointBytes, self.unsaved_bytes as usize)
     }
 
     /// Whether a checkpoint would be of the newest version.
     pub fn can_checkpoint(&self) -> bool {
-        self.bulk.is_none() && self.verdicts.rules().is_some() && self.verdicts.judged() == self.progress.applied
+        self.bulk.is_none()
+            && self.verdicts.rules().is_some()
+            && self.verdicts.judged() == self.progress.applied
     }
 
     /// Writes a verdict checkpoint, durably.
@@ -362,8 +415,8 @@ impl Applier {
         Ok(self.applied())
     }
 
-    /// The first checkpoint is due as soon as the genesis is judged: without one, the view cannot be copied or backed
-    /// up.
+    /// The first checkpoint is due as soon as the genesis is judged: without one, the view cannot
+    /// be copied or backed up.
     pub(super) fn is_checkpoint_due(&self) -> bool {
         let first = self.checkpoint == LogIndex(0) && self.verdicts.rules().is_some();
         first
@@ -413,12 +466,15 @@ impl Applier {
             self.shared.outcomes().push(index, outcome, window);
             if let Entry::Data { body, .. } = entry {
                 self.unsaved_bytes += body.len() as u64;
-                if let Some(erasure) = Erasure::of(body).filter(|erasure| self.is_in_force(*erasure)) {
+                if let Some(erasure) =
+                    Erasure::of(body).filter(|erasure| self.is_in_force(*erasure))
+                {
                     self.store.begin_erasure(index)?;
                     self.shared.give_up_before(erasure, LogIndex(index.0 - 1));
                 }
                 // Views of older formats do not know the timeline, and may copy this checkpoint.
-                let has_stamps = self.verdicts.rules().is_some_and(|rules| rules.format >= STAMP_FORMAT);
+                let has_stamps =
+                    self.verdicts.rules().is_some_and(|rules| rules.format >= STAMP_FORMAT);
                 if let Some(time) = Stamp::time_of(body).filter(|_| has_stamps) {
                     self.shared.timeline().note(index, time);
                 }
@@ -430,16 +486,23 @@ impl Applier {
 
     /// To views of older formats, the erasure of one database is an entry without an effect.
     fn is_in_force(&self, erasure: Erasure) -> bool {
-        erasure == Erasure::All || self.verdicts.rules().is_some_and(|rules| rules.format >= DATABASES_FORMAT)
+        erasure == Erasure::All
+            || self.verdicts.rules().is_some_and(|rules| rules.format >= DATABASES_FORMAT)
     }
 
-    /// After a restart, entries that are already applied are judged again. If an unknown epoch begins among them, or in
-    /// place of a large transaction that is partly applied, the view has applied entries that are no longer in the log.
+    /// After a restart, entries that are already applied are judged again. If an unknown epoch
+    /// begins among them, or in place of a large transaction that is partly applied, the view has
+    /// applied entries that are no longer in the log.
     fn check_epoch(&self, index: LogIndex, begin: NewEpoch) -> Result<(), ApplyError> {
         let applied = self.progress.written();
         match &self.progress.rules {
             Some(rules) if index <= applied && rules.epoch < begin.epoch => {
-                Err(ApplyError::LeftBehind { ours: rules.epoch, found: begin.epoch, kept: begin.kept, applied })
+                Err(ApplyError::LeftBehind {
+                    ours: rules.epoch,
+                    found: begin.epoch,
+                    kept: begin.kept,
+                    applied,
+                })
             }
             _ => Ok(()),
         }
@@ -458,17 +521,24 @@ impl Applier {
     /// Adds the run's changes to the checksums.
     pub(super) fn update_checksums(&mut self) {
         let (changes, settled) = (std::mem::take(&mut self.changes), self.unsettled.is_empty());
-        self.shared.checksums().add(changes, self.progress.applied, self.verdicts.judged(), settled);
+        self.shared.checksums().add(
+            changes,
+            self.progress.applied,
+            self.verdicts.judged(),
+            settled,
+        );
     }
 
     /// Shares which transactions have parts, and how much more space their commits will take.
     fn share_uncommitted(&self) {
         let staged = self.verdicts.staged();
-        let transactions = Vec::from_iter(staged.transactions().take(UNCOMMITTED_MAX).map(|(_, found)| *found));
+        let transactions =
+            Vec::from_iter(staged.transactions().take(UNCOMMITTED_MAX).map(|(_, found)| *found));
         let all_bytes: u64 = transactions.iter().map(|transaction| transaction.bytes).sum();
-        // A commit fetches the parts that are not stored, and writes the segments that are not drafted.
-        let needed_bytes =
-            all_bytes.saturating_sub(staged.stored_bytes()) + all_bytes.saturating_sub(self.drafts.bytes());
+        // A commit fetches the parts that are not stored, and writes the segments that are not
+        // drafted.
+        let needed_bytes = all_bytes.saturating_sub(staged.stored_bytes())
+            + all_bytes.saturating_sub(self.drafts.bytes());
         *self.shared.uncommitted() = UncommittedParts { transactions, needed_bytes };
     }
 
@@ -500,9 +570,11 @@ struct FoundPart {
     written: Option<Box<WrittenFacts>>,
 }
 
-/// Whether an entry belongs to a large transaction, or drops a database. It is judged alone, so that all parts before it are stored.
+/// Whether an entry belongs to a large transaction, or drops a database. It is judged alone, so
+/// that all parts before it are stored.
 pub fn is_bulk(entry: &Entry) -> bool {
     let Entry::Data { body, .. } = entry else { return false };
-    let has_bulk_format = Command::format_of(bare(body)).is_ok_and(|format| (BULK_FORMAT..=FORMAT).contains(&format));
+    let has_bulk_format =
+        Command::format_of(bare(body)).is_ok_and(|format| (BULK_FORMAT..=FORMAT).contains(&format));
     has_bulk_format || matches!(Envelope::of(body), Envelope::Drop(_))
 }

@@ -1,13 +1,14 @@
 //! Applies large transactions after their commit.
 //!
-//! The first batch clears graphs, and adopts what was [drafted](super::drafts). Usually that is nearly all. The other deletes
-//! and inserts follow, a few parts in each batch.
+//! The first batch clears graphs, and adopts what was [drafted](super::drafts). Usually that is
+//! nearly all. The other deletes and inserts follow, a few parts in each batch.
 //!
-//! Until the last batch, readers still read the version before: they ignore facts that were inserted since, and still
-//! find those that were deleted. After a restart, the transaction is applied again from its beginning,
-//! which changes nothing that is done already.
+//! Until the last batch, readers still read the version before: they ignore facts that were
+//! inserted since, and still find those that were deleted. After a restart, the transaction is
+//! applied again from its beginning, which changes nothing that is done already.
 //!
-//! A verdict checkpoint then removes the parts. It is a batch of its own, so that readers of the new version do not wait for it.
+//! A verdict checkpoint then removes the parts. It is a batch of its own, so that readers of the
+//! new version do not wait for it.
 
 use super::applier::{Applied, Applier};
 use super::error::ApplyError;
@@ -24,7 +25,8 @@ use std::collections::VecDeque;
 pub(super) struct BulkApply {
     at: LogIndex,
     transaction: CommittedBulk,
-    /// Whether its facts are written. A restarted view may have done that, and only needs the history of writes.
+    /// Whether its facts are written. A restarted view may have done that, and only needs the
+    /// history of writes.
     writes: bool,
     /// Until the first batch.
     preparation: Option<Preparation>,
@@ -46,14 +48,21 @@ impl BulkApply {
     fn new(at: LogIndex, transaction: CommittedBulk, writes: bool) -> BulkApply {
         let parts = transaction.parts.len();
         let all = || std::iter::once(None).chain((0..parts).map(Some));
-        let step = |part: Option<usize>| PartPass { part, note: part.is_some(), deletes: true, inserts: true };
+        let step = |part: Option<usize>| PartPass {
+            part,
+            note: part.is_some(),
+            deletes: true,
+            inserts: true,
+        };
         // All deletes come before all inserts.
         let two_passes = parts > 0 && transaction.deletes && writes;
         let steps = match two_passes {
             false => all().map(step).collect(),
             true => {
                 let deletes = all().map(|part| PartPass { inserts: false, ..step(part) });
-                deletes.chain(all().map(|part| PartPass { deletes: false, note: false, ..step(part) })).collect()
+                deletes
+                    .chain(all().map(|part| PartPass { deletes: false, note: false, ..step(part) }))
+                    .collect()
             }
         };
         BulkApply { at, transaction, writes, preparation: None, steps }
@@ -67,9 +76,13 @@ impl Applier {
     }
 
     pub(super) fn begin_bulk(&mut self, at: LogIndex, transaction: Box<CommittedBulk>) {
-        assert!(self.bulk.is_none(), "entry {at} begins before the large transaction before it is applied");
+        assert!(
+            self.bulk.is_none(),
+            "entry {at} begins before the large transaction before it is applied"
+        );
         let writes = at > self.progress.applied;
-        let preparation = self.drafts.take(&transaction.owner).filter(|_| writes && self.is_first_batch(at));
+        let preparation =
+            self.drafts.take(&transaction.owner).filter(|_| writes && self.is_first_batch(at));
         self.bulk = Some(BulkApply { preparation, ..BulkApply::new(at, *transaction, writes) });
     }
 
@@ -91,7 +104,8 @@ impl Applier {
         let pass = bulk.steps.front().map(|step| step.inserts);
         while !self.store.sizes().is_reached(Size::BulkFacts, facts)
             && parts.len() < BATCH_PARTS_MAX
-            && let Some(step) = bulk.steps.front().filter(|step| Some(step.inserts) == pass).copied()
+            && let Some(step) =
+                bulk.steps.front().filter(|step| Some(step.inserts) == pass).copied()
         {
             bulk.steps.pop_front();
             let written = self.read_step(&mut bulk, &step)?;
@@ -122,7 +136,8 @@ impl Applier {
         Ok(true)
     }
 
-    /// Whether the store has nothing of the transaction at an index. That is not so if it is applied for the second time.
+    /// Whether the store has nothing of the transaction at an index. That is not so if it is
+    /// applied for the second time.
     fn is_first_batch(&self, at: LogIndex) -> bool {
         self.progress.unsettled.applying != Some(at)
     }
@@ -138,15 +153,23 @@ impl Applier {
         bulk.begin_clears(&mut own.unsettled).into_iter().for_each(|clear| batch.clear(clear));
         for facts in facts {
             batch.adopt(facts.draft, at);
-            facts.counts.into_iter().for_each(|(counter, count)| *counts.entry(counter).or_default() += count);
+            facts
+                .counts
+                .into_iter()
+                .for_each(|(counter, count)| *counts.entry(counter).or_default() += count);
         }
         let deletes = deletes.map(|deletes| deletes.finish(&store, at)).transpose()?.flatten();
         let has_deletes = deletes.is_some();
         if let Some((tombstones, changes)) = deletes {
             reached(Branch::DeletesAdopted);
             batch.adopt_tombstones(tombstones);
-            changes.counts.into_iter().for_each(|(counter, count)| *counts.entry(counter).or_default() += count);
-            for (range, facts) in changes.checksums.into_iter().enumerate().filter(|(_, facts)| facts.count > 0) {
+            changes
+                .counts
+                .into_iter()
+                .for_each(|(counter, count)| *counts.entry(counter).or_default() += count);
+            for (range, facts) in
+                changes.checksums.into_iter().enumerate().filter(|(_, facts)| facts.count > 0)
+            {
                 self.changes.remove(at, range, facts);
             }
             changes.left.iter().for_each(|fact| bulk.transaction.own.add_delete(fact));
@@ -159,7 +182,8 @@ impl Applier {
         self.verdicts.note_slots(database, at, &slots);
         self.changes.verdicts(at, self.ranges.verdicts(), before, self.verdicts.hash());
         bulk.steps.retain_mut(|step| {
-            let is_drafted = step.part.is_some_and(|part| parts.contains(&bulk.transaction.parts[part][0]));
+            let is_drafted =
+                step.part.is_some_and(|part| parts.contains(&bulk.transaction.parts[part][0]));
             step.note &= !is_drafted;
             !(is_drafted && (step.inserts || has_deletes))
         });
@@ -167,7 +191,11 @@ impl Applier {
     }
 
     /// Reads the facts that a step writes.
-    fn read_step(&mut self, bulk: &mut BulkApply, step: &PartPass) -> Result<WrittenFacts, ApplyError> {
+    fn read_step(
+        &mut self,
+        bulk: &mut BulkApply,
+        step: &PartPass,
+    ) -> Result<WrittenFacts, ApplyError> {
         let at = bulk.at;
         let mut written = match step.part {
             None => bulk.own(step),
@@ -176,7 +204,9 @@ impl Applier {
                 let Joined::Part(part, ids) =
                     read_part(bulk.transaction.owner.id, entries, &self.store, Reading::ToApply)?
                 else {
-                    return Err(StorageError::Damaged(format!("a part of entry {at} is invalid")).into());
+                    return Err(
+                        StorageError::Damaged(format!("a part of entry {at} is invalid")).into()
+                    );
                 };
                 WrittenFacts::of_part(part, ids)
             }
@@ -208,10 +238,12 @@ impl BulkApply {
         self.transaction.owner.database
     }
 
-    /// The clears of the next batch, which it notes as unsettled: those of the transaction, if the batch is its first one.
+    /// The clears of the next batch, which it notes as unsettled: those of the transaction, if the
+    /// batch is its first one.
     fn begin_clears(&self, unsettled: &mut Unsettled) -> Vec<Clear> {
         let graphs = self.transaction.clears.iter().filter(|_| unsettled.applying != Some(self.at));
-        let clears: Vec<Clear> = graphs.map(|graphs| Clear { graphs: *graphs, at: self.at }).collect();
+        let clears: Vec<Clear> =
+            graphs.map(|graphs| Clear { graphs: *graphs, at: self.at }).collect();
         unsettled.clears.extend(&clears);
         clears
     }

@@ -1,12 +1,16 @@
 //! Finds what the deletes of one large transaction change, before it is committed.
 //!
-//! The commit then only writes tombstones. Facts that are absent now, or whose rows are in small layers, may be anywhere
-//! by then. They are *left*, and deleted after the commit as those of any transaction are.
+//! The commit then only writes tombstones. Facts that are absent now, or whose rows are in small
+//! layers, may be anywhere by then. They are *left*, and deleted after the commit as those of any
+//! transaction are.
 
 use super::facts::{CountChanges, counter_of};
 use super::writes::{Transactions, Writes};
 use beam_store::checksums::{Checksum, ChecksumRanges, hash_fact};
-use beam_store::{DeleteOutcome, Frequent, LiveFact, PendingDeletes, Snapshot, StorageError, Store, WrittenTombstones};
+use beam_store::{
+    DeleteOutcome, Frequent, LiveFact, PendingDeletes, Snapshot, StorageError, Store,
+    WrittenTombstones,
+};
 use beam_wire::{DatabaseId, Fact, LogIndex};
 
 /// The facts that may be left, 68 bytes each.
@@ -32,8 +36,16 @@ pub(super) struct DeleteChanges {
 
 impl DeleteDraft {
     pub fn new(store: &Store, ranges: &ChecksumRanges) -> DeleteDraft {
-        let changes = DeleteChanges { counts: CountChanges::new(), checksums: ranges.empty(), left: Vec::new() };
-        DeleteDraft { rows: PendingDeletes::default(), changes, frequent: store.progress().frequent }
+        let changes = DeleteChanges {
+            counts: CountChanges::new(),
+            checksums: ranges.empty(),
+            left: Vec::new(),
+        };
+        DeleteDraft {
+            rows: PendingDeletes::default(),
+            changes,
+            frequent: store.progress().frequent,
+        }
     }
 
     /// Adds the deletes of some parts. Returns false if the draft must be dropped.
@@ -60,7 +72,9 @@ impl DeleteDraft {
             let outcomes = self.rows.add(snapshot, &live)?;
             for ((fact, ranges), outcome) in live.iter().zip(ranges_of_live).zip(outcomes) {
                 match outcome {
-                    DeleteOutcome::Added => self.changes.subtract(snapshot.database(), fact, ranges),
+                    DeleteOutcome::Added => {
+                        self.changes.subtract(snapshot.database(), fact, ranges)
+                    }
                     DeleteOutcome::InSmallLayer => self.changes.left.push(fact.fact),
                     DeleteOutcome::Repeated => {}
                 }
@@ -69,7 +83,8 @@ impl DeleteDraft {
         Ok(self.changes.left.len() <= LEFT_MAX && self.rows.words() <= WORDS_MAX)
     }
 
-    /// Writes the tombstones for the commit at an index; none if others have changed what the draft has found.
+    /// Writes the tombstones for the commit at an index; none if others have changed what the draft
+    /// has found.
     pub fn finish(
         self,
         store: &Store,
@@ -84,7 +99,12 @@ impl DeleteDraft {
 
 impl DeleteChanges {
     /// `ranges` are those of the fact in the subject space and in the object space.
-    fn subtract(&mut self, database: DatabaseId, LiveFact { fact, inserted, .. }: &LiveFact, ranges: [Option<u16>; 2]) {
+    fn subtract(
+        &mut self,
+        database: DatabaseId,
+        LiveFact { fact, inserted, .. }: &LiveFact,
+        ranges: [Option<u16>; 2],
+    ) {
         let hash = hash_fact(database, fact, *inserted);
         ranges.into_iter().flatten().for_each(|range| self.checksums[usize::from(range)].add(hash));
         if let [Some(_in_subject_space), _] = ranges {

@@ -1,23 +1,25 @@
 //! Decides which large transactions are [drafted](super::preparation) while their parts arrive.
 //!
-//! A draft only saves time at the commit. Whatever is not drafted is applied then, with the same result. So views may differ in what
-//! they draft, and drop a draft whenever it is in the way.
+//! A draft only saves time at the commit. Whatever is not drafted is applied then, with the same
+//! result. So views may differ in what they draft, and drop a draft whenever it is in the way.
 //!
 //! A view applies the parts after the commit in these cases:
 //!
-//! - The view has restarted since the parts arrived, is converting an earlier layout, is short of disk space, or is
-//!   drafting four other transactions.
-//! - Another transaction has meanwhile inserted or deleted one of the same facts, in a graph that the commit does not
-//!   clear.
-//! - Other transactions have changed more than four times as many facts between two batches as the draft has.
-//! - Some inserted facts exist already, and the commit clears only some of their graphs, or deletes single facts.
+//! - The view has restarted since the parts arrived, is converting an earlier layout, is short of
+//!   disk space, or is drafting four other transactions.
+//! - Another transaction has meanwhile inserted or deleted one of the same facts, in a graph that
+//!   the commit does not clear.
+//! - Other transactions have changed more than four times as many facts between two batches as the
+//!   draft has.
+//! - Some inserted facts exist already, and the commit clears only some of their graphs, or deletes
+//!   single facts.
 //! - Such facts have more than 131,072 predicates and graphs.
 //! - The transaction names a term by an id that the view lacks, or its commit leaves out a part.
 //!
-//! Deletes also wait for the commit if the transaction clears a graph, or if their rows were meanwhile merged, deleted
-//! or cleared. They wait, too, if more than 131,072 of the facts are absent, or are in segments of fewer than 65,536
-//! rows. A part that is larger than an entry always waits, and so do the last facts, which do not fill a batch of
-//! 50,000 inserts or 25,000 deletes.
+//! Deletes also wait for the commit if the transaction clears a graph, or if their rows were
+//! meanwhile merged, deleted or cleared. They wait, too, if more than 131,072 of the facts are
+//! absent, or are in segments of fewer than 65,536 rows. A part that is larger than an entry always
+//! waits, and so do the last facts, which do not fill a batch of 50,000 inserts or 25,000 deletes.
 
 use super::applier::Applier;
 use super::preparation::{BATCH_PARTS_MAX, Preparation};
@@ -70,14 +72,22 @@ impl Drafts {
 
 impl Applier {
     /// Adds the part in the entry that was just applied to the draft of its transaction.
-    pub(super) fn draft(&mut self, owner: Owner, body: &[u8], part: Box<WrittenFacts>) -> Result<(), StorageError> {
+    pub(super) fn draft(
+        &mut self,
+        owner: Owner,
+        body: &[u8],
+        part: Box<WrittenFacts>,
+    ) -> Result<(), StorageError> {
         let (index, store) = (self.progress.applied, self.store.of(owner.database));
         // The data of an earlier layout has no index of what was written since a version.
-        let may_draft = store.snapshot().has_graph_order() && self.verdicts.staged().first_evicted().is_none();
+        let may_draft =
+            store.snapshot().has_graph_order() && self.verdicts.staged().first_evicted().is_none();
         let mut preparation = match self.drafts.take(&owner) {
             _ if !may_draft => return Ok(()),
             Some(preparation) => preparation,
-            None if self.drafts.make_room(index) => Preparation::new(&store, &self.ranges, self.verdicts.history()),
+            None if self.drafts.make_room(index) => {
+                Preparation::new(&store, &self.ranges, self.verdicts.history())
+            }
             None => return Ok(()),
         };
         // The part may fill a batch. Afterwards the share is set to what was really written.
@@ -87,7 +97,9 @@ impl Applier {
         match preparation.add(&self.ranges, index, body, part) {
             Ok(true) => self.drafts.0.push(Drafted { owner, last_part: index, preparation }),
             Err(error) if !error.is_disk_full() => return Err(error),
-            Err(error) => tracing::warn!(%error, "no room for a draft: the transaction is applied after its commit"),
+            Err(error) => {
+                tracing::warn!(%error, "no room for a draft: the transaction is applied after its commit")
+            }
             Ok(false) => {}
         }
         self.parts_share.set(self.verdicts.staged().stored_bytes() + self.drafts.bytes());

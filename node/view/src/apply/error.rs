@@ -27,8 +27,8 @@ pub enum ApplyError {
     },
     /// The view has applied entries that are not in the log any more.
     #[error(
-        "this view has applied entries up to {applied} of epoch {ours}, but epoch {found} began after entry {kept}: \
-         the cluster was recovered or restored without the later entries"
+        "this view has applied entries up to {applied} of epoch {ours}, but epoch {found} began \
+         after entry {kept}: the cluster was recovered or restored without the later entries"
     )]
     LeftBehind {
         /// The view's epoch.
@@ -41,7 +41,10 @@ pub enum ApplyError {
         applied: LogIndex,
     },
     /// The view reads the log of another cluster.
-    #[error("the log belongs to cluster {found}, and this node to cluster {ours}: check the topology and the DNS zone")]
+    #[error(
+        "the log belongs to cluster {found}, and this node to cluster {ours}: check the topology \
+         and the DNS zone"
+    )]
     OtherCluster {
         /// The cluster named by the log's genesis.
         found: Name,

@@ -7,7 +7,8 @@ use beam_store::{Batch, Clear, Progress, Snapshot, StorageError, Store};
 use beam_wire::{Fact, LogIndex, TermId};
 use std::collections::BTreeMap;
 
-/// The change of the number of live facts per predicate, in the default graph (false) and in named graphs (true).
+/// The change of the number of live facts per predicate, in the default graph (false) and in named
+/// graphs (true).
 pub(super) type CountChanges = BTreeMap<(TermId, bool), i64>;
 
 /// The counter that a fact belongs to.
@@ -49,8 +50,13 @@ impl FactWriter<'_> {
         progress: &mut Progress,
     ) -> Result<(), StorageError> {
         let shards = self.store.cores().try_map(Shard::all(self.store, transactions), |shard| {
-            let [by_subject, by_object] = Writes::of(self.ranges, &progress.frequent, transactions, shard);
-            let mut writer = ShardWriter { of: self, batch: self.store.batch(), checksums: ChecksumChanges::default() };
+            let [by_subject, by_object] =
+                Writes::of(self.ranges, &progress.frequent, transactions, shard);
+            let mut writer = ShardWriter {
+                of: self,
+                batch: self.store.batch(),
+                checksums: ChecksumChanges::default(),
+            };
             writer.batch.reserve_ids(by_subject.terms());
             let counts = writer.write_all(&by_subject)?;
             writer.write_all(&by_object)?;
@@ -72,10 +78,12 @@ impl ShardWriter<'_> {
     fn write_all(&mut self, all: &Writes) -> Result<CountChanges, StorageError> {
         let mut counts = CountChanges::new();
         for ((fact, writes), stored) in all.by_fact().zip(all.find_in(self.of.snapshot)?) {
-            let is_cleared =
-                |inserted: &LogIndex| self.of.clears.iter().any(|clear| clear.deletes(&fact.graph, *inserted));
+            let is_cleared = |inserted: &LogIndex| {
+                self.of.clears.iter().any(|clear| clear.deletes(&fact.graph, *inserted))
+            };
             let stored = stored.filter(|inserted| !is_cleared(inserted));
-            let change = i64::from(self.write_fact(fact, writes, stored)) - i64::from(stored.is_some());
+            let change =
+                i64::from(self.write_fact(fact, writes, stored)) - i64::from(stored.is_some());
             if change != 0 {
                 *counts.entry(counter_of(&fact)).or_default() += change;
             }
@@ -83,7 +91,8 @@ impl ShardWriter<'_> {
         Ok(counts)
     }
 
-    /// Applies the writes of one fact, which is live if it has a `stored` index of insertion. Returns whether it is live afterwards.
+    /// Applies the writes of one fact, which is live if it has a `stored` index of insertion.
+    /// Returns whether it is live afterwards.
     fn write_fact(&mut self, fact: Fact, writes: &[Write], stored: Option<LogIndex>) -> bool {
         let (ranges, orders) = (writes[0].ranges, writes[0].orders());
         let (ranges, mut live) = (ranges.into_iter().flatten().map(usize::from), stored);
@@ -97,10 +106,13 @@ impl ShardWriter<'_> {
                     ranges.clone().for_each(|range| self.checksums.add(index, range, hash));
                     live = Some(index);
                 }
-                // A large transaction that was interrupted is applied again from its beginning, first all deletes:
-                // what it had inserted already stays.
+                // A large transaction that was interrupted is applied again from its beginning,
+                // first all deletes: what it had inserted already stays.
                 (Some(inserted), false) if inserted < index => {
-                    let removed = Checksum { count: 1, hash: hash_fact(self.of.snapshot.database(), &fact, inserted) };
+                    let removed = Checksum {
+                        count: 1,
+                        hash: hash_fact(self.of.snapshot.database(), &fact, inserted),
+                    };
                     ranges.clone().for_each(|range| self.checksums.remove(index, range, removed));
                     match live == stored {
                         true => self.batch.delete(orders, &fact, inserted, index),
@@ -130,7 +142,9 @@ pub(super) fn write_counts(
         let count = snapshot.count(predicate, *named).checked_add_signed(*change);
         let facts = progress.facts.checked_add_signed(*change);
         let (Some(count), Some(facts)) = (count, facts) else {
-            return Err(StorageError::Damaged("more facts were deleted than its counters contain".into()));
+            return Err(StorageError::Damaged(
+                "more facts were deleted than its counters contain".into(),
+            ));
         };
         batch.put_count(predicate, *named, count);
         progress.facts = facts;

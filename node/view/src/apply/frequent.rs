@@ -9,7 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Once this command format is in force, all nodes follow referrals.
 const REFERRAL_FORMAT: u16 = 4;
-/// A pair is frequent if it has this fraction of the facts that the view has by subject. That is 4 % of the view's rows.
+/// A pair is frequent if it has this fraction of the facts that the view has by subject. That is 4
+/// % of the view's rows.
 const FREQUENT_ONE_IN: u64 = 8;
 /// A view searches so many times while its object space grows by the rows of one frequent pair.
 const SEARCHES: u64 = 4;
@@ -35,7 +36,8 @@ impl Applier {
         }
         let snapshot = self.store.of(database).snapshot();
         let searched = self.searches.searched_rows.get(&database).copied().unwrap_or(0);
-        let has_changed = object_rows(&snapshot).abs_diff(searched) > frequent_rows(&snapshot) / SEARCHES;
+        let has_changed =
+            object_rows(&snapshot).abs_diff(searched) > frequent_rows(&snapshot) / SEARCHES;
         if has_changed && snapshot.progress().frequent.pairs().len() < PAIRS_MAX {
             self.searches.due.insert(database);
         }
@@ -47,13 +49,16 @@ impl Applier {
         self.searches.due.iter().copied().find(|database| !self.unsettled.contains_key(database))
     }
 
-    /// Searches the object space of a database. The facts of the pairs that it finds are left to be settled.
+    /// Searches the object space of a database. The facts of the pairs that it finds are left to be
+    /// settled.
     pub(super) fn give_up_frequent(&mut self, database: DatabaseId) -> Result<(), ApplyError> {
         let store = self.store.clone();
         let mut batch = store.batch();
         let (snapshot, mut own) = self.open_database(&mut batch, database);
         self.searches.due.remove(&database);
-        self.searches.searched_rows.retain(|searched, _| snapshot.catalog().get(*searched).is_some());
+        self.searches
+            .searched_rows
+            .retain(|searched, _| snapshot.catalog().get(*searched).is_some());
         self.searches.searched_rows.insert(database, object_rows(&snapshot));
 
         let found = snapshot.find_frequent(frequent_rows(&snapshot))?;
@@ -77,7 +82,8 @@ impl Applier {
 }
 
 fn frequent_rows(snapshot: &Snapshot) -> u64 {
-    (snapshot.progress().facts / FREQUENT_ONE_IN).max(snapshot.sizes().get(Size::FrequentFacts) as u64)
+    (snapshot.progress().facts / FREQUENT_ONE_IN)
+        .max(snapshot.sizes().get(Size::FrequentFacts) as u64)
 }
 
 fn object_rows(snapshot: &Snapshot) -> u64 {

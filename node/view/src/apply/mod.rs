@@ -3,18 +3,20 @@
 //! The [`Applier`] takes one [`Run`] of entries after another, and for each:
 //!
 //! 1. judges every entry, in order ([`verdicts`](crate::verdicts));
-//! 2. collects the terms and facts of committed transactions that this view holds ([`partition_filter`], [`terms`], [`facts`]);
-//! 3. looks up each fact once, and applies all writes of the run to it in order, so that later entries see earlier
-//!    ones;
-//! 4. commits the result in one batch, together with the progress, the checksums and, when one is due, a verdict
-//!    checkpoint.
+//! 2. collects the terms and facts of committed transactions that this view holds
+//!    ([`partition_filter`], [`terms`], [`facts`]);
+//! 3. looks up each fact once, and applies all writes of the run to it in order, so that later
+//!    entries see earlier ones;
+//! 4. commits the result in one batch, together with the progress, the checksums and, when one is
+//!    due, a verdict checkpoint.
 //!
-//! The inserts of a large transaction are written while its parts arrive ([`drafts`]), and become readable together after its commit
-//! ([`bulk`]). Graphs are cleared at once. Counters and checksums follow both in the background ([`settle`]).
+//! The inserts of a large transaction are written while its parts arrive ([`drafts`]), and become
+//! readable together after its commit ([`bulk`]). Graphs are cleared at once. Counters and
+//! checksums follow both in the background ([`settle`]).
 //!
-//! Applying reads no clock and asks no other node. An invalid entry gets a verdict, the same on every view; an error
-//! stops only this view, before the entry that causes it ([`Pace`]). After a kill, a view continues after the last
-//! batch that it has saved.
+//! Applying reads no clock and asks no other node. An invalid entry gets a verdict, the same on
+//! every view; an error stops only this view, before the entry that causes it ([`Pace`]). After a
+//! kill, a view continues after the last batch that it has saved.
 
 mod applier;
 mod bulk;

@@ -1,7 +1,7 @@
 //! How many entries a view applies at once, and where it stops.
 //!
-//! A run is applied as a whole, so its failure does not show which entry is the cause. Its entries are then applied again one by one.
-//! The view stops before the first that fails.
+//! A run is applied as a whole, so its failure does not show which entry is the cause. Its entries
+//! are then applied again one by one. The view stops before the first that fails.
 
 use beam_wire::LogIndex;
 use std::ops::RangeInclusive;
@@ -42,10 +42,13 @@ impl Pace {
         matches!(self, Pace::Singly(entries) if next <= *entries.end())
     }
 
-    /// The pace after these entries have failed at this one. Each entry gets a second attempt: the cause may have been a passing one.
+    /// The pace after these entries have failed at this one. Each entry gets a second attempt: the
+    /// cause may have been a passing one.
     pub fn after_failure(&self, entries: RangeInclusive<LogIndex>) -> Pace {
         match self {
-            Pace::Singly(single) if single.contains(entries.start()) => Pace::StopBefore(*entries.start()),
+            Pace::Singly(single) if single.contains(entries.start()) => {
+                Pace::StopBefore(*entries.start())
+            }
             Pace::Singly(_) | Pace::Runs => Pace::Singly(entries),
             Pace::StopBefore(_) | Pace::Halted => Pace::Halted,
         }

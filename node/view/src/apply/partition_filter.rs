@@ -1,6 +1,8 @@
-//! Reduces a judged transaction to what one view needs of it, while it is still in the processor's cache.
+//! Reduces a judged transaction to what one view needs of it, while it is still in the processor's
+//! cache.
 //!
-//! A view of one partition among many drops most facts and terms here, so they take no memory and no time in the rest of its run.
+//! A view of one partition among many drops most facts and terms here, so they take no memory and
+//! no time in the rest of its run.
 
 use crate::verdicts::WrittenFacts;
 use beam_store::HeldRanges;
@@ -17,7 +19,8 @@ struct Concern {
     pins_as_predicate_or_graph: bool,
 }
 
-/// Keeps the facts that the view holds, one insert for each term that it must pin, and the terms of these.
+/// Keeps the facts that the view holds, one insert for each term that it must pin, and the terms of
+/// these.
 pub(super) fn keep_held(written: &mut WrittenFacts, held: &HeldRanges) {
     if held.has_all_facts() {
         return;
@@ -36,7 +39,8 @@ pub(super) fn keep_held(written: &mut WrittenFacts, held: &HeldRanges) {
 }
 
 fn is_held(fact: &FactRef, concerns: &[Concern]) -> bool {
-    concerns[fact.subject as usize].holds_as_subject | concerns[fact.object as usize].holds_as_object
+    concerns[fact.subject as usize].holds_as_subject
+        | concerns[fact.object as usize].holds_as_object
 }
 
 /// Whether an insert is the first to show that one of its terms must be pinned.
@@ -56,7 +60,9 @@ fn drop_unused_terms(WrittenFacts { terms, ids, points, deletes, inserts }: &mut
     for fact in deletes.iter_mut().chain(inserts.iter_mut()) {
         for_each_term(fact, |term| is_used[*term as usize] = true);
     }
-    let positions = is_used.iter().scan(0, |next, is_used| Some(std::mem::replace(next, *next + u32::from(*is_used))));
+    let positions = is_used
+        .iter()
+        .scan(0, |next, is_used| Some(std::mem::replace(next, *next + u32::from(*is_used))));
     let positions = Vec::from_iter(positions);
     for fact in deletes.iter_mut().chain(inserts.iter_mut()) {
         for_each_term(fact, |term| *term = positions[*term as usize]);
@@ -70,12 +76,17 @@ fn drop_unused_terms(WrittenFacts { terms, ids, points, deletes, inserts }: &mut
     *inserts = inserts.clone();
 }
 
-fn for_each_term(FactRef { subject, predicate, object, graph }: &mut FactRef, each: impl FnMut(&mut u32)) {
+fn for_each_term(
+    FactRef { subject, predicate, object, graph }: &mut FactRef,
+    each: impl FnMut(&mut u32),
+) {
     [subject, predicate, object].into_iter().chain(graph).for_each(each);
 }
 
 fn keep_used<T>(values: &mut Vec<T>, is_used: &[bool]) {
     let mut kept = Vec::with_capacity(is_used.iter().filter(|is_used| **is_used).count());
-    kept.extend(values.drain(..).zip(is_used).filter(|(_, is_used)| **is_used).map(|(value, _)| value));
+    kept.extend(
+        values.drain(..).zip(is_used).filter(|(_, is_used)| **is_used).map(|(value, _)| value),
+    );
     *values = kept;
 }

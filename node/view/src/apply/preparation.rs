@@ -1,7 +1,9 @@
-//! Writes the inserts of one large transaction as segments before it is committed, and finds the rows of its [deletes](super::deletes).
+//! Writes the inserts of one large transaction as segments before it is committed, and finds the
+//! rows of its [deletes](super::deletes).
 //!
-//! The store has each live fact once, and only the commit says which graphs are cleared. So each fact goes to one of two
-//! [`Draft`]s: *new* if the store lacks it, and *present* if the store has it. The commit decides:
+//! The store has each live fact once, and only the commit says which graphs are cleared. So each
+//! fact goes to one of two [`Draft`]s: *new* if the store lacks it, and *present* if the store has
+//! it. The commit decides:
 //!
 //! | the transaction | the view adopts |
 //! | --- | --- |
@@ -9,8 +11,9 @@
 //! | clears none of them, and deletes nothing | the new facts |
 //! | does anything else | nothing |
 //!
-//! Other transactions may insert a new fact meanwhile, or delete a present one. Before each batch and before the commit, their changes
-//! are looked up in the drafts. The graph of such a fact is *disturbed*, and nothing is adopted unless the commit clears it.
+//! Other transactions may insert a new fact meanwhile, or delete a present one. Before each batch
+//! and before the commit, their changes are looked up in the drafts. The graph of such a fact is
+//! *disturbed*, and nothing is adopted unless the commit clears it.
 
 use super::deletes::DeleteDraft;
 use super::facts::{CountChanges, add_counts, counter_of};
@@ -29,9 +32,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Parts in a batch. Those with few facts may have long terms.
 pub(super) const BATCH_PARTS_MAX: usize = 16;
-/// Parts wait in memory until they have this many bytes before compression, even if they do not fill a batch.
+/// Parts wait in memory until they have this many bytes before compression, even if they do not
+/// fill a batch.
 const WAITING_BYTES_MAX: usize = 8 << 20;
-/// A delete finds its row in each order, so it counts as so many facts of a batch. Readers wait for a whole batch.
+/// A delete finds its row in each order, so it counts as so many facts of a batch. Readers wait for
+/// a whole batch.
 const DELETE_WEIGHT: usize = 2;
 /// The graphs and the predicates that are remembered of a transaction, about 40 bytes each.
 const REMEMBERED_MAX: usize = 1 << 17;
@@ -101,7 +106,8 @@ impl Preparation {
         self.new.draft.bytes() + self.present.draft.bytes()
     }
 
-    /// Adds the part at an index, and writes a batch if that is full. Returns false if the drafts must be dropped.
+    /// Adds the part at an index, and writes a batch if that is full. Returns false if the drafts
+    /// must be dropped.
     pub fn add(
         &mut self,
         ranges: &ChecksumRanges,
@@ -112,7 +118,11 @@ impl Preparation {
         self.bodies.insert(index, blake3::hash(body).into());
         self.waiting.push((index, part));
         self.waiting_bytes += Command::bytes_of(body);
-        let facts = self.waiting.iter().map(|(_, part)| DELETE_WEIGHT * part.deletes.len() + part.inserts.len()).sum();
+        let facts = self
+            .waiting
+            .iter()
+            .map(|(_, part)| DELETE_WEIGHT * part.deletes.len() + part.inserts.len())
+            .sum();
         let is_full = self.store.sizes().is_reached(Size::BulkFacts, facts)
             || self.waiting.len() >= BATCH_PARTS_MAX
             || self.waiting_bytes >= WAITING_BYTES_MAX;
@@ -123,7 +133,8 @@ impl Preparation {
         let snapshot = self.store.snapshot();
         let is_usable = self.compare(&snapshot)? && self.write_batch(ranges, &snapshot)?;
         let graphs = self.present_graphs.len() + self.disturbed_graphs.len();
-        Ok(is_usable && graphs + self.new.counts.len() + self.present.counts.len() <= REMEMBERED_MAX)
+        Ok(is_usable
+            && graphs + self.new.counts.len() + self.present.counts.len() <= REMEMBERED_MAX)
     }
 
     /// What the commit can adopt, if anything. All entries before it are applied.
@@ -131,16 +142,20 @@ impl Preparation {
         for (index, _) in &self.waiting {
             self.bodies.remove(index);
         }
-        // A part that was sent twice is in the log twice, and the commit names only one of its entries.
+        // A part that was sent twice is in the log twice, and the commit names only one of its
+        // entries.
         let named = commit.parts.iter().flatten().filter(|index| self.bodies.contains_key(index));
         let parts: BTreeSet<LogIndex> = named.copied().collect();
-        let named_bodies: BTreeSet<&[u8; 32]> = parts.iter().map(|index| &self.bodies[index]).collect();
+        let named_bodies: BTreeSet<&[u8; 32]> =
+            parts.iter().map(|index| &self.bodies[index]).collect();
         let are_named = self.bodies.values().all(|body| named_bodies.contains(body));
         if parts.is_empty() || !are_named || !self.compare(&self.store.snapshot())? {
             return Ok(None);
         }
         let is_cleared = |graph: &TermId| commit.clears.iter().any(|graphs| graphs.matches(graph));
-        let facts = if !self.disturbed_graphs.iter().all(is_cleared) && !is_planted(Bug::StaleDraftAdopted) {
+        let facts = if !self.disturbed_graphs.iter().all(is_cleared)
+            && !is_planted(Bug::StaleDraftAdopted)
+        {
             return Ok(None);
         } else if self.present_graphs.iter().all(is_cleared) {
             vec![self.new, self.present]
@@ -154,8 +169,9 @@ impl Preparation {
         Ok(Some(Prepared { facts, parts, slots: self.slots, deletes }))
     }
 
-    /// Finds the graphs that other transactions have disturbed since the last call. Returns false if their changes are gone, or if
-    /// that would take longer than applying the drafted facts again.
+    /// Finds the graphs that other transactions have disturbed since the last call. Returns false
+    /// if their changes are gone, or if that would take longer than applying the drafted facts
+    /// again.
     fn compare(&mut self, snapshot: &Snapshot) -> Result<bool, StorageError> {
         let applied = snapshot.progress().applied;
         let since = std::mem::replace(&mut self.compared, applied);
@@ -163,9 +179,11 @@ impl Preparation {
             return Ok(false);
         }
         let inserted = Lifetimes { inserted: [since.0 + 1, applied.0], ..Lifetimes::LIVE };
-        let changes = [(&self.new, inserted), (&self.present, Lifetimes::deleted_between(since, applied))];
+        let changes =
+            [(&self.new, inserted), (&self.present, Lifetimes::deleted_between(since, applied))];
         let has_all_subjects = self.store.held().covers(Space::Subject, &Range::ALL);
-        let orders: &[Order] = if has_all_subjects { &[Order::Spog] } else { &[Order::Spog, Order::Opsg] };
+        let orders: &[Order] =
+            if has_all_subjects { &[Order::Spog] } else { &[Order::Spog, Order::Opsg] };
         let mut steps_left = CHANGES_PER_FACT * (self.new.count + self.present.count);
         for (facts, changed) in changes.into_iter().filter(|(facts, _)| facts.count > 0) {
             let draft = facts.draft.snapshot();
@@ -189,8 +207,13 @@ impl Preparation {
         Ok(true)
     }
 
-    /// Drafts the parts that wait. Returns false if a term is missing: the store may have it by the time of the commit.
-    fn write_batch(&mut self, ranges: &ChecksumRanges, snapshot: &Snapshot) -> Result<bool, StorageError> {
+    /// Drafts the parts that wait. Returns false if a term is missing: the store may have it by the
+    /// time of the commit.
+    fn write_batch(
+        &mut self,
+        ranges: &ChecksumRanges,
+        snapshot: &Snapshot,
+    ) -> Result<bool, StorageError> {
         let mut parts = std::mem::take(&mut self.waiting);
         if let Some(deletes) = &mut self.deletes
             && !deletes.add(ranges, snapshot, &parts)?
@@ -201,7 +224,8 @@ impl Preparation {
             self.slots.add(part);
             part.deletes.clear();
         }
-        let (store, drafts) = (&self.store, [self.new.draft.snapshot(), self.present.draft.snapshot()]);
+        let (store, drafts) =
+            (&self.store, [self.new.draft.snapshot(), self.present.draft.snapshot()]);
         let shards = store.cores().try_map(Shard::all(store, &parts), |shard| {
             let writes = Writes::of(ranges, &snapshot.progress().frequent, &parts, shard);
             Classified::of(store, snapshot, &drafts, writes)
@@ -256,7 +280,8 @@ impl<'a> Classified<'a> {
         let (mut new, mut present, mut present_graphs) = (empty(), empty(), BTreeSet::new());
         new.batch.reserve_ids(writes[0].terms());
         for all in writes {
-            let [in_store, in_new, in_present] = [snapshot, &drafts[0], &drafts[1]].map(|of| all.find_in(of));
+            let [in_store, in_new, in_present] =
+                [snapshot, &drafts[0], &drafts[1]].map(|of| all.find_in(of));
             let (in_store, in_new, in_present) = (in_store?, in_new?, in_present?);
             for (i, (fact, writes)) in
                 all.by_fact().enumerate().filter(|(i, _)| in_new[*i].or(in_present[*i]).is_none())

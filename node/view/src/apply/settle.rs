@@ -1,7 +1,8 @@
 //! Completes counters and checksums after changes that take effect at once, whatever their size.
 //!
-//! Such a change leaves a [`Debt`]. A pass then reads the facts that it has changed, a few at a time between other work. The pass writes
-//! nothing until its end, so after a restart it simply begins again.
+//! Such a change leaves a [`Debt`]. A pass then reads the facts that it has changed, a few at a
+//! time between other work. The pass writes nothing until its end, so after a restart it simply
+//! begins again.
 
 use super::applier::{Applied, Applier};
 use super::error::ApplyError;
@@ -9,8 +10,8 @@ use super::facts::{CountChanges, counter_of, write_counts};
 use beam_segments::{Lifetimes, Order};
 use beam_store::checksums::{Checksum, ChecksumRanges, hash_fact};
 use beam_store::{
-    Clear, ClearedGraphs, Cursor, FactVersion, Frequent, Progress, ScanStep, Selection, Snapshot, StorageError,
-    Unsettled,
+    Clear, ClearedGraphs, Cursor, FactVersion, Frequent, Progress, ScanStep, Selection, Snapshot,
+    StorageError, Unsettled,
 };
 use beam_wire::command::CLEARS_MAX;
 use beam_wire::env::Size;
@@ -21,23 +22,28 @@ use std::collections::BTreeSet;
 const CLEARS_UNSETTLED_MAX: usize = 16 * CLEARS_MAX;
 /// So many clears share one pass over the object space.
 const OBJECT_CLEARS_TOGETHER: usize = 1024;
-/// After clears of more facts, that pass is not put off: whoever wants checksums later would wait long for it.
+/// After clears of more facts, that pass is not put off: whoever wants checksums later would wait
+/// long for it.
 const OBJECTS_PUT_OFF_MAX: u64 = 16_384;
-/// With more adopted drafts that are not hashed, entries wait for the pass: merges keep all that is deleted meanwhile.
+/// With more adopted drafts that are not hashed, entries wait for the pass: merges keep all that is
+/// deleted meanwhile.
 const UNHASHED_MAX: usize = 16;
 /// Skipping a page takes as long as hashing so many facts.
 const SKIPPED_PAGE_ROWS: usize = 8;
 
 /// What a pass settles.
 enum Debt {
-    /// The facts of these clears are subtracted from the counters, and from the checksums of the subject space. A view that has all
-    /// subjects finds those of the object space among them.
+    /// The facts of these clears are subtracted from the counters, and from the checksums of the
+    /// subject space. A view that has all subjects finds those of the object space among them.
     Clears(Vec<Clear>),
-    /// Any other view must scan the object space, which has no order by graph. Only checksums depend on that, so it is put off.
+    /// Any other view must scan the object space, which has no order by graph. Only checksums
+    /// depend on that, so it is put off.
     ObjectClears(Vec<Clear>),
-    /// The facts that this entry has inserted are added to the checksums. Their hashes include its index, which no draft knows.
+    /// The facts that this entry has inserted are added to the checksums. Their hashes include its
+    /// index, which no draft knows.
     Unhashed(LogIndex),
-    /// The facts that some frequent pairs had at an index are subtracted from the checksums of the object space.
+    /// The facts that some frequent pairs had at an index are subtracted from the checksums of the
+    /// object space.
     GivenUp(LogIndex, Frequent),
 }
 
@@ -55,26 +61,43 @@ pub(super) struct Sweep {
 }
 
 impl Sweep {
-    fn new(snapshot: Snapshot, debt: Debt, has_all_subjects: bool, ranges: &ChecksumRanges) -> Sweep {
-        let spaces: &[Space] = if has_all_subjects { &[Space::Subject, Space::Object] } else { &[Space::Subject] };
+    fn new(
+        snapshot: Snapshot,
+        debt: Debt,
+        has_all_subjects: bool,
+        ranges: &ChecksumRanges,
+    ) -> Sweep {
+        let spaces: &[Space] =
+            if has_all_subjects { &[Space::Subject, Space::Object] } else { &[Space::Subject] };
         let by_subject = |lifetimes| (Selection::of(Order::Spog, lifetimes), spaces);
         let by_object = |lifetimes| (Selection::of(Order::Opsg, lifetimes), &[Space::Object][..]);
         let selections = match &debt {
-            Debt::Clears(clears) => match named_graphs(clears).filter(|_| snapshot.has_graph_order()) {
-                Some(graphs) => {
-                    let of_graph = |graph| Selection::of(Order::Gspo, deleted_by(clears)).with_prefix(&[graph]);
-                    graphs.into_iter().map(|graph| (of_graph(graph), spaces)).collect()
+            Debt::Clears(clears) => {
+                match named_graphs(clears).filter(|_| snapshot.has_graph_order()) {
+                    Some(graphs) => {
+                        let of_graph = |graph| {
+                            Selection::of(Order::Gspo, deleted_by(clears)).with_prefix(&[graph])
+                        };
+                        graphs.into_iter().map(|graph| (of_graph(graph), spaces)).collect()
+                    }
+                    None => vec![by_subject(deleted_by(clears))],
                 }
-                None => vec![by_subject(deleted_by(clears))],
-            },
+            }
             Debt::ObjectClears(clears) => vec![by_object(deleted_by(clears))],
             Debt::GivenUp(at, frequent) => {
                 let (all, spaces) = by_object(Lifetimes::at(*at));
-                frequent.pairs().iter().map(|pair| (all.with_frequent().with_prefix(pair), spaces)).collect()
+                frequent
+                    .pairs()
+                    .iter()
+                    .map(|pair| (all.with_frequent().with_prefix(pair), spaces))
+                    .collect()
             }
             Debt::Unhashed(at) => {
                 let inserted = Lifetimes { inserted: [at.0; 2], ..Lifetimes::ALL };
-                [by_subject(inserted)].into_iter().chain((!has_all_subjects).then(|| by_object(inserted))).collect()
+                [by_subject(inserted)]
+                    .into_iter()
+                    .chain((!has_all_subjects).then(|| by_object(inserted)))
+                    .collect()
             }
         };
         let (cursors, counts) = Default::default();
@@ -102,13 +125,15 @@ impl Sweep {
     fn add(&mut self, version: FactVersion, ranges: &ChecksumRanges) {
         let (fact, inserted, _) = version;
         match &self.debt {
-            Debt::Clears(clears) | Debt::ObjectClears(clears) if !is_cleared(clears, version) => return,
+            Debt::Clears(clears) | Debt::ObjectClears(clears) if !is_cleared(clears, version) => {
+                return;
+            }
             Debt::Clears(_) => *self.counts.entry(counter_of(&fact)).or_default() -= 1,
             Debt::ObjectClears(_) | Debt::Unhashed(_) | Debt::GivenUp(..) => {}
         }
         let hash = hash_fact(self.snapshot.database(), &fact, inserted);
-        let is_only_by_subject =
-            self.spaces.contains(&Space::Subject) && self.snapshot.progress().frequent.has_fact(&fact);
+        let is_only_by_subject = self.spaces.contains(&Space::Subject)
+            && self.snapshot.progress().frequent.has_fact(&fact);
         let spaces = if is_only_by_subject { &[Space::Subject] } else { self.spaces };
         for range in spaces.iter().filter_map(|space| ranges.find(*space, fact.point(*space))) {
             self.checksums[range].add(hash);
@@ -118,7 +143,12 @@ impl Sweep {
 
 /// The graphs of some clears; none unless all of them have names.
 fn named_graphs(clears: &[Clear]) -> Option<BTreeSet<TermId>> {
-    clears.iter().map(|clear| if let ClearedGraphs::Named(graph) = clear.graphs { Some(graph) } else { None }).collect()
+    clears
+        .iter()
+        .map(
+            |clear| if let ClearedGraphs::Named(graph) = clear.graphs { Some(graph) } else { None },
+        )
+        .collect()
 }
 
 /// The versions that were deleted from the first to the last of at least one clear.
@@ -126,7 +156,8 @@ fn deleted_by(clears: &[Clear]) -> Lifetimes {
     Lifetimes::deleted_between(LogIndex(clears[0].at.0 - 1), clears[clears.len() - 1].at)
 }
 
-/// Whether one of some clears has deleted a version. An entry's clears come first, so it deletes no fact of their graphs singly.
+/// Whether one of some clears has deleted a version. An entry's clears come first, so it deletes no
+/// fact of their graphs singly.
 fn is_cleared(clears: &[Clear], (fact, inserted, deleted): FactVersion) -> bool {
     let first = clears.partition_point(|clear| Some(clear.at) < deleted);
     let mut of_entry = clears[first..].iter().take_while(|clear| Some(clear.at) == deleted);
@@ -136,14 +167,17 @@ fn is_cleared(clears: &[Clear], (fact, inserted, deleted): FactVersion) -> bool 
 impl Applier {
     /// Whether [`Applier::settle`] has work to do now.
     pub fn is_unsettled(&self) -> bool {
-        self.sweep.is_some() || self.unsettled.values().any(|own| self.has_debt(own)) || self.next_search().is_some()
+        self.sweep.is_some()
+            || self.unsettled.values().any(|own| self.has_debt(own))
+            || self.next_search().is_some()
     }
 
     /// Whether debts must be settled before more entries are applied.
     pub fn must_settle(&self) -> bool {
         self.unsettled.values().any(|own| {
             let Unsettled { clears, object_clears, unhashed, .. } = &own.unsettled;
-            clears.len() + object_clears.len() > CLEARS_UNSETTLED_MAX || unhashed.len() > UNHASHED_MAX
+            clears.len() + object_clears.len() > CLEARS_UNSETTLED_MAX
+                || unhashed.len() > UNHASHED_MAX
         })
     }
 
@@ -167,15 +201,20 @@ impl Applier {
 
     fn has_debt(&self, own: &Progress) -> bool {
         let Unsettled { clears, given_up, .. } = &own.unsettled;
-        !clears.is_empty() || given_up.is_some() || self.unhashed(own).is_some() || self.are_objects_due(own)
+        !clears.is_empty()
+            || given_up.is_some()
+            || self.unhashed(own).is_some()
+            || self.are_objects_due(own)
     }
 
-    /// The oldest entry whose facts can be hashed. After a restart, the last one may not have all of them yet.
+    /// The oldest entry whose facts can be hashed. After a restart, the last one may not have all
+    /// of them yet.
     fn unhashed(&self, own: &Progress) -> Option<LogIndex> {
         own.unsettled.unhashed.first().copied().filter(|at| *at <= self.progress.applied)
     }
 
-    /// Whether the pass over the object space can wait no longer. Until it has run, merges keep the facts that it must read.
+    /// Whether the pass over the object space can wait no longer. Until it has run, merges keep the
+    /// facts that it must read.
     fn are_objects_due(&self, own: &Progress) -> bool {
         let clears = &own.unsettled.object_clears;
         let Some(first) = clears.first() else { return false };
@@ -203,19 +242,26 @@ impl Applier {
         }
         Some(match self.unhashed(own) {
             _ if self.are_objects_due(own) => Debt::ObjectClears(unsettled.object_clears.clone()),
-            Some(at) if unsettled.clears.first().is_none_or(|clear| at < clear.at) => Debt::Unhashed(at),
+            Some(at) if unsettled.clears.first().is_none_or(|clear| at < clear.at) => {
+                Debt::Unhashed(at)
+            }
             _ if unsettled.clears.is_empty() => return None,
             _ => Debt::Clears(unsettled.clears.clone()),
         })
     }
 
-    fn finish_sweep(&mut self, Sweep { snapshot, debt, checksums, counts, .. }: Sweep) -> Result<(), ApplyError> {
-        let (store, applied, has_all_subjects) = (self.store.clone(), self.progress.applied, self.has_all_subjects());
+    fn finish_sweep(
+        &mut self,
+        Sweep { snapshot, debt, checksums, counts, .. }: Sweep,
+    ) -> Result<(), ApplyError> {
+        let (store, applied, has_all_subjects) =
+            (self.store.clone(), self.progress.applied, self.has_all_subjects());
         let database = snapshot.database();
         let mut batch = store.batch();
         let (snapshot, mut own) = self.open_database(&mut batch, database);
         write_counts(&mut batch, &snapshot, &counts, &mut own)?;
-        for (range, facts) in checksums.into_iter().enumerate().filter(|(_, facts)| facts.count > 0) {
+        for (range, facts) in checksums.into_iter().enumerate().filter(|(_, facts)| facts.count > 0)
+        {
             match debt {
                 Debt::Clears(_) | Debt::ObjectClears(_) | Debt::GivenUp(..) => {
                     self.changes.remove(applied, range, facts)

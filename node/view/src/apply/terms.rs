@@ -17,7 +17,8 @@ const NOT_PINNED: (DatabaseId, TermId) = (DatabaseId::DEFAULT, TermId::DEFAULT_G
 /// Writes terms.
 pub(super) struct TermWriter {
     store: Store,
-    /// Terms that are known to be pinned in a database: most entries use the same predicates as the previous ones. Each has one place, by its point.
+    /// Terms that are known to be pinned in a database: most entries use the same predicates as the
+    /// previous ones. Each has one place, by its point.
     pinned: Vec<(DatabaseId, TermId)>,
 }
 
@@ -34,8 +35,8 @@ impl TermWriter {
         TermWriter { store, pinned: vec![NOT_PINNED; PINNED_MAX] }
     }
 
-    /// Adds the terms that the view holds. The batch has the facts of the transactions already. Returns false if a transaction
-    /// names a term by an id that the snapshot lacks.
+    /// Adds the terms that the view holds. The batch has the facts of the transactions already.
+    /// Returns false if a transaction names a term by an id that the snapshot lacks.
     pub fn write(
         &mut self,
         batch: &mut Batch<'_>,
@@ -47,12 +48,15 @@ impl TermWriter {
 
         let tasks = transactions.chunks(transactions_per_task(&self.store, transactions));
         let mut has_all = true;
-        for Lacking { terms, encoded } in self.store.cores().map(tasks, |some| self.lacking(batch, some)) {
+        for Lacking { terms, encoded } in
+            self.store.cores().map(tasks, |some| self.lacking(batch, some))
+        {
             for (id, gap, bytes) in terms {
                 match bytes {
                     Some(bytes) => batch.fill(gap, &encoded[bytes]),
                     None if batch.is_filled(gap) => {}
-                    // The transaction has read it. If its writer was wrong about that, the id stays without a term.
+                    // The transaction has read it. If its writer was wrong about that, the id stays
+                    // without a term.
                     None => match snapshot.term(&id)? {
                         Some(text) => batch.fill(gap, &text),
                         None => {
@@ -69,11 +73,18 @@ impl TermWriter {
     fn lacking(&self, batch: &Batch<'_>, transactions: &Transactions) -> Lacking {
         let mut lacking = Lacking::default();
         for (_, transaction) in transactions {
-            for (position, (id, point)) in transaction.ids.iter().zip(&transaction.points).enumerate() {
+            for (position, (id, point)) in
+                transaction.ids.iter().zip(&transaction.points).enumerate()
+            {
                 let term = transaction.terms.get(position);
-                // With its own copy, a view evaluates expressions on a literal. No reader depends on such a copy.
-                let is_wanted = self.store.held().contains(Space::Term, *point) || id.is_literal() && term.is_some();
-                let Some(gap) = (is_wanted && !id.is_inline()).then(|| batch.gap_of(id)).flatten() else { continue };
+                // With its own copy, a view evaluates expressions on a literal. No reader depends
+                // on such a copy.
+                let is_wanted = self.store.held().contains(Space::Term, *point)
+                    || id.is_literal() && term.is_some();
+                let Some(gap) = (is_wanted && !id.is_inline()).then(|| batch.gap_of(id)).flatten()
+                else {
+                    continue;
+                };
                 let start = lacking.encoded.len();
                 term.into_iter().for_each(|term| codec::append(term, &mut lacking.encoded));
                 lacking.terms.push((*id, gap, term.map(|_| start..lacking.encoded.len())));
@@ -86,8 +97,12 @@ impl TermWriter {
         for ((must_pin, id), point) in
             self.pins_of(transaction).into_iter().zip(&transaction.ids).zip(&transaction.points)
         {
-            let is_wanted = must_pin && !id.is_inline() && self.store.held().contains(Space::Term, *point);
-            if is_wanted && std::mem::replace(self.pinned_place(database, id), (database, *id)) != (database, *id) {
+            let is_wanted =
+                must_pin && !id.is_inline() && self.store.held().contains(Space::Term, *point);
+            if is_wanted
+                && std::mem::replace(self.pinned_place(database, id), (database, *id))
+                    != (database, *id)
+            {
                 batch.pin(id);
             }
         }
@@ -111,7 +126,8 @@ impl TermWriter {
                 if is_planted(Bug::PinForgotten) && is_predicate_or_graph {
                     continue;
                 }
-                pins[term as usize] |= held.must_pin(transaction.points[term as usize], is_predicate_or_graph);
+                pins[term as usize] |=
+                    held.must_pin(transaction.points[term as usize], is_predicate_or_graph);
             }
         }
         pins

@@ -1,15 +1,17 @@
-//! Compares copied data with all replicas once the view serves, because the source may have had undetected damage.
+//! Compares copied data with all replicas once the view serves, because the source may have had
+//! undetected damage.
 //!
-//! A view's checksums cover what it has applied, and do not show what its disk loses later. But a copy is read from the
-//! source's disk. So the checksums of the copy are compared with those of all replicas:
+//! A view's checksums cover what it has applied, and do not show what its disk loses later. But a
+//! copy is read from the source's disk. So the checksums of the copy are compared with those of all
+//! replicas:
 //!
-//! - If only this view differs, it stops. The replicas scan their disks, so that a damaged one is found and rebuilt,
-//!   too, and this view copies again.
-//! - If some replicas differ, but not only this view, all of them scan their disks: several may have copied from the
-//!   same damaged view. If one is damaged, this copy may come from it and is repeated, unless no other replica is left
-//!   to compare with.
-//! - If all agree, the copy is accepted. Until then the store is marked as not compared, and a view that stops earlier
-//!   repeats the comparison after its next start.
+//! - If only this view differs, it stops. The replicas scan their disks, so that a damaged one is
+//!   found and rebuilt, too, and this view copies again.
+//! - If some replicas differ, but not only this view, all of them scan their disks: several may
+//!   have copied from the same damaged view. If one is damaged, this copy may come from it and is
+//!   repeated, unless no other replica is left to compare with.
+//! - If all agree, the copy is accepted. Until then the store is marked as not compared, and a view
+//!   that stops earlier repeats the comparison after its next start.
 //!
 //! An image brings the checksums of its source along, so the view first scans its own disk.
 
@@ -30,8 +32,8 @@ use std::time::Duration;
 const COMPARE_WITHIN: Duration = Duration::from_secs(60);
 /// After this time, replicas that have not answered are asked again.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
-/// How long replicas may take to scan their disks: enough for several hundred million facts each, at the rate of a
-/// scan.
+/// How long replicas may take to scan their disks: enough for several hundred million facts each,
+/// at the rate of a scan.
 const SCAN_WITHIN: Duration = Duration::from_secs(3600);
 
 /// The results of comparing this view's copied data since the view started.
@@ -40,7 +42,8 @@ pub enum CopyCheck {
     /// No comparison has failed, or a later copy was accepted.
     #[default]
     Clean,
-    /// The copy is wrong. Its source may be damaged, so replicas must scan their disks before the next copy.
+    /// The copy is wrong. Its source may be damaged, so replicas must scan their disks before the
+    /// next copy.
     ScanDue,
     /// Replicas have scanned their disks, and the data is copied again.
     CopiedAgain,
@@ -57,9 +60,9 @@ impl CopyCheck {
     }
 }
 
-/// If the view's data was copied and not compared since, waits until the view serves, and compares it. If the copy is
-/// wrong, the view fails, so that it copies again. That happens only once: if the second copy is wrong, too, a third
-/// would be no better, and an operator must look.
+/// If the view's data was copied and not compared since, waits until the view serves, and compares
+/// it. If the copy is wrong, the view fails, so that it copies again. That happens only once: if
+/// the second copy is wrong, too, a third would be no better, and an operator must look.
 pub async fn compare(service: ViewService, cluster: ClusterContext, check: Arc<Mutex<CopyCheck>>) {
     let (env, status, store) = (service.env.clone(), service.status.clone(), service.store.clone());
     if !store.awaits_comparison() {
@@ -76,12 +79,18 @@ pub async fn compare(service: ViewService, cluster: ClusterContext, check: Arc<M
     if store.awaits_scan() && !scan_image(&service, &check).await {
         return;
     }
-    let this = Compared { env: &env, views: cluster.views(&env), node: &cluster.node, serves: status.serves() };
+    let this = Compared {
+        env: &env,
+        views: cluster.views(&env),
+        node: &cluster.node,
+        serves: status.serves(),
+    };
     let report = verify(&env, &this.views, false, env.now() + COMPARE_WITHIN).await;
     for (node, why) in &report.missing {
         tracing::info!("the copied data could not be compared with {node}: {why}");
     }
-    let about_us: Vec<&Finding> = report.findings.iter().filter(|finding| this.is_about(finding)).collect();
+    let about_us: Vec<&Finding> =
+        report.findings.iter().filter(|finding| this.is_about(finding)).collect();
     let check = || check.lock().expect("no holder panics");
     if let Some(finding) = about_us.iter().find(|finding| finding.wrong.contains(this.node)) {
         let error = ViewError::CopyDiffers((*finding).clone());
@@ -91,13 +100,18 @@ pub async fn compare(service: ViewService, cluster: ClusterContext, check: Arc<M
         }
         tracing::error!("{error}, though it was copied again. Run `beam verify --scan`");
     } else if let Some(finding) = about_us.first() {
-        tracing::warn!("replicas differ from this view's copied data: all scan their disks now: {finding}");
+        tracing::warn!(
+            "replicas differ from this view's copied data: all scan their disks now: {finding}"
+        );
         let may_copy_again = *check() == CopyCheck::Clean;
         if let Some(error) = this.after_scan(finding, may_copy_again, &cluster).await {
             *check() = CopyCheck::CopiedAgain;
             return status.fail(error);
         }
-        tracing::error!("replicas differ, and it is unknown which one is wrong: {finding}. Run `beam verify --scan`");
+        tracing::error!(
+            "replicas differ, and it is unknown which one is wrong: {finding}. Run `beam verify \
+             --scan`"
+        );
         return;
     } else {
         tracing::info!("the copied data agrees with {} replicas", report.compared.len());
@@ -109,8 +123,8 @@ pub async fn compare(service: ViewService, cluster: ClusterContext, check: Arc<M
     }
 }
 
-/// Compares the data of an image with the checksums that came with it. Returns whether they agree. If not, the view has failed,
-/// and its source is as damaged.
+/// Compares the data of an image with the checksums that came with it. Returns whether they agree.
+/// If not, the view has failed, and its source is as damaged.
 async fn scan_image(service: &ViewService, check: &Mutex<CopyCheck>) -> bool {
     let set = |next| std::mem::replace(&mut *check.lock().expect("no holder panics"), next);
     // Set before the scan, because a failure of the view ends this task.
@@ -136,11 +150,16 @@ struct Compared<'a> {
 
 impl Compared<'_> {
     /// Has all replicas scan their disks. Returns an error if this view must copy again.
-    async fn after_scan(&self, finding: &Finding, may_copy_again: bool, cluster: &ClusterContext) -> Option<ViewError> {
+    async fn after_scan(
+        &self,
+        finding: &Finding,
+        may_copy_again: bool,
+        cluster: &ClusterContext,
+    ) -> Option<ViewError> {
         let damaged = scan_replicas(self.env, cluster).await;
         while may_copy_again && !damaged.is_empty() {
-            // Damaged replicas no longer answer. If none of the others differs, this copy is kept: it may be the only
-            // one left.
+            // Damaged replicas no longer answer. If none of the others differs, this copy is kept:
+            // it may be the only one left.
             let left = verify(self.env, &self.views, false, self.env.now() + COMPARE_WITHIN).await;
             if let Some(finding) = left.findings.iter().find(|finding| self.is_about(finding)) {
                 return Some(ViewError::CopyOfDamaged(finding.clone()));
@@ -157,7 +176,9 @@ impl Compared<'_> {
     /// Whether a finding concerns ranges that this view holds, and checksums that it has returned.
     fn is_about(&self, finding: &Finding) -> bool {
         let ours = |served: &Served| {
-            let holds = |s: &Served| s.space == served.space && s.range.intersect(&served.range) == Some(served.range);
+            let holds = |s: &Served| {
+                s.space == served.space && s.range.intersect(&served.range) == Some(served.range)
+            };
             self.serves.iter().any(holds)
         };
         matches!(finding.what, What::Live | What::Verdicts)
@@ -172,5 +193,10 @@ pub async fn scan_replicas(env: &Env, cluster: &ClusterContext) -> BTreeSet<Name
     for finding in &report.findings {
         tracing::error!("all replicas have scanned their disks: {finding}");
     }
-    report.findings.into_iter().filter(Finding::is_damage).flat_map(|finding| finding.wrong).collect()
+    report
+        .findings
+        .into_iter()
+        .filter(Finding::is_damage)
+        .flat_map(|finding| finding.wrong)
+        .collect()
 }

@@ -32,10 +32,20 @@ pub struct CutCopy<'a, V> {
 pub type CutFiles = Vec<DatabaseCut<Download>>;
 
 impl<V: Views> CutCopy<'_, V> {
-    async fn fetch_files(&self, source: &View, at: Version, wanted: Vec<Served>) -> Result<CutFiles, ImageError> {
+    async fn fetch_files(
+        &self,
+        source: &View,
+        at: Version,
+        wanted: Vec<Served>,
+    ) -> Result<CutFiles, ImageError> {
         let CutCopy { env, views, store, serves, report } = *self;
-        let request =
-            ViewCut { serves: source.status.serves.clone(), layout: LAYOUT, at, wanted, receiver: serves.to_vec() };
+        let request = ViewCut {
+            serves: source.status.serves.clone(),
+            layout: LAYOUT,
+            at,
+            wanted,
+            receiver: serves.to_vec(),
+        };
         // The source keeps the files for as long as this call is open.
         let mut chunks = views.call(source, Asking::Copy, request, env.now() + COPY_WITHIN);
 
@@ -53,8 +63,12 @@ impl<V: Views> CutCopy<'_, V> {
                 }
                 CutChunk::Segment(file) if file.is_valid() => files.push(file),
                 CutChunk::Segment(_) => return Err(invalid("invalid hashes of a file").into()),
-                CutChunk::Database(database, summary) => summaries.push((database, files.len(), summary)),
-                CutChunk::End(summary) => break summaries.push((DatabaseId::DEFAULT, files.len(), summary)),
+                CutChunk::Database(database, summary) => {
+                    summaries.push((database, files.len(), summary))
+                }
+                CutChunk::End(summary) => {
+                    break summaries.push((DatabaseId::DEFAULT, files.len(), summary));
+                }
             }
         }
 
@@ -62,7 +76,9 @@ impl<V: Views> CutCopy<'_, V> {
         let downloads = env.blocking(move || into.add_downloads(&files)).await?;
         for download in &downloads {
             let sources = std::slice::from_ref(source);
-            Fetcher { env, views, store }.fetch_file(download, sources, || report(FACTS_PER_BLOCK / 2)).await?;
+            Fetcher { env, views, store }
+                .fetch_file(download, sources, || report(FACTS_PER_BLOCK / 2))
+                .await?;
         }
 
         let mut first = 0;
@@ -86,7 +102,8 @@ impl<V: Views> Cuts<StoreTarget> for CutCopy<'_, V> {
         Box::pin(async move {
             match self.fetch_files(source, at, wanted).await {
                 Ok(files) => {
-                    let oldest = files.iter().map(|cut| cut.summary.oldest).min().unwrap_or_default();
+                    let oldest =
+                        files.iter().map(|cut| cut.summary.oldest).min().unwrap_or_default();
                     Ok(Ok(ReceivedCut { oldest, files }))
                 }
                 Err(ImageError::Source(why)) => Ok(Err(why)),
@@ -95,7 +112,11 @@ impl<V: Views> Cuts<StoreTarget> for CutCopy<'_, V> {
         })
     }
 
-    fn adopt(&self, files: CutFiles, progress: Unfinished) -> BoxFuture<'_, Result<(), StorageError>> {
+    fn adopt(
+        &self,
+        files: CutFiles,
+        progress: Unfinished,
+    ) -> BoxFuture<'_, Result<(), StorageError>> {
         reached(Branch::ViewCopiedCut);
         let store = self.store.clone();
         Box::pin(self.env.blocking(move || store.adopt_cut(files, &progress)))

@@ -1,7 +1,9 @@
-//! Copies the image of a replica that holds the same ranges: its files as they are, and its manifest.
+//! Copies the image of a replica that holds the same ranges: its files as they are, and its
+//! manifest.
 //!
-//! One replica sends the manifest and names the files. Their blocks come from all replicas that have the same file. If the copy
-//! fails, the next one asks for a new image, and fetches only the blocks that are not on the disk yet.
+//! One replica sends the manifest and names the files. Their blocks come from all replicas that
+//! have the same file. If the copy fails, the next one asks for a new image, and fetches only the
+//! blocks that are not on the disk yet.
 
 use crate::verdicts::evict::log_needed_after;
 use beam_remote::copy::error::{COPY_WITHIN, SILENCE_MAX, silent};
@@ -17,7 +19,8 @@ use futures::stream::FuturesUnordered;
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// Blocks that are requested from one replica at a time: 4 MiB, enough for the default rate at a round trip of 120 ms.
+/// Blocks that are requested from one replica at a time: 4 MiB, enough for the default rate at a
+/// round trip of 120 ms.
 const BLOCKS_IN_FLIGHT: usize = 8;
 
 /// A block may wait for the rate limit behind those of other replicas.
@@ -34,14 +37,19 @@ pub enum ImageError {
     Source(#[from] CallError),
 }
 
-/// The chunks of the image of a saved snapshot: its files, the bytes of its manifest as the values of rows, and the index after which
-/// it needs the log.
+/// The chunks of the image of a saved snapshot: its files, the bytes of its manifest as the values
+/// of rows, and the index after which it needs the log.
 pub fn chunks_of(saved: &Snapshot) -> Result<Vec<ImageChunk>, StorageError> {
-    let mut chunks: Vec<_> = saved.files().map(|file| ImageChunk::Segment(file.hashes().clone())).collect();
+    let mut chunks: Vec<_> =
+        saved.files().map(|file| ImageChunk::Segment(file.hashes().clone())).collect();
     let mut manifest = Bytes::from(Image::encode(saved));
     while !manifest.is_empty() {
         let is_long = saved.sizes().is_exceeded(Size::ImageChunkBytes, manifest.len());
-        let bytes = manifest.split_to(if is_long { saved.sizes().get(Size::ImageChunkBytes) } else { manifest.len() });
+        let bytes = manifest.split_to(if is_long {
+            saved.sizes().get(Size::ImageChunkBytes)
+        } else {
+            manifest.len()
+        });
         chunks.push(ImageChunk::Rows { table: 0, rows: vec![(Bytes::new(), bytes)] });
     }
     chunks.push(ImageChunk::End { progress: codec::encode(&log_needed_after(saved)?).into() });
@@ -60,8 +68,13 @@ pub struct Description {
     pub needs_log_after: LogIndex,
 }
 
-/// Asks a view for its image. The view keeps the files for as long as blocks of them are asked for every few minutes.
-pub async fn describe(env: &Env, views: &impl Views, source: &View) -> Result<Description, CallError> {
+/// Asks a view for its image. The view keeps the files for as long as blocks of them are asked for
+/// every few minutes.
+pub async fn describe(
+    env: &Env,
+    views: &impl Views,
+    source: &View,
+) -> Result<Description, CallError> {
     let request = ViewImage { serves: source.status.serves.clone(), layout: LAYOUT };
     let mut chunks = views.call(source, Asking::Copy, request, env.now() + COPY_WITHIN);
     let (mut files, mut manifest) = (Vec::new(), Vec::new());
@@ -69,11 +82,17 @@ pub async fn describe(env: &Env, views: &impl Views, source: &View) -> Result<De
         let chunk = env.timeout(SILENCE_MAX, chunks.next()).await.map_err(|_| silent())?;
         match chunk.ok_or_else(|| invalid("an incomplete image"))?? {
             ImageChunk::Segment(file) if file.is_valid() => files.push(file),
-            ImageChunk::Segment(_) | ImageChunk::History(_) => return Err(invalid("invalid hashes of a file")),
-            ImageChunk::Rows { rows, .. } => rows.iter().for_each(|(_, bytes)| manifest.extend_from_slice(bytes)),
+            ImageChunk::Segment(_) | ImageChunk::History(_) => {
+                return Err(invalid("invalid hashes of a file"));
+            }
+            ImageChunk::Rows { rows, .. } => {
+                rows.iter().for_each(|(_, bytes)| manifest.extend_from_slice(bytes))
+            }
             ImageChunk::End { progress } => {
-                let decoded = Image::decode(&manifest, files.len()).zip(codec::decode(&progress).ok());
-                let (image, needs_log_after) = decoded.ok_or_else(|| invalid("an invalid manifest"))?;
+                let decoded =
+                    Image::decode(&manifest, files.len()).zip(codec::decode(&progress).ok());
+                let (image, needs_log_after) =
+                    decoded.ok_or_else(|| invalid("an invalid manifest"))?;
                 return Ok(Description { files, manifest, image, needs_log_after });
             }
         }
@@ -91,7 +110,11 @@ pub async fn fetch_block(
     let request = ViewBlock { serves: source.status.serves.clone(), file: id, block: block as u32 };
     let mut replies = views.call(source, Asking::Copy, request, env.now() + BLOCK_WITHIN);
     let bytes = replies.next().await.ok_or_else(|| invalid("no block"))??.bytes;
-    if is_block(file, block, &bytes) { Ok(bytes) } else { Err(invalid("a block with a wrong hash")) }
+    if is_block(file, block, &bytes) {
+        Ok(bytes)
+    } else {
+        Err(invalid("a block with a wrong hash"))
+    }
 }
 
 /// An image whose files are still to be fetched.
@@ -107,21 +130,34 @@ pub struct ImageCopy<'a, V> {
 
 impl<'a, V: Views> ImageCopy<'a, V> {
     /// Asks a replica for its image, for an empty store.
-    pub async fn begin(env: &'a Env, views: &'a V, source: &View, store: &'a Store) -> Result<Self, ImageError> {
-        let Description { files, image, needs_log_after, .. } = describe(env, views, source).await?;
+    pub async fn begin(
+        env: &'a Env,
+        views: &'a V,
+        source: &View,
+        store: &'a Store,
+    ) -> Result<Self, ImageError> {
+        let Description { files, image, needs_log_after, .. } =
+            describe(env, views, source).await?;
         Ok(ImageCopy { env, views, store, files, image, needs_log_after })
     }
 
-    /// Fetches the files from those of `sources` that have them. After each block, `report` is called with about how many facts
-    /// it has. Afterwards the store has applied the log up to the returned index.
-    pub async fn finish(self, sources: &[View], mut report: impl FnMut(u64)) -> Result<LogIndex, ImageError> {
+    /// Fetches the files from those of `sources` that have them. After each block, `report` is
+    /// called with about how many facts it has. Afterwards the store has applied the log up to the
+    /// returned index.
+    pub async fn finish(
+        self,
+        sources: &[View],
+        mut report: impl FnMut(u64),
+    ) -> Result<LogIndex, ImageError> {
         let (files, progress) = (self.files.clone(), self.image.progress().clone());
         let blocks: u64 = files.iter().map(|file| file.blocks.len() as u64).sum();
         let store = self.store.clone();
         let downloads = self.env.blocking(move || store.downloads(&files)).await?;
         for download in &downloads {
             let fetcher = Fetcher { env: self.env, views: self.views, store: self.store };
-            fetcher.fetch_file(download, sources, || report(progress.facts.div_ceil(blocks))).await?;
+            fetcher
+                .fetch_file(download, sources, || report(progress.facts.div_ceil(blocks)))
+                .await?;
         }
         let (store, image) = (self.store.clone(), self.image);
         self.env.blocking(move || store.finish_image(image, &downloads)).await?;
@@ -146,7 +182,8 @@ impl<V: Views> Fetcher<'_, V> {
     ) -> Result<(), ImageError> {
         let (file, found) = (download.hashes().id(), download.clone());
         let mut missing = VecDeque::from(self.env.blocking_aside(move || found.missing()).await?);
-        let mut idle: VecDeque<usize> = (0..BLOCKS_IN_FLIGHT).flat_map(|_| 0..sources.len()).collect();
+        let mut idle: VecDeque<usize> =
+            (0..BLOCKS_IN_FLIGHT).flat_map(|_| 0..sources.len()).collect();
         let (mut fetching, mut failure) = (FuturesUnordered::new(), None);
         loop {
             let count = idle.len().min(missing.len());
@@ -179,7 +216,8 @@ impl<V: Views> Fetcher<'_, V> {
         source: &View,
     ) -> Result<(), ImageError> {
         wait_for_room(self.env, || self.store.has_room(Reserve::Copying)).await;
-        let bytes = fetch_block(self.env, self.views, source, (download.hashes(), file), block).await?;
+        let bytes =
+            fetch_block(self.env, self.views, source, (download.hashes(), file), block).await?;
         let download = download.clone();
         self.env.blocking_aside(move || download.put(block, &bytes)).await?;
         Ok(())

@@ -14,8 +14,8 @@ use bytes::Bytes;
 /// Pieces of the verdict checkpoint are written in batches of this size.
 const CHECKPOINT_BYTES: usize = 4 << 20;
 
-/// Fills the empty store `new` with what `old` held at an index. It gets the old verdict checkpoint unless that is of a later index.
-/// `report` is called with the number of records after each write.
+/// Fills the empty store `new` with what `old` held at an index. It gets the old verdict checkpoint
+/// unless that is of a later index. `report` is called with the number of records after each write.
 pub async fn roll_back(
     env: &Env,
     old: &Store,
@@ -50,7 +50,8 @@ pub async fn roll_back(
     .await
 }
 
-/// Adds to `new` what `old` held of a range at an index. `report` is called with the number of records after each write.
+/// Adds to `new` what `old` held of a range at an index. `report` is called with the number of
+/// records after each write.
 async fn copy_range(
     env: &Env,
     old: &Store,
@@ -63,7 +64,8 @@ async fn copy_range(
     while let Some(key) = next {
         wait_for_room(env, || new.has_room(Reserve::Copying)).await;
         let (from, into) = (old.clone(), new.clone());
-        let (records, rest) = env.blocking_aside(move || copy_some(&from, &into, served, at, key)).await?;
+        let (records, rest) =
+            env.blocking_aside(move || copy_some(&from, &into, served, at, key)).await?;
         report(records);
         next = rest;
     }
@@ -75,7 +77,9 @@ pub fn copy_checkpoint(old: &Store, new: &Store, to: LogIndex) -> Result<(), Sto
     // An interrupted copy may have left that of a replica.
     new.remove_checkpoint()?;
     let snapshot = old.snapshot();
-    let Some(at) = checkpoint::version(&snapshot)?.filter(|at| at.index <= to) else { return Ok(()) };
+    let Some(at) = checkpoint::version(&snapshot)?.filter(|at| at.index <= to) else {
+        return Ok(());
+    };
     let mut pieces = snapshot.checkpoint_pieces(&[]);
     loop {
         let mut chunk = pieces.chunk(CHECKPOINT_BYTES)?;
@@ -88,7 +92,8 @@ pub fn copy_checkpoint(old: &Store, new: &Store, to: LogIndex) -> Result<(), Sto
     }
 }
 
-/// Copies one segment's worth of facts or terms from a key on. Returns their number, and the key to continue from.
+/// Copies one segment's worth of facts or terms from a key on. Returns their number, and the key to
+/// continue from.
 fn copy_some(
     old: &Store,
     new: &Store,
@@ -101,7 +106,9 @@ fn copy_some(
     while let Some(from) = next.clone().filter(|_| !received.is_enough(new.sizes())) {
         let slice = Slice::read(&old.snapshot(), served.space, from, None, served.range)?;
         for chunk in slice.chunks(&wanted, old.sizes()) {
-            received.add(chunk, at, served).map_err(|invalid| StorageError::Damaged(invalid.to_string()))?;
+            received
+                .add(chunk, at, served)
+                .map_err(|invalid| StorageError::Damaged(invalid.to_string()))?;
         }
         next = slice.of.to;
     }

@@ -1,13 +1,14 @@
 //! One scan of this view's data, shared by all views that copy from it.
 //!
-//! A subscriber joins at the current position of the scan, says which keys it lacks, and leaves when it has them all.
-//! Keys that the scan has already passed are sent in the next round. Each subscriber has a small buffer. While that is
-//! full, the scan skips the subscriber, which gets the missed keys in a later round. So a slow subscriber delays no
-//! other.
+//! A subscriber joins at the current position of the scan, says which keys it lacks, and leaves
+//! when it has them all. Keys that the scan has already passed are sent in the next round. Each
+//! subscriber has a small buffer. While that is full, the scan skips the subscriber, which gets the
+//! missed keys in a later round. So a slow subscriber delays no other.
 //!
-//! The scan runs while there are subscribers, and skips keys that none of them lacks. It reads in slices of a few
-//! milliseconds, each from a snapshot of its own, so that it never keeps old data on the disk. The rate limit counts
-//! bytes read even if few of them are sent, so that look-ups stay fast. The databases that have subscribers take turns.
+//! The scan runs while there are subscribers, and skips keys that none of them lacks. It reads in
+//! slices of a few milliseconds, each from a snapshot of its own, so that it never keeps old data
+//! on the disk. The rate limit counts bytes read even if few of them are sent, so that look-ups
+//! stay fast. The databases that have subscribers take turns.
 
 use super::slice::{Slice, Wanted, wire_bytes};
 use crate::error::ViewError;
@@ -78,13 +79,27 @@ pub struct Subscription {
 }
 
 impl SharedScan {
-    /// The scan is idle until there is a subscriber. It reads at most `bytes_per_second`, and sends at most as many to
-    /// all subscribers together.
-    pub fn new(env: Env, store: Store, status: Arc<SharedStatus>, bytes_per_second: Option<u64>) -> SharedScan {
+    /// The scan is idle until there is a subscriber. It reads at most `bytes_per_second`, and sends
+    /// at most as many to all subscribers together.
+    pub fn new(
+        env: Env,
+        store: Store,
+        status: Arc<SharedStatus>,
+        bytes_per_second: Option<u64>,
+    ) -> SharedScan {
         let due = Mutex::new(env.now());
-        let scans = Space::ALL.map(|_| SpaceScan { state: Mutex::default(), changed: Notify::new() });
+        let scans =
+            Space::ALL.map(|_| SpaceScan { state: Mutex::default(), changed: Notify::new() });
         SharedScan {
-            shared: Arc::new(Shared { env, store, status, scans, bytes_per_second, due, slices: AtomicU64::new(0) }),
+            shared: Arc::new(Shared {
+                env,
+                store,
+                status,
+                scans,
+                bytes_per_second,
+                due,
+                slices: AtomicU64::new(0),
+            }),
         }
     }
 
@@ -100,13 +115,18 @@ impl SharedScan {
             !std::mem::replace(&mut state.running, true)
         };
         if starts {
-            self.shared.env.tasks().serve("view.shared_scan", run(self.shared.clone(), space)).detach();
+            self.shared
+                .env
+                .tasks()
+                .serve("view.shared_scan", run(self.shared.clone(), space))
+                .detach();
         }
         scan.changed.notify_one();
         Subscription { shared: self.shared.clone(), space, buffer: receiver }
     }
 
-    /// Counts bytes that are sent beside the scan towards its rate limit, and waits until that allows more.
+    /// Counts bytes that are sent beside the scan towards its rate limit, and waits until that
+    /// allows more.
     pub async fn pace(&self, bytes: u64) {
         self.shared.pace(bytes).await;
     }
@@ -170,7 +190,8 @@ struct Position {
 
 /// What the scan does next.
 enum Next {
-    /// Read this interval, for the subscribers that have space in their buffers: their ids, and what they want.
+    /// Read this interval, for the subscribers that have space in their buffers: their ids, and
+    /// what they want.
     Read(KeyInterval, Vec<(u64, Wanted)>),
     /// All buffers are full.
     Wait,
@@ -186,32 +207,45 @@ impl SpaceScan {
     /// What to read next: in the next database, from its position on, or else from the start.
     fn next(&self, position: &mut Position) -> Next {
         let mut state = self.state();
-        state.subscribers.retain(|subscriber| !subscriber.buffer.is_closed() && !subscriber.wanted.keys.is_empty());
+        state.subscribers.retain(|subscriber| {
+            !subscriber.buffer.is_closed() && !subscriber.wanted.keys.is_empty()
+        });
         if state.subscribers.is_empty() {
             state.running = false;
             return Next::Finish;
         }
-        let mut ready: Vec<&Subscriber> = state.subscribers.iter().filter(|s| s.buffer.capacity() > 0).collect();
-        let in_turn = ready.iter().map(|s| s.database).min_by_key(|next| (*next <= position.database, *next));
+        let mut ready: Vec<&Subscriber> =
+            state.subscribers.iter().filter(|s| s.buffer.capacity() > 0).collect();
+        let in_turn =
+            ready.iter().map(|s| s.database).min_by_key(|next| (*next <= position.database, *next));
         position.database = in_turn.unwrap_or(position.database);
         ready.retain(|subscriber| subscriber.database == position.database);
 
         let key = position.keys.get(&position.database).map_or(&[][..], |key| key);
-        let lowest = |from: &[u8]| ready.iter().filter_map(|subscriber| subscriber.wanted.keys.next_from(from)).min();
+        let lowest = |from: &[u8]| {
+            ready.iter().filter_map(|subscriber| subscriber.wanted.keys.next_from(from)).min()
+        };
         let Some(from) = lowest(key).or_else(|| lowest(&[])) else { return Next::Wait };
         // Read until no subscriber that wants this key wants the keys after it.
         let here = KeyInterval { from: from.clone(), to: None };
         let ends = ready.iter().map(|subscriber| subscriber.wanted.keys.within(&here));
-        let ends: Option<Vec<Bytes>> = ends.flatten().filter(|i| i.from == from).map(|i| i.to).collect();
+        let ends: Option<Vec<Bytes>> =
+            ends.flatten().filter(|i| i.from == from).map(|i| i.to).collect();
         let window = KeyInterval { from, to: ends.and_then(|ends| ends.into_iter().max()) };
-        Next::Read(window, ready.iter().map(|subscriber| (subscriber.id, subscriber.wanted.clone())).collect())
+        Next::Read(
+            window,
+            ready.iter().map(|subscriber| (subscriber.id, subscriber.wanted.clone())).collect(),
+        )
     }
 
     /// Sends each subscriber its records of a slice.
     fn send(&self, records: Vec<(u64, Records)>) {
         let mut state = self.state();
         for (id, records) in records {
-            let Some(at) = state.subscribers.iter().position(|subscriber| subscriber.id == id) else { continue };
+            let Some(at) = state.subscribers.iter().position(|subscriber| subscriber.id == id)
+            else {
+                continue;
+            };
             let subscriber = &mut state.subscribers[at];
             for done in records.iter().flatten().filter_map(|chunk| chunk.done.as_ref()) {
                 subscriber.wanted.keys.remove(done);
@@ -226,8 +260,8 @@ impl SpaceScan {
     }
 }
 
-/// Cleans up if the task of the scan panics: the present subscribers get an error and copy from other replicas, and the
-/// next subscriber starts the scan again.
+/// Cleans up if the task of the scan panics: the present subscribers get an error and copy from
+/// other replicas, and the next subscriber starts the scan again.
 struct Running<'a> {
     scan: &'a SpaceScan,
     finished: bool,
@@ -241,7 +275,8 @@ impl Drop for Running<'_> {
         let mut state = self.scan.state();
         state.running = false;
         for subscriber in state.subscribers.drain(..) {
-            // If the buffer is full, the subscriber instead sees that the stream ends while keys are missing.
+            // If the buffer is full, the subscriber instead sees that the stream ends while keys
+            // are missing.
             let _ = subscriber.buffer.try_send(Err(Refusal::ScanAborted));
         }
     }
@@ -266,12 +301,15 @@ async fn run(shared: Arc<Shared>, space: Space) {
         };
         let store = shared.store.of(position.database);
         let ids: Vec<u64> = subscribers.iter().map(|(id, _)| *id).collect();
-        let read = shared.env.blocking_aside(move || read(&store, space, window, subscribers)).await;
+        let read =
+            shared.env.blocking_aside(move || read(&store, space, window, subscribers)).await;
         let Read { next, records, bytes } = match read {
             Ok(read) => read,
             Err(error) => {
                 let error = Arc::new(ViewError::from(error));
-                scan.send(ids.into_iter().map(|id| (id, Err(Refusal::Failed(error.clone())))).collect());
+                scan.send(
+                    ids.into_iter().map(|id| (id, Err(Refusal::Failed(error.clone())))).collect(),
+                );
                 shared.status.fail(error);
                 continue;
             }
@@ -304,8 +342,15 @@ fn read(
     subscribers: Vec<(u64, Wanted)>,
 ) -> Result<Read, StorageError> {
     let ranges = subscribers.iter().map(|(_, wanted)| wanted.range);
-    let points = ranges.reduce(|a, b| Range { first: a.first.min(b.first), last: a.last.max(b.last) });
-    let slice = Slice::read(&store.snapshot(), space, window.from, window.to, points.unwrap_or(Range::ALL))?;
+    let points =
+        ranges.reduce(|a, b| Range { first: a.first.min(b.first), last: a.last.max(b.last) });
+    let slice = Slice::read(
+        &store.snapshot(),
+        space,
+        window.from,
+        window.to,
+        points.unwrap_or(Range::ALL),
+    )?;
     let mut sent = 0;
     let records = subscribers.into_iter().map(|(id, wanted)| {
         if slice.oldest > wanted.at {
@@ -315,6 +360,8 @@ fn read(
         sent += chunks.iter().map(wire_bytes).sum::<u64>();
         (id, Ok(chunks))
     });
-    let records = records.filter(|(_, records)| records.as_ref().map_or(true, |chunks| !chunks.is_empty())).collect();
+    let records = records
+        .filter(|(_, records)| records.as_ref().map_or(true, |chunks| !chunks.is_empty()))
+        .collect();
     Ok(Read { next: slice.of.to.clone(), records, bytes: sent.max(slice.wire_bytes()) })
 }

@@ -1,10 +1,11 @@
 //! Reads a view's data key by key, as of an earlier version, for other views to copy.
 //!
-//! A view keeps every version back to its oldest one, live or past. So the state at a version can be derived from any
-//! later state: facts that were inserted since are skipped, and those that were deleted since are live. A copy may
-//! therefore consist of slices that were read at different times, from different views, and is still exactly the state
-//! at its version. Live and past versions of a fact are read together, because a version may become past between two
-//! slices. All stored terms are sent: the copy drops those that none of its facts has.
+//! A view keeps every version back to its oldest one, live or past. So the state at a version can
+//! be derived from any later state: facts that were inserted since are skipped, and those that were
+//! deleted since are live. A copy may therefore consist of slices that were read at different
+//! times, from different views, and is still exactly the state at its version. Live and past
+//! versions of a fact are read together, because a version may become past between two slices. All
+//! stored terms are sent: the copy drops those that none of its facts has.
 
 use beam_remote::copy::intervals::{Intervals, contains};
 use beam_segments::Lifetimes;
@@ -18,11 +19,13 @@ use bytes::Bytes;
 
 /// The size limit of a slice, in bytes, so that long terms take no longer to read than facts.
 const SLICE_BYTES: usize = 512 << 10;
-/// Facts are left out only for ranges of this many points. For narrower ones, filling a slice could take very long.
+/// Facts are left out only for ranges of this many points. For narrower ones, filling a slice could
+/// take very long.
 const POINTS_MIN: u64 = u64::MAX / 64;
 /// What a record takes in memory besides its key or term.
 const RECORD_BYTES: usize = 24;
-/// Overhead on the wire, in bytes: of a fact besides the part of its key that is sent, and of a term besides its text.
+/// Overhead on the wire, in bytes: of a fact besides the part of its key that is sent, and of a
+/// term besides its text.
 const FACT_BYTES: usize = 8;
 const TERM_BYTES: usize = 20;
 
@@ -69,18 +72,37 @@ impl Slice {
         points: Range,
     ) -> Result<Slice, StorageError> {
         let oldest = snapshot.progress().oldest;
-        let points = if points.last.0.saturating_sub(points.first.0) < POINTS_MIN { Range::ALL } else { points };
+        let points = if points.last.0.saturating_sub(points.first.0) < POINTS_MIN {
+            Range::ALL
+        } else {
+            points
+        };
         let window = KeyInterval { from: from.clone(), to: end.clone() };
         let (records, next) = match space {
             Space::Term => terms(snapshot.terms_in(window)?, snapshot.sizes())?,
             Space::Subject => versions(snapshot, Order::Spog, window, points)?,
             Space::Object => versions(snapshot, Order::Opsg, window, points)?,
         };
-        debug_assert!(records.is_sorted_by_key(|record| record.key.as_ref()), "the keys of a slice do not ascend");
+        debug_assert!(
+            records.is_sorted_by_key(|record| record.key.as_ref()),
+            "the keys of a slice do not ascend"
+        );
         // Only segments leave out other points, and only those of facts.
-        let points = if space != Space::Term && snapshot.has_graph_order() { points } else { Range::ALL };
-        let frequent = if space == Space::Object { snapshot.progress().frequent.clone() } else { Frequent::default() };
-        Ok(Slice { of: KeyInterval { from, to: next.or(end) }, oldest, space, points, records, frequent })
+        let points =
+            if space != Space::Term && snapshot.has_graph_order() { points } else { Range::ALL };
+        let frequent = if space == Space::Object {
+            snapshot.progress().frequent.clone()
+        } else {
+            Frequent::default()
+        };
+        Ok(Slice {
+            of: KeyInterval { from, to: next.or(end) },
+            oldest,
+            space,
+            points,
+            records,
+            frequent,
+        })
     }
 
     /// The requested records. The last chunk of each interval marks the interval as complete.
@@ -89,9 +111,17 @@ impl Slice {
         for interval in wanted.keys.within(&self.of) {
             let mut chunk = self.empty();
             let (mut bytes, mut previous): (_, &[u8]) = (0, &[]);
-            let mut points = PointFilter::new(if wanted.range == self.points { Range::ALL } else { wanted.range });
-            let begin = self.records.partition_point(|record| record.key.as_ref() < &interval.from[..]);
-            for record in self.records[begin..].iter().take_while(|record| contains(&interval, record.key.as_ref())) {
+            let mut points = PointFilter::new(if wanted.range == self.points {
+                Range::ALL
+            } else {
+                wanted.range
+            });
+            let begin =
+                self.records.partition_point(|record| record.key.as_ref() < &interval.from[..]);
+            for record in self.records[begin..]
+                .iter()
+                .take_while(|record| contains(&interval, record.key.as_ref()))
+            {
                 let key = record.key.as_ref();
                 if is_planted(Bug::CopyOffByOne) && record.inserted == wanted.at {
                     continue;
@@ -111,14 +141,27 @@ impl Slice {
                     let shared = shared(previous, key);
                     let rest = Bytes::copy_from_slice(&key[shared..]);
                     let deleted = record.deleted.filter(|deleted| *deleted <= wanted.at);
-                    chunk.facts.push(CopiedFact { shared: shared as u8, rest, inserted: record.inserted, deleted });
+                    chunk.facts.push(CopiedFact {
+                        shared: shared as u8,
+                        rest,
+                        inserted: record.inserted,
+                        deleted,
+                    });
                     previous = key;
                 }
             }
-            for referral in self.frequent.referrals().filter(|referral| wanted.range.contains(referral.object.point()))
+            for referral in self
+                .frequent
+                .referrals()
+                .filter(|referral| wanted.range.contains(referral.object.point()))
             {
                 let rest = Bytes::copy_from_slice(Key::live(Order::Opsg, &referral).as_ref());
-                chunk.facts.push(CopiedFact { shared: 0, rest, inserted: LogIndex(0), deleted: None });
+                chunk.facts.push(CopiedFact {
+                    shared: 0,
+                    rest,
+                    inserted: LogIndex(0),
+                    deleted: None,
+                });
             }
             chunk.done = Some(interval);
             chunks.push(chunk);
@@ -157,8 +200,8 @@ fn shared(before: &[u8], key: &[u8]) -> usize {
     before.iter().zip(key).take_while(|(a, b)| a == b).count()
 }
 
-/// Checks whether the points of keys are in a range. Remembers the last term, because many successive keys begin with
-/// the same one.
+/// Checks whether the points of keys are in a range. Remembers the last term, because many
+/// successive keys begin with the same one.
 struct PointFilter {
     range: Range,
     last: Option<([u8; ID_BYTES], bool)>,
@@ -197,15 +240,30 @@ fn terms(scan: TermScan, sizes: &Sizes) -> Result<Read, StorageError> {
             return Ok((records, Some(Bytes::copy_from_slice(&id.0))));
         }
         bytes += text.len();
-        records.push(Record { key: Key::prefix(&[id]), inserted: LogIndex(0), deleted: None, text });
+        records.push(Record {
+            key: Key::prefix(&[id]),
+            inserted: LogIndex(0),
+            deleted: None,
+            text,
+        });
     }
     Ok((records, None))
 }
 
 /// Live and past versions of facts, in the order of the facts' keys.
-fn versions(snapshot: &Snapshot, order: Order, window: KeyInterval, points: Range) -> Result<Read, StorageError> {
+fn versions(
+    snapshot: &Snapshot,
+    order: Order,
+    window: KeyInterval,
+    points: Range,
+) -> Result<Read, StorageError> {
     let mut records: Vec<Record> = Vec::with_capacity(snapshot.sizes().get(Size::CopySliceRecords));
-    for version in snapshot.versions_in(order, window, Lifetimes::outliving(snapshot.progress().oldest), points)? {
+    for version in snapshot.versions_in(
+        order,
+        window,
+        Lifetimes::outliving(snapshot.progress().oldest),
+        points,
+    )? {
         let (fact, inserted, deleted) = version?;
         let key = Key::live(order, &fact);
         // A slice has all versions of its last fact.

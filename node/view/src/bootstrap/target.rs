@@ -8,7 +8,8 @@ use beam_wire::database::{Catalog, DatabaseId};
 use beam_wire::{LogIndex, Space, TermId, Version};
 use bytes::Bytes;
 
-/// A store that receives a copy. Only a view can finish one, because the rules of the log are in the verdict checkpoint.
+/// A store that receives a copy. Only a view can finish one, because the rules of the log are in
+/// the verdict checkpoint.
 #[derive(Clone)]
 pub struct StoreTarget(pub Store);
 
@@ -16,7 +17,9 @@ impl CopyDestination for StoreTarget {
     type Error = StorageError;
 
     fn unfinished_copy(&self) -> Result<Option<Unfinished>, StorageError> {
-        self.0.unfinished_copy().or_else(|_| Ok(self.0.unfinished_copy::<WithoutScope>()?.map(Unfinished::from)))
+        self.0
+            .unfinished_copy()
+            .or_else(|_| Ok(self.0.unfinished_copy::<WithoutScope>()?.map(Unfinished::from)))
     }
 
     fn save_unfinished_copy(&self, copy: &Unfinished) -> Result<(), StorageError> {
@@ -43,7 +46,12 @@ impl CopyDestination for StoreTarget {
         self.0.put_oldest(oldest)
     }
 
-    fn put(&self, space: Space, facts: &[FactVersion], terms: Vec<(TermId, Bytes)>) -> Result<(), StorageError> {
+    fn put(
+        &self,
+        space: Space,
+        facts: &[FactVersion],
+        terms: Vec<(TermId, Bytes)>,
+    ) -> Result<(), StorageError> {
         self.0.put(space, facts, terms)
     }
 

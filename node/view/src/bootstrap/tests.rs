@@ -65,7 +65,14 @@ struct Source {
 
 impl Source {
     /// A view that has applied `applied` entries.
-    fn new(env: &Env, name: String, serves: Vec<Served>, entries: &[Entry], applied: u64, fails_one_in: u32) -> Source {
+    fn new(
+        env: &Env,
+        name: String,
+        serves: Vec<Served>,
+        entries: &[Entry],
+        applied: u64,
+        fails_one_in: u32,
+    ) -> Source {
         let directory = tempfile::tempdir().unwrap();
         let (store, mut applier) = open_with(directory.path(), &serves, 7, u64::MAX);
         while applier.next().0 <= applied {
@@ -81,7 +88,16 @@ impl Source {
         let scan = SharedScan::new(env.clone(), store.clone(), status, None);
         let sent = Arc::default();
         let chance = Arc::new(Mutex::new(StdRng::seed_from_u64(env.random_u64())));
-        Source { view, store, scan, _directory: directory, fails_one_in, chance, sent, is_new: false }
+        Source {
+            view,
+            store,
+            scan,
+            _directory: directory,
+            fails_one_in,
+            chance,
+            sent,
+            is_new: false,
+        }
     }
 
     fn pieces(&self) -> Vec<(Bytes, Bytes)> {
@@ -90,21 +106,27 @@ impl Source {
 
     fn chunks(&self, request: &Encoded) -> BoxStream<'static, Vec<u8>> {
         if request.kind == Kind::ViewCopy {
-            let InDatabase { request: ViewCopy { at, space, range, wanted }, database } = request.decode().unwrap();
-            assert!(self.view.status.applied >= at.index && self.view.status.epoch == Some(at.epoch));
+            let InDatabase { request: ViewCopy { at, space, range, wanted }, database } =
+                request.decode().unwrap();
+            assert!(
+                self.view.status.applied >= at.index && self.view.status.epoch == Some(at.epoch)
+            );
             let database = database.map_or(DatabaseId::DEFAULT, |database| database.id().unwrap());
             let keys = Intervals::checked(wanted).unwrap();
-            let subscription = self.scan.subscribe(database, space, Wanted { at: at.index, range, keys });
+            let subscription =
+                self.scan.subscribe(database, space, Wanted { at: at.index, range, keys });
             let chunks = stream::unfold(subscription, |mut subscription| async move {
                 Some((subscription.next().await.unwrap()?, subscription))
             });
             return chunks.flat_map(stream::iter).map(|chunk| encode(&chunk)).boxed();
         }
         if request.kind == Kind::ViewDatabases {
-            let (snapshot, at) = (self.store.snapshot(), request.decode::<ViewDatabases>().unwrap().at.index);
+            let (snapshot, at) =
+                (self.store.snapshot(), request.decode::<ViewDatabases>().unwrap().at.index);
             let catalog = snapshot.catalog().as_of(at);
             let written = catalog.all().map(|database| (database.id, at)).collect();
-            let reply = Databases { catalog, written, oldest: snapshot.shortened_histories().collect() };
+            let reply =
+                Databases { catalog, written, oldest: snapshot.shortened_histories().collect() };
             return stream::iter([encode(&reply)]).boxed();
         }
         if request.kind == Kind::ViewImage {
@@ -114,7 +136,8 @@ impl Source {
         if request.kind == Kind::ViewBlock {
             let ViewBlock { file, block, .. } = &request.decode().unwrap();
             let file = self.store.snapshot().files().find(|found| found.id() == file).cloned();
-            let block = file.map(|file| FileBlock { bytes: file.block(*block as usize).unwrap().into() });
+            let block =
+                file.map(|file| FileBlock { bytes: file.block(*block as usize).unwrap().into() });
             return stream::iter(block.map(|block| encode(&block))).boxed();
         }
         let at = checkpoint::version(&self.store.snapshot()).unwrap().unwrap();
@@ -135,7 +158,8 @@ struct Cluster {
     sources: Arc<Vec<Source>>,
     /// After this many chunks no view sends anything, until the copying view is killed.
     left: Arc<AtomicUsize>,
-    /// After this many chunks of facts and terms the cluster is repartitioned: all views are replaced by others.
+    /// After this many chunks of facts and terms the cluster is repartitioned: all views are
+    /// replaced by others.
     until_repartition: Arc<AtomicUsize>,
     /// The number of copies in progress, and the maximum so far.
     copying: Arc<(AtomicUsize, AtomicUsize)>,
@@ -145,7 +169,13 @@ impl Cluster {
     fn new(env: &Env, sources: Vec<Source>) -> Cluster {
         let left = Arc::new(AtomicUsize::new(usize::MAX));
         let until_repartition = Arc::new(AtomicUsize::new(usize::MAX));
-        Cluster { env: env.clone(), sources: Arc::new(sources), left, until_repartition, copying: Arc::default() }
+        Cluster {
+            env: env.clone(),
+            sources: Arc::new(sources),
+            left,
+            until_repartition,
+            copying: Arc::default(),
+        }
     }
 
     fn is_repartitioned(&self) -> bool {
@@ -186,7 +216,13 @@ impl Views for Cluster {
         Box::pin(std::future::pending())
     }
 
-    fn call_encoded(&self, view: &View, _: Asking, request: Encoded, _: tokio::time::Instant) -> EncodedReplies {
+    fn call_encoded(
+        &self,
+        view: &View,
+        _: Asking,
+        request: Encoded,
+        _: tokio::time::Instant,
+    ) -> EncodedReplies {
         let source = self.sources.iter().find(|source| source.view.node == view.node).unwrap();
         let (sent, chance, cluster) = (source.sent.clone(), source.chance.clone(), self.clone());
         let (one_in, is_new) = (source.fails_one_in, source.is_new);
@@ -201,7 +237,8 @@ impl Views for Cluster {
                 count_down(&cluster.until_repartition);
             }
             let is_gone = is_new != cluster.is_repartitioned();
-            // A checkpoint is copied completely or not at all, so only the first piece of the first one is lost.
+            // A checkpoint is copied completely or not at all, so only the first piece of the first
+            // one is lost.
             let number = sent.fetch_add(1, Ordering::Relaxed) + 1;
             let fails = is_gone
                 || if matches!(request.kind, Kind::ViewCopy | Kind::ViewBlock) {
@@ -213,7 +250,11 @@ impl Views for Cluster {
                 if silent {
                     std::future::pending::<()>().await;
                 }
-                if fails { Err(CallError::elsewhere(Code::Disconnected, "it died")) } else { Ok(chunk.into()) }
+                if fails {
+                    Err(CallError::elsewhere(Code::Disconnected, "it died"))
+                } else {
+                    Ok(chunk.into())
+                }
             }
         });
         // A failed call ends.
@@ -235,7 +276,12 @@ fn opened(directory: &Path, serves: &[Served]) -> Store {
 }
 
 /// Copies until everything is there. The copying view is killed several times.
-async fn copy(cluster: &Cluster, directory: &Path, serves: &[Served], chance: &mut StdRng) -> (Store, Applier, u32) {
+async fn copy(
+    cluster: &Cluster,
+    directory: &Path,
+    serves: &[Served],
+    chance: &mut StdRng,
+) -> (Store, Applier, u32) {
     let mut kills = 0;
     loop {
         let store = opened(directory, serves);
@@ -252,7 +298,8 @@ async fn copy(cluster: &Cluster, directory: &Path, serves: &[Served], chance: &m
             serves,
             LogIndex(0),
         );
-        let copied = env.timeout(Duration::from_secs(10), async { begun.await?.finish().await }).await;
+        let copied =
+            env.timeout(Duration::from_secs(10), async { begun.await?.finish().await }).await;
         match copied {
             Ok(copied) => {
                 copied.unwrap();
@@ -266,7 +313,12 @@ async fn copy(cluster: &Cluster, directory: &Path, serves: &[Served], chance: &m
 }
 
 fn terms(store: &Store) -> Vec<(TermId, Bytes)> {
-    store.snapshot().terms_in(KeyInterval { from: Bytes::new(), to: None }).unwrap().map(Result::unwrap).collect()
+    store
+        .snapshot()
+        .terms_in(KeyInterval { from: Bytes::new(), to: None })
+        .unwrap()
+        .map(Result::unwrap)
+        .collect()
 }
 
 fn state(applier: &Applier) -> (Vec<Vec<u8>>, Vec<(LogIndex, beam_wire::TransactionId)>) {
@@ -290,24 +342,33 @@ proptest! {
 #[test]
 fn from_four_to_five_partitions_and_from_five_to_three() {
     for (seed, partitions, own) in [(1, 4, 5), (2, 5, 3), (4, 5, 4), (5, 3, 5)] {
-        assert!(equals_a_view_that_read_the_log(seed, 120, [partitions; 2], own), "seed {seed} has nothing to copy");
+        assert!(
+            equals_a_view_that_read_the_log(seed, 120, [partitions; 2], own),
+            "seed {seed} has nothing to copy"
+        );
     }
 }
 
-/// A source sends the parts that it has by then. A restore or a recovery may give their entries up before the copy has read them.
+/// A source sends the parts that it has by then. A restore or a recovery may give their entries up
+/// before the copy has read them.
 #[test]
 fn a_copy_keeps_no_parts_of_later_entries() {
     const LENGTH: u64 = 60;
     let serves = all(Range::ALL);
     let with_later_part = |seed| {
-        let (model, of_source) = (Model::random_with_bulks(seed, LENGTH as usize), tempfile::tempdir().unwrap());
+        let (model, of_source) =
+            (Model::random_with_bulks(seed, LENGTH as usize), tempfile::tempdir().unwrap());
         let (source, mut applier) = open_with(of_source.path(), &serves, u64::MAX, u64::MAX);
         applier.apply(&run(&model.entries, LogIndex(1), LENGTH)).unwrap();
         let at = checkpoint::version(&source.snapshot()).unwrap()?;
         let pieces = source.snapshot().checkpoint_pieces(&[]).chunk(usize::MAX).unwrap();
-        pieces.iter().any(|(key, _)| checkpoint::is_part_after(key, at.index)).then_some((model, at, pieces))
+        pieces
+            .iter()
+            .any(|(key, _)| checkpoint::is_part_after(key, at.index))
+            .then_some((model, at, pieces))
     };
-    let (model, at, pieces) = (1..100).find_map(with_later_part).expect("a history ends with a part");
+    let (model, at, pieces) =
+        (1..100).find_map(with_later_part).expect("a history ends with a part");
 
     let directory = tempfile::tempdir().unwrap();
     let store = opened(directory.path(), &serves);
@@ -323,36 +384,51 @@ fn a_copy_keeps_no_parts_of_later_entries() {
     assert_eq!((saved.judged(), saved.hash()), (LogIndex(LENGTH), applier.verdicts().hash()));
 }
 
-/// After a repartition, no view holds all of a unit whose copy had begun. Its missing keys come from several views.
+/// After a repartition, no view holds all of a unit whose copy had begun. Its missing keys come
+/// from several views.
 #[test]
 fn a_copy_continues_when_the_cluster_is_repartitioned() {
     for (seed, partitions, own) in [(1, [4, 5], 1), (2, [5, 3], 2)] {
-        assert!(equals_a_view_that_read_the_log(seed, 120, partitions, own), "seed {seed} has nothing to copy");
+        assert!(
+            equals_a_view_that_read_the_log(seed, 120, partitions, own),
+            "seed {seed} has nothing to copy"
+        );
     }
 }
 
-/// Copies from a cluster that is repartitioned meanwhile, from one number of partitions to another. Each partition has
-/// two views, at different positions in the log. Now and then calls fail and the copying view is killed. The copy must
-/// equal a view that has read the whole log: every version, every count, every verdict. Returns false if the genesis
-/// comes so late that there is nothing to copy.
+/// Copies from a cluster that is repartitioned meanwhile, from one number of partitions to another.
+/// Each partition has two views, at different positions in the log. Now and then calls fail and the
+/// copying view is killed. The copy must equal a view that has read the whole log: every version,
+/// every count, every verdict. Returns false if the genesis comes so late that there is nothing to
+/// copy.
 #[must_use]
-fn equals_a_view_that_read_the_log(seed: u64, length: usize, partitions: [u32; 2], own: u32) -> bool {
+fn equals_a_view_that_read_the_log(
+    seed: u64,
+    length: usize,
+    partitions: [u32; 2],
+    own: u32,
+) -> bool {
     let model = Model::random_with_bulks(seed, length);
     let Some(genesis) = model.genesis_at().filter(|genesis| *genesis < 20) else { return false };
     simulate(seed, |env| async move {
         let mut chance = StdRng::seed_from_u64(seed ^ 3);
         let least = chance.random_range(20..length as u64);
         let mut sources = Vec::new();
-        let parts = |is_new: bool| (0..partitions[usize::from(is_new)]).map(move |part| (is_new, part));
-        for (is_new, part) in parts(false).chain(parts(true).filter(|_| partitions[0] != partitions[1])) {
+        let parts =
+            |is_new: bool| (0..partitions[usize::from(is_new)]).map(move |part| (is_new, part));
+        for (is_new, part) in
+            parts(false).chain(parts(true).filter(|_| partitions[0] != partitions[1]))
+        {
             for instance in 0..2 {
-                let applied = if instance == 0 { least } else { chance.random_range(least..=length as u64) };
+                let applied =
+                    if instance == 0 { least } else { chance.random_range(least..=length as u64) };
                 let name = format!("{}{part}{instance}", if is_new { "new" } else { "v" });
                 let serves = all(Range::partition(part, partitions[usize::from(is_new)]));
                 let fails_one_in = chance.random_range(2..9);
-                let mut source = Source::new(&env, name, serves, &model.entries, applied, fails_one_in);
-                // The version comes from a view of the own datacenter. When that fails, the other one is asked, which
-                // may have applied more.
+                let mut source =
+                    Source::new(&env, name, serves, &model.entries, applied, fails_one_in);
+                // The version comes from a view of the own datacenter. When that fails, the other
+                // one is asked, which may have applied more.
                 source.view.home = instance == 0;
                 source.is_new = is_new;
                 sources.push(source);
@@ -364,9 +440,14 @@ fn equals_a_view_that_read_the_log(seed: u64, length: usize, partitions: [u32; 2
         }
         let serves = all(Range::partition(chance.random_range(0..own), own));
         let directory = tempfile::tempdir().unwrap();
-        let (store, mut applier, kills) = copy(&cluster, directory.path(), &serves, &mut chance).await;
+        let (store, mut applier, kills) =
+            copy(&cluster, directory.path(), &serves, &mut chance).await;
         assert_eq!(applier.applied().progress.applied, LogIndex(least), "after {kills} kills");
-        assert_eq!(cluster.is_repartitioned(), partitions[0] != partitions[1], "the copy was finished before");
+        assert_eq!(
+            cluster.is_repartitioned(),
+            partitions[0] != partitions[1],
+            "the copy was finished before"
+        );
         assert!(store.awaits_comparison(), "the copy has not been compared yet");
         applier.apply(&run(&model.entries, applier.next(), length as u64)).unwrap();
 
@@ -377,7 +458,9 @@ fn equals_a_view_that_read_the_log(seed: u64, length: usize, partitions: [u32; 2
         settle(&mut reader);
         assert_eq!(applier.applied().progress, reader.applied().progress);
         assert_eq!(state(&applier), state(&reader));
-        let checksums = |applier: &Applier| applier.shared().checksums().as_of(LogIndex(length as u64)).unwrap();
+        let checksums = |applier: &Applier| {
+            applier.shared().checksums().as_of(LogIndex(length as u64)).unwrap()
+        };
         assert_eq!(checksums(&applier).verdicts, checksums(&reader).verdicts);
         // Each view decides by itself which objects are frequent.
         if whole.progress().frequent == store.progress().frequent {
@@ -403,7 +486,14 @@ fn few_units_are_copied_at_once() {
     let model = Model::random(5, 150);
     simulate(5, |env| async move {
         let of = |part| {
-            Source::new(&env, format!("v{part}"), all(Range::partition(part, 12)), &model.entries, 150, u32::MAX)
+            Source::new(
+                &env,
+                format!("v{part}"),
+                all(Range::partition(part, 12)),
+                &model.entries,
+                150,
+                u32::MAX,
+            )
         };
         let cluster = Cluster::new(&env, (0..12).map(of).collect());
         let directory = tempfile::tempdir().unwrap();
@@ -414,14 +504,15 @@ fn few_units_are_copied_at_once() {
     });
 }
 
-/// The log was truncated beyond what the views of the own datacenter have applied: they answer, but the log does not
-/// continue from their position.
+/// The log was truncated beyond what the views of the own datacenter have applied: they answer, but
+/// the log does not continue from their position.
 #[test]
 fn a_view_that_cannot_follow_the_log_is_not_copied_from() {
     let model = Model::random(5, 150);
     simulate(5, |env| async move {
-        let source =
-            |name: &str, applied| Source::new(&env, name.into(), all(Range::ALL), &model.entries, applied, u32::MAX);
+        let source = |name: &str, applied| {
+            Source::new(&env, name.into(), all(Range::ALL), &model.entries, applied, u32::MAX)
+        };
         let mut sources = vec![source("near", 100), source("far", 150)];
         sources[1].view.home = false;
         let cluster = Cluster::new(&env, sources);
@@ -430,8 +521,14 @@ fn a_view_that_cannot_follow_the_log_is_not_copied_from() {
             let serves = all(Range::ALL);
             let store = opened(directory.path(), &serves);
             let me = "me".parse().unwrap();
-            let begun =
-                Bootstrap::begin(env.clone(), me, cluster.clone(), StoreTarget(store), &serves, LogIndex(first));
+            let begun = Bootstrap::begin(
+                env.clone(),
+                me,
+                cluster.clone(),
+                StoreTarget(store),
+                &serves,
+                LogIndex(first),
+            );
             match begun.await {
                 Ok(bootstrap) => Some(bootstrap.finish().await.unwrap()),
                 Err(error) => {
@@ -441,7 +538,11 @@ fn a_view_that_cannot_follow_the_log_is_not_copied_from() {
             }
         };
         assert_eq!(copied(90).await, Some(LogIndex(100)), "the log continues from the near view");
-        assert_eq!(copied(120).await, Some(LogIndex(150)), "the near view has fallen too far behind");
+        assert_eq!(
+            copied(120).await,
+            Some(LogIndex(150)),
+            "the near view has fallen too far behind"
+        );
         assert_eq!(copied(152).await, None, "both have");
     });
 }
@@ -452,12 +553,17 @@ fn replicas_that_are_far_ahead_are_worth_copying() {
     let model = Model::random(5, 150);
     simulate(5, |env| async move {
         let half = all(Range::partition(0, 2));
-        let one =
-            Cluster::new(&env, vec![Source::new(&env, "one".into(), half.clone(), &model.entries, 100, u32::MAX)]);
+        let one = Cluster::new(
+            &env,
+            vec![Source::new(&env, "one".into(), half.clone(), &model.entries, 100, u32::MAX)],
+        );
         let worth = |range, entries| replicas::are_ahead(&one.table(), &all(range), entries);
         assert!(worth(Range::partition(0, 2), 99) && worth(Range::partition(1, 4), 99));
         assert!(!worth(Range::partition(0, 2), 100), "reading the log is as fast");
-        assert!(!worth(Range::partition(1, 2), 99) && !worth(Range::ALL, 99), "no view holds the rest");
+        assert!(
+            !worth(Range::partition(1, 2), 99) && !worth(Range::ALL, 99),
+            "no view holds the rest"
+        );
     });
 }
 
@@ -466,14 +572,22 @@ fn replicas_that_are_far_ahead_are_worth_copying() {
 fn a_copy_does_not_wait_for_ever_for_removed_replicas() {
     let model = Model::random(5, 150);
     simulate(5, |env| async move {
-        let source = Source::new(&env, "one".into(), all(Range::ALL), &model.entries, 100, u32::MAX);
+        let source =
+            Source::new(&env, "one".into(), all(Range::ALL), &model.entries, 100, u32::MAX);
         let (present, removed) = (Cluster::new(&env, vec![source]), Cluster::new(&env, vec![]));
         let directory = tempfile::tempdir().unwrap();
         let serves = all(Range::ALL);
         let store = opened(directory.path(), &serves);
         let me: Name = "me".parse().unwrap();
         let begin = |views: &Cluster| {
-            Bootstrap::begin(env.clone(), me.clone(), views.clone(), StoreTarget(store.clone()), &serves, LogIndex(1))
+            Bootstrap::begin(
+                env.clone(),
+                me.clone(),
+                views.clone(),
+                StoreTarget(store.clone()),
+                &serves,
+                LogIndex(1),
+            )
         };
         drop(begin(&present).await.unwrap());
         let copied = async { begin(&removed).await?.finish().await }.await;
@@ -484,7 +598,14 @@ fn a_copy_does_not_wait_for_ever_for_removed_replicas() {
 
 /// A view of everything that has applied a random log of this length, and never fails.
 fn whole_source(env: &Env, length: usize) -> Source {
-    Source::new(env, "v".into(), all(Range::ALL), &Model::random(5, length).entries, length as u64, u32::MAX)
+    Source::new(
+        env,
+        "v".into(),
+        all(Range::ALL),
+        &Model::random(5, length).entries,
+        length as u64,
+        u32::MAX,
+    )
 }
 
 /// Subscribes to all facts, as of an entry.
@@ -536,7 +657,8 @@ fn one_scan_serves_subscribers_that_come_at_different_times() {
     });
 }
 
-/// Facts that no subscriber wants are skipped, unless that would be nearly all. What is read counts, whether or not it is sent.
+/// Facts that no subscriber wants are skipped, unless that would be nearly all. What is read
+/// counts, whether or not it is sent.
 #[test]
 fn reading_is_rate_limited_however_little_is_sent() {
     simulate(5, |env| async move {
@@ -548,7 +670,8 @@ fn reading_is_rate_limited_however_little_is_sent() {
         for range in [Range::ALL, hundredth, Range::partition(0, 5)] {
             let began = env.now();
             let wanted = Wanted { at: LogIndex(900), range, keys: Intervals::all() };
-            let received = receive_all(scan.subscribe(DatabaseId::DEFAULT, Space::Subject, wanted)).await;
+            let received =
+                receive_all(scan.subscribe(DatabaseId::DEFAULT, Space::Subject, wanted)).await;
             assert!(received > 0 || range == hundredth, "nothing was sent of {range:?}");
             took.push(env.now() - began);
         }
@@ -585,7 +708,8 @@ fn a_scan_that_panicked_starts_again() {
         env.sleep(Duration::from_secs(1)).await;
         source.scan.abort(Space::Subject);
         let mut second = subscribe(&source, 150);
-        let received = env.timeout(Duration::from_secs(1), second.next()).await.expect("the scan runs");
+        let received =
+            env.timeout(Duration::from_secs(1), second.next()).await.expect("the scan runs");
         assert!(received.unwrap().is_some(), "there are facts");
     });
 }

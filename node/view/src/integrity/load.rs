@@ -1,7 +1,8 @@
 //! The checksums of a view that is being opened.
 //!
-//! Checksums are missing after a copy, and in the data of some earlier programs. They are then computed from all facts, together with
-//! the counters. This may take minutes. Views do it while they bootstrap, and report the progress.
+//! Checksums are missing after a copy, and in the data of some earlier programs. They are then
+//! computed from all facts, together with the counters. This may take minutes. Views do it while
+//! they bootstrap, and report the progress.
 
 use super::scan::compute_checksums;
 use beam_store::checksums::{Checksum, ChecksumRanges};
@@ -14,8 +15,8 @@ pub fn has_checksums(store: &Store) -> bool {
     snapshot.progress().applied == LogIndex(0) || snapshot.checksums().is_some()
 }
 
-/// Returns the stored checksums, or computes and stores them. `on_read` is called with numbers of records that were
-/// read.
+/// Returns the stored checksums, or computes and stores them. `on_read` is called with numbers of
+/// records that were read.
 pub fn load_checksums(
     store: &Store,
     ranges: &ChecksumRanges,

@@ -1,7 +1,8 @@
 //! Reads everything that a view has, and compares it with what was applied.
 //!
-//! A scan takes a snapshot and reads every block of its files, then the live facts and the past versions in every order and the terms
-//! of each database, and the verdict checkpoint. So it also finds rows that are missing, or differ from what was written. It reads in slices, so that
+//! A scan takes a snapshot and reads every block of its files, then the live facts and the past
+//! versions in every order and the terms of each database, and the verdict checkpoint. So it also
+//! finds rows that are missing, or differ from what was written. It reads in slices, so that
 //! look-ups can run in between.
 
 use crate::verdicts::checkpoint;
@@ -9,7 +10,8 @@ use beam_remote::copy::received::check_term;
 use beam_segments::{Lifetimes, Order, keys};
 use beam_store::checksums::{Checksum, ChecksumRanges, hash_fact, hash_past_version, of_frequent};
 use beam_store::{
-    CheckpointPieces, Cursor, FactVersion, ScanStep, Selection, Snapshot, StorageError, Store, StoredFile, TermScan,
+    CheckpointPieces, Cursor, FactVersion, ScanStep, Selection, Snapshot, StorageError, Store,
+    StoredFile, TermScan,
 };
 use beam_wire::env::Size;
 use beam_wire::message::view::{KeyInterval, ScanReport, Served};
@@ -23,15 +25,19 @@ pub struct Scan {
     /// The snapshot of the database that is being read.
     snapshot: Snapshot,
     ranges: ChecksumRanges,
-    /// Past versions are included if they were deleted after the first index, up to and including the second.
+    /// Past versions are included if they were deleted after the first index, up to and including
+    /// the second.
     deleted: (LogIndex, LogIndex),
-    /// The blocks of files that are still to be checked. Rows alone would not show all damage: parts of files are in memory.
+    /// The blocks of files that are still to be checked. Rows alone would not show all damage:
+    /// parts of files are in memory.
     blocks: Vec<(Arc<StoredFile>, usize)>,
     next: VecDeque<(DatabaseId, Part)>,
     rows: Option<(Part, Rows)>,
-    /// For each part with facts: the checksums of those in the default graph, and of those in named graphs.
+    /// For each part with facts: the checksums of those in the default graph, and of those in named
+    /// graphs.
     found: BTreeMap<Part, [Vec<Checksum>; 2]>,
-    /// In the ranges of the term space: the subjects and objects of live facts whose terms are missing.
+    /// In the ranges of the term space: the subjects and objects of live facts whose terms are
+    /// missing.
     missing_terms: Vec<Checksum>,
     /// The last subject or object, and the position of its range.
     last_term: Option<(Part, TermId, usize)>,
@@ -60,8 +66,8 @@ enum Rows {
 /// The number of facts per predicate, in the default graph (false) and in named graphs (true).
 pub type Counts = BTreeMap<(TermId, bool), u64>;
 
-/// Computes the checksums and counters of a store that nothing writes to. `on_read` is called with numbers of records
-/// that were read.
+/// Computes the checksums and counters of a store that nothing writes to. `on_read` is called with
+/// numbers of records that were read.
 pub fn compute_checksums(
     store: &Store,
     ranges: &ChecksumRanges,
@@ -85,16 +91,23 @@ pub fn compute_checksums(
 }
 
 impl Scan {
-    /// A scan of everything in a snapshot. [`Scan::scanned`] includes the past versions that were deleted after the
-    /// first index of `deleted`, up to and including the second, in the databases that exist then. Views drop the past of the others at
-    /// different times.
+    /// A scan of everything in a snapshot. [`Scan::scanned`] includes the past versions that were
+    /// deleted after the first index of `deleted`, up to and including the second, in the databases
+    /// that exist then. Views drop the past of the others at different times.
     pub fn new(snapshot: Snapshot, ranges: ChecksumRanges, deleted: (LogIndex, LogIndex)) -> Scan {
         let exists = |order: &Order| *order != Order::Gspo || snapshot.has_graph_order();
-        let orders = Order::ALL.into_iter().filter(|order| !ranges.of_space(order.space()).is_empty()).filter(exists);
-        let parts = orders.clone().map(Part::Live).chain(orders.map(Part::Past)).chain([Part::Terms]);
+        let orders = Order::ALL
+            .into_iter()
+            .filter(|order| !ranges.of_space(order.space()).is_empty())
+            .filter(exists);
+        let parts =
+            orders.clone().map(Part::Live).chain(orders.map(Part::Past)).chain([Part::Terms]);
         let databases = Vec::from_iter(snapshot.of_all().map(|of_one| of_one.database()));
-        let of_databases = databases.iter().flat_map(|database| parts.clone().map(|part| (*database, part)));
-        let blocks = snapshot.files().flat_map(|file| (0..file.hashes().blocks.len()).rev().map(|i| (file.clone(), i)));
+        let of_databases =
+            databases.iter().flat_map(|database| parts.clone().map(|part| (*database, part)));
+        let blocks = snapshot
+            .files()
+            .flat_map(|file| (0..file.hashes().blocks.len()).rev().map(|i| (file.clone(), i)));
         Scan {
             blocks: blocks.collect(),
             next: of_databases.chain([(DatabaseId::DEFAULT, Part::Checkpoint)]).collect(),
@@ -138,9 +151,13 @@ impl Scan {
     fn open(&mut self, part: Part) -> Result<Rows, StorageError> {
         let (order, lifetimes) = match part {
             Part::Live(order) => (order, Lifetimes::LIVE),
-            Part::Past(order) => (order, Lifetimes::deleted_between(self.deleted.0, self.deleted.1)),
+            Part::Past(order) => {
+                (order, Lifetimes::deleted_between(self.deleted.0, self.deleted.1))
+            }
             Part::Terms => {
-                return Ok(Rows::Terms(self.snapshot.terms_in(KeyInterval { from: Bytes::new(), to: None })?));
+                return Ok(Rows::Terms(
+                    self.snapshot.terms_in(KeyInterval { from: Bytes::new(), to: None })?,
+                ));
             }
             Part::Checkpoint => return Ok(Rows::Checkpoint(self.snapshot.checkpoint_pieces(&[]))),
         };
@@ -158,29 +175,43 @@ impl Scan {
     /// Reads at most one record. Returns its size in bytes; none at the end.
     fn read(&mut self, part: Part, rows: &mut Rows) -> Result<Option<usize>, StorageError> {
         match rows {
-            Rows::Facts(order, cursors) => match cursors.last_mut().map(Cursor::step).transpose()? {
-                Some(ScanStep::Found(version)) => self.add(part, *order, version).map(|()| Some(3 * keys::ID_BYTES)),
-                Some(ScanStep::Skipped) => Ok(Some(0)),
-                Some(ScanStep::End) | None => Ok(cursors.pop().map(|_| 0)),
-            },
+            Rows::Facts(order, cursors) => {
+                match cursors.last_mut().map(Cursor::step).transpose()? {
+                    Some(ScanStep::Found(version)) => {
+                        self.add(part, *order, version).map(|()| Some(3 * keys::ID_BYTES))
+                    }
+                    Some(ScanStep::Skipped) => Ok(Some(0)),
+                    Some(ScanStep::End) | None => Ok(cursors.pop().map(|_| 0)),
+                }
+            }
             Rows::Terms(terms) => {
                 let Some((id, text)) = terms.next().transpose()? else { return Ok(None) };
                 if !id.is_literal() {
-                    self.ranges.find(Space::Term, id.point()).ok_or_else(|| part.outside_ranges())?;
+                    self.ranges
+                        .find(Space::Term, id.point())
+                        .ok_or_else(|| part.outside_ranges())?;
                 }
-                check_term(&id, &text)
-                    .map_err(|_| StorageError::Damaged(format!("the term {id} is not as it was written")))?;
+                check_term(&id, &text).map_err(|_| {
+                    StorageError::Damaged(format!("the term {id} is not as it was written"))
+                })?;
                 Ok(Some(keys::ID_BYTES + text.len()))
             }
             Rows::Checkpoint(pieces) => match pieces.next().transpose()? {
-                Some((key, piece)) => self.checkpoint.add(&key, &piece).map(|()| Some(key.len() + piece.len())),
+                Some((key, piece)) => {
+                    self.checkpoint.add(&key, &piece).map(|()| Some(key.len() + piece.len()))
+                }
                 None => self.checkpoint.finish().map(|_| None),
             },
         }
     }
 
     /// Adds a version to the checksum of its range.
-    fn add(&mut self, part: Part, order: Order, (fact, inserted, deleted): FactVersion) -> Result<(), StorageError> {
+    fn add(
+        &mut self,
+        part: Part,
+        order: Order,
+        (fact, inserted, deleted): FactVersion,
+    ) -> Result<(), StorageError> {
         let term = if order.space() == Space::Subject { fact.subject } else { fact.object };
         let range = match self.last_term {
             // Computing a point takes long, and neighbours often have the same term.
@@ -189,24 +220,33 @@ impl Scan {
                 if matches!(part, Part::Live(Order::Spog | Order::Opsg)) && self.looks_for_terms {
                     self.look_for_term(&term)?;
                 }
-                let range = self.ranges.find(order.space(), term.point()).ok_or_else(|| part.outside_ranges())?;
+                let range = self
+                    .ranges
+                    .find(order.space(), term.point())
+                    .ok_or_else(|| part.outside_ranges())?;
                 self.last_term.insert((part, term, range)).2
             }
         };
         let (database, is_named) = (self.snapshot.database(), fact.graph != TermId::DEFAULT_GRAPH);
         if part == Part::Live(Order::Spog) {
-            *self.counts.entry(database).or_default().entry((fact.predicate, is_named)).or_default() += 1;
+            *self
+                .counts
+                .entry(database)
+                .or_default()
+                .entry((fact.predicate, is_named))
+                .or_default() += 1;
         }
         let hash = match deleted {
             None => hash_fact(database, &fact, inserted),
             Some(deleted) => hash_past_version(database, &fact, inserted, deleted),
         };
-        self.found.get_mut(&part).expect("the part was opened")[usize::from(is_named)][range].add(hash);
+        self.found.get_mut(&part).expect("the part was opened")[usize::from(is_named)][range]
+            .add(hash);
         Ok(())
     }
 
-    /// Marks the range of a term that the view should store and does not. That is no proof of damage, because a faulty writer can
-    /// name any id. But all replicas then lack the term.
+    /// Marks the range of a term that the view should store and does not. That is no proof of
+    /// damage, because a faulty writer can name any id. But all replicas then lack the term.
     fn look_for_term(&mut self, id: &TermId) -> Result<(), StorageError> {
         if let Some(range) = self.ranges.find(Space::Term, id.point()).filter(|_| !id.is_inline())
             && !self.snapshot.has_term(id)?
@@ -223,13 +263,14 @@ impl Scan {
         all
     }
 
-    /// The first difference between the disk and what was applied, after everything was read. `applied` must be as of
-    /// the index of the snapshot, whose clears must be settled.
+    /// The first difference between the disk and what was applied, after everything was read.
+    /// `applied` must be as of the index of the snapshot, whose clears must be settled.
     pub fn difference(&self, applied: &[Checksum]) -> Option<String> {
         for part in self.found.keys().copied() {
             let (Part::Live(order) | Part::Past(order)) = part else { continue };
             for range in self.ranges.of_space(order.space()) {
-                // There are no checksums of past versions or of named graphs, but the orders of a space must agree.
+                // There are no checksums of past versions or of named graphs, but the orders of a
+                // space must agree.
                 let expected = match part {
                     Part::Live(Order::Gspo) => self.found[&Part::Live(Order::Spog)][1][range],
                     Part::Past(Order::Gspo) => self.found[&Part::Past(Order::Spog)][1][range],
@@ -243,36 +284,51 @@ impl Scan {
                 }
             }
         }
-        self.counts.iter().find_map(|(database, counts)| wrong_counter(&self.snapshot.of(*database), counts))
+        self.counts
+            .iter()
+            .find_map(|(database, counts)| wrong_counter(&self.snapshot.of(*database), counts))
     }
 
     /// The result, to be compared with other views.
     pub fn scanned(&self) -> ScanReport {
         let mut past = Vec::new();
-        for order in [Order::Spog, Order::Opsg].into_iter().filter(|order| self.found.contains_key(&Part::Past(*order)))
+        for order in [Order::Spog, Order::Opsg]
+            .into_iter()
+            .filter(|order| self.found.contains_key(&Part::Past(*order)))
         {
             let ranges = 0..self.ranges.served().len();
-            let found: Vec<Checksum> = ranges.map(|range| self.in_all_graphs(Part::Past(order), range)).collect();
+            let found: Vec<Checksum> =
+                ranges.map(|range| self.in_all_graphs(Part::Past(order), range)).collect();
             past.extend(self.ranges.to_message(order.space(), &found));
         }
         past.extend(self.ranges.to_message(Space::Term, &self.missing_terms));
         past.extend(of_frequent(&self.snapshot));
 
-        let shortened = self.snapshot.shortened_histories().filter(|(database, _)| self.has_past_of(*database));
-        let oldest = shortened.map(|(_, oldest)| oldest).max().unwrap_or(self.snapshot.overall_progress().oldest);
+        let shortened =
+            self.snapshot.shortened_histories().filter(|(database, _)| self.has_past_of(*database));
+        let oldest = shortened
+            .map(|(_, oldest)| oldest)
+            .max()
+            .unwrap_or(self.snapshot.overall_progress().oldest);
         ScanReport { past, oldest, records: self.records }
     }
 }
 
 fn wrong_counter(snapshot: &Snapshot, counts: &Counts) -> Option<String> {
-    for key @ (predicate, named) in snapshot.counters().map(|(key, _)| key).chain(counts.keys().copied()) {
-        let (counter, count) = (snapshot.count(&predicate, named), counts.get(&key).copied().unwrap_or(0));
+    for key @ (predicate, named) in
+        snapshot.counters().map(|(key, _)| key).chain(counts.keys().copied())
+    {
+        let (counter, count) =
+            (snapshot.count(&predicate, named), counts.get(&key).copied().unwrap_or(0));
         if counter != count {
-            return Some(format!("the counter of predicate {predicate} is {counter}, but there are {count} facts"));
+            return Some(format!(
+                "the counter of predicate {predicate} is {counter}, but there are {count} facts"
+            ));
         }
     }
     let (counter, count) = (snapshot.progress().facts, counts.values().sum::<u64>());
-    (counter != count).then(|| format!("the counter of all facts is {counter}, but there are {count}"))
+    (counter != count)
+        .then(|| format!("the counter of all facts is {counter}, but there are {count}"))
 }
 
 impl Part {

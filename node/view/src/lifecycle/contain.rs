@@ -7,8 +7,9 @@
 //! | a write: the disk is full, or broken | waits, then opens its files again |
 //! | opening its files, or anything else | the same |
 //!
-//! Meanwhile it answers from the last batch that was committed, and reports a [`ViewProblem`]. The applier is never used after a failure,
-//! because its state in memory is ahead of the disk. A new one continues from the verdict checkpoint, as after a restart.
+//! Meanwhile it answers from the last batch that was committed, and reports a [`ViewProblem`]. The
+//! applier is never used after a failure, because its state in memory is ahead of the disk. A new
+//! one continues from the verdict checkpoint, as after a restart.
 
 use super::log_entries::Follower;
 use super::run::{Data, Lifecycle};
@@ -27,7 +28,8 @@ use std::time::Duration;
 
 /// How often a waiting view looks at its disk.
 pub(super) const CHECK_EVERY: Duration = Duration::from_secs(1);
-/// How long it waits if it sees no change. Each attempt interrupts its calls for as long as opening its files takes.
+/// How long it waits if it sees no change. Each attempt interrupts its calls for as long as opening
+/// its files takes.
 const RETRY_AFTER: Duration = Duration::from_secs(15);
 /// A waiting view tries again earlier when this much space was freed on a full disk.
 const FREED_BYTES_MIN: u64 = 4 << 20;
@@ -51,9 +53,11 @@ impl Lifecycle {
                 },
                 Err(error) => error,
             };
-            let looks_damaged = matches!(&error, ViewError::Entries(failed) if failed.looks_damaged());
+            let looks_damaged =
+                matches!(&error, ViewError::Entries(failed) if failed.looks_damaged());
             opened = self.or_damaged(caught(Box::pin(self.continue_after(error))).await);
-            // A bug can look like damage, on all replicas at once. So the data is given up only if a scan confirms it.
+            // A bug can look like damage, on all replicas at once. So the data is given up only if
+            // a scan confirms it.
             if let Some(service) = self.service.get().filter(|_| looks_damaged) {
                 _scanning = Some(self.env.tasks().serve("view.scan", look_for_damage(service)));
             }
@@ -71,7 +75,9 @@ impl Lifecycle {
             error => {
                 let problem = self.problem_of(&error);
                 if self.status.problem().as_ref() != Some(&problem) {
-                    tracing::error!("this view applies no entries, and will try again by itself: {error}");
+                    tracing::error!(
+                        "this view applies no entries, and will try again by itself: {error}"
+                    );
                 }
                 self.report(problem);
                 reached(Branch::ViewDiskFailed);
@@ -79,7 +85,8 @@ impl Lifecycle {
                 if !was_freed && self.status.problem() == Some(ViewProblem::DiskFull) {
                     self.evict_stored_parts().await?;
                 }
-                // Files that are open stay so while the disk is full: it may not be possible to open them again.
+                // Files that are open stay so while the disk is full: it may not be possible to
+                // open them again.
                 match self.options.has_room() {
                     true => self.reopen().await,
                     false => self.resume(Pace::Runs).await,
@@ -103,20 +110,27 @@ impl Lifecycle {
             }
             Pace::StopBefore(index) => self.stop_before(index, why.to_string()).await,
             pace => {
-                tracing::warn!("applying entries {first} to {last} failed, and is repeated one by one: {why}");
+                tracing::warn!(
+                    "applying entries {first} to {last} failed, and is repeated one by one: {why}"
+                );
                 self.resume(pace).await
             }
         }
     }
 
     /// Gives up on an entry, and serves the version before it.
-    pub(super) async fn stop_before(&self, index: LogIndex, why: String) -> Result<Data, ViewError> {
+    pub(super) async fn stop_before(
+        &self,
+        index: LogIndex,
+        why: String,
+    ) -> Result<Data, ViewError> {
         let data = self.resume(Pace::StopBefore(index)).await?;
         // An entry that is only judged again after a restart is applied already.
         let applied = self.status.reply().applied;
         let index = index.max(applied.next());
         tracing::error!(
-            "this view cannot apply entry {index}: {why}. It serves the database as of entry {applied}. `beam status` says what to do"
+            "this view cannot apply entry {index}: {why}. It serves the database as of entry \
+             {applied}. `beam status` says what to do"
         );
         self.report(ViewProblem::CannotApply { index, why });
         Ok(data)
@@ -139,10 +153,11 @@ impl Lifecycle {
         self.service.get().map(|service| service.store.clone()).filter(|store| !store.is_broken())
     }
 
-    /// Closes the view's files, and opens them again. A store saves nothing after a sync has failed. Opening also removes the files that
-    /// failed writes have left.
+    /// Closes the view's files, and opens them again. A store saves nothing after a sync has
+    /// failed. Opening also removes the files that failed writes have left.
     async fn reopen(&self) -> Result<Data, ViewError> {
-        // While the store can still be saved, the view keeps what it has applied since that last succeeded.
+        // While the store can still be saved, the view keeps what it has applied since that last
+        // succeeded.
         if let Some(store) = self.usable_store() {
             let saving = store.clone();
             if let Err(why) = self.env.blocking(move || saving.persist()).await
@@ -176,18 +191,26 @@ impl Lifecycle {
         }
     }
 
-    /// Reports a problem. The view serves what it has, also if it has not caught up, unless that may not be in the log.
+    /// Reports a problem. The view serves what it has, also if it has not caught up, unless that
+    /// may not be in the log.
     pub(super) fn report(&self, problem: ViewProblem) {
-        let is_in_log = !matches!(problem, ViewProblem::Diverged { .. } | ViewProblem::OtherLog { .. });
+        let is_in_log =
+            !matches!(problem, ViewProblem::Diverged { .. } | ViewProblem::OtherLog { .. });
         let has_data = self.service.get().is_some() && self.status.epoch().is_some();
         self.status.set_problem(Some(problem));
-        self.status.set_state(if is_in_log && has_data { ViewState::Serving } else { ViewState::Booting });
+        self.status.set_state(if is_in_log && has_data {
+            ViewState::Serving
+        } else {
+            ViewState::Booting
+        });
     }
 
-    /// Waits until another attempt may succeed, and returns whether space was freed. Fails if a call finds damage meanwhile.
+    /// Waits until another attempt may succeed, and returns whether space was freed. Fails if a
+    /// call finds damage meanwhile.
     async fn wait_before_retry(&self) -> Result<bool, ViewError> {
         let is_full = self.status.problem() == Some(ViewProblem::DiskFull);
-        let enough = self.options.free_bytes().filter(|_| is_full).map(|free| free + FREED_BYTES_MIN);
+        let enough =
+            self.options.free_bytes().filter(|_| is_full).map(|free| free + FREED_BYTES_MIN);
         let retry_at = self.env.now() + RETRY_AFTER;
         loop {
             self.env.sleep(CHECK_EVERY).await;

@@ -1,10 +1,13 @@
-//! Finds the entry that ends the process whenever it is applied: by a stack overflow, say, or for lack of memory.
+//! Finds the entry that ends the process whenever it is applied: by a stack overflow, say, or for
+//! lack of memory.
 //!
-//! A view notes each step of applying in the file `applying`, and erases the note when the step has ended. A note that it finds at its
-//! start is of a step that a process did not survive. The entries of that step are then applied one by one, as after a panic.
+//! A view notes each step of applying in the file `applying`, and erases the note when the step has
+//! ended. A note that it finds at its start is of a step that a process did not survive. The
+//! entries of that step are then applied one by one, as after a panic.
 //!
-//! A process is also killed for reasons that have nothing to do with entries. So the view gives up on an entry only when it has ended
-//! at the same step of it [`CRASHES_MAX`] times in a row, and tries again after its next restart.
+//! A process is also killed for reasons that have nothing to do with entries. So the view gives up
+//! on an entry only when it has ended at the same step of it [`CRASHES_MAX`] times in a row, and
+//! tries again after its next restart.
 //!
 //! ```text
 //! first index | last index | step | earlier crashes        u64 each, little-endian; all 0 between two steps
@@ -25,7 +28,8 @@ use std::sync::{Mutex, OnceLock};
 
 const FILE: &str = "applying";
 
-/// The first crash narrows a run down to its entries. The second names one of them, and the third confirms it.
+/// The first crash narrows a run down to its entries. The second names one of them, and the third
+/// confirms it.
 const CRASHES_MAX: u64 = 3;
 
 /// The file `applying` of a view. It notes nothing until it is opened.
@@ -51,7 +55,12 @@ struct Note {
 impl Crashes {
     /// Reads what the last process has left in a view's directory, and erases it.
     pub(super) fn open(&self, directory: &Path) -> io::Result<()> {
-        let file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(directory.join(FILE))?;
+        let file = OpenOptions::new()
+            .read(true)
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .open(directory.join(FILE))?;
         let mut bytes = [0; 32];
         file.read_at(&mut bytes, 0)?;
         let left = Note::decode(bytes);
@@ -71,12 +80,20 @@ impl Crashes {
     }
 
     /// Runs one step of applying these entries. `apply` must not panic.
-    pub(super) fn noted<T>(&self, entries: &RangeInclusive<LogIndex>, apply: impl FnOnce() -> T) -> T {
+    pub(super) fn noted<T>(
+        &self,
+        entries: &RangeInclusive<LogIndex>,
+        apply: impl FnOnce() -> T,
+    ) -> T {
         let (first, last) = (entries.start().0, entries.end().0);
         let mut newest = self.newest.lock().expect("no holder panics");
         let step = if (newest.first, newest.last) == (first, last) { newest.step + 1 } else { 0 };
         let mut note = Note { first, last, step, crashes: 0 };
-        note.crashes = self.left.get().filter(|left| left.is_repeated_by(&note)).map_or(0, |left| left.crashes);
+        note.crashes = self
+            .left
+            .get()
+            .filter(|left| left.is_repeated_by(&note))
+            .map_or(0, |left| left.crashes);
         *newest = note;
         self.write(note);
         let outcome = apply();
@@ -95,7 +112,8 @@ impl Note {
     /// Whether `later` is the same step of the same entry, or is of one entry of this run.
     fn is_repeated_by(&self, later: &Note) -> bool {
         let is_run = self.first < self.last;
-        let is_within = later.first == later.last && (self.first..=self.last).contains(&later.first);
+        let is_within =
+            later.first == later.last && (self.first..=self.last).contains(&later.first);
         is_within && (is_run || later.step == self.step)
     }
 
@@ -113,7 +131,8 @@ impl Note {
 mod tests {
     use super::*;
 
-    /// Processes end at these steps of entry 7, one after the other. Returns whether the next one gives up on it.
+    /// Processes end at these steps of entry 7, one after the other. Returns whether the next one
+    /// gives up on it.
     fn gives_up_after(steps: &[u64]) -> bool {
         let directory = tempfile::tempdir().unwrap();
         let (path, entry) = (directory.path().join(FILE), LogIndex(7)..=LogIndex(7));
@@ -124,10 +143,14 @@ mod tests {
         };
         for step in steps {
             let crashes = start();
-            let left = (0..=*step).map(|_| crashes.noted(&entry, || std::fs::read(&path).unwrap())).collect::<Vec<_>>();
+            let left = (0..=*step)
+                .map(|_| crashes.noted(&entry, || std::fs::read(&path).unwrap()))
+                .collect::<Vec<_>>();
             std::fs::write(&path, &left[*step as usize]).unwrap();
         }
-        start().take_failed().is_some_and(|failed| failed.pace.after_failure(failed.entries).stops())
+        start()
+            .take_failed()
+            .is_some_and(|failed| failed.pace.after_failure(failed.entries).stops())
     }
 
     #[test]

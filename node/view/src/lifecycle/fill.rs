@@ -1,4 +1,5 @@
-//! Gets the data of a view that has none: from its replicas, or by reading the log from its beginning.
+//! Gets the data of a view that has none: from its replicas, or by reading the log from its
+//! beginning.
 
 use super::options::ClusterContext;
 use super::retained::RetainedLog;
@@ -26,7 +27,8 @@ use std::time::Duration;
 /// How long a view without data looks for replicas before it reads the log from its beginning.
 const DISCOVERY_MAX: Duration = Duration::from_secs(2);
 
-/// How long a view that could copy rows in its datacenter waits for a replica there that has its ranges as files.
+/// How long a view that could copy rows in its datacenter waits for a replica there that has its
+/// ranges as files.
 const NEIGHBOURS_WITHIN: Duration = Duration::from_millis(250);
 
 /// A log of this size is applied in about the time that finding replicas may take.
@@ -43,7 +45,8 @@ enum Start {
     ReplicasAhead,
     /// Read the log: it is short.
     ShortLog,
-    /// Read the log: no replicas hold all of the view's ranges and are far ahead of the log's beginning.
+    /// Read the log: no replicas hold all of the view's ranges and are far ahead of the log's
+    /// beginning.
     NoReplicas,
 }
 
@@ -54,14 +57,21 @@ impl fmt::Display for Start {
             Start::LogTruncated => "copies from replicas: the log was truncated",
             Start::ReplicasAhead => "copies from replicas: that is faster than reading the log",
             Start::ShortLog => "reads the log from its beginning: it is short",
-            Start::NoReplicas => "reads the log from its beginning: no replicas are far enough ahead to copy from",
+            Start::NoReplicas => {
+                "reads the log from its beginning: no replicas are far enough ahead to copy from"
+            }
         })
     }
 }
 
 impl Lifecycle {
-    /// Copies from replicas, unless reading the log is as fast. Returns the store, ready to follow the log from.
-    pub(super) async fn fill(&self, mut store: Store, mut must_copy: bool) -> Result<Store, ViewError> {
+    /// Copies from replicas, unless reading the log is as fast. Returns the store, ready to follow
+    /// the log from.
+    pub(super) async fn fill(
+        &self,
+        mut store: Store,
+        mut must_copy: bool,
+    ) -> Result<Store, ViewError> {
         let Some(cluster) = &self.cluster else { return Ok(store) };
         if store.has_unfinished_rollback() {
             drop(store);
@@ -102,17 +112,23 @@ impl Lifecycle {
             }
         }
         loop {
-            let (env, serves, status) = (self.env.clone(), &self.options.serves, self.status.clone());
+            let (env, serves, status) =
+                (self.env.clone(), &self.options.serves, self.status.clone());
             status.set_copied(Some(0));
             let first = RetainedLog::ask(&env, log, None).await.first.unwrap_or_default();
-            // The log no longer continues from the unfinished copy, so the rest of it would be copied for nothing.
+            // The log no longer continues from the unfinished copy, so the rest of it would be
+            // copied for nothing.
             if store.has_unfinished_copy() && self.report_checkpoint(&store).await?.next() < first {
-                tracing::warn!("restarting the copy: the log was truncated beyond the version that was being copied");
+                tracing::warn!(
+                    "restarting the copy: the log was truncated beyond the version that was being \
+                     copied"
+                );
                 drop(store);
                 store = self.discard_data().await?;
             }
             let target = StoreTarget(store.clone());
-            let begun = Bootstrap::begin(env, cluster.node.clone(), views.clone(), target, serves, first);
+            let begun =
+                Bootstrap::begin(env, cluster.node.clone(), views.clone(), target, serves, first);
             let copied = async {
                 let bootstrap = begun.await?.on_progress(move |records| status.add_copied(records));
                 self.report_checkpoint(&store).await?;
@@ -126,10 +142,14 @@ impl Lifecycle {
                 }
                 Err(BootstrapError::Storage(error)) => return Err(error.into()),
                 Err(BootstrapError::NoReplicas) => {
-                    // Replicas that had the data may be gone for good, while the log still has all of it.
+                    // Replicas that had the data may be gone for good, while the log still has all
+                    // of it.
                     let log = RetainedLog::ask(&self.env, log, None).await;
                     if log.first.is_some_and(|first| first <= LogIndex(1)) {
-                        tracing::info!("no replica has what this view copies: it reads the log from its beginning");
+                        tracing::info!(
+                            "no replica has what this view copies: it reads the log from its \
+                             beginning"
+                        );
                         drop(store);
                         return self.without_copy(self.discard_data().await?).await;
                     }
@@ -160,7 +180,13 @@ impl Lifecycle {
     ) -> Result<(), BootstrapError<StorageError>> {
         if store.takes_cuts() {
             let report = |facts| self.status.add_copied(facts);
-            let cuts = CutCopy { env: &self.env, views, store, serves: &self.options.serves, report: &report };
+            let cuts = CutCopy {
+                env: &self.env,
+                views,
+                store,
+                serves: &self.options.serves,
+                report: &report,
+            };
             bootstrap.copy_cuts(&cuts).await?;
         }
         let clean = store.clone();
@@ -175,15 +201,21 @@ impl Lifecycle {
         views: &RemoteViews,
         store: Store,
     ) -> Result<Store, ViewError> {
-        let (store, mut failed, serves) = (self.without_checkpoint(store).await?, Vec::new(), &self.options.serves);
+        let (store, mut failed, serves) =
+            (self.without_checkpoint(store).await?, Vec::new(), &self.options.serves);
         loop {
             self.status.set_copied(Some(0));
-            let first = RetainedLog::ask(&self.env, &cluster.log, None).await.first.unwrap_or_default();
-            let sources = |table: &[View]| replicas::with_image(table, &cluster.node, serves, first);
-            // The views of the own datacenter are the first to report their state, in any order. If they have the ranges in
-            // another partitioning, a source may never appear, so the wait for one is short.
-            let are_known = |table: &[View]| !sources(table).is_empty() || table.iter().any(|view| !view.home);
-            let is_near = |table: &[View]| are_known(table) || replicas::are_at_home(table, serves, first);
+            let first =
+                RetainedLog::ask(&self.env, &cluster.log, None).await.first.unwrap_or_default();
+            let sources =
+                |table: &[View]| replicas::with_image(table, &cluster.node, serves, first);
+            // The views of the own datacenter are the first to report their state, in any order. If
+            // they have the ranges in another partitioning, a source may never appear, so the wait
+            // for one is short.
+            let are_known =
+                |table: &[View]| !sources(table).is_empty() || table.iter().any(|view| !view.home);
+            let is_near =
+                |table: &[View]| are_known(table) || replicas::are_at_home(table, serves, first);
             self.discover(views, DISCOVERY_MAX, is_near).await;
             self.discover(views, NEIGHBOURS_WITHIN, are_known).await;
             let sources = sources(&views.table());
@@ -193,7 +225,10 @@ impl Lifecycle {
             let mut has_advanced = false;
             let copied = async {
                 let copy = ImageCopy::begin(&self.env, views, source, &store).await?;
-                self.status.set_applied(Applied { checkpoint: copy.needs_log_after, ..Applied::default() });
+                self.status.set_applied(Applied {
+                    checkpoint: copy.needs_log_after,
+                    ..Applied::default()
+                });
                 let report = |facts| {
                     has_advanced = true;
                     self.status.add_copied(facts);
@@ -203,11 +238,16 @@ impl Lifecycle {
             match copied.await {
                 Ok(at) => {
                     reached(Branch::ViewCopiedFiles);
-                    tracing::info!("this view has copied the files of {} at version {at}", source.node);
+                    tracing::info!(
+                        "this view has copied the files of {} at version {at}",
+                        source.node
+                    );
                     return Ok(store);
                 }
                 Err(ImageError::Storage(error)) => return Err(error.into()),
-                Err(ImageError::Source(why)) => tracing::info!("copying the files of {} failed: {why}", source.node),
+                Err(ImageError::Source(why)) => {
+                    tracing::info!("copying the files of {} failed: {why}", source.node)
+                }
             }
             match has_advanced {
                 // The connection may come back.
@@ -217,8 +257,8 @@ impl Lifecycle {
         }
     }
 
-    /// Whether the log is so short that the view reads it without looking for replicas. So the views of a new cluster
-    /// start at once.
+    /// Whether the log is so short that the view reads it without looking for replicas. So the
+    /// views of a new cluster start at once.
     async fn is_log_short(&self, log: &RemoteLog) -> bool {
         let deadline = self.env.now() + DISCOVERY_MAX;
         match log.tail(false, deadline).await.map(|tail| tail.index.0) {
@@ -226,7 +266,8 @@ impl Lifecycle {
             Ok(entries) if entries * BODY_BYTES_MAX as u64 <= SHORT_LOG_BYTES => true,
             Ok(_) => {
                 let nodes = log.nodes();
-                let infos: FuturesUnordered<_> = nodes.iter().map(|node| log.info(&node.node, deadline)).collect();
+                let infos: FuturesUnordered<_> =
+                    nodes.iter().map(|node| log.info(&node.node, deadline)).collect();
                 let mut answers = infos.filter_map(|info| std::future::ready(info.ok()));
                 answers.next().await.is_none_or(|info| info.bytes <= SHORT_LOG_BYTES)
             }
@@ -234,14 +275,22 @@ impl Lifecycle {
         }
     }
 
-    /// Whether replicas are so far ahead of the log's beginning that copying is faster than reading it.
+    /// Whether replicas are so far ahead of the log's beginning that copying is faster than reading
+    /// it.
     async fn are_replicas_ahead(&self, views: &RemoteViews) -> bool {
-        let are_ahead = |table: &[View]| replicas::are_ahead(table, &self.options.serves, self.options.copy_entries);
+        let are_ahead = |table: &[View]| {
+            replicas::are_ahead(table, &self.options.serves, self.options.copy_entries)
+        };
         self.discover(views, DISCOVERY_MAX, are_ahead).await
     }
 
     /// Waits a moment for the views to report a state that is `enough`. Returns whether they did.
-    async fn discover(&self, views: &RemoteViews, within: Duration, enough: impl Fn(&[View]) -> bool) -> bool {
+    async fn discover(
+        &self,
+        views: &RemoteViews,
+        within: Duration,
+        enough: impl Fn(&[View]) -> bool,
+    ) -> bool {
         let until = self.env.now() + within;
         loop {
             let changed = views.changed();

@@ -1,9 +1,10 @@
 //! Follows the log: collects entries as they arrive, and applies them in runs.
 //!
-//! While one run is applied, on a thread that may block, entries for the next one are collected. So a view at the end
-//! of the log applies entry by entry, and one that is behind applies many at once, at a fraction of the cost per entry.
-//! Entries wait while a large transaction before them is applied. Counters and checksums are settled in between.
-//! About once a second, another thread saves what is applied.
+//! While one run is applied, on a thread that may block, entries for the next one are collected. So
+//! a view at the end of the log applies entry by entry, and one that is behind applies many at
+//! once, at a fraction of the cost per entry. Entries wait while a large transaction before them is
+//! applied. Counters and checksums are settled in between. About once a second, another thread
+//! saves what is applied.
 
 use super::crashes::Crashes;
 use super::queue::Queue;
@@ -43,8 +44,8 @@ enum Work {
     Checkpoint,
 }
 
-/// Applies the entries of `log`, from [`Applier::next`] on, until something fails. No thread writes to the store
-/// when this returns.
+/// Applies the entries of `log`, from [`Applier::next`] on, until something fails. No thread writes
+/// to the store when this returns.
 pub async fn follow(
     env: Env,
     mut applier: Applier,
@@ -54,13 +55,15 @@ pub async fn follow(
     crashes: Arc<Crashes>,
 ) -> Result<(), ViewError> {
     if let Some(failed) = crashes.take_failed() {
-        // The applier has only just read its checkpoint, and need not do that again as after other failures.
+        // The applier has only just read its checkpoint, and need not do that again as after other
+        // failures.
         let pace @ Pace::Singly(_) = failed.pace.after_failure(failed.entries.clone()) else {
             return Err(ViewError::Entries(Box::new(failed)));
         };
         let (first, last) = failed.entries.into_inner();
         tracing::warn!(
-            "the last process ended while it applied entries {first} to {last}, so these are applied one by one"
+            "the last process ended while it applied entries {first} to {last}, so these are \
+             applied one by one"
         );
         applier.set_pace(pace);
     }
@@ -73,7 +76,8 @@ pub async fn follow(
     let mut saving = None;
     let mut unsaved_ticks = 0u32;
     let mut tick_at = env.now() + PERSIST_EVERY;
-    // The end of the log when this view first received entries. The view serves once it has applied them up to there.
+    // The end of the log when this view first received entries. The view serves once it has applied
+    // them up to there.
     let mut target = None;
     let mut is_full = false;
     let evict_at = env.now() + EVICT_AFTER;
@@ -89,7 +93,8 @@ pub async fn follow(
         let waits = idle.is_some() && !queue.fills_a_run() && env.now() < run_at;
         if let Some(applier) = idle.take() {
             let applied = applier.applied().progress.applied;
-            let has_resumed = applied > applied_at_start || target.is_some_and(|target| applier.next() > target);
+            let has_resumed =
+                applied > applied_at_start || target.is_some_and(|target| applier.next() > target);
             if has_resumed && !is_full && !pace.stops() {
                 status.set_resumed();
             }
@@ -102,7 +107,8 @@ pub async fn follow(
             // It cannot catch up, so it serves what it has.
             serve_when(&status, is_full && target.is_some() && applied > LogIndex(0));
             serve_when(&status, pace.entries_max(applier.next()) == 0 && applied > LogIndex(0));
-            let has_parts = applier.verdicts().staged().stored_bytes() > 0 && !applier.is_applying();
+            let has_parts =
+                applier.verdicts().staged().stored_bytes() > 0 && !applier.is_applying();
             let may_evict = !pace.has_single_entries_from(applier.next()) || env.now() >= evict_at;
             if is_full && has_parts && may_evict && !pace.stops() {
                 break ViewError::PartsFillDisk;
@@ -112,10 +118,15 @@ pub async fn follow(
                 () if pace == Pace::Halted => None,
                 () if is_full => None,
                 () if applier.is_applying() => Some(Work::Advance),
-                () if status.is_checkpoint_wanted() && applier.can_checkpoint() => Some(Work::Checkpoint),
+                () if status.is_checkpoint_wanted() && applier.can_checkpoint() => {
+                    Some(Work::Checkpoint)
+                }
                 () if applier.must_settle() => settle,
                 () if waits => None,
-                () if queue.is_empty() && env.now() >= queue.arrived + RESTING_AFTER && applier.wants_checkpoint() => {
+                () if queue.is_empty()
+                    && env.now() >= queue.arrived + RESTING_AFTER
+                    && applier.wants_checkpoint() =>
+                {
                     Some(Work::Checkpoint)
                 }
                 () if settled => queue.take_run(&pace, env.now()).map(Work::Apply).or(settle),
@@ -124,7 +135,9 @@ pub async fn follow(
             settled = matches!(work, Some(Work::Settle));
             is_checkpointing = matches!(work, Some(Work::Checkpoint));
             match work {
-                Some(work) => busy = Some(Box::pin(perform(env.clone(), applier, crashes.clone(), work))),
+                Some(work) => {
+                    busy = Some(Box::pin(perform(env.clone(), applier, crashes.clone(), work)))
+                }
                 None => idle = Some(applier),
             }
         }
@@ -161,8 +174,8 @@ pub async fn follow(
                         };
                     }
                 };
-                // A newer epoch is fine: the log node has checked that the log still contains what this view has
-                // applied, and the entry that began the epoch follows.
+                // A newer epoch is fine: the log node has checked that the log still contains what
+                // this view has applied, and the entry that began the epoch follows.
                 if let Some(ours) = status.epoch().filter(|ours| *ours > entries.epoch) {
                     break ViewError::OtherEpoch { found: entries.epoch, ours };
                 }
@@ -217,9 +230,12 @@ async fn save(env: Env, store: Store, status: Arc<SharedStatus>) -> Result<LogIn
 fn log_disk_space(is_full: bool, next: LogIndex) {
     match is_full {
         true => tracing::error!(
-            "the disk is full: this view still answers, but applies entries from {next} on only once there is free space"
+            "the disk is full: this view still answers, but applies entries from {next} on only \
+             once there is free space"
         ),
-        false => tracing::info!("the disk has free space again: this view applies entries from {next} on"),
+        false => tracing::info!(
+            "the disk has free space again: this view applies entries from {next} on"
+        ),
     }
 }
 
@@ -243,8 +259,9 @@ async fn perform(
         let run = || catch_unwind(AssertUnwindSafe(|| work.run(&mut applier)));
         let outcome = if applies { crashes.noted(&entries, run) } else { run() };
         let outcome = outcome.unwrap_or_else(|panic| Err(ApplyError::Panicked(panic_text(panic))));
-        let outcome =
-            outcome.map_err(|why| ViewError::from(FailedEntries { entries, pace: applier.pace().clone(), why }));
+        let outcome = outcome.map_err(|why| {
+            ViewError::from(FailedEntries { entries, pace: applier.pace().clone(), why })
+        });
         (applier, outcome)
     })
     .await

@@ -1,9 +1,11 @@
-//! The list of a node's views. It is kept on disk, so that a restart restores what an operator last requested.
+//! The list of a node's views. It is kept on disk, so that a restart restores what an operator last
+//! requested.
 //!
-//! Until an operator adds or drops a view, a node holds the ranges of its topology. They are in view 0, in the node's
-//! view directory itself. Each view that was added later has a subdirectory, named by its number. `holdings.json` lists
-//! the views. It is written before a view drains, and after a new one has started. A directory that it does not list is
-//! left over from an interrupted change, and is removed at the next start.
+//! Until an operator adds or drops a view, a node holds the ranges of its topology. They are in
+//! view 0, in the node's view directory itself. Each view that was added later has a subdirectory,
+//! named by its number. `holdings.json` lists the views. It is written before a view drains, and
+//! after a new one has started. A directory that it does not list is left over from an interrupted
+//! change, and is removed at the next start.
 
 use beam_store::Identity;
 use beam_store::OpenError;
@@ -18,8 +20,8 @@ const FILE: &str = "holdings.json";
 const DAMAGED_FILE: &str = "holdings.damaged";
 /// The version of the file.
 const VERSION: u16 = 1;
-/// The maximum number of views per node. A repartition takes two, and three if another repartition replaces it
-/// half-way. Each view has the state of all verdicts in memory.
+/// The maximum number of views per node. A repartition takes two, and three if another repartition
+/// replaces it half-way. Each view has the state of all verdicts in memory.
 const VIEWS_MAX: usize = 4;
 
 /// Why a node does not start another view.
@@ -96,14 +98,15 @@ impl Holdings {
         Holdings { version: VERSION, next: 1, views: first.into_iter().collect() }
     }
 
-    /// Refuses the directory of a spare if it has the files of a view 0, which the spare would delete after it has taken over.
+    /// Refuses the directory of a spare if it has the files of a view 0, which the spare would
+    /// delete after it has taken over.
     pub fn check_unused(directory: &Path) -> Result<(), OpenError> {
         let io = |why| OpenError::Io { directory: directory.to_owned(), why };
         if Identity::read(directory).map_err(io)?.is_new() {
             return Ok(());
         }
-        let why = "it has the data of a view, but topology.toml makes this node a spare. Delete the directory, or remove \
-                   `spare = true`";
+        let why = "it has the data of a view, but topology.toml makes this node a spare. Delete \
+                   the directory, or remove `spare = true`";
         Err(io(io::Error::new(io::ErrorKind::AlreadyExists, why)))
     }
 
@@ -117,7 +120,9 @@ impl Holdings {
             Err(e) => return Err(io(e)),
         };
         let wrong = |why: String| {
-            let why = format!("{why}. Remove the whole directory: the node then rebuilds what its topology says");
+            let why = format!(
+                "{why}. Remove the whole directory: the node then rebuilds what its topology says"
+            );
             io(io::Error::new(io::ErrorKind::InvalidData, why))
         };
         let holdings: Holdings = match serde_json::from_slice(&text) {
@@ -130,13 +135,16 @@ impl Holdings {
                 holdings.version
             )));
         }
-        let on_disk = |view: &Holding| Identity::read(&Holdings::directory_of(directory, view.number)).ok()?.serves();
-        match holdings
-            .views
-            .iter()
-            .find(|view| on_disk(view).is_some_and(|serves| !serves.is_empty() && serves != view.serves))
-        {
-            Some(view) => Holdings::rebuild(directory, &format!("view {} holds other ranges", view.number)).map(Some),
+        let on_disk = |view: &Holding| {
+            Identity::read(&Holdings::directory_of(directory, view.number)).ok()?.serves()
+        };
+        match holdings.views.iter().find(|view| {
+            on_disk(view).is_some_and(|serves| !serves.is_empty() && serves != view.serves)
+        }) {
+            Some(view) => {
+                Holdings::rebuild(directory, &format!("view {} holds other ranges", view.number))
+                    .map(Some)
+            }
             None => Ok(Some(holdings)),
         }
     }
@@ -146,11 +154,14 @@ impl Holdings {
         let io = |why| OpenError::Io { directory: directory.to_owned(), why };
         let mut holdings = Holdings::of_topology(Vec::new());
         for number in holdings.unlisted(directory).map_err(io)? {
-            let serves = Identity::read(&Holdings::directory_of(directory, number)).map_err(io)?.serves();
+            let serves =
+                Identity::read(&Holdings::directory_of(directory, number)).map_err(io)?.serves();
             holdings.views.extend(serves.map(|serves| Holding { number, serves, dropped: false }));
             holdings.next = number + 1;
         }
-        tracing::warn!("{FILE} is damaged ({damage}), and is written again from the views that are there");
+        tracing::warn!(
+            "{FILE} is damaged ({damage}), and is written again from the views that are there"
+        );
         std::fs::copy(directory.join(FILE), directory.join(DAMAGED_FILE)).map_err(io)?;
         holdings.save(directory).map(|()| holdings)
     }
@@ -160,7 +171,8 @@ impl Holdings {
         let text = serde_json::to_string_pretty(self).expect("it is plain data");
         let io = |why| OpenError::Io { directory: directory.join(FILE), why };
         std::fs::create_dir_all(directory).map_err(io)?;
-        files::replace(&directory.join(FILE), text.as_bytes(), files::ORDINARY, Writers::One).map_err(io)
+        files::replace(&directory.join(FILE), text.as_bytes(), files::ORDINARY, Writers::One)
+            .map_err(io)
     }
 
     /// The directory of a view.
@@ -174,7 +186,9 @@ impl Holdings {
         for entry in std::fs::read_dir(directory)? {
             found.extend(entry?.file_name().to_str().and_then(|name| name.parse::<u64>().ok()));
         }
-        found.retain(|number| !self.views.iter().any(|view| view.number == *number && !view.dropped));
+        found.retain(|number| {
+            !self.views.iter().any(|view| view.number == *number && !view.dropped)
+        });
         found.sort_unstable();
         found.dedup();
         Ok(found)
@@ -198,26 +212,32 @@ impl Holdings {
         Ok(Some(number))
     }
 
-    /// Marks the view that holds exactly these ranges for removal. Returns its number; none if there is no such view,
-    /// or it is marked already. Refused unless another view serves.
+    /// Marks the view that holds exactly these ranges for removal. Returns its number; none if
+    /// there is no such view, or it is marked already. Refused unless another view serves.
     pub fn drop(
         &mut self,
         mut serves: Vec<Served>,
         is_serving: impl Fn(u64) -> bool,
     ) -> Result<Option<u64>, LastServing> {
         serves.sort_unstable();
-        let Some(at) = self.views.iter().position(|view| view.serves == serves && !view.dropped) else {
+        let Some(at) = self.views.iter().position(|view| view.serves == serves && !view.dropped)
+        else {
             return Ok(None);
         };
         let number = self.views[at].number;
-        if !self.views.iter().any(|view| view.number != number && !view.dropped && is_serving(view.number)) {
+        if !self
+            .views
+            .iter()
+            .any(|view| view.number != number && !view.dropped && is_serving(view.number))
+        {
             return Err(LastServing);
         }
         self.views[at].dropped = true;
         Ok(Some(number))
     }
 
-    /// Marks the view of these ranges as dropped, even if it is the last one. Returns its number, if there is one.
+    /// Marks the view of these ranges as dropped, even if it is the last one. Returns its number,
+    /// if there is one.
     pub fn give_up(&mut self, serves: &[Served]) -> Option<u64> {
         let view = self.views.iter_mut().find(|view| view.serves == serves && !view.dropped)?;
         view.dropped = true;
@@ -241,7 +261,9 @@ fn check(serves: &[Served]) -> Result<(), HoldError> {
     if let Some(served) = serves.iter().find(|served| served.range.first > served.range.last) {
         return Err(HoldError::EmptyRange(*served));
     }
-    let overlap = |pair: &&[Served]| pair[0].space == pair[1].space && pair[1].range.first <= pair[0].range.last;
+    let overlap = |pair: &&[Served]| {
+        pair[0].space == pair[1].space && pair[1].range.first <= pair[0].range.last
+    };
     match serves.windows(2).find(overlap) {
         Some(pair) => Err(HoldError::Overlap(pair[0], pair[1])),
         None => Ok(()),
@@ -267,7 +289,11 @@ mod tests {
         assert_eq!(holdings.drop(part(3, 4), |_| true), Ok(None), "the node never had it");
         assert_eq!(holdings.drop(part(0, 4), |number| number == 1), Ok(Some(0)));
         assert_eq!(holdings.drop(part(0, 4), |_| true), Ok(None), "a repeated request");
-        assert_eq!(holdings.drop(part(0, 5), |_| true), Err(LastServing), "the dropped view does not count");
+        assert_eq!(
+            holdings.drop(part(0, 5), |_| true),
+            Err(LastServing),
+            "the dropped view does not count"
+        );
         assert_eq!(holdings.hold(part(0, 4)), Err(HoldError::BeingDropped));
         holdings.forget(0);
         assert_eq!(holdings.hold(part(0, 4)), Ok(Some(2)), "numbers are not used again");
@@ -285,7 +311,10 @@ mod tests {
         let range = Range { first: Point(2), last: Point(1) };
         let served = Served { space: Space::Term, range };
         assert_eq!(refused(vec![served]), HoldError::EmptyRange(served));
-        assert_eq!(Holdings::of_topology(part(0, 4)).hold([part(0, 5), part(4, 5)].concat()), Ok(Some(1)));
+        assert_eq!(
+            Holdings::of_topology(part(0, 4)).hold([part(0, 5), part(4, 5)].concat()),
+            Ok(Some(1))
+        );
     }
 
     #[test]
@@ -302,9 +331,16 @@ mod tests {
         }
         assert_eq!(holdings.unlisted(path).unwrap(), [7]);
         holdings.drop(part(0, 4), |_| true).unwrap();
-        assert_eq!(holdings.unlisted(path).unwrap(), [0, 7], "a dropped view is removed at the next start");
+        assert_eq!(
+            holdings.unlisted(path).unwrap(),
+            [0, 7],
+            "a dropped view is removed at the next start"
+        );
         std::fs::write(path.join(FILE), "{").unwrap();
-        assert_eq!(Holdings::load(path).unwrap().map(|rebuilt| (rebuilt.next, rebuilt.views)), Some((8, Vec::new())));
+        assert_eq!(
+            Holdings::load(path).unwrap().map(|rebuilt| (rebuilt.next, rebuilt.views)),
+            Some((8, Vec::new()))
+        );
         assert_eq!(std::fs::read_to_string(path.join(DAMAGED_FILE)).unwrap(), "{");
         std::fs::write(path.join(FILE), r#"{"version":2,"next":1,"views":[]}"#).unwrap();
         assert!(Holdings::load(path).unwrap_err().to_string().contains("version 2"));

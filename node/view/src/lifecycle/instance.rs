@@ -40,16 +40,21 @@ pub struct Instance {
 }
 
 impl Instance {
-    /// Opens the view's directory, and follows the log from the last applied entry. If the view has no data, or needs
-    /// entries that the log no longer has, it copies from replicas first.
-    pub async fn start(env: &Env, options: ViewOptions, cluster: ClusterContext) -> Result<Arc<Instance>, ViewError> {
+    /// Opens the view's directory, and follows the log from the last applied entry. If the view has
+    /// no data, or needs entries that the log no longer has, it copies from replicas first.
+    pub async fn start(
+        env: &Env,
+        options: ViewOptions,
+        cluster: ClusterContext,
+    ) -> Result<Arc<Instance>, ViewError> {
         let (log_env, log) = (env.clone(), cluster.log.clone());
-        let entries = move |view, from, node| log_entries(log_env.clone(), log.clone(), view, from, node);
+        let entries =
+            move |view, from, node| log_entries(log_env.clone(), log.clone(), view, from, node);
         Instance::start_with(env, options, Some(cluster), entries).await
     }
 
-    /// As [`Instance::start`], with another source of entries. `log` is called with the view, the index to begin at,
-    /// and the log node to read from first, if only that one has the entries.
+    /// As [`Instance::start`], with another source of entries. `log` is called with the view, the
+    /// index to begin at, and the log node to read from first, if only that one has the entries.
     pub async fn start_with<S>(
         env: &Env,
         mut options: ViewOptions,
@@ -77,26 +82,34 @@ impl Instance {
         // A view that has data answers as soon as this returns.
         let data = match caught(lifecycle.open()).await {
             // The node was started with a wrong directory, or twice. Waiting would not help.
-            Err(error @ ViewError::Open(OpenError::OtherView { .. } | OpenError::InUse { .. })) => return Err(error),
+            Err(error @ ViewError::Open(OpenError::OtherView { .. } | OpenError::InUse { .. })) => {
+                return Err(error);
+            }
             data => data,
         };
         if let Err(why) = lifecycle.crashes.open(&lifecycle.options.directory) {
             tracing::warn!(
-                "this view cannot note what it applies, so an entry that ends its process is not found: {why}"
+                "this view cannot note what it applies, so an entry that ends its process is not \
+                 found: {why}"
             );
         }
-        let comparing = lifecycle
-            .cluster
-            .clone()
-            .map(|cluster| env.tasks().serve("view.compare", compare_regularly(env.clone(), cluster, status.clone())));
-        let following = env.tasks().own::<ViewError>("view.follow", lifecycle.run_contained(data, log));
+        let comparing = lifecycle.cluster.clone().map(|cluster| {
+            env.tasks()
+                .serve("view.compare", compare_regularly(env.clone(), cluster, status.clone()))
+        });
+        let following =
+            env.tasks().own::<ViewError>("view.follow", lifecycle.run_contained(data, log));
         let scanning = scan_every.map(|every| {
             let scanning = scan_regularly(env.clone(), every, status.clone(), service.clone());
             env.tasks().serve("view.scan", scanning)
         });
-        let pruning = env.tasks().serve("view.prune", prune_regularly(env.clone(), service.clone(), history_bytes));
-        let merging = env.tasks().serve("view.merge", merge_regularly(env.clone(), service.clone()));
-        let erasing = env.tasks().serve("view.erase", finish_erasures(env.clone(), service.clone()));
+        let pruning = env
+            .tasks()
+            .serve("view.prune", prune_regularly(env.clone(), service.clone(), history_bytes));
+        let merging =
+            env.tasks().serve("view.merge", merge_regularly(env.clone(), service.clone()));
+        let erasing =
+            env.tasks().serve("view.erase", finish_erasures(env.clone(), service.clone()));
         let freeing = env.tasks().serve("view.free", free_when_short(env.clone(), service.clone()));
         let following = Mutex::new(Some(following));
         Ok(Arc::new(Instance {
@@ -123,7 +136,8 @@ impl Instance {
         &self.status
     }
 
-    /// The number of records copied so far, plus those read to compute checksums; none if the view does neither.
+    /// The number of records copied so far, plus those read to compute checksums; none if the view
+    /// does neither.
     pub fn copied(&self) -> Option<u64> {
         self.status.copied()
     }
@@ -138,7 +152,8 @@ impl Instance {
         self.status.set_state(ViewState::Draining);
     }
 
-    /// Stops following the log, waits at most `within` for calls to end, and syncs everything to disk.
+    /// Stops following the log, waits at most `within` for calls to end, and syncs everything to
+    /// disk.
     pub async fn stop(&self, within: Duration) -> Result<(), StorageError> {
         self.drain();
         let calls_end = async {

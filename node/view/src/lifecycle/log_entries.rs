@@ -8,8 +8,8 @@ use beam_wire::{CallError, LogIndex, Name};
 use futures::{Stream, stream};
 use std::time::Duration;
 
-/// If only one log node still has the entries that the view needs, they are read from that one. It is given up when it
-/// sends nothing for this long.
+/// If only one log node still has the entries that the view needs, they are read from that one. It
+/// is given up when it sends nothing for this long.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
 
 /// The view that reads.
@@ -34,28 +34,32 @@ pub fn log_entries(
         None => read(&log, place, from, true),
     };
     let saved = place.and_then(|place| place.log);
-    Box::pin(stream::try_unfold((reader, pinned, saved), move |(mut reader, mut pinned, mut saved)| {
-        let (env, log, store) = (env.clone(), log.clone(), store.clone());
-        async move {
-            let mut sent = None;
-            if pinned {
-                sent = env.timeout(SILENCE_MAX, reader.next()).await.unwrap_or(Ok(None))?;
-                if sent.is_none() {
-                    (reader, pinned) = (read(&log, reader.place(), reader.position(), true), false);
+    Box::pin(stream::try_unfold(
+        (reader, pinned, saved),
+        move |(mut reader, mut pinned, mut saved)| {
+            let (env, log, store) = (env.clone(), log.clone(), store.clone());
+            async move {
+                let mut sent = None;
+                if pinned {
+                    sent = env.timeout(SILENCE_MAX, reader.next()).await.unwrap_or(Ok(None))?;
+                    if sent.is_none() {
+                        (reader, pinned) =
+                            (read(&log, reader.place(), reader.position(), true), false);
+                    }
                 }
+                if !pinned {
+                    sent = reader.next().await?;
+                }
+                let Some(entries) = sent else { return Ok(None) };
+                store.note_received(reader.places(&entries));
+                if let Some(identity) = reader.log().filter(|identity| Some(*identity) != saved) {
+                    env.blocking(move || store.note_log(identity)).await;
+                    saved = Some(identity);
+                }
+                Ok(Some((entries, (reader, pinned, saved))))
             }
-            if !pinned {
-                sent = reader.next().await?;
-            }
-            let Some(entries) = sent else { return Ok(None) };
-            store.note_received(reader.places(&entries));
-            if let Some(identity) = reader.log().filter(|identity| Some(*identity) != saved) {
-                env.blocking(move || store.note_log(identity)).await;
-                saved = Some(identity);
-            }
-            Ok(Some((entries, (reader, pinned, saved))))
-        }
-    }))
+        },
+    ))
 }
 
 fn read(log: &RemoteLog, place: Option<Place>, from: LogIndex, follow: bool) -> Reader {

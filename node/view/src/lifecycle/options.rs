@@ -35,13 +35,14 @@ pub struct ViewOptions {
     pub checkpoint_indexes: u64,
     /// Memory for the index.
     pub store: StoreOptions,
-    /// A view without data copies from replicas that have applied more entries than this; else it reads the log.
+    /// A view without data copies from replicas that have applied more entries than this; else it
+    /// reads the log.
     pub copy_entries: u64,
-    /// Limits the bytes per second that are read for all views that copy from this one, and the bytes that are sent to
-    /// them.
+    /// Limits the bytes per second that are read for all views that copy from this one, and the
+    /// bytes that are sent to them.
     pub copy_bytes_per_second: Option<u64>,
-    /// The maximum number of concurrent calls, including those that wait for entries to be applied. More are refused:
-    /// clients have other replicas.
+    /// The maximum number of concurrent calls, including those that wait for entries to be applied.
+    /// More are refused: clients have other replicas.
     pub calls_max: u32,
     /// Small requests may be read without a thread of their own.
     pub reads_inline: bool,
@@ -55,15 +56,17 @@ pub struct ViewOptions {
 
 /// Two billion facts, so that dropping all of them can still be undone.
 const HISTORY_BYTES: u64 = 64 << 30;
-/// Reading this many entries takes a few seconds, about as long as finding replicas and copying from them.
+/// Reading this many entries takes a few seconds, about as long as finding replicas and copying
+/// from them.
 const COPY_ENTRIES: u64 = 20_000;
-/// With this, look-ups beside a copy take hardly longer than without. At 42 bytes a row, a source sends 48 million rows a minute.
+/// With this, look-ups beside a copy take hardly longer than without. At 42 bytes a row, a source
+/// sends 48 million rows a minute.
 const COPY_BYTES_PER_SECOND: u64 = 32 << 20;
-/// Any machine we know answers this many small look-ups per second. With more calls, some would wait for longer than a
-/// second.
+/// Any machine we know answers this many small look-ups per second. With more calls, some would
+/// wait for longer than a second.
 const CALLS_MAX: u32 = 1024;
-/// Disks lose a bit in months. A daily scan finds that while the replicas, from which the view is rebuilt, are still
-/// intact.
+/// Disks lose a bit in months. A daily scan finds that while the replicas, from which the view is
+/// rebuilt, are still intact.
 const SCAN_EVERY: Duration = Duration::from_secs(24 * 3600);
 
 impl ViewOptions {

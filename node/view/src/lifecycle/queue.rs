@@ -1,7 +1,8 @@
 //! The entries that wait to be applied, and how they are divided into runs.
 //!
-//! Each run of a load becomes a segment that must be merged. So such a run is sized by the facts that the view keeps, and waits for
-//! more entries as long as these keep coming. It waits less if a call needs one of its entries.
+//! Each run of a load becomes a segment that must be merged. So such a run is sized by the facts
+//! that the view keeps, and waits for more entries as long as these keep coming. It waits less if a
+//! call needs one of its entries.
 
 use crate::apply::{Pace, Run, is_bulk};
 use crate::status::SharedStatus;
@@ -21,7 +22,8 @@ const RUN_FACTOR_MAX: f64 = 3.0;
 
 /// A load has paused if no entry arrives for this long.
 const LOAD_PAUSE: Duration = Duration::from_millis(100);
-/// The longest time between two runs of a load. Api nodes slow writes down when views lag by more than a second.
+/// The longest time between two runs of a load. Api nodes slow writes down when views lag by more
+/// than a second.
 const LOAD_WAIT_MAX: Duration = Duration::from_millis(800);
 /// Both times while a call waits for an entry.
 const AWAITED_PAUSE: Duration = Duration::from_millis(40);
@@ -45,8 +47,17 @@ impl Queue {
     pub fn new(next: LogIndex, store: &Store, now: Instant) -> Queue {
         let sizes = store.sizes().clone();
         let share = store.held().size() / (Space::ALL.len() as f64 * u64::MAX as f64);
-        let run_bytes = (sizes.get(Size::RunBytes) as f64 * share.recip().min(RUN_FACTOR_MAX)) as usize;
-        Queue { next, arrived: now, entries: VecDeque::new(), bytes: 0, run_bytes, load_run_taken: None, sizes }
+        let run_bytes =
+            (sizes.get(Size::RunBytes) as f64 * share.recip().min(RUN_FACTOR_MAX)) as usize;
+        Queue {
+            next,
+            arrived: now,
+            entries: VecDeque::new(),
+            bytes: 0,
+            run_bytes,
+            load_run_taken: None,
+            sizes,
+        }
     }
 
     pub fn add(&mut self, entries: Entries, now: Instant) {
@@ -82,7 +93,9 @@ impl Queue {
     pub fn run_at(&self, status: &SharedStatus) -> Instant {
         match self.load_run_taken {
             None => self.arrived,
-            Some(taken) if status.is_awaited(self.next) => (taken + AWAITED_WAIT_MAX).min(self.arrived + AWAITED_PAUSE),
+            Some(taken) if status.is_awaited(self.next) => {
+                (taken + AWAITED_WAIT_MAX).min(self.arrived + AWAITED_PAUSE)
+            }
             Some(taken) => (taken + LOAD_WAIT_MAX).min(self.arrived + LOAD_PAUSE),
         }
     }
@@ -112,7 +125,9 @@ impl Queue {
             self.sizes.note_reached(Size::RunBytes);
         }
 
-        let large = entries.iter().filter(|entry| self.sizes.is_reached(Size::LoadEntryBytes, bytes(entry)));
+        let large = entries
+            .iter()
+            .filter(|entry| self.sizes.is_reached(Size::LoadEntryBytes, bytes(entry)));
         self.load_run_taken = (large.count() > 1).then_some(now);
         self.bytes -= taken;
         self.next.0 += entries.len() as u64;

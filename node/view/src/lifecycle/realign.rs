@@ -25,13 +25,16 @@ const PAUSE: Duration = Duration::from_secs(1);
 const REPORT_EVERY: Duration = Duration::from_secs(60);
 
 impl Lifecycle {
-    /// Stops answering until the view is in line with the log, which has refused it for the reason `why`.
+    /// Stops answering until the view is in line with the log, which has refused it for the reason
+    /// `why`.
     pub(super) async fn realign(&self, store: Store, why: ViewError) -> Result<Data, ViewError> {
         let reason = why.to_string();
         self.service.replace(None);
         let place = store.place();
         if place.is_none() {
-            tracing::info!("this view has applied nothing of what it has read, and starts again: {reason}");
+            tracing::info!(
+                "this view has applied nothing of what it has read, and starts again: {reason}"
+            );
             self.env.sleep(PAUSE).await;
             drop(store);
             return Ok(Data::Missing(self.discard_data().await?));
@@ -66,8 +69,9 @@ impl Lifecycle {
             self.status.set_problem(Some(ViewProblem::OtherLog { why: reason.clone() }));
             if self.env.now() >= report_at {
                 tracing::error!(
-                    "this view keeps its data, and answers nothing: {reason}. Run `beam log recover` to see how the database can \
-                     continue. To give this view's data up instead, stop the node and move {} away",
+                    "this view keeps its data, and answers nothing: {reason}. Run `beam log \
+                     recover` to see how the database can continue. To give this view's data up \
+                     instead, stop the node and move {} away",
                     self.options.directory.display()
                 );
                 report_at = self.env.now() + REPORT_EVERY;
@@ -81,7 +85,8 @@ impl Lifecycle {
         Ok(data)
     }
 
-    /// Waits until a recovery has left the view without the entries that it needs, for a reason other than a truncation.
+    /// Waits until a recovery has left the view without the entries that it needs, for a reason
+    /// other than a truncation.
     pub(super) async fn until_recovered(&self, store: &Store) -> Result<(), StorageError> {
         while !matches!(self.way(store).await?, Way::Rebase(_) | Way::GoBack { .. }) {
             self.env.sleep(PAUSE).await;
@@ -94,26 +99,34 @@ impl Lifecycle {
     }
 
     async fn way_after(&self, store: &Store, refusers: &mut Refusers) -> Result<Way, StorageError> {
-        let (Some(cluster), Some(place)) = (&self.cluster, store.place()) else { return Ok(Way::None) };
+        let (Some(cluster), Some(place)) = (&self.cluster, store.place()) else {
+            return Ok(Way::None);
+        };
         Ok(find_way(&self.env, &cluster.log, place, &store.overall_progress(), refusers).await)
     }
 
     /// Moves the view's files aside, and continues with an empty store.
     async fn set_aside(&self, store: Store, kept: LogIndex) -> Result<Data, ViewError> {
         let why = format!(
-            "it has applied entries up to {}, and the log was recovered or restored with those up to {kept}",
+            "it has applied entries up to {}, and the log was recovered or restored with those up \
+             to {kept}",
             store.overall_progress().written()
         );
         reached(Branch::ViewSetAside);
-        tracing::warn!("this view is being rebuilt, and keeps its old files until it serves again: {why}");
+        tracing::warn!(
+            "this view is being rebuilt, and keeps its old files until it serves again: {why}"
+        );
         self.status.set_problem(Some(ViewProblem::Diverged { why }));
         self.env.blocking(move || store.persist()).await?;
         let give_up = self.env.now() + CLOSING_MAX;
         loop {
-            let (directory, disks) = (self.options.directory.clone(), self.options.store.disks.clone());
+            let (directory, disks) =
+                (self.options.directory.clone(), self.options.store.disks.clone());
             match self.env.blocking(move || Store::set_aside(&directory, &*disks)).await {
                 // Calls that still read it end soon.
-                Err(OpenError::InUse { .. }) if self.env.now() < give_up => self.env.sleep(CLOSING_PAUSE).await,
+                Err(OpenError::InUse { .. }) if self.env.now() < give_up => {
+                    self.env.sleep(CLOSING_PAUSE).await
+                }
                 moved => break moved?,
             }
         }
@@ -123,11 +136,16 @@ impl Lifecycle {
     }
 }
 
-/// Applies the entry that a [`Base`] stands for, in one batch. Counters and checksums stay, since it changes no facts.
+/// Applies the entry that a [`Base`] stands for, in one batch. Counters and checksums stay, since
+/// it changes no facts.
 fn rebase(store: &Store, base: &Base) -> Result<(), StorageError> {
     let before = store.overall_progress();
     let missing = || StorageError::Damaged("it has applied entries, but has no rules".into());
-    let rules = Rules { epoch: base.epoch, format: base.format, ..before.rules.clone().ok_or_else(missing)? };
+    let rules = Rules {
+        epoch: base.epoch,
+        format: base.format,
+        ..before.rules.clone().ok_or_else(missing)?
+    };
     let applied = base.version.index.next();
     store.forget_received();
     let mut batch = store.batch();

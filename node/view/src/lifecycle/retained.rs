@@ -1,8 +1,8 @@
 //! Which entries the log nodes still have.
 //!
-//! Log nodes truncate independently, so one may have entries that another no longer has. A new node has none. A node
-//! that was left behind in an earlier epoch has old entries, from which the log does not continue. So entries count
-//! only if the log can be followed from them to its end.
+//! Log nodes truncate independently, so one may have entries that another no longer has. A new node
+//! has none. A node that was left behind in an earlier epoch has old entries, from which the log
+//! does not continue. So entries count only if the log can be followed from them to its end.
 
 use beam_remote::log::RemoteLog;
 use beam_wire::env::Env;
@@ -20,8 +20,8 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 pub struct RetainedLog {
     /// The epoch that the log is in.
     pub epoch: Option<Epoch>,
-    /// The lowest entry from which the log can be followed to its end. None unless a majority answers: the other nodes
-    /// may have more recent entries, and have truncated more.
+    /// The lowest entry from which the log can be followed to its end. None unless a majority
+    /// answers: the other nodes may have more recent entries, and have truncated more.
     pub first: Option<LogIndex>,
     /// Nodes from which the log can be followed to its end, the nearest first.
     nodes: Vec<Retained>,
@@ -58,11 +58,14 @@ impl RetainedLog {
         let mut nodes: Vec<Retained> = infos.iter().filter_map(retained).collect();
         let mut newest_first: Vec<&Retained> = nodes.iter().collect();
         newest_first.sort_by_key(|node| Reverse(node.last));
-        let Some(newest) = newest_first.first() else { return RetainedLog { epoch, ..RetainedLog::default() } };
-        let first = newest_first.iter().fold(newest.first, |first, node| match node.last.next() >= first {
-            true => first.min(node.first),
-            false => first,
-        });
+        let Some(newest) = newest_first.first() else {
+            return RetainedLog { epoch, ..RetainedLog::default() };
+        };
+        let first =
+            newest_first.iter().fold(newest.first, |first, node| match node.last.next() >= first {
+                true => first.min(node.first),
+                false => first,
+            });
         let is_majority = has_majority(&infos, &newest.node);
         nodes.retain(|node| node.last.next() >= first);
         RetainedLog { epoch, first: is_majority.then_some(first), nodes }
@@ -70,14 +73,18 @@ impl RetainedLog {
 
     /// The nearest node that has an entry and all that follow it.
     pub fn node_with(&self, entry: LogIndex) -> Option<&Name> {
-        self.nodes.iter().find(|node| node.first <= entry && entry <= node.last).map(|node| &node.node)
+        self.nodes
+            .iter()
+            .find(|node| node.first <= entry && entry <= node.last)
+            .map(|node| &node.node)
     }
 }
 
 /// Whether a majority of the voters has answered. `by` is the node whose list of members is used.
 fn has_majority(infos: &[LogInfoReply], by: &Name) -> bool {
     let members = infos.iter().filter(|info| info.node == *by).flat_map(|info| &info.members);
-    let voters: Vec<u64> = members.filter(|member| member.voter).map(|member| member.raft_id).collect();
+    let voters: Vec<u64> =
+        members.filter(|member| member.voter).map(|member| member.raft_id).collect();
     2 * infos.iter().filter(|info| voters.contains(&info.raft_id)).count() > voters.len()
 }
 
@@ -93,8 +100,13 @@ mod tests {
     /// The answer of a node that has entries `first..=committed`, one of three voters.
     fn info(id: u64, epoch: u64, first: u64, committed: Option<u64>) -> LogInfoReply {
         let datacenter = Name::new("va").unwrap();
-        let member =
-            |id| Member { node: name(id), datacenter: datacenter.clone(), raft_id: id, voter: true, matched: None };
+        let member = |id| Member {
+            node: name(id),
+            datacenter: datacenter.clone(),
+            raft_id: id,
+            voter: true,
+            matched: None,
+        };
         LogInfoReply {
             node: name(id),
             raft_id: id,
@@ -114,7 +126,12 @@ mod tests {
         /// What the nodes have, where the log begins, and which node has entry 50.
         type Case = (&'static str, Vec<LogInfoReply>, Option<u64>, Option<u64>);
         let cases: [Case; 10] = [
-            ("all nodes have all entries", vec![info(1, 1, 0, Some(90)), info(2, 1, 0, Some(91))], Some(0), Some(1)),
+            (
+                "all nodes have all entries",
+                vec![info(1, 1, 0, Some(90)), info(2, 1, 0, Some(91))],
+                Some(0),
+                Some(1),
+            ),
             (
                 "each truncates in its own time",
                 vec![info(1, 1, 60, Some(90)), info(2, 1, 40, Some(89))],
@@ -127,15 +144,30 @@ mod tests {
                 Some(60),
                 None,
             ),
-            ("one is new and knows the epoch", vec![info(1, 1, 60, Some(90)), info(2, 1, 0, None)], Some(60), None),
-            ("one has fallen too far behind", vec![info(1, 1, 60, Some(90)), info(2, 1, 0, Some(55))], Some(60), None),
+            (
+                "one is new and knows the epoch",
+                vec![info(1, 1, 60, Some(90)), info(2, 1, 0, None)],
+                Some(60),
+                None,
+            ),
+            (
+                "one has fallen too far behind",
+                vec![info(1, 1, 60, Some(90)), info(2, 1, 0, Some(55))],
+                Some(60),
+                None,
+            ),
             (
                 "one goes on where another ends",
                 vec![info(1, 1, 60, Some(90)), info(2, 1, 0, Some(59))],
                 Some(0),
                 Some(2),
             ),
-            ("one is in an earlier epoch", vec![info(1, 7, 60, Some(90)), info(2, 1, 0, Some(95))], None, None),
+            (
+                "one is in an earlier epoch",
+                vec![info(1, 7, 60, Some(90)), info(2, 1, 0, Some(95))],
+                None,
+                None,
+            ),
             (
                 "one is no longer a member",
                 vec![info(1, 1, 60, Some(90)), info(2, 1, 60, Some(90)), info(4, 1, 0, Some(70))],
@@ -153,7 +185,8 @@ mod tests {
                 "{what}"
             );
         }
-        let superseded = RetainedLog::of(vec![info(1, 1, 0, Some(90)), info(2, 1, 0, Some(90))], Some(Epoch(7)));
+        let superseded =
+            RetainedLog::of(vec![info(1, 1, 0, Some(90)), info(2, 1, 0, Some(90))], Some(Epoch(7)));
         assert_eq!(
             (superseded.first, superseded.node_with(LogIndex(50))),
             (None, None),

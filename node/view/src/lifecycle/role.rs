@@ -1,8 +1,8 @@
 //! The views that a node holds: one, or a few while the data is repartitioned.
 //!
-//! Each is an [`Instance`] with a directory and a position in the log of its own. A call goes to the one that can
-//! answer it best. Operators add and drop views; [`Holdings`] keeps the list on disk, so that a restart brings the same
-//! views back. A spare holds no view until it takes over.
+//! Each is an [`Instance`] with a directory and a position in the log of its own. A call goes to
+//! the one that can answer it best. Operators add and drop views; [`Holdings`] keeps the list on
+//! disk, so that a restart brings the same views back. A spare holds no view until it takes over.
 
 use super::holdings::Holdings;
 use super::instance::Instance;
@@ -16,8 +16,8 @@ use beam_wire::env::Env;
 use beam_wire::env::Watched;
 use beam_wire::message::space::{Room, ViewSpace};
 use beam_wire::message::view::{
-    self, Served, ViewDrop, ViewHold, ViewInstances, ViewInstancesReply, ViewProblem, ViewProblemsReply, ViewSave,
-    ViewState,
+    self, Served, ViewDrop, ViewHold, ViewInstances, ViewInstancesReply, ViewProblem,
+    ViewProblemsReply, ViewSave, ViewState,
 };
 use beam_wire::quic::dispatch::Reply;
 use beam_wire::quic::{Handle, Incoming};
@@ -29,17 +29,19 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// How long a draining view still accepts calls. Clients are notified at once that it drains, but the message may be
-/// lost.
+/// How long a draining view still accepts calls. Clients are notified at once that it drains, but
+/// the message may be lost.
 const DRAIN_GRACE: Duration = Duration::from_secs(2);
-/// How long it then waits for calls in progress. Clients retry the remaining ones on another replica.
+/// How long it then waits for calls in progress. Clients retry the remaining ones on another
+/// replica.
 const DRAIN_MAX: Duration = Duration::from_secs(60);
 /// How often it checks whether they have ended.
 const DRAIN_PAUSE: Duration = Duration::from_millis(50);
 /// How long to wait for the engine to close before its files are removed.
 const CLOSING_MAX: Duration = Duration::from_secs(10);
 
-/// How long a view may take to write a verdict checkpoint on request. It looks for requests once a second.
+/// How long a view may take to write a verdict checkpoint on request. It looks for requests once a
+/// second.
 const CHECKPOINT_WITHIN: Duration = Duration::from_secs(5);
 
 /// The view role of a node. It stops when it is dropped.
@@ -64,7 +66,8 @@ type Instances = BTreeMap<u64, Arc<Instance>>;
 impl ViewRole {
     /// Opens all views that the node holds. Each follows the log from its last applied entry.
     ///
-    /// The future is boxed, so that the role's tasks are compiled in this crate, and not in the caller's.
+    /// The future is boxed, so that the role's tasks are compiled in this crate, and not in the
+    /// caller's.
     pub fn start(
         env: &Env,
         options: ViewOptions,
@@ -73,8 +76,15 @@ impl ViewRole {
         Box::pin(ViewRole::open(env, options, cluster))
     }
 
-    async fn open(env: &Env, options: ViewOptions, cluster: ClusterContext) -> Result<Arc<ViewRole>, ViewError> {
-        let is_spare = cluster.directory.topology().is_some_and(|topology| topology.get().is_spare(&cluster.node));
+    async fn open(
+        env: &Env,
+        options: ViewOptions,
+        cluster: ClusterContext,
+    ) -> Result<Arc<ViewRole>, ViewError> {
+        let is_spare = cluster
+            .directory
+            .topology()
+            .is_some_and(|topology| topology.get().is_spare(&cluster.node));
         if options.serves.is_empty() && !is_spare {
             return Err(ViewError::NoRanges);
         }
@@ -105,28 +115,36 @@ impl ViewRole {
         match role.remove_unlisted(&holdings, was_changed).await {
             Ok(()) => {}
             Err(error @ ViewError::Open(OpenError::InUse { .. })) => return Err(error),
-            Err(error) => tracing::warn!("the data of dropped views stays until the next start: {error}"),
+            Err(error) => {
+                tracing::warn!("the data of dropped views stays until the next start: {error}")
+            }
         }
         for holding in holdings.views.into_iter().filter(|view| !view.dropped) {
             role.start_view(holding.number, holding.serves).await?;
         }
         if role.serves() != role.planned() && !is_spare && !role.is_free() {
             tracing::warn!(
-                "this node holds other ranges than its topology says, because an operator changed them: \
-                 `beam views list` shows both"
+                "this node holds other ranges than its topology says, because an operator changed \
+                 them: `beam views list` shows both"
             );
         }
         Ok(role)
     }
 
-    /// Removes what interrupted changes have left. A node whose views were never changed keeps following its topology.
-    async fn remove_unlisted(&self, holdings: &Holdings, was_changed: bool) -> Result<(), ViewError> {
+    /// Removes what interrupted changes have left. A node whose views were never changed keeps
+    /// following its topology.
+    async fn remove_unlisted(
+        &self,
+        holdings: &Holdings,
+        was_changed: bool,
+    ) -> Result<(), ViewError> {
         let directory = &self.options.directory;
         if !directory.exists() {
             return Ok(());
         }
-        let unlisted =
-            holdings.unlisted(directory).map_err(|why| OpenError::Io { directory: directory.clone(), why })?;
+        let unlisted = holdings
+            .unlisted(directory)
+            .map_err(|why| OpenError::Io { directory: directory.clone(), why })?;
         // A spare that has never taken over has no view 0.
         for number in unlisted.into_iter().filter(|number| was_changed || *number != 0) {
             self.remove_data(number).await?;
@@ -151,25 +169,43 @@ impl ViewRole {
     }
 
     pub(crate) async fn serve_save(self: &Arc<Self>, _: &mut Handle<ViewSave>) -> Reply<ViewSave> {
-        let statuses: Vec<_> = self.instances().values().map(|view| view.shared_status().clone()).collect();
-        join_all(statuses.iter().map(|status| status.ask_for_checkpoint(&self.env, CHECKPOINT_WITHIN))).await;
+        let statuses: Vec<_> =
+            self.instances().values().map(|view| view.shared_status().clone()).collect();
+        join_all(
+            statuses.iter().map(|status| status.ask_for_checkpoint(&self.env, CHECKPOINT_WITHIN)),
+        )
+        .await;
         Ok(())
     }
 
-    pub(crate) async fn serve_hold(self: &Arc<Self>, call: &mut Handle<ViewHold>) -> Reply<ViewHold> {
-        let (holder, serves, (send, started)) = (self.clone(), call.request.serves.clone(), oneshot::channel());
-        // In a task of its own: the client may disconnect, and a change that has begun must still be finished.
+    pub(crate) async fn serve_hold(
+        self: &Arc<Self>,
+        call: &mut Handle<ViewHold>,
+    ) -> Reply<ViewHold> {
+        let (holder, serves, (send, started)) =
+            (self.clone(), call.request.serves.clone(), oneshot::channel());
+        // In a task of its own: the client may disconnect, and a change that has begun must still
+        // be finished.
         let holding = async move {
             let _ = send.send(holder.hold(serves).await);
         };
         self.env.tasks().serve("view.hold", holding).detach();
 
-        let panicked = |_| CallError::later(Code::Internal, 1000, "starting the view failed: see the log of this node");
+        let panicked = |_| {
+            CallError::later(
+                Code::Internal,
+                1000,
+                "starting the view failed: see the log of this node",
+            )
+        };
         started.await.map_err(panicked)??;
         Ok(self.reply(true).await)
     }
 
-    pub(crate) async fn serve_drop(self: &Arc<Self>, call: &mut Handle<ViewDrop>) -> Reply<ViewDrop> {
+    pub(crate) async fn serve_drop(
+        self: &Arc<Self>,
+        call: &mut Handle<ViewDrop>,
+    ) -> Reply<ViewDrop> {
         self.drop(call.request.serves.clone()).await?;
         Ok(self.reply(true).await)
     }
@@ -208,19 +244,24 @@ impl ViewRole {
     }
 
     /// Reports the state of all views; with `watch`, again whenever it changes.
-    pub(crate) async fn report(self: &Arc<Self>, mut call: Handle<ViewInstances>) -> Result<(), CallError> {
+    pub(crate) async fn report(
+        self: &Arc<Self>,
+        mut call: Handle<ViewInstances>,
+    ) -> Result<(), CallError> {
         let watch = call.request.watch;
         loop {
             let version = self.instances.version();
             let instances = self.instances();
-            let versions: Vec<u64> = instances.values().map(|instance| instance.shared_status().version()).collect();
+            let versions: Vec<u64> =
+                instances.values().map(|instance| instance.shared_status().version()).collect();
             call.reply(&self.reply(!watch).await).await?;
             if !watch {
                 return Ok(());
             }
             self.env.sleep(WATCH_PAUSE).await;
             let seen = instances.values().zip(versions);
-            let changes = seen.map(|(instance, version)| instance.shared_status().changed_since(version).boxed());
+            let changes = seen
+                .map(|(instance, version)| instance.shared_status().changed_since(version).boxed());
             let changes = changes.chain([self.instances.changed_since(version).boxed()]);
             // Without a change, the next message is a heartbeat.
             let _ = self.env.timeout(WATCH_EVERY - WATCH_PAUSE, select_all(changes)).await;
@@ -245,10 +286,14 @@ impl ViewRole {
     /// The room on its disk, and what its views hold. One call at a time waits for the disk.
     pub async fn space(&self, database: Option<DatabaseId>) -> (Option<Room>, Vec<ViewSpace>) {
         let turn = self.measuring.clone().lock_owned().await;
-        let services = Vec::from_iter(self.instances().values().filter_map(|instance| instance.service()));
+        let services =
+            Vec::from_iter(self.instances().values().filter_map(|instance| instance.service()));
         let measure = move || {
             let _turn = turn;
-            let room = services.iter().filter_map(|service| service.room()).max_by_key(|room| room.reserve_bytes);
+            let room = services
+                .iter()
+                .filter_map(|service| service.room())
+                .max_by_key(|room| room.reserve_bytes);
             (room, services.iter().map(|service| service.space(database)).collect())
         };
         self.env.blocking(measure).await
@@ -256,24 +301,40 @@ impl ViewRole {
 
     /// What its views have observed of their disk.
     pub fn vitals(&self) -> ViewVitals {
-        let of_views = self.instances().into_values().map(|instance| instance.shared_status().vitals().clone());
+        let of_views = self
+            .instances()
+            .into_values()
+            .map(|instance| instance.shared_status().vitals().clone());
         of_views.fold(ViewVitals::default(), ViewVitals::with)
     }
 
     /// Why the node must be restarted, if that is all that its views need.
     pub async fn needs_restart(&self) -> Option<String> {
         let directory = self.options.directory.clone();
-        if self.unreadable.is_some() && self.env.blocking(move || Holdings::load(&directory).is_ok()).await {
-            return Some("the list of its views could not be read at the start, and can be now".into());
+        if self.unreadable.is_some()
+            && self.env.blocking(move || Holdings::load(&directory).is_ok()).await
+        {
+            return Some(
+                "the list of its views could not be read at the start, and can be now".into(),
+            );
         }
         self.vitals().halted.map(|why| format!("a view writes nothing more: {why}"))
     }
 
     /// What keeps its views from applying the log.
     pub fn problems(&self) -> ViewProblemsReply {
-        let problem_of = |(number, instance): (u64, Arc<Instance>)| Some((number, instance.shared_status().problem()?));
+        let problem_of = |(number, instance): (u64, Arc<Instance>)| {
+            Some((number, instance.shared_status().problem()?))
+        };
         let unreadable = self.unreadable.clone().map(|why| (0, ViewProblem::DiskFailed { why }));
-        ViewProblemsReply { problems: self.instances().into_iter().filter_map(problem_of).chain(unreadable).collect() }
+        ViewProblemsReply {
+            problems: self
+                .instances()
+                .into_iter()
+                .filter_map(problem_of)
+                .chain(unreadable)
+                .collect(),
+        }
     }
 
     /// Starts a view of these ranges, unless there is one. The node keeps it over restarts.
@@ -282,13 +343,17 @@ impl ViewRole {
     /// If the ranges are invalid, the node has too many views, or its disk fails.
     pub async fn hold(&self, serves: Vec<Served>) -> Result<(), CallError> {
         if let Some(why) = &self.unreadable {
-            return Err(CallError::never(Code::Storage, format!("this node cannot change its views: {why}")));
+            return Err(CallError::never(
+                Code::Storage,
+                format!("this node cannot change its views: {why}"),
+            ));
         }
         let mut holdings = self.holdings.lock().await;
         let mut next = holdings.clone();
         let Some(number) = next.hold(serves.clone())? else { return Ok(()) };
         tracing::info!("starting view {number} of this node: it holds {}", listed(&serves));
-        // If the node crashes before the list is saved, the next start removes what this has written.
+        // If the node crashes before the list is saved, the next start removes what this has
+        // written.
         self.start_view(number, serves).await.map_err(cannot_change)?;
         if let Err(error) = next.save(&self.options.directory) {
             self.forget_instance(number);
@@ -300,13 +365,18 @@ impl ViewRole {
 
     /// Drains the view that holds exactly these ranges, and removes it later.
     async fn drop(self: &Arc<Self>, serves: Vec<Served>) -> Result<(), CallError> {
-        // A view whose disk is full also serves, though it reports that it drains: dropping another view makes space.
-        let is_serving =
-            |number| self.instances().get(&number).is_some_and(|i| i.shared_status().state() == ViewState::Serving);
+        // A view whose disk is full also serves, though it reports that it drains: dropping another
+        // view makes space.
+        let is_serving = |number| {
+            self.instances()
+                .get(&number)
+                .is_some_and(|i| i.shared_status().state() == ViewState::Serving)
+        };
         self.remove_view(|holdings| Ok(holdings.drop(serves, is_serving)?)).await
     }
 
-    /// As a drop, but also of the last view: the node is then free. Other nodes must have these ranges.
+    /// As a drop, but also of the last view: the node is then free. Other nodes must have these
+    /// ranges.
     ///
     /// # Errors
     /// If its disk fails.
@@ -326,7 +396,10 @@ impl ViewRole {
         let Some(instance) = self.instances().get(&number).cloned() else { return Ok(()) };
         tracing::info!("draining view {number} of this node, to remove it");
         instance.drain();
-        self.env.tasks().serve("view.drop", self.clone().drain_and_remove(number, instance)).detach();
+        self.env
+            .tasks()
+            .serve("view.drop", self.clone().drain_and_remove(number, instance))
+            .detach();
         Ok(())
     }
 
@@ -339,7 +412,10 @@ impl ViewRole {
             }
         };
         if self.env.timeout(DRAIN_MAX, calls_end).await.is_err() {
-            tracing::warn!("removing view {number} of this node with {} calls in progress", instance.status().calls);
+            tracing::warn!(
+                "removing view {number} of this node with {} calls in progress",
+                instance.status().calls
+            );
         }
         // From here on calls go to the other views, or are refused and retried elsewhere.
         self.forget_instance(number);
@@ -353,11 +429,15 @@ impl ViewRole {
                 Ok(()) => return tracing::info!("view {number} of this node is removed"),
                 // A call still reads from it, and will end soon.
                 Err(ViewError::Open(OpenError::InUse { directory })) => {
-                    tracing::warn!("view {number} of this node has stopped, but {} is still open", directory.display());
+                    tracing::warn!(
+                        "view {number} of this node has stopped, but {} is still open",
+                        directory.display()
+                    );
                 }
                 Err(error) => {
                     return tracing::error!(
-                        "the data of view {number} cannot be removed: {error}. The next start of this node tries again"
+                        "the data of view {number} cannot be removed: {error}. The next start of \
+                         this node tries again"
                     );
                 }
             }
@@ -392,7 +472,9 @@ impl ViewRole {
         loop {
             let path = directory.clone();
             match self.env.blocking(move || Store::remove(&path, number != 0)).await {
-                Err(OpenError::InUse { .. }) if self.env.now() < give_up => self.env.sleep(DRAIN_PAUSE).await,
+                Err(OpenError::InUse { .. }) if self.env.now() < give_up => {
+                    self.env.sleep(DRAIN_PAUSE).await
+                }
                 removed => return Ok(removed?),
             }
         }

@@ -41,7 +41,8 @@ pub(super) const CLOSING_PAUSE: Duration = Duration::from_millis(50);
 pub struct Lifecycle {
     pub env: Env,
     pub options: ViewOptions,
-    /// The access to the rest of the cluster; none in tests of one view alone: then the view reads the log only, and stops when its data is damaged.
+    /// The access to the rest of the cluster; none in tests of one view alone: then the view reads
+    /// the log only, and stops when its data is damaged.
     pub cluster: Option<ClusterContext>,
     pub status: Arc<SharedStatus>,
     pub service: CurrentService,
@@ -68,8 +69,8 @@ impl Lifecycle {
             if self.is_missing(&store) {
                 return Ok(Data::Missing(store));
             }
-            // Computing checksums may take minutes. The node does not wait: it may hold another view, which answers
-            // meanwhile.
+            // Computing checksums may take minutes. The node does not wait: it may hold another
+            // view, which answers meanwhile.
             if !has_checksums(&store) {
                 self.report_checkpoint(&store).await?;
                 return Ok(Data::WithoutChecksums(store));
@@ -82,12 +83,15 @@ impl Lifecycle {
     /// Turns a damage error into [`Data::Damaged`] if the view can be rebuilt.
     pub(super) fn or_damaged(&self, data: Result<Data, ViewError>) -> Result<Data, ViewError> {
         match data {
-            Err(error) if error.is_damage() && self.cluster.is_some() => Ok(Data::Damaged(Arc::new(error))),
+            Err(error) if error.is_damage() && self.cluster.is_some() => {
+                Ok(Data::Damaged(Arc::new(error)))
+            }
             data => data,
         }
     }
 
-    /// Follows the log, and gets or rebuilds the view's data when necessary. Ends only with an error.
+    /// Follows the log, and gets or rebuilds the view's data when necessary. Ends only with an
+    /// error.
     pub async fn run<S>(
         &self,
         mut data: Data,
@@ -96,8 +100,8 @@ impl Lifecycle {
     where
         S: Stream<Item = Result<Entries, CallError>> + Send + Unpin,
     {
-        // Whether the view must copy because the log lacks entries that it needs, and the log node that still has them,
-        // if any.
+        // Whether the view must copy because the log lacks entries that it needs, and the log node
+        // that still has them, if any.
         let (mut must_copy, mut log_node) = (false, None);
         let check: Arc<Mutex<CopyCheck>> = Arc::default();
         loop {
@@ -109,7 +113,8 @@ impl Lifecycle {
                     continue;
                 }
                 Data::Missing(store) => {
-                    let filled = async { Ok(self.serve_from(self.fill(store, must_copy).await?).await?) };
+                    let filled =
+                        async { Ok(self.serve_from(self.fill(store, must_copy).await?).await?) };
                     data = self.or_damaged(filled.await)?;
                     continue;
                 }
@@ -123,15 +128,21 @@ impl Lifecycle {
             };
             let place = store.place();
             let beside = (self.compare_copy(&check), self.remove_old_files());
-            let entries = log(Follower { store: store.clone(), place }, applier.next(), log_node.take());
+            let entries =
+                log(Follower { store: store.clone(), place }, applier.next(), log_node.take());
             let (status, crashes) = (self.status.clone(), self.crashes.clone());
-            let ended = follow(self.env.clone(), *applier, store.clone(), entries, status, crashes).await;
+            let ended =
+                follow(self.env.clone(), *applier, store.clone(), entries, status, crashes).await;
             drop(beside);
             match ended {
-                Err(ViewError::Log { from, why }) if why.code == Code::Discarded && self.cluster.is_some() => {
+                Err(ViewError::Log { from, why })
+                    if why.code == Code::Discarded && self.cluster.is_some() =>
+                {
                     reached(Branch::ViewOvertaken);
                     tracing::warn!("this view needs entry {from}, but {why}");
-                    let found = self.after_truncation(store, ViewError::Log { from, why }, &mut log_node).await;
+                    let found = self
+                        .after_truncation(store, ViewError::Log { from, why }, &mut log_node)
+                        .await;
                     data = self.or_damaged(found)?;
                     must_copy = matches!(data, Data::Missing(_));
                 }
@@ -139,15 +150,17 @@ impl Lifecycle {
                     data = self.or_damaged(self.realign(store, error).await)?;
                     must_copy = false;
                 }
-                Err(error) if error.is_damage() && self.cluster.is_some() => data = Data::Damaged(Arc::new(error)),
+                Err(error) if error.is_damage() && self.cluster.is_some() => {
+                    data = Data::Damaged(Arc::new(error))
+                }
                 ended => return ended,
             }
         }
     }
 
-    /// The log was truncated beyond an entry that the view needs. The view answers from the data it has until a log
-    /// node turns out to have the entry, or it can be rebuilt from replicas. In the first case, `log_node` is set to
-    /// that node, because others may have truncated more.
+    /// The log was truncated beyond an entry that the view needs. The view answers from the data it
+    /// has until a log node turns out to have the entry, or it can be rebuilt from replicas. In the
+    /// first case, `log_node` is set to that node, because others may have truncated more.
     async fn after_truncation(
         &self,
         store: Store,
@@ -184,8 +197,8 @@ impl Lifecycle {
         Some(self.env.tasks().serve("view.compare", comparing))
     }
 
-    /// Stops answering, and keeps the damaged data until the view can be rebuilt. With `scan`, the replicas must scan
-    /// their disks first.
+    /// Stops answering, and keeps the damaged data until the view can be rebuilt. With `scan`, the
+    /// replicas must scan their disks first.
     async fn wait_for_rebuild(&self, why: Arc<ViewError>, scan: bool) -> RebuildSource {
         reached(Branch::ViewDamaged);
         self.status.vitals().rebuilds += 1;
@@ -197,17 +210,28 @@ impl Lifecycle {
         if scan {
             compare::scan_replicas(&self.env, cluster).await;
         }
-        wait_for_source(&self.env, cluster, &self.status, LogIndex(1), RebuildCause::Damaged, &reason).await
+        wait_for_source(
+            &self.env,
+            cluster,
+            &self.status,
+            LogIndex(1),
+            RebuildCause::Damaged,
+            &reason,
+        )
+        .await
     }
 
     /// Sets the files aside for an operator, unless the disk has no room for two views.
     async fn keep_damaged_files(&self) -> Result<(), OpenError> {
         let give_up = self.env.now() + CLOSING_MAX;
         loop {
-            let (directory, disks) = (self.options.directory.clone(), self.options.store.disks.clone());
+            let (directory, disks) =
+                (self.options.directory.clone(), self.options.store.disks.clone());
             match self.env.blocking(move || Store::keep_damaged(&directory, &*disks)).await {
                 // Calls that still read it end soon.
-                Err(OpenError::InUse { .. }) if self.env.now() < give_up => self.env.sleep(CLOSING_PAUSE).await,
+                Err(OpenError::InUse { .. }) if self.env.now() < give_up => {
+                    self.env.sleep(CLOSING_PAUSE).await
+                }
                 kept => return kept,
             }
         }
@@ -218,7 +242,8 @@ impl Lifecycle {
         self.cluster.is_some() && store.progress().applied == LogIndex(0)
     }
 
-    /// Reports and returns the index after which a copied verdict checkpoint needs the log, so that it is not truncated beyond.
+    /// Reports and returns the index after which a copied verdict checkpoint needs the log, so that
+    /// it is not truncated beyond.
     pub(super) async fn report_checkpoint(&self, store: &Store) -> Result<LogIndex, StorageError> {
         let snapshot = store.snapshot();
         let checkpoint = self.env.blocking(move || log_needed_after(&snapshot)).await?;
@@ -228,11 +253,14 @@ impl Lifecycle {
 
     /// Opens the data of the store, and answers calls from it.
     pub(super) async fn serve_from(&self, store: Store) -> Result<Data, StorageError> {
-        let ViewOptions { cluster, serves, format, history, timeline, checkpoint_indexes, .. } = self.options.clone();
+        let ViewOptions { cluster, serves, format, history, timeline, checkpoint_indexes, .. } =
+            self.options.clone();
         let held = Arc::new(HeldRanges::new(&serves));
         let apply = ApplyOptions { cluster, format, history, timeline, checkpoint_indexes };
-        let (opened, ranges, status) = (store.clone(), ChecksumRanges::of(&held), self.status.clone());
-        let prepare = move || load_checksums(&opened, &ranges, |records| status.add_copied(records));
+        let (opened, ranges, status) =
+            (store.clone(), ChecksumRanges::of(&held), self.status.clone());
+        let prepare =
+            move || load_checksums(&opened, &ranges, |records| status.add_copied(records));
         self.env.blocking_aside(prepare).await?;
         let opened = store.clone();
         let applier = self.env.blocking(move || Applier::open(opened, apply)).await?;
@@ -251,8 +279,8 @@ impl Lifecycle {
         Ok(Data::Ready(store, Box::new(applier)))
     }
 
-    /// Discards all data of the view. Returns an empty store. No task may still use the old one, except for calls that
-    /// end soon.
+    /// Discards all data of the view. Returns an empty store. No task may still use the old one,
+    /// except for calls that end soon.
     pub(super) async fn discard_data(&self) -> Result<Store, ViewError> {
         self.service.replace(None);
         self.status.reset();
@@ -270,8 +298,14 @@ impl Lifecycle {
         loop {
             let ViewOptions { cluster, serves, store, .. } = self.options.clone();
             let directory = directory.clone();
-            match self.env.blocking(move || Store::open(&directory, &cluster, &serves, &store)).await {
-                Err(OpenError::InUse { .. }) if self.env.now() < give_up => self.env.sleep(CLOSING_PAUSE).await,
+            match self
+                .env
+                .blocking(move || Store::open(&directory, &cluster, &serves, &store))
+                .await
+            {
+                Err(OpenError::InUse { .. }) if self.env.now() < give_up => {
+                    self.env.sleep(CLOSING_PAUSE).await
+                }
                 opened => return opened,
             }
         }

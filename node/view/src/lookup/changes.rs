@@ -1,14 +1,17 @@
-//! Finds what the entries of a span have changed. The indexes of segments and tombstones lead to the facts, so that takes about as
-//! long as the changes are large.
+//! Finds what the entries of a span have changed. The indexes of segments and tombstones lead to
+//! the facts, so that takes about as long as the changes are large.
 //!
-//! Two scans meet, both in the order of the facts: one of the versions that the span has inserted, and one of the older versions that it
-//! has deleted. Together they give the [`Story`] of each fact. The difference of the two ends of the span, and the effect of each entry,
-//! both follow from the stories.
+//! Two scans meet, both in the order of the facts: one of the versions that the span has inserted,
+//! and one of the older versions that it has deleted. Together they give the [`Story`] of each
+//! fact. The difference of the two ends of the span, and the effect of each entry, both follow from
+//! the stories.
 
 use super::version::{LookupError, check_version};
 use beam_segments::{Lifetimes, Order};
 use beam_store::{FactVersion, Selection, Snapshot, StorageError, Store, Versions};
-use beam_wire::message::view::{Changed, DifferenceChunk, EntryEffect, GraphChoice, Span, ViewDifference, ViewEffects};
+use beam_wire::message::view::{
+    Changed, DifferenceChunk, EntryEffect, GraphChoice, Span, ViewDifference, ViewEffects,
+};
 use beam_wire::{Fact, LogIndex, Space, TermId, Version};
 use std::collections::BTreeMap;
 
@@ -24,10 +27,15 @@ pub struct DifferenceLookup {
 }
 
 impl DifferenceLookup {
-    /// Takes a snapshot. The caller has waited until the span is applied, and has checked that the view holds the range.
+    /// Takes a snapshot. The caller has waited until the span is applied, and has checked that the
+    /// view holds the range.
     pub fn open(store: &Store, request: ViewDifference) -> Result<DifferenceLookup, LookupError> {
         let ViewDifference { span, inserted, from, limit } = request;
-        Ok(DifferenceLookup { stories: Stories::open(store, span, from, inserted)?, inserted, room: limit })
+        Ok(DifferenceLookup {
+            stories: Stories::open(store, span, from, inserted)?,
+            inserted,
+            room: limit,
+        })
     }
 
     /// Finds more facts, and says whether the page is complete. Any slice may be empty.
@@ -35,7 +43,8 @@ impl DifferenceLookup {
         let mut chunk = DifferenceChunk::default();
         for _ in 0..SLICE_FACTS {
             let Some(story) = self.stories.next()? else { return Ok((chunk, true)) };
-            let is_wanted = |change: &Changed| self.inserted.is_none_or(|inserted| inserted == change.inserted);
+            let is_wanted =
+                |change: &Changed| self.inserted.is_none_or(|inserted| inserted == change.inserted);
             let Some(change) = story.net_change().filter(is_wanted) else { continue };
             if self.room == 0 {
                 return Ok((DifferenceChunk { next: Some(change.fact), ..chunk }, true));
@@ -50,14 +59,18 @@ impl DifferenceLookup {
 /// Counts what each entry has changed.
 pub struct EffectLookup {
     stories: Stories,
-    /// The effects of the newest entries so far. An entry that was dropped is older than all of these, so it never comes back.
+    /// The effects of the newest entries so far. An entry that was dropped is older than all of
+    /// these, so it never comes back.
     effects: BTreeMap<LogIndex, EntryEffect>,
     limit: usize,
 }
 
 impl EffectLookup {
     /// As [`DifferenceLookup::open`].
-    pub fn open(store: &Store, ViewEffects { span, limit }: ViewEffects) -> Result<EffectLookup, LookupError> {
+    pub fn open(
+        store: &Store,
+        ViewEffects { span, limit }: ViewEffects,
+    ) -> Result<EffectLookup, LookupError> {
         let stories = Stories::open(store, span, None, None)?;
         Ok(EffectLookup { stories, effects: BTreeMap::new(), limit: limit as usize })
     }
@@ -65,9 +78,14 @@ impl EffectLookup {
     /// Counts more facts. After the last one, it returns the effects, oldest first.
     pub fn slice(&mut self) -> Result<Option<Vec<EntryEffect>>, LookupError> {
         for _ in 0..SLICE_FACTS {
-            let Some(story) = self.stories.next()? else { return Ok(Some(self.effects.values().copied().collect())) };
+            let Some(story) = self.stories.next()? else {
+                return Ok(Some(self.effects.values().copied().collect()));
+            };
             for &(index, inserted) in story.events {
-                let effect = self.effects.entry(index).or_insert(EntryEffect { index, ..EntryEffect::default() });
+                let effect = self
+                    .effects
+                    .entry(index)
+                    .or_insert(EntryEffect { index, ..EntryEffect::default() });
                 *if inserted { &mut effect.inserted } else { &mut effect.deleted } += 1;
                 if self.effects.len() > self.limit {
                     self.effects.pop_first();
@@ -81,7 +99,8 @@ impl EffectLookup {
 /// What a span has done to one fact.
 struct Story<'a> {
     fact: Fact,
-    /// The entries that have changed it, oldest first, and whether each has inserted it. Inserts and deletes alternate.
+    /// The entries that have changed it, oldest first, and whether each has inserted it. Inserts
+    /// and deletes alternate.
     events: &'a [(LogIndex, bool)],
 }
 
@@ -111,27 +130,53 @@ struct Stories {
 }
 
 impl Stories {
-    fn open(store: &Store, span: Span, from: Option<Fact>, only: Option<bool>) -> Result<Stories, LookupError> {
+    fn open(
+        store: &Store,
+        span: Span,
+        from: Option<Fact>,
+        only: Option<bool>,
+    ) -> Result<Stories, LookupError> {
         let snapshot = store.snapshot();
         let progress = snapshot.progress();
         let epoch = progress.rules.as_ref().map(|rules| rules.epoch);
-        check_version(Version { index: span.after, ..span.at }, epoch, progress.oldest, progress.applied)?;
+        check_version(
+            Version { index: span.after, ..span.at },
+            epoch,
+            progress.oldest,
+            progress.applied,
+        )?;
         let is_left = |subject: &&TermId| {
-            span.range.contains(subject.point()) && from.is_none_or(|from| from.subject <= **subject)
+            span.range.contains(subject.point())
+                && from.is_none_or(|from| from.subject <= **subject)
         };
         let (order, prefixes) = match (&span.subjects, span.graphs) {
-            (Some(subjects), _) => (Order::Spog, subjects.iter().filter(is_left).map(|id| vec![*id]).collect()),
+            (Some(subjects), _) => {
+                (Order::Spog, subjects.iter().filter(is_left).map(|id| vec![*id]).collect())
+            }
             // Within one graph, both orders are the same.
-            (None, GraphChoice::Only(graph)) if graph != TermId::DEFAULT_GRAPH && snapshot.has_graph_order() => {
+            (None, GraphChoice::Only(graph))
+                if graph != TermId::DEFAULT_GRAPH && snapshot.has_graph_order() =>
+            {
                 (Order::Gspo, vec![vec![graph]])
             }
             (None, _) => (Order::Spog, vec![Vec::new()]),
         };
         let (new, old, events) = Default::default();
-        Ok(Stories { snapshot, span, from, only, order, prefixes: prefixes.into_iter(), new, old, events })
+        Ok(Stories {
+            snapshot,
+            span,
+            from,
+            only,
+            order,
+            prefixes: prefixes.into_iter(),
+            new,
+            old,
+            events,
+        })
     }
 
-    /// The story of the next fact. That of a fact outside the span's graphs or range has no events, so each call takes little time.
+    /// The story of the next fact. That of a fact outside the span's graphs or range has no events,
+    /// so each call takes little time.
     fn next(&mut self) -> Result<Option<Story<'_>>, StorageError> {
         let fact = loop {
             match self.next_fact() {
@@ -149,10 +194,15 @@ impl Stories {
             if self.events.pop_if(|last| *last == (inserted, false)).is_none() {
                 self.events.push((inserted, true));
             }
-            self.events
-                .extend(deleted.filter(|deleted| *deleted <= self.span.at.index).map(|deleted| (deleted, false)));
+            self.events.extend(
+                deleted
+                    .filter(|deleted| *deleted <= self.span.at.index)
+                    .map(|deleted| (deleted, false)),
+            );
         }
-        if !self.span.graphs.contains(&fact.graph) || !self.span.range.contains(fact.point(Space::Subject)) {
+        if !self.span.graphs.contains(&fact.graph)
+            || !self.span.range.contains(fact.point(Space::Subject))
+        {
             self.events.clear();
         }
         Ok(Some(Story { fact, events: &self.events }))
@@ -172,11 +222,13 @@ impl Stories {
         let (after, at) = (self.span.after, self.span.at.index);
         let scan = |lifetimes| {
             let all = Selection::of(self.order, lifetimes).with_prefix(&prefix);
-            let selection = self.from.map_or(all, |from| all.beginning_at(self.order.arrange(&from)));
+            let selection =
+                self.from.map_or(all, |from| all.beginning_at(self.order.arrange(&from)));
             Scan::of(self.snapshot.versions(&selection)?)
         };
         self.new = scan(Lifetimes { inserted: [after.0 + 1, at.0], ..Lifetimes::ALL })?;
-        self.old = scan(Lifetimes { inserted: [0, after.0], ..Lifetimes::deleted_between(after, at) })?;
+        self.old =
+            scan(Lifetimes { inserted: [0, after.0], ..Lifetimes::deleted_between(after, at) })?;
         Ok(true)
     }
 }
@@ -196,7 +248,9 @@ impl Scan {
 
     /// The next version, if it is of this fact.
     fn take_if_of(&mut self, fact: &Fact) -> Result<Option<FactVersion>, StorageError> {
-        let Some((version, rest)) = self.0.take_if(|((own, ..), _)| own == fact) else { return Ok(None) };
+        let Some((version, rest)) = self.0.take_if(|((own, ..), _)| own == fact) else {
+            return Ok(None);
+        };
         *self = Scan::of(rest)?;
         Ok(Some(version))
     }

@@ -77,9 +77,13 @@ enum Candidates {
 }
 
 impl Lookup {
-    /// Takes a snapshot. The caller has waited until the version is applied, and has checked that the view holds the
-    /// range.
-    pub fn open(store: &Store, shared: &SharedState, request: &Request<'_>) -> Result<Lookup, LookupError> {
+    /// Takes a snapshot. The caller has waited until the version is applied, and has checked that
+    /// the view holds the range.
+    pub fn open(
+        store: &Store,
+        shared: &SharedState,
+        request: &Request<'_>,
+    ) -> Result<Lookup, LookupError> {
         let snapshot = store.snapshot();
         let progress = snapshot.progress();
         let epoch = progress.rules.as_ref().map(|rules| rules.epoch);
@@ -118,18 +122,28 @@ impl Lookup {
 
     /// Finds a page of its one pattern: the first facts from one on, up to the limit.
     pub fn page_from(self, from: Option<Fact>) -> Lookup {
-        Lookup { from: from.filter(|from| self.plans.iter().all(|plan| plan.pattern.matches(from))), ..self }
+        Lookup {
+            from: from.filter(|from| self.plans.iter().all(|plan| plan.pattern.matches(from))),
+            ..self
+        }
     }
 
-    /// As [`Lookup::open`], for callers that only count: patterns that have a counter are answered without reading
-    /// facts.
-    pub fn count(store: &Store, shared: &SharedState, request: &Request<'_>) -> Result<Lookup, LookupError> {
+    /// As [`Lookup::open`], for callers that only count: patterns that have a counter are answered
+    /// without reading facts.
+    pub fn count(
+        store: &Store,
+        shared: &SharedState,
+        request: &Request<'_>,
+    ) -> Result<Lookup, LookupError> {
         let mut lookup = Lookup::open(store, shared, request)?;
         // A frequent object is taken to reach the limit.
         for (number, _) in std::mem::take(&mut lookup.referrals) {
-            lookup
-                .counted
-                .extend(lookup.plans.extract_if(.., |plan| plan.number == number).map(|_| (number, request.limit)));
+            lookup.counted.extend(
+                lookup
+                    .plans
+                    .extract_if(.., |plan| plan.number == number)
+                    .map(|_| (number, request.limit)),
+            );
         }
         if lookup.space == Space::Subject
             && lookup.range.is_none()
@@ -178,11 +192,15 @@ impl Lookup {
             self.candidates = Some(self.candidates_of(plan)?);
         }
         match self.candidates.as_mut().expect("they were just set") {
-            Candidates::Listed(listed, next) => Ok(listed.facts.get(std::mem::replace(next, *next + 1)).copied()),
+            Candidates::Listed(listed, next) => {
+                Ok(listed.facts.get(std::mem::replace(next, *next + 1)).copied())
+            }
             Candidates::Read(versions, to_cache) => {
                 let fact = versions.next().transpose()?.map(|(fact, ..)| fact);
                 match (fact, &mut *to_cache) {
-                    (Some(fact), Some(facts)) if !self.snapshot.sizes().is_reached(Size::CachedFacts, facts.len()) => {
+                    (Some(fact), Some(facts))
+                        if !self.snapshot.sizes().is_reached(Size::CachedFacts, facts.len()) =>
+                    {
                         facts.push(fact);
                     }
                     (None, Some(facts)) => {
@@ -202,33 +220,46 @@ impl Lookup {
         let from_page = |selection: Selection, order: Order| {
             self.from.map_or(selection, |from| selection.beginning_at(order.arrange(&from)))
         };
-        let is_frequent = |object| order == Order::Opsg && self.snapshot.progress().frequent.has_object(object);
-        let is_cacheable = self.from.is_none() && prefix.first().is_some_and(|first| !is_frequent(first));
+        let is_frequent =
+            |object| order == Order::Opsg && self.snapshot.progress().frequent.has_object(object);
+        let is_cacheable =
+            self.from.is_none() && prefix.first().is_some_and(|first| !is_frequent(first));
         if let Some(cached) = self.cached(plan).filter(|_| is_cacheable) {
             return Ok(Candidates::Listed(cached, 0));
         }
         let Some(graph) = plan.cheaper_graph(&self.snapshot)? else {
-            let selection = from_page(Selection::of(order, facts_at(self.index)).with_prefix(prefix), order);
-            return Ok(Candidates::Read(self.snapshot.versions(&selection)?, is_cacheable.then(Vec::new)));
+            let selection =
+                from_page(Selection::of(order, facts_at(self.index)).with_prefix(prefix), order);
+            return Ok(Candidates::Read(
+                self.snapshot.versions(&selection)?,
+                is_cacheable.then(Vec::new),
+            ));
         };
         let of_graph = Selection::of(Order::Gspo, facts_at(self.index)).with_prefix(&[graph]);
         if prefix.is_empty() {
             // Within one graph, that is the order of subjects.
-            return Ok(Candidates::Read(self.snapshot.versions(&from_page(of_graph, Order::Gspo))?, None));
+            return Ok(Candidates::Read(
+                self.snapshot.versions(&from_page(of_graph, Order::Gspo))?,
+                None,
+            ));
         }
         let mut facts = self
             .snapshot
             .versions(&of_graph)?
             .map(|version| Ok(version?.0))
             .collect::<Result<Vec<Fact>, StorageError>>()?;
-        facts.retain(|fact| self.from.is_none_or(|from| order.arrange(&from) <= order.arrange(fact)));
+        facts.retain(|fact| {
+            self.from.is_none_or(|from| order.arrange(&from) <= order.arrange(fact))
+        });
         facts.sort_unstable_by_key(|fact| order.arrange(fact));
         Ok(Candidates::Listed(Arc::new(CachedFacts { at: self.index, facts: facts.into() }), 0))
     }
 
-    /// The cached result for a prefix, if nothing that the pattern matches was written between its index and this version.
+    /// The cached result for a prefix, if nothing that the pattern matches was written between its
+    /// index and this version.
     fn cached(&self, plan: &Plan) -> Option<Arc<CachedFacts>> {
-        let (history, cached) = (self.history.as_ref()?, self.row_cache.get(self.snapshot.database(), &plan.prefix)?);
+        let (history, cached) =
+            (self.history.as_ref()?, self.row_cache.get(self.snapshot.database(), &plan.prefix)?);
         if is_planted(Bug::RowCacheStale) {
             return Some(cached);
         }
@@ -252,7 +283,9 @@ impl Lookup {
 fn referrals(frequent: &Frequent, request: &Request<'_>) -> Vec<(u32, Fact)> {
     let mut found = Vec::new();
     for referral in frequent.referrals().filter(|_| request.space == Space::Object) {
-        let matching = (0..).zip(request.patterns).filter(|(_, pattern)| pattern.referred(&referral).is_some());
+        let matching = (0..)
+            .zip(request.patterns)
+            .filter(|(_, pattern)| pattern.referred(&referral).is_some());
         let in_range = matching.filter(|_| request.range.contains(referral.object.point()));
         found.extend(in_range.map(|(number, _)| (number, referral)));
     }

@@ -1,5 +1,5 @@
-//! How a pattern is looked up: in which order of terms, from which key on, and when counters or the write history
-//! suffice.
+//! How a pattern is looked up: in which order of terms, from which key on, and when counters or the
+//! write history suffice.
 
 use super::row_cache::Prefix;
 use crate::verdicts::WriteHistory;
@@ -9,7 +9,8 @@ use beam_wire::command::AccessPath;
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::{LogIndex, Space, TermId};
 
-/// A graph with at most this many facts is read whole instead of those of a predicate in all graphs, if these are more.
+/// A graph with at most this many facts is read whole instead of those of a predicate in all
+/// graphs, if these are more.
 const SMALL_GRAPH_FACTS: u64 = 4096;
 
 /// How one pattern of a request is looked up.
@@ -25,13 +26,19 @@ impl Plan {
     pub fn new(number: u32, pattern: &Pattern, space: Space) -> Plan {
         let order = Order::of(pattern, space);
         let terms = order.permute([pattern.subject, pattern.predicate, pattern.object, None]);
-        Plan { number, pattern: *pattern, prefix: (order, terms.into_iter().map_while(|term| term).collect()) }
+        Plan {
+            number,
+            pattern: *pattern,
+            prefix: (order, terms.into_iter().map_while(|term| term).collect()),
+        }
     }
 
-    /// The graph of the pattern, if reading that takes less time than reading the prefix. Unless the prefix is empty, it is small.
+    /// The graph of the pattern, if reading that takes less time than reading the prefix. Unless
+    /// the prefix is empty, it is small.
     pub fn cheaper_graph(&self, snapshot: &Snapshot) -> Result<Option<TermId>, StorageError> {
         let ((order, prefix), Pattern { subject, graph, .. }) = (&self.prefix, self.pattern);
-        let (GraphPattern::Named(graph), None, Space::Subject) = (graph, subject, order.space()) else {
+        let (GraphPattern::Named(graph), None, Space::Subject) = (graph, subject, order.space())
+        else {
             return Ok(None);
         };
         if !snapshot.has_graph_order() || !Order::Gspo.has_graph(&graph) {
@@ -50,18 +57,23 @@ impl Plan {
             Pattern { subject: None, predicate: None, object: None, graph: GraphPattern::Any } => {
                 Some(snapshot.progress().facts)
             }
-            Pattern { subject: None, predicate: Some(predicate), object: None, graph } => match graph {
-                GraphPattern::Default => Some(snapshot.count(predicate, false)),
-                GraphPattern::AnyNamed => Some(snapshot.count(predicate, true)),
-                GraphPattern::Any => Some(snapshot.count(predicate, false) + snapshot.count(predicate, true)),
-                GraphPattern::Named(_) => None,
-            },
+            Pattern { subject: None, predicate: Some(predicate), object: None, graph } => {
+                match graph {
+                    GraphPattern::Default => Some(snapshot.count(predicate, false)),
+                    GraphPattern::AnyNamed => Some(snapshot.count(predicate, true)),
+                    GraphPattern::Any => {
+                        Some(snapshot.count(predicate, false) + snapshot.count(predicate, true))
+                    }
+                    GraphPattern::Named(_) => None,
+                }
+            }
             _ => None,
         }
     }
 
-    /// Whether a matching fact may have been written after `index`. Each access path that is checked contains all
-    /// matching facts. So if one of the paths was not written, no matching fact was.
+    /// Whether a matching fact may have been written after `index`. Each access path that is
+    /// checked contains all matching facts. So if one of the paths was not written, no matching
+    /// fact was.
     pub fn may_be_written_after(&self, history: &WriteHistory, index: LogIndex) -> bool {
         let Pattern { subject, predicate, object, graph } = self.pattern;
         let narrowest = match (subject, predicate, object) {

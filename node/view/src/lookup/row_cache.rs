@@ -1,13 +1,14 @@
 //! A cache of short results: the facts whose keys begin with some terms, as of one index.
 //!
-//! Nothing is invalidated when facts change. Instead, the reader of an entry asks the write history whether anything
-//! that matches was written after the entry's index or the version to read, whichever is older. If not, the facts are
-//! the same at both, and the entry is the result.
+//! Nothing is invalidated when facts change. Instead, the reader of an entry asks the write history
+//! whether anything that matches was written after the entry's index or the version to read,
+//! whichever is older. If not, the facts are the same at both, and the entry is the result.
 //!
-//! The cache only changes how long a look-up takes, never what it finds. Its size is limited, and so is that of an
-//! entry.
+//! The cache only changes how long a look-up takes, never what it finds. Its size is limited, and
+//! so is that of an entry.
 //!
-//! It serves look-ups, in term ids. Queries inside a view read local ids, which segments cache by themselves.
+//! It serves look-ups, in term ids. Queries inside a view read local ids, which segments cache by
+//! themselves.
 
 use beam_segments::keys::Order;
 use beam_wire::{DatabaseId, Fact, LogIndex, TermId};
@@ -20,7 +21,8 @@ use std::sync::Arc;
 /// The size of the whole cache.
 const BYTES_MAX: u64 = 16 << 20;
 
-/// The size of an entry without its facts: its key, its slots in the cache, and the overhead of allocations.
+/// The size of an entry without its facts: its key, its slots in the cache, and the overhead of
+/// allocations.
 const ENTRY_BYTES: usize = 192;
 
 /// Shards, each with its own lock: more than there are cores that could contend for them.
@@ -42,7 +44,8 @@ pub struct CachedFacts {
 pub struct RowCache(Arc<Entries>);
 
 /// The hasher has no random state, so that a simulation repeats itself.
-type Entries = Cache<(DatabaseId, Prefix), Arc<CachedFacts>, ByBytes, BuildHasherDefault<DefaultHasher>>;
+type Entries =
+    Cache<(DatabaseId, Prefix), Arc<CachedFacts>, ByBytes, BuildHasherDefault<DefaultHasher>>;
 
 impl RowCache {
     /// An empty cache.
@@ -54,7 +57,12 @@ impl RowCache {
             .shards(SHARDS)
             .build()
             .expect("all required options are set");
-        RowCache(Arc::new(Entries::with_options(options, ByBytes, Default::default(), DefaultLifecycle::default())))
+        RowCache(Arc::new(Entries::with_options(
+            options,
+            ByBytes,
+            Default::default(),
+            DefaultLifecycle::default(),
+        )))
     }
 
     /// The entry for a prefix.
@@ -99,7 +107,11 @@ mod tests {
         }
         assert!(cache.0.weight() <= BYTES_MAX);
         let found = |order| {
-            (0..100_000).filter(|number| cache.get(DatabaseId::DEFAULT, &(order, prefix(*number))).is_some()).count()
+            (0..100_000)
+                .filter(|number| {
+                    cache.get(DatabaseId::DEFAULT, &(order, prefix(*number))).is_some()
+                })
+                .count()
         };
         assert!(found(Order::Spog) > 1_000);
         assert_eq!(found(Order::Opsg), 0);

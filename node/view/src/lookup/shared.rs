@@ -11,15 +11,16 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, OnceLock};
 
-/// The state in memory that the applier shares with readers. Each part has its own lock, and nothing takes two of them
-/// at the same time.
+/// The state in memory that the applier shares with readers. Each part has its own lock, and
+/// nothing takes two of them at the same time.
 pub struct SharedState {
     outcomes: Mutex<Outcomes>,
     timeline: Mutex<Timeline>,
     history: OnceLock<WriteHistory>,
     row_cache: RowCache,
     checksums: Mutex<Checksums>,
-    /// Versions that other nodes copy, each with the index that was applied when it was last requested.
+    /// Versions that other nodes copy, each with the index that was applied when it was last
+    /// requested.
     copied_versions: Mutex<BTreeMap<LogIndex, LogIndex>>,
     /// The oldest index that an operator wants to be readable.
     given_up_before: AtomicU64,
@@ -97,20 +98,22 @@ impl SharedState {
         self.are_checksums_wanted.load(Ordering::Relaxed)
     }
 
-    /// Keeps a version readable while another node copies it: until a whole history has been applied after `applied`.
+    /// Keeps a version readable while another node copies it: until a whole history has been
+    /// applied after `applied`.
     pub fn keep_readable(&self, version: LogIndex, applied: LogIndex) {
         self.copied_versions.lock().expect(POISONED).insert(version, applied);
     }
 
-    /// The oldest version that is still being copied. `is_current` returns whether a request at that applied index
-    /// still counts.
+    /// The oldest version that is still being copied. `is_current` returns whether a request at
+    /// that applied index still counts.
     pub fn oldest_copied(&self, is_current: impl Fn(LogIndex) -> bool) -> Option<LogIndex> {
         let mut copied = self.copied_versions.lock().expect(POISONED);
         copied.retain(|_, requested_at| is_current(*requested_at));
         copied.keys().next().copied()
     }
 
-    /// Asks the applier to make all versions before an applied one unreadable, even if they are being copied.
+    /// Asks the applier to make all versions before an applied one unreadable, even if they are
+    /// being copied.
     pub fn give_up_before(&self, of: Erasure, oldest: LogIndex) {
         match of {
             Erasure::All => {
@@ -127,7 +130,8 @@ impl SharedState {
     /// What was given up in single databases since the last call, as far as that is applied.
     pub fn take_given_up(&self, applied: LogIndex) -> Vec<(DatabaseId, LogIndex)> {
         let mut all = self.given_up_in.lock().expect(POISONED);
-        let taken = Vec::from_iter(all.iter().map(|(database, oldest)| (*database, applied.min(*oldest))));
+        let taken =
+            Vec::from_iter(all.iter().map(|(database, oldest)| (*database, applied.min(*oldest))));
         all.retain(|_, oldest| *oldest > applied);
         taken
     }

@@ -11,7 +11,8 @@ pub fn read_term(snapshot: &Snapshot, id: &TermId) -> Result<Option<Term>, Stora
 }
 
 fn decode(term: Bytes) -> Result<Term, StorageError> {
-    codec::decode(&term).map_err(|e| StorageError::Damaged(format!("a term cannot be decoded: {e}")))
+    codec::decode(&term)
+        .map_err(|e| StorageError::Damaged(format!("a term cannot be decoded: {e}")))
 }
 
 /// A look-up of a batch of ids.

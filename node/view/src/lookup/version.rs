@@ -23,7 +23,8 @@ pub enum At {
     AtLeast(Version),
 }
 
-/// Checks that a view can read a version. `oldest` and `applied` are the oldest and newest index that it can read.
+/// Checks that a view can read a version. `oldest` and `applied` are the oldest and newest index
+/// that it can read.
 pub fn check_version(
     version: Version,
     epoch: Option<Epoch>,
@@ -31,18 +32,25 @@ pub fn check_version(
     applied: LogIndex,
 ) -> Result<(), CallError> {
     let Some(epoch) = epoch else {
-        return Err(CallError::elsewhere(Code::Unavailable, "this view has not read the first entry of the log yet"));
+        return Err(CallError::elsewhere(
+            Code::Unavailable,
+            "this view has not read the first entry of the log yet",
+        ));
     };
     if version.epoch != epoch {
-        let message = format!("version {version} is of another epoch; this view is at epoch {epoch}");
+        let message =
+            format!("version {version} is of another epoch; this view is at epoch {epoch}");
         return Err(CallError::later(Code::WrongEpoch, 100, message));
     }
     if version.index < oldest {
-        let message = format!("version {version} is too old: the oldest version of this view is {epoch}.{oldest}");
+        let message = format!(
+            "version {version} is too old: the oldest version of this view is {epoch}.{oldest}"
+        );
         return Err(CallError::elsewhere(Code::TooOld, message));
     }
     if version.index > applied {
-        let message = format!("version {version} is ahead of this view, which is at {epoch}.{applied}");
+        let message =
+            format!("version {version} is ahead of this view, which is at {epoch}.{applied}");
         return Err(CallError::elsewhere(Code::Ahead, message));
     }
     Ok(())

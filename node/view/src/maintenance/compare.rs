@@ -1,7 +1,8 @@
 //! Compares the checksums of a view with those of its replicas, on a schedule.
 //!
-//! Each view judges only itself. If most replicas agree and it differs, it stops answering and is rebuilt, as if it were damaged. Without
-//! a majority it goes on, and reports the difference. The checksums are kept up to date by every write, so a comparison reads no facts.
+//! Each view judges only itself. If most replicas agree and it differs, it stops answering and is
+//! rebuilt, as if it were damaged. Without a majority it goes on, and reports the difference. The
+//! checksums are kept up to date by every write, so a comparison reads no facts.
 
 use crate::error::ViewError;
 use crate::lifecycle::options::ClusterContext;
@@ -26,8 +27,13 @@ const LOOK_EVERY: Duration = Duration::from_secs(5);
 
 /// Never returns.
 pub async fn compare_regularly(env: Env, cluster: ClusterContext, status: Arc<SharedStatus>) {
-    let interval =
-        || cluster.directory.topology().map_or_else(Additions::default, |topology| topology.additions()).compare_every;
+    let interval = || {
+        cluster
+            .directory
+            .topology()
+            .map_or_else(Additions::default, |topology| topology.additions())
+            .compare_every
+    };
     // Replicas that have started together take different turns.
     let share = 0.75 + env.random_below(250) as f64 / 1000.0;
     let mut compared = env.now();
@@ -51,22 +57,30 @@ async fn compare(env: &Env, cluster: &ClusterContext, status: &SharedStatus) {
     }
 
     let is_own = |finding: &&Finding| {
-        matches!(finding.what, What::Live | What::Verdicts) && finding.between.contains(&cluster.node)
+        matches!(finding.what, What::Live | What::Verdicts)
+            && finding.between.contains(&cluster.node)
     };
     let findings = Vec::from_iter(report.findings.iter().filter(is_own));
     let suspects = BTreeSet::from_iter(report.findings.iter().flat_map(|finding| &finding.wrong));
-    let trusted: Vec<View> = views.table().iter().filter(|view| !suspects.contains(&view.node)).cloned().collect();
+    let trusted: Vec<View> =
+        views.table().iter().filter(|view| !suspects.contains(&view.node)).cloned().collect();
     let outvoted = findings.iter().find(|finding| finding.outvotes(&cluster.node, status.serves()));
     // If all views of a range are outvoted in their verdicts, they are still its only copies.
-    if let Some(finding) = outvoted.filter(|_| replicas::can_bootstrap(&trusted, status.serves(), LogIndex(0))) {
+    if let Some(finding) =
+        outvoted.filter(|_| replicas::can_bootstrap(&trusted, status.serves(), LogIndex(0)))
+    {
         status.vitals().differing.clear();
         return status.fail(ViewError::Outvoted((*finding).clone()));
     }
 
-    let undecided = findings.iter().filter(|finding| finding.wrong.is_empty() || finding.wrong.contains(&cluster.node));
+    let undecided = findings
+        .iter()
+        .filter(|finding| finding.wrong.is_empty() || finding.wrong.contains(&cluster.node));
     let mut others = BTreeSet::<Name>::new();
     for finding in undecided {
-        tracing::error!("this view differs from replicas, and a person must decide which is right: {finding}");
+        tracing::error!(
+            "this view differs from replicas, and a person must decide which is right: {finding}"
+        );
         others.extend(finding.contradicting(&cluster.node).cloned());
     }
     status.vitals().differing = others.into_iter().collect();

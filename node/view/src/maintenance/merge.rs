@@ -1,4 +1,5 @@
-//! Merges in the background, one segment at a time. The databases that have changed take turns, and idle ones cost next to nothing.
+//! Merges in the background, one segment at a time. The databases that have changed take turns, and
+//! idle ones cost next to nothing.
 
 use crate::error::{ViewError, caught};
 use crate::refusal::Refusal;
@@ -14,7 +15,8 @@ use std::time::Duration;
 /// How often it looks for work. A load adds two or three segments in that time.
 const CHECK_EVERY: Duration = Duration::from_millis(500);
 
-/// A view rests after this many checks between which little was written, and a load has ended after as many without a large batch.
+/// A view rests after this many checks between which little was written, and a load has ended after
+/// as many without a large batch.
 const QUIET_CHECKS: u32 = 6;
 
 /// How long it waits after the disk was full, or after a panic.
@@ -60,7 +62,8 @@ struct Candidates {
 }
 
 impl Candidates {
-    /// Begins a check. It includes one of the other databases in turn, whose merge may have waited for disk space or for another job.
+    /// Begins a check. It includes one of the other databases in turn, whose merge may have waited
+    /// for disk space or for another job.
     fn count_check(&mut self, store: &Store) {
         self.databases.values_mut().for_each(Quiet::count_check);
         self.checks += 1;
@@ -82,13 +85,17 @@ impl Candidates {
 /// Runs for as long as the view does.
 pub async fn merge_regularly(env: Env, current: CurrentService) {
     let mut pause = CHECK_EVERY;
-    let mut candidates = Candidates { databases: [(DatabaseId::DEFAULT, Quiet::default())].into(), checks: 0 };
+    let mut candidates =
+        Candidates { databases: [(DatabaseId::DEFAULT, Quiet::default())].into(), checks: 0 };
     loop {
         env.sleep(std::mem::replace(&mut pause, CHECK_EVERY)).await;
         let Some(service) = current.get() else { continue };
         candidates.count_check(&service.store);
-        let merging =
-            async { Ok::<_, Refusal>(caught(async { Ok(merge_due(&service, &mut candidates).await?) }).await) };
+        let merging = async {
+            Ok::<_, Refusal>(
+                caught(async { Ok(merge_due(&service, &mut candidates).await?) }).await,
+            )
+        };
         match service.while_open(merging).await {
             // After the service was closed, it goes on with the next one.
             Ok(Ok(())) | Err(_) => {}
@@ -138,7 +145,8 @@ async fn merge_due(service: &ViewService, candidates: &mut Candidates) -> Result
 
 /// Does a job. Only writing has low priority: switching takes a lock that applying needs.
 pub(super) async fn perform(env: &Env, job: Job) -> Result<(), StorageError> {
-    // If this future is dropped, the thread must not keep the store open for the rest of a long merge.
+    // If this future is dropped, the thread must not keep the store open for the rest of a long
+    // merge.
     let awaited = Arc::new(());
     let waiting = Arc::downgrade(&awaited);
     let write = move || job.write(&|| waiting.strong_count() == 0);

@@ -1,4 +1,5 @@
-//! Background work on the data of a running view: merging, removing old versions, scanning for damage, and comparing with replicas.
+//! Background work on the data of a running view: merging, removing old versions, scanning for
+//! damage, and comparing with replicas.
 
 pub(crate) mod compare;
 pub(crate) mod erase;

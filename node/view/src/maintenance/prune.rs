@@ -1,5 +1,5 @@
-//! Removes the versions that the history has passed from layers that no merge reaches, and the terms that only they had. It also
-//! shortens a history that takes too much disk space.
+//! Removes the versions that the history has passed from layers that no merge reaches, and the
+//! terms that only they had. It also shortens a history that takes too much disk space.
 
 use super::merge::perform;
 use crate::error::{ViewError, caught};
@@ -13,7 +13,8 @@ use std::time::Duration;
 
 /// The shortest time between two passes.
 const PRUNE_EVERY: Duration = Duration::from_secs(600);
-/// A pass may rewrite the whole view for one fact, so the pause after it is this many times as long as it took.
+/// A pass may rewrite the whole view for one fact, so the pause after it is this many times as long
+/// as it took.
 const PAUSE_FACTOR: u32 = 20;
 /// How long a pass waits for a merge of the same layers, or for disk space.
 const WAIT: Duration = Duration::from_millis(500);
@@ -27,7 +28,9 @@ pub async fn prune_regularly(env: Env, current: CurrentService, history_bytes: u
     loop {
         env.sleep(std::mem::replace(&mut pause, PRUNE_EVERY)).await;
         let Some(service) = current.get() else { continue };
-        let pruning = async { Ok::<_, Refusal>(caught(async { Ok(prune_to(&service, history_bytes).await?) }).await) };
+        let pruning = async {
+            Ok::<_, Refusal>(caught(async { Ok(prune_to(&service, history_bytes).await?) }).await)
+        };
         match service.while_open(pruning).await {
             Ok(Ok(worked)) => pause = pause.max(worked * PAUSE_FACTOR),
             Ok(Err(why)) if why.is_disk_full() || matches!(why, ViewError::Panicked(_)) => {
@@ -40,12 +43,15 @@ pub async fn prune_regularly(env: Env, current: CurrentService, history_bytes: u
     }
 }
 
-/// Runs a pass, and halves the largest history until deleted facts take at most so many bytes. Returns how long the merges took.
+/// Runs a pass, and halves the largest history until deleted facts take at most so many bytes.
+/// Returns how long the merges took.
 pub async fn prune_to(service: &ViewService, history_bytes: u64) -> Result<Duration, StorageError> {
     let mut worked = pass(service, Erasure::All, false).await?;
     loop {
         let snapshot = service.store.snapshot();
-        let Some(Shortening { bytes, of, oldest }) = service.read(move || Shortening::of(&snapshot)).await else {
+        let Some(Shortening { bytes, of, oldest }) =
+            service.read(move || Shortening::of(&snapshot)).await
+        else {
             return Ok(worked);
         };
         if bytes <= history_bytes {
@@ -53,7 +59,8 @@ pub async fn prune_to(service: &ViewService, history_bytes: u64) -> Result<Durat
         }
         let which = if of == Erasure::All { "" } else { " in the database that has the most" };
         tracing::warn!(
-            "deleted facts take {bytes} bytes, more than history_gib: versions before {oldest} are given up{which}"
+            "deleted facts take {bytes} bytes, more than history_gib: versions before {oldest} \
+             are given up{which}"
         );
         give_up_before(service, of, oldest).await;
         worked += pass(service, of, false).await?;
@@ -72,12 +79,18 @@ impl Shortening {
     /// Returns the next shortening, or none if no database has deleted facts that it could give up.
     pub fn of(snapshot: &Snapshot) -> Option<Shortening> {
         let applied = snapshot.progress().applied;
-        let all =
-            Vec::from_iter(snapshot.of_all().map(|own| (own.past_bytes(), own.database(), own.progress().oldest)));
-        let (_, database, oldest) = *all.iter().filter(|(bytes, _, oldest)| *bytes > 0 && *oldest < applied).max()?;
+        let all = Vec::from_iter(
+            snapshot.of_all().map(|own| (own.past_bytes(), own.database(), own.progress().oldest)),
+        );
+        let (_, database, oldest) =
+            *all.iter().filter(|(bytes, _, oldest)| *bytes > 0 && *oldest < applied).max()?;
         Some(Shortening {
             bytes: all.iter().map(|(bytes, ..)| bytes).sum(),
-            of: if snapshot.catalog().has_only_default() { Erasure::All } else { Erasure::Only(database) },
+            of: if snapshot.catalog().has_only_default() {
+                Erasure::All
+            } else {
+                Erasure::Only(database)
+            },
             oldest: LogIndex(oldest.0 + (applied.0 - oldest.0).div_ceil(2)),
         })
     }
@@ -95,23 +108,35 @@ pub(super) fn databases_of(store: &Store, erasure: Erasure) -> Vec<DatabaseId> {
 pub(super) async fn give_up_before(service: &ViewService, of: Erasure, oldest: LogIndex) {
     service.shared.give_up_before(of, oldest);
     let databases = databases_of(&service.store, of);
-    await_expiry(service, &Vec::from_iter(databases.into_iter().map(|database| (database, oldest)))).await;
+    await_expiry(
+        service,
+        &Vec::from_iter(databases.into_iter().map(|database| (database, oldest))),
+    )
+    .await;
 }
 
 /// Waits until merges may drop the versions of each database before an index that is given up.
 pub(super) async fn await_expiry(service: &ViewService, wanted: &[(DatabaseId, LogIndex)]) {
     loop {
-        // The applier raises the oldest version with its next batch, and that of a checkpoint needs no entry.
+        // The applier raises the oldest version with its next batch, and that of a checkpoint needs
+        // no entry.
         service.status.ask_for_checkpoint(&service.env, CHECKPOINT_WITHIN).await;
-        if wanted.iter().all(|(database, oldest)| service.store.of(*database).snapshot().expired_until() >= *oldest) {
+        if wanted.iter().all(|(database, oldest)| {
+            service.store.of(*database).snapshot().expired_until() >= *oldest
+        }) {
             return;
         }
         service.env.sleep(WAIT).await;
     }
 }
 
-/// Runs [one pass](beam_store::Store::begin_pruning) in some databases. Returns how long its merges took.
-pub async fn pass(service: &ViewService, of: Erasure, is_thorough: bool) -> Result<Duration, StorageError> {
+/// Runs [one pass](beam_store::Store::begin_pruning) in some databases. Returns how long its merges
+/// took.
+pub async fn pass(
+    service: &ViewService,
+    of: Erasure,
+    is_thorough: bool,
+) -> Result<Duration, StorageError> {
     let mut worked = Duration::ZERO;
     for database in databases_of(&service.store, of) {
         worked += pass_in(&service.env, service.store.of(database), is_thorough).await?;

@@ -1,6 +1,8 @@
-//! How much room a view has for inserts, and what it does when that is gone: it gives up the history of deleted facts.
+//! How much room a view has for inserts, and what it does when that is gone: it gives up the
+//! history of deleted facts.
 //!
-//! Otherwise a delete or a drop would free nothing for as long as the history lasts, and inserts would be refused meanwhile.
+//! Otherwise a delete or a drop would free nothing for as long as the history lasts, and inserts
+//! would be refused meanwhile.
 
 use super::prune::{Shortening, give_up_before, pass};
 use crate::error::{ViewError, caught};
@@ -13,16 +15,22 @@ use beam_wire::message::space::{Room, ViewSpace};
 use std::time::Duration;
 
 const CHECK_EVERY: Duration = Duration::from_secs(2);
-/// The history stays if it takes less than this fraction of the reserve. Giving it up would not help.
+/// The history stays if it takes less than this fraction of the reserve. Giving it up would not
+/// help.
 const WORTH_ONE_IN: u64 = 32;
-/// The room is short when less than this fraction of the reserve is left beyond it. Api nodes then refuse large entries already.
+/// The room is short when less than this fraction of the reserve is left beyond it. Api nodes then
+/// refuse large entries already.
 const SHORT_ONE_IN: u64 = 2;
 
 impl ViewService {
     /// The room on its disk, if that is known. It may block.
     pub fn room(&self) -> Option<Room> {
         let needed_bytes = self.shared.uncommitted().needed_bytes;
-        Some(room_for_inserts(self.store.disk_space()?, self.store.largest_segment_bytes(), needed_bytes))
+        Some(room_for_inserts(
+            self.store.disk_space()?,
+            self.store.largest_segment_bytes(),
+            needed_bytes,
+        ))
     }
 
     /// What it holds, with the size of a database.
@@ -32,7 +40,8 @@ impl ViewService {
             let snapshot = self.store.of(database).snapshot();
             let stored_bytes: u64 = snapshot.segments().map(|segment| segment.bytes()).sum();
             let parts = uncommitted.iter().filter(|transaction| transaction.database == database);
-            stored_bytes.saturating_sub(snapshot.past_bytes()) + parts.map(|transaction| transaction.bytes).sum::<u64>()
+            stored_bytes.saturating_sub(snapshot.past_bytes())
+                + parts.map(|transaction| transaction.bytes).sum::<u64>()
         };
         let status = self.status.reply();
         ViewSpace {
@@ -65,19 +74,25 @@ pub async fn free_when_short(env: Env, current: CurrentService) {
 async fn free(service: &ViewService) -> Result<(), StorageError> {
     let measured = service.clone();
     let due = move || {
-        let room = measured.room().filter(|room| room.for_inserts() < room.reserve_bytes / SHORT_ONE_IN)?;
+        let room = measured
+            .room()
+            .filter(|room| room.for_inserts() < room.reserve_bytes / SHORT_ONE_IN)?;
         match measured.store.remove_damaged() {
             Ok(true) => return None,
             Ok(false) => {}
-            Err(why) => tracing::warn!("the damaged files of an earlier view cannot be removed: {why}"),
+            Err(why) => {
+                tracing::warn!("the damaged files of an earlier view cannot be removed: {why}")
+            }
         }
-        Shortening::of(&measured.store.snapshot()).filter(|found| found.bytes >= room.reserve_bytes / WORTH_ONE_IN)
+        Shortening::of(&measured.store.snapshot())
+            .filter(|found| found.bytes >= room.reserve_bytes / WORTH_ONE_IN)
     };
     let Some(Shortening { bytes, of, .. }) = service.env.blocking(due).await else { return Ok(()) };
 
     let applied = service.store.progress().applied;
     tracing::warn!(
-        "the disk is nearly full, and deleted facts take {} MiB: versions before {applied} are given up in the database that has the most",
+        "the disk is nearly full, and deleted facts take {} MiB: versions before {applied} are \
+         given up in the database that has the most",
         bytes.div_ceil(1 << 20)
     );
     give_up_before(service, of, applied).await;

@@ -1,7 +1,8 @@
-//! Answers requests for a view's checksums, and scans its data for damage: on request, and regularly.
+//! Answers requests for a view's checksums, and scans its data for damage: on request, and
+//! regularly.
 //!
-//! One scan runs at a time, in slices that take turns with look-ups, at up to [`SCAN_BYTES_PER_SECOND`]. If it finds
-//! damage, the view stops.
+//! One scan runs at a time, in slices that take turns with look-ups, at up to
+//! [`SCAN_BYTES_PER_SECOND`]. If it finds damage, the view stops.
 
 use crate::integrity::Scan;
 use crate::serve::service::{CurrentService, ViewService};
@@ -17,15 +18,16 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Bytes of keys and values before compression: ten million facts take 90 seconds. One core reads four times as fast,
-/// so a scan uses at most a quarter of a core.
+/// Bytes of keys and values before compression: ten million facts take 90 seconds. One core reads
+/// four times as fast, so a scan uses at most a quarter of a core.
 const SCAN_BYTES_PER_SECOND: u64 = 20 << 20;
-/// How long a view that is behind waits to apply the requested index. A view that does not advance must not delay the
-/// comparison of the others.
+/// How long a view that is behind waits to apply the requested index. A view that does not advance
+/// must not delay the comparison of the others.
 const APPLY_WITHIN: Duration = Duration::from_secs(20);
 /// The interval for checking whether a large transaction or a cleared graph is complete.
 const SETTLE_PAUSE: Duration = Duration::from_millis(200);
-/// How often a scan is started again because the checksums as of its snapshot were no longer available.
+/// How often a scan is started again because the checksums as of its snapshot were no longer
+/// available.
 const ATTEMPTS: u32 = 5;
 
 impl ViewService {
@@ -41,7 +43,8 @@ impl ViewService {
         call.reply(&ViewVerifyReply { scanned, ..reply }).await
     }
 
-    /// Waits for a version until `patience`, and returns the checksums of what was applied up to it.
+    /// Waits for a version until `patience`, and returns the checksums of what was applied up to
+    /// it.
     pub(crate) async fn checksums_at(
         &self,
         at: Version,
@@ -62,7 +65,8 @@ impl ViewService {
         while !self.shared.checksums().is_settled() {
             self.shared.set_checksums_wanted(true);
             if deadline.is_some_and(|deadline| self.env.now() >= deadline) {
-                let message = "this view is still writing a large transaction or clearing a graph: verify again later";
+                let message = "this view is still writing a large transaction or clearing a \
+                               graph: verify again later";
                 return Err(CallError::elsewhere(Code::Ahead, message));
             }
             self.env.sleep(SETTLE_PAUSE).await;
@@ -70,27 +74,39 @@ impl ViewService {
         Ok(())
     }
 
-    /// `frequent` is what the caller has read before. Further pairs change the checksums without another index.
-    fn checksums(&self, index: LogIndex, frequent: &[RangeChecksum]) -> Result<ChecksumsAt, CallError> {
+    /// `frequent` is what the caller has read before. Further pairs change the checksums without
+    /// another index.
+    fn checksums(
+        &self,
+        index: LogIndex,
+        frequent: &[RangeChecksum],
+    ) -> Result<ChecksumsAt, CallError> {
         let mut checksums = self.shared.checksums().as_of(index);
         if of_frequent(&self.store.snapshot()) != frequent {
             checksums = Err(Unavailable::Unsettled);
         }
         checksums.map_err(|why| match why {
-            Unavailable::NotApplied | Unavailable::Unsettled => {
-                CallError::elsewhere(Code::Ahead, format!("this view has not judged entry {index} yet"))
-            }
+            Unavailable::NotApplied | Unavailable::Unsettled => CallError::elsewhere(
+                Code::Ahead,
+                format!("this view has not judged entry {index} yet"),
+            ),
             Unavailable::TooOld(oldest) => {
-                let message =
-                    format!("this view has no checksums as of entry {index} any more: the oldest are of {oldest}");
+                let message = format!(
+                    "this view has no checksums as of entry {index} any more: the oldest are of \
+                     {oldest}"
+                );
                 CallError::never(Code::TooOld, message)
             }
         })
     }
 
-    /// Reads everything. The result includes the past versions that were deleted after `after`, up to and including
-    /// `until`.
-    pub(crate) async fn scan(&self, after: LogIndex, until: LogIndex) -> Result<ScanReport, CallError> {
+    /// Reads everything. The result includes the past versions that were deleted after `after`, up
+    /// to and including `until`.
+    pub(crate) async fn scan(
+        &self,
+        after: LogIndex,
+        until: LogIndex,
+    ) -> Result<ScanReport, CallError> {
         let _alone = self.scanning.acquire().await.expect("the semaphore is never closed");
         let (mut scan, applied) = self.begin_scan((after, until)).await?;
         loop {
@@ -103,7 +119,9 @@ impl ViewService {
             scan = back;
             match read.map_err(|e| self.refuse(e.into()))? {
                 Some(bytes) => {
-                    self.env.sleep(Duration::from_secs_f64(bytes as f64 / SCAN_BYTES_PER_SECOND as f64)).await;
+                    self.env
+                        .sleep(Duration::from_secs_f64(bytes as f64 / SCAN_BYTES_PER_SECOND as f64))
+                        .await;
                 }
                 None => break,
             }
@@ -115,14 +133,18 @@ impl ViewService {
     }
 
     /// A scan of a new snapshot, and the checksums as of the same index.
-    async fn begin_scan(&self, deleted: (LogIndex, LogIndex)) -> Result<(Scan, ChecksumsAt), CallError> {
+    async fn begin_scan(
+        &self,
+        deleted: (LogIndex, LogIndex),
+    ) -> Result<(Scan, ChecksumsAt), CallError> {
         let mut attempts = 0;
         loop {
             self.settled(None).await?;
             let (store, ranges) = (self.store.clone(), self.shared.checksums().ranges().clone());
             let begun = self.read(move || {
                 let snapshot = store.snapshot();
-                let is_settled = snapshot.of_all().all(|of_one| of_one.progress().unsettled.is_empty());
+                let is_settled =
+                    snapshot.of_all().all(|of_one| of_one.progress().unsettled.is_empty());
                 let (index, frequent) = (snapshot.progress().applied, of_frequent(&snapshot));
                 is_settled.then(|| (index, frequent, Scan::new(snapshot, ranges, deleted)))
             });
@@ -148,7 +170,10 @@ pub async fn look_for_damage(service: ViewService) {
         for file in files {
             for block in 0..file.hashes().blocks.len() {
                 let file = file.clone();
-                service.read(move || file.block(block)).await.map_err(|e| service.refuse(e.into()))?;
+                service
+                    .read(move || file.block(block))
+                    .await
+                    .map_err(|e| service.refuse(e.into()))?;
             }
         }
         let now = service.status.reply();
@@ -161,15 +186,25 @@ pub async fn look_for_damage(service: ViewService) {
 }
 
 /// Scans the view regularly, for as long as it runs.
-pub async fn scan_regularly(env: Env, every: Duration, status: Arc<SharedStatus>, service: CurrentService) {
+pub async fn scan_regularly(
+    env: Env,
+    every: Duration,
+    status: Arc<SharedStatus>,
+    service: CurrentService,
+) {
     // Random, so that replicas that were started together are not all slower at the same time.
     let mut pause = every.mul_f64(env.random_below(1000) as f64 / 1000.0);
     loop {
         env.sleep(pause).await;
         pause = every;
-        let Some(service) = service.get().filter(|_| status.state() == ViewState::Serving) else { continue };
+        let Some(service) = service.get().filter(|_| status.state() == ViewState::Serving) else {
+            continue;
+        };
         let now = status.reply();
-        match service.while_open(service.scan(newer_half(now.oldest, now.applied), now.applied)).await {
+        match service
+            .while_open(service.scan(newer_half(now.oldest, now.applied), now.applied))
+            .await
+        {
             Ok(scanned) => tracing::info!("scanned {} records: no damage found", scanned.records),
             Err(why) => tracing::warn!("the scan failed: {why}"),
         }

@@ -1,4 +1,5 @@
-//! The few facts that differ between two versions. With them, counters and cached lists of one version serve another.
+//! The few facts that differ between two versions. With them, counters and cached lists of one
+//! version serve another.
 
 use beam_segments::{Lifetimes, Order};
 use beam_store::{Layer, ScanStep, Selection, Snapshot, StorageError};
@@ -11,8 +12,9 @@ pub struct Searched<'a> {
     pub has_layer: &'a dyn Fn(&Layer) -> bool,
 }
 
-/// The facts that were inserted after one index and until another, and those that were deleted. None if finding them takes
-/// more than so many steps, each of which is a fact or a page without one.
+/// The facts that were inserted after one index and until another, and those that were deleted.
+/// None if finding them takes more than so many steps, each of which is a fact or a page without
+/// one.
 pub fn between(
     snapshot: &Snapshot,
     searched: Searched<'_>,
@@ -21,7 +23,9 @@ pub fn between(
 ) -> Result<Option<[Vec<Fact>; 2]>, StorageError> {
     let inserted = Lifetimes { inserted: [after.0 + 1, until.0], ..Lifetimes::ALL };
     let mut changed = [Vec::new(), Vec::new()];
-    for (facts, lifetimes) in changed.iter_mut().zip([inserted, Lifetimes::deleted_between(after, until)]) {
+    for (facts, lifetimes) in
+        changed.iter_mut().zip([inserted, Lifetimes::deleted_between(after, until)])
+    {
         let selection = Selection::of(searched.order, lifetimes).with_prefix(searched.prefix);
         for mut cursor in snapshot.cursors_of(|layer, _| (searched.has_layer)(layer), &selection)? {
             loop {

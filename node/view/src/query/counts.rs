@@ -1,10 +1,12 @@
 //! Counts facts without reading them, as far as possible.
 //!
-//! A view has two counters for each predicate: of the default graph, and of all named graphs. They do not show how many triples are in
-//! several graphs, nor how many facts are settings. These numbers are found by reading the facts of one predicate, and are remembered
-//! until the write history shows a write of that predicate.
+//! A view has two counters for each predicate: of the default graph, and of all named graphs. They
+//! do not show how many triples are in several graphs, nor how many facts are settings. These
+//! numbers are found by reading the facts of one predicate, and are remembered until the write
+//! history shows a write of that predicate.
 //!
-//! Beside steady writes, a view is nearly always a few entries ahead of a query. Their changes are taken back from the counters.
+//! Beside steady writes, a view is nearly always a few entries ahead of a query. Their changes are
+//! taken back from the counters.
 
 use super::changes::{Searched, between};
 use super::{Result, ViewData, facts};
@@ -23,7 +25,8 @@ use std::sync::{Mutex, MutexGuard};
 
 /// Remembered counts take about 100 bytes each.
 const COUNTS_MAX: usize = 1 << 16;
-/// Counting lets other work run after so many facts. An item or a predicate counts as at least `STEP_FACTS`.
+/// Counting lets other work run after so many facts. An item or a predicate counts as at least
+/// `STEP_FACTS`.
 const PAUSE_FACTS: usize = 1 << 16;
 const STEP_FACTS: usize = 256;
 /// The search for corrections has no pause, and ends after so many steps.
@@ -45,7 +48,8 @@ impl Counts {
     }
 }
 
-/// Returns what must be added to each counter, or none if the version is too far behind the snapshot.
+/// Returns what must be added to each counter, or none if the version is too far behind the
+/// snapshot.
 fn corrections(data: &ViewData) -> Result<Option<Corrections>> {
     let mut corrections = Corrections::default();
     if data.is_newest() {
@@ -54,7 +58,8 @@ fn corrections(data: &ViewData) -> Result<Option<Corrections>> {
 
     let searched = Searched { order: Order::Spog, prefix: &[], has_layer: &|_| true };
     let indexes = [data.at.index, data.snapshot.progress().applied];
-    let Some([inserted, deleted]) = data.checked(between(&data.snapshot, searched, indexes, CORRECTION_STEPS_MAX))?
+    let Some([inserted, deleted]) =
+        data.checked(between(&data.snapshot, searched, indexes, CORRECTION_STEPS_MAX))?
     else {
         return Ok(None);
     };
@@ -64,14 +69,18 @@ fn corrections(data: &ViewData) -> Result<Option<Corrections>> {
     Ok(Some(corrections))
 }
 
-/// Returns the predicates for a read of some graphs. Returns none if the counters of the version are unknown, or if only some named graphs are read, which may have far fewer.
+/// Returns the predicates for a read of some graphs. Returns none if the counters of the version
+/// are unknown, or if only some named graphs are read, which may have far fewer.
 pub fn predicates_in(data: &ViewData, graphs: &Graphs) -> Option<Vec<TermId>> {
-    let has_corrections = || matches!(data.corrections.get_or_init(|| corrections(data)), Ok(Some(_)));
+    let has_corrections =
+        || matches!(data.corrections.get_or_init(|| corrections(data)), Ok(Some(_)));
     (has_counters(data) && !are_named(graphs) && has_corrections()).then(|| predicates(data))
 }
 
 fn has_counters(data: &ViewData) -> bool {
-    data.snapshot.progress().unsettled.are_counted() && data.has_all_subjects() && data.id_range == ALL_ID_PREFIXES
+    data.snapshot.progress().unsettled.are_counted()
+        && data.has_all_subjects()
+        && data.id_range == ALL_ID_PREFIXES
 }
 
 /// Whether they are a list of named graphs.
@@ -81,14 +90,16 @@ fn are_named(graphs: &Graphs) -> bool {
 
 /// Once the corrections are known, the predicates that may have facts at the version, ascending.
 fn predicates(data: &ViewData) -> Vec<TermId> {
-    let mut predicates = BTreeSet::from_iter(data.snapshot.counters().map(|((predicate, _), _)| predicate));
+    let mut predicates =
+        BTreeSet::from_iter(data.snapshot.counters().map(|((predicate, _), _)| predicate));
     if let Some(Ok(Some(corrections))) = data.corrections.get() {
         predicates.extend(corrections.keys().map(|(predicate, _)| *predicate));
     }
     Vec::from_iter(predicates)
 }
 
-/// Counts facts with the help of the counters. Returns none if the counters of the version are unknown, or would not help.
+/// Counts facts with the help of the counters. Returns none if the counters of the version are
+/// unknown, or would not help.
 pub fn count<'a>(
     data: &'a ViewData,
     ids: &'a Ids<'a>,
@@ -110,7 +121,8 @@ pub fn count<'a>(
     };
 
     let hash = blake3::hash(&codec::encode(&(graphs.ids(), is_merged)));
-    let mut counting = Counting { data, ids, corrections, graphs, is_default, is_merged, hash, worked: 0 };
+    let mut counting =
+        Counting { data, ids, corrections, graphs, is_default, is_merged, hash, worked: 0 };
     let counted = async move {
         let Some(predicate) = predicate else { return counting.all().await };
         counting.of_predicate(predicate).await
@@ -155,15 +167,17 @@ impl Counting<'_> {
         if self.is_merged {
             return self.read(predicate, self.graphs.clone()).await;
         }
-        let left_out =
-            Graphs::from_ids(RESERVED.system().into_iter().filter(|graph| !self.graphs.contains(graph)).collect());
+        let left_out = Graphs::from_ids(
+            RESERVED.system().into_iter().filter(|graph| !self.graphs.contains(graph)).collect(),
+        );
         if left_out.listed() == Some(&[]) {
             return Ok(in_default + in_named);
         }
-        let in_system = match self.remembered(Some(predicate), &RESERVED.system().map(AccessPath::Graph)) {
-            Some(count) => count,
-            None => self.read(predicate, left_out).await?,
-        };
+        let in_system =
+            match self.remembered(Some(predicate), &RESERVED.system().map(AccessPath::Graph)) {
+                Some(count) => count,
+                None => self.read(predicate, left_out).await?,
+            };
         Ok(in_default + in_named - in_system)
     }
 
@@ -198,7 +212,8 @@ impl Counting<'_> {
         (self.data.snapshot.database(), predicate, self.hash)
     }
 
-    /// An earlier count, if the access paths that together contain its facts were not written between the two versions.
+    /// An earlier count, if the access paths that together contain its facts were not written
+    /// between the two versions.
     fn remembered(&self, predicate: Option<TermId>, paths: &[AccessPath]) -> Option<u64> {
         let (then, count) = self.data.service.counts.known().get(&self.key(predicate)).copied()?;
         paths.iter().all(|path| self.data.is_unchanged(then, || path.hash())).then_some(count)

@@ -30,15 +30,20 @@ pub async fn find(
     }
     value_orders::narrow(data, ids, &mut read).await?;
     let (mut route, None) = Route::of(data, ids, &read)? else { return Ok(None) };
-    let has_few_ranges = route.objects.as_ref().is_none_or(|all| route.length == 1 && all.iter().count() <= RANGES_MAX);
+    let has_few_ranges = route
+        .objects
+        .as_ref()
+        .is_none_or(|all| route.length == 1 && all.iter().count() <= RANGES_MAX);
     if route.order == Order::Gspo || route.keys.len() != 1 || !has_few_ranges {
         return Ok(None);
     }
 
-    // The rows of a key ascend by the column after it, so a range of that column is a range of rows.
+    // The rows of a key ascend by the column after it, so a range of that column is a range of
+    // rows.
     let next_position = route.order.permute([0, 1, 2, 3]).get(route.length).copied();
-    let within =
-        within.filter(|(position, _)| Some(*position) == next_position).map(|(_, terms)| IdRanges::from_iter([terms]));
+    let within = within
+        .filter(|(position, _)| Some(*position) == next_position)
+        .map(|(_, terms)| IdRanges::from_iter([terms]));
     let next = match (route.objects.take(), within) {
         (Some(objects), Some(within)) => Some(objects.intersection(&within)),
         (objects, within) => objects.or(within),
@@ -70,7 +75,8 @@ fn of_route(
     Ok(extents)
 }
 
-/// The rows of one segment that begin with a key of local ids, and whose next column has a term of some ranges.
+/// The rows of one segment that begin with a key of local ids, and whose next column has a term of
+/// some ranges.
 fn bounds(
     segment: &Segment,
     key: &[Id],
@@ -81,12 +87,22 @@ fn bounds(
         std::array::from_fn(|_| ids.next().unwrap_or(rest))
     };
     // No row has the highest id.
-    let Some(next) = next else { return Ok(std::iter::once(row(0, 0)..row(Id::MAX, Id::MAX)).collect()) };
-    let ranges = next.iter().map(|range| local_ids(segment, range)).collect::<std::result::Result<Vec<_>, _>>()?;
-    Ok(ranges.into_iter().filter(|ids| !ids.is_empty()).map(|ids| row(ids.start, 0)..row(ids.end, 0)).collect())
+    let Some(next) = next else {
+        return Ok(std::iter::once(row(0, 0)..row(Id::MAX, Id::MAX)).collect());
+    };
+    let ranges = next
+        .iter()
+        .map(|range| local_ids(segment, range))
+        .collect::<std::result::Result<Vec<_>, _>>()?;
+    Ok(ranges
+        .into_iter()
+        .filter(|ids| !ids.is_empty())
+        .map(|ids| row(ids.start, 0)..row(ids.end, 0))
+        .collect())
 }
 
-/// Moves both ends of some rows to where their triples begin. A triple of several graphs is then in only one part of an extent.
+/// Moves both ends of some rows to where their triples begin. A triple of several graphs is then in
+/// only one part of an extent.
 pub fn whole_triples(
     segment: &Arc<Segment>,
     table: Table,

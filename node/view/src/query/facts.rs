@@ -1,7 +1,9 @@
-//! Reads the facts of keys, [table](super::table) after table, as columns of [ids](super::numbering).
+//! Reads the facts of keys, [table](super::table) after table, as columns of
+//! [ids](super::numbering).
 //!
-//! If graphs are merged, each triple is returned once. The graph is then the last column, so the facts of a triple are
-//! neighbours within a table. A fact of a later table is returned only if no earlier one has its triple.
+//! If graphs are merged, each triple is returned once. The graph is then the last column, so the
+//! facts of a triple are neighbours within a table. A fact of a later table is returned only if no
+//! earlier one has its triple.
 
 use super::extents::{table_at, whole_triples};
 use super::route::Route;
@@ -17,11 +19,16 @@ use futures::TryStreamExt;
 use futures::stream::BoxStream;
 use std::ops::Range;
 
-/// The rows that are read for the first item, for each key. Later items grow up to [`Size::ReadRows`].
+/// The rows that are read for the first item, for each key. Later items grow up to
+/// [`Size::ReadRows`].
 const FIRST_ROWS: usize = 256;
 const GROWTH: usize = 8;
 
-pub fn read<'a>(data: &'a ViewData, ids: KeyTerms<'a>, mut read: Read) -> BoxStream<'a, Result<FactPage>> {
+pub fn read<'a>(
+    data: &'a ViewData,
+    ids: KeyTerms<'a>,
+    mut read: Read,
+) -> BoxStream<'a, Result<FactPage>> {
     Box::pin(try_fn_stream(move |out| async move {
         if read.extent.is_some() {
             // An extent has only wanted objects.
@@ -67,15 +74,31 @@ pub struct Reader<'a> {
 impl<'a> Reader<'a> {
     /// `layers` are positions in the numbering.
     pub fn new(data: &'a ViewData, route: &'a Route<'a>, layers: Range<usize>) -> Reader<'a> {
-        let rows_max = (FIRST_ROWS * route.keys.len().max(1)).min(data.snapshot.sizes().get(Size::ReadRows));
-        Reader { data, route, tables: 2 * layers.start..2 * layers.end, current: None, finished: Vec::new(), rows_max }
+        let rows_max =
+            (FIRST_ROWS * route.keys.len().max(1)).min(data.snapshot.sizes().get(Size::ReadRows));
+        Reader {
+            data,
+            route,
+            tables: 2 * layers.start..2 * layers.end,
+            current: None,
+            finished: Vec::new(),
+            rows_max,
+        }
     }
 
     /// Reads only a part of an extent.
-    fn of_extent(data: &'a ViewData, route: &'a Route<'a>, extent: &Extent) -> std::result::Result<Self, StorageError> {
-        let open = |number: usize| TableReader::open(data, route, number / 2, table_at(number, route.order));
-        let mut reader =
-            Reader { rows_max: data.snapshot.sizes().get(Size::ReadRows), ..Reader::new(data, route, 0..0) };
+    fn of_extent(
+        data: &'a ViewData,
+        route: &'a Route<'a>,
+        extent: &Extent,
+    ) -> std::result::Result<Self, StorageError> {
+        let open = |number: usize| {
+            TableReader::open(data, route, number / 2, table_at(number, route.order))
+        };
+        let mut reader = Reader {
+            rows_max: data.snapshot.sizes().get(Size::ReadRows),
+            ..Reader::new(data, route, 0..0)
+        };
         let mut rows = extent.rows.clone();
         if route.is_merged {
             reader.finished = (0..extent.table)
@@ -123,7 +146,12 @@ impl<'a> Reader<'a> {
         while self.current.is_none()
             && let Some(number) = self.tables.next()
         {
-            self.current = TableReader::open(self.data, self.route, number / 2, table_at(number, self.route.order))?;
+            self.current = TableReader::open(
+                self.data,
+                self.route,
+                number / 2,
+                table_at(number, self.route.order),
+            )?;
         }
         Ok(self.current.take())
     }
@@ -138,7 +166,9 @@ impl<'a> Reader<'a> {
         let numbering = &self.data.numbering;
         for earlier in &mut self.finished {
             // A fact is in one table only, so the triple would have to be in two graphs.
-            if page[0].len() == start || !earlier.may_have_named_graphs()? && !table.may_have_named_graphs()? {
+            if page[0].len() == start
+                || !earlier.may_have_named_graphs()? && !table.may_have_named_graphs()?
+            {
                 continue;
             }
             let end = numbering.layers[earlier.position].end();
@@ -167,12 +197,15 @@ impl<'a> Reader<'a> {
             for key in keys_by_terms(route, ids)? {
                 let selection = data.selection(route.order, &key[..route.length]);
                 let is_numbered = |layer: &_| data.numbering.position(layer).is_some();
-                for version in data.checked(data.snapshot.versions_beside(is_numbered, &selection))? {
+                for version in
+                    data.checked(data.snapshot.versions_beside(is_numbered, &selection))?
+                {
                     let (fact, ..) = data.checked(version)?;
                     let triple = [fact.subject, fact.predicate, fact.object];
                     let mut is_new = route.has(&fact, &key, data.range);
                     if is_new && route.is_merged {
-                        is_new = last_triple.replace(triple) != Some(triple) && !self.has_returned(&triple)?;
+                        is_new = last_triple.replace(triple) != Some(triple)
+                            && !self.has_returned(&triple)?;
                     }
                     found.extend(is_new.then_some(fact));
 

@@ -1,4 +1,5 @@
-//! Decides whether facts are read by their graphs instead of by their keys, and then picks those of the keys.
+//! Decides whether facts are read by their graphs instead of by their keys, and then picks those of
+//! the keys.
 
 use super::{Result, ViewData};
 use beam_engine::{FactPage, Facts, Id, KeyTerms, Read};
@@ -11,10 +12,16 @@ use foldhash::HashSet;
 const MERGED_FACTS_MAX: u64 = 1 << 18;
 
 /// The graphs of a read, if reading them whole takes less time than reading its keys in all graphs.
-pub fn cheaper_graphs<'a>(data: &ViewData, ids: KeyTerms<'_>, read: &'a Read) -> Result<Option<&'a [TermId]>> {
+pub fn cheaper_graphs<'a>(
+    data: &ViewData,
+    ids: KeyTerms<'_>,
+    read: &'a Read,
+) -> Result<Option<&'a [TermId]>> {
     let (snapshot, is_merged) = (&data.snapshot, read.is_merged && read.graphs.are_several());
     let graphs = read.graphs.listed().filter(|graphs| !graphs.contains(&TermId::DEFAULT_GRAPH));
-    let Some(graphs) = graphs.filter(|_| snapshot.has_graph_order() && !read.by_object) else { return Ok(None) };
+    let Some(graphs) = graphs.filter(|_| snapshot.has_graph_order() && !read.by_object) else {
+        return Ok(None);
+    };
     let seek_rows = snapshot.sizes().get(Size::SeekRows) as u64;
     let by_keys = match read.given {
         [false, false, false] if !is_merged => return Ok(Some(graphs)),
@@ -25,12 +32,15 @@ pub fn cheaper_graphs<'a>(data: &ViewData, ids: KeyTerms<'_>, read: &'a Read) ->
                 .iter()
                 .map(|id| ids.term_id(*id))
                 .collect::<Result<Vec<_>>>()?;
-            (seek_rows + data.checked(snapshot.rows_with(Order::Posg, &prefix))?) * read.keys.len() as u64
+            (seek_rows + data.checked(snapshot.rows_with(Order::Posg, &prefix))?)
+                * read.keys.len() as u64
         }
         _ => return Ok(None),
     };
-    let (rows_max, mut rows) =
-        (if is_merged { by_keys.min(MERGED_FACTS_MAX) } else { by_keys }, seek_rows * graphs.len() as u64);
+    let (rows_max, mut rows) = (
+        if is_merged { by_keys.min(MERGED_FACTS_MAX) } else { by_keys },
+        seek_rows * graphs.len() as u64,
+    );
     for graph in graphs {
         if rows > rows_max {
             break;
@@ -63,7 +73,8 @@ struct Triples {
 }
 
 impl Picker {
-    /// Returns a picker, or none if it would pick all facts. With `is_merged`, it picks each triple once.
+    /// Returns a picker, or none if it would pick all facts. With `is_merged`, it picks each triple
+    /// once.
     pub fn new(read: &Read, is_merged: bool) -> Option<Picker> {
         let given = read.given;
         (is_merged || given != [false; 3]).then(|| Picker {
@@ -80,7 +91,8 @@ impl Picker {
             let given = self.keys.iter().flat_map(|key| only_given(self.given, *key, Id::MAX));
             let terms = ids.term_ids(&Vec::from_iter(given))?;
             let keys = terms.as_chunks().0.iter();
-            self.key_terms = keys.map(|key| only_given(self.given, *key, TermId::DEFAULT_GRAPH)).collect();
+            self.key_terms =
+                keys.map(|key| only_given(self.given, *key, TermId::DEFAULT_GRAPH)).collect();
         }
 
         let mut others = Vec::new();
@@ -111,7 +123,9 @@ impl Picker {
         }
         let Some(picked) = &mut self.picked else { return Ok(true) };
         Ok(match data.checked(data.numbering.search(&triple))?[..] {
-            [Some(subject), Some(predicate), Some(object)] => picked.by_ids.insert([subject, predicate, object]),
+            [Some(subject), Some(predicate), Some(object)] => {
+                picked.by_ids.insert([subject, predicate, object])
+            }
             _ => picked.by_terms.insert(triple),
         })
     }

@@ -14,7 +14,8 @@ use std::sync::Arc;
 /// Reading a page takes as long as so many rows of a scan.
 const PAGE_ROWS: usize = 256;
 
-/// Returns the sizes of the graphs, or none if the facts must be read. For listed graphs, reading costs only what these graphs cost.
+/// Returns the sizes of the graphs, or none if the facts must be read. For listed graphs, reading
+/// costs only what these graphs cost.
 pub fn sizes<'a>(
     data: &'a ViewData,
     ids: &'a Ids<'a>,
@@ -26,14 +27,18 @@ pub fn sizes<'a>(
     }
     let rows_max = data.snapshot.sizes().get(Size::ReadRows);
     Some(Box::pin(try_fn_stream(move |out| async move {
-        let (layers, mut past) = data.checked(data.snapshot.graph_counts(data.at.index, data.id_range()))?;
+        let (layers, mut past) =
+            data.checked(data.snapshot.graph_counts(data.at.index, data.id_range()))?;
         for mut layer in layers {
-            while let Some(sizes) = of_layer(data, ids, graphs, &mut layer, rows_max.div_ceil(PAGE_ROWS))? {
+            while let Some(sizes) =
+                of_layer(data, ids, graphs, &mut layer, rows_max.div_ceil(PAGE_ROWS))?
+            {
                 out.emit(sizes).await;
             }
         }
         loop {
-            let versions: Vec<_> = data.checked(past.by_ref().take(rows_max).collect::<std::result::Result<_, _>>())?;
+            let versions: Vec<_> =
+                data.checked(past.by_ref().take(rows_max).collect::<std::result::Result<_, _>>())?;
             if versions.is_empty() {
                 return Ok(());
             }

@@ -1,7 +1,8 @@
 //! Bounds the memory of the adjacency lists that queries share.
 //!
-//! Those lists belong to the view, and do not count against the memory of a query. A query keeps them alive after the cache has
-//! evicted them, so the cache alone does not bound them. The view therefore counts all lists that exist or are being made.
+//! Those lists belong to the view, and do not count against the memory of a query. A query keeps
+//! them alive after the cache has evicted them, so the cache alone does not bound them. The view
+//! therefore counts all lists that exist or are being made.
 
 use beam_segments::Adjacency;
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
@@ -23,11 +24,13 @@ pub struct Reservation<'a> {
 }
 
 impl LiveLists {
-    /// Reserves memory for lists. Returns none if all lists together would then take more than `bytes_max`.
+    /// Reserves memory for lists. Returns none if all lists together would then take more than
+    /// `bytes_max`.
     pub fn reserve(&self, bytes: usize, bytes_max: usize) -> Option<Reservation<'_>> {
         let mut state = self.state();
         state.made.retain(|lists| lists.strong_count() > 0);
-        let made_bytes: usize = state.made.iter().filter_map(Weak::upgrade).map(|lists| lists.bytes()).sum();
+        let made_bytes: usize =
+            state.made.iter().filter_map(Weak::upgrade).map(|lists| lists.bytes()).sum();
         if made_bytes + state.reserved_bytes + bytes > bytes_max {
             return None;
         }

@@ -1,7 +1,8 @@
 //! A view's side of the query engine: one version of its facts as columns of ids.
 //!
-//! All layers share one [`numbering`], so the engine does not notice how many there are. A read takes a [`route`] through
-//! the [`table`] of each, and joins use [adjacency lists](indexed) that span them.
+//! All layers share one [`numbering`], so the engine does not notice how many there are. A read
+//! takes a [`route`] through the [`table`] of each, and joins use [adjacency lists](indexed) that
+//! span them.
 
 mod changes;
 mod counts;
@@ -31,8 +32,9 @@ use crate::lookup::{LookupError, check_version};
 use crate::serve::service::ViewService;
 use crate::verdicts::WriteHistory;
 use beam_engine::{
-    ALL_ID_PREFIXES, Clears, Data, Dictionary, EncodedTerms, Extent, FactPage, GraphSizes, Id, IdRange, IdSet, Ids,
-    Indexed, Indexes, KeyTerms, ListScan, Property, Proposed, QueryError, Read, Statistics, ValueOrder, centres_of,
+    ALL_ID_PREFIXES, Clears, Data, Dictionary, EncodedTerms, Extent, FactPage, GraphSizes, Id,
+    IdRange, IdSet, Ids, Indexed, Indexes, KeyTerms, ListScan, Property, Proposed, QueryError,
+    Read, Statistics, ValueOrder, centres_of,
 };
 use beam_segments::Order;
 use beam_store::{Frequent, Selection, Snapshot, StorageError, facts_at};
@@ -52,13 +54,15 @@ use std::sync::{Arc, OnceLock};
 
 /// The number of graphs that a read of all graphs may leave out.
 const LEFT_OUT_MAX: usize = 3;
-/// A query derives at most one page of digests for so many terms that it needs, and so many pages without a pause.
+/// A query derives at most one page of digests for so many terms that it needs, and so many pages
+/// without a pause.
 const IDS_PER_DIGESTED_PAGE: usize = 16;
 const DIGESTED_PAGES_MAX: usize = 64;
 
 type Result<T> = std::result::Result<T, QueryError>;
 
-/// One version of a view. It reads the disk when it is polled, so that must be on a thread that may block.
+/// One version of a view. It reads the disk when it is polled, so that must be on a thread that may
+/// block.
 pub struct ViewData {
     service: ViewService,
     snapshot: Snapshot,
@@ -82,7 +86,12 @@ impl ViewData {
     pub fn whole(service: ViewService, at: Version) -> std::result::Result<ViewData, CallError> {
         let snapshot = service.store.snapshot();
         let progress = snapshot.progress();
-        check_version(at, progress.rules.as_ref().map(|rules| rules.epoch), progress.oldest, progress.applied)?;
+        check_version(
+            at,
+            progress.rules.as_ref().map(|rules| rules.epoch),
+            progress.oldest,
+            progress.applied,
+        )?;
         let numbering = Numbering::of(&snapshot);
         Ok(ViewData {
             history: service.shared.history(snapshot.database()),
@@ -98,14 +107,21 @@ impl ViewData {
         })
     }
 
-    /// Only the facts of a range of some spaces, and with the centres of an id range. The first space is read by default.
-    /// Without a range, it has all that the view holds of these spaces.
+    /// Only the facts of a range of some spaces, and with the centres of an id range. The first
+    /// space is read by default. Without a range, it has all that the view holds of these spaces.
     pub fn only(self, spaces: &[Space], range: Option<Range>, [from, to]: [u64; 2]) -> ViewData {
-        let holds_more = |range: &Range| spaces.iter().any(|space| self.service.held.ranges(*space) != [*range]);
-        ViewData { space: spaces.first().copied(), range: range.filter(holds_more), id_range: from..to, ..self }
+        let holds_more =
+            |range: &Range| spaces.iter().any(|space| self.service.held.ranges(*space) != [*range]);
+        ViewData {
+            space: spaces.first().copied(),
+            range: range.filter(holds_more),
+            id_range: from..to,
+            ..self
+        }
     }
 
-    /// The same data for a query, which then leaves the threads of the network before the data takes a long step.
+    /// The same data for a query, which then leaves the threads of the network before the data
+    /// takes a long step.
     pub fn controlled_by(self, control: Control) -> ViewData {
         ViewData { control, ..self }
     }
@@ -120,7 +136,8 @@ impl ViewData {
         self.range.is_none() && self.space != Some(Space::Object)
     }
 
-    /// Whether the data has the whole object space with its terms. A spatial index would otherwise miss objects of its facts.
+    /// Whether the data has the whole object space with its terms. A spatial index would otherwise
+    /// miss objects of its facts.
     fn has_all_objects(&self) -> bool {
         let is_held = |space| self.service.held.covers(space, &Range::ALL);
         self.range.is_none() && is_held(Space::Object) && is_held(Space::Term)
@@ -138,7 +155,8 @@ impl ViewData {
         progress.applied == self.at.index && progress.unsettled.are_counted()
     }
 
-    /// Whether the facts of the access path with a hash are certainly the same at another index that the view has applied.
+    /// Whether the facts of the access path with a hash are certainly the same at another index
+    /// that the view has applied.
     fn is_unchanged(&self, other: LogIndex, path: impl FnOnce() -> u64) -> bool {
         let (at, history) = (self.at.index, self.history.as_ref());
         at == other || history.is_some_and(|history| history.last_write(path()) <= at.min(other))
@@ -151,13 +169,17 @@ impl ViewData {
 
     /// The subjects of the id range; none for all.
     fn id_range(&self) -> Option<std::ops::Range<TermId>> {
-        let lowest = |prefix: u64| TermId(std::array::from_fn(|i| prefix.to_be_bytes().get(i).copied().unwrap_or(0)));
-        (self.id_range != ALL_ID_PREFIXES).then(|| lowest(self.id_range.start)..lowest(self.id_range.end))
+        let lowest = |prefix: u64| {
+            TermId(std::array::from_fn(|i| prefix.to_be_bytes().get(i).copied().unwrap_or(0)))
+        };
+        (self.id_range != ALL_ID_PREFIXES)
+            .then(|| lowest(self.id_range.start)..lowest(self.id_range.end))
     }
 
     /// The centres of the id range; none for all.
     fn centres(&self) -> Option<IdRange> {
-        (self.id_range != ALL_ID_PREFIXES).then(|| centres_of([self.id_range.start, self.id_range.end]))
+        (self.id_range != ALL_ID_PREFIXES)
+            .then(|| centres_of([self.id_range.start, self.id_range.end]))
     }
 
     fn centre_ids(&self) -> std::result::Result<Option<IdSet>, StorageError> {
@@ -165,7 +187,11 @@ impl ViewData {
     }
 
     /// Reads terms that are not stored in the layer in which they have their ids.
-    fn read_terms(&self, wanted: Vec<(Id, TermId)>, found: &mut EncodedTerms) -> std::result::Result<(), StorageError> {
+    fn read_terms(
+        &self,
+        wanted: Vec<(Id, TermId)>,
+        found: &mut EncodedTerms,
+    ) -> std::result::Result<(), StorageError> {
         let has_others = self.numbering.layers.len() > 1 || self.numbering.has_rest;
         for (id, term) in wanted.into_iter().filter(|_| has_others) {
             if found.is_full() {
@@ -214,7 +240,11 @@ impl Dictionary for ViewData {
         Ok(())
     }
 
-    fn digests(&self, ids: &[Id], derive: fn(&[u8]) -> Option<TermId>) -> Result<Vec<Option<TermId>>> {
+    fn digests(
+        &self,
+        ids: &[Id],
+        derive: fn(&[u8]) -> Option<TermId>,
+    ) -> Result<Vec<Option<TermId>>> {
         let mut pages_left = ids.len().div_ceil(IDS_PER_DIGESTED_PAGE).min(DIGESTED_PAGES_MAX);
         let mut digests = Vec::with_capacity(ids.len());
         let layer_of = |id: Id| self.numbering.layers.partition_point(|layer| layer.end() <= id);
@@ -222,7 +252,12 @@ impl Dictionary for ViewData {
             match self.numbering.layers.get(layer_of(ids[0])) {
                 Some(layer) => {
                     let locals = ids.iter().map(|id| id - layer.first);
-                    self.checked(layer.segment().digests(locals, derive, &mut pages_left, &mut digests))?;
+                    self.checked(layer.segment().digests(
+                        locals,
+                        derive,
+                        &mut pages_left,
+                        &mut digests,
+                    ))?;
                 }
                 None => digests.resize(digests.len() + ids.len(), None),
             }
@@ -262,7 +297,11 @@ impl Data for ViewData {
         self.frequent().pairs().iter().copied().filter(is_asked).collect()
     }
 
-    fn terms<'a>(&'a self, wanted: Vec<(Id, TermId)>, found: &'a mut EncodedTerms) -> BoxFuture<'a, Result<()>> {
+    fn terms<'a>(
+        &'a self,
+        wanted: Vec<(Id, TermId)>,
+        found: &'a mut EncodedTerms,
+    ) -> BoxFuture<'a, Result<()>> {
         ready(self.checked(self.read_terms(wanted, found))).boxed()
     }
 }
@@ -282,17 +321,23 @@ impl Statistics for ViewData {
         counts::predicates_in(self, graphs)
     }
 
-    fn graph_sizes<'a>(&'a self, ids: &'a Ids<'a>, graphs: &'a Graphs) -> Option<BoxStream<'a, Result<GraphSizes>>> {
+    fn graph_sizes<'a>(
+        &'a self,
+        ids: &'a Ids<'a>,
+        graphs: &'a Graphs,
+    ) -> Option<BoxStream<'a, Result<GraphSizes>>> {
         list::sizes(self, ids, graphs)
     }
 
     fn samples(&self, predicates: Vec<TermId>) -> BoxFuture<'_, Result<Vec<Arc<[TermId]>>>> {
-        let sample = |predicate| self.checked(self.service.statistics.objects(&self.snapshot, predicate));
+        let sample =
+            |predicate| self.checked(self.service.statistics.objects(&self.snapshot, predicate));
         ready(predicates.into_iter().map(sample).collect()).boxed()
     }
 
     fn estimates(&self, patterns: Vec<Pattern>) -> BoxFuture<'_, Result<Vec<Estimate>>> {
-        let estimate = |pattern| self.checked(self.service.statistics.estimate(&self.snapshot, pattern));
+        let estimate =
+            |pattern| self.checked(self.service.statistics.estimate(&self.snapshot, pattern));
         ready(patterns.iter().map(estimate).collect()).boxed()
     }
 }
@@ -302,11 +347,20 @@ impl Indexes for ViewData {
         ready(self.checked(self.index_definitions())).boxed()
     }
 
-    fn indexed(&self, property: Property<'_>, keys: usize, control: &Control) -> Result<Option<Indexed>> {
+    fn indexed(
+        &self,
+        property: Property<'_>,
+        keys: usize,
+        control: &Control,
+    ) -> Result<Option<Indexed>> {
         self.checked(indexed::indexed(self, property, keys, control))
     }
 
-    fn scan_lists<'a>(&'a self, property: Property<'a>, keys: &'a [Id]) -> BoxStream<'a, Result<ListScan>> {
+    fn scan_lists<'a>(
+        &'a self,
+        property: Property<'a>,
+        keys: &'a [Id],
+    ) -> BoxStream<'a, Result<ListScan>> {
         indexed::scan(self, property, keys)
     }
 
@@ -318,11 +372,16 @@ impl Indexes for ViewData {
         facts: usize,
     ) -> Result<Option<Vec<TermId>>> {
         let is_possible = self.snapshot.has_graph_order() && self.space != Some(Space::Object);
-        let read = || objects::outermost(&self.snapshot, self.at.index, predicate, range, descends, facts);
+        let read =
+            || objects::outermost(&self.snapshot, self.at.index, predicate, range, descends, facts);
         self.checked(is_possible.then(read).transpose())
     }
 
-    fn value_orders(&self, predicate: TermId, hashes: IdRange) -> BoxFuture<'_, Result<Option<Vec<Arc<ValueOrder>>>>> {
+    fn value_orders(
+        &self,
+        predicate: TermId,
+        hashes: IdRange,
+    ) -> BoxFuture<'_, Result<Option<Vec<Arc<ValueOrder>>>>> {
         value_orders::all(self, predicate, hashes).boxed()
     }
 

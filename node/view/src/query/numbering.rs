@@ -1,16 +1,16 @@
 //! One numbering for the terms of all layers.
 //!
-//! The layers are lined up, the largest first, and each gets as many ids as its dictionary has. A term has its id in the
-//! first layer that lists it, and its places in later layers stay unused:
+//! The layers are lined up, the largest first, and each gets as many ids as its dictionary has. A
+//! term has its id in the first layer that lists it, and its places in later layers stay unused:
 //!
 //! ```text
 //! layer      ann bob eve  |  bob joe  |  joe zoe
 //! id           0   1   2  |    1   4  |    4   6
 //! ```
 //!
-//! So the columns of the first layer are used as they are, and those of the others pass through an array. The array
-//! depends only on the layers before it, which change more rarely than its own. It is cached for all queries, and each
-//! entry is searched when a query first needs it.
+//! So the columns of the first layer are used as they are, and those of the others pass through an
+//! array. The array depends only on the layers before it, which change more rarely than its own. It
+//! is cached for all queries, and each entry is searched when a query first needs it.
 
 use super::objects::local_ids;
 use beam_engine::{Id, IdRange, IdSet};
@@ -32,7 +32,8 @@ const CACHED_IDS_MIN: u32 = 64;
 
 pub struct Numbering {
     pub layers: Vec<Numbered>,
-    /// Some facts are in no numbered layer: the view has too many ids, or data of an earlier layout.
+    /// Some facts are in no numbered layer: the view has too many ids, or data of an earlier
+    /// layout.
     pub has_rest: bool,
 }
 
@@ -41,7 +42,8 @@ pub struct Numbered {
     pub layer: Layer,
     /// The id of its local id 0.
     pub first: Id,
-    /// A hash of the numbers of this layer and of those before it. With equal hashes, their terms have equal ids.
+    /// A hash of the numbers of this layer and of those before it. With equal hashes, their terms
+    /// have equal ids.
     pub lineage: u128,
     /// The id for each local id; none if the array would not fit into the cache.
     array: OnceLock<Option<Arc<Array>>>,
@@ -64,14 +66,17 @@ impl Numbered {
         let segment = self.segment();
         let bytes = segment.ids() as usize * size_of::<Id>();
         let create = || {
-            let array = Arc::new(Array((0..segment.ids()).map(|_| AtomicU32::new(UNKNOWN)).collect()));
+            let array =
+                Arc::new(Array((0..segment.ids()).map(|_| AtomicU32::new(UNKNOWN)).collect()));
             if segment.ids() >= CACHED_IDS_MIN {
                 segment.keep_derived(self.lineage, array.clone(), bytes);
             }
             array
         };
         let fits = bytes <= segment.derived_bytes_max();
-        self.array.get_or_init(|| fits.then(|| segment.derived(self.lineage).unwrap_or_else(create))).as_deref()
+        self.array
+            .get_or_init(|| fits.then(|| segment.derived(self.lineage).unwrap_or_else(create)))
+            .as_deref()
     }
 }
 
@@ -86,7 +91,8 @@ impl Numbering {
                 numbering.has_rest = true;
                 break;
             }
-            lineage = xxh3_128([lineage, layer.number.into()].map(u128::to_le_bytes).as_flattened());
+            lineage =
+                xxh3_128([lineage, layer.number.into()].map(u128::to_le_bytes).as_flattened());
             numbering.layers.push(Numbered { layer, first, lineage, array: OnceLock::new() });
         }
         numbering
@@ -131,7 +137,9 @@ impl Numbering {
         }
         for (layer, rows) in others.iter().zip(rows_by_layer).filter(|(_, rows)| !rows.is_empty()) {
             let locals = Vec::from_iter(rows.iter().map(|row| ids[*row] - layer.first));
-            rows.into_iter().zip(layer.segment().term_ids(&locals)?).for_each(|(row, term)| terms[row] = term);
+            rows.into_iter()
+                .zip(layer.segment().term_ids(&locals)?)
+                .for_each(|(row, term)| terms[row] = term);
         }
         Ok(terms)
     }
@@ -149,7 +157,8 @@ impl Numbering {
     pub fn localize(&self, position: usize, ids: &[Id]) -> Result<Vec<Option<u32>>> {
         let layer = &self.layers[position];
         let own = layer.first..layer.end();
-        let mut locals = Vec::from_iter(ids.iter().map(|id| own.contains(id).then(|| id - own.start)));
+        let mut locals =
+            Vec::from_iter(ids.iter().map(|id| own.contains(id).then(|| id - own.start)));
 
         let earlier = Vec::from_iter((0..ids.len()).filter(|row| ids[*row] < own.start));
         if !earlier.is_empty() {

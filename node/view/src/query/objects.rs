@@ -1,4 +1,5 @@
-//! Reads parts of the order by predicate and object, in which inline numbers and times ascend by value.
+//! Reads parts of the order by predicate and object, in which inline numbers and times ascend by
+//! value.
 
 use beam_engine::{Id, IdRange, IdRanges, digest};
 use beam_segments::{Order, Segment, Table};
@@ -11,7 +12,8 @@ type Result<T> = std::result::Result<T, StorageError>;
 /// The objects in the sample of a predicate.
 const SAMPLED_OBJECTS: u64 = 256;
 
-/// The objects that a scan wants. It is a skip scan: from an unwanted object it jumps to the next range, or to the next predicate.
+/// The objects that a scan wants. It is a skip scan: from an unwanted object it jumps to the next
+/// range, or to the next predicate.
 pub struct WantedObjects {
     /// The local ids of the objects in one segment. None of the ranges is empty.
     locals: Vec<Range<Id>>,
@@ -19,7 +21,8 @@ pub struct WantedObjects {
 
 impl WantedObjects {
     pub fn new(terms: &IdRanges, segment: &Segment) -> Result<WantedObjects> {
-        let mut locals = terms.iter().map(|range| local_ids(segment, range)).collect::<Result<Vec<_>>>()?;
+        let mut locals =
+            terms.iter().map(|range| local_ids(segment, range)).collect::<Result<Vec<_>>>()?;
         locals.retain(|range| !range.is_empty());
         Ok(WantedObjects { locals })
     }
@@ -76,7 +79,9 @@ pub fn outermost(
             while (descends || found.len() < facts)
                 && let Some(block) = blocks.read()?.filter(|block| block.row(0)[1] < wanted.end)
             {
-                found.extend(block.ids[1].iter().map(|id| *id as Id).filter(|id| wanted.contains(id)));
+                found.extend(
+                    block.ids[1].iter().map(|id| *id as Id).filter(|id| wanted.contains(id)),
+                );
             }
             objects.extend(segment.term_ids(&end_of(found, descends, facts))?);
         }
@@ -108,7 +113,8 @@ pub fn sample(snapshot: &Snapshot, predicate: TermId) -> Result<Vec<TermId>> {
             let next = position.get_or_insert(block.first + distance / 2);
             while let Some(object) = block.ids[1].get((*next - block.first) as usize) {
                 let term = segment.term_id(*object as Id)?;
-                let text = if term.is_hashed_value() { segment.term_at(*object as Id)? } else { None };
+                let text =
+                    if term.is_hashed_value() { segment.term_at(*object as Id)? } else { None };
                 objects.push(text.and_then(|text| digest(&text)).unwrap_or(term));
                 *next += distance;
             }

@@ -10,7 +10,8 @@ use beam_wire::{Fact, Range, Space, TermId};
 /// Prefixes of an order, and what is kept of their facts.
 pub struct Route<'a> {
     pub order: Order,
-    /// The first `length` ids of each are the prefix. In the order by graph there are none, and the graphs are the keys.
+    /// The first `length` ids of each are the prefix. In the order by graph there are none, and the
+    /// graphs are the keys.
     pub keys: Vec<[Id; 4]>,
     pub length: usize,
     /// A further column in which a row must agree with its key.
@@ -26,7 +27,11 @@ pub struct Route<'a> {
 
 impl<'a> Route<'a> {
     /// Also returns what picks the facts of the read, if the route has more.
-    pub fn of(data: &ViewData, ids: KeyTerms<'_>, read: &'a Read) -> Result<(Route<'a>, Option<Picker>)> {
+    pub fn of(
+        data: &ViewData,
+        ids: KeyTerms<'_>,
+        read: &'a Read,
+    ) -> Result<(Route<'a>, Option<Picker>)> {
         let by_keys = |order| Route {
             is_merged: read.is_merged && read.graphs.are_several(),
             centres: data.centres(),
@@ -34,8 +39,8 @@ impl<'a> Route<'a> {
         };
         if read.by_object || data.space == Some(Space::Object) {
             let route = by_keys(Order::Opsg);
-            let has_more =
-                route.length + route.compared.iter().len() < read.given.iter().filter(|is_given| **is_given).count();
+            let has_more = route.length + route.compared.iter().len()
+                < read.given.iter().filter(|is_given| **is_given).count();
             return Ok((route, has_more.then(|| Picker::new(read, false)).flatten()));
         }
         if read.extent.is_none() && cheaper_graphs(data, ids, read)?.is_some() {
@@ -51,7 +56,9 @@ impl<'a> Route<'a> {
             ([false, false, true], _) => {
                 let objects = ids.term_ids(&Vec::from_iter(read.keys.iter().map(|key| key[2])))?;
                 // The order by object has the facts of other subjects than those of a fragment.
-                if data.space.is_some() || objects.iter().any(|object| data.frequent().has_object(object)) {
+                if data.space.is_some()
+                    || objects.iter().any(|object| data.frequent().has_object(object))
+                {
                     skip_scan(objects.into_iter().map(IdRange::only).collect())
                 } else {
                     by_keys(Order::Opsg)
@@ -71,8 +78,11 @@ impl<'a> Route<'a> {
 
     fn by_keys(order: Order, given: [bool; 3], keys: &[[Id; 3]], graphs: &'a Graphs) -> Route<'a> {
         let [subject, predicate, object] = given;
-        let length =
-            order.permute([subject, predicate, object, false]).iter().take_while(|is_given| **is_given).count();
+        let length = order
+            .permute([subject, predicate, object, false])
+            .iter()
+            .take_while(|is_given| **is_given)
+            .count();
         let compared = match (order, given) {
             (Order::Spog, [true, false, true]) => Some(2),
             (Order::Opsg, [false, true, false]) if keys.len() == 1 => Some(1),
@@ -83,7 +93,16 @@ impl<'a> Route<'a> {
         if compared.is_none() {
             keys.dedup_by(|a, b| a[..length] == b[..length]);
         }
-        Route { order, keys, length, compared, objects: None, graphs, is_merged: graphs.are_several(), centres: None }
+        Route {
+            order,
+            keys,
+            length,
+            compared,
+            objects: None,
+            graphs,
+            is_merged: graphs.are_several(),
+            centres: None,
+        }
     }
 
     /// The column of the term that determines the partition.

@@ -1,4 +1,5 @@
-//! Reads the settings and the definitions of indexes for a whole query. Most queries get them from memory.
+//! Reads the settings and the definitions of indexes for a whole query. Most queries get them from
+//! memory.
 
 use super::ViewData;
 use crate::lookup::{At, Lookup, Request};
@@ -27,11 +28,19 @@ fn paths_of(patterns: &[Pattern]) -> Vec<u64> {
 pub struct LastRead<T>(Mutex<Option<(LogIndex, T)>>);
 
 impl<T: Clone> LastRead<T> {
-    /// The value at the version of a query. It is read again unless nothing in between has written to its access paths.
-    fn at<E>(&self, data: &ViewData, paths: &[u64], read: impl FnOnce() -> Result<T, E>) -> Result<T, E> {
+    /// The value at the version of a query. It is read again unless nothing in between has written
+    /// to its access paths.
+    fn at<E>(
+        &self,
+        data: &ViewData,
+        paths: &[u64],
+        read: impl FnOnce() -> Result<T, E>,
+    ) -> Result<T, E> {
         let last = || self.0.lock().expect("no holder panics");
         let known = last().clone();
-        if let Some((_, value)) = known.filter(|(then, _)| data.is_same_at(*then, paths, Clears::Count)) {
+        if let Some((_, value)) =
+            known.filter(|(then, _)| data.is_same_at(*then, paths, Clears::Count))
+        {
             return Ok(value);
         }
         let value = read()?;
@@ -49,8 +58,13 @@ impl ViewData {
     fn read_settings(&self) -> super::Result<QuerySettings> {
         let service = &self.service;
         let patterns = &QuerySettings::patterns();
-        let request =
-            Request { at: At::Exact(self.at), space: Space::Subject, range: Range::ALL, patterns, limit: u64::MAX };
+        let request = Request {
+            at: At::Exact(self.at),
+            space: Space::Subject,
+            range: Range::ALL,
+            patterns,
+            limit: u64::MAX,
+        };
         let opened = Lookup::open(&service.store, &service.shared, &request);
         let mut lookup = opened.map_err(|error| service.refuse(error))?;
         let mut facts = Vec::new();
@@ -63,12 +77,14 @@ impl ViewData {
         }
     }
 
-    /// The indexes that are defined at this version. A view that lacks some subjects cannot know any.
+    /// The indexes that are defined at this version. A view that lacks some subjects cannot know
+    /// any.
     pub(super) fn index_definitions(&self) -> Result<Vec<IndexDefinition>, StorageError> {
         if !self.service.held.has_all_facts() {
             return Ok(Vec::new());
         }
-        let indexes = self.service.memo().indexes.at(self, &INDEX_PATHS, || self.read_index_definitions())?;
+        let indexes =
+            self.service.memo().indexes.at(self, &INDEX_PATHS, || self.read_index_definitions())?;
         if self.is_newest() {
             self.service.store.define_indexes(self.at, &IndexKind::ALL, &indexes);
         }
@@ -77,8 +93,13 @@ impl ViewData {
 
     fn read_index_definitions(&self) -> Result<Vec<IndexDefinition>, StorageError> {
         let mut facts = Vec::new();
-        for setting in IndexDefinition::patterns().into_iter().filter_map(|pattern| pattern.predicate) {
-            for version in self.snapshot.versions(&self.selection(Order::Spog, &[RESERVED.settings, setting]))? {
+        for setting in
+            IndexDefinition::patterns().into_iter().filter_map(|pattern| pattern.predicate)
+        {
+            for version in self
+                .snapshot
+                .versions(&self.selection(Order::Spog, &[RESERVED.settings, setting]))?
+            {
                 facts.push(version?.0);
             }
         }

@@ -1,6 +1,7 @@
 //! Reads the facts of some keys from one table of one layer, as columns of its local ids.
 //!
-//! If the keys are so dense that most pages have several, it *sweeps*: it reads each of those pages once, and picks the rows of all keys.
+//! If the keys are so dense that most pages have several, it *sweeps*: it reads each of those pages
+//! once, and picks the rows of all keys.
 
 use super::objects::{WantedObjects, local_ids};
 use super::route::Route;
@@ -86,7 +87,12 @@ struct RowFilter<'a> {
 
 impl<'a> TableReader<'a> {
     /// Opens a reader, or returns none if the table certainly has no fact of the route.
-    pub fn open(data: &'a ViewData, route: &'a Route<'a>, position: usize, table: Table) -> Result<Option<Self>> {
+    pub fn open(
+        data: &'a ViewData,
+        route: &'a Route<'a>,
+        position: usize,
+        table: Table,
+    ) -> Result<Option<Self>> {
         let layer = &data.numbering.layers[position].layer;
         let segment = layer.segment();
         let visible = facts_at(data.at.index);
@@ -98,8 +104,10 @@ impl<'a> TableReader<'a> {
             return Ok(None);
         }
 
-        let deletions = matches!(table, Table::Live(_)).then(|| data.snapshot.deletions(layer, route.order));
-        let is_cleared = deletions.as_ref().is_some_and(|deletions| !deletions.lifetimes().overlap(&visible));
+        let deletions =
+            matches!(table, Table::Live(_)).then(|| data.snapshot.deletions(layer, route.order));
+        let is_cleared =
+            deletions.as_ref().is_some_and(|deletions| !deletions.lifetimes().overlap(&visible));
         let graphs = graph_ids(segment, route.graphs)?;
         if is_cleared || route.graphs.listed().is_some() && graphs.is_empty() {
             return Ok(None);
@@ -112,7 +120,11 @@ impl<'a> TableReader<'a> {
             segment,
             places: route.order.permute([0, 1, 2, 3]),
             key: [0; 4],
-            objects: route.objects.as_ref().map(|objects| WantedObjects::new(objects, segment)).transpose()?,
+            objects: route
+                .objects
+                .as_ref()
+                .map(|objects| WantedObjects::new(objects, segment))
+                .transpose()?,
             graphs,
             centre_column: route.centre_column(),
             centres: centres.map_or(0..u64::MAX, |ids| ids.start.into()..ids.end.into()),
@@ -125,7 +137,14 @@ impl<'a> TableReader<'a> {
         let blocks = segment.blocks(table, &[]);
         let blocks = if rows.deletions.is_none() { blocks.only(visible) } else { blocks };
         let swept = are_dense(&rows, table, &keys).then(|| Bitmap::of(&keys));
-        Ok(Some(TableReader { position, blocks, keys: keys.into_iter(), is_within_key: false, swept, rows }))
+        Ok(Some(TableReader {
+            position,
+            blocks,
+            keys: keys.into_iter(),
+            is_within_key: false,
+            swept,
+            rows,
+        }))
     }
 
     /// Reads only the rows at some positions.
@@ -133,7 +152,8 @@ impl<'a> TableReader<'a> {
         TableReader { blocks: self.blocks.within(rows), ..self }
     }
 
-    /// Adds facts until it has read so many rows. Returns their number, which is lower only at the end.
+    /// Adds facts until it has read so many rows. Returns their number, which is lower only at the
+    /// end.
     pub fn read(&mut self, facts: &mut Facts, rows_max: usize) -> Result<usize> {
         if self.swept.is_some() {
             return self.sweep(facts, rows_max);
@@ -213,25 +233,28 @@ impl<'a> TableReader<'a> {
         if deletions.is_none() {
             return Ok(true);
         }
-        let mut named = segment.rows_in(Table::Live(route.order)) - segment.rows_in_default_graph(route.order);
+        let mut named =
+            segment.rows_in(Table::Live(route.order)) - segment.rows_in_default_graph(route.order);
         // The union leaves out the settings, which most databases have.
         if named > 0 && route.graphs.listed().is_none() && route.order != Order::Opsg {
             for left_out in graphs {
-                named = named.saturating_sub(segment.count(Table::Live(Order::Gspo), &[*left_out])?);
+                named =
+                    named.saturating_sub(segment.count(Table::Live(Order::Gspo), &[*left_out])?);
             }
         }
         Ok(named > 0)
     }
 
-    /// After the last read: whether it has returned a triple of the route, given as subject, predicate and object.
+    /// After the last read: whether it has returned a triple of the route, given as subject,
+    /// predicate and object.
     pub fn has_triple(&mut self, terms: &[TermId]) -> Result<bool> {
         let Some(ids) = self.rows.segment.local_ids(terms)? else { return Ok(false) };
         self.blocks.seek(&self.rows.route.order.permute(ids)[..3]);
         while let Some(block) = self.blocks.read()? {
             self.rows.read_deleted(block)?;
-            if (0..block.len())
-                .any(|row| self.rows.is_visible(block, row) && self.rows.has_graph(block.ids[3][row] as Id))
-            {
+            if (0..block.len()).any(|row| {
+                self.rows.is_visible(block, row) && self.rows.has_graph(block.ids[3][row] as Id)
+            }) {
                 return Ok(true);
             }
         }
@@ -242,7 +265,8 @@ impl<'a> TableReader<'a> {
 impl RowFilter<'_> {
     /// If the rows of a key ascend by their centres, those of an id range are together.
     fn is_past_id_range(&self, block: &Block) -> bool {
-        self.centre_column == self.route.length && block.ids[self.centre_column][0] >= self.centres.end
+        self.centre_column == self.route.length
+            && block.ids[self.centre_column][0] >= self.centres.end
     }
 
     fn add_block(&mut self, block: &Block, facts: &mut Facts) -> Result<()> {
@@ -253,11 +277,15 @@ impl RowFilter<'_> {
         }
         let are_visible = self.read_deleted(block)?;
         let [first, last] = [0, block.len() - 1].map(|i| triple_of(block.row(i)));
-        let has_all_objects =
-            self.objects.as_ref().is_none_or(|objects| first[0] == last[0] && objects.covers(first[1], last[1]));
+        let has_all_objects = self
+            .objects
+            .as_ref()
+            .is_none_or(|objects| first[0] == last[0] && objects.covers(first[1], last[1]));
         let is_plain = has_all_objects && self.data.range.is_none();
 
-        let has_all_rows = self.centres.end == u64::MAX && self.route.compared.is_none() && self.last != Some(first);
+        let has_all_rows = self.centres.end == u64::MAX
+            && self.route.compared.is_none()
+            && self.last != Some(first);
         if are_visible && is_plain && has_one_graph && has_all_rows {
             for (place, ids) in self.places.iter().zip(&block.ids) {
                 facts[*place].extend(ids.iter().map(|id| *id as Id));
@@ -268,7 +296,9 @@ impl RowFilter<'_> {
 
         let rows = match self.route.compared {
             _ if !is_plain => {
-                let matches = (0..block.len()).map(|row| self.is_match(block, row)).collect::<Result<Vec<bool>>>()?;
+                let matches = (0..block.len())
+                    .map(|row| self.is_match(block, row))
+                    .collect::<Result<Vec<bool>>>()?;
                 self.select(block, |row| matches[row])
             }
             None if are_visible && has_one_graph => self.select(block, |_| true),
@@ -277,7 +307,9 @@ impl RowFilter<'_> {
                 // No row has the highest id.
                 let left_out: [Id; LEFT_OUT_MAX] =
                     std::array::from_fn(|i| self.graphs.get(i).copied().unwrap_or(Id::MAX));
-                self.select(block, |row| left_out.iter().fold(true, |is_in, id| is_in & (graphs[row] as Id != *id)))
+                self.select(block, |row| {
+                    left_out.iter().fold(true, |is_in, id| is_in & (graphs[row] as Id != *id))
+                })
             }
             Some(column) if are_visible && has_one_graph => {
                 self.select(block, |row| block.ids[column][row] as Id == self.key[column])
@@ -292,7 +324,8 @@ impl RowFilter<'_> {
     fn add_rows(&mut self, block: &Block, keys: &Bitmap, facts: &mut Facts) -> Result<()> {
         let graphs = &block.ids[self.route.order.graph_column()];
         let has_one_graph = graphs[1..] == graphs[..graphs.len() - 1];
-        let are_facts = self.read_deleted(block)? && has_one_graph && self.has_graph(graphs[0] as Id);
+        let are_facts =
+            self.read_deleted(block)? && has_one_graph && self.has_graph(graphs[0] as Id);
         let firsts = &block.ids[0];
         let rows = if are_facts && self.centres.end == u64::MAX && !self.route.is_merged {
             let (mut rows, mut selected) = (vec![0; firsts.len()], 0);
@@ -303,7 +336,9 @@ impl RowFilter<'_> {
             rows.truncate(selected);
             rows
         } else {
-            self.select(block, |row| keys.contains(firsts[row]) && (are_facts || self.is_of_key(block, row)))
+            self.select(block, |row| {
+                keys.contains(firsts[row]) && (are_facts || self.is_of_key(block, row))
+            })
         };
         self.add_selected(block, &rows, facts);
         Ok(())
@@ -318,20 +353,22 @@ impl RowFilter<'_> {
         }
     }
 
-    /// The matching rows of a block that are in the id range; for merged graphs, one of each triple. Without branches, because graphs
-    /// and duplicates follow no pattern.
+    /// The matching rows of a block that are in the id range; for merged graphs, one of each
+    /// triple. Without branches, because graphs and duplicates follow no pattern.
     fn select(&self, block: &Block, is_match: impl Fn(usize) -> bool) -> Vec<usize> {
         let count = block.len();
         let is_merged = self.route.is_merged;
         let [a, b, c, _] = block.ids.each_ref().map(|column| &column[..count]);
         let centres = &block.ids[self.centre_column][..count];
         // One comparison instead of two: an id below the start wraps around.
-        let (start, width) = (self.centres.start, self.centres.end.saturating_sub(self.centres.start));
+        let (start, width) =
+            (self.centres.start, self.centres.end.saturating_sub(self.centres.start));
         let (mut rows, mut selected) = (vec![0; count], 0);
         let mut is_returned = self.last == Some(triple_of(block.row(0)));
         for i in 0..count {
             let before = i.saturating_sub(1);
-            is_returned &= is_merged & ((a[i] ^ a[before]) | (b[i] ^ b[before]) | (c[i] ^ c[before]) == 0);
+            is_returned &=
+                is_merged & ((a[i] ^ a[before]) | (b[i] ^ b[before]) | (c[i] ^ c[before]) == 0);
             let is_wanted = is_match(i) & (centres[i].wrapping_sub(start) < width);
             rows[selected] = i;
             selected += usize::from(is_wanted & !is_returned);
@@ -348,11 +385,13 @@ impl RowFilter<'_> {
             Some(deletions) => deletions.read(block, &mut self.deleted)?,
             None => self.deleted.clone_from(&block.deleted),
         }
-        let are_inserted = self.are_inserted || block.inserted.iter().all(|at| *at <= self.visible.inserted[1]);
+        let are_inserted =
+            self.are_inserted || block.inserted.iter().all(|at| *at <= self.visible.inserted[1]);
         Ok(are_inserted && self.deleted.iter().all(|at| *at >= self.visible.deleted[0]))
     }
 
-    /// Whether a row of the block that [`RowFilter::read_deleted`] has read is a fact of the version.
+    /// Whether a row of the block that [`RowFilter::read_deleted`] has read is a fact of the
+    /// version.
     #[inline]
     fn is_visible(&self, block: &Block, row: usize) -> bool {
         self.visible.contain(block.inserted[row], self.deleted.get(row).copied().unwrap_or(NEVER))
@@ -381,13 +420,22 @@ impl RowFilter<'_> {
 }
 
 /// Whether a sweep reads the rows of some keys faster than a seek for each.
-fn are_dense(RowFilter { data, route, segment, .. }: &RowFilter<'_>, table: Table, keys: &[[Id; 4]]) -> bool {
-    let has_only_first_id = route.length == 1 && route.compared.is_none() && route.objects.is_none();
+fn are_dense(
+    RowFilter { data, route, segment, .. }: &RowFilter<'_>,
+    table: Table,
+    keys: &[[Id; 4]],
+) -> bool {
+    let has_only_first_id =
+        route.length == 1 && route.compared.is_none() && route.objects.is_none();
     let sizes = data.snapshot.sizes();
-    if !has_only_first_id || data.range.is_some() || !matches!(route.order, Order::Spog | Order::Opsg) {
+    if !has_only_first_id
+        || data.range.is_some()
+        || !matches!(route.order, Order::Spog | Order::Opsg)
+    {
         return false;
     }
-    let [first, last] = [keys[0], keys[keys.len() - 1]].map(|key| segment.position_before(table, [key[0], 0, 0, 0]));
+    let [first, last] = [keys[0], keys[keys.len() - 1]]
+        .map(|key| segment.position_before(table, [key[0], 0, 0, 0]));
     let ids = (keys[keys.len() - 1][0] - keys[0][0]) as usize;
     sizes.is_exceeded(Size::CachedKeys, keys.len())
         && ids <= keys.len() * BITS_PER_KEY_MAX
@@ -398,15 +446,22 @@ fn are_dense(RowFilter { data, route, segment, .. }: &RowFilter<'_>, table: Tabl
 pub fn local_keys(data: &ViewData, route: &Route<'_>, position: usize) -> Result<Vec<[Id; 4]>> {
     let layer = &data.numbering.layers[position];
     if route.order == Order::Gspo {
-        return Ok(graph_ids(layer.segment(), route.graphs)?.into_iter().map(|graph| [graph, 0, 0, 0]).collect());
+        return Ok(graph_ids(layer.segment(), route.graphs)?
+            .into_iter()
+            .map(|graph| [graph, 0, 0, 0])
+            .collect());
     }
     let mut keys = route.keys.clone();
     for column in (0..route.length).chain(route.compared) {
         keys.retain(|key| key[column] < layer.end());
         if position > 0 && !keys.is_empty() {
-            let locals = data.numbering.localize(position, &Vec::from_iter(keys.iter().map(|key| key[column])))?;
+            let locals = data
+                .numbering
+                .localize(position, &Vec::from_iter(keys.iter().map(|key| key[column])))?;
             let mut locals = locals.into_iter();
-            keys.retain_mut(|key| locals.next().flatten().map(|local| key[column] = local).is_some());
+            keys.retain_mut(|key| {
+                locals.next().flatten().map(|local| key[column] = local).is_some()
+            });
         }
     }
     keys.sort_unstable();
@@ -415,9 +470,11 @@ pub fn local_keys(data: &ViewData, route: &Route<'_>, position: usize) -> Result
 
 /// The local ids of the graphs that are listed, or else of those that are left out. Ascending.
 fn graph_ids(segment: &Segment, graphs: &Graphs) -> Result<Vec<Id>> {
-    let mut special: [_; LEFT_OUT_MAX] = [TermId::DEFAULT_GRAPH, RESERVED.settings, RESERVED.shapes];
+    let mut special: [_; LEFT_OUT_MAX] =
+        [TermId::DEFAULT_GRAPH, RESERVED.settings, RESERVED.shapes];
     special.sort_unstable();
-    let left_out = special.iter().filter(|graph| graphs.listed().is_none() && !graphs.contains(graph));
+    let left_out =
+        special.iter().filter(|graph| graphs.listed().is_none() && !graphs.contains(graph));
     let mut ids = Vec::new();
     for graph in graphs.listed().unwrap_or_default().iter().chain(left_out) {
         ids.extend(segment.local_id(graph)?);

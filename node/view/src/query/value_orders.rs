@@ -1,4 +1,5 @@
-//! Sorts the numbers and times of a predicate that are not in canonical form, once for each segment. The orders stay in its cache.
+//! Sorts the numbers and times of a predicate that are not in canonical form, once for each
+//! segment. The orders stay in its cache.
 
 use super::objects::local_ids;
 use super::{Result, ViewData};
@@ -9,7 +10,8 @@ use beam_wire::{Space, TermId};
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
-/// Each listed object is searched in the dictionary without a pause, and costs a page of rows. More are found by a scan.
+/// Each listed object is searched in the dictionary without a pause, and costs a page of rows. More
+/// are found by a scan.
 const LISTED_MAX: usize = 16_384;
 const LISTED_ONE_IN: usize = 4;
 /// Parsing so many literals takes about a millisecond.
@@ -17,14 +19,18 @@ const PAUSE_OBJECTS: usize = 2048;
 
 /// Leaves only those hashed values among the wanted objects of a read that can match.
 pub async fn narrow(data: &ViewData, ids: KeyTerms<'_>, read: &mut Read) -> Result<()> {
-    let (Some(wanted), [false, true, false], [key]) = (&read.objects, read.given, &read.keys[..]) else {
+    let (Some(wanted), [false, true, false], [key]) = (&read.objects, read.given, &read.keys[..])
+    else {
         return Ok(());
     };
     let predicate = ids.term_id(key[1])?;
     let mut narrowed = Vec::new();
     for range in wanted.iter() {
-        let orders = if range.is_of_hashed_values() { all(data, predicate, range).await? } else { None };
-        narrowed.extend(orders.and_then(|orders| listed(&orders, wanted)).unwrap_or_else(|| vec![range]));
+        let orders =
+            if range.is_of_hashed_values() { all(data, predicate, range).await? } else { None };
+        narrowed.extend(
+            orders.and_then(|orders| listed(&orders, wanted)).unwrap_or_else(|| vec![range]),
+        );
     }
     read.objects = Some(narrowed.into_iter().collect());
     Ok(())
@@ -33,11 +39,16 @@ pub async fn narrow(data: &ViewData, ids: KeyTerms<'_>, read: &mut Read) -> Resu
 fn listed(orders: &[Arc<ValueOrder>], wanted: &IdRanges) -> Option<Vec<IdRange>> {
     let max = LISTED_MAX.min(orders.iter().map(|order| order.len()).sum::<usize>() / LISTED_ONE_IN);
     let candidates = orders.iter().flat_map(|order| order.candidates(wanted));
-    Some(Vec::from_iter(candidates.take(max + 1).map(IdRange::only))).filter(|listed| listed.len() <= max)
+    Some(Vec::from_iter(candidates.take(max + 1).map(IdRange::only)))
+        .filter(|listed| listed.len() <= max)
 }
 
 /// See [`Data::value_orders`](beam_engine::Data::value_orders).
-pub async fn all(data: &ViewData, predicate: TermId, hashes: IdRange) -> Result<Option<Vec<Arc<ValueOrder>>>> {
+pub async fn all(
+    data: &ViewData,
+    predicate: TermId,
+    hashes: IdRange,
+) -> Result<Option<Vec<Arc<ValueOrder>>>> {
     if !data.snapshot.has_graph_order() || data.space == Some(Space::Object) {
         return Ok(None);
     }
@@ -53,7 +64,8 @@ pub async fn all(data: &ViewData, predicate: TermId, hashes: IdRange) -> Result<
     Ok(orders.into_iter().collect())
 }
 
-/// Returns the order of a predicate's values in a segment, or none if it might not fit into the cache.
+/// Returns the order of a predicate's values in a segment, or none if it might not fit into the
+/// cache.
 async fn of_segment(
     segment: &Arc<Segment>,
     predicate: Id,
@@ -64,8 +76,12 @@ async fn of_segment(
         return Ok(Some(order));
     }
     let tables = [Table::Live(Order::Posg), Table::Past(Order::Posg)];
-    let position = |table, object| segment.position_before(table, [predicate, object, 0, 0]) as usize;
-    let rows: usize = tables.iter().map(|table| position(*table, objects.end) - position(*table, objects.start)).sum();
+    let position =
+        |table, object| segment.position_before(table, [predicate, object, 0, 0]) as usize;
+    let rows: usize = tables
+        .iter()
+        .map(|table| position(*table, objects.end) - position(*table, objects.start))
+        .sum();
     if rows.min(objects.len()) * ValueOrder::OBJECT_BYTES > segment.derived_bytes_max() {
         return Ok(None);
     }

@@ -1,6 +1,7 @@
 //! Searches windows in the spatial index of a view.
 //!
-//! The index only proposes. It knows no versions and no graphs, so the caller reads the facts of each object, and tests its geometry.
+//! The index only proposes. It knows no versions and no graphs, so the caller reads the facts of
+//! each object, and tests its geometry.
 
 use super::ViewData;
 use beam_engine::{Proposed, WindowObjects};
@@ -11,7 +12,8 @@ use beam_wire::{Range, Space, TermId};
 
 type Result<T> = std::result::Result<T, StorageError>;
 
-/// A search pauses after so many steps, which take about a millisecond. A step is the test of one box.
+/// A search pauses after so many steps, which take about a millisecond. A step is the test of one
+/// box.
 const PAUSE_STEPS: usize = 512 << 10;
 /// The steps of searching one box in a tree.
 const SEARCH_STEPS: usize = 256;
@@ -51,8 +53,13 @@ impl Steps {
 }
 
 impl ViewData {
-    /// About how many objects of a predicate in the view's range each window has; none if the index is not built.
-    pub async fn count_windows(&self, predicate: TermId, windows: &[Window]) -> super::Result<Option<Vec<u64>>> {
+    /// About how many objects of a predicate in the view's range each window has; none if the index
+    /// is not built.
+    pub async fn count_windows(
+        &self,
+        predicate: TermId,
+        windows: &[Window],
+    ) -> super::Result<Option<Vec<u64>>> {
         self.checked(self.counts_of(predicate, windows).await)
     }
 
@@ -68,7 +75,8 @@ impl ViewData {
     }
 
     async fn counts_of(&self, predicate: TermId, windows: &[Window]) -> Result<Option<Vec<u64>>> {
-        let Some(layers) = self.snapshot.box_parts(predicate, self.at.index, &self.control).await? else {
+        let Some(layers) = self.snapshot.box_parts(predicate, self.at.index, &self.control).await?
+        else {
             return Ok(None);
         };
         let mut counts = vec![0; windows.len()];
@@ -80,7 +88,9 @@ impl ViewData {
                     Overlap::Nothing => {}
                     Overlap::All => *count += summary.objects as usize,
                     Overlap::Some => {
-                        for_each_run(part.tree(&mut steps)?, window, &mut steps, |run| *count += run.len())
+                        for_each_run(part.tree(&mut steps)?, window, &mut steps, |run| {
+                            *count += run.len()
+                        })
                     }
                 }
                 steps.add(1 + window.boxes.len()).await;
@@ -91,7 +101,12 @@ impl ViewData {
         let held = || self.service.held.ranges(Space::Object).iter().map(width).sum::<f64>();
         let share = self.range.map_or(1.0, |range| width(&range) / held());
         let frequent = self.frequent_objects_of(predicate).len() as u64;
-        Ok(Some(counts.into_iter().map(|count| (count as f64 * share).ceil() as u64 + frequent).collect()))
+        Ok(Some(
+            counts
+                .into_iter()
+                .map(|count| (count as f64 * share).ceil() as u64 + frequent)
+                .collect(),
+        ))
     }
 
     async fn objects_of(
@@ -101,7 +116,8 @@ impl ViewData {
         limit: usize,
         naming: Naming,
     ) -> Result<Proposed> {
-        let Some(layers) = self.snapshot.box_parts(predicate, self.at.index, &self.control).await? else {
+        let Some(layers) = self.snapshot.box_parts(predicate, self.at.index, &self.control).await?
+        else {
             return Ok(Proposed::Unready);
         };
         let others = self.frequent_objects_of(predicate);
@@ -121,11 +137,14 @@ impl ViewData {
                     Overlap::Nothing => {}
                     Overlap::All => locals.extend_from_slice(part.tree(&mut steps)?.values()),
                     Overlap::Some => {
-                        for_each_run(part.tree(&mut steps)?, window, &mut steps, |run| locals.extend_from_slice(run))
+                        for_each_run(part.tree(&mut steps)?, window, &mut steps, |run| {
+                            locals.extend_from_slice(run)
+                        })
                     }
                 }
                 if !locals.is_empty() {
-                    total += self.add_objects(parts.layer, &mut locals, naming, objects, &mut steps)?;
+                    total +=
+                        self.add_objects(parts.layer, &mut locals, naming, objects, &mut steps)?;
                 }
                 if total > limit {
                     return Ok(Proposed::TooMany);
@@ -136,7 +155,8 @@ impl ViewData {
         Ok(Proposed::Objects(all))
     }
 
-    /// The objects of a predicate that the index may lack, because the object space lacks their facts at all versions.
+    /// The objects of a predicate that the index may lack, because the object space lacks their
+    /// facts at all versions.
     fn frequent_objects_of(&self, predicate: TermId) -> Vec<TermId> {
         let pairs = self.frequent().pairs().iter().filter(|[_, own]| *own == predicate);
         pairs.map(|[object, _]| *object).filter(|object| self.has_object(object)).collect()
@@ -155,7 +175,10 @@ impl ViewData {
         objects: &mut WindowObjects,
         steps: &mut Steps,
     ) -> Result<usize> {
-        let position = self.numbering.position(layer).filter(|_| naming == Naming::Ids && self.range.is_none());
+        let position = self
+            .numbering
+            .position(layer)
+            .filter(|_| naming == Naming::Ids && self.range.is_none());
         if let Some(position) = position {
             self.numbering.translate(position, locals)?;
             objects.numbered.extend_from_slice(locals);
@@ -164,7 +187,9 @@ impl ViewData {
         }
 
         let before = objects.others.len();
-        objects.others.extend(layer.segment().term_ids(locals)?.into_iter().filter(|object| self.has_object(object)));
+        objects.others.extend(
+            layer.segment().term_ids(locals)?.into_iter().filter(|object| self.has_object(object)),
+        );
         steps.0 += locals.len() * TERM_STEPS;
         Ok(objects.others.len() - before)
     }
@@ -174,7 +199,9 @@ impl ViewData {
 fn each_part<'a>(layers: &'a [BoxParts<'a>]) -> Vec<(&'a BoxParts<'a>, usize, &'a Summary)> {
     let mut all = Vec::with_capacity(layers.iter().map(|parts| parts.summaries().len()).sum());
     for parts in layers {
-        all.extend(parts.summaries().iter().enumerate().map(|(number, summary)| (parts, number, summary)));
+        all.extend(
+            parts.summaries().iter().enumerate().map(|(number, summary)| (parts, number, summary)),
+        );
     }
     all
 }
@@ -192,7 +219,8 @@ impl Part<'_> {
             Some(tree) => tree,
             None => {
                 let opened = self.parts.open(self.number)?;
-                steps.0 += if opened.was_read { opened.tree.values().len() * OBJECT_STEPS } else { 0 };
+                steps.0 +=
+                    if opened.was_read { opened.tree.values().len() * OBJECT_STEPS } else { 0 };
                 opened.tree
             }
         };
@@ -206,7 +234,9 @@ fn overlap(window: &Window, summary: &Summary) -> Overlap {
     match summary.group {
         Group::Boxless if !window.has_boxless => Overlap::Nothing,
         Group::Boxless | Group::Always => Overlap::All,
-        Group::System(system) if system != window.system && !window.has_other_systems() => Overlap::Nothing,
+        Group::System(system) if system != window.system && !window.has_other_systems() => {
+            Overlap::Nothing
+        }
         Group::System(system) if system != window.system => Overlap::All,
         Group::System(_) if !boxes().any(|own| own.meets(&bounds)) => Overlap::Nothing,
         Group::System(_) if boxes().any(|own| own.contains(&bounds)) => Overlap::All,

@@ -10,7 +10,10 @@ use beam_wire::{CallError, Space};
 use tokio::time::Instant;
 
 impl ViewService {
-    pub(super) async fn difference(self, mut call: Handle<ViewDifference>) -> Result<(), CallError> {
+    pub(super) async fn difference(
+        self,
+        mut call: Handle<ViewDifference>,
+    ) -> Result<(), CallError> {
         if call.request.limit == 0 {
             return Ok(());
         }
@@ -19,7 +22,11 @@ impl ViewService {
         if request.from.is_some() {
             self.shared.keep_readable(request.span.after, self.status.reply().applied);
         }
-        let mut slices = Slices::of(false, move || DifferenceLookup::open(&store, request), DifferenceLookup::slice);
+        let mut slices = Slices::of(
+            false,
+            move || DifferenceLookup::open(&store, request),
+            DifferenceLookup::slice,
+        );
         loop {
             let (chunk, is_last) = slices.next(&self).await?;
             if !chunk.changes.is_empty() || chunk.next.is_some() {
@@ -35,7 +42,8 @@ impl ViewService {
         let (request, store) = (call.request.clone(), self.store.clone());
         check_keys(request.limit as usize)?;
         self.wait_for_span(&request.span, call.deadline).await?;
-        let mut slices = Slices::of(false, move || EffectLookup::open(&store, request), EffectLookup::slice);
+        let mut slices =
+            Slices::of(false, move || EffectLookup::open(&store, request), EffectLookup::slice);
         let mut effects = loop {
             if let Some(effects) = slices.next(&self).await? {
                 break effects;

@@ -9,13 +9,14 @@ use beam_wire::message::database::ViewDatabases;
 use beam_wire::message::fragment::ViewSample;
 use beam_wire::message::query::{ViewEstimate, ViewScan};
 use beam_wire::message::request::{
-    CheckpointRequest, FragmentRequest, LastWriteRequest, TermsRequest, TraverseRequest, ViewEvaluate,
+    CheckpointRequest, FragmentRequest, LastWriteRequest, TermsRequest, TraverseRequest,
+    ViewEvaluate,
 };
 use beam_wire::message::search::ViewSearch;
 use beam_wire::message::spatial::ViewSearchWindows;
 use beam_wire::message::view::{
-    Served, Span, ViewBlock, ViewCopy, ViewCount, ViewCut, ViewDifference, ViewEffects, ViewImage, ViewLookup,
-    ViewMarks, ViewState, ViewStatusReply, ViewVerdict, ViewVerdicts, ViewVerify,
+    Served, Span, ViewBlock, ViewCopy, ViewCount, ViewCut, ViewDifference, ViewEffects, ViewImage,
+    ViewLookup, ViewMarks, ViewState, ViewStatusReply, ViewVerdict, ViewVerdicts, ViewVerify,
 };
 use beam_wire::{LogIndex, Range, Space, TermId, Version};
 use std::sync::Arc;
@@ -84,23 +85,26 @@ impl ViewCall for CheckpointRequest {
     }
 }
 
-/// The view for a need. It takes the instances by value, so that a call in progress does not keep other views from being dropped or
-/// rebuilt.
-pub(super) fn choose(instances: Vec<Arc<Instance>>, need: Need<'_>) -> Result<ViewService, Refusal> {
+/// The view for a need. It takes the instances by value, so that a call in progress does not keep
+/// other views from being dropped or rebuilt.
+pub(super) fn choose(
+    instances: Vec<Arc<Instance>>,
+    need: Need<'_>,
+) -> Result<ViewService, Refusal> {
     match need {
         Need::Version(at) => best(instances, at, |_| true),
         Need::Range(at, space, range) => best(instances, at, |held| held.covers(space, range)),
-        Need::BothEnds(at, range) => {
-            best(instances, at, |held| held.covers(Space::Subject, range) && held.covers(Space::Object, range))
-        }
-        Need::Everything(at) => {
-            best(instances, at, |held| Space::ALL.iter().all(|space| held.covers(*space, &Range::ALL)))
-        }
+        Need::BothEnds(at, range) => best(instances, at, |held| {
+            held.covers(Space::Subject, range) && held.covers(Space::Object, range)
+        }),
+        Need::Everything(at) => best(instances, at, |held| {
+            Space::ALL.iter().all(|space| held.covers(*space, &Range::ALL))
+        }),
         Need::Terms(at, ids) => best(instances, at, |held| not_held(held, ids).is_none()),
         Need::Fragment(request) => best(instances, request.at, |held| held.fits(request)),
-        Need::Changes(span) => {
-            best(instances, Version { index: span.after, ..span.at }, |held| held.covers(Space::Subject, &span.range))
-        }
+        Need::Changes(span) => best(instances, Version { index: span.after, ..span.at }, |held| {
+            held.covers(Space::Subject, &span.range)
+        }),
         Need::Exactly(serves) => exactly(instances, serves),
         Need::NewestCheckpoint => services(instances)
             .into_iter()
@@ -114,7 +118,8 @@ pub(super) fn services(instances: Vec<Arc<Instance>>) -> Vec<ViewService> {
     instances.iter().filter_map(|instance| instance.service()).collect()
 }
 
-/// The view that can answer best: it holds the requested data, can still read the version, and is not about to stop.
+/// The view that can answer best: it holds the requested data, can still read the version, and is
+/// not about to stop.
 fn best(
     instances: Vec<Arc<Instance>>,
     at: Version,
@@ -123,7 +128,8 @@ fn best(
     if let [only] = &instances[..] {
         return only.service().ok_or(Refusal::NoData);
     }
-    let rank = |service: &ViewService| rank(holds(&service.held), &service.status.reply(), at.index);
+    let rank =
+        |service: &ViewService| rank(holds(&service.held), &service.status.reply(), at.index);
     services(instances).into_iter().min_by_key(rank).ok_or(Refusal::NoData)
 }
 
@@ -159,7 +165,9 @@ mod tests {
             view.set(|status| (status.state, status.oldest) = (state, LogIndex(oldest)));
             view.status
         };
-        let ranked = |holds, state, oldest, applied| rank(holds, &status(state, oldest, applied), LogIndex(50));
+        let ranked = |holds, state, oldest, applied| {
+            rank(holds, &status(state, oldest, applied), LogIndex(50))
+        };
         use ViewState::*;
         let order = [
             ranked(true, Serving, 0, 60),

@@ -1,7 +1,8 @@
 //! Keeps the long queries of one tenant, such as a token, from crowding the others off the cores.
 //!
-//! A tenant runs one slice for each core. While it wants all cores, its slices have a low priority, so they use only idle time. A low
-//! priority alone is not enough: a thread that wakes up still waits for the turns of many busy ones.
+//! A tenant runs one slice for each core. While it wants all cores, its slices have a low priority,
+//! so they use only idle time. A low priority alone is not enough: a thread that wakes up still
+//! waits for the turns of many busy ones.
 
 use beam_wire::Name;
 use beam_wire::env::Env;
@@ -13,7 +14,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 /// A query is long once it has run for this time.
 pub const LONG: Duration = Duration::from_millis(100);
 
-/// A slice that has waited for so long runs without a core of its tenant. Those that hold them may wait for a disk, or hang.
+/// A slice that has waited for so long runs without a core of its tenant. Those that hold them may
+/// wait for a disk, or hang.
 const WAIT_MAX: Duration = Duration::from_millis(100);
 
 /// The cores of each tenant. Each of its slices that runs or waits holds one reference to them.
@@ -67,7 +69,10 @@ mod tests {
                 found.push((turn.is_crowded, env.now() - began >= WAIT_MAX));
                 turns.push(turn);
             }
-            assert_eq!(found, [(false, false), (false, false), (true, false), (false, false), (true, true)]);
+            assert_eq!(
+                found,
+                [(false, false), (false, false), (true, false), (false, false), (true, true)]
+            );
 
             drop(turns);
             assert!(!crowding.enter(&env, &Name::new("greedy").unwrap()).await.is_crowded);

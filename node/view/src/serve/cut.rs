@@ -29,15 +29,26 @@ impl ViewService {
         let progress = snapshot.progress();
         let epoch = progress.rules.as_ref().map(|rules| rules.epoch);
         check_version(at, epoch, snapshot.oldest_of_all(), progress.applied)?;
-        let order = CutOrder { at: at.index, wanted: HeldRanges::new(&wanted), receiver: HeldRanges::new(&receiver) };
+        let order = CutOrder {
+            at: at.index,
+            wanted: HeldRanges::new(&wanted),
+            receiver: HeldRanges::new(&receiver),
+        };
         let cuts = self.write_cut(&mut call, snapshot, order).await?;
 
-        let _lease = self.leases.add_held(cuts.iter().flat_map(|cut| cut.files.clone()).collect(), self.env.now());
+        let _lease = self
+            .leases
+            .add_held(cuts.iter().flat_map(|cut| cut.files.clone()).collect(), self.env.now());
         // The end is that of `default`.
         for DatabaseCut { database, files, summary } in cuts.into_iter().rev() {
-            files.iter().try_for_each(|file| call.queue(&CutChunk::Segment(file.hashes().clone())))?;
-            let end =
-                if database.is_default() { CutChunk::End(summary) } else { CutChunk::Database(database, summary) };
+            files
+                .iter()
+                .try_for_each(|file| call.queue(&CutChunk::Segment(file.hashes().clone())))?;
+            let end = if database.is_default() {
+                CutChunk::End(summary)
+            } else {
+                CutChunk::Database(database, summary)
+            };
             call.reply(&end).await?;
         }
         std::future::pending().await
@@ -52,8 +63,11 @@ impl ViewService {
         // The thread gives up once this future, and so the counter, is dropped.
         let blocks = Arc::new(AtomicU64::new(0));
         let counter = Arc::downgrade(&blocks);
-        let is_cancelled = move || counter.upgrade().map(|blocks| blocks.fetch_add(1, Relaxed)).is_none();
-        let write = move || snapshot.can_cut(&order)?.then(|| snapshot.write_cut(&order, &is_cancelled)).transpose();
+        let is_cancelled =
+            move || counter.upgrade().map(|blocks| blocks.fetch_add(1, Relaxed)).is_none();
+        let write = move || {
+            snapshot.can_cut(&order)?.then(|| snapshot.write_cut(&order, &is_cancelled)).transpose()
+        };
 
         let mut writing = pin!(self.env.blocking_aside(write));
         let written = loop {

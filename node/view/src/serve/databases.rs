@@ -39,7 +39,10 @@ impl Memos {
             return self.default.clone();
         }
         let mut recent = self.recent.lock().expect("no holder panics");
-        let known = recent.iter().position(|(of, _)| *of == database).and_then(|position| recent.remove(position));
+        let known = recent
+            .iter()
+            .position(|(of, _)| *of == database)
+            .and_then(|position| recent.remove(position));
         let memo = known.map_or_else(Arc::default, |(_, memo)| memo);
         recent.truncate(RECENT_MAX - 1);
         recent.push_front((database, memo.clone()));
@@ -54,14 +57,25 @@ impl ViewService {
 
         let reply = {
             let snapshot = self.store.snapshot();
-            let is_wanted = |database: &&Database| name.as_ref().is_none_or(|name| database.name == *name);
-            let catalog = Catalog::from_iter(snapshot.catalog().all().filter(is_wanted).cloned()).as_of(at.index);
+            let is_wanted =
+                |database: &&Database| name.as_ref().is_none_or(|name| database.name == *name);
+            let catalog = Catalog::from_iter(snapshot.catalog().all().filter(is_wanted).cloned())
+                .as_of(at.index);
             let written = |database: &Database| {
                 let history = self.shared.history(database.id);
-                (database.id, history.map_or(at.index, |history| history.marks().written.min(at.index)))
+                (
+                    database.id,
+                    history.map_or(at.index, |history| history.marks().written.min(at.index)),
+                )
             };
-            let oldest = snapshot.shortened_histories().filter(|(database, _)| catalog.get(*database).is_some());
-            Databases { written: catalog.all().map(written).collect(), oldest: oldest.collect(), catalog }
+            let oldest = snapshot
+                .shortened_histories()
+                .filter(|(database, _)| catalog.get(*database).is_some());
+            Databases {
+                written: catalog.all().map(written).collect(),
+                oldest: oldest.collect(),
+                catalog,
+            }
         };
         call.reply(&reply).await
     }

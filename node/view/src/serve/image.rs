@@ -11,15 +11,22 @@ use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long the files of an image stay on the disk after the last request for one of them, even if they were merged.
+/// How long the files of an image stay on the disk after the last request for one of them, even if
+/// they were merged.
 const LEASE: Duration = Duration::from_secs(180);
 
 impl ViewService {
     pub(super) async fn image(self, mut call: Handle<ViewImage>) -> Result<(), CallError> {
         let layout = call.request.layout;
-        let saved = self.store.saved_snapshot().filter(|_| layout == LAYOUT).ok_or(Refusal::NoImage { layout })?;
+        let saved = self
+            .store
+            .saved_snapshot()
+            .filter(|_| layout == LAYOUT)
+            .ok_or(Refusal::NoImage { layout })?;
         self.leases.add(saved.files().cloned().collect(), self.env.now());
-        for chunk in self.read(move || chunks_of(&saved)).await.map_err(|e| self.refuse(e.into()))? {
+        for chunk in
+            self.read(move || chunks_of(&saved)).await.map_err(|e| self.refuse(e.into()))?
+        {
             call.reply(&chunk).await?;
         }
         Ok(())
@@ -29,8 +36,13 @@ impl ViewService {
         let (id, number) = (&call.request.file, call.request.block as usize);
         let current = || self.store.snapshot().files().find(|file| file.id() == id).cloned();
         let file = self.leases.renew(id, self.env.now()).or_else(current);
-        let file = file.filter(|file| number < file.hashes().blocks.len()).ok_or(Refusal::NoBlock)?;
-        let bytes = self.env.blocking_aside(move || file.block(number)).await.map_err(|e| self.refuse(e.into()))?;
+        let file =
+            file.filter(|file| number < file.hashes().blocks.len()).ok_or(Refusal::NoBlock)?;
+        let bytes = self
+            .env
+            .blocking_aside(move || file.block(number))
+            .await
+            .map_err(|e| self.refuse(e.into()))?;
         self.scan.pace(bytes.len() as u64).await;
         call.reply(&FileBlock { bytes: bytes.into() }).await
     }
@@ -57,7 +69,8 @@ impl Leases {
         self.lock().push(Lease { files, until: now + LEASE, holder: None });
     }
 
-    /// Offers some files until the result is dropped. Nobody may ask for them for minutes before that.
+    /// Offers some files until the result is dropped. Nobody may ask for them for minutes before
+    /// that.
     pub(super) fn add_held(&self, files: Vec<Arc<StoredFile>>, now: Instant) -> HeldLease {
         let holder = Arc::new(());
         self.lock().push(Lease { files, until: now, holder: Some(Arc::downgrade(&holder)) });
@@ -77,7 +90,9 @@ impl Leases {
 
     /// Ends the leases that were not renewed in time.
     pub fn expire(&self, now: Instant) {
-        self.lock().retain(|lease| lease.holder.as_ref().map_or(lease.until > now, |holder| holder.strong_count() > 0));
+        self.lock().retain(|lease| {
+            lease.holder.as_ref().map_or(lease.until > now, |holder| holder.strong_count() > 0)
+        });
     }
 
     /// Ends all leases. A copy that still needs a replaced file asks for a new image.

@@ -24,7 +24,8 @@ pub(super) async fn define(
         let mut progress = BuildProgress { index, rows: 0, missing_rows: 0, bytes: 0 };
         for service in &services {
             let store = service.store.clone();
-            let added = service.read(move || store.add_progress(&mut progress).map(|()| progress)).await;
+            let added =
+                service.read(move || store.add_progress(&mut progress).map(|()| progress)).await;
             progress = added.map_err(|error| service.refuse(error.into()))?;
         }
         all.push(progress);

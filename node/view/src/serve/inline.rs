@@ -1,7 +1,8 @@
 //! Decides whether the first slice of a small request is read by the task that serves it.
 //!
-//! Handing it to a thread that may block, and back, takes longer than reading it from memory. But while a task reads, others wait. So
-//! threads take over when more than a fifth of these slices are slow, as with a cold cache, a failing disk or expensive queries.
+//! Handing it to a thread that may block, and back, takes longer than reading it from memory. But
+//! while a task reads, others wait. So threads take over when more than a fifth of these slices are
+//! slow, as with a cold cache, a failing disk or expensive queries.
 
 use std::sync::atomic::{AtomicI32, Ordering::Relaxed};
 use std::time::Duration;
@@ -45,7 +46,9 @@ mod tests {
     fn threads_take_over_while_slices_are_slow() {
         let is_on_after = |is_allowed, slices: &str| {
             let inline = Inline::new(is_allowed);
-            slices.chars().for_each(|slice| inline.record(if slice == 'S' { SLOW } else { SLOW / 20 }));
+            slices
+                .chars()
+                .for_each(|slice| inline.record(if slice == 'S' { SLOW } else { SLOW / 20 }));
             inline.is_on()
         };
         assert!(["....", "..........S", "SSSS...."].iter().all(|slices| is_on_after(true, slices)));

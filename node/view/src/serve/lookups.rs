@@ -19,7 +19,8 @@ impl ViewService {
         let ViewLookup { at, space, range, patterns } = call.request.clone();
         self.check(space, &range, patterns.len())?;
         self.wait_for(at, call.deadline).await?;
-        self.send_facts(&mut call, self.slices_of(At::Exact(at), space, range, patterns, u64::MAX)).await
+        self.send_facts(&mut call, self.slices_of(At::Exact(at), space, range, patterns, u64::MAX))
+            .await
     }
 
     pub(super) async fn scan_page(self, mut call: Handle<ViewScan>) -> Result<(), CallError> {
@@ -31,7 +32,13 @@ impl ViewService {
         }
         let service = self.clone();
         let open = move || {
-            let request = Request { at: At::Exact(at), space, range, patterns: &[pattern], limit: limit.into() };
+            let request = Request {
+                at: At::Exact(at),
+                space,
+                range,
+                patterns: &[pattern],
+                limit: limit.into(),
+            };
             Ok(Lookup::open(&service.store, &service.shared, &request)?.page_from(from))
         };
         self.send_facts(&mut call, Slices::of(false, open, Lookup::slice)).await
@@ -109,9 +116,17 @@ impl ViewService {
         self.check_held(space, range)
     }
 
-    fn slices_of(&self, at: At, space: Space, range: Range, patterns: Vec<Pattern>, limit: u64) -> Slices<Slice> {
+    fn slices_of(
+        &self,
+        at: At,
+        space: Space,
+        range: Range,
+        patterns: Vec<Pattern>,
+        limit: u64,
+    ) -> Slices<Slice> {
         let has_key = |pattern: &Pattern| pattern.subject.or(pattern.object).is_some();
-        let (service, is_small) = (self.clone(), patterns.len() <= inline::KEYS_MAX && patterns.iter().all(has_key));
+        let (service, is_small) =
+            (self.clone(), patterns.len() <= inline::KEYS_MAX && patterns.iter().all(has_key));
         let open = move || {
             let request = Request { at, space, range, patterns: &patterns, limit };
             match at {
@@ -130,8 +145,8 @@ pub(super) fn check_keys(count: usize) -> Result<(), Refusal> {
     }
 }
 
-/// A look-up that reads each slice where it may block. It is also opened there, together with the first slice:
-/// switching threads takes most of the time of a small look-up.
+/// A look-up that reads each slice where it may block. It is also opened there, together with the
+/// first slice: switching threads takes most of the time of a small look-up.
 pub(super) struct Slices<S> {
     read: Option<Read<S>>,
     is_brief: bool,
@@ -170,5 +185,9 @@ impl<S: Send + 'static> Slices<S> {
 
 /// The part of a term that `ViewLanguages` asks for.
 fn language_of(term: Term) -> Term {
-    Term::string(if let Term::LangLiteral { language, .. } = term { language } else { String::new() })
+    Term::string(if let Term::LangLiteral { language, .. } = term {
+        language
+    } else {
+        String::new()
+    })
 }

@@ -1,7 +1,8 @@
 //! The table of the calls that a view node answers.
 //!
-//! Most are for one view. [`choose`] picks it, and its [`service`] answers: [`queries`], [`traversals`], [`lookups`] of facts and terms,
-//! [`verdicts`] of entries, [`changes`], [`databases`], and [`replication`] by rows, by [`image`] or by [`cut`]. `maintenance` answers
+//! Most are for one view. [`choose`] picks it, and its [`service`] answers: [`queries`],
+//! [`traversals`], [`lookups`] of facts and terms, [`verdicts`] of entries, [`changes`],
+//! [`databases`], and [`replication`] by rows, by [`image`] or by [`cut`]. `maintenance` answers
 //! with checksums.
 
 mod changes;
@@ -33,14 +34,15 @@ use beam_wire::message::fragment::ViewSample;
 use beam_wire::message::indexes::ViewAllIndexes;
 use beam_wire::message::query::{ViewEstimate, ViewNext, ViewScan};
 use beam_wire::message::request::{
-    CheckpointRequest, FragmentRequest, LastWriteRequest, TermsRequest, TraverseRequest, ViewEvaluate,
+    CheckpointRequest, FragmentRequest, LastWriteRequest, TermsRequest, TraverseRequest,
+    ViewEvaluate,
 };
 use beam_wire::message::search::ViewSearch;
 use beam_wire::message::spatial::ViewSearchWindows;
 use beam_wire::message::view::{
-    ViewBlock, ViewCopy, ViewCount, ViewCut, ViewDifference, ViewDrop, ViewEffects, ViewErase, ViewHold, ViewImage,
-    ViewInstances, ViewLoad, ViewLookup, ViewMarks, ViewPlaces, ViewProblems, ViewRules, ViewSave, ViewStatus,
-    ViewVerdict, ViewVerdicts, ViewVerify,
+    ViewBlock, ViewCopy, ViewCount, ViewCut, ViewDifference, ViewDrop, ViewEffects, ViewErase,
+    ViewHold, ViewImage, ViewInstances, ViewLoad, ViewLookup, ViewMarks, ViewPlaces, ViewProblems,
+    ViewRules, ViewSave, ViewStatus, ViewVerdict, ViewVerdicts, ViewVerify,
 };
 use beam_wire::quic::dispatch::{Answer, Unopened, replies, streams};
 use beam_wire::quic::{Handle, Incoming};
@@ -116,18 +118,24 @@ async fn replicates<C: ViewCall>(
 }
 
 /// Opens a call, and picks its view and its database.
-fn open<C: ViewCall>(role: &ViewRole, call: Unopened<C>) -> Result<(ViewService, Handle<C>), CallError> {
+fn open<C: ViewCall>(
+    role: &ViewRole,
+    call: Unopened<C>,
+) -> Result<(ViewService, Handle<C>), CallError> {
     let (database, call) = open_in_database(call)?;
     let service = choose(role.views(), call.request.need())?;
     Ok((service.of(database.unwrap_or(DatabaseId::DEFAULT)), call))
 }
 
-fn open_in_database<C: Call>(call: Unopened<C>) -> Result<(Option<DatabaseId>, Handle<C>), CallError> {
+fn open_in_database<C: Call>(
+    call: Unopened<C>,
+) -> Result<(Option<DatabaseId>, Handle<C>), CallError> {
     let (database, call) = call.call.open_in_database()?;
     Ok((database.as_ref().map(DatabaseKey::id).transpose()?, call))
 }
 
-/// The stage of a call for all views of the node. The handler gets the database that the call names.
+/// The stage of a call for all views of the node. The handler gets the database that the call
+/// names.
 async fn on_all_views<'a, C: Call>(
     role: &'a ViewRole,
     call: Unopened<C>,
@@ -136,7 +144,10 @@ async fn on_all_views<'a, C: Call>(
     handler(role, open_in_database(call)?).await
 }
 
-async fn erase(role: &ViewRole, (database, call): (Option<DatabaseId>, Handle<ViewErase>)) -> Result<(), CallError> {
+async fn erase(
+    role: &ViewRole,
+    (database, call): (Option<DatabaseId>, Handle<ViewErase>),
+) -> Result<(), CallError> {
     erase_all(role.views(), database.map_or(Erasure::All, Erasure::Only), call).await
 }
 

@@ -1,7 +1,7 @@
 //! Runs queries and pieces, a slice of work at a time.
 //!
-//! Between two pages of its result a query is parked under a *cursor*. So a slow reader holds no thread, no call, and no room in the
-//! connection that all calls of its api node share.
+//! Between two pages of its result a query is parked under a *cursor*. So a slow reader holds no
+//! thread, no call, and no room in the connection that all calls of its api node share.
 
 use super::service::ViewService;
 use super::{crowding, inline};
@@ -9,8 +9,8 @@ use crate::query::ViewData;
 use crate::refusal::Refusal;
 use async_fn_stream::try_fn_stream;
 use beam_engine::{
-    Event, Limits, MEMORY_BYTES, Options, QueryError, Reads, Resources, Rights, ScratchSpace, UnusableValues,
-    execute_fragment,
+    Event, Limits, MEMORY_BYTES, Options, QueryError, Reads, Resources, Rights, ScratchSpace,
+    UnusableValues, execute_fragment,
 };
 use beam_quarantine as quarantine;
 use beam_quarantine::{Thread, in_database, request_text};
@@ -40,14 +40,17 @@ const STEPS: usize = 12;
 /// A slice also ends after so long, as it does with each shift of a query that has several threads.
 const SLICE_TIME_MAX: Duration = Duration::from_millis(15);
 
-/// The first slice, by which the view's latency is judged, ends at the first pause, or with an item of this size.
+/// The first slice, by which the view's latency is judged, ends at the first pause, or with an item
+/// of this size.
 const FIRST_BYTES: usize = 16 << 10;
 
 /// How often a view shows that it is computing, and how long rows wait for more.
 const HEARTBEAT: Duration = Duration::from_millis(50);
-/// How often it shows that within one long step. That is rarer than the hedge delay, because the step may be waiting for a failed disk.
+/// How often it shows that within one long step. That is rarer than the hedge delay, because the
+/// step may be waiting for a failed disk.
 const HEARTBEAT_IN_A_STEP: Duration = Duration::from_secs(1);
-/// A query that is parked for longer, or that is the oldest of so many, is dropped. Its api node starts it again.
+/// A query that is parked for longer, or that is the oldest of so many, is dropped. Its api node
+/// starts it again.
 const PARKED_MAX: Duration = Duration::from_secs(60);
 const CURSORS_MAX: usize = 1024;
 
@@ -67,7 +70,9 @@ impl Default for Cursors {
 impl Cursors {
     /// Drops the queries that nobody has come back for.
     pub fn expire(&self, now: Instant) {
-        self.parked().iter_mut().for_each(|parked| parked.retain(|_, (since, _)| now - *since < PARKED_MAX));
+        self.parked()
+            .iter_mut()
+            .for_each(|parked| parked.retain(|_, (since, _)| now - *since < PARKED_MAX));
     }
 
     /// Drops all queries, now and later: they keep the store open.
@@ -82,7 +87,8 @@ impl Cursors {
     fn park(&self, cursor: u64, now: Instant, slices: Slices<ResultChunk>) {
         let Some(parked) = &mut *self.parked() else { return };
         if parked.len() >= CURSORS_MAX
-            && let Some((_, oldest)) = parked.iter().map(|(cursor, (since, _))| (*since, *cursor)).min()
+            && let Some((_, oldest)) =
+                parked.iter().map(|(cursor, (since, _))| (*since, *cursor)).min()
         {
             parked.remove(&oldest);
         }
@@ -97,18 +103,23 @@ impl Cursors {
 impl ViewService {
     pub(super) async fn query(self, mut call: Handle<ViewEvaluate>) -> Result<(), CallError> {
         let trace = call.trace.trace;
-        let ViewEvaluate { body, at, wanted, repeatable, options: mut asked } = call.request.clone();
+        let ViewEvaluate { body, at, wanted, repeatable, options: mut asked } =
+            call.request.clone();
         Space::ALL.into_iter().try_for_each(|space| self.check_held(space, &Range::ALL))?;
         let text = in_database(request_text(&body, &asked), self.store.database());
         self.guard.quarantine.check(text.fingerprint).await?;
         if matches!(asked.split, Some(Split::Range(_))) && self.is_busy_beside(trace) {
-            return call.reply(&ResultChunk::Rows(codec::encode(&SplitReply::Declined).into())).await;
+            return call
+                .reply(&ResultChunk::Rows(codec::encode(&SplitReply::Declined).into()))
+                .await;
         }
         let control = Control::default();
         let running = self.guard.running.begin(trace, text, None, control.clone());
         self.wait_for(at, call.deadline).await?;
-        let memory_bytes_max = asked.scope.memory_bytes.map_or(MEMORY_BYTES, |bytes| bytes as usize);
-        let (rights, unusable) = (Rights::of(&asked.scope)?, asked.notices.then(UnusableValues::default));
+        let memory_bytes_max =
+            asked.scope.memory_bytes.map_or(MEMORY_BYTES, |bytes| bytes as usize);
+        let (rights, unusable) =
+            (Rights::of(&asked.scope)?, asked.notices.then(UnusableValues::default));
         let resources = Resources { control, unusable: unusable.clone(), ..Resources::default() };
         let limits = Limits { memory_bytes_max, rights, resources, ..Limits::default() };
         let split = asked.split.take();
@@ -125,14 +136,18 @@ impl ViewService {
                 ..self.options(limits, asked.tenant.as_ref())
             },
         );
-        let (is_small, tenant) = (body.content().len() <= inline::TEXT_BYTES_MAX, asked.tenant.clone());
+        let (is_small, tenant) =
+            (body.content().len() <= inline::TEXT_BYTES_MAX, asked.tenant.clone());
         let (limits, env) = (options.limits.clone(), self.env.clone());
-        let mut parsing = Box::pin(maybe_done(async move { Task::prepare(&body, &asked, &limits, &env).await }));
-        // Calls that have arrived in one packet with this one are counted only once they have begun.
+        let mut parsing =
+            Box::pin(maybe_done(async move { Task::prepare(&body, &asked, &limits, &env).await }));
+        // Calls that have arrived in one packet with this one are counted only once they have
+        // begun.
         if !call.is_from_this_process() {
             tokio::task::yield_now().await;
         }
-        // Parsing is a stage of its own only beside other calls, because each step costs two writes to the journal.
+        // Parsing is a stage of its own only beside other calls, because each step costs two writes
+        // to the journal.
         if is_small && self.status.calls() > 1 {
             // If that takes more than a moment, the parser pauses, and goes on in a slice.
             running.steps().run(Thread::Network, || parsing.as_mut().now_or_never());
@@ -141,7 +156,8 @@ impl ViewService {
         let work = try_fn_stream(move |out| async move {
             parsing.as_mut().await;
             let task = parsing.as_mut().take_output().expect("it is done")?;
-            let data = ViewData::whole(service, at)?.controlled_by(options.limits.resources.control.clone());
+            let data = ViewData::whole(service, at)?
+                .controlled_by(options.limits.resources.control.clone());
             let choices = task.choices;
             let settings = choices.need_settings().then(|| data.settings()).transpose()?;
             options.limits = choices.apply(settings.unwrap_or_default(), options.limits);
@@ -157,7 +173,10 @@ impl ViewService {
                             out.emit(ResultChunk::Rows(notice.into_rows().into())).await;
                         }
                         if solves_update {
-                            out.emit(ResultChunk::Rows(ReadPatterns(summary.reads.patterns()).into_rows())).await;
+                            out.emit(ResultChunk::Rows(
+                                ReadPatterns(summary.reads.patterns()).into_rows(),
+                            ))
+                            .await;
                         }
                         ResultChunk::End { facts: summary.facts, plan: summary.plan }
                     }
@@ -170,7 +189,8 @@ impl ViewService {
         self.page(call, Slices { is_whole, ..slices }, true).await
     }
 
-    /// Whether other work has most of its cores. A view that runs one range of a request takes a further one, which is hedged.
+    /// Whether other work has most of its cores. A view that runs one range of a request takes a
+    /// further one, which is hedged.
     fn is_busy_beside(&self, trace: u128) -> bool {
         let cores = self.store.cores();
         let _own = cores.occupy();
@@ -202,7 +222,11 @@ impl ViewService {
             let is_due = is_full || bytes > 0 && (is_first || self.env.now() - began >= HEARTBEAT);
             if is_due && slices.work.is_some() {
                 let cursor = self.env.random_u64();
-                self.cursors.park(cursor, self.env.now(), Slices { is_small: false, returned_at: None, ..slices });
+                self.cursors.park(
+                    cursor,
+                    self.env.now(),
+                    Slices { is_small: false, returned_at: None, ..slices },
+                );
                 call.queue(&ResultChunk::More { cursor })?;
                 return call.flush().await;
             }
@@ -214,12 +238,18 @@ impl ViewService {
     pub(super) async fn fragment(self, mut call: Handle<FragmentRequest>) -> Result<(), CallError> {
         let trace = call.trace.trace;
         let request = call.request.clone();
-        let FragmentRequest { at, range, fragment: ref piece, ref query, memory_bytes, .. } = request;
+        let FragmentRequest { at, range, fragment: ref piece, ref query, memory_bytes, .. } =
+            request;
         self.guard.quarantine.check(query.fingerprint).await?;
         let limits = Limits { memory_bytes_max: memory_bytes as usize, ..Limits::default() };
-        let running =
-            self.guard.running.begin(trace, query.clone(), Some(&piece.sparql), limits.resources.control.clone());
-        let is_small = piece.numbers.len() <= inline::KEYS_MAX && piece.sparql.len() <= inline::TEXT_BYTES_MAX;
+        let running = self.guard.running.begin(
+            trace,
+            query.clone(),
+            Some(&piece.sparql),
+            limits.resources.control.clone(),
+        );
+        let is_small =
+            piece.numbers.len() <= inline::KEYS_MAX && piece.sparql.len() <= inline::TEXT_BYTES_MAX;
         request.spaces().iter().try_for_each(|space| self.check_held(*space, &range))?;
         if !self.held.fits(&request) {
             return Err(Refusal::RangesChanged.into());
@@ -227,9 +257,11 @@ impl ViewService {
         let range = request.options.ranges.is_empty().then_some(range);
         self.wait_for(at, call.deadline).await?;
 
-        let (service, options) = (self.clone(), self.options(limits, request.options.tenant.as_ref()));
+        let (service, options) =
+            (self.clone(), self.options(limits, request.options.tenant.as_ref()));
         let work = Box::pin(try_fn_stream(move |out| async move {
-            let data = ViewData::whole(service, at)?.only(request.spaces(), range, request.fragment.share);
+            let data =
+                ViewData::whole(service, at)?.only(request.spaces(), range, request.fragment.share);
             let data = data.controlled_by(options.limits.resources.control.clone());
             let mut chunks = execute_fragment(&request, &data, options);
             while let Some(rows) = chunks.try_next().await? {
@@ -237,7 +269,8 @@ impl ViewService {
             }
             Ok(())
         }));
-        let slices = Slices::new(work, is_small, Some(running)).of(call.request.options.tenant.clone(), self.env.now());
+        let slices = Slices::new(work, is_small, Some(running))
+            .of(call.request.options.tenant.clone(), self.env.now());
         self.send_all(&mut call, slices).await
     }
 
@@ -254,7 +287,8 @@ impl ViewService {
         Ok(())
     }
 
-    /// Waits for a step on another thread, and meanwhile shows the caller that the view is computing.
+    /// Waits for a step on another thread, and meanwhile shows the caller that the view is
+    /// computing.
     async fn with_heartbeats<C: Call<Reply: Item>, T>(
         &self,
         call: &mut Handle<C>,
@@ -278,11 +312,16 @@ impl ViewService {
         let width = |range: &Range| range.last.0.saturating_sub(range.first.0) as f64 + 1.0;
         let share = width(&range) / self.held.ranges(Space::Subject).iter().map(width).sum::<f64>();
         let (snapshot, statistics) = (self.store.snapshot(), self.statistics.clone());
-        let estimate =
-            move || patterns.iter().map(|pattern| statistics.estimate(&snapshot, pattern)).collect::<Vec<_>>();
+        let estimate = move || {
+            patterns
+                .iter()
+                .map(|pattern| statistics.estimate(&snapshot, pattern))
+                .collect::<Vec<_>>()
+        };
         for estimate in self.read(estimate).await {
             let estimate = estimate.map_err(|error| self.refuse(error.into()))?;
-            let [facts, subjects] = [estimate.facts, estimate.subjects].map(|n| (n as f64 * share).ceil() as u64);
+            let [facts, subjects] =
+                [estimate.facts, estimate.subjects].map(|n| (n as f64 * share).ceil() as u64);
             call.reply(&Estimate { facts, subjects, ..estimate }).await?;
         }
         Ok(())
@@ -302,8 +341,8 @@ impl ViewService {
         Ok(())
     }
 
-    /// Lets concurrent queries catch up, so that they pass each stage together. The code of one stage is then still in the processor's
-    /// caches, which that of a whole query is not.
+    /// Lets concurrent queries catch up, so that they pass each stage together. The code of one
+    /// stage is then still in the processor's caches, which that of a whole query is not.
     async fn next_stage(&self) {
         if self.status.calls() > 1 {
             tokio::task::yield_now().await
@@ -311,9 +350,15 @@ impl ViewService {
     }
 
     pub(super) fn options(&self, limits: Limits, tenant: Option<&Name>) -> Options {
-        let scratch = ScratchSpace { directory: self.store.directory().into(), budget: self.store.budget().clone() };
+        let scratch = ScratchSpace {
+            directory: self.store.directory().into(),
+            budget: self.store.budget().clone(),
+        };
         let pool = self.pool.charging(self.store.database(), tenant);
-        let limits = Limits { resources: Resources { pool, scratch: Some(scratch), ..limits.resources }, ..limits };
+        let limits = Limits {
+            resources: Resources { pool, scratch: Some(scratch), ..limits.resources },
+            ..limits
+        };
         Options { cores: self.store.cores().clone(), ..Options::new(&self.env, limits) }
     }
 
@@ -378,15 +423,27 @@ pub(super) struct Slices<T> {
     returned_at: Option<Instant>,
     /// The query that each slice is a step of; none for work without a text.
     running: Option<quarantine::Work>,
-    /// Whether its end shows that the text is harmless. That of an offer to split a query, or of a range, does not.
+    /// Whether its end shows that the text is harmless. That of an offer to split a query, or of a
+    /// range, does not.
     is_whole: bool,
     /// With the time from which its work counts as long.
     tenant: Option<(Name, Instant)>,
 }
 
 impl<T: Item> Slices<T> {
-    pub(super) fn new(work: Work<T>, is_small: bool, running: Option<quarantine::Work>) -> Slices<T> {
-        Slices { is_small, work: Some(work), returned_at: None, running, is_whole: true, tenant: None }
+    pub(super) fn new(
+        work: Work<T>,
+        is_small: bool,
+        running: Option<quarantine::Work>,
+    ) -> Slices<T> {
+        Slices {
+            is_small,
+            work: Some(work),
+            returned_at: None,
+            running,
+            is_whole: true,
+            tenant: None,
+        }
     }
 
     /// The same work, for a tenant from now on.
@@ -428,8 +485,14 @@ impl<T: Item> Slices<T> {
             Some(steps) => steps.run(thread, slice),
             None => slice(),
         };
-        let reading = match self.tenant.as_ref().filter(|(_, long_from)| !is_first && service.env.now() >= *long_from) {
-            Some((tenant, _)) => Box::pin(service.read_for(tenant, || step(Thread::Blocking))).left_future(),
+        let reading = match self
+            .tenant
+            .as_ref()
+            .filter(|(_, long_from)| !is_first && service.env.now() >= *long_from)
+        {
+            Some((tenant, _)) => {
+                Box::pin(service.read_for(tenant, || step(Thread::Blocking))).left_future()
+            }
             None => service.read_slice(is_first && self.is_small, step).right_future(),
         };
         let (work, mut items) = service.with_heartbeats(call, reading).await??;

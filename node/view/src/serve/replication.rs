@@ -36,7 +36,8 @@ impl ViewService {
         if keys.is_empty() {
             return Ok(());
         }
-        let mut subscription = self.scan.subscribe(database, space, Wanted { at: at.index, range, keys });
+        let mut subscription =
+            self.scan.subscribe(database, space, Wanted { at: at.index, range, keys });
         while let Some(chunks) = subscription.next().await? {
             keep_readable();
             for chunk in chunks {
@@ -47,20 +48,31 @@ impl ViewService {
     }
 
     /// Sends the newest verdict checkpoint.
-    pub(super) async fn checkpoint(self, mut call: Handle<CheckpointRequest>) -> Result<(), CallError> {
-        let next_chunk =
-            if call.request.options.is_packed { CheckpointPieces::packed_chunk } else { CheckpointPieces::chunk };
+    pub(super) async fn checkpoint(
+        self,
+        mut call: Handle<CheckpointRequest>,
+    ) -> Result<(), CallError> {
+        let next_chunk = if call.request.options.is_packed {
+            CheckpointPieces::packed_chunk
+        } else {
+            CheckpointPieces::chunk
+        };
         let snapshot = self.store.snapshot();
-        // Every backup begins with a checkpoint. That of an older program would lack all databases but `default`.
+        // Every backup begins with a checkpoint. That of an older program would lack all databases
+        // but `default`.
         if call.peer.hello.format < DATABASES_FORMAT && !snapshot.catalog().has_only_default() {
             return Err(Refusal::SeveralDatabases.into());
         }
         let opened = self
-            .read(move || checkpoint::version(&snapshot).map(|version| (version, snapshot.checkpoint_pieces(&[]))))
+            .read(move || {
+                checkpoint::version(&snapshot)
+                    .map(|version| (version, snapshot.checkpoint_pieces(&[])))
+            })
             .await;
         let (version, mut pieces) = opened.map_err(|e| self.refuse(e.into()))?;
         let at = version.ok_or(Refusal::NoCheckpoint)?;
-        // The checkpoint itself may be older than the epoch, which then begins in the entries after it.
+        // The checkpoint itself may be older than the epoch, which then begins in the entries after
+        // it.
         if let Some(epoch) = call.request.epoch {
             self.status.check_epoch(Version { epoch, ..at })?;
         }

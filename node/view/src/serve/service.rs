@@ -24,8 +24,9 @@ use std::sync::{Arc, RwLock};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-/// The maximum number of slices read at the same time, each on a thread of its own. More would not be faster on any
-/// disk or machine that we know. Calls take turns slice by slice, so a scan does not delay look-ups of single keys.
+/// The maximum number of slices read at the same time, each on a thread of its own. More would not
+/// be faster on any disk or machine that we know. Calls take turns slice by slice, so a scan does
+/// not delay look-ups of single keys.
 const SLICES_MAX: usize = 16;
 
 /// Answers the calls of a view, for one of its databases. Cheap to clone.
@@ -91,7 +92,12 @@ impl ViewService {
         options: &ViewOptions,
     ) -> ViewService {
         let crowding = Arc::new(Crowding::new(env.cores()));
-        let scan = SharedScan::new(env.clone(), store.clone(), status.clone(), options.copy_bytes_per_second);
+        let scan = SharedScan::new(
+            env.clone(),
+            store.clone(),
+            status.clone(),
+            options.copy_bytes_per_second,
+        );
         let parts = Parts {
             env,
             shared,
@@ -132,7 +138,10 @@ impl ViewService {
     }
 
     /// Answers a call. It fails as soon as the service is closed.
-    pub async fn while_open<T, E: From<Refusal>>(&self, answering: impl Future<Output = Result<T, E>>) -> Result<T, E> {
+    pub async fn while_open<T, E: From<Refusal>>(
+        &self,
+        answering: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, E> {
         tokio::select! {
             biased;
             () = self.closed.wait_for(|closed| closed.then_some(())) => Err(match self.status.damage() {
@@ -143,8 +152,12 @@ impl ViewService {
         }
     }
 
-    /// As [`ViewService::while_open`], for a call that counts towards the limit. Refused if the limit is reached.
-    pub async fn counted(&self, answering: impl Future<Output = Result<(), CallError>>) -> Result<(), CallError> {
+    /// As [`ViewService::while_open`], for a call that counts towards the limit. Refused if the
+    /// limit is reached.
+    pub async fn counted(
+        &self,
+        answering: impl Future<Output = Result<(), CallError>>,
+    ) -> Result<(), CallError> {
         let counted = self.status.enter(self.calls_max)?;
         let outcome = self.while_open(answering).await;
         counted.answered();
@@ -163,19 +176,22 @@ impl ViewService {
             .await
     }
 
-    /// As [`ViewService::read`]. The first slice of a small request is [expected to be brief](super::inline). `read` learns where it runs.
+    /// As [`ViewService::read`]. The first slice of a small request is [expected to be
+    /// brief](super::inline). `read` learns where it runs.
     pub async fn read_slice<T: Send + 'static>(
         &self,
         is_brief: bool,
         read: impl FnOnce(Thread) -> T + Send + 'static,
     ) -> T {
-        let thread = if is_brief && self.inline.is_on() { Thread::Network } else { Thread::Blocking };
+        let thread =
+            if is_brief && self.inline.is_on() { Thread::Network } else { Thread::Blocking };
         let env = self.env.clone();
         let timed = move || {
             let began = env.now();
             (read(thread), env.now() - began)
         };
-        let (slice, took) = if thread == Thread::Network { timed() } else { Box::pin(self.read(timed)).await };
+        let (slice, took) =
+            if thread == Thread::Network { timed() } else { Box::pin(self.read(timed)).await };
         if is_brief {
             self.inline.record(took);
         }
@@ -183,7 +199,11 @@ impl ViewService {
     }
 
     /// As [`ViewService::read`], for a slice of a [long query](super::crowding) of a tenant.
-    pub async fn read_for<T: Send + 'static>(&self, tenant: &Name, read: impl FnOnce() -> T + Send + 'static) -> T {
+    pub async fn read_for<T: Send + 'static>(
+        &self,
+        tenant: &Name,
+        read: impl FnOnce() -> T + Send + 'static,
+    ) -> T {
         let turn = self.crowding.enter(&self.env, tenant).await;
         if !turn.is_crowded {
             return self.read(move || (read(), turn).0).await;
@@ -196,11 +216,16 @@ impl ViewService {
     pub fn check_held(&self, space: Space, range: &Range) -> Result<(), Refusal> {
         match self.held.covers(space, range) {
             true => Ok(()),
-            false => Err(Refusal::RangeNotHeld { space, range: *range, held: self.held.ranges(space).to_vec() }),
+            false => Err(Refusal::RangeNotHeld {
+                space,
+                range: *range,
+                held: self.held.ranges(space).to_vec(),
+            }),
         }
     }
 
-    /// Waits until a version is applied, at most until the deadline. Refused if the version does not have its database.
+    /// Waits until a version is applied, at most until the deadline. Refused if the version does
+    /// not have its database.
     pub async fn wait_for(&self, at: Version, deadline: Option<Instant>) -> Result<(), Refusal> {
         self.status.check_epoch(at)?;
         self.status.readable(&self.env, at.index, deadline).await?;
@@ -209,7 +234,11 @@ impl ViewService {
     }
 
     /// The same, whether or not the version has its database, and also while no entries arrive.
-    pub async fn wait_until_applied(&self, at: Version, deadline: Option<Instant>) -> Result<(), Refusal> {
+    pub async fn wait_until_applied(
+        &self,
+        at: Version,
+        deadline: Option<Instant>,
+    ) -> Result<(), Refusal> {
         self.status.check_epoch(at)?;
         self.status.applied(&self.env, at.index, deadline).await?;
         // A recovery may have put other entries at this index while the call waited.
@@ -217,7 +246,11 @@ impl ViewService {
     }
 
     /// The same, until a version is judged.
-    pub async fn wait_until_judged(&self, at: Version, deadline: Option<Instant>) -> Result<(), Refusal> {
+    pub async fn wait_until_judged(
+        &self,
+        at: Version,
+        deadline: Option<Instant>,
+    ) -> Result<(), Refusal> {
         self.status.check_epoch(at)?;
         self.status.judged(&self.env, at.index, deadline).await?;
         self.status.check_epoch(at)
@@ -253,7 +286,10 @@ impl CurrentService {
 
     /// Replaces the service, and closes the previous one.
     pub fn replace(&self, service: Option<ViewService>) {
-        let before = std::mem::replace(&mut *self.0.write().expect("nothing panics while it holds this"), service);
+        let before = std::mem::replace(
+            &mut *self.0.write().expect("nothing panics while it holds this"),
+            service,
+        );
         if let Some(before) = before {
             before.close();
         }

@@ -20,7 +20,8 @@ const SPACES: [Space; 2] = [Space::Subject, Space::Object];
 impl ViewService {
     pub(super) async fn traverse(self, mut call: Handle<TraverseRequest>) -> Result<(), CallError> {
         let TraverseRequest { at, range, traversal, options } = call.request.clone();
-        let graphs = options.graphs.map_or_else(|| Graphs::Only(vec![traversal.graph]), Graphs::from_ids);
+        let graphs =
+            options.graphs.map_or_else(|| Graphs::Only(vec![traversal.graph]), Graphs::from_ids);
         let counts = [
             ("nodes", traversal.nodes.len(), self.env.sizes().get(Size::TraversalNodes)),
             ("transitions", traversal.transitions.len(), TRANSITIONS_MAX),
@@ -35,10 +36,18 @@ impl ViewService {
             let data = ViewData::whole(service.clone(), at)?;
             let holds = |node: &TermId| {
                 let point = node.point();
-                SPACES.into_iter().all(|space| service.held.contains(space, point)) && !data.frequent().has_object(node)
+                SPACES.into_iter().all(|space| service.held.contains(space, point))
+                    && !data.frequent().has_object(node)
             };
 
-            execute_traversal(&traversal, &graphs, &data, holds, service.options(Limits::default(), None)).await
+            execute_traversal(
+                &traversal,
+                &graphs,
+                &data,
+                holds,
+                service.options(Limits::default(), None),
+            )
+            .await
         });
         self.send_all(&mut call, Slices::new(work.boxed(), is_small, None)).await
     }

@@ -1,4 +1,5 @@
-//! Verdicts of entries: whether their transactions were committed, and when they last wrote an access path.
+//! Verdicts of entries: whether their transactions were committed, and when they last wrote an
+//! access path.
 
 use super::service::ViewService;
 use crate::refusal::Refusal;
@@ -6,7 +7,9 @@ use crate::verdicts::outcomes::Outcome;
 use beam_engine::Clears;
 use beam_wire::command::READS_MAX;
 use beam_wire::message::request::LastWriteRequest;
-use beam_wire::message::view::{LastWrite, VERDICTS_MAX, VerdictsChunk, ViewLastWrite, ViewVerdict, ViewVerdicts};
+use beam_wire::message::view::{
+    LastWrite, VERDICTS_MAX, VerdictsChunk, ViewLastWrite, ViewVerdict, ViewVerdicts,
+};
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, LogIndex};
 use tokio::time::Instant;
@@ -23,8 +26,12 @@ impl ViewService {
         }
     }
 
-    pub(super) async fn last_write(self, mut call: Handle<LastWriteRequest>) -> Result<(), CallError> {
-        let clears = if call.request.options.ignores_clears { Clears::AreIgnored } else { Clears::Count };
+    pub(super) async fn last_write(
+        self,
+        mut call: Handle<LastWriteRequest>,
+    ) -> Result<(), CallError> {
+        let clears =
+            if call.request.options.ignores_clears { Clears::AreIgnored } else { Clears::Count };
         let last = self.find_last_write(&call.request.read, clears, call.deadline).await?;
         call.reply(&last).await
     }
@@ -36,9 +43,12 @@ impl ViewService {
         deadline: Option<Instant>,
     ) -> Result<LastWrite, CallError> {
         if paths.len() > READS_MAX {
-            return Err(
-                Refusal::TooMany { of: "access paths", count: paths.len() as u64, max: READS_MAX as u64 }.into()
-            );
+            return Err(Refusal::TooMany {
+                of: "access paths",
+                count: paths.len() as u64,
+                max: READS_MAX as u64,
+            }
+            .into());
         }
         self.wait_until_judged(*at, deadline).await?;
         if !self.store.database().is_default() {
@@ -46,8 +56,10 @@ impl ViewService {
         }
         // It is read before the history, which may go on meanwhile.
         let judged = self.status.reply().applied.max(at.index);
-        let newest =
-            self.shared.history(self.store.database()).and_then(|history| history.last_write_of(paths, clears));
+        let newest = self
+            .shared
+            .history(self.store.database())
+            .and_then(|history| history.last_write_of(paths, clears));
         let log = self.store.place().and_then(|place| place.log);
         Ok(LastWrite { log, index: newest.unwrap_or(judged), judged })
     }

@@ -14,16 +14,23 @@ use beam_wire::message::spatial::{
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, Space, TermId};
 
-/// A search returns at most so many objects, whatever its limit is. They take 34 MiB until they are sent.
+/// A search returns at most so many objects, whatever its limit is. They take 34 MiB until they are
+/// sent.
 const OBJECTS_MAX: u64 = 2 << 20;
 /// A reply has so many objects for each of [`Size::ReplyFacts`].
 const OBJECTS_PER_FACT: usize = 4;
 
 impl ViewService {
-    pub(super) async fn search_windows(self, mut call: Handle<ViewSearchWindows>) -> Result<(), CallError> {
-        let ViewSearchWindows { at, range, search: WindowSearch { predicate, windows, wanted } } = call.request.clone();
+    pub(super) async fn search_windows(
+        self,
+        mut call: Handle<ViewSearchWindows>,
+    ) -> Result<(), CallError> {
+        let ViewSearchWindows { at, range, search: WindowSearch { predicate, windows, wanted } } =
+            call.request.clone();
         check_size(&windows)?;
-        [Space::Object, Space::Term].into_iter().try_for_each(|space| self.check_held(space, &range))?;
+        [Space::Object, Space::Term]
+            .into_iter()
+            .try_for_each(|space| self.check_held(space, &range))?;
         self.wait_for(at, call.deadline).await?;
 
         let is_small = windows.len() <= inline::KEYS_MAX;
@@ -38,12 +45,14 @@ impl ViewService {
                 return Ok(());
             };
 
-            let replies =
-                match data.search_windows(predicate, &windows, limit.min(OBJECTS_MAX) as usize, Naming::Terms).await? {
-                    Proposed::Objects(all) => replies_of(all, reply_objects),
-                    Proposed::TooMany => vec![WindowReply::TooMany],
-                    Proposed::Unready => vec![WindowReply::Unready],
-                };
+            let replies = match data
+                .search_windows(predicate, &windows, limit.min(OBJECTS_MAX) as usize, Naming::Terms)
+                .await?
+            {
+                Proposed::Objects(all) => replies_of(all, reply_objects),
+                Proposed::TooMany => vec![WindowReply::TooMany],
+                Proposed::Unready => vec![WindowReply::Unready],
+            };
             for reply in replies {
                 out.emit(reply).await;
             }
@@ -57,7 +66,9 @@ fn check_size(windows: &[Window]) -> Result<(), Refusal> {
     let boxes = windows.iter().map(|window| window.boxes.len()).max().unwrap_or(0);
     let counts = [("windows", windows.len(), WINDOWS_MAX), ("boxes in a window", boxes, BOXES_MAX)];
     match counts.into_iter().find(|(_, count, max)| count > max) {
-        Some((of, count, max)) => Err(Refusal::TooMany { of, count: count as u64, max: max as u64 }),
+        Some((of, count, max)) => {
+            Err(Refusal::TooMany { of, count: count as u64, max: max as u64 })
+        }
         None => Ok(()),
     }
 }
@@ -104,8 +115,13 @@ mod tests {
         assert!(check_size(&[window(1), window(BOXES_MAX + 1)]).is_err());
 
         let terms = |count| vec![TermId::DEFAULT_GRAPH; count];
-        let all = [1, 0, 2, 5, 1].map(|count| WindowObjects { numbered: Vec::new(), others: terms(count) });
-        let expected = [vec![(0, terms(1)), (2, terms(2))], vec![(3, terms(3))], vec![(3, terms(2)), (4, terms(1))]];
+        let all = [1, 0, 2, 5, 1]
+            .map(|count| WindowObjects { numbered: Vec::new(), others: terms(count) });
+        let expected = [
+            vec![(0, terms(1)), (2, terms(2))],
+            vec![(3, terms(3))],
+            vec![(3, terms(2)), (4, terms(1))],
+        ];
         assert_eq!(replies_of(all.into(), 3), expected.map(WindowReply::Objects));
     }
 }

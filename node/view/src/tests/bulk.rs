@@ -1,7 +1,9 @@
 //! Large transactions and cleared graphs in the model.
 
 use super::model::{Attempt, Model, command, entry, fact, slots, term};
-use beam_wire::command::{Bulk, Command, PartBuilder, Piece, Rejection, Release, SPARING_FORMAT, Verdict};
+use beam_wire::command::{
+    Bulk, Command, PartBuilder, Piece, Rejection, Release, SPARING_FORMAT, Verdict,
+};
 use beam_wire::fact::GraphPattern;
 use beam_wire::settings::RESERVED;
 use beam_wire::{Fact, LogIndex, Term, TermId, TransactionId};
@@ -20,8 +22,14 @@ pub struct Staged {
 }
 
 impl Model {
-    /// Adds a part of a transaction with random facts, sometimes in two pieces. Returns the indexes of its entries.
-    pub fn stage(&mut self, id: TransactionId, may_delete: bool, chance: &mut StdRng) -> Vec<LogIndex> {
+    /// Adds a part of a transaction with random facts, sometimes in two pieces. Returns the indexes
+    /// of its entries.
+    pub fn stage(
+        &mut self,
+        id: TransactionId,
+        may_delete: bool,
+        chance: &mut StdRng,
+    ) -> Vec<LogIndex> {
         let (mut builder, mut texts) = (PartBuilder::new(), BTreeMap::new());
         let (mut deletes, mut inserts) = (BTreeSet::new(), BTreeSet::new());
         for insert in [false, true].into_iter().filter(|insert| *insert || may_delete) {
@@ -48,7 +56,13 @@ impl Model {
         let piece = |bytes: Bytes| Command::Piece(Piece { id, bytes });
         let none = Staged { id, deletes: BTreeSet::new(), inserts: BTreeSet::new(), piece: true };
         let first = self.stage_entry(piece(body.slice(..middle)), none);
-        vec![first, self.stage_entry(piece(body.slice(middle..)), Staged { id, deletes, inserts, piece: true })]
+        vec![
+            first,
+            self.stage_entry(
+                piece(body.slice(middle..)),
+                Staged { id, deletes, inserts, piece: true },
+            ),
+        ]
     }
 
     fn stage_entry(&mut self, part: Command, staged: Staged) -> LogIndex {
@@ -67,23 +81,39 @@ impl Model {
 
     /// Frees parts.
     pub fn release(&mut self, release: Release) {
-        let rejection = if self.window.is_some() { Rejection::Malformed } else { Rejection::FormatNotInForce };
+        let rejection =
+            if self.window.is_some() { Rejection::Malformed } else { Rejection::FormatNotInForce };
         self.add(entry(release.body()), Some(Verdict::Rejected(rejection)));
         self.staged.retain(|index, part| part.id != release.id || *index > release.up_to.0);
     }
 
     /// Commits a large transaction with these parts, the facts of an attempt, and random clears.
-    pub fn commit_bulk(&mut self, attempt: &Attempt, parts: Vec<Vec<LogIndex>>, chance: &mut StdRng) {
-        let clears: Vec<GraphPattern> = (0..chance.random_range(0..6) / 4).map(|_| graphs(chance)).collect();
+    pub fn commit_bulk(
+        &mut self,
+        attempt: &Attempt,
+        parts: Vec<Vec<LogIndex>>,
+        chance: &mut StdRng,
+    ) {
+        let clears: Vec<GraphPattern> =
+            (0..chance.random_range(0..6) / 4).map(|_| graphs(chance)).collect();
         self.commit_clearing(attempt, parts, clears);
     }
 
     /// Commits a large transaction with these parts and clears, and the facts of an attempt.
-    pub fn commit_clearing(&mut self, attempt: &Attempt, parts: Vec<Vec<LogIndex>>, clears: Vec<GraphPattern>) {
-        let Ok(Command::Transact(transact)) = Command::decode(&attempt.body()) else { panic!("it is a transaction") };
+    pub fn commit_clearing(
+        &mut self,
+        attempt: &Attempt,
+        parts: Vec<Vec<LogIndex>>,
+        clears: Vec<GraphPattern>,
+    ) {
+        let Ok(Command::Transact(transact)) = Command::decode(&attempt.body()) else {
+            panic!("it is a transaction")
+        };
         let verdict = match self.verdict(attempt) {
             Verdict::Committed => self.parts_verdict(attempt.id, &parts),
-            Verdict::Rejected(Rejection::BeforeGenesis) => Verdict::Rejected(Rejection::FormatNotInForce),
+            Verdict::Rejected(Rejection::BeforeGenesis) => {
+                Verdict::Rejected(Rejection::FormatNotInForce)
+            }
             verdict => verdict,
         };
         self.add(
@@ -101,7 +131,8 @@ impl Model {
             deletes.extend(&part.deletes);
             inserts.extend(&part.inserts);
         }
-        let written = deletes.iter().chain(&inserts).flat_map(|fact| slots(fact, self.format)).collect();
+        let written =
+            deletes.iter().chain(&inserts).flat_map(|fact| slots(fact, self.format)).collect();
         self.writes.push((index, if clears.is_empty() { Some(written) } else { None }));
         let is_sparing = self.format >= SPARING_FORMAT;
         let cleared = |fact: &Fact| match is_sparing && RESERVED.is_system(&fact.graph) {
@@ -110,8 +141,9 @@ impl Model {
         };
         let facts = self.versions.last_mut().expect("there is one for each entry");
         // These get a new index of insertion.
-        let again =
-            |fact: &&Fact| inserts.contains(fact) && (cleared(fact) || !parts.is_empty() && deletes.contains(fact));
+        let again = |fact: &&Fact| {
+            inserts.contains(fact) && (cleared(fact) || !parts.is_empty() && deletes.contains(fact))
+        };
         self.inserted_again.insert(index, facts.iter().filter(again).copied().collect());
         facts.retain(|fact| !cleared(fact) && !deletes.contains(fact));
         facts.extend(&inserts);
@@ -123,7 +155,11 @@ impl Model {
         let mut verdict = Verdict::Committed;
         for part in parts {
             let Some(entries) = part.iter().map(staged).collect::<Option<Vec<_>>>() else {
-                return if verdict == Verdict::Committed { Verdict::Rejected(Rejection::PartMissing) } else { verdict };
+                return if verdict == Verdict::Committed {
+                    Verdict::Rejected(Rejection::PartMissing)
+                } else {
+                    verdict
+                };
             };
             let pieces = entries.iter().filter(|entry| entry.piece).count();
             if verdict == Verdict::Committed && pieces != if part.len() == 1 { 0 } else { 2 } {

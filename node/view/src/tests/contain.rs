@@ -1,4 +1,5 @@
-//! A view that cannot apply an entry, or write to its disk, keeps its process and goes on answering.
+//! A view that cannot apply an entry, or write to its disk, keeps its process and goes on
+//! answering.
 
 use super::*;
 use crate::ViewOptions;
@@ -53,7 +54,11 @@ struct FaultyDisk(Directory, Faults);
 impl Disk for FaultyDisk {
     fn create(&self, name: &str) -> io::Result<DiskFile> {
         let file = self.0.create(name)?;
-        Ok(if name.ends_with(".segment") { DiskFile::new(FaultyFile(file, self.1.clone())) } else { file })
+        Ok(if name.ends_with(".segment") {
+            DiskFile::new(FaultyFile(file, self.1.clone()))
+        } else {
+            file
+        })
     }
 
     fn list(&self) -> io::Result<Vec<String>> {
@@ -145,7 +150,12 @@ async fn start(env: &Env, directory: &Path, entries: &[Entry], faults: &Faults) 
     let entries = entries.to_vec();
     let view = Instance::start_with(env, options, None, move |_, first: LogIndex, _| {
         let committed = LogIndex(entries.len() as u64);
-        let frame = Entries { epoch: Epoch(1), committed, first, entries: entries[first.0 as usize - 1..].to_vec() };
+        let frame = Entries {
+            epoch: Epoch(1),
+            committed,
+            first,
+            entries: entries[first.0 as usize - 1..].to_vec(),
+        };
         stream::iter([Ok(frame)]).chain(stream::pending())
     });
     let view = view.await.unwrap();
@@ -157,9 +167,16 @@ async fn start(env: &Env, directory: &Path, entries: &[Entry], faults: &Faults) 
 fn assert_serves(view: &Instance, model: &Model, index: u64, state: ViewState) {
     assert_eq!((view.status().applied, view.status().state), (LogIndex(index), state));
     let service = view.service().expect("it answers");
-    let patterns = [Pattern { subject: None, predicate: None, object: None, graph: GraphPattern::Any }];
+    let patterns =
+        [Pattern { subject: None, predicate: None, object: None, graph: GraphPattern::Any }];
     let at = At::Exact(model::version(index));
-    let request = Request { at, space: Space::Subject, range: Range::ALL, patterns: &patterns, limit: u64::MAX };
+    let request = Request {
+        at,
+        space: Space::Subject,
+        range: Range::ALL,
+        patterns: &patterns,
+        limit: u64::MAX,
+    };
     let mut lookup = Lookup::open(&service.store, &service.shared, &request).unwrap();
     let mut found = BTreeSet::new();
     loop {
@@ -174,12 +191,15 @@ fn assert_serves(view: &Instance, model: &Model, index: u64, state: ViewState) {
 #[test]
 fn a_view_stops_before_the_entry_that_it_cannot_apply_also_after_a_restart() {
     let newer = format!("format {}", FORMAT + 1);
-    let cases =
-        [(Some(Fault::Panic), "a bug in segments"), (Some(Fault::Error(ErrorKind::InvalidData)), "invalid data")];
+    let cases = [
+        (Some(Fault::Panic), "a bug in segments"),
+        (Some(Fault::Error(ErrorKind::InvalidData)), "invalid data"),
+    ];
     for (fault, cause) in cases.into_iter().chain([(None, &*newer)]) {
         let cause = cause.to_owned();
         SimWorld::run(1, |world| async move {
-            let (env, directory, faults) = (world.env("view"), tempfile::tempdir().unwrap(), Faults::default());
+            let (env, directory, faults) =
+                (world.env("view"), tempfile::tempdir().unwrap(), Faults::default());
             let (model, mut entries) = (log(), log().entries);
             if fault.is_none() {
                 entries[LARGE as usize - 1] = model::command(Command::Upgrade(FORMAT + 1));
@@ -187,13 +207,16 @@ fn a_view_stops_before_the_entry_that_it_cannot_apply_also_after_a_restart() {
             faults.set(fault);
             for _ in 0..2 {
                 let view = start(&env, directory.path(), &entries, &faults).await;
-                let Some(ViewProblem::CannotApply { index, why }) = view.shared_status().problem() else {
+                let Some(ViewProblem::CannotApply { index, why }) = view.shared_status().problem()
+                else {
                     panic!("{cause}: {:?}", view.shared_status().problem());
                 };
                 assert!(index == LogIndex(LARGE) && why.contains(&cause), "entry {index}: {why}");
                 assert_serves(&view, &model, LARGE - 1, ViewState::Draining);
                 let later = view.shared_status().applied(&env, LogIndex(LAST), None).now_or_never();
-                assert!(matches!(later, Some(Err(Refusal::CannotApply { entry })) if entry == index));
+                assert!(
+                    matches!(later, Some(Err(Refusal::CannotApply { entry })) if entry == index)
+                );
                 assert_eq!(env.tasks().ended().now_or_never(), None);
             }
             // A fixed program.
@@ -204,7 +227,8 @@ fn a_view_stops_before_the_entry_that_it_cannot_apply_also_after_a_restart() {
     }
 }
 
-/// The test starts its own program again and again, as systemd would. That runs the view in the directory which the variable names.
+/// The test starts its own program again and again, as systemd would. That runs the view in the
+/// directory which the variable names.
 #[test]
 fn a_view_stops_before_the_entry_that_ends_its_process() {
     const DIRECTORY: &str = "BEAM_TEST_CRASHING_VIEW";
@@ -215,13 +239,18 @@ fn a_view_stops_before_the_entry_that_ends_its_process() {
             faults.set(Some(Fault::Exit(CRASHED)));
             let view = start(&env, Path::new(&directory), &model.entries, &faults).await;
             let problem = view.shared_status().problem();
-            assert!(matches!(problem, Some(ViewProblem::CannotApply { index: LogIndex(LARGE), .. })), "{problem:?}");
+            assert!(
+                matches!(problem, Some(ViewProblem::CannotApply { index: LogIndex(LARGE), .. })),
+                "{problem:?}"
+            );
             assert_serves(&view, &model, LARGE - 1, ViewState::Draining);
         });
     }
     let directory = tempfile::tempdir().unwrap();
     let mut program = std::process::Command::new(std::env::current_exe().unwrap());
-    program.arg("a_view_stops_before_the_entry_that_ends_its_process").env(DIRECTORY, directory.path());
+    program
+        .arg("a_view_stops_before_the_entry_that_ends_its_process")
+        .env(DIRECTORY, directory.path());
     let codes = [(); 4].map(|()| program.output().unwrap().status.code());
     assert_eq!(codes, [CRASHED, CRASHED, CRASHED, 0].map(Some));
 
@@ -237,9 +266,12 @@ fn a_view_stops_before_the_entry_that_ends_its_process() {
 fn a_view_whose_writes_fail_answers_and_continues_by_itself() {
     for kind in [ErrorKind::StorageFull, ErrorKind::Other] {
         SimWorld::run(2, |world| async move {
-            let (env, directory, faults) = (world.env("view"), tempfile::tempdir().unwrap(), Faults::default());
+            let (env, directory, faults) =
+                (world.env("view"), tempfile::tempdir().unwrap(), Faults::default());
             let model = log();
-            drop(start(&env, directory.path(), &model.entries[..LARGE as usize - 1], &faults).await);
+            drop(
+                start(&env, directory.path(), &model.entries[..LARGE as usize - 1], &faults).await,
+            );
             faults.set(Some(Fault::Error(kind)));
             let view = start(&env, directory.path(), &model.entries, &faults).await;
             env.sleep(Duration::from_secs(40)).await;

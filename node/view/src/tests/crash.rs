@@ -1,4 +1,5 @@
-//! Faults of the disk at every step of writing, saving and merging, and of removing what they replace.
+//! Faults of the disk at every step of writing, saving and merging, and of removing what they
+//! replace.
 
 use super::*;
 use crate::ViewError;
@@ -33,14 +34,18 @@ struct Story {
 
 impl Story {
     fn new(seed: u64) -> Story {
-        let disk = SimDisk::seeded(&SimWorld::new(seed).env("disk"), seed, SimDiskOptions::default());
-        let (model, chance) = (Model::random_with_bulks(5, LENGTH as usize), StdRng::seed_from_u64(seed));
+        let disk =
+            SimDisk::seeded(&SimWorld::new(seed).env("disk"), seed, SimDiskOptions::default());
+        let (model, chance) =
+            (Model::random_with_bulks(5, LENGTH as usize), StdRng::seed_from_u64(seed));
         Story { model, disk, directory: tempfile::tempdir().unwrap(), chance }
     }
 
     fn open(&self) -> Result<(Store, Applier), ViewError> {
-        let options = StoreOptions { disks: Arc::new(OneDisk(self.disk.clone())), ..StoreOptions::tiny() };
-        let store = Store::open(self.directory.path(), &model::cluster(), &all(Range::ALL), &options)?;
+        let options =
+            StoreOptions { disks: Arc::new(OneDisk(self.disk.clone())), ..StoreOptions::tiny() };
+        let store =
+            Store::open(self.directory.path(), &model::cluster(), &all(Range::ALL), &options)?;
         Ok((store.clone(), Applier::open(store, apply_options(30, HISTORY))?))
     }
 
@@ -76,7 +81,8 @@ impl Story {
     }
 }
 
-/// Runs the story once for each operation of the disk, with a fault from that one on. Then the machine crashes.
+/// Runs the story once for each operation of the disk, with a fault from that one on. Then the
+/// machine crashes.
 fn at_every_step(loss: Loss, fault: impl Fn(&SimDisk, u64)) {
     for step in 1.. {
         println!("step {step}");
@@ -85,7 +91,9 @@ fn at_every_step(loss: Loss, fault: impl Fn(&SimDisk, u64)) {
         let before = story.disk.operations();
         fault(&story.disk, step);
         match story.follow(&store, &mut applier) {
-            Ok(()) if story.disk.operations() < before + step => return assert!(step > 30, "only {step} steps"),
+            Ok(()) if story.disk.operations() < before + step => {
+                return assert!(step > 30, "only {step} steps");
+            }
             Ok(()) => {}
             Err(error) => assert!(!error.is_damage(), "{error}"),
         }
@@ -122,8 +130,11 @@ async fn a_full_disk_at_any_step_leaves_the_view_whole() {
 async fn a_failed_merge_changes_nothing_and_can_be_repeated() {
     let mut story = Story::new(1);
     let (store, mut applier) = story.open().unwrap();
-    RUNS.iter().for_each(|until| drop(applier.apply(&run(&story.model.entries, applier.next(), *until)).unwrap()));
-    let (before, write) = (story.files(), || store.rewrite_job().unwrap().unwrap().write(&|| false));
+    RUNS.iter().for_each(|until| {
+        drop(applier.apply(&run(&story.model.entries, applier.next(), *until)).unwrap())
+    });
+    let (before, write) =
+        (story.files(), || store.rewrite_job().unwrap().unwrap().write(&|| false));
     story.disk.full_before(2, 1);
     assert!(write().is_err_and(|error| error.is_disk_full()));
     story.disk.fail_reads(1);
@@ -148,15 +159,26 @@ async fn a_flipped_bit_is_never_merged_into_a_segment() {
     for seed in 0..24 {
         let mut story = Story::new(seed);
         let (store, mut applier) = story.open().unwrap();
-        RUNS.iter().for_each(|until| drop(applier.apply(&run(&story.model.entries, applier.next(), *until)).unwrap()));
-        for job in (0..seed % 4).map_while(|_| store.next_job(beam_store::Activity::Resting).unwrap()) {
+        RUNS.iter().for_each(|until| {
+            drop(applier.apply(&run(&story.model.entries, applier.next(), *until)).unwrap())
+        });
+        for job in
+            (0..seed % 4).map_while(|_| store.next_job(beam_store::Activity::Resting).unwrap())
+        {
             job.write(&|| false).unwrap().switch().unwrap();
         }
         store.persist().unwrap();
         store.remove_unused().unwrap();
         let files = story.files();
         let file = &files[story.chance.random_range(0..files.len())];
-        story.disk.flip(file, story.chance.random_range(0..story.disk.len(file).unwrap()), 1 << (seed % 8)).unwrap();
+        story
+            .disk
+            .flip(
+                file,
+                story.chance.random_range(0..story.disk.len(file).unwrap()),
+                1 << (seed % 8),
+            )
+            .unwrap();
         let found = scan(&store, &applier).unwrap_err();
         assert!(found.is_damage() && found.to_string().contains(file), "{found}");
 
@@ -167,7 +189,10 @@ async fn a_flipped_bit_is_never_merged_into_a_segment() {
             Err(error) => {
                 assert!(error.is_damage(), "{error}");
                 story.disk.remove(file).unwrap();
-                assert!(story.open().is_err_and(|error| error.is_damage()), "a missing file is damage too");
+                assert!(
+                    story.open().is_err_and(|error| error.is_damage()),
+                    "a missing file is damage too"
+                );
                 reported += 1;
             }
         }
@@ -182,7 +207,9 @@ async fn erasing_a_piece_of_the_checkpoint_fails_on_a_full_disk_instead_of_leavi
     let (store, secret) = (story.open().unwrap().0, b"a secret");
     let has_secret = || {
         store.persist().and_then(|_| store.remove_unused()).unwrap();
-        let has_it = |name: &String| story.disk.bytes(name).unwrap().windows(secret.len()).any(|bytes| bytes == secret);
+        let has_it = |name: &String| {
+            story.disk.bytes(name).unwrap().windows(secret.len()).any(|bytes| bytes == secret)
+        };
         story.files().iter().any(has_it)
     };
     let mut batch = store.batch();

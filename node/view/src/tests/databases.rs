@@ -11,7 +11,9 @@ use crate::verdicts::outcomes::Outcome;
 use beam_remote::copy::target::CopyDestination;
 use beam_segments::{Lifetimes, Order};
 use beam_store::{CutOrder, HeldRanges, Store};
-use beam_wire::command::{AccessPath, Builder, Bulk, Command, Fence, PartBuilder, Rejection, Stamp, Verdict, Writer};
+use beam_wire::command::{
+    AccessPath, Builder, Bulk, Command, Fence, PartBuilder, Rejection, Stamp, Verdict, Writer,
+};
 use beam_wire::database::{Catalog, DROPS_KEPT, Envelope, Erasure};
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::log::Entry;
@@ -44,7 +46,13 @@ impl Log {
     fn new() -> Log {
         let empty = Content::from([(DEFAULT, BTreeSet::new())]);
         let (entries, verdicts) = (vec![model::genesis(10_000)], vec![COMMITTED]);
-        Log { entries, verdicts, versions: vec![empty; 2], catalog: Catalog::default(), erased: BTreeMap::new() }
+        Log {
+            entries,
+            verdicts,
+            versions: vec![empty; 2],
+            catalog: Catalog::default(),
+            erased: BTreeMap::new(),
+        }
     }
 
     pub fn last(&self) -> LogIndex {
@@ -53,7 +61,14 @@ impl Log {
 
     fn attempt(&self) -> Attempt {
         let id = TransactionId { born: self.last(), random: self.last().0.into() };
-        Attempt { id, read_index: self.last().0, reads: vec![], epoch: 1, deletes: vec![], inserts: vec![] }
+        Attempt {
+            id,
+            read_index: self.last().0,
+            reads: vec![],
+            epoch: 1,
+            deletes: vec![],
+            inserts: vec![],
+        }
     }
 
     /// Returns the content after the entry.
@@ -65,13 +80,15 @@ impl Log {
     }
 
     fn add_stamped(&mut self, envelope: Envelope, body: &Bytes, verdict: Verdict) -> &mut Content {
-        let fence = Fence { checked_at: self.last(), is_marked: matches!(envelope, Envelope::Drop(_)) };
+        let fence =
+            Fence { checked_at: self.last(), is_marked: matches!(envelope, Envelope::Drop(_)) };
         let stamp = Stamp::untimed(Writer { client: model::cluster(), user: None });
         self.add(stamp.put_with(fence, &envelope.put_on(body)), verdict)
     }
 
     fn create(&mut self, database: DatabaseId, name: &str, verdict: Verdict) {
-        let (envelope, body) = (Envelope::Create(database, name.parse().unwrap()), self.attempt().body());
+        let (envelope, body) =
+            (Envelope::Create(database, name.parse().unwrap()), self.attempt().body());
         let content = self.add_stamped(envelope, &body, verdict);
         if verdict == COMMITTED {
             content.insert(database, BTreeSet::new());
@@ -80,7 +97,8 @@ impl Log {
     }
 
     fn drop(&mut self, database: DatabaseId) {
-        self.add_stamped(Envelope::Drop(database), &self.attempt().body(), COMMITTED).remove(&database);
+        self.add_stamped(Envelope::Drop(database), &self.attempt().body(), COMMITTED)
+            .remove(&database);
         self.catalog.drop(database, self.last());
     }
 
@@ -95,20 +113,32 @@ impl Log {
     /// Returns the facts of the part.
     fn part(&mut self, database: DatabaseId, id: TransactionId, chance: &mut StdRng) -> Vec<Fact> {
         let (mut part, quads) = (PartBuilder::new(), [(); 6].map(|()| model::quad(chance)));
-        quads.iter().for_each(|(triple, graph)| part.add_terms(true, triple, graph.as_ref()).unwrap());
+        quads
+            .iter()
+            .for_each(|(triple, graph)| part.add_terms(true, triple, graph.as_ref()).unwrap());
         self.add(Envelope::In(database).put_on(&Command::Part(part.build(id)).encode()), COMMITTED);
         quads.iter().map(model::fact).collect()
     }
 
-    fn bulk(&self, id: TransactionId, clears: Vec<GraphPattern>, parts: Vec<Vec<LogIndex>>) -> Bytes {
+    fn bulk(
+        &self,
+        id: TransactionId,
+        clears: Vec<GraphPattern>,
+        parts: Vec<Vec<LogIndex>>,
+    ) -> Bytes {
         let transact = Builder::new().build(Epoch(1), id, self.last(), vec![]);
         Command::Bulk(Bulk { transact, clears, parts }).encode()
     }
 
     fn write_some(&mut self, database: DatabaseId, chance: &mut StdRng) {
-        let [deletes, inserts] = [2, 3].map(|count| (0..count).map(|_| model::quad(chance)).collect());
+        let [deletes, inserts] =
+            [2, 3].map(|count| (0..count).map(|_| model::quad(chance)).collect());
         let exists = self.catalog.has(database, self.last());
-        self.write(database, &Attempt { deletes, inserts, ..self.attempt() }, if exists { COMMITTED } else { FENCED });
+        self.write(
+            database,
+            &Attempt { deletes, inserts, ..self.attempt() },
+            if exists { COMMITTED } else { FENCED },
+        );
     }
 
     /// A large transaction, with writes to all databases between its parts.
@@ -121,7 +151,11 @@ impl Log {
         }
 
         let clears = Vec::from_iter(chance.random_bool(0.4).then_some(GraphPattern::Any));
-        let content = self.add_stamped(Envelope::In(database), &self.bulk(id, clears.clone(), parts), COMMITTED);
+        let content = self.add_stamped(
+            Envelope::In(database),
+            &self.bulk(id, clears.clone(), parts),
+            COMMITTED,
+        );
         let facts = content.get_mut(&database).unwrap();
         facts.retain(|_| clears.is_empty());
         facts.extend(loaded);
@@ -142,12 +176,19 @@ impl Log {
                 0..3 => {
                     let name = ["a", "b"][chance.random_range(0..2)];
                     let is_taken = log.catalog.find(&name.parse().unwrap(), log.last()).is_some();
-                    log.create(DatabaseId(chance.random()), name, if is_taken { FENCED } else { COMMITTED });
+                    log.create(
+                        DatabaseId(chance.random()),
+                        name,
+                        if is_taken { FENCED } else { COMMITTED },
+                    );
                 }
                 3 if exists && database != DEFAULT => log.drop(database),
                 4 if chance.random_bool(0.4) => {
                     log.erased.insert(database, log.last());
-                    log.add(Erasure::Only(database).body(), Verdict::Rejected(Rejection::Malformed));
+                    log.add(
+                        Erasure::Only(database).body(),
+                        Verdict::Rejected(Rejection::Malformed),
+                    );
                 }
                 5..9 if exists => log.load(database, chance),
                 _ => log.write_some(database, chance),
@@ -172,15 +213,29 @@ impl Log {
             if index < store.progress().oldest {
                 continue;
             }
-            let facts = self.versions[index.0 as usize].get(&store.database()).into_iter().flatten().copied();
-            let expected = BTreeSet::from_iter(facts.filter(|fact| range.contains(fact.point(Space::Subject))));
+            let facts = self.versions[index.0 as usize]
+                .get(&store.database())
+                .into_iter()
+                .flatten()
+                .copied();
+            let expected = BTreeSet::from_iter(
+                facts.filter(|fact| range.contains(fact.point(Space::Subject))),
+            );
 
             // Patterns with a subject are answered from the row cache, too.
-            let pattern = |subject| Pattern { subject, predicate: None, object: None, graph: GraphPattern::Any };
-            let patterns = &[0, 1, 2].map(|number| pattern(Some(TermId::of(&model::term('s', number)))));
+            let pattern = |subject| Pattern {
+                subject,
+                predicate: None,
+                object: None,
+                graph: GraphPattern::Any,
+            };
+            let patterns =
+                &[0, 1, 2].map(|number| pattern(Some(TermId::of(&model::term('s', number)))));
             let at = At::Exact(model::version(index.0));
             let request = Request { at, space: Space::Subject, range, patterns, limit: u64::MAX };
-            let found = BTreeSet::from_iter(super::look_up(&store, applier, &request).into_iter().flatten());
+            let found = BTreeSet::from_iter(
+                super::look_up(&store, applier, &request).into_iter().flatten(),
+            );
             assert_eq!(found, expected, "database {} at {index}", store.database());
         }
     }
@@ -199,12 +254,22 @@ impl Log {
         let mut facts = 0;
         for database in self.catalog.all() {
             let store = store.of(database.id);
-            assert_eq!(store.progress().oldest, self.erased.get(&database.id).copied().unwrap_or_default());
+            assert_eq!(
+                store.progress().oldest,
+                self.erased.get(&database.id).copied().unwrap_or_default()
+            );
             facts += versions(&store, Order::Spog, Lifetimes::LIVE).len() as u64;
 
             let live = self.versions.last().unwrap().get(&database.id).into_iter().flatten();
-            for id in live.flat_map(|fact| [fact.subject, fact.predicate]).filter(|id| range.contains(id.point())) {
-                assert!(read_term(&store.snapshot(), &id).unwrap().is_some(), "database {} lacks a term", database.id);
+            for id in live
+                .flat_map(|fact| [fact.subject, fact.predicate])
+                .filter(|id| range.contains(id.point()))
+            {
+                assert!(
+                    read_term(&store.snapshot(), &id).unwrap().is_some(),
+                    "database {} lacks a term",
+                    database.id
+                );
             }
         }
         assert_eq!(applier.applied().progress.facts, facts);
@@ -259,7 +324,11 @@ fn each_database_equals_its_model_through_restarts_merges_and_cuts() {
         let (cut, _) = open(of_cut.path(), &all(third), 7);
         let held = || HeldRanges::new(&all(third));
         cut.begin_rollback();
-        cut.add_cut_of(&whole.snapshot(), &CutOrder { at: log.last(), wanted: held(), receiver: held() }).unwrap();
+        cut.add_cut_of(
+            &whole.snapshot(),
+            &CutOrder { at: log.last(), wanted: held(), receiver: held() },
+        )
+        .unwrap();
         crate::restore::copy_checkpoint(&whole, &cut, log.last()).unwrap();
         StoreTarget(cut.clone()).finish_copy(model::version(log.last().0), LogIndex(0)).unwrap();
         drop(cut);
@@ -278,7 +347,8 @@ fn only_what_happens_in_its_own_database_counts_against_a_transaction() {
     let reads = vec![AccessPath::Subject(TermId::of(&model::term('s', 0))).hash()];
 
     // These facts fill all slots of the write history.
-    let many = || (0..2000).map(|i| (['s', 'p', 'o'].map(|kind| model::term(kind, i)), None)).collect();
+    let many =
+        || (0..2000).map(|i| (['s', 'p', 'o'].map(|kind| model::term(kind, i)), None)).collect();
     for (quiet, busy) in [(SHOP, DEFAULT), (DEFAULT, SHOP)] {
         let reader = Attempt { reads: reads.clone(), ..log.attempt() };
         log.write(busy, &Attempt { inserts: many(), ..log.attempt() }, COMMITTED);
@@ -344,5 +414,8 @@ fn a_dropped_database_leaves_the_disk_with_its_history_and_the_catalog_in_the_en
     // A recovery without the log keeps the databases.
     assert!(detach_from_log(&store, log.last()).unwrap());
     let (blank, _) = checkpoint::load(&store.snapshot()).unwrap();
-    assert!(blank.catalog().has(SUCCESSOR, log.last()) && blank.catalog().get(DatabaseId(DROPS_KEPT as u64)).is_some());
+    assert!(
+        blank.catalog().has(SUCCESSOR, log.last())
+            && blank.catalog().get(DatabaseId(DROPS_KEPT as u64)).is_some()
+    );
 }

@@ -5,7 +5,8 @@ use crate::verdicts::checkpoint;
 use beam_wire::Term;
 use beam_wire::command::{Bulk, Command, PartBuilder};
 
-/// Two large transactions at a time, which mostly insert, and small ones between their parts. All choose among the same few facts.
+/// Two large transactions at a time, which mostly insert, and small ones between their parts. All
+/// choose among the same few facts.
 fn overlapping_transactions(seed: u64) -> Model {
     let (mut model, mut chance) = (Model::new(), StdRng::seed_from_u64(seed));
     model.begin(1000);
@@ -15,7 +16,8 @@ fn overlapping_transactions(seed: u64) -> Model {
         let (large, parts) = slot.get_or_insert_with(|| (attempt(&model), Vec::new()));
         match chance.random_range(0..10) {
             0 => {
-                let [deletes, inserts] = [3, 1].map(|count| (0..count).map(|_| model::quad(&mut chance)).collect());
+                let [deletes, inserts] =
+                    [3, 1].map(|count| (0..count).map(|_| model::quad(&mut chance)).collect());
                 model.attempt(&Attempt { deletes, inserts, ..attempt(&model) });
             }
             1..=3 if parts.len() > 2 => {
@@ -30,8 +32,9 @@ fn overlapping_transactions(seed: u64) -> Model {
 
 #[test]
 fn views_that_adopt_drafts_agree_with_the_model() {
-    let adopted =
-        (0..48).map(|seed| agrees_with(&overlapping_transactions(seed), seed, seed as u32 % 3, 1 + seed % 30));
+    let adopted = (0..48).map(|seed| {
+        agrees_with(&overlapping_transactions(seed), seed, seed as u32 % 3, 1 + seed % 30)
+    });
     let adopted: usize = adopted.sum();
     assert!(adopted >= 20, "only {adopted} drafts were adopted");
 }
@@ -40,7 +43,8 @@ fn quad(i: u64) -> ([Term; 3], Option<Term>) {
     ([model::term('s', i), model::term('p', i % 3), model::term('o', i)], Some(model::term('g', 0)))
 }
 
-/// A view that has the facts 0 to 99, and has applied the parts of a transaction that inserts 50 to 249.
+/// A view that has the facts 0 to 99, and has applied the parts of a transaction that inserts 50
+/// to 249.
 struct Story {
     model: Model,
     store: Store,
@@ -67,8 +71,14 @@ impl Story {
         model.begin(1000);
         model.attempt(&Attempt { inserts: (0..100).map(quad).collect(), ..attempt(&model) });
         let (store, applier) = open(directory.path(), &all(Range::ALL), 1000);
-        let mut story =
-            Story { large: attempt(&model), model, store, applier, parts: Vec::new(), _directory: directory };
+        let mut story = Story {
+            large: attempt(&model),
+            model,
+            store,
+            applier,
+            parts: Vec::new(),
+            _directory: directory,
+        };
         for first in (50..250).step_by(5) {
             let index = story.add_part(kind, first..first + 5);
             story.parts.push(vec![index]);
@@ -78,13 +88,16 @@ impl Story {
 
     fn add_part(&mut self, kind: Kind, facts: std::ops::Range<u64>) -> LogIndex {
         let mut part = PartBuilder::new();
-        facts.map(quad).for_each(|(fact, graph)| part.add_terms(kind == Kind::Insert, &fact, graph.as_ref()).unwrap());
+        facts.map(quad).for_each(|(fact, graph)| {
+            part.add_terms(kind == Kind::Insert, &fact, graph.as_ref()).unwrap()
+        });
         self.model.add(model::command(Command::Part(part.build(self.large.id))), None);
         self.applier.apply(&self.rest()).unwrap().judged
     }
 
     fn write(&mut self, deletes: &[u64], inserts: &[u64]) {
-        let [deletes, inserts] = [deletes, inserts].map(|facts| facts.iter().copied().map(quad).collect());
+        let [deletes, inserts] =
+            [deletes, inserts].map(|facts| facts.iter().copied().map(quad).collect());
         self.model.attempt(&Attempt { deletes, inserts, ..attempt(&self.model) });
         self.applier.apply(&self.rest()).unwrap();
     }
@@ -99,13 +112,18 @@ impl Story {
         (batches == 2, facts)
     }
 
-    /// Returns the number of batches until the commit can be read, and the number of facts afterwards.
+    /// Returns the number of batches until the commit can be read, and the number of facts
+    /// afterwards.
     fn commit_in_batches(mut self, replaces: bool) -> (usize, u64) {
         let Ok(Command::Transact(transact)) = Command::decode(&self.large.body()) else {
             panic!("it is a transaction")
         };
-        let clears = Vec::from_iter(replaces.then(|| GraphPattern::Named(TermId::of(&model::term('g', 0)))));
-        self.model.add(model::command(Command::Bulk(Bulk { transact, clears, parts: self.parts.clone() })), None);
+        let clears =
+            Vec::from_iter(replaces.then(|| GraphPattern::Named(TermId::of(&model::term('g', 0)))));
+        self.model.add(
+            model::command(Command::Bulk(Bulk { transact, clears, parts: self.parts.clone() })),
+            None,
+        );
         let commit = self.applier.begin(&self.rest()).unwrap().judged;
         let mut batches = 0;
         while self.store.progress().applied < commit {
@@ -113,7 +131,10 @@ impl Story {
             batches += 1;
         }
 
-        assert!(checkpoint::has_parts(&self.store.snapshot()), "readers have waited for the checkpoint");
+        assert!(
+            checkpoint::has_parts(&self.store.snapshot()),
+            "readers have waited for the checkpoint"
+        );
         assert!(self.applier.advance().unwrap() && !self.applier.is_applying());
         assert!(!checkpoint::has_parts(&self.store.snapshot()));
         settle(&mut self.applier);
@@ -139,7 +160,8 @@ fn a_commit_takes_two_batches_whatever_its_size() {
 #[test]
 fn drafted_deletes_take_as_few_batches_as_no_deletes() {
     let deleting = || Story::with_parts(Kind::Delete);
-    // One batch adopts the tombstones, and each of the two passes takes one for the facts that are left.
+    // One batch adopts the tombstones, and each of the two passes takes one for the facts that are
+    // left.
     assert_eq!(deleting().commit_in_batches(false), (3, 50));
 
     let mut inserted_meanwhile = deleting();
@@ -160,7 +182,9 @@ fn drafted_deletes_are_not_adopted_if_their_rows_have_changed() {
             story.write(&[60], &[]);
             story.write(&[], &[60]);
         },
-        |story| story.store.rewrite_job().unwrap().unwrap().write(&|| false).unwrap().switch().unwrap(),
+        |story| {
+            story.store.rewrite_job().unwrap().unwrap().write(&|| false).unwrap().switch().unwrap()
+        },
     ];
     for change in changes {
         let mut story = Story::with_parts(Kind::Delete);
@@ -190,7 +214,8 @@ fn the_files_of_a_draft_go_when_its_transaction_expires() {
     let mut story = Story::new();
     let unnamed_bytes = |store: &Store| {
         store.merge_all(false).unwrap();
-        store.disk_bytes().unwrap() - store.snapshot().files().map(|file| file.hashes().bytes).sum::<u64>()
+        store.disk_bytes().unwrap()
+            - store.snapshot().files().map(|file| file.hashes().bytes).sum::<u64>()
     };
     assert!(unnamed_bytes(&story.store) > 0);
     (0..1000).for_each(|_| story.model.add(Entry::Skip, None));

@@ -36,8 +36,13 @@ fn evict_while_applying(seed: u64) -> usize {
             }
             Err(ApplyError::Judge(JudgeError::Evicted { parts })) => {
                 for index in parts {
-                    assert!(applier.applied().checkpoint < index, "the log may be truncated beyond entry {index}");
-                    let Entry::Data { body, .. } = &model.entries[index.0 as usize - 1] else { panic!("no part") };
+                    assert!(
+                        applier.applied().checkpoint < index,
+                        "the log may be truncated beyond entry {index}"
+                    );
+                    let Entry::Data { body, .. } = &model.entries[index.0 as usize - 1] else {
+                        panic!("no part")
+                    };
                     assert!(!restore_part(&store, index, &body[1..]).unwrap());
                     assert!(restore_part(&store, index, body).unwrap());
                     restored += 1;

@@ -3,7 +3,8 @@
 use super::*;
 use crate::ViewError;
 
-/// Either opening the view or a scan reports damage, and no look-up gives a wrong answer before that.
+/// Either opening the view or a scan reports damage, and no look-up gives a wrong answer before
+/// that.
 #[test]
 fn a_flipped_bit_in_any_file_is_found_and_never_causes_a_wrong_answer() {
     let (model, mut chance) = (Model::random_with_bulks(1, 60), StdRng::seed_from_u64(1));
@@ -16,10 +17,15 @@ fn a_flipped_bit_in_any_file_is_found_and_never_causes_a_wrong_answer() {
     store.remove_unused().unwrap();
     drop(store);
 
-    let files = std::fs::read_dir(directory.path().join("segments")).unwrap().map(|entry| entry.unwrap().path());
+    let files = std::fs::read_dir(directory.path().join("segments"))
+        .unwrap()
+        .map(|entry| entry.unwrap().path());
     let files: Vec<_> = files.filter(|file| !file.ends_with("lock")).collect();
     for kind in ["segment", "tombstones", "checkpoint", "manifest"] {
-        assert!(files.iter().any(|file| file.to_string_lossy().ends_with(kind)), "no {kind} among {files:?}");
+        assert!(
+            files.iter().any(|file| file.to_string_lossy().ends_with(kind)),
+            "no {kind} among {files:?}"
+        );
     }
     for file in files.iter().flat_map(|file| [file; 3]) {
         let intact = std::fs::read(file).unwrap();
@@ -27,7 +33,11 @@ fn a_flipped_bit_in_any_file_is_found_and_never_causes_a_wrong_answer() {
         flipped[position] ^= 1 << chance.random_range(0..8);
         std::fs::write(file, flipped).unwrap();
         let found = read_all(directory.path(), &serves, &model);
-        assert!(found.is_err_and(|error| error.is_damage()), "byte {position} of {}", file.display());
+        assert!(
+            found.is_err_and(|error| error.is_damage()),
+            "byte {position} of {}",
+            file.display()
+        );
         std::fs::write(file, intact).unwrap();
     }
     read_all(directory.path(), &serves, &model).unwrap();
@@ -38,7 +48,8 @@ fn read_all(directory: &Path, serves: &[Served], model: &Model) -> Result<(), Vi
     let store = Store::open(directory, &model::cluster(), serves, &StoreOptions::tiny())?;
     let applier = Applier::open(store.clone(), apply_options(7, u64::MAX))?;
     let live = store.snapshot().versions(&Selection::of(Order::Posg, Lifetimes::LIVE))?;
-    let facts: BTreeSet<Fact> = live.map(|version| Ok::<_, StorageError>(version?.0)).collect::<Result<_, _>>()?;
+    let facts: BTreeSet<Fact> =
+        live.map(|version| Ok::<_, StorageError>(version?.0)).collect::<Result<_, _>>()?;
     assert_eq!(&facts, model.versions.last().unwrap());
     Ok(scan(&store, &applier).map(drop)?)
 }

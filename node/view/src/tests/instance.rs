@@ -46,7 +46,14 @@ type Frames = mpsc::UnboundedSender<Result<Entries, CallError>>;
 
 fn log() -> (Frames, impl Stream<Item = Result<Entries, CallError>> + Send + Unpin) {
     let (send, receive) = mpsc::unbounded_channel();
-    (send, stream::unfold(receive, |mut receive| async move { Some((receive.recv().await?, receive)) }).boxed())
+    (
+        send,
+        stream::unfold(
+            receive,
+            |mut receive| async move { Some((receive.recv().await?, receive)) },
+        )
+        .boxed(),
+    )
 }
 
 #[tokio::test]
@@ -54,15 +61,24 @@ async fn a_view_bootstraps_serves_drains_and_continues_after_a_restart() {
     let (env, directory, model) = (env(), tempfile::tempdir().unwrap(), Model::random(7, 100));
     let (send, frames) = log();
     let mut frames = Some(frames);
-    let view = Instance::start_with(&env, options(directory.path()), None, move |view: Follower, from, _| {
-        assert_eq!((view.place.map(|place| place.version.epoch), from), (None, LogIndex(1)));
-        frames.take().unwrap()
-    });
+    let view = Instance::start_with(
+        &env,
+        options(directory.path()),
+        None,
+        move |view: Follower, from, _| {
+            assert_eq!((view.place.map(|place| place.version.epoch), from), (None, LogIndex(1)));
+            frames.take().unwrap()
+        },
+    );
     let view = view.await.unwrap();
     assert_eq!(view.status().state, ViewState::Booting);
     send.send(frame(&model, 1, 60)).unwrap();
     view.shared_status().applied(&env, LogIndex(60), None).await.unwrap();
-    assert_eq!(view.status().state, ViewState::Booting, "the log had 100 entries when the view started");
+    assert_eq!(
+        view.status().state,
+        ViewState::Booting,
+        "the log had 100 entries when the view started"
+    );
     assert_eq!(view.status().committed, LogIndex(100));
     send.send(frame(&model, 61, 100)).unwrap();
     until_it_answers(&view).await;
@@ -78,19 +94,24 @@ async fn a_view_bootstraps_serves_drains_and_continues_after_a_restart() {
 
     let (_send, frames) = log();
     let mut frames = Some(frames);
-    let view = Instance::start_with(&env, options(directory.path()), None, move |view: Follower, from, _| {
-        assert_eq!(
-            (view.place.map(|place| place.version.epoch), from),
-            (Some(Epoch(1)), LogIndex(1)),
-            "there is no checkpoint yet"
-        );
-        frames.take().unwrap()
-    });
+    let view = Instance::start_with(
+        &env,
+        options(directory.path()),
+        None,
+        move |view: Follower, from, _| {
+            assert_eq!(
+                (view.place.map(|place| place.version.epoch), from),
+                (Some(Epoch(1)), LogIndex(1)),
+                "there is no checkpoint yet"
+            );
+            frames.take().unwrap()
+        },
+    );
     assert_eq!(view.await.unwrap().status().applied, LogIndex(100));
 }
 
-/// Checksums of copied data are computed before the view answers, which may take minutes. Starting the view does not
-/// wait for that.
+/// Checksums of copied data are computed before the view answers, which may take minutes. Starting
+/// the view does not wait for that.
 #[tokio::test]
 async fn missing_checksums_are_computed_after_the_start() {
     let (env, directory, model) = (env(), tempfile::tempdir().unwrap(), Model::random(7, 100));
@@ -101,7 +122,10 @@ async fn missing_checksums_are_computed_after_the_start() {
     store.finish_copy(&Progress { facts: 0, ..applier.applied().progress }).unwrap();
     drop((store, applier));
 
-    let view = Instance::start_with(&env, options(directory.path()), None, |_, _, _| stream::pending()).await.unwrap();
+    let view =
+        Instance::start_with(&env, options(directory.path()), None, |_, _, _| stream::pending())
+            .await
+            .unwrap();
     assert!(view.service().is_none(), "starting the view has waited");
     assert_eq!(
         (view.status().checkpoint, view.status().applied),
@@ -114,12 +138,15 @@ async fn missing_checksums_are_computed_after_the_start() {
     assert!(view.shared_status().version() > before + facts / 7, "the progress was not reported");
 }
 
-/// Otherwise calls that wait for entries that may never come would keep the files open, and the view could not be
-/// rebuilt.
+/// Otherwise calls that wait for entries that may never come would keep the files open, and the
+/// view could not be rebuilt.
 #[tokio::test]
 async fn stopping_a_view_ends_waiting_calls() {
     let (env, directory) = (env(), tempfile::tempdir().unwrap());
-    let view = Instance::start_with(&env, options(directory.path()), None, |_, _, _| stream::pending()).await.unwrap();
+    let view =
+        Instance::start_with(&env, options(directory.path()), None, |_, _, _| stream::pending())
+            .await
+            .unwrap();
     let service = view.service().expect("the view is open");
     let mut waiting = Box::pin(async move {
         let reached = async { service.status.applied(&service.env, LogIndex(9), None).await };
@@ -130,7 +157,9 @@ async fn stopping_a_view_ends_waiting_calls() {
     drop(view);
     let ended = waiting.await.expect_err("the view has stopped");
     assert!(matches!(ended, Refusal::Closed), "{ended}");
-    Instance::start_with(&env, options(directory.path()), None, |_, _, _| stream::pending()).await.unwrap();
+    Instance::start_with(&env, options(directory.path()), None, |_, _, _| stream::pending())
+        .await
+        .unwrap();
 }
 
 /// The old epoch may have committed other entries at their indexes.
@@ -139,7 +168,9 @@ async fn entries_from_a_recovered_log_are_no_versions_of_the_old_epoch() {
     let (env, directory, model) = (env(), tempfile::tempdir().unwrap(), Model::random(7, 100));
     let (send, frames) = log();
     let mut frames = Some(frames);
-    let view = Instance::start_with(&env, options(directory.path()), None, move |_, _, _| frames.take().unwrap());
+    let view = Instance::start_with(&env, options(directory.path()), None, move |_, _, _| {
+        frames.take().unwrap()
+    });
     let view = view.await.unwrap();
     let service = view.service().expect("the view is open");
     let old = |index| Version { epoch: Epoch(1), index: LogIndex(index) };
@@ -170,7 +201,8 @@ async fn the_directory_of_another_view_is_refused() {
     let spaces = other(|options| options.serves.truncate(2));
     let cluster = other(|options| options.cluster = "other".parse().unwrap());
     for options in [ranges, spaces, cluster] {
-        let refused = start(options).await.err().expect("the directory holds another view").to_string();
+        let refused =
+            start(options).await.err().expect("the directory holds another view").to_string();
         assert!(refused.contains("empty directory"), "{refused}");
     }
     let no_ranges = other(|options| options.serves.clear());
@@ -187,7 +219,8 @@ async fn a_view_serves_again_once_its_disk_has_room() {
     let view = Instance::start_with(&env, options(directory.path()), None, entries).await.unwrap();
     view.shared_status().set_disk_full(true);
     let entries = vec![model::genesis(10)];
-    send.send(Ok(Entries { epoch: Epoch(1), committed: LogIndex(1), first: LogIndex(1), entries })).unwrap();
+    send.send(Ok(Entries { epoch: Epoch(1), committed: LogIndex(1), first: LogIndex(1), entries }))
+        .unwrap();
     until_it_answers(&view).await;
     assert_eq!(view.status().state, ViewState::Serving);
     view.shared_status().set_disk_full(true);
@@ -196,7 +229,8 @@ async fn a_view_serves_again_once_its_disk_has_room() {
 
 #[tokio::test]
 async fn a_view_that_cannot_follow_the_log_reports_the_reason() {
-    let discarded = || Err(CallError::never(Code::Discarded, "entry 1 was discarded, the log begins at 9"));
+    let discarded =
+        || Err(CallError::never(Code::Discarded, "entry 1 was discarded, the log begins at 9"));
     let genesis = || vec![model::genesis(10)];
     let other_cluster = || {
         let genesis = beam_wire::command::Genesis {
@@ -214,13 +248,17 @@ async fn a_view_that_cannot_follow_the_log_reports_the_reason() {
     let cases = [
         (vec![discarded()], "entry 1 was discarded"),
         (vec![of(1, 1, other_cluster())], "cluster other"),
-        (vec![of(1, 1, genesis()), of(3, 2, vec![model::begin(3, 1)]), of(2, 3, Vec::new())], "epoch 2"),
+        (
+            vec![of(1, 1, genesis()), of(3, 2, vec![model::begin(3, 1)]), of(2, 3, Vec::new())],
+            "epoch 2",
+        ),
     ];
     for (frames, reason) in cases {
         let (env, directory, (send, log)) = (env(), tempfile::tempdir().unwrap(), log());
         let mut log = Some(log);
         let entries = move |_, _, _| log.take().unwrap();
-        let view = Instance::start_with(&env, options(directory.path()), None, entries).await.unwrap();
+        let view =
+            Instance::start_with(&env, options(directory.path()), None, entries).await.unwrap();
         let status = view.shared_status();
         for frame in frames {
             let next = frame.as_ref().map_or(1, |entries| entries.first.0);
@@ -244,14 +282,20 @@ async fn a_resting_view_writes_a_checkpoint() {
     let (env, directory, model) = (env(), tempfile::tempdir().unwrap(), Model::random(7, 1000));
     let (send, frames) = log();
     let mut frames = Some(frames);
-    let view = Instance::start_with(&env, options(directory.path()), None, move |_, _, _| frames.take().unwrap());
+    let view = Instance::start_with(&env, options(directory.path()), None, move |_, _, _| {
+        frames.take().unwrap()
+    });
     let view = view.await.unwrap();
     for (first, last) in [(1, 50), (51, 1000)] {
         send.send(frame(&model, first, last)).unwrap();
         view.shared_status().applied(&env, LogIndex(last), None).await.unwrap();
     }
     let status = async || Ok(view.status());
-    eventually("a checkpoint is written").sees(status, |status| status.checkpoint >= LogIndex(1000)).await.unwrap();
-    let (verdicts, _) = crate::verdicts::checkpoint::load(&view.service().unwrap().store.snapshot()).unwrap();
+    eventually("a checkpoint is written")
+        .sees(status, |status| status.checkpoint >= LogIndex(1000))
+        .await
+        .unwrap();
+    let (verdicts, _) =
+        crate::verdicts::checkpoint::load(&view.service().unwrap().store.snapshot()).unwrap();
     assert_eq!(verdicts.judged(), LogIndex(1000));
 }

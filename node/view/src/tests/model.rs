@@ -1,14 +1,17 @@
-//! A simple model of a view, for comparison: each version is a set of facts, and a verdict is found by searching the
-//! whole log.
+//! A simple model of a view, for comparison: each version is a set of facts, and a verdict is found
+//! by searching the whole log.
 
 use super::bulk::Staged;
 use beam_wire::command::{
-    AccessPath, Builder, Command, FORMAT, GRAPH_READS_FORMAT, Genesis, NewEpoch, Rejection, Release, Verdict,
+    AccessPath, Builder, Command, FORMAT, GRAPH_READS_FORMAT, Genesis, NewEpoch, Rejection,
+    Release, Verdict,
 };
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::internal::AccessPathInternals;
 use beam_wire::message::log::Entry;
-use beam_wire::{Epoch, Fact, LogIndex, Name, Origin, Range, Space, Term, TermId, TransactionId, Version};
+use beam_wire::{
+    Epoch, Fact, LogIndex, Name, Origin, Range, Space, Term, TermId, TransactionId, Version,
+};
 use bytes::Bytes;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -55,7 +58,8 @@ pub fn genesis(window: u64) -> Entry {
 }
 
 fn genesis_in(format: u16, window: u64) -> Entry {
-    let genesis = Genesis { cluster: cluster(), epoch: Epoch(1), format, slots_log2: SLOTS_LOG2, window };
+    let genesis =
+        Genesis { cluster: cluster(), epoch: Epoch(1), format, slots_log2: SLOTS_LOG2, window };
     command(Command::Genesis(genesis))
 }
 
@@ -70,9 +74,10 @@ pub fn version(index: u64) -> Version {
 /// A term of a kind: 's', 'p', 'o' or 'g'. Some have inline ids, some have hashed ones.
 pub fn term(kind: char, i: u64) -> Term {
     match (kind, i % 2) {
-        ('o', 0) => {
-            Term::Literal { lexical: i.to_string(), datatype: "http://www.w3.org/2001/XMLSchema#integer".into() }
-        }
+        ('o', 0) => Term::Literal {
+            lexical: i.to_string(),
+            datatype: "http://www.w3.org/2001/XMLSchema#integer".into(),
+        },
         ('o', _) => Term::Literal {
             lexical: format!("an object whose text is too long to be inline {i}"),
             datatype: "http://www.w3.org/2001/XMLSchema#string".into(),
@@ -107,14 +112,24 @@ impl Attempt {
         for (fact, graph) in &self.inserts {
             builder.insert(fact.clone(), graph.clone()).unwrap();
         }
-        let transact = builder.build(Epoch(self.epoch), self.id, LogIndex(self.read_index), self.reads.clone());
+        let transact = builder.build(
+            Epoch(self.epoch),
+            self.id,
+            LogIndex(self.read_index),
+            self.reads.clone(),
+        );
         Command::Transact(transact).encode()
     }
 }
 
 pub fn fact((fact, graph): &Quad) -> Fact {
     let [subject, predicate, object] = fact.each_ref().map(TermId::of);
-    Fact { subject, predicate, object, graph: graph.as_ref().map_or(TermId::DEFAULT_GRAPH, TermId::of) }
+    Fact {
+        subject,
+        predicate,
+        object,
+        graph: graph.as_ref().map_or(TermId::DEFAULT_GRAPH, TermId::of),
+    }
 }
 
 /// The slots that the write of a fact changes in a command format.
@@ -174,13 +189,20 @@ impl Model {
             match chance.random_range(0..20) {
                 _ if model.window.is_none() && chance.random_bool(0.5) => model.begin(window),
                 0 => model.add(Entry::Skip, None),
-                1 => model.add(entry(&b"\x01\0nonsense"[..]), Some(Verdict::Rejected(Rejection::Malformed))),
-                2 => model.add(entry(&b"\x09\0\0"[..]), Some(Verdict::Rejected(Rejection::FormatNotInForce))),
+                1 => model.add(
+                    entry(&b"\x01\0nonsense"[..]),
+                    Some(Verdict::Rejected(Rejection::Malformed)),
+                ),
+                2 => model.add(
+                    entry(&b"\x09\0\0"[..]),
+                    Some(Verdict::Rejected(Rejection::FormatNotInForce)),
+                ),
                 3 if model.window.is_some() => {
                     model.add(genesis(window), Some(Verdict::Rejected(Rejection::SecondGenesis)))
                 }
                 6 if epochs && model.window.is_some() => {
-                    // One in three was not written by the log: its index is wrong, or its epoch is not new.
+                    // One in three was not written by the log: its index is wrong, or its epoch is
+                    // not new.
                     let (epoch, kept) = match chance.random_range(0..6) {
                         0 => (model.epoch + 1, index),
                         1 => (model.epoch.max(2), index - 1),
@@ -195,15 +217,20 @@ impl Model {
                 7..=9 if bulks => {
                     let born = LogIndex((index + 1).saturating_sub(chance.random_range(1..8)));
                     let new = TransactionId { born, random: chance.random() };
-                    let id = parts.last().map_or(new, |(id, _)| if chance.random_bool(0.6) { *id } else { new });
+                    let id = parts
+                        .last()
+                        .map_or(new, |(id, _)| if chance.random_bool(0.6) { *id } else { new });
                     parts.push((id, model.stage(id, true, &mut chance)));
                 }
                 10 if !parts.is_empty() && chance.random_bool(0.5) => {
-                    let (id, entries) = &parts[parts.len().saturating_sub(chance.random_range(1..4))];
+                    let (id, entries) =
+                        &parts[parts.len().saturating_sub(chance.random_range(1..4))];
                     model.release(Release { id: *id, up_to: entries[0] });
                 }
                 _ => {
-                    let near = |chance: &mut StdRng| (index + 1).saturating_sub(chance.random_range(1..14));
+                    let near = |chance: &mut StdRng| {
+                        (index + 1).saturating_sub(chance.random_range(1..14))
+                    };
                     let mut quads = || {
                         let count = chance.random_range(0..4);
                         (0..count).map(|_| quad(&mut chance)).collect::<Vec<_>>()
@@ -214,23 +241,38 @@ impl Model {
                         match chance.random_range(0..3) {
                             0 => AccessPath::SubjectPredicate(fact.subject, fact.predicate).hash(),
                             1 => AccessPath::Object(fact.object).hash(),
-                            _ => AccessPath::SubjectPredicateObject(fact.subject, fact.predicate, fact.object).hash(),
+                            _ => AccessPath::SubjectPredicateObject(
+                                fact.subject,
+                                fact.predicate,
+                                fact.object,
+                            )
+                            .hash(),
                         }
                     };
-                    let reads: BTreeSet<u64> = (0..chance.random_range(0..3)).map(|_| read(&mut chance)).collect();
+                    let reads: BTreeSet<u64> =
+                        (0..chance.random_range(0..3)).map(|_| read(&mut chance)).collect();
                     let attempt = Attempt {
-                        id: TransactionId { born: LogIndex(near(&mut chance)), random: chance.random() },
+                        id: TransactionId {
+                            born: LogIndex(near(&mut chance)),
+                            random: chance.random(),
+                        },
                         read_index: near(&mut chance),
                         reads: reads.into_iter().collect(),
-                        epoch: if chance.random_bool(0.1) { chance.random_range(0..12) } else { model.epoch },
+                        epoch: if chance.random_bool(0.1) {
+                            chance.random_range(0..12)
+                        } else {
+                            model.epoch
+                        },
                         deletes,
                         inserts,
                     };
                     match parts.last().filter(|_| chance.random_bool(0.3)) {
                         // One in ten names a part of another transaction, or lacks a piece.
                         Some((id, _)) => {
-                            let of = parts.iter().filter(|(of, _)| of == id || chance.random_bool(0.02));
-                            let mut named: Vec<Vec<LogIndex>> = of.map(|(_, entries)| entries.clone()).collect();
+                            let of =
+                                parts.iter().filter(|(of, _)| of == id || chance.random_bool(0.02));
+                            let mut named: Vec<Vec<LogIndex>> =
+                                of.map(|(_, entries)| entries.clone()).collect();
                             if chance.random_bool(0.05) {
                                 named.iter_mut().for_each(|entries| entries.truncate(1));
                             }
@@ -302,8 +344,12 @@ impl Model {
         }
         let index = self.entries.len() as u64;
         self.committed.insert(attempt.id, index);
-        let written =
-            attempt.deletes.iter().chain(&attempt.inserts).flat_map(|quad| slots(&fact(quad), self.format)).collect();
+        let written = attempt
+            .deletes
+            .iter()
+            .chain(&attempt.inserts)
+            .flat_map(|quad| slots(&fact(quad), self.format))
+            .collect();
         self.writes.push((index, Some(written)));
         self.staged.retain(|_, part| part.id != attempt.id);
         let facts = self.versions.last_mut().unwrap();
@@ -327,7 +373,9 @@ impl Model {
             return verdict;
         }
         for read in &attempt.reads {
-            let wrote = |slots: &Option<BTreeSet<u64>>| slots.as_ref().is_none_or(|s| s.contains(&slot(*read)));
+            let wrote = |slots: &Option<BTreeSet<u64>>| {
+                slots.as_ref().is_none_or(|s| s.contains(&slot(*read)))
+            };
             let last = self.writes.iter().rev().find(|(_, slots)| wrote(slots));
             if let Some((with, _)) = last.filter(|(with, _)| *with > attempt.read_index) {
                 return Verdict::Conflict { with: LogIndex(*with) };
@@ -350,9 +398,18 @@ impl Model {
     }
 
     /// The facts that a look-up of one pattern must find.
-    pub fn look_up(&self, index: u64, pattern: &Pattern, space: Space, range: &Range) -> BTreeSet<Fact> {
+    pub fn look_up(
+        &self,
+        index: u64,
+        pattern: &Pattern,
+        space: Space,
+        range: &Range,
+    ) -> BTreeSet<Fact> {
         let facts = self.versions[index as usize].iter();
-        facts.filter(|fact| pattern.matches(fact) && range.contains(fact.point(space))).copied().collect()
+        facts
+            .filter(|fact| pattern.matches(fact) && range.contains(fact.point(space)))
+            .copied()
+            .collect()
     }
 
     /// Whether an entry has cleared a graph.
@@ -377,7 +434,8 @@ pub fn quad(chance: &mut StdRng) -> Quad {
 pub fn pattern(chance: &mut StdRng) -> Pattern {
     let quad = fact(&quad(chance));
     let mut some = |id: TermId| chance.random_bool(0.5).then_some(id);
-    let (subject, predicate, object) = (some(quad.subject), some(quad.predicate), some(quad.object));
+    let (subject, predicate, object) =
+        (some(quad.subject), some(quad.predicate), some(quad.object));
     let graph = match chance.random_range(0..4) {
         0 => GraphPattern::Default,
         1 => GraphPattern::AnyNamed,

@@ -1,4 +1,5 @@
-//! A clear of all graphs deletes the settings and the shapes under command format 3, and spares them under format 4.
+//! A clear of all graphs deletes the settings and the shapes under command format 3, and spares
+//! them under format 4.
 
 use super::*;
 use beam_store::ClearedGraphs;
@@ -18,7 +19,10 @@ fn clears_agree_with_the_model_before_and_after_the_upgrade() {
 #[test]
 fn clears_are_stored_as_graph_patterns_until_the_upgrade() {
     for pattern in patterns() {
-        assert_eq!(codec::encode(&ClearedGraphs::of(pattern, SPARING_FORMAT - 1)), codec::encode(&pattern));
+        assert_eq!(
+            codec::encode(&ClearedGraphs::of(pattern, SPARING_FORMAT - 1)),
+            codec::encode(&pattern)
+        );
     }
 }
 
@@ -35,7 +39,8 @@ fn a_stamp_does_not_hide_a_format_that_is_not_in_force() {
     agrees_with(&model, 0, 0, 1);
 }
 
-/// Small writes and large transactions that clear. The upgrade may come between the parts and their commit.
+/// Small writes and large transactions that clear. The upgrade may come between the parts and their
+/// commit.
 fn clears_around_an_upgrade(seed: u64) -> Model {
     let mut chance = StdRng::seed_from_u64(seed);
     let mut model = before_the_upgrade();
@@ -43,18 +48,22 @@ fn clears_around_an_upgrade(seed: u64) -> Model {
     let patterns = patterns();
 
     while model.entries.len() < LENGTH {
-        let [deletes, inserts] = [2, 10].map(|count| (0..count).map(|_| model.quad(&mut chance)).collect());
+        let [deletes, inserts] =
+            [2, 10].map(|count| (0..count).map(|_| model.quad(&mut chance)).collect());
         model.attempt(&Attempt { deletes, inserts, ..attempt(&model) });
 
         let large = Attempt { inserts: vec![model.quad(&mut chance)], ..attempt(&model) };
         let part_count = chance.random_range(0..4);
-        let parts = (0..part_count).map(|_| model.stage(large.id, chance.random_bool(0.1), &mut chance)).collect();
+        let parts = (0..part_count)
+            .map(|_| model.stage(large.id, chance.random_bool(0.1), &mut chance))
+            .collect();
         if model.format < SPARING_FORMAT && model.entries.len() > upgrade_after {
             model.upgrade();
         }
 
         let clear_count = chance.random_range(1..3);
-        let clears = (0..clear_count).map(|_| patterns[chance.random_range(0..patterns.len())]).collect();
+        let clears =
+            (0..clear_count).map(|_| patterns[chance.random_range(0..patterns.len())]).collect();
         model.commit_clearing(&large, parts, clears);
     }
     model

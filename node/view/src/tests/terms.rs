@@ -9,10 +9,14 @@ const HISTORY: u64 = 4;
 
 /// Odd objects are long literals.
 fn quad(i: u64) -> ([Term; 3], Option<Term>) {
-    ([model::term('s', i), model::term('p', i), model::term('o', 2 * i + 1)], Some(model::term('g', i)))
+    (
+        [model::term('s', i), model::term('p', i), model::term('o', 2 * i + 1)],
+        Some(model::term('g', i)),
+    )
 }
 
-/// Applies a log and a whole history after it, entry by entry. Returns the view without what that has made too old.
+/// Applies a log and a whole history after it, entry by entry. Returns the view without what that
+/// has made too old.
 fn pruned(mut model: Model, directory: &Path, serves: &[Served]) -> Store {
     (0..2 * HISTORY).for_each(|_| model.add(Entry::Skip, None));
     let (store, mut applier) = open_with(directory, serves, 1000, HISTORY);
@@ -41,12 +45,20 @@ fn terms_go_with_their_last_fact_unless_another_partition_may_have_it() {
         for (i, ([subject, predicate, object], graph)) in (0..30).map(|i| (i, quad(i))) {
             let has_subject = range.contains(TermId::of(&subject).point());
             let may_be_elsewhere = i < 20 && range != Range::ALL;
-            let terms =
-                [(subject, false), (object, false), (predicate, may_be_elsewhere), (graph.unwrap(), may_be_elsewhere)];
+            let terms = [
+                (subject, false),
+                (object, false),
+                (predicate, may_be_elsewhere),
+                (graph.unwrap(), may_be_elsewhere),
+            ];
             for (term, is_pinned) in terms {
                 let id = TermId::of(&term);
                 let is_held = range.contains(id.point()) || id.is_literal() && has_subject;
-                assert_eq!(has(&store, &term), is_held && (i < 10 || is_pinned), "{term:?} in {range}");
+                assert_eq!(
+                    has(&store, &term),
+                    is_held && (i < 10 || is_pinned),
+                    "{term:?} in {range}"
+                );
             }
         }
     }
@@ -61,8 +73,17 @@ fn a_term_that_is_named_by_its_id_outlives_the_fact_that_it_was_read_from() {
     part.add(false, &model::fact(&quad(0)), |_| None);
     part.add(true, &Fact { graph: TermId::DEFAULT_GRAPH, ..model::fact(&quad(0)) }, |_| None);
     model.add(model::command(Command::Part(part.build(moving.id))), None);
-    let Ok(Command::Transact(transact)) = Command::decode(&moving.body()) else { panic!("it is a transaction") };
-    model.add(model::command(Command::Bulk(Bulk { transact, clears: vec![], parts: vec![vec![LogIndex(3)]] })), None);
+    let Ok(Command::Transact(transact)) = Command::decode(&moving.body()) else {
+        panic!("it is a transaction")
+    };
+    model.add(
+        model::command(Command::Bulk(Bulk {
+            transact,
+            clears: vec![],
+            parts: vec![vec![LogIndex(3)]],
+        })),
+        None,
+    );
 
     let directory = tempfile::tempdir().unwrap();
     let (store, (triple, graph)) = (pruned(model, directory.path(), &all(Range::ALL)), quad(0));
@@ -75,18 +96,23 @@ fn a_copied_term_stays_for_as_long_as_any_layer_has_a_fact_with_it() {
     let directory = tempfile::tempdir().unwrap();
     // One merge can take only one layer.
     let options = StoreOptions { cache_bytes: 100, ..StoreOptions::tiny() };
-    let store = Store::open(directory.path(), &model::cluster(), &all(Range::ALL), &options).unwrap();
+    let store =
+        Store::open(directory.path(), &model::cluster(), &all(Range::ALL), &options).unwrap();
     let object = |i| quad(i).0[2].clone();
-    let terms: Vec<_> = (0..100).map(|i| (TermId::of(&object(i)), codec::encode(&object(i)).into())).collect();
+    let terms: Vec<_> =
+        (0..100).map(|i| (TermId::of(&object(i)), codec::encode(&object(i)).into())).collect();
     store.ingest(std::iter::empty(), &terms).unwrap();
     store.merge_all(true).unwrap();
-    let facts: Vec<FactVersion> =
-        (0..50).map(|i| (model::fact(&quad(i)), LogIndex(1), (i >= 20).then_some(LogIndex(2)))).collect();
+    let facts: Vec<FactVersion> = (0..50)
+        .map(|i| (model::fact(&quad(i)), LogIndex(1), (i >= 20).then_some(LogIndex(2))))
+        .collect();
     for _ in ["at first", "again after a crash"] {
         store.ingest(facts.iter().map(|version| (&Order::ALL[..], version)), &[]).unwrap();
     }
     assert_eq!(versions(&store, Order::Opsg, Lifetimes::ALL).len(), 50);
-    store.finish_copy(&Progress { applied: LogIndex(2), oldest: LogIndex(2), ..Progress::default() }).unwrap();
+    store
+        .finish_copy(&Progress { applied: LogIndex(2), oldest: LogIndex(2), ..Progress::default() })
+        .unwrap();
     store.merge_all(true).unwrap();
     assert_eq!(store.snapshot().segments().count(), 2);
     assert!((0..100).all(|i| has(&store, &object(i)) == (i < 20)));

@@ -4,7 +4,11 @@ use super::*;
 use beam_cores::Cores;
 
 /// The hashes of the files after each run, after all merges, and the checksums.
-fn stored(model: &Model, range: Range, cores: usize) -> (Vec<Vec<impl PartialEq + use<>>>, Vec<Checksum>) {
+fn stored(
+    model: &Model,
+    range: Range,
+    cores: usize,
+) -> (Vec<Vec<impl PartialEq + use<>>>, Vec<Checksum>) {
     let directory = tempfile::tempdir().unwrap();
     let options = StoreOptions { cores: Cores::new(cores), ..StoreOptions::tiny() };
     let store = Store::open(directory.path(), &model::cluster(), &all(range), &options).unwrap();
@@ -13,7 +17,9 @@ fn stored(model: &Model, range: Range, cores: usize) -> (Vec<Vec<impl PartialEq 
 
     let (length, mut files) = (model.entries.len() as u64, Vec::new());
     while applier.next().0 <= length {
-        applier.apply(&run(&model.entries, applier.next(), (applier.next().0 + 30).min(length))).unwrap();
+        applier
+            .apply(&run(&model.entries, applier.next(), (applier.next().0 + 30).min(length)))
+            .unwrap();
         files.push(file_ids());
     }
     settle(&mut applier);

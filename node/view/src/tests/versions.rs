@@ -1,4 +1,5 @@
-//! Old versions: of facts that change again and again, and the removal of those that can no longer be read.
+//! Old versions: of facts that change again and again, and the removal of those that can no longer
+//! be read.
 
 use super::*;
 use beam_store::ScanStep;
@@ -41,7 +42,8 @@ fn deletions(store: &Store, order: Order) -> BTreeSet<LogIndex> {
 #[test]
 fn facts_that_changed_often_are_found_in_a_few_pages() {
     const TIMES: u64 = 20_000;
-    let (model, directory, serves) = (toggling(TIMES), tempfile::tempdir().unwrap(), all(Range::ALL));
+    let (model, directory, serves) =
+        (toggling(TIMES), tempfile::tempdir().unwrap(), all(Range::ALL));
     let (store, mut applier) = open(directory.path(), &serves, u64::MAX);
     for until in (500..=TIMES).step_by(500) {
         applier.apply(&run(&model.entries, applier.next(), until)).unwrap();
@@ -50,9 +52,14 @@ fn facts_that_changed_often_are_found_in_a_few_pages() {
     for index in [TIMES, TIMES - 1, TIMES - 2, TIMES - 999, TIMES / 2, TIMES / 2 + 1, 3, 2] {
         for order in [Order::Spog, Order::Posg, Order::Opsg] {
             let (mut found, mut pages) = (0, 0);
-            for mut cursor in store.snapshot().cursors(&Selection::of(order, Lifetimes::at(LogIndex(index)))).unwrap() {
+            for mut cursor in store
+                .snapshot()
+                .cursors(&Selection::of(order, Lifetimes::at(LogIndex(index))))
+                .unwrap()
+            {
                 while let step @ (ScanStep::Found(_) | ScanStep::Skipped) = cursor.step().unwrap() {
-                    (found, pages) = (found + u64::from(matches!(step, ScanStep::Found(_))), pages + 1);
+                    (found, pages) =
+                        (found + u64::from(matches!(step, ScanStep::Found(_))), pages + 1);
                 }
             }
             assert!(found == (index + 1) % 2 && pages <= 3, "{found} in {pages} pages at {index}");
@@ -60,15 +67,22 @@ fn facts_that_changed_often_are_found_in_a_few_pages() {
     }
 }
 
-/// Each entry deletes one fact. The oldest readable version still shows those that were deleted after it: exactly these are kept.
+/// Each entry deletes one fact. The oldest readable version still shows those that were deleted
+/// after it: exactly these are kept.
 #[test]
 fn only_versions_deleted_after_the_oldest_index_are_kept() {
     const FACTS: u64 = 60;
-    let quad = |i| ([model::term('s', i), model::term('p', i % 3), model::term('o', i)], Some(model::term('g', 0)));
+    let quad = |i| {
+        (
+            [model::term('s', i), model::term('p', i % 3), model::term('o', i)],
+            Some(model::term('g', 0)),
+        )
+    };
     let mut model = Model::new();
     model.begin(1_000_000);
     (1..=FACTS).for_each(|i| model.attempt(&Attempt { inserts: vec![quad(i)], ..attempt(i) }));
-    (1..=FACTS).for_each(|i| model.attempt(&Attempt { deletes: vec![quad(i)], ..attempt(FACTS + i) }));
+    (1..=FACTS)
+        .for_each(|i| model.attempt(&Attempt { deletes: vec![quad(i)], ..attempt(FACTS + i) }));
     let (last, serves) = (model.entries.len() as u64, all(Range::ALL));
     let (directory, mut chance) = (tempfile::tempdir().unwrap(), StdRng::seed_from_u64(9));
     let (store, mut applier) = open(directory.path(), &serves, 1000);
@@ -82,21 +96,29 @@ fn only_versions_deleted_after_the_oldest_index_are_kept() {
         store.merge_all(true).unwrap();
         for order in Order::ALL {
             let kept = (oldest + 1..=last).map(LogIndex).collect();
-            assert_eq!(deletions(&store, order), kept, "{} when {oldest} is the oldest", order.name());
+            assert_eq!(
+                deletions(&store, order),
+                kept,
+                "{} when {oldest} is the oldest",
+                order.name()
+            );
         }
-        (oldest..=last).for_each(|index| compare(&model, &store, &applier, &serves, index, &mut chance));
+        (oldest..=last)
+            .for_each(|index| compare(&model, &store, &applier, &serves, index, &mut chance));
     }
 }
 
 #[test]
 fn versions_older_than_the_history_are_refused_and_removed() {
     const HISTORY: u64 = 32;
-    let (model, directory, serves) = (Model::random(5, 400), tempfile::tempdir().unwrap(), all(Range::ALL));
+    let (model, directory, serves) =
+        (Model::random(5, 400), tempfile::tempdir().unwrap(), all(Range::ALL));
     let (store, mut applier) = open_with(directory.path(), &serves, 50, HISTORY);
     let mut chance = StdRng::seed_from_u64(5);
     while applier.next().0 <= 400 {
         let until = (applier.next().0 + chance.random_range(0..12)).min(400);
-        let oldest = applier.apply(&run(&model.entries, applier.next(), until)).unwrap().progress.oldest.0;
+        let oldest =
+            applier.apply(&run(&model.entries, applier.next(), until)).unwrap().progress.oldest.0;
         assert!(oldest <= until.saturating_sub(HISTORY));
         for index in (oldest.max(model.genesis_at().unwrap())..=until).step_by(7) {
             compare(&model, &store, &applier, &serves, index, &mut chance);
@@ -130,7 +152,8 @@ fn versions_older_than_the_history_are_refused_and_removed() {
 #[test]
 fn a_version_that_is_copied_stays_readable_while_it_is_requested() {
     const HISTORY: u64 = 32;
-    let (model, directory, serves) = (Model::random(6, 400), tempfile::tempdir().unwrap(), all(Range::ALL));
+    let (model, directory, serves) =
+        (Model::random(6, 400), tempfile::tempdir().unwrap(), all(Range::ALL));
     let (_store, mut applier) = open_with(directory.path(), &serves, 50, HISTORY);
     // The oldest readable index after applying up to `until`. A copy of `copied` is requested then.
     let mut oldest_at = |until: u64, copied: Option<u64>| {
@@ -139,7 +162,9 @@ fn a_version_that_is_copied_stays_readable_while_it_is_requested() {
             applier.apply(&run(&model.entries, applier.next(), to)).unwrap();
         }
         let oldest = applier.applied().progress.oldest.0;
-        copied.into_iter().for_each(|at| applier.shared().keep_readable(LogIndex(at), LogIndex(until)));
+        copied
+            .into_iter()
+            .for_each(|at| applier.shared().keep_readable(LogIndex(at), LogIndex(until)));
         oldest
     };
     assert!(oldest_at(100, Some(90)) > 50);

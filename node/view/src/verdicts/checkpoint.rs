@@ -1,8 +1,10 @@
-//! Verdict checkpoints: the [`VerdictState`] on disk, so that a restart need not read the log from its beginning.
+//! Verdict checkpoints: the [`VerdictState`] on disk, so that a restart need not read the log from
+//! its beginning.
 //!
-//! A checkpoint is written in the batch of the run that ends at it. Only what has changed since the previous one is
-//! written: chunks of the write history, and pieces of the log's outcomes. A restart loads the checkpoint and judges
-//! the entries after it again. Their facts, up to the last applied entry, are on disk already.
+//! A checkpoint is written in the batch of the run that ends at it. Only what has changed since the
+//! previous one is written: chunks of the write history, and pieces of the log's outcomes. A
+//! restart loads the checkpoint and judges the entries after it again. Their facts, up to the last
+//! applied entry, are on disk already.
 //!
 //! ```text
 //! head                    postcard: index judged, rules
@@ -17,12 +19,12 @@
 //! time/  number(8, BE)    a piece of the timeline, which is in no hash
 //! ```
 //!
-//! Parts are written with the run that they are in, and removed with the first checkpoint after their transaction was
-//! committed or has expired. So there may be parts of later entries than the head's, which are ignored: those entries are
-//! judged again.
+//! Parts are written with the run that they are in, and removed with the first checkpoint after
+//! their transaction was committed or has expired. So there may be parts of later entries than the
+//! head's, which are ignored: those entries are judged again.
 //!
-//! Reading a checkpoint computes the hash again. An incomplete or modified checkpoint is never used. Older programs
-//! write no hash: the one on disk is then of another index, and is ignored.
+//! Reading a checkpoint computes the hash again. An incomplete or modified checkpoint is never
+//! used. Older programs write no hash: the one on disk is then of another index, and is ignored.
 
 use super::databases::Record as DatabaseRecord;
 use super::judge::{VerdictState, hash_id, hash_mark};
@@ -36,8 +38,8 @@ use beam_wire::{DatabaseId, LogIndex, SetHash, TransactionId, Version, codec};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// A checkpoint is due after this many bytes of entries, which a restart judges again in half a second; but not
-/// before they are four times as many as it writes.
+/// A checkpoint is due after this many bytes of entries, which a restart judges again in half a
+/// second; but not before they are four times as many as it writes.
 const DUE_BYTES: u64 = 16 << 20;
 /// Indexes per piece of the log.
 const PIECE_INDEXES: u64 = 1024;
@@ -71,7 +73,12 @@ pub fn is_due(verdicts: &VerdictState, bytes: u64) -> bool {
 }
 
 /// Writes what has changed since the checkpoint at `last`.
-pub fn write(batch: &mut Batch<'_>, verdicts: &mut VerdictState, outcomes: &Outcomes, last: LogIndex) {
+pub fn write(
+    batch: &mut Batch<'_>,
+    verdicts: &mut VerdictState,
+    outcomes: &Outcomes,
+    last: LogIndex,
+) {
     let judged = verdicts.judged();
     let changed_databases = verdicts.databases.take_changed();
     for index in verdicts.take_dropped_parts() {
@@ -82,10 +89,12 @@ pub fn write(batch: &mut Batch<'_>, verdicts: &mut VerdictState, outcomes: &Outc
     }
     let window = verdicts.rules().map(|rules| rules.window);
     let lowest = |judged: LogIndex| judged.0.saturating_sub(window.unwrap_or(PIECE_INDEXES));
-    let mut written =
-        verdicts.committed_after(LogIndex((last.0 / PIECE_INDEXES * PIECE_INDEXES).saturating_sub(1))).peekable();
+    let mut written = verdicts
+        .committed_after(LogIndex((last.0 / PIECE_INDEXES * PIECE_INDEXES).saturating_sub(1)))
+        .peekable();
     for number in last.0.max(lowest(judged)) / PIECE_INDEXES..=judged.0 / PIECE_INDEXES {
-        let indexes = number * PIECE_INDEXES..=(number * PIECE_INDEXES + PIECE_INDEXES - 1).min(judged.0);
+        let indexes =
+            number * PIECE_INDEXES..=(number * PIECE_INDEXES + PIECE_INDEXES - 1).min(judged.0);
         while written.next_if(|(index, _)| index < &LogIndex(*indexes.start())).is_some() {}
         let mut piece = Piece { first: LogIndex(0), codes: Vec::new(), committed: Vec::new() };
         for index in indexes.clone() {
@@ -105,12 +114,16 @@ pub fn write(batch: &mut Batch<'_>, verdicts: &mut VerdictState, outcomes: &Outc
         batch.remove_checkpoint_piece(&log_key(number));
     }
     let Marks { cleared, marked, .. } = verdicts.history().marks();
-    for (key, index) in [(CLEARED, cleared), (MARKED, marked)].into_iter().filter(|(_, index)| *index > last) {
+    for (key, index) in
+        [(CLEARED, cleared), (MARKED, marked)].into_iter().filter(|(_, index)| *index > last)
+    {
         batch.put_checkpoint_piece(key, &codec::encode(&index));
     }
     for (database, record) in changed_databases {
         match record {
-            Some(record) => batch.put_checkpoint_piece(&database_key(database), &codec::encode(&record)),
+            Some(record) => {
+                batch.put_checkpoint_piece(&database_key(database), &codec::encode(&record))
+            }
             None => batch.remove_checkpoint_piece(&database_key(database)),
         }
     }
@@ -119,14 +132,18 @@ pub fn write(batch: &mut Batch<'_>, verdicts: &mut VerdictState, outcomes: &Outc
     batch.put_checkpoint_piece(HASH, &codec::encode(&(judged, verdicts.hash())));
 }
 
-/// Replaces the checkpoint by one at `judged` that knows nothing of earlier entries. Everything counts as written by the entry
-/// before, so whatever was read earlier conflicts. Outcomes begin at `judged`, which makes earlier ids expire. The databases
-/// are those of the snapshot.
+/// Replaces the checkpoint by one at `judged` that knows nothing of earlier entries. Everything
+/// counts as written by the entry before, so whatever was read earlier conflicts. Outcomes begin at
+/// `judged`, which makes earlier ids expire. The databases are those of the snapshot.
 pub fn write_blank(batch: &mut Batch<'_>, old: &Snapshot, judged: LogIndex, rules: Rules) {
     let cleared = LogIndex(judged.0 - 1);
     let mut outcomes = Outcomes::default();
     outcomes.push(judged, Outcome::Skip, None);
-    let piece = Piece { first: judged, codes: Vec::from_iter(outcomes.code(judged)), committed: Vec::new() };
+    let piece = Piece {
+        first: judged,
+        codes: Vec::from_iter(outcomes.code(judged)),
+        committed: Vec::new(),
+    };
     let records = DatabaseRecord::blank(&old.catalog().as_of(judged), cleared);
     let mut hash = hash_clear(cleared);
     records.iter().for_each(|record| hash += record.hash());
@@ -149,8 +166,9 @@ pub fn is_part_after(key: &[u8], index: LogIndex) -> bool {
     key.starts_with(PART) && key > &part_key(index)[..]
 }
 
-/// Removes the parts of entries after `judged` from a checkpoint that was copied. They are stored again when their entries are
-/// judged. But a restore or a recovery may have replaced those entries by then, and a later checkpoint would count the parts as staged.
+/// Removes the parts of entries after `judged` from a checkpoint that was copied. They are stored
+/// again when their entries are judged. But a restore or a recovery may have replaced those entries
+/// by then, and a later checkpoint would count the parts as staged.
 pub fn remove_later_parts(store: &Store, judged: LogIndex) -> Result<(), StorageError> {
     let mut batch = store.batch();
     for key in store.snapshot().checkpoint_keys().filter(|key| is_part_after(key, judged)) {
@@ -190,7 +208,9 @@ pub fn version_among(pieces: &[(Bytes, Bytes)]) -> Result<Option<Version>, Stora
 fn read_head(head: &[u8]) -> Result<Head, StorageError> {
     let head: Head = codec::decode(head).map_err(|_| damaged("the head"))?;
     match &head.rules {
-        Some(rules) if !SLOTS_LOG2.contains(&rules.slots_log2) => Err(damaged("the number of slots")),
+        Some(rules) if !SLOTS_LOG2.contains(&rules.slots_log2) => {
+            Err(damaged("the number of slots"))
+        }
         _ => Ok(head),
     }
 }
@@ -204,8 +224,8 @@ impl Head {
         self.rules.map(|rules| Version { epoch: rules.epoch, index: self.judged })
     }
 
-    /// The lowest index whose id is within the window. Outcomes are needed from the next index on. Pieces may contain
-    /// older ones, which are ignored.
+    /// The lowest index whose id is within the window. Outcomes are needed from the next index on.
+    /// Pieces may contain older ones, which are ignored.
     fn lowest(&self) -> LogIndex {
         let window = self.rules.as_ref().map_or(PIECE_INDEXES, |rules| rules.window);
         LogIndex(self.judged.0.saturating_sub(window))
@@ -238,7 +258,9 @@ impl Record<'_> {
             return Ok(Record::Marked(codec::decode(value).map_err(|_| damaged("the last mark"))?));
         }
         if key == CLEARED {
-            return Ok(Record::Cleared(codec::decode(value).map_err(|_| damaged("the last clear"))?));
+            return Ok(Record::Cleared(
+                codec::decode(value).map_err(|_| damaged("the last clear"))?,
+            ));
         }
         if key.starts_with(DATABASE) {
             return Ok(Record::Database(codec::decode(value).map_err(|_| damaged("a database"))?));
@@ -316,12 +338,15 @@ impl Verifier {
 /// Loads the newest checkpoint. Without one, returns the state before the first entry.
 pub fn load(snapshot: &Snapshot) -> Result<(VerdictState, Outcomes), StorageError> {
     let mut pieces = snapshot.checkpoint_pieces(&[]);
-    let Some(head) = pieces.next().transpose()? else { return Ok((VerdictState::new(), Outcomes::default())) };
+    let Some(head) = pieces.next().transpose()? else {
+        return Ok((VerdictState::new(), Outcomes::default()));
+    };
     let mut verifier = Verifier::default();
     verifier.add(&head.0, &head.1)?;
     let head = read_head(&head.1)?;
     let history = WriteHistory::new(head.rules.as_ref().map_or(0, |rules| 1 << rules.slots_log2));
-    let (mut outcomes, mut committed, mut staged) = (Outcomes::default(), Vec::new(), StagedParts::default());
+    let (mut outcomes, mut committed, mut staged) =
+        (Outcomes::default(), Vec::new(), StagedParts::default());
     let (lowest, window) = (head.lowest(), head.rules.as_ref().map(|rules| rules.window));
     let (mut marks, mut databases) = (history.marks(), Vec::new());
     for piece in pieces {
@@ -333,7 +358,10 @@ pub fn load(snapshot: &Snapshot) -> Result<(VerdictState, Outcomes), StorageErro
                 return Err(damaged("a chunk of the write history"));
             }
             Record::Log(piece) => {
-                let codes = (piece.first.0..).map(LogIndex).zip(piece.codes).filter(|(index, _)| *index > lowest);
+                let codes = (piece.first.0..)
+                    .map(LogIndex)
+                    .zip(piece.codes)
+                    .filter(|(index, _)| *index > lowest);
                 for (index, code) in codes {
                     if !outcomes.push_code(index, code, window) {
                         return Err(damaged("an outcome"));
@@ -344,8 +372,14 @@ pub fn load(snapshot: &Snapshot) -> Result<(VerdictState, Outcomes), StorageErro
             Record::Cleared(index) => marks.cleared = index,
             Record::Marked(index) => marks.marked = index,
             Record::Database(database) => databases.push(database),
-            Record::Part(index, owner, part) if index <= head.judged => staged.add(index, owner, part),
-            Record::Head(_) | Record::Slots { .. } | Record::Part(..) | Record::Hash(..) | Record::Time => {}
+            Record::Part(index, owner, part) if index <= head.judged => {
+                staged.add(index, owner, part)
+            }
+            Record::Head(_)
+            | Record::Slots { .. }
+            | Record::Part(..)
+            | Record::Hash(..)
+            | Record::Time => {}
         }
     }
     let hash = verifier.finish()?;
@@ -353,7 +387,8 @@ pub fn load(snapshot: &Snapshot) -> Result<(VerdictState, Outcomes), StorageErro
         return Err(damaged("the last outcome"));
     }
     history.set_marks(DatabaseId::DEFAULT, marks);
-    let mut verdicts = VerdictState::restore(head.judged, head.rules, history, databases, committed, staged, hash);
+    let mut verdicts =
+        VerdictState::restore(head.judged, head.rules, history, databases, committed, staged, hash);
     verdicts.set_known_from(outcomes.first());
     Ok((verdicts, outcomes))
 }
@@ -363,7 +398,10 @@ pub(super) fn part_key(index: LogIndex) -> Vec<u8> {
 }
 
 pub(super) fn index_of_part(key: &[u8]) -> Result<LogIndex, StorageError> {
-    let index = key.strip_prefix(PART).and_then(|index| index.try_into().ok()).ok_or_else(|| damaged("a key"))?;
+    let index = key
+        .strip_prefix(PART)
+        .and_then(|index| index.try_into().ok())
+        .ok_or_else(|| damaged("a key"))?;
     Ok(LogIndex(u64::from_be_bytes(index)))
 }
 

@@ -1,22 +1,25 @@
 //! Applies the rules of the [parent module](super) to one entry after another.
 //!
-//! Only committed commands change the state: their ids are added, and the write history notes their index for each
-//! access path of each fact that they write, whether or not that changes anything. All indexes count towards the window
-//! W, including those without data.
+//! Only committed commands change the state: their ids are added, and the write history notes their
+//! index for each access path of each fact that they write, whether or not that changes anything.
+//! All indexes count towards the window W, including those without data.
 //!
-//! A new epoch changes nothing but the epoch. The entries up to there are still in the log, so their writes and ids
-//! keep counting, and a transaction of the new epoch may have read, or got its id, before the epoch began. Only a recovery
-//! from views begins with a [blank state](super::checkpoint::write_blank).
+//! A new epoch changes nothing but the epoch. The entries up to there are still in the log, so
+//! their writes and ids keep counting, and a transaction of the new epoch may have read, or got its
+//! id, before the epoch began. Only a recovery from views begins with a [blank
+//! state](super::checkpoint::write_blank).
 
 use super::databases::{Databases, Record};
 use super::judged::{CommittedBulk, JudgeError, Judged, UnknownFormat, WrittenFacts};
 use super::parts::{Completeness, Owner, StagedPart, StagedParts, StoredParts};
-use super::write_history::{Hashes, Marks, SLOTS_PER_CHUNK, SlotSet, WriteHistory, hash_clear, hash_slot};
+use super::write_history::{
+    Hashes, Marks, SLOTS_PER_CHUNK, SlotSet, WriteHistory, hash_clear, hash_slot,
+};
 use beam_segments::Threads;
 use beam_store::{ClearedGraphs, Rules};
 use beam_wire::command::{
-    AccessPath, Bulk, Command, CommandError, FORMAT, Fence, GRAPH_READS_FORMAT, Genesis, LIMITS_FORMAT, RELEASE_FORMAT,
-    Rejection, Release, SPARING_FORMAT, Stamp, Transact, Verdict,
+    AccessPath, Bulk, Command, CommandError, FORMAT, Fence, GRAPH_READS_FORMAT, Genesis,
+    LIMITS_FORMAT, RELEASE_FORMAT, Rejection, Release, SPARING_FORMAT, Stamp, Transact, Verdict,
 };
 use beam_wire::database::{Catalog, Envelope, bare};
 use beam_wire::fact::GraphPattern;
@@ -60,7 +63,8 @@ impl Preamble {
 pub struct Decoded(Command, Vec<TermId>);
 
 impl Decoded {
-    /// Decodes a body, or returns none unless it is a command within the limits of all formats. This function depends on no state, so any thread may call it at any time.
+    /// Decodes a body, or returns none unless it is a command within the limits of all formats.
+    /// This function depends on no state, so any thread may call it at any time.
     pub fn of(body: &[u8]) -> Option<Decoded> {
         if Command::has_too_many_triple_terms(body) {
             return None;
@@ -110,7 +114,8 @@ impl VerdictState {
         }
     }
 
-    /// The state at `judged`, from a checkpoint. `hash` is that of history, databases, ids and staged parts.
+    /// The state at `judged`, from a checkpoint. `hash` is that of history, databases, ids and
+    /// staged parts.
     pub(super) fn restore(
         judged: LogIndex,
         rules: Option<Rules>,
@@ -124,11 +129,21 @@ impl VerdictState {
         let ids = committed.iter().map(|(index, id)| (*id, *index)).collect();
         let dirty = none_dirty(&history);
         let databases = Databases::new(history, records);
-        VerdictState { judged, rules, databases, dirty, ids, committed, staged, hash, ..VerdictState::new() }
+        VerdictState {
+            judged,
+            rules,
+            databases,
+            dirty,
+            ids,
+            committed,
+            staged,
+            hash,
+            ..VerdictState::new()
+        }
     }
 
-    /// Notes that nothing is known of the entries before an index. That is within the window only after a blank
-    /// checkpoint.
+    /// Notes that nothing is known of the entries before an index. That is within the window only
+    /// after a blank checkpoint.
     pub fn set_known_from(&mut self, index: LogIndex) {
         // Index 0 has no data.
         self.known_from = if index > LogIndex(1) { index } else { LogIndex(0) };
@@ -144,8 +159,8 @@ impl VerdictState {
         self.threads = threads;
     }
 
-    /// Fails if the format in force cannot be read. That happens when the data was copied from a view of a newer
-    /// program.
+    /// Fails if the format in force cannot be read. That happens when the data was copied from a
+    /// view of a newer program.
     pub fn check_format(&self) -> Result<(), UnknownFormat> {
         self.rules.as_ref().map_or(Ok(()), |rules| self.check_readable(self.judged, rules.format))
     }
@@ -185,7 +200,10 @@ impl VerdictState {
     }
 
     /// The ids that were committed after an index, oldest first.
-    pub fn committed_after(&self, index: LogIndex) -> impl Iterator<Item = &(LogIndex, TransactionId)> {
+    pub fn committed_after(
+        &self,
+        index: LogIndex,
+    ) -> impl Iterator<Item = &(LogIndex, TransactionId)> {
         let start = self.committed.partition_point(|(i, _)| *i <= index);
         self.committed.range(start..)
     }
@@ -221,7 +239,12 @@ impl VerdictState {
     ///
     /// # Panics
     /// If `index` does not follow the last one judged.
-    pub fn judge(&mut self, index: LogIndex, entry: &Entry, stored: &dyn StoredParts) -> Result<Judged, JudgeError> {
+    pub fn judge(
+        &mut self,
+        index: LogIndex,
+        entry: &Entry,
+        stored: &dyn StoredParts,
+    ) -> Result<Judged, JudgeError> {
         self.judge_decoded(index, entry, None, stored)
     }
 
@@ -254,10 +277,13 @@ impl VerdictState {
         let in_force = self.format_in_force();
         match Command::format_of(body) {
             Ok(format) if format <= in_force => {}
-            Ok(_) | Err(CommandError::Format { .. }) => return rejected(Rejection::FormatNotInForce),
+            Ok(_) | Err(CommandError::Format { .. }) => {
+                return rejected(Rejection::FormatNotInForce);
+            }
             Err(CommandError::Malformed(_)) => return rejected(Rejection::Malformed),
         }
-        // The body behind a stamp or an envelope names a format of its own. A program that cannot read that one finds it malformed.
+        // The body behind a stamp or an envelope names a format of its own. A program that cannot
+        // read that one finds it malformed.
         let is_too_new = |inner| Command::format_of(inner).is_ok_and(|format| format > in_force);
         if is_too_new(Stamp::strip(body)) || is_too_new(bare(body)) {
             return rejected(Rejection::Malformed);
@@ -270,15 +296,19 @@ impl VerdictState {
         if has_limits && decoded.is_none() && Command::has_too_many_triple_terms(body) {
             return rejected(Rejection::Malformed);
         }
-        // This program reads the format: otherwise it would have stopped when that was put in force.
-        let decoded =
-            decoded.map_or_else(|| Command::decode_with_ids(body), |Decoded(command, ids)| Ok((command, ids)));
+        // This program reads the format: otherwise it would have stopped when that was put in
+        // force.
+        let decoded = decoded.map_or_else(
+            || Command::decode_with_ids(body),
+            |Decoded(command, ids)| Ok((command, ids)),
+        );
         let Ok((command, ids)) = decoded else { return rejected(Rejection::Malformed) };
         match (command, &self.rules) {
             (Command::Genesis(_), Some(_)) => rejected(Rejection::SecondGenesis),
             (Command::Genesis(genesis), None) => Ok(self.initialize(index, genesis)?),
             (_, None) => rejected(Rejection::BeforeGenesis),
-            // Formats come one after the other. No program has ever judged anything else: it would have been too old.
+            // Formats come one after the other. No program has ever judged anything else: it would
+            // have been too old.
             (Command::Upgrade(format), Some(rules)) if format > rules.format.saturating_add(1) => {
                 rejected(Rejection::FormatNotInForce)
             }
@@ -290,7 +320,8 @@ impl VerdictState {
 
                 // Earlier writes have no graph hashes.
                 if before < GRAPH_READS_FORMAT {
-                    let databases = Vec::from_iter(self.catalog().live().map(|database| database.id));
+                    let databases =
+                        Vec::from_iter(self.catalog().live().map(|database| database.id));
                     for database in databases {
                         self.note_clear(database, index, &AccessPath::outdating_all());
                     }
@@ -298,8 +329,8 @@ impl VerdictState {
                 Ok(Judged::RulesChanged)
             }
             (Command::Begin(begin), Some(rules)) => {
-                // The log itself writes an epoch's first entry, with a higher epoch and the index before it. Anything
-                // else was proposed by a client.
+                // The log itself writes an epoch's first entry, with a higher epoch and the index
+                // before it. Anything else was proposed by a client.
                 if begin.epoch <= rules.epoch || begin.kept.next() != index {
                     return rejected(Rejection::WrongEpoch);
                 }
@@ -318,15 +349,20 @@ impl VerdictState {
                 if let Some(verdict) = self.refusal(index, rules, &bulk.transact, &target) {
                     return Ok(Judged::Refused(verdict));
                 }
-                match self.staged.complete(target.owner(bulk.transact.id), &bulk, stored, in_force)? {
+                match self.staged.complete(
+                    target.owner(bulk.transact.id),
+                    &bulk,
+                    stored,
+                    in_force,
+                )? {
                     Completeness::Missing => rejected(Rejection::PartMissing),
                     Completeness::Invalid => rejected(Rejection::Malformed),
                     Completeness::TooLarge if has_limits => rejected(Rejection::Malformed),
                     Completeness::TooLarge => Err(JudgeError::PartTooLarge),
                     Completeness::Evicted(parts) => Err(JudgeError::Evicted { parts }),
-                    Completeness::Complete { deletes } => {
-                        Ok(Judged::Bulk(Box::new(self.commit_bulk(index, bulk, ids, deletes, &target))))
-                    }
+                    Completeness::Complete { deletes } => Ok(Judged::Bulk(Box::new(
+                        self.commit_bulk(index, bulk, ids, deletes, &target),
+                    ))),
                 }
             }
             (command @ (Command::Part(_) | Command::Piece(_)), Some(rules)) => {
@@ -361,7 +397,13 @@ impl VerdictState {
     }
 
     /// The verdict on a transaction that is not committed; none if it is.
-    fn refusal(&self, index: LogIndex, rules: &Rules, transact: &Transact, target: &Preamble) -> Option<Verdict> {
+    fn refusal(
+        &self,
+        index: LogIndex,
+        rules: &Rules,
+        transact: &Transact,
+        target: &Preamble,
+    ) -> Option<Verdict> {
         let Transact { epoch, id, read_index, reads, .. } = transact;
         if *epoch != rules.epoch {
             return Some(Verdict::Rejected(Rejection::WrongEpoch));
@@ -377,23 +419,36 @@ impl VerdictState {
         let Envelope::In(database) = target.envelope else { return is_fenced(LogIndex(0)) };
         let history = self.history_of(database);
 
-        // A writer reads the key of its receipt to see that it is unused, which no clear can change.
+        // A writer reads the key of its receipt to see that it is unused, which no clear can
+        // change.
         let has_missed_clear = !reads.is_empty() && history.cleared() > *read_index;
-        let receipt =
-            if has_missed_clear && rules.format >= SPARING_FORMAT { Receipt::inserted_by(transact) } else { None };
+        let receipt = if has_missed_clear && rules.format >= SPARING_FORMAT {
+            Receipt::inserted_by(transact)
+        } else {
+            None
+        };
         let own_key = receipt.map(|[key, ..]| AccessPath::Subject(TermId::of(key)).hash());
-        let names_its_clears = |hash| rules.format >= GRAPH_READS_FORMAT && AccessPath::is_graph_hash(hash);
-        let written = reads.iter().map(|hash| match Some(*hash) == own_key || names_its_clears(*hash) {
-            true => history.last_single_write(*hash),
-            false => history.last_write(*hash),
-        });
+        let names_its_clears =
+            |hash| rules.format >= GRAPH_READS_FORMAT && AccessPath::is_graph_hash(hash);
+        let written =
+            reads.iter().map(|hash| match Some(*hash) == own_key || names_its_clears(*hash) {
+                true => history.last_single_write(*hash),
+                false => history.last_write(*hash),
+            });
         let seen = if is_planted(Bug::ConflictOffByOne) { read_index.next() } else { *read_index };
-        let conflict = written.into_iter().find(|with| *with > seen).map(|with| Verdict::Conflict { with });
+        let conflict =
+            written.into_iter().find(|with| *with > seen).map(|with| Verdict::Conflict { with });
         conflict.or(is_fenced(history.marks().marked))
     }
 
     /// The verdict on an entry whose transaction cannot be committed any more, or not yet.
-    fn id_refusal(&self, index: LogIndex, rules: &Rules, id: TransactionId, envelope: &Envelope) -> Option<Verdict> {
+    fn id_refusal(
+        &self,
+        index: LogIndex,
+        rules: &Rules,
+        id: TransactionId,
+        envelope: &Envelope,
+    ) -> Option<Verdict> {
         if id.born >= index {
             return Some(Verdict::Rejected(Rejection::BornAhead));
         }
@@ -408,7 +463,9 @@ impl VerdictState {
         }
 
         let is_allowed = match envelope {
-            Envelope::In(database) | Envelope::Drop(database) => self.catalog().has(*database, index),
+            Envelope::In(database) | Envelope::Drop(database) => {
+                self.catalog().has(*database, index)
+            }
             Envelope::Create(database, name) => self.catalog().can_create(*database, name),
         };
         (!is_allowed).then_some(FENCED)
@@ -422,9 +479,17 @@ impl VerdictState {
         }
     }
 
-    fn commit_transact(&mut self, index: LogIndex, transact: Transact, ids: Vec<TermId>, target: &Preamble) -> Judged {
+    fn commit_transact(
+        &mut self,
+        index: LogIndex,
+        transact: Transact,
+        ids: Vec<TermId>,
+        target: &Preamble,
+    ) -> Judged {
         match &target.envelope {
-            Envelope::In(database) => Judged::Committed(*database, Box::new(self.commit(index, transact, ids, target))),
+            Envelope::In(database) => {
+                Judged::Committed(*database, Box::new(self.commit(index, transact, ids, target)))
+            }
             Envelope::Create(database, name) => {
                 self.databases.create(*database, name.clone(), index, &mut self.hash);
                 self.note_clear(*database, index, &AccessPath::outdating_all());
@@ -438,19 +503,32 @@ impl VerdictState {
                     self.drop_parts_in(*database);
                 }
                 // Unlike other clears, it spares no graph.
-                Judged::Bulk(Box::new(CommittedBulk { clears: vec![ClearedGraphs::All], ..committed }))
+                Judged::Bulk(Box::new(CommittedBulk {
+                    clears: vec![ClearedGraphs::All],
+                    ..committed
+                }))
             }
         }
     }
 
     fn drop_parts_in(&mut self, database: DatabaseId) {
-        let owners = self.staged.transactions().map(|(owner, _)| *owner).filter(|owner| owner.database == database);
+        let owners = self
+            .staged
+            .transactions()
+            .map(|(owner, _)| *owner)
+            .filter(|owner| owner.database == database);
         for owner in Vec::from_iter(owners) {
             self.hash -= self.staged.drop_of(&owner);
         }
     }
 
-    fn commit(&mut self, index: LogIndex, transact: Transact, ids: Vec<TermId>, target: &Preamble) -> WrittenFacts {
+    fn commit(
+        &mut self,
+        index: LogIndex,
+        transact: Transact,
+        ids: Vec<TermId>,
+        target: &Preamble,
+    ) -> WrittenFacts {
         let Transact { id, terms, deletes, inserts, .. } = transact;
         let owner = target.owner(id);
         self.change_marks(owner.database, |marks| {
@@ -481,12 +559,20 @@ impl VerdictState {
         let owner = target.owner(transact.id);
         if !clears.is_empty() && !is_planted(Bug::ClearWithoutConflict) {
             self.change_marks(owner.database, |marks| marks.cleared = index);
-            clears.iter().for_each(|graphs| self.note_clear(owner.database, index, &AccessPath::cleared_by(*graphs)));
+            clears.iter().for_each(|graphs| {
+                self.note_clear(owner.database, index, &AccessPath::cleared_by(*graphs))
+            });
         }
 
         let format = self.format_in_force();
         let clears = clears.into_iter().map(|pattern| ClearedGraphs::of(pattern, format)).collect();
-        CommittedBulk { owner, clears, own: self.commit(index, transact, ids, target), parts, deletes }
+        CommittedBulk {
+            owner,
+            clears,
+            own: self.commit(index, transact, ids, target),
+            parts,
+            deletes,
+        }
     }
 
     fn change_marks(&mut self, database: DatabaseId, change: impl FnOnce(&mut Marks)) {
@@ -494,7 +580,8 @@ impl VerdictState {
         let mut after = before;
         change(&mut after);
         // A checkpoint has pieces of their own for these two marks of `default`.
-        if database.is_default() && (before.cleared, before.marked) != (after.cleared, after.marked) {
+        if database.is_default() && (before.cleared, before.marked) != (after.cleared, after.marked)
+        {
             self.hash -= hash_clear(before.cleared);
             self.hash -= hash_mark(before.marked);
             self.hash += hash_clear(after.cleared);
@@ -540,14 +627,21 @@ impl VerdictState {
     /// Notes the graph hashes of a clear, if the format has those.
     fn note_clear(&mut self, database: DatabaseId, index: LogIndex, hashes: &[u64]) {
         if self.format_in_force() >= GRAPH_READS_FORMAT {
-            let change = self.note_hashes(&self.history_of(database), index, hashes.iter().copied());
+            let change =
+                self.note_hashes(&self.history_of(database), index, hashes.iter().copied());
             self.hash += change;
         }
     }
 
-    /// Returns what must be added to the hash of the state. For all writes of an entry, that sum does not depend on their order.
+    /// Returns what must be added to the hash of the state. For all writes of an entry, that sum
+    /// does not depend on their order.
     #[must_use]
-    fn note_hashes(&self, history: &WriteHistory, index: LogIndex, hashes: impl Iterator<Item = u64>) -> SetHash {
+    fn note_hashes(
+        &self,
+        history: &WriteHistory,
+        index: LogIndex,
+        hashes: impl Iterator<Item = u64>,
+    ) -> SetHash {
         let mut change = SetHash::default();
         for (slot, before) in hashes.filter_map(|hash| history.write(hash, index)) {
             let is_dirty = &self.dirty[slot / SLOTS_PER_CHUNK];
@@ -560,7 +654,8 @@ impl VerdictState {
         change
     }
 
-    /// Drops ids and parts that are older than the window: a transaction that uses them again is expired anyway.
+    /// Drops ids and parts that are older than the window: a transaction that uses them again is
+    /// expired anyway.
     fn drop_expired(&mut self) {
         let Some(rules) = &self.rules else { return };
         let first = self.judged.0.saturating_sub(rules.window);
@@ -579,9 +674,13 @@ fn none_dirty(history: &WriteHistory) -> Vec<AtomicBool> {
     (0..history.chunks()).map(|_| AtomicBool::new(false)).collect()
 }
 
-/// The hash of a committed id: of the byte 4, `born`, `random` and the index of the commit, all big-endian.
+/// The hash of a committed id: of the byte 4, `born`, `random` and the index of the commit, all
+/// big-endian.
 pub(super) fn hash_id(id: &TransactionId, index: LogIndex) -> SetHash {
-    SetHash::of(&[&[4], &id.born.0.to_be_bytes()[..], &id.random.to_be_bytes(), &index.0.to_be_bytes()].concat())
+    SetHash::of(
+        &[&[4], &id.born.0.to_be_bytes()[..], &id.random.to_be_bytes(), &index.0.to_be_bytes()]
+            .concat(),
+    )
 }
 
 /// The hash of the last marked commit.

@@ -3,7 +3,9 @@
 use super::parts::Owner;
 use super::write_history::Hashes;
 use beam_store::{ClearedGraphs, StorageError};
-use beam_wire::command::{AccessPath, BULK_FORMAT, FactRef, LIMITS_FORMAT, NewEpoch, Part, Verdict};
+use beam_wire::command::{
+    AccessPath, BULK_FORMAT, FactRef, LIMITS_FORMAT, NewEpoch, Part, Verdict,
+};
 use beam_wire::internal::AccessPathInternals;
 use beam_wire::{DatabaseId, Fact, LogIndex, Point, Term, TermId};
 use std::collections::BTreeSet;
@@ -21,9 +23,11 @@ pub enum Judged {
     EpochBegan(NewEpoch),
     /// The transaction is committed, and must be applied to its database.
     Committed(DatabaseId, Box<WrittenFacts>),
-    /// A part of a large transaction. Its body must be stored, or evicted. What it would write is known unless it is a piece.
+    /// A part of a large transaction. Its body must be stored, or evicted. What it would write is
+    /// known unless it is a piece.
     Staged(Owner, Option<Box<WrittenFacts>>),
-    /// The large transaction is committed, and must be applied. The writes of its parts are not in the history yet.
+    /// The large transaction is committed, and must be applied. The writes of its parts are not in
+    /// the history yet.
     Bulk(Box<CommittedBulk>),
 }
 
@@ -65,7 +69,8 @@ impl WrittenFacts {
             self.points.push(id.point());
             self.ids.len() as u32 - 1
         };
-        let [subject, predicate, object] = [fact.subject, fact.predicate, fact.object].map(&mut position);
+        let [subject, predicate, object] =
+            [fact.subject, fact.predicate, fact.object].map(&mut position);
         let graph = (fact.graph != TermId::DEFAULT_GRAPH).then(|| position(fact.graph));
         self.deletes.push(FactRef { subject, predicate, object, graph });
     }
@@ -75,8 +80,14 @@ impl WrittenFacts {
         self.deletes.chunks(facts).chain(self.inserts.chunks(facts))
     }
 
-    /// Calls `each` with the hashes of the access paths of some of its facts, so many at a time that their slots fit the processor's cache.
-    pub(super) fn for_access_paths(&self, facts: &[FactRef], kind: Hashes, mut each: impl FnMut(&[u64])) {
+    /// Calls `each` with the hashes of the access paths of some of its facts, so many at a time
+    /// that their slots fit the processor's cache.
+    pub(super) fn for_access_paths(
+        &self,
+        facts: &[FactRef],
+        kind: Hashes,
+        mut each: impl FnMut(&[u64]),
+    ) {
         let default_graph = TermId::DEFAULT_GRAPH.point();
         let point = |term: u32| self.points[term as usize];
         let mut hashes = Vec::new();
@@ -110,12 +121,12 @@ pub struct CommittedBulk {
     pub deletes: bool,
 }
 
-/// An entry puts a command format in force that this program cannot read. The view must stop, because it could misread
-/// what follows.
+/// An entry puts a command format in force that this program cannot read. The view must stop,
+/// because it could misread what follows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "entry {index} puts command format {format} in force, and this version of Beam reads formats up to {reads}: \
-     install a newer beam on this node; its data is kept"
+    "entry {index} puts command format {format} in force, and this version of Beam reads formats \
+     up to {reads}: install a newer beam on this node; its data is kept"
 )]
 pub struct UnknownFormat {
     /// The entry.

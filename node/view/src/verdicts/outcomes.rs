@@ -30,7 +30,8 @@ impl Outcomes {
         assert!(self.push_code(index, outcome.code(), window), "outcomes are added in order");
     }
 
-    /// Adds an outcome from a checkpoint. Returns false if it is not that of the next index, or the code is invalid.
+    /// Adds an outcome from a checkpoint. Returns false if it is not that of the next index, or the
+    /// code is invalid.
     #[must_use]
     pub fn push_code(&mut self, index: LogIndex, code: u64, window: Option<u64>) -> bool {
         if self.codes.is_empty() {
@@ -64,7 +65,8 @@ impl Outcomes {
 }
 
 impl Outcome {
-    /// The stored form: the kind in the highest four bits, an index or a reason in the rest. The codes never change.
+    /// The stored form: the kind in the highest four bits, an index or a reason in the rest. The
+    /// codes never change.
     fn code(self) -> u64 {
         let (kind, rest) = match self {
             Outcome::Skip => (0, 0),
@@ -86,7 +88,9 @@ impl Outcome {
             2 => Outcome::Judged(Verdict::Conflict { with: index }),
             3 => Outcome::Judged(Verdict::Duplicate { of: index }),
             4 => Outcome::Judged(Verdict::Expired),
-            5 => Outcome::Judged(Verdict::Rejected(REASONS.into_iter().find(|r| reason(*r) == index.0)?)),
+            5 => Outcome::Judged(Verdict::Rejected(
+                REASONS.into_iter().find(|r| reason(*r) == index.0)?,
+            )),
             _ => return None,
         })
     }
@@ -153,7 +157,11 @@ mod tests {
     fn outcomes_outside_the_window_are_dropped() {
         let mut outcomes = Outcomes::default();
         for i in 7..=20 {
-            outcomes.push(LogIndex(i), Outcome::Judged(Verdict::Duplicate { of: LogIndex(i - 1) }), Some(3));
+            outcomes.push(
+                LogIndex(i),
+                Outcome::Judged(Verdict::Duplicate { of: LogIndex(i - 1) }),
+                Some(3),
+            );
         }
         let of = |i| Some(Outcome::Judged(Verdict::Duplicate { of: LogIndex(i) }));
         let found = [17, 18, 19, 20, 21].map(|i| outcomes.get(LogIndex(i)));

@@ -1,10 +1,14 @@
-//! Parts of large transactions, from their entries until the transaction is committed or released, or its id expires.
+//! Parts of large transactions, from their entries until the transaction is committed or released,
+//! or its id expires.
 //!
-//! Their bodies are stored with the verdict checkpoint, so that they are copied and backed up with it. Here are only their indexes.
-//! A body for which the disk has no room is [evicted](super::evict).
+//! Their bodies are stored with the verdict checkpoint, so that they are copied and backed up with
+//! it. Here are only their indexes. A body for which the disk has no room is
+//! [evicted](super::evict).
 
 use beam_store::StorageError;
-use beam_wire::command::{BULK_FORMAT, Bulk, Command, LIMITS_FORMAT, LONG_FACTS_FORMAT, Part, pieces_max};
+use beam_wire::command::{
+    BULK_FORMAT, Bulk, Command, LIMITS_FORMAT, LONG_FACTS_FORMAT, Part, pieces_max,
+};
 use beam_wire::database::Envelope;
 use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::message::space::Uncommitted;
@@ -35,7 +39,8 @@ pub struct Owner {
 pub struct StagedParts {
     /// Ordered by the age of the ids.
     parts: BTreeMap<(Owner, LogIndex), StagedPart>,
-    /// The same by transaction. An evicted part counts as the largest entry, because its size is not stored.
+    /// The same by transaction. An evicted part counts as the largest entry, because its size is
+    /// not stored.
     transactions: BTreeMap<Owner, Uncommitted>,
     /// The entries of those that are evicted.
     evicted: BTreeSet<LogIndex>,
@@ -69,8 +74,14 @@ impl StagedPart {
         let owner = Owner { id, database: Envelope::of(body).database() };
         let body = blake3::hash(body);
         let hash = SetHash::of(
-            &[&[5], &index.0.to_be_bytes()[..], &id.born.0.to_be_bytes(), &id.random.to_be_bytes(), body.as_bytes()]
-                .concat(),
+            &[
+                &[5],
+                &index.0.to_be_bytes()[..],
+                &id.born.0.to_be_bytes(),
+                &id.random.to_be_bytes(),
+                body.as_bytes(),
+            ]
+            .concat(),
         );
         Some((owner, StagedPart { piece, deletes, hash, stored_bytes }))
     }
@@ -79,14 +90,17 @@ impl StagedPart {
     pub fn read(index: LogIndex, stored: &[u8]) -> Result<(Owner, StagedPart), StorageError> {
         let read = match stored.strip_prefix(STUB) {
             Some(stub) => StagedPart::of_stub(stub),
-            None => Command::decode(stored).ok().and_then(|command| StagedPart::of(index, &command, stored)),
+            None => Command::decode(stored)
+                .ok()
+                .and_then(|command| StagedPart::of(index, &command, stored)),
         };
         read.ok_or_else(|| StorageError::Damaged(format!("the part in entry {index} is invalid")))
     }
 
     fn of_stub(stub: &[u8]) -> Option<(Owner, StagedPart)> {
         let ((id, piece, deletes, hash), rest) = codec::take(stub).ok()?;
-        let database = if rest.is_empty() { DatabaseId::DEFAULT } else { codec::decode(rest).ok()? };
+        let database =
+            if rest.is_empty() { DatabaseId::DEFAULT } else { codec::decode(rest).ok()? };
         Some((Owner { id, database }, StagedPart { piece, deletes, hash, stored_bytes: 0 }))
     }
 
@@ -142,8 +156,8 @@ impl StagedParts {
         Some(part.stub(&owner))
     }
 
-    /// Whether all parts of a transaction are here and complete. Pieces are read and put together, because only then it shows
-    /// whether they are a valid part.
+    /// Whether all parts of a transaction are here and complete. Pieces are read and put together,
+    /// because only then it shows whether they are a valid part.
     pub fn complete(
         &self,
         owner: Owner,
@@ -151,11 +165,14 @@ impl StagedParts {
         stored: &dyn StoredParts,
         in_force: u16,
     ) -> Result<Completeness, StorageError> {
-        let is_evicted = |at: &LogIndex| self.parts.get(&(owner, *at)).is_some_and(StagedPart::is_evicted);
+        let is_evicted =
+            |at: &LogIndex| self.parts.get(&(owner, *at)).is_some_and(StagedPart::is_evicted);
         let evicted: BTreeSet<LogIndex> = bulk.entries().filter(is_evicted).collect();
         let mut deletes = !bulk.transact.deletes.is_empty();
         for entries in &bulk.parts {
-            let Some(parts) = entries.iter().map(|at| self.parts.get(&(owner, *at))).collect::<Option<Vec<_>>>() else {
+            let Some(parts) =
+                entries.iter().map(|at| self.parts.get(&(owner, *at))).collect::<Option<Vec<_>>>()
+            else {
                 return Ok(Completeness::Missing);
             };
             deletes |= parts.iter().any(|part| part.deletes);
@@ -171,7 +188,11 @@ impl StagedParts {
                 Joined::TooLarge => return Ok(Completeness::TooLarge),
             }
         }
-        Ok(if evicted.is_empty() { Completeness::Complete { deletes } } else { Completeness::Evicted(evicted) })
+        Ok(if evicted.is_empty() {
+            Completeness::Complete { deletes }
+        } else {
+            Completeness::Evicted(evicted)
+        })
     }
 
     /// Drops the parts of a transaction. Returns their hashes.
@@ -222,7 +243,11 @@ impl StagedParts {
 
     /// The transactions that have evicted parts.
     pub fn with_evicted(&self) -> BTreeSet<Owner> {
-        self.parts.iter().filter(|(_, part)| part.is_evicted()).map(|((owner, _), _)| *owner).collect()
+        self.parts
+            .iter()
+            .filter(|(_, part)| part.is_evicted())
+            .map(|((owner, _), _)| *owner)
+            .collect()
     }
 
     /// The first entry whose part is evicted.
@@ -283,8 +308,8 @@ pub fn joined_bytes_max(format: u16) -> usize {
     pieces_max(format) * BODY_BYTES_MAX
 }
 
-/// Reads a part from one entry, or from those of its pieces. From [`LIMITS_FORMAT`] on, pieces are invalid if their part exceeds a
-/// limit for which api nodes would refuse it as one entry.
+/// Reads a part from one entry, or from those of its pieces. From [`LIMITS_FORMAT`] on, pieces are
+/// invalid if their part exceeds a limit for which api nodes would refuse it as one entry.
 pub fn read_part(
     id: TransactionId,
     entries: &[LogIndex],
@@ -304,7 +329,9 @@ pub fn read_part(
             Ok((Command::Part(part), ids)) if entries.len() == 1 && part.id == id => {
                 return Ok(Joined::Part(part, ids));
             }
-            Ok((Command::Piece(piece), _)) if pieces.len() + piece.bytes.len() > joined_bytes_max(in_force) => {
+            Ok((Command::Piece(piece), _))
+                if pieces.len() + piece.bytes.len() > joined_bytes_max(in_force) =>
+            {
                 return Ok(Joined::TooLarge);
             }
             Ok((Command::Piece(piece), _)) => pieces.extend_from_slice(&piece.bytes),
@@ -312,7 +339,8 @@ pub fn read_part(
         }
     }
 
-    // To a program without long facts, every part of a format above 2 is invalid. So it must be to this one, while such programs run.
+    // To a program without long facts, every part of a format above 2 is invalid. So it must be to
+    // this one, while such programs run.
     let newest = if in_force < LONG_FACTS_FORMAT { BULK_FORMAT } else { LONG_FACTS_FORMAT };
     let Some(format) = Command::format_of(&pieces).ok().filter(|format| *format <= newest) else {
         return Ok(Joined::Invalid);
@@ -344,14 +372,16 @@ mod tests {
 
     fn part_with(text_bytes: usize) -> Part {
         let (mut part, iri) = (PartBuilder::new(), Term::Iri("x:a".into()));
-        part.add_terms(true, &[iri.clone(), iri, Term::string("x".repeat(text_bytes))], None).unwrap();
+        part.add_terms(true, &[iri.clone(), iri, Term::string("x".repeat(text_bytes))], None)
+            .unwrap();
         part.build(ID)
     }
 
     /// Whether some entries hold a valid part under the formats 2, 3 and 4.
     fn validity(bodies: Vec<Bytes>) -> [bool; 3] {
         let entries = Vec::from_iter((0..bodies.len() as u64).map(LogIndex));
-        let read = |in_force| read_part(ID, &entries, &bodies, Reading::ToJudge { in_force }).unwrap();
+        let read =
+            |in_force| read_part(ID, &entries, &bodies, Reading::ToJudge { in_force }).unwrap();
         [2, 3, 4].map(|in_force| matches!(read(in_force), Joined::Part(..)))
     }
 
@@ -360,7 +390,11 @@ mod tests {
         let as_piece = |bytes| vec![Command::Piece(Piece { id: ID, bytes }).encode()];
         let long = part_with(SHORT_FACT_BYTES_MAX);
         assert_eq!(validity(long.clone().into_bodies()), [false, false, true]);
-        assert_eq!(validity(as_piece(Command::Part(long).encode())), [true, false, false], "it is in format 2");
+        assert_eq!(
+            validity(as_piece(Command::Part(long).encode())),
+            [true, false, false],
+            "it is in format 2"
+        );
 
         let short = Command::Part(part_with(100)).encode();
         assert_eq!(validity(as_piece(short.clone())), [true; 3]);

@@ -13,14 +13,15 @@ use beam_wire::{Epoch, Fact, LogIndex, TermId, TransactionId};
 use bytes::Bytes;
 use std::error::Error;
 
-/// Runs each story in `stories/`: entries of a log above `---`, the index and verdict of each below.
-/// `UPDATE_GOLDENFILES=1` writes the verdicts into the files.
+/// Runs each story in `stories/`: entries of a log above `---`, the index and verdict of each
+/// below. `UPDATE_GOLDENFILES=1` writes the verdicts into the files.
 #[test]
 fn stories() {
     stories::run("src/verdicts/stories", 5, Log::default);
 }
 
-/// The commands of the stories. An entry with the tag `[try]` is judged as the next one, but not added to the log.
+/// The commands of the stories. An entry with the tag `[try]` is judged as the next one, but not
+/// added to the log.
 #[derive(goldenscript::Command)]
 enum Event {
     /// Entries without data, up to an index: `skip 13`.
@@ -32,9 +33,9 @@ enum Event {
         #[arg(key)]
         format: Option<u16>,
     },
-    /// A transaction that inserts one fact of a subject: `write 5 born=12 random=99 read_index=13 reads=6 epoch=1`.
-    /// `born` and `random` are its id. `reads` is another subject that it has read. Without `read_index`, it has read
-    /// at `born`.
+    /// A transaction that inserts one fact of a subject: `write 5 born=12 random=99 read_index=13
+    /// reads=6 epoch=1`. `born` and `random` are its id. `reads` is another subject that it has
+    /// read. Without `read_index`, it has read at `born`.
     Write {
         subject: u64,
         #[arg(key)]
@@ -68,18 +69,33 @@ impl Event {
             Event::Skip(_) => Entry::Skip,
             Event::Genesis { window, format } => {
                 let (cluster, epoch, format) = (model::cluster(), Epoch(1), format.unwrap_or(1));
-                model::command(Command::Genesis(Genesis { cluster, epoch, format, slots_log2: 10, window }))
+                model::command(Command::Genesis(Genesis {
+                    cluster,
+                    epoch,
+                    format,
+                    slots_log2: 10,
+                    window,
+                }))
             }
             Event::Write { subject, born, random, read_index, reads, epoch } => {
-                let reads = reads.map(|subject| AccessPath::Subject(TermId::of(&term('s', subject))).hash());
+                let reads = reads
+                    .map(|subject| AccessPath::Subject(TermId::of(&term('s', subject))).hash());
                 let attempt = write(subject, born, random.unwrap_or(1));
                 let read_index = read_index.unwrap_or(born);
-                Attempt { read_index, reads: reads.into_iter().collect(), epoch: epoch.unwrap_or(1), ..attempt }.entry()
+                Attempt {
+                    read_index,
+                    reads: reads.into_iter().collect(),
+                    epoch: epoch.unwrap_or(1),
+                    ..attempt
+                }
+                .entry()
             }
             Event::Epoch { epoch, kept } => model::begin(epoch, kept),
             Event::Upgrade(format) => model::command(Command::Upgrade(format)),
             Event::Marked(format) => {
-                let Entry::Data { body, .. } = write(7, 1, 7).entry() else { unreachable!("transactions have data") };
+                let Entry::Data { body, .. } = write(7, 1, 7).entry() else {
+                    unreachable!("transactions have data")
+                };
                 let mut body = body.to_vec();
                 body[..2].copy_from_slice(&format.to_le_bytes());
                 model::entry(body)
@@ -97,7 +113,11 @@ struct Log {
 impl goldenscript::Runner for Log {
     type Command = Event;
 
-    fn run(&mut self, event: &Event, context: &goldenscript::Context) -> Result<String, Box<dyn Error>> {
+    fn run(
+        &mut self,
+        event: &Event,
+        context: &goldenscript::Context,
+    ) -> Result<String, Box<dyn Error>> {
         if let Event::Skip(until) = event {
             self.entries.resize(*until as usize, Entry::Skip);
             return Ok(String::new());
@@ -174,10 +194,18 @@ fn a_write_conflicts_with_reads_of_every_access_path_of_its_facts() {
             let mut next = |entry: &Entry| verdict(&mut state, entry).unwrap();
             let mut writer = Attempt { inserts: Vec::new(), ..write(1, 1, 1) };
             if deleted { &mut writer.deletes } else { &mut writer.inserts }.push(quad.clone());
-            let reader = |random, read_index| Attempt { read_index, reads: vec![path.hash()], ..write(2, 1, random) };
+            let reader = |random, read_index| Attempt {
+                read_index,
+                reads: vec![path.hash()],
+                ..write(2, 1, random)
+            };
             assert_eq!(next(&model::genesis(10)), Some(Verdict::Committed));
             assert_eq!(next(&writer.entry()), Some(Verdict::Committed));
-            assert_eq!(next(&reader(2, 1).entry()), Some(Verdict::Conflict { with: LogIndex(2) }), "{path:?}");
+            assert_eq!(
+                next(&reader(2, 1).entry()),
+                Some(Verdict::Conflict { with: LogIndex(2) }),
+                "{path:?}"
+            );
             assert_eq!(next(&reader(3, 2).entry()), Some(Verdict::Committed), "{path:?}");
         }
     }
@@ -188,7 +216,8 @@ fn a_write_conflicts_with_reads_of_every_access_path_of_its_facts() {
 fn the_write_history_is_the_same_with_any_number_of_threads() {
     let large_write = |number: u64| {
         let quad = |i: u64| ([term('s', number * i % 97), term('p', i % 5), term('o', i)], None);
-        let (deletes, inserts) = ((0..number).map(quad).collect(), (number..200 - 4 * number).map(quad).collect());
+        let (deletes, inserts) =
+            ((0..number).map(quad).collect(), (number..200 - 4 * number).map(quad).collect());
         Attempt { deletes, inserts, ..write(0, number, number.into()) }.entry()
     };
     let states_with = |threads: Threads| {
@@ -228,9 +257,16 @@ fn ids_outside_the_window_are_dropped() {
 fn a_newer_format_stops_the_view() {
     let genesis = |format| {
         let (cluster, epoch) = (model::cluster(), Epoch(1));
-        model::command(Command::Genesis(Genesis { cluster, epoch, format, slots_log2: 10, window: 10 }))
+        model::command(Command::Genesis(Genesis {
+            cluster,
+            epoch,
+            format,
+            slots_log2: 10,
+            window: 10,
+        }))
     };
-    let unknown = |index| UnknownFormat { index: LogIndex(index), format: FORMAT + 1, reads: FORMAT };
+    let unknown =
+        |index| UnknownFormat { index: LogIndex(index), format: FORMAT + 1, reads: FORMAT };
     let mut state = VerdictState::new();
     assert_eq!(verdict(&mut state, &genesis(FORMAT)), Ok(Some(Verdict::Committed)));
     assert_eq!(verdict(&mut state, &model::command(Command::Upgrade(FORMAT + 1))), Err(unknown(2)));

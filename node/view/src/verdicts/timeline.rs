@@ -1,7 +1,8 @@
 //! The timeline: a sparse table from the time of the log to its indexes.
 //!
-//! It has a [`Mark`] for the first entry of each second in which an entry was stamped. A stamp that is not later than the newest mark
-//! makes none, so the table ascends in both columns even if clocks do not. It follows from the log alone, and is saved with the
+//! It has a [`Mark`] for the first entry of each second in which an entry was stamped. A stamp that
+//! is not later than the newest mark makes none, so the table ascends in both columns even if
+//! clocks do not. It follows from the log alone, and is saved with the
 //! [checkpoint](super::checkpoint).
 //!
 //! ```text
@@ -50,7 +51,9 @@ impl Timeline {
     /// The marks on both sides of a place, of those up to an index.
     pub fn around(&self, key: MarkKey, until: LogIndex) -> Marks {
         let count = self.marks.partition_point(|mark| mark.index <= until);
-        let Some(newest) = count.checked_sub(1).map(|last| self.marks[last]) else { return Marks::default() };
+        let Some(newest) = count.checked_sub(1).map(|last| self.marks[last]) else {
+            return Marks::default();
+        };
         let is_at_or_before = |mark: &Mark| match key {
             MarkKey::Index(index) => mark.index <= index,
             MarkKey::Time(time) => mark.time <= time,
@@ -69,14 +72,20 @@ impl Timeline {
         while let Some(number) = self.marks.get(next).map(piece_of) {
             let first = self.marks.partition_point(|mark| piece_of(mark) < number);
             next = self.marks.partition_point(|mark| piece_of(mark) <= number);
-            batch.put_checkpoint_piece(&key(number), &codec::encode(&Vec::from_iter(self.marks.range(first..next))));
+            batch.put_checkpoint_piece(
+                &key(number),
+                &codec::encode(&Vec::from_iter(self.marks.range(first..next))),
+            );
         }
     }
 
-    /// Removes the pieces that neither a readable version needs, nor a time that is younger than `kept`.
+    /// Removes the pieces that neither a readable version needs, nor a time that is younger than
+    /// `kept`.
     pub fn forget(&mut self, batch: &mut Batch<'_>, oldest: LogIndex, kept: Duration) {
-        let piece_at = |key| self.around(key, LogIndex(u64::MAX)).before.as_ref().map_or(0, piece_of);
-        let first = piece_at(MarkKey::Index(oldest)).min(piece_at(MarkKey::AgeMs(kept.as_millis() as u64)));
+        let piece_at =
+            |key| self.around(key, LogIndex(u64::MAX)).before.as_ref().map_or(0, piece_of);
+        let first =
+            piece_at(MarkKey::Index(oldest)).min(piece_at(MarkKey::AgeMs(kept.as_millis() as u64)));
         while let Some(number) = self.marks.front().map(piece_of).filter(|number| *number < first) {
             batch.remove_checkpoint_piece(&key(number));
             self.marks.drain(..self.marks.partition_point(|mark| piece_of(mark) == number));
@@ -85,7 +94,8 @@ impl Timeline {
 }
 
 pub(super) fn read_piece(piece: &[u8]) -> Result<Vec<Mark>, StorageError> {
-    codec::decode(piece).map_err(|_| StorageError::Damaged("a piece of the timeline is invalid".into()))
+    codec::decode(piece)
+        .map_err(|_| StorageError::Damaged("a piece of the timeline is invalid".into()))
 }
 
 fn piece_of(mark: &Mark) -> u64 {
@@ -120,7 +130,11 @@ mod tests {
         ];
         for (key, until, expected) in cases {
             let Marks { before, after } = timeline.around(key, LogIndex(until));
-            assert_eq!((before.map(|mark| mark.index.0), after.map(|mark| mark.index.0)), expected, "{key:?}");
+            assert_eq!(
+                (before.map(|mark| mark.index.0), after.map(|mark| mark.index.0)),
+                expected,
+                "{key:?}"
+            );
         }
     }
 }

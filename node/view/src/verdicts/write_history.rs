@@ -9,16 +9,20 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, RwLock};
 
-/// For each hash of an access path, modulo the number of slots, the index of the last committed write.
+/// For each hash of an access path, modulo the number of slots, the index of the last committed
+/// write.
 ///
-/// Hashes that share a slot can cause false conflicts, never missed ones. It is a flat array because a write to that
-/// takes 11 ns, and to a hash map forty times as long. The writes of one entry are noted before those of the next. Readers
-/// may ask at any time whether something was written after the version that they read.
+/// Hashes that share a slot can cause false conflicts, never missed ones. It is a flat array
+/// because a write to that takes 11 ns, and to a hash map forty times as long. The writes of one
+/// entry are noted before those of the next. Readers may ask at any time whether something was
+/// written after the version that they read.
 ///
-/// A cleared graph may have had facts with any access path, so a clear counts as a write to every plain hash.
+/// A cleared graph may have had facts with any access path, so a clear counts as a write to every
+/// plain hash.
 ///
-/// This is the handle for one database. All databases share the slots, and each arranges them in its own way. No write counts as later
-/// than the last one to its database, so a quiet database has no conflicts, however much is written to the others.
+/// This is the handle for one database. All databases share the slots, and each arranges them in
+/// its own way. No write counts as later than the last one to its database, so a quiet database has
+/// no conflicts, however much is written to the others.
 #[derive(Clone)]
 pub struct WriteHistory {
     slots: Arc<[AtomicU64]>,
@@ -57,10 +61,13 @@ const POISONED: &str = "no holder of this lock panics";
 pub const SLOTS_PER_CHUNK: usize = 8192;
 
 impl WriteHistory {
-    /// The write history of `default`, to which nothing is written yet. `slots` is a power of two, or 0 before the genesis.
+    /// The write history of `default`, to which nothing is written yet. `slots` is a power of two,
+    /// or 0 before the genesis.
     pub fn new(slots: usize) -> WriteHistory {
-        let (database, slots) = (DatabaseId::DEFAULT, (0..slots).map(|_| AtomicU64::new(0)).collect());
-        let marks = Arc::new(SharedMarks { written: Marks::UNKNOWN.0.into(), ..SharedMarks::default() });
+        let (database, slots) =
+            (DatabaseId::DEFAULT, (0..slots).map(|_| AtomicU64::new(0)).collect());
+        let marks =
+            Arc::new(SharedMarks { written: Marks::UNKNOWN.0.into(), ..SharedMarks::default() });
         let all_marks = Arc::new(RwLock::new([(database, marks.clone())].into()));
         WriteHistory { slots, database, marks, all_marks }
     }
@@ -68,18 +75,28 @@ impl WriteHistory {
     /// The write history of a database; none unless the catalog has it.
     pub fn of(&self, database: DatabaseId) -> Option<WriteHistory> {
         let marks = self.all_marks.read().expect(POISONED).get(&database)?.clone();
-        Some(WriteHistory { slots: self.slots.clone(), database, marks, all_marks: self.all_marks.clone() })
+        Some(WriteHistory {
+            slots: self.slots.clone(),
+            database,
+            marks,
+            all_marks: self.all_marks.clone(),
+        })
     }
 
     /// The last commits to its database.
     pub fn marks(&self) -> Marks {
         let SharedMarks { written, cleared, marked } = &*self.marks;
-        let [written, cleared, marked] = [written, cleared, marked].map(|mark| LogIndex(mark.load(Ordering::Acquire)));
+        let [written, cleared, marked] =
+            [written, cleared, marked].map(|mark| LogIndex(mark.load(Ordering::Acquire)));
         Marks { written, cleared, marked }
     }
 
     /// Sets those of any database, and adds it if it is new.
-    pub(super) fn set_marks(&self, database: DatabaseId, Marks { written, cleared, marked }: Marks) {
+    pub(super) fn set_marks(
+        &self,
+        database: DatabaseId,
+        Marks { written, cleared, marked }: Marks,
+    ) {
         let mut all = self.all_marks.write().expect(POISONED);
         let marks = all.entry(database).or_default();
         marks.written.store(written.0, Ordering::Release);
@@ -107,17 +124,20 @@ impl WriteHistory {
         LogIndex(self.marks.cleared.load(Ordering::Acquire))
     }
 
-    /// Reads slots into the processor's cache. In such a short loop, it waits for many of them at once.
+    /// Reads slots into the processor's cache. In such a short loop, it waits for many of them at
+    /// once.
     pub(super) fn prefetch(&self, hashes: &[u64]) {
         let read = |hash: &u64| self.slots[self.slot(*hash)].load(Ordering::Relaxed);
         std::hint::black_box(hashes.iter().map(read).max());
     }
 
-    /// Returns the slot, and its index before this write. None if the entry has written that slot already, also on another thread.
+    /// Returns the slot, and its index before this write. None if the entry has written that slot
+    /// already, also on another thread.
     #[inline]
     pub(super) fn write(&self, hash: u64, index: LogIndex) -> Option<(usize, LogIndex)> {
         let slot = self.slot(hash);
-        // All facts of an entry share some slots. Threads that only read those do not take them out of each other's caches.
+        // All facts of an entry share some slots. Threads that only read those do not take them out
+        // of each other's caches.
         if self.slots[slot].load(Ordering::Relaxed) == index.0 {
             return None;
         }
@@ -149,8 +169,13 @@ impl WriteHistory {
 
     /// A chunk as a checkpoint stores it: little-endian indexes.
     pub fn chunk(&self, i: usize) -> Vec<u8> {
-        let slots = &self.slots[i * SLOTS_PER_CHUNK..self.slots.len().min((i + 1) * SLOTS_PER_CHUNK)];
-        slots.iter().map(|slot| slot.load(Ordering::Relaxed).to_le_bytes()).collect::<Vec<_>>().into_flattened()
+        let slots =
+            &self.slots[i * SLOTS_PER_CHUNK..self.slots.len().min((i + 1) * SLOTS_PER_CHUNK)];
+        slots
+            .iter()
+            .map(|slot| slot.load(Ordering::Relaxed).to_le_bytes())
+            .collect::<Vec<_>>()
+            .into_flattened()
     }
 
     /// Restores a stored chunk. Returns false if its number or length is wrong.
@@ -179,7 +204,11 @@ pub enum Hashes {
 impl Hashes {
     /// The kinds under which writes are noted in a command format.
     pub(super) fn of_format(format: u16) -> &'static [Hashes] {
-        if format >= GRAPH_READS_FORMAT { &[Hashes::Plain, Hashes::InGraph] } else { &[Hashes::Plain] }
+        if format >= GRAPH_READS_FORMAT {
+            &[Hashes::Plain, Hashes::InGraph]
+        } else {
+            &[Hashes::Plain]
+        }
     }
 }
 
@@ -207,15 +236,20 @@ impl SlotSet {
                     words[slot as usize / 64] |= 1 << (slot % 64);
                 }
             };
-            written.chunks(usize::MAX).for_each(|facts| written.for_access_paths(facts, kind, &mut add));
+            written
+                .chunks(usize::MAX)
+                .for_each(|facts| written.for_access_paths(facts, kind, &mut add));
         }
     }
 
     /// For each of its slots of a kind, a hash that has it.
     pub(super) fn iter(&self, kind: Hashes) -> impl Iterator<Item = u64> {
         (0u64..).zip(&self.words[kind as usize]).flat_map(|(number, word)| {
-            let without_lowest = std::iter::successors(Some(*word), |rest| Some(rest & rest.wrapping_sub(1)));
-            without_lowest.take_while(|rest| *rest != 0).map(move |rest| 64 * number + u64::from(rest.trailing_zeros()))
+            let without_lowest =
+                std::iter::successors(Some(*word), |rest| Some(rest & rest.wrapping_sub(1)));
+            without_lowest
+                .take_while(|rest| *rest != 0)
+                .map(move |rest| 64 * number + u64::from(rest.trailing_zeros()))
         })
     }
 }
@@ -227,7 +261,11 @@ pub(super) fn hash_slot(slot: usize, index: LogIndex) -> SetHash {
 
 /// The hash of the last clear.
 pub(super) fn hash_clear(index: LogIndex) -> SetHash {
-    if index == LogIndex(0) { SetHash::default() } else { SetHash::of(&[&[6], &index.0.to_be_bytes()[..]].concat()) }
+    if index == LogIndex(0) {
+        SetHash::default()
+    } else {
+        SetHash::of(&[&[6], &index.0.to_be_bytes()[..]].concat())
+    }
 }
 
 /// The hash of all slots in a stored chunk.

@@ -1,4 +1,5 @@
-//! A directory with a topology, the cluster that runs in it, and the documented commands that are typed there.
+//! A directory with a topology, the cluster that runs in it, and the documented commands that are
+//! typed there.
 
 use crate::inside;
 use beam_testbed::output::{succeeds, text};
@@ -50,7 +51,8 @@ impl Nodes {
         let released = TopologyBuilder::from(Topology::parse(TOPOLOGY, "topology.toml").unwrap());
         let mut builder = released.with(|topology| topology.nodes.retain(|node| self.has(node)));
         if self.spare_logs {
-            builder = builder.node("log-va-2", "va", &[Role::Log]).node("log-or-2", "or", &[Role::Log]);
+            builder =
+                builder.node("log-va-2", "va", &[Role::Log]).node("log-or-2", "or", &[Role::Log]);
         }
         builder.build_on_loopback().unwrap()
     }
@@ -74,7 +76,8 @@ impl Home {
 
     /// With the nodes of another topology, on ports that are free now.
     pub fn of_topology(file: &Path) -> Home {
-        let topology = Topology::parse(&std::fs::read_to_string(file).unwrap(), "topology.toml").unwrap();
+        let topology =
+            Topology::parse(&std::fs::read_to_string(file).unwrap(), "topology.toml").unwrap();
         let topology = TopologyBuilder::from(topology).build_on_loopback().unwrap();
         Home(beam_testbed::Home::new(env!("CARGO_BIN_EXE_beam-today"), &topology).unwrap())
     }
@@ -104,7 +107,11 @@ impl Home {
     pub fn take_data(&self, node: &str) {
         let part = if node.starts_with("log") { "log" } else { "view" };
         std::fs::create_dir_all(self.data_of(node)).unwrap();
-        std::fs::rename(inside(self.path(), "/var/lib/beam").join(part), self.data_of(node).join(part)).unwrap();
+        std::fs::rename(
+            inside(self.path(), "/var/lib/beam").join(part),
+            self.data_of(node).join(part),
+        )
+        .unwrap();
     }
 
     /// Runs a command that must succeed. Returns its stdout.
@@ -124,14 +131,17 @@ impl Home {
     /// Runs the documented commands of a stage, and compares their exit codes.
     pub fn run_documented(&self, stage: &str) {
         let token = Cell::new(None);
-        let lines = COMMANDS.lines().skip_while(|line| line.strip_prefix("@ ") != Some(stage)).skip(1);
         let lines =
-            lines.take_while(|line| !line.starts_with('@')).filter(|line| !line.is_empty() && !line.starts_with('#'));
+            COMMANDS.lines().skip_while(|line| line.strip_prefix("@ ") != Some(stage)).skip(1);
+        let lines = lines
+            .take_while(|line| !line.starts_with('@'))
+            .filter(|line| !line.is_empty() && !line.starts_with('#'));
         let mut count = 0;
         for line in lines {
             count += 1;
             let (expected, command) = line.split_once(" beam ").expect("EXIT beam ARGUMENTS");
-            let words: Vec<String> = words(command).into_iter().map(|word| self.localized(word, token.get())).collect();
+            let words: Vec<String> =
+                words(command).into_iter().map(|word| self.localized(word, token.get())).collect();
             let words: Vec<&str> = words.iter().map(String::as_str).collect();
             if expected == "runs" {
                 let mut process = Process::spawn(&mut self.command(&words)).unwrap();
@@ -139,10 +149,19 @@ impl Home {
                 process.stop().unwrap();
                 continue;
             }
-            // A survivor that has heard a leader within ten seconds may still be wrong about the majority.
-            let output =
-                if stage == "a lost majority" { self.run_until_success(&words).unwrap() } else { self.run(&words) };
-            assert_eq!(output.status.code(), expected.parse().ok(), "beam {command}: {}", text(&output));
+            // A survivor that has heard a leader within ten seconds may still be wrong about the
+            // majority.
+            let output = if stage == "a lost majority" {
+                self.run_until_success(&words).unwrap()
+            } else {
+                self.run(&words)
+            };
+            assert_eq!(
+                output.status.code(),
+                expected.parse().ok(),
+                "beam {command}: {}",
+                text(&output)
+            );
             let printed = text(&output);
             let after = printed.split("--apply ").nth(1).and_then(|rest| rest.get(..16));
             if let Some(printed) = after.and_then(|token| u64::from_str_radix(token, 16).ok()) {

@@ -1,5 +1,5 @@
-//! What was promised in commit a26f149 holds: its examples compile unchanged and succeed, its documented commands end as they
-//! did, and its data and backups open with the same content.
+//! What was promised in commit a26f149 holds: its examples compile unchanged and succeed, its
+//! documented commands end as they did, and its data and backups open with the same content.
 
 mod cluster;
 mod format4;
@@ -17,7 +17,8 @@ use cluster::{Home, Nodes};
 use std::path::Path;
 use std::process::Command;
 use stored::{
-    A26F149, CHECKSUMS, FENCES, FORMAT_2, FORMAT_3, JOURNAL, LAYOUT_3, RELEASED_99F5686, SEGMENTS, STAMPS, Sample,
+    A26F149, CHECKSUMS, FENCES, FORMAT_2, FORMAT_3, JOURNAL, LAYOUT_3, RELEASED_99F5686, SEGMENTS,
+    STAMPS, Sample,
 };
 
 const EXAMPLES: [(&str, &str); 6] = [
@@ -59,22 +60,35 @@ fn stored_data_opens_and_examples_and_commands_work_on_it() {
 
 #[test]
 fn stored_backups_restore_the_same_content() {
-    for (stage, copy, nodes) in
-        [("a backup of the database", "bk", &["log-va", "view-va-1a"][..]), ("a backup of the log", "lbk", &["log-va"])]
-    {
+    for (stage, copy, nodes) in [
+        ("a backup of the database", "bk", &["log-va", "view-va-1a"][..]),
+        ("a backup of the log", "lbk", &["log-va"]),
+    ] {
         let home = Home::new(Nodes::with_logs(&["log-va"]));
         A26F149.unpack("backup.tar.zst", &home.path().join("backup"));
         let kind = if copy == "bk" { "db" } else { "log" };
-        std::fs::rename(home.path().join("backup").join(copy), home.path().join("backup").join(kind)).unwrap();
+        std::fs::rename(
+            home.path().join("backup").join(copy),
+            home.path().join("backup").join(kind),
+        )
+        .unwrap();
         home.run_documented(stage);
-        // The documented commands run on different machines, so their data is in one directory here.
+        // The documented commands run on different machines, so their data is in one directory
+        // here.
         for node in nodes {
             home.take_data(node);
         }
         if copy == "bk" {
             // One view of every partition is needed.
             let (from, to) = (home.path().join("backup/db"), home.data_of("view-va-2a"));
-            home.succeeds(&["restore", from.to_str().unwrap(), "--node", "view-va-2a", "--data", to.to_str().unwrap()]);
+            home.succeeds(&[
+                "restore",
+                from.to_str().unwrap(),
+                "--node",
+                "view-va-2a",
+                "--data",
+                to.to_str().unwrap(),
+            ]);
         }
         let mut cluster = home.start();
         A26F149.assert_complete(&home, "latest");
@@ -111,7 +125,9 @@ fn stamped_data_opens_with_the_same_history() {
     STAMPS.unpack("beam-data.tar.zst", home.path());
     let mut cluster = home.start();
     STAMPS.assert_complete(&home, "latest");
-    let json = |text: &str| serde_json::from_str::<serde_json::Value>(text).unwrap()["transactions"].take();
+    let json = |text: &str| {
+        serde_json::from_str::<serde_json::Value>(text).unwrap()["transactions"].take()
+    };
     let stored = json(&std::fs::read_to_string(STAMPS.file("history.json")).unwrap());
     assert_eq!(json(&home.succeeds(&["history", "--json"])), stored);
     for (transaction, answer) in [(3, "true\n"), (2, "false\n"), (1, "true\n")] {
@@ -127,7 +143,9 @@ fn stored_shapes_still_hold() {
     let home = Home::new(Nodes::with_logs(&["log-va"]));
     FENCES.unpack("beam-data.tar.zst", home.path());
     let mut cluster = home.start();
-    let refusal = text(&home.command(&["update", "INSERT DATA { <urn:car> <urn:owner> 2 }"]).output().unwrap());
+    let refusal = text(
+        &home.command(&["update", "INSERT DATA { <urn:car> <urn:owner> 2 }"]).output().unwrap(),
+    );
     assert!(refusal.contains("must be at most 1"), "{refusal}");
     FENCES.assert_complete(&home, "latest");
     cluster.stop().unwrap();
@@ -171,7 +189,9 @@ fn data_of_99f5686_has_both_versions_before_and_after_it_is_converted() {
     home.succeeds(&["update", "INSERT DATA { GRAPH <urn:new> { <urn:s> <urn:p> 1 } }"]);
     home.succeeds(&["update", "DROP ALL"]);
     assert_both();
-    for view in ["va", "or", "ie"].into_iter().flat_map(|at| [1, 2].map(|part| format!("view-{at}-{part}"))) {
+    for view in
+        ["va", "or", "ie"].into_iter().flat_map(|at| [1, 2].map(|part| format!("view-{at}-{part}")))
+    {
         home.wait_until_converted(&view);
     }
     cluster.stop().unwrap();
@@ -208,12 +228,20 @@ fn restore(sample: Sample) -> Home {
     let backup = home.path().join("bk");
     for node in ["log-va", "view-va-1a", "view-va-2a"] {
         let data = home.data_of(node);
-        home.succeeds(&["restore", backup.to_str().unwrap(), "--node", node, "--data", data.to_str().unwrap()]);
+        home.succeeds(&[
+            "restore",
+            backup.to_str().unwrap(),
+            "--node",
+            node,
+            "--data",
+            data.to_str().unwrap(),
+        ]);
     }
     home
 }
 
-/// Restores the encrypted continuous backup `bucket` of a sample into a cluster of one node, and waits until that serves.
+/// Restores the encrypted continuous backup `bucket` of a sample into a cluster of one node, and
+/// waits until that serves.
 async fn restore_bucket(sample: Sample, key: &str, version: &str) -> Processes {
     let builder = TopologyBuilder::new(&["va"]).node("db", "va", &Role::ALL).partition(1, 1);
     let mut topology = builder.build_on_loopback().unwrap();

@@ -1,4 +1,5 @@
-//! Checks of what the samples of several releases have in common: a text index, a shape and a token.
+//! Checks of what the samples of several releases have in common: a text index, a shape and a
+//! token.
 
 use crate::cluster::Home;
 use beam_server::local::ports::free_address;
@@ -13,7 +14,11 @@ pub fn assert_index_and_shape_work(home: &beam_testbed::Home) {
     let found = succeeds(&home.run(&["query", search, "--format", "tsv"]));
     assert!(found.lines().any(|row| row == "<http://example.org/rex>"), "{found}");
 
-    fails(&home.run(&["update", "INSERT DATA { ex:rex rdfs:label 'Rex' }"]), 1, &["must be at most 1"]);
+    fails(
+        &home.run(&["update", "INSERT DATA { ex:rex rdfs:label 'Rex' }"]),
+        1,
+        &["must be at most 1"],
+    );
     succeeds(&home.run(&["update", "INSERT DATA { ex:fido a ex:Dog ; rdfs:label 'Fido' }"]));
 }
 
@@ -31,7 +36,8 @@ impl Gateway {
         let mut process = Process::spawn(&mut command).unwrap();
         process.wait_until("it listens", |output| output.contains(&address)).unwrap();
 
-        let secret = std::fs::read_to_string(home.path().join("secret.txt")).unwrap().trim().to_owned();
+        let secret =
+            std::fs::read_to_string(home.path().join("secret.txt")).unwrap().trim().to_owned();
         Gateway { _process: process, address, secret }
     }
 

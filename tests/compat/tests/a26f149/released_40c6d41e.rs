@@ -1,4 +1,5 @@
-//! The data directory and both backups of commit 40c6d41e open with their facts, their text index and their shape.
+//! The data directory and both backups of commit 40c6d41e open with their facts, their text index
+//! and their shape.
 
 use crate::cluster::Home;
 use crate::released::{Gateway, assert_index_and_shape_work};
@@ -16,7 +17,8 @@ fn the_data_opens_with_its_past_and_its_token() {
     sample.unpack("beam-data.tar.zst", home.path());
     let mut cluster = home.start();
 
-    // The past comes first: a write advances the time of the log, and the history ends by that time.
+    // The past comes first: a write advances the time of the log, and the history ends by that
+    // time.
     sample.assert_rows(&home, PAST, "past.tsv.zst");
     sample.assert_complete(&home, "1.37");
     Gateway::start(&home).assert_token_is_accepted();
@@ -33,9 +35,23 @@ fn assert_second_database_leaves_default_alone(sample: Sample, home: &Home) {
 
     // In `default`, the shape allows one label.
     let rex = "<http://example.org/rex>";
-    let labels = format!("{rex} a <http://example.org/Dog> ; <http://www.w3.org/2000/01/rdf-schema#label> 'a', 'b'");
-    home.succeeds(&["update", &format!("CLEAR ALL ; INSERT DATA {{ {labels} }}"), "--database", "shop"]);
-    let all = home.succeeds(&["query", "SELECT ?s { ?s ?p ?o }", "--format", "tsv", "--database", "shop"]);
+    let labels = format!(
+        "{rex} a <http://example.org/Dog> ; <http://www.w3.org/2000/01/rdf-schema#label> 'a', 'b'"
+    );
+    home.succeeds(&[
+        "update",
+        &format!("CLEAR ALL ; INSERT DATA {{ {labels} }}"),
+        "--database",
+        "shop",
+    ]);
+    let all = home.succeeds(&[
+        "query",
+        "SELECT ?s { ?s ?p ?o }",
+        "--format",
+        "tsv",
+        "--database",
+        "shop",
+    ]);
     assert_eq!(Vec::from_iter(all.lines()), ["?s", rex, rex, rex]);
 
     sample.assert_complete(home, "latest");

@@ -1,4 +1,5 @@
-//! The data directory and both backups of commit be7b15a6 open with both databases, their indexes, a shape and a receipt.
+//! The data directory and both backups of commit be7b15a6 open with both databases, their indexes,
+//! a shape and a receipt.
 
 use crate::cluster::Home;
 use crate::released::{Gateway, assert_index_and_shape_work};
@@ -16,7 +17,8 @@ fn the_data_opens_with_its_past_and_its_tokens() {
     sample.unpack("beam-data.tar.zst", home.path());
     let mut cluster = home.start();
 
-    // The past comes first: a write advances the time of the log, and the history ends by that time.
+    // The past comes first: a write advances the time of the log, and the history ends by that
+    // time.
     sample.assert_rows(&home, PAST, "past.tsv.zst");
     assert_content(sample, &home, "1.58");
 
@@ -52,10 +54,15 @@ async fn the_encrypted_continuous_backup_is_restored_to_two_versions() {
 fn assert_content(sample: Sample, home: &beam_testbed::Home, at: &str) {
     sample.assert_complete(home, at);
     sample.assert_rows_of(home, "shop", at, "shop.tsv.zst");
-    fails(&home.run(&["query", "ASK {}", "--database", "gone"]), 1, &["there is no database `gone`"]);
+    fails(
+        &home.run(&["query", "ASK {}", "--database", "gone"]),
+        1,
+        &["there is no database `gone`"],
+    );
 
     // The subject is the hash of the idempotency key `sample`.
-    let receipt = "ASK { GRAPH <urn:beam:config> { <urn:beam:key:753fded111b1e694a6a4fda03a91faeb> <urn:beam:receipt:1> ?text } }";
+    let receipt = "ASK { GRAPH <urn:beam:config> { \
+                   <urn:beam:key:753fded111b1e694a6a4fda03a91faeb> <urn:beam:receipt:1> ?text } }";
     assert_eq!(succeeds(&home.run(&["query", receipt])), "true\n");
 
     assert_shop_has_its_union_and_its_spatial_index(home);
@@ -63,7 +70,8 @@ fn assert_content(sample: Sample, home: &beam_testbed::Home, at: &str) {
 }
 
 fn assert_shop_has_its_union_and_its_spatial_index(home: &beam_testbed::Home) {
-    let in_shop = |arguments: &[&str]| succeeds(&home.run(&[arguments, &["--database", "shop"]].concat()));
+    let in_shop =
+        |arguments: &[&str]| succeeds(&home.run(&[arguments, &["--database", "shop"]].concat()));
     assert_eq!(in_shop(&["config", "get", "union-default-graph"]).trim(), "true");
 
     let window = "PREFIX geo: <http://www.opengis.net/ont/geosparql#>

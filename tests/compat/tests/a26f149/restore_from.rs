@@ -10,9 +10,12 @@ fn directory_backups_are_listed_and_restored_by_beam_serve() {
     for sample in [A26F149, FORMAT_3] {
         let home = Home::empty(env!("CARGO_BIN_EXE_beam-today")).unwrap();
         sample.unpack("backup.tar.zst", home.path());
-        assert!(succeeds(&home.run(&["backup", "list", "bk"])).starts_with("restorable: versions "));
+        assert!(
+            succeeds(&home.run(&["backup", "list", "bk"])).starts_with("restorable: versions ")
+        );
 
-        let mut command = home.command(&["serve", "--listen", "127.0.0.1:0", "--restore-from", "bk"]);
+        let mut command =
+            home.command(&["serve", "--listen", "127.0.0.1:0", "--restore-from", "bk"]);
         let mut server = Process::spawn(&mut command).unwrap();
         server.wait_until("it is ready", |output| output.contains("Ready.")).unwrap();
         sample.assert_complete(&home, "latest");

@@ -26,7 +26,15 @@ fn stopped_views_export_all_their_facts_and_stay_as_they_are() {
         let home = Home::new(Nodes::with_logs(&["log-va"]));
         sample.unpack("beam-data.tar.zst", home.path());
         let (node, view) = (home.data_of("view-va-1a"), home.data_of("view-va-2a").join("view"));
-        let export = ["export", "--at", at, "--data", node.to_str().unwrap(), "--data", view.to_str().unwrap()];
+        let export = [
+            "export",
+            "--at",
+            at,
+            "--data",
+            node.to_str().unwrap(),
+            "--data",
+            view.to_str().unwrap(),
+        ];
         let [mut before, mut after] = [BTreeMap::new(), BTreeMap::new()];
         files(home.path(), &mut before);
         let stopped = home.succeeds(&export);

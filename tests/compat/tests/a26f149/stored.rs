@@ -13,19 +13,24 @@ pub struct Sample(pub &'static str);
 /// What commit a26f149 has stored.
 pub const A26F149: Sample = Sample("a26f149");
 
-/// What the first version with command format 2 has stored: graphs were replaced, copied, cleared and dropped.
+/// What the first version with command format 2 has stored: graphs were replaced, copied, cleared
+/// and dropped.
 pub const FORMAT_2: Sample = Sample("format2");
 
-/// Command format 3. One view has evicted the parts of an abandoned transaction, and the backup is without log.
+/// Command format 3. One view has evicted the parts of an abandoned transaction, and the backup is
+/// without log.
 pub const FORMAT_3: Sample = Sample("format3");
 
-/// Command format 3 with stamps: a write, its drop, a revert and another write. `history.json` lists them.
+/// Command format 3 with stamps: a write, its drop, a revert and another write. `history.json`
+/// lists them.
 pub const STAMPS: Sample = Sample("stamps");
 
-/// Command format 3 with fences: a shape that allows one owner, a refused write and a validated one.
+/// Command format 3 with fences: a shape that allows one owner, a refused write and a validated
+/// one.
 pub const FENCES: Sample = Sample("fences");
 
-/// Command format 4 and layout 4, with a directory backup `bk`, an encrypted continuous backup `bucket`, and tokens that name databases.
+/// Command format 4 and layout 4, with a directory backup `bk`, an encrypted continuous backup
+/// `bucket`, and tokens that name databases.
 ///
 /// | database | content |
 /// | --- | --- |
@@ -35,7 +40,8 @@ pub const FENCES: Sample = Sample("fences");
 /// | `catalogue` | tables of symbols, a frequent class, and long literals beside their subjects. The backups are older |
 pub const FORMAT_4: Sample = Sample("format4");
 
-/// The log of a node that was killed: its newest entries are only in the journal. There are no views, so all facts come from it.
+/// The log of a node that was killed: its newest entries are only in the journal. There are no
+/// views, so all facts come from it.
 pub const JOURNAL: Sample = Sample("journal");
 
 /// Views of layout 2, with segments, tombstones and fresh rows, and a backup with segments.
@@ -61,7 +67,10 @@ impl Sample {
     pub fn or_skip(self) -> Option<Sample> {
         let folder = self.file("");
         if !folder.exists() {
-            beam_testbed::skip("the data of a release", &format!("{} is missing", folder.display()));
+            beam_testbed::skip(
+                "the data of a release",
+                &format!("{} is missing", folder.display()),
+            );
             return None;
         }
         Some(self)
@@ -120,7 +129,16 @@ impl Sample {
     /// The facts of a database at a version are those of a file.
     pub fn assert_rows_of(self, home: &Home, database: &str, at: &str, rows: &str) {
         let query = std::fs::read_to_string(A26F149.file("all.rq")).unwrap();
-        let answer = succeeds(&home.run(&["query", &query, "--format", "tsv", "--at", at, "--database", database]));
+        let answer = succeeds(&home.run(&[
+            "query",
+            &query,
+            "--format",
+            "tsv",
+            "--at",
+            at,
+            "--database",
+            database,
+        ]));
         let expected = zstd::decode_all(File::open(self.file(rows)).unwrap()).unwrap();
         let sorted = |text: &str| {
             let mut rows: Vec<String> = text.lines().map(str::to_owned).collect();
@@ -129,7 +147,12 @@ impl Sample {
         };
         let (found, expected) = (sorted(&answer), sorted(&String::from_utf8(expected).unwrap()));
         let missing = expected.iter().find(|row| found.binary_search(row).is_err());
-        assert!(found == expected, "{} rows, expected {}; the first missing: {missing:?}", found.len(), expected.len());
+        assert!(
+            found == expected,
+            "{} rows, expected {}; the first missing: {missing:?}",
+            found.len(),
+            expected.len()
+        );
     }
 }
 

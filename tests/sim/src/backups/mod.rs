@@ -1,7 +1,8 @@
-//! A continuous backup beside the cluster: its writers, its faulty store, and what an operator does with it.
+//! A continuous backup beside the cluster: its writers, its faulty store, and what an operator does
+//! with it.
 //!
-//! Writers run from their event to the end of the run. [`restore`] replaces the cluster, [`standby`] runs a node beside it, and [`check`]
-//! has the promises.
+//! Writers run from their event to the end of the run. [`restore`] replaces the cluster,
+//! [`standby`] runs a node beside it, and [`check`] has the promises.
 
 pub mod check;
 mod restore;
@@ -35,7 +36,8 @@ const RESTART_AFTER: Duration = Duration::from_secs(2);
 pub struct Backups {
     /// A way to the store without faults.
     store: Arc<Memory>,
-    /// The connections of two writers, in the first and in the last datacenter. None in a scenario without a backup.
+    /// The connections of two writers, in the first and in the last datacenter. None in a scenario
+    /// without a backup.
     sources: Vec<Arc<Source<RemoteViews>>>,
     writers: RefCell<Vec<Rc<Writer>>>,
     /// The way to the store of everything but the writers.
@@ -59,10 +61,14 @@ impl Backups {
         if scenario.has_planned(Kind::Follow) {
             let datacenters = &cluster.topology.datacenters;
             homes.extend(
-                [datacenters.last(), datacenters.get(1).or(datacenters.first())].into_iter().flatten().cloned(),
+                [datacenters.last(), datacenters.get(1).or(datacenters.first())]
+                    .into_iter()
+                    .flatten()
+                    .cloned(),
             );
         }
-        let sources = homes.iter().map(|home| cluster.backup_source(home)).collect::<Result<_>>()?;
+        let sources =
+            homes.iter().map(|home| cluster.backup_source(home)).collect::<Result<_>>()?;
         let store = Memory::new(&cluster.world.env("bucket"));
         Ok(Backups {
             others: store.client(),
@@ -88,11 +94,19 @@ pub async fn happen(site: &Rc<Site>, event: &Event, chance: &Chance) -> Result<(
     ensure!(!writers.is_empty(), "there is no backup");
     match event.kind {
         Kind::BucketFault => {
-            let stores: Vec<_> =
-                writers.iter().map(|writer| writer.store.clone()).chain([backups.others.clone()]).collect();
-            let (stores, percent) =
-                (if chance.one_in(2) { vec![chance.pick(&stores)] } else { stores }, chance.pick(&[10, 50, 100]));
-            site.fire(event, format!("{percent} % of the requests of {} clients fail", stores.len()));
+            let stores: Vec<_> = writers
+                .iter()
+                .map(|writer| writer.store.clone())
+                .chain([backups.others.clone()])
+                .collect();
+            let (stores, percent) = (
+                if chance.one_in(2) { vec![chance.pick(&stores)] } else { stores },
+                chance.pick(&[10, 50, 100]),
+            );
+            site.fire(
+                event,
+                format!("{percent} % of the requests of {} clients fail", stores.len()),
+            );
             stores.iter().for_each(|store| store.fail(percent));
             site.outlast(event.lasts).await;
             stores.iter().for_each(|store| store.fail(0));
@@ -119,8 +133,13 @@ pub async fn happen(site: &Rc<Site>, event: &Event, chance: &Chance) -> Result<(
 /// Runs a writer as systemd does.
 fn start_writer(site: &Rc<Site>, event: &Event, chance: &Chance) -> Result<()> {
     let backups = &site.backups;
-    let source = backups.sources.get(backups.writers().len()).context("there are enough writers")?.clone();
-    let writer = Rc::new(Writer { store: backups.store.client(), holds: Watched::new(0), refusal: Cell::new(None) });
+    let source =
+        backups.sources.get(backups.writers().len()).context("there are enough writers")?.clone();
+    let writer = Rc::new(Writer {
+        store: backups.store.client(),
+        holds: Watched::new(0),
+        refusal: Cell::new(None),
+    });
     backups.writers.borrow_mut().push(writer.clone());
     let (base_every, combine_every) = (chance.ms(5000..=100_000), chance.ms(5000..=40_000));
     let options = WriterOptions { base_every, combine_every, ..WriterOptions::default() };
@@ -143,12 +162,17 @@ fn start_writer(site: &Rc<Site>, event: &Event, chance: &Chance) -> Result<()> {
     Ok(())
 }
 
-/// Runs `beam backup URL --take-over`. Only a recovery or a restore that has given up archived entries justifies that.
+/// Runs `beam backup URL --take-over`. Only a recovery or a restore that has given up archived
+/// entries justifies that.
 ///
-/// An old majority that returns while the nodes of the new epoch are down is fenced, and its status offers the command, too. The
-/// operator leaves that fence alone, since the successor is no mistake, and the command would fence the successor.
+/// An old majority that returns while the nodes of the new epoch are down is fenced, and its status
+/// offers the command, too. The operator leaves that fence alone, since the successor is no
+/// mistake, and the command would fence the successor.
 pub async fn take_over(site: &Site) -> Result<()> {
-    ensure!(site.has_had_disaster.get(), "the only cluster is refused by its backup, although it has lost no entry");
+    ensure!(
+        site.has_had_disaster.get(),
+        "the only cluster is refused by its backup, although it has lost no entry"
+    );
     let backups = &site.backups;
     let source = &backups.sources[0];
     let (epoch, _) = source.log.epochs(site.env.now() + source.idle).await?;
@@ -175,9 +199,11 @@ async fn prune_backup(site: &Site, event: &Event, chance: &Chance) -> Result<()>
 }
 
 async fn run_drill(site: &Site, store: &Arc<Memory>) -> Result<()> {
-    let store_options = StoreOptions { disks: site.view_disks.clone(), ..site.cluster.borrow().store_options() };
+    let store_options =
+        StoreOptions { disks: site.view_disks.clone(), ..site.cluster.borrow().store_options() };
     let scratch = Scratch { directory: "drills".into(), store: store_options };
-    let outcome = Box::pin(drill(&site.env, &site.backups.sources[0], &bucket(store), &scratch)).await;
+    let outcome =
+        Box::pin(drill(&site.env, &site.backups.sources[0], &bucket(store), &scratch)).await;
     if let Err(error @ ContinuousError::Differs(why)) = &outcome {
         // A drill may see the epoch of a restore before that event has announced what it gives up.
         drop(site.weather.read().await);

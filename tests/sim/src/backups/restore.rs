@@ -1,4 +1,5 @@
-//! All disks are lost, and all nodes start from the bucket. They lose power again and again while they restore.
+//! All disks are lost, and all nodes start from the bucket. They lose power again and again while
+//! they restore.
 
 use super::check;
 use crate::chance::Chance;
@@ -31,7 +32,9 @@ pub async fn lose_everything(site: &Site, event: &Event, chance: &Chance) -> Res
     site.has_had_disaster.set(true);
     site.rush(chance).await;
     let status = site.operator.client.backups().await.unwrap_or_default().pop();
-    let promised = status.filter(|status| status.report.restorable.is_some()).and_then(|status| status.report.archived);
+    let promised = status
+        .filter(|status| status.report.restorable.is_some())
+        .and_then(|status| status.report.archived);
 
     let (machines, writers) = (site.machines(), backups.writers());
     writers.iter().for_each(|writer| writer.holds.update(|holds| *holds += 1));
@@ -45,14 +48,24 @@ pub async fn lose_everything(site: &Site, event: &Event, chance: &Chance) -> Res
     let (bucket, faulty) = (bucket(&backups.store), bucket(&backups.others));
     let catalog = Catalog::load(env, &bucket).await?;
     let newest = catalog.find(env, &bucket, Goal::Latest).await?;
-    let oldest = newest.run.bases.iter().map(|base| base.version.index).min().unwrap_or(newest.index);
+    let oldest =
+        newest.run.bases.iter().map(|base| base.version.index).min().unwrap_or(newest.index);
     let goal = match chance.below(3) {
-        0 => Goal::Index(None, LogIndex(oldest.0 + chance.below(1 + (newest.index.0 - oldest.0) as usize) as u64)),
+        0 => Goal::Index(
+            None,
+            LogIndex(oldest.0 + chance.below(1 + (newest.index.0 - oldest.0) as usize) as u64),
+        ),
         1 => Goal::Time(site.operator.client.now().before(event.lasts)),
         _ => Goal::Latest,
     };
-    let (goal, point) = catalog.find(env, &bucket, goal).await.map_or((Goal::Latest, newest), |point| (goal, point));
-    site.fire(event, format!("all disks are lost, and the nodes restore version {}", point.version()));
+    let (goal, point) = catalog
+        .find(env, &bucket, goal)
+        .await
+        .map_or((Goal::Latest, newest), |point| (goal, point));
+    site.fire(
+        event,
+        format!("all disks are lost, and the nodes restore version {}", point.version()),
+    );
     let from = FromBackup { bucket: faulty, usage: BackupUse::Restore(goal) };
     site.cluster.borrow_mut().backup = Some(from);
     drop(holds);
@@ -62,7 +75,8 @@ pub async fn lose_everything(site: &Site, event: &Event, chance: &Chance) -> Res
         env.sleep(chance.ms(10..=1000)).await;
         if kills > 0 {
             kills -= 1;
-            let founder = machines.iter().find(|machine| machine.has(Role::Log)).filter(|_| chance.one_in(2));
+            let founder =
+                machines.iter().find(|machine| machine.has(Role::Log)).filter(|_| chance.one_in(2));
             founder.cloned().unwrap_or(chance.pick(&machines)).cut_power(site, Loss::Torn).await;
         }
         let infos = site.operator.log_infos(site, Duration::from_secs(1)).await;
@@ -74,8 +88,12 @@ pub async fn lose_everything(site: &Site, event: &Event, chance: &Chance) -> Res
             return Ok(());
         }
     };
-    let origin =
-        Origin { parent: point.record.epoch(), kept: point.index, lost_after: point.index, is_from_views: false };
+    let origin = Origin {
+        parent: point.record.epoch(),
+        kept: point.index,
+        lost_after: point.index,
+        is_from_views: false,
+    };
     site.recorder.logs.borrow_mut().announce(epoch, origin);
     databases::note(site, Seen::ThreeRestoredFromBucket, point.version());
     writers.iter().for_each(|writer| writer.holds.update(|holds| *holds -= 1));

@@ -20,31 +20,38 @@ use std::convert::Infallible;
 use std::rc::Rc;
 use std::time::Duration;
 
-/// The last of these is its datacenter. The cluster has five at most, so the two have no address in common.
+/// The last of these is its datacenter. The cluster has five at most, so the two have no address in
+/// common.
 const DATACENTERS: [&str; 6] = ["a", "b", "c", "d", "e", "far"];
 const NODE: &str = "standby";
 
 pub struct Standby {
     client: Client,
-    /// Whether the standby is delayed, and the only voter may have stamped entries with a clock that was ahead.
+    /// Whether the standby is delayed, and the only voter may have stamped entries with a clock
+    /// that was ahead.
     may_wait_for_time: bool,
 }
 
 pub async fn start(site: &Rc<Site>, event: &Event, chance: &Chance) -> Result<()> {
-    let mut topology = TopologyBuilder::new(&DATACENTERS).node(NODE, "far", &Role::ALL).partition(1, 1).build();
+    let mut topology =
+        TopologyBuilder::new(&DATACENTERS).node(NODE, "far", &Role::ALL).partition(1, 1).build();
     (topology.cluster, topology.zone) = (site.topology().cluster.clone(), "standby.test".into());
-    let mut cluster = SimCluster::prepare(site.world.clone(), 0.0, |standard| *standard = topology)?;
+    let mut cluster =
+        SimCluster::prepare(site.world.clone(), 0.0, |standard| *standard = topology)?;
     cluster.stand_apart("standby");
     cluster.lifetime = days(365);
     cluster.grant = databases::grant(&site.scenario);
-    let limit = if chance.one_in(3) { Limit::Delay(event.lasts) } else { Limit::Until(Goal::Latest) };
+    let limit =
+        if chance.one_in(3) { Limit::Delay(event.lasts) } else { Limit::Until(Goal::Latest) };
     site.fire(event, format!("follows to {limit:?}"));
-    cluster.backup = Some(FromBackup { bucket: bucket(&site.backups.others), usage: BackupUse::Follow(limit) });
+    cluster.backup =
+        Some(FromBackup { bucket: bucket(&site.backups.others), usage: BackupUse::Follow(limit) });
     cluster.start_node(&name(NODE)).await?;
     let client = cluster.client(&name("far"), &[name("far")], ClientRole::Reader).await?;
     let has_times = !site.scenario.has_planned(Kind::Upgrade);
     if has_times || limit == Limit::Until(Goal::Latest) {
-        let may_wait_for_time = matches!(limit, Limit::Delay(_)) && site.scenario.has(Kind::ClockJump);
+        let may_wait_for_time =
+            matches!(limit, Limit::Delay(_)) && site.scenario.has(Kind::ClockJump);
         site.backups.standby.replace(Some(Rc::new(Standby { client, may_wait_for_time })));
     }
     let (owner, chance) = (site.clone(), Chance::new(site.scenario.seed, NODE));
@@ -67,7 +74,8 @@ async fn supervise(site: &Site, cluster: &mut SimCluster, chance: &Chance) -> Re
     }
 }
 
-/// Fails until the standby, if there is one, has a version. Its facts must then be those of the cluster.
+/// Fails until the standby, if there is one, has a version. Its facts must then be those of the
+/// cluster.
 pub async fn has(site: &Site, version: Version) -> Result<()> {
     let Some(standby) = site.backups.standby.borrow().clone() else { return Ok(()) };
     let found = standby.client.version_of(Position::Latest).await?.version;
@@ -83,9 +91,12 @@ pub async fn has(site: &Site, version: Version) -> Result<()> {
         anyhow::Ok(rows)
     };
     for database in databases::expected(site) {
-        let [own, right] = [&standby.client, &site.operator.client].map(|client| client.database(database.as_str()));
+        let [own, right] = [&standby.client, &site.operator.client]
+            .map(|client| client.database(database.as_str()));
         if facts(&own).await? != facts(&right).await? {
-            let text = format!("the standby has other facts in `{database}` than the cluster at version {found}");
+            let text = format!(
+                "the standby has other facts in `{database}` than the cluster at version {found}"
+            );
             site.recorder.violate(Checker::Backups, text);
         }
     }

@@ -1,4 +1,5 @@
-//! One run in a process of its own. So runs share nothing, and one that aborts or spins is a finding like any other.
+//! One run in a process of its own. So runs share nothing, and one that aborts or spins is a
+//! finding like any other.
 
 use crate::Args;
 use crate::check::{Checker, Violation};
@@ -14,7 +15,8 @@ use tracing_subscriber::filter::Targets;
 
 /// Without optimisation, the future of a whole cluster needs a large stack.
 const STACK_BYTES: usize = 256 << 20;
-/// A run that computes for longer than this in a simulated hour is spinning: virtual time advances only while all tasks wait.
+/// A run that computes for longer than this in a simulated hour is spinning: virtual time advances
+/// only while all tasks wait.
 const PROCESSOR_SECONDS_MAX: u64 = if cfg!(debug_assertions) { 1800 } else { 300 };
 /// A whole cluster with its few thousand facts needs a fraction of this.
 const MEMORY_KIB_MAX: u64 = 2 << 20;
@@ -32,7 +34,12 @@ pub struct Order {
 
 impl Order {
     pub fn new(args: &Args, seed: u64) -> Order {
-        Order { seed, story: args.story.clone(), only: args.only.clone(), planted: args.plant.clone() }
+        Order {
+            seed,
+            story: args.story.clone(),
+            only: args.only.clone(),
+            planted: args.plant.clone(),
+        }
     }
 
     /// The scenario with all of its events.
@@ -51,7 +58,9 @@ impl Order {
 
     pub fn scenario(&self) -> Scenario {
         let mut scenario = self.whole_scenario();
-        scenario.events.retain(|event| self.only.as_ref().is_none_or(|only| only.contains(&event.number)));
+        scenario
+            .events
+            .retain(|event| self.only.as_ref().is_none_or(|only| only.contains(&event.number)));
         scenario
     }
 
@@ -61,11 +70,14 @@ impl Order {
         if let Some(story) = &self.story {
             arguments.extend(["--story".to_owned(), story.file.display().to_string()]);
         }
-        arguments.extend(self.planted.iter().flat_map(|bug| ["--plant".to_owned(), format!("{bug:?}")]));
+        arguments
+            .extend(self.planted.iter().flat_map(|bug| ["--plant".to_owned(), format!("{bug:?}")]));
         if let Some(only) = &self.only {
             arguments.push("--only".into());
-            arguments
-                .extend((!only.is_empty()).then(|| only.iter().map(usize::to_string).collect::<Vec<_>>().join(",")));
+            arguments.extend(
+                (!only.is_empty())
+                    .then(|| only.iter().map(usize::to_string).collect::<Vec<_>>().join(",")),
+            );
         }
         arguments
     }
@@ -74,11 +86,17 @@ impl Order {
     #[allow(clippy::disallowed_methods, reason = "this measures the simulator itself")]
     pub fn run(&self) -> Result<(Outcome, Duration)> {
         // Views sync real files thousands of times, which costs nothing in memory.
-        let in_memory = Some(Path::new("/dev/shm")).filter(|_| std::env::var_os("TMPDIR").is_none());
-        let directory =
-            in_memory.and_then(|memory| tempfile::tempdir_in(memory).ok()).map_or_else(tempfile::tempdir, Ok)?;
+        let in_memory =
+            Some(Path::new("/dev/shm")).filter(|_| std::env::var_os("TMPDIR").is_none());
+        let directory = in_memory
+            .and_then(|memory| tempfile::tempdir_in(memory).ok())
+            .map_or_else(tempfile::tempdir, Ok)?;
         let mut command = Command::new(std::env::current_exe()?);
-        command.arg("--child").args(self.arguments()).current_dir(&directory).env("TMPDIR", directory.path());
+        command
+            .arg("--child")
+            .args(self.arguments())
+            .current_dir(&directory)
+            .env("TMPDIR", directory.path());
         let began = Instant::now();
         let output = command.output().context("cannot start the process of a run")?;
         let outcome = if output.status.success() {
@@ -106,10 +124,15 @@ pub fn serve(args: &Args) -> Result<ExitCode> {
     let logged = logged()?;
     let run = move || run::run(order.scenario(), order.planted, logged);
     let thread = std::thread::Builder::new().stack_size(STACK_BYTES).spawn(run)?;
-    let mut outcome = thread.join().map_err(|_| anyhow::anyhow!("the simulator has panicked"))??;
+    let mut outcome =
+        thread.join().map_err(|_| anyhow::anyhow!("the simulator has panicked"))??;
     if let Some(kib) = peak_memory_kib().filter(|kib| *kib > MEMORY_KIB_MAX) {
         let text = format!("the cluster has taken {} MiB of memory", kib >> 10);
-        outcome.violation.get_or_insert(Violation { checker: Checker::Resources, at: outcome.simulated, text });
+        outcome.violation.get_or_insert(Violation {
+            checker: Checker::Resources,
+            at: outcome.simulated,
+            text,
+        });
     }
     println!("{}", serde_json::to_string(&outcome)?);
     Ok(ExitCode::SUCCESS)
@@ -118,11 +141,19 @@ pub fn serve(args: &Args) -> Result<ExitCode> {
 /// What nodes log into the timeline.
 pub fn logged() -> Result<Targets> {
     let filter = std::env::var("BEAM_LOG").unwrap_or_else(|_| "beam=info".to_owned());
-    filter.parse().with_context(|| format!("BEAM_LOG={filter} is no filter: write it as in beam=info,beam_view=debug"))
+    filter.parse().with_context(|| {
+        format!("BEAM_LOG={filter} is no filter: write it as in beam=info,beam_view=debug")
+    })
 }
 
 /// Returns the peak memory of this process, or none on systems other than Linux.
 fn peak_memory_kib() -> Option<u64> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?.split_whitespace().next()?.parse().ok()
+    status
+        .lines()
+        .find_map(|line| line.strip_prefix("VmHWM:"))?
+        .split_whitespace()
+        .next()?
+        .parse()
+        .ok()
 }

@@ -1,4 +1,5 @@
-//! Tests the simulator itself: for each planted bug, it searches a seed that fails with the bug and passes without it.
+//! Tests the simulator itself: for each planted bug, it searches a seed that fails with the bug and
+//! passes without it.
 
 use super::child::Order;
 use super::{in_parallel, orders};
@@ -35,7 +36,8 @@ pub fn run(args: &Args, bugs: &[Bug], jobs: usize) -> Result<ExitCode> {
 struct Search<'a> {
     args: &'a Args,
     stories: Vec<Story>,
-    /// The arguments of the runs that have passed without a bug. Several bugs are often found by one seed.
+    /// The arguments of the runs that have passed without a bug. Several bugs are often found by
+    /// one seed.
     passed: Mutex<BTreeSet<Vec<String>>>,
 }
 
@@ -43,11 +45,14 @@ impl Search<'_> {
     fn finds(&self, bug: Bug) -> Result<bool> {
         let own_story = || self.stories.iter().find(|story| story.seed_that_found(bug).is_some());
         let story = self.args.story.as_ref().or_else(own_story);
-        let story = story.with_context(|| format!("no story has {bug:?} in `finds`: choose one with --story"))?;
+        let story = story
+            .with_context(|| format!("no story has {bug:?} in `finds`: choose one with --story"))?;
 
-        // A seed keeps its draws when the product changes, so the one that has found the bug is the likeliest to find it again.
+        // A seed keeps its draws when the product changes, so the one that has found the bug is the
+        // likeliest to find it again.
         let likeliest = story.seed_that_found(bug);
-        let others = orders(self.args).map(|order| order.seed).filter(|seed| Some(*seed) != likeliest);
+        let others =
+            orders(self.args).map(|order| order.seed).filter(|seed| Some(*seed) != likeliest);
 
         let mut runs = 0;
         for seed in likeliest.into_iter().chain(others) {
@@ -59,7 +64,11 @@ impl Search<'_> {
                 say!("{bug:?}: VIOLATION also without the bug: {}", sound.arguments().join(" "));
                 return Ok(false);
             }
-            say!("{bug:?}: found by {:?} in run {runs}: {}", violation.checker, planted.arguments().join(" "));
+            say!(
+                "{bug:?}: found by {:?} in run {runs}: {}",
+                violation.checker,
+                planted.arguments().join(" ")
+            );
             return Ok(true);
         }
         say!("{bug:?}: SURVIVED. Runs: {runs}");

@@ -71,7 +71,10 @@ pub fn run(args: &Args) -> Result<ExitCode> {
             report::failure(&order, &outcome);
         }
         None if is_batch && !never_reached.is_empty() => {
-            say!("No violation, but this batch has never reached {}. Run more seeds.", never_reached.join(", "));
+            say!(
+                "No violation, but this batch has never reached {}. Run more seeds.",
+                never_reached.join(", ")
+            );
             return Ok(ExitCode::from(3));
         }
         None => {
@@ -89,7 +92,8 @@ fn orders(args: &Args) -> impl Iterator<Item = Order> + Send {
     orders.filter(|order| !args.shared_bucket || order.whole_scenario().has_shared_bucket())
 }
 
-/// Works on several items at once. After an error or a `Break`, it finishes those that have begun, and begins no more.
+/// Works on several items at once. After an error or a `Break`, it finishes those that have begun,
+/// and begins no more.
 fn in_parallel<T>(
     jobs: usize,
     items: impl Iterator<Item = T> + Send,
@@ -125,7 +129,10 @@ fn run_seed(order: &Order, twice: bool) -> Result<(Outcome, std::time::Duration)
             let lines = outcome.timeline.iter().zip(&again.timeline);
             let differing = lines.into_iter().find(|(a, b)| (a.at, &a.text) != (b.at, &b.text));
             let at = differing.map_or(outcome.simulated, |(line, _)| line.at);
-            let text = format!("two processes have sent other packets: {} and {}", outcome.packets, again.packets);
+            let text = format!(
+                "two processes have sent other packets: {} and {}",
+                outcome.packets, again.packets
+            );
             outcome.violation = Some(Violation { checker: Checker::Determinism, at, text });
         }
     }

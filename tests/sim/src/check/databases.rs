@@ -1,4 +1,5 @@
-//! Compares creations, drops and copies of databases with the model, and also each refusal for a database that is said not to exist.
+//! Compares creations, drops and copies of databases with the model, and also each refusal for a
+//! database that is said not to exist.
 
 use super::Seen;
 use super::history::Call;
@@ -41,23 +42,38 @@ impl Claim {
             Said::Dropped => (find(index - 1).is_none() || find(index).is_some())
                 .then(|| format!("{version} is said to drop the database, and does not")),
             Said::Absent { since } => (find(index).is_some() && find(index) == find(since.index.0))
-                .then(|| format!("it is refused, although the same database exists from {since} to {version}")),
+                .then(|| {
+                    format!(
+                        "it is refused, although the same database exists from {since} to \
+                         {version}"
+                    )
+                }),
             Said::Copied { from, at } => {
-                let Some((source, mut copy)) = replay.facts(from, *at).zip(replay.facts(name, version)) else {
-                    return Some(format!("{version} is said to copy `{from}` at {at}, but one of the two is missing"));
+                let Some((source, mut copy)) =
+                    replay.facts(from, *at).zip(replay.facts(name, version))
+                else {
+                    return Some(format!(
+                        "{version} is said to copy `{from}` at {at}, but one of the two is missing"
+                    ));
                 };
-                // A copy clears the shapes only if it has seen some, so those that an admin adds meanwhile may stay.
-                let meanwhile = &replay.differences(name, version)?[at.index.0 as usize..index as usize - 1];
+                // A copy clears the shapes only if it has seen some, so those that an admin adds
+                // meanwhile may stay.
+                let meanwhile =
+                    &replay.differences(name, version)?[at.index.0 as usize..index as usize - 1];
                 let inserted = meanwhile.iter().flat_map(|difference| &difference.inserted);
-                for shape in inserted.filter(|quad| quad.1 == Some(Term::Iri(SHAPES_GRAPH.into()))) {
+                for shape in inserted.filter(|quad| quad.1 == Some(Term::Iri(SHAPES_GRAPH.into())))
+                {
                     if !source.contains(shape) {
                         copy.remove(shape);
                     }
                 }
-                let [wrong, missing] =
-                    [copy.difference(&source), source.difference(&copy)].map(|quads| data::quads(quads.take(3)));
+                let [wrong, missing] = [copy.difference(&source), source.difference(&copy)]
+                    .map(|quads| data::quads(quads.take(3)));
                 (source != copy).then(|| {
-                    format!("{version} is no copy of `{from}` at {at}. Wrong: {{ {wrong}}}. Missing: {{ {missing}}}")
+                    format!(
+                        "{version} is no copy of `{from}` at {at}. Wrong: {{ {wrong}}}. Missing: \
+                         {{ {missing}}}"
+                    )
                 })
             }
         }
@@ -72,12 +88,16 @@ pub struct Milestone {
 
 impl Milestone {
     pub fn is_reached(&self, replay: &Replay) -> bool {
-        databases::names().iter().all(|name| replay.facts(name, self.version).is_some_and(|facts| !facts.is_empty()))
+        databases::names()
+            .iter()
+            .all(|name| replay.facts(name, self.version).is_some_and(|facts| !facts.is_empty()))
     }
 }
 
 /// Whether an entry belongs to a copy. It inserts the marks of other writes again.
 pub fn is_of_copy(step: &LogSlot) -> bool {
     let LogSlot::Entry(Entry::Data { body, .. }) = step else { return false };
-    Stamp::split(body).and_then(|(stamp, _)| stamp.writer.user).is_some_and(|user| user.as_str() == COPIER)
+    Stamp::split(body)
+        .and_then(|(stamp, _)| stamp.writer.user)
+        .is_some_and(|user| user.as_str() == COPIER)
 }

@@ -1,11 +1,12 @@
 //! The calls of all clients, and their comparison with the model.
 //!
-//! Every call names its version, so no order has to be searched for. The history is strictly serializable if each write has the effect
-//! that it would have alone on the version before its own, if each answer is that of its version, and if a call that began after
-//! another had ended has no older version.
+//! Every call names its version, so no order has to be searched for. The history is strictly
+//! serializable if each write has the effect that it would have alone on the version before its
+//! own, if each answer is that of its version, and if a call that began after another had ended has
+//! no older version.
 //!
-//! A version of an earlier epoch is looked up in the log of the newest one, unless a plan has given it up. So a lost write is
-//! found like any other that is not where it was acknowledged.
+//! A version of an earlier epoch is looked up in the log of the newest one, unless a plan has given
+//! it up. So a lost write is found like any other that is not where it was acknowledged.
 
 use super::databases::{Claim, Milestone, is_of_copy};
 use super::log::Logs;
@@ -63,7 +64,8 @@ pub struct Write {
 #[derive(Clone, Debug)]
 pub enum Outcome {
     Committed(Version),
-    /// At this version, or before it. Another write of the same call was acknowledged at this version.
+    /// At this version, or before it. Another write of the same call was acknowledged at this
+    /// version.
     CommittedBy(Version),
     Failed(String),
     Unknown,
@@ -92,7 +94,8 @@ impl History {
 impl Call {
     fn violates(&self, checker: Checker, text: String) -> Violation {
         let Call { by, database, began, ended } = self;
-        let text = format!("{by}, in a call to `{database}` from {:.3} s: {text}", began.as_secs_f64());
+        let text =
+            format!("{by}, in a call to `{database}` from {:.3} s: {text}", began.as_secs_f64());
         Violation { checker, at: *ended, text }
     }
 }
@@ -100,7 +103,8 @@ impl Call {
 /// Returns the earliest violation.
 pub fn check(history: &History, recorder: &Recorder) -> Result<(), Violation> {
     let logs = recorder.logs.borrow();
-    let mut check = Check { history, recorder, logs: &logs, replays: BTreeMap::new(), found: Vec::new() };
+    let mut check =
+        Check { history, recorder, logs: &logs, replays: BTreeMap::new(), found: Vec::new() };
     logs.epochs().for_each(|epoch| check.replay(epoch));
     check.writes();
     check.positions();
@@ -126,26 +130,43 @@ impl Check<'_> {
         if self.logs.must_keep(version) { self.logs.newest() } else { version.epoch }
     }
 
-    /// Applies the log of an epoch, and checks the answers and the effects of the writes on the way.
+    /// Applies the log of an epoch, and checks the answers and the effects of the writes on the
+    /// way.
     fn replay(&mut self, epoch: Epoch) {
-        let mut reads: Vec<&Read> = self.history.reads.iter().filter(|read| self.home(read.version) == epoch).collect();
+        let mut reads: Vec<&Read> =
+            self.history.reads.iter().filter(|read| self.home(read.version) == epoch).collect();
         reads.sort_by_key(|read| read.version.index);
         let mut reads = reads.into_iter().peekable();
         let mut replay = Replay::new(self.logs.of(epoch));
         for index in 0..=replay.steps.len() as u64 {
             if index > 0 {
-                let (database, difference) = self.step(&mut replay, Version { epoch, index: LogIndex(index) });
+                let (database, difference) =
+                    self.step(&mut replay, Version { epoch, index: LogIndex(index) });
                 replay.push(index, database, difference);
-                if let Some(thing) = crate::work::shapes::breach(&replay.model.databases[&database].facts) {
-                    let text = format!("{} has too many owners at entry {index} of epoch {epoch}", data::text(thing));
-                    self.found.push(Violation { checker: Checker::Shapes, at: self.recorder.now(), text });
+                if let Some(thing) =
+                    crate::work::shapes::breach(&replay.model.databases[&database].facts)
+                {
+                    let text = format!(
+                        "{} has too many owners at entry {index} of epoch {epoch}",
+                        data::text(thing)
+                    );
+                    self.found.push(Violation {
+                        checker: Checker::Shapes,
+                        at: self.recorder.now(),
+                        text,
+                    });
                 }
             }
             while let Some(read) = reads.next_if(|read| read.version.index.0 == index) {
                 match replay.model.find(&read.call.database, index) {
-                    Some(id) => self.answer(read, &read.query.rows(&replay.model.databases[&id].facts)),
+                    Some(id) => {
+                        self.answer(read, &read.query.rows(&replay.model.databases[&id].facts))
+                    }
                     None => {
-                        let text = format!("a query is answered at {}, which lacks the database", read.version);
+                        let text = format!(
+                            "a query is answered at {}, which lacks the database",
+                            read.version
+                        );
                         self.found.push(read.call.violates(Checker::Databases, text));
                     }
                 }
@@ -153,10 +174,10 @@ impl Check<'_> {
         }
         // Views answer only from entries that they were served.
         for read in reads {
-            self.found.push(
-                read.call
-                    .violates(Checker::Answers, format!("a query is answered at {}, which is in no log", read.version)),
-            );
+            self.found.push(read.call.violates(
+                Checker::Answers,
+                format!("a query is answered at {}, which is in no log", read.version),
+            ));
         }
         self.replays.insert(epoch, replay);
     }
@@ -170,7 +191,9 @@ impl Check<'_> {
             refused => {
                 match refused {
                     Some(Err(Verdict::Conflict { .. })) => self.recorder.count(Seen::Conflict),
-                    Some(Err(Verdict::Rejected(Rejection::Fenced))) => self.recorder.count(Seen::Fenced),
+                    Some(Err(Verdict::Rejected(Rejection::Fenced))) => {
+                        self.recorder.count(Seen::Fenced)
+                    }
                     Some(Err(Verdict::Duplicate { .. })) => self.recorder.count(Seen::Duplicate),
                     _ => {}
                 }
@@ -199,8 +222,11 @@ impl Check<'_> {
         let (deletes, inserts) = change.effect(number, &database.facts);
         let alone = Difference::of(&database.facts, deletes, inserts);
         if difference != alone {
-            let text =
-                format!("write {number} at {version} {}. Alone, it {}", described(&difference), described(&alone));
+            let text = format!(
+                "write {number} at {version} {}. Alone, it {}",
+                described(&difference),
+                described(&alone)
+            );
             self.found.push(call.violates(Checker::Serializability, text));
         }
         (written.database, difference)
@@ -209,14 +235,22 @@ impl Check<'_> {
     fn answer(&mut self, read: &Read, right: &[Row]) {
         if read.rows != right {
             let only_in = |these: &[Row], those: &[Row]| {
-                let row = |row: &Row| row.iter().flatten().map(data::text).collect::<Vec<_>>().join(" ");
-                let count = |rows: &[Row], row: &Row| rows.iter().filter(|other| *other == row).count();
-                these.iter().filter(|each| count(these, each) > count(those, each)).take(3).map(row).collect::<Vec<_>>()
+                let row =
+                    |row: &Row| row.iter().flatten().map(data::text).collect::<Vec<_>>().join(" ");
+                let count =
+                    |rows: &[Row], row: &Row| rows.iter().filter(|other| *other == row).count();
+                these
+                    .iter()
+                    .filter(|each| count(these, each) > count(those, each))
+                    .take(3)
+                    .map(row)
+                    .collect::<Vec<_>>()
             };
             let (sparql, version, count) = (read.query.sparql(), read.version, read.rows.len());
             let (wrong, missing) = (only_in(&read.rows, right), only_in(right, &read.rows));
             let text = format!(
-                "{sparql} at {version} has {count} rows, and the model {}. Wrong: {wrong:?}. Missing: {missing:?}",
+                "{sparql} at {version} has {count} rows, and the model {}. Wrong: {wrong:?}. \
+                 Missing: {missing:?}",
                 right.len()
             );
             self.found.push(read.call.violates(Checker::Answers, text));
@@ -231,9 +265,14 @@ impl Check<'_> {
             let version = match outcome {
                 Outcome::Committed(version) | Outcome::CommittedBy(version) => *version,
                 Outcome::Failed(why) => {
-                    let text =
-                        |index| format!("write {number} is committed at entry {index}, although it has failed: {why}");
-                    self.found.extend(kept.map(|index| call.violates(Checker::ExactlyOnce, text(index))));
+                    let text = |index| {
+                        format!(
+                            "write {number} is committed at entry {index}, although it has \
+                             failed: {why}"
+                        )
+                    };
+                    self.found
+                        .extend(kept.map(|index| call.violates(Checker::ExactlyOnce, text(index))));
                     continue;
                 }
                 Outcome::Unknown => continue,
@@ -241,23 +280,30 @@ impl Check<'_> {
             if kept.is_none() && !self.logs.must_keep(version) {
                 self.recorder.count(Seen::AcknowledgedAndLost);
             }
-            // No reader may have got the entry, if the run has ended early or a recovery has given the entry up.
+            // No reader may have got the entry, if the run has ended early or a recovery has given
+            // the entry up.
             let home = self.home(version);
             let is_served = self.replay_with(version).is_some();
-            if !is_served && (self.recorder.violation().is_some() || !self.logs.must_keep(version)) {
+            if !is_served && (self.recorder.violation().is_some() || !self.logs.must_keep(version))
+            {
                 continue;
             }
             match commit(home) {
                 Some(index) if index == version.index.0 => {}
-                Some(index) if index < version.index.0 && matches!(outcome, Outcome::CommittedBy(_)) => {}
+                Some(index)
+                    if index < version.index.0 && matches!(outcome, Outcome::CommittedBy(_)) => {}
                 Some(index) => self.found.push(call.violates(
                     Checker::ExactlyOnce,
-                    format!("write {number} was acknowledged at {version}, but is committed at entry {index}"),
+                    format!(
+                        "write {number} was acknowledged at {version}, but is committed at entry \
+                         {index}"
+                    ),
                 )),
                 None => self.found.push(call.violates(
                     Checker::Durability,
                     format!(
-                        "write {number} was acknowledged at {version}, but the log of epoch {home} does not commit it"
+                        "write {number} was acknowledged at {version}, but the log of epoch \
+                         {home} does not commit it"
                     ),
                 )),
             }
@@ -268,15 +314,18 @@ impl Check<'_> {
         for Read { call, position, includes, version, .. } in &self.history.reads {
             let least = match *position {
                 Position::Exact(exact) if exact.index != version.index => {
-                    self.found.push(
-                        call.violates(Checker::Positions, format!("a query at {exact} is answered at {version}")),
-                    );
+                    self.found.push(call.violates(
+                        Checker::Positions,
+                        format!("a query at {exact} is answered at {version}"),
+                    ));
                     continue;
                 }
                 Position::Exact(least) | Position::AtLeast(least) => Some(least),
                 Position::Latest | Position::Recent => None,
             };
-            if let Some(least) = includes.iter().chain(&least).find(|least| !self.includes(*version, **least)) {
+            if let Some(least) =
+                includes.iter().chain(&least).find(|least| !self.includes(*version, **least))
+            {
                 self.found.push(call.violates(
                     Checker::Positions,
                     format!("a query is answered at {version}, which does not include {least}"),
@@ -299,22 +348,30 @@ impl Check<'_> {
             let replay = self.replays.get(&self.home(*version));
             // A watch stays with its database, and never reaches a later one of the same name.
             let all = replay.and_then(|replay| replay.differences(&call.database, *after));
-            let between = all.and_then(|all| all.get(after.index.0 as usize..version.index.0 as usize));
+            let between =
+                all.and_then(|all| all.get(after.index.0 as usize..version.index.0 as usize));
             let Some((right, skipped)) =
                 between.filter(|_| self.includes(*version, *after)).and_then(<[_]>::split_last)
             else {
-                self.found.push(call.violates(Checker::Positions, format!("a watch goes from {after} to {version}")));
+                self.found.push(call.violates(
+                    Checker::Positions,
+                    format!("a watch goes from {after} to {version}"),
+                ));
                 continue;
             };
             let got = Difference::of_changes(facts);
             if got != *right || facts.len() != right.deleted.len() + right.inserted.len() {
-                let text =
-                    format!("a watch says that {version} {}. In the model, it {}", described(&got), described(right));
+                let text = format!(
+                    "a watch says that {version} {}. In the model, it {}",
+                    described(&got),
+                    described(right)
+                );
                 self.found.push(call.violates(Checker::Answers, text));
             } else if skipped.iter().any(|difference| *difference != Difference::default()) {
-                self.found.push(
-                    call.violates(Checker::Answers, format!("a watch skips changes between {after} and {version}")),
-                );
+                self.found.push(call.violates(
+                    Checker::Answers,
+                    format!("a watch skips changes between {after} and {version}"),
+                ));
             }
         }
     }
@@ -333,13 +390,17 @@ impl Check<'_> {
             self.found.extend(mistake.map(|text| claim.call.violates(Checker::Databases, text)));
         }
         for milestone in &self.history.milestones {
-            if self.replay_with(milestone.version).is_some_and(|replay| milestone.is_reached(replay)) {
+            if self
+                .replay_with(milestone.version)
+                .is_some_and(|replay| milestone.is_reached(replay))
+            {
                 self.recorder.count(milestone.seen);
             }
         }
     }
 
-    /// Within an epoch, a query with a greatest age has each write that was acknowledged longer than that before it began.
+    /// Within an epoch, a query with a greatest age has each write that was acknowledged longer
+    /// than that before it began.
     fn ages(&mut self) {
         for Read { call, max_age, version, .. } in &self.history.reads {
             let Some(max_age) = *max_age else { continue };
@@ -348,53 +409,69 @@ impl Check<'_> {
             }
             let is_missed = |write: &&Write| match write.outcome {
                 Outcome::Committed(own) | Outcome::CommittedBy(own) => {
-                    own.epoch == version.epoch && own > *version && write.call.ended + max_age < call.began
+                    own.epoch == version.epoch
+                        && own > *version
+                        && write.call.ended + max_age < call.began
                 }
                 Outcome::Failed(_) | Outcome::Unknown => false,
             };
             if let Some(write) = self.history.writes.values().find(is_missed) {
                 let age = call.began - write.call.ended;
                 let text = format!(
-                    "a query not older than {max_age:?} is answered at {version}, without a write of {age:?} before"
+                    "a query not older than {max_age:?} is answered at {version}, without a write \
+                     of {age:?} before"
                 );
                 self.found.push(call.violates(Checker::Positions, text));
             }
         }
     }
 
-    /// Returns the replay that has a version. Returns none if no reader has got the entry, because the run has ended early or a recovery has given the entry up.
+    /// Returns the replay that has a version. Returns none if no reader has got the entry, because
+    /// the run has ended early or a recovery has given the entry up.
     fn replay_with(&self, version: Version) -> Option<&Replay> {
         self.replays.get(&self.home(version)).filter(|replay| replay.has(version))
     }
 
-    /// Within an epoch, no write and no query of the latest version is ordered before a call that had ended when it began.
+    /// Within an epoch, no write and no query of the latest version is ordered before a call that
+    /// had ended when it began.
     fn real_time(&mut self) {
         let History { reads, writes, .. } = self.history;
         let committed = |write: &'_ Write| match write.outcome {
             Outcome::Committed(version) | Outcome::CommittedBy(version) => Some(version),
             Outcome::Failed(_) | Outcome::Unknown => None,
         };
-        let writes = writes.values().filter_map(|write| Some((&write.call, committed(write)?, "a write is committed")));
+        let writes = writes
+            .values()
+            .filter_map(|write| Some((&write.call, committed(write)?, "a write is committed")));
         let reads = || {
-            reads
-                .iter()
-                .map(|read| (read.position, (&read.call, read.version, "a query of the latest version is answered")))
+            reads.iter().map(|read| {
+                (
+                    read.position,
+                    (&read.call, read.version, "a query of the latest version is answered"),
+                )
+            })
         };
         let mut ended: Vec<_> = writes.clone().chain(reads().map(|(_, read)| read)).collect();
         let must_be_fresh = |position: Position, call: &Call| {
-            position == Position::Latest && !self.recorder.excuses_stale_read(call.began, call.ended)
+            position == Position::Latest
+                && !self.recorder.excuses_stale_read(call.began, call.ended)
         };
         let fresh_reads = reads().filter(|(position, (call, ..))| must_be_fresh(*position, call));
         let mut ordered: Vec<_> = writes.chain(fresh_reads.map(|(_, read)| read)).collect();
         ended.sort_by_key(|(call, ..)| call.ended);
         ordered.sort_by_key(|(call, ..)| call.began);
-        let (mut ended, mut newest) = (ended.into_iter().peekable(), BTreeMap::<Epoch, (Version, &Call)>::new());
+        let (mut ended, mut newest) =
+            (ended.into_iter().peekable(), BTreeMap::<Epoch, (Version, &Call)>::new());
         for (call, version, what) in ordered {
-            while let Some((earlier, seen, _)) = ended.next_if(|(earlier, ..)| earlier.ended < call.began) {
+            while let Some((earlier, seen, _)) =
+                ended.next_if(|(earlier, ..)| earlier.ended < call.began)
+            {
                 let known = newest.entry(seen.epoch).or_insert((seen, earlier));
                 *known = if seen > known.0 { (seen, earlier) } else { *known };
             }
-            if let Some((seen, earlier)) = newest.get(&version.epoch).filter(|(seen, _)| *seen > version) {
+            if let Some((seen, earlier)) =
+                newest.get(&version.epoch).filter(|(seen, _)| *seen > version)
+            {
                 let text = format!(
                     "{what} at {version}, but {} had got {seen} at {:.3} s",
                     earlier.by,
@@ -407,6 +484,11 @@ impl Check<'_> {
 }
 
 fn described(Difference { deleted, inserted }: &Difference) -> String {
-    let (some_deleted, some_inserted) = (data::quads(deleted.iter().take(3)), data::quads(inserted.iter().take(3)));
-    format!("deletes {} facts {{ {some_deleted}}} and inserts {} {{ {some_inserted}}}", deleted.len(), inserted.len())
+    let (some_deleted, some_inserted) =
+        (data::quads(deleted.iter().take(3)), data::quads(inserted.iter().take(3)));
+    format!(
+        "deletes {} facts {{ {some_deleted}}} and inserts {} {{ {some_inserted}}}",
+        deleted.len(),
+        inserted.len()
+    )
 }

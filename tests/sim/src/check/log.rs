@@ -1,7 +1,8 @@
 //! The committed log, as log nodes have served it to any reader.
 //!
-//! A recovery or a restore begins an epoch, which keeps the beginning of an earlier one. So the epochs form a tree, and each has a
-//! log of its own. In the log of epoch 7 below, entries 1 to 3 are those of epoch 1:
+//! A recovery or a restore begins an epoch, which keeps the beginning of an earlier one. So the
+//! epochs form a tree, and each has a log of its own. In the log of epoch 7 below, entries 1 to 3
+//! are those of epoch 1:
 //!
 //! ```text
 //! epoch 1   1 2 3 4 5      4 and 5 are lost
@@ -45,12 +46,18 @@ pub struct Logs {
 
 impl Logs {
     /// Fails with the index of an entry that differs from the one that was served there before.
-    pub fn add(&mut self, epoch: Epoch, first: LogIndex, entries: &[Entry]) -> Result<(), LogIndex> {
+    pub fn add(
+        &mut self,
+        epoch: Epoch,
+        first: LogIndex,
+        entries: &[Entry],
+    ) -> Result<(), LogIndex> {
         if !self.epochs.contains(&epoch) {
             self.epochs.push(epoch);
         }
         for (index, entry) in (first.0..).map(LogIndex).zip(entries) {
-            if self.served.entry(Version { epoch, index }).or_insert_with(|| entry.clone()) != entry {
+            if self.served.entry(Version { epoch, index }).or_insert_with(|| entry.clone()) != entry
+            {
                 return Err(index);
             }
         }
@@ -68,12 +75,16 @@ impl Logs {
         self.announced.push(epoch);
     }
 
-    /// Lets the database go on in the one of these epochs that was planned last. Returns it and all that it comes from.
+    /// Lets the database go on in the one of these epochs that was planned last. Returns it and all
+    /// that it comes from.
     ///
-    /// None unless the operator's own plans explain the split: each epoch was announced, and one did not know of another.
+    /// None unless the operator's own plans explain the split: each epoch was announced, and one
+    /// did not know of another.
     pub fn choose(&mut self, among: &[Epoch]) -> Option<Vec<Epoch>> {
         let chosen = self.announced.iter().copied().rfind(|epoch| among.contains(epoch))?;
-        let kept: Vec<_> = std::iter::successors(Some(chosen), |epoch| Some(self.origins.get(epoch)?.parent)).collect();
+        let kept: Vec<_> =
+            std::iter::successors(Some(chosen), |epoch| Some(self.origins.get(epoch)?.parent))
+                .collect();
         let given_up: Vec<_> = among.iter().filter(|epoch| !kept.contains(epoch)).collect();
         if given_up.is_empty() || !given_up.iter().all(|epoch| self.origins.contains_key(epoch)) {
             return None;
@@ -91,7 +102,10 @@ impl Logs {
     /// Fails if the database goes on in another epoch.
     pub fn check_current(&self, epoch: Epoch) -> anyhow::Result<()> {
         let newest = self.newest();
-        ensure!(epoch == newest, "these log nodes are in epoch {epoch}, and the database goes on in epoch {newest}");
+        ensure!(
+            epoch == newest,
+            "these log nodes are in epoch {epoch}, and the database goes on in epoch {newest}"
+        );
         Ok(())
     }
 
@@ -104,7 +118,8 @@ impl Logs {
         (1..).map_while(|index| self.step(Version { epoch, index: LogIndex(index) })).collect()
     }
 
-    /// Whether the newest epoch must have a version: no plan on the way to it has given the version up.
+    /// Whether the newest epoch must have a version: no plan on the way to it has given the version
+    /// up.
     pub fn must_keep(&self, version: Version) -> bool {
         self.keeps(self.newest(), version)
     }
@@ -126,11 +141,16 @@ impl Logs {
 
     pub fn step(&self, version: Version) -> Option<LogSlot> {
         let origin = self.origins.get(&version.epoch);
-        if origin.is_some_and(|origin| origin.is_from_views && version.index == origin.kept.next()) {
+        if origin.is_some_and(|origin| origin.is_from_views && version.index == origin.kept.next())
+        {
             return Some(LogSlot::Rebase(version.epoch));
         }
-        let inherited =
-            || self.step(Version { epoch: origin.filter(|origin| version.index <= origin.kept)?.parent, ..version });
+        let inherited = || {
+            self.step(Version {
+                epoch: origin.filter(|origin| version.index <= origin.kept)?.parent,
+                ..version
+            })
+        };
         self.served.get(&version).cloned().map(LogSlot::Entry).or_else(inherited)
     }
 }
@@ -144,7 +164,10 @@ mod tests {
         let mut logs = Logs::default();
         for (epoch, parent) in [(5, 1), (7, 5), (6, 1)] {
             let (kept, lost_after) = (LogIndex(10), LogIndex(10));
-            logs.announce(Epoch(epoch), Origin { parent: Epoch(parent), kept, lost_after, is_from_views: false });
+            logs.announce(
+                Epoch(epoch),
+                Origin { parent: Epoch(parent), kept, lost_after, is_from_views: false },
+            );
         }
         let mut choose = |among: [u64; 2]| logs.choose(&among.map(Epoch));
         assert_eq!(choose([1, 1]), None, "the first epoch has begun twice");

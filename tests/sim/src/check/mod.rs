@@ -1,7 +1,8 @@
 //! The checkers of a single cluster. Those of several clusters are in [`crate::shared_bucket`].
 //!
-//! The [`log`] is recorded as its readers get it, and a [`model`] computes the databases at each of its versions. [`history`] compares
-//! every call of every client with that. [`cluster`] has the checks that look at the running nodes.
+//! The [`log`] is recorded as its readers get it, and a [`model`] computes the databases at each of
+//! its versions. [`history`] compares every call of every client with that. [`cluster`] has the
+//! checks that look at the running nodes.
 
 pub mod cluster;
 pub mod databases;
@@ -19,11 +20,13 @@ use std::time::Duration;
 pub enum Checker {
     /// All readers get the same entry at an index.
     OneLog,
-    /// While a log node would read at an index without asking another, none has released a later one.
+    /// While a log node would read at an index without asking another, none has released a later
+    /// one.
     LocalReads,
     /// Each answer and each change set is that of the model at its version.
     Answers,
-    /// A write has the effect that it would have alone at its version, and versions follow real time.
+    /// A write has the effect that it would have alone at its version, and versions follow real
+    /// time.
     Serializability,
     /// Sessions, watches and queries get the versions that they have asked for.
     Positions,
@@ -35,7 +38,8 @@ pub enum Checker {
     Checksums,
     /// A continuous backup has the entries of the log, and restores all that it has promised.
     Backups,
-    /// A plain restore has all archived writes of all clusters, and gives a database that one of them has had.
+    /// A plain restore has all archived writes of all clusters, and gives a database that one of
+    /// them has had.
     Archived,
     /// A live owner keeps its backup, and an old site ends fenced.
     Ownership,
@@ -43,9 +47,11 @@ pub enum Checker {
     Healing,
     /// A healthy cluster survives the loss of a datacenter.
     Survival,
-    /// While a majority of the datacenters and the links between them are sound, small requests there succeed within seconds.
+    /// While a majority of the datacenters and the links between them are sound, small requests
+    /// there succeed within seconds.
     Isolation,
-    /// Without an operator, a cluster with spares becomes healthy again after each fault of one machine, and no repair lowers its safety.
+    /// Without an operator, a cluster with spares becomes healthy again after each fault of one
+    /// machine, and no repair lowers its safety.
     Repairs,
     /// Clients get only errors that a fault explains.
     Errors,
@@ -59,7 +65,8 @@ pub enum Checker {
     Determinism,
     /// Every version conforms to its shapes.
     Shapes,
-    /// A call reaches the database that it names, exactly while that exists. A copy has the facts of its source.
+    /// A call reaches the database that it names, exactly while that exists. A copy has the facts
+    /// of its source.
     Databases,
 }
 

@@ -1,12 +1,13 @@
-//! Each database as a set of facts, and the rules of docs/applications/transactions.md in the simplest way. It shares only the encoding of
-//! commands and the hashes of access paths with the views.
+//! Each database as a set of facts, and the rules of docs/applications/transactions.md in the
+//! simplest way. It shares only the encoding of commands and the hashes of access paths with the
+//! views.
 
 use super::log::LogSlot;
 use crate::work::data::{Facts, Quad};
 use beam_wire::command::Fence;
 use beam_wire::command::{
-    AccessPath, Command, FactRef, GRAPH_READS_FORMAT, Part, RELEASE_FORMAT, Rejection, Release, SPARING_FORMAT,
-    Transact, Verdict,
+    AccessPath, Command, FactRef, GRAPH_READS_FORMAT, Part, RELEASE_FORMAT, Rejection, Release,
+    SPARING_FORMAT, Transact, Verdict,
 };
 use beam_wire::database::{DatabaseId, DatabaseName, Envelope};
 use beam_wire::fact::GraphPattern;
@@ -28,8 +29,14 @@ impl Difference {
     /// Deletes come before inserts.
     pub fn of(facts: &Facts, deletes: Vec<Quad>, inserts: Vec<Quad>) -> Difference {
         let inserts = BTreeSet::from_iter(inserts);
-        let deleted = deletes.into_iter().filter(|quad| facts.contains(quad) && !inserts.contains(quad)).collect();
-        Difference { deleted, inserted: inserts.into_iter().filter(|quad| !facts.contains(quad)).collect() }
+        let deleted = deletes
+            .into_iter()
+            .filter(|quad| facts.contains(quad) && !inserts.contains(quad))
+            .collect();
+        Difference {
+            deleted,
+            inserted: inserts.into_iter().filter(|quad| !facts.contains(quad)).collect(),
+        }
     }
 
     pub fn of_changes(changes: &[FactChange]) -> Difference {
@@ -125,7 +132,9 @@ impl Model {
             let is_released = |at: u64, envelope: &Envelope, part: &Part| {
                 part.id == id && at <= up_to.0 && *envelope == Envelope::of(body)
             };
-            self.parts.retain(|at, (envelope, part)| self.format < RELEASE_FORMAT || !is_released(*at, envelope, part));
+            self.parts.retain(|at, (envelope, part)| {
+                self.format < RELEASE_FORMAT || !is_released(*at, envelope, part)
+            });
             return None;
         }
         match Command::decode(body).expect("clients send valid commands") {
@@ -144,10 +153,20 @@ impl Model {
                 }
             }
             Command::Begin(begin) => self.epoch = Some(begin.epoch),
-            Command::Part(part) if part.id.born.0 < index => drop(self.parts.insert(index, (Envelope::of(body), part))),
-            Command::Transact(transact) => return Some(self.commit(index, body, &transact, &[], &[])),
+            Command::Part(part) if part.id.born.0 < index => {
+                drop(self.parts.insert(index, (Envelope::of(body), part)))
+            }
+            Command::Transact(transact) => {
+                return Some(self.commit(index, body, &transact, &[], &[]));
+            }
             Command::Bulk(bulk) => {
-                return Some(self.commit(index, body, &bulk.transact, &bulk.clears, &Vec::from_iter(bulk.entries())));
+                return Some(self.commit(
+                    index,
+                    body,
+                    &bulk.transact,
+                    &bulk.clears,
+                    &Vec::from_iter(bulk.entries()),
+                ));
             }
             _ => {}
         }
@@ -174,13 +193,19 @@ impl Model {
         let id = envelope.database();
         let new = self.admit(index, &envelope)?;
         let database = new.as_ref().unwrap_or_else(|| &self.databases[&id]);
-        // Creations and drops have their ids beside those of `default`, and no shapes can fence them.
+        // Creations and drops have their ids beside those of `default`, and no shapes can fence
+        // them.
         let (name, marked) = match envelope {
             Envelope::In(_) => (database.name.clone(), database.marked),
             Envelope::Create(..) | Envelope::Drop(_) => (DatabaseName::default(), 0),
         };
         let key = (name, transact.id);
-        self.check(index, transact, self.committed.get(&key), self.last_write(id, database, &transact.reads))?;
+        self.check(
+            index,
+            transact,
+            self.committed.get(&key),
+            self.last_write(id, database, &transact.reads),
+        )?;
         if fence.checked_at.0 < marked || fence.checked_at.0 >= index {
             return Err(FENCED);
         }
@@ -188,8 +213,11 @@ impl Model {
             let (its_envelope, part) = self.parts.get(&at.0)?;
             (*its_envelope == envelope && part.id == transact.id).then(|| part.clone())
         };
-        let parts: Vec<Part> =
-            parts.iter().map(part).collect::<Option<_>>().ok_or(Verdict::Rejected(Rejection::PartMissing))?;
+        let parts: Vec<Part> = parts
+            .iter()
+            .map(part)
+            .collect::<Option<_>>()
+            .ok_or(Verdict::Rejected(Rejection::PartMissing))?;
 
         self.committed.insert(key, index);
         if new.is_some() && self.databases.len() == 1 {
@@ -219,16 +247,22 @@ impl Model {
         if !clears.is_empty() {
             // Any reader may have read a cleared fact.
             database.cleared = index;
-            written.deletes.extend(database.facts.iter().filter(|quad| is_cleared(format, clears, quad)).cloned());
+            written.deletes.extend(
+                database.facts.iter().filter(|quad| is_cleared(format, clears, quad)).cloned(),
+            );
         }
         let own = (transact.term_ids(), &transact.terms, &transact.deletes, &transact.inserts);
-        for (ids, terms, deletes, inserts) in
-            parts.iter().map(|part| (part.term_ids(), &part.terms, &part.deletes, &part.inserts)).chain([own])
+        for (ids, terms, deletes, inserts) in parts
+            .iter()
+            .map(|part| (part.term_ids(), &part.terms, &part.deletes, &part.inserts))
+            .chain([own])
         {
             self.database(id).terms.extend(ids.iter().copied().zip(terms.iter().cloned()));
             let mut write = |fact| self.write(index, id, fact, &ids);
             written.deletes.extend(deletes.iter().filter_map(&mut write));
-            written.inserts.extend(inserts.iter().map(|fact| write(fact).expect("its database knows inserted terms")));
+            written.inserts.extend(
+                inserts.iter().map(|fact| write(fact).expect("its database knows inserted terms")),
+            );
         }
         Ok(written)
     }
@@ -238,17 +272,28 @@ impl Model {
         let known = self.databases.get(&envelope.database());
         match envelope {
             Envelope::Create(_, name) if known.is_none() && self.find(name, index).is_none() => {
-                Ok(Some(Database { name: name.clone(), created: index, cleared: index, ..Database::default() }))
+                Ok(Some(Database {
+                    name: name.clone(),
+                    created: index,
+                    cleared: index,
+                    ..Database::default()
+                }))
             }
-            Envelope::In(_) | Envelope::Drop(_) if known.is_some_and(|database| database.exists_at(index)) => Ok(None),
+            Envelope::In(_) | Envelope::Drop(_)
+                if known.is_some_and(|database| database.exists_at(index)) =>
+            {
+                Ok(None)
+            }
             _ => Err(FENCED),
         }
     }
 
-    /// A slot may have been written by another database, but counts as no newer than the last write of this one.
+    /// A slot may have been written by another database, but counts as no newer than the last write
+    /// of this one.
     fn last_write(&self, id: DatabaseId, database: &Database, reads: &[u64]) -> u64 {
         let of_hash = |hash: &u64| {
-            let is_of_one_graph = self.format >= GRAPH_READS_FORMAT && AccessPath::is_graph_hash(*hash);
+            let is_of_one_graph =
+                self.format >= GRAPH_READS_FORMAT && AccessPath::is_graph_hash(*hash);
             let cleared = if is_of_one_graph { 0 } else { database.cleared };
             self.slots[self.slot(id, *hash)].min(database.written).max(cleared)
         };
@@ -256,7 +301,13 @@ impl Model {
     }
 
     /// `first` is the entry that has committed the same id.
-    fn check(&self, index: u64, transact: &Transact, first: Option<&u64>, last_write: u64) -> Result<(), Verdict> {
+    fn check(
+        &self,
+        index: u64,
+        transact: &Transact,
+        first: Option<&u64>,
+        last_write: u64,
+    ) -> Result<(), Verdict> {
         let Transact { epoch, id, read_index, .. } = transact;
         Err(match first {
             _ if Some(*epoch) != self.epoch => Verdict::Rejected(Rejection::WrongEpoch),
@@ -287,12 +338,19 @@ impl Model {
     }
 
     /// Notes a write of a fact. None if a term of it is unknown: then the fact does not exist.
-    fn write(&mut self, index: u64, database: DatabaseId, fact: &FactRef, ids: &[TermId]) -> Option<Quad> {
+    fn write(
+        &mut self,
+        index: u64,
+        database: DatabaseId,
+        fact: &FactRef,
+        ids: &[TermId],
+    ) -> Option<Quad> {
         let Fact { subject, predicate, object, graph } = fact.fact(ids);
         let points = [subject, predicate, object, graph].map(|id| id.point());
         self.write_hashes(index, database, &AccessPath::classes(points));
         self.write_graph_hashes(index, database, &AccessPath::classes_in_graph(points));
-        let term = |id: TermId| id.inline().or_else(|| self.databases[&database].terms.get(&id).cloned());
+        let term =
+            |id: TermId| id.inline().or_else(|| self.databases[&database].terms.get(&id).cloned());
         let graph = if graph == TermId::DEFAULT_GRAPH { None } else { Some(term(graph)?) };
         Some(([term(subject)?, term(predicate)?, term(object)?], graph))
     }

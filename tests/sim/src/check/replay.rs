@@ -1,4 +1,5 @@
-//! The log of one epoch, applied to the model: which databases each version has, and what each entry has changed in them.
+//! The log of one epoch, applied to the model: which databases each version has, and what each
+//! entry has changed in them.
 
 use super::log::LogSlot;
 use super::model::{Difference, Model};
@@ -28,7 +29,9 @@ impl Replay {
     pub fn push(&mut self, index: u64, database: DatabaseId, difference: Difference) {
         self.model.apply(database, &difference);
         self.differences.entry(database).or_default();
-        self.differences.values_mut().for_each(|all| all.resize(index as usize, Difference::default()));
+        self.differences
+            .values_mut()
+            .for_each(|all| all.resize(index as usize, Difference::default()));
         self.differences.entry(database).or_default()[index as usize - 1] = difference;
     }
 

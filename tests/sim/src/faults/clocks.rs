@@ -1,4 +1,5 @@
-//! Clocks beyond what local reads assume. Within that, each machine has a [speed and an offset](crate::scenario::Settings) of its own.
+//! Clocks beyond what local reads assume. Within that, each machine has a [speed and an
+//! offset](crate::scenario::Settings) of its own.
 
 use super::Fault;
 use crate::recorder::WrongClock;
@@ -6,7 +7,8 @@ use crate::scenario::Kind;
 use crate::site::Machine;
 use beam_wire::Role;
 
-/// The wall clock jumps, and later jumps back: by less than a round trip, or at times beyond the validity of all certificates.
+/// The wall clock jumps, and later jumps back: by less than a round trip, or at times beyond the
+/// validity of all certificates.
 pub async fn shift(fault: &Fault<'_>) {
     let Fault { site, chance, event } = fault;
     let machine = site.victim(chance).await;
@@ -33,7 +35,8 @@ pub async fn drift(fault: &Fault<'_>) {
     machine.host.set_clock_speed(machine.settings.clock_speed);
 }
 
-/// A hypervisor stops the machine together with its clocks. A time daemon corrects the wall clock soon after it has resumed.
+/// A hypervisor stops the machine together with its clocks. A time daemon corrects the wall clock
+/// soon after it has resumed.
 pub async fn stop(fault: &Fault<'_>) {
     let Fault { site, chance, .. } = fault;
     let machine = site.victim(chance).await;

@@ -9,7 +9,8 @@ use beam_wire::Role;
 use std::rc::Rc;
 use std::time::Duration;
 
-/// Log nodes notice an older disk only if one of the others knows better. They have saved what they know after this time.
+/// Log nodes notice an older disk only if one of the others knows better. They have saved what they
+/// know after this time.
 const WITNESSED_AFTER: Duration = Duration::from_secs(6);
 
 /// The syncs of a log disk take long, or do not end.
@@ -41,7 +42,11 @@ pub async fn fail(fault: &Fault<'_>) {
         return;
     }
     let failing_reads = if chance.one_in(3) { chance.scaled(1..=20) } else { 0 };
-    fault.fire(format!("{} fails {}", machine.name, if failing_reads > 0 { "some reads" } else { "all syncs" }));
+    fault.fire(format!(
+        "{} fails {}",
+        machine.name,
+        if failing_reads > 0 { "some reads" } else { "all syncs" }
+    ));
     site.recorder.failed_disks.borrow_mut().insert(machine.name.clone());
     for disk in &disks {
         disk.fail_syncs(failing_reads == 0);
@@ -77,7 +82,9 @@ pub async fn fill(fault: &Fault<'_>) {
     let log_disks: Vec<_> = machines.iter().filter_map(|machine| machine.log_disk(site)).collect();
     fault.fire(crate::site::names(&machines));
     site.has_had_full_disks.set(true);
-    log_disks.iter().for_each(|disk| disk.set_capacity(Some(disk.used() + chance.scaled(1..=1 << 20))));
+    log_disks
+        .iter()
+        .for_each(|disk| disk.set_capacity(Some(disk.used() + chance.scaled(1..=1 << 20))));
     machines.iter().for_each(|machine| site.view_disks.set_full(&machine.view_directory(), true));
     fault.last().await;
     log_disks.iter().for_each(|disk| disk.set_capacity(None));
@@ -107,7 +114,11 @@ pub fn rot(fault: &Fault<'_>) {
         _ => machine.segment_disks(site),
     };
     let files_of = |disk: &SimDisk| {
-        disk.list().unwrap_or_default().into_iter().map(|file| (disk.clone(), file)).collect::<Vec<_>>()
+        disk.list()
+            .unwrap_or_default()
+            .into_iter()
+            .map(|file| (disk.clone(), file))
+            .collect::<Vec<_>>()
     };
     let files: Vec<_> = disks.iter().flat_map(files_of).collect();
     if files.is_empty() {
@@ -115,7 +126,8 @@ pub fn rot(fault: &Fault<'_>) {
     }
     let (disk, file) = chance.pick(&files);
     let bytes = disk.bytes(&file).unwrap_or_default();
-    let used: Vec<u64> = (0..).zip(bytes).filter(|(_, byte)| *byte != 0).map(|(at, _)| at).collect();
+    let used: Vec<u64> =
+        (0..).zip(bytes).filter(|(_, byte)| *byte != 0).map(|(at, _)| at).collect();
     if used.is_empty() {
         return;
     }
@@ -127,11 +139,14 @@ pub fn rot(fault: &Fault<'_>) {
     }
 }
 
-/// A log node gets back a copy of its disk, as from a snapshot of its machine. Raft does not survive that unless the node notices
-/// it, so other faults pause until the other log nodes have seen what it had.
+/// A log node gets back a copy of its disk, as from a snapshot of its machine. Raft does not
+/// survive that unless the node notices it, so other faults pause until the other log nodes have
+/// seen what it had.
 pub async fn older(fault: &Fault<'_>) {
     let site = fault.site;
-    let Some(copy) = fragile(fault, Role::Log).and_then(|machine| machine.log_disk(site)).map(|disk| disk.copy())
+    let Some(copy) = fragile(fault, Role::Log)
+        .and_then(|machine| machine.log_disk(site))
+        .map(|disk| disk.copy())
     else {
         return;
     };

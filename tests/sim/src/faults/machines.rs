@@ -46,8 +46,10 @@ pub async fn cut_power(fault: &Fault<'_>) {
     if let Some(disk) = &stalled {
         disk.hang_syncs(true);
         site.env.sleep(chance.ms(30..=800)).await;
-        site.recorder
-            .note("fault", format!("{event}: the disk of {} has stalled, and now the power fails", victim.name));
+        site.recorder.note(
+            "fault",
+            format!("{event}: the disk of {} has stalled, and now the power fails", victim.name),
+        );
     }
     let holds = join_all(machines.iter().map(|machine| machine.cut_power(site, loss))).await;
     stalled.inspect(|disk| disk.hang_syncs(false));
@@ -97,7 +99,8 @@ pub async fn slow_down(fault: &Fault<'_>) {
     machine.host.set_work(machine.settings.work);
 }
 
-/// An operator changes `[log] local_reads`, and restarts one log node after the other, whether the one before is back or not.
+/// An operator changes `[log] local_reads`, and restarts one log node after the other, whether the
+/// one before is back or not.
 pub async fn switch_local_reads(fault: &Fault<'_>) {
     let Fault { site, event, .. } = fault;
     site.edit_topology(|topology| topology.log.read_lease ^= true);

@@ -1,6 +1,8 @@
-//! The faults. Each is one function that breaks something, waits, and ends the cause. It never repairs what the fault has left.
+//! The faults. Each is one function that breaks something, waits, and ends the cause. It never
+//! repairs what the fault has left.
 //!
-//! Faults know nothing of one another, so any of them overlap. The one exception is [`Kind::OlderDisk`].
+//! Faults know nothing of one another, so any of them overlap. The one exception is
+//! [`Kind::OlderDisk`].
 
 mod clocks;
 mod disks;
@@ -33,7 +35,9 @@ pub async fn inject(site: &Site, event: &Event) {
     }
     match event.kind {
         Kind::Restart | Kind::Kill | Kind::PowerCutAfterKill => machines::end_process(&fault).await,
-        Kind::PowerCut | Kind::DatacenterPowerCut | Kind::Blackout => machines::cut_power(&fault).await,
+        Kind::PowerCut | Kind::DatacenterPowerCut | Kind::Blackout => {
+            machines::cut_power(&fault).await
+        }
         Kind::Pause => machines::pause(&fault).await,
         Kind::SlowNode => machines::slow_down(&fault).await,
         Kind::LocalReadsSwitched => machines::switch_local_reads(&fault).await,

@@ -12,7 +12,8 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// Cuts the network in the shape of the event's kind: in both directions or in one, steadily or on and off.
+/// Cuts the network in the shape of the event's kind: in both directions or in one, steadily or on
+/// and off.
 pub async fn partition(fault: &Fault<'_>) {
     let Fault { site, chance, event } = fault;
     let (directions, text) = if event.kind == Kind::RandomCuts {
@@ -43,16 +44,22 @@ pub async fn partition(fault: &Fault<'_>) {
 /// The two sides of a partition, and its description.
 async fn sides(fault: &Fault<'_>, shape: Kind) -> (Vec<SocketAddr>, Vec<SocketAddr>, String) {
     let Fault { site, chance, .. } = fault;
-    let victim = if shape == Kind::LeaderCutOff { site.leader(chance).await } else { site.victim(chance).await };
+    let victim = if shape == Kind::LeaderCutOff {
+        site.leader(chance).await
+    } else {
+        site.victim(chance).await
+    };
     let (inside, others, text) = match shape {
         Kind::NodeCutOff => (vec![victim.address], site.all_addresses(), victim.name.to_string()),
         Kind::LeaderCutOff => {
             let log_nodes = addresses(&site.machines_that(|machine| machine.has(Role::Log)));
             (vec![victim.address], log_nodes, format!("{} from the other log nodes", victim.name))
         }
-        Kind::DatacenterCutOff => {
-            (site.addresses_in(&victim.datacenter), site.all_addresses(), format!("datacenter {}", victim.datacenter))
-        }
+        Kind::DatacenterCutOff => (
+            site.addresses_in(&victim.datacenter),
+            site.all_addresses(),
+            format!("datacenter {}", victim.datacenter),
+        ),
         Kind::LinkCut => {
             let other = chance.pick(&site.topology().datacenters);
             let text = format!("datacenter {} from datacenter {other}", victim.datacenter);
@@ -60,7 +67,11 @@ async fn sides(fault: &Fault<'_>, shape: Kind) -> (Vec<SocketAddr>, Vec<SocketAd
         }
         _ => {
             let some = site.machines_that(|_| chance.one_in(2));
-            (addresses(&some), addresses(&site.machines()), format!("{} from the other nodes", names(&some)))
+            (
+                addresses(&some),
+                addresses(&site.machines()),
+                format!("{} from the other nodes", names(&some)),
+            )
         }
     };
     let outside = others.into_iter().filter(|address| !inside.contains(address)).collect();
@@ -70,7 +81,11 @@ async fn sides(fault: &Fault<'_>, shape: Kind) -> (Vec<SocketAddr>, Vec<SocketAd
 /// All packets of a node or of a datacenter.
 async fn region(fault: &Fault<'_>) -> (Directions, String) {
     let has_several = fault.site.topology().datacenters.len() > 1;
-    let shape = if has_several && fault.chance.one_in(2) { Kind::DatacenterCutOff } else { Kind::NodeCutOff };
+    let shape = if has_several && fault.chance.one_in(2) {
+        Kind::DatacenterCutOff
+    } else {
+        Kind::NodeCutOff
+    };
     let (inside, outside, text) = sides(fault, shape).await;
     (between(&inside, &outside), text)
 }
@@ -114,7 +129,8 @@ pub async fn duplicate(fault: &Fault<'_>) {
 pub async fn congest(fault: &Fault<'_>) {
     let Fault { site, chance, .. } = fault;
     let (directions, text) = region(fault).await;
-    let bottleneck = Bottleneck { bytes_per_second: chance.scaled(2000..=100_000), queue: chance.ms(20..=1500) };
+    let bottleneck =
+        Bottleneck { bytes_per_second: chance.scaled(2000..=100_000), queue: chance.ms(20..=1500) };
     fault.fire(format!("{text}: {bottleneck:?}"));
     let before = site.world.net().overflows();
     let _queue = site.disturb(directions, Effect::Queue(bottleneck));
@@ -124,7 +140,8 @@ pub async fn congest(fault: &Fault<'_>) {
     }
 }
 
-/// Some names have no answer, or a false one: nodes are missing from it, or have the addresses of others.
+/// Some names have no answer, or a false one: nodes are missing from it, or have the addresses of
+/// others.
 pub async fn break_dns(fault: &Fault<'_>) {
     let Fault { site, chance, event } = fault;
     let (topology, machines) = (site.topology(), site.machines());

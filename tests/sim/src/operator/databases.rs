@@ -1,5 +1,5 @@
-//! In some runs the cluster has two more databases beside `default`. The operator creates, drops and copies them, while clients
-//! write the same IRIs to all three.
+//! In some runs the cluster has two more databases beside `default`. The operator creates, drops
+//! and copies them, while clients write the same IRIs to all three.
 
 use super::PATIENCE;
 use crate::chance::Chance;
@@ -40,7 +40,8 @@ pub fn grant(scenario: &Scenario) -> Option<Grant> {
 pub async fn happen(site: &Site, event: &Event, chance: &Chance) -> Result<()> {
     let database = chance.pick(&names()[1..]);
     let done = change(site, event, chance, &database).await;
-    // An operation that has failed must not leave the cluster without the database for the rest of the run.
+    // An operation that has failed must not leave the cluster without the database for the rest of
+    // the run.
     if done.is_err()
         && let Err(error) = create(site, &database).await
     {
@@ -49,7 +50,12 @@ pub async fn happen(site: &Site, event: &Event, chance: &Chance) -> Result<()> {
     done
 }
 
-async fn change(site: &Site, event: &Event, chance: &Chance, database: &DatabaseName) -> Result<()> {
+async fn change(
+    site: &Site,
+    event: &Event,
+    chance: &Chance,
+    database: &DatabaseName,
+) -> Result<()> {
     match event.kind {
         Kind::RecreateDatabase => {
             site.fire(event, format!("drops `{database}`, and creates it again"));
@@ -64,7 +70,8 @@ async fn change(site: &Site, event: &Event, chance: &Chance, database: &Database
             copy(site, database, before, database).await
         }
         Kind::CopyDatabase => {
-            let from = chance.pick(&Vec::from_iter(names().into_iter().filter(|other| other != database)));
+            let from =
+                chance.pick(&Vec::from_iter(names().into_iter().filter(|other| other != database)));
             let at = site.history.borrow().newest.context("no client has read a version")?;
             site.fire(event, format!("replaces `{database}` by `{from}` at {at}"));
             copy(site, &from, at, database).await
@@ -78,7 +85,8 @@ pub async fn create_in_healthy_cluster(site: &Site) {
     for attempt in 1..=ATTEMPTS {
         let Err(error) = create_missing(site).await else { return };
         if attempt == ATTEMPTS {
-            let text = format!("the status was HEALTHY, but a database cannot be created: {error:#}");
+            let text =
+                format!("the status was HEALTHY, but a database cannot be created: {error:#}");
             site.recorder.violate(Checker::Healing, text);
         }
     }
@@ -93,7 +101,10 @@ pub(super) async fn create_missing(site: &Site) -> Result<()> {
     for database in &names()[1..] {
         match create(site, database).await {
             Err(error) if error.code() == Some(Code::DatabaseExists) => {}
-            Err(error) if error.code() == Some(Code::Unsupported) && site.scenario.has_planned(Kind::Upgrade) => {
+            Err(error)
+                if error.code() == Some(Code::Unsupported)
+                    && site.scenario.has_planned(Kind::Upgrade) =>
+            {
                 return Ok(());
             }
             created => created?,
@@ -103,7 +114,8 @@ pub(super) async fn create_missing(site: &Site) -> Result<()> {
     Ok(())
 }
 
-/// The last database gets no indexes, so its searches and windows scan beside the indexes of the others.
+/// The last database gets no indexes, so its searches and windows scan beside the indexes of the
+/// others.
 async fn create(site: &Site, database: &DatabaseName) -> Result<(), ClientError> {
     let (client, began) = (site.operator.client.within(PATIENCE), site.recorder.now());
     let version = client.create_database(database.as_str()).await?;
@@ -137,7 +149,10 @@ async fn drop_database(site: &Site, database: &DatabaseName) -> Result<Version> 
 
 /// As `beam database copy FROM TO --at AT --replace`.
 async fn copy(site: &Site, from: &DatabaseName, at: Version, to: &DatabaseName) -> Result<()> {
-    let (client, began) = (site.operator.client.within(PATIENCE).on_behalf_of_admin(name(COPIER)), site.recorder.now());
+    let (client, began) = (
+        site.operator.client.within(PATIENCE).on_behalf_of_admin(name(COPIER)),
+        site.recorder.now(),
+    );
     let options = CopyOptions::default().at(Position::Exact(at)).replace(true).timeout(PATIENCE);
     let copying = Box::pin(client.copy_database(from.as_str(), to.as_str(), options));
     let Copied { first, version, .. } =
@@ -150,7 +165,12 @@ async fn copy(site: &Site, from: &DatabaseName, at: Version, to: &DatabaseName) 
 }
 
 fn record(site: &Site, database: &DatabaseName, began: Duration, version: Version, said: Said) {
-    let call = Call { by: "operator".into(), database: database.clone(), began, ended: site.recorder.now() };
+    let call = Call {
+        by: "operator".into(),
+        database: database.clone(),
+        began,
+        ended: site.recorder.now(),
+    };
     let mut history = site.history.borrow_mut();
     history.newest = history.newest.max(Some(version));
     history.claims.push(Claim { call, version, said });

@@ -1,6 +1,7 @@
 //! The operator adds, replaces or retires a datacenter, as the three pages of the manual say.
 //!
-//! Faults go on meanwhile. The operator repeats a step that fails for a while, and then leaves the rest to the remedies of the status.
+//! Faults go on meanwhile. The operator repeats a step that fails for a while, and then leaves the
+//! rest to the remedies of the status.
 
 use super::PATIENCE;
 use super::disasters::cut_power;
@@ -69,8 +70,10 @@ fn choose(site: &Site, chance: &Chance) -> Result<Name> {
 /// Waits for HEALTHY. The cluster is about to lose copies, so faults destroy no more data.
 async fn until_expendable(site: &Site) -> Result<()> {
     site.has_had_disaster.set(true);
-    let fragile = [(&site.scenario.fragile_log, Role::Log), (&site.scenario.fragile_view, Role::View)];
-    let may_have_rotted = fragile.iter().any(|(node, role)| site.recorder.is_damaged(node.as_str(), *role));
+    let fragile =
+        [(&site.scenario.fragile_log, Role::Log), (&site.scenario.fragile_view, Role::View)];
+    let may_have_rotted =
+        fragile.iter().any(|(node, role)| site.recorder.is_damaged(node.as_str(), *role));
     ensure!(!may_have_rotted, "a disk may have damage of which no status knows");
     repeat(site, async || match site.operator.health(site).await?.findings.first() {
         Some(finding) => bail!("the cluster is not healthy: {}", finding.cause),
@@ -79,13 +82,18 @@ async fn until_expendable(site: &Site) -> Result<()> {
     .await
 }
 
-/// Adds a datacenter with nodes like those that `model` has in `before`, and lets its log nodes vote.
+/// Adds a datacenter with nodes like those that `model` has in `before`, and lets its log nodes
+/// vote.
 async fn add_twin(site: &Rc<Site>, before: &Topology, model: &Name, chance: &Chance) -> Result<()> {
     let new = name(NEW);
     site.edit_topology(|topology| {
         for other in &topology.datacenters {
             let between = (other.clone(), new.clone());
-            topology.links.push(Link { between, round_trip: chance.ms(1..=180), ..before.links[0].clone() });
+            topology.links.push(Link {
+                between,
+                round_trip: chance.ms(1..=180),
+                ..before.links[0].clone()
+            });
         }
         topology.datacenters.push(new.clone());
         if before.witnesses.contains(model) {
@@ -97,12 +105,14 @@ async fn add_twin(site: &Rc<Site>, before: &Topology, model: &Name, chance: &Cha
         datacenter: new.clone(),
         ..node.clone()
     };
-    let not_started: Vec<_> = before.nodes_in(model).map(|node| site.add_machine(twin(node)).hold()).collect();
+    let not_started: Vec<_> =
+        before.nodes_in(model).map(|node| site.add_machine(twin(node)).hold()).collect();
     hand_out(site, chance).await?;
     drop(not_started);
 
     let nodes = log_nodes(&site.topology(), &new);
-    let additions = nodes.iter().map(|node| Change::Add { node: node.clone(), datacenter: new.clone() });
+    let additions =
+        nodes.iter().map(|node| Change::Add { node: node.clone(), datacenter: new.clone() });
     for change in additions.chain([Change::Promote { nodes: nodes.clone() }]) {
         repeat(site, async || site.operator.change(site, change.clone()).await).await?;
     }
@@ -114,7 +124,11 @@ async fn remove_votes(site: &Site, before: &Topology, datacenter: &Name) -> Resu
 }
 
 fn log_nodes(topology: &Topology, datacenter: &Name) -> Vec<Name> {
-    topology.nodes_in(datacenter).filter(|node| node.has_role(Role::Log)).map(|node| node.name.clone()).collect()
+    topology
+        .nodes_in(datacenter)
+        .filter(|node| node.has_role(Role::Log))
+        .map(|node| node.name.clone())
+        .collect()
 }
 
 /// Repeats a step until it succeeds, or the operator's patience ends.

@@ -1,6 +1,7 @@
 //! Losses that the cluster does not survive by itself, and what the operator does then.
 //!
-//! Each new epoch is announced to the checkers with what its plan says is lost. They excuse nothing else.
+//! Each new epoch is announced to the checkers with what its plan says is lost. They excuse nothing
+//! else.
 
 use super::operations::{BACKUP, back_up};
 use super::{PATIENCE, databases};
@@ -31,19 +32,25 @@ use std::time::Duration;
 /// For how long the operator tries to recover, before the lost machines turn up again.
 const RECOVER_WITHIN: Duration = Duration::from_secs(60);
 
-/// All datacenters but one or two are lost, often while a surviving log node is cut off or down. Later they return, with or without
-/// their disks.
+/// All datacenters but one or two are lost, often while a surviving log node is cut off or down.
+/// Later they return, with or without their disks.
 pub async fn lose_majority(site: &Site, event: &Event, chance: &Chance) -> Result<()> {
     site.has_had_disaster.set(true);
-    let has_views =
-        |machine: &Machine| site.topology().nodes_in(&machine.datacenter).any(|node| node.has_role(Role::View));
-    let any = chance.pick(&Vec::from_iter(site.voters().into_iter().filter(|machine| has_views(machine))));
-    let survivor =
-        Some(site.leader(chance).await).filter(|leader| has_views(leader) && !chance.one_in(3)).unwrap_or(any);
+    let has_views = |machine: &Machine| {
+        site.topology().nodes_in(&machine.datacenter).any(|node| node.has_role(Role::View))
+    };
+    let any = chance
+        .pick(&Vec::from_iter(site.voters().into_iter().filter(|machine| has_views(machine))));
+    let survivor = Some(site.leader(chance).await)
+        .filter(|leader| has_views(leader) && !chance.one_in(3))
+        .unwrap_or(any);
     let log_nodes = site.machines_that(|machine| machine.has(Role::Log));
     let second = Some(chance.pick(&site.voters())).filter(|_| site.voters().len() > 4);
     let is_kept = |machine: &Machine| {
-        [Some(&survivor), second.as_ref()].into_iter().flatten().any(|kept| kept.name == machine.name)
+        [Some(&survivor), second.as_ref()]
+            .into_iter()
+            .flatten()
+            .any(|kept| kept.name == machine.name)
     };
     let lost = site.machines_that(|machine| {
         !is_kept(machine) && (machine.has(Role::Log) || machine.datacenter != survivor.datacenter)
@@ -58,15 +65,22 @@ pub async fn lose_majority(site: &Site, event: &Event, chance: &Chance) -> Resul
             "it is down"
         }
         2 => {
-            cut = Some(site.disturb(site.around(&site.addresses_in(&survivor.datacenter)), Effect::Cut));
+            cut = Some(
+                site.disturb(site.around(&site.addresses_in(&survivor.datacenter)), Effect::Cut),
+            );
             "its datacenter is cut off"
         }
         _ => {
-            cut = Some(site.disturb(between(&[survivor.address], &addresses(&log_nodes)), Effect::Cut));
+            cut = Some(
+                site.disturb(between(&[survivor.address], &addresses(&log_nodes)), Effect::Cut),
+            );
             "it is cut from the other log nodes"
         }
     };
-    site.recorder.note("fault", format!("{event}: {} will survive, and until then {prelude}", survivor.name));
+    site.recorder.note(
+        "fault",
+        format!("{event}: {} will survive, and until then {prelude}", survivor.name),
+    );
     site.env.sleep(chance.ms(200..=6000)).await;
     site.fire(event, format!("{} are lost", names(&lost)));
     let _holds = cut_power(site, &lost).await;
@@ -75,7 +89,11 @@ pub async fn lose_majority(site: &Site, event: &Event, chance: &Chance) -> Resul
     recover_despite_faults(site, &lost).await?;
     site.env.sleep(event.lasts).await;
     // New machines replace the old ones only if the cluster does not need their disks.
-    let is_whole = site.operator.health(site).await.is_ok_and(|health| health.severity() < Some(Severity::Unavailable));
+    let is_whole = site
+        .operator
+        .health(site)
+        .await
+        .is_ok_and(|health| health.severity() < Some(Severity::Unavailable));
     let are_replaced = chance.one_in(2) && is_whole;
     for machine in lost.iter().filter(|_| are_replaced) {
         machine.wipe_log(site);
@@ -83,12 +101,16 @@ pub async fn lose_majority(site: &Site, event: &Event, chance: &Chance) -> Resul
     }
     site.recorder.note(
         "fault",
-        format!("{event}: the lost nodes return {} their disks", if are_replaced { "without" } else { "with" }),
+        format!(
+            "{event}: the lost nodes return {} their disks",
+            if are_replaced { "without" } else { "with" }
+        ),
     );
     Ok(())
 }
 
-/// All log nodes start with empty disks. No other fault happens meanwhile: if they reach no view, they begin another database.
+/// All log nodes start with empty disks. No other fault happens meanwhile: if they reach no view,
+/// they begin another database.
 pub async fn lose_log_disks(site: &Site, event: &Event) -> Result<()> {
     ensure!(!site.has_had_disaster.replace(true), "there was another disaster");
     let health = site.operator.health(site).await?;
@@ -103,7 +125,8 @@ pub async fn lose_log_disks(site: &Site, event: &Event) -> Result<()> {
     recover_despite_faults(site, &[]).await
 }
 
-/// All disks are lost, and the backup is restored up to any of its entries, as docs/recover/backup.md describes.
+/// All disks are lost, and the backup is restored up to any of its entries, as
+/// docs/recover/backup.md describes.
 pub async fn restore_backup(site: &Site, event: &Event, chance: &Chance) -> Result<()> {
     let backup = Path::new(BACKUP);
     if check(backup).is_err() || chance.one_in(2) {
@@ -111,7 +134,9 @@ pub async fn restore_backup(site: &Site, event: &Event, chance: &Chance) -> Resu
     }
     site.env.sleep(event.lasts).await;
     let (_, base, manifest) = check(backup)?;
-    let to = LogIndex(manifest.end().0 - chance.below(1 + (manifest.end().0 - base.at.index.0) as usize) as u64);
+    let to = LogIndex(
+        manifest.end().0 - chance.below(1 + (manifest.end().0 - base.at.index.0) as usize) as u64,
+    );
     site.has_had_disaster.set(true);
     site.fire(event, format!("all disks are lost, and the backup is restored up to entry {to}"));
     let machines = site.machines();
@@ -129,10 +154,12 @@ pub async fn restore_backup(site: &Site, event: &Event, chance: &Chance) -> Resu
         body: begin_body,
     };
     let restored = restore(&site.env, &log_in(backup), Some(to), target, |_| {}).await?;
-    let origin = Origin { parent: manifest.epoch(), kept: to, lost_after: to, is_from_views: false };
+    let origin =
+        Origin { parent: manifest.epoch(), kept: to, lost_after: to, is_from_views: false };
     site.recorder.logs.borrow_mut().announce(restored.epoch, origin);
     databases::note(site, Seen::ThreeRestored, Version { epoch: origin.parent, index: to });
-    // The backup knows nothing of later epochs, which may have higher numbers. No watch can reach those.
+    // The backup knows nothing of later epochs, which may have higher numbers. No watch can reach
+    // those.
     site.history.borrow_mut().newest.take_if(|newest| newest.epoch > restored.epoch);
     // The other views copy from these.
     for view in topology.nodes_in(&founder.datacenter).filter(|node| !node.serves.is_empty()) {
@@ -159,8 +186,9 @@ async fn recover_despite_faults(site: &Site, dead: &[Rc<Machine>]) -> Result<()>
     }
 }
 
-/// Does what `beam log recover --apply --without-backup URL` does. As its plan demands, the operator goes on only if
-/// all log nodes that do not respond are `dead`.
+/// Does what `beam log recover --apply --without-backup
+/// URL` does. As its plan demands, the operator goes on only if all log nodes that do not respond
+/// are `dead`.
 pub(super) async fn recover(site: &Site, dead: &[Rc<Machine>]) -> Result<()> {
     let (env, log, topology) = (&site.env, &site.operator.log, site.topology());
     let nodes: Vec<Name> = topology.nodes_with(Role::Log).map(|node| node.name.clone()).collect();
@@ -190,8 +218,9 @@ pub(super) async fn recover(site: &Site, dead: &[Rc<Machine>]) -> Result<()> {
     Ok(add_voters(env, log, &plan, PATIENCE, report).await?)
 }
 
-/// A recovery did not know of an earlier recovery or restore, whose only node was down. As docs/recover/recovery.md says, the operator
-/// chooses one side, and moves the directories of the other away. A split for any other reason is a bug, and is left as it is.
+/// A recovery did not know of an earlier recovery or restore, whose only node was down. As
+/// docs/recover/recovery.md says, the operator chooses one side, and moves the directories of the
+/// other away. A split for any other reason is a bug, and is left as it is.
 async fn give_up_one_side(site: &Site, survey: &Survey) {
     let epoch_of = |(node, state): &(Name, Result<LogNodeState, String>)| {
         Some((node.clone(), state.as_ref().ok()?.reply.status.info.epoch?))
@@ -202,19 +231,27 @@ async fn give_up_one_side(site: &Site, survey: &Survey) {
     // No watch can reach a version of the other side.
     site.history.borrow_mut().newest.take_if(|newest| !kept.contains(&newest.epoch));
     // A recovery from views that had just been restored gives the log another identity.
-    let kept_log =
-        survey.views.iter().filter(|view| view.place.version.epoch == kept[0]).find_map(|view| view.place.log);
+    let kept_log = survey
+        .views
+        .iter()
+        .filter(|view| view.place.version.epoch == kept[0])
+        .find_map(|view| view.place.log);
     let is_given_up = |view: &ViewData| {
-        !kept.contains(&view.place.version.epoch) || view.place.log.zip(kept_log).is_some_and(|(own, kept)| own != kept)
+        !kept.contains(&view.place.version.epoch)
+            || view.place.log.zip(kept_log).is_some_and(|(own, kept)| own != kept)
     };
     for machine in site.machines() {
-        let has_other_log = logs.iter().any(|(node, epoch)| *node == machine.name && !kept.contains(epoch));
-        let has_other_view = survey.views.iter().any(|view| view.node == machine.name && is_given_up(view));
+        let has_other_log =
+            logs.iter().any(|(node, epoch)| *node == machine.name && !kept.contains(epoch));
+        let has_other_view =
+            survey.views.iter().any(|view| view.node == machine.name && is_given_up(view));
         if !has_other_log && !has_other_view {
             continue;
         }
-        site.recorder
-            .note("operator", format!("chooses epoch {}, and moves other data of {} away", kept[0], machine.name));
+        site.recorder.note(
+            "operator",
+            format!("chooses epoch {}, and moves other data of {} away", kept[0], machine.name),
+        );
         let _hold = machine.cut_power(site, Loss::Nothing).await;
         if has_other_log {
             machine.wipe_log(site);
@@ -239,5 +276,10 @@ fn origin(plan: &Plan) -> Option<Origin> {
         _ => None,
     };
     let lost_after = plan.warnings.iter().filter_map(announced).min().unwrap_or(LogIndex(u64::MAX));
-    Some(Origin { parent, kept, lost_after, is_from_views: matches!(plan.source, Source::Views { .. }) })
+    Some(Origin {
+        parent,
+        kept,
+        lost_after,
+        is_from_views: matches!(plan.source, Source::Views { .. }),
+    })
 }

@@ -1,7 +1,7 @@
 //! The operator, who has an administrator's certificate and does what the commands of `beam` do.
 //!
-//! During a run, the operator carries out planned [`operations`] and deals with [`disasters`]. After it, the operator knows nothing but
-//! the remedies of the status ([`repair`]).
+//! During a run, the operator carries out planned [`operations`] and deals with [`disasters`].
+//! After it, the operator knows nothing but the remedies of the status ([`repair`]).
 
 pub mod databases;
 mod datacenters;
@@ -46,10 +46,19 @@ impl Operator {
     pub async fn connect(cluster: &mut SimCluster) -> Result<Operator> {
         let datacenters = cluster.topology.datacenters.clone();
         let home = datacenters[0].clone();
-        let client = cluster.client_within(&home, &datacenters, ClientRole::Admin, Duration::from_secs(10)).await?;
+        let client = cluster
+            .client_within(&home, &datacenters, ClientRole::Admin, Duration::from_secs(10))
+            .await?;
         let (peers, directory, log) = cluster.nodes(&home)?;
         let nodes = Nodes { env: cluster.env(), peers, directory };
-        Ok(Operator { client, nodes, log, home, busy: Mutex::new(()), repartitions_to: Cell::new(None) })
+        Ok(Operator {
+            client,
+            nodes,
+            log,
+            home,
+            busy: Mutex::new(()),
+            repartitions_to: Cell::new(None),
+        })
     }
 
     /// What `beam status` concludes.
@@ -60,10 +69,14 @@ impl Operator {
             client.status(), client.api_load(), client.health(), client.quarantined(), client.metrics(), client.vitals(), backups
         )?;
         let repairs = client.repairs().await.unwrap_or_default();
-        let reports = metrics.nodes.iter().filter_map(|node| Some((&node.node, node.status.as_ref().ok()?)));
+        let reports =
+            metrics.nodes.iter().filter_map(|node| Some((&node.node, node.status.as_ref().ok()?)));
         let now = site.env.unix_time();
-        let expiring: Vec<_> =
-            reports.filter_map(|(node, report)| Expiring::of(node, report.not_before, report.not_after, now)).collect();
+        let expiring: Vec<_> = reports
+            .filter_map(|(node, report)| {
+                Expiring::of(node, report.not_before, report.not_after, now)
+            })
+            .collect();
         Ok(diagnose(&Reports {
             past: None,
             backups: backups.as_deref().map_err(|error| error as _),
@@ -87,7 +100,11 @@ impl Operator {
 
     pub async fn leader(&self, site: &Site) -> Option<Name> {
         let infos = self.log_infos(site, Duration::from_millis(400)).await;
-        infos.into_iter().filter(|info| info.leader.is_some()).max_by_key(|info| (info.epoch, info.term))?.leader
+        infos
+            .into_iter()
+            .filter(|info| info.leader.is_some())
+            .max_by_key(|info| (info.epoch, info.term))?
+            .leader
     }
 
     /// Follows the states of all views until the result is dropped.
@@ -98,12 +115,17 @@ impl Operator {
 
     pub async fn log_infos(&self, site: &Site, within: Duration) -> Vec<LogInfoReply> {
         let (nodes, deadline) = (self.log.nodes(), site.env.now() + within);
-        join_all(nodes.iter().map(|node| self.log.info(&node.node, deadline))).await.into_iter().flatten().collect()
+        join_all(nodes.iter().map(|node| self.log.info(&node.node, deadline)))
+            .await
+            .into_iter()
+            .flatten()
+            .collect()
     }
 
     /// As `beam log remove`.
     async fn remove(&self, site: &Site, nodes: &[Name]) -> Result<()> {
-        let members = nodes.iter().map(|node| MemberName { node: node.clone(), raft_id: None }).collect();
+        let members =
+            nodes.iter().map(|node| MemberName { node: node.clone(), raft_id: None }).collect();
         self.change(site, Change::Remove { members }).await
     }
 
@@ -117,7 +139,9 @@ impl Operator {
             }
             // The leader may not have looked up a new node yet.
             let apply = Some(Apply { seen: plan.at, force: false });
-            if plan.impossible.is_none() && self.log.change(&change, apply, deadline).await?.done.is_some() {
+            if plan.impossible.is_none()
+                && self.log.change(&change, apply, deadline).await?.done.is_some()
+            {
                 return Ok(());
             }
             site.env.sleep(Duration::from_secs(1)).await;

@@ -21,13 +21,15 @@ use tokio::time::Instant;
 
 /// The cluster must be healthy this long after the last fault, the operator's work included.
 pub const HEALTHY_WITHIN: Duration = Duration::from_secs(180);
-/// A remedy is followed once the status has given it for this long: a node that has just started is not connected yet. It is followed
-/// again after the longer time, in which nodes have asked DNS again.
+/// A remedy is followed once the status has given it for this long: a node that has just started is
+/// not connected yet. It is followed again after the longer time, in which nodes have asked DNS
+/// again.
 const LASTING: Duration = Duration::from_secs(8);
 const AGAIN_AFTER: Duration = Duration::from_secs(45);
 const LOOK_EVERY: Duration = Duration::from_secs(2);
-/// A piece of blocking work takes its time whatever its size. With slices of five records, a slow machine copies a dozen records a
-/// second, and would miss any bound. So all machines become fast after this time. That cures no stall.
+/// A piece of blocking work takes its time whatever its size. With slices of five records, a slow
+/// machine copies a dozen records a second, and would miss any bound. So all machines become fast
+/// after this time. That cures no stall.
 const FAST_AFTER: Duration = Duration::from_secs(60);
 const FAST: Work = Work { usual: Duration::ZERO, aside: Duration::from_millis(20) };
 
@@ -42,7 +44,8 @@ pub fn make_machines_fast(site: &Site) {
     site.machines().iter().for_each(|machine| machine.host.set_work(FAST));
 }
 
-/// Awaits something that depends on the speed of the machines, which become fast after [`FAST_AFTER`].
+/// Awaits something that depends on the speed of the machines, which become fast after
+/// [`FAST_AFTER`].
 pub async fn with_fast_machines_at_last<T>(site: &Site, awaited: impl Future<Output = T>) -> T {
     let speed_up = async {
         site.env.sleep(FAST_AFTER).await;
@@ -64,19 +67,26 @@ async fn follow_remedies(site: &Rc<Site>) -> Result<(), String> {
     loop {
         site.env.sleep(LOOK_EVERY).await;
         let looked = site.operator.health(site).await;
-        let findings = looked
-            .map(|health| Vec::from_iter(health.findings.into_iter().filter(|finding| !is_by_design(site, finding))));
+        let findings = looked.map(|health| {
+            Vec::from_iter(
+                health.findings.into_iter().filter(|finding| !is_by_design(site, finding)),
+            )
+        });
         let text = match &findings {
-            Ok(findings) if findings.is_empty() && site.operator.repartitions_to.get().is_none() => {
+            Ok(findings)
+                if findings.is_empty() && site.operator.repartitions_to.get().is_none() =>
+            {
                 if site.env.now() < give_up {
                     return Ok(());
                 }
                 "its last remedy has taken too long".to_owned()
             }
             Ok(findings) if findings.is_empty() => "a repartitioning has not ended".to_owned(),
-            Ok(findings) => {
-                findings.iter().map(|finding| finding.to_string().replace('\n', " ")).collect::<Vec<_>>().join(" | ")
-            }
+            Ok(findings) => findings
+                .iter()
+                .map(|finding| finding.to_string().replace('\n', " "))
+                .collect::<Vec<_>>()
+                .join(" | "),
             Err(error) => format!("there is no status: {error}"),
         };
         if site.env.now() >= give_up {
@@ -86,26 +96,36 @@ async fn follow_remedies(site: &Rc<Site>) -> Result<(), String> {
             site.recorder.note("status", &reported);
         }
         let findings = findings.unwrap_or_else(|_| {
-            site.machines_that(|machine| machine.has(Role::Api)).iter().for_each(|machine| machine.start());
+            site.machines_that(|machine| machine.has(Role::Api))
+                .iter()
+                .for_each(|machine| machine.start());
             Vec::new()
         });
         let now = site.env.now();
         let due_at = |remedy: &Option<Remedy>| {
             given.iter().find(|(other, _)| other == remedy).map_or(now + LASTING, |(_, at)| *at)
         };
-        given = findings.iter().map(|finding| (finding.remedy.clone(), due_at(&finding.remedy))).collect();
+        given = findings
+            .iter()
+            .map(|finding| (finding.remedy.clone(), due_at(&finding.remedy)))
+            .collect();
         let mut done = Ok(());
         if let Some(due) = given.iter().position(|(_, at)| *at <= now) {
             let remedy = given[due].0.clone();
-            given.iter_mut().filter(|(other, _)| *other == remedy).for_each(|(_, at)| *at = now + AGAIN_AFTER);
-            for finding in findings.iter().filter(|finding| finding.remedy == remedy).take(if remedy.is_some() {
-                1
-            } else {
-                usize::MAX
-            }) {
+            given
+                .iter_mut()
+                .filter(|(other, _)| *other == remedy)
+                .for_each(|(_, at)| *at = now + AGAIN_AFTER);
+            for finding in findings
+                .iter()
+                .filter(|finding| finding.remedy == remedy)
+                .take(if remedy.is_some() { 1 } else { usize::MAX })
+            {
                 done = done.and(Box::pin(follow(site, finding)).await);
             }
-        } else if let Some(partitions) = site.operator.repartitions_to.get().filter(|_| is_running(site)) {
+        } else if let Some(partitions) =
+            site.operator.repartitions_to.get().filter(|_| is_running(site))
+        {
             // An interrupted repartitioning has said to run it again.
             done = repartition(site, partitions).await;
         }
@@ -119,7 +139,8 @@ fn is_running(site: &Site) -> bool {
     site.machines().iter().all(|machine| !machine.is_off.get())
 }
 
-/// A cluster in fewer than three datacenters cannot survive the loss of each, and always says so. It must still use all its log nodes.
+/// A cluster in fewer than three datacenters cannot survive the loss of each, and always says so.
+/// It must still use all its log nodes.
 fn is_by_design(site: &Site, finding: &Finding) -> bool {
     matches!(finding.cause, Cause::SinglePointOfFailure { .. })
         && site.topology().datacenters.len() < 3
@@ -153,7 +174,8 @@ pub fn is_about_timers(finding: &Finding) -> bool {
 
 async fn follow(site: &Rc<Site>, finding: &Finding) -> Result<()> {
     let (operator, topology) = (&site.operator, site.topology());
-    let machine = |node: &Name| site.machine(node).with_context(|| format!("there is no node {node}"));
+    let machine =
+        |node: &Name| site.machine(node).with_context(|| format!("there is no node {node}"));
     if let Cause::LogNodeWarning { node, .. } = &finding.cause
         && is_about_timers(finding)
     {
@@ -177,14 +199,18 @@ async fn follow(site: &Rc<Site>, finding: &Finding) -> Result<()> {
             }
             rebuild_damaged_log(site, &machine(node)?).await;
         }
-        Remedy::TransferLeadership(node) => operator.change(site, Change::Lead { node: node.clone() }).await?,
+        Remedy::TransferLeadership(node) => {
+            operator.change(site, Change::Lead { node: node.clone() }).await?
+        }
         // The status asks for the recovery when the nodes have started.
         Remedy::RebuildAndRecoverLog(nodes) => {
             for node in nodes {
                 rebuild_damaged_log(site, &machine(node)?).await;
             }
         }
-        Remedy::ReplaceVoter(node) => operator.change(site, Change::Replace { node: node.clone() }).await?,
+        Remedy::ReplaceVoter(node) => {
+            operator.change(site, Change::Replace { node: node.clone() }).await?
+        }
         Remedy::RemoveVoters(nodes) => operator.remove(site, nodes).await?,
         Remedy::RecoverLog => recover(site, &[]).await?,
         Remedy::ReturnDatacenter(datacenter) => {
@@ -193,7 +219,13 @@ async fn follow(site: &Rc<Site>, finding: &Finding) -> Result<()> {
         Remedy::AddMembers { add, promote } => {
             for node in add {
                 operator
-                    .change(site, Change::Add { node: node.clone(), datacenter: machine(node)?.datacenter.clone() })
+                    .change(
+                        site,
+                        Change::Add {
+                            node: node.clone(),
+                            datacenter: machine(node)?.datacenter.clone(),
+                        },
+                    )
                     .await?;
             }
             if !promote.is_empty() {
@@ -202,23 +234,33 @@ async fn follow(site: &Rc<Site>, finding: &Finding) -> Result<()> {
         }
         Remedy::SpreadNodes => drop(add_log_node(site)),
         Remedy::Replicas(Replicas::Add(view)) => {
-            let (name, datacenter, serves) = (view.node.clone(), view.datacenter.clone(), view.serves.clone());
-            site.add_machine(Node { name, datacenter, serves, roles: vec![Role::View], ..topology.nodes[0].clone() });
+            let (name, datacenter, serves) =
+                (view.node.clone(), view.datacenter.clone(), view.serves.clone());
+            site.add_machine(Node {
+                name,
+                datacenter,
+                serves,
+                roles: vec![Role::View],
+                ..topology.nodes[0].clone()
+            });
         }
-        Remedy::Replicas(Replicas::Repartition(partitions)) | Remedy::FinishRepartition(partitions) => {
+        Remedy::Replicas(Replicas::Repartition(partitions))
+        | Remedy::FinishRepartition(partitions) => {
             repartition(site, operator.repartitions_to.get().unwrap_or(*partitions)).await?
         }
-        Remedy::UpdateTopology { node, .. } => match (&finding.cause, operator.repartitions_to.get()) {
-            (_, Some(partitions)) => repartition(site, partitions).await?,
-            (Cause::TopologyOutdated { holds, .. }, None) => site.edit_topology(|topology| {
-                topology
-                    .nodes
-                    .iter_mut()
-                    .filter(|known| known.name == *node)
-                    .for_each(|known| known.serves = holds.clone());
-            }),
-            _ => bail!("the status does not say what {node} holds"),
-        },
+        Remedy::UpdateTopology { node, .. } => {
+            match (&finding.cause, operator.repartitions_to.get()) {
+                (_, Some(partitions)) => repartition(site, partitions).await?,
+                (Cause::TopologyOutdated { holds, .. }, None) => site.edit_topology(|topology| {
+                    topology
+                        .nodes
+                        .iter_mut()
+                        .filter(|known| known.name == *node)
+                        .for_each(|known| known.serves = holds.clone());
+                }),
+                _ => bail!("the status does not say what {node} holds"),
+            }
+        }
         // Machines differ in speed. This one gets a faster processor.
         Remedy::Treat { nodes, ailment } => {
             for node in nodes {
@@ -230,7 +272,8 @@ async fn follow(site: &Rc<Site>, finding: &Finding) -> Result<()> {
             }
         }
         Remedy::ResumeRepairs => {
-            let news = operator.log.repairs().await.resume(Timestamp::from_unix(site.env.unix_time()));
+            let news =
+                operator.log.repairs().await.resume(Timestamp::from_unix(site.env.unix_time()));
             operator.log.exchange_repairs(news).await.shortfall.map_or(Ok(()), Err)?;
         }
         Remedy::CheckLoad(node) => machine(node)?.host.set_work(FAST),

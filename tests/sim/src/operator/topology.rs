@@ -22,8 +22,9 @@ pub async fn change(site: &Rc<Site>, event: &Event, chance: &Chance) -> Result<(
 /// Adds a spare, and switches a replica off for long enough that it may take over.
 async fn lose_replica_beside_spare(site: &Rc<Site>, event: &Event, chance: &Chance) -> Result<()> {
     let (topology, patience) = (site.topology(), chance.ms(1000..=10_000));
-    let replica =
-        chance.pick(&site.machines_that(|machine| machine.has(Role::View) && !topology.is_spare(&machine.name)));
+    let replica = chance.pick(
+        &site.machines_that(|machine| machine.has(Role::View) && !topology.is_spare(&machine.name)),
+    );
     let spare = name(&format!("{}-s{}", replica.datacenter, event.number));
     {
         let _busy = site.operator.busy.lock().await;
@@ -43,7 +44,10 @@ async fn lose_replica_beside_spare(site: &Rc<Site>, event: &Event, chance: &Chan
     let _hold = replica.cut_power(site, Loss::Unsynced).await;
     site.outlast(2 * patience + event.lasts).await;
     let reports = site.operator.nodes.survey().await;
-    let views = reports.iter().find(|report| report.node == spare).and_then(|report| report.views.as_ref().ok());
+    let views = reports
+        .iter()
+        .find(|report| report.node == spare)
+        .and_then(|report| report.views.as_ref().ok());
     ensure!(views.is_some_and(|views| !views.instances.is_empty()), "{spare} has not taken over");
     Ok(())
 }
@@ -55,7 +59,11 @@ async fn make_witness(site: &Site, event: &Event, chance: &Chance) -> Result<()>
         let mut nodes = topology.nodes_in(datacenter).peekable();
         nodes.peek().is_some() && nodes.all(|node| node.roles == [Role::Log])
     };
-    let witness = topology.datacenters.iter().find(has_only_log_nodes).context("no datacenter has only log nodes")?;
+    let witness = topology
+        .datacenters
+        .iter()
+        .find(has_only_log_nodes)
+        .context("no datacenter has only log nodes")?;
     site.fire(event, format!("datacenter {witness}"));
     site.edit_topology(|topology| topology.witnesses.extend([witness.clone()]));
     hand_out(site, chance).await
@@ -69,18 +77,28 @@ async fn add_read_region(site: &Rc<Site>, event: &Event, chance: &Chance) -> Res
     site.fire(event, format!("datacenter {region}"));
     let round_trip = chance.ms(20..=250);
     site.edit_topology(|topology| {
-        let link =
-            |other: &Name| Link { between: (other.clone(), region.clone()), round_trip, ..before.links[0].clone() };
+        let link = |other: &Name| Link {
+            between: (other.clone(), region.clone()),
+            round_trip,
+            ..before.links[0].clone()
+        };
         topology.links.extend(before.datacenters.iter().map(link));
         topology.datacenters.push(region.clone());
         topology.read_regions.insert(region.clone());
     });
     let (roles, serves) = (Role::ALL.into(), partition(1, 1));
-    site.add_machine(Node { name: name("au-lva1"), datacenter: region, roles, serves, ..before.nodes[0].clone() });
+    site.add_machine(Node {
+        name: name("au-lva1"),
+        datacenter: region,
+        roles,
+        serves,
+        ..before.nodes[0].clone()
+    });
     hand_out(site, chance).await
 }
 
-/// Copies the topology to one machine after the other, so that nodes run with different ones for a while.
+/// Copies the topology to one machine after the other, so that nodes run with different ones for a
+/// while.
 pub async fn hand_out(site: &Site, chance: &Chance) -> Result<()> {
     site.cluster.borrow().reload_topology()?;
     for machine in site.machines() {

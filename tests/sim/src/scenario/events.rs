@@ -1,4 +1,5 @@
-//! The kinds of events, and when they happen. An event chooses its victims only then, since it may want the leader.
+//! The kinds of events, and when they happen. An event chooses its victims only then, since it may
+//! want the leader.
 
 use crate::chance::Chance;
 use std::fmt;
@@ -10,8 +11,8 @@ const FIRST_FAULTS_MAX: usize = 40;
 macro_rules! kinds {
     (faults: $($fault:ident),+; operations: $($operation:ident),+; backups: $($backup:ident),+; topology: $($change:ident),+;
      datacenters: $($move:ident),+; drills: $($drill:ident),+; alone: $($alone:ident),+; databases: $($database:ident),+; shared_bucket: $($shared:ident),+;) => {
-        /// What happens. [`crate::faults`], [`crate::operator::operations`], [`crate::backups`], [`crate::drills`] and
-        /// [`crate::shared_bucket`] say what each kind does.
+        /// What happens. [`crate::faults`], [`crate::operator::operations`], [`crate::backups`],
+        /// [`crate::drills`] and [`crate::shared_bucket`] say what each kind does.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize)]
         pub enum Kind {
             $($fault,)+
@@ -71,7 +72,8 @@ kinds! {
 
 impl Kind {
     /// These happen to the backup of a single cluster, and also to a shared one.
-    pub const OF_ANY_BUCKET: &[Kind] = &[Kind::Follow, Kind::BucketFault, Kind::KillWriter, Kind::Prune];
+    pub const OF_ANY_BUCKET: &[Kind] =
+        &[Kind::Follow, Kind::BucketFault, Kind::KillWriter, Kind::Prune];
 
     pub fn is_fault(self) -> bool {
         Kind::FAULTS.contains(&self)
@@ -85,7 +87,8 @@ impl Kind {
         Kind::BACKUPS.contains(&self)
     }
 
-    /// The share of the scenarios that have an operation, as one in so many, and how often it happens there at most.
+    /// The share of the scenarios that have an operation, as one in so many, and how often it
+    /// happens there at most.
     fn frequency(self) -> (usize, usize) {
         match self {
             Kind::Truncate => (1, 6),
@@ -120,7 +123,8 @@ pub fn draw(chance: &Chance, length: Duration) -> Vec<Event> {
     let mut add = |kind, at, lasts| events.push(Event { number: 0, kind, at, lasts });
 
     let rarity = chance.pick(&[2, 4, 8]);
-    let mut faults: Vec<Kind> = Kind::FAULTS.iter().copied().filter(|_| chance.one_in(rarity)).collect();
+    let mut faults: Vec<Kind> =
+        Kind::FAULTS.iter().copied().filter(|_| chance.one_in(rarity)).collect();
     faults.push(chance.pick(Kind::FAULTS));
     let longest_ms = 100_000.max(length.as_millis() as u64 / 2);
     let first_faults = length.div_duration_f64(chance.ms(3000..=12_000)) as usize;
@@ -128,7 +132,11 @@ pub fn draw(chance: &Chance, length: Duration) -> Vec<Event> {
         // A fault is often followed by others, while the cluster is still reacting to it.
         let mut at = any_time();
         for _ in 0..chance.pick(&[1, 1, 2, 3]) {
-            let lasts = if chance.one_in(12) { chance.ms(30_000..=longest_ms) } else { chance.ms(100..=10_000) };
+            let lasts = if chance.one_in(12) {
+                chance.ms(30_000..=longest_ms)
+            } else {
+                chance.ms(100..=10_000)
+            };
             add(chance.pick(&faults), at, lasts);
             at += chance.ms(1..=3000);
         }
@@ -136,7 +144,8 @@ pub fn draw(chance: &Chance, length: Duration) -> Vec<Event> {
     for kind in Kind::OPERATIONS.iter().copied() {
         let (one_in, times_max) = kind.frequency();
         for _ in 0..if chance.one_in(one_in) { 1 + chance.below(times_max) } else { 0 } {
-            let at = if kind == Kind::RenewCertificates { chance.ms(1000..=15_000) } else { any_time() };
+            let at =
+                if kind == Kind::RenewCertificates { chance.ms(1000..=15_000) } else { any_time() };
             add(kind, at, chance.ms(1000..=10_000));
         }
     }
@@ -155,7 +164,12 @@ pub fn draw(chance: &Chance, length: Duration) -> Vec<Event> {
     // A third changes its topology, early enough for the other events to meet the change.
     for kind in if chance.one_in(3) { Kind::OF_TOPOLOGY } else { &[] }.iter().copied() {
         if !chance.one_in(3) {
-            events.push(Event { number: 0, kind, at: any_time() / 2, lasts: chance.ms(1000..=20_000) });
+            events.push(Event {
+                number: 0,
+                kind,
+                at: any_time() / 2,
+                lasts: chance.ms(1000..=20_000),
+            });
         }
     }
     if chance.one_in(6) {
@@ -187,8 +201,18 @@ pub fn add_for_databases(events: &mut Vec<Event>, chance: &Chance, length: Durat
 /// Draws a few events that fork the history of a database, and lesser ones between them.
 pub fn draw_for_shared_bucket(chance: &Chance) -> Vec<Event> {
     use Kind::*;
-    let forks = [FailOver, FailOver, RestoreBeside, RestoreCopy, RestoreInPlace, CloneDisks, CloneDisks, PutDisksBack];
-    let lesser = [Kind::OF_ANY_BUCKET, &[Prune, TakeOver, TakeOver, BackUpOnce, PauseWriter]].concat();
+    let forks = [
+        FailOver,
+        FailOver,
+        RestoreBeside,
+        RestoreCopy,
+        RestoreInPlace,
+        CloneDisks,
+        CloneDisks,
+        PutDisksBack,
+    ];
+    let lesser =
+        [Kind::OF_ANY_BUCKET, &[Prune, TakeOver, TakeOver, BackUpOnce, PauseWriter]].concat();
 
     let mut kinds = Vec::new();
     for _ in 0..1 + chance.below(4) {

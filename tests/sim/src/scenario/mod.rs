@@ -1,7 +1,9 @@
-//! What a seed draws before its run: the cluster, the settings of each node, the work, and the events.
+//! What a seed draws before its run: the cluster, the settings of each node, the work, and the
+//! events.
 //!
-//! Each seed turns on only some kinds of work and of events (Groce et al.: Swarm Testing, 2012). With all of them in every run, the
-//! cluster would be down most of the time, and rare sequences of the same few faults would never happen.
+//! Each seed turns on only some kinds of work and of events (Groce et al.: Swarm Testing, 2012).
+//! With all of them in every run, the cluster would be down most of the time, and rare sequences of
+//! the same few faults would never happen.
 //!
 //! A [`Story`] has written events and work instead, and leaves only the details to the seed.
 
@@ -37,7 +39,8 @@ pub struct Scenario {
     /// The kinds of all events, also of those that were taken out of `events`.
     planned: Vec<Kind>,
     pub programs: Vec<Program>,
-    /// The mean pause of the writers that race under shapes. Without it, the database has no shapes.
+    /// The mean pause of the writers that race under shapes. Without it, the database has no
+    /// shapes.
     pub claim_pause: Option<Duration>,
     /// Without the text index and the spatial index, searches and windows scan.
     pub has_indexes: bool,
@@ -47,7 +50,8 @@ pub struct Scenario {
     pub refuses_cuts: bool,
     /// The number of past versions that all views keep. Without it, each node draws its own limit.
     pub history: Option<u64>,
-    /// The only log node and the only view whose stored data faults destroy. More would be a disaster, which is an event of its own.
+    /// The only log node and the only view whose stored data faults destroy. More would be a
+    /// disaster, which is an event of its own.
     pub fragile_log: Name,
     pub fragile_view: Name,
     /// When a datacenter is lost; none if the cluster is not built to survive that.
@@ -78,8 +82,10 @@ impl Scenario {
 
         let topology = topology::draw(&Chance::new(seed, "topology"));
         let chance = Chance::new(seed, "scenario");
-        // Some timers of nodes take minutes: leases on images and entries of DNS expire, and views prune their past.
-        let length = chance.ms(if chance.one_in(20) { 620_000..=960_000 } else { 20_000..=120_000 });
+        // Some timers of nodes take minutes: leases on images and entries of DNS expire, and views
+        // prune their past.
+        let length =
+            chance.ms(if chance.one_in(20) { 620_000..=960_000 } else { 20_000..=120_000 });
         // A long run does about as much work as a short one.
         let pause = length / chance.scaled(10..=50) as u32;
         let mut events = events::draw(&Chance::new(seed, "events"), length);
@@ -115,8 +121,12 @@ impl Scenario {
     /// A cluster that gets spares, and then no operator.
     fn of_wear(seed: u64) -> Scenario {
         let chance = Chance::new(seed, "scenario");
-        let topology =
-            topology::smallest(chance.pick(&[3, 3, 5]), chance.pick(&[1, 2]), topology::Roles::Separate, &chance);
+        let topology = topology::smallest(
+            chance.pick(&[3, 3, 5]),
+            chance.pick(&[1, 2]),
+            topology::Roles::Separate,
+            &chance,
+        );
         let length = chance.ms(200_000..=900_000);
         Scenario {
             seed,
@@ -141,7 +151,11 @@ impl Scenario {
     /// The topology is that of the first cluster. The clusters bring their own clients.
     fn with_shared_bucket(seed: u64, events: Vec<Event>, length: Duration) -> Scenario {
         let planned = Vec::from_iter(events.iter().map(|event| event.kind));
-        let topology = topology::one_node_in_each(if planned.contains(&Kind::RecoverWithBackup) { 3 } else { 1 });
+        let topology = topology::one_node_in_each(if planned.contains(&Kind::RecoverWithBackup) {
+            3
+        } else {
+            1
+        });
         Scenario {
             seed,
             clock_error: draw_clock_error(seed),
@@ -175,7 +189,8 @@ impl Scenario {
         self.events.iter().any(|event| event.kind == kind)
     }
 
-    /// As [`Scenario::has`], but events that were taken out count, so that taking one out changes nothing else.
+    /// As [`Scenario::has`], but events that were taken out count, so that taking one out changes
+    /// nothing else.
     pub fn has_planned(&self, kind: Kind) -> bool {
         self.planned.contains(&kind)
     }
@@ -196,11 +211,19 @@ impl fmt::Display for Scenario {
         let Scenario { topology, events, length, .. } = self;
         if self.has_shared_bucket() {
             let nodes = topology.nodes.len();
-            return write!(f, "a shared bucket; nodes of the first cluster: {nodes}; events: {}", events.len());
+            return write!(
+                f,
+                "a shared bucket; nodes of the first cluster: {nodes}; events: {}",
+                events.len()
+            );
         }
         let count = |role| topology.nodes_with(role).count();
         let farthest = topology.links.iter().map(|link| link.round_trip).max().unwrap_or_default();
-        write!(f, "datacenters: {} (round trips up to {farthest:?}); ", topology.datacenters.len())?;
+        write!(
+            f,
+            "datacenters: {} (round trips up to {farthest:?}); ",
+            topology.datacenters.len()
+        )?;
         write!(
             f,
             "nodes: {} (roles: {} log, {} view, {} api); ",

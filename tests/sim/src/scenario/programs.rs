@@ -18,8 +18,8 @@ pub struct Program {
 
 /// Each job has a chance of its own, so that a new job changes no other draw.
 pub fn draw(seed: u64, jobs: &[Job], datacenters: usize, usual_pause: Duration) -> Vec<Program> {
-    // Some applications write in one datacenter only. The others then have idle nodes, which may serve old data for
-    // longer.
+    // Some applications write in one datacenter only. The others then have idle nodes, which may
+    // serve old data for longer.
     let chance = Chance::new(seed, "the busy datacenter");
     let busy = chance.one_in(4).then(|| chance.below(datacenters));
 
@@ -38,7 +38,12 @@ pub fn draw(seed: u64, jobs: &[Job], datacenters: usize, usual_pause: Duration) 
         }
 
         let pause = usual_pause.mul_f64(job.rarity());
-        programs.extend(homes.into_iter().enumerate().map(|(number, home)| Program { job, number, home, pause }));
+        programs.extend(homes.into_iter().enumerate().map(|(number, home)| Program {
+            job,
+            number,
+            home,
+            pause,
+        }));
     }
     programs
 }

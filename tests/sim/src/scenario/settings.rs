@@ -1,4 +1,5 @@
-//! The sizes, timers and speeds of one node. They differ from node to node, as during a rolling change of the settings.
+//! The sizes, timers and speeds of one node. They differ from node to node, as during a rolling
+//! change of the settings.
 
 use super::{Kind, Scenario};
 use crate::chance::Chance;
@@ -60,7 +61,8 @@ impl Settings {
             checkpoint: chance.scaled(8..=100),
             block_bytes: chance.scaled(1 << 10..=64 << 10) as u32,
             view_cache_bytes: chance.scaled(8 << 10..=1 << 20),
-            history_time: (scenario.history.is_none() && chance.one_in(3)).then(|| chance.ms(10_000..=300_000)),
+            history_time: (scenario.history.is_none() && chance.one_in(3))
+                .then(|| chance.ms(10_000..=300_000)),
         }
     }
 

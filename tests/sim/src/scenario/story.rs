@@ -1,7 +1,7 @@
 //! A written scenario: a file that names the events and the work, and what they must reach.
 //!
-//! What a seed does changes with every packet that the product sends differently. A story makes its aim so frequent
-//! that one of a few seeds reaches it, whatever those packets are.
+//! What a seed does changes with every packet that the product sends differently. A story makes its
+//! aim so frequent that one of a few seeds reaches it, whatever those packets are.
 
 use super::{Event, Kind, LastLoss, Program, Scenario, draw_clock_error, draw_fragile, topology};
 use crate::chance::Chance;
@@ -68,9 +68,13 @@ impl Story {
     /// The stories of `tests/sim/stories/`, by name.
     pub fn all() -> Result<Vec<Story>> {
         let mut stories = Vec::new();
-        for entry in std::fs::read_dir(FOLDER).with_context(|| format!("cannot list the stories in {FOLDER}"))? {
+        for entry in std::fs::read_dir(FOLDER)
+            .with_context(|| format!("cannot list the stories in {FOLDER}"))?
+        {
             let file = entry?.path();
-            stories.push(Story::read(&file).with_context(|| format!("in the story {}", file.display()))?);
+            stories.push(
+                Story::read(&file).with_context(|| format!("in the story {}", file.display()))?,
+            );
         }
         stories.sort_by(|a, b| a.file.cmp(&b.file));
         Ok(stories)
@@ -83,14 +87,24 @@ impl Story {
         ensure!(matches!(story.voters, None | Some(3 | 5..=7)), "`voters` must be 3, 5, 6 or 7");
         let counters = counters::all();
         for name in &story.reaches {
-            ensure!(counters.contains(name), "`reaches` has the unknown counter {name}: choose from {counters:?}");
+            ensure!(
+                counters.contains(name),
+                "`reaches` has the unknown counter {name}: choose from {counters:?}"
+            );
         }
         for name in story.finds.keys() {
-            by_name(name, Bug::ALL).map_err(|advice| anyhow!("`finds` has the unknown bug {name}: {advice}"))?;
+            by_name(name, Bug::ALL)
+                .map_err(|advice| anyhow!("`finds` has the unknown bug {name}: {advice}"))?;
         }
         for WrittenEvent { at, kind, .. } in &story.events {
-            ensure!(*at < story.seconds, "{kind:?} at {at} s is not before the end: raise `seconds`");
-            ensure!(story.databases || !Kind::OF_DATABASES.contains(kind), "{kind:?} needs `databases = true`");
+            ensure!(
+                *at < story.seconds,
+                "{kind:?} at {at} s is not before the end: raise `seconds`"
+            );
+            ensure!(
+                story.databases || !Kind::OF_DATABASES.contains(kind),
+                "{kind:?} needs `databases = true`"
+            );
         }
         if story.has_shared_bucket() {
             let possible = [Kind::OF_SHARED_BUCKET, Kind::OF_ANY_BUCKET].concat();
@@ -114,20 +128,30 @@ impl Story {
         self.events.iter().any(|event| Kind::OF_SHARED_BUCKET.contains(&event.kind))
     }
 
-    /// The counters that its seeds must reach between them: its events, its jobs, and those of `reaches`.
+    /// The counters that its seeds must reach between them: its events, its jobs, and those of
+    /// `reaches`.
     pub fn counters(&self) -> Vec<String> {
         let mut names = BTreeSet::from_iter(self.reaches.iter().cloned());
-        names.extend(self.events.iter().filter(|event| !event.refused).map(|event| format!("{:?}", event.kind)));
+        names.extend(
+            self.events
+                .iter()
+                .filter(|event| !event.refused)
+                .map(|event| format!("{:?}", event.kind)),
+        );
         names.extend(self.pauses_ms.keys().map(|job| format!("{job:?}")));
         Vec::from_iter(names)
     }
 
     /// The seed that has found a bug before, if this story is the one for that bug.
     pub fn seed_that_found(&self, bug: Bug) -> Option<u64> {
-        self.finds.iter().find(|(name, _)| by_name(name, Bug::ALL) == Ok(bug)).map(|(_, seed)| *seed)
+        self.finds
+            .iter()
+            .find(|(name, _)| by_name(name, Bug::ALL) == Ok(bug))
+            .map(|(_, seed)| *seed)
     }
 
-    /// The seed draws the distances, the settings, the victims of faults, and the calls of the programs.
+    /// The seed draws the distances, the settings, the victims of faults, and the calls of the
+    /// programs.
     pub fn scenario(&self, seed: u64) -> Scenario {
         let events = self.events.iter().enumerate().map(|(number, event)| Event {
             number,
@@ -142,7 +166,12 @@ impl Story {
 
         let voters = self.voters.unwrap_or(3);
         let partitions = self.partitions.map_or(1, NonZero::get);
-        let mut topology = topology::smallest(voters, partitions.into(), self.roles, &Chance::new(seed, "topology"));
+        let mut topology = topology::smallest(
+            voters,
+            partitions.into(),
+            self.roles,
+            &Chance::new(seed, "topology"),
+        );
         if let Some(local_reads) = self.local_reads {
             topology.log.read_lease = local_reads;
         }
@@ -166,7 +195,8 @@ impl Story {
             claim_pause: self.claim_pause_ms.map(milliseconds),
             has_indexes: self.indexes,
             has_databases: self.databases,
-            // Few drawn clusters have no view at all that cuts, and a story must reach its aims within a few seeds.
+            // Few drawn clusters have no view at all that cuts, and a story must reach its aims
+            // within a few seeds.
             refuses_cuts: seed % 2 == 1,
             history: self.history.map(NonZero::get),
             fragile_log: draw_fragile(seed, &topology, Role::Log),

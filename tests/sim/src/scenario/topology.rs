@@ -35,7 +35,8 @@ pub fn draw(chance: &Chance) -> Topology {
         4 if datacenters == 3 => 3,
         voters => voters,
     };
-    let partitions: u32 = if chance.one_in(12) { chance.pick(&[3, 3, 4, 5]) } else { chance.pick(&[1, 1, 2]) };
+    let partitions: u32 =
+        if chance.one_in(12) { chance.pick(&[3, 3, 4, 5]) } else { chance.pick(&[1, 1, 2]) };
     let with_views = if partitions <= 2 && chance.one_in(4) { 3 } else { 2 };
     let roles = if chance.one_in(4) { Roles::Separate } else { Roles::Combined };
     build(Layout { datacenters, voters, partitions, with_views, roles }, chance)
@@ -81,8 +82,10 @@ fn build(layout: Layout, chance: &Chance) -> Topology {
         ];
         let mut views = 0;
         for (number, roles) in nodes(counts, layout.roles).iter().enumerate() {
-            let letters: String = roles.iter().filter_map(|role| role.to_string().chars().next()).collect();
-            builder = builder.node(&format!("{datacenter}-{letters}{}", number + 1), datacenter, roles);
+            let letters: String =
+                roles.iter().filter_map(|role| role.to_string().chars().next()).collect();
+            builder =
+                builder.node(&format!("{datacenter}-{letters}{}", number + 1), datacenter, roles);
             if roles.contains(&Role::View) {
                 builder = builder.partition(views % partitions + 1, partitions);
                 views += 1;
@@ -115,6 +118,8 @@ fn nodes(counts: [(Role, usize); 3], roles: Roles) -> Vec<Vec<Role>> {
     if roles == Roles::Separate {
         return counts.iter().flat_map(|(role, count)| vec![vec![*role]; *count]).collect();
     }
-    let roles = |node| counts.iter().filter(|(_, count)| node < *count).map(|(role, _)| *role).collect::<Vec<_>>();
+    let roles = |node| {
+        counts.iter().filter(|(_, count)| node < *count).map(|(role, _)| *role).collect::<Vec<_>>()
+    };
     (0..).map(roles).take_while(|roles| !roles.is_empty()).collect()
 }

@@ -16,11 +16,12 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// After the last fault, the writers of all clusters compete for this long. A change of the owner fits into it.
+/// After the last fault, the writers of all clusters compete for this long. A change of the owner
+/// fits into it.
 const COMPETE_FOR: Duration = Duration::from_secs(12);
 
-/// Restores a copy of the bucket as it is now into a new node, without `--to`. The node must have all archived writes.
-/// Returns its database.
+/// Restores a copy of the bucket as it is now into a new node, without `--to`. The node must have
+/// all archived writes. Returns its database.
 pub async fn plain_restore(shared: &Rc<SharedBucket>) -> Result<Writes> {
     let archived = shared.ledger.borrow().archived();
     let store = shared.store.copy();
@@ -30,7 +31,9 @@ pub async fn plain_restore(shared: &Rc<SharedBucket>) -> Result<Writes> {
     let missing = &archived - &database;
     let lost = &missing - &shared.ledger.borrow().skipped(version.epoch);
     if !lost.is_empty() {
-        let text = format!("a plain restore gives version {version}, which lacks the archived writes {lost:?}");
+        let text = format!(
+            "a plain restore gives version {version}, which lacks the archived writes {lost:?}"
+        );
         shared.recorder.violate(Checker::Archived, text);
     }
     Ok(database)
@@ -55,14 +58,18 @@ pub async fn newest(shared: &SharedBucket, store: &Arc<Memory>) -> Result<Point>
 /// A cluster was fenced or refused, which must not happen to a live owner.
 pub fn may_lose_backup(cluster: &Cluster, how: impl Display) {
     if cluster.standing.is_live_owner() {
-        let text = format!("{} owns the backup, is alive and reaches the bucket, but {how}", cluster.name);
+        let text =
+            format!("{} owns the backup, is alive and reaches the bucket, but {how}", cluster.name);
         cluster.shared.recorder.violate(Checker::Ownership, text);
     }
 }
 
 pub fn has_archived_nothing(copy: &Cluster) {
     if copy.standing.last_archived().is_some() {
-        copy.shared.recorder.violate(Checker::Ownership, format!("the test copy {} has archived a write", copy.name));
+        copy.shared.recorder.violate(
+            Checker::Ownership,
+            format!("the test copy {} has archived a write", copy.name),
+        );
     }
 }
 
@@ -71,7 +78,11 @@ pub async fn archives(cluster: &Cluster) -> Result<()> {
     let since = cluster.shared.env.now();
     let has_archived = async || {
         client::of(cluster).wake.notify_waiters();
-        ensure!(cluster.standing.last_archived() >= Some(since), "{} archives no write", cluster.name);
+        ensure!(
+            cluster.standing.last_archived() >= Some(since),
+            "{} archives no write",
+            cluster.name
+        );
         Ok(())
     };
     cluster.shared.patiently(has_archived).await
@@ -109,7 +120,11 @@ async fn has_one_owner(shared: &SharedBucket) -> Result<()> {
             let client = client::of(&cluster);
             if client.epoch != current && !client.archived.borrow().is_empty() {
                 client.wake.notify_waiters();
-                ensure!(client.is_fenced.get(), "{} is not fenced by its successor in epoch {current}", cluster.name);
+                ensure!(
+                    client.is_fenced.get(),
+                    "{} is not fenced by its successor in epoch {current}",
+                    cluster.name
+                );
             }
         }
         Ok(())
@@ -117,7 +132,8 @@ async fn has_one_owner(shared: &SharedBucket) -> Result<()> {
     shared.patiently(are_old_sites_fenced).await
 }
 
-/// A restored cluster continues the backup without any flag, whatever the others have left in the bucket.
+/// A restored cluster continues the backup without any flag, whatever the others have left in the
+/// bucket.
 async fn survives_loss_of_all(shared: &Rc<SharedBucket>) -> Result<()> {
     let _no_pruning = shared.pruning.lock().await;
     shared.recorder.note("fault", "all clusters are lost");
@@ -139,7 +155,9 @@ async fn survives_loss_of_all(shared: &Rc<SharedBucket>) -> Result<()> {
     let bucket = bucket(&shared.store);
     let catalog = Catalog::load(&shared.env, &bucket).await?;
     if let Some(damage) = verify(&shared.env, &bucket, &catalog, |_, _| {}).await?.damage.first() {
-        shared.recorder.violate(Checker::Backups, format!("no fault has damaged the backup, but {damage}"));
+        shared
+            .recorder
+            .violate(Checker::Backups, format!("no fault has damaged the backup, but {damage}"));
     }
     Ok(())
 }

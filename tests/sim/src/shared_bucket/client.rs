@@ -1,4 +1,5 @@
-//! The client of a cluster. It makes one write after the other, and meanwhile asks whether its writes are archived.
+//! The client of a cluster. It makes one write after the other, and meanwhile asks whether its
+//! writes are archived.
 
 use super::cluster::Cluster;
 use super::ledger::{ClientId, Writes};
@@ -45,8 +46,11 @@ pub struct Committed {
 pub async fn start(cluster: &Rc<Cluster>) -> Result<Rc<RunningClient>> {
     let shared = &cluster.shared;
     let (sdk, found) = connect(cluster).await?;
-    let latest = shared.patiently(async || Ok(sdk.version_of(Position::Latest).await?.version)).await?;
-    shared.recorder.note(&cluster.name, format!("serves version {latest} with the writes {found:?}"));
+    let latest =
+        shared.patiently(async || Ok(sdk.version_of(Position::Latest).await?.version)).await?;
+    shared
+        .recorder
+        .note(&cluster.name, format!("serves version {latest} with the writes {found:?}"));
     let client = Rc::new(RunningClient {
         id: shared.ledger.borrow_mut().new_client(),
         epoch: latest.epoch,
@@ -80,7 +84,8 @@ pub fn of(cluster: &Cluster) -> Rc<RunningClient> {
 pub async fn connect(cluster: &Cluster) -> Result<(Client, Writes)> {
     let datacenters = cluster.running_nodes();
     let mut setup = cluster.setup.lock().await;
-    let sdk = setup.client_within(&datacenters[0], &datacenters, ClientRole::Writer, CALL_WITHIN).await?;
+    let sdk =
+        setup.client_within(&datacenters[0], &datacenters, ClientRole::Writer, CALL_WITHIN).await?;
     drop(setup);
 
     let database = cluster.shared.patiently(async || read(cluster, &sdk).await).await;
@@ -90,12 +95,21 @@ pub async fn connect(cluster: &Cluster) -> Result<(Client, Writes)> {
 /// Reads the database, which must be one that clients have made.
 async fn read(cluster: &Cluster, sdk: &Client) -> Result<Writes> {
     let mut database = Writes::new();
-    for row in sdk.query_all("SELECT ?number { <urn:database> <urn:has> ?number }", Position::Latest).await?.rows {
-        let [Some(Term::Literal { lexical, .. })] = &row[..] else { bail!("no client has written {row:?}") };
+    for row in sdk
+        .query_all("SELECT ?number { <urn:database> <urn:has> ?number }", Position::Latest)
+        .await?
+        .rows
+    {
+        let [Some(Term::Literal { lexical, .. })] = &row[..] else {
+            bail!("no client has written {row:?}")
+        };
         database.insert(lexical.parse()?);
     }
     if !cluster.shared.ledger.borrow().has_existed(&database) {
-        let text = format!("{} has a database that no cluster has had before: the writes {database:?}", cluster.name);
+        let text = format!(
+            "{} has a database that no cluster has had before: the writes {database:?}",
+            cluster.name
+        );
         cluster.shared.recorder.violate(Checker::Archived, text);
     }
     Ok(database)
@@ -128,7 +142,8 @@ impl RunningClient {
         let database = read(cluster, &self.sdk).await?;
         let began = shared.env.now();
         let number = shared.ledger.borrow_mut().begin(self.id, database);
-        let outcome = self.sdk.update(&format!("INSERT DATA {{ <urn:database> <urn:has> {number} }}")).await;
+        let outcome =
+            self.sdk.update(&format!("INSERT DATA {{ <urn:database> <urn:has> {number} }}")).await;
 
         self.is_fenced.set(outcome.as_ref().is_err_and(is_fence));
         if self.is_fenced.get() {
@@ -152,7 +167,9 @@ impl RunningClient {
                 shared.env.sleep(cluster.chance.ms(100..=2000)).await;
                 continue;
             }
-            shared.recorder.note(&cluster.name, format!("write {number} is archived as version {version}"));
+            shared
+                .recorder
+                .note(&cluster.name, format!("write {number} is archived as version {version}"));
             self.archived.replace(shared.ledger.borrow_mut().archive(number));
             cluster.standing.set_last_archived(Some(began));
         }

@@ -56,8 +56,14 @@ struct Supervisor {
 }
 
 impl Cluster {
-    pub fn new(shared: &Rc<SharedBucket>, name: String, world: SimWorld, topology: &Topology) -> Result<Rc<Cluster>> {
-        let mut setup = SimCluster::prepare(world.clone(), 0.0, |standard| standard.clone_from(topology))?;
+    pub fn new(
+        shared: &Rc<SharedBucket>,
+        name: String,
+        world: SimWorld,
+        topology: &Topology,
+    ) -> Result<Rc<Cluster>> {
+        let mut setup =
+            SimCluster::prepare(world.clone(), 0.0, |standard| standard.clone_from(topology))?;
         setup.lifetime = days(365);
         Ok(Rc::new(Cluster {
             shared: shared.clone(),
@@ -76,7 +82,8 @@ impl Cluster {
         }))
     }
 
-    /// Returns the environment of a node or a program. The timeline shows its name after that of the cluster.
+    /// Returns the environment of a node or a program. The timeline shows its name after that of
+    /// the cluster.
     pub fn env(&self, host: &str) -> Env {
         self.world.env(&format!("{}-{host}", self.name))
     }
@@ -118,7 +125,9 @@ impl Cluster {
 
     pub async fn cut_power(&self, nodes: &[Name]) -> Result<()> {
         for node in nodes {
-            let Some(Supervisor { power, task }) = self.nodes.borrow_mut().remove(node) else { continue };
+            let Some(Supervisor { power, task }) = self.nodes.borrow_mut().remove(node) else {
+                continue;
+            };
             drop(power);
             task.await?;
         }
@@ -156,12 +165,17 @@ impl Cluster {
 
             let log_disk = self.setup.lock().await.disk(name);
             let view_disks = self.shared.view_disks.below(&self.view_directory(name));
-            view_disks.iter().chain(log_disk.as_deref()).for_each(|disk| disk.crash(Loss::Unsynced));
+            view_disks
+                .iter()
+                .chain(log_disk.as_deref())
+                .for_each(|disk| disk.crash(Loss::Unsynced));
             self.world.kill(env.name());
             node.gone().await;
             match ending {
                 None => return Ok(()),
-                Some(Ending::Restart(why)) => self.shared.recorder.note(env.name(), format!("restarts {why}")),
+                Some(Ending::Restart(why)) => {
+                    self.shared.recorder.note(env.name(), format!("restarts {why}"))
+                }
                 Some(Ending::Failed(why)) => bail!(why),
             }
         }

@@ -1,4 +1,5 @@
-//! The events in which a cluster loses its data or its way to the bucket, and what the operator does then.
+//! The events in which a cluster loses its data or its way to the bucket, and what the operator
+//! does then.
 
 use super::cluster::Cluster;
 use super::events::{fail_requests, restore, restore_elsewhere};
@@ -15,8 +16,8 @@ use beam_log::recovery::plan::plan;
 use beam_tests::backups::bucket;
 use std::rc::Rc;
 
-/// The owner seems lost, and the backup is restored elsewhere. Mostly the old site returns, and sometimes so early that
-/// it races with its successor.
+/// The owner seems lost, and the backup is restored elsewhere. Mostly the old site returns, and
+/// sometimes so early that it races with its successor.
 pub async fn fail_over(shared: &Rc<SharedBucket>, event: &Event, chance: &Chance) -> Result<()> {
     let old = shared.owner();
     let absence = event.lasts + chance.ms(5000..=15_000);
@@ -33,7 +34,11 @@ pub async fn fail_over(shared: &Rc<SharedBucket>, event: &Event, chance: &Chance
 }
 
 /// A single node is emptied and restored, while its writers go on.
-pub async fn restore_in_place(shared: &Rc<SharedBucket>, event: &Event, chance: &Chance) -> Result<()> {
+pub async fn restore_in_place(
+    shared: &Rc<SharedBucket>,
+    event: &Event,
+    chance: &Chance,
+) -> Result<()> {
     let mut candidates = std::iter::once(shared.victim(chance)).chain(shared.clusters());
     let Some(cluster) = candidates.find(|cluster| cluster.all_nodes().len() == 1) else {
         shared.skip(event, "all clusters have several nodes");
@@ -46,8 +51,13 @@ pub async fn restore_in_place(shared: &Rc<SharedBucket>, event: &Event, chance: 
     restore(&cluster, chance).await
 }
 
-/// All disks of a cluster go back to a snapshot. Half of the time, its writers run on other machines, and go on.
-pub async fn put_disks_back(shared: &Rc<SharedBucket>, event: &Event, chance: &Chance) -> Result<()> {
+/// All disks of a cluster go back to a snapshot. Half of the time, its writers run on other
+/// machines, and go on.
+pub async fn put_disks_back(
+    shared: &Rc<SharedBucket>,
+    event: &Event,
+    chance: &Chance,
+) -> Result<()> {
     let cluster = shared.victim(chance);
     Snapshot::take(&cluster).await?;
     shared.env.sleep(event.lasts).await;
@@ -66,8 +76,13 @@ pub async fn put_disks_back(shared: &Rc<SharedBucket>, event: &Event, chance: &C
     client::start(&cluster).await.map(drop)
 }
 
-/// Only one of three nodes survives. Half of the time, it was down while the last writes were archived.
-pub async fn lose_majority(shared: &Rc<SharedBucket>, event: &Event, chance: &Chance) -> Result<()> {
+/// Only one of three nodes survives. Half of the time, it was down while the last writes were
+/// archived.
+pub async fn lose_majority(
+    shared: &Rc<SharedBucket>,
+    event: &Event,
+    chance: &Chance,
+) -> Result<()> {
     let cluster = shared.owner();
     let nodes = cluster.running_nodes();
     if nodes.len() < 3 {
@@ -87,8 +102,11 @@ pub async fn lose_majority(shared: &Rc<SharedBucket>, event: &Event, chance: &Ch
     cluster.cut_power(&nodes).await?;
     cluster.start_nodes(&survivor);
 
-    if let Err(RecoveryRefused(backup)) = shared.patiently(async || recover(&cluster).await).await? {
-        shared.recorder.note("operator", format!("the recovery is refused in favour of a restore. {backup}"));
+    if let Err(RecoveryRefused(backup)) = shared.patiently(async || recover(&cluster).await).await?
+    {
+        shared
+            .recorder
+            .note("operator", format!("the recovery is refused in favour of a restore. {backup}"));
         cluster.destroy().await?;
         return restore_elsewhere(shared, chance).await;
     }
@@ -99,7 +117,10 @@ pub async fn lose_majority(shared: &Rc<SharedBucket>, event: &Event, chance: &Ch
     let restorable = check::plain_restore(shared).await?;
     let given_up = &(&before.archived.take() & &restorable) - &after.found;
     if !given_up.is_empty() {
-        let text = format!("the recovery of {} has given up the archived writes {given_up:?}", cluster.name);
+        let text = format!(
+            "the recovery of {} has given up the archived writes {given_up:?}",
+            cluster.name
+        );
         shared.recorder.violate(Checker::Archived, text);
     }
     Ok(())
@@ -114,7 +135,8 @@ async fn recover(cluster: &Cluster) -> Result<Result<(), RecoveryRefused>> {
     let verdict = check_backups(&read_backups(env, &survey, &plan, &[bucket(store)]).await);
     if verdict.is_ok() {
         plan.to_string().lines().for_each(|line| recorder.note("operator", line));
-        carry_out(env, log, &plan, env.now() + PATIENCE, |step| recorder.note("operator", step)).await?;
+        carry_out(env, log, &plan, env.now() + PATIENCE, |step| recorder.note("operator", step))
+            .await?;
     }
     Ok(verdict)
 }

@@ -63,7 +63,9 @@ fn happen_to_writers(cluster: &Rc<Cluster>, event: &Event, chance: &Chance) {
             writers::start_once(cluster);
         }
         Kind::KillWriter => writers::interrupt(cluster, Interruption::Kill(event.lasts), requests),
-        Kind::PauseWriter => writers::interrupt(cluster, Interruption::Pause(event.lasts), requests),
+        Kind::PauseWriter => {
+            writers::interrupt(cluster, Interruption::Pause(event.lasts), requests)
+        }
         Kind::BucketFault => fail_requests(cluster, chance.pick(&[10, 50, 100]), event.lasts),
         other => unreachable!("{other:?} does not happen around a shared bucket"),
     }
@@ -72,7 +74,10 @@ fn happen_to_writers(cluster: &Rc<Cluster>, event: &Event, chance: &Chance) {
 /// Makes a share of the requests of a cluster's writers fail, while the next events happen.
 pub fn fail_requests(cluster: &Rc<Cluster>, percent: usize, duration: Duration) {
     let shared = cluster.shared.clone();
-    shared.recorder.note("fault", format!("{percent} % of the requests of {} fail for {duration:?}", cluster.name));
+    shared.recorder.note(
+        "fault",
+        format!("{percent} % of the requests of {} fail for {duration:?}", cluster.name),
+    );
     let disruption = cluster.standing.disrupt();
     let store = cluster.store.clone();
     store.fail(percent);
@@ -98,7 +103,8 @@ pub async fn restore(cluster: &Rc<Cluster>, chance: &Chance) -> Result<()> {
     let _no_pruning = shared.pruning.lock().await;
     let newest = check::newest(shared, &shared.store).await?;
     let goal = if chance.one_in(3) {
-        let oldest = newest.run.bases.iter().map(|base| base.version.index).min().unwrap_or(newest.index);
+        let oldest =
+            newest.run.bases.iter().map(|base| base.version.index).min().unwrap_or(newest.index);
         let back = chance.below(1 + (newest.index.0 - oldest.0) as usize);
         Goal::Index(Some(newest.record.epoch()), LogIndex(newest.index.0 - back as u64))
     } else {
@@ -109,7 +115,8 @@ pub async fn restore(cluster: &Rc<Cluster>, chance: &Chance) -> Result<()> {
     cluster.start_from(&shared.store, BackupUse::Restore(goal)).await;
     let client = client::start(cluster).await?;
 
-    // The node has read the bucket between these two copies. A writer that went on may have claimed it already.
+    // The node has read the bucket between these two copies. A writer that went on may have claimed
+    // it already.
     let after = shared.store.copy();
     let current = check::newest(shared, &after).await?.record.epoch();
     let read_by_node = if current == client.epoch { before } else { after };
@@ -122,7 +129,8 @@ pub async fn restore(cluster: &Rc<Cluster>, chance: &Chance) -> Result<()> {
     Ok(())
 }
 
-/// Makes a test copy, whose writer is pointed at the backup by mistake. The copy is destroyed when the event ends.
+/// Makes a test copy, whose writer is pointed at the backup by mistake. The copy is destroyed when
+/// the event ends.
 async fn restore_copy(shared: &Rc<SharedBucket>, event: &Event, chance: &Chance) -> Result<()> {
     let copy = shared.new_cluster("copy", &single_node())?;
     shared.fire(event, &copy.name);
@@ -166,9 +174,14 @@ async fn take_over(shared: &Rc<SharedBucket>, event: &Event, chance: &Chance) ->
     check::plain_restore(shared).await?;
 
     shared.fire(event, format!("by {}", cluster.name));
-    let _disruptions = Vec::from_iter(shared.clusters().iter().map(|cluster| cluster.standing.disrupt()));
+    let _disruptions =
+        Vec::from_iter(shared.clusters().iter().map(|cluster| cluster.standing.disrupt()));
     maybe_interrupt(&cluster, chance);
-    writers::run_once(cluster.clone(), WriterOptions { take_over: true, ..writers::draw_options(&cluster) }).await;
+    writers::run_once(
+        cluster.clone(),
+        WriterOptions { take_over: true, ..writers::draw_options(&cluster) },
+    )
+    .await;
 
     let client = client::of(&cluster);
     let mut ledger = shared.ledger.borrow_mut();
@@ -189,7 +202,9 @@ fn start_pruning(shared: &Rc<SharedBucket>, event: &Event, chance: &Chance) {
     spawn(&shared.env.clone(), async move {
         let _pruning = shared.pruning.lock().await;
         let text = match prune(&shared.env, &bucket(&store), keep, false).await {
-            Ok(pruned) => format!("has deleted {} bases and {} other objects", pruned.bases, pruned.objects),
+            Ok(pruned) => {
+                format!("has deleted {} bases and {} other objects", pruned.bases, pruned.objects)
+            }
             Err(error) => format!("fails: {error}"),
         };
         shared.recorder.note("prune", text);
@@ -205,7 +220,8 @@ fn start_first_writer(cluster: &Rc<Cluster>, chance: &Chance) {
 fn maybe_interrupt(cluster: &Cluster, chance: &Chance) {
     if chance.one_in(3) {
         let duration = chance.ms(1000..=20_000);
-        let interruption = chance.pick(&[Interruption::Kill(duration), Interruption::Pause(duration)]);
+        let interruption =
+            chance.pick(&[Interruption::Kill(duration), Interruption::Pause(duration)]);
         writers::interrupt(cluster, interruption, 1 + chance.below(REQUESTS_MAX) as u64);
     }
 }

@@ -1,7 +1,8 @@
 //! What clients have written, and which of their writes must come back from the backup.
 //!
-//! Each write inserts its own number, so a database is a set of numbers. A client reads the whole database before each
-//! write, and is the only client of its cluster. So the ledger knows every database that any cluster may have had.
+//! Each write inserts its own number, so a database is a set of numbers. A client reads the whole
+//! database before each write, and is the only client of its cluster. So the ledger knows every
+//! database that any cluster may have had.
 
 use beam_wire::Epoch;
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,7 +48,8 @@ impl Ledger {
         self.writes[number].is_acknowledged = true;
     }
 
-    /// Notes that a write is archived, and with it all earlier writes of its database. Returns all of those.
+    /// Notes that a write is archived, and with it all earlier writes of its database. Returns all
+    /// of those.
     pub fn archive(&mut self, number: usize) -> Writes {
         let database = self.writes[number].database.clone();
         self.archived.extend(&database);
@@ -71,13 +73,15 @@ impl Ledger {
         (0..self.writes.len()).filter(|number| self.writes[*number].client != client).collect()
     }
 
-    /// Whether some cluster may have had exactly this database. A write without an answer may commit late.
+    /// Whether some cluster may have had exactly this database. A write without an answer may
+    /// commit late.
     pub fn has_existed(&self, database: &Writes) -> bool {
         let Some(newest) = database.last() else { return true };
         let Some(newest) = self.writes.get(*newest) else { return false };
         let may_be_late = |write: &Write| write.client == newest.client && !write.is_acknowledged;
         let mut unseen = database.difference(&newest.database);
-        newest.database.is_subset(database) && unseen.all(|number| may_be_late(&self.writes[*number]))
+        newest.database.is_subset(database)
+            && unseen.all(|number| may_be_late(&self.writes[*number]))
     }
 }
 
@@ -90,13 +94,16 @@ mod tests {
         let mut ledger = Ledger::default();
         let original = ledger.new_client();
         let clone = ledger.new_client();
-        for (client, read) in [(original, &[][..]), (clone, &[0]), (original, &[0]), (original, &[0])] {
+        for (client, read) in
+            [(original, &[][..]), (clone, &[0]), (original, &[0]), (original, &[0])]
+        {
             ledger.begin(client, read.iter().copied().collect());
         }
         ledger.acknowledge(0);
         ledger.acknowledge(3);
 
-        let has_existed = |database: &[usize]| ledger.has_existed(&database.iter().copied().collect());
+        let has_existed =
+            |database: &[usize]| ledger.has_existed(&database.iter().copied().collect());
         assert!(has_existed(&[]) && has_existed(&[0, 1]) && has_existed(&[0, 3]));
         assert!(has_existed(&[0, 2, 3]), "write 2 had no answer, and may have committed late");
         assert!(!has_existed(&[0, 1, 3]), "write 1 is that of the clone");

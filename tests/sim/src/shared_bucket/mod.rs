@@ -1,11 +1,12 @@
 //! Several clusters that use one backup: the first one, its successors, test copies and clones.
 //!
-//! Each [`cluster`] has a network of its own, so clusters meet only in the bucket. A [`client`] writes to each of them,
-//! and [`writers`] try to back each of them up. The [`events`] happen one after the other, while clients, writers and
-//! faults of the bucket go on. The [`ledger`] notes what the clients were promised, and [`check`] compares that with
-//! real restores.
+//! Each [`cluster`] has a network of its own, so clusters meet only in the bucket. A [`client`]
+//! writes to each of them, and [`writers`] try to back each of them up. The [`events`] happen one
+//! after the other, while clients, writers and faults of the bucket go on. The [`ledger`] notes
+//! what the clients were promised, and [`check`] compares that with real restores.
 //!
-//! Networks and disks have no faults here, and clusters have one or three nodes. The other scenarios cover the rest.
+//! Networks and disks have no faults here, and clusters have one or three nodes. The other
+//! scenarios cover the rest.
 
 mod check;
 mod client;
@@ -37,10 +38,12 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::task::JoinHandle;
 
-/// What must happen does so within this time. A new owner needs about 10 s, and a writer pauses for up to 15 s.
+/// What must happen does so within this time. A new owner needs about 10 s, and a writer pauses for
+/// up to 15 s.
 const PATIENCE: Duration = Duration::from_secs(60);
 const LOOK_EVERY: Duration = Duration::from_millis(200);
-/// The events of a run may start this many clusters each, including those that only check a restore.
+/// The events of a run may start this many clusters each, including those that only check a
+/// restore.
 const CLUSTERS_PER_EVENT: usize = 3;
 
 /// The bucket, and all clusters around it.
@@ -51,7 +54,8 @@ pub struct SharedBucket {
     /// This way to the store has no faults.
     store: Arc<Memory>,
     view_disks: Arc<ViewDisks>,
-    /// Each cluster gets one of these worlds. They are all made at the start, so that their clocks agree.
+    /// Each cluster gets one of these worlds. They are all made at the start, so that their clocks
+    /// agree.
     pub worlds: Vec<SimWorld>,
     worlds_used: Cell<usize>,
     /// The clusters that have a client, the oldest first.
@@ -105,7 +109,8 @@ impl SharedBucket {
         Box::pin(check::at_the_end(self)).await
     }
 
-    /// Returns a cluster with empty disks whose nodes do not run yet. Its name is its purpose and a number.
+    /// Returns a cluster with empty disks whose nodes do not run yet. Its name is its purpose and a
+    /// number.
     fn new_cluster(self: &Rc<Self>, purpose: &str, topology: &Topology) -> Result<Rc<Cluster>> {
         let number = self.worlds_used.get();
         self.worlds_used.set(number + 1);
@@ -125,7 +130,8 @@ impl SharedBucket {
 
     /// Returns the cluster that has archived a write most recently, or else the newest cluster.
     fn owner(&self) -> Rc<Cluster> {
-        let owner = self.clusters().into_iter().max_by_key(|cluster| cluster.standing.last_archived());
+        let owner =
+            self.clusters().into_iter().max_by_key(|cluster| cluster.standing.last_archived());
         owner.expect("every event leaves a cluster")
     }
 

@@ -1,4 +1,5 @@
-//! Whether a cluster has a right to keep the backup, judged only by what its client has seen and what was done to it.
+//! Whether a cluster has a right to keep the backup, judged only by what its client has seen and
+//! what was done to it.
 
 use beam_wire::env::Env;
 use std::cell::Cell;

@@ -1,4 +1,5 @@
-//! The backup writers of a cluster. Any of their requests to the bucket may be the last before a kill or a pause.
+//! The backup writers of a cluster. Any of their requests to the bucket may be the last before a
+//! kill or a pause.
 
 use super::cluster::Cluster;
 use super::{check, client, spawn};
@@ -85,7 +86,8 @@ pub fn run_once(cluster: Rc<Cluster>, options: WriterOptions) -> impl Future<Out
         match interruptible(&cluster, update(&env, &cluster.source, &bucket, &options)).await {
             Some(Ok(updated)) => {
                 shared.recorder.note(env.name(), format!("has added {} entries", updated.entries));
-                let has_same_disks = cluster.client.borrow().as_ref().is_some_and(|now| now.id == client.id);
+                let has_same_disks =
+                    cluster.client.borrow().as_ref().is_some_and(|now| now.id == client.id);
                 if let Some(write) = newest.filter(|_| has_same_disks) {
                     shared.ledger.borrow_mut().archive(write.number);
                 }
@@ -107,9 +109,12 @@ async fn interruptible<T>(cluster: &Cluster, writer: impl Future<Output = T>) ->
     let shared = &cluster.shared;
     let mut writer = Box::pin(writer);
     loop {
-        // This needs no waker: a request takes effect while the writer is polled, and this is polled right after it.
+        // This needs no waker: a request takes effect while the writer is polled, and this is
+        // polled right after it.
         let due = poll_fn(|_| match cluster.writers.planned.get() {
-            Some((interruption, request)) if cluster.store.requests() >= request => Poll::Ready(interruption),
+            Some((interruption, request)) if cluster.store.requests() >= request => {
+                Poll::Ready(interruption)
+            }
             _ => Poll::Pending,
         });
         let interruption = tokio::select! { biased;
@@ -118,7 +123,10 @@ async fn interruptible<T>(cluster: &Cluster, writer: impl Future<Output = T>) ->
         };
 
         cluster.writers.cancel_interruption();
-        shared.recorder.note("fault", format!("a writer of {} is interrupted: {interruption:?}", cluster.name));
+        shared.recorder.note(
+            "fault",
+            format!("a writer of {} is interrupted: {interruption:?}", cluster.name),
+        );
         let _disruption = cluster.standing.disrupt();
         match interruption {
             Interruption::Pause(duration) => shared.env.sleep(duration).await,

@@ -100,7 +100,9 @@ impl Machine {
     /// Lets the process take over the site's topology, as if its file had changed.
     pub fn reload_topology(&self, site: &Site) -> Result<(), NotReloaded> {
         if let Some(topology) = &*self.topology.borrow() {
-            topology.set(topology.get().reload(&site.topology(), std::slice::from_ref(&self.name))?.topology);
+            topology.set(
+                topology.get().reload(&site.topology(), std::slice::from_ref(&self.name))?.topology,
+            );
             topology.set_additions(site.cluster.borrow().additions.clone());
         }
         Ok(())
@@ -113,7 +115,8 @@ impl Machine {
         self.changed.notify_waiters();
     }
 
-    /// Kills the process, and loses what was not synced. The machine stays off for as long as the result is kept.
+    /// Kills the process, and loses what was not synced. The machine stays off for as long as the
+    /// result is kept.
     pub async fn cut_power(self: &Rc<Machine>, site: &Site, loss: Loss) -> Hold {
         let hold = self.hold();
         self.kill(site);
@@ -141,10 +144,14 @@ impl Machine {
     }
 
     pub fn disks(&self, site: &Site) -> Vec<SimDisk> {
-        self.segment_disks(site).into_iter().chain(self.log_disk(site).as_deref().cloned()).collect()
+        self.segment_disks(site)
+            .into_iter()
+            .chain(self.log_disk(site).as_deref().cloned())
+            .collect()
     }
 
-    /// Returns the directory of the view. The path is relative, so that no message of a node depends on where the simulator runs.
+    /// Returns the directory of the view. The path is relative, so that no message of a node
+    /// depends on where the simulator runs.
     pub fn view_directory(&self) -> PathBuf {
         PathBuf::from(self.name.as_str())
     }
@@ -152,7 +159,10 @@ impl Machine {
     /// Gives a log node an empty disk. No process may run.
     pub fn wipe_log(&self, site: &Site) {
         if self.has(Role::Log) {
-            let disk = SimDisk::new(&site.world.env(&format!("disk-{}", self.name)), self.settings.log_disk);
+            let disk = SimDisk::new(
+                &site.world.env(&format!("disk-{}", self.name)),
+                self.settings.log_disk,
+            );
             site.cluster.borrow_mut().set_disk(&self.name, disk);
         }
     }
@@ -170,14 +180,16 @@ impl Machine {
     pub(super) async fn supervise(self: Rc<Machine>, site: Rc<Site>) {
         loop {
             self.until(|| self.holds.get() == 0 && !self.is_off.get()).await;
-            let env = site.world.clone().with_sizes(self.settings.sizes.clone()).env(self.name.as_str());
+            let env =
+                site.world.clone().with_sizes(self.settings.sizes.clone()).env(self.name.as_str());
             self.process.replace(Some(env.clone()));
             self.must_stop.set(false);
             site.recorder.note(&self.name, "starts");
             let options = self.options(&site);
             let topology = site.cluster.borrow().following(options.topology.clone());
             self.topology.replace(Some(topology.clone()));
-            let started = env.tasks().spawn_raw(Node::start_following(env.clone(), options, topology)).await;
+            let started =
+                env.tasks().spawn_raw(Node::start_following(env.clone(), options, topology)).await;
             self.refusal.replace(None);
             match started {
                 Ok(Ok(node)) => {
@@ -220,8 +232,11 @@ impl Machine {
     }
 
     fn options(&self, site: &Site) -> NodeOptions {
-        let mut options =
-            site.cluster.borrow().node_options(&self.name, &site.env).expect("the node is in the topology");
+        let mut options = site
+            .cluster
+            .borrow()
+            .node_options(&self.name, &site.env)
+            .expect("the node is in the topology");
         self.settings.apply(&mut options);
         options.view_directory = self.view_directory();
         options.view_store.disks = site.view_disks.clone();

@@ -71,8 +71,14 @@ pub struct Site {
 
 impl Site {
     /// Starts all machines.
-    pub async fn build(world: &SimWorld, scenario: Scenario, recorder: Rc<Recorder>) -> Result<Rc<Site>> {
-        let mut cluster = SimCluster::prepare(world.clone(), 0.0, |topology| *topology = scenario.topology.clone())?;
+    pub async fn build(
+        world: &SimWorld,
+        scenario: Scenario,
+        recorder: Rc<Recorder>,
+    ) -> Result<Rc<Site>> {
+        let mut cluster = SimCluster::prepare(world.clone(), 0.0, |topology| {
+            *topology = scenario.topology.clone()
+        })?;
         let (env, topology) = (cluster.env(), cluster.topology.clone());
         cluster.lifetime = days(365);
         cluster.additions.clock_error = scenario.clock_error;
@@ -85,12 +91,18 @@ impl Site {
         }
         let mut local_clients = Vec::new();
         let has_api = |home: &&Name| topology.nodes_in(home).any(|node| node.has_role(Role::Api));
-        for home in topology.datacenters.iter().filter(has_api).filter(|_| scenario.has(Kind::GreedyLoad)) {
-            local_clients
-                .push((home.clone(), cluster.client(home, std::slice::from_ref(home), ClientRole::Writer).await?));
+        for home in
+            topology.datacenters.iter().filter(has_api).filter(|_| scenario.has(Kind::GreedyLoad))
+        {
+            local_clients.push((
+                home.clone(),
+                cluster.client(home, std::slice::from_ref(home), ClientRole::Writer).await?,
+            ));
         }
         cluster.grant = None;
-        let reader = cluster.client(&topology.datacenters[0], &topology.datacenters, ClientRole::Reader).await?;
+        let reader = cluster
+            .client(&topology.datacenters[0], &topology.datacenters, ClientRole::Reader)
+            .await?;
         let operator = Operator::connect(&mut cluster).await?;
         let live = cluster.live_topology();
         for client in clients.iter().map(|(_, client)| client).chain([&reader, &operator.client]) {
@@ -99,12 +111,14 @@ impl Site {
         let backups = Backups::new(&mut cluster, &scenario)?;
 
         let is_renewed = scenario.has(Kind::RenewCertificates);
-        cluster.lifetime = if is_renewed { SHORT_CERTIFICATE_LIFETIME } else { CERTIFICATE_LIFETIME };
+        cluster.lifetime =
+            if is_renewed { SHORT_CERTIFICATE_LIFETIME } else { CERTIFICATE_LIFETIME };
         if scenario.has_planned(Kind::RenewCertificates) {
             cluster.certs = Some("certs".into());
         }
         if scenario.has_planned(Kind::Upgrade) {
-            cluster.formats = topology.nodes.iter().map(|node| (node.name.clone(), FORMAT - 1)).collect();
+            cluster.formats =
+                topology.nodes.iter().map(|node| (node.name.clone(), FORMAT - 1)).collect();
         }
         let site = Rc::new(Site {
             world: world.clone(),
@@ -157,13 +171,17 @@ impl Site {
         machine.kill(self);
         self.machines.borrow_mut().retain(|other| other.name != machine.name);
         self.edit_topology(|topology| topology.nodes.retain(|node| node.name != machine.name));
-        // The answer for the SRV target ".". It stays if this was the last log node of its datacenter.
+        // The answer for the SRV target ".". It stays if this was the last log node of its
+        // datacenter.
         let service = service_name(Role::Log, &machine.datacenter, &self.topology().zone);
-        self.world.dns().set(&service, Ok(SrvAnswer { targets: Vec::new(), ttl: Duration::from_secs(30) }));
+        self.world
+            .dns()
+            .set(&service, Ok(SrvAnswer { targets: Vec::new(), ttl: Duration::from_secs(30) }));
         self.cluster.borrow().publish_dns();
     }
 
-    /// Removes a datacenter from the topology and from DNS. Returns its machines, which go on running, but never start again.
+    /// Removes a datacenter from the topology and from DNS. Returns its machines, which go on
+    /// running, but never start again.
     pub fn remove_datacenter(&self, datacenter: &Name) -> Vec<Rc<Machine>> {
         let removed = self.machines_that(|machine| machine.datacenter == *datacenter);
         removed.iter().for_each(|machine| machine.is_off.set(true));
@@ -198,7 +216,9 @@ impl Site {
     /// The machines of the log nodes that may vote.
     pub fn voters(&self) -> Vec<Rc<Machine>> {
         let topology = self.topology();
-        self.machines_that(|machine| machine.has(Role::Log) && !topology.is_in_read_region(&machine.name))
+        self.machines_that(|machine| {
+            machine.has(Role::Log) && !topology.is_in_read_region(&machine.name)
+        })
     }
 
     pub fn machine(&self, name: &Name) -> Option<Rc<Machine>> {
@@ -216,20 +236,25 @@ impl Site {
         if chance.one_in(3) { self.leader(chance).await } else { chance.pick(&self.machines()) }
     }
 
-    /// Makes the clients busy, and returns when calls are in flight. Most bugs need a call within a few milliseconds of a fault, and
-    /// clients that were always that busy would take all of the simulator's time.
+    /// Makes the clients busy, and returns when calls are in flight. Most bugs need a call within a
+    /// few milliseconds of a fault, and clients that were always that busy would take all of the
+    /// simulator's time.
     pub async fn rush(&self, chance: &Chance) {
         self.rush_ends_at.set(self.env.now() + chance.ms(700..=2000));
         self.woken.notify_waiters();
         self.env.sleep(chance.ms(50..=300)).await;
     }
 
-    /// Says in the timeline what an event does, and counts it if it is a fault. An operation counts only when it is done.
+    /// Says in the timeline what an event does, and counts it if it is a fault. An operation counts
+    /// only when it is done.
     pub fn fire(&self, event: &Event, text: impl Display) {
         if event.kind.is_fault() {
             self.recorder.count(event.kind);
         }
-        self.recorder.note(if event.kind.is_fault() { "fault" } else { "operator" }, format!("{event}: {text}"));
+        self.recorder.note(
+            if event.kind.is_fault() { "fault" } else { "operator" },
+            format!("{event}: {text}"),
+        );
     }
 
     /// Waits for as long as a fault lasts, but not beyond the time at which everything heals.

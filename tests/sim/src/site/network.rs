@@ -19,7 +19,8 @@ pub enum Effect {
     Cut,
     /// This fraction of the packets is lost.
     Loss(f64),
-    /// This fraction of the packets arrives twice, and packets overtake one another by up to this time.
+    /// This fraction of the packets arrives twice, and packets overtake one another by up to this
+    /// time.
     Disorder(f64, Duration),
     /// Each direction has a bottleneck of its own.
     Queue(Bottleneck),
@@ -50,12 +51,17 @@ impl Site {
     }
 
     pub fn all_addresses(&self) -> Vec<SocketAddr> {
-        self.topology().datacenters.iter().flat_map(|datacenter| self.addresses_in(datacenter)).collect()
+        self.topology()
+            .datacenters
+            .iter()
+            .flat_map(|datacenter| self.addresses_in(datacenter))
+            .collect()
     }
 
     /// Both directions between these addresses and all others.
     pub fn around(&self, inside: &[SocketAddr]) -> Directions {
-        let outside: Vec<_> = self.all_addresses().into_iter().filter(|address| !inside.contains(address)).collect();
+        let outside: Vec<_> =
+            self.all_addresses().into_iter().filter(|address| !inside.contains(address)).collect();
         between(inside, &outside)
     }
 
@@ -64,35 +70,54 @@ impl Site {
     }
 
     fn set_links(&self, directions: &Directions) {
-        let (net, topology, disturbances) = (self.world.net(), self.topology(), self.network.0.borrow());
-        let homes: Vec<_> =
-            topology.datacenters.iter().map(|datacenter| (datacenter, self.addresses_in(datacenter))).collect();
-        let home = |address| homes.iter().find(|(_, all)| all.contains(address)).map(|(datacenter, _)| *datacenter);
+        let (net, topology, disturbances) =
+            (self.world.net(), self.topology(), self.network.0.borrow());
+        let homes: Vec<_> = topology
+            .datacenters
+            .iter()
+            .map(|datacenter| (datacenter, self.addresses_in(datacenter)))
+            .collect();
+        let home = |address| {
+            homes.iter().find(|(_, all)| all.contains(address)).map(|(datacenter, _)| *datacenter)
+        };
         for (from, to) in directions {
-            let mut link =
-                home(from).zip(home(to)).and_then(|(a, b)| self.direction(&topology, a, b)).unwrap_or_default();
+            let mut link = home(from)
+                .zip(home(to))
+                .and_then(|(a, b)| self.direction(&topology, a, b))
+                .unwrap_or_default();
             net.mend(*from, *to);
             net.limit(*from, *to, None);
             net.limit_packets(*from, *to, None);
-            for (_, effect) in disturbances.iter().map(Rc::as_ref).filter(|(where_, _)| where_.contains(&(*from, *to)))
+            for (_, effect) in disturbances
+                .iter()
+                .map(Rc::as_ref)
+                .filter(|(where_, _)| where_.contains(&(*from, *to)))
             {
                 match *effect {
                     Effect::Cut => net.cut(*from, *to),
                     Effect::Loss(loss) => link.loss = loss.max(link.loss),
-                    Effect::Disorder(duplicate, jitter) => link = Link { duplicate, jitter, reorder: 0.5, ..link },
+                    Effect::Disorder(duplicate, jitter) => {
+                        link = Link { duplicate, jitter, reorder: 0.5, ..link }
+                    }
                     Effect::Queue(queue) => net.limit(*from, *to, Some(queue)),
-                    Effect::SharedQueue(queue, router) => net.limit_shared(*from, *to, queue, router),
-                    Effect::PacketsUpTo(bytes_max) => net.limit_packets(*from, *to, Some(bytes_max)),
+                    Effect::SharedQueue(queue, router) => {
+                        net.limit_shared(*from, *to, queue, router)
+                    }
+                    Effect::PacketsUpTo(bytes_max) => {
+                        net.limit_packets(*from, *to, Some(bytes_max))
+                    }
                 }
             }
             net.set_direction(*from, *to, link);
         }
     }
 
-    /// The network from one datacenter to another. It takes a tenth to nine tenths of their round trip.
+    /// The network from one datacenter to another. It takes a tenth to nine tenths of their round
+    /// trip.
     fn direction(&self, topology: &Topology, from: &Name, to: &Name) -> Option<Link> {
         let round_trip = topology.round_trip(from, to)?;
-        let chance = Chance::new(self.scenario.seed, &format!("from {} to {}", from.min(to), from.max(to)));
+        let chance =
+            Chance::new(self.scenario.seed, &format!("from {} to {}", from.min(to), from.max(to)));
         let tenths = chance.pick(&[1, 3, 5, 5, 7, 9]);
         let latency = round_trip * if from < to { tenths } else { 10 - tenths } / 10;
         Some(Link { jitter: round_trip / 60, loss: self.scenario.loss, ..Link::of(latency) })
@@ -112,7 +137,10 @@ pub fn addresses(machines: &[Rc<Machine>]) -> Vec<SocketAddr> {
 }
 
 pub fn towards(from: &[SocketAddr], to: &[SocketAddr]) -> Directions {
-    from.iter().flat_map(|from| to.iter().map(|to| (*from, *to))).filter(|(from, to)| from != to).collect()
+    from.iter()
+        .flat_map(|from| to.iter().map(|to| (*from, *to)))
+        .filter(|(from, to)| from != to)
+        .collect()
 }
 
 pub fn between(these: &[SocketAddr], those: &[SocketAddr]) -> Directions {

@@ -1,7 +1,9 @@
-//! The data, the queries and the changes of the clients: each in SPARQL, and as a plain function of the facts.
+//! The data, the queries and the changes of the clients: each in SPARQL, and as a plain function of
+//! the facts.
 //!
-//! The default graph has a few registers with one number each. Named graphs link a few things, and give them texts and geometries.
-//! Each write also adds a mark with its own number, by which the checkers find it in the log.
+//! The default graph has a few registers with one number each. Named graphs link a few things, and
+//! give them texts and geometries. Each write also adds a mark with its own number, by which the
+//! checkers find it in the log.
 
 use super::places::{LIES_AT, Square, WKT};
 use crate::chance::Chance;
@@ -37,7 +39,8 @@ pub enum Query {
     /// The geometries that meet a square.
     Window(Square),
     Marks,
-    /// The same count with a filter on texts, which makes the query large enough to be split over replicas.
+    /// The same count with a filter on texts, which makes the query large enough to be split over
+    /// replicas.
     FilteredMarks,
     GraphSizes,
     Everything,
@@ -66,58 +69,102 @@ impl Query {
 
     pub fn sparql(&self) -> String {
         match self {
-            Query::Register(number) => format!("SELECT ?o {{ {} <urn:value> ?o }}", text(&register(*number))),
+            Query::Register(number) => {
+                format!("SELECT ?o {{ {} <urn:value> ?o }}", text(&register(*number)))
+            }
             Query::Registers => "SELECT ?s ?o { ?s <urn:value> ?o }".into(),
-            Query::Subject(thing) => format!("SELECT ?g ?p ?o {{ GRAPH ?g {{ {} ?p ?o }} }}", text(thing)),
-            Query::Object(thing) => format!("SELECT ?g ?s ?p {{ GRAPH ?g {{ ?s ?p {} }} }}", text(thing)),
-            Query::Graph(graph) => format!("SELECT ?s ?p ?o {{ GRAPH {} {{ ?s ?p ?o }} }}", text(graph)),
+            Query::Subject(thing) => {
+                format!("SELECT ?g ?p ?o {{ GRAPH ?g {{ {} ?p ?o }} }}", text(thing))
+            }
+            Query::Object(thing) => {
+                format!("SELECT ?g ?s ?p {{ GRAPH ?g {{ ?s ?p {} }} }}", text(thing))
+            }
+            Query::Graph(graph) => {
+                format!("SELECT ?s ?p ?o {{ GRAPH {} {{ ?s ?p ?o }} }}", text(graph))
+            }
             Query::Join(graph) => {
-                format!("SELECT ?a ?b ?c {{ GRAPH {} {{ ?a <urn:link> ?b . ?b <urn:link> ?c }} }}", text(graph))
+                format!(
+                    "SELECT ?a ?b ?c {{ GRAPH {} {{ ?a <urn:link> ?b . ?b <urn:link> ?c }} }}",
+                    text(graph)
+                )
             }
             Query::Reachable(graph, from) => {
                 format!("SELECT ?o {{ GRAPH {} {{ {} <urn:link>+ ?o }} }}", text(graph), text(from))
             }
             Query::Search(number) => format!(
-                "SELECT ?g ?s ?o {{ GRAPH ?g {{ (?s [] ?o) <{TEXT_QUERY}> (<urn:says> 'tex* AND {number}') }} }}"
+                "SELECT ?g ?s ?o {{ GRAPH ?g {{ (?s [] ?o) <{TEXT_QUERY}> (<urn:says> 'tex* AND \
+                 {number}') }} }}"
             ),
             Query::Window(window) => format!("SELECT ?g ?s ?o {{ {} }}", window.pattern()),
             Query::Marks => "SELECT (COUNT(*) AS ?n) { ?s <urn:is> ?o }".into(),
-            Query::FilteredMarks => "SELECT (COUNT(*) AS ?n) { ?s <urn:is> ?o FILTER(!CONTAINS(STR(?s), ' ')) }".into(),
-            Query::GraphSizes => "SELECT ?g (COUNT(*) AS ?n) { GRAPH ?g { ?s ?p ?o } } GROUP BY ?g".into(),
-            Query::Everything => "SELECT ?g ?s ?p ?o { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } }".into(),
+            Query::FilteredMarks => {
+                "SELECT (COUNT(*) AS ?n) { ?s <urn:is> ?o FILTER(!CONTAINS(STR(?s), ' ')) }".into()
+            }
+            Query::GraphSizes => {
+                "SELECT ?g (COUNT(*) AS ?n) { GRAPH ?g { ?s ?p ?o } } GROUP BY ?g".into()
+            }
+            Query::Everything => {
+                "SELECT ?g ?s ?p ?o { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } }".into()
+            }
         }
     }
 
     /// The right answer, sorted.
     pub fn rows(&self, facts: &Facts) -> Vec<Row> {
-        let system = [beam_client::SETTINGS_GRAPH, beam_client::SHAPES_GRAPH].map(|name| Some(Term::Iri(name.into())));
-        let all = || facts.iter().filter(|(_, g)| !system.contains(g)).map(|([s, p, o], g)| (g.as_ref(), s, p, o));
+        let system = [beam_client::SETTINGS_GRAPH, beam_client::SHAPES_GRAPH]
+            .map(|name| Some(Term::Iri(name.into())));
+        let all = || {
+            facts
+                .iter()
+                .filter(|(_, g)| !system.contains(g))
+                .map(|([s, p, o], g)| (g.as_ref(), s, p, o))
+        };
         let row = |terms: &[&Term]| terms.iter().map(|term| Some((*term).clone())).collect::<Row>();
         let [value, link, is] = ["value", "link", "is"].map(iri);
         let links = |graph: &Term| {
-            Vec::from_iter(all().filter(|(g, _, p, _)| *g == Some(graph) && **p == link).map(|(_, s, _, o)| (s, o)))
+            Vec::from_iter(
+                all()
+                    .filter(|(g, _, p, _)| *g == Some(graph) && **p == link)
+                    .map(|(_, s, _, o)| (s, o)),
+            )
         };
         let mut rows: Vec<Row> = match self {
-            Query::Register(number) => values(facts, *number).map(|([.., o], _)| row(&[o])).collect(),
-            Query::Registers => all().filter(|(_, _, p, _)| **p == value).map(|(_, s, _, o)| row(&[s, o])).collect(),
-            Query::Subject(thing) => {
-                all().filter(|(_, s, ..)| *s == thing).filter_map(|(g, _, p, o)| Some(row(&[g?, p, o]))).collect()
+            Query::Register(number) => {
+                values(facts, *number).map(|([.., o], _)| row(&[o])).collect()
             }
-            Query::Object(thing) => {
-                all().filter(|(.., o)| *o == thing).filter_map(|(g, s, p, _)| Some(row(&[g?, s, p]))).collect()
+            Query::Registers => {
+                all().filter(|(_, _, p, _)| **p == value).map(|(_, s, _, o)| row(&[s, o])).collect()
             }
-            Query::Graph(graph) => {
-                all().filter(|(g, ..)| *g == Some(graph)).map(|(_, s, p, o)| row(&[s, p, o])).collect()
-            }
+            Query::Subject(thing) => all()
+                .filter(|(_, s, ..)| *s == thing)
+                .filter_map(|(g, _, p, o)| Some(row(&[g?, p, o])))
+                .collect(),
+            Query::Object(thing) => all()
+                .filter(|(.., o)| *o == thing)
+                .filter_map(|(g, s, p, _)| Some(row(&[g?, s, p])))
+                .collect(),
+            Query::Graph(graph) => all()
+                .filter(|(g, ..)| *g == Some(graph))
+                .map(|(_, s, p, o)| row(&[s, p, o]))
+                .collect(),
             Query::Join(graph) => {
                 let links = links(graph);
-                let pairs = links.iter().flat_map(|first| links.iter().map(move |second| (first, second)));
-                pairs.filter(|((_, b), (other, _))| b == other).map(|((a, b), (_, c))| row(&[a, b, c])).collect()
+                let pairs =
+                    links.iter().flat_map(|first| links.iter().map(move |second| (first, second)));
+                pairs
+                    .filter(|((_, b), (other, _))| b == other)
+                    .map(|((a, b), (_, c))| row(&[a, b, c]))
+                    .collect()
             }
             Query::Reachable(graph, from) => {
                 let (links, mut reached, mut open) = (links(graph), BTreeSet::new(), vec![from]);
                 while let Some(thing) = open.pop() {
-                    open.extend(links.iter().filter(|(s, o)| *s == thing && reached.insert(*o)).map(|(_, o)| *o));
+                    open.extend(
+                        links
+                            .iter()
+                            .filter(|(s, o)| *s == thing && reached.insert(*o))
+                            .map(|(_, o)| *o),
+                    );
                 }
                 reached.into_iter().map(|thing| row(&[thing])).collect()
             }
@@ -127,17 +174,23 @@ impl Query {
                 .collect(),
             Query::Window(window) => {
                 let hits = window.hits();
-                all().filter(|(.., o)| hits.contains(o)).filter_map(|(g, s, _, o)| Some(row(&[g?, s, o]))).collect()
+                all()
+                    .filter(|(.., o)| hits.contains(o))
+                    .filter_map(|(g, s, _, o)| Some(row(&[g?, s, o])))
+                    .collect()
             }
             Query::Marks | Query::FilteredMarks => {
                 vec![row(&[&integer(all().filter(|(_, _, p, _)| **p == is).count() as u64)])]
             }
             Query::GraphSizes => {
                 let graphs: BTreeSet<&Term> = all().filter_map(|(g, ..)| g).collect();
-                let size = |graph| integer(all().filter(|(g, ..)| *g == Some(graph)).count() as u64);
+                let size =
+                    |graph| integer(all().filter(|(g, ..)| *g == Some(graph)).count() as u64);
                 graphs.into_iter().map(|graph| row(&[graph, &size(graph)])).collect()
             }
-            Query::Everything => all().map(|(g, s, p, o)| [vec![g.cloned()], row(&[s, p, o])].concat()).collect(),
+            Query::Everything => {
+                all().map(|(g, s, p, o)| [vec![g.cloned()], row(&[s, p, o])].concat()).collect()
+            }
         };
         rows.sort();
         rows
@@ -151,7 +204,8 @@ pub enum Change {
     Facts { clear: Option<Term>, deletes: Vec<Quad>, inserts: Vec<Quad> },
     /// Sets a register to the sum of two registers and the write's number.
     Sum { of: [usize; 2], into: usize },
-    /// Sets a register to the sum of the write's number and the count of the geometries that meet a square.
+    /// Sets a register to the sum of the write's number and the count of the geometries that meet a
+    /// square.
     Count { window: Square, into: usize },
     /// Replaces a graph by the facts of another.
     CopyGraph { from: Term, to: Term },
@@ -170,7 +224,8 @@ impl Change {
         }
     }
 
-    /// For a large transaction. Every other one deletes no single facts, so that views can adopt what they have drafted of it.
+    /// For a large transaction. Every other one deletes no single facts, so that views can adopt
+    /// what they have drafted of it.
     pub fn draw_large(chance: &Chance) -> Change {
         match Change::draw_facts(chance, 150, true) {
             Change::Facts { clear, mut inserts, .. } if chance.one_in(2) => {
@@ -179,7 +234,8 @@ impl Change {
                 }
                 Change::Facts { clear, deletes: Vec::new(), inserts }
             }
-            // Its own writes would conflict with most readers of the graph, and so hide whether the clear does.
+            // Its own writes would conflict with most readers of the graph, and so hide whether the
+            // clear does.
             Change::Facts { clear: clear @ Some(_), .. } if chance.one_in(2) => {
                 Change::Facts { clear, deletes: Vec::new(), inserts: Vec::new() }
             }
@@ -188,7 +244,10 @@ impl Change {
     }
 
     pub fn draw_sum(chance: &Chance) -> Change {
-        Change::Sum { of: [chance.below(REGISTERS), chance.below(REGISTERS)], into: chance.below(REGISTERS) }
+        Change::Sum {
+            of: [chance.below(REGISTERS), chance.below(REGISTERS)],
+            into: chance.below(REGISTERS),
+        }
     }
 
     pub fn draw_any(chance: &Chance) -> Change {
@@ -197,7 +256,9 @@ impl Change {
             0 if from != to => Change::CopyGraph { from, to },
             1 => Change::Forget(thing(chance)),
             2 | 3 => Change::draw_facts(chance, 4, false),
-            4 => Change::Count { window: Square::draw_window(chance), into: chance.below(REGISTERS) },
+            4 => {
+                Change::Count { window: Square::draw_window(chance), into: chance.below(REGISTERS) }
+            }
             _ => Change::draw_sum(chance),
         }
     }
@@ -205,57 +266,80 @@ impl Change {
     pub fn sparql(&self, number: u64) -> String {
         let change = match self {
             Change::Facts { clear, deletes, inserts } => {
-                let clear =
-                    clear.iter().map(|graph| format!("CLEAR SILENT GRAPH {} ;", text(graph))).collect::<String>();
-                format!("{clear} DELETE DATA {{ {} }} ; INSERT DATA {{ {} }}", quads(deletes), quads(inserts))
+                let clear = clear
+                    .iter()
+                    .map(|graph| format!("CLEAR SILENT GRAPH {} ;", text(graph)))
+                    .collect::<String>();
+                format!(
+                    "{clear} DELETE DATA {{ {} }} ; INSERT DATA {{ {} }}",
+                    quads(deletes),
+                    quads(inserts)
+                )
             }
             Change::Sum { of: [a, b], into } => {
                 let [a, b, into] = [a, b, into].map(|number| text(&register(*number)));
                 format!(
-                    "DELETE {{ {into} <urn:value> ?old }} INSERT {{ {into} <urn:value> ?new }} WHERE {{ \
-                     OPTIONAL {{ {a} <urn:value> ?a }} OPTIONAL {{ {b} <urn:value> ?b }} OPTIONAL {{ {into} <urn:value> ?old }} \
-                     BIND(COALESCE(?a, 0) + COALESCE(?b, 0) AS ?sum) BIND(IF(?sum > {VALUE_MAX}, 0, ?sum) + {number} AS ?new) }}"
+                    "DELETE {{ {into} <urn:value> ?old }} INSERT {{ {into} <urn:value> ?new }} \
+                     WHERE {{ OPTIONAL {{ {a} <urn:value> ?a }} OPTIONAL {{ {b} <urn:value> ?b }} \
+                     OPTIONAL {{ {into} <urn:value> ?old }} BIND(COALESCE(?a, 0) + COALESCE(?b, \
+                     0) AS ?sum) BIND(IF(?sum > {VALUE_MAX}, 0, ?sum) + {number} AS ?new) }}"
                 )
             }
             Change::Count { window, into } => {
                 let (pattern, into) = (window.pattern(), text(&register(*into)));
                 format!(
-                    "DELETE {{ {into} <urn:value> ?old }} INSERT {{ {into} <urn:value> ?new }} WHERE {{ \
-                     {{ SELECT (COUNT(*) + {number} AS ?new) {{ {pattern} }} }} OPTIONAL {{ {into} <urn:value> ?old }} }}"
+                    "DELETE {{ {into} <urn:value> ?old }} INSERT {{ {into} <urn:value> ?new }} \
+                     WHERE {{ {{ SELECT (COUNT(*) + {number} AS ?new) {{ {pattern} }} }} OPTIONAL \
+                     {{ {into} <urn:value> ?old }} }}"
                 )
             }
             Change::CopyGraph { from, to } => {
                 let (from, to) = (text(from), text(to));
                 format!(
-                    "CLEAR SILENT GRAPH {to} ; INSERT {{ GRAPH {to} {{ ?s ?p ?o }} }} WHERE {{ GRAPH {from} {{ ?s ?p ?o }} }}"
+                    "CLEAR SILENT GRAPH {to} ; INSERT {{ GRAPH {to} {{ ?s ?p ?o }} }} WHERE {{ \
+                     GRAPH {from} {{ ?s ?p ?o }} }}"
                 )
             }
-            Change::Forget(thing) => format!("DELETE WHERE {{ GRAPH ?g {{ {} ?p ?o }} }}", text(thing)),
+            Change::Forget(thing) => {
+                format!("DELETE WHERE {{ GRAPH ?g {{ {} ?p ?o }} }}", text(thing))
+            }
         };
         format!("{change} ; INSERT DATA {{ {} }}", quads(&[mark(number)]))
     }
 
     /// The facts to delete and those to insert, if it runs alone on these facts.
     pub fn effect(&self, number: u64, facts: &Facts) -> (Vec<Quad>, Vec<Quad>) {
-        let in_graph = |graph: &Term| Vec::from_iter(facts.iter().filter(|(_, g)| g.as_ref() == Some(graph)).cloned());
+        let in_graph = |graph: &Term| {
+            Vec::from_iter(facts.iter().filter(|(_, g)| g.as_ref() == Some(graph)).cloned())
+        };
         let (deletes, mut inserts) = match self {
-            Change::Facts { clear, deletes, inserts } => {
-                ([clear.as_ref().map(in_graph).unwrap_or_default(), deletes.clone()].concat(), inserts.clone())
-            }
+            Change::Facts { clear, deletes, inserts } => (
+                [clear.as_ref().map(in_graph).unwrap_or_default(), deletes.clone()].concat(),
+                inserts.clone(),
+            ),
             Change::Sum { of, into } => {
-                let sum: u64 =
-                    of.iter().flat_map(|source| values(facts, *source)).map(|([.., value], _)| number_of(value)).sum();
+                let sum: u64 = of
+                    .iter()
+                    .flat_map(|source| values(facts, *source))
+                    .map(|([.., value], _)| number_of(value))
+                    .sum();
                 let new = integer(if sum > VALUE_MAX { number } else { sum + number });
                 (values(facts, *into).cloned().collect(), vec![value(*into, new)])
             }
             Change::Count { window, into } => {
                 let count = Query::Window(*window).rows(facts).len() as u64;
-                (values(facts, *into).cloned().collect(), vec![value(*into, integer(count + number))])
+                (
+                    values(facts, *into).cloned().collect(),
+                    vec![value(*into, integer(count + number))],
+                )
             }
-            Change::CopyGraph { from, to } => {
-                (in_graph(to), in_graph(from).into_iter().map(|(fact, _)| (fact, Some(to.clone()))).collect())
+            Change::CopyGraph { from, to } => (
+                in_graph(to),
+                in_graph(from).into_iter().map(|(fact, _)| (fact, Some(to.clone()))).collect(),
+            ),
+            Change::Forget(thing) => {
+                (facts.iter().filter(|([s, ..], _)| s == thing).cloned().collect(), Vec::new())
             }
-            Change::Forget(thing) => (facts.iter().filter(|([s, ..], _)| s == thing).cloned().collect(), Vec::new()),
         };
         inserts.push(mark(number));
         (deletes, inserts)
@@ -333,7 +417,9 @@ pub fn text(term: &Term) -> String {
 pub fn quads<'a>(quads: impl IntoIterator<Item = &'a Quad>) -> String {
     let one = |(fact, graph): &Quad| {
         let fact = fact.each_ref().map(text).join(" ");
-        graph.as_ref().map_or(format!("{fact} . "), |graph| format!("GRAPH {} {{ {fact} }} ", text(graph)))
+        graph
+            .as_ref()
+            .map_or(format!("{fact} . "), |graph| format!("GRAPH {} {{ {fact} }} ", text(graph)))
     };
     quads.into_iter().map(one).collect()
 }

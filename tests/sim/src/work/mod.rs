@@ -1,4 +1,5 @@
-//! What the clients do through the SDK. They judge nothing but errors and deadlines: they record their calls for the checkers.
+//! What the clients do through the SDK. They judge nothing but errors and deadlines: they record
+//! their calls for the checkers.
 
 pub mod data;
 mod open;
@@ -28,14 +29,16 @@ use std::time::Duration;
 /// A call may return this much after its deadline: timers round up.
 const LATE_MAX: Duration = Duration::from_millis(50);
 
-/// What one program does, again and again. Faults excuse most errors, so a batch requires that each job has also succeeded.
+/// What one program does, again and again. Faults excuse most errors, so a batch requires that each
+/// job has also succeeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize)]
 pub enum Job {
     /// Writes without conditions.
     Write,
     /// Queries at any position.
     Query,
-    /// Writes, and at once reads the latest version in another datacenter, where another query is under way.
+    /// Writes, and at once reads the latest version in another datacenter, where another query is
+    /// under way.
     Relay,
     /// Interactive transactions on a few registers, which conflict.
     Transact,
@@ -102,34 +105,36 @@ pub struct Worker<'a> {
 
 /// Runs the scenario's jobs until the work is over.
 pub async fn run(site: &Site) {
-    let working = site.scenario.programs.iter().copied().map(|Program { job, number, home, pause }| async move {
-        let (datacenter, client) = &site.clients[home];
-        let joins_rushes = job.rarity() <= 1.0;
-        let mut worker = Worker {
-            pause,
-            joins_rushes,
-            ..Worker::new(site, format!("{job:?}{number}@{datacenter}").to_lowercase(), client)
-        };
-        worker.rest(pause.mul_f64(worker.chance.below(1000) as f64 / 1000.0)).await;
-        match job {
-            Job::Session => Box::pin(reads::in_sessions(&mut worker)).await,
-            Job::Watch => Box::pin(reads::watch(&mut worker)).await,
-            _ => {
-                while worker.goes_on().await {
-                    worker.enter_any();
-                    let has_succeeded = match job {
-                        Job::Query => Box::pin(reads::query(&worker)).await,
-                        Job::Relay => Box::pin(reads::relay(&worker)).await,
-                        Job::Past => Box::pin(past::ask(&worker)).await,
-                        _ => Box::pin(writes::write(&worker, job)).await,
-                    };
-                    if has_succeeded {
-                        site.recorder.count(job);
+    let working = site.scenario.programs.iter().copied().map(
+        |Program { job, number, home, pause }| async move {
+            let (datacenter, client) = &site.clients[home];
+            let joins_rushes = job.rarity() <= 1.0;
+            let mut worker = Worker {
+                pause,
+                joins_rushes,
+                ..Worker::new(site, format!("{job:?}{number}@{datacenter}").to_lowercase(), client)
+            };
+            worker.rest(pause.mul_f64(worker.chance.below(1000) as f64 / 1000.0)).await;
+            match job {
+                Job::Session => Box::pin(reads::in_sessions(&mut worker)).await,
+                Job::Watch => Box::pin(reads::watch(&mut worker)).await,
+                _ => {
+                    while worker.goes_on().await {
+                        worker.enter_any();
+                        let has_succeeded = match job {
+                            Job::Query => Box::pin(reads::query(&worker)).await,
+                            Job::Relay => Box::pin(reads::relay(&worker)).await,
+                            Job::Past => Box::pin(past::ask(&worker)).await,
+                            _ => Box::pin(writes::write(&worker, job)).await,
+                        };
+                        if has_succeeded {
+                            site.recorder.count(job);
+                        }
                     }
                 }
             }
-        }
-    });
+        },
+    );
     tokio::join!(biased; join_all(working), Box::pin(shapes::run(site)));
 }
 
@@ -162,7 +167,8 @@ impl<'a> Worker<'a> {
         }
     }
 
-    /// Notes that the worker's current call reads a version, at which its database may have been missing.
+    /// Notes that the worker's current call reads a version, at which its database may have been
+    /// missing.
     fn depends_on(&self, version: Version) {
         self.since.set(self.since.get().min(Some(version)));
     }
@@ -172,7 +178,8 @@ impl<'a> Worker<'a> {
         self.chance.pick(&self.site.clients).1.database(self.database.as_str())
     }
 
-    /// Pauses before the next call. Calls come in bursts, so that they meet one another and short faults.
+    /// Pauses before the next call. Calls come in bursts, so that they meet one another and short
+    /// faults.
     async fn goes_on(&self) -> bool {
         let factor = if self.chance.one_in(3) { 3.0 } else { 0.05 };
         self.rest(self.pause.mul_f64(factor * self.chance.below(2000) as f64 / 1000.0)).await;
@@ -212,7 +219,8 @@ impl<'a> Worker<'a> {
     /// Never returns if the limit is exceeded, because the run ends with that violation.
     async fn in_time<T>(&self, what: &str, limit: Duration, call: impl Future<Output = T>) -> T {
         let Ok(result) = self.site.env.timeout(limit + LATE_MAX, call).await else {
-            let text = format!("{}: {what} has not returned within its limit of {limit:?}", self.name);
+            let text =
+                format!("{}: {what} has not returned within its limit of {limit:?}", self.name);
             self.site.recorder.violate(Checker::Deadline, text);
             return std::future::pending().await;
         };
@@ -220,7 +228,12 @@ impl<'a> Worker<'a> {
     }
 
     fn ended(&self, began: Duration) -> Call {
-        Call { by: self.name.clone(), database: self.database.clone(), began, ended: self.site.recorder.now() }
+        Call {
+            by: self.name.clone(),
+            database: self.database.clone(),
+            began,
+            ended: self.site.recorder.now(),
+        }
     }
 
     /// Faults excuse only errors that tell the caller what to do.
@@ -231,12 +244,16 @@ impl<'a> Worker<'a> {
             _ if matches!(error, ClientError::Violation(_)) => what == shapes::CLAIM,
             Some(Code::OutcomeUnknown | Code::TooOld | Code::Deadline) => true,
             Some(Code::Storage) => self.site.has_had_full_disks.get(),
-            // A lost majority may return while it cannot reach the nodes of the new epoch. Its backup then stops its writes.
+            // A lost majority may return while it cannot reach the nodes of the new epoch. Its
+            // backup then stops its writes.
             Some(Code::Unsupported) if is_fence(error) => has_had_disaster.get(),
             Some(Code::NoTransaction) => what == open::STEP,
             // Two nodes were lost while they ran a query, so it goes to no third one.
-            Some(Code::Internal) => error.to_string().contains("stopped responding while they ran this request"),
-            // The parts of a large transaction may have gone to an earlier database of the same name.
+            Some(Code::Internal) => {
+                error.to_string().contains("stopped responding while they ran this request")
+            }
+            // The parts of a large transaction may have gone to an earlier database of the same
+            // name.
             Some(Code::NoDatabase | Code::Rejected) if !self.database.is_default() => {
                 self.record_absence();
                 true
@@ -248,7 +265,10 @@ impl<'a> Worker<'a> {
             recorder.count(Seen::OutcomeUnknown);
         }
         if !is_excused {
-            recorder.violate(Checker::Errors, format!("{}: {what} fails with {:?}: {error}", self.name, error.code()));
+            recorder.violate(
+                Checker::Errors,
+                format!("{}: {what} fails with {:?}: {error}", self.name, error.code()),
+            );
         }
     }
 

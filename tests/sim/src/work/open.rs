@@ -16,24 +16,43 @@ const COMMITS_MAX: usize = 4;
 
 /// Returns whether the transaction was committed.
 pub(super) async fn transact(worker: &Worker<'_>, limit: Duration) -> bool {
-    let (number, change, began) = (next_number(worker), Change::draw_any(&worker.chance), worker.site.recorder.now());
+    let (number, change, began) =
+        (next_number(worker), Change::draw_any(&worker.chance), worker.site.recorder.now());
     let outcome = match steps(worker, limit, &change.sparql(number)).await {
         Ok(key) => commit(worker, number, key).await,
         Err(error) => Outcome::Failed(error.to_string()),
     };
     let is_committed = matches!(outcome, Outcome::Committed(_));
-    worker.site.history.borrow_mut().writes.insert(number, Write { call: worker.ended(began), change, outcome });
+    worker
+        .site
+        .history
+        .borrow_mut()
+        .writes
+        .insert(number, Write { call: worker.ended(began), change, outcome });
     is_committed
 }
 
-/// With a query among the steps, a conflict reaches the client. Without one, the api node plans the update again.
-async fn steps(worker: &Worker<'_>, limit: Duration, sparql: &str) -> Result<TransactionKey, ClientError> {
+/// With a query among the steps, a conflict reaches the client. Without one, the api node plans the
+/// update again.
+async fn steps(
+    worker: &Worker<'_>,
+    limit: Duration,
+    sparql: &str,
+) -> Result<TransactionKey, ClientError> {
     let transaction = worker.call(STEP, limit, worker.client.within(limit).begin()).await.1?;
     if worker.chance.one_in(2) {
         let query = Query::Register(0);
         let (call, result) = worker.call(STEP, limit, transaction.query(&query.sparql())).await;
         let QueryResult { version, rows, .. } = result?;
-        let read = Read { call, query, position: Position::Latest, max_age: None, includes: Vec::new(), version, rows };
+        let read = Read {
+            call,
+            query,
+            position: Position::Latest,
+            max_age: None,
+            includes: Vec::new(),
+            version,
+            rows,
+        };
         worker.site.history.borrow_mut().add_read(read);
     }
     worker.call(STEP, limit, transaction.update(sparql)).await.1?;
@@ -52,7 +71,10 @@ async fn commit(worker: &Worker<'_>, number: u64, key: TransactionKey) -> Outcom
         let is_final = !site.has_had_disaster.get();
         let next = match result {
             Ok(version) => Outcome::Committed(version),
-            Err(error) if is_final && matches!(error.code(), Some(Code::NoTransaction | Code::Conflict)) => {
+            Err(error)
+                if is_final
+                    && matches!(error.code(), Some(Code::NoTransaction | Code::Conflict)) =>
+            {
                 Outcome::Failed(error.to_string())
             }
             Err(_) => continue,
@@ -64,7 +86,10 @@ async fn commit(worker: &Worker<'_>, number: u64, key: TransactionKey) -> Outcom
             _ => true,
         };
         if is_contradiction && is_final {
-            site.recorder.violate(Checker::ExactlyOnce, format!("write {number} was {outcome:?}, and then {next:?}"));
+            site.recorder.violate(
+                Checker::ExactlyOnce,
+                format!("write {number} was {outcome:?}, and then {next:?}"),
+            );
         }
         if matches!(outcome, Outcome::Unknown) {
             outcome = next;

@@ -1,7 +1,7 @@
 //! The geometries of things, and the windows in which clients look for them.
 //!
-//! A geometry is a point or a square on a grid of whole degrees, and the edges of a window lie between the lines of that grid. So the
-//! model only compares numbers.
+//! A geometry is a point or a square on a grid of whole degrees, and the edges of a window lie
+//! between the lines of that grid. So the model only compares numbers.
 
 use crate::chance::Chance;
 use beam_wire::Term;
@@ -52,14 +52,20 @@ impl Square {
 
     /// A pattern for the facts `?s LIES_AT ?o` in the graphs `?g` that meet this window.
     pub fn pattern(self) -> String {
-        format!("GRAPH ?g {{ ?s <{LIES_AT}> ?o FILTER(<{INTERSECTS}>(?o, '{}'^^<{WKT}>)) }}", self.wkt())
+        format!(
+            "GRAPH ?g {{ ?s <{LIES_AT}> ?o FILTER(<{INTERSECTS}>(?o, '{}'^^<{WKT}>)) }}",
+            self.wkt()
+        )
     }
 
     /// The literals of all geometries that meet this window.
     pub fn hits(self) -> Vec<Term> {
-        let overlap = |own: f64, other: f64, side: f64| own <= other + side && other <= own + self.side;
+        let overlap =
+            |own: f64, other: f64, side: f64| own <= other + side && other <= own + self.side;
         let all = (0..GRID * GRID).map(|number| Square::on_grid(number % GRID, number / GRID));
-        let meets = |other: &Square| overlap(self.x, other.x, other.side) && overlap(self.y, other.y, other.side);
+        let meets = |other: &Square| {
+            overlap(self.x, other.x, other.side) && overlap(self.y, other.y, other.side)
+        };
         all.filter(meets).map(Square::literal).collect()
     }
 }

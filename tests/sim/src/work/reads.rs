@@ -9,11 +9,13 @@ use beam_client::{ClientError, LogIndex, Position, QueryResult, Version, Watch};
 use beam_wire::message::log::Place;
 use std::time::Duration;
 
-/// In a healthy cluster, a watch that lags advances within this time. It need not catch up: for each large transaction it compares two
-/// copies of the database, which takes a slow machine with tiny slices many seconds.
+/// In a healthy cluster, a watch that lags advances within this time. It need not catch up: for
+/// each large transaction it compares two copies of the database, which takes a slow machine with
+/// tiny slices many seconds.
 const ADVANCES_WITHIN: Duration = Duration::from_secs(120);
 
-/// A query at any position. An earlier version is one that some client has seen, or lies shortly before it.
+/// A query at any position. An earlier version is one that some client has seen, or lies shortly
+/// before it.
 pub(super) async fn query(worker: &Worker<'_>) -> bool {
     let (chance, limit) = (&worker.chance, worker.any_limit());
     let newest = worker.site.history.borrow().newest;
@@ -30,40 +32,63 @@ pub(super) async fn query(worker: &Worker<'_>) -> bool {
     if let Position::Exact(version) = position {
         worker.depends_on(version);
     }
-    let is_bounded = matches!(position, Position::Recent | Position::AtLeast(_)) && chance.one_in(2);
+    let is_bounded =
+        matches!(position, Position::Recent | Position::AtLeast(_)) && chance.one_in(2);
     let max_age = is_bounded.then(|| chance.ms(10..=1000));
 
     let (query, client) = (Query::draw(chance), worker.client.within(limit));
     let client = max_age.map_or(client.clone(), |max_age| client.with_max_age(max_age));
     let wanted = Wanted { max_age, ..Wanted::at(position) };
-    let answered = record(worker, limit, &query, wanted, client.query_all(&query.sparql(), position)).await;
+    let answered =
+        record(worker, limit, &query, wanted, client.query_all(&query.sparql(), position)).await;
     let Ok(version) = answered else { return false };
     match position {
         _ if is_bounded => worker.site.recorder.count(Seen::AnsweredWithinAge),
         Position::Recent => worker.site.recorder.count(Seen::AnsweredRecent),
         Position::AtLeast(_) => worker.site.recorder.count(Seen::AnsweredAtLeast),
-        Position::Exact(_) if Some(version) < newest => worker.site.recorder.count(Seen::AnsweredInThePast),
+        Position::Exact(_) if Some(version) < newest => {
+            worker.site.recorder.count(Seen::AnsweredInThePast)
+        }
         Position::Exact(_) | Position::Latest => {}
     }
     true
 }
 
-/// A stale answer shows only if its query began after a newer write had ended. Independent programs rarely follow each other so closely.
+/// A stale answer shows only if its query began after a newer write had ended. Independent programs
+/// rarely follow each other so closely.
 pub(super) async fn relay(worker: &Worker<'_>) -> bool {
     let (limit, client) = (worker.any_limit(), worker.any_client());
     let read = async || {
         let (query, client) = (Query::Register(0), client.within(limit));
         let sparql = query.sparql();
-        record(worker, limit, &query, Wanted::at(Position::Latest), client.query_all(&sparql, Position::Latest)).await
+        record(
+            worker,
+            limit,
+            &query,
+            Wanted::at(Position::Latest),
+            client.query_all(&sparql, Position::Latest),
+        )
+        .await
     };
-    let write_and_read = async { writes::write_once(worker, limit).await.is_ok() && read().await.is_ok() };
+    let write_and_read =
+        async { writes::write_once(worker, limit).await.is_ok() && read().await.is_ok() };
     tokio::join!(biased; read(), write_and_read).1
 }
 
-pub async fn read_latest(worker: &Worker<'_>, query: Query, limit: Duration) -> Result<Version, ClientError> {
+pub async fn read_latest(
+    worker: &Worker<'_>,
+    query: Query,
+    limit: Duration,
+) -> Result<Version, ClientError> {
     let client = worker.client.within(limit);
-    record(worker, limit, &query, Wanted::at(Position::Latest), client.query_all(&query.sparql(), Position::Latest))
-        .await
+    record(
+        worker,
+        limit,
+        &query,
+        Wanted::at(Position::Latest),
+        client.query_all(&query.sparql(), Position::Latest),
+    )
+    .await
 }
 
 /// What the version of an answer must satisfy.
@@ -94,7 +119,8 @@ async fn record(
     Ok(version)
 }
 
-/// Reads and writes in a session, which now and then moves to another datacenter and another database.
+/// Reads and writes in a session, which now and then moves to another datacenter and another
+/// database.
 pub(super) async fn in_sessions(worker: &mut Worker<'_>) {
     let site = worker.site;
     let mut limit = worker.any_limit();
@@ -102,7 +128,8 @@ pub(super) async fn in_sessions(worker: &mut Worker<'_>) {
     // The newest version of each epoch that the session has read or written.
     let mut seen: Vec<Version> = Vec::new();
     while worker.goes_on().await {
-        let moves = |place: &Place| worker.chance.one_in(4) && Some(place.version) == session.seen();
+        let moves =
+            |place: &Place| worker.chance.one_in(4) && Some(place.version) == session.seen();
         if let Some(place) = session.place().filter(moves) {
             worker.enter_any();
             limit = worker.any_limit();
@@ -130,18 +157,22 @@ pub(super) async fn in_sessions(worker: &mut Worker<'_>) {
     }
 }
 
-/// Follows all changes. The program cancels its calls, stops, and resumes elsewhere. If its place is gone, it starts from the newest.
+/// Follows all changes. The program cancels its calls, stops, and resumes elsewhere. If its place
+/// is gone, it starts from the newest.
 pub(super) async fn watch(worker: &mut Worker<'_>) {
     while worker.goes_on().await {
         worker.enter_any();
-        let Ok(after) = read_latest(worker, Query::Marks, worker.any_limit()).await else { continue };
+        let Ok(after) = read_latest(worker, Query::Marks, worker.any_limit()).await else {
+            continue;
+        };
         if let Err(error) = follow(worker, after).await {
             worker.judge("a watch", &error);
         }
     }
 }
 
-/// Ends with an error that is final, or when the work is over and the watch has had time to catch up.
+/// Ends with an error that is final, or when the work is over and the watch has had time to catch
+/// up.
 async fn follow(worker: &Worker<'_>, mut after: Version) -> Result<(), ClientError> {
     let Worker { site, chance, .. } = worker;
     let mut watch = worker.client.watch(after);
@@ -163,21 +194,31 @@ async fn follow(worker: &Worker<'_>, mut after: Version) -> Result<(), ClientErr
     };
     repair::with_fast_machines_at_last(site, catching_up).await?;
     if watch.reached() == reached {
-        let text = format!("{}: a watch stays at {reached}, although there is {newest}", worker.name);
+        let text =
+            format!("{}: a watch stays at {reached}, although there is {newest}", worker.name);
         site.recorder.violate(Checker::Healing, text);
     }
     Ok(())
 }
 
-/// Records the change set that follows the version `after`. Returns false if the program has cancelled the call.
-async fn next_changes(worker: &Worker<'_>, watch: &mut Watch, after: &mut Version) -> Result<bool, ClientError> {
+/// Records the change set that follows the version `after`. Returns false if the program has
+/// cancelled the call.
+async fn next_changes(
+    worker: &Worker<'_>,
+    watch: &mut Watch,
+    after: &mut Version,
+) -> Result<bool, ClientError> {
     let Worker { site, chance, .. } = worker;
     let began = site.recorder.now();
     match site.env.timeout(chance.ms(100..=3000), watch.next()).await {
         Ok(Ok(set)) => {
             site.recorder.count(Job::Watch);
             let after = std::mem::replace(after, set.version);
-            site.history.borrow_mut().changes.push(Changes { call: worker.ended(began), after, set });
+            site.history.borrow_mut().changes.push(Changes {
+                call: worker.ended(began),
+                after,
+                set,
+            });
             Ok(true)
         }
         Ok(Err(error)) if error.is_retryable() => Ok(true),

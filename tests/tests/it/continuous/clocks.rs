@@ -22,7 +22,12 @@ impl Site {
     }
 
     async fn version_at(&self, time: Timestamp) -> Result<Version> {
-        Ok(self.catalog().await?.find(&self.env, &bucket(&self.store), Goal::Time(time)).await?.version())
+        Ok(self
+            .catalog()
+            .await?
+            .find(&self.env, &bucket(&self.store), Goal::Time(time))
+            .await?
+            .version())
     }
 }
 
@@ -80,7 +85,9 @@ fn a_single_machine_whose_clock_leaps_ahead_prunes_nothing() {
             site.add_base().await?;
         }
         assert_eq!(
-            prune(&site.shift("ahead", 3 * DAY_MS), &bucket(&site.store), seconds(86_400), false).await?.bases,
+            prune(&site.shift("ahead", 3 * DAY_MS), &bucket(&site.store), seconds(86_400), false)
+                .await?
+                .bases,
             0
         );
         Ok(())
@@ -97,7 +104,8 @@ fn the_clocks_of_writers_and_of_pruning_decide_nothing() {
             [(&site.env.clone(), 3), (&ahead, 3), (&site.env.clone(), 3), (&behind, 0), (&ahead, 3)]
         {
             site.write(1).await?;
-            let options = WriterOptions { base_every: seconds(base_every), ..WriterOptions::default() };
+            let options =
+                WriterOptions { base_every: seconds(base_every), ..WriterOptions::default() };
             ensure!(Box::pin(update(env, &site.source, &bucket, &options)).await?.base.is_some());
         }
 

@@ -17,7 +17,10 @@ const SECRET: &str = "4qZ~r8!Kx0#mW2";
 impl Site {
     /// Backs up a secret and one more write. Returns the version that has inserted the secret.
     async fn back_up_secret(&mut self) -> Result<Version> {
-        let inserted = self.client.update(&format!("INSERT DATA {{ <urn:ann> <urn:secret> '{SECRET}' }}")).await?;
+        let inserted = self
+            .client
+            .update(&format!("INSERT DATA {{ <urn:ann> <urn:secret> '{SECRET}' }}"))
+            .await?;
         self.write(1).await?;
         self.archived().await?;
         Ok(inserted.version)
@@ -35,7 +38,8 @@ impl Site {
     async fn cannot_read(&self, version: Version) -> Result<()> {
         let newest = self.client.version_of(Position::Latest).await?.version;
         let at = Position::Exact(Version { index: version.index, ..newest });
-        let found = self.client.query_all("SELECT * { <urn:ann> ?p ?o }", at).await.map(|found| found.rows);
+        let found =
+            self.client.query_all("SELECT * { <urn:ann> ?p ?o }", at).await.map(|found| found.rows);
         ensure!(found.as_ref().is_err_and(|error| error.code() == Some(Code::TooOld)), "{found:?}");
         Ok(())
     }
@@ -57,11 +61,16 @@ fn a_standby_erases_its_disk_also_if_the_writer_has_missed_the_erasure() {
 
             site.cluster.lose_everything(|_| {}).await?;
             let after = std::mem::replace(&mut *site.store.objects(), before);
-            site.cluster.start_from(&site.store, BackupUse::Follow(Limit::Until(Goal::Latest))).await?;
+            site.cluster
+                .start_from(&site.store, BackupUse::Follow(Limit::Until(Goal::Latest)))
+                .await?;
             site.client = connect(&mut site.cluster).await?;
             site.has(1).await?;
             site.env.sleep(seconds(10)).await;
-            ensure!(!nodes_having(&site.cluster, SECRET)?.is_empty(), "the standby has never had the secret");
+            ensure!(
+                !nodes_having(&site.cluster, SECRET)?.is_empty(),
+                "the standby has never had the secret"
+            );
             let refusal = site.erase().await.unwrap_err();
             ensure!(refusal.message.contains("at the cluster that it follows"), "{refusal}");
 
@@ -69,7 +78,11 @@ fn a_standby_erases_its_disk_also_if_the_writer_has_missed_the_erasure() {
             site.gets(2).await?;
             site.cannot_read(inserted).await?;
             let holders = async || nodes_having(&site.cluster, SECRET);
-            eventually("no file has the secret").within(seconds(10)).sees(holders, BTreeSet::is_empty).await.map(drop)
+            eventually("no file has the secret")
+                .within(seconds(10))
+                .sees(holders, BTreeSet::is_empty)
+                .await
+                .map(drop)
         });
     }
 }

@@ -38,7 +38,11 @@ const PATIENCE: Duration = seconds(90);
 fn small(topology: &mut Topology) {
     let stays = |node: &Node| node.datacenter != name("ie") && !node.name.as_str().contains("-2");
     topology.nodes.retain(|node| node.has_role(Role::Log) || stays(node));
-    topology.nodes.iter_mut().filter(|node| node.has_role(Role::View)).for_each(|view| view.serves = partition(1, 1));
+    topology
+        .nodes
+        .iter_mut()
+        .filter(|node| node.has_role(Role::View))
+        .for_each(|view| view.serves = partition(1, 1));
 }
 
 /// One node with all roles.
@@ -61,9 +65,14 @@ struct Site {
     written: Vec<Version>,
 }
 
-fn story<F: Future<Output = Result<()>>>(shape: fn(&mut Topology), story: impl FnOnce(Site) -> F + Send + 'static) {
+fn story<F: Future<Output = Result<()>>>(
+    shape: fn(&mut Topology),
+    story: impl FnOnce(Site) -> F + Send + 'static,
+) {
     with_large_stack(move || {
-        SimWorld::run(40, |world| async move { Box::pin(story(Box::pin(Site::start(world, shape)).await?)).await })
+        SimWorld::run(40, |world| async move {
+            Box::pin(story(Box::pin(Site::start(world, shape)).await?)).await
+        })
     });
 }
 
@@ -101,8 +110,8 @@ impl Site {
         for _ in 0..writes {
             let number = self.written.len() + 1;
             let update = format!(
-                "DELETE {{ <urn:counter> <urn:is> ?n }} INSERT {{ <urn:counter> <urn:is> {number} . \
-                 [] <urn:says> \"a text that is too long to lie in an id, number {number}\" }} \
+                "DELETE {{ <urn:counter> <urn:is> ?n }} INSERT {{ <urn:counter> <urn:is> {number} \
+                 . [] <urn:says> \"a text that is too long to lie in an id, number {number}\" }} \
                  WHERE {{ OPTIONAL {{ <urn:counter> <urn:is> ?n }} }}"
             );
             self.written.push(self.client.update(&update).await?.version);
@@ -114,18 +123,25 @@ impl Site {
     async fn writes(&self) -> Result<usize> {
         let query = "SELECT ?o { { ?s <urn:says> ?o } UNION { ?s <urn:is> ?o } }";
         let rows = self.client.query_all(query, Position::Latest).await?.rows;
-        let found: BTreeSet<String> = rows.iter().flatten().flatten().map(|term| format!("{term:?}")).collect();
+        let found: BTreeSet<String> =
+            rows.iter().flatten().flatten().map(|term| format!("{term:?}")).collect();
         let writes = rows.len().saturating_sub(1);
         let has = |text: String| found.iter().any(|term| term.contains(&text));
         let is_whole = (1..=writes).all(|number| has(format!("number {number}\"")));
-        ensure!(is_whole && (writes == 0 || has(format!("\"{writes}\""))), "the data is of no version: {found:?}");
+        ensure!(
+            is_whole && (writes == 0 || has(format!("\"{writes}\""))),
+            "the data is of no version: {found:?}"
+        );
         Ok(writes)
     }
 
     async fn has(&self, writes: usize) -> Result<()> {
         let expected = eventually(format!("the database has {writes} writes")).within(PATIENCE);
         expected
-            .sees(async || Ok(self.writes().await), |found| found.as_ref().is_ok_and(|found| *found == writes))
+            .sees(
+                async || Ok(self.writes().await),
+                |found| found.as_ref().is_ok_and(|found| *found == writes),
+            )
             .await
             .map(drop)
     }
@@ -152,7 +168,11 @@ impl Site {
     async fn archived(&self) -> Result<()> {
         let version = *self.written.last().context("nothing was written")?;
         let archived = async || Ok(self.client.archived(version).await);
-        eventually("the last write is archived").within(PATIENCE).sees(archived, Result::is_ok).await.map(drop)
+        eventually("the last write is archived")
+            .within(PATIENCE)
+            .sees(archived, Result::is_ok)
+            .await
+            .map(drop)
     }
 
     async fn catalog(&self) -> Result<Catalog> {
@@ -165,7 +185,8 @@ impl Site {
 
     async fn health(&self) -> Result<Health> {
         let client = &self.client;
-        let (status, checks, backups) = tokio::try_join!(client.status(), client.health(), client.backup_details())?;
+        let (status, checks, backups) =
+            tokio::try_join!(client.status(), client.health(), client.backup_details())?;
         Ok(diagnose(&Reports {
             status: &status,
             load: None,
@@ -184,7 +205,9 @@ impl Site {
 
     /// Waits for a finding with these words.
     async fn finds(&self, words: &str) -> Result<()> {
-        let findings = async || Ok(self.health().await?.findings.iter().map(ToString::to_string).collect::<String>());
+        let findings = async || {
+            Ok(self.health().await?.findings.iter().map(ToString::to_string).collect::<String>())
+        };
         eventually(format!("a finding says: {words}"))
             .within(PATIENCE)
             .sees(findings, |text| text.contains(words))
@@ -194,7 +217,8 @@ impl Site {
 
     /// Runs a drill on a store, and reports its outcome.
     async fn drill_in(&self, store: &Arc<Memory>) -> Result<Drilled> {
-        let outcome = Box::pin(drill(&self.env, &self.source, &bucket(store), &self.cluster.scratch())).await;
+        let outcome =
+            Box::pin(drill(&self.env, &self.source, &bucket(store), &self.cluster.scratch())).await;
         report(&self.env, &self.source.log, &bucket(store), &outcome).await;
         Ok(outcome?)
     }
@@ -207,7 +231,13 @@ impl Site {
     /// Connects to the cluster that has replaced the old one, and waits until that is healthy.
     async fn reconnect(&mut self) -> Result<()> {
         self.client = connect(&mut self.cluster).await?;
-        let findings = async || Ok(self.health().await?.findings.iter().map(ToString::to_string).collect::<Vec<_>>());
-        eventually("the cluster is healthy").within(PATIENCE).sees(findings, Vec::is_empty).await.map(drop)
+        let findings = async || {
+            Ok(self.health().await?.findings.iter().map(ToString::to_string).collect::<Vec<_>>())
+        };
+        eventually("the cluster is healthy")
+            .within(PATIENCE)
+            .sees(findings, Vec::is_empty)
+            .await
+            .map(drop)
     }
 }

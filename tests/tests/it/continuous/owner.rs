@@ -46,7 +46,9 @@ impl Site {
 
     async fn take_over(&self) -> Result<()> {
         let options = WriterOptions { take_over: true, ..WriterOptions::default() };
-        Ok(Box::pin(update(&self.env, &self.source, &bucket(&self.store), &options)).await.map(drop)?)
+        Ok(Box::pin(update(&self.env, &self.source, &bucket(&self.store), &options))
+            .await
+            .map(drop)?)
     }
 
     fn log_snapshot(&self) -> Result<SimDisk> {
@@ -154,7 +156,10 @@ fn a_backup_is_taken_over_and_back_and_pruning_spares_the_other_branch() {
         first.catalog().await?.find(&first.env, &bucket, goal).await?;
         first.store.objects().retain(|name, _| !name.starts_with("pins/"));
         prune_discarding(&first.env, &bucket, Duration::ZERO, &[of_second.epoch], false).await?;
-        fails_with(first.catalog().await?.find(&first.env, &bucket, goal).await, "cannot be restored")?;
+        fails_with(
+            first.catalog().await?.find(&first.env, &bucket, goal).await,
+            "cannot be restored",
+        )?;
         second.succeed(&first).await
     });
 }
@@ -214,9 +219,13 @@ fn a_truncation_while_a_new_writer_waits_for_the_last_one_does_not_refuse_the_ow
         let newest = site.write(45).await?;
         site.env.sleep(seconds(10)).await;
         let reported = site.backup().await?.report.archived;
-        ensure!(reported < site.catalog().await?.newest(), "the log node still knows the end of the backup");
+        ensure!(
+            reported < site.catalog().await?.newest(),
+            "the log node still knows the end of the backup"
+        );
 
-        // The new writer finds the backup's last entry in the log, puts its claim, and has not signed when the entry goes.
+        // The new writer finds the backup's last entry in the log, puts its claim, and has not
+        // signed when the entry goes.
         let with_claim = site.objects_in("owner/").len() + 1;
         let _writer = site.follow();
         site.env.sleep(seconds(3)).await;
@@ -242,11 +251,13 @@ fn a_log_node_with_a_new_disk_does_not_hide_what_the_others_know_of_the_backup()
             let newest = site.write(45).await?;
             site.cluster.truncate_log(&site.client, newest.index.0 - 21, PATIENCE).await?;
 
-            // After their restarts, only the files of two nodes show that the backup is of this cluster.
+            // After their restarts, only the files of two nodes show that the backup is of this
+            // cluster.
             for node in ["log-va", "log-or", "log-ie"].map(name) {
                 site.cluster.kill_node(&node, Loss::Nothing).await;
                 if node == name("log-ie") {
-                    site.cluster.set_disk(&node, SimDisk::new(&site.env, SimDiskOptions::default()));
+                    site.cluster
+                        .set_disk(&node, SimDisk::new(&site.env, SimDiskOptions::default()));
                 }
                 site.cluster.start_node(&node).await?;
                 site.env.sleep(seconds(10)).await;
@@ -312,7 +323,9 @@ fn a_writer_outlives_restores_and_a_restored_cluster_expects_one() {
         site.write_archived(4).await?;
         for version in [site.written[2], site.written[3]] {
             site.restore(Goal::Index(Some(version.epoch), version.index), |_| {}).await?;
-            site.client.archived(site.client.version_of(beam_wire::Position::Latest).await?.version).await?;
+            site.client
+                .archived(site.client.version_of(beam_wire::Position::Latest).await?.version)
+                .await?;
         }
 
         drop(writer);
@@ -332,7 +345,10 @@ fn a_single_update_works_beside_a_busy_writer() {
         let writing = async {
             for number in 0..30 {
                 let update = format!("INSERT DATA {{ <urn:s> <urn:p> {number} }}");
-                site.client.within(seconds(10)).archived(site.client.update(&update).await?.version).await?;
+                site.client
+                    .within(seconds(10))
+                    .archived(site.client.update(&update).await?.version)
+                    .await?;
             }
             anyhow::Ok(())
         };

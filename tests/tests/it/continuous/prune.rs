@@ -16,7 +16,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 impl Site {
-    /// Three bases, each followed by twelve small chunks, which are combined. Returns a time after each base.
+    /// Three bases, each followed by twelve small chunks, which are combined. Returns a time after
+    /// each base.
     async fn three_days(&mut self) -> Result<[Timestamp; 3]> {
         let options = WriterOptions { combine_every: seconds(12), ..WriterOptions::default() };
         let mut times = [Timestamp(0); 3];
@@ -39,7 +40,10 @@ impl Site {
         let bucket = bucket(store);
         let catalog = Catalog::load(&self.env, &bucket).await?;
         let point = catalog.find(&self.env, &bucket, Goal::Time(time)).await?;
-        ensure!(point.run.last() == self.written.last().context("a write")?.index, "there is a gap after {time}");
+        ensure!(
+            point.run.last() == self.written.last().context("a write")?.index,
+            "there is a gap after {time}"
+        );
         let damage = verify(&self.env, &bucket, &catalog, |_, _| {}).await?.damage;
         ensure!(damage.is_empty(), "{damage:?}");
         Ok(())
@@ -53,21 +57,33 @@ fn pruning_that_is_killed_at_any_step_keeps_the_kept_times() {
         site.store.objects().insert("log/notes.txt".into(), "not ours".into());
         // The period of an idle database ends at its last write.
         site.env.sleep(seconds(300)).await;
-        let keep = site.catalog().await?.timeline(&[]).runs[0].time().context("a write")?.since(second);
+        let keep =
+            site.catalog().await?.timeline(&[]).runs[0].time().context("a write")?.since(second);
         let before = site.store.objects().clone();
         let plan = prune(&site.env, &bucket(&site.store), keep, true).await?;
-        ensure!(plan.bases == 1 && plan.objects > 24 && *site.store.objects() == before, "{plan:?}");
+        ensure!(
+            plan.bases == 1 && plan.objects > 24 && *site.store.objects() == before,
+            "{plan:?}"
+        );
         let whole = site.store.copy();
         assert_eq!(prune(&site.env, &bucket(&whole), keep, false).await?, plan);
         ensure!(whole.objects().contains_key("log/notes.txt"));
-        ensure!(site.can_restore(&whole, first).await.unwrap_err().to_string().contains("cannot be restored"));
+        ensure!(
+            site.can_restore(&whole, first)
+                .await
+                .unwrap_err()
+                .to_string()
+                .contains("cannot be restored")
+        );
 
         for steps in 0..whole.requests() {
             let store = site.store.copy();
             store.cut_after(Some(steps));
             let is_complete = prune(&site.env, &bucket(&store), keep, false).await.is_ok();
             store.cut_after(None);
-            site.can_restore(&store, second).await.with_context(|| format!("after {steps} steps"))?;
+            site.can_restore(&store, second)
+                .await
+                .with_context(|| format!("after {steps} steps"))?;
             prune(&site.env, &bucket(&store), keep, false).await?;
             ensure!(*store.objects() == *whole.objects(), "after {steps} steps");
             if is_complete {
@@ -86,8 +102,14 @@ fn pruning_deletes_nothing_if_a_kept_base_is_incomplete() {
         site.three_days().await?;
         site.store.objects().retain(|name, _| !name.starts_with("segments/"));
         let before = site.store.objects().clone();
-        let error = prune(&site.env, &bucket(&site.store), Duration::ZERO, false).await.unwrap_err().to_string();
-        ensure!(error.contains("nothing was deleted") && *site.store.objects() == before, "{error}");
+        let error = prune(&site.env, &bucket(&site.store), Duration::ZERO, false)
+            .await
+            .unwrap_err()
+            .to_string();
+        ensure!(
+            error.contains("nothing was deleted") && *site.store.objects() == before,
+            "{error}"
+        );
         Ok(())
     });
 }
@@ -127,7 +149,9 @@ fn a_restore_or_a_base_that_races_with_pruning_is_complete_or_refused() {
                 Err(error) if error.contains(&oldest.object()) => refused += 1,
                 Err(error) => anyhow::bail!("round {round}: {error}"),
             }
-            site.can_restore(&site.store, site.moment().await).await.with_context(|| format!("round {round}"))?;
+            site.can_restore(&site.store, site.moment().await)
+                .await
+                .with_context(|| format!("round {round}"))?;
         }
         ensure!(restored > 3 && refused > 3, "{restored} restored, {refused} refused");
         Ok(())

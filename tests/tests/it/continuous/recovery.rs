@@ -29,7 +29,10 @@ impl Site {
     async fn compare_with_recovery(&self, bucket: Bucket) -> Result<BackupCopy> {
         let survey = survey(&self.env, &self.source.log, &[name("log-va")]).await;
         let plan = plan(&self.cluster.topology.cluster, &survey)?;
-        read_backups(&self.env, &survey, &plan, &[bucket]).await.pop().context("the bucket was not read")
+        read_backups(&self.env, &survey, &plan, &[bucket])
+            .await
+            .pop()
+            .context("the bucket was not read")
     }
 }
 
@@ -37,7 +40,8 @@ impl Site {
 fn a_survivor_that_lacks_archived_writes_is_restored_instead() {
     story(small, |mut site| async move {
         site.source = site.cluster.backup_source(&name("or"))?;
-        site.client = site.cluster.client(&name("or"), &[name("or")], beam_wire::ClientRole::Admin).await?;
+        site.client =
+            site.cluster.client(&name("or"), &[name("or")], beam_wire::ClientRole::Admin).await?;
         let writer = site.follow();
         site.write(3).await?;
         site.archived().await?;
@@ -49,10 +53,17 @@ fn a_survivor_that_lacks_archived_writes_is_restored_instead() {
         site.source = site.cluster.backup_source(&name("va"))?;
         site.lose_all_but_va().await?;
 
-        let known = site.source.log.backups(site.env.now() + seconds(2)).await?.backups.remove(0).report;
-        assert!(known.url == URL && known.archived < Some(archived), "the report is not stale: {known:?}");
+        let known =
+            site.source.log.backups(site.env.now() + seconds(2)).await?.backups.remove(0).report;
+        assert!(
+            known.url == URL && known.archived < Some(archived),
+            "the report is not stale: {known:?}"
+        );
         let backup = site.compare_with_recovery(bucket(&site.store)).await?;
-        assert!(matches!(backup.state, BackupState::Ahead { newest, .. } if newest == archived), "{backup}");
+        assert!(
+            matches!(backup.state, BackupState::Ahead { newest, .. } if newest == archived),
+            "{backup}"
+        );
         let without_key = Bucket::new(URL, site.store.clone(), Keys::of(&[]));
         assert_eq!(site.compare_with_recovery(without_key).await?, backup);
         let refusal = check_backups(&[backup]).unwrap_err().to_string();
@@ -83,7 +94,10 @@ fn a_survivor_with_all_archived_writes_is_recovered_once_the_backup_can_be_read(
             assert!(matches!(backup.state, BackupState::Unreadable { .. }), "{backup}");
         }
         let backup = site.compare_with_recovery(bucket(&site.store)).await?;
-        assert!(matches!(backup.state, BackupState::Covered { newest } if newest >= archived), "{backup}");
+        assert!(
+            matches!(backup.state, BackupState::Covered { newest } if newest >= archived),
+            "{backup}"
+        );
 
         recover(&mut site.cluster, &name("va"), PATIENCE).await?;
         site.has(3).await?;

@@ -27,9 +27,12 @@ fn no_record_sign_or_manifest_decides_a_restore() {
         site.add_base().await?;
         site.restore(Goal::Latest, |_| {}).await?;
         let last = site.write(2).await?;
-        Box::pin(update(&site.env, &site.source, &bucket(&site.store), &WriterOptions::default())).await?;
+        Box::pin(update(&site.env, &site.source, &bucket(&site.store), &WriterOptions::default()))
+            .await?;
 
-        for name in ["epochs/", "owner/", "bases/"].into_iter().flat_map(|folder| site.objects_in(folder)) {
+        for name in
+            ["epochs/", "owner/", "bases/"].into_iter().flat_map(|folder| site.objects_in(folder))
+        {
             let store = site.store.copy();
             flip_a_bit(&store, &name);
             assert_eq!(site.drill_in(&store).await.context(name.clone())?.version, last);
@@ -49,7 +52,10 @@ fn a_writer_replaces_whatever_folder_is_lost() {
             site.store.objects().retain(|name, _| !name.starts_with(folder));
             site.env.sleep(seconds(35)).await;
             ensure!(!site.objects_in(folder).is_empty(), "{folder} is not written again");
-            assert_eq!(Some(&site.drill_in(&site.store).await.context(folder)?.version), site.written.last());
+            assert_eq!(
+                Some(&site.drill_in(&site.store).await.context(folder)?.version),
+                site.written.last()
+            );
             prune(&site.env, &bucket(&site.store), seconds(3600), false).await.context(folder)?;
         }
         site.reconnect().await
@@ -80,7 +86,8 @@ fn a_drill_that_cannot_run_backs_off_and_is_a_finding() {
     story(single, |mut site| async move {
         let file = tempfile::NamedTempFile::new()?;
         let scratch = Scratch { directory: file.path().into(), ..site.cluster.scratch() };
-        let options = WriterOptions { drill: Some((seconds(86_400), scratch)), ..WriterOptions::default() };
+        let options =
+            WriterOptions { drill: Some((seconds(86_400), scratch)), ..WriterOptions::default() };
         let _writer = site.cluster.start_writer(&site.source, &site.store, options);
         site.write_archived(1).await?;
         site.env.sleep(seconds(80)).await;
@@ -99,7 +106,9 @@ fn an_added_key_restores_by_itself_and_a_dropped_one_is_no_damage() {
         let store = site.store.clone();
         let keys = |keys: &[u8]| Keys::of(&Vec::from_iter(keys.iter().map(|key| [*key; 32])));
         let with = |some: &[u8]| Bucket::new(URL, store.clone(), keys(some));
-        let back_up = async |some: &[u8]| Box::pin(update(&env, &source, &with(some), &WriterOptions::default())).await;
+        let back_up = async |some: &[u8]| {
+            Box::pin(update(&env, &source, &with(some), &WriterOptions::default())).await
+        };
 
         site.write(3).await?;
         back_up(&[1]).await?;
@@ -107,9 +116,14 @@ fn an_added_key_restores_by_itself_and_a_dropped_one_is_no_damage() {
         back_up(&[1]).await?;
         fails_with(back_up(&[7]).await, "another key")?;
         back_up(&[1, 7]).await?;
-        assert_eq!(Box::pin(drill(&env, &source, &with(&[7]), &site.cluster.scratch())).await?.version, added_at);
+        assert_eq!(
+            Box::pin(drill(&env, &source, &with(&[7]), &site.cluster.scratch())).await?.version,
+            added_at
+        );
 
-        prune(&env, &with(&[1]), seconds(3600), true).await.context("the drill has left a pin of its key")?;
+        prune(&env, &with(&[1]), seconds(3600), true)
+            .await
+            .context("the drill has left a pin of its key")?;
 
         let last = site.write(2).await?;
         back_up(&[7]).await?;
@@ -117,8 +131,11 @@ fn an_added_key_restores_by_itself_and_a_dropped_one_is_no_damage() {
         let verified = verify(&env, &with(&[1]), &catalog, |_, _| {}).await?;
         ensure!(verified.damage.is_empty() && verified.of_other_keys > 0, "{verified:?}");
         let by_key = periods_by_key(&env, &with(&[1]), &catalog).await?;
-        let restores =
-            |key| Vec::from_iter(by_key[&keys(&[key]).ids()[0]].iter().map(|period| period.first..=period.last));
+        let restores = |key| {
+            Vec::from_iter(
+                by_key[&keys(&[key]).ids()[0]].iter().map(|period| period.first..=period.last),
+            )
+        };
         assert_eq!(restores(1), [site.written[2].index..=added_at.index]);
         assert_eq!(restores(7), [added_at.index..=last.index]);
 
@@ -131,7 +148,8 @@ fn an_added_key_restores_by_itself_and_a_dropped_one_is_no_damage() {
 fn an_idle_backup_that_is_uploaded_again_needs_no_older_object() {
     story(single, |mut site| async move {
         site.write(25).await?;
-        let options = WriterOptions { reupload_after: Some(seconds(70)), ..WriterOptions::default() };
+        let options =
+            WriterOptions { reupload_after: Some(seconds(70)), ..WriterOptions::default() };
         let writer = site.cluster.start_writer(&site.source, &site.store, options);
         site.archived().await?;
         let older = site.objects_in("");

@@ -50,9 +50,13 @@ fn a_cluster_is_restored_with_other_partitions_and_backed_up_again() {
 
             // The views of `va` get the files of the base, and the others its rows.
             site.restore(Goal::Latest, |topology| {
-                topology.nodes.retain(|node| node.datacenter == name("va") || !node.name.as_str().contains("-2"));
-                let views =
-                    topology.nodes.iter_mut().filter(|node| node.has_role(Role::View) && node.datacenter != name("va"));
+                topology.nodes.retain(|node| {
+                    node.datacenter == name("va") || !node.name.as_str().contains("-2")
+                });
+                let views = topology
+                    .nodes
+                    .iter_mut()
+                    .filter(|node| node.has_role(Role::View) && node.datacenter != name("va"));
                 views.for_each(|view| view.serves = partition(1, 1));
             })
             .await?;
@@ -62,7 +66,8 @@ fn a_cluster_is_restored_with_other_partitions_and_backed_up_again() {
             site.write(5).await?;
             site.archived().await?;
             site.replicas_agree().await?;
-            Box::pin(drill(&site.env, &site.source, &bucket(&site.store), &site.cluster.scratch())).await?;
+            Box::pin(drill(&site.env, &site.source, &bucket(&site.store), &site.cluster.scratch()))
+                .await?;
             drop(writer);
 
             site.restore(Goal::Latest, single).await?;
@@ -116,9 +121,13 @@ fn nodes_that_lose_power_at_any_moment_of_a_restore_complete_it() {
         drop(writer);
         site.store.fail(20);
         let halves = |topology: &mut Topology| {
-            topology.nodes.iter_mut().filter(|node| node.name.as_str().starts_with("view-or")).for_each(|view| {
-                view.serves = [partition(1, 2), partition(2, 2)].concat();
-            });
+            topology
+                .nodes
+                .iter_mut()
+                .filter(|node| node.name.as_str().starts_with("view-or"))
+                .for_each(|view| {
+                    view.serves = [partition(1, 2), partition(2, 2)].concat();
+                });
         };
         site.cluster.lose_everything(halves).await?;
         for round in 1..40 {
@@ -171,7 +180,8 @@ fn nothing_is_restored_over_a_log_or_over_views_that_have_more() {
         site.write(5).await?;
         site.add_base().await?;
         let epoch = site.write(5).await?.epoch;
-        let logs: Vec<_> = site.cluster.topology.nodes_with(Role::Log).map(|node| node.name.clone()).collect();
+        let logs: Vec<_> =
+            site.cluster.topology.nodes_with(Role::Log).map(|node| node.name.clone()).collect();
         let lose_disks = async |site: &mut Site, count| {
             for node in &logs[..count] {
                 site.cluster.kill_node(node, Loss::Unsynced).await;

@@ -42,14 +42,24 @@ impl Site {
 
     /// Waits until the only finding has a text.
     async fn warns(&self, text: &str) -> Result<()> {
-        let findings = async || Ok(self.health().await?.findings.iter().map(ToString::to_string).collect::<Vec<_>>());
+        let findings = async || {
+            Ok(self.health().await?.findings.iter().map(ToString::to_string).collect::<Vec<_>>())
+        };
         let is_it = |found: &Vec<String>| matches!(&found[..], [only] if only.contains(text));
-        eventually(format!("the standby warns: {text}")).within(PATIENCE).sees(findings, is_it).await.map(drop)
+        eventually(format!("the standby warns: {text}"))
+            .within(PATIENCE)
+            .sees(findings, is_it)
+            .await
+            .map(drop)
     }
 
     async fn age_of_data(&self) -> Result<Duration> {
         let age = async || Ok(self.health().await?.standby.and_then(|standby| standby.age));
-        eventually("the age is known").within(seconds(3)).sees(age, Option::is_some).await?.context("it was seen")
+        eventually("the age is known")
+            .within(seconds(3))
+            .sees(age, Option::is_some)
+            .await?
+            .context("it was seen")
     }
 
     /// As [`Site::has`], for a node that may ask to be restarted.
@@ -74,13 +84,20 @@ fn a_standby_follows_the_bucket_refuses_writes_and_is_promoted() {
         site.become_standby(early, Limit::Until(Goal::Latest)).await?;
         site.has(25).await?;
         ensure!(site.health().await?.findings.is_empty());
-        let refusal = site.client.update("INSERT DATA { <urn:a> <urn:b> <urn:c> }").await.unwrap_err();
-        ensure!(refusal.to_string().contains("standby") && !refusal.may_be_known_later(), "{refusal}");
+        let refusal =
+            site.client.update("INSERT DATA { <urn:a> <urn:b> <urn:c> }").await.unwrap_err();
+        ensure!(
+            refusal.to_string().contains("standby") && !refusal.may_be_known_later(),
+            "{refusal}"
+        );
         *site.store.objects() = late;
         site.env.sleep(seconds(11)).await;
         assert_eq!(site.writes().await?, 35);
         let history = site.client.history(None, Position::Latest, &Default::default(), 3).await?;
-        ensure!(history.transactions.iter().all(|transaction| transaction.writer.is_some()), "{history:?}");
+        ensure!(
+            history.transactions.iter().all(|transaction| transaction.writer.is_some()),
+            "{history:?}"
+        );
 
         // It answers without its bucket, and says that it does not advance.
         site.store.fail(100);
@@ -120,7 +137,10 @@ fn a_standby_restarts_without_its_bucket_and_knows_the_age_of_its_data() {
         site.has(25).await?;
         ensure!(site.age_of_data().await? >= age + seconds(20));
         // `beam status` and the metrics ask for this, too.
-        ensure!(site.env.timeout(seconds(5), site.client.past()).await.is_ok(), "the status waits for the bucket");
+        ensure!(
+            site.env.timeout(seconds(5), site.client.past()).await.is_ok(),
+            "the status waits for the bucket"
+        );
 
         *site.store.objects() = late;
         site.store.fail(0);
@@ -164,7 +184,11 @@ fn an_idle_standby_asks_rarely_and_notices_a_silent_writer() {
         site.env.sleep(seconds(100)).await;
         let objects = site.after(1).await?;
 
-        for limit in [Limit::Delay(seconds(100)), Limit::Until(Goal::Time(before)), Limit::Until(Goal::Latest)] {
+        for limit in [
+            Limit::Delay(seconds(100)),
+            Limit::Until(Goal::Time(before)),
+            Limit::Until(Goal::Latest),
+        ] {
             site.become_standby(objects.clone(), limit).await?;
             site.has(if limit == Limit::Until(Goal::Latest) { 3 } else { 2 }).await?;
             ensure!(site.health().await?.findings.is_empty(), "{limit:?}");
@@ -189,7 +213,10 @@ fn a_standby_whose_delay_exceeds_the_age_of_its_backup_reports_only_that() {
         let health = site.health().await?;
         let findings: Vec<String> = health.findings.iter().map(ToString::to_string).collect();
         ensure!(health.is_standby && findings.len() == 1, "{findings:?}");
-        ensure!(findings[0].starts_with("UNAVAILABLE") && findings[0].contains("does not advance"), "{findings:?}");
+        ensure!(
+            findings[0].starts_with("UNAVAILABLE") && findings[0].contains("does not advance"),
+            "{findings:?}"
+        );
         Ok(())
     });
 }

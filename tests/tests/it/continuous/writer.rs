@@ -22,7 +22,10 @@ use futures::future::{join, join_all};
 fn a_write_is_archived_within_two_seconds_and_an_idle_log_leaves_only_signs() {
     story(small, |mut site| async move {
         let version = site.write(1).await?;
-        assert_eq!(site.client.archived(version).await.unwrap_err().code(), Some(Code::Unsupported));
+        assert_eq!(
+            site.client.archived(version).await.unwrap_err().code(),
+            Some(Code::Unsupported)
+        );
         let _writer = site.follow();
         site.archived().await?;
         for _ in 0..5 {
@@ -30,7 +33,10 @@ fn a_write_is_archived_within_two_seconds_and_an_idle_log_leaves_only_signs() {
             site.client.archived(version).await?;
             ensure!(site.env.now() - began < seconds(2));
             let newest = site.catalog().await?.periods().pop().context("a period")?.last;
-            ensure!(newest >= version.index, "{version} was acknowledged, and the bucket ends at {newest}");
+            ensure!(
+                newest >= version.index,
+                "{version} was acknowledged, and the bucket ends at {newest}"
+            );
         }
         let objects = site.store.objects().len();
         let signs = site.objects_in("owner/").len();
@@ -39,12 +45,17 @@ fn a_write_is_archived_within_two_seconds_and_an_idle_log_leaves_only_signs() {
         assert_eq!(site.store.objects().len(), objects + 2);
         assert_eq!(site.objects_in("owner/").len(), signs + 2);
         ensure!(backup.lag() < seconds(3), "{backup:?}");
-        ensure!(site.client.now().since(backup.report.restorable.context("a period")?.to) < seconds(3));
+        ensure!(
+            site.client.now().since(backup.report.restorable.context("a period")?.to) < seconds(3)
+        );
 
         site.store.fail(100);
         let version = site.write(1).await?;
         let refusal = site.client.within(seconds(5)).archived(version).await.unwrap_err();
-        ensure!(refusal.code() == Some(Code::Deadline) && refusal.to_string().contains("is committed"), "{refusal}");
+        ensure!(
+            refusal.code() == Some(Code::Deadline) && refusal.to_string().contains("is committed"),
+            "{refusal}"
+        );
         Ok(())
     });
 }
@@ -72,7 +83,11 @@ fn writes_that_wait_for_a_dead_writer_hold_up_no_other_call() {
         drop(writer?);
         let refusals: Vec<_> = outcomes.into_iter().filter_map(Result::err).collect();
         ensure!(refusals.len() <= 1100 - 512, "{} waits have failed", refusals.len());
-        ensure!(refusals.iter().all(|refusal| refusal.code() == Some(Code::Overloaded)), "{:?}", refusals[0]);
+        ensure!(
+            refusals.iter().all(|refusal| refusal.code() == Some(Code::Overloaded)),
+            "{:?}",
+            refusals[0]
+        );
         Ok(())
     });
 }
@@ -96,11 +111,13 @@ fn a_writer_keeps_up_through_a_log_node_of_another_datacenter() {
 #[test]
 fn a_second_writer_stands_by_and_takes_over() {
     story(small, |mut site| async move {
-        let (second_store, second_source) = (site.store.client(), site.cluster.backup_source(&name("or"))?);
+        let (second_store, second_source) =
+            (site.store.client(), site.cluster.backup_source(&name("or"))?);
         site.write(1).await?;
         let _first = site.follow();
         site.archived().await?;
-        let _second = site.cluster.start_writer(&second_source, &second_store, WriterOptions::default());
+        let _second =
+            site.cluster.start_writer(&second_source, &second_store, WriterOptions::default());
         site.write(10).await?;
         site.archived().await?;
         assert_eq!(second_store.requests(), 0);
@@ -149,8 +166,11 @@ fn truncation_waits_for_a_backup_also_after_all_log_nodes_have_restarted() {
             ..TruncateOptions::of(&site.cluster.topology)
         };
         // Simulated disks report no sizes.
-        let infos =
-            status.log.iter().flat_map(|log| &log.status).map(|info| LogInfoReply { bytes: 1 << 20, ..info.clone() });
+        let infos = status
+            .log
+            .iter()
+            .flat_map(|log| &log.status)
+            .map(|info| LogInfoReply { bytes: 1 << 20, ..info.clone() });
         let infos: Vec<_> = infos.collect();
         let decided = |options| decide(&options, &views, &infos).unwrap();
         ensure!(decided(eager.clone()).before > Some(archived.index.next()));
@@ -158,9 +178,11 @@ fn truncation_waits_for_a_backup_also_after_all_log_nodes_have_restarted() {
         assert_eq!(waiting.before, Some(archived.index.next()));
         ensure!(matches!(waiting.retained_for, Retention::Backup { .. }));
         // Past its limit, the log goes on without the backup.
-        let forced = decided(TruncateOptions { hold_bytes: 100_000, ..eager.with_backups(&backups) });
+        let forced =
+            decided(TruncateOptions { hold_bytes: 100_000, ..eager.with_backups(&backups) });
         ensure!(
-            forced.before > waiting.before && matches!(forced.despite[..], [Retention::Backup { .. }]),
+            forced.before > waiting.before
+                && matches!(forced.despite[..], [Retention::Backup { .. }]),
             "{forced:?}"
         );
         Ok(())
@@ -185,13 +207,21 @@ fn after_a_gap_a_new_base_begins_by_itself() {
 
         let (catalog, bucket) = (site.catalog().await?, bucket(&site.store));
         assert_eq!(catalog.periods().len(), 2);
-        assert_eq!(catalog.find(&site.env, &bucket, Goal::Time(before)).await?.version(), site.written[4]);
+        assert_eq!(
+            catalog.find(&site.env, &bucket, Goal::Time(before)).await?.version(),
+            site.written[4]
+        );
         ensure!(catalog.find(&site.env, &bucket, Goal::Latest).await?.version() >= newest);
-        let refusal = catalog.find(&site.env, &bucket, Goal::Time(within)).await.unwrap_err().to_string();
-        ensure!(refusal.contains("cannot be restored") && refusal.contains(", and versions"), "{refusal}");
+        let refusal =
+            catalog.find(&site.env, &bucket, Goal::Time(within)).await.unwrap_err().to_string();
+        ensure!(
+            refusal.contains("cannot be restored") && refusal.contains(", and versions"),
+            "{refusal}"
+        );
         ensure!(site.backup().await?.report.restorable.context("a period")?.from > within);
 
-        // A disaster before that base loses nothing that was archived, so the restore needs no flag.
+        // A disaster before that base loses nothing that was archived, so the restore needs no
+        // flag.
         drop(writer);
         let base = catalog.bases.last().context("a base")?.object();
         site.store.objects().retain(|name, _| !name.starts_with(&base));
@@ -203,15 +233,19 @@ fn after_a_gap_a_new_base_begins_by_itself() {
 #[test]
 fn a_base_uploads_only_what_is_new() {
     story(single, |mut site| async move {
-        let facts: String =
-            (0..3000).map(|n| format!("<urn:s{n}> <urn:p> \"the long text of the number {n}\" . ")).collect();
+        let facts: String = (0..3000)
+            .map(|n| format!("<urn:s{n}> <urn:p> \"the long text of the number {n}\" . "))
+            .collect();
         site.client.update(&format!("INSERT DATA {{ {facts} }}")).await?;
         site.env.sleep(seconds(60)).await;
         let first = site.add_base().await?.base.context("a base")?;
         site.write(1).await?;
         let second = site.add_base().await?.base.context("a base")?;
         assert_eq!(first.uploaded_bytes, first.bytes);
-        ensure!(second.bytes >= first.bytes && second.uploaded_bytes < first.bytes / 5, "{first:?} {second:?}");
+        ensure!(
+            second.bytes >= first.bytes && second.uploaded_bytes < first.bytes / 5,
+            "{first:?} {second:?}"
+        );
         assert_eq!(site.add_base().await?.base, None, "nothing is new");
         Ok(())
     });
@@ -226,10 +260,12 @@ fn a_writer_that_is_killed_at_any_step_leaves_a_backup_that_the_next_one_complet
             let store = site.store.copy();
             let bucket = bucket(&store);
             store.cut_after(Some(steps));
-            let is_complete = Box::pin(update(&site.env, &site.source, &bucket, &options)).await.is_ok();
+            let is_complete =
+                Box::pin(update(&site.env, &site.source, &bucket, &options)).await.is_ok();
             store.cut_after(None);
             Box::pin(update(&site.env, &site.source, &bucket, &options)).await?;
-            let drilled = Box::pin(drill(&site.env, &site.source, &bucket, &site.cluster.scratch())).await?;
+            let drilled =
+                Box::pin(drill(&site.env, &site.source, &bucket, &site.cluster.scratch())).await?;
             assert_eq!((drilled.version, drilled.facts), (last, 31), "after {steps} steps");
             if is_complete {
                 ensure!(steps > 10, "only {steps} steps");
@@ -250,17 +286,33 @@ fn a_drill_finds_a_damaged_object_and_entries_that_the_cluster_does_not_have() {
             let _writer = site.follow();
             let last = site.write(10).await?;
             site.archived().await?;
-            let run =
-                async |store| Box::pin(drill(&site.env, &site.source, &bucket(&store), &site.cluster.scratch())).await;
+            let run = async |store| {
+                Box::pin(drill(&site.env, &site.source, &bucket(&store), &site.cluster.scratch()))
+                    .await
+            };
             let drilled = run(site.store.clone()).await?;
             assert_eq!((drilled.version, drilled.facts, drilled.partitions.len()), (last, 36, 2));
 
             let damaged = site.store.copy();
-            let part =
-                damaged.objects().keys().find(|name| name.starts_with("segments/")).cloned().context("a part")?;
-            damaged.objects().entry(part.clone()).and_modify(|bytes| *bytes = bytes.slice(..bytes.len() - 1));
-            ensure!(run(damaged.clone()).await.unwrap_err().to_string().contains(&format!("{part} is damaged")));
-            let verified = verify(&site.env, &bucket(&damaged), &site.catalog().await?, |_, _| {}).await?;
+            let part = damaged
+                .objects()
+                .keys()
+                .find(|name| name.starts_with("segments/"))
+                .cloned()
+                .context("a part")?;
+            damaged
+                .objects()
+                .entry(part.clone())
+                .and_modify(|bytes| *bytes = bytes.slice(..bytes.len() - 1));
+            ensure!(
+                run(damaged.clone())
+                    .await
+                    .unwrap_err()
+                    .to_string()
+                    .contains(&format!("{part} is damaged"))
+            );
+            let verified =
+                verify(&site.env, &bucket(&damaged), &site.catalog().await?, |_, _| {}).await?;
             assert_eq!(verified.damage.len(), 1);
 
             // Every object of this backup is intact, but one lacks a write.
@@ -278,7 +330,8 @@ fn a_writer_drills_and_combines_by_itself_through_a_faulty_store() {
     story(single, |mut site| async move {
         site.store.fail(30);
         let drill = Some((seconds(20), site.cluster.scratch()));
-        let options = WriterOptions { combine_every: seconds(20), drill, ..WriterOptions::default() };
+        let options =
+            WriterOptions { combine_every: seconds(20), drill, ..WriterOptions::default() };
         let _writer = site.cluster.start_writer(&site.source, &site.store, options);
         for _ in 0..30 {
             site.write(1).await?;
@@ -287,12 +340,17 @@ fn a_writer_drills_and_combines_by_itself_through_a_faulty_store() {
         site.archived().await?;
         let since = site.client.now();
         let drill = async || Ok(site.backup().await?.drill.filter(|drill| drill.time > since));
-        let drill = eventually("a drill has ended").within(PATIENCE).sees(drill, Option::is_some).await?;
+        let drill =
+            eventually("a drill has ended").within(PATIENCE).sees(drill, Option::is_some).await?;
         ensure!(drill.as_ref().is_some_and(|drill| drill.outcome.is_ok()), "{drill:?}");
         site.env.sleep(seconds(30)).await;
         let catalog = site.catalog().await?;
         let spans = catalog.timeline(&[]).runs[0].spans.len();
-        ensure!(spans < 9 && catalog.chunks.len() > 20, "{spans} of {} chunks are needed", catalog.chunks.len());
+        ensure!(
+            spans < 9 && catalog.chunks.len() > 20,
+            "{spans} of {} chunks are needed",
+            catalog.chunks.len()
+        );
         Ok(())
     });
 }
@@ -322,7 +380,9 @@ fn a_writer_whose_bucket_was_emptied_begins_again() {
         site.store.objects().clear();
         let last = site.write(1).await?;
         site.env.sleep(seconds(40)).await;
-        let drilled = Box::pin(drill(&site.env, &site.source, &bucket(&site.store), &site.cluster.scratch())).await?;
+        let drilled =
+            Box::pin(drill(&site.env, &site.source, &bucket(&site.store), &site.cluster.scratch()))
+                .await?;
         assert_eq!(drilled.version, last);
         Ok(())
     });
@@ -338,17 +398,27 @@ fn a_deleted_chunk_fails_the_drill_until_the_writer_has_filled_the_gap() {
             site.write(1).await?;
             site.archived().await?;
         }
-        let chunk = site.store.objects().keys().filter(|name| name.starts_with("log/")).nth_back(1).cloned();
+        let chunk = site
+            .store
+            .objects()
+            .keys()
+            .filter(|name| name.starts_with("log/"))
+            .nth_back(1)
+            .cloned();
         site.store.objects().remove(&chunk.context("a chunk")?);
-        let run =
-            async |store| Box::pin(drill(&site.env, &site.source, &bucket(&store), &site.cluster.scratch())).await;
+        let run = async |store| {
+            Box::pin(drill(&site.env, &site.source, &bucket(&store), &site.cluster.scratch())).await
+        };
         let (lost, last) = (site.written[4].index, site.written[5]);
         let refusal = run(site.store.copy()).await.unwrap_err().to_string();
         ensure!(refusal.contains(&format!("lacks the entries {lost} to {lost}")), "{refusal}");
 
         site.env.sleep(seconds(40)).await;
         assert_eq!(run(site.store.clone()).await?.version, last);
-        site.catalog().await?.find(&site.env, &bucket(&site.store), Goal::Index(None, lost)).await?;
+        site.catalog()
+            .await?
+            .find(&site.env, &bucket(&site.store), Goal::Index(None, lost))
+            .await?;
         Ok(())
     });
 }

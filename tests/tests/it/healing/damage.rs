@@ -20,7 +20,10 @@ impl Site {
     /// How many logs `log-or` has set aside.
     fn logs_aside(&self) -> Result<usize> {
         let files = self.cluster.disk(&name("log-or")).context("its disk")?.list()?;
-        Ok(files.iter().filter(|file| file.starts_with("aside-rebuilt-") && file.ends_with("-meta")).count())
+        Ok(files
+            .iter()
+            .filter(|file| file.starts_with("aside-rebuilt-") && file.ends_with("-meta"))
+            .count())
     }
 }
 
@@ -37,7 +40,9 @@ async fn waiting(world: SimWorld) -> Result<()> {
     site.env.sleep(seconds(30)).await;
     assert_eq!(site.logs_aside()?, 0, "its log may be needed for a recovery");
 
-    site.log.exchange_repairs(site.log.repairs().await.pause(beam_wire::Timestamp(u64::MAX >> 8))).await;
+    site.log
+        .exchange_repairs(site.log.repairs().await.pause(beam_wire::Timestamp(u64::MAX >> 8)))
+        .await;
     site.cluster.start_node(&name("log-ie")).await?;
     site.env.sleep(seconds(30)).await;
     assert_eq!(site.logs_aside()?, 0, "repairs are paused");
@@ -46,7 +51,10 @@ async fn waiting(world: SimWorld) -> Result<()> {
     site.healthy().await?;
     let expected = "rebuild the log of log-or: its log is damaged: lineage: checksum mismatch";
     let repairs = site.repairs().await?;
-    assert!(matches!(&repairs[..], [only] if only.starts_with(expected)) && site.logs_aside()? == 1, "{repairs:?}");
+    assert!(
+        matches!(&repairs[..], [only] if only.starts_with(expected)) && site.logs_aside()? == 1,
+        "{repairs:?}"
+    );
     site.cluster.kill_node(&name("log-va"), Loss::Unsynced).await;
     site.check_facts(&site.client).await
 }
@@ -64,8 +72,10 @@ async fn repeating(world: SimWorld) -> Result<()> {
         site.env.sleep(seconds(3)).await;
     }
     site.damage_log().await?;
-    site.until("it is given up", |health| findings(health).contains("does not rebuild the log of log-or again"))
-        .await?;
+    site.until("it is given up", |health| {
+        findings(health).contains("does not rebuild the log of log-or again")
+    })
+    .await?;
     site.env.sleep(seconds(30)).await;
     assert_eq!((site.logs_aside()?, site.repairs().await?.len()), (5, 6));
 

@@ -1,4 +1,5 @@
-//! Clusters that heal and change by themselves: with a witness, a read region, spares, and a topology that changes while nodes run.
+//! Clusters that heal and change by themselves: with a witness, a read region, spares, and a
+//! topology that changes while nodes run.
 
 mod damage;
 mod placement;
@@ -26,8 +27,8 @@ use std::time::Duration;
 /// Api nodes check the log about every 30 s, so each has checked several times.
 const PATIENCE: Duration = Duration::from_secs(150);
 
-/// Full datacenters `va` and `or`, and the witness `ie`, which is near both. Its node comes first, so it begins the log, and leads.
-/// The log has small segments and short retention.
+/// Full datacenters `va` and `or`, and the witness `ie`, which is near both. Its node comes first,
+/// so it begins the log, and leads. The log has small segments and short retention.
 fn two_and_a_witness(more_datacenters: &[&str]) -> TopologyBuilder {
     let mut builder = TopologyBuilder::new(&[&["va", "or", "ie"], more_datacenters].concat());
     builder = builder.node("log-ie", "ie", &[Role::Log]);
@@ -62,7 +63,11 @@ impl Site {
         Site::start_with(world, topology, Additions::default()).await
     }
 
-    async fn start_with(world: SimWorld, topology: TopologyBuilder, additions: Additions) -> Result<Site> {
+    async fn start_with(
+        world: SimWorld,
+        topology: TopologyBuilder,
+        additions: Additions,
+    ) -> Result<Site> {
         let mut cluster = SimCluster::prepare(world, 0.0, |standard| *standard = topology.build())?;
         cluster.additions = additions;
         cluster.lifetime = seconds(24 * 3600);
@@ -80,7 +85,8 @@ impl Site {
     /// What `beam status` concludes.
     async fn health(&self) -> Result<Health> {
         let client = &self.client;
-        let (status, (node, load), checks) = tokio::try_join!(client.status(), client.api_load(), client.health())?;
+        let (status, (node, load), checks) =
+            tokio::try_join!(client.status(), client.api_load(), client.health())?;
         Ok(diagnose(&Reports {
             past: None,
             backups: Ok(&[]),
@@ -98,19 +104,27 @@ impl Site {
     }
 
     async fn until(&self, what: &str, is_so: impl Fn(&Health) -> bool) -> Result<Health> {
-        eventually(what).within(PATIENCE).every_ms(500).sees(async || self.health().await, is_so).await
+        eventually(what)
+            .within(PATIENCE)
+            .every_ms(500)
+            .sees(async || self.health().await, is_so)
+            .await
     }
 
     async fn healthy(&self) -> Result<Health> {
-        self.until("it is healthy", |health| health.findings.is_empty() && health.losses.is_empty()).await
+        self.until("it is healthy", |health| health.findings.is_empty() && health.losses.is_empty())
+            .await
     }
 
-    /// Writes facts of 128 KiB, so that sixteen fill a segment of the log even if it compresses them.
+    /// Writes facts of 128 KiB, so that sixteen fill a segment of the log even if it compresses
+    /// them.
     async fn write(&mut self, facts: usize) -> Result<()> {
         for _ in 0..facts {
             let random = (0..2048).flat_map(|_| self.env.random::<64>());
             let text: String = random.map(|byte| char::from(b'a' + byte % 26)).collect();
-            self.client.update(&format!("INSERT DATA {{ <urn:{}> <urn:says> '{text}' }}", self.written)).await?;
+            self.client
+                .update(&format!("INSERT DATA {{ <urn:{}> <urn:says> '{text}' }}", self.written))
+                .await?;
             self.written += 1;
         }
         Ok(())
@@ -118,7 +132,8 @@ impl Site {
 
     /// Checks that a client reads every acknowledged fact.
     async fn check_facts(&self, client: &Client) -> Result<()> {
-        let rows = client.query_all("SELECT ?s { ?s <urn:says> ?text }", Position::Latest).await?.rows;
+        let rows =
+            client.query_all("SELECT ?s { ?s <urn:says> ?text }", Position::Latest).await?.rows;
         ensure!(rows.len() == self.written, "{} of {} facts", rows.len(), self.written);
         Ok(())
     }
@@ -127,31 +142,45 @@ impl Site {
     async fn write_until_truncated(&mut self, node: &str) -> Result<()> {
         let end = self.log.tail(true, self.env.now() + PATIENCE).await?.index;
         self.write(40).await?;
-        let first = async || Ok(self.log.info(&name(node), self.env.now() + seconds(2)).await?.first);
-        let truncated = eventually(format!("{node} is truncated beyond {end}")).within(PATIENCE).every_ms(1000);
+        let first =
+            async || Ok(self.log.info(&name(node), self.env.now() + seconds(2)).await?.first);
+        let truncated =
+            eventually(format!("{node} is truncated beyond {end}")).within(PATIENCE).every_ms(1000);
         truncated.sees(first, |first: &LogIndex| *first > end).await.map(drop)
     }
 
     async fn until_leader_is_in(&self, datacenters: &[&str]) -> Result<()> {
         let leader = async || checks::leader_datacenter(&self.client).await;
-        let moved = eventually(format!("the leader is in one of {datacenters:?}")).within(seconds(20));
+        let moved =
+            eventually(format!("the leader is in one of {datacenters:?}")).within(seconds(20));
         moved.sees(leader, |at| datacenters.contains(&at.as_str())).await.map(drop)
     }
 
     /// The members as `log-va` knows them, by name. A learner has a question mark.
     async fn members(&self) -> Result<String> {
         let members = self.log.info(&name("log-va"), self.env.now() + seconds(2)).await?.members;
-        let mut names: Vec<_> =
-            members.iter().map(|m| format!("{}{}", m.node, if m.voter { "" } else { "?" })).collect();
+        let mut names: Vec<_> = members
+            .iter()
+            .map(|m| format!("{}{}", m.node, if m.voter { "" } else { "?" }))
+            .collect();
         names.sort();
         Ok(names.join(" "))
     }
 
     /// The automatic repairs so far, without the moves of the leader.
     async fn repairs(&self) -> Result<Vec<String>> {
-        let sentences =
-            self.client.repairs().await?.records.iter().map(beam_control::repairs::sentence).collect::<Vec<_>>();
-        Ok(sentences.into_iter().filter(|sentence| !sentence.starts_with("move the leader")).collect())
+        let sentences = self
+            .client
+            .repairs()
+            .await?
+            .records
+            .iter()
+            .map(beam_control::repairs::sentence)
+            .collect::<Vec<_>>();
+        Ok(sentences
+            .into_iter()
+            .filter(|sentence| !sentence.starts_with("move the leader"))
+            .collect())
     }
 
     /// As `beam repairs pause`, or `beam repairs resume` without a duration.
@@ -171,7 +200,8 @@ impl Site {
 
     /// Why the leader never makes a change, not even with `--force`.
     async fn impossible(&self, change: Change) -> Result<String> {
-        let Plan { impossible, .. } = self.log.change(&change, None, self.env.now() + PATIENCE).await?.plan;
+        let Plan { impossible, .. } =
+            self.log.change(&change, None, self.env.now() + PATIENCE).await?.plan;
         impossible.context("the change is possible")
     }
 }

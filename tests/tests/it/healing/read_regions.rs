@@ -20,8 +20,11 @@ const MEMBERS: &str = "log-au? log-ie log-or log-va";
 
 /// With the read region `au`, which has a single view. Its log node is the first of the file.
 fn topology() -> TopologyBuilder {
-    let builder =
-        two_and_a_witness(&["au"]).node("au-1", "au", &[Role::View, Role::Api]).node("log-au", "au", &[Role::Log]);
+    let builder = two_and_a_witness(&["au"]).node("au-1", "au", &[Role::View, Role::Api]).node(
+        "log-au",
+        "au",
+        &[Role::Log],
+    );
     builder.link("va", "au", 100).link("or", "au", 100).link("ie", "au", 100).with(|topology| {
         topology.read_regions.insert(name("au"));
         topology.nodes.rotate_right(1);
@@ -86,7 +89,9 @@ async fn recovery(world: SimWorld) -> Result<()> {
         site.cluster.restart_requested().await?;
         site.members().await
     };
-    eventually("the learner has joined the new epoch").sees(members, |members| members == "log-au? log-va").await?;
+    eventually("the learner has joined the new epoch")
+        .sees(members, |members| members == "log-au? log-va")
+        .await?;
     site.write(1).await?;
     site.check_facts(&site.client).await?;
     let advice = findings(&site.health().await?);
@@ -128,15 +133,25 @@ async fn joining(world: SimWorld) -> Result<()> {
     site.cluster.return_datacenter(&au).await?;
     site.env.sleep(seconds(45)).await;
     let unknown = findings(&site.health().await?);
-    assert!(unknown.contains("topology.toml has log-au and au-1, of which api node va-1 has no address"), "{unknown}");
+    assert!(
+        unknown
+            .contains("topology.toml has log-au and au-1, of which api node va-1 has no address"),
+        "{unknown}"
+    );
 
     site.cluster.reload_topology()?;
     site.healthy().await?;
     assert_eq!(site.members().await?, MEMBERS);
 
-    // A file in which a voter is in a read region does not take its vote away, and the status says so.
+    // A file in which a voter is in a read region does not take its vote away, and the status says
+    // so.
     Arc::make_mut(&mut site.cluster.topology).read_regions.insert(name("or"));
     let voter = findings(&site.health().await?);
-    assert!(voter.contains("log-or: it votes, although `or` is a read region: run beam log remove log-or"), "{voter}");
+    assert!(
+        voter.contains(
+            "log-or: it votes, although `or` is a read region: run beam log remove log-or"
+        ),
+        "{voter}"
+    );
     Ok(())
 }

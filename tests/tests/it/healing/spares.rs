@@ -47,22 +47,31 @@ async fn takeover(world: SimWorld) -> Result<()> {
     site.cluster.kill_node(&name("va-3"), Loss::Unsynced).await;
     site.env.sleep(seconds(SPARE_AFTER_SECONDS - 5)).await;
     let health = site.health().await?;
-    assert_eq!((spares(&health), health.is_fully_replicated), (vec!["spare-a:".into(), "spare-b:".into()], false));
+    assert_eq!(
+        (spares(&health), health.is_fully_replicated),
+        (vec!["spare-a:".into(), "spare-b:".into()], false)
+    );
     assert_eq!(site.healthy().await?.replaced, [name("va-3")].into());
-    let expected = "replace view va-3 by spare spare-a, for partition 2/2: it has not responded for 20s";
+    let expected =
+        "replace view va-3 by spare spare-a, for partition 2/2: it has not responded for 20s";
     assert_eq!(site.repairs().await?, [expected]);
     site.write_until_truncated("log-va").await?;
 
     site.cluster.kill_node(&name("spare-a"), Loss::Unsynced).await;
     site.cluster.wipe_view(&name("spare-a"))?;
     site.cluster.start_node(&name("spare-a")).await?;
-    let health = site.until("the spare has copied its view again", |health| health.is_fully_replicated).await?;
+    let health = site
+        .until("the spare has copied its view again", |health| health.is_fully_replicated)
+        .await?;
     assert_eq!(spares(&health), ["spare-b:"], "one spare is enough");
 
     // The operator accepts the loss, and no node restarts.
     site.cluster.retire_node(&name("va-3")).await;
     let nodes = &mut Arc::make_mut(&mut site.cluster.topology).nodes;
-    nodes.iter_mut().filter(|node| node.name == name("spare-a")).for_each(|node| node.serves = partition(2, 2));
+    nodes
+        .iter_mut()
+        .filter(|node| node.name == name("spare-a"))
+        .for_each(|node| node.serves = partition(2, 2));
     site.cluster.reload_topology()?;
     assert_eq!(spares(&site.healthy().await?), ["spare-b:"]);
 
@@ -87,7 +96,10 @@ async fn waiting(world: SimWorld) -> Result<()> {
     let (peers, directory, log) = site.cluster.nodes(&name("va"))?;
     directory.ready(&site.env, PATIENCE).await?;
     let formats = upgrade::survey(&site.env, &peers, &directory, &log).await.reads;
-    assert!(formats.values().all(Result::is_ok) && formats.contains_key(&name("spare-a")), "{formats:?}");
+    assert!(
+        formats.values().all(Result::is_ok) && formats.contains_key(&name("spare-a")),
+        "{formats:?}"
+    );
     let reports = Nodes { env: site.env.clone(), peers, directory }.survey().await;
     let plan = plan(Layout { partitions: "3".parse()?, replicas: 2 }, &reports);
     assert_eq!((plan.impossible, plan.targets.len()), (None, 5));
@@ -100,18 +112,22 @@ async fn waiting(world: SimWorld) -> Result<()> {
     assert_eq!(spares(&health), ["spare-b:"]);
     assert!(findings(&health).contains("view spare-a does not respond"));
     site.change(Change::Return { datacenter: name("va") }).await?;
-    site.until("the next spare has taken over", |health| health.replaced == [name("va-2")].into()).await?;
+    site.until("the next spare has taken over", |health| health.replaced == [name("va-2")].into())
+        .await?;
 
     // It takes over again if it loses its list of views.
     site.cluster.kill_node(&name("spare-b"), Loss::Nothing).await;
     std::fs::remove_file(site.cluster.view_directory(&name("spare-b")).join("holdings.json"))?;
     site.cluster.start_node(&name("spare-b")).await?;
-    site.until("it serves again", |health| health.replaced == [name("va-2")].into() && health.is_fully_replicated)
-        .await?;
+    site.until("it serves again", |health| {
+        health.replaced == [name("va-2")].into() && health.is_fully_replicated
+    })
+    .await?;
 
     // The replica returns as a spare, stays one over a restart, and takes over in its turn.
     site.cluster.return_datacenter(&name("va")).await?;
-    let are_free = |health: &Health| health.findings.is_empty() && spares(health) == ["va-2:", "spare-a:"];
+    let are_free =
+        |health: &Health| health.findings.is_empty() && spares(health) == ["va-2:", "spare-a:"];
     site.until("the replica is a spare", are_free).await?;
     site.cluster.kill_node(&name("va-2"), Loss::Unsynced).await;
     site.cluster.start_node(&name("va-2")).await?;
@@ -120,8 +136,10 @@ async fn waiting(world: SimWorld) -> Result<()> {
     for node in ["spare-a", "spare-b"] {
         site.cluster.kill_node(&name(node), Loss::Unsynced).await;
     }
-    site.until("it has taken over", |health| health.replaced == [name("spare-b")].into() && health.is_fully_replicated)
-        .await?;
+    site.until("it has taken over", |health| {
+        health.replaced == [name("spare-b")].into() && health.is_fully_replicated
+    })
+    .await?;
     site.check_facts(&site.client).await?;
 
     // A replica that is declared a spare by mistake keeps its data.
@@ -129,6 +147,9 @@ async fn waiting(world: SimWorld) -> Result<()> {
     let nodes = &mut Arc::make_mut(&mut site.cluster.topology).nodes;
     nodes.iter_mut().filter(|node| node.name == name("va-3")).for_each(|node| node.serves.clear());
     let refusal = format!("{:#}", site.cluster.start_node(&name("va-3")).await.unwrap_err());
-    assert!(refusal.contains("has the data of a view, but topology.toml makes this node a spare"), "{refusal}");
+    assert!(
+        refusal.contains("has the data of a view, but topology.toml makes this node a spare"),
+        "{refusal}"
+    );
     Ok(())
 }

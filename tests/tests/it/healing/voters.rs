@@ -16,7 +16,12 @@ async fn with_spare_in_or(world: SimWorld) -> Result<Site> {
     let mut additions = Additions::default();
     additions.log_spares.insert(name("spare"));
     additions.log_spare_after = Some(seconds(SPARE_AFTER_SECONDS));
-    let site = Site::start_with(world, two_and_a_witness(&[]).node("spare", "or", &[Role::Log]), additions).await?;
+    let site = Site::start_with(
+        world,
+        two_and_a_witness(&[]).node("spare", "or", &[Role::Log]),
+        additions,
+    )
+    .await?;
     assert_eq!(site.members().await?, "log-ie log-or log-va spare?");
     Ok(site)
 }
@@ -28,13 +33,19 @@ fn a_spare_replaces_a_dead_voter_which_returns_as_the_spare() {
 
 async fn replacement(world: SimWorld) -> Result<()> {
     let mut site = with_spare_in_or(world).await?;
-    for (dead, members) in [("log-or", "log-ie log-or? log-va spare"), ("spare", "log-ie log-or log-va spare?")] {
+    for (dead, members) in
+        [("log-or", "log-ie log-or? log-va spare"), ("spare", "log-ie log-or log-va spare?")]
+    {
         site.cluster.kill_node(&name(dead), Loss::Unsynced).await;
         let died = site.env.now();
         // Each write must succeed.
         while site.members().await? != members || !site.health().await?.findings.is_empty() {
             site.client.update("INSERT DATA { <urn:a> <urn:b> <urn:c> }").await?;
-            assert!(site.env.now() - died < seconds(SPARE_AFTER_SECONDS + 30), "{:?}", site.health().await?.findings);
+            assert!(
+                site.env.now() - died < seconds(SPARE_AFTER_SECONDS + 30),
+                "{:?}",
+                site.health().await?.findings
+            );
             site.env.sleep(seconds(1)).await;
         }
         assert!(site.env.now() - died >= seconds(SPARE_AFTER_SECONDS));
@@ -42,9 +53,12 @@ async fn replacement(world: SimWorld) -> Result<()> {
 
         site.write_until_truncated("log-va").await?;
         site.cluster.start_node(&name(dead)).await?;
-        site.until("it is back", |health| health.findings.is_empty() && health.replaced.is_empty()).await?;
+        site.until("it is back", |health| health.findings.is_empty() && health.replaced.is_empty())
+            .await?;
     }
-    let replaced = |voter, spare| format!("replace voter {voter} by spare {spare}: it has not responded for 20s");
+    let replaced = |voter, spare| {
+        format!("replace voter {voter} by spare {spare}: it has not responded for 20s")
+    };
     assert_eq!(site.repairs().await?, [replaced("log-or", "spare"), replaced("spare", "log-or")]);
 
     site.cluster.kill_node(&name("log-ie"), Loss::Unsynced).await;

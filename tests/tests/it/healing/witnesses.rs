@@ -33,7 +33,8 @@ async fn story(world: SimWorld) -> Result<()> {
         site.write(1).await?;
         site.check_facts(&site.client).await?;
         site.until_leader_is_in(&[survivor]).await?;
-        let health = site.until("status sees the loss", |health| health.is_down(&name(lost))).await?;
+        let health =
+            site.until("status sees the loss", |health| health.is_down(&name(lost))).await?;
         assert!(!health.survives_loss_of(&name(survivor)));
         site.cluster.return_datacenter(&name(lost)).await?;
         site.healthy().await?;

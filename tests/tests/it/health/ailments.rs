@@ -1,4 +1,5 @@
-//! Stories of nodes that respond while their disks, links or processes are sick, and the cures of those.
+//! Stories of nodes that respond while their disks, links or processes are sick, and the cures of
+//! those.
 
 use super::site::{PATIENCE, Setup, Site, smallest, text};
 use super::stories::LOG;
@@ -108,9 +109,11 @@ pub async fn a_voter_pauses(setup: Setup) -> Result<Site> {
 
 pub async fn a_view_rots_twice(setup: Setup) -> Result<Site> {
     let mut site = setup.healthy().await?;
-    let views = RemoteViews::start(&site.env, site.peers.clone(), site.directory.clone(), name("va"));
+    let views =
+        RemoteViews::start(&site.env, site.peers.clone(), site.directory.clone(), name("va"));
     for _ in 0..2 {
-        let insert = format!("INSERT DATA {{ <urn:a> <urn:p> '{}' }}", noise(site.env.random_u64(), 20_000));
+        let insert =
+            format!("INSERT DATA {{ <urn:a> <urn:p> '{}' }}", noise(site.env.random_u64(), 20_000));
         site.client.update(&insert).await?;
         site.env.sleep(seconds(40)).await;
         for disk in site.cluster.segment_disks(&name("view-or-1a")) {
@@ -118,10 +121,16 @@ pub async fn a_view_rots_twice(setup: Setup) -> Result<Site> {
                 disk.corrupt(segment, disk.len(segment)? / 10)?;
             }
         }
-        ensure!(!verify(&site.env, &views, true, site.env.now() + PATIENCE).await.all_agree(), "no damage was found");
+        ensure!(
+            !verify(&site.env, &views, true, site.env.now() + PATIENCE).await.all_agree(),
+            "no damage was found"
+        );
         site.env.sleep(seconds(20)).await;
     }
-    says(&site.diagnosed().await?, "the data of the view on view-or-1a was damaged and rebuilt 2 times")?;
+    says(
+        &site.diagnosed().await?,
+        "the data of the view on view-or-1a was damaged and rebuilt 2 times",
+    )?;
     Ok(site)
 }
 
@@ -135,7 +144,10 @@ pub async fn a_view_is_rebuilt_too_often(setup: Setup) -> Result<Site> {
         site.start(&[view.as_str()]).await?;
         site.env.sleep(seconds(1)).await;
     }
-    says(&site.diagnosed().await?, "Beam does not rebuild the view of view-or-1a again, after 5 times")?;
+    says(
+        &site.diagnosed().await?,
+        "Beam does not rebuild the view of view-or-1a again, after 5 times",
+    )?;
     Ok(site)
 }
 
@@ -150,8 +162,14 @@ pub async fn half_of_the_replicas_differ(setup: Setup) -> Result<Site> {
     site.start(&FORGED).await?;
     site.cluster.additions.compare_every = seconds(20);
     site.cluster.reload_topology()?;
-    says(&site.diagnosed().await?, "the view of view-va-1a differs from view-or-1a, view-or-1b, and no majority")?;
-    ensure!(site.client.repairs().await?.records.is_empty(), "a view was rebuilt without a majority");
+    says(
+        &site.diagnosed().await?,
+        "the view of view-va-1a differs from view-or-1a, view-or-1b, and no majority",
+    )?;
+    ensure!(
+        site.client.repairs().await?.records.is_empty(),
+        "a view was rebuilt without a majority"
+    );
     Ok(site)
 }
 
@@ -160,7 +178,8 @@ pub async fn a_container_is_too_small(setup: Setup) -> Result<Site> {
         let root = tempfile::tempdir().unwrap();
         std::fs::create_dir(root.path().join("proc")).unwrap();
         std::fs::write(root.path().join("proc/meminfo"), "MemTotal: 131072 kB\n").unwrap();
-        let view = options.topology.node(&options.name).filter(|node| node.name == name("view-or-1a"));
+        let view =
+            options.topology.node(&options.name).filter(|node| node.name == name("view-or-1a"));
         options.memory = view.and_then(|view| MemoryPlan::of(root.path(), &options.topology, view));
     };
     let mut site = Setup { adjust, ..setup }.start(smallest).await?;
@@ -172,14 +191,20 @@ pub async fn no_link_takes_large_packets(setup: Setup) -> Result<Site> {
     let mut site = setup.healthy().await?;
     let (net, voters) = (site.cluster.world.net().clone(), LOG.map(|node| site.address(node)));
     let limit = |bytes_max| {
-        voters.iter().for_each(|from| voters.iter().for_each(|to| net.limit_packets(*from, *to, bytes_max)));
+        voters
+            .iter()
+            .for_each(|from| voters.iter().for_each(|to| net.limit_packets(*from, *to, bytes_max)));
     };
     limit(Some(1100));
     let insert = format!("INSERT DATA {{ <urn:a> <urn:p> '{}' }}", noise(1, 4000));
     ensure!(site.client.within(seconds(3)).update(&insert).await.is_err(), "the entry has passed");
 
     let health = site.diagnosed().await?;
-    ensure!(health.severity() == Some(Severity::Unavailable) && text(&health).contains("log-va"), "{}", text(&health));
+    ensure!(
+        health.severity() == Some(Severity::Unavailable) && text(&health).contains("log-va"),
+        "{}",
+        text(&health)
+    );
     limit(None);
     Ok(site)
 }
@@ -188,8 +213,12 @@ pub async fn no_link_takes_large_packets(setup: Setup) -> Result<Site> {
 pub async fn treat(site: &mut Site, node: &Name, ailment: &Ailment) -> Result<()> {
     let cluster = &site.cluster;
     match ailment {
-        Ailment::SlowDisk { role: Role::Log, .. } => cluster.disk(node).context("its disk")?.slow_down(Duration::ZERO),
-        Ailment::UnsavedView(_) => cluster.segment_disks(node).iter().for_each(|disk| disk.hang_syncs(false)),
+        Ailment::SlowDisk { role: Role::Log, .. } => {
+            cluster.disk(node).context("its disk")?.slow_down(Duration::ZERO)
+        }
+        Ailment::UnsavedView(_) => {
+            cluster.segment_disks(node).iter().for_each(|disk| disk.hang_syncs(false))
+        }
         Ailment::NearlyFull { role: Role::View, .. } => cluster.set_view_disk_size(node, None),
         Ailment::LossyLink { to, .. } => {
             for other in cluster.addresses(to) {
@@ -207,7 +236,9 @@ pub async fn treat(site: &mut Site, node: &Name, ailment: &Ailment) -> Result<()
             site.start(&FORGED).await?;
         }
         // These stories have ended their faults, so the findings must pass.
-        Ailment::StallingDisk { .. } | Ailment::Pauses(_) | Ailment::NearlyFull { role: Role::Log, .. } => {}
+        Ailment::StallingDisk { .. }
+        | Ailment::Pauses(_)
+        | Ailment::NearlyFull { role: Role::Log, .. } => {}
         other => bail!("no story has {other:?}"),
     }
     Ok(())

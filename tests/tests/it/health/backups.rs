@@ -26,7 +26,8 @@ pub async fn a_backup_has_no_base_yet(setup: Setup) -> Result<Site> {
 
 pub async fn the_backup_is_of_another_cluster(setup: Setup) -> Result<Site> {
     let mut site = setup.healthy().await?;
-    let mut source = Arc::into_inner(site.cluster.backup_source(&name("va"))?).context("the source is new")?;
+    let mut source =
+        Arc::into_inner(site.cluster.backup_source(&name("va"))?).context("the source is new")?;
     source.cluster = name("other");
     Box::pin(update(&site.env, &source, &bucket(&site.store), &WriterOptions::default())).await?;
     site.start_writer()?.detach();
@@ -58,7 +59,13 @@ impl Site {
     }
 
     async fn until_restorable(&self) -> Result<()> {
-        let restorable = async || Ok(self.client.backups().await?.pop().and_then(|backup| backup.report.restorable));
-        eventually("the backup has a base").within(PATIENCE).sees(restorable, Option::is_some).await.map(drop)
+        let restorable = async || {
+            Ok(self.client.backups().await?.pop().and_then(|backup| backup.report.restorable))
+        };
+        eventually("the backup has a base")
+            .within(PATIENCE)
+            .sees(restorable, Option::is_some)
+            .await
+            .map(drop)
     }
 }

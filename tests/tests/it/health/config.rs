@@ -16,7 +16,11 @@ pub async fn a_topology_file_is_refused(setup: Setup) -> Result<Site> {
     let mut mistaken = Topology::clone(&site.cluster.topology);
     mistype_port(&mut mistaken, "log-ie");
     site.cluster.follow_file(&name("log-ie"), write_file(&site, &mistaken)?)?;
-    says(&mut site, "of log-ie is refused, and a restart would use it: `address` of node log-ie has changed").await?;
+    says(
+        &mut site,
+        "of log-ie is refused, and a restart would use it: `address` of node log-ie has changed",
+    )
+    .await?;
     Ok(site)
 }
 
@@ -27,7 +31,11 @@ pub async fn a_setting_needs_a_restart(setup: Setup) -> Result<Site> {
     for node in ["api-or", "log-or"] {
         site.cluster.follow_file(&name(node), file.clone())?;
     }
-    says(&mut site, "file of api-or has changes that take effect only at a restart: [query] memory_mib").await?;
+    says(
+        &mut site,
+        "file of api-or has changes that take effect only at a restart: [query] memory_mib",
+    )
+    .await?;
     Ok(site)
 }
 
@@ -41,24 +49,31 @@ pub async fn a_voter_has_a_wrong_port(setup: Setup) -> Result<Site> {
 
     says(&mut site, "log-ie runs, but does not answer at the address known to ").await?;
     let health = site.health().await?;
-    ensure!(!health.survives_loss_of(&name("or")), "the status counts on the voter:\n{}", text(&health));
+    ensure!(
+        !health.survives_loss_of(&name("or")),
+        "the status counts on the voter:\n{}",
+        text(&health)
+    );
     site.write(1).await?;
     Ok(site)
 }
 
 pub async fn the_authority_has_95_days_left(setup: Setup) -> Result<Site> {
-    let mut site = setup.start_with(smallest, |cluster| cluster.replace_authority(days(96))).await?;
+    let mut site =
+        setup.start_with(smallest, |cluster| cluster.replace_authority(days(96))).await?;
     says(&mut site, "expires in 95 days").await?;
     Ok(site)
 }
 
-/// The client makes no call after the renewal. The finding must end all the same, before the old certificate does.
+/// The client makes no call after the renewal. The finding must end all the same, before the old
+/// certificate does.
 pub async fn an_idle_admin_has_an_old_certificate(setup: Setup) -> Result<Site> {
     let mut site = setup.healthy().await?;
     let backup = name("backup");
     let old = certify_admin(&site, &backup, Duration::from_secs(45))?;
     let env = site.cluster.world.env("backup");
-    let options = ClientOptions::of(&site.cluster.topology, old.tls(&env)?).bind(([10, 9, 9, 9], 9).into());
+    let options =
+        ClientOptions::of(&site.cluster.topology, old.tls(&env)?).bind(([10, 9, 9, 9], 9).into());
     let client = env.scope(Client::connect(env.clone(), options)).await?;
     client.watch_certificate(site.files.path(), "backup")?;
     client.api_load().await?;
@@ -104,7 +119,11 @@ async fn says(site: &mut Site, sentence: &str) -> Result<()> {
 }
 
 fn mistype_port(topology: &mut Topology, node: &str) {
-    topology.nodes.iter_mut().filter(|known| known.name == name(node)).for_each(|known| known.address.set_port(9));
+    topology
+        .nodes
+        .iter_mut()
+        .filter(|known| known.name == name(node))
+        .for_each(|known| known.address.set_port(9));
 }
 
 fn write_file(site: &Site, topology: &Topology) -> Result<PathBuf> {
@@ -114,7 +133,8 @@ fn write_file(site: &Site, topology: &Topology) -> Result<PathBuf> {
 }
 
 fn certify_admin(site: &Site, client: &Name, lifetime: Duration) -> Result<Credentials> {
-    let identity = Identity::client(site.cluster.topology.cluster.clone(), client.clone(), ClientRole::Admin);
+    let identity =
+        Identity::client(site.cluster.topology.cluster.clone(), client.clone(), ClientRole::Admin);
     let credentials = site.cluster.authority().issue(&site.env, &identity, lifetime)?;
     credentials.save(site.files.path())?;
     Ok(credentials)

@@ -10,7 +10,8 @@ use beam_tests::recover::recover;
 use beam_wire::Name;
 use std::time::Duration;
 
-/// A healthy cluster whose logs are scanned often, and whose first segments are sealed and not cached.
+/// A healthy cluster whose logs are scanned often, and whose first segments are sealed and not
+/// cached.
 async fn with_old_entries(setup: Setup) -> Result<Site> {
     let adjust = |options: &mut NodeOptions| {
         let log = &mut options.log_store;
@@ -26,7 +27,8 @@ async fn with_old_entries(setup: Setup) -> Result<Site> {
 
 /// Damages the first write in the log of a node, and waits until its scan has found that.
 async fn rot_log(site: &Site, node: &str) -> Result<Health> {
-    let (disk, file) = (site.cluster.disk(&name(node)).context("its disk")?, "segment-000000000000");
+    let (disk, file) =
+        (site.cluster.disk(&name(node)).context("its disk")?, "segment-000000000000");
     let bytes = disk.bytes(file).context("its first segment")?;
     // Unused pages may have the entry, too.
     for (at, _) in (0..).zip(bytes.windows(5)).filter(|(_, bytes)| bytes == b"urn:a") {
@@ -47,7 +49,8 @@ async fn leader(site: &Site) -> Result<Name> {
 pub async fn the_log_of_a_follower_rots(setup: Setup) -> Result<Site> {
     let site = with_old_entries(setup).await?;
     let leader = leader(&site).await?;
-    rot_log(&site, LOG.into_iter().find(|node| *node != leader.as_str()).context("a follower")?).await?;
+    rot_log(&site, LOG.into_iter().find(|node| *node != leader.as_str()).context("a follower")?)
+        .await?;
     Ok(site)
 }
 
@@ -105,7 +108,8 @@ pub async fn the_log_of_the_leader_rots_while_a_voter_is_empty(setup: Setup) -> 
     Ok(site)
 }
 
-/// After a recovery, the other log nodes return empty. Adding them would take the only voter out of service.
+/// After a recovery, the other log nodes return empty. Adding them would take the only voter out of
+/// service.
 pub async fn the_only_log_rots(setup: Setup) -> Result<Site> {
     let mut site = with_old_entries(setup).await?;
     site.kill(&LOG[1..]).await;
@@ -115,7 +119,11 @@ pub async fn the_only_log_rots(setup: Setup) -> Result<Site> {
     LOG[1..].iter().for_each(|node| wipe_log(&mut site, node));
     site.start(&LOG[1..]).await?;
     let health = site.diagnosed().await?;
-    ensure!(remedies(&health) == [&Remedy::RebuildAndRecoverLog(vec![name("log-va")])], "{}", text(&health));
+    ensure!(
+        remedies(&health) == [&Remedy::RebuildAndRecoverLog(vec![name("log-va")])],
+        "{}",
+        text(&health)
+    );
     Ok(site)
 }
 

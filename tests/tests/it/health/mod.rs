@@ -1,6 +1,8 @@
-//! Every remedy of `beam status` works: a story breaks a cluster, the operator does what the findings say, and the cluster is healthy.
+//! Every remedy of `beam status` works: a story breaks a cluster, the operator does what the
+//! findings say, and the cluster is healthy.
 //!
-//! The list below names the finding of each story. It does not compile while a kind of cause or of remedy has no story.
+//! The list below names the finding of each story. It does not compile while a kind of cause or of
+//! remedy has no story.
 
 mod ailments;
 mod backups;

@@ -19,10 +19,12 @@ use beam_wire::topology::Node;
 use beam_wire::{Name, Role};
 use std::time::Duration;
 
-/// How long the operator lets a remedy work before the next one. A voter or view that has just started lags for a moment.
+/// How long the operator lets a remedy work before the next one. A voter or view that has just
+/// started lags for a moment.
 const SETTLE_FOR: Duration = Duration::from_secs(3);
 
-/// Carries out the remedy of the story's finding, then those of the findings that are left, each once, until the cluster is healthy.
+/// Carries out the remedy of the story's finding, then those of the findings that are left, each
+/// once, until the cluster is healthy.
 pub async fn repair(site: &mut Site) -> Result<()> {
     let mut next = site.expected().await?.remedy;
     let (mut done, mut seen_before) = (Vec::new(), Vec::new());
@@ -42,8 +44,12 @@ pub async fn repair(site: &mut Site) -> Result<()> {
         }
         ensure!(site.env.now() < give_up, "the findings stay:\n{}", text(&health));
         // A node that has just started is not connected yet, so only findings that last count.
-        let remedies: Vec<Remedy> = health.findings.into_iter().filter_map(|finding| finding.remedy).collect();
-        next = remedies.iter().find(|remedy| seen_before.contains(*remedy) && !done.contains(*remedy)).cloned();
+        let remedies: Vec<Remedy> =
+            health.findings.into_iter().filter_map(|finding| finding.remedy).collect();
+        next = remedies
+            .iter()
+            .find(|remedy| seen_before.contains(*remedy) && !done.contains(*remedy))
+            .cloned();
         seen_before = remedies;
         site.env.sleep(Duration::from_secs(1)).await;
     }
@@ -74,28 +80,45 @@ async fn carry_out(site: &mut Site, remedy: &Remedy) -> Result<()> {
                 site.client.query_all("SELECT * { <urn:a> ?p ?o }", Position::Recent).await?;
                 Ok(site.client.api_load().await?.1.out)
             };
-            eventually("the view is used again").within(PATIENCE).sees(ejected, |out| !out.contains(node)).await?;
+            eventually("the view is used again")
+                .within(PATIENCE)
+                .sees(ejected, |out| !out.contains(node))
+                .await?;
         }
         Remedy::PublishNodes(_) => site.cluster.publish_dns(),
         Remedy::SpreadNodes => {
             let topology = site.cluster.topology.clone();
             let like = topology.nodes_with(Role::Log).next().context("a log node")?;
-            let has_none = |datacenter: &&Name| !topology.nodes_in(datacenter).any(|node| node.has_role(Role::Log));
-            let datacenter = topology.datacenters.iter().find(has_none).context("a further datacenter")?.clone();
-            site.cluster.join_node(Node { name: name("log-new"), datacenter, ..like.clone() }, 0.0).await?;
+            let has_none = |datacenter: &&Name| {
+                !topology.nodes_in(datacenter).any(|node| node.has_role(Role::Log))
+            };
+            let datacenter =
+                topology.datacenters.iter().find(has_none).context("a further datacenter")?.clone();
+            site.cluster
+                .join_node(Node { name: name("log-new"), datacenter, ..like.clone() }, 0.0)
+                .await?;
         }
         Remedy::AddMembers { add, promote } => {
             for node in add {
-                let datacenter = site.cluster.topology.node(node).context("it is in the topology")?.datacenter.clone();
+                let datacenter = site
+                    .cluster
+                    .topology
+                    .node(node)
+                    .context("it is in the topology")?
+                    .datacenter
+                    .clone();
                 site.change(Change::Add { node: node.clone(), datacenter }, false).await?;
             }
             if !promote.is_empty() {
                 site.change(Change::Promote { nodes: promote.clone() }, false).await?;
             }
         }
-        Remedy::ReplaceVoter(node) => site.change(Change::Replace { node: node.clone() }, false).await?,
+        Remedy::ReplaceVoter(node) => {
+            site.change(Change::Replace { node: node.clone() }, false).await?
+        }
         Remedy::RemoveVoters(nodes) => {
-            let members = nodes.iter().map(|node| MemberName { node: node.clone(), raft_id: None }).collect();
+            let members =
+                nodes.iter().map(|node| MemberName { node: node.clone(), raft_id: None }).collect();
             site.change(Change::Remove { members }, false).await?;
         }
         Remedy::RecoverLog => drop(recover(&mut site.cluster, &name("va"), PATIENCE).await?),
@@ -116,8 +139,12 @@ async fn carry_out(site: &mut Site, remedy: &Remedy) -> Result<()> {
             }
             rebuild_log(site, node).await?;
         }
-        Remedy::TransferLeadership(node) => site.change(Change::Lead { node: node.clone() }, false).await?,
-        Remedy::RepairLogDisk(node) => site.cluster.disk(node).context("its disk")?.fail_syncs(false),
+        Remedy::TransferLeadership(node) => {
+            site.change(Change::Lead { node: node.clone() }, false).await?
+        }
+        Remedy::RepairLogDisk(node) => {
+            site.cluster.disk(node).context("its disk")?.fail_syncs(false)
+        }
         Remedy::Treat { nodes, ailment } => {
             for node in nodes {
                 super::ailments::treat(site, node, ailment).await?;
@@ -137,12 +164,19 @@ async fn carry_out(site: &mut Site, remedy: &Remedy) -> Result<()> {
             }
         }
         Remedy::Replicas(Replicas::Add(view)) => {
-            let like = site.cluster.topology.nodes_with(Role::View).next().context("a view")?.clone();
-            let (name, datacenter, serves) = (view.node.clone(), view.datacenter.clone(), view.serves.clone());
+            let like =
+                site.cluster.topology.nodes_with(Role::View).next().context("a view")?.clone();
+            let (name, datacenter, serves) =
+                (view.node.clone(), view.datacenter.clone(), view.serves.clone());
             site.cluster.join_node(Node { name, datacenter, serves, ..like }, 0.0).await?;
         }
-        Remedy::Replicas(Replicas::Repartition(partitions)) | Remedy::FinishRepartition(partitions) => {
-            let nodes = Nodes { env: site.env.clone(), peers: site.peers.clone(), directory: site.directory.clone() };
+        Remedy::Replicas(Replicas::Repartition(partitions))
+        | Remedy::FinishRepartition(partitions) => {
+            let nodes = Nodes {
+                env: site.env.clone(),
+                peers: site.peers.clone(),
+                directory: site.directory.clone(),
+            };
             let layout = Layout { partitions: *partitions, replicas: 2 };
             let plan = plan(layout, &nodes.survey().await);
             ensure!(plan.impossible.is_none() && plan.refused.is_none(), "{plan:?}");
@@ -150,7 +184,8 @@ async fn carry_out(site: &mut Site, remedy: &Remedy) -> Result<()> {
         }
         Remedy::Replicas(Replicas::Restore) => restore_views(site).await?,
         Remedy::UpdateTopology { node, lines } => {
-            let fraction = lines.strip_prefix("partition = ").context("a partition")?.trim_matches('"');
+            let fraction =
+                lines.strip_prefix("partition = ").context("a partition")?.trim_matches('"');
             let (i, n) = fraction.split_once('/').context("one partition")?;
             site.set_partition(node, partition(i.parse()?, n.parse()?));
         }
@@ -158,8 +193,11 @@ async fn carry_out(site: &mut Site, remedy: &Remedy) -> Result<()> {
         Remedy::RenewCertificates => {
             let cluster = &site.cluster;
             for node in &cluster.topology.nodes {
-                let renewed =
-                    cluster.authority().issue(&site.env, &cluster.topology.identity(node), cluster.lifetime)?;
+                let renewed = cluster.authority().issue(
+                    &site.env,
+                    &cluster.topology.identity(node),
+                    cluster.lifetime,
+                )?;
                 renewed.save(&site.files.path().join(node.name.as_str()))?;
             }
         }

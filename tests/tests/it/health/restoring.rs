@@ -16,7 +16,8 @@ pub async fn all_views_are_being_restored(setup: Setup) -> Result<Site> {
     let source = site.cluster.backup_source(&name("va"))?;
     Box::pin(update(&site.env, &source, &bucket(&site.store), &WriterOptions::default())).await?;
 
-    let views: Vec<Name> = site.cluster.topology.nodes_with(Role::View).map(|node| node.name.clone()).collect();
+    let views: Vec<Name> =
+        site.cluster.topology.nodes_with(Role::View).map(|node| node.name.clone()).collect();
     for view in &views {
         site.kill(&[view.as_str()]).await;
         site.cluster.wipe_view(view)?;
@@ -26,7 +27,8 @@ pub async fn all_views_are_being_restored(setup: Setup) -> Result<Site> {
     site.env.sleep(seconds(10)).await;
 
     let health = site.diagnosed().await?;
-    let is_only_cause = health.findings.iter().all(|finding| matches!(finding.cause, Cause::Restoring { .. }));
+    let is_only_cause =
+        health.findings.iter().all(|finding| matches!(finding.cause, Cause::Restoring { .. }));
     ensure!(is_only_cause && health.findings.len() == views.len(), "{}", text(&health));
     ensure!(health.severity() == Some(Severity::Unavailable));
     site.store.fail(0);

@@ -32,7 +32,11 @@ pub const PATIENCE: Duration = Duration::from_secs(90);
 pub fn smallest(topology: &mut Topology) {
     let stays = |node: &Node| node.datacenter != name("ie") && !node.name.as_str().contains("-2");
     topology.nodes.retain(|node| node.has_role(Role::Log) || stays(node));
-    topology.nodes.iter_mut().filter(|node| node.has_role(Role::View)).for_each(|view| view.serves = partition(1, 1));
+    topology
+        .nodes
+        .iter_mut()
+        .filter(|node| node.has_role(Role::View))
+        .for_each(|view| view.serves = partition(1, 1));
 }
 
 /// What a story starts from.
@@ -129,10 +133,14 @@ impl Site {
             client.vitals()
         )?;
         let repairs = client.repairs().await.unwrap_or_default();
-        let reports = metrics.nodes.iter().filter_map(|node| Some((&node.node, node.status.as_ref().ok()?)));
+        let reports =
+            metrics.nodes.iter().filter_map(|node| Some((&node.node, node.status.as_ref().ok()?)));
         let now = self.env.unix_time();
-        let expiring: Vec<_> =
-            reports.filter_map(|(node, report)| Expiring::of(node, report.not_before, report.not_after, now)).collect();
+        let expiring: Vec<_> = reports
+            .filter_map(|(node, report)| {
+                Expiring::of(node, report.not_before, report.not_after, now)
+            })
+            .collect();
         Ok(diagnose(&Reports {
             past: None,
             backups: client.backup_details().await.as_deref().map_err(|error| error as _),
@@ -173,9 +181,11 @@ impl Site {
 
     /// Commits this many transactions at once.
     pub async fn write(&self, count: usize) -> Result<()> {
-        let update = |_| format!("INSERT DATA {{ <urn:a> <urn:p> {} }}", self.env.random_u64() >> 16);
+        let update =
+            |_| format!("INSERT DATA {{ <urn:a> <urn:p> {} }}", self.env.random_u64() >> 16);
         let updates: Vec<String> = (0..count).map(update).collect();
-        futures::future::try_join_all(updates.iter().map(|update| self.client.update(update))).await?;
+        futures::future::try_join_all(updates.iter().map(|update| self.client.update(update)))
+            .await?;
         Ok(())
     }
 
@@ -224,7 +234,8 @@ impl Site {
             let plan = self.log.change(&change, None, deadline).await?.plan;
             // The leader may not have looked up a new node yet.
             if plan.impossible.is_none() {
-                match self.log.change(&change, Some(Apply { seen: plan.at, force }), deadline).await {
+                match self.log.change(&change, Some(Apply { seen: plan.at, force }), deadline).await
+                {
                     Ok(reply) if reply.done.is_some() => return Ok(()),
                     Err(error) if error.code != Code::Conflict => return Err(error.into()),
                     _ => {}

@@ -1,4 +1,5 @@
-//! Each story breaks a cluster in one way, and checks what the status says beyond the kind of its finding.
+//! Each story breaks a cluster in one way, and checks what the status says beyond the kind of its
+//! finding.
 
 pub use super::backups::*;
 
@@ -50,7 +51,11 @@ pub fn wipe_log(site: &mut Site, node: &str) {
 /// Sets the one-way delay between a node and the log nodes.
 fn set_latency(site: &Site, node: &str, ms: u64) {
     for log in LOG {
-        site.cluster.world.net().set_link(site.address(node), site.address(log), Link::of(Duration::from_millis(ms)));
+        site.cluster.world.net().set_link(
+            site.address(node),
+            site.address(log),
+            Link::of(Duration::from_millis(ms)),
+        );
     }
 }
 
@@ -67,9 +72,13 @@ pub async fn a_datacenter_is_down(setup: Setup) -> Result<Site> {
     let mut site = setup.healthy_with(|_| {}).await?;
     site.cluster.lose_datacenter(&name("ie"), Loss::Unsynced).await;
     let health = site.diagnosed().await?;
-    let [finding] = &health.findings[..] else { anyhow::bail!("more than one finding:\n{}", text(&health)) };
+    let [finding] = &health.findings[..] else {
+        anyhow::bail!("more than one finding:\n{}", text(&health))
+    };
     ensure!(finding.severity == Severity::Degraded && finding.is_outage());
-    ensure!(finding.cause.to_string().starts_with("datacenter `ie` is down: reads and writes go on"));
+    ensure!(
+        finding.cause.to_string().starts_with("datacenter `ie` is down: reads and writes go on")
+    );
     ensure!(needed(&health) == ["or", "va"]);
     site.write(1).await?;
     Ok(site)
@@ -85,11 +94,15 @@ pub async fn two_datacenters_have_voters(setup: Setup) -> Result<Site> {
 
 pub async fn learners_were_never_promoted(setup: Setup) -> Result<Site> {
     let mut site = setup.healthy().await?;
-    let members = ["log-or", "log-ie"].map(|node| MemberName { node: name(node), raft_id: None }).into();
+    let members =
+        ["log-or", "log-ie"].map(|node| MemberName { node: name(node), raft_id: None }).into();
     site.change(Change::Remove { members }, true).await?;
     for datacenter in ["or", "ie"] {
-        site.change(Change::Add { node: name(&format!("log-{datacenter}")), datacenter: name(datacenter) }, false)
-            .await?;
+        site.change(
+            Change::Add { node: name(&format!("log-{datacenter}")), datacenter: name(datacenter) },
+            false,
+        )
+        .await?;
     }
     let health = site.diagnosed().await?;
     ensure!(health.sound_voters == 1 && needed(&health) == ["va"]);
@@ -197,7 +210,11 @@ pub async fn a_voter_does_not_advance(setup: Setup) -> Result<Site> {
     site.cut("log-ie", &LOG[..2]);
     site.write(1).await?;
     let health = site.health().await?;
-    ensure!(health.sound_voters == 2 && needed(&health) == ["or", "va"], "one entry is enough:\n{}", text(&health));
+    ensure!(
+        health.sound_voters == 2 && needed(&health) == ["or", "va"],
+        "one entry is enough:\n{}",
+        text(&health)
+    );
     site.diagnosed().await?;
     Ok(site)
 }
@@ -248,7 +265,9 @@ pub async fn a_node_is_not_in_dns(setup: Setup) -> Result<Site> {
     let mut site = setup.start(without("view-or-1b")).await?;
     let like = site.cluster.topology.node(&name("view-or-1a")).context("a view")?.clone();
     let address = SocketAddr::from(([10, 2, 3, 1], like.address.port()));
-    site.edit_topology(|topology| topology.nodes.push(Node { name: name("view-or-1b"), address, ..like }));
+    site.edit_topology(|topology| {
+        topology.nodes.push(Node { name: name("view-or-1b"), address, ..like })
+    });
     site.start(&["view-or-1b"]).await?;
     let found = text(&site.diagnosed().await?);
     ensure!(!found.contains("start view-or-1b"), "it runs:\n{found}");
@@ -313,7 +332,8 @@ async fn break_view_disk(setup: Setup, damage: fn(&SimDisk)) -> Result<Site> {
     let site = setup.healthy().await?;
     site.cluster.segment_disks(&name("view-or-1a")).iter().for_each(damage);
     for round in 0..20 {
-        let facts: String = (0..200).map(|i| format!("<urn:s:{round}:{i}> <urn:p> {i} . ")).collect();
+        let facts: String =
+            (0..200).map(|i| format!("<urn:s:{round}:{i}> <urn:p> {i} . ")).collect();
         site.client.update(&format!("INSERT DATA {{ {facts} }}")).await?;
         if !site.client.health().await?.problems.is_empty() {
             break;
@@ -360,8 +380,11 @@ pub async fn a_view_returns_with_lost_entries(setup: Setup) -> Result<Site> {
     site.start(&[view]).await?;
     site.diagnosed().await?;
     set_latency(&site, view, 1);
-    // The view was down for long, so the api node tries to connect only every 5 s. Until then it reports the view as unreachable.
-    let unreachable = async || Ok(site.client.status().await?.views.iter().filter(|view| view.status.is_err()).count());
+    // The view was down for long, so the api node tries to connect only every 5 s. Until then it
+    // reports the view as unreachable.
+    let unreachable = async || {
+        Ok(site.client.status().await?.views.iter().filter(|view| view.status.is_err()).count())
+    };
     eventually("the api node has reconnected")
         .within(Duration::from_secs(10))
         .sees(unreachable, |count| *count == 0)
@@ -374,13 +397,23 @@ pub async fn a_view_is_ejected(setup: Setup) -> Result<Site> {
     site.cut("view-va-1a", &["api-va"]);
     let has_ejected = async || {
         for _ in 0..50 {
-            let queries = (0..4).map(|_| site.client.query_all("SELECT * { <urn:a> ?p ?o }", Position::Recent));
+            let queries = (0..4)
+                .map(|_| site.client.query_all("SELECT * { <urn:a> ?p ?o }", Position::Recent));
             futures::future::try_join_all(queries).await?;
         }
         let metrics = site.client.metrics().await?;
-        Ok(metrics.nodes.iter().flat_map(|node| &node.status).flat_map(|node| &node.api).any(|api| !api.out.is_empty()))
+        Ok(metrics
+            .nodes
+            .iter()
+            .flat_map(|node| &node.status)
+            .flat_map(|node| &node.api)
+            .any(|api| !api.out.is_empty()))
     };
-    eventually("the view is ejected").within(Duration::from_secs(5)).every_ms(0).sees(has_ejected, |has| *has).await?;
+    eventually("the view is ejected")
+        .within(Duration::from_secs(5))
+        .every_ms(0)
+        .sees(has_ejected, |has| *has)
+        .await?;
     site.cluster.world.net().heal();
     Ok(site)
 }
@@ -417,7 +450,11 @@ pub async fn a_view_holds_too_little(setup: Setup) -> Result<Site> {
     let view = name("view-or-1a");
     let half = |topology: &mut Topology| {
         smallest(topology);
-        topology.nodes.iter_mut().filter(|node| node.name == view).for_each(|node| node.serves = partition(1, 2));
+        topology
+            .nodes
+            .iter_mut()
+            .filter(|node| node.name == view)
+            .for_each(|node| node.serves = partition(1, 2));
     };
     let mut site = setup.start(half).await?;
     site.set_partition(&view, partition(1, 1));
@@ -434,9 +471,11 @@ pub async fn all_views_lose_their_disks(setup: Setup) -> Result<Site> {
         site.write(8).await?;
     }
     site.cluster.truncate_log(&site.client, 16, PATIENCE).await?;
-    let views = RemoteViews::start(&site.env, site.peers.clone(), site.directory.clone(), name("va"));
+    let views =
+        RemoteViews::start(&site.env, site.peers.clone(), site.directory.clone(), name("va"));
     let cluster = site.cluster.topology.cluster.clone();
-    let source = Source { cluster, me: Name::new("backup")?, log: site.log.clone(), views, idle: PATIENCE };
+    let source =
+        Source { cluster, me: Name::new("backup")?, log: site.log.clone(), views, idle: PATIENCE };
     back_up_database(&site.env, source, &site.files.path().join("backup"), |_| {}).await?;
     site.kill(&VIEWS).await;
     for view in VIEWS {
@@ -472,7 +511,8 @@ pub async fn a_certificate_expires(setup: Setup) -> Result<Site> {
 
 pub async fn a_query_is_quarantined(setup: Setup) -> Result<Site> {
     let site = setup.healthy().await?;
-    let crash = |id| Incident { id, node: name("view-va-1a"), at: site.env.unix_time(), is_hang: false };
+    let crash =
+        |id| Incident { id, node: name("view-va-1a"), at: site.env.unix_time(), is_hang: false };
     let suspect = Suspect {
         query: QueryText { fingerprint: 0xbad, beginning: "ASK {}".into() },
         incidents: vec![crash(1), crash(2)],
@@ -489,7 +529,9 @@ pub async fn the_voter_of_a_replaced_datacenter_stays(setup: Setup) -> Result<Si
     site.kill(&["log-ie"]).await;
     site.cluster.remove_datacenter(&old.datacenter);
     site.edit_topology(|topology| topology.datacenters.push(name("uk")));
-    site.cluster.join_node(Node { name: name("log-uk"), datacenter: name("uk"), ..old }, 0.0).await?;
+    site.cluster
+        .join_node(Node { name: name("log-uk"), datacenter: name("uk"), ..old }, 0.0)
+        .await?;
     site.cluster.reload_topology()?;
     site.change(Change::Add { node: name("log-uk"), datacenter: name("uk") }, false).await?;
     site.change(Change::Promote { nodes: vec![name("log-uk")] }, false).await?;
@@ -498,8 +540,11 @@ pub async fn the_voter_of_a_replaced_datacenter_stays(setup: Setup) -> Result<Si
 
 pub async fn the_backups_cannot_be_listed_in_time(setup: Setup) -> Result<Site> {
     let mut site = setup.healthy().await?;
-    let (net, api, log_nodes) =
-        (site.cluster.world.net().clone(), site.address("api-va"), LOG.map(|node| site.address(node)));
+    let (net, api, log_nodes) = (
+        site.cluster.world.net().clone(),
+        site.address("api-va"),
+        LOG.map(|node| site.address(node)),
+    );
     let set_links = |link| log_nodes.iter().for_each(|log_node| net.set_link(api, *log_node, link));
     set_links(Link::of(Duration::from_millis(400)));
     site.diagnosed().await?;

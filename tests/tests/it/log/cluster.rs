@@ -1,4 +1,5 @@
-//! The log role alone on simulated hosts, for tests that set its options and look into it. Disks survive restarts.
+//! The log role alone on simulated hosts, for tests that set its options and look into it. Disks
+//! survive restarts.
 
 use beam_certs::{Authority, Credentials, days};
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
@@ -51,7 +52,9 @@ impl Service for LogService {
     fn serve(&self, call: Incoming) -> BoxFuture<'static, Result<(), CallError>> {
         match &*self.role.lock().unwrap() {
             Some(role) => role.serve(call.into_current().unwrap()),
-            None => Box::pin(async { Err(CallError::later(Code::Unavailable, 100, "the node is starting")) }),
+            None => Box::pin(async {
+                Err(CallError::later(Code::Unavailable, 100, "the node is starting"))
+            }),
         }
     }
 }
@@ -105,13 +108,20 @@ impl Cluster {
     }
 
     /// Hosts with these names in these datacenters; none is started.
-    pub fn of(world: &SimWorld, hosts: &[(String, &str)], disk: SimDiskOptions, link: Link) -> Self {
+    pub fn of(
+        world: &SimWorld,
+        hosts: &[(String, &str)],
+        disk: SimDiskOptions,
+        link: Link,
+    ) -> Self {
         let env = world.env("story");
         let cluster = name("beam");
         let authority = Authority::create(&env, &cluster, days(3650)).unwrap();
-        let members = hosts.iter().map(|(host, dc)| LogNode { node: name(host), datacenter: name(dc) });
+        let members =
+            hosts.iter().map(|(host, dc)| LogNode { node: name(host), datacenter: name(dc) });
         let members: Vec<LogNode> = members.collect();
-        let options = LogOptions::new(cluster.clone(), name("unnamed"), name("unnamed"), members.clone());
+        let options =
+            LogOptions::new(cluster.clone(), name("unnamed"), name("unnamed"), members.clone());
         let (world, machines, hosts) = (world.clone(), BTreeMap::new(), Vec::new());
         let topology = TopologyBuilder::standard().build();
         let mut this = Self { world, env, machines, options, authority, topology, hosts, link };
@@ -126,17 +136,23 @@ impl Cluster {
 
     fn add_machine(&mut self, node: LogNode, disk: SimDiskOptions) {
         let (host, datacenter) = (node.node.to_string(), node.datacenter.clone());
-        let identity = Identity::node(name("beam"), datacenter, node.node.clone(), vec![NodeRole::Log]);
+        let identity =
+            Identity::node(name("beam"), datacenter, node.node.clone(), vec![NodeRole::Log]);
         let credentials = self.authority.issue(&self.env, &identity, days(30)).unwrap();
         let address = self.place(node.datacenter.as_str());
         let disk = SimDisk::new(&self.env.child(&format!("disk of {host}")), disk);
-        self.machines.insert(host, Machine { node, address, disk, credentials, role: Role::default() });
+        self.machines
+            .insert(host, Machine { node, address, disk, credentials, role: Role::default() });
     }
 
-    /// Adds a host without starting it. It is in DNS and in its own topology, but not in that of the others.
+    /// Adds a host without starting it. It is in DNS and in its own topology, but not in that of
+    /// the others.
     pub fn add(&mut self, host: &str, datacenter: &str) {
         let node = LogNode { node: name(host), datacenter: name(datacenter) };
-        self.add_machine(node, SimDiskOptions { sync: Duration::from_millis(1), ..SimDiskOptions::default() });
+        self.add_machine(
+            node,
+            SimDiskOptions { sync: Duration::from_millis(1), ..SimDiskOptions::default() },
+        );
         self.publish_dns(datacenter, &[]);
     }
 
@@ -155,9 +171,11 @@ impl Cluster {
         address
     }
 
-    /// Publishes the log nodes of a datacenter in DNS. Those in `lies` get the address of another node.
+    /// Publishes the log nodes of a datacenter in DNS. Those in `lies` get the address of another
+    /// node.
     pub fn publish_dns(&self, datacenter: &str, lies: &[(&str, &str)]) {
-        let of = self.machines.iter().filter(|(_, machine)| machine.node.datacenter == name(datacenter));
+        let of =
+            self.machines.iter().filter(|(_, machine)| machine.node.datacenter == name(datacenter));
         let targets = of.map(|(host, machine)| {
             let lie = lies.iter().find(|(of, _)| of == host);
             let address = lie.map_or(machine.address, |(_, at)| self.machines[*at].address);
@@ -169,7 +187,13 @@ impl Cluster {
     }
 
     fn directory(&self, env: &Env) -> Directory {
-        Directory::start(env, ZONE, DATACENTERS.map(name).to_vec(), &[NodeRole::Log], DirectoryOptions::default())
+        Directory::start(
+            env,
+            ZONE,
+            DATACENTERS.map(name).to_vec(),
+            &[NodeRole::Log],
+            DirectoryOptions::default(),
+        )
     }
 
     pub async fn start_all(&mut self) {
@@ -185,7 +209,8 @@ impl Cluster {
         assert!(machine.role.lock().unwrap().is_none(), "{host} runs already");
         let tls = machine.credentials.tls(&env).unwrap();
         let identity = tls.identity.clone();
-        let endpoint = Endpoint::open(&env, machine.address, tls, EndpointOptions::wan([7; 64])).unwrap();
+        let endpoint =
+            Endpoint::open(&env, machine.address, tls, EndpointOptions::wan([7; 64])).unwrap();
         let service = LogService { identity, boot: env.random_u64(), role: machine.role.clone() };
         let peers = Peers::start(env.clone(), endpoint, Arc::new(service));
         let node = machine.node.clone();
@@ -193,9 +218,15 @@ impl Cluster {
         if !members.contains(&node) {
             members.push(node.clone());
         }
-        let options = LogOptions { node: node.node, datacenter: node.datacenter, members, ..self.options.clone() };
+        let options = LogOptions {
+            node: node.node,
+            datacenter: node.datacenter,
+            members,
+            ..self.options.clone()
+        };
         let disk = Arc::new(machine.disk.clone());
-        let started = LogRole::start(&env, options, peers, directory, disk, Bytes::from_static(FIRST_ENTRY));
+        let started =
+            LogRole::start(&env, options, peers, directory, disk, Bytes::from_static(FIRST_ENTRY));
         *machine.role.lock().unwrap() = Some(started.await.unwrap());
     }
 
@@ -223,9 +254,12 @@ impl Cluster {
     /// Restarts the log nodes that have requested it, with a power failure in between.
     pub async fn restart_requested(&mut self) {
         let role = |machine: &Machine| machine.role.lock().unwrap().clone();
-        let running = self.machines.iter().filter_map(|(host, machine)| Some((host.clone(), role(machine)?)));
-        let requested: Vec<String> =
-            running.filter(|(_, role)| role.restart().now_or_never().is_some()).map(|(host, _)| host).collect();
+        let running =
+            self.machines.iter().filter_map(|(host, machine)| Some((host.clone(), role(machine)?)));
+        let requested: Vec<String> = running
+            .filter(|(_, role)| role.restart().now_or_never().is_some())
+            .map(|(host, _)| host)
+            .collect();
         for host in requested {
             self.kill(&host, Loss::Torn);
             self.start(&host).await;
@@ -260,7 +294,10 @@ impl Cluster {
                 *votes.entry(leader.to_string()).or_default() += 1;
             }
         }
-        votes.into_iter().find(|(_, count)| *count > self.machines.len() / 2).map(|(leader, _)| leader)
+        votes
+            .into_iter()
+            .find(|(_, count)| *count > self.machines.len() / 2)
+            .map(|(leader, _)| leader)
     }
 
     pub async fn wait_for_leader(&self) -> String {
@@ -275,15 +312,25 @@ impl Cluster {
         self.wait(|this| this.info(host).filter(|info| info.committed >= Some(index))).await;
     }
 
-    /// Waits until `look` returns a value. Fails after one virtual minute, with the state of all nodes.
+    /// Waits until `look` returns a value. Fails after one virtual minute, with the state of all
+    /// nodes.
     pub async fn wait<T: std::fmt::Debug>(&self, look: impl Fn(&Self) -> Option<T>) -> T {
         let wait = eventually("the condition holds").within(Duration::from_secs(60)).every_ms(5);
         let found = wait.sees(async || Ok(look(self)), Option::is_some).await;
-        found.ok().flatten().unwrap_or_else(|| panic!("seed {}: timed out: {}", self.world.seed(), self.describe()))
+        found
+            .ok()
+            .flatten()
+            .unwrap_or_else(|| panic!("seed {}: timed out: {}", self.world.seed(), self.describe()))
     }
 
     fn describe(&self) -> String {
-        format!("{:#?}", self.machines.keys().map(|host| (self.info(host), self.blocker(host))).collect::<Vec<_>>())
+        format!(
+            "{:#?}",
+            self.machines
+                .keys()
+                .map(|host| (self.info(host), self.blocker(host)))
+                .collect::<Vec<_>>()
+        )
     }
 
     pub fn deadline_in(&self, seconds: u64) -> tokio::time::Instant {
@@ -293,7 +340,11 @@ impl Cluster {
     /// Partitions a datacenter from all others, clients included.
     pub fn cut_off(&self, datacenter: &str) {
         let inside = |yes: bool| -> Vec<SocketAddr> {
-            self.hosts.iter().filter(|(dc, _)| (dc == datacenter) == yes).map(|(_, at)| *at).collect()
+            self.hosts
+                .iter()
+                .filter(|(dc, _)| (dc == datacenter) == yes)
+                .map(|(_, at)| *at)
+                .collect()
         };
         self.world.net().part(&inside(true), &inside(false));
     }
@@ -301,21 +352,24 @@ impl Cluster {
     /// Partitions one host from all others.
     pub fn cut_off_host(&self, host: &str) {
         let address = self.machines[host].address;
-        let others: Vec<SocketAddr> = self.hosts.iter().map(|(_, at)| *at).filter(|at| *at != address).collect();
+        let others: Vec<SocketAddr> =
+            self.hosts.iter().map(|(_, at)| *at).filter(|at| *at != address).collect();
         self.world.net().part(&[address], &others);
     }
 
     /// Partitions the client that was created last from all other datacenters.
     pub fn restrict_to_own_datacenter(&self) {
         let (home, address) = self.hosts.last().expect("a client");
-        let away: Vec<SocketAddr> = self.hosts.iter().filter(|(dc, _)| dc != home).map(|(_, at)| *at).collect();
+        let away: Vec<SocketAddr> =
+            self.hosts.iter().filter(|(dc, _)| dc != home).map(|(_, at)| *at).collect();
         self.world.net().part(&[*address], &away);
     }
 
     /// The log as seen by an api node of a datacenter.
     pub fn client(&mut self, datacenter: &str) -> RemoteLog {
         let host = format!("api-{datacenter}-{}", self.hosts.len());
-        let identity = Identity::node(name("beam"), name(datacenter), name(&host), vec![NodeRole::Api]);
+        let identity =
+            Identity::node(name("beam"), name(datacenter), name(&host), vec![NodeRole::Api]);
         self.caller(datacenter, &host, identity)
     }
 
@@ -339,8 +393,12 @@ impl Cluster {
     /// All data that the local log node knows to be committed.
     pub async fn read_prefix(&self, client: &RemoteLog) -> BTreeMap<LogIndex, Bytes> {
         let (mut reader, mut data) = (client.read(None, LogIndex(0), false), BTreeMap::new());
-        while let Some(entries) =
-            self.env.timeout_at(self.deadline_in(60), reader.next()).await.expect("it ends").unwrap()
+        while let Some(entries) = self
+            .env
+            .timeout_at(self.deadline_in(60), reader.next())
+            .await
+            .expect("it ends")
+            .unwrap()
         {
             add(&mut data, entries);
         }
@@ -353,7 +411,12 @@ impl Cluster {
     }
 
     /// All data below an index, read from this node only.
-    pub async fn read_at(&self, client: &RemoteLog, host: &str, below: LogIndex) -> BTreeMap<LogIndex, Bytes> {
+    pub async fn read_at(
+        &self,
+        client: &RemoteLog,
+        host: &str,
+        below: LogIndex,
+    ) -> BTreeMap<LogIndex, Bytes> {
         self.read_from(client, host, LogIndex(0), below).await
     }
 

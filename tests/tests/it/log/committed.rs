@@ -12,22 +12,31 @@ use bytes::Bytes;
 fn a_snapshot_past_the_tail_of_a_deposed_leader_commits_nothing_of_it() {
     for has_tail in [true, false] {
         SimWorld::run(160, |world| async move {
-            let mut cluster = Cluster::new(&world, SimDiskOptions { sync: ms(10), ..Default::default() }, wan());
+            let mut cluster =
+                Cluster::new(&world, SimDiskOptions { sync: ms(10), ..Default::default() }, wan());
             (cluster.options.preferred, cluster.options.hold_bytes) = (Some(name("va")), 0);
             // Only segments count for the limit beyond which a truncation waits for no member.
             cluster.options.store.journal_bytes = 0;
             cluster.start_all().await;
             cluster.wait_until_led_by("log-va").await;
             let (beside, writer) = (cluster.client("va").at(name("log-va")), cluster.client("or"));
-            let shared = beside.append(vec!["shared".into()], cluster.deadline_in(10)).await.unwrap()[0].index;
+            let shared =
+                beside.append(vec!["shared".into()], cluster.deadline_in(10)).await.unwrap()[0]
+                    .index;
             cluster.env.sleep(ms(500)).await;
 
             cluster.cut_off("va");
             if has_tail {
-                beside.append(vec!["never committed".into()], cluster.deadline_in(1)).await.unwrap_err();
+                beside
+                    .append(vec!["never committed".into()], cluster.deadline_in(1))
+                    .await
+                    .unwrap_err();
                 assert!(cluster.info("log-va").unwrap().last > Some(shared));
             }
-            let end = writer.append(vec![Bytes::from("later"); 10], cluster.deadline_in(10)).await.unwrap()[9];
+            let end = writer
+                .append(vec![Bytes::from("later"); 10], cluster.deadline_in(10))
+                .await
+                .unwrap()[9];
             writer.discard(end.epoch, end.index, cluster.deadline_in(10)).await.unwrap();
             cluster.env.sleep(ms(6000)).await;
 
@@ -35,7 +44,11 @@ fn a_snapshot_past_the_tail_of_a_deposed_leader_commits_nothing_of_it() {
             let reading = async {
                 loop {
                     match reader.next().await {
-                        Ok(frame) => assert_eq!(frame.unwrap().entries, [], "entries that were never committed"),
+                        Ok(frame) => assert_eq!(
+                            frame.unwrap().entries,
+                            [],
+                            "entries that were never committed"
+                        ),
                         Err(error) => return error,
                     }
                 }
@@ -57,7 +70,8 @@ fn a_snapshot_past_the_tail_of_a_deposed_leader_commits_nothing_of_it() {
     }
 }
 
-/// A log node proposes again what its old leader has left undecided, and the new leader may have that already.
+/// A log node proposes again what its old leader has left undecided, and the new leader may have
+/// that already.
 #[test]
 fn an_entry_that_a_log_node_has_proposed_twice_is_acknowledged_with_its_first_index() {
     SimWorld::run(161, |world| async move {
@@ -70,7 +84,8 @@ fn an_entry_that_a_log_node_has_proposed_twice_is_acknowledged_with_its_first_in
         for appender in &appenders {
             appender.append("warm".into(), cluster.deadline_in(10)).await.unwrap();
         }
-        // Only log-or gets the entries, and does not learn that they are committed: the leader has not flushed them.
+        // Only log-or gets the entries, and does not learn that they are committed: the leader has
+        // not flushed them.
         world.net().cut(cluster.machines["log-va"].address, cluster.machines["log-ie"].address);
         cluster.machines["log-va"].disk.hang_syncs(true);
         let (env, deadline) = (cluster.env.clone(), cluster.deadline_in(20));
@@ -88,7 +103,11 @@ fn an_entry_that_a_log_node_has_proposed_twice_is_acknowledged_with_its_first_in
         let log = cluster.read_all(&clients[0], end.next()).await;
         assert!(log.len() > 203, "no entry was proposed twice");
         for (index, body) in answers {
-            assert_eq!(log.iter().find(|(_, found)| **found == body).unwrap().0, &index, "{body:?}");
+            assert_eq!(
+                log.iter().find(|(_, found)| **found == body).unwrap().0,
+                &index,
+                "{body:?}"
+            );
         }
     });
 }

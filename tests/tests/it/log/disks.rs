@@ -35,7 +35,8 @@ fn free_disk(cluster: &Cluster, host: &str) {
 
 /// Why a node's log role is out of service.
 async fn outage(cluster: &Cluster, client: &RemoteLog, host: &str) -> String {
-    let warning = client.status(&name(host), cluster.deadline_in(5)).await.unwrap().warnings.remove(0);
+    let warning =
+        client.status(&name(host), cluster.deadline_in(5)).await.unwrap().warnings.remove(0);
     assert!(warning.starts_with("the log role is out of service"), "{warning}");
     warning
 }
@@ -54,7 +55,8 @@ fn a_leader_with_a_full_disk_transfers_leadership() {
         cluster.wait(|c| c.leader().filter(|now| *now != leader)).await;
         let mut last = LogIndex(0);
         for client in &clients {
-            last = client.append(bodies("after", 10), cluster.deadline_in(10)).await.unwrap()[9].index;
+            last =
+                client.append(bodies("after", 10), cluster.deadline_in(10)).await.unwrap()[9].index;
         }
         // It still accepts replicated entries.
         cluster.wait_until_committed(&leader, last).await;
@@ -75,7 +77,8 @@ fn a_majority_of_full_disks_refuses_appends_but_serves_reads() {
         cluster.env.sleep(ms(3000)).await;
         for dc in ["va", "or", "ie"] {
             let client = cluster.client(dc);
-            let refused = client.append(vec!["no".into()], cluster.deadline_in(4)).await.unwrap_err();
+            let refused =
+                client.append(vec!["no".into()], cluster.deadline_in(4)).await.unwrap_err();
             assert_eq!(refused.code, Code::Storage, "{refused:?}");
             assert!(matches!(refused.retry, Retry::Later { .. }), "{refused:?}");
             for host in ["log-va", "log-or", "log-ie"] {
@@ -129,13 +132,18 @@ fn an_oversized_log_is_truncated_despite_a_lagging_member() {
         cluster.start_all().await;
         let leader = cluster.wait_for_leader().await;
         let client = cluster.client(leader.strip_prefix("log-").unwrap());
-        let follower = ["log-va", "log-or", "log-ie"].into_iter().find(|host| *host != leader).unwrap();
+        let follower =
+            ["log-va", "log-or", "log-ie"].into_iter().find(|host| *host != leader).unwrap();
         fill_disk(&cluster, follower, RESERVE / 8);
         let large = |count| vec![Bytes::from(vec![7; 512 << 10]); count];
         let before = client.append(large(10), cluster.deadline_in(20)).await.unwrap()[9];
         let soon = cluster.env.now() + ms(1800);
         let held = client.discard(before.epoch, before.index, soon).await.unwrap_err();
-        assert!(held.code == Code::Ahead && held.message.contains(&format!("{follower} is catching up")), "{held}");
+        assert!(
+            held.code == Code::Ahead
+                && held.message.contains(&format!("{follower} is catching up")),
+            "{held}"
+        );
 
         let before = client.append(large(40), cluster.deadline_in(30)).await.unwrap()[39];
         client.discard(before.epoch, before.index, cluster.deadline_in(5)).await.unwrap();
@@ -145,10 +153,14 @@ fn an_oversized_log_is_truncated_despite_a_lagging_member() {
         // It is reachable, but lacks truncated entries: it continues at the new start of the log.
         free_disk(&cluster, follower);
         let after = client.append(bodies("after", 3), cluster.deadline_in(10)).await.unwrap()[2];
-        let caught_up = |c: &Cluster| c.info(follower).filter(|info| info.committed >= Some(after.index));
+        let caught_up =
+            |c: &Cluster| c.info(follower).filter(|info| info.committed >= Some(after.index));
         assert_eq!(cluster.wait(caught_up).await.first, before.index);
         let own = cluster.client(follower.strip_prefix("log-").unwrap());
-        assert_eq!(cluster.read_from(&own, follower, before.index, after.index.next()).await.len(), 4);
+        assert_eq!(
+            cluster.read_from(&own, follower, before.index, after.index.next()).await.len(),
+            4
+        );
     });
 }
 
@@ -158,14 +170,18 @@ fn a_follower_with_a_full_disk_catches_up_once_it_has_space() {
         let client = cluster.client("va");
         client.append(bodies("before", 10), cluster.deadline_in(10)).await.unwrap();
         let leader = cluster.wait_for_leader().await;
-        let follower = ["log-va", "log-or", "log-ie"].into_iter().find(|host| *host != leader).unwrap();
+        let follower =
+            ["log-va", "log-or", "log-ie"].into_iter().find(|host| *host != leader).unwrap();
         fill_disk(&cluster, follower, RESERVE / 8);
         cluster.env.sleep(ms(2000)).await;
         let used = cluster.machines[follower].disk.used();
         let mut last = LogIndex(0);
         for round in 0..5 {
-            last =
-                client.append(bodies(&format!("round {round}"), 100), cluster.deadline_in(10)).await.unwrap()[99].index;
+            last = client
+                .append(bodies(&format!("round {round}"), 100), cluster.deadline_in(10))
+                .await
+                .unwrap()[99]
+                .index;
         }
         cluster.env.sleep(ms(5000)).await;
         assert_eq!(cluster.machines[follower].disk.used(), used, "the full disk was written to");
@@ -179,13 +195,15 @@ fn a_follower_with_a_full_disk_catches_up_once_it_has_space() {
     });
 }
 
-/// A full disk takes no entries, so the node can't receive the truncation that would make room. Meanwhile it still votes.
+/// A full disk takes no entries, so the node can't receive the truncation that would make room.
+/// Meanwhile it still votes.
 #[test]
 fn a_truncation_makes_room_on_a_full_disk() {
     const RESERVE: u64 = 256 << 10;
     SimWorld::run(67, |world| async move {
         let mut cluster = Cluster::new(&world, disk(), wan());
-        (cluster.options.store.reserve_bytes, cluster.options.store.segment_bytes) = (RESERVE, 64 << 10);
+        (cluster.options.store.reserve_bytes, cluster.options.store.segment_bytes) =
+            (RESERVE, 64 << 10);
         cluster.start_all().await;
         let leader = cluster.wait_for_leader().await;
         let mut others = ["log-va", "log-or", "log-ie"].into_iter().filter(|host| *host != leader);
@@ -207,7 +225,8 @@ fn a_truncation_makes_room_on_a_full_disk() {
     });
 }
 
-/// A snapshot must arrive over any distance, and a crash at any moment of its installation must not matter.
+/// A snapshot must arrive over any distance, and a crash at any moment of its installation must not
+/// matter.
 #[test]
 fn a_member_far_away_returns_after_a_truncation() {
     for killed_after in (0..1000).step_by(100) {
@@ -218,13 +237,18 @@ fn a_member_far_away_returns_after_a_truncation() {
             let client = cluster.client("va");
             client.append(bodies("before", 10), cluster.deadline_in(10)).await.unwrap();
             cluster.kill("log-ie", Loss::Unsynced);
-            let last = client.append(bodies("after", 500), cluster.deadline_in(10)).await.unwrap()[499];
+            let last =
+                client.append(bodies("after", 500), cluster.deadline_in(10)).await.unwrap()[499];
             // Truncation waits for a silent member for a minute.
             cluster.env.sleep(ms(61_000)).await;
             client.discard(last.epoch, last.index, cluster.deadline_in(10)).await.unwrap();
             let far = Link::of(ms(160));
             for other in ["log-va", "log-or"] {
-                cluster.world.net().set_link(cluster.machines[other].address, cluster.machines["log-ie"].address, far);
+                cluster.world.net().set_link(
+                    cluster.machines[other].address,
+                    cluster.machines["log-ie"].address,
+                    far,
+                );
             }
             cluster.start("log-ie").await;
             if killed_after > 0 {
@@ -242,17 +266,26 @@ fn a_member_far_away_returns_after_a_truncation() {
 fn readers_avoid_a_log_node_with_a_full_disk_until_it_has_caught_up() {
     story(66, async |mut cluster| {
         let leader = cluster.wait_for_leader().await;
-        let follower = ["log-va", "log-or", "log-ie"].into_iter().find(|host| *host != leader).unwrap();
+        let follower =
+            ["log-va", "log-or", "log-ie"].into_iter().find(|host| *host != leader).unwrap();
         let writing = cluster.client(leader.strip_prefix("log-").unwrap());
-        let mut reader = cluster.client(follower.strip_prefix("log-").unwrap()).read(None, LogIndex(0), true);
+        let mut reader =
+            cluster.client(follower.strip_prefix("log-").unwrap()).read(None, LogIndex(0), true);
         // The longest time from append to reader within this many seconds.
         let mut longest = async |cluster: &Cluster, seconds: u64| {
             let (until, mut longest) = (cluster.deadline_in(seconds), ms(0));
             while cluster.env.now() < until {
                 let began = cluster.env.now();
-                let index = writing.append(bodies("news", 1), cluster.deadline_in(10)).await.unwrap()[0].index;
+                let index =
+                    writing.append(bodies("news", 1), cluster.deadline_in(10)).await.unwrap()[0]
+                        .index;
                 while reader.position() <= index {
-                    cluster.env.timeout(ms(60_000), reader.next()).await.expect("the entry").unwrap();
+                    cluster
+                        .env
+                        .timeout(ms(60_000), reader.next())
+                        .await
+                        .expect("the entry")
+                        .unwrap();
                 }
                 longest = longest.max(cluster.env.now() - began);
                 cluster.env.sleep(ms(200)).await;
@@ -263,7 +296,9 @@ fn readers_avoid_a_log_node_with_a_full_disk_until_it_has_caught_up() {
         fill_disk(&cluster, follower, RESERVE / 8);
         // Fills its memory, too.
         loop {
-            let last = writing.append(bodies("more", 100), cluster.deadline_in(10)).await.unwrap()[99].index;
+            let last = writing.append(bodies("more", 100), cluster.deadline_in(10)).await.unwrap()
+                [99]
+            .index;
             cluster.env.sleep(ms(1000)).await;
             if cluster.info(follower).unwrap().committed < Some(last) {
                 break;
@@ -275,10 +310,13 @@ fn readers_avoid_a_log_node_with_a_full_disk_until_it_has_caught_up() {
         cluster.restrict_to_own_datacenter();
         let back = longest(&cluster, 10).await;
         println!(
-            "delivery took {before:?}, then {first:?}; {away:?} from other datacenters; {returning:?} and {back:?} from the local node"
+            "delivery took {before:?}, then {first:?}; {away:?} from other datacenters; \
+             {returning:?} and {back:?} from the local node"
         );
         assert!(first > ms(1000), "the node with the full disk still delivered entries: {first:?}");
-        assert!(first < ms(5000) && [away, returning, back].iter().all(|took| *took < before + ms(100)));
+        assert!(
+            first < ms(5000) && [away, returning, back].iter().all(|took| *took < before + ms(100))
+        );
     });
 }
 
@@ -331,7 +369,8 @@ fn rot(disk: &SimDisk) -> &'static str {
     file
 }
 
-/// Nothing else reads the damaged entry until this node leads, which is when another one has failed.
+/// Nothing else reads the damaged entry until this node leads, which is when another one has
+/// failed.
 #[test]
 fn a_scan_warns_of_damage_and_leaves_the_node_in_service() {
     SimWorld::run(66, |world| async move {
@@ -339,7 +378,8 @@ fn a_scan_warns_of_damage_and_leaves_the_node_in_service() {
         cluster.options.store.scan_every = ms(5000);
         cluster.start_all().await;
         let (client, node) = (cluster.client("or"), name("log-ie"));
-        let last = client.append((0..40).map(large).collect(), cluster.deadline_in(60)).await.unwrap()[39];
+        let last =
+            client.append((0..40).map(large).collect(), cluster.deadline_in(60)).await.unwrap()[39];
         let warnings_after_a_scan = async |cluster: &Cluster| {
             cluster.env.sleep(ms(12_000)).await;
             client.status(&node, cluster.deadline_in(5)).await.unwrap().warnings
@@ -354,19 +394,24 @@ fn a_scan_warns_of_damage_and_leaves_the_node_in_service() {
         cluster.wait_until_committed("log-ie", after.index).await;
 
         client.discard(last.epoch, last.index, cluster.deadline_in(10)).await.unwrap();
-        assert_eq!(warnings_after_a_scan(&cluster).await, [""; 0], "the damaged entry is truncated");
+        assert_eq!(
+            warnings_after_a_scan(&cluster).await,
+            [""; 0],
+            "the damaged entry is truncated"
+        );
     });
 }
 
-/// A reader finds a corrupt segment, and the node stops. After one command on its host it becomes a voter again, with the same entries and
-/// a new Raft id, because its votes were lost with its data.
+/// A reader finds a corrupt segment, and the node stops. After one command on its host it becomes a
+/// voter again, with the same entries and a new Raft id, because its votes were lost with its data.
 #[test]
 fn a_node_with_a_corrupt_log_goes_out_of_service_and_is_rebuilt_from_its_peers() {
     SimWorld::run(65, |world| async move {
         let mut cluster = cluster_with_small_segments(&world);
         cluster.start_all().await;
         let client = cluster.client("or");
-        let versions = client.append((0..40).map(large).collect(), cluster.deadline_in(60)).await.unwrap();
+        let versions =
+            client.append((0..40).map(large).collect(), cluster.deadline_in(60)).await.unwrap();
         let last = versions[39].index;
         cluster.wait_until_committed("log-ie", last).await;
         let before = cluster.info("log-ie").unwrap().raft_id;
@@ -390,7 +435,8 @@ fn a_node_with_a_corrupt_log_goes_out_of_service_and_is_rebuilt_from_its_peers()
             .wait(|c| {
                 let (own, led) = (c.info("log-ie")?, c.info(&leader)?);
                 let votes = led.members.iter().any(|m| m.raft_id == own.raft_id && m.voter);
-                (votes && own.committed >= Some(last) && !c.machines["log-ie"].has_rejoin_marker()).then_some(led)
+                (votes && own.committed >= Some(last) && !c.machines["log-ie"].has_rejoin_marker())
+                    .then_some(led)
             })
             .await;
         assert!(info.members.iter().all(|m| m.raft_id != before), "{info:?}");

@@ -11,7 +11,8 @@ use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::message::log::Change;
 use std::time::Duration;
 
-/// The leader, in va, is lost. Returns the longest time without an acknowledgement, as clients of the others see it.
+/// The leader, in va, is lost. Returns the longest time without an acknowledgement, as clients of
+/// the others see it.
 fn longest_gaps(seed: u64, lose: impl Fn(&mut Cluster)) -> [Duration; 2] {
     SimWorld::run(seed, |world| async move {
         let mut cluster = Cluster::new(&world, disk(), wan());
@@ -35,7 +36,9 @@ fn median(mut gaps: Vec<Duration>) -> Duration {
 
 #[test]
 fn writes_resume_within_half_a_second() {
-    let killed: Vec<_> = seeds(500..520).map(|seed| longest_gaps(seed, |c| c.kill("log-va", Loss::Unsynced))).collect();
+    let killed: Vec<_> = seeds(500..520)
+        .map(|seed| longest_gaps(seed, |c| c.kill("log-va", Loss::Unsynced)))
+        .collect();
     let cut: Vec<_> = seeds(520..540).map(|seed| longest_gaps(seed, |c| c.cut_off("va"))).collect();
     for (what, gaps) in [("killed", killed), ("cut off", cut)] {
         let medians = [0, 1].map(|client| median(gaps.iter().map(|gap| gap[client]).collect()));
@@ -61,11 +64,17 @@ fn the_sixth_fail_over_is_as_quick_as_the_first() {
             let lost = cluster.env.now();
             cluster.cut_off("va");
             cluster.env.sleep(ms(4_000)).await;
-            gaps.push(clients.each_ref().map(|(seen, _)| seen.lock().unwrap().gap(lost - ms(100), cluster.env.now())));
+            gaps.push(
+                clients
+                    .each_ref()
+                    .map(|(seen, _)| seen.lock().unwrap().gap(lost - ms(100), cluster.env.now())),
+            );
             world.net().heal();
             // By itself, leadership would return later each time.
             cluster.env.sleep(ms(3_000)).await;
-            apply(&cluster, &operator, &Change::Lead { node: name("log-va") }, false).await.unwrap();
+            apply(&cluster, &operator, &Change::Lead { node: name("log-va") }, false)
+                .await
+                .unwrap();
         }
         println!("{gaps:?}");
         assert!(gaps.iter().flatten().all(|gap| *gap < ms(500)), "{gaps:?}");
@@ -94,7 +103,8 @@ fn a_leader_of_slow_voters_keeps_leading() {
     });
 }
 
-/// On a busy machine, the leader gets no processor for a moment, again and again. It is replaced once at most.
+/// On a busy machine, the leader gets no processor for a moment, again and again. It is replaced
+/// once at most.
 #[test]
 fn a_busy_leader_keeps_leading() {
     for seed in seeds(560..563) {
@@ -104,14 +114,20 @@ fn a_busy_leader_keeps_leading() {
             cluster.start_all().await;
             cluster.wait_for_leader().await;
             cluster.env.sleep(ms(3_000)).await;
-            let term = |c: &Cluster| c.machines.keys().map(|host| c.info(host).unwrap().term).max().unwrap();
+            let term = |c: &Cluster| {
+                c.machines.keys().map(|host| c.info(host).unwrap().term).max().unwrap()
+            };
             let before = term(&cluster);
             for _ in 0..8 {
                 let leader = cluster.wait_for_leader().await;
                 world.net().stall(cluster.machines[&leader].address, ms(170));
                 cluster.env.sleep(ms(1_000)).await;
             }
-            assert!(term(&cluster) <= before + 1, "seed {seed}: {} elections", term(&cluster) - before);
+            assert!(
+                term(&cluster) <= before + 1,
+                "seed {seed}: {} elections",
+                term(&cluster) - before
+            );
         });
     }
 }
@@ -121,7 +137,8 @@ fn a_busy_leader_keeps_leading() {
 fn packet_loss_causes_no_election() {
     for seed in seeds(540..541) {
         SimWorld::run(seed, |world| async move {
-            let mut cluster = Cluster::new(&world, disk(), Link { loss: 0.03, jitter: ms(10), ..wan() });
+            let mut cluster =
+                Cluster::new(&world, disk(), Link { loss: 0.03, jitter: ms(10), ..wan() });
             cluster.options.preferred = Some(name("va"));
             cluster.start_all().await;
             cluster.wait_until_led_by("log-va").await;

@@ -9,7 +9,10 @@ use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::{Code, LogIndex, Name};
 
 /// How long the next append takes.
-async fn append_latency(cluster: &Cluster, client: &beam_remote::log::RemoteLog) -> std::time::Duration {
+async fn append_latency(
+    cluster: &Cluster,
+    client: &beam_remote::log::RemoteLog,
+) -> std::time::Duration {
     let began = cluster.env.now();
     client.append(vec!["after".into()], cluster.deadline_in(30)).await.unwrap();
     cluster.env.now() - began
@@ -25,7 +28,11 @@ fn writes_resume_within_two_seconds_of_the_leaders_death() {
             }
             let leader = cluster.wait_for_leader().await;
             cluster.kill(&leader, Loss::Unsynced);
-            let alive = clients.iter().zip(["log-va", "log-or", "log-ie"]).find(|(_, host)| *host != leader).unwrap();
+            let alive = clients
+                .iter()
+                .zip(["log-va", "log-or", "log-ie"])
+                .find(|(_, host)| *host != leader)
+                .unwrap();
             let gap = append_latency(&cluster, alive.0).await;
             println!("seed {seed}: the append after the death of {leader} took {gap:?}");
             assert!(gap < ms(2000), "seed {seed}: {gap:?}");
@@ -33,39 +40,57 @@ fn writes_resume_within_two_seconds_of_the_leaders_death() {
     }
 }
 
-/// A new leader must find the last common entry with each follower. Votes carry it, so that this takes no round trip, whatever the length
-/// of the log.
+/// A new leader must find the last common entry with each follower. Votes carry it, so that this
+/// takes no round trip, whatever the length of the log.
 #[test]
 fn a_long_log_does_not_delay_failover() {
-    for (seed, entries) in [(60, 1), (61, 40), (62, 2000), (63, 20_000), (64, 20_000), (65, 20_000), (66, 50_000)] {
+    for (seed, entries) in
+        [(60, 1), (61, 40), (62, 2000), (63, 20_000), (64, 20_000), (65, 20_000), (66, 50_000)]
+    {
         story(seed, async |mut cluster| {
             let clients = ["va", "or", "ie"].map(|dc| cluster.client(dc));
-            let versions = clients[0].append(vec!["x".into(); entries], cluster.deadline_in(120)).await.unwrap();
+            let versions = clients[0]
+                .append(vec!["x".into(); entries], cluster.deadline_in(120))
+                .await
+                .unwrap();
             let last = versions.last().unwrap().index;
-            let has_all = |c: &Cluster, host: &String| c.info(host).unwrap().committed >= Some(last);
+            let has_all =
+                |c: &Cluster, host: &String| c.info(host).unwrap().committed >= Some(last);
             cluster.wait(|c| c.machines.keys().all(|host| has_all(c, host)).then_some(())).await;
             let leader = cluster.wait_for_leader().await;
             cluster.kill(&leader, Loss::Unsynced);
-            let alive = clients.iter().zip(["log-va", "log-or", "log-ie"]).find(|(_, host)| *host != leader).unwrap();
+            let alive = clients
+                .iter()
+                .zip(["log-va", "log-or", "log-ie"])
+                .find(|(_, host)| *host != leader)
+                .unwrap();
             let gap = append_latency(&cluster, alive.0).await;
-            println!("seed {seed}: {entries} entries, the append after the death of {leader} took {gap:?}");
+            println!(
+                "seed {seed}: {entries} entries, the append after the death of {leader} took \
+                 {gap:?}"
+            );
             assert!(gap < ms(1400), "seed {seed}: {gap:?}");
         });
     }
 }
 
-/// A former leader has uncommitted entries that no other node has. Its vote is needed for the quorum, and it replaces them.
+/// A former leader has uncommitted entries that no other node has. Its vote is needed for the
+/// quorum, and it replaces them.
 #[test]
 fn a_voter_drops_its_uncommitted_tail() {
     for seed in seeds(70..74) {
         story(seed, async |mut cluster| {
             let clients = ["va", "or", "ie"].map(|dc| cluster.client(dc));
-            let bodies = |text: &str, count| (0..count).map(|n| format!("{text} {n}").into()).collect::<Vec<_>>();
+            let bodies = |text: &str, count| {
+                (0..count).map(|n| format!("{text} {n}").into()).collect::<Vec<_>>()
+            };
             clients[0].append(bodies("before", 300), cluster.deadline_in(20)).await.unwrap();
             let first = cluster.wait_for_leader().await;
             let lost = first.strip_prefix("log-").unwrap().to_owned();
             cluster.cut_off(&lost);
-            let of = |dc: &str| clients.iter().zip(["va", "or", "ie"]).find(|(_, there)| *there == dc).unwrap().0;
+            let of = |dc: &str| {
+                clients.iter().zip(["va", "or", "ie"]).find(|(_, there)| *there == dc).unwrap().0
+            };
             let (inside, outside) = (of(&lost), of(if lost == "va" { "or" } else { "va" }));
             let refused = inside.append(bodies("inside", 100), cluster.deadline_in(4));
             let written = outside.append(bodies("outside", 30), cluster.deadline_in(20));
@@ -75,9 +100,19 @@ fn a_voter_drops_its_uncommitted_tail() {
             let second = cluster.wait_for_leader().await;
             cluster.kill(&second, Loss::Unsynced);
             cluster.world.net().heal();
-            let third = clients.iter().zip(["va", "or", "ie"]).find(|(_, dc)| format!("log-{dc}") != second).unwrap().0;
-            let after = third.append(vec!["after".into()], cluster.deadline_in(20)).await.unwrap()[0];
-            assert_ne!(cluster.wait_for_leader().await, first, "the former leader lacks acknowledged entries");
+            let third = clients
+                .iter()
+                .zip(["va", "or", "ie"])
+                .find(|(_, dc)| format!("log-{dc}") != second)
+                .unwrap()
+                .0;
+            let after =
+                third.append(vec!["after".into()], cluster.deadline_in(20)).await.unwrap()[0];
+            assert_ne!(
+                cluster.wait_for_leader().await,
+                first,
+                "the former leader lacks acknowledged entries"
+            );
             let all = cluster.read_all(inside, after.index.next()).await;
             for (n, version) in written.unwrap().iter().enumerate() {
                 assert_eq!(all[&version.index], format!("outside {n}"));
@@ -94,7 +129,8 @@ fn a_returning_datacenter_catches_up() {
         let leader = cluster.wait_for_leader().await;
         let lost = leader.strip_prefix("log-").unwrap().to_owned();
         cluster.cut_off(&lost);
-        let (inside, outside) = if lost == "va" { (&clients[0], &clients[1]) } else { (&clients[1], &clients[0]) };
+        let (inside, outside) =
+            if lost == "va" { (&clients[0], &clients[1]) } else { (&clients[1], &clients[0]) };
         let inside = if lost == "ie" { &clients[2] } else { inside };
         // Appends succeed outside of the lost datacenter. Inside they fail within their deadline.
         let outside_append = outside.append(vec!["outside".into()], cluster.deadline_in(10));
@@ -106,7 +142,9 @@ fn a_returning_datacenter_catches_up() {
         assert!([Code::NoQuorum, Code::Unavailable].contains(&tail.code), "{tail:?}");
         // Committed entries can be read inside, too.
         let tail = inside.tail(false, cluster.deadline_in(2)).await.unwrap();
-        assert!(cluster.read_all(inside, tail.index.next()).await.values().any(|body| body == "before"));
+        assert!(
+            cluster.read_all(inside, tail.index.next()).await.values().any(|body| body == "before")
+        );
         cluster.world.net().heal();
         let written = written.unwrap()[0];
         let all = cluster.read_all(inside, written.index.next()).await;
@@ -115,16 +153,18 @@ fn a_returning_datacenter_catches_up() {
     });
 }
 
-/// Raft stops before its node, which then hears of no further leader. All nodes of this test share one thread, so a busy loop there would
-/// block the test.
+/// Raft stops before its node, which then hears of no further leader. All nodes of this test share
+/// one thread, so a busy loop there would block the test.
 #[test]
 fn a_follower_can_stop_while_it_forwards_appends() {
     story(26, async |mut cluster| {
         let leader = cluster.wait_for_leader().await;
-        let follower = ["log-va", "log-or", "log-ie"].into_iter().find(|host| *host != leader).unwrap();
+        let follower =
+            ["log-va", "log-or", "log-ie"].into_iter().find(|host| *host != leader).unwrap();
         let client = cluster.client(follower.strip_prefix("log-").unwrap());
         client.append(vec!["before".into()], cluster.deadline_in(10)).await.unwrap();
-        let (env, appender, deadline) = (cluster.env.clone(), client.appender(), cluster.deadline_in(60));
+        let (env, appender, deadline) =
+            (cluster.env.clone(), client.appender(), cluster.deadline_in(60));
         let appends = (0..300u64).map(|n| {
             let (env, appender) = (&env, &appender);
             async move {
@@ -136,7 +176,8 @@ fn a_follower_can_stop_while_it_forwards_appends() {
             env.sleep(ms(150)).await;
             cluster.stop(follower).await;
         };
-        let (indexes, ()) = futures::future::join(futures::future::join_all(appends), stopping).await;
+        let (indexes, ()) =
+            futures::future::join(futures::future::join_all(appends), stopping).await;
         let last = *indexes.iter().max().unwrap();
         let all = cluster.read_all(&client, last.next()).await;
         for (n, index) in indexes.iter().enumerate() {
@@ -149,15 +190,17 @@ fn a_follower_can_stop_while_it_forwards_appends() {
 fn wrong_dns_records_create_no_quorum() {
     story(22, async |mut cluster| {
         let client = cluster.client("va");
-        let before = client.append(vec!["before".into()], cluster.deadline_in(10)).await.unwrap()[0];
-        // `log-or` and `log-ie` are down, and DNS gives both the address of `log-va`; later, `log-or` that of `log-ie`, which is running
-        // again.
+        let before =
+            client.append(vec!["before".into()], cluster.deadline_in(10)).await.unwrap()[0];
+        // `log-or` and `log-ie` are down, and DNS gives both the address of `log-va`; later,
+        // `log-or` that of `log-ie`, which is running again.
         cluster.kill("log-or", Loss::Nothing);
         cluster.kill("log-ie", Loss::Nothing);
         cluster.publish_dns("or", &[("log-or", "log-va")]);
         cluster.publish_dns("ie", &[("log-ie", "log-va")]);
         cluster.env.sleep(ms(10_000)).await;
-        let refused = client.append(vec!["alone".into()], cluster.deadline_in(20)).await.unwrap_err();
+        let refused =
+            client.append(vec!["alone".into()], cluster.deadline_in(20)).await.unwrap_err();
         assert!([Code::NoQuorum, Code::Unavailable].contains(&refused.code), "{refused:?}");
         assert!(client.tail(true, cluster.deadline_in(6)).await.is_err());
         assert_eq!(client.tail(false, cluster.deadline_in(6)).await.unwrap().index, before.index);
@@ -184,7 +227,8 @@ fn a_node_with_an_empty_disk_does_not_vote() {
         let old_id = cluster.info("log-or").unwrap().raft_id;
         cluster.kill("log-or", Loss::Nothing);
         cluster.wipe("log-or");
-        // Two of three nodes are a quorum. Without one of them, the empty node does not complete it.
+        // Two of three nodes are a quorum. Without one of them, the empty node does not complete
+        // it.
         client.append(vec!["two".into()], cluster.deadline_in(20)).await.unwrap();
         cluster.kill("log-ie", Loss::Unsynced);
         cluster.start("log-or").await;
@@ -206,11 +250,13 @@ fn appends_wait_until_all_initial_log_nodes_have_started() {
         cluster.start("log-va").await;
         cluster.start("log-ie").await;
         let client = cluster.client("va");
-        let refused = client.append(vec!["early".into()], cluster.deadline_in(20)).await.unwrap_err();
+        let refused =
+            client.append(vec!["early".into()], cluster.deadline_in(20)).await.unwrap_err();
         assert_eq!(refused.code, Code::Unavailable);
         assert!(refused.message.contains("log-or"), "{refused}");
         cluster.start("log-or").await;
-        let version = client.append(vec!["first".into()], cluster.deadline_in(20)).await.unwrap()[0];
+        let version =
+            client.append(vec!["first".into()], cluster.deadline_in(20)).await.unwrap()[0];
         let all = cluster.read_all(&client, version.index.next()).await;
         assert_eq!(all.values().collect::<Vec<_>>(), [super::FIRST_ENTRY, b"first"]);
     });
@@ -229,7 +275,9 @@ fn packet_loss_and_reordering_lose_no_entry() {
                 let appends = clients.iter().enumerate().map(|(n, client)| {
                     let body = bytes::Bytes::from(format!("{round}.{n}"));
                     let deadline = cluster.deadline_in(60);
-                    async move { (client.append(vec![body.clone()], deadline).await.unwrap()[0].index, body) }
+                    async move {
+                        (client.append(vec![body.clone()], deadline).await.unwrap()[0].index, body)
+                    }
                 });
                 expected.extend(futures::future::join_all(appends).await);
             }
@@ -262,8 +310,8 @@ fn leadership_moves_to_the_preferred_datacenter_again_after_its_loss() {
     });
 }
 
-/// The leader reaches only one node, which all others reach, too. Unless the leader steps down, that node keeps hearing it, and no other
-/// leader can be elected.
+/// The leader reaches only one node, which all others reach, too. Unless the leader steps down,
+/// that node keeps hearing it, and no other leader can be elected.
 #[test]
 fn a_leader_without_quorum_steps_down() {
     SimWorld::run(50, |world| async move {
@@ -274,7 +322,8 @@ fn a_leader_without_quorum_steps_down() {
         let client = cluster.client("ie");
         client.append(vec!["before".into()], cluster.deadline_in(20)).await.unwrap();
         let leader = cluster.wait_for_leader().await;
-        let mut others: Vec<String> = cluster.machines.keys().filter(|host| **host != leader).cloned().collect();
+        let mut others: Vec<String> =
+            cluster.machines.keys().filter(|host| **host != leader).cloned().collect();
         let hub = others.remove(0);
         let address = |host: &String| cluster.machines[host].address;
         // The hub reaches all nodes; all others reach only the hub.

@@ -25,7 +25,8 @@ fn reserves(cluster: &Cluster) -> [Option<u64>; 3] {
 fn truncate_full_disks(seed: u64, in_flight: usize, restarts: bool) {
     SimWorld::run(seed, |world| async move {
         let mut cluster = Cluster::new(&world, disk(), wan());
-        (cluster.options.store.reserve_bytes, cluster.options.store.segment_bytes) = (4 << 20, 256 << 10);
+        (cluster.options.store.reserve_bytes, cluster.options.store.segment_bytes) =
+            (4 << 20, 256 << 10);
         cluster.start_all().await;
         let client = cluster.client("va");
         let large = |count| vec![Bytes::from(vec![7; 256 << 10]); count];

@@ -14,7 +14,8 @@ fn hang_at_the_leader(seed: u64, truncates: bool) {
         cluster.start_all().await;
         cluster.wait_until_led_by("log-va").await;
         let clients = ["va", "or", "ie"].map(|dc| cluster.client(dc));
-        let before = clients[0].append(vec!["before".into()], cluster.deadline_in(10)).await.unwrap()[0];
+        let before =
+            clients[0].append(vec!["before".into()], cluster.deadline_in(10)).await.unwrap()[0];
         cluster.env.sleep(ms(3000)).await;
 
         cluster.machines["log-va"].disk.hang_syncs(true);
@@ -31,13 +32,16 @@ fn hang_at_the_leader(seed: u64, truncates: bool) {
         let term = cluster.info(&successor).unwrap().term;
         for _ in 0..10 {
             for client in &clients {
-                let written = client.append(vec!["after".into()], cluster.deadline_in(2)).await.unwrap()[0];
+                let written =
+                    client.append(vec!["after".into()], cluster.deadline_in(2)).await.unwrap()[0];
                 assert!(client.tail(true, cluster.deadline_in(2)).await.unwrap() >= written);
             }
             cluster.env.sleep(ms(1000)).await;
         }
         assert_eq!(cluster.info(&successor).unwrap().term, term, "leadership has moved again");
-        let warnings = async || clients[0].status(&name("log-va"), cluster.deadline_in(2)).await.unwrap().warnings;
+        let warnings = async || {
+            clients[0].status(&name("log-va"), cluster.deadline_in(2)).await.unwrap().warnings
+        };
         let found = warnings().await;
         assert!(found.iter().any(|warning| warning.contains("disk hangs")), "{found:?}");
 
@@ -53,7 +57,8 @@ fn a_leader_whose_disk_hangs_hands_over_within_two_seconds() {
     hang_at_the_leader(181, true);
 }
 
-/// The follower has the truncated entries in memory, so openraft would acknowledge the snapshot of them at once.
+/// The follower has the truncated entries in memory, so openraft would acknowledge the snapshot of
+/// them at once.
 #[test]
 fn a_follower_whose_disk_hangs_during_a_truncation_keeps_its_vote_after_a_power_cut() {
     SimWorld::run(183, |world| async move {
@@ -62,7 +67,8 @@ fn a_follower_whose_disk_hangs_during_a_truncation_keeps_its_vote_after_a_power_
         cluster.start_all().await;
         cluster.wait_until_led_by("log-va").await;
         let client = cluster.client("va");
-        let mut last = client.append(vec!["before".into()], cluster.deadline_in(10)).await.unwrap()[0];
+        let mut last =
+            client.append(vec!["before".into()], cluster.deadline_in(10)).await.unwrap()[0];
         cluster.env.sleep(ms(3000)).await;
         let (raft_id, on_disk) = (cluster.info("log-ie").unwrap().raft_id, last.index);
 
@@ -75,7 +81,10 @@ fn a_follower_whose_disk_hangs_during_a_truncation_keeps_its_vote_after_a_power_
         client.discard(last.epoch, last.index, cluster.deadline_in(5)).await.unwrap();
         cluster.env.sleep(ms(5000)).await;
         let members = cluster.info("log-va").unwrap().members;
-        assert_eq!(members.iter().find(|member| member.raft_id == raft_id).unwrap().matched, Some(on_disk));
+        assert_eq!(
+            members.iter().find(|member| member.raft_id == raft_id).unwrap().matched,
+            Some(on_disk)
+        );
 
         cluster.kill("log-ie", Loss::Unsynced);
         cluster.machines["log-ie"].disk.hang_syncs(false);
@@ -85,7 +94,8 @@ fn a_follower_whose_disk_hangs_during_a_truncation_keeps_its_vote_after_a_power_
     });
 }
 
-/// Only its progress is unsaved, for which openraft does not wait: it would go on answering heartbeats.
+/// Only its progress is unsaved, for which openraft does not wait: it would go on answering
+/// heartbeats.
 #[test]
 fn leadership_does_not_return_to_a_voter_whose_disk_hangs_in_an_idle_log() {
     SimWorld::run(182, |world| async move {
@@ -97,7 +107,8 @@ fn leadership_does_not_return_to_a_voter_whose_disk_hangs_in_an_idle_log() {
         cluster.stop("log-va").await;
         client.append(vec!["without va".into()], cluster.deadline_in(10)).await.unwrap();
         cluster.start("log-va").await;
-        let last = client.append(vec!["with va".into()], cluster.deadline_in(10)).await.unwrap()[0].index;
+        let last =
+            client.append(vec!["with va".into()], cluster.deadline_in(10)).await.unwrap()[0].index;
         cluster.wait_until_committed("log-va", last).await;
         cluster.env.sleep(ms(50)).await;
         cluster.machines["log-va"].disk.hang_syncs(true);

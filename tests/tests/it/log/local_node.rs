@@ -10,8 +10,10 @@ use std::time::Duration;
 
 /// A caller whose local log node is a follower, and that node.
 fn caller_near_follower(cluster: &mut Cluster, leader: &str) -> (RemoteLog, &'static str) {
-    let (host, datacenter) =
-        [("log-va", "va"), ("log-or", "or"), ("log-ie", "ie")].into_iter().find(|(host, _)| *host != leader).unwrap();
+    let (host, datacenter) = [("log-va", "va"), ("log-or", "or"), ("log-ie", "ie")]
+        .into_iter()
+        .find(|(host, _)| *host != leader)
+        .unwrap();
     (cluster.client(datacenter), host)
 }
 
@@ -65,7 +67,8 @@ fn only_the_first_calls_notice_an_unresponsive_local_log_node() {
             let first = longest(&cluster.env, &client, ms(5000)).await;
             let after = longest(&cluster.env, &client, ms(90_000)).await;
             println!(
-                "seed {seed}: a tail and an append took {before:?} at most, then {first:?}, and from then on {after:?}"
+                "seed {seed}: a tail and an append took {before:?} at most, then {first:?}, and \
+                 from then on {after:?}"
             );
             // Below the timeouts of connections (4 s) and dials (2 s).
             assert!(first[0] < ms(800) && first[1] < ms(2200), "{first:?}");

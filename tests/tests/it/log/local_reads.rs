@@ -1,4 +1,5 @@
-//! Local reads. That none is stale despite faults is checked by the simulator, where half of the clusters have them.
+//! Local reads. That none is stale despite faults is checked by the simulator, where half of the
+//! clusters have them.
 
 use super::cluster::Cluster;
 use super::members::{apply, drain};
@@ -13,8 +14,13 @@ use std::time::Duration;
 
 const DATACENTERS: [&str; 3] = ["va", "or", "ie"];
 
-/// Runs a test on a cluster with local reads that log-va leads, with a client of the log node of each datacenter.
-fn story<F: Future>(seed: u64, clock_error: Option<Duration>, test: impl FnOnce(Cluster, [RemoteLog; 3]) -> F) {
+/// Runs a test on a cluster with local reads that log-va leads, with a client of the log node of
+/// each datacenter.
+fn story<F: Future>(
+    seed: u64,
+    clock_error: Option<Duration>,
+    test: impl FnOnce(Cluster, [RemoteLog; 3]) -> F,
+) {
     SimWorld::run(seed, |world| async move {
         let mut cluster = Cluster::new(&world, disk(), wan());
         cluster.options.preferred = Some(name("va"));
@@ -31,14 +37,18 @@ fn story<F: Future>(seed: u64, clock_error: Option<Duration>, test: impl FnOnce(
     });
 }
 
-async fn timed<T>(cluster: &Cluster, call: impl Future<Output = Result<T, CallError>>) -> (T, u128) {
+async fn timed<T>(
+    cluster: &Cluster,
+    call: impl Future<Output = Result<T, CallError>>,
+) -> (T, u128) {
     let began = cluster.env.now();
     (call.await.unwrap(), (cluster.env.now() - began).as_millis())
 }
 
 /// The version, and the milliseconds that the call has taken.
 async fn write(cluster: &Cluster, client: &RemoteLog) -> (Version, u128) {
-    let (versions, took) = timed(cluster, client.append(vec!["x".into()], cluster.deadline_in(20))).await;
+    let (versions, took) =
+        timed(cluster, client.append(vec!["x".into()], cluster.deadline_in(20))).await;
     (versions[0], took)
 }
 
@@ -48,20 +58,30 @@ async fn read(cluster: &Cluster, client: &RemoteLog) -> (Version, u128) {
 
 fn set_round_trip(cluster: &Cluster, [one, other]: [&str; 2], round_trip_ms: u64) {
     let link = Link::of(ms(round_trip_ms) / 2);
-    cluster.world.net().set_link(cluster.machines[one].address, cluster.machines[other].address, link);
+    cluster.world.net().set_link(
+        cluster.machines[one].address,
+        cluster.machines[other].address,
+        link,
+    );
 }
 
 #[test]
 fn each_datacenter_reads_a_write_of_any_other_at_once() {
-    // The longest times of a write from each datacenter, and of a read. Each hop within a datacenter takes a millisecond here.
-    for (clock_error, writes_ms, read_ms) in [(Some(ms(1)), [76, 110, 118], 10), (None, [96, 160, 176], 85)] {
+    // The longest times of a write from each datacenter, and of a read. Each hop within a
+    // datacenter takes a millisecond here.
+    for (clock_error, writes_ms, read_ms) in
+        [(Some(ms(1)), [76, 110, 118], 10), (None, [96, 160, 176], 85)]
+    {
         story(150, clock_error, async |cluster, clients| {
             for (writer, most) in clients.iter().zip(writes_ms) {
                 for reader in &clients {
                     let (written, took) = write(&cluster, writer).await;
                     assert!(took <= most, "{clock_error:?}: a write took {took} ms");
                     let (version, took) = read(&cluster, reader).await;
-                    assert!(version >= written && took <= read_ms, "{clock_error:?}: {version} in {took} ms");
+                    assert!(
+                        version >= written && took <= read_ms,
+                        "{clock_error:?}: {version} in {took} ms"
+                    );
                     assert!(read(&cluster, reader).await.1 <= 3);
                 }
             }
@@ -98,7 +118,8 @@ fn the_loss_of_a_followers_datacenter_pauses_no_write() {
     }
 }
 
-/// An earlier version would take the commit index of openraft for released, and so does a node that has just restarted.
+/// An earlier version would take the commit index of openraft for released, and so does a node that
+/// has just restarted.
 #[test]
 fn no_member_hears_that_a_held_entry_is_committed() {
     story(153, None, async |cluster, clients| {
@@ -134,7 +155,10 @@ fn no_leader_is_elected_while_the_old_one_may_read() {
         cluster.cut_off("va");
         let written = write(&cluster, &writer).await.0;
         let read = beside.tail_for_reads(cluster.deadline_in(1)).await;
-        assert!(read.is_err(), "{written} was acknowledged, and then a linearizable read returned {read:?}");
+        assert!(
+            read.is_err(),
+            "{written} was acknowledged, and then a linearizable read returned {read:?}"
+        );
     });
 }
 
@@ -143,7 +167,8 @@ fn a_fail_over_takes_no_longer_than_a_write_does() {
     let pause = |local_reads| {
         SimWorld::run(160, |world| async move {
             let mut cluster = Cluster::new(&world, disk(), wan());
-            (cluster.options.preferred, cluster.options.local_reads) = (Some(name("va")), local_reads);
+            (cluster.options.preferred, cluster.options.local_reads) =
+                (Some(name("va")), local_reads);
             cluster.start_all().await;
             cluster.wait_until_led_by("log-va").await;
             let (seen, _writers) = busy(&mut cluster, "or", 8);
@@ -201,7 +226,12 @@ fn a_wrong_clock_is_reported_and_then_not_used() {
             cluster.env.sleep(ms(5000)).await;
             let written = write(&cluster, &clients[1]).await.0;
             assert!(read(&cluster, &clients[2]).await.0 >= written);
-            operator.status(&name("log-ie"), cluster.deadline_in(5)).await.unwrap().warnings.concat()
+            operator
+                .status(&name("log-ie"), cluster.deadline_in(5))
+                .await
+                .unwrap()
+                .warnings
+                .concat()
         };
         assert_eq!(warnings().await, "");
 
@@ -226,7 +256,10 @@ fn only_reads_trust_the_clocks() {
         cluster.world.host("log-ie").set_clock_speed(0.0);
         let written = write(&cluster, &clients[0]).await.0;
 
-        assert!(read(&cluster, &clients[2]).await.0 < written, "a clock that stands still makes a read stale");
+        assert!(
+            read(&cluster, &clients[2]).await.0 < written,
+            "a clock that stands still makes a read stale"
+        );
         clients[2].tail(true, cluster.deadline_in(1)).await.unwrap_err();
     });
 }

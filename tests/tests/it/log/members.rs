@@ -24,7 +24,9 @@ pub fn promote(nodes: &[&str]) -> Change {
 }
 
 pub fn remove(nodes: &[&str]) -> Change {
-    Change::Remove { members: nodes.iter().map(|node| MemberName { node: name(node), raft_id: None }).collect() }
+    Change::Remove {
+        members: nodes.iter().map(|node| MemberName { node: name(node), raft_id: None }).collect(),
+    }
 }
 
 fn replace(node: &str) -> Change {
@@ -50,7 +52,8 @@ pub async fn apply(
     let until = cluster.deadline_in(60);
     let mut plan = operator.change(change, None, until).await?.plan;
     loop {
-        let reply = match operator.change(change, Some(Apply { seen: plan.at, force }), until).await {
+        let reply = match operator.change(change, Some(Apply { seen: plan.at, force }), until).await
+        {
             // An earlier change was just completing.
             Err(e) if e.code == Code::Conflict => {
                 plan = operator.change(change, None, until).await?.plan;
@@ -80,7 +83,8 @@ impl Load {
     fn start(cluster: &mut Cluster) -> Self {
         let acknowledged = Arc::new(Mutex::new(BTreeMap::new()));
         let writers = ["va", "or", "ie"].map(|dc| {
-            let (client, acknowledged, env) = (cluster.client(dc), acknowledged.clone(), cluster.env.clone());
+            let (client, acknowledged, env) =
+                (cluster.client(dc), acknowledged.clone(), cluster.env.clone());
             cluster.env.tasks().serve("writer", async move {
                 let appender = client.appender();
                 for n in 0u64.. {
@@ -126,8 +130,12 @@ impl Load {
 fn members(cluster: &Cluster) -> Option<(Vec<String>, Vec<String>)> {
     let info = cluster.info(&cluster.leader()?)?;
     let named = |voter: bool| {
-        let mut names: Vec<_> =
-            info.members.iter().filter(|m| m.voter == voter).map(|m: &Member| m.node.to_string()).collect();
+        let mut names: Vec<_> = info
+            .members
+            .iter()
+            .filter(|m| m.voter == voter)
+            .map(|m: &Member| m.node.to_string())
+            .collect();
         names.sort();
         names
     };
@@ -139,7 +147,8 @@ fn voters(cluster: &Cluster) -> Vec<String> {
 }
 
 const TO_FIVE: [(&str, &str); 2] = [("log-va-2", "va"), ("log-or-2", "or")];
-const TO_NINE: [(&str, &str); 4] = [("log-va-3", "va"), ("log-or-3", "or"), ("log-ie-2", "ie"), ("log-ie-3", "ie")];
+const TO_NINE: [(&str, &str); 4] =
+    [("log-va-3", "va"), ("log-or-3", "or"), ("log-ie-2", "ie"), ("log-ie-3", "ie")];
 
 async fn grow(cluster: &mut Cluster, operator: &RemoteLog, by: &[(&str, &str)]) {
     for (host, datacenter) in by {
@@ -171,7 +180,14 @@ fn members_grow_to_nine_and_shrink_to_three_under_load() {
         let leader = cluster.wait_for_leader().await;
         let lost = cluster.machines[&leader].node.datacenter.clone();
         cluster.cut_off(lost.as_str());
-        let other = cluster.machines.values().find(|m| m.node.datacenter != lost).unwrap().node.node.to_string();
+        let other = cluster
+            .machines
+            .values()
+            .find(|m| m.node.datacenter != lost)
+            .unwrap()
+            .node
+            .node
+            .to_string();
         cluster.kill(&other, Loss::Unsynced);
         let client = cluster.client(if lost == name("va") { "or" } else { "va" });
         cluster.cut_off(lost.as_str());
@@ -214,11 +230,16 @@ fn a_node_that_lost_its_disk_is_replaced_under_load() {
             cluster.kill("log-or", Loss::Unsynced);
             // No node responds under that name.
             let refused = plan(&cluster, &operator, &replace("log-or")).await.impossible.unwrap();
-            assert!(refused.starts_with("log-or is not responding: start it, with an empty disk"), "{refused}");
+            assert!(
+                refused.starts_with("log-or is not responding: start it, with an empty disk"),
+                "{refused}"
+            );
             cluster.wipe("log-or");
             cluster.start("log-or").await;
             // The operator is quicker than the node itself.
-            let says = |c: &Cluster| c.blocker("log-or").filter(|what| what.contains("beam log replace log-or"));
+            let says = |c: &Cluster| {
+                c.blocker("log-or").filter(|what| what.contains("beam log replace log-or"))
+            };
             cluster.wait(says).await;
             apply_change(&cluster, &operator, &replace("log-or")).await;
             let new = cluster.info("log-or").unwrap().raft_id;
@@ -249,7 +270,10 @@ fn the_leader_can_be_removed_and_added_again() {
             assert_eq!(cluster.wait_for_leader().await, "log-va-2");
             let shown = plan(&cluster, &operator, &remove(&["log-va-2", "log-or-2"])).await;
             assert!(
-                shown.notes.iter().any(|note| note == "log-va-2 is the leader, and transfers leadership first"),
+                shown
+                    .notes
+                    .iter()
+                    .any(|note| note == "log-va-2 is the leader, and transfers leadership first"),
                 "{shown:?}"
             );
             apply_change(&cluster, &operator, &remove(&["log-va-2", "log-or-2"])).await;
@@ -307,7 +331,8 @@ fn writes_continue_while_a_drained_datacenter_is_off() {
     }
 }
 
-/// If only a node in a drained datacenter can lead, it does: that is better than a log without a leader.
+/// If only a node in a drained datacenter can lead, it does: that is better than a log without a
+/// leader.
 #[test]
 fn a_drained_datacenter_leads_if_no_other_node_can() {
     story(240, async |mut cluster| {
@@ -320,7 +345,8 @@ fn a_drained_datacenter_leads_if_no_other_node_can() {
         client.append(vec!["without or".into()], cluster.deadline_in(20)).await.unwrap();
         cluster.kill("log-va", Loss::Unsynced);
         cluster.start("log-or").await;
-        let version = client.append(vec!["anyway".into()], cluster.deadline_in(60)).await.unwrap()[0];
+        let version =
+            client.append(vec!["anyway".into()], cluster.deadline_in(60)).await.unwrap()[0];
         // As soon as another can lead, it does.
         cluster.wait(|c| c.info("log-ie")?.leader.filter(|leader| *leader == name("log-or"))).await;
         let all = cluster.read_all(&client, version.index.next()).await;
@@ -338,23 +364,34 @@ fn a_change_that_risks_the_quorum_is_refused_unless_forced() {
         apply_change(&cluster, &operator, &add("log-va-2", "va")).await;
         let refused = apply(&cluster, &operator, &promote(&["log-va-2"]), false).await.unwrap_err();
         assert_eq!(refused.code, Code::Invalid);
-        assert_eq!(refused.message, "the loss of va would stop all writes: 2 of 4 voters left, 3 needed");
+        assert_eq!(
+            refused.message,
+            "the loss of va would stop all writes: 2 of 4 voters left, 3 needed"
+        );
         assert_eq!(voters(&cluster).len(), 3);
         apply(&cluster, &operator, &promote(&["log-va-2"]), true).await.unwrap();
         assert_eq!(voters(&cluster).len(), 4);
         // A plan for other members is not applied.
         let stale = Some(Apply { seen: LogIndex(1), force: true });
-        let refused = operator.change(&remove(&["log-va-2"]), stale, cluster.deadline_in(10)).await.unwrap_err();
+        let refused = operator
+            .change(&remove(&["log-va-2"]), stale, cluster.deadline_in(10))
+            .await
+            .unwrap_err();
         assert_eq!(refused.code, Code::Conflict);
         assert_eq!(voters(&cluster).len(), 4);
         // `force` does not allow a change that would make the log unavailable.
         cluster.kill("log-or", Loss::Unsynced);
-        let refused = apply(&cluster, &operator, &remove(&["log-va-2", "log-ie"]), true).await.unwrap_err();
-        assert!(refused.message.starts_with("all writes would stop: 2 of 2 voters must agree"), "{refused}");
+        let refused =
+            apply(&cluster, &operator, &remove(&["log-va-2", "log-ie"]), true).await.unwrap_err();
+        assert!(
+            refused.message.starts_with("all writes would stop: 2 of 2 voters must agree"),
+            "{refused}"
+        );
         assert_eq!(voters(&cluster).len(), 4);
         // Api nodes and views may not change members.
         let client = cluster.client("va");
-        let denied = client.change(&remove(&["log-va-2"]), None, cluster.deadline_in(5)).await.unwrap_err();
+        let denied =
+            client.change(&remove(&["log-va-2"]), None, cluster.deadline_in(5)).await.unwrap_err();
         assert_eq!(denied.code, Code::Denied);
     });
 }
@@ -374,10 +411,15 @@ fn a_new_member_starts_at_the_truncation_point() {
     for (seed, restart) in [(260, false), (261, true)] {
         story_of_small_segments(seed, async |mut cluster| {
             let (client, operator) = (cluster.client("va"), cluster.operator("va"));
-            let versions = client.append(vec![Bytes::from(vec![1; 512]); 64], cluster.deadline_in(20)).await.unwrap();
+            let versions = client
+                .append(vec![Bytes::from(vec![1; 512]); 64], cluster.deadline_in(20))
+                .await
+                .unwrap();
             let Version { epoch, index: last } = *versions.last().unwrap();
             client.discard(epoch, last, cluster.deadline_in(20)).await.unwrap();
-            cluster.wait(|c| c.machines.keys().all(|h| c.info(h).unwrap().first == last).then_some(())).await;
+            cluster
+                .wait(|c| c.machines.keys().all(|h| c.info(h).unwrap().first == last).then_some(()))
+                .await;
             if restart {
                 for host in ["log-va", "log-or", "log-ie"] {
                     cluster.kill(host, Loss::Unsynced);
@@ -386,15 +428,22 @@ fn a_new_member_starts_at_the_truncation_point() {
             }
             cluster.add("log-va-2", "va");
             cluster.start("log-va-2").await;
-            let waits = |c: &Cluster| c.blocker("log-va-2").filter(|what| what.contains("beam log add log-va-2"));
+            let waits = |c: &Cluster| {
+                c.blocker("log-va-2").filter(|what| what.contains("beam log add log-va-2"))
+            };
             cluster.wait(waits).await;
             cluster.env.sleep(ms(8000)).await;
             apply_change(&cluster, &operator, &add("log-va-2", "va")).await;
-            let holds = |c: &Cluster| c.info("log-va-2").filter(|i| i.committed >= Some(last)).map(|i| i.first);
+            let holds = |c: &Cluster| {
+                c.info("log-va-2").filter(|i| i.committed >= Some(last)).map(|i| i.first)
+            };
             assert_eq!(cluster.wait(holds).await, last, "it starts where the others do");
             apply(&cluster, &operator, &promote(&["log-va-2"]), true).await.unwrap();
-            let version = client.append(vec!["after".into()], cluster.deadline_in(20)).await.unwrap()[0];
-            cluster.wait(|c| (c.info("log-va-2")?.committed >= Some(version.index)).then_some(())).await;
+            let version =
+                client.append(vec!["after".into()], cluster.deadline_in(20)).await.unwrap()[0];
+            cluster
+                .wait(|c| (c.info("log-va-2")?.committed >= Some(version.index)).then_some(()))
+                .await;
             let log = cluster.read_from(&client, "log-va-2", last, version.index.next()).await;
             assert_eq!(log[&version.index], "after");
             // It can lead without having the first entry, and does not write another one.
@@ -404,16 +453,26 @@ fn a_new_member_starts_at_the_truncation_point() {
     }
 }
 
-/// As the only survivor, a member without the identity would make up another, and take all other nodes for those of another database.
+/// As the only survivor, a member without the identity would make up another, and take all other
+/// nodes for those of another database.
 #[test]
 fn a_new_member_of_a_truncated_log_knows_its_identity_as_soon_as_it_has_the_log() {
     story_of_small_segments(262, async |mut cluster| {
         let (client, operator) = (cluster.client("va"), cluster.operator("va"));
-        let versions = client.append(vec![Bytes::from(vec![1; 512]); 64], cluster.deadline_in(20)).await.unwrap();
+        let versions = client
+            .append(vec![Bytes::from(vec![1; 512]); 64], cluster.deadline_in(20))
+            .await
+            .unwrap();
         let Version { epoch, index: last } = *versions.last().unwrap();
         client.discard(epoch, last, cluster.deadline_in(20)).await.unwrap();
-        cluster.wait(|c| c.machines.keys().all(|h| c.info(h).unwrap().first == last).then_some(())).await;
-        let known = operator.prove(&name("log-va"), Vec::new(), cluster.deadline_in(5)).await.unwrap().lineage;
+        cluster
+            .wait(|c| c.machines.keys().all(|h| c.info(h).unwrap().first == last).then_some(()))
+            .await;
+        let known = operator
+            .prove(&name("log-va"), Vec::new(), cluster.deadline_in(5))
+            .await
+            .unwrap()
+            .lineage;
         assert!(known.is_some());
 
         // All members that it can ask are far away.
@@ -434,7 +493,11 @@ fn a_new_member_of_a_truncated_log_knows_its_identity_as_soon_as_it_has_the_log(
         cluster.kill("log-va", Loss::Unsynced);
         cluster.kill("log-or", Loss::Unsynced);
 
-        let learned = operator.prove(&name("log-ie-2"), Vec::new(), cluster.deadline_in(5)).await.unwrap().lineage;
+        let learned = operator
+            .prove(&name("log-ie-2"), Vec::new(), cluster.deadline_in(5))
+            .await
+            .unwrap()
+            .lineage;
         assert_eq!(learned, known);
     });
 }
@@ -449,24 +512,39 @@ fn truncation_waits_for_a_member_that_catches_up_but_not_for_a_lost_one() {
         cluster.kill(slow, Loss::Unsynced);
         let dc = leader.strip_prefix("log-").unwrap().to_owned();
         let client = cluster.client(&dc);
-        let versions = client.append(vec![Bytes::from(vec![1; 512]); 64], cluster.deadline_in(20)).await.unwrap();
+        let versions = client
+            .append(vec![Bytes::from(vec![1; 512]); 64], cluster.deadline_in(20))
+            .await
+            .unwrap();
         let Version { epoch, index: last } = *versions.last().unwrap();
         // It was reachable a moment ago.
         let held = client.discard(epoch, last, cluster.deadline_in(2)).await.unwrap_err();
         assert_eq!(held.code, Code::Ahead);
-        assert!(held.is_retryable() && held.message.contains(&format!("{slow} is catching up and has the")), "{held}");
+        assert!(
+            held.is_retryable()
+                && held.message.contains(&format!("{slow} is catching up and has the")),
+            "{held}"
+        );
         // It returns in time and catches up, and the truncation completes.
         cluster.start(slow).await;
         client.discard(epoch, last, cluster.deadline_in(30)).await.unwrap();
-        assert!(cluster.info(slow).unwrap().last >= Some(last), "the truncation did not wait for it");
-        // After a minute without the node, truncation no longer waits. The node continues at the truncation point.
+        assert!(
+            cluster.info(slow).unwrap().last >= Some(last),
+            "the truncation did not wait for it"
+        );
+        // After a minute without the node, truncation no longer waits. The node continues at the
+        // truncation point.
         cluster.kill(slow, Loss::Unsynced);
-        let versions = client.append(vec![Bytes::from(vec![2; 512]); 64], cluster.deadline_in(20)).await.unwrap();
+        let versions = client
+            .append(vec![Bytes::from(vec![2; 512]); 64], cluster.deadline_in(20))
+            .await
+            .unwrap();
         let last = versions.last().unwrap().index;
         cluster.env.sleep(ms(61_000)).await;
         client.discard(epoch, last, cluster.deadline_in(5)).await.unwrap();
         cluster.start(slow).await;
-        let holds = |c: &Cluster| c.info(slow).filter(|i| i.committed >= Some(last)).map(|i| i.first);
+        let holds =
+            |c: &Cluster| c.info(slow).filter(|i| i.committed >= Some(last)).map(|i| i.first);
         assert_eq!(cluster.wait(holds).await, last);
     });
 }
@@ -491,14 +569,15 @@ fn members_change_while_a_datacenter_is_partitioned_off() {
         // The returned node can lead, and knows the new voters.
         apply_change(&cluster, &operator, &Change::Lead { node: name("log-ie") }).await;
         load.progress(&cluster).await;
-        load.check_complete(&mut cluster, &["log-va", "log-or", "log-ie", "log-va-2", "log-or-2"]).await;
+        load.check_complete(&mut cluster, &["log-va", "log-or", "log-ie", "log-va-2", "log-or-2"])
+            .await;
     });
 }
 
 #[test]
 fn leadership_returns_to_a_stable_voter_of_the_preferred_datacenter() {
-    let hosts =
-        [("a", "va"), ("b", "va"), ("c", "or"), ("d", "or"), ("e", "ie")].map(|(host, dc)| (host.to_owned(), dc));
+    let hosts = [("a", "va"), ("b", "va"), ("c", "or"), ("d", "or"), ("e", "ie")]
+        .map(|(host, dc)| (host.to_owned(), dc));
     SimWorld::run(290, |world| async move {
         let mut cluster = Cluster::of(&world, &hosts, disk(), wan());
         cluster.options.preferred = Some(name("va"));
@@ -507,7 +586,8 @@ fn leadership_returns_to_a_stable_voter_of_the_preferred_datacenter() {
         client.append(vec!["first".into()], cluster.deadline_in(20)).await.unwrap();
         let home = |c: &Cluster| c.leader().filter(|leader| ["a", "b"].contains(&leader.as_str()));
         let leader = cluster.wait(home).await;
-        // The datacenter is lost. One of its nodes returns and restarts again and again: leadership must not follow it.
+        // The datacenter is lost. One of its nodes returns and restarts again and again: leadership
+        // must not follow it.
         cluster.kill("a", Loss::Unsynced);
         cluster.kill("b", Loss::Unsynced);
         client.append(vec!["without".into()], cluster.deadline_in(20)).await.unwrap();
@@ -515,7 +595,11 @@ fn leadership_returns_to_a_stable_voter_of_the_preferred_datacenter() {
         for _ in 0..4 {
             cluster.start(&leader).await;
             cluster.env.sleep(ms(3000)).await;
-            assert_eq!(cluster.wait_for_leader().await, away, "leadership moved to a flapping node");
+            assert_eq!(
+                cluster.wait_for_leader().await,
+                away,
+                "leadership moved to a flapping node"
+            );
             cluster.kill(&leader, Loss::Unsynced);
             cluster.env.sleep(ms(1000)).await;
         }
@@ -534,37 +618,54 @@ fn readers_leave_a_removed_member() {
         grow(&mut cluster, &operator, &TO_FIVE).await;
         let mut reader = client.read(None, LogIndex(0), true);
         let at_spare = client.at(name("log-va-2"));
-        let before = client.append(vec!["before".into()], cluster.deadline_in(20)).await.unwrap()[0].index;
+        let before =
+            client.append(vec!["before".into()], cluster.deadline_in(20)).await.unwrap()[0].index;
         cluster.read_at(&client, "log-va-2", before.next()).await;
-        // The reader uses the node that will be removed, as the other one in its datacenter is down.
+        // The reader uses the node that will be removed, as the other one in its datacenter is
+        // down.
         cluster.kill("log-va", Loss::Nothing);
         while reader.position() <= before {
             reader.next().await.unwrap();
         }
         cluster.start("log-va").await;
         apply_change(&cluster, &operator, &remove(&["log-va-2", "log-or-2"])).await;
-        let after = client.append(vec!["after".into()], cluster.deadline_in(20)).await.unwrap()[0].index;
+        let after =
+            client.append(vec!["after".into()], cluster.deadline_in(20)).await.unwrap()[0].index;
         let follow = async {
             while reader.position() <= after {
                 reader.next().await.unwrap();
             }
         };
-        cluster.env.timeout_at(cluster.deadline_in(20), follow).await.expect("the reader leaves the removed node");
+        cluster
+            .env
+            .timeout_at(cluster.deadline_in(20), follow)
+            .await
+            .expect("the reader leaves the removed node");
         // The node learns of its removal a little later, and then refuses readers.
         cluster.env.sleep(ms(8000)).await;
         let mut refused = at_spare.read(None, after, true);
         assert!(cluster.env.timeout(ms(2000), refused.next()).await.is_err());
-        assert_eq!(refused.last_error().unwrap().message, "log-va-2 is no longer a member of the log");
+        assert_eq!(
+            refused.last_error().unwrap().message,
+            "log-va-2 is no longer a member of the log"
+        );
         let said = operator.status(&name("log-va-2"), cluster.deadline_in(5)).await.unwrap();
-        assert!(said.warnings[0].starts_with("no longer a member: run beam log add log-va-2"), "{said:?}");
+        assert!(
+            said.warnings[0].starts_with("no longer a member: run beam log add log-va-2"),
+            "{said:?}"
+        );
         // Added again, it serves again.
         apply_change(&cluster, &operator, &add("log-va-2", "va")).await;
-        let read = cluster.env.timeout_at(cluster.deadline_in(20), at_spare.read(None, after, true).next()).await;
+        let read = cluster
+            .env
+            .timeout_at(cluster.deadline_in(20), at_spare.read(None, after, true).next())
+            .await;
         assert_eq!(read.unwrap().unwrap().unwrap().first, after);
     });
 }
 
-/// The leader dies between the two steps of a change. The next leader completes it or rolls it back.
+/// The leader dies between the two steps of a change. The next leader completes it or rolls it
+/// back.
 #[test]
 fn a_member_change_completes_after_its_leader_dies() {
     for delay in [100, 160, 220, 280, 340] {
@@ -582,7 +683,8 @@ fn a_member_change_completes_after_its_leader_dies() {
             let shown = plan(&cluster, &operator, &newcomers).await;
             let leader = cluster.wait_for_leader().await;
             let apply = Some(Apply { seen: shown.at, force: false });
-            let (asked, change, until) = (operator.clone(), newcomers.clone(), cluster.deadline_in(1));
+            let (asked, change, until) =
+                (operator.clone(), newcomers.clone(), cluster.deadline_in(1));
             let changing = cluster.env.tasks().serve("changing", async move {
                 // The leader dies, so the outcome is unknown.
                 let _ = asked.change(&change, apply, until).await;

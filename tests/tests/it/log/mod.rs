@@ -123,9 +123,12 @@ fn an_entry_names_the_log_node_that_accepted_it() {
     story(8, async |mut cluster| {
         for dc in ["va", "or", "ie"] {
             let client = cluster.client(dc);
-            let index = client.append(vec!["x".into()], cluster.deadline_in(10)).await.unwrap()[0].index;
+            let index =
+                client.append(vec!["x".into()], cluster.deadline_in(10)).await.unwrap()[0].index;
             let entries = client.read(None, index, true).next().await.unwrap().unwrap();
-            let beam_wire::message::log::Entry::Data { origin, .. } = &entries.entries[0] else { panic!("no data") };
+            let beam_wire::message::log::Entry::Data { origin, .. } = &entries.entries[0] else {
+                panic!("no data")
+            };
             assert_eq!(origin.node.as_str(), format!("log-{dc}"));
         }
     });
@@ -139,9 +142,11 @@ fn an_appender_pipelines() {
         let appender = client.appender();
         appender.append("warm".into(), cluster.deadline_in(10)).await.unwrap();
         let began = cluster.env.now();
-        let appends = (0..2000u32).map(|i| appender.append(i.to_le_bytes().to_vec().into(), cluster.deadline_in(10)));
+        let appends = (0..2000u32)
+            .map(|i| appender.append(i.to_le_bytes().to_vec().into(), cluster.deadline_in(10)));
         let versions = futures::future::join_all(appends).await;
-        let indexes: std::collections::BTreeSet<LogIndex> = versions.into_iter().map(|v| v.unwrap().index).collect();
+        let indexes: std::collections::BTreeSet<LogIndex> =
+            versions.into_iter().map(|v| v.unwrap().index).collect();
         assert_eq!(indexes.len(), 2000, "indexes are unique");
         // Sequentially they would take two minutes.
         assert!(cluster.env.now() - began < ms(1000), "it took {:?}", cluster.env.now() - began);
@@ -161,10 +166,15 @@ fn truncation_removes_entries_from_every_log_node() {
         let bodies = vec![Bytes::from(vec![1; 512]); 64];
         let versions = client.append(bodies, cluster.deadline_in(10)).await.unwrap();
         let Version { epoch, index: last } = *versions.last().unwrap();
-        let beyond = client.discard(epoch, LogIndex(last.0 + 1000), cluster.deadline_in(2)).await.unwrap_err();
+        let beyond = client
+            .discard(epoch, LogIndex(last.0 + 1000), cluster.deadline_in(2))
+            .await
+            .unwrap_err();
         assert_eq!(beyond.code, Code::Ahead);
         client.discard(epoch, last, cluster.deadline_in(10)).await.unwrap();
-        let all_gone = |c: &Cluster| c.machines.keys().all(|host| c.info(host).unwrap().first == last).then_some(());
+        let all_gone = |c: &Cluster| {
+            c.machines.keys().all(|host| c.info(host).unwrap().first == last).then_some(())
+        };
         cluster.wait(all_gone).await;
         let error = client.read(None, LogIndex(1), true).next().await.unwrap_err();
         assert_eq!((error.code, &error.retry), (Code::Discarded, &Retry::Never));
@@ -190,9 +200,13 @@ fn calls_of_another_epoch_are_refused() {
         let mut reader = client.read(Some(other), LogIndex(0), true);
         assert!(cluster.env.timeout(ms(3000), reader.next()).await.is_err());
         assert_eq!(reader.last_error().unwrap().code, Code::WrongEpoch);
-        let error = client.read(Some(beam_wire::Epoch(0)), LogIndex(0), true).next().await.unwrap_err();
+        let error =
+            client.read(Some(beam_wire::Epoch(0)), LogIndex(0), true).next().await.unwrap_err();
         assert_eq!(error.code, Code::WrongEpoch);
-        let error = client.discard(beam_wire::Epoch(0), LogIndex(0), cluster.deadline_in(2)).await.unwrap_err();
+        let error = client
+            .discard(beam_wire::Epoch(0), LogIndex(0), cluster.deadline_in(2))
+            .await
+            .unwrap_err();
         assert_eq!(error.code, Code::WrongEpoch);
     });
 }

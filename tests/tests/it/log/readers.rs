@@ -1,4 +1,5 @@
-//! Readers that follow the log during faults. They are compared with acknowledged entries and with the final log.
+//! Readers that follow the log during faults. They are compared with acknowledged entries and with
+//! the final log.
 
 use super::cluster::{Cluster, FIRST_ENTRY};
 use super::{disk, ms, story, wan};
@@ -58,9 +59,13 @@ impl Witness {
         if let Some(wrong) = &seen.wrong {
             return Some(format!("the reader in {datacenter}: {wrong}"));
         }
-        let differs = seen.entries.range(..below).find(|(index, body)| body.as_ref() != log.get(index));
+        let differs =
+            seen.entries.range(..below).find(|(index, body)| body.as_ref() != log.get(index));
         differs.map(|(index, body)| {
-            format!("the reader in {datacenter} received {body:?} at {index}, expected {:?}", log.get(index))
+            format!(
+                "the reader in {datacenter} received {body:?} at {index}, expected {:?}",
+                log.get(index)
+            )
         })
     }
 }
@@ -73,7 +78,8 @@ impl Seen {
         }
         for (index, entry) in (entries.first.0..).zip(entries.entries) {
             if index > entries.committed.0 {
-                self.wrong = Some(format!("received {index}, but only {} was committed", entries.committed));
+                self.wrong =
+                    Some(format!("received {index}, but only {} was committed", entries.committed));
             }
             let body = match entry {
                 Entry::Skip => None,
@@ -84,22 +90,25 @@ impl Seen {
     }
 }
 
-/// A follower may lose an unsynced entry that it has already returned to a reader. The entry is committed, so other disks have it: the
-/// reader must never receive another one at its index.
+/// A follower may lose an unsynced entry that it has already returned to a reader. The entry is
+/// committed, so other disks have it: the reader must never receive another one at its index.
 #[test]
 fn a_reader_keeps_its_position_on_a_node_that_lost_its_log_tail() {
     SimWorld::run(31, |world| async move {
         let mut cluster = Cluster::new(&world, disk(), wan());
         let slow = SimDiskOptions { sync: ms(2000), ..disk() };
-        cluster.machines.get_mut("log-or").unwrap().disk = SimDisk::new(&cluster.env.child("a slow disk"), slow);
+        cluster.machines.get_mut("log-or").unwrap().disk =
+            SimDisk::new(&cluster.env.child("a slow disk"), slow);
         cluster.start_all().await;
         let (va, or) = (cluster.client("va"), cluster.client("or"));
         va.append(vec!["before".into()], cluster.deadline_in(30)).await.unwrap();
         cluster.wait(|c| (c.leader()? != "log-or").then_some(())).await;
         cluster.env.sleep(ms(10_000)).await;
 
-        let versions =
-            va.append((0..10u8).map(|n| Bytes::from(vec![n])).collect(), cluster.deadline_in(10)).await.unwrap();
+        let versions = va
+            .append((0..10u8).map(|n| Bytes::from(vec![n])).collect(), cluster.deadline_in(10))
+            .await
+            .unwrap();
         let last = versions.last().unwrap().index;
         let seen = cluster.read_all(&or, last.next()).await;
         assert_eq!(seen.last_key_value().unwrap(), (&last, &Bytes::from_static(&[9])));
@@ -111,17 +120,31 @@ fn a_reader_keeps_its_position_on_a_node_that_lost_its_log_tail() {
 
         // Alone it has no more entries, and reports its position.
         let mut reader = or.read(None, last.next(), true);
-        let update = cluster.env.timeout_at(cluster.deadline_in(20), reader.next()).await.unwrap().unwrap().unwrap();
+        let update = cluster
+            .env
+            .timeout_at(cluster.deadline_in(20), reader.next())
+            .await
+            .unwrap()
+            .unwrap()
+            .unwrap();
         assert!(update.entries.is_empty() && update.committed < last.next(), "{update:?}");
         let mut prefix = seen;
         prefix.retain(|index, _| *index <= update.committed);
         assert_eq!(cluster.read_prefix(&or).await, prefix);
         cluster.world.net().heal();
-        let after = va.append(vec!["after".into()], cluster.deadline_in(10)).await.unwrap()[0].index;
+        let after =
+            va.append(vec!["after".into()], cluster.deadline_in(10)).await.unwrap()[0].index;
         while reader.position() <= after {
-            let entries =
-                cluster.env.timeout_at(cluster.deadline_in(60), reader.next()).await.unwrap().unwrap().unwrap();
-            let data = (entries.first.0..).zip(entries.entries).find(|(index, _)| LogIndex(*index) == after);
+            let entries = cluster
+                .env
+                .timeout_at(cluster.deadline_in(60), reader.next())
+                .await
+                .unwrap()
+                .unwrap()
+                .unwrap();
+            let data = (entries.first.0..)
+                .zip(entries.entries)
+                .find(|(index, _)| LogIndex(*index) == after);
             if let Some((_, entry)) = data {
                 assert!(matches!(entry, Entry::Data { body, .. } if body == "after"));
             }
@@ -138,22 +161,28 @@ fn elections_and_truncations_leave_skips_but_no_gaps() {
         let mut acknowledged = BTreeMap::new();
         for round in 0..3u8 {
             let body = Bytes::from(vec![round]);
-            let version = client.append(vec![body.clone()], cluster.deadline_in(20)).await.unwrap()[0];
+            let version =
+                client.append(vec![body.clone()], cluster.deadline_in(20)).await.unwrap()[0];
             acknowledged.insert(version.index, body);
             client.discard(version.epoch, LogIndex(0), cluster.deadline_in(20)).await.unwrap();
             let leader = cluster.wait_for_leader().await;
             cluster.kill(&leader, Loss::Unsynced);
-            let next = client.append(vec!["between".into()], cluster.deadline_in(20)).await.unwrap()[0];
+            let next =
+                client.append(vec!["between".into()], cluster.deadline_in(20)).await.unwrap()[0];
             acknowledged.insert(next.index, "between".into());
             cluster.start(&leader).await;
         }
-        let last = client.append(vec!["last".into()], cluster.deadline_in(20)).await.unwrap()[0].index;
+        let last =
+            client.append(vec!["last".into()], cluster.deadline_in(20)).await.unwrap()[0].index;
         cluster.wait(|_| witnesses.iter().all(|w| w.count() as u64 > last.0).then_some(())).await;
         let log = cluster.read_all(&client, last).await;
         assert!(acknowledged.iter().all(|(index, body)| log.get(index) == Some(body)));
         assert_eq!(log.values().filter(|body| *body == FIRST_ENTRY).count(), 1);
         let skips = last.0 as usize - log.len();
-        assert!(skips >= 3 + 3, "three elections and three truncations leave a skip each, found {skips}");
+        assert!(
+            skips >= 3 + 3,
+            "three elections and three truncations leave a skip each, found {skips}"
+        );
         for witness in &witnesses {
             assert_eq!(witness.contradicts(&log, last), None);
         }

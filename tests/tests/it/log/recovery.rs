@@ -15,10 +15,15 @@ use beam_wire::{CallError, Code, Epoch, LogIndex, Name};
 use std::sync::{Arc, Mutex};
 
 const THREE: [(&str, &str); 3] = [("log-va", "va"), ("log-or", "or"), ("log-ie", "ie")];
-const FIVE: [(&str, &str); 5] = [("va-1", "va"), ("va-2", "va"), ("or-1", "or"), ("or-2", "or"), ("ie-1", "ie")];
+const FIVE: [(&str, &str); 5] =
+    [("va-1", "va"), ("va-2", "va"), ("or-1", "or"), ("or-2", "or"), ("ie-1", "ie")];
 
 /// Runs a test on a cluster of these log nodes.
-fn story<F: Future>(seed: u64, hosts: &[(&str, &str)], test: impl FnOnce(Cluster) -> F) -> F::Output {
+fn story<F: Future>(
+    seed: u64,
+    hosts: &[(&str, &str)],
+    test: impl FnOnce(Cluster) -> F,
+) -> F::Output {
     SimWorld::run(seed, |world| async move {
         let hosts: Vec<_> = hosts.iter().map(|(host, dc)| ((*host).to_owned(), *dc)).collect();
         let mut cluster = Cluster::of(&world, &hosts, disk(), wan());
@@ -82,7 +87,8 @@ fn one_survivor_of_three_continues_and_returning_nodes_are_refused() {
         for n in 0..20 {
             before.push(cluster.append(&clients[n % 3], &format!("before {n}")).await);
         }
-        let everywhere = |c: &Cluster| c.info("log-va").unwrap().committed >= before.last().copied();
+        let everywhere =
+            |c: &Cluster| c.info("log-va").unwrap().committed >= before.last().copied();
         cluster.wait(|c| everywhere(c).then_some(())).await;
         // No recovery while a majority responds.
         assert!(matches!(
@@ -93,15 +99,24 @@ fn one_survivor_of_three_continues_and_returning_nodes_are_refused() {
         cluster.env.sleep(ms(12_000)).await;
         assert!(cluster.plan(&admin).await.is_err(), "two of three are a majority");
         cluster.lose(&["log-ie"]).await;
-        let refused = clients[0].append(vec!["lost".into()], cluster.deadline_in(10)).await.unwrap_err();
+        let refused =
+            clients[0].append(vec!["lost".into()], cluster.deadline_in(10)).await.unwrap_err();
         assert!([Code::NoQuorum, Code::Unavailable].contains(&refused.code), "{refused:?}");
         let plan = cluster.plan(&admin).await.unwrap();
         let kept = last_kept(&plan);
-        assert_eq!((plan.founder.as_str(), plan.unreachable.len(), plan.orders.len()), ("log-va", 2, 1));
-        assert_eq!(plan.token, cluster.plan(&admin).await.unwrap().token, "the same survivors make the same plan");
+        assert_eq!(
+            (plan.founder.as_str(), plan.unreachable.len(), plan.orders.len()),
+            ("log-va", 2, 1)
+        );
+        assert_eq!(
+            plan.token,
+            cluster.plan(&admin).await.unwrap().token,
+            "the same survivors make the same plan"
+        );
         cluster.carry_out(&admin, &plan).await.unwrap();
         // Appends continue at the following indexes.
-        let after = clients[0].append(vec!["after".into()], cluster.deadline_in(30)).await.unwrap()[0];
+        let after =
+            clients[0].append(vec!["after".into()], cluster.deadline_in(30)).await.unwrap()[0];
         assert_eq!(after.epoch, plan.epoch);
         assert!(after.index > kept && plan.epoch > Epoch(1));
         let all = cluster.read_all(&clients[0], after.index.next()).await;
@@ -114,14 +129,20 @@ fn one_survivor_of_three_continues_and_returning_nodes_are_refused() {
             cluster.env.sleep(ms(250)).await;
             let began = cluster.env.now();
             clients[0].tail(true, cluster.deadline_in(10)).await.unwrap();
-            assert!(cluster.env.now() - began < ms(200), "a tail took {:?}", cluster.env.now() - began);
+            assert!(
+                cluster.env.now() - began < ms(200),
+                "a tail took {:?}",
+                cluster.env.now() - began
+            );
         }
-        // The lost nodes return. They are a majority of the old members, and could elect a leader among themselves.
+        // The lost nodes return. They are a majority of the old members, and could elect a leader
+        // among themselves.
         cluster.start("log-or").await;
         cluster.start("log-ie").await;
         cluster.env.sleep(ms(5_000)).await;
         for client in &clients {
-            let version = client.append(vec!["once more".into()], cluster.deadline_in(30)).await.unwrap()[0];
+            let version =
+                client.append(vec!["once more".into()], cluster.deadline_in(30)).await.unwrap()[0];
             assert_eq!(version.epoch, plan.epoch, "the append went to an outdated node");
             assert_eq!(client.tail(true, cluster.deadline_in(10)).await.unwrap().epoch, plan.epoch);
         }
@@ -129,7 +150,8 @@ fn one_survivor_of_three_continues_and_returning_nodes_are_refused() {
         // The same command detects that, and archives their logs.
         let rest = cluster.plan(&admin).await.unwrap();
         assert_eq!((&rest.source, rest.epoch), (&Source::Begun, plan.epoch));
-        let parts: Vec<_> = rest.orders.iter().map(|order| (order.node.as_str(), order.part.clone())).collect();
+        let parts: Vec<_> =
+            rest.orders.iter().map(|order| (order.node.as_str(), order.part.clone())).collect();
         let archived = RecoverPart::SetAside { epoch: plan.epoch, founder: name("log-va") };
         assert_eq!(parts, [("log-ie", archived.clone()), ("log-or", archived)]);
         cluster.carry_out(&admin, &rest).await.unwrap();
@@ -137,22 +159,29 @@ fn one_survivor_of_three_continues_and_returning_nodes_are_refused() {
             assert_eq!(cluster.info(host).unwrap().last, None);
             let kept = cluster.machines[host].disk.clone();
             let names = beam_disk::Disk::list(&kept).unwrap();
-            assert!(names.iter().any(|file| file.ends_with("-meta") && file.starts_with("aside-")), "{names:?}");
+            assert!(
+                names.iter().any(|file| file.ends_with("-meta") && file.starts_with("aside-")),
+                "{names:?}"
+            );
         }
-        // If the command is interrupted here, the next plan makes them voters. Then any one node may be lost.
+        // If the command is interrupted here, the next plan makes them voters. Then any one node
+        // may be lost.
         let rest = cluster.plan(&admin).await.unwrap();
         assert_eq!((rest.orders.len(), rest.joining.len()), (0, 2));
         add_voters(&cluster.env, &admin, &rest, ms(60_000), drop).await.unwrap();
         assert!(matches!(cluster.plan(&admin).await, Err(NoRecovery::HasLeader { .. })));
         cluster.kill("log-va", Loss::Unsynced);
-        let last = clients[1].append(vec!["last".into()], cluster.deadline_in(60)).await.unwrap()[0];
+        let last =
+            clients[1].append(vec!["last".into()], cluster.deadline_in(60)).await.unwrap()[0];
         assert_eq!(last.epoch, plan.epoch);
         let all = cluster.read_all(&clients[2], last.index.next()).await;
         for (n, index) in before.iter().enumerate() {
             assert_eq!(all[index], format!("before {n}"), "a retained entry is missing");
         }
-        // A reader that has seen retained entries only can continue from the old epoch, on new members too.
-        let entries = clients[1].read(Some(Epoch(1)), kept.next(), true).next().await.unwrap().unwrap();
+        // A reader that has seen retained entries only can continue from the old epoch, on new
+        // members too.
+        let entries =
+            clients[1].read(Some(Epoch(1)), kept.next(), true).next().await.unwrap().unwrap();
         assert_eq!(entries.epoch, plan.epoch);
     });
 }
@@ -203,13 +232,15 @@ fn recovery_keeps_the_newest_log_and_refuses_a_stale_plan() {
             let after = cluster.append(&client, "third").await;
             let all = cluster.read_all(&client, after.next()).await;
             assert_eq!((&all[&last][..], &all[&after][..]), (&b"second"[..], &b"third"[..]));
-            let archived = [lagging, other].into_iter().find(|host| *host != plan.founder.as_str()).unwrap();
+            let archived =
+                [lagging, other].into_iter().find(|host| *host != plan.founder.as_str()).unwrap();
             assert_eq!(cluster.info(archived).unwrap().last, None);
         });
     }
 }
 
-/// The survivor lacks the last entries. Readers that have seen them get an error; all others continue in the new epoch.
+/// The survivor lacks the last entries. Readers that have seen them get an error; all others
+/// continue in the new epoch.
 #[test]
 fn only_readers_of_lost_entries_get_an_error() {
     story(90, &THREE, async |mut cluster| {
@@ -236,7 +267,8 @@ fn only_readers_of_lost_entries_get_an_error() {
         let entries = reader.next().await.unwrap().unwrap();
         assert_eq!((entries.epoch, entries.first), (plan.epoch, kept.next()));
         // An epoch that does not belong to the history of this log.
-        let error = near.read(Some(Epoch(plan.epoch.0 - 1)), LogIndex(1), true).next().await.unwrap_err();
+        let error =
+            near.read(Some(Epoch(plan.epoch.0 - 1)), LogIndex(1), true).next().await.unwrap_err();
         assert!(error.message.contains("another log"), "{error}");
         // The lost nodes return with the lost entries, which must not become visible.
         cluster.start("log-or").await;
@@ -263,7 +295,8 @@ fn nodes_that_a_recovery_left_behind_start_no_election() {
         cluster.world.net().heal();
         cluster.env.sleep(ms(5_000)).await;
         let leader = cluster.info("log-or").unwrap().leader.unwrap().to_string();
-        let terms = |cluster: &Cluster| ["log-or", "log-ie"].map(|host| cluster.info(host).unwrap().term);
+        let terms =
+            |cluster: &Cluster| ["log-or", "log-ie"].map(|host| cluster.info(host).unwrap().term);
         let before = terms(&cluster);
         // One of them misses its leader, which then returns and would vote for it.
         cluster.kill(&leader, Loss::Unsynced);
@@ -274,7 +307,8 @@ fn nodes_that_a_recovery_left_behind_start_no_election() {
     });
 }
 
-/// On each side of a partition, an operator recovers the log. The two sides never merge, and the command reports them both.
+/// On each side of a partition, an operator recovers the log. The two sides never merge, and the
+/// command reports them both.
 #[test]
 fn two_recoveries_create_separate_epochs() {
     story(95, &FIVE, async |mut cluster| {
@@ -284,7 +318,8 @@ fn two_recoveries_create_separate_epochs() {
         cluster.kill("ie-1", Loss::Unsynced);
         cluster.cut_off("va");
         cluster.env.sleep(ms(20_000)).await;
-        let (one, other) = (cluster.plan(&here).await.unwrap(), cluster.plan(&there).await.unwrap());
+        let (one, other) =
+            (cluster.plan(&here).await.unwrap(), cluster.plan(&there).await.unwrap());
         assert_ne!((one.token, one.epoch), (other.token, other.epoch));
         cluster.carry_out(&here, &one).await.unwrap();
         cluster.carry_out(&there, &other).await.unwrap();
@@ -296,6 +331,9 @@ fn two_recoveries_create_separate_epochs() {
         let members = |host: &str| -> Vec<String> {
             cluster.info(host).unwrap().members.iter().map(|m| m.node.to_string()).collect()
         };
-        assert_eq!((members(founder), members(rival)), (vec![founder.to_owned()], vec![rival.to_owned()]));
+        assert_eq!(
+            (members(founder), members(rival)),
+            (vec![founder.to_owned()], vec![rival.to_owned()])
+        );
     });
 }

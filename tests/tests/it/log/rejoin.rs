@@ -1,4 +1,5 @@
-//! Voters that return with an empty or an older disk are replaced without an operator, but only while the others have a quorum.
+//! Voters that return with an empty or an older disk are replaced without an operator, but only
+//! while the others have a quorum.
 
 use super::cluster::Cluster;
 use super::members::{add, apply, promote, remove};
@@ -15,9 +16,11 @@ const ALL: [&str; 3] = ["log-va", "log-or", "log-ie"];
 
 /// Appends ten entries, and waits until all nodes that run have them. Returns the last one.
 async fn write(cluster: &Cluster, client: &RemoteLog) -> LogIndex {
-    let versions = client.append(vec![Bytes::from("entry"); 10], cluster.deadline_in(30)).await.unwrap();
+    let versions =
+        client.append(vec![Bytes::from("entry"); 10], cluster.deadline_in(30)).await.unwrap();
     let last = versions[9].index;
-    let has_it = |c: &Cluster, host: &str| c.info(host).is_none_or(|info| info.committed >= Some(last));
+    let has_it =
+        |c: &Cluster, host: &str| c.info(host).is_none_or(|info| info.committed >= Some(last));
     cluster.wait(|c| ALL.iter().all(|host| has_it(c, host)).then_some(())).await;
     last
 }
@@ -44,11 +47,19 @@ fn others(host: &str) -> Vec<&'static str> {
 }
 
 fn is_archived(cluster: &Cluster, host: &str) -> bool {
-    cluster.machines[host].disk.list().unwrap().iter().any(|file| file.starts_with("aside-rebuilt-"))
+    cluster.machines[host]
+        .disk
+        .list()
+        .unwrap()
+        .iter()
+        .any(|file| file.starts_with("aside-rebuilt-"))
 }
 
 fn members(cluster: &Cluster) -> Vec<Member> {
-    cluster.leader().and_then(|leader| cluster.info(&leader)).map_or(Vec::new(), |info| info.members)
+    cluster
+        .leader()
+        .and_then(|leader| cluster.info(&leader))
+        .map_or(Vec::new(), |info| info.members)
 }
 
 /// Lets time pass, and restarts the nodes that ask for it.
@@ -59,7 +70,8 @@ async fn pass(cluster: &mut Cluster, millis: u64) {
     }
 }
 
-/// Waits until a node votes under another Raft id than `old`, and checks that it completes a quorum.
+/// Waits until a node votes under another Raft id than `old`, and checks that it completes a
+/// quorum.
 async fn is_replaced(cluster: &mut Cluster, client: &RemoteLog, host: &str, old: u64) {
     let deadline = cluster.deadline_in(30);
     loop {
@@ -112,7 +124,8 @@ fn an_older_disk_elects_no_leader_and_keeps_its_files_without_a_quorum() {
         let (from, to) = (cluster.machines[&leader].address, cluster.machines[lagging].address);
         cluster.world.net().part(&[from], &[to]);
         let client = cluster.client(leader.trim_start_matches("log-"));
-        let acknowledged = client.append(vec!["precious".into()], cluster.deadline_in(20)).await.unwrap()[0].index;
+        let acknowledged =
+            client.append(vec!["precious".into()], cluster.deadline_in(20)).await.unwrap()[0].index;
         cluster.env.sleep(ms(2000)).await;
         cluster.kill(&leader, Loss::Nothing);
         cluster.kill(host, Loss::Nothing);
@@ -125,7 +138,10 @@ fn an_older_disk_elects_no_leader_and_keeps_its_files_without_a_quorum() {
 
         cluster.start(&leader).await;
         is_replaced(&mut cluster, &client, host, old).await;
-        assert_eq!(cluster.read_at(&client, host, acknowledged.next()).await[&acknowledged], "precious");
+        assert_eq!(
+            cluster.read_at(&client, host, acknowledged.next()).await[&acknowledged],
+            "precious"
+        );
     });
 }
 
@@ -134,7 +150,8 @@ fn an_empty_disk_is_replaced_and_so_is_the_old_one_when_it_is_mounted_again() {
     story(604, async |mut cluster| {
         let client = cluster.client("va");
         write(&cluster, &client).await;
-        let (mounted, first) = (cluster.machines["log-or"].disk.clone(), cluster.info("log-or").unwrap().raft_id);
+        let (mounted, first) =
+            (cluster.machines["log-or"].disk.clone(), cluster.info("log-or").unwrap().raft_id);
         cluster.kill("log-or", Loss::Nothing);
         cluster.wipe("log-or");
         cluster.start("log-or").await;
@@ -175,11 +192,13 @@ fn empty_voters_take_turns_and_removed_nodes_stay_out() {
             }
         };
         wipe_both(&mut cluster).await;
-        let new: BTreeSet<u64> = hosts.iter().map(|host| cluster.info(host).unwrap().raft_id).collect();
+        let new: BTreeSet<u64> =
+            hosts.iter().map(|host| cluster.info(host).unwrap().raft_id).collect();
         let both_vote = |c: &Cluster| {
             let members = members(c);
             assert!(members.iter().filter(|member| !member.voter).count() <= 1, "{members:?}");
-            let voting = members.iter().filter(|member| member.voter && new.contains(&member.raft_id));
+            let voting =
+                members.iter().filter(|member| member.voter && new.contains(&member.raft_id));
             (voting.count() == 2 && members.len() == 5).then_some(())
         };
         cluster.wait(both_vote).await;
@@ -223,8 +242,12 @@ fn a_node_that_the_leader_cannot_look_up_is_not_called_stopped() {
     story(607, async |mut cluster| {
         let operator = cluster.operator("va");
         write(&cluster, &operator).await;
-        let plan = operator.change(&add("fr-1", "ie"), None, cluster.deadline_in(10)).await.unwrap().plan;
+        let plan =
+            operator.change(&add("fr-1", "ie"), None, cluster.deadline_in(10)).await.unwrap().plan;
         let why = plan.impossible.unwrap();
-        assert!(why.starts_with("the leader has no address of fr-1") && why.contains("topology.toml"), "{why}");
+        assert!(
+            why.starts_with("the leader has no address of fr-1") && why.contains("topology.toml"),
+            "{why}"
+        );
     });
 }

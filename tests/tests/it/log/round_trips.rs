@@ -1,4 +1,5 @@
-//! What appends and linearizable reads wait for: one round trip, also after the leader has changed, and whatever packets are lost.
+//! What appends and linearizable reads wait for: one round trip, also after the leader has changed,
+//! and whatever packets are lost.
 
 use super::cluster::Cluster;
 use super::members::apply;
@@ -9,7 +10,8 @@ use beam_wire::message::log::Change;
 use bytes::Bytes;
 use futures::future::join_all;
 
-/// Appends and linearizable tails take the round trip to the leader, or from the leader to its nearest follower.
+/// Appends and linearizable tails take the round trip to the leader, or from the leader to its
+/// nearest follower.
 pub async fn assert_one_round_trip(cluster: &mut Cluster) {
     let clients = ["va", "or", "ie"].map(|dc| (dc, cluster.client(dc)));
     for (_, client) in &clients {
@@ -32,10 +34,15 @@ pub async fn assert_one_round_trip(cluster: &mut Cluster) {
         for _ in 0..20 {
             client.tail(true, cluster.deadline_in(10)).await.unwrap();
         }
-        for (what, took) in [("an append", appended - began), ("a linearizable tail", cluster.env.now() - appended)] {
+        for (what, took) in
+            [("an append", appended - began), ("a linearizable tail", cluster.env.now() - appended)]
+        {
             let mean = took / 20;
             println!("{dc}, {leader} leads: {what} takes {mean:?}, the round trip {expected} ms");
-            assert!(mean < ms(expected + 8), "{dc}: {what} takes {mean:?} for a round trip of {expected} ms");
+            assert!(
+                mean < ms(expected + 8),
+                "{dc}: {what} takes {mean:?} for a round trip of {expected} ms"
+            );
         }
     }
 }
@@ -62,7 +69,9 @@ fn an_append_takes_only_its_round_trips_after_a_transfer() {
         client.append(vec!["x".into(); 3000], cluster.deadline_in(10)).await.unwrap();
         let operator = cluster.operator("va");
         for to in ["log-ie", "log-or", "log-va", "log-or"] {
-            apply(&cluster, &operator, &Change::Lead { node: Name::new(to).unwrap() }, false).await.unwrap();
+            apply(&cluster, &operator, &Change::Lead { node: Name::new(to).unwrap() }, false)
+                .await
+                .unwrap();
             cluster.wait_until_led_by(to).await;
             assert_one_round_trip(&mut cluster).await;
         }

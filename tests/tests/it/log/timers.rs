@@ -50,13 +50,24 @@ fn a_leader_is_elected_over_routes_that_have_become_longer_than_the_first_timers
     story(295, async |mut cluster| {
         cluster.wait_for_leader().await;
         let first = status(&mut cluster, "log-ie").await;
-        assert_eq!((first.heartbeat_ms, first.lease_ms), (150, 350), "it found no other node, and assumes an ocean");
+        assert_eq!(
+            (first.heartbeat_ms, first.lease_ms),
+            (150, 350),
+            "it found no other node, and assumes an ocean"
+        );
         let last = status(&mut cluster, "log-va").await;
-        assert_eq!((last.heartbeat_ms, last.lease_ms), (100, 300), "76 ms to ie need only the minimum");
+        assert_eq!(
+            (last.heartbeat_ms, last.lease_ms),
+            (100, 300),
+            "76 ms to ie need only the minimum"
+        );
 
         set_round_trips(&cluster, 400);
         cluster.env.sleep(seconds(5)).await;
-        assert!(status(&mut cluster, "log-va").await.heartbeat_ms > 400, "the answers of the majority would be lost");
+        assert!(
+            status(&mut cluster, "log-va").await.heartbeat_ms > 400,
+            "the answers of the majority would be lost"
+        );
         cluster.env.sleep(seconds(75)).await;
         for host in HOSTS {
             let grown = status(&mut cluster, host).await;
@@ -80,7 +91,15 @@ fn timers_of_the_topology_stay_and_are_reported_if_they_do_not_fit() {
 
         let far = status(&mut cluster, "log-or").await;
         let [warning] = &far.warnings[..] else { panic!("one warning is expected: {far:?}") };
-        assert!(warning.starts_with("the heartbeat of 100ms is shorter than the round trip to log-ie (1"), "{warning}");
-        assert_eq!(status(&mut cluster, "log-va").await.warnings, [""; 0], "its own round trips are shorter");
+        assert!(
+            warning
+                .starts_with("the heartbeat of 100ms is shorter than the round trip to log-ie (1"),
+            "{warning}"
+        );
+        assert_eq!(
+            status(&mut cluster, "log-va").await.warnings,
+            [""; 0],
+            "its own round trips are shorter"
+        );
     });
 }

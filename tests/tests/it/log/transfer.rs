@@ -31,7 +31,11 @@ impl Seen {
 }
 
 /// Clients of a datacenter that append continuously, with this many appends in flight.
-pub fn busy(cluster: &mut Cluster, datacenter: &str, in_flight: u64) -> (Arc<Mutex<Seen>>, Vec<Task>) {
+pub fn busy(
+    cluster: &mut Cluster,
+    datacenter: &str,
+    in_flight: u64,
+) -> (Arc<Mutex<Seen>>, Vec<Task>) {
     let seen = Arc::new(Mutex::new(Seen::default()));
     let appender = cluster.client(datacenter).appender();
     let one = |n: u64| {
@@ -53,8 +57,8 @@ pub fn busy(cluster: &mut Cluster, datacenter: &str, in_flight: u64) -> (Arc<Mut
     (seen, tasks)
 }
 
-/// Leadership moves to the preferred datacenter under load. `round_trips` has, for each datacenter, the longer of those to the old and to
-/// the new leader.
+/// Leadership moves to the preferred datacenter under load. `round_trips` has, for each datacenter,
+/// the longer of those to the old and to the new leader.
 fn transfer_under_load(seed: u64, to: &str, round_trips: [u64; 3]) {
     let to: Name = name(to);
     SimWorld::run(seed, |world| async move {
@@ -68,7 +72,11 @@ fn transfer_under_load(seed: u64, to: &str, round_trips: [u64; 3]) {
         let calm = cluster.env.now();
         let target = format!("log-{to}");
         assert_ne!(first, target, "seed {seed}: the preferred datacenter leads already");
-        cluster.wait(|c| c.info(&target).is_some_and(|i| i.leader == Some(name(&target))).then_some(())).await;
+        cluster
+            .wait(|c| {
+                c.info(&target).is_some_and(|i| i.leader == Some(name(&target))).then_some(())
+            })
+            .await;
         let moved = cluster.env.now();
         cluster.env.sleep(ms(1500)).await;
         for ((dc, (seen, _)), round_trip) in busy.iter().zip(round_trips.map(ms)) {
@@ -79,11 +87,15 @@ fn transfer_under_load(seed: u64, to: &str, round_trips: [u64; 3]) {
             let longer = around.saturating_sub(before.max(after));
             let round_trips = longer.as_secs_f64() / round_trip.as_secs_f64();
             println!(
-                "seed {seed}, {first} to {target}, from {dc}: at most {before:?} between two acknowledgements before, \
-                 {after:?} after, {around:?} around: {round_trips:.1} round trips longer"
+                "seed {seed}, {first} to {target}, from {dc}: at most {before:?} between two \
+                 acknowledgements before, {after:?} after, {around:?} around: {round_trips:.1} \
+                 round trips longer"
             );
             assert!(seen.failed.is_empty(), "seed {seed}: {:?}", seen.failed[0]);
-            assert!(round_trips < 2.5, "seed {seed}, from {dc}: {round_trips:.1} round trips longer");
+            assert!(
+                round_trips < 2.5,
+                "seed {seed}, from {dc}: {round_trips:.1} round trips longer"
+            );
         }
     });
 }
@@ -96,8 +108,8 @@ fn a_leadership_transfer_fails_no_append_and_delays_none_for_long() {
     }
 }
 
-/// The transfer target is killed this many milliseconds after the command. The only other node is in a drained datacenter, and must
-/// still become leader.
+/// The transfer target is killed this many milliseconds after the command. The only other node is
+/// in a drained datacenter, and must still become leader.
 fn target_dies(after: u64) {
     SimWorld::run(90, |world| async move {
         let mut cluster = Cluster::new(&world, disk(), wan());
@@ -124,11 +136,14 @@ fn the_transfer_target_may_die_at_any_moment() {
     (0..400).step_by(20).for_each(target_dies);
 }
 
-/// The rest of a node may need seconds to stop. Meanwhile, a handover to the preferred datacenter becomes due, and no quorum answers.
+/// The rest of a node may need seconds to stop. Meanwhile, a handover to the preferred datacenter
+/// becomes due, and no quorum answers.
 #[test]
 fn a_leader_that_has_stopped_warns_of_nothing() {
     let warnings = tempfile::NamedTempFile::new().unwrap();
-    let subscriber = tracing_subscriber::fmt().with_env_filter("beam_log=warn").with_writer(warnings.reopen().unwrap());
+    let subscriber = tracing_subscriber::fmt()
+        .with_env_filter("beam_log=warn")
+        .with_writer(warnings.reopen().unwrap());
 
     SimWorld::run(90, |world| async move {
         let mut cluster = Cluster::new(&world, disk(), wan());

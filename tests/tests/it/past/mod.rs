@@ -27,12 +27,16 @@ fn run(
         SimWorld::run(40, |world| async move {
             let mut cluster = SimCluster::start(world.with_sizes(sizes), 0.0, |topology| {
                 topology.verdicts.slots_log2 = 16;
-                topology.nodes.retain(|node| !node.has_role(Role::View) || node.datacenter == name("va"));
+                topology
+                    .nodes
+                    .retain(|node| !node.has_role(Role::View) || node.datacenter == name("va"));
                 change(topology);
             })
             .await?;
             let datacenters = cluster.topology.datacenters.clone();
-            let client = cluster.client_within(&name("va"), &datacenters, ClientRole::Admin, PATIENCE).await?;
+            let client = cluster
+                .client_within(&name("va"), &datacenters, ClientRole::Admin, PATIENCE)
+                .await?;
             client.query_all("ASK { ?s ?p ?o }", Position::Latest).await?;
             story(cluster, client).await
         })
@@ -49,8 +53,12 @@ fn before(version: Version) -> Version {
 
 /// All facts of a version, as N-Quads.
 async fn facts(client: &Client, position: Position) -> Result<BTreeSet<String>> {
-    let rows =
-        client.query_all("SELECT ?s ?p ?o ?g { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } }", position).await?.rows;
-    let line = |row: &beam_client::Row| Ok(row.iter().flatten().map(text).collect::<Result<Vec<_>, _>>()?.join(" "));
+    let rows = client
+        .query_all("SELECT ?s ?p ?o ?g { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } }", position)
+        .await?
+        .rows;
+    let line = |row: &beam_client::Row| {
+        Ok(row.iter().flatten().map(text).collect::<Result<Vec<_>, _>>()?.join(" "))
+    };
     rows.iter().map(line).collect()
 }

@@ -25,11 +25,18 @@ fn summary(reverted: &Reverted) -> (bool, u64, u64, u64) {
 
 async fn values(client: &Client) -> Result<String> {
     let rows = client
-        .query_all("SELECT (CONCAT(STR(?s), '=', STR(?o)) AS ?v) { ?s ?p ?o } ORDER BY ?v", Position::Latest)
+        .query_all(
+            "SELECT (CONCAT(STR(?s), '=', STR(?o)) AS ?v) { ?s ?p ?o } ORDER BY ?v",
+            Position::Latest,
+        )
         .await?
         .rows;
     let text = |term: &Term| {
-        if let Term::Literal { lexical, .. } = term { lexical.replace("urn:", "") } else { String::new() }
+        if let Term::Literal { lexical, .. } = term {
+            lexical.replace("urn:", "")
+        } else {
+            String::new()
+        }
     };
     Ok(Vec::from_iter(rows.iter().flatten().flatten().map(text)).join(" "))
 }
@@ -38,10 +45,12 @@ async fn values(client: &Client) -> Result<String> {
 async fn write_many(client: &Client) -> Result<()> {
     let facts = |n| {
         format!(
-            ":s{n} :says 'a text that is too long to lie in an id, number {n}'@en ; :has [ :cites <<( :s{n} :p {n} )>> ] . "
+            ":s{n} :says 'a text that is too long to lie in an id, number {n}'@en ; :has [ :cites \
+             <<( :s{n} :p {n} )>> ] . "
         )
     };
-    let (default, named) = (String::from_iter((0..800).map(facts)), String::from_iter((700..1400).map(facts)));
+    let (default, named) =
+        (String::from_iter((0..800).map(facts)), String::from_iter((700..1400).map(facts)));
     update(client, &format!("INSERT DATA {{ {default} GRAPH :g {{ {named} }} }}")).await.map(drop)
 }
 
@@ -51,7 +60,8 @@ async fn checksum(cluster: &mut SimCluster, client: &Client) -> Result<(u64, Set
     let views = RemoteViews::start(&env, peers, directory, name("va"));
     let report = verify(&env, &views, true, env.now() + PATIENCE).await;
     ensure!(report.all_agree() && report.compared.len() == 4, "{report:?}");
-    Ok(content_checksum(&env, views, client.version_of(Position::Latest).await?.version, PATIENCE).await?)
+    Ok(content_checksum(&env, views, client.version_of(Position::Latest).await?.version, PATIENCE)
+        .await?)
 }
 
 #[test]
@@ -67,10 +77,14 @@ fn drop_all_is_undone_while_others_write_and_read() {
             let (written, is_over) = (Cell::new(0), Cell::new(false));
             let working = async {
                 while !is_over.get() {
-                    update(&client, &format!("INSERT DATA {{ :new{} :says 1 }}", written.get())).await?;
+                    update(&client, &format!("INSERT DATA {{ :new{} :says 1 }}", written.get()))
+                        .await?;
                     written.set(written.get() + 1);
                     let count = facts(&client, Position::Latest).await?.len() - written.get();
-                    ensure!(count == 0 || count == original.len(), "a read has found {count} of the dropped facts");
+                    ensure!(
+                        count == 0 || count == original.len(),
+                        "a read has found {count} of the dropped facts"
+                    );
                 }
                 Ok(())
             };
@@ -84,7 +98,11 @@ fn drop_all_is_undone_while_others_write_and_read() {
             assert_eq!(summary(&reverted), (true, original.len() as u64, 0, 0));
 
             let now = facts(&client, Position::Latest).await?;
-            ensure!(now.is_superset(&original) && now.len() == original.len() + written.get() && written.get() > 1);
+            ensure!(
+                now.is_superset(&original)
+                    && now.len() == original.len() + written.get()
+                    && written.get() > 1
+            );
             let again = client.revert(&of(dropped, dropped, OnConflict::Refuse), drop).await?;
             assert_eq!(summary(&again), (false, 0, 0, 0), "a second revert has nothing to do");
             assert_ne!(checksum(&mut cluster, &client).await?.1, never_dropped.1);
@@ -106,13 +124,20 @@ fn conflicts_refuse_a_revert_unless_they_are_skipped_or_forced() {
         |_| {},
         async |_cluster, client| {
             update(&client, "INSERT DATA { :ann :age 41 . :bob :age 7 . :cy :age 1 }").await?;
-            let mistake =
-                "DELETE { ?s :age ?age } INSERT { ?s :age ?more } WHERE { ?s :age ?age BIND(?age + 1 AS ?more) }";
+            let mistake = "DELETE { ?s :age ?age } INSERT { ?s :age ?more } WHERE { ?s :age ?age \
+                           BIND(?age + 1 AS ?more) }";
             let mistake = update(&client, mistake).await?;
-            let later = update(&client, "DELETE DATA { :ann :age 42 } ; INSERT DATA { :ann :age 43 }").await?;
-            // Another predicate, another graph, a change that was taken back, and a part of the revert itself.
-            update(&client, "INSERT DATA { :bob :size 120 . GRAPH :g { :bob :age 99 } :bob :age 50 . :cy :age 1 }")
-                .await?;
+            let later =
+                update(&client, "DELETE DATA { :ann :age 42 } ; INSERT DATA { :ann :age 43 }")
+                    .await?;
+            // Another predicate, another graph, a change that was taken back, and a part of the
+            // revert itself.
+            update(
+                &client,
+                "INSERT DATA { :bob :size 120 . GRAPH :g { :bob :age 99 } :bob :age 50 . :cy :age \
+                 1 }",
+            )
+            .await?;
             update(&client, "DELETE DATA { :bob :age 50 }").await?;
 
             let plan = client.plan_revert(&of(mistake, mistake, OnConflict::Refuse)).await?;
@@ -130,7 +155,11 @@ fn conflicts_refuse_a_revert_unless_they_are_skipped_or_forced() {
             assert_eq!(values(&client).await?, "ann=43 bob=120 bob=7 cy=1");
             assert_eq!(revert(OnConflict::Force).await?, (true, 1, 0, 1));
             assert_eq!(values(&client).await?, "ann=41 ann=43 bob=120 bob=7 cy=1");
-            assert_eq!(revert(OnConflict::Refuse).await?, (false, 0, 0, 0), "nothing is left that could conflict");
+            assert_eq!(
+                revert(OnConflict::Refuse).await?,
+                (false, 0, 0, 0),
+                "nothing is left that could conflict"
+            );
             Ok(())
         },
     );
@@ -142,21 +171,39 @@ fn a_range_is_undone_for_one_graph_or_subject() {
         Sizes::tiny(),
         |_| {},
         async |_cluster, client| {
-            let start = update(&client, "INSERT DATA { :a :p 1 . :b :p 1 . GRAPH :g { :a :p 1 } }").await?;
+            let start =
+                update(&client, "INSERT DATA { :a :p 1 . :b :p 1 . GRAPH :g { :a :p 1 } }").await?;
             let original = facts(&client, Position::Latest).await?;
-            let first = update(&client, "DELETE WHERE { ?s ?p ?o } ; INSERT DATA { :a :p 2 . :b :p 2 }").await?;
+            let first =
+                update(&client, "DELETE WHERE { ?s ?p ?o } ; INSERT DATA { :a :p 2 . :b :p 2 }")
+                    .await?;
             client.set_union_default_graph(false).await?;
-            let last = update(&client, "DROP GRAPH :g ; DELETE DATA { :a :p 2 } ; INSERT DATA { :a :p 3 }").await?;
+            let last = update(
+                &client,
+                "DROP GRAPH :g ; DELETE DATA { :a :p 2 } ; INSERT DATA { :a :p 3 }",
+            )
+            .await?;
             let revert = async |graph: Option<&str>, subject: Option<&str>| {
-                let [graph, subject] = [graph, subject].map(|iri| iri.map(|iri| Term::Iri(iri.into())));
+                let [graph, subject] =
+                    [graph, subject].map(|iri| iri.map(|iri| Term::Iri(iri.into())));
                 client
-                    .revert(&Revert { subset: Subset { graph, subject }, ..of(first, last, OnConflict::Refuse) }, drop)
+                    .revert(
+                        &Revert {
+                            subset: Subset { graph, subject },
+                            ..of(first, last, OnConflict::Refuse)
+                        },
+                        drop,
+                    )
                     .await
             };
             assert_eq!(summary(&revert(Some("urn:g"), None).await?), (true, 1, 0, 0));
             assert_eq!(summary(&revert(None, Some("urn:a")).await?), (true, 1, 1, 0));
             assert_eq!(values(&client).await?, "a=1 b=2");
-            assert_eq!(summary(&revert(None, None).await?), (true, 1, 2, 0), "the setting goes, too");
+            assert_eq!(
+                summary(&revert(None, None).await?),
+                (true, 1, 2, 0),
+                "the setting goes, too"
+            );
             assert_eq!(facts(&client, Position::Latest).await?, original);
 
             assert_eq!(summary(&revert(Some("urn:beam:config"), None).await?), (false, 0, 0, 0));
@@ -177,7 +224,9 @@ fn a_write_during_a_small_revert_is_never_given_a_second_value() {
             let mut outcomes = [0, 0];
             for delay_ms in (0..480).step_by(20) {
                 update(&client, "DELETE WHERE { ?s ?p ?o } ; INSERT DATA { :ann :age 41 }").await?;
-                let set = |age| format!("DELETE WHERE {{ :ann :age ?age }} ; INSERT DATA {{ :ann :age {age} }}");
+                let set = |age| {
+                    format!("DELETE WHERE {{ :ann :age ?age }} ; INSERT DATA {{ :ann :age {age} }}")
+                };
                 let mistake = update(&client, &set(42)).await?;
                 let writing = async {
                     client.env().sleep(Duration::from_millis(delay_ms)).await;
@@ -206,7 +255,8 @@ fn a_large_revert_reports_the_conflicts_that_came_just_before_its_commit() {
             let (versions, is_over) = (std::cell::RefCell::new(Vec::new()), Cell::new(false));
             let writing = async {
                 for number in (0..800).take_while(|_| !is_over.get()) {
-                    let version = update(&client, &format!("INSERT DATA {{ :s{number} :says 1 }}")).await?;
+                    let version =
+                        update(&client, &format!("INSERT DATA {{ :s{number} :says 1 }}")).await?;
                     versions.borrow_mut().push(version);
                 }
                 Ok(())
@@ -217,7 +267,11 @@ fn a_large_revert_reports_the_conflicts_that_came_just_before_its_commit() {
                 anyhow::Ok(reverted?)
             };
             let ((), reverted) = futures::try_join!(writing, reverting)?;
-            let earlier = versions.borrow().iter().filter(|version| Some(**version) < reverted.version).count();
+            let earlier = versions
+                .borrow()
+                .iter()
+                .filter(|version| Some(**version) < reverted.version)
+                .count();
             ensure!(
                 reverted.conflicts == earlier as u64 && reverted.late_conflicts > 0,
                 "{earlier} writes, and {reverted:?}"
@@ -251,7 +305,10 @@ fn a_revert_is_committed_once_although_its_api_node_is_killed() {
                 };
                 let revert = of(mistake, mistake, OnConflict::Refuse);
                 let ((), reverted) = futures::join!(killing, client.revert(&revert, drop));
-                let since = client.history(Some(mistake), Position::Latest, &Subset::default(), 9).await?.transactions;
+                let since = client
+                    .history(Some(mistake), Position::Latest, &Subset::default(), 9)
+                    .await?
+                    .transactions;
                 ensure!(
                     since.len() == 1 && Some(since[0].version) == reverted?.version,
                     "after {delay_ms} ms: {since:?}"

@@ -20,7 +20,8 @@ fn iri(name: &str) -> Term {
     Term::Iri(format!("urn:{name}"))
 }
 
-/// Writes several facts in some seconds, and none in others. Returns their versions and times, oldest first.
+/// Writes several facts in some seconds, and none in others. Returns their versions and times,
+/// oldest first.
 async fn write_unevenly(client: &Client) -> Result<Vec<(Version, Timestamp)>> {
     for (number, pause_ms) in [0, 10, 10, 900, 2500, 1, 7000, 300].into_iter().enumerate() {
         client.env().sleep(Duration::from_millis(pause_ms)).await;
@@ -35,7 +36,10 @@ async fn ensure_exact(client: &Client, written: &[(Version, Timestamp)]) -> Resu
         ensure!(client.version_at(*time).await? == *version, "at {time}");
     }
     for (version, time) in &written[1..] {
-        ensure!(client.version_at(Timestamp(time.0 - 1)).await? == before(*version), "just before {time}");
+        ensure!(
+            client.version_at(Timestamp(time.0 - 1)).await? == before(*version),
+            "just before {time}"
+        );
     }
     Ok(())
 }
@@ -50,12 +54,14 @@ fn a_time_names_a_version_to_the_millisecond_also_after_a_restart() {
         Sizes::default(),
         |topology| topology.view.checkpoint = Some(3),
         async |mut cluster, client| {
-            let refusal = async |time| client.version_at(time).await.err().and_then(|error| error.code());
+            let refusal =
+                async |time| client.version_at(time).await.err().and_then(|error| error.code());
             ensure!(refusal(client.now()).await == Some(Code::TooOld), "nothing has a time yet");
             let began = client.now();
             let written = write_unevenly(&client).await?;
             ensure!(
-                written.len() == 8 && written.iter().all(|(_, time)| (began..client.now()).contains(time)),
+                written.len() == 8
+                    && written.iter().all(|(_, time)| (began..client.now()).contains(time)),
                 "{written:?}"
             );
             ensure_exact(&client, &written).await?;
@@ -117,7 +123,11 @@ fn the_history_names_writers_and_counts_only_real_changes() {
             replace.insert(["s1", "p", "o"].map(iri), Some(iri("g"))).await?;
             replace
                 .insert(
-                    [iri("s2"), iri("p"), Term::Literal { lexical: "2".into(), datatype: INTEGER.into() }],
+                    [
+                        iri("s2"),
+                        iri("p"),
+                        Term::Literal { lexical: "2".into(), datatype: INTEGER.into() },
+                    ],
                     Some(iri("g")),
                 )
                 .await?;
@@ -127,21 +137,41 @@ fn the_history_names_writers_and_counts_only_real_changes() {
 
             let lines = async |graph: Option<&str>, subject: Option<&str>| {
                 let line = |TransactionRecord { writer, inserted, deleted, .. }| {
-                    format!("{} +{inserted} -{deleted}", writer.map(|writer| writer.to_string()).unwrap_or_default())
+                    format!(
+                        "{} +{inserted} -{deleted}",
+                        writer.map(|writer| writer.to_string()).unwrap_or_default()
+                    )
                 };
-                let records = listed(&client, Subset { graph: graph.map(iri), subject: subject.map(iri) }).await?;
-                anyhow::Ok(Vec::from_iter(records.into_iter().map(line)).join(", ").replace("client-1", "me"))
+                let records =
+                    listed(&client, Subset { graph: graph.map(iri), subject: subject.map(iri) })
+                        .await?;
+                anyhow::Ok(
+                    Vec::from_iter(records.into_iter().map(line))
+                        .join(", ")
+                        .replace("client-1", "me"),
+                )
             };
-            assert_eq!(lines(None, None).await?, "bob via me +0 -4, me +1 -39, ann via me +1 -0, me +41 -0");
+            assert_eq!(
+                lines(None, None).await?,
+                "bob via me +0 -4, me +1 -39, ann via me +1 -0, me +41 -0"
+            );
             assert_eq!(lines(Some("g"), None).await?, "bob via me +0 -2, me +1 -39, me +40 -0");
-            assert_eq!(lines(Some("x-arq:DefaultGraph"), None).await?, "bob via me +0 -2, ann via me +1 -0, me +1 -0");
+            assert_eq!(
+                lines(Some("x-arq:DefaultGraph"), None).await?,
+                "bob via me +0 -2, ann via me +1 -0, me +1 -0"
+            );
             assert_eq!(lines(Some("g"), Some("s2")).await?, "bob via me +0 -1, me +1 -0");
             assert_eq!(lines(Some("beam:config"), None).await?, "me +1 -0");
 
             let all = listed(&client, Subset::default()).await?;
             let first = client.history(None, Position::Latest, &Subset::default(), 3).await?;
-            assert_eq!((&first.transactions[..], first.more_until), (&all[..3], Some(all[3].version)));
-            let since = client.history(Some(all[2].version), Position::Latest, &Subset::default(), 3).await?;
+            assert_eq!(
+                (&first.transactions[..], first.more_until),
+                (&all[..3], Some(all[3].version))
+            );
+            let since = client
+                .history(Some(all[2].version), Position::Latest, &Subset::default(), 3)
+                .await?;
             assert_eq!((&since.transactions[..], since.more_until), (&all[..2], None));
             Ok(())
         },
@@ -159,12 +189,15 @@ fn one_wrong_clock_is_reported_and_does_not_move_the_time_of_the_log() {
             cluster.env().sleep(seconds(15)).await;
             // Certificates stay valid for an hour.
             for shift_ms in [1_800_000, -20_000] {
-                for node in cluster.topology.nodes.iter().filter(|node| !node.has_role(Role::View)) {
+                for node in cluster.topology.nodes.iter().filter(|node| !node.has_role(Role::View))
+                {
                     cluster.env().sleep(seconds(11)).await;
                     cluster.world.host(node.name.as_str()).shift_clock(shift_ms);
                     let sent = client.now();
-                    let version = update(&client, &format!("INSERT DATA {{ :s :p {} }}", sent.0)).await?;
-                    let time = listed(&client, Subset::default()).await?[0].time.context("a time")?;
+                    let version =
+                        update(&client, &format!("INSERT DATA {{ :s :p {} }}", sent.0)).await?;
+                    let time =
+                        listed(&client, Subset::default()).await?[0].time.context("a time")?;
                     let true_times = sent.before(seconds(1))..client.now();
                     ensure!(
                         true_times.contains(&time),
@@ -173,9 +206,15 @@ fn one_wrong_clock_is_reported_and_does_not_move_the_time_of_the_log() {
                     );
 
                     for status in client.health().await?.log {
-                        let direction = if shift_ms > 0 { "its clock is ahead" } else { "its clock is behind" };
-                        let is_reported = status.warnings.iter().any(|warning| warning.starts_with(direction));
-                        ensure!(is_reported == (status.info.node == node.name), "{} is wrong: {status:?}", node.name);
+                        let direction =
+                            if shift_ms > 0 { "its clock is ahead" } else { "its clock is behind" };
+                        let is_reported =
+                            status.warnings.iter().any(|warning| warning.starts_with(direction));
+                        ensure!(
+                            is_reported == (status.info.node == node.name),
+                            "{} is wrong: {status:?}",
+                            node.name
+                        );
                     }
                     cluster.world.host(node.name.as_str()).shift_clock(-shift_ms);
                 }
@@ -200,7 +239,10 @@ fn no_version_is_guessed_from_stamps_in_the_future() {
                 update(&client, &format!("INSERT DATA {{ :s :p {shift_ms} }}")).await?;
             }
             let refused = client.version_at(client.now()).await.err();
-            ensure!(refused.as_ref().and_then(|error| error.code()) == Some(Code::Ahead), "{refused:?}");
+            ensure!(
+                refused.as_ref().and_then(|error| error.code()) == Some(Code::Ahead),
+                "{refused:?}"
+            );
             ensure_exact(&client, &early[..4]).await
         },
     );
@@ -212,14 +254,19 @@ fn the_log_refuses_a_stamp_from_the_future() {
         Sizes::default(),
         |_| {},
         async |mut cluster, client| {
-            let (log, writer) = (cluster.log(&name("or"))?, Writer { client: name("admin"), user: None });
+            let (log, writer) =
+                (cluster.log(&name("or"))?, Writer { client: name("admin"), user: None });
             let append = async |time| {
                 let body = Stamp { time, writer: writer.clone() }.put_on(b"any body");
                 log.append(vec![body], client.env().now() + PATIENCE).await
             };
             append(client.now()).await?;
-            let refusal = append(client.now().after(seconds(86_400))).await.err().context("it is refused")?;
-            ensure!(refusal.code == Code::Invalid && refusal.message.contains("future"), "{refusal}");
+            let refusal =
+                append(client.now().after(seconds(86_400))).await.err().context("it is refused")?;
+            ensure!(
+                refusal.code == Code::Invalid && refusal.message.contains("future"),
+                "{refusal}"
+            );
             Ok(())
         },
     );
@@ -251,10 +298,17 @@ fn versions_stay_readable_for_the_configured_time() {
                 facts(&client, Position::Exact(written[11])).await?.len() == 12,
                 "the time of an idle log stands still"
             );
-            let refused = client.query_all("ASK { ?s ?p ?o }", Position::Exact(written[9])).await.err();
-            ensure!(refused.as_ref().and_then(|error| error.code()) == Some(Code::TooOld), "{refused:?}");
+            let refused =
+                client.query_all("ASK { ?s ?p ?o }", Position::Exact(written[9])).await.err();
+            ensure!(
+                refused.as_ref().and_then(|error| error.code()) == Some(Code::TooOld),
+                "{refused:?}"
+            );
             let past = client.past().await?;
-            ensure!(client.version_at(past.earliest.context("a time")?).await? == past.oldest, "{past:?}");
+            ensure!(
+                client.version_at(past.earliest.context("a time")?).await? == past.oldest,
+                "{past:?}"
+            );
             ensure!(
                 listed(&client, Subset::default()).await?.len()
                     == 19 - written.iter().take_while(|v| **v < past.oldest).count()
@@ -281,10 +335,18 @@ fn a_history_that_takes_too_much_space_is_shortened() {
                         String::from_iter((0..8).map(|_| client.env().random_u64().to_string()))
                     )
                 };
-                update(&client, &format!("INSERT DATA {{ {} }}", String::from_iter((0..facts).map(text)))).await?;
+                update(
+                    &client,
+                    &format!("INSERT DATA {{ {} }}", String::from_iter((0..facts).map(text))),
+                )
+                .await?;
                 deleted.push(update(&client, "DELETE WHERE { ?s ?p ?o }").await?);
                 for number in 0..5 {
-                    update(&client, &format!("INSERT DATA {{ GRAPH :kept {{ :s :p {facts}, {number} }} }}")).await?;
+                    update(
+                        &client,
+                        &format!("INSERT DATA {{ GRAPH :kept {{ :s :p {facts}, {number} }} }}"),
+                    )
+                    .await?;
                 }
             }
             client.env().sleep(seconds(1300)).await;
@@ -320,7 +382,9 @@ fn the_log_keeps_entries_for_the_configured_time() {
         };
         let write_a_mebibyte = async || {
             for _ in 0..4 {
-                let text = String::from_iter((0..16_384).map(|_| format!("{:016x}", client.env().random_u64())));
+                let text = String::from_iter(
+                    (0..16_384).map(|_| format!("{:016x}", client.env().random_u64())),
+                );
                 update(&client, &format!("INSERT DATA {{ :s :p '{text}' }}")).await?;
             }
             anyhow::Ok(())
@@ -332,7 +396,11 @@ fn the_log_keeps_entries_for_the_configured_time() {
         client.env().sleep(seconds(200)).await;
         let young = update(&client, "INSERT DATA { :s :p 1 }").await?;
         client.env().sleep(seconds(150)).await;
-        ensure!(first().await? <= at_start, "all entries are younger, but the log begins at {}", first().await?);
+        ensure!(
+            first().await? <= at_start,
+            "all entries are younger, but the log begins at {}",
+            first().await?
+        );
 
         client.env().sleep(seconds(300)).await;
         write_a_mebibyte().await?;
@@ -348,13 +416,19 @@ fn the_log_keeps_entries_for_the_configured_time() {
 fn transactions_have_no_stamps_until_the_format_is_in_force() {
     beam_tests::with_large_stack(|| {
         beam_wire::env::sim::SimWorld::run(40, |world| async move {
-            let mut cluster = SimCluster::prepare(world, 0.0, |topology| topology.verdicts.slots_log2 = 12)?;
-            let nodes: Vec<Name> = cluster.topology.nodes.iter().map(|node| node.name.clone()).collect();
+            let mut cluster =
+                SimCluster::prepare(world, 0.0, |topology| topology.verdicts.slots_log2 = 12)?;
+            let nodes: Vec<Name> =
+                cluster.topology.nodes.iter().map(|node| node.name.clone()).collect();
             for node in &nodes {
                 cluster.formats.insert(node.clone(), 2);
                 cluster.start_node(node).await?;
             }
-            let client = cluster.clients_everywhere(PATIENCE).await?.remove(&name("va")).context("a client")?;
+            let client = cluster
+                .clients_everywhere(PATIENCE)
+                .await?
+                .remove(&name("va"))
+                .context("a client")?;
             update(&client, "INSERT DATA { :s :p 1 }").await?;
             cluster.formats.clear();
             for datacenter in cluster.topology.datacenters.clone() {
@@ -367,8 +441,11 @@ fn transactions_have_no_stamps_until_the_format_is_in_force() {
             beam_control::upgrade::upgrade(&log, STAMP_FORMAT, env.now() + PATIENCE).await?;
             env.sleep(seconds(2)).await;
             update(&client, "INSERT DATA { :s :p 3 }").await?;
-            let has_stamp = |record: TransactionRecord| (record.time.is_some(), record.writer.is_some());
-            let stamps = Vec::from_iter(listed(&client, Subset::default()).await?.into_iter().map(has_stamp));
+            let has_stamp =
+                |record: TransactionRecord| (record.time.is_some(), record.writer.is_some());
+            let stamps = Vec::from_iter(
+                listed(&client, Subset::default()).await?.into_iter().map(has_stamp),
+            );
             ensure!(stamps == [(true, true), (false, false), (false, false)], "{stamps:?}");
             Ok(())
         })

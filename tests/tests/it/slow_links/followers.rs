@@ -35,12 +35,16 @@ fn a_follower_that_has_paused_catches_up_during_a_load() {
             site.beside_small_calls(&["ie"], site.env.sleep(seconds(5))).await
         };
         let (time, ((), slowest)) = tokio::try_join!(site.time_load(56), afterwards)?;
-        ensure!(time < 1.5 && slowest < ms(1200), "{time:.2} times as long, and a small call took {slowest:?}");
+        ensure!(
+            time < 1.5 && slowest < ms(1200),
+            "{time:.2} times as long, and a small call took {slowest:?}"
+        );
         Ok(())
     });
 }
 
-/// The follower's view reads from another datacenter during the pause, and would go on to take a third of the leader's uplink.
+/// The follower's view reads from another datacenter during the pause, and would go on to take a
+/// third of the leader's uplink.
 #[test]
 fn views_return_to_a_follower_that_has_paused() {
     run(22, async |site| {
@@ -48,7 +52,10 @@ fn views_return_to_a_follower_that_has_paused() {
         let loading = site.beside_small_calls(&DATACENTERS, site.time_load(24));
         let ((time, slowest), ()) = tokio::try_join!(loading, site.pause_follower(seconds(2)))?;
         let time = time?;
-        ensure!(time < 2.7 && slowest < seconds(5), "{time:.2} times as long, and a small call took {slowest:?}");
+        ensure!(
+            time < 2.7 && slowest < seconds(5),
+            "{time:.2} times as long, and a small call took {slowest:?}"
+        );
         Ok(())
     });
 }

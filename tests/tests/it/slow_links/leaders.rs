@@ -42,7 +42,8 @@ async fn replace(world: SimWorld, fault: Fault) -> Result<()> {
     fault.set(&site, true);
 
     let facts = if matches!(fault, Fault::ThinUplink) { large_batch(0) } else { batch(0, 1, 4000) };
-    let (written, slowest) = site.beside_small_calls(&["or", "ie"], site.client("or").write(facts)).await?;
+    let (written, slowest) =
+        site.beside_small_calls(&["or", "ie"], site.client("or").write(facts)).await?;
     written?;
     println!("{fault:?}: {slowest:?}");
     ensure!(slowest < seconds(5), "{fault:?}: a small call took {slowest:?}");
@@ -50,15 +51,24 @@ async fn replace(world: SimWorld, fault: Fault) -> Result<()> {
     ensure!(successor.0 != "log-va", "{fault:?}");
 
     let ((), slowest) = site.beside_small_calls(&["or", "ie"], site.env.sleep(seconds(40))).await?;
-    ensure!(slowest < seconds(1) && site.leader().await? == successor, "{fault:?}: leadership has moved again");
-    let warnings = in_va.status(&name("log-va"), site.env.now() + seconds(5)).await?.warnings.join("\n");
-    let names_links = warnings.contains("stepped down") && ["log-ie", "log-or"].iter().all(|to| warnings.contains(to));
-    // In that direction, the keepalives are no longer acknowledged either, so the others replace the leader.
+    ensure!(
+        slowest < seconds(1) && site.leader().await? == successor,
+        "{fault:?}: leadership has moved again"
+    );
+    let warnings =
+        in_va.status(&name("log-va"), site.env.now() + seconds(5)).await?.warnings.join("\n");
+    let names_links = warnings.contains("stepped down")
+        && ["log-ie", "log-or"].iter().all(|to| warnings.contains(to));
+    // In that direction, the keepalives are no longer acknowledged either, so the others replace
+    // the leader.
     ensure!(names_links || matches!(fault, Fault::LargePacketsIn), "{fault:?}: {warnings}");
 
     fault.set(&site, false);
     let leads = async || site.leader().await;
-    eventually("leadership returns").within(seconds(90)).sees(leads, |(leader, _)| leader == "log-va").await?;
+    eventually("leadership returns")
+        .within(seconds(90))
+        .sees(leads, |(leader, _)| leader == "log-va")
+        .await?;
     Ok(())
 }
 
@@ -69,7 +79,8 @@ fn a_leader_that_commits_nothing_is_replaced_and_returns_only_when_it_is_sound()
     }
 }
 
-/// During the election, a stream of appends may turn to the old leader, which cannot pass a large entry on.
+/// During the election, a stream of appends may turn to the old leader, which cannot pass a large
+/// entry on.
 #[test]
 fn a_large_write_does_not_wait_behind_the_thin_uplink_of_an_old_leader() {
     for seed in [1, 4] {
@@ -77,7 +88,8 @@ fn a_large_write_does_not_wait_behind_the_thin_uplink_of_an_old_leader() {
     }
 }
 
-/// While an operator changes the timers in the topology, a voter may refuse its vote for longer than the leader expects.
+/// While an operator changes the timers in the topology, a voter may refuse its vote for longer
+/// than the leader expects.
 #[test]
 fn a_leader_is_replaced_although_a_voter_has_a_much_longer_lease() {
     for (lease, replaced_within) in [(seconds(5), seconds(12)), (seconds(12), seconds(35))] {
@@ -85,7 +97,8 @@ fn a_leader_is_replaced_although_a_voter_has_a_much_longer_lease() {
             SimWorld::run(14, async |world| {
                 let mut site = Site::start(world).await?;
                 site.cluster.kill_node(&name("log-ie"), Loss::Nothing).await;
-                Arc::make_mut(&mut site.cluster.topology).log.election = Some((lease * 5 / 7, lease));
+                Arc::make_mut(&mut site.cluster.topology).log.election =
+                    Some((lease * 5 / 7, lease));
                 site.cluster.start_node(&name("log-ie")).await?;
                 site.env.sleep(seconds(5)).await;
                 ensure!(site.leader().await?.0 == "log-va");
@@ -94,7 +107,10 @@ fn a_leader_is_replaced_although_a_voter_has_a_much_longer_lease() {
                 let began = site.env.now();
                 site.client("or").write(batch(0, 1, 4000)).await?;
                 let waited = site.env.now() - began;
-                ensure!(waited < replaced_within, "the write took {waited:?} with a lease of {lease:?}");
+                ensure!(
+                    waited < replaced_within,
+                    "the write took {waited:?} with a lease of {lease:?}"
+                );
                 Ok(())
             })
         });
@@ -117,7 +133,8 @@ fn a_slow_leader_stays_if_every_other_would_be_as_slow() {
             ensure!(site.leader().await? == leader);
             let warnings = warnings?;
             ensure!(
-                warnings.contains("KiB wait for a majority") && warnings.contains("kbit/s to log-ie"),
+                warnings.contains("KiB wait for a majority")
+                    && warnings.contains("kbit/s to log-ie"),
                 "{warnings}"
             );
             Ok(())
@@ -130,7 +147,8 @@ fn leadership_does_not_follow_a_disk_that_stalls_again_and_again() {
     with_large_stack(|| {
         SimWorld::run(13, async |world| {
             let site = Site::start(world).await?;
-            let (first_term, disk) = (site.leader().await?.1, site.cluster.disk(&name("log-va")).expect("a log node"));
+            let (first_term, disk) =
+                (site.leader().await?.1, site.cluster.disk(&name("log-va")).expect("a log node"));
             let stalling = async {
                 for _ in 0..6 {
                     disk.hang_syncs(true);

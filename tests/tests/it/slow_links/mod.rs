@@ -36,7 +36,11 @@ fn small(topology: &mut Topology) {
     let mut has_view = Vec::new();
     for node in topology.nodes.iter_mut().filter(|node| node.has_role(Role::View)) {
         node.serves = beam_testbed::partition(1, 1);
-        node.roles = if has_view.contains(&node.datacenter) { Vec::new() } else { vec![Role::View, Role::Api] };
+        node.roles = if has_view.contains(&node.datacenter) {
+            Vec::new()
+        } else {
+            vec![Role::View, Role::Api]
+        };
         has_view.push(node.datacenter.clone());
     }
     topology.nodes.retain(|node| !node.roles.is_empty());
@@ -49,7 +53,10 @@ impl Site {
         let site = Site { env: cluster.env(), log: cluster.log(&name("or"))?, clients, cluster };
         site.env.sleep(seconds(1)).await;
         let leads = async || site.leader().await;
-        beam_testbed::eventually("va leads").within(seconds(60)).sees(leads, |(leader, _)| leader == "log-va").await?;
+        beam_testbed::eventually("va leads")
+            .within(seconds(60))
+            .sees(leads, |(leader, _)| leader == "log-va")
+            .await?;
         site.env.sleep(seconds(1)).await;
         Ok(site)
     }
@@ -72,7 +79,8 @@ impl Site {
 
     /// Limits all that a datacenter sends to the others together, or ends that.
     fn limit_uplink(&self, datacenter: &str, bottleneck: Option<Bottleneck>) {
-        let (net, router) = (self.cluster.world.net(), DATACENTERS.iter().position(|other| *other == datacenter));
+        let (net, router) =
+            (self.cluster.world.net(), DATACENTERS.iter().position(|other| *other == datacenter));
         for (from, to) in others(datacenter).flat_map(|other| self.directions(datacenter, other)) {
             match bottleneck.zip(router) {
                 Some((bottleneck, router)) => net.limit_shared(from, to, bottleneck, router as u64),
@@ -105,8 +113,8 @@ impl Site {
         Ok(bytes)
     }
 
-    /// Does some work while clients in these datacenters write a fact and read it, again and again. Returns how long the slowest of
-    /// their calls took.
+    /// Does some work while clients in these datacenters write a fact and read it, again and again.
+    /// Returns how long the slowest of their calls took.
     async fn beside_small_calls<T>(
         &self,
         datacenters: &[&str],
@@ -116,7 +124,9 @@ impl Site {
         let (began, slowest) = (RefCell::new(BTreeMap::new()), RefCell::new(Duration::ZERO));
         let begin_call = |datacenter: &str| {
             let before = began.borrow_mut().insert(datacenter.to_owned(), self.env.now());
-            slowest.replace_with(|slowest| before.map_or(*slowest, |before| (self.env.now() - before).max(*slowest)));
+            slowest.replace_with(|slowest| {
+                before.map_or(*slowest, |before| (self.env.now() - before).max(*slowest))
+            });
         };
         let call = async |datacenter: &&str| -> Result<()> {
             loop {
@@ -145,7 +155,9 @@ impl Site {
 }
 
 fn run<F: Future<Output = Result<()>>>(seed: u64, story: impl FnOnce(Site) -> F + Send + 'static) {
-    with_large_stack(move || SimWorld::run(seed, async |world| story(Site::start(world).await?).await));
+    with_large_stack(move || {
+        SimWorld::run(seed, async |world| story(Site::start(world).await?).await)
+    });
 }
 
 fn others(datacenter: &str) -> impl Iterator<Item = &'static str> {
@@ -167,7 +179,8 @@ fn facts(seed: u64, count: usize, text_bytes: usize) -> impl Iterator<Item = [Te
 
 fn batch(seed: u64, count: usize, text_bytes: usize) -> Builder {
     let mut batch = Builder::new();
-    facts(seed, count, text_bytes).for_each(|fact| batch.insert(fact, None).expect("the fact is valid"));
+    facts(seed, count, text_bytes)
+        .for_each(|fact| batch.insert(fact, None).expect("the fact is valid"));
     batch
 }
 
@@ -181,7 +194,9 @@ fn large_batch(seed: u64) -> Builder {
 
 /// Loads so many large batches.
 async fn load(client: &Client, count: u64) -> Result<()> {
-    let batches = futures::stream::iter((0..count).map(|seed| Ok::<_, std::convert::Infallible>(large_batch(seed))));
+    let batches = futures::stream::iter(
+        (0..count).map(|seed| Ok::<_, std::convert::Infallible>(large_batch(seed))),
+    );
     client.load(batches, beam_client::LOADS_IN_FLIGHT, |_| {}).await?;
     Ok(())
 }

@@ -25,7 +25,8 @@ async fn measure(site: &Site, work: impl Future<Output = Result<()>>) -> Result<
     let (leader, before, began) = (site.leader().await?, site.log_bytes().await?, site.env.now());
     let (done, slowest_small_call) = site.beside_small_calls(&DATACENTERS, work).await?;
     done?;
-    let time = (site.env.now() - began).as_secs_f64() / (BYTES as f64 / mbit(20).bytes_per_second as f64);
+    let time =
+        (site.env.now() - began).as_secs_f64() / (BYTES as f64 / mbit(20).bytes_per_second as f64);
     let cost = Cost { time, slowest_small_call };
 
     let in_log = (site.log_bytes().await? - before) as f64 / BYTES as f64;
@@ -35,7 +36,8 @@ async fn measure(site: &Site, work: impl Future<Output = Result<()>>) -> Result<
     Ok(cost)
 }
 
-/// Far from the leader, the time of so short a load varies by a quarter with the packets that a seed loses. So the median counts.
+/// Far from the leader, the time of so short a load varies by a quarter with the packets that a
+/// seed loses. So the median counts.
 #[test]
 fn a_load_takes_about_the_time_of_its_bytes() {
     for datacenter in ["va", "ie"] {
@@ -59,7 +61,9 @@ fn a_load_takes_about_the_time_of_its_bytes() {
 #[test]
 fn a_load_over_shared_uplinks_with_long_queues_causes_no_election() {
     run(2, async |site| {
-        DATACENTERS.iter().for_each(|from| site.limit_uplink(from, Some(Bottleneck { queue: seconds(1), ..mbit(20) })));
+        DATACENTERS.iter().for_each(|from| {
+            site.limit_uplink(from, Some(Bottleneck { queue: seconds(1), ..mbit(20) }))
+        });
         let cost = measure(&site, load(site.client("or"), BATCHES)).await?;
         ensure!(cost.time < 4.0 && cost.slowest_small_call < seconds(5), "{cost:?}");
         Ok(())
@@ -82,7 +86,8 @@ fn impatient_writers_append_their_bytes_once() {
             }
             anyhow::bail!("batch {seed} was never acknowledged")
         };
-        let cost = measure(&site, async { try_join_all((0..BATCHES).map(write)).await.map(drop) }).await?;
+        let cost =
+            measure(&site, async { try_join_all((0..BATCHES).map(write)).await.map(drop) }).await?;
         ensure!(cost.slowest_small_call < ms(1200), "{cost:?}");
         Ok(())
     });
@@ -103,8 +108,8 @@ fn an_upload_and_a_large_update_follow_the_link() {
         let cost = measure(&site, upload).await?;
         ensure!(cost.time < 1.9 && cost.slowest_small_call < seconds(2), "{cost:?}");
 
-        let update = "INSERT { ?s <urn:longer> ?longer } WHERE { ?s <urn:text> ?text FILTER(STRLEN(?text) > 100) \
-                      BIND(CONCAT('>', ?text) AS ?longer) }";
+        let update = "INSERT { ?s <urn:longer> ?longer } WHERE { ?s <urn:text> ?text \
+                      FILTER(STRLEN(?text) > 100) BIND(CONCAT('>', ?text) AS ?longer) }";
         let cost = measure(&site, async { Ok(client.update(update).await.map(drop)?) }).await?;
         ensure!(cost.time < 2.0 && cost.slowest_small_call < seconds(2), "{cost:?}");
         Ok(())
@@ -124,7 +129,9 @@ fn a_transaction_may_have_equal_parts() {
             bulk.flush().await?;
         }
         bulk.commit().await?;
-        let found = client.query_all("SELECT ?s { GRAPH <urn:graph> { ?s ?p ?o } }", Position::Latest).await?;
+        let found = client
+            .query_all("SELECT ?s { GRAPH <urn:graph> { ?s ?p ?o } }", Position::Latest)
+            .await?;
         ensure!(found.rows.len() == 10);
         ensure!(site.log_bytes().await? < 150_000, "the part is in the log twice");
         Ok(())
@@ -136,15 +143,25 @@ fn a_transaction_may_have_equal_parts() {
 fn the_parts_of_a_transaction_may_have_equal_pieces() {
     run(6, async |site| {
         let (client, text) = (site.client("va"), beam_tests::noise(1, 3_000_000));
-        let fact =
-            |end| [Term::Iri("urn:a".into()), Term::Iri("urn:text".into()), Term::string(format!("{text}{end}"))];
+        let fact = |end| {
+            [
+                Term::Iri("urn:a".into()),
+                Term::Iri("urn:text".into()),
+                Term::string(format!("{text}{end}")),
+            ]
+        };
         let mut bulk = client.bulk().await?;
         bulk.insert(fact('a'), None).await?;
         bulk.insert(fact('b'), None).await?;
         bulk.commit().await?;
 
-        let found = client.query_all("SELECT ?o { <urn:a> ?p ?o } ORDER BY ?o", Position::Latest).await?;
-        ensure!(found.rows == ['a', 'b'].map(|end| [Some(fact(end)[2].clone())]), "{} other rows", found.rows.len());
+        let found =
+            client.query_all("SELECT ?o { <urn:a> ?p ?o } ORDER BY ?o", Position::Latest).await?;
+        ensure!(
+            found.rows == ['a', 'b'].map(|end| [Some(fact(end)[2].clone())]),
+            "{} other rows",
+            found.rows.len()
+        );
         Ok(())
     });
 }

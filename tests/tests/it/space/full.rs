@@ -20,7 +20,8 @@ async fn shrink(site: &Site, is_small: fn(&str) -> bool) {
     site.env.sleep(seconds(7)).await;
 }
 
-/// Inserts until that is still refused after the views have merged their files. Returns how many facts were taken, and the message.
+/// Inserts until that is still refused after the views have merged their files. Returns how many
+/// facts were taken, and the message.
 async fn fill(client: &Client) -> Result<(u64, String)> {
     for number in 0..4 * DISK_BYTES / TEXT_BYTES as u64 {
         if insert(client, number).await.is_ok() {
@@ -36,22 +37,31 @@ async fn fill(client: &Client) -> Result<(u64, String)> {
 
 async fn inserts_resume(client: &Client) -> Result<()> {
     let inserts = async || Ok(insert(client, u64::MAX).await);
-    eventually("inserts resume").within(seconds(60)).every_ms(1000).sees(inserts, Result::is_ok).await??;
+    eventually("inserts resume")
+        .within(seconds(60))
+        .every_ms(1000)
+        .sees(inserts, Result::is_ok)
+        .await??;
     Ok(())
 }
 
 #[test]
 fn full_views_refuse_inserts_until_something_is_removed() {
-    for (seed, removal) in
-        [(1, "DROP GRAPH <urn:graph>"), (2, "DELETE WHERE { GRAPH ?g { ?s <urn:text> ?o } }"), (3, "")]
-    {
+    for (seed, removal) in [
+        (1, "DROP GRAPH <urn:graph>"),
+        (2, "DELETE WHERE { GRAPH ?g { ?s <urn:text> ?o } }"),
+        (3, ""),
+    ] {
         run(seed, async move |site| {
             site.admin.create_database("tenant").await?;
             let tenant = site.admin.database("tenant");
             shrink(&site, |_| true).await;
 
             let (_, message) = fill(&tenant).await?;
-            ensure!(message.contains("view-va-") && message.contains("drop a graph or a database"), "{message}");
+            ensure!(
+                message.contains("view-va-") && message.contains("drop a graph or a database"),
+                "{message}"
+            );
             site.env.sleep(seconds(3)).await;
             ensure!(site.used_bytes() > DISK_BYTES / 2, "refused at {} bytes", site.used_bytes());
             site.ensure_readable().await?;
@@ -63,8 +73,11 @@ fn full_views_refuse_inserts_until_something_is_removed() {
             }
             inserts_resume(&site.admin).await.context(removal)?;
             site.admin.check_ready(ApiReady::Write).await?;
-            let freed = eventually(format!("all replicas free the space: {removal}")).within(seconds(30));
-            freed.sees(async || Ok(site.used_bytes()), |used_bytes| *used_bytes < DISK_BYTES / 2).await?;
+            let freed =
+                eventually(format!("all replicas free the space: {removal}")).within(seconds(30));
+            freed
+                .sees(async || Ok(site.used_bytes()), |used_bytes| *used_bytes < DISK_BYTES / 2)
+                .await?;
             Ok(())
         });
     }
@@ -113,7 +126,10 @@ fn a_quota_limits_only_its_database_and_only_inserts() {
         let (taken, message) = fill(&tenant).await?;
         ensure!(message.contains("`beam config set quota SIZE --database tenant`"), "{message}");
         let taken_bytes = taken * TEXT_BYTES as u64;
-        ensure!((QUOTA_BYTES / 4..QUOTA_BYTES * 2).contains(&taken_bytes), "{taken_bytes} bytes were taken");
+        ensure!(
+            (QUOTA_BYTES / 4..QUOTA_BYTES * 2).contains(&taken_bytes),
+            "{taken_bytes} bytes were taken"
+        );
         insert(&site.admin, 0).await?;
 
         let mut deletes = Builder::new();
@@ -145,7 +161,9 @@ fn a_log_that_is_short_of_room_is_truncated_on_a_quiet_cluster() {
         disks.iter().for_each(|disk| disk.set_size(Some(before / 5 * 6)));
 
         let returns = eventually("the log gives room back").within(seconds(15));
-        returns.sees(async || Ok(used_bytes()), |used_bytes| used_bytes + DISK_BYTES / 4 < before).await?;
+        returns
+            .sees(async || Ok(used_bytes()), |used_bytes| used_bytes + DISK_BYTES / 4 < before)
+            .await?;
         site.ensure_readable().await
     });
 }
@@ -160,7 +178,10 @@ fn the_checks_fail_while_no_view_reaches_the_latest_version() {
             let _taken_or_not = insert(&client, site.env.random_u64()).await;
             Ok(site.ensure_readable().await.is_err())
         };
-        eventually("the views have stopped").within(seconds(60)).sees(is_behind, |is_behind| *is_behind).await?;
+        eventually("the views have stopped")
+            .within(seconds(60))
+            .sees(is_behind, |is_behind| *is_behind)
+            .await?;
 
         client.version_of(Position::Latest).await?;
         client.check_ready(ApiReady::Read(Position::Recent)).await?;
@@ -179,7 +200,8 @@ fn a_full_quota_passes_long_deletes_and_repeated_writes_but_no_mass_of_settings(
         let iri = |text: &str| Term::Iri(text.into());
         let (mut long_insert, mut long_delete) = (Builder::new(), Builder::new());
         // The texts differ only at their ends, so their other pieces are equal.
-        let long_fact = |end| [iri("urn:a"), iri("urn:text"), Term::string(noise(1, 3_000_000) + end)];
+        let long_fact =
+            |end| [iri("urn:a"), iri("urn:text"), Term::string(noise(1, 3_000_000) + end)];
         long_insert.insert(long_fact("a"), None)?;
         long_delete.delete(long_fact("a"), None)?;
         site.admin.write(long_insert.clone()).await?;
@@ -210,7 +232,8 @@ fn a_full_quota_passes_long_deletes_and_repeated_writes_but_no_mass_of_settings(
 fn the_uncommitted_parts_of_one_user_leave_room_to_another() {
     run(9, async |site| {
         shrink(&site, |_| true).await;
-        let [greedy, other] = ["greedy", "other"].map(|user| site.admin.on_behalf_of(beam_testbed::name(user)));
+        let [greedy, other] =
+            ["greedy", "other"].map(|user| site.admin.on_behalf_of(beam_testbed::name(user)));
         let mut bulk = greedy.bulk().await?;
         let sending = async {
             for number in 0..DISK_BYTES / TEXT_BYTES as u64 {

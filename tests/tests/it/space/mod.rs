@@ -25,17 +25,26 @@ fn run(seed: u64, story: impl AsyncFnOnce(Site) -> Result<()> + Send + 'static) 
     run_with_memory(seed, None, story);
 }
 
-fn run_with_memory(seed: u64, memory_mib: Option<u32>, story: impl AsyncFnOnce(Site) -> Result<()> + Send + 'static) {
+fn run_with_memory(
+    seed: u64,
+    memory_mib: Option<u32>,
+    story: impl AsyncFnOnce(Site) -> Result<()> + Send + 'static,
+) {
     with_large_stack(move || {
         SimWorld::run(seed, async |world| {
-            let mut cluster = SimCluster::start(world.with_sizes(Sizes::default()), 0.0, |topology| {
-                topology.verdicts.slots_log2 = 12;
-                topology.log.segment_mib = Some(1);
-                topology.query.memory_mib = memory_mib;
-                topology.nodes.retain(|node| node.has_role(Role::Log) || node.datacenter == name("va"));
-            })
-            .await?;
-            let admin = cluster.client_within(&name("va"), &[name("va")], ClientRole::Admin, seconds(60)).await?;
+            let mut cluster =
+                SimCluster::start(world.with_sizes(Sizes::default()), 0.0, |topology| {
+                    topology.verdicts.slots_log2 = 12;
+                    topology.log.segment_mib = Some(1);
+                    topology.query.memory_mib = memory_mib;
+                    topology
+                        .nodes
+                        .retain(|node| node.has_role(Role::Log) || node.datacenter == name("va"));
+                })
+                .await?;
+            let admin = cluster
+                .client_within(&name("va"), &[name("va")], ClientRole::Admin, seconds(60))
+                .await?;
             admin.update("INSERT DATA { <urn:kept> <urn:p> 1 }").await?;
             // The views take up the newest format.
             cluster.env().sleep(seconds(10)).await;
@@ -51,12 +60,17 @@ impl Site {
 
     /// What the fullest view has on its disk.
     fn used_bytes(&self) -> u64 {
-        let used = |view: &Name| self.cluster.segment_disks(view).iter().map(|disk| disk.used()).sum();
+        let used =
+            |view: &Name| self.cluster.segment_disks(view).iter().map(|disk| disk.used()).sum();
         self.views().iter().map(used).max().unwrap_or_default()
     }
 
     async fn ensure_readable(&self) -> Result<()> {
-        let found = self.admin.within(seconds(2)).query_all("ASK { <urn:kept> ?p ?o }", Position::Latest).await?;
+        let found = self
+            .admin
+            .within(seconds(2))
+            .query_all("ASK { <urn:kept> ?p ?o }", Position::Latest)
+            .await?;
         ensure!(found.boolean() == Some(true));
         Ok(())
     }
@@ -64,7 +78,11 @@ impl Site {
 
 /// A fact with a text that does not compress.
 fn fact(number: u64) -> [Term; 3] {
-    [Term::Iri(format!("urn:s:{number}")), Term::Iri("urn:text".into()), Term::string(noise(number, TEXT_BYTES))]
+    [
+        Term::Iri(format!("urn:s:{number}")),
+        Term::Iri("urn:text".into()),
+        Term::string(noise(number, TEXT_BYTES)),
+    ]
 }
 
 fn graph() -> Option<Term> {

@@ -57,7 +57,8 @@ fn a_transaction_that_is_dropped_is_released_at_once() {
 #[test]
 fn the_transaction_of_a_client_that_has_left_is_released_within_minutes() {
     run(2, async |mut site| {
-        let client = site.cluster.client(&name("va"), &[name("va")], beam_wire::ClientRole::Writer).await?;
+        let client =
+            site.cluster.client(&name("va"), &[name("va")], beam_wire::ClientRole::Writer).await?;
         let bulk = begin(&client).await?;
         site.ensure_parts_are_stored().await?;
         client.close().await;
@@ -75,7 +76,10 @@ fn a_slow_writer_keeps_its_parts() {
         let bulk = begin(&site.admin).await?;
         site.env.sleep(ABANDONED_AFTER * 2).await;
         bulk.commit().await?;
-        let found = site.admin.query_all("SELECT ?s { GRAPH ?g { ?s <urn:text> ?o } }", Position::Latest).await?;
+        let found = site
+            .admin
+            .query_all("SELECT ?s { GRAPH ?g { ?s <urn:text> ?o } }", Position::Latest)
+            .await?;
         ensure!(found.rows.len() as u64 == FACTS);
         Ok(())
     });
@@ -95,19 +99,25 @@ fn the_drop_of_a_database_frees_its_parts() {
 /// An update that inserts [`FACTS`] texts of [`fact`], each for a subject of its own.
 fn large_update() -> String {
     let values = String::from_iter((0..FACTS).map(|number| format!(" {number}")));
-    let hashes = Vec::from_iter((0..160).map(|at| format!("SHA512(CONCAT(STR(?n), '-{at}'))"))).join(", ");
+    let hashes =
+        Vec::from_iter((0..160).map(|at| format!("SHA512(CONCAT(STR(?n), '-{at}'))"))).join(", ");
     let marker = &noise(7, TEXT_BYTES)[..12];
     format!(
-        "INSERT {{ <urn:s> <urn:text> ?text }} WHERE {{ VALUES ?n {{{values} }} BIND(CONCAT('{marker}', {hashes}) AS ?text) }}"
+        "INSERT {{ <urn:s> <urn:text> ?text }} WHERE {{ VALUES ?n {{{values} }} \
+         BIND(CONCAT('{marker}', {hashes}) AS ?text) }}"
     )
 }
 
 #[test]
 fn an_update_that_is_refused_is_released_at_once() {
     run(5, async |mut site| {
-        let shape = "[] sh:targetSubjectsOf <urn:text> ; sh:property [ sh:path <urn:text> ; sh:maxCount 1 ]";
-        let (prefix, shapes) = ("PREFIX sh: <http://www.w3.org/ns/shacl#>", beam_client::SHAPES_GRAPH);
-        site.admin.update(&format!("{prefix} INSERT DATA {{ GRAPH <{shapes}> {{ {shape} }} }}")).await?;
+        let shape = "[] sh:targetSubjectsOf <urn:text> ; sh:property [ sh:path <urn:text> ; \
+                     sh:maxCount 1 ]";
+        let (prefix, shapes) =
+            ("PREFIX sh: <http://www.w3.org/ns/shacl#>", beam_client::SHAPES_GRAPH);
+        site.admin
+            .update(&format!("{prefix} INSERT DATA {{ GRAPH <{shapes}> {{ {shape} }} }}"))
+            .await?;
         let before = site.admin.version_of(Position::Latest).await?.version.index;
 
         ensure!(site.admin.update(&large_update()).await.is_err(), "the shape has allowed it");
@@ -123,7 +133,8 @@ fn an_open_transaction_that_is_rolled_back_is_released_at_once() {
     // Its inserts go ahead from a third of that memory on.
     run_with_memory(6, Some(10), async |mut site| {
         let transaction = site.admin.begin().await?;
-        let edits = (0..FACTS).map(|number| Ok::<_, ClientError>(vec![Edit::Insert(fact(number), graph())]));
+        let edits = (0..FACTS)
+            .map(|number| Ok::<_, ClientError>(vec![Edit::Insert(fact(number), graph())]));
         transaction.edit(&Scope::default(), futures::stream::iter(edits)).await?;
         site.ensure_parts_are_stored().await?;
         transaction.rollback().await?;

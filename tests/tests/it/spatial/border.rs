@@ -6,7 +6,8 @@ use std::f64::consts::TAU;
 
 const POINTS: u32 = 1_000_000;
 
-/// A circle with a radius of 10 degrees around 20 east and 40 north. With seven decimals, it takes 22 MB.
+/// A circle with a radius of 10 degrees around 20 east and 40 north. With seven decimals, it takes
+/// 22 MB.
 fn circle() -> String {
     let point = |number: u32| {
         let (north, east) = (TAU * f64::from(number % POINTS) / f64::from(POINTS)).sin_cos();
@@ -27,7 +28,8 @@ fn a_border_of_a_million_points_is_stored_indexed_and_joined() {
         // The last place is within the box of the border.
         for (name, point) in [("centre", "20 40"), ("coast", "29.99999 40"), ("sea", "28 48")] {
             let point = wkt(&format!("POINT({point})"));
-            write(&client, &format!("INSERT DATA {{ :{name} a :Place ; geo:asWKT {point} }}")).await?;
+            write(&client, &format!("INSERT DATA {{ :{name} a :Place ; geo:asWKT {point} }}"))
+                .await?;
         }
         add_index(&client, AS_WKT).await?;
 

@@ -1,6 +1,9 @@
-//! Queries on generated geometries have the answers of a database without indexes, however the views store the facts.
+//! Queries on generated geometries have the answers of a database without indexes, however the
+//! views store the facts.
 
-use super::{AS_WKT, add_index, analysis, answer, connect, is_in_share, run, statement, until_indexed, views};
+use super::{
+    AS_WKT, add_index, analysis, answer, connect, is_in_share, run, statement, until_indexed, views,
+};
 use super::{window, wkt, write};
 use anyhow::{Context, Result, ensure};
 use beam_backup::bucket::memory::Memory;
@@ -37,7 +40,8 @@ fn answers_are_the_same_with_an_index_in_any_partitions_in_the_past_and_after_a_
         let env = cluster.env();
         admin.create_database("plain").await?;
         let plain = admin.database("plain");
-        let write_both = async |sparql: &str| write(&plain, sparql).await.and(write(&admin, sparql).await);
+        let write_both =
+            async |sparql: &str| write(&plain, sparql).await.and(write(&admin, sparql).await);
         plain.set_spatial_relations(true).await?;
         admin.set_spatial_relations(true).await?;
 
@@ -48,22 +52,34 @@ fn answers_are_the_same_with_an_index_in_any_partitions_in_the_past_and_after_a_
         add_index(&admin, AS_WKT).await?;
         add_index(&admin, AS_GEOJSON).await?;
         let (store, source) = (Memory::new(&env), cluster.backup_source(&name("va"))?);
-        let back_up = async || Box::pin(update(&env, &source, &bucket(&store), &WriterOptions::default())).await;
+        let back_up = async || {
+            Box::pin(update(&env, &source, &bucket(&store), &WriterOptions::default())).await
+        };
         back_up().await?;
         let past = write_both("INSERT DATA { :history :begins true }").await?.index;
         let before = answers(&plain).await?;
 
-        write_both("DELETE { ?g geo:asWKT ?w } WHERE { ?p :kind 1 ; geo:hasGeometry ?g . ?g geo:asWKT ?w }").await?;
+        write_both(
+            "DELETE { ?g geo:asWKT ?w } WHERE { ?p :kind 1 ; geo:hasGeometry ?g . ?g geo:asWKT ?w \
+             }",
+        )
+        .await?;
         write_both(&format!("INSERT DATA {{ {} }}", places(&env, 3 * PLACES))).await?;
         let after = answers(&plain).await?;
         ensure!(before != after);
-        compare(&admin, Position::Latest, &after, 0).await.context("before the views have written files")?;
+        compare(&admin, Position::Latest, &after, 0)
+            .await
+            .context("before the views have written files")?;
         env.sleep(seconds(10)).await;
         compare_both(&admin, past, [&before, &after], 1).await.context("with one partition")?;
 
         back_up().await?;
         for (partitions, stage) in [(2, 3), (5, 5)] {
-            cluster.lose_everything(|topology| topology.nodes.retain(|node| !node.has_role(Role::View))).await?;
+            cluster
+                .lose_everything(|topology| {
+                    topology.nodes.retain(|node| !node.has_role(Role::View))
+                })
+                .await?;
             views(partitions).into_iter().for_each(|view| cluster.add_node(view, 0.0));
             cluster.start_from(&store, BackupUse::Restore(Goal::Latest)).await?;
             let admin = connect(&mut cluster).await?;
@@ -80,7 +96,9 @@ fn answers_are_the_same_with_an_index_in_any_partitions_in_the_past_and_after_a_
 async fn answers(client: &Client) -> Result<Vec<Vec<String>>> {
     let mut all = Vec::new();
     for (query, _) in queries() {
-        let rows = answer(client, &statement(&query), Position::Latest).await.with_context(|| query.clone())?;
+        let rows = answer(client, &statement(&query), Position::Latest)
+            .await
+            .with_context(|| query.clone())?;
         ensure!(!rows.is_empty(), "{query} finds nothing");
         all.push(rows);
     }
@@ -109,11 +127,22 @@ async fn compare_both(
     Ok(())
 }
 
-async fn compare(client: &Client, position: Position, expected: &[Vec<String>], stage: usize) -> Result<()> {
+async fn compare(
+    client: &Client,
+    position: Position,
+    expected: &[Vec<String>],
+    stage: usize,
+) -> Result<()> {
     for (number, (query, _)) in queries().into_iter().enumerate() {
         if is_in_share(number, stage, STAGES) {
-            let found = answer(client, &statement(&query), position).await.with_context(|| query.clone())?;
-            ensure!(found == expected[number], "{query} finds {found:#?} instead of {:#?}", expected[number]);
+            let found = answer(client, &statement(&query), position)
+                .await
+                .with_context(|| query.clone())?;
+            ensure!(
+                found == expected[number],
+                "{query} finds {found:#?} instead of {:#?}",
+                expected[number]
+            );
         }
     }
     Ok(())
@@ -122,12 +151,17 @@ async fn compare(client: &Client, position: Position, expected: &[Vec<String>], 
 fn queries() -> Vec<(String, Index)> {
     let inland = window(9.5, 49.5, 10.5, 50.5);
     let [centre, date_line, pole] = ["POINT(10 50)", "POINT(179.9 0)", "POINT(-120 89.9)"].map(wkt);
-    let swapped = wkt("<http://www.opengis.net/def/crs/EPSG/0/4326> POLYGON((49 9, 51 9, 51 10, 49 10, 49 9))");
+    let swapped =
+        wkt("<http://www.opengis.net/def/crs/EPSG/0/4326> POLYGON((49 9, 51 9, 51 10, 49 10, 49 \
+             9))");
     let shapes = "?g geo:asWKT ?w";
     let selected = |filter: String| format!("SELECT * {{ {shapes} FILTER({filter}) }}");
     let nearest = |patterns: &str, centre: &str, limit: usize| {
         let distance = format!("BIND(geof:metricDistance(?w, {centre}) AS ?d)");
-        format!("SELECT ?g ?d {{ {patterns} {distance} FILTER(BOUND(?d)) }} ORDER BY ?d ?g LIMIT {limit}")
+        format!(
+            "SELECT ?g ?d {{ {patterns} {distance} FILTER(BOUND(?d)) }} ORDER BY ?d ?g LIMIT \
+             {limit}"
+        )
     };
 
     let used = [
@@ -137,83 +171,139 @@ fn queries() -> Vec<(String, Index)> {
         selected(format!("geof:relate(?w, {inland}, 'T********')")),
         selected(format!("geof:distance(?w, {centre}, uom:metre) < 60000")),
         selected(format!("geof:metricDistance({date_line}, ?w) <= 90000")),
-        format!("SELECT * {{ {shapes} BIND(geof:metricDistance(?w, {pole}) AS ?d) FILTER(?d < 150000) }}"),
-        format!("SELECT * {{ GRAPH ?graph {{ {shapes} FILTER(geof:sfIntersects(?w, {inland})) }} }}"),
-        format!("SELECT * FROM :g0 FROM :g1 {{ {shapes} FILTER(geof:sfIntersects(?w, {inland})) }}"),
         format!(
-            "SELECT * {{ {{ {shapes} }} UNION {{ ?g geo:asGeoJSON ?w }} FILTER(geof:sfIntersects(?w, {inland})) }}"
+            "SELECT * {{ {shapes} BIND(geof:metricDistance(?w, {pole}) AS ?d) FILTER(?d < 150000) \
+             }}"
+        ),
+        format!(
+            "SELECT * {{ GRAPH ?graph {{ {shapes} FILTER(geof:sfIntersects(?w, {inland})) }} }}"
+        ),
+        format!(
+            "SELECT * FROM :g0 FROM :g1 {{ {shapes} FILTER(geof:sfIntersects(?w, {inland})) }}"
+        ),
+        format!(
+            "SELECT * {{ {{ {shapes} }} UNION {{ ?g geo:asGeoJSON ?w }} \
+             FILTER(geof:sfIntersects(?w, {inland})) }}"
         ),
         format!("SELECT ?r ?g {{ ?r :border ?b . {shapes} FILTER(geof:sfContains(?b, ?w)) }}"),
-        format!("SELECT ?r ?g {{ ?r :centre ?c . {shapes} FILTER(geof:metricDistance(?c, ?w) < 70000) }}"),
-        format!("SELECT ?r ?g {{ ?r :border ?b OPTIONAL {{ {shapes} FILTER(geof:sfWithin(?w, ?b)) }} }}"),
+        format!(
+            "SELECT ?r ?g {{ ?r :centre ?c . {shapes} FILTER(geof:metricDistance(?c, ?w) < 70000) \
+             }}"
+        ),
+        format!(
+            "SELECT ?r ?g {{ ?r :border ?b OPTIONAL {{ {shapes} FILTER(geof:sfWithin(?w, ?b)) }} \
+             }}"
+        ),
         nearest(shapes, &centre, 7),
         nearest(&format!(":inland :centre ?c . {shapes}"), "?c", 5),
         format!("SELECT ?a {{ ?a geo:sfWithin {inland} }}"),
         "SELECT ?a { :inland geo:sfContains ?a }".into(),
         selected(format!("geof:sfWithin(?w, {inland}) = true")),
         selected(format!("xsd:boolean(geof:sfWithin(?w, {inland}))")),
-        format!("SELECT * {{ {shapes} BIND(geof:sfWithin(?w, {inland}) AS ?in) FILTER(true = ?in) }}"),
+        format!(
+            "SELECT * {{ {shapes} BIND(geof:sfWithin(?w, {inland}) AS ?in) FILTER(true = ?in) }}"
+        ),
         // These numbers are less than the distances from which they are rounded.
         selected(format!("xsd:integer(geof:distance(?w, {centre}, uom:kilometre)) <= 55")),
         selected(format!("ROUND(geof:metricDistance(?w, {centre}) / 40000) * 2 <= 2")),
         format!(
-            "SELECT * {{ {shapes} BIND(geof:metricDistance(?w, {centre}) AS ?m) BIND(FLOOR(?m / 1e5) AS ?k) FILTER(?k < 1) }}"
+            "SELECT * {{ {shapes} BIND(geof:metricDistance(?w, {centre}) AS ?m) BIND(FLOOR(?m / \
+             1e5) AS ?k) FILTER(?k < 1) }}"
         ),
         format!(
-            "SELECT ?g {{ {shapes} BIND(FLOOR(geof:metricDistance(?w, {centre}) / 5e4) AS ?d) FILTER(BOUND(?d)) }} ORDER BY ?d ?g LIMIT 4"
-        ),
-        format!("SELECT * {{ ?p geo:hasGeometry ?g OPTIONAL {{ {shapes} }} FILTER(geof:sfWithin(?w, {inland})) }}"),
-        format!("SELECT * {{ {shapes} OPTIONAL {{ ?p geo:hasGeometry ?g }} FILTER(geof:sfWithin(?w, {inland})) }}"),
-        format!(
-            "SELECT * {{ ?p geo:hasGeometry ?g OPTIONAL {{ {shapes} BIND(geof:metricDistance(?w, {centre}) AS ?d) }} FILTER(?d < 60000) }}"
+            "SELECT ?g {{ {shapes} BIND(FLOOR(geof:metricDistance(?w, {centre}) / 5e4) AS ?d) \
+             FILTER(BOUND(?d)) }} ORDER BY ?d ?g LIMIT 4"
         ),
         format!(
-            "SELECT * {{ ?p :kind ?k OPTIONAL {{ ?p geo:hasGeometry/geo:asWKT ?w FILTER(?k != 2) }} \
-             BIND(geof:metricDistance(?w, {centre}) AS ?d) FILTER(?d < 90000) }}"
+            "SELECT * {{ ?p geo:hasGeometry ?g OPTIONAL {{ {shapes} }} FILTER(geof:sfWithin(?w, \
+             {inland})) }}"
         ),
         format!(
-            "SELECT * {{ ?p geo:hasGeometry ?g FILTER EXISTS {{ {shapes} FILTER(geof:sfWithin(?w, {inland})) }} }}"
+            "SELECT * {{ {shapes} OPTIONAL {{ ?p geo:hasGeometry ?g }} FILTER(geof:sfWithin(?w, \
+             {inland})) }}"
         ),
-        selected(format!("geof:sfIntersects(?w, {})", wkt("SRID=25832;BOX(540000 5480000,600000 5600000)"))),
-        selected(format!("geof:metricDistance(?w, {}) < 60000", wkt("SRID=25832;POINT(570000 5540000)"))),
+        format!(
+            "SELECT * {{ ?p geo:hasGeometry ?g OPTIONAL {{ {shapes} BIND(geof:metricDistance(?w, \
+             {centre}) AS ?d) }} FILTER(?d < 60000) }}"
+        ),
+        format!(
+            "SELECT * {{ ?p :kind ?k OPTIONAL {{ ?p geo:hasGeometry/geo:asWKT ?w FILTER(?k != 2) \
+             }} BIND(geof:metricDistance(?w, {centre}) AS ?d) FILTER(?d < 90000) }}"
+        ),
+        format!(
+            "SELECT * {{ ?p geo:hasGeometry ?g FILTER EXISTS {{ {shapes} FILTER(geof:sfWithin(?w, \
+             {inland})) }} }}"
+        ),
+        selected(format!(
+            "geof:sfIntersects(?w, {})",
+            wkt("SRID=25832;BOX(540000 5480000,600000 5600000)")
+        )),
+        selected(format!(
+            "geof:metricDistance(?w, {}) < 60000",
+            wkt("SRID=25832;POINT(570000 5540000)")
+        )),
     ];
     let others = [
         selected(format!("geof:sfDisjoint(?w, {inland})")),
         selected(format!("!geof:sfWithin(?w, {inland})")),
         selected(format!("geof:sfEquals(?w, {})", wkt("POINT EMPTY"))),
-        selected(format!("geof:sfWithin(?w, {inland}) || geof:metricDistance(?w, {pole}) < 150000")),
-        format!("SELECT ?r {{ ?r :border ?b FILTER EXISTS {{ {shapes} FILTER(geof:sfWithin(?w, ?b)) }} }}"),
-        format!("SELECT ?r {{ ?r :border ?b FILTER NOT EXISTS {{ {shapes} FILTER(geof:sfWithin(?w, ?b)) }} }}"),
-        format!("SELECT ?k (COUNT(*) AS ?n) {{ ?p :kind ?k ; geo:sfIntersects {inland} }} GROUP BY ?k"),
+        selected(format!(
+            "geof:sfWithin(?w, {inland}) || geof:metricDistance(?w, {pole}) < 150000"
+        )),
+        format!(
+            "SELECT ?r {{ ?r :border ?b FILTER EXISTS {{ {shapes} FILTER(geof:sfWithin(?w, ?b)) \
+             }} }}"
+        ),
+        format!(
+            "SELECT ?r {{ ?r :border ?b FILTER NOT EXISTS {{ {shapes} FILTER(geof:sfWithin(?w, \
+             ?b)) }} }}"
+        ),
+        format!(
+            "SELECT ?k (COUNT(*) AS ?n) {{ ?p :kind ?k ; geo:sfIntersects {inland} }} GROUP BY ?k"
+        ),
         nearest(&format!("?p :kind 2 ; geo:hasGeometry ?g . {shapes}"), &date_line, 12),
         nearest(shapes, &pole, 200),
-        nearest(&format!("VALUES (?c ?g) {{ ({centre} UNDEF) ({pole} :nothing) }} {shapes}"), "?c", 2),
+        nearest(
+            &format!("VALUES (?c ?g) {{ ({centre} UNDEF) ({pole} :nothing) }} {shapes}"),
+            "?c",
+            2,
+        ),
         // Rows without a distance come first, and equal distances have no further key.
-        format!("SELECT ?g {{ {shapes} }} ORDER BY (geof:metricDistance(?w, {centre})) ?g LIMIT 20"),
         format!(
-            "SELECT ?g {{ {shapes} FILTER(STRSTARTS(STR(?w), 'POINT(')) }} ORDER BY (geof:metricDistance(?w, {centre})) LIMIT 9"
+            "SELECT ?g {{ {shapes} }} ORDER BY (geof:metricDistance(?w, {centre})) ?g LIMIT 20"
         ),
         format!(
-            "SELECT * {{ ?p geo:hasGeometry ?g OPTIONAL {{ {shapes} }} FILTER(COALESCE(geof:sfWithin(?w, {inland}), true)) }}"
+            "SELECT ?g {{ {shapes} FILTER(STRSTARTS(STR(?w), 'POINT(')) }} ORDER BY \
+             (geof:metricDistance(?w, {centre})) LIMIT 9"
         ),
         format!(
-            "SELECT * {{ ?p :kind 0 OPTIONAL {{ ?p geo:asWKT ?w }} OPTIONAL {{ ?p geo:hasGeometry/geo:asWKT ?w }} FILTER(geof:sfIntersects(?w, {})) }}",
+            "SELECT * {{ ?p geo:hasGeometry ?g OPTIONAL {{ {shapes} }} \
+             FILTER(COALESCE(geof:sfWithin(?w, {inland}), true)) }}"
+        ),
+        format!(
+            "SELECT * {{ ?p :kind 0 OPTIONAL {{ ?p geo:asWKT ?w }} OPTIONAL {{ ?p \
+             geo:hasGeometry/geo:asWKT ?w }} FILTER(geof:sfIntersects(?w, {})) }}",
             window(0.0, -90.0, 180.0, 90.0)
         ),
         selected(format!("geof:sfWithin(?w, {inland}) = false")),
         "SELECT * { ?r a :Region . ?p :kind 0 ; geo:sfIntersects ?r }".into(),
     ];
-    used.map(|query| (query, Index::Used)).into_iter().chain(others.map(|query| (query, Index::MayBeUsed))).collect()
+    used.map(|query| (query, Index::Used))
+        .into_iter()
+        .chain(others.map(|query| (query, Index::MayBeUsed)))
+        .collect()
 }
 
 /// A few areas with a centre. The desert has no places.
 fn regions() -> String {
     let region = |name: &str, centre: &str, border: String| {
         let own = format!(":{name} a :Region ; :centre {} ; :border {border} ;", wkt(centre));
-        format!("{own} geo:hasDefaultGeometry :{name}-border . :{name}-border geo:asWKT {border} . ")
+        format!(
+            "{own} geo:hasDefaultGeometry :{name}-border . :{name}-border geo:asWKT {border} . "
+        )
     };
-    let islands =
-        "MULTIPOLYGON(((179 -1, 180 -1, 180 1, 179 1, 179 -1)), ((-180 -1, -179 -1, -179 1, -180 1, -180 -1)))";
+    let islands = "MULTIPOLYGON(((179 -1, 180 -1, 180 1, 179 1, 179 -1)), ((-180 -1, -179 -1, \
+                   -179 1, -180 1, -180 -1)))";
     let desert = window(-20.0, 20.0, -10.0, 30.0);
     [
         region("inland", "POINT(10 50)", window(9.25, 49.25, 10.25, 50.75)),
@@ -228,13 +318,19 @@ fn regions() -> String {
 fn places(env: &Env, first: usize) -> String {
     let place = |number: usize| {
         let geometry = format!(":g{number} {} .", serialization(env, number));
-        let copies = String::from_iter((0..number % 3).map(|graph| format!("GRAPH :g{graph} {{ {geometry} }} ")));
-        format!(":p{number} :kind {} ; geo:hasGeometry :g{number} . {geometry} {copies}", env.random_below(3))
+        let copies = String::from_iter(
+            (0..number % 3).map(|graph| format!("GRAPH :g{graph} {{ {geometry} }} ")),
+        );
+        format!(
+            ":p{number} :kind {} ; geo:hasGeometry :g{number} . {geometry} {copies}",
+            env.random_below(3)
+        )
     };
     (first..first + PLACES).map(place).collect()
 }
 
-/// A predicate and its object. Coordinates are quarters of a degree, so that geometries touch, repeat, and have equal distances.
+/// A predicate and its object. Coordinates are quarters of a degree, so that geometries touch,
+/// repeat, and have equal distances.
 fn serialization(env: &Env, number: usize) -> String {
     let (longitude, latitude) = CENTRES[env.random_below(6).saturating_sub(2)];
     let point = || {
@@ -246,9 +342,16 @@ fn serialization(env: &Env, number: usize) -> String {
     let object = match number % 20 {
         0 => wkt(["POINT EMPTY", "", "GEOMETRYCOLLECTION EMPTY"][number % 3]),
         1 => [wkt("POINT(1)"), ":somewhere".into(), "'POINT(10 50)'".into()][number % 3].clone(),
-        2 | 3 => return format!(r#"geo:asGeoJSON '{{"type":"Point","coordinates":[{x},{y}]}}'^^geo:geoJSONLiteral"#),
+        2 | 3 => {
+            return format!(
+                r#"geo:asGeoJSON '{{"type":"Point","coordinates":[{x},{y}]}}'^^geo:geoJSONLiteral"#
+            );
+        }
         4 | 5 => wkt(&format!("<http://www.opengis.net/def/crs/EPSG/0/4326> POINT({y} {x})")),
-        6..=8 => wkt(&format!("LINESTRING({x} {y}, {x2} {})", if y == y2 { y - y.signum() / 4.0 } else { y2 })),
+        6..=8 => wkt(&format!(
+            "LINESTRING({x} {y}, {x2} {})",
+            if y == y2 { y - y.signum() / 4.0 } else { y2 }
+        )),
         9 | 10 => window(x.min(179.5), y.min(89.5), x.min(179.5) + 0.5, y.min(89.5) + 0.5),
         11 => wkt(&format!("MULTIPOINT(({x} {y}), ({x2} {y2}))")),
         12 => format!("'<gml:Point><gml:pos>{x} {y}</gml:pos></gml:Point>'^^geo:gmlLiteral"),

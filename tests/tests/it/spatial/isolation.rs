@@ -1,6 +1,10 @@
-//! An index hides no notice, shows no fact that the caller may not read, and keeps transactions serializable.
+//! An index hides no notice, shows no fact that the caller may not read, and keeps transactions
+//! serializable.
 
-use super::{AS_WKT, PREFIXES, add_index, analysis, finds, names_one, notice_of, run, statement, window, wkt, write};
+use super::{
+    AS_WKT, PREFIXES, add_index, analysis, finds, names_one, notice_of, run, statement, window,
+    wkt, write,
+};
 use anyhow::{Result, ensure};
 use beam_client::{Client, GraphSet, Notice, Position, Scope, Statement};
 use beam_wire::Code;
@@ -10,7 +14,8 @@ use futures::future::try_join_all;
 fn an_index_keeps_notices_rights_databases_and_transactions() {
     for partitions in [1, 2] {
         run(partitions, async |_cluster, admin| {
-            let row = String::from_iter((0..40).map(|x| format!(":p{x} geo:asWKT {} . ", point(x))));
+            let row =
+                String::from_iter((0..40).map(|x| format!(":p{x} geo:asWKT {} . ", point(x))));
             write(&admin, &format!("INSERT DATA {{ {row} }}")).await?;
             admin.set_spatial_relations(true).await?;
             Box::pin(notices_are_alike(&admin)).await?;
@@ -44,10 +49,22 @@ async fn notices_are_alike(admin: &Client) -> Result<()> {
         ("moon", wkt("<http://www.wikidata.org/entity/Q405> POINT(3 0)"), "Q405"),
         ("text", "'POINT(3 0)'".into(), "is no geometry"),
     ];
-    let graphs = odd.iter().map(|(graph, object, _)| format!("GRAPH :{graph} {{ :odd geo:asWKT {object} }} "));
-    write(admin, &format!("INSERT DATA {{ {} :site :centre {} }}", String::from_iter(graphs), point(3))).await?;
-    write(admin, &format!("INSERT DATA {{ GRAPH :swapped {{ :odd geo:asWKT {} }} }}", wkt("POINT(35.6 139.7)")))
-        .await?;
+    let graphs = odd
+        .iter()
+        .map(|(graph, object, _)| format!("GRAPH :{graph} {{ :odd geo:asWKT {object} }} "));
+    write(
+        admin,
+        &format!("INSERT DATA {{ {} :site :centre {} }}", String::from_iter(graphs), point(3)),
+    )
+    .await?;
+    write(
+        admin,
+        &format!(
+            "INSERT DATA {{ GRAPH :swapped {{ :odd geo:asWKT {} }} }}",
+            wkt("POINT(35.6 139.7)")
+        ),
+    )
+    .await?;
 
     let distance = format!("geof:metricDistance(?w, {})", point(3));
     let queries = |graph: &str| {
@@ -55,8 +72,13 @@ async fn notices_are_alike(admin: &Client) -> Result<()> {
         [
             format!("{from} {{ {} }}", at(3)),
             format!("{from} {{ ?s geo:asWKT ?w FILTER({distance} < 1000) }}"),
-            format!("{from} {{ ?s geo:asWKT ?w BIND({distance} AS ?d) FILTER(BOUND(?d)) }} ORDER BY ?d LIMIT 1"),
-            format!("{from} {{ :site :centre ?c . ?s geo:asWKT ?w FILTER(geof:sfEquals(?c, ?w)) }}"),
+            format!(
+                "{from} {{ ?s geo:asWKT ?w BIND({distance} AS ?d) FILTER(BOUND(?d)) }} ORDER BY \
+                 ?d LIMIT 1"
+            ),
+            format!(
+                "{from} {{ :site :centre ?c . ?s geo:asWKT ?w FILTER(geof:sfEquals(?c, ?w)) }}"
+            ),
             format!("{from} {{ ?s geo:sfEquals {} }}", point(3)),
         ]
     };
@@ -77,7 +99,10 @@ async fn notices_are_alike(admin: &Client) -> Result<()> {
     };
 
     let without_index = notices().await?;
-    ensure!(matches!(without_index.last(), Some(Some(Notice::UnusableGeometries { count: 4, .. }))));
+    ensure!(matches!(
+        without_index.last(),
+        Some(Some(Notice::UnusableGeometries { count: 4, .. }))
+    ));
     add_index(admin, AS_WKT).await?;
     let with_index = notices().await?;
     ensure!(with_index == without_index, "{with_index:#?} instead of {without_index:#?}");
@@ -85,7 +110,8 @@ async fn notices_are_alike(admin: &Client) -> Result<()> {
 }
 
 async fn updates_have_notices(admin: &Client) -> Result<()> {
-    let update = statement(&format!("INSERT {{ ?s :is :near }} WHERE {{ GRAPH :moon {{ {} }} }}", at(3)));
+    let update =
+        statement(&format!("INSERT {{ ?s :is :near }} WHERE {{ GRAPH :moon {{ {} }} }}", at(3)));
     let report = admin.update_with_report(&update, None, true).await?;
     ensure!(names_one(report.notice.as_ref(), "Q405"), "{report:?}");
 
@@ -99,19 +125,28 @@ async fn rights_hold(admin: &Client) -> Result<()> {
     write(
         admin,
         &format!(
-            "INSERT DATA {{ GRAPH :open {{ :known geo:asWKT {0} }} GRAPH :secret {{ :spy geo:asWKT {0} }} }}",
+            "INSERT DATA {{ GRAPH :open {{ :known geo:asWKT {0} }} GRAPH :secret {{ :spy \
+             geo:asWKT {0} }} }}",
             point(3)
         ),
     )
     .await?;
-    let scope = Scope { read: Some(GraphSet { default: true, named: ["x:open".into()].into() }), ..Scope::default() };
+    let scope = Scope {
+        read: Some(GraphSet { default: true, named: ["x:open".into()].into() }),
+        ..Scope::default()
+    };
     let confined = |statement: Statement| statement.scope(scope.clone()).union_default_graph(true);
-    let nearest =
-        format!("SELECT ?s {{ ?s geo:asWKT ?w }} ORDER BY (geof:metricDistance(?w, {})) ?s LIMIT 2", point(3));
+    let nearest = format!(
+        "SELECT ?s {{ ?s geo:asWKT ?w }} ORDER BY (geof:metricDistance(?w, {})) ?s LIMIT 2",
+        point(3)
+    );
 
     let joined = select(":site :centre ?c . ?s geo:asWKT ?w FILTER(geof:sfEquals(?c, ?w))");
     for hiding in [select(&at(3)), joined] {
-        ensure!(notice_of(admin, &confined(hiding), "known, p3").await?.is_none(), "a notice shows a hidden value");
+        ensure!(
+            notice_of(admin, &confined(hiding), "known, p3").await?.is_none(),
+            "a notice shows a hidden value"
+        );
     }
     finds(admin, &confined(select(&format!("GRAPH :kml {{ {} }}", at(3)))), "").await?;
     finds(admin, &confined(select(&at(3))), "known, p3").await?;
@@ -123,7 +158,15 @@ async fn rights_hold(admin: &Client) -> Result<()> {
 async fn databases_are_separate(admin: &Client) -> Result<()> {
     admin.create_database("other").await?;
     let other = admin.database("other");
-    write(&other, &format!("INSERT DATA {{ :elsewhere geo:asWKT {} . :p3 geo:asWKT {} }}", point(3), point(9))).await?;
+    write(
+        &other,
+        &format!(
+            "INSERT DATA {{ :elsewhere geo:asWKT {} . :p3 geo:asWKT {} }}",
+            point(3),
+            point(9)
+        ),
+    )
+    .await?;
     let plan = analysis(&other, &select(&at(3)), Position::Latest).await?;
     ensure!(!plan.contains("spatial index"), "{plan}");
     finds(&other, &select(&format!("?s geo:sfEquals {}", point(3))), "").await?;
@@ -134,16 +177,23 @@ async fn databases_are_separate(admin: &Client) -> Result<()> {
 }
 
 async fn transactions_conflict(admin: &Client) -> Result<()> {
-    let insert = |name: &str, x| format!("{PREFIXES} INSERT DATA {{ :{name} geo:asWKT {} }}", point(x));
+    let insert =
+        |name: &str, x| format!("{PREFIXES} INSERT DATA {{ :{name} geo:asWKT {} }}", point(x));
     for (x, pattern) in [(50, at(50)), (51, format!("?s geo:sfEquals {}", point(51)))] {
         let transaction = admin.begin().await?;
         let query = select(&pattern).sparql;
         ensure!(transaction.query(&query).await?.rows.is_empty());
         transaction.update(&insert("own", x)).await?;
-        ensure!(transaction.query(&query).await?.rows.len() == 1, "a transaction misses its own insert in {pattern}");
+        ensure!(
+            transaction.query(&query).await?.rows.len() == 1,
+            "a transaction misses its own insert in {pattern}"
+        );
         admin.update(&insert("rival", x)).await?;
         let outcome = transaction.commit().await;
-        ensure!(outcome.as_ref().is_err_and(|error| error.code() == Some(Code::Conflict)), "{pattern}: {outcome:?}");
+        ensure!(
+            outcome.as_ref().is_err_and(|error| error.code() == Some(Code::Conflict)),
+            "{pattern}: {outcome:?}"
+        );
     }
 
     // Each update takes the same spot if it is free.
@@ -162,13 +212,17 @@ async fn transactions_conflict(admin: &Client) -> Result<()> {
     finds(admin, &statement(&format!("SELECT (COUNT(*) AS ?n) {{ {} }}", at(60))), "1").await?;
 
     // A later operation sees the changes of an earlier one.
-    let moved = format!("DELETE WHERE {{ :p7 geo:asWKT ?w }} ; INSERT DATA {{ :new geo:asWKT {} }}", point(7));
+    let moved = format!(
+        "DELETE WHERE {{ :p7 geo:asWKT ?w }} ; INSERT DATA {{ :new geo:asWKT {} }}",
+        point(7)
+    );
     write(admin, &format!("{moved} ; INSERT {{ ?s :was :seen }} WHERE {{ {} }}", at(7))).await?;
     finds(admin, &select("?s :was :seen"), "new").await
 }
 
 async fn deep_collections_stop_nothing(admin: &Client) -> Result<()> {
-    let nested = wkt(&format!("{}POINT(3 0){}", "GEOMETRYCOLLECTION(".repeat(50_000), ")".repeat(50_000)));
+    let nested =
+        wkt(&format!("{}POINT(3 0){}", "GEOMETRYCOLLECTION(".repeat(50_000), ")".repeat(50_000)));
     write(admin, &format!("INSERT DATA {{ GRAPH :deep {{ :abyss geo:asWKT {nested} }} }}")).await?;
     // Views write and index a file meanwhile.
     admin.env().sleep(beam_tests::seconds(10)).await;

@@ -1,6 +1,8 @@
-//! GeoSPARQL on whole clusters: a spatial index changes no answer, and respects rights, databases and transactions.
+//! GeoSPARQL on whole clusters: a spatial index changes no answer, and respects rights, databases
+//! and transactions.
 //!
-//! Each stage of a story runs only a share of its queries. In `.ci/long seeds`, each runs all of them.
+//! Each stage of a story runs only a share of its queries. In `.ci/long seeds`, each runs all of
+//! them.
 
 mod border;
 mod generated;
@@ -20,17 +22,23 @@ use std::time::Duration;
 
 const PATIENCE: Duration = seconds(90);
 const AS_WKT: &str = "http://www.opengis.net/ont/geosparql#asWKT";
-const PREFIXES: &str = "PREFIX : <x:> PREFIX geo: <http://www.opengis.net/ont/geosparql#>
+const PREFIXES: &str =
+    "PREFIX : <x:> PREFIX geo: <http://www.opengis.net/ont/geosparql#>
     PREFIX geof: <http://www.opengis.net/def/function/geosparql/> PREFIX uom: <http://www.opengis.net/def/uom/OGC/1.0/>
     PREFIX xsd: <http://www.w3.org/2001/XMLSchema#> PREFIX rdfs: <http://www.w3.org/2000/01/rdf-schema#>";
 const GML: &str = "'<gml:Point><gml:pos>1 1</gml:pos></gml:Point>'^^geo:gmlLiteral";
 
 /// Runs a story on a cluster with tiny sizes, and with an admin.
-fn run(partitions: u32, story: impl AsyncFnOnce(SimCluster, Client) -> Result<()> + Send + 'static) {
+fn run(
+    partitions: u32,
+    story: impl AsyncFnOnce(SimCluster, Client) -> Result<()> + Send + 'static,
+) {
     with_large_stack(move || {
         SimWorld::run(81, |world| async move {
             let world = world.with_sizes(Sizes::tiny());
-            let mut cluster = SimCluster::start(world, 0.0, |topology| one_datacenter(topology, partitions)).await?;
+            let mut cluster =
+                SimCluster::start(world, 0.0, |topology| one_datacenter(topology, partitions))
+                    .await?;
             let admin = connect(&mut cluster).await?;
             Box::pin(story(cluster, admin)).await
         })
@@ -53,14 +61,17 @@ fn one_datacenter(topology: &mut Topology, partitions: u32) {
 
 fn views(partitions: u32) -> Vec<Node> {
     let add = |builder: TopologyBuilder, number| {
-        builder.node(&format!("view-{number}-of-{partitions}"), "va", &[Role::View]).partition(number, partitions)
+        builder
+            .node(&format!("view-{number}-of-{partitions}"), "va", &[Role::View])
+            .partition(number, partitions)
     };
     let all = (1..=partitions).fold(TopologyBuilder::standard(), add).build().nodes;
     all.into_iter().filter(|node| node.name.as_str().contains("-of-")).collect()
 }
 
 async fn connect(cluster: &mut SimCluster) -> Result<Client> {
-    let client = cluster.client_within(&name("va"), &[name("va")], ClientRole::Admin, PATIENCE).await?;
+    let client =
+        cluster.client_within(&name("va"), &[name("va")], ClientRole::Admin, PATIENCE).await?;
     until_serving(&cluster.env(), &[(name("va"), client.clone())].into(), PATIENCE).await?;
     Ok(client)
 }
@@ -75,11 +86,17 @@ fn wkt(text: &str) -> String {
 
 /// The literal of a rectangle.
 fn window(west: f64, south: f64, east: f64, north: f64) -> String {
-    wkt(&format!("POLYGON(({west} {south}, {east} {south}, {east} {north}, {west} {north}, {west} {south}))"))
+    wkt(&format!(
+        "POLYGON(({west} {south}, {east} {south}, {east} {north}, {west} {north}, {west} {south}))"
+    ))
 }
 
 async fn write(client: &Client, update: &str) -> Result<Version> {
-    Ok(client.update(&format!("{PREFIXES} {update}")).await.with_context(|| format!("{update:.300}"))?.version)
+    Ok(client
+        .update(&format!("{PREFIXES} {update}"))
+        .await
+        .with_context(|| format!("{update:.300}"))?
+        .version)
 }
 
 /// Each row as a line, without the prefix `x:`. Rows are sorted unless the query has ORDER BY.
@@ -90,7 +107,8 @@ async fn answer(client: &Client, statement: &Statement, position: Position) -> R
         Some(Term::Literal { lexical, .. }) => lexical.clone(),
         other => format!("{other:?}"),
     };
-    let mut lines = Vec::from_iter(rows.iter().map(|row| Vec::from_iter(row.iter().map(cell)).join(" ")));
+    let mut lines =
+        Vec::from_iter(rows.iter().map(|row| Vec::from_iter(row.iter().map(cell)).join(" ")));
     if !statement.sparql.contains("ORDER BY") {
         lines.sort();
     }
@@ -100,13 +118,20 @@ async fn answer(client: &Client, statement: &Statement, position: Position) -> R
 /// Checks the rows of a query, which are given with commas between them.
 async fn finds(client: &Client, statement: &Statement, expected: &str) -> Result<()> {
     let query = statement.sparql.trim_start_matches(PREFIXES);
-    let found = answer(client, statement, Position::Latest).await.with_context(|| query.to_owned())?.join(", ");
+    let found = answer(client, statement, Position::Latest)
+        .await
+        .with_context(|| query.to_owned())?
+        .join(", ");
     ensure!(found == expected, "{query} finds `{found}` instead of `{expected}`");
     Ok(())
 }
 
 /// Checks the rows of a query, and returns its notice.
-async fn notice_of(client: &Client, statement: &Statement, expected: &str) -> Result<Option<Notice>> {
+async fn notice_of(
+    client: &Client,
+    statement: &Statement,
+    expected: &str,
+) -> Result<Option<Notice>> {
     finds(client, statement, expected).await?;
     Ok(client.query_statement(statement, Position::Latest).await?.all_with_notice().await?.1)
 }
@@ -120,7 +145,11 @@ fn names_one(notice: Option<&Notice>, words: &str) -> bool {
 async fn fails(client: &Client, statement: &Statement, words: &str) -> Result<String> {
     let outcome = answer(client, statement, Position::Latest).await;
     let query = statement.sparql.trim_start_matches(PREFIXES);
-    let message = outcome.as_ref().err().map(|error| format!("{error:#}")).filter(|message| message.contains(words));
+    let message = outcome
+        .as_ref()
+        .err()
+        .map(|error| format!("{error:#}"))
+        .filter(|message| message.contains(words));
     message.with_context(|| format!("{query} does not fail with `{words}`: {outcome:?}"))
 }
 
@@ -128,17 +157,29 @@ async fn fails(client: &Client, statement: &Statement, words: &str) -> Result<St
 async fn analysis(client: &Client, statement: &Statement, position: Position) -> Result<String> {
     let plan = client.explain_statement(statement, position, true).await?;
     let line = |operator: &beam_wire::message::query::Operator| {
-        format!("{}{} ({} rows)\n", "  ".repeat(operator.depth as usize), operator.label, operator.rows)
+        format!(
+            "{}{} ({} rows)\n",
+            "  ".repeat(operator.depth as usize),
+            operator.label,
+            operator.rows
+        )
     };
     Ok(plan.operators.iter().map(line).collect())
 }
 
-/// Waits until queries use the spatial index of a predicate, which must have facts in the default graph.
+/// Waits until queries use the spatial index of a predicate, which must have facts in the default
+/// graph.
 async fn until_indexed(client: &Client, predicate: &str) -> Result<()> {
     let nowhere = wkt("POINT(-77.7 -77.7)");
-    let query = statement(&format!("SELECT * {{ ?s <{predicate}> ?w FILTER(geof:sfIntersects(?w, {nowhere})) }}"));
+    let query = statement(&format!(
+        "SELECT * {{ ?s <{predicate}> ?w FILTER(geof:sfIntersects(?w, {nowhere})) }}"
+    ));
     let read = async || analysis(client, &query, Position::Latest).await;
-    eventually("the index is used").within(PATIENCE).sees(read, |plan| plan.contains("spatial index")).await.map(drop)
+    eventually("the index is used")
+        .within(PATIENCE)
+        .sees(read, |plan| plan.contains("spatial index"))
+        .await
+        .map(drop)
 }
 
 async fn add_index(client: &Client, predicate: &str) -> Result<()> {

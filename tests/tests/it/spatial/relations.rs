@@ -1,8 +1,8 @@
 //! Relations as predicates, with the setting `spatial-relations`.
 
 use super::{
-    AS_WKT, GML, PATIENCE, PREFIXES, add_index, analysis, fails, finds, is_in_share, names_one, notice_of, run,
-    statement, window, wkt, write,
+    AS_WKT, GML, PATIENCE, PREFIXES, add_index, analysis, fails, finds, is_in_share, names_one,
+    notice_of, run, statement, window, wkt, write,
 };
 use anyhow::{Result, ensure};
 use beam_client::{Client, Inference, Position, Statement};
@@ -25,7 +25,8 @@ fn relations_compare_the_geometries_of_features() {
     }
 }
 
-/// A park, in which are a well, a bench, and by a stored fact a ghost. The hut has only a further geometry there.
+/// A park, in which are a well, a bench, and by a stored fact a ghost. The hut has only a further
+/// geometry there.
 fn facts() -> String {
     let [well, outside, gate] = ["POINT(1 1)", "POINT(20 20)", "POINT(3 3)"].map(wkt);
     let park = window(0.0, 0.0, 10.0, 10.0);
@@ -49,7 +50,9 @@ fn select(pattern: &str) -> Statement {
 async fn the_setting_decides(admin: &Client) -> Result<()> {
     // The text is long enough for the cache of parsed queries, and needs no other setting.
     let things = select("?x a :Thing ; geo:sfWithin :park").infer(false).union_default_graph(false);
-    let off = finds(admin, &things, "well").await.and(analysis(admin, &things, Position::Latest).await)?;
+    let off = finds(admin, &things, "well")
+        .await
+        .and(analysis(admin, &things, Position::Latest).await)?;
     ensure!(off.contains("spatial-relations is off"), "{off}");
 
     let [relating, other] = [admin.begin().await?, admin.begin().await?];
@@ -86,11 +89,15 @@ async fn patterns(admin: &Client, stage: usize) -> Result<()> {
         (&format!("{corner} geo:sfOverlaps {} BIND(1 AS ?x)", window(1.0, 1.0, 2.0, 2.0)), "1"),
         (
             &format!(
-                "VALUES ?y {{ {corner} :hut UNDEF }} ?x geo:sfWithin ?y . ?x a :Thing FILTER(!isIRI(?y) || ?y = :hut)"
+                "VALUES ?y {{ {corner} :hut UNDEF }} ?x geo:sfWithin ?y . ?x a :Thing \
+                 FILTER(!isIRI(?y) || ?y = :hut)"
             ),
             "hut, hut, well",
         ),
-        (&format!("BIND(geof:envelope({corner}) AS ?y) OPTIONAL {{ ?x geo:sfWithin ?y }}"), "well, wellG"),
+        (
+            &format!("BIND(geof:envelope({corner}) AS ?y) OPTIONAL {{ ?x geo:sfWithin ?y }}"),
+            "well, wellG",
+        ),
         ("?y :at ?x . ?x geo:sfWithin :park", "POINT(3 3)"),
         (":photo :shows ?x . ?x geo:sfWithin :park", "bench"),
         (":photo :shows/geo:sfWithin ?x . ?x a :Park", "park"),
@@ -104,24 +111,43 @@ async fn patterns(admin: &Client, stage: usize) -> Result<()> {
         ("SELECT (COUNT(DISTINCT ?y) AS ?x) { ?y geo:sfWithin :park }", "8"),
         ("GRAPH :a { ?x geo:sfWithin :field }", "cow, field"),
         ("VALUES ?g { :a :b } GRAPH ?g { ?x geo:ehInside ?y }", "cow"),
-        (&format!("VALUES ?x {{ :a :b }} GRAPH ?x {{ SELECT ?y {{ ?y geo:sfWithin {corner} }} LIMIT 1 }}"), "a, b"),
+        (
+            &format!(
+                "VALUES ?x {{ :a :b }} GRAPH ?x {{ SELECT ?y {{ ?y geo:sfWithin {corner} }} LIMIT \
+                 1 }}"
+            ),
+            "a, b",
+        ),
     ];
-    for (_, (pattern, expected)) in cases.into_iter().enumerate().filter(|(number, _)| is_in_share(*number, stage, 2)) {
+    for (_, (pattern, expected)) in
+        cases.into_iter().enumerate().filter(|(number, _)| is_in_share(*number, stage, 2))
+    {
         finds(admin, &select(pattern), expected).await?;
     }
-    finds(admin, &statement("SELECT ?x FROM :a FROM :b { :field geo:ehContains ?x }"), "cow, sheep").await?;
-    let bound = select("?x a :Thing ; geo:sfWithin ?y").bind("y", beam_wire::Term::Iri("x:park".into()));
+    finds(
+        admin,
+        &statement("SELECT ?x FROM :a FROM :b { :field geo:ehContains ?x }"),
+        "cow, sheep",
+    )
+    .await?;
+    let bound =
+        select("?x a :Thing ; geo:sfWithin ?y").bind("y", beam_wire::Term::Iri("x:park".into()));
     finds(admin, &bound, "bench, well").await
 }
 
 async fn what_is_refused(admin: &Client) -> Result<()> {
     let ruins = format!(
-        ":ruin geo:hasDefaultGeometry :ruinG . :ruinG geo:asGML {GML} . :lost geo:asKML '<a/>'^^geo:kmlLiteral"
+        ":ruin geo:hasDefaultGeometry :ruinG . :ruinG geo:asGML {GML} . :lost geo:asKML \
+         '<a/>'^^geo:kmlLiteral"
     );
     write(admin, &format!("INSERT DATA {{ GRAPH :old {{ {ruins} }} }}")).await?;
     let point = wkt("POINT(1 1)");
-    let notice =
-        notice_of(admin, &select(&format!("GRAPH :old {{ ?x geo:sfIntersects {point} }}")), "ruin, ruinG").await?;
+    let notice = notice_of(
+        admin,
+        &select(&format!("GRAPH :old {{ ?x geo:sfIntersects {point} }}")),
+        "ruin, ruinG",
+    )
+    .await?;
     ensure!(names_one(notice.as_ref(), "KML"), "{notice:?}");
 
     for (pattern, words) in [
@@ -140,10 +166,14 @@ async fn what_is_refused(admin: &Client) -> Result<()> {
 }
 
 async fn inference(admin: &Client) -> Result<()> {
-    let axioms = ":outline rdfs:subPropertyOf geo:hasDefaultGeometry . :inside rdfs:subPropertyOf geo:sfWithin .";
+    let axioms = ":outline rdfs:subPropertyOf geo:hasDefaultGeometry . :inside rdfs:subPropertyOf \
+                  geo:sfWithin .";
     write(
         admin,
-        &format!("INSERT DATA {{ {axioms} :pond a :Water ; :outline :gateG . :fog a :Water ; :inside :park }}"),
+        &format!(
+            "INSERT DATA {{ {axioms} :pond a :Water ; :outline :gateG . :fog a :Water ; :inside \
+             :park }}"
+        ),
     )
     .await?;
     let waters = select("?x a :Water ; geo:sfWithin :park");
@@ -155,13 +185,23 @@ async fn inference(admin: &Client) -> Result<()> {
         ":drawnAs rdfs:subPropertyOf geo:asWKT . :sketch :drawnAs {0} . :mark geo:asWKT {0}",
         wkt("POINT(70 70)")
     );
-    let others = String::from_iter((0..200).map(|n| format!(":far geo:asWKT {} . ", wkt(&format!("POINT(-{n} -70)")))));
-    write(admin, &format!("INSERT DATA {{ {others} {drawn} . :probe :at {} }}", wkt("BOX(69 69,71 71)"))).await?;
+    let others = String::from_iter(
+        (0..200).map(|n| format!(":far geo:asWKT {} . ", wkt(&format!("POINT(-{n} -70)")))),
+    );
+    write(
+        admin,
+        &format!("INSERT DATA {{ {others} {drawn} . :probe :at {} }}", wkt("BOX(69 69,71 71)")),
+    )
+    .await?;
     for (before, window) in [("", wkt("BOX(69 69,71 71)")), (":probe :at ?b .", "?b".into())] {
-        let query = select(&format!("{before} ?x geo:asWKT ?w FILTER(geof:sfWithin(?w, {window}))"));
+        let query =
+            select(&format!("{before} ?x geo:asWKT ?w FILTER(geof:sfWithin(?w, {window}))"));
         finds(admin, &query, "mark, sketch").await?;
         let plan = async || analysis(admin, &query, Position::Latest).await;
-        eventually("the index is used").within(PATIENCE).sees(plan, |plan| plan.contains("spatial index")).await?;
+        eventually("the index is used")
+            .within(PATIENCE)
+            .sees(plan, |plan| plan.contains("spatial index"))
+            .await?;
     }
     admin.set_inference(Inference::None).await?;
     Ok(())
@@ -172,7 +212,12 @@ async fn updates(admin: &Client) -> Result<()> {
     finds(admin, &select("?x :is :near"), "well, wellG").await?;
 
     let switch = "DELETE WHERE { GRAPH <urn:beam:config> { ?s <urn:beam:spatial-relations> ?o } }";
-    let refused = admin.update(&format!("{PREFIXES} {switch} ; DELETE WHERE {{ ?x geo:sfWithin :park }}")).await;
-    ensure!(refused.as_ref().is_err_and(|error| error.to_string().contains("`spatial-relations`")), "{refused:?}");
+    let refused = admin
+        .update(&format!("{PREFIXES} {switch} ; DELETE WHERE {{ ?x geo:sfWithin :park }}"))
+        .await;
+    ensure!(
+        refused.as_ref().is_err_and(|error| error.to_string().contains("`spatial-relations`")),
+        "{refused:?}"
+    );
     Ok(())
 }

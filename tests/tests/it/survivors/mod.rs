@@ -1,4 +1,5 @@
-//! What is left after a disaster: recovery continues from the newest whole copy, and no reader takes another log for its own.
+//! What is left after a disaster: recovery continues from the newest whole copy, and no reader
+//! takes another log for its own.
 
 mod other_logs;
 mod recoveries;
@@ -49,8 +50,9 @@ fn story(seed: u64, test: impl AsyncFnOnce(&mut Story) -> Result<()> + Send + 's
         SimWorld::run(seed, |world| async move {
             let mut cluster = SimCluster::start(world, 0.0, small).await?;
             let (env, home) = (cluster.env(), name("va"));
-            let client =
-                cluster.client_within(&home, std::slice::from_ref(&home), ClientRole::Writer, seconds(15)).await?;
+            let client = cluster
+                .client_within(&home, std::slice::from_ref(&home), ClientRole::Writer, seconds(15))
+                .await?;
             let (peers, directory, log) = cluster.nodes(&home)?;
             let views = RemoteViews::start(&env, peers, directory, home);
             let mut story = Story { cluster, env, client, log, views, written: Vec::new() };
@@ -63,8 +65,9 @@ fn story(seed: u64, test: impl AsyncFnOnce(&mut Story) -> Result<()> + Send + 's
 /// Sets a counter, and adds a fact whose text is in the dictionary.
 fn update(number: usize) -> String {
     format!(
-        "DELETE {{ <urn:counter> <urn:is> ?n }} INSERT {{ <urn:counter> <urn:is> {number} . <urn:thing:{number}> <urn:says> \
-         \"a text that is too long to lie in an id, number {number}\" }} WHERE {{ OPTIONAL {{ <urn:counter> <urn:is> ?n }} }}"
+        "DELETE {{ <urn:counter> <urn:is> ?n }} INSERT {{ <urn:counter> <urn:is> {number} . \
+         <urn:thing:{number}> <urn:says> \"a text that is too long to lie in an id, number \
+         {number}\" }} WHERE {{ OPTIONAL {{ <urn:counter> <urn:is> ?n }} }}"
     )
 }
 
@@ -77,7 +80,13 @@ impl Story {
     async fn write_with(&mut self, client: &Client, count: usize) -> Result<Version> {
         for _ in 0..count {
             let number = self.written.len();
-            self.written.push(client.update(&update(number)).await.with_context(|| format!("write {number}"))?.version);
+            self.written.push(
+                client
+                    .update(&update(number))
+                    .await
+                    .with_context(|| format!("write {number}"))?
+                    .version,
+            );
         }
         self.written.last().copied().context("nothing was written")
     }
@@ -92,16 +101,22 @@ impl Story {
 
     /// Checks that the database is as after this many writes.
     async fn has(&self, count: usize, position: Position) -> Result<()> {
-        let counter = self.client.query_all("SELECT ?n { <urn:counter> <urn:is> ?n }", position).await?.rows;
+        let counter =
+            self.client.query_all("SELECT ?n { <urn:counter> <urn:is> ?n }", position).await?.rows;
         let counter = format!("{counter:?}");
         ensure!(counter.matches("integer").count() == 1, "{counter}");
-        ensure!(counter.contains(&format!("\"{}\"", count - 1)), "the counter is {counter} after {count} writes");
-        let texts = self.client.query_all("SELECT ?text { ?thing <urn:says> ?text }", position).await?.rows;
+        ensure!(
+            counter.contains(&format!("\"{}\"", count - 1)),
+            "the counter is {counter} after {count} writes"
+        );
+        let texts =
+            self.client.query_all("SELECT ?text { ?thing <urn:says> ?text }", position).await?.rows;
         ensure!(texts.len() == count, "{} texts after {count} writes", texts.len());
         Ok(())
     }
 
-    /// Checks that these views serve, that writes go on, that all writes are there, and that the replicas agree.
+    /// Checks that these views serve, that writes go on, that all writes are there, and that the
+    /// replicas agree.
     async fn works(&mut self, views: &[&str]) -> Result<()> {
         self.until_state(views, ViewState::Serving).await?;
         self.has(self.written.len(), Position::Latest).await?;
@@ -115,7 +130,10 @@ impl Story {
             "a partition with one replica is reported once for each space: {report:?}"
         );
         for view in views {
-            ensure!(!self.cluster.view_directory(&name(view)).join("aside").exists(), "{view} still has its old files");
+            ensure!(
+                !self.cluster.view_directory(&name(view)).join("aside").exists(),
+                "{view} still has its old files"
+            );
         }
         // Fails if a node has ended.
         self.cluster.restart_requested().await
@@ -124,14 +142,21 @@ impl Story {
     /// Waits until views are in a state, and those that serve in the epoch of the log.
     async fn until_state(&self, views: &[&str], state: ViewState) -> Result<()> {
         let look = async || {
-            let epoch = self.log.tail(false, self.env.now() + seconds(1)).await.ok().map(|tail| tail.epoch);
+            let epoch =
+                self.log.tail(false, self.env.now() + seconds(1)).await.ok().map(|tail| tail.epoch);
             Ok((epoch, self.views.all()))
         };
-        let reached = eventually(format!("{views:?} are {state:?}")).within(2 * PATIENCE).every_ms(200);
+        let reached =
+            eventually(format!("{views:?} are {state:?}")).within(2 * PATIENCE).every_ms(200);
         let seen = reached.sees(look, |(epoch, all)| {
-            let status = |view| all.iter().find(|(node, _)| node.node == name(view))?.1.as_ref().ok();
+            let status =
+                |view| all.iter().find(|(node, _)| node.node == name(view))?.1.as_ref().ok();
             let mut statuses = views.iter().copied().map(status);
-            statuses.all(|s| s.is_some_and(|s| s.state == state && (state != ViewState::Serving || s.epoch == *epoch)))
+            statuses.all(|s| {
+                s.is_some_and(|s| {
+                    s.state == state && (state != ViewState::Serving || s.epoch == *epoch)
+                })
+            })
         });
         seen.await.map(drop)
     }

@@ -36,7 +36,10 @@ impl Story {
     /// Leaves the stopped views as a recovery does that has not kept their last entries.
     fn set_views_aside(&self) -> Result<()> {
         for view in VIEWS {
-            Store::set_aside(&self.cluster.view_directory(&name(view)), &*self.cluster.store_options().disks)?;
+            Store::set_aside(
+                &self.cluster.view_directory(&name(view)),
+                &*self.cluster.store_options().disks,
+            )?;
         }
         Ok(())
     }
@@ -44,7 +47,10 @@ impl Story {
     /// Continues from the views, with all three log nodes as voters.
     async fn recover_from_views(&mut self) -> Result<Vec<Warning>> {
         let (plan, last) = (self.plan().await??, self.written.last().copied());
-        ensure!(matches!(plan.source, Source::Views { version, .. } if Some(version) == last), "{plan}");
+        ensure!(
+            matches!(plan.source, Source::Views { version, .. } if Some(version) == last),
+            "{plan}"
+        );
         self.apply(&plan).await?;
         ensure!(self.voters().await? == 3);
         self.works(&VIEWS).await?;
@@ -60,7 +66,10 @@ fn no_new_log_begins_while_views_have_data() {
         story.kill(&[&LOGS[..], &VIEWS].concat()).await;
         story.start(&VIEWS).await?;
         let refused = story.plan().await?;
-        ensure!(refused == Err(NoRecovery::NoReply { whole: story.written.last().copied() }), "{refused:?}");
+        ensure!(
+            refused == Err(NoRecovery::NoReply { whole: story.written.last().copied() }),
+            "{refused:?}"
+        );
         story.wipe_logs();
         story.start(&LOGS).await?;
         story.refuses_writes().await?;
@@ -90,7 +99,12 @@ fn views_that_return_to_a_new_log_refuse_it_and_keep_their_data() {
             story.start(&VIEWS).await?;
             story.until_state(&VIEWS, ViewState::Damaged).await?;
             story.refuses_writes().await?;
-            let read = story.client.query_all("ASK { ?s ?p ?o }", Position::Latest).await.err().context("an answer")?;
+            let read = story
+                .client
+                .query_all("ASK { ?s ?p ?o }", Position::Latest)
+                .await
+                .err()
+                .context("an answer")?;
             ensure!(read.to_string().contains("their data is not of the log"), "{read}");
             let report = verify(&story.env, &story.views, false, story.env.now() + PATIENCE).await;
             ensure!(
@@ -98,7 +112,11 @@ fn views_that_return_to_a_new_log_refuse_it_and_keep_their_data() {
                 "no view is damaged: {report:?}"
             );
             let warnings = story.recover_from_views().await?;
-            ensure!(warnings.iter().any(|warning| matches!(warning, Warning::LogNotKept { is_apart: true, .. })));
+            ensure!(
+                warnings
+                    .iter()
+                    .any(|warning| matches!(warning, Warning::LogNotKept { is_apart: true, .. }))
+            );
             Ok(())
         });
     }
@@ -139,8 +157,10 @@ fn a_view_of_an_older_release_is_not_of_a_log_that_began_with_a_newer_format() {
     story(19, async |story| {
         let version = story.write(1).await?;
         story.env.sleep(seconds(1)).await;
-        let places = [FORMAT - 1, FORMAT].map(|format| Place { format: Some(format), ..Place::of(version) });
-        let proof = story.log.prove(&name("log-va"), places.into(), story.env.now() + PATIENCE).await?;
+        let places =
+            [FORMAT - 1, FORMAT].map(|format| Place { format: Some(format), ..Place::of(version) });
+        let proof =
+            story.log.prove(&name("log-va"), places.into(), story.env.now() + PATIENCE).await?;
         ensure!(proof.standings == [Standing::Foreign, Standing::Holds], "{proof:?}");
         Ok(())
     });
@@ -163,7 +183,9 @@ fn a_log_whose_disks_were_all_put_back_is_refused() {
             if log_is_longer {
                 story.kill(&VIEWS).await;
             }
-            LOGS.into_iter().zip(copies).for_each(|(node, copy)| story.cluster.set_disk(&name(node), copy));
+            LOGS.into_iter()
+                .zip(copies)
+                .for_each(|(node, copy)| story.cluster.set_disk(&name(node), copy));
             story.start(&LOGS).await?;
             story.env.sleep(seconds(10)).await;
             if log_is_longer {
@@ -186,7 +208,8 @@ fn sessions_watchers_and_backups_do_not_continue_in_a_new_database() {
         session.query_all("ASK {}").await?;
         let (backup, cluster) = (tempfile::tempdir()?, story.cluster.topology.cluster.clone());
         let (env, log) = (story.env.clone(), story.log.clone());
-        let extend = async || back_up(&env, &log, &cluster, backup.path(), None, PATIENCE, |_| {}).await;
+        let extend =
+            async || back_up(&env, &log, &cluster, backup.path(), None, PATIENCE, |_| {}).await;
         extend().await?;
 
         let all = [&LOGS[..], &VIEWS].concat();
@@ -236,7 +259,9 @@ fn sessions_and_watchers_do_not_continue_in_a_database_whose_disks_were_all_put_
 
         let all = [&LOGS[..], &VIEWS].concat();
         story.kill(&all).await;
-        LOGS.into_iter().zip(copies).for_each(|(node, copy)| story.cluster.set_disk(&name(node), copy));
+        LOGS.into_iter()
+            .zip(copies)
+            .for_each(|(node, copy)| story.cluster.set_disk(&name(node), copy));
         VIEWS.iter().try_for_each(|view| story.cluster.wipe_view(&name(view)))?;
         story.start(&all).await?;
         story.env.sleep(seconds(10)).await;
@@ -244,7 +269,10 @@ fn sessions_and_watchers_do_not_continue_in_a_database_whose_disks_were_all_put_
             story.write(more).await?;
             for session in [&writer, &reader, &resumed] {
                 let read = session.query_all("ASK {}").await;
-                ensure!(matches!(read, Err(ClientError::EpochChanged { .. })), "after {more} writes: {read:?}");
+                ensure!(
+                    matches!(read, Err(ClientError::EpochChanged { .. })),
+                    "after {more} writes: {read:?}"
+                );
             }
         }
         ensure!(matches!(writer.update(&update(0)).await, Err(ClientError::EpochChanged { .. })));

@@ -1,4 +1,5 @@
-//! Two of three datacenters are lost, and the log node and the views of the third have got differently far.
+//! Two of three datacenters are lost, and the log node and the views of the third have got
+//! differently far.
 
 use super::{CHECKPOINT, PATIENCE, VIEWS, name, seconds, story, update};
 use anyhow::{Context, ensure};
@@ -24,19 +25,28 @@ fn views_that_are_ahead_of_a_truncated_log_are_continued() {
         story.start(&["log-va"]).await?;
 
         let plan = story.plan().await??;
-        ensure!(plan.source == Source::Views { version: last, views: VA.map(name).into() }, "{plan}");
+        ensure!(
+            plan.source == Source::Views { version: last, views: VA.map(name).into() },
+            "{plan}"
+        );
         story.apply(&plan).await?;
         story.works(&VA).await?;
         story.has(20, Position::Exact(story.written[19])).await.context("the history is kept")?;
         ensure!(session.query_all("ASK {}").await?.version.epoch == plan.epoch);
 
-        // No view knows any more that this id was committed, so it must not be committed again, nor be acknowledged in vain.
-        let again = story.client.update_as(id, &update(0)).await.err().context("the update ran twice")?;
+        // No view knows any more that this id was committed, so it must not be committed again, nor
+        // be acknowledged in vain.
+        let again =
+            story.client.update_as(id, &update(0)).await.err().context("the update ran twice")?;
         ensure!(again.code() == Some(Code::OutcomeUnknown), "{again}");
         let mut facts = Builder::new();
         facts.insert(["urn:a", "urn:says", "urn:b"].map(|iri| Term::Iri(iri.into())), None)?;
-        let blind = story.client.transact(facts.build(plan.epoch, id, last.index, vec![]), false).await;
-        ensure!(blind.as_ref().is_err_and(|error| error.code() == Some(Code::OutcomeUnknown)), "{blind:?}");
+        let blind =
+            story.client.transact(facts.build(plan.epoch, id, last.index, vec![]), false).await;
+        ensure!(
+            blind.as_ref().is_err_and(|error| error.code() == Some(Code::OutcomeUnknown)),
+            "{blind:?}"
+        );
 
         // One view restarts, one is copied, and the lost datacenters return with their disks.
         story.kill(&["view-va-1a", "view-va-1b"]).await;
@@ -57,7 +67,8 @@ fn views_that_are_ahead_of_a_truncated_log_are_continued() {
     });
 }
 
-/// The views of the first partition have entries that those of the second lack. The log node has as many as these, or fewer.
+/// The views of the first partition have entries that those of the second lack. The log node has as
+/// many as these, or fewer.
 #[test]
 fn views_of_one_partition_go_back_to_the_newest_whole_version() {
     for log_lags in [false, true] {
@@ -77,10 +88,18 @@ fn views_of_one_partition_go_back_to_the_newest_whole_version() {
             story.env.sleep(seconds(2)).await;
 
             let plan = story.plan().await??;
-            ensure!(matches!(plan.source, Source::Views { version, .. } if version == whole) == log_lags, "{plan}");
+            ensure!(
+                matches!(plan.source, Source::Views { version, .. } if version == whole)
+                    == log_lags,
+                "{plan}"
+            );
             let views = vec![name("view-va-1a"), name("view-va-1b")];
             ensure!(
-                plan.warnings.contains(&Warning::ViewsGoBack { views, applied: lost.index, kept: whole.index }),
+                plan.warnings.contains(&Warning::ViewsGoBack {
+                    views,
+                    applied: lost.index,
+                    kept: whole.index
+                }),
                 "{plan}"
             );
             story.apply(&plan).await?;
@@ -96,8 +115,9 @@ fn views_of_one_partition_go_back_to_the_newest_whole_version() {
     }
 }
 
-/// The only node of a new epoch is down while the old majority returns and accepts writes. Only one view, of the first partition,
-/// misses those. The others pass their next checkpoint, so they cannot go back to where the new epoch began.
+/// The only node of a new epoch is down while the old majority returns and accepts writes. Only one
+/// view, of the first partition, misses those. The others pass their next checkpoint, so they
+/// cannot go back to where the new epoch began.
 #[test]
 fn views_that_have_followed_a_superseded_log_continue_from_the_common_past() {
     story(4, async |story| {
@@ -125,9 +145,17 @@ fn views_that_have_followed_a_superseded_log_continue_from_the_common_past() {
 
         let plan = story.plan().await??;
         let common = Version { epoch: unseen.epoch, index: committed };
-        ensure!(matches!(plan.source, Source::Views { version, .. } if version == common), "{plan}");
+        ensure!(
+            matches!(plan.source, Source::Views { version, .. } if version == common),
+            "{plan}"
+        );
         ensure!(plan.warnings.contains(&Warning::EntriesLost { after: committed }), "{plan}");
-        ensure!(plan.warnings.iter().any(|warning| matches!(warning, Warning::LostEntriesArchived { .. })), "{plan}");
+        ensure!(
+            plan.warnings
+                .iter()
+                .any(|warning| matches!(warning, Warning::LostEntriesArchived { .. })),
+            "{plan}"
+        );
         story.apply(&plan).await?;
         story.written.truncate(kept);
         story.works(&VIEWS).await
@@ -164,7 +192,8 @@ fn a_new_view_that_has_read_lost_entries_but_applied_none_starts_again() {
     });
 }
 
-/// The log node that is left has appended entries as a deposed leader, where the majority has committed others.
+/// The log node that is left has appended entries as a deposed leader, where the majority has
+/// committed others.
 #[test]
 fn the_tail_of_a_deposed_leader_is_not_taken_for_what_views_have_applied() {
     for views_survive in [true, false] {
@@ -172,17 +201,23 @@ fn the_tail_of_a_deposed_leader_is_not_taken_for_what_views_have_applied() {
             story.write(2).await?;
             story.env.sleep(seconds(8)).await;
             let deadline = story.env.now() + PATIENCE;
-            ensure!(story.log.info(&name("log-va"), deadline).await?.leader == Some(name("log-va")));
+            ensure!(
+                story.log.info(&name("log-va"), deadline).await?.leader == Some(name("log-va"))
+            );
             let far = story.cluster.client(&name("or"), &[name("or")], ClientRole::Writer).await?;
             let (at, id) = story.client.new_id().await?;
             story.cluster.cut_off(&name("va"));
             let stale = (0..8).map(|number| {
                 let mut facts = Builder::new();
                 facts
-                    .insert(["urn:stale", "urn:is", "urn:stale"].map(|iri| Term::Iri(iri.into())), None)
+                    .insert(
+                        ["urn:stale", "urn:is", "urn:stale"].map(|iri| Term::Iri(iri.into())),
+                        None,
+                    )
                     .expect("a fact");
                 let id = beam_wire::TransactionId::new(id.born, number);
-                beam_wire::command::Command::Transact(facts.build(at.epoch, id, id.born, vec![])).encode()
+                beam_wire::command::Command::Transact(facts.build(at.epoch, id, id.born, vec![]))
+                    .encode()
             });
             let alone = story.log.at(name("log-va"));
             ensure!(alone.append(stale.collect(), story.env.now() + seconds(1)).await.is_err());
@@ -196,7 +231,10 @@ fn the_tail_of_a_deposed_leader_is_not_taken_for_what_views_have_applied() {
             story.cluster.world.net().heal();
             story.env.sleep(seconds(6)).await;
             let tail = story.log.info(&name("log-va"), story.env.now() + PATIENCE).await?.last;
-            ensure!(tail > Some(acknowledged.index), "the story needs a tail beyond {acknowledged}, not {tail:?}");
+            ensure!(
+                tail > Some(acknowledged.index),
+                "the story needs a tail beyond {acknowledged}, not {tail:?}"
+            );
 
             let plan = story.plan().await??;
             story.apply(&plan).await?;
@@ -211,7 +249,8 @@ fn the_tail_of_a_deposed_leader_is_not_taken_for_what_views_have_applied() {
                 ensure!(matches!(seen, Err(ClientError::EpochChanged { .. })), "{seen:?}");
             }
             story.works(&VIEWS).await?;
-            let stale = story.client.query_all("SELECT * { <urn:stale> ?p ?o }", Position::Latest).await?;
+            let stale =
+                story.client.query_all("SELECT * { <urn:stale> ?p ?o }", Position::Latest).await?;
             ensure!(stale.rows.is_empty() == views_survive);
             Ok(())
         });
@@ -234,7 +273,8 @@ fn a_recovery_that_would_leave_no_whole_database_is_refused() {
     });
 }
 
-/// The log nodes of an older release have no file with the identity, and have truncated the entry that it is derived from.
+/// The log nodes of an older release have no file with the identity, and have truncated the entry
+/// that it is derived from.
 #[test]
 fn a_truncated_log_of_an_older_release_gets_one_identity() {
     use beam_disk::Disk;
@@ -248,7 +288,8 @@ fn a_truncated_log_of_an_older_release_gets_one_identity() {
             disk.settled().await?;
         }
         let identity = async |story: &super::Story, node| -> anyhow::Result<Option<LogIdentity>> {
-            let reply = story.log.prove(&name(node), Vec::new(), story.env.now() + PATIENCE).await?;
+            let reply =
+                story.log.prove(&name(node), Vec::new(), story.env.now() + PATIENCE).await?;
             Ok(reply.lineage.map(|lineage| lineage.log))
         };
         story.start(&["log-va", "log-or"]).await?;
@@ -259,7 +300,9 @@ fn a_truncated_log_of_an_older_release_gets_one_identity() {
         story.env.sleep(seconds(10)).await;
         let first = identity(story, "log-va").await?;
         ensure!(
-            first.is_some() && identity(story, "log-or").await? == first && identity(story, "log-ie").await? == first
+            first.is_some()
+                && identity(story, "log-or").await? == first
+                && identity(story, "log-ie").await? == first
         );
         story.works(&VIEWS).await
     });

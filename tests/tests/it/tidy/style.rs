@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 /// The width of `rustfmt.toml`.
 const COLUMNS: usize = 100;
 
-/// How often each directory still writes a condition as a filter. Lower a number when you can, and never raise one.
+/// How often each directory still writes a condition as a filter. Lower a number when you can, and
+/// never raise one.
 const CONDITIONS_AS_FILTERS: &[(&str, usize)] = &[
     ("bench", 4),
     ("client", 9),
@@ -40,7 +41,11 @@ const CONDITIONS_AS_FILTERS: &[(&str, usize)] = &[
 fn all_sources() -> Vec<(String, String)> {
     let directories = ["bench", "certs", "client", "node", "segments", "tests", "wire"];
     let files = directories.into_iter().flat_map(sources);
-    files.filter(|(name, _)| !name.contains("/target/") && !name.starts_with("tests/compat/a26f149/")).collect()
+    files
+        .filter(|(name, _)| {
+            !name.contains("/target/") && !name.starts_with("tests/compat/a26f149/")
+        })
+        .collect()
 }
 
 fn places(find: impl Fn(&str) -> Vec<usize>) -> Vec<String> {
@@ -51,7 +56,8 @@ fn places(find: impl Fn(&str) -> Vec<usize>) -> Vec<String> {
     found
 }
 
-/// Returns the numbers of the comment lines that are too wide. Tables, code and single long words cannot be broken.
+/// Returns the numbers of the comment lines that are too wide. Tables, code and single long words
+/// cannot be broken.
 fn wide_comments(text: &str) -> Vec<usize> {
     let mut found = Vec::new();
     let mut is_code = false;
@@ -70,13 +76,15 @@ fn wide_comments(text: &str) -> Vec<usize> {
 
 /// Returns the numbers of the lines at which a doc comment begins without a subject.
 fn comments_without_subject(text: &str) -> Vec<usize> {
-    const BEGINNINGS: [&str; 8] = ["It ", "Its ", "None ", "Of ", "That of ", "Their ", "They ", "Those "];
+    const BEGINNINGS: [&str; 8] =
+        ["It ", "Its ", "None ", "Of ", "That of ", "Their ", "They ", "Those "];
 
     let mut found = Vec::new();
     let mut is_first_line = true;
     for (number, line) in (1..).zip(text.lines()) {
         let comment = line.trim_start().strip_prefix("///").map(str::trim_start);
-        let lacks_subject = comment.is_some_and(|text| BEGINNINGS.iter().any(|word| text.starts_with(word)));
+        let lacks_subject =
+            comment.is_some_and(|text| BEGINNINGS.iter().any(|word| text.starts_with(word)));
         if is_first_line && lacks_subject {
             found.push(number);
         }
@@ -88,9 +96,16 @@ fn comments_without_subject(text: &str) -> Vec<usize> {
 #[test]
 fn the_checks_find_violations() {
     let words = "word ".repeat(20);
-    let text = format!("// short\n/// {words}\n/// | {words}\n/// ```\n/// {words}\n/// ```\n    // {words}");
+    let text = format!(
+        "// short\n/// {words}\n/// | {words}\n/// ```\n/// {words}\n/// ```\n    // {words}"
+    );
     assert_eq!(wide_comments(&text), [2, 7]);
-    assert_eq!(comments_without_subject("/// A node.\n/// It votes.\nnode\n  /// Its name.\nname\n/// Items."), [4]);
+    assert_eq!(
+        comments_without_subject(
+            "/// A node.\n/// It votes.\nnode\n  /// Its name.\nname\n/// Items."
+        ),
+        [4]
+    );
 }
 
 #[test]
@@ -113,7 +128,11 @@ fn conditions_as_filters_only_become_fewer() {
     }
     counts.retain(|_, count| *count > 0);
 
-    let allowed =
-        BTreeMap::from_iter(CONDITIONS_AS_FILTERS.iter().map(|(directory, count)| (directory.to_string(), *count)));
-    assert_eq!(counts, allowed, "write a new condition as `if`; if there are fewer, lower the number in the list");
+    let allowed = BTreeMap::from_iter(
+        CONDITIONS_AS_FILTERS.iter().map(|(directory, count)| (directory.to_string(), *count)),
+    );
+    assert_eq!(
+        counts, allowed,
+        "write a new condition as `if`; if there are fewer, lower the number in the list"
+    );
 }

@@ -70,7 +70,10 @@ fn a_clear_counts_what_it_has_deleted_beside_steady_writers() {
         let effect = cleared?.1.context("the clear has no counts")?;
         let gone = earlier.len() + writes * GRAPHS.len() - site.data().await?.len();
         ensure!(gone > earlier.len(), "no write has come before the clear");
-        ensure!(effect.exact && effect.deleted == gone as u64, "{gone} facts are gone, but it says {effect:?}");
+        ensure!(
+            effect.exact && effect.deleted == gone as u64,
+            "{gone} facts are gone, but it says {effect:?}"
+        );
         Ok(())
     });
 }
@@ -91,7 +94,8 @@ fn repeated_conflicts_of_an_update_end_as_a_conflict() {
             client.env().sleep(ms(300)).await;
             client.update(&update).await
         };
-        let (written, updated) = futures::join!(futures::future::try_join_all((0..350).map(write)), updating);
+        let (written, updated) =
+            futures::join!(futures::future::try_join_all((0..350).map(write)), updating);
         written?;
         let error = updated.err().context("the update has found a gap between the writers")?;
         ensure!(error.code() == Some(Code::Conflict), "{error:?}");
@@ -112,29 +116,44 @@ async fn check_all(site: &Site) -> Result<()> {
         for own in [Key::Without, Key::With] {
             for (clear, emptied) in CLEARS {
                 let checked = Box::pin(check(site, clear, emptied, own, writers)).await;
-                checked.with_context(|| format!("{clear:?} {own:?} a key, beside writers {writers:?} keys"))?;
+                checked.with_context(|| {
+                    format!("{clear:?} {own:?} a key, beside writers {writers:?} keys")
+                })?;
             }
         }
     }
     Ok(())
 }
 
-async fn check(site: &Site, clear: Clear, emptied: &[Option<&str>], own: Key, writers: Key) -> Result<()> {
+async fn check(
+    site: &Site,
+    clear: Clear,
+    emptied: &[Option<&str>],
+    own: Key,
+    writers: Key,
+) -> Result<()> {
     let earlier = in_each_graph(site);
     site.insert(&earlier).await?;
     let [settings, shapes] = site.system_facts().await?;
 
-    let (cleared, receipts) = beside_writers(site, writers, send_clear(&site.admin, clear, own)).await?;
+    let (cleared, receipts) =
+        beside_writers(site, writers, send_clear(&site.admin, clear, own)).await?;
     cleared?;
 
     let data = site.data().await?;
     for (graph, quad) in GRAPHS.iter().zip(&earlier) {
-        ensure!(data.contains(quad) != emptied.contains(graph), "the graph {graph:?} has the wrong facts");
+        ensure!(
+            data.contains(quad) != emptied.contains(graph),
+            "the graph {graph:?} has the wrong facts"
+        );
     }
 
     let expected = [settings + receipts + own.receipts(), shapes];
     let found = site.system_facts().await?;
-    ensure!(found == expected, "the settings and the shapes have {found:?} facts, not {expected:?}");
+    ensure!(
+        found == expected,
+        "the settings and the shapes have {found:?} facts, not {expected:?}"
+    );
     Ok(())
 }
 
@@ -142,8 +161,13 @@ fn in_each_graph(site: &Site) -> [Quad; 3] {
     GRAPHS.map(|graph| Quad::new(&site.new_iri(), OWNER, "urn:ann", graph))
 }
 
-/// Does some work while two writers take turns. Returns its result, and the number of receipts that they committed.
-async fn beside_writers<T>(site: &Site, key: Key, work: impl Future<Output = T>) -> Result<(T, usize)> {
+/// Does some work while two writers take turns. Returns its result, and the number of receipts that
+/// they committed.
+async fn beside_writers<T>(
+    site: &Site,
+    key: Key,
+    work: impl Future<Output = T>,
+) -> Result<(T, usize)> {
     let env = site.admin.env();
     let is_over = Cell::new(false);
 
@@ -167,11 +191,13 @@ async fn beside_writers<T>(site: &Site, key: Key, work: impl Future<Output = T>)
 async fn write_until(site: &Site, key: Key, is_over: &Cell<bool>) -> Result<usize> {
     let mut receipts = 0;
     while !is_over.get() {
-        let sent = Box::pin(send_update(&site.writer, &insert_data(&in_each_graph(site)), key)).await;
+        let sent =
+            Box::pin(send_update(&site.writer, &insert_data(&in_each_graph(site)), key)).await;
         match (sent, key) {
             (Ok(()), _) => receipts += key.receipts(),
             // Before format 4, a clear by name conflicts once with each key that is under way.
-            (Err(error), Key::With) if site.format < SPARING_FORMAT && error.code() == Some(Code::Conflict) => {}
+            (Err(error), Key::With)
+                if site.format < SPARING_FORMAT && error.code() == Some(Code::Conflict) => {}
             (Err(error), _) => return Err(error).context("a steady writer"),
         }
     }

@@ -18,7 +18,10 @@ fn no_ping_keeps_a_transaction_without_end() {
                 Err(error) => break error,
             }
         };
-        ensure!(error.code() == Some(Code::NoTransaction) && env.now() - began >= LIFE_MAX, "{error}");
+        ensure!(
+            error.code() == Some(Code::NoTransaction) && env.now() - began >= LIFE_MAX,
+            "{error}"
+        );
         Ok(())
     });
 }

@@ -6,7 +6,8 @@ use beam_client::{Builder, ClientError, LoadError, Position, SETTINGS_GRAPH, Ter
 
 const BATCHES: usize = 10;
 
-/// The api node refuses one batch at once, while all others still wait for a quorum in other datacenters.
+/// The api node refuses one batch at once, while all others still wait for a quorum in other
+/// datacenters.
 #[test]
 fn a_refused_load_counts_the_batches_that_were_in_flight() {
     Setup::default().run(async |site| one_batch_is_refused(site).await);
@@ -21,11 +22,17 @@ async fn one_batch_is_refused(site: Site) -> Result<()> {
         Ok::<_, ClientError>(facts)
     };
     let batches = futures::stream::iter((0..BATCHES).map(batch));
-    let Err(LoadError::Write { loaded, .. }) = site.writer.load(batches, BATCHES, |_| ()).await else {
+    let Err(LoadError::Write { loaded, .. }) = site.writer.load(batches, BATCHES, |_| ()).await
+    else {
         bail!("a writer has changed the settings");
     };
 
-    let stored = site.writer.query_all("SELECT ?o { <urn:s> <urn:p> ?o }", Position::Latest).await?.rows.len();
+    let stored = site
+        .writer
+        .query_all("SELECT ?o { <urn:s> <urn:p> ?o }", Position::Latest)
+        .await?
+        .rows
+        .len();
     ensure!(stored >= BATCHES / 2, "only {stored} batches were in flight");
     ensure!(loaded.facts == stored as u64, "the load reports {} of {stored} facts", loaded.facts);
     Ok(())

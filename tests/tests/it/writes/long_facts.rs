@@ -14,13 +14,16 @@ use beam_wire::{ClientRole, Code, TermId};
 fn noise() -> String {
     // Compression finds repetitions only within 64 KiB.
     let digest = |number: usize| TermId::of(&iri(&format!("urn:{number}"))).0;
-    let block = String::from_iter((0..5000).flat_map(digest).map(|byte| char::from(b'0' + byte % 64)));
+    let block =
+        String::from_iter((0..5000).flat_map(digest).map(|byte| char::from(b'0' + byte % 64)));
     block.repeat((19 << 20) / block.len())
 }
 
 fn fact_with(text: &str) -> Builder {
     let mut facts = Builder::new();
-    facts.insert([iri("urn:a"), iri("urn:text"), Term::string(text)], None).expect("the fact is valid");
+    facts
+        .insert([iri("urn:a"), iri("urn:text"), Term::string(text)], None)
+        .expect("the fact is valid");
     facts
 }
 
@@ -29,12 +32,16 @@ fn a_long_fact_is_written_read_and_changed() {
     Setup::default().run(async |site| {
         let text = noise();
         site.writer.write(fact_with(&text)).await?;
-        let update =
-            "DELETE { ?s ?p ?o } INSERT { <urn:b> ?p ?longer } WHERE { ?s ?p ?o BIND(CONCAT(?o, '!') AS ?longer) }";
+        let update = "DELETE { ?s ?p ?o } INSERT { <urn:b> ?p ?longer } WHERE { ?s ?p ?o \
+                      BIND(CONCAT(?o, '!') AS ?longer) }";
         site.writer.update(update).await?;
 
         let rows = site.writer.query_all("SELECT ?s ?o { ?s ?p ?o }", Position::Latest).await?.rows;
-        ensure!(rows == [[Some(iri("urn:b")), Some(Term::string(text + "!"))]], "{} rows", rows.len());
+        ensure!(
+            rows == [[Some(iri("urn:b")), Some(Term::string(text + "!"))]],
+            "{} rows",
+            rows.len()
+        );
         Ok(())
     });
 }
@@ -47,7 +54,10 @@ fn under_an_earlier_format_each_route_names_the_upgrade() {
         let refusals = [
             site.writer.write(fact_with(&short.repeat(20))).await.err(),
             site.writer.write(fact_with(&noise())).await.err(),
-            site.writer.update(&format!("INSERT {{ <urn:a> <urn:text> ?long }} WHERE {{ {bound} }}")).await.err(),
+            site.writer
+                .update(&format!("INSERT {{ <urn:a> <urn:text> ?long }} WHERE {{ {bound} }}"))
+                .await
+                .err(),
         ];
         for error in refusals {
             let error = error.context("a long fact was written")?;
@@ -64,20 +74,33 @@ fn under_an_earlier_format_each_route_names_the_upgrade() {
 fn a_distant_feed_gets_past_a_long_fact() {
     let far_apart = |topology: &mut Topology| {
         shrink(topology, 1);
-        let to_ie = topology.links.iter_mut().filter(|link| [&link.between.0, &link.between.1].contains(&&name("ie")));
+        let to_ie = topology
+            .links
+            .iter_mut()
+            .filter(|link| [&link.between.0, &link.between.1].contains(&&name("ie")));
         to_ie.for_each(|link| link.round_trip = ms(700));
     };
     let story = move |world| async move {
         let mut cluster = SimCluster::start(world, 0.0, far_apart).await?;
-        let writer = cluster.client_within(&name("va"), &[name("va")], ClientRole::Writer, seconds(120)).await?;
-        let reader = cluster.client_within(&name("ie"), &[name("va")], ClientRole::Reader, seconds(120)).await?;
+        let writer = cluster
+            .client_within(&name("va"), &[name("va")], ClientRole::Writer, seconds(120))
+            .await?;
+        let reader = cluster
+            .client_within(&name("ie"), &[name("va")], ClientRole::Reader, seconds(120))
+            .await?;
         writer.query_all("ASK {}", Position::Latest).await?;
         writer.write(fact_with(&"x".repeat(19 << 20))).await?;
 
         let mut feed = reader.changes(After::Start, FeedOptions::default()).await?;
         let began = cluster.env().now();
         loop {
-            match cluster.env().timeout_at(began + seconds(40), feed.next()).await.ok().context("the feed stalls")?? {
+            match cluster
+                .env()
+                .timeout_at(began + seconds(40), feed.next())
+                .await
+                .ok()
+                .context("the feed stalls")??
+            {
                 ChangeEvent::Part(part) if !part.changes.is_empty() => break,
                 ChangeEvent::Interrupted => bail!("the feed was interrupted"),
                 _ => {}

@@ -1,4 +1,5 @@
-//! A delete without a graph reports the named graph that keeps its triple, however recently that was written.
+//! A delete without a graph reports the named graph that keeps its triple, however recently that
+//! was written.
 
 use super::site::{ENTRY_FACTS, PATIENCE};
 use anyhow::{Result, ensure};
@@ -23,10 +24,15 @@ enum Delete {
 impl Delete {
     async fn notice(self, client: &Client, triple: &str) -> Result<Option<Notice>> {
         let update = match self {
-            Delete::Data | Delete::Counted | Delete::InOpenTransaction => format!("DELETE DATA {{ {triple} }}"),
-            Delete::AfterReading => format!("DELETE {{ {triple} }} WHERE {{ <urn:old> <urn:old> ?o }}"),
+            Delete::Data | Delete::Counted | Delete::InOpenTransaction => {
+                format!("DELETE DATA {{ {triple} }}")
+            }
+            Delete::AfterReading => {
+                format!("DELETE {{ {triple} }} WHERE {{ <urn:old> <urn:old> ?o }}")
+            }
             Delete::Large => {
-                let others: String = (0..2 * ENTRY_FACTS).map(|n| format!("<urn:other> <urn:p> {n} . ")).collect();
+                let others: String =
+                    (0..2 * ENTRY_FACTS).map(|n| format!("<urn:other> <urn:p> {n} . ")).collect();
                 format!("DELETE DATA {{ {others} {triple} }}")
             }
         };
@@ -38,11 +44,15 @@ impl Delete {
             transaction.commit().await?;
             return Ok(notice);
         }
-        Ok(client.update_with_report(&statement, None, matches!(self, Delete::Counted)).await?.notice)
+        Ok(client
+            .update_with_report(&statement, None, matches!(self, Delete::Counted))
+            .await?
+            .notice)
     }
 }
 
-/// Each write goes to one datacenter, and the delete at once to another. That one is far away, and has yet to hear of the write.
+/// Each write goes to one datacenter, and the delete at once to another. That one is far away, and
+/// has yet to hear of the write.
 #[test]
 fn a_notice_follows_the_last_acknowledged_write() {
     with_large_stack(|| SimWorld::run(1, deletes_follow_writes));
@@ -50,7 +60,8 @@ fn a_notice_follows_the_last_acknowledged_write() {
 
 async fn deletes_follow_writes(world: SimWorld) -> Result<()> {
     let world = world.with_sizes(Sizes::default().with(Size::EntryFacts, ENTRY_FACTS));
-    let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
+    let mut cluster =
+        SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
     let clients = cluster.clients(PATIENCE).await?;
     let [writer, deleter] = [0, 2].map(|number| &clients[&cluster.topology.datacenters[number]]);
     let logs = Vec::from_iter(cluster.topology.nodes_with(Role::Log).map(|node| node.address));
@@ -61,7 +72,13 @@ async fn deletes_follow_writes(world: SimWorld) -> Result<()> {
 
     let kept = Some(Notice::KeptInNamedGraph { graph: Term::Iri("urn:g".into()) });
     let mut wrong = Vec::new();
-    for delete in [Delete::Data, Delete::Counted, Delete::AfterReading, Delete::Large, Delete::InOpenTransaction] {
+    for delete in [
+        Delete::Data,
+        Delete::Counted,
+        Delete::AfterReading,
+        Delete::Large,
+        Delete::InOpenTransaction,
+    ] {
         let triple = format!("<urn:{delete:?}> <urn:p> 1");
         for (write, expected) in [("INSERT", &kept), ("DELETE", &None)] {
             cluster.env().sleep(seconds(1)).await;

@@ -12,7 +12,8 @@ const FACTS_MAX: usize = 16 * ENTRY_FACTS;
 const GRAPHS_MAX: usize = 64;
 const PARTS_MAX: usize = 64;
 
-/// The requests to views that may differ between two like writes, because of caches and of where their terms lie.
+/// The requests to views that may differ between two like writes, because of caches and of where
+/// their terms lie.
 const REQUESTS_SLACK: u64 = 12;
 
 #[derive(Clone, Copy, Debug)]
@@ -28,9 +29,13 @@ fn a_replacement_conflicts_only_with_readers_of_changed_facts() {
     Setup::default().run(async |site| {
         for way in WAYS {
             for graph in [Some("urn:g"), None] {
-                check_readers(&site, way, graph).await.with_context(|| format!("{way:?} of {graph:?}"))?;
+                check_readers(&site, way, graph)
+                    .await
+                    .with_context(|| format!("{way:?} of {graph:?}"))?;
             }
-            check_readers_of_new_graph(&site, way).await.with_context(|| format!("{way:?} of a new graph"))?;
+            check_readers_of_new_graph(&site, way)
+                .await
+                .with_context(|| format!("{way:?} of a new graph"))?;
         }
         Ok(())
     });
@@ -74,7 +79,13 @@ fn unrelated() -> Quad {
 }
 
 /// The attempts of a transaction that has read a fact, and is open while a graph is replaced.
-async fn attempts_of_reader(client: &Client, read: &Quad, way: Way, graph: Option<&str>, new: &[Quad]) -> Result<u32> {
+async fn attempts_of_reader(
+    client: &Client,
+    read: &Quad,
+    way: Way,
+    graph: Option<&str>,
+    new: &[Quad],
+) -> Result<u32> {
     let attempts = &Cell::new(0);
     let attempt = |transaction: Transaction| async move {
         transaction.query(&read.ask()).await?;
@@ -95,11 +106,16 @@ fn a_replacement_under_shapes_does_not_read_the_other_targets() {
         site.store_shapes().await?;
         let alone = requests_of_replacements(&site).await?;
 
-        let targets = (0..600).map(|_| Quad::new(&site.new_iri(), OWNER, "urn:bob", Some("urn:targets")));
+        let targets =
+            (0..600).map(|_| Quad::new(&site.new_iri(), OWNER, "urn:bob", Some("urn:targets")));
         site.insert(&Vec::from_iter(targets)).await?;
         let among_targets = requests_of_replacements(&site).await?;
-        let is_alike = alone.iter().zip(&among_targets).all(|(few, many)| *many <= few + REQUESTS_SLACK);
-        ensure!(is_alike, "requests: {alone:?} without other targets, and {among_targets:?} with them");
+        let is_alike =
+            alone.iter().zip(&among_targets).all(|(few, many)| *many <= few + REQUESTS_SLACK);
+        ensure!(
+            is_alike,
+            "requests: {alone:?} without other targets, and {among_targets:?} with them"
+        );
 
         // A further shape is checked against all targets, which shows that the count would notice.
         let before = requests(&site).await?;
@@ -110,10 +126,12 @@ fn a_replacement_under_shapes_does_not_read_the_other_targets() {
     });
 }
 
-/// The requests that each way takes for a named graph, for the default graph and for a graph that does not exist.
+/// The requests that each way takes for a named graph, for the default graph and for a graph that
+/// does not exist.
 async fn requests_of_replacements(site: &Site) -> Result<Vec<u64>> {
     for graph in [Some("urn:g"), None] {
-        replace(&site.writer, Way::DropAndInsert, &[graph], &document(&site.new_iri(), graph)).await?;
+        replace(&site.writer, Way::DropAndInsert, &[graph], &document(&site.new_iri(), graph))
+            .await?;
     }
 
     let mut counts = Vec::new();
@@ -179,7 +197,9 @@ impl Model {
     async fn replace(&mut self, way: Way, graphs: &[Option<&str>], facts: usize) -> Result<()> {
         let step = format!("{way:?} of {} graphs by {facts} facts", graphs.len());
         let new = random_quads(self.site.admin.env(), graphs, facts);
-        Box::pin(replace(&self.site.writer, way, graphs, &new)).await.with_context(|| step.clone())?;
+        Box::pin(replace(&self.site.writer, way, graphs, &new))
+            .await
+            .with_context(|| step.clone())?;
 
         let cleared = BTreeSet::from_iter(graphs.iter().map(|graph| graph.map(iri)));
         self.quads.retain(|quad| !cleared.contains(&quad.graph));
@@ -204,7 +224,12 @@ fn random_quads(env: &Env, graphs: &[Option<&str>], count: usize) -> Vec<Quad> {
     Vec::from_iter(quads)
 }
 
-async fn replace(client: &Client, way: Way, graphs: &[Option<&str>], new: &[Quad]) -> Result<(), ClientError> {
+async fn replace(
+    client: &Client,
+    way: Way,
+    graphs: &[Option<&str>],
+    new: &[Quad],
+) -> Result<(), ClientError> {
     let Way::Bulk { parts } = way else {
         let mut operations = Vec::from_iter(graphs.iter().copied().map(drop_graph));
         operations.push(insert_data(new));

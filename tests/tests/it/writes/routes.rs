@@ -3,8 +3,8 @@
 use super::site::{ENTRY_FACTS, Quad, Site, filler, insert_data, iri, with_receipt};
 use anyhow::Result;
 use beam_client::{
-    Builder, Client, ClientError, Isolation, LoadError, LogIndex, OnConflict, Revert, Statement, Subset, Transaction,
-    TransactionId, Version,
+    Builder, Client, ClientError, Isolation, LoadError, LogIndex, OnConflict, Revert, Statement,
+    Subset, Transaction, TransactionId, Version,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,7 +51,9 @@ impl Insert {
         let (mut at, id) = site.admin.new_id().await?;
         let mut quads = vec![quad.clone()];
         match route {
-            Route::LargeUpdate | Route::BulkWithParts => quads.extend(filler(&site.new_iri(), ENTRY_FACTS + 1, None)),
+            Route::LargeUpdate | Route::BulkWithParts => {
+                quads.extend(filler(&site.new_iri(), ENTRY_FACTS + 1, None))
+            }
             Route::Revert => {
                 site.insert(&quads).await?;
                 at = site.delete(&quads).await?;
@@ -73,7 +75,9 @@ impl Insert {
             Route::Load => Box::pin(self.load(client)).await,
             Route::Revert => Box::pin(self.revert(client)).await,
             Route::Open => Box::pin(self.open(client, Isolation::Serializable)).await,
-            Route::OpenAtReadCommitted => Box::pin(self.open(client, Isolation::ReadCommitted)).await,
+            Route::OpenAtReadCommitted => {
+                Box::pin(self.open(client, Isolation::ReadCommitted)).await
+            }
         }
     }
 

@@ -3,7 +3,9 @@
 use super::routes::{Insert, ROUTES, Route};
 use super::site::{OWNER, Quad, Setup, Site, WRITER};
 use anyhow::{Context, Result, ensure};
-use beam_client::{Client, ClientError, Position, SETTINGS_GRAPH, SHAPES_GRAPH, Subset, UNION_GRAPH, Writer};
+use beam_client::{
+    Client, ClientError, Position, SETTINGS_GRAPH, SHAPES_GRAPH, Subset, UNION_GRAPH, Writer,
+};
 use beam_testbed::name;
 use beam_wire::Code;
 
@@ -18,7 +20,8 @@ enum Rule {
     ConformingWriteCommits,
 }
 
-/// These rules are checked without shapes, and again with them. The last one leaves facts in the shapes graph.
+/// These rules are checked without shapes, and again with them. The last one leaves facts in the
+/// shapes graph.
 const ALWAYS: [Rule; 5] = [
     Rule::OneIdCommitsOnce,
     Rule::HistoryNamesTheWriter,
@@ -64,7 +67,9 @@ fn why_impossible(rule: Rule, route: Route) -> Option<&'static str> {
             Rule::OneIdCommitsOnce,
             Route::Write | Route::Load | Route::Revert | Route::Open | Route::OpenAtReadCommitted,
         ) => Some("each call draws a new id"),
-        (Rule::UnionGraphTakesNoInsert, Route::Revert) => Some("the union graph never had a fact to bring back"),
+        (Rule::UnionGraphTakesNoInsert, Route::Revert) => {
+            Some("the union graph never had a fact to bring back")
+        }
         _ => None,
     }
 }
@@ -145,7 +150,10 @@ impl Case<'_> {
 
         let error = self.insert.send(client).await.err().context("the write was accepted")?;
         ensure!(self.site.data().await? == data, "the refused write has changed the data");
-        ensure!(self.site.system_facts().await? == system_facts, "the refused write has changed a system graph");
+        ensure!(
+            self.site.system_facts().await? == system_facts,
+            "the refused write has changed a system graph"
+        );
         Ok(error)
     }
 }

@@ -1,7 +1,9 @@
 //! A small cluster with an admin and a writer, and the facts that they write.
 
 use anyhow::{Result, bail};
-use beam_client::{Client, ClientError, Condition, Position, Receipt, SETTINGS_GRAPH, SHAPES_GRAPH, Term, Version};
+use beam_client::{
+    Client, ClientError, Condition, Position, Receipt, SETTINGS_GRAPH, SHAPES_GRAPH, Term, Version,
+};
 use beam_testbed::{name, partition};
 use beam_tests::{SimCluster, seconds, with_large_stack};
 use beam_wire::command::FORMAT;
@@ -34,7 +36,12 @@ pub struct Setup {
 
 impl Default for Setup {
     fn default() -> Setup {
-        Setup { seed: 1, partitions: 2, format: FORMAT, sizes: Sizes::default().with(Size::EntryFacts, ENTRY_FACTS) }
+        Setup {
+            seed: 1,
+            partitions: 2,
+            format: FORMAT,
+            sizes: Sizes::default().with(Size::EntryFacts, ENTRY_FACTS),
+        }
     }
 }
 
@@ -44,7 +51,8 @@ impl Setup {
         with_large_stack(move || {
             SimWorld::run(seed, |world| async move {
                 let world = world.with_sizes(sizes);
-                let mut cluster = SimCluster::prepare(world, 0.0, |topology| shrink(topology, partitions))?;
+                let mut cluster =
+                    SimCluster::prepare(world, 0.0, |topology| shrink(topology, partitions))?;
                 cluster.lifetime = 2 * LIFE_MAX;
                 let site = Site::start(&mut cluster, format).await?;
                 story(site).await
@@ -89,9 +97,13 @@ impl Site {
 
     /// Puts a shape in force that allows each subject one [`OWNER`].
     pub async fn store_shapes(&self) -> Result<()> {
-        let shape = format!("[] sh:targetSubjectsOf <{OWNER}> ; sh:property [ sh:path <{OWNER}> ; sh:maxCount 1 ]");
+        let shape = format!(
+            "[] sh:targetSubjectsOf <{OWNER}> ; sh:property [ sh:path <{OWNER}> ; sh:maxCount 1 ]"
+        );
         let prefix = "PREFIX sh: <http://www.w3.org/ns/shacl#>";
-        self.admin.update(&format!("{prefix} INSERT DATA {{ GRAPH <{SHAPES_GRAPH}> {{ {shape} }} }}")).await?;
+        self.admin
+            .update(&format!("{prefix} INSERT DATA {{ GRAPH <{SHAPES_GRAPH}> {{ {shape} }} }}"))
+            .await?;
         Ok(())
     }
 
@@ -113,8 +125,13 @@ impl Site {
         let query = "SELECT ?s ?p ?o ?g { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } }";
         let mut quads = BTreeSet::new();
         for row in self.admin.query_all(query, Position::Latest).await?.rows {
-            let [Some(subject), Some(predicate), Some(object), graph] = &row[..] else { bail!("{row:?} is no fact") };
-            quads.insert(Quad { triple: [subject, predicate, object].map(Term::clone), graph: graph.clone() });
+            let [Some(subject), Some(predicate), Some(object), graph] = &row[..] else {
+                bail!("{row:?} is no fact")
+            };
+            quads.insert(Quad {
+                triple: [subject, predicate, object].map(Term::clone),
+                graph: graph.clone(),
+            });
         }
         Ok(quads)
     }
@@ -170,7 +187,9 @@ impl Quad {
 
 /// So many facts about one subject. No shape concerns them.
 pub fn filler(subject: &str, count: usize, graph: Option<&str>) -> Vec<Quad> {
-    (0..count).map(|number| Quad::new(subject, "urn:filler", &format!("urn:{number}"), graph)).collect()
+    (0..count)
+        .map(|number| Quad::new(subject, "urn:filler", &format!("urn:{number}"), graph))
+        .collect()
 }
 
 pub fn insert_data(quads: &[Quad]) -> String {

@@ -1,11 +1,12 @@
 //! Cryptography with seeded random numbers.
 //!
-//! ring always generates ephemeral keys with random numbers of the operating system. So that a simulation is
-//! reproducible, it has its own X25519 key exchange, by another library.
+//! ring always generates ephemeral keys with random numbers of the operating system. So that a
+//! simulation is reproducible, it has its own X25519 key exchange, by another library.
 
 use crate::random::RandomSource;
 use rustls::crypto::{
-    ActiveKeyExchange, CryptoProvider, GetRandomFailed, SecureRandom, SharedSecret, SupportedKxGroup,
+    ActiveKeyExchange, CryptoProvider, GetRandomFailed, SecureRandom, SharedSecret,
+    SupportedKxGroup,
 };
 use rustls::ffdhe_groups::FfdheGroup;
 use rustls::{Error, NamedGroup};
@@ -59,8 +60,9 @@ impl SupportedKxGroup for SeededX25519 {
 
 impl ActiveKeyExchange for Exchange {
     fn complete(self: Box<Self>, peer: &[u8]) -> Result<SharedSecret, Error> {
-        let peer: [u8; 32] =
-            peer.try_into().map_err(|_| Error::PeerMisbehaved(rustls::PeerMisbehaved::InvalidKeyShare))?;
+        let peer: [u8; 32] = peer
+            .try_into()
+            .map_err(|_| Error::PeerMisbehaved(rustls::PeerMisbehaved::InvalidKeyShare))?;
         let shared = self.secret.diffie_hellman(&PublicKey::from(peer));
         if !shared.was_contributory() {
             return Err(Error::PeerMisbehaved(rustls::PeerMisbehaved::InvalidKeyShare));

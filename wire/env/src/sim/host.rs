@@ -1,4 +1,5 @@
-//! The machine below a simulated process: it can be paused, its clocks can be wrong, and its blocking work can take time.
+//! The machine below a simulated process: it can be paused, its clocks can be wrong, and its
+//! blocking work can take time.
 
 use crate::now;
 use rand::{Rng, SeedableRng};
@@ -49,11 +50,19 @@ impl SimHost {
         let random = ChaCha8Rng::from_seed(seed);
         let uptime = Duration::from_secs(u16::from_le_bytes([seed[0], seed[1]]).into());
         let steady = SteadyClock { since: now(), showed: uptime, speed: 1.0 };
-        let state = State { pauses: 0, waiting: Vec::new(), clock_offset_ms: 0, steady, work: None, random };
+        let state = State {
+            pauses: 0,
+            waiting: Vec::new(),
+            clock_offset_ms: 0,
+            steady,
+            work: None,
+            random,
+        };
         SimHost(Arc::new(Mutex::new(state)))
     }
 
-    /// Stops all tasks, as SIGSTOP does. Clocks go on, and packets wait in the sockets. Pauses may overlap.
+    /// Stops all tasks, as SIGSTOP does. Clocks go on, and packets wait in the sockets. Pauses may
+    /// overlap.
     pub fn pause(&self) -> Pause {
         self.state().pauses += 1;
         Pause(self.clone())
@@ -64,13 +73,15 @@ impl SimHost {
         self.state().clock_offset_ms += by_ms;
     }
 
-    /// From now on, [`Env::steady_time`](crate::Env::steady_time) runs so many times as fast as the true time. Timers are not affected.
+    /// From now on, [`Env::steady_time`](crate::Env::steady_time) runs so many times as fast as the
+    /// true time. Timers are not affected.
     pub fn set_clock_speed(&self, speed: f64) {
         let showed = self.steady_time();
         self.state().steady = SteadyClock { since: now(), showed, speed };
     }
 
-    /// From now on, blocking work runs in tasks of its own, and takes virtual time. Until then it runs inline.
+    /// From now on, blocking work runs in tasks of its own, and takes virtual time. Until then it
+    /// runs inline.
     pub fn set_work(&self, work: Work) {
         self.state().work = Some(work);
     }
@@ -102,7 +113,9 @@ impl SimHost {
         let mut state = self.state();
         let half_ms = longest(state.work?).as_secs_f64() * 500.0;
         // Timers have a resolution of a millisecond, so shorter work takes no time.
-        Some([(); 2].map(|()| Duration::from_millis((half_ms * state.random.random::<f64>().powi(4)) as u64)))
+        Some([(); 2].map(|()| {
+            Duration::from_millis((half_ms * state.random.random::<f64>().powi(4)) as u64)
+        }))
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -114,7 +127,8 @@ impl Drop for Pause {
     fn drop(&mut self) {
         let mut state = self.0.state();
         state.pauses -= 1;
-        let waiting = if state.pauses == 0 { std::mem::take(&mut state.waiting) } else { Vec::new() };
+        let waiting =
+            if state.pauses == 0 { std::mem::take(&mut state.waiting) } else { Vec::new() };
         drop(state);
         waiting.into_iter().for_each(Waker::wake);
     }
@@ -151,7 +165,10 @@ mod tests {
         SimWorld::run(2, |world| async move {
             world.host("a").shift_clock(-1000);
             world.kill("a");
-            assert_eq!((world.env("a").unix_time(), world.env("b").unix_time()), (BEGINNING - SECOND, BEGINNING));
+            assert_eq!(
+                (world.env("a").unix_time(), world.env("b").unix_time()),
+                (BEGINNING - SECOND, BEGINNING)
+            );
         });
     }
 
@@ -165,7 +182,11 @@ mod tests {
                 test.sleep(SECOND).await;
             }
             assert_eq!(env.steady_time() - began, SECOND * 5 / 2);
-            assert_ne!(began, test.steady_time() - SECOND * 3, "each machine has booted at another time");
+            assert_ne!(
+                began,
+                test.steady_time() - SECOND * 3,
+                "each machine has booted at another time"
+            );
         });
     }
 

@@ -1,10 +1,12 @@
-//! Deterministic simulation: virtual time, seeded random numbers, an in-memory network with delay, loss and duplication, DNS from a
-//! table, and hosts that can be killed, restarted and paused.
+//! Deterministic simulation: virtual time, seeded random numbers, an in-memory network with delay,
+//! loss and duplication, DNS from a table, and hosts that can be killed, restarted and paused.
 //!
-//! Everything runs in one thread on tokio's paused clock: when all tasks wait, time jumps to the next timer. So minutes of
-//! virtual time take milliseconds, and the same seed gives the same packets at the same times, which [`SimNet::trace`] verifies.
+//! Everything runs in one thread on tokio's paused clock: when all tasks wait, time jumps to the
+//! next timer. So minutes of virtual time take milliseconds, and the same seed gives the same
+//! packets at the same times, which [`SimNet::trace`] verifies.
 //!
-//! Links have no limit of bandwidth, and computing takes no time, unless [`SimNet::limit`] and [`SimHost::set_work`] say otherwise.
+//! Links have no limit of bandwidth, and computing takes no time, unless [`SimNet::limit`] and
+//! [`SimHost::set_work`] say otherwise.
 
 pub(crate) mod crypto;
 mod host;
@@ -61,10 +63,15 @@ impl SimWorld {
         SimWorld::run_with_clock(seed, 1, story)
     }
 
-    /// As [`SimWorld::run`], with wall clocks that run `rate` times as fast as everything else. So certificates expire in a short
-    /// test.
-    pub fn run_with_clock<F: Future>(seed: u64, rate: u32, story: impl FnOnce(SimWorld) -> F) -> F::Output {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
+    /// As [`SimWorld::run`], with wall clocks that run `rate` times as fast as everything else. So
+    /// certificates expire in a short test.
+    pub fn run_with_clock<F: Future>(
+        seed: u64,
+        rate: u32,
+        story: impl FnOnce(SimWorld) -> F,
+    ) -> F::Output {
+        let runtime =
+            tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
         let runtime = runtime.expect("a single-threaded runtime always starts");
         runtime.block_on(async {
             let world = SimWorld::with_clock(seed, rate);
@@ -73,7 +80,8 @@ impl SimWorld {
         })
     }
 
-    /// A new simulation in the tokio runtime of the caller, which must be single-threaded with a paused clock.
+    /// A new simulation in the tokio runtime of the caller, which must be single-threaded with a
+    /// paused clock.
     pub fn new(seed: u64) -> SimWorld {
         SimWorld::with_clock(seed, 1)
     }
@@ -115,7 +123,8 @@ impl SimWorld {
         self
     }
 
-    /// The environment of a host, which is started if it does not run. After each restart, it has other random numbers.
+    /// The environment of a host, which is started if it does not run. After each restart, it has
+    /// other random numbers.
     pub fn env(&self, host: &str) -> Env {
         let i = &self.inner;
         let mut processes = i.processes();
@@ -124,7 +133,8 @@ impl SimWorld {
             Some(found) => return found.env.clone(),
             None => 0,
         };
-        let clock = Clock::Virtual { start: i.start, unix: BEGINNING, rate: i.rate, host: self.host(host) };
+        let clock =
+            Clock::Virtual { start: i.start, unix: BEGINNING, rate: i.rate, host: self.host(host) };
         let env = host_env(i.seed, clock, host, starts, &i.net, &i.dns, self.sizes());
         processes.insert(host.to_owned(), Process { env: env.clone(), starts });
         env
@@ -132,13 +142,15 @@ impl SimWorld {
 
     /// The machine of a host, whether or not a process runs on it.
     pub fn host(&self, host: &str) -> SimHost {
-        let new = || SimHost::new(*blake3::hash(format!("{} {host}", self.inner.seed).as_bytes()).as_bytes());
+        let new = || {
+            SimHost::new(*blake3::hash(format!("{} {host}", self.inner.seed).as_bytes()).as_bytes())
+        };
         let mut hosts = self.inner.hosts.lock().expect("no panic while it is locked");
         hosts.entry(host.to_owned()).or_insert_with(new).clone()
     }
 
-    /// Kills a host immediately: all its tasks are aborted and its sockets closed, without notice to its peers. No effect if it
-    /// does not run.
+    /// Kills a host immediately: all its tasks are aborted and its sockets closed, without notice
+    /// to its peers. No effect if it does not run.
     pub fn kill(&self, host: &str) {
         if let Some(found) = self.inner.processes().get(host) {
             self.inner.net.unplug(host);
@@ -168,7 +180,15 @@ impl World {
     }
 }
 
-fn host_env(seed: u64, clock: Clock, host: &str, starts: u64, net: &SimNet, dns: &Arc<SimDns>, sizes: Sizes) -> Env {
+fn host_env(
+    seed: u64,
+    clock: Clock,
+    host: &str,
+    starts: u64,
+    net: &SimNet,
+    dns: &Arc<SimDns>,
+    sizes: Sizes,
+) -> Env {
     let mut hasher = blake3::Hasher::new();
     hasher.update(&seed.to_le_bytes()).update(&starts.to_le_bytes()).update(host.as_bytes());
     let random = RandomSource::seeded(*hasher.finalize().as_bytes());
@@ -208,7 +228,9 @@ impl SimDns {
 impl Dns for SimDns {
     fn srv<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<SrvAnswer, DnsError>> {
         let answer = self.table().get(name).cloned();
-        Box::pin(async move { answer.unwrap_or_else(|| Err(DnsError::NoSuchName(name.to_owned()))) })
+        Box::pin(
+            async move { answer.unwrap_or_else(|| Err(DnsError::NoSuchName(name.to_owned()))) },
+        )
     }
 
     fn host<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Vec<IpAddr>, HostError>> {

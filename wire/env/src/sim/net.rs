@@ -55,7 +55,8 @@ impl Default for Link {
     }
 }
 
-/// A router with a slow link behind it. Packets wait in its queue, and are dropped when that is full.
+/// A router with a slow link behind it. Packets wait in its queue, and are dropped when that is
+/// full.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bottleneck {
     /// The speed of the link.
@@ -110,7 +111,8 @@ struct State {
     overflows: u64,
     /// Until when an address neither sends nor receives.
     stalled: BTreeMap<SocketAddr, Instant>,
-    /// The arrival time of the last packet in each direction: later packets that may not overtake it arrive after it.
+    /// The arrival time of the last packet in each direction: later packets that may not overtake
+    /// it arrive after it.
     last: HashMap<Direction, Instant>,
     /// Packets in flight, by arrival time, then by sending order.
     in_flight: BTreeMap<(Instant, u64), Packet>,
@@ -173,7 +175,8 @@ impl SimNet {
         state.links.insert((b, a), link);
     }
 
-    /// Sets the properties of a link from one address to another. The other direction is not affected.
+    /// Sets the properties of a link from one address to another. The other direction is not
+    /// affected.
     pub fn set_direction(&self, from: SocketAddr, to: SocketAddr, link: Link) {
         self.state().links.insert((from, to), link);
     }
@@ -182,17 +185,27 @@ impl SimNet {
     pub fn limit(&self, from: SocketAddr, to: SocketAddr, bottleneck: Option<Bottleneck>) {
         let bottlenecks = &mut self.state().bottlenecks;
         match bottleneck {
-            Some(bottleneck) => bottlenecks.insert((from, to), (bottleneck, Router::Of((from, to)))),
+            Some(bottleneck) => {
+                bottlenecks.insert((from, to), (bottleneck, Router::Of((from, to))))
+            }
             None => bottlenecks.remove(&(from, to)),
         };
     }
 
-    /// As [`SimNet::limit`]. All directions with the same `router` share its bandwidth and its queue, as on the uplink of a datacenter.
-    pub fn limit_shared(&self, from: SocketAddr, to: SocketAddr, bottleneck: Bottleneck, router: u64) {
+    /// As [`SimNet::limit`]. All directions with the same `router` share its bandwidth and its
+    /// queue, as on the uplink of a datacenter.
+    pub fn limit_shared(
+        &self,
+        from: SocketAddr,
+        to: SocketAddr,
+        bottleneck: Bottleneck,
+        router: u64,
+    ) {
         self.state().bottlenecks.insert((from, to), (bottleneck, Router::Shared(router)));
     }
 
-    /// Drops the packets above a size from one address to another, as a tunnel with a wrong MTU does, or ends that.
+    /// Drops the packets above a size from one address to another, as a tunnel with a wrong MTU
+    /// does, or ends that.
     pub fn limit_packets(&self, from: SocketAddr, to: SocketAddr, bytes_max: Option<usize>) {
         let limits = &mut self.state().packet_limits;
         match bytes_max {
@@ -206,7 +219,8 @@ impl SimNet {
         self.state().overflows
     }
 
-    /// Drops all packets from one address to another, including those in flight. The other direction is not affected.
+    /// Drops all packets from one address to another, including those in flight. The other
+    /// direction is not affected.
     pub fn cut(&self, from: SocketAddr, to: SocketAddr) {
         self.state().cut.insert((from, to));
     }
@@ -220,7 +234,8 @@ impl SimNet {
         }
     }
 
-    /// Delays all packets from and to an address until a pause has ended, as if its process got no processor. Its timers go on.
+    /// Delays all packets from and to an address until a pause has ended, as if its process got no
+    /// processor. Its timers go on.
     pub fn stall(&self, address: SocketAddr, pause: Duration) {
         self.state().stalled.insert(address, now() + pause);
     }
@@ -267,15 +282,23 @@ impl SimNet {
     fn bind(&self, host: &str, mut address: SocketAddr) -> io::Result<SimSocket> {
         let mut state = self.state();
         if address.port() == 0 {
-            let free = |port: &u16| !state.sockets.contains_key(&SocketAddr::new(address.ip(), *port));
-            let port = (EPHEMERAL_PORTS..=u16::MAX).find(free).ok_or(io::ErrorKind::AddrNotAvailable)?;
+            let free =
+                |port: &u16| !state.sockets.contains_key(&SocketAddr::new(address.ip(), *port));
+            let port =
+                (EPHEMERAL_PORTS..=u16::MAX).find(free).ok_or(io::ErrorKind::AddrNotAvailable)?;
             address.set_port(port);
         }
         if state.sockets.contains_key(&address) {
             return Err(io::ErrorKind::AddrInUse.into());
         }
         let id = state.next_id();
-        let port = Port { id, host: host.to_owned(), waiting: VecDeque::new(), waiting_bytes: 0, reader: None };
+        let port = Port {
+            id,
+            host: host.to_owned(),
+            waiting: VecDeque::new(),
+            waiting_bytes: 0,
+            reader: None,
+        };
         state.sockets.insert(address, port);
         Ok(SimSocket { net: self.clone(), address, id })
     }
@@ -292,20 +315,25 @@ impl State {
         self.sockets.get_mut(&address).filter(|port| port.id == id)
     }
 
-    /// Sends a packet: determines its loss and delay. Returns whether it arrives before all others in flight.
+    /// Sends a packet: determines its loss and delay. Returns whether it arrives before all others
+    /// in flight.
     fn send(&mut self, packet: Packet) -> bool {
         let now = now();
         let direction = packet.direction;
         let link = *self.links.get(&direction).unwrap_or(&self.link);
-        // The same number of random numbers for each packet, so that runs with other link properties stay comparable.
+        // The same number of random numbers for each packet, so that runs with other link
+        // properties stay comparable.
         let [lose, double, overtake, delay] = [(); 4].map(|()| self.rng.random::<f64>());
         let waits = self.enqueue(direction, packet.bytes.len(), now);
         let lost = waits.is_none()
             || lose < link.loss
             || self.cut.contains(&direction)
-            || packet.bytes.len() > *self.packet_limits.get(&direction).unwrap_or(&PACKET_BYTES_MAX);
-        let mut arrival =
-            self.running_at(direction.0, now) + waits.unwrap_or_default() + link.latency + link.jitter.mul_f64(delay);
+            || packet.bytes.len()
+                > *self.packet_limits.get(&direction).unwrap_or(&PACKET_BYTES_MAX);
+        let mut arrival = self.running_at(direction.0, now)
+            + waits.unwrap_or_default()
+            + link.latency
+            + link.jitter.mul_f64(delay);
         if overtake >= link.reorder {
             let last = self.last.entry(direction).or_insert(arrival);
             arrival = arrival.max(*last);
@@ -327,7 +355,9 @@ impl State {
 
     /// How long a packet waits at the bottleneck of its direction; none if it is dropped there.
     fn enqueue(&mut self, direction: Direction, bytes: usize, now: Instant) -> Option<Duration> {
-        let Some((bottleneck, router)) = self.bottlenecks.get(&direction) else { return Some(Duration::ZERO) };
+        let Some((bottleneck, router)) = self.bottlenecks.get(&direction) else {
+            return Some(Duration::ZERO);
+        };
         let empty_at = self.queues.entry(*router).or_insert(now);
         if empty_at.saturating_duration_since(now) > bottleneck.queue {
             self.overflows += 1;
@@ -346,7 +376,8 @@ impl State {
     fn note(&mut self, now: Instant, packet: &Packet, lost: bool) {
         self.packets += 1;
         self.lost += u64::from(lost);
-        let at = u64::try_from((now - self.start).as_nanos()).expect("a simulation takes less than centuries");
+        let at = u64::try_from((now - self.start).as_nanos())
+            .expect("a simulation takes less than centuries");
         self.hash.update(&at.to_le_bytes());
         for end in [packet.direction.0, packet.direction.1] {
             match end.ip() {
@@ -370,7 +401,10 @@ impl State {
                 continue;
             }
             let kept = !self.cut.contains(&packet.direction)
-                && self.sockets.get_mut(&packet.direction.1).is_some_and(|port| port.receive(packet));
+                && self
+                    .sockets
+                    .get_mut(&packet.direction.1)
+                    .is_some_and(|port| port.receive(packet));
             self.lost += u64::from(!kept);
         }
         self.in_flight.first_key_value().map(|((at, _), _)| *at)

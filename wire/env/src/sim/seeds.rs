@@ -2,9 +2,10 @@
 
 use std::ops::Range;
 
-/// Iterates over the seeds of a randomized test: `default`, or those of the environment variable `BEAM_SEEDS`, which is `SEED` or
-/// `FROM..TO`. With `BEAM_LONG`, they are the same number of seeds after `default`. If a panic or an error ends the loop early, this
-/// prints the command that repeats the seed.
+/// Iterates over the seeds of a randomized test: `default`, or those of the environment variable
+/// `BEAM_SEEDS`, which is `SEED` or `FROM..TO`. With `BEAM_LONG`, they are the same number of seeds
+/// after `default`. If a panic or an error ends the loop early, this prints the command that
+/// repeats the seed.
 ///
 /// # Panics
 ///
@@ -13,12 +14,15 @@ pub fn seeds(default: Range<u64>) -> Seeds {
     let following = default.end..default.end + (default.end - default.start);
     let default = amount(default, following);
     let requested = std::env::var("BEAM_SEEDS").ok();
-    let seeds = requested.map_or(Some(default), |text| parse(&text)).expect("BEAM_SEEDS is SEED or FROM..TO");
+    let seeds = requested
+        .map_or(Some(default), |text| parse(&text))
+        .expect("BEAM_SEEDS is SEED or FROM..TO");
     Seeds { seeds, current: None }
 }
 
-/// The amount of generated work in a test: `quick`, or `long` if the environment variable `BEAM_LONG` is set. `.ci/long seeds` runs
-/// the tests of each module that calls this function or [`seeds`] once more with that variable.
+/// The amount of generated work in a test: `quick`, or `long` if the environment variable
+/// `BEAM_LONG` is set. `.ci/long seeds` runs the tests of each module that calls this function or
+/// [`seeds`] once more with that variable.
 pub fn amount<T>(quick: T, long: T) -> T {
     if std::env::var_os("BEAM_LONG").is_some() { long } else { quick }
 }
@@ -54,7 +58,10 @@ impl Drop for Seeds {
             let tier = amount("", "BEAM_LONG=1 ");
             let thread = std::thread::current();
             let test = thread.name().unwrap_or_default();
-            eprintln!("Seed {seed} failed. To repeat it: {tier}BEAM_SEEDS={seed} cargo test -p {package} {test}");
+            eprintln!(
+                "Seed {seed} failed. To repeat it: {tier}BEAM_SEEDS={seed} cargo test -p \
+                 {package} {test}"
+            );
         }
     }
 }

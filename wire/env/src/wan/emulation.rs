@@ -15,7 +15,8 @@ use tokio::time::Instant;
 
 /// The maximum of bytes in flight. Further packets are dropped.
 const IN_FLIGHT_BYTES_MAX: usize = 512 << 20;
-/// The maximum queueing delay at a link with limited bandwidth. Further packets are dropped, as in a router.
+/// The maximum queueing delay at a link with limited bandwidth. Further packets are dropped, as in
+/// a router.
 const QUEUED_MAX: Duration = Duration::from_millis(100);
 /// The extra delay of a link moves from one random value to the next in this time.
 const JITTER_CHANGES_IN: Duration = Duration::from_millis(50);
@@ -104,14 +105,21 @@ impl<P: Place> Emulation<P> {
     pub fn route(&self, from: &P, to: SocketAddr) -> Option<((P, P), Link)> {
         let path = (from.clone(), (self.shared.place)(to)?);
         // A path without a network can be cut, too.
-        let is_cut = || self.shared.has_cuts.load(Relaxed) && self.shared.state().parted.contains(&path);
+        let is_cut =
+            || self.shared.has_cuts.load(Relaxed) && self.shared.state().parted.contains(&path);
         let link = (self.shared.link)(from, &path.1).or_else(|| is_cut().then(Link::default))?;
         Some((path, link))
     }
 
-    /// Sends datagrams that `content` returns for the share of lost packets, unless the link is cut or its queue is full. With headers they
-    /// are `bytes` long.
-    pub fn send(&self, path: (P, P), link: Link, bytes: usize, content: impl FnOnce(f64) -> Option<Datagrams>) {
+    /// Sends datagrams that `content` returns for the share of lost packets, unless the link is cut
+    /// or its queue is full. With headers they are `bytes` long.
+    pub fn send(
+        &self,
+        path: (P, P),
+        link: Link,
+        bytes: usize,
+        content: impl FnOnce(f64) -> Option<Datagrams>,
+    ) {
         let mut state = self.shared.state();
         if state.parted.contains(&path) || state.bytes + bytes > IN_FLIGHT_BYTES_MAX {
             return;
@@ -129,7 +137,8 @@ impl<P: Place> Emulation<P> {
         let mut state = self.shared.state();
         let arrival = (self.shared.link)(from, to).map_or_else(now, |link| {
             // A full queue slows TCP down, and loses no bytes.
-            let (number, departure) = state.departure(&path, link, count).unwrap_or_else(|| (0, now()));
+            let (number, departure) =
+                state.departure(&path, link, count).unwrap_or_else(|| (0, now()));
             self.shared.arrival(number, link, departure)
         });
         self.shared.send(state, arrival, path, Content::Bytes(arrived));
@@ -182,7 +191,13 @@ impl<P> Shared<P> {
         most.as_secs_f64() * (before + (after - before) * turns.fract() - 0.5)
     }
 
-    fn send(&self, mut state: MutexGuard<'_, State<P>>, arrival: Instant, path: (P, P), content: Content) {
+    fn send(
+        &self,
+        mut state: MutexGuard<'_, State<P>>,
+        arrival: Instant,
+        path: (P, P),
+        content: Content,
+    ) {
         let is_next = state.in_flight.peek().is_none_or(|first| arrival < first.arrival);
         let number = state.next;
         state.next += 1;
@@ -226,7 +241,8 @@ impl<P: Place> Shared<P> {
 }
 
 impl<P: Place> State<P> {
-    /// The number of a link, and when a packet that is sent now leaves its queue; none if the packet is dropped.
+    /// The number of a link, and when a packet that is sent now leaves its queue; none if the
+    /// packet is dropped.
     fn departure(&mut self, path: &(P, P), link: Link, bytes: usize) -> Option<(u64, Instant)> {
         let (now, number) = (now(), self.links.len() as u64);
         let state = self.links.entry(path.clone()).or_insert(LinkState { number, busy_until: now });
@@ -234,7 +250,8 @@ impl<P: Place> State<P> {
         if begins - now > QUEUED_MAX {
             return None;
         }
-        let takes = link.bytes_per_second.map_or(0.0, |bytes_per_second| bytes as f64 / bytes_per_second);
+        let takes =
+            link.bytes_per_second.map_or(0.0, |bytes_per_second| bytes as f64 / bytes_per_second);
         state.busy_until = begins + Duration::from_secs_f64(takes);
         Some((state.number, state.busy_until))
     }
@@ -286,7 +303,8 @@ mod tests {
         let began = now();
         let (_, first) = state.departure(&(1, 2), link, 900).expect("the link is free");
         assert!(first - began >= Duration::from_millis(90));
-        let (_, second) = state.departure(&(1, 2), link, 900).expect("the queueing delay is below the maximum");
+        let (_, second) =
+            state.departure(&(1, 2), link, 900).expect("the queueing delay is below the maximum");
         assert_eq!(second - first, Duration::from_millis(90));
         assert_eq!(state.departure(&(1, 2), link, 1), None, "the queue is full");
         assert!(state.departure(&(2, 1), link, 1).is_some(), "the other direction is free");

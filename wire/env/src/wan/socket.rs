@@ -27,7 +27,8 @@ pub fn bind<P: Place>(
     place: impl FnOnce(SocketAddr) -> P,
 ) -> io::Result<Arc<dyn AsyncUdpSocket>> {
     let udp = UdpSockets.bind(env, address)?;
-    let (wan, place, chance) = (wan.clone(), place(udp.local_addr()?), AtomicU64::new(env.random_u64()));
+    let (wan, place, chance) =
+        (wan.clone(), place(udp.local_addr()?), AtomicU64::new(env.random_u64()));
     let open = Arc::new(RwLock::new(Some(udp.clone())));
     Ok(Arc::new(TransmitBy(Socket { wan, place, udp, open, chance })))
 }
@@ -38,7 +39,8 @@ pub struct Datagrams {
     sent: DelayedTransmit,
 }
 
-/// The socket; none once it was closed. Closing waits for what is being sent, so that the port is free afterwards.
+/// The socket; none once it was closed. Closing waits for what is being sent, so that the port is
+/// free afterwards.
 type OpenSocket = Arc<RwLock<Option<Arc<dyn AsyncUdpSocket>>>>;
 
 impl Datagrams {
@@ -52,7 +54,9 @@ impl Datagrams {
         let Some(udp) = &*socket else { return };
         for _ in 0..SEND_ATTEMPTS {
             match udp.try_send(&self.sent.get()) {
-                Err(e) if e.kind() == io::ErrorKind::WouldBlock => std::thread::sleep(SEND_AGAIN_AFTER),
+                Err(e) if e.kind() == io::ErrorKind::WouldBlock => {
+                    std::thread::sleep(SEND_AGAIN_AFTER)
+                }
                 // Any other error loses the packet, as a network would.
                 _ => return,
             }
@@ -104,7 +108,8 @@ impl<P: Place> Transmitter for Socket<P> {
         let Some((path, link)) = self.wan.route(&self.place, transmit.destination) else {
             return self.udp.try_send(transmit);
         };
-        let packets = transmit.segment_size.map_or(1, |size| transmit.contents.len().div_ceil(size));
+        let packets =
+            transmit.segment_size.map_or(1, |size| transmit.contents.len().div_ceil(size));
         let bytes = transmit.contents.len() + packets * HEADER_BYTES;
         self.wan.send(path, link, bytes, |loss| {
             let sent = self.surviving(transmit, loss)?;

@@ -1,8 +1,10 @@
-//! Access paths, for conflict detection: which facts a transaction read, and which reads a write affects.
+//! Access paths, for conflict detection: which facts a transaction read, and which reads a write
+//! affects.
 //!
-//! A read set has hashes of two kinds. A *plain* one stands for facts in any graph, and conflicts with every clear. From
-//! [`GRAPH_READS_FORMAT`] on, a *graph hash* stands for facts in one graph. Views cannot tell that graph from the hash, so the read set
-//! also names the [clears](AccessPath::clears_of) that would reach it.
+//! A read set has hashes of two kinds. A *plain* one stands for facts in any graph, and conflicts
+//! with every clear. From [`GRAPH_READS_FORMAT`] on, a *graph hash* stands for facts in one graph.
+//! Views cannot tell that graph from the hash, so the read set also names the
+//! [clears](AccessPath::clears_of) that would reach it.
 
 use crate::fact::GraphPattern;
 use crate::settings::RESERVED;
@@ -17,8 +19,8 @@ const SLOT_BITS: u64 = (1 << *super::SLOTS_LOG2.end()) - 1;
 /// The other bits of each graph hash.
 const GRAPH_HASH: u64 = 0x6772_6170_4000_0000;
 
-/// The bound terms of a look-up. A transaction that looked up facts this way conflicts with every later write of a fact that
-/// matches.
+/// The bound terms of a look-up. A transaction that looked up facts this way conflicts with every
+/// later write of a fact that matches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[allow(missing_docs, reason = "the variants name the bound terms")]
 pub enum AccessPath {
@@ -49,7 +51,8 @@ impl AccessPath {
         }
     }
 
-    /// The hashes of all access paths that match a fact. `points` are those of its subject, predicate, object and graph.
+    /// The hashes of all access paths that match a fact. `points` are those of its subject,
+    /// predicate, object and graph.
     pub fn classes(points: [Point; 4]) -> [u64; 8] {
         let [s, p, o, g] = points.map(|point| point.0);
         [
@@ -72,7 +75,9 @@ pub impl AccessPath {
     fn hash_in(&self, graph: TermId) -> u64 {
         match self {
             // The slot is that of the plain hash, so it costs writes nothing.
-            AccessPath::Graph(_) | AccessPath::Everything => as_graph_hash(AccessPath::Graph(graph).hash()),
+            AccessPath::Graph(_) | AccessPath::Everything => {
+                as_graph_hash(AccessPath::Graph(graph).hash())
+            }
             path => in_graph(path.hash(), graph.point()),
         }
     }
@@ -88,7 +93,8 @@ pub impl AccessPath {
         hash & !SLOT_BITS == GRAPH_HASH
     }
 
-    /// The hashes that a reader of a graph adds, so that it conflicts with the clears of that graph.
+    /// The hashes that a reader of a graph adds, so that it conflicts with the clears of that
+    /// graph.
     fn clears_of(graph: TermId) -> impl Iterator<Item = u64> {
         let is_among_named = graph != TermId::DEFAULT_GRAPH && !RESERVED.is_system(&graph);
         std::iter::once(clear_of(graph)).chain(is_among_named.then(clear_of_named))
@@ -106,7 +112,8 @@ pub impl AccessPath {
 
     /// The hashes whose write conflicts with every earlier read of a graph, whichever that is.
     fn outdating_all() -> Vec<u64> {
-        [AccessPath::cleared_by(GraphPattern::Any), RESERVED.system().map(clear_of).to_vec()].concat()
+        [AccessPath::cleared_by(GraphPattern::Any), RESERVED.system().map(clear_of).to_vec()]
+            .concat()
     }
 }
 
@@ -126,8 +133,8 @@ fn clear_of_named() -> u64 {
     as_graph_hash(chain(10, []))
 }
 
-/// Combines a tag and points into one hash. Points are hashes already, so a fast mixer is enough to separate different tags and
-/// orders. It runs 17 times for every written fact.
+/// Combines a tag and points into one hash. Points are hashes already, so a fast mixer is enough to
+/// separate different tags and orders. It runs 17 times for every written fact.
 fn chain<const N: usize>(tag: u64, points: [u64; N]) -> u64 {
     points.into_iter().fold(mix(tag), |hash, point| mix(hash.wrapping_add(point)))
 }

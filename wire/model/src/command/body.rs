@@ -1,11 +1,12 @@
 //! Encoding and validation of commands.
 //!
-//! A body is a `u16` format, a `u8` compression (0: the command follows in postcard; 1: its `u32` length, then an LZ4 block), with
-//! integers in little endian. A [`Stamp`] and an [`Envelope`] may come before it. Sizes are checked before memory is allocated.
+//! A body is a `u16` format, a `u8` compression (0: the command follows in postcard; 1: its `u32`
+//! length, then an LZ4 block), with integers in little endian. A [`Stamp`] and an [`Envelope`] may
+//! come before it. Sizes are checked before memory is allocated.
 
 use super::{
-    BULK_FORMAT, Bulk, CLEARS_MAX, Command, FACTS_MAX, FORMAT, FactRef, Genesis, LONG_FACTS_FORMAT, PARTS_MAX, Part,
-    READS_MAX, SLOTS_LOG2, Stamp, TERMS_MAX, Transact,
+    BULK_FORMAT, Bulk, CLEARS_MAX, Command, FACTS_MAX, FORMAT, FactRef, Genesis, LONG_FACTS_FORMAT,
+    PARTS_MAX, Part, READS_MAX, SLOTS_LOG2, Stamp, TERMS_MAX, Transact,
 };
 use crate::codec;
 use crate::database::{Envelope, bare};
@@ -60,7 +61,10 @@ impl Command {
     /// The oldest format that has this command.
     pub fn format(&self) -> u16 {
         match self {
-            Command::Genesis(_) | Command::Transact(_) | Command::Upgrade(_) | Command::Begin(_) => 1,
+            Command::Genesis(_)
+            | Command::Transact(_)
+            | Command::Upgrade(_)
+            | Command::Begin(_) => 1,
             Command::Part(_) | Command::Piece(_) | Command::Bulk(_) => BULK_FORMAT,
         }
     }
@@ -77,14 +81,15 @@ impl Command {
         }
     }
 
-    /// The memory that decoding a body takes, in bytes: the size that it declares for its command before compression. For a body
-    /// that is not a command, the result is meaningless but bounded.
+    /// The memory that decoding a body takes, in bytes: the size that it declares for its command
+    /// before compression. For a body that is not a command, the result is meaningless but bounded.
     pub fn bytes_of(body: &[u8]) -> usize {
         let body = bare(body);
         match body.get(HEADER_BYTES - 1..) {
             Some([LZ4, a, b, c, d, ..]) => {
                 let max = bytes_max(u16::from_le_bytes([body[0], body[1]]));
-                (u32::from_le_bytes([*a, *b, *c, *d]) as usize).clamp(body.len(), max.max(body.len()))
+                (u32::from_le_bytes([*a, *b, *c, *d]) as usize)
+                    .clamp(body.len(), max.max(body.len()))
             }
             _ => body.len(),
         }
@@ -98,7 +103,8 @@ impl Command {
         Ok(Self::decode_with_ids(body)?.0)
     }
 
-    /// As [`Command::decode`], and returns the ids of a transaction's term table, which validation computes anyway.
+    /// As [`Command::decode`], and returns the ids of a transaction's term table, which validation
+    /// computes anyway.
     ///
     /// # Errors
     /// If the body is not a valid command.
@@ -107,11 +113,14 @@ impl Command {
         if found > FORMAT {
             return Err(CommandError::Format { found, known: FORMAT });
         }
-        let command: Command = codec::decode(&unpack(body)?).map_err(|e| malformed(e.to_string()))?;
+        let command: Command =
+            codec::decode(&unpack(body)?).map_err(|e| malformed(e.to_string()))?;
         if command.format() > found {
             return Err(malformed(format!("the command needs format {}", command.format())));
         }
-        if !matches!(command, Command::Transact(_) | Command::Bulk(_)) && Stamp::split(body).is_some() {
+        if !matches!(command, Command::Transact(_) | Command::Bulk(_))
+            && Stamp::split(body).is_some()
+        {
             return Err(malformed("only a transaction has a stamp"));
         }
         if !Envelope::fits(body, &command) {
@@ -153,8 +162,9 @@ pub(super) fn pack(format: u16, command: Vec<u8>) -> Bytes {
 /// The command of a body, in postcard.
 pub(super) fn unpack(body: &[u8]) -> Result<Cow<'_, [u8]>, CommandError> {
     let body = bare(body);
-    let (header, content) =
-        body.split_at_checked(HEADER_BYTES).ok_or_else(|| malformed("the compression byte is missing"))?;
+    let (header, content) = body
+        .split_at_checked(HEADER_BYTES)
+        .ok_or_else(|| malformed("the compression byte is missing"))?;
     match header[2] {
         PLAIN => Ok(content.into()),
         LZ4 => Ok(decompress(content, bytes_max(Command::format_of(body)?))?.into()),
@@ -171,8 +181,9 @@ fn bytes_max(format: u16) -> usize {
 }
 
 fn decompress(content: &[u8], max: usize) -> Result<Vec<u8>, CommandError> {
-    let (length, block) =
-        content.split_first_chunk().ok_or_else(|| malformed("the length before the LZ4 block is missing"))?;
+    let (length, block) = content
+        .split_first_chunk()
+        .ok_or_else(|| malformed("the length before the LZ4 block is missing"))?;
     let length = u32::from_le_bytes(*length) as usize;
     if length > max {
         return Err(malformed(format!("{length} bytes exceed the maximum of {max}")));
@@ -180,7 +191,9 @@ fn decompress(content: &[u8], max: usize) -> Result<Vec<u8>, CommandError> {
     let mut command = vec![0; length];
     match lz4_flex::block::decompress_into(block, &mut command) {
         Ok(written) if written == length => Ok(command),
-        Ok(written) => Err(malformed(format!("the LZ4 block has {written} bytes instead of {length}"))),
+        Ok(written) => {
+            Err(malformed(format!("the LZ4 block has {written} bytes instead of {length}")))
+        }
         Err(e) => Err(malformed(format!("LZ4: {e}"))),
     }
 }
@@ -246,7 +259,8 @@ pub impl Bulk {
     }
 }
 
-/// Validates facts and their term table: `terms`, then terms by id only. Returns the ids of the whole table.
+/// Validates facts and their term table: `terms`, then terms by id only. Returns the ids of the
+/// whole table.
 fn check_facts(
     terms: &[Term],
     known: &[TermId],
@@ -276,19 +290,27 @@ fn check_facts(
     }
 }
 
-fn check_fact(fact: &FactRef, terms: &[Term], ids: &[TermId], used: &mut [bool]) -> Result<(), CommandError> {
-    let mut place =
-        |number: u32, of_term: fn(&Term) -> Result<(), TermError>, of_id: fn(&TermId) -> bool, what: &str| {
-            let number = number as usize;
-            let id =
-                ids.get(number).ok_or_else(|| malformed(format!("unknown term {number}: there are {}", ids.len())))?;
-            used[number] = true;
-            match terms.get(number) {
-                Some(term) => of_term(term).map_err(|e| malformed(e.to_string())),
-                None if of_id(id) => Ok(()),
-                None => Err(malformed(format!("{id} cannot be a {what}"))),
-            }
-        };
+fn check_fact(
+    fact: &FactRef,
+    terms: &[Term],
+    ids: &[TermId],
+    used: &mut [bool],
+) -> Result<(), CommandError> {
+    let mut place = |number: u32,
+                     of_term: fn(&Term) -> Result<(), TermError>,
+                     of_id: fn(&TermId) -> bool,
+                     what: &str| {
+        let number = number as usize;
+        let id = ids
+            .get(number)
+            .ok_or_else(|| malformed(format!("unknown term {number}: there are {}", ids.len())))?;
+        used[number] = true;
+        match terms.get(number) {
+            Some(term) => of_term(term).map_err(|e| malformed(e.to_string())),
+            None if of_id(id) => Ok(()),
+            None => Err(malformed(format!("{id} cannot be a {what}"))),
+        }
+    };
     let is_node = |id: &TermId| id.is_iri() || id.is_blank();
     place(fact.subject, Term::can_be_subject, is_node, "subject")?;
     place(fact.predicate, Term::can_be_predicate, TermId::is_iri, "predicate")?;
@@ -328,7 +350,10 @@ pub(super) fn parts<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<Vec<LogIndex>
 }
 
 /// A sequence of at most `max` values. A longer one is rejected before memory is allocated.
-fn at_most<'de, D: Deserializer<'de>, T: Deserialize<'de>>(d: D, max: usize) -> Result<Vec<T>, D::Error> {
+fn at_most<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+    d: D,
+    max: usize,
+) -> Result<Vec<T>, D::Error> {
     weighing_at_most(d, max, |_| 1)
 }
 

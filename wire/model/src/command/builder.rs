@@ -5,10 +5,12 @@ use crate::ids::{Epoch, LogIndex, TransactionId};
 use crate::term::{Term, TermError};
 use foldhash::{HashMap, HashSet};
 
-/// Collects the inserts and deletes of a transaction. [`Builder::build`] sorts them and removes duplicates, as views require.
+/// Collects the inserts and deletes of a transaction. [`Builder::build`] sorts them and removes
+/// duplicates, as views require.
 #[derive(Clone, Debug, Default)]
 pub struct Builder {
-    // The order of these tables has no effect: terms are placed by their number, and facts are sorted.
+    // The order of these tables has no effect: terms are placed by their number, and facts are
+    // sorted.
     numbers: HashMap<Term, u32>,
     deletes: HashSet<FactRef>,
     inserts: HashSet<FactRef>,
@@ -24,7 +26,8 @@ impl Builder {
         Builder::default()
     }
 
-    /// Adds an insert. `fact` is subject, predicate and object; the default graph is used if `graph` is none.
+    /// Adds an insert. `fact` is subject, predicate and object; the default graph is used if
+    /// `graph` is none.
     ///
     /// # Errors
     /// If a term is not valid RDF at its position. The builder is unchanged then.
@@ -48,7 +51,8 @@ impl Builder {
         fact[0].can_be_subject()?;
         fact[1].can_be_predicate()?;
         graph.as_ref().map_or(Ok(()), Term::can_be_graph)?;
-        // Known terms were checked when they were added. All new ones are checked before any is added.
+        // Known terms were checked when they were added. All new ones are checked before any is
+        // added.
         let known = |term: &Term| match self.numbers.get(term) {
             Some(number) => Ok(Some(*number)),
             None => term.check().map(|()| None),
@@ -94,7 +98,13 @@ impl Builder {
     ///
     /// # Panics
     /// If the read set has more than [`READS_MAX`] hashes: the caller must use wider access paths.
-    pub fn build(self, epoch: Epoch, id: TransactionId, read_index: LogIndex, mut reads: Vec<u64>) -> Transact {
+    pub fn build(
+        self,
+        epoch: Epoch,
+        id: TransactionId,
+        read_index: LogIndex,
+        mut reads: Vec<u64>,
+    ) -> Transact {
         reads.sort_unstable();
         reads.dedup();
         assert!(reads.len() <= READS_MAX, "{} reads exceed READS_MAX", reads.len());
@@ -123,12 +133,14 @@ pub impl Builder {
         self.numbers.reserve(inserts / 2);
     }
 
-    /// Adds an insert whose terms have their numbers from [`Builder::number_of`]. The caller has checked their places.
+    /// Adds an insert whose terms have their numbers from [`Builder::number_of`]. The caller has
+    /// checked their places.
     fn insert_numbered(&mut self, fact: FactRef) {
         self.inserts.insert(fact);
     }
 
-    /// The number of a term, which is added if it is new. A transaction is invalid unless the term is valid, and a fact has it.
+    /// The number of a term, which is added if it is new. A transaction is invalid unless the term
+    /// is valid, and a fact has it.
     fn number_of(&mut self, term: Term) -> u32 {
         let next = self.numbers.len() as u32;
         let bytes = text_bytes(&term);
@@ -145,12 +157,15 @@ fn sorted(facts: HashSet<FactRef>) -> Vec<FactRef> {
     // One number is compared faster than four. The default graph comes first.
     facts.sort_unstable_by_key(|fact| {
         let graph = fact.graph.map_or(0, |graph| graph + 1);
-        [fact.subject, fact.predicate, fact.object, graph].into_iter().fold(0, |key, term| key << 32 | u128::from(term))
+        [fact.subject, fact.predicate, fact.object, graph]
+            .into_iter()
+            .fold(0, |key, term| key << 32 | u128::from(term))
     });
     facts
 }
 
-/// An upper bound for the size of a term in postcard, which writes a length of up to 5 bytes before each string.
+/// An upper bound for the size of a term in postcard, which writes a length of up to 5 bytes before
+/// each string.
 fn text_bytes(term: &Term) -> usize {
     match term {
         Term::Iri(text) | Term::Blank(text) => 6 + text.len(),
@@ -188,7 +203,10 @@ mod tests {
         assert_eq!(transact.reads, [3, 5]);
         assert_eq!(transact.terms.len(), 7);
         assert_eq!(transact.inserts.len(), 3);
-        assert!(codec::encode(&(&transact.terms, &transact.deletes, &transact.inserts)).len() <= bound + 3);
+        assert!(
+            codec::encode(&(&transact.terms, &transact.deletes, &transact.inserts)).len()
+                <= bound + 3
+        );
         let command = Command::Transact(transact);
         assert_eq!(Command::decode(&command.encode()), Ok(command));
     }
@@ -199,7 +217,9 @@ mod tests {
         assert!(builder.insert([Term::string("s"), iri("x:p"), iri("x:o")], None).is_err());
         assert!(builder.insert([iri("x:s"), Term::Blank("p".into()), iri("x:o")], None).is_err());
         assert!(builder.insert([iri("x:s"), iri("x:p"), iri("relative")], None).is_err());
-        assert!(builder.insert([iri("x:s"), iri("x:p"), iri("x:o")], Some(Term::string("g"))).is_err());
+        assert!(
+            builder.insert([iri("x:s"), iri("x:p"), iri("x:o")], Some(Term::string("g"))).is_err()
+        );
         assert!(builder.is_empty());
         assert_eq!(builder.bytes(), 0);
         assert_eq!(transact(builder, vec![]).terms, []);

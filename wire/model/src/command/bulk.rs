@@ -1,7 +1,8 @@
-//! Transactions of any size: their facts travel in entries of their own, and one last entry commits them all.
+//! Transactions of any size: their facts travel in entries of their own, and one last entry commits
+//! them all.
 //!
-//! A [`Part`] changes nothing until a [`Bulk`] names its entry. Parts that are never named expire with the id of their transaction,
-//! as the log grows.
+//! A [`Part`] changes nothing until a [`Bulk`] names its entry. Parts that are never named expire
+//! with the id of their transaction, as the log grows.
 
 use super::{BULK_FORMAT, Command, FactRef, LONG_FACTS_FORMAT, Transact, body};
 use crate::fact::{Fact, GraphPattern};
@@ -17,7 +18,8 @@ use std::hash::BuildHasher;
 /// The maximum number of entries with parts of one transaction.
 pub const PARTS_MAX: usize = 1 << 16;
 
-/// The maximum number of pieces of one part: enough for a part with one fact of the maximum size, if it does not compress.
+/// The maximum number of pieces of one part: enough for a part with one fact of the maximum size,
+/// if it does not compress.
 pub const PIECES_MAX: usize = 56;
 
 /// The maximum number of pieces of one part while a format is in force.
@@ -42,8 +44,8 @@ pub struct Part {
     /// The term table: each term once, no unused terms.
     #[serde(deserialize_with = "body::terms")]
     pub terms: Vec<Term>,
-    /// The table continues with terms by id only: those whose id contains the value, and those that the database has already
-    /// because the transaction has read them.
+    /// The table continues with terms by id only: those whose id contains the value, and those that
+    /// the database has already because the transaction has read them.
     #[serde(deserialize_with = "body::ids")]
     pub known: Vec<TermId>,
     /// Facts to delete, as positions in the table: strictly ascending.
@@ -65,7 +67,8 @@ pub struct Piece {
 
 /// Commits a transaction that consists of more than one entry, or that clears whole graphs.
 ///
-/// First the graphs are cleared, then all deletes are applied, then all inserts: those of the parts, and its own.
+/// First the graphs are cleared, then all deletes are applied, then all inserts: those of the
+/// parts, and its own.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Bulk {
     /// The transaction, with the facts that fit into this entry.
@@ -73,7 +76,8 @@ pub struct Bulk {
     /// The graphs to clear, as they are before this entry.
     #[serde(deserialize_with = "body::clears")]
     pub clears: Vec<GraphPattern>,
-    /// The parts: each the index of its entry, or those of its pieces in order. No index is used twice.
+    /// The parts: each the index of its entry, or those of its pieces in order. No index is used
+    /// twice.
     #[serde(deserialize_with = "body::parts")]
     pub parts: Vec<Vec<LogIndex>>,
 }
@@ -100,9 +104,14 @@ impl PartBuilder {
         PartBuilder::default()
     }
 
-    /// Adds a fact to insert or to delete. `term` returns the terms that the database may not have yet; they must be valid at their
-    /// positions.
-    pub fn add<'t>(&mut self, insert: bool, fact: &Fact, term: impl Fn(&TermId) -> Option<&'t Term>) {
+    /// Adds a fact to insert or to delete. `term` returns the terms that the database may not have
+    /// yet; they must be valid at their positions.
+    pub fn add<'t>(
+        &mut self,
+        insert: bool,
+        fact: &Fact,
+        term: impl Fn(&TermId) -> Option<&'t Term>,
+    ) {
         let mut number = |id: &TermId| {
             if *id == TermId::DEFAULT_GRAPH {
                 return DEFAULT_GRAPH;
@@ -121,11 +130,17 @@ impl PartBuilder {
         }
     }
 
-    /// Adds a fact to insert or to delete, with its terms. The default graph is used if `graph` is none.
+    /// Adds a fact to insert or to delete, with its terms. The default graph is used if `graph` is
+    /// none.
     ///
     /// # Errors
     /// If a term is not valid RDF at its position. The builder is unchanged then.
-    pub fn add_terms(&mut self, insert: bool, fact: &[Term; 3], graph: Option<&Term>) -> Result<(), TermError> {
+    pub fn add_terms(
+        &mut self,
+        insert: bool,
+        fact: &[Term; 3],
+        graph: Option<&Term>,
+    ) -> Result<(), TermError> {
         fact[0].can_be_subject()?;
         fact[1].can_be_predicate()?;
         graph.map_or(Ok(()), Term::can_be_graph)?;
@@ -137,7 +152,9 @@ impl PartBuilder {
                 .chain(graph.map(|g| (graph_id, g)))
         };
         // Known terms were checked when they were added.
-        terms().filter(|(id, _)| !self.numbers.contains_key(id)).try_for_each(|(_, term)| term.check())?;
+        terms()
+            .filter(|(id, _)| !self.numbers.contains_key(id))
+            .try_for_each(|(_, term)| term.check())?;
         let first_new = self.terms.len();
         self.add(insert, &Fact { subject, predicate, object, graph: graph_id }, |id| {
             terms().find(|(of, _)| of == id).map(|(_, term)| term)
@@ -220,14 +237,14 @@ impl Part {
 impl Part {
     /// The bodies of its entries: one, or several pieces if it is too large for an entry.
     ///
-    /// A part that names the shapes graph, or has a long fact, is always in pieces. An api node reads those back before the
-    /// commit, and so learns that the shapes change, or that the part needs a later format.
+    /// A part that names the shapes graph, or has a long fact, is always in pieces. An api node
+    /// reads those back before the commit, and so learns that the shapes change, or that the part
+    /// needs a later format.
     pub fn into_bodies(self) -> Vec<Bytes> {
         let (id, format) = (self.id, self.format());
-        let has_shapes = self
-            .terms
-            .iter()
-            .any(|term| matches!(term, Term::Iri(iri) if iri == SHAPES_GRAPH || iri == ALLOW_WARNINGS));
+        let has_shapes = self.terms.iter().any(
+            |term| matches!(term, Term::Iri(iri) if iri == SHAPES_GRAPH || iri == ALLOW_WARNINGS),
+        );
         let mut body = body::pack(format, codec::encode(&Command::Part(self)));
         if body.len() <= BODY_BYTES_MAX && !has_shapes && format == BULK_FORMAT {
             return vec![body];
@@ -261,16 +278,29 @@ mod tests {
     }
 
     fn part() -> Part {
-        let terms = [iri("x:s"), iri("x:p"), Term::string("a string that is too long to be inline"), Term::string("o")];
+        let terms = [
+            iri("x:s"),
+            iri("x:p"),
+            Term::string("a string that is too long to be inline"),
+            Term::string("o"),
+        ];
         let ids: Vec<TermId> = terms.iter().map(TermId::of).collect();
         let texts: HashMap<TermId, Term> = ids.iter().copied().zip(terms).collect();
-        let fact = |object: usize, graph| Fact { subject: ids[0], predicate: ids[1], object: ids[object], graph };
+        let fact = |object: usize, graph| Fact {
+            subject: ids[0],
+            predicate: ids[1],
+            object: ids[object],
+            graph,
+        };
         let mut builder = PartBuilder::new();
         // Terms of deleted facts are known.
         builder.add(false, &fact(0, ids[1]), |_| None);
-        for (object, graph) in
-            [(3, TermId::DEFAULT_GRAPH), (2, TermId::DEFAULT_GRAPH), (2, TermId::DEFAULT_GRAPH), (2, ids[0])]
-        {
+        for (object, graph) in [
+            (3, TermId::DEFAULT_GRAPH),
+            (2, TermId::DEFAULT_GRAPH),
+            (2, TermId::DEFAULT_GRAPH),
+            (2, ids[0]),
+        ] {
             builder.add(true, &fact(object, graph), |id| texts.get(id));
         }
         assert_eq!(builder.len(), 4);
@@ -296,7 +326,9 @@ mod tests {
             change(&mut part);
             Command::decode(&Command::Part(part).encode()).unwrap_err().to_string()
         };
-        assert!(why(|part| part.known.push(TermId::of(&iri("x:unused")))).contains("unused term 4"));
+        assert!(
+            why(|part| part.known.push(TermId::of(&iri("x:unused")))).contains("unused term 4")
+        );
         assert!(why(|part| part.known[2] = part.known[0]).contains("duplicate term"));
         assert!(why(|part| part.inserts.reverse()).contains("inserts are not"));
         assert!(why(|part| part.inserts[2].subject = 9).contains("unknown term 9"));
@@ -337,7 +369,8 @@ mod tests {
         }
     }
 
-    /// Programs that know format 1 only take these commands for malformed ones. So must newer ones, in an entry of that format.
+    /// Programs that know format 1 only take these commands for malformed ones. So must newer ones,
+    /// in an entry of that format.
     #[test]
     fn commands_of_format_2_are_malformed_in_format_1() {
         let mut body = Command::Part(part()).encode().to_vec();

@@ -1,10 +1,11 @@
 //! Commands: the decoded bodies of log entries.
 //!
-//! `body.rs` encodes, decodes and validates commands; `access.rs` has the access paths for conflict detection; `builder.rs` makes
-//! a [`Transact`] in canonical order; `bulk.rs` has transactions that take more than one entry; `size.rs` has the size limits;
-//! `stamp.rs` has the time and the writer of a transaction. Every view applies every entry, and all views must reach the
-//! same result. So a body that decodes today must always decode to the same command, and a malformed one must stay malformed: a
-//! change of these rules needs a new [`FORMAT`].
+//! `body.rs` encodes, decodes and validates commands; `access.rs` has the access paths for conflict
+//! detection; `builder.rs` makes a [`Transact`] in canonical order; `bulk.rs` has transactions that
+//! take more than one entry; `size.rs` has the size limits; `stamp.rs` has the time and the writer
+//! of a transaction. Every view applies every entry, and all views must reach the same result. So a
+//! body that decodes today must always decode to the same command, and a malformed one must stay
+//! malformed: a change of these rules needs a new [`FORMAT`].
 
 mod access;
 mod body;
@@ -21,7 +22,9 @@ pub use body::BulkInternals;
 pub use body::CommandError;
 pub use builder::Builder;
 pub use builder::BuilderInternals;
-pub use bulk::{Bulk, CLEARS_MAX, JOINED_BYTES_MAX, PARTS_MAX, PIECES_MAX, Part, PartBuilder, Piece, pieces_max};
+pub use bulk::{
+    Bulk, CLEARS_MAX, JOINED_BYTES_MAX, PARTS_MAX, PIECES_MAX, Part, PartBuilder, Piece, pieces_max,
+};
 pub use release::{RELEASE_FORMAT, Release};
 pub use size::{FACT_BYTES_MAX, SHORT_FACT_BYTES_MAX, TooLarge};
 pub use stamp::{Fence, Stamp, Writer};
@@ -31,40 +34,45 @@ use crate::ids::{Epoch, LogIndex, Name, TransactionId};
 use crate::term::{Term, TermId};
 use serde::{Deserialize, Serialize};
 
-/// The newest command format that this program reads and writes. Each command is written in the oldest format that has it.
+/// The newest command format that this program reads and writes. Each command is written in the
+/// oldest format that has it.
 pub const FORMAT: u16 = 5;
 
 /// The format that has [`Command::Part`], [`Command::Piece`] and [`Command::Bulk`].
 pub const BULK_FORMAT: u16 = 2;
 
-/// From this format on, views reject a command with more than [`TRIPLE_TERMS_MAX`] triple terms, and pieces that exceed
-/// the room of [`pieces_max`] entries or the limits of a part.
+/// From this format on, views reject a command with more than [`TRIPLE_TERMS_MAX`] triple terms,
+/// and pieces that exceed the room of [`pieces_max`] entries or the limits of a part.
 pub const LIMITS_FORMAT: u16 = 3;
 
 /// The format in which a transaction may have a [`Stamp`].
 pub const STAMP_FORMAT: u16 = 3;
 
-/// While this format or a newer one is in force, a [`Bulk`] that clears all graphs, or all named graphs, spares the
-/// graphs of the settings and the shapes. Only a clear that names them deletes their facts. It adds no encoding.
+/// While this format or a newer one is in force, a [`Bulk`] that clears all graphs, or all named
+/// graphs, spares the graphs of the settings and the shapes. Only a clear that names them deletes
+/// their facts. It adds no encoding.
 pub const SPARING_FORMAT: u16 = 4;
 
-/// The format of a [`Part`] with a fact of more than [`SHORT_FACT_BYTES_MAX`]. Such a part is always in pieces.
+/// The format of a [`Part`] with a fact of more than [`SHORT_FACT_BYTES_MAX`]. Such a part is
+/// always in pieces.
 pub const LONG_FACTS_FORMAT: u16 = 4;
 
-/// The body of an *erasure*: a view that applies this entry gives up its history, and removes it from its disk.
+/// The body of an *erasure*: a view that applies this entry gives up its history, and removes it
+/// from its disk.
 ///
-/// The body is no [`Command`], so its verdict is [`Rejection::Malformed`] in every release, and it needs no format of
-/// its own. For the same reason, no api node accepts it from a client.
+/// The body is no [`Command`], so its verdict is [`Rejection::Malformed`] in every release, and it
+/// needs no format of its own. For the same reason, no api node accepts it from a client.
 pub const ERASURE: &[u8] = b"\x01\x00\xfferase";
 
 /// The maximum size of a read set. A transaction that read more uses wider access paths.
 pub const READS_MAX: usize = 4096;
 
-/// The maximum number of terms in one transaction. A term takes at least 2 bytes in the body and 50 in memory: without a limit, a
-/// small body could allocate many times its size.
+/// The maximum number of terms in one transaction. A term takes at least 2 bytes in the body and 50
+/// in memory: without a limit, a small body could allocate many times its size.
 pub const TERMS_MAX: usize = 1 << 18;
 
-/// The maximum number of triple terms in one command, nested ones included. They take up to 60 MB of memory.
+/// The maximum number of triple terms in one command, nested ones included. They take up to 60 MB
+/// of memory.
 pub const TRIPLE_TERMS_MAX: usize = TERMS_MAX;
 
 /// The maximum number of deletes in one transaction, and also of inserts.
@@ -79,7 +87,8 @@ pub enum Command {
     Transact(Transact),
     /// Puts a command format in force, from the next index on.
     Upgrade(u16),
-    /// Starts a new epoch, from the next index on. The log writes it after a recovery or a restore; it cannot be proposed.
+    /// Starts a new epoch, from the next index on. The log writes it after a recovery or a restore;
+    /// it cannot be proposed.
     Begin(NewEpoch),
     /// Facts of a large transaction. Of format 2, as all that follow.
     Part(Part),
@@ -112,7 +121,8 @@ pub struct Genesis {
 pub struct NewEpoch {
     /// The new epoch, higher than all previous ones.
     pub epoch: Epoch,
-    /// The index before this entry. Up to it, the log has the same entries as in the previous epoch.
+    /// The index before this entry. Up to it, the log has the same entries as in the previous
+    /// epoch.
     pub kept: LogIndex,
 }
 
@@ -129,14 +139,15 @@ pub struct Transact {
     pub id: TransactionId,
     /// The index at which the transaction read.
     pub read_index: LogIndex,
-    /// The read set: hashes of the access paths that were read, including those without results. Empty for a blind write. Strictly
-    /// ascending, at most [`READS_MAX`].
+    /// The read set: hashes of the access paths that were read, including those without results.
+    /// Empty for a blind write. Strictly ascending, at most [`READS_MAX`].
     #[serde(deserialize_with = "body::reads")]
     pub reads: Vec<u64>,
     /// The term table: each term once, no unused terms, at most [`TERMS_MAX`].
     #[serde(deserialize_with = "body::terms")]
     pub terms: Vec<Term>,
-    /// Facts to delete, as positions in `terms`: strictly ascending, at most [`FACTS_MAX`]. Deletes are applied before inserts.
+    /// Facts to delete, as positions in `terms`: strictly ascending, at most [`FACTS_MAX`]. Deletes
+    /// are applied before inserts.
     #[serde(deserialize_with = "body::facts")]
     pub deletes: Vec<FactRef>,
     /// Facts to insert: strictly ascending, at most [`FACTS_MAX`].
@@ -197,7 +208,8 @@ pub enum Rejection {
     SecondGenesis,
     /// A part that it names is not in the log, has expired, or belongs to another transaction.
     PartMissing,
-    /// The entry's [`Fence`] does not admit it, or the catalogue of databases does not. Nothing else stands against it.
+    /// The entry's [`Fence`] does not admit it, or the catalogue of databases does not. Nothing
+    /// else stands against it.
     Fenced,
 }
 

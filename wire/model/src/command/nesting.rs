@@ -1,7 +1,8 @@
 //! Counts the triple terms of a command without decoding it.
 //!
-//! A triple term takes 8 bytes in a command and more than 200 in memory, and the limit on terms counts only the outermost ones. So a body
-//! of 70 KB can decompress to a command that takes 500 MB.
+//! A triple term takes 8 bytes in a command and more than 200 in memory, and the limit on terms
+//! counts only the outermost ones. So a body of 70 KB can decompress to a command that takes 500
+//! MB.
 
 use super::{Command, TRIPLE_TERMS_MAX, body};
 use crate::codec::{DecodeError, take, take_borrowed};
@@ -28,8 +29,8 @@ enum Encoded<'a> {
 }
 
 impl Command {
-    /// Whether a body has more than [`TRIPLE_TERMS_MAX`] triple terms, nested ones included. If it is malformed, those before the
-    /// fault count: decoding would allocate them.
+    /// Whether a body has more than [`TRIPLE_TERMS_MAX`] triple terms, nested ones included. If it
+    /// is malformed, those before the fault count: decoding would allocate them.
     pub fn has_too_many_triple_terms(body: &[u8]) -> bool {
         Command::bytes_of(body) > TRIPLE_TERMS_MAX * TRIPLE_BYTES_MIN
             && body::unpack(body).is_ok_and(|command| exceeds_limit(&command) == Ok(true))
@@ -76,15 +77,27 @@ mod tests {
     #[test]
     fn triple_terms_are_counted_in_every_command_that_has_terms() {
         let id = TransactionId::new(LogIndex(300), 7);
-        let nest = |inner| Term::Triple(Box::new([Term::Blank("a".into()), Term::Iri("a:".into()), inner]));
-        let text = Term::LangLiteral { lexical: "t".into(), language: "ar".into(), direction: Some(Direction::Rtl) };
+        let nest = |inner| {
+            Term::Triple(Box::new([Term::Blank("a".into()), Term::Iri("a:".into()), inner]))
+        };
+        let text = Term::LangLiteral {
+            lexical: "t".into(),
+            language: "ar".into(),
+            direction: Some(Direction::Rtl),
+        };
         let mut terms = vec![(0..64).fold(text, |inner, _| nest(inner)); TRIPLE_TERMS_MAX / 64];
         for is_too_many in [false, true] {
             let empty = Builder::new().build(Epoch(1), id, LogIndex(300), vec![4, u64::MAX]);
             let transact = Transact { terms: terms.clone(), ..empty };
             assert_eq!(transact.check_size().is_err(), is_too_many);
             let commands = [
-                Command::Part(Part { id, terms: terms.clone(), known: vec![], deletes: vec![], inserts: vec![] }),
+                Command::Part(Part {
+                    id,
+                    terms: terms.clone(),
+                    known: vec![],
+                    deletes: vec![],
+                    inserts: vec![],
+                }),
                 Command::Bulk(Bulk { transact: transact.clone(), clears: vec![], parts: vec![] }),
                 Command::Transact(transact),
             ];

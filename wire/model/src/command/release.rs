@@ -1,8 +1,9 @@
 //! The entry that frees the parts of a transaction which will not be committed.
 //!
 //! Unlike a commit, it does not use up the id. So a writer that was only slow is refused with
-//! [`PartMissing`](super::Rejection::PartMissing), and can send its transaction again. Like an [erasure](super::ERASURE), the entry is no
-//! [`Command`](super::Command), and its verdict is `Malformed`: readers of the log that look for changes pass over it.
+//! [`PartMissing`](super::Rejection::PartMissing), and can send its transaction again. Like an
+//! [erasure](super::ERASURE), the entry is no [`Command`](super::Command), and its verdict is
+//! `Malformed`: readers of the log that look for changes pass over it.
 
 use crate::codec;
 use crate::database::bare;

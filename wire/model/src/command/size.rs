@@ -1,20 +1,23 @@
-//! Size limits of transactions: a transaction must fit into a log entry, and each of its facts into a reply.
+//! Size limits of transactions: a transaction must fit into a log entry, and each of its facts into
+//! a reply.
 //!
-//! They are checked before an append. Views check only those of [`LIMITS_FORMAT`](super::LIMITS_FORMAT).
+//! They are checked before an append. Views check only those of
+//! [`LIMITS_FORMAT`](super::LIMITS_FORMAT).
 
 use super::{
-    BULK_FORMAT, Builder, Bulk, Command, FACTS_MAX, FactRef, LONG_FACTS_FORMAT, PIECES_MAX, Part, Piece, TERMS_MAX,
-    TRIPLE_TERMS_MAX, Transact, body,
+    BULK_FORMAT, Builder, Bulk, Command, FACTS_MAX, FactRef, LONG_FACTS_FORMAT, PIECES_MAX, Part,
+    Piece, TERMS_MAX, TRIPLE_TERMS_MAX, Transact, body,
 };
 use crate::BODY_BYTES_MAX;
 use crate::term::Term;
 use bytes::Bytes;
 
-/// The maximum size of the terms of one fact, in bytes before compression: a literal of 48 MiB, and what is around it. It keeps replies
-/// below the limit of a reply.
+/// The maximum size of the terms of one fact, in bytes before compression: a literal of 48 MiB, and
+/// what is around it. It keeps replies below the limit of a reply.
 pub const FACT_BYTES_MAX: usize = (48 << 20) + (64 << 10);
 
-/// The maximum size of a fact outside of a part of [`LONG_FACTS_FORMAT`], in bytes. A larger fact is *long*.
+/// The maximum size of a fact outside of a part of [`LONG_FACTS_FORMAT`], in bytes. A larger fact
+/// is *long*.
 pub const SHORT_FACT_BYTES_MAX: usize = (16 << 20) + (64 << 10);
 
 const OUTSIDE_OF_PARTS: &str = "bytes of a fact outside of a part";
@@ -32,8 +35,8 @@ pub struct TooLarge {
 }
 
 impl TooLarge {
-    /// Whether the transaction fits if it is split, or written in several entries. That does not help if a single fact or term is too
-    /// large.
+    /// Whether the transaction fits if it is split, or written in several entries. That does not
+    /// help if a single fact or term is too large.
     pub fn can_be_split(&self) -> bool {
         !self.what.contains(" in one ")
     }
@@ -65,8 +68,8 @@ impl Transact {
         Ok(body)
     }
 
-    /// Checks the number of facts and terms, and the size of each term and inserted fact: for a transaction that was decoded from a
-    /// body, whose total size is known to be valid.
+    /// Checks the number of facts and terms, and the size of each term and inserted fact: for a
+    /// transaction that was decoded from a body, whose total size is known to be valid.
     ///
     /// # Errors
     /// If the transaction exceeds one of these limits.
@@ -82,7 +85,9 @@ impl Transact {
 impl Part {
     /// The oldest format that has room for its facts.
     pub fn format(&self) -> u16 {
-        let is_short = longest_bytes(&self.terms, &self.inserts).iter().all(|bytes| *bytes <= SHORT_FACT_BYTES_MAX);
+        let is_short = longest_bytes(&self.terms, &self.inserts)
+            .iter()
+            .all(|bytes| *bytes <= SHORT_FACT_BYTES_MAX);
         if is_short { BULK_FORMAT } else { LONG_FACTS_FORMAT }
     }
 
@@ -111,7 +116,9 @@ impl Bulk {
     /// # Errors
     /// If the transaction exceeds one of these limits.
     pub fn check_size(&self) -> Result<(), TooLarge> {
-        self.parts.iter().try_for_each(|pieces| within("pieces in one part", pieces.len(), PIECES_MAX))?;
+        self.parts
+            .iter()
+            .try_for_each(|pieces| within("pieces in one part", pieces.len(), PIECES_MAX))?;
         self.transact.check_size()
     }
 }
@@ -132,12 +139,16 @@ fn check_terms(terms: &[Term], inserts: &[FactRef]) -> Result<usize, TooLarge> {
     Ok(fact.max(term))
 }
 
-/// The sizes of the longest inserted fact and of the longest term. Views also store the terms of deleted facts.
+/// The sizes of the longest inserted fact and of the longest term. Views also store the terms of
+/// deleted facts.
 fn longest_bytes(terms: &[Term], inserts: &[FactRef]) -> [usize; 2] {
     let of_terms: Vec<usize> = terms.iter().map(Builder::bytes_of_term).collect();
     let of = |number: u32| of_terms.get(number as usize).copied().unwrap_or_default();
-    let of_fact = |fact: &FactRef| of(fact.subject) + of(fact.predicate) + of(fact.object) + fact.graph.map_or(0, of);
-    [inserts.iter().map(of_fact).max(), of_terms.iter().copied().max()].map(Option::unwrap_or_default)
+    let of_fact = |fact: &FactRef| {
+        of(fact.subject) + of(fact.predicate) + of(fact.object) + fact.graph.map_or(0, of)
+    };
+    [inserts.iter().map(of_fact).max(), of_terms.iter().copied().max()]
+        .map(Option::unwrap_or_default)
 }
 
 #[cfg(test)]

@@ -10,8 +10,8 @@
 //!
 //! With 03 in the place of 02, a [`Fence`] in postcard follows the writer.
 //!
-//! An api node puts the stamp before a body, and the leader of the log sets its time. The stamp is a part of the entry, so it stays the
-//! same in every copy, backup and restore of the log.
+//! An api node puts the stamp before a body, and the leader of the log sets its time. The stamp is
+//! a part of the entry, so it stays the same in every copy, backup and restore of the log.
 
 use super::STAMP_FORMAT;
 use crate::codec;
@@ -36,17 +36,20 @@ pub struct Stamp {
     pub writer: Writer,
 }
 
-/// What keeps a transaction from committing under other SHACL shapes than those that it was validated with.
+/// What keeps a transaction from committing under other SHACL shapes than those that it was
+/// validated with.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fence {
-    /// The transaction was validated with the shapes at this index. Views reject it if a marked transaction was committed later.
+    /// The transaction was validated with the shapes at this index. Views reject it if a marked
+    /// transaction was committed later.
     pub checked_at: LogIndex,
     /// Whether the transaction may change the shapes.
     pub is_marked: bool,
 }
 
 impl Fence {
-    /// A transaction with this fence is never committed. Its verdict shows whether anything else stands against it.
+    /// A transaction with this fence is never committed. Its verdict shows whether anything else
+    /// stands against it.
     pub const NEVER: Fence = Fence { checked_at: LogIndex(u64::MAX), is_marked: false };
 
     /// Returns the fence of a body, or the default if it has none.
@@ -58,17 +61,20 @@ impl Fence {
             .unwrap_or_default()
     }
 
-    /// Whether it lets the entry at `index` pass. `marked` is the last marked transaction that was committed.
+    /// Whether it lets the entry at `index` pass. `marked` is the last marked transaction that was
+    /// committed.
     pub fn admits(self, marked: LogIndex, index: LogIndex) -> bool {
         (marked..index).contains(&self.checked_at)
     }
 }
 
 fn parts(body: &[u8]) -> Option<(Stamp, Fence, &[u8])> {
-    let (head, rest) = body.split_first_chunk().filter(|(head, _)| [HEAD, FENCED_HEAD].contains(head))?;
+    let (head, rest) =
+        body.split_first_chunk().filter(|(head, _)| [HEAD, FENCED_HEAD].contains(head))?;
     let (time, rest) = rest.split_first_chunk()?;
     let (writer, rest) = codec::take(rest).ok()?;
-    let (fence, rest) = if *head == HEAD { (Fence::default(), rest) } else { codec::take(rest).ok()? };
+    let (fence, rest) =
+        if *head == HEAD { (Fence::default(), rest) } else { codec::take(rest).ok()? };
     Some((Stamp { time: Timestamp(u64::from_le_bytes(*time)), writer }, fence, rest))
 }
 
@@ -103,9 +109,14 @@ impl Stamp {
 
     /// The same with a fence.
     pub fn put_with(&self, fence: Fence, body: &[u8]) -> Bytes {
-        let (head, fence) =
-            if fence == Fence::default() { (HEAD, Vec::new()) } else { (FENCED_HEAD, codec::encode(&fence)) };
-        [&head[..], &self.time.0.to_le_bytes(), &codec::encode(&self.writer), &fence, body].concat().into()
+        let (head, fence) = if fence == Fence::default() {
+            (HEAD, Vec::new())
+        } else {
+            (FENCED_HEAD, codec::encode(&fence))
+        };
+        [&head[..], &self.time.0.to_le_bytes(), &codec::encode(&self.writer), &fence, body]
+            .concat()
+            .into()
     }
 
     /// The stamp of a body, and the rest. None if it has no valid stamp.
@@ -126,7 +137,9 @@ impl Stamp {
     /// The same body with a time, if it has a stamp without one. Any other body stays as it is.
     pub fn with_time(body: &Bytes, time: Timestamp) -> Bytes {
         match parts(body) {
-            Some((stamp, fence, rest)) if stamp.time == NO_TIME => Stamp { time, ..stamp }.put_with(fence, rest),
+            Some((stamp, fence, rest)) if stamp.time == NO_TIME => {
+                Stamp { time, ..stamp }.put_with(fence, rest)
+            }
             _ => body.clone(),
         }
     }
@@ -141,7 +154,10 @@ mod tests {
     const ID: TransactionId = TransactionId { born: LogIndex(7), random: 1 };
 
     fn stamp() -> Stamp {
-        Stamp { time: Timestamp(258), writer: Writer { client: "g".parse().unwrap(), user: "ann".parse().ok() } }
+        Stamp {
+            time: Timestamp(258),
+            writer: Writer { client: "g".parse().unwrap(), user: "ann".parse().ok() },
+        }
     }
 
     fn transaction() -> Command {
@@ -152,12 +168,22 @@ mod tests {
     fn a_stamped_body_is_the_same_command_in_format_3() {
         let plain = transaction().encode();
         let stamped = stamp().put_on(&plain);
-        assert_eq!(stamped[..stamped.len() - plain.len()], *b"\x03\0\x02\x02\x01\0\0\0\0\0\0\x01g\x01\x03ann");
+        assert_eq!(
+            stamped[..stamped.len() - plain.len()],
+            *b"\x03\0\x02\x02\x01\0\0\0\0\0\0\x01g\x01\x03ann"
+        );
         assert_eq!(Stamp::split(&stamped), Some((stamp(), &plain[..])));
-        assert_eq!((Command::format_of(&stamped), Command::decode(&stamped)), (Ok(3), Ok(transaction())));
+        assert_eq!(
+            (Command::format_of(&stamped), Command::decode(&stamped)),
+            (Ok(3), Ok(transaction()))
+        );
 
-        let later = Stamp::with_time(&Stamp::untimed(stamp().writer).put_on(&plain), Timestamp(999));
-        assert_eq!((Stamp::time_of(&later), Stamp::strip(&later)), (Some(Timestamp(999)), &plain[..]));
+        let later =
+            Stamp::with_time(&Stamp::untimed(stamp().writer).put_on(&plain), Timestamp(999));
+        assert_eq!(
+            (Stamp::time_of(&later), Stamp::strip(&later)),
+            (Some(Timestamp(999)), &plain[..])
+        );
         assert_eq!(Stamp::with_time(&plain, Timestamp(999)), plain);
         assert_eq!(Stamp::with_time(&stamped, Timestamp(999)), stamped);
     }

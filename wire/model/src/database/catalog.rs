@@ -73,7 +73,9 @@ impl Catalog {
     pub fn as_of(&self, index: LogIndex) -> Catalog {
         let created = self.all().filter(|database| database.created <= index);
         let dropped = |database: &Database| database.dropped.filter(|dropped| *dropped <= index);
-        created.map(|database| Database { dropped: dropped(database), ..database.clone() }).collect()
+        created
+            .map(|database| Database { dropped: dropped(database), ..database.clone() })
+            .collect()
     }
 
     /// Whether an id and a name are free, and there is room for another database.
@@ -87,7 +89,8 @@ impl Catalog {
         self.0.insert(id, Database { id, name, created, dropped: None });
     }
 
-    /// Marks a database as dropped. Returns the earlier drop that is forgotten in its place, if any.
+    /// Marks a database as dropped. Returns the earlier drop that is forgotten in its place, if
+    /// any.
     pub fn drop(&mut self, id: DatabaseId, index: LogIndex) -> Option<DatabaseId> {
         self.0.get_mut(&id)?.dropped = Some(index);
 
@@ -136,14 +139,19 @@ mod tests {
         let mut catalog = Catalog::default();
         catalog.create(DatabaseId(7), name("shop"), LogIndex(10));
         assert!(
-            !catalog.can_create(DatabaseId(8), &name("shop")) && !catalog.can_create(DatabaseId(8), &name("default"))
+            !catalog.can_create(DatabaseId(8), &name("shop"))
+                && !catalog.can_create(DatabaseId(8), &name("default"))
         );
         let before_drop = catalog.clone();
         catalog.drop(DatabaseId(7), LogIndex(20));
-        assert!(catalog.can_create(DatabaseId(8), &name("shop")) && !catalog.can_create(DatabaseId(7), &name("other")));
+        assert!(
+            catalog.can_create(DatabaseId(8), &name("shop"))
+                && !catalog.can_create(DatabaseId(7), &name("other"))
+        );
         catalog.create(DatabaseId(8), name("shop"), LogIndex(30));
 
-        let found = [9, 10, 19, 20, 30].map(|index| catalog.find(&name("shop"), LogIndex(index)).map(|it| it.id.0));
+        let found = [9, 10, 19, 20, 30]
+            .map(|index| catalog.find(&name("shop"), LogIndex(index)).map(|it| it.id.0));
         assert_eq!(found, [None, Some(7), Some(7), None, Some(8)]);
         assert_eq!(catalog.as_of(LogIndex(19)), before_drop);
     }
@@ -161,6 +169,9 @@ mod tests {
             assert_eq!(catalog.drop(DatabaseId(number), LogIndex(3000 - number)), None);
         }
         catalog.create(DatabaseId(5000), name("more"), LogIndex(4000));
-        assert_eq!(catalog.drop(DatabaseId(5000), LogIndex(4001)), Some(DatabaseId(DROPS_KEPT as u64)));
+        assert_eq!(
+            catalog.drop(DatabaseId(5000), LogIndex(4001)),
+            Some(DatabaseId(DROPS_KEPT as u64))
+        );
     }
 }

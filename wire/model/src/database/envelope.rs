@@ -7,8 +7,8 @@
 //!  +----------------+--------+----+----------+---------------------------+
 //! ```
 //!
-//! An entry without one is for the database `default`. Only api nodes put an envelope on a transaction, and they refuse a client's
-//! body that has one.
+//! An entry without one is for the database `default`. Only api nodes put an envelope on a
+//! transaction, and they refuse a client's body that has one.
 
 use super::{DATABASES_FORMAT, DatabaseId, DatabaseName};
 use crate::codec;
@@ -25,16 +25,20 @@ const HEAD: [u8; 3] = [DATABASES_FORMAT.to_le_bytes()[0], DATABASES_FORMAT.to_le
 pub enum Envelope {
     /// The transaction, or its part, writes to this database.
     In(DatabaseId),
-    /// Creates a database. The command is a transaction that writes nothing: it has the id and the epoch.
+    /// Creates a database. The command is a transaction that writes nothing: it has the id and the
+    /// epoch.
     Create(DatabaseId, DatabaseName),
-    /// Deletes all facts of a database, and frees its name. The command is as that of `Create`, and its fence is marked.
+    /// Deletes all facts of a database, and frees its name. The command is as that of `Create`, and
+    /// its fence is marked.
     Drop(DatabaseId),
 }
 
 impl Envelope {
-    /// The envelope of a body, which may have a stamp. A body without one is [`Envelope::In`] the database `default`.
+    /// The envelope of a body, which may have a stamp. A body without one is [`Envelope::In`] the
+    /// database `default`.
     pub fn of(body: &[u8]) -> Envelope {
-        split(Stamp::strip(body)).map_or(Envelope::In(DatabaseId::DEFAULT), |(envelope, _)| envelope)
+        split(Stamp::strip(body))
+            .map_or(Envelope::In(DatabaseId::DEFAULT), |(envelope, _)| envelope)
     }
 
     /// Whether a body has an envelope.
@@ -49,7 +53,8 @@ impl Envelope {
         }
     }
 
-    /// A body in this envelope. The stamp is put on afterwards. A write to `default` stays as it is.
+    /// A body in this envelope. The stamp is put on afterwards. A write to `default` stays as it
+    /// is.
     pub fn put_on(&self, body: &Bytes) -> Bytes {
         if *self == Envelope::In(DatabaseId::DEFAULT) { body.clone() } else { self.before(body) }
     }
@@ -61,10 +66,14 @@ impl Envelope {
     /// Whether the envelope of a body, if it has one, may hold its command.
     pub(crate) fn fits(body: &[u8], command: &Command) -> bool {
         let Some((envelope, _)) = split(Stamp::strip(body)) else { return true };
-        let is_empty = matches!(command, Command::Transact(it) if it.terms.is_empty() && it.reads.is_empty());
+        let is_empty =
+            matches!(command, Command::Transact(it) if it.terms.is_empty() && it.reads.is_empty());
         match envelope {
             Envelope::In(_) => {
-                matches!(command, Command::Transact(_) | Command::Bulk(_) | Command::Part(_) | Command::Piece(_))
+                matches!(
+                    command,
+                    Command::Transact(_) | Command::Bulk(_) | Command::Part(_) | Command::Piece(_)
+                )
             }
             Envelope::Create(id, _) => is_empty && !id.is_default(),
             Envelope::Drop(id) => is_empty && !id.is_default() && Fence::of(body).is_marked,
@@ -148,8 +157,13 @@ mod tests {
             assert!(Command::decode(&Envelope::In(SHOP).put_on(&inner)).is_err(), "{inner:?}");
         }
 
-        let drop = |id, is_marked| Command::decode(&stamped(&Envelope::Drop(id).put_on(&plain), is_marked)).is_ok();
-        assert_eq!([drop(SHOP, true), drop(SHOP, false), drop(DatabaseId::DEFAULT, true)], [true, false, false]);
+        let drop = |id, is_marked| {
+            Command::decode(&stamped(&Envelope::Drop(id).put_on(&plain), is_marked)).is_ok()
+        };
+        assert_eq!(
+            [drop(SHOP, true), drop(SHOP, false), drop(DatabaseId::DEFAULT, true)],
+            [true, false, false]
+        );
     }
 
     #[test]

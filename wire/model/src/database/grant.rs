@@ -6,7 +6,8 @@
 //! spiffe://beam/client/ann/role/writer/all-databases          all, also those that are created later
 //! ```
 //!
-//! [`Identity`] parses only the first form. So a program that knows no databases refuses the others, and cannot mistake their rights.
+//! [`Identity`] parses only the first form. So a program that knows no databases refuses the
+//! others, and cannot mistake their rights.
 
 use super::DatabaseName;
 use crate::identity::{ClientRole, Identity};
@@ -30,11 +31,14 @@ pub enum Grant {
 }
 
 impl Grant {
-    /// The grant of a role whose certificate or token names no databases: all for an admin, and `default` for the others.
+    /// The grant of a role whose certificate or token names no databases: all for an admin, and
+    /// `default` for the others.
     pub fn of_role(role: ClientRole) -> Grant {
         match role {
             ClientRole::Admin => Grant::All,
-            ClientRole::Reader | ClientRole::Writer => Grant::Only([DatabaseName::default()].into()),
+            ClientRole::Reader | ClientRole::Writer => {
+                Grant::Only([DatabaseName::default()].into())
+            }
         }
     }
 
@@ -46,7 +50,8 @@ impl Grant {
         }
     }
 
-    /// Whether its holder may learn what concerns all databases, such as metrics. Certificates that name no databases always could.
+    /// Whether its holder may learn what concerns all databases, such as metrics. Certificates that
+    /// name no databases always could.
     pub fn sees_cluster(&self) -> bool {
         *self == Grant::All || *self == Grant::of_role(ClientRole::Reader)
     }
@@ -70,7 +75,8 @@ impl fmt::Display for Grant {
     }
 }
 
-/// What a certificate states: who its holder is, and which databases the holder may use. Its text is the URI.
+/// What a certificate states: who its holder is, and which databases the holder may use. Its text
+/// is the URI.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Principal {
     /// The node or client.
@@ -134,7 +140,8 @@ pub struct PrincipalError {
     pub why: String,
 }
 
-/// Accepts the URI of an [`Identity`]. That of a client may continue with its databases, in any order.
+/// Accepts the URI of an [`Identity`]. That of a client may continue with its databases, in any
+/// order.
 impl FromStr for Principal {
     type Err = PrincipalError;
 
@@ -149,9 +156,11 @@ fn parse(uri: &str) -> Result<Principal, String> {
         Err(error) => error.why,
     };
 
-    // A client or a database may itself be called `databases`, so the identity is the shortest prefix that is one.
+    // A client or a database may itself be called `databases`, so the identity is the shortest
+    // prefix that is one.
     let split_at = |(at, _)| Some((uri[..at].parse::<Identity>().ok()?, &uri[at + 1..]));
-    let (identity, rest) = uri.match_indices('/').find_map(split_at).ok_or_else(|| fault.to_string())?;
+    let (identity, rest) =
+        uri.match_indices('/').find_map(split_at).ok_or_else(|| fault.to_string())?;
     if identity.client_role().is_none() {
         return Err("the URI of a node ends with its roles".into());
     }
@@ -180,7 +189,10 @@ mod tests {
             ("reader/all-databases", "all databases"),
             ("admin/databases/default", "database `default`"),
             ("writer/databases/Blog.2/shop", "databases `Blog.2`, `shop`"),
-            ("writer/databases/all-databases/databases/role", "databases `all-databases`, `databases`, `role`"),
+            (
+                "writer/databases/all-databases/databases/role",
+                "databases `all-databases`, `databases`, `role`",
+            ),
         ] {
             let uri = format!("spiffe://beam/client/databases/role/{rest}");
             let principal: Principal = uri.parse().unwrap();

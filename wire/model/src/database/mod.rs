@@ -1,7 +1,8 @@
 //! The databases of a cluster: their names, their ids, and the catalog that lists them.
 //!
-//! All databases share one log, so versions count for the whole cluster. Clients name a database. Entries and views know it by its id,
-//! which a later database of the same name does not get. An [`Envelope`] says which database an entry is for.
+//! All databases share one log, so versions count for the whole cluster. Clients name a database.
+//! Entries and views know it by its id, which a later database of the same name does not get. An
+//! [`Envelope`] says which database an entry is for.
 
 mod catalog;
 mod envelope;
@@ -17,14 +18,17 @@ use smol_str::SmolStr;
 use std::fmt;
 use std::str::FromStr;
 
-/// The command format that has envelopes. Until it is in force, a cluster has only the database `default`.
+/// The command format that has envelopes. Until it is in force, a cluster has only the database
+/// `default`.
 pub const DATABASES_FORMAT: u16 = 4;
 
 const NAME_BYTES_MAX: usize = 128;
 const DEFAULT_NAME: &str = "default";
 
 /// Identifies a database. It is random, because a log index could return after a recovery.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct DatabaseId(pub u64);
 
 impl DatabaseId {
@@ -43,8 +47,9 @@ impl fmt::Display for DatabaseId {
     }
 }
 
-/// The name of a database: 1 to 128 characters out of `A-Z`, `a-z`, `0-9`, `_`, `.` and `-`, of which the first is a letter or a digit.
-/// Upper and lower case differ. The default value is `default`.
+/// The name of a database: 1 to 128 characters out of `A-Z`, `a-z`, `0-9`, `_`, `.` and `-`, of
+/// which the first is a letter or a digit. Upper and lower case differ. The default value is
+/// `default`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "SmolStr")]
 pub struct DatabaseName(SmolStr);
@@ -52,8 +57,8 @@ pub struct DatabaseName(SmolStr);
 /// The text is not a valid [`DatabaseName`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "invalid database name {text:?}: use 1 to {NAME_BYTES_MAX} characters of A-Z, a-z, 0-9, '_', '.' and '-', and begin with a \
-     letter or a digit"
+    "invalid database name {text:?}: use 1 to {NAME_BYTES_MAX} characters of A-Z, a-z, 0-9, '_', \
+     '.' and '-', and begin with a letter or a digit"
 )]
 pub struct DatabaseNameError {
     /// The rejected text.
@@ -71,10 +76,13 @@ impl DatabaseName {
         self.0 == DEFAULT_NAME
     }
 
-    /// The error for a database that does not exist. A caller without rights to it gets the same one.
+    /// The error for a database that does not exist. A caller without rights to it gets the same
+    /// one.
     pub fn not_found(&self) -> CallError {
-        let message =
-            format!("there is no database `{self}`: `beam database list` shows the databases that you may use");
+        let message = format!(
+            "there is no database `{self}`: `beam database list` shows the databases that you may \
+             use"
+        );
         CallError::never(Code::NoDatabase, message)
     }
 }
@@ -121,7 +129,10 @@ mod tests {
     fn names_are_checked_when_they_are_parsed_and_decoded() {
         for good in ["a", "Shop_2.test-x", "0", &"x".repeat(128)] {
             let name: DatabaseName = good.parse().unwrap();
-            assert_eq!(codec::decode::<DatabaseName>(&codec::encode(&name)).unwrap().as_str(), good);
+            assert_eq!(
+                codec::decode::<DatabaseName>(&codec::encode(&name)).unwrap().as_str(),
+                good
+            );
         }
         for bad in ["", "$", "..", "_a", "-a", "a/b", "a b", "a\n", "ä", &"x".repeat(129)] {
             assert_eq!(bad.parse::<DatabaseName>(), Err(DatabaseNameError { text: bad.into() }));

@@ -61,7 +61,8 @@ impl Family {
         }
     }
 
-    /// Whether its well-typed terms have an [`InlineValue`](super::InlineValue), unless they are too large.
+    /// Whether its well-typed terms have an [`InlineValue`](super::InlineValue), unless they are
+    /// too large.
     #[inline]
     pub fn has_values(self) -> bool {
         self >= Family::Boolean
@@ -69,16 +70,20 @@ impl Family {
 
     /// The first bytes of its ids, ascending.
     pub fn type_bytes(self) -> impl Iterator<Item = u8> {
-        (IRI..END).filter(move |kind| Family::of(*kind) == self && (self != Family::Other || *kind == OTHER))
+        (IRI..END).filter(move |kind| {
+            Family::of(*kind) == self && (self != Family::Other || *kind == OTHER)
+        })
     }
 
-    /// The last 16 bytes of the lowest and the highest inline id that may have a value between two bounds. Times are given as seconds
-    /// since 1970. Each conversion rounds outwards.
+    /// The last 16 bytes of the lowest and the highest inline id that may have a value between two
+    /// bounds. Times are given as seconds since 1970. Each conversion rounds outwards.
     pub fn bounds(self, low: f64, high: f64) -> [[u8; 16]; 2] {
         let widened = |low: f64, high: f64| [low.next_down().next_down(), high.next_up().next_up()];
         let [low, high] = widened(low, high);
         match self {
-            Family::Boolean => [low > 0.0, high >= 1.0].map(|truth| inline::padded(&[truth.into()])),
+            Family::Boolean => {
+                [low > 0.0, high >= 1.0].map(|truth| inline::padded(&[truth.into()]))
+            }
             Family::Integer => [low.ceil(), high.floor()].map(|bound| integer_bytes(bound as i128)),
             Family::Decimal => {
                 let one = 10i64.pow(DECIMAL_DIGITS) as f64;
@@ -86,10 +91,16 @@ impl Family {
                     .map(|units| (units as i128).clamp(-DECIMAL_LIMIT, DECIMAL_LIMIT - 1));
                 [decimal_bytes(low, 0), decimal_bytes(high, u8::MAX)]
             }
-            Family::Float => [float_bytes((low as f32).next_down(), 0), float_bytes((high as f32).next_up(), u8::MAX)],
+            Family::Float => [
+                float_bytes((low as f32).next_down(), 0),
+                float_bytes((high as f32).next_up(), u8::MAX),
+            ],
             Family::Double => [double_bytes(low, 0), double_bytes(high, u8::MAX)],
-            Family::DateTime | Family::Date | Family::YearMonth | Family::Year => [(low, 0), (high, u32::MAX)]
-                .map(|(bound, nanos)| Timestamp { seconds: bound.floor() as i64, nanos, zone: None }.bytes()),
+            Family::DateTime | Family::Date | Family::YearMonth | Family::Year => {
+                [(low, 0), (high, u32::MAX)].map(|(bound, nanos)| {
+                    Timestamp { seconds: bound.floor() as i64, nanos, zone: None }.bytes()
+                })
+            }
             _ => [[0; 16], [u8::MAX; 16]],
         }
     }
@@ -109,7 +120,8 @@ impl TermId {
         Family::of(self.0[0])
     }
 
-    /// Whether it is of a boolean, a number or a time that only its text shows, as one that is not in canonical form.
+    /// Whether it is of a boolean, a number or a time that only its text shows, as one that is not
+    /// in canonical form.
     #[inline]
     pub fn is_hashed_value(&self) -> bool {
         self.family().has_values() && !self.is_inline()
@@ -136,7 +148,8 @@ impl TermId {
         inline::string(text).map(|bytes| whole(STRING, bytes))
     }
 
-    /// The id of the string that is the language of a literal, which is empty if it has none. None if only the text shows it.
+    /// The id of the string that is the language of a literal, which is empty if it has none. None
+    /// if only the text shows it.
     #[inline]
     pub fn language(&self) -> Option<TermId> {
         match self.parts() {

@@ -1,5 +1,5 @@
-//! The 17 bytes of a [`TermId`]. `docs/internals/wire.md` specifies them. They can never change, because they are the keys on the disks of
-//! all views and determine the partition of each fact.
+//! The 17 bytes of a [`TermId`]. `docs/internals/wire.md` specifies them. They can never change,
+//! because they are the keys on the disks of all views and determine the partition of each fact.
 
 use super::{Direction, Term, XSD, XSD_STRING, inline};
 use crate::set_hash::hash_parts;
@@ -7,11 +7,13 @@ use crate::space::Point;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The id of a term: a type byte, then the value if it fits into 16 bytes, or else the first 16 bytes of a hash.
+/// The id of a term: a type byte, then the value if it fits into 16 bytes, or else the first 16
+/// bytes of a hash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct TermId(pub [u8; 17]);
 
-/// The order of the bytes. Views sort and search ids all the time, and the derived comparison would call `memcmp`.
+/// The order of the bytes. Views sort and search ids all the time, and the derived comparison would
+/// call `memcmp`.
 impl Ord for TermId {
     #[inline]
     fn cmp(&self, other: &TermId) -> std::cmp::Ordering {
@@ -34,8 +36,8 @@ pub(super) const TRIPLE: u8 = 0x03;
 pub(super) const OTHER: u8 = 0x04;
 pub(super) const LTR: u8 = 0x05;
 pub(super) const RTL: u8 = 0x06;
-/// From here on, type bytes come in pairs: the even one for inline values, and the odd one after it for hashes of values that do
-/// not fit or are not in canonical form.
+/// From here on, type bytes come in pairs: the even one for inline values, and the odd one after it
+/// for hashes of values that do not fit or are not in canonical form.
 pub(super) const STRING: u8 = 0x10;
 pub(super) const LANG: u8 = 0x12;
 pub(super) const BOOLEAN: u8 = 0x14;
@@ -121,8 +123,8 @@ impl TermId {
         hashed(TRIPLE, &[&subject.0, &predicate.0, &object.0])
     }
 
-    /// The term, if the id contains its whole value. `TermId::of(term).inline()` is either exactly `term` or none. Invalid ids give
-    /// none.
+    /// The term, if the id contains its whole value. `TermId::of(term).inline()` is either exactly
+    /// `term` or none. Invalid ids give none.
     pub fn inline(&self) -> Option<Term> {
         let (kind, value) = self.parts();
         if !(STRING..END).contains(&kind) || !kind.is_multiple_of(2) {
@@ -133,13 +135,18 @@ impl TermId {
             Term::LangLiteral { lexical, language, direction: None }
         } else {
             let (_, name) = DATATYPES.iter().find(|(byte, _)| *byte == kind)?;
-            let lexical = if kind == STRING { inline::read_string(value) } else { inline::read(kind, value) }?;
+            let lexical = if kind == STRING {
+                inline::read_string(value)
+            } else {
+                inline::read(kind, value)
+            }?;
             Term::Literal { lexical, datatype: format!("{XSD}{name}") }
         };
         (TermId::of(&term) == *self).then_some(term)
     }
 
-    /// Appends the encoded term of a valid id, as [`TermId::inline`] returns it, but faster. False if the id contains none.
+    /// Appends the encoded term of a valid id, as [`TermId::inline`] returns it, but faster. False
+    /// if the id contains none.
     pub fn encode_inline(&self, out: &mut Vec<u8>) -> bool {
         let mut put = |variant: u8, texts: [&[u8]; 2], end: &[u8]| {
             out.push(variant);
@@ -152,10 +159,13 @@ impl TermId {
         };
         match self.parts() {
             (STRING, value) => put(2, [inline::unpadded(value), XSD_STRING.as_bytes()], &[]),
-            (LANG, value) => inline::read_language(value)
-                .is_some_and(|letters| put(3, [inline::unpadded(&value[..14]), inline::unpadded(&letters)], &[0])),
+            (LANG, value) => inline::read_language(value).is_some_and(|letters| {
+                put(3, [inline::unpadded(&value[..14]), inline::unpadded(&letters)], &[0])
+            }),
             (kind, value) => {
-                let Some(name) = self.datatype_name().filter(|_| self.is_inline()) else { return false };
+                let Some(name) = self.datatype_name().filter(|_| self.is_inline()) else {
+                    return false;
+                };
                 let Some(lexical) = inline::read(kind, value) else { return false };
                 out.push(2);
                 // The length is a varint. A double without an exponent has up to 330 digits.
@@ -172,14 +182,16 @@ impl TermId {
         }
     }
 
-    /// The point of the term, which determines its partition: the first 8 bytes of the BLAKE3 hash of the id, big-endian.
+    /// The point of the term, which determines its partition: the first 8 bytes of the BLAKE3 hash
+    /// of the id, big-endian.
     pub fn point(&self) -> Point {
         let hash = blake3::hash(&self.0);
         let (first, _) = hash.as_bytes().split_first_chunk().expect("a hash has 32 bytes");
         Point(u64::from_be_bytes(*first))
     }
 
-    /// Whether the id contains the whole value, so that no look-up in the term dictionary is needed.
+    /// Whether the id contains the whole value, so that no look-up in the term dictionary is
+    /// needed.
     #[inline]
     pub fn is_inline(&self) -> bool {
         (STRING..END).contains(&self.0[0]) && self.0[0].is_multiple_of(2)
@@ -211,7 +223,11 @@ impl TermId {
 
     /// Whether a term can have this id.
     pub fn is_valid(&self) -> bool {
-        if self.is_inline() { self.inline().is_some() } else { (IRI..=RTL).contains(&self.0[0]) || self.is_literal() }
+        if self.is_inline() {
+            self.inline().is_some()
+        } else {
+            (IRI..=RTL).contains(&self.0[0]) || self.is_literal()
+        }
     }
 
     #[inline]
@@ -234,7 +250,8 @@ fn literal(lexical: &str, datatype: &str) -> TermId {
             None => hashed(STRING + 1, &[lexical.as_bytes()]),
         };
     }
-    let own = datatype.strip_prefix(XSD).and_then(|name| DATATYPES.iter().find(|(_, n)| *n == name));
+    let own =
+        datatype.strip_prefix(XSD).and_then(|name| DATATYPES.iter().find(|(_, n)| *n == name));
     match own {
         Some((kind, _)) => match inline::write(*kind, lexical) {
             Some(value) => whole(*kind, value),

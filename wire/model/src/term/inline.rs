@@ -1,5 +1,5 @@
-//! Inline values: 16 bytes that sort like the values, and from which the exact lexical form can be restored. Literals that are
-//! not in canonical form are not stored inline.
+//! Inline values: 16 bytes that sort like the values, and from which the exact lexical form can be
+//! restored. Literals that are not in canonical form are not stored inline.
 
 use super::id::*;
 use super::value::*;
@@ -43,8 +43,8 @@ pub(super) fn read(kind: u8, value: &[u8; 16]) -> Option<String> {
     }
 }
 
-/// A string of at most 16 bytes, padded with zeros. A string that ends with a zero is excluded, because it would equal a shorter
-/// one.
+/// A string of at most 16 bytes, padded with zeros. A string that ends with a zero is excluded,
+/// because it would equal a shorter one.
 pub(super) fn string(text: &str) -> Option<[u8; 16]> {
     (text.len() <= 16 && !text.ends_with('\0')).then(|| padded(text.as_bytes()))
 }
@@ -78,8 +78,14 @@ pub(super) fn read_language_string(value: &[u8; 16]) -> Option<(String, String)>
 pub(super) fn read_language(value: &[u8; 16]) -> Option<[u8; 3]> {
     let number = u16::from_be_bytes([value[14], value[15]]);
     let digits = [number / 27 / 27, number / 27 % 27, number % 27];
-    let letter = |digit: u16| u8::try_from(digit).ok().filter(|d| (1..=26).contains(d)).map(|d| b'a' + d - 1);
-    Some([letter(digits[0])?, letter(digits[1])?, if digits[2] == 0 { 0 } else { letter(digits[2])? }])
+    let letter = |digit: u16| {
+        u8::try_from(digit).ok().filter(|d| (1..=26).contains(d)).map(|d| b'a' + d - 1)
+    };
+    Some([
+        letter(digits[0])?,
+        letter(digits[1])?,
+        if digits[2] == 0 { 0 } else { letter(digits[2])? },
+    ])
 }
 
 #[inline]
@@ -92,8 +98,9 @@ pub(super) fn padded(bytes: &[u8]) -> [u8; 16] {
 /// Canonical integers have no leading zeros and no plus sign.
 fn integer(text: &str) -> Option<i128> {
     let digits = text.strip_prefix('-').unwrap_or(text);
-    let canonical =
-        !digits.is_empty() && digits.bytes().all(|c| c.is_ascii_digit()) && (!digits.starts_with('0') || text == "0");
+    let canonical = !digits.is_empty()
+        && digits.bytes().all(|c| c.is_ascii_digit())
+        && (!digits.starts_with('0') || text == "0");
     if canonical { text.parse().ok() } else { None }
 }
 
@@ -117,8 +124,8 @@ fn integer_bounds(kind: u8) -> Option<(i128, i128)> {
     })
 }
 
-/// The number times 10^18 in 15 bytes, then the number of fraction digits: "1.5" and "1.50" are different, and sort next to each
-/// other.
+/// The number times 10^18 in 15 bytes, then the number of fraction digits: "1.5" and "1.50" are
+/// different, and sort next to each other.
 fn decimal(text: &str) -> Option<[u8; 16]> {
     let (whole, fraction) = text.split_once('.').map_or((text, None), |(w, f)| (w, Some(f)));
     let negative = whole.starts_with('-');
@@ -126,12 +133,19 @@ fn decimal(text: &str) -> Option<[u8; 16]> {
     let whole = if whole == "-0" { 0 } else { integer(whole)? };
     let (part, digits) = match fraction {
         None => (0, 0),
-        Some(f) if f.is_empty() || f.len() > DECIMAL_DIGITS as usize || !f.bytes().all(|c| c.is_ascii_digit()) => {
+        Some(f)
+            if f.is_empty()
+                || f.len() > DECIMAL_DIGITS as usize
+                || !f.bytes().all(|c| c.is_ascii_digit()) =>
+        {
             return None;
         }
-        Some(f) => (f.parse::<i128>().ok()? * 10i128.pow(DECIMAL_DIGITS - f.len() as u32), f.len() as u8),
+        Some(f) => {
+            (f.parse::<i128>().ok()? * 10i128.pow(DECIMAL_DIGITS - f.len() as u32), f.len() as u8)
+        }
     };
-    let number = whole.checked_mul(DECIMAL_ONE)?.checked_add(if negative { -part } else { part })?;
+    let number =
+        whole.checked_mul(DECIMAL_ONE)?.checked_add(if negative { -part } else { part })?;
     if !(-DECIMAL_LIMIT..DECIMAL_LIMIT).contains(&number) || (negative && number == 0) {
         return None;
     }
@@ -142,7 +156,8 @@ fn read_decimal(value: &[u8; 16]) -> Option<String> {
     let number = decimal_of(value);
     let digits = usize::from(value[15]);
     let sign = if number < 0 { "-" } else { "" };
-    let (whole, part) = (number.unsigned_abs() / DECIMAL_ONE as u128, number.unsigned_abs() % DECIMAL_ONE as u128);
+    let (whole, part) =
+        (number.unsigned_abs() / DECIMAL_ONE as u128, number.unsigned_abs() % DECIMAL_ONE as u128);
     let part = format!("{part:018}");
     match digits {
         0 => Some(format!("{sign}{whole}")),
@@ -150,13 +165,15 @@ fn read_decimal(value: &[u8; 16]) -> Option<String> {
     }
 }
 
-/// Two lexical forms count as canonical: that of XML Schema ("1.5E0"), and the shortest one without an exponent ("1.5"), which
-/// SPARQL engines compute. This byte after the number distinguishes them.
+/// Two lexical forms count as canonical: that of XML Schema ("1.5E0"), and the shortest one without
+/// an exponent ("1.5"), which SPARQL engines compute. This byte after the number distinguishes
+/// them.
 pub(super) const SCIENTIFIC: u8 = 0;
 pub(super) const PLAIN: u8 = 1;
 
 fn double(text: &str) -> Option<[u8; 16]> {
-    let number = special(text, [f64::INFINITY, f64::NEG_INFINITY, f64::NAN]).or_else(|| text.parse().ok())?;
+    let number = special(text, [f64::INFINITY, f64::NEG_INFINITY, f64::NAN])
+        .or_else(|| text.parse().ok())?;
     let form = if text == scientific(&format!("{number:E}")) {
         SCIENTIFIC
     } else if number.is_finite() && text == number.to_string() {
@@ -173,7 +190,8 @@ fn read_double(value: &[u8; 16]) -> Option<String> {
 }
 
 fn float(text: &str) -> Option<[u8; 16]> {
-    let number = special(text, [f32::INFINITY, f32::NEG_INFINITY, f32::NAN]).or_else(|| text.parse().ok())?;
+    let number = special(text, [f32::INFINITY, f32::NEG_INFINITY, f32::NAN])
+        .or_else(|| text.parse().ok())?;
     let form = if text == scientific(&format!("{number:E}")) {
         SCIENTIFIC
     } else if number.is_finite() && text == number.to_string() {
@@ -199,20 +217,24 @@ fn special<F: Copy>(text: &str, [infinity, minus_infinity, nan]: [F; 3]) -> Opti
     }
 }
 
-/// Converts Rust's shortest form with an exponent ("1E0", "inf") to that of XML Schema ("1.0E0", "INF").
+/// Converts Rust's shortest form with an exponent ("1E0", "inf") to that of XML Schema ("1.0E0",
+/// "INF").
 fn scientific(text: &str) -> String {
     match text {
         "inf" => "INF".into(),
         "-inf" => "-INF".into(),
         _ => match text.split_once('E') {
-            Some((mantissa, exponent)) if !mantissa.contains('.') => format!("{mantissa}.0E{exponent}"),
+            Some((mantissa, exponent)) if !mantissa.contains('.') => {
+                format!("{mantissa}.0E{exponent}")
+            }
             _ => text.into(),
         },
     }
 }
 
-/// A point in time: seconds since 1970 in 8 bytes, nanoseconds in 4, and the time zone in 2 (minutes east of UTC plus 841; 0
-/// without a time zone, and then the seconds are as in UTC). A day, month or year is stored as its first moment.
+/// A point in time: seconds since 1970 in 8 bytes, nanoseconds in 4, and the time zone in 2
+/// (minutes east of UTC plus 841; 0 without a time zone, and then the seconds are as in UTC). A
+/// day, month or year is stored as its first moment.
 fn instant(kind: u8, text: &str) -> Option<[u8; 16]> {
     let (text, zone) = split_zone(text)?;
     let (date, time) = match kind {
@@ -232,7 +254,8 @@ fn instant(kind: u8, text: &str) -> Option<[u8; 16]> {
     }
     let (time, fraction) = time.split_once('.').map_or((time, None), |(t, f)| (t, Some(f)));
     let mut parts = time.split(':');
-    let (hour, minute, second) = (number(parts.next()?, 2)?, number(parts.next()?, 2)?, number(parts.next()?, 2)?);
+    let (hour, minute, second) =
+        (number(parts.next()?, 2)?, number(parts.next()?, 2)?, number(parts.next()?, 2)?);
     if parts.next().is_some() || hour > 23 || minute > 59 || second > 59 {
         return None;
     }
@@ -241,9 +264,13 @@ fn instant(kind: u8, text: &str) -> Option<[u8; 16]> {
         Some(f) if f.is_empty() || f.len() > 9 || f.ends_with('0') => return None,
         Some(f) => number(f, f.len())? * 10i64.pow(9 - f.len() as u32),
     };
-    let local = days_since_1970(year, month, day) * DAY_SECONDS + hour * 3600 + minute * 60 + second;
+    let local =
+        days_since_1970(year, month, day) * DAY_SECONDS + hour * 3600 + minute * 60 + second;
     let seconds = local - zone.unwrap_or(0) * 60;
-    Some(Timestamp { seconds, nanos: nanos as u32, zone: zone.map(|minutes| minutes as i16) }.bytes())
+    Some(
+        Timestamp { seconds, nanos: nanos as u32, zone: zone.map(|minutes| minutes as i16) }
+            .bytes(),
+    )
 }
 
 fn read_instant(kind: u8, value: &[u8; 16]) -> Option<String> {
@@ -263,7 +290,10 @@ fn read_instant(kind: u8, value: &[u8; 16]) -> Option<String> {
         put("-", day);
     }
     if kind == DATE_TIME {
-        ["T", ":", ":"].into_iter().zip(time.clock()).for_each(|(before, number)| put(before, number));
+        ["T", ":", ":"]
+            .into_iter()
+            .zip(time.clock())
+            .for_each(|(before, number)| put(before, number));
         if nanos != 0 {
             text += format!(".{nanos:09}").trim_end_matches('0');
         }
@@ -286,7 +316,10 @@ fn split_zone(text: &str) -> Option<(&str, Option<i64>)> {
     }
     let bytes = text.as_bytes();
     // A zone ends with "hh:mm" after its sign; a time ends with "mm:ss" after a colon or digit.
-    let Some(at) = bytes.len().checked_sub(6).filter(|at| matches!(bytes[*at], b'+' | b'-') && bytes[at + 3] == b':')
+    let Some(at) = bytes
+        .len()
+        .checked_sub(6)
+        .filter(|at| matches!(bytes[*at], b'+' | b'-') && bytes[at + 3] == b':')
     else {
         return Some((text, None));
     };
@@ -312,7 +345,8 @@ fn month_days(year: i64, month: i64) -> i64 {
     }
 }
 
-/// Days since 1970-01-01 in the Gregorian calendar. Years start in March here, so that the leap day is the last day of its year.
+/// Days since 1970-01-01 in the Gregorian calendar. Years start in March here, so that the leap day
+/// is the last day of its year.
 #[inline]
 pub(super) fn days_since_1970(year: i64, month: i64, day: i64) -> i64 {
     let (year, month) = if month <= 2 { (year - 1, month + 9) } else { (year, month - 3) };
@@ -327,7 +361,8 @@ pub(super) fn date_of(days: i64) -> Option<(i64, i64, i64)> {
     if !(first..=last).contains(&days) {
         return None;
     }
-    // Counted from March of the year 0, the calendar repeats after 400 years. Within these, the leap days are taken out.
+    // Counted from March of the year 0, the calendar repeats after 400 years. Within these, the
+    // leap days are taken out.
     let days = (days + 719_468) as u32;
     let (era, of_era) = (days / 146_097, days % 146_097);
     let year = (of_era - of_era / 1460 + of_era / 36_524 - of_era / 146_096) / 365;

@@ -1,9 +1,9 @@
 //! RDF terms, and their ids of fixed size.
 //!
-//! A [`TermId`] has 17 bytes, which every node computes from the [`Term`], so that ids need no central allocation. `id.rs`
-//! defines the bytes, and `inline.rs` how small values are stored in the id itself. [`Term::check`] validates terms. Views reject
-//! entries by it, so its result must never change: it does not depend on the definition of an IRI or language tag in another
-//! library.
+//! A [`TermId`] has 17 bytes, which every node computes from the [`Term`], so that ids need no
+//! central allocation. `id.rs` defines the bytes, and `inline.rs` how small values are stored in
+//! the id itself. [`Term::check`] validates terms. Views reject entries by it, so its result must
+//! never change: it does not depend on the definition of an IRI or language tag in another library.
 
 mod family;
 mod id;
@@ -54,7 +54,8 @@ pub enum Direction {
     Rtl,
 }
 
-/// The maximum nesting depth of triple terms. A triple term without triple terms inside has depth 1.
+/// The maximum nesting depth of triple terms. A triple term without triple terms inside has
+/// depth 1.
 pub const DEPTH_MAX: usize = 64;
 
 /// The namespace of XML Schema's datatypes.
@@ -68,13 +69,22 @@ const RDF_DIR_LANG_STRING: &str = "http://www.w3.org/1999/02/22-rdf-syntax-ns#di
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TermError {
     /// The IRI is invalid or relative.
-    #[error("invalid IRI {0:?}: it must be absolute, with a scheme, and without spaces or any of <>\"{{}}|^`\\")]
+    #[error(
+        "invalid IRI {0:?}: it must be absolute, with a scheme, and without spaces or any of \
+         <>\"{{}}|^`\\"
+    )]
     Iri(String),
     /// The label of a blank node is invalid.
-    #[error("invalid blank node label {0:?}: use ASCII letters, digits and '_', and inside also '-' and '.'")]
+    #[error(
+        "invalid blank node label {0:?}: use ASCII letters, digits and '_', and inside also '-' \
+         and '.'"
+    )]
     Blank(String),
     /// The language tag is invalid, or not in lower case.
-    #[error("invalid language tag {0:?}: use lower case, and parts of 1 to 8 characters, such as \"en\" or \"de-ch\"")]
+    #[error(
+        "invalid language tag {0:?}: use lower case, and parts of 1 to 8 characters, such as \
+         \"en\" or \"de-ch\""
+    )]
     Language(String),
     /// A literal with datatype `rdf:langString` or `rdf:dirLangString` has no language tag.
     #[error("a literal of datatype {0} needs a language tag")]
@@ -112,7 +122,9 @@ impl Term {
             Term::Iri(iri) => Err(TermError::Iri(iri.clone())),
             Term::Blank(label) if is_label(label) => Ok(()),
             Term::Blank(label) => Err(TermError::Blank(label.clone())),
-            Term::Literal { datatype, .. } if datatype == RDF_LANG_STRING || datatype == RDF_DIR_LANG_STRING => {
+            Term::Literal { datatype, .. }
+                if datatype == RDF_LANG_STRING || datatype == RDF_DIR_LANG_STRING =>
+            {
                 Err(TermError::NoLanguage(datatype.clone()))
             }
             Term::Literal { datatype, .. } if is_iri(datatype) => Ok(()),
@@ -124,7 +136,9 @@ impl Term {
                 let [subject, predicate, object] = &**parts;
                 subject.can_be_subject()?;
                 predicate.can_be_predicate()?;
-                [subject, predicate, object].into_iter().try_for_each(|part| part.check_below(depth))
+                [subject, predicate, object]
+                    .into_iter()
+                    .try_for_each(|part| part.check_below(depth))
             }
         }
     }
@@ -164,13 +178,16 @@ impl Term {
     }
 }
 
-/// Requires a scheme, a colon, and no character that `IRIREF` of N-Triples excludes. RFC 3987 is stricter; this is enough to
-/// write the IRI in every RDF syntax.
+/// Requires a scheme, a colon, and no character that `IRIREF` of N-Triples excludes. RFC 3987 is
+/// stricter; this is enough to write the IRI in every RDF syntax.
 fn is_iri(text: &str) -> bool {
     let bytes = text.as_bytes();
-    let after_scheme = bytes.iter().find(|c| !c.is_ascii_alphanumeric() && !matches!(c, b'+' | b'-' | b'.'));
+    let after_scheme =
+        bytes.iter().find(|c| !c.is_ascii_alphanumeric() && !matches!(c, b'+' | b'-' | b'.'));
     let is_allowed = match bytes.last_chunk::<16>() {
-        Some(last) => bytes.as_chunks::<16>().0.iter().all(|chunk| are_in_iri(chunk)) && are_in_iri(last),
+        Some(last) => {
+            bytes.as_chunks::<16>().0.iter().all(|chunk| are_in_iri(chunk)) && are_in_iri(last)
+        }
         None => are_in_iri(bytes),
     };
     after_scheme == Some(&b':') && bytes[0].is_ascii_alphabetic() && is_allowed
@@ -181,15 +198,24 @@ fn is_iri(text: &str) -> bool {
 fn are_in_iri(bytes: &[u8]) -> bool {
     // `<` and `>` differ in one bit, and so do `\` and `^`. `{`, `|` and `}` follow one another.
     let is_excluded = |c: u8| {
-        (c <= b' ') | (c == b'"') | (c == b'`') | (c | 2 == b'>') | (c | 2 == b'^') | (c.wrapping_sub(b'{') < 3)
+        (c <= b' ')
+            | (c == b'"')
+            | (c == b'`')
+            | (c | 2 == b'>')
+            | (c | 2 == b'^')
+            | (c.wrapping_sub(b'{') < 3)
     };
     !bytes.iter().fold(false, |any, c| any | is_excluded(*c))
 }
 
-/// Whether the text is a valid label of a blank node: the ASCII part of `BLANK_NODE_LABEL` of N-Triples.
+/// Whether the text is a valid label of a blank node: the ASCII part of `BLANK_NODE_LABEL` of
+/// N-Triples.
 pub fn is_label(text: &str) -> bool {
     let inner = |c: u8| c.is_ascii_alphanumeric() || matches!(c, b'_' | b'-' | b'.');
-    text.bytes().all(inner) && !text.is_empty() && !text.starts_with(['-', '.']) && !text.ends_with('.')
+    text.bytes().all(inner)
+        && !text.is_empty()
+        && !text.starts_with(['-', '.'])
+        && !text.ends_with('.')
 }
 
 /// `LANGTAG` of Turtle, in lower case, with the limit of 8 characters per part from BCP 47.
@@ -221,7 +247,20 @@ mod tests {
         for good in ["http://example.org/", "urn:x", "a:", "x+y-1.z:é", "http://例え.jp/%20"] {
             assert_eq!(Term::Iri(good.into()).check(), Ok(()), "{good}");
         }
-        for bad in ["", ":", "a", "1:x", "/a:b", "http://a b", "x:<", "x:\"", "x:\\u0020", "x:\0", "x:\n", "x y:z"] {
+        for bad in [
+            "",
+            ":",
+            "a",
+            "1:x",
+            "/a:b",
+            "http://a b",
+            "x:<",
+            "x:\"",
+            "x:\\u0020",
+            "x:\0",
+            "x:\n",
+            "x y:z",
+        ] {
             assert_eq!(Term::Iri(bad.into()).check(), Err(TermError::Iri(bad.into())));
         }
     }
@@ -252,11 +291,20 @@ mod tests {
     fn components_of_triple_terms_are_checked() {
         let iri = || Term::Iri("x:y".into());
         let triple = |s, p, o| Term::Triple(Box::new([s, p, o]));
-        assert_eq!(triple(iri(), iri(), triple(Term::Blank("b".into()), iri(), lang("en"))).check(), Ok(()));
+        assert_eq!(
+            triple(iri(), iri(), triple(Term::Blank("b".into()), iri(), lang("en"))).check(),
+            Ok(())
+        );
         let as_subject = triple(triple(iri(), iri(), iri()), iri(), iri());
-        assert_eq!(as_subject.check(), Err(TermError::Place { found: "triple term", place: "subject" }));
+        assert_eq!(
+            as_subject.check(),
+            Err(TermError::Place { found: "triple term", place: "subject" })
+        );
         let as_predicate = triple(iri(), lang("en"), iri());
-        assert_eq!(as_predicate.check(), Err(TermError::Place { found: "literal", place: "predicate" }));
+        assert_eq!(
+            as_predicate.check(),
+            Err(TermError::Place { found: "literal", place: "predicate" })
+        );
     }
 
     #[test]

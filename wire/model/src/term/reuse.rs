@@ -1,4 +1,5 @@
-//! Decodes a term into the memory of another. A reader of many rows then allocates nothing for each.
+//! Decodes a term into the memory of another. A reader of many rows then allocates nothing for
+//! each.
 
 use super::{Direction, Term};
 use crate::codec::{self, DecodeError};
@@ -15,7 +16,8 @@ enum Encoded<'a> {
 }
 
 impl Term {
-    /// Decodes a term from the start of `bytes`, as [`codec::take`] does. It reuses the texts of a term that is no longer needed.
+    /// Decodes a term from the start of `bytes`, as [`codec::take`] does. It reuses the texts of a
+    /// term that is no longer needed.
     ///
     /// # Errors
     /// If the bytes are malformed.
@@ -31,12 +33,15 @@ impl Term {
         let term = match encoded {
             Encoded::Iri(iri) => Term::Iri(refill(first, iri)?),
             Encoded::Blank(label) => Term::Blank(refill(first, label)?),
-            Encoded::Literal(lexical, datatype) => {
-                Term::Literal { lexical: refill(first, lexical)?, datatype: refill(second, datatype)? }
-            }
-            Encoded::LangLiteral(lexical, language, direction) => {
-                Term::LangLiteral { lexical: refill(first, lexical)?, language: refill(second, language)?, direction }
-            }
+            Encoded::Literal(lexical, datatype) => Term::Literal {
+                lexical: refill(first, lexical)?,
+                datatype: refill(second, datatype)?,
+            },
+            Encoded::LangLiteral(lexical, language, direction) => Term::LangLiteral {
+                lexical: refill(first, lexical)?,
+                language: refill(second, language)?,
+                direction,
+            },
             Encoded::Triple => return codec::take(bytes),
         };
         Ok((term, rest))
@@ -47,7 +52,10 @@ impl Term {
 fn refill(mut text: String, bytes: &[u8]) -> Result<String, DecodeError> {
     // Datatypes, predicates and subjects often repeat, and comparing is quicker than checking.
     if text.as_bytes() != bytes {
-        let malformed = |error: std::str::Utf8Error| DecodeError::Malformed { what: "Term", why: error.to_string() };
+        let malformed = |error: std::str::Utf8Error| DecodeError::Malformed {
+            what: "Term",
+            why: error.to_string(),
+        };
         std::str::from_utf8(bytes).map_err(malformed)?.clone_into(&mut text);
     }
     Ok(text)
@@ -65,7 +73,11 @@ mod tests {
             Term::Blank("x:y".into()),
             Term::string(""),
             Term::string("a longer text, with é"),
-            Term::LangLiteral { lexical: "t".into(), language: "ar".into(), direction: Some(Direction::Rtl) },
+            Term::LangLiteral {
+                lexical: "t".into(),
+                language: "ar".into(),
+                direction: Some(Direction::Rtl),
+            },
             Term::LangLiteral { lexical: "t".into(), language: "en".into(), direction: None },
             Term::Triple(Box::new([iri(), iri(), Term::string("o")])),
         ];
@@ -75,7 +87,10 @@ mod tests {
             for (at, flipped) in (0..bytes.len()).flat_map(|at| [(at, 1), (at, 4), (at, 0x80)]) {
                 let mut damaged = bytes.clone();
                 damaged[at] ^= flipped;
-                assert_eq!(Term::take_reusing(&damaged, Some(old.clone())).ok(), codec::take(&damaged).ok());
+                assert_eq!(
+                    Term::take_reusing(&damaged, Some(old.clone())).ok(),
+                    codec::take(&damaged).ok()
+                );
             }
         }
     }

@@ -1,8 +1,11 @@
-//! Decoding terms from untrusted bytes. The nesting depth is limited: a derived implementation would overflow the stack, and
-//! abort the process, on hostile input.
+//! Decoding terms from untrusted bytes. The nesting depth is limited: a derived implementation
+//! would overflow the stack, and abort the process, on hostile input.
 
 use super::{DEPTH_MAX, Direction, Term};
-use serde::de::{Deserialize, DeserializeSeed, Deserializer, EnumAccess, Error, SeqAccess, VariantAccess, Visitor};
+use serde::de::{
+    Deserialize, DeserializeSeed, Deserializer, EnumAccess, Error, SeqAccess, VariantAccess,
+    Visitor,
+};
 use std::fmt;
 
 #[derive(serde::Deserialize)]
@@ -100,7 +103,9 @@ impl<'de> Visitor<'de> for Components {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<[Term; 3], A::Error> {
         let term = AnyTerm { depth: self.depth };
-        let mut next = |i| seq.next_element_seed(term)?.ok_or_else(|| A::Error::invalid_length(i, &"three terms"));
+        let mut next = |i| {
+            seq.next_element_seed(term)?.ok_or_else(|| A::Error::invalid_length(i, &"three terms"))
+        };
         Ok([next(0)?, next(1)?, next(2)?])
     }
 }
@@ -122,7 +127,11 @@ mod tests {
             Term::Iri("x:y".into()),
             Term::Blank("b1".into()),
             Term::string("text"),
-            Term::LangLiteral { lexical: "t".into(), language: "ar".into(), direction: Some(Direction::Rtl) },
+            Term::LangLiteral {
+                lexical: "t".into(),
+                language: "ar".into(),
+                direction: Some(Direction::Rtl),
+            },
             Term::LangLiteral { lexical: "t".into(), language: "en".into(), direction: None },
             nest(1),
             nest(DEPTH_MAX),
@@ -140,7 +149,9 @@ mod tests {
         // The same as objects, well-formed except for the depth.
         let objects = [4, 0, 1, b'x', 0, 1, b'y'].repeat(1_000_000);
         assert!(codec::decode::<Term>(&objects).is_err());
-        assert!(codec::decode::<Vec<Option<Term>>>(&[&[1, 1], objects.as_slice()].concat()).is_err());
+        assert!(
+            codec::decode::<Vec<Option<Term>>>(&[&[1, 1], objects.as_slice()].concat()).is_err()
+        );
     }
 
     proptest! {

@@ -1,13 +1,17 @@
-//! Numbers, booleans and times as ids hold them, read and written without their lexical forms. `inline.rs` describes the bytes.
+//! Numbers, booleans and times as ids hold them, read and written without their lexical forms.
+//! `inline.rs` describes the bytes.
 
 use super::Family;
 use super::id::*;
-use super::inline::{DAY_SECONDS, DECIMAL_DIGITS, DECIMAL_LIMIT, PLAIN, SCIENTIFIC, date_of, days_since_1970, padded};
+use super::inline::{
+    DAY_SECONDS, DECIMAL_DIGITS, DECIMAL_LIMIT, PLAIN, SCIENTIFIC, date_of, days_since_1970, padded,
+};
 
 /// The bias that is added to the minutes of a time zone, so that 0 can stand for none.
 const ZONE_BIAS: i16 = 841;
 
-/// The inverse of each power of five, modulo 2^128. Multiplying by it divides exactly, and is much faster than a division.
+/// The inverse of each power of five, modulo 2^128. Multiplying by it divides exactly, and is much
+/// faster than a division.
 const INVERSE_FIVES: [i128; DECIMAL_DIGITS as usize + 1] = {
     let mut inverses = [1i128; DECIMAL_DIGITS as usize + 1];
     let mut power = 1;
@@ -81,12 +85,17 @@ impl TermId {
                     digits /= 10;
                     scale -= 1;
                 }
-                let number = digits.checked_mul(10i64.pow(DECIMAL_DIGITS.checked_sub(scale.into())?).into())?;
+                let number = digits
+                    .checked_mul(10i64.pow(DECIMAL_DIGITS.checked_sub(scale.into())?).into())?;
                 let fits = (-DECIMAL_LIMIT..DECIMAL_LIMIT).contains(&number);
                 fits.then(|| whole(DECIMAL, decimal_bytes(number, scale)))?
             }
-            InlineValue::Float(number) => whole(FLOAT, float_bytes(number, form(number.is_finite()))),
-            InlineValue::Double(number) => whole(DOUBLE, double_bytes(number, form(number.is_finite()))),
+            InlineValue::Float(number) => {
+                whole(FLOAT, float_bytes(number, form(number.is_finite())))
+            }
+            InlineValue::Double(number) => {
+                whole(DOUBLE, double_bytes(number, form(number.is_finite())))
+            }
             InlineValue::Time(family, time) => {
                 time.date()?;
                 whole(family.type_bytes().next()?, time.bytes())
@@ -98,7 +107,11 @@ impl TermId {
 impl Timestamp {
     /// The beginning of a year in UTC.
     pub fn of_year(year: i32) -> Timestamp {
-        Timestamp { seconds: days_since_1970(year.into(), 1, 1) * DAY_SECONDS, nanos: 0, zone: Some(0) }
+        Timestamp {
+            seconds: days_since_1970(year.into(), 1, 1) * DAY_SECONDS,
+            nanos: 0,
+            zone: Some(0),
+        }
     }
 
     /// The year, month and day in its own zone. None outside the years 1 to 9999.
@@ -133,7 +146,8 @@ impl Timestamp {
     pub(super) fn bytes(self) -> [u8; 16] {
         let mut bytes = padded(&(self.seconds ^ i64::MIN).to_be_bytes());
         bytes[8..12].copy_from_slice(&self.nanos.to_be_bytes());
-        bytes[12..14].copy_from_slice(&self.zone.map_or(0, |minutes| minutes + ZONE_BIAS).to_be_bytes());
+        bytes[12..14]
+            .copy_from_slice(&self.zone.map_or(0, |minutes| minutes + ZONE_BIAS).to_be_bytes());
         bytes
     }
 }

@@ -1,6 +1,7 @@
 //! Asks for the IPv4 and the IPv6 addresses of a host at once.
 //!
-//! Some firewalls drop the questions for one family (RFC 4074). So the addresses of one wait only a moment for the other (RFC 8305).
+//! Some firewalls drop the questions for one family (RFC 4074). So the addresses of one wait only a
+//! moment for the other (RFC 8305).
 
 use super::{Resolver, refused};
 use futures::StreamExt;
@@ -15,8 +16,8 @@ use std::time::Duration;
 const OTHER_FAMILY_WITHIN: Duration = Duration::from_millis(250);
 
 impl Resolver {
-    /// The addresses of a host, those of IPv4 first, and their lowest TTL. Fails only if a query has failed and the other one has
-    /// returned no address.
+    /// The addresses of a host, those of IPv4 first, and their lowest TTL. Fails only if a query
+    /// has failed and the other one has returned no address.
     pub(super) async fn addresses(
         &self,
         resolver: &TokioResolver,
@@ -32,7 +33,10 @@ impl Resolver {
             let answer = if addresses.is_empty() {
                 answers.next().await
             } else {
-                #[allow(clippy::disallowed_methods, reason = "real DNS servers answer in real time")]
+                #[allow(
+                    clippy::disallowed_methods,
+                    reason = "real DNS servers answer in real time"
+                )]
                 tokio::time::timeout(OTHER_FAMILY_WITHIN, answers.next()).await.unwrap_or(None)
             };
             match answer {

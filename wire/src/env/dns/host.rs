@@ -1,7 +1,9 @@
-//! Resolves the host name of a node: in `/etc/hosts` first, then by DNS with the search domains of `/etc/resolv.conf`.
+//! Resolves the host name of a node: in `/etc/hosts` first, then by DNS with the search domains of
+//! `/etc/resolv.conf`.
 //!
-//! Both files are read for each query, and no answer is cached. The resolver of the C library is not used: it blocks a thread that
-//! cannot be cancelled, and it cannot ask the servers of the topology.
+//! Both files are read for each query, and no answer is cached. The resolver of the C library is
+//! not used: it blocks a thread that cannot be cancelled, and it cannot ask the servers of the
+//! topology.
 
 use super::{HostError, Resolver, builder};
 use hickory_resolver::proto::rr::Name;
@@ -21,7 +23,9 @@ impl Resolver {
 
         // The servers of the topology work without a configuration of the system.
         let search = match read_system_conf() {
-            Ok((config, options)) => Search { domains: config.search().to_vec(), ndots: options.ndots },
+            Ok((config, options)) => {
+                Search { domains: config.search().to_vec(), ndots: options.ndots }
+            }
             Err(_) => Search { domains: Vec::new(), ndots: 1 },
         };
         self.ask_dns(name, search).await
@@ -35,7 +39,8 @@ impl Resolver {
         let resolver = builder.build().map_err(|error| failed(&error))?;
 
         let name = Name::from_ascii(name).map_err(|error| failed(&error))?;
-        let (addresses, _) = self.addresses(&resolver, name).await.map_err(|error| failed(&error))?;
+        let (addresses, _) =
+            self.addresses(&resolver, name).await.map_err(|error| failed(&error))?;
         if addresses.is_empty() { Err(HostError::NotFound) } else { Ok(addresses) }
     }
 }
@@ -47,10 +52,12 @@ struct Search {
     ndots: usize,
 }
 
-/// The addresses that the text of a hosts file has for a name. The parser of the DNS library is not used, because it logs a warning
-/// for each line that it cannot read, such as one that macOS always has.
+/// The addresses that the text of a hosts file has for a name. The parser of the DNS library is not
+/// used, because it logs a warning for each line that it cannot read, such as one that macOS always
+/// has.
 fn listed(hosts: &str, name: &str) -> Vec<IpAddr> {
-    let is_name = |word: &str| word.trim_end_matches('.').eq_ignore_ascii_case(name.trim_end_matches('.'));
+    let is_name =
+        |word: &str| word.trim_end_matches('.').eq_ignore_ascii_case(name.trim_end_matches('.'));
     let address = |line: &str| {
         let mut words = line.split('#').next()?.split_whitespace();
         let address = words.next()?;
@@ -69,8 +76,8 @@ mod tests {
 
     #[test]
     fn a_hosts_file_has_aliases_and_comments() {
-        let hosts =
-            "# 192.0.2.9 db1\n192.0.2.1\tDB1.example.org db1 # db2\r\nfe80::1%lo0 db1\n2001:db8::1 db1\n192.0.2.3 db11";
+        let hosts = "# 192.0.2.9 db1\n192.0.2.1\tDB1.example.org db1 # db2\r\nfe80::1%lo0 \
+                     db1\n2001:db8::1 db1\n192.0.2.3 db11";
         let found = |name| listed(hosts, name).iter().map(IpAddr::to_string).collect::<Vec<_>>();
         assert_eq!(found("db1"), ["192.0.2.1", "2001:db8::1"]);
         assert_eq!(found("db1.example.org."), ["192.0.2.1"]);
@@ -91,7 +98,11 @@ mod tests {
             if query.name().to_ascii() != host {
                 message.metadata.response_code = ResponseCode::NXDomain;
             } else if query.query_type() == family {
-                message.add_answer(Record::from_rdata(query.name().clone(), 3600, RData::from(address)));
+                message.add_answer(Record::from_rdata(
+                    query.name().clone(),
+                    3600,
+                    RData::from(address),
+                ));
             }
             socket.send_to(&message.to_vec().unwrap(), from).await.unwrap();
         }
@@ -102,14 +113,18 @@ mod tests {
         let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
         let resolver = Resolver::new(&[socket.local_addr().unwrap()]).unwrap();
         let ask = async |name: &str, host: &str, address: IpAddr| {
-            let domains = ["other.test.", "svc.beam.test."].map(|domain| Name::from_ascii(domain).unwrap()).into();
-            let never = serve(&socket, host, address, None).map(|()| unreachable!("the server goes on"));
+            let domains = ["other.test.", "svc.beam.test."]
+                .map(|domain| Name::from_ascii(domain).unwrap())
+                .into();
+            let never =
+                serve(&socket, host, address, None).map(|()| unreachable!("the server goes on"));
             tokio::select! { biased;
                 found = resolver.ask_dns(name, Search { domains, ndots: 5 }) => found,
                 found = never => found,
             }
         };
-        let (host, first, second) = ("log_0.va.svc.beam.test.", [192, 0, 2, 1].into(), [192, 0, 2, 2].into());
+        let (host, first, second) =
+            ("log_0.va.svc.beam.test.", [192, 0, 2, 1].into(), [192, 0, 2, 2].into());
         assert_eq!(ask("log_0.va", "another.", first).await, Err(HostError::NotFound));
         assert_eq!(ask("log_0.va", host, first).await, Ok(vec![first]));
         assert_eq!(ask("log_0.va", host, second).await, Ok(vec![second]));
@@ -118,10 +133,14 @@ mod tests {
 
     #[tokio::test]
     async fn a_name_resolves_although_the_questions_for_one_family_are_dropped() {
-        for (address, dropped) in [("192.0.2.1", RecordType::AAAA), ("2001:db8::1", RecordType::A)] {
-            let (socket, address) = (UdpSocket::bind("127.0.0.1:0").await.unwrap(), address.parse().unwrap());
+        for (address, dropped) in [("192.0.2.1", RecordType::AAAA), ("2001:db8::1", RecordType::A)]
+        {
+            let (socket, address) =
+                (UdpSocket::bind("127.0.0.1:0").await.unwrap(), address.parse().unwrap());
             let resolver = Resolver::new(&[socket.local_addr().unwrap()]).unwrap();
-            let domains = ["other.test.", "beam.test."].map(|domain| Name::from_ascii(domain).unwrap()).into();
+            let domains = ["other.test.", "beam.test."]
+                .map(|domain| Name::from_ascii(domain).unwrap())
+                .into();
             let asking = resolver.ask_dns("log", Search { domains, ndots: 5 });
             // A connection waits for so long.
             #[allow(clippy::disallowed_methods, reason = "the server is real")]

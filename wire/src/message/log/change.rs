@@ -13,7 +13,8 @@ pub struct LogChange {
     pub change: Change,
     /// Apply the change. None for a dry run, which returns only the plan.
     pub apply: Option<Apply>,
-    /// Set when a log node forwards the call: the receiver must be the leader, and does not forward again.
+    /// Set when a log node forwards the call: the receiver must be the leader, and does not forward
+    /// again.
     pub forwarded: bool,
 }
 
@@ -37,8 +38,8 @@ pub enum Change {
         /// The members.
         members: Vec<MemberName>,
     },
-    /// Replaces the old Raft id of a node that lost its disk by its new one: the node joins as a learner, and takes over when it
-    /// has caught up.
+    /// Replaces the old Raft id of a node that lost its disk by its new one: the node joins as a
+    /// learner, and takes over when it has caught up.
     Replace {
         /// The node.
         node: Name,
@@ -83,8 +84,8 @@ pub struct Apply {
 pub struct LogChangeReply {
     /// The plan as of now: of a change in several steps, the remaining ones.
     pub plan: Plan,
-    /// The version at which the change was complete. None for a dry run, and while the change waits ([`Plan::waits`]): then call
-    /// again.
+    /// The version at which the change was complete. None for a dry run, and while the change waits
+    /// ([`Plan::waits`]): then call again.
     pub done: Option<Version>,
 }
 

@@ -1,7 +1,8 @@
 //! How a reader proves its place in the log.
 //!
-//! An index alone does not name an entry: a new log, a recovered one, and one whose disks were put back all have an entry 52. So a
-//! reader that continues gives the id of its last entry, and the log checks it, as Raft does for followers.
+//! An index alone does not name an entry: a new log, a recovered one, and one whose disks were put
+//! back all have an entry 52. So a reader that continues gives the id of its last entry, and the
+//! log checks it, as Raft does for followers.
 
 use super::{Entries, Entry, EpochStart, LogRead, shared_up_to};
 use crate::ids::{Epoch, LogIndex, Version};
@@ -19,7 +20,8 @@ impl fmt::Display for LogIdentity {
     }
 }
 
-/// The leader that appended an entry. One term can have several leaders, which are ordered by their Raft ids.
+/// The leader that appended an entry. One term can have several leaders, which are ordered by their
+/// Raft ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct LeaderId {
     /// The term of the leader.
@@ -28,8 +30,9 @@ pub struct LeaderId {
     pub raft_id: u64,
 }
 
-/// An entry with data, by the numbers of its [`Origin`](crate::ids::Origin). They survive a restore, and differ between two
-/// leaderships with the same [`LeaderId`], which only disks that were put back can cause.
+/// An entry with data, by the numbers of its [`Origin`](crate::ids::Origin). They survive a
+/// restore, and differ between two leaderships with the same [`LeaderId`], which only disks that
+/// were put back can cause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proposed {
     /// The index of the entry.
@@ -45,7 +48,9 @@ impl Proposed {
     pub fn of(index: LogIndex, entry: &Entry) -> Option<Proposed> {
         match entry {
             Entry::Skip => None,
-            Entry::Data { origin, .. } => Some(Proposed { index, boot: origin.boot, sequence: origin.sequence }),
+            Entry::Data { origin, .. } => {
+                Some(Proposed { index, boot: origin.boot, sequence: origin.sequence })
+            }
         }
     }
 }
@@ -61,7 +66,8 @@ pub struct Place {
     pub leader: Option<LeaderId>,
     /// The last entry with data, up to this one.
     pub proposed: Option<Proposed>,
-    /// The command format in force there. It is all that a view knows of its log if an older release has written it.
+    /// The command format in force there. It is all that a view knows of its log if an older
+    /// release has written it.
     pub format: Option<u16>,
 }
 
@@ -72,8 +78,9 @@ impl Place {
     }
 }
 
-/// The place as one word that needs no escaping in a URL or a shell: its version, log, leader and proposal, joined by `_`.
-/// Parts that are unknown are empty. The command format is omitted, because only views use it.
+/// The place as one word that needs no escaping in a URL or a shell: its version, log, leader and
+/// proposal, joined by `_`. Parts that are unknown are empty. The command format is omitted,
+/// because only views use it.
 impl fmt::Display for Place {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}_", self.version)?;
@@ -98,7 +105,9 @@ impl FromStr for Place {
     fn from_str(text: &str) -> Result<Place, String> {
         parse_place(text).ok_or_else(|| {
             let beginning: String = text.chars().take(200).collect();
-            format!("{beginning:?} is no place: copy the whole word that the change feed has returned")
+            format!(
+                "{beginning:?} is no place: copy the whole word that the change feed has returned"
+            )
         })
     }
 }
@@ -110,21 +119,28 @@ fn parse_place(text: &str) -> Option<Place> {
         version: Version { epoch: Epoch(epoch), index: LogIndex(index) },
         log: numbers(log, 16)?.map(|[log]| LogIdentity(log)),
         leader: numbers(leader, 16)?.map(|[term, raft_id]| LeaderId { term, raft_id }),
-        proposed: numbers(proposed, 16)?.map(|[at, boot, sequence]| Proposed { index: LogIndex(at), boot, sequence }),
+        proposed: numbers(proposed, 16)?.map(|[at, boot, sequence]| Proposed {
+            index: LogIndex(at),
+            boot,
+            sequence,
+        }),
         format: None,
     })
 }
 
-/// Reads numbers with dots between them. The outer option is none for a malformed text, and the inner one for an empty text.
+/// Reads numbers with dots between them. The outer option is none for a malformed text, and the
+/// inner one for an empty text.
 fn numbers<const N: usize>(text: &str, radix: u32) -> Option<Option<[u64; N]>> {
     if text.is_empty() {
         return Some(None);
     }
-    let numbers: Option<Vec<u64>> = text.split('.').map(|number| u64::from_str_radix(number, radix).ok()).collect();
+    let numbers: Option<Vec<u64>> =
+        text.split('.').map(|number| u64::from_str_radix(number, radix).ok()).collect();
     numbers?.try_into().ok().map(Some)
 }
 
-/// As [`LogRead`], for a reader that proves its place. No entry after the place is sent before the proof is complete.
+/// As [`LogRead`], for a reader that proves its place. No entry after the place is sent before the
+/// proof is complete.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogFollow {
     /// What to read. With a place, its epoch is ignored.
@@ -146,8 +162,8 @@ pub struct Followed {
 
 call!(LogFollow -> Followed);
 
-/// Proves a place, and returns it with the parts that it lacks: for a session, which learns only versions from its calls. Refused
-/// as [`LogFollow`] is.
+/// Proves a place, and returns it with the parts that it lacks: for a session, which learns only
+/// versions from its calls. Refused as [`LogFollow`] is.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogPlace {
     /// The newest version of the reader, and what it has proved before.
@@ -159,7 +175,8 @@ call!(LogPlace -> Place);
 /// The maximum number of places in one [`LogProve`].
 pub const PLACES_MAX: usize = 4096;
 
-/// Returns where a log comes from, and whether a node has the entries of some readers. It needs no leader.
+/// Returns where a log comes from, and whether a node has the entries of some readers. It needs no
+/// leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogProve {
     /// At most [`PLACES_MAX`].
@@ -183,7 +200,8 @@ pub struct LogProveReply {
     pub last_leader: Option<LeaderId>,
     /// The entry that made the members what they are.
     pub members_at: Option<(LeaderId, LogIndex)>,
-    /// One for each place. Empty if the node has no log, is superseded, or does not know yet where its epoch began.
+    /// One for each place. Empty if the node has no log, is superseded, or does not know yet where
+    /// its epoch began.
     pub standings: Vec<Standing>,
 }
 
@@ -200,8 +218,9 @@ pub struct Lineage {
 
 /// A recovery that continued from views, because no log node had their entries.
 ///
-/// The entry after `version` exists in no log. It stands for the recovery itself: it changes no facts, begins `epoch`, and makes all
-/// views forget what verdicts depended on, since not all of them could know that as of this version.
+/// The entry after `version` exists in no log. It stands for the recovery itself: it changes no
+/// facts, begins `epoch`, and makes all views forget what verdicts depended on, since not all of
+/// them could know that as of this version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Base {
     /// The version that the views held whole.
@@ -213,8 +232,8 @@ pub struct Base {
 }
 
 impl Base {
-    /// Whether an epoch has the version that this continues. An earlier epoch has it too, if the two have parted right there.
-    /// `epochs` are those of the recovered log.
+    /// Whether an epoch has the version that this continues. An earlier epoch has it too, if the
+    /// two have parted right there. `epochs` are those of the recovered log.
     pub fn is_in_history_of(&self, epoch: Epoch, epochs: &[EpochStart]) -> bool {
         let parts_there = shared_up_to(epochs, epoch) == Some(self.version.index);
         epoch == self.version.epoch || (epoch < self.version.epoch && parts_there)
@@ -226,7 +245,8 @@ impl Base {
 pub enum Standing {
     /// The log has this very entry.
     Holds,
-    /// The node has not received the entry, or does not know yet whether the one that it has is committed.
+    /// The node has not received the entry, or does not know yet whether the one that it has is
+    /// committed.
     NotYet,
     /// The log was truncated beyond the entry, and nothing suggests that it had another one.
     Truncated,
@@ -251,11 +271,15 @@ mod tests {
             proposed: Some(Proposed { index: LogIndex(41), boot: 255, sequence: 0 }),
             ..bare
         };
-        for (place, text) in [(bare, "1.42___"), (whole, "1.42_00000000000000ab_2.ffffffffffffffff_29.ff.0")] {
+        for (place, text) in
+            [(bare, "1.42___"), (whole, "1.42_00000000000000ab_2.ffffffffffffffff_29.ff.0")]
+        {
             assert_eq!(place.to_string(), text);
             assert_eq!(text.parse(), Ok(place));
         }
-        for wrong in ["", "___", "1.42", "1.42_ab_2.f", "1.42_ab_2_", "1.42____", "1.42_xy__", "1___"] {
+        for wrong in
+            ["", "___", "1.42", "1.42_ab_2.f", "1.42_ab_2_", "1.42____", "1.42_xy__", "1___"]
+        {
             assert!(wrong.parse::<Place>().is_err(), "{wrong}");
         }
     }

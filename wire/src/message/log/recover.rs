@@ -4,10 +4,12 @@ use super::{Base, EpochStart, LogIdentity, LogStatusReply};
 use crate::ids::{Epoch, LogIndex, Name};
 use serde::{Deserialize, Serialize};
 
-/// Returns what a log node can contribute to a recovery, and gives it its part in the recovery plan.
+/// Returns what a log node can contribute to a recovery, and gives it its part in the recovery
+/// plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogRecover {
-    /// The node's part in the plan, if it has one. The node stores it durably before it answers, then restarts and executes it.
+    /// The node's part in the plan, if it has one. The node stores it durably before it answers,
+    /// then restarts and executes it.
     pub order: Option<RecoverOrder>,
 }
 
@@ -27,14 +29,14 @@ pub struct RecoverOrder {
 /// What a log node does in a recovery.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RecoverPart {
-    /// Start a new epoch with all entries that it has, as the only member. Readers of the old epoch continue without a proof up to
-    /// the entry that the node knows to be committed.
+    /// Start a new epoch with all entries that it has, as the only member. Readers of the old epoch
+    /// continue without a proof up to the entry that the node knows to be committed.
     Refound {
         /// The new epoch.
         epoch: Epoch,
     },
-    /// Archive its log, which belongs to a superseded epoch, and start with an empty one. The node first checks that the new
-    /// epoch exists and continues its own.
+    /// Archive its log, which belongs to a superseded epoch, and start with an empty one. The node
+    /// first checks that the new epoch exists and continues its own.
     SetAside {
         /// The new epoch.
         epoch: Epoch,
@@ -48,7 +50,8 @@ pub enum RecoverPart {
         /// The last entry that is known to be committed.
         committed: LogIndex,
     },
-    /// Archive its log, if it has one, and start one that continues a version which only views have.
+    /// Archive its log, if it has one, and start one that continues a version which only views
+    /// have.
     Found {
         /// That version, and the new epoch.
         base: Base,
@@ -87,8 +90,8 @@ impl std::fmt::Display for LogEnd {
 pub struct LogRecoverReply {
     /// The status of the log node.
     pub status: LogStatusReply,
-    /// The Raft ids of the voters, as it knows them. During a membership change there are two sets, and a decision needs a
-    /// majority of each.
+    /// The Raft ids of the voters, as it knows them. During a membership change there are two sets,
+    /// and a decision needs a majority of each.
     pub voters: Vec<Vec<u64>>,
     /// If it is the leader: the time since a quorum last answered it, in milliseconds.
     pub majority_ms_ago: Option<u64>,
@@ -102,7 +105,12 @@ impl LogRecoverReply {
     /// The end of its log.
     pub fn end(&self) -> LogEnd {
         let info = &self.status.info;
-        LogEnd { raft_id: info.raft_id, epoch: info.epoch, term: self.status.last_term, last: info.last }
+        LogEnd {
+            raft_id: info.raft_id,
+            epoch: info.epoch,
+            term: self.status.last_term,
+            last: info.last,
+        }
     }
 }
 

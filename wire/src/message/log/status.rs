@@ -12,7 +12,8 @@ pub struct LogInfo;
 pub struct LogInfoReply {
     /// The node that answers.
     pub node: Name,
-    /// The Raft id of the node. A node with an empty disk draws a new one, so that a node that lost its data never votes under its old id.
+    /// The Raft id of the node. A node with an empty disk draws a new one, so that a node that lost
+    /// its data never votes under its old id.
     pub raft_id: u64,
     /// The epoch; none until the cluster is initialised.
     pub epoch: Option<Epoch>,
@@ -70,7 +71,8 @@ pub struct LogStatusReply {
     pub full: bool,
     /// The interval of the leader's heartbeats, in milliseconds.
     pub heartbeat_ms: u32,
-    /// The leader lease, in milliseconds: followers that heard the leader reject other candidates for this long.
+    /// The leader lease, in milliseconds: followers that heard the leader reject other candidates
+    /// for this long.
     pub lease_ms: u32,
     /// The round trips to the log nodes that it is connected to.
     pub round_trips: Vec<RoundTrip>,
@@ -86,8 +88,8 @@ pub const STALLED_LEADER: &str = "this leader needs more than 2 s to commit an e
 pub struct EpochStart {
     /// The epoch.
     pub epoch: Epoch,
-    /// Up to this index, both epochs have the same entries. A recovery also keeps the entries of its log node that follow, but the
-    /// previous epoch may have committed others in their place.
+    /// Up to this index, both epochs have the same entries. A recovery also keeps the entries of
+    /// its log node that follow, but the previous epoch may have committed others in their place.
     pub kept: LogIndex,
 }
 
@@ -95,8 +97,9 @@ pub struct EpochStart {
 #[deprecated(note = "renamed to `EpochStart`")]
 pub type EpochBegan = EpochStart;
 
-/// Up to which index the epoch `of` has the same entries as the newest epoch: `u64::MAX` for the newest epoch itself, none for an
-/// epoch that is not part of this log's history. `epochs` are all but the first, in order.
+/// Up to which index the epoch `of` has the same entries as the newest epoch: `u64::MAX` for the
+/// newest epoch itself, none for an epoch that is not part of this log's history. `epochs` are all
+/// but the first, in order.
 pub fn shared_up_to(epochs: &[EpochStart], of: Epoch) -> Option<LogIndex> {
     let first = Epoch(1);
     let known = of == first || epochs.iter().any(|start| start.epoch == of);

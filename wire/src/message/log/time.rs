@@ -5,7 +5,8 @@ use crate::ids::{Epoch, LogIndex};
 use crate::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// Returns what the wall clock of a log node shows. A leader does not stamp entries by its own clock if that is far from the others.
+/// Returns what the wall clock of a log node shows. A leader does not stamp entries by its own
+/// clock if that is far from the others.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogClock;
 

@@ -1,10 +1,12 @@
-//! What log nodes remember of one another, so that a node notices when its disk has gone back in time.
+//! What log nodes remember of one another, so that a node notices when its disk has gone back in
+//! time.
 
 use super::LogStatusReply;
 use crate::ids::LogIndex;
 use serde::{Deserialize, Serialize};
 
-/// Reports what the calling log node has on disk, and returns the most that it is known to have had.
+/// Reports what the calling log node has on disk, and returns the most that it is known to have
+/// had.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogWitness {
     /// The Raft id of the caller.
@@ -27,17 +29,21 @@ pub struct Promised {
 pub struct LogWitnessReply {
     /// The most that the caller has reported or acknowledged.
     pub promised: Promised,
-    /// If the answering node leads under that vote: the newest entry that the caller has acknowledged, committed or not.
+    /// If the answering node leads under that vote: the newest entry that the caller has
+    /// acknowledged, committed or not.
     pub matched: Option<LogIndex>,
 }
 
 call!(LogWitness -> LogWitnessReply);
 
-/// The beginning of the [warning](LogStatusReply::warnings) of a node that has less than it has promised. It never changes.
+/// The beginning of the [warning](LogStatusReply::warnings) of a node that has less than it has
+/// promised. It never changes.
 pub const OLDER_DISK: &str = "its disk is an older copy";
-/// The beginning of the warning of a node that still works, but has a damaged entry. It never changes.
+/// The beginning of the warning of a node that still works, but has a damaged entry. It never
+/// changes.
 pub const SCAN_FOUND_DAMAGE: &str = "a scan has found damage";
-/// A part of the warning and of the refusals of a node that is out of service because its log is damaged. It never changes.
+/// A part of the warning and of the refusals of a node that is out of service because its log is
+/// damaged. It never changes.
 pub const DAMAGED_LOG: &str = "A damaged log is not served";
 
 impl LogStatusReply {

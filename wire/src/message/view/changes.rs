@@ -3,8 +3,8 @@
 use crate::{Fact, LogIndex, Range, TermId, Timestamp, Version};
 use serde::{Deserialize, Serialize};
 
-/// Some facts, and the entries that may have changed them. A call with it fails with `TooOld` unless the view can read the version
-/// `after`.
+/// Some facts, and the entries that may have changed them. A call with it fails with `TooOld`
+/// unless the view can read the version `after`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Span {
     /// The version before the first entry.
@@ -15,7 +15,8 @@ pub struct Span {
     pub range: Range,
     /// Only facts of these graphs.
     pub graphs: GraphChoice,
-    /// Only facts with these subjects, which ascend strictly; none for all. At most [`KEYS_MAX`](super::KEYS_MAX).
+    /// Only facts with these subjects, which ascend strictly; none for all. At most
+    /// [`KEYS_MAX`](super::KEYS_MAX).
     pub subjects: Option<Vec<TermId>>,
 }
 
@@ -81,7 +82,8 @@ call!(ViewDifference -> DifferenceChunk);
 pub struct ViewEffects {
     /// The entries and the facts.
     pub span: Span,
-    /// Only so many of the newest entries that have changed any. At most [`KEYS_MAX`](super::KEYS_MAX).
+    /// Only so many of the newest entries that have changed any. At most
+    /// [`KEYS_MAX`](super::KEYS_MAX).
     pub limit: u32,
 }
 

@@ -6,9 +6,10 @@ use crate::term::TermId;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// Copies what a view holds of one space, as of one version: for a replica that starts without data. The source waits until it has
-/// applied that version, and keeps it readable for a while after each chunk and each call, even if `wanted` is empty. Key
-/// intervals arrive in no guaranteed order, because the caller joins a scan that may already be running for others.
+/// Copies what a view holds of one space, as of one version: for a replica that starts without
+/// data. The source waits until it has applied that version, and keeps it readable for a while
+/// after each chunk and each call, even if `wanted` is empty. Key intervals arrive in no guaranteed
+/// order, because the caller joins a scan that may already be running for others.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewCopy {
     /// The version to copy.
@@ -24,9 +25,10 @@ pub struct ViewCopy {
 /// The maximum number of intervals in one [`ViewCopy`].
 pub const INTERVALS_MAX: usize = 4096;
 
-/// The keys from `from` (inclusive) to `to` (exclusive), as bytes. The key of a fact is the concatenation of its term ids:
-/// subject, predicate, object in the subject space, and object, predicate, subject in the object space; then its graph, unless
-/// that is the default graph. The key of a term is its id.
+/// The keys from `from` (inclusive) to `to` (exclusive), as bytes. The key of a fact is the
+/// concatenation of its term ids: subject, predicate, object in the subject space, and object,
+/// predicate, subject in the object space; then its graph, unless that is the default graph. The
+/// key of a term is its id.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct KeyInterval {
     /// The lowest key.
@@ -72,7 +74,8 @@ pub struct CopiedTerm {
 
 call!(ViewCopy -> CopyChunk);
 
-/// Returns the newest verdict checkpoint of a view: everything that verdicts depend on, as of one index.
+/// Returns the newest verdict checkpoint of a view: everything that verdicts depend on, as of one
+/// index.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewCheckpoint {
     /// The epoch that the caller knows, if any.
@@ -90,8 +93,8 @@ pub struct CheckpointChunk {
 
 call!(ViewCheckpoint -> CheckpointChunk);
 
-/// Makes the views of a node write a verdict checkpoint of their newest version, so that a backup needs no log entries before it. The
-/// reply comes when they have, or after five seconds.
+/// Makes the views of a node write a verdict checkpoint of their newest version, so that a backup
+/// needs no log entries before it. The reply comes when they have, or after five seconds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewSave;
 

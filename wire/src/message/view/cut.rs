@@ -7,10 +7,11 @@ use crate::settings::IndexDefinition;
 use crate::term::TermId;
 use serde::{Deserialize, Serialize};
 
-/// Makes a view write a *cut*: segments with some of its ranges of all databases, as of one version.
+/// Makes a view write a *cut*: segments with some of its ranges of all databases, as of one
+/// version.
 ///
-/// The call does not end by itself. For as long as it lasts, the view keeps the files, and [`ViewBlock`](super::ViewBlock)
-/// returns their blocks.
+/// The call does not end by itself. For as long as it lasts, the view keeps the files, and
+/// [`ViewBlock`](super::ViewBlock) returns their blocks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewCut {
     /// Exactly the ranges of the view that is asked, ascending.

@@ -3,13 +3,14 @@
 use crate::{LogIndex, Version};
 use serde::{Deserialize, Serialize};
 
-/// Makes the views of a node give up all versions before one, and remove the facts and terms that only those had from their disks.
-/// The reply comes when the old files are gone.
+/// Makes the views of a node give up all versions before one, and remove the facts and terms that
+/// only those had from their disks. The reply comes when the old files are gone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewErase {
     /// The oldest version that stays readable.
     pub oldest: Version,
-    /// The views first apply the log up to this entry, and save a verdict checkpoint: the log is to be truncated there.
+    /// The views first apply the log up to this entry, and save a verdict checkpoint: the log is to
+    /// be truncated there.
     pub until: LogIndex,
 }
 

@@ -5,8 +5,9 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 
-/// Returns the *image* of a view at its newest version: the list of its files, and the rows that are in none of them. The view
-/// keeps these files for as long as [`ViewBlock`] asks for one of them every few minutes.
+/// Returns the *image* of a view at its newest version: the list of its files, and the rows that
+/// are in none of them. The view keeps these files for as long as [`ViewBlock`] asks for one of
+/// them every few minutes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewImage {
     /// Exactly the ranges of the view, ascending.
@@ -17,8 +18,8 @@ pub struct ViewImage {
 
 /// A part of an image. `docs/internals/formats.md` describes the files.
 ///
-/// From layout 3 on, each file is a `Segment`, the values of `Rows` are the manifest, and `progress` is the index after
-/// which the image needs the log.
+/// From layout 3 on, each file is a `Segment`, the values of `Rows` are the manifest, and
+/// `progress` is the index after which the image needs the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ImageChunk {
     /// A segment. Older ones come first.
@@ -60,7 +61,8 @@ impl FileHashes {
 
     /// Whether it has one hash for each block.
     pub fn is_valid(&self) -> bool {
-        self.block_bytes > 0 && self.bytes.div_ceil(self.block_bytes.into()) == self.blocks.len() as u64
+        self.block_bytes > 0
+            && self.bytes.div_ceil(self.block_bytes.into()) == self.blocks.len() as u64
     }
 
     /// The bytes of the file that a block has.

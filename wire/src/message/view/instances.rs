@@ -1,4 +1,5 @@
-//! The views of a node: which there are, and how an operator adds and removes one while the data is repartitioned.
+//! The views of a node: which there are, and how an operator adds and removes one while the data is
+//! repartitioned.
 
 use super::{Served, ViewStatusReply};
 use crate::ids::LogIndex;
@@ -24,7 +25,8 @@ call!(ViewRules -> ViewRulesReply);
 /// Returns all views of a node: two while the data is repartitioned.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewInstances {
-    /// Keep the call open, and send the reply again whenever it changes, as [`super::ViewStatus`] does.
+    /// Keep the call open, and send the reply again whenever it changes, as [`super::ViewStatus`]
+    /// does.
     pub watch: bool,
 }
 
@@ -46,7 +48,8 @@ pub struct Instance {
     pub number: u64,
     /// The status of the view.
     pub status: ViewStatusReply,
-    /// While it copies data from another replica and then counts it: records processed so far. None otherwise.
+    /// While it copies data from another replica and then counts it: records processed so far. None
+    /// otherwise.
     pub copied: Option<u64>,
     /// The size of the view on disk in bytes, if known; none in replies to watchers.
     pub disk_bytes: Option<u64>,
@@ -54,8 +57,9 @@ pub struct Instance {
 
 call!(ViewInstances -> ViewInstancesReply);
 
-/// Adds a view with these ranges to a node, beside the views that it has. The new view copies its data from other replicas. The
-/// assignment is stored and survives restarts. If the node already has this view, nothing changes.
+/// Adds a view with these ranges to a node, beside the views that it has. The new view copies its
+/// data from other replicas. The assignment is stored and survives restarts. If the node already
+/// has this view, nothing changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewHold {
     /// Ranges that do not overlap within a space, at most [`RANGES_MAX`].
@@ -67,11 +71,12 @@ pub const RANGES_MAX: usize = 4096;
 
 call!(ViewHold -> ViewInstancesReply);
 
-/// Removes the view that holds exactly these ranges: it drains, then its data is deleted. Refused unless another view of the node
-/// is serving.
+/// Removes the view that holds exactly these ranges: it drains, then its data is deleted. Refused
+/// unless another view of the node is serving.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewDrop {
-    /// The ranges of the view. They identify the view, so that a view which has replaced it meanwhile is not removed.
+    /// The ranges of the view. They identify the view, so that a view which has replaced it
+    /// meanwhile is not removed.
     pub serves: Vec<Served>,
 }
 

@@ -1,4 +1,5 @@
-//! Where the views of a node stand in the log: for recoveries, and for log nodes that must not begin a new log beside old data.
+//! Where the views of a node stand in the log: for recoveries, and for log nodes that must not
+//! begin a new log beside old data.
 
 use super::ViewStatusReply;
 use crate::message::log::Place;
@@ -19,7 +20,8 @@ pub struct ViewPlace {
     pub rollback: Rollback,
 }
 
-/// How far a view is with going back to an earlier version. Of the views of one range, only one does so: the others copy from it.
+/// How far a view is with going back to an earlier version. Of the views of one range, only one
+/// does so: the others copy from it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Rollback {
     /// The view need not go back, or cannot.

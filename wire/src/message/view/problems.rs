@@ -10,11 +10,13 @@ pub struct ViewProblems;
 /// The problems of the views of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewProblemsReply {
-    /// Each with the [number](super::Instance::number) of its view. Views without a problem are omitted.
+    /// Each with the [number](super::Instance::number) of its view. Views without a problem are
+    /// omitted.
     pub problems: Vec<(u64, ViewProblem)>,
 }
 
-/// Why a view applies no entries. If it still answers, it reports [`Draining`](super::ViewState::Draining).
+/// Why a view applies no entries. If it still answers, it reports
+/// [`Draining`](super::ViewState::Draining).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ViewProblem {
     /// The view cannot apply an entry, and serves the version before.

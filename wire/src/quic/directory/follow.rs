@@ -18,7 +18,8 @@ const CHECK_EVERY: Duration = Duration::from_secs(1);
 type Services = BTreeMap<(Role, Name), Service>;
 
 impl Directory {
-    /// Follows the changes of a topology, of which version 0 has the datacenters that this directory was started with.
+    /// Follows the changes of a topology, of which version 0 has the datacenters that this
+    /// directory was started with.
     pub fn follow(&self, topology: &LiveTopology) {
         self.start_following(topology, None);
     }
@@ -35,7 +36,11 @@ impl Directory {
             roles: self.background.roles.clone(),
             peers,
         };
-        let task = self.background.env.tasks().serve("directory.follow", follower.run(topology.clone(), seen));
+        let task = self
+            .background
+            .env
+            .tasks()
+            .serve("directory.follow", follower.run(topology.clone(), seen));
         *self.following() = Some((topology.clone(), task));
     }
 
@@ -44,7 +49,8 @@ impl Directory {
         self.following().as_ref().map(|(topology, _)| topology.clone())
     }
 
-    /// Where a log node was before it left the topology. It may still be a member of the log, and a quorum may need it.
+    /// Where a log node was before it left the topology. It may still be a member of the log, and a
+    /// quorum may need it.
     pub fn former_log_node(&self, node: &Name) -> Option<NodeAddress> {
         self.known.table().former.get(node).cloned()
     }
@@ -57,8 +63,8 @@ impl Directory {
 /// Methods of [`Directory`] that are not part of the SDK.
 #[easy_ext::ext(DirectoryFollowing)]
 pub impl Directory {
-    /// As [`Directory::follow`], but keeps the known nodes of a role until one that the new topology has for that role
-    /// answers. So mistyped names or addresses do not cut a client off.
+    /// As [`Directory::follow`], but keeps the known nodes of a role until one that the new
+    /// topology has for that role answers. So mistyped names or addresses do not cut a client off.
     fn follow_checked(&self, topology: &LiveTopology, peers: &Peers) {
         self.start_following(topology, Some(peers.clone()));
     }
@@ -92,7 +98,11 @@ impl Follower {
         let mut kept_before = None;
         loop {
             let checks = join_all(self.roles.iter().map(|role| self.check(&topology, *role))).await;
-            let failed = self.roles.iter().zip(checks).filter_map(|(role, check)| Some((*role, check.err()?)));
+            let failed = self
+                .roles
+                .iter()
+                .zip(checks)
+                .filter_map(|(role, check)| Some((*role, check.err()?)));
             let (kept, reasons): (Vec<Role>, Vec<String>) = failed.unzip();
 
             if kept_before.as_ref() != Some(&kept) {
@@ -100,8 +110,8 @@ impl Follower {
                 background.take_over(&self.known, &topology, &kept);
                 for (role, why) in kept.iter().zip(reasons) {
                     tracing::warn!(
-                        "no {role} node of the changed topology answers, so the former ones stay in use until one \
-                         does. Check the names and addresses in the file: {why}"
+                        "no {role} node of the changed topology answers, so the former ones stay \
+                         in use until one does. Check the names and addresses in the file: {why}"
                     );
                 }
             }
@@ -126,17 +136,21 @@ impl Follower {
         }
 
         let targets: Vec<_> = nodes.iter().map(NodeAddress::target).collect();
-        let checks: Vec<_> = targets.iter().map(|target| Box::pin(peers.check_address(target))).collect();
+        let checks: Vec<_> =
+            targets.iter().map(|target| Box::pin(peers.check_address(target))).collect();
         select_ok(checks).await.map(drop).map_err(|error| error.message)
     }
 }
 
 impl Background {
-    /// Takes over the datacenters and the nodes of a topology, and asks DNS again. Nodes of the `kept` roles stay.
+    /// Takes over the datacenters and the nodes of a topology, and asks DNS again. Nodes of the
+    /// `kept` roles stay.
     fn take_over(&self, known: &Arc<DirectoryState>, topology: &Arc<Topology>, kept: &[Role]) {
         let mut table = known.table();
         let before = std::mem::take(&mut table.services);
-        table.former.extend(nodes_with(&before, Role::Log).into_iter().map(|node| (node.node.clone(), node)));
+        table.former.extend(
+            nodes_with(&before, Role::Log).into_iter().map(|node| (node.node.clone(), node)),
+        );
         table.services = services_of(topology, &known.zone, &self.roles, &before);
         table.services.extend(before.into_iter().filter(|((role, _), _)| kept.contains(role)));
         table.version += 1;
@@ -148,17 +162,26 @@ impl Background {
     }
 }
 
-/// The nodes with these roles in each datacenter of a topology: those that DNS has named, or else those of the file.
-fn services_of(topology: &Arc<Topology>, zone: &str, roles: &[Role], before: &Services) -> Services {
+/// The nodes with these roles in each datacenter of a topology: those that DNS has named, or else
+/// those of the file.
+fn services_of(
+    topology: &Arc<Topology>,
+    zone: &str,
+    roles: &[Role],
+    before: &Services,
+) -> Services {
     let file = TopologyDns::following(LiveTopology::new(topology.clone()));
     let mut services = Services::new();
     for datacenter in &topology.datacenters {
         for role in roles {
             let name = (*role, datacenter.clone());
-            let of_dns = before.get(&name).filter(|service| service.was_answered && topology.has_zone());
+            let of_dns =
+                before.get(&name).filter(|service| service.was_answered && topology.has_zone());
             let of_file = || {
-                let targets = file.find(&service_name(*role, datacenter, zone)).map(|answer| answer.targets);
-                let nodes = resolve::nodes(zone, *role, datacenter, targets.unwrap_or_default(), &[]);
+                let targets =
+                    file.find(&service_name(*role, datacenter, zone)).map(|answer| answer.targets);
+                let nodes =
+                    resolve::nodes(zone, *role, datacenter, targets.unwrap_or_default(), &[]);
                 Service { is_preset: !nodes.is_empty(), nodes, ..Service::default() }
             };
             services.insert(name, of_dns.cloned().unwrap_or_else(of_file));
@@ -168,5 +191,10 @@ fn services_of(topology: &Arc<Topology>, zone: &str, roles: &[Role], before: &Se
 }
 
 fn nodes_with(services: &Services, role: Role) -> Vec<NodeAddress> {
-    services.values().flat_map(|service| &service.nodes).filter(|node| node.role == role).cloned().collect()
+    services
+        .values()
+        .flat_map(|service| &service.nodes)
+        .filter(|node| node.role == role)
+        .cloned()
+        .collect()
 }

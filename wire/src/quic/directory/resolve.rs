@@ -11,7 +11,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-/// The timeout of a query, with all retries and all hosts. Resolvers have their own timeouts; this one is a safeguard.
+/// The timeout of a query, with all retries and all hosts. Resolvers have their own timeouts; this
+/// one is a safeguard.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Resolves a name whenever its TTL expires, or its answer is in doubt.
@@ -29,7 +30,10 @@ pub(super) async fn refresh(
         let failed_dials = known.failed_dials.version();
         let answer = match env.timeout(ANSWER_TIMEOUT, env.dns().srv(&name)).await {
             Ok(answer) => answer,
-            Err(_) => Err(DnsError::Failed(format!("{name}: no answer within {} s", ANSWER_TIMEOUT.as_secs()))),
+            Err(_) => Err(DnsError::Failed(format!(
+                "{name}: no answer within {} s",
+                ANSWER_TIMEOUT.as_secs()
+            ))),
         };
         let (wait, error) = match &answer {
             Ok(answer) => {
@@ -72,7 +76,8 @@ pub(super) async fn refresh(
     }
 }
 
-/// The TTL within its bounds, with jitter: nodes that started together would otherwise always query together.
+/// The TTL within its bounds, with jitter: nodes that started together would otherwise always query
+/// together.
 fn refresh_after(env: &Env, ttl: Duration, options: &DirectoryOptions) -> Duration {
     // If the configured maximum is below the minimum, the minimum applies.
     let max = options.refresh_max.max(options.refresh_min);
@@ -101,8 +106,11 @@ pub(super) fn nodes(
                 continue;
             }
         };
-        let mut addresses: Vec<SocketAddr> = addresses.into_iter().map(|ip| SocketAddr::new(ip, port)).collect();
-        if let Some(old) = before.iter().find(|old| old.node == node).filter(|_| addresses.is_empty()) {
+        let mut addresses: Vec<SocketAddr> =
+            addresses.into_iter().map(|ip| SocketAddr::new(ip, port)).collect();
+        if let Some(old) =
+            before.iter().find(|old| old.node == node).filter(|_| addresses.is_empty())
+        {
             addresses.clone_from(&old.addresses);
         }
         // Several records of one node are merged, with the best priority.
@@ -120,7 +128,8 @@ pub(super) fn nodes(
         }
         found.addresses.append(&mut addresses);
     }
-    let mut nodes: Vec<NodeAddress> = nodes.into_values().filter(|node| !node.addresses.is_empty()).collect();
+    let mut nodes: Vec<NodeAddress> =
+        nodes.into_values().filter(|node| !node.addresses.is_empty()).collect();
     for node in &mut nodes {
         node.addresses.sort();
         node.addresses.dedup();

@@ -62,8 +62,15 @@ fn start(datacenters: &[&str]) -> (Env, Arc<Script>, impl Fn() -> Directory) {
     let env = Env::real(script.clone());
     let datacenters: Vec<Name> = datacenters.iter().map(|dc| name(dc)).collect();
     let of = env.clone();
-    let begin =
-        move || Directory::start(&of, "beam.test", datacenters.clone(), &[Role::Log], DirectoryOptions::default());
+    let begin = move || {
+        Directory::start(
+            &of,
+            "beam.test",
+            datacenters.clone(),
+            &[Role::Log],
+            DirectoryOptions::default(),
+        )
+    };
     (env, script, begin)
 }
 
@@ -105,7 +112,8 @@ async fn nodes_are_found_by_role_datacenter_and_name() {
 async fn hosts_outside_of_the_datacenter_are_ignored() {
     let (env, script, begin) = start(&["va"]);
     let hosts_of = ["a.or.beam.test", "a.va.other.test", "va.beam.test", "x.a.va.beam.test"];
-    let mut targets: Vec<SrvTarget> = hosts_of.iter().map(|host| target(host, 1, &["10.0.0.1"])).collect();
+    let mut targets: Vec<SrvTarget> =
+        hosts_of.iter().map(|host| target(host, 1, &["10.0.0.1"])).collect();
     targets.push(target("none.va.beam.test", 1, &[]));
     script.set(LOG_VA, answer(targets));
     let directory = begin();
@@ -166,7 +174,9 @@ async fn names_are_resolved_again_when_the_ttl_expires_within_bounds() {
 async fn failed_dials_cause_early_queries_but_no_flood() {
     let works = answer(vec![target("a.va.beam.test", 1, &["10.0.0.1"])]);
     // The answer, and the minimum and maximum number of queries while dials fail for 1,000 seconds.
-    for (answer, least, most) in [(works, 190, 202), (Err(DnsError::Failed("timeout".into())), 15, 30)] {
+    for (answer, least, most) in
+        [(works, 190, 202), (Err(DnsError::Failed("timeout".into())), 15, 30)]
+    {
         let (env, script, begin) = start(&["va"]);
         script.set(LOG_VA, answer);
         let directory = begin();
@@ -217,7 +227,11 @@ async fn the_error_has_the_result_of_each_query() {
 /// A topology has the nodes, and DNS is not set up, or does not answer.
 #[tokio::test(start_paused = true)]
 async fn nodes_of_the_topology_are_used_until_dns_names_others() {
-    for fault in [Err(DnsError::NoSuchName(LOG_VA.into())), Err(DnsError::Failed("timed out".into())), Ok(())] {
+    for fault in [
+        Err(DnsError::NoSuchName(LOG_VA.into())),
+        Err(DnsError::Failed("timed out".into())),
+        Ok(()),
+    ] {
         let (env, script, begin) = start(&["va"]);
         let preset = answer(vec![target("a.va.beam.test", 1, &["10.0.0.1"])]).unwrap();
         script.presets.lock().unwrap().insert(LOG_VA.into(), preset);
@@ -243,7 +257,9 @@ async fn nodes_of_the_topology_are_used_until_dns_names_others() {
 
 #[test]
 fn a_reason_is_given_once() {
-    let error = DiscoveryError { why: ["a: no answer", "b: no answer", "c: refused"].map(str::to_owned).to_vec() };
+    let error = DiscoveryError {
+        why: ["a: no answer", "b: no answer", "c: refused"].map(str::to_owned).to_vec(),
+    };
     assert_eq!(error.to_string(), "discovery found no node: a and 1 more: no answer; c: refused");
 }
 
@@ -253,7 +269,9 @@ async fn a_changed_topology_replaces_what_dns_has_not_named() {
     script.set(LOG_VA, answer(vec![target("log-va.va.beam.test", 1, &["10.0.0.1"])]));
     script.set(LOG_OR, answer(vec![target("log-or.or.beam.test", 2, &["10.0.0.2"])]));
     let directory = begin();
-    let mut file = crate::topology::Topology::parse(include_str!("../../../../topology.toml"), "t.toml").unwrap();
+    let mut file =
+        crate::topology::Topology::parse(include_str!("../../../../topology.toml"), "t.toml")
+            .unwrap();
     let topology = LiveTopology::new(file.clone());
     directory.follow(&topology);
     directory.ready(&env, LIMIT).await.unwrap();

@@ -1,7 +1,8 @@
-//! The handshake on a new connection: TLS, then a hello in each direction. Both sides check the other's certificate and hello
-//! before the connection is used.
+//! The handshake on a new connection: TLS, then a hello in each direction. Both sides check the
+//! other's certificate and hello before the connection is used.
 //!
-//! A second frame follows each hello, with the calls that its sender supports. Version 0.1.0 neither sends nor reads it.
+//! A second frame follows each hello, with the calls that its sender supports. Version 0.1.0
+//! neither sends nor reads it.
 
 use super::{Peers, Target};
 use crate::codec;
@@ -18,7 +19,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 impl Peers {
-    /// Opens a connection to one address. With `after`, only if it lasts longer than that, in Unix time.
+    /// Opens a connection to one address. With `after`, only if it lasts longer than that, in Unix
+    /// time.
     pub(super) async fn dial_address(
         &self,
         target: &Target,
@@ -26,12 +28,15 @@ impl Peers {
         address: SocketAddr,
         after: Option<Duration>,
     ) -> Result<Peer, CallError> {
-        let failed = |e: &dyn std::fmt::Display| CallError::elsewhere(Code::Unavailable, e.to_string());
-        let connecting = self.inner.endpoint.connect(address).map_err(|e| match self.inner.endpoint.local_addr() {
-            own if own.is_ipv4() && address.is_ipv6() => {
-                failed(&format_args!("this process listens on {own}, from where no IPv6 address can be reached"))
+        let failed =
+            |e: &dyn std::fmt::Display| CallError::elsewhere(Code::Unavailable, e.to_string());
+        let connecting = self.inner.endpoint.connect(address).map_err(|e| {
+            match self.inner.endpoint.local_addr() {
+                own if own.is_ipv4() && address.is_ipv6() => failed(&format_args!(
+                    "this process listens on {own}, from where no IPv6 address can be reached"
+                )),
+                _ => failed(&e),
             }
-            _ => failed(&e),
         })?;
         let connection = CloseOnDrop::new(connecting.await.map_err(|e| lost(&e))?);
         let refuse = |refusal: Refusal| {
@@ -65,11 +70,19 @@ impl Peers {
     }
 
     /// Sends our hello, and receives that of the peer.
-    async fn greet(&self, connection: &Connection, lane: Lane) -> Result<(Hello, Support), CallError> {
+    async fn greet(
+        &self,
+        connection: &Connection,
+        lane: Lane,
+    ) -> Result<(Hello, Support), CallError> {
         let broken = |e: quinn::ConnectionError| lost(&e);
         let (send, receive) = connection.open_bi().await.map_err(broken)?;
         let (mut writer, mut reader) = (FrameWriter::new(send), FrameReader::new(receive));
-        let header = CallHeader { kind: Greeting::KIND as u16, trace: TraceContext::default(), deadline_ms: None };
+        let header = CallHeader {
+            kind: Greeting::KIND as u16,
+            trace: TraceContext::default(),
+            deadline_ms: None,
+        };
         writer.push(Tag::Open, &(header, Greeting { lane, hello: self.inner.service.hello() }))?;
         writer.push(Tag::Item, &self.inner.service.support())?;
         writer.push_empty(Tag::ItemsEnd);
@@ -80,7 +93,8 @@ impl Peers {
             Some((Tag::Error, payload)) => return Err(frame::read(&payload)?),
             _ => return Err(CallError::elsewhere(Code::Disconnected, "the peer sent no hello")),
         };
-        let support = read_support(&mut reader).await?.unwrap_or_else(|| Support::of_released(hello.format));
+        let support =
+            read_support(&mut reader).await?.unwrap_or_else(|| Support::of_released(hello.format));
         Ok((hello, support))
     }
 
@@ -95,16 +109,23 @@ impl Peers {
         let (ours, our_end) = self.inner.endpoint.certified();
         let certified = certified(&connection.0).map_err(refuse)?;
         check_cluster(&certified.identity, &ours).map_err(refuse)?;
-        let too_many =
-            || Refusal::TooMany { peer: certified.identity.to_string(), max: self.inner.endpoint.connections_max() };
-        let counted = self.inner.opened.count(&certified.identity).ok_or_else(|| refuse(too_many()))?;
+        let too_many = || Refusal::TooMany {
+            peer: certified.identity.to_string(),
+            max: self.inner.endpoint.connections_max(),
+        };
+        let counted =
+            self.inner.opened.count(&certified.identity).ok_or_else(|| refuse(too_many()))?;
         let (send, receive) = connection.0.accept_bi().await.map_err(|e| lost(&e))?;
         let (mut writer, mut reader) = (FrameWriter::new(send), FrameReader::new(receive));
         let (header, request) = first_frame(&mut reader).await?;
         if header.kind != Kind::Hello as u16 {
-            return Err(refuse(Refusal::NoHello(format!("the first call must be a hello, not kind {}", header.kind))));
+            return Err(refuse(Refusal::NoHello(format!(
+                "the first call must be a hello, not kind {}",
+                header.kind
+            ))));
         }
-        let greeting: Greeting = frame::read(&request).map_err(|e| refuse(Refusal::NoHello(e.to_string())))?;
+        let greeting: Greeting =
+            frame::read(&request).map_err(|e| refuse(Refusal::NoHello(e.to_string())))?;
         check_hello(&greeting.hello, &certified.identity).map_err(refuse)?;
         let support = read_support(&mut reader).await?;
 
@@ -129,7 +150,8 @@ impl Peers {
     }
 }
 
-/// A socket on `[::]` reports IPv4 peers as `::ffff:a.b.c.d`, which would not equal the address at which they are dialled.
+/// A socket on `[::]` reports IPv4 peers as `::ffff:a.b.c.d`, which would not equal the address at
+/// which they are dialled.
 fn unmapped(mut address: SocketAddr) -> SocketAddr {
     address.set_ip(address.ip().to_canonical());
     address
@@ -152,7 +174,11 @@ impl CloseOnDrop {
     }
 
     fn refuse(&self, refusal: &Refusal) {
-        let code = if matches!(refusal, Refusal::TooMany { .. }) { reason::TOO_MANY } else { reason::REFUSED };
+        let code = if matches!(refusal, Refusal::TooMany { .. }) {
+            reason::TOO_MANY
+        } else {
+            reason::REFUSED
+        };
         self.0.close(code, refusal.to_string().as_bytes());
     }
 

@@ -1,8 +1,8 @@
 //! Turns the host names of a target into IP addresses, for each connection attempt.
 //!
-//! A node may come back at another IP address at any time, so answers are not kept for their TTL, whether they have addresses or
-//! not. The last addresses of a name are still tried while its lookup fails or is slow: an outage of DNS must not cut off nodes that
-//! have not moved.
+//! A node may come back at another IP address at any time, so answers are not kept for their TTL,
+//! whether they have addresses or not. The last addresses of a name are still tried while its
+//! lookup fails or is slow: an outage of DNS must not cut off nodes that have not moved.
 
 use crate::env::{Env, HostError};
 use crate::topology::Address;
@@ -14,13 +14,15 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-/// For how long the result of a lookup is used. Attempts to connect to a node that is down follow each other more closely.
+/// For how long the result of a lookup is used. Attempts to connect to a node that is down follow
+/// each other more closely.
 const REUSE_FOR: Duration = Duration::from_millis(500);
 
 /// The timeout of a lookup, with all search domains. It allows for two lost packets.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long a connection attempt waits for a lookup if the name has had addresses. The lookup goes on for the next attempt.
+/// How long a connection attempt waits for a lookup if the name has had addresses. The lookup goes
+/// on for the next attempt.
 const KNOWN_WAIT: Duration = Duration::from_millis(300);
 
 type Lookup = Shared<BoxFuture<'static, Result<Vec<IpAddr>, HostError>>>;
@@ -69,10 +71,18 @@ impl Resolved {
 }
 
 impl Hosts {
-    /// Replaces each placeholder of a host name by the addresses of that host. IP addresses take no time.
-    pub async fn resolve(&self, env: &Env, addresses: &[SocketAddr], fallback: Fallback) -> Resolved {
+    /// Replaces each placeholder of a host name by the addresses of that host. IP addresses take no
+    /// time.
+    pub async fn resolve(
+        &self,
+        env: &Env,
+        addresses: &[SocketAddr],
+        fallback: Fallback,
+    ) -> Resolved {
         let mut resolved = Resolved::default();
-        let each = join_all(addresses.iter().map(|address| self.resolve_one(env, *address, fallback))).await;
+        let each =
+            join_all(addresses.iter().map(|address| self.resolve_one(env, *address, fallback)))
+                .await;
         for one in each {
             resolved.addresses.extend(one.addresses);
             resolved.failures.extend(one.failures);
@@ -92,8 +102,10 @@ impl Hosts {
             false => env.timeout(KNOWN_WAIT, lookup).await.unwrap_or_else(|_| Err(no_answer())),
         };
 
-        let failures = found.as_ref().err().map(|error| format!("{name}: {error}")).into_iter().collect();
-        let addresses: Vec<_> = found.unwrap_or(known).into_iter().map(|ip| SocketAddr::new(ip, port)).collect();
+        let failures =
+            found.as_ref().err().map(|error| format!("{name}: {error}")).into_iter().collect();
+        let addresses: Vec<_> =
+            found.unwrap_or(known).into_iter().map(|ip| SocketAddr::new(ip, port)).collect();
         let names = addresses.iter().map(|address| (*address, name.clone())).collect();
         Resolved { addresses, failures, names }
     }
@@ -102,7 +114,9 @@ impl Hosts {
     pub fn leads_to(&self, address: SocketAddr, remote: SocketAddr) -> bool {
         match Address::from(address) {
             Address::Ip(address) => address == remote,
-            Address::Host { name, port } => port == remote.port() && self.known(&name).contains(&remote.ip()),
+            Address::Host { name, port } => {
+                port == remote.port() && self.known(&name).contains(&remote.ip())
+            }
         }
     }
 
@@ -120,7 +134,8 @@ impl Hosts {
         host.lookup.get_or_insert_with(|| self.start_lookup(env, name.to_owned())).clone()
     }
 
-    /// Looks a name up in a separate task, so that the answer is remembered even if no caller waits for it.
+    /// Looks a name up in a separate task, so that the answer is remembered even if no caller waits
+    /// for it.
     fn start_lookup(&self, env: &Env, name: String) -> Lookup {
         let (done, outcome) = oneshot::channel();
         let (hosts, asking) = (self.clone(), env.clone());

@@ -1,5 +1,6 @@
-//! How long a connection lasts: no longer than the certificates that it was made with. It is replaced before that, once either
-//! side has a newer one, so that all new calls have moved when it ends.
+//! How long a connection lasts: no longer than the certificates that it was made with. It is
+//! replaced before that, once either side has a newer one, so that all new calls have moved when it
+//! ends.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;

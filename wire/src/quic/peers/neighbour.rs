@@ -1,9 +1,11 @@
 //! Calls within one node: between its roles, and from a gateway in its process.
 //!
-//! Both sides make a QUIC connection as any others do, so their certificates are checked, expire and can be revoked. Only
-//! the frames of the calls then go through memory, to the same dispatcher. They end when that connection does.
+//! Both sides make a QUIC connection as any others do, so their certificates are checked, expire
+//! and can be revoked. Only the frames of the calls then go through memory, to the same dispatcher.
+//! They end when that connection does.
 //!
-//! A call begins on the thread of its caller, and gets a task only if it has to wait, or if its caller [may hedge it](Peer::for_hedged_calls).
+//! A call begins on the thread of its caller, and gets a task only if it has to wait, or if its
+//! caller [may hedge it](Peer::for_hedged_calls).
 
 use super::{Inner, Peers};
 use crate::env::Env;
@@ -66,9 +68,10 @@ impl Peers {
     pub(super) fn neighbour(&self, peer: &Peer) -> Option<Arc<Neighbour>> {
         let own_node = self.inner.state().own_node.clone();
         let pool = own_node.map_or_else(|| Some(self.inner.clone()), |node| node.get())?;
-        let is_that_node =
-            peer.info().identity == pool.endpoint.certified().0 && peer.info().hello.boot == pool.service.hello().boot;
-        is_that_node.then(|| Arc::new(Neighbour { pool: Arc::downgrade(&pool), number: OnceLock::new() }))
+        let is_that_node = peer.info().identity == pool.endpoint.certified().0
+            && peer.info().hello.boot == pool.service.hello().boot;
+        is_that_node
+            .then(|| Arc::new(Neighbour { pool: Arc::downgrade(&pool), number: OnceLock::new() }))
     }
 }
 
@@ -82,7 +85,8 @@ pub impl Peers {
 }
 
 impl Neighbour {
-    /// The caller's streams of a new call, and its other side. None unless both ends have the connection open.
+    /// The caller's streams of a new call, and its other side. None unless both ends have the
+    /// connection open.
     pub fn open(&self, near: &Peer) -> Option<((Output, Input), Callee)> {
         let pool = self.pool.upgrade()?;
         let far = self.far_end(&pool, near).filter(|far| !far.is_closed() && !near.is_closed())?;
@@ -115,7 +119,9 @@ impl Neighbour {
             return state.connections.get(number).cloned();
         }
         let secret = session_secret(near)?;
-        let is_far_end = |far: &Peer| far.info().dialled != near.info().dialled && session_secret(far) == Some(secret);
+        let is_far_end = |far: &Peer| {
+            far.info().dialled != near.info().dialled && session_secret(far) == Some(secret)
+        };
         let (number, far) = state.connections.iter().rev().find(|(_, far)| is_far_end(far))?;
         self.number.get_or_init(|| *number);
         Some(far.clone())

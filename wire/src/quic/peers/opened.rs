@@ -1,7 +1,8 @@
 //! The connections that each identity has opened to this endpoint, and their limit.
 //!
-//! At the limit, new ones are refused rather than old ones closed: these have calls under way, and their owners would connect again
-//! at once. A connection whose process was killed counts until it times out, a few seconds later.
+//! At the limit, new ones are refused rather than old ones closed: these have calls under way, and
+//! their owners would connect again at once. A connection whose process was killed counts until it
+//! times out, a few seconds later.
 
 use crate::identity::Identity;
 use std::collections::BTreeMap;

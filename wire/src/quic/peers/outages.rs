@@ -1,11 +1,13 @@
-//! Decides which failed connection attempts are logged: one early in the outage of a node, and then one now and then.
+//! Decides which failed connection attempts are logged: one early in the outage of a node, and then
+//! one now and then.
 
 use crate::ids::Name;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Failures are logged once they have lasted this long. A lost packet or the restart of a node is over sooner.
+/// Failures are logged once they have lasted this long. A lost packet or the restart of a node is
+/// over sooner.
 const LOG_AFTER: Duration = Duration::from_secs(3);
 
 /// The pause between two lines about the same outage.
@@ -23,7 +25,10 @@ struct Outage {
 impl Outages {
     /// Notes a failed attempt, and returns whether to log it.
     pub fn failed(&mut self, node: &Name, now: Instant) -> bool {
-        let outage = self.0.entry(node.clone()).or_insert(Outage { next_line: now + LOG_AFTER, is_logged: false });
+        let outage = self
+            .0
+            .entry(node.clone())
+            .or_insert(Outage { next_line: now + LOG_AFTER, is_logged: false });
         let is_due = now >= outage.next_line;
         if is_due {
             *outage = Outage { next_line: now + LOG_EVERY, is_logged: true };
@@ -50,7 +55,8 @@ mod tests {
         assert!(!outages.failed(&node, start));
         assert!(!outages.connected(&node));
 
-        let logged = (10..1500).filter(|second| outages.failed(&node, start + Duration::from_secs(*second)));
+        let logged =
+            (10..1500).filter(|second| outages.failed(&node, start + Duration::from_secs(*second)));
         assert_eq!(logged.collect::<Vec<_>>(), [13, 613, 1213]);
         assert!(outages.connected(&node));
         assert!(!outages.connected(&node));

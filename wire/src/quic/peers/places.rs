@@ -1,14 +1,16 @@
 //! The places for incoming handshakes, shared fairly among the addresses that they come from.
 //!
-//! Whoever completes none holds its places until they time out. So an address gets no more of them than are still free: one that
-//! takes all it can leaves half, two leave a third, and so on. The source address of a first packet may be forged; few are
-//! trusted before they are validated with a QUIC Retry, which costs a round trip, and us no memory.
+//! Whoever completes none holds its places until they time out. So an address gets no more of them
+//! than are still free: one that takes all it can leaves half, two leave a third, and so on. The
+//! source address of a first packet may be forged; few are trusted before they are validated with a
+//! QUIC Retry, which costs a round trip, and us no memory.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-/// The number of concurrent incoming handshakes. Each takes about a millisecond of one core; more would only delay all of them.
+/// The number of concurrent incoming handshakes. Each takes about a millisecond of one core; more
+/// would only delay all of them.
 const PLACES: usize = 64;
 
 /// How many of them may be taken from addresses that were not validated.
@@ -54,7 +56,8 @@ impl Places {
         let mut taken = self.taken();
         let own = taken.each.get(&address).copied().unwrap_or(0);
         let is_fair = own < PLACES - taken.all;
-        let is_trusted = is_validated || (taken.unvalidated < UNVALIDATED_MAX && own < UNVALIDATED_EACH);
+        let is_trusted =
+            is_validated || (taken.unvalidated < UNVALIDATED_MAX && own < UNVALIDATED_EACH);
         match (is_trusted, is_fair) {
             (true, true) => {}
             (false, _) => return Admission::Validate,
@@ -123,7 +126,8 @@ mod tests {
         assert_eq!(second.len(), PLACES / 4);
         // Another address of the same network has no share of its own.
         assert!(take(&places, "2001:db8::2", true).is_none());
-        let honest: Vec<HandshakeSlot> = (3..13).filter_map(|i| take(&places, &format!("192.0.2.{i}"), true)).collect();
+        let honest: Vec<HandshakeSlot> =
+            (3..13).filter_map(|i| take(&places, &format!("192.0.2.{i}"), true)).collect();
         assert_eq!(honest.len(), 10);
         drop((first, second, honest));
         assert_eq!(take_all(&places, "192.0.2.1", true).len(), PLACES / 2);

@@ -30,21 +30,30 @@ pub(super) fn nodes(
             faults.add(&span, format!("duplicate node {}", node.name));
         } else if let Some(other) = taken.insert(node.address, node.name.clone()) {
             let address = node.address();
-            faults.add(&span, format!("nodes {other} and {} have the same address {address}", node.name));
+            faults.add(
+                &span,
+                format!("nodes {other} and {} have the same address {address}", node.name),
+            );
         } else {
             nodes.push(node);
         }
     }
 
     log_spares.extend(spares.iter().map(|spare| spare.value.clone()));
-    let voters =
-        Vec::from_iter(nodes.iter().filter(|node| node.has_role(Role::Log) && !log_spares.contains(&node.name)));
+    let voters = Vec::from_iter(
+        nodes.iter().filter(|node| node.has_role(Role::Log) && !log_spares.contains(&node.name)),
+    );
     for Located { value: spare, span } in &spares {
-        let Some(Node { datacenter, .. }) = nodes.iter().find(|node| node.name == *spare) else { continue };
+        let Some(Node { datacenter, .. }) = nodes.iter().find(|node| node.name == *spare) else {
+            continue;
+        };
         if voters.iter().all(|voter| voter.datacenter != *datacenter) {
             faults.add(
                 span,
-                format!("`spare`: datacenter {datacenter} has no other log node that {spare} could replace"),
+                format!(
+                    "`spare`: datacenter {datacenter} has no other log node that {spare} could \
+                     replace"
+                ),
             );
         }
     }
@@ -57,13 +66,17 @@ fn ranges(faults: &Faults<'_>, partitions: Option<Located<Vec<Located<Partition>
     if partitions.is_empty() {
         faults.add(&span, "a view needs at least one partition; omit `partition` for all data");
     }
-    let mut ranges: Vec<Range> = partitions.into_iter().flat_map(|partition| partition.value.0).collect();
+    let mut ranges: Vec<Range> =
+        partitions.into_iter().flat_map(|partition| partition.value.0).collect();
     ranges.sort_unstable();
     for pair in ranges.windows(2).filter(|pair| pair[1].first <= pair[0].last) {
         let overlap = pair[0].intersect(&pair[1]).unwrap_or(pair[1]);
         faults.add(
             &span,
-            format!("`partition`: the partitions of a view must not overlap, but {overlap} is in two of them"),
+            format!(
+                "`partition`: the partitions of a view must not overlap, but {overlap} is in two \
+                 of them"
+            ),
         );
     }
     ranges
@@ -96,12 +109,17 @@ fn node(
     let mut roles: Vec<Role> = roles?.value.into_iter().map(|role| role.value.0).collect();
     roles.sort_unstable();
     roles.dedup();
-    let what_views_hold =
-        [("partition", partitions.as_ref().map(|p| &p.span)), ("spaces", spaces.as_ref().map(|s| &s.span))];
+    let what_views_hold = [
+        ("partition", partitions.as_ref().map(|p| &p.span)),
+        ("spaces", spaces.as_ref().map(|s| &s.span)),
+    ];
     if !roles.contains(&Role::View) {
         match (&spare, &name) {
             (Some(spare), _) if !roles.contains(&Role::Log) => {
-                faults.add(&spare.span, "`spare` is only valid for views and log nodes: api nodes need none");
+                faults.add(
+                    &spare.span,
+                    "`spare` is only valid for views and log nodes: api nodes need none",
+                );
             }
             (Some(spare), Some(name)) => {
                 log_spares.push(Located { value: name.value.clone(), span: spare.span.clone() })
@@ -112,14 +130,20 @@ fn node(
             if let Some(span) = span {
                 faults.add(
                     span,
-                    format!("`{key}` is only valid for views: add \"view\" to the roles of this node, or remove it"),
+                    format!(
+                        "`{key}` is only valid for views: add \"view\" to the roles of this node, \
+                         or remove it"
+                    ),
                 );
             }
         }
     } else if spare.is_some() {
         for (key, span) in what_views_hold {
             if let Some(span) = span {
-                faults.add(span, format!("a spare holds nothing until it takes over: remove `{key}` or `spare`"));
+                faults.add(
+                    span,
+                    format!("a spare holds nothing until it takes over: remove `{key}` or `spare`"),
+                );
             }
         }
     }
@@ -135,9 +159,10 @@ fn node(
     held.sort_unstable();
     held.dedup();
     let serves = match roles.contains(&Role::View) && spare.is_none() {
-        true => {
-            held.into_iter().flat_map(|space| ranges.iter().map(move |range| Served { space, range: *range })).collect()
-        }
+        true => held
+            .into_iter()
+            .flat_map(|space| ranges.iter().map(move |range| Served { space, range: *range }))
+            .collect(),
         false => Vec::new(),
     };
     let Located { value: name, span } = name?;
@@ -169,7 +194,8 @@ impl FromStr for Partition {
         let count = partitioning.count();
         if !(1..=count).contains(&number) {
             return Err(format!(
-                "invalid partition {text:?}: {count} partitions are 1/{partitioning} to {count}/{partitioning}"
+                "invalid partition {text:?}: {count} partitions are 1/{partitioning} to \
+                 {count}/{partitioning}"
             ));
         }
         Ok(Partition(partitioning.ranges().swap_remove(number as usize - 1)))
@@ -183,9 +209,9 @@ impl FromStr for SpaceName {
     type Err = String;
     fn from_str(text: &str) -> Result<Self, String> {
         let named = Space::ALL.into_iter().find(|space| space.as_str() == text);
-        named
-            .map(SpaceName)
-            .ok_or_else(|| format!("unknown space {text:?}{}", suggest(text, &Space::ALL.map(Space::as_str))))
+        named.map(SpaceName).ok_or_else(|| {
+            format!("unknown space {text:?}{}", suggest(text, &Space::ALL.map(Space::as_str)))
+        })
     }
 }
 
@@ -195,8 +221,8 @@ struct RoleName(Role);
 impl FromStr for RoleName {
     type Err = String;
     fn from_str(text: &str) -> Result<Self, String> {
-        text.parse()
-            .map(RoleName)
-            .map_err(|_| format!("unknown role {text:?}{}", suggest(text, &Role::ALL.map(Role::as_str))))
+        text.parse().map(RoleName).map_err(|_| {
+            format!("unknown role {text:?}{}", suggest(text, &Role::ALL.map(Role::as_str)))
+        })
     }
 }

@@ -1,7 +1,7 @@
 //! A bucket in S3, Google Cloud Storage or Azure.
 //!
-//! The files with its credentials are read before each request, which costs little compared with the request. So a
-//! command that runs for months uses renewed credentials at once.
+//! The files with its credentials are read before each request, which costs little compared with
+//! the request. So a command that runs for months uses renewed credentials at once.
 
 use super::client::{self, Client};
 use super::failure::{described, failure, is_expiry, is_unsupported};
@@ -51,16 +51,21 @@ impl Cloud {
 
         let settings = Settings::read(provider, credentials, &environment)?;
         let client = client::build(provider, bucket, &settings)?;
-        let current = Mutex::new(Current { session: Arc::new(Session { client, settings }), problem: None });
+        let current =
+            Mutex::new(Current { session: Arc::new(Session { client, settings }), problem: None });
         Ok(Cloud { provider, bucket: bucket.to_owned(), prefix, credentials, environment, current })
     }
 
-    /// The client with the newest credentials. While a file is missing or incomplete, the last ones stay in use.
+    /// The client with the newest credentials. While a file is missing or incomplete, the last ones
+    /// stay in use.
     fn session(&self) -> Arc<Session> {
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
         let problem = self.renew(&mut current.session).err();
         if let Some(why) = problem.as_ref().filter(|_| problem != current.problem) {
-            tracing::warn!("the earlier credentials of the bucket {} stay in use: {why}", self.bucket);
+            tracing::warn!(
+                "the earlier credentials of the bucket {} stay in use: {why}",
+                self.bucket
+            );
         }
         current.problem = problem;
         current.session.clone()
@@ -76,7 +81,8 @@ impl Cloud {
         Ok(())
     }
 
-    /// Expired credentials are worth another attempt only if they can be renewed while this process runs.
+    /// Expired credentials are worth another attempt only if they can be renewed while this process
+    /// runs.
     fn failure(&self, error: Error) -> RequestError {
         if !is_expiry(&error) {
             return failure(error);
@@ -87,12 +93,14 @@ impl Cloud {
             (Some(file), _) => RequestError::Failed(format!("{why}: renew them in {file}")),
             (None, Credentials::CloudIdentity) => RequestError::Failed(why),
             (None, Credentials::Environment) => RequestError::Refused(format!(
-                "{why}: start again with new ones. To renew them without a restart, set {FILE_VARIABLE}"
+                "{why}: start again with new ones. To renew them without a restart, set \
+                 {FILE_VARIABLE}"
             )),
         }
     }
 
-    /// As [`Cloud::failure`], for a request with a feature that some servers with the API of S3 lack.
+    /// As [`Cloud::failure`], for a request with a feature that some servers with the API of S3
+    /// lack.
     fn failure_with_advice(&self, error: Error, advice: &str) -> RequestError {
         match self.provider == Provider::S3 && is_unsupported(&error) {
             true => RequestError::Refused(format!("{}. {advice}", described(&error))),
@@ -107,22 +115,33 @@ impl Cloud {
 }
 
 impl Objects for Cloud {
-    fn put<'a>(&'a self, name: &'a str, bytes: Bytes, sent: Sent) -> BoxFuture<'a, Result<(), RequestError>> {
+    fn put<'a>(
+        &'a self,
+        name: &'a str,
+        bytes: Bytes,
+        sent: Sent,
+    ) -> BoxFuture<'a, Result<(), RequestError>> {
         Box::pin(async move {
             let mut options = PutOptions::default();
             options.extensions.insert(sent);
             let path = path_in(&self.prefix, name);
-            let outcome = self.session().client.put_opts(&path, http::in_pieces(&bytes), options).await;
+            let outcome =
+                self.session().client.put_opts(&path, http::in_pieces(&bytes), options).await;
 
-            let advice = "If the server knows no checksums, set AWS_CHECKSUM_ALGORITHM=none; Object Lock needs them";
+            let advice = "If the server knows no checksums, set AWS_CHECKSUM_ALGORITHM=none; \
+                          Object Lock needs them";
             outcome.map(drop).map_err(|error| self.failure_with_advice(error, advice))
         })
     }
 
     fn get<'a>(&'a self, name: &'a str, from: u64) -> BoxStream<'a, Result<Bytes, RequestError>> {
         let opening = async move {
-            let options = GetOptions { range: (from > 0).then_some(GetRange::Offset(from)), ..GetOptions::default() };
-            let answer = self.session().client.get_opts(&path_in(&self.prefix, name), options).await?;
+            let options = GetOptions {
+                range: (from > 0).then_some(GetRange::Offset(from)),
+                ..GetOptions::default()
+            };
+            let answer =
+                self.session().client.get_opts(&path_in(&self.prefix, name), options).await?;
             Ok(answer.into_stream())
         };
         let pieces = opening.try_flatten_stream().map_err(|error| match error {
@@ -144,8 +163,13 @@ impl Objects for Cloud {
             let lists_all = ["AWS_S3_EXPRESS", "AZURE_STORAGE_USE_EMULATOR"]
                 .iter()
                 .any(|name| session.settings.get(name).is_some_and(is_true));
-            let offset = after.filter(|_| !lists_all).map(|after| path_in(&self.prefix, after).into());
-            let options = PaginatedListOptions { offset, page_token: token, ..PaginatedListOptions::default() };
+            let offset =
+                after.filter(|_| !lists_all).map(|after| path_in(&self.prefix, after).into());
+            let options = PaginatedListOptions {
+                offset,
+                page_token: token,
+                ..PaginatedListOptions::default()
+            };
             let prefix = format!("{}/", path_in(&self.prefix, folder));
             let answer = session.client.list_paginated(Some(&prefix), options).await;
             let page = answer.map_err(|error| self.failure(error))?;

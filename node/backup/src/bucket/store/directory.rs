@@ -1,4 +1,5 @@
-//! A directory as a store. It is created with its first object, so that reading a misspelt path leaves nothing behind.
+//! A directory as a store. It is created with its first object, so that reading a misspelt path
+//! leaves nothing behind.
 
 use super::delete_from;
 use super::failure::{failure, read_failure};
@@ -22,10 +23,16 @@ impl Directory {
 }
 
 impl Objects for Directory {
-    fn put<'a>(&'a self, name: &'a str, bytes: Bytes, sent: Sent) -> BoxFuture<'a, Result<(), RequestError>> {
+    fn put<'a>(
+        &'a self,
+        name: &'a str,
+        bytes: Bytes,
+        sent: Sent,
+    ) -> BoxFuture<'a, Result<(), RequestError>> {
         Box::pin(async move {
             if !self.0.is_dir() {
-                private::create_directory(&self.0).map_err(|why| RequestError::Refused(why.to_string()))?;
+                private::create_directory(&self.0)
+                    .map_err(|why| RequestError::Refused(why.to_string()))?;
             }
             // The file system takes all bytes at once, and may need long to sync them.
             sent.add(bytes.len());
@@ -35,7 +42,10 @@ impl Objects for Directory {
 
     fn get<'a>(&'a self, name: &'a str, from: u64) -> BoxStream<'a, Result<Bytes, RequestError>> {
         let reading = async move {
-            let options = GetOptions { range: (from > 0).then_some(GetRange::Offset(from)), ..GetOptions::default() };
+            let options = GetOptions {
+                range: (from > 0).then_some(GetRange::Offset(from)),
+                ..GetOptions::default()
+            };
             let file = self.files()?.get_opts(&name.into(), options).await.map_err(read_failure)?;
             file.bytes().await.map_err(failure)
         };
@@ -64,6 +74,8 @@ impl Objects for Directory {
     }
 
     fn delete<'a>(&'a self, names: &'a mut Vec<String>) -> BoxFuture<'a, Result<(), RequestError>> {
-        Box::pin(async move { delete_from(&self.files()?, &Path::default(), names).await.map_err(failure) })
+        Box::pin(async move {
+            delete_from(&self.files()?, &Path::default(), names).await.map_err(failure)
+        })
     }
 }

@@ -35,7 +35,8 @@ pub fn read_failure(error: Error) -> RequestError {
 /// Whether the store says that a session token or a shared access signature has expired.
 pub fn is_expiry(error: &Error) -> bool {
     let text = error.to_string();
-    let signs = ["ExpiredToken", "TokenRefreshRequired", "Signature not valid in the specified time frame"];
+    let signs =
+        ["ExpiredToken", "TokenRefreshRequired", "Signature not valid in the specified time frame"];
     signs.iter().any(|sign| text.contains(sign))
 }
 
@@ -50,15 +51,23 @@ fn status(error: &Error) -> Option<u16> {
     error.to_string().split_once(STATUS)?.1.get(..3)?.parse().ok()
 }
 
-/// An error in one line: the answer of the store, or else the first cause, such as a refused connection.
+/// An error in one line: the answer of the store, or else the first cause, such as a refused
+/// connection.
 pub fn described(error: &Error) -> String {
     let whole = error.to_string();
-    let causes = std::iter::successors(Some(error as &dyn std::error::Error), |error| error.source());
+    let causes =
+        std::iter::successors(Some(error as &dyn std::error::Error), |error| error.source());
     let text = match whole.find(STATUS) {
         Some(at) => {
-            let between = |tag: &str| Some(whole.split_once(&format!("<{tag}>"))?.1.split_once('<')?.0.to_owned());
+            let between = |tag: &str| {
+                Some(whole.split_once(&format!("<{tag}>"))?.1.split_once('<')?.0.to_owned())
+            };
             let status = whole[at..].splitn(3, ':').take(2).collect::<Vec<_>>().join(":");
-            let parts = [Some(format!("the store answers with {status}")), between("Code"), between("Message")];
+            let parts = [
+                Some(format!("the store answers with {status}")),
+                between("Code"),
+                between("Message"),
+            ];
             parts.into_iter().flatten().collect::<Vec<_>>().join(": ")
         }
         None => causes.last().map_or(whole, ToString::to_string),

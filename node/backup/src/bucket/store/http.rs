@@ -1,7 +1,8 @@
 //! The HTTP clients of a cloud's store.
 //!
-//! The `read_timeout` of reqwest detects a stalled answer. But it also limits the whole time until the answer begins,
-//! which includes an upload. So uploads have a client without that limit, and report their progress to the caller.
+//! The `read_timeout` of reqwest detects a stalled answer. But it also limits the whole time until
+//! the answer begins, which includes an upload. So uploads have a client without that limit, and
+//! report their progress to the caller.
 
 use super::settings::is_true;
 use crate::bucket::Sent;
@@ -11,7 +12,8 @@ use bytes::Bytes;
 use futures::TryStreamExt;
 use http_body_util::BodyExt;
 use object_store::client::{
-    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService, ReqwestConnector,
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
+    ReqwestConnector,
 };
 use object_store::{ClientConfigKey, ClientOptions, PutPayload};
 
@@ -21,7 +23,10 @@ const PIECE_BYTES: usize = 16 << 10;
 /// The options of the clients, before variables change them.
 pub fn options() -> ClientOptions {
     // On a saturated link, a handshake queues behind the other transfers.
-    ClientOptions::new().with_timeout_disabled().with_read_timeout(STALL).with_connect_timeout(STALL / 2)
+    ClientOptions::new()
+        .with_timeout_disabled()
+        .with_read_timeout(STALL)
+        .with_connect_timeout(STALL / 2)
 }
 
 /// The body of an upload.
@@ -36,13 +41,16 @@ pub struct Connector;
 impl HttpConnector for Connector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
         let others = ReqwestConnector::default().connect(options)?;
-        let uploads = upload_client(options)
-            .map_err(|error| object_store::Error::Generic { store: "HTTP client", source: error.into() })?;
+        let uploads = upload_client(options).map_err(|error| object_store::Error::Generic {
+            store: "HTTP client",
+            source: error.into(),
+        })?;
         Ok(HttpClient::new(Clients { uploads, others }))
     }
 }
 
-/// A client that takes the same way to the store, and trusts the same certificates, as the library's.
+/// A client that takes the same way to the store, and trusts the same certificates, as the
+/// library's.
 fn upload_client(options: &ClientOptions) -> reqwest::Result<reqwest::Client> {
     let value = |key| options.get_config_value(&key);
     let is_on = |key| value(key).is_some_and(|text| is_true(&text));
@@ -52,14 +60,16 @@ fn upload_client(options: &ClientOptions) -> reqwest::Result<reqwest::Client> {
         .http1_only()
         .https_only(!is_on(ClientConfigKey::AllowHttp))
         .danger_accept_invalid_certs(is_on(ClientConfigKey::AllowInvalidCertificates));
-    // This limit also ends a connection whose window stays closed, as that of a proxy before a slow link does.
+    // This limit also ends a connection whose window stays closed, as that of a proxy before a slow
+    // link does.
     #[cfg(target_os = "linux")]
     {
         builder = builder.tcp_user_timeout(STALL * 4);
     }
 
     if let Some(url) = value(ClientConfigKey::ProxyUrl) {
-        let excluded = value(ClientConfigKey::ProxyExcludes).and_then(|hosts| reqwest::NoProxy::from_string(&hosts));
+        let excluded = value(ClientConfigKey::ProxyExcludes)
+            .and_then(|hosts| reqwest::NoProxy::from_string(&hosts));
         builder = builder.proxy(reqwest::Proxy::all(url)?.no_proxy(excluded));
         if let Some(pem) = value(ClientConfigKey::ProxyCaCertificate) {
             builder = builder.tls_certs_merge([reqwest::Certificate::from_pem(pem.as_bytes())?]);
@@ -83,7 +93,9 @@ impl HttpService for Clients {
         let Some(sent) = request.extensions().get::<Sent>().cloned() else {
             return self.others.execute(request).await;
         };
-        self.upload(request, sent).await.map_err(|error| HttpError::new(HttpErrorKind::Unknown, error.without_url()))
+        self.upload(request, sent)
+            .await
+            .map_err(|error| HttpError::new(HttpErrorKind::Unknown, error.without_url()))
     }
 }
 

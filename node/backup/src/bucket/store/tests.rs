@@ -20,26 +20,43 @@ struct Server {
 impl Server {
     async fn new() -> Server {
         let env = Env::real(Arc::new(Resolver::new(&[]).unwrap()));
-        Server { env, listener: TcpListener::bind("127.0.0.1:0").await.unwrap(), delay: Duration::ZERO }
+        Server {
+            env,
+            listener: TcpListener::bind("127.0.0.1:0").await.unwrap(),
+            delay: Duration::ZERO,
+        }
     }
 
     fn bucket(&self, more: &[(&str, &str)]) -> Result<Bucket, String> {
         let endpoint = format!("http://{}", self.listener.local_addr().unwrap());
-        let usual = [("AWS_ENDPOINT_URL_S3", &*endpoint), ("AWS_ACCESS_KEY_ID", "a"), ("AWS_SECRET_ACCESS_KEY", "b")];
-        let variables = usual.iter().chain(more).map(|(name, value)| (name.to_string(), value.to_string()));
-        let cloud = Cloud::open(Provider::S3, "b/db", Credentials::Environment, variables.collect())?;
+        let usual = [
+            ("AWS_ENDPOINT_URL_S3", &*endpoint),
+            ("AWS_ACCESS_KEY_ID", "a"),
+            ("AWS_SECRET_ACCESS_KEY", "b"),
+        ];
+        let variables =
+            usual.iter().chain(more).map(|(name, value)| (name.to_string(), value.to_string()));
+        let cloud =
+            Cloud::open(Provider::S3, "b/db", Credentials::Environment, variables.collect())?;
         Ok(Bucket::new("s3://b/db", Arc::new(cloud), Keys::of(&[])))
     }
 
-    /// Answers the requests of an operation in turn. Returns its outcome, and the requests in lower case.
-    async fn run<T>(&self, answers: &[String], operation: impl Future<Output = T>) -> (T, Vec<String>) {
+    /// Answers the requests of an operation in turn. Returns its outcome, and the requests in lower
+    /// case.
+    async fn run<T>(
+        &self,
+        answers: &[String],
+        operation: impl Future<Output = T>,
+    ) -> (T, Vec<String>) {
         let mut requests = Vec::new();
         let serving = async {
             for answer in answers {
                 let mut stream = BufReader::new(self.listener.accept().await.unwrap().0);
                 let mut request = String::new();
                 while stream.read_line(&mut request).await.unwrap() > "\r\n".len() {}
-                let length = request.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+                let length = request
+                    .lines()
+                    .find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
                 (&mut stream).take(length.unwrap_or(0)).read_to_string(&mut request).await.unwrap();
                 requests.push(request.to_lowercase());
 
@@ -55,13 +72,21 @@ impl Server {
         (outcome, requests)
     }
 
-    async fn put(&self, bucket: &Bucket, answers: &[String]) -> (Result<(), BucketError>, Vec<String>) {
+    async fn put(
+        &self,
+        bucket: &Bucket,
+        answers: &[String],
+    ) -> (Result<(), BucketError>, Vec<String>) {
         self.run(answers, bucket.upload(&self.env, "log/a", Bytes::from(vec![b'x'; 40_000]))).await
     }
 }
 
 fn answer(status: u16, body: &str) -> String {
-    format!("HTTP/1.1 {status} -\r\nconnection: close\r\netag: \"1\"\r\ncontent-length: {}\r\n\r\n{body}", body.len())
+    format!(
+        "HTTP/1.1 {status} -\r\nconnection: close\r\netag: \"1\"\r\ncontent-length: \
+         {}\r\n\r\n{body}",
+        body.len()
+    )
 }
 
 fn error(status: u16, code: &str) -> String {
@@ -76,7 +101,11 @@ async fn a_download_resumes_as_often_as_it_advances() {
     // Each answer breaks off after one byte.
     let answers = [0, 1, 2, 3, 4, 5, 6, 7].map(|at| {
         let status = if at == 0 { 200 } else { 206 };
-        format!("HTTP/1.1 {status} -\r\ncontent-range: bytes {at}-7/8\r\ncontent-length: {}\r\n\r\n{at}", 8 - at)
+        format!(
+            "HTTP/1.1 {status} -\r\ncontent-range: bytes {at}-7/8\r\ncontent-length: \
+             {}\r\n\r\n{at}",
+            8 - at
+        )
     });
 
     let (bytes, requests) = server.run(&answers, bucket.download(&server.env, "log/a")).await;
@@ -101,13 +130,27 @@ async fn a_list_repeats_only_the_page_that_has_failed() {
     let server = Server::new().await;
     let bucket = server.bucket(&[]).unwrap();
     let page = |name: &str, rest: &str| {
-        let object = format!("<Key>db/log/{name}</Key><Size>1</Size><LastModified>2026-01-01T00:00:00Z</LastModified>");
-        answer(200, &format!("<ListBucketResult><Contents>{object}</Contents>{rest}</ListBucketResult>"))
+        let object = format!(
+            "<Key>db/log/{name}</Key><Size>1</Size><LastModified>2026-01-01T00:00:00Z</\
+             LastModified>"
+        );
+        answer(
+            200,
+            &format!("<ListBucketResult><Contents>{object}</Contents>{rest}</ListBucketResult>"),
+        )
     };
-    let answers = [page("b", "<NextContinuationToken>t</NextContinuationToken>"), error(500, ""), page("c", "")];
+    let answers = [
+        page("b", "<NextContinuationToken>t</NextContinuationToken>"),
+        error(500, ""),
+        page("c", ""),
+    ];
 
-    let (listed, requests) = server.run(&answers, bucket.list(&server.env, "log", Some("log/a"))).await;
-    assert_eq!(Vec::from_iter(listed.unwrap().into_iter().map(|object| object.name)), ["log/b", "log/c"]);
+    let (listed, requests) =
+        server.run(&answers, bucket.list(&server.env, "log", Some("log/a"))).await;
+    assert_eq!(
+        Vec::from_iter(listed.unwrap().into_iter().map(|object| object.name)),
+        ["log/b", "log/c"]
+    );
     assert!(requests[0].contains("start-after=db%2flog%2fa"), "{requests:?}");
     assert!(requests[2].contains("continuation-token=t"), "{requests:?}");
 }
@@ -121,7 +164,8 @@ async fn a_delete_repeats_only_the_objects_that_remain() {
         "<Error><Key>db/log/b</Key><Code>ServiceUnavailable</Code><Message>-</Message></Error>",
         "<Deleted><Key>db/log/b</Key></Deleted>",
     ];
-    let answers = answers.map(|result| answer(200, &format!("<DeleteResult>{result}</DeleteResult>")));
+    let answers =
+        answers.map(|result| answer(200, &format!("<DeleteResult>{result}</DeleteResult>")));
 
     let (outcome, requests) = server.run(&answers, bucket.delete(&server.env, &names)).await;
     outcome.unwrap();
@@ -133,7 +177,8 @@ async fn an_answer_that_asks_to_slow_down_is_throttling() {
     let server = Server::new().await;
     let bucket = server.bucket(&[]).unwrap();
     for answer in [error(503, "SlowDown"), error(429, "")] {
-        let (outcome, _) = server.run(&[answer], bucket.objects.delete(&mut vec!["log/a".to_owned()])).await;
+        let (outcome, _) =
+            server.run(&[answer], bucket.objects.delete(&mut vec!["log/a".to_owned()])).await;
         assert!(matches!(outcome, Err(crate::bucket::RequestError::Throttled(_))), "{outcome:?}");
     }
 }
@@ -151,12 +196,17 @@ async fn a_server_that_lacks_a_feature_is_explained_and_can_be_used() {
     let (outcome, _) = server.run(&unknown, usual.delete(&server.env, &names)).await;
     assert!(outcome.unwrap_err().to_string().contains("AWS_DISABLE_BULK_DELETE=true"));
 
-    let plain = server.bucket(&[("AWS_CHECKSUM_ALGORITHM", "none"), ("AWS_DISABLE_BULK_DELETE", "true")]).unwrap();
+    let plain = server
+        .bucket(&[("AWS_CHECKSUM_ALGORITHM", "none"), ("AWS_DISABLE_BULK_DELETE", "true")])
+        .unwrap();
     assert!(!server.put(&plain, &[answer(200, "")]).await.1[0].contains("x-amz-checksum"));
-    let (outcome, requests) = server.run(&[error(404, "NoSuchKey")], plain.delete(&server.env, &names)).await;
+    let (outcome, requests) =
+        server.run(&[error(404, "NoSuchKey")], plain.delete(&server.env, &names)).await;
     assert!(outcome.is_ok() && requests[0].starts_with("delete /b/db/log/a"), "{requests:?}");
 
-    for (name, value) in [("AWS_CHECKSUM_ALGORITHM", "md5"), ("AWS_ENDPOINT_URL_S3", "localhost:9000")] {
+    for (name, value) in
+        [("AWS_CHECKSUM_ALGORITHM", "md5"), ("AWS_ENDPOINT_URL_S3", "localhost:9000")]
+    {
         assert!(server.bucket(&[(name, value)]).err().unwrap().contains(name));
     }
 }
@@ -169,7 +219,8 @@ async fn credentials_are_renewed_in_a_file_and_expire_for_good_in_the_environmen
     assert!(matches!(expired, BucketError::Request { is_transient: false, .. }), "{expired}");
 
     let file = tempfile::NamedTempFile::new().unwrap();
-    let bucket = server.bucket(&[("BEAM_CREDENTIALS_FILE", file.path().to_str().unwrap())]).unwrap();
+    let bucket =
+        server.bucket(&[("BEAM_CREDENTIALS_FILE", file.path().to_str().unwrap())]).unwrap();
     for (content, used) in [
         ("AWS_ACCESS_KEY_ID=first\nAWS_SECRET_ACCESS_KEY=s", "first"),
         ("AWS_ACCESS_KEY_ID=incomplete", "first"),
@@ -177,7 +228,10 @@ async fn credentials_are_renewed_in_a_file_and_expire_for_good_in_the_environmen
     ] {
         std::fs::write(&file, content).unwrap();
         let (outcome, requests) = server.put(&bucket, &answers).await;
-        assert!(outcome.is_ok() && requests[1].contains(&format!("credential={used}/")), "{content}");
+        assert!(
+            outcome.is_ok() && requests[1].contains(&format!("credential={used}/")),
+            "{content}"
+        );
     }
 }
 

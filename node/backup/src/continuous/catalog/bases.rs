@@ -12,7 +12,8 @@ use std::collections::BTreeMap;
 pub type Parts = BTreeMap<String, u64>;
 
 impl Catalog {
-    /// The first of some bases that is complete, and that the bucket's keys open. The error is that of the first base.
+    /// The first of some bases that is complete, and that the bucket's keys open. The error is that
+    /// of the first base.
     pub async fn first_usable(env: &Env, bucket: &Bucket, bases: &[BaseName]) -> Result<BaseName> {
         let parts = list_parts(env, bucket).await?;
         let mut first_fault = None;
@@ -20,7 +21,10 @@ impl Catalog {
             match Manifest::read_complete(env, bucket, base, &parts).await? {
                 Ok(_) => {
                     first_fault.inspect(|fault| {
-                        tracing::warn!("the base of version {} is used, because {fault}", base.version)
+                        tracing::warn!(
+                            "the base of version {} is used, because {fault}",
+                            base.version
+                        )
                     });
                     return Ok(*base);
                 }
@@ -30,7 +34,8 @@ impl Catalog {
         Err(first_fault.unwrap_or_else(|| bucket.missing(BASES).into()))
     }
 
-    /// Removes the bases that are incomplete, and returns each with its fault. Bases of other keys stay.
+    /// Removes the bases that are incomplete, and returns each with its fault. Bases of other keys
+    /// stay.
     pub async fn remove_incomplete_bases(
         &mut self,
         env: &Env,
@@ -51,7 +56,8 @@ impl Catalog {
 /// The bases or pins of a bucket, the oldest first.
 pub async fn list_bases(env: &Env, bucket: &Bucket, folder: &str) -> Result<Vec<BaseName>> {
     let listed = bucket.list(env, folder, None).await?;
-    let mut bases: Vec<BaseName> = listed.iter().filter_map(|object| BaseName::parse(&object.name, folder)).collect();
+    let mut bases: Vec<BaseName> =
+        listed.iter().filter_map(|object| BaseName::parse(&object.name, folder)).collect();
     bases.sort_unstable();
     bases.dedup();
     Ok(bases)
@@ -59,5 +65,8 @@ pub async fn list_bases(env: &Env, bucket: &Bucket, folder: &str) -> Result<Vec<
 
 pub async fn list_parts(env: &Env, bucket: &Bucket) -> Result<Parts> {
     let listed = bucket.list(env, SEGMENTS, None).await?.into_iter();
-    Ok(listed.filter(|object| is_part(&object.name)).map(|object| (object.name, object.bytes)).collect())
+    Ok(listed
+        .filter(|object| is_part(&object.name))
+        .map(|object| (object.name, object.bytes))
+        .collect())
 }

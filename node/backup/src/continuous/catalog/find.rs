@@ -52,10 +52,12 @@ impl Point {
 }
 
 impl Catalog {
-    /// Finds a goal, with the newest base that is complete. The error says what can be restored instead.
+    /// Finds a goal, with the newest base that is complete. The error says what can be restored
+    /// instead.
     pub async fn find(&self, env: &Env, bucket: &Bucket, goal: Goal) -> Result<Point> {
         let point = self.locate(env, bucket, goal).await?;
-        let bases: Vec<BaseName> = point.run.bases.iter().rev().filter(|base| **base <= point.base).copied().collect();
+        let bases: Vec<BaseName> =
+            point.run.bases.iter().rev().filter(|base| **base <= point.base).copied().collect();
         Ok(Point { base: Catalog::first_usable(env, bucket, &bases).await?, ..point })
     }
 
@@ -72,7 +74,8 @@ impl Catalog {
             }
             Goal::Index(epoch, index) => {
                 let record = epoch.map_or_else(|| self.current(), |epoch| self.epochs.get(&epoch));
-                let point = record.and_then(|record| self.timeline(&record.epochs).point(record, index));
+                let point =
+                    record.and_then(|record| self.timeline(&record.epochs).point(record, index));
                 let epoch = epoch.map(|epoch| format!("{epoch}.")).unwrap_or_default();
                 point.ok_or_else(|| self.lacks(bucket, &format!("version {epoch}{index}")))
             }
@@ -85,15 +88,26 @@ impl Catalog {
 
     fn lacks(&self, bucket: &Bucket, what: &str) -> ContinuousError {
         let periods: Vec<String> = self.periods().iter().map(ToString::to_string).collect();
-        let instead = if periods.is_empty() { "no complete base yet".to_owned() } else { periods.join(", and ") };
-        ContinuousError::NotRestorable(format!("{what} cannot be restored from {}. It has {instead}", bucket.url()))
+        let instead = if periods.is_empty() {
+            "no complete base yet".to_owned()
+        } else {
+            periods.join(", and ")
+        };
+        ContinuousError::NotRestorable(format!(
+            "{what} cannot be restored from {}. It has {instead}",
+            bucket.url()
+        ))
     }
 }
 
 impl Timeline {
     pub(crate) fn point(self, record: &EpochRecord, index: LogIndex) -> Option<Point> {
         self.runs.into_iter().find_map(|run| {
-            let base = *run.bases.iter().rfind(|base| base.version.index <= index).filter(|_| index <= run.last())?;
+            let base = *run
+                .bases
+                .iter()
+                .rfind(|base| base.version.index <= index)
+                .filter(|_| index <= run.last())?;
             Some(Point { record: record.clone(), run, base, index })
         })
     }

@@ -1,9 +1,12 @@
-//! Lists a bucket, and reads the records of its epochs. A record has several copies, and any one of them will do.
+//! Lists a bucket, and reads the records of its epochs. A record has several copies, and any one of
+//! them will do.
 
 use super::{Catalog, EpochRecord, RecordNotes, list_bases};
 use crate::bucket::{Bucket, BucketError};
 use crate::continuous::image::Manifest;
-use crate::continuous::names::{BASES, ChunkName, EPOCHS, LOG, OWNER, SignName, claim_of, epoch_of};
+use crate::continuous::names::{
+    BASES, ChunkName, EPOCHS, LOG, OWNER, SignName, claim_of, epoch_of,
+};
 use crate::continuous::{ContinuousError, Result, chunks};
 use beam_wire::env::Env;
 use beam_wire::message::log::LogIdentity;
@@ -22,9 +25,11 @@ pub async fn newest_version(env: &Env, bucket: &Bucket) -> Result<Option<Version
 }
 
 impl Catalog {
-    /// Lists a bucket. Objects with other names are ignored. Fails if the bucket's keys do not open the current epoch.
+    /// Lists a bucket. Objects with other names are ignored. Fails if the bucket's keys do not open
+    /// the current epoch.
     pub async fn load(env: &Env, bucket: &Bucket) -> Result<Catalog> {
-        // The reverse of the order in which they are written, so that nothing in the catalog lacks what it rests on.
+        // The reverse of the order in which they are written, so that nothing in the catalog lacks
+        // what it rests on.
         let bases = list_bases(env, bucket, BASES).await?;
         let mut catalog = Catalog { bases, ..Catalog::default() };
         catalog.add_signs(env, bucket).await?;
@@ -36,7 +41,8 @@ impl Catalog {
         Ok(catalog)
     }
 
-    /// As [`Catalog::load`], and fails unless the bucket has a backup; with a `cluster`, one of that cluster.
+    /// As [`Catalog::load`], and fails unless the bucket has a backup; with a `cluster`, one of
+    /// that cluster.
     pub async fn of_backup(env: &Env, bucket: &Bucket, cluster: Option<&Name>) -> Result<Catalog> {
         let mut catalog = Catalog::load(env, bucket).await?;
         let url = bucket.url().to_owned();
@@ -56,15 +62,20 @@ impl Catalog {
         Ok(catalog)
     }
 
-    /// Adds what writers have added since the catalog was loaded, in a few requests however large the bucket is.
+    /// Adds what writers have added since the catalog was loaded, in a few requests however large
+    /// the bucket is.
     pub(crate) async fn refresh(&mut self, env: &Env, bucket: &Bucket) -> Result<()> {
         let before = self.newest();
         let has_last_sign = self.add_signs(env, bucket).await?;
-        match before.filter(|before| has_last_sign && self.newest().is_some_and(|now| now.epoch == before.epoch)) {
+        match before.filter(|before| {
+            has_last_sign && self.newest().is_some_and(|now| now.epoch == before.epoch)
+        }) {
             Some(before) => {
                 // A later claim may have continued from before an unconfirmed chunk.
-                let last_chunk =
-                    self.chunks.keys().rfind(|chunk| chunk.epoch == before.epoch && chunk.last < before.index);
+                let last_chunk = self
+                    .chunks
+                    .keys()
+                    .rfind(|chunk| chunk.epoch == before.epoch && chunk.last < before.index);
                 let index = last_chunk.map(|chunk| chunk.last).unwrap_or_default();
                 self.add_chunks_after(env, bucket, Version { index, ..before }).await?;
                 self.read_records(env, bucket).await
@@ -73,26 +84,43 @@ impl Catalog {
         }
     }
 
-    /// Adds the newer claims and signs. Returns whether the bucket still has the last known sign, or a later one.
+    /// Adds the newer claims and signs. Returns whether the bucket still has the last known sign,
+    /// or a later one.
     pub(crate) async fn add_signs(&mut self, env: &Env, bucket: &Bucket) -> Result<bool> {
         let after = self.signs.last().map(SignName::before);
         let listed = bucket.list(env, OWNER, after.as_deref()).await?;
         self.claimed = listed.iter().filter_map(|object| claim_of(&object.name)).max().unwrap_or(0);
 
-        let signs: Vec<SignName> = listed.iter().filter_map(|object| SignName::parse(&object.name)).collect();
+        let signs: Vec<SignName> =
+            listed.iter().filter_map(|object| SignName::parse(&object.name)).collect();
         self.signs.extend(&signs);
         Ok(!signs.is_empty())
     }
 
     /// Adds the chunks of an epoch that have entries after an index.
-    pub(crate) async fn add_chunks_after(&mut self, env: &Env, bucket: &Bucket, after: Version) -> Result<()> {
+    pub(crate) async fn add_chunks_after(
+        &mut self,
+        env: &Env,
+        bucket: &Bucket,
+        after: Version,
+    ) -> Result<()> {
         let after_name = ChunkName::before(after.epoch, after.index.next());
         self.add_chunks(env, bucket, &ChunkName::folder(after.epoch), Some(&after_name)).await
     }
 
-    async fn add_chunks(&mut self, env: &Env, bucket: &Bucket, folder: &str, after: Option<&str>) -> Result<()> {
+    async fn add_chunks(
+        &mut self,
+        env: &Env,
+        bucket: &Bucket,
+        folder: &str,
+        after: Option<&str>,
+    ) -> Result<()> {
         let listed = bucket.list(env, folder, after).await?;
-        self.chunks.extend(listed.iter().filter_map(|object| Some((ChunkName::parse(&object.name)?, object.bytes))));
+        self.chunks.extend(
+            listed
+                .iter()
+                .filter_map(|object| Some((ChunkName::parse(&object.name)?, object.bytes))),
+        );
         Ok(())
     }
 
@@ -113,14 +141,22 @@ impl Catalog {
         let mut logs = BTreeSet::new();
         for object in bucket.list(env, EPOCHS, None).await? {
             let Some(epoch) = epoch_of(&object.name) else { continue };
-            let Some((log, notes)) = self.read_record(env, bucket, epoch, &object.name).await? else { continue };
+            let Some((log, notes)) = self.read_record(env, bucket, epoch, &object.name).await?
+            else {
+                continue;
+            };
             logs.insert(log);
             self.recorded.extend(notes.map(|notes| (epoch, notes.keys)));
         }
         check_logs(bucket, &logs)?;
 
         for epoch in self.heads().into_keys() {
-            let signs = self.signs.iter().rev().filter(|sign| sign.version.epoch == epoch).take(SIGNS_TRIED);
+            let signs = self
+                .signs
+                .iter()
+                .rev()
+                .filter(|sign| sign.version.epoch == epoch)
+                .take(SIGNS_TRIED);
             for name in Vec::from_iter(signs.map(SignName::object)) {
                 if self.read_record(env, bucket, epoch, &name).await?.is_some() {
                     break;
@@ -128,15 +164,23 @@ impl Catalog {
             }
         }
 
-        let lacking = self.newest().map(|newest| newest.epoch).filter(|epoch| !self.epochs.contains_key(epoch));
+        let lacking = self
+            .newest()
+            .map(|newest| newest.epoch)
+            .filter(|epoch| !self.epochs.contains_key(epoch));
         let is_wrong_key = |error: &BucketError| matches!(error, BucketError::WrongKey { .. });
-        match self.unread.iter().find(|(epoch, error)| Some(*epoch) == lacking && is_wrong_key(error)) {
+        match self
+            .unread
+            .iter()
+            .find(|(epoch, error)| Some(*epoch) == lacking && is_wrong_key(error))
+        {
             Some((_, error)) => Err(error.clone().into()),
             None => Ok(()),
         }
     }
 
-    /// Makes one copy the record of its epoch. Returns its log and its notes; none if it cannot be read.
+    /// Makes one copy the record of its epoch. Returns its log and its notes; none if it cannot be
+    /// read.
     async fn read_record(
         &mut self,
         env: &Env,
@@ -147,7 +191,10 @@ impl Catalog {
         let decode = |bytes: Vec<u8>| {
             let damaged = |why| bucket.unreadable(name, format!("is damaged: {why}"));
             let (record, rest) = codec::take::<EpochRecord>(&bytes).map_err(damaged)?;
-            let notes = (!rest.is_empty()).then(|| codec::decode::<RecordNotes>(rest)).transpose().map_err(damaged)?;
+            let notes = (!rest.is_empty())
+                .then(|| codec::decode::<RecordNotes>(rest))
+                .transpose()
+                .map_err(damaged)?;
             Ok((record, notes))
         };
         match bucket.get(env, name).await.and_then(decode) {
@@ -173,17 +220,26 @@ impl Catalog {
         }
     }
 
-    /// Stands in for a record of which all copies are lost. Only the first epoch has no history that would have to be guessed.
-    async fn infer_record(&mut self, env: &Env, bucket: &Bucket, epoch: Epoch, cluster: Option<&Name>) -> Result<()> {
+    /// Stands in for a record of which all copies are lost. Only the first epoch has no history
+    /// that would have to be guessed.
+    async fn infer_record(
+        &mut self,
+        env: &Env,
+        bucket: &Bucket,
+        epoch: Epoch,
+        cluster: Option<&Name>,
+    ) -> Result<()> {
         let Some(log) = self.log(env, bucket).await?.filter(|_| epoch == Epoch(1)) else {
             return Err(ContinuousError::NotRestorable(format!(
-                "all records of epoch {epoch} in {} are missing or damaged. A writer that follows the cluster writes them \
-                 again. Without the cluster, bring back one object of that epoch in {EPOCHS}/ or {OWNER}/",
+                "all records of epoch {epoch} in {} are missing or damaged. A writer that follows \
+                 the cluster writes them again. Without the cluster, bring back one object of \
+                 that epoch in {EPOCHS}/ or {OWNER}/",
                 bucket.url()
             )));
         };
         let cluster = cluster.cloned().unwrap_or_else(|| Name::new("beam").expect("a valid name"));
-        self.epochs.insert(epoch, EpochRecord { cluster, log, epochs: Vec::new(), began: Timestamp(0) });
+        self.epochs
+            .insert(epoch, EpochRecord { cluster, log, epochs: Vec::new(), began: Timestamp(0) });
         Ok(())
     }
 
@@ -205,12 +261,16 @@ impl Catalog {
 
 /// Writers of format 1 could begin two databases at one URL. A reader must then choose.
 fn check_logs(bucket: &Bucket, logs: &BTreeSet<LogIdentity>) -> Result<()> {
-    if bucket.chosen_log().map_or(logs.len() <= 1, |chosen| logs.is_empty() || logs.contains(&chosen)) {
+    if bucket
+        .chosen_log()
+        .map_or(logs.len() <= 1, |chosen| logs.is_empty() || logs.contains(&chosen))
+    {
         return Ok(());
     }
     let logs: Vec<String> = logs.iter().map(|log| format!("--log {log}")).collect();
     Err(ContinuousError::NotRestorable(format!(
-        "{} has the backups of {} databases. Choose one with {}, and back each of them up to a new URL",
+        "{} has the backups of {} databases. Choose one with {}, and back each of them up to a \
+         new URL",
         bucket.url(),
         logs.len(),
         logs.join(" or ")

@@ -1,7 +1,7 @@
 //! The chunks that make up the history of an epoch.
 //!
-//! They are chosen from the newest entry backwards, each by the [`EntryHash`] that the one after it names. So a chunk that a clone
-//! or an outbid writer has left is no part of any timeline.
+//! They are chosen from the newest entry backwards, each by the [`EntryHash`] that the one after it
+//! names. So a chunk that a clone or an outbid writer has left is no part of any timeline.
 
 use super::Catalog;
 use crate::continuous::names::{BaseName, ChunkName, EntryHash};
@@ -43,27 +43,45 @@ impl Catalog {
     pub fn timeline(&self, epochs: &[EpochStart]) -> Timeline {
         let heads = self.heads();
         let shared = |(chunk, bytes): (&ChunkName, &u64)| {
-            let last = shared_up_to(epochs, chunk.epoch)?.min(heads[&chunk.epoch].version.index).min(chunk.last);
+            let last = shared_up_to(epochs, chunk.epoch)?
+                .min(heads[&chunk.epoch].version.index)
+                .min(chunk.last);
             (chunk.first <= last).then_some(Span { last, ..Span::whole(*chunk, *bytes) })
         };
         let chosen = choose(self.chunks.iter().filter_map(shared).collect(), |index| {
-            let is_there = |epoch, last| last == index && shared_up_to(epochs, epoch) >= Some(index);
-            let head = heads.values().filter(|head| is_there(head.version.epoch, head.version.index)).max();
+            let is_there =
+                |epoch, last| last == index && shared_up_to(epochs, epoch) >= Some(index);
+            let head = heads
+                .values()
+                .filter(|head| is_there(head.version.epoch, head.version.index))
+                .max();
             head.map_or(EntryHash::UNKNOWN, |head| head.mark)
         });
 
         let run = |spans: &[Span]| {
             let mut run = Run { spans: spans.to_vec(), bases: Vec::new() };
-            let is_shared = |base: &BaseName| shared_up_to(epochs, base.version.epoch) >= Some(base.version.index);
-            let is_continued = |base: &BaseName| run.first() <= base.after.next() && base.version.index <= run.last();
-            run.bases = self.bases.iter().copied().filter(|base| is_shared(base) && is_continued(base)).collect();
+            let is_shared = |base: &BaseName| {
+                shared_up_to(epochs, base.version.epoch) >= Some(base.version.index)
+            };
+            let is_continued = |base: &BaseName| {
+                run.first() <= base.after.next() && base.version.index <= run.last()
+            };
+            run.bases = self
+                .bases
+                .iter()
+                .copied()
+                .filter(|base| is_shared(base) && is_continued(base))
+                .collect();
             run
         };
-        Timeline { runs: chosen.chunk_by(|span, next| span.last.next() == next.first).map(run).collect() }
+        Timeline {
+            runs: chosen.chunk_by(|span, next| span.last.next() == next.first).map(run).collect(),
+        }
     }
 }
 
-/// Spans that do not overlap, in order. `mark_of_head` is the mark with which a run that ends at an index must end.
+/// Spans that do not overlap, in order. `mark_of_head` is the mark with which a run that ends at an
+/// index must end.
 fn choose(mut waiting: Vec<Span>, mark_of_head: impl Fn(LogIndex) -> EntryHash) -> Vec<Span> {
     waiting.sort_by_key(|span| span.last);
     let mut chosen = Vec::new();
@@ -87,7 +105,8 @@ fn choose(mut waiting: Vec<Span>, mark_of_head: impl Fn(LogIndex) -> EntryHash) 
     chosen
 }
 
-/// A chunk that ends with the wanted mark, or else one of the highest claim. Among those, a combined chunk replaces its small ones.
+/// A chunk that ends with the wanted mark, or else one of the highest claim. Among those, a
+/// combined chunk replaces its small ones.
 fn best_of(candidates: &[Span], index: LogIndex, wanted: EntryHash) -> Option<Span> {
     let rank = |span: &Span| {
         let is_linked = wanted.is_known() && span.mark_after() == wanted;
@@ -95,7 +114,8 @@ fn best_of(candidates: &[Span], index: LogIndex, wanted: EntryHash) -> Option<Sp
         (trust, Reverse(span.first), span.chunk.claim(), span.chunk.id)
     };
     let cut = candidates.iter().map(|span| Span { last: index, ..*span });
-    let is_disputed = |span: &Span| candidates.iter().any(|other| are_of_clones(&span.chunk, &other.chunk));
+    let is_disputed =
+        |span: &Span| candidates.iter().any(|other| are_of_clones(&span.chunk, &other.chunk));
     cut.filter(|span| !span.mark_after().contradicts(wanted) && !is_disputed(span)).max_by_key(rank)
 }
 

@@ -1,7 +1,8 @@
 //! Finds the version of a time, or refuses it if the stamps show that a clock was wrong then.
 //!
-//! A wrong clock shows as a *setback*: a stamp that is earlier than the one before it. Either the clock was ahead before, or it is
-//! behind since, and nothing says which. Writers end a chunk at a setback, so the names of the chunks show all of them.
+//! A wrong clock shows as a *setback*: a stamp that is earlier than the one before it. Either the
+//! clock was ahead before, or it is behind since, and nothing says which. Writers end a chunk at a
+//! setback, so the names of the chunks show all of them.
 
 use super::{Catalog, EpochRecord, Point, Span, Timeline};
 use crate::bucket::Bucket;
@@ -32,17 +33,23 @@ struct Setback {
 }
 
 impl Catalog {
-    /// From this time on, an epoch was the current one. The epoch may be older than the writer that has recorded it.
+    /// From this time on, an epoch was the current one. The epoch may be older than the writer that
+    /// has recorded it.
     pub(crate) fn began(&self, record: &EpochRecord) -> Timestamp {
         let kept = record.epochs.last().map(|start| start.kept);
-        let mut own = self.chunks.keys().filter(|chunk| chunk.epoch == record.epoch() && Some(chunk.last) > kept);
-        let first = own.find_map(|chunk| if Some(chunk.first) > kept { chunk.earliest() } else { chunk.time });
+        let mut own = self
+            .chunks
+            .keys()
+            .filter(|chunk| chunk.epoch == record.epoch() && Some(chunk.last) > kept);
+        let first = own
+            .find_map(|chunk| if Some(chunk.first) > kept { chunk.earliest() } else { chunk.time });
         first.map_or(record.began, |first| first.min(record.began))
     }
 
     /// The periods of the current epoch in which a setback obscures all times.
     pub fn obscured_times(&self) -> Vec<(Timestamp, Timestamp)> {
-        let timeline = self.current().map(|record| self.timeline(&record.epochs)).unwrap_or_default();
+        let timeline =
+            self.current().map(|record| self.timeline(&record.epochs)).unwrap_or_default();
         setbacks_in(timeline.spans().flat_map(stamps_in_name))
             .iter()
             .map(|setback| (setback.low, setback.until()))
@@ -50,9 +57,16 @@ impl Catalog {
     }
 
     /// The version before the first entry with a later time.
-    pub(super) async fn at_time(&self, env: &Env, bucket: &Bucket, time: Timestamp) -> Result<Option<Point>> {
+    pub(super) async fn at_time(
+        &self,
+        env: &Env,
+        bucket: &Bucket,
+        time: Timestamp,
+    ) -> Result<Option<Point>> {
         let succession = self.succession();
-        let Some(record) = succession.iter().rfind(|record| self.began(record) <= time).or(succession.first()) else {
+        let Some(record) =
+            succession.iter().rfind(|record| self.began(record) <= time).or(succession.first())
+        else {
             return Ok(None);
         };
         let timeline = self.timeline(&record.epochs);
@@ -71,27 +85,47 @@ impl Catalog {
         let point = cut.index.and_then(|index| timeline.point(record, index));
         if point.as_ref().is_some_and(|point| !point.base.has_times) {
             return Err(refusal(
-                "the cluster was not upgraded to command format 3 then, so its entries have no times".into(),
+                "the cluster was not upgraded to command format 3 then, so its entries have no \
+                 times"
+                    .into(),
             ));
         }
         Ok(point)
     }
 
     /// Why a cut may not be the true one, if there is a reason.
-    fn doubt(&self, env: &Env, epoch: Epoch, time: Timestamp, cut: &Cut, setbacks: &[Setback]) -> Option<String> {
-        if let Some(Setback { index, high, low }) = setbacks.iter().find(|setback| setback.obscures(time, cut)) {
-            return Some(format!("a clock was wrong, and went from {high} back to {low} at version {epoch}.{index}"));
+    fn doubt(
+        &self,
+        env: &Env,
+        epoch: Epoch,
+        time: Timestamp,
+        cut: &Cut,
+        setbacks: &[Setback],
+    ) -> Option<String> {
+        if let Some(Setback { index, high, low }) =
+            setbacks.iter().find(|setback| setback.obscures(time, cut))
+        {
+            return Some(format!(
+                "a clock was wrong, and went from {high} back to {low} at version {epoch}.{index}"
+            ));
         }
         if let Some((index, stamp)) = cut.after.filter(|(_, stamp)| is_setback(*stamp, now(env))) {
-            return Some(format!("a clock is or was wrong, and version {epoch}.{index} has the future time {stamp}"));
-        }
-        // A clock that is set back while the log is idle leaves no setback, but contradicts the signs of that time.
-        let mut signs = self.signs.iter().filter(|sign| {
-            sign.version.epoch == epoch && Some(sign.version.index) < cut.before.map(|(index, _)| index)
-        });
-        if let Some(sign) = signs.rfind(|sign| is_setback(sign.complete_at, time) && sign.complete_at <= now(env)) {
             return Some(format!(
-                "a clock was wrong: the log still ended at version {} at {}, and later entries have earlier times",
+                "a clock is or was wrong, and version {epoch}.{index} has the future time {stamp}"
+            ));
+        }
+        // A clock that is set back while the log is idle leaves no setback, but contradicts the
+        // signs of that time.
+        let mut signs = self.signs.iter().filter(|sign| {
+            sign.version.epoch == epoch
+                && Some(sign.version.index) < cut.before.map(|(index, _)| index)
+        });
+        if let Some(sign) =
+            signs.rfind(|sign| is_setback(sign.complete_at, time) && sign.complete_at <= now(env))
+        {
+            return Some(format!(
+                "a clock was wrong: the log still ended at version {} at {}, and later entries \
+                 have earlier times",
                 sign.version, sign.complete_at
             ));
         }
@@ -129,7 +163,8 @@ async fn cut_at(
             }
         }
 
-        // Before a run is known to have begun, its base may have later entries, or a gap may hide some.
+        // Before a run is known to have begun, its base may have later entries, or a gap may hide
+        // some.
         let has_begun = cut.before.is_some() || run.bases.iter().any(|base| base.time <= time);
         let last = cut.after.map_or(run.last(), |(index, _)| LogIndex(index.0.saturating_sub(1)));
         cut.index = has_begun.then_some(last);
@@ -142,7 +177,8 @@ async fn cut_at(
 
 /// The oldest and the newest time of a span, as far as the name of its chunk shows them.
 fn stamps_in_name(span: &Span) -> Vec<Stamped> {
-    let earliest = span.chunk.earliest().filter(|_| span.chunk.link.is_some()).map(|time| (span.first, time));
+    let earliest =
+        span.chunk.earliest().filter(|_| span.chunk.link.is_some()).map(|time| (span.first, time));
     earliest.into_iter().chain(span.latest().map(|time| (span.last, time))).collect()
 }
 
@@ -166,7 +202,8 @@ impl Setback {
         match cut.after {
             // The first later stamp may be that of a clock which was ahead.
             Some((index, stamp)) if index < self.index => stamp > self.low,
-            // The last earlier stamp may be that of a clock which was behind, by at least the size of the setback.
+            // The last earlier stamp may be that of a clock which was behind, by at least the size
+            // of the setback.
             _ => cut.before.is_none_or(|(_, stamp)| stamp < self.high) || time <= self.until(),
         }
     }

@@ -6,7 +6,9 @@ use crate::bucket::Bucket;
 use crate::continuous::catalog::{Catalog, EpochRecord, RecordNotes, Span};
 use crate::continuous::chunks::Author;
 use crate::continuous::keys::warn_of_dropped_keys;
-use crate::continuous::names::{ChunkName, EntryHash, OWNER, SignName, claim_object, claim_of, epoch_object};
+use crate::continuous::names::{
+    ChunkName, EntryHash, OWNER, SignName, claim_object, claim_of, epoch_object,
+};
 use crate::continuous::{ContinuousError, Result, now};
 use beam_remote::log::RemoteLog;
 use beam_wire::env::Env;
@@ -19,7 +21,8 @@ use tokio::time::Instant;
 
 /// How often an owner that uploads nothing looks for higher claims.
 const LOOK_EVERY: Duration = Duration::from_secs(3);
-/// An owner that has not answered a claim within two of its looks, and the time to ask its log, is taken for lost.
+/// An owner that has not answered a claim within two of its looks, and the time to ask its log, is
+/// taken for lost.
 const SILENT_AFTER: Duration = LOOK_EVERY.saturating_mul(2).saturating_add(ANSWER_WITHIN);
 /// How often a claimant looks for that answer.
 const LISTEN_EVERY: Duration = Duration::from_secs(1);
@@ -59,7 +62,8 @@ pub(in crate::continuous) struct Claim {
 }
 
 impl Claimant {
-    /// Claims the backup, and brings `catalog` up to date. A refusal is reported to the cluster, if that expects the backup.
+    /// Claims the backup, and brings `catalog` up to date. A refusal is reported to the cluster, if
+    /// that expects the backup.
     pub async fn claim(&mut self, catalog: &mut Catalog) -> Result<Claim> {
         catalog.refresh(&self.env, &self.bucket).await?;
         let mut cluster = self.ask_cluster().await?;
@@ -69,7 +73,9 @@ impl Claimant {
         }
 
         let (number, continuation) = match Box::pin(self.outbid(catalog, &mut cluster)).await {
-            Err(ContinuousError::Refused { url, refusal }) if self.follower.is_some() || cluster.backup.is_some() => {
+            Err(ContinuousError::Refused { url, refusal })
+                if self.follower.is_some() || cluster.backup.is_some() =>
+            {
                 cluster.note_refusal(&refusal).await?;
                 return Err(ContinuousError::Refused { url, refusal });
             }
@@ -88,8 +94,13 @@ impl Claimant {
         Cluster::ask(&self.env, &self.log, &self.cluster, self.bucket.url(), self.patience).await
     }
 
-    /// Puts the highest claim. A cluster that is plainly refused writes nothing, and so disturbs no owner.
-    async fn outbid(&mut self, catalog: &mut Catalog, cluster: &mut Cluster) -> Result<(u64, Continuation)> {
+    /// Puts the highest claim. A cluster that is plainly refused writes nothing, and so disturbs no
+    /// owner.
+    async fn outbid(
+        &mut self,
+        catalog: &mut Catalog,
+        cluster: &mut Cluster,
+    ) -> Result<(u64, Continuation)> {
         let mut earlier = Some(self.check_title(catalog, cluster, None).await?);
         let stranger = self.stranger(catalog, cluster);
         // An owner that has answered once keeps its backup, also while its writer restarts.
@@ -120,7 +131,8 @@ impl Claimant {
         Ok((number, continuation))
     }
 
-    /// `earlier` is the result of the first check of this claim. The log may have truncated that entry while the claimant listened.
+    /// `earlier` is the result of the first check of this claim. The log may have truncated that
+    /// entry while the claimant listened.
     async fn check_title(
         &self,
         catalog: &Catalog,
@@ -140,7 +152,8 @@ impl Claimant {
     fn heed(&self, objection: Option<BackupRefusal>) -> Result<()> {
         let Some(BackupRefusal { kind, why }) = objection else { return Ok(()) };
         // A flag that was left in the service of an old site must not undo a fail-over.
-        let is_overridden = self.takes_over && (kind != RefusalKind::Fenced || self.follower.is_none());
+        let is_overridden =
+            self.takes_over && (kind != RefusalKind::Fenced || self.follower.is_none());
         if is_overridden { Ok(()) } else { Err(refused(&self.bucket, kind, why)) }
     }
 
@@ -157,7 +170,9 @@ impl Claimant {
 
     /// Waits for a sign after `last`, or notes that none comes.
     async fn listen(&mut self, last: SignName) -> Result<()> {
-        tracing::info!("waiting up to {SILENT_AFTER:?} to see whether the last writer of this backup is alive");
+        tracing::info!(
+            "waiting up to {SILENT_AFTER:?} to see whether the last writer of this backup is alive"
+        );
         let until = self.env.now() + SILENT_AFTER;
         while self.env.now() < until {
             self.env.sleep(LISTEN_EVERY).await;
@@ -171,7 +186,11 @@ impl Claimant {
     }
 
     fn owner_is_alive(&self) -> ContinuousError {
-        refused(&self.bucket, RefusalKind::OtherOwner, "another cluster owns it, and was found alive".into())
+        refused(
+            &self.bucket,
+            RefusalKind::OtherOwner,
+            "another cluster owns it, and was found alive".into(),
+        )
     }
 
     /// Signs and confirms the entry that the claim continues, and records the epoch.
@@ -209,28 +228,48 @@ impl Claimant {
         claim.sign(Timestamp(0)).await?;
         claim.look().await?;
 
-        let has_new_forks = catalog.notes.get(&epoch).is_some_and(|known| !notes.overruled.is_subset(&known.overruled));
+        let has_new_forks = catalog
+            .notes
+            .get(&epoch)
+            .is_some_and(|known| !notes.overruled.is_subset(&known.overruled));
         if has_new_forks || !catalog.recorded.contains(&(epoch, notes.keys.clone())) {
-            bucket.put(env, &epoch_object(epoch, record.began, env.random_u64()), claim.content.clone()).await?;
+            bucket
+                .put(
+                    env,
+                    &epoch_object(epoch, record.began, env.random_u64()),
+                    claim.content.clone(),
+                )
+                .await?;
         }
         catalog.signs.insert(first);
         catalog.epochs.insert(epoch, record);
         Ok(claim)
     }
 
-    /// The record of the cluster's epoch. It begins after the last write of the one before it, whatever this machine's clock says.
-    fn record(&self, catalog: &Catalog, cluster: &Cluster, continuation: Continuation) -> (EpochRecord, RecordNotes) {
+    /// The record of the cluster's epoch. It begins after the last write of the one before it,
+    /// whatever this machine's clock says.
+    fn record(
+        &self,
+        catalog: &Catalog,
+        cluster: &Cluster,
+        continuation: Continuation,
+    ) -> (EpochRecord, RecordNotes) {
         let own = &cluster.record;
-        let last_write = || catalog.timeline(&catalog.current()?.epochs).spans().rev().find_map(Span::latest);
+        let last_write =
+            || catalog.timeline(&catalog.current()?.epochs).spans().rev().find_map(Span::latest);
         let began = match catalog.epochs.get(&own.epoch()) {
             Some(recorded) => recorded.began,
             None => own.began.max(last_write().unwrap_or_default()),
         };
 
-        let skipped = catalog.newest().filter(|_| objection(catalog, cluster, continuation).is_some());
+        let skipped =
+            catalog.newest().filter(|_| objection(catalog, cluster, continuation).is_some());
         let overruled = catalog.forks().into_iter().chain(skipped).map(|version| version.epoch);
         let overruled = overruled.filter(|epoch| *epoch != own.epoch()).collect();
-        (EpochRecord { began, ..own.clone() }, RecordNotes { keys: self.bucket.keys().ids(), overruled })
+        (
+            EpochRecord { began, ..own.clone() },
+            RecordNotes { keys: self.bucket.keys().ids(), overruled },
+        )
     }
 }
 
@@ -240,20 +279,31 @@ fn working_follower(cluster: &Cluster) -> Option<u64> {
     (status.age < SILENT_AFTER).then_some(status.report.writer)
 }
 
-/// Takes in a chunk that an outbid writer of this cluster has completed. Over a slow link, every chunk may be outbid.
-async fn with_unconfirmed_chunk(catalog: &Catalog, cluster: &Cluster, from: Continuation) -> Result<Continuation> {
-    let continues = |chunk: &&ChunkName| chunk.first == from.index.next() && chunk.mark_before() == from.mark;
+/// Takes in a chunk that an outbid writer of this cluster has completed. Over a slow link, every
+/// chunk may be outbid.
+async fn with_unconfirmed_chunk(
+    catalog: &Catalog,
+    cluster: &Cluster,
+    from: Continuation,
+) -> Result<Continuation> {
+    let continues =
+        |chunk: &&ChunkName| chunk.first == from.index.next() && chunk.mark_before() == from.mark;
     let mut own = catalog.chunks.keys().filter(|chunk| chunk.epoch == cluster.record.epoch());
     let Some(chunk) = own.rfind(continues) else { return Ok(from) };
 
-    let in_log = cluster.place(chunk.last).await?.and_then(|place| place.proposed).map(EntryHash::of);
+    let in_log =
+        cluster.place(chunk.last).await?.and_then(|place| place.proposed).map(EntryHash::of);
     let longer = Continuation { index: chunk.last, mark: chunk.mark_after(), is_doubtful: false };
     Ok(if in_log == Some(longer.mark) { longer } else { from })
 }
 
 impl Claim {
     pub fn author(&self) -> Author {
-        Author { log: self.cluster.record.log, epoch: self.cluster.record.epoch(), claim: self.signed.claim }
+        Author {
+            log: self.cluster.record.log,
+            epoch: self.cluster.record.epoch(),
+            claim: self.signed.claim,
+        }
     }
 
     /// Confirms a chunk that is in the bucket: every later claimant will find it.
@@ -266,7 +316,8 @@ impl Claim {
         Ok(())
     }
 
-    /// Looks for higher claims, and leaves signs of life, while no chunk is confirmed. Safe to cancel.
+    /// Looks for higher claims, and leaves signs of life, while no chunk is confirmed. Safe to
+    /// cancel.
     pub async fn keep(&mut self) -> Result<Infallible> {
         loop {
             self.env.sleep_until(self.look_at).await;
@@ -277,7 +328,8 @@ impl Claim {
         }
     }
 
-    /// As [`Claim::keep`], during an upload. Its confirmation finds whatever has gone wrong meanwhile.
+    /// As [`Claim::keep`], during an upload. Its confirmation finds whatever has gone wrong
+    /// meanwhile.
     pub async fn keep_answering(&mut self) -> Infallible {
         loop {
             let Err(error) = self.keep().await;
@@ -294,7 +346,8 @@ impl Claim {
         }
 
         let highest = listed.iter().filter_map(|object| claim_of(&object.name)).max();
-        let highest = highest.ok_or_else(|| ContinuousError::Deleted { url: self.bucket.url().to_owned() })?;
+        let highest = highest
+            .ok_or_else(|| ContinuousError::Deleted { url: self.bucket.url().to_owned() })?;
         if highest > self.signed.claim {
             self.sign_if_alive().await?;
             return Err(outbid());

@@ -1,5 +1,5 @@
-//! Whether a cluster may continue what a bucket has: its log must have every entry that may have been acknowledged as archived,
-//! unless an admin has chosen to skip that entry.
+//! Whether a cluster may continue what a bucket has: its log must have every entry that may have
+//! been acknowledged as archived, unless an admin has chosen to skip that entry.
 
 use super::cluster::Cluster;
 use crate::bucket::Bucket;
@@ -24,12 +24,14 @@ pub(in crate::continuous) struct Continuation {
 impl Continuation {
     /// Whether this result shows that the cluster had the very entry of a later result.
     pub(super) fn proves(self, later: Continuation) -> bool {
-        let is_same_entry = self.mark.is_known() && (self.index, self.mark) == (later.index, later.mark);
+        let is_same_entry =
+            self.mark.is_known() && (self.index, self.mark) == (later.index, later.mark);
         is_same_entry && !self.is_doubtful
     }
 }
 
-/// Compares the log with the entries that both should have. Fails if they differ, which no admin can override.
+/// Compares the log with the entries that both should have. Fails if they differ, which no admin
+/// can override.
 pub(in crate::continuous) async fn check_history(
     env: &Env,
     bucket: &Bucket,
@@ -52,15 +54,22 @@ pub(in crate::continuous) async fn check_history(
     }
 
     let heads = catalog.heads().into_values();
-    let shared =
-        heads.filter_map(|head| Some((shared_up_to(&own.epochs, head.version.epoch)?.min(head.version.index), head)));
+    let shared = heads.filter_map(|head| {
+        Some((shared_up_to(&own.epochs, head.version.epoch)?.min(head.version.index), head))
+    });
     let Some((index, head)) = shared.max().filter(|(index, _)| index.0 > 0) else {
-        return Ok(Continuation { index: LogIndex(0), mark: EntryHash::UNKNOWN, is_doubtful: false });
+        return Ok(Continuation {
+            index: LogIndex(0),
+            mark: EntryHash::UNKNOWN,
+            is_doubtful: false,
+        });
     };
     let version = Version { index, ..head.version };
     let mark = match head.mark {
         mark if mark.is_known() && version == head.version => mark,
-        _ => match chunks::mark_at(env, bucket, own.log, &catalog.timeline(&own.epochs), index).await {
+        _ => match chunks::mark_at(env, bucket, own.log, &catalog.timeline(&own.epochs), index)
+            .await
+        {
             Err(error) if error.is_damage() => EntryHash::UNKNOWN,
             read => read?,
         },
@@ -77,19 +86,25 @@ pub(in crate::continuous) async fn check_history(
         if is_planted(Bug::UnprovedPlaceArchived) {
             return Ok(proved);
         }
-        return diverged(format!("the backup has version {version}, and the log ends before that, {cause}"));
+        return diverged(format!(
+            "the backup has version {version}, and the log ends before that, {cause}"
+        ));
     };
     match place.proposed.map(EntryHash::of) {
         Some(in_log) if in_log.contradicts(mark) => {
             if is_planted(Bug::ClonesShareBackup) {
                 return Ok(proved);
             }
-            diverged(format!("the backup and the log have different entries up to version {version}, {cause}"))
+            diverged(format!(
+                "the backup and the log have different entries up to version {version}, {cause}"
+            ))
         }
         Some(_) if mark.is_known() => Ok(proved),
-        in_log => {
-            Ok(Continuation { index, mark: in_log.unwrap_or(mark), is_doubtful: !has_seen(catalog, cluster, version) })
-        }
+        in_log => Ok(Continuation {
+            index,
+            mark: in_log.unwrap_or(mark),
+            is_doubtful: !has_seen(catalog, cluster, version),
+        }),
     }
 }
 
@@ -97,9 +112,11 @@ pub(in crate::continuous) async fn check_history(
 fn has_seen(catalog: &Catalog, cluster: &Cluster, version: Version) -> bool {
     let Cluster { record, ownership, backup, .. } = cluster;
     let is_kept = record.epochs.last().is_some_and(|start| version.index <= start.kept);
-    let is_from_bucket = is_kept && (ownership.restored_at.is_some() || version.epoch == record.epoch());
+    let is_from_bucket =
+        is_kept && (ownership.restored_at.is_some() || version.epoch == record.epoch());
     // Log nodes keep only the progress that they have proved.
-    let is_reported = backup.as_ref().and_then(|backup| backup.status.report.archived) >= Some(version);
+    let is_reported =
+        backup.as_ref().and_then(|backup| backup.status.report.archived) >= Some(version);
 
     let knows_signer = |sign: &SignName| match sign.writer {
         0 => cluster.remembers(sign.claim),
@@ -110,21 +127,34 @@ fn has_seen(catalog: &Catalog, cluster: &Cluster, version: Version) -> bool {
     is_from_bucket || is_reported || (is_undisputed && ownership.refusal.is_none())
 }
 
-/// The fence that the cluster has already. Only an admin lifts it, also if the successor's objects have disappeared.
+/// The fence that the cluster has already. Only an admin lifts it, also if the successor's objects
+/// have disappeared.
 pub(super) fn standing_fence(catalog: &Catalog, cluster: &Cluster) -> Option<BackupRefusal> {
     let own = &cluster.record;
-    let is_owner = catalog.current().is_some_and(|record| (record.log, record.epoch()) == (own.log, own.epoch()));
-    cluster.ownership.refusal.clone().filter(|refusal| refusal.kind == RefusalKind::Fenced && !is_owner)
+    let is_owner = catalog
+        .current()
+        .is_some_and(|record| (record.log, record.epoch()) == (own.log, own.epoch()));
+    cluster
+        .ownership
+        .refusal
+        .clone()
+        .filter(|refusal| refusal.kind == RefusalKind::Fenced && !is_owner)
 }
 
 /// What a cluster would take from others by continuing a backup. An admin can override that.
-pub(super) fn objection(catalog: &Catalog, cluster: &Cluster, continuation: Continuation) -> Option<BackupRefusal> {
+pub(super) fn objection(
+    catalog: &Catalog,
+    cluster: &Cluster,
+    continuation: Continuation,
+) -> Option<BackupRefusal> {
     let newest = catalog.newest()?;
     let restored_at = cluster.ownership.restored_at;
     let other_owner = |why: String| Some(BackupRefusal { kind: RefusalKind::OtherOwner, why });
 
     if catalog.check_decided().is_err() {
-        return other_owner("two clusters have extended it at once, as `beam backup list` shows".into());
+        return other_owner(
+            "two clusters have extended it at once, as `beam backup list` shows".into(),
+        );
     }
     if restored_at == Some(newest) {
         return None;
@@ -132,7 +162,8 @@ pub(super) fn objection(catalog: &Catalog, cluster: &Cluster, continuation: Cont
     fence(catalog, cluster).or(match shared_up_to(&cluster.record.epochs, newest.epoch) {
         None => other_owner(format!("another cluster has continued it, up to version {newest}")),
         Some(kept) if kept < newest.index => other_owner(format!(
-            "its owner has archived up to version {newest}, and this cluster has that epoch only up to entry {kept}"
+            "its owner has archived up to version {newest}, and this cluster has that epoch only \
+             up to entry {kept}"
         )),
         Some(_) if has_left(catalog, cluster) => cluster
             .ownership
@@ -140,19 +171,22 @@ pub(super) fn objection(catalog: &Catalog, cluster: &Cluster, continuation: Cont
             .clone()
             .or(other_owner("this cluster has left it with `beam backup forget`".into())),
         Some(_) if continuation.is_doubtful => other_owner(format!(
-            "the log was truncated beyond version {newest} of the backup, and nothing shows that it had that version"
+            "the log was truncated beyond version {newest} of the backup, and nothing shows that \
+             it had that version"
         )),
         Some(_) => None,
     })
 }
 
-/// Whether a cluster has never owned the backup in its epoch, and was refused or has left it with `beam backup forget`.
+/// Whether a cluster has never owned the backup in its epoch, and was refused or has left it with
+/// `beam backup forget`.
 fn has_left(catalog: &Catalog, cluster: &Cluster) -> bool {
     let has_owned = catalog.heads().contains_key(&cluster.record.epoch());
     !has_owned && cluster.ownership.restored_at.is_none() && cluster.ownership.generation > 0
 }
 
-/// The refusal of a cluster that has a successor. A restored cluster that has never owned the backup has none.
+/// The refusal of a cluster that has a successor. A restored cluster that has never owned the
+/// backup has none.
 fn fence(catalog: &Catalog, cluster: &Cluster) -> Option<BackupRefusal> {
     let epoch = catalog.newest().filter(|_| cluster.ownership.restored_at.is_none())?.epoch;
     let own = cluster.record.epoch();

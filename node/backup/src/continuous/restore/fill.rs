@@ -1,7 +1,8 @@
 //! Fills a view from the newest base that can be read.
 //!
-//! Damage in a part shows only when the part is fetched, and the log has been restored from that base on by then. So
-//! a view that falls back to an older base applies the bucket's entries up to the beginning of the log by itself.
+//! Damage in a part shows only when the part is fetched, and the log has been restored from that
+//! base on by then. So a view that falls back to an older base applies the bucket's entries up to
+//! the beginning of the log by itself.
 
 use super::{ViewTarget, is_unusable_object, missing_parts, remove, restore_view};
 use crate::bucket::Bucket;
@@ -39,7 +40,12 @@ pub(crate) struct ViewFill<'a> {
 
 impl<'a> ViewFill<'a> {
     /// Fails if the log is that of another database.
-    pub fn new(env: &'a Env, bucket: &'a Bucket, catalog: &Catalog, log: &RunningLog) -> Result<ViewFill<'a>> {
+    pub fn new(
+        env: &'a Env,
+        bucket: &'a Bucket,
+        catalog: &Catalog,
+        log: &RunningLog,
+    ) -> Result<ViewFill<'a>> {
         let RunningLog { history, end } = log;
         let record = catalog.epochs.values().find(|record| descends_from(history, record.log));
         let mut record = record.ok_or_else(|| other_log(bucket.url()))?.clone();
@@ -47,7 +53,8 @@ impl<'a> ViewFill<'a> {
         let timeline = catalog.timeline(&history.epochs);
 
         let reaches_log = |base: &BaseName| {
-            let shared = shared_up_to(&history.epochs, base.version.epoch).map(|shared| shared.min(*end));
+            let shared =
+                shared_up_to(&history.epochs, base.version.epoch).map(|shared| shared.min(*end));
             let run = timeline.runs.iter().find(|run| run.bases.contains(base));
             let reach = run.map_or(base.after, |run| run.last());
             Some(base.version.index) <= shared && history.first <= reach.next()
@@ -69,7 +76,8 @@ impl<'a> ViewFill<'a> {
         }
 
         let store = target.open_when_closed(self.env).await?;
-        let needs_log_after = checkpoint::version(&store.snapshot())?.map_or(LogIndex(0), |at| at.index);
+        let needs_log_after =
+            checkpoint::version(&store.snapshot())?.map_or(LogIndex(0), |at| at.index);
         let applied = store.progress().applied;
         drop(store);
         if needs_log_after.next() < self.log_first {
@@ -95,17 +103,24 @@ impl<'a> ViewFill<'a> {
         }
 
         Err(ContinuousError::NotRestorable(format!(
-            "no base that leads to the restored version can be read: {}. Put such an object back from a copy or an \
-             earlier version of the bucket, or give the --key that it needs, and start this node again. Otherwise \
-             start all nodes with empty directories, and with a --to that has another base: `beam verify-backup {}` \
-             lists all damage",
+            "no base that leads to the restored version can be read: {}. Put such an object back \
+             from a copy or an earlier version of the bucket, or give the --key that it needs, \
+             and start this node again. Otherwise start all nodes with empty directories, and \
+             with a --to that has another base: `beam verify-backup {}` lists all damage",
             Vec::from_iter(faults).join("; "),
             self.bucket.url()
         )))
     }
 
-    /// `sizes` has all parts of the bucket. A base that lacks a part fails before anything is fetched.
-    async fn fetch_base(&self, base: &BaseName, sizes: &Parts, target: &ViewTarget, progress: &Progress) -> Result<()> {
+    /// `sizes` has all parts of the bucket. A base that lacks a part fails before anything is
+    /// fetched.
+    async fn fetch_base(
+        &self,
+        base: &BaseName,
+        sizes: &Parts,
+        target: &ViewTarget,
+        progress: &Progress,
+    ) -> Result<()> {
         let ViewFill { env, bucket, .. } = *self;
         let manifest = Manifest::read(env, bucket, base, BASES).await?;
         let images = images_for(&manifest, &target.serves);
@@ -114,7 +129,8 @@ impl<'a> ViewFill<'a> {
             total_bytes += sizes.get(&part.object).ok_or_else(|| bucket.missing(&part.object))?;
         }
 
-        // Only a view that gets the files of an image keeps the parts that an earlier attempt has fetched.
+        // Only a view that gets the files of an image keeps the parts that an earlier attempt has
+        // fetched.
         let store = target.open_when_closed(env).await?;
         let missing_bytes = match images[..] {
             [image] if image.serves == target.serves => {
@@ -131,15 +147,25 @@ impl<'a> ViewFill<'a> {
         Ok(())
     }
 
-    /// Applies the bucket's entries after one index up to another, so that the view needs none of them from the log.
-    async fn replay(&self, view: &ViewOptions, after: LogIndex, last: LogIndex, progress: &Progress) -> Result<()> {
+    /// Applies the bucket's entries after one index up to another, so that the view needs none of
+    /// them from the log.
+    async fn replay(
+        &self,
+        view: &ViewOptions,
+        after: LogIndex,
+        last: LogIndex,
+        progress: &Progress,
+    ) -> Result<()> {
         let total_bytes = self.timeline.runs.iter().map(|run| run.bytes_between(after, last)).sum();
         let bucket = progress.follow(self.bucket, 0, total_bytes);
-        let mut reader = ChunkReader::new(self.env, &bucket, &self.record, self.timeline.clone(), after.next());
+        let mut reader =
+            ChunkReader::new(self.env, &bucket, &self.record, self.timeline.clone(), after.next());
 
         let (sender, mut receiver) = mpsc::channel(1);
         let frames = stream::poll_fn(move |context| receiver.poll_recv(context));
-        let replay = Replay::start(self.env, ViewOptions { scan_every: None, ..view.clone() }, frames).await?;
+        let replay =
+            Replay::start(self.env, ViewOptions { scan_every: None, ..view.clone() }, frames)
+                .await?;
         let feeding = async {
             while let Some((first, entries)) = reader.next(last).await? {
                 let frame = Entries { epoch: self.record.epoch(), committed: last, first, entries };

@@ -11,7 +11,8 @@ use beam_wire::env::Env;
 use beam_wire::message::log::EpochStart;
 use beam_wire::{Epoch, Version};
 
-/// As [`Catalog::find`]. It also fails if the point skips entries that the caller has not agreed to lose.
+/// As [`Catalog::find`]. It also fails if the point skips entries that the caller has not agreed to
+/// lose.
 pub(crate) async fn choose_point(
     env: &Env,
     bucket: &Bucket,
@@ -31,10 +32,14 @@ pub(crate) async fn choose_point(
         found => found?,
     };
     let record = catalog.current().unwrap_or(&point.record);
-    let current = CurrentHistory { env, bucket, record, timeline: catalog.timeline(&record.epochs) };
+    let current =
+        CurrentHistory { env, bucket, record, timeline: catalog.timeline(&record.epochs) };
     let extent = Extent {
         version: point.version(),
-        newest: Version { epoch: record.epoch(), index: current.timeline.last().unwrap_or_default() },
+        newest: Version {
+            epoch: record.epoch(),
+            index: current.timeline.last().unwrap_or_default(),
+        },
         skipped: current.skipped_epoch(&point).await?,
     };
 
@@ -51,8 +56,8 @@ pub(crate) async fn choose_point(
         };
         if let Some(why) = shortfall {
             return Err(ContinuousError::NotRestorable(format!(
-                "the newest version of {} cannot be restored: {why}. To restore an older one, and give up the writes \
-                 after it, start with {}",
+                "the newest version of {} cannot be restored: {why}. To restore an older one, and \
+                 give up the writes after it, start with {}",
                 bucket.url(),
                 consent.flags_for(extent)
             )));
@@ -60,7 +65,9 @@ pub(crate) async fn choose_point(
     }
 
     for fork in catalog.forks().into_iter().filter(|fork| fork.epoch != extent.version.epoch) {
-        tracing::warn!("another cluster has archived up to version {fork}, which only --to {fork} restores");
+        tracing::warn!(
+            "another cluster has archived up to version {fork}, which only --to {fork} restores"
+        );
     }
     consent.check(bucket.url(), extent)?;
     Ok(point)
@@ -76,7 +83,8 @@ async fn newest_complete(env: &Env, bucket: &Bucket, catalog: &Catalog) -> Resul
     }
 }
 
-/// The history of the backup's current epoch. Branches that earlier restores have given up are no part of it.
+/// The history of the backup's current epoch. Branches that earlier restores have given up are no
+/// part of it.
 struct CurrentHistory<'a> {
     env: &'a Env,
     bucket: &'a Bucket,
@@ -101,7 +109,8 @@ impl CurrentHistory<'_> {
 
     async fn has_writes_since(&self, start: &EpochStart) -> Result<bool> {
         let mut next = start.kept.next();
-        let mut reader = ChunkReader::new(self.env, self.bucket, self.record, self.timeline.clone(), next);
+        let mut reader =
+            ChunkReader::new(self.env, self.bucket, self.record, self.timeline.clone(), next);
         while Some(next) <= self.timeline.last() {
             // Entries that are missing or damaged may have been writes.
             let Some(span) = self.timeline.span_from(next) else { return Ok(true) };

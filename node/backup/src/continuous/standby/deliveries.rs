@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long queries wait for new entries to reach the views. A chunk of one second takes one round trip to the store.
+/// How long queries wait for new entries to reach the views. A chunk of one second takes one round
+/// trip to the store.
 const DELIVERED_WITHIN: Duration = Duration::from_millis(500);
 
 /// When a delivery began, and a random number.
@@ -44,7 +45,8 @@ impl Deliveries {
 impl Delivery<'_> {
     /// Notes why the last attempt has failed, or that it has not. Each new reason is logged.
     pub fn note(&self, failure: Option<String>) {
-        let before = self.all.0.update_silently(|all| all.insert(self.key, failure.clone())).flatten();
+        let before =
+            self.all.0.update_silently(|all| all.insert(self.key, failure.clone())).flatten();
         if let Some(why) = failure.filter(|why| Some(why) != before.as_ref()) {
             tracing::warn!("this standby cannot read the next entries: {why}");
         }

@@ -1,7 +1,7 @@
 //! Looks into the bucket, and moves the head of a standby.
 //!
-//! Stores bill each request. So the bucket is polled at the full pace only while it changes, and the goal, whose
-//! search may read a chunk, is sought only when the outcome can differ.
+//! Stores bill each request. So the bucket is polled at the full pace only while it changes, and
+//! the goal, whose search may read a chunk, is sought only when the outcome can differ.
 
 use super::head::Head;
 use super::{Limit, StandbyLog};
@@ -21,7 +21,8 @@ pub const IDLE_PAUSE: Duration = Duration::from_secs(5);
 /// A bucket counts as idle after this time without new entries.
 const IDLE_AFTER: Duration = Duration::from_secs(5);
 
-const START_AGAIN: &str = "To follow the backup as it is now, start the standby with empty directories";
+const START_AGAIN: &str =
+    "To follow the backup as it is now, start the standby with empty directories";
 
 /// Follows the bucket for ever.
 pub async fn follow(log: Arc<StandbyLog>) -> Result<()> {
@@ -85,8 +86,7 @@ impl Follower<'_> {
             Limit::Delay(delay) => Goal::Time(self.now().before(delay)),
             Limit::Until(goal) => goal,
         };
-        let holds =
-            |search: &Search| !matches!((goal, search.holds_until), (Goal::Time(time), Some(end)) if time >= end);
+        let holds = |search: &Search| !matches!((goal, search.holds_until), (Goal::Time(time), Some(end)) if time >= end);
         let search = match self.search.take().filter(holds) {
             Some(search) => search,
             None => self.search_for(goal).await?,
@@ -108,7 +108,9 @@ impl Follower<'_> {
 
         // The first poll finds everything new, which says nothing of the pace of the writer.
         let now = env.now();
-        self.busy_until = Some(self.busy_until.map_or(now, |until| if has_news { now + IDLE_AFTER } else { until }));
+        self.busy_until = Some(
+            self.busy_until.map_or(now, |until| if has_news { now + IDLE_AFTER } else { until }),
+        );
         let idle_pause = if Some(now) < self.busy_until { Duration::ZERO } else { IDLE_PAUSE };
         self.poll_at = now + self.log.pace().max(idle_pause);
 
@@ -117,28 +119,37 @@ impl Follower<'_> {
         if has_news || sign != sign_before {
             self.heard_at = now;
         }
-        let silence = sign.map(|sign| self.now().since(sign)).unwrap_or_default().max(now - self.heard_at);
+        let silence =
+            sign.map(|sign| self.now().since(sign)).unwrap_or_default().max(now - self.heard_at);
         state.update_silently(|state| state.silence = silence);
         Ok(())
     }
 
     async fn search_for(&self, goal: Goal) -> Result<Search> {
-        let outcome = match self.watch.catalog().locate(&self.log.env, &self.log.bucket, goal).await {
+        let outcome = match self.watch.catalog().locate(&self.log.env, &self.log.bucket, goal).await
+        {
             Ok(point) => Ok(Arc::new(point)),
             Err(ContinuousError::NotRestorable(why)) => Err(why),
             Err(error) => return Err(error),
         };
         let holds_until = match (self.log.limit, goal) {
-            (Limit::Delay(_), Goal::Time(time)) => self.next_event(time, outcome.as_deref().ok()).await?,
+            (Limit::Delay(_), Goal::Time(time)) => {
+                self.next_event(time, outcome.as_deref().ok()).await?
+            }
             _ => None,
         };
         Ok(Search { outcome, holds_until })
     }
 
     /// The first time after another one at which the backup has a write, a base or a new epoch.
-    async fn next_event(&self, after: Timestamp, point: Option<&Point>) -> Result<Option<Timestamp>> {
+    async fn next_event(
+        &self,
+        after: Timestamp,
+        point: Option<&Point>,
+    ) -> Result<Option<Timestamp>> {
         let catalog = self.watch.catalog();
-        let mut times: Vec<Timestamp> = catalog.chunks.keys().filter_map(|chunk| chunk.time).collect();
+        let mut times: Vec<Timestamp> =
+            catalog.chunks.keys().filter_map(|chunk| chunk.time).collect();
         times.extend(catalog.bases.iter().map(|base| base.time));
         times.extend(catalog.epochs.values().map(|record| catalog.began(record)));
 
@@ -146,7 +157,8 @@ impl Follower<'_> {
         if let Some(point) = point
             && let Some(span) = point.run.span_from(point.index.next())
         {
-            let entries = chunks::read(&self.log.env, &self.log.bucket, point.record.log, &span).await?;
+            let entries =
+                chunks::read(&self.log.env, &self.log.bucket, point.record.log, &span).await?;
             times.extend(entries.iter().filter_map(chunks::time_of));
         }
         Ok(times.into_iter().filter(|time| *time > after).min())
@@ -168,9 +180,14 @@ impl Follower<'_> {
             head.keep_times_of(&earlier, self.log.applied(&head));
         }
 
-        // The head is saved first, so that no view is beyond the saved one. A failing disk does not stop the views.
+        // The head is saved first, so that no view is beyond the saved one. A failing disk does not
+        // stop the views.
         let head = Arc::new(head);
-        let saving = if self.saved.as_ref() == Some(&head) { Ok(()) } else { head.save(env, &node.disk).await };
+        let saving = if self.saved.as_ref() == Some(&head) {
+            Ok(())
+        } else {
+            head.save(env, &node.disk).await
+        };
         state.update(|state| {
             state.head = Some(head.clone());
             state.point = Some(point);
@@ -183,33 +200,43 @@ impl Follower<'_> {
 
     fn head_at(&self, point: &Point, goal: Goal) -> Head {
         let whole_chunks = point.run.spans.iter().filter(|span| span.chunk.last <= point.index);
-        let written_at = whole_chunks.filter_map(|span| span.chunk.time).fold(point.base.time, Ord::max);
+        let written_at =
+            whole_chunks.filter_map(|span| span.chunk.time).fold(point.base.time, Ord::max);
         let backed_up_at = self.watch.complete_at().unwrap_or(written_at);
 
         let catalog = self.watch.catalog();
-        let is_newest = || catalog.current() == Some(&point.record) && catalog.check_newest().is_ok();
+        let is_newest =
+            || catalog.current() == Some(&point.record) && catalog.check_newest().is_ok();
         let (complete_at, is_goal) = match goal {
             Goal::Latest if is_newest() => (backed_up_at, false),
             Goal::Latest => (written_at, false),
             Goal::Index(..) => (written_at, true),
-            Goal::Time(time) => (time.min(backed_up_at), self.log.limit.goal() == goal && time <= backed_up_at),
+            Goal::Time(time) => {
+                (time.min(backed_up_at), self.log.limit.goal() == goal && time <= backed_up_at)
+            }
         };
         Head::at(point, complete_at, self.log.limit.goal(), is_goal)
     }
 
-    /// Fails if the views cannot get from the head to a point. They may then be the only copy of their data.
+    /// Fails if the views cannot get from the head to a point. They may then be the only copy of
+    /// their data.
     fn check_continues(&self, head: &Head, point: &Point, goal: Goal) -> Result<()> {
         let current = self.watch.catalog().current().filter(|_| !head.is_goal);
         let views = self.log.node.views.table();
         let is_other_branch = |record: &&EpochRecord| {
             let has = |epoch| shared_up_to(&record.epochs, epoch).is_some();
             // A later epoch may skip the head's, if no view has reached that.
-            let suits_views = !views.is_empty() && views.iter().all(|view| view.status.epoch.is_none_or(has));
+            let suits_views =
+                !views.is_empty() && views.iter().all(|view| view.status.epoch.is_none_or(has));
             !(has(head.epoch()) || (record.epoch() > head.epoch() && suits_views))
         };
         let what = match current.into_iter().chain([&point.record]).find(is_other_branch) {
             _ if point.record.log != head.log => "now holds another database".to_owned(),
-            Some(record) => format!("is at epoch {}, which does not continue epoch {}", record.epoch(), head.epoch()),
+            Some(record) => format!(
+                "is at epoch {}, which does not continue epoch {}",
+                record.epoch(),
+                head.epoch()
+            ),
             None if goal == Goal::Latest && point.version() < head.version() => {
                 format!("has lost entries, and now ends at version {}", point.version())
             }
@@ -218,22 +245,29 @@ impl Follower<'_> {
         Err(self.refusal(head, &what))
     }
 
-    /// Fails if the entries of a saved head were those of a clone. While the standby runs, [`Watch`] checks that.
+    /// Fails if the entries of a saved head were those of a clone. While the standby runs,
+    /// [`Watch`] checks that.
     async fn check_history(&self, head: &Head, point: &Point) -> Result<()> {
         let kept = shared_up_to(&point.record.epochs, head.epoch());
-        let Some((index, mark)) = head.mark.filter(|(index, _)| Some(*index) <= kept) else { return Ok(()) };
+        let Some((index, mark)) = head.mark.filter(|(index, _)| Some(*index) <= kept) else {
+            return Ok(());
+        };
 
         let timeline = self.watch.catalog().timeline(&point.record.epochs);
-        let found = chunks::mark_at(&self.log.env, &self.log.bucket, head.log, &timeline, index).await?;
+        let found =
+            chunks::mark_at(&self.log.env, &self.log.bucket, head.log, &timeline, index).await?;
         match found.contradicts(EntryHash(mark)) {
-            true => Err(self.refusal(head, "goes on with other entries than this standby has applied")),
+            true => {
+                Err(self.refusal(head, "goes on with other entries than this standby has applied"))
+            }
             false => Ok(()),
         }
     }
 
     fn refusal(&self, head: &Head, what: &str) -> ContinuousError {
         ContinuousError::NotRestorable(format!(
-            "{} {what}. The standby keeps its data of version {}, which `beam export` can save. {START_AGAIN}",
+            "{} {what}. The standby keeps its data of version {}, which `beam export` can save. \
+             {START_AGAIN}",
             self.log.bucket.url(),
             head.version()
         ))

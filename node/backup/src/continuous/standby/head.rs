@@ -1,4 +1,5 @@
-//! The end of a standby's log. It is kept on the disk, so that the standby can start without its bucket.
+//! The end of a standby's log. It is kept on the disk, so that the standby can start without its
+//! bucket.
 
 use crate::continuous::catalog::{Goal, Point};
 use beam_disk::Disk;
@@ -11,7 +12,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The times that are kept on either side of the views' version. After a crash, views are a few versions back.
+/// The times that are kept on either side of the views' version. After a crash, views are a few
+/// versions back.
 const TIMES_KEPT: usize = 8;
 
 /// The end of a standby's log. Its fields are the format of [`standby_file`].
@@ -50,7 +52,8 @@ impl Head {
         }
     }
 
-    /// A saved head, for a start with a goal. Only the bucket knows where another time or version is.
+    /// A saved head, for a start with a goal. Only the bucket knows where another time or version
+    /// is.
     pub fn for_goal(self, goal: Goal) -> Option<Head> {
         match goal {
             Goal::Latest => Some(Head { goal, is_goal: false, ..self }),
@@ -79,7 +82,8 @@ impl Head {
         shared_up_to(&self.epochs, version.epoch) >= Some(version.index)
     }
 
-    /// A time up to which a version has all writes; none if the version is older than all that the standby has found.
+    /// A time up to which a version has all writes; none if the version is older than all that the
+    /// standby has found.
     pub fn complete_at(&self, version: Version) -> Option<Timestamp> {
         self.times.range(..=version).next_back().map(|(_, time)| *time)
     }
@@ -105,7 +109,8 @@ mod tests {
 
     #[test]
     fn the_sample_of_the_file_is_read() {
-        let (_header, value) = include_bytes!("../../../../../tests/compat/markers/standby").split_at(9);
+        let (_header, value) =
+            include_bytes!("../../../../../tests/compat/markers/standby").split_at(9);
         let head: Head = beam_wire::codec::decode(value).unwrap();
         assert_eq!((head.version().to_string().as_str(), head.goal), ("1.4", Goal::Latest));
     }

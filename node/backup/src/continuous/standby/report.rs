@@ -18,7 +18,8 @@ const LOOK_MAX: Duration = Duration::from_secs(60);
 const BEHIND_MAX: Duration = Duration::from_secs(180);
 
 impl StandbyLog {
-    /// The state of the log, as that of a single voter. It keeps no entries, so nothing asks to truncate it.
+    /// The state of the log, as that of a single voter. It keeps no entries, so nothing asks to
+    /// truncate it.
     pub fn status(&self) -> LogStatusReply {
         let head = self.state.read(|state| state.head.clone());
         let LogNode { node, datacenter } = self.node.member.clone();
@@ -33,7 +34,13 @@ impl StandbyLog {
             bytes: 0,
             term: 1,
             leader: Some(node.clone()),
-            members: vec![Member { node, datacenter, raft_id: RAFT_ID, voter: true, matched: last }],
+            members: vec![Member {
+                node,
+                datacenter,
+                raft_id: RAFT_ID,
+                voter: true,
+                matched: last,
+            }],
         };
         LogStatusReply {
             info,
@@ -45,7 +52,9 @@ impl StandbyLog {
             heartbeat_ms: 0,
             lease_ms: 0,
             round_trips: Vec::new(),
-            warnings: Vec::from_iter(self.problem().map(|why| format!("this standby does not advance: {why}"))),
+            warnings: Vec::from_iter(
+                self.problem().map(|why| format!("this standby does not advance: {why}")),
+            ),
         }
     }
 
@@ -80,14 +89,17 @@ impl StandbyLog {
 
     fn slow_bucket(&self) -> Option<String> {
         let waited = self.env.now() - self.state.read(|state| state.looking_since)?;
-        (waited > LOOK_MAX).then(|| format!("it has been waiting for {} for {}", self.bucket.url(), seconds(waited)))
+        (waited > LOOK_MAX).then(|| {
+            format!("it has been waiting for {} for {}", self.bucket.url(), seconds(waited))
+        })
     }
 
     fn silent_writer(&self) -> Option<String> {
         let (head, silence) = self.state.read(|state| (state.head.clone(), state.silence));
         (silence > SILENCE_MAX + self.time_to_notice() && !head?.is_goal).then(|| {
             format!(
-                "the writer of {} has been silent for {}. Start it, or promote this standby if its cluster is lost",
+                "the writer of {} has been silent for {}. Start it, or promote this standby if \
+                 its cluster is lost",
                 self.bucket.url(),
                 seconds(silence)
             )
@@ -96,13 +108,18 @@ impl StandbyLog {
 
     fn lagging_views(&self) -> Option<String> {
         let head = self.state.read(|state| state.head.clone())?;
-        let behind = head.complete_at(head.version())?.since(head.complete_at(self.applied(&head)?)?);
+        let behind =
+            head.complete_at(head.version())?.since(head.complete_at(self.applied(&head)?)?);
         (behind > BEHIND_MAX + self.time_to_notice()).then(|| {
-            format!("its views are {} behind the backup: check them, and the link to the bucket", seconds(behind))
+            format!(
+                "its views are {} behind the backup: check them, and the link to the bucket",
+                seconds(behind)
+            )
         })
     }
 
-    /// How late a standby with a slow pace sees a sign of life. Only every third or fourth poll looks for those.
+    /// How late a standby with a slow pace sees a sign of life. Only every third or fourth poll
+    /// looks for those.
     fn time_to_notice(&self) -> Duration {
         self.pace() * 4
     }

@@ -10,8 +10,9 @@ use crate::continuous::chunks::{self, ChunkReader};
 use beam_wire::command::Stamp;
 use beam_wire::message::Kind;
 use beam_wire::message::log::{
-    CONTACT_EVERY, Entries, Entry, Followed, Lineage, LogContact, LogContactReply, LogFollow, LogInfo, LogPlace,
-    LogProve, LogProveReply, LogStamps, LogStatus, LogTail, Place, Stamps, Standing, shared_up_to,
+    CONTACT_EVERY, Entries, Entry, Followed, Lineage, LogContact, LogContactReply, LogFollow,
+    LogInfo, LogPlace, LogProve, LogProveReply, LogStamps, LogStatus, LogTail, Place, Stamps,
+    Standing, shared_up_to,
 };
 use beam_wire::message::ownership::LogBackupDetails;
 use beam_wire::quic::{Handle, Incoming};
@@ -40,7 +41,9 @@ impl StandbyLog {
             Kind::LogTail => call.open::<LogTail>()?.reply(&self.tail().await?).await,
             Kind::LogInfo => call.open::<LogInfo>()?.reply(&self.status().info).await,
             Kind::LogStatus => call.open::<LogStatus>()?.reply(&self.status()).await,
-            Kind::LogBackupDetails => call.open::<LogBackupDetails>()?.reply(&self.backups().into()).await,
+            Kind::LogBackupDetails => {
+                call.open::<LogBackupDetails>()?.reply(&self.backups().into()).await
+            }
             Kind::LogProve => {
                 let mut call: Handle<LogProve> = call.open()?;
                 let reply = prove(&*self.head()?, &call.request.places);
@@ -74,7 +77,8 @@ impl StandbyLog {
         }
     }
 
-    /// The version that `latest` stands for: the head, or what the views have while they cannot get there soon.
+    /// The version that `latest` stands for: the head, or what the views have while they cannot get
+    /// there soon.
     async fn tail(&self) -> Result<Version, CallError> {
         let head = self.head()?;
         // Earlier data must not pass for that of the time or the version that was asked for.
@@ -97,20 +101,31 @@ impl StandbyLog {
     }
 
     fn not_read(&self) -> CallError {
-        let why = self.state.read(|state| state.problem.clone()).unwrap_or_else(|| "it is being listed".to_owned());
-        CallError::later(Code::Unavailable, 500, format!("this standby has not read {} yet: {why}", self.bucket.url()))
+        let why = self
+            .state
+            .read(|state| state.problem.clone())
+            .unwrap_or_else(|| "it is being listed".to_owned());
+        CallError::later(
+            Code::Unavailable,
+            500,
+            format!("this standby has not read {} yet: {why}", self.bucket.url()),
+        )
     }
 
     async fn stream(&self, call: Handle<LogFollow>) -> Result<(), CallError> {
         let LogFollow { read, place } = call.request.clone();
-        let listed = self.state.wait_for(|state| (state.point.is_some() || state.problem.is_some()).then_some(()));
+        let listed = self
+            .state
+            .wait_for(|state| (state.point.is_some() || state.problem.is_some()).then_some(()));
         if self.env.timeout(LISTED_WITHIN, listed).await.is_err() {
             tracing::debug!("a reader begins before the bucket is listed");
         }
 
         let head = self.head()?;
         // Without a place, the reader has the entries before those that it asks for.
-        let before = read.epoch.map(|epoch| Version { epoch, index: LogIndex(read.from.0.saturating_sub(1)) });
+        let before = read
+            .epoch
+            .map(|epoch| Version { epoch, index: LogIndex(read.from.0.saturating_sub(1)) });
         place.or(before.map(Place::of)).map_or(Ok(()), |place| check(&head, &place))?;
 
         let mut stream = Stream { call, head, next: read.from, has_replied: false };
@@ -147,10 +162,17 @@ impl StandbyLog {
     async fn send(&self, stream: &mut Stream, delivery: &Delivery<'_>) -> Result<(), CallError> {
         let point = self.point()?;
         if point.record.epoch() != stream.head.epoch() {
-            return Err(CallError::elsewhere(Code::Unavailable, "the backup has begun a new epoch"));
+            return Err(CallError::elsewhere(
+                Code::Unavailable,
+                "the backup has begun a new epoch",
+            ));
         }
         if stream.next < point.run.first() {
-            let message = format!("the backup goes on at entry {}, and lacks entry {}", point.run.first(), stream.next);
+            let message = format!(
+                "the backup goes on at entry {}, and lacks entry {}",
+                point.run.first(),
+                stream.next
+            );
             return Err(CallError::never(Code::Discarded, message));
         }
 
@@ -165,8 +187,10 @@ impl StandbyLog {
     }
 
     fn reader(&self, point: &Point, from: LogIndex) -> ChunkReader {
-        let rest = point.run.spans.iter().filter(|span| span.last >= from).copied().collect::<Vec<_>>();
-        let runs = Vec::from_iter((!rest.is_empty()).then(|| Run { spans: rest, bases: Vec::new() }));
+        let rest =
+            point.run.spans.iter().filter(|span| span.last >= from).copied().collect::<Vec<_>>();
+        let runs =
+            Vec::from_iter((!rest.is_empty()).then(|| Run { spans: rest, bases: Vec::new() }));
         ChunkReader::new(&self.env, &self.bucket, &point.record, Timeline { runs }, from)
     }
 
@@ -180,16 +204,24 @@ impl StandbyLog {
                 (first.0..first.0 + entries.len() as u64).contains(&index.0)
             };
             if !chunk.as_ref().is_some_and(is_at_hand) {
-                let span = point.run.spans.iter().find(|span| (span.first..=span.last).contains(index));
+                let span =
+                    point.run.spans.iter().find(|span| (span.first..=span.last).contains(index));
                 chunk = match span {
-                    Some(span) => self.reader(&point, span.first).next(span.last).await.map_err(unreadable)?,
+                    Some(span) => {
+                        self.reader(&point, span.first).next(span.last).await.map_err(unreadable)?
+                    }
                     None => None,
                 };
             }
-            stamps.push(match chunk.as_ref().and_then(|(first, entries)| entries.get((index.0 - first.0) as usize)) {
-                Some(Entry::Data { body, .. }) => Stamp::split(body).map(|(stamp, _)| stamp),
-                _ => None,
-            });
+            stamps.push(
+                match chunk
+                    .as_ref()
+                    .and_then(|(first, entries)| entries.get((index.0 - first.0) as usize))
+                {
+                    Some(Entry::Data { body, .. }) => Stamp::split(body).map(|(stamp, _)| stamp),
+                    _ => None,
+                },
+            );
         }
         Ok(Stamps { stamps })
     }
@@ -215,7 +247,8 @@ impl Stream {
         Ok(())
     }
 
-    /// Reports to a reader that has got nothing that the log ends where it is. A view that has just started then serves.
+    /// Reports to a reader that has got nothing that the log ends where it is. A view that has just
+    /// started then serves.
     async fn announce_end(&mut self) -> Result<(), CallError> {
         if self.has_replied {
             return Ok(());
@@ -259,7 +292,8 @@ fn prove(head: &Head, places: &[Place]) -> LogProveReply {
     }
 }
 
-/// A bucket has only committed entries, and one history for each epoch. So the log's identity and a version name an entry.
+/// A bucket has only committed entries, and one history for each epoch. So the log's identity and a
+/// version name an entry.
 fn standing(head: &Head, place: &Place) -> Standing {
     let (epoch, index) = (place.version.epoch, place.version.index);
     match shared_up_to(&head.epochs, epoch) {
@@ -274,7 +308,13 @@ fn standing(head: &Head, place: &Place) -> Standing {
 }
 
 fn check(head: &Head, place: &Place) -> Result<(), CallError> {
-    let message = || format!("the backup is in epoch {}, and does not have version {}", head.epoch(), place.version);
+    let message = || {
+        format!(
+            "the backup is in epoch {}, and does not have version {}",
+            head.epoch(),
+            place.version
+        )
+    };
     match standing(head, place) {
         Standing::Holds | Standing::Truncated | Standing::NotYet => Ok(()),
         Standing::Newer => Err(CallError::later(Code::Unavailable, 1000, message())),

@@ -25,11 +25,19 @@ const FUSEKI_ENDPOINTS: [&str; 5] = ["query", "update", "data", "get", "upload"]
 #[derive(clap::Args)]
 #[command(next_help_heading = "Through a gateway, instead of --topology and a certificate")]
 pub struct GatewayArgs {
-    /// The URL of a gateway, such as https://beam.example.org:7443. It may end with /db/NAME, which names a database
+    /// The URL of a gateway, such as https://beam.example.org:7443. It may end with /db/NAME, which
+    /// names a database
     #[arg(long, env = "BEAM_URL", hide_env_values = true, value_name = "URL")]
     url: Option<String>,
-    /// The token; a public endpoint needs none. Other users of this machine can see an option, but not the variable
-    #[arg(long, env = "BEAM_TOKEN", hide_env_values = true, value_name = "TOKEN", allow_hyphen_values = true)]
+    /// The token; a public endpoint needs none. Other users of this machine can see an option, but
+    /// not the variable
+    #[arg(
+        long,
+        env = "BEAM_TOKEN",
+        hide_env_values = true,
+        value_name = "TOKEN",
+        allow_hyphen_values = true
+    )]
     token: Option<String>,
     /// A file with the token; it takes precedence over BEAM_TOKEN
     #[arg(long, value_name = "FILE")]
@@ -49,19 +57,25 @@ pub struct GatewayAddress {
 }
 
 impl GatewayArgs {
-    /// The gateway to use; none if the command is to talk to the nodes. Options on the command line take precedence over
-    /// variables. `need_nodes` are the options of the command that are refused with a gateway.
+    /// The gateway to use; none if the command is to talk to the nodes. Options on the command line
+    /// take precedence over variables. `need_nodes` are the options of the command that are refused
+    /// with a gateway.
     pub fn address(self, given: &Given, need_nodes: &[&str]) -> Result<Option<GatewayAddress>> {
         let Given { options: given, database } = given;
-        let first_of = |options: &[&str]| given.iter().find(|option| options.contains(&option.as_str()));
+        let first_of =
+            |options: &[&str]| given.iter().find(|option| options.contains(&option.as_str()));
         let is_url_given = first_of(&["url"]).is_some();
-        let url = self.url.filter(|url| is_url_given || (!url.is_empty() && first_of(&OF_NODES).is_none()));
+        let url = self
+            .url
+            .filter(|url| is_url_given || (!url.is_empty() && first_of(&OF_NODES).is_none()));
         let Some(url) = url else {
             return match (first_of(&OWN), first_of(&OF_NODES)) {
                 (Some(own), Some(other)) => {
                     Err(usage(format!("--{own} is for a gateway, and --{other} is not: omit one")))
                 }
-                (Some(own), None) => Err(usage(format!("--{own} is for a gateway: add --url URL, or set BEAM_URL"))),
+                (Some(own), None) => {
+                    Err(usage(format!("--{own} is for a gateway: add --url URL, or set BEAM_URL")))
+                }
                 (None, _) => Ok(None),
             };
         };
@@ -69,8 +83,8 @@ impl GatewayArgs {
         let source = if is_url_given { "--url" } else { "BEAM_URL" };
         if let Some(option) = first_of(&OF_NODES).or(first_of(need_nodes)) {
             return Err(usage(format!(
-                "--{option} does not work through a gateway, which {source} names: omit it, or reach the nodes with --topology \
-                 and a certificate"
+                "--{option} does not work through a gateway, which {source} names: omit it, or \
+                 reach the nodes with --topology and a certificate"
             )));
         }
         if self.token_file.is_some() && first_of(&["token"]).is_some() {
@@ -83,9 +97,12 @@ impl GatewayArgs {
             crate::options::database::note_database(name);
         }
         let token = token(self.token, self.token_file.as_deref())?;
-        let authorities = self.tls_ca.as_deref().map(|file| authorities(file, "--tls-ca")).transpose()?;
+        let authorities =
+            self.tls_ca.as_deref().map(|file| authorities(file, "--tls-ca")).transpose()?;
         if token.is_some() && url.scheme() == "http" && !is_loopback(&url) {
-            note(format_args!("warning: the token travels to {url} without encryption: use https://"));
+            note(format_args!(
+                "warning: the token travels to {url} without encryption: use https://"
+            ));
         }
         Ok(Some(GatewayAddress { url, token, authorities }))
     }
@@ -107,12 +124,13 @@ impl Given {
         let arguments = beam.find_subcommand(name).into_iter().flat_map(Command::get_arguments);
         let is_given = |id: &str| matches.value_source(id) == Some(ValueSource::CommandLine);
         let is_known = |id: &str| matches.try_contains_id(id).is_ok();
-        let given =
-            arguments.filter(|argument| is_known(argument.get_id().as_str()) && is_given(argument.get_id().as_str()));
+        let given = arguments.filter(|argument| {
+            is_known(argument.get_id().as_str()) && is_given(argument.get_id().as_str())
+        });
         let options = given.filter_map(|argument| argument.get_long().map(str::to_owned)).collect();
 
-        let database =
-            is_known("database").then(|| DatabaseArg::from_arg_matches(matches).expect("clap has parsed it"));
+        let database = is_known("database")
+            .then(|| DatabaseArg::from_arg_matches(matches).expect("clap has parsed it"));
         Given { options, database: database.and_then(|database| database.given()) }
     }
 }
@@ -124,18 +142,23 @@ fn usage(why: String) -> anyhow::Error {
 /// The URL below which a gateway has its paths. Users also paste that of its SPARQL endpoint.
 fn base_url(text: &str) -> Result<Url> {
     let url = Url::parse(text).ok().filter(|url| ["http", "https"].contains(&url.scheme()));
-    let mut url = url.context("write a URL with http:// or https://, such as https://beam.example.org:7443")?;
+    let mut url =
+        url.context("write a URL with http:// or https://, such as https://beam.example.org:7443")?;
     ensure!(
         url.username().is_empty() && url.password().is_none(),
         "the URL must have no user or password: give the token in BEAM_TOKEN or --token-file"
     );
-    ensure!(url.query().is_none(), "the URL must have no parameters: omit ? and all that follows it");
+    ensure!(
+        url.query().is_none(),
+        "the URL must have no parameters: omit ? and all that follows it"
+    );
 
     let path = url.path().trim_end_matches('/');
     let is_endpoint = |(above, last): &(&str, &str)| {
         *last == "sparql" || (FUSEKI_ENDPOINTS.contains(last) && database_in(above).is_some())
     };
-    let path = format!("{}/", path.rsplit_once('/').filter(is_endpoint).map_or(path, |(above, _)| above));
+    let path =
+        format!("{}/", path.rsplit_once('/').filter(is_endpoint).map_or(path, |(above, _)| above));
     url.set_path(&path);
     url.set_fragment(None);
     Ok(url)
@@ -152,7 +175,10 @@ fn database_url(base: Url, database: Option<&DatabaseName>) -> Result<Url> {
     let Some(name) = database else { return Ok(base) };
     match database_in(base.path()) {
         Some(own) if own != name.as_str() => {
-            bail!("the URL names the database `{own}`, and --database or BEAM_DATABASE names `{name}`: omit one")
+            bail!(
+                "the URL names the database `{own}`, and --database or BEAM_DATABASE names \
+                 `{name}`: omit one"
+            )
         }
         None if !name.is_default() => Ok(base.join(&format!("db/{name}/"))?),
         _ => Ok(base),
@@ -164,15 +190,21 @@ fn token(given: Option<String>, file: Option<&Path>) -> Result<Option<String>> {
     let text = match file {
         Some(file) => {
             let bytes = std::fs::read(file).context("cannot read the file of --token-file")?;
-            beam_engine::decode(bytes).map_err(|_| anyhow!("the file of --token-file is no text"))?
+            beam_engine::decode(bytes)
+                .map_err(|_| anyhow!("the file of --token-file is no text"))?
         }
         None => given.unwrap_or_default(),
     };
     match text.trim_start_matches('\u{FEFF}').trim() {
-        "" if file.is_some() => bail!("the file of --token-file is empty: `beam token create NAME > FILE` writes one"),
+        "" if file.is_some() => {
+            bail!("the file of --token-file is empty: `beam token create NAME > FILE` writes one")
+        }
         "" => Ok(None),
         token if token.bytes().all(|byte| byte.is_ascii_graphic()) => Ok(Some(token.to_owned())),
-        _ => bail!("a token is one word of ASCII characters, as `beam token create` prints it: remove all other text"),
+        _ => bail!(
+            "a token is one word of ASCII characters, as `beam token create` prints it: remove \
+             all other text"
+        ),
     }
 }
 
@@ -181,7 +213,9 @@ pub fn authorities(file: &Path, option: &str) -> Result<Vec<Certificate>> {
     let name = file.display();
     let bytes = std::fs::read(file).with_context(|| format!("{option}: cannot read {name}"))?;
     let text = beam_engine::decode(bytes).ok();
-    let found = text.and_then(|text| Certificate::from_pem_bundle(text.trim_start_matches('\u{FEFF}').as_bytes()).ok());
+    let found = text.and_then(|text| {
+        Certificate::from_pem_bundle(text.trim_start_matches('\u{FEFF}').as_bytes()).ok()
+    });
     found
         .filter(|found| !found.is_empty())
         .with_context(|| format!("{option}: {name} has no certificate in PEM format"))
@@ -193,13 +227,22 @@ mod tests {
 
     #[test]
     fn the_url_of_the_endpoint_or_of_the_page_names_the_gateway() {
-        for text in
-            ["https://a.test/db", "https://a.test/db/", "https://a.test/db/sparql/", "https://a.test/db/#/query"]
-        {
+        for text in [
+            "https://a.test/db",
+            "https://a.test/db/",
+            "https://a.test/db/sparql/",
+            "https://a.test/db/#/query",
+        ] {
             assert_eq!(base_url(text).unwrap().as_str(), "https://a.test/db/");
         }
         assert_eq!(base_url("http://sparql").unwrap().as_str(), "http://sparql/");
-        for text in ["a.test:7080", "ftp://a.test", "https://me:secret@a.test", "https://a.test/?token=secret", ""] {
+        for text in [
+            "a.test:7080",
+            "ftp://a.test",
+            "https://me:secret@a.test",
+            "https://a.test/?token=secret",
+            "",
+        ] {
             assert!(!base_url(text).unwrap_err().to_string().contains("secret"), "{text}");
         }
     }
@@ -217,7 +260,10 @@ mod tests {
         ];
         for (path, database, expected) in table {
             let database = database.map(|name| name.parse().unwrap());
-            let url = database_url(base_url(&format!("https://a.test{path}")).unwrap(), database.as_ref());
+            let url = database_url(
+                base_url(&format!("https://a.test{path}")).unwrap(),
+                database.as_ref(),
+            );
             assert_eq!(url.as_ref().ok().map(Url::path), expected, "{path}");
         }
     }

@@ -18,7 +18,8 @@ pub async fn print(gateway: &Gateway, feed: &Feed, output: &mut ChangeOutput) ->
     let graphs = feed.graphs.clone().unwrap_or_default();
     let timeout = gateway.limit().as_secs_f64().to_string();
     let mut url = gateway.url("changes", &[("timeout", &timeout)]);
-    let names = graphs.named.iter().map(String::as_str).chain(graphs.default.then_some(DEFAULT_GRAPH));
+    let names =
+        graphs.named.iter().map(String::as_str).chain(graphs.default.then_some(DEFAULT_GRAPH));
     url.query_pairs_mut().extend_pairs(names.map(|name| ("graph", name)));
 
     let mut until = None;
@@ -42,7 +43,10 @@ pub async fn print(gateway: &Gateway, feed: &Feed, output: &mut ChangeOutput) ->
             }
             Err(failure) => {
                 output.discard();
-                if matches!(failure.status, Some(StatusCode::NOT_FOUND | StatusCode::CONFLICT | StatusCode::GONE)) {
+                if matches!(
+                    failure.status,
+                    Some(StatusCode::NOT_FOUND | StatusCode::CONFLICT | StatusCode::GONE)
+                ) {
                     output.forget_place();
                 }
                 outage.wait(failure, gateway, feed.follows, output.place().is_some()).await?;
@@ -59,11 +63,16 @@ struct PageHead {
 }
 
 /// Stages the body of a page. The inner error is that of the request, which may be repeated.
-async fn stage_page(gateway: &Gateway, url: url::Url, output: &mut ChangeOutput) -> Result<Result<PageHead, Failure>> {
-    let mut response = match gateway.read(gateway.request(Method::GET, url).header(ACCEPT, MEDIA_TYPE)).await {
-        Ok(response) => response,
-        Err(failure) => return Ok(Err(failure)),
-    };
+async fn stage_page(
+    gateway: &Gateway,
+    url: url::Url,
+    output: &mut ChangeOutput,
+) -> Result<Result<PageHead, Failure>> {
+    let mut response =
+        match gateway.read(gateway.request(Method::GET, url).header(ACCEPT, MEDIA_TYPE)).await {
+            Ok(response) => response,
+            Err(failure) => return Ok(Err(failure)),
+        };
     let head = page_head(gateway, &response)?;
     loop {
         match gateway.chunk(&mut response).await {
@@ -75,7 +84,9 @@ async fn stage_page(gateway: &Gateway, url: url::Url, output: &mut ChangeOutput)
 }
 
 fn page_head(gateway: &Gateway, response: &Response) -> Result<PageHead> {
-    let header = |name: &str| response.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let header = |name: &str| {
+        response.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+    };
     let place = header("beam-place").parse().ok().with_context(|| gateway.not_a_gateway())?;
     Ok(PageHead { place, latest: version_of(gateway, header("beam-latest"))? })
 }
@@ -87,11 +98,18 @@ struct Outage {
 }
 
 impl Outage {
-    /// Pauses before the next attempt, or returns the failure. A command that follows never gives up on a gateway that has once
-    /// answered. Another gives up after its time limit.
-    async fn wait(&mut self, failure: Failure, gateway: &Gateway, follows: bool, has_begun: bool) -> Result<()> {
-        let may_pass =
-            failure.status.is_none_or(|status| status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS);
+    /// Pauses before the next attempt, or returns the failure. A command that follows never gives
+    /// up on a gateway that has once answered. Another gives up after its time limit.
+    async fn wait(
+        &mut self,
+        failure: Failure,
+        gateway: &Gateway,
+        follows: bool,
+        has_begun: bool,
+    ) -> Result<()> {
+        let may_pass = failure.status.is_none_or(|status| {
+            status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS
+        });
         let now = gateway.env().now();
         let is_patient = follows || self.since.is_none_or(|since| now - since < gateway.limit());
         if !(may_pass && has_begun && is_patient) {

@@ -45,8 +45,12 @@ impl Database for Gateway {
         // The author knows the prefixes of today.
         let at = if at.is_fixed() { &At::recent() } else { at };
         match self.read(self.request(Method::GET, self.url_at("api/settings", at))).await {
-            Ok(response) => Ok(Prefixes::of_database(&json::<Settings>(self, response).await?.prefixes)),
-            Err(failure) if failure.status.is_some_and(|status| status.is_client_error()) => Ok(Prefixes::common()),
+            Ok(response) => {
+                Ok(Prefixes::of_database(&json::<Settings>(self, response).await?.prefixes))
+            }
+            Err(failure) if failure.status.is_some_and(|status| status.is_client_error()) => {
+                Ok(Prefixes::common())
+            }
             Err(failure) => Err(failure.into()),
         }
     }
@@ -54,7 +58,14 @@ impl Database for Gateway {
     async fn has_graph(&self, iri: &str) -> Result<bool> {
         match self.read(self.request(Method::HEAD, self.url("store", &[("graph", iri)]))).await {
             Ok(_) => Ok(true),
-            Err(failure) if matches!(failure.status, Some(StatusCode::NOT_FOUND | StatusCode::FORBIDDEN)) => Ok(false),
+            Err(failure)
+                if matches!(
+                    failure.status,
+                    Some(StatusCode::NOT_FOUND | StatusCode::FORBIDDEN)
+                ) =>
+            {
+                Ok(false)
+            }
             Err(failure) => Err(failure.into()),
         }
     }
@@ -64,11 +75,17 @@ impl Database for Gateway {
         struct Settings {
             spatial_relations: bool,
         }
-        let response = self.read(self.request(Method::GET, self.url_at("api/settings", at))).await?;
+        let response =
+            self.read(self.request(Method::GET, self.url_at("api/settings", at))).await?;
         Ok(json::<Settings>(self, response).await?.spatial_relations)
     }
 
-    async fn where_facts_are(&self, statement: &Statement, at: &At, _: &Prefixes) -> Result<Option<String>> {
+    async fn where_facts_are(
+        &self,
+        statement: &Statement,
+        at: &At,
+        _: &Prefixes,
+    ) -> Result<Option<String>> {
         #[derive(Deserialize)]
         struct Elsewhere {
             facts: u64,
@@ -77,11 +94,17 @@ impl Database for Gateway {
         }
         let url = statements::with_visible_facts(self.url_at("api/where", at), statement);
         let response = self.read(self.request(Method::GET, url)).await?;
-        let Some(Elsewhere { facts, graphs, exact }) = json(self, response).await? else { return Ok(None) };
+        let Some(Elsewhere { facts, graphs, exact }) = json(self, response).await? else {
+            return Ok(None);
+        };
 
         let (more_than, at_least) = if exact { ("", "") } else { ("more than ", "at least ") };
         let are = if facts == 1 { "is" } else { "are" };
-        Ok(Some(format!("{more_than}{} {are} in {at_least}{}", count(facts, "fact"), count(graphs, "named graph"))))
+        Ok(Some(format!(
+            "{more_than}{} {are} in {at_least}{}",
+            count(facts, "fact"),
+            count(graphs, "named graph")
+        )))
     }
 
     async fn query(&self, query: &Sparql<'_>, at: &At) -> Result<Box<dyn Results>> {
@@ -102,11 +125,21 @@ impl Database for Gateway {
         plan::plan(self, self.query_request(url, query.written.complete())).await
     }
 
-    async fn update(&self, update: &Sparql<'_>, archived: bool, report: OnCommit<'_>) -> Result<Updated> {
+    async fn update(
+        &self,
+        update: &Sparql<'_>,
+        archived: bool,
+        report: OnCommit<'_>,
+    ) -> Result<Updated> {
         statements::update(self, update, archived).await.inspect(|updated| report(updated))
     }
 
-    async fn load(&self, job: Job, _: &[PathBuf], interrupt: LocalBoxFuture<'_, ()>) -> Result<Summary> {
+    async fn load(
+        &self,
+        job: Job,
+        _: &[PathBuf],
+        interrupt: LocalBoxFuture<'_, ()>,
+    ) -> Result<Summary> {
         load::run(self, job, interrupt).await
     }
 

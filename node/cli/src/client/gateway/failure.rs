@@ -1,4 +1,5 @@
-//! Why a request to a gateway has failed, in the words and with the exit code of the same failure over QUIC.
+//! Why a request to a gateway has failed, in the words and with the exit code of the same failure
+//! over QUIC.
 
 use crate::exit::{ExitCode, UNAVAILABLE_CODES};
 use beam_wire::Code;
@@ -28,27 +29,39 @@ struct Problem {
 }
 
 impl Failure {
-    /// The failure that a response reports. Without a problem document, it is that of a proxy or of another server.
-    pub(super) fn of_response(url: &Url, status: StatusCode, location: Option<&str>, body: &[u8]) -> Failure {
+    /// The failure that a response reports. Without a problem document, it is that of a proxy or of
+    /// another server.
+    pub(super) fn of_response(
+        url: &Url,
+        status: StatusCode,
+        location: Option<&str>,
+        body: &[u8],
+    ) -> Failure {
         let is_denied = matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN);
-        let (why, is_unavailable, is_outcome_unknown) = match (serde_json::from_slice(body), location) {
-            (_, Some(location)) if status.is_redirection() => {
-                let why =
-                    format!("{url} redirects to {location}. No redirect is followed: give --url the gateway's own URL");
-                (why, false, false)
-            }
-            (Ok(Problem { code, detail }), _) => {
-                let is_unavailable = UNAVAILABLE_CODES.iter().any(|own| own.as_str() == code)
-                    || GATEWAY_UNAVAILABLE.contains(&code.as_str());
-                (detail, is_unavailable, code == Code::OutcomeUnknown.as_str())
-            }
-            (Err(_), _) => {
-                let is_unavailable = status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS;
-                let why =
-                    format!("{url} answered {status}. That is the answer of a proxy or of another server than Beam");
-                (why, is_unavailable, status.is_server_error())
-            }
-        };
+        let (why, is_unavailable, is_outcome_unknown) =
+            match (serde_json::from_slice(body), location) {
+                (_, Some(location)) if status.is_redirection() => {
+                    let why = format!(
+                        "{url} redirects to {location}. No redirect is followed: give --url the \
+                         gateway's own URL"
+                    );
+                    (why, false, false)
+                }
+                (Ok(Problem { code, detail }), _) => {
+                    let is_unavailable = UNAVAILABLE_CODES.iter().any(|own| own.as_str() == code)
+                        || GATEWAY_UNAVAILABLE.contains(&code.as_str());
+                    (detail, is_unavailable, code == Code::OutcomeUnknown.as_str())
+                }
+                (Err(_), _) => {
+                    let is_unavailable =
+                        status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS;
+                    let why = format!(
+                        "{url} answered {status}. That is the answer of a proxy or of another \
+                         server than Beam"
+                    );
+                    (why, is_unavailable, status.is_server_error())
+                }
+            };
         let exit_code = match (is_denied, is_unavailable) {
             (true, _) => ExitCode::Denied,
             (false, true) => ExitCode::Unavailable,
@@ -64,9 +77,12 @@ impl Failure {
             return Failure::broken_off(format!("the connection to {url} has broken off: {cause}"));
         }
         let (why, exit_code) = if cause.contains("certificate") {
-            let advice =
-                "Name its authority with --tls-ca FILE, and use a host name or address that the certificate has";
-            (format!("the certificate of {url} is not trusted: {cause}. {advice}"), ExitCode::Failure)
+            let advice = "Name its authority with --tls-ca FILE, and use a host name or address \
+                          that the certificate has";
+            (
+                format!("the certificate of {url} is not trusted: {cause}. {advice}"),
+                ExitCode::Failure,
+            )
         } else if cause.contains("corrupt message") {
             (format!("{url} does not speak TLS: try http://"), ExitCode::Failure)
         } else {
@@ -93,9 +109,14 @@ impl Failure {
     /// The failure of a write that may be committed. `outcome` is the URL that says whether it is.
     pub fn of_unknown_write(self, outcome: &Url) -> Failure {
         let unknown = "the outcome of the write is unknown: it may be committed";
-        // The gateway's own message ends with advice on headers, which the user of a command cannot follow.
+        // The gateway's own message ends with advice on headers, which the user of a command cannot
+        // follow.
         let cause = self.why.split(". Send the same request").next().unwrap_or_default();
-        let cause = if cause.starts_with(unknown) { cause.to_owned() } else { format!("{unknown} ({cause})") };
+        let cause = if cause.starts_with(unknown) {
+            cause.to_owned()
+        } else {
+            format!("{unknown} ({cause})")
+        };
         Failure {
             why: format!("{cause}. With your token, {outcome} says whether it is"),
             exit_code: ExitCode::Failure,

@@ -9,7 +9,11 @@ use reqwest::{Method, StatusCode};
 use std::sync::Arc;
 use tokio::runtime::Handle;
 
-pub async fn run(gateway: &Gateway, job: Job, interrupt: impl Future<Output = ()>) -> Result<Summary> {
+pub async fn run(
+    gateway: &Gateway,
+    job: Job,
+    interrupt: impl Future<Output = ()>,
+) -> Result<Summary> {
     let key = gateway.new_key();
     tokio::select! { biased;
         () = interrupt => {
@@ -30,7 +34,9 @@ async fn send(gateway: &Gateway, mut job: Job, key: String) -> Result<Summary> {
     let (runtime, sender) = (Handle::current(), gateway.clone());
     let send_all = move || {
         let numbers = Numbers::random(&job.files, sender.env());
-        let sent = runtime.block_on(async { whole::send(&job, &numbers, Upload::new(&sender, &key, &job)?).await });
+        let sent = runtime.block_on(async {
+            whole::send(&job, &numbers, Upload::new(&sender, &key, &job)?).await
+        });
         job.reading.name_lists(&*job.observer)?;
         sent
     };

@@ -1,7 +1,8 @@
 //! A database that is reached through a gateway, with `--url` and a token.
 //!
-//! The commands print what they print over QUIC, because only terms and numbers come from the gateway. A result that breaks off is
-//! a failure. Each write has an idempotency key. No redirect is followed, so the token reaches only the server that the user has named.
+//! The commands print what they print over QUIC, because only terms and numbers come from the
+//! gateway. A result that breaks off is a failure. Each write has an idempotency key. No redirect
+//! is followed, so the token reaches only the server that the user has named.
 
 mod address;
 mod changes;

@@ -68,7 +68,11 @@ fn classify(failure: Failure) -> anyhow::Error {
 }
 
 /// A request whose body has the net changes, compressed.
-fn request(gateway: &Gateway, mut changes: Changes, parameters: &[(&str, &str)]) -> Result<Request> {
+fn request(
+    gateway: &Gateway,
+    mut changes: Changes,
+    parameters: &[(&str, &str)],
+) -> Result<Request> {
     let mut body = zstd::Encoder::new(Vec::new(), COMPRESSION_LEVEL)?;
     let mut patch = PatchWriter::default();
     patch.begin();

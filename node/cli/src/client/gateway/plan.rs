@@ -27,7 +27,10 @@ struct PlanRow {
 pub async fn plan(gateway: &Gateway, request: Request) -> Result<QueryPlan> {
     let Plan { version, operators } = json(gateway, gateway.read(request).await?).await?;
     if operators.iter().any(|step| step.estimate.is_none()) {
-        note("The estimates are shown as 0, because only a token that may read all graphs gets them.");
+        note(
+            "The estimates are shown as 0, because only a token that may read all graphs gets \
+             them.",
+        );
     }
     let operator = |step: PlanRow| Operator {
         depth: step.depth.into(),
@@ -37,5 +40,8 @@ pub async fn plan(gateway: &Gateway, request: Request) -> Result<QueryPlan> {
         time: Duration::try_from_secs_f64(step.time_ms / 1e3).unwrap_or_default(),
         traffic: step.views,
     };
-    Ok(QueryPlan { version: version_of(gateway, &version)?, operators: operators.into_iter().map(operator).collect() })
+    Ok(QueryPlan {
+        version: version_of(gateway, &version)?,
+        operators: operators.into_iter().map(operator).collect(),
+    })
 }

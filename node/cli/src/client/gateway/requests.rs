@@ -17,13 +17,15 @@ use std::sync::Arc;
 use std::time::Duration;
 use url::Url;
 
-/// How much longer than the time limit the client waits, so that the gateway's own error arrives first.
+/// How much longer than the time limit the client waits, so that the gateway's own error arrives
+/// first.
 const GRACE: Duration = Duration::from_secs(2);
 
 /// The pause before a request is sent again.
 const PAUSE: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(2));
 
-/// Documents other than results are read whole. The largest ones, plans and reports of shapes, have a few MiB.
+/// Documents other than results are read whole. The largest ones, plans and reports of shapes, have
+/// a few MiB.
 const DOCUMENT_BYTES_MAX: usize = 64 << 20;
 
 /// A request that can be sent again.
@@ -41,7 +43,10 @@ pub struct Gateway {
 
 impl Gateway {
     /// Connects at the first request. `limit` is the time limit of the command.
-    pub fn new(GatewayAddress { url, token, authorities }: GatewayAddress, limit: Duration) -> Result<Gateway> {
+    pub fn new(
+        GatewayAddress { url, token, authorities }: GatewayAddress,
+        limit: Duration,
+    ) -> Result<Gateway> {
         let http = beam_web::client(|builder| {
             beam_web::for_server(builder.connect_timeout(limit), &url, authorities.as_deref())
         });
@@ -69,8 +74,8 @@ impl Gateway {
 
     /// A request with the token, whose errors are problem documents.
     pub fn request(&self, method: Method, url: Url) -> Request {
-        let accepted = "application/sparql-results+json, application/n-triples, application/json;q=0.5, \
-                        application/problem+json;q=0.5";
+        let accepted = "application/sparql-results+json, application/n-triples, \
+                        application/json;q=0.5, application/problem+json;q=0.5";
         let request = self.http.request(method, url).header(ACCEPT, accepted);
         self.token.iter().fold(request, RequestBuilder::bearer_auth)
     }
@@ -80,10 +85,13 @@ impl Gateway {
         self.url(path, &[("timeout", &self.limit.as_secs_f64().to_string()), ("dialect", "beam")])
     }
 
-    /// The same for a path that reads a version. A gateway of an earlier release ignores an age, and then reads the latest version.
+    /// The same for a path that reads a version. A gateway of an earlier release ignores an age,
+    /// and then reads the latest version.
     pub fn url_at(&self, path: &str, at: &At) -> Url {
         let position = match at.max_age {
-            Some(max_age) if at.when == When::Recent => Some(("max-age", max_age.as_secs_f64().to_string())),
+            Some(max_age) if at.when == When::Recent => {
+                Some(("max-age", max_age.as_secs_f64().to_string()))
+            }
             _ => at.text.clone().map(|text| ("at", text)),
         };
         let mut url = self.url_with_limit(path);
@@ -93,7 +101,9 @@ impl Gateway {
 
     /// A request with a query as its body.
     pub fn query_request(&self, url: Url, sparql: String) -> Request {
-        self.request(Method::POST, url).header(CONTENT_TYPE, "application/sparql-query").body(sparql)
+        self.request(Method::POST, url)
+            .header(CONTENT_TYPE, "application/sparql-query")
+            .body(sparql)
     }
 
     /// As [`Gateway::query_request`], for a result that [`super::results::receive`] is to read.
@@ -126,7 +136,9 @@ impl Gateway {
             failure.is_outcome_unknown || (unknown && failure.status.is_none())
         };
         let sent = self.repeat(request.header("idempotency-key", &key), may_be_committed).await;
-        sent.map_err(|failure| if unknown { failure.of_unknown_write(&self.outcome_url(&key)) } else { failure })
+        sent.map_err(|failure| {
+            if unknown { failure.of_unknown_write(&self.outcome_url(&key)) } else { failure }
+        })
     }
 
     async fn repeat(
@@ -154,12 +166,17 @@ impl Gateway {
 
     /// Sends a request once, without a time limit.
     pub async fn send(&self, request: Request) -> Result<Response, Failure> {
-        let response = request.send().await.map_err(|error| Failure::of_transport(&self.url, &error))?;
+        let response =
+            request.send().await.map_err(|error| Failure::of_transport(&self.url, &error))?;
         let status = response.status();
         if status.is_success() {
             return Ok(response);
         }
-        let location = response.headers().get(LOCATION).and_then(|value| value.to_str().ok()).map(str::to_owned);
+        let location = response
+            .headers()
+            .get(LOCATION)
+            .and_then(|value| value.to_str().ok())
+            .map(str::to_owned);
         // The status says enough if the body breaks off.
         let body = self.body(response).await.unwrap_or_default();
         let mut failure = Failure::of_response(&self.url, status, location.as_deref(), &body);
@@ -175,13 +192,23 @@ impl Gateway {
 
     /// The failure of a gateway that has sent nothing within the time limit.
     pub fn silence(&self) -> Failure {
-        Failure::broken_off(format!("{} has not answered within {} s", self.url, self.limit.as_secs_f64()))
+        Failure::broken_off(format!(
+            "{} has not answered within {} s",
+            self.url,
+            self.limit.as_secs_f64()
+        ))
     }
 
     /// The next bytes of a body; none at its end.
     pub async fn chunk(&self, response: &mut Response) -> Result<Option<Bytes>, Failure> {
-        let chunk = self.env.timeout(self.limit + GRACE, response.chunk()).await.map_err(|_| self.silence())?;
-        chunk.map_err(|error| Failure::broken_off(format!("the response has broken off: {}", root_cause(&error))))
+        let chunk = self
+            .env
+            .timeout(self.limit + GRACE, response.chunk())
+            .await
+            .map_err(|_| self.silence())?;
+        chunk.map_err(|error| {
+            Failure::broken_off(format!("the response has broken off: {}", root_cause(&error)))
+        })
     }
 
     async fn body(&self, mut response: Response) -> Result<Vec<u8>, Failure> {
@@ -199,14 +226,18 @@ impl Gateway {
     }
 }
 
-/// Reads a JSON document. The error of the parser is omitted, because it may quote whatever a server has echoed.
+/// Reads a JSON document. The error of the parser is omitted, because it may quote whatever a
+/// server has echoed.
 pub async fn json<T: DeserializeOwned>(gateway: &Gateway, response: Response) -> Result<T> {
-    serde_json::from_slice(&gateway.body(response).await?).ok().with_context(|| gateway.not_a_gateway())
+    serde_json::from_slice(&gateway.body(response).await?)
+        .ok()
+        .with_context(|| gateway.not_a_gateway())
 }
 
 /// Reads a version such as `1.42`.
 pub fn version_of(gateway: &Gateway, text: &str) -> Result<Version> {
-    let numbers = text.split_once('.').and_then(|(epoch, index)| epoch.parse().ok().zip(index.parse().ok()));
+    let numbers =
+        text.split_once('.').and_then(|(epoch, index)| epoch.parse().ok().zip(index.parse().ok()));
     let (epoch, index) = numbers.with_context(|| gateway.not_a_gateway())?;
     Ok(Version { epoch: Epoch(epoch), index: LogIndex(index) })
 }

@@ -1,4 +1,5 @@
-//! Reads the result of a query from a response, row by row, so that a result of any size takes little memory.
+//! Reads the result of a query from a response, row by row, so that a result of any size takes
+//! little memory.
 
 mod comment;
 mod json;
@@ -60,7 +61,8 @@ impl Parser {
 
 /// Begins to read the result in the response to a query that has named `at`.
 pub async fn receive(gateway: &Gateway, response: Response, at: At) -> Result<Received> {
-    let header = |name: HeaderName| response.headers().get(name).and_then(|value| value.to_str().ok());
+    let header =
+        |name: HeaderName| response.headers().get(name).and_then(|value| value.to_str().ok());
     let is_graph = match header(CONTENT_TYPE).and_then(|media_type| media_type.split(';').next()) {
         Some("application/sparql-results+json") => false,
         Some("application/n-triples") => true,
@@ -72,21 +74,27 @@ pub async fn receive(gateway: &Gateway, response: Response, at: At) -> Result<Re
         || response.version() >= reqwest::Version::HTTP_2;
     if is_graph && !is_compressed && !marks_its_end {
         bail!(
-            "the response does not mark its end, so a cut-off result would look complete: let the proxy use HTTP/1.1"
+            "the response does not mark its end, so a cut-off result would look complete: let the \
+             proxy use HTTP/1.1"
         );
     }
 
-    let body = Body { gateway: gateway.clone(), response, runtime: Handle::current(), rest: Bytes::new() };
+    let body =
+        Body { gateway: gateway.clone(), response, runtime: Handle::current(), rest: Bytes::new() };
     let (sender, parts) = channel(ROWS_WAITING_MAX);
     let parse_all = move || {
-        let last = parse(body, is_graph, is_compressed, &sender).map_or_else(|why| broken(&why), |()| Part::End);
+        let last = parse(body, is_graph, is_compressed, &sender)
+            .map_or_else(|why| broken(&why), |()| Part::End);
         // Without a receiver, the output has failed, and that error is reported.
         drop(sender.blocking_send(last));
     };
     let env = gateway.env().clone();
-    let mut parser = Parser { thread: async move { env.blocking(parse_all).await }.boxed_local().fuse(), parts };
+    let mut parser =
+        Parser { thread: async move { env.blocking(parse_all).await }.boxed_local().fuse(), parts };
     match parser.next().await {
-        Some(Part::Shape(shape)) => Ok(Received { shape, at, parser, has_ended: false, notice: None }),
+        Some(Part::Shape(shape)) => {
+            Ok(Received { shape, at, parser, has_ended: false, notice: None })
+        }
         other => Err(incomplete(other)),
     }
 }
@@ -128,13 +136,16 @@ fn broken(why: &anyhow::Error) -> Part {
 }
 
 fn incomplete(last: Option<Part>) -> anyhow::Error {
-    let why = if let Some(Part::Broken(why)) = last { why } else { "it has no valid form".to_owned() };
-    let advice = "The query may have reached its limit of time or memory: the log of the gateway has the cause";
+    let why =
+        if let Some(Part::Broken(why)) = last { why } else { "it has no valid form".to_owned() };
+    let advice = "The query may have reached its limit of time or memory: the log of the gateway \
+                  has the cause";
     Failure::broken_off(format!("the result is incomplete: {why}. {advice}")).into()
 }
 
 fn parse(body: Body, is_graph: bool, is_compressed: bool, sender: &Sender<Part>) -> Result<()> {
-    let text: Box<dyn Read + Send> = if is_compressed { Box::new(zstd::Decoder::new(body)?) } else { Box::new(body) };
+    let text: Box<dyn Read + Send> =
+        if is_compressed { Box::new(zstd::Decoder::new(body)?) } else { Box::new(body) };
     let mut send = |part| sender.blocking_send(part).ok().context("the result is no longer needed");
     if !is_graph {
         return json::read(BufReader::new(text), &mut send);
@@ -142,7 +153,13 @@ fn parse(body: Body, is_graph: bool, is_compressed: bool, sender: &Sender<Part>)
     send(Part::Shape(Shape::Graph))?;
     let options = Options { keeps_labels: true, ..Options::default() };
     let (text, comment) = comment::noting(text);
-    for quad in options.read_body(text, "result", Format::NTriples, 0, Allowance::new(u64::MAX, u64::MAX))? {
+    for quad in options.read_body(
+        text,
+        "result",
+        Format::NTriples,
+        0,
+        Allowance::new(u64::MAX, u64::MAX),
+    )? {
         let quad = quad.map_err(|error| anyhow!(error.message))?;
         send(Part::Row(quad.fact.map(Some).into()))?;
     }
@@ -162,7 +179,9 @@ impl Read for Body {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         while self.rest.is_empty() {
             let chunk = self.runtime.block_on(self.gateway.chunk(&mut self.response));
-            let Some(chunk) = chunk.map_err(|failure| io::Error::other(failure.why))? else { break };
+            let Some(chunk) = chunk.map_err(|failure| io::Error::other(failure.why))? else {
+                break;
+            };
             self.rest = chunk;
         }
         (&mut self.rest).reader().read(into)

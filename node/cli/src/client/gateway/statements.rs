@@ -10,9 +10,11 @@ use serde::Deserialize;
 use serde_json::Value;
 use url::Url;
 
-/// Adds the options of a request to a URL. Fails if its text has a mistake, or if the gateway would ignore an option.
+/// Adds the options of a request to a URL. Fails if its text has a mistake, or if the gateway would
+/// ignore an option.
 pub async fn url(gateway: &Gateway, url: Url, request: &Sparql<'_>) -> Result<Url> {
-    // The gateway would count places in the text with its added prefixes, and would resolve relative IRIs against its own URL.
+    // The gateway would count places in the text with its added prefixes, and would resolve
+    // relative IRIs against its own URL.
     if let Some(mistake) = request.written.mistake() {
         return Err(mistake.into());
     }
@@ -34,19 +36,26 @@ pub async fn url(gateway: &Gateway, url: Url, request: &Sparql<'_>) -> Result<Ur
 /// Adds the options that say which facts a statement reads.
 pub fn with_visible_facts(mut url: Url, statement: &Statement) -> Url {
     let options = &statement.options;
-    for (name, is_on) in [("union-default-graph", options.union_default_graph), ("infer", options.infer)] {
+    for (name, is_on) in
+        [("union-default-graph", options.union_default_graph), ("infer", options.infer)]
+    {
         url.query_pairs_mut().extend_pairs(is_on.map(|is_on| (name, is_on.to_string())));
     }
     url
 }
 
-/// Fails for a gateway of version 0.1.0, which ignores the parameters that it does not know. `flag` needs a later one.
+/// Fails for a gateway of version 0.1.0, which ignores the parameters that it does not know. `flag`
+/// needs a later one.
 async fn require_current(gateway: &Gateway, flag: &str) -> Result<()> {
     let mut url = gateway.url_at("sparql", &At::recent());
     url.query_pairs_mut().append_pair("$probe", "true");
-    let response = gateway.read(gateway.query_request(url, "ASK { FILTER(?probe) }".into())).await?;
+    let response =
+        gateway.read(gateway.query_request(url, "ASK { FILTER(?probe) }".into())).await?;
     let result: Value = json(gateway, response).await?;
-    ensure!(result["boolean"] == true, "the gateway is too old for {flag}. Nothing was run: upgrade the gateway");
+    ensure!(
+        result["boolean"] == true,
+        "the gateway is too old for {flag}. Nothing was run: upgrade the gateway"
+    );
     Ok(())
 }
 
@@ -64,12 +73,18 @@ pub async fn update(gateway: &Gateway, update: &Sparql<'_>, archived: bool) -> R
     let request = gateway
         .request(Method::POST, url(gateway, gateway.url_with_limit("sparql"), update).await?)
         .header(CONTENT_TYPE, "application/sparql-update")
-        .header("prefer", if archived { "return=representation, archived" } else { "return=representation" })
+        .header(
+            "prefer",
+            if archived { "return=representation, archived" } else { "return=representation" },
+        )
         .body(update.written.complete());
-    let response =
-        gateway.write(request).await.map_err(|failure| failure.renaming("`Prefer: archived`", "--archived"))?;
+    let response = gateway
+        .write(request)
+        .await
+        .map_err(|failure| failure.renaming("`Prefer: archived`", "--archived"))?;
 
     let Outcome { version, inserted, deleted, exact, notice } = json(gateway, response).await?;
-    let effect = inserted.zip(deleted).map(|(inserted, deleted)| Effect { inserted, deleted, exact });
+    let effect =
+        inserted.zip(deleted).map(|(inserted, deleted)| Effect { inserted, deleted, exact });
     Ok(Updated { version: version_of(gateway, &version)?, attempts: None, effect, notice })
 }

@@ -1,7 +1,7 @@
 //! One transaction of any size as one request, whose body is sent while its facts are read.
 //!
-//! The body is a form with two files: the facts as compressed N-Quads, and the prefixes as Turtle. The gateway commits only a form
-//! that is complete, so an upload that is dropped changes nothing.
+//! The body is a form with two files: the facts as compressed N-Quads, and the prefixes as Turtle.
+//! The gateway commits only a form that is complete, so an upload that is dropped changes nothing.
 
 use super::{Failure, Gateway, json, version_of};
 use crate::options::iri::iri_of;
@@ -29,7 +29,8 @@ const CHUNKS_WAITING_MAX: usize = 2;
 /// A fast level of zstd, so that compressing does not slow the upload.
 const COMPRESSION_LEVEL: i32 = 1;
 
-/// The names of the files travel in the URL, and proxies limit that to 8 KiB. The history lacks the names beyond this length.
+/// The names of the files travel in the URL, and proxies limit that to 8 KiB. The history lacks the
+/// names beyond this length.
 const URL_BYTES_MAX: usize = 4 << 10;
 
 /// A request to `/store` that has not been sent completely.
@@ -94,7 +95,8 @@ impl<'a> Upload<'a> {
         self.encoder.flush()
     }
 
-    /// Sends a chunk before the last one. The gateway answers that early only to refuse the request.
+    /// Sends a chunk before the last one. The gateway answers that early only to refuse the
+    /// request.
     async fn send(&mut self, chunk: Vec<u8>) -> Result<()> {
         let sending = async {
             tokio::select! { biased;
@@ -110,21 +112,27 @@ impl<'a> Upload<'a> {
         }
     }
 
-    /// Ends the body, and waits for the response. A gateway allows a millisecond for each fact beyond its time limit.
+    /// Ends the body, and waits for the response. A gateway allows a millisecond for each fact
+    /// beyond its time limit.
     async fn end(&mut self) -> Result<Response, Failure> {
         let ending = async {
             // If the connection is gone, the response says why.
             drop(self.chunks.send(None).await);
         };
         let limit = self.gateway.limit() + Duration::from_millis(self.facts);
-        let ended = self.gateway.env().timeout(limit, futures::future::join(ending, &mut self.response)).await;
+        let ended = self
+            .gateway
+            .env()
+            .timeout(limit, futures::future::join(ending, &mut self.response))
+            .await;
         ended.map_err(|_| self.gateway.silence())?.1
     }
 
     /// The version at which the upload was committed, after a failure that leaves that open.
     async fn find_out(&self, failure: Failure) -> Result<String> {
         let url = self.gateway.outcome_url(self.key);
-        if let Ok(response) = self.gateway.read(self.gateway.request(Method::GET, url.clone())).await
+        if let Ok(response) =
+            self.gateway.read(self.gateway.request(Method::GET, url.clone())).await
             && let Ok(Committed { version: Some(version), .. }) = json(self.gateway, response).await
         {
             return Ok(version);
@@ -170,28 +178,40 @@ impl Bulk for Upload<'_> {
             Ok(response) => {
                 let Committed { version, load, warnings } = json(self.gateway, response).await?;
                 // The reader of the files has given all other warnings.
-                for warning in warnings.iter().filter(|warning| warning.starts_with("the shapes: ")) {
+                for warning in warnings.iter().filter(|warning| warning.starts_with("the shapes: "))
+                {
                     note(format_args!("warning: {warning}"));
                 }
-                (version.with_context(|| self.gateway.not_a_gateway())?, load.and_then(|load| load.parse().ok()))
+                (
+                    version.with_context(|| self.gateway.not_a_gateway())?,
+                    load.and_then(|load| load.parse().ok()),
+                )
             }
             Err(failure) if failure.is_outcome_unknown => (self.find_out(failure).await?, None),
             Err(failure) => return Err(unchanged(failure)),
         };
-        Ok(Summary { version: Some(version_of(self.gateway, &version)?), load, ..Summary::default() })
+        Ok(Summary {
+            version: Some(version_of(self.gateway, &version)?),
+            load,
+            ..Summary::default()
+        })
     }
 }
 
 /// A body that is aborted if its sender is dropped before the end.
 fn body(chunks: Receiver<Option<Vec<u8>>>) -> Body {
     Body::wrap_stream(stream::try_unfold(chunks, async |mut chunks| {
-        let chunk = chunks.recv().await.ok_or_else(|| io::Error::other("the upload was given up"))?;
+        let chunk =
+            chunks.recv().await.ok_or_else(|| io::Error::other("the upload was given up"))?;
         io::Result::Ok(chunk.map(|chunk| (chunk, chunks)))
     }))
 }
 
 fn head_of_file(boundary: &str, name: &str, media_type: &str) -> String {
-    format!("--{boundary}\r\nContent-Disposition: form-data; name=\"{name}\"\r\nContent-Type: {media_type}\r\n\r\n")
+    format!(
+        "--{boundary}\r\nContent-Disposition: form-data; name=\"{name}\"\r\nContent-Type: \
+         {media_type}\r\n\r\n"
+    )
 }
 
 /// The error of an upload that is certainly not committed.
@@ -199,8 +219,8 @@ fn unchanged(mut failure: Failure) -> anyhow::Error {
     if failure.status == Some(StatusCode::PAYLOAD_TOO_LARGE) {
         let limit = failure.why.split(": split it").next().unwrap_or_default();
         failure.why = format!(
-            "{limit}. Through a gateway, a load is one request with all its facts as N-Quads: load fewer files at once, raise \
-             --body-mib of the token, or load without --url"
+            "{limit}. Through a gateway, a load is one request with all its facts as N-Quads: \
+             load fewer files at once, raise --body-mib of the token, or load without --url"
         );
     }
     if !failure.why.to_lowercase().contains("nothing was changed") {

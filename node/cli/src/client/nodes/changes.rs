@@ -14,7 +14,8 @@ pub async fn print(client: &Client, feed: &Feed, output: &mut ChangeOutput) -> R
         Some(graphs) => options.graphs(graphs),
         None => options.only_data(),
     };
-    let until = if feed.follows { None } else { Some(client.version_of(Position::Latest).await?.version) };
+    let until =
+        if feed.follows { None } else { Some(client.version_of(Position::Latest).await?.version) };
     let options = until.into_iter().fold(options, FeedOptions::report_at);
 
     let mut changes = client.changes(feed.after, options).await.map_err(explain)?;
@@ -42,7 +43,10 @@ pub async fn print(client: &Client, feed: &Feed, output: &mut ChangeOutput) -> R
                 note(format_args!("warning: {error}. Trying again"));
             }
             Err(error) => {
-                if matches!(error.code(), Some(Code::NoDatabase | Code::WrongEpoch | Code::Ahead | Code::TooOld)) {
+                if matches!(
+                    error.code(),
+                    Some(Code::NoDatabase | Code::WrongEpoch | Code::Ahead | Code::TooOld)
+                ) {
                     output.forget_place();
                 }
                 return Err(explain(error));

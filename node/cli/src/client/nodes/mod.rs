@@ -10,7 +10,10 @@ use crate::output::changes::ChangeOutput;
 use crate::output::progress::{Terminal, say_how_to_undo};
 use anyhow::{Result, ensure};
 use async_trait::async_trait;
-use beam_client::{Answer, Client, DatabaseName, ErrorKind, Position, QueryPlan, Row, Shape, Statement, UpdateReport};
+use beam_client::{
+    Answer, Client, DatabaseName, ErrorKind, Position, QueryPlan, Row, Shape, Statement,
+    UpdateReport,
+};
 use beam_load::patch::{self, Destination};
 use beam_load::{Job, Load, RecordFile, Summary};
 use beam_rdf::prefixes::Prefixes;
@@ -56,18 +59,23 @@ impl Database for Nodes<'_> {
     async fn prefixes(&self, at: &At) -> Result<Prefixes> {
         let client = self.client_at(at);
         let position = client.position_of(at.when).await?;
-        let Position::Exact(version) = position else { return known_prefixes(&client, position).await };
+        let Position::Exact(version) = position else {
+            return known_prefixes(&client, position).await;
+        };
 
         // The author knows the prefixes of today. A load stores its own after its facts.
         match client.settings(Position::AtLeast(version)).await {
             // The database has been dropped since.
-            Err(error) if error.kind() == ErrorKind::NoDatabase => known_prefixes(&client, position).await,
+            Err(error) if error.kind() == ErrorKind::NoDatabase => {
+                known_prefixes(&client, position).await
+            }
             settings => Ok(prefixes_of(settings?)),
         }
     }
 
     async fn has_graph(&self, iri: &str) -> Result<bool> {
-        let answer = self.client.query_statement(&Statement::graph_exists(iri), Position::Latest).await?;
+        let answer =
+            self.client.query_statement(&Statement::graph_exists(iri), Position::Latest).await?;
         Ok(answer.boolean() == Some(true))
     }
 
@@ -75,12 +83,19 @@ impl Database for Nodes<'_> {
         Ok(self.client.settings(self.client.position_of(at.when).await?).await?.spatial_relations)
     }
 
-    async fn where_facts_are(&self, statement: &Statement, at: &At, prefixes: &Prefixes) -> Result<Option<String>> {
+    async fn where_facts_are(
+        &self,
+        statement: &Statement,
+        at: &At,
+        prefixes: &Prefixes,
+    ) -> Result<Option<String>> {
         let version = match self.client.position_of(at.when).await? {
             Position::Exact(version) => version,
             position => self.client.version_of(position).await?.version,
         };
-        let Some(elsewhere) = self.client.where_facts_are(statement, version).await? else { return Ok(None) };
+        let Some(elsewhere) = self.client.where_facts_are(statement, version).await? else {
+            return Ok(None);
+        };
         let names = Vec::from_iter(elsewhere.largest.iter().map(|graph| readable(graph, prefixes)));
         let others = if elsewhere.graphs > names.len() as u64 { ", ..." } else { "" };
         Ok(Some(format!("{elsewhere}: {}{others}", names.join(", "))))
@@ -88,26 +103,37 @@ impl Database for Nodes<'_> {
 
     async fn query(&self, query: &Sparql<'_>, at: &At) -> Result<Box<dyn Results>> {
         let client = self.client_at(at);
-        let answer = client.query_statement(&query.statement, position_of(at.when, &client).await?).await;
+        let answer =
+            client.query_statement(&query.statement, position_of(at.when, &client).await?).await;
         Ok(Box::new(answer.map_err(|error| explain(error, query.written))?))
     }
 
     async fn plan(&self, query: &Sparql<'_>, at: &At, analyze: bool) -> Result<QueryPlan> {
         let client = self.client_at(at);
-        let plan = client.explain_statement(&query.statement, position_of(at.when, &client).await?, analyze).await;
+        let plan = client
+            .explain_statement(&query.statement, position_of(at.when, &client).await?, analyze)
+            .await;
         plan.map_err(|error| explain(error, query.written))
     }
 
-    async fn update(&self, update: &Sparql<'_>, archived: bool, report: OnCommit<'_>) -> Result<Updated> {
+    async fn update(
+        &self,
+        update: &Sparql<'_>,
+        archived: bool,
+        report: OnCommit<'_>,
+    ) -> Result<Updated> {
         ensure!(
             !archived || !self.client.backups().await?.is_empty(),
-            "--archived needs a continuous backup, and the cluster has none. Nothing was changed: start one with \
-             `beam backup URL --follow`"
+            "--archived needs a continuous backup, and the cluster has none. Nothing was changed: \
+             start one with `beam backup URL --follow`"
         );
         let updated = self.client.update_with_report(&update.statement, None, true).await;
-        let UpdateReport { outcome, effect, notice, .. } = updated.map_err(|error| explain(error, update.written))?;
-        let notice = notice.map(|notice| Notice { code: notice.code().into(), message: notice.to_string() });
-        let updated = Updated { version: outcome.version, attempts: Some(outcome.attempts), effect, notice };
+        let UpdateReport { outcome, effect, notice, .. } =
+            updated.map_err(|error| explain(error, update.written))?;
+        let notice =
+            notice.map(|notice| Notice { code: notice.code().into(), message: notice.to_string() });
+        let updated =
+            Updated { version: outcome.version, attempts: Some(outcome.attempts), effect, notice };
 
         report(&updated);
         if archived {
@@ -116,7 +142,12 @@ impl Database for Nodes<'_> {
         Ok(updated)
     }
 
-    async fn load(&self, mut job: Job, arguments: &[PathBuf], interrupt: LocalBoxFuture<'_, ()>) -> Result<Summary> {
+    async fn load(
+        &self,
+        mut job: Job,
+        arguments: &[PathBuf],
+        interrupt: LocalBoxFuture<'_, ()>,
+    ) -> Result<Summary> {
         let (certs, database) = (self.connection.cluster.certs(), self.connection.database.name());
         job.settings.record = record_of(arguments, &job.reading.options, &certs, &database);
         let mut load = Load::new(self.client, job);
@@ -176,6 +207,9 @@ impl Results for Answer {
     fn statistics(&self) -> Option<String> {
         let summary = self.summary()?;
         let (facts, requests, hedges) = (summary.facts_fetched, summary.requests, summary.hedges);
-        Some(format!("version {}: fetched {facts} facts in {requests} requests ({hedges} hedged)", self.version()))
+        Some(format!(
+            "version {}: fetched {facts} facts in {requests} requests ({hedges} hedged)",
+            self.version()
+        ))
     }
 }

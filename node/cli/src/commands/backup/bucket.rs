@@ -15,7 +15,8 @@ pub struct BucketArgs {
     /// Without credentials in the environment, use the identity that the cloud gives this machine
     #[arg(long, env = "BEAM_CLOUD_IDENTITY")]
     cloud_identity: bool,
-    /// The log to read, if an earlier release has backed up two clusters at one URL; `beam backup list` names them
+    /// The log to read, if an earlier release has backed up two clusters at one URL;
+    /// `beam backup list` names them
     #[arg(long = "log", id = "chosen_log", value_name = "ID", hide_short_help = true,
           value_parser = |text: &str| u64::from_str_radix(text, 16).map(LogIdentity))]
     log: Option<LogIdentity>,
@@ -23,13 +24,17 @@ pub struct BucketArgs {
 
 impl BucketArgs {
     pub fn open(&self, url: &str) -> Result<Bucket> {
-        let credentials = if self.cloud_identity { Credentials::CloudIdentity } else { Credentials::Environment };
+        let credentials =
+            if self.cloud_identity { Credentials::CloudIdentity } else { Credentials::Environment };
         Ok(Bucket::open(url, credentials, Keys::read(&self.keys)?)?.of_log(self.log))
     }
 
     /// As [`BucketArgs::open`], for a command that adds or deletes objects.
     pub fn open_to_change(&self, url: &str) -> Result<Bucket> {
-        ensure!(self.log.is_none(), "a backup of two databases can only be read: omit --log, and use a new URL");
+        ensure!(
+            self.log.is_none(),
+            "a backup of two databases can only be read: omit --log, and use a new URL"
+        );
         self.open(url)
     }
 }
@@ -43,6 +48,9 @@ pub fn is_continuous(target: &Path) -> bool {
 /// Parses the time between two looks into a bucket.
 pub fn parse_pace(text: &str) -> Result<Duration> {
     let pace = parse_duration(text)?;
-    ensure!((Duration::from_millis(100)..=Duration::from_secs(3600)).contains(&pace), "choose from 100ms to 1h");
+    ensure!(
+        (Duration::from_millis(100)..=Duration::from_secs(3600)).contains(&pace),
+        "choose from 100ms to 1h"
+    );
     Ok(pace)
 }

@@ -65,14 +65,18 @@ pub fn is_directory_backup(url: &str) -> Result<bool> {
 pub fn list(url: &str, report: Report) -> Result<()> {
     let path = Bucket::url_of(url)?;
     report.line(format_args!("restorable: {}", DirectoryBackup::open(&path, None)?));
-    report.document(json!({ "restorable": restorable(Path::new(&path))?, "forks": [], "incomplete_bases": [] }));
+    report.document(
+        json!({ "restorable": restorable(Path::new(&path))?, "forks": [], "incomplete_bases": [] }),
+    );
     Ok(())
 }
 
 /// The versions of a backup, in the same form as those of a continuous one. It knows no times.
 fn restorable(directory: &Path) -> Result<Value> {
     let (_, whole, log) = check(directory)?;
-    Ok(json!([{ "first": whole.at.to_string(), "last": log.end_version().to_string(), "from": null, "to": null }]))
+    Ok(
+        json!([{ "first": whole.at.to_string(), "last": log.end_version().to_string(), "from": null, "to": null }]),
+    )
 }
 
 fn spinner() -> ProgressBar {
@@ -90,7 +94,8 @@ fn so_far(taken: &Taken) -> String {
 }
 
 fn describe(base: &BaseManifest) -> String {
-    let records = |of: Kind| HumanCount(base.pieces.iter().filter(|p| p.of == of).map(|p| p.records).sum());
+    let records =
+        |of: Kind| HumanCount(base.pieces.iter().filter(|p| p.of == of).map(|p| p.records).sum());
     let bytes = HumanBytes(base.pieces.iter().map(|piece| piece.bytes).sum());
     let version = match (base.whole, &base.unfinished) {
         (Some(whole), _) => format!("version {}", whole.at),
@@ -101,7 +106,11 @@ fn describe(base: &BaseManifest) -> String {
         true => String::new(),
         false => format!("{}, ", count(base.catalog.live().count() as u64, "database")),
     };
-    format!("{version}, {databases}{} versions of facts, {} terms, {bytes}", records(Kind::Facts), records(Kind::Terms))
+    format!(
+        "{version}, {databases}{} versions of facts, {} terms, {bytes}",
+        records(Kind::Facts),
+        records(Kind::Terms)
+    )
 }
 
 #[derive(clap::Args)]
@@ -117,7 +126,11 @@ pub struct VerifyArgs {
 /// Checks all files of a backup.
 pub fn verify_backup(args: VerifyArgs) -> Result<()> {
     if is_continuous(&args.directory) {
-        return runtime()?.block_on(super::inspect::verify(&args.directory, &args.bucket, args.report));
+        return runtime()?.block_on(super::inspect::verify(
+            &args.directory,
+            &args.bucket,
+            args.report,
+        ));
     }
     let env = Env::real(Arc::new(Resolver::new(&[])?));
     runtime()?.block_on(async {
@@ -184,15 +197,25 @@ pub fn restore(args: RestoreArgs) -> Result<()> {
     );
     let env = Env::real(Arc::new(Resolver::new(&[])?));
     let topology = topology_at(&args.topology)?;
-    let node = topology.node(&args.node).with_context(|| format!("the topology has no node {}", args.node))?;
+    let node = topology
+        .node(&args.node)
+        .with_context(|| format!("the topology has no node {}", args.node))?;
     let (log, view) = (node.has_role(Role::Log), node.has_role(Role::View));
-    ensure!(log || view, "{} has no data to restore: it is neither a log node nor a view", args.node);
+    ensure!(
+        log || view,
+        "{} has no data to restore: it is neither a log node nor a view",
+        args.node
+    );
     let to = args.to.map(LogIndex);
     runtime()?.block_on(async {
         let (_, whole, entries) = check(&args.directory)?;
         let (least, last) = (whole.at.index, entries.end());
-        ensure!(to.is_none_or(|to| least <= to && to <= last), "--to must be from {least} to {last}");
-        // Check everything before anything is created; no directory gets its final name before all are complete.
+        ensure!(
+            to.is_none_or(|to| least <= to && to <= last),
+            "--to must be from {least} to {last}"
+        );
+        // Check everything before anything is created; no directory gets its final name before all
+        // are complete.
         for (name, wanted) in [("log", log), ("view", view)] {
             if wanted {
                 Restoring::check(&args.data, name)?;
@@ -204,11 +227,13 @@ pub fn restore(args: RestoreArgs) -> Result<()> {
         };
         let mut document = json!({ "node": args.node });
         if log {
-            let made = make_log(&env, &topology, node, &log_in(&args.directory), &args.data, to).await?;
-            document["log"] = json!({ "first": made.first, "last": made.kept, "epoch": made.epoch });
+            let made =
+                make_log(&env, &topology, node, &log_in(&args.directory), &args.data, to).await?;
+            document["log"] =
+                json!({ "first": made.first, "last": made.kept, "epoch": made.epoch });
             args.report.line(format_args!(
-                "{}: log up to entry {}, in epoch {}. Start {} with it first, then all other log nodes with empty \
-                 directories, and make them voters: beam log recover",
+                "{}: log up to entry {}, in epoch {}. Start {} with it first, then all other log \
+                 nodes with empty directories, and make them voters: beam log recover",
                 args.data.join("log").display(),
                 made.kept,
                 made.epoch,
@@ -218,7 +243,8 @@ pub fn restore(args: RestoreArgs) -> Result<()> {
         if let Some((making, filled)) = filled {
             document["view"] = json!({ "at": filled.at.to_string(), "facts": filled.facts });
             args.report.line(format_args!(
-                "{}: version {} of the partitions of {}, {}. Start it together with the restored log",
+                "{}: version {} of the partitions of {}, {}. Start it together with the restored \
+                 log",
                 making.end()?.display(),
                 filled.at,
                 args.node,

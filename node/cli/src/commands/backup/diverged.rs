@@ -1,8 +1,10 @@
-//! `beam backup diverged`: writes the changes that only an old site has, as a patch for its successor.
+//! `beam backup diverged`: writes the changes that only an old site has, as a patch for its
+//! successor.
 //!
-//! The *fork* is the newest version that both sites have. The epochs of the log and of the backup show where it is, and
-//! the views of the old site know what has changed since. A patch is for one database. With `--into`, the command [saves](saved) those of all
-//! databases, which `beam backup apply` takes to the successor.
+//! The *fork* is the newest version that both sites have. The epochs of the log and of the backup
+//! show where it is, and the views of the old site know what has changed since. A patch is for one
+//! database. With `--into`, the command [saves](saved) those of all databases, which
+//! `beam backup apply` takes to the successor.
 
 mod applied;
 pub mod apply;
@@ -38,7 +40,8 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 
 #[derive(clap::Args)]
 pub struct Args {
-    /// The URL of the backup that the successor continues; by default the one that this cluster knows
+    /// The URL of the backup that the successor continues; by default the one that this cluster
+    /// knows
     url: Option<String>,
     /// The last version that both sites have, such as 1.4711, if the backup cannot show it
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true, conflicts_with = "url")]
@@ -61,7 +64,9 @@ pub async fn run(args: Args) -> Result<()> {
         let (_, epochs) = log.epochs(env.now() + args.connection.limit()).await?;
         let newest = client.named_version(When::Latest).await?;
         let fork = match args.since {
-            Some(When::Index(epoch, index)) => Version { epoch: epoch.unwrap_or(newest.epoch), index },
+            Some(When::Index(epoch, index)) => {
+                Version { epoch: epoch.unwrap_or(newest.epoch), index }
+            }
             Some(since) => client.named_version(since).await?,
             None => {
                 let fork = find_fork(&args, &env, &log, &epochs).await?;
@@ -69,8 +74,12 @@ pub async fn run(args: Args) -> Result<()> {
                 Version { index: fork.index.min(newest.index), ..fork }
             }
         };
-        let is_ours = fork.index <= newest.index && shared_up_to(&epochs, fork.epoch) >= Some(fork.index);
-        ensure!(is_ours, "this cluster has no version {fork}: `beam history` lists its versions, up to {newest}");
+        let is_ours =
+            fork.index <= newest.index && shared_up_to(&epochs, fork.epoch) >= Some(fork.index);
+        ensure!(
+            is_ours,
+            "this cluster has no version {fork}: `beam history` lists its versions, up to {newest}"
+        );
 
         let catalog = catalog_at(client, newest).await?;
         let written = match catalog.has_only_default() {
@@ -88,11 +97,16 @@ pub async fn run(args: Args) -> Result<()> {
 
         let name = args.database.name();
         let database = catalog.find(&name, newest.index).ok_or_else(|| name.not_found())?;
-        notes(&changes, &name)
-            .for_each(|note| eprintln!("warning: {note}. `--into DIR` saves the changes of all databases"));
+        notes(&changes, &name).for_each(|note| {
+            eprintln!("warning: {note}. `--into DIR` saves the changes of all databases")
+        });
         let out = BufWriter::new(std::io::stdout().lock());
-        let counts = write_patch(&client.database(name.as_str()), database.created, fork, newest, out).await;
-        eprintln!("after version {fork}, up to {newest}: {}", counts.map_err(|error| explain(error, fork))?);
+        let counts =
+            write_patch(&client.database(name.as_str()), database.created, fork, newest, out).await;
+        eprintln!(
+            "after version {fork}, up to {newest}: {}",
+            counts.map_err(|error| explain(error, fork))?
+        );
         Ok(())
     };
     args.connection.with_client(export).await
@@ -100,14 +114,25 @@ pub async fn run(args: Args) -> Result<()> {
 
 async fn warn_unless_fenced(env: &Env, log: &RemoteLog) -> Result<()> {
     let backups = log.backup_details(env.now() + ANSWER_WITHIN).await?.backups;
-    if !backups.iter().flat_map(|backup| &backup.refusal).any(|refusal| refusal.kind == RefusalKind::Fenced) {
-        eprintln!("warning: this cluster is not fenced, so it may still take writes that the patch lacks");
+    if !backups
+        .iter()
+        .flat_map(|backup| &backup.refusal)
+        .any(|refusal| refusal.kind == RefusalKind::Fenced)
+    {
+        eprintln!(
+            "warning: this cluster is not fenced, so it may still take writes that the patch lacks"
+        );
     }
     Ok(())
 }
 
 /// The newest version that both this cluster and the current epoch of its backup have.
-async fn find_fork(args: &Args, env: &Env, log: &RemoteLog, ours: &[EpochStart]) -> Result<Version> {
+async fn find_fork(
+    args: &Args,
+    env: &Env,
+    log: &RemoteLog,
+    ours: &[EpochStart],
+) -> Result<Version> {
     let url = match &args.url {
         Some(url) => url.clone(),
         None => match &log.backups(env.now() + ANSWER_WITHIN).await?.backups[..] {
@@ -124,13 +149,14 @@ async fn find_fork(args: &Args, env: &Env, log: &RemoteLog, ours: &[EpochStart])
 
     let proofs = log.ask_all(&LogProve { places: Vec::new() }, env.now() + ANSWER_WITHIN).await;
     let lineage = proofs.into_iter().find_map(|(_, proof)| proof.ok()?.lineage);
-    let lineage = lineage.context("no log node has reported the identity of its log: see `beam status`")?;
+    let lineage =
+        lineage.context("no log node has reported the identity of its log: see `beam status`")?;
     ensure!(lineage.log == theirs.log, "{url} is the backup of another database: check the URL");
     ensure!(
         ours != theirs.epochs,
-        "{url} shows no successor: it is in epoch {}, as this cluster is. Start a writer at the new site, and run this \
-         command at the old one. If one site is a copy of the other's disks, name the last version that both have \
-         with --since",
+        "{url} shows no successor: it is in epoch {}, as this cluster is. Start a writer at the \
+         new site, and run this command at the old one. If one site is a copy of the other's \
+         disks, name the last version that both have with --since",
         theirs.epoch()
     );
     Ok(fork_of(ours, &theirs.epochs))
@@ -139,21 +165,29 @@ async fn find_fork(args: &Args, env: &Env, log: &RemoteLog, ours: &[EpochStart])
 /// The newest version that two different histories of one log share.
 fn fork_of(ours: &[EpochStart], theirs: &[EpochStart]) -> Version {
     let common = ours.iter().filter(|start| theirs.contains(start)).map(|start| start.epoch);
-    let shared = |epoch| Some(Version { epoch, index: shared_up_to(ours, epoch)?.min(shared_up_to(theirs, epoch)?) });
+    let shared = |epoch| {
+        Some(Version { epoch, index: shared_up_to(ours, epoch)?.min(shared_up_to(theirs, epoch)?) })
+    };
     let ends = [Epoch(1)].into_iter().chain(common).filter_map(shared);
     ends.max_by_key(|end| end.index).expect("every history has the first epoch")
 }
 
 /// What has happened to databases after the fork that the patch of one database does not say.
-fn notes<'a>(changes: &'a [Change], patched: &'a DatabaseName) -> impl Iterator<Item = String> + 'a {
+fn notes<'a>(
+    changes: &'a [Change],
+    patched: &'a DatabaseName,
+) -> impl Iterator<Item = String> + 'a {
     changes.iter().flat_map(move |Change { name, fate, .. }| {
         let was_dropped = matches!(fate, Fate::Dropped | Fate::Replaced);
         let was_created = matches!(fate, Fate::Created | Fate::Replaced);
         let notes = [
             was_dropped.then(|| format!("`{name}` was dropped after the fork")),
-            was_created.then(|| format!("`{name}` was created after the fork: create it at the successor")),
-            (*fate != Fate::Dropped && name != patched)
-                .then(|| format!("`{name}` may have changes, too: write its patch with --database {name}")),
+            was_created.then(|| {
+                format!("`{name}` was created after the fork: create it at the successor")
+            }),
+            (*fate != Fate::Dropped && name != patched).then(|| {
+                format!("`{name}` may have changes, too: write its patch with --database {name}")
+            }),
         ];
         notes.into_iter().flatten()
     })
@@ -172,8 +206,8 @@ impl fmt::Display for Counts {
     }
 }
 
-/// Writes the changes of data, shapes and settings, of a database that was `created` at an index. After an error, the patch lacks its
-/// last row.
+/// Writes the changes of data, shapes and settings, of a database that was `created` at an index.
+/// After an error, the patch lacks its last row.
 async fn write_patch(
     client: &Client,
     created: LogIndex,
@@ -208,7 +242,8 @@ async fn write_patch(
     Ok(counts)
 }
 
-/// The receipt of an idempotency key stands for a commit of this site, which the successor's log does not have.
+/// The receipt of an idempotency key stands for a commit of this site, which the successor's log
+/// does not have.
 fn is_receipt(change: &FactChange) -> bool {
     Receipt::has_predicate(&change.fact[1]) && change.graph == Some(Receipt::graph())
 }
@@ -222,9 +257,10 @@ fn explain(error: anyhow::Error, fork: Version) -> anyhow::Error {
         return error;
     }
     anyhow!(
-        "the sites have diverged after version {fork}, which the history of this site no longer has. Read that version \
-         from the backup with `beam serve --follow URL --to {fork}` in an empty directory, and compare the exports of \
-         both: docs/recover/restore.md has the commands, under \"If the fork is older than the history\""
+        "the sites have diverged after version {fork}, which the history of this site no longer \
+         has. Read that version from the backup with `beam serve --follow URL --to {fork}` in an \
+         empty directory, and compare the exports of both: docs/recover/restore.md has the \
+         commands, under \"If the fork is older than the history\""
     )
 }
 
@@ -233,7 +269,8 @@ mod tests {
     use super::*;
 
     fn fork(ours: &[(u64, u64)], theirs: &[(u64, u64)]) -> String {
-        let start = |&(epoch, kept): &(u64, u64)| EpochStart { epoch: Epoch(epoch), kept: LogIndex(kept) };
+        let start =
+            |&(epoch, kept): &(u64, u64)| EpochStart { epoch: Epoch(epoch), kept: LogIndex(kept) };
         let [ours, theirs] = [ours, theirs].map(|epochs| Vec::from_iter(epochs.iter().map(start)));
         assert_eq!(fork_of(&ours, &theirs), fork_of(&theirs, &ours));
         fork_of(&ours, &theirs).to_string()
@@ -247,6 +284,10 @@ mod tests {
         assert_eq!(fork(&[(5, 55)], &[(9, 40)]), "1.40", "the old site has recovered its log");
         assert_eq!(fork(&[(5, 30)], &[(9, 40)]), "1.30", "that recovery has lost entries");
         assert_eq!(fork(&[(5, 30)], &[(5, 40)]), "1.30", "both have chosen the same epoch");
-        assert_eq!(fork(&[(5, 10)], &[(5, 10), (9, 7)]), "5.7", "the successor went back before a common epoch");
+        assert_eq!(
+            fork(&[(5, 10)], &[(5, 10), (9, 7)]),
+            "5.7",
+            "the successor went back before a common epoch"
+        );
     }
 }

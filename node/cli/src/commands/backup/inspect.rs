@@ -29,19 +29,24 @@ pub async fn list(url: &str, args: &BucketArgs, report: Report) -> Result<()> {
     print_periods(&catalog.periods(), report);
     for (from, to) in catalog.obscured_times() {
         report.line(format_args!(
-            "a clock was wrong, so --to needs a version instead of a time from about {from} to {to}"
+            "a clock was wrong, so --to needs a version instead of a time from about {from} to \
+             {to}"
         ));
     }
     print_forks(&catalog.forks(), report);
     print_keys(&env, &bucket, &catalog, &args.keys, report).await?;
-    let bases =
-        incomplete.iter().map(|(base, fault)| json!({ "at": base.version.to_string(), "why": fault.to_string() }));
+    let bases = incomplete
+        .iter()
+        .map(|(base, fault)| json!({ "at": base.version.to_string(), "why": fault.to_string() }));
     report.document(json!({
         "restorable": periods_document(&catalog.periods()), "incomplete_bases": Vec::from_iter(bases),
         "forks": Vec::from_iter(catalog.forks().iter().map(ToString::to_string)),
     }));
     if !incomplete.is_empty() && catalog.locate(&env, &bucket, Goal::Latest).await.is_err() {
-        bail!("no complete base leads to the newest version. A writer that follows the cluster repairs that");
+        bail!(
+            "no complete base leads to the newest version. A writer that follows the cluster \
+             repairs that"
+        );
     }
     Ok(catalog.check_newest()?)
 }
@@ -63,7 +68,8 @@ pub async fn verify(target: &Path, args: &BucketArgs, report: Report) -> Result<
     if verified.of_other_keys > 0 {
         let objects = count(verified.of_other_keys, "object");
         report.line(format_args!(
-            "not read: {objects} of other keys. That is no damage: add a --key for each key to read them"
+            "not read: {objects} of other keys. That is no damage: add a --key for each key to \
+             read them"
         ));
     }
     let is_intact = verified.damage.is_empty() && catalog.check_newest().is_ok();
@@ -74,13 +80,17 @@ pub async fn verify(target: &Path, args: &BucketArgs, report: Report) -> Result<
     }));
     ensure!(
         verified.damage.is_empty(),
-        "{} of {} are damaged or missing. `beam backup drill` shows whether the newest version needs them, and a running \
-         writer then repairs that version. Pruning deletes them with the times that they belong to",
+        "{} of {} are damaged or missing. `beam backup drill` shows whether the newest version \
+         needs them, and a running writer then repairs that version. Pruning deletes them with \
+         the times that they belong to",
         verified.damage.len(),
         count(verified.objects, "object")
     );
     catalog.check_newest()?;
-    report.line(format_args!("intact: {}", count(verified.objects - verified.of_other_keys, "object")));
+    report.line(format_args!(
+        "intact: {}",
+        count(verified.objects - verified.of_other_keys, "object")
+    ));
     print_periods(&catalog.periods(), report);
     print_keys(&env, &bucket, &catalog, &args.keys, report).await
 }
@@ -104,22 +114,36 @@ pub fn periods_document(periods: &[Restorable]) -> Value {
 
 pub fn print_forks(forks: &[Version], report: Report) {
     for fork in forks {
-        report.line(format_args!("another cluster has archived up to version {fork}, which only a restore with --to {fork} gives. Pruning keeps \
-             that branch, unless it gets --discard-epoch {}",
-            fork.epoch));
+        report.line(format_args!(
+            "another cluster has archived up to version {fork}, which only a restore with --to \
+             {fork} gives. Pruning keeps that branch, unless it gets --discard-epoch {}",
+            fork.epoch
+        ));
     }
 }
 
 /// Prints what each key restores by itself, if the backup has several.
-async fn print_keys(env: &Env, bucket: &Bucket, catalog: &Catalog, files: &[PathBuf], report: Report) -> Result<()> {
-    let by_key = if files.is_empty() { BTreeMap::new() } else { periods_by_key(env, bucket, catalog).await? };
+async fn print_keys(
+    env: &Env,
+    bucket: &Bucket,
+    catalog: &Catalog,
+    files: &[PathBuf],
+    report: Report,
+) -> Result<()> {
+    let by_key = if files.is_empty() {
+        BTreeMap::new()
+    } else {
+        periods_by_key(env, bucket, catalog).await?
+    };
     if by_key.len() < 2 {
         return Ok(());
     }
 
     let mut given = BTreeMap::new();
     for file in files {
-        given.extend(Keys::read(&[file])?.ids().into_iter().map(|id| (id, file.display().to_string())));
+        given.extend(
+            Keys::read(&[file])?.ids().into_iter().map(|id| (id, file.display().to_string())),
+        );
     }
     for (key, periods) in &by_key {
         let file = given.get(key).map_or("not given", String::as_str);

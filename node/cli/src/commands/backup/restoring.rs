@@ -1,4 +1,5 @@
-//! What all backup commands share: their arguments, and how a data directory is created completely or not at all.
+//! What all backup commands share: their arguments, and how a data directory is created completely
+//! or not at all.
 
 use crate::client::connection::Connection;
 use crate::options::report::Report;
@@ -46,7 +47,8 @@ pub struct RestoreArgs {
     pub report: Report,
 }
 
-/// A directory below a node's data directory that is being created. It gets its final name once it is complete.
+/// A directory below a node's data directory that is being created. It gets its final name once it
+/// is complete.
 pub struct Restoring {
     data: PathBuf,
     whole: PathBuf,
@@ -59,7 +61,11 @@ impl Restoring {
     pub fn check(data: &Path, name: &str) -> Result<()> {
         let whole = data.join(name);
         let occupied = fs::read_dir(&whole).is_ok_and(|mut entries| entries.next().is_some());
-        ensure!(!occupied, "{} is not empty: choose another data directory, or move it away", whole.display());
+        ensure!(
+            !occupied,
+            "{} is not empty: choose another data directory, or move it away",
+            whole.display()
+        );
         Ok(())
     }
 
@@ -67,10 +73,12 @@ impl Restoring {
     pub fn begin(data: &Path, name: &str) -> Result<Restoring> {
         Restoring::check(data, name)?;
         let (whole, unfinished) = (data.join(name), data.join(format!("{name}.restoring")));
-        private::create_directory(data).with_context(|| format!("cannot create {}", data.display()))?;
+        private::create_directory(data)
+            .with_context(|| format!("cannot create {}", data.display()))?;
         // Left by an attempt that failed.
         if unfinished.exists() {
-            fs::remove_dir_all(&unfinished).with_context(|| format!("cannot remove {}", unfinished.display()))?;
+            fs::remove_dir_all(&unfinished)
+                .with_context(|| format!("cannot remove {}", unfinished.display()))?;
         }
         Ok(Restoring { data: data.to_owned(), whole, unfinished })
     }
@@ -79,9 +87,11 @@ impl Restoring {
     pub fn end(self) -> Result<PathBuf> {
         let Restoring { data, whole, unfinished } = self;
         if whole.exists() {
-            fs::remove_dir(&whole).with_context(|| format!("cannot replace {}", whole.display()))?;
+            fs::remove_dir(&whole)
+                .with_context(|| format!("cannot replace {}", whole.display()))?;
         }
-        fs::rename(&unfinished, &whole).with_context(|| format!("cannot rename {}", whole.display()))?;
+        fs::rename(&unfinished, &whole)
+            .with_context(|| format!("cannot rename {}", whole.display()))?;
         fs::File::open(data).and_then(|data| data.sync_all())?;
         Ok(whole)
     }

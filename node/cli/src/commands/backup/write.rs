@@ -30,7 +30,12 @@ const UPLOAD_EVERY: RangeInclusive<Duration> = Duration::from_millis(100)..=Dura
 
 pub fn parse_upload_every(text: &str) -> Result<Duration> {
     let every = parse_duration(text)?;
-    ensure!(UPLOAD_EVERY.contains(&every), "it must be from {:?} to {:?}", UPLOAD_EVERY.start(), UPLOAD_EVERY.end());
+    ensure!(
+        UPLOAD_EVERY.contains(&every),
+        "it must be from {:?} to {:?}",
+        UPLOAD_EVERY.start(),
+        UPLOAD_EVERY.end()
+    );
     Ok(every)
 }
 
@@ -64,12 +69,21 @@ pub async fn write(args: Args) -> Result<()> {
     }
 }
 
-async fn follow(env: &Env, source: &Source<RemoteViews>, bucket: &Bucket, options: &WriterOptions) -> Result<()> {
+async fn follow(
+    env: &Env,
+    source: &Source<RemoteViews>,
+    bucket: &Bucket,
+    options: &WriterOptions,
+) -> Result<()> {
     // A wrong URL, key or credential is an error at the start, and only a warning later.
     Catalog::load(env, bucket).await?;
     let mut signals = StopSignals::listen()?;
     let _watchdog = service::watchdog(env, Default::default());
-    note(format_args!("beam: backing up {} to {}. `beam status` shows how far", source.cluster, bucket.url()));
+    note(format_args!(
+        "beam: backing up {} to {}. `beam status` shows how far",
+        source.cluster,
+        bucket.url()
+    ));
     service::ready();
     tokio::select! { biased;
         () = signals.next() => Ok(()),

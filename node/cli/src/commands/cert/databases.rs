@@ -5,7 +5,8 @@ use serde_json::Value;
 
 #[derive(Debug, clap::Args)]
 pub struct Databases {
-    /// A database that the client may use; repeat it for several. By default an admin has all, and others have `default`
+    /// A database that the client may use; repeat it for several. By default an admin has all, and
+    /// others have `default`
     #[arg(long = "database", value_name = "NAME")]
     databases: Vec<DatabaseName>,
     /// Let the client use all databases, also later ones, as a gateway needs to

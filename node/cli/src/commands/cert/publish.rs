@@ -20,8 +20,8 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 /// The name of the admin as which the command connects.
 const CLIENT: &str = "cert-renew";
 
-/// The lifetime of that admin's certificate. It is issued for one run and never stored, so the job has no certificate of its own
-/// that could expire.
+/// The lifetime of that admin's certificate. It is issued for one run and never stored, so the job
+/// has no certificate of its own that could expire.
 const CLIENT_LIFETIME: Duration = Duration::from_secs(10 * 60);
 
 /// The connections to all nodes, at least one of which is open.
@@ -48,12 +48,22 @@ impl Cluster {
         let topology = topology_at(file)?;
         super::check_cluster(file, &topology, authority.cluster())?;
         let env = Env::real(resolver(&topology)?);
-        let identity = Identity::client(topology.cluster.clone(), Name::new(CLIENT)?, ClientRole::Admin);
+        let identity =
+            Identity::client(topology.cluster.clone(), Name::new(CLIENT)?, ClientRole::Admin);
         let credentials = authority.issue(&env, &identity, CLIENT_LIFETIME)?;
-        let peers = beam_server::caller::peers(&env, open_endpoint(&env, &topology, credentials.tls(&env)?)?);
+        let peers = beam_server::caller::peers(
+            &env,
+            open_endpoint(&env, &topology, credentials.tls(&env)?)?,
+        );
 
         let datacenters = topology.datacenters.clone();
-        let directory = Directory::start(&env, &topology.zone, datacenters, &Role::ALL, DirectoryOptions::default());
+        let directory = Directory::start(
+            &env,
+            &topology.zone,
+            datacenters,
+            &Role::ALL,
+            DirectoryOptions::default(),
+        );
         directory.ready(&env, ANSWER_TIMEOUT).await?;
         let connecting = directory.all_nodes().into_iter().map(async |node| {
             let connected = peers.peer(&node.target(), Lane::Calls).await;
@@ -63,8 +73,9 @@ impl Cluster {
         if nodes.iter().all(|(_, node)| node.is_err()) {
             let reasons = nodes.iter().filter_map(|(_, node)| node.as_ref().err());
             bail!(
-                "nothing was renewed, because no node answers. Start the nodes; if their certificates have expired, run \
-                 `beam cert renew` without --publish, and copy the files{}",
+                "nothing was renewed, because no node answers. Start the nodes; if their \
+                 certificates have expired, run `beam cert renew` without --publish, and copy the \
+                 files{}",
                 reasons.map(|error| format!("\n  {}", error.message)).collect::<String>()
             );
         }
@@ -78,7 +89,8 @@ impl Cluster {
         let deadline = self.env.now() + ANSWER_TIMEOUT;
         let connected = self.nodes.iter().filter_map(|(_, node)| node.as_ref().ok());
         let replies = join_all(connected.map(|node| node.ask(&request, deadline))).await;
-        let errors: Vec<String> = replies.iter().filter_map(|reply| Some(reply.as_ref().err()?.to_string())).collect();
+        let errors: Vec<String> =
+            replies.iter().filter_map(|reply| Some(reply.as_ref().err()?.to_string())).collect();
         ensure!(
             errors.len() < replies.len(),
             "nothing was renewed, because no node reports the revoked keys: {}",
@@ -87,7 +99,11 @@ impl Cluster {
 
         let mut credentials = self.credentials.clone();
         for reply in replies.into_iter().flatten() {
-            let list = reply.list.parse().map_err(anyhow::Error::msg).context("a node sent invalid revocations")?;
+            let list = reply
+                .list
+                .parse()
+                .map_err(anyhow::Error::msg)
+                .context("a node sent invalid revocations")?;
             credentials.revoke(&self.env, &list)?;
         }
         if known.add(credentials.revocations().clone()) {
@@ -137,10 +153,17 @@ impl Publication {
         if certificates == 0 || self.stored() == 0 {
             return;
         }
-        eprintln!("{} of {} nodes have stored the renewed certificates", self.stored(), self.0.len());
+        eprintln!(
+            "{} of {} nodes have stored the renewed certificates",
+            self.stored(),
+            self.0.len()
+        );
         for (node, receipt) in &self.0 {
             if let Receipt::Unreachable(why) = receipt {
-                eprintln!("{node} gets them from the other nodes if it returns before its certificate expires: {why}");
+                eprintln!(
+                    "{node} gets them from the other nodes if it returns before its certificate \
+                     expires: {why}"
+                );
             }
         }
     }
@@ -150,11 +173,16 @@ impl Publication {
         let error = |(node, receipt): &(Name, Receipt)| match receipt {
             Receipt::Stored => None,
             Receipt::Unreachable(_) if self.stored() > 0 => None,
-            Receipt::Unreachable(why) => Some(format!("{node} does not answer, so run this command again: {why}")),
-            Receipt::Refused(why) => Some(format!("{node} does not take the renewed certificates: {why}")),
-            Receipt::TooOld => {
-                Some(format!("{node} runs a release that takes no renewals: upgrade it, or copy {node}.pem to it"))
+            Receipt::Unreachable(why) => {
+                Some(format!("{node} does not answer, so run this command again: {why}"))
             }
+            Receipt::Refused(why) => {
+                Some(format!("{node} does not take the renewed certificates: {why}"))
+            }
+            Receipt::TooOld => Some(format!(
+                "{node} runs a release that takes no renewals: upgrade it, or copy {node}.pem to \
+                 it"
+            )),
         };
         self.0.iter().filter_map(error).collect()
     }

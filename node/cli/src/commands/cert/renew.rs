@@ -1,10 +1,12 @@
-//! `beam cert renew`: replaces the certificates that near their end, by new files or through the cluster.
+//! `beam cert renew`: replaces the certificates that near their end, by new files or through the
+//! cluster.
 
 use super::publish::Cluster;
 use super::{Common, FileReport};
 use anyhow::{Context, Result, bail, ensure};
 use beam_certs::{
-    Authority, CertError, CertificateReport, Issuer, ROLL_AUTHORITY, Validity, authority_days_left, inspect,
+    Authority, CertError, CertificateReport, Issuer, ROLL_AUTHORITY, Validity, authority_days_left,
+    inspect,
 };
 use beam_wire::Name;
 use beam_wire::env::Env;
@@ -13,9 +15,11 @@ use std::path::Path;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// The nodes and clients; by default all whose certificate has two fifths of its lifetime left, or less
+    /// The nodes and clients; by default all whose certificate has two fifths of its lifetime left,
+    /// or less
     names: Vec<Name>,
-    /// Keep the keys, and give the new certificates to the running cluster, so that no files need to be copied
+    /// Keep the keys, and give the new certificates to the running cluster, so that no files need
+    /// to be copied
     #[arg(long)]
     publish: bool,
     #[command(flatten)]
@@ -58,7 +62,9 @@ fn wanted(env: &Env, dir: &Path, names: &[Name]) -> Result<Vec<CertificateReport
     let mut found = inspect(env, dir)?;
     found.retain(|report| !report.is_authority && report.file.ends_with(".pem"));
     if names.is_empty() {
-        found.retain(|report| report.issuer == Issuer::Beam && Validity::from(report).is_due(env.unix_time()));
+        found.retain(|report| {
+            report.issuer == Issuer::Beam && Validity::from(report).is_due(env.unix_time())
+        });
         return Ok(found);
     }
 
@@ -66,11 +72,15 @@ fn wanted(env: &Env, dir: &Path, names: &[Name]) -> Result<Vec<CertificateReport
     for name in names {
         let path = dir.join(format!("{name}.pem"));
         let Some(report) = found.iter().find(|report| is_of(report, name)) else {
-            bail!("{} does not exist: issue it with `beam cert node` or `beam cert client`", path.display());
+            bail!(
+                "{} does not exist: issue it with `beam cert node` or `beam cert client`",
+                path.display()
+            );
         };
         ensure!(
             report.issuer == Issuer::Beam,
-            "{} is of another certificate authority: renew it there, with `beam cert request {name}`",
+            "{} is of another certificate authority: renew it there, with `beam cert request \
+             {name}`",
             path.display()
         );
     }
@@ -78,7 +88,12 @@ fn wanted(env: &Env, dir: &Path, names: &[Name]) -> Result<Vec<CertificateReport
     Ok(found)
 }
 
-async fn with_same_keys(env: &Env, args: &Args, wanted: &[CertificateReport], cluster: &Cluster) -> Result<()> {
+async fn with_same_keys(
+    env: &Env,
+    args: &Args,
+    wanted: &[CertificateReport],
+    cluster: &Cluster,
+) -> Result<()> {
     let dir = &args.common.dir();
     // Another machine may have revoked a key.
     cluster.exchange_revocations(dir).await?;
@@ -93,7 +108,8 @@ async fn with_same_keys(env: &Env, args: &Args, wanted: &[CertificateReport], cl
             Ok(()) => written.add(Some(&report.names), &[&report.file]),
             Err(CertError::Revoked { .. }) => {
                 let why = format!(
-                    "{name} is not renewed, because its key was revoked: `beam cert renew {name}` issues a new key"
+                    "{name} is not renewed, because its key was revoked: `beam cert renew {name}` \
+                     issues a new key"
                 );
                 revoked.push(name);
                 // A job must not fail for ever because a client has left.
@@ -108,7 +124,8 @@ async fn with_same_keys(env: &Env, args: &Args, wanted: &[CertificateReport], cl
 
     // Earlier renewals are sent again, so that this run completes one that has failed.
     let renewals = inspect(env, dir)?.into_iter().filter(CertificateReport::is_renewal);
-    let renewals = renewals.filter(|report| !matches!(report.usable, Err(CertError::Revoked { .. })));
+    let renewals =
+        renewals.filter(|report| !matches!(report.usable, Err(CertError::Revoked { .. })));
     let renewals: Vec<Vec<u8>> = renewals.map(|report| report.der).collect();
     let publication = cluster.publish(&renewals).await;
     publication.describe(renewals.len());

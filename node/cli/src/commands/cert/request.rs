@@ -27,7 +27,8 @@ pub struct Args {
     /// The name of the cluster; by default that of the topology
     #[arg(long)]
     cluster: Option<Name>,
-    /// Ask for the identity spiffe://DOMAIN/beam/CLUSTER/...; all nodes and clients need the same domain
+    /// Ask for the identity spiffe://DOMAIN/beam/CLUSTER/...; all nodes and clients need the same
+    /// domain
     #[arg(long, value_name = "DOMAIN")]
     trust_domain: Option<TrustDomain>,
     #[command(flatten)]
@@ -40,9 +41,15 @@ pub fn run(args: &Args) -> Result<()> {
     let request = Request::create(&dir, &principal(args)?, args.trust_domain.as_ref())?;
     let key = request.key_file.display().to_string();
     eprintln!("{}", request.uri);
-    eprintln!("{} {key}", if request.is_key_new { "created the key" } else { "the request is for the existing key" });
+    eprintln!(
+        "{} {key}",
+        if request.is_key_new { "created the key" } else { "the request is for the existing key" }
+    );
     let certificate = request.key_file.with_extension("pem");
-    eprintln!("save the signed certificate as {}, followed by its intermediates", certificate.display());
+    eprintln!(
+        "save the signed certificate as {}, followed by its intermediates",
+        certificate.display()
+    );
 
     match args.common.output {
         Output::Table => print!("{}", request.pem),
@@ -84,10 +91,15 @@ fn identity(args: &Args) -> Result<Identity> {
     let is_node = Topology::load(file).is_ok_and(|topology| topology.node(name).is_some());
     match (args.role, is_node) {
         (Some(role), false) => Ok(Identity::client(cluster, name.clone(), role)),
-        (Some(_), true) => bail!("{name} is a node of {}: omit --role, or choose another name", file.display()),
-        (None, true) => Ok(nodes_of_topology(file, std::slice::from_ref(name), &cluster)?.remove(0)),
+        (Some(_), true) => {
+            bail!("{name} is a node of {}: omit --role, or choose another name", file.display())
+        }
+        (None, true) => {
+            Ok(nodes_of_topology(file, std::slice::from_ref(name), &cluster)?.remove(0))
+        }
         (None, false) => bail!(
-            "{} has no node {name}: set --role for a client, or --datacenter and --roles for a node",
+            "{} has no node {name}: set --role for a client, or --datacenter and --roles for a \
+             node",
             file.display()
         ),
     }

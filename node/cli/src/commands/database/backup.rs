@@ -19,10 +19,12 @@ type Quad = ([Term; 3], Option<Term>);
 
 #[derive(clap::Args)]
 pub struct FromBackup {
-    /// Read the source from the backup at this URL or in this directory; --at then names a version of the backup
+    /// Read the source from the backup at this URL or in this directory; --at then names a version
+    /// of the backup
     #[arg(long, value_name = "URL")]
     from: Option<String>,
-    /// A directory with room for all data of the backup, which is restored there first; by default the one for temporary files
+    /// A directory with room for all data of the backup, which is restored there first; by default
+    /// the one for temporary files
     #[arg(long, value_name = "DIR", requires = "from")]
     scratch: Option<PathBuf>,
     #[command(flatten)]
@@ -39,7 +41,8 @@ impl FromBackup {
         self.from.as_deref().map(|url| self.bucket.open(url)).transpose()
     }
 
-    /// Restores the backup, and returns the version that it has reached with the facts of a database.
+    /// Restores the backup, and returns the version that it has reached with the facts of a
+    /// database.
     pub async fn read(
         &self,
         env: &Env,
@@ -55,7 +58,13 @@ impl FromBackup {
 
         let version = restored.version;
         let batches = restored.into_batches(env).err_into::<anyhow::Error>();
-        Ok((version, batches.map_ok(|batch| stream::iter(quads(batch).map(anyhow::Ok))).try_flatten().boxed()))
+        Ok((
+            version,
+            batches
+                .map_ok(|batch| stream::iter(quads(batch).map(anyhow::Ok)))
+                .try_flatten()
+                .boxed(),
+        ))
     }
 }
 

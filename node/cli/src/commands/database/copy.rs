@@ -1,4 +1,5 @@
-//! `beam database copy`: a test copy, the undo of a drop, a rollback, or the restore of one database from a backup.
+//! `beam database copy`: a test copy, the undo of a drop, a rollback, or the restore of one
+//! database from a backup.
 
 use super::backup::FromBackup;
 use super::{check_may_change_catalog, exists};
@@ -23,9 +24,8 @@ use tokio::sync::oneshot;
 const NOTHING_COPIED: &str = "interrupted; nothing was copied";
 
 #[derive(clap::Args)]
-#[command(
-    after_help = "WHEN is a version (4711 or 1.4711), a time (2026-12-26T14:05Z), or a duration before now (-10m)."
-)]
+#[command(after_help = "WHEN is a version (4711 or 1.4711), a time (2026-12-26T14:05Z), or a \
+                        duration before now (-10m).")]
 pub struct Args {
     /// The database to read
     source: DatabaseName,
@@ -65,7 +65,8 @@ async fn copy(args: &Args, client: &Client) -> Result<()> {
     let replaces = exists(client, target).await?;
     ensure!(
         args.replace || !replaces,
-        "the database `{target}` exists already: name another target, or replace its content with --replace"
+        "the database `{target}` exists already: name another target, or replace its content with \
+         --replace"
     );
 
     let of_source = client.database(source.as_str());
@@ -113,8 +114,12 @@ enum Origin {
 fn is_confirmed(args: &Args, origin: &str, replaces: bool) -> Result<bool> {
     let target = &args.target;
     let consequence = match replaces {
-        true => format!("The copy replaces all facts, settings and shapes of `{target}` by those of {origin}"),
-        false => format!("The copy creates `{target}` with the facts, settings and shapes of {origin}"),
+        true => format!(
+            "The copy replaces all facts, settings and shapes of `{target}` by those of {origin}"
+        ),
+        false => {
+            format!("The copy creates `{target}` with the facts, settings and shapes of {origin}")
+        }
     };
     if args.consent.plan {
         print_plan(&consequence, args.report);
@@ -137,7 +142,8 @@ async fn write(
     let interruption = stream::once(async { stopped.peek().is_some() })
         .filter_map(async |is_stopped| is_stopped.then(|| Err(interrupted(NOTHING_COPIED))));
 
-    let style = ProgressStyle::with_template("{spinner} copying: {human_pos} facts so far").expect("it is valid");
+    let style = ProgressStyle::with_template("{spinner} copying: {human_pos} facts so far")
+        .expect("it is valid");
     let bar = ProgressBar::new_spinner().with_style(style);
     let facts = facts.inspect_ok(|_| bar.inc(1)).take_until(stopped.clone()).chain(interruption);
 
@@ -166,7 +172,9 @@ fn print(Args { source, target, report, .. }: &Args, read: Version, copied: Copi
         (true, _) => format!("beam database drop {target}"),
         (false, true) => format!("beam revert {version}{}", option_for(target)),
         // A revert of that size could not be validated either.
-        (false, false) => format!("beam database copy {target} {target} --at {} --replace", super::before(first)),
+        (false, false) => {
+            format!("beam database copy {target} {target} --at {} --replace", super::before(first))
+        }
     };
     report.line(format_args!(
         "copied {} of `{source}` at version {read} to `{target}` at version {version}",
@@ -174,7 +182,8 @@ fn print(Args { source, target, report, .. }: &Args, read: Version, copied: Copi
     ));
     if first != version {
         eprintln!(
-            "the copy was too large to be validated in memory, so it was committed at version {first}, and validated afterwards"
+            "the copy was too large to be validated in memory, so it was committed at version \
+             {first}, and validated afterwards"
         );
     }
     eprintln!("to undo this: {undo}");

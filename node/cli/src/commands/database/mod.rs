@@ -28,7 +28,8 @@ enum Command {
     Create {
         /// 1 to 128 letters, digits, `_`, `.` and `-`, beginning with a letter or a digit
         name: DatabaseName,
-        /// Refuse inserts when one replica of its facts has this size, such as 20GiB. `beam config set quota` changes it
+        /// Refuse inserts when one replica of its facts has this size, such as 20GiB.
+        /// `beam config set quota` changes it
         #[arg(long, value_name = "SIZE", value_parser = beam_control::size::parse)]
         quota: Option<u64>,
         #[command(flatten)]
@@ -38,7 +39,8 @@ enum Command {
     },
     /// List the databases that you may use
     List {
-        /// Also list dropped databases, each with the last version that had it. Only admins of all databases see them
+        /// Also list dropped databases, each with the last version that had it. Only admins of all
+        /// databases see them
         #[arg(long)]
         dropped: bool,
         #[command(flatten)]
@@ -65,25 +67,36 @@ pub fn run(args: Args) -> Result<()> {
     runtime()?.block_on(async {
         match args.command {
             Command::Create { name, quota, report, connection } => {
-                connection.with_client(async |client| create(client, &name, quota, report).await).await
+                connection
+                    .with_client(async |client| create(client, &name, quota, report).await)
+                    .await
             }
             Command::List { dropped, report, connection } => {
                 connection.with_client(async |client| list(client, dropped, report).await).await
             }
             Command::Drop { name, consent, report, connection } => {
-                connection.with_client(async |client| remove(client, &name, &consent, report).await).await
+                connection
+                    .with_client(async |client| remove(client, &name, &consent, report).await)
+                    .await
             }
             Command::Copy(args) => copy::run(&args).await,
         }
     })
 }
 
-async fn create(client: &Client, name: &DatabaseName, quota: Option<u64>, report: Report) -> Result<()> {
+async fn create(
+    client: &Client,
+    name: &DatabaseName,
+    quota: Option<u64>,
+    report: Report,
+) -> Result<()> {
     let version = client.create_database(name.as_str()).await?;
     if quota.is_some() {
         let set = client.database(name.as_str()).set_quota(quota).await;
-        let remedy =
-            format!("`{name}` was created without its quota: run `beam config set quota SIZE --database {name}`");
+        let remedy = format!(
+            "`{name}` was created without its quota: run `beam config set quota SIZE --database \
+             {name}`"
+        );
         anyhow::Context::context(set, remedy)?;
     }
     report.line(format_args!("created the database `{name}` at version {version}"));
@@ -93,15 +106,18 @@ async fn create(client: &Client, name: &DatabaseName, quota: Option<u64>, report
 }
 
 async fn list(client: &Client, with_dropped: bool, report: Report) -> Result<()> {
-    let DatabaseList { version, mut databases, .. } = client.database_list(Position::Latest).await?;
+    let DatabaseList { version, mut databases, .. } =
+        client.database_list(Position::Latest).await?;
     databases.retain(|database| with_dropped || database.dropped.is_none());
     let at = |index| Version { index, ..version };
-    let created = |database: &Database| (!database.name.is_default()).then(|| at(database.created).to_string());
-    let last = |database: &Database| database.dropped.map(|dropped| before(at(dropped)).to_string());
+    let created = |database: &Database| {
+        (!database.name.is_default()).then(|| at(database.created).to_string())
+    };
+    let last =
+        |database: &Database| database.dropped.map(|dropped| before(at(dropped)).to_string());
 
     if report.is_json() {
-        let describe =
-            |it: &Database| json!({ "name": it.name.as_str(), "created": created(it), "last_version": last(it) });
+        let describe = |it: &Database| json!({ "name": it.name.as_str(), "created": created(it), "last_version": last(it) });
         report.document(
             json!({ "at": version.to_string(), "databases": Value::from_iter(databases.iter().map(describe)) }),
         );
@@ -118,15 +134,24 @@ async fn list(client: &Client, with_dropped: bool, report: Report) -> Result<()>
     }
     writeln!(std::io::stdout().lock(), "{}", table.trim_fmt())?;
     if databases.iter().any(|database| database.dropped.is_some()) {
-        eprintln!("while the history has that version, `beam database copy NAME NAME --at VERSION` undoes a drop");
+        eprintln!(
+            "while the history has that version, `beam database copy NAME NAME --at VERSION` \
+             undoes a drop"
+        );
     }
     Ok(())
 }
 
-async fn remove(client: &Client, name: &DatabaseName, consent: &Consent, report: Report) -> Result<()> {
+async fn remove(
+    client: &Client,
+    name: &DatabaseName,
+    consent: &Consent,
+    report: Report,
+) -> Result<()> {
     ensure!(
         !name.is_default(),
-        "the database `default` cannot be dropped: `beam update --database default 'DROP ALL'` deletes its data"
+        "the database `default` cannot be dropped: `beam update --database default 'DROP ALL'` \
+         deletes its data"
     );
     if !exists(client, name).await? {
         return Err(name.not_found().into());
@@ -134,7 +159,8 @@ async fn remove(client: &Client, name: &DatabaseName, consent: &Consent, report:
     if !consent.yes {
         check_may_change_catalog(client, &format!("drop `{name}`"))?;
     }
-    let consequence = format!("Dropping the database `{name}` deletes all its facts, settings and shapes");
+    let consequence =
+        format!("Dropping the database `{name}` deletes all its facts, settings and shapes");
     if consent.plan {
         print_plan(&consequence, report);
         return Ok(());
@@ -145,18 +171,23 @@ async fn remove(client: &Client, name: &DatabaseName, consent: &Consent, report:
     let undo = format!("beam database copy {name} {name} --at {}", before(version));
     report.line(format_args!("dropped the database `{name}` at version {version}"));
     eprintln!("to undo this, while the history goes back that far: {undo}");
-    report.document(json!({ "dropped": name.as_str(), "committed": version.to_string(), "undo": undo }));
+    report.document(
+        json!({ "dropped": name.as_str(), "committed": version.to_string(), "undo": undo }),
+    );
     Ok(())
 }
 
-/// Refuses before a plan is shown what the cluster would refuse afterwards. Other attempts go to the cluster, which records them.
+/// Refuses before a plan is shown what the cluster would refuse afterwards. Other attempts go to
+/// the cluster, which records them.
 fn check_may_change_catalog(client: &Client, change: &str) -> Result<()> {
     let grant = client.grant();
     if *grant == Grant::All {
         return Ok(());
     }
-    let message =
-        format!("permission denied: only an admin of all databases may {change}, and this certificate is for {grant}");
+    let message = format!(
+        "permission denied: only an admin of all databases may {change}, and this certificate is \
+         for {grant}"
+    );
     Err(CallError::never(Code::Denied, message).into())
 }
 

@@ -27,7 +27,8 @@ impl Format {
     pub const STREAM: Format = Format::Rdf(QuadFormat::NQuads);
 
     pub fn of_path(path: &Path) -> Option<Format> {
-        let is_parquet = path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("parquet"));
+        let is_parquet =
+            path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("parquet"));
         if is_parquet { Some(Format::Parquet) } else { QuadFormat::of_path(path).map(Format::Rdf) }
     }
 
@@ -39,7 +40,12 @@ impl Format {
 impl ValueEnum for Format {
     fn value_variants<'a>() -> &'a [Format] {
         static ALL: LazyLock<Vec<Format>> = LazyLock::new(|| {
-            QuadFormat::value_variants().iter().copied().map(Format::Rdf).chain([Format::Parquet]).collect()
+            QuadFormat::value_variants()
+                .iter()
+                .copied()
+                .map(Format::Rdf)
+                .chain([Format::Parquet])
+                .collect()
         });
         &ALL
     }
@@ -47,9 +53,10 @@ impl ValueEnum for Format {
     fn to_possible_value(&self) -> Option<PossibleValue> {
         match self {
             Format::Rdf(format) => format.to_possible_value(),
-            Format::Parquet => {
-                Some(PossibleValue::new("parquet").help("Parquet: a directory of files, for SQL engines"))
-            }
+            Format::Parquet => Some(
+                PossibleValue::new("parquet")
+                    .help("Parquet: a directory of files, for SQL engines"),
+            ),
         }
     }
 }
@@ -68,27 +75,36 @@ pub enum Writer {
 
 impl ExportOutput {
     /// Without a path, RDF goes to standard output. `one_graph` is as in [`Quads::new`].
-    pub fn create(format: Format, path: Option<&Path>, one_graph: bool) -> io::Result<ExportOutput> {
+    pub fn create(
+        format: Format,
+        path: Option<&Path>,
+        one_graph: bool,
+    ) -> io::Result<ExportOutput> {
         match format {
             Format::Rdf(format) => {
                 let output = path.map_or_else(|| Ok(Output::stdout()), Output::create)?;
                 Ok(ExportOutput::Rdf(Some(Quads::new(format, one_graph, output).into())))
             }
-            Format::Parquet => {
-                ParquetDirectory::create(path.ok_or(io::ErrorKind::NotADirectory)?).map(ExportOutput::Parquet)
-            }
+            Format::Parquet => ParquetDirectory::create(path.ok_or(io::ErrorKind::NotADirectory)?)
+                .map(ExportOutput::Parquet),
         }
     }
 
-    /// The writers of a version: one for RDF, and up to one for each of the `cores` for Parquet. It is called once.
-    pub fn writers(&mut self, at: Version, prefixes: BTreeMap<String, String>, cores: usize) -> Vec<Writer> {
+    /// The writers of a version: one for RDF, and up to one for each of the `cores` for Parquet. It
+    /// is called once.
+    pub fn writers(
+        &mut self,
+        at: Version,
+        prefixes: BTreeMap<String, String>,
+        cores: usize,
+    ) -> Vec<Writer> {
         match self {
-            ExportOutput::Rdf(quads) => {
-                Vec::from_iter(quads.take().map(|quads| Writer::Rdf(quads.with_prefixes(prefixes).into())))
-            }
-            ExportOutput::Parquet(directory) => {
-                (0..cores.min(PARQUET_WRITERS_MAX)).map(|_| Writer::Parquet(directory.writer(at).into())).collect()
-            }
+            ExportOutput::Rdf(quads) => Vec::from_iter(
+                quads.take().map(|quads| Writer::Rdf(quads.with_prefixes(prefixes).into())),
+            ),
+            ExportOutput::Parquet(directory) => (0..cores.min(PARQUET_WRITERS_MAX))
+                .map(|_| Writer::Parquet(directory.writer(at).into()))
+                .collect(),
         }
     }
 

@@ -1,8 +1,9 @@
 //! `beam load --compare`: lists the differences between files and a database, and changes nothing.
 //!
-//! The facts of the files count as inserts, and those of the database as deletes. What has no counterpart is a difference, so the
-//! list is the patch that would make the database equal to the files. Facts with blank nodes wait until both sides are read, because
-//! their counterparts may have other labels.
+//! The facts of the files count as inserts, and those of the database as deletes. What has no
+//! counterpart is a difference, so the list is the patch that would make the database equal to the
+//! files. Facts with blank nodes wait until both sides are read, because their counterparts may
+//! have other labels.
 
 use crate::exit::ExitCode;
 use crate::options::report::Report;
@@ -23,7 +24,8 @@ use std::io::{BufWriter, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The memory for telling the facts apart. With more than 8 million of them, the temporary file is read several times.
+/// The memory for telling the facts apart. With more than 8 million of them, the temporary file is
+/// read several times.
 const MEMORY_BYTES: usize = 1 << 30;
 
 /// The time in which the whole database must be read.
@@ -72,20 +74,30 @@ impl Facts {
         let change = &change;
         let FactChange { inserted, fact, graph } = change;
         self.in_database += u64::from(!inserted);
-        // The link of a quoted triple follows from its reifier, and may have stayed after its last annotation.
+        // The link of a quoted triple follows from its reifier, and may have stayed after its last
+        // annotation.
         if star::is_link(fact) && has_blank_node(fact, graph.as_ref()) {
             return Ok(());
         }
         let (nodes, waiting) = &mut self.blank[usize::from(!inserted)];
-        Ok(if nodes.add(fact, graph.as_ref()) { waiting.add(change) } else { self.exact.add(change) }?)
+        Ok(if nodes.add(fact, graph.as_ref()) {
+            waiting.add(change)
+        } else {
+            self.exact.add(change)
+        }?)
     }
 
     /// All facts but those whose blank nodes have counterparts.
     fn without_matched(self) -> Result<(Changes, Matching)> {
-        let Facts { mut exact, blank: [(mut of_files, in_files), (mut of_database, in_database)], .. } = self;
+        let Facts {
+            mut exact,
+            blank: [(mut of_files, in_files), (mut of_database, in_database)],
+            ..
+        } = self;
         let matching = match_up(&mut of_files, &mut of_database);
         // A new node must not get the label of one that stays.
-        let set_apart = |label: &mut String| label.extend(of_database.is_matched(label).then_some("_new"));
+        let set_apart =
+            |label: &mut String| label.extend(of_database.is_matched(label).then_some("_new"));
         for (nodes, waiting) in [(&of_files, in_files), (&of_database, in_database)] {
             for change in waiting.unmatched()? {
                 let mut change = change?;
@@ -113,22 +125,32 @@ pub async fn run(client: &Client, mut job: Job, report: Report) -> Result<()> {
     job.observer.begin_step("comparing", None);
     let mut facts = Facts::new(options.literals);
     let InFiles { has_shapes, has_skipped } = add_files(client, &job, &mut facts)?;
-    let version = add_database(&client.within(READING), options.graph.as_ref(), has_shapes, &mut facts).await?;
+    let version =
+        add_database(&client.within(READING), options.graph.as_ref(), has_shapes, &mut facts)
+            .await?;
     let in_database = facts.in_database;
     let (facts, Matching { relabelled, has_given_up }) = facts.without_matched()?;
     job.observer.end_step();
 
-    let Differences { only_in_files, only_in_database, listed, invalid } = list(report, facts, has_skipped)?;
+    let Differences { only_in_files, only_in_database, listed, invalid } =
+        list(report, facts, has_skipped)?;
     if relabelled > 0 && options.keeps_labels {
         eprintln!(
-            "warning: some blank nodes have other labels in the database, so patches of the files' source will miss them"
+            "warning: some blank nodes have other labels in the database, so patches of the \
+             files' source will miss them"
         );
     }
     if has_given_up {
-        eprintln!("warning: some blank nodes are linked too symmetrically to compare them, and count as different");
+        eprintln!(
+            "warning: some blank nodes are linked too symmetrically to compare them, and count as \
+             different"
+        );
     }
     if invalid > 0 {
-        eprintln!("not compared: {} of the database with an invalid IRI or language tag", count(invalid, "fact"));
+        eprintln!(
+            "not compared: {} of the database with an invalid IRI or language tag",
+            count(invalid, "fact")
+        );
     }
     let is_equal = only_in_files + only_in_database == 0;
     report.document(json!({
@@ -136,12 +158,16 @@ pub async fn run(client: &Client, mut job: Job, report: Report) -> Result<()> {
         "only_in_database": only_in_database, "differences": listed,
     }));
     if is_equal {
-        eprintln!("no differences: the files and version {version} have the same {}", count(in_database, "fact"));
+        eprintln!(
+            "no differences: the files and version {version} have the same {}",
+            count(in_database, "fact")
+        );
         return Ok(());
     }
 
     let why = format!(
-        "the files differ from version {version}: {} only in the files (A), {} only in the database (D)",
+        "the files differ from version {version}: {} only in the files (A), {} only in the \
+         database (D)",
         count(only_in_files, "fact"),
         count(only_in_database, "fact")
     );
@@ -173,7 +199,12 @@ fn add_files(client: &Client, job: &Job, facts: &mut Facts) -> Result<InFiles> {
 }
 
 /// Adds the facts of one graph, or else all data, and returns the version that has them.
-async fn add_database(client: &Client, only: Option<&Term>, with_shapes: bool, facts: &mut Facts) -> Result<Version> {
+async fn add_database(
+    client: &Client,
+    only: Option<&Term>,
+    with_shapes: bool,
+    facts: &mut Facts,
+) -> Result<Version> {
     let version = client.version_of(Position::Latest).await?.version;
     let at = Position::Exact(version);
     if only.is_some() {
@@ -194,7 +225,9 @@ async fn add_database(client: &Client, only: Option<&Term>, with_shapes: bool, f
 async fn add_rows(mut rows: Answer, graph: Option<&Term>, facts: &mut Facts) -> Result<()> {
     while let Some(row) = rows.next().await? {
         let mut terms = row.into_iter().flatten();
-        let (Some(subject), Some(predicate), Some(object)) = (terms.next(), terms.next(), terms.next()) else {
+        let (Some(subject), Some(predicate), Some(object)) =
+            (terms.next(), terms.next(), terms.next())
+        else {
             bail!("the database has returned an incomplete fact");
         };
         let graph = terms.next().or_else(|| graph.cloned());

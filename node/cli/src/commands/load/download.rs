@@ -1,4 +1,5 @@
-//! Downloads the URLs among the arguments before anything is loaded, so that a broken transfer changes nothing.
+//! Downloads the URLs among the arguments before anything is loaded, so that a broken transfer
+//! changes nothing.
 
 use crate::options::reading::url_of;
 use crate::output::progress::progress_bar;
@@ -15,11 +16,16 @@ use tempfile::NamedTempFile;
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 
 /// Notes the files in the options. They are removed when the result is dropped.
-pub async fn all(env: &Env, arguments: &[PathBuf], options: &mut Options) -> Result<Vec<NamedTempFile>> {
+pub async fn all(
+    env: &Env,
+    arguments: &[PathBuf],
+    options: &mut Options,
+) -> Result<Vec<NamedTempFile>> {
     let mut files = Vec::new();
     for url in arguments.iter().filter_map(|path| url_of(path)) {
-        let (file, said) =
-            one(env, url).await.with_context(|| format!("nothing was loaded, because {url} cannot be downloaded"))?;
+        let (file, said) = one(env, url)
+            .await
+            .with_context(|| format!("nothing was loaded, because {url} cannot be downloaded"))?;
         options.downloads.insert(url.into(), (file.path().to_owned(), said));
         files.push(file);
     }
@@ -29,7 +35,10 @@ pub async fn all(env: &Env, arguments: &[PathBuf], options: &mut Options) -> Res
 async fn one(env: &Env, url: &str) -> Result<(NamedTempFile, Options)> {
     let silent = |_| anyhow!("the server has sent nothing for {} s", SILENCE_MAX.as_secs());
     let no_room = "set TMPDIR to a directory with room for it";
-    let mut response = env.timeout(SILENCE_MAX, Web::unrestricted()?.request(url, None)).await.map_err(silent)??;
+    let mut response = env
+        .timeout(SILENCE_MAX, Web::unrestricted()?.request(url, None))
+        .await
+        .map_err(silent)??;
     let mut file = NamedTempFile::new().context(no_room)?;
     let bar = progress_bar(response.bytes(), url);
     while let Some(chunk) = env.timeout(SILENCE_MAX, response.chunk()).await.map_err(silent)?? {

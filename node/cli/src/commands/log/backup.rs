@@ -32,7 +32,8 @@ pub async fn backup(args: BackupArgs) -> Result<()> {
         progress.set_length(added.committed.0);
         progress.set_position(added.last.unwrap_or_default().0);
     };
-    let added = back_up(&env, &log, &cluster, &args.directory, None, args.connection.limit(), report).await;
+    let added =
+        back_up(&env, &log, &cluster, &args.directory, None, args.connection.limit(), report).await;
     progress.finish_and_clear();
     let added = added?;
     let seconds = (env.now() - began).as_secs_f64();
@@ -109,17 +110,27 @@ fn describe(manifest: &Manifest) -> String {
 /// Creates the log of one node.
 pub async fn restore_backup(args: RestoreArgs) -> Result<()> {
     let topology = topology_at(&args.topology)?;
-    let node = topology.node(&args.node).with_context(|| format!("the topology has no node {}", args.node))?;
-    ensure!(node.has_role(Role::Log), "{} is not a log node in {}", args.node, args.topology.display());
+    let node = topology
+        .node(&args.node)
+        .with_context(|| format!("the topology has no node {}", args.node))?;
+    ensure!(
+        node.has_role(Role::Log),
+        "{} is not a log node in {}",
+        args.node,
+        args.topology.display()
+    );
     let env = Env::real(Arc::new(Resolver::new(&[])?));
-    let made = make_log(&env, &topology, node, &args.directory, &args.data, args.to.map(LogIndex)).await?;
-    args.report.line(format_args!("{}: log entries {} to {}, in epoch {}. Start {} with it first, then all other log nodes and all views with empty \
-         directories, and make the log nodes voters: beam log recover",
+    let made =
+        make_log(&env, &topology, node, &args.directory, &args.data, args.to.map(LogIndex)).await?;
+    args.report.line(format_args!(
+        "{}: log entries {} to {}, in epoch {}. Start {} with it first, then all other log nodes \
+         and all views with empty directories, and make the log nodes voters: beam log recover",
         args.data.join("log").display(),
         made.first,
         made.kept,
         made.epoch,
-        args.node));
+        args.node
+    ));
     args.report
         .document(json!({ "node": args.node, "log": { "first": made.first, "last": made.kept, "epoch": made.epoch } }));
     Ok(())

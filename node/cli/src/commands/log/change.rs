@@ -1,5 +1,5 @@
-//! `beam log add`, `promote`, `remove`, `replace`, `lead`, `drain` and `return`: each prints its plan to stderr, then applies it.
-//! Irreversible changes must be confirmed.
+//! `beam log add`, `promote`, `remove`, `replace`, `lead`, `drain` and `return`: each prints its
+//! plan to stderr, then applies it. Irreversible changes must be confirmed.
 
 use crate::client::connection::topology_at;
 use crate::exit::ExitCode;
@@ -15,12 +15,14 @@ use std::time::Duration;
 
 /// Pause between two attempts of a change.
 const RETRY_EVERY: Duration = Duration::from_millis(500);
-/// How long the leader may take to notice a `topology.toml` that was copied just before the command.
+/// How long the leader may take to notice a `topology.toml` that was copied just before the
+/// command.
 const RELOAD_WITHIN: Duration = Duration::from_secs(3);
 
 pub fn raft_id(text: &str) -> Result<u64, String> {
-    u64::from_str_radix(text, 16)
-        .map_err(|_| format!("{text:?} is no Raft id: use the hexadecimal number of `beam log members`"))
+    u64::from_str_radix(text, 16).map_err(|_| {
+        format!("{text:?} is no Raft id: use the hexadecimal number of `beam log members`")
+    })
 }
 
 /// Adds a node, in the datacenter that DNS says.
@@ -28,14 +30,18 @@ pub async fn add(node: Name, options: ChangeOptions) -> Result<()> {
     let (log, env) = options.connection.open_log().await?;
     let found = log.nodes().into_iter().find(|n| n.node == node);
     let datacenter = found.map(|n| n.datacenter);
-    let datacenter = datacenter
-        .with_context(|| {
-        format!("there is no log node {node}: add it to topology.toml, and to DNS if the cluster uses it (beam topology zone)")
+    let datacenter = datacenter.with_context(|| {
+        format!(
+            "there is no log node {node}: add it to topology.toml, and to DNS if the cluster uses \
+             it (beam topology zone)"
+        )
     })?;
     let change = Change::Add { node, datacenter };
     let give_up = env.now() + RELOAD_WITHIN;
     while env.now() < give_up
-        && lacks_address(&log.change(&change, None, env.now() + options.connection.limit()).await?.plan)
+        && lacks_address(
+            &log.change(&change, None, env.now() + options.connection.limit()).await?.plan,
+        )
     {
         env.sleep(RETRY_EVERY).await;
     }
@@ -53,7 +59,8 @@ pub async fn run(change: Change, options: ChangeOptions) -> Result<()> {
         let topology = topology_at(&options.connection.topology)?;
         if let Some(node) = nodes.iter().find(|node| topology.is_in_read_region(node)) {
             let why = format!(
-                "{node} is in a read region, which has no vote: to give it one, first remove `read_region` from topology.toml on all machines"
+                "{node} is in a read region, which has no vote: to give it one, first remove \
+                 `read_region` from topology.toml on all machines"
             );
             return Err(refuse(&why, false));
         }
@@ -88,7 +95,8 @@ async fn make(log: &RemoteLog, env: &Env, change: Change, options: ChangeOptions
     report(options.output, &plan, Some(done))
 }
 
-/// Repeats the call until all steps are done. The time limit starts again whenever there is progress.
+/// Repeats the call until all steps are done. The time limit starts again whenever there is
+/// progress.
 async fn carry_out(
     log: &RemoteLog,
     env: &Env,
@@ -112,12 +120,14 @@ async fn carry_out(
                 }
                 None
             }
-            // The leader has changed, an earlier attempt has done the first step, or another change came first.
+            // The leader has changed, an earlier attempt has done the first step, or another change
+            // came first.
             Err(e) if e.code == Code::Conflict => {
                 let plan = log.change(change, None, until).await?.plan;
                 anyhow::ensure!(
                     voting(&plan.after) == voting(&confirmed.after),
-                    "the members have changed since the plan was shown, and its result would be different: {e}. Run the command again"
+                    "the members have changed since the plan was shown, and its result would be \
+                     different: {e}. Run the command again"
                 );
                 seen = plan.at;
                 None
@@ -129,7 +139,8 @@ async fn carry_out(
             return Err(match trouble {
                 Some(e) => e.into(),
                 None => {
-                    let what = waited_for.unwrap_or_else(|| "the change is not complete yet".into());
+                    let what =
+                        waited_for.unwrap_or_else(|| "the change is not complete yet".into());
                     beam_wire::CallError::later(
                         Code::Deadline,
                         1000,

@@ -37,7 +37,8 @@ pub struct Rebuild {
 pub fn verify(args: Verify) -> Result<()> {
     let disk = Arc::new(open(&args.data)?);
     let style = "{bar:40} {pos} of {len} segments, {eta} left";
-    let bar = ProgressBar::new(0).with_style(ProgressStyle::with_template(style).context("the bar's template")?);
+    let bar = ProgressBar::new(0)
+        .with_style(ProgressStyle::with_template(style).context("the bar's template")?);
     let found = verify::verify(disk, |Progress { segments, of }| {
         bar.set_length(of as u64);
         bar.set_position(segments as u64);
@@ -78,12 +79,17 @@ pub fn rebuild(args: Rebuild) -> Result<()> {
         )),
     }
     match rebuilt.former.raft_id {
-        Some(id) => {
-            args.report.line(format_args!("the log is empty; the node was member {id:x}, and gets a new Raft id"))
-        }
-        None => args.report.line("the log is empty; its former Raft id is unreadable, and the node gets a new one"),
+        Some(id) => args.report.line(format_args!(
+            "the log is empty; the node was member {id:x}, and gets a new Raft id"
+        )),
+        None => args.report.line(
+            "the log is empty; its former Raft id is unreadable, and the node gets a new one",
+        ),
     }
-    args.report.line("start the node: it replaces its former member, and copies the log from the other log nodes");
+    args.report.line(
+        "start the node: it replaces its former member, and copies the log from the other log \
+         nodes",
+    );
     args.report.document(json!({
         "archived_files": rebuilt.archived.len(), "bytes": rebuilt.bytes,
         "former_raft_id": rebuilt.former.raft_id.map(|id| format!("{id:x}")),

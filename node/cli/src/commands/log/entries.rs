@@ -11,12 +11,19 @@ use bytes::Bytes;
 use serde_json::{Value, json};
 use std::io::Read;
 
-pub async fn read(from: u64, count: Option<u64>, follow: bool, report: Report, connection: Connection) -> Result<()> {
+pub async fn read(
+    from: u64,
+    count: Option<u64>,
+    follow: bool,
+    report: Report,
+    connection: Connection,
+) -> Result<()> {
     let (log, env) = connection.open_log().await?;
     let mut entries = log.read(None, LogIndex(from), follow);
     let mut left = count.unwrap_or(u64::MAX);
     // Existing entries arrive immediately. New ones may take any time.
-    let limit = if follow { std::time::Duration::from_secs(u32::MAX.into()) } else { connection.limit() };
+    let limit =
+        if follow { std::time::Duration::from_secs(u32::MAX.into()) } else { connection.limit() };
     while left > 0 {
         let next = env.timeout(limit, entries.next()).await;
         let chunk = match next.with_context(|| match entries.last_error() {
@@ -26,15 +33,21 @@ pub async fn read(from: u64, count: Option<u64>, follow: bool, report: Report, c
             Some(chunk) => chunk,
             None => break,
         };
-        for (offset, entry) in chunk.entries.iter().enumerate().take(left.try_into().unwrap_or(usize::MAX)) {
+        for (offset, entry) in
+            chunk.entries.iter().enumerate().take(left.try_into().unwrap_or(usize::MAX))
+        {
             let index = LogIndex(chunk.first.0 + offset as u64);
             match entry {
                 entry if report.is_json() => println!("{}", document(index, entry)),
                 log::Entry::Skip => println!("{index}\tskip"),
                 log::Entry::Data { origin, body } => {
-                    let stamp = Stamp::split(body).map(|(Stamp { time, writer }, _)| format!("\t{time} by {writer}"));
+                    let stamp = Stamp::split(body)
+                        .map(|(Stamp { time, writer }, _)| format!("\t{time} by {writer}"));
                     let (entry, stamp) = (describe(body), stamp.unwrap_or_default());
-                    println!("{index}\t{}:{:x}:{}\t{entry}{stamp}", origin.node, origin.boot, origin.sequence);
+                    println!(
+                        "{index}\t{}:{:x}:{}\t{entry}{stamp}",
+                        origin.node, origin.boot, origin.sequence
+                    );
                 }
             }
             left -= 1;
@@ -48,7 +61,8 @@ fn document(index: LogIndex, entry: &log::Entry) -> Value {
     let log::Entry::Data { origin, body } = entry else {
         return json!({ "version": 1, "index": index, "entry": "skip" });
     };
-    let stamp = Stamp::split(body).map(|(Stamp { time, writer }, _)| (time.to_string(), writer.to_string()));
+    let stamp = Stamp::split(body)
+        .map(|(Stamp { time, writer }, _)| (time.to_string(), writer.to_string()));
     let (time, writer) = stamp.unzip();
     let database = Envelope::is_on(body).then(|| Envelope::of(body).database().to_string());
     json!({
@@ -61,14 +75,20 @@ fn document(index: LogIndex, entry: &log::Entry) -> Value {
 fn describe(body: &[u8]) -> String {
     match Erasure::of(body) {
         Some(Erasure::All) => return "erasure of all that was deleted before".to_owned(),
-        Some(Erasure::Only(id)) => return format!("in database {id}: erasure of all that was deleted before"),
+        Some(Erasure::Only(id)) => {
+            return format!("in database {id}: erasure of all that was deleted before");
+        }
         None => {}
     }
     let is_valid = || Entry::decode(body).is_ok();
     match Envelope::of(body) {
-        Envelope::Create(id, name) if is_valid() => format!("creation of database {id} with the name `{name}`"),
+        Envelope::Create(id, name) if is_valid() => {
+            format!("creation of database {id} with the name `{name}`")
+        }
         Envelope::Drop(id) if is_valid() => format!("drop of database {id}"),
-        Envelope::In(id) if !id.is_default() => format!("in database {id}: {}", describe_command(body)),
+        Envelope::In(id) if !id.is_default() => {
+            format!("in database {id}: {}", describe_command(body))
+        }
         _ => describe_command(body),
     }
 }
@@ -79,7 +99,9 @@ fn describe_command(body: &[u8]) -> String {
             "genesis of {} epoch {}: format {}, 2^{} slots, window {}",
             g.cluster, g.epoch, g.format, g.slots_log2, g.window
         ),
-        Ok(Entry::Begin(b)) => format!("epoch {} begins; entries up to {} are kept", b.epoch, b.kept),
+        Ok(Entry::Begin(b)) => {
+            format!("epoch {} begins; entries up to {} are kept", b.epoch, b.kept)
+        }
         Ok(Entry::Upgrade(format)) => format!("upgrade to format {format}"),
         Ok(Entry::Transact(t)) => format!(
             "transaction {:032x} created at {}: {} inserts, {} deletes, {} terms, {} reads at {}",
@@ -100,10 +122,16 @@ fn describe_command(body: &[u8]) -> String {
             part.terms.len()
         ),
         Ok(Entry::Piece(piece)) => {
-            format!("{} bytes of transaction {:032x} created at {}", piece.bytes.len(), piece.id.random, piece.id.born)
+            format!(
+                "{} bytes of transaction {:032x} created at {}",
+                piece.bytes.len(),
+                piece.id.random,
+                piece.id.born
+            )
         }
         Ok(Entry::Bulk(bulk)) => format!(
-            "large transaction {:032x} created at {}: {} parts, {} inserts, {} deletes, clears {} graph patterns, {} reads at {}",
+            "large transaction {:032x} created at {}: {} parts, {} inserts, {} deletes, clears {} \
+             graph patterns, {} reads at {}",
             bulk.transact.id.random,
             bulk.transact.id.born,
             bulk.parts.len(),
@@ -139,7 +167,8 @@ pub async fn truncate(before: u64, report: Report, connection: Connection) -> Re
     let epoch = log.tail(false, deadline).await?.epoch;
     let version = log.discard(epoch, LogIndex(before), deadline).await?;
     report.line(format_args!(
-        "truncated before entry {before} at version {version}; each log node deletes whole segments, so some older entries may remain"
+        "truncated before entry {before} at version {version}; each log node deletes whole \
+         segments, so some older entries may remain"
     ));
     report.document(json!({ "truncated_before": before, "committed": version.to_string() }));
     Ok(())

@@ -30,16 +30,28 @@ pub async fn run(output: Output, connection: Connection) -> Result<()> {
         infos.iter_mut().flatten().for_each(|info| info.leader = None);
     }
     let answered = infos.iter().filter(|i| i.is_ok()).count();
-    let keep_from = Fanout::new(env.clone(), views.clone(), true).kept_from(topology.log.retained_for()).await;
+    let keep_from =
+        Fanout::new(env.clone(), views.clone(), true).kept_from(topology.log.retained_for()).await;
     // It fails only if no log node responds, which is reported below.
     let backups = log.backups(env.now() + VIEWS_TIMEOUT).await.unwrap_or_default().backups;
-    let options = TruncateOptions { keep_from, ..TruncateOptions::of(&topology) }.with_backups(&backups);
+    let options =
+        TruncateOptions { keep_from, ..TruncateOptions::of(&topology) }.with_backups(&backups);
     let truncation = truncation(&options, &views, &infos);
     let retention = truncation.as_ref().map(|(truncation, options)| truncation.sentence(options));
     match output {
         Output::Table => {
             let mut table = Table::new();
-            let header = ["NODE", "RAFT ID", "TERM", "LEADER", "FIRST", "LAST", "COMMITTED", "SIZE", "VOTERS"];
+            let header = [
+                "NODE",
+                "RAFT ID",
+                "TERM",
+                "LEADER",
+                "FIRST",
+                "LAST",
+                "COMMITTED",
+                "SIZE",
+                "VOTERS",
+            ];
             table.load_style(presets::NOTHING).set_header(header);
             for (node, info) in nodes.iter().zip(&infos) {
                 table.add_row(match info {
@@ -88,7 +100,11 @@ fn truncation(
 ) -> Option<(Truncation, TruncateOptions)> {
     let views = views.all();
     let reports = views.iter().filter_map(|(address, status)| {
-        Some(ViewReport { node: &address.node, datacenter: &address.datacenter, status: status.as_ref().ok()? })
+        Some(ViewReport {
+            node: &address.node,
+            datacenter: &address.datacenter,
+            status: status.as_ref().ok()?,
+        })
     });
     let options = options.with(views.iter().map(|(address, _)| &address.datacenter));
     let truncation = decide(&options, &reports.collect::<Vec<_>>(), infos.iter().flatten())?;

@@ -14,10 +14,15 @@ pub async fn run(output: Output, connection: Connection) -> Result<()> {
     let (log, env) = connection.open_log().await?;
     let deadline = env.now() + connection.limit();
     let nodes = log.nodes();
-    let asked = nodes.iter().map(|n| async { (n.node.clone(), log.status(&n.node, deadline).await) });
-    let (mut answers, has_leader): (Vec<Answer>, bool) = join(join_all(asked), log.has_leader()).await;
+    let asked =
+        nodes.iter().map(|n| async { (n.node.clone(), log.status(&n.node, deadline).await) });
+    let (mut answers, has_leader): (Vec<Answer>, bool) =
+        join(join_all(asked), log.has_leader()).await;
     if !has_leader {
-        answers.iter_mut().flat_map(|(_, status)| status).for_each(|status| status.info.leader = None);
+        answers
+            .iter_mut()
+            .flat_map(|(_, status)| status)
+            .for_each(|status| status.info.leader = None);
     }
     let Some(report) = Report::of(&answers) else {
         anyhow::bail!(CallError::elsewhere(Code::Unavailable, "no log node responds"));
@@ -26,7 +31,10 @@ pub async fn run(output: Output, connection: Connection) -> Result<()> {
     let warnings = report.warnings(&answers, &rows);
     match output {
         Output::Table => print(&rows, &warnings),
-        Output::Json => println!("{}", serde_json::to_string_pretty(&document(report.source, &rows, &warnings))?),
+        Output::Json => println!(
+            "{}",
+            serde_json::to_string_pretty(&document(report.source, &rows, &warnings))?
+        ),
     }
     Ok(())
 }
@@ -53,14 +61,17 @@ impl<'a> Report<'a> {
     fn of(answers: &'a [Answer]) -> Option<Self> {
         let knowing = answers.iter().filter_map(|(_, answer)| answer.as_ref().ok());
         let leads = |s: &LogStatusReply| s.info.leader.as_ref() == Some(&s.info.node);
-        let source = knowing.max_by_key(|s| (s.info.epoch, leads(s), s.info.term, s.info.committed))?;
+        let source =
+            knowing.max_by_key(|s| (s.info.epoch, leads(s), s.info.term, s.info.committed))?;
         Some(Self { source })
     }
 
     fn rows(&self, answers: &[Answer]) -> Vec<Row> {
         let info = &self.source.info;
         let mut members = info.members.clone();
-        members.sort_by(|a, b| (&a.datacenter, &a.node, a.raft_id).cmp(&(&b.datacenter, &b.node, b.raft_id)));
+        members.sort_by(|a, b| {
+            (&a.datacenter, &a.node, a.raft_id).cmp(&(&b.datacenter, &b.node, b.raft_id))
+        });
         let row = |member: Member| {
             let answer = answers.iter().find(|(node, _)| *node == member.node);
             let status = answer.and_then(|(_, answer)| answer.as_ref().ok());
@@ -73,7 +84,12 @@ impl<'a> Report<'a> {
                 lag: matched.and_then(behind),
                 disk_full: status.map(|status| status.full),
                 drained: self.source.drained.contains(&member.datacenter),
-                round_trip_us: self.source.round_trips.iter().find(|to| to.node == member.node).map(|to| to.micros),
+                round_trip_us: self
+                    .source
+                    .round_trips
+                    .iter()
+                    .find(|to| to.node == member.node)
+                    .map(|to| to.micros),
                 member: Member { matched, ..member },
             }
         };
@@ -85,44 +101,70 @@ impl<'a> Report<'a> {
         let mut warnings = Vec::new();
         if info.leader.is_none() {
             let voters = || rows.iter().filter(|row| row.member.voter);
-            let (all, responding) = (voters().count(), voters().filter(|row| row.disk_full.is_some()).count());
+            let (all, responding) =
+                (voters().count(), voters().filter(|row| row.disk_full.is_some()).count());
             let lacks = if responding <= all / 2 { "quorum" } else { "leader" };
             // Before the log is initialized, the nodes say what it waits for.
             if all > 0 {
-                warnings.push(format!("the log has no {lacks}: writes fail ({responding} of {all} voters respond)"));
+                warnings.push(format!(
+                    "the log has no {lacks}: writes fail ({responding} of {all} voters respond)"
+                ));
             }
         }
         for (node, answer) in answers {
-            let raft_ids = info.members.iter().filter(|member| member.node == *node).map(|member| member.raft_id);
+            let raft_ids = info
+                .members
+                .iter()
+                .filter(|member| member.node == *node)
+                .map(|member| member.raft_id);
             let raft_ids: Vec<u64> = raft_ids.collect();
             match answer {
                 Err(error) => warnings.push(silent(node, &error.message)),
                 Ok(status) if status.info.epoch.is_some_and(|epoch| Some(epoch) < info.epoch) => {
                     warnings.push(format!(
-                        "{node} is superseded, since the log was recovered without it: beam log recover"
+                        "{node} is superseded, since the log was recovered without it: beam log \
+                         recover"
                     ));
                 }
                 // A node that waits to become a member reports that itself.
                 Ok(status) if !status.warnings.is_empty() => {
-                    warnings.extend(status.warnings.iter().map(|warning| format!("{node}: {warning}")));
+                    warnings
+                        .extend(status.warnings.iter().map(|warning| format!("{node}: {warning}")));
                 }
-                Ok(_) if raft_ids.is_empty() => warnings.push(format!("{node} is not a member: beam log add {node}")),
+                Ok(_) if raft_ids.is_empty() => {
+                    warnings.push(format!("{node} is not a member: beam log add {node}"))
+                }
                 Ok(status) if !raft_ids.contains(&status.info.raft_id) => {
                     warnings.push(format!("{node} has lost its disk: beam log replace {node}"));
                 }
                 Ok(_) => {}
             }
         }
-        let unnamed = info.members.iter().filter(|member| answers.iter().all(|(node, _)| *node != member.node));
-        warnings.extend(unnamed.map(|member| format!("DNS does not name {}, which is a member", member.node)));
+        let unnamed = info
+            .members
+            .iter()
+            .filter(|member| answers.iter().all(|(node, _)| *node != member.node));
+        warnings.extend(
+            unnamed.map(|member| format!("DNS does not name {}, which is a member", member.node)),
+        );
         warnings
     }
 }
 
 fn print(rows: &[Row], warnings: &[String]) {
     let mut table = Table::new();
-    let header =
-        ["NODE", "DATACENTER", "RAFT ID", "ROLE", "MATCHED", "LAG", "RESPONDS", "DISK FULL", "DRAINED", "ROUND TRIP"];
+    let header = [
+        "NODE",
+        "DATACENTER",
+        "RAFT ID",
+        "ROLE",
+        "MATCHED",
+        "LAG",
+        "RESPONDS",
+        "DISK FULL",
+        "DRAINED",
+        "ROUND TRIP",
+    ];
     table.load_style(presets::NOTHING).set_header(header);
     let or_dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
     let yes = |yes: bool| if yes { "yes" } else { "no" }.to_owned();

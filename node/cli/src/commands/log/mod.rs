@@ -62,7 +62,8 @@ enum Command {
         /// The nodes
         #[arg(required = true)]
         nodes: Vec<Name>,
-        /// Remove only the member with this Raft id, as `beam log members` shows it. For a single node
+        /// Remove only the member with this Raft id, as `beam log members` shows it. For a single
+        /// node
         #[arg(long, value_name = "HEX", value_parser = change::raft_id)]
         raft_id: Option<u64>,
         #[command(flatten)]
@@ -106,12 +107,13 @@ enum Command {
     Restore(RestoreArgs),
     /// Upgrade the command format, once every node can read it
     Upgrade(upgrade::Args),
-    /// Continue from the newest copy after a majority of the log nodes is lost for good, and make log nodes voters again:
-    /// shows a plan first
+    /// Continue from the newest copy after a majority of the log nodes is lost for good, and make
+    /// log nodes voters again: shows a plan first
     Recover(recover::Args),
     /// Check all segments of this machine's log. Stop its node first
     Verify(disk::Verify),
-    /// Archive this machine's damaged log, so that its node rejoins with an empty one. Stop the node first
+    /// Archive this machine's damaged log, so that its node rejoins with an empty one. Stop the
+    /// node first
     Rebuild(disk::Rebuild),
     /// Print committed entries; with --output json, one object a line
     Read {
@@ -160,15 +162,24 @@ pub fn run(args: Args) -> Result<()> {
             Command::Info { output, connection } => info::run(output, connection).await,
             Command::Members { output, connection } => members::run(output, connection).await,
             Command::Add { node, options } => change::add(node, options).await,
-            Command::Promote { nodes, options } => change::run(Change::Promote { nodes }, options).await,
+            Command::Promote { nodes, options } => {
+                change::run(Change::Promote { nodes }, options).await
+            }
             Command::Remove { nodes, raft_id, options } => {
-                anyhow::ensure!(raft_id.is_none() || nodes.len() == 1, "--raft-id requires exactly one node");
+                anyhow::ensure!(
+                    raft_id.is_none() || nodes.len() == 1,
+                    "--raft-id requires exactly one node"
+                );
                 let members = nodes.into_iter().map(|node| MemberName { node, raft_id }).collect();
                 change::run(Change::Remove { members }, options).await
             }
-            Command::Replace { node, options } => change::run(Change::Replace { node }, options).await,
+            Command::Replace { node, options } => {
+                change::run(Change::Replace { node }, options).await
+            }
             Command::Lead { node, options } => change::run(Change::Lead { node }, options).await,
-            Command::Drain { drained, options } => change::run(Change::Drain { datacenter: drained }, options).await,
+            Command::Drain { drained, options } => {
+                change::run(Change::Drain { datacenter: drained }, options).await
+            }
             Command::Return { returned, options } => {
                 change::run(Change::Return { datacenter: returned }, options).await
             }
@@ -180,8 +191,12 @@ pub fn run(args: Args) -> Result<()> {
             Command::Read { from, count, follow, report, connection } => {
                 entries::read(from, count, follow, report, connection).await
             }
-            Command::Append { body, report, connection } => entries::append(body, report, connection).await,
-            Command::Truncate { before, report, connection } => entries::truncate(before, report, connection).await,
+            Command::Append { body, report, connection } => {
+                entries::append(body, report, connection).await
+            }
+            Command::Truncate { before, report, connection } => {
+                entries::truncate(before, report, connection).await
+            }
         }
     })
 }

@@ -1,5 +1,5 @@
-//! `beam log recover`: continues a database whose log has lost its majority for good, and makes log nodes voters again.
-//! It shows a plan, and with `--apply` carries it out.
+//! `beam log recover`: continues a database whose log has lost its majority for good, and makes log
+//! nodes voters again. It shows a plan, and with `--apply` carries it out.
 
 mod backups;
 
@@ -36,12 +36,14 @@ pub async fn run(args: Args) -> Result<()> {
     let connection = args.connection;
     let topology = topology_at(&connection.topology)?;
     let (_, _, log, env) = connection.open_nodes().await?;
-    let mut nodes: Vec<Name> = topology.nodes_with(Role::Log).map(|node| node.name.clone()).collect();
+    let mut nodes: Vec<Name> =
+        topology.nodes_with(Role::Log).map(|node| node.name.clone()).collect();
     let in_dns = log.nodes().into_iter().map(|node| node.node);
     let more: Vec<Name> = in_dns.filter(|node| !nodes.contains(node)).collect();
     nodes.extend(more);
 
-    let (mut survey, known) = join(survey(&env, &log, &nodes), log.backups(env.now() + REPLY_TIMEOUT)).await;
+    let (mut survey, known) =
+        join(survey(&env, &log, &nodes), log.backups(env.now() + REPLY_TIMEOUT)).await;
     survey.has_views |= topology.nodes_with(Role::View).next().is_some();
     args.report.line(logs_table(&survey));
     if survey.has_views {
@@ -67,10 +69,16 @@ pub async fn run(args: Args) -> Result<()> {
             Ok(())
         }
         Some(outdated) if outdated != token => {
-            bail!("the plan {outdated} is outdated: the nodes have changed since. To carry out the one above: {how}")
+            bail!(
+                "the plan {outdated} is outdated: the nodes have changed since. To carry out the \
+                 one above: {how}"
+            )
         }
         Some(_) => {
-            carry_out(&env, &log, &plan, env.now() + connection.limit(), |step| eprintln!("{step}")).await?;
+            carry_out(&env, &log, &plan, env.now() + connection.limit(), |step| {
+                eprintln!("{step}")
+            })
+            .await?;
             add_voters(&env, &log, &plan, connection.limit(), |step| eprintln!("{step}")).await?;
             eprintln!("{}", next_steps(&plan));
             args.report.document(document(&plan, true));
@@ -85,7 +93,9 @@ fn document(plan: &Plan, is_applied: bool) -> Value {
         Source::Log { first, last, committed } => {
             json!({ "kind": "log", "first": first, "last": last, "committed": committed })
         }
-        Source::Views { version, views } => json!({ "kind": "views", "at": version.to_string(), "views": views }),
+        Source::Views { version, views } => {
+            json!({ "kind": "views", "at": version.to_string(), "views": views })
+        }
         Source::Begun => json!({ "kind": "begun" }),
     };
     json!({
@@ -140,8 +150,15 @@ fn views_table(survey: &Survey) -> Table {
             by_range.entry(served.range).or_default().push(served.space);
             by_range
         });
-        let ranges: Vec<String> = by_range.iter().map(|(range, spaces)| range_of(spaces, range)).collect();
-        table.add_row([node.to_string(), place.version.to_string(), oldest.to_string(), log, ranges.join(", ")]);
+        let ranges: Vec<String> =
+            by_range.iter().map(|(range, spaces)| range_of(spaces, range)).collect();
+        table.add_row([
+            node.to_string(),
+            place.version.to_string(),
+            oldest.to_string(),
+            log,
+            ranges.join(", "),
+        ]);
     }
     for node in &survey.silent_views {
         table.add_row([node.as_str(), "no answer"]);

@@ -32,7 +32,8 @@ pub async fn run(args: Args) -> Result<()> {
     let mut table = Table::new();
     table.load_style(presets::NOTHING).set_header(["NODE", "READS FORMATS UP TO"]);
     for (node, reads) in &found.reads {
-        table.add_row([node.to_string(), reads.as_ref().map_or_else(String::clone, u16::to_string)]);
+        table
+            .add_row([node.to_string(), reads.as_ref().map_or_else(String::clone, u16::to_string)]);
     }
     args.report.line(table);
     args.report.line(format_args!(
@@ -49,11 +50,13 @@ pub async fn run(args: Args) -> Result<()> {
     );
     let nodes = Vec::from_iter(nodes);
     if args.plan {
-        args.report.document(json!({ "nodes": nodes, "in_force": found.in_force, "committed": null }));
+        args.report
+            .document(json!({ "nodes": nodes, "in_force": found.in_force, "committed": null }));
         return Ok(());
     }
     let at = upgrade(&log, args.format, env.now() + args.connection.limit()).await?;
     args.report.line(format_args!("format {} is in force after version {at}", args.format));
-    args.report.document(json!({ "nodes": nodes, "in_force": args.format, "committed": at.to_string() }));
+    args.report
+        .document(json!({ "nodes": nodes, "in_force": args.format, "committed": at.to_string() }));
     Ok(())
 }

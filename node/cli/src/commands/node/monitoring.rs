@@ -1,6 +1,7 @@
 //! The port of `beam node --metrics`: the metrics and the health checks of the node.
 //!
-//! The port is open for as long as the process runs. So a node that takes long to open its data, or restarts its roles, is live.
+//! The port is open for as long as the process runs. So a node that takes long to open its data, or
+//! restarts its roles, is live.
 
 use crate::exit::with_port_hint;
 use crate::output::logging::note;
@@ -65,15 +66,25 @@ impl Monitoring {
             current: Watched::new(Err(NotReady::Starting)),
         });
         let server = scrape::start(env, address, reports.clone()).await;
-        let server = server.with_context(|| format!("cannot serve metrics on {address}")).map_err(|error| {
-            with_port_hint(error, format!("Does {} run already? Choose another port with --metrics", node.name))
-        })?;
+        let server = server.with_context(|| format!("cannot serve metrics on {address}")).map_err(
+            |error| {
+                with_port_hint(
+                    error,
+                    format!("Does {} run already? Choose another port with --metrics", node.name),
+                )
+            },
+        )?;
         note(format_args!("beam: metrics are at {}/metrics", server.url()));
         Ok(Monitoring { reports, _server: server })
     }
 
     /// Reports on this node from now on.
-    pub fn attach(&self, node: &Node, readiness: Readiness, needs_restart: Arc<Watched<Option<String>>>) {
+    pub fn attach(
+        &self,
+        node: &Node,
+        readiness: Readiness,
+        needs_restart: Arc<Watched<Option<String>>>,
+    ) {
         let probes = Probes {
             metrics: Box::new(node.metrics()),
             restoring: Box::new(node.restoring()),
@@ -105,7 +116,9 @@ impl Source for Reports {
                     if let Some(state) = (probes.restoring)() {
                         metrics::of_restore(&mut exposition, &datacenter, &node, &state);
                     }
-                    (probes.vitals)().iter().for_each(|vitals| metrics::of_vitals(&mut exposition, vitals));
+                    (probes.vitals)()
+                        .iter()
+                        .for_each(|vitals| metrics::of_vitals(&mut exposition, vitals));
                     (probes.metrics)().await.map_err(|error| error.message)
                 }
                 Err(why) => Err(why.to_string()),
@@ -134,11 +147,18 @@ impl Source for Reports {
     }
 
     fn readiness(&self) -> Result<(), String> {
-        self.current.read(Clone::clone).and_then(|probes| (probes.readiness)()).map_err(|why| why.to_string())
+        self.current
+            .read(Clone::clone)
+            .and_then(|probes| (probes.readiness)())
+            .map_err(|why| why.to_string())
     }
 
     fn liveness(&self) -> Result<(), String> {
-        let why = self.current.read(Clone::clone).ok().and_then(|probes| probes.needs_restart.read(Clone::clone));
+        let why = self
+            .current
+            .read(Clone::clone)
+            .ok()
+            .and_then(|probes| probes.needs_restart.read(Clone::clone));
         why.map_or(Ok(()), |why| Err(format!("the node must be restarted: {why}")))
     }
 }

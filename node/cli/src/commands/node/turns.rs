@@ -15,13 +15,16 @@ const LOOK_UP_EVERY: Duration = Duration::from_secs(2);
 
 #[derive(Clone, clap::Args)]
 pub struct TurnArgs {
-    /// When told to stop, run on until the others keep the quorum and a replica without this node, for this long at most
+    /// When told to stop, run on until the others keep the quorum and a replica without this node,
+    /// for this long at most
     #[arg(long, env = "BEAM_STOP_IN_TURN", value_name = "DURATION", value_parser = duration::parse)]
     stop_in_turn: Option<Duration>,
-    /// Let others stop in their turn only when this node has been ready for this long, such as the time for which DNS caches an address
+    /// Let others stop in their turn only when this node has been ready for this long, such as the
+    /// time for which DNS caches an address
     #[arg(long, env = "BEAM_SETTLE", value_name = "DURATION", value_parser = duration::parse)]
     settle: Option<Duration>,
-    /// Wait for no turn once this name has left DNS, as that of a Service does when the whole datacenter is uninstalled
+    /// Wait for no turn once this name has left DNS, as that of a Service does when the whole
+    /// datacenter is uninstalled
     #[arg(long, env = "BEAM_INSTALLED_AS", value_name = "HOST")]
     installed_as: Option<String>,
 }
@@ -30,7 +33,8 @@ pub struct TurnArgs {
 pub struct Turns {
     env: Env,
     args: TurnArgs,
-    /// A name that was never found says nothing by its absence: the node may ask DNS servers that do not know it.
+    /// A name that was never found says nothing by its absence: the node may ask DNS servers that
+    /// do not know it.
     was_installed: Arc<Watched<bool>>,
     _looking: Option<Task>,
 }
@@ -47,7 +51,12 @@ impl TurnArgs {
                 was_installed.update(|was| *was = true);
             })
         };
-        Turns { env: env.clone(), args: self.clone(), _looking: self.installed_as.clone().map(look), was_installed }
+        Turns {
+            env: env.clone(),
+            args: self.clone(),
+            _looking: self.installed_as.clone().map(look),
+            was_installed,
+        }
     }
 }
 
@@ -61,7 +70,8 @@ impl Turns {
         let Some(limit) = self.args.stop_in_turn.map(|limit| limit.min(TURN_MAX)) else { return };
         let most = display_duration(limit);
         note(format_args!(
-            "beam: the node stops in its turn, or in {most} at the latest. To stop it now, send a second signal"
+            "beam: the node stops in its turn, or in {most} at the latest. To stop it now, send a \
+             second signal"
         ));
         let why = tokio::select! { biased;
             () = node.wait_for_turn() => return,

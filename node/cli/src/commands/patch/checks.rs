@@ -1,4 +1,5 @@
-//! What `beam patch` does with an invalid row: it stops, or with `--skip-invalid` reports the row and goes on.
+//! What `beam patch` does with an invalid row: it stops, or with `--skip-invalid` reports the row
+//! and goes on.
 
 use crate::output::logging::note;
 use beam_load::list::List;
@@ -24,7 +25,8 @@ fn check_graph(iri: &str) -> Result<(), String> {
     beam_engine::check_written_graph(iri).map_err(|error| error.to_string())
 }
 
-/// A follower reads a block again until it is complete and committed, but reports each row once. `what` says what is listed.
+/// A follower reads a block again until it is complete and committed, but reports each row once.
+/// `what` says what is listed.
 fn reporter(list: List, what: &'static str) -> Skip {
     let reported = Mutex::new(HashSet::new());
     Arc::new(move |error: &ReadError| {

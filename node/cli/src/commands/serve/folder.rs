@@ -1,4 +1,5 @@
-//! The folder of a database: its topology file, and beside it `beam-data` with certificates and the data of its node.
+//! The folder of a database: its topology file, and beside it `beam-data` with certificates and the
+//! data of its node.
 
 use super::state::State;
 use crate::client::connection::topology_at;
@@ -31,7 +32,8 @@ pub struct Folder {
 }
 
 impl Folder {
-    /// Opens the folder of a topology file, which is written if it is missing. A new file gets the two names.
+    /// Opens the folder of a topology file, which is written if it is missing. A new file gets the
+    /// two names.
     pub fn open(file: &Path, datacenter: Option<&Name>, cluster: Option<&Name>) -> Result<Folder> {
         let data = file.with_file_name(DATA);
         // A folder that is refused stays as it is.
@@ -39,8 +41,11 @@ impl Folder {
             own_node(&topology_at(file)?, file, &data)?;
         }
         let lock = Lock::take(&data)?;
-        let topology =
-            if file.exists() { topology_at(file)? } else { write_topology(file, &data, datacenter, cluster)? };
+        let topology = if file.exists() {
+            topology_at(file)?
+        } else {
+            write_topology(file, &data, datacenter, cluster)?
+        };
         let node = own_node(&topology, file, &data)?.clone();
         ensure!(
             datacenter.is_none_or(|datacenter| *datacenter == node.datacenter),
@@ -76,18 +81,25 @@ impl Folder {
             audit,
         )
         .await;
-        let hint = format!("Stop what uses the port, or change the address of {} in {name}", self.node.name);
+        let hint = format!(
+            "Stop what uses the port, or change the address of {} in {name}",
+            self.node.name
+        );
         let cluster = started.map_err(|error| with_port_hint(error, hint))?;
         // Only now is it certain that the port was not in use by `beam node` with this very data.
         if let Some(text) = moved {
             template::write(&self.file, &text)?;
-            note(format_args!("UDP port {} is in use, so {name} has another one now.", self.node.address().port()));
+            note(format_args!(
+                "UDP port {} is in use, so {name} has another one now.",
+                self.node.address().port()
+            ));
         }
         Ok(cluster)
     }
 
     fn text_with_free_port(&self) -> Result<Option<String>> {
-        let is_in_use = UdpSocket::bind(self.node.bind()).is_err_and(|error| error.kind() == ErrorKind::AddrInUse);
+        let is_in_use = UdpSocket::bind(self.node.bind())
+            .is_err_and(|error| error.kind() == ErrorKind::AddrInUse);
         if !is_in_use || !self.is_single_node() {
             return Ok(None);
         }
@@ -97,32 +109,42 @@ impl Folder {
     }
 }
 
-/// The single node of a topology, or the one that `beam serve` has run here before the cluster grew.
+/// The single node of a topology, or the one that `beam serve` has run here before the cluster
+/// grew.
 fn own_node<'a>(topology: &'a Topology, file: &Path, data: &Path) -> Result<&'a Node> {
     let was_served = |node: &&Node| State::exists(&node_directory(data, &node.name));
     topology.single_node().or_else(|| topology.nodes.iter().find(was_served)).with_context(|| {
         format!(
-            "{} describes a cluster of {}, and `beam serve` starts a single node. Run it in another directory; or run this \
-             cluster with `beam dev`, or one of its nodes with `beam node`",
+            "{} describes a cluster of {}, and `beam serve` starts a single node. Run it in \
+             another directory; or run this cluster with `beam dev`, or one of its nodes with \
+             `beam node`",
             file.display(),
             count(topology.nodes.len() as u64, "node")
         )
     })
 }
 
-/// Writes the topology of a single node. Data of any other node would seem lost beside a new, empty one.
-fn write_topology(file: &Path, data: &Path, datacenter: Option<&Name>, cluster: Option<&Name>) -> Result<Topology> {
-    let mut text = template::single_node(&datacenter.cloned().map_or_else(|| FIRST_DATACENTER.parse(), Ok)?)?;
+/// Writes the topology of a single node. Data of any other node would seem lost beside a new, empty
+/// one.
+fn write_topology(
+    file: &Path,
+    data: &Path,
+    datacenter: Option<&Name>,
+    cluster: Option<&Name>,
+) -> Result<Topology> {
+    let mut text =
+        template::single_node(&datacenter.cloned().map_or_else(|| FIRST_DATACENTER.parse(), Ok)?)?;
     if let Some(cluster) = cluster {
         text = template::with_cluster(&text, cluster);
     }
     let topology = Topology::parse(&text, "the new topology")?;
     let own = node_directory(data, &topology.nodes[0].name);
-    let mut existing = fs::read_dir(data.join("nodes")).into_iter().flatten().flatten().map(|entry| entry.path());
+    let mut existing =
+        fs::read_dir(data.join("nodes")).into_iter().flatten().flatten().map(|entry| entry.path());
     if let Some(other) = existing.find(|directory| directory.is_dir() && *directory != own) {
         bail!(
-            "{} is missing, but {} has the data of a node: put the topology of that node back, or run `beam serve` in \
-             another directory",
+            "{} is missing, but {} has the data of a node: put the topology of that node back, or \
+             run `beam serve` in another directory",
             file.display(),
             other.display()
         );

@@ -1,8 +1,10 @@
-//! What `beam serve` has done to its database, so that a restart with the same command does not do it again.
+//! What `beam serve` has done to its database, so that a restart with the same command does not do
+//! it again.
 //!
-//! To load a file again would bring back facts that were deleted since. If the file has changed, its blank nodes would also be
-//! there twice. So each file is loaded once, and is known afterwards by its name or by its content. So is each directory: a
-//! file that appears in it later may be an export of this very database.
+//! To load a file again would bring back facts that were deleted since. If the file has changed,
+//! its blank nodes would also be there twice. So each file is loaded once, and is known afterwards
+//! by its name or by its content. So is each directory: a file that appears in it later may be an
+//! export of this very database.
 
 use super::folder::Folder;
 use crate::output::logging::note;
@@ -18,7 +20,8 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-/// The file with the state. It lies in the directory of the node, so that it is moved and deleted with the data that it describes.
+/// The file with the state. It lies in the directory of the node, so that it is moved and deleted
+/// with the data that it describes.
 const FILE: &str = "serve.json";
 
 /// See the top of this file.
@@ -53,21 +56,28 @@ impl State {
         directory.join(FILE).exists()
     }
 
-    /// Reads the state of the node of a folder, or creates it. The node must not have started yet. One that
-    /// `has_backup` gets its settings from there.
+    /// Reads the state of the node of a folder, or creates it. The node must not have started yet.
+    /// One that `has_backup` gets its settings from there.
     pub fn open(folder: &Folder, has_backup: bool) -> Result<State> {
         let directory = node_directory(&folder.data, &folder.node.name);
         let path = directory.join(FILE);
         let known: State = match fs::read(&path) {
             Ok(bytes) => serde_json::from_slice(&bytes).with_context(|| {
-                format!("{} is damaged: delete it, and start without the files that are loaded already", path.display())
+                format!(
+                    "{} is damaged: delete it, and start without the files that are loaded already",
+                    path.display()
+                )
             })?,
             Err(error) if error.kind() == ErrorKind::NotFound => State::default(),
-            Err(error) => return Err(error).with_context(|| format!("cannot read {}", path.display())),
+            Err(error) => {
+                return Err(error).with_context(|| format!("cannot read {}", path.display()));
+            }
         };
         // An empty node of a larger cluster copies the data from the others.
-        let is_empty = folder.is_single_node() && ["log", "view"].iter().all(|role| !directory.join(role).exists());
-        let state = if is_empty { State { is_new: !has_backup, ..State::default() } } else { known };
+        let is_empty = folder.is_single_node()
+            && ["log", "view"].iter().all(|role| !directory.join(role).exists());
+        let state =
+            if is_empty { State { is_new: !has_backup, ..State::default() } } else { known };
         let root = canonical(&folder.data.with_file_name("."));
         let state = State { directory, root, ..state };
         if is_empty || !path.exists() {
@@ -92,36 +102,45 @@ impl State {
         self.loaded.iter().any(|source| Path::new(&source.name).starts_with(&name))
     }
 
-    /// Returns those of these files that were never loaded, and reports the others. It reads all that may have changed, so it blocks.
+    /// Returns those of these files that were never loaded, and reports the others. It reads all
+    /// that may have changed, so it blocks.
     pub fn unloaded(&self, files: Vec<PathBuf>) -> Result<Vec<(PathBuf, Source)>> {
         let (mut unloaded, mut unchanged) = (Vec::new(), 0);
-        let by_name = BTreeMap::from_iter(self.loaded.iter().rev().map(|source| (&source.name, source)));
+        let by_name =
+            BTreeMap::from_iter(self.loaded.iter().rev().map(|source| (&source.name, source)));
         let contents = BTreeSet::from_iter(self.loaded.iter().map(|source| &source.blake3));
         for file in files {
             let name = self.name_of(&file);
-            let is_in_loaded_directory = self.directories.iter().any(|known| Path::new(&name).starts_with(known));
+            let is_in_loaded_directory =
+                self.directories.iter().any(|known| Path::new(&name).starts_with(known));
             let before = by_name.get(&name).copied();
-            let now = Source::read(&file, name, before).with_context(|| format!("cannot load {}", file.display()))?;
+            let now = Source::read(&file, name, before)
+                .with_context(|| format!("cannot load {}", file.display()))?;
             if contents.contains(&now.blake3) {
                 unchanged += 1;
             } else if before.is_some() {
                 note(format_args!(
-                    "warning: {} has changed since it was loaded, and is not loaded again. `beam load {word}` adds its \
-                     facts; `beam load --replace {word}` makes them the whole default graph",
+                    "warning: {} has changed since it was loaded, and is not loaded again. `beam \
+                     load {word}` adds its facts; `beam load --replace {word}` makes them the \
+                     whole default graph",
                     file.display(),
                     word = shell_word(&file),
                 ));
             } else if is_in_loaded_directory {
                 let word = shell_word(&file);
                 note(format_args!(
-                    "warning: {word} is new in a directory that was loaded. `beam load {word}` adds its facts"
+                    "warning: {word} is new in a directory that was loaded. `beam load {word}` \
+                     adds its facts"
                 ));
             } else {
                 unloaded.push((file, now));
             }
         }
         if unchanged > 0 {
-            note(format_args!("Skipped {} that an earlier start has loaded.", count(unchanged, "file")));
+            note(format_args!(
+                "Skipped {} that an earlier start has loaded.",
+                count(unchanged, "file")
+            ));
         }
         Ok(unloaded)
     }
@@ -143,7 +162,8 @@ impl State {
         self.save()
     }
 
-    /// The same name, however the path is written. Names below the folder begin with `.`, which is the folder's own.
+    /// The same name, however the path is written. Names below the folder begin with `.`, which is
+    /// the folder's own.
     fn name_of(&self, path: &Path) -> String {
         let path = canonical(path);
         let below_root = path.strip_prefix(&self.root).map(|below| Path::new(".").join(below));
@@ -155,11 +175,17 @@ impl Source {
     /// The content is not read if size and time are as `before`.
     fn read(file: &Path, name: String, before: Option<&Source>) -> Result<Source> {
         let metadata = fs::metadata(file)?;
-        ensure!(metadata.is_file(), "it is no regular file; load a pipe with `beam load` while the database runs");
-        let (bytes, modified) =
-            (metadata.len(), metadata.modified().ok().filter(|time| *time > SystemTime::UNIX_EPOCH));
-        let is_untouched =
-            |before: &&Source| modified.is_some() && (before.bytes, before.modified) == (bytes, modified);
+        ensure!(
+            metadata.is_file(),
+            "it is no regular file; load a pipe with `beam load` while the database runs"
+        );
+        let (bytes, modified) = (
+            metadata.len(),
+            metadata.modified().ok().filter(|time| *time > SystemTime::UNIX_EPOCH),
+        );
+        let is_untouched = |before: &&Source| {
+            modified.is_some() && (before.bytes, before.modified) == (bytes, modified)
+        };
         let blake3 = match before.filter(is_untouched) {
             Some(before) => before.blake3.clone(),
             None => blake3::Hasher::new().update_reader(File::open(file)?)?.finalize().to_string(),
@@ -168,10 +194,12 @@ impl Source {
     }
 }
 
-/// An absolute path without links and `..` in its directories. The file itself may be gone, or a link that leads elsewhere now.
+/// An absolute path without links and `..` in its directories. The file itself may be gone, or a
+/// link that leads elsewhere now.
 fn canonical(path: &Path) -> PathBuf {
     let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-    let resolved = match absolute.parent().zip(absolute.file_name()).filter(|_| !absolute.is_dir()) {
+    let resolved = match absolute.parent().zip(absolute.file_name()).filter(|_| !absolute.is_dir())
+    {
         Some((directory, name)) => directory.canonicalize().map(|directory| directory.join(name)),
         None => absolute.canonicalize(),
     };

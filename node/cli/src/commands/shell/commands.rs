@@ -23,13 +23,33 @@ pub struct Command {
 /// All commands, in the order of the help.
 pub const COMMANDS: [Command; 10] = [
     Command { name: "help", arguments: "", about: "show this list" },
-    Command { name: "load", arguments: "FILE...", about: "load RDF files; .load --help lists its options" },
+    Command {
+        name: "load",
+        arguments: "FILE...",
+        about: "load RDF files; .load --help lists its options",
+    },
     Command { name: "graphs", arguments: "", about: "list the graphs, and count their facts" },
     Command { name: "union", arguments: "[on|off]", about: "read all graphs as one default graph" },
-    Command { name: "prefix", arguments: "[NAME: IRI]", about: "list the prefixes, or declare one for this session" },
-    Command { name: "explain", arguments: "[QUERY]", about: "show the plan of a query, or of the last one" },
-    Command { name: "analyze", arguments: "[QUERY]", about: "run it, and show the plan with its rows and times" },
-    Command { name: "format", arguments: "[NAME]", about: "table, json, csv, tsv, xml; triples: ttl, nt, jsonld, rdf" },
+    Command {
+        name: "prefix",
+        arguments: "[NAME: IRI]",
+        about: "list the prefixes, or declare one for this session",
+    },
+    Command {
+        name: "explain",
+        arguments: "[QUERY]",
+        about: "show the plan of a query, or of the last one",
+    },
+    Command {
+        name: "analyze",
+        arguments: "[QUERY]",
+        about: "run it, and show the plan with its rows and times",
+    },
+    Command {
+        name: "format",
+        arguments: "[NAME]",
+        about: "table, json, csv, tsv, xml; triples: ttl, nt, jsonld, rdf",
+    },
     Command { name: "timing", arguments: "[on|off]", about: "show how long each statement takes" },
     Command { name: "quit", arguments: "", about: "leave; so does Ctrl-D" },
 ];
@@ -43,8 +63,9 @@ const GRAPHS: &str = "SELECT ?graph ?facts {
 /// The text of `.help`.
 pub fn help() -> String {
     let mut text = String::from(
-        "SPARQL runs when you press Enter. End a multi-line statement with ; or an empty line.\n\
-         Ctrl-C stops a query. Tab completes keywords, prefixed names and these commands:\n\n",
+        "SPARQL runs when you press Enter. End a multi-line statement with ; or an empty \
+         line.\nCtrl-C stops a query. Tab completes keywords, prefixed names and these \
+         commands:\n\n",
     );
     for Command { name, arguments, about } in &COMMANDS {
         text += &format!("  {:<22} {about}\n", format!(".{name} {arguments}"));
@@ -65,7 +86,10 @@ pub async fn run(session: &mut Session, command: &str) -> Result<Flow> {
         }
         ("graphs", "") => {
             session
-                .query(&own_statement(GRAPHS), Visible { union_default_graph: Some(false), infer: Some(false) })
+                .query(
+                    &own_statement(GRAPHS),
+                    Visible { union_default_graph: Some(false), infer: Some(false) },
+                )
                 .await?
         }
         ("union", _) => {
@@ -75,33 +99,47 @@ pub async fn run(session: &mut Session, command: &str) -> Result<Flow> {
             match session.visible.union_default_graph {
                 Some(is_on) => println!("union is {}", on_or_off(is_on)),
                 None => {
-                    let is_on = session.client.settings(Position::Latest).await?.union_default_graph;
+                    let is_on =
+                        session.client.settings(Position::Latest).await?.union_default_graph;
                     println!("union is {}, by the setting of the database", on_or_off(is_on));
                 }
             }
         }
         ("explain" | "analyze", "") => {
-            let none =
-                || format!("there is no query yet: write one after the command, as in .{name} ASK {{ ?s ?p ?o }}");
+            let none = || {
+                format!(
+                    "there is no query yet: write one after the command, as in .{name} ASK {{ ?s \
+                     ?p ?o }}"
+                )
+            };
             let sparql = session.last_query.clone().with_context(none)?;
             session.plan(&sparql, name == "analyze").await?;
         }
         ("timing", _) => {
-            session.timing = if argument.is_empty() { !session.timing } else { switch(name, argument)? };
+            session.timing =
+                if argument.is_empty() { !session.timing } else { switch(name, argument)? };
             println!("timing is {}", on_or_off(session.timing));
         }
         ("format", "") => {
-            let name = session.format.and_then(|format| Some(format.to_possible_value()?.get_name().to_owned()));
+            let name = session
+                .format
+                .and_then(|format| Some(format.to_possible_value()?.get_name().to_owned()));
             println!("{}", name.as_deref().unwrap_or("table, and ttl for triples"));
         }
-        ("format", name) => session.format = Some(Format::from_str(name, true).map_err(|_| unknown_format(name))?),
-        ("prefix", "") => session.prefixes().await?.iter().for_each(|(name, iri)| println!("{name}: <{iri}>")),
+        ("format", name) => {
+            session.format = Some(Format::from_str(name, true).map_err(|_| unknown_format(name))?)
+        }
+        ("prefix", "") => {
+            session.prefixes().await?.iter().for_each(|(name, iri)| println!("{name}: <{iri}>"))
+        }
         ("prefix", declared) => {
             let parts = declared.split_once(':').map(|(name, iri)| (name.trim(), iri.trim()));
-            let bare = parts.map(|(name, iri)| (name, iri.trim_start_matches('<').trim_end_matches('>')));
+            let bare =
+                parts.map(|(name, iri)| (name, iri.trim_start_matches('<').trim_end_matches('>')));
             let valid = bare.filter(|(name, iri)| check_prefix(name, iri).is_ok());
-            let (name, iri) =
-                valid.with_context(|| format!("write .prefix ex: <http://example.org/>, not {declared:?}"))?;
+            let (name, iri) = valid.with_context(|| {
+                format!("write .prefix ex: <http://example.org/>, not {declared:?}")
+            })?;
             session.declared.add(name, iri);
         }
         ("graphs" | "quit", _) => bail!(".{name} takes no argument"),
@@ -123,7 +161,11 @@ fn on_or_off(is_on: bool) -> &'static str {
 }
 
 fn unknown_format(name: &str) -> anyhow::Error {
-    let names =
-        Format::value_variants().iter().filter_map(|format| Some(format.to_possible_value()?.get_name().to_owned()));
-    anyhow::anyhow!("there is no format {name:?}: use one of {}", names.collect::<Vec<_>>().join(", "))
+    let names = Format::value_variants()
+        .iter()
+        .filter_map(|format| Some(format.to_possible_value()?.get_name().to_owned()));
+    anyhow::anyhow!(
+        "there is no format {name:?}: use one of {}",
+        names.collect::<Vec<_>>().join(", ")
+    )
 }

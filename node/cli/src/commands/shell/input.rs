@@ -1,8 +1,9 @@
 //! Splits input lines into statements and commands.
 //!
-//! A statement ends with a `;` at the end of a line, with an empty line, or before a command or another statement; but never within
-//! brackets or a long string. A command is one line that begins with `.` or `\`, which no line of SPARQL outside of brackets does.
-//! `.explain` and `.analyze` may stand before a statement, which then ends as any other does.
+//! A statement ends with a `;` at the end of a line, with an empty line, or before a command or
+//! another statement; but never within brackets or a long string. A command is one line that begins
+//! with `.` or `\`, which no line of SPARQL outside of brackets does. `.explain` and `.analyze` may
+//! stand before a statement, which then ends as any other does.
 
 use super::prologue::is_update;
 use beam_engine::words::{PROLOGUE, QUERIES, UPDATES};
@@ -23,7 +24,8 @@ pub enum What {
     Command(String),
     /// SPARQL without the `;` at its end.
     Statement(String),
-    /// A query after `.explain` or `.analyze`. Blanks stand in the place of the command, so that columns are those that were typed.
+    /// A query after `.explain` or `.analyze`. Blanks stand in the place of the command, so that
+    /// columns are those that were typed.
     Plan { sparql: String, analyze: bool },
 }
 
@@ -63,10 +65,13 @@ impl Splitter {
             match planned(command) {
                 Some((analyze, sparql)) => {
                     self.analyze = Some(analyze);
-                    let blanks = " ".repeat(line.trim_end().chars().count() - sparql.chars().count());
+                    let blanks =
+                        " ".repeat(line.trim_end().chars().count() - sparql.chars().count());
                     inputs.extend(self.add_sparql(&(blanks + sparql)));
                 }
-                None => inputs.push(Input { line: self.lines, what: What::Command(command.to_owned()) }),
+                None => {
+                    inputs.push(Input { line: self.lines, what: What::Command(command.to_owned()) })
+                }
             }
             return inputs;
         }
@@ -90,15 +95,22 @@ impl Splitter {
         if ends { self.finish() } else { None }
     }
 
-    /// Whether a line begins another statement: after a group, no query goes on with such a word. An update may: `DELETE { … } INSERT { … }`.
+    /// Whether a line begins another statement: after a group, no query goes on with such a word.
+    /// An update may: `DELETE { … } INSERT { … }`.
     fn ends_before(&self, line: &str) -> bool {
         let begins = |words: &[&str]| {
-            let word = line.trim_start().split(|c: char| !c.is_ascii_alphabetic()).next().unwrap_or_default();
+            let word = line
+                .trim_start()
+                .split(|c: char| !c.is_ascii_alphabetic())
+                .next()
+                .unwrap_or_default();
             words.iter().any(|known| known.eq_ignore_ascii_case(word))
         };
         self.is_closed()
             && self.state.group
-            && (begins(&QUERIES) || begins(&PROLOGUE) || begins(&UPDATES) && !is_update(&self.statement))
+            && (begins(&QUERIES)
+                || begins(&PROLOGUE)
+                || begins(&UPDATES) && !is_update(&self.statement))
     }
 
     /// Ends the current statement, complete or not. None if it has only comments.
@@ -130,14 +142,16 @@ impl Splitter {
 pub enum Enter {
     /// The text is complete.
     Run,
-    /// The text has one line without a group, such as `CLEAR ALL`: it is complete if this statement can be parsed.
+    /// The text has one line without a group, such as `CLEAR ALL`: it is complete if this statement
+    /// can be parsed.
     RunIfValid(String),
     /// Another line follows.
     Continue,
 }
 
 impl Enter {
-    /// What Enter does after this text. A statement of one line needs no `;`, but one of several lines may go on after its last bracket.
+    /// What Enter does after this text. A statement of one line needs no `;`, but one of several
+    /// lines may go on after its last bracket.
     pub fn after(text: &str) -> Enter {
         let mut splitter = Splitter::default();
         text.split('\n').for_each(|line| _ = splitter.add(line));
@@ -150,7 +164,8 @@ impl Enter {
     }
 }
 
-/// The command of a line, if it is one. Only the first line of a statement can be a word that other shells know.
+/// The command of a line, if it is one. Only the first line of a statement can be a word that other
+/// shells know.
 fn command(line: &str, first: bool) -> Option<&str> {
     let line = line.trim();
     if first && ["quit", "exit", "help"].contains(&line) {
@@ -250,13 +265,17 @@ mod tests {
             ["1 SELECT *\nWHERE {}\nLIMIT 1  # one", "4 ASK {}"]
         );
         assert_eq!(split("ASK {}\n.timing on\n  \\q"), ["1 ASK {}", "2 .timing on", "3 .q"]);
-        assert_eq!(split("CLEAR ALL ; INSERT DATA {}\n; CLEAR ALL;"), ["1 CLEAR ALL ; INSERT DATA {}\n; CLEAR ALL"]);
+        assert_eq!(
+            split("CLEAR ALL ; INSERT DATA {}\n; CLEAR ALL;"),
+            ["1 CLEAR ALL ; INSERT DATA {}\n; CLEAR ALL"]
+        );
         assert_eq!(split("quit"), ["1 .quit"]);
         assert_eq!(
             split("ASK {}\nselect * {}\nLIMIT 1\nCLEAR ALL"),
             ["1 ASK {}", "2 select * {}\nLIMIT 1", "4 CLEAR ALL"]
         );
-        let one = "PREFIX a: <a:>\nWITH a:g\nDELETE { a:a a:a a:a }\nINSERT { a:a a:a a:b }\nWHERE {}";
+        let one =
+            "PREFIX a: <a:>\nWITH a:g\nDELETE { a:a a:a a:a }\nINSERT { a:a a:a a:b }\nWHERE {}";
         assert_eq!(split(one), [format!("1 {one}")]);
         assert_eq!(split("# a comment;\n\n  \n"), [""; 0]);
     }
@@ -266,9 +285,18 @@ mod tests {
         let found = split("ASK {}\n.explain ASK {\n}\nASK {};\n .analyze ASK {}; \n.explain ;");
         assert_eq!(
             found,
-            ["1 ASK {}", "2 false|         ASK {\n}", "4 ASK {}", "5 true|          ASK {}", "6 .explain ;"]
+            [
+                "1 ASK {}",
+                "2 false|         ASK {\n}",
+                "4 ASK {}",
+                "5 true|          ASK {}",
+                "6 .explain ;"
+            ]
         );
-        assert_eq!([".explain ASK {}", ".explain ASK {"].map(Enter::after), [Enter::Run, Enter::Continue]);
+        assert_eq!(
+            [".explain ASK {}", ".explain ASK {"].map(Enter::after),
+            [Enter::Run, Enter::Continue]
+        );
     }
 
     #[test]

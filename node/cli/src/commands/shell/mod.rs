@@ -1,7 +1,8 @@
 //! `beam shell`: SPARQL at a prompt, or from a pipe.
 //!
-//! [`input`] splits lines into statements, [`prompt`] reads them from a terminal, and [`session`] carries them out with the code of `beam
-//! query` and `beam update`. [`words`] and [`names`] complete what is typed.
+//! [`input`] splits lines into statements, [`prompt`] reads them from a terminal, and [`session`]
+//! carries them out with the code of `beam query` and `beam update`. [`words`] and [`names`]
+//! complete what is typed.
 
 mod commands;
 mod input;
@@ -56,7 +57,8 @@ pub fn run(args: Args) -> Result<()> {
     }
     let mut session = Session::new(client, args.connection, args.format, args.visible);
     let ended = if std::io::stdin().is_terminal() {
-        let in_database = if database.is_default() { String::new() } else { format!(", database {database}") };
+        let in_database =
+            if database.is_default() { String::new() } else { format!(", database {database}") };
         eprintln!("cluster {}{in_database}; .help lists the commands", topology.cluster);
         at_prompt(&runtime, &mut session)
     } else {
@@ -108,8 +110,12 @@ fn at_prompt(runtime: &Runtime, session: &mut Session) -> Result<()> {
 /// What Ctrl-C has done.
 fn stopped(what: &What) -> &'static str {
     match what {
-        What::Statement(sparql) if prologue::is_update(sparql) => "stopped; the update may still be committed",
-        What::Command(command) if command.starts_with("load") => "stopped; some facts may have been loaded",
+        What::Statement(sparql) if prologue::is_update(sparql) => {
+            "stopped; the update may still be committed"
+        }
+        What::Command(command) if command.starts_with("load") => {
+            "stopped; some facts may have been loaded"
+        }
         _ => "stopped",
     }
 }
@@ -120,7 +126,10 @@ fn from_pipe(runtime: &Runtime, session: &mut Session, keep_going: bool) -> Resu
     let mut lines = std::io::stdin().lock().lines();
     loop {
         number += 1;
-        let line = lines.next().transpose().with_context(|| format!("cannot read line {number} of stdin"))?;
+        let line = lines
+            .next()
+            .transpose()
+            .with_context(|| format!("cannot read line {number} of stdin"))?;
         let inputs = match &line {
             // Editors on Windows begin files with a mark.
             Some(line) if number == 1 => splitter.add(line.trim_start_matches('\u{feff}')),

@@ -2,8 +2,8 @@
 
 use beam_engine::words::UPDATES;
 
-/// The keyword that says what a statement does, such as `SELECT`; empty if it only declares prefixes. What is not well-formed counts as
-/// the keyword: SPARQL's parser reports it.
+/// The keyword that says what a statement does, such as `SELECT`; empty if it only declares
+/// prefixes. What is not well-formed counts as the keyword: SPARQL's parser reports it.
 pub fn keyword(text: &str) -> &str {
     let mut rest = after_blanks(text);
     loop {
@@ -45,12 +45,17 @@ mod tests {
 
     #[test]
     fn the_keyword_comes_after_prefixes_and_comments() {
-        let update = "# SELECT\nprefix ex: <http://a/#>BASE <x:y> PREFIX\n : <urn:> # one\n insert data {}";
+        let update =
+            "# SELECT\nprefix ex: <http://a/#>BASE <x:y> PREFIX\n : <urn:> # one\n insert data {}";
         assert!(keyword(update) == "insert" && is_update(update));
         assert!(!is_update("SELECT*{}"));
-        for (text, found) in
-            [("SELECT*{}", "SELECT"), ("PREFIX ex: <x:y>", ""), ("{}", "{}"), ("PREFIX ex", "PREFIX"), ("", "")]
-        {
+        for (text, found) in [
+            ("SELECT*{}", "SELECT"),
+            ("PREFIX ex: <x:y>", ""),
+            ("{}", "{}"),
+            ("PREFIX ex", "PREFIX"),
+            ("", ""),
+        ] {
             assert_eq!(keyword(text), found);
         }
     }

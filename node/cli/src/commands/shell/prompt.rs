@@ -46,10 +46,12 @@ pub enum Read {
 }
 
 impl Prompt {
-    /// Opens the terminal, and the history of earlier sessions. Without a place for it, there is none. Tab asks `client`.
+    /// Opens the terminal, and the history of earlier sessions. Without a place for it, there is
+    /// none. Tab asks `client`.
     pub fn open(runtime: Handle, client: Client) -> Result<Prompt> {
         // With results in a file or pipe, the prompt must not be among them.
-        let behavior = if std::io::stdout().is_terminal() { Behavior::Stdio } else { Behavior::PreferTerm };
+        let behavior =
+            if std::io::stdout().is_terminal() { Behavior::Stdio } else { Behavior::PreferTerm };
         let config = Config::builder()
             .max_history_size(HISTORY_MAX)?
             .history_ignore_dups(true)?
@@ -64,13 +66,14 @@ impl Prompt {
             declared: Declared::default(),
             above: String::new(),
         }));
-        let history = state_directory().and_then(|directory| match private_file(&directory, "history") {
-            Ok(history) => Some(history),
-            Err(error) => {
-                note(format_args!("no history is kept: {}: {error}", directory.display()));
-                None
-            }
-        });
+        let history =
+            state_directory().and_then(|directory| match private_file(&directory, "history") {
+                Ok(history) => Some(history),
+                Err(error) => {
+                    note(format_args!("no history is kept: {}: {error}", directory.display()));
+                    None
+                }
+            });
         if let Some(history) = &history
             && let Err(error) = editor.load_history(history)
         {
@@ -112,8 +115,10 @@ impl Prompt {
 
 /// Where programs keep their state for a user (XDG Base Directory Specification).
 fn state_directory() -> Option<PathBuf> {
-    let absolute = |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
-    let state = absolute("XDG_STATE_HOME").or_else(|| Some(absolute("HOME")?.join(".local/state")))?;
+    let absolute =
+        |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
+    let state =
+        absolute("XDG_STATE_HOME").or_else(|| Some(absolute("HOME")?.join(".local/state")))?;
     Some(state.join("beam"))
 }
 
@@ -145,8 +150,17 @@ impl Hinter for Words {
 impl Completer for Words {
     type Candidate = Pair;
 
-    fn complete(&self, line: &str, at: usize, _: &Context<'_>) -> rustyline::Result<(usize, Vec<Pair>)> {
-        if line.trim_start().strip_prefix(['.', '\\']).is_some_and(|command| command.starts_with("load ")) {
+    fn complete(
+        &self,
+        line: &str,
+        at: usize,
+        _: &Context<'_>,
+    ) -> rustyline::Result<(usize, Vec<Pair>)> {
+        if line
+            .trim_start()
+            .strip_prefix(['.', '\\'])
+            .is_some_and(|command| command.starts_with("load "))
+        {
             return FilenameCompleter::new().complete_path(line, at);
         }
         let (start, words, is_all) = match words::command(&line[..at]) {
@@ -159,7 +173,10 @@ impl Completer for Words {
         let mut pairs: Vec<Pair> = words.into_iter().map(pair).collect();
         if !is_all && !pairs.is_empty() {
             // What the listed names have in common is not filled in: others may differ there.
-            pairs.push(Pair { replacement: line[start..at].to_owned(), display: "(and more)".into() });
+            pairs.push(Pair {
+                replacement: line[start..at].to_owned(),
+                display: "(and more)".into(),
+            });
         }
         Ok((start, pairs))
     }

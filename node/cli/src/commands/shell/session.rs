@@ -49,9 +49,23 @@ pub enum Flow {
 }
 
 impl Session {
-    pub fn new(client: Client, connection: DatabaseConnection, format: Option<Format>, visible: Visible) -> Session {
+    pub fn new(
+        client: Client,
+        connection: DatabaseConnection,
+        format: Option<Format>,
+        visible: Visible,
+    ) -> Session {
         let declared = Declared::default();
-        Session { client, connection, format, visible, timing: false, declared, known: None, last_query: None }
+        Session {
+            client,
+            connection,
+            format,
+            visible,
+            timing: false,
+            declared,
+            known: None,
+            last_query: None,
+        }
     }
 
     /// Carries out a statement or command. Dropping the future stops it.
@@ -94,7 +108,10 @@ impl Session {
 
     /// Prints the plan of a query.
     pub(super) async fn plan(&mut self, text: &str, analyze: bool) -> Result<()> {
-        ensure!(!is_update(text), "only a query has a plan: write the WHERE of the update as a SELECT");
+        ensure!(
+            !is_update(text),
+            "only a query has a plan: write the WHERE of the update as a SELECT"
+        );
         self.last_query = Some(text.to_owned());
         let known = self.prefixes_for(text).await?;
         let written = SourceText::new(text, Request::Query, &known);
@@ -111,7 +128,10 @@ impl Session {
         let request = Sparql { written: &written, statement: self.visible.statement(&written) };
 
         let began = self.client.env().now();
-        let updated = self.database().update(&request, false, &|updated| update::print(updated, Output::Table)).await?;
+        let updated = self
+            .database()
+            .update(&request, false, &|updated| update::print(updated, Output::Table))
+            .await?;
         update::explain(&self.database(), &request, &updated, Caller::Shell).await;
         self.print_time_since(began);
         Ok(())
@@ -168,7 +188,8 @@ impl Declared {
         self.0.push((name.to_owned(), namespace.to_owned()));
     }
 
-    /// Keeps the declarations of a text. One with an invalid IRI would spoil later statements, and a relative one needs its BASE.
+    /// Keeps the declarations of a text. One with an invalid IRI would spoil later statements, and
+    /// a relative one needs its BASE.
     fn add_those_of(&mut self, written: &SourceText<'_>) {
         for (name, namespace) in written.declared() {
             if check_prefix(name, namespace).is_ok() {

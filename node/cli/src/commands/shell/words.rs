@@ -11,18 +11,26 @@ fn keywords() -> impl Iterator<Item = &'static str> {
     statements.chain(patterns).chain(functions).chain(words::WITHIN)
 }
 
-/// The commands that the end of a text can be completed to, and where their name begins. None if no command is being typed.
+/// The commands that the end of a text can be completed to, and where their name begins. None if no
+/// command is being typed.
 pub fn command(text: &str) -> Option<(usize, Vec<String>)> {
     let line = text.rfind('\n').map_or(0, |end| end + 1);
     let typed = text[line..].strip_prefix(['.', '\\']).filter(|typed| !typed.contains(' '))?;
-    let commands = COMMANDS.iter().map(|command| command.name).filter(|name| name.starts_with(typed));
+    let commands =
+        COMMANDS.iter().map(|command| command.name).filter(|name| name.starts_with(typed));
     Some((line + 1, commands.map(str::to_owned).collect()))
 }
 
-/// The keywords and prefixes that the end of a text can be completed to, and where the completed word begins.
+/// The keywords and prefixes that the end of a text can be completed to, and where the completed
+/// word begins.
 pub fn complete(text: &str, prefixes: &Prefixes) -> (usize, Vec<String>) {
     let is_word = |c: char| c.is_alphanumeric() || c == '_' || c == '-';
-    let start = text.char_indices().rev().take_while(|(_, c)| is_word(*c)).last().map_or(text.len(), |(at, _)| at);
+    let start = text
+        .char_indices()
+        .rev()
+        .take_while(|(_, c)| is_word(*c))
+        .last()
+        .map_or(text.len(), |(at, _)| at);
     let typed = &text[start..];
     // Variables, and names after their prefix.
     if typed.is_empty() || text[..start].ends_with(['?', '$', ':', '@', '<', '/', '#', '.']) {
@@ -31,9 +39,15 @@ pub fn complete(text: &str, prefixes: &Prefixes) -> (usize, Vec<String>) {
     let is_lower = typed.chars().all(|c| !c.is_ascii_uppercase());
     let upper = typed.to_ascii_uppercase();
     let keywords = keywords().filter(|keyword| keyword.starts_with(&upper));
-    let mut words: Vec<String> =
-        keywords.map(|word| if is_lower { word.to_ascii_lowercase() } else { word.to_owned() }).collect();
-    words.extend(prefixes.iter().filter(|(name, _)| name.starts_with(typed)).map(|(name, _)| format!("{name}:")));
+    let mut words: Vec<String> = keywords
+        .map(|word| if is_lower { word.to_ascii_lowercase() } else { word.to_owned() })
+        .collect();
+    words.extend(
+        prefixes
+            .iter()
+            .filter(|(name, _)| name.starts_with(typed))
+            .map(|(name, _)| format!("{name}:")),
+    );
     words.sort_unstable();
     words.dedup();
     (start, words)

@@ -19,7 +19,8 @@ pub struct NodeSoftware {
 
 /// Reads the versions from the handshakes, in which every release states its own.
 ///
-/// The survey of certificates needs the same connections and has the same time limit, so beside it this takes no time.
+/// The survey of certificates needs the same connections and has the same time limit, so beside it
+/// this takes no time.
 pub async fn survey(env: &Env, peers: &Peers, directory: &Directory) -> Vec<NodeSoftware> {
     let asking = directory.all_nodes().into_iter().map(|node| async move {
         let connected = env.timeout(CONNECT_TIMEOUT, peers.peer(&node.target(), Lane::Calls)).await;
@@ -42,7 +43,8 @@ pub fn lines(nodes: &[NodeSoftware]) -> Vec<String> {
 
     let mut lines = Vec::new();
     for (version, names) in by_version {
-        let place = if names.len() == nodes.len() { "every node".to_owned() } else { names.join(", ") };
+        let place =
+            if names.len() == nodes.len() { "every node".to_owned() } else { names.join(", ") };
         lines.push(format!("software {version} on {place}"));
     }
     lines
@@ -62,15 +64,30 @@ mod tests {
 
     fn node(name: &str, version: Option<&str>) -> NodeSoftware {
         let datacenter = Name::new("va").unwrap();
-        NodeSoftware { node: Name::new(name).unwrap(), datacenter, version: version.map(str::to_owned) }
+        NodeSoftware {
+            node: Name::new(name).unwrap(),
+            datacenter,
+            version: version.map(str::to_owned),
+        }
     }
 
     #[test]
     fn nodes_are_named_while_their_versions_differ() {
-        let nodes = [node("a", Some("0.2.0")), node("b", Some("0.2.0")), node("c", None), node("d", Some("0.1.0"))];
-        assert_eq!(lines(&nodes), ["software 0.1.0 on d", "software 0.2.0 on a, b", "software unknown on c"]);
+        let nodes = [
+            node("a", Some("0.2.0")),
+            node("b", Some("0.2.0")),
+            node("c", None),
+            node("d", Some("0.1.0")),
+        ];
+        assert_eq!(
+            lines(&nodes),
+            ["software 0.1.0 on d", "software 0.2.0 on a, b", "software unknown on c"]
+        );
         assert_eq!(lines(&nodes[..2]), ["software 0.2.0 on every node"]);
         assert!(lines(&[]).is_empty());
-        assert_eq!(document(&nodes)[2], json!({ "node": "c", "datacenter": "va", "software": null }));
+        assert_eq!(
+            document(&nodes)[2],
+            json!({ "node": "c", "datacenter": "va", "software": null })
+        );
     }
 }

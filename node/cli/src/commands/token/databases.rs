@@ -6,7 +6,8 @@ use beam_wire::{ClientRole, DatabaseName};
 
 #[derive(clap::Args)]
 pub struct DatabaseOptions {
-    /// A database in which it has its rights; may be repeated. By default an admin has all, and others have `default`
+    /// A database in which it has its rights; may be repeated. By default an admin has all, and
+    /// others have `default`
     #[arg(long = "database", value_name = "NAME")]
     databases: Vec<DatabaseName>,
     /// The token has its rights in all databases, also in later ones
@@ -24,7 +25,8 @@ impl DatabaseOptions {
         self.databases.first().cloned().unwrap_or_default()
     }
 
-    /// What the file says of a token with this role. An admin has all databases, so the file needs no key for them.
+    /// What the file says of a token with this role. An admin has all databases, so the file needs
+    /// no key for them.
     pub fn stored(self, role: ClientRole) -> Option<Databases> {
         if self.all_databases {
             return (role != ClientRole::Admin).then_some(Databases::All);

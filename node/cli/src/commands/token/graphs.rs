@@ -1,4 +1,5 @@
-//! The graphs of `--read` and `--write`. A token needs no database, unless one of their names has a prefix.
+//! The graphs of `--read` and `--write`. A token needs no database, unless one of their names has a
+//! prefix.
 
 use crate::client::connection::Connection;
 use crate::exit::causes;
@@ -38,7 +39,8 @@ impl Cluster {
     ) -> Result<(Option<GraphSet>, Option<GraphSet>)> {
         let readable = parse(read).context("--read")?;
         let writable = parse(write).context("--write")?;
-        let iris = runtime()?.block_on(self.iris(database, &[&readable[..], &writable].concat()))?;
+        let iris =
+            runtime()?.block_on(self.iris(database, &[&readable[..], &writable].concat()))?;
 
         let read = (!read.is_empty()).then(|| set_of(&iris)).transpose()?;
         let write = (!write.is_empty()).then(|| set_of(&iris[readable.len()..])).transpose()?;
@@ -54,14 +56,19 @@ impl Cluster {
             Ok(client) => client,
             Err(error) => {
                 let why = causes(&error);
-                note(format_args!("warning: prefixes are not expanded, because the database cannot be asked: {why}"));
+                note(format_args!(
+                    "warning: prefixes are not expanded, because the database cannot be asked: \
+                     {why}"
+                ));
                 return as_written();
             }
         };
 
         let mut iris = Vec::new();
         for graph in graphs {
-            iris.push(iri_of(graph.graph(&client, &[Position::Latest], GraphUse::Ordinary).await?)?);
+            iris.push(iri_of(
+                graph.graph(&client, &[Position::Latest], GraphUse::Ordinary).await?,
+            )?);
         }
         client.close().await;
         Ok(iris)
@@ -69,7 +76,8 @@ impl Cluster {
 
     /// A client that the database has answered.
     async fn open(self, database: &DatabaseName) -> Result<Client> {
-        let (client, _) = Connection::new(self.topology, self.certs, self.client, TIMEOUT_SECONDS).open().await?;
+        let (client, _) =
+            Connection::new(self.topology, self.certs, self.client, TIMEOUT_SECONDS).open().await?;
         let client = client.database(database.as_str());
         client.version_of(Position::Latest).await?;
         Ok(client)
@@ -85,7 +93,9 @@ fn set_of(iris: &[String]) -> Result<GraphSet> {
     for iri in iris {
         match iri.as_str() {
             DEFAULT_GRAPH => graphs.default = true,
-            UNION_GRAPH => bail!("the union of graphs is not stored: name its graphs, or no graph for all of them"),
+            UNION_GRAPH => bail!(
+                "the union of graphs is not stored: name its graphs, or no graph for all of them"
+            ),
             _ => _ = graphs.named.insert(iri.clone()),
         }
     }

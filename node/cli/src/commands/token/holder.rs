@@ -1,4 +1,5 @@
-//! Who gets the rights of a new token: the holder of a secret or a certificate, everybody, or the users of an identity provider.
+//! Who gets the rights of a new token: the holder of a secret or a certificate, everybody, or the
+//! users of an identity provider.
 
 use crate::process::threads::runtime;
 use anyhow::{Context, Result, anyhow, ensure};
@@ -28,10 +29,12 @@ pub struct Holder {
     /// The claim that has the audience, for a provider that names only the client; by default aud
     #[arg(long, requires = "issuer", value_name = "CLAIM", value_parser = ["aud", "azp", "client_id"])]
     audience_claim: Option<String>,
-    /// Only JWTs with this value at a JSON pointer, alone or in a list, such as /groups=editors; may be repeated
+    /// Only JWTs with this value at a JSON pointer, alone or in a list, such as /groups=editors;
+    /// may be repeated
     #[arg(long, requires = "issuer", value_name = "POINTER=VALUE")]
     claim: Vec<Claim>,
-    /// Take the issuer's keys from this JWK set instead of asking it; relative to the file of tokens
+    /// Take the issuer's keys from this JWK set instead of asking it; relative to the file of
+    /// tokens
     #[arg(long, requires = "issuer", value_name = "FILE")]
     jwks: Option<PathBuf>,
 }
@@ -39,14 +42,25 @@ pub struct Holder {
 impl Holder {
     /// The credential for a file of tokens, and its secret if it has one.
     pub fn credential(self, file: &Path) -> Result<(Credential, Option<String>)> {
-        let Holder { certificate, anonymous, issuer, audience, audience_claim, claim: claims, jwks } = self;
+        let Holder {
+            certificate,
+            anonymous,
+            issuer,
+            audience,
+            audience_claim,
+            claim: claims,
+            jwks,
+        } = self;
         let credential = if anonymous {
             Credential::Anonymous
         } else if let Some(certificate) = certificate {
             Credential::of_certificate(&certificates(&certificate)?[0])
         } else if let Some((url, audience)) = issuer.zip(audience) {
             let audience_claim = audience_claim.filter(|claim| claim != "aud");
-            Credential::Issuer(checked(Issuer { url, audience, audience_claim, claims, jwks }, file)?)
+            Credential::Issuer(checked(
+                Issuer { url, audience, audience_claim, claims, jwks },
+                file,
+            )?)
         } else {
             let env = async { anyhow::Ok(Env::real(Arc::new(Resolver::new(&[])?))) };
             let secret = tokens::new_secret(&runtime()?.block_on(env)?);
@@ -58,12 +72,19 @@ impl Holder {
 
 fn checked(issuer: Issuer, file: &Path) -> Result<Issuer> {
     if let Some(keys) = &issuer.jwks {
-        tokens::read_keys(&tokens::beside(file, keys)).map_err(|why| anyhow!(why)).context("--jwks")?;
+        tokens::read_keys(&tokens::beside(file, keys))
+            .map_err(|why| anyhow!(why))
+            .context("--jwks")?;
         return Ok(issuer);
     }
-    let url = tokens::check_provider_url(&issuer.url).map_err(|why| anyhow!(why)).context("--issuer")?;
-    let is_plain = url.query().or(url.fragment()).is_none() && !url.path().contains("/.well-known/");
-    ensure!(is_plain, "--issuer: write the provider's `issuer`, without parameters and without /.well-known");
+    let url =
+        tokens::check_provider_url(&issuer.url).map_err(|why| anyhow!(why)).context("--issuer")?;
+    let is_plain =
+        url.query().or(url.fragment()).is_none() && !url.path().contains("/.well-known/");
+    ensure!(
+        is_plain,
+        "--issuer: write the provider's `issuer`, without parameters and without /.well-known"
+    );
     Ok(issuer)
 }
 
@@ -74,8 +95,10 @@ pub fn describe(credential: &Credential) -> String {
         Credential::CertificateHash(_) => "certificate".into(),
         Credential::Anonymous => "anonymous".into(),
         Credential::Issuer(Issuer { url, audience, audience_claim, claims, .. }) => {
-            let claims = claims.iter().map(|Claim { pointer, value }| format!("\n{pointer}={value}"));
-            let place = audience_claim.as_ref().map(|claim| format!(" in {claim}")).unwrap_or_default();
+            let claims =
+                claims.iter().map(|Claim { pointer, value }| format!("\n{pointer}={value}"));
+            let place =
+                audience_claim.as_ref().map(|claim| format!(" in {claim}")).unwrap_or_default();
             format!("JWT of {url}\nfor {audience}{place}{}", claims.collect::<String>())
         }
     }

@@ -1,4 +1,5 @@
-//! `beam topology add` and `remove`: change the datacenters of a topology file. Running nodes follow their copies of it.
+//! `beam topology add` and `remove`: change the datacenters of a topology file. Running nodes
+//! follow their copies of it.
 
 use super::init::machine;
 use super::report_written;
@@ -14,10 +15,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 #[derive(Debug, clap::Args)]
-#[command(
-    after_help = "The machine gets a log node and two views, one of which is an api node, too, on UDP ports 7100 to 7102, or on \
-                        PORT and the next two. See docs/operate/datacenters.md."
-)]
+#[command(after_help = "The machine gets a log node and two views, one of which is an api node, \
+                        too, on UDP ports 7100 to 7102, or on PORT and the next two. See \
+                        docs/operate/datacenters.md.")]
 pub struct Add {
     /// The machine, as DATACENTER=HOST[:PORT], with a host name or an IP address
     #[arg(value_name = "MACHINE", value_parser = named_machine)]
@@ -36,9 +36,8 @@ pub struct Add {
 }
 
 #[derive(Debug, clap::Args)]
-#[command(
-    after_help = "This changes only the file: its log nodes stay members until `beam log remove`. See docs/operate/datacenters.md."
-)]
+#[command(after_help = "This changes only the file: its log nodes stay members until `beam log \
+                        remove`. See docs/operate/datacenters.md.")]
 pub struct Remove {
     /// The datacenter
     #[arg(value_name = "DATACENTER")]
@@ -53,8 +52,11 @@ pub struct Remove {
 pub fn add(args: &Add) -> Result<()> {
     let before = topology_at(&args.topology)?;
     ensure!(
-        before.single_node().is_none_or(|node| !node.address().is_loopback() || args.machine.address.is_loopback()),
-        "{} has a single node that other machines cannot reach: name all machines with `beam topology init` (docs/deploy/growing.md)",
+        before
+            .single_node()
+            .is_none_or(|node| !node.address().is_loopback() || args.machine.address.is_loopback()),
+        "{} has a single node that other machines cannot reach: name all machines with `beam \
+         topology init` (docs/deploy/growing.md)",
         args.topology.display()
     );
     let kind = match args {
@@ -62,17 +64,24 @@ pub fn add(args: &Add) -> Result<()> {
         Add { read_region: true, .. } => Kind::ReadRegion,
         _ => Kind::Full,
     };
-    rewrite(&args.topology, args.report, |text| edit::with_machine(text, &before, &args.machine, kind))?;
+    rewrite(&args.topology, args.report, |text| {
+        edit::with_machine(text, &before, &args.machine, kind)
+    })?;
     eprintln!(
-        "Next, make the certificates of its nodes, and copy the file to all machines. See docs/operate/datacenters.md"
+        "Next, make the certificates of its nodes, and copy the file to all machines. See \
+         docs/operate/datacenters.md"
     );
     Ok(())
 }
 
 pub fn remove(args: &Remove) -> Result<()> {
     let before = topology_at(&args.topology)?;
-    rewrite(&args.topology, args.report, |text| edit::without_datacenter(text, &before, &args.datacenter))?;
-    eprintln!("Next, copy the file to all machines. Its log nodes stay members until `beam log remove`");
+    rewrite(&args.topology, args.report, |text| {
+        edit::without_datacenter(text, &before, &args.datacenter)
+    })?;
+    eprintln!(
+        "Next, copy the file to all machines. Its log nodes stay members until `beam log remove`"
+    );
     Ok(())
 }
 

@@ -1,4 +1,5 @@
-//! `beam topology check`: reports the errors and the warnings of a topology file. It asks no node, and no DNS server.
+//! `beam topology check`: reports the errors and the warnings of a topology file. It asks no node,
+//! and no DNS server.
 
 use super::summary;
 use crate::client::connection::topology_at;

@@ -18,7 +18,9 @@ pub async fn run(output: Output, connection: Connection) -> Result<()> {
     let warnings: Vec<String> = reports.iter().filter_map(warning).collect();
     match output {
         Output::Table => print(&reports, &warnings),
-        Output::Json => println!("{}", serde_json::to_string_pretty(&document(&reports, &warnings))?),
+        Output::Json => {
+            println!("{}", serde_json::to_string_pretty(&document(&reports, &warnings))?)
+        }
     }
     Ok(())
 }
@@ -37,12 +39,19 @@ fn warning(report: &NodeReport) -> Option<String> {
     };
     let held = held(reply);
     if reply.topology.is_empty() && !held.is_empty() {
-        return Some(format!("spare {node} has taken over partition {}, and is no longer free", describe(&held)));
+        return Some(format!(
+            "spare {node} has taken over partition {}, and is no longer free",
+            describe(&held)
+        ));
     }
     differ(&held, &reply.topology).then(|| {
-        let fix = topology_lines(&held).map(|lines| format!(": set {} in topology.toml", lines.replace('\n', ", ")));
+        let fix = topology_lines(&held)
+            .map(|lines| format!(": set {} in topology.toml", lines.replace('\n', ", ")));
         let (held, topology) = (describe(&held), describe(&reply.topology));
-        format!("{node} holds partition {held}, and its topology says {topology}{}", fix.unwrap_or_default())
+        format!(
+            "{node} holds partition {held}, and its topology says {topology}{}",
+            fix.unwrap_or_default()
+        )
     })
 }
 
@@ -54,7 +63,18 @@ pub fn held(reply: &ViewInstancesReply) -> Vec<Served> {
 
 fn print(reports: &[NodeReport], warnings: &[String]) {
     let mut table = Table::new();
-    let header = ["NODE", "DATACENTER", "VIEW", "STATE", "PARTITION", "APPLIED", "LAG", "COPIED", "FACTS", "SIZE"];
+    let header = [
+        "NODE",
+        "DATACENTER",
+        "VIEW",
+        "STATE",
+        "PARTITION",
+        "APPLIED",
+        "LAG",
+        "COPIED",
+        "FACTS",
+        "SIZE",
+    ];
     table.load_style(presets::NOTHING).set_header(header);
     let newest = newest(reports);
     for node in reports {

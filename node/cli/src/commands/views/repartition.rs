@@ -1,4 +1,5 @@
-//! `beam views repartition`: spreads the data over another number of partitions, while the cluster runs.
+//! `beam views repartition`: spreads the data over another number of partitions, while the cluster
+//! runs.
 
 use super::list::held;
 use super::nodes;
@@ -18,7 +19,8 @@ use std::time::Duration;
 Queries and writes continue meanwhile. Each node builds its new view beside the old one, which is deleted once all new
 views serve. Ctrl-C is safe at any time: the same command continues from the current state.")]
 pub struct Args {
-    /// The new number of partitions; or 4+1 to add one partition to four, which moves only its share of the data
+    /// The new number of partitions; or 4+1 to add one partition to four, which moves only its
+    /// share of the data
     #[arg(value_parser = partitioning)]
     partitions: Result<Partitioning, InvalidPartitioning>,
     /// Replicas of each partition in each datacenter
@@ -31,8 +33,11 @@ pub struct Args {
 /// A draining view may wait this long for its last calls, without any progress.
 const STALL_TIMEOUT_MIN: Duration = Duration::from_secs(90);
 
-/// A text of another form is a mistake in the command line. Numbers that are out of bounds are refused like an impossible plan.
-fn partitioning(text: &str) -> Result<Result<Partitioning, InvalidPartitioning>, InvalidPartitioning> {
+/// A text of another form is a mistake in the command line. Numbers that are out of bounds are
+/// refused like an impossible plan.
+fn partitioning(
+    text: &str,
+) -> Result<Result<Partitioning, InvalidPartitioning>, InvalidPartitioning> {
     match text.parse() {
         Err(malformed @ InvalidPartitioning::Malformed) => Err(malformed),
         parsed => Ok(parsed),
@@ -64,27 +69,35 @@ pub async fn run(args: Args) -> Result<()> {
     }
     let stall_timeout = options.connection.limit().max(STALL_TIMEOUT_MIN);
     eprintln!("Ctrl-C is safe: the same command continues from the current state.");
-    nodes.carry_out(layout, &plan.targets, stall_timeout, |progress| eprintln!("{progress}")).await?;
+    nodes
+        .carry_out(layout, &plan.targets, stall_timeout, |progress| eprintln!("{progress}"))
+        .await?;
     report(options.output, &plan, true)
 }
 
 /// Prints the plan: `~` marks nodes that change.
 fn show(plan: &Plan, reports: &[NodeReport]) {
     for target in &plan.targets {
-        let reply = reports.iter().find(|node| node.node == target.node).and_then(|node| node.views.as_ref().ok());
+        let reply = reports
+            .iter()
+            .find(|node| node.node == target.node)
+            .and_then(|node| node.views.as_ref().ok());
         let now = reply.map(|reply| describe(&held(reply))).unwrap_or_default();
         let next = describe(&target.serves);
         let WantedRanges { node, datacenter, is_held, .. } = target;
         match (is_held, now == next) {
             (true, true) => eprintln!("  {node} ({datacenter}): {next}"),
             (true, false) => eprintln!("  {node} ({datacenter}): {now} -> {next}"),
-            (false, _) => eprintln!("~ {node} ({datacenter}): {now} -> {next}{}", disk_space(target)),
+            (false, _) => {
+                eprintln!("~ {node} ({datacenter}): {now} -> {next}{}", disk_space(target))
+            }
         }
     }
     let needed: Option<u64> = plan.targets.iter().map(|target| target.needs_bytes).sum();
     if let Some(needed) = needed.filter(|needed| *needed > 0) {
         eprintln!(
-            "  until the old views are deleted, all disks together need about {} more, and views need twice the memory",
+            "  until the old views are deleted, all disks together need about {} more, and views \
+             need twice the memory",
             HumanBytes(needed)
         );
     }
@@ -111,10 +124,12 @@ fn report(output: Output, plan: &Plan, done: bool) -> Result<()> {
         Output::Json => println!("{}", serde_json::to_string_pretty(&document(plan, done))?),
         Output::Table if done => {
             eprintln!(
-                "done. Update topology.toml, so that a node that loses its disk comes back with these partitions:"
+                "done. Update topology.toml, so that a node that loses its disk comes back with \
+                 these partitions:"
             );
             for target in &plan.targets {
-                let lines = topology_lines(&target.serves).unwrap_or_else(|| describe(&target.serves));
+                let lines =
+                    topology_lines(&target.serves).unwrap_or_else(|| describe(&target.serves));
                 println!("# {}\n{lines}", target.node);
             }
         }

@@ -1,7 +1,7 @@
 //! What to do about a log node whose log is damaged.
 //!
-//! A restart cures no damage. And whoever joins the log copies it from the leader, so a damaged leader goes out of service when it
-//! reaches the damaged entry.
+//! A restart cures no damage. And whoever joins the log copies it from the leader, so a damaged
+//! leader goes out of service when it reaches the damaged entry.
 
 use super::{Log, Standing, quotes_others};
 use crate::health::finding::Remedy;
@@ -31,7 +31,8 @@ impl Log<'_> {
         self.authority.is_some_and(|authority| authority.leader.as_ref() == Some(node))
     }
 
-    /// Returns the remedy for a node's damaged log, or none if the remedy of another finding comes first. Logs are rebuilt one at a time, and a recovery is the last resort.
+    /// Returns the remedy for a node's damaged log, or none if the remedy of another finding comes
+    /// first. Logs are rebuilt one at a time, and a recovery is the last resort.
     pub(super) fn remedy_for_damage(&self, node: &Name) -> Option<Remedy> {
         let mut damaged: Vec<&Name> = self.names().filter(|node| self.is_damaged(node)).collect();
         // Stopping a node that no longer votes costs nothing.
@@ -41,7 +42,8 @@ impl Log<'_> {
             && let Some(first) = damaged.iter().find(|node| self.has_quorum_without(node))
         {
             let new_leader = self.has_damaged_leader().then(|| source.clone());
-            return (*first == node).then(|| Remedy::RebuildDamagedLog { node: node.clone(), new_leader });
+            return (*first == node)
+                .then(|| Remedy::RebuildDamagedLog { node: node.clone(), new_leader });
         }
         if let Some(source) = source
             && self.has_damaged_leader()
@@ -58,7 +60,8 @@ impl Log<'_> {
     }
 
     fn has_quorum_without(&self, node: &Name) -> bool {
-        self.names().filter(|other| *other != node && self.votes(other)).count() >= self.quorum_size()
+        self.names().filter(|other| *other != node && self.votes(other)).count()
+            >= self.quorum_size()
     }
 
     /// Whether a node that does not vote now may do so after the remedy of its own finding.

@@ -1,7 +1,7 @@
 //! Findings about the log, and the voters that a quorum can count on.
 //!
-//! What a log node says of its own membership may be long out of date. So each is judged by the members that the leader knows: it is a
-//! voter only if the leader lists its Raft id, in its epoch.
+//! What a log node says of its own membership may be long out of date. So each is judged by the
+//! members that the leader knows: it is a voter only if the leader lists its Raft id, in its epoch.
 
 mod damage;
 
@@ -10,7 +10,9 @@ use super::finding::{Cause, Finding, Quorum, Remedy, Severity};
 use beam_wire::message::api::{ApiStatusReply, NodeStatus};
 use beam_wire::message::config::ConfigReport;
 use beam_wire::message::health::Pace;
-use beam_wire::message::log::{DAMAGED_LOG, LogInfoReply, LogStatusReply, Member, OLDER_DISK, STALLED_LEADER};
+use beam_wire::message::log::{
+    DAMAGED_LOG, LogInfoReply, LogStatusReply, Member, OLDER_DISK, STALLED_LEADER,
+};
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::topology::Topology;
 use beam_wire::{LogIndex, Name};
@@ -52,7 +54,9 @@ pub fn standing(reports: &Reports<'_>, node: &Name) -> Standing {
 
 /// Log nodes report their problems as sentences.
 pub(super) fn is_disk_fault(text: &str) -> bool {
-    (text.contains(" disk ") || text.contains(DAMAGED_LOG)) && !quotes_others(text) && !text.starts_with(OLDER_DISK)
+    (text.contains(" disk ") || text.contains(DAMAGED_LOG))
+        && !quotes_others(text)
+        && !text.starts_with(OLDER_DISK)
 }
 
 /// A node that waits for others repeats what they say.
@@ -66,7 +70,9 @@ fn leads(info: &LogInfoReply) -> bool {
 
 /// Whether voters, each given as its datacenter, keep a majority without any one datacenter.
 fn survive_any_loss(voters: &[&Name]) -> bool {
-    voters.iter().all(|lost| voters.iter().filter(|other| *other != lost).count() > voters.len() / 2)
+    voters
+        .iter()
+        .all(|lost| voters.iter().filter(|other| *other != lost).count() > voters.len() / 2)
 }
 
 impl<'a> Log<'a> {
@@ -78,7 +84,8 @@ impl<'a> Log<'a> {
             details: reports.checks.map_or(reports.log, |checks| &checks.log),
             is_checked: reports.checks.is_some(),
             paces: reports.checks.map_or(&[], |checks| &checks.members),
-            authority: infos.max_by_key(|info| (info.epoch, leads(info), info.term, info.committed)),
+            authority: infos
+                .max_by_key(|info| (info.epoch, leads(info), info.term, info.committed)),
         }
     }
 
@@ -88,7 +95,8 @@ impl<'a> Log<'a> {
 
     /// One for each node: while a voter is replaced, both of its Raft ids vote.
     fn voting(&self) -> Vec<&'a Member> {
-        let mut voters: Vec<&Member> = self.members().iter().filter(|member| member.voter).collect();
+        let mut voters: Vec<&Member> =
+            self.members().iter().filter(|member| member.voter).collect();
         voters.sort_by(|a, b| a.node.cmp(&b.node));
         voters.dedup_by(|a, b| a.node == b.node);
         voters
@@ -128,24 +136,35 @@ impl<'a> Log<'a> {
     }
 
     fn remedy_for_disk_fault(&self, node: &Name) -> Option<Remedy> {
-        if self.is_damaged(node) { self.remedy_for_damage(node) } else { Some(Remedy::RepairLogDisk(node.clone())) }
+        if self.is_damaged(node) {
+            self.remedy_for_damage(node)
+        } else {
+            Some(Remedy::RepairLogDisk(node.clone()))
+        }
     }
 
     /// Api nodes name a leader only if a majority has confirmed it.
     fn has_leader(&self) -> bool {
-        self.status.log.iter().any(|node| node.status.as_ref().is_ok_and(|info| info.leader.is_some()))
+        self.status
+            .log
+            .iter()
+            .any(|node| node.status.as_ref().is_ok_and(|info| info.leader.is_some()))
     }
 
     fn standing(&self, node: &Name) -> Standing {
         let reported = self.status.log.iter().find(|known| known.node == *node);
         let Some(Ok(info)) = reported.map(|known| &known.status) else { return Standing::Silent };
-        if info.epoch.is_some() && info.epoch != self.authority.and_then(|authority| authority.epoch) {
+        if info.epoch.is_some()
+            && info.epoch != self.authority.and_then(|authority| authority.epoch)
+        {
             return Standing::Superseded;
         }
         let has_older_disk = self.details(node).is_some_and(LogStatusReply::has_older_disk);
         // It may have restarted with an empty log between its two reports.
-        let has_new_id = self.details(node).is_some_and(|details| details.info.raft_id != info.raft_id);
-        // Or it has stopped between them. Only the second says whether it is in step, and whether its disk is sound.
+        let has_new_id =
+            self.details(node).is_some_and(|details| details.info.raft_id != info.raft_id);
+        // Or it has stopped between them. Only the second says whether it is in step, and whether
+        // its disk is sound.
         let has_stopped = self.is_checked && self.details(node).is_none();
         match self.members().iter().find(|member| member.raft_id == info.raft_id) {
             Some(member) if member.voter && has_stopped => Standing::Silent,
@@ -156,10 +175,12 @@ impl<'a> Log<'a> {
         }
     }
 
-    /// Counts the voters, and those that respond. Returns none if no log node responds, or the log is not initialised.
+    /// Counts the voters, and those that respond. Returns none if no log node responds, or the log
+    /// is not initialised.
     fn quorum(&self) -> Option<Quorum> {
         let voters = self.voting();
-        let responding = voters.iter().filter(|voter| self.standing(&voter.node) == Standing::Voter).count();
+        let responding =
+            voters.iter().filter(|voter| self.standing(&voter.node) == Standing::Voter).count();
         (!voters.is_empty()).then_some(Quorum { voters: voters.len(), responding })
     }
 
@@ -178,11 +199,15 @@ impl<'a> Log<'a> {
 
     /// The datacenter of each voter that would acknowledge an entry now.
     pub fn sound_voters(&self, configs: &[ConfigReport]) -> Vec<&'a Name> {
-        // If another voter has a wrong address for it, a voter counts only until their connection ends.
-        let of_voters = configs.iter().filter(|report| self.standing(&report.node) == Standing::Voter);
-        let unanswered: Vec<&Name> = of_voters.flat_map(|report| &report.unanswered).map(|(node, _)| node).collect();
-        let is_sound =
-            |voter: &&Member| self.has_leader() && self.votes(&voter.node) && !unanswered.contains(&&voter.node);
+        // If another voter has a wrong address for it, a voter counts only until their connection
+        // ends.
+        let of_voters =
+            configs.iter().filter(|report| self.standing(&report.node) == Standing::Voter);
+        let unanswered: Vec<&Name> =
+            of_voters.flat_map(|report| &report.unanswered).map(|(node, _)| node).collect();
+        let is_sound = |voter: &&Member| {
+            self.has_leader() && self.votes(&voter.node) && !unanswered.contains(&&voter.node)
+        };
         self.voting().into_iter().filter(is_sound).map(|voter| &voter.datacenter).collect()
     }
 
@@ -216,33 +241,52 @@ impl<'a> Log<'a> {
         let silent: Vec<Name> = self.voter_names().into_iter().filter(is_silent).collect();
         let to_start = match quorum {
             Some(_) => silent.clone(),
-            None => self.status.log.iter().map(|node| node.node.clone()).filter(is_silent).collect(),
+            None => {
+                self.status.log.iter().map(|node| node.node.clone()).filter(is_silent).collect()
+            }
         };
         let (faulty, to_start): (Vec<Name>, Vec<Name>) =
             to_start.into_iter().partition(|node| self.disk_fault(node).is_some());
         let mut views = self.status.views.iter().filter_map(|view| view.status.as_ref().ok());
         let had_log = quorum.is_some() || views.any(|view| view.applied > LogIndex(0));
         let remedy = match quorum.and_then(|quorum| quorum.spare()) {
-            None if !to_start.is_empty() => Some(Remedy::StartLogNodes { nodes: to_start, has_quorum: false }),
-            None if !faulty.is_empty() => faulty.iter().find_map(|node| self.remedy_for_disk_fault(node)),
+            None if !to_start.is_empty() => {
+                Some(Remedy::StartLogNodes { nodes: to_start, has_quorum: false })
+            }
+            None if !faulty.is_empty() => {
+                faulty.iter().find_map(|node| self.remedy_for_disk_fault(node))
+            }
             None if had_log => Some(Remedy::RecoverLog),
             _ => Some(Remedy::AwaitElection),
         };
-        Some(Finding { severity: Severity::Unavailable, cause: Cause::NoLeader { quorum, silent }, remedy })
+        Some(Finding {
+            severity: Severity::Unavailable,
+            cause: Cause::NoLeader { quorum, silent },
+            remedy,
+        })
     }
 
-    /// A leader that reports a stall, with that report. Without a quorum, the missing voters are the better explanation.
+    /// A leader that reports a stall, with that report. Without a quorum, the missing voters are
+    /// the better explanation.
     fn stalled_leader(&self) -> Option<(Name, String)> {
         self.quorum()?.spare()?;
-        let report_of = |node: &Name| self.details(node)?.warnings.iter().find(|text| text.starts_with(STALLED_LEADER));
-        self.status.log.iter().find_map(|log| Some((log.node.clone(), report_of(&log.node)?.clone())))
+        let report_of = |node: &Name| {
+            self.details(node)?.warnings.iter().find(|text| text.starts_with(STALLED_LEADER))
+        };
+        self.status
+            .log
+            .iter()
+            .find_map(|log| Some((log.node.clone(), report_of(&log.node)?.clone())))
     }
 
     fn of_node(&self, reported: &NodeStatus<LogInfoReply>) -> Vec<Finding> {
         let node = reported.node.clone();
         if let Some(warning) = self.disk_fault(&node) {
             let remedy = self.remedy_for_disk_fault(&node);
-            return vec![Finding::degraded(Cause::LogNodeWarning { node, warning: warning.clone() }, remedy)];
+            return vec![Finding::degraded(
+                Cause::LogNodeWarning { node, warning: warning.clone() },
+                remedy,
+            )];
         }
         if let Err(error) = &reported.status {
             return vec![self.unreachable(&node, &reported.datacenter, error)];
@@ -251,23 +295,36 @@ impl<'a> Log<'a> {
         let if_led = |remedy: Remedy| self.has_sound_leader().then_some(remedy);
         match self.standing(&node) {
             Standing::Superseded => {
-                let remedy = if self.may_vote(&node) { Remedy::RecoverLog } else { Remedy::AwaitNode(node.clone()) };
+                let remedy = if self.may_vote(&node) {
+                    Remedy::RecoverLog
+                } else {
+                    Remedy::AwaitNode(node.clone())
+                };
                 vec![Finding::degraded(Cause::LogNodeSuperseded { node }, if_led(remedy))]
             }
             Standing::LostDisk => {
-                let has_older_disk = self.details(&node).is_some_and(LogStatusReply::has_older_disk);
+                let has_older_disk =
+                    self.details(&node).is_some_and(LogStatusReply::has_older_disk);
                 let remedy = if has_older_disk { Remedy::RebuildLog } else { Remedy::ReplaceVoter };
                 let remedy = if_led(remedy(node.clone()));
                 vec![Finding::degraded(Cause::VoterLostDisk { node, has_older_disk }, remedy)]
             }
-            Standing::Voter => self.lagging(&node).into_iter().chain(self.warnings(&node, None)).collect(),
+            Standing::Voter => {
+                self.lagging(&node).into_iter().chain(self.warnings(&node, None)).collect()
+            }
             Standing::Outsider => {
                 let add = Remedy::AddMembers { add: vec![node.clone()], promote: Vec::new() };
                 self.warnings(&node, if_led(add))
             }
-            Standing::Learner => self.stalled_learner(&node).into_iter().chain(self.warnings(&node, None)).collect(),
+            Standing::Learner => {
+                self.stalled_learner(&node).into_iter().chain(self.warnings(&node, None)).collect()
+            }
             Standing::Silent => {
-                vec![self.unreachable(&node, &reported.datacenter, "it answered only one of two requests")]
+                vec![self.unreachable(
+                    &node,
+                    &reported.datacenter,
+                    "it answered only one of two requests",
+                )]
             }
         }
     }
@@ -285,29 +342,40 @@ impl<'a> Log<'a> {
     }
 
     fn voters_without_address(&self) -> Vec<Finding> {
-        let is_unknown = |voter: &&Member| self.status.log.iter().all(|known| known.node != voter.node);
+        let is_unknown =
+            |voter: &&Member| self.status.log.iter().all(|known| known.node != voter.node);
         let finding = |voter: &Member| Finding {
             remedy: match self.has_left(voter) && self.has_leader() {
                 true => self.do_without_former_voters(),
                 false => Some(Remedy::PublishNodes(vec![voter.node.clone()])),
             },
-            ..self.unreachable(&voter.node, &voter.datacenter, "it is a voter, but its address is unknown")
+            ..self.unreachable(
+                &voter.node,
+                &voter.datacenter,
+                "it is a voter, but its address is unknown",
+            )
         };
         self.voting().into_iter().filter(is_unknown).map(finding).collect()
     }
 
-    /// Whether the datacenter of a member was removed from the topologies of both the caller and the api node.
+    /// Whether the datacenter of a member was removed from the topologies of both the caller and
+    /// the api node.
     fn has_left(&self, member: &Member) -> bool {
-        let is_discovered = self.status.log.iter().any(|known| known.datacenter == member.datacenter);
+        let is_discovered =
+            self.status.log.iter().any(|known| known.datacenter == member.datacenter);
         !is_discovered && !self.topology.datacenters.contains(&member.datacenter)
     }
 
-    /// The next step of replacing a datacenter: the old voters go once the others survive the loss of a datacenter.
+    /// The next step of replacing a datacenter: the old voters go once the others survive the loss
+    /// of a datacenter.
     fn do_without_former_voters(&self) -> Option<Remedy> {
-        let (former, staying): (Vec<_>, Vec<_>) = self.voting().into_iter().partition(|voter| self.has_left(voter));
+        let (former, staying): (Vec<_>, Vec<_>) =
+            self.voting().into_iter().partition(|voter| self.has_left(voter));
         let staying: Vec<&Name> = staying.iter().map(|voter| &voter.datacenter).collect();
         match survive_any_loss(&staying) {
-            true => Some(Remedy::RemoveVoters(former.iter().map(|voter| voter.node.clone()).collect())),
+            true => {
+                Some(Remedy::RemoveVoters(former.iter().map(|voter| voter.node.clone()).collect()))
+            }
             false => self.more_voters_than(&staying),
         }
     }
@@ -316,17 +384,21 @@ impl<'a> Log<'a> {
     fn voters_in_read_regions(&self) -> Vec<Finding> {
         let finding = |Member { node, datacenter, .. }: &Member| {
             let warning = format!(
-                "it votes, although `{datacenter}` is a read region: run beam log remove {node}, and then beam log add {node}"
+                "it votes, although `{datacenter}` is a read region: run beam log remove {node}, \
+                 and then beam log add {node}"
             );
             Finding::degraded(Cause::LogNodeWarning { node: node.clone(), warning }, None)
         };
         self.voting().into_iter().filter(|voter| !self.may_vote(&voter.node)).map(finding).collect()
     }
 
-    /// The learner of a read region is meant to stay one, so nobody waits for its promotion and notices that it is stuck.
+    /// The learner of a read region is meant to stay one, so nobody waits for its promotion and
+    /// notices that it is stuck.
     fn stalled_learner(&self, node: &Name) -> Option<Finding> {
         let is_stalled = matches!(self.pace(node)?, Pace::Stalled { .. }) && !self.may_vote(node);
-        let warning = "it receives no entries, so the views of its read region read the log from afar".to_owned();
+        let warning = "it receives no entries, so the views of its read region read the log from \
+                       afar"
+            .to_owned();
         let cause = Cause::LogNodeWarning { node: node.clone(), warning };
         is_stalled.then(|| Finding::degraded(cause, Some(Remedy::CheckVoter(node.clone()))))
     }
@@ -341,40 +413,63 @@ impl<'a> Log<'a> {
         if self.details(node).is_some_and(|details| details.full) {
             return None;
         }
-        let remedy = if is_advancing { Remedy::AwaitNode(node.clone()) } else { Remedy::CheckVoter(node.clone()) };
-        Some(Finding::degraded(Cause::VoterLagging { node: node.clone(), entries, is_advancing }, Some(remedy)))
+        let remedy = if is_advancing {
+            Remedy::AwaitNode(node.clone())
+        } else {
+            Remedy::CheckVoter(node.clone())
+        };
+        Some(Finding::degraded(
+            Cause::VoterLagging { node: node.clone(), entries, is_advancing },
+            Some(remedy),
+        ))
     }
 
     fn warnings(&self, node: &Name, remedy: Option<Remedy>) -> Vec<Finding> {
         let warnings = self.details(node).into_iter().flat_map(|details| &details.warnings);
         // Without a confirmed leader, the finding about that reports a stall.
-        let warnings = warnings.filter(|warning| self.has_leader() || !warning.starts_with(STALLED_LEADER));
+        let warnings =
+            warnings.filter(|warning| self.has_leader() || !warning.starts_with(STALLED_LEADER));
         let finding = |warning: &String| {
-            let remedy = if damage::is_reported_in(warning) { self.remedy_for_damage(node) } else { remedy.clone() };
-            Finding::degraded(Cause::LogNodeWarning { node: node.clone(), warning: warning.clone() }, remedy)
+            let remedy = if damage::is_reported_in(warning) {
+                self.remedy_for_damage(node)
+            } else {
+                remedy.clone()
+            };
+            Finding::degraded(
+                Cause::LogNodeWarning { node: node.clone(), warning: warning.clone() },
+                remedy,
+            )
         };
         warnings.map(finding).collect()
     }
 
     fn full_disks(&self) -> Vec<Finding> {
         let full = || self.details.iter().filter(|details| details.full);
-        let full_voters = full().filter(|details| self.standing(&details.info.node) == Standing::Voter).count();
+        let full_voters =
+            full().filter(|details| self.standing(&details.info.node) == Standing::Voter).count();
         let stops_writes = full_voters >= self.quorum_size();
         let severity = if stops_writes { Severity::Unavailable } else { Severity::Degraded };
         let finding = |details: &LogStatusReply| {
             let node = &details.info.node;
-            let cause = Cause::LogDiskFull { node: node.clone(), free_bytes: details.free_bytes, stops_writes };
+            let cause = Cause::LogDiskFull {
+                node: node.clone(),
+                free_bytes: details.free_bytes,
+                stops_writes,
+            };
             Finding { severity, cause, remedy: Some(Remedy::FreeDisk(node.clone())) }
         };
         full().map(finding).collect()
     }
 
-    /// Only voters are asked: a node that receives no entries does not hear that a datacenter has returned.
+    /// Only voters are asked: a node that receives no entries does not hear that a datacenter has
+    /// returned.
     fn drained(&self) -> Vec<Finding> {
         let is_current = |details: &&LogStatusReply| {
-            self.standing(&details.info.node) == Standing::Voter && self.pace(&details.info.node).is_none()
+            self.standing(&details.info.node) == Standing::Voter
+                && self.pace(&details.info.node).is_none()
         };
-        let drained: BTreeSet<&Name> = self.details.iter().filter(is_current).flat_map(|d| &d.drained).collect();
+        let drained: BTreeSet<&Name> =
+            self.details.iter().filter(is_current).flat_map(|d| &d.drained).collect();
         let finding = |datacenter: &Name| {
             let cause = Cause::DatacenterDrained { datacenter: datacenter.clone() };
             Finding::degraded(cause, Some(Remedy::ReturnDatacenter(datacenter.clone())))
@@ -382,7 +477,8 @@ impl<'a> Log<'a> {
         drained.into_iter().map(finding).collect()
     }
 
-    /// How to get voters that survive the loss of any datacenter. None if the remedy of another finding comes first.
+    /// How to get voters that survive the loss of any datacenter. None if the remedy of another
+    /// finding comes first.
     pub fn more_voters(&self) -> Option<Remedy> {
         self.more_voters_than(&self.voters())
     }
@@ -390,22 +486,32 @@ impl<'a> Log<'a> {
     /// The same if only the voters in these datacenters count.
     fn more_voters_than(&self, voters: &[&'a Name]) -> Option<Remedy> {
         let is_candidate = |node: &Name| self.may_vote(node) && !self.is_listed_as_voter(node);
-        let others: Vec<_> = self.status.log.iter().filter(|node| is_candidate(&node.node)).collect();
-        let with =
-            |standing: Standing| others.iter().copied().filter(move |node| self.standing(&node.node) == standing);
+        let others: Vec<_> =
+            self.status.log.iter().filter(|node| is_candidate(&node.node)).collect();
+        let with = |standing: Standing| {
+            others.iter().copied().filter(move |node| self.standing(&node.node) == standing)
+        };
         let ready: Vec<_> = with(Standing::Learner).chain(with(Standing::Outsider)).collect();
         // The fewest that may do: one in each datacenter that has no voter.
         let mut covered: BTreeSet<&Name> = voters.iter().copied().collect();
-        let fewest: Vec<_> = ready.iter().copied().filter(|node| covered.insert(&node.datacenter)).collect();
+        let fewest: Vec<_> =
+            ready.iter().copied().filter(|node| covered.insert(&node.datacenter)).collect();
         let are_enough = |new: &Vec<&NodeStatus<LogInfoReply>>| {
-            survive_any_loss(&Vec::from_iter(voters.iter().copied().chain(new.iter().map(|node| &node.datacenter))))
+            survive_any_loss(&Vec::from_iter(
+                voters.iter().copied().chain(new.iter().map(|node| &node.datacenter)),
+            ))
         };
         let is_complete = ready.len() == others.len();
         let Some(new) = [fewest, ready].into_iter().find(are_enough) else {
             return is_complete.then_some(Remedy::SpreadNodes);
         };
         let promote: Vec<Name> = new.iter().map(|node| node.node.clone()).collect();
-        let add = promote.iter().filter(|node| self.standing(node) == Standing::Outsider).cloned().collect();
-        (self.has_sound_leader() && !promote.is_empty()).then_some(Remedy::AddMembers { add, promote })
+        let add = promote
+            .iter()
+            .filter(|node| self.standing(node) == Standing::Outsider)
+            .cloned()
+            .collect();
+        (self.has_sound_leader() && !promote.is_empty())
+            .then_some(Remedy::AddMembers { add, promote })
     }
 }

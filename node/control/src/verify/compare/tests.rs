@@ -6,8 +6,11 @@ use beam_wire::message::view::ScanReport;
 
 /// The checksum of those members that lie in a range: number `m` lies at `m`/240 of all points.
 fn sum(space: Space, range: Range, members: &[u64]) -> RangeChecksum {
-    let here = members.iter().filter(|member| range.contains(Range::partition(**member as u32, 240).first));
-    let mut all = RangeChecksum { served: Served { space, range }, count: 0, sum: SetHash::default() };
+    let here = members
+        .iter()
+        .filter(|member| range.contains(Range::partition(**member as u32, 240).first));
+    let mut all =
+        RangeChecksum { served: Served { space, range }, count: 0, sum: SetHash::default() };
     here.for_each(|member| {
         all.count += 1;
         all.sum += SetHash::of(&member.to_be_bytes());
@@ -26,13 +29,18 @@ fn view(node: &str, (i, n): (u32, u32), members: &[u64]) -> ViewChecksums {
 }
 
 fn wrong(comparison: &Comparison) -> Vec<Vec<&str>> {
-    comparison.findings.iter().map(|finding| finding.wrong.iter().map(Name::as_str).collect()).collect()
+    comparison
+        .findings
+        .iter()
+        .map(|finding| finding.wrong.iter().map(Name::as_str).collect())
+        .collect()
 }
 
 #[test]
 fn views_that_agree_are_no_finding() {
-    let halves =
-        |name: &str| [view(&format!("{name}1"), (0, 2), &MEMBERS), view(&format!("{name}2"), (1, 2), &MEMBERS)];
+    let halves = |name: &str| {
+        [view(&format!("{name}1"), (0, 2), &MEMBERS), view(&format!("{name}2"), (1, 2), &MEMBERS)]
+    };
     let comparison = compare(&[halves("a"), halves("b")].concat());
     assert_eq!(comparison, Comparison { findings: vec![], unverified: vec![], facts: Some(8) });
     assert_eq!(compare(&[]), Comparison::default());
@@ -41,9 +49,16 @@ fn views_that_agree_are_no_finding() {
 #[test]
 fn of_three_views_the_one_that_differs_is_wrong() {
     let lost = &MEMBERS[1..];
-    let comparison = compare(&[view("a", (0, 1), &MEMBERS), view("b", (0, 1), lost), view("c", (0, 1), &MEMBERS)]);
+    let comparison = compare(&[
+        view("a", (0, 1), &MEMBERS),
+        view("b", (0, 1), lost),
+        view("c", (0, 1), &MEMBERS),
+    ]);
     assert_eq!(wrong(&comparison), [["b"], ["b"]], "by subject and by object");
-    assert_eq!(comparison.findings[0].served, Some(Served { space: Space::Subject, range: Range::ALL }));
+    assert_eq!(
+        comparison.findings[0].served,
+        Some(Served { space: Space::Subject, range: Range::ALL })
+    );
     let text = comparison.findings[0].to_string();
     assert!(text.starts_with("facts in subject 1/1: b differs from the majority ("), "{text}");
     assert!(text.contains("a and c: 8 records") && text.contains("b: 7 records"), "{text}");
@@ -58,8 +73,12 @@ fn of_three_views_the_one_that_differs_is_wrong() {
 #[test]
 fn of_two_against_two_none_is_wrong() {
     let lost = &MEMBERS[1..];
-    let views =
-        [view("a", (0, 1), &MEMBERS), view("b", (0, 1), &MEMBERS), view("c", (0, 1), lost), view("d", (0, 1), lost)];
+    let views = [
+        view("a", (0, 1), &MEMBERS),
+        view("b", (0, 1), &MEMBERS),
+        view("c", (0, 1), lost),
+        view("d", (0, 1), lost),
+    ];
     assert_eq!(wrong(&compare(&views)), [[""; 0], [""; 0]]);
 }
 
@@ -67,7 +86,11 @@ fn of_two_against_two_none_is_wrong() {
 fn other_facts_of_the_same_number_are_found() {
     let mut others = MEMBERS;
     others[2] += 1;
-    let comparison = compare(&[view("a", (0, 1), &MEMBERS), view("b", (0, 1), &others), view("c", (0, 1), &MEMBERS)]);
+    let comparison = compare(&[
+        view("a", (0, 1), &MEMBERS),
+        view("b", (0, 1), &others),
+        view("c", (0, 1), &MEMBERS),
+    ]);
     assert_eq!(wrong(&comparison), [["b"], ["b"]]);
 }
 
@@ -77,14 +100,21 @@ fn partitions_without_common_ranges_are_compared_by_adding_up() {
         (0..n).map(|i| view(&format!("{name}{i}"), (i, n), members)).collect()
     };
     let whole = || view("w", (0, 1), &MEMBERS);
-    let comparison = compare(&[partitions("a", 2, &MEMBERS), partitions("b", 3, &MEMBERS), vec![whole()]].concat());
+    let comparison = compare(
+        &[partitions("a", 2, &MEMBERS), partitions("b", 3, &MEMBERS), vec![whole()]].concat(),
+    );
     assert_eq!(comparison, Comparison { findings: vec![], unverified: vec![], facts: Some(8) });
-    let comparison =
-        compare(&[partitions("a", 2, &MEMBERS), partitions("b", 3, &MEMBERS[1..]), vec![whole()]].concat());
+    let comparison = compare(
+        &[partitions("a", 2, &MEMBERS), partitions("b", 3, &MEMBERS[1..]), vec![whole()]].concat(),
+    );
     assert_eq!(wrong(&comparison), [["b0", "b1", "b2"], ["b0", "b1", "b2"]], "one of these");
-    // Without a view that covers both, each range has a single replica, and only the totals are compared.
+    // Without a view that covers both, each range has a single replica, and only the totals are
+    // compared.
     let comparison = compare(&partitions("a", 2, &MEMBERS));
-    assert_eq!((comparison.findings.len(), comparison.unverified.len(), comparison.facts), (0, 4, Some(8)));
+    assert_eq!(
+        (comparison.findings.len(), comparison.unverified.len(), comparison.facts),
+        (0, 4, Some(8))
+    );
     assert_eq!(comparison.unverified[0].to_string(), "subject 1/2 has its only replica on a0");
 }
 
@@ -105,7 +135,10 @@ fn another_state_of_verdicts_is_found() {
     let comparison = compare(&[view("a", (0, 1), &MEMBERS), odd, view("c", (0, 1), &MEMBERS)]);
     assert_eq!(wrong(&comparison), [["b"]]);
     let text = comparison.findings[0].to_string();
-    assert!(text.starts_with("the state that verdicts depend on: b differs from the majority"), "{text}");
+    assert!(
+        text.starts_with("the state that verdicts depend on: b differs from the majority"),
+        "{text}"
+    );
 }
 
 #[test]
@@ -116,11 +149,13 @@ fn past_versions_are_compared_where_they_are_complete() {
         view.reply.scanned = Some(ScanReport { past, oldest: LogIndex(oldest), records: 9 });
         view
     };
-    let comparison = compare(&[scanned("a", &[1, 2], 7), scanned("b", &[2], 6), scanned("c", &[1, 2], 7)]);
+    let comparison =
+        compare(&[scanned("a", &[1, 2], 7), scanned("b", &[2], 6), scanned("c", &[1, 2], 7)]);
     assert_eq!(wrong(&comparison), [["b"]]);
     let text = comparison.findings[0].to_string();
     assert!(text.starts_with("past versions of facts in subject 1/1"), "{text}");
-    let comparison = compare(&[scanned("a", &[1, 2], 7), scanned("b", &[2], 8), scanned("c", &[1, 2], 7)]);
+    let comparison =
+        compare(&[scanned("a", &[1, 2], 7), scanned("b", &[2], 8), scanned("c", &[1, 2], 7)]);
     assert_eq!(wrong(&comparison).len(), 0, "b has pruned some of what was asked for");
     assert_eq!(comparison.unverified, [Unverified::Pruned(vec![name("b")])]);
 }

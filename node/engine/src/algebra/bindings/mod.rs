@@ -1,7 +1,8 @@
 //! Variables to which a request gives terms beside its text.
 //!
-//! A term replaces its variable in every place, also in sub-selects and templates, before the text is
-//! [rewritten](crate::algebra::rewrite). So the plan is that of a text with the term in it. These places need more than that:
+//! A term replaces its variable in every place, also in sub-selects and templates, before the text
+//! is [rewritten](crate::algebra::rewrite). So the plan is that of a text with the term in it.
+//! These places need more than that:
 //!
 //! | place | what happens |
 //! | --- | --- |
@@ -11,9 +12,9 @@
 //! | GROUP BY | The key is the same in all rows, and no rows still make no group. |
 //! | SERVICE | See [`service`]. |
 //!
-//! SPARQL cannot write every term in every place: a blank node in a pattern would be a variable, and a predicate cannot
-//! be a literal. Such a term goes into a table of one row, which is joined there. Rows reach the views as ids, so the term
-//! is never a part of the text of a fragment.
+//! SPARQL cannot write every term in every place: a blank node in a pattern would be a variable,
+//! and a predicate cannot be a literal. Such a term goes into a table of one row, which is joined
+//! there. Rows reach the views as ids, so the term is never a part of the text of a fragment.
 
 pub mod service;
 mod substitute;
@@ -29,7 +30,8 @@ use oxrdf::{Literal, NamedNode, Variable};
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
-/// The parser compares each variable of a grouped SELECT with all bound ones. Many terms are a job for VALUES.
+/// The parser compares each variable of a grouped SELECT with all bound ones. Many terms are a job
+/// for VALUES.
 const BINDINGS_MAX: usize = 1000;
 
 /// The work of checking one byte of a name or a term, in nanoseconds.
@@ -46,7 +48,8 @@ pub fn parse_term(text: &str) -> std::result::Result<Term, String> {
     let refuse = |reason: &dyn Display| {
         // The parser takes all else for a number, so its reason would mislead.
         let has_reason = text.trim().starts_with(['<', '"', '_']);
-        let reason = if has_reason { format!(" ({:.200})", reason.to_string()) } else { String::new() };
+        let reason =
+            if has_reason { format!(" ({:.200})", reason.to_string()) } else { String::new() };
         format!("`{text:.200}` is not a term{reason}: write {TERMS}")
     };
     let parsed = text.trim().parse::<oxrdf::Term>().map_err(|error| refuse(&error))?;
@@ -55,7 +58,8 @@ pub fn parse_term(text: &str) -> std::result::Result<Term, String> {
     Ok(term)
 }
 
-/// The label of the stored node, if a variable or a blank node with this name stands for Jena's `<_:label>`.
+/// The label of the stored node, if a variable or a blank node with this name stands for Jena's
+/// `<_:label>`.
 pub fn stored_blank(name: &str) -> Option<String> {
     beam_sparql::algebra::stored_label(name).map(beam_rdf::label::from_foreign)
 }
@@ -75,10 +79,15 @@ fn checked(bindings: &[(String, Term)], meter: &Meter<'_>) -> Result<BTreeMap<Va
     }
     let mut all = BTreeMap::new();
     for (name, term) in bindings {
-        let invalid =
-            |reason: &str| QueryError::Invalid(format!("cannot bind the variable `{name:.200}`: {reason:.400}"));
-        let variable = Variable::new(name).map_err(|_| invalid("a name has only letters, digits and `_`"))?;
-        let term = term.check().and_then(|()| to_oxrdf(term)).map_err(|error| invalid(&error.to_string()))?;
+        let invalid = |reason: &str| {
+            QueryError::Invalid(format!("cannot bind the variable `{name:.200}`: {reason:.400}"))
+        };
+        let variable =
+            Variable::new(name).map_err(|_| invalid("a name has only letters, digits and `_`"))?;
+        let term = term
+            .check()
+            .and_then(|()| to_oxrdf(term))
+            .map_err(|error| invalid(&error.to_string()))?;
 
         let bytes = name.len() + beam_functions::term_bytes(term.as_ref());
         meter.take(2 * (size_of::<Bound>() + bytes))?;

@@ -7,7 +7,8 @@ use crate::limits::meter::Meter;
 use beam_functions::term_bytes;
 use beam_sparql::Child;
 use beam_sparql::algebra::{
-    Element, Expression, Form, Name, Operation, PathPattern, Pattern, Quads, Query, TermPattern, TriplePattern, Values,
+    Element, Expression, Form, Name, Operation, PathPattern, Pattern, Quads, Query, TermPattern,
+    TriplePattern, Values,
 };
 use oxrdf::{BlankNode, Literal, Term, Variable};
 use std::cell::Cell;
@@ -33,14 +34,21 @@ pub(super) struct Row {
 }
 
 impl<'a> Substitution<'a> {
-    /// Has the bindings of a request, and the stored blank nodes that its text names. Fails if a name or a term is invalid.
-    pub fn new(bindings: &[(String, beam_wire::Term)], text: &str, meter: &'a Meter<'a>) -> Result<Substitution<'a>> {
+    /// Has the bindings of a request, and the stored blank nodes that its text names. Fails if a
+    /// name or a term is invalid.
+    pub fn new(
+        bindings: &[(String, beam_wire::Term)],
+        text: &str,
+        meter: &'a Meter<'a>,
+    ) -> Result<Substitution<'a>> {
         let mut bound = checked(bindings, meter)?;
         for name in beam_sparql::stored_blanks(text) {
             meter.take(2 * size_of::<Bound>() + 4 * name.len())?;
             meter.spend(NODE_STEPS + name.len())?;
-            let node =
-                stored_blank(name).map(|label| Bound { term: BlankNode::new_unchecked(label).into(), constant: None });
+            let node = stored_blank(name).map(|label| Bound {
+                term: BlankNode::new_unchecked(label).into(),
+                constant: None,
+            });
             bound.extend(node.map(|node| (Variable::new_unchecked(name), node)));
         }
         Ok(Substitution::of(bound, meter))
@@ -61,8 +69,12 @@ impl<'a> Substitution<'a> {
 
         let mut row = Row::default();
         match &mut query.form {
-            Form::Construct(template) => template.iter_mut().try_for_each(|triple| self.triple(triple, &mut row))?,
-            Form::ConstructQuads(template) => template.iter_mut().try_for_each(|quads| self.quads(quads, &mut row))?,
+            Form::Construct(template) => {
+                template.iter_mut().try_for_each(|triple| self.triple(triple, &mut row))?
+            }
+            Form::ConstructQuads(template) => {
+                template.iter_mut().try_for_each(|quads| self.quads(quads, &mut row))?
+            }
             _ => {}
         }
         row.join_after(&mut query.pattern);
@@ -74,13 +86,20 @@ impl<'a> Substitution<'a> {
         triples.iter_mut().try_for_each(|triple| self.triple(triple, row))
     }
 
-    /// Substitutes in the WHERE and the templates of an operation. Other operations have no variables.
+    /// Substitutes in the WHERE and the templates of an operation. Other operations have no
+    /// variables.
     pub fn operation(&self, operation: &mut Operation) -> Result<()> {
-        let (Operation::Modify(modify), false) = (operation, self.bound.is_empty()) else { return Ok(()) };
+        let (Operation::Modify(modify), false) = (operation, self.bound.is_empty()) else {
+            return Ok(());
+        };
         self.pattern(&mut modify.pattern)?;
 
         let mut row = Row::default();
-        modify.delete.iter_mut().chain(&mut modify.insert).try_for_each(|quads| self.quads(quads, &mut row))?;
+        modify
+            .delete
+            .iter_mut()
+            .chain(&mut modify.insert)
+            .try_for_each(|quads| self.quads(quads, &mut row))?;
         row.join_after(&mut modify.pattern);
         Ok(())
     }
@@ -103,9 +122,13 @@ impl<'a> Substitution<'a> {
         let kept = in_scope(rows, self.meter)?;
         let mut row = Row::default();
         let mut binds = Vec::new();
-        for (variable, bound) in projected.iter().filter_map(|variable| self.bound.get_key_value(variable)) {
+        for (variable, bound) in
+            projected.iter().filter_map(|variable| self.bound.get_key_value(variable))
+        {
             match self.as_expression(bound)? {
-                Some(constant) if !kept.contains(variable) => binds.push(Element::Bind(variable.clone(), constant)),
+                Some(constant) if !kept.contains(variable) => {
+                    binds.push(Element::Bind(variable.clone(), constant))
+                }
                 _ => row.push(variable.clone(), self.copy(bound)?),
             }
         }
@@ -119,12 +142,18 @@ impl<'a> Substitution<'a> {
         self.meter.spend(NODE_STEPS)?;
         let mut row = Row::default();
         match pattern {
-            Pattern::Triples(triples) => triples.iter_mut().try_for_each(|triple| self.triple(triple, &mut row))?,
+            Pattern::Triples(triples) => {
+                triples.iter_mut().try_for_each(|triple| self.triple(triple, &mut row))?
+            }
             Pattern::Path(way) => *pattern = self.path(way)?,
             Pattern::Values(values) => self.values(values)?,
             Pattern::Sequence(elements) => self.sequence(elements)?,
-            Pattern::Union(branches) => branches.iter_mut().try_for_each(|branch| self.pattern(branch))?,
-            Pattern::Filter(inner, conditions) => self.with_expressions(inner, conditions.iter_mut())?,
+            Pattern::Union(branches) => {
+                branches.iter_mut().try_for_each(|branch| self.pattern(branch))?
+            }
+            Pattern::Filter(inner, conditions) => {
+                self.with_expressions(inner, conditions.iter_mut())?
+            }
             Pattern::Graph(name, inner) => {
                 self.name(name, &mut row)?;
                 self.pattern(inner)?;
@@ -134,7 +163,10 @@ impl<'a> Substitution<'a> {
                 self.service(group, clause, &mut row)?;
             }
             Pattern::Group(inner, keys, aggregates) => {
-                self.with_expressions(inner, aggregates.iter_mut().flat_map(|(_, own)| &mut own.argument))?;
+                self.with_expressions(
+                    inner,
+                    aggregates.iter_mut().flat_map(|(_, own)| &mut own.argument),
+                )?;
                 self.group_keys(inner, keys)?;
             }
             Pattern::OrderBy(inner, keys) => {
@@ -144,7 +176,9 @@ impl<'a> Substitution<'a> {
                 variables.retain(|variable| !self.bound.contains_key(variable));
                 self.pattern(inner)?;
             }
-            Pattern::Distinct(inner) | Pattern::Reduced(inner) | Pattern::Slice(inner, ..) => self.pattern(inner)?,
+            Pattern::Distinct(inner) | Pattern::Reduced(inner) | Pattern::Slice(inner, ..) => {
+                self.pattern(inner)?
+            }
         }
         row.join_before(pattern);
         Ok(())
@@ -169,8 +203,10 @@ impl<'a> Substitution<'a> {
         for mut element in take(elements) {
             let mut before = Row::default();
             let mut after = Row::default();
-            if let (Element::Join(pattern) | Element::Optional(pattern, _) | Element::Lateral(pattern), true) =
-                (&element, has_minus)
+            if let (
+                Element::Join(pattern) | Element::Optional(pattern, _) | Element::Lateral(pattern),
+                true,
+            ) = (&element, has_minus)
             {
                 on_the_left.extend(self.bound_in_scope(pattern)?);
             }
@@ -178,10 +214,13 @@ impl<'a> Substitution<'a> {
                 Element::Join(pattern) | Element::Lateral(pattern) => self.pattern(pattern)?,
                 Element::Optional(pattern, conditions) => {
                     self.pattern(pattern)?;
-                    conditions.iter_mut().try_for_each(|condition| self.expression(condition, &mut before))?;
+                    conditions
+                        .iter_mut()
+                        .try_for_each(|condition| self.expression(condition, &mut before))?;
                 }
                 Element::Minus(pattern) => {
-                    let is_shared = self.bound_in_scope(pattern)?.iter().any(|own| on_the_left.contains(own));
+                    let is_shared =
+                        self.bound_in_scope(pattern)?.iter().any(|own| on_the_left.contains(own));
                     self.pattern(pattern)?;
                     if is_shared {
                         let shared = self.hidden_variable()?;
@@ -194,11 +233,14 @@ impl<'a> Substitution<'a> {
                 Element::Bind(variable, expression) => {
                     self.expression(expression, &mut before)?;
                     if let Some(bound) = self.bound.get(variable) {
-                        on_the_left.insert(replace(variable, self.variable_for(bound, &mut after)?));
+                        on_the_left
+                            .insert(replace(variable, self.variable_for(bound, &mut after)?));
                     }
                 }
             }
-            elements.extend(before.into_element().into_iter().chain([element]).chain(after.into_element()));
+            elements.extend(
+                before.into_element().into_iter().chain([element]).chain(after.into_element()),
+            );
         }
         Ok(())
     }
@@ -211,14 +253,17 @@ impl<'a> Substitution<'a> {
 
     /// Keeps the rows that agree with the bound variables, and drops the columns of these.
     fn values(&self, values: &mut Values) -> Result<()> {
-        let terms = Vec::from_iter(values.variables.iter().map(|variable| Some(&self.bound.get(variable)?.term)));
+        let terms = Vec::from_iter(
+            values.variables.iter().map(|variable| Some(&self.bound.get(variable)?.term)),
+        );
         if terms.iter().all(Option::is_none) {
             return Ok(());
         }
         self.meter.spend(NODE_STEPS * values.cells.len())?;
 
-        let agrees =
-            |(cell, term): (&Option<Term>, &Option<&Term>)| cell.as_ref().zip(*term).is_none_or(|(a, b)| a == b);
+        let agrees = |(cell, term): (&Option<Term>, &Option<&Term>)| {
+            cell.as_ref().zip(*term).is_none_or(|(a, b)| a == b)
+        };
         values.variables.retain(|variable| !self.bound.contains_key(variable));
         values.rows = 0;
         for row in take(&mut values.cells).chunks_mut(terms.len()) {
@@ -231,13 +276,15 @@ impl<'a> Substitution<'a> {
         Ok(())
     }
 
-    /// Drops the bound keys. Without any key, even no rows would make a group, so a constant one takes their place.
+    /// Drops the bound keys. Without any key, even no rows would make a group, so a constant one
+    /// takes their place.
     fn group_keys(&self, input: &mut Pattern, keys: &mut Vec<Variable>) -> Result<()> {
         let had_keys = !keys.is_empty();
         keys.retain(|key| !self.bound.contains_key(key));
         if had_keys && keys.is_empty() {
             let key = self.hidden_variable()?;
-            *input = take(input).followed_by(vec![Element::Bind(key.clone(), Expression::Literal(true.into()))]);
+            *input = take(input)
+                .followed_by(vec![Element::Bind(key.clone(), Expression::Literal(true.into()))]);
             keys.push(key);
         }
         Ok(())
@@ -249,10 +296,15 @@ impl<'a> Substitution<'a> {
             return Ok(matches);
         }
 
-        // A path of length zero connects a constant with itself even if the graph lacks it. It does not do so for a row.
-        let bound = |end: &TermPattern| if let TermPattern::Variable(own) = end { self.bound.get(own) } else { None };
+        // A path of length zero connects a constant with itself even if the graph lacks it. It does
+        // not do so for a row.
+        let bound = |end: &TermPattern| {
+            if let TermPattern::Variable(own) = end { self.bound.get(own) } else { None }
+        };
         let ends = [[&way.subject, &way.object], [&way.object, &way.subject]];
-        let in_row = |[end, other]: [_; 2]| Some((end, bound(end).filter(|own| own.constant.is_none())?, other));
+        let in_row = |[end, other]: [_; 2]| {
+            Some((end, bound(end).filter(|own| own.constant.is_none())?, other))
+        };
         let Some((end, own, other)) = ends.into_iter().find_map(in_row) else { return Ok(matches) };
         let mut stay = Row::default();
         match (other, bound(other)) {
@@ -261,7 +313,8 @@ impl<'a> Substitution<'a> {
             _ => return Ok(matches),
         }
         let is_in_graph = Expression::Exists(Box::new(self.path_between(way, [end, end])?));
-        let stays = Pattern::sequence(Vec::from_iter(stay.into_element())).filtered(vec![is_in_graph.negated()]);
+        let stays = Pattern::sequence(Vec::from_iter(stay.into_element()))
+            .filtered(vec![is_in_graph.negated()]);
         Ok(Pattern::Union(vec![matches, stays]))
     }
 
@@ -273,7 +326,8 @@ impl<'a> Substitution<'a> {
         self.term(&mut subject, &mut row)?;
         self.term(&mut object, &mut row)?;
 
-        let mut pattern = Pattern::Path(Box::new(PathPattern { subject, path: way.path.clone(), object }));
+        let mut pattern =
+            Pattern::Path(Box::new(PathPattern { subject, path: way.path.clone(), object }));
         row.join_before(&mut pattern);
         Ok(pattern)
     }
@@ -351,7 +405,8 @@ impl<'a> Substitution<'a> {
     /// The variable of a row that has a term. It is added if the row lacks the term.
     fn variable_for(&self, bound: &Bound, row: &mut Row) -> Result<Variable> {
         self.meter.spend(row.terms.len() + term_bytes(bound.term.as_ref()))?;
-        if let Some(position) = row.terms.iter().position(|term| term.as_ref() == Some(&bound.term)) {
+        if let Some(position) = row.terms.iter().position(|term| term.as_ref() == Some(&bound.term))
+        {
             return Ok(row.variables[position].clone());
         }
         let variable = self.hidden_variable()?;
@@ -370,7 +425,8 @@ impl<'a> Substitution<'a> {
         self.meter.spend(bytes)
     }
 
-    /// A variable that no text can name. It is paid for together with the table or the BIND that it needs.
+    /// A variable that no text can name. It is paid for together with the table or the BIND that it
+    /// needs.
     fn hidden_variable(&self) -> Result<Variable> {
         self.meter.take(3 * size_of::<Element>())?;
         self.hidden.set(self.hidden.get() + 1);
@@ -387,7 +443,11 @@ impl Row {
     /// Turns the row into an element that joins its values. Returns none if the row is empty.
     fn into_element(self) -> Option<Element> {
         let Row { variables, terms } = self;
-        (!terms.is_empty()).then_some(Element::Join(Pattern::Values(Values { variables, rows: 1, cells: terms })))
+        (!terms.is_empty()).then_some(Element::Join(Pattern::Values(Values {
+            variables,
+            rows: 1,
+            cells: terms,
+        })))
     }
 
     /// SERVICE and text search take their bindings from what precedes them.

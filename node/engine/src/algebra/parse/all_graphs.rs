@@ -13,7 +13,9 @@ pub fn delete_from_all_graphs(operation: &mut Operation) {
         Operation::Modify(modify) => &mut modify.delete,
         _ => return,
     };
-    for quads in deleted.iter_mut().filter(|quads| quads.graph.is_none() && !quads.triples.is_empty()) {
+    for quads in
+        deleted.iter_mut().filter(|quads| quads.graph.is_none() && !quads.triples.is_empty())
+    {
         quads.graph = Some(Name::Iri(NamedNode::new_unchecked(NAME)));
     }
 }

@@ -1,4 +1,5 @@
-//! Keeps the algebra of short texts that come again: plan fragments, and the queries of applications. Plans and results are not kept.
+//! Keeps the algebra of short texts that come again: plan fragments, and the queries of
+//! applications. Plans and results are not kept.
 
 use super::{Query, Text};
 use crate::QueryError;
@@ -28,13 +29,24 @@ impl Text<'_> {
     }
 
     /// Parses the text of a plan fragment.
-    pub(crate) async fn fragment(self, limits: &Limits, env: &Env) -> Result<Arc<Query>, QueryError> {
+    pub(crate) async fn fragment(
+        self,
+        limits: &Limits,
+        env: &Env,
+    ) -> Result<Arc<Query>, QueryError> {
         self.cached(Some(&FRAGMENTS), limits, env).await
     }
 
-    async fn cached(self, cache: Option<&Parsed>, limits: &Limits, env: &Env) -> Result<Arc<Query>, QueryError> {
+    async fn cached(
+        self,
+        cache: Option<&Parsed>,
+        limits: &Limits,
+        env: &Env,
+    ) -> Result<Arc<Query>, QueryError> {
         let is_short = self.sparql.len() + self.base.map_or(0, str::len) <= TEXT_BYTES_MAX;
-        let Some(cache) = cache.filter(|_| is_short && self.dataset.is_none() && self.bindings.is_empty()) else {
+        let Some(cache) =
+            cache.filter(|_| is_short && self.dataset.is_none() && self.bindings.is_empty())
+        else {
             return self.query(limits, env).await.map(Arc::new);
         };
         let key = (self.sparql.into(), self.base.map(Into::into));
@@ -65,7 +77,9 @@ mod tests {
         for base in ["http://a/", "http://b/", "http://a/"].map(Some) {
             let plain = parse_query(sparql, base).unwrap().algebra;
             let cached = |dataset| {
-                run(Text { base, dataset, ..Text::new(sparql) }.cached_query(&Limits::default(), &env())).unwrap()
+                run(Text { base, dataset, ..Text::new(sparql) }
+                    .cached_query(&Limits::default(), &env()))
+                .unwrap()
             };
             assert_ne!(cached(Some(&dataset)).algebra, plain);
             assert_eq!(cached(None).algebra, plain);

@@ -1,9 +1,12 @@
-//! Which graphs an update may empty, judged by its algebra alone, so that a tool can ask before it runs the update.
+//! Which graphs an update may empty, judged by its algebra alone, so that a tool can ask before it
+//! runs the update.
 
 use super::Update;
 use super::all_graphs::is_in_all_graphs;
 use beam_sparql::Child;
-use beam_sparql::algebra::{Element, Graphs, Modify, Name, Operation, Pattern, TermPattern, TriplePattern};
+use beam_sparql::algebra::{
+    Element, Graphs, Modify, Name, Operation, Pattern, TermPattern, TriplePattern,
+};
 use oxrdf::Variable;
 use std::collections::{BTreeSet, HashSet};
 
@@ -21,8 +24,9 @@ pub enum Emptied {
 }
 
 impl Update {
-    /// The graphs that the update may empty: those of CLEAR and DROP, the target of COPY, both graphs of MOVE, and those from which
-    /// it deletes `?s ?p ?o` without any condition on these variables.
+    /// The graphs that the update may empty: those of CLEAR and DROP, the target of COPY, both
+    /// graphs of MOVE, and those from which it deletes `?s ?p ?o` without any condition on these
+    /// variables.
     pub fn emptied(&self) -> BTreeSet<Emptied> {
         self.operations.iter().flat_map(emptied_by).collect()
     }
@@ -43,7 +47,10 @@ fn emptied_by(operation: &Operation) -> Vec<Emptied> {
 fn deleted_whole(modify: &Modify) -> Vec<Emptied> {
     let mut matches = Matches::default();
     matches.add(&modify.pattern);
-    let whole = modify.delete.iter().filter(|quads| quads.triples.iter().any(|triple| matches.is_any_fact(triple)));
+    let whole = modify
+        .delete
+        .iter()
+        .filter(|quads| quads.triples.iter().any(|triple| matches.is_any_fact(triple)));
     let graphs = whole.flat_map(|quads| match &quads.graph {
         _ if is_in_all_graphs(quads) => vec![Emptied::Default, Emptied::Named],
         None => vec![Emptied::Default],
@@ -64,14 +71,19 @@ struct Matches<'a> {
 
 impl<'a> Matches<'a> {
     fn is_any_fact(&self, triple: &'a TriplePattern) -> bool {
-        let is_free = |variables: &[&Variable; 3]| variables.iter().all(|variable| !self.restricted.contains(variable));
-        three_variables(triple).is_some_and(|variables| self.open.contains(&variables) && is_free(&variables))
+        let is_free = |variables: &[&Variable; 3]| {
+            variables.iter().all(|variable| !self.restricted.contains(variable))
+        };
+        three_variables(triple)
+            .is_some_and(|variables| self.open.contains(&variables) && is_free(&variables))
     }
 
     fn add(&mut self, pattern: &'a Pattern) {
         match pattern {
             Pattern::Triples(triples) => triples.iter().for_each(|triple| self.add_triple(triple)),
-            Pattern::Sequence(elements) => elements.iter().for_each(|element| self.add_element(element)),
+            Pattern::Sequence(elements) => {
+                elements.iter().for_each(|element| self.add_element(element))
+            }
             Pattern::Union(branches) => branches.iter().for_each(|branch| self.add_branch(branch)),
             Pattern::Filter(inner, conditions) => {
                 self.add(inner);
@@ -113,7 +125,10 @@ impl<'a> Matches<'a> {
         let mut branch = Matches::default();
         branch.add(pattern);
         let Matches { open, restricted } = branch;
-        self.open.extend(open.into_iter().filter(|variables| variables.iter().all(|one| !restricted.contains(one))));
+        self.open.extend(
+            open.into_iter()
+                .filter(|variables| variables.iter().all(|one| !restricted.contains(one))),
+        );
     }
 
     fn restrict(&mut self, variable: &'a Variable) {
@@ -121,10 +136,13 @@ impl<'a> Matches<'a> {
     }
 }
 
-/// Returns the subject, predicate and object of a triple pattern, if they are three different variables.
+/// Returns the subject, predicate and object of a triple pattern, if they are three different
+/// variables.
 fn three_variables(triple: &TriplePattern) -> Option<[&Variable; 3]> {
     match (&triple.subject, &triple.predicate, &triple.object) {
-        (TermPattern::Variable(s), Name::Variable(p), TermPattern::Variable(o)) if s != p && p != o && s != o => {
+        (TermPattern::Variable(s), Name::Variable(p), TermPattern::Variable(o))
+            if s != p && p != o && s != o =>
+        {
             Some([s, p, o])
         }
         _ => None,

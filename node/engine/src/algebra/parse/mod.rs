@@ -1,6 +1,8 @@
-//! Text to algebra: parses a query or an update, and [rewrites](crate::algebra::rewrite) it, within the limits of its request.
+//! Text to algebra: parses a query or an update, and [rewrites](crate::algebra::rewrite) it, within
+//! the limits of its request.
 //!
-//! [`cache`] keeps the algebra of texts that come again. [`source_text`] completes a text on the command line, before it is sent.
+//! [`cache`] keeps the algebra of texts that come again. [`source_text`] completes a text on the
+//! command line, before it is sent.
 
 pub mod all_graphs;
 mod cache;
@@ -39,9 +41,11 @@ pub struct Query {
     pub(crate) algebra: algebra::Query,
     /// The query's FROM asks for stated facts only, as in GraphDB.
     pub(crate) is_explicit: bool,
-    /// The hash of the text, the base and the bindings. It seeds the labels of new blank nodes, so that a retry on another replica makes the same ones.
+    /// The hash of the text, the base and the bindings. It seeds the labels of new blank nodes, so
+    /// that a retry on another replica makes the same ones.
     pub(crate) hash: blake3::Hash,
-    /// The variables of each triple that its rows fill, if it is the WHERE of an update that makes no blank nodes.
+    /// The variables of each triple that its rows fill, if it is the WHERE of an update that makes
+    /// no blank nodes.
     pub(crate) templates: Option<Vec<Vec<Variable>>>,
     pub(crate) footprint: Footprint,
 }
@@ -59,7 +63,8 @@ pub struct Update {
     /// Whether it has SERVICE or LOAD.
     pub calls_out: bool,
     pub(crate) operations: Vec<Operation>,
-    /// Where the operations are written, and which of these places each DELETE or INSERT with a WHERE has, by its position.
+    /// Where the operations are written, and which of these places each DELETE or INSERT with a
+    /// WHERE has, by its position.
     pub(crate) places: Vec<OperationSpan>,
     pub(crate) written: BTreeMap<usize, usize>,
     pub(crate) footprint: Footprint,
@@ -81,7 +86,8 @@ pub struct Text<'a> {
     pub sparql: &'a str,
     /// The IRI against which relative IRIs are resolved.
     pub base: Option<&'a str>,
-    /// The graphs that replace FROM or USING, as in the SPARQL 1.1 Protocol (sections 2.1.4 and 2.2.3).
+    /// The graphs that replace FROM or USING, as in the SPARQL 1.1 Protocol (sections 2.1.4 and
+    /// 2.2.3).
     pub dataset: Option<&'a Dataset>,
     /// Names of variables, without `?`, and the terms that take their places.
     pub bindings: &'a [(String, Term)],
@@ -94,7 +100,14 @@ pub struct Text<'a> {
 impl<'a> Text<'a> {
     /// The text alone.
     pub fn new(sparql: &'a str) -> Text<'a> {
-        Text { sparql, base: None, dataset: None, bindings: &[], deletes_from_all_graphs: false, template_graphs: None }
+        Text {
+            sparql,
+            base: None,
+            dataset: None,
+            bindings: &[],
+            deletes_from_all_graphs: false,
+            template_graphs: None,
+        }
     }
 
     /// The text of an update, with the options of its request.
@@ -115,8 +128,8 @@ impl<'a> Text<'a> {
         let bound = Vec::from_iter(self.bindings.iter().map(|(name, _)| name.as_str()));
         let (mut algebra, footprint) = metered(limits, env, |meter| {
             let substitution = Substitution::new(self.bindings, self.sparql, meter)?;
-            let mut query =
-                beam_sparql::parse_query(self.sparql, &self.options(&bound, meter)).map_err(|e| refusal(e, meter))?;
+            let mut query = beam_sparql::parse_query(self.sparql, &self.options(&bound, meter))
+                .map_err(|e| refusal(e, meter))?;
             expand_labels(&mut query, meter)?;
             substitution.query(&mut query)?;
             let mut rewriter = Rewriter::new(meter);
@@ -127,12 +140,22 @@ impl<'a> Text<'a> {
         })
         .await?;
         let mut hasher = blake3::Hasher::new();
-        hasher.update(self.base.unwrap_or_default().as_bytes()).update(b"\n").update(self.sparql.as_bytes());
+        hasher
+            .update(self.base.unwrap_or_default().as_bytes())
+            .update(b"\n")
+            .update(self.sparql.as_bytes());
         if !self.bindings.is_empty() {
             hasher.update(&codec::encode(&self.bindings));
         }
         let is_explicit = resolve_dataset(&mut algebra.dataset)?.is_some();
-        Ok(Query { algebra, is_explicit, calls_out, hash: hasher.finalize(), templates: None, footprint })
+        Ok(Query {
+            algebra,
+            is_explicit,
+            calls_out,
+            hash: hasher.finalize(),
+            templates: None,
+            footprint,
+        })
     }
 
     /// Parses an update, as [`Text::query`] does a query.
@@ -141,8 +164,8 @@ impl<'a> Text<'a> {
         let bound = Vec::from_iter(self.bindings.iter().map(|(name, _)| name.as_str()));
         let ((operations, places, written), footprint) = metered(limits, env, |meter| {
             let substitution = Substitution::new(self.bindings, self.sparql, meter)?;
-            let update =
-                beam_sparql::parse_update(self.sparql, &self.options(&bound, meter)).map_err(|e| refusal(e, meter))?;
+            let update = beam_sparql::parse_update(self.sparql, &self.options(&bound, meter))
+                .map_err(|e| refusal(e, meter))?;
             let mut operations = Vec::with_capacity(update.operations.len());
             let mut written = BTreeMap::new();
             for (place, mut operation) in update.operations.into_iter().enumerate() {
@@ -169,8 +192,18 @@ impl<'a> Text<'a> {
         Ok(Update { operations, places, written, calls_out, footprint })
     }
 
-    fn options<'m>(&'m self, pre_bound: &'m [&'m str], meter: &'m Meter<'_>) -> beam_sparql::Options<'m> {
-        beam_sparql::Options { base: self.base, prefixes: &[], suggestions: COMMON, pre_bound, budget: meter }
+    fn options<'m>(
+        &'m self,
+        pre_bound: &'m [&'m str],
+        meter: &'m Meter<'_>,
+    ) -> beam_sparql::Options<'m> {
+        beam_sparql::Options {
+            base: self.base,
+            prefixes: &[],
+            suggestions: COMMON,
+            pre_bound,
+            budget: meter,
+        }
     }
 
     fn give_dataset(&self, operation: &mut Operation, meter: &Meter<'_>) -> Result<(), QueryError> {
@@ -178,12 +211,15 @@ impl<'a> Text<'a> {
             _ if self.dataset.is_none() => return Ok(()),
             // With another dataset, MOVE would drop facts that it has not copied.
             Operation::Transfer { .. } => {
-                "ADD, COPY and MOVE name their own graphs: send them without using-graph-uri and using-named-graph-uri"
+                "ADD, COPY and MOVE name their own graphs: send them without using-graph-uri and \
+                 using-named-graph-uri"
             }
             Operation::Modify(modify) if modify.using.is_some() => {
                 "the update has USING or WITH, and the request names a dataset, too: keep only one"
             }
-            Operation::Modify(modify) => return given_dataset(self.dataset, meter).map(|given| modify.using = given),
+            Operation::Modify(modify) => {
+                return given_dataset(self.dataset, meter).map(|given| modify.using = given);
+            }
             _ => return Ok(()),
         };
         Err(QueryError::Invalid(conflict.into()))
@@ -191,7 +227,10 @@ impl<'a> Text<'a> {
 }
 
 /// The dataset that a request names beside its text.
-pub fn given_dataset(dataset: Option<&Dataset>, meter: &Meter<'_>) -> Result<Option<algebra::Dataset>, QueryError> {
+pub fn given_dataset(
+    dataset: Option<&Dataset>,
+    meter: &Meter<'_>,
+) -> Result<Option<algebra::Dataset>, QueryError> {
     let Some(dataset) = dataset else { return Ok(None) };
     let graph = |iri: &String| {
         meter.take(size_of::<String>() + iri.len())?;
@@ -199,10 +238,14 @@ pub fn given_dataset(dataset: Option<&Dataset>, meter: &Meter<'_>) -> Result<Opt
         check_iri(iri).map_err(QueryError::Invalid)
     };
     let graphs = |iris: &[String]| iris.iter().map(graph).collect::<Result<Vec<_>, _>>();
-    Ok(Some(algebra::Dataset { default: graphs(&dataset.default)?, named: Some(graphs(&dataset.named)?) }))
+    Ok(Some(algebra::Dataset {
+        default: graphs(&dataset.default)?,
+        named: Some(graphs(&dataset.named)?),
+    }))
 }
 
-/// Runs work that cannot pause within the limits of a request. Returns the memory of its result, too.
+/// Runs work that cannot pause within the limits of a request. Returns the memory of its result,
+/// too.
 pub async fn metered<T>(
     limits: &Limits,
     env: &Env,

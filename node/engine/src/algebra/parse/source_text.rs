@@ -1,4 +1,5 @@
-//! SPARQL as people write and save it. On the command line, known prefixes need no declaration ([`SourceText`]).
+//! SPARQL as people write and save it. On the command line, known prefixes need no declaration
+//! ([`SourceText`]).
 
 use crate::QueryError;
 use crate::algebra::rewrite::relations::{names_relation, reads_relation};
@@ -7,7 +8,8 @@ use beam_sparql::Child;
 use beam_sparql::algebra::{Expression, Form, Graphs, Operation, Pattern, Quads, Query};
 use std::collections::BTreeSet;
 
-/// Results are written with so many of a text's prefixes at most: each IRI is compared with all of them.
+/// Results are written with so many of a text's prefixes at most: each IRI is compared with all of
+/// them.
 const PREFIXES_MAX: usize = 1000;
 
 /// What a text should be.
@@ -19,11 +21,14 @@ pub enum Request {
     Update,
 }
 
-/// Text in UTF-8, or in UTF-16 with a byte order mark, as Windows saves it. Otherwise the number of the line that isn't text.
+/// Text in UTF-8, or in UTF-16 with a byte order mark, as Windows saves it. Otherwise the number of
+/// the line that isn't text.
 pub fn decode(bytes: Vec<u8>) -> Result<String, usize> {
     let utf16 = |unit: fn([u8; 2]) -> u16| {
         let (units, rest) = bytes[2..].as_chunks::<2>();
-        let text: String = char::decode_utf16(units.iter().map(|bytes| unit(*bytes))).map_while(|c| c.ok()).collect();
+        let text: String = char::decode_utf16(units.iter().map(|bytes| unit(*bytes)))
+            .map_while(|c| c.ok())
+            .collect();
         let is_complete = rest.is_empty() && text.encode_utf16().count() == units.len();
         if is_complete { Ok(text) } else { Err(text.lines().count().max(1)) }
     };
@@ -52,7 +57,8 @@ pub struct SourceText<'k> {
 }
 
 impl<'k> SourceText<'k> {
-    /// Finds the prefixes that a text declares, and those of `known` that it uses without a declaration.
+    /// Finds the prefixes that a text declares, and those of `known` that it uses without a
+    /// declaration.
     pub fn new(text: &str, request: Request, known: &'k Prefixes) -> SourceText<'k> {
         let text = text.strip_prefix('\u{FEFF}').unwrap_or(text).to_owned();
         let used = beam_sparql::prefix_use(&text);
@@ -63,7 +69,8 @@ impl<'k> SourceText<'k> {
         SourceText { request, known, declarations, prefixes, text, bound: Vec::new() }
     }
 
-    /// The same text in a request that binds these variables. A SELECT with groups may then return them.
+    /// The same text in a request that binds these variables. A SELECT with groups may then return
+    /// them.
     pub fn with_bound(self, names: impl Iterator<Item = String>) -> SourceText<'k> {
         SourceText { bound: names.collect(), ..self }
     }
@@ -88,27 +95,32 @@ impl<'k> SourceText<'k> {
         &self.prefixes
     }
 
-    /// Why the text is not valid, with places as its author sees them; none if this release finds nothing wrong.
+    /// Why the text is not valid, with places as its author sees them; none if this release finds
+    /// nothing wrong.
     pub fn mistake(&self) -> Option<QueryError> {
         self.parse().err().map(Into::into)
     }
 
-    /// Whether the text is valid, and looks for facts in the default graph of the database: outside of GRAPH, and without FROM, WITH
-    /// or USING.
+    /// Whether the text is valid, and looks for facts in the default graph of the database: outside
+    /// of GRAPH, and without FROM, WITH or USING.
     pub fn reads_default_graph(&self) -> bool {
         match self.parse() {
             Ok(Parsed::Query(query)) => {
-                query.dataset.is_none() && (matches!(query.form, Form::Describe(..)) || reads_default(&query.pattern))
+                query.dataset.is_none()
+                    && (matches!(query.form, Form::Describe(..)) || reads_default(&query.pattern))
             }
             Ok(Parsed::Update(operations)) => operations.iter().any(|operation| match operation {
-                Operation::Modify(modify) => modify.using.is_none() && reads_default(&modify.pattern),
+                Operation::Modify(modify) => {
+                    modify.using.is_none() && reads_default(&modify.pattern)
+                }
                 _ => false,
             }),
             Err(_) => false,
         }
     }
 
-    /// Whether the text is valid, and has a pattern whose predicate is a relation of GeoSPARQL, such as `geo:sfWithin`.
+    /// Whether the text is valid, and has a pattern whose predicate is a relation of GeoSPARQL,
+    /// such as `geo:sfWithin`.
     pub fn names_spatial_relation(&self) -> bool {
         match self.parse() {
             Ok(Parsed::Query(query)) => names_relation(&query.pattern),
@@ -119,9 +131,12 @@ impl<'k> SourceText<'k> {
 
     /// A warning, if the text compares LANG with a tag that has capitals.
     pub fn warning_about_tags(&self) -> Option<String> {
-        let beam_sparql::TagUse::Capitals(tag) = beam_sparql::tag_use(&self.text) else { return None };
+        let beam_sparql::TagUse::Capitals(tag) = beam_sparql::tag_use(&self.text) else {
+            return None;
+        };
         Some(format!(
-            "LANG never returns {tag:.100}, because Beam stores language tags in lower case: write it so, or use LANGMATCHES"
+            "LANG never returns {tag:.100}, because Beam stores language tags in lower case: \
+             write it so, or use LANGMATCHES"
         ))
     }
 
@@ -140,10 +155,19 @@ impl<'k> SourceText<'k> {
     fn parse(&self) -> Result<Parsed, beam_sparql::Error> {
         let known: Vec<(&str, &str)> = self.known.iter().collect();
         let pre_bound = &Vec::from_iter(self.bound.iter().map(String::as_str));
-        let options = beam_sparql::Options { prefixes: &known, suggestions: COMMON, pre_bound, ..Default::default() };
+        let options = beam_sparql::Options {
+            prefixes: &known,
+            suggestions: COMMON,
+            pre_bound,
+            ..Default::default()
+        };
         Ok(match self.request {
-            Request::Query => Parsed::Query(Box::new(beam_sparql::parse_query(&self.text, &options)?)),
-            Request::Update => Parsed::Update(beam_sparql::parse_update(&self.text, &options)?.operations),
+            Request::Query => {
+                Parsed::Query(Box::new(beam_sparql::parse_query(&self.text, &options)?))
+            }
+            Request::Update => {
+                Parsed::Update(beam_sparql::parse_update(&self.text, &options)?.operations)
+            }
         })
     }
 }
@@ -187,10 +211,17 @@ mod tests {
     #[test]
     fn files_of_other_encodings_are_read_or_refused_with_the_line() {
         let text = "ASK {}\r\n# é日𝒳";
-        let utf16 = |unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
+        let utf16 =
+            |unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
         assert_eq!(decode(text.as_bytes().to_vec()).as_deref(), Ok(text));
-        assert_eq!(decode([&[0xFF, 0xFE][..], &utf16(u16::to_le_bytes)].concat()).as_deref(), Ok(text));
-        assert_eq!(decode([&[0xFE, 0xFF][..], &utf16(u16::to_be_bytes)].concat()).as_deref(), Ok(text));
+        assert_eq!(
+            decode([&[0xFF, 0xFE][..], &utf16(u16::to_le_bytes)].concat()).as_deref(),
+            Ok(text)
+        );
+        assert_eq!(
+            decode([&[0xFE, 0xFF][..], &utf16(u16::to_be_bytes)].concat()).as_deref(),
+            Ok(text)
+        );
         assert_eq!(decode(b"ASK {}\n# caf\xE9".to_vec()), Err(2));
         assert_eq!(decode(b"\xFF\xFEA\0\n".to_vec()), Err(1));
     }
@@ -205,7 +236,8 @@ mod tests {
 
     #[test]
     fn common_prefixes_need_no_declaration() {
-        let complete = |text: &str, request| SourceText::new(text, request, &Prefixes::common()).complete();
+        let complete =
+            |text: &str, request| SourceText::new(text, request, &Prefixes::common()).complete();
         let foaf = "PREFIX foaf: <http://xmlns.com/foaf/0.1/> ";
         let query = "SELECT ?n {\n?s foaf:name ?n FILTER(?n != 'dc:title' && ?n<owl:x) }";
         assert_eq!(
@@ -224,18 +256,31 @@ mod tests {
         let query = "PREFIX p: <http://xmlns.com/foaf/0.1/> SELECT * { ?s p:name ?n }";
         let known = Prefixes::common();
         let written = SourceText::new(query, Request::Query, &known);
-        assert_eq!(written.prefixes().shorten("http://xmlns.com/foaf/0.1/name").as_deref(), Some("p:name"));
-        assert_eq!(written.prefixes().shorten("http://www.w3.org/2002/07/owl#Thing").as_deref(), Some("owl:Thing"));
+        assert_eq!(
+            written.prefixes().shorten("http://xmlns.com/foaf/0.1/name").as_deref(),
+            Some("p:name")
+        );
+        assert_eq!(
+            written.prefixes().shorten("http://www.w3.org/2002/07/owl#Thing").as_deref(),
+            Some("owl:Thing")
+        );
     }
 
     #[test]
     fn only_some_texts_depend_on_the_default_graph() {
         let known = Prefixes::common();
-        let reads = |text: &str| SourceText::new(text, Request::Query, &known).reads_default_graph();
-        for text in ["DESCRIBE foaf:a", "ASK { ?s foaf:knows+ ?o }", "ASK { GRAPH ?g {} FILTER EXISTS { ?g ?p ?o } }"] {
+        let reads =
+            |text: &str| SourceText::new(text, Request::Query, &known).reads_default_graph();
+        for text in [
+            "DESCRIBE foaf:a",
+            "ASK { ?s foaf:knows+ ?o }",
+            "ASK { GRAPH ?g {} FILTER EXISTS { ?g ?p ?o } }",
+        ] {
             assert!(reads(text), "{text}");
         }
-        for text in ["ASK {}", "ASK { GRAPH ?g { ?s ?p ?o } }", "ASK FROM <urn:g> { ?s ?p ?o }", "ASK { ?s"] {
+        for text in
+            ["ASK {}", "ASK { GRAPH ?g { ?s ?p ?o } }", "ASK FROM <urn:g> { ?s ?p ?o }", "ASK { ?s"]
+        {
             assert!(!reads(text), "{text}");
         }
         for (text, reads_and_deletes) in [
@@ -257,13 +302,17 @@ mod tests {
     #[test]
     fn places_are_those_of_the_text_as_written() {
         let known = Prefixes::common();
-        let mistake = |text: &str| SourceText::new(text, Request::Query, &known).mistake().map(|e| e.to_string());
+        let mistake = |text: &str| {
+            SourceText::new(text, Request::Query, &known).mistake().map(|e| e.to_string())
+        };
         assert_eq!(mistake("SELECT * { ?s foaf:name ?n }"), None);
         let text = "SELECT * { ?s foaf:name ?n . ?s ?p }";
-        let message = "line 1, column 36: this triple is not complete: the object is missing before `}`";
+        let message =
+            "line 1, column 36: this triple is not complete: the object is missing before `}`";
         let line = format!("\n  1 | {text}\n    | {:35}^", "");
         assert_eq!(mistake(text), Some(format!("{message}{line}")));
-        let several_lines = mistake("\u{FEFF}SELECT *\r\n{ ?s foaf:name ?n\r\n\t?s xyz:p ?o }").unwrap();
+        let several_lines =
+            mistake("\u{FEFF}SELECT *\r\n{ ?s foaf:name ?n\r\n\t?s xyz:p ?o }").unwrap();
         assert!(several_lines.starts_with("line 3, column 2: "), "{several_lines}");
     }
 }

@@ -1,4 +1,5 @@
-//! Gives the triples of an update that name no graph those of its request, as RDF4J's `insert-graph-uri` and `remove-graph-uri` do.
+//! Gives the triples of an update that name no graph those of its request, as RDF4J's
+//! `insert-graph-uri` and `remove-graph-uri` do.
 
 use crate::limits::meter::Meter;
 use crate::{QueryError, Result};
@@ -7,7 +8,11 @@ use beam_sparql::algebra::{Name, Operation, Quads, TriplePattern};
 use beam_wire::message::request::TemplateGraphs;
 
 /// GRAPH and WITH take precedence.
-pub(super) fn give(graphs: &TemplateGraphs, operation: &mut Operation, meter: &Meter<'_>) -> Result<()> {
+pub(super) fn give(
+    graphs: &TemplateGraphs,
+    operation: &mut Operation,
+    meter: &Meter<'_>,
+) -> Result<()> {
     let TemplateGraphs { insert, delete } = graphs;
     match operation {
         Operation::InsertData(data) => place(data, insert.as_slice(), meter),
@@ -27,7 +32,8 @@ fn place(template: &mut Vec<Quads>, graphs: &[String], meter: &Meter<'_>) -> Res
     }
     let unplaced = template.extract_if(.., |quads| quads.graph.is_none());
     let triples = Vec::from_iter(unplaced.flat_map(|quads| quads.triples));
-    let bytes: usize = triples.iter().map(|triple| size_of::<TriplePattern>() + triple.bytes()).sum();
+    let bytes: usize =
+        triples.iter().map(|triple| size_of::<TriplePattern>() + triple.bytes()).sum();
 
     for graph in graphs.iter().filter(|_| !triples.is_empty()) {
         meter.take(size_of::<Quads>() + graph.len() + bytes)?;

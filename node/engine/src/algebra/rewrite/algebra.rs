@@ -7,8 +7,8 @@ use crate::QueryError;
 use crate::limits::meter::Meter;
 use beam_sparql::Child;
 use beam_sparql::algebra::{
-    Element, Expression, Graphs, Modify, Name, Operation, Path, PathPattern, Pattern, Quads, Service, TermPattern,
-    Transfer, TriplePattern, Values,
+    Element, Expression, Graphs, Modify, Name, Operation, Path, PathPattern, Pattern, Quads,
+    Service, TermPattern, Transfer, TriplePattern, Values,
 };
 use beam_wire::settings::{DEFAULT_GRAPH, SETTINGS_GRAPH, SHAPES_GRAPH, UNION_GRAPH};
 use beam_wire::term::DEPTH_MAX;
@@ -51,7 +51,11 @@ impl<'a> Rewriter<'a> {
     }
 
     /// Adds what an operation means to `operations`.
-    pub fn operation(&mut self, mut operation: Operation, operations: &mut Vec<Operation>) -> Result {
+    pub fn operation(
+        &mut self,
+        mut operation: Operation,
+        operations: &mut Vec<Operation>,
+    ) -> Result {
         check_graphs(&mut operation)?;
         match &mut operation {
             Operation::InsertData(data) | Operation::DeleteData(data) => check_depth(data)?,
@@ -63,9 +67,12 @@ impl<'a> Rewriter<'a> {
             Operation::Transfer { kind, from, to } => {
                 let names: usize = from.iter().chain(&*to).map(|graph| graph.as_str().len()).sum();
                 self.meter.take(size_of::<Modify>() + 4 * size_of::<TriplePattern>() + names)?;
-                let [from, to] = [from, to].map(|graph| take(graph).filter(|name| name.as_str() != DEFAULT_GRAPH));
+                let [from, to] = [from, to]
+                    .map(|graph| take(graph).filter(|name| name.as_str() != DEFAULT_GRAPH));
                 let parts = transfer(*kind, from, to)?;
-                if let Some(Operation::Require { skips: Some(skips @ 1), .. }) = operations.last_mut() {
+                if let Some(Operation::Require { skips: Some(skips @ 1), .. }) =
+                    operations.last_mut()
+                {
                     *skips = parts.len();
                 }
                 operations.extend(parts);
@@ -78,7 +85,11 @@ impl<'a> Rewriter<'a> {
                 operations.push(Operation::Clear(Graphs::Default));
                 return Ok(());
             }
-            Operation::Require { graph, .. } if [DEFAULT_GRAPH, UNION_GRAPH].contains(&graph.as_str()) => return Ok(()),
+            Operation::Require { graph, .. }
+                if [DEFAULT_GRAPH, UNION_GRAPH].contains(&graph.as_str()) =>
+            {
+                return Ok(());
+            }
             Operation::Load { .. } => self.calls_out = true,
             Operation::Create { .. } | Operation::Clear(_) | Operation::Require { .. } => {}
         }
@@ -112,19 +123,30 @@ impl<'a> Rewriter<'a> {
         })
     }
 
-    /// The endpoint evaluates the group. Only the variables that it binds and notices stay here, which other rewrites may rename.
+    /// The endpoint evaluates the group. Only the variables that it binds and notices stay here,
+    /// which other rewrites may rename.
     fn service(&mut self, group: &mut Pattern, clause: &mut Service) -> Result {
         self.calls_out = true;
         let variables = variables::in_scope(group, self.meter)?;
         let certain = variables::certain(group, self.meter)?;
-        clause.variables = variables.iter().map(|variable| (variable.clone(), certain.contains(variable))).collect();
+        clause.variables = variables
+            .iter()
+            .map(|variable| (variable.clone(), certain.contains(variable)))
+            .collect();
 
         let noticed = noticed(group, self.meter)?;
         let mut irreplaceable = BTreeSet::new();
         add_irreplaceable(Child::Pattern(group), &mut irreplaceable);
-        self.meter
-            .take(noticed.iter().map(|variable| 2 * (size_of::<Expression>() + variable.as_str().len())).sum())?;
-        clause.noticed = noticed.iter().map(|variable| (variable.clone(), !irreplaceable.contains(variable))).collect();
+        self.meter.take(
+            noticed
+                .iter()
+                .map(|variable| 2 * (size_of::<Expression>() + variable.as_str().len()))
+                .sum(),
+        )?;
+        clause.noticed = noticed
+            .iter()
+            .map(|variable| (variable.clone(), !irreplaceable.contains(variable)))
+            .collect();
 
         let bound = Pattern::Values(Values { variables, ..Values::default() });
         *group = bound.filtered(noticed.into_iter().map(Expression::Variable).collect());
@@ -132,7 +154,11 @@ impl<'a> Rewriter<'a> {
     }
 
     /// Rewrites what is below a pattern or an expression, unless something has failed already.
-    fn child(&mut self, child: Child<&mut Pattern, &mut Expression, &mut Variable>, outcome: &mut Result) {
+    fn child(
+        &mut self,
+        child: Child<&mut Pattern, &mut Expression, &mut Variable>,
+        outcome: &mut Result,
+    ) {
         match child {
             _ if outcome.is_err() => {}
             Child::Pattern(pattern) => *outcome = self.pattern(pattern),
@@ -165,13 +191,16 @@ impl<'a> Rewriter<'a> {
             match term {
                 TermPattern::Blank(node) => {
                     if !self.blanks.contains_key(node) {
-                        self.meter.take(size_of::<(BlankNode, Variable)>() + node.as_str().len())?;
+                        self.meter
+                            .take(size_of::<(BlankNode, Variable)>() + node.as_str().len())?;
                         let variable = self.hidden_variable();
                         self.blanks.insert(node.clone(), variable);
                     }
                     *term = TermPattern::Variable(self.blanks[node].clone());
                 }
-                TermPattern::Triple(triple) => self.ends([&mut triple.subject, &mut triple.object])?,
+                TermPattern::Triple(triple) => {
+                    self.ends([&mut triple.subject, &mut triple.object])?
+                }
                 _ => {}
             }
         }
@@ -200,7 +229,9 @@ impl<'a> Rewriter<'a> {
 
     fn project_solutions(&self, pattern: &mut Pattern) -> Result {
         if let Pattern::Group(inner, _, aggregates) = pattern
-            && aggregates.iter().any(|(_, aggregate)| aggregate.distinct && aggregate.argument.is_none())
+            && aggregates
+                .iter()
+                .any(|(_, aggregate)| aggregate.distinct && aggregate.argument.is_none())
         {
             let mut named = variables::in_scope(inner, self.meter)?;
             named.retain(|variable| !variable.as_str().starts_with(HIDDEN));
@@ -216,7 +247,12 @@ impl<'a> Rewriter<'a> {
     }
 
     /// Turns alternatives and sequences into unions and joins.
-    fn path(&mut self, subject: &TermPattern, path: &Path, object: &TermPattern) -> Result<Pattern> {
+    fn path(
+        &mut self,
+        subject: &TermPattern,
+        path: &Path,
+        object: &TermPattern,
+    ) -> Result<Pattern> {
         match path {
             Path::Reverse(inner) => return self.path(object, inner, subject),
             Path::Alternative(parts) => {
@@ -230,8 +266,13 @@ impl<'a> Rewriter<'a> {
                 let mut elements = Vec::new();
                 let mut from = None;
                 for (position, part) in parts.iter().enumerate() {
-                    let to = (position + 1 < parts.len()).then(|| TermPattern::Variable(self.hidden_variable()));
-                    let step = self.path(from.as_ref().unwrap_or(subject), part, to.as_ref().unwrap_or(object))?;
+                    let to = (position + 1 < parts.len())
+                        .then(|| TermPattern::Variable(self.hidden_variable()));
+                    let step = self.path(
+                        from.as_ref().unwrap_or(subject),
+                        part,
+                        to.as_ref().unwrap_or(object),
+                    )?;
                     elements.push(Element::Join(step));
                     from = to;
                 }
@@ -239,21 +280,27 @@ impl<'a> Rewriter<'a> {
             }
             _ => {}
         }
-        let bytes =
-            size_of::<Element>() + size_of::<PathPattern>() + subject.heap_bytes() + path.bytes() + object.heap_bytes();
+        let bytes = size_of::<Element>()
+            + size_of::<PathPattern>()
+            + subject.heap_bytes()
+            + path.bytes()
+            + object.heap_bytes();
         self.meter.take(bytes)?;
         self.meter.spend(bytes)?;
         let subject = subject.clone();
         let object = object.clone();
         Ok(match path {
-            Path::Iri(iri) => {
-                Pattern::Triples(vec![TriplePattern { subject, predicate: Name::Iri(iri.clone()), object }])
-            }
+            Path::Iri(iri) => Pattern::Triples(vec![TriplePattern {
+                subject,
+                predicate: Name::Iri(iri.clone()),
+                object,
+            }]),
             _ => Pattern::Path(Box::new(PathPattern { subject, path: path.clone(), object })),
         })
     }
 
-    /// Consecutive BINDs see the same solution. If one has BNODE with an argument, a node for that solution is bound before it.
+    /// Consecutive BINDs see the same solution. If one has BNODE with an argument, a node for that
+    /// solution is bound before it.
     fn number_solutions(&mut self, pattern: &mut Pattern) -> Result {
         let Pattern::Sequence(elements) = pattern else { return Ok(()) };
         let mut solution = None;
@@ -267,7 +314,10 @@ impl<'a> Rewriter<'a> {
                 self.meter.take(2 * size_of::<Element>())?;
                 let variable = solution.get_or_insert_with(|| {
                     let variable = self.hidden_variable();
-                    elements.push(Element::Bind(variable.clone(), Expression::call("BNODE", Vec::new())));
+                    elements.push(Element::Bind(
+                        variable.clone(),
+                        Expression::call("BNODE", Vec::new()),
+                    ));
                     variable
                 });
                 arguments.push(Expression::Variable(variable.clone()));
@@ -293,8 +343,12 @@ fn is_possible(term: &TermPattern, depth: usize) -> bool {
     has_subject && depth < DEPTH_MAX && is_possible(&triple.object, depth + 1)
 }
 
-/// Finds the arguments of each BNODE that has one. A BNODE inside of another's argument makes that call fail anyway.
-fn find_labelled_blanks<'e>(expression: &'e mut Expression, calls: &mut Vec<&'e mut Vec<Expression>>) {
+/// Finds the arguments of each BNODE that has one. A BNODE inside of another's argument makes that
+/// call fail anyway.
+fn find_labelled_blanks<'e>(
+    expression: &'e mut Expression,
+    calls: &mut Vec<&'e mut Vec<Expression>>,
+) {
     if matches!(expression.as_call(), Some(("BNODE", [_]))) {
         if let Expression::Call(_, arguments) = expression {
             calls.push(arguments);
@@ -309,8 +363,14 @@ fn find_labelled_blanks<'e>(expression: &'e mut Expression, calls: &mut Vec<&'e 
 }
 
 /// The operations of [`Rewrite::Transfers`].
-fn transfer(kind: Transfer, from: Option<NamedNode>, to: Option<NamedNode>) -> Result<Vec<Operation>> {
-    let is = |graph: &Option<NamedNode>, name: &str| graph.as_ref().is_some_and(|graph| graph.as_str() == name);
+fn transfer(
+    kind: Transfer,
+    from: Option<NamedNode>,
+    to: Option<NamedNode>,
+) -> Result<Vec<Operation>> {
+    let is = |graph: &Option<NamedNode>, name: &str| {
+        graph.as_ref().is_some_and(|graph| graph.as_str() == name)
+    };
     if is(&to, UNION_GRAPH) || kind == Transfer::Move && is(&from, UNION_GRAPH) {
         return Err(QueryError::writes_union());
     }
@@ -318,8 +378,13 @@ fn transfer(kind: Transfer, from: Option<NamedNode>, to: Option<NamedNode>) -> R
         return Ok(Vec::new());
     }
     // The union has the facts of the target, which would be lost if that were cleared first.
-    let has_target = is(&from, UNION_GRAPH) && to.is_some() && !is(&to, SETTINGS_GRAPH) && !is(&to, SHAPES_GRAPH);
-    let clear = |graph: &Option<NamedNode>| Operation::Clear(graph.clone().map_or(Graphs::Default, Graphs::One));
+    let has_target = is(&from, UNION_GRAPH)
+        && to.is_some()
+        && !is(&to, SETTINGS_GRAPH)
+        && !is(&to, SHAPES_GRAPH);
+    let clear = |graph: &Option<NamedNode>| {
+        Operation::Clear(graph.clone().map_or(Graphs::Default, Graphs::One))
+    };
     let before = (kind != Transfer::Add && !has_target).then(|| clear(&to));
     let after = (kind == Transfer::Move).then(|| clear(&from));
     let [s, p, o] = [TRANSFERRED, "p", "o"].map(Variable::new_unchecked);
@@ -332,32 +397,47 @@ fn transfer(kind: Transfer, from: Option<NamedNode>, to: Option<NamedNode>) -> R
     let source = from.unwrap_or_else(|| NamedNode::new_unchecked(DEFAULT_GRAPH));
     let pattern = Pattern::Graph(Name::Iri(source), Box::new(Pattern::Triples(triples.clone())));
     let insert = vec![Quads { graph: to.map(Name::Iri), triples }];
-    let copy = Operation::Modify(Box::new(Modify { delete: Vec::new(), insert, using: None, pattern, base: None }));
+    let copy = Operation::Modify(Box::new(Modify {
+        delete: Vec::new(),
+        insert,
+        using: None,
+        pattern,
+        base: None,
+    }));
     Ok(before.into_iter().chain([copy]).chain(after).collect())
 }
 
 /// Resolves or refuses the special graphs that an operation names outside of its WHERE.
 fn check_graphs(operation: &mut Operation) -> Result {
-    let check_all =
-        |all: &[Quads]| all.iter().flat_map(|quads| &quads.graph).try_for_each(|name| check_graph(name.as_str()));
+    let check_all = |all: &[Quads]| {
+        all.iter().flat_map(|quads| &quads.graph).try_for_each(|name| check_graph(name.as_str()))
+    };
     match operation {
         Operation::InsertData(data) | Operation::DeleteData(data) => check_all(data),
         Operation::Modify(modify) => {
             check_all(&modify.delete)?;
             check_all(&modify.insert)?;
-            resolve_dataset(&mut modify.using)?.map_or(Ok(()), |stated| check_graph(stated.as_str()))
+            resolve_dataset(&mut modify.using)?
+                .map_or(Ok(()), |stated| check_graph(stated.as_str()))
         }
-        Operation::Transfer { from, to, .. } => from.iter().chain(&*to).try_for_each(|name| check_graph(name.as_str())),
-        Operation::Clear(Graphs::One(name)) | Operation::Load { into: Some(name), .. } => check_graph(name.as_str()),
-        Operation::Clear(_) | Operation::Load { .. } | Operation::Create { .. } | Operation::Require { .. } => Ok(()),
+        Operation::Transfer { from, to, .. } => {
+            from.iter().chain(&*to).try_for_each(|name| check_graph(name.as_str()))
+        }
+        Operation::Clear(Graphs::One(name)) | Operation::Load { into: Some(name), .. } => {
+            check_graph(name.as_str())
+        }
+        Operation::Clear(_)
+        | Operation::Load { .. }
+        | Operation::Create { .. }
+        | Operation::Require { .. } => Ok(()),
     }
 }
 
 fn check_supported(pattern: &Pattern) -> Result {
     match pattern {
-        Pattern::Triples(triples) => {
-            triples.iter().try_for_each(|triple| extensions::check_predicate(triple.predicate.as_str()))
-        }
+        Pattern::Triples(triples) => triples
+            .iter()
+            .try_for_each(|triple| extensions::check_predicate(triple.predicate.as_str())),
         Pattern::Graph(Name::Iri(graph), _) => check_graph(graph.as_str()),
         Pattern::Path(way) => extensions::check_path(&way.path),
         Pattern::Values(values) => values.cells.iter().flatten().try_for_each(check_term_depth),
@@ -367,10 +447,18 @@ fn check_supported(pattern: &Pattern) -> Result {
 
 fn check_depth(template: &[Quads]) -> Result {
     fn depth(term: &TermPattern) -> usize {
-        if let TermPattern::Triple(triple) = term { 1 + depth(&triple.subject).max(depth(&triple.object)) } else { 0 }
+        if let TermPattern::Triple(triple) = term {
+            1 + depth(&triple.subject).max(depth(&triple.object))
+        } else {
+            0
+        }
     }
     let mut triples = template.iter().flat_map(|quads| &quads.triples);
-    if triples.any(|triple| depth(&triple.object) > DEPTH_MAX) { Err(QueryError::too_deep()) } else { Ok(()) }
+    if triples.any(|triple| depth(&triple.object) > DEPTH_MAX) {
+        Err(QueryError::too_deep())
+    } else {
+        Ok(())
+    }
 }
 
 fn check_term_depth(term: &Term) -> Result {

@@ -1,5 +1,6 @@
-//! The magic predicates of other stores. As plain predicates they would silently match nothing, so they are refused. Their
-//! built-in services and functions get a remedy here, too. Blazegraph's hints change no result, and are dropped.
+//! The magic predicates of other stores. As plain predicates they would silently match nothing, so
+//! they are refused. Their built-in services and functions get a remedy here, too. Blazegraph's
+//! hints change no result, and are dropped.
 
 use super::relations::{GEO, GEOF, relation_function};
 use crate::{QueryError, Result};
@@ -8,7 +9,8 @@ use beam_sparql::algebra::Path;
 /// What to do instead, and the beginnings of the IRIs.
 const EXTENSIONS: [(&str, &[&str]); 7] = [
     (
-        "search with <http://jena.apache.org/text#query> in a triple of its own (docs/query/text-search.md)",
+        "search with <http://jena.apache.org/text#query> in a triple of its own \
+         (docs/query/text-search.md)",
         &[
             "http://jena.apache.org/text#",
             "bif:",
@@ -27,7 +29,8 @@ const EXTENSIONS: [(&str, &[&str]); 7] = [
         ],
     ),
     (
-        "write a FILTER with a function of GeoSPARQL, such as geof:sfWithin (docs/query/geosparql.md)",
+        "write a FILTER with a function of GeoSPARQL, such as geof:sfWithin \
+         (docs/query/geosparql.md)",
         &[
             "http://jena.apache.org/spatial#",
             "http://www.bigdata.com/rdf/geospatial#",
@@ -40,10 +43,15 @@ const EXTENSIONS: [(&str, &[&str]); 7] = [
     ),
     (
         "use BIND with one of the functions in docs/query/sparql.md",
-        &["http://jena.apache.org/ARQ/property#", "http://jena.hpl.hp.com/ARQ/property#", "http://spinrdf.org/spif#"],
+        &[
+            "http://jena.apache.org/ARQ/property#",
+            "http://jena.hpl.hp.com/ARQ/property#",
+            "http://spinrdf.org/spif#",
+        ],
     ),
     (
-        "ask for rdf:type, rdfs:subClassOf or rdfs:subPropertyOf with infer=false, or drop the indirect ones by FILTER NOT EXISTS",
+        "ask for rdf:type, rdfs:subClassOf or rdfs:subPropertyOf with infer=false, or drop the \
+         indirect ones by FILTER NOT EXISTS",
         &[
             "http://www.openrdf.org/schema/sesame#direct",
             "http://rdf4j.org/schema/rdf4j#direct",
@@ -79,12 +87,14 @@ const OTHER_SPATIAL_FUNCTIONS: [&str; 4] = [
 
 const HINTS: &str = "http://www.bigdata.com/queryHints#";
 const WIKIBASE: &str = "http://wikiba.se/ontology#";
-const ARQ: [&str; 2] = ["http://jena.apache.org/ARQ/function#", "http://jena.hpl.hp.com/ARQ/function#"];
+const ARQ: [&str; 2] =
+    ["http://jena.apache.org/ARQ/function#", "http://jena.hpl.hp.com/ARQ/function#"];
 
 /// What to do instead of a service that other stores have built in, and the beginnings of its IRIs.
 const SERVICES: [(&str, &[&str]); 7] = [
     (
-        "ask the API of MediaWiki from your program, or search labels with text:query (docs/query/text-search.md)",
+        "ask the API of MediaWiki from your program, or search labels with text:query \
+         (docs/query/text-search.md)",
         &["http://wikiba.se/ontology#mwapi"],
     ),
     (
@@ -118,7 +128,8 @@ pub fn is_hint(predicate: &str) -> bool {
 }
 
 pub fn check_service(iri: &str) -> Result<()> {
-    let Some((remedy, _)) = SERVICES.iter().find(|(_, starts)| starts.iter().any(|start| iri.starts_with(start)))
+    let Some((remedy, _)) =
+        SERVICES.iter().find(|(_, starts)| starts.iter().any(|start| iri.starts_with(start)))
     else {
         return Ok(());
     };
@@ -142,7 +153,9 @@ fn instead_of_extension(iri: &str) -> Option<&'static str> {
     }
     Some(match iri.strip_prefix(WIKIBASE) {
         Some("isSomeValue") => "write isBLANK(?x) || CONTAINS(STR(?x), \"/.well-known/genid/\")",
-        Some("decodeUri") => "compare with ENCODE_FOR_URI of the other side, or decode the text in your program",
+        Some("decodeUri") => {
+            "compare with ENCODE_FOR_URI of the other side, or decode the text in your program"
+        }
         _ if iri.starts_with("bif:") && !iri.starts_with("bif:st_") => {
             "docs/query/sparql.md lists the functions of Beam"
         }
@@ -156,14 +169,18 @@ pub fn instead_of_function(iri: &str) -> Option<&'static str> {
         return Some(remedy);
     }
     if relation_function(iri).is_some() {
-        return Some("the relations in geo: are predicates, and their functions have the prefix geof:");
+        return Some(
+            "the relations in geo: are predicates, and their functions have the prefix geof:",
+        );
     }
     Some(match iri.strip_prefix(GEOF) {
         Some(name) if name.starts_with("agg") => {
-            "the aggregates of GeoSPARQL are aggBoundingBox, aggBoundingCircle, aggCentroid, aggConcaveHull, aggConvexHull and \
-             aggUnion"
+            "the aggregates of GeoSPARQL are aggBoundingBox, aggBoundingCircle, aggCentroid, \
+             aggConcaveHull, aggConvexHull and aggUnion"
         }
-        _ if iri.starts_with(GEO) || OTHER_SPATIAL_FUNCTIONS.iter().any(|start| iri.starts_with(start)) => {
+        _ if iri.starts_with(GEO)
+            || OTHER_SPATIAL_FUNCTIONS.iter().any(|start| iri.starts_with(start)) =>
+        {
             "docs/query/geosparql.md lists the spatial functions, which have the prefix geof:"
         }
         _ => return None,
@@ -173,8 +190,8 @@ pub fn instead_of_function(iri: &str) -> Option<&'static str> {
 pub fn check_predicate(iri: &str) -> Result<()> {
     if iri.starts_with(GEOF) {
         return Err(QueryError::Unsupported(format!(
-            "<{iri:.200}> is no predicate: call the functions of geof: in a FILTER, or write a relation with the prefix geo: \
-             (docs/query/geosparql.md)"
+            "<{iri:.200}> is no predicate: call the functions of geof: in a FILTER, or write a \
+             relation with the prefix geo: (docs/query/geosparql.md)"
         )));
     }
     if iri == TEXT_QUERY { Ok(()) } else { check(iri) }
@@ -185,19 +202,22 @@ pub fn check_path(path: &Path) -> Result<()> {
         Path::Iri(iri) => check(iri.as_str()),
         Path::Except(_) => Ok(()),
         Path::Sequence(parts) | Path::Alternative(parts) => parts.iter().try_for_each(check_path),
-        Path::Reverse(inner) | Path::ZeroOrMore(inner) | Path::OneOrMore(inner) | Path::ZeroOrOne(inner) => {
-            check_path(inner)
-        }
+        Path::Reverse(inner)
+        | Path::ZeroOrMore(inner)
+        | Path::OneOrMore(inner)
+        | Path::ZeroOrOne(inner) => check_path(inner),
     }
 }
 
 fn check(iri: &str) -> Result<()> {
-    let Some((remedy, _)) = EXTENSIONS.iter().find(|(_, starts)| starts.iter().any(|start| iri.starts_with(start)))
+    let Some((remedy, _)) =
+        EXTENSIONS.iter().find(|(_, starts)| starts.iter().any(|start| iri.starts_with(start)))
     else {
         return Ok(());
     };
     Err(QueryError::Unsupported(format!(
-        "<{iri:.200}> is an extension that Beam does not serve: {remedy}. To read stored facts with it, bind it to a variable by VALUES"
+        "<{iri:.200}> is an extension that Beam does not serve: {remedy}. To read stored facts \
+         with it, bind it to a variable by VALUES"
     )))
 }
 

@@ -1,8 +1,9 @@
-//! GRAPH as the standard defines it (SPARQL 1.1 Query, 18.6): its pattern is evaluated in each named graph by itself, and only then is the
-//! graph joined to the rows.
+//! GRAPH as the standard defines it (SPARQL 1.1 Query, 18.6): its pattern is evaluated in each
+//! named graph by itself, and only then is the graph joined to the rows.
 //!
-//! The engine treats `GRAPH ?g` as one more variable of every triple pattern inside of it. That is faster, and has the same result
-//! once the pattern is rewritten by [`scope`], except for the patterns of [`needs_each_graph`]. These are evaluated once for each graph.
+//! The engine treats `GRAPH ?g` as one more variable of every triple pattern inside of it. That is
+//! faster, and has the same result once the pattern is rewritten by [`scope`], except for the
+//! patterns of [`needs_each_graph`]. These are evaluated once for each graph.
 
 use super::variables::{certain, in_scope};
 use crate::QueryError;
@@ -22,15 +23,17 @@ const INSIDE: &str = "_:in-";
 
 /// Rewrites a `GRAPH ?g` pattern:
 ///
-/// - `?g` is not bound inside of it. What the pattern calls `?g` becomes a variable of its own, which must equal the graph in the end,
-///   unless that makes no difference.
-/// - A sub-select reads the same graph as what surrounds it: it returns the graph, too, and groups by it.
+/// - `?g` is not bound inside of it. What the pattern calls `?g` becomes a variable of its own,
+///   which must equal the graph in the end, unless that makes no difference.
+/// - A sub-select reads the same graph as what surrounds it: it returns the graph, too, and groups
+///   by it.
 pub fn scope(pattern: &mut Pattern, meter: &Meter<'_>) -> Result<()> {
     let Pattern::Graph(Name::Variable(graph), inner) = pattern else { return Ok(()) };
     meter.spend(NODE_STEPS * size(Child::Pattern(inner)))?;
     let mut own = None;
     if usage(inner, graph).is_none() {
-        // A nested GRAPH with the same variable has an inner name already, which must stay another one.
+        // A nested GRAPH with the same variable has an inner name already, which must stay another
+        // one.
         inner.variables_mut(&mut |variable| {
             if variable.as_str().trim_start_matches(INSIDE) == graph.as_str() {
                 *variable = name_inside_graph(variable);
@@ -45,7 +48,8 @@ pub fn scope(pattern: &mut Pattern, meter: &Meter<'_>) -> Result<()> {
         let [own, graph] = [own, graph.clone()].map(Expression::Variable);
         let is_unbound = Expression::call("BOUND", vec![own.clone()]).negated();
         let is_graph = Expression::call("sameTerm", vec![own, graph]);
-        *pattern = std::mem::take(pattern).filtered(vec![Expression::Or(vec![is_unbound, is_graph])]);
+        *pattern =
+            std::mem::take(pattern).filtered(vec![Expression::Or(vec![is_unbound, is_graph])]);
     }
     Ok(())
 }
@@ -77,7 +81,8 @@ struct Usage {
     is_bound: bool,
 }
 
-/// Returns what a pattern does with the variable of its graph. Returns none if the pattern may have another result when the variable is bound to the graph from the start.
+/// Returns what a pattern does with the variable of its graph. Returns none if the pattern may have
+/// another result when the variable is bound to the graph from the start.
 fn usage(pattern: &Pattern, graph: &Variable) -> Option<Usage> {
     match pattern {
         Pattern::Triples(_) | Pattern::Path(_) => {
@@ -86,32 +91,47 @@ fn usage(pattern: &Pattern, graph: &Variable) -> Option<Usage> {
         }
         Pattern::Values(values) => {
             let column = values.variables.iter().position(|variable| variable == graph);
-            let is_bound = column.is_some_and(|position| values.column(position).all(Option::is_some));
+            let is_bound =
+                column.is_some_and(|position| values.column(position).all(Option::is_some));
             Some(Usage { is_named: column.is_some(), is_bound })
         }
-        Pattern::Sequence(elements) => elements.iter().try_fold(Usage::default(), |before, element| match element {
-            Element::Join(inner) => {
-                let own = usage(inner, graph)?;
-                Some(Usage { is_named: before.is_named || own.is_named, is_bound: before.is_bound || own.is_bound })
-            }
-            Element::Optional(inner, conditions) => {
-                let is_named = usage(inner, graph)?.is_named;
-                looked_at(before, is_named || conditions.iter().any(|condition| reads(condition, graph)))
-            }
-            Element::Lateral(inner) => looked_at(before, usage(inner, graph)?.is_named),
-            Element::Minus(inner) => (!before.is_named && !names(inner, graph)).then_some(before),
-            Element::Bind(variable, _) if variable == graph => None,
-            Element::Bind(_, expression) => looked_at(before, reads(expression, graph)),
-        }),
+        Pattern::Sequence(elements) => {
+            elements.iter().try_fold(Usage::default(), |before, element| match element {
+                Element::Join(inner) => {
+                    let own = usage(inner, graph)?;
+                    Some(Usage {
+                        is_named: before.is_named || own.is_named,
+                        is_bound: before.is_bound || own.is_bound,
+                    })
+                }
+                Element::Optional(inner, conditions) => {
+                    let is_named = usage(inner, graph)?.is_named;
+                    looked_at(
+                        before,
+                        is_named || conditions.iter().any(|condition| reads(condition, graph)),
+                    )
+                }
+                Element::Lateral(inner) => looked_at(before, usage(inner, graph)?.is_named),
+                Element::Minus(inner) => {
+                    (!before.is_named && !names(inner, graph)).then_some(before)
+                }
+                Element::Bind(variable, _) if variable == graph => None,
+                Element::Bind(_, expression) => looked_at(before, reads(expression, graph)),
+            })
+        }
         Pattern::Union(branches) => {
             branches.iter().try_fold(Usage { is_named: false, is_bound: true }, |all, branch| {
                 let own = usage(branch, graph)?;
-                Some(Usage { is_named: all.is_named || own.is_named, is_bound: all.is_bound && own.is_bound })
+                Some(Usage {
+                    is_named: all.is_named || own.is_named,
+                    is_bound: all.is_bound && own.is_bound,
+                })
             })
         }
-        Pattern::Filter(inner, conditions) => {
-            looked_at(usage(inner, graph)?, conditions.iter().any(|condition| reads(condition, graph)))
-        }
+        Pattern::Filter(inner, conditions) => looked_at(
+            usage(inner, graph)?,
+            conditions.iter().any(|condition| reads(condition, graph)),
+        ),
         Pattern::Distinct(inner) | Pattern::Reduced(inner) => usage(inner, graph),
         Pattern::Project(inner, variables) if variables.contains(graph) => {
             Some(Usage { is_named: true, ..usage(inner, graph)? })
@@ -120,7 +140,8 @@ fn usage(pattern: &Pattern, graph: &Variable) -> Option<Usage> {
     }
 }
 
-/// FILTER, BIND and OPTIONAL notice an early binding of a variable that they read, unless the rows before them bind it anyway.
+/// FILTER, BIND and OPTIONAL notice an early binding of a variable that they read, unless the rows
+/// before them bind it anyway.
 fn looked_at(before: Usage, is_looked_at: bool) -> Option<Usage> {
     (before.is_bound || !is_looked_at).then_some(before)
 }
@@ -138,7 +159,11 @@ fn reads(expression: &Expression, variable: &Variable) -> bool {
 }
 
 /// Makes every sub-select of a graph's pattern return the graph, and every GROUP BY group by it.
-fn carry(node: Child<&mut Pattern, &mut Expression, &mut Variable>, graph: &Variable, meter: &Meter<'_>) -> Result<()> {
+fn carry(
+    node: Child<&mut Pattern, &mut Expression, &mut Variable>,
+    graph: &Variable,
+    meter: &Meter<'_>,
+) -> Result<()> {
     let mut outcome = Ok(());
     let mut visit = |child| {
         if outcome.is_ok() {
@@ -164,9 +189,13 @@ fn carry(node: Child<&mut Pattern, &mut Expression, &mut Variable>, graph: &Vari
     outcome
 }
 
-/// Whether a pattern inside of `GRAPH ?g` must be evaluated for each graph by itself: LIMIT and OFFSET count the rows of one graph,
-/// aggregates without GROUP BY have a row for a graph without solutions, and MINUS must not take the graph for a shared variable.
-pub fn needs_each_graph(node: Child<&Pattern, &Expression, &Variable>, meter: &Meter<'_>) -> Result<bool> {
+/// Whether a pattern inside of `GRAPH ?g` must be evaluated for each graph by itself: LIMIT and
+/// OFFSET count the rows of one graph, aggregates without GROUP BY have a row for a graph without
+/// solutions, and MINUS must not take the graph for a shared variable.
+pub fn needs_each_graph(
+    node: Child<&Pattern, &Expression, &Variable>,
+    meter: &Meter<'_>,
+) -> Result<bool> {
     meter.spend(NODE_STEPS)?;
     let mut outcome = Ok(false);
     let mut visit = |child| {
@@ -178,7 +207,9 @@ pub fn needs_each_graph(node: Child<&Pattern, &Expression, &Variable>, meter: &M
         Child::Pattern(Pattern::Graph(..)) | Child::Variable(_) => {}
         Child::Pattern(Pattern::Slice(..)) => return Ok(true),
         Child::Pattern(Pattern::Group(_, keys, _)) if keys.is_empty() => return Ok(true),
-        Child::Pattern(Pattern::Sequence(elements)) if has_unrelated_minus(elements, meter)? => return Ok(true),
+        Child::Pattern(Pattern::Sequence(elements)) if has_unrelated_minus(elements, meter)? => {
+            return Ok(true);
+        }
         Child::Pattern(pattern) => pattern.children(&mut visit),
         Child::Expression(expression) => expression.children(&mut visit),
     }

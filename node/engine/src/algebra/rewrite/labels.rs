@@ -1,17 +1,22 @@
 //! The label service of Wikibase, as plain SPARQL over the database's own facts.
 //!
-//! `SERVICE wikibase:label { bd:serviceParam wikibase:language "fr,en" }` binds `?xLabel`, `?xAltLabel` and `?xDescription` for each `?x`,
-//! if its SELECT or a template mentions them and no pattern binds them. With triples such as `?x rdfs:label ?name`, it binds just their objects.
+//! `SERVICE wikibase:label { bd:serviceParam wikibase:language "fr,en"
+//! }` binds `?xLabel`, `?xAltLabel` and `?xDescription` for each `?x`, if its SELECT or a template
+//! mentions them and no pattern binds them. With triples such as `?x rdfs:label ?name`, it binds
+//! just their objects.
 //!
-//! The service runs after all other parts of its group. It takes the texts of the first language that has any, and joins several by
-//! commas. A missing label is the id of the entity, or else the text of the term.
+//! The service runs after all other parts of its group. It takes the texts of the first language
+//! that has any, and joins several by commas. A missing label is the id of the entity, or else the
+//! text of the term.
 
 use super::extensions::is_hint;
 use super::variables::in_scope;
 use crate::algebra::parse::refusal;
 use crate::limits::meter::Meter;
 use crate::{QueryError, Result};
-use beam_sparql::algebra::{Element, Expression, Form, Modify, Name, Pattern, Query, TermPattern, TriplePattern};
+use beam_sparql::algebra::{
+    Element, Expression, Form, Modify, Name, Pattern, Query, TermPattern, TriplePattern,
+};
 use beam_sparql::{Child, LABEL_SERVICE};
 use oxrdf::vocab::rdfs;
 use oxrdf::{Literal, NamedNodeRef, Variable};
@@ -36,7 +41,9 @@ const ENDINGS: [(&str, NamedNodeRef<'_>); 3] = [
 pub fn expand_labels(query: &mut Query, meter: &Meter<'_>) -> Result<()> {
     match &query.form {
         Form::Construct(triples) => expand(&mut query.pattern, triples.iter(), meter),
-        Form::ConstructQuads(quads) => expand(&mut query.pattern, quads.iter().flat_map(|quads| &quads.triples), meter),
+        Form::ConstructQuads(quads) => {
+            expand(&mut query.pattern, quads.iter().flat_map(|quads| &quads.triples), meter)
+        }
         _ => expand(&mut query.pattern, [].iter(), meter),
     }
 }
@@ -56,7 +63,8 @@ fn expand<'t>(
         return Ok(());
     }
     let mut mentioned = BTreeSet::new();
-    templates.for_each(|triple| triple.variables(&mut |variable| mentioned.extend([variable.clone()])));
+    templates
+        .for_each(|triple| triple.variables(&mut |variable| mentioned.extend([variable.clone()])));
     Labels { meter, made: 0 }.select(pattern, mentioned)
 }
 
@@ -65,8 +73,12 @@ fn has_service(node: Child<&Pattern, &Expression, &Variable>) -> bool {
     match node {
         Child::Pattern(pattern @ Pattern::Service(..)) => return is_service(pattern),
         Child::Pattern(Pattern::Triples(_) | Pattern::Values(_)) | Child::Variable(_) => {}
-        Child::Pattern(pattern) => pattern.children(&mut |child| is_found = is_found || has_service(child)),
-        Child::Expression(expression) => expression.children(&mut |child| is_found = is_found || has_service(child)),
+        Child::Pattern(pattern) => {
+            pattern.children(&mut |child| is_found = is_found || has_service(child))
+        }
+        Child::Expression(expression) => {
+            expression.children(&mut |child| is_found = is_found || has_service(child))
+        }
     }
     is_found
 }
@@ -85,7 +97,8 @@ struct Labels<'a> {
 type Unbound = BTreeSet<Variable>;
 
 impl Labels<'_> {
-    /// Expands the services of a SELECT, or of a whole pattern without one. `unbound` has the variables of its templates.
+    /// Expands the services of a SELECT, or of a whole pattern without one. `unbound` has the
+    /// variables of its templates.
     fn select(&mut self, pattern: &mut Pattern, mut unbound: Unbound) -> Result<()> {
         let mut bound = BTreeSet::new();
         let mut visited = 0;
@@ -99,10 +112,16 @@ impl Labels<'_> {
         }
     }
 
-    fn visit(&mut self, node: Child<&mut Pattern, &mut Expression, &mut Variable>, names: &Unbound) -> Result<()> {
+    fn visit(
+        &mut self,
+        node: Child<&mut Pattern, &mut Expression, &mut Variable>,
+        names: &Unbound,
+    ) -> Result<()> {
         let mut children = Vec::new();
         match node {
-            Child::Pattern(pattern @ Pattern::Project(..)) => return self.select(pattern, Unbound::new()),
+            Child::Pattern(pattern @ Pattern::Project(..)) => {
+                return self.select(pattern, Unbound::new());
+            }
             Child::Pattern(pattern) if is_service(pattern) => {
                 *pattern = Pattern::Sequence(vec![Element::Join(take(pattern))]);
                 return self.visit(Child::Pattern(pattern), names);
@@ -110,12 +129,15 @@ impl Labels<'_> {
             Child::Pattern(Pattern::Sequence(elements)) => return self.group(elements, names),
             Child::Pattern(Pattern::Service(..)) | Child::Variable(_) => {}
             Child::Pattern(pattern) => pattern.children_mut(&mut |child| children.push(child)),
-            Child::Expression(expression) => expression.children_mut(&mut |child| children.push(child)),
+            Child::Expression(expression) => {
+                expression.children_mut(&mut |child| children.push(child))
+            }
         }
         children.into_iter().try_for_each(|child| self.visit(child, names))
     }
 
-    /// A service runs after the other patterns of its group, but before the first BIND that may read what it binds.
+    /// A service runs after the other patterns of its group, but before the first BIND that may
+    /// read what it binds.
     fn group(&mut self, elements: &mut Vec<Element>, names: &Unbound) -> Result<()> {
         let is_asked = |element: &Element| match element {
             Element::Join(pattern) => is_service(pattern),
@@ -124,12 +146,14 @@ impl Labels<'_> {
         };
         let services = Vec::from_iter(elements.extract_if(.., |element| is_asked(element)));
         let mut children = Vec::new();
-        elements.iter_mut().for_each(|element| element.children_mut(&mut |child| children.push(child)));
+        elements
+            .iter_mut()
+            .for_each(|element| element.children_mut(&mut |child| children.push(child)));
         children.into_iter().try_for_each(|child| self.visit(child, names))?;
 
         for service in services {
-            let (Element::Join(Pattern::Service(_, group, _)) | Element::Optional(Pattern::Service(_, group, _), _)) =
-                service
+            let (Element::Join(Pattern::Service(_, group, _))
+            | Element::Optional(Pattern::Service(_, group, _), _)) = service
             else {
                 unreachable!("only services were taken");
             };
@@ -155,16 +179,22 @@ impl Labels<'_> {
         languages: &[String],
     ) -> Result<Vec<Element>> {
         let ranked = |(rank, language): (usize, &String)| {
-            format!("({} {})", Literal::from(language.as_str()), Literal::from(format!("{rank:03}{language} ")))
+            format!(
+                "({} {})",
+                Literal::from(language.as_str()),
+                Literal::from(format!("{rank:03}{language} "))
+            )
         };
         let ranks = String::from_iter(languages.iter().enumerate().map(ranked));
         let fallback = match predicate.as_str() == rdfs::LABEL.as_str() {
             true => format!(
-                ", IF(STRSTARTS(STR(?subject), '{ENTITIES}'), STRAFTER(STR(?subject), '{ENTITIES}'), STR(?subject))"
+                ", IF(STRSTARTS(STR(?subject), '{ENTITIES}'), STRAFTER(STR(?subject), \
+                 '{ENTITIES}'), STR(?subject))"
             ),
             false => String::new(),
         };
-        // An unbound subject would match every resource, and a literal matches none. The least text is that of the best language.
+        // An unbound subject would match every resource, and a literal matches none. The least text
+        // is that of the best language.
         let text = format!(
             "ASK {{
                 BIND(COALESCE(?subject, false) AS ?key)
@@ -181,13 +211,18 @@ impl Labels<'_> {
             predicate.as_str()
         );
         let options = beam_sparql::Options { budget: self.meter, ..Default::default() };
-        let mut pattern =
-            beam_sparql::parse_query(&text, &options).map_err(|error| refusal(error, self.meter))?.pattern;
+        let mut pattern = beam_sparql::parse_query(&text, &options)
+            .map_err(|error| refusal(error, self.meter))?
+            .pattern;
 
         self.made += 1;
         let hidden = |name: &str| Variable::new_unchecked(format!("_:label {} {name}", self.made));
         pattern.variables_mut(&mut |variable| {
-            *variable = if variable.as_str() == "target" { target.clone() } else { hidden(variable.as_str()) }
+            *variable = if variable.as_str() == "target" {
+                target.clone()
+            } else {
+                hidden(variable.as_str())
+            }
         });
         let Pattern::Sequence(steps) = pattern else { unreachable!("the text is a group") };
         Ok([Element::Bind(hidden("subject"), subject.clone())].into_iter().chain(steps).collect())
@@ -214,7 +249,9 @@ impl Request {
             let example = "bd:serviceParam wikibase:language \"en\" . ?item rdfs:label ?name";
             QueryError::Invalid(format!("{rule}, as in SERVICE wikibase:label {{ {example} }}"))
         };
-        let Pattern::Triples(triples) = group else { return Err(invalid("the label service takes only triples")) };
+        let Pattern::Triples(triples) = group else {
+            return Err(invalid("the label service takes only triples"));
+        };
 
         let mut languages = Vec::new();
         let mut wanted = Vec::new();
@@ -227,7 +264,9 @@ impl Request {
             match (subject, &predicate, object) {
                 (_, Name::Iri(iri), _) if is_hint(iri.as_str()) => {}
                 (_, Name::Iri(iri), TermPattern::Literal(list)) if iri.as_str() == LANGUAGE => {
-                    languages.extend(list.value().split(',').map(|language| language.trim().to_lowercase()));
+                    languages.extend(
+                        list.value().split(',').map(|language| language.trim().to_lowercase()),
+                    );
                 }
                 (_, Name::Iri(iri), _) if iri.as_str() == LANGUAGE => {
                     return Err(invalid("the languages of the label service are a string"));
@@ -235,12 +274,18 @@ impl Request {
                 (Some(subject), Name::Iri(_), TermPattern::Variable(target)) => {
                     wanted.push(Wanted { subject, predicate, target });
                 }
-                _ => return Err(invalid("a triple of the label service has a property, and a variable for its text")),
+                _ => {
+                    return Err(invalid(
+                        "a triple of the label service has a property, and a variable for its text",
+                    ));
+                }
             }
         }
 
         if languages.is_empty() || languages.len() > LANGUAGES_MAX {
-            return Err(invalid(&format!("the label service needs 1 to {LANGUAGES_MAX} languages")));
+            return Err(invalid(&format!(
+                "the label service needs 1 to {LANGUAGES_MAX} languages"
+            )));
         }
         languages.retain(|language| !language.is_empty() && language != AUTO_LANGUAGE);
         if languages.is_empty() {
@@ -255,10 +300,17 @@ impl Request {
 
 impl Wanted {
     fn by_name(target: &Variable) -> Option<Wanted> {
-        let stem = |(ending, predicate): &(&str, _)| Some((target.as_str().strip_suffix(ending)?, *predicate));
-        let (subject, predicate) = ENDINGS.iter().find_map(stem).filter(|(subject, _)| !subject.is_empty())?;
+        let stem = |(ending, predicate): &(&str, _)| {
+            Some((target.as_str().strip_suffix(ending)?, *predicate))
+        };
+        let (subject, predicate) =
+            ENDINGS.iter().find_map(stem).filter(|(subject, _)| !subject.is_empty())?;
         let subject = Expression::Variable(Variable::new_unchecked(subject));
-        Some(Wanted { subject, predicate: Name::Iri(predicate.into_owned()), target: target.clone() })
+        Some(Wanted {
+            subject,
+            predicate: Name::Iri(predicate.into_owned()),
+            target: target.clone(),
+        })
     }
 }
 
@@ -271,7 +323,8 @@ fn reads(element: &Element, variable: &Variable) -> bool {
     is_read
 }
 
-/// Adds each variable to the first set, and to the second one if a triple pattern, a table or AS binds it.
+/// Adds each variable to the first set, and to the second one if a triple pattern, a table or AS
+/// binds it.
 fn sort_variables(
     node: Child<&Pattern, &Expression, &Variable>,
     sets: &mut [&mut BTreeSet<Variable>; 2],
@@ -280,9 +333,14 @@ fn sort_variables(
     *visited += 1;
     match node {
         Child::Variable(variable) => sets[0].extend([variable.clone()]),
-        Child::Expression(expression) => expression.children(&mut |child| sort_variables(child, sets, visited)),
+        Child::Expression(expression) => {
+            expression.children(&mut |child| sort_variables(child, sets, visited))
+        }
         Child::Pattern(
-            pattern @ (Pattern::Triples(_) | Pattern::Path(_) | Pattern::Values(_) | Pattern::Service(..)),
+            pattern @ (Pattern::Triples(_)
+            | Pattern::Path(_)
+            | Pattern::Values(_)
+            | Pattern::Service(..)),
         ) => {
             pattern.variables(&mut |variable| {
                 *visited += 1;
@@ -290,7 +348,9 @@ fn sort_variables(
             });
         }
         Child::Pattern(pattern) => {
-            for element in if let Pattern::Sequence(elements) = pattern { &elements[..] } else { &[] } {
+            for element in
+                if let Pattern::Sequence(elements) = pattern { &elements[..] } else { &[] }
+            {
                 if let Element::Bind(variable, _) = element {
                     sets[1].insert(variable.clone());
                 }

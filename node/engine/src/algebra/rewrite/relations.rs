@@ -1,7 +1,8 @@
 //! Finds GeoSPARQL's relations among the predicates of a text.
 //!
-//! The meaning of `?a geo:sfWithin ?b` depends on the setting `spatial-relations`, and a parsed text is cached for all
-//! databases. So the algebra keeps the pattern, and the compiler expands it (`compile/relations.rs`).
+//! The meaning of `?a geo:sfWithin ?b` depends on the setting `spatial-relations`, and a parsed
+//! text is cached for all databases. So the algebra keeps the pattern, and the compiler expands it
+//! (`compile/relations.rs`).
 
 use crate::{QueryError, Result};
 use beam_sparql::Child;
@@ -18,7 +19,9 @@ const FAMILIES: [&str; 3] = ["sf", "eh", "rcc8"];
 
 /// The function that decides a relation; none for any other predicate.
 pub fn relation_function(predicate: &str) -> Option<&'static Function> {
-    let name = predicate.strip_prefix(GEO).filter(|name| FAMILIES.iter().any(|family| name.starts_with(family)))?;
+    let name = predicate
+        .strip_prefix(GEO)
+        .filter(|name| FAMILIES.iter().any(|family| name.starts_with(family)))?;
     beam_functions::by_iri(&format!("{GEOF}{name}"))
 }
 
@@ -26,7 +29,9 @@ pub fn relation_function(predicate: &str) -> Option<&'static Function> {
 pub fn names_relation(pattern: &Pattern) -> bool {
     let mut is_named = false;
     each_pattern(Child::Pattern(pattern), &mut |part| match part {
-        Pattern::Triples(triples) => is_named |= triples.iter().any(|triple| is_relation(&triple.predicate)),
+        Pattern::Triples(triples) => {
+            is_named |= triples.iter().any(|triple| is_relation(&triple.predicate))
+        }
         Pattern::Path(way) => is_named |= relation_in(&way.path).is_some(),
         _ => {}
     });
@@ -42,7 +47,8 @@ pub fn is_relation(predicate: &Name) -> bool {
     matches!(predicate, Name::Iri(iri) if relation_function(iri.as_str()).is_some())
 }
 
-/// Refuses a relation inside of `*`, `+` or `?`, which would follow only stored facts. Other paths have become triples.
+/// Refuses a relation inside of `*`, `+` or `?`, which would follow only stored facts. Other paths
+/// have become triples.
 pub fn check_closures(pattern: &Pattern) -> Result<()> {
     let mut found = None;
     each_pattern(Child::Pattern(pattern), &mut |part| {
@@ -52,8 +58,9 @@ pub fn check_closures(pattern: &Pattern) -> Result<()> {
     });
     let Some(name) = found else { return Ok(()) };
     Err(QueryError::Unsupported(format!(
-        "geo:{name} cannot be inside of `*`, `+` or `?` in a path while the setting `spatial-relations` is on: \
-         write one pattern for each step. One step of geo:sfWithin or geo:sfContains reaches all levels"
+        "geo:{name} cannot be inside of `*`, `+` or `?` in a path while the setting \
+         `spatial-relations` is on: write one pattern for each step. One step of geo:sfWithin or \
+         geo:sfContains reaches all levels"
     )))
 }
 
@@ -63,21 +70,27 @@ fn relation_in(path: &Path) -> Option<&str> {
         Path::Iri(iri) => relation_function(iri.as_str()).and(iri.as_str().strip_prefix(GEO)),
         Path::Except(_) => None,
         Path::Sequence(parts) | Path::Alternative(parts) => parts.iter().find_map(relation_in),
-        Path::Reverse(inner) | Path::ZeroOrMore(inner) | Path::OneOrMore(inner) | Path::ZeroOrOne(inner) => {
-            relation_in(inner)
-        }
+        Path::Reverse(inner)
+        | Path::ZeroOrMore(inner)
+        | Path::OneOrMore(inner)
+        | Path::ZeroOrOne(inner) => relation_in(inner),
     }
 }
 
 /// Visits a pattern and all that are below it, but not those that another endpoint evaluates.
-pub fn each_pattern<'p>(node: Child<&'p Pattern, &'p Expression, &'p Variable>, visit: &mut dyn FnMut(&'p Pattern)) {
+pub fn each_pattern<'p>(
+    node: Child<&'p Pattern, &'p Expression, &'p Variable>,
+    visit: &mut dyn FnMut(&'p Pattern),
+) {
     match node {
         Child::Pattern(pattern @ Pattern::Service(..)) => visit(pattern),
         Child::Pattern(pattern) => {
             visit(pattern);
             pattern.children(&mut |child| each_pattern(child, visit));
         }
-        Child::Expression(expression) => expression.children(&mut |child| each_pattern(child, visit)),
+        Child::Expression(expression) => {
+            expression.children(&mut |child| each_pattern(child, visit))
+        }
         Child::Variable(_) => {}
     }
 }

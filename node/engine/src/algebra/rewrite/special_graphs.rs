@@ -1,6 +1,7 @@
 //! The special graphs of GraphDB, RDF4J and Stardog. As plain graphs they would silently be empty.
 //!
-//! FROM and USING serve those that mean something in Beam. Everywhere else they are refused, with what to write instead.
+//! FROM and USING serve those that mean something in Beam. Everywhere else they are refused, with
+//! what to write instead.
 
 use crate::{QueryError, Result};
 use beam_sparql::algebra::Dataset;
@@ -17,7 +18,8 @@ const DEFAULT_GRAPHS: [&str; 3] = [
 ];
 
 enum Meaning {
-    /// The special graph stands for these graphs. A switch for something that Beam never does stands for none.
+    /// The special graph stands for these graphs. A switch for something that Beam never does
+    /// stands for none.
     Graphs(&'static [&'static str]),
     StatedFacts,
     /// What to do instead.
@@ -41,14 +43,20 @@ fn meaning(iri: &str) -> Option<Meaning> {
     Some(match iri.strip_prefix(GRAPHDB)? {
         "explicit" => Meaning::StatedFacts,
         "disable-sameAs" | "skip-redundant-implicit" | "distinct" | "merge" => Meaning::Graphs(&[]),
-        "implicit" => {
-            Meaning::Unserved("inferred facts are not stored, so compare the results with infer=true and infer=false")
-        }
+        "implicit" => Meaning::Unserved(
+            "inferred facts are not stored, so compare the results with infer=true and infer=false",
+        ),
         "count" => Meaning::Unserved("use SELECT (COUNT(*) AS ?n)"),
         "explain" | "explain-gpt" | "gpt" => Meaning::Unserved("use `beam query --explain`"),
-        "readwrite" | "readonly" | "retain-bind-position" | "retain-values-position" => Meaning::Unserved("remove it"),
-        name if name.starts_with("at/") => Meaning::Unserved("read a past version with `--at`, or the parameter `at`"),
-        name if name.starts_with("describe/") || name.starts_with("owlim/") => Meaning::Unserved("remove it"),
+        "readwrite" | "readonly" | "retain-bind-position" | "retain-values-position" => {
+            Meaning::Unserved("remove it")
+        }
+        name if name.starts_with("at/") => {
+            Meaning::Unserved("read a past version with `--at`, or the parameter `at`")
+        }
+        name if name.starts_with("describe/") || name.starts_with("owlim/") => {
+            Meaning::Unserved("remove it")
+        }
         _ => return None,
     })
 }
@@ -63,8 +71,8 @@ pub fn check_graph(iri: &str) -> Result<()> {
         Some(Meaning::Unserved(remedy)) => remedy,
     };
     Err(QueryError::Unsupported(format!(
-        "<{iri:.200}> is a special graph of another store, which Beam does not serve here: {remedy}. \
-         To reach stored facts in it, bind it to a variable by VALUES"
+        "<{iri:.200}> is a special graph of another store, which Beam does not serve here: \
+         {remedy}. To reach stored facts in it, bind it to a variable by VALUES"
     )))
 }
 
@@ -74,11 +82,13 @@ pub fn check_written_graph(iri: &str) -> Result<()> {
         return Ok(());
     }
     Err(QueryError::Unsupported(format!(
-        "<{iri:.200}> is a special graph of another store, and can have no facts: give these facts another graph, or none"
+        "<{iri:.200}> is a special graph of another store, and can have no facts: give these \
+         facts another graph, or none"
     )))
 }
 
-/// Replaces the special graphs of a dataset. Returns the one that asks for stated facts only, if it was there.
+/// Replaces the special graphs of a dataset. Returns the one that asks for stated facts only, if it
+/// was there.
 pub fn resolve_dataset(dataset: &mut Option<Dataset>) -> Result<Option<NamedNode>> {
     let Some(Dataset { default, named }) = dataset else { return Ok(None) };
     named.iter().flatten().try_for_each(|graph| check_graph(graph.as_str()))?;
@@ -88,13 +98,16 @@ pub fn resolve_dataset(dataset: &mut Option<Dataset>) -> Result<Option<NamedNode
     for graph in std::mem::take(default) {
         match meaning(graph.as_str()) {
             None => default.push(graph),
-            Some(Meaning::Graphs(graphs)) => default.extend(graphs.iter().copied().map(NamedNode::new_unchecked)),
+            Some(Meaning::Graphs(graphs)) => {
+                default.extend(graphs.iter().copied().map(NamedNode::new_unchecked))
+            }
             Some(Meaning::StatedFacts) => stated = Some(graph),
             Some(Meaning::Unserved(_)) => check_graph(graph.as_str())?,
         }
     }
 
-    let had_only_switches = had_default && default.is_empty() && named.as_ref().is_none_or(Vec::is_empty);
+    let had_only_switches =
+        had_default && default.is_empty() && named.as_ref().is_none_or(Vec::is_empty);
     if had_only_switches {
         *dataset = None;
     }

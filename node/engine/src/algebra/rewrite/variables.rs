@@ -29,26 +29,32 @@ pub fn in_scope(pattern: &Pattern, meter: &Meter<'_>) -> Result<Vec<Variable>, Q
 fn add_in_scope<'p>(pattern: &'p Pattern, places: &mut Vec<&'p Variable>) -> usize {
     let mut below = 0;
     match pattern {
-        Pattern::Triples(_) | Pattern::Path(_) | Pattern::Values(_) => pattern.variables(&mut |v| places.push(v)),
+        Pattern::Triples(_) | Pattern::Path(_) | Pattern::Values(_) => {
+            pattern.variables(&mut |v| places.push(v))
+        }
         Pattern::Sequence(elements) => {
             for element in elements {
                 match element {
-                    Element::Join(inner) | Element::Optional(inner, _) | Element::Lateral(inner) => {
-                        below += add_in_scope(inner, places)
-                    }
+                    Element::Join(inner)
+                    | Element::Optional(inner, _)
+                    | Element::Lateral(inner) => below += add_in_scope(inner, places),
                     Element::Bind(variable, _) => places.push(variable),
                     Element::Minus(_) => below += 1,
                 }
             }
         }
-        Pattern::Union(branches) => below = branches.iter().map(|branch| add_in_scope(branch, places)).sum(),
+        Pattern::Union(branches) => {
+            below = branches.iter().map(|branch| add_in_scope(branch, places)).sum()
+        }
         Pattern::Graph(name, inner) | Pattern::Service(name, inner, _) => {
             if let Name::Variable(variable) = name {
                 places.push(variable);
             }
             below = add_in_scope(inner, places);
         }
-        Pattern::Group(_, keys, aggregates) => places.extend(keys.iter().chain(aggregates.iter().map(|(v, _)| v))),
+        Pattern::Group(_, keys, aggregates) => {
+            places.extend(keys.iter().chain(aggregates.iter().map(|(v, _)| v)))
+        }
         Pattern::Project(_, variables) => places.extend(variables),
         Pattern::Filter(inner, _)
         | Pattern::OrderBy(inner, _)
@@ -60,14 +66,22 @@ fn add_in_scope<'p>(pattern: &'p Pattern, places: &mut Vec<&'p Variable>) -> usi
 }
 
 /// The variables that every row binds.
-pub fn certain<'p>(pattern: &'p Pattern, meter: &Meter<'_>) -> Result<HashSet<&'p Variable>, QueryError> {
+pub fn certain<'p>(
+    pattern: &'p Pattern,
+    meter: &Meter<'_>,
+) -> Result<HashSet<&'p Variable>, QueryError> {
     let mut variables = HashSet::new();
     match pattern {
-        Pattern::Triples(_) | Pattern::Path(_) => pattern.variables(&mut |variable| variables.extend([variable])),
+        Pattern::Triples(_) | Pattern::Path(_) => {
+            pattern.variables(&mut |variable| variables.extend([variable]))
+        }
         Pattern::Values(values) => {
             meter.spend(values.cells.len())?;
-            let is_full = |(position, _): &(usize, _)| values.column(*position).all(Option::is_some);
-            variables.extend(values.variables.iter().enumerate().filter(is_full).map(|(_, variable)| variable));
+            let is_full =
+                |(position, _): &(usize, _)| values.column(*position).all(Option::is_some);
+            variables.extend(
+                values.variables.iter().enumerate().filter(is_full).map(|(_, variable)| variable),
+            );
         }
         Pattern::Sequence(elements) => {
             for element in elements {
@@ -79,7 +93,10 @@ pub fn certain<'p>(pattern: &'p Pattern, meter: &Meter<'_>) -> Result<HashSet<&'
         Pattern::Union(branches) => {
             for (position, branch) in branches.iter().enumerate() {
                 let own = certain(branch, meter)?;
-                variables = own.into_iter().filter(|variable| position == 0 || variables.contains(variable)).collect();
+                variables = own
+                    .into_iter()
+                    .filter(|variable| position == 0 || variables.contains(variable))
+                    .collect();
             }
         }
         Pattern::Project(inner, kept) | Pattern::Group(inner, kept, _) => {

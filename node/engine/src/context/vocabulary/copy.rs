@@ -1,10 +1,13 @@
-//! Recognizes data that has a copy of the shapes graph, as when one file is given as both the data and the shapes.
+//! Recognizes data that has a copy of the shapes graph, as when one file is given as both the data
+//! and the shapes.
 //!
-//! The blank nodes of a copy have other labels. In the union, `:a :address [ :zip 1 ]` would give `:a` two addresses. So the
-//! vocabulary's facts with blank nodes are hidden while the data has a copy, whose own facts take their place.
+//! The blank nodes of a copy have other labels. In the union, `:a :address [ :zip 1 ]` would give
+//! `:a` two addresses. So the vocabulary's facts with blank nodes are hidden while the data has a
+//! copy, whose own facts take their place.
 //!
-//! A write cannot afford to compare all facts. It looks for a sample of them, the *marks*, in which a blank node stands for
-//! any term. The first mark has a predicate of SHACL, so one look-up rules out ordinary data.
+//! A write cannot afford to compare all facts. It looks for a sample of them, the *marks*, in which
+//! a blank node stands for any term. The first mark has a predicate of SHACL, so one look-up rules
+//! out ordinary data.
 
 use super::VocabularyReader;
 use crate::Result;
@@ -15,7 +18,8 @@ use crate::limits::lock;
 use crate::rows::sorted;
 use beam_wire::{Fact, TermId};
 
-/// The marks among the facts that are not of SHACL. Data with only half of those facts has all of them once in 65,000 cases.
+/// The marks among the facts that are not of SHACL. Data with only half of those facts has all of
+/// them once in 65,000 cases.
 const MARKS_MAX: usize = 16;
 
 /// The patterns from which the marks are taken.
@@ -35,7 +39,8 @@ impl Candidates {
         if is_of_shacl { &mut self.of_shacl } else { &mut self.others }.push(key);
     }
 
-    /// The marks are spread over both kinds of facts, and do not depend on the labels of blank nodes.
+    /// The marks are spread over both kinds of facts, and do not depend on the labels of blank
+    /// nodes.
     pub fn into_marks(self) -> Vec<Key> {
         let sample = |keys: Vec<Key>, count: usize| {
             let keys = sorted(keys);
@@ -58,7 +63,8 @@ impl VocabularyReader {
 
     /// Whether inserting or deleting some facts may have completed a copy, or taken one apart.
     pub async fn may_change_copy(&self, cx: Cx<'_>, changed: [&[Fact]; 2]) -> Result<bool> {
-        let is_changed = |mark: &Key| changed.into_iter().flatten().any(|fact| pattern(*mark).matches(fact));
+        let is_changed =
+            |mark: &Key| changed.into_iter().flatten().any(|fact| pattern(*mark).matches(fact));
         let marks = &self.vocabulary.marks;
         let unchanged = Vec::from_iter(marks.iter().copied().filter(|mark| !is_changed(mark)));
         Ok(unchanged.len() < marks.len() && has_all(cx, &unchanged).await?)

@@ -35,13 +35,18 @@ pub struct Vocabulary {
 }
 
 impl Vocabulary {
-    /// The links of `sh:shapesGraph` are left out, because they configure validation and describe no node.
-    pub fn of(graph: &BTreeMap<Term, BTreeMap<String, BTreeSet<Term>>>, meter: &Meter<'_>) -> Result<Vocabulary> {
+    /// The links of `sh:shapesGraph` are left out, because they configure validation and describe
+    /// no node.
+    pub fn of(
+        graph: &BTreeMap<Term, BTreeMap<String, BTreeSet<Term>>>,
+        meter: &Meter<'_>,
+    ) -> Result<Vocabulary> {
         let mut vocabulary = Vocabulary::default();
         let mut rows = Vec::new();
         let mut candidates = copy::Candidates::default();
         for (subject, properties) in graph {
-            for (predicate, objects) in properties.iter().filter(|(own, _)| own.strip_prefix(SH) != Some("shapesGraph"))
+            for (predicate, objects) in
+                properties.iter().filter(|(own, _)| own.strip_prefix(SH) != Some("shapesGraph"))
             {
                 meter.spend(FACT_STEPS * objects.len())?;
                 meter.take((3 * size_of::<Row>() + size_of::<Key>()) * objects.len())?;
@@ -103,7 +108,8 @@ impl Vocabulary {
     pub fn estimate(&self, key: Key) -> Estimate {
         let facts = self.range(key).1.len() as u64;
         let distinct = key[1].and_then(|predicate| self.distinct.get(&predicate));
-        let [subjects, objects] = distinct.map_or([facts; 2], |distinct| distinct.map(|count| count.min(facts)));
+        let [subjects, objects] =
+            distinct.map_or([facts; 2], |distinct| distinct.map(|count| count.min(facts)));
         Estimate { facts, subjects, objects }
     }
 
@@ -117,9 +123,11 @@ impl Vocabulary {
         rows.iter().map(move |row| rotated(*row, 3 - by))
     }
 
-    /// The matches of a key, in the order that begins with its terms, and the rotation of that order.
+    /// The matches of a key, in the order that begins with its terms, and the rotation of that
+    /// order.
     fn range(&self, key: Key) -> (usize, &[Row]) {
-        let is_first_given = |position: &usize| key[*position].is_some() && key[(position + 2) % 3].is_none();
+        let is_first_given =
+            |position: &usize| key[*position].is_some() && key[(position + 2) % 3].is_none();
         let by = (0..3).find(is_first_given).unwrap_or(0);
 
         let mut prefix = [0; 3];

@@ -1,12 +1,14 @@
 //! The facts of a shapes graph, which validation sees beside the data.
 //!
-//! Publishers such as Brick and SPDX put their classes, properties and named values into one file with their shapes, and their
-//! queries read all of it. So targets, `sh:class`, paths and queries follow the union of the data and this *vocabulary*. The
-//! vocabulary need not conform itself, which [`targets`](super::targets) ensures.
+//! Publishers such as Brick and SPDX put their classes, properties and named values into one file
+//! with their shapes, and their queries read all of it. So targets, `sh:class`, paths and queries
+//! follow the union of the data and this *vocabulary*. The vocabulary need not conform itself,
+//! which [`targets`](super::targets) ensures.
 //!
-//! The shapes of a request are in no database, so the facts are kept in an [`index`] in memory. The validator reads them
-//! through a [`VocabularyReader`], and a query through a [`pattern`]. A pattern inside of GRAPH, and `text:query`, see only
-//! the data. If the data has a [`copy`] of the file, the blank nodes of the vocabulary are hidden.
+//! The shapes of a request are in no database, so the facts are kept in an [`index`] in memory. The
+//! validator reads them through a [`VocabularyReader`], and a query through a [`pattern`]. A
+//! pattern inside of GRAPH, and `text:query`, see only the data. If the data has a [`copy`] of the
+//! file, the blank nodes of the vocabulary are hidden.
 
 mod copy;
 mod index;

@@ -66,9 +66,14 @@ impl Scratch {
         Scratch::new(limits, "its rows", limits.memory_bytes_max)
     }
 
-    /// A lower limit of memory does not shrink this room, as it does not shrink the dictionary of a view.
+    /// A lower limit of memory does not shrink this room, as it does not shrink the dictionary of a
+    /// view.
     pub fn for_buffers(limits: &Limits) -> Option<Scratch> {
-        Scratch::new(limits, "its terms", limits.memory_bytes_max.max(MEMORY_BYTES).saturating_mul(TERM_FACTOR))
+        Scratch::new(
+            limits,
+            "its terms",
+            limits.memory_bytes_max.max(MEMORY_BYTES).saturating_mul(TERM_FACTOR),
+        )
     }
 
     fn new(limits: &Limits, what: &'static str, memory_bytes: usize) -> Option<Scratch> {
@@ -103,7 +108,10 @@ impl ScratchFile {
                 advice: "make it more selective, or raise [query] memory_mib",
             });
         }
-        if !self.share.grow_within(bytes.len() as u64, accounts.iter().map(|account| account.files())) {
+        if !self
+            .share
+            .grow_within(bytes.len() as u64, accounts.iter().map(|account| account.files()))
+        {
             return Err(no_room());
         }
 
@@ -128,7 +136,8 @@ impl ScratchFile {
 
     /// Reads an encoded value.
     pub fn decode<T: serde::de::DeserializeOwned>(&self, extent: Extent) -> Result<T> {
-        beam_wire::codec::decode(&self.read(extent)?).map_err(|error| failed(io::Error::other(error)))
+        beam_wire::codec::decode(&self.read(extent)?)
+            .map_err(|error| failed(io::Error::other(error)))
     }
 }
 
@@ -145,7 +154,8 @@ impl Drop for ScratchFile {
 fn no_room() -> QueryError {
     QueryError::TooLarge {
         what: "its temporary files need more disk space than the node can spare".into(),
-        advice: "make it more selective, run fewer such queries at once, or free space on the node's disk",
+        advice: "make it more selective, run fewer such queries at once, or free space on the \
+                 node's disk",
     }
 }
 
@@ -153,5 +163,6 @@ fn failed(error: io::Error) -> QueryError {
     if matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
         return no_room();
     }
-    CallError::elsewhere(Code::Storage, format!("a temporary file of the query failed: {error}")).into()
+    CallError::elsewhere(Code::Storage, format!("a temporary file of the query failed: {error}"))
+        .into()
 }

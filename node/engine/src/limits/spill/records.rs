@@ -1,4 +1,5 @@
-//! Records of one size in a temporary file, found by their positions or by the term ids with which they begin.
+//! Records of one size in a temporary file, found by their positions or by the term ids with which
+//! they begin.
 
 use super::{Extent, Scratch, ScratchFile};
 use crate::Result;
@@ -43,7 +44,8 @@ impl<const BYTES: usize> Records<BYTES> {
             self.tail.extend(records.by_ref().take(PAGES_PER_WRITE * PAGE_RECORDS));
             let (pages, _) = self.tail.as_chunks::<PAGE_RECORDS>();
             self.file.append(pages.as_flattened().as_flattened())?;
-            self.checksums.extend(pages.iter().map(|page| Extent::of(0, page.as_flattened()).checksum));
+            self.checksums
+                .extend(pages.iter().map(|page| Extent::of(0, page.as_flattened()).checksum));
             self.tail.drain(..pages.len() * PAGE_RECORDS);
         }
         Ok(())
@@ -58,15 +60,17 @@ impl<const BYTES: usize> Records<BYTES> {
         let Some(&checksum) = self.checksums.get(number) else { return Ok(&self.tail) };
         if self.last_page.0 != number {
             let length = PAGE_RECORDS * BYTES;
-            let extent = Extent { offset: (number * length) as u64, length: length as u32, checksum };
+            let extent =
+                Extent { offset: (number * length) as u64, length: length as u32, checksum };
             self.last_page = (number, self.file.read(extent)?);
         }
         Ok(self.last_page.1.as_chunks().0)
     }
 }
 
-/// A map from term ids to records, as the first level of a log-structured merge tree. The runs are never merged, because
-/// that could not pause. Each has a Bloom filter instead, for as long as there is memory for those.
+/// A map from term ids to records, as the first level of a log-structured merge tree. The runs are
+/// never merged, because that could not pause. Each has a Bloom filter instead, for as long as
+/// there is memory for those.
 pub struct SortedRuns<const BYTES: usize> {
     records: Records<BYTES>,
     /// The first term of each page.
@@ -93,12 +97,15 @@ impl<const BYTES: usize> SortedRuns<BYTES> {
     pub fn add(&mut self, mut records: Vec<[u8; BYTES]>) -> Result<()> {
         records.sort_unstable_by_key(|record| as_number(&term_of(record)));
         let Some(last) = records.last().copied() else { return Ok(()) };
-        let filter = self.held.memory().can_spare(0).then(|| bloom::build(records.iter().map(term_of)));
-        let index_bytes = records.len().div_ceil(PAGE_RECORDS) * (size_of::<OrderedId>() + size_of::<u32>());
+        let filter =
+            self.held.memory().can_spare(0).then(|| bloom::build(records.iter().map(term_of)));
+        let index_bytes =
+            records.len().div_ceil(PAGE_RECORDS) * (size_of::<OrderedId>() + size_of::<u32>());
         self.held.grow(index_bytes + filter.as_ref().map_or(0, Bytes::len))?;
 
         let first_page = self.firsts.len();
-        self.firsts.extend(records.iter().step_by(PAGE_RECORDS).map(|record| as_number(&term_of(record))));
+        self.firsts
+            .extend(records.iter().step_by(PAGE_RECORDS).map(|record| as_number(&term_of(record))));
         self.runs.push(Run { pages: first_page..self.firsts.len(), filter });
         // The last page is filled up, so that the next run begins with a page.
         let padding = records.len().next_multiple_of(PAGE_RECORDS) - records.len();
@@ -110,14 +117,20 @@ impl<const BYTES: usize> SortedRuns<BYTES> {
         let hashes = Vec::from_iter(terms.iter().map(bloom::hash));
         let mut found = vec![None; terms.len()];
         for Run { pages, filter } in &self.runs {
-            let may_have = |i: &usize| filter.as_ref().is_none_or(|filter| bloom::may_contain(filter, hashes[*i]));
-            let mut wanted = Vec::from_iter((0..terms.len()).filter(may_have).filter(|i| found[*i].is_none()));
+            let may_have = |i: &usize| {
+                filter.as_ref().is_none_or(|filter| bloom::may_contain(filter, hashes[*i]))
+            };
+            let mut wanted =
+                Vec::from_iter((0..terms.len()).filter(may_have).filter(|i| found[*i].is_none()));
             wanted.sort_unstable_by_key(|i| as_number(&terms[*i]));
             for i in wanted {
                 let term = as_number(&terms[i]);
-                let page = self.firsts[pages.clone()].partition_point(|first| *first <= term).saturating_sub(1);
+                let page = self.firsts[pages.clone()]
+                    .partition_point(|first| *first <= term)
+                    .saturating_sub(1);
                 let records = self.records.page(pages.start + page)?;
-                let position = records.binary_search_by_key(&term, |record| as_number(&term_of(record)));
+                let position =
+                    records.binary_search_by_key(&term, |record| as_number(&term_of(record)));
                 found[i] = position.ok().map(|position| records[position]);
             }
         }

@@ -1,8 +1,9 @@
 //! Decides which steps of a join belong to a star.
 //!
-//! An *arm* is a pattern whose subject is the centre, or an *incoming* one whose object is. An arm that multiplies the
-//! rows waits while a step outside the star may still drop them. An incoming pattern whose subject has further patterns
-//! is left to the star of those. So is one whose subject has incoming facts that are only counted.
+//! An *arm* is a pattern whose subject is the centre, or an *incoming* one whose object is. An arm
+//! that multiplies the rows waits while a step outside the star may still drop them. An incoming
+//! pattern whose subject has further patterns is left to the star of those. So is one whose subject
+//! has incoming facts that are only counted.
 
 use super::sparql::{Nested, STEPS_MAX};
 use super::star::{OBJECT, SUBJECT, Star, has_many_objects, mentioned_by, pays_scan_by_object};
@@ -30,22 +31,33 @@ impl<'p, 'a> Builder<'p, 'a> {
     /// Begins with the chosen pattern, or with one that has the subject of the chosen UNION.
     pub fn begin(cx: Cx<'p>, place: JoinCursor<'p, 'a>) -> Result<Option<Self>> {
         let position = first_pattern(place);
-        let Some(first) = position.and_then(|i| place.join.steps[i].triple()) else { return Ok(None) };
+        let Some(first) = position.and_then(|i| place.join.steps[i].triple()) else {
+            return Ok(None);
+        };
         let Some(star) = Star::of(cx, first, place.bound)? else { return Ok(None) };
-        Ok(Some(Builder { cx, place, star: Star { steps: position.into_iter().collect(), ..star } }))
+        Ok(Some(Builder {
+            cx,
+            place,
+            star: Star { steps: position.into_iter().collect(), ..star },
+        }))
     }
 
-    /// Adds all steps that it can, around the subject or the object of the first pattern. None if neither is a good centre.
+    /// Adds all steps that it can, around the subject or the object of the first pattern. None if
+    /// neither is a good centre.
     pub fn around_better_centre(self) -> Result<Option<Self>> {
-        let by_object =
-            self.can_centre_on_object().then(|| Builder { star: self.star.clone().around_object(), ..self });
+        let by_object = self
+            .can_centre_on_object()
+            .then(|| Builder { star: self.star.clone().around_object(), ..self });
         let by_subject = self.can_centre_on_subject().then_some(self);
         let mut candidates = Vec::from_iter(by_object.into_iter().chain(by_subject));
         candidates.iter_mut().try_for_each(Builder::add_steps)?;
 
-        // Keys with the centre go to one partition each, and other keys to all. Of equal candidates, the last wins.
+        // Keys with the centre go to one partition each, and other keys to all. Of equal
+        // candidates, the last wins.
         let has_owner = |builder: &Self| builder.star.centre().is_given(builder.place.bound);
-        Ok(candidates.into_iter().max_by_key(|builder| (builder.star.further.len(), has_owner(builder))))
+        Ok(candidates
+            .into_iter()
+            .max_by_key(|builder| (builder.star.further.len(), has_owner(builder))))
     }
 
     fn can_centre_on_subject(&self) -> bool {
@@ -53,25 +65,31 @@ impl<'p, 'a> Builder<'p, 'a> {
         let given = first.slots.map(|slot| slot.is_given(self.place.bound));
         // The owners of a rare object and of its subjects are fewer than all partitions.
         let has_constant_object = !given[SUBJECT] && first.slots[OBJECT].var().is_none();
-        let is_rare = has_constant_object && 2.0 * (1.0 + first.facts(self.cx)) <= self.cx.setup.partitions as f64;
+        let is_rare = has_constant_object
+            && 2.0 * (1.0 + first.facts(self.cx)) <= self.cx.setup.partitions as f64;
         !is_by_object_only(given) && !is_rare
     }
 
     fn can_centre_on_object(&self) -> bool {
-        let Builder { cx, place: JoinCursor { chosen, bound, .. }, star: Star { first, .. } } = *self;
+        let Builder { cx, place: JoinCursor { chosen, bound, .. }, star: Star { first, .. } } =
+            *self;
         // The rows of all literals come at once, however few a LIMIT needs.
         let needs_all = cx.setup.reads_all || !cx.setup.has_limit;
-        let pays_scan = needs_all && !first.vars().meets(bound) && pays_scan_by_object(cx, first.number);
+        let pays_scan =
+            needs_all && !first.vars().meets(bound) && pays_scan_by_object(cx, first.number);
         let is_found = first.slots[OBJECT].is_given(bound) || pays_scan;
         self.star.steps.contains(chosen) && is_found && self.can_be_incoming(first, chosen)
     }
 
-    /// Whether a pattern of the step at a position is better read at its object than at its subject.
+    /// Whether a pattern of the step at a position is better read at its object than at its
+    /// subject.
     fn can_be_incoming(&self, triple: &Triple, position: usize) -> bool {
         let JoinCursor { join, pending, bound, .. } = self.place;
         let [Slot::Var(subject), _, Slot::Var(object)] = triple.slots else { return false };
         let continues_from_subject = |i: usize| match join.steps[i].triple() {
-            Some(other) => other.slots[SUBJECT] == Slot::Var(subject) || self.only_counts_facts_of(subject, i),
+            Some(other) => {
+                other.slots[SUBJECT] == Slot::Var(subject) || self.only_counts_facts_of(subject, i)
+            }
             None => join.steps[i].mentions.contains(subject) && !join.steps[i].is_expression(),
         };
         self.cx.sends_centres()
@@ -81,7 +99,8 @@ impl<'p, 'a> Builder<'p, 'a> {
             && !pending.without(position).iter().any(continues_from_subject)
     }
 
-    /// Whether the pattern at a position has a variable as its object, and a subject that nothing else needs.
+    /// Whether the pattern at a position has a variable as its object, and a subject that nothing
+    /// else needs.
     fn only_counts_facts_of(&self, object: Var, position: usize) -> bool {
         let JoinCursor { join, pending, bound, needed, .. } = self.place;
         let Some(triple) = join.steps[position].triple() else { return false };
@@ -92,13 +111,14 @@ impl<'p, 'a> Builder<'p, 'a> {
             && triple.slots[SUBJECT].var().is_some_and(|subject| !used().contains(subject))
     }
 
-    /// The text has the steps in the order of their kinds. A step that must follow one of a later kind is not ready, and stays out.
+    /// The text has the steps in the order of their kinds. A step that must follow one of a later
+    /// kind is not ready, and stays out.
     pub fn add_steps(&mut self) -> Result<()> {
         self.add_patterns()?;
         self.add_each(|this, i, step| match &step.action {
             Action::Bind(var, expression) if expression.formula.is_some() => {
-                let is_new =
-                    !this.place.bound.contains(*var) && !this.place.join.mentioned_by(&this.star.steps).contains(*var);
+                let is_new = !this.place.bound.contains(*var)
+                    && !this.place.join.mentioned_by(&this.star.steps).contains(*var);
                 Ok(is_new && this.add_expression(i, expression, Some(*var)))
             }
             _ => Ok(false),
@@ -112,9 +132,11 @@ impl<'p, 'a> Builder<'p, 'a> {
         // An arm that multiplies may become the next step once the others have run.
         for _ in 0..2 {
             self.add_each(|this, i, step| match &step.action {
-                Action::Triple(triple) => {
-                    this.add_arms(i, None, vec![Nested { triples: vec![triple], filters: Vec::new() }])
-                }
+                Action::Triple(triple) => this.add_arms(
+                    i,
+                    None,
+                    vec![Nested { triples: vec![triple], filters: Vec::new() }],
+                ),
                 Action::Union(branches) => this.add_nested(i, "", branches),
                 _ => Ok(false),
             })?;
@@ -136,7 +158,10 @@ impl<'p, 'a> Builder<'p, 'a> {
     }
 
     /// Offers each step that is ready.
-    fn add_each(&mut self, add: impl Fn(&mut Self, usize, &'a JoinStep) -> Result<bool>) -> Result<()> {
+    fn add_each(
+        &mut self,
+        add: impl Fn(&mut Self, usize, &'a JoinStep) -> Result<bool>,
+    ) -> Result<()> {
         for i in self.rest().iter().take(4 * STEPS_MAX) {
             let step = &self.place.join.steps[i];
             let is_ready = step.is_ready(&self.bound(), &self.rest());
@@ -151,7 +176,8 @@ impl<'p, 'a> Builder<'p, 'a> {
         let step = &self.place.join.steps[position];
         // A table of the star is built without its keys, which must not change what the step finds.
         let has_other_keys = (&step.mentions - &self.star.certain).meets(self.place.bound);
-        let is_short = groups.iter().map(|group| group.steps.len().max(1)).sum::<usize>() <= STEPS_MAX;
+        let is_short =
+            groups.iter().map(|group| group.steps.len().max(1)).sum::<usize>() <= STEPS_MAX;
         if !is_short || has_other_keys || step.mentions.meets(&self.tentative()) {
             return Ok(false);
         }
@@ -163,7 +189,8 @@ impl<'p, 'a> Builder<'p, 'a> {
         }
     }
 
-    /// Returns a group as a part of a fragment, or none unless the group has only patterns, and filters that need no texts. Most texts are on other views.
+    /// Returns a group as a part of a fragment, or none unless the group has only patterns, and
+    /// filters that need no texts. Most texts are on other views.
     fn nested(&self, group: &'a Join, may_filter: bool) -> Option<Nested<'a>> {
         let mut nested = Nested::default();
         let mut certain = self.star.certain.clone();
@@ -173,9 +200,12 @@ impl<'p, 'a> Builder<'p, 'a> {
                     certain |= &triple.vars();
                     nested.triples.push(triple);
                 }
-                Action::Filter(Expression { formula: Some(_), for_views: Some(text), uses, .. })
-                    if may_filter && uses.languages.is_empty() && uses.vars.is_subset(&certain) =>
-                {
+                Action::Filter(Expression {
+                    formula: Some(_),
+                    for_views: Some(text),
+                    uses,
+                    ..
+                }) if may_filter && uses.languages.is_empty() && uses.vars.is_subset(&certain) => {
                     nested.filters.push(text)
                 }
                 _ => return None,
@@ -190,13 +220,19 @@ impl<'p, 'a> Builder<'p, 'a> {
     }
 
     /// Adds the patterns of a step: one, or groups after a keyword.
-    fn add_arms(&mut self, position: usize, keyword: Option<&str>, groups: Vec<Nested<'a>>) -> Result<bool> {
+    fn add_arms(
+        &mut self,
+        position: usize,
+        keyword: Option<&str>,
+        groups: Vec<Nested<'a>>,
+    ) -> Result<bool> {
         let cx = self.cx;
         let step = &self.place.join.steps[position];
         let triples = || groups.iter().flat_map(|group| &group.triples);
         let mut default_graphs = self.star.default_graphs;
         let mut has_graphs = |triple: &'a Triple| {
-            !triple.travels_without_name() || **default_graphs.get_or_insert(&triple.graphs) == triple.graphs
+            !triple.travels_without_name()
+                || **default_graphs.get_or_insert(&triple.graphs) == triple.graphs
         };
         if !triples().all(|triple| self.is_arm(triple, position) && has_graphs(triple)) {
             return Ok(false);
@@ -214,7 +250,8 @@ impl<'p, 'a> Builder<'p, 'a> {
             star.fanout *= fanout.max(FANOUT_MIN);
             star.facts *= step.cost(cx, &star.certain, 1.0).rows.max(1.0);
             star.default_graphs = default_graphs;
-            star.expressions.extend(groups.iter().any(|group| !group.filters.is_empty()).then_some(step));
+            star.expressions
+                .extend(groups.iter().any(|group| !group.filters.is_empty()).then_some(step));
             star.further.push(step);
             star.has_incoming |= triples().any(|triple| triple.slots[SUBJECT] != star.centre());
             star.has_graph_variable |= triples().any(|triple| triple.has_graph_variable());
@@ -230,16 +267,18 @@ impl<'p, 'a> Builder<'p, 'a> {
 
     fn is_arm(&self, triple: &Triple, position: usize) -> bool {
         let centre = self.star.centre();
-        triple.slots[SUBJECT] == centre || triple.slots[OBJECT] == centre && self.can_be_incoming(triple, position)
+        triple.slots[SUBJECT] == centre
+            || triple.slots[OBJECT] == centre && self.can_be_incoming(triple, position)
     }
 
-    /// Whether the rows that a step adds are few, or only counted, or would be made before any is dropped anyway.
+    /// Whether the rows that a step adds are few, or only counted, or would be made before any is
+    /// dropped anyway.
     fn may_multiply(&self, position: usize, fanout: f64) -> bool {
         let JoinCursor { join, chosen, needed, .. } = self.place;
         let rest = self.rest();
         let added = &join.steps[position].mentions - &self.bound();
-        let is_counted =
-            needed.contains(WEIGHT) && !added.meets(&(needed | &join.mentioned_by(&rest.without(position))));
+        let is_counted = needed.contains(WEIGHT)
+            && !added.meets(&(needed | &join.mentioned_by(&rest.without(position))));
         let is_outside = |i: &usize| {
             let step = &join.steps[*i];
             *i != position
@@ -256,7 +295,12 @@ impl<'p, 'a> Builder<'p, 'a> {
             || is_next()
     }
 
-    fn add_expression(&mut self, position: usize, expression: &Expression, var: Option<Var>) -> bool {
+    fn add_expression(
+        &mut self,
+        position: usize,
+        expression: &Expression,
+        var: Option<Var>,
+    ) -> bool {
         let star = &mut self.star;
         let Some(text) = &expression.for_views else { return false };
         if !expression.uses.vars.is_subset(&star.vars) {
@@ -291,9 +335,13 @@ impl<'p, 'a> Builder<'p, 'a> {
 }
 
 /// The position of the step with which a star would begin.
-fn first_pattern(JoinCursor { join, chosen, pending, bound, .. }: JoinCursor<'_, '_>) -> Option<usize> {
+fn first_pattern(
+    JoinCursor { join, chosen, pending, bound, .. }: JoinCursor<'_, '_>,
+) -> Option<usize> {
     let Action::Union(branches) = &join.steps[chosen].action else { return Some(chosen) };
     let subject = |step: &JoinStep| step.triple().map(|triple| triple.slots[SUBJECT]);
     let centre = subject(branches.first()?.steps.first()?)?;
-    pending.iter().find(|i| subject(&join.steps[*i]) == Some(centre) && join.steps[*i].is_ready(bound, pending))
+    pending.iter().find(|i| {
+        subject(&join.steps[*i]) == Some(centre) && join.steps[*i].is_ready(bound, pending)
+    })
 }

@@ -1,4 +1,5 @@
-//! Lets a star send fewer rows, by what happens to them later: limits, top rows, aggregates, and selective patterns.
+//! Lets a star send fewer rows, by what happens to them later: limits, top rows, aggregates, and
+//! selective patterns.
 
 use super::arms::Builder;
 use super::sparql::STEPS_MAX;
@@ -8,7 +9,8 @@ use crate::plan::{Consumer, JoinCursor, Partial, Sort, Triple};
 use crate::rows::batch::WEIGHT;
 use crate::rows::bits::Bits;
 
-/// A semi-join filter is made of a pattern that keeps less than this share of the rows, and has less than this share of their number.
+/// A semi-join filter is made of a pattern that keeps less than this share of the rows, and has
+/// less than this share of their number.
 const FILTERED_SHARE_MAX: f64 = 0.5;
 const FILTERS_MAX: usize = 2;
 /// A filter takes a round trip, which pays from 1,024 rows on with the usual batches.
@@ -29,26 +31,37 @@ impl<'a> Builder<'_, 'a> {
             }
             _ if self.are_few(self.rows()) => {}
             Consumer::First => self.star.begins_small = true,
-            // OPTIONAL would put the rows into an order that depends on the limit, and pages of a result would overlap.
-            Consumer::Slice { skip, take } if keeps_rows && rest.iter().all(|i| join.steps[i].is_expression()) => {
+            // OPTIONAL would put the rows into an order that depends on the limit, and pages of a
+            // result would overlap.
+            Consumer::Slice { skip, take }
+                if keeps_rows && rest.iter().all(|i| join.steps[i].is_expression()) =>
+            {
                 self.star.limit = Some(skip.saturating_add(*take));
                 // Undecided rows and frequent objects would make the counts of views wrong.
                 let can_count = self.star.expressions.is_empty() && !self.star.has_incoming;
-                self.star.skipped = if is_start && rest.is_empty() && can_count { *skip } else { 0 };
+                self.star.skipped =
+                    if is_start && rest.is_empty() && can_count { *skip } else { 0 };
             }
-            Consumer::Distinct { limit } if is_start && rest.is_empty() && self.place.needed.contains(WEIGHT) => {
+            Consumer::Distinct { limit }
+                if is_start && rest.is_empty() && self.place.needed.contains(WEIGHT) =>
+            {
                 self.star.limit = Some(*limit)
             }
-            Consumer::Group { partials, others, counts_rows } => self.add_partials(partials, others, *counts_rows),
+            Consumer::Group { partials, others, counts_rows } => {
+                self.add_partials(partials, others, *counts_rows)
+            }
             _ => {}
         }
     }
 
     pub fn add_top(&mut self, sort: &Sort) {
         let later = self.place.join.mentioned_by(&self.rest());
-        let is_final = |var| self.star.certain.contains(var) || self.star.vars.contains(var) && !later.contains(var);
-        let is_useless =
-            self.star.text.is_single_pattern() && !self.place.bound.is_empty() && self.are_few(self.rows());
+        let is_final = |var| {
+            self.star.certain.contains(var) || self.star.vars.contains(var) && !later.contains(var)
+        };
+        let is_useless = self.star.text.is_single_pattern()
+            && !self.place.bound.is_empty()
+            && self.are_few(self.rows());
         // A view sorts by the first key, and keeps the ties if there are more.
         if sort.keys.len() <= STEPS_MAX && sort.vars().take(1).all(is_final) && !is_useless {
             self.star.text.set_top(sort);
@@ -65,8 +78,12 @@ impl<'a> Builder<'_, 'a> {
         let own = &self.star.vars - &needed_outside;
 
         let partials = Vec::from_iter(all.iter().filter(|partial| partial.reads.meets(&own)));
-        let are_own = !partials.is_empty() && partials.iter().all(|partial| partial.reads.is_subset(&own));
-        if are_own && needed.contains(WEIGHT) && self.star.text.set_aggregates(&partials, counts_rows) {
+        let are_own =
+            !partials.is_empty() && partials.iter().all(|partial| partial.reads.is_subset(&own));
+        if are_own
+            && needed.contains(WEIGHT)
+            && self.star.text.set_aggregates(&partials, counts_rows)
+        {
             self.star.partials = partials;
         }
     }
@@ -88,9 +105,11 @@ impl<'a> Builder<'_, 'a> {
                 triple.slots[1].var().is_none()
                     && triple.vars().contains(var)
                     && triple.fanout(cx, &only) < FILTERED_SHARE_MAX
-                    && triple.facts(cx) < (FILTERED_SHARE_MAX * self.rows()).min(cx.full_rows() as f64)
+                    && triple.facts(cx)
+                        < (FILTERED_SHARE_MAX * self.rows()).min(cx.full_rows() as f64)
             };
-            let found = self.rest().iter().find(|i| join.steps[*i].triple().is_some_and(is_selective));
+            let found =
+                self.rest().iter().find(|i| join.steps[*i].triple().is_some_and(is_selective));
             let Some(chosen) = found else { continue };
             if let Some(star) = Star::selection(cx, join, chosen, None)? {
                 self.star.filters.push(SemiJoin { step: join.steps[chosen].number, var, star });

@@ -1,9 +1,12 @@
-//! Partition-wise evaluation: each view runs a whole SELECT on its partition, and the api node unites the rows.
+//! Partition-wise evaluation: each view runs a whole SELECT on its partition, and the api node
+//! unites the rows.
 //!
-//! In `SELECT ?s (COUNT(*) AS ?n) { ?s ?p ?o } GROUP BY ?s ORDER BY DESC(?n) LIMIT 3`, each group is complete in the view of
-//! its subject. So each view sends three rows, and the api node sorts those. The [compiler](crate::compile) finds such
-//! patterns, and makes an ordinary plan of each as well. That runs instead if the SELECT has keys, if it is small, or if a
-//! view lacks a term. It also runs for each centre that the views have left out, as if that were a partition.
+//! In `SELECT ?s (COUNT(*) AS ?n) { ?s ?p ?o } GROUP BY ?s ORDER BY DESC(?n) LIMIT
+//! 3`, each group is complete in the view of its subject. So each view sends three rows, and the
+//! api node sorts those. The [compiler](crate::compile) finds such patterns, and makes an ordinary
+//! plan of each as well. That runs instead if the SELECT has keys, if it is small, or if a view
+//! lacks a term. It also runs for each centre that the views have left out, as if that were a
+//! partition.
 
 use super::encode::decode;
 use super::ranges::ALL_ID_PREFIXES;
@@ -28,7 +31,9 @@ use futures::TryStreamExt;
 impl Partitioned {
     /// Lets each view send only its first rows in an order.
     pub fn set_top(&mut self, sort: &Sort) {
-        let column = |(var, descends): &(Var, bool)| Some((self.columns.iter().position(|own| own == var)?, *descends));
+        let column = |(var, descends): &(Var, bool)| {
+            Some((self.columns.iter().position(|own| own == var)?, *descends))
+        };
         let keys: Option<Vec<_>> = sort.keys.iter().map(column).collect();
         if let Some(keys) = keys.filter(|keys| (1..=STEPS_MAX).contains(&keys.len())) {
             self.top = top_text(&keys, sort.limit);
@@ -45,7 +50,8 @@ impl Partitioned {
     pub fn pays(&self, cx: Cx<'_>, plan: &Node) -> bool {
         let needs_all = self.has_groups || cx.setup.reads_all || !cx.setup.has_limit;
         let is_spread = self.incoming.iter().all(|pattern| has_many_objects(cx, *pattern));
-        let is_found = self.has_outgoing || self.incoming.iter().any(|pattern| pays_scan_by_object(cx, *pattern));
+        let is_found = self.has_outgoing
+            || self.incoming.iter().any(|pattern| pays_scan_by_object(cx, *pattern));
         let is_large = || {
             let work = plan.cost(cx, &Bits::default(), 1.0).work;
             work > cx.few_rows() && !cx.keeps_to_keys(work)
@@ -54,7 +60,14 @@ impl Partitioned {
     }
 
     /// `number` is that of its operator.
-    pub fn run<'a>(&'a self, cx: Cx<'a>, number: usize, plan: &'a Node, bindings: Batch, needed: &Bits) -> Rows<'a> {
+    pub fn run<'a>(
+        &'a self,
+        cx: Cx<'a>,
+        number: usize,
+        plan: &'a Node,
+        bindings: Batch,
+        needed: &Bits,
+    ) -> Rows<'a> {
         let needed = needed.without(WEIGHT);
         // Another batch may ask for the same groups, and must get the same samples.
         if !bindings.is_sole || !bindings.is_unit() || !self.pays(cx, plan) {
@@ -75,7 +88,9 @@ impl Partitioned {
                 cx.count_facts(reply.rows);
                 cx.work(reply.rows).await;
                 match spool.take(reply)? {
-                    FragmentReply::Rows(chunk) => out.emit(decode(cx, chunk.rows, &Batch::of(1), &self.columns)?).await,
+                    FragmentReply::Rows(chunk) => {
+                        out.emit(decode(cx, chunk.rows, &Batch::of(1), &self.columns)?).await
+                    }
                     FragmentReply::Terms(terms) => {
                         for (term, text) in terms {
                             cx.ids.add_encoded(term, || text.into())?;
@@ -84,7 +99,9 @@ impl Partitioned {
                     FragmentReply::LeftOut(centres) => {
                         lock(&cx.state.kept.frequent).extend(&centres);
                         let ids = cx.ids.number(centres)?;
-                        inputs_of_plan.extend(ids.into_iter().map(|id| Batch::of(1).with(self.centre, vec![id])));
+                        inputs_of_plan.extend(
+                            ids.into_iter().map(|id| Batch::of(1).with(self.centre, vec![id])),
+                        );
                     }
                     FragmentReply::LacksTerm => unreachable!("such replies were dropped"),
                 }
@@ -115,7 +132,8 @@ impl Partitioned {
         };
         let centre = (!self.incoming.is_empty()).then(|| name(self.centre_number));
         let tenant = cx.options.limits.resources.pool.tenant_name();
-        let options = PartialOptions { centre, tenant, is_select: true, ..PartialOptions::default() };
+        let options =
+            PartialOptions { centre, tenant, is_select: true, ..PartialOptions::default() };
         Fragment { piece, wanted: Default::default(), options, centres: Centres::All }
     }
 }

@@ -1,7 +1,8 @@
 //! Asks the views for the rows of a [star](super::star).
 //!
-//! The keys of the batch go with it, as in a bind join. The api node holds the batch as a hash table, and the rows of one
-//! [id range](super::ranges). A range that OFFSET skips as a whole is only counted.
+//! The keys of the batch go with it, as in a bind join. The api node holds the batch as a hash
+//! table, and the rows of one [id range](super::ranges). A range that OFFSET skips as a whole is
+//! only counted.
 
 use super::encode::decode;
 use super::ranges::{ALL_ID_PREFIXES, REPLIES_MAX, Ranges, Spread};
@@ -73,7 +74,8 @@ enum Reply {
     Rows { keys: Range<usize>, chunks: Vec<FragmentRows> },
     /// The api node must find the rows of these centres.
     LeftOut { keys: Range<usize>, centres: Vec<TermId> },
-    /// The api node must find all rows, because some centre has very many. Rows of earlier replies then come again.
+    /// The api node must find all rows, because some centre has very many. Rows of earlier replies
+    /// then come again.
     GivenUp { keys: Range<usize> },
 }
 
@@ -85,7 +87,8 @@ impl<'a> Star<'a> {
         let of_first = Situation::of(cx, self.first, bound, rows, &self.vars);
         // Only what has keys can have a table, which must have all rows.
         let can_read_all = self.centre == SUBJECT || pays_scan_by_object(cx, self.first.number);
-        let has_keys = bound.meets(&self.vars) && self.limit.is_none() && !self.begins_small && can_read_all;
+        let has_keys =
+            bound.meets(&self.vars) && self.limit.is_none() && !self.begins_small && can_read_all;
         Situation { is_star: true, facts: self.facts, has_keys, ..of_first }
     }
 
@@ -106,7 +109,13 @@ impl<'a> Star<'a> {
                 .then(|| self.first.keys_to_send(cx, &batch, &key.on, may_read_more));
             let (sent, sent_work) = sent.unzip();
             let situation = Situation { table, sent_work, ..self.situation(cx, &bound, batch.len) };
-            let all = || Ok(Star { fanout: self.facts, ..self.clone() }.matches(cx, Batch::of(1), key.vars.clone()));
+            let all = || {
+                Ok(Star { fanout: self.facts, ..self.clone() }.matches(
+                    cx,
+                    Batch::of(1),
+                    key.vars.clone(),
+                ))
+            };
             let table = if choose_access(&situation) == Access::HashTable {
                 HashTable::get(cx, &key, true, all).await?
             } else {
@@ -119,7 +128,12 @@ impl<'a> Star<'a> {
             }
             let input = Table::new(cx, batch, &key.on);
             cx.experience().spend(&key, situation.table_costs());
-            Ok(join_with(cx, self.matches(cx, sent.unwrap_or_else(|| input.keys()), vars), input, needed))
+            Ok(join_with(
+                cx,
+                self.matches(cx, sent.unwrap_or_else(|| input.keys()), vars),
+                input,
+                needed,
+            ))
         })
     }
 
@@ -135,7 +149,8 @@ impl<'a> Star<'a> {
 
     /// Returns the needed variables that the star's rows have.
     fn provides(&self, needed: &Bits) -> Bits {
-        let own = &self.vars.with(WEIGHT) | &self.partials.iter().map(|partial| partial.var).collect();
+        let own =
+            &self.vars.with(WEIGHT) | &self.partials.iter().map(|partial| partial.var).collect();
         needed & &own
     }
 
@@ -151,7 +166,8 @@ impl<'a> Star<'a> {
         Scan::new(request.clone().replies(cx), move |reply| request.clone().rows_of(cx, reply))
     }
 
-    /// Adds what the views read for some keys to the read set. A pattern that is no step of a join has recorded its own keys.
+    /// Adds what the views read for some keys to the read set. A pattern that is no step of a join
+    /// has recorded its own keys.
     fn record(&self, cx: Cx<'_>, keys: &Batch) -> Result<()> {
         if !cx.has_read_set() || self.steps.is_empty() {
             return Ok(());
@@ -163,7 +179,8 @@ impl<'a> Star<'a> {
 
     fn columns(&self, given: &Bits, wanted: &Bits) -> Columns {
         let found = &self.vars - given;
-        let aggregated = self.partials.iter().fold(Bits::default(), |all, partial| &all | &partial.reads);
+        let aggregated =
+            self.partials.iter().fold(Bits::default(), |all, partial| &all | &partial.reads);
         let evaluated = &aggregated | &mentioned_by(&self.expressions);
         let returned = &(&found & wanted) - &aggregated;
         let dropped = &found - &returned;
@@ -194,7 +211,8 @@ impl<'a> Star<'a> {
         })
     }
 
-    /// Builds a Bloom filter of the star's terms for a variable. Returns none if they are too many for a request.
+    /// Builds a Bloom filter of the star's terms for a variable. Returns none if they are too many
+    /// for a request.
     async fn semi_join_filter(&self, cx: Cx<'a>, var: Var) -> Result<Option<Bytes>> {
         let mut rows = self.clone().matches(cx, Batch::of(1), Bits::from_iter([WEIGHT, var]));
         let ids_max = cx.sizes().get(Size::FragmentIds);
@@ -213,10 +231,13 @@ impl<'a> Star<'a> {
         let rows_max = RANGE_BATCHES * full_rows;
         let expected = self.expected_rows(cx, columns, keys);
 
-        let delays_first_rows = !columns.is_counted && cx.state.facts.load(Relaxed) == 0 && expected > full_rows;
+        let delays_first_rows =
+            !columns.is_counted && cx.state.facts.load(Relaxed) == 0 && expected > full_rows;
         let needs_all = cx.setup.reads_all || keys > 1 || self.limit.is_some();
-        let begins_small = self.begins_small || !needs_all && (cx.setup.has_limit || delays_first_rows);
-        let few = full_rows * if expected > rows_max { FIRST_BATCHES_OF_MANY } else { FIRST_BATCHES };
+        let begins_small =
+            self.begins_small || !needs_all && (cx.setup.has_limit || delays_first_rows);
+        let few =
+            full_rows * if expected > rows_max { FIRST_BATCHES_OF_MANY } else { FIRST_BATCHES };
         let spread = match self.centre() {
             Slot::Constant(_) => Spread::Constant,
             Slot::Var(_) if self.centre == SUBJECT => Spread::Subjects,
@@ -234,12 +255,22 @@ impl<'a> Star<'a> {
             let position = self.first.slots.iter().position(|slot| *slot == Slot::Var(*var));
             position.map_or(f64::MAX, |position| self.first.distinct(cx, position))
         };
-        let groups = if columns.is_counted { columns.returned.iter().map(distinct).product() } else { f64::MAX };
+        let groups = if columns.is_counted {
+            columns.returned.iter().map(distinct).product()
+        } else {
+            f64::MAX
+        };
         self.fanout.min(groups) * keys as f64
     }
 
     /// The rows of a chunk. The expressions are evaluated here for undecided ones.
-    fn decode(&self, cx: Cx<'a>, chunk: FragmentRows, keys: &Batch, columns: &Columns) -> Result<Rows<'a>> {
+    fn decode(
+        &self,
+        cx: Cx<'a>,
+        chunk: FragmentRows,
+        keys: &Batch,
+        columns: &Columns,
+    ) -> Result<Rows<'a>> {
         let FragmentRows { rows, are_undecided } = chunk;
         let further = if are_undecided { &columns.rechecked } else { &columns.partials };
         let batch = decode(cx, rows, keys, &[&columns.returned[..], further].concat())?;
@@ -250,14 +281,23 @@ impl<'a> Star<'a> {
         Ok(run_here(cx, &self.expressions, batch.into_rows(cx), needed))
     }
 
-    fn fragment(&self, cx: Cx<'_>, keys: &Batch, columns: &Columns, wanted: FragmentOptions) -> Result<Fragment> {
-        let terms: Vec<_> = keys.columns.iter().map(|(_, ids)| cx.ids.term_ids(ids)).collect::<Result<_>>()?;
-        let ids: Vec<_> = (0..keys.len).flat_map(|row| terms.iter().map(move |terms| terms[row].0)).collect();
+    fn fragment(
+        &self,
+        cx: Cx<'_>,
+        keys: &Batch,
+        columns: &Columns,
+        wanted: FragmentOptions,
+    ) -> Result<Fragment> {
+        let terms: Vec<_> =
+            keys.columns.iter().map(|(_, ids)| cx.ids.term_ids(ids)).collect::<Result<_>>()?;
+        let ids: Vec<_> =
+            (0..keys.len).flat_map(|row| terms.iter().map(move |terms| terms[row].0)).collect();
         let named = &cx.setup.dataset.named;
         let piece = Piece {
             sparql: self.text.sparql() + crate::context::statistics::fragment_suffix(cx),
             default_graphs: self.default_graphs.map(Graphs::ids).unwrap_or_default(),
-            named_graphs: (self.has_graph_variable || named.listed().is_some()).then(|| named.ids()),
+            named_graphs: (self.has_graph_variable || named.listed().is_some())
+                .then(|| named.ids()),
             share: [ALL_ID_PREFIXES.start, ALL_ID_PREFIXES.end],
             given: keys.columns.iter().map(|(var, _)| name(*var)).collect(),
             numbers: (0..keys.len as u32).collect(),
@@ -267,7 +307,11 @@ impl<'a> Star<'a> {
         };
         let centres = match self.centre() {
             Slot::Constant(id) => Centres::One(cx.ids.term_id(id)?),
-            Slot::Var(var) => keys.columns.iter().position(|(own, _)| *own == var).map_or(Centres::All, Centres::Given),
+            Slot::Var(var) => keys
+                .columns
+                .iter()
+                .position(|(own, _)| *own == var)
+                .map_or(Centres::All, Centres::Given),
         };
         let centre = self.centre().var().filter(|_| self.has_incoming).map(name);
         let options = PartialOptions {
@@ -295,14 +339,21 @@ impl<'a> Request<'a> {
             let together = (cx.sizes().limit(Size::FragmentIds, keys.len * width) / width).max(1);
             for first in (0..keys.len).step_by(together) {
                 let some = first..keys.len.min(first + together);
-                let fragment = star.fragment(cx, &keys.slice(some.clone()), columns, wanted.clone())?;
+                let fragment =
+                    star.fragment(cx, &keys.slice(some.clone()), columns, wanted.clone())?;
                 self.ask_by_ranges(cx, fragment, some, &out).await?;
             }
             Ok(())
         }))
     }
 
-    async fn ask_by_ranges(&self, cx: Cx<'a>, mut fragment: Fragment, keys: Range<usize>, out: &Out) -> Result<()> {
+    async fn ask_by_ranges(
+        &self,
+        cx: Cx<'a>,
+        mut fragment: Fragment,
+        keys: Range<usize>,
+        out: &Out,
+    ) -> Result<()> {
         let views = cx.data.fragments().expect("its site sends fragments");
         let mut skipped = self.star.skipped;
         let mut ranges = self.star.ranges(cx, &self.columns, keys.len());
@@ -346,7 +397,8 @@ impl<'a> Request<'a> {
 
     /// The most replies for the current range of so many keys, and what to do about more.
     fn replies_max(&self, cx: Cx<'_>, ranges: &Ranges, keys: usize) -> (usize, Overflow) {
-        let has_few_centres = || self.star.first.fanout(cx, &self.keys.vars()) * keys as f64 <= cx.full_rows() as f64;
+        let has_few_centres =
+            || self.star.first.fanout(cx, &self.keys.vars()) * keys as f64 <= cx.full_rows() as f64;
         match (self.star.may_be_product, ranges.can_narrow()) {
             (true, _) if has_few_centres() => (PRODUCT_REPLIES_MAX, Overflow::GiveUp),
             (_, true) => (REPLIES_MAX, Overflow::Narrow),
@@ -361,15 +413,22 @@ impl<'a> Request<'a> {
             Reply::Rows { keys, chunks } => self.united(cx, keys, chunks),
             Reply::LeftOut { keys, centres } => {
                 lock(&cx.state.kept.frequent).extend(&centres);
-                let of_centre = move |centre| self.rows_of_frequent(cx, self.keys.slice(keys.clone()), centre);
+                let of_centre =
+                    move |centre| self.rows_of_frequent(cx, self.keys.slice(keys.clone()), centre);
                 stream::iter(centres).map(of_centre).try_flatten().boxed()
             }
             Reply::GivenUp { keys } => self.rows_here(cx, self.keys.slice(keys)),
         }
     }
 
-    /// The rows of some chunks as one batch, unless the steps for undecided rows make them too many.
-    fn united(self: Arc<Self>, cx: Cx<'a>, keys: Range<usize>, chunks: Vec<FragmentRows>) -> Rows<'a> {
+    /// The rows of some chunks as one batch, unless the steps for undecided rows make them too
+    /// many.
+    fn united(
+        self: Arc<Self>,
+        cx: Cx<'a>,
+        keys: Range<usize>,
+        chunks: Vec<FragmentRows>,
+    ) -> Rows<'a> {
         Box::pin(try_fn_stream(move |out| async move {
             let keys = self.keys.slice(keys);
             let mut united = Batch::default();
@@ -398,8 +457,13 @@ impl<'a> Request<'a> {
         let Star { first, ref further, .. } = self.star;
         let vars = self.vars.clone();
         let needed = &vars | &mentioned_by(further);
-        let rows = keys.into_rows(cx).map_ok(move |keys| first.join(cx, keys, needed.clone())).try_flatten();
-        run_here(cx, further, rows.boxed(), vars.clone()).map_ok(move |batch| batch.keep(&vars)).boxed()
+        let rows = keys
+            .into_rows(cx)
+            .map_ok(move |keys| first.join(cx, keys, needed.clone()))
+            .try_flatten();
+        run_here(cx, further, rows.boxed(), vars.clone())
+            .map_ok(move |batch| batch.keep(&vars))
+            .boxed()
     }
 }
 
@@ -428,9 +492,15 @@ async fn emit_united(
                 chunks.push(chunk);
                 united_rows += rows;
             }
-            FragmentReply::LeftOut(centres) => out.emit(Reply::LeftOut { keys: keys.clone(), centres }).await,
+            FragmentReply::LeftOut(centres) => {
+                out.emit(Reply::LeftOut { keys: keys.clone(), centres }).await
+            }
             FragmentReply::Terms(_) | FragmentReply::LacksTerm => {
-                return Err(CallError::elsewhere(Code::Internal, "the view has answered a star as a SELECT").into());
+                return Err(CallError::elsewhere(
+                    Code::Internal,
+                    "the view has answered a star as a SELECT",
+                )
+                .into());
             }
         }
         skipped = skipped.saturating_sub(rows);
@@ -445,7 +515,9 @@ async fn emit_united(
 fn run_here<'a>(cx: Cx<'a>, steps: &[&'a JoinStep], input: Rows<'a>, needed: Bits) -> Rows<'a> {
     steps.iter().enumerate().fold(input, |rows, (position, &step)| {
         let needed = &needed | &mentioned_by(&steps[position + 1..]);
-        let parts = rows.map_ok(|batch| stream::iter(batch.split(&step.mentions)).map(Result::Ok)).try_flatten();
+        let parts = rows
+            .map_ok(|batch| stream::iter(batch.split(&step.mentions)).map(Result::Ok))
+            .try_flatten();
         parts.map_ok(move |part| step.run(cx, part, needed.clone())).try_flatten().boxed()
     })
 }

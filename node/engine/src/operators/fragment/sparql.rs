@@ -1,4 +1,5 @@
-//! Writes parts of a plan as SPARQL. A fragment travels as text, because views of any release can read that.
+//! Writes parts of a plan as SPARQL. A fragment travels as text, because views of any release can
+//! read that.
 
 use crate::Result;
 use crate::plan::expression::FilterText;
@@ -12,14 +13,16 @@ use beam_sparql::algebra::Expression;
 use oxrdf::vocab::xsd;
 use oxrdf::{Literal, Variable};
 
-/// The weight of one filter, and of all filters of a fragment. Each view parses the text for each request.
+/// The weight of one filter, and of all filters of a fragment. Each view parses the text for each
+/// request.
 const WEIGHT_MAX: usize = 16;
 const FRAGMENT_WEIGHT_MAX: usize = 64;
 
 /// The terms of one filter. A longer one stays at the api node.
 const BYTES_MAX: usize = 32 << 10;
 
-/// The patterns and conditions of a fragment, and its keys of ORDER BY. A view plans these for each request.
+/// The patterns and conditions of a fragment, and its keys of ORDER BY. A view plans these for each
+/// request.
 pub const STEPS_MAX: usize = 16;
 /// The text of a fragment. Together with its keys, it must fit into a request of 1 MiB.
 const TEXT_BYTES_MAX: usize = 64 << 10;
@@ -27,7 +30,9 @@ const SEPARATOR: &str = " .\n";
 
 /// ORDER BY and LIMIT, after a space.
 pub fn top_text(keys: &[(Var, bool)], limit: usize) -> String {
-    let key = |(var, descends): &(Var, bool)| format!("{}(?{}) ", if *descends { "DESC" } else { "ASC" }, name(*var));
+    let key = |(var, descends): &(Var, bool)| {
+        format!("{}(?{}) ", if *descends { "DESC" } else { "ASC" }, name(*var))
+    };
     format!(" ORDER BY {}LIMIT {limit}", keys.iter().map(key).collect::<String>())
 }
 
@@ -38,7 +43,8 @@ pub struct Nested<'a> {
     pub filters: Vec<&'a FilterText>,
 }
 
-/// The text of a fragment. It refuses what would make it too large, and the caller then keeps that step at the api node.
+/// The text of a fragment. It refuses what would make it too large, and the caller then keeps that
+/// step at the api node.
 #[derive(Clone, Default)]
 pub struct FragmentText {
     lines: Vec<String>,
@@ -55,28 +61,48 @@ impl FragmentText {
     }
 
     /// Adds a group of patterns after a keyword, or the union of several groups.
-    pub fn add_groups(&mut self, ids: &Ids<'_>, keyword: &str, groups: &[Nested<'_>]) -> Result<bool> {
+    pub fn add_groups(
+        &mut self,
+        ids: &Ids<'_>,
+        keyword: &str,
+        groups: &[Nested<'_>],
+    ) -> Result<bool> {
         let printer = Printer { ids, names: None };
         let group = |Nested { triples, filters }: &Nested<'_>| {
-            let mut lines = triples.iter().map(|triple| printer.pattern(triple)).collect::<Result<Vec<_>>>()?;
+            let mut lines =
+                triples.iter().map(|triple| printer.pattern(triple)).collect::<Result<Vec<_>>>()?;
             lines.extend(filters.iter().map(|filter| format!("FILTER({})", filter.text)));
             Ok(format!("{{ {} }}", lines.join(" . ")))
         };
-        Ok(self.add(format!("{keyword}{}", groups.iter().map(group).collect::<Result<Vec<_>>>()?.join(" UNION "))))
+        Ok(self.add(format!(
+            "{keyword}{}",
+            groups.iter().map(group).collect::<Result<Vec<_>>>()?.join(" UNION ")
+        )))
     }
 
     /// Adds BIND, or a filter if there is no variable.
-    pub fn add_expression(&mut self, FilterText { text, weight }: &FilterText, var: Option<Var>) -> bool {
-        let line = var.map_or_else(|| format!("FILTER({text})"), |var| format!("BIND({text} AS ?{})", name(var)));
+    pub fn add_expression(
+        &mut self,
+        FilterText { text, weight }: &FilterText,
+        var: Option<Var>,
+    ) -> bool {
+        let line = var.map_or_else(
+            || format!("FILTER({text})"),
+            |var| format!("BIND({text} AS ?{})", name(var)),
+        );
         let fits = self.filter_weight + weight <= FRAGMENT_WEIGHT_MAX && self.add(line);
         self.filter_weight += if fits { *weight } else { 0 };
         fits
     }
 
-    /// Unless the caller `counts_rows`, a view may leave out rows that change no minimum or maximum.
+    /// Unless the caller `counts_rows`, a view may leave out rows that change no minimum or
+    /// maximum.
     pub fn set_aggregates(&mut self, partials: &[&Partial], counts_rows: bool) -> bool {
-        let selected = partials.iter().map(|partial| format!("({} AS ?{}) ", partial.call.text, name(partial.var)));
-        let text: String = selected.chain(counts_rows.then(|| "(COUNT(*) AS ?rows) ".into())).collect();
+        let selected = partials
+            .iter()
+            .map(|partial| format!("({} AS ?{}) ", partial.call.text, name(partial.var)));
+        let text: String =
+            selected.chain(counts_rows.then(|| "(COUNT(*) AS ?rows) ".into())).collect();
         let fits = text.len() <= BYTES_MAX;
         if fits {
             self.aggregates = text;
@@ -85,7 +111,8 @@ impl FragmentText {
     }
 
     fn add(&mut self, line: String) -> bool {
-        let bytes = self.lines.iter().map(|own| own.len() + SEPARATOR.len()).sum::<usize>() + line.len();
+        let bytes =
+            self.lines.iter().map(|own| own.len() + SEPARATOR.len()).sum::<usize>() + line.len();
         let fits = self.lines.len() < STEPS_MAX && bytes <= TEXT_BYTES_MAX;
         self.lines.extend(fits.then_some(line));
         fits
@@ -150,7 +177,8 @@ impl Size {
                 let is_typed = literal.language().is_none() && literal.datatype() != xsd::STRING;
                 (
                     usize::from(is_typed),
-                    literal.value().len() + literal.language().unwrap_or(literal.datatype().as_str()).len(),
+                    literal.value().len()
+                        + literal.language().unwrap_or(literal.datatype().as_str()).len(),
                 )
             }
             Expression::Or(operands) | Expression::And(operands) => (operands.len() - 1, 0),
@@ -208,19 +236,25 @@ mod tests {
     fn a_fragment_is_sparql_with_numbered_variables() {
         assert_eq!(
             fragment(
-                "SELECT * { ?s <x:p> 'a\\n\"'@en FILTER NOT EXISTS { ?s <x:q> <x:o> } } ORDER BY DESC(?s) LIMIT 3"
+                "SELECT * { ?s <x:p> 'a\\n\"'@en FILTER NOT EXISTS { ?s <x:q> <x:o> } } ORDER BY \
+                 DESC(?s) LIMIT 3"
             ),
-            "SELECT * { ?v3 <x:p> \"a\\n\\\"\"@en .\nFILTER NOT EXISTS { ?v3 <x:q> <x:o> } } ORDER BY DESC(?v3) LIMIT 3"
+            "SELECT * { ?v3 <x:p> \"a\\n\\\"\"@en .\nFILTER NOT EXISTS { ?v3 <x:q> <x:o> } } \
+             ORDER BY DESC(?v3) LIMIT 3"
         );
         assert_eq!(
             fragment(
-                "SELECT * FROM NAMED <x:g> { GRAPH ?g { ?s <x:p> ?a } ?s <x:q> ?b . ?b <x:r> ?c FILTER(isIRI(?b)) FILTER(isIRI(?c)) }"
+                "SELECT * FROM NAMED <x:g> { GRAPH ?g { ?s <x:p> ?a } ?s <x:q> ?b . ?b <x:r> ?c \
+                 FILTER(isIRI(?b)) FILTER(isIRI(?c)) }"
             ),
             "SELECT * { GRAPH ?v3 { ?v4 <x:p> ?v5 } .\n?v4 <x:q> ?v6 .\nFILTER(isIRI(?v6)) }"
         );
         let now = fragment("SELECT * { ?s <x:p> ?o FILTER(?o < NOW()) }");
         assert!(now.contains("dateTime") && !now.contains("NOW"), "{now}");
-        let long = format!("SELECT * {{ {} }}", (0..40).map(|i| format!("?s <x:p> ?o{i} . ")).collect::<String>());
+        let long = format!(
+            "SELECT * {{ {} }}",
+            (0..40).map(|i| format!("?s <x:p> ?o{i} . ")).collect::<String>()
+        );
         assert_eq!(fragment(&long).lines().count(), super::STEPS_MAX);
     }
 }

@@ -1,10 +1,13 @@
-//! Star join, pushed down: some steps of a join run inside the views, which send only the finished rows.
+//! Star join, pushed down: some steps of a join run inside the views, which send only the finished
+//! rows.
 //!
-//! For `?s :name ?n ; :age ?a . ?fan :likes ?s FILTER(?a > 60)`, each partition gets one [request](super::request) instead
-//! of one for each pattern. It is chosen at an api node, whenever more than a pattern can travel. The api node does not
-//! learn the keys of the further patterns, so a transaction sends only large stars.
+//! For `?s :name ?n ; :age ?a . ?fan :likes ?s FILTER(?a > 60)`, each partition gets one
+//! [request](super::request) instead of one for each pattern. It is chosen at an api node, whenever
+//! more than a pattern can travel. The api node does not learn the keys of the further patterns, so
+//! a transaction sends only large stars.
 //!
-//! The *centre* is the subject or the object of the first pattern, whichever gets more [arms](super::arms).
+//! The *centre* is the subject or the object of the first pattern, whichever gets more
+//! [arms](super::arms).
 
 use super::arms::Builder;
 use super::sparql::FragmentText;
@@ -33,7 +36,8 @@ pub struct Star<'a> {
     /// The centre is the object of one of its patterns, and not its subject.
     pub(super) has_incoming: bool,
     pub(super) text: FragmentText,
-    /// The graphs of its patterns outside of GRAPH, which must all have the same. None if it has no such pattern.
+    /// The graphs of its patterns outside of GRAPH, which must all have the same. None if it has no
+    /// such pattern.
     pub(super) default_graphs: Option<&'a Graphs>,
     pub(super) has_graph_variable: bool,
     /// The variables that some of its rows bind, and those that all do.
@@ -41,7 +45,8 @@ pub struct Star<'a> {
     pub(super) certain: Bits,
     /// The steps of the star after its first pattern, in an order in which they can run.
     pub(super) further: Vec<&'a JoinStep>,
-    /// The star's steps with expressions, in an order in which they can run. Running one again for a row changes nothing.
+    /// The star's steps with expressions, in an order in which they can run. Running one again for
+    /// a row changes nothing.
     pub(super) expressions: Vec<&'a JoinStep>,
     pub(super) partials: Vec<&'a Partial>,
     pub(super) filters: Vec<SemiJoin<'a>>,
@@ -52,7 +57,8 @@ pub struct Star<'a> {
     pub(super) begins_small: bool,
     /// The number of times that a row comes does not matter.
     pub(super) is_set: bool,
-    /// The star's reader stops early if the rows of a centre are a product, so views must not send all of those at once.
+    /// The star's reader stops early if the rows of a centre are a product, so views must not send
+    /// all of those at once.
     pub(super) may_be_product: bool,
     /// The number of first rows that only need to be counted.
     pub(super) skipped: usize,
@@ -107,24 +113,36 @@ impl<'a> Star<'a> {
             return Ok(None);
         }
         let Some(begun) = Builder::begin(cx, place)? else { return Ok(None) };
-        // A range depends on its whole predicate in any case, and only a fragment can skip the other objects.
-        let is_range = begun.star.first.objects.is_some() && !begun.star.first.vars().meets(place.bound);
+        // A range depends on its whole predicate in any case, and only a fragment can skip the
+        // other objects.
+        let is_range =
+            begun.star.first.objects.is_some() && !begun.star.first.vars().meets(place.bound);
         if !is_range && cx.keeps_to_keys(begun.rows() * LOCAL_KEY) {
             return Ok(None);
         }
         let Some(mut builder) = begun.around_better_centre()? else { return Ok(None) };
         builder.serve_consumer();
         builder.add_filters()?;
-        let star = Star { is_set: place.join.is_set && builder.star.partials.is_empty(), ..builder.star };
+        let star =
+            Star { is_set: place.join.is_set && builder.star.partials.is_empty(), ..builder.star };
         let is_cut = star.limit.is_some() || star.begins_small;
         let does_more = !star.text.is_single_pattern() || is_cut || !star.filters.is_empty();
         Ok((does_more && star.steps.contains(place.chosen)).then_some(star))
     }
 
-    /// A pattern of a join with the filters on it, whatever else is bound. With an order, at least its first rows in that.
-    pub fn selection(cx: Cx<'_>, join: &'a Join, chosen: usize, order: Option<&Sort>) -> Result<Option<Self>> {
-        let is_filter = |step: &JoinStep| matches!(step.action, Action::Filter(_)) && step.needs == step.mentions;
-        let pending = &(0..join.steps.len()).filter(|i| *i == chosen || is_filter(&join.steps[*i])).collect();
+    /// A pattern of a join with the filters on it, whatever else is bound. With an order, at least
+    /// its first rows in that.
+    pub fn selection(
+        cx: Cx<'_>,
+        join: &'a Join,
+        chosen: usize,
+        order: Option<&Sort>,
+    ) -> Result<Option<Self>> {
+        let is_filter = |step: &JoinStep| {
+            matches!(step.action, Action::Filter(_)) && step.needs == step.mentions
+        };
+        let pending =
+            &(0..join.steps.len()).filter(|i| *i == chosen || is_filter(&join.steps[*i])).collect();
         let place = JoinCursor {
             join,
             chosen,
@@ -144,13 +162,15 @@ impl<'a> Star<'a> {
     pub fn towards_objects(self, cx: Cx<'_>, keys: &Batch) -> Result<Self> {
         let [subject, _, object] = self.first.slots;
         let objects = object.var().and_then(|var| keys.get(var));
-        let Some(objects) = objects.filter(|_| cx.sends_centres() && !subject.is_given(&keys.vars())) else {
+        let Some(objects) =
+            objects.filter(|_| cx.sends_centres() && !subject.is_given(&keys.vars()))
+        else {
             return Ok(self);
         };
 
         let frequent = lock(&cx.state.kept.frequent);
-        let has_frequent =
-            !frequent.is_empty() && cx.ids.term_ids(objects)?.iter().any(|object| frequent.contains(object));
+        let has_frequent = !frequent.is_empty()
+            && cx.ids.term_ids(objects)?.iter().any(|object| frequent.contains(object));
         let are_rare = !has_frequent && has_many_objects(cx, self.first.number);
         Ok(if are_rare { self.around_object() } else { self })
     }

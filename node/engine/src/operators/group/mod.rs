@@ -1,12 +1,14 @@
 //! GROUP BY: hybrid hash aggregation.
 //!
-//! For `SELECT ?city (COUNT(*) AS ?n) … GROUP BY ?city`, a [hash table](table) numbers the cities, and each row adds its weight to the
-//! count with that number. Groups come after the last row. When it runs short of memory, the rows of new keys go to [files](Overflow),
-//! each of which is then a new input. The groups that stay in memory may still grow if their aggregates hold texts. Those
+//! For `SELECT ?city (COUNT(*) AS ?n) … GROUP BY ?city`, a [hash table](table) numbers the cities,
+//! and each row adds its weight to the count with that number. Groups come after the last row. When
+//! it runs short of memory, the rows of new keys go to [files](Overflow), each of which is then a
+//! new input. The groups that stay in memory may still grow if their aggregates hold texts. Those
 //! [defer](super::deferred) their rows.
 //!
-//! In a view, each thread first reduces its batches to [partial rows](partial), if their keys repeat. What is left goes to one table
-//! if it is little, and otherwise to [partitions](super::parallel::partitions).
+//! In a view, each thread first reduces its batches to [partial rows](partial), if their keys
+//! repeat. What is left goes to one table if it is little, and otherwise to
+//! [partitions](super::parallel::partitions).
 
 pub mod partial;
 pub mod table;
@@ -27,7 +29,8 @@ use futures::FutureExt;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use table::{GroupTable, Yields};
 
-/// With fewer keys than this fraction of the rows, the distinct values of a group are divided among the partitions.
+/// With fewer keys than this fraction of the rows, the distinct values of a group are divided among
+/// the partitions.
 const FEW_KEYS_ONE_IN: usize = 8;
 
 impl Group {
@@ -37,9 +40,18 @@ impl Group {
     }
 
     /// The same with some of its keys. The others have one value in all rows.
-    pub(super) fn run_by<'a>(&'a self, cx: Cx<'a>, keys: Bits, input: Rows<'a>, bindings: Batch) -> Rows<'a> {
-        let partials: Bits = self.aggregates.iter().filter_map(|aggregation| aggregation.partial).collect();
-        let parts = input.map_ok(move |batch| stream::iter(batch.split(&partials)).map(Result::Ok)).try_flatten();
+    pub(super) fn run_by<'a>(
+        &'a self,
+        cx: Cx<'a>,
+        keys: Bits,
+        input: Rows<'a>,
+        bindings: Batch,
+    ) -> Rows<'a> {
+        let partials: Bits =
+            self.aggregates.iter().filter_map(|aggregation| aggregation.partial).collect();
+        let parts = input
+            .map_ok(move |batch| stream::iter(batch.split(&partials)).map(Result::Ok))
+            .try_flatten();
         Grouping { cx, group: self, keys, bindings, yields: Yields::Results }.run(parts.boxed())
     }
 
@@ -54,16 +66,22 @@ impl Group {
         self.aggregates.iter().any(|aggregation| aggregation.is_merged(batch))
     }
 
-    /// Rows that have the same groups as those of a batch: partial rows if these are fewer, and else the rows with their slow arguments.
+    /// Rows that have the same groups as those of a batch: partial rows if these are fewer, and
+    /// else the rows with their slow arguments.
     pub async fn reduce(&self, cx: Cx<'_>, mut batch: Batch) -> Result<Batch> {
         if self.is_merged(&batch) {
             return Ok(batch);
         }
-        let can_merge = |aggregation: &Aggregation| aggregation.distinct.is_none() && aggregation.has_partial_results();
+        let can_merge = |aggregation: &Aggregation| {
+            aggregation.distinct.is_none() && aggregation.has_partial_results()
+        };
         if self.aggregates.iter().all(can_merge) && keys_repeat(cx, &batch, &self.keys) {
-            return GroupTable::reduce(cx, &self.keys, self.aggregates.iter().collect(), batch).await;
+            return GroupTable::reduce(cx, &self.keys, self.aggregates.iter().collect(), batch)
+                .await;
         }
-        for aggregation in self.aggregates.iter().filter(|aggregation| aggregation.distinct.is_none()) {
+        for aggregation in
+            self.aggregates.iter().filter(|aggregation| aggregation.distinct.is_none())
+        {
             if aggregation.argument.as_ref().is_some_and(Expression::is_slow) {
                 let ids = aggregation.ids(cx, &batch).await?;
                 batch = aggregation.with_terms(batch, ids);
@@ -92,7 +110,9 @@ impl<'a> Grouping<'a> {
         later(async move {
             let mut first = Round::read(self.cx, &mut input, partitions::rows_min(self.cx)).await?;
             let is_partial = |batch: &Batch| self.group.is_merged(batch);
-            let divides_values = values.is_some() && !first.batches.iter().any(is_partial) && self.has_few_keys(&first);
+            let divides_values = values.is_some()
+                && !first.batches.iter().any(is_partial)
+                && self.has_few_keys(&first);
             let values = if divides_values { values } else { None };
             if first.is_last || self.keys.is_empty() && values.is_none() {
                 let read = stream::iter(std::mem::take(&mut first.batches)).map(Ok);
@@ -110,7 +130,8 @@ impl<'a> Grouping<'a> {
         })
     }
 
-    /// The variables of its DISTINCT aggregates, if these are the same for all. Each partition can then have some values of each group.
+    /// The variables of its DISTINCT aggregates, if these are the same for all. Each partition can
+    /// then have some values of each group.
     fn divisible_values(&self) -> Option<Bits> {
         let aggregates = &self.group.aggregates;
         let values = aggregates.iter().find_map(|aggregation| aggregation.distinct.as_ref())?;
@@ -157,10 +178,13 @@ impl<'a> Grouping<'a> {
     fn in_partitions(self, mut round: Round, mut input: Rows<'a>, vars: Bits) -> Rows<'a> {
         let cx = self.cx;
         later(async move {
-            let mut tables = Vec::from_iter((0..PARTITIONS).map(|_| (self.table(), Overflow::default())));
+            let mut tables =
+                Vec::from_iter((0..PARTITIONS).map(|_| (self.table(), Overflow::default())));
             loop {
                 let mut jobs = Vec::new();
-                for ((table, overflow), batches) in tables.iter_mut().zip(round.split(cx, &vars).await?) {
+                for ((table, overflow), batches) in
+                    tables.iter_mut().zip(round.split(cx, &vars).await?)
+                {
                     let adding = async move {
                         let cx = cx.for_partition(PARTITIONS);
                         table.add_all(&cx, stream::iter(batches).map(Ok).boxed(), overflow).await?;

@@ -1,7 +1,8 @@
-//! Partial rows: each stands for several rows of one group, and has what every aggregate has made of them.
+//! Partial rows: each stands for several rows of one group, and has what every aggregate has made
+//! of them.
 //!
-//! They are ordinary batches, so they can be divided, united and spilled like any other. An aggregate has up to three cells in such a
-//! row, in columns that no variable has:
+//! They are ordinary batches, so they can be divided, united and spilled like any other. An
+//! aggregate has up to three cells in such a row, in columns that no variable has:
 //!
 //! | cell | columns | for |
 //! | --- | --- | --- |
@@ -9,7 +10,8 @@
 //! | value | 5 | SUM and AVG. Numbering each sum as a term would take longer than adding it up |
 //! | term | 1 | MIN, MAX and SAMPLE, and a sum that is no value |
 //!
-//! A row with a value or a term, but without a count, is a single row whose argument is evaluated already.
+//! A row with a value or a term, but without a count, is a single row whose argument is evaluated
+//! already.
 
 use crate::plan::{Aggregation, Function};
 use crate::rows::batch::{Batch, Var, WEIGHT};
@@ -35,7 +37,10 @@ impl Aggregation {
     /// Whether its result follows from those of any parts of its rows.
     pub fn has_partial_results(&self) -> bool {
         use Aggregate::{Avg, Max, Min, Sum};
-        matches!(self.function, Function::Count | Function::Sample | Function::Other(Sum | Avg | Min | Max))
+        matches!(
+            self.function,
+            Function::Count | Function::Sample | Function::Other(Sum | Avg | Min | Max)
+        )
     }
 
     /// Whether a batch has a cell of this aggregate. DISTINCT has been applied to its rows then.
@@ -72,12 +77,24 @@ impl Aggregation {
         FIRST_COLUMN + COLUMNS * self.result + position
     }
 
-    fn with_words<const N: usize>(&self, batch: Batch, first: usize, cells: impl Iterator<Item = [u32; N]>) -> Batch {
+    fn with_words<const N: usize>(
+        &self,
+        batch: Batch,
+        first: usize,
+        cells: impl Iterator<Item = [u32; N]>,
+    ) -> Batch {
         let cells = Vec::from_iter(cells);
-        (0..N).fold(batch, |batch, i| batch.with(self.column(first + i), cells.iter().map(|cell| cell[i]).collect()))
+        (0..N).fold(batch, |batch, i| {
+            batch.with(self.column(first + i), cells.iter().map(|cell| cell[i]).collect())
+        })
     }
 
-    fn words_in<const N: usize, T>(&self, batch: &Batch, first: usize, read: fn([u32; N]) -> T) -> Option<Vec<T>> {
+    fn words_in<const N: usize, T>(
+        &self,
+        batch: &Batch,
+        first: usize,
+        read: fn([u32; N]) -> T,
+    ) -> Option<Vec<T>> {
         batch.get(self.column(first))?;
         let columns: [_; N] = std::array::from_fn(|i| batch.column(self.column(first + i)));
         Some((0..batch.len).map(|row| read(std::array::from_fn(|i| columns[i][row]))).collect())
@@ -95,7 +112,9 @@ const DECIMAL: u32 = 1 << 8;
 fn words_of(value: Scalar) -> [u32; 5] {
     let (kind, bits) = match value {
         Scalar::Value(InlineValue::Integer(digits)) => (INTEGER, digits as u128),
-        Scalar::Value(InlineValue::Decimal(digits, scale)) => (DECIMAL + u32::from(scale), digits as u128),
+        Scalar::Value(InlineValue::Decimal(digits, scale)) => {
+            (DECIMAL + u32::from(scale), digits as u128)
+        }
         Scalar::Value(InlineValue::Float(number)) => (FLOAT, number.to_bits().into()),
         Scalar::Value(InlineValue::Double(number)) => (DOUBLE, number.to_bits().into()),
         Scalar::Error => (ERROR, 0),

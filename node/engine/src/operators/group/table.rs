@@ -1,6 +1,7 @@
 //! The hash table of GROUP BY: each distinct key, with a [`State`] for each aggregate.
 //!
-//! It is the only aggregator. A morsel, a partition, a fragment and a whole query differ in what they add to it, and in what it yields.
+//! It is the only aggregator. A morsel, a partition, a fragment and a whole query differ in what
+//! they add to it, and in what it yields.
 
 use crate::Result;
 use crate::context::Cx;
@@ -34,24 +35,38 @@ pub struct GroupTable<'a> {
 }
 
 impl<'a> GroupTable<'a> {
-    pub fn new(cx: Cx<'_>, keys: &Bits, aggregates: Vec<&'a Aggregation>, yields: Yields) -> GroupTable<'a> {
+    pub fn new(
+        cx: Cx<'_>,
+        keys: &Bits,
+        aggregates: Vec<&'a Aggregation>,
+        yields: Yields,
+    ) -> GroupTable<'a> {
         GroupTable {
             keys: KeySet::new(keys),
             groups: Batch::default(),
-            states: aggregates.into_iter().map(|aggregation| State::new(cx, aggregation, keys, yields)).collect(),
+            states: aggregates
+                .into_iter()
+                .map(|aggregation| State::new(cx, aggregation, keys, yields))
+                .collect(),
             yields,
             held: cx.resources.memory.hold("its groups"),
         }
     }
 
-    /// A table for partial rows that its owner keeps small. Where that exists depends on the site, so it takes no room from operators.
+    /// A table for partial rows that its owner keeps small. Where that exists depends on the site,
+    /// so it takes no room from operators.
     pub fn buffer(cx: Cx<'_>, keys: &Bits, aggregates: Vec<&'a Aggregation>) -> GroupTable<'a> {
         let held = cx.resources.memory.for_buffer().hold("its groups");
         GroupTable { held, ..GroupTable::new(cx, keys, aggregates, Yields::PartialRows) }
     }
 
     /// The partial rows of a batch.
-    pub async fn reduce(cx: Cx<'_>, keys: &Bits, aggregates: Vec<&'a Aggregation>, batch: Batch) -> Result<Batch> {
+    pub async fn reduce(
+        cx: Cx<'_>,
+        keys: &Bits,
+        aggregates: Vec<&'a Aggregation>,
+        batch: Batch,
+    ) -> Result<Batch> {
         let mut table = GroupTable::buffer(cx, keys, aggregates);
         table.add(cx, batch).await?;
         table.into_batch(cx).await
@@ -74,8 +89,14 @@ impl<'a> GroupTable<'a> {
     }
 
     /// Adds the rows whose groups fit into memory. The others go to an overflow.
-    pub async fn add_all(&mut self, cx: Cx<'_>, input: Rows<'_>, overflow: &mut Overflow) -> Result<()> {
-        let mut input = in_portions(cx, input, KeySet::ROW_BYTES + self.states.len() * State::ROW_BYTES);
+    pub async fn add_all(
+        &mut self,
+        cx: Cx<'_>,
+        input: Rows<'_>,
+        overflow: &mut Overflow,
+    ) -> Result<()> {
+        let mut input =
+            in_portions(cx, input, KeySet::ROW_BYTES + self.states.len() * State::ROW_BYTES);
         while let Some(batch) = input.try_next().await? {
             cx.work(batch.len).await;
             let bytes = self.bytes();
@@ -85,7 +106,12 @@ impl<'a> GroupTable<'a> {
         Ok(())
     }
 
-    async fn add_inserted(&mut self, cx: Cx<'_>, batch: Batch, Inserted { numbers, firsts }: Inserted) -> Result<()> {
+    async fn add_inserted(
+        &mut self,
+        cx: Cx<'_>,
+        batch: Batch,
+        Inserted { numbers, firsts }: Inserted,
+    ) -> Result<()> {
         self.groups.append(batch.gather_only(&firsts, self.keys.vars()));
         self.held.resize(self.bytes())?;
 
@@ -97,7 +123,8 @@ impl<'a> GroupTable<'a> {
         Ok(())
     }
 
-    /// The bytes of the keys and of the cells of all groups. Each aggregate counts its distinct values and accumulators itself.
+    /// The bytes of the keys and of the cells of all groups. Each aggregate counts its distinct
+    /// values and accumulators itself.
     fn bytes(&self) -> usize {
         let of_group: usize = self.states.iter().map(State::group_bytes).sum();
         self.keys.bytes() + self.groups.bytes() + self.groups.len * of_group
@@ -116,7 +143,10 @@ impl<'a> GroupTable<'a> {
         Box::pin(try_fn_stream(move |out| async move {
             self.complete(cx).await?;
             for first in (0..self.groups.len).step_by(cx.setup.batch_rows) {
-                out.emit(self.rows(cx, first..self.groups.len.min(first + cx.setup.batch_rows)).await?).await;
+                out.emit(
+                    self.rows(cx, first..self.groups.len.min(first + cx.setup.batch_rows)).await?,
+                )
+                .await;
             }
             Ok(())
         }))
@@ -144,8 +174,12 @@ impl<'a> GroupTable<'a> {
         for state in &mut self.states {
             state.grow(self.groups.len);
             batch = match self.yields {
-                Yields::Results => batch.with(state.aggregation.result, state.finish(cx, numbers.clone()).await?),
-                Yields::PartialRows => state.add_partial_results(cx, batch, numbers.clone()).await?,
+                Yields::Results => {
+                    batch.with(state.aggregation.result, state.finish(cx, numbers.clone()).await?)
+                }
+                Yields::PartialRows => {
+                    state.add_partial_results(cx, batch, numbers.clone()).await?
+                }
             };
             cx.work(numbers.len() / 8).await;
         }

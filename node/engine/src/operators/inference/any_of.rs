@@ -13,7 +13,8 @@ use crate::rows::keys::KeySet;
 use async_fn_stream::try_fn_stream;
 use futures::TryStreamExt;
 
-/// A union without duplicates. If its variables are all bound, it is a test, and a branch gets only the keys that have no match yet.
+/// A union without duplicates. If its variables are all bound, it is a test, and a branch gets only
+/// the keys that have no match yet.
 pub struct AnyOf {
     pub label: String,
     pub vars: Bits,
@@ -71,7 +72,9 @@ impl RowProvider for AnyOf {
                     missing -= new.len;
                     found += new.len;
                     if let Some(subject) = self.subject {
-                        new = cx.filter_by_kind(new, subject, |term| term.is_iri() || term.is_blank())?;
+                        new = cx.filter_by_kind(new, subject, |term| {
+                            term.is_iri() || term.is_blank()
+                        })?;
                     }
                     out.emit(new).await;
                 }

@@ -41,21 +41,33 @@ impl<'a> Axioms<'a> {
     }
 
     pub async fn read_predicates(&mut self, predicates: &[TermId], enough: usize) -> Result<()> {
-        self.read(predicates.iter().map(|predicate| [None, Some(*predicate), None]).collect(), enough).await
+        self.read(
+            predicates.iter().map(|predicate| [None, Some(*predicate), None]).collect(),
+            enough,
+        )
+        .await
     }
 
     pub async fn read_instances(&mut self, classes: &[TermId], enough: usize) -> Result<()> {
-        self.read(classes.iter().map(|class| [None, Some(IDS.rdf_type), Some(*class)]).collect(), enough).await
+        self.read(
+            classes.iter().map(|class| [None, Some(IDS.rdf_type), Some(*class)]).collect(),
+            enough,
+        )
+        .await
     }
 
     /// Reads one cell of all lists at a time.
     pub async fn read_lists(&mut self) -> Result<()> {
-        let heads = [IDS.chain, IDS.intersection, IDS.union].into_iter().flat_map(|predicate| self.pairs(predicate));
+        let heads = [IDS.chain, IDS.intersection, IDS.union]
+            .into_iter()
+            .flat_map(|predicate| self.pairs(predicate));
         let mut cells = Vec::from_iter(heads.map(|[_, head]| head));
         let mut seen = BTreeSet::from([IDS.nil]);
         while !cells.is_empty() {
             cells.retain(|cell| seen.insert(*cell));
-            let keys_of = |cell: &TermId| [IDS.first, IDS.rest].map(|predicate| [Some(*cell), Some(predicate), None]);
+            let keys_of = |cell: &TermId| {
+                [IDS.first, IDS.rest].map(|predicate| [Some(*cell), Some(predicate), None])
+            };
             self.read(cells.iter().flat_map(keys_of).collect(), usize::MAX).await?;
             cells = cells.iter().flat_map(|cell| self.objects(*cell, IDS.rest)).collect();
         }
@@ -70,7 +82,8 @@ impl<'a> Axioms<'a> {
         self.keep(&facts).await
     }
 
-    /// The facts of some keys, without keeping them. The [`Provenance`] must have keys that cover these.
+    /// The facts of some keys, without keeping them. The [`Provenance`] must have keys that cover
+    /// these.
     pub async fn look_up(&mut self, keys: &[Key], enough: usize) -> Result<Vec<Fact>> {
         let facts = look_up(self.cx, keys, self.graphs, enough).await?;
         for fact in &facts {
@@ -83,7 +96,12 @@ impl<'a> Axioms<'a> {
         for fact in facts {
             self.bytes += AXIOM_BYTES;
             self.held.resize(self.bytes)?;
-            self.facts.entry(fact.predicate).or_default().entry(fact.subject).or_default().insert(fact.object);
+            self.facts
+                .entry(fact.predicate)
+                .or_default()
+                .entry(fact.subject)
+                .or_default()
+                .insert(fact.object);
             self.cx.work(0).await;
         }
         Ok(())
@@ -91,11 +109,20 @@ impl<'a> Axioms<'a> {
 
     /// The subjects and objects of a predicate.
     pub fn pairs(&self, predicate: TermId) -> impl Iterator<Item = [TermId; 2]> {
-        self.facts.get(&predicate).into_iter().flatten().flat_map(|(s, objects)| objects.iter().map(|o| [*s, *o]))
+        self.facts
+            .get(&predicate)
+            .into_iter()
+            .flatten()
+            .flat_map(|(s, objects)| objects.iter().map(|o| [*s, *o]))
     }
 
     pub fn objects(&self, subject: TermId, predicate: TermId) -> impl Iterator<Item = TermId> {
-        self.facts.get(&predicate).and_then(|subjects| subjects.get(&subject)).into_iter().flatten().copied()
+        self.facts
+            .get(&predicate)
+            .and_then(|subjects| subjects.get(&subject))
+            .into_iter()
+            .flatten()
+            .copied()
     }
 
     pub fn terms(&self) -> BTreeSet<TermId> {

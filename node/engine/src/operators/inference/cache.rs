@@ -1,7 +1,8 @@
 //! Keeps a schema in the memory of the node until its ontology changes.
 //!
-//! The write history of any view shows for all partitions whether that can have happened. One query reads the new schema
-//! while the others wait, and callers with different rights share it if they see the same axioms.
+//! The write history of any view shows for all partitions whether that can have happened. One query
+//! reads the new schema while the others wait, and callers with different rights share it if they
+//! see the same axioms.
 
 use super::read;
 use crate::context::{Context, Cx, Options};
@@ -23,7 +24,8 @@ use std::time::Duration;
 
 /// The memory of one schema, unless a query may take more. It holds a million axioms.
 const SCHEMA_BYTES_MAX: usize = 1536 << 20;
-/// An api node may outlive its database, and the next one has the same versions again. So it asks again after this time.
+/// An api node may outlive its database, and the next one has the same versions again. So it asks
+/// again after this time.
 const AGE_MAX: Duration = Duration::from_secs(10);
 
 /// The schema of a query. It becomes a part of the read set.
@@ -58,8 +60,15 @@ async fn of_version(cx: Cx<'_>, data: &dyn Data) -> Result<Arc<Ontology>> {
         return read_uncached(&of_node(cx, data)).await;
     };
     let limits = &cx.options.limits;
-    let readable = readable(vec![RESERVED.default, RESERVED.union, RESERVED.settings, RESERVED.shapes], &limits.rights);
-    let caller = Caller { database: schemas.database, level: limits.settings.inference.unwrap_or_default(), readable };
+    let readable = readable(
+        vec![RESERVED.default, RESERVED.union, RESERVED.settings, RESERVED.shapes],
+        &limits.rights,
+    );
+    let caller = Caller {
+        database: schemas.database,
+        level: limits.settings.inference.unwrap_or_default(),
+        readable,
+    };
     let search = Search { shared: &schemas.shared, query: cx, data, caller, at };
     if let Some(ontology) = search.cached().await? {
         return Ok(ontology);
@@ -80,15 +89,23 @@ async fn read_uncached(cx: Cx<'_>) -> Result<Arc<Ontology>> {
 /// A context whose ids and memory are not those of the query.
 fn of_node<'a>(query: Cx<'_>, data: &'a dyn Data) -> Box<Context<'a>> {
     let limits = &query.options.limits;
-    let limits = Limits { memory_bytes_max: limits.memory_bytes_max.max(SCHEMA_BYTES_MAX), ..limits.clone() };
-    Box::new(Context::new(data, Options::new(&query.options.env, limits), query.setup.dataset.clone()))
+    let limits = Limits {
+        memory_bytes_max: limits.memory_bytes_max.max(SCHEMA_BYTES_MAX),
+        ..limits.clone()
+    };
+    Box::new(Context::new(
+        data,
+        Options::new(&query.options.env, limits),
+        query.setup.dataset.clone(),
+    ))
 }
 
 fn with_remedy(error: QueryError) -> QueryError {
     let QueryError::TooLarge { what, .. } = error else { return error };
     QueryError::TooLarge {
         what,
-        advice: "name fewer graphs with `beam config set ontology-graphs`, or raise [query] memory_mib",
+        advice: "name fewer graphs with `beam config set ontology-graphs`, or raise [query] \
+                 memory_mib",
     }
 }
 
@@ -109,24 +126,32 @@ impl Search<'_> {
                 return Ok(Some(entry.ontology));
             }
             if self.holds(&entry).await? {
-                return Ok(Some(self.shared.add(Entry { at: self.at.max(entry.at), checked: now, ..entry })));
+                return Ok(Some(self.shared.add(Entry {
+                    at: self.at.max(entry.at),
+                    checked: now,
+                    ..entry
+                })));
             }
         }
         Ok(None)
     }
 
-    /// Returns the wanted entries that are closest to the query's version: one at or before it, and one after it.
+    /// Returns the wanted entries that are closest to the query's version: one at or before it, and
+    /// one after it.
     fn nearest(&self, is_wanted: impl Fn(&Entry) -> bool) -> [Option<Entry>; 2] {
         let entries = lock(&self.shared.entries);
-        let is_comparable =
-            |entry: &Entry| entry.caller.database == self.caller.database && entry.at.epoch == self.at.epoch;
+        let is_comparable = |entry: &Entry| {
+            entry.caller.database == self.caller.database && entry.at.epoch == self.at.epoch
+        };
         let wanted = || entries.iter().filter(|entry| is_comparable(entry) && is_wanted(entry));
-        let before = wanted().rev().filter(|entry| entry.at <= self.at).max_by_key(|entry| entry.at);
+        let before =
+            wanted().rev().filter(|entry| entry.at <= self.at).max_by_key(|entry| entry.at);
         let after = wanted().filter(|entry| entry.at > self.at).min_by_key(|entry| entry.at);
         [before.cloned(), after.cloned()]
     }
 
-    /// Whether the version has the ontology of an entry. At an api node, that usually costs one small call.
+    /// Whether the version has the ontology of an entry. At an api node, that usually costs one
+    /// small call.
     async fn holds(&self, entry: &Entry) -> Result<bool> {
         let ontology = &entry.ontology;
         if self.is_unwritten(entry, &ontology.paths, Clears::Count).await? {
@@ -149,14 +174,17 @@ impl Search<'_> {
         let Some(LastWrite { log, index, judged }) = self.last_write(paths, clears).await? else {
             return Ok(self.data.is_same_at(entry.at.index, paths, clears));
         };
-        let are_within = [entry.at, self.at].iter().all(|own| (index..=judged).contains(&own.index));
+        let are_within =
+            [entry.at, self.at].iter().all(|own| (index..=judged).contains(&own.index));
         Ok(entry.log == log && (are_within || entry.at == self.at))
     }
 
     /// Asks the views when some access paths were last written. Returns none in a view.
     async fn last_write(&self, paths: &[u64], clears: Clears) -> Result<Option<LastWrite>> {
         let Some(views) = self.data.fragments() else { return Ok(None) };
-        Ok(Some(views.last_write(ViewLastWrite { at: self.at, paths: paths.to_vec() }, clears).await?))
+        Ok(Some(
+            views.last_write(ViewLastWrite { at: self.at, paths: paths.to_vec() }, clears).await?,
+        ))
     }
 
     async fn read(&self) -> Result<Arc<Ontology>> {
@@ -170,14 +198,23 @@ impl Search<'_> {
 
         let ontology = Arc::new(Ontology::new(schema, of));
         let checked = cx.options.env.now();
-        Ok(self.shared.add(Entry { caller: self.caller.clone(), log, at: self.at, checked, ontology }))
+        Ok(self.shared.add(Entry {
+            caller: self.caller.clone(),
+            log,
+            at: self.at,
+            checked,
+            ontology,
+        }))
     }
 
     /// The schema of another caller who sees the same axioms.
     async fn schema_of_others(&self, graphs: &Graphs, cx: Cx<'_>) -> Result<Option<Arc<Schema>>> {
         let may_fit = |Entry { caller, ontology, .. }: &Entry| {
             let has_axioms = !ontology.schema.provenance.witnesses.is_empty();
-            *caller != self.caller && caller.level == self.caller.level && has_axioms && ontology.lies_within(graphs)
+            *caller != self.caller
+                && caller.level == self.caller.level
+                && has_axioms
+                && ontology.lies_within(graphs)
         };
         for entry in self.nearest(may_fit).into_iter().flatten() {
             if self.holds(&entry).await? && entry.ontology.has_all_axioms_of(graphs, cx).await? {

@@ -11,10 +11,11 @@ use beam_wire::settings::RESERVED;
 use std::collections::BTreeSet;
 
 impl OntologyGraphs {
-    /// Returns the graphs that `ontology-graphs` names, or all graphs of data if it names none. Graphs that the caller
-    /// may not read are left out.
+    /// Returns the graphs that `ontology-graphs` names, or all graphs of data if it names none.
+    /// Graphs that the caller may not read are left out.
     pub async fn read(cx: Cx<'_>) -> Result<OntologyGraphs> {
-        let setting = look_up(cx, &[*SETTING], &Graphs::Only(vec![RESERVED.settings]), usize::MAX).await?;
+        let setting =
+            look_up(cx, &[*SETTING], &Graphs::Only(vec![RESERVED.settings]), usize::MAX).await?;
         let names = match setting.is_empty() {
             true => vec![RESERVED.default, RESERVED.union],
             false => setting.iter().flat_map(|fact| graphs_meant_by(fact.object)).collect(),
@@ -26,7 +27,9 @@ impl OntologyGraphs {
 impl Ontology {
     /// Whether the version of a query still has a fact of each graph that it was read from.
     pub async fn has_survived_clears(&self, cx: Cx<'_>) -> Result<bool> {
-        let keys = Vec::from_iter(self.witnesses().map(|fact| [fact.subject, fact.predicate, fact.object].map(Some)));
+        let keys = Vec::from_iter(
+            self.witnesses().map(|fact| [fact.subject, fact.predicate, fact.object].map(Some)),
+        );
         let all = Graphs::All { default: true, settings: true, shapes: true };
         let found = BTreeSet::from_iter(look_up(cx, &keys, &all, usize::MAX).await?);
         Ok(self.witnesses().all(|fact| found.contains(fact)))
@@ -35,7 +38,8 @@ impl Ontology {
     /// Whether those of some graphs that it has not read would add nothing to it.
     pub async fn has_all_axioms_of(&self, graphs: &Graphs, cx: Cx<'_>) -> Result<bool> {
         let Some(listed) = graphs.listed() else { return Ok(*graphs == self.of.graphs) };
-        let others = Vec::from_iter(listed.iter().copied().filter(|graph| !self.of.graphs.contains(graph)));
+        let others =
+            Vec::from_iter(listed.iter().copied().filter(|graph| !self.of.graphs.contains(graph)));
         let keys = Vec::from_iter(self.schema.provenance.keys.iter().copied());
         Ok(others.is_empty() || look_up(cx, &keys, &Graphs::Only(others), 1).await?.is_empty())
     }

@@ -54,13 +54,21 @@ pub async fn schema(cx: Cx<'_>, graphs: &Graphs) -> Result<Schema> {
 /// What the vocabulary says about itself.
 fn built_in(level: Ruleset) -> Schema {
     let mut schema = Schema::default();
-    schema.terms.extend(iris().into_iter().map(|iri| (id_of(&iri), NamedNode::new_unchecked(iri).into())));
+    schema
+        .terms
+        .extend(iris().into_iter().map(|iri| (id_of(&iri), NamedNode::new_unchecked(iri).into())));
     schema.property_rules.insert(IDS.rdf_type, vec![PropertyRule::Types]);
     for (order, equivalence, classes) in [
         (IDS.subclass, IDS.equivalent_class, vec![IDS.class, IDS.owl_class]),
-        (IDS.subproperty, IDS.equivalent_property, vec![IDS.property, IDS.object_property, IDS.datatype_property]),
+        (
+            IDS.subproperty,
+            IDS.equivalent_property,
+            vec![IDS.property, IDS.object_property, IDS.datatype_property],
+        ),
     ] {
-        schema.property_rules.insert(order, vec![PropertyRule::Transitive, PropertyRule::Reflexive(classes)]);
+        schema
+            .property_rules
+            .insert(order, vec![PropertyRule::Transitive, PropertyRule::Reflexive(classes)]);
         if level == Ruleset::Owl {
             schema.add_property_rule(equivalence, PropertyRule::Mutual(order));
             schema.add_edge(Concept::role(equivalence), Concept::role(order));
@@ -71,7 +79,8 @@ fn built_in(level: Ruleset) -> Schema {
 }
 
 impl Axioms<'_> {
-    /// A property is also symmetric or transitive if its type is a subclass of OWL's class for that.
+    /// A property is also symmetric or transitive if its type is a subclass of OWL's class for
+    /// that.
     async fn add_characteristics(&mut self, schema: &mut Schema) -> Result<()> {
         let [symmetric, transitive] = [IDS.symmetric, IDS.transitive].map(|class| {
             let below = schema.reach(Concept::class(class), Direction::Down).into_iter();
@@ -97,7 +106,8 @@ impl Axioms<'_> {
         }
     }
 
-    /// A subproperty of `rdfs:subClassOf` states subclasses, too, and so on. So this goes on until it finds no further such role.
+    /// A subproperty of `rdfs:subClassOf` states subclasses, too, and so on. So this goes on until
+    /// it finds no further such role.
     async fn add_edges(&mut self, schema: &mut Schema, cx: Cx<'_>) -> Result<()> {
         let words = [
             (IDS.subproperty, Kind::Forward, Kind::Forward),
@@ -107,11 +117,14 @@ impl Axioms<'_> {
         ];
         for (word, from, to) in words {
             let mut done = BTreeSet::new();
-            while let Some(role) =
-                schema.reach(Concept::role(word), Direction::Down).into_iter().find(|role| done.insert(*role))
+            while let Some(role) = schema
+                .reach(Concept::role(word), Direction::Down)
+                .into_iter()
+                .find(|role| done.insert(*role))
             {
                 self.read_predicates(&[role.term], usize::MAX).await?;
-                for [s, o] in Vec::from_iter(self.pairs(role.term).map(|pair| role.oriented(pair))) {
+                for [s, o] in Vec::from_iter(self.pairs(role.term).map(|pair| role.oriented(pair)))
+                {
                     schema.add_edge(Concept { term: s, kind: from }, Concept { term: o, kind: to });
                     cx.work(0).await;
                 }
@@ -125,7 +138,11 @@ impl Axioms<'_> {
             for [subject, head] in self.pairs(predicate) {
                 match self.list(head) {
                     Some(items) => add_list_rule(schema, subject, predicate, items),
-                    None => schema.ignored.push(Ignored { subject, predicate, reason: "its list is empty or broken" }),
+                    None => schema.ignored.push(Ignored {
+                        subject,
+                        predicate,
+                        reason: "its list is empty or broken",
+                    }),
                 }
             }
         }
@@ -144,8 +161,7 @@ impl Axioms<'_> {
             }
             for class in self.objects(subject, IDS.some_values) {
                 reserve(schema, held)?;
-                let is_datatype =
-                    matches!(&schema.terms[&class], Term::NamedNode(iri) if iri.as_str().starts_with(XSD));
+                let is_datatype = matches!(&schema.terms[&class], Term::NamedNode(iri) if iri.as_str().starts_with(XSD));
                 if is_datatype || class == IDS.literal {
                     let reason = "literals have no classes";
                     schema.ignored.push(Ignored { subject, predicate: IDS.some_values, reason });
@@ -160,7 +176,9 @@ impl Axioms<'_> {
 
 /// The members of an `owl:hasSelf` are exactly the nodes that its property links to themselves.
 fn add_self_restriction(schema: &mut Schema, subject: TermId, property: TermId, value: TermId) {
-    let is_true = |literal: &Literal| literal.datatype() == xsd::BOOLEAN && matches!(literal.value(), "true" | "1");
+    let is_true = |literal: &Literal| {
+        literal.datatype() == xsd::BOOLEAN && matches!(literal.value(), "true" | "1")
+    };
     if matches!(&schema.terms[&value], Term::Literal(literal) if is_true(literal)) {
         schema.class_rules.entry(subject).or_default().push(ClassRule::HasSelf(property));
         schema.add_property_rule(property, PropertyRule::SelfOf(subject));
@@ -178,7 +196,9 @@ fn add_list_rule(schema: &mut Schema, subject: TermId, predicate: TermId, mut it
     if predicate == IDS.chain {
         match items[..] {
             [only] => schema.add_edge(Concept::role(only), Concept::role(subject)),
-            _ if items == [subject; 2] => schema.add_property_rule(subject, PropertyRule::Transitive),
+            _ if items == [subject; 2] => {
+                schema.add_property_rule(subject, PropertyRule::Transitive)
+            }
             _ => schema.add_property_rule(subject, PropertyRule::Chain(items)),
         }
     } else if predicate == IDS.union {

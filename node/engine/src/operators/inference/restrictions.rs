@@ -1,7 +1,8 @@
-//! Adds `owl:hasValue` and `owl:someValuesFrom` to a schema: their rules, and which of them implies which.
+//! Adds `owl:hasValue` and `owl:someValuesFrom` to a schema: their rules, and which of them implies
+//! which.
 //!
-//! Ontologies write the same restriction many times, as different blank nodes. The first of them gets the rule, and the others become
-//! equivalent to it.
+//! Ontologies write the same restriction many times, as different blank nodes. The first of them
+//! gets the rule, and the others become equivalent to it.
 
 use crate::Result;
 use crate::context::Cx;
@@ -32,26 +33,44 @@ impl Restrictions {
                 add_subclass(schema, *other, nodes[0]);
             }
         }
-        for ([property, _], nodes) in self.classes.iter().filter(|([_, class], _)| *class == IDS.thing) {
+        for ([property, _], nodes) in
+            self.classes.iter().filter(|([_, class], _)| *class == IDS.thing)
+        {
             schema.add_edge(Concept::role(*property), Concept::class(nodes[0]));
         }
         self.add_values(schema, cx, held).await?;
         let implied = self.order_classes(schema, cx, held).await?;
-        for (key @ &[property, class], nodes) in self.classes.iter().filter(|([_, class], _)| *class != IDS.thing) {
+        for (key @ &[property, class], nodes) in
+            self.classes.iter().filter(|([_, class], _)| *class != IDS.thing)
+        {
             // Of two that imply each other, one must keep its rule.
-            let wider = implied[key].iter().filter(|other| *other < key || !implied[*other].contains(key));
+            let wider =
+                implied[key].iter().filter(|other| *other < key || !implied[*other].contains(key));
             let wider = wider.map(|other| self.classes[other][0]).collect();
-            schema.class_rules.entry(nodes[0]).or_default().push(ClassRule::SomeValues { property, class, wider });
+            schema.class_rules.entry(nodes[0]).or_default().push(ClassRule::SomeValues {
+                property,
+                class,
+                wider,
+            });
         }
         Ok(())
     }
 
-    /// The members of an `owl:hasValue` have that value. So they are in the same restriction on a wider property.
+    /// The members of an `owl:hasValue` have that value. So they are in the same restriction on a
+    /// wider property.
     async fn add_values(&self, schema: &mut Schema, cx: Cx<'_>, held: &mut Held) -> Result<()> {
         for (&[property, value], nodes) in &self.values {
             let class = nodes[0];
-            schema.class_rules.entry(class).or_default().push(ClassRule::HasValue { property, value });
-            schema.property_rules.entry(property).or_default().push(PropertyRule::ValueOf { class, value });
+            schema
+                .class_rules
+                .entry(class)
+                .or_default()
+                .push(ClassRule::HasValue { property, value });
+            schema
+                .property_rules
+                .entry(property)
+                .or_default()
+                .push(PropertyRule::ValueOf { class, value });
             for above in schema.reach(Concept::role(property), Direction::Up) {
                 cx.work(0).await;
                 if above.kind == Kind::Forward
@@ -65,15 +84,17 @@ impl Restrictions {
         Ok(())
     }
 
-    /// An `owl:someValuesFrom` implies those with a wider property and a wider class. That class may be a restriction itself, so this
-    /// goes on until it finds no more. Returns what each implies, itself included.
+    /// An `owl:someValuesFrom` implies those with a wider property and a wider class. That class
+    /// may be a restriction itself, so this goes on until it finds no more. Returns what each
+    /// implies, itself included.
     async fn order_classes(
         &self,
         schema: &mut Schema,
         cx: Cx<'_>,
         held: &mut Held,
     ) -> Result<BTreeMap<Key, BTreeSet<Key>>> {
-        let mut implied = BTreeMap::from_iter(self.classes.keys().map(|key| (*key, BTreeSet::from([*key]))));
+        let mut implied =
+            BTreeMap::from_iter(self.classes.keys().map(|key| (*key, BTreeSet::from([*key]))));
         loop {
             let mut has_more = false;
             for (key @ &[property, class], known) in &mut implied {
@@ -106,7 +127,8 @@ fn add_subclass(schema: &mut Schema, narrow: TermId, wide: TermId) {
     }
 }
 
-/// Counts the memory of a restriction or an implication. They can be as many as the square of the axioms.
+/// Counts the memory of a restriction or an implication. They can be as many as the square of the
+/// axioms.
 pub fn reserve(schema: &mut Schema, held: &mut Held) -> Result<()> {
     schema.bytes += ITEM_BYTES;
     held.resize(schema.bytes)

@@ -1,8 +1,9 @@
 //! Where a join cuts its rows into morsels.
 //!
-//! A join divides its first scan, and any large batch that it meets later. It first runs a few of those rows itself, as a *trial*.
-//! That shows how many rows each step returns, which all morsels then know, and how much work a row is. A morsel is about a
-//! millisecond of work, or less if there would be too few of them for many cores.
+//! A join divides its first scan, and any large batch that it meets later. It first runs a few of
+//! those rows itself, as a *trial*. That shows how many rows each step returns, which all morsels
+//! then know, and how much work a row is. A morsel is about a millisecond of work, or less if there
+//! would be too few of them for many cores.
 //!
 //! Nothing here depends on time or on the number of threads.
 
@@ -19,16 +20,19 @@ use std::collections::VecDeque;
 
 /// A row whose texts are read takes as long as so many rows of ids.
 pub const SLOW_ROW_WEIGHT: usize = 16;
-/// A trial has this fraction of the rows of a full batch. That of a set has more, in order to meet repeated rows.
+/// A trial has this fraction of the rows of a full batch. That of a set has more, in order to meet
+/// repeated rows.
 const TRIAL_ONE_IN: usize = 16;
 const SET_TRIAL_ONE_IN: usize = 4;
 /// If the first rows may be enough, a join begins with so many times fewer.
 const FIRST_ONE_IN: usize = 4;
-/// The rows so far make at least so many morsels, unless these would have less than a quarter of a full batch.
+/// The rows so far make at least so many morsels, unless these would have less than a quarter of a
+/// full batch.
 const MORSELS_MIN: usize = 32;
 /// The work of a morsel, in full batches of ids.
 const WORK_BATCHES: usize = 8;
-/// A few rows are divided, too, if their steps are expected to cost as much as scanning so many batches.
+/// A few rows are divided, too, if their steps are expected to cost as much as scanning so many
+/// batches.
 const COSTLY_BATCHES: f64 = 64.0;
 
 /// The rows of a usual trial.
@@ -63,7 +67,8 @@ impl Morsel {
         }
     }
 
-    /// For the first task of a join's first scan, the position of that step, and the rows of the whole scan.
+    /// For the first task of a join's first scan, the position of that step, and the rows of the
+    /// whole scan.
     pub fn first_scan(&self) -> Option<(usize, usize)> {
         match self.input {
             Input::Facts { step, .. } => Some((step, self.first_of?)),
@@ -113,8 +118,17 @@ impl<'a> Supply<'a> {
     }
 
     /// The values of `vars` in all facts of a step.
-    pub fn of_scan(step: usize, vars: Bits, extents: Vec<Extent>, releaser: Option<Releaser<'a>>) -> Supply<'a> {
-        Supply { rest: Rest::Facts { step, vars, extents: extents.into() }, releaser, first_of: None }
+    pub fn of_scan(
+        step: usize,
+        vars: Bits,
+        extents: Vec<Extent>,
+        releaser: Option<Releaser<'a>>,
+    ) -> Supply<'a> {
+        Supply {
+            rest: Rest::Facts { step, vars, extents: extents.into() },
+            releaser,
+            first_of: None,
+        }
     }
 
     /// The same as the first step of its join, for the row with which a query begins.
@@ -140,7 +154,10 @@ impl<'a> Supply<'a> {
             Rest::Facts { step, vars, extents } => {
                 let rest = extents.front_mut().expect("it has rows");
                 let end = rest.rows.start + share_of(rest.len()) as u64;
-                let extent = Extent { table: rest.table, rows: std::mem::replace(&mut rest.rows.start, end)..end };
+                let extent = Extent {
+                    table: rest.table,
+                    rows: std::mem::replace(&mut rest.rows.start, end)..end,
+                };
                 if rest.rows.is_empty() {
                     extents.pop_front();
                 }
@@ -186,16 +203,20 @@ enum Phase {
 }
 
 impl<'a> Division<'a> {
-    /// The labels of new blank nodes follow the order of their making, so a volatile join is not divided.
+    /// The labels of new blank nodes follow the order of their making, so a volatile join is not
+    /// divided.
     pub fn of(join: &'a Join, routing: Routing) -> Division<'a> {
         let (phase, stage_weight) = match routing {
-            Routing::Dividing { stage_weight } if !join.is_volatile => (Phase::Untried, stage_weight),
+            Routing::Dividing { stage_weight } if !join.is_volatile => {
+                (Phase::Untried, stage_weight)
+            }
             _ => (Phase::Never, 0),
         };
         Division { join, phase, stage_weight, taken: 0 }
     }
 
-    /// Whether it makes morsels now. These would not see each other's rows, so a set keeps its rows together if many are repeated.
+    /// Whether it makes morsels now. These would not see each other's rows, so a set keeps its rows
+    /// together if many are repeated.
     pub fn is_on(&self, cx: Cx<'_>) -> bool {
         match self.phase {
             Phase::Never => false,
@@ -218,13 +239,21 @@ impl<'a> Division<'a> {
             let cost = self.join.cost_of(cx, pending, bound, rows as f64);
             cost.work >= COSTLY_BATCHES * cx.full_rows() as f64
         };
-        rows * weight >= cx.full_rows() / 2 || rows as f64 >= cx.few_rows() && !pending.is_empty() && is_costly()
+        rows * weight >= cx.full_rows() / 2
+            || rows as f64 >= cx.few_rows() && !pending.is_empty() && is_costly()
     }
 
     /// Takes the next portion of a supply, which is not empty.
-    pub fn next(&mut self, cx: Cx<'_>, depth: usize, supply: &mut Supply<'_>, pending: &Bits) -> Portion {
+    pub fn next(
+        &mut self,
+        cx: Cx<'_>,
+        depth: usize,
+        supply: &mut Supply<'_>,
+        pending: &Bits,
+    ) -> Portion {
         let trial_rows = self.rows_of_next_trial(cx, depth, pending);
-        let rows = trial_rows.unwrap_or_else(|| self.morsel_rows(cx, depth, supply.rows(), pending));
+        let rows =
+            trial_rows.unwrap_or_else(|| self.morsel_rows(cx, depth, supply.rows(), pending));
         let morsel = Morsel { input: supply.take(rows), pending: pending.clone(), first_of: None };
         self.taken += morsel.rows();
         if trial_rows.is_some() {
@@ -238,8 +267,14 @@ impl<'a> Division<'a> {
         Portion::Task(Morsel { first_of: supply.first_of.take(), ..morsel })
     }
 
-    /// Ends the trial that has run from a depth, if there is one. Returns the rows of a further one.
-    fn rows_of_next_trial(&mut self, cx: Cx<'_>, own_depth: usize, pending: &Bits) -> Option<usize> {
+    /// Ends the trial that has run from a depth, if there is one. Returns the rows of a further
+    /// one.
+    fn rows_of_next_trial(
+        &mut self,
+        cx: Cx<'_>,
+        own_depth: usize,
+        pending: &Bits,
+    ) -> Option<usize> {
         let one_in = if self.looks_for_repeats() { SET_TRIAL_ONE_IN } else { TRIAL_ONE_IN };
         let whole = cx.full_rows().div_ceil(one_in * self.join.row_weight(pending));
         let first = trial_rows(cx).div_ceil(FIRST_ONE_IN);
@@ -275,7 +310,8 @@ impl<'a> Division<'a> {
         let by_number = ((self.taken + left) / MORSELS_MIN).clamp(full.div_ceil(4), full);
         let by_work = WORK_BATCHES * full / (row_work + self.stage_weight).max(2 * weight);
         // If the first rows may be enough, morsels grow with what has been read.
-        let by_need = if cx.setup.has_limit && !cx.setup.reads_all { 2 * self.taken } else { usize::MAX };
+        let by_need =
+            if cx.setup.has_limit && !cx.setup.reads_all { 2 * self.taken } else { usize::MAX };
         by_number.min(by_work).min(by_need).max(1)
     }
 }
@@ -283,13 +319,15 @@ impl<'a> Division<'a> {
 impl Join {
     /// As how many rows one counts, for the work of some steps.
     fn row_weight(&self, steps: &Bits) -> usize {
-        let is_slow = |i: usize| self.steps[i].expression().is_some_and(|expression| expression.is_slow());
+        let is_slow =
+            |i: usize| self.steps[i].expression().is_some_and(|expression| expression.is_slow());
         if steps.iter().any(is_slow) { SLOW_ROW_WEIGHT } else { 1 }
     }
 
     /// Whether it is a single pattern with a few facts, as most look-ups are.
     pub fn is_certainly_small(&self, cx: Cx<'_>, bindings: &Batch) -> bool {
         let [step] = &self.steps[..] else { return false };
-        bindings.is_unit() && matches!(&step.action, Action::Triple(triple) if triple.facts(cx) < cx.few_rows())
+        bindings.is_unit()
+            && matches!(&step.action, Action::Triple(triple) if triple.facts(cx) < cx.few_rows())
     }
 }

@@ -1,9 +1,11 @@
-//! Morsel-driven parallelism (Leis and others, SIGMOD 2014): each thread runs a whole pipeline, from a part of the first scan to a
-//! partial result.
+//! Morsel-driven parallelism (Leis and others, SIGMOD 2014): each thread runs a whole pipeline,
+//! from a part of the first scan to a partial result.
 //!
-//! In `SELECT ?city (SUM(STRLEN(?name)) AS ?n) { ?s :city ?city ; :name ?name } GROUP BY ?city`, a *morsel* is some thousand facts of
-//! `:city`. One task reads them, joins their names, reads those texts, and adds up the lengths for each city. That last part is the
-//! [`Stage`] of the operator above the join. The query's own thread consumes the partial results in the order of their morsels.
+//! In `SELECT ?city (SUM(STRLEN(?name)) AS ?n) { ?s :city ?city ; :name ?name } GROUP BY
+//! ?city`, a *morsel* is some thousand facts of `:city`. One task reads them, joins their names,
+//! reads those texts, and adds up the lengths for each city. That last part is the [`Stage`] of the
+//! operator above the join. The query's own thread consumes the partial results in the order of
+//! their morsels.
 //!
 //! | module | has |
 //! | --- | --- |
@@ -12,9 +14,10 @@
 //! | [`partitions`] | large hash tables that several threads fill |
 //! | [`buckets`] | the sample sort |
 //!
-//! A result has the same bytes with any number of threads. Morsels are cut in the same way even for one, they are consumed in order,
-//! and none [learns](crate::context::experience) from another that may still be running. Only a query that runs short of memory
-//! can return unsorted rows in another order, because the moment at which it spills depends on what all its tasks hold.
+//! A result has the same bytes with any number of threads. Morsels are cut in the same way even for
+//! one, they are consumed in order, and none [learns](crate::context::experience) from another that
+//! may still be running. Only a query that runs short of memory can return unsorted rows in another
+//! order, because the moment at which it spills depends on what all its tasks hold.
 
 pub mod buckets;
 pub mod division;
@@ -40,7 +43,8 @@ use schedule::{Next, Task, schedule};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 
-/// The most morsels that are made before the join learns from the first of them. That bounds the threads of a query, too.
+/// The most morsels that are made before the join learns from the first of them. That bounds the
+/// threads of a query, too.
 const LAG_MAX: usize = 256;
 /// What a morsel is taken to hold for each of its rows, in bytes.
 const ROW_BYTES: usize = 64;
@@ -53,7 +57,8 @@ pub trait Stage: Copy + Send + Sync {
     /// What it makes of a batch.
     type Output: Output;
 
-    /// As how many rows of ids each row counts for its work. Zero if that is not worth another thread.
+    /// As how many rows of ids each row counts for its work. Zero if that is not worth another
+    /// thread.
     fn row_weight(self) -> usize;
 
     /// Does the work for a batch.
@@ -131,7 +136,15 @@ pub fn run_join<'a, S: Stage + 'a, U: Output>(
                         lessons.absorb(own);
                     }
                     let (task_cx, lesson) = lessons.begin(own, morsel.rows());
-                    out.emit(Next::Task(task_of(task_cx, join, morsel, needed.clone(), stage, lesson))).await;
+                    out.emit(Next::Task(task_of(
+                        task_cx,
+                        join,
+                        morsel,
+                        needed.clone(),
+                        stage,
+                        lesson,
+                    )))
+                    .await;
                 }
             }
         }
@@ -153,7 +166,8 @@ fn task_of<'a, S: Stage + 'a>(
         let rows = morsel.rows();
         let first_scan = morsel.first_scan();
         let (mut found_rows, mut reduced_rows) = (0, 0);
-        let found = morsel.run(&cx, join, &needed).await?.inspect_ok(|batch| found_rows += batch.len);
+        let found =
+            morsel.run(&cx, join, &needed).await?.inspect_ok(|batch| found_rows += batch.len);
         let mut outputs = stage.run_here(&cx, found.boxed());
         while let Some(output) = outputs.try_next().await? {
             reduced_rows += output.rows();
@@ -165,7 +179,15 @@ fn task_of<'a, S: Stage + 'a>(
             && cx.is_on_trial()
         {
             let work = cx.work_so_far();
-            cx.report_trial(Trial { join: join.number, step, all_rows, rows, work, found_rows, reduced_rows });
+            cx.report_trial(Trial {
+                join: join.number,
+                step,
+                all_rows,
+                rows,
+                work,
+                found_rows,
+                reduced_rows,
+            });
         }
         *lock(&lesson) = cx.end_task();
         Ok(())
@@ -188,7 +210,8 @@ struct Lessons {
 }
 
 impl Lessons {
-    /// The join learns from one morsel for every four that it makes, so that ever more of them can be under way.
+    /// The join learns from one morsel for every four that it makes, so that ever more of them can
+    /// be under way.
     fn lag(&self) -> usize {
         (2 + self.morsels * 3 / 4).min(LAG_MAX)
     }
@@ -222,7 +245,8 @@ impl Lessons {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Ids {
     Kept,
-    /// The source may [release](crate::context::release) the ids as soon as it is asked for the next batch.
+    /// The source may [release](crate::context::release) the ids as soon as it is asked for the
+    /// next batch.
     Released,
 }
 
@@ -258,7 +282,9 @@ async fn emit_stage<'a, S: Stage + 'a>(
 ) {
     let weight = stage.row_weight();
     if batch.len * weight < cx.full_rows() / 2 {
-        return out.emit(Next::Task(Task { outputs: stage.run(cx, batch), size: schedule::Size::Small })).await;
+        return out
+            .emit(Next::Task(Task { outputs: stage.run(cx, batch), size: schedule::Size::Small }))
+            .await;
     }
     let task = |part: Batch| {
         let outputs = try_fn_stream(move |out| async move {
@@ -282,7 +308,8 @@ async fn emit_stage<'a, S: Stage + 'a>(
     }
 }
 
-/// Runs streams at the same time, and returns their items one stream after the other. Each must have a context of its own.
+/// Runs streams at the same time, and returns their items one stream after the other. Each must
+/// have a context of its own.
 pub fn chain<'a, T: Output>(cx: Cx<'a>, streams: Outputs<'a, Outputs<'a, T>>) -> Outputs<'a, T> {
     if !cx.divides() {
         return streams.try_flatten().boxed();
@@ -291,8 +318,12 @@ pub fn chain<'a, T: Output>(cx: Cx<'a>, streams: Outputs<'a, Outputs<'a, T>>) ->
     schedule(cx, tasks.boxed(), |outputs| outputs)
 }
 
-/// Runs jobs at the same time, and returns their results in order. Each must have a context of its own.
-pub async fn all<'a, T: Send + 'a>(cx: Cx<'a>, jobs: Vec<BoxFuture<'a, Result<T>>>) -> Result<Vec<T>> {
+/// Runs jobs at the same time, and returns their results in order. Each must have a context of its
+/// own.
+pub async fn all<'a, T: Send + 'a>(
+    cx: Cx<'a>,
+    jobs: Vec<BoxFuture<'a, Result<T>>>,
+) -> Result<Vec<T>> {
     let results = Vec::from_iter(jobs.iter().map(|_| Mutex::new(None)));
     let tasks = Vec::from_iter(jobs.into_iter().zip(&results).map(|(job, result)| {
         let keeping = async move { job.await.map(|done| *lock(result) = Some(done)) };

@@ -1,8 +1,8 @@
 //! Large hash tables that several threads fill: partitioned aggregation, as in DuckDB.
 //!
-//! Rows are taken in *rounds*. The batches of a round are first split by the hashes of their keys, and then each partition adds its
-//! share to a table of its own. Both happen on all threads. A partition gets its rows in their order, so its table does not depend
-//! on the threads.
+//! Rows are taken in *rounds*. The batches of a round are first split by the hashes of their keys,
+//! and then each partition adds its share to a table of its own. Both happen on all threads. A
+//! partition gets its rows in their order, so its table does not depend on the threads.
 
 use super::all;
 use crate::Result;
@@ -65,7 +65,8 @@ impl Round {
         self.held.resize(self.bytes)
     }
 
-    /// Takes its batches, and returns those of each partition. Rows that agree in some variables are in the same one.
+    /// Takes its batches, and returns those of each partition. Rows that agree in some variables
+    /// are in the same one.
     pub async fn split(&mut self, cx: Cx<'_>, vars: &Bits) -> Result<Vec<Vec<Batch>>> {
         let first_own = cx.ids.first_own();
         let mut jobs = Vec::new();
@@ -118,7 +119,8 @@ fn rows_by_partition(batch: &Batch, vars: &Bits, first_own: u32) -> Vec<Vec<u32>
             *hash = (hash.rotate_left(15) ^ first_own.min(*id)).wrapping_mul(0x27d4_eb2f);
         }
     }
-    let mut rows = Vec::from_iter((0..PARTITIONS).map(|_| Vec::with_capacity(batch.len / PARTITIONS * 5 / 4)));
+    let mut rows =
+        Vec::from_iter((0..PARTITIONS).map(|_| Vec::with_capacity(batch.len / PARTITIONS * 5 / 4)));
     for (row, hash) in (0..).zip(hashes) {
         rows[(hash >> (u32::BITS - PARTITIONS.ilog2())) as usize].push(row);
     }

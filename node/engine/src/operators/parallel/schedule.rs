@@ -1,11 +1,12 @@
 //! A queue of tasks whose outputs are consumed in order, and the threads that work on it.
 //!
-//! The thread that polls the result is the *leader*. It makes the tasks, consumes their outputs, and works on tasks while it lacks
-//! outputs. Alone, it runs one task after the other, and makes each only when it is needed.
+//! The thread that polls the result is the *leader*. It makes the tasks, consumes their outputs,
+//! and works on tasks while it lacks outputs. Alone, it runs one task after the other, and makes
+//! each only when it is needed.
 //!
-//! Tasks borrow from their query, so other threads can help only while the leader is being polled. For that it stays in a *shift*,
-//! in which it makes tasks ahead and puts its own results aside. A shift is short, so that the query can be parked, dropped or
-//! given a lower priority in between.
+//! Tasks borrow from their query, so other threads can help only while the leader is being polled.
+//! For that it stays in a *shift*, in which it makes tasks ahead and puts its own results aside. A
+//! shift is short, so that the query can be parked, dropped or given a lower priority in between.
 
 use super::Outputs;
 use crate::Result;
@@ -24,11 +25,14 @@ use std::time::Duration;
 
 /// At the end of a shift, the threads wait about a millisecond for each other's pauses.
 const SHIFT: Duration = Duration::from_millis(20);
-/// The tasks in the queue for each core. With fewer, threads would wait for a slow task at its front.
+/// The tasks in the queue for each core. With fewer, threads would wait for a slow task at its
+/// front.
 const TASKS_PER_CORE: usize = 4;
-/// The outputs that a task may have before it is their turn, and those that a shift puts aside for each core.
+/// The outputs that a task may have before it is their turn, and those that a shift puts aside for
+/// each core.
 const OUTPUT_BYTES_MAX: usize = 2 << 20;
-/// The outputs of all tasks take at most this fraction of the query's memory, and so do those that a shift puts aside.
+/// The outputs of all tasks take at most this fraction of the query's memory, and so do those that
+/// a shift puts aside.
 const OUTPUT_ONE_IN: usize = 8;
 /// The morsels that have begun are expected to hold at most this fraction of it.
 const MORSELS_ONE_IN: usize = 4;
@@ -99,8 +103,13 @@ pub fn schedule<'a, T: Output, U: Output>(
     source: Outputs<'a, Next<'a, T>>,
     consume: impl FnOnce(Outputs<'a, T>) -> Outputs<'a, U>,
 ) -> Outputs<'a, U> {
-    let state =
-        State { slots: VecDeque::new(), consumed: 0, is_complete: false, is_starved: false, shift: Shift::None };
+    let state = State {
+        slots: VecDeque::new(),
+        consumed: 0,
+        is_complete: false,
+        is_starved: false,
+        shift: Shift::None,
+    };
     let queue = Arc::new(Queue { cx, state: Mutex::new(state), changed: Condvar::new() });
     let input = queue.clone();
     let consumer = consume(stream::poll_fn(move |_| input.next_output()).boxed());
@@ -161,7 +170,8 @@ enum Progress {
 
 type Guard<'s, 'a, T> = MutexGuard<'s, State<'a, T>>;
 
-/// Ends the shift when it is dropped. A helper holds one while it polls, so that its panic does not leave the leader waiting.
+/// Ends the shift when it is dropped. A helper holds one while it polls, so that its panic does not
+/// leave the leader waiting.
 struct EndOfShift<'s, 'a, T>(&'s Queue<'a, T>);
 
 impl<T> Drop for EndOfShift<'_, '_, T> {
@@ -200,8 +210,12 @@ impl<'a, T: Output> Queue<'a, T> {
         Poll::Pending
     }
 
-    /// The positions of the tasks that can go on. All but the first one stand still while memory is short.
-    fn runnable<'s>(&self, state: &'s State<'a, T>) -> impl Iterator<Item = usize> + use<'s, 'a, T> {
+    /// The positions of the tasks that can go on. All but the first one stand still while memory is
+    /// short.
+    fn runnable<'s>(
+        &self,
+        state: &'s State<'a, T>,
+    ) -> impl Iterator<Item = usize> + use<'s, 'a, T> {
         let memory = &self.cx.resources.memory;
         let output_bytes: usize = state.slots.iter().map(|slot| slot.output_bytes).sum();
         let has_room = memory.can_spare(0) && output_bytes < memory.max / OUTPUT_ONE_IN;
@@ -209,16 +223,23 @@ impl<'a, T: Output> Queue<'a, T> {
 
         let can_go_on = move |(position, slot): &(usize, &Slot<'a, T>)| {
             let mut fits = true;
-            if let (Size::Morsel { bytes }, Progress::New | Progress::Begun) = (slot.size, slot.progress) {
+            if let (Size::Morsel { bytes }, Progress::New | Progress::Begun) =
+                (slot.size, slot.progress)
+            {
                 fits = slot.progress == Progress::Begun || bytes <= morsel_bytes_left;
                 morsel_bytes_left = morsel_bytes_left.saturating_sub(bytes);
             }
-            slot.task.is_some() && slot.output_bytes < OUTPUT_BYTES_MAX && (*position == 0 || has_room && fits)
+            slot.task.is_some()
+                && slot.output_bytes < OUTPUT_BYTES_MAX
+                && (*position == 0 || has_room && fits)
         };
         state.slots.iter().enumerate().filter(can_go_on).map(|(position, _)| position)
     }
 
-    fn for_helpers<'s>(&self, state: &'s State<'a, T>) -> impl Iterator<Item = usize> + use<'s, 'a, T> {
+    fn for_helpers<'s>(
+        &self,
+        state: &'s State<'a, T>,
+    ) -> impl Iterator<Item = usize> + use<'s, 'a, T> {
         self.runnable(state).filter(|position| state.slots[*position].size != Size::Small)
     }
 
@@ -237,7 +258,12 @@ impl<'a, T: Output> Queue<'a, T> {
     }
 
     /// Polls a task up to its next output or pause.
-    fn poll_task(&self, mut state: Guard<'_, 'a, T>, position: usize, context: &mut Context<'_>) -> Poll<()> {
+    fn poll_task(
+        &self,
+        mut state: Guard<'_, 'a, T>,
+        position: usize,
+        context: &mut Context<'_>,
+    ) -> Poll<()> {
         let number = state.consumed + position;
         let slot = &mut state.slots[position];
         let mut task = slot.task.take().expect("it can go on");
@@ -281,7 +307,8 @@ struct Leader<'a, T, U> {
     /// The results that have not been returned yet.
     aside: VecDeque<Result<U>>,
     aside_bytes: usize,
-    /// A shift ends with so many of them. The number grows, because a reader of the first few may need no more.
+    /// A shift ends with so many of them. The number grows, because a reader of the first few may
+    /// need no more.
     aside_items_max: usize,
     /// The memory of all outputs, as of the last shift.
     held: Option<Held>,
@@ -345,7 +372,8 @@ impl<'a, T: Output, U: Output> Leader<'a, T, U> {
         let queue = self.queue.clone();
         let options = &queue.cx.options;
         let end = options.env.now() + SHIFT;
-        let bytes_max = (options.cores.count() * OUTPUT_BYTES_MAX).min(queue.cx.resources.memory.max / OUTPUT_ONE_IN);
+        let bytes_max = (options.cores.count() * OUTPUT_BYTES_MAX)
+            .min(queue.cx.resources.memory.max / OUTPUT_ONE_IN);
 
         lock(&queue.state).shift = Shift::Running;
         options.cores.lead(&|| queue.help(), |recruit| {
@@ -363,14 +391,18 @@ impl<'a, T: Output, U: Output> Leader<'a, T, U> {
         if self.aside.len() >= self.aside_items_max {
             self.aside_items_max = self.aside_items_max.saturating_mul(4);
         }
-        let waiting_bytes: usize = lock(&queue.state).slots.iter().map(|slot| slot.output_bytes).sum();
-        let held = self.held.get_or_insert_with(|| queue.cx.resources.memory.for_buffer().hold("its partial results"));
+        let waiting_bytes: usize =
+            lock(&queue.state).slots.iter().map(|slot| slot.output_bytes).sum();
+        let held = self.held.get_or_insert_with(|| {
+            queue.cx.resources.memory.for_buffer().hold("its partial results")
+        });
         if let Err(error) = held.resize(waiting_bytes + self.aside_bytes) {
             self.put_aside(Err(error));
         }
     }
 
-    /// Makes a task, and consumes an output. Without either to do, it works on a task. Returns whether the shift can go on.
+    /// Makes a task, and consumes an output. Without either to do, it works on a task. Returns
+    /// whether the shift can go on.
     fn step_in_shift(&mut self, context: &mut Context<'_>, recruit: &dyn Fn(usize)) -> bool {
         let makes_task = self.may_make_task();
         if makes_task {
@@ -417,11 +449,18 @@ impl<'a, T: Output, U: Output> Leader<'a, T, U> {
         let is_free = match self.source_waits {
             Waiting::No => true,
             Waiting::ForMorsels(later) => {
-                state.slots.iter().filter(|slot| matches!(slot.size, Size::Morsel { .. })).count() <= later
+                state.slots.iter().filter(|slot| matches!(slot.size, Size::Morsel { .. })).count()
+                    <= later
             }
-            Waiting::AtBarrier => state.slots.is_empty() && state.is_starved && self.aside.is_empty(),
+            Waiting::AtBarrier => {
+                state.slots.is_empty() && state.is_starved && self.aside.is_empty()
+            }
         };
-        let tasks_max = if cx.resources.memory.can_spare(0) { TASKS_PER_CORE * cx.options.cores.count() } else { 1 };
+        let tasks_max = if cx.resources.memory.can_spare(0) {
+            TASKS_PER_CORE * cx.options.cores.count()
+        } else {
+            1
+        };
         self.source.is_some() && is_free && state.slots.len() < tasks_max
     }
 
@@ -435,7 +474,10 @@ impl<'a, T: Output, U: Output> Leader<'a, T, U> {
             end => {
                 // An error comes after the outputs of all earlier tasks.
                 if let Some(Err(error)) = end {
-                    self.enqueue(Task { outputs: stream::iter([Err(error)]).boxed(), size: Size::Small });
+                    self.enqueue(Task {
+                        outputs: stream::iter([Err(error)]).boxed(),
+                        size: Size::Small,
+                    });
                 }
                 self.source = None;
                 lock(&self.queue.state).is_complete = true;
@@ -446,8 +488,13 @@ impl<'a, T: Output, U: Output> Leader<'a, T, U> {
 
     fn enqueue(&mut self, Task { outputs, size }: Task<'a, T>) {
         self.has_large_tasks |= size != Size::Small;
-        let slot =
-            Slot { task: Some(outputs), size, progress: Progress::New, outputs: VecDeque::new(), output_bytes: 0 };
+        let slot = Slot {
+            task: Some(outputs),
+            size,
+            progress: Progress::New,
+            outputs: VecDeque::new(),
+            output_bytes: 0,
+        };
         lock(&self.queue.state).slots.push_back(slot);
     }
 

@@ -24,20 +24,23 @@ impl Arguments {
         while let Some(Term::NamedNode(property)) = terms.next_if(Term::is_named_node) {
             arguments.properties.push(id_of(property.as_str()));
         }
-        let Some(Term::Literal(text)) = terms.next() else { return Err(wrong("has no string to search for")) };
+        let Some(Term::Literal(text)) = terms.next() else {
+            return Err(wrong("has no string to search for"));
+        };
         arguments.text = text.value().into();
         for term in terms {
             if let Term::Literal(option) = &term
                 && let Some(options) = option.value().strip_prefix("highlight:")
             {
-                let highlight = Highlight::parse(options)
-                    .map_err(|error| QueryError::Invalid(format!("text:query cannot highlight: {error}")))?;
+                let highlight = Highlight::parse(options).map_err(|error| {
+                    QueryError::Invalid(format!("text:query cannot highlight: {error}"))
+                })?;
                 arguments.highlight = Some(highlight);
                 continue;
             }
-            arguments
-                .add_option(&term)
-                .ok_or_else(|| wrong(&format!("does not support the argument {:.200}", term.to_string())))?;
+            arguments.add_option(&term).ok_or_else(|| {
+                wrong(&format!("does not support the argument {:.200}", term.to_string()))
+            })?;
         }
         arguments.language = text.language().map(String::from).or(arguments.language);
         Ok(arguments)
@@ -46,7 +49,9 @@ impl Arguments {
     fn add_option(&mut self, term: &Term) -> Option<()> {
         let Term::Literal(option) = term else { return None };
         match option.value().split_once(':') {
-            Some(("lang", language)) => self.language = (!language.is_empty()).then(|| language.into()),
+            Some(("lang", language)) => {
+                self.language = (!language.is_empty()).then(|| language.into())
+            }
             Some(("graph", graph)) => self.graph = Some(id_of(graph)),
             _ if option.value().is_empty() && option.datatype() == xsd::STRING => {}
             // As in Jena, 0 and less mean no limit.
@@ -62,8 +67,9 @@ impl Arguments {
 
     /// The search, as an analyzer reads it.
     pub fn query(&self, analyzer: Analyzer) -> Result<Query> {
-        Query::parse(&self.text, analyzer)
-            .map_err(|error| QueryError::Invalid(format!("text:query \"{:.200}\", {error}", self.text)))
+        Query::parse(&self.text, analyzer).map_err(|error| {
+            QueryError::Invalid(format!("text:query \"{:.200}\", {error}", self.text))
+        })
     }
 
     /// How each of its properties is searched, and whether that index is defined.
@@ -89,6 +95,7 @@ fn id_of(iri: &str) -> TermId {
 
 fn wrong(what: &str) -> QueryError {
     QueryError::Invalid(format!(
-        "text:query {what}: write (PROPERTY… 'search' LIMIT 'lang:en' 'highlight:'), of which only the search is needed"
+        "text:query {what}: write (PROPERTY… 'search' LIMIT 'lang:en' 'highlight:'), of which \
+         only the search is needed"
     ))
 }

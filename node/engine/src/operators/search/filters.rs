@@ -1,7 +1,8 @@
-//! Text indexes propose the literals for CONTAINS, STRSTARTS, STRENDS and REGEX. The filter still decides.
+//! Text indexes propose the literals for CONTAINS, STRSTARTS, STRENDS and REGEX. The filter still
+//! decides.
 //!
-//! The compiler notes each such filter as a [`Probe`]. If an index has few candidates for one, the query is compiled again, with these
-//! as the constants that the filter allows.
+//! The compiler notes each such filter as a [`Probe`]. If an index has few candidates for one, the
+//! query is compiled again, with these as the constants that the filter allows.
 
 use crate::Result;
 use crate::context::Cx;
@@ -37,7 +38,9 @@ pub fn tested(condition: &Expression) -> Option<(&Variable, TextQuery)> {
             (operand, substrings_of_text(text_of(without_case(part))?))
         }
         ("REGEX", [operand, pattern]) => (operand, substrings_of_regex(text_of(pattern)?, "")),
-        ("REGEX", [operand, pattern, flags]) => (operand, substrings_of_regex(text_of(pattern)?, text_of(flags)?)),
+        ("REGEX", [operand, pattern, flags]) => {
+            (operand, substrings_of_regex(text_of(pattern)?, text_of(flags)?))
+        }
         _ => return None,
     };
     let mut reads_iris = false;
@@ -58,14 +61,20 @@ fn text_of(expression: &Expression) -> Option<&str> {
 }
 
 impl Probe {
-    /// At least the objects that pass; none if there is no index, or if they are many. `work` is that of the query without them.
+    /// At least the objects that pass; none if there is no index, or if they are many. `work` is
+    /// that of the query without them.
     pub async fn candidates(self, cx: Cx<'_>, work: f64) -> Result<Option<Vec<TermId>>> {
         let facts = cx.setup.statistics.counts(self.triple).facts.min(work);
-        if cx.keeps_to_keys(work) || facts <= cx.full_rows().div_ceil(BATCH_ROWS_PER_LOOKUP_KEY) as f64 {
+        if cx.keeps_to_keys(work)
+            || facts <= cx.full_rows().div_ceil(BATCH_ROWS_PER_LOOKUP_KEY) as f64
+        {
             return Ok(None);
         }
-        let mut defined = cx.data.indexes(false).await?.into_iter().filter_map(IndexDefinition::text);
-        let Some(index) = defined.find(|index| index.predicate == self.predicate) else { return Ok(None) };
+        let mut defined =
+            cx.data.indexes(false).await?.into_iter().filter_map(IndexDefinition::text);
+        let Some(index) = defined.find(|index| index.predicate == self.predicate) else {
+            return Ok(None);
+        };
         let max = ((facts / FACTS_PER_CANDIDATE) as usize).min(cx.full_rows());
         let statistics = Some(TextStatistics::default());
         let search = Search {
@@ -79,7 +88,12 @@ impl Probe {
         };
         let hits = super::in_index(cx, search).await?.filter(|hits| hits.len() <= max);
         if let (Some(reads), Some(_)) = (&cx.state.reads, &hits) {
-            let all = |graph| Pattern { subject: None, predicate: Some(self.predicate), object: None, graph };
+            let all = |graph| Pattern {
+                subject: None,
+                predicate: Some(self.predicate),
+                object: None,
+                graph,
+            };
             lock(reads).extend(&Vec::from_iter(self.graphs.patterns().into_iter().map(all)));
         }
         Ok(hits.map(|hits| hits.iter().map(|hit| hit.fact.object).collect()))

@@ -1,6 +1,7 @@
 //! The literals of hits, with marks around the words that the search has matched.
 //!
-//! Only the hits that remain after the limit are highlighted, a batch at a time. Views take no part in it.
+//! Only the hits that remain after the limit are highlighted, a batch at a time. Views take no part
+//! in it.
 
 use super::arguments::Arguments;
 use super::scan::analysis_steps;
@@ -27,7 +28,11 @@ pub struct Highlighter<'a> {
 
 impl<'a> Highlighter<'a> {
     /// Returns a highlighter, or none if the arguments ask for no highlighting.
-    pub async fn new(cx: Cx<'_>, arguments: &'a Arguments, indexes: &'a [TextIndex]) -> Result<Option<Self>> {
+    pub async fn new(
+        cx: Cx<'_>,
+        arguments: &'a Arguments,
+        indexes: &'a [TextIndex],
+    ) -> Result<Option<Self>> {
         let Some(options) = &arguments.highlight else { return Ok(None) };
         let mut queries = Vec::new();
         for analyzer in Analyzer::ALL {
@@ -42,19 +47,24 @@ impl<'a> Highlighter<'a> {
 
     /// The highlighted literal of each hit.
     pub async fn literals(&self, cx: Cx<'_>, hits: &[Hit]) -> Result<Vec<Id>> {
-        let objects = Batch::of(hits.len()).with(KEY, cx.ids.number(hits.iter().map(|hit| hit.fact.object))?);
+        let objects =
+            Batch::of(hits.len()).with(KEY, cx.ids.number(hits.iter().map(|hit| hit.fact.object))?);
         let mut slices = Slices::new(&objects, objects.vars());
         let mut meter = cx.meter("the highlights of text:query");
         let mut literals = Vec::with_capacity(hits.len());
         while let Some((rows, terms)) = slices.next(cx).await? {
             for row in rows {
                 let object = objects.cell(KEY, row);
-                let (text, tag) = terms.get(object).and_then(literal_text).ok_or_else(QueryError::term_missing)?;
+                let (text, tag) = terms
+                    .get(object)
+                    .and_then(literal_text)
+                    .ok_or_else(QueryError::term_missing)?;
                 let query = self.query_of(&hits[row]);
                 meter.prepare_for(ANALYSES * analysis_steps(text, query)).await?;
                 meter.take(Highlight::SCRATCH_BYTES * text.len())?;
 
-                let marked = self.options.apply(query, text, tag, TERM_BYTES_MAX).ok_or_else(too_large)?;
+                let marked =
+                    self.options.apply(query, text, tag, TERM_BYTES_MAX).ok_or_else(too_large)?;
                 meter.take(marked.len())?;
                 literals.push(cx.ids.add(in_language_of(&terms.term(object)?, marked))?);
                 meter.set_reserved(0);
@@ -69,11 +79,17 @@ impl<'a> Highlighter<'a> {
     fn query_of(&self, hit: &Hit) -> &Query {
         let index = self.indexes.iter().find(|index| index.predicate == hit.fact.predicate);
         let analyzer = index.expect("a hit has a searched predicate").analyzer;
-        &self.queries.iter().find(|(own, _)| *own == analyzer).expect("each analyzer has its query").1
+        &self
+            .queries
+            .iter()
+            .find(|(own, _)| *own == analyzer)
+            .expect("each analyzer has its query")
+            .1
     }
 }
 
-/// A text with marks is no value of its datatype any more, so it keeps only its language and direction.
+/// A text with marks is no value of its datatype any more, so it keeps only its language and
+/// direction.
 fn in_language_of(original: &Term, text: String) -> Literal {
     let Term::Literal(original) = original else { return text.into() };
     match (original.language(), original.direction()) {
@@ -87,7 +103,8 @@ fn in_language_of(original: &Term, text: String) -> Literal {
 
 fn too_large() -> QueryError {
     QueryError::Invalid(format!(
-        "a literal that text:query highlights would be larger than the limit of {} MiB: lower m: or z: after 'highlight:'",
+        "a literal that text:query highlights would be larger than the limit of {} MiB: lower m: \
+         or z: after 'highlight:'",
         TERM_BYTES_MAX >> 20
     ))
 }

@@ -1,8 +1,9 @@
 //! What the limit of a search counts.
 //!
-//! A limit must not hide what the query has chosen before the search. So it counts the hits of each given graph,
-//! property, literal or score by themselves. With a given subject there is no limit, as in Jena. The hits then do not
-//! depend on the values that are given, and a join may still begin with the search.
+//! A limit must not hide what the query has chosen before the search. So it counts the hits of each
+//! given graph, property, literal or score by themselves. With a given subject there is no limit,
+//! as in Jena. The hits then do not depend on the values that are given, and a join may still begin
+//! with the search.
 
 use super::{PARTS, TextSearch};
 use beam_wire::message::search::Hit;
@@ -33,7 +34,9 @@ impl Limit {
         }
         let mut counts: HashMap<[_; TextSearch::RESULTS], usize> = HashMap::default();
         hits.retain(|hit| {
-            let count = counts.entry(std::array::from_fn(|i| self.given[i].then(|| PARTS[i](hit)))).or_default();
+            let count = counts
+                .entry(std::array::from_fn(|i| self.given[i].then(|| PARTS[i](hit))))
+                .or_default();
             *count += 1;
             *count <= self.hits
         });

@@ -1,11 +1,13 @@
 //! Full-text search: the property function `text:query` of Apache Jena.
 //!
-//! One fact with a literal is one document. For each predicate, a first round adds up the statistics of all partitions, and a second
-//! one fetches their best hits with those weights. Without an index, or while it is built, a [scan] gives the same hits.
+//! One fact with a literal is one document. For each predicate, a first round adds up the
+//! statistics of all partitions, and a second one fetches their best hits with those weights.
+//! Without an index, or while it is built, a [scan] gives the same hits.
 //!
-//! A search finds its hits for all bindings at once, and keeps them for later batches. Results that are given before it
-//! only decide what its [limit] counts.
-//! The literals of the hits may get a [highlight]. [`filters`] uses the same indexes for CONTAINS and REGEX.
+//! A search finds its hits for all bindings at once, and keeps them for later batches. Results that
+//! are given before it only decide what its [limit] counts.
+//! The literals of the hits may get a [highlight]. [`filters`] uses the same indexes for CONTAINS
+//! and REGEX.
 
 mod arguments;
 pub mod filters;
@@ -41,7 +43,8 @@ use limit::Limit;
 use oxrdf::NamedNode;
 use std::sync::{Arc, Mutex};
 
-/// A search is taken to have so many hits. It costs the same whenever it runs, so it had best begin its join.
+/// A search is taken to have so many hits. It costs the same whenever it runs, so it had best begin
+/// its join.
 const EXPECTED_HITS: f64 = 10.0;
 /// The memory of a hit, with its copies in replies and while it is sorted.
 const HIT_BYTES: usize = 3 * size_of::<Hit>();
@@ -51,7 +54,10 @@ const ROWS_PER_WORD: usize = 256;
 /// The term that a hit has for each result.
 const PARTS: [fn(&Hit) -> TermId; TextSearch::RESULTS] = [
     |hit| hit.fact.subject,
-    |hit| TermId::of_value(InlineValue::Float(f32::from_bits(hit.score))).expect("a float fits into an id"),
+    |hit| {
+        TermId::of_value(InlineValue::Float(f32::from_bits(hit.score)))
+            .expect("a float fits into an id")
+    },
     |hit| hit.fact.object,
     |hit| if hit.fact.graph == TermId::DEFAULT_GRAPH { RESERVED.default } else { hit.fact.graph },
     |hit| hit.fact.predicate,
@@ -64,7 +70,8 @@ pub struct TextSearch {
     /// As in a triple pattern. The slot is a variable.
     pub graph: Option<Slot>,
     pub graphs: Graphs,
-    /// The variables among its results that earlier patterns bind in every row, and those that they bind in some.
+    /// The variables among its results that earlier patterns bind in every row, and those that they
+    /// bind in some.
     pub given: Bits,
     pub observed: Bits,
     pub known: Mutex<HashMap<(Arguments, Limit), Arc<Hits>>>,
@@ -83,13 +90,19 @@ impl RowProvider for TextSearch {
     }
 
     fn cost(&self, _: Cx<'_>, bound: &Bits, rows: f64) -> Cost {
-        let found = if self.results[0].is_given(bound) { rows.min(EXPECTED_HITS) } else { rows * EXPECTED_HITS };
+        let found = if self.results[0].is_given(bound) {
+            rows.min(EXPECTED_HITS)
+        } else {
+            rows * EXPECTED_HITS
+        };
         Cost { rows: found, work: rows + found }
     }
 
     fn label(&self, printer: &Printer<'_>) -> Result<String> {
         let list = |slots: &[Slot]| {
-            Ok::<_, QueryError>(slots.iter().map(|slot| printer.slot(*slot)).collect::<Result<Vec<_>>>()?.join(" "))
+            Ok::<_, QueryError>(
+                slots.iter().map(|slot| printer.slot(*slot)).collect::<Result<Vec<_>>>()?.join(" "),
+            )
         };
         Ok(format!("({}) text:query ({})", list(&self.results)?, list(&self.arguments)?))
     }
@@ -111,15 +124,19 @@ impl RowProvider for TextSearch {
                     lock(&self.known).insert(asked.clone(), hits.clone());
                 }
                 let shows_literals = self.results.len() > Self::LITERAL && !hits.best.is_empty();
-                let highlighter =
-                    if shows_literals { Highlighter::new(cx, &asked.0, &hits.indexes).await? } else { None };
+                let highlighter = if shows_literals {
+                    Highlighter::new(cx, &asked.0, &hits.indexes).await?
+                } else {
+                    None
+                };
                 for hits in hits.best.chunks(cx.setup.batch_rows) {
                     cx.work(hits.len()).await;
                     let literals = match &highlighter {
                         Some(highlighter) => Some(Box::pin(highlighter.literals(cx, hits)).await?),
                         None => None,
                     };
-                    out.emit(self.bind(cx, key.gather(&vec![0; hits.len()]), hits, literals)?).await;
+                    out.emit(self.bind(cx, key.gather(&vec![0; hits.len()]), hits, literals)?)
+                        .await;
                 }
             }
             Ok(())
@@ -143,7 +160,8 @@ impl TextSearch {
     /// Which results are chosen before the search, in rows that bind these variables.
     fn given_results(&self, bound: &Bits) -> [bool; Self::RESULTS] {
         let vars = &self.given | &(&self.observed & bound);
-        let mut given = std::array::from_fn(|i| self.results.get(i).is_some_and(|slot| slot.is_given(&vars)));
+        let mut given =
+            std::array::from_fn(|i| self.results.get(i).is_some_and(|slot| slot.is_given(&vars)));
         given[Self::GRAPH] |= self.graph.is_some();
         given
     }
@@ -158,19 +176,24 @@ impl TextSearch {
                 object: None,
                 graph: GraphPattern::Any,
             };
-            let patterns = indexes.iter().map(|(index, _)| all_of(index)).chain(TextIndex::patterns());
+            let patterns =
+                indexes.iter().map(|(index, _)| all_of(index)).chain(TextIndex::patterns());
             patterns.for_each(|pattern| lock(reads).record(&pattern));
         }
-        let graphs =
-            match arguments.graph.map(|only| if only == RESERVED.default { TermId::DEFAULT_GRAPH } else { only }) {
-                Some(only) => Vec::from_iter(self.graphs.contains(&only).then_some(only)),
-                None => self.graphs.ids(),
-            };
+        let graphs = match arguments
+            .graph
+            .map(|only| if only == RESERVED.default { TermId::DEFAULT_GRAPH } else { only })
+        {
+            Some(only) => Vec::from_iter(self.graphs.contains(&only).then_some(only)),
+            None => self.graphs.ids(),
+        };
         // One hit more than fits ends the query below.
         let fetched_max = limit.of_one_property().min(cx.resources.memory.max / HIT_BYTES + 1);
         let is_merged = self.graph.is_none() && self.results.len() <= Self::GRAPH;
         let mut held = cx.resources.memory.hold("the hits of text:query");
-        let bytes_of = |hits: &[Hit]| size_of::<(Arguments, Hits)>() + arguments.text.len() + hits.len() * HIT_BYTES;
+        let bytes_of = |hits: &[Hit]| {
+            size_of::<(Arguments, Hits)>() + arguments.text.len() + hits.len() * HIT_BYTES
+        };
         let mut best = Vec::new();
         for &(index, is_defined) in &indexes {
             let query = arguments.query(index.analyzer)?;
@@ -197,16 +220,31 @@ impl TextSearch {
         }
         best.shrink_to_fit();
         held.resize(bytes_of(&best))?;
-        Ok(Hits { best, indexes: indexes.into_iter().map(|(index, _)| index).collect(), _held: held })
+        Ok(Hits {
+            best,
+            indexes: indexes.into_iter().map(|(index, _)| index).collect(),
+            _held: held,
+        })
     }
 
     /// `highlighted` takes the place of the stored literals.
-    fn bind(&self, cx: Cx<'_>, rows: Batch, hits: &[Hit], highlighted: Option<Vec<Id>>) -> Result<Batch> {
+    fn bind(
+        &self,
+        cx: Cx<'_>,
+        rows: Batch,
+        hits: &[Hit],
+        highlighted: Option<Vec<Id>>,
+    ) -> Result<Batch> {
         if self.results.len() > Self::GRAPH {
             // No view has the text of this name.
             cx.ids.add(NamedNode::new_unchecked(DEFAULT_GRAPH))?;
         }
-        let slots = self.results.iter().copied().zip(PARTS).chain(self.graph.map(|graph| (graph, PARTS[Self::GRAPH])));
+        let slots = self
+            .results
+            .iter()
+            .copied()
+            .zip(PARTS)
+            .chain(self.graph.map(|graph| (graph, PARTS[Self::GRAPH])));
         let columns = slots.map(|(slot, part)| Ok((slot, cx.ids.number(hits.iter().map(part))?)));
         let mut columns = columns.collect::<Result<Vec<_>>>()?;
         if let Some(literals) = highlighted {

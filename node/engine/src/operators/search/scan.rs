@@ -1,4 +1,5 @@
-//! A search without an index. It analyzes each literal of the predicate, and holds the matches until the statistics are complete.
+//! A search without an index. It analyzes each literal of the predicate, and holds the matches
+//! until the statistics are complete.
 
 use super::HIT_BYTES;
 use crate::context::release::Releaser;
@@ -41,17 +42,24 @@ pub async fn scan(outer: Cx<'_>, search: &Search, query: &Query) -> Result<Vec<H
     while let Some([subjects, _, objects, graphs]) = facts.try_next().await? {
         outer.count_facts(objects.len());
         let [subject, object, graph] = [KEY, KEY + 1, KEY + 2];
-        let batch = Batch::of(objects.len()).with(subject, subjects).with(object, objects).with(graph, graphs);
+        let batch = Batch::of(objects.len())
+            .with(subject, subjects)
+            .with(object, objects)
+            .with(graph, graphs);
         let batch = cx.filter_by_kind(batch, object, TermId::is_literal)?;
         let mut slices = Slices::new(&batch, [object].into_iter().collect());
         while let Some((rows, terms)) = slices.next(cx).await? {
             for row in rows {
-                let (text, tag) =
-                    terms.get(batch.cell(object, row)).and_then(literal_text).ok_or_else(QueryError::term_missing)?;
+                let (text, tag) = terms
+                    .get(batch.cell(object, row))
+                    .and_then(literal_text)
+                    .ok_or_else(QueryError::term_missing)?;
                 meter.prepare_for(analysis_steps(text, query)).await?;
                 let profile = query.profile(text, tag);
                 profile.add_to(&mut statistics);
-                if has_language(tag, search.language.as_deref()) && query.score(&profile, &any_weights).is_some() {
+                if has_language(tag, search.language.as_deref())
+                    && query.score(&profile, &any_weights).is_some()
+                {
                     meter.take(HIT_BYTES + profile.bytes())?;
                     let term = |var| cx.ids.term_id(batch.cell(var, row));
                     let fact = Fact {
@@ -73,7 +81,9 @@ pub async fn scan(outer: Cx<'_>, search: &Search, query: &Query) -> Result<Vec<H
     let weights = query.weights(&statistics);
     Ok(matches
         .iter()
-        .filter_map(|(fact, profile)| Some(Hit { score: query.score(profile, &weights)?.to_bits(), fact: *fact }))
+        .filter_map(|(fact, profile)| {
+            Some(Hit { score: query.score(profile, &weights)?.to_bits(), fact: *fact })
+        })
         .collect())
 }
 

@@ -1,9 +1,10 @@
 //! SERVICE, as a bound join (Schwarte and others, "FedX", ISWC 2011).
 //!
-//! The keys of a batch go to the endpoint in a few [requests](request). A request that is too large for the endpoint is
-//! halved. A key has only variables that precede the clause and that every remote row binds; the others are compared
-//! here. A clause without keys is asked once, and its rows are kept. Otherwise it holds the rows for one batch, because
-//! SILENT returns none of them after a failure.
+//! The keys of a batch go to the endpoint in a few [requests](request). A request that is too large
+//! for the endpoint is halved. A key has only variables that precede the clause and that every
+//! remote row binds; the others are compared here. A clause without keys is asked once, and its
+//! rows are kept. Otherwise it holds the rows for one batch, because SILENT returns none of them
+//! after a failure.
 
 mod request;
 
@@ -36,7 +37,8 @@ use std::sync::{Arc, Mutex};
 /// The bindings of one request, and their size. Servers refuse forms of a few hundred kilobytes.
 const BINDINGS_MAX: usize = 1000;
 const BINDINGS_BYTES_MAX: usize = 100_000;
-/// A call takes as long as a scan of so many facts. Without keys, it is taken to return the rows of one request.
+/// A call takes as long as a scan of so many facts. Without keys, it is taken to return the rows of
+/// one request.
 const CALL_WORK: f64 = 1e6;
 /// Some stores read a LIMIT as a signed number of 32 bits.
 const LIMIT_MAX: usize = i32::MAX as usize;
@@ -56,7 +58,8 @@ pub struct Service {
     known: Mutex<HashMap<String, CachedResponse>>,
 }
 
-/// A variable in whose place the clause gets the term of the row around an EXISTS. Each such term takes a call.
+/// A variable in whose place the clause gets the term of the row around an EXISTS. Each such term
+/// takes a call.
 pub struct OuterTerm {
     pub name: Variable,
     pub var: Var,
@@ -100,11 +103,16 @@ impl RowProvider for Service {
     }
 
     fn label(&self, printer: &Printer<'_>) -> Result<String> {
-        Ok(format!("service {}{}", printer.slot(self.endpoint)?, printer.vars(self.vars.iter().copied())))
+        Ok(format!(
+            "service {}{}",
+            printer.slot(self.endpoint)?,
+            printer.vars(self.vars.iter().copied())
+        ))
     }
 
     fn rows<'a>(&'a self, cx: Cx<'a>, input: &Table) -> Rows<'a> {
-        let by_endpoint = Table::new(cx, input.keys(), &(&self.needs() | &(&self.witnesses() & input.on())));
+        let by_endpoint =
+            Table::new(cx, input.keys(), &(&self.needs() | &(&self.witnesses() & input.on())));
         Box::pin(try_fn_stream(move |out| async move {
             let endpoints = by_endpoint.keys();
             for number in 0..endpoints.len {
@@ -119,11 +127,15 @@ impl RowProvider for Service {
                     continue;
                 };
                 let batch_rows = cx.setup.batch_rows.min(BINDINGS_MAX);
-                let chunks = Vec::from_iter(fetched.iter().flat_map(|solutions| solutions.rows.chunks(batch_rows)));
+                let chunks = Vec::from_iter(
+                    fetched.iter().flat_map(|solutions| solutions.rows.chunks(batch_rows)),
+                );
                 for rows in chunks {
                     let mut batch = Batch::of(rows.len());
                     for (i, var) in self.vars.iter().enumerate() {
-                        let ids = rows.iter().map(|row| row[i].clone().map_or(Ok(UNBOUND), |term| cx.ids.add(term)));
+                        let ids = rows
+                            .iter()
+                            .map(|row| row[i].clone().map_or(Ok(UNBOUND), |term| cx.ids.add(term)));
                         batch = batch.with(*var, ids.collect::<Result<_>>()?);
                         cx.work(TERM_WORK * rows.len()).await;
                     }
@@ -167,8 +179,13 @@ impl Service {
         self.outer_terms.iter().map(|outer| outer.witness).collect()
     }
 
-    /// The clause for some keys that have the same outer terms, and the keys without the variables that it has lost.
-    async fn clause_for(&self, cx: Cx<'_>, keys: Batch) -> Result<(Cow<'_, algebra::Service>, Batch)> {
+    /// The clause for some keys that have the same outer terms, and the keys without the variables
+    /// that it has lost.
+    async fn clause_for(
+        &self,
+        cx: Cx<'_>,
+        keys: Batch,
+    ) -> Result<(Cow<'_, algebra::Service>, Batch)> {
         let mut remaining = keys.vars();
         let mut terms = Vec::new();
         for OuterTerm { name, var, witness } in &self.outer_terms {
@@ -195,11 +212,17 @@ impl Service {
         let is_for_all_keys = sent.is_empty() && matches!(clause, Cow::Borrowed(_));
         // Any number of remote rows may fail a comparison that is made here.
         let compared = &keys.vars() - &sent;
-        let demand = if self.vars.iter().any(|var| compared.contains(*var)) { Demand::All } else { self.demand };
+        let demand = if self.vars.iter().any(|var| compared.contains(*var)) {
+            Demand::All
+        } else {
+            self.demand
+        };
         let limit = limit_for(demand, 1);
         match lock(&self.known).get(url) {
             Some(CachedResponse::FailedSilently) => return Ok(None),
-            Some(CachedResponse::Rows(rows, own)) if is_for_all_keys && (own.is_none() || *own == limit) => {
+            Some(CachedResponse::Rows(rows, own))
+                if is_for_all_keys && (own.is_none() || *own == limit) =>
+            {
                 return Ok(Some(rows.clone()));
             }
             _ => {}
@@ -239,7 +262,10 @@ impl Service {
         while let Some((rows, terms)) = slices.next(cx).await? {
             cx.work(TERM_WORK * rows.len()).await;
             for row in rows {
-                let key = columns.iter().map(|i| terms.term(keys.cell(self.vars[*i], row))).collect::<Result<Key>>()?;
+                let key = columns
+                    .iter()
+                    .map(|i| terms.term(keys.cell(self.vars[*i], row)))
+                    .collect::<Result<Key>>()?;
                 if key.iter().any(has_blank_node) {
                     continue;
                 }
@@ -280,7 +306,11 @@ async fn fetch(
         && let Some(keys) = pending.pop()
     {
         let request = Request::new(clause, &bindings.columns, keys, limit_for(demand, keys.len()));
-        let select = Select { text: request.text(), variables: request.variables(), rows_max: request.rows_max() };
+        let select = Select {
+            text: request.text(),
+            variables: request.variables(),
+            rows_max: request.rows_max(),
+        };
         match web.select(url, select, cx.resources.memory.clone()).await? {
             Selected::Complete(mut solutions) => {
                 match_keys(cx, &request, &bindings.columns, &mut solutions).await?;
@@ -309,8 +339,14 @@ fn limit_for(demand: Demand, keys: usize) -> Option<usize> {
     }
 }
 
-/// Gives each row its key as that was sent. Rows with other keys are dropped, since another request may have them too.
-async fn match_keys(cx: Cx<'_>, request: &Request<'_>, columns: &[usize], solutions: &mut Solutions) -> Result<()> {
+/// Gives each row its key as that was sent. Rows with other keys are dropped, since another request
+/// may have them too.
+async fn match_keys(
+    cx: Cx<'_>,
+    request: &Request<'_>,
+    columns: &[usize],
+    solutions: &mut Solutions,
+) -> Result<()> {
     let keys = request.key_set();
     let Solutions { rows, held } = solutions;
     let mut kept = 0;

@@ -1,11 +1,14 @@
 //! Spatial indexes propose the geometries that may pass a FILTER. The filter still decides.
 //!
-//! In `?place geo:asWKT ?shape FILTER(geof:sfWithin(?shape, ?country))`, the shape must be in the [`Vicinity`] of the country. If the
-//! predicate has an index, the compiler replaces the pattern by a [`SpatialPattern`]. Whenever the join runs that with the country bound
-//! and the place unbound, it looks up the facts of the proposed shapes. [`Nearest`] does so for growing circles, below ORDER BY with LIMIT.
+//! In `?place geo:asWKT ?shape FILTER(geof:sfWithin(?shape, ?country))`, the shape must be in the
+//! [`Vicinity`] of the country. If the predicate has an index, the compiler replaces the pattern by
+//! a [`SpatialPattern`]. Whenever the join runs that with the country bound and the place unbound,
+//! it looks up the facts of the proposed shapes. [`Nearest`] does so for growing circles, below
+//! ORDER BY with LIMIT.
 //!
-//! An index has no versions and no graphs. So a proposed object is never a row: the pattern reads its facts, as the caller sees them.
-//! A search also meets the objects that the filter cannot use, so an answer has a notice with the index if it has one without.
+//! An index has no versions and no graphs. So a proposed object is never a row: the pattern reads
+//! its facts, as the caller sees them. A search also meets the objects that the filter cannot use,
+//! so an answer has a notice with the index if it has one without.
 
 mod nearest;
 mod pattern;
@@ -51,7 +54,12 @@ fn objects_max(cx: Cx<'_>) -> usize {
 }
 
 /// Searches the index of a predicate. `held` gets the memory of the result.
-async fn candidates(cx: Cx<'_>, predicate: TermId, windows: &[Window], held: &mut Held) -> Result<Candidates> {
+async fn candidates(
+    cx: Cx<'_>,
+    predicate: TermId,
+    windows: &[Window],
+    held: &mut Held,
+) -> Result<Candidates> {
     if let Some(reads) = &cx.state.reads {
         // Any new fact of the predicate might be in a window.
         lock(reads).record(&Pattern {
@@ -66,7 +74,12 @@ async fn candidates(cx: Cx<'_>, predicate: TermId, windows: &[Window], held: &mu
         Proposed::TooMany => return Ok(Candidates::TooMany),
         Proposed::Unready => return Ok(Candidates::Unready),
     };
-    held.resize(proposed.iter().map(|own| size_of_val(&*own.numbered) + OBJECT_BYTES * own.others.len()).sum())?;
+    held.resize(
+        proposed
+            .iter()
+            .map(|own| size_of_val(&*own.numbered) + OBJECT_BYTES * own.others.len())
+            .sum(),
+    )?;
 
     let mut found = Vec::with_capacity(proposed.len());
     for WindowObjects { mut numbered, others } in proposed {

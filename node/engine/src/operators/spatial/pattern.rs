@@ -20,7 +20,8 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The windows of the first search of a batch. While searches return little, each has so many times as many.
+/// The windows of the first search of a batch. While searches return little, each has so many times
+/// as many.
 const WINDOWS_GROWTH: usize = 8;
 /// The work of searching one window, and of finding the facts of one object, in keys of a look-up.
 const WINDOW_KEYS: f64 = 2.0;
@@ -43,7 +44,9 @@ type Out = TryStreamEmitter<Batch, QueryError>;
 
 impl RowProvider for SpatialPattern {
     fn cost(&self, cx: Cx<'_>, bound: &Bits, rows: f64) -> Cost {
-        let Some((vicinity, objects)) = self.best_vicinity(cx, bound) else { return self.triple.cost(cx, bound, rows) };
+        let Some((vicinity, objects)) = self.best_vicinity(cx, bound) else {
+            return self.triple.cost(cx, bound, rows);
+        };
         let windows = if vicinity.inputs().is_empty() { 1.0 } else { rows };
         let searches = key_work(cx.setup.site) * windows * (WINDOW_KEYS + OBJECT_KEYS * objects);
         Cost { rows: rows * objects, work: call_work(cx.setup.site) + searches + rows * objects }
@@ -59,7 +62,9 @@ impl RowProvider for SpatialPattern {
 
     fn rows<'a>(&'a self, cx: Cx<'a>, input: &Table) -> Rows<'a> {
         let keys = input.keys();
-        let Some((vicinity, _)) = self.best_vicinity(cx, input.on()) else { return self.facts(cx, keys) };
+        let Some((vicinity, _)) = self.best_vicinity(cx, input.on()) else {
+            return self.facts(cx, keys);
+        };
         Box::pin(try_fn_stream(move |out| async move {
             for some in keys.chunks(WINDOWS_MAX) {
                 let areas = vicinity.areas(cx, &some).await?;
@@ -74,7 +79,9 @@ impl RowProvider for SpatialPattern {
                         }
                     }
                 }
-                if windows.iter().any(|window| !window.has_boxless) && !self.is_surveyed.swap(true, Relaxed) {
+                if windows.iter().any(|window| !window.has_boxless)
+                    && !self.is_surveyed.swap(true, Relaxed)
+                {
                     Box::pin(self.survey(cx)).await?;
                 }
                 let unserved = self.search(cx, &some.gather(&searched), &windows, &out).await?;
@@ -91,7 +98,12 @@ impl RowProvider for SpatialPattern {
 }
 
 impl SpatialPattern {
-    pub fn new(triple: Triple, predicate: TermId, shape: Var, vicinities: Vec<Arc<Vicinity>>) -> SpatialPattern {
+    pub fn new(
+        triple: Triple,
+        predicate: TermId,
+        shape: Var,
+        vicinities: Vec<Arc<Vicinity>>,
+    ) -> SpatialPattern {
         SpatialPattern { triple, predicate, shape, vicinities, is_surveyed: AtomicBool::new(false) }
     }
 
@@ -107,11 +119,17 @@ impl SpatialPattern {
 
     /// The same pattern with only the vicinities that need no other variable.
     pub fn standalone(&self) -> SpatialPattern {
-        let vicinities = self.vicinities.iter().filter(|vicinity| vicinity.inputs().is_empty()).cloned().collect();
+        let vicinities = self
+            .vicinities
+            .iter()
+            .filter(|vicinity| vicinity.inputs().is_empty())
+            .cloned()
+            .collect();
         SpatialPattern::new(self.triple.clone(), self.predicate, self.shape, vicinities)
     }
 
-    /// The vicinity with the fewest objects, and their number; none if the pattern is better read without the index.
+    /// The vicinity with the fewest objects, and their number; none if the pattern is better read
+    /// without the index.
     fn best_vicinity(&self, cx: Cx<'_>, bound: &Bits) -> Option<(&Vicinity, f64)> {
         if self.triple.slots[0].is_given(bound) || bound.contains(self.shape) {
             return None;
@@ -124,8 +142,15 @@ impl SpatialPattern {
         best.filter(|(_, objects)| *objects <= most)
     }
 
-    /// Emits the rows for keys that each have a window. Returns the positions of the keys that the index cannot serve.
-    async fn search(&self, cx: Cx<'_>, keys: &Batch, windows: &[Window], out: &Out) -> Result<Vec<usize>> {
+    /// Emits the rows for keys that each have a window. Returns the positions of the keys that the
+    /// index cannot serve.
+    async fn search(
+        &self,
+        cx: Cx<'_>,
+        keys: &Batch,
+        windows: &[Window],
+        out: &Out,
+    ) -> Result<Vec<usize>> {
         let mut held = cx.resources.memory.hold("the candidates of a spatial index");
         let mut unserved = Vec::new();
         let mut pairs = Batch::default();
@@ -135,7 +160,9 @@ impl SpatialPattern {
             match candidates(cx, self.predicate, &windows[some.clone()], &mut held).await? {
                 Candidates::Found(found) => {
                     cx.note(super::ACCESS);
-                    if found.iter().map(Vec::len).sum::<usize>() * 2 * WINDOWS_GROWTH < objects_max(cx) {
+                    if found.iter().map(Vec::len).sum::<usize>() * 2 * WINDOWS_GROWTH
+                        < objects_max(cx)
+                    {
                         at_once *= WINDOWS_GROWTH;
                     }
                     for (key, objects) in some.clone().zip(found) {
@@ -143,7 +170,10 @@ impl SpatialPattern {
                             if pairs.len + part.len() > cx.setup.batch_rows {
                                 self.emit_facts(cx, std::mem::take(&mut pairs), out).await?;
                             }
-                            pairs.append(keys.gather(&vec![key as u32; part.len()]).with(self.shape, part.to_vec()));
+                            pairs.append(
+                                keys.gather(&vec![key as u32; part.len()])
+                                    .with(self.shape, part.to_vec()),
+                            );
                         }
                     }
                 }

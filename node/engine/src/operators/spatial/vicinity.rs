@@ -16,7 +16,8 @@ use beam_wire::TermId;
 use beam_wire::message::spatial::{BOXES_MAX, Window};
 use std::sync::OnceLock;
 
-/// Units and divisions round a distance. A window is wider by this factor, which also covers a comparison of floats.
+/// Units and divisions round a distance. A window is wider by this factor, which also covers a
+/// comparison of floats.
 pub(super) const ROUNDING: f64 = 1.0 + 1e-6;
 /// The work of finding the boxes of a geometry: once, and for each of its points.
 const WINDOW_STEPS: usize = 500;
@@ -27,7 +28,8 @@ pub struct Vicinity {
     anchor: Anchor,
     /// Without a radius, the geometries must meet.
     radius: Option<Radius>,
-    /// About how many objects the index proposes, after [`Vicinity::count`]; none if the index cannot serve.
+    /// About how many objects the index proposes, after [`Vicinity::count`]; none if the index
+    /// cannot serve.
     count: OnceLock<Option<u64>>,
 }
 
@@ -64,7 +66,9 @@ impl Vicinity {
     /// Counts the objects of a vicinity without inputs, for the planner.
     pub async fn count(&self, cx: Cx<'_>, predicate: TermId) -> Result<()> {
         let count = match self.areas(cx, &Batch::of(1)).await?.pop() {
-            Some(Area::Window(window)) => cx.data.count_in_windows(predicate, &[window]).await?.map(|counts| counts[0]),
+            Some(Area::Window(window)) => {
+                cx.data.count_in_windows(predicate, &[window]).await?.map(|counts| counts[0])
+            }
             _ => None,
         };
         self.count.get_or_init(|| count);
@@ -78,8 +82,9 @@ impl Vicinity {
 
     /// The area for each row. The rows bind the inputs.
     ///
-    /// The one window of a vicinity without inputs also has the objects that cannot be used, and the filter notes them. In each of many
-    /// windows they would cost too much, so the pattern [surveys](super::survey) them once.
+    /// The one window of a vicinity without inputs also has the objects that cannot be used, and
+    /// the filter notes them. In each of many windows they would cost too much, so the pattern
+    /// [surveys](super::survey) them once.
     pub(super) async fn areas(&self, cx: Cx<'_>, rows: &Batch) -> Result<Vec<Area>> {
         let mut areas = self.narrow_areas(cx, rows).await?;
         if self.inputs().is_empty() {
@@ -95,8 +100,10 @@ impl Vicinity {
     async fn narrow_areas(&self, cx: Cx<'_>, rows: &Batch) -> Result<Vec<Area>> {
         let radii: Vec<Option<f64>> = match self.radius {
             None => {
-                return areas_around(cx, &self.anchor, rows, |_, geometry, budget| Area::meeting(geometry, budget))
-                    .await;
+                return areas_around(cx, &self.anchor, rows, |_, geometry, budget| {
+                    Area::meeting(geometry, budget)
+                })
+                .await;
             }
             Some(Radius::Metres(metres)) => vec![Some(metres); rows.len],
             Some(Radius::Variable { var, scale }) => {
@@ -125,8 +132,9 @@ impl Area {
         Ok(place.map_or(Area::Everything, |place| Area::of(geometry, place)))
     }
 
-    /// Two empty geometries are equal, so an empty one asks for the objects without a box. So does a geometry that is not in degrees,
-    /// because the index may have some objects of its system in degrees, and others as they are.
+    /// Two empty geometries are equal, so an empty one asks for the objects without a box. So does
+    /// a geometry that is not in degrees, because the index may have some objects of its system in
+    /// degrees, and others as they are.
     fn of(geometry: &Geometry, place: SystemBoxes<Vec<Bounds>>) -> Area {
         let boxes = place.boxes.iter().map(|bounds| bounds.to_bits()).collect();
         let has_boxless = geometry.is_empty() || !geometry.system().is_geographic();
@@ -134,7 +142,8 @@ impl Area {
     }
 }
 
-/// What `area` makes of the geometry of each row. A term that is no geometry, or that `area` cannot use, is noted, and passes no filter.
+/// What `area` makes of the geometry of each row. A term that is no geometry, or that `area` cannot
+/// use, is noted, and passes no filter.
 pub(super) async fn areas_around(
     cx: Cx<'_>,
     anchor: &Anchor,
@@ -157,7 +166,9 @@ pub(super) async fn areas_around(
                     }
                     let term = id.and_then(|id| borrow(terms.get(id)?));
                     let nameless = || Unusable::for_reason(&reason.to_string());
-                    meter.note_unusable(term.map_or_else(nameless, |term| Unusable::of(term, &reason)));
+                    meter.note_unusable(
+                        term.map_or_else(nameless, |term| Unusable::of(term, &reason)),
+                    );
                     Ok(Area::Nothing)
                 })
             };

@@ -1,4 +1,5 @@
-//! Makes an automaton of the pending steps of a join: a state for each variable, and a transition for each pattern.
+//! Makes an automaton of the pending steps of a join: a state for each variable, and a transition
+//! for each pattern.
 
 use super::TRANSITIONS_MAX;
 use crate::Result;
@@ -13,7 +14,8 @@ use beam_wire::graphs::Graphs;
 use beam_wire::message::query::{Transition, Traversal};
 use foldhash::HashMap;
 
-/// A traversal finds each key in a page. For so many, that takes as long as the round trip that it saves.
+/// A traversal finds each key in a page. For so many, that takes as long as the round trip that it
+/// saves.
 const FACTS_MAX: f64 = 128.0;
 
 /// A step that is expected to read more facts is left to fragments, and so is all that follows it.
@@ -21,7 +23,8 @@ fn facts_max(cx: Cx<'_>) -> f64 {
     FACTS_MAX.min(cx.sizes().get(Size::TraversalNodes) as f64 / 2.0)
 }
 
-/// A traversal that begins with a step whose facts some rows lack, and its graphs; none unless it is expected to save round trips.
+/// A traversal that begins with a step whose facts some rows lack, and its graphs; none unless it
+/// is expected to save round trips.
 pub fn plan(
     cx: Cx<'_>,
     join: &Join,
@@ -32,7 +35,8 @@ pub fn plan(
     if !cx.setup.site.sends_fragments() || cx.has_read_set() || cx.state.traversed.has_ended() {
         return Ok(None);
     }
-    let Some(planner) = Planner::of(cx, join, chosen, pending, &batch.vars(), batch.len as f64)? else {
+    let Some(planner) = Planner::of(cx, join, chosen, pending, &batch.vars(), batch.len as f64)?
+    else {
         return Ok(None);
     };
     cx.note_traversal(&planner.steps);
@@ -43,13 +47,25 @@ pub fn plan(
             nodes.extend(column.iter().map(|node| (*var as u32, *node)));
         }
     }
-    let nodes = nodes.into_iter().map(|(state, node)| Ok((state, cx.ids.term_id(node)?))).collect::<Result<_>>()?;
+    let nodes = nodes
+        .into_iter()
+        .map(|(state, node)| Ok((state, cx.ids.term_id(node)?)))
+        .collect::<Result<_>>()?;
     Ok(Some((Traversal { graph: graphs.ids()[0], transitions, nodes }, graphs)))
 }
 
 /// The numbers of the steps that [`plan`] is expected to include.
-pub fn expected_steps(cx: Cx<'_>, join: &Join, chosen: usize, pending: &Bits, bound: &Bits, rows: f64) -> Result<Bits> {
-    Ok(Planner::of(cx, join, chosen, pending, bound, rows)?.map(|planner| planner.steps).unwrap_or_default())
+pub fn expected_steps(
+    cx: Cx<'_>,
+    join: &Join,
+    chosen: usize,
+    pending: &Bits,
+    bound: &Bits,
+    rows: f64,
+) -> Result<Bits> {
+    Ok(Planner::of(cx, join, chosen, pending, bound, rows)?
+        .map(|planner| planner.steps)
+        .unwrap_or_default())
 }
 
 /// The state of a variable is its number. Other states count down from the highest.
@@ -75,7 +91,8 @@ struct Start {
     facts: f64,
 }
 
-/// Whether every row of the join has a match of a step, so that a node without one need not be followed.
+/// Whether every row of the join has a match of a step, so that a node without one need not be
+/// followed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Need {
     Required,
@@ -83,7 +100,14 @@ enum Need {
 }
 
 impl<'a> Planner<'a> {
-    fn of(cx: Cx<'a>, join: &Join, chosen: usize, pending: &Bits, bound: &Bits, rows: f64) -> Result<Option<Self>> {
+    fn of(
+        cx: Cx<'a>,
+        join: &Join,
+        chosen: usize,
+        pending: &Bits,
+        bound: &Bits,
+        rows: f64,
+    ) -> Result<Option<Self>> {
         let can_traverse = || {
             cx.setup.site.sends_fragments()
                 && !cx.has_read_set()
@@ -98,7 +122,9 @@ impl<'a> Planner<'a> {
         }
         let property = match &first.action {
             Action::Triple(triple) if pending.iter().count() > 1 => triple.property(),
-            Action::Path(path) => path.edges.iter().find_map(|edge| edge.triple.as_ref()?.property()),
+            Action::Path(path) => {
+                path.edges.iter().find_map(|edge| edge.triple.as_ref()?.property())
+            }
             _ => None,
         };
         let Some((graphs, _)) = property else {
@@ -107,18 +133,34 @@ impl<'a> Planner<'a> {
         let mut reached = bound & &join.mentioned_by(pending);
         let rows = reached.iter().map(|var| (var as u32, rows)).collect();
         let (steps, transitions, constants) = Default::default();
-        let mut planner = Planner { cx, graphs: graphs.clone(), steps, transitions, constants, rows, states: u32::MAX };
+        let mut planner = Planner {
+            cx,
+            graphs: graphs.clone(),
+            steps,
+            transitions,
+            constants,
+            rows,
+            states: u32::MAX,
+        };
         let Some(start) = planner.start(&first.action, &reached) else { return Ok(None) };
         planner.add(first, start, &mut reached, Need::Required)?;
         planner.join(join, pending.without(chosen), &mut reached, Need::Required)?;
-        Ok(Some(planner).filter(|planner| (2..=TRANSITIONS_MAX).contains(&planner.transitions.len())))
+        Ok(Some(planner)
+            .filter(|planner| (2..=TRANSITIONS_MAX).contains(&planner.transitions.len())))
     }
 
     /// Adds the steps that are connected with what is reached, the smallest first.
-    fn join(&mut self, join: &Join, mut pending: Bits, reached: &mut Bits, need: Need) -> Result<()> {
+    fn join(
+        &mut self,
+        join: &Join,
+        mut pending: Bits,
+        reached: &mut Bits,
+        need: Need,
+    ) -> Result<()> {
         while self.transitions.len() < TRANSITIONS_MAX / 2 {
             let connected = || pending.iter().filter(|i| join.steps[*i].mentions.meets(reached));
-            let starts = connected().filter_map(|i| Some((i, self.start(&join.steps[i].action, reached)?)));
+            let starts =
+                connected().filter_map(|i| Some((i, self.start(&join.steps[i].action, reached)?)));
             if let Some((i, start)) = starts.min_by(|(_, a), (_, b)| a.facts.total_cmp(&b.facts)) {
                 self.add(&join.steps[i], start, reached, need)?;
                 pending = pending.without(i);
@@ -126,7 +168,9 @@ impl<'a> Planner<'a> {
             }
             let nested = |i: usize| match &join.steps[i].action {
                 Action::Union(branches) => Some((i, &branches[..], true)),
-                Action::Correlated { pattern, mode, .. } => Some((i, std::slice::from_ref(pattern), mode.joins())),
+                Action::Correlated { pattern, mode, .. } => {
+                    Some((i, std::slice::from_ref(pattern), mode.joins()))
+                }
                 _ => None,
             };
             let Some((i, patterns, binds)) = connected().find_map(nested) else { break };
@@ -141,13 +185,15 @@ impl<'a> Planner<'a> {
         Ok(())
     }
 
-    /// Returns where a step is entered, or none if it cannot be traversed, or is too large. Only the first step may be entered at a constant.
+    /// Returns where a step is entered, or none if it cannot be traversed, or is too large. Only
+    /// the first step may be entered at a constant.
     fn start(&self, action: &Action, reached: &Bits) -> Option<Start> {
         let rows = |end: Slot| match end.var() {
             Some(var) => reached.contains(var).then(|| self.rows[&(var as u32)]),
             None => self.steps.is_empty().then_some(1.0),
         };
-        let is_plain = |triple: &Triple| triple.property().is_some_and(|(graphs, _)| *graphs == self.graphs);
+        let is_plain =
+            |triple: &Triple| triple.property().is_some_and(|(graphs, _)| *graphs == self.graphs);
         let start = match action {
             // By its subject if possible, which has few facts.
             Action::Triple(triple) if is_plain(triple) => (0..2).find_map(|end| {
@@ -156,9 +202,12 @@ impl<'a> Planner<'a> {
                 Some(Start { end, facts: rows(slot)? * fanout })
             }),
             Action::Path(path) if path.edges.iter().any(|edge| edge.derived.is_some()) => None,
-            Action::Path(path) if path.edges.iter().filter_map(|edge| edge.triple.as_ref()).all(is_plain) => {
-                let starts = (0..2)
-                    .filter_map(|end| Some(Start { end, facts: rows(path.ends[end])? * path.fanout(self.cx, end) }));
+            Action::Path(path)
+                if path.edges.iter().filter_map(|edge| edge.triple.as_ref()).all(is_plain) =>
+            {
+                let starts = (0..2).filter_map(|end| {
+                    Some(Start { end, facts: rows(path.ends[end])? * path.fanout(self.cx, end) })
+                });
                 starts.min_by(|a, b| a.facts.total_cmp(&b.facts))
             }
             _ => None,
@@ -166,7 +215,13 @@ impl<'a> Planner<'a> {
         start.filter(|start| start.facts <= facts_max(self.cx))
     }
 
-    fn add(&mut self, step: &JoinStep, Start { end, facts }: Start, reached: &mut Bits, need: Need) -> Result<()> {
+    fn add(
+        &mut self,
+        step: &JoinStep,
+        Start { end, facts }: Start,
+        reached: &mut Bits,
+        need: Need,
+    ) -> Result<()> {
         let action = &step.action;
         self.steps.insert(step.number);
         let ends = match action {
@@ -201,13 +256,20 @@ impl<'a> Planner<'a> {
 
     /// Copies the automaton of a path, to be entered at one of its ends.
     fn path(&mut self, path: &Path, end: usize, from: u32, to: Option<u32>) -> Result<()> {
-        self.states -= 1 + path.edges.iter().flat_map(|edge| edge.states).fold(1, usize::max) as u32;
+        self.states -=
+            1 + path.edges.iter().flat_map(|edge| edge.states).fold(1, usize::max) as u32;
         let first = self.states;
         let state = |own: usize| first + own as u32;
         self.transition(from, Some(state(end)), None, false, None)?;
         for edge in &path.edges {
             let [from, to] = [end, 1 - end].map(|end| state(edge.states[end]));
-            self.transition(from, Some(to), edge.triple.as_ref(), edge.inverse != (end == 1), None)?;
+            self.transition(
+                from,
+                Some(to),
+                edge.triple.as_ref(),
+                edge.inverse != (end == 1),
+                None,
+            )?;
         }
         self.transition(state(1 - end), to, None, false, None)
     }
@@ -228,7 +290,8 @@ impl<'a> Planner<'a> {
     }
 }
 
-/// The patterns of one unknown subject are one request as a fragment, and only the finished rows come back.
+/// The patterns of one unknown subject are one request as a fragment, and only the finished rows
+/// come back.
 fn is_star_without_keys(join: &Join, chosen: usize, pending: &Bits, bound: &Bits) -> bool {
     let subject = |step: &JoinStep| step.triple().map(|triple| triple.slots[0]);
     let Some(centre) = subject(&join.steps[chosen]) else { return false };

@@ -1,4 +1,5 @@
-//! The geometries of an expression. A long literal is read and parsed once, and then found by its id.
+//! The geometries of an expression. A long literal is read and parsed once, and then found by its
+//! id.
 
 use super::Code;
 use crate::context::Cx;
@@ -20,9 +21,11 @@ use std::sync::{Arc, Mutex};
 
 /// A shorter literal, such as a point, is parsed faster than it is kept.
 const BATCH_LITERAL_BYTES_MIN: usize = 192;
-/// A shorter literal is kept for one batch only, so that a scan of small polygons does not displace the large ones.
+/// A shorter literal is kept for one batch only, so that a scan of small polygons does not displace
+/// the large ones.
 const QUERY_LITERAL_BYTES_MIN: usize = 4096;
-/// A batch forgets its geometries when all but the largest have more than this fraction of the query's memory.
+/// A batch forgets its geometries when all but the largest have more than this fraction of the
+/// query's memory.
 const BATCH_ONE_IN: usize = 64;
 /// A slice whose terms take less than this fraction of their room may be followed by a longer one.
 const SPARSE_ONE_IN: usize = 16;
@@ -37,9 +40,11 @@ pub struct SpatialCode {
 }
 
 impl SpatialCode {
-    /// Whether the call has the same arguments in all rows. If it cannot use them, the query is at fault, and not its data.
+    /// Whether the call has the same arguments in all rows. If it cannot use them, the query is at
+    /// fault, and not its data.
     pub fn is_constant(&self) -> bool {
-        self.geometries.iter().all(GeometryCode::is_constant) && self.rest.iter().all(|code| code.constant().is_some())
+        self.geometries.iter().all(GeometryCode::is_constant)
+            && self.rest.iter().all(|code| code.constant().is_some())
     }
 }
 
@@ -95,7 +100,8 @@ pub struct Parsed {
 }
 
 impl Parsed {
-    /// The next slice of the batch, without the terms of the geometries of some variables that are parsed already.
+    /// The next slice of the batch, without the terms of the geometries of some variables that are
+    /// parsed already.
     pub async fn next_slice(
         &mut self,
         cx: Cx<'_>,
@@ -105,24 +111,36 @@ impl Parsed {
         self.earlier.clear();
         for var in vars.iter() {
             let (kept, recent) = (lock(&cx.state.kept.geometries), lock(&self.recent));
-            let known = |id: Id| Some((id, kept.entries.get(&id).or(recent.entries.get(&id))?.clone()));
-            self.earlier.extend(slices.coming(cx, var).chunk_by(|a, b| a == b).filter_map(|same| known(same[0])));
+            let known =
+                |id: Id| Some((id, kept.entries.get(&id).or(recent.entries.get(&id))?.clone()));
+            self.earlier.extend(
+                slices.coming(cx, var).chunk_by(|a, b| a == b).filter_map(|same| known(same[0])),
+            );
         }
         if self.earlier.is_empty() {
             return slices.next(cx).await;
         }
 
-        let slice = slices.next_wanted(cx, |var, id| !vars.contains(var) || !self.earlier.contains_key(&id)).await?;
-        if slice.as_ref().is_some_and(|(_, terms)| terms.bytes() < cx.sizes().get(Size::QueryTermBytes) / SPARSE_ONE_IN)
-        {
+        let slice = slices
+            .next_wanted(cx, |var, id| !vars.contains(var) || !self.earlier.contains_key(&id))
+            .await?;
+        if slice.as_ref().is_some_and(|(_, terms)| {
+            terms.bytes() < cx.sizes().get(Size::QueryTermBytes) / SPARSE_ONE_IN
+        }) {
             slices.widen();
         }
         Ok(slice)
     }
 
-    /// The geometry with an id; none if its term cannot be used, which is noted. `terms` are those of the current
-    /// [slice](Parsed::next_slice).
-    pub fn get(&self, cx: Cx<'_>, id: Id, terms: &EncodedTerms, meter: &Meter<'_>) -> Result<Option<Loaded<'_>>> {
+    /// The geometry with an id; none if its term cannot be used, which is noted. `terms` are those
+    /// of the current [slice](Parsed::next_slice).
+    pub fn get(
+        &self,
+        cx: Cx<'_>,
+        id: Id,
+        terms: &EncodedTerms,
+        meter: &Meter<'_>,
+    ) -> Result<Option<Loaded<'_>>> {
         if let Some(entry) = self.earlier.get(&id) {
             return Ok(entry.as_deref().map(Loaded::Borrowed));
         }
@@ -132,24 +150,28 @@ impl Parsed {
         }
 
         let known = lock(&self.recent).entries.get(&id).cloned();
-        let entry = match known.or_else(|| lock(&cx.state.kept.geometries).entries.get(&id).cloned()) {
-            Some(entry) => entry,
-            None => {
-                let reserved = meter.reserved();
-                let entry = parse(encoded, meter)?.map(Arc::new);
-                meter.set_reserved(reserved);
-                meter.release()?;
-                self.keep(cx, id, &entry, encoded.len())?;
-                entry
-            }
-        };
+        let entry =
+            match known.or_else(|| lock(&cx.state.kept.geometries).entries.get(&id).cloned()) {
+                Some(entry) => entry,
+                None => {
+                    let reserved = meter.reserved();
+                    let entry = parse(encoded, meter)?.map(Arc::new);
+                    meter.set_reserved(reserved);
+                    meter.release()?;
+                    self.keep(cx, id, &entry, encoded.len())?;
+                    entry
+                }
+            };
         Ok(entry.map(Loaded::Shared))
     }
 
     fn keep(&self, cx: Cx<'_>, id: Id, entry: &Entry, literal_bytes: usize) -> Result<()> {
         const WHAT: &str = "its geometries";
-        if literal_bytes >= QUERY_LITERAL_BYTES_MIN && cx.resources.shortcuts.can_spare(bytes_of(entry)) {
-            return lock(&cx.state.kept.geometries).insert(id, entry.clone(), || cx.resources.shortcuts.hold(WHAT));
+        if literal_bytes >= QUERY_LITERAL_BYTES_MIN
+            && cx.resources.shortcuts.can_spare(bytes_of(entry))
+        {
+            return lock(&cx.state.kept.geometries)
+                .insert(id, entry.clone(), || cx.resources.shortcuts.hold(WHAT));
         }
 
         let mut recent = lock(&self.recent);

@@ -1,4 +1,5 @@
-//! Runs the [interpreter](super::row) for the rows that formulas leave, once for each distinct input.
+//! Runs the [interpreter](super::row) for the rows that formulas leave, once for each distinct
+//! input.
 
 use super::row::Row;
 use super::{Evaluation, Expression, LACKING, Parsed};
@@ -66,25 +67,37 @@ impl Expression {
         let results = numbers.iter().map(|number| memo.results[*number as usize]).collect();
 
         let bytes = size_of::<Memo>() + memo.inputs.bytes() + size_of_val(&*memo.results);
-        if vars.iter().count() == 1 && cx.optimizes(Optimization::Memo) && cx.resources.shortcuts.can_spare(2 * bytes) {
+        if vars.iter().count() == 1
+            && cx.optimizes(Optimization::Memo)
+            && cx.resources.shortcuts.can_spare(2 * bytes)
+        {
             memo.held.resize(bytes)?;
             lock(&cx.state.kept.memos).entry(self.number).or_default().push(memo);
         }
         Ok(results)
     }
 
-    async fn interpret_each(&self, cx: &Context<'_>, batch: &Batch, conversion: Conversion) -> Result<Vec<Id>> {
+    async fn interpret_each(
+        &self,
+        cx: &Context<'_>,
+        batch: &Batch,
+        conversion: Conversion,
+    ) -> Result<Vec<Id>> {
         let mut parsed = Parsed::default();
         let mut slices = Slices::new(batch, self.uses.terms.clone()).and_values(&self.uses.values);
         let mut results = Results::default();
         let mut meter = cx.meter("the terms that its functions compute");
-        while let Some((rows, terms)) = parsed.next_slice(cx, &mut slices, &self.uses.geometries).await? {
+        while let Some((rows, terms)) =
+            parsed.next_slice(cx, &mut slices, &self.uses.geometries).await?
+        {
             while results.ids.len() < rows.end {
                 // After a move to another thread, this goes on with the row that was too long.
                 let some_rows = |meter: &Meter<'_>| {
                     let on = Evaluation { cx, meter };
                     while results.ids.len() < rows.end && !meter.is_pause_due() {
-                        let id = match Row::new(on, batch, results.ids.len(), &terms, &parsed).value(&self.code)? {
+                        let id = match Row::new(on, batch, results.ids.len(), &terms, &parsed)
+                            .value(&self.code)?
+                        {
                             (_, true) => LACKING,
                             (Some(cell), false) => results.convert(on, cell, conversion)?,
                             (None, false) => UNBOUND,
@@ -102,7 +115,8 @@ impl Expression {
     }
 }
 
-/// Whether the rows look like a part of a scan of objects that all differ. A memo would never be of use then.
+/// Whether the rows look like a part of a scan of objects that all differ. A memo would never be of
+/// use then.
 fn is_scan_of_distinct_terms(cx: &Context<'_>, batch: &Batch) -> bool {
     let [(_, ids)] = &batch.columns[..] else { return false };
     ids.len() as f64 > cx.few_rows() && ids.is_sorted_by(|a, b| a < b)
@@ -111,7 +125,12 @@ fn is_scan_of_distinct_terms(cx: &Context<'_>, batch: &Batch) -> bool {
 impl Results {
     /// The id for the next row.
     #[inline]
-    fn convert(&mut self, on: Evaluation<'_>, cell: Cell<'_>, conversion: Conversion) -> Result<Id> {
+    fn convert(
+        &mut self,
+        on: Evaluation<'_>,
+        cell: Cell<'_>,
+        conversion: Conversion,
+    ) -> Result<Id> {
         if let Conversion::Truth = conversion {
             return Ok(if cell.truth() == Some(true) { 0 } else { UNBOUND });
         }

@@ -1,4 +1,5 @@
-//! Evaluates expressions for the rows of a batch. Operators and functions come from the table in `beam-functions`.
+//! Evaluates expressions for the rows of a batch. Operators and functions come from the table in
+//! `beam-functions`.
 
 mod formula;
 mod geometry;
@@ -22,7 +23,8 @@ use interpret::Conversion;
 use oxrdf::Term;
 use row::Row;
 
-/// In a fragment, the result of an expression that needs a term of another view, or makes one that the api node could not look up.
+/// In a fragment, the result of an expression that needs a term of another view, or makes one that
+/// the api node could not look up.
 pub const LACKING: Id = UNBOUND - 1;
 /// The values of so many rows stay in the processor's first cache.
 const KERNEL_ROWS: usize = 512;
@@ -64,13 +66,15 @@ pub struct FilterText {
 #[derive(Default)]
 pub struct Uses {
     pub vars: Bits,
-    /// The variables whose terms it reads, and those of which it reads only literals and triple terms.
+    /// The variables whose terms it reads, and those of which it reads only literals and triple
+    /// terms.
     pub terms: Bits,
     pub values: Bits,
-    /// The variables of `terms` that are read only as geometries. The compiler first collects all variables of geometries here.
+    /// The variables of `terms` that are read only as geometries. The compiler first collects all
+    /// variables of geometries here.
     pub geometries: Bits,
-    /// A spatial index may have proposed the geometries. Most of those pass, and one may be a border that takes milliseconds to parse, so
-    /// patterns that could drop the row run first.
+    /// A spatial index may have proposed the geometries. Most of those pass, and one may be a
+    /// border that takes milliseconds to parse, so patterns that could drop the row run first.
     pub follows_look_ups: bool,
     /// The variables of which it reads the language.
     pub languages: Bits,
@@ -118,27 +122,38 @@ impl Code {
     /// The value of code that has no variables; none if it fails.
     pub fn constant_value(&self, on: Evaluation<'_>) -> Result<Option<Term>> {
         let (batch, terms, parsed) = (Batch::of(1), EncodedTerms::default(), Parsed::default());
-        let (Some(cell), _) = Row::new(on, &batch, 0, &terms, &parsed).value(self)? else { return Ok(None) };
+        let (Some(cell), _) = Row::new(on, &batch, 0, &terms, &parsed).value(self)? else {
+            return Ok(None);
+        };
         on.meter.take(cell.steps())?;
         Ok(Some(cell.into_term()))
     }
 }
 
 impl Expression {
-    /// The rows for which it is true. In a fragment, also those whose terms are on other views, as undecided ones.
+    /// The rows for which it is true. In a fragment, also those whose terms are on other views, as
+    /// undecided ones.
     pub async fn filter(&self, cx: &Context<'_>, batch: Batch) -> Result<Batch> {
         let mut truths = self.by_kernels(cx, &batch, Truth::Unknown, Formula::truths).await?;
         let unknown = batch.rows_where(|row| truths[row] == Truth::Unknown);
-        for (row, result) in unknown.iter().zip(self.interpret(cx, &batch, &unknown, Conversion::Truth).await?) {
-            truths[*row as usize] = if result == LACKING { Truth::Unknown } else { (result != UNBOUND).into() };
+        for (row, result) in
+            unknown.iter().zip(self.interpret(cx, &batch, &unknown, Conversion::Truth).await?)
+        {
+            truths[*row as usize] =
+                if result == LACKING { Truth::Unknown } else { (result != UNBOUND).into() };
         }
         if !cx.setup.site.lacks_terms() || unknown.is_empty() && batch.get(UNDECIDED).is_none() {
             return Ok(batch.filter(|row| truths[row] == Truth::True));
         }
         // BIND leaves its variable unbound in an undecided row.
-        let lacks_input =
-            |row| batch.is_undecided(row) && self.uses.vars.iter().any(|var| batch.cell(var, row) == UNBOUND);
-        batch.rows_where(lacks_input).into_iter().for_each(|row| truths[row as usize] = Truth::Unknown);
+        let lacks_input = |row| {
+            batch.is_undecided(row)
+                && self.uses.vars.iter().any(|var| batch.cell(var, row) == UNBOUND)
+        };
+        batch
+            .rows_where(lacks_input)
+            .into_iter()
+            .for_each(|row| truths[row as usize] = Truth::Unknown);
         let marked = batch.undecided(|row| truths[row] == Truth::Unknown);
         Ok(marked.filter(|row| matches!(truths[row], Truth::True | Truth::Unknown)))
     }
@@ -158,20 +173,27 @@ impl Expression {
         let mut ids = self.ids(cx, &batch).await?;
         if cx.setup.site.lacks_terms() {
             batch = batch.undecided(|row| ids[row] == LACKING);
-            batch.rows_where(|row| batch.is_undecided(row)).into_iter().for_each(|row| ids[row as usize] = UNBOUND);
+            batch
+                .rows_where(|row| batch.is_undecided(row))
+                .into_iter()
+                .for_each(|row| ids[row as usize] = UNBOUND);
         }
         Ok(batch.bind(var, ids))
     }
 
-    /// Returns the result of the expression in each row. That is unbound where it fails, and may be [`LACKING`] in a fragment.
+    /// Returns the result of the expression in each row. That is unbound where it fails, and may be
+    /// [`LACKING`] in a fragment.
     pub async fn ids(&self, cx: &Context<'_>, batch: &Batch) -> Result<Vec<Id>> {
         if let Code::Variable(var) = self.code {
             return Ok(batch.column(var).into_owned());
         }
         let values = self.known_values(cx, batch).await?;
         let mut ids = cx.number(values.iter().map(|value| value.id()))?;
-        let unknown = batch.rows_where(|row| ids[row] == UNBOUND && !matches!(values[row], Scalar::Error));
-        for (row, id) in unknown.iter().zip(self.interpret(cx, batch, &unknown, Conversion::Term).await?) {
+        let unknown =
+            batch.rows_where(|row| ids[row] == UNBOUND && !matches!(values[row], Scalar::Error));
+        for (row, id) in
+            unknown.iter().zip(self.interpret(cx, batch, &unknown, Conversion::Term).await?)
+        {
             ids[*row as usize] = id;
         }
         Ok(ids)
@@ -193,7 +215,8 @@ impl Expression {
             }
         }
         let ids = self.interpret(cx, batch, &unknown, Conversion::Term).await?;
-        let (rows, ids): (Vec<u32>, Vec<Id>) = unknown.into_iter().zip(ids).filter(|(_, id)| *id != LACKING).unzip();
+        let (rows, ids): (Vec<u32>, Vec<Id>) =
+            unknown.into_iter().zip(ids).filter(|(_, id)| *id != LACKING).unzip();
         for (row, value) in rows.into_iter().zip(cx.values(&ids).await?) {
             values[row as usize] = value;
         }
@@ -212,7 +235,9 @@ impl Expression {
         unknown: T,
         evaluate: fn(&Formula, Cx<'_>, &Batch) -> Result<Vec<T>>,
     ) -> Result<Vec<T>> {
-        let Some((formula, operators)) = self.formula.as_deref() else { return Ok(vec![unknown; batch.len]) };
+        let Some((formula, operators)) = self.formula.as_deref() else {
+            return Ok(vec![unknown; batch.len]);
+        };
         if !self.uses.languages.is_empty() {
             Box::pin(cx.fetch_languages(batch, &self.uses.languages)).await?;
         }

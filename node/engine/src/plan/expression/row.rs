@@ -8,7 +8,9 @@ use crate::rows::batch::{Batch, Var};
 use crate::rows::ids::{Id, UNBOUND};
 use crate::rows::terms::{EncodedTerms, borrow, decode, lexical};
 use crate::{QueryError, Result};
-use beam_functions::{Arguments, Budget, Cell, Error, Kernel, Lent, Operator, Stopped, Unusable, geometry_of};
+use beam_functions::{
+    Arguments, Budget, Cell, Error, Kernel, Lent, Operator, Stopped, Unusable, geometry_of,
+};
 use beam_geo::Geometry;
 use oxiri::Iri;
 use oxrdf::BlankNode;
@@ -59,7 +61,11 @@ impl beam_functions::Context for Evaluation<'_> {
     }
 
     fn new_blank(&self) -> BlankNode {
-        BlankNode::new_unchecked(format!("{}x{:x}", self.cx.blank_prefix(), self.cx.state.blanks.fetch_add(1, Relaxed)))
+        BlankNode::new_unchecked(format!(
+            "{}x{:x}",
+            self.cx.blank_prefix(),
+            self.cx.state.blanks.fetch_add(1, Relaxed)
+        ))
     }
 }
 
@@ -92,7 +98,8 @@ impl<'a> Row<'a> {
         self.error.take().map_or(Ok((cell, self.lacks_term.get())), Err)
     }
 
-    /// Evaluates code in this row. Of what the operands and the function have reserved, only the memory of the result stays reserved.
+    /// Evaluates code in this row. Of what the operands and the function have reserved, only the
+    /// memory of the result stays reserved.
     fn evaluate(&self, code: &'a Code) -> Option<Cell<'a>> {
         if self.error.get().is_some() {
             return None;
@@ -117,21 +124,35 @@ impl<'a> Row<'a> {
             Code::Bound(var) => self.id(*var).is_some().into(),
             Code::Is(var, id) => (self.id(*var)? == *id).into(),
             Code::Equal([a, b]) => match [self.id(*a)?, self.id(*b)?] {
-                [a, b] if self.checked(cx.is_node(a))? || self.checked(cx.is_node(b))? => (a == b).into(),
+                [a, b] if self.checked(cx.is_node(a))? || self.checked(cx.is_node(b))? => {
+                    (a == b).into()
+                }
                 _ => self.binary(Operator::Equal, self.term(*a)?, self.term(*b)?)?,
             },
             Code::Differ([a, b]) => (self.id(*a)? != self.id(*b)?).into(),
             Code::Kind(var, is) => is(&self.checked(cx.ids.term_id(self.id(*var)?))?).into(),
-            Code::Or(operands) => decided_by(true, operands.iter().map(|operand| self.truth(operand)))?.into(),
-            Code::And(operands) => decided_by(false, operands.iter().map(|operand| self.truth(operand)))?.into(),
+            Code::Or(operands) => {
+                decided_by(true, operands.iter().map(|operand| self.truth(operand)))?.into()
+            }
+            Code::And(operands) => {
+                decided_by(false, operands.iter().map(|operand| self.truth(operand)))?.into()
+            }
             Code::Not(operand) => (!self.truth(operand)?).into(),
-            Code::If(operands) => self.evaluate(&operands[if self.truth(&operands[0])? { 1 } else { 2 }])?,
-            Code::Coalesce(operands) => operands.iter().find_map(|operand| self.evaluate(operand))?,
+            Code::If(operands) => {
+                self.evaluate(&operands[if self.truth(&operands[0])? { 1 } else { 2 }])?
+            }
+            Code::Coalesce(operands) => {
+                operands.iter().find_map(|operand| self.evaluate(operand))?
+            }
             Code::In(operand, list) => self.is_in(operand, list)?.into(),
-            Code::OneOf(operand, list) => self.called(list.contains(&self.evaluate(operand)?, self.on.meter))?.into(),
-            Code::Binary(first, rest) => rest.iter().try_fold(self.evaluate(first)?, |left, (operator, right)| {
-                self.binary(*operator, left, self.evaluate(right)?)
-            })?,
+            Code::OneOf(operand, list) => {
+                self.called(list.contains(&self.evaluate(operand)?, self.on.meter))?.into()
+            }
+            Code::Binary(first, rest) => {
+                rest.iter().try_fold(self.evaluate(first)?, |left, (operator, right)| {
+                    self.binary(*operator, left, self.evaluate(right)?)
+                })?
+            }
             Code::Plus(operand) => self.called(beam_functions::plus(self.read(operand)?))?,
             Code::Minus(operand) => self.called(beam_functions::minus(self.read(operand)?))?,
             Code::Call(call, operands) => {
@@ -156,7 +177,11 @@ impl<'a> Row<'a> {
             Some(second) => Some(self.geometry(second)?),
             None => None,
         };
-        let rest = code.rest.iter().map(|operand| self.evaluate(operand)).collect::<Option<Arguments<'_>>>()?;
+        let rest = code
+            .rest
+            .iter()
+            .map(|operand| self.evaluate(operand))
+            .collect::<Option<Arguments<'_>>>()?;
 
         let call = code.call.spatial().expect("the function is one of GeoSPARQL");
         let both = [&*first, second.as_deref().unwrap_or(&first)];
@@ -170,11 +195,15 @@ impl<'a> Row<'a> {
         }
     }
 
-    /// The argument for which a call has failed: of those that vary, one that has no place on the earth, or else the first.
+    /// The argument for which a call has failed: of those that vary, one that has no place on the
+    /// earth, or else the first.
     #[cold]
     fn culprit(&self, code: &'a SpatialCode, geometries: &[&Geometry], reason: &str) -> Unusable {
-        let varying = code.geometries.iter().zip(geometries).filter(|(code, _)| !code.is_constant());
-        let cell = match varying.min_by_key(|(_, geometry)| geometry.on_sphere(&Lent(self.on.meter)).is_ok()) {
+        let varying =
+            code.geometries.iter().zip(geometries).filter(|(code, _)| !code.is_constant());
+        let cell = match varying
+            .min_by_key(|(_, geometry)| geometry.on_sphere(&Lent(self.on.meter)).is_ok())
+        {
             // The term of a geometry that was parsed earlier is not read again.
             Some((GeometryCode::Given(Anchor::Variable(var)), _)) => {
                 self.id(*var).and_then(|id| borrow(self.terms.get(id)?)).map(Cell::Borrowed)
@@ -193,14 +222,19 @@ impl<'a> Row<'a> {
             GeometryCode::Given(Anchor::Variable(var)) => {
                 self.checked(self.parsed.get(cx, self.id(*var)?, self.terms, meter))?
             }
-            GeometryCode::Computed(code) => self.called(geometry_of(&self.evaluate(code)?, meter)).map(Loaded::Own),
+            GeometryCode::Computed(code) => {
+                self.called(geometry_of(&self.evaluate(code)?, meter)).map(Loaded::Own)
+            }
         }
     }
 
-    /// The bytes of a string, if kernels can compute them. Otherwise the plain way finds the value, or the error.
+    /// The bytes of a string, if kernels can compute them. Otherwise the plain way finds the value,
+    /// or the error.
     fn text(&self, code: &'a Code) -> Option<Cow<'a, [u8]>> {
         match code {
-            Code::Variable(var) => lexical(self.terms.get(self.id(*var)?)?, false).map(Cow::Borrowed),
+            Code::Variable(var) => {
+                lexical(self.terms.get(self.id(*var)?)?, false).map(Cow::Borrowed)
+            }
             Code::Text(var) => lexical(self.terms.get(self.id(*var)?)?, true).map(Cow::Borrowed),
             Code::Call(call, operands) => {
                 let Kernel::Rewrite(rewrite) = call.kernel()? else { return None };

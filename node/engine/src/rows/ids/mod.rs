@@ -1,4 +1,5 @@
-//! The numbers that stand for terms in one query: those of the data's dictionary, and after them those of all other terms.
+//! The numbers that stand for terms in one query: those of the data's dictionary, and after them
+//! those of all other terms.
 
 mod numbered;
 mod texts;
@@ -21,7 +22,8 @@ pub type Id = u32;
 /// No term. It is greater than all ids.
 pub const UNBOUND: Id = Id::MAX;
 
-/// Released ids are skipped up to this one, which leaves as many for the terms that are in use at a time.
+/// Released ids are skipped up to this one, which leaves as many for the terms that are in use at a
+/// time.
 const SKIPPED_MAX: Id = Id::MAX / 2;
 /// Higher numbers have other meanings.
 const ID_MAX: usize = UNBOUND as usize - 2;
@@ -49,7 +51,8 @@ impl KeyTerms<'_> {
     }
 }
 
-/// The terms that the dictionary lacks. They are numbered from `first` on, without the `released` ids.
+/// The terms that the dictionary lacks. They are numbered from `first` on, without the `released`
+/// ids.
 struct Own {
     first: Id,
     released: Range<Id>,
@@ -60,7 +63,9 @@ struct Own {
 impl Own {
     fn number(&mut self, terms: &[TermId]) -> Result<Vec<Id>> {
         if self.id_at(self.terms.len() as u32) as usize + terms.len() > ID_MAX {
-            return Err(QueryError::Limit("it holds billions of different terms; make it more selective".into()));
+            return Err(QueryError::Limit(
+                "it holds billions of different terms; make it more selective".into(),
+            ));
         }
         let mut numbers = self.terms.number(terms)?;
         numbers.iter_mut().for_each(|number| *number = self.id_at(*number));
@@ -90,7 +95,8 @@ impl Own {
 
     fn check_unreleased(&self, ids: &[Id]) -> Result<()> {
         if !self.released.is_empty() && ids.iter().any(|id| self.released.contains(id)) {
-            let message = "it has used an id after its release, which is a bug in Beam: please report the query";
+            let message = "it has used an id after its release, which is a bug in Beam: please \
+                           report the query";
             return Err(QueryError::Evaluation(message.into()));
         }
         Ok(())
@@ -122,7 +128,9 @@ impl<'a> Ids<'a> {
         let runs = || terms.chunk_by(|a, b| a == b);
         let distinct = Vec::from_iter(runs().map(|run| run[0]));
         let known = dictionary.search(&distinct)?;
-        let others = Vec::from_iter(distinct.iter().zip(&known).filter(|(_, id)| id.is_none()).map(|(term, _)| *term));
+        let others = Vec::from_iter(
+            distinct.iter().zip(&known).filter(|(_, id)| id.is_none()).map(|(term, _)| *term),
+        );
         let mut others = self.own().number(&others)?.into_iter();
         let ids = known.into_iter().filter_map(|id| id.or_else(|| others.next()));
         Ok(ids.zip(runs()).flat_map(|(id, run)| std::iter::repeat_n(id, run.len())).collect())
@@ -140,12 +148,15 @@ impl<'a> Ids<'a> {
         if self.has_own(ids) {
             let (rows, own): (Vec<usize>, Vec<Id>) =
                 ids.iter().copied().enumerate().filter(|(_, id)| *id >= self.first_own).unzip();
-            rows.into_iter().zip(self.own().term_ids(&own)?).for_each(|(row, term)| terms[row] = term);
+            rows.into_iter()
+                .zip(self.own().term_ids(&own)?)
+                .for_each(|(row, term)| terms[row] = term);
         }
         Ok(terms)
     }
 
-    /// Whether each term is in a range; anything for unbound ones. The ids of a dictionary show that by themselves.
+    /// Whether each term is in a range; anything for unbound ones. The ids of a dictionary show
+    /// that by themselves.
     pub(crate) fn are_in(&self, ids: &[Id], range: IdRange) -> Result<Vec<bool>> {
         let Some(dictionary) = self.dictionary.filter(|_| !self.has_own(ids)) else {
             return Ok(self.term_ids(ids)?.iter().map(|term| range.contains(term)).collect());
@@ -198,7 +209,11 @@ impl<'a> Ids<'a> {
     }
 
     /// Moves the terms that [`Ids::add`] has kept from `wanted` to `found`, until that is full.
-    pub(crate) fn read_kept(&self, wanted: &mut Vec<(Id, TermId)>, found: &mut EncodedTerms) -> Result<()> {
+    pub(crate) fn read_kept(
+        &self,
+        wanted: &mut Vec<(Id, TermId)>,
+        found: &mut EncodedTerms,
+    ) -> Result<()> {
         self.own().texts.read(wanted, found)
     }
 
@@ -219,11 +234,19 @@ impl<'a> Ids<'a> {
         self.own().bytes()
     }
 
-    /// Takes back the ids from an earlier [`Ids::end`] on, which is the same in each call. `survivors` get new ids.
-    pub(crate) fn release<'s>(&self, end: Id, survivors: impl Iterator<Item = &'s mut Id>) -> Result<()> {
+    /// Takes back the ids from an earlier [`Ids::end`] on, which is the same in each call.
+    /// `survivors` get new ids.
+    pub(crate) fn release<'s>(
+        &self,
+        end: Id,
+        survivors: impl Iterator<Item = &'s mut Id>,
+    ) -> Result<()> {
         let next = self.end();
         let own = &mut *self.own();
-        assert!(own.released.is_empty() || own.released.start == end, "another release has kept other ids");
+        assert!(
+            own.released.is_empty() || own.released.start == end,
+            "another release has kept other ids"
+        );
 
         let survivors = Vec::from_iter(survivors.filter(|id| (end..UNBOUND).contains(&**id)));
         let surviving_terms = own.term_ids(&Vec::from_iter(survivors.iter().map(|id| **id)))?;
@@ -233,7 +256,10 @@ impl<'a> Ids<'a> {
         own.released = end..if next <= SKIPPED_MAX { next } else { end };
         own.number(&constants)?;
         let new_ids = own.number(&surviving_terms)?;
-        own.texts.release(end, survivors.into_iter().zip(new_ids).map(|(id, new)| (std::mem::replace(id, new), new)))
+        own.texts.release(
+            end,
+            survivors.into_iter().zip(new_ids).map(|(id, new)| (std::mem::replace(id, new), new)),
+        )
     }
 
     fn own(&self) -> MutexGuard<'_, Own> {

@@ -1,7 +1,8 @@
-//! Numbers term ids in the order of their arrival. The newest are in a hash table, and the others in files.
+//! Numbers term ids in the order of their arrival. The newest are in a hash table, and the others
+//! in files.
 //!
-//! Sorted rows ask for their terms in no order, which would take a read for each. A term id needs a quarter of the memory
-//! without its hash table, so the first ones also stay in a list.
+//! Sorted rows ask for their terms in no order, which would take a read for each. A term id needs a
+//! quarter of the memory without its hash table, so the first ones also stay in a list.
 
 use crate::Result;
 use crate::limits::Limits;
@@ -35,7 +36,8 @@ impl Room {
         Room { memory, scratch: Scratch::for_buffers(limits), sizes: sizes.clone() }
     }
 
-    /// Whether so many terms in memory go to the files, which have so many, although there is memory for them.
+    /// Whether so many terms in memory go to the files, which have so many, although there is
+    /// memory for them.
     pub fn are_many(&self, resident: usize, spilled: usize) -> bool {
         resident > spilled && self.sizes.is_reached(Size::ResidentTerms, resident)
     }
@@ -82,7 +84,11 @@ impl Files {
 impl NumberedTerms {
     /// `what` is the subject of "need more than".
     pub fn new(room: Room, what: &'static str) -> NumberedTerms {
-        let held = if room.scratch.is_some() { room.memory.for_buffer().hold(what) } else { room.memory.hold(what) };
+        let held = if room.scratch.is_some() {
+            room.memory.for_buffer().hold(what)
+        } else {
+            room.memory.hold(what)
+        };
         let (resident, numbering, hasher) = Default::default();
         NumberedTerms { resident, numbering, hasher, files: None, room, held }
     }
@@ -117,17 +123,28 @@ impl NumberedTerms {
             Some(files) => {
                 let found = files.by_term.find(terms)?;
                 let others = Vec::from_iter(
-                    terms.iter().zip(&found).filter(|(_, found)| found.is_none()).map(|(term, _)| *term),
+                    terms
+                        .iter()
+                        .zip(&found)
+                        .filter(|(_, found)| found.is_none())
+                        .map(|(term, _)| *term),
                 );
                 let spilled = self.spilled() as u32;
-                let mut of_others = self.number_resident(&others).into_iter().map(|number| spilled + number);
-                let number_in = |[.., a, b, c, d]: [u8; NUMBERED_BYTES]| u32::from_le_bytes([a, b, c, d]);
-                found.into_iter().filter_map(|record| record.map(number_in).or_else(|| of_others.next())).collect()
+                let mut of_others =
+                    self.number_resident(&others).into_iter().map(|number| spilled + number);
+                let number_in =
+                    |[.., a, b, c, d]: [u8; NUMBERED_BYTES]| u32::from_le_bytes([a, b, c, d]);
+                found
+                    .into_iter()
+                    .filter_map(|record| record.map(number_in).or_else(|| of_others.next()))
+                    .collect()
             }
         };
 
         let resident = self.resident.len();
-        if self.held.memory().should_free(resident * TERM_BYTES) || self.room.are_many(resident, self.spilled()) {
+        if self.held.memory().should_free(resident * TERM_BYTES)
+            || self.room.are_many(resident, self.spilled())
+        {
             self.spill()?;
         }
         self.held.resize(self.resident.len() * TERM_BYTES)?;
@@ -169,7 +186,9 @@ impl NumberedTerms {
             record[ID_BYTES..].copy_from_slice(&number.to_le_bytes());
             record
         };
-        files.by_term.add(terms.iter().zip(files.by_number.len() as u32..).map(record).collect())?;
+        files
+            .by_term
+            .add(terms.iter().zip(files.by_number.len() as u32..).map(record).collect())?;
         if files.listed.len() == files.by_number.len() {
             files.list(&terms, &self.room)?;
         }
@@ -182,14 +201,17 @@ impl NumberedTerms {
         let spilled = self.spilled();
         match &mut self.files {
             Some(files) if (number as usize) < spilled => files.term(number as usize),
-            _ => Ok(*self.resident.get(number as usize - spilled).unwrap_or(&TermId::DEFAULT_GRAPH)),
+            _ => {
+                Ok(*self.resident.get(number as usize - spilled).unwrap_or(&TermId::DEFAULT_GRAPH))
+            }
         }
     }
 
     /// The same for many numbers. The files are read in order.
     pub fn terms(&mut self, numbers: impl Iterator<Item = u32>) -> Result<Vec<TermId>> {
         let Some(files) = &self.files else {
-            let resident = |number: u32| *self.resident.get(number as usize).unwrap_or(&TermId::DEFAULT_GRAPH);
+            let resident =
+                |number: u32| *self.resident.get(number as usize).unwrap_or(&TermId::DEFAULT_GRAPH);
             return Ok(numbers.map(resident).collect());
         };
         let mut wanted = Vec::from_iter(numbers.zip(0u32..));

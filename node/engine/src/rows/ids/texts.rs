@@ -55,7 +55,9 @@ impl Texts {
         });
         self.account()?;
         let spilled = self.files.as_ref().map_or(0, |files| files.count);
-        if self.room.memory.should_free(self.resident_bytes) || self.room.are_many(self.resident.len(), spilled) {
+        if self.room.memory.should_free(self.resident_bytes)
+            || self.room.are_many(self.resident.len(), spilled)
+        {
             self.spill()?;
         }
         Ok(())
@@ -79,11 +81,14 @@ impl Texts {
         Ok(())
     }
 
-    /// Drops the texts in memory whose ids are `end` or higher, unless they are `renumbered` from one id to another.
+    /// Drops the texts in memory whose ids are `end` or higher, unless they are `renumbered` from
+    /// one id to another.
     pub fn release(&mut self, end: Id, renumbered: impl Iterator<Item = (Id, Id)>) -> Result<()> {
         let mut released: HashMap<_, _> = self.resident.extract_if(|id, _| *id >= end).collect();
-        self.resident.extend(renumbered.filter_map(|(old, new)| Some((new, released.remove(&old)?))));
-        self.resident_bytes = self.resident.values().map(|(_, text)| ENTRY_BYTES + text.len()).sum();
+        self.resident
+            .extend(renumbered.filter_map(|(old, new)| Some((new, released.remove(&old)?))));
+        self.resident_bytes =
+            self.resident.values().map(|(_, text)| ENTRY_BYTES + text.len()).sum();
         self.account()
     }
 
@@ -100,7 +105,10 @@ impl Texts {
         let mut records = Vec::with_capacity(self.resident.len());
         let mut unwritten = Vec::new();
         for (term, text) in std::mem::take(&mut self.resident).into_values() {
-            records.push(record_of(term, Extent::of(files.texts.end() + unwritten.len() as u64, &text)));
+            records.push(record_of(
+                term,
+                Extent::of(files.texts.end() + unwritten.len() as u64, &text),
+            ));
             unwritten.extend_from_slice(&text);
             if unwritten.len() >= WRITE_BYTES {
                 files.texts.append(&std::mem::take(&mut unwritten))?;

@@ -36,9 +36,14 @@ impl Scalar {
         let value = match self.pair(other) {
             Some(Pair::Exact(_, (0, _))) if operator == Operator::Divide => return Scalar::Error,
             Some(Pair::Exact(a, b)) => {
-                let are_integers = matches!((self, other), (Scalar::Value(Integer(_)), Scalar::Value(Integer(_))));
+                let are_integers =
+                    matches!((self, other), (Scalar::Value(Integer(_)), Scalar::Value(Integer(_))));
                 exact(operator, a, b).map(|(digits, scale)| {
-                    if are_integers && scale == 0 { Integer(digits) } else { Decimal(digits, scale) }
+                    if are_integers && scale == 0 {
+                        Integer(digits)
+                    } else {
+                        Decimal(digits, scale)
+                    }
                 })
             }
             Some(Pair::Float(a, b)) => Some(Float(floating(operator, a, b))),
@@ -48,18 +53,24 @@ impl Scalar {
         value.map_or(Scalar::Unknown, Scalar::Value)
     }
 
-    /// Adds a number so many times to a sum, which is unknown before its first number. None if the result might not fit into an id.
+    /// Adds a number so many times to a sum, which is unknown before its first number. None if the
+    /// result might not fit into an id.
     #[inline]
     pub fn add_to(self, sum: Scalar, times: u32) -> Option<Scalar> {
         if let (Scalar::Value(Integer(number)), Scalar::Value(Integer(before))) = (self, sum) {
             return Some(Scalar::integer(before.checked_add(product(number, times.into())?)?));
         }
-        let part = if times == 1 { self } else { self.compute(Operator::Multiply, Scalar::integer(times)) };
+        let part = if times == 1 {
+            self
+        } else {
+            self.compute(Operator::Multiply, Scalar::integer(times))
+        };
         let before = if matches!(sum, Scalar::Unknown) { Scalar::integer(0) } else { sum };
         let sum = before.compute(Operator::Add, part);
         let fits = match sum {
             Scalar::Value(Decimal(digits, scale)) => {
-                scale <= FRACTION_DIGITS && digits.unsigned_abs() < TENS[17 + usize::from(scale)] as u128
+                scale <= FRACTION_DIGITS
+                    && digits.unsigned_abs() < TENS[17 + usize::from(scale)] as u128
             }
             _ => sum.is_number(),
         };
@@ -100,7 +111,9 @@ impl Scalar {
             Scalar::Value(Float(number)) => Some(number.into()),
             _ => match self.to_exact()? {
                 // Both operands are exact as doubles, so only the division rounds.
-                (digits, scale @ ..=FRACTION_DIGITS) if digits.unsigned_abs() < 1 << f64::MANTISSA_DIGITS => {
+                (digits, scale @ ..=FRACTION_DIGITS)
+                    if digits.unsigned_abs() < 1 << f64::MANTISSA_DIGITS =>
+                {
                     Some(digits as i64 as f64 / TENS[usize::from(scale)] as i64 as f64)
                 }
                 (digits, 0) => Some(digits as f64),
@@ -114,7 +127,8 @@ impl Scalar {
     pub fn to_float(self) -> Option<f32> {
         let double = self.to_double()?;
         // Rounding twice goes wrong only by way of the middle between two floats.
-        let is_middle = double.to_bits().trailing_zeros() == f64::MANTISSA_DIGITS - f32::MANTISSA_DIGITS - 1;
+        let is_middle =
+            double.to_bits().trailing_zeros() == f64::MANTISSA_DIGITS - f32::MANTISSA_DIGITS - 1;
         self.to_exact().filter(|_| is_middle).map_or(Some(double as f32), rounded)
     }
 }
@@ -128,7 +142,11 @@ fn rounded<F: std::str::FromStr>((digits, scale): Exact) -> Option<F> {
 /// The digits of a number with so many fraction digits. None if they overflow.
 #[inline(always)]
 pub fn at_scale((digits, own): Exact, scale: u8) -> Option<i128> {
-    if own == scale { Some(digits) } else { product(digits, *TENS.get(usize::from(scale.checked_sub(own)?))?) }
+    if own == scale {
+        Some(digits)
+    } else {
+        product(digits, *TENS.get(usize::from(scale.checked_sub(own)?))?)
+    }
 }
 
 #[inline(always)]
@@ -145,7 +163,9 @@ fn exact(operator: Operator, a: Exact, b: Exact) -> Option<Exact> {
     Some(match operator {
         Operator::Add => (at_scale(a, scale)?.checked_add(at_scale(b, scale)?)?, scale),
         Operator::Subtract => (at_scale(a, scale)?.checked_sub(at_scale(b, scale)?)?, scale),
-        Operator::Multiply if usize::from(a.1 + b.1) < TENS.len() => (product(a.0, b.0)?, a.1 + b.1),
+        Operator::Multiply if usize::from(a.1 + b.1) < TENS.len() => {
+            (product(a.0, b.0)?, a.1 + b.1)
+        }
         Operator::Divide if scale <= FRACTION_DIGITS => {
             (at_scale(a, FRACTION_DIGITS + b.1)?.checked_div(b.0)?, FRACTION_DIGITS)
         }
@@ -169,7 +189,9 @@ fn floating<F: Add<Output = F> + Sub<Output = F> + Mul<Output = F> + Div<Output 
 
 fn of_times(operator: Operator, a: Scalar, b: Scalar) -> Scalar {
     match (operator, a, b) {
-        (_, Scalar::Error | Scalar::Term(_), _) | (_, _, Scalar::Error | Scalar::Term(_)) => Scalar::Error,
+        (_, Scalar::Error | Scalar::Term(_), _) | (_, _, Scalar::Error | Scalar::Term(_)) => {
+            Scalar::Error
+        }
         (
             Operator::Subtract,
             Scalar::Value(Time(family @ (Family::DateTime | Family::Date), a)),

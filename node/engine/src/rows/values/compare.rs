@@ -27,8 +27,8 @@ impl Scalar {
             (Some(Pair::Float(a, b)), ..) => return a.partial_cmp(&b).is_some_and(holds).into(),
             (Some(Pair::Double(a, b)), ..) => return a.partial_cmp(&b).is_some_and(holds).into(),
             (_, Scalar::Value(Time(family, a)), Scalar::Value(Time(of_other, b))) => {
-                let is_certain =
-                    a.zone.is_some() == b.zone.is_some() || a.seconds.abs_diff(b.seconds) > ZONE_MATTERS_SECONDS;
+                let is_certain = a.zone.is_some() == b.zone.is_some()
+                    || a.seconds.abs_diff(b.seconds) > ZONE_MATTERS_SECONDS;
                 (is_certain && time_line(family) == time_line(of_other))
                     .then(|| (a.seconds, a.nanos).cmp(&(b.seconds, b.nanos)))
             }
@@ -36,7 +36,9 @@ impl Scalar {
             (_, Scalar::Duration(a), Scalar::Duration(b)) => Some(a.cmp(&b)),
             (_, Scalar::Error, _) | (_, _, Scalar::Error) => return Truth::Error,
             (_, Scalar::Unknown, _) | (_, _, Scalar::Unknown) => None,
-            (_, Scalar::Term(a), Scalar::Term(b)) if operator == Operator::Equal => return (a == b).into(),
+            (_, Scalar::Term(a), Scalar::Term(b)) if operator == Operator::Equal => {
+                return (a == b).into();
+            }
             (_, Scalar::Term(a), Scalar::Term(b)) => of_strings(a, b),
             _ if operator == Operator::Equal => return Truth::False,
             _ => return Truth::Error,
@@ -44,7 +46,8 @@ impl Scalar {
         order.map_or(Truth::Unknown, |order| holds(order).into())
     }
 
-    /// Whether a number or a time is less than a bound or greater. None unless that holds in any time zone, too.
+    /// Whether a number or a time is less than a bound or greater. None unless that holds in any
+    /// time zone, too.
     pub fn side_of(self, bound: Scalar) -> Option<Ordering> {
         let is_clear = match (self, bound) {
             (Scalar::Value(Time(_, a)), Scalar::Value(Time(_, b))) => {
@@ -53,11 +56,14 @@ impl Scalar {
             _ => self.is_number() && bound.is_number(),
         };
         let sides = [(Operator::Less, Ordering::Less), (Operator::Greater, Ordering::Greater)];
-        let holds = |(operator, _): &(Operator, _)| is_clear && self.compare(*operator, bound) == Truth::True;
+        let holds = |(operator, _): &(Operator, _)| {
+            is_clear && self.compare(*operator, bound) == Truth::True
+        };
         sides.into_iter().find(holds).map(|(_, side)| side)
     }
 
-    /// For MIN and MAX: whether it replaces the best value, which is unknown before the first one. None if it takes texts to find out.
+    /// For MIN and MAX: whether it replaces the best value, which is unknown before the first one.
+    /// None if it takes texts to find out.
     #[inline]
     pub fn is_better(self, best: Scalar, better: Ordering) -> Option<bool> {
         if matches!(best, Scalar::Unknown) {
@@ -78,7 +84,8 @@ impl Scalar {
     }
 }
 
-/// Numbers that sort as the values do, with unbound ones first. None unless all are numbers, or all are times, and so on.
+/// Numbers that sort as the values do, with unbound ones first. None unless all are numbers, or all
+/// are times, and so on.
 pub fn order_keys(values: &[Scalar]) -> Option<Vec<i128>> {
     let mut bound = values.iter().filter(|value| !matches!(value, Scalar::Error));
     let scale = bound.try_fold(0, |most, value| Some(value.to_exact()?.1.max(most)));
@@ -108,9 +115,9 @@ fn order_key(value: Scalar) -> Option<(Family, i128)> {
             (Family::String, i128::from_be_bytes(text) ^ i128::MIN)
         }
         // Different numbers with more digits may have the same double.
-        _ if value
-            .to_exact()
-            .is_some_and(|(digits, _)| digits.unsigned_abs() >= TENS[f64::DIGITS as usize] as u128) =>
+        _ if value.to_exact().is_some_and(|(digits, _)| {
+            digits.unsigned_abs() >= TENS[f64::DIGITS as usize] as u128
+        }) =>
         {
             return None;
         }

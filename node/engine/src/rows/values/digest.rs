@@ -15,7 +15,8 @@ pub fn parse(encoded: &[u8]) -> Scalar {
         .map_or(Scalar::Unknown, Scalar::of_literal)
 }
 
-/// What a view remembers of a literal whose id is a hash: its language, or the canonical form of its value.
+/// What a view remembers of a literal whose id is a hash: its language, or the canonical form of
+/// its value.
 pub fn digest(encoded: &[u8]) -> Option<TermId> {
     let TermRef::Literal(literal) = borrow(encoded)? else { return None };
     literal.language().map_or_else(|| parse(encoded).id(), TermId::of_text)

@@ -1,8 +1,9 @@
-//! Numbers and times as machine values. The id of most such literals holds the value, so they are computed, compared and sorted without
-//! a lexical form.
+//! Numbers and times as machine values. The id of most such literals holds the value, so they are
+//! computed, compared and sorted without a lexical form.
 //!
-//! `beam-functions` defines each result. This module gives the same one faster, or [`Scalar::Unknown`], and then the caller asks
-//! `beam-functions`. So nothing here has to be complete: it lacks numbers beyond 38 digits, and durations of months.
+//! `beam-functions` defines each result. This module gives the same one faster, or
+//! [`Scalar::Unknown`], and then the caller asks `beam-functions`. So nothing here has to be
+//! complete: it lacks numbers beyond 38 digits, and durations of months.
 
 mod arithmetic;
 mod compare;
@@ -55,10 +56,13 @@ impl Scalar {
         let TermRef::Literal(literal) = term else { return Scalar::Unknown };
         match Value::of_literal(literal) {
             Some(Value::Duration(duration)) => match duration.parts() {
-                (0, attoseconds) if attoseconds % SECOND == 0 => Scalar::Duration(attoseconds / SECOND),
+                (0, attoseconds) if attoseconds % SECOND == 0 => {
+                    Scalar::Duration(attoseconds / SECOND)
+                }
                 _ => Scalar::Unknown,
             },
-            Some(value) => from_oxrdf(value.to_term()).map_or(Scalar::Unknown, |term| Scalar::of_id(TermId::of(&term))),
+            Some(value) => from_oxrdf(value.to_term())
+                .map_or(Scalar::Unknown, |term| Scalar::of_id(TermId::of(&term))),
             None => Scalar::Unknown,
         }
     }
@@ -93,10 +97,14 @@ impl Scalar {
     pub fn truth(self) -> Truth {
         match self {
             Scalar::Value(InlineValue::Boolean(truth)) => truth.into(),
-            Scalar::Value(InlineValue::Integer(digits) | InlineValue::Decimal(digits, _)) => (digits != 0).into(),
+            Scalar::Value(InlineValue::Integer(digits) | InlineValue::Decimal(digits, _)) => {
+                (digits != 0).into()
+            }
             Scalar::Value(InlineValue::Float(number)) => (number.abs() > 0.0).into(),
             Scalar::Value(InlineValue::Double(number)) => (number.abs() > 0.0).into(),
-            Scalar::Term(id) if id.is_literal() => id.text().map_or(Truth::Unknown, |text| (!text.is_empty()).into()),
+            Scalar::Term(id) if id.is_literal() => {
+                id.text().map_or(Truth::Unknown, |text| (!text.is_empty()).into())
+            }
             Scalar::Unknown => Truth::Unknown,
             _ => Truth::Error,
         }

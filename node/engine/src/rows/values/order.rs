@@ -1,4 +1,5 @@
-//! An order by value for the numbers and times whose ids are hashes, because they are not in canonical form.
+//! An order by value for the numbers and times whose ids are hashes, because they are not in
+//! canonical form.
 
 use super::{IdRange, IdRanges};
 use beam_wire::TermId;
@@ -49,7 +50,8 @@ impl ValueOrder {
     }
 
     pub(crate) fn within(&self, range: IdRange) -> &[Valued] {
-        let from_first = &self.valued[self.valued.partition_point(|valued| valued.canonical < range.first)..];
+        let from_first =
+            &self.valued[self.valued.partition_point(|valued| valued.canonical < range.first)..];
         &from_first[..from_first.partition_point(|valued| valued.canonical <= range.last)]
     }
 

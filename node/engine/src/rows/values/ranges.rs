@@ -1,8 +1,10 @@
 //! Sets of terms as ranges of their ids.
 //!
-//! The inline ids of one datatype ascend by value. So the numbers from 5 to 9 are one range for each numeric datatype. A literal that is
-//! not in canonical form has a hash as its id, so all hashes of those datatypes belong to the set, too, and a filter decides about them.
-//! A set that has a term for a filter also has its canonical form, so a [`ValueOrder`](super::ValueOrder) finds the hashes that matter.
+//! The inline ids of one datatype ascend by value. So the numbers from 5 to 9 are one range for
+//! each numeric datatype. A literal that is not in canonical form has a hash as its id, so all
+//! hashes of those datatypes belong to the set, too, and a filter decides about them. A set that
+//! has a term for a filter also has its canonical form, so a [`ValueOrder`](super::ValueOrder)
+//! finds the hashes that matter.
 
 use beam_wire::TermId;
 use beam_wire::term::{Family, LOWEST_LITERAL};
@@ -26,7 +28,8 @@ impl IdRange {
         IdRange { first: id, last: id }
     }
 
-    /// The ids from one up to another, without that one. A missing bound is open. None if there are no such ids.
+    /// The ids from one up to another, without that one. A missing bound is open. None if there are
+    /// no such ids.
     pub(crate) fn before(first: Option<TermId>, end: Option<TermId>) -> Option<IdRange> {
         let mut last = end.unwrap_or(IdRange::ALL.last);
         if end.is_some() {
@@ -59,8 +62,8 @@ impl IdRange {
     }
 
     fn within_type(kind: u8, bounds: [[u8; 16]; 2]) -> IdRange {
-        let [first, last] =
-            bounds.map(|bytes| TermId(std::array::from_fn(|i| if i == 0 { kind } else { bytes[i - 1] })));
+        let [first, last] = bounds
+            .map(|bytes| TermId(std::array::from_fn(|i| if i == 0 { kind } else { bytes[i - 1] })));
         IdRange { first, last }
     }
 
@@ -82,8 +85,9 @@ impl IdRange {
 
     /// The inline ids of a family between two bounds, and all its hashes.
     pub(crate) fn between(family: Family, bounds: [[u8; 16]; 2]) -> impl Iterator<Item = IdRange> {
-        IdRange::of_family(family)
-            .map(move |all| if all.first.is_inline() { IdRange::within_type(all.first.0[0], bounds) } else { all })
+        IdRange::of_family(family).map(move |all| {
+            if all.first.is_inline() { IdRange::within_type(all.first.0[0], bounds) } else { all }
+        })
     }
 
     /// What is left after an id, or before it. The id must not be the lowest or the highest of all.
@@ -95,7 +99,11 @@ impl IdRange {
                 break;
             }
         }
-        if descends { IdRange { last: TermId(id), ..self } } else { IdRange { first: TermId(id), ..self } }
+        if descends {
+            IdRange { last: TermId(id), ..self }
+        } else {
+            IdRange { first: TermId(id), ..self }
+        }
     }
 
     pub(crate) fn intersection(self, other: IdRange) -> IdRange {
@@ -115,7 +123,8 @@ pub struct IdRanges(Arc<[IdRange]>);
 
 impl FromIterator<IdRange> for IdRanges {
     fn from_iter<I: IntoIterator<Item = IdRange>>(ranges: I) -> IdRanges {
-        let mut ranges = Vec::from_iter(ranges.into_iter().filter(|range| range.first <= range.last));
+        let mut ranges =
+            Vec::from_iter(ranges.into_iter().filter(|range| range.first <= range.last));
         ranges.sort_unstable();
         ranges.dedup_by(|next, kept| {
             let overlaps = next.first <= kept.last;
@@ -163,6 +172,8 @@ impl IdRanges {
     /// At most so many ranges, which have all of these ids.
     pub(crate) fn coarsened(&self, ranges_max: usize) -> IdRanges {
         let neighbours = self.0.chunks(self.0.len().div_ceil(ranges_max).max(1));
-        neighbours.map(|some| IdRange { first: some[0].first, last: some[some.len() - 1].last }).collect()
+        neighbours
+            .map(|some| IdRange { first: some[0].first, last: some[some.len() - 1].last })
+            .collect()
     }
 }

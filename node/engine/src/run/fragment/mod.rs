@@ -42,8 +42,10 @@ pub fn execute_fragment<'a>(
         options.disabled.push(Optimization::TextFilters);
         let mut cx = Context::new(data, options, Dataset::of_fragment(piece));
         cx.setup.site = if request.options.is_select { Site::View } else { Site::Fragment };
-        cx.setup.is_confined_fragment = piece.sparql.ends_with(crate::context::statistics::CONFINED);
-        cx.setup.centre = request.options.centre.clone().map(|name| Centre { name, left_out: Vec::new() });
+        cx.setup.is_confined_fragment =
+            piece.sparql.ends_with(crate::context::statistics::CONFINED);
+        cx.setup.centre =
+            request.options.centre.clone().map(|name| Centre { name, left_out: Vec::new() });
         let mut compiled = compile(&mut cx, &query.algebra).await?;
         if request.options.is_set {
             compiled.root.read_as_set();
@@ -70,7 +72,8 @@ pub type Out = TryStreamEmitter<FragmentReply, QueryError>;
 
 /// The frequent objects that the incoming patterns could meet.
 fn left_out(data: &dyn Data, compiled: &Compiled, piece: &Piece, centre: &str) -> Vec<TermId> {
-    let is_read = |predicate| compiled.incoming.iter().any(|read| read.is_none_or(|read| read == predicate));
+    let is_read =
+        |predicate| compiled.incoming.iter().any(|read| read.is_none_or(|read| read == predicate));
     let pairs = data.frequent_objects().into_iter().filter(|[_, predicate]| is_read(*predicate));
     let mut objects = Vec::from_iter(pairs.map(|[object, _]| object));
     objects.dedup();
@@ -85,10 +88,21 @@ fn key_column(piece: &Piece, column: usize) -> impl Iterator<Item = TermId> {
     piece.keys.as_chunks().0.iter().skip(column).step_by(piece.given.len()).copied().map(TermId)
 }
 
-async fn send_star(cx: Cx<'_>, compiled: &Compiled, request: &FragmentRequest, out: &Out) -> Result<()> {
+async fn send_star(
+    cx: Cx<'_>,
+    compiled: &Compiled,
+    request: &FragmentRequest,
+    out: &Out,
+) -> Result<()> {
     let output = Output::of(compiled, request)?;
-    let partials = (output.is_counted && cx.setup.reads_all).then(|| Partials::new(output.vars(), &output.aggregates));
-    let mut rows = output.rows(cx, &compiled.root, partials.as_ref(), bindings(cx, compiled, &request.fragment)?);
+    let partials = (output.is_counted && cx.setup.reads_all)
+        .then(|| Partials::new(output.vars(), &output.aggregates));
+    let mut rows = output.rows(
+        cx,
+        &compiled.root,
+        partials.as_ref(),
+        bindings(cx, compiled, &request.fragment)?,
+    );
     let mut missing = request.wanted.limit.map_or(usize::MAX, |limit| limit as usize);
     while missing > 0
         && let Some(batch) = rows.try_next().await?
@@ -170,8 +184,14 @@ impl Stage for Preparation<'_> {
 
 impl<'a> Output<'a> {
     fn of(compiled: &'a Compiled, request: &'a FragmentRequest) -> Result<Output<'a>> {
-        let vars = |names: &[String]| names.iter().map(|name| var_of(compiled, name)).collect::<Result<Vec<Var>>>();
-        let filters = request.wanted.filters.iter().map(|(name, filter)| Ok((var_of(compiled, name)?, &filter[..])));
+        let vars = |names: &[String]| {
+            names.iter().map(|name| var_of(compiled, name)).collect::<Result<Vec<Var>>>()
+        };
+        let filters = request
+            .wanted
+            .filters
+            .iter()
+            .map(|(name, filter)| Ok((var_of(compiled, name)?, &filter[..])));
         let aggregates = match &compiled.root {
             Node::Modified { modifier: Modifier::Group(group), .. } => &group.aggregates[..],
             _ => &[],
@@ -180,7 +200,10 @@ impl<'a> Output<'a> {
             returned: vars(&request.fragment.returned)?,
             rechecked: vars(&request.wanted.rechecked)?,
             filters: filters.collect::<Result<_>>()?,
-            aggregates: aggregates.iter().filter(|aggregation| aggregation.argument.is_some()).collect(),
+            aggregates: aggregates
+                .iter()
+                .filter(|aggregation| aggregation.argument.is_some())
+                .collect(),
             is_counted: request.fragment.counted,
         })
     }
@@ -191,7 +214,13 @@ impl<'a> Output<'a> {
         [decided, self.columns(true).into_iter().chain([KEY, UNDECIDED]).collect()]
     }
 
-    fn rows(&'a self, cx: Cx<'a>, root: &'a Node, partials: Option<&'a Partials<'a>>, bindings: Batch) -> Rows<'a> {
+    fn rows(
+        &'a self,
+        cx: Cx<'a>,
+        root: &'a Node,
+        partials: Option<&'a Partials<'a>>,
+        bindings: Batch,
+    ) -> Rows<'a> {
         let [decided, undecided] = self.vars();
         let mut needed = if self.is_counted { undecided.with(WEIGHT) } else { undecided };
         self.aggregates.iter().for_each(|aggregation| needed |= &aggregation.reads());
@@ -205,7 +234,9 @@ impl<'a> Output<'a> {
             coalesce(cx, rows, if cx.setup.reads_all { cx.full_rows() } else { 1 })
         };
         match root {
-            Node::Modified { input, modifier: modifier @ Modifier::Group(_), .. } if self.returned.is_empty() => {
+            Node::Modified { input, modifier: modifier @ Modifier::Group(_), .. }
+                if self.returned.is_empty() =>
+            {
                 input.run_for(cx, modifier, bindings, &needed, stage, consume)
             }
             Node::Modified { input, modifier: Modifier::Group(_), .. } => {
@@ -235,7 +266,8 @@ fn distinct<'a>(rows: Rows<'a>, vars: &Bits) -> Rows<'a> {
 }
 
 fn invalid() -> QueryError {
-    CallError::never(Code::Invalid, "the variables of a fragment are not those of its patterns").into()
+    CallError::never(Code::Invalid, "the variables of a fragment are not those of its patterns")
+        .into()
 }
 
 fn without_filtered(cx: Cx<'_>, mut batch: Batch, filters: &[(Var, &[u8])]) -> Result<Batch> {

@@ -1,9 +1,11 @@
-//! Partial aggregation for an api node: rows that agree in the returned variables are sent once, with their count as the weight.
+//! Partial aggregation for an api node: rows that agree in the returned variables are sent once,
+//! with their count as the weight.
 //!
-//! The groups are those of any [table](GroupTable). This module decides which rows a view can add to them, and gives them their
-//! form on the wire. A group of `n` rows becomes two. The first has the sum, and the second has 0 and the weight `n - 1`. Both have the
-//! minimum and the maximum. So SUM, AVG and COUNT of these two rows are those of the group, also after further joins have repeated
-//! them. A row with a value that cannot be added or compared here is undecided.
+//! The groups are those of any [table](GroupTable). This module decides which rows a view can add
+//! to them, and gives them their form on the wire. A group of `n` rows becomes two. The first has
+//! the sum, and the second has 0 and the weight `n - 1`. Both have the minimum and the maximum. So
+//! SUM, AVG and COUNT of these two rows are those of the group, also after further joins have
+//! repeated them. A row with a value that cannot be added or compared here is undecided.
 
 use crate::context::Cx;
 use crate::operators::group::table::GroupTable;
@@ -37,24 +39,38 @@ pub struct Partials<'a> {
 
 impl<'a> Partials<'a> {
     pub fn new(vars: [Bits; 2], aggregates: &'a [&'a Aggregation]) -> Partials<'a> {
-        let rows =
-            Aggregation { function: Function::Count, argument: None, partial: None, distinct: None, result: WEIGHT };
+        let rows = Aggregation {
+            function: Function::Count,
+            argument: None,
+            partial: None,
+            distinct: None,
+            result: WEIGHT,
+        };
         Partials { vars, aggregates, rows }
     }
 
     /// See [`Stage::row_weight`](crate::operators::parallel::Stage::row_weight).
     pub fn row_weight(&self) -> usize {
-        let is_slow = |aggregation: &&Aggregation| aggregation.argument.as_ref().is_some_and(Expression::is_slow);
-        if self.aggregates.iter().any(is_slow) { SLOW_ROW_WEIGHT } else { 1 + self.aggregates.len() }
+        let is_slow = |aggregation: &&Aggregation| {
+            aggregation.argument.as_ref().is_some_and(Expression::is_slow)
+        };
+        if self.aggregates.iter().any(is_slow) {
+            SLOW_ROW_WEIGHT
+        } else {
+            1 + self.aggregates.len()
+        }
     }
 
-    /// The decided rows of a batch, as partial rows if that makes them fewer, and then its undecided rows.
+    /// The decided rows of a batch, as partial rows if that makes them fewer, and then its
+    /// undecided rows.
     pub async fn of_batch(&self, cx: Cx<'_>, batch: Batch) -> Result<Vec<Batch>> {
         let [own, mut undecided] = batch.by_decision();
         let (mut decided, refused) = self.evaluate(cx, own).await?;
         undecided.append(refused.undecided(|_| true));
         if decided.len as f64 >= cx.few_rows() && keys_repeat(cx, &decided, &self.vars[0]) {
-            decided = GroupTable::reduce(cx, &self.vars[0], self.with_count(self.aggregates), decided).await?;
+            decided =
+                GroupTable::reduce(cx, &self.vars[0], self.with_count(self.aggregates), decided)
+                    .await?;
         }
         Ok([decided, undecided].into_iter().filter(|batch| batch.len > 0).collect())
     }
@@ -75,16 +91,27 @@ impl<'a> Partials<'a> {
             } else if aggregation.function.extreme().is_some() {
                 let mut ids = aggregation.ids(cx, &batch).await?;
                 ids.iter_mut().filter(|id| **id == LACKING).for_each(|id| *id = UNBOUND);
-                are_known = cx.values(&ids).await?.into_iter().map(|value| value.order(value).is_some()).collect();
+                are_known = cx
+                    .values(&ids)
+                    .await?
+                    .into_iter()
+                    .map(|value| value.order(value).is_some())
+                    .collect();
                 evaluated = aggregation.with_terms(evaluated, ids);
             } else {
                 let values = aggregation.values(cx, &batch).await?;
                 let mut size = Magnitude::default();
-                are_known =
-                    values.iter().zip(batch.weights()).map(|(value, weight)| size.takes(*value, weight)).collect();
+                are_known = values
+                    .iter()
+                    .zip(batch.weights())
+                    .map(|(value, weight)| size.takes(*value, weight))
+                    .collect();
                 evaluated = aggregation.with_values(evaluated, &values);
             }
-            is_taken.iter_mut().zip(are_known).for_each(|(is_taken, is_known)| *is_taken &= is_known);
+            is_taken
+                .iter_mut()
+                .zip(are_known)
+                .for_each(|(is_taken, is_known)| *is_taken &= is_known);
             cx.work(batch.len / 4).await;
         }
         Ok((evaluated.filter(|row| is_taken[row]), batch.filter(|row| !is_taken[row])))
@@ -100,7 +127,8 @@ impl<'a> Partials<'a> {
             let mut decided = Groups::new(cx, self, &self.vars[0], self.aggregates);
             let mut undecided = Groups::new(cx, self, &self.vars[1], &[]);
             while let Some(batch) = batches.try_next().await? {
-                let groups = if batch.get(UNDECIDED).is_some() { &mut undecided } else { &mut decided };
+                let groups =
+                    if batch.get(UNDECIDED).is_some() { &mut undecided } else { &mut decided };
                 groups.add(cx, batch, &out).await?;
             }
             decided.send(cx, &out).await?;
@@ -109,7 +137,8 @@ impl<'a> Partials<'a> {
     }
 }
 
-/// The total of the exact numbers in some sums, without their signs. While that fits into an id, so does each of the sums.
+/// The total of the exact numbers in some sums, without their signs. While that fits into an id, so
+/// does each of the sums.
 #[derive(Clone, Copy, Default)]
 struct Magnitude {
     total: f64,
@@ -117,7 +146,8 @@ struct Magnitude {
 }
 
 impl Magnitude {
-    /// Adds a number so many times. Returns false if it is no number, or if the total would be too large.
+    /// Adds a number so many times. Returns false if it is no number, or if the total would be too
+    /// large.
     #[inline]
     fn takes(&mut self, value: Scalar, times: u32) -> bool {
         let (size, is_decimal) = match value {
@@ -125,7 +155,9 @@ impl Magnitude {
                 Ok(small) => (small as f64, false),
                 Err(_) => (number as f64, false),
             },
-            Scalar::Value(InlineValue::Decimal(_, ..=FRACTION_DIGITS)) => (value.to_double().unwrap_or(f64::MAX), true),
+            Scalar::Value(InlineValue::Decimal(_, ..=FRACTION_DIGITS)) => {
+                (value.to_double().unwrap_or(f64::MAX), true)
+            }
             Scalar::Value(InlineValue::Float(_) | InlineValue::Double(_)) => return true,
             _ => return false,
         };
@@ -158,7 +190,12 @@ struct Groups<'a> {
 type Out = TryStreamEmitter<Batch, QueryError>;
 
 impl<'a> Groups<'a> {
-    fn new(cx: Cx<'_>, partials: &'a Partials<'a>, vars: &'a Bits, aggregates: &'a [&'a Aggregation]) -> Groups<'a> {
+    fn new(
+        cx: Cx<'_>,
+        partials: &'a Partials<'a>,
+        vars: &'a Bits,
+        aggregates: &'a [&'a Aggregation],
+    ) -> Groups<'a> {
         let table = GroupTable::buffer(cx, vars, partials.with_count(aggregates));
         let magnitudes = vec![Magnitude::default(); aggregates.len()];
         Groups { partials, vars, aggregates, table, magnitudes, added: 0, is_useless: false }
@@ -176,8 +213,13 @@ impl<'a> Groups<'a> {
         self.added += batch.len;
         self.table.add(cx, batch).await?;
 
-        self.is_useless = self.aggregates.is_empty() && self.added >= cx.full_rows() && self.added == self.table.len();
-        if self.is_useless || self.table.len() >= BATCHES_MAX * cx.full_rows() || self.table.is_short_of_memory() {
+        self.is_useless = self.aggregates.is_empty()
+            && self.added >= cx.full_rows()
+            && self.added == self.table.len();
+        if self.is_useless
+            || self.table.len() >= BATCHES_MAX * cx.full_rows()
+            || self.table.is_short_of_memory()
+        {
             self.send(cx, out).await?;
         }
         Ok(())
@@ -187,14 +229,19 @@ impl<'a> Groups<'a> {
     fn takes_sums(&mut self, batch: &Batch) -> bool {
         self.aggregates.iter().zip(&mut self.magnitudes).all(|(aggregation, magnitude)| {
             let Some(values) = aggregation.values_in(batch) else { return true };
-            values.into_iter().zip(batch.weights()).all(|(value, weight)| magnitude.takes(value, weight))
+            values
+                .into_iter()
+                .zip(batch.weights())
+                .all(|(value, weight)| magnitude.takes(value, weight))
         })
     }
 
     /// Sends all groups so far.
     async fn send(&mut self, cx: Cx<'_>, out: &Out) -> Result<()> {
-        let empty =
-            Groups { is_useless: self.is_useless, ..Groups::new(cx, self.partials, self.vars, self.aggregates) };
+        let empty = Groups {
+            is_useless: self.is_useless,
+            ..Groups::new(cx, self.partials, self.vars, self.aggregates)
+        };
         let rows = std::mem::replace(self, empty).table.into_batch(cx).await?;
         self.send_rows(cx, rows, out).await
     }
@@ -214,8 +261,11 @@ impl<'a> Groups<'a> {
                     }
                     _ => aggregation.ids(cx, &partial).await?,
                 };
-                let second =
-                    if aggregation.function.extreme().is_some() { first.clone() } else { vec![zero; rows.len] };
+                let second = if aggregation.function.extreme().is_some() {
+                    first.clone()
+                } else {
+                    vec![zero; rows.len]
+                };
                 rows = rows.with(aggregation.result, first);
                 seconds = seconds.with(aggregation.result, second);
             }

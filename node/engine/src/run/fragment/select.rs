@@ -18,7 +18,8 @@ use beam_wire::message::request::FragmentReply;
 use bytes::Bytes;
 use futures::TryStreamExt;
 
-/// A view does not send a longer computed term, which might not fit into a frame. The api node computes it instead.
+/// A view does not send a longer computed term, which might not fit into a frame. The api node
+/// computes it instead.
 const TERM_BYTES_MAX: usize = 512 << 10;
 
 /// The cells of one reply, which take up to 21 bytes each.
@@ -27,7 +28,9 @@ const REPLY_CELLS_MAX: usize = 32_768;
 /// The view's side.
 pub async fn send_select(cx: Cx<'_>, compiled: &Compiled, out: &Out) -> Result<()> {
     match send_rows(cx, compiled, out).await {
-        Err(error) if error == QueryError::term_missing() => out.emit(FragmentReply::LacksTerm).await,
+        Err(error) if error == QueryError::term_missing() => {
+            out.emit(FragmentReply::LacksTerm).await
+        }
         outcome => outcome?,
     }
     Ok(())
@@ -37,9 +40,10 @@ async fn send_rows(cx: Cx<'_>, Compiled { root, columns, .. }: &Compiled, out: &
     let vars: Bits = columns.iter().copied().collect();
     let mut rows = match root {
         Node::Modified { modifier: Modifier::Slice { .. }, input, .. } => match &**input {
-            Node::Modified { modifier: modifier @ Modifier::Sort(sort), input, .. } => {
-                input.run_for(cx, modifier, Batch::start(), &vars, Unchanged, |rows| top_candidates(cx, sort, rows))
-            }
+            Node::Modified { modifier: modifier @ Modifier::Sort(sort), input, .. } => input
+                .run_for(cx, modifier, Batch::start(), &vars, Unchanged, |rows| {
+                    top_candidates(cx, sort, rows)
+                }),
             _ => root.run(cx, Batch::start(), &vars),
         },
         _ => root.run(cx, Batch::start(), &vars),
@@ -74,8 +78,9 @@ fn top_candidates<'a>(cx: Cx<'a>, sort: &'a Sort, mut input: Rows<'a>) -> Rows<'
 
 /// Decides by all keys, or else by the first one, or else not at all.
 async fn without_losers(cx: Cx<'_>, sort: &Sort, rows: Batch) -> Result<Batch> {
-    let cannot_decide =
-        |error: &QueryError| *error == QueryError::term_missing() || matches!(error, QueryError::TooLarge { .. });
+    let cannot_decide = |error: &QueryError| {
+        *error == QueryError::term_missing() || matches!(error, QueryError::TooLarge { .. })
+    };
     let mut first = sort.sorted(cx, &rows, sort.limit).await;
     if first.as_ref().is_err_and(cannot_decide) {
         first = sort.first_rows(cx, rows.clone()).await;
@@ -85,7 +90,9 @@ async fn without_losers(cx: Cx<'_>, sort: &Sort, rows: Batch) -> Result<Batch> {
 
 /// Sends the terms of some rows that the api node could not look up.
 async fn send_computed_terms(cx: Cx<'_>, batch: &Batch, out: &Out) -> Result<()> {
-    let mut ids = Vec::from_iter(batch.columns.iter().flat_map(|(_, ids)| ids).copied().filter(|id| *id != UNBOUND));
+    let mut ids = Vec::from_iter(
+        batch.columns.iter().flat_map(|(_, ids)| ids).copied().filter(|id| *id != UNBOUND),
+    );
     ids.sort_unstable();
     ids.dedup();
     let mut wanted = Vec::from_iter(ids.iter().copied().zip(cx.ids.term_ids(&ids)?));
@@ -94,7 +101,9 @@ async fn send_computed_terms(cx: Cx<'_>, batch: &Batch, out: &Out) -> Result<()>
         let mut found = EncodedTerms::within(cx.sizes().get(Size::ResultChunkBytes));
         cx.ids.read_kept(&mut wanted, &mut found)?;
         let terms = Vec::from_iter(
-            asked.into_iter().filter_map(|(id, term)| Some((term, Bytes::copy_from_slice(found.get(id)?)))),
+            asked
+                .into_iter()
+                .filter_map(|(id, term)| Some((term, Bytes::copy_from_slice(found.get(id)?)))),
         );
         if terms.iter().any(|(_, text)| text.len() > TERM_BYTES_MAX) {
             return Err(QueryError::term_missing());

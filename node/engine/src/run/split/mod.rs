@@ -1,11 +1,13 @@
 //! A view's side of a query that is [split over replicas](beam_wire::message::split).
 //!
-//! In `SELECT ?city (COUNT(*) AS ?n) { ?s :city ?city ; :name ?name FILTER REGEX(?name, "…") } GROUP BY ?city`, the first morsel of
-//! the scan of `:name` shows that the query is large, and that its groups are few. So the view [offers](offer) to cut that scan by
-//! `?name`. Each replica then runs the join for a range of names, and returns its partial groups as [terms](rows). The view that
-//! finishes the query merges those as it would merge the partial groups of its own threads.
+//! In `SELECT ?city (COUNT(*) AS ?n) { ?s :city ?city ; :name ?name FILTER REGEX(?name, "…") }
+//! GROUP BY ?city`, the first morsel of the scan of `:name` shows that the query is large, and that
+//! its groups are few. So the view [offers](offer) to cut that scan by `?name`. Each replica then
+//! runs the join for a range of names, and returns its partial groups as [terms](rows). The view
+//! that finishes the query merges those as it would merge the partial groups of its own threads.
 //!
-//! All replicas compile the text themselves. A hash shows whether they have [the same plan](crate::plan::split).
+//! All replicas compile the text themselves. A hash shows whether they have [the same
+//! plan](crate::plan::split).
 
 mod offer;
 mod rows;
@@ -33,7 +35,12 @@ pub fn agree_on_time(cx: &mut Context<'_>, split: &Split) {
 }
 
 /// Lets a query use the rows of its ranges, if these were computed by its plan.
-pub fn prepare_finish(cx: &mut Context<'_>, compiled: &Compiled, cut: &Cut, ranges: &[Bytes]) -> Result<()> {
+pub fn prepare_finish(
+    cx: &mut Context<'_>,
+    compiled: &Compiled,
+    cut: &Cut,
+    ranges: &[Bytes],
+) -> Result<()> {
     if let Some(plan) = plan_of(compiled, cut) {
         let mut batches = Vec::new();
         for range in ranges {
@@ -45,11 +52,18 @@ pub fn prepare_finish(cx: &mut Context<'_>, compiled: &Compiled, cut: &Cut, rang
 }
 
 /// Runs a range.
-pub async fn run_range(cx: &mut Context<'_>, compiled: &Compiled, range: &ScanRange) -> Result<SplitReply> {
+pub async fn run_range(
+    cx: &mut Context<'_>,
+    compiled: &Compiled,
+    range: &ScanRange,
+) -> Result<SplitReply> {
     let ScanRange { cut, from, before, bytes_max } = range;
     let Some(plan) = plan_of(compiled, cut) else { return Ok(SplitReply::Declined) };
-    let Some(terms) = IdRange::before(*from, *before) else { return Ok(SplitReply::Rows(Bytes::new())) };
-    cx.setup.part = Part::Range(Confinement { join: cut.join, step: cut.step, var: cut.variable, terms });
+    let Some(terms) = IdRange::before(*from, *before) else {
+        return Ok(SplitReply::Rows(Bytes::new()));
+    };
+    cx.setup.part =
+        Part::Range(Confinement { join: cut.join, step: cut.step, var: cut.variable, terms });
     cx.setup.reads_all = true;
 
     let cx = &*cx;
@@ -89,9 +103,12 @@ fn path_to(compiled: &Compiled, join: usize) -> Vec<Level<'_>> {
     compiled.root.path_to(join, compiled.columns.iter().copied().collect())
 }
 
-/// Two views can differ in their versions, and in the indexes that they have built. Those add steps, and so change the numbers.
+/// Two views can differ in their versions, and in the indexes that they have built. Those add
+/// steps, and so change the numbers.
 fn hash(compiled: &Compiled, path: &[Level<'_>]) -> u64 {
-    let levels = Vec::from_iter(path.iter().map(|level| (level.node.number(), Vec::from_iter(level.needed.iter()))));
+    let levels = Vec::from_iter(
+        path.iter().map(|level| (level.node.number(), Vec::from_iter(level.needed.iter()))),
+    );
     let hash = blake3::hash(&codec::encode(&(env!("CARGO_PKG_VERSION"), &compiled.names, levels)));
     u64::from_le_bytes(*hash.as_bytes().first_chunk().expect("a hash has 32 bytes"))
 }

@@ -24,9 +24,11 @@ use std::task::Poll;
 
 /// The facts that are sampled in each part of a scan.
 const SAMPLED_FACTS: u64 = 8;
-/// No term may be the bound of more parts, because its facts would make one range much larger than the others.
+/// No term may be the bound of more parts, because its facts would make one range much larger than
+/// the others.
 const EQUAL_BOUNDS_MAX: usize = PARTS / 6;
-/// Each replica may read the whole scan, and drop the facts of other ranges, if a fact is at least so much work.
+/// Each replica may read the whole scan, and drop the facts of other ranges, if a fact is at least
+/// so much work.
 const FILTERED_WORK_MIN: usize = 4;
 /// A row of a range is taken to have so many bytes.
 const ROW_BYTES: usize = 64;
@@ -65,17 +67,26 @@ async fn offer(cx: Cx<'_>, compiled: &Compiled, trial: Trial) -> Result<Option<O
 
     let mut filtered = None;
     for var in [triple.slots[2], triple.slots[0]].into_iter().filter_map(|slot| slot.var()) {
-        let Some(plan) = RangePlan::of(&path, trial.step, var).filter(|plan| has_few_rows(cx, plan, trial)) else {
+        let Some(plan) =
+            RangePlan::of(&path, trial.step, var).filter(|plan| has_few_rows(cx, plan, trial))
+        else {
             continue;
         };
         let Some(bounds) = bounds(cx, &plan, var).await? else { continue };
-        let cut =
-            Cut { plan: hash(compiled, &path), join: trial.join, step: trial.step, variable: var, now: cx.setup.now };
+        let cut = Cut {
+            plan: hash(compiled, &path),
+            join: trial.join,
+            step: trial.step,
+            variable: var,
+            now: cx.setup.now,
+        };
         let offer = Offer { cut, bounds };
 
         let middle = IdRange { first: bounds[PARTS / 2 - 1], ..IdRange::ALL };
-        let extents = plan.triple.extents_within(cx, Some((var, middle))).await?.unwrap_or_default();
-        // The scan is ordered by the variable if half of its terms leave clearly fewer rows. No replica then reads those of another.
+        let extents =
+            plan.triple.extents_within(cx, Some((var, middle))).await?.unwrap_or_default();
+        // The scan is ordered by the variable if half of its terms leave clearly fewer rows. No
+        // replica then reads those of another.
         let is_ordered = 4 * extents.iter().map(Extent::len).sum::<usize>() <= 3 * trial.all_rows;
         if is_ordered {
             return Ok(Some(offer));
@@ -86,22 +97,27 @@ async fn offer(cx: Cx<'_>, compiled: &Compiled, trial: Trial) -> Result<Option<O
     Ok(if is_worth_filtering { filtered } else { None })
 }
 
-/// Whether the rows of all ranges are expected to fit into a request. If they do not, the query runs again as a whole.
+/// Whether the rows of all ranges are expected to fit into a request. If they do not, the query
+/// runs again as a whole.
 fn has_few_rows(cx: Cx<'_>, plan: &RangePlan<'_>, trial: Trial) -> bool {
     let rows_max = cx.sizes().get(Size::SplitBytes) / ROW_BYTES;
-    let are_reduced = 2 * trial.reduced_rows <= trial.found_rows && (plan.reducer.is_some() || plan.has_groups);
+    let are_reduced =
+        2 * trial.reduced_rows <= trial.found_rows && (plan.reducer.is_some() || plan.has_groups);
     are_reduced
         || plan.has_having
         || plan.rows_max().is_some_and(|rows| rows <= rows_max / 4)
         || trial.scaled(trial.found_rows) <= rows_max
 }
 
-/// The terms of a variable that divide a scan into equal parts, by a sample. None if a few terms have most facts.
+/// The terms of a variable that divide a scan into equal parts, by a sample. None if a few terms
+/// have most facts.
 async fn bounds(cx: Cx<'_>, plan: &RangePlan<'_>, var: Var) -> Result<Option<[TermId; PARTS - 1]>> {
     let Some(extents) = plan.triple.extents_within(cx, None).await? else { return Ok(None) };
     let mut ids: Vec<Id> = Vec::new();
     for extent in samples(&extents) {
-        ids.extend(&*plan.triple.read_extent(cx, extent, Bits::from_iter([var])).await?.column(var));
+        ids.extend(
+            &*plan.triple.read_extent(cx, extent, Bits::from_iter([var])).await?.column(var),
+        );
     }
     let mut terms = cx.ids.term_ids(&ids)?;
     terms.sort_unstable();
@@ -124,6 +140,9 @@ fn samples(extents: &[Extent]) -> impl Iterator<Item = Extent> {
             !is_beyond
         })?;
         let start = extent.rows.start + skipped as u64;
-        Some(Extent { table: extent.table, rows: start..extent.rows.end.min(start + SAMPLED_FACTS) })
+        Some(Extent {
+            table: extent.table,
+            rows: start..extent.rows.end.min(start + SAMPLED_FACTS),
+        })
     })
 }

@@ -1,4 +1,5 @@
-//! The rows of a range on their way to another view. Replicas number their terms differently, so the rows have term ids.
+//! The rows of a range on their way to another view. Replicas number their terms differently, so
+//! the rows have term ids.
 
 use crate::context::Cx;
 use crate::operators::group::partial::has_numbers;
@@ -48,9 +49,11 @@ impl Encoder {
                 continue;
             }
             let cells = ids.iter().copied().zip(cx.ids.term_ids(ids)?);
-            let cells = Vec::from_iter(cells.map(|(id, term)| (id != UNBOUND).then_some((id, term))));
+            let cells =
+                Vec::from_iter(cells.map(|(id, term)| (id != UNBOUND).then_some((id, term))));
             bound.extend(cells.iter().flatten().copied());
-            columns.push((*var, Column::Terms(cells.into_iter().map(|cell| Some(cell?.1)).collect())));
+            columns
+                .push((*var, Column::Terms(cells.into_iter().map(|cell| Some(cell?.1)).collect())));
         }
 
         let (texts, are_all) = self.computed(cx, bound)?;
@@ -68,7 +71,8 @@ impl Encoder {
         terms.dedup();
         let mut found = EncodedTerms::within(self.bytes_max);
         cx.ids.read_kept(&mut terms.clone(), &mut found)?;
-        let texts = terms.into_iter().filter_map(|(id, term)| Some((term, found.get(id)?.to_vec())));
+        let texts =
+            terms.into_iter().filter_map(|(id, term)| Some((term, found.get(id)?.to_vec())));
         Ok((texts.collect(), !found.is_full()))
     }
 

@@ -1,9 +1,10 @@
 //! A schema as Datalog rules in a normal form.
 //!
-//! A *symbol* is a class, such as "is a dog" or "has some owner", or a relation, such as "is part of". Each fact belongs
-//! to one node: the member of the class, or the node at which the relation begins. So a property and its inverse are two
-//! relations. Nearly every rule is set off by a fact of the node that it concludes about. That lets the
-//! [reasoner](super::reasoner) work node by node, and never try a rule for which a node has no fact.
+//! A *symbol* is a class, such as "is a dog" or "has some owner", or a relation, such as "is part
+//! of". Each fact belongs to one node: the member of the class, or the node at which the relation
+//! begins. So a property and its inverse are two relations. Nearly every rule is set off by a fact
+//! of the node that it concludes about. That lets the [reasoner](super::reasoner) work node by
+//! node, and never try a rule for which a node has no fact.
 //!
 //! [`translate`] makes the rules, and [`needs`] says which of them matter for a goal.
 
@@ -28,8 +29,8 @@ pub enum Body {
     Implied(Symbol),
     /// `x` is in all these classes.
     AllOf(Vec<Symbol>),
-    /// The `link` leads from `x` to a node with a fact of `then`. That is `owl:someValuesFrom` for a class, and a chain
-    /// for a relation.
+    /// The `link` leads from `x` to a node with a fact of `then`. That is `owl:someValuesFrom` for
+    /// a class, and a chain for a relation.
     Join { link: Symbol, then: Symbol },
     /// The `link` leads from `x` to the value.
     HasValue { link: Symbol, value: TermId },
@@ -54,7 +55,8 @@ pub struct Rule {
     pub body: Body,
 }
 
-/// Which facts of a role are meant. Each tier includes those before it, and most roles have one relation for all.
+/// Which facts of a role are meant. Each tier includes those before it, and most roles have one
+/// relation for all.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Tier {
     /// Without what only transitivity gives, so that a closure can grow by single steps.
@@ -83,7 +85,8 @@ enum Arity {
 
 struct SymbolEntry {
     arity: Arity,
-    /// The positions of the rules that conclude a fact of the symbol, and of those that such a fact sets off.
+    /// The positions of the rules that conclude a fact of the symbol, and of those that such a fact
+    /// sets off.
     concluded_by: Vec<u32>,
     sets_off: Vec<u32>,
 }
@@ -148,7 +151,10 @@ impl Rules {
         self.at(self.symbols[symbol as usize].concluded_by.iter())
     }
 
-    fn at<'r>(&'r self, positions: impl Iterator<Item = &'r u32>) -> impl Iterator<Item = &'r Rule> {
+    fn at<'r>(
+        &'r self,
+        positions: impl Iterator<Item = &'r u32>,
+    ) -> impl Iterator<Item = &'r Rule> {
         positions.map(|position| &self.all[*position as usize])
     }
 
@@ -161,12 +167,17 @@ impl Rules {
         let position = self.all.len() as u32;
         self.symbols[head as usize].concluded_by.push(position);
         match &body {
-            Body::HasValue { link, value } => self.by_value.entry((*link, *value)).or_default().push(position),
+            Body::HasValue { link, value } => {
+                self.by_value.entry((*link, *value)).or_default().push(position)
+            }
             Body::Members { node, .. } | Body::Witnessed { node, .. } => {
                 self.by_node.entry(*node).or_default().push(position)
             }
             Body::Includes(_) => {}
-            _ => body.premises().iter().for_each(|symbol| self.symbols[*symbol as usize].sets_off.push(position)),
+            _ => body
+                .premises()
+                .iter()
+                .for_each(|symbol| self.symbols[*symbol as usize].sets_off.push(position)),
         }
         self.all.push(Rule { head, body });
     }

@@ -1,4 +1,5 @@
-//! Searches the rules backwards from a goal: for what it needs at a given node, and for the nodes at which it can hold.
+//! Searches the rules backwards from a goal: for what it needs at a given node, and for the nodes
+//! at which it can hold.
 
 use super::{Body, Rules, Symbol};
 use crate::limits::lock;
@@ -8,7 +9,8 @@ use foldhash::{HashMap, HashSet};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
-/// The needs that a schema keeps for later queries. That is enough for every goal of 10,000 symbols.
+/// The needs that a schema keeps for later queries. That is enough for every goal of 10,000
+/// symbols.
 const CACHE_BYTES_MAX: usize = 32 << 20;
 /// The seeds of a relation with more rules do not depend on the value that is asked for.
 const VALUED_RULES_MAX: usize = 64;
@@ -44,7 +46,8 @@ impl Needs {
     }
 
     pub fn bytes(&self) -> usize {
-        size_of_val(&*self.words) + self.properties.iter().map(|own| size_of_val(&**own)).sum::<usize>()
+        size_of_val(&*self.words)
+            + self.properties.iter().map(|own| size_of_val(&**own)).sum::<usize>()
     }
 }
 
@@ -65,7 +68,10 @@ impl Rules {
     }
 
     fn search_needs(&self, goal: Symbol) -> Needs {
-        let mut needs = Needs { words: vec![0; self.symbols.len().div_ceil(64)], properties: Default::default() };
+        let mut needs = Needs {
+            words: vec![0; self.symbols.len().div_ceil(64)],
+            properties: Default::default(),
+        };
         let mut roles = BTreeSet::new();
         let mut open = vec![goal];
         while let Some(symbol) = open.pop() {
@@ -93,8 +99,10 @@ impl Rules {
         let mut seen = HashSet::default();
         let mut open = vec![(goal, value)];
         while let Some((symbol, wanted)) = open.pop() {
-            // A relation with a rule for each class is searched once, and not again for each of its values.
-            let has_many_rules = self.symbols[symbol as usize].concluded_by.len() > VALUED_RULES_MAX;
+            // A relation with a rule for each class is searched once, and not again for each of its
+            // values.
+            let has_many_rules =
+                self.symbols[symbol as usize].concluded_by.len() > VALUED_RULES_MAX;
             let wanted = if has_many_rules { None } else { wanted };
             if !seen.insert((symbol, wanted)) {
                 continue;
@@ -102,20 +110,29 @@ impl Rules {
             for rule in self.concluding(symbol) {
                 match &rule.body {
                     Body::Stated(role) => seeds.facts.extend([(*role, wanted)]),
-                    Body::Members { node, .. } | Body::Witnessed { node, .. } => seeds.nodes.extend([*node]),
+                    Body::Members { node, .. } | Body::Witnessed { node, .. } => {
+                        seeds.nodes.extend([*node])
+                    }
                     Body::Implied(narrower) => open.push((*narrower, wanted)),
                     Body::HasValue { link, value } => open.push((*link, Some(*value))),
-                    Body::GetsValue { value, .. } if wanted.is_some_and(|wanted| wanted != *value) => {}
-                    // Any part of an intersection has all its members. One that few rules conclude has few others.
+                    Body::GetsValue { value, .. }
+                        if wanted.is_some_and(|wanted| wanted != *value) => {}
+                    // Any part of an intersection has all its members. One that few rules conclude
+                    // has few others.
                     body => {
-                        let rules_for = |part: &&Symbol| self.symbols[**part as usize].concluded_by.len();
-                        open.extend(body.premises().iter().min_by_key(rules_for).map(|part| (*part, None)));
+                        let rules_for =
+                            |part: &&Symbol| self.symbols[**part as usize].concluded_by.len();
+                        open.extend(
+                            body.premises().iter().min_by_key(rules_for).map(|part| (*part, None)),
+                        );
                     }
                 }
             }
         }
 
-        let whole = HashSet::from_iter(seeds.facts.iter().filter(|(_, value)| value.is_none()).map(|(role, _)| *role));
+        let whole = HashSet::from_iter(
+            seeds.facts.iter().filter(|(_, value)| value.is_none()).map(|(role, _)| *role),
+        );
         seeds.facts.retain(|(role, value)| value.is_none() || !whole.contains(role));
         seeds
     }

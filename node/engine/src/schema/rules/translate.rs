@@ -1,4 +1,5 @@
-//! Translates a schema into rules. Names such as *prp-trp* are those of "OWL 2 Profiles", section 4.3.
+//! Translates a schema into rules. Names such as *prp-trp* are those of "OWL 2 Profiles", section
+//! 4.3.
 
 use super::{Arity, Body, Role, Rules, Symbol};
 use crate::schema::vocabulary::IDS;
@@ -83,7 +84,8 @@ impl<'a> Translation<'a> {
         let has_some = self.rules.add_symbol(Arity::Class);
         let step = self.rules.add_symbol(Arity::Relation);
         let link = if self.closed.contains(&concept) { self.wider_than(step) } else { step };
-        let has_answer_tier = self.schema.rules_of(concept).iter().any(PropertyRule::is_for_answers);
+        let has_answer_tier =
+            self.schema.rules_of(concept).iter().any(PropertyRule::is_for_answers);
         let answer = if has_answer_tier { self.wider_than(link) } else { link };
 
         // A blank node may name a role, but is the predicate of no fact.
@@ -112,7 +114,11 @@ impl<'a> Translation<'a> {
 
     /// The members of a class, or the nodes that have a role.
     fn nodes_of(&mut self, concept: Concept) -> Symbol {
-        if concept.kind == Kind::Class { self.class(concept.term) } else { self.role(concept).has_some }
+        if concept.kind == Kind::Class {
+            self.class(concept.term)
+        } else {
+            self.role(concept).has_some
+        }
     }
 
     /// Subclasses, subproperties, inverses, domains and ranges.
@@ -134,7 +140,9 @@ impl<'a> Translation<'a> {
         let role = self.role(concept);
         match *rule {
             // prp-trp
-            PropertyRule::Transitive => self.rules.add(role.link, Body::Join { link: role.link, then: role.step }),
+            PropertyRule::Transitive => {
+                self.rules.add(role.link, Body::Join { link: role.link, then: role.step })
+            }
             PropertyRule::Chain(ref links) => self.add_chain(concept, links),
             PropertyRule::ValueOf { class, value } => self.add_value(concept, class, value),
             PropertyRule::SelfOf(class) => {
@@ -164,7 +172,9 @@ impl<'a> Translation<'a> {
         if head.kind == Kind::Inverse {
             links.reverse();
         }
-        let [first, ref middle @ .., last] = links[..] else { unreachable!("a shorter chain is an edge") };
+        let [first, ref middle @ .., last] = links[..] else {
+            unreachable!("a shorter chain is an edge")
+        };
 
         let mut link = self.role(first).link;
         for next in middle {
@@ -197,7 +207,8 @@ impl<'a> Translation<'a> {
         let typed = self.typed[concept.kind.side()];
         let role = self.role(concept);
         self.rules.add(role.link, Body::Implied(typed));
-        // The range of `rdf:type` would need all members of a class, only to say that it is a class.
+        // The range of `rdf:type` would need all members of a class, only to say that it is a
+        // class.
         if concept.kind == Kind::Forward {
             self.rules.add(role.has_some, Body::Implied(typed));
         }

@@ -3,7 +3,9 @@
 use super::patterns::{Row, Scope, project};
 use super::{Failure, Result, distinct};
 use crate::testing::canonical::is_new;
-use beam_functions::{Budget, Cell, Context, Error, Function, Operator, Stopped, Unlimited, binary, minus, plus};
+use beam_functions::{
+    Budget, Cell, Context, Error, Function, Operator, Stopped, Unlimited, binary, minus, plus,
+};
 use beam_sparql::algebra::{Aggregate, AggregateFunction, Expression};
 use oxrdf::{BlankNode, Literal, NamedNode, Term, Variable};
 
@@ -13,7 +15,9 @@ impl<'q> Scope<'_, 'q> {
     }
 
     pub fn value(self, expression: &'q Expression, row: &Row<'q>) -> Result<Option<Term>> {
-        let values = |all: &'q [Expression]| all.iter().map(|own| self.value(own, row)).collect::<Result<Vec<_>>>();
+        let values = |all: &'q [Expression]| {
+            all.iter().map(|own| self.value(own, row)).collect::<Result<Vec<_>>>()
+        };
         Ok(match expression {
             Expression::Variable(variable) => row.get(variable.as_str()).cloned(),
             Expression::Iri(iri) => Some(iri.clone().into()),
@@ -33,14 +37,20 @@ impl<'q> Scope<'_, 'q> {
             }
             Expression::In(operand, list) => {
                 let operand = self.value(operand, row)?;
-                let equalities = values(list)?.into_iter().map(|item| operate(Operator::Equal, operand.clone(), item));
+                let equalities = values(list)?
+                    .into_iter()
+                    .map(|item| operate(Operator::Equal, operand.clone(), item));
                 connect(equalities.collect(), true)
             }
             Expression::Exists(pattern) => {
                 Some(boolean(!Scope { constants: row, ..self }.evaluate(pattern)?.is_empty()))
             }
-            Expression::Plus(operand) => self.value(operand, row)?.and_then(|term| result(plus(Cell::Owned(term)))),
-            Expression::Minus(operand) => self.value(operand, row)?.and_then(|term| result(minus(Cell::Owned(term)))),
+            Expression::Plus(operand) => {
+                self.value(operand, row)?.and_then(|term| result(plus(Cell::Owned(term))))
+            }
+            Expression::Minus(operand) => {
+                self.value(operand, row)?.and_then(|term| result(minus(Cell::Owned(term))))
+            }
             Expression::Call(function, arguments) => call(function, &values(arguments)?)?,
             Expression::Unknown(..) => return Err(Failure::Refused),
         })
@@ -53,13 +63,18 @@ impl<'q> Scope<'_, 'q> {
         aggregates: &'q [(Variable, Aggregate)],
     ) -> Result<Vec<Row<'q>>> {
         let keys_of_rows = Vec::from_iter(rows.iter().map(|row| project(row, keys)));
-        let mut groups = if keys.is_empty() { vec![Row::new()] } else { distinct(keys_of_rows.clone()) };
+        let mut groups =
+            if keys.is_empty() { vec![Row::new()] } else { distinct(keys_of_rows.clone()) };
         self.spend(groups.len() * rows.len())?;
 
         for group in &mut groups {
-            let members = Vec::from_iter((0..rows.len()).filter(|i| keys_of_rows[*i] == *group).map(|i| &rows[i]));
+            let members = Vec::from_iter(
+                (0..rows.len()).filter(|i| keys_of_rows[*i] == *group).map(|i| &rows[i]),
+            );
             for (variable, aggregate) in aggregates {
-                group.extend(self.aggregate(aggregate, &members)?.map(|term| (variable.as_str(), term)));
+                group.extend(
+                    self.aggregate(aggregate, &members)?.map(|term| (variable.as_str(), term)),
+                );
             }
         }
         Ok(groups)
@@ -67,16 +82,23 @@ impl<'q> Scope<'_, 'q> {
 
     fn aggregate(self, aggregate: &'q Aggregate, rows: &[&Row<'q>]) -> Result<Option<Term>> {
         let Some(argument) = &aggregate.argument else {
-            return Ok(Some(integer(if aggregate.distinct { distinct(rows).len() } else { rows.len() })));
+            return Ok(Some(integer(if aggregate.distinct {
+                distinct(rows).len()
+            } else {
+                rows.len()
+            })));
         };
-        let mut values = rows.iter().map(|row| self.value(argument, row)).collect::<Result<Vec<_>>>()?;
+        let mut values =
+            rows.iter().map(|row| self.value(argument, row)).collect::<Result<Vec<_>>>()?;
         if aggregate.distinct {
             values = distinct(values);
         }
 
         let function = match &aggregate.function {
             AggregateFunction::Count => return Ok(Some(integer(values.iter().flatten().count()))),
-            AggregateFunction::Sample if distinct(&values).len() > 1 => return Err(Failure::Undetermined),
+            AggregateFunction::Sample if distinct(&values).len() > 1 => {
+                return Err(Failure::Undetermined);
+            }
             _ if values.contains(&None) => return Ok(None),
             _ if values.iter().flatten().any(is_new) => return Err(Failure::Undetermined),
             AggregateFunction::Sample => return Ok(values.first().cloned().flatten()),
@@ -84,11 +106,18 @@ impl<'q> Scope<'_, 'q> {
             AggregateFunction::Max => beam_functions::Aggregate::Max,
             AggregateFunction::Sum => beam_functions::Aggregate::Sum,
             AggregateFunction::Avg => beam_functions::Aggregate::Avg,
-            AggregateFunction::GroupConcat(separator) => beam_functions::Aggregate::GroupConcat(separator.clone()),
-            AggregateFunction::Named(iri) => beam_functions::Aggregate::named(iri.as_str()).ok_or(Failure::Refused)?,
+            AggregateFunction::GroupConcat(separator) => {
+                beam_functions::Aggregate::GroupConcat(separator.clone())
+            }
+            AggregateFunction::Named(iri) => {
+                beam_functions::Aggregate::named(iri.as_str()).ok_or(Failure::Refused)?
+            }
         };
         let mut accumulator = function.start();
-        values.into_iter().flatten().for_each(|term| accumulator.accumulate(term, &Unlimited).unwrap());
+        values
+            .into_iter()
+            .flatten()
+            .for_each(|term| accumulator.accumulate(term, &Unlimited).unwrap());
         Ok(accumulator.finish(&Unlimited).unwrap())
     }
 }
@@ -102,13 +131,22 @@ fn call(function: &'static Function, arguments: &[Option<Term>]) -> Result<Optio
             truth.and_then(|truth| if truth { yes.clone() } else { no.clone() })
         }
         _ if arguments.contains(&None) => None,
-        ("UUID", []) => Some(NamedNode::new_unchecked(format!("urn:uuid:{}", BlankNode::default().as_str())).into()),
+        ("UUID", []) => Some(
+            NamedNode::new_unchecked(format!("urn:uuid:{}", BlankNode::default().as_str())).into(),
+        ),
         // Generated requests compare it only with numbers outside its range.
         ("RAND", []) => Some(Literal::from(0.5).into()),
-        ("STR", [Some(term)]) if term.is_named_node() && is_new(term) => return Err(Failure::Undetermined),
+        ("STR", [Some(term)]) if term.is_named_node() && is_new(term) => {
+            return Err(Failure::Undetermined);
+        }
         _ => {
             let call = function.prepare(&vec![None; arguments.len()], &NoQuery).unwrap();
-            result(call.evaluate(arguments.iter().flatten().cloned().map(Cell::Owned).collect(), &NoQuery))
+            result(
+                call.evaluate(
+                    arguments.iter().flatten().cloned().map(Cell::Owned).collect(),
+                    &NoQuery,
+                ),
+            )
         }
     })
 }

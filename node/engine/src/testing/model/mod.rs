@@ -1,4 +1,5 @@
-//! A database that is a list of facts, and evaluates the algebra as SPARQL 1.1 defines it: bottom-up, in nested loops.
+//! A database that is a list of facts, and evaluates the algebra as SPARQL 1.1 defines it:
+//! bottom-up, in nested loops.
 //!
 //! It shares the parser and the operations on values with Beam, but no rewrite, plan or operator.
 
@@ -43,17 +44,21 @@ pub struct Model {
 
 impl Model {
     pub fn query(&self, text: &str) -> Result<Table> {
-        let query = beam_sparql::parse_query(&format!("{PREFIX} {text}"), &Default::default()).expect(text);
+        let query =
+            beam_sparql::parse_query(&format!("{PREFIX} {text}"), &Default::default()).expect(text);
         let rows = self.solutions(&query.pattern, query.dataset.as_ref())?;
 
         Ok(match &query.form {
             Form::Ask => rows.iter().take(1).map(|_| Vec::new()).collect(),
             Form::Select => {
                 let columns = query.pattern.projected();
-                rows.iter().map(|row| columns.iter().map(|name| row.get(name.as_str()).cloned()).collect()).collect()
+                rows.iter()
+                    .map(|row| columns.iter().map(|name| row.get(name.as_str()).cloned()).collect())
+                    .collect()
             }
             Form::Construct(template) => {
-                let triples = rows.iter().flat_map(|row| instantiate(template, row, &mut Blanks::new()));
+                let triples =
+                    rows.iter().flat_map(|row| instantiate(template, row, &mut Blanks::new()));
                 distinct(triples).into_iter().map(|triple| terms(triple).map(Some).into()).collect()
             }
             Form::Describe(resources, _) => {
@@ -67,26 +72,44 @@ impl Model {
 
     /// All facts, with their graph in the last column.
     pub fn facts(&self) -> Table {
-        let row = |quad: &Quad| terms(quad.clone().into()).map(Some).into_iter().chain([name_of(quad)]).collect();
+        let row = |quad: &Quad| {
+            terms(quad.clone().into()).map(Some).into_iter().chain([name_of(quad)]).collect()
+        };
         self.quads.iter().map(row).collect()
     }
 
-    fn solutions<'q>(&self, pattern: &'q Pattern, dataset: Option<&Dataset>) -> Result<Vec<Row<'q>>> {
+    fn solutions<'q>(
+        &self,
+        pattern: &'q Pattern,
+        dataset: Option<&Dataset>,
+    ) -> Result<Vec<Row<'q>>> {
         let default = self.default_graph(dataset);
         let names = match dataset.and_then(|dataset| dataset.named.clone()) {
             Some(names) => distinct(names.into_iter().map(Term::from)),
             None => distinct(self.quads.iter().filter_map(name_of)),
         };
-        let graph = |name: Term| (name.clone(), self.merge(|quad| name_of(quad).as_ref() == Some(&name)));
+        let graph =
+            |name: Term| (name.clone(), self.merge(|quad| name_of(quad).as_ref() == Some(&name)));
         let named = Vec::from_iter(names.into_iter().map(graph));
 
         let union = distinct(named.iter().flat_map(|(_, graph)| graph.clone()));
-        let stored = if dataset.is_some() { default.clone() } else { self.merge(|quad| name_of(quad).is_none()) };
+        let stored = if dataset.is_some() {
+            default.clone()
+        } else {
+            self.merge(|quad| name_of(quad).is_none())
+        };
         let reserved = [(UNION_GRAPH, union), (DEFAULT_GRAPH, stored)];
 
         let steps = Cell::new(0);
         let budget = (!self.is_patient).then_some(&steps);
-        Scope { graph: &default, named: &named, reserved: &reserved, constants: &Row::new(), budget }.evaluate(pattern)
+        Scope {
+            graph: &default,
+            named: &named,
+            reserved: &reserved,
+            constants: &Row::new(),
+            budget,
+        }
+        .evaluate(pattern)
     }
 
     fn default_graph(&self, dataset: Option<&Dataset>) -> Graph {
@@ -102,7 +125,9 @@ impl Model {
     }
 
     fn merge(&self, is_wanted: impl Fn(&Quad) -> bool) -> Graph {
-        distinct(self.quads.iter().filter(|quad| is_wanted(quad)).map(|quad| terms(quad.clone().into())))
+        distinct(
+            self.quads.iter().filter(|quad| is_wanted(quad)).map(|quad| terms(quad.clone().into())),
+        )
     }
 }
 
@@ -133,7 +158,12 @@ fn instantiate(template: &[TriplePattern], row: &Row<'_>, blanks: &mut Blanks) -
         constant => constant.ground(),
     };
     let triple = |pattern: &TriplePattern| {
-        Triple::from_terms(term(&pattern.subject)?, value_of(&pattern.predicate, row)?, term(&pattern.object)?).ok()
+        Triple::from_terms(
+            term(&pattern.subject)?,
+            value_of(&pattern.predicate, row)?,
+            term(&pattern.object)?,
+        )
+        .ok()
     };
     template.iter().filter_map(triple).collect()
 }

@@ -14,7 +14,11 @@ impl<'q> Scope<'_, 'q> {
             other => other.ground(),
         });
         let row = |(subject, object): &(Term, Term)| {
-            match_term(match_term(self.constants.clone(), &way.subject, subject)?, &way.object, object)
+            match_term(
+                match_term(self.constants.clone(), &way.subject, subject)?,
+                &way.object,
+                object,
+            )
         };
         Ok(self.pairs(&way.path, from.as_ref(), to.as_ref())?.iter().filter_map(row).collect())
     }
@@ -25,10 +29,14 @@ impl<'q> Scope<'_, 'q> {
         Ok(match path {
             Path::Iri(iri) => self.edges(|predicate| predicate == iri),
             Path::Except(iris) => self.edges(|predicate| !iris.contains(predicate)),
-            Path::Reverse(inner) => self.pairs(inner, to, from)?.into_iter().map(|(a, b)| (b, a)).collect(),
-            Path::Alternative(parts) => {
-                parts.iter().map(|part| self.pairs(part, from, to)).collect::<Result<Vec<_>>>()?.concat()
+            Path::Reverse(inner) => {
+                self.pairs(inner, to, from)?.into_iter().map(|(a, b)| (b, a)).collect()
             }
+            Path::Alternative(parts) => parts
+                .iter()
+                .map(|part| self.pairs(part, from, to))
+                .collect::<Result<Vec<_>>>()?
+                .concat(),
             Path::Sequence(parts) if parts.is_empty() => self.of_length_zero(from, to),
             Path::Sequence(parts) => {
                 let mut pairs = self.pairs(&parts[0], from, None)?;
@@ -38,7 +46,9 @@ impl<'q> Scope<'_, 'q> {
                 }
                 pairs
             }
-            Path::ZeroOrOne(inner) => distinct([self.of_length_zero(from, to), self.pairs(inner, from, to)?].concat()),
+            Path::ZeroOrOne(inner) => {
+                distinct([self.of_length_zero(from, to), self.pairs(inner, from, to)?].concat())
+            }
             Path::OneOrMore(inner) => self.closure(distinct(self.pairs(inner, from, to)?))?,
             Path::ZeroOrMore(inner) => {
                 let longer = self.closure(distinct(self.pairs(inner, from, to)?))?;
@@ -48,13 +58,21 @@ impl<'q> Scope<'_, 'q> {
     }
 
     fn edges(self, is_wanted: impl Fn(&NamedNode) -> bool) -> Pairs {
-        let wanted = self.graph.iter().filter(|triple| matches!(&triple[1], Term::NamedNode(iri) if is_wanted(iri)));
+        let wanted = self
+            .graph
+            .iter()
+            .filter(|triple| matches!(&triple[1], Term::NamedNode(iri) if is_wanted(iri)));
         wanted.map(|[subject, _, object]| (subject.clone(), object.clone())).collect()
     }
 
     /// Each node of the graph with itself. A given end counts even if the graph lacks it.
     fn of_length_zero(self, from: Option<&Term>, to: Option<&Term>) -> Pairs {
-        let nodes = self.graph.iter().flat_map(|[subject, _, object]| [subject, object]).chain(from).chain(to);
+        let nodes = self
+            .graph
+            .iter()
+            .flat_map(|[subject, _, object]| [subject, object])
+            .chain(from)
+            .chain(to);
         distinct(nodes).into_iter().map(|node| (node.clone(), node.clone())).collect()
     }
 
@@ -62,7 +80,12 @@ impl<'q> Scope<'_, 'q> {
         self.spend(first.len() * second.len())?;
         let mut pairs = Vec::new();
         for (from, middle) in first {
-            pairs.extend(second.iter().filter(|(own, _)| own == middle).map(|(_, to)| (from.clone(), to.clone())));
+            pairs.extend(
+                second
+                    .iter()
+                    .filter(|(own, _)| own == middle)
+                    .map(|(_, to)| (from.clone(), to.clone())),
+            );
         }
         Ok(pairs)
     }

@@ -2,7 +2,9 @@
 
 use super::{Failure, Result, distinct};
 use crate::testing::canonical::is_new;
-use beam_sparql::algebra::{Element, Expression, Name, OrderKey, Pattern, TermPattern, TriplePattern};
+use beam_sparql::algebra::{
+    Element, Expression, Name, OrderKey, Pattern, TermPattern, TriplePattern,
+};
 use oxrdf::{Term, Variable};
 use std::cell::Cell;
 use std::cmp::Ordering;
@@ -24,7 +26,8 @@ pub struct Scope<'a, 'q> {
     pub named: &'a [(Term, Graph)],
     /// The graphs with reserved names, which no variable ranges over.
     pub reserved: &'a [(&'static str, Graph)],
-    /// The row around the current EXISTS. Every solution of every part of its pattern has these bindings.
+    /// The row around the current EXISTS. Every solution of every part of its pattern has these
+    /// bindings.
     pub constants: &'a Row<'q>,
     /// The steps so far, if the model gives up after too many.
     pub budget: Option<&'a Cell<usize>>,
@@ -34,26 +37,33 @@ impl<'q> Scope<'_, 'q> {
     pub fn evaluate(self, pattern: &'q Pattern) -> Result<Vec<Row<'q>>> {
         let start = vec![self.constants.clone()];
         self.bounded(match pattern {
-            Pattern::Triples(triples) => triples.iter().try_fold(start, |rows, triple| self.triple(rows, triple))?,
+            Pattern::Triples(triples) => {
+                triples.iter().try_fold(start, |rows, triple| self.triple(rows, triple))?
+            }
             Pattern::Path(way) => self.path(way)?,
             Pattern::Values(values) => {
                 let row = |number: usize| {
                     let names = values.variables.iter().map(Variable::as_str);
                     let cells = &values.cells[number * values.variables.len()..];
-                    names.zip(cells).filter_map(|(name, cell)| Some((name, cell.clone()?))).collect()
+                    names
+                        .zip(cells)
+                        .filter_map(|(name, cell)| Some((name, cell.clone()?)))
+                        .collect()
                 };
                 self.join(&start, &Vec::from_iter((0..values.rows).map(row)))?
             }
-            Pattern::Sequence(elements) => {
-                (0..elements.len()).try_fold(start, |rows, i| self.element(rows, &elements[i], &elements[..i]))?
-            }
-            Pattern::Union(branches) => {
-                branches.iter().map(|branch| self.evaluate(branch)).collect::<Result<Vec<_>>>()?.concat()
-            }
+            Pattern::Sequence(elements) => (0..elements.len())
+                .try_fold(start, |rows, i| self.element(rows, &elements[i], &elements[..i]))?,
+            Pattern::Union(branches) => branches
+                .iter()
+                .map(|branch| self.evaluate(branch))
+                .collect::<Result<Vec<_>>>()?
+                .concat(),
             Pattern::Filter(inner, conditions) => self.filter(self.evaluate(inner)?, conditions)?,
             Pattern::Graph(name, inner) => self.in_graphs(name, inner)?,
             Pattern::Project(inner, variables) => {
-                let rows = Scope { constants: &project(self.constants, variables), ..self }.evaluate(inner)?;
+                let rows = Scope { constants: &project(self.constants, variables), ..self }
+                    .evaluate(inner)?;
                 self.join(&start, &Vec::from_iter(rows.iter().map(|row| project(row, variables))))?
             }
             Pattern::Group(inner, keys, aggregates) => {
@@ -63,9 +73,12 @@ impl<'q> Scope<'_, 'q> {
             Pattern::Distinct(inner) | Pattern::Reduced(inner) => distinct(self.evaluate(inner)?),
             Pattern::OrderBy(inner, keys) => self.sort(self.evaluate(inner)?, keys)?,
             // Generated requests sort by all that they select before they take a slice.
-            Pattern::Slice(inner, offset, limit) => {
-                self.evaluate(inner)?.into_iter().skip(*offset).take(limit.unwrap_or(usize::MAX)).collect()
-            }
+            Pattern::Slice(inner, offset, limit) => self
+                .evaluate(inner)?
+                .into_iter()
+                .skip(*offset)
+                .take(limit.unwrap_or(usize::MAX))
+                .collect(),
             Pattern::Service(..) => return Err(Failure::Undetermined),
         })
     }
@@ -90,14 +103,20 @@ impl<'q> Scope<'_, 'q> {
         self.join(&rows, &Vec::from_iter(self.graph.iter().filter_map(matched)))
     }
 
-    fn element(self, left: Vec<Row<'q>>, element: &'q Element, before: &[Element]) -> Result<Vec<Row<'q>>> {
+    fn element(
+        self,
+        left: Vec<Row<'q>>,
+        element: &'q Element,
+        before: &[Element],
+    ) -> Result<Vec<Row<'q>>> {
         let mut rows = Vec::new();
         match element {
             Element::Join(pattern) => rows = self.join(&left, &self.evaluate(pattern)?)?,
             Element::Optional(pattern, conditions) => {
                 let right = self.evaluate(pattern)?;
                 for row in left {
-                    let matches = self.filter(self.join(std::slice::from_ref(&row), &right)?, conditions)?;
+                    let matches =
+                        self.filter(self.join(std::slice::from_ref(&row), &right)?, conditions)?;
                     rows.extend(if matches.is_empty() { vec![row] } else { matches });
                     rows = self.bounded(rows)?;
                 }
@@ -113,12 +132,16 @@ impl<'q> Scope<'_, 'q> {
                 self.spend(left.len() * right.len())?;
                 // A variable of the outer row is shared only if both sides have it in their text.
                 let counts = |name: &str| {
-                    !self.constants.contains_key(name) || is_in_scope(pattern, name) && any_binds(before, name)
+                    !self.constants.contains_key(name)
+                        || is_in_scope(pattern, name) && any_binds(before, name)
                 };
                 let removes = |row: &Row<'q>, other: &Row<'q>| {
-                    agree(row, other) && other.keys().any(|name| row.contains_key(name) && counts(name))
+                    agree(row, other)
+                        && other.keys().any(|name| row.contains_key(name) && counts(name))
                 };
-                rows.extend(left.into_iter().filter(|row| !right.iter().any(|other| removes(row, other))));
+                rows.extend(
+                    left.into_iter().filter(|row| !right.iter().any(|other| removes(row, other))),
+                );
             }
             Element::Bind(variable, expression) => {
                 for row in left {
@@ -134,9 +157,15 @@ impl<'q> Scope<'_, 'q> {
 
     fn join(self, left: &[Row<'q>], right: &[Row<'q>]) -> Result<Vec<Row<'q>>> {
         self.spend(left.len() * right.len())?;
-        let pairs = left.iter().flat_map(|a| right.iter().map(move |b| (a, b))).filter(|(a, b)| agree(a, b));
+        let pairs = left
+            .iter()
+            .flat_map(|a| right.iter().map(move |b| (a, b)))
+            .filter(|(a, b)| agree(a, b));
         self.bounded(
-            pairs.take(self.rows_max() + 1).map(|(a, b)| a.clone().into_iter().chain(b.clone()).collect()).collect(),
+            pairs
+                .take(self.rows_max() + 1)
+                .map(|(a, b)| a.clone().into_iter().chain(b.clone()).collect())
+                .collect(),
         )
     }
 
@@ -167,14 +196,23 @@ impl<'q> Scope<'_, 'q> {
     fn sort(self, rows: Vec<Row<'q>>, keys: &'q [OrderKey]) -> Result<Vec<Row<'q>>> {
         let mut keyed = Vec::new();
         for row in rows {
-            let values = keys.iter().map(|key| self.value(&key.expression, &row)).collect::<Result<Vec<_>>>()?;
+            let values = keys
+                .iter()
+                .map(|key| self.value(&key.expression, &row))
+                .collect::<Result<Vec<_>>>()?;
             if values.iter().flatten().any(is_new) {
                 return Err(Failure::Undetermined);
             }
-            keyed.push((Vec::from_iter(values.iter().map(|value| value.as_ref().map(beam_functions::sort_key))), row));
+            keyed.push((
+                Vec::from_iter(
+                    values.iter().map(|value| value.as_ref().map(beam_functions::sort_key)),
+                ),
+                row,
+            ));
         }
         keyed.sort_by(|(a, _), (b, _)| {
-            let orders = (0..keys.len()).map(|i| if keys[i].descends { b[i].cmp(&a[i]) } else { a[i].cmp(&b[i]) });
+            let orders = (0..keys.len())
+                .map(|i| if keys[i].descends { b[i].cmp(&a[i]) } else { a[i].cmp(&b[i]) });
             orders.fold(Ordering::Equal, Ordering::then)
         });
         Ok(keyed.into_iter().map(|(_, row)| row).collect())
@@ -202,7 +240,11 @@ pub fn match_term<'q>(row: Row<'q>, pattern: &'q TermPattern, term: &Term) -> Op
     }
 }
 
-fn match_triple<'q>(row: Row<'q>, pattern: &'q TriplePattern, triple: &[Term; 3]) -> Option<Row<'q>> {
+fn match_triple<'q>(
+    row: Row<'q>,
+    pattern: &'q TriplePattern,
+    triple: &[Term; 3],
+) -> Option<Row<'q>> {
     let [subject, predicate, object] = triple;
     let row = match_name(row, &pattern.predicate, predicate)?;
     match_term(match_term(row, &pattern.subject, subject)?, &pattern.object, object)
@@ -216,7 +258,10 @@ fn match_name<'q>(row: Row<'q>, name: &'q Name, term: &Term) -> Option<Row<'q>> 
 }
 
 pub fn project<'q>(row: &Row<'q>, variables: &'q [Variable]) -> Row<'q> {
-    variables.iter().filter_map(|name| Some((name.as_str(), row.get(name.as_str())?.clone()))).collect()
+    variables
+        .iter()
+        .filter_map(|name| Some((name.as_str(), row.get(name.as_str())?.clone())))
+        .collect()
 }
 
 /// SPARQL 1.1 Query, 18.2.1.

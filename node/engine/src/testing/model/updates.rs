@@ -12,7 +12,8 @@ const FACTS_MAX: usize = 900;
 impl Model {
     /// The database after an update.
     pub fn updated(&self, text: &str) -> Result<Model> {
-        let update = beam_sparql::parse_update(&format!("{PREFIX} {text}"), &Default::default()).expect(text);
+        let update = beam_sparql::parse_update(&format!("{PREFIX} {text}"), &Default::default())
+            .expect(text);
         let mut model = self.clone();
         for operation in &update.operations {
             model.apply(operation)?;
@@ -48,7 +49,9 @@ impl Model {
             }
             Operation::Clear(Graphs::One(graph)) => self.clear(&graph.clone().into()),
             Operation::Clear(Graphs::Default) => self.clear(&GraphName::DefaultGraph),
-            Operation::Clear(Graphs::Named) => self.quads.retain(|quad| quad.graph_name.is_default_graph()),
+            Operation::Clear(Graphs::Named) => {
+                self.quads.retain(|quad| quad.graph_name.is_default_graph())
+            }
             Operation::Clear(Graphs::All) => self.quads.clear(),
             Operation::Create { silent, graph } => {
                 let graph = GraphName::from(graph.clone());
@@ -58,12 +61,15 @@ impl Model {
             }
             Operation::Transfer { from, to, .. } if from == to => {}
             Operation::Transfer { kind, from, to } => {
-                let [from, to] = [from, to].map(|name| name.clone().map_or(GraphName::DefaultGraph, GraphName::from));
+                let [from, to] = [from, to]
+                    .map(|name| name.clone().map_or(GraphName::DefaultGraph, GraphName::from));
                 if *kind != Transfer::Add {
                     self.clear(&to);
                 }
                 let source = self.quads.iter().filter(|quad| quad.graph_name == from);
-                self.insert(source.map(|quad| Quad { graph_name: to.clone(), ..quad.clone() }).collect());
+                self.insert(
+                    source.map(|quad| Quad { graph_name: to.clone(), ..quad.clone() }).collect(),
+                );
                 if *kind == Transfer::Move {
                     self.clear(&from);
                 }
@@ -80,12 +86,15 @@ fn quads(template: &[Quads], row: &Row<'_>) -> Vec<Quad> {
     let mut quads = Vec::new();
     for Quads { graph, triples } in template {
         let graph = match graph {
-            Some(name) => value_of(name, row).and_then(|term| Some(NamedOrBlankNode::try_from(term).ok()?.into())),
+            Some(name) => value_of(name, row)
+                .and_then(|term| Some(NamedOrBlankNode::try_from(term).ok()?.into())),
             None => Some(GraphName::DefaultGraph),
         };
         if let Some(graph) = graph {
             quads.extend(
-                instantiate(triples, row, &mut blanks).into_iter().map(|triple| triple.in_graph(graph.clone())),
+                instantiate(triples, row, &mut blanks)
+                    .into_iter()
+                    .map(|triple| triple.in_graph(graph.clone())),
             );
         }
     }

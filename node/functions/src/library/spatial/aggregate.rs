@@ -1,7 +1,9 @@
-//! The aggregates of GeoSPARQL 1.1. Each is a construction on the collection of all geometries of a group.
+//! The aggregates of GeoSPARQL 1.1. Each is a construction on the collection of all geometries of a
+//! group.
 //!
-//! The result has the system of the geometries if they all have the same, and is in degrees otherwise. A value that cannot be used is
-//! skipped with a notice, so that one place on the Moon does not leave a country without its box.
+//! The result has the system of the geometries if they all have the same, and is in degrees
+//! otherwise. A value that cannot be used is skipped with a notice, so that one place on the Moon
+//! does not leave a country without its box.
 
 use super::literals::{Lent, geometry_of, written};
 use crate::budget::{Budget, Error, Unusable};
@@ -73,7 +75,8 @@ pub(crate) struct Geometries {
 /// The geometries of one system that all have a place on the earth, or all have none.
 struct Part {
     collection: Collection,
-    /// For those without a place: the first of them, and the keys of all. They count only if the group has no other system.
+    /// For those without a place: the first of them, and the keys of all. They count only if the
+    /// group has no other system.
     placeless: Option<(Unusable, Vec<u64>)>,
 }
 
@@ -101,14 +104,20 @@ impl Geometries {
         Ok(())
     }
 
-    fn add_geometry(&mut self, geometry: &Geometry, term: &Term, budget: &Lent<'_>) -> beam_geo::Result<()> {
+    fn add_geometry(
+        &mut self,
+        geometry: &Geometry,
+        term: &Term,
+        budget: &Lent<'_>,
+    ) -> beam_geo::Result<()> {
         let unusable = match geometry.in_degrees(budget) {
             Err(beam_geo::Error::Stopped) => return Err(beam_geo::Error::Stopped),
             placed => placed.err().map(|reason| Unusable::of(term.as_ref(), &reason)),
         };
         beam_geo::Budget::work(budget, self.parts.len() * PART_STEPS)?;
         let fits = |part: &Part| {
-            part.collection.system() == geometry.system() && part.placeless.is_some() == unusable.is_some()
+            part.collection.system() == geometry.system()
+                && part.placeless.is_some() == unusable.is_some()
         };
 
         let position = match self.parts.iter().position(fits) {
@@ -122,12 +131,18 @@ impl Geometries {
             None => {
                 let mut collection = Collection::like(geometry, self.aggregate.needed());
                 collection.add(geometry, budget)?;
-                self.bytes += collection.bytes() + unusable.as_ref().map_or(0, |first| first.message.len());
-                self.parts.push(Part { collection, placeless: unusable.clone().map(|first| (first, Vec::new())) });
+                self.bytes +=
+                    collection.bytes() + unusable.as_ref().map_or(0, |first| first.message.len());
+                self.parts.push(Part {
+                    collection,
+                    placeless: unusable.clone().map(|first| (first, Vec::new())),
+                });
                 self.parts.len() - 1
             }
         };
-        if let (Some((_, keys)), Some(Unusable { key, .. })) = (&mut self.parts[position].placeless, unusable) {
+        if let (Some((_, keys)), Some(Unusable { key, .. })) =
+            (&mut self.parts[position].placeless, unusable)
+        {
             keys.push(key);
             self.bytes += 2 * size_of::<u64>();
         }
@@ -143,12 +158,16 @@ impl Geometries {
     }
 
     fn in_one_system(&self, budget: &Lent<'_>) -> beam_geo::Result<Option<Geometry>> {
-        let has_one_system =
-            self.parts.windows(2).all(|pair| pair[0].collection.system() == pair[1].collection.system());
+        let has_one_system = self
+            .parts
+            .windows(2)
+            .all(|pair| pair[0].collection.system() == pair[1].collection.system());
         let mut all = None;
         for Part { collection, placeless } in &self.parts {
             if let Some((first, keys)) = placeless.as_ref().filter(|_| !has_one_system) {
-                keys.iter().for_each(|key| budget.0.note_unusable(Unusable { key: *key, ..first.clone() }));
+                keys.iter().for_each(|key| {
+                    budget.0.note_unusable(Unusable { key: *key, ..first.clone() })
+                });
                 continue;
             }
             let whole = collection.whole(budget)?;
@@ -156,7 +175,8 @@ impl Geometries {
                 return Ok(Some(whole));
             }
             let whole = if has_one_system { &whole } else { whole.in_degrees(budget)? };
-            all.get_or_insert_with(|| Collection::like(whole, Needed::Everything)).add(whole, budget)?;
+            all.get_or_insert_with(|| Collection::like(whole, Needed::Everything))
+                .add(whole, budget)?;
         }
         all.map(|all| all.whole(budget)).transpose()
     }

@@ -1,4 +1,5 @@
-//! One use of a function of GeoSPARQL. Its geometries come first, so that the engine can parse each of them once.
+//! One use of a function of GeoSPARQL. Its geometries come first, so that the engine can parse each
+//! of them once.
 
 use super::literals::{Lent, double, geometry_of, iri_of, quoted, written};
 use super::units::{Quantity, Unit};
@@ -8,10 +9,12 @@ use crate::values::{Cell, Number};
 use beam_geo::{Budget, Format, Geometry, Pattern, Relation, System};
 use oxrdf::Term;
 
-/// The steps of a call, besides those that `beam_geo` asks for: about those of the distance between two points.
+/// The steps of a call, besides those that `beam_geo` asks for: about those of the distance between
+/// two points.
 const CALL_STEPS: usize = 80;
 
-/// What a function of GeoSPARQL does. A measure or a buffer is in metres unless its call has a unit as the last argument.
+/// What a function of GeoSPARQL does. A measure or a buffer is in metres unless its call has a unit
+/// as the last argument.
 #[derive(Clone, Copy)]
 pub enum Operation {
     Relation(Relation),
@@ -31,7 +34,8 @@ pub enum Operation {
     Fact(fn(&Geometry) -> Option<Cell<'static>>),
 }
 
-/// What the result of a function says about the places of its two geometries, so that an index can search for them.
+/// What the result of a function says about the places of its two geometries, so that an index can
+/// search for them.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Reach {
     /// The result is true only if the geometries meet, or both are empty.
@@ -50,7 +54,11 @@ pub struct SpatialCall {
 
 impl SpatialCall {
     /// Checks the constants that follow the geometries.
-    pub(crate) fn new(name: Name, operation: Operation, constants: &[Option<&Term>]) -> Result<SpatialCall, Error> {
+    pub(crate) fn new(
+        name: Name,
+        operation: Operation,
+        constants: &[Option<&Term>],
+    ) -> Result<SpatialCall, Error> {
         let rest = &constants[operation.geometries()..];
         if let Operation::Refuse(format) = operation {
             return Err(unwritable(format));
@@ -63,7 +71,10 @@ impl SpatialCall {
             ));
         }
         let invalid = |term: &Term, expected: &str| {
-            Error::Refused(format!("{name} can't take the constant {}: write {expected}", quoted(term.as_ref())))
+            Error::Refused(format!(
+                "{name} can't take the constant {}: write {expected}",
+                quoted(term.as_ref())
+            ))
         };
         if let Some(Some(term)) = rest.first()
             && let Some(expected) = operation.expected_instead_of(&cell(term))
@@ -75,7 +86,9 @@ impl SpatialCall {
             None => Some(Unit::METRE),
             Some((None, _)) => None,
             Some((Some(term), quantity)) => match Unit::of(&cell(term), quantity) {
-                Err(Error::Type) => return Err(invalid(term, "the IRI of a unit, such as uom:metre")),
+                Err(Error::Type) => {
+                    return Err(invalid(term, "the IRI of a unit, such as uom:metre"));
+                }
                 unit => Some(unit?),
             },
         };
@@ -87,15 +100,21 @@ impl SpatialCall {
         self.operation.geometries()
     }
 
-    /// Refuses a constant geometry with which the call has a value in no row, such as an empty one in a distance.
-    pub fn check_constant(&self, geometry: &Geometry, budget: &dyn crate::Budget) -> Result<(), Error> {
+    /// Refuses a constant geometry with which the call has a value in no row, such as an empty one
+    /// in a distance.
+    pub fn check_constant(
+        &self,
+        geometry: &Geometry,
+        budget: &dyn crate::Budget,
+    ) -> Result<(), Error> {
         if !matches!(self.operation, Operation::Distance) {
             return Ok(());
         }
         if geometry.is_empty() {
             let name = self.name;
             return Err(Error::Refused(format!(
-                "a constant of {name} is an empty geometry, which has no distance: write a geometry that has a point"
+                "a constant of {name} is an empty geometry, which has no distance: write a \
+                 geometry that has a point"
             )));
         }
         Ok(geometry.check_measurable(&Lent(budget))?)
@@ -110,23 +129,39 @@ impl SpatialCall {
         rest: &[Cell<'_>],
         cx: &dyn Context,
     ) -> Result<Cell<'static>, Error> {
-        assert_eq!(geometries.len(), self.geometries(), "a call gets the geometries that it was prepared for");
+        assert_eq!(
+            geometries.len(),
+            self.geometries(),
+            "a call gets the geometries that it was prepared for"
+        );
         cx.work(CALL_STEPS)?;
         let budget = &Lent(cx);
         let first = geometries[0];
         let result = |geometry: Geometry| written(&geometry, geometry.format(), budget);
 
         match self.operation {
-            Operation::Relation(relation) => Ok(relation.holds(first, geometries[1], budget)?.into()),
-            Operation::Relate => Ok(pattern(&rest[0]).or_type_error()?.holds(first, geometries[1], budget)?.into()),
-            Operation::Distance => self.measured(rest, Quantity::Length, || first.distance(geometries[1], budget)),
-            Operation::Length(length) => self.measured(rest, Quantity::Length, || length(first, budget)),
+            Operation::Relation(relation) => {
+                Ok(relation.holds(first, geometries[1], budget)?.into())
+            }
+            Operation::Relate => {
+                Ok(pattern(&rest[0]).or_type_error()?.holds(first, geometries[1], budget)?.into())
+            }
+            Operation::Distance => {
+                self.measured(rest, Quantity::Length, || first.distance(geometries[1], budget))
+            }
+            Operation::Length(length) => {
+                self.measured(rest, Quantity::Length, || length(first, budget))
+            }
             Operation::Area => self.measured(rest, Quantity::Area, || first.area(budget)),
             Operation::Buffer => result(self.buffer(first, rest, budget)?),
             Operation::Construct(construct) => result(construct(first, budget)?),
             Operation::Combine(combine) => result(combine(first, geometries[1], budget)?),
-            Operation::Member => result(first.member(member_index(&rest[0]).or_type_error()?, budget)?),
-            Operation::Transform => result(first.transform(system(&rest[0]).or_type_error()?, budget)?),
+            Operation::Member => {
+                result(first.member(member_index(&rest[0]).or_type_error()?, budget)?)
+            }
+            Operation::Transform => {
+                result(first.transform(system(&rest[0]).or_type_error()?, budget)?)
+            }
             Operation::Write(format) => written(first, format, budget),
             Operation::Refuse(format) => Err(unwritable(format)),
             Operation::IsSimple => Ok(first.is_simple(budget)?.into()),
@@ -135,9 +170,14 @@ impl SpatialCall {
     }
 
     /// The result for arguments that are not parsed yet.
-    pub(crate) fn evaluate_cells(&self, arguments: &[Cell<'_>], cx: &dyn Context) -> Result<Cell<'static>, Error> {
+    pub(crate) fn evaluate_cells(
+        &self,
+        arguments: &[Cell<'_>],
+        cx: &dyn Context,
+    ) -> Result<Cell<'static>, Error> {
         let (geometries, rest) = arguments.split_at(self.geometries());
-        let geometries = geometries.iter().map(|cell| geometry_of(cell, cx)).collect::<Result<Vec<_>, _>>()?;
+        let geometries =
+            geometries.iter().map(|cell| geometry_of(cell, cx)).collect::<Result<Vec<_>, _>>()?;
         self.evaluate(&Vec::from_iter(&geometries), rest, cx)
     }
 
@@ -151,7 +191,12 @@ impl SpatialCall {
         Ok(double(measure()? / size))
     }
 
-    fn buffer(&self, geometry: &Geometry, rest: &[Cell<'_>], budget: &dyn Budget) -> Result<Geometry, Error> {
+    fn buffer(
+        &self,
+        geometry: &Geometry,
+        rest: &[Cell<'_>],
+        budget: &dyn Budget,
+    ) -> Result<Geometry, Error> {
         let number = finite(&rest[0]).or_type_error()?;
         let unit = self.unit(rest, Quantity::Radius)?;
         let radius = number * unit.size(Quantity::Radius).or_type_error()?;
@@ -171,7 +216,10 @@ impl SpatialCall {
 impl Operation {
     pub(crate) fn geometries(self) -> usize {
         match self {
-            Operation::Relation(_) | Operation::Relate | Operation::Distance | Operation::Combine(_) => 2,
+            Operation::Relation(_)
+            | Operation::Relate
+            | Operation::Distance
+            | Operation::Combine(_) => 2,
             _ => 1,
         }
     }
@@ -189,9 +237,10 @@ impl Operation {
     /// What the first argument after the geometries should be, if it is invalid.
     fn expected_instead_of(self, argument: &Cell<'_>) -> Option<&'static str> {
         let (is_valid, expected) = match self {
-            Operation::Relate => {
-                (pattern(argument).is_some(), "a string of nine of T, F, *, 0, 1 and 2, such as \"T*F**F***\"")
-            }
+            Operation::Relate => (
+                pattern(argument).is_some(),
+                "a string of nine of T, F, *, 0, 1 and 2, such as \"T*F**F***\"",
+            ),
             Operation::Distance | Operation::Length(_) | Operation::Area => {
                 (iri_of(argument).is_some(), "the IRI of a unit, such as uom:metre")
             }
@@ -203,14 +252,20 @@ impl Operation {
         (!is_valid).then_some(expected)
     }
 
-    /// Returns what the function's result says about the places of its geometries, or none if an index can't serve the function with these constants after its geometries.
+    /// Returns what the function's result says about the places of its geometries, or none if an
+    /// index can't serve the function with these constants after its geometries.
     pub(crate) fn reach(self, rest: &[Option<&Term>]) -> Option<Reach> {
         match (self, rest) {
-            (Operation::Relation(relation), _) => relation.needs_contact().then_some(Reach::Contact),
-            (Operation::Relate, [Some(term)]) => pattern(&cell(term))?.needs_contact().then_some(Reach::Contact),
+            (Operation::Relation(relation), _) => {
+                relation.needs_contact().then_some(Reach::Contact)
+            }
+            (Operation::Relate, [Some(term)]) => {
+                pattern(&cell(term))?.needs_contact().then_some(Reach::Contact)
+            }
             (Operation::Distance, []) => Some(Reach::Distance { metres_per_unit: 1.0 }),
             (Operation::Distance, [Some(term)]) => {
-                let metres_per_unit = Unit::of(&cell(term), Quantity::Length).ok()?.size(Quantity::Length)?;
+                let metres_per_unit =
+                    Unit::of(&cell(term), Quantity::Length).ok()?.size(Quantity::Length)?;
                 Some(Reach::Distance { metres_per_unit })
             }
             _ => None,
@@ -223,7 +278,9 @@ fn cell(term: &Term) -> Cell<'_> {
 }
 
 fn unwritable(format: &str) -> Error {
-    Error::Refused(format!("Beam does not write geometries as {format}: use geof:asWKT, geof:asGeoJSON or geof:asGML"))
+    Error::Refused(format!(
+        "Beam does not write geometries as {format}: use geof:asWKT, geof:asGeoJSON or geof:asGML"
+    ))
 }
 
 fn pattern(cell: &Cell<'_>) -> Option<Pattern> {

@@ -12,14 +12,20 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 const QUOTED_CHARACTERS: usize = 100;
 
 /// What to write in place of an IRI or a blank node.
-const LITERAL_WANTED: &str = "pass a literal, such as the object of geo:asWKT or \"POINT(2.35 48.86)\"^^geo:wktLiteral";
+const LITERAL_WANTED: &str =
+    "pass a literal, such as the object of geo:asWKT or \"POINT(2.35 48.86)\"^^geo:wktLiteral";
 
-/// Reads the geometry of a row. A term that is no geometry, or none that Beam supports, is noted in the budget, and is [`Error::Type`].
+/// Reads the geometry of a row. A term that is no geometry, or none that Beam supports, is noted in
+/// the budget, and is [`Error::Type`].
 #[inline]
 pub fn geometry_of(cell: &Cell<'_>, budget: &dyn Budget) -> Result<Geometry, Error> {
     let read = match cell.literal() {
-        Some(literal) => Geometry::read(literal.value(), literal.datatype().as_str(), &Lent(budget)),
-        None => Err(beam_geo::Error::Invalid(format!("the value is no geometry: {LITERAL_WANTED}"))),
+        Some(literal) => {
+            Geometry::read(literal.value(), literal.datatype().as_str(), &Lent(budget))
+        }
+        None => {
+            Err(beam_geo::Error::Invalid(format!("the value is no geometry: {LITERAL_WANTED}")))
+        }
     };
     read.map_err(|error| unusable_cell(cell, &error, budget))
 }
@@ -50,22 +56,30 @@ impl Unusable {
     /// The message becomes one line, because it is shown in terminals and written into comments.
     fn keyed(value: impl Hash, message: String) -> Unusable {
         let key = BuildHasherDefault::<DefaultHasher>::default().hash_one(value);
-        let is_unprintable = |letter: char| letter.is_control() || matches!(letter, '\u{fffe}' | '\u{ffff}');
+        let is_unprintable =
+            |letter: char| letter.is_control() || matches!(letter, '\u{fffe}' | '\u{ffff}');
         Unusable { key, message: message.replace(is_unprintable, " ") }
     }
 }
 
-/// Reads a constant of a query. A term that is no valid geometry is [`Error::Refused`], with the reason.
+/// Reads a constant of a query. A term that is no valid geometry is [`Error::Refused`], with the
+/// reason.
 pub fn constant_geometry(term: &Term, budget: &dyn Budget) -> Result<Geometry, Error> {
-    let refused =
-        |reason: &str| Error::Refused(format!("the constant {} is no geometry: {reason}", quoted(term.as_ref())));
+    let refused = |reason: &str| {
+        Error::Refused(format!("the constant {} is no geometry: {reason}", quoted(term.as_ref())))
+    };
     let Term::Literal(literal) = term else { return Err(refused(LITERAL_WANTED)) };
-    Geometry::read(literal.value(), literal.datatype().as_str(), &Lent(budget)).map_err(|error| match error {
-        beam_geo::Error::Invalid(_) if !Geometry::is_datatype(literal.datatype().as_str()) => {
-            refused("give it the datatype ^^geo:wktLiteral, ^^geo:geoJSONLiteral or ^^geo:gmlLiteral, spelt just so")
+    Geometry::read(literal.value(), literal.datatype().as_str(), &Lent(budget)).map_err(|error| {
+        match error {
+            beam_geo::Error::Invalid(_) if !Geometry::is_datatype(literal.datatype().as_str()) => {
+                refused(
+                    "give it the datatype ^^geo:wktLiteral, ^^geo:geoJSONLiteral or \
+                     ^^geo:gmlLiteral, spelt just so",
+                )
+            }
+            beam_geo::Error::Invalid(reason) => refused(&reason),
+            other => other.into(),
         }
-        beam_geo::Error::Invalid(reason) => refused(&reason),
-        other => other.into(),
     })
 }
 
@@ -82,18 +96,26 @@ pub fn quoted(term: TermRef<'_>) -> String {
 }
 
 /// A geometry as a literal.
-pub fn written(geometry: &Geometry, format: Format, budget: &Lent<'_>) -> Result<Cell<'static>, Error> {
+pub fn written(
+    geometry: &Geometry,
+    format: Format,
+    budget: &Lent<'_>,
+) -> Result<Cell<'static>, Error> {
     let mut text = geometry.write(format, budget)?;
     check_term(text.len())?;
     text.shrink_to_fit();
-    Ok(Cell::Owned(Literal::new_typed_literal(text, NamedNodeRef::new_unchecked(format.datatype())).into()))
+    Ok(Cell::Owned(
+        Literal::new_typed_literal(text, NamedNodeRef::new_unchecked(format.datatype())).into(),
+    ))
 }
 
 /// The name of a unit or a reference system: an IRI, an `xsd:anyURI` or a string.
 pub fn iri_of<'c>(cell: &'c Cell<'_>) -> Option<&'c str> {
     match cell.term()? {
         TermRef::NamedNode(iri) => Some(iri.as_str()),
-        TermRef::Literal(literal) if [xsd::ANY_URI, xsd::STRING].contains(&literal.datatype()) => Some(literal.value()),
+        TermRef::Literal(literal) if [xsd::ANY_URI, xsd::STRING].contains(&literal.datatype()) => {
+            Some(literal.value())
+        }
         _ => None,
     }
 }

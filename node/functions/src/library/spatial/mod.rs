@@ -1,8 +1,9 @@
-//! The functions of GeoSPARQL 1.1. `beam_geo` computes them; this module reads their arguments and writes their results.
+//! The functions of GeoSPARQL 1.1. `beam_geo` computes them; this module reads their arguments and
+//! writes their results.
 //!
-//! An operation without a value is an error of SPARQL. So is a geometry of a row that is invalid or not supported, which is also
-//! [noted](crate::Budget::note_unusable), because an error inside of a FILTER only drops the row. A constant that cannot be used
-//! fails the query.
+//! An operation without a value is an error of SPARQL. So is a geometry of a row that is invalid or
+//! not supported, which is also [noted](crate::Budget::note_unusable), because an error inside of a
+//! FILTER only drops the row. A constant that cannot be used fails the query.
 
 mod aggregate;
 mod call;
@@ -63,9 +64,24 @@ pub static MEASURES: &[Function] = &[
         "the least distance between two geometries, in a unit such as `uom:metre`",
         Distance,
     ),
-    entry(iri!(geof: "metricDistance"), 2..=2, "the least distance between two geometries, in metres", Distance),
-    entry(iri!(geof: "length"), 2..=2, "the length of all lines and rings, in a unit", Length(Geometry::length)),
-    entry(iri!(geof: "metricLength"), 1..=1, "the length of all lines and rings, in metres", Length(Geometry::length)),
+    entry(
+        iri!(geof: "metricDistance"),
+        2..=2,
+        "the least distance between two geometries, in metres",
+        Distance,
+    ),
+    entry(
+        iri!(geof: "length"),
+        2..=2,
+        "the length of all lines and rings, in a unit",
+        Length(Geometry::length),
+    ),
+    entry(
+        iri!(geof: "metricLength"),
+        1..=1,
+        "the length of all lines and rings, in metres",
+        Length(Geometry::length),
+    ),
     entry(
         iri!(geof: "perimeter"),
         2..=2,
@@ -104,17 +120,42 @@ pub static CONSTRUCTIONS: &[Function] = &[
         "a polygon that follows the points more closely than the convex hull",
         Construct(Geometry::concave_hull),
     ),
-    entry(iri!(geof: "centroid"), 1..=1, "the centre of mass in the plane", Construct(Geometry::centroid)),
-    entry(iri!(geof: "boundary"), 1..=1, "the rings of polygons, or the ends of lines", Construct(Geometry::boundary)),
+    entry(
+        iri!(geof: "centroid"),
+        1..=1,
+        "the centre of mass in the plane",
+        Construct(Geometry::centroid),
+    ),
+    entry(
+        iri!(geof: "boundary"),
+        1..=1,
+        "the rings of polygons, or the ends of lines",
+        Construct(Geometry::boundary),
+    ),
     entry(iri!(geof: "intersection"), 2..=2, SETS, Combine(Geometry::intersection)),
     entry(iri!(geof: "union"), 2..=2, SETS, Combine(Geometry::union)),
     entry(iri!(geof: "difference"), 2..=2, SETS, Combine(Geometry::difference)),
     entry(iri!(geof: "symDifference"), 2..=2, SETS, Combine(Geometry::sym_difference)),
-    entry(iri!(geof: "geometryN"), 2..=2, "a member of a collection, counted from 1", Operation::Member),
-    entry(iri!(geof: "transform"), 2..=2, "the geometry in another reference system", Operation::Transform),
+    entry(
+        iri!(geof: "geometryN"),
+        2..=2,
+        "a member of a collection, counted from 1",
+        Operation::Member,
+    ),
+    entry(
+        iri!(geof: "transform"),
+        2..=2,
+        "the geometry in another reference system",
+        Operation::Transform,
+    ),
     entry(iri!(geof: "asWKT"), 1..=1, WRITTEN, Write(Format::Wkt)),
     entry(iri!(geof: "asGeoJSON"), 1..=1, WRITTEN, Write(Format::GeoJson)),
-    entry(iri!(geof: "asGML"), 1..=2, "the geometry in GML 3.2, whatever profile is named", Write(Format::Gml)),
+    entry(
+        iri!(geof: "asGML"),
+        1..=2,
+        "the geometry in GML 3.2, whatever profile is named",
+        Write(Format::Gml),
+    ),
     entry(iri!(geof: "asDGGS"), 1..=2, REFUSED, Refuse("DGGS")),
     entry(iri!(geof: "asKML"), 1..=1, REFUSED, Refuse("KML")),
 ];
@@ -123,7 +164,11 @@ pub static ACCESSORS: &[Function] = &[
     fact(iri!(geof: "getSRID"), "the reference system, as an `xsd:anyURI`", |geometry| {
         Some(any_uri(geometry.system().iri()))
     }),
-    fact(iri!(geof: "geometryType"), "the class of Simple Features, such as `sf:Polygon`, as an `xsd:anyURI`", class),
+    fact(
+        iri!(geof: "geometryType"),
+        "the class of Simple Features, such as `sf:Polygon`, as an `xsd:anyURI`",
+        class,
+    ),
     fact(
         iri!(geof: "dimension"),
         "0 for points, 1 for lines, 2 for polygons, and -1 for a collection without members",
@@ -135,12 +180,16 @@ pub static ACCESSORS: &[Function] = &[
     fact(iri!(geof: "spatialDimension"), "3 if the points have a Z, or else 2", |geometry| {
         count(geometry.spatial_dimension())
     }),
-    fact(iri!(geof: "numGeometries"), "the number of members; 1 for a point, a line or a polygon", |geometry| {
-        count(geometry.members())
-    }),
+    fact(
+        iri!(geof: "numGeometries"),
+        "the number of members; 1 for a point, a line or a polygon",
+        |geometry| count(geometry.members()),
+    ),
     fact(iri!(geof: "is3D"), ORDINATE, |geometry| Some(geometry.is_3d().into())),
     fact(iri!(geof: "isMeasured"), ORDINATE, |geometry| Some(geometry.is_measured().into())),
-    fact(iri!(geof: "isEmpty"), "whether the geometry has no point", |geometry| Some(geometry.is_empty().into())),
+    fact(iri!(geof: "isEmpty"), "whether the geometry has no point", |geometry| {
+        Some(geometry.is_empty().into())
+    }),
     entry(
         iri!(geof: "isSimple"),
         1..=1,
@@ -165,7 +214,12 @@ const REFUSED: &str = "not supported: the query fails";
 const ORDINATE: &str = "whether the points have a Z, or an M";
 const EXTREME: &str = "the least or greatest coordinate; X is the one that the literal has first";
 
-const fn entry(name: Name, arity: RangeInclusive<usize>, summary: &'static str, operation: Operation) -> Function {
+const fn entry(
+    name: Name,
+    arity: RangeInclusive<usize>,
+    summary: &'static str,
+    operation: Operation,
+) -> Function {
     Function::new(name, arity, summary, Implementation::Spatial(operation))
 }
 
@@ -173,7 +227,11 @@ const fn relation(name: Name, relation: Relation, summary: &'static str) -> Func
     entry(name, 2..=2, summary, Operation::Relation(relation))
 }
 
-const fn fact(name: Name, summary: &'static str, read: fn(&Geometry) -> Option<Cell<'static>>) -> Function {
+const fn fact(
+    name: Name,
+    summary: &'static str,
+    read: fn(&Geometry) -> Option<Cell<'static>>,
+) -> Function {
     entry(name, 1..=1, summary, Fact(read))
 }
 

@@ -65,10 +65,13 @@ pub enum Quantity {
 impl Unit {
     pub const METRE: Unit = Unit::Length(1.0);
 
-    /// The unit that an argument names. A name that is unknown, or does not fit the quantity, is refused with a list of those that do.
+    /// The unit that an argument names. A name that is unknown, or does not fit the quantity, is
+    /// refused with a list of those that do.
     pub fn of(cell: &Cell<'_>, quantity: Quantity) -> Result<Unit, Error> {
         let iri = iri_of(cell).or_type_error()?;
-        Unit::named(iri).filter(|unit| unit.size(quantity).is_some()).ok_or_else(|| unknown(iri, quantity))
+        Unit::named(iri)
+            .filter(|unit| unit.size(quantity).is_some())
+            .ok_or_else(|| unknown(iri, quantity))
     }
 
     fn named(iri: &str) -> Option<Unit> {
@@ -84,7 +87,8 @@ impl Unit {
         UNITS.iter().find(|(word, ..)| word.eq_ignore_ascii_case(&spelled)).map(|(.., unit)| *unit)
     }
 
-    /// The metres or square metres in one unit, or its degrees or coordinates for a radius. None if the unit does not fit the quantity.
+    /// The metres or square metres in one unit, or its degrees or coordinates for a radius. None if
+    /// the unit does not fit the quantity.
     ///
     /// An angle stands for its arc of a great circle, and a length for its square.
     pub fn size(self, quantity: Quantity) -> Option<f64> {
@@ -92,7 +96,9 @@ impl Unit {
             (Quantity::Length | Quantity::Radius, Unit::Length(metres)) => Some(metres),
             (Quantity::Length, Unit::Angle(degrees)) => Some(degrees.to_radians() * EARTH_RADIUS),
             (Quantity::Area, Unit::Length(metres)) => Some(metres * metres),
-            (Quantity::Area, Unit::Area(size)) | (Quantity::Radius, Unit::Angle(size)) => Some(size),
+            (Quantity::Area, Unit::Area(size)) | (Quantity::Radius, Unit::Angle(size)) => {
+                Some(size)
+            }
             (Quantity::Radius, Unit::Coordinate) => Some(1.0),
             _ => None,
         }
@@ -101,7 +107,8 @@ impl Unit {
 
 fn unknown(iri: &str, quantity: Quantity) -> Error {
     let fitting = UNITS.iter().filter(|(.., unit)| unit.size(quantity).is_some());
-    let (words, mut symbols): (Vec<_>, Vec<_>) = fitting.map(|(word, symbol, _)| (*word, *symbol)).unzip();
+    let (words, mut symbols): (Vec<_>, Vec<_>) =
+        fitting.map(|(word, symbol, _)| (*word, *symbol)).unzip();
     symbols.dedup();
     let what = match quantity {
         Quantity::Length => "a length",

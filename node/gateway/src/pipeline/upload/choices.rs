@@ -1,4 +1,5 @@
-//! The parameters that say how a body with RDF is read: the options of `beam load`, under the same names.
+//! The parameters that say how a body with RDF is read: the options of `beam load`, under the same
+//! names.
 
 use crate::http::problem::Problem;
 use crate::pipeline::exchange::Exchange;
@@ -12,7 +13,8 @@ use beam_rdf::tdb2::Literals;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-/// The names of the parameters. In RDF4J's protocol, `context` names a graph, so `jsonld-context` takes its place there.
+/// The names of the parameters. In RDF4J's protocol, `context` names a graph, so `jsonld-context`
+/// takes its place there.
 pub const PARAMETERS: [&str; 10] = [
     "format",
     "encoding",
@@ -44,7 +46,9 @@ pub struct Choices {
 impl Choices {
     pub fn of(exchange: &Exchange<'_>) -> Result<Choices, Problem> {
         // Forms send their empty fields, too.
-        let given = |name| exchange.parameters.one(name).map(|value| value.filter(|value| !value.is_empty()));
+        let given = |name| {
+            exchange.parameters.one(name).map(|value| value.filter(|value| !value.is_empty()))
+        };
         let wrong = |name: &str, value: &str, right: &str| {
             Problem::invalid(format!("`{name}` must be {right}, not {value:.100?}"))
         };
@@ -53,11 +57,17 @@ impl Choices {
         let format = given("format")?.filter(|name| !matches!(*name, "json" | "xml"));
         let star = format.and_then(Format::of_star_name);
         let unknown = |name| wrong("format", name, &format!("one of {}", Format::NAMES.join(", ")));
-        let format = format.map(|name| Format::from_name(name).or(star).ok_or_else(|| unknown(name)));
-        let unknown = |name| wrong("encoding", name, "the name of an encoding, such as windows-1252");
-        let encoding = given("encoding")?.map(|name| Encoding::from_name(name).ok_or_else(|| unknown(name)));
-        let base = given("base")?
-            .map(|iri| check_iri(iri).map(|_| iri.to_owned()).map_err(|_| wrong("base", iri, "an absolute IRI")));
+        let format =
+            format.map(|name| Format::from_name(name).or(star).ok_or_else(|| unknown(name)));
+        let unknown =
+            |name| wrong("encoding", name, "the name of an encoding, such as windows-1252");
+        let encoding =
+            given("encoding")?.map(|name| Encoding::from_name(name).ok_or_else(|| unknown(name)));
+        let base = given("base")?.map(|iri| {
+            check_iri(iri)
+                .map(|_| iri.to_owned())
+                .map_err(|_| wrong("base", iri, "an absolute IRI"))
+        });
 
         let name = if rdf4j::serves(exchange) { "jsonld-context" } else { "context" };
         let contexts = exchange.parameters.all(name).map(|text| match text.rsplit_once('=') {
@@ -88,13 +98,16 @@ pub fn is_rdf_star(exchange: &Exchange<'_>) -> Result<bool, Problem> {
     Ok(exchange.parameters.switch("rdf-star")?.unwrap_or(exchange.peer() == Some(Peer::Rdf4j)))
 }
 
-/// What the request wants for odd terms. Only an admin may keep them, because other programs may then refuse the database's exports.
+/// What the request wants for odd terms. Only an admin may keep them, because other programs may
+/// then refuse the database's exports.
 pub fn odd_terms(exchange: &Exchange<'_>) -> Result<OddTerms, Problem> {
     match exchange.parameters.one("odd-terms")? {
         None | Some("refuse") => Ok(OddTerms::Refuse),
         Some("repair") => Ok(OddTerms::Repair),
         Some("keep") => exchange.caller.require(Right::KeepOddTerms).map(|()| OddTerms::Keep),
-        Some(other) => Err(Problem::invalid(format!("`odd-terms` must be refuse, repair or keep, not {other:?}"))),
+        Some(other) => Err(Problem::invalid(format!(
+            "`odd-terms` must be refuse, repair or keep, not {other:?}"
+        ))),
     }
 }
 
@@ -103,6 +116,8 @@ pub fn literals(exchange: &Exchange<'_>) -> Result<Literals, Problem> {
     match exchange.parameters.one("literals")? {
         None | Some("" | "written") => Ok(Literals::Written),
         Some("tdb2") => Ok(Literals::Tdb2),
-        Some(other) => Err(Problem::invalid(format!("`literals` must be written or tdb2, not {other:?}"))),
+        Some(other) => {
+            Err(Problem::invalid(format!("`literals` must be written or tdb2, not {other:?}")))
+        }
     }
 }

@@ -57,11 +57,16 @@ impl Findings {
         self.lists().skipped.first.first().cloned()
     }
 
-    /// Whether the facts differ from those of the body, or from what it may mean. The response must say so then, also to a client that has not asked for a report.
+    /// Whether the facts differ from those of the body, or from what it may mean. The response must
+    /// say so then, also to a client that has not asked for a report.
     pub fn has_changes(&self) -> bool {
         let lists = self.lists();
         lists.skipped.count + lists.repaired.count > 0
-            || lists.warnings.first.iter().any(|warning| warning.ends_with(beam_rdf::read::MAY_BE_STAR))
+            || lists
+                .warnings
+                .first
+                .iter()
+                .any(|warning| warning.ends_with(beam_rdf::read::MAY_BE_STAR))
     }
 
     /// The JSON object of a response, with the keys of the findings.

@@ -1,4 +1,5 @@
-//! The files of a form. A document of JSON-LD may need a context that follows it, so such files wait until the form has ended.
+//! The files of a form. A document of JSON-LD may need a context that follows it, so such files
+//! wait until the form has ended.
 
 use super::{NAMES_MAX, Reader, Sink, Syntax};
 use crate::http::problem::Problem;
@@ -17,7 +18,8 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tempfile::SpooledTempFile;
 
-/// What the parser of forms may buffer: the text before a file, and its headers. It searches all of that again for each chunk.
+/// What the parser of forms may buffer: the text before a file, and its headers. It searches all of
+/// that again for each chunk.
 const FORM_BUFFER_BYTES_MAX: usize = 2 << 20;
 
 /// The files that wait stay in memory up to this size, and are read again in chunks of this size.
@@ -42,9 +44,13 @@ pub(super) async fn read(
 
     while let Some(file) = form.next_field().await.map_err(invalid_form)? {
         let name = file.file_name().or(file.name()).unwrap_or("body").to_owned();
-        if file.file_name().is_none() && (name == "graph" || super::PARAMETERS.contains(&name.as_str())) {
-            let detail =
-                format!("the form has a field `{name}`: name the {name} in the URL, as ?{name}=…. Nothing was changed");
+        if file.file_name().is_none()
+            && (name == "graph" || super::PARAMETERS.contains(&name.as_str()))
+        {
+            let detail = format!(
+                "the form has a field `{name}`: name the {name} in the URL, as ?{name}=…. Nothing \
+                 was changed"
+            );
             return Err(Problem::invalid(detail));
         }
         has_file = true;
@@ -55,8 +61,8 @@ pub(super) async fn read(
         }
 
         let chunks = file.inspect(|_| buffered.store(0, Relaxed)).map_err(invalid_form);
-        let is_json =
-            syntax.format.or(syntax.expected) == Some(Format::JsonLd) || name.to_ascii_lowercase().ends_with(".json");
+        let is_json = syntax.format.or(syntax.expected) == Some(Format::JsonLd)
+            || name.to_ascii_lowercase().ends_with(".json");
         if is_json || !contexts.copies.is_empty() {
             let range = spool.add(reader.exchange, &name, chunks, &mut room).await?;
             waiting.extend((!is_context).then_some((name, syntax, range)));
@@ -69,7 +75,11 @@ pub(super) async fn read(
     for (name, syntax, range) in waiting {
         reader.insert(&name, syntax, &contexts, spool.chunks(reader.exchange, range), sink).await?;
     }
-    if has_file { Ok(()) } else { Err(Problem::invalid("the form has no file. Nothing was changed")) }
+    if has_file {
+        Ok(())
+    } else {
+        Err(Problem::invalid("the form has no file. Nothing was changed"))
+    }
 }
 
 /// The files that wait, one after the other. Clones share them.
@@ -86,7 +96,12 @@ struct Files {
 
 impl Default for Files {
     fn default() -> Files {
-        Files { bytes: SpooledTempFile::new(CHUNK_BYTES), length: 0, ranges: BTreeMap::new(), count: 0 }
+        Files {
+            bytes: SpooledTempFile::new(CHUNK_BYTES),
+            length: 0,
+            ranges: BTreeMap::new(),
+            count: 0,
+        }
     }
 }
 
@@ -99,8 +114,13 @@ impl Spool {
         room: &mut TemporaryFile,
     ) -> Result<Range<u64>, Problem> {
         if self.files().count == WAITING_FILES_MAX || name.len() > NAME_BYTES_MAX {
-            let limit = format!("{WAITING_FILES_MAX} files of JSON, with names of up to {NAME_BYTES_MAX} bytes");
-            return Err(Problem::of_code(Code::TooLarge, format!("a form may have {limit}: split it")));
+            let limit = format!(
+                "{WAITING_FILES_MAX} files of JSON, with names of up to {NAME_BYTES_MAX} bytes"
+            );
+            return Err(Problem::of_code(
+                Code::TooLarge,
+                format!("a form may have {limit}: split it"),
+            ));
         }
         let (mut chunks, start) = (pin!(chunks), self.files().length);
         let mut end = start;
@@ -124,10 +144,17 @@ impl Spool {
         files.bytes.write_all(chunk)
     }
 
-    fn chunks(&self, exchange: &Exchange<'_>, range: Range<u64>) -> impl Stream<Item = Result<Bytes, Problem>> {
+    fn chunks(
+        &self,
+        exchange: &Exchange<'_>,
+        range: Range<u64>,
+    ) -> impl Stream<Item = Result<Bytes, Problem>> {
         let starts = range.clone().step_by(CHUNK_BYTES);
         stream::iter(starts).then(move |start| {
-            let mut part = Part { spool: self.clone(), rest: start..range.end.min(start + CHUNK_BYTES as u64) };
+            let mut part = Part {
+                spool: self.clone(),
+                rest: start..range.end.min(start + CHUNK_BYTES as u64),
+            };
             exchange.env().blocking(move || {
                 let mut chunk = Vec::new();
                 part.read_to_end(&mut chunk).map(|_| chunk.into()).map_err(no_room)
@@ -179,7 +206,8 @@ fn bounded<'a>(
         let chunk = chunk?;
         if buffered.fetch_add(chunk.len(), Relaxed) + chunk.len() > FORM_BUFFER_BYTES_MAX {
             let detail = format!(
-                "the form has more than {FORM_BUFFER_BYTES_MAX} bytes outside of its files: check its boundary"
+                "the form has more than {FORM_BUFFER_BYTES_MAX} bytes outside of its files: check \
+                 its boundary"
             );
             return Err(Problem::of_code(Code::TooLarge, detail));
         }
@@ -187,7 +215,8 @@ fn bounded<'a>(
     })
 }
 
-/// The parser of forms buffers all chunks that are at hand, and may overlook a first boundary that arrives together with the end.
+/// The parser of forms buffers all chunks that are at hand, and may overlook a first boundary that
+/// arrives together with the end.
 fn one_at_a_time<T>(chunks: impl Stream<Item = T> + Unpin) -> impl Stream<Item = T> {
     futures::stream::unfold(chunks, |mut chunks| async {
         tokio::task::yield_now().await;

@@ -23,6 +23,7 @@ async fn summary(exchange: &Exchange<'_>, version: Version) -> Result<ShapesSumm
     let triples = client.graph(Some(&graph), Position::Exact(version)).await?.all().await?.triples;
 
     let env = exchange.env().clone();
-    let summary = exchange.env().blocking(move || ShapesSummary::of(&triples, Usage::Stored, &env)).await;
+    let summary =
+        exchange.env().blocking(move || ShapesSummary::of(&triples, Usage::Stored, &env)).await;
     summary.map_err(|error| Problem::invalid(error.to_string()))
 }

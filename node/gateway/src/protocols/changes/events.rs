@@ -1,8 +1,9 @@
 //! The feed as server-sent events.
 //!
-//! The rows of a change set fill one or more events, and only the last one has an id: the place after it. So a client that reconnects
-//! gets an unfinished change set again, from its `TX`. A client takes only whole events, so a stream that is cut off needs no mark,
-//! and HTTP/1.0 can carry it.
+//! The rows of a change set fill one or more events, and only the last one has an id: the place
+//! after it. So a client that reconnects gets an unfinished change set again, from its `TX`. A
+//! client takes only whole events, so a stream that is cut off needs no mark, and HTTP/1.0 can
+//! carry it.
 
 use super::{CHUNK_BYTES, Feed, explain};
 use crate::http::body::Response;
@@ -28,22 +29,29 @@ use tokio::time::Instant;
 
 pub const MEDIA_TYPE: &str = "text/event-stream";
 
-/// The rows of one event, unless a single row is larger. The rest of 64 KiB is left for `TC` and the id.
+/// The rows of one event, unless a single row is larger. The rest of 64 KiB is left for `TC` and
+/// the id.
 const EVENT_BYTES: usize = (64 << 10) - 256;
 
-/// A quiet feed sends its place so often. That keeps the client's place young, and proxies from closing the connection.
+/// A quiet feed sends its place so often. That keeps the client's place young, and proxies from
+/// closing the connection.
 const HEARTBEAT: Duration = Duration::from_secs(15);
 
 /// Clients reconnect after so many milliseconds. Their own default is 3 s.
 const RETRY: &str = "retry: 500\n\n";
 
-/// How long the head of the response waits for the first progress. Until then, a failure has its own status.
+/// How long the head of the response waits for the first progress. Until then, a failure has its
+/// own status.
 const PROGRESS_WITHIN: Duration = Duration::from_secs(5);
 
 /// Responds with the events of a feed.
 ///
-/// An `EventSource` never reconnects after an error status. So a failure that will pass is reported as an event, with status 200.
-pub async fn respond(exchange: &Exchange<'_>, feed: Result<Feed, Problem>) -> Result<Response, Problem> {
+/// An `EventSource` never reconnects after an error status. So a failure that will pass is reported
+/// as an event, with status 200.
+pub async fn respond(
+    exchange: &Exchange<'_>,
+    feed: Result<Feed, Problem>,
+) -> Result<Response, Problem> {
     let begun = async { begin(exchange, feed?).await };
     let mut response = match begun.await {
         Err(problem) if problem.status == StatusCode::SERVICE_UNAVAILABLE => {
@@ -93,7 +101,12 @@ async fn begin(exchange: &Exchange<'_>, feed: Feed) -> Result<Response, Problem>
         }
     };
     env.timeout(PROGRESS_WITHIN, progress).await.unwrap_or(Ok(()))?;
-    Ok(coding.label(deliver::respond_with_events(exchange, MEDIA_TYPE, events.into_chunks(), permit)?))
+    Ok(coding.label(deliver::respond_with_events(
+        exchange,
+        MEDIA_TYPE,
+        events.into_chunks(),
+        permit,
+    )?))
 }
 
 /// Why a stream ends.
@@ -149,7 +162,8 @@ impl Events {
         steps.flatten().boxed()
     }
 
-    /// Waits until there is something to send, and adds all else that is at hand: small versions share one write.
+    /// Waits until there is something to send, and adds all else that is at hand: small versions
+    /// share one write.
     async fn fill(&mut self) -> Result<(), End> {
         // Changes may be at hand for a long time, and other requests need this thread, too.
         tokio::task::yield_now().await;
@@ -185,14 +199,18 @@ impl Events {
     fn finish(&mut self, end: &End) {
         self.text.heartbeat();
         match end {
-            End::Drain => self.text.problem(&Problem::of_code(Code::Unavailable, "the gateway is stopping: reconnect")),
+            End::Drain => self.text.problem(&Problem::of_code(
+                Code::Unavailable,
+                "the gateway is stopping: reconnect",
+            )),
             End::Failure(problem) => self.text.problem(problem),
         }
     }
 }
 
 fn too_slow() -> End {
-    let detail = "the snapshot has taken longer than --transfer-timeout: read it faster, or name fewer graphs";
+    let detail = "the snapshot has taken longer than --transfer-timeout: read it faster, or name \
+                  fewer graphs";
     End::Failure(Problem::new(StatusCode::REQUEST_TIMEOUT, "request_timeout", detail))
 }
 
@@ -254,7 +272,8 @@ impl EventText {
         self.patch.text.push('\n');
     }
 
-    /// The first place is sent at once. Without it, a client that has asked for the present would reconnect at a later present.
+    /// The first place is sent at once. Without it, a client that has asked for the present would
+    /// reconnect at a later present.
     fn reached(&mut self, place: Place) {
         self.place = Some(place);
         if !self.has_id {
@@ -275,8 +294,7 @@ impl EventText {
     }
 
     fn problem(&mut self, problem: &Problem) {
-        let document =
-            json!({ "status": problem.status.as_u16(), "code": problem.cause(), "detail": problem.to_string() });
+        let document = json!({ "status": problem.status.as_u16(), "code": problem.cause(), "detail": problem.to_string() });
         writeln!(self.patch.text, "event: problem\ndata: {document}\n").expect("strings grow");
     }
 }

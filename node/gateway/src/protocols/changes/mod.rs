@@ -1,7 +1,8 @@
 //! `GET /changes`: the change feed as RDF Patch, in [`events`] without end or in a [`page`].
 //!
-//! A feed has no state here. Its place is all that another gateway needs to continue it. Api nodes drop the facts that the caller may
-//! not read, and the gateway holds only a few chunks of a version, however large that is and however slowly the client reads.
+//! A feed has no state here. Its place is all that another gateway needs to continue it. Api nodes
+//! drop the facts that the caller may not read, and the gateway holds only a few chunks of a
+//! version, however large that is and however slowly the client reads.
 
 mod events;
 mod page;
@@ -23,7 +24,8 @@ use std::time::Duration;
 /// With a misspelt `after`, a feed would silently begin at the present.
 const PARAMETERS: [&str; 5] = ["after", "graph", "default", "wait", "timeout"];
 
-/// How long a feed waits for its share. A client that reconnects may be faster than the end of its last stream.
+/// How long a feed waits for its share. A client that reconnects may be faster than the end of its
+/// last stream.
 const SHARE_WITHIN: Duration = Duration::from_secs(1);
 
 /// The text after which a chunk is sent, although more changes are at hand.
@@ -35,12 +37,14 @@ enum Format {
     Events,
 }
 
-const FORMATS: &Offers<Format> = &[(page::MEDIA_TYPE, Format::Page), (events::MEDIA_TYPE, Format::Events)];
+const FORMATS: &Offers<Format> =
+    &[(page::MEDIA_TYPE, Format::Page), (events::MEDIA_TYPE, Format::Events)];
 
 /// A feed that is admitted, and whose place the log has confirmed.
 struct Feed {
     changes: ChangeStream,
-    /// The newest version when the request began. The stream reports at once when it has reached that.
+    /// The newest version when the request began. The stream reports at once when it has reached
+    /// that.
     newest: Version,
     permit: Permit,
     /// A snapshot also counts as a download.
@@ -66,7 +70,8 @@ fn format(exchange: &Exchange<'_>) -> Result<Format, Problem> {
     }
     best(&ranges, FORMATS).map(|(_, format)| format).ok_or_else(|| {
         Problem::not_acceptable(
-            "the Accept header allows no format of the change feed: use application/rdf-patch for a page, or text/event-stream",
+            "the Accept header allows no format of the change feed: use application/rdf-patch for \
+             a page, or text/event-stream",
         )
     })
 }
@@ -79,9 +84,11 @@ async fn open(exchange: &Exchange<'_>, format: Format) -> Result<Feed, Problem> 
         Format::Events => (SHARE_WITHIN, Position::Recent),
     };
     let permit = exchange.permit_within(Work::Feed, patience).await?;
-    let download = if after == After::Start { Some(exchange.permit(Work::Download).await?) } else { None };
+    let download =
+        if after == After::Start { Some(exchange.permit(Work::Download).await?) } else { None };
 
-    // Even an admin gets no feed of a dropped database: a client that reconnects by itself must learn that it has ended.
+    // Even an admin gets no feed of a dropped database: a client that reconnects by itself must
+    // learn that it has ended.
     let created = creation::created(exchange).await?;
     let client = exchange.client()?;
     let newest = client.version_of(position).await?.version;
@@ -92,10 +99,12 @@ async fn open(exchange: &Exchange<'_>, format: Format) -> Result<Feed, Problem> 
     Ok(Feed { changes, newest, permit, download })
 }
 
-/// A client of events reconnects to its first URL, so its header counts. The link to a next page has the place in its URL.
+/// A client of events reconnects to its first URL, so its header counts. The link to a next page
+/// has the place in its URL.
 fn after(exchange: &Exchange<'_>, format: Format) -> Result<After, Problem> {
     let parameter = exchange.parameters.one("after")?.map(|text| ("`after`", text));
-    let last_event = header(&exchange.head.headers, "last-event-id").filter(|text| !text.is_empty());
+    let last_event =
+        header(&exchange.head.headers, "last-event-id").filter(|text| !text.is_empty());
     let last_event = last_event.map(|text| ("Last-Event-ID", text));
     let given = match format {
         Format::Events => last_event.or(parameter),
@@ -119,16 +128,22 @@ fn options(exchange: &Exchange<'_>) -> Result<FeedOptions, Problem> {
 }
 
 fn named_graphs(exchange: &Exchange<'_>) -> Result<Option<GraphSet>, Problem> {
-    let mut graphs = GraphSet { default: exchange.parameters.switch("default")? == Some(true), ..GraphSet::default() };
+    let mut graphs = GraphSet {
+        default: exchange.parameters.switch("default")? == Some(true),
+        ..GraphSet::default()
+    };
     for name in exchange.parameters.all("graph") {
         match name {
             "default" | DEFAULT_GRAPH => graphs.default = true,
             "union" | UNION_GRAPH => {
-                let detail = "the union of graphs is not stored: leave out `graph` for the changes of all graphs";
+                let detail = "the union of graphs is not stored: leave out `graph` for the \
+                              changes of all graphs";
                 return Err(Problem::invalid(detail));
             }
             SETTINGS_GRAPH => {
-                return Err(Problem::invalid(format!("the change feed does not have the settings in <{name}>")));
+                return Err(Problem::invalid(format!(
+                    "the change feed does not have the settings in <{name}>"
+                )));
             }
             iri => {
                 check_iri(iri).map_err(Problem::invalid)?;
@@ -142,7 +157,9 @@ fn named_graphs(exchange: &Exchange<'_>) -> Result<Option<GraphSet>, Problem> {
         exchange.caller.may_read(None)?;
     }
     if graphs.named.len() > GRAPHS_MAX {
-        return Err(Problem::invalid(format!("a feed has at most {GRAPHS_MAX} `graph`: name fewer, or none for all")));
+        return Err(Problem::invalid(format!(
+            "a feed has at most {GRAPHS_MAX} `graph`: name fewer, or none for all"
+        )));
     }
     Ok((graphs != GraphSet::default()).then_some(graphs))
 }
@@ -150,9 +167,10 @@ fn named_graphs(exchange: &Exchange<'_>) -> Result<Option<GraphSet>, Problem> {
 /// Adds what to do if the feed cannot continue at its place.
 fn explain(error: ClientError) -> Problem {
     match error.code() {
-        Some(code @ (Code::TooOld | Code::WrongEpoch)) => {
-            Problem::of_code(code, format!("{error}. To copy the database again, begin with `after=start`"))
-        }
+        Some(code @ (Code::TooOld | Code::WrongEpoch)) => Problem::of_code(
+            code,
+            format!("{error}. To copy the database again, begin with `after=start`"),
+        ),
         _ => error.into(),
     }
 }

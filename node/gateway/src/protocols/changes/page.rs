@@ -1,7 +1,8 @@
 //! The feed as pages of RDF Patch, each with a link to the next.
 //!
-//! A page has only whole change sets. Its head names the place after them, so it is gathered in memory first. A change set that is too
-//! large for that is a page of its own, and is streamed: if it breaks off, the response is aborted.
+//! A page has only whole change sets. Its head names the place after them, so it is gathered in
+//! memory first. A change set that is too large for that is a page of its own, and is streamed: if
+//! it breaks off, the response is aborted.
 
 use super::{CHUNK_BYTES, Feed, explain};
 use crate::drain::Drain;
@@ -24,7 +25,8 @@ use tokio::time::Instant;
 
 pub const MEDIA_TYPE: &str = "application/rdf-patch";
 
-/// A page ends with the change set that brings it to this size. Each page opens a stream of its own, which takes a few round trips.
+/// A page ends with the change set that brings it to this size. Each page opens a stream of its
+/// own, which takes a few round trips.
 const PAGE_BYTES: usize = 1 << 20;
 
 /// No more is gathered. The change set that exceeds this begins the next page, or is streamed.
@@ -43,7 +45,9 @@ pub async fn respond(exchange: &Exchange<'_>, feed: Feed) -> Result<Response, Pr
             page.drop_open_change_set();
             (place, None)
         }
-        Gathered::Beginning(version) => (changes.place_after(version).await.map_err(explain)?, Some(changes)),
+        Gathered::Beginning(version) => {
+            (changes.place_after(version).await.map_err(explain)?, Some(changes))
+        }
     };
     exchange.record.rows(page.rows);
 
@@ -60,11 +64,16 @@ pub async fn respond(exchange: &Exchange<'_>, feed: Feed) -> Result<Response, Pr
             encoder: coding.encoder()?,
             record: exchange.record.clone(),
         };
-        coding.label(deliver::respond(exchange, MEDIA_TYPE, sending.into_chunks(), (permit, download)).await?)
+        coding.label(
+            deliver::respond(exchange, MEDIA_TYPE, sending.into_chunks(), (permit, download))
+                .await?,
+        )
     };
 
     let mut response = session.label(response, place.version);
-    let value = |text: String| HeaderValue::try_from(text).expect("places and encoded parameters are ASCII");
+    let value = |text: String| {
+        HeaderValue::try_from(text).expect("places and encoded parameters are ASCII")
+    };
     response.headers_mut().insert(LINK, value(link(exchange, place)));
     response.headers_mut().insert("beam-place", value(place.to_string()));
     response.headers_mut().insert("beam-latest", value(newest.max(place.version).to_string()));
@@ -142,12 +151,16 @@ impl Page {
             }
         }
 
-        let has_progressed = |place: &Place| place.version >= newest || Some(place.version.index) != start;
+        let has_progressed =
+            |place: &Place| place.version >= newest || Some(place.version.index) != start;
         match (self.open.filter(|_| self.whole_bytes == 0), self.place.filter(has_progressed)) {
             (Some(version), _) => Ok(Gathered::Beginning(version)),
             (None, Some(place)) => Ok(Gathered::Whole(place)),
             (None, None) => {
-                let detail = format!("the next changes were not read within {} s: retry", timeout.as_secs_f64());
+                let detail = format!(
+                    "the next changes were not read within {} s: retry",
+                    timeout.as_secs_f64()
+                );
                 Err(Problem::of_code(Code::Unavailable, detail))
             }
         }
@@ -205,7 +218,8 @@ impl Sending {
             // Changes may be at hand for a long time, and other requests need this thread, too.
             tokio::task::yield_now().await;
             let chunk = sending.next_text().await?;
-            let is_last = sending.rest.is_none() && sending.sent_bytes == sending.page.patch.text.len();
+            let is_last =
+                sending.rest.is_none() && sending.sent_bytes == sending.page.patch.text.len();
             let chunk = Bytes::from(sending.encoder.encode(chunk, is_last)?);
             Ok(Some((chunk, (!is_last).then_some(sending))))
         });
@@ -230,10 +244,14 @@ impl Sending {
         let changes = self.rest.as_mut().expect("the last chunk has ended the stream");
         let event = self.env.timeout_at(self.deadline, changes.next()).await;
         let event = event.ok().filter(|_| self.env.now() < self.deadline);
-        let event =
-            event.ok_or_else(|| Problem::of_code(Code::Deadline, "the page took longer than a transfer may"))?;
+        let event = event.ok_or_else(|| {
+            Problem::of_code(Code::Deadline, "the page took longer than a transfer may")
+        })?;
         let ChangeEvent::Part(part) = event.map_err(explain)? else {
-            return Err(Problem::of_code(Code::Unavailable, "the api node has failed within a change set"));
+            return Err(Problem::of_code(
+                Code::Unavailable,
+                "the api node has failed within a change set",
+            ));
         };
 
         self.page.add_part(&part);

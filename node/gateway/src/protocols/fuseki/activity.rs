@@ -34,7 +34,8 @@ struct Counts {
 }
 
 impl Activity {
-    /// Counts a request, if it has a URL of Fuseki. Only a success shows that a name is that of a database.
+    /// Counts a request, if it has a URL of Fuseki. Only a success shows that a name is that of a
+    /// database.
     pub fn count(&self, exchange: &Exchange<'_>, is_good: bool) {
         if !exchange.is_for_fuseki() {
             return;
@@ -44,7 +45,8 @@ impl Activity {
             requests.insert(exchange.database.clone(), BTreeMap::new());
         }
         if let Some(endpoints) = requests.get_mut(exchange.database) {
-            let counts = endpoints.entry(exchange.route.pattern().trim_start_matches('/')).or_default();
+            let counts =
+                endpoints.entry(exchange.route.pattern().trim_start_matches('/')).or_default();
             *if is_good { &mut counts.good } else { &mut counts.bad } += 1;
         }
     }
@@ -54,8 +56,10 @@ impl Activity {
         let of_database = |name: DatabaseName| {
             let endpoints = recorded.requests.get(&name).cloned().unwrap_or_default();
             let sum = |count: fn(&Counts) -> u64| endpoints.values().map(count).sum();
-            let mut all = Counts { good: sum(|counts| counts.good), bad: sum(|counts| counts.bad) }.to_json();
-            all["endpoints"] = endpoints.iter().map(|(endpoint, counts)| (*endpoint, counts.to_json())).collect();
+            let mut all =
+                Counts { good: sum(|counts| counts.good), bad: sum(|counts| counts.bad) }.to_json();
+            all["endpoints"] =
+                endpoints.iter().map(|(endpoint, counts)| (*endpoint, counts.to_json())).collect();
             (format!("/{name}"), all)
         };
         json(&json!({ "datasets": Map::from_iter(names.map(of_database)) }))
@@ -82,7 +86,8 @@ pub async fn counts(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     Ok(exchange.gateway.activity.of_databases([database.name].into_iter()))
 }
 
-/// Views merge their segments by themselves. So the task has nothing to wait for, and is finished at once.
+/// Views merge their segments by themselves. So the task has nothing to wait for, and is finished
+/// at once.
 pub async fn compact(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     creation::find(exchange, &allowed_name(exchange)?).await?;
     exchange.caller.require(Right::ChangeSettings)?;
@@ -106,7 +111,8 @@ pub async fn task(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     found.map(json).ok_or_else(|| Problem::not_found("this gateway has no such task"))
 }
 
-/// Fuseki lists the dumps in its own directory. A gateway has none: `beam backup list` shows Beam's backups.
+/// Fuseki lists the dumps in its own directory. A gateway has none: `beam backup list` shows Beam's
+/// backups.
 pub async fn backups() -> Result<Response, Problem> {
     Ok(json(&json!({ "backups": [] })))
 }

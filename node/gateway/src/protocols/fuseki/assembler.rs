@@ -1,6 +1,8 @@
-//! Reads a plain assembler of Fuseki: one service with the usual endpoints, and a dataset that only stores facts.
+//! Reads a plain assembler of Fuseki: one service with the usual endpoints, and a dataset that only
+//! stores facts.
 //!
-//! An assembler can build any Java object. So all that the service refers to must be known, and anything else is refused.
+//! An assembler can build any Java object. So all that the service refers to must be known, and
+//! anything else is refused.
 
 use super::datasets::SERVICES;
 use crate::http::problem::Problem;
@@ -47,13 +49,14 @@ struct Graph<'t>(BTreeMap<&'t Term, Vec<(String, &'t Term)>>);
 
 pub fn read(triples: &[[Term; 3]]) -> Result<Service, Problem> {
     let mut graph = Graph(BTreeMap::new());
-    triples
-        .iter()
-        .for_each(|[subject, predicate, object]| graph.0.entry(subject).or_default().push((text(predicate), object)));
+    triples.iter().for_each(|[subject, predicate, object]| {
+        graph.0.entry(subject).or_default().push((text(predicate), object))
+    });
     let mut services = graph.0.keys().filter(|node| graph.value(node, "fuseki:dataset").is_some());
     let (Some(node), None) = (services.next(), services.next()) else {
         return Err(Problem::invalid(
-            "the assembler must have exactly one service with a fuseki:dataset. Nothing was created",
+            "the assembler must have exactly one service with a fuseki:dataset. Nothing was \
+             created",
         ));
     };
 
@@ -73,22 +76,31 @@ pub fn read(triples: &[[Term; 3]]) -> Result<Service, Problem> {
 
 impl Service {
     fn add_endpoint(&mut self, operation: &str, name: &str) {
-        self.endpoints.push((operation.trim_start_matches("fuseki:").replace('_', "-"), name.to_owned()));
+        self.endpoints
+            .push((operation.trim_start_matches("fuseki:").replace('_', "-"), name.to_owned()));
     }
 
     fn check_endpoints(&self) -> Result<(), Problem> {
-        let writes = |operation: &str| matches!(operation, "update" | "gsp-rw" | "upload" | "patch");
+        let writes =
+            |operation: &str| matches!(operation, "update" | "gsp-rw" | "upload" | "patch");
         if !self.endpoints.iter().any(|(operation, _)| writes(operation)) {
-            let remedy = "add an endpoint for updates, and give its users tokens of the role reader";
+            let remedy =
+                "add an endpoint for updates, and give its users tokens of the role reader";
             return Err(unsupported("a service that only reads", remedy));
         }
 
         for (operation, name) in &self.endpoints {
             // A URL that Beam lets write must not be one that the assembler lets only read.
-            let also_writes = operation == "gsp-r" && self.endpoints.contains(&("gsp-rw".into(), name.clone()));
-            let is_served = SERVICES.iter().any(|(own, _, names)| own == operation && names.contains(&name.as_str()));
+            let also_writes =
+                operation == "gsp-r" && self.endpoints.contains(&("gsp-rw".into(), name.clone()));
+            let is_served = SERVICES
+                .iter()
+                .any(|(own, _, names)| own == operation && names.contains(&name.as_str()));
             if !is_served && !also_writes {
-                return Err(unsupported(&format!("{operation} at /{name}"), "use the names that /db/$/datasets lists"));
+                return Err(unsupported(
+                    &format!("{operation} at /{name}"),
+                    "use the names that /db/$/datasets lists",
+                ));
             }
         }
         Ok(())
@@ -98,23 +110,26 @@ impl Service {
 impl<'t> Graph<'t> {
     fn endpoint(&self, node: &Term, service: &mut Service) -> Result<(), Problem> {
         self.only(node, &["rdf:type", "fuseki:operation", "fuseki:name"])?;
-        let [operation, name] =
-            ["fuseki:operation", "fuseki:name"].map(|property| self.value(node, property).unwrap_or_default());
+        let [operation, name] = ["fuseki:operation", "fuseki:name"]
+            .map(|property| self.value(node, property).unwrap_or_default());
         service.add_endpoint(&operation, &name);
         Ok(())
     }
 
     fn dataset(&self, node: &Term, service: &mut Service) -> Result<(), Problem> {
         let is_true = |value: Option<String>| matches!(value.as_deref(), Some("true" | "1"));
-        let mut types =
-            self.properties(node).filter(|(property, _)| *property == "rdf:type").map(|(_, class)| text(class));
+        let mut types = self
+            .properties(node)
+            .filter(|(property, _)| *property == "rdf:type")
+            .map(|(_, class)| text(class));
         if let Some(class) = types.find(|class| !PLAIN_DATASETS.contains(&class.as_str())) {
             return Err(unsupported(&class, REMEDY));
         }
         self.only(node, &["rdf:type", "tdb:location", "tdb:unionDefaultGraph", "ja:context"])?;
         service.is_union = is_true(self.value(node, "tdb:unionDefaultGraph"));
 
-        for (_, setting) in self.properties(node).filter(|(property, _)| *property == "ja:context") {
+        for (_, setting) in self.properties(node).filter(|(property, _)| *property == "ja:context")
+        {
             match self.value(setting, "ja:cxtName").unwrap_or_default() {
                 name if name.ends_with("unionDefaultGraph") => {
                     service.is_union = is_true(self.value(setting, "ja:cxtValue"))
@@ -132,12 +147,19 @@ impl<'t> Graph<'t> {
 
     /// Returns the properties of a node that are not only for people.
     fn properties(&self, node: &Term) -> impl Iterator<Item = (&str, &'t Term)> {
-        let all = self.0.get(node).into_iter().flatten().map(|(property, value)| (property.as_str(), *value));
+        let all = self
+            .0
+            .get(node)
+            .into_iter()
+            .flatten()
+            .map(|(property, value)| (property.as_str(), *value));
         all.filter(|(property, _)| !matches!(*property, "rdfs:label" | "rdfs:comment"))
     }
 
     fn value(&self, node: &Term, wanted: &str) -> Option<String> {
-        self.properties(node).find(|(property, _)| *property == wanted).map(|(_, value)| text(value))
+        self.properties(node)
+            .find(|(property, _)| *property == wanted)
+            .map(|(_, value)| text(value))
     }
 }
 
@@ -145,7 +167,9 @@ impl<'t> Graph<'t> {
 fn text(term: &Term) -> String {
     match term {
         Term::Iri(iri) => {
-            let short = |(prefix, namespace): &(&str, &str)| Some(format!("{prefix}:{}", iri.strip_prefix(namespace)?));
+            let short = |(prefix, namespace): &(&str, &str)| {
+                Some(format!("{prefix}:{}", iri.strip_prefix(namespace)?))
+            };
             NAMESPACES.iter().find_map(short).unwrap_or_else(|| iri.clone())
         }
         Term::Literal { lexical, .. } | Term::LangLiteral { lexical, .. } => lexical.clone(),

@@ -37,12 +37,13 @@ pub(super) const SERVICES: [(&str, &str, &[&str]); 7] = [
 
 pub fn unknown() -> Problem {
     Problem::not_found(
-        "of Fuseki's administration, Beam has only datasets, server, ping, stats, metrics, compact, tasks and backups-list. \
-         For a backup, use `beam backup`",
+        "of Fuseki's administration, Beam has only datasets, server, ping, stats, metrics, \
+         compact, tasks and backups-list. For a backup, use `beam backup`",
     )
 }
 
-/// Answers `/db/$/ping` with the time. Like `/health/live`, it needs no token and does not ask the cluster.
+/// Answers `/db/$/ping` with the time. Like `/health/live`, it needs no token and does not ask the
+/// cluster.
 pub async fn ping(env: &Env) -> Result<Response, Problem> {
     Ok(whole("text/plain; charset=utf-8", format!("{}\n", Timestamp::from_unix(env.unix_time()))))
 }
@@ -71,12 +72,19 @@ pub async fn create(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let name = new_name(exchange)?;
     let is_known = |kind: &str| TYPES.iter().any(|known| kind.eq_ignore_ascii_case(known));
     if !exchange.parameters.one("dbType")?.is_none_or(is_known) {
-        return Err(Problem::invalid(format!("`dbType` must be one of {}, or be left out", TYPES.join(", "))));
+        return Err(Problem::invalid(format!(
+            "`dbType` must be one of {}, or be left out",
+            TYPES.join(", ")
+        )));
     }
 
-    let case = exchange.parameters.one("language-tags")?.map_or(Some(LanguageTags::Usual), LanguageTags::of_name);
+    let case = exchange
+        .parameters
+        .one("language-tags")?
+        .map_or(Some(LanguageTags::Usual), LanguageTags::of_name);
     let configuration = Configuration {
-        language_tags: case.ok_or_else(|| Problem::invalid("`language-tags` must be lower or usual"))?,
+        language_tags: case
+            .ok_or_else(|| Problem::invalid("`language-tags` must be lower or usual"))?,
         is_union: exchange.parameters.switch("union-default-graph")? == Some(true),
         ..Configuration::default()
     };
@@ -91,10 +99,12 @@ fn new_name(exchange: &Exchange<'_>) -> Result<DatabaseName, Problem> {
     Ok(name.strip_prefix('/').unwrap_or(name).parse()?)
 }
 
-/// Adds the form or the assembler in the body to the parameters, and records the database that they name.
+/// Adds the form or the assembler in the body to the parameters, and records the database that they
+/// name.
 pub async fn read_name(exchange: &mut Exchange<'_>, body: Incoming) -> Result<(), Problem> {
     let media_type = body::media_type(&exchange.head.headers);
-    let is_form = media_type.is_none_or(|media_type| media_type.essence_str() == "application/x-www-form-urlencoded");
+    let is_form = media_type
+        .is_none_or(|media_type| media_type.essence_str() == "application/x-www-form-urlencoded");
     if is_form || hyper::body::Body::is_end_stream(&body) {
         let limit = SizeLimit { bytes: FORM_BYTES_MAX, advice: "send only the parameter `dbName`" };
         let content = exchange.short_body(body, limit).await?;
@@ -113,7 +123,8 @@ pub async fn read_name(exchange: &mut Exchange<'_>, body: Incoming) -> Result<()
 /// The database that the path names, if the caller may use it.
 pub(super) fn allowed_name(exchange: &Exchange<'_>) -> Result<DatabaseName, Problem> {
     // Clients also append a `ds.name`, which begins with a slash.
-    let name: DatabaseName = percent_decode_str(exchange.wildcard()).decode_utf8_lossy().trim_matches('/').parse()?;
+    let name: DatabaseName =
+        percent_decode_str(exchange.wildcard()).decode_utf8_lossy().trim_matches('/').parse()?;
     exchange.record.database(&name);
     admit::may_use(&exchange.caller, &name, exchange.record)?;
     Ok(name)
@@ -128,9 +139,10 @@ pub async fn set_state(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     creation::find(exchange, &allowed_name(exchange)?).await?;
     match exchange.parameters.one("state")? {
         Some("active") => Ok(empty(StatusCode::OK)),
-        Some("offline") => {
-            Err(Problem::of_code(Code::Unsupported, "a database cannot be taken offline: revoke its tokens instead"))
-        }
+        Some("offline") => Err(Problem::of_code(
+            Code::Unsupported,
+            "a database cannot be taken offline: revoke its tokens instead",
+        )),
         _ => Err(Problem::invalid("`state` must be active or offline")),
     }
 }

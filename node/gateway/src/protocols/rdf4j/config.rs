@@ -1,7 +1,7 @@
 //! The configuration of a repository, in the vocabularies of RDF4J and GraphDB.
 //!
-//! Beam has one kind of storage, so the options of storage and indexes have no meaning here. What changes answers or rights is obeyed
-//! or refused.
+//! Beam has one kind of storage, so the options of storage and indexes have no meaning here. What
+//! changes answers or rights is obeyed or refused.
 
 use crate::http::problem::Problem;
 use crate::protocols::configuration::{Configuration, unsupported};
@@ -20,9 +20,11 @@ const RDFS_SAIL: &str = "rdf4j:SchemaCachingRDFSInferencer";
 /// Stands for the level `owl`, which is none of GraphDB's rulesets.
 const BEAM_OWL: &str = "beam-owl";
 
-const OTHER_RULES: &str = "use a plain store, the RDFS inferencer, or the ruleset empty, rdfs or rdfsplus (docs/applications/rdf4j.md#repositories)";
+const OTHER_RULES: &str = "use a plain store, the RDFS inferencer, or the ruleset empty, rdfs or \
+                           rdfsplus (docs/applications/rdf4j.md#repositories)";
 
-/// The options that Beam lacks, by their [keys](key): the values that ask for nothing, and what takes their place.
+/// The options that Beam lacks, by their [keys](key): the values that ask for nothing, and what
+/// takes their place.
 const LACKING: [(&str, &[&str], &str); 9] = [
     ("readonly", &["false"], "give its users tokens of the role reader"),
     ("imports", &[], "load those files"),
@@ -47,7 +49,9 @@ pub fn of_triples(triples: &[[Term; 3]]) -> Result<Asked, Problem> {
     let options = triples.iter().filter_map(|[_, predicate, object]| match (predicate, object) {
         (
             Term::Iri(name),
-            Term::Literal { lexical: value, .. } | Term::LangLiteral { lexical: value, .. } | Term::Iri(value),
+            Term::Literal { lexical: value, .. }
+            | Term::LangLiteral { lexical: value, .. }
+            | Term::Iri(value),
         ) => Some((name.as_str(), value.clone())),
         _ => None,
     });
@@ -62,15 +66,20 @@ pub fn of_options<'a>(options: impl Iterator<Item = (&'a str, String)>) -> Resul
         match key(name).as_str() {
             "id" | "repositoryid" => id = Some(value),
             "label" | "title" => title = Some(value),
-            "ruleset" => ruleset = Some(of_ruleset(&value).ok_or_else(|| unsupported(&value, OTHER_RULES))?),
+            "ruleset" => {
+                ruleset = Some(of_ruleset(&value).ok_or_else(|| unsupported(&value, OTHER_RULES))?)
+            }
             "disablesameas" => follows_same_as = value == "false",
             "repositorytype" | "sailtype" | "sesametype" | "type" if name != RDF_TYPE => {
-                layers = layers.max(Some(of_layer(&value).ok_or_else(|| unsupported(&value, OTHER_RULES))?));
-                is_graphdb |= value.starts_with("graphdb") || value.starts_with("owlim") || value == "free";
+                layers = layers
+                    .max(Some(of_layer(&value).ok_or_else(|| unsupported(&value, OTHER_RULES))?));
+                is_graphdb |=
+                    value.starts_with("graphdb") || value.starts_with("owlim") || value == "free";
             }
             key => {
-                let asks_for_it =
-                    |(own, neutral, _): &&(&str, &[&str], &str)| *own == key && !neutral.contains(&value.as_str());
+                let asks_for_it = |(own, neutral, _): &&(&str, &[&str], &str)| {
+                    *own == key && !neutral.contains(&value.as_str())
+                };
                 if let Some((_, _, remedy)) = LACKING.iter().find(asks_for_it) {
                     return Err(unsupported(&format!("{} {value}", local_name(name)), remedy));
                 }
@@ -78,12 +87,18 @@ pub fn of_options<'a>(options: impl Iterator<Item = (&'a str, String)>) -> Resul
         }
     }
     if id.is_none() && layers.is_none() && ruleset.is_none() {
-        return Err(Problem::invalid("the body is no configuration of a repository. Send facts to its `statements`"));
+        return Err(Problem::invalid(
+            "the body is no configuration of a repository. Send facts to its `statements`",
+        ));
     }
 
-    let ruleset = ruleset.or(is_graphdb.then_some(Ruleset::RdfsPlus)).max(layers).unwrap_or_default();
+    let ruleset =
+        ruleset.or(is_graphdb.then_some(Ruleset::RdfsPlus)).max(layers).unwrap_or_default();
     if follows_same_as && ruleset >= Ruleset::RdfsPlus {
-        return Err(unsupported("disable-sameAs false", "set it to true, and write owl:sameAs into the queries"));
+        return Err(unsupported(
+            "disable-sameAs false",
+            "set it to true, and write owl:sameAs into the queries",
+        ));
     }
     Ok(Asked { id, configuration: Configuration { ruleset, title, ..Configuration::default() } })
 }
@@ -92,8 +107,8 @@ fn local_name(name: &str) -> &str {
     name.rsplit(['#', '/']).next().unwrap_or_default()
 }
 
-/// The vocabularies have changed their namespaces, RDF4J 4.3 has renamed its terms to the form `sail.type`, and GraphDB writes
-/// `read-only` in RDF and `readOnly` in JSON.
+/// The vocabularies have changed their namespaces, RDF4J 4.3 has renamed its terms to the form
+/// `sail.type`, and GraphDB writes `read-only` in RDF and `readOnly` in JSON.
 fn key(name: &str) -> String {
     local_name(name).rsplit('.').next().unwrap_or_default().replace('-', "").to_ascii_lowercase()
 }
@@ -103,7 +118,8 @@ impl Asked {
     pub fn of(self, database: &DatabaseName) -> Result<Configuration, Problem> {
         match self.id.filter(|id| id != database.as_str()) {
             Some(id) => Err(Problem::invalid(format!(
-                "the configuration is for `{id:.200}`, and the URL names `{database}`: use one name"
+                "the configuration is for `{id:.200}`, and the URL names `{database}`: use one \
+                 name"
             ))),
             None => Ok(self.configuration),
         }
@@ -124,7 +140,8 @@ fn of_layer(name: &str) -> Option<Ruleset> {
     }
 }
 
-/// Returns the ruleset with a name, or none for a ruleset of GraphDB with rules that Beam lacks, such as those of `owl:sameAs`.
+/// Returns the ruleset with a name, or none for a ruleset of GraphDB with rules that Beam lacks,
+/// such as those of `owl:sameAs`.
 fn of_ruleset(name: &str) -> Option<Ruleset> {
     match name.strip_suffix("-optimized").unwrap_or(name) {
         "empty" => Some(Ruleset::None),
@@ -145,18 +162,24 @@ pub fn name_of(ruleset: Ruleset) -> &'static str {
     }
 }
 
-/// A configuration that asks for these settings. It has the older vocabulary, which all releases of RDF4J read.
+/// A configuration that asks for these settings. It has the older vocabulary, which all releases of
+/// RDF4J read.
 pub fn describe(database: &DatabaseName, settings: &Settings) -> Vec<[Term; 3]> {
     let level = settings.ruleset;
     let node = |label: &str| Term::Blank(label.to_owned());
-    let fact = |subject: &str, predicate: String, object| [node(subject), Term::Iri(predicate), object];
+    let fact =
+        |subject: &str, predicate: String, object| [node(subject), Term::Iri(predicate), object];
     let outer_sail = if level == Ruleset::None { "store" } else { "rules" };
 
     let mut facts = vec![
         fact("repository", RDF_TYPE.to_owned(), Term::Iri(format!("{REPOSITORY}Repository"))),
         fact("repository", format!("{REPOSITORY}repositoryID"), Term::string(database.as_str())),
         fact("repository", format!("{REPOSITORY}repositoryImpl"), node("implementation")),
-        fact("implementation", format!("{REPOSITORY}repositoryType"), Term::string("openrdf:SailRepository")),
+        fact(
+            "implementation",
+            format!("{REPOSITORY}repositoryType"),
+            Term::string("openrdf:SailRepository"),
+        ),
         fact("implementation", SAIL_IMPLEMENTATION.to_owned(), node(outer_sail)),
         fact("store", format!("{SAIL}sailType"), Term::string("openrdf:NativeStore")),
     ];
@@ -167,7 +190,12 @@ pub fn describe(database: &DatabaseName, settings: &Settings) -> Vec<[Term; 3]> 
     if level > Ruleset::Rdfs {
         facts.push(fact("rules", RULESET.to_owned(), Term::string(name_of(level))));
     }
-    facts.extend(settings.title.iter().map(|title| fact("repository", LABEL.to_owned(), Term::string(title))));
+    facts.extend(
+        settings
+            .title
+            .iter()
+            .map(|title| fact("repository", LABEL.to_owned(), Term::string(title))),
+    );
     facts
 }
 
@@ -181,10 +209,15 @@ mod tests {
         for ruleset in Ruleset::ALL {
             let mut settings = Settings::default();
             (settings.ruleset, settings.title) = (*ruleset, Some("Wines".into()));
-            let asked = of_triples(&describe(&name, &settings)).and_then(|asked| asked.of(&name)).ok();
+            let asked =
+                of_triples(&describe(&name, &settings)).and_then(|asked| asked.of(&name)).ok();
             assert_eq!(
                 asked,
-                Some(Configuration { ruleset: *ruleset, title: settings.title, ..Configuration::default() })
+                Some(Configuration {
+                    ruleset: *ruleset,
+                    title: settings.title,
+                    ..Configuration::default()
+                })
             );
         }
     }
@@ -192,18 +225,26 @@ mod tests {
     #[test]
     fn an_option_that_changes_answers_or_rights_is_obeyed_or_refused() {
         let asks = |name, value: &str| {
-            let options =
-                [("http://www.openrdf.org/config/sail#sailType", "graphdb:Sail".to_owned()), (name, value.to_owned())];
+            let options = [
+                ("http://www.openrdf.org/config/sail#sailType", "graphdb:Sail".to_owned()),
+                (name, value.to_owned()),
+            ];
             of_options(options.into_iter())
                 .and_then(|asked| asked.of(&DatabaseName::default()))
                 .ok()
                 .map(|own| own.ruleset)
         };
-        assert_eq!(asks("http://www.ontotext.com/trree/owlim#ruleset", "rdfs-optimized"), Some(Ruleset::Rdfs));
+        assert_eq!(
+            asks("http://www.ontotext.com/trree/owlim#ruleset", "rdfs-optimized"),
+            Some(Ruleset::Rdfs)
+        );
         assert_eq!(asks(RULESET, "empty"), Some(Ruleset::None));
-        for (name, neutral) in
-            [("urn:x#read-only", "false"), ("imports", ""), ("urn:x#entity-id-size", "32"), ("disableSameAs", "true")]
-        {
+        for (name, neutral) in [
+            ("urn:x#read-only", "false"),
+            ("imports", ""),
+            ("urn:x#entity-id-size", "32"),
+            ("disableSameAs", "true"),
+        ] {
             assert_eq!(asks(name, neutral), Some(Ruleset::RdfsPlus), "{name}");
         }
         for (name, value) in [

@@ -1,4 +1,5 @@
-//! What GraphDB's clients need beyond the protocol: signing in, the repositories below `/rest`, and their health.
+//! What GraphDB's clients need beyond the protocol: signing in, the repositories below `/rest`, and
+//! their health.
 
 use super::config::{self, Asked};
 use super::path::repository_url;
@@ -28,7 +29,8 @@ const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub fn unknown() -> Problem {
     Problem::not_found(
-        "of GraphDB's /rest, Beam has only login, and repositories to list, describe, create and drop them",
+        "of GraphDB's /rest, Beam has only login, and repositories to list, describe, create and \
+         drop them",
     )
 }
 
@@ -59,9 +61,11 @@ pub async fn log_in(gateway: &Gateway, head: &Parts, body: Incoming) -> Result<R
 async fn password_in(gateway: &Gateway, body: Incoming) -> Result<String, Problem> {
     let limit = SizeLimit { bytes: JSON_BYTES_MAX, advice: "send only the user and the password" };
     let receiving = body::chunks(body, limit)?.map_ok(Vec::from).try_concat();
-    let content = gateway.client.env().timeout(LOGIN_TIMEOUT, receiving).await.unwrap_or(Ok(Vec::new()))?;
-    let password =
-        serde_json::from_slice(&content).ok().and_then(|login: Value| login["password"].as_str().map(str::to_owned));
+    let content =
+        gateway.client.env().timeout(LOGIN_TIMEOUT, receiving).await.unwrap_or(Ok(Vec::new()))?;
+    let password = serde_json::from_slice(&content)
+        .ok()
+        .and_then(|login: Value| login["password"].as_str().map(str::to_owned));
     password.ok_or_else(|| Problem::invalid(r#"send {"username": "beam", "password": "TOKEN"}"#))
 }
 
@@ -108,8 +112,9 @@ pub async fn describe(exchange: &Exchange<'_>) -> Result<Response, Problem> {
 /// Creates the database that the configuration names.
 pub async fn create(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
     let Asked { id, configuration } = read_config(exchange, body).await?;
-    let name: DatabaseName =
-        id.ok_or_else(|| Problem::invalid("the configuration has no id of a repository"))?.parse()?;
+    let name: DatabaseName = id
+        .ok_or_else(|| Problem::invalid("the configuration has no id of a repository"))?
+        .parse()?;
     exchange.record.database(&name);
     commit(exchange, StatusCode::CREATED, configuration.create(exchange, &name)).await
 }
@@ -117,9 +122,18 @@ pub async fn create(exchange: &Exchange<'_>, body: Incoming) -> Result<Response,
 /// Changes the database of the URL, or creates it.
 pub async fn put(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
     let configuration = read_config(exchange, body).await?.of(exchange.database)?;
-    match creation::allowed(exchange).await?.iter().any(|database| database.name == *exchange.database) {
-        true => commit(exchange, StatusCode::OK, repositories::change(exchange, &configuration)).await,
-        false => commit(exchange, StatusCode::CREATED, configuration.create(exchange, exchange.database)).await,
+    match creation::allowed(exchange)
+        .await?
+        .iter()
+        .any(|database| database.name == *exchange.database)
+    {
+        true => {
+            commit(exchange, StatusCode::OK, repositories::change(exchange, &configuration)).await
+        }
+        false => {
+            commit(exchange, StatusCode::CREATED, configuration.create(exchange, exchange.database))
+                .await
+        }
     }
 }
 
@@ -133,14 +147,18 @@ pub async fn drop_database(exchange: &Exchange<'_>, body: Incoming) -> Result<Re
 
 /// The configuration in RDF, in a form with a file of RDF, or in JSON.
 async fn read_config(exchange: &Exchange<'_>, body: Incoming) -> Result<Asked, Problem> {
-    if body::media_type(&exchange.head.headers).is_none_or(|media_type| media_type.essence_str() != "application/json")
+    if body::media_type(&exchange.head.headers)
+        .is_none_or(|media_type| media_type.essence_str() != "application/json")
     {
-        return repositories::read_config(exchange, body).await?.ok_or_else(repositories::no_config);
+        return repositories::read_config(exchange, body)
+            .await?
+            .ok_or_else(repositories::no_config);
     }
-    let content =
-        exchange.short_body(body, SizeLimit { bytes: JSON_BYTES_MAX, advice: "send only the options" }).await?;
-    let bean: Value =
-        serde_json::from_slice(&content).map_err(|error| Problem::invalid(format!("the body is not JSON: {error}")))?;
+    let content = exchange
+        .short_body(body, SizeLimit { bytes: JSON_BYTES_MAX, advice: "send only the options" })
+        .await?;
+    let bean: Value = serde_json::from_slice(&content)
+        .map_err(|error| Problem::invalid(format!("the body is not JSON: {error}")))?;
 
     // An option is its value, or an object with that.
     let entries = [&bean, &bean["params"]].into_iter().filter_map(Value::as_object).flatten();

@@ -1,17 +1,21 @@
 //! The RDF4J protocol, which the clients of RDF4J and GraphDB speak. A repository is a database.
 //!
-//! [`path`] makes its URLs. [`repositories`] lists, creates and drops databases, by a [`config`]. [`operation`] has queries
-//! and updates, [`statements`] reads and writes facts by a [`selection`] or from a body with [`facts`], [`namespaces`] has the
-//! prefixes, and [`transaction`] runs the same requests as the steps of an open transaction. [`graphdb`] has the routes that only
-//! GraphDB has.
+//! [`path`] makes its URLs. [`repositories`] lists, creates and drops databases, by a [`config`].
+//! [`operation`] has queries and updates, [`statements`] reads and writes facts by a [`selection`]
+//! or from a body with [`facts`], [`namespaces`] has the prefixes, and [`transaction`] runs the
+//! same requests as the steps of an open transaction. [`graphdb`] has the routes that only GraphDB
+//! has.
 //!
 //! The protocol differs from the other routes as its clients expect:
-//! - the default graph of a query is the union of all graphs, and a delete that names no graph deletes from all graphs;
+//! - the default graph of a query is the union of all graphs, and a delete that names no graph
+//!   deletes from all graphs;
 //! - `infer=true` is sent with every request, so it means "as the database is set";
-//! - a text has RDF4J's [dialect](beam_engine::Peer::Rdf4j), and a few prefixes need no declaration;
+//! - a text has RDF4J's [dialect](beam_engine::Peer::Rdf4j), and a few prefixes need no
+//!   declaration;
 //! - errors are plain text, unless the request accepts problem documents.
 //!
-//! The gateway keeps no state of a transaction. Its URL has the key, which is a secret: no record, trace or log has it.
+//! The gateway keeps no state of a transaction. Its URL has the key, which is a secret: no record,
+//! trace or log has it.
 
 mod config;
 mod facts;
@@ -46,7 +50,8 @@ pub async fn protocol() -> Result<Response, Problem> {
 
 pub fn unknown() -> Problem {
     Problem::not_found(
-        "a repository has only statements, size, contexts, namespaces, rdf-graphs, config, health and transactions",
+        "a repository has only statements, size, contexts, namespaces, rdf-graphs, config, health \
+         and transactions",
     )
 }
 
@@ -54,8 +59,8 @@ pub fn unknown() -> Problem {
 async fn check_no_body(exchange: &Exchange<'_>, body: Incoming) -> Result<(), Problem> {
     if exchange.has_content(body).await? {
         return Err(Problem::invalid(
-            "a DELETE takes no body: put `subj`, `pred`, `obj` and `context` into the URL, or delete facts in a transaction. \
-             Nothing was changed",
+            "a DELETE takes no body: put `subj`, `pred`, `obj` and `context` into the URL, or \
+             delete facts in a transaction. Nothing was changed",
         ));
     }
     Ok(())
@@ -66,7 +71,8 @@ pub fn serves(exchange: &Exchange<'_>) -> bool {
     exchange.route.family.errors == Errors::Rdf4j
 }
 
-/// One value as a response. It has no line break, which Java's client would take for a part of the value.
+/// One value as a response. It has no line break, which Java's client would take for a part of the
+/// value.
 fn text(value: String) -> Response {
     whole("text/plain; charset=utf-8", value)
 }

@@ -1,7 +1,7 @@
 //! The prefixes of a database, which the protocol calls namespaces.
 //!
-//! As with an upload, any writer of all graphs may add a prefix whose name is new. Only an admin changes or removes one. Other
-//! callers get [prefixes of their own](super::own_prefixes).
+//! As with an upload, any writer of all graphs may add a prefix whose name is new. Only an admin
+//! changes or removes one. Other callers get [prefixes of their own](super::own_prefixes).
 
 use super::operation;
 use crate::http::body::{Incoming, Response, SizeLimit, empty};
@@ -25,11 +25,14 @@ use std::collections::BTreeMap;
 /// Far more than a valid namespace has.
 const BODY_BYTES_MAX: u64 = 64 << 10;
 
-/// Answers with all prefixes. A caller who may not see them gets none, so that its client can go on.
+/// Answers with all prefixes. A caller who may not see them gets none, so that its client can go
+/// on.
 pub async fn list(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let respond = |version| async move {
-        let rows =
-            visible(exchange, version).await?.into_iter().map(|(name, namespace)| [name, namespace].map(Term::string));
+        let rows = visible(exchange, version)
+            .await?
+            .into_iter()
+            .map(|(name, namespace)| [name, namespace].map(Term::string));
         results::table(exchange, ["prefix", "namespace"], rows)
     };
     read_version(exchange, Wanted::volatile(), respond).await
@@ -39,8 +42,14 @@ pub async fn list(exchange: &Exchange<'_>) -> Result<Response, Problem> {
 pub async fn clear(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
     super::check_no_body(exchange, body).await?;
     let setting = setting("?name ?namespace");
-    commit(exchange, &format!("DELETE {{ {setting} }} WHERE {{ {setting} FILTER(STRSTARTS(STR(?name), '{PREFIX}')) }}"))
-        .await
+    commit(
+        exchange,
+        &format!(
+            "DELETE {{ {setting} }} WHERE {{ {setting} FILTER(STRSTARTS(STR(?name), '{PREFIX}')) \
+             }}"
+        ),
+    )
+    .await
 }
 
 /// The prefix that the path names.
@@ -67,7 +76,10 @@ pub async fn remove(exchange: &Exchange<'_>, body: Incoming) -> Result<Response,
 }
 
 /// The prefixes of a version that the caller may see.
-async fn visible(exchange: &Exchange<'_>, version: Version) -> Result<BTreeMap<String, String>, Problem> {
+async fn visible(
+    exchange: &Exchange<'_>,
+    version: Version,
+) -> Result<BTreeMap<String, String>, Problem> {
     let mut prefixes = BTreeMap::new();
     if exchange.caller.has(Right::ReadPrefixes) {
         prefixes = exchange.known.settings(&exchange.client()?, version).await?.prefixes.clone();
@@ -81,7 +93,8 @@ pub async fn set(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, Pr
     let name = &name_in(exchange);
     let limit = SizeLimit { bytes: BODY_BYTES_MAX, advice: "send only the IRI of the namespace" };
     let content = exchange.short_body(body, limit).await?;
-    let text = beam_engine::decode(content).map_err(|_| Problem::invalid("the namespace is not UTF-8 text"))?;
+    let text = beam_engine::decode(content)
+        .map_err(|_| Problem::invalid("the namespace is not UTF-8 text"))?;
     let namespace = text.trim();
     exchange.record.select([("namespace", namespace)].into_iter());
     check_prefix(name, namespace).map_err(ClientError::from)?;
@@ -111,17 +124,19 @@ async fn add(exchange: &Exchange<'_>, name: &str, namespace: &str) -> Result<Ver
     let version = resolve(exchange, Position::Latest).await?.version;
     match exchange.known.settings(&client, version).await?.prefixes.get(name) {
         Some(stored) if stored == namespace => Ok(version),
-        Some(stored) => {
-            Err(Problem::denied(format!("the prefix `{name}` stands for <{stored}>, and only admins change it")))
-        }
+        Some(stored) => Err(Problem::denied(format!(
+            "the prefix `{name}` stands for <{stored}>, and only admins change it"
+        ))),
         None => {
-            let detail = format!("the database has {PREFIXES_MAX} prefixes: ask an admin to remove some");
+            let detail =
+                format!("the database has {PREFIXES_MAX} prefixes: ask an admin to remove some");
             Err(Problem::of_code(Code::TooLarge, detail))
         }
     }
 }
 
-/// Commits a change of the settings, with all headers of a write. The names and IRIs in the text are checked.
+/// Commits a change of the settings, with all headers of a write. The names and IRIs in the text
+/// are checked.
 async fn commit(exchange: &Exchange<'_>, update: &str) -> Result<Response, Problem> {
     let statement = Statement::new(own_statement(update)).infer(false).forbid_federation();
     operation::commit(exchange, &exchange.caller.own(statement)).await

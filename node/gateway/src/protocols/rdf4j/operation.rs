@@ -32,7 +32,8 @@ pub async fn query(exchange: &mut Exchange<'_>, body: Incoming) -> Result<Respon
 /// Whether a POST to `statements` has an update, and not facts.
 pub fn is_update(head: &Parts) -> bool {
     let media_type = body::media_type(&head.headers);
-    let mut parameters = url::form_urlencoded::parse(head.uri.query().unwrap_or_default().as_bytes());
+    let mut parameters =
+        url::form_urlencoded::parse(head.uri.query().unwrap_or_default().as_bytes());
     match media_type.as_ref().map(mime::Mime::essence_str) {
         Some("application/sparql-update" | "application/x-www-form-urlencoded") => true,
         _ => parameters.any(|(name, _)| name == "update"),
@@ -52,14 +53,22 @@ pub async fn commit(exchange: &Exchange<'_>, statement: &Statement) -> Result<Re
     sparql::run_update(exchange, sparql::Endpoint::Both, statement, exchange.timeout()?).await
 }
 
-/// Adds the body, if there is one, to the parameters. Returns the place of a long one, which must be held as long as its text.
-pub async fn read_parameters(exchange: &mut Exchange<'_>, body: Incoming) -> Result<Option<Permit>, Problem> {
-    let has_body = !exchange.head.method.is_safe() && exchange.head.headers.contains_key(CONTENT_TYPE);
+/// Adds the body, if there is one, to the parameters. Returns the place of a long one, which must
+/// be held as long as its text.
+pub async fn read_parameters(
+    exchange: &mut Exchange<'_>,
+    body: Incoming,
+) -> Result<Option<Permit>, Problem> {
+    let has_body =
+        !exchange.head.method.is_safe() && exchange.head.headers.contains_key(CONTENT_TYPE);
     let permit = if has_body { sparql::read_body(exchange, body).await? } else { None };
 
-    // GraphDB's client sends all parameters twice, in the URL and in the body. RDF4J's sends an empty one beside the text.
-    let has_text =
-        ["query", "update"].into_iter().flat_map(|name| exchange.parameters.all(name)).any(|t| !t.is_empty());
+    // GraphDB's client sends all parameters twice, in the URL and in the body. RDF4J's sends an
+    // empty one beside the text.
+    let has_text = ["query", "update"]
+        .into_iter()
+        .flat_map(|name| exchange.parameters.all(name))
+        .any(|t| !t.is_empty());
     let mut seen = BTreeSet::new();
     exchange.parameters.retain(|name, value| {
         let is_placeholder = has_text && value.is_empty() && matches!(name, "query" | "update");
@@ -74,42 +83,66 @@ pub async fn read_parameters(exchange: &mut Exchange<'_>, body: Incoming) -> Res
 
 /// The text of a request, if it has the expected kind.
 pub fn text<'e>(exchange: &'e Exchange<'_>, expected: Request) -> Result<&'e str, Problem> {
-    if let Some(language) = exchange.parameters.one("queryLn")?.filter(|name| !name.eq_ignore_ascii_case("sparql")) {
+    if let Some(language) =
+        exchange.parameters.one("queryLn")?.filter(|name| !name.eq_ignore_ascii_case("sparql"))
+    {
         let detail = format!("the query language `{language:.100}` is not supported: use SPARQL");
         return Err(Problem::invalid(detail).about(Malformed::Language));
     }
     let repository = || repository_url(exchange, exchange.database);
     match (sparql::operation(exchange)?, expected) {
-        (Some((Request::Query, text)), Request::Query) | (Some((Request::Update, text)), Request::Update) => Ok(text),
+        (Some((Request::Query, text)), Request::Query)
+        | (Some((Request::Update, text)), Request::Update) => Ok(text),
         (_, Request::Query) => Err(Problem::invalid(format!(
-            "the request has no query: send the parameter `query`, or a body of application/sparql-query. Updates go to \
-             {}/statements, or to a transaction with action=UPDATE",
+            "the request has no query: send the parameter `query`, or a body of \
+             application/sparql-query. Updates go to {}/statements, or to a transaction with \
+             action=UPDATE",
             repository()
         ))),
         (_, Request::Update) => Err(Problem::invalid(
-            "the request has no update: send the parameter `update`, or a body of application/sparql-update. For facts, set \
-             Content-Type to their format",
+            "the request has no update: send the parameter `update`, or a body of \
+             application/sparql-update. For facts, set Content-Type to their format",
         )),
     }
 }
 
-/// A text with the parameters and the caller's rights. Its default graph is the union, unless the request says otherwise.
-pub async fn statement(exchange: &Exchange<'_>, request: Request, text: &str) -> Result<Statement, Problem> {
+/// A text with the parameters and the caller's rights. Its default graph is the union, unless the
+/// request says otherwise.
+pub async fn statement(
+    exchange: &Exchange<'_>,
+    request: Request,
+    text: &str,
+) -> Result<Statement, Problem> {
     let mut statement = match request {
-        Request::Query => {
-            sparql::query_statement(exchange, text).await.map_err(|problem| problem.about(Malformed::Query))?
+        Request::Query => sparql::query_statement(exchange, text)
+            .await
+            .map_err(|problem| problem.about(Malformed::Query))?,
+        Request::Update => {
+            tags::complete(exchange, sparql::statement(exchange, request, text)?).await?
         }
-        Request::Update => tags::complete(exchange, sparql::statement(exchange, request, text)?).await?,
     };
     statement.options.union_default_graph.get_or_insert(true);
-    statement.deletes_from_all_graphs = exchange.parameters.switch("delete-from-all-graphs")?.unwrap_or(true);
+    statement.deletes_from_all_graphs =
+        exchange.parameters.switch("delete-from-all-graphs")?.unwrap_or(true);
 
-    let mut insert = exchange.parameters.one("insert-graph-uri")?.filter(|iri| !iri.is_empty()).map(str::to_owned);
-    let mut delete: Vec<String> =
-        exchange.parameters.all("remove-graph-uri").filter(|iri| !iri.is_empty()).map(str::to_owned).collect();
+    let mut insert = exchange
+        .parameters
+        .one("insert-graph-uri")?
+        .filter(|iri| !iri.is_empty())
+        .map(str::to_owned);
+    let mut delete: Vec<String> = exchange
+        .parameters
+        .all("remove-graph-uri")
+        .filter(|iri| !iri.is_empty())
+        .map(str::to_owned)
+        .collect();
 
-    let default_graphs = statement.scope.dataset.iter_mut().flat_map(|dataset| &mut dataset.default);
-    for iri in default_graphs.chain(&mut insert).chain(&mut delete).filter(|iri| NULL_CONTEXTS.contains(&iri.as_str()))
+    let default_graphs =
+        statement.scope.dataset.iter_mut().flat_map(|dataset| &mut dataset.default);
+    for iri in default_graphs
+        .chain(&mut insert)
+        .chain(&mut delete)
+        .filter(|iri| NULL_CONTEXTS.contains(&iri.as_str()))
     {
         DEFAULT_GRAPH.clone_into(iri);
     }
@@ -117,7 +150,8 @@ pub async fn statement(exchange: &Exchange<'_>, request: Request, text: &str) ->
     Ok(statement)
 }
 
-/// The value of `baseURI`, which other protocols do not have. Clients send it with or without angle brackets.
+/// The value of `baseURI`, which other protocols do not have. Clients send it with or without angle
+/// brackets.
 pub fn base_iri(exchange: &Exchange<'_>) -> Result<Option<String>, Problem> {
     if !super::serves(exchange) {
         return Ok(None);

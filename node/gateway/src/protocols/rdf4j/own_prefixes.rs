@@ -1,7 +1,8 @@
 //! The prefixes of callers who may not store any.
 //!
-//! rdflib stores its prefixes before its first query, and reads them back when it writes Turtle. So such a caller gets its own ones,
-//! which nobody else sees. They are in the memory of one gateway, and only the newest are kept.
+//! rdflib stores its prefixes before its first query, and reads them back when it writes Turtle. So
+//! such a caller gets its own ones, which nobody else sees. They are in the memory of one gateway,
+//! and only the newest are kept.
 
 use crate::pipeline::exchange::Exchange;
 use beam_wire::DatabaseName;
@@ -40,13 +41,20 @@ impl OwnPrefixes {
 
     pub(super) fn set(&self, exchange: &Exchange<'_>, name: &str, namespace: &str) {
         let mut holders = self.holders();
-        let known = holders.iter().position(|holder| holder.is_of(exchange)).and_then(|at| holders.remove(at));
+        let known = holders
+            .iter()
+            .position(|holder| holder.is_of(exchange))
+            .and_then(|at| holders.remove(at));
         let mut prefixes = known.map(|holder| holder.prefixes).unwrap_or_default();
         prefixes.retain(|(own, _)| own != name);
         push(&mut prefixes, (name.to_owned(), namespace.to_owned()), PREFIXES_MAX);
         push(
             &mut holders,
-            Holder { caller: exchange.caller.identity(), database: exchange.database.clone(), prefixes },
+            Holder {
+                caller: exchange.caller.identity(),
+                database: exchange.database.clone(),
+                prefixes,
+            },
             HOLDERS_MAX,
         );
     }

@@ -7,10 +7,13 @@ use std::borrow::Cow;
 /// What the paths of all repositories begin with.
 const REPOSITORIES: &str = "/repositories/";
 
-/// A path without the key of a transaction, for records. A path that is mistyped before the key loses it, too.
+/// A path without the key of a transaction, for records. A path that is mistyped before the key
+/// loses it, too.
 pub fn without_secret(path: &str) -> Cow<'_, str> {
     match path.rsplit_once("/transactions/") {
-        Some((before, _)) if path.contains(REPOSITORIES) => format!("{before}/transactions/…").into(),
+        Some((before, _)) if path.contains(REPOSITORIES) => {
+            format!("{before}/transactions/…").into()
+        }
         _ => path.into(),
     }
 }

@@ -24,7 +24,10 @@ const TITLES_IN_FLIGHT: usize = 8;
 
 /// Answers with the databases that the caller may use.
 pub async fn list(exchange: &Exchange<'_>) -> Result<Response, Problem> {
-    let boolean = |value: bool| Term::Literal { lexical: value.to_string(), datatype: format!("{XSD}boolean") };
+    let boolean = |value: bool| Term::Literal {
+        lexical: value.to_string(),
+        datatype: format!("{XSD}boolean"),
+    };
     let is_writable = exchange.caller.has(Right::Write);
     let row = |(name, title): (DatabaseName, String)| {
         let url = Term::Iri(repository_url(exchange, &name));
@@ -38,7 +41,9 @@ pub async fn list(exchange: &Exchange<'_>) -> Result<Response, Problem> {
 }
 
 /// The databases that the caller may use, each with its title, or else with its name.
-pub(super) async fn titles(exchange: &Exchange<'_>) -> Result<Vec<(DatabaseName, String)>, Problem> {
+pub(super) async fn titles(
+    exchange: &Exchange<'_>,
+) -> Result<Vec<(DatabaseName, String)>, Problem> {
     let databases = creation::allowed(exchange).await?;
     let client = &exchange.client()?;
     let version = resolve(exchange, Position::Latest).await?.version;
@@ -58,7 +63,8 @@ pub(super) async fn titles(exchange: &Exchange<'_>) -> Result<Vec<(DatabaseName,
 pub async fn create(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
     let asked = if body.is_end_stream() { None } else { read_config(exchange, body).await? };
     let configuration = asked.unwrap_or_default().of(exchange.database)?;
-    commit(exchange, StatusCode::NO_CONTENT, configuration.create(exchange, exchange.database)).await
+    commit(exchange, StatusCode::NO_CONTENT, configuration.create(exchange, exchange.database))
+        .await
 }
 
 pub async fn drop_database(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
@@ -73,7 +79,10 @@ pub(super) async fn drop_with(
 ) -> Result<Response, Problem> {
     // A request that was meant for `statements` must not drop the database.
     super::check_no_body(exchange, body).await?;
-    commit(exchange, status, async { Ok(exchange.client()?.drop_database(exchange.database.as_str()).await?) }).await
+    commit(exchange, status, async {
+        Ok(exchange.client()?.drop_database(exchange.database.as_str()).await?)
+    })
+    .await
 }
 
 /// Answers with a configuration that would create a database with the same inference and title.
@@ -87,15 +96,23 @@ pub async fn describe(exchange: &Exchange<'_>) -> Result<Response, Problem> {
 
 /// Sets the inference and the title that the configuration in the body asks for.
 pub async fn configure(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
-    let configuration = read_config(exchange, body).await?.ok_or_else(no_config)?.of(exchange.database)?;
+    let configuration =
+        read_config(exchange, body).await?.ok_or_else(no_config)?.of(exchange.database)?;
     commit(exchange, StatusCode::NO_CONTENT, change(exchange, &configuration)).await
 }
 
-pub(super) async fn change(exchange: &Exchange<'_>, configuration: &Configuration) -> Result<Version, Problem> {
+pub(super) async fn change(
+    exchange: &Exchange<'_>,
+    configuration: &Configuration,
+) -> Result<Version, Problem> {
     exchange.record.select([("inference", configuration.ruleset.name())].into_iter());
     let client = exchange.client()?;
     let version = client.set_ruleset(configuration.ruleset).await?;
-    Ok(if configuration.title.is_some() { client.set_title(configuration.title.as_deref()).await? } else { version })
+    Ok(if configuration.title.is_some() {
+        client.set_title(configuration.title.as_deref()).await?
+    } else {
+        version
+    })
 }
 
 pub(super) async fn commit(
@@ -107,8 +124,14 @@ pub(super) async fn commit(
 }
 
 /// Reads the configuration in a body. Returns none if the body has no triples.
-pub(super) async fn read_config(exchange: &Exchange<'_>, body: Incoming) -> Result<Option<Asked>, Problem> {
-    let triples = Upload::of(exchange, body)?.triples().await.map_err(|problem| problem.about(Malformed::Data))?;
+pub(super) async fn read_config(
+    exchange: &Exchange<'_>,
+    body: Incoming,
+) -> Result<Option<Asked>, Problem> {
+    let triples = Upload::of(exchange, body)?
+        .triples()
+        .await
+        .map_err(|problem| problem.about(Malformed::Data))?;
     (!triples.is_empty()).then(|| config::of_triples(&triples)).transpose()
 }
 

@@ -1,6 +1,8 @@
-//! The facts that a request names by a pattern and by graphs, and the SPARQL that reads or deletes them.
+//! The facts that a request names by a pattern and by graphs, and the SPARQL that reads or deletes
+//! them.
 //!
-//! The terms of the pattern are bound variables, and never a part of the text. Only the checked IRIs of graphs are.
+//! The terms of the pattern are bound variables, and never a part of the text. Only the checked
+//! IRIs of graphs are.
 
 use super::path::repository_url;
 use crate::http::problem::Problem;
@@ -14,8 +16,11 @@ use beam_wire::own::own_statement;
 use std::collections::BTreeSet;
 
 /// The names under which clients know the stored default graph.
-const DEFAULT_GRAPHS: [&str; 3] =
-    [DEFAULT_GRAPH, "http://rdf4j.org/schema/rdf4j#nil", "http://www.openrdf.org/schema/sesame#nil"];
+const DEFAULT_GRAPHS: [&str; 3] = [
+    DEFAULT_GRAPH,
+    "http://rdf4j.org/schema/rdf4j#nil",
+    "http://www.openrdf.org/schema/sesame#nil",
+];
 
 /// The parameters of a pattern, and their variables.
 const PLACES: [(&str, &str); 3] = [("subj", "s"), ("pred", "p"), ("obj", "o")];
@@ -25,7 +30,8 @@ const PLACES: [(&str, &str); 3] = [("subj", "s"), ("pred", "p"), ("obj", "o")];
 pub struct Selection {
     /// Subject, predicate and object; none matches any term.
     pub pattern: [Option<Term>; 3],
-    /// The selected graphs, where none stands for the default graph. If the set is empty, all graphs are meant.
+    /// The selected graphs, where none stands for the default graph. If the set is empty, all
+    /// graphs are meant.
     pub graphs: BTreeSet<Option<Term>>,
 }
 
@@ -45,26 +51,35 @@ impl Selection {
             *place = exchange.parameters.one(name)?.map(|text| term(name, text)).transpose()?;
         }
         for list in exchange.parameters.all("context") {
-            // rdflib joins several IRIs by commas. No IRI has an angle bracket, so this cannot divide one.
+            // rdflib joins several IRIs by commas. No IRI has an angle bracket, so this cannot
+            // divide one.
             for text in list.replace(">,<", ">\0<").split('\0') {
                 selection.graphs.insert(graph(text)?);
                 if selection.graphs.len() > GRAPHS_MAX {
-                    return Err(Problem::invalid(format!("a request has at most {GRAPHS_MAX} contexts: send fewer")));
+                    return Err(Problem::invalid(format!(
+                        "a request has at most {GRAPHS_MAX} contexts: send fewer"
+                    )));
                 }
             }
         }
         Ok(selection)
     }
 
-    /// The graph of a URL below `rdf-graphs`: at `service` by its parameters, and elsewhere the URL itself.
+    /// The graph of a URL below `rdf-graphs`: at `service` by its parameters, and elsewhere the URL
+    /// itself.
     pub fn of_graph_store(exchange: &Exchange<'_>) -> Result<Selection, Problem> {
         let is_service = exchange.path().trim_end_matches('/') == "/rdf-graphs/service";
-        let iri = match (is_service, exchange.parameters.one("graph")?, exchange.parameters.one("default")?) {
+        let iri = match (
+            is_service,
+            exchange.parameters.one("graph")?,
+            exchange.parameters.one("default")?,
+        ) {
             (true, Some(iri), None) => iri.to_owned(),
             (true, None, Some(_)) => DEFAULT_GRAPH.to_owned(),
             (false, None, None) => repository_url(exchange, exchange.database) + exchange.path(),
             _ => {
-                let ways = "rdf-graphs/service?graph=IRI, rdf-graphs/service?default or rdf-graphs/NAME";
+                let ways =
+                    "rdf-graphs/service?graph=IRI, rdf-graphs/service?default or rdf-graphs/NAME";
                 return Err(Problem::invalid(format!("name one graph: {ways}")));
             }
         };
@@ -96,19 +111,29 @@ impl Selection {
     /// A query for the number of stated facts.
     pub fn count(&self, exchange: &Exchange<'_>) -> Statement {
         let branches = Vec::from_iter(self.graph_names().map(|name| group(name.as_deref())));
-        self.statement(exchange, &format!("SELECT (COUNT(*) AS ?n) {{ {} }}", branches.join(" UNION "))).infer(false)
+        self.statement(
+            exchange,
+            &format!("SELECT (COUNT(*) AS ?n) {{ {} }}", branches.join(" UNION ")),
+        )
+        .infer(false)
     }
 
     /// A query for the names of all graphs.
     pub fn named_graphs(&self, exchange: &Exchange<'_>) -> Statement {
-        self.statement(exchange, "SELECT DISTINCT ?contextID { GRAPH ?contextID { ?s ?p ?o } }").infer(false)
+        self.statement(exchange, "SELECT DISTINCT ?contextID { GRAPH ?contextID { ?s ?p ?o } }")
+            .infer(false)
     }
 
-    /// An update that deletes the facts. Each of its operations is a clear or has one triple pattern, so it may have any size.
+    /// An update that deletes the facts. Each of its operations is a clear or has one triple
+    /// pattern, so it may have any size.
     pub fn deletion(&self, exchange: &Exchange<'_>) -> Statement {
         if self.graphs.is_empty() {
             let text = if self.is_whole() { "CLEAR ALL" } else { "DELETE WHERE { ?s ?p ?o }" };
-            return self.statement(exchange, text).infer(false).union_default_graph(true).delete_from_all_graphs(true);
+            return self
+                .statement(exchange, text)
+                .infer(false)
+                .union_default_graph(true)
+                .delete_from_all_graphs(true);
         }
         let operation = |(graph, name): (&Option<Term>, Option<String>)| match graph {
             None if self.is_whole() => "CLEAR DEFAULT".to_owned(),
@@ -122,14 +147,16 @@ impl Selection {
     /// What follows GRAPH for each graph; none for the default graph.
     fn graph_names(&self) -> impl Iterator<Item = Option<String>> {
         let all = self.graphs.is_empty().then(|| [None, Some("?g".to_owned())]);
-        let listed = self.graphs.iter().enumerate().map(|(number, graph)| match graph.as_ref()? {
-            Term::Iri(iri) => Some(format!("<{iri}>")),
-            _ => Some(format!("?g{number}")),
-        });
+        let listed =
+            self.graphs.iter().enumerate().map(|(number, graph)| match graph.as_ref()? {
+                Term::Iri(iri) => Some(format!("<{iri}>")),
+                _ => Some(format!("?g{number}")),
+            });
         all.into_iter().flatten().chain(listed)
     }
 
-    /// A text with the terms of the selection and the caller's rights. Its default graph is the stored one.
+    /// A text with the terms of the selection and the caller's rights. Its default graph is the
+    /// stored one.
     fn statement(&self, exchange: &Exchange<'_>, text: &str) -> Statement {
         let mut statement = Statement::new(own_statement(text)).union_default_graph(false);
         for (term, (_, variable)) in self.pattern.iter().zip(PLACES) {
@@ -149,12 +176,16 @@ impl Selection {
 
 /// The pattern of the facts in one graph.
 fn group(graph: Option<&str>) -> String {
-    graph.map_or_else(|| "{ ?s ?p ?o }".to_owned(), |name| format!("{{ GRAPH {name} {{ ?s ?p ?o }} }}"))
+    graph.map_or_else(
+        || "{ ?s ?p ?o }".to_owned(),
+        |name| format!("{{ GRAPH {name} {{ ?s ?p ?o }} }}"),
+    )
 }
 
 /// The graph that a name stands for; none for the default graph.
 pub fn stored_graph(name: Term) -> Option<Term> {
-    Some(name).filter(|name| !matches!(name, Term::Iri(iri) if DEFAULT_GRAPHS.contains(&iri.as_str())))
+    Some(name)
+        .filter(|name| !matches!(name, Term::Iri(iri) if DEFAULT_GRAPHS.contains(&iri.as_str())))
 }
 
 /// The graph of a `context`. GraphDB's client puts angle brackets around `null`, too.

@@ -36,12 +36,17 @@ pub enum Form {
 }
 
 /// Answers with the selected facts, their number, or their graphs.
-pub async fn read(exchange: &Exchange<'_>, form: Form, select: Select) -> Result<Response, Problem> {
+pub async fn read(
+    exchange: &Exchange<'_>,
+    form: Form,
+    select: Select,
+) -> Result<Response, Problem> {
     let selection = &select(exchange)?;
     let statement = &form.statement(exchange, selection)?;
     let begin = |position| async move {
         let admitted = form.admit(exchange, selection, statement, position).await?;
-        let answer = admitted.begin(exchange, admitted.client.query_statement(statement, position)).await?;
+        let answer =
+            admitted.begin(exchange, admitted.client.query_statement(statement, position)).await?;
         Ok((answer.version(), form.respond(exchange, answer, admitted.permit)))
     };
     crate::pipeline::read::read(
@@ -73,20 +78,27 @@ impl Admitted {
 
 impl Form {
     /// The query, if the caller may read the graphs that the selection names.
-    pub fn statement(self, exchange: &Exchange<'_>, selection: &Selection) -> Result<Statement, Problem> {
+    pub fn statement(
+        self,
+        exchange: &Exchange<'_>,
+        selection: &Selection,
+    ) -> Result<Statement, Problem> {
         selection.graphs.iter().try_for_each(|graph| exchange.caller.may_read(graph.as_ref()))?;
         Ok(match self {
             // A PUT of the same graphs would state what was inferred.
             Form::Facts if selection.is_whole() && !selection.graphs.is_empty() => {
                 selection.facts(exchange).infer(false)
             }
-            Form::Facts => selection.facts(exchange).infer(exchange.parameters.switch("infer")?.filter(|on| !on)),
+            Form::Facts => selection
+                .facts(exchange)
+                .infer(exchange.parameters.switch("infer")?.filter(|on| !on)),
             Form::Size => selection.count(exchange),
             Form::Graphs => selection.named_graphs(exchange),
         })
     }
 
-    /// A broad selection of stated facts is a download. Inferred facts may be the square of those, so they stay a query.
+    /// A broad selection of stated facts is a download. Inferred facts may be the square of those,
+    /// so they stay a query.
     pub async fn admit(
         self,
         exchange: &Exchange<'_>,
@@ -118,8 +130,11 @@ impl Form {
     ) -> Result<Response, Problem> {
         match self {
             Form::Facts => {
-                let choose =
-                    if is_graph_store(exchange) { negotiate::statements_of_graph } else { negotiate::statements };
+                let choose = if is_graph_store(exchange) {
+                    negotiate::statements_of_graph
+                } else {
+                    negotiate::statements
+                };
                 results::respond_with_facts(exchange, choose(exchange)?, answer, held).await
             }
             Form::Graphs => results::respond(exchange, answer, held).await,
@@ -131,7 +146,11 @@ impl Form {
     }
 }
 
-async fn infers(exchange: &Exchange<'_>, statement: &Statement, at: Position) -> Result<bool, Problem> {
+async fn infers(
+    exchange: &Exchange<'_>,
+    statement: &Statement,
+    at: Position,
+) -> Result<bool, Problem> {
     if statement.options.infer == Some(false) {
         return Ok(false);
     }
@@ -145,30 +164,45 @@ fn graph_parameters(exchange: &Exchange<'_>) -> &'static [&'static str] {
 }
 
 /// Deletes the selected facts.
-pub async fn delete(exchange: &Exchange<'_>, select: Select, body: Incoming) -> Result<Response, Problem> {
+pub async fn delete(
+    exchange: &Exchange<'_>,
+    select: Select,
+    body: Incoming,
+) -> Result<Response, Problem> {
     super::check_no_body(exchange, body).await?;
     let selection = select(exchange)?;
     // With a misspelt parameter, it would remove all facts.
     let pattern: &[&str] = if is_graph_store(exchange) { &[] } else { &["subj", "pred", "obj"] };
-    exchange.parameters.only(&[pattern, graph_parameters(exchange), &["infer", "timeout"]].concat())?;
+    exchange
+        .parameters
+        .only(&[pattern, graph_parameters(exchange), &["infer", "timeout"]].concat())?;
     selection.graphs.iter().try_for_each(|graph| exchange.may_write(graph.as_ref()))?;
 
-    // The facts of a predicate are deleted one by one, which may take as long as their upload. An outage shows sooner.
+    // The facts of a predicate are deleted one by one, which may take as long as their upload. An
+    // outage shows sooner.
     let mut timeout = exchange.timeout()?;
     if selection.is_broad() && !selection.is_whole() && !exchange.is_hasty() {
         resolve(exchange, Position::Latest).await?;
         timeout = exchange.caller.limits.transfer_timeout;
     }
-    sparql::run_update(exchange, sparql::Endpoint::Both, &selection.deletion(exchange), timeout).await
+    sparql::run_update(exchange, sparql::Endpoint::Both, &selection.deletion(exchange), timeout)
+        .await
 }
 
 /// POST adds the facts of the body, and PUT replaces the selected graphs by them.
-pub async fn upload(exchange: &Exchange<'_>, select: Select, body: Incoming) -> Result<Response, Problem> {
+pub async fn upload(
+    exchange: &Exchange<'_>,
+    select: Select,
+    body: Incoming,
+) -> Result<Response, Problem> {
     let selection = select(exchange)?;
     if exchange.head.method == Method::PUT {
         // With a misspelt parameter, it would replace all facts.
-        let options = Vec::from_iter(upload::PARAMETERS.into_iter().filter(|name| *name != "context"));
-        exchange.parameters.only(&[graph_parameters(exchange), &UPLOAD_PARAMETERS, &options].concat())?;
+        let options =
+            Vec::from_iter(upload::PARAMETERS.into_iter().filter(|name| *name != "context"));
+        exchange
+            .parameters
+            .only(&[graph_parameters(exchange), &UPLOAD_PARAMETERS, &options].concat())?;
         if selection.graphs.is_empty() {
             exchange.caller.require(Right::WriteAll)?;
         }
@@ -177,7 +211,8 @@ pub async fn upload(exchange: &Exchange<'_>, select: Select, body: Incoming) -> 
 
     let mut statements = Statements { exchange, selection, body, findings: Findings::default() };
     let written = write(exchange, Change::Facts(Subject::Database, &mut statements)).await?;
-    let (version, facts) = (written.committed.version, written.committed.record.map(|record| record.facts));
+    let (version, facts) =
+        (written.committed.version, written.committed.record.map(|record| record.facts));
     let report = json!({ "version": version.to_string(), "facts": facts });
     Ok(written.label(match exchange.wants_representation() {
         _ if statements.findings.has_changes() => json(&statements.findings.add_to(report)),
@@ -197,16 +232,21 @@ struct Statements<'e> {
 impl Facts for Statements<'_> {
     fn gather<'a>(&'a mut self, draft: &'a mut Draft) -> BoxFuture<'a, Result<Gathered, Problem>> {
         Box::pin(async move {
-            let (exchange, selection, body) = (self.exchange, &self.selection, std::mem::take(&mut self.body));
+            let (exchange, selection, body) =
+                (self.exchange, &self.selection, std::mem::take(&mut self.body));
             if exchange.head.method == Method::PUT {
                 if selection.graphs.is_empty() {
                     draft.transaction.clear_all();
                 }
-                selection.graphs.iter().for_each(|graph| draft.transaction.clear_graph(graph.as_ref()));
+                selection
+                    .graphs
+                    .iter()
+                    .for_each(|graph| draft.transaction.clear_graph(graph.as_ref()));
             }
 
             let (mut uploaded, mut count) = (Uploaded::default(), 0);
-            let mut batches = facts::read(exchange, body, Labels::of(exchange)?, selection, &mut uploaded)?;
+            let mut batches =
+                facts::read(exchange, body, Labels::of(exchange)?, selection, &mut uploaded)?;
             while let Some(batch) = batches.try_next().await? {
                 if draft.is_repeat {
                     continue;
@@ -224,14 +264,22 @@ impl Facts for Statements<'_> {
             self.findings = uploaded.findings.clone();
 
             let request = request(exchange, selection, &uploaded);
-            Ok(Gathered { request, facts: count, prefixes: uploaded.prefixes, ..Gathered::default() })
+            Ok(Gathered {
+                request,
+                facts: count,
+                prefixes: uploaded.prefixes,
+                ..Gathered::default()
+            })
         })
     }
 }
 
 /// The hash of what an upload asks for.
 fn request(exchange: &Exchange<'_>, selection: &Selection, uploaded: &Uploaded) -> u128 {
-    let ids = selection.graphs.iter().map(|graph| graph.as_ref().map_or(TermId::DEFAULT_GRAPH, TermId::of).0);
+    let ids = selection
+        .graphs
+        .iter()
+        .map(|graph| graph.as_ref().map_or(TermId::DEFAULT_GRAPH, TermId::of).0);
     let given = |name| exchange.parameters.all(name).next().unwrap_or_default().as_bytes();
     fingerprint([
         exchange.head.method.as_str().as_bytes(),

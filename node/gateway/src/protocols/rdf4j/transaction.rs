@@ -1,8 +1,10 @@
-//! Transactions over several requests. An api node holds each of them, so any gateway serves any of their requests.
+//! Transactions over several requests. An api node holds each of them, so any gateway serves any of
+//! their requests.
 //!
-//! The URL of a transaction has its key, and a mark of the caller and the database. The api node checks the caller, too. The mark
-//! only lets a gateway tell the creator of an ended transaction from others: Java's client fails unless its rollback succeeds
-//! after an error has ended the transaction.
+//! The URL of a transaction has its key, and a mark of the caller and the database. The api node
+//! checks the caller, too. The mark only lets a gateway tell the creator of an ended transaction
+//! from others: Java's client fails unless its rollback succeeds after an error has ended the
+//! transaction.
 
 use super::facts::{self, Labels};
 use super::operation;
@@ -51,9 +53,11 @@ enum Action {
 }
 
 impl Action {
-    /// Returns the action of a request, or none unless the URL has exactly one known `action`. A DELETE without any is a rollback.
+    /// Returns the action of a request, or none unless the URL has exactly one known `action`. A
+    /// DELETE without any is a rollback.
     fn of(head: &Parts) -> Option<Action> {
-        let parameters = url::form_urlencoded::parse(head.uri.query().unwrap_or_default().as_bytes());
+        let parameters =
+            url::form_urlencoded::parse(head.uri.query().unwrap_or_default().as_bytes());
         let names = Vec::from_iter(parameters.filter(|(name, _)| name == "action").take(2));
         let name = match &names[..] {
             [] if head.method == Method::DELETE => return Some(Action::Rollback),
@@ -79,7 +83,10 @@ impl Action {
 
 /// Whether a request only reads a transaction, or keeps it open.
 pub fn only_reads(head: &Parts) -> bool {
-    matches!(Action::of(head), Some(Action::Query | Action::Get | Action::Size | Action::Ping | Action::Prepare))
+    matches!(
+        Action::of(head),
+        Some(Action::Query | Action::Get | Action::Size | Action::Ping | Action::Prepare)
+    )
 }
 
 pub fn commits(head: &Parts) -> bool {
@@ -90,19 +97,31 @@ pub fn rolls_back(head: &Parts) -> bool {
     Action::of(head) == Some(Action::Rollback)
 }
 
-/// The level that a request names, in any of the ways of RDF4J's releases. An unknown level is met by the strongest one.
+/// The level that a request names, in any of the ways of RDF4J's releases. An unknown level is met
+/// by the strongest one.
 fn isolation(exchange: &Exchange<'_>) -> Option<Isolation> {
     let names = [
         "isolation-level",
         "transaction-setting__org.eclipse.rdf4j.common.transaction.IsolationLevel",
         "transaction-setting__org.eclipse.rdf4j.IsolationLevel",
     ];
-    let level = |value: &str| match value.rsplit(['#', '/']).next().unwrap_or_default().to_ascii_uppercase().as_str() {
-        "NONE" | "READ_UNCOMMITTED" | "READ_COMMITTED" | "SNAPSHOT_READ" => Isolation::ReadCommitted,
+    let level = |value: &str| match value
+        .rsplit(['#', '/'])
+        .next()
+        .unwrap_or_default()
+        .to_ascii_uppercase()
+        .as_str()
+    {
+        "NONE" | "READ_UNCOMMITTED" | "READ_COMMITTED" | "SNAPSHOT_READ" => {
+            Isolation::ReadCommitted
+        }
         "SNAPSHOT" => Isolation::Snapshot,
         _ => Isolation::Serializable,
     };
-    let given = names.into_iter().flat_map(|name| exchange.parameters.all(name)).filter(|value| !value.is_empty());
+    let given = names
+        .into_iter()
+        .flat_map(|name| exchange.parameters.all(name))
+        .filter(|value| !value.is_empty());
     given.map(level).min()
 }
 
@@ -118,7 +137,9 @@ pub async fn begin(exchange: &mut Exchange<'_>, body: Incoming) -> Result<Respon
         None => client.begin().await,
     };
     let transaction = begun.map_err(|error| match error {
-        ClientError::Refused { error, .. } if error.code == Code::Overloaded && !error.is_retryable() => {
+        ClientError::Refused { error, .. }
+            if error.code == Code::Overloaded && !error.is_retryable() =>
+        {
             Problem::too_many(error.message)
         }
         error => error.into(),
@@ -129,21 +150,28 @@ pub async fn begin(exchange: &mut Exchange<'_>, body: Incoming) -> Result<Respon
     let mark = mark(key, &exchange.caller, exchange.database);
     let url = format!("{}/transactions/{key}.{mark}", repository_url(exchange, exchange.database));
     let mut response = empty(StatusCode::CREATED);
-    response.headers_mut().insert(LOCATION, url.try_into().expect("the gateway's URL and a key are ASCII"));
+    response
+        .headers_mut()
+        .insert(LOCATION, url.try_into().expect("the gateway's URL and a key are ASCII"));
     Ok(response)
 }
 
-/// Answers a request to the URL of a transaction. If it is a write that fails, its [`WriteStep`] ends the transaction.
+/// Answers a request to the URL of a transaction. If it is a write that fails, its [`WriteStep`]
+/// ends the transaction.
 pub async fn serve(exchange: &mut Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
     let Some(key) = own_key(exchange.path(), &exchange.caller, exchange.database) else {
-        let detail = format!("{} has no such transaction in `{}`: begin a new one", exchange.caller, exchange.database);
+        let detail = format!(
+            "{} has no such transaction in `{}`: begin a new one",
+            exchange.caller, exchange.database
+        );
         return Err(Problem::of_code(Code::NoTransaction, detail));
     };
     exchange.record.transaction(id_of(exchange, &key));
-    let (Some(action), Ok(_)) = (Action::of(&exchange.head), exchange.parameters.one("action")) else {
+    let (Some(action), Ok(_)) = (Action::of(&exchange.head), exchange.parameters.one("action"))
+    else {
         return Err(Problem::invalid(
-            "the URL must have one `action`: QUERY, GET, SIZE, ADD, DELETE, UPDATE, PING, PREPARE or COMMIT. A rollback is a \
-             DELETE without an action",
+            "the URL must have one `action`: QUERY, GET, SIZE, ADD, DELETE, UPDATE, PING, PREPARE \
+             or COMMIT. A rollback is a DELETE without an action",
         ));
     };
     check_names_no_version(exchange)?;
@@ -154,7 +182,9 @@ pub async fn serve(exchange: &mut Exchange<'_>, body: Incoming) -> Result<Respon
         Action::Size => Box::pin(read(exchange, key, Form::Size)).await,
         Action::Add | Action::Delete => Box::pin(edit(exchange, key, action, body)).await,
         Action::Update => Box::pin(update(exchange, key, body)).await,
-        Action::Ping => Ok(super::text(resume(exchange, key)?.keep_alive().await?.as_millis().to_string())),
+        Action::Ping => {
+            Ok(super::text(resume(exchange, key)?.keep_alive().await?.as_millis().to_string()))
+        }
         Action::Prepare => Box::pin(prepare(exchange, key)).await,
         Action::Commit => Box::pin(commit(exchange, key)).await,
         Action::Rollback => Box::pin(rollback(exchange, key)).await,
@@ -164,21 +194,30 @@ pub async fn serve(exchange: &mut Exchange<'_>, body: Incoming) -> Result<Respon
 /// A form in the body may have parameters, too.
 fn check_names_no_version(exchange: &Exchange<'_>) -> Result<(), Problem> {
     let has = |name| exchange.parameters.all(name).next().is_some();
-    let names_version = has("at") || has("max-age") || exchange.head.headers.contains_key("beam-at");
+    let names_version =
+        has("at") || has("max-age") || exchange.head.headers.contains_key("beam-at");
     if names_version {
-        return Err(Problem::invalid("a transaction reads its own version: send no `at` and no `max-age`"));
+        return Err(Problem::invalid(
+            "a transaction reads its own version: send no `at` and no `max-age`",
+        ));
     }
     Ok(())
 }
 
-async fn query(exchange: &mut Exchange<'_>, key: TransactionKey, body: Incoming) -> Result<Response, Problem> {
+async fn query(
+    exchange: &mut Exchange<'_>,
+    key: TransactionKey,
+    body: Incoming,
+) -> Result<Response, Problem> {
     let _long_text = operation::read_parameters(exchange, body).await?;
     check_names_no_version(exchange)?;
     let exchange = &*exchange;
     let session = Session::of(exchange)?;
     let text = operation::text(exchange, Request::Query)?;
     exchange.ticket.set_query(text);
-    let statement = tags::complete(exchange, operation::statement(exchange, Request::Query, text).await?).await?;
+    let statement =
+        tags::complete(exchange, operation::statement(exchange, Request::Query, text).await?)
+            .await?;
     let answer = match resume(exchange, key)?.query_statement(&statement).await {
         Ok(answer) => answer,
         Err(error) => {
@@ -188,10 +227,17 @@ async fn query(exchange: &mut Exchange<'_>, key: TransactionKey, body: Incoming)
         }
     };
     let version = answer.version();
-    Ok(session.label(tags::with_notice(results::respond(exchange, answer, ()).await?, &statement), version))
+    Ok(session.label(
+        tags::with_notice(results::respond(exchange, answer, ()).await?, &statement),
+        version,
+    ))
 }
 
-async fn read(exchange: &Exchange<'_>, key: TransactionKey, form: Form) -> Result<Response, Problem> {
+async fn read(
+    exchange: &Exchange<'_>,
+    key: TransactionKey,
+    form: Form,
+) -> Result<Response, Problem> {
     let session = Session::of(exchange)?;
     let selection = Selection::of_parameters(exchange)?;
     let statement = form.statement(exchange, &selection)?;
@@ -213,7 +259,14 @@ async fn edit(
     exchange.caller.require(Right::Write)?;
     // A misspelt `context` would make a delete reach all graphs.
     if action == Action::Delete {
-        exchange.parameters.only(&["action", "context", "baseURI", "preserveNodeId", "rdf-star", "timeout"])?;
+        exchange.parameters.only(&[
+            "action",
+            "context",
+            "baseURI",
+            "preserveNodeId",
+            "rdf-star",
+            "timeout",
+        ])?;
     }
     let selection = Selection::of_parameters(exchange)?;
     let labels = if action == Action::Delete { Labels::Deleted } else { Labels::of(exchange)? };
@@ -221,19 +274,30 @@ async fn edit(
     let batches = facts::read(exchange, body, labels, &selection, &mut uploaded)?;
 
     let edits = batches.map(move |batch| edits_of(exchange, action, batch?)).boxed();
-    let transaction = exchange.client_within(exchange.caller.limits.transfer_timeout).resume_transaction(key);
+    let transaction =
+        exchange.client_within(exchange.caller.limits.transfer_timeout).resume_transaction(key);
     transaction.edit(&exchange.caller.scope(), edits).await?;
     exchange.record.rows(uploaded.facts);
     if action == Action::Add && !uploaded.prefixes.is_empty() {
         keep_prefixes(exchange, std::mem::take(&mut uploaded.prefixes)).await;
     }
     let is_reported = exchange.wants_representation() || uploaded.findings.has_changes();
-    let report = serde_json::json!({ "facts": uploaded.facts, "ignored_keys": uploaded.ignored_keys });
-    Ok(if is_reported { crate::http::body::json(&uploaded.findings.add_to(report)) } else { empty(StatusCode::OK) })
+    let report =
+        serde_json::json!({ "facts": uploaded.facts, "ignored_keys": uploaded.ignored_keys });
+    Ok(if is_reported {
+        crate::http::body::json(&uploaded.findings.add_to(report))
+    } else {
+        empty(StatusCode::OK)
+    })
 }
 
-/// The edits for the facts of an ADD or a DELETE, if the caller may write the graphs that they name.
-fn edits_of(exchange: &Exchange<'_>, action: Action, batch: facts::Batch) -> Result<Vec<Edit>, Problem> {
+/// The edits for the facts of an ADD or a DELETE, if the caller may write the graphs that they
+/// name.
+fn edits_of(
+    exchange: &Exchange<'_>,
+    action: Action,
+    batch: facts::Batch,
+) -> Result<Vec<Edit>, Problem> {
     let is_wildcard = |term: &Term| matches!(term, Term::Iri(iri) if iri == WILDCARD);
     let edit = |(fact, graphs): ([Term; 3], Graphs)| {
         let graph = facts::destination(graphs.clone());
@@ -246,7 +310,10 @@ fn edits_of(exchange: &Exchange<'_>, action: Action, batch: facts::Batch) -> Res
         Ok(if action == Action::Add {
             Edit::Insert(fact, graph)
         } else if is_everywhere || fact.iter().any(is_wildcard) {
-            Edit::DeleteMatching { pattern: fact.map(|term| (!is_wildcard(&term)).then_some(term)), graphs }
+            Edit::DeleteMatching {
+                pattern: fact.map(|term| (!is_wildcard(&term)).then_some(term)),
+                graphs,
+            }
         } else {
             Edit::Delete(fact, graph)
         })
@@ -254,17 +321,23 @@ fn edits_of(exchange: &Exchange<'_>, action: Action, batch: facts::Batch) -> Res
     batch.into_iter().map(edit).collect()
 }
 
-async fn update(exchange: &mut Exchange<'_>, key: TransactionKey, body: Incoming) -> Result<Response, Problem> {
+async fn update(
+    exchange: &mut Exchange<'_>,
+    key: TransactionKey,
+    body: Incoming,
+) -> Result<Response, Problem> {
     exchange.caller.require(Right::Write)?;
     let _long_text = operation::read_parameters(exchange, body).await?;
     check_names_no_version(exchange)?;
     let text = operation::text(exchange, Request::Update)?;
     let statement = operation::statement(exchange, Request::Update, text).await?;
     match resume(exchange, key)?.update_statement(&statement).await {
-        Ok(notice) => Ok(crate::http::notice::with_notice(empty(StatusCode::NO_CONTENT), notice.as_ref())),
-        Err(error) => {
-            Err(sparql::explain(exchange, Request::Update, &statement.sparql, error).await.about(Malformed::Query))
+        Ok(notice) => {
+            Ok(crate::http::notice::with_notice(empty(StatusCode::NO_CONTENT), notice.as_ref()))
         }
+        Err(error) => Err(sparql::explain(exchange, Request::Update, &statement.sparql, error)
+            .await
+            .about(Malformed::Query)),
     }
 }
 
@@ -281,8 +354,12 @@ async fn prepare(exchange: &Exchange<'_>, key: TransactionKey) -> Result<Respons
 /// The URL alone makes a commit safe to repeat, so it stores no receipt of an idempotency key.
 async fn commit(exchange: &Exchange<'_>, key: TransactionKey) -> Result<Response, Problem> {
     let committing = async {
-        let (may_write, options) = (exchange.caller.has(Right::Write), exchange.caller.commit_options());
-        resume(exchange, key)?.commit_with_rights(may_write, options).await.map_err(failure_of_commit)
+        let (may_write, options) =
+            (exchange.caller.has(Right::Write), exchange.caller.commit_options());
+        resume(exchange, key)?
+            .commit_with_rights(may_write, options)
+            .await
+            .map_err(failure_of_commit)
     };
     let written = write(exchange, Change::Commit(Box::pin(committing))).await?;
     Ok(written.label(match exchange.wants_representation() {
@@ -294,11 +371,14 @@ async fn commit(exchange: &Exchange<'_>, key: TransactionKey) -> Result<Response
 fn failure_of_commit(error: ClientError) -> Problem {
     match error {
         ClientError::OutcomeUnknown { .. } => {
-            let detail = "the transaction may be committed. Send the same COMMIT again, to any gateway: it is applied at most once";
+            let detail = "the transaction may be committed. Send the same COMMIT again, to any \
+                          gateway: it is applied at most once";
             Problem::of_code(Code::OutcomeUnknown, detail)
         }
         // RDF4J's programs know a conflict by these words.
-        error if error.code() == Some(Code::Conflict) => Problem::from(error).adding("Observed State has Changed"),
+        error if error.code() == Some(Code::Conflict) => {
+            Problem::from(error).adding("Observed State has Changed")
+        }
         error => error.into(),
     }
 }
@@ -313,8 +393,12 @@ async fn rollback(exchange: &Exchange<'_>, key: TransactionKey) -> Result<Respon
     let too_late = |detail: String| Err(Problem::of_code(Code::NoTransaction, detail));
     match exchange.client()?.committed(id).await {
         Ok((_, None)) => Ok(empty(StatusCode::NO_CONTENT)),
-        Ok((_, Some(version))) => too_late(format!("the transaction was committed at version {version}")),
-        Err(ClientError::OutcomeUnknown { .. }) => too_late("the transaction has ended long ago".to_owned()),
+        Ok((_, Some(version))) => {
+            too_late(format!("the transaction was committed at version {version}"))
+        }
+        Err(ClientError::OutcomeUnknown { .. }) => {
+            too_late("the transaction has ended long ago".to_owned())
+        }
         Err(error) => Err(error.into()),
     }
 }
@@ -327,18 +411,24 @@ fn resume(exchange: &Exchange<'_>, key: TransactionKey) -> Result<OpenTransactio
     Ok(exchange.client()?.resume_transaction(key))
 }
 
-/// The key in a path below a repository, if the transaction was begun for this caller and this database.
+/// The key in a path below a repository, if the transaction was begun for this caller and this
+/// database.
 fn own_key(path: &str, caller: &Caller, database: &DatabaseName) -> Option<TransactionKey> {
-    let (key, given) = path.strip_prefix("/transactions/")?.trim_end_matches('/').rsplit_once('.')?;
+    let (key, given) =
+        path.strip_prefix("/transactions/")?.trim_end_matches('/').rsplit_once('.')?;
     key.parse().ok().filter(|key| mark(key, caller, database) == given)
 }
 
 fn mark(key: &TransactionKey, caller: &Caller, database: &DatabaseName) -> String {
-    format!("{:016x}", fingerprint([&key.to_string(), &caller.identity(), database.as_str()]) as u64)
+    format!(
+        "{:016x}",
+        fingerprint([&key.to_string(), &caller.identity(), database.as_str()]) as u64
+    )
 }
 
-/// Rolls a transaction back unless a request that may write to it succeeds, so that no later COMMIT commits a part of what its
-/// client has sent. It covers the errors that no api node sees, and a client that leaves.
+/// Rolls a transaction back unless a request that may write to it succeeds, so that no later COMMIT
+/// commits a part of what its client has sent. It covers the errors that no api node sees, and a
+/// client that leaves.
 pub struct WriteStep(Option<(Client, TransactionKey)>);
 
 impl WriteStep {
@@ -350,11 +440,13 @@ impl WriteStep {
             return WriteStep(None);
         };
         let key = own_key(&head.uri.path()[to.prefix_bytes..], caller, database);
-        let client = caller.client(cluster.database(database.as_str()).within(caller.limits.timeout));
+        let client =
+            caller.client(cluster.database(database.as_str()).within(caller.limits.timeout));
         WriteStep(key.map(|key| (client, key)))
     }
 
-    /// Takes the outcome of the request. After an error, it returns once the transaction is rolled back.
+    /// Takes the outcome of the request. After an error, it returns once the transaction is rolled
+    /// back.
     pub async fn finish(mut self, served: Result<Response, Problem>) -> Result<Response, Problem> {
         let (Err(problem), Some((client, key))) = (&served, self.0.clone()) else {
             self.0 = None;
@@ -365,9 +457,9 @@ impl WriteStep {
         Err(match rolled_back {
             Ok(()) if problem.is(Code::NoTransaction) => problem.clone(),
             Ok(()) => problem.clone().adding("The transaction is rolled back"),
-            Err(error) => {
-                problem.clone().adding(&format!("Do not commit the transaction: its rollback has failed ({error})"))
-            }
+            Err(error) => problem.clone().adding(&format!(
+                "Do not commit the transaction: its rollback has failed ({error})"
+            )),
         })
     }
 }
@@ -378,7 +470,10 @@ impl Drop for WriteStep {
         let env = client.env().clone();
         let rolling_back = async move {
             if let Err(error) = roll_back(client, key).await {
-                tracing::warn!("a transaction whose client has left during a write is not rolled back: {error}");
+                tracing::warn!(
+                    "a transaction whose client has left during a write is not rolled back: \
+                     {error}"
+                );
             }
         };
         env.tasks().serve("http.rollback", rolling_back).detach();

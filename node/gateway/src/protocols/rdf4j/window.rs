@@ -1,4 +1,5 @@
-//! The parameters `distinct`, `offset` and `limit`, which cut the result of a query after its own modifiers.
+//! The parameters `distinct`, `offset` and `limit`, which cut the result of a query after its own
+//! modifiers.
 
 use crate::http::problem::Problem;
 use crate::pipeline::exchange::Exchange;
@@ -28,7 +29,10 @@ impl Window {
         }
         let count = |name| {
             let invalid = |_| Problem::invalid(format!("`{name}` must be a number of rows"));
-            exchange.parameters.one(name)?.map_or(Ok(0), |text| text.parse::<u64>().map_err(invalid))
+            exchange
+                .parameters
+                .one(name)?
+                .map_or(Ok(0), |text| text.parse::<u64>().map_err(invalid))
         };
         Ok(Window {
             seen: (exchange.parameters.switch("distinct")? == Some(true)).then(BTreeSet::new),
@@ -37,7 +41,8 @@ impl Window {
         })
     }
 
-    /// Overwrites a row with the next one of the answer that is in the window. Returns false after the last.
+    /// Overwrites a row with the next one of the answer that is in the window. Returns false after
+    /// the last.
     pub async fn next_into(&mut self, answer: &mut Answer, row: &mut Row) -> Result<bool, Problem> {
         while self.to_return != Some(0) && answer.next_into(row).await? {
             if self.takes(row)? {
@@ -50,12 +55,16 @@ impl Window {
 
     fn takes(&mut self, row: &Row) -> Result<bool, Problem> {
         if let Some(seen) = &mut self.seen {
-            let ids = row.iter().map(|term| term.as_ref().map_or(TermId::DEFAULT_GRAPH, TermId::of).0);
+            let ids =
+                row.iter().map(|term| term.as_ref().map_or(TermId::DEFAULT_GRAPH, TermId::of).0);
             if !seen.insert(fingerprint(ids)) {
                 return Ok(false);
             }
             if seen.len() > DISTINCT_ROWS_MAX {
-                let detail = format!("`distinct=true` compares at most {DISTINCT_ROWS_MAX} rows: use SELECT DISTINCT");
+                let detail = format!(
+                    "`distinct=true` compares at most {DISTINCT_ROWS_MAX} rows: use SELECT \
+                     DISTINCT"
+                );
                 return Err(Problem::of_code(Code::TooLarge, detail));
             }
         }

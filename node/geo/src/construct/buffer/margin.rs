@@ -1,7 +1,7 @@
 //! The area within a distance of points and paths.
 //!
-//! A long path is cut into stretches, whose outlines are united a few at a time, and those unions again. Most crossings are
-//! deep inside of the buffer, and this way they are never computed.
+//! A long path is cut into stretches, whose outlines are united a few at a time, and those unions
+//! again. Most crossings are deep inside of the buffer, and this way they are never computed.
 
 use super::outline::Pen;
 use super::surface::{Surface, Vector};
@@ -32,7 +32,8 @@ const VERTEX_STEPS: usize = 100;
 pub(super) struct Margin {
     pen: Pen,
     batch: Overlay,
-    /// The unions that wait for others. Those of one level are made of the unions of the level before.
+    /// The unions that wait for others. Those of one level are made of the unions of the level
+    /// before.
     levels: Vec<Vec<Vec<Polygon>>>,
 }
 
@@ -48,7 +49,8 @@ impl Margin {
         let path = self.pen.simplified(&self.vectors(points, meter)?, meter)?;
 
         // The two sides of a ring need no round ends, unless they go round the globe.
-        let stays_local = self.pen.surface == Surface::Plane || points.iter().all(|p| (p.x - points[0].x).abs() < 90.0);
+        let stays_local = self.pen.surface == Surface::Plane
+            || points.iter().all(|p| (p.x - points[0].x).abs() < 90.0);
         let is_ring = points.first() == points.last() && path.len() > 3 && stays_local;
         if is_ring && path.len() <= STRETCH_EDGES && !self.is_near_pole(&path) {
             for side in self.sides(&path, meter)? {
@@ -72,7 +74,8 @@ impl Margin {
         Ok(union)
     }
 
-    /// The vertices of a path. On the sphere, a great-circle arc joins each to the next, so a long edge becomes many arcs.
+    /// The vertices of a path. On the sphere, a great-circle arc joins each to the next, so a long
+    /// edge becomes many arcs.
     fn vectors(&self, points: &[Coord], meter: &mut Meter) -> Result<Vec<Vector>> {
         let surface = self.pen.surface;
         if surface == Surface::Plane {
@@ -101,8 +104,8 @@ impl Margin {
             return self.unite_if_full(meter);
         }
 
-        // Only an outline that does not cross itself shows which poles it contains: that of one edge. Beyond a hemisphere, the
-        // circles around the ends of an edge cover its whole buffer.
+        // Only an outline that does not cross itself shows which poles it contains: that of one
+        // edge. Beyond a hemisphere, the circles around the ends of an edge cover its whole buffer.
         let path = if cycle.len() < stretch.len() { &cycle } else { stretch };
         let vertices = if self.pen.radius >= FRAC_PI_2 { 1 } else { path.len().min(2) };
         for piece in path.windows(vertices) {

@@ -1,7 +1,8 @@
 //! The curve at a distance from a path, and the detail of the path that the curve does not need.
 //!
-//! The raw offset curve (Chen and McMains, 2005) follows each edge on its right, goes round each left turn, and goes by way
-//! of the vertex at each right turn. The curve crosses itself, but it winds around exactly the points of the buffer.
+//! The raw offset curve (Chen and McMains, 2005) follows each edge on its right, goes round each
+//! left turn, and goes by way of the vertex at each right turn. The curve crosses itself, but it
+//! winds around exactly the points of the buffer.
 
 use super::surface::{Surface, Vector};
 use crate::Result;
@@ -16,7 +17,8 @@ const SIMPLIFYING_SHARE: f64 = 0.001;
 /// The share of the radius by which bridging bays may move the buffer outwards.
 const BRIDGING_SHARE: f64 = 0.0025;
 
-/// The share of the radius by which an edge may stray from the curve on the sphere. [`CIRCLE_EDGES`] edges stay just within it.
+/// The share of the radius by which an edge may stray from the curve on the sphere.
+/// [`CIRCLE_EDGES`] edges stay just within it.
 const TRACING_SHARE: f64 = 0.0015;
 
 /// The least tolerance on the sphere: 0.01 mm. The rounding of a longitude is 3 nm.
@@ -50,11 +52,14 @@ impl Pen {
     pub fn share(self, share: f64) -> f64 {
         match self.surface {
             Surface::Plane => self.radius * share,
-            Surface::Sphere => (self.radius.min(PI - self.radius) * share).max(SPHERE_TOLERANCE_MIN),
+            Surface::Sphere => {
+                (self.radius.min(PI - self.radius) * share).max(SPHERE_TOLERANCE_MIN)
+            }
         }
     }
 
-    /// Drops vertices that are almost on the edge that replaces them, by Douglas and Peucker's algorithm.
+    /// Drops vertices that are almost on the edge that replaces them, by Douglas and Peucker's
+    /// algorithm.
     pub fn simplified(self, path: &[Vector], meter: &mut Meter) -> Result<Vec<Vector>> {
         let tolerance = self.tolerance(SIMPLIFYING_SHARE);
         let mut kept = vec![path[0]];
@@ -63,9 +68,12 @@ impl Pen {
         while first + 1 < path.len() {
             let last = lasts.pop().unwrap_or((first + SIMPLIFIED_AT_ONCE).min(path.len() - 1));
             meter.spend(8 * (last - first))?;
-            let distances = (first + 1..last).map(|i| (distance_squared(path[i], path[first], path[last]), i));
+            let distances =
+                (first + 1..last).map(|i| (distance_squared(path[i], path[first], path[last]), i));
             match distances.max_by(|one, other| one.0.total_cmp(&other.0)) {
-                Some((distance, farthest)) if distance > tolerance * tolerance => lasts.extend([last, farthest]),
+                Some((distance, farthest)) if distance > tolerance * tolerance => {
+                    lasts.extend([last, farthest])
+                }
                 _ => {
                     kept.push(path[last]);
                     first = last;
@@ -76,8 +84,8 @@ impl Pen {
         Ok(kept)
     }
 
-    /// Bridges the bays on the right of a path that are too narrow for the buffer to enter, however deep they are. Across a
-    /// gap of the width w, the buffer dips by only w² / 8r.
+    /// Bridges the bays on the right of a path that are too narrow for the buffer to enter, however
+    /// deep they are. Across a gap of the width w, the buffer dips by only w² / 8r.
     pub fn bridged(self, path: impl Iterator<Item = Vector>) -> Vec<Vector> {
         let width_max = self.share((8.0 * BRIDGING_SHARE * self.coarseness).sqrt());
         let is_bay = |a: Vector, b: Vector, c: Vector| {
@@ -109,7 +117,9 @@ impl Pen {
         let mut trace = |curve: &dyn Fn(f64) -> Vector, edges: usize| {
             meter.spend(100 * edges)?;
             let share = |edge: usize| edge as f64 / edges as f64;
-            (0..edges).try_for_each(|i| surface.trace(curve, [share(i), share(i + 1)], tolerance, &mut points, meter))
+            (0..edges).try_for_each(|i| {
+                surface.trace(curve, [share(i), share(i + 1)], tolerance, &mut points, meter)
+            })
         };
         if let [centre] = cycle[..] {
             let start = surface.any_direction(centre);
@@ -121,7 +131,8 @@ impl Pen {
                 let [a, b, c] = corner(index);
                 let (before, after) = (surface.right(a, b), surface.right(b, c));
                 let mitre = self.mitre([a, b, c]);
-                let [head, tail] = [mitre_before, mitre].map(|cut| cut.map_or(0.0, |cut| cut / (b - a).length()));
+                let [head, tail] =
+                    [mitre_before, mitre].map(|cut| cut.map_or(0.0, |cut| cut / (b - a).length()));
                 let along = |share: f64| surface.between(a, b, head + share * (1.0 - head - tail));
                 trace(&|share| surface.moved(along(share), before, radius), 1)?;
                 mitre_before = mitre;
@@ -131,7 +142,9 @@ impl Pen {
 
                 let turn = self.turn(b, before, after);
                 if turn > 0.0 || self.is_gentle(-turn, (b - a).length().min((c - b).length())) {
-                    let edges = (turn.abs() / TAU * CIRCLE_EDGES as f64 / coarseness.sqrt() - 1e-9).ceil().max(1.0);
+                    let edges = (turn.abs() / TAU * CIRCLE_EDGES as f64 / coarseness.sqrt() - 1e-9)
+                        .ceil()
+                        .max(1.0);
                     trace(&self.arc(b, [before, after], turn), edges as usize)?;
                 } else {
                     trace(&|share| surface.moved(b, before, radius * (1.0 - share)), 1)?;
@@ -153,8 +166,9 @@ impl Pen {
         }
     }
 
-    /// How far before and after a gentle right turn on the sphere the curves of its two edges meet. The outline is cut there. It would
-    /// otherwise run back and forth, and the errors of tracing would make loops of that, which cancel other parts of the buffer.
+    /// How far before and after a gentle right turn on the sphere the curves of its two edges meet.
+    /// The outline is cut there. It would otherwise run back and forth, and the errors of tracing
+    /// would make loops of that, which cancel other parts of the buffer.
     fn mitre(self, [a, b, c]: [Vector; 3]) -> Option<f64> {
         if self.surface == Surface::Plane {
             return None;
@@ -168,7 +182,8 @@ impl Pen {
         (0.0..=shorter_edge * MITRE_SHARE_MAX).contains(&sine).then(|| libm::asin(sine))
     }
 
-    /// Whether the curve can skip the vertex of a right turn, because both edges cover the corner that it then cuts off.
+    /// Whether the curve can skip the vertex of a right turn, because both edges cover the corner
+    /// that it then cuts off.
     fn is_gentle(self, angle: f64, shorter_edge: f64) -> bool {
         let reach = match self.surface {
             Surface::Plane => self.radius,
@@ -190,7 +205,11 @@ impl Pen {
 /// The square of the distance in space from a point to the straight edge from `a` to `b`.
 fn distance_squared(point: Vector, a: Vector, b: Vector) -> f64 {
     let (edge, offset) = (b - a, point - a);
-    let share = if a == b { 0.0 } else { (offset.dot(edge) / edge.dot(edge).max(f64::MIN_POSITIVE)).clamp(0.0, 1.0) };
+    let share = if a == b {
+        0.0
+    } else {
+        (offset.dot(edge) / edge.dot(edge).max(f64::MIN_POSITIVE)).clamp(0.0, 1.0)
+    };
     let gap = offset - edge * share;
     gap.dot(gap)
 }

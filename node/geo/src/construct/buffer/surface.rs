@@ -1,7 +1,8 @@
 //! The plane and the sphere, with one set of operations on vectors in space.
 //!
-//! The plane is z = 0, and the sphere has the radius 1. On both, an edge has one unit vector that points to its right
-//! everywhere, so the sides and the round corners of a buffer are computed in the same way.
+//! The plane is z = 0, and the sphere has the radius 1. On both, an edge has one unit vector that
+//! points to its right everywhere, so the sides and the round corners of a buffer are computed in
+//! the same way.
 
 use crate::Result;
 use crate::construct::Meter;
@@ -34,9 +35,10 @@ impl Surface {
     pub(super) fn point(self, Vector(x, y, z): Vector) -> Coord {
         match self {
             Self::Plane => Coord { x, y },
-            Self::Sphere => {
-                Coord { x: libm::atan2(y, x).to_degrees(), y: libm::atan2(z, (x * x + y * y).sqrt()).to_degrees() }
-            }
+            Self::Sphere => Coord {
+                x: libm::atan2(y, x).to_degrees(),
+                y: libm::atan2(z, (x * x + y * y).sqrt()).to_degrees(),
+            },
         }
     }
 
@@ -49,7 +51,8 @@ impl Surface {
 
     /// A unit vector along the surface. In the plane, it points along x.
     pub(super) fn any_direction(self, at: Vector) -> Vector {
-        let axis = if self.up(at).1.abs() < 0.5 { Vector(0.0, 1.0, 0.0) } else { Vector(0.0, 0.0, 1.0) };
+        let axis =
+            if self.up(at).1.abs() < 0.5 { Vector(0.0, 1.0, 0.0) } else { Vector(0.0, 0.0, 1.0) };
         axis.cross(self.up(at)).unit()
     }
 
@@ -86,7 +89,8 @@ impl Surface {
         }
     }
 
-    /// Whether the edge from `a` to `b`, or the point that both are, comes within `distance` of a pole.
+    /// Whether the edge from `a` to `b`, or the point that both are, comes within `distance` of a
+    /// pole.
     pub(super) fn is_near_pole(self, a: Vector, b: Vector, distance: f64) -> bool {
         if self == Self::Plane {
             return false;
@@ -98,8 +102,9 @@ impl Surface {
             || rises_and_falls && is_near(right.2.abs())
     }
 
-    /// Appends the points of `curve` after `from` up to `to`. On the sphere, there are enough of them that edges which are
-    /// straight in longitude and latitude stay within `tolerance` of the curve. In the plane, there is only the last one.
+    /// Appends the points of `curve` after `from` up to `to`. On the sphere, there are enough of
+    /// them that edges which are straight in longitude and latitude stay within `tolerance` of the
+    /// curve. In the plane, there is only the last one.
     pub(super) fn trace(
         self,
         curve: &dyn Fn(f64) -> Vector,
@@ -117,7 +122,8 @@ impl Surface {
             let step = Coord { x: libm::remainder(last.x - first.x, 360.0), y: last.y - first.y };
             // The middle alone would miss a curve that bends both ways, as it does at the equator.
             let strays = |share: f64| {
-                (self.vector(first + step * share) - curve(from + (to - from) * share)).length() > tolerance
+                (self.vector(first + step * share) - curve(from + (to - from) * share)).length()
+                    > tolerance
             };
             let is_long = (end - start).length() > tolerance && to - from > 1e-14;
             if is_long && (step.x.abs() > 90.0 || strays(0.35) || strays(0.65)) {

@@ -1,7 +1,8 @@
 //! Lays rings of the sphere onto the map of longitudes from -180 to 180.
 //!
-//! A ring is unrolled, so that it does not jump at the antimeridian. A copy of it is laid for each turn of the globe in which
-//! it reaches into the map. What sticks out of the map means nothing, and is clipped at the very end.
+//! A ring is unrolled, so that it does not jump at the antimeridian. A copy of it is laid for each
+//! turn of the globe in which it reaches into the map. What sticks out of the map means nothing,
+//! and is clipped at the very end.
 
 use crate::Result;
 use crate::construct::Meter;
@@ -9,9 +10,11 @@ use crate::construct::exact::double_area;
 use crate::construct::overlay::{Operation, Overlay};
 use geo_types::{Coord, LineString, Polygon};
 
-const CORNERS: [(f64, f64); 5] = [(-180.0, -90.0), (180.0, -90.0), (180.0, 90.0), (-180.0, 90.0), (-180.0, -90.0)];
+const CORNERS: [(f64, f64); 5] =
+    [(-180.0, -90.0), (180.0, -90.0), (180.0, 90.0), (-180.0, 90.0), (-180.0, -90.0)];
 
-/// Twice the area in square degrees below which the direction of a ring may be an effect of rounding.
+/// Twice the area in square degrees below which the direction of a ring may be an effect of
+/// rounding.
 const DOUBLE_AREA_MIN: f64 = 1e-8;
 
 /// What is known about the area to the left of a ring.
@@ -27,8 +30,14 @@ pub(super) fn whole() -> Polygon {
     Polygon::new(LineString::from(CORNERS.to_vec()), vec![])
 }
 
-/// Adds the area to the left of a closed ring to operand 0. No edge of the ring spans 180 degrees of longitude.
-pub(super) fn add_outline(overlay: &mut Overlay, points: &[Coord], poles: Poles, meter: &mut Meter) -> Result<()> {
+/// Adds the area to the left of a closed ring to operand 0. No edge of the ring spans 180 degrees
+/// of longitude.
+pub(super) fn add_outline(
+    overlay: &mut Overlay,
+    points: &[Coord],
+    poles: Poles,
+    meter: &mut Meter,
+) -> Result<()> {
     let mut ring = Unrolled::straight(&points[..1]);
     points[1..].iter().for_each(|point| ring.push(*point));
 
@@ -52,8 +61,8 @@ pub(super) fn clipped(polygons: Vec<Polygon>, meter: &mut Meter) -> Result<Vec<P
     Ok(overlay.finish(Operation::Intersection, meter)?.polygons)
 }
 
-/// The points of a ring, each with the whole turns of the globe to add to its longitude. The turns are kept apart, so that the
-/// copies of a ring fit together exactly.
+/// The points of a ring, each with the whole turns of the globe to add to its longitude. The turns
+/// are kept apart, so that the copies of a ring fit together exactly.
 pub(super) struct Unrolled(Vec<(Coord, f64)>);
 
 impl Unrolled {
@@ -64,7 +73,10 @@ impl Unrolled {
 
     /// The ring on the map, after more turns of the globe.
     fn shifted(&self, by_turns: f64) -> Vec<Coord> {
-        self.0.iter().map(|(point, turns)| Coord { x: point.x + 360.0 * (turns + by_turns), y: point.y }).collect()
+        self.0
+            .iter()
+            .map(|(point, turns)| Coord { x: point.x + 360.0 * (turns + by_turns), y: point.y })
+            .collect()
     }
 
     /// Adds each copy that reaches into the map to operand 0.
@@ -74,7 +86,9 @@ impl Unrolled {
         let last = ((180.0 - longitudes().fold(f64::MAX, f64::min)) / 360.0).ceil() - 1.0;
         let copies = (last - first + 1.0) as usize;
         meter.hold_edges(copies.saturating_mul(self.0.len()))?;
-        (0..copies).try_for_each(|copy| overlay.add_ring(0, &self.shifted(first + copy as f64), winding, meter))
+        (0..copies).try_for_each(|copy| {
+            overlay.add_ring(0, &self.shifted(first + copy as f64), winding, meter)
+        })
     }
 
     /// Appends a point, in the turn that brings it closest to the last one.

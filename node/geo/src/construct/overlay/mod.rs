@@ -1,8 +1,9 @@
 //! Set operations on any mix of points, lines and polygons.
 //!
-//! The edges of both operands go into one list. [`noding`] cuts them until they meet only at their ends. [`sweep`] then finds
-//! out, for both sides of each edge, how often each operand winds around it. An edge with the result on one side goes to
-//! [`rings`], and [`select`] picks the lines and points that the result's area does not cover.
+//! The edges of both operands go into one list. [`noding`] cuts them until they meet only at their
+//! ends. [`sweep`] then finds out, for both sides of each edge, how often each operand winds around
+//! it. An edge with the result on one side goes to [`rings`], and [`select`] picks the lines and
+//! points that the result's area does not cover.
 //!
 //! All decisions are exact for the doubles that they are about. Only crossings are rounded.
 
@@ -39,12 +40,16 @@ impl Operation {
 }
 
 /// A set operation on two geometries.
-pub(super) fn combine(operation: Operation, operands: [&Geometry; 2], meter: &mut Meter) -> Result<Pieces> {
+pub(super) fn combine(
+    operation: Operation,
+    operands: [&Geometry; 2],
+    meter: &mut Meter,
+) -> Result<Pieces> {
     let mut overlay = Overlay::default();
     for (operand, own, other) in [(0, operands[0], operands[1]), (1, operands[1], operands[0])] {
         meter.spend(20 * own.points())?;
-        let matters_only_near_other =
-            operation == Operation::Intersection || operation == Operation::Difference && operand == 1;
+        let matters_only_near_other = operation == Operation::Intersection
+            || operation == Operation::Difference && operand == 1;
         if matters_only_near_other && other.is_empty() {
             continue;
         }
@@ -79,7 +84,8 @@ struct Edge {
     winding: [i32; 2],
     /// For each operand, whether one of its lines runs here.
     is_line: [bool; 2],
-    /// The number of the input edge that this is a piece of. Lines of the result keep the order of the input.
+    /// The number of the input edge that this is a piece of. Lines of the result keep the order of
+    /// the input.
     source: u32,
     /// Whether the input edge runs from `b` to `a`.
     is_backward: bool,
@@ -92,7 +98,8 @@ impl Edge {
         [self.a, self.b]
     }
 
-    /// The edge from `from` to `to`, which stands for the same lines and rings as this one does from `a` to `b`.
+    /// The edge from `from` to `to`, which stands for the same lines and rings as this one does
+    /// from `a` to `b`.
     fn piece(&self, from: Coord, to: Coord) -> Self {
         if order(from, to).is_lt() {
             return Self { a: from, b: to, is_new: true, ..*self };
@@ -122,20 +129,39 @@ impl Overlay {
     }
 
     /// Adds a closed ring. `winding` is 1 if the area is to its left, and -1 if it is to its right.
-    pub fn add_ring(&mut self, operand: usize, points: &[Coord], winding: i32, meter: &mut Meter) -> Result<()> {
+    pub fn add_ring(
+        &mut self,
+        operand: usize,
+        points: &[Coord],
+        winding: i32,
+        meter: &mut Meter,
+    ) -> Result<()> {
         let mut windings = [0; 2];
         windings[operand] = winding;
         self.add_path(points, windings, [false; 2], meter)
     }
 
     /// Adds the polygons of an earlier result.
-    pub fn add_result(&mut self, operand: usize, polygons: &[Polygon], meter: &mut Meter) -> Result<()> {
-        let mut rings = polygons.iter().flat_map(|polygon| [polygon.exterior()].into_iter().chain(polygon.interiors()));
+    pub fn add_result(
+        &mut self,
+        operand: usize,
+        polygons: &[Polygon],
+        meter: &mut Meter,
+    ) -> Result<()> {
+        let mut rings = polygons
+            .iter()
+            .flat_map(|polygon| [polygon.exterior()].into_iter().chain(polygon.interiors()));
         rings.try_for_each(|ring| self.add_ring(operand, &ring.0, 1, meter))
     }
 
     /// Adds a geometry. With a window, only its part inside of the window stays as it is.
-    fn add_parts(&mut self, operand: usize, parts: &Parts, window: Option<Rect>, meter: &mut Meter) -> Result<()> {
+    fn add_parts(
+        &mut self,
+        operand: usize,
+        parts: &Parts,
+        window: Option<Rect>,
+        meter: &mut Meter,
+    ) -> Result<()> {
         let is_own = [operand == 0, operand == 1];
         let mut points = parts.points.clone();
         for line in &parts.lines {
@@ -149,18 +175,30 @@ impl Overlay {
         }
 
         meter.hold_edges(self.edges.len() + self.points.len() + points.len())?;
-        let probe = |at| Probe { at: clean(at), is_point: is_own, is_on_edge: [false; 2], winding: [0; 2] };
+        let probe =
+            |at| Probe { at: clean(at), is_point: is_own, is_on_edge: [false; 2], winding: [0; 2] };
         self.points.extend(points.into_iter().map(probe));
         Ok(())
     }
 
-    fn add_path(&mut self, points: &[Coord], winding: [i32; 2], is_line: [bool; 2], meter: &mut Meter) -> Result<()> {
+    fn add_path(
+        &mut self,
+        points: &[Coord],
+        winding: [i32; 2],
+        is_line: [bool; 2],
+        meter: &mut Meter,
+    ) -> Result<()> {
         meter.hold_edges(self.edges.len() + self.points.len() + points.len())?;
         meter.spend(20 * points.len())?;
         self.edges.reserve(points.len());
-        for [a, b] in points.windows(2).map(|pair| [clean(pair[0]), clean(pair[1])]).filter(|[a, b]| a != b) {
+        for [a, b] in
+            points.windows(2).map(|pair| [clean(pair[0]), clean(pair[1])]).filter(|[a, b]| a != b)
+        {
             let source = self.next_source;
-            self.edges.push(Edge { a, b, winding, is_line, source, is_backward: false, is_new: true }.piece(a, b));
+            self.edges.push(
+                Edge { a, b, winding, is_line, source, is_backward: false, is_new: true }
+                    .piece(a, b),
+            );
             self.next_source += 1;
         }
         // The gap keeps this line apart from one that starts at its end.
@@ -183,14 +221,17 @@ impl Overlay {
     }
 }
 
-/// The path with a single edge for each stretch that stays beyond one side of the window. Clipping a long border to a small
-/// box then costs little more than reading it.
+/// The path with a single edge for each stretch that stays beyond one side of the window. Clipping
+/// a long border to a small box then costs little more than reading it.
 fn shortened(path: &[Coord], window: Option<Rect>) -> Vec<Coord> {
     let Some(window) = window else { return path.to_vec() };
     let (min, max) = (clean(window.min()), clean(window.max()));
     let beyond = |point: Coord| {
         let Coord { x, y } = clean(point);
-        u8::from(x < min.x) | u8::from(x > max.x) << 1 | u8::from(y < min.y) << 2 | u8::from(y > max.y) << 3
+        u8::from(x < min.x)
+            | u8::from(x > max.x) << 1
+            | u8::from(y < min.y) << 2
+            | u8::from(y > max.y) << 3
     };
 
     let mut kept: Vec<Coord> = vec![];

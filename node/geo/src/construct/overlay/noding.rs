@@ -1,8 +1,9 @@
 //! Cuts edges until any two are apart, share one end, or are merged.
 //!
-//! A crossing is rounded, which bends both edges a little, and can make them cross others. So the new pieces are compared
-//! again. From the second round on, an edge is led through a nearby end of the other edge instead of a new point. What counts
-//! as nearby starts at the precision of a double and grows with each round, so that the rounds come to an end.
+//! A crossing is rounded, which bends both edges a little, and can make them cross others. So the
+//! new pieces are compared again. From the second round on, an edge is led through a nearby end of
+//! the other edge instead of a new point. What counts as nearby starts at the precision of a double
+//! and grows with each round, so that the rounds come to an end.
 
 use super::{Edge, Probe};
 use crate::construct::Meter;
@@ -19,7 +20,8 @@ pub(in crate::construct) const PAIR_STEPS: usize = 25;
 /// Steps to sort an edge, or to cut it.
 const SORT_STEPS: usize = 150;
 
-/// In the last round, nearby is a millionth of the coordinates. Bundles of almost equal edges take fewer than ten rounds.
+/// In the last round, nearby is a millionth of the coordinates. Bundles of almost equal edges take
+/// fewer than ten rounds.
 const ROUNDS_MAX: u32 = 32;
 
 /// A point at which an edge must be cut.
@@ -57,7 +59,8 @@ pub(super) fn place(points: &mut Vec<Probe>, edges: &[Edge], meter: &mut Meter) 
     Ok(())
 }
 
-/// Leaves the edges in the order of their first ends. Edges that start together are ordered from the lowest to the highest.
+/// Leaves the edges in the order of their first ends. Edges that start together are ordered from
+/// the lowest to the highest.
 pub(super) fn cut(edges: &mut Vec<Edge>, meter: &mut Meter) -> Result<()> {
     for round in 0..ROUNDS_MAX {
         merge(edges, meter)?;
@@ -68,14 +71,18 @@ pub(super) fn cut(edges: &mut Vec<Edge>, meter: &mut Meter) -> Result<()> {
         apply(cuts, edges, meter)?;
     }
     Err(Error::TooLarge(
-        "the crossings of the geometries are too close together for double precision; round their coordinates".into(),
+        "the crossings of the geometries are too close together for double precision; round their \
+         coordinates"
+            .into(),
     ))
 }
 
 /// Sorts the edges, makes one of those that are equal, and drops those that cancel each other.
 fn merge(edges: &mut Vec<Edge>, meter: &mut Meter) -> Result<()> {
     meter.spend(edges.len() * SORT_STEPS)?;
-    edges.sort_by(|e, f| order(e.a, f.a).then_with(|| side(e.a, f.b, e.b)).then_with(|| order(e.b, f.b)));
+    edges.sort_by(|e, f| {
+        order(e.a, f.a).then_with(|| side(e.a, f.b, e.b)).then_with(|| order(e.b, f.b))
+    });
     edges.dedup_by(|edge, kept| {
         if edge.ends() != kept.ends() {
             return false;
@@ -131,18 +138,25 @@ fn compare(edges: &[Edge], [i, j]: [usize; 2], round: u32, cuts: &mut Vec<Cut>) 
     let ends = [(i, f[0]), (i, f[1]), (j, e[0]), (j, e[1])].map(|(edge, at)| Cut { edge, at });
     let sides = [sides_of_f[0], sides_of_f[1], sides_of_e[0], sides_of_e[1]];
     if sides.iter().any(|side| side.is_eq()) {
-        let is_inside =
-            |cut: &Cut| order(edges[cut.edge].a, cut.at).is_lt() && order(cut.at, edges[cut.edge].b).is_lt();
+        let is_inside = |cut: &Cut| {
+            order(edges[cut.edge].a, cut.at).is_lt() && order(cut.at, edges[cut.edge].b).is_lt()
+        };
         cuts.extend(
-            ends.into_iter().zip(sides).filter(|(cut, side)| side.is_eq() && is_inside(cut)).map(|(cut, _)| cut),
+            ends.into_iter()
+                .zip(sides)
+                .filter(|(cut, side)| side.is_eq() && is_inside(cut))
+                .map(|(cut, _)| cut),
         );
         return;
     }
 
     if round > 0 {
-        let magnitude = e.iter().chain(&f).map(|end| end.x.abs().max(end.y.abs())).fold(0.0, f64::max);
+        let magnitude =
+            e.iter().chain(&f).map(|end| end.x.abs().max(end.y.abs())).fold(0.0, f64::max);
         let nearby = magnitude * f64::EPSILON * f64::from(1_u32 << round);
-        let detours = ends.into_iter().filter_map(|cut| Some((distance_beside(edges[cut.edge].ends(), cut.at)?, cut)));
+        let detours = ends
+            .into_iter()
+            .filter_map(|cut| Some((distance_beside(edges[cut.edge].ends(), cut.at)?, cut)));
         let shortest = detours.min_by(|one, other| one.0.total_cmp(&other.0));
         if let Some((_, cut)) = shortest.filter(|(distance, _)| *distance <= nearby) {
             cuts.push(cut);

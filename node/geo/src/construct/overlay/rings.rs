@@ -1,7 +1,8 @@
 //! Joins the edges that have the result on one side into valid polygons.
 //!
-//! A walk keeps the area on its left, and takes the sharpest left turn at each vertex, so it stays with one polygon. Where the
-//! walk comes back to a vertex, the loop is a ring of its own: a hole may touch its shell, but a ring may not touch itself.
+//! A walk keeps the area on its left, and takes the sharpest left turn at each vertex, so it stays
+//! with one polygon. Where the walk comes back to a vertex, the loop is a ring of its own: a hole
+//! may touch its shell, but a ring may not touch itself.
 
 use super::select::Selection;
 use crate::Result;
@@ -32,23 +33,28 @@ pub(super) fn polygons(selection: &Selection, meter: &mut Meter) -> Result<Vec<P
     steps.sort_unstable_by(|one, other| one.compare(other.from, other.to));
     let rings = walk(&steps, meter)?;
 
-    // The first edge of a ring is the lowest at its leftmost point. A shell has its area above that edge. A hole has it
-    // beneath, where the next edge of a ring further down belongs to the same polygon.
+    // The first edge of a ring is the lowest at its leftmost point. A shell has its area above that
+    // edge. A hole has it beneath, where the next edge of a ring further down belongs to the same
+    // polygon.
     let mut ring_of_edge = vec![None; selection.edges.len()];
     for (number, ring) in rings.iter().enumerate() {
-        ring.iter().for_each(|&step| ring_of_edge[steps[step as usize].edge as usize] = Some(number as u32));
+        ring.iter().for_each(|&step| {
+            ring_of_edge[steps[step as usize].edge as usize] = Some(number as u32)
+        });
     }
     let mut polygons: Vec<Polygon> = vec![];
     let mut polygon_of_ring = vec![None; rings.len()];
     let mut polygon_above_edge: Vec<Option<u32>> = Vec::with_capacity(selection.edges.len());
     for (index, edge) in selection.edges.iter().enumerate() {
-        let beneath = selection.swept.beneath[index].edge.and_then(|edge| polygon_above_edge[edge as usize]);
+        let beneath =
+            selection.swept.beneath[index].edge.and_then(|edge| polygon_above_edge[edge as usize]);
         let Some(ring) = ring_of_edge[index].map(|ring| ring as usize) else {
             polygon_above_edge.push(beneath);
             continue;
         };
         if polygon_of_ring[ring].is_none() {
-            let mut points = Vec::from_iter(rings[ring].iter().map(|&step| steps[step as usize].from));
+            let mut points =
+                Vec::from_iter(rings[ring].iter().map(|&step| steps[step as usize].from));
             let leftmost = points.iter().position(|point| *point == edge.a).unwrap_or_default();
             points.rotate_left(leftmost);
 

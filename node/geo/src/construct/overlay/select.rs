@@ -20,9 +20,12 @@ impl Selection<'_> {
         self.sides(index).map(|operands| self.operation.keeps(operands))
     }
 
-    /// The edges of the result that have no area beside them. A line runs as its source does, from one junction to the next.
+    /// The edges of the result that have no area beside them. A line runs as its source does, from
+    /// one junction to the next.
     pub fn lines(&self, meter: &mut Meter) -> Result<Vec<LineString>> {
-        let is_line = |index: &usize| self.has_area(*index) == [false; 2] && self.operation.keeps(self.covers(*index));
+        let is_line = |index: &usize| {
+            self.has_area(*index) == [false; 2] && self.operation.keeps(self.covers(*index))
+        };
         let mut chosen = Vec::from_iter((0..self.edges.len()).filter(is_line));
         meter.spend(20 * self.edges.len() + 200 * chosen.len())?;
         chosen.sort_unstable_by_key(|&index| {
@@ -67,14 +70,16 @@ impl Selection<'_> {
         points
     }
 
-    /// For each operand, whether an edge is on its lines or in its polygons, their boundaries included.
+    /// For each operand, whether an edge is on its lines or in its polygons, their boundaries
+    /// included.
     fn covers(&self, index: usize) -> [bool; 2] {
         self.sides(index).into_iter().fold(self.edges[index].is_line, either)
     }
 
     /// For each operand, whether it has area beneath an edge; and the same above the edge.
     fn sides(&self, index: usize) -> [[bool; 2]; 2] {
-        [self.swept.beneath[index], self.swept.above(self.edges, index as u32)].map(|side| is_filled(side.winding))
+        [self.swept.beneath[index], self.swept.above(self.edges, index as u32)]
+            .map(|side| is_filled(side.winding))
     }
 
     fn is_junction(&self, point: Coord) -> bool {

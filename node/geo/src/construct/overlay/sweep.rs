@@ -1,8 +1,9 @@
 //! Finds the winding numbers beside edges that meet only at their ends.
 //!
-//! A vertical line moves from left to right, and knows the edges that it crosses, from the lowest to the highest. An edge
-//! starts in the face above its lower neighbour, so it takes the winding numbers from there. Points with one x are visited
-//! upwards, as if the line leaned a little to the left; vertical edges then need no special case.
+//! A vertical line moves from left to right, and knows the edges that it crosses, from the lowest
+//! to the highest. An edge starts in the face above its lower neighbour, so it takes the winding
+//! numbers from there. Points with one x are visited upwards, as if the line leaned a little to the
+//! left; vertical edges then need no special case.
 
 use super::{Edge, Probe};
 use crate::Result;
@@ -19,7 +20,8 @@ const EDGE_STEPS: usize = 400;
 pub(super) struct Swept {
     /// What is beneath each edge.
     pub beneath: Vec<Beneath>,
-    /// The vertices, in their order, at which more than two edges meet, or edges of different operands.
+    /// The vertices, in their order, at which more than two edges meet, or edges of different
+    /// operands.
     pub junctions: Vec<Junction>,
     /// The edges of all junctions.
     pub incident: Vec<u32>,
@@ -48,14 +50,17 @@ pub(super) fn sweep(edges: &[Edge], points: &mut [Probe], meter: &mut Meter) -> 
     let mut starts = edges.iter().zip(0..).peekable();
     let mut points = points.iter_mut().peekable();
     let mut line = BTreeMap::<Height, u32>::new();
-    let mut swept = Swept { beneath: Vec::with_capacity(edges.len()), junctions: vec![], incident: vec![] };
+    let mut swept =
+        Swept { beneath: Vec::with_capacity(edges.len()), junctions: vec![], incident: vec![] };
     loop {
         let next = [
             ends.peek().map(|index| edges[*index as usize].b),
             starts.peek().map(|(edge, _)| edge.a),
             points.peek().map(|point| point.at),
         ];
-        let Some(at) = next.into_iter().flatten().min_by(|a, b| order(*a, *b)) else { return Ok(swept) };
+        let Some(at) = next.into_iter().flatten().min_by(|a, b| order(*a, *b)) else {
+            return Ok(swept);
+        };
         let first_incident = swept.incident.len();
 
         while let Some(index) = ends.next_if(|index| edges[*index as usize].b == at) {
@@ -82,7 +87,9 @@ pub(super) fn sweep(edges: &[Edge], points: &mut [Probe], meter: &mut Meter) -> 
             _ => true,
         };
         match is_junction {
-            true => swept.junctions.push(Junction { at, edges: first_incident..swept.incident.len() }),
+            true => {
+                swept.junctions.push(Junction { at, edges: first_incident..swept.incident.len() })
+            }
             false => swept.incident.truncate(first_incident),
         }
     }
@@ -97,7 +104,8 @@ impl Swept {
     }
 }
 
-/// An edge or a point, ordered by its height on the sweep line. Edges do not cross, so the order never changes.
+/// An edge or a point, ordered by its height on the sweep line. Edges do not cross, so the order
+/// never changes.
 #[derive(PartialEq)]
 struct Height([Coord; 2]);
 

@@ -1,4 +1,5 @@
-//! The elements and texts of a GML literal. Prefixes are ignored, because many literals do not declare theirs. No entity is expanded.
+//! The elements and texts of a GML literal. Prefixes are ignored, because many literals do not
+//! declare theirs. No entity is expanded.
 
 use super::super::{DEPTH_MAX, Reading, too_deep};
 use crate::{Error, Result};
@@ -32,7 +33,8 @@ pub(super) struct Elements<'r, 'a> {
 
 impl<'r, 'a> Elements<'r, 'a> {
     pub fn new(reading: &'r mut Reading<'a>) -> Result<Self> {
-        // The parser keeps the names of the open elements, and an attribute with an escape is copied.
+        // The parser keeps the names of the open elements, and an attribute with an escape is
+        // copied.
         reading.budget.reserve(reading.text.len())?;
         let start = reading.at;
         let mut parser = quick_xml::Reader::from_str(&reading.text[start..]);
@@ -40,7 +42,8 @@ impl<'r, 'a> Elements<'r, 'a> {
         Ok(Elements { reading, parser, start, depth: 0 })
     }
 
-    /// The next child of the current element, without descriptions; none at the end of that element, or of the text.
+    /// The next child of the current element, without descriptions; none at the end of that
+    /// element, or of the text.
     pub fn child(&mut self) -> Result<Option<Element<'a>>> {
         loop {
             match self.next()? {
@@ -69,7 +72,9 @@ impl<'r, 'a> Elements<'r, 'a> {
         loop {
             let part = match self.next()? {
                 (Event::End(_), _) => return Ok(all),
-                (Event::Start(_), _) => return Err(self.invalid("expected numbers, but found an element")),
+                (Event::Start(_), _) => {
+                    return Err(self.invalid("expected numbers, but found an element"));
+                }
                 (Event::Text(text), _) => text.unescape().map_err(|error| self.malformed(error))?,
                 (Event::CData(data), _) => data.decode().map_err(|error| self.malformed(error))?,
                 _ => continue,
@@ -79,11 +84,16 @@ impl<'r, 'a> Elements<'r, 'a> {
     }
 
     /// The value of an attribute, whatever its prefix is.
-    pub fn attribute<'e>(&self, element: &'e Element<'a>, name: &str) -> Result<Option<Cow<'e, str>>> {
+    pub fn attribute<'e>(
+        &self,
+        element: &'e Element<'a>,
+        name: &str,
+    ) -> Result<Option<Cow<'e, str>>> {
         // The check for repeated attributes takes quadratic time.
         for attribute in element.tag.attributes().with_checks(false) {
             let attribute = attribute.map_err(|error| self.malformed(error))?;
-            if attribute.key.local_name().as_ref() == name.as_bytes() && attribute.key.as_namespace_binding().is_none()
+            if attribute.key.local_name().as_ref() == name.as_bytes()
+                && attribute.key.as_namespace_binding().is_none()
             {
                 return attribute.unescape_value().map(Some).map_err(|error| self.malformed(error));
             }
@@ -105,14 +115,17 @@ impl<'r, 'a> Elements<'r, 'a> {
         self.reading.budget.work(STEPS_PER_EVENT)?;
         let event = self.parser.read_event().map_err(|error| self.malformed(error))?;
         let begin = self.reading.at;
-        self.reading.at = (self.start + self.parser.buffer_position() as usize).clamp(begin, self.reading.text.len());
+        self.reading.at = (self.start + self.parser.buffer_position() as usize)
+            .clamp(begin, self.reading.text.len());
         self.reading.report()?;
 
         match event {
             Event::Start(_) if self.depth == ELEMENTS_DEPTH_MAX => return Err(too_deep()),
             Event::Start(_) => self.depth += 1,
             Event::End(_) => self.depth -= 1,
-            Event::Eof if self.depth > 0 => return Err(self.invalid("the text ends inside of an element")),
+            Event::Eof if self.depth > 0 => {
+                return Err(self.invalid("the text ends inside of an element"));
+            }
             _ => {}
         }
         Ok((event, self.reading.text.get(begin..self.reading.at).unwrap_or_default()))

@@ -1,4 +1,5 @@
-//! GML 2, 3.1 and 3.2: the geometries of its Simple Features profile that have straight edges, and envelopes.
+//! GML 2, 3.1 and 3.2: the geometries of its Simple Features profile that have straight edges, and
+//! envelopes.
 //!
 //! A curve of several segments becomes one line, and a surface of several patches a multi-polygon.
 
@@ -11,7 +12,8 @@ use super::{DEPTH_MAX, Reading, fitted, push, too_deep};
 use crate::{Error, Kind, Result, System};
 use elements::{Element, Elements};
 use geo_types::{
-    Coord, Geometry as Shape, GeometryCollection, LineString, MultiLineString, MultiPoint, MultiPolygon, Point, Polygon,
+    Coord, Geometry as Shape, GeometryCollection, LineString, MultiLineString, MultiPoint,
+    MultiPolygon, Point, Polygon,
 };
 use positions::Axes;
 
@@ -50,8 +52,18 @@ const MEMBER_LISTS: [&str; 13] = [
 ];
 
 /// The names of the curves and solids of GML begin or end so.
-const UNSUPPORTED: [&str; 10] =
-    ["Arc", "Circle", "Spline", "Bezier", "Clothoid", "Geodesic", "OffsetCurve", "Solid", "Tin", "TriangulatedSurface"];
+const UNSUPPORTED: [&str; 10] = [
+    "Arc",
+    "Circle",
+    "Spline",
+    "Bezier",
+    "Clothoid",
+    "Geodesic",
+    "OffsetCurve",
+    "Solid",
+    "Tin",
+    "TriangulatedSurface",
+];
 
 pub(super) fn read(reading: &mut Reading<'_>) -> Result<((Kind, Shape), System)> {
     let mut reader = Reader { elements: Elements::new(reading)?, axes: Axes::default() };
@@ -88,8 +100,12 @@ impl<'a> Reader<'_, 'a> {
             "Envelope" | "Box" => return self.envelope(),
 
             "MultiPoint" => MultiPoint(self.members(depth, "points", points_of)?).into(),
-            "MultiCurve" | "MultiLineString" => MultiLineString(self.members(depth, "curves", lines_of)?).into(),
-            "MultiSurface" | "MultiPolygon" => MultiPolygon(self.members(depth, "surfaces", polygons_of)?).into(),
+            "MultiCurve" | "MultiLineString" => {
+                MultiLineString(self.members(depth, "curves", lines_of)?).into()
+            }
+            "MultiSurface" | "MultiPolygon" => {
+                MultiPolygon(self.members(depth, "surfaces", polygons_of)?).into()
+            }
             "Surface" | "CompositeSurface" | "OrientableSurface" => {
                 match <[Polygon; 1]>::try_from(self.members(depth, "surfaces", polygons_of)?) {
                     Ok([only]) => only.into(),
@@ -101,13 +117,21 @@ impl<'a> Reader<'_, 'a> {
                 let members = self.members(depth + 1, "geometries", |shape| Some(vec![shape]))?;
                 Shape::GeometryCollection(GeometryCollection(members))
             }
-            _ => return Err(self.unexpected(element, "a geometry such as gml:Point or gml:Polygon")),
+            _ => {
+                return Err(self.unexpected(element, "a geometry such as gml:Point or gml:Polygon"));
+            }
         };
         Ok((Kind::of(&shape), shape))
     }
 
-    /// Reads the rest of a collection. `parts_of` returns none for a member that is not one of the `expected`.
-    fn members<T>(&mut self, depth: usize, expected: &str, parts_of: fn(Shape) -> Option<Vec<T>>) -> Result<Vec<T>> {
+    /// Reads the rest of a collection. `parts_of` returns none for a member that is not one of the
+    /// `expected`.
+    fn members<T>(
+        &mut self,
+        depth: usize,
+        expected: &str,
+        parts_of: fn(Shape) -> Option<Vec<T>>,
+    ) -> Result<Vec<T>> {
         let mut all = Vec::new();
         while let Some(list) = self.child()? {
             if !MEMBER_LISTS.contains(&list.name) {
@@ -115,8 +139,12 @@ impl<'a> Reader<'_, 'a> {
             }
             while let Some(member) = self.child()? {
                 let parts = parts_of(self.geometry(&member, depth)?.1);
-                let parts = parts.ok_or_else(|| self.elements.invalid(&format!("the members must be {expected}")))?;
-                parts.into_iter().try_for_each(|part| self.elements.reading.push_part(&mut all, part))?;
+                let parts = parts.ok_or_else(|| {
+                    self.elements.invalid(&format!("the members must be {expected}"))
+                })?;
+                parts
+                    .into_iter()
+                    .try_for_each(|part| self.elements.reading.push_part(&mut all, part))?;
             }
         }
         Ok(fitted(all))
@@ -127,7 +155,11 @@ impl<'a> Reader<'_, 'a> {
         while let Some(boundary) = self.child()? {
             match (boundary.name, rings.len()) {
                 ("exterior" | "outerBoundaryIs", 0) | ("interior" | "innerBoundaryIs", 1..) => {}
-                _ => return Err(self.unexpected(&boundary, "one gml:exterior, and then each gml:interior")),
+                _ => {
+                    return Err(
+                        self.unexpected(&boundary, "one gml:exterior, and then each gml:interior")
+                    );
+                }
             }
             let ring = self.ring()?;
             self.elements.reading.push_part(&mut rings, ring)?;
@@ -155,7 +187,11 @@ impl<'a> Reader<'_, 'a> {
                 if std::mem::take(&mut may_repeat) && points.last() == Some(&point) {
                     return Ok(());
                 }
-                push(&mut points, elements.reading.point(point.x, point.y, z, None)?, elements.reading.budget)
+                push(
+                    &mut points,
+                    elements.reading.point(point.x, point.y, z, None)?,
+                    elements.reading.budget,
+                )
             };
             if self.axes.read(&mut self.elements, &child, &mut add)? {
                 continue;
@@ -165,7 +201,9 @@ impl<'a> Reader<'_, 'a> {
                 return Err(self.unexpected(&child, "gml:pos or gml:posList"));
             }
             if self.elements.attribute(&child, "orientation")?.is_some_and(|sign| sign == "-") {
-                return Err(Error::Unsupported("GML with a reversed part of a curve is not supported".into()));
+                return Err(Error::Unsupported(
+                    "GML with a reversed part of a curve is not supported".into(),
+                ));
             }
             may_repeat = matches!(child.name, "LineString" | "LineStringSegment");
             open += 1;
@@ -195,7 +233,9 @@ impl<'a> Reader<'_, 'a> {
         self.axes.note(&self.elements, &child)?;
         if self.elements.attribute(&child, "href")?.is_some() {
             return Err(Error::Unsupported(
-                "GML that refers to a part by xlink:href is not supported; write the part in its place".into(),
+                "GML that refers to a part by xlink:href is not supported; write the part in its \
+                 place"
+                    .into(),
             ));
         }
         Ok(Some(child))
@@ -209,7 +249,8 @@ impl<'a> Reader<'_, 'a> {
     fn unexpected(&self, Element { name, .. }: &Element<'_>, expected: &str) -> Error {
         if UNSUPPORTED.iter().any(|part| name.starts_with(part) || name.ends_with(part)) {
             return Error::Unsupported(format!(
-                "geometries of the type gml:{name:.40} are not supported; write them as lines or polygons with straight edges"
+                "geometries of the type gml:{name:.40} are not supported; write them as lines or \
+                 polygons with straight edges"
             ));
         }
         self.elements.invalid(&format!("expected {expected}, but found the element {name:.40}"))

@@ -28,27 +28,40 @@ impl Axes {
         // GML 3.0 has the shorter name.
         for name in ["dimension", "srsDimension"] {
             if let Some(dimension) = elements.attribute(element, name)? {
-                let dimension = dimension.trim().parse().ok().filter(|number| matches!(number, 2 | 3));
-                self.dimension = Some(dimension.ok_or_else(|| elements.invalid("srsDimension must be 2 or 3"))?);
+                let dimension =
+                    dimension.trim().parse().ok().filter(|number| matches!(number, 2 | 3));
+                self.dimension =
+                    Some(dimension.ok_or_else(|| elements.invalid("srsDimension must be 2 or 3"))?);
             }
         }
         Ok(())
     }
 
-    fn note_system<'a>(&mut self, elements: &Elements<'_, 'a>, element: &Element<'a>) -> Result<()> {
+    fn note_system<'a>(
+        &mut self,
+        elements: &Elements<'_, 'a>,
+        element: &Element<'a>,
+    ) -> Result<()> {
         let Some(name) = elements.attribute(element, "srsName")? else { return Ok(()) };
         let name = name.trim_ascii();
-        if name.is_empty() || name.contains(|letter: char| letter == '>' || letter.is_ascii_whitespace()) {
+        if name.is_empty()
+            || name.contains(|letter: char| letter == '>' || letter.is_ascii_whitespace())
+        {
             return Err(elements.invalid("srsName must be the IRI of a reference system"));
         }
 
         // The names of GML 2 have x first, whatever the EPSG says.
-        let code = name.strip_prefix("EPSG:").or_else(|| name.strip_prefix("http://www.opengis.net/gml/srs/epsg.xml#"));
+        let code = name
+            .strip_prefix("EPSG:")
+            .or_else(|| name.strip_prefix("http://www.opengis.net/gml/srs/epsg.xml#"));
         let code = code.and_then(|code| code.parse().ok());
-        let system = code.map_or_else(|| super::super::system(name), |code| Ok(System::of_srid(code)))?;
+        let system =
+            code.map_or_else(|| super::super::system(name), |code| Ok(System::of_srid(code)))?;
         if self.is_settled && system != self.system {
             return Err(Error::Unsupported(
-                "GML with several reference systems is not supported; write one literal for each system".into(),
+                "GML with several reference systems is not supported; write one literal for each \
+                 system"
+                    .into(),
             ));
         }
         self.has_y_first = code.is_none() && system.has_y_first();
@@ -61,7 +74,8 @@ impl Axes {
         Ok(())
     }
 
-    /// Reads the rest of an element with positions, and passes each to `found`. Returns false for any other element.
+    /// Reads the rest of an element with positions, and passes each to `found`. Returns false for
+    /// any other element.
     pub fn read<'r, 'a>(
         &mut self,
         elements: &mut Elements<'r, 'a>,
@@ -82,15 +96,23 @@ impl Axes {
                 found(elements, numbers)?;
             }
             "posList" => {
-                let count = elements.attribute(element, "count")?.and_then(|count| count.trim().parse::<usize>().ok());
+                let count = elements
+                    .attribute(element, "count")?
+                    .and_then(|count| count.trim().parse::<usize>().ok());
                 let text = elements.text()?;
-                let counted = count.and_then(|count| text.split_ascii_whitespace().count().checked_div(count));
-                let dimension = counted.filter(|number| matches!(number, 2 | 3)).or(self.dimension).unwrap_or(2);
+                let counted = count
+                    .and_then(|count| text.split_ascii_whitespace().count().checked_div(count));
+                let dimension = counted
+                    .filter(|number| matches!(number, 2 | 3))
+                    .or(self.dimension)
+                    .unwrap_or(2);
                 let mut words = text.split_ascii_whitespace().peekable();
                 while words.peek().is_some() {
                     let numbers = numbers(elements, words.by_ref().take(dimension))?;
                     if numbers[dimension - 1].is_none() {
-                        return Err(elements.invalid(&format!("each point of the posList needs {dimension} numbers")));
+                        return Err(elements.invalid(&format!(
+                            "each point of the posList needs {dimension} numbers"
+                        )));
                     }
                     found(elements, numbers)?;
                 }
@@ -113,8 +135,9 @@ fn tuples<'r, 'a>(
     element: &Element<'a>,
     found: &mut impl FnMut(&mut Elements<'r, 'a>, Numbers) -> Result<()>,
 ) -> Result<()> {
-    let separator =
-        |name, usual| Ok(elements.attribute(element, name)?.and_then(|own| own.chars().next()).unwrap_or(usual));
+    let separator = |name, usual| {
+        Ok(elements.attribute(element, name)?.and_then(|own| own.chars().next()).unwrap_or(usual))
+    };
     let [in_tuple, between_tuples, point]: [Result<char>; 3] =
         [separator("cs", ','), separator("ts", ' '), separator("decimal", '.')];
     let [in_tuple, between_tuples, point] = [in_tuple?, between_tuples?, point?];
@@ -130,7 +153,10 @@ fn tuples<'r, 'a>(
     }
 
     for tuple in text.split(between_tuples) {
-        let numbers = numbers(elements, tuple.split(in_tuple).map(str::trim).filter(|word| !word.is_empty()))?;
+        let numbers = numbers(
+            elements,
+            tuple.split(in_tuple).map(str::trim).filter(|word| !word.is_empty()),
+        )?;
         found(elements, numbers)?;
     }
     Ok(())
@@ -148,16 +174,27 @@ fn named_numbers(elements: &mut Elements<'_, '_>) -> Result<Numbers> {
     Ok(numbers)
 }
 
-fn numbers<'t>(elements: &mut Elements<'_, '_>, words: impl Iterator<Item = &'t str>) -> Result<Numbers> {
+fn numbers<'t>(
+    elements: &mut Elements<'_, '_>,
+    words: impl Iterator<Item = &'t str>,
+) -> Result<Numbers> {
     let mut numbers = [None; 3];
     for (axis, word) in words.enumerate() {
-        let place = numbers.get_mut(axis).ok_or_else(|| elements.invalid("a position needs two or three numbers"))?;
+        let place = numbers
+            .get_mut(axis)
+            .ok_or_else(|| elements.invalid("a position needs two or three numbers"))?;
         *place = Some(number(elements, word)?);
     }
     Ok(numbers)
 }
 
 fn number(elements: &mut Elements<'_, '_>, word: &str) -> Result<f64> {
-    let number = word.bytes().all(super::super::number::is_in_number).then(|| elements.reading.number(word)).flatten();
-    number.ok_or_else(|| elements.invalid(&format!("expected a number, but found {:?}", format!("{word:.20}"))))
+    let number = word
+        .bytes()
+        .all(super::super::number::is_in_number)
+        .then(|| elements.reading.number(word))
+        .flatten();
+    number.ok_or_else(|| {
+        elements.invalid(&format!("expected a number, but found {:?}", format!("{word:.20}")))
+    })
 }

@@ -32,8 +32,14 @@ fn the_usual_forms_of_all_versions_are_read() {
         ("<Point coordinates>13, 52</>", "POINT(13 52)".into()),
         ("<Point coord><X>13</><Y>52</></>", "POINT(13 52)".into()),
         ("<Point pos></>", "POINT EMPTY".into()),
-        ("<LineString coordinates cs='|' ts=';' decimal=','>1,5|2;3|4</>", "LINESTRING(1.5 2,3 4)".into()),
-        ("<LineString srsDimension='3' posList>1 2 3 4 5 6</>", "LINESTRING Z (1 2 3,4 5 6)".into()),
+        (
+            "<LineString coordinates cs='|' ts=';' decimal=','>1,5|2;3|4</>",
+            "LINESTRING(1.5 2,3 4)".into(),
+        ),
+        (
+            "<LineString srsDimension='3' posList>1 2 3 4 5 6</>",
+            "LINESTRING Z (1 2 3,4 5 6)".into(),
+        ),
         ("<LineString posList dimension='3'>1 2 3 4 5 6</>", "LINESTRING Z (1 2 3,4 5 6)".into()),
         ("<LineString posList count='2'>1 2 3 4 5 6</>", "LINESTRING Z (1 2 3,4 5 6)".into()),
         (
@@ -46,37 +52,62 @@ fn the_usual_forms_of_all_versions_are_read() {
         ),
         ("<LineString><pos>1 2</><pointProperty Point pos>3 4</></>", "LINESTRING(1 2,3 4)".into()),
         (
-            "<Curve segments><LineStringSegment posList>0 0 1 1</><LineStringSegment posList>1 1 2 0</></>",
+            "<Curve segments><LineStringSegment posList>0 0 1 1</><LineStringSegment posList>1 1 \
+             2 0</></>",
             "LINESTRING(0 0,1 1,2 0)".into(),
         ),
         ("<Polygon outerBoundaryIs LinearRing coordinates>0,0 4,0\n4,4  0,0</>", square.into()),
-        ("<Surface patches PolygonPatch exterior LinearRing posList>0 0 4 0 4 4 0 0</>", square.into()),
         (
-            "<Polygon exterior Ring><curveMember LineString posList>0 0 4 0</><curveMember LineString posList>4 0 4 4 0 0</></>",
+            "<Surface patches PolygonPatch exterior LinearRing posList>0 0 4 0 4 4 0 0</>",
             square.into(),
         ),
         (
-            "<Polygon><exterior LinearRing posList>0 0 4 0 4 4 0 0</><interior LinearRing posList>2 1 3 1 3 2 2 1</></>",
+            "<Polygon exterior Ring><curveMember LineString posList>0 0 4 0</><curveMember \
+             LineString posList>4 0 4 4 0 0</></>",
+            square.into(),
+        ),
+        (
+            "<Polygon><exterior LinearRing posList>0 0 4 0 4 4 0 0</><interior LinearRing \
+             posList>2 1 3 1 3 2 2 1</></>",
             "POLYGON((0 0,4 0,4 4,0 0),(2 1,3 1,3 2,2 1))".into(),
         ),
         (
-            "<MultiSurface surfaceMember Surface patches PolygonPatch exterior LinearRing posList>0 0 4 0 4 4 0 0</>",
+            "<MultiSurface surfaceMember Surface patches PolygonPatch exterior LinearRing \
+             posList>0 0 4 0 4 4 0 0</>",
             "MULTIPOLYGON(((0 0,4 0,4 4,0 0)))".into(),
         ),
-        ("<MultiPoint pointMembers><Point pos>1 2</><Point pos>3 4</></>", "MULTIPOINT((1 2),(3 4))".into()),
-        ("<MultiLineString lineStringMember LineString posList>1 2 3 4</>", "MULTILINESTRING((1 2,3 4))".into()),
+        (
+            "<MultiPoint pointMembers><Point pos>1 2</><Point pos>3 4</></>",
+            "MULTIPOINT((1 2),(3 4))".into(),
+        ),
+        (
+            "<MultiLineString lineStringMember LineString posList>1 2 3 4</>",
+            "MULTILINESTRING((1 2,3 4))".into(),
+        ),
         ("<MultiGeometry geometryMember Point pos>1 2</>", "GEOMETRYCOLLECTION(POINT(1 2))".into()),
-        ("<Envelope><lowerCorner>1 2</><upperCorner>3 4</></>", "POLYGON((1 2,3 2,3 4,1 4,1 2))".into()),
+        (
+            "<Envelope><lowerCorner>1 2</><upperCorner>3 4</></>",
+            "POLYGON((1 2,3 2,3 4,1 4,1 2))".into(),
+        ),
         ("<Box coordinates>1,2 3,4</>", "POLYGON((1 2,3 2,3 4,1 4,1 2))".into()),
-        ("<Point srsName='urn:ogc:def:crs:EPSG::4326' pos>52 13</>", format!("<{EPSG}/4326> POINT(52 13)")),
+        (
+            "<Point srsName='urn:ogc:def:crs:EPSG::4326' pos>52 13</>",
+            format!("<{EPSG}/4326> POINT(52 13)"),
+        ),
         ("<Point srsName='EPSG:4326' pos>13 52</>", "POINT(13 52)".into()),
         (
             "<Point srsName='http://www.opengis.net/gml/srs/epsg.xml#4258' pos>13 52</>",
             format!("<{EPSG}/4258> POINT(52 13)"),
         ),
         ("<Point srsName='urn:a\u{a0}b' pos>1 2</>", "<urn:a\u{a0}b> POINT(1 2)".into()),
-        ("<Point srsName='os:BNG' pos>400000 100000</>", format!("<{EPSG}/27700> POINT(400000 100000)")),
-        ("<MultiPoint pointMember Point srsName='urn:a&amp;b' pos>1 2</>", "<urn:a&b> MULTIPOINT((1 2))".into()),
+        (
+            "<Point srsName='os:BNG' pos>400000 100000</>",
+            format!("<{EPSG}/27700> POINT(400000 100000)"),
+        ),
+        (
+            "<MultiPoint pointMember Point srsName='urn:a&amp;b' pos>1 2</>",
+            "<urn:a&b> MULTIPOINT((1 2))".into(),
+        ),
     ];
     for (short, expected) in cases {
         assert_eq!(written(&gml(short), Format::Wkt), expected, "{short}");
@@ -97,8 +128,14 @@ fn mistakes_are_invalid_and_have_a_position() {
         (gml("<LineString posList>1 2 3 4 5</>"), "each point of the posList needs 2 numbers"),
         (gml("<LineString srsDimension='9' posList>1 2</>"), "srsDimension must be 2 or 3"),
         (gml("<Polygon exterior LinearRing posList>0 0 1 0 1 1 0 1</>"), "a ring is not closed"),
-        (gml("<Polygon interior LinearRing posList>0 0 1 0 1 1 0 0</>"), "expected one gml:exterior"),
-        (gml("<MultiPoint pointMember LineString posList>0 0 1 0</>"), "the members must be points"),
+        (
+            gml("<Polygon interior LinearRing posList>0 0 1 0 1 1 0 0</>"),
+            "expected one gml:exterior",
+        ),
+        (
+            gml("<MultiPoint pointMember LineString posList>0 0 1 0</>"),
+            "the members must be points",
+        ),
         (gml("<Envelope lowerCorner>1 2</>"), "an envelope has two corners"),
         (gml("<Feature>1 2</>"), "found the element Feature"),
         (gml("<Point pos>1 2</><Point pos>1 2</>"), "expected the end of the text"),
@@ -108,7 +145,10 @@ fn mistakes_are_invalid_and_have_a_position() {
     ];
     for (text, expected) in cases {
         let outcome = read(&text);
-        assert!(matches!(&outcome, Err(Error::Invalid(message)) if message.contains(expected)), "{text}: {outcome:?}");
+        assert!(
+            matches!(&outcome, Err(Error::Invalid(message)) if message.contains(expected)),
+            "{text}: {outcome:?}"
+        );
     }
 }
 

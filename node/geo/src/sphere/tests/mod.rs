@@ -21,9 +21,11 @@ pub fn wkt(text: &str) -> Geometry {
     Geometry::read(text, Format::Wkt.datatype(), &Unlimited).unwrap()
 }
 
-/// A point, a line, a polygon or a collection, often near a pole or the antimeridian, with long edges, or with longitudes up to 360.
+/// A point, a line, a polygon or a collection, often near a pole or the antimeridian, with long
+/// edges, or with longitudes up to 360.
 pub fn random_geometry(random: &mut StdRng) -> Geometry {
-    let mut members = Vec::from_iter((0..*[1, 1, 1, 2, 5].choose(random).unwrap()).map(|_| random_shape(random)));
+    let mut members =
+        Vec::from_iter((0..*[1, 1, 1, 2, 5].choose(random).unwrap()).map(|_| random_shape(random)));
     wkt("").with_shape(if members.len() == 1 {
         members.remove(0)
     } else {
@@ -33,16 +35,21 @@ pub fn random_geometry(random: &mut StdRng) -> Geometry {
 
 fn random_shape(random: &mut StdRng) -> geo::Geometry {
     let x = [random.random_range(-180.0..180.0), 180.0, 0.0][random.random_range(0..3)];
-    let y =
-        [random.random_range(-90.0..90.0), random.random_range(-90.0..90.0), 89.0, -89.0][random.random_range(0..4)];
+    let y = [random.random_range(-90.0..90.0), random.random_range(-90.0..90.0), 89.0, -89.0]
+        [random.random_range(0..4)];
     let size = *[0.001, 0.7, 10.0, 60.0, 400.0].choose(random).unwrap();
-    let (is_snapped, west) = (random.random_bool(0.2), *[-180.0, -180.0, 0.0, -900.0].choose(random).unwrap());
+    let (is_snapped, west) =
+        (random.random_bool(0.2), *[-180.0, -180.0, 0.0, -900.0].choose(random).unwrap());
     let count = *[1, 2, 3, 5, 40].choose(random).unwrap();
 
     let points = Vec::from_iter((0..count).map(|_| {
         let x = f64::rem_euclid(x + random.random_range(-size..size) - west, 360.0) + west;
         let y = f64::clamp(y + random.random_range(-size..size) / 2.0, -90.0, 90.0);
-        if is_snapped { Coord { x: (x / 90.0).round() * 90.0, y: (y / 30.0).round() * 30.0 } } else { Coord { x, y } }
+        if is_snapped {
+            Coord { x: (x / 90.0).round() * 90.0, y: (y / 30.0).round() * 30.0 }
+        } else {
+            Coord { x, y }
+        }
     }));
     match (count, random.random_range(0..5)) {
         (1, _) => geo::Point(points[0]).into(),
@@ -96,27 +103,45 @@ fn distances_have_known_values() {
         ("POINT(20 50)", arctic, 10.0),
         ("POINT(380 70)", arctic, 0.0),
         ("LINESTRING(20 40, 30 55)", arctic, 5.0),
-        ("POINT(5 0)", "POLYGON((-9 -9, 9 -9, 9 9, -9 9, -9 -9), (-6 -6, 6 -6, 6 6, -6 6, -6 -6))", 1.0),
+        (
+            "POINT(5 0)",
+            "POLYGON((-9 -9, 9 -9, 9 9, -9 9, -9 -9), (-6 -6, 6 -6, 6 6, -6 6, -6 -6))",
+            1.0,
+        ),
     ] {
         let metres = wkt(a).distance(&wkt(b), &Unlimited).unwrap();
         assert_close(metres, degrees * DEGREE, &format!("{a} to {b}"));
     }
 
-    let by_pyproj = wkt("POINT(-0.1276 51.5072)").distance(&wkt("POINT(151.2093 -33.8688)"), &Unlimited);
+    let by_pyproj =
+        wkt("POINT(-0.1276 51.5072)").distance(&wkt("POINT(151.2093 -33.8688)"), &Unlimited);
     assert_close(by_pyproj.unwrap(), 16_993_955.738_854_93, "London to Sydney");
 }
 
 #[test]
 fn areas_and_perimeters_have_known_values() {
     let band = WORLD / 2.0;
-    // The slanted edge of the triangle is the elliptic integral of the second kind, times the root of 2, for the parameter 1/2.
+    // The slanted edge of the triangle is the elliptic integral of the second kind, times the root
+    // of 2, for the parameter 1/2.
     let slanted = 2_f64.sqrt() * 1.350_643_881_047_675_5 * EARTH_RADIUS;
     for (ring, area, perimeter) in [
         ("-180 -90, 180 -90, 180 90, -180 90, -180 -90", WORLD, 360.0 * DEGREE),
-        ("-180 -30, 180 -30, 180 30, -180 30, -180 -30", band, (120.0 + 360.0 * 3_f64.sqrt()) * DEGREE),
+        (
+            "-180 -30, 180 -30, 180 30, -180 30, -180 -30",
+            band,
+            (120.0 + 360.0 * 3_f64.sqrt()) * DEGREE,
+        ),
         ("-135 -90, 135 -90, 135 90, -135 90, -135 -90", WORLD * 0.75, 360.0 * DEGREE),
-        ("170 0, -170 0, -170 60, 170 60, 170 0", band * 340.0 / 360.0 * 0.75_f64.sqrt(), 630.0 * DEGREE),
-        ("170 0, 190 0, 190 60, 170 60, 170 0", band * 20.0 / 360.0 * 0.75_f64.sqrt(), 150.0 * DEGREE),
+        (
+            "170 0, -170 0, -170 60, 170 60, 170 0",
+            band * 340.0 / 360.0 * 0.75_f64.sqrt(),
+            630.0 * DEGREE,
+        ),
+        (
+            "170 0, 190 0, 190 60, 170 60, 170 0",
+            band * 20.0 / 360.0 * 0.75_f64.sqrt(),
+            150.0 * DEGREE,
+        ),
         ("0 0, 90 0, 90 90, 0 90, 0 0", WORLD / 8.0, 270.0 * DEGREE),
         ("0 0, 90 0, 0 90, 0 0", EARTH_RADIUS * EARTH_RADIUS, 180.0 * DEGREE + slanted),
         ("0 0, 1e-9 0, 1e-9 1e-9, 0 1e-9, 0 0", 1e-18 * DEGREE * DEGREE, 4e-9 * DEGREE),
@@ -130,13 +155,15 @@ fn areas_and_perimeters_have_known_values() {
     }
 
     let side = 1.0 / f64::from(1 << 30);
-    let tiny = wkt(&format!("POLYGON((100 60, {0} 60, {0} {1}, 100 {1}, 100 60))", 100.0 + side, 60.0 + side));
+    let tiny = wkt(&format!(
+        "POLYGON((100 60, {0} 60, {0} {1}, 100 {1}, 100 60))",
+        100.0 + side,
+        60.0 + side
+    ));
     assert!((tiny.area(&Unlimited).unwrap() / (side * DEGREE).powi(2) - 0.5).abs() < 1e-10);
 
-    let mixed = wkt(
-        "GEOMETRYCOLLECTION(POLYGON((-180 -90, 180 -90, 180 90, -180 90, -180 -90), (0 0, 90 0, 90 90, 0 90, 0 0)), \
-         LINESTRING(175 0, -175 0), POINT(1 1))",
-    );
+    let mixed = wkt("GEOMETRYCOLLECTION(POLYGON((-180 -90, 180 -90, 180 90, -180 90, -180 -90), \
+                     (0 0, 90 0, 90 90, 0 90, 0 0)), LINESTRING(175 0, -175 0), POINT(1 1))");
     assert_close(mixed.area(&Unlimited).unwrap(), WORLD * 0.875, "area");
     assert_close(mixed.perimeter(&Unlimited).unwrap(), 630.0 * DEGREE, "perimeter");
     assert_close(mixed.length(&Unlimited).unwrap(), 980.0 * DEGREE, "length");
@@ -147,8 +174,15 @@ fn only_longitudes_and_latitudes_are_measured() {
     let origin = wkt("POINT(0 0)");
     for (text, reason) in [("POINT(0 91)", "latitude 91"), ("<urn:grid> POINT(0 0)", "urn:grid")] {
         let geometry = wkt(text);
-        for result in [geometry.distance(&origin, &Unlimited), geometry.area(&Unlimited), geometry.length(&Unlimited)] {
-            assert!(matches!(&result, Err(Error::Unsupported(message)) if message.contains(reason)), "{result:?}");
+        for result in [
+            geometry.distance(&origin, &Unlimited),
+            geometry.area(&Unlimited),
+            geometry.length(&Unlimited),
+        ] {
+            assert!(
+                matches!(&result, Err(Error::Unsupported(message)) if message.contains(reason)),
+                "{result:?}"
+            );
         }
         assert_eq!(geometry.distance(&wkt(""), &Unlimited), Err(Error::Undefined));
         assert_eq!(geometry.windows_within(1.0, 16), None);
@@ -164,20 +198,34 @@ fn longitudes_may_span_four_turns() {
 
     for line in ["LINESTRING(-720 60, 721 60)", "LINESTRING(-1e308 60, 1e308 60)"].map(wkt) {
         let buffer = line.metric_buffer(1.0, &Unlimited).map(|buffer| buffer.points() as f64);
-        for result in [origin.distance(&line, &Unlimited), line.area(&Unlimited), line.length(&Unlimited), buffer] {
-            assert!(matches!(&result, Err(Error::TooLarge(message)) if message.contains("1440")), "{result:?}");
+        for result in [
+            origin.distance(&line, &Unlimited),
+            line.area(&Unlimited),
+            line.length(&Unlimited),
+            buffer,
+        ] {
+            assert!(
+                matches!(&result, Err(Error::TooLarge(message)) if message.contains("1440")),
+                "{result:?}"
+            );
         }
         assert_eq!(line.windows_within(1.0, 16), None);
         assert!(origin.windows_within(1.0, 16).unwrap()[0].meets(&line.index_bounds().unwrap()));
     }
 
-    let far = ["LINESTRING(1e308 0, 1e308 9)", "LINESTRING(-1e308 0, -1e308 9)", "LINESTRING(1e17 0, 1e17 9)"].map(wkt);
+    let far = [
+        "LINESTRING(1e308 0, 1e308 9)",
+        "LINESTRING(-1e308 0, -1e308 9)",
+        "LINESTRING(1e17 0, 1e17 9)",
+    ]
+    .map(wkt);
     for (a, b) in far.iter().zip(far.iter().cycle().skip(1)) {
         assert!(a.distance(b, &Unlimited).is_ok_and(|metres| metres <= 180.0 * DEGREE));
     }
 }
 
-/// The least angle from any end of one outline to any edge of another one. Ends of edges are not measured to single points.
+/// The least angle from any end of one outline to any edge of another one. Ends of edges are not
+/// measured to single points.
 fn from_all_ends(a: &Outline, b: &Outline) -> f64 {
     let mut least = f64::INFINITY;
     for ours in a.edges(a.root()) {
@@ -220,13 +268,27 @@ fn large_borders_take_few_steps_and_can_be_stopped() {
     let around = wkt("").with_shape(circle(10.1).into());
 
     assert_eq!(country.area(&Steps::at_most(POINTS)), Err(Error::Stopped));
-    assert_eq!(country.distance(&wkt("POINT(30 0)"), &Steps::at_most(POINTS * 400)), Err(Error::Stopped));
-    assert!(country.distance(&around, &Steps::at_most(POINTS * 20_000)).is_ok_and(|metres| metres > 0.09 * DEGREE));
+    assert_eq!(
+        country.distance(&wkt("POINT(30 0)"), &Steps::at_most(POINTS * 400)),
+        Err(Error::Stopped)
+    );
+    assert!(
+        country
+            .distance(&around, &Steps::at_most(POINTS * 20_000))
+            .is_ok_and(|metres| metres > 0.09 * DEGREE)
+    );
     for point in ["POINT(30 1)", "POINT(3 -50)", "POINT(7.1 7.1)"] {
-        assert!(country.distance(&wkt(point), &Steps::at_most(30_000)).is_ok_and(|metres| metres > 0.0), "{point}");
+        assert!(
+            country.distance(&wkt(point), &Steps::at_most(30_000)).is_ok_and(|metres| metres > 0.0),
+            "{point}"
+        );
     }
     let long_edge = wkt("LINESTRING(-150 10.1, 150 10.1)");
-    assert_close(country.distance(&long_edge, &Steps::at_most(300_000)).unwrap(), 0.1 * DEGREE, "to a long edge");
+    assert_close(
+        country.distance(&long_edge, &Steps::at_most(300_000)).unwrap(),
+        0.1 * DEGREE,
+        "to a long edge",
+    );
 }
 
 #[test]
@@ -248,13 +310,21 @@ fn long_edges_take_bounded_memory_and_work() {
     let zigzag = wkt("").with_shape(LineString::from_iter((0..POINTS).map(corner)).into());
     let point = wkt("POINT(0.5 30)");
 
-    assert!(zigzag.distance(&point, &Bytes(Cell::new(zigzag.bytes()))).is_ok_and(|metres| metres < 0.003 * DEGREE));
+    assert!(
+        zigzag
+            .distance(&point, &Bytes(Cell::new(zigzag.bytes())))
+            .is_ok_and(|metres| metres < 0.003 * DEGREE)
+    );
     assert_eq!(zigzag.distance(&point, &Steps::at_most(POINTS * 10)), Err(Error::Stopped));
     assert!(zigzag.distance(&point, &Steps::at_most(POINTS * 3000)).is_ok());
     assert_eq!(zigzag.length(&Steps::at_most(POINTS * 1000)), Err(Error::Stopped));
     assert!(matches!(zigzag.metric_buffer(1.0, &Unlimited), Err(Error::TooLarge(_))));
 
     // The distance is nearly the same all along these edges.
-    let (edge, beside) = (wkt("LINESTRING(-170 40, 170 41)"), wkt("LINESTRING(-170 40.00000001, 170 41.00000001)"));
-    assert!(edge.distance(&beside, &Steps::at_most(30_000)).is_ok_and(|metres| (0.0011..0.0012).contains(&metres)));
+    let (edge, beside) =
+        (wkt("LINESTRING(-170 40, 170 41)"), wkt("LINESTRING(-170 40.00000001, 170 41.00000001)"));
+    assert!(
+        edge.distance(&beside, &Steps::at_most(30_000))
+            .is_ok_and(|metres| (0.0011..0.0012).contains(&metres))
+    );
 }

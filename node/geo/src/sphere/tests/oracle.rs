@@ -26,12 +26,15 @@ pub fn length(edge: [Coord; 2]) -> f64 {
 pub fn area_to_meridian(edge: [Coord; 2], longitude: f64) -> f64 {
     let strip = |[from, to]: [Coord; 2]| {
         let middle = (from + to) / 2.0;
-        (middle.x - longitude).to_radians() * libm::cos(middle.y.to_radians()) * (to.y - from.y).to_radians()
+        (middle.x - longitude).to_radians()
+            * libm::cos(middle.y.to_radians())
+            * (to.y - from.y).to_radians()
     };
     steps(edge).map(strip).sum::<f64>() * EARTH_RADIUS * EARTH_RADIUS
 }
 
-/// The point that many metres along a great circle, which leaves at an angle in radians from the north.
+/// The point that many metres along a great circle, which leaves at an angle in radians from the
+/// north.
 pub fn moved(start: Coord, azimuth: f64, metres: f64) -> Coord {
     let (sin_latitude, cos_latitude) = libm::sincos(start.y.to_radians());
     let (aside, up) = libm::sincos(metres / EARTH_RADIUS);
@@ -60,10 +63,12 @@ fn along([from, to]: [Coord; 2], share: f64) -> Coord {
 }
 
 fn steps(edge: [Coord; 2]) -> impl Iterator<Item = [Coord; 2]> {
-    (0..STEPS).map(move |step| [step, step + 1].map(|end| along(edge, f64::from(end) / f64::from(STEPS))))
+    (0..STEPS)
+        .map(move |step| [step, step + 1].map(|end| along(edge, f64::from(end) / f64::from(STEPS))))
 }
 
-/// The least value of a function from 0 to 1: a golden-section search around each sample that is below its neighbours.
+/// The least value of a function from 0 to 1: a golden-section search around each sample that is
+/// below its neighbours.
 fn least(function: impl Fn(f64) -> f64) -> f64 {
     let share = |sample: u32| f64::from(sample) / f64::from(SAMPLES);
     let values = Vec::from_iter((0..=SAMPLES).map(|sample| function(share(sample))));

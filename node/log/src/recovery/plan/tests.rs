@@ -1,4 +1,5 @@
-//! Stories of log nodes and views that respond, and the plans that follow. `UPDATE_GOLDENFILES=1` writes the current output.
+//! Stories of log nodes and views that respond, and the plans that follow. `UPDATE_GOLDENFILES=1`
+//! writes the current output.
 
 use super::{EPOCHS_DRAWN, Plan, Source, plan};
 use crate::recovery::logs::LEADER_SILENT_MS;
@@ -105,8 +106,10 @@ impl Survey {
         if !self.tokens.contains(&plan.token) {
             self.tokens.push(plan.token);
         }
-        let number = self.tokens.iter().position(|token| *token == plan.token).map_or(0, |at| at + 1);
-        let text = plan.to_string().replace(&format!("{:016x}", plan.token), &format!("TOKEN-{number}"));
+        let number =
+            self.tokens.iter().position(|token| *token == plan.token).map_or(0, |at| at + 1);
+        let text =
+            plan.to_string().replace(&format!("{:016x}", plan.token), &format!("TOKEN-{number}"));
         if plan.source == Source::Begun {
             return text;
         }
@@ -144,7 +147,11 @@ impl Survey {
 impl goldenscript::Runner for Survey {
     type Command = Command;
 
-    fn run(&mut self, command: &Command, _: &goldenscript::Context) -> Result<String, Box<dyn Error>> {
+    fn run(
+        &mut self,
+        command: &Command,
+        _: &goldenscript::Context,
+    ) -> Result<String, Box<dyn Error>> {
         match command {
             Command::Node {
                 node,
@@ -175,19 +182,30 @@ impl goldenscript::Runner for Survey {
                 reply.status.epochs = kept.map(start).into_iter().collect();
                 (reply.majority_ms_ago, reply.leader_ms_ago) = (*majority_ms, *leader_ms);
                 if let Some(voters) = voters {
-                    reply.voters = voters.split('/').map(|set| set.split(',').map(raft_id_of).collect()).collect();
+                    reply.voters = voters
+                        .split('/')
+                        .map(|set| set.split(',').map(raft_id_of).collect())
+                        .collect();
                 }
-                reply.pending = pending.as_ref().map(|token| u64::from_str_radix(token, 16)).transpose()?;
+                reply.pending =
+                    pending.as_ref().map(|token| u64::from_str_radix(token, 16)).transpose()?;
                 self.leaders.insert(node.clone(), by.as_deref().map_or(0, raft_id_of));
                 self.replies.insert(node, reply);
             }
             Command::View { node, half, applied, checkpoint, epoch, oldest, by, old } => {
-                let version = Version { epoch: Epoch(epoch.unwrap_or(1)), index: LogIndex(*applied) };
+                let version =
+                    Version { epoch: Epoch(epoch.unwrap_or(1)), index: LogIndex(*applied) };
                 let leader = by.as_deref().map(|by| LeaderId { term: 4, raft_id: raft_id_of(by) });
                 let view = ViewData {
                     node: node.parse()?,
-                    serves: Space::ALL.map(|space| Served { space, range: Range::partition(half - 1, 2) }).into(),
-                    place: Place { leader, format: (*old != Some(true)).then_some(2), ..Place::of(version) },
+                    serves: Space::ALL
+                        .map(|space| Served { space, range: Range::partition(half - 1, 2) })
+                        .into(),
+                    place: Place {
+                        leader,
+                        format: (*old != Some(true)).then_some(2),
+                        ..Place::of(version)
+                    },
                     oldest: LogIndex(oldest.unwrap_or(0)),
                     checkpoint: LogIndex(*checkpoint),
                 };

@@ -14,7 +14,8 @@ pub enum Change {
     SaveEpoch(Epoch),
     /// Begins a new epoch with this node as its only member.
     BeginEpoch(EpochMetadata),
-    /// The newest entry known to be committed. Durable with a later change, or after [`Change::Save`].
+    /// The newest entry known to be committed. Durable with a later change, or after
+    /// [`Change::Save`].
     SaveCommitted(LogId),
     /// Durable with a later change, or after [`Change::Save`].
     SaveMachine(Arc<MachineState>),
@@ -41,11 +42,13 @@ impl Change {
         matches!(self, Self::SaveCommitted(_) | Self::SaveMachine(_))
     }
 
-    /// Whether this and all changes before it are made on a full disk, too: no leader is elected and no truncation is
-    /// committed without them.
+    /// Whether this and all changes before it are made on a full disk, too: no leader is elected
+    /// and no truncation is committed without them.
     pub fn is_urgent(&self) -> bool {
         match self {
-            Self::SaveVote(_) | Self::SaveEpoch(_) | Self::BeginEpoch(_) | Self::RemoveFrom(_) => true,
+            Self::SaveVote(_) | Self::SaveEpoch(_) | Self::BeginEpoch(_) | Self::RemoveFrom(_) => {
+                true
+            }
             Self::Append(entries) => !entries.iter().all(is_data),
             _ => false,
         }

@@ -1,16 +1,21 @@
 //! The journal: small appends become durable here, and are written to a segment together, later.
 //!
-//! A commit of redb writes several pages and makes the file longer, which the file system must record, too. The journal has its full size
-//! from the beginning, so an append overwrites a block and syncs it. Once the journal is full, or an append is large, all of its entries go
-//! to the segment, and it begins anew at its first block.
+//! A commit of redb writes several pages and makes the file longer, which the file system must
+//! record, too. The journal has its full size from the beginning, so an append overwrites a block
+//! and syncs it. Once the journal is full, or an append is large, all of its entries go to the
+//! segment, and it begins anew at its first block.
 //!
-//! Each record names the one before it, so remains of earlier records are told from the end. Entries are only removed from the log after
-//! the journal was cleared ([`Journal::clear`]): whatever is left of it otherwise is also in the segments.
+//! Each record names the one before it, so remains of earlier records are told from the end.
+//! Entries are only removed from the log after the journal was cleared ([`Journal::clear`]):
+//! whatever is left of it otherwise is also in the segments.
 //!
-//! Remains are read at every block, also in the middle of what was a body. So the journal takes no body that would pass for a record there.
+//! Remains are read at every block, also in the middle of what was a body. So the journal takes no
+//! body that would pass for a record there.
 
 use crate::storage::error::StoreError;
-use crate::storage::format::record::{BLOCK_BYTES, Checksum, Record, decode_record, encode_records, hides_record};
+use crate::storage::format::record::{
+    BLOCK_BYTES, Checksum, Record, decode_record, encode_records, hides_record,
+};
 use crate::storage::read_budget::entry_bytes;
 use crate::types::Entry;
 use beam_disk::{Disk, DiskFile};
@@ -24,8 +29,9 @@ pub const JOURNAL: &str = "journal";
 /// The name of the journal until it is complete.
 pub const NEW_JOURNAL: &str = "journal.new";
 
-/// The entries of the journal take at most this part of its size, and those of one append half of that. Writing more of them to a segment
-/// would delay the next append noticeably. The rest of the journal is padding of small records.
+/// The entries of the journal take at most this part of its size, and those of one append half of
+/// that. Writing more of them to a segment would delay the next append noticeably. The rest of the
+/// journal is padding of small records.
 const FILLED_ONE_IN: usize = 4;
 
 /// See the top of this file.
@@ -64,14 +70,20 @@ impl Journal {
         named(file.read(0, &mut contents))?;
         let contents = Contents(contents.into());
         let Read { entries, next, previous } = contents.read(known)?;
-        let mut file = JournalFile { file, blocks: contents.blocks(), next, previous, is_clear: false };
-        // The operating system may have kept pages that a failed sync has not written. Only writing them again makes sure.
+        let mut file =
+            JournalFile { file, blocks: contents.blocks(), next, previous, is_clear: false };
+        // The operating system may have kept pages that a failed sync has not written. Only writing
+        // them again makes sure.
         if !entries.is_empty() {
             named(file.file.write(0, &contents.0[..next as usize * BLOCK_BYTES]))?;
             named(file.file.sync_data())?;
         }
-        // Remains of an append that a crash has interrupted: they must not be taken for damage later.
-        if contents.records(next).any(|record| is_after(&record, entries.last().map(|e| e.log_id.index).or(known))) {
+        // Remains of an append that a crash has interrupted: they must not be taken for damage
+        // later.
+        if contents
+            .records(next)
+            .any(|record| is_after(&record, entries.last().map(|e| e.log_id.index).or(known)))
+        {
             file.clear_from(next)?;
         }
         journal.file = Some(file);
@@ -85,7 +97,8 @@ impl Journal {
         &self.entries
     }
 
-    /// Makes entries durable. False if there is no room for them, if a segment takes them faster, or if a body would pass for a record.
+    /// Makes entries durable. False if there is no room for them, if a segment takes them faster,
+    /// or if a body would pass for a record.
     pub fn append(&mut self, entries: &[Entry]) -> Result<bool, StoreError> {
         let bytes: usize = entries.iter().map(entry_bytes).sum();
         let bytes_max = (self.blocks as usize * BLOCK_BYTES / FILLED_ONE_IN).max(BLOCK_BYTES);
@@ -196,14 +209,16 @@ impl Contents {
 
     fn read(&self, known: Option<u64>) -> Result<Read, StoreError> {
         let corrupt = |why| Err(StoreError::Corrupt { file: JOURNAL.into(), why });
-        let (mut entries, mut next, mut previous): (Vec<Entry>, u32, Option<Checksum>) = (Vec::new(), 0, None);
+        let (mut entries, mut next, mut previous): (Vec<Entry>, u32, Option<Checksum>) =
+            (Vec::new(), 0, None);
         let mut last = known;
         while next < self.blocks()
             && let Some(record) = self.record(next)
             && previous.is_none_or(|previous| previous == record.previous)
         {
             (next, previous) = (next + record.blocks, Some(record.checksum));
-            for entry in record.entries.into_iter().filter(|entry| Some(entry.log_id.index) > known) {
+            for entry in record.entries.into_iter().filter(|entry| Some(entry.log_id.index) > known)
+            {
                 let index = entry.log_id.index;
                 if let Some(last) = last.filter(|last| index != last + 1) {
                     return corrupt(format!("entry {index} follows entry {last}"));

@@ -1,4 +1,5 @@
-//! The last entry of each leader. openraft asks for them at each start, and would otherwise search the whole log.
+//! The last entry of each leader. openraft asks for them at each start, and would otherwise search
+//! the whole log.
 
 use super::segment::Segment;
 use crate::storage::error::StoreError;
@@ -6,7 +7,8 @@ use crate::storage::read_budget::ReadBudget;
 use crate::types::LogId;
 use std::sync::Arc;
 
-/// The last entry of each leader, in the order of their indexes. The leader of any other entry is that of the next one listed.
+/// The last entry of each leader, in the order of their indexes. The leader of any other entry is
+/// that of the next one listed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Leaders(Vec<LogId>);
 
@@ -48,10 +50,12 @@ impl Leaders {
         self.0.iter().filter(within).copied().chain([last]).collect()
     }
 
-    /// Adds the entries of these segments up to an index, as far as they are not known. Reads about log₂ of their number for
-    /// each leader.
+    /// Adds the entries of these segments up to an index, as far as they are not known. Reads about
+    /// log₂ of their number for each leader.
     pub fn search(&mut self, segments: &[Arc<Segment>], upto: u64) -> Result<(), StoreError> {
-        let Some(begin) = segments.first().map(|segment| segment.record.first) else { return Ok(()) };
+        let Some(begin) = segments.first().map(|segment| segment.record.first) else {
+            return Ok(());
+        };
         let next = self.0.last().map_or(begin, |id| begin.max(id.index + 1));
         if next > upto {
             return Ok(());
@@ -62,7 +66,8 @@ impl Leaders {
             let (mut same, mut other) = (first, last);
             while other.index - same.index > 1 {
                 let middle = reader.log_id(same.index + (other.index - same.index) / 2)?;
-                *(if middle.leader_id == first.leader_id { &mut same } else { &mut other }) = middle;
+                *(if middle.leader_id == first.leader_id { &mut same } else { &mut other }) =
+                    middle;
             }
             self.push(same);
             first = other;
@@ -80,13 +85,17 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     fn log_id(&mut self, index: u64) -> Result<LogId, StoreError> {
-        let segment = &*self.segments[self.segments.partition_point(|s| s.record.first <= index) - 1];
+        let segment =
+            &*self.segments[self.segments.partition_point(|s| s.record.first <= index) - 1];
         if self.open.is_some_and(|open| !std::ptr::eq(open, segment)) {
             self.close()?;
         }
         self.open = Some(segment);
         let entries = segment.entries(index, index, &mut ReadBudget::new(0))?;
-        let missing = || StoreError::Corrupt { file: segment.file_name(), why: format!("entry {index} is missing") };
+        let missing = || StoreError::Corrupt {
+            file: segment.file_name(),
+            why: format!("entry {index} is missing"),
+        };
         entries.first().map(|entry| entry.log_id).ok_or_else(missing)
     }
 
@@ -107,7 +116,8 @@ mod tests {
     /// Compares each change with a list of all entries.
     #[test]
     fn the_last_entry_of_each_leader_stays_known() {
-        let entries = [(1, 0), (1, 1), (1, 2), (2, 3), (4, 4), (4, 5)].map(|(term, index)| id(term, index));
+        let entries =
+            [(1, 0), (1, 1), (1, 2), (2, 3), (4, 4), (4, 5)].map(|(term, index)| id(term, index));
         let listed = |entries: &[LogId]| {
             let mut leaders = Leaders::default();
             entries.iter().for_each(|entry| leaders.push(*entry));

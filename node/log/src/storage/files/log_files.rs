@@ -5,12 +5,14 @@
 //! Some changes take several steps, each of which is durable before the next begins:
 //!
 //! - To begin a log, create `meta.new`, commit, rename it, and sync the directory.
-//! - To roll, close the full segment cleanly. Create `segment.new`, commit, rename it, and sync the directory. List the
-//!   new segment in `meta`, together with the end of the full one.
-//! - To seal for an erasure, write the journal's entries to a segment and zeros to the journal, and then roll.
-//! - To remove entries from the end, empty the journal in the same way. Remove segments from the list in `meta`, remove
-//!   their files, and cut the end of the last segment.
-//! - To truncate, write the truncation point and the shorter list to `meta` in one transaction, and remove the files.
+//! - To roll, close the full segment cleanly. Create `segment.new`, commit, rename it, and sync the
+//!   directory. List the new segment in `meta`, together with the end of the full one.
+//! - To seal for an erasure, write the journal's entries to a segment and zeros to the journal, and
+//!   then roll.
+//! - To remove entries from the end, empty the journal in the same way. Remove segments from the
+//!   list in `meta`, remove their files, and cut the end of the last segment.
+//! - To truncate, write the truncation point and the shorter list to `meta` in one transaction, and
+//!   remove the files.
 
 use super::change::EpochMetadata;
 use super::journal::Journal;
@@ -122,7 +124,8 @@ impl LogFiles {
         })
     }
 
-    /// Appends entries. Those that are already written are skipped: a full disk interrupted the first attempt.
+    /// Appends entries. Those that are already written are skipped: a full disk interrupted the
+    /// first attempt.
     pub fn append(&mut self, entries: &[Entry]) -> Result<(), StoreError> {
         let entries = after(self.last(), entries);
         if entries.is_empty() {
@@ -151,7 +154,8 @@ impl LogFiles {
         while let Some(first) = entries.first() {
             let used = self.open_last(first.log_id.index)?;
             let segment = self.segments.last().expect("the last segment was just opened");
-            let (count, bytes) = segment.append(entries, self.segment_bytes.saturating_sub(used).max(1))?;
+            let (count, bytes) =
+                segment.append(entries, self.segment_bytes.saturating_sub(used).max(1))?;
             self.written_bytes = Some(used + bytes);
             self.last = Some(entries[count - 1].log_id.index);
             entries = &entries[count..];
@@ -159,8 +163,9 @@ impl LogFiles {
         Ok(())
     }
 
-    /// Sets positions that may be saved later. Call it only after the entries that they name are written: a new segment
-    /// saves the metadata, and after a crash a position beyond the end of the log would mean that entries were removed.
+    /// Sets positions that may be saved later. Call it only after the entries that they name are
+    /// written: a new segment saves the metadata, and after a crash a position beyond the end of
+    /// the log would mean that entries were removed.
     pub fn set_progress(&mut self, committed: Option<LogId>, machine: Option<&Arc<MachineState>>) {
         self.unsaved |= committed.is_some() || machine.is_some();
         self.metadata.committed = committed.or(self.metadata.committed);
@@ -170,13 +175,13 @@ impl LogFiles {
         }
     }
 
-    /// Opens the last segment for writing, or a new one that begins at `next` if there is none or it is full. Returns
-    /// the bytes written to it.
+    /// Opens the last segment for writing, or a new one that begins at `next` if there is none or
+    /// it is full. Returns the bytes written to it.
     fn open_last(&mut self, next: u64) -> Result<u64, StoreError> {
         let used = match (self.written_bytes, self.segments.last()) {
             (Some(used), Some(_)) => used,
-            // After a restart the size of the entries is unknown. The size of the file is used instead, which is
-            // larger.
+            // After a restart the size of the entries is unknown. The size of the file is used
+            // instead, which is larger.
             (None, Some(segment)) => {
                 segment.open_for_writing()?;
                 if segment.index_range()?.is_none() { 0 } else { segment.file_bytes()? }
@@ -194,7 +199,11 @@ impl LogFiles {
                 let mut leaders = self.metadata.leaders.clone();
                 leaders.search(std::slice::from_ref(full), last)?;
                 full.seal()?;
-                Some((full.record.number, SealedSegment { last, bytes: full.file_bytes()? }, leaders))
+                Some((
+                    full.record.number,
+                    SealedSegment { last, bytes: full.file_bytes()? },
+                    leaders,
+                ))
             }
             _ => None,
         };
@@ -215,7 +224,8 @@ impl LogFiles {
         Ok(0)
     }
 
-    /// Leaves all entries in segments that are complete, and nowhere else. A truncation after them then removes them from the disk.
+    /// Leaves all entries in segments that are complete, and nowhere else. A truncation after them
+    /// then removes them from the disk.
     pub fn seal(&mut self) -> Result<(), StoreError> {
         self.write_journal_and(&[])?;
         self.journal.clear()?;
@@ -227,8 +237,9 @@ impl LogFiles {
         Ok(())
     }
 
-    /// Removes the entries from an index on. The shorter list becomes durable first, then files are removed, then the
-    /// last one is truncated: after a crash, files that are not listed are removed, and listed ones are complete.
+    /// Removes the entries from an index on. The shorter list becomes durable first, then files are
+    /// removed, then the last one is truncated: after a crash, files that are not listed are
+    /// removed, and listed ones are complete.
     pub fn remove_from(&mut self, index: u64) -> Result<(), StoreError> {
         self.write_journal_and(&[])?;
         self.journal.clear()?;
@@ -246,16 +257,21 @@ impl LogFiles {
         Ok(())
     }
 
-    /// Removes the entries up to an index, in whole segments. The position and the shorter list become durable first: a
-    /// crash then leaves files that are not listed, never a list of missing files.
+    /// Removes the entries up to an index, in whole segments. The position and the shorter list
+    /// become durable first: a crash then leaves files that are not listed, never a list of missing
+    /// files.
     pub fn remove_up_to(&mut self, upto: LogId) -> Result<(), StoreError> {
         if self.metadata.purged.is_some_and(|purged| purged.index >= upto.index) {
             return Ok(());
         }
         self.metadata.purged = Some(upto);
         self.metadata.leaders.remove_up_to(upto.index);
-        let ends = self.segments.iter().skip(1).map(|next| Some(next.record.first - 1)).chain([self.last]);
-        let count = ends.take_while(|end| end.is_none_or(|end| end <= upto.index)).count().min(self.segments.len());
+        let ends =
+            self.segments.iter().skip(1).map(|next| Some(next.record.first - 1)).chain([self.last]);
+        let count = ends
+            .take_while(|end| end.is_none_or(|end| end <= upto.index))
+            .count()
+            .min(self.segments.len());
         for segment in self.unlist(0..count)? {
             segment.remove()?;
         }
@@ -266,7 +282,8 @@ impl LogFiles {
         Ok(())
     }
 
-    /// Removes segments from the list, and returns them. The last remaining one may be written to again.
+    /// Removes segments from the list, and returns them. The last remaining one may be written to
+    /// again.
     fn unlist(&mut self, range: Range<usize>) -> Result<Vec<Arc<Segment>>, StoreError> {
         if !range.is_empty() && range.end == self.segments.len() {
             self.written_bytes = None;
@@ -302,9 +319,9 @@ impl LogFiles {
         self.metadata_file.close()
     }
 
-    /// Repairs the files after a change that failed because the disk was full. redb refuses a file after a failed
-    /// write, so the files are opened again, as after a crash, and are made to match `metadata`. This may itself be
-    /// interrupted, and then repeated.
+    /// Repairs the files after a change that failed because the disk was full. redb refuses a file
+    /// after a failed write, so the files are opened again, as after a crash, and are made to match
+    /// `metadata`. This may itself be interrupted, and then repeated.
     pub fn repair(&mut self) -> Result<(), StoreError> {
         if let Some(last) = self.segments.last() {
             last.abandon();

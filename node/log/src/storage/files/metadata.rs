@@ -2,11 +2,12 @@
 //!
 //! Each change is one transaction of a small redb file, which writes only the changed values.
 //!
-//! The last entries of the leaders have a table of their own. Its checksum includes that of the other one: if it doesn't fit, they are
-//! searched again.
+//! The last entries of the leaders have a table of their own. Its checksum includes that of the
+//! other one: if it doesn't fit, they are searched again.
 //!
-//! Both tables map `&str` to `&[u8]`. Values are postcard unless stated otherwise; `format/raft_state.rs` specifies
-//! *log id*, *vote* and *members*. The table `meta` has these keys:
+//! Both tables map `&str` to `&[u8]`. Values are postcard unless stated otherwise;
+//! `format/raft_state.rs` specifies *log id*, *vote* and *members*. The table `meta` has these
+//! keys:
 //!
 //! ```text
 //! format        u32, little-endian: 4. Formats 1 to 3 are read too, and become 4 before the next entry is written,
@@ -49,7 +50,8 @@ use beam_disk::{Disk, DiskFile};
 use beam_wire::codec::{self, DecodeError};
 use beam_wire::ids::{Epoch, Name};
 use redb::{
-    Builder, Database, ReadTransaction, ReadableDatabase, ReadableTable, TableDefinition, TableError, WriteTransaction,
+    Builder, Database, ReadTransaction, ReadableDatabase, ReadableTable, TableDefinition,
+    TableError, WriteTransaction,
 };
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -58,10 +60,12 @@ use std::sync::Arc;
 
 /// The format of the metadata that this version writes.
 pub const METADATA_FORMAT: u32 = 4;
-/// The oldest format that it reads. Values that later formats have added are then as in an empty log.
+/// The oldest format that it reads. Values that later formats have added are then as in an empty
+/// log.
 pub const METADATA_FORMAT_MIN: u32 = 1;
 pub const METADATA: &str = "meta";
-/// The name of the metadata file until its first commit is durable: an incomplete file must not count.
+/// The name of the metadata file until its first commit is durable: an incomplete file must not
+/// count.
 pub const NEW_METADATA: &str = "meta.new";
 
 type Table = TableDefinition<'static, &'static str, &'static [u8]>;
@@ -86,10 +90,11 @@ pub struct Metadata {
     pub machine: Arc<MachineState>,
     /// In the order of their entries. Only the last one is written to.
     pub segments: Vec<SegmentRecord>,
-    /// By number: all segments except the last one, and except those sealed by an earlier version until they are
-    /// first checked.
+    /// By number: all segments except the last one, and except those sealed by an earlier version
+    /// until they are first checked.
     pub sealed: BTreeMap<u64, SealedSegment>,
-    /// The leaders of the entries in the sealed segments. Those that are missing, since an earlier version has written to the log, are searched for at the start.
+    /// The leaders of the entries in the sealed segments. Those that are missing, since an earlier
+    /// version has written to the log, are searched for at the start.
     pub leaders: Leaders,
     /// The number of the next segment. Numbers are never reused.
     pub next_segment: u64,
@@ -194,8 +199,8 @@ impl MetadataFile {
         Ok(())
     }
 
-    /// Whether the file has the current format. Earlier versions then refuse the log, instead of taking its segments
-    /// for empty.
+    /// Whether the file has the current format. Earlier versions then refuse the log, instead of
+    /// taking its segments for empty.
     pub fn is_current(&self) -> bool {
         self.written.get(FORMAT).is_some_and(|format| *format == METADATA_FORMAT.to_le_bytes())
     }
@@ -210,8 +215,9 @@ impl MetadataFile {
         let db = self.db.as_ref().expect("a file that could not be reopened is not saved to");
         guarded(METADATA, || {
             let mut write = db.begin_write().at(METADATA)?;
-            // Otherwise redb takes damage in the last commit before a crash for a torn write, and silently returns to the commit before:
-            // without the vote, or the segment, that this one has saved.
+            // Otherwise redb takes damage in the last commit before a crash for a torn write, and
+            // silently returns to the commit before: without the vote, or the segment, that this
+            // one has saved.
             write.set_two_phase_commit(true);
             change(&write, TABLE, &self.written, &wanted)?;
             change(&write, LEADERS, &self.written_leaders, &leaders)?;
@@ -228,7 +234,11 @@ impl MetadataFile {
 }
 
 fn database(file: DiskFile, name: &str) -> Result<Database, StoreError> {
-    Builder::new().set_cache_size(CACHE_BYTES).set_check_integrity_on_open(true).create_with_backend(file).at(name)
+    Builder::new()
+        .set_cache_size(CACHE_BYTES)
+        .set_check_integrity_on_open(true)
+        .create_with_backend(file)
+        .at(name)
 }
 
 /// The values of a table. Earlier versions have made only the first one.
@@ -245,7 +255,12 @@ fn values(read: &ReadTransaction, table: Table) -> Result<BTreeMap<String, Vec<u
     Ok(found)
 }
 
-fn change(write: &WriteTransaction, table: Table, written: &Values, wanted: &Values) -> Result<(), StoreError> {
+fn change(
+    write: &WriteTransaction,
+    table: Table,
+    written: &Values,
+    wanted: &Values,
+) -> Result<(), StoreError> {
     let mut table = write.open_table(table).at(METADATA)?;
     for (key, value) in wanted.iter().filter(|(key, value)| written.get(*key) != Some(value)) {
         table.insert(key, value.as_slice()).at(METADATA)?;
@@ -288,16 +303,23 @@ fn encode(metadata: &Metadata) -> Values {
 }
 
 fn encode_leaders(metadata: &Metadata, encoded: &Values) -> Values {
-    let ids: Vec<StoredLogId> = metadata.leaders.last_entries().iter().map(|id| (*id).into()).collect();
+    let ids: Vec<StoredLogId> =
+        metadata.leaders.last_entries().iter().map(|id| (*id).into()).collect();
     let ids = codec::encode(&ids);
-    let checksum = checksum([("meta", encoded[CHECKSUM].as_slice()), (LAST_ENTRIES, &ids)].into_iter());
+    let checksum =
+        checksum([("meta", encoded[CHECKSUM].as_slice()), (LAST_ENTRIES, &ids)].into_iter());
     Values::from([(LAST_ENTRIES, ids), (CHECKSUM, checksum.to_vec())])
 }
 
-/// Decodes the leaders. Returns none if there are none, or if an earlier version has changed the log since they were written.
-fn decode_leaders(metadata: &BTreeMap<String, Vec<u8>>, found: &BTreeMap<String, Vec<u8>>) -> Option<Leaders> {
+/// Decodes the leaders. Returns none if there are none, or if an earlier version has changed the
+/// log since they were written.
+fn decode_leaders(
+    metadata: &BTreeMap<String, Vec<u8>>,
+    found: &BTreeMap<String, Vec<u8>>,
+) -> Option<Leaders> {
     let ids = found.get(LAST_ENTRIES)?;
-    let wanted = checksum([("meta", metadata.get(CHECKSUM)?.as_slice()), (LAST_ENTRIES, ids)].into_iter());
+    let wanted =
+        checksum([("meta", metadata.get(CHECKSUM)?.as_slice()), (LAST_ENTRIES, ids)].into_iter());
     let ids: Vec<StoredLogId> =
         codec::decode(ids).ok().filter(|_| found.get(CHECKSUM).is_some_and(|c| *c == wanted))?;
     Some(Leaders::new(ids.into_iter().map(Into::into).collect()))
@@ -322,10 +344,17 @@ fn checksum<'a>(values: impl Iterator<Item = (&'a str, &'a [u8])>) -> [u8; 8] {
 
 fn decode(found: &BTreeMap<String, Vec<u8>>) -> Result<Metadata, StoreError> {
     let corrupt = |why: String| StoreError::Corrupt { file: METADATA.into(), why };
-    let format = found.get(FORMAT).and_then(|v| Some(u32::from_le_bytes(v.as_slice().try_into().ok()?)));
+    let format =
+        found.get(FORMAT).and_then(|v| Some(u32::from_le_bytes(v.as_slice().try_into().ok()?)));
     let format = match format {
         Some(format @ METADATA_FORMAT_MIN..=METADATA_FORMAT) => format,
-        Some(found) => return Err(StoreError::UnknownFormat { file: METADATA.into(), found, known: METADATA_FORMAT }),
+        Some(found) => {
+            return Err(StoreError::UnknownFormat {
+                file: METADATA.into(),
+                found,
+                known: METADATA_FORMAT,
+            });
+        }
         None => return Err(corrupt("it has no format number".into())),
     };
     let wanted = checksum(found.iter().map(|(key, value)| (key.as_str(), value.as_slice())));
@@ -334,15 +363,20 @@ fn decode(found: &BTreeMap<String, Vec<u8>>) -> Result<Metadata, StoreError> {
     }
     let id = |id: Option<StoredLogId>| id.map(LogId::from);
     let machine: StoredMachine = value(found, "machine")?;
-    let memberships = machine.memberships.into_iter().map(TryInto::try_into).collect::<Result<_, DecodeError>>();
+    let memberships =
+        machine.memberships.into_iter().map(TryInto::try_into).collect::<Result<_, DecodeError>>();
     let machine = MachineState {
         applied: id(machine.applied),
         truncated: id(machine.discarded),
         memberships: memberships.map_err(|e| corrupt(format!("machine: {e}")))?,
         course: if format < 2 { Course::default() } else { value(found, "course")? },
     };
-    let sealed: Vec<StoredSealed> = if found.contains_key("sealed") { value(found, "sealed")? } else { Vec::new() };
-    let sealed = sealed.into_iter().map(|s| (s.number, SealedSegment { last: s.last, bytes: s.bytes })).collect();
+    let sealed: Vec<StoredSealed> =
+        if found.contains_key("sealed") { value(found, "sealed")? } else { Vec::new() };
+    let sealed = sealed
+        .into_iter()
+        .map(|s| (s.number, SealedSegment { last: s.last, bytes: s.bytes }))
+        .collect();
     Ok(Metadata {
         raft_id: value(found, "raft_id")?,
         cluster: value(found, "cluster")?,
@@ -358,7 +392,10 @@ fn decode(found: &BTreeMap<String, Vec<u8>>) -> Result<Metadata, StoreError> {
     })
 }
 
-fn value<T: DeserializeOwned>(found: &BTreeMap<String, Vec<u8>>, key: &str) -> Result<T, StoreError> {
+fn value<T: DeserializeOwned>(
+    found: &BTreeMap<String, Vec<u8>>,
+    key: &str,
+) -> Result<T, StoreError> {
     let corrupt = |why: String| StoreError::Corrupt { file: METADATA.into(), why };
     let bytes = found.get(key).ok_or_else(|| corrupt(format!("it has no {key}")))?;
     codec::decode(bytes).map_err(|e| corrupt(format!("{key}: {e}")))

@@ -1,8 +1,8 @@
-//! Opens the files of a log. Files that the metadata does not list are remains of a crash, and are removed; listed ones
-//! must be complete.
+//! Opens the files of a log. Files that the metadata does not list are remains of a crash, and are
+//! removed; listed ones must be complete.
 //!
-//! A node acknowledges what it finds here without writing it again. So each file that the last process was writing to is
-//! [reloaded](Disk::reload) before it is read.
+//! A node acknowledges what it finds here without writing it again. So each file that the last
+//! process was writing to is [reloaded](Disk::reload) before it is read.
 
 use super::journal::{JOURNAL, Journal, NEW_JOURNAL};
 use super::leaders::Leaders;
@@ -38,15 +38,26 @@ pub fn has_log(disk: &dyn Disk) -> Result<bool, StoreError> {
 }
 
 /// Opens the log of a directory. If there is none, creates it with the metadata `new`.
-pub fn open(disk: Arc<dyn Disk>, options: &StoreOptions, new: Metadata) -> Result<OpenedLog, StoreError> {
+pub fn open(
+    disk: Arc<dyn Disk>,
+    options: &StoreOptions,
+    new: Metadata,
+) -> Result<OpenedLog, StoreError> {
     drawing_on_reserve(&*disk, || open_files(disk.clone(), options, new.clone()))
 }
 
-fn open_files(disk: Arc<dyn Disk>, options: &StoreOptions, new: Metadata) -> Result<OpenedLog, StoreError> {
-    let other_cluster = |found| Err(StoreError::OtherCluster { found, wanted: options.cluster.clone() });
+fn open_files(
+    disk: Arc<dyn Disk>,
+    options: &StoreOptions,
+    new: Metadata,
+) -> Result<OpenedLog, StoreError> {
+    let other_cluster =
+        |found| Err(StoreError::OtherCluster { found, wanted: options.cluster.clone() });
     match rejoin_marker::read(&*disk)? {
         Some(RejoinMarker::RemovingOldLog(_)) => return Err(StoreError::RebuildInterrupted),
-        Some(RejoinMarker::Rejoin(FormerIdentity { cluster: Some(found), .. })) if found != options.cluster => {
+        Some(RejoinMarker::Rejoin(FormerIdentity { cluster: Some(found), .. }))
+            if found != options.cluster =>
+        {
             return other_cluster(found);
         }
         Some(RejoinMarker::Rejoin(_)) | None => {}
@@ -54,7 +65,9 @@ fn open_files(disk: Arc<dyn Disk>, options: &StoreOptions, new: Metadata) -> Res
     let (metadata_file, mut metadata) = if has_log(&*disk)? {
         disk.reload(METADATA)?;
         MetadataFile::open(&*disk)?
-    } else if let Some(file) = disk.list()?.into_iter().find(|name| is_segment_name(name) || name == JOURNAL) {
+    } else if let Some(file) =
+        disk.list()?.into_iter().find(|name| is_segment_name(name) || name == JOURNAL)
+    {
         return Err(StoreError::NoMetadata { file });
     } else {
         (MetadataFile::create(&*disk, &new)?, new)
@@ -62,11 +75,14 @@ fn open_files(disk: Arc<dyn Disk>, options: &StoreOptions, new: Metadata) -> Res
     if metadata.cluster != options.cluster {
         return other_cluster(metadata.cluster);
     }
-    let segments: Vec<_> = metadata.segments.iter().map(|r| Arc::new(Segment::listed(disk.clone(), *r))).collect();
+    let segments: Vec<_> =
+        metadata.segments.iter().map(|r| Arc::new(Segment::listed(disk.clone(), *r))).collect();
     let names: BTreeSet<String> = disk.list()?.into_iter().collect();
     let listed: BTreeSet<String> = segments.iter().map(|s| s.file_name()).collect();
     let is_new = |name: &str| name == NEW_METADATA || name == NEW_JOURNAL;
-    for name in names.iter().filter(|name| is_new(name) || is_segment_name(name) && !listed.contains(*name)) {
+    for name in
+        names.iter().filter(|name| is_new(name) || is_segment_name(name) && !listed.contains(*name))
+    {
         disk.remove(name)?;
     }
     // A process that was killed may not have done this after it gave a file its name.
@@ -87,19 +103,34 @@ fn open_files(disk: Arc<dyn Disk>, options: &StoreOptions, new: Metadata) -> Res
     let last = journaled.last().map(|entry| entry.log_id).or(last);
     check_committed(last, &metadata)?;
     let (segment_bytes, saved) = (options.segment_bytes, metadata.clone());
-    let files = LogFiles::new(disk.clone(), metadata_file, saved, segment_bytes, segments, journal, last_index);
+    let files = LogFiles::new(
+        disk.clone(),
+        metadata_file,
+        saved,
+        segment_bytes,
+        segments,
+        journal,
+        last_index,
+    );
     let queue = WriteQueue::new(disk, files, options.reserve_bytes)?;
     Ok(OpenedLog { queue, metadata, last, leaders, journaled })
 }
 
-/// Checks that no entry is missing, and returns the last one. Of a sealed segment only the file size is compared with
-/// the metadata. Opened are only the last segment, and those sealed by an earlier version, once.
-fn check_segments(segments: &[Arc<Segment>], metadata: &mut Metadata) -> Result<Option<LogId>, StoreError> {
+/// Checks that no entry is missing, and returns the last one. Of a sealed segment only the file
+/// size is compared with the metadata. Opened are only the last segment, and those sealed by an
+/// earlier version, once.
+fn check_segments(
+    segments: &[Arc<Segment>],
+    metadata: &mut Metadata,
+) -> Result<Option<LogId>, StoreError> {
     let readable = metadata.purged.map(|id| id.index + 1);
     if let (Some(segment), Some(readable)) = (segments.first(), readable)
         && segment.record.first > readable
     {
-        let why = format!("it begins at entry {}: entries from {readable} on are missing", segment.record.first);
+        let why = format!(
+            "it begins at entry {}: entries from {readable} on are missing",
+            segment.record.first
+        );
         return Err(corrupt(segment, why));
     }
     let mut last = None;
@@ -127,7 +158,8 @@ fn check_segments(segments: &[Arc<Segment>], metadata: &mut Metadata) -> Result<
             }
         };
         if sealed.last + 1 != next {
-            let why = format!("it ends at entry {}, but the next segment begins at {next}", sealed.last);
+            let why =
+                format!("it ends at entry {}, but the next segment begins at {next}", sealed.last);
             return Err(corrupt(segment, why));
         }
         check_size(segment, sealed)?;
@@ -135,14 +167,22 @@ fn check_segments(segments: &[Arc<Segment>], metadata: &mut Metadata) -> Result<
     }
     match last {
         None => Ok(None),
-        Some((segment, end)) => Ok(segment.entries(end, end, &mut ReadBudget::new(0))?.first().map(|e| e.log_id)),
+        Some((segment, end)) => {
+            Ok(segment.entries(end, end, &mut ReadBudget::new(0))?.first().map(|e| e.log_id))
+        }
     }
 }
 
-/// The leaders of all entries up to the last one. Those of the sealed segments are searched only if an earlier version has written
-/// to the log.
-fn find_leaders(segments: &[Arc<Segment>], metadata: &mut Metadata, last: Option<u64>) -> Result<Leaders, StoreError> {
-    let (Some((open, sealed)), Some(last)) = (segments.split_last(), last) else { return Ok(Leaders::default()) };
+/// The leaders of all entries up to the last one. Those of the sealed segments are searched only if
+/// an earlier version has written to the log.
+fn find_leaders(
+    segments: &[Arc<Segment>],
+    metadata: &mut Metadata,
+    last: Option<u64>,
+) -> Result<Leaders, StoreError> {
+    let (Some((open, sealed)), Some(last)) = (segments.split_last(), last) else {
+        return Ok(Leaders::default());
+    };
     if let Some(end) = open.record.first.checked_sub(1) {
         metadata.leaders.search(sealed, end)?;
     }
@@ -157,7 +197,10 @@ pub fn check_size(segment: &Segment, sealed: SealedSegment) -> Result<(), StoreE
     if found == sealed.bytes {
         return Ok(());
     }
-    Err(corrupt(segment, format!("it is {found} bytes long, but was {} bytes when it was sealed", sealed.bytes)))
+    Err(corrupt(
+        segment,
+        format!("it is {found} bytes long, but was {} bytes when it was sealed", sealed.bytes),
+    ))
 }
 
 /// Checks that a log which ends with `last` has all committed entries.
@@ -166,8 +209,10 @@ pub fn check_committed(last: Option<LogId>, metadata: &Metadata) -> Result<(), S
     match metadata.committed {
         Some(committed) if reached.is_none_or(|reached| reached.index < committed.index) => {
             let end = reached.map_or("is empty".into(), |id| format!("ends at {}", id.index));
-            let why =
-                format!("entry {} is committed, but the log {end}: the disk has lost synced data", committed.index);
+            let why = format!(
+                "entry {} is committed, but the log {end}: the disk has lost synced data",
+                committed.index
+            );
             Err(StoreError::Corrupt { file: METADATA.into(), why })
         }
         _ => Ok(()),
@@ -176,7 +221,10 @@ pub fn check_committed(last: Option<LogId>, metadata: &Metadata) -> Result<(), S
 
 /// The error of a listed segment without a file.
 pub fn missing_file(segment: &Segment) -> StoreError {
-    corrupt(segment, format!("the file is missing, with the entries from {} on", segment.record.first))
+    corrupt(
+        segment,
+        format!("the file is missing, with the entries from {} on", segment.record.first),
+    )
 }
 
 fn corrupt(segment: &Segment, why: String) -> StoreError {
@@ -187,9 +235,10 @@ fn corrupt(segment: &Segment, why: String) -> StoreError {
 fn index_range(segment: &Segment) -> Result<Option<(u64, u64)>, StoreError> {
     let wanted = segment.record.first;
     match segment.index_range()? {
-        Some((first, _)) if first != wanted => {
-            Err(corrupt(segment, format!("it begins at entry {first}, but should begin at {wanted}")))
-        }
+        Some((first, _)) if first != wanted => Err(corrupt(
+            segment,
+            format!("it begins at entry {first}, but should begin at {wanted}"),
+        )),
         range => Ok(range),
     }
 }

@@ -1,7 +1,8 @@
 //! Calls into redb on files that may be damaged.
 //!
-//! redb verifies checksums when it repairs a file, and trusts them otherwise. On a damaged file it may then return an
-//! error, read beyond the end, or panic. All of these are reported as [`StoreError::Corrupt`].
+//! redb verifies checksums when it repairs a file, and trusts them otherwise. On a damaged file it
+//! may then return an error, read beyond the end, or panic. All of these are reported as
+//! [`StoreError::Corrupt`].
 
 use crate::storage::error::StoreError;
 use std::any::Any;
@@ -20,25 +21,37 @@ impl<T, E: Into<redb::Error>> At<T> for Result<T, E> {
 }
 
 /// Calls redb. If this returns [`StoreError::Corrupt`], the database must not be used any more.
-pub fn guarded<T>(file: &str, call: impl FnOnce() -> Result<T, StoreError>) -> Result<T, StoreError> {
+pub fn guarded<T>(
+    file: &str,
+    call: impl FnOnce() -> Result<T, StoreError>,
+) -> Result<T, StoreError> {
     let damaged = |why: String| {
-        Err(StoreError::Corrupt { file: file.to_owned(), why: format!("its structure is damaged ({why})") })
+        Err(StoreError::Corrupt {
+            file: file.to_owned(),
+            why: format!("its structure is damaged ({why})"),
+        })
     };
     match catch_unwind(AssertUnwindSafe(call)) {
         Ok(Err(StoreError::Database { source: redb::Error::Corrupted(why), .. })) => damaged(why),
-        Ok(Err(StoreError::Database { source: redb::Error::Io(e), .. })) if is_beyond_the_end(&e) => {
+        Ok(Err(StoreError::Database { source: redb::Error::Io(e), .. }))
+            if is_beyond_the_end(&e) =>
+        {
             damaged(e.to_string())
         }
-        Ok(Err(StoreError::Database { source: source @ redb::Error::TableDoesNotExist(_), .. })) => {
-            damaged(source.to_string())
-        }
+        Ok(Err(StoreError::Database {
+            source: source @ redb::Error::TableDoesNotExist(_),
+            ..
+        })) => damaged(source.to_string()),
         Ok(result) => result,
         Err(panic) => damaged(message(&*panic).to_owned()),
     }
 }
 
 fn is_beyond_the_end(e: &io::Error) -> bool {
-    matches!(e.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::InvalidData | io::ErrorKind::InvalidInput)
+    matches!(
+        e.kind(),
+        io::ErrorKind::UnexpectedEof | io::ErrorKind::InvalidData | io::ErrorKind::InvalidInput
+    )
 }
 
 fn message(panic: &(dyn Any + Send)) -> &str {

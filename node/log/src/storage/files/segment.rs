@@ -1,6 +1,7 @@
 //! A segment: consecutive entries in one redb file. It is written to until it is full, then sealed.
 //!
-//! After a crash redb checks the whole file if it was open for writing. Only the last segment ever is.
+//! After a crash redb checks the whole file if it was open for writing. Only the last segment ever
+//! is.
 
 use super::metadata::SegmentRecord;
 use super::redb_guard::{At, guarded};
@@ -9,7 +10,9 @@ use crate::storage::error::StoreError;
 use crate::storage::read_budget::ReadBudget;
 use crate::types::Entry;
 use beam_disk::Disk;
-use redb::{Builder, Database, DatabaseError, ReadOnlyDatabase, ReadableDatabase, WriteTransaction};
+use redb::{
+    Builder, Database, DatabaseError, ReadOnlyDatabase, ReadableDatabase, WriteTransaction,
+};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 /// The prefix of the names of segment files.
@@ -30,8 +33,8 @@ pub struct Segment {
 
 enum File {
     Closed,
-    /// A write to it has failed, also one that opens or seals it. Only the writer may open it again, since that repairs it. A
-    /// reader would take its header for a damaged one.
+    /// A write to it has failed, also one that opens or seals it. Only the writer may open it
+    /// again, since that repairs it. A reader would take its header for a damaged one.
     Interrupted,
     Writing(Database),
     Sealed(ReadOnlyDatabase),
@@ -51,7 +54,10 @@ impl Segment {
     /// Creates an empty segment, open for writing. It is durable, and ready to be listed.
     pub fn create(disk: Arc<dyn Disk>, record: SegmentRecord) -> Result<Self, StoreError> {
         let file = disk.create(NEW_SEGMENT)?;
-        let db = Builder::new().set_cache_size(WRITING_CACHE_BYTES).create_with_backend(file).at(NEW_SEGMENT)?;
+        let db = Builder::new()
+            .set_cache_size(WRITING_CACHE_BYTES)
+            .create_with_backend(file)
+            .at(NEW_SEGMENT)?;
         let write = db.begin_write().at(NEW_SEGMENT)?;
         segment_rows::create_table(&write, NEW_SEGMENT)?;
         write.commit().at(NEW_SEGMENT)?;
@@ -111,7 +117,11 @@ impl Segment {
 
     fn close_if(&self, is_due: impl Fn(&File) -> bool) -> Result<(), StoreError> {
         let mut file = self.write_lock();
-        if is_due(&file) { close(std::mem::replace(&mut *file, File::Closed), &self.file_name()) } else { Ok(()) }
+        if is_due(&file) {
+            close(std::mem::replace(&mut *file, File::Closed), &self.file_name())
+        } else {
+            Ok(())
+        }
     }
 
     /// Closes the file after a failed write or damage, without repairing it.
@@ -130,8 +140,8 @@ impl Segment {
         Ok(self.disk.remove(&self.file_name())?)
     }
 
-    /// Appends entries in one transaction, at least one, until they take `bytes_max`. Returns how many entries and
-    /// bytes were written.
+    /// Appends entries in one transaction, at least one, until they take `bytes_max`. Returns how
+    /// many entries and bytes were written.
     pub fn append(&self, entries: &[Entry], bytes_max: u64) -> Result<(usize, u64), StoreError> {
         let mut written = (0, 0);
         self.write(|transaction, file| {
@@ -146,7 +156,10 @@ impl Segment {
         self.write(|transaction, file| segment_rows::remove_from(transaction, file, index))
     }
 
-    fn write(&self, change: impl FnOnce(&WriteTransaction, &str) -> Result<(), StoreError>) -> Result<(), StoreError> {
+    fn write(
+        &self,
+        change: impl FnOnce(&WriteTransaction, &str) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
         let name = self.file_name();
         let file = self.read_lock();
         let File::Writing(db) = &*file else { panic!("{name} is not open for writing") };
@@ -168,12 +181,20 @@ impl Segment {
     }
 
     /// Returns the segment's entries within `from..=to`, as far as the budget allows.
-    pub fn entries(&self, from: u64, to: u64, budget: &mut ReadBudget) -> Result<Vec<Entry>, StoreError> {
+    pub fn entries(
+        &self,
+        from: u64,
+        to: u64,
+        budget: &mut ReadBudget,
+    ) -> Result<Vec<Entry>, StoreError> {
         self.read(|rows| rows.entries(from, to, budget))
     }
 
     /// Runs a read transaction. The file stays open meanwhile; sealing waits for it.
-    fn read<T>(&self, mut read: impl FnMut(&Rows<'_>) -> Result<T, StoreError>) -> Result<T, StoreError> {
+    fn read<T>(
+        &self,
+        mut read: impl FnMut(&Rows<'_>) -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
         let name = self.file_name();
         loop {
             let file = self.read_lock();
@@ -189,16 +210,20 @@ impl Segment {
                 let transaction = match &*file {
                     File::Writing(db) => db.begin_read(),
                     File::Sealed(db) => db.begin_read(),
-                    File::Interrupted => return Err(StoreError::database(&name, redb::Error::PreviousIo)),
+                    File::Interrupted => {
+                        return Err(StoreError::database(&name, redb::Error::PreviousIo));
+                    }
                     File::Closed => unreachable!("it is open, and locked"),
                 };
                 read(&Rows::open(&transaction.at(&name)?, &name)?)
             });
-            // After a failed read, redb refuses the file until it is opened again. It would also keep a damaged page in its cache.
+            // After a failed read, redb refuses the file until it is opened again. It would also
+            // keep a damaged page in its cache.
             let failed = match &result {
-                Err(StoreError::Database { source: redb::Error::Io(_), .. } | StoreError::Corrupt { .. }) => {
-                    Some(false)
-                }
+                Err(
+                    StoreError::Database { source: redb::Error::Io(_), .. }
+                    | StoreError::Corrupt { .. },
+                ) => Some(false),
                 Err(StoreError::Database { source: redb::Error::PreviousIo, .. }) => Some(true),
                 _ => None,
             };
@@ -218,12 +243,19 @@ impl Segment {
     fn open_read_only(&self) -> Result<ReadOnlyDatabase, StoreError> {
         let name = self.file_name();
         let file = self.disk.open(&name)?;
-        guarded(&name, || match Builder::new().set_cache_size(SEALED_CACHE_BYTES).open_read_only_with_backend(file) {
-            Err(DatabaseError::RepairAborted) => {
-                let why = "its header marks it as open, but it was closed: the header is damaged".into();
-                Err(StoreError::Corrupt { file: name.clone(), why })
+        guarded(&name, || {
+            match Builder::new()
+                .set_cache_size(SEALED_CACHE_BYTES)
+                .open_read_only_with_backend(file)
+            {
+                Err(DatabaseError::RepairAborted) => {
+                    let why = "its header marks it as open, but it was closed: the header is \
+                               damaged"
+                        .into();
+                    Err(StoreError::Corrupt { file: name.clone(), why })
+                }
+                other => other.at(&name),
             }
-            other => other.at(&name),
         })
     }
 
@@ -283,7 +315,9 @@ mod tests {
     fn with_segment(test: impl FnOnce(SimDisk, Segment)) {
         SimWorld::run(1, |world| async move {
             let disk = SimDisk::new(&world.env("log"), SimDiskOptions::default());
-            let segment = Segment::create(Arc::new(disk.clone()), SegmentRecord { number: 0, first: 0 }).unwrap();
+            let segment =
+                Segment::create(Arc::new(disk.clone()), SegmentRecord { number: 0, first: 0 })
+                    .unwrap();
             let log_id = LogId::new(LeaderId { term: 1, node_id: 1 }, 0);
             segment.append(&[Entry { log_id, payload: EntryPayload::Blank }], 1000).unwrap();
             test(disk, segment);
@@ -300,7 +334,10 @@ mod tests {
         with_segment(|_, segment| {
             segment.abandon();
             let error = read(&segment).unwrap_err();
-            assert!(matches!(error, StoreError::Database { source: redb::Error::PreviousIo, .. }), "{error}");
+            assert!(
+                matches!(error, StoreError::Database { source: redb::Error::PreviousIo, .. }),
+                "{error}"
+            );
             segment.open_for_writing().unwrap();
             assert_eq!(read(&segment).unwrap(), 1);
         });
@@ -313,7 +350,13 @@ mod tests {
             for write in [Segment::seal, Segment::open_for_writing] {
                 write(&segment).unwrap_err();
                 let read = read(&segment);
-                assert!(matches!(read, Err(StoreError::Database { source: redb::Error::PreviousIo, .. })), "{read:?}");
+                assert!(
+                    matches!(
+                        read,
+                        Err(StoreError::Database { source: redb::Error::PreviousIo, .. })
+                    ),
+                    "{read:?}"
+                );
             }
         });
     }

@@ -1,7 +1,7 @@
 //! The rows of a segment file.
 //!
-//! Entries are stored in runs, each split into rows. In a segment that an earlier version has begun, the first entries
-//! have a row each.
+//! Entries are stored in runs, each split into rows. In a segment that an earlier version has
+//! begun, the first entries have a row each.
 
 use super::redb_guard::At;
 use crate::storage::error::StoreError;
@@ -11,8 +11,8 @@ use crate::storage::read_budget::ReadBudget;
 use crate::types::Entry;
 use bytes::{Bytes, BytesMut};
 use redb::{
-    AccessGuard, Key, ReadOnlyTable, ReadTransaction, ReadableTable, Table, TableDefinition, TableError, TableHandle,
-    WriteTransaction,
+    AccessGuard, Key, ReadOnlyTable, ReadTransaction, ReadableTable, Table, TableDefinition,
+    TableError, TableHandle, WriteTransaction,
 };
 
 /// The pieces of runs, by the index of the run's first entry and the number of the piece.
@@ -25,7 +25,8 @@ pub fn create_table(transaction: &WriteTransaction, file: &str) -> Result<(), St
     transaction.open_table(RUNS).at(file).map(drop)
 }
 
-/// Appends entries, at least one, until they take `bytes_max`. Returns how many entries and bytes were written.
+/// Appends entries, at least one, until they take `bytes_max`. Returns how many entries and bytes
+/// were written.
 pub fn append(
     transaction: &WriteTransaction,
     file: &str,
@@ -47,7 +48,11 @@ pub fn append(
 }
 
 /// Removes the entries from an index on. The rest of a run is written again.
-pub fn remove_from(transaction: &WriteTransaction, file: &str, index: u64) -> Result<(), StoreError> {
+pub fn remove_from(
+    transaction: &WriteTransaction,
+    file: &str,
+    index: u64,
+) -> Result<(), StoreError> {
     if transaction.list_tables().at(file)?.any(|table| table.name() == SINGLES.name()) {
         transaction.open_table(SINGLES).at(file)?.retain_in(index.., |_, _| false).at(file)?;
     }
@@ -76,7 +81,10 @@ impl<'a> Rows<'a> {
     pub fn open(transaction: &ReadTransaction, file: &'a str) -> Result<Self, StoreError> {
         let (singles, runs) = (table(transaction, SINGLES, file)?, table(transaction, RUNS, file)?);
         if singles.is_none() && runs.is_none() {
-            return Err(StoreError::Corrupt { file: file.into(), why: "it has no table of entries".into() });
+            return Err(StoreError::Corrupt {
+                file: file.into(),
+                why: "it has no table of entries".into(),
+            });
         }
         Ok(Self { singles, runs, file })
     }
@@ -111,14 +119,21 @@ impl<'a> Rows<'a> {
         Ok(row.map(|(key, _)| key.value().0))
     }
 
-    /// The entries within `from..=to`, as far as the budget allows. After the first run, a run is returned completely
-    /// or not at all: the next read then starts at the beginning of a run, and decodes nothing twice.
-    pub fn entries(&self, from: u64, to: u64, budget: &mut ReadBudget) -> Result<Vec<Entry>, StoreError> {
+    /// The entries within `from..=to`, as far as the budget allows. After the first run, a run is
+    /// returned completely or not at all: the next read then starts at the beginning of a run, and
+    /// decodes nothing twice.
+    pub fn entries(
+        &self,
+        from: u64,
+        to: u64,
+        budget: &mut ReadBudget,
+    ) -> Result<Vec<Entry>, StoreError> {
         let mut entries = Vec::new();
         if let Some(singles) = &self.singles {
             for row in singles.range(from..=to).at(self.file)? {
                 let (index, value) = row.at(self.file)?;
-                let entry = decode_single(index.value(), value.value()).map_err(|e| corrupt(self.file, e))?;
+                let entry = decode_single(index.value(), value.value())
+                    .map_err(|e| corrupt(self.file, e))?;
                 if !budget.take(&entry) {
                     return Ok(entries);
                 }
@@ -158,7 +173,11 @@ fn table<K: Key + 'static>(
     }
 }
 
-fn insert(runs: &mut Table<'_, (u64, u16), &'static [u8]>, first: u64, run: &Run) -> Result<(), redb::StorageError> {
+fn insert(
+    runs: &mut Table<'_, (u64, u16), &'static [u8]>,
+    first: u64,
+    run: &Run,
+) -> Result<(), redb::StorageError> {
     for (piece, number) in run.pieces().zip(0..) {
         runs.insert((first, number), &piece[..])?;
     }
@@ -166,7 +185,10 @@ fn insert(runs: &mut Table<'_, (u64, u16), &'static [u8]>, first: u64, run: &Run
 }
 
 /// The first index of the run that holds an index, or would.
-fn run_of(runs: &impl ReadableTable<(u64, u16), &'static [u8]>, index: u64) -> Result<Option<u64>, redb::StorageError> {
+fn run_of(
+    runs: &impl ReadableTable<(u64, u16), &'static [u8]>,
+    index: u64,
+) -> Result<Option<u64>, redb::StorageError> {
     let before = runs.range(..=(index, u16::MAX))?.next_back().transpose()?;
     Ok(before.map(|(key, _)| key.value().0))
 }

@@ -1,7 +1,9 @@
-//! Changes in the order in which they were requested, and what happens to them while the disk is full.
+//! Changes in the order in which they were requested, and what happens to them while the disk is
+//! full.
 //!
-//! A change stays in the queue until it is made. When the disk is full, an interrupted change is repaired, and the rest
-//! waits until there is space. Repairs, truncations and [urgent changes](Change::is_urgent) take it from the reserve file.
+//! A change stays in the queue until it is made. When the disk is full, an interrupted change is
+//! repaired, and the rest waits until there is space. Repairs, truncations and [urgent
+//! changes](Change::is_urgent) take it from the reserve file.
 
 use super::change::Change;
 use super::log_files::LogFiles;
@@ -33,8 +35,8 @@ pub struct WriteQueue {
     closed: bool,
 }
 
-/// Entries that are written together, and the newest positions that were set between them. Positions name earlier
-/// entries only.
+/// Entries that are written together, and the newest positions that were set between them.
+/// Positions name earlier entries only.
 #[derive(Default)]
 struct Batch {
     entries: Vec<Entry>,
@@ -52,7 +54,11 @@ pub enum Progress {
 }
 
 impl WriteQueue {
-    pub fn new(disk: Arc<dyn Disk>, files: LogFiles, reserve_bytes: u64) -> Result<Self, StoreError> {
+    pub fn new(
+        disk: Arc<dyn Disk>,
+        files: LogFiles,
+        reserve_bytes: u64,
+    ) -> Result<Self, StoreError> {
         let space = disk.space()?;
         let mut reserve_file = ReserveFile::open(&*disk)?;
         reserve_file.fit(files.bytes()?, reserve(space, reserve_bytes));
@@ -77,7 +83,8 @@ impl WriteQueue {
         self.files.segments()
     }
 
-    /// The index at which the log would end after a crash: that of its newest entry on disk, or of the last removed one.
+    /// The index at which the log would end after a crash: that of its newest entry on disk, or of
+    /// the last removed one.
     pub fn durable_end(&self) -> Option<u64> {
         // An interrupted change may not have saved the metadata.
         let purged = self.files.purged().filter(|_| !self.interrupted);
@@ -124,7 +131,8 @@ impl WriteQueue {
         self.reserve_file.bytes()
     }
 
-    /// Gives the reserve file its size, if the disk has room. `log_bytes` is the size of all segment files.
+    /// Gives the reserve file its size, if the disk has room. `log_bytes` is the size of all
+    /// segment files.
     pub fn fill_reserve(&mut self, log_bytes: u64) -> Result<(), StoreError> {
         if self.status == SpaceStatus::Exhausted {
             return Ok(());
@@ -159,8 +167,8 @@ impl WriteQueue {
         }
     }
 
-    /// Makes the changes as far as there is space. They are durable on return (on a simulated disk, after
-    /// [`WriteQueue::settled`]).
+    /// Makes the changes as far as there is space. They are durable on return (on a simulated disk,
+    /// after [`WriteQueue::settled`]).
     pub fn write(&mut self) -> Result<Progress, StoreError> {
         for change in &self.changes {
             if let Change::ReportDamage { file, why } = change {
@@ -170,7 +178,8 @@ impl WriteQueue {
         self.look_at_space()?;
         loop {
             let progress = self.write_what_fits()?;
-            let lacks_space = progress == Progress::WaitsForSpace && (self.interrupted || self.is_urgent());
+            let lacks_space =
+                progress == Progress::WaitsForSpace && (self.interrupted || self.is_urgent());
             if !lacks_space || !self.reserve_file.release(&*self.disk)? {
                 return Ok(progress);
             }
@@ -200,8 +209,8 @@ impl WriteQueue {
             Err(e) if e.is_disk_full() => self.interrupted = true,
             Err(e) => return Err(e),
         }
-        // Repair at once, for readers of the last segment, and free space. If the disk is too full even for this, the
-        // next call does it.
+        // Repair at once, for readers of the last segment, and free space. If the disk is too full
+        // even for this, the next call does it.
         match self.repair().and_then(|()| self.free_space()) {
             Err(e) if e.is_disk_full() => self.interrupted = true,
             Err(e) => return Err(e),
@@ -218,17 +227,18 @@ impl WriteQueue {
         Ok(())
     }
 
-    /// Carries out truncations ahead of changes that need space. Only durable entries are removed, and no waiting
-    /// change depends on them.
+    /// Carries out truncations ahead of changes that need space. Only durable entries are removed,
+    /// and no waiting change depends on them.
     fn free_space(&mut self) -> Result<(), StoreError> {
         let upto = |change: &Change| match change {
             Change::RemoveUpTo(upto) if self.files.last() >= Some(upto.index) => Some(*upto),
             _ => None,
         };
         let Some(upto) = self.changes.iter().filter_map(upto).max() else { return Ok(()) };
-        // A start applies the entries after the saved position again, so that must not lie before `upto`. The newest position
-        // may name entries that still wait.
-        if let Some(waiting) = self.waiting_machine().filter(|_| self.files.applied() < Some(upto)) {
+        // A start applies the entries after the saved position again, so that must not lie before
+        // `upto`. The newest position may name entries that still wait.
+        if let Some(waiting) = self.waiting_machine().filter(|_| self.files.applied() < Some(upto))
+        {
             let Some(rewound) = waiting.rewound(upto) else { return Ok(()) };
             self.files.set_progress(None, Some(&Arc::new(rewound)));
         }
@@ -248,7 +258,9 @@ impl WriteQueue {
         loop {
             while let Some(change) = self.changes.pop_front() {
                 match change {
-                    Change::Append(more) if self.batch.entries.is_empty() => self.batch.entries = more,
+                    Change::Append(more) if self.batch.entries.is_empty() => {
+                        self.batch.entries = more
+                    }
                     Change::Append(more) => self.batch.entries.extend(more),
                     Change::SaveCommitted(id) => self.batch.committed = Some(id),
                     Change::SaveMachine(machine) => self.batch.machine = Some(machine),
@@ -258,7 +270,10 @@ impl WriteQueue {
                     }
                 }
             }
-            if self.status == SpaceStatus::Exhausted && !self.batch.entries.is_empty() && !self.is_urgent() {
+            if self.status == SpaceStatus::Exhausted
+                && !self.batch.entries.is_empty()
+                && !self.is_urgent()
+            {
                 return Ok(Progress::WaitsForSpace);
             }
             self.files.append(&self.batch.entries)?;
@@ -274,7 +289,9 @@ impl WriteQueue {
 
     fn make(&mut self, change: &Change) -> Result<(), StoreError> {
         match change {
-            Change::Append(_) | Change::SaveCommitted(_) | Change::SaveMachine(_) => unreachable!("these are batched"),
+            Change::Append(_) | Change::SaveCommitted(_) | Change::SaveMachine(_) => {
+                unreachable!("these are batched")
+            }
             Change::ReportDamage { .. } => unreachable!("write() returns it first"),
             Change::SaveVote(vote) => self.files.save(|metadata| metadata.vote = Some(*vote)),
             Change::SaveEpoch(epoch) => self.files.save(|metadata| metadata.epoch = Some(*epoch)),

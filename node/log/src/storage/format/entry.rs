@@ -12,8 +12,9 @@
 //!                that the epoch before has committed.
 //! ```
 //!
-//! A segment that was begun in an earlier format has *single* entries before its runs. They are read and truncated, but
-//! never appended to. The checksum is the first 8 bytes of BLAKE3 of the index, and then of the entry.
+//! A segment that was begun in an earlier format has *single* entries before its runs. They are
+//! read and truncated, but never appended to. The checksum is the first 8 bytes of BLAKE3 of the
+//! index, and then of the entry.
 //!
 //! ```text
 //! single   01  checksum(8)  entry
@@ -40,7 +41,8 @@ pub enum EntryError {
     #[error("the header of entry {index} is incomplete")]
     Short { index: u64 },
     #[error(
-        "entry {index} has format {found}, but this version of Beam reads only format {known}: start a newer version"
+        "entry {index} has format {found}, but this version of Beam reads only format {known}: \
+         start a newer version"
     )]
     UnknownFormat { index: u64, found: u8, known: u8 },
     #[error("checksum mismatch in entry {index}")]
@@ -79,21 +81,32 @@ pub fn encode_entry(entry: &Entry, into: &mut BytesMut) {
         EntryPayload::Normal(LogCommand::Data { origin, body }) => {
             StoredPayload::Data { origin: origin.clone(), body: body.clone() }
         }
-        EntryPayload::Normal(LogCommand::Discard { before }) => StoredPayload::Discard { before: *before },
+        EntryPayload::Normal(LogCommand::Discard { before }) => {
+            StoredPayload::Discard { before: *before }
+        }
         EntryPayload::Normal(LogCommand::Drain { datacenters }) => {
             StoredPayload::Drain { datacenters: datacenters.clone() }
         }
         EntryPayload::Normal(LogCommand::Begin { epoch, kept, origin, body }) => {
-            StoredPayload::Begin { epoch: *epoch, kept: *kept, origin: origin.clone(), body: body.clone() }
+            StoredPayload::Begin {
+                epoch: *epoch,
+                kept: *kept,
+                origin: origin.clone(),
+                body: body.clone(),
+            }
         }
     };
     let leader = entry.log_id.leader_id;
     codec::append(&StoredEntry { term: leader.term, leader: leader.node_id, payload }, into);
 }
 
-/// Decodes the entry at the start of `bytes`, and returns the rest. `bytes` is a part of `all`; the entry's body
-/// shares the memory of `all`.
-pub fn decode_entry<'a>(index: u64, all: &Bytes, bytes: &'a [u8]) -> Result<(Entry, &'a [u8]), EntryError> {
+/// Decodes the entry at the start of `bytes`, and returns the rest. `bytes` is a part of `all`; the
+/// entry's body shares the memory of `all`.
+pub fn decode_entry<'a>(
+    index: u64,
+    all: &Bytes,
+    bytes: &'a [u8],
+) -> Result<(Entry, &'a [u8]), EntryError> {
     let malformed = |source| EntryError::Malformed { index, source };
     let (stored, rest): (StoredEntry<&[u8]>, _) = codec::take_borrowed(bytes).map_err(malformed)?;
     let payload = match stored.payload {
@@ -103,9 +116,16 @@ pub fn decode_entry<'a>(index: u64, all: &Bytes, bytes: &'a [u8]) -> Result<(Ent
             EntryPayload::Normal(LogCommand::Data { origin, body: all.slice_ref(body) })
         }
         StoredPayload::Discard { before } => EntryPayload::Normal(LogCommand::Discard { before }),
-        StoredPayload::Drain { datacenters } => EntryPayload::Normal(LogCommand::Drain { datacenters }),
+        StoredPayload::Drain { datacenters } => {
+            EntryPayload::Normal(LogCommand::Drain { datacenters })
+        }
         StoredPayload::Begin { epoch, kept, origin, body } => {
-            EntryPayload::Normal(LogCommand::Begin { epoch, kept, origin, body: all.slice_ref(body) })
+            EntryPayload::Normal(LogCommand::Begin {
+                epoch,
+                kept,
+                origin,
+                body: all.slice_ref(body),
+            })
         }
     };
     let leader = LeaderId { term: stored.term, node_id: stored.leader };
@@ -179,12 +199,19 @@ pub(crate) mod tests {
         let golden = [
             (entry(EntryPayload::Blank), GOLDEN_BLANK),
             (entry(EntryPayload::Membership(members())), GOLDEN_MEMBERSHIP),
-            (entry(EntryPayload::Normal(LogCommand::Data { origin, body: vec![7, 8, 9].into() })), GOLDEN_DATA),
+            (
+                entry(EntryPayload::Normal(LogCommand::Data {
+                    origin,
+                    body: vec![7, 8, 9].into(),
+                })),
+                GOLDEN_DATA,
+            ),
             (entry(EntryPayload::Normal(LogCommand::Discard { before: 4 })), GOLDEN_DISCARD),
             (entry(EntryPayload::Normal(LogCommand::Drain { datacenters: drained })), GOLDEN_DRAIN),
             (entry(EntryPayload::Normal(begin)), GOLDEN_BEGIN),
         ];
-        let found: Vec<String> = golden.iter().map(|(entry, _)| hex(&encode_single(entry))).collect();
+        let found: Vec<String> =
+            golden.iter().map(|(entry, _)| hex(&encode_single(entry))).collect();
         assert_eq!(found, golden.iter().map(|(_, bytes)| *bytes).collect::<Vec<_>>());
         for (entry, _) in golden {
             assert_eq!(decode_single(5, &encode_single(&entry)), Ok(entry));
@@ -209,6 +236,9 @@ pub(crate) mod tests {
             assert_eq!(decode_single(5, &damaged), Err(EntryError::Checksum { index: 5 }));
         }
         let newer = [&[2], &bytes[1..]].concat();
-        assert_eq!(decode_single(5, &newer), Err(EntryError::UnknownFormat { index: 5, found: 2, known: 1 }));
+        assert_eq!(
+            decode_single(5, &newer),
+            Err(EntryError::UnknownFormat { index: 5, found: 2, known: 1 })
+        );
     }
 }

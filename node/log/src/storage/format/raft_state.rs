@@ -55,7 +55,10 @@ impl From<Vote> for StoredVote {
 
 impl From<StoredVote> for Vote {
     fn from(vote: StoredVote) -> Self {
-        Vote { leader_id: LeaderId { term: vote.term, node_id: vote.node }, committed: vote.committed }
+        Vote {
+            leader_id: LeaderId { term: vote.term, node_id: vote.node },
+            committed: vote.committed,
+        }
     }
 }
 
@@ -70,7 +73,10 @@ impl TryFrom<StoredConfig> for Membership {
     type Error = DecodeError;
 
     fn try_from(config: StoredConfig) -> Result<Self, DecodeError> {
-        let malformed = |e: NodeNotFound<u64>| DecodeError::Malformed { what: "Membership", why: e.to_string() };
+        let malformed = |e: NodeNotFound<u64>| DecodeError::Malformed {
+            what: "Membership",
+            why: e.to_string(),
+        };
         Membership::new(config.configs, config.nodes).map_err(malformed)
     }
 }
@@ -84,7 +90,10 @@ pub struct StoredMembers {
 
 impl From<&StoredMembership> for StoredMembers {
     fn from(membership: &StoredMembership) -> Self {
-        Self { at: membership.log_id().as_ref().map(|id| (*id).into()), config: membership.membership().into() }
+        Self {
+            at: membership.log_id().as_ref().map(|id| (*id).into()),
+            config: membership.membership().into(),
+        }
     }
 }
 

@@ -1,14 +1,15 @@
-//! The encoding of a record of the journal: a run of entries behind a header, padded to whole blocks.
+//! The encoding of a record of the journal: a run of entries behind a header, padded to whole
+//! blocks.
 //!
 //! ```text
 //! record   checksum(8)  previous(8)  index of the first entry(8)  durable(4)  run  zeros
 //! ```
 //!
-//! Numbers are little-endian. The checksum is the first 8 bytes of BLAKE3 of the rest of this header and of the run's
-//! header. `previous` is the checksum of the record before, so the journal ends where a record does not continue the
-//! one before it. The first record may name any checksum. `durable` is the number of blocks that were synced before
-//! this record was written. A damaged record among those blocks keeps the log from opening if it has entries that are
-//! in no segment.
+//! Numbers are little-endian. The checksum is the first 8 bytes of BLAKE3 of the rest of this
+//! header and of the run's header. `previous` is the checksum of the record before, so the journal
+//! ends where a record does not continue the one before it. The first record may name any checksum.
+//! `durable` is the number of blocks that were synced before this record was written. A damaged
+//! record among those blocks keeps the log from opening if it has entries that are in no segment.
 
 use super::run::{HEADER_BYTES as RUN_HEADER_BYTES, Run, decode_run, encoded_bytes};
 use crate::types::Entry;
@@ -17,7 +18,8 @@ use std::ops::Range;
 
 /// Records begin at multiples of this.
 pub const BLOCK_BYTES: usize = 4 << 10;
-/// Checksum, the checksum of the record before it, the index of the first entry, and how many blocks were durable before.
+/// Checksum, the checksum of the record before it, the index of the first entry, and how many
+/// blocks were durable before.
 const HEADER_BYTES: usize = 28;
 const PREVIOUS: Range<usize> = 8..16;
 const FIRST: Range<usize> = 16..24;
@@ -39,7 +41,12 @@ pub struct Record {
 }
 
 /// Appends records of all entries to `into`. Returns the checksum of the last one.
-pub fn encode_records(mut entries: &[Entry], mut previous: Checksum, durable: u32, into: &mut Vec<u8>) -> Checksum {
+pub fn encode_records(
+    mut entries: &[Entry],
+    mut previous: Checksum,
+    durable: u32,
+    into: &mut Vec<u8>,
+) -> Checksum {
     while let Some(first) = entries.first() {
         let run = Run::encode(entries, usize::MAX);
         let begin = into.len();
@@ -56,7 +63,8 @@ pub fn encode_records(mut entries: &[Entry], mut previous: Checksum, durable: u3
     previous
 }
 
-/// Whether a block of these encoded records begins with the header of a record, although it continues a body.
+/// Whether a block of these encoded records begins with the header of a record, although it
+/// continues a body.
 pub fn hides_record(records: &[u8]) -> bool {
     let mut rest = records;
     while !rest.is_empty() {
@@ -93,7 +101,8 @@ pub fn decode_record(bytes: &Bytes) -> Option<Record> {
     })
 }
 
-/// Returns the checksum of both headers. The header of the run has a checksum of the run's contents.
+/// Returns the checksum of both headers. The header of the run has a checksum of the run's
+/// contents.
 fn checksum(record: &[u8]) -> Checksum {
     let hash = blake3::hash(&record[PREVIOUS.start..HEADER_BYTES + RUN_HEADER_BYTES]);
     hash.as_bytes()[..8].try_into().expect("a hash has 32 bytes")
@@ -107,7 +116,10 @@ mod tests {
     use openraft::vote::leader_id_adv::LeaderId;
 
     fn blank(index: u64) -> Entry {
-        Entry { log_id: LogId::new(LeaderId { term: 2, node_id: 300 }, index), payload: EntryPayload::Blank }
+        Entry {
+            log_id: LogId::new(LeaderId { term: 2, node_id: 300 }, index),
+            payload: EntryPayload::Blank,
+        }
     }
 
     /// These bytes are on disks of released versions. A change needs a new format number.
@@ -120,11 +132,13 @@ mod tests {
         assert_eq!(hex, GOLDEN);
         let record = decode_record(&bytes.into()).unwrap();
         let entries = vec![blank(5), blank(6)];
-        assert_eq!(record, Record { checksum: last, previous: [9; 8], durable: 3, blocks: 1, entries });
+        assert_eq!(
+            record,
+            Record { checksum: last, previous: [9; 8], durable: 3, blocks: 1, entries }
+        );
     }
 
-    const GOLDEN: &str =
-        "0a82a0686d19be18090909090909090905000000000000000300000002f8b5cd7646275e3a0800000002ac020002ac0200";
+    const GOLDEN: &str = "0a82a0686d19be18090909090909090905000000000000000300000002f8b5cd7646275e3a0800000002ac020002ac0200";
 
     #[test]
     fn a_damaged_record_is_none() {

@@ -1,5 +1,5 @@
-//! The newest entries in memory: replication and up-to-date readers read nothing from disk. Entries that are in no
-//! segment yet are always here.
+//! The newest entries in memory: replication and up-to-date readers read nothing from disk. Entries
+//! that are in no segment yet are always here.
 
 use crate::storage::read_budget::{ReadBudget, entry_bytes};
 use crate::types::{Entry, LogCommand, LogId};
@@ -35,7 +35,11 @@ impl EntryCache {
 
     pub fn push(&mut self, entry: Entry) {
         let index = entry.log_id.index;
-        assert!(self.next.is_none_or(|next| next == index), "entry {index} would follow {:?}", self.next);
+        assert!(
+            self.next.is_none_or(|next| next == index),
+            "entry {index} would follow {:?}",
+            self.next
+        );
         self.next = Some(index + 1);
         self.bytes += entry_bytes(&entry);
         self.entries.push_back(entry);
@@ -75,8 +79,11 @@ impl EntryCache {
     }
 
     fn range(&self, from: u64, to: u64) -> impl Iterator<Item = &Entry> {
-        let skip = usize::try_from(from.saturating_sub(self.first().unwrap_or(0))).unwrap_or(usize::MAX);
-        self.entries.range(skip.min(self.entries.len())..).take_while(move |entry| entry.log_id.index <= to)
+        let skip =
+            usize::try_from(from.saturating_sub(self.first().unwrap_or(0))).unwrap_or(usize::MAX);
+        self.entries
+            .range(skip.min(self.entries.len())..)
+            .take_while(move |entry| entry.log_id.index <= to)
     }
 
     /// The id of a cached entry.
@@ -84,8 +91,14 @@ impl EntryCache {
         self.range(index, index).next().map(|entry| entry.log_id)
     }
 
-    /// The origins of the entries within `from..=to`. Returns false, and gives none, if the first is no longer cached.
-    pub fn for_each_origin(&self, from: u64, to: u64, mut each: impl FnMut(LogIndex, &Origin)) -> bool {
+    /// The origins of the entries within `from..=to`. Returns false, and gives none, if the first
+    /// is no longer cached.
+    pub fn for_each_origin(
+        &self,
+        from: u64,
+        to: u64,
+        mut each: impl FnMut(LogIndex, &Origin),
+    ) -> bool {
         if self.first() > Some(from) {
             return false;
         }
@@ -107,12 +120,17 @@ mod tests {
 
     fn entry(index: u64, bytes: usize) -> Entry {
         let origin = beam_wire::Origin { node: "a".parse().unwrap(), boot: 0, sequence: index };
-        let payload = EntryPayload::Normal(LogCommand::Data { origin, body: vec![0; bytes].into() });
+        let payload =
+            EntryPayload::Normal(LogCommand::Data { origin, body: vec![0; bytes].into() });
         Entry { log_id: LogId::new(LeaderId { term: 1, node_id: 1 }, index), payload }
     }
 
     fn read(cache: &EntryCache, from: u64, to: u64, bytes: usize) -> Vec<u64> {
-        cache.entries(from, to, &mut ReadBudget::new(bytes)).iter().map(|e| e.log_id.index).collect()
+        cache
+            .entries(from, to, &mut ReadBudget::new(bytes))
+            .iter()
+            .map(|e| e.log_id.index)
+            .collect()
     }
 
     /// Prevents a gap between the disk and the cache.

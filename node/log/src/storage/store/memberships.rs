@@ -1,4 +1,5 @@
-//! Which voters are in force at an entry, for those who judge the newest entries before they are committed.
+//! Which voters are in force at an entry, for those who judge the newest entries before they are
+//! committed.
 
 use crate::storage::machine_state::MachineState;
 use crate::types::{Entry, Membership};
@@ -7,7 +8,8 @@ use openraft::EntryPayload;
 /// The memberships of the entries that were appended since the log was opened.
 #[derive(Debug)]
 pub struct Memberships {
-    /// The first of these entries. The state machine knows the memberships before, once it has applied them.
+    /// The first of these entries. The state machine knows the memberships before, once it has
+    /// applied them.
     seen_from: u64,
     appended: Vec<(u64, Membership)>,
 }
@@ -35,9 +37,16 @@ impl Memberships {
         *self = Self::new(next);
     }
 
-    /// The membership in force at an entry of the log, and its own index. None as long as that is unknown.
-    pub fn at<'a>(&'a self, index: u64, machine: &'a MachineState) -> Option<(u64, &'a Membership)> {
-        if let Some((since, membership)) = self.appended.iter().rev().find(|(since, _)| *since <= index) {
+    /// The membership in force at an entry of the log, and its own index. None as long as that is
+    /// unknown.
+    pub fn at<'a>(
+        &'a self,
+        index: u64,
+        machine: &'a MachineState,
+    ) -> Option<(u64, &'a Membership)> {
+        if let Some((since, membership)) =
+            self.appended.iter().rev().find(|(since, _)| *since <= index)
+        {
             return Some((*since, membership));
         }
         let before = index.min(self.seen_from.checked_sub(1)?);
@@ -62,7 +71,8 @@ mod tests {
     }
 
     fn of(voters: &[u64]) -> Membership {
-        let nodes: BTreeMap<u64, LogNode> = voters.iter().map(|voter| (*voter, LogNode::default())).collect();
+        let nodes: BTreeMap<u64, LogNode> =
+            voters.iter().map(|voter| (*voter, LogNode::default())).collect();
         Membership::new(vec![voters.iter().copied().collect::<BTreeSet<u64>>()], nodes).unwrap()
     }
 
@@ -78,11 +88,18 @@ mod tests {
             ..MachineState::default()
         };
         let mut memberships = Memberships::new(10);
-        assert_eq!(since(&memberships, 12, &applied(8, 0, &[1])), None, "entry 9 may be a membership");
+        assert_eq!(
+            since(&memberships, 12, &applied(8, 0, &[1])),
+            None,
+            "entry 9 may be a membership"
+        );
         assert_eq!(since(&memberships, 12, &applied(9, 0, &[1])), Some(0));
         memberships.push(&Entry { log_id: id(12), payload: EntryPayload::Membership(of(&[1, 2])) });
         let machine = applied(9, 5, &[1]);
-        assert_eq!((since(&memberships, 11, &machine), since(&memberships, 12, &machine)), (Some(5), Some(12)));
+        assert_eq!(
+            (since(&memberships, 11, &machine), since(&memberships, 12, &machine)),
+            (Some(5), Some(12))
+        );
         memberships.remove_from(8);
         assert_eq!(since(&memberships, 12, &machine), Some(5), "what was removed is not in force");
         memberships.skip_to(101);

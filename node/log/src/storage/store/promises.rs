@@ -1,7 +1,9 @@
-//! The promises of this node to vote for no other leader for a time, on which [local reads](crate::local_reads) rest.
+//! The promises of this node to vote for no other leader for a time, on which [local
+//! reads](crate::local_reads) rest.
 //!
-//! The store keeps them, because every vote passes it: it saves that for another leader only when all promises have ended. A node that
-//! restarts has forgotten them, so it first waits for the length in its [file](promise_file).
+//! The store keeps them, because every vote passes it: it saves that for another leader only when
+//! all promises have ended. A node that restarts has forgotten them, so it first waits for the
+//! length in its [file](promise_file).
 
 use super::LogStore;
 use crate::storage::error::StoreError;
@@ -36,8 +38,13 @@ pub struct Start {
 }
 
 impl LogStore {
-    /// Waits until the promises of the previous process have ended, and records how long those of this one may last.
-    pub(crate) async fn outlast_earlier_promises(&self, disk: &Arc<dyn Disk>, start: Start) -> Result<(), StoreError> {
+    /// Waits until the promises of the previous process have ended, and records how long those of
+    /// this one may last.
+    pub(crate) async fn outlast_earlier_promises(
+        &self,
+        disk: &Arc<dyn Disk>,
+        start: Start,
+    ) -> Result<(), StoreError> {
         let (env, files) = (&self.shared.env, disk.clone());
         let recorded = env.blocking(move || promise_file::read(&*files)).await?;
         if self.vote().is_some() {
@@ -57,10 +64,12 @@ impl LogStore {
         Ok(())
     }
 
-    /// Promises the leader of a vote to elect no other. Returns for how long, or none if this node does not follow that leader.
+    /// Promises the leader of a vote to elect no other. Returns for how long, or none if this node
+    /// does not follow that leader.
     pub(crate) fn promise(&self, vote: Vote, lasts: Duration) -> Option<Duration> {
         let mut state = self.shared.state();
-        let is_same = |other: Option<Vote>| other.is_some_and(|other| other.leader_id == vote.leader_id);
+        let is_same =
+            |other: Option<Vote>| other.is_some_and(|other| other.leader_id == vote.leader_id);
         if !is_same(state.vote) || is_same(state.promises.left) {
             return None;
         }

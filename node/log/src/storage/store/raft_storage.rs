@@ -15,13 +15,14 @@ use std::io;
 use std::ops::{Bound, RangeBounds, RangeInclusive};
 use std::time::Duration;
 
-/// The size of a replication request, unless one entry alone is larger. Replies renew the leader's lease, so requests
-/// to a slow follower must not take long.
+/// The size of a replication request, unless one entry alone is larger. Replies renew the leader's
+/// lease, so requests to a slow follower must not take long.
 const REQUEST_BYTES: usize = 128 << 10;
 
 /// How often a purge that takes long looks whether the disk is full or slow.
 const LOOK_AFTER: Duration = Duration::from_millis(100);
-/// A purge waits no longer for one write of the disk. A leader sends no heartbeats meanwhile, and would lose its quorum.
+/// A purge waits no longer for one write of the disk. A leader sends no heartbeats meanwhile, and
+/// would lose its quorum.
 const PURGE_WAITS_MAX: Duration = Duration::from_millis(250);
 
 impl RaftLogReader<LogTypes> for LogStore {
@@ -53,7 +54,10 @@ impl RaftLogReader<LogTypes> for LogStore {
     }
 
     /// Reads the entries in parts: those to apply after a restart may not fit into memory.
-    async fn entries_stream<R>(&mut self, range: R) -> impl Stream<Item = io::Result<Entry>> + OptionalSend
+    async fn entries_stream<R>(
+        &mut self,
+        range: R,
+    ) -> impl Stream<Item = io::Result<Entry>> + OptionalSend
     where
         R: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
@@ -117,7 +121,10 @@ impl RaftLogStorage<LogTypes> for LogStore {
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
         let Some(committed) = committed else { return Ok(()) };
         let mut state = self.shared.state();
-        debug_assert!(state.committed.is_none_or(|before| before.index <= committed.index), "the commit index falls");
+        debug_assert!(
+            state.committed.is_none_or(|before| before.index <= committed.index),
+            "the commit index falls"
+        );
         state.committed = Some(committed);
         self.shared.committed.send_replace(state.newest_committed());
         self.send(&state, Request::new(Change::SaveCommitted(committed), Report::None))
@@ -133,15 +140,21 @@ impl RaftLogStorage<LogTypes> for LogStore {
         I::IntoIter: OptionalSend,
     {
         let entries: Vec<Entry> = entries.into_iter().collect();
-        // openraft does nothing else while this waits, so its callers wait instead: see [`LogStore::wait_for_room`] and
-        // [`LogStore::is_behind`].
+        // openraft does nothing else while this waits, so its callers wait instead: see
+        // [`LogStore::wait_for_room`] and [`LogStore::is_behind`].
         let unflushed = &self.shared.unflushed;
-        let bytes = entries.iter().map(entry_bytes).sum::<usize>().min(unflushed.available_permits());
+        let bytes =
+            entries.iter().map(entry_bytes).sum::<usize>().min(unflushed.available_permits());
         let permit = unflushed.clone().try_acquire_many_owned(bytes as u32).ok();
         let mut state = self.shared.state();
         let first = state.cache.next().or(entries.first().map(|e| e.log_id.index)).unwrap_or(0);
-        if let Some((entry, wanted)) = entries.iter().zip(first..).find(|(e, wanted)| e.log_id.index != *wanted) {
-            return Err(io::Error::other(format!("entry {} would leave a gap at {wanted}", entry.log_id.index)));
+        if let Some((entry, wanted)) =
+            entries.iter().zip(first..).find(|(e, wanted)| e.log_id.index != *wanted)
+        {
+            return Err(io::Error::other(format!(
+                "entry {} would leave a gap at {wanted}",
+                entry.log_id.index
+            )));
         }
         if let Some(last) = entries.last() {
             state.last = Some(last.log_id);
@@ -157,7 +170,8 @@ impl RaftLogStorage<LogTypes> for LogStore {
             state.memberships.push(entry);
             state.cache.push(entry.clone());
         }
-        let request = Request { change: Change::Append(entries), report: Report::Flushed(flushed), permit };
+        let request =
+            Request { change: Change::Append(entries), report: Report::Flushed(flushed), permit };
         self.send(&state, request)
     }
 
@@ -179,13 +193,14 @@ impl RaftLogStorage<LogTypes> for LogStore {
         .await
     }
 
-    /// Durable on return, unless the disk is full or slow. openraft could do nothing else meanwhile, and after a crash the entries
-    /// are purged again.
+    /// Durable on return, unless the disk is full or slow. openraft could do nothing else
+    /// meanwhile, and after a crash the entries are purged again.
     async fn purge(&mut self, upto: LogId) -> io::Result<()> {
         let purging = self.change(|state| {
             state.cache.remove_up_to(upto.index);
             state.leaders.remove_up_to(upto.index);
-            // The last entry of a deposed leader may have a later term than `upto`, and so the greater id.
+            // The last entry of a deposed leader may have a later term than `upto`, and so the
+            // greater id.
             if state.last.is_none_or(|last| last.index < upto.index) {
                 state.memberships.skip_to(upto.index + 1);
                 state.last = Some(upto);
@@ -200,7 +215,9 @@ impl RaftLogStorage<LogTypes> for LogStore {
         loop {
             match self.shared.env.timeout(LOOK_AFTER, &mut purging).await {
                 Ok(purged) => return purged,
-                Err(_) if self.waits_for_space() || self.busy_for() >= PURGE_WAITS_MAX => return Ok(()),
+                Err(_) if self.waits_for_space() || self.busy_for() >= PURGE_WAITS_MAX => {
+                    return Ok(());
+                }
                 Err(_) => {}
             }
         }

@@ -1,9 +1,10 @@
 //! Reads the whole log regularly, to find damage while the other log nodes can still replace it.
 //!
-//! Old entries are rarely read, except by a new leader. Without a scan, damage would show just when another node has failed.
+//! Old entries are rarely read, except by a new leader. Without a scan, damage would show just when
+//! another node has failed.
 //!
-//! What a scan finds is a warning. The role stays in service until a reader needs the damaged entries: otherwise a scan could take
-//! the majority from a log that works.
+//! What a scan finds is a warning. The role stays in service until a reader needs the damaged
+//! entries: otherwise a scan could take the majority from a log that works.
 
 use super::LogStore;
 use crate::storage::error::REBUILDS_ITSELF;
@@ -14,9 +15,11 @@ use std::time::Duration;
 const SLICE_BYTES: usize = 1 << 20;
 /// The pause after each slice, so that a scan reads at most 20 MiB a second.
 const SLICE_PAUSE: Duration = Duration::from_millis(50);
-/// The first scan begins after this fraction of the interval, so that a node which restarts often scans, too.
+/// The first scan begins after this fraction of the interval, so that a node which restarts often
+/// scans, too.
 const FIRST_AFTER_ONE_IN: u32 = 24;
-/// A scan waits at entries that it cannot read, and tries them again after this time. A truncation may remove them.
+/// A scan waits at entries that it cannot read, and tries them again after this time. A truncation
+/// may remove them.
 const RETRY_AFTER: Duration = Duration::from_secs(60);
 
 impl LogStore {
@@ -45,7 +48,8 @@ impl LogStore {
         let mut next = 0;
         while next <= last && !self.has_ended() {
             let mut failure = None;
-            let read = self.entries_or(next, last, SLICE_BYTES, |error| failure = Some(error)).await;
+            let read =
+                self.entries_or(next, last, SLICE_BYTES, |error| failure = Some(error)).await;
             self.set_scan_warning(failure.map(warning));
             match read {
                 Ok(entries) => {
@@ -69,8 +73,8 @@ impl LogStore {
 fn warning(error: StoreError) -> String {
     match error {
         StoreError::Corrupt { file, why } => format!(
-            "{SCAN_FOUND_DAMAGE} in {file}: {why}. This node fails once it needs these entries, which may be at its \
-             next start. {REBUILDS_ITSELF}"
+            "{SCAN_FOUND_DAMAGE} in {file}: {why}. This node fails once it needs these entries, \
+             which may be at its next start. {REBUILDS_ITSELF}"
         ),
         error => format!("a scan cannot read the log: {error}. Check its disk"),
     }

@@ -7,8 +7,8 @@ use crate::types::Entry;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// The number of sealed segments that stay open. Each takes a file handle and a cache of 1 MiB; readers of the same
-/// part of the log share them.
+/// The number of sealed segments that stay open. Each takes a file handle and a cache of 1 MiB;
+/// readers of the same part of the log share them.
 const SEALED_OPEN_MAX: usize = 16;
 
 /// Reads segments. Any number of reads run at the same time.
@@ -19,7 +19,8 @@ pub struct SegmentReader {
 }
 
 impl SegmentReader {
-    /// The entries within `from..=to`, as far as the budget allows. The segments must hold all of them.
+    /// The entries within `from..=to`, as far as the budget allows. The segments must hold all of
+    /// them.
     pub fn read(
         &self,
         segments: &[Arc<Segment>],
@@ -27,14 +28,20 @@ impl SegmentReader {
         to: u64,
         budget: &mut ReadBudget,
     ) -> Result<Vec<Entry>, StoreError> {
-        let corrupt = |segment: &Segment, why| Err(StoreError::Corrupt { file: segment.file_name(), why });
+        let corrupt =
+            |segment: &Segment, why| Err(StoreError::Corrupt { file: segment.file_name(), why });
         let mut found: Vec<Entry> = Vec::new();
         for segment in segments {
             let next = from + found.len() as u64;
             let entries = segment.entries(next, to, budget)?;
             self.keep_open(segment)?;
-            if let Some((entry, index)) = entries.iter().zip(next..).find(|(e, index)| e.log_id.index != *index) {
-                return corrupt(segment, format!("entry {index} is missing before entry {}", entry.log_id.index));
+            if let Some((entry, index)) =
+                entries.iter().zip(next..).find(|(e, index)| e.log_id.index != *index)
+            {
+                return corrupt(
+                    segment,
+                    format!("entry {index} is missing before entry {}", entry.log_id.index),
+                );
             }
             found.extend(entries);
             if budget.is_spent() {
@@ -48,9 +55,11 @@ impl SegmentReader {
         }
     }
 
-    /// Closes the sealed segments, so that the next reads come from the disk, and not from their caches.
+    /// Closes the sealed segments, so that the next reads come from the disk, and not from their
+    /// caches.
     pub fn close_all(&self) -> Result<(), StoreError> {
-        let recent = std::mem::take(&mut *self.recent.lock().unwrap_or_else(PoisonError::into_inner));
+        let recent =
+            std::mem::take(&mut *self.recent.lock().unwrap_or_else(PoisonError::into_inner));
         recent.iter().try_for_each(|segment| segment.close_sealed())
     }
 

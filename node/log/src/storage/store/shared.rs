@@ -62,7 +62,8 @@ pub struct State {
     pub space: (SpaceStatus, DiskSpace),
     /// The size of the reserve file.
     pub reserve_bytes: u64,
-    /// The bytes of clients' entries that were accepted although the disk is full, and are not written yet.
+    /// The bytes of clients' entries that were accepted although the disk is full, and are not
+    /// written yet.
     pub admitted_bytes: u64,
     /// Since when the writer waits for the disk.
     pub busy_since: Option<Instant>,
@@ -127,11 +128,13 @@ impl State {
 
     /// The lowest readable index, or the next one if the log is empty.
     pub fn first(&self) -> u64 {
-        let begins = || self.segments.first().map(|s| s.record.first).or(self.cache.first()).unwrap_or(0);
+        let begins =
+            || self.segments.first().map(|s| s.record.first).or(self.cache.first()).unwrap_or(0);
         self.purged.map_or_else(begins, |id| id.index + 1)
     }
 
-    /// The newest entry up to which all entries of this log are committed ones. Only committed entries are purged.
+    /// The newest entry up to which all entries of this log are committed ones. Only committed
+    /// entries are purged.
     pub fn newest_committed(&self) -> Option<LogId> {
         self.committed.max(self.purged)
     }

@@ -1,5 +1,6 @@
-//! The writer: the only task that changes the log on disk, in the order of the requests. openraft keeps one flushed
-//! position for entries and votes: a vote that became durable before earlier entries would acknowledge them too early.
+//! The writer: the only task that changes the log on disk, in the order of the requests. openraft
+//! keeps one flushed position for entries and votes: a vote that became durable before earlier
+//! entries would acknowledge them too early.
 //!
 //! Requests that arrive during a flush are written together, and flushed once.
 
@@ -17,8 +18,8 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::time::Instant;
 
-/// How long the committed and applied positions may stay unsaved. After a crash the entries since then are applied
-/// again, which takes a fraction of this.
+/// How long the committed and applied positions may stay unsaved. After a crash the entries since
+/// then are applied again, which takes a fraction of this.
 const SAVE_WITHIN: Duration = Duration::from_millis(500);
 
 /// How often an idle writer checks the free space: other programs use the disk, too.
@@ -27,7 +28,8 @@ const CHECK_SPACE_EVERY: Duration = Duration::from_secs(1);
 /// How often the writer retries while the disk is full.
 const RETRY_FULL_EVERY: Duration = Duration::from_millis(250);
 
-/// The size at which a group of requests is written. Larger groups save nothing, and delay the first request.
+/// The size at which a group of requests is written. Larger groups save nothing, and delay the
+/// first request.
 const GROUP_BYTES_MAX: usize = 16 << 20;
 
 /// A change to make, and how to report that it is durable.
@@ -64,8 +66,9 @@ impl Report {
 
 type Reports = Vec<(Report, Option<OwnedSemaphorePermit>)>;
 
-/// Makes the requested changes until a request closes it, until no handle is left, or until the disk fails: then the
-/// log role is out of service. While the disk is full it waits for space, without a limit.
+/// Makes the requested changes until a request closes it, until no handle is left, or until the
+/// disk fails: then the log role is out of service. While the disk is full it waits for space,
+/// without a limit.
 pub async fn write(
     env: Env,
     mut queue: WriteQueue,
@@ -82,7 +85,8 @@ pub async fn write(
             request = requests.recv() => Some(request.unwrap_or_else(|| Request::new(Change::Close, Report::None))),
             () = due => None,
         };
-        let (mut changes, mut reports) = first.map_or_else(Default::default, |first| group(first, &mut requests));
+        let (mut changes, mut reports) =
+            first.map_or_else(Default::default, |first| group(first, &mut requests));
         if save_at.is_some_and(|at| at <= env.now()) {
             changes.push(Change::Save);
         } else if !changes.is_empty() && changes.iter().all(Change::can_wait) {
@@ -116,7 +120,10 @@ pub async fn write(
                 Ok((Progress::Complete, bytes)) => {
                     shared.state().admitted_bytes = 0;
                     if std::mem::replace(&mut full, false) {
-                        tracing::info!("the disk of the log has space again ({}): writes continue", queue.space().1);
+                        tracing::info!(
+                            "the disk of the log has space again ({}): writes continue",
+                            queue.space().1
+                        );
                     }
                     break Ok(bytes);
                 }
@@ -125,13 +132,16 @@ pub async fn write(
                     shared.set_written(&queue, bytes);
                     if !std::mem::replace(&mut full, true) {
                         tracing::warn!(
-                            "the disk of the log is full ({}; reserve: {} MiB): writes wait until there is space",
+                            "the disk of the log is full ({}; reserve: {} MiB): writes wait until \
+                             there is space",
                             queue.space().1,
                             queue.reserve() >> 20
                         );
                     }
                     queued("log.writer", reports.len());
-                    if let Err(e) = wait_for_space(&env, &mut queue, &mut requests, &mut reports).await {
+                    if let Err(e) =
+                        wait_for_space(&env, &mut queue, &mut requests, &mut reports).await
+                    {
                         break Err(e);
                     }
                 }
@@ -159,12 +169,15 @@ pub async fn write(
         if queue.is_closed() {
             shared.set_ended("it was closed");
             let result = queue.finish();
-            let as_io = |result: &Result<(), StoreError>| result.as_ref().map(|_| ()).map_err(|e| e.to_io());
+            let as_io = |result: &Result<(), StoreError>| {
+                result.as_ref().map(|_| ()).map_err(|e| e.to_io())
+            };
             reports.into_iter().for_each(|(report, _)| report.send(as_io(&result)));
             return result;
         }
         reports.into_iter().for_each(|(report, _)| report.send(Ok(())));
-        let next_save = || save_at.filter(|at| *at > env.now()).unwrap_or_else(|| env.now() + SAVE_WITHIN);
+        let next_save =
+            || save_at.filter(|at| *at > env.now()).unwrap_or_else(|| env.now() + SAVE_WITHIN);
         save_at = queue.is_unsaved().then(next_save);
     }
 }
@@ -178,8 +191,8 @@ fn write_and_fill_reserve(queue: &mut WriteQueue) -> Result<(Progress, u64), Sto
     Ok((progress, bytes))
 }
 
-/// Waits before the next attempt on a full disk, and queues requests meanwhile. Fails if a request closes the log:
-/// pending changes are then dropped.
+/// Waits before the next attempt on a full disk, and queues requests meanwhile. Fails if a request
+/// closes the log: pending changes are then dropped.
 async fn wait_for_space(
     env: &Env,
     queue: &mut WriteQueue,
@@ -204,7 +217,10 @@ async fn wait_for_space(
 }
 
 /// The first request and all that have arrived since, up to a limit.
-fn group(first: Request, requests: &mut mpsc::UnboundedReceiver<Request>) -> (Vec<Change>, Reports) {
+fn group(
+    first: Request,
+    requests: &mut mpsc::UnboundedReceiver<Request>,
+) -> (Vec<Change>, Reports) {
     let (mut changes, mut reports, mut bytes) = (Vec::new(), Vec::new(), 0);
     queued("log.writer", requests.len());
     let mut next = Some(first);

@@ -1,4 +1,5 @@
-//! Batches that are made on several threads have the facts and the errors that the plain reader finds in generated files.
+//! Batches that are made on several threads have the facts and the errors that the plain reader
+//! finds in generated files.
 
 use super::*;
 use crate::read::Options;
@@ -44,7 +45,11 @@ fn object(chance: &mut StdRng) -> String {
         r#""a \" . \n é"^^<urn:type>"#,
         "<<( _:b1 <urn:p> _:b2 )>>",
     ];
-    if chance.random_bool(0.5) { node(chance) } else { literals.choose(chance).unwrap().to_string() }
+    if chance.random_bool(0.5) {
+        node(chance)
+    } else {
+        literals.choose(chance).unwrap().to_string()
+    }
 }
 
 fn graph(chance: &mut StdRng) -> String {
@@ -57,7 +62,11 @@ fn graph(chance: &mut StdRng) -> String {
 
 fn triple(chance: &mut StdRng, invalid: f64) -> String {
     let faults = ["<a b>", r#""a"@1"#, r#""\uD800""#, "", "_:-"];
-    let object = if chance.random_bool(invalid) { faults.choose(chance).unwrap().to_string() } else { object(chance) };
+    let object = if chance.random_bool(invalid) {
+        faults.choose(chance).unwrap().to_string()
+    } else {
+        object(chance)
+    };
     format!("{} <http://a/n{}> {object}", node(chance), chance.random_range(0..3))
 }
 
@@ -73,7 +82,10 @@ fn n_quads(chance: &mut StdRng, invalid: f64) -> String {
 fn trig(chance: &mut StdRng, invalid: f64) -> String {
     let statement = |chance: &mut StdRng| match chance.random_range(0..6) {
         0 => format!("[] p:of ( 1 [ p:is {} ] ) .\n", object(chance)),
-        1 => format!("p:s{} p:of \"\"\"two .\nlines\"\"\", <relative> .\n", chance.random_range(0..9)),
+        1 => format!(
+            "p:s{} p:of \"\"\"two .\nlines\"\"\", <relative> .\n",
+            chance.random_range(0..9)
+        ),
         _ => format!("{} .\n", triple(chance, invalid)),
     };
     let mut text = "@prefix p: <urn:first:> .\n".to_owned();
@@ -81,7 +93,11 @@ fn trig(chance: &mut StdRng, invalid: f64) -> String {
         text += &match chance.random_range(0..60) {
             0 => format!("PREFIX p: <urn:{number}:>\n"),
             1 => format!("@base <http://b/{number}/> .\n"),
-            2..8 => format!("{} {{\n{}}}\n", graph(chance), String::from_iter((0..9).map(|_| statement(chance)))),
+            2..8 => format!(
+                "{} {{\n{}}}\n",
+                graph(chance),
+                String::from_iter((0..9).map(|_| statement(chance)))
+            ),
             _ => statement(chance),
         };
     }
@@ -92,7 +108,9 @@ fn plainly(quads: Quads) -> Content {
     let mut content = Content::default();
     for found in quads {
         match found {
-            Ok(quad) if quad.graph == Some(Term::Iri(SHAPES_GRAPH.into())) => content.shapes.push(quad),
+            Ok(quad) if quad.graph == Some(Term::Iri(SHAPES_GRAPH.into())) => {
+                content.shapes.push(quad)
+            }
             Ok(quad) => {
                 content.read += 1;
                 content.facts.insert(quad);
@@ -121,12 +139,16 @@ async fn in_parallel(env: &Env, quads: Quads, facts_max: usize) -> (Content, Vec
         content.read += batch.read;
         // Decoding checks that each term is valid, distinct, and used in a place where it may be.
         let body = Command::Transact(transact(batch)).encode();
-        let Ok(Command::Transact(Transact { terms, inserts, .. })) = Command::decode(&body) else { panic!("invalid") };
+        let Ok(Command::Transact(Transact { terms, inserts, .. })) = Command::decode(&body) else {
+            panic!("invalid")
+        };
         let term = |number: u32| terms[number as usize].clone();
-        content.facts.extend(inserts.into_iter().map(|FactRef { subject, predicate, object, graph }| Quad {
-            fact: [subject, predicate, object].map(term),
-            graph: graph.map(term),
-        }));
+        content.facts.extend(inserts.into_iter().map(
+            |FactRef { subject, predicate, object, graph }| Quad {
+                fact: [subject, predicate, object].map(term),
+                graph: graph.map(term),
+            },
+        ));
     }
     (content, ends)
 }
@@ -146,7 +168,12 @@ async fn threads_change_no_fact_no_label_and_no_place_of_an_error() {
         let path = home.path().join(name);
         std::fs::write(&path, text).unwrap();
         let graph = chance.random_bool(0.3).then(|| Term::Iri("http://a/n1".into()));
-        let options = Options { graph, sizes: sizes.clone(), keeps_labels: seed % 5 == 0, ..Options::default() };
+        let options = Options {
+            graph,
+            sizes: sizes.clone(),
+            keeps_labels: seed % 5 == 0,
+            ..Options::default()
+        };
         let open = || options.open(&path, None).unwrap();
 
         let expected = plainly(open());
@@ -159,9 +186,14 @@ async fn threads_change_no_fact_no_label_and_no_place_of_an_error() {
         let (to_shapes, shapes) = channel();
         let mut rest = batches(open(), 7).divert_shapes(to_shapes).skip_invalid(|_| Ok(()));
         assert_eq!(rest.skip_to(mark.facts, &mark.hash), Ok(true), "seed {seed}");
-        let last = rest.in_parallel(&env).map(|batch| batch.unwrap().end).collect::<Vec<_>>().await.pop();
+        let last =
+            rest.in_parallel(&env).map(|batch| batch.unwrap().end).collect::<Vec<_>>().await.pop();
         assert_eq!(last.as_ref().unwrap_or(mark).hash, ends.last().unwrap().hash, "seed {seed}");
-        assert_eq!(Vec::from_iter(shapes.iter().map(|(_, quad)| quad)), expected.shapes, "seed {seed}");
+        assert_eq!(
+            Vec::from_iter(shapes.iter().map(|(_, quad)| quad)),
+            expected.shapes,
+            "seed {seed}"
+        );
     }
     assert!(errors > 100, "{errors}");
     assert!(!sizes.never_reached().contains(&Size::TurtleBytes));
@@ -171,7 +203,10 @@ async fn threads_change_no_fact_no_label_and_no_place_of_an_error() {
 fn gathered(batches: impl Iterator<Item = Batch>) -> (BTreeSet<Quad>, BTreeMap<usize, u64>) {
     let (mut facts, mut counts) = (BTreeSet::new(), BTreeMap::new());
     for batch in batches {
-        assert_eq!(batch.files.iter().map(|(_, facts)| facts).sum::<u64>(), batch.builder.len() as u64);
+        assert_eq!(
+            batch.files.iter().map(|(_, facts)| facts).sum::<u64>(),
+            batch.builder.len() as u64
+        );
         batch.files.iter().for_each(|(file, facts)| *counts.entry(*file).or_default() += facts);
         let Transact { terms, inserts, .. } = transact(batch);
         let term = |number: u32| terms[number as usize].clone();
@@ -191,9 +226,13 @@ fn batches_span_files_but_an_error_costs_no_fact_of_an_earlier_file() {
         let mut chance = StdRng::seed_from_u64(seed);
         let failing = chance.random_range(1..60);
         let write = |number: usize| {
-            let path = home.path().join(format!("{seed}-{number}.{}", ["nt", "ttl"].choose(&mut chance).unwrap()));
-            let facts = (0..chance.random_range(0..8)).map(|fact| format!("_:b <urn:file:{number}> \"{fact}\" .\n"));
-            let text = String::from_iter(facts) + if number == failing { "<urn:oops> .\n" } else { "" };
+            let path = home
+                .path()
+                .join(format!("{seed}-{number}.{}", ["nt", "ttl"].choose(&mut chance).unwrap()));
+            let facts = (0..chance.random_range(0..8))
+                .map(|fact| format!("_:b <urn:file:{number}> \"{fact}\" .\n"));
+            let text =
+                String::from_iter(facts) + if number == failing { "<urn:oops> .\n" } else { "" };
             std::fs::write(&path, text).map(|()| path).unwrap()
         };
         let paths = Vec::from_iter((0..40).map(write));
@@ -204,14 +243,24 @@ fn batches_span_files_but_an_error_costs_no_fact_of_an_earlier_file() {
             batches(open(&paths[0]).unwrap(), 50).followed_by(others).partition(Result::is_ok);
         assert!(all.len() <= 7, "seed {seed}: {} batches", all.len());
         let errors = Vec::from_iter(errors.into_iter().map(Result::unwrap_err));
-        assert_eq!(errors.first().map(|error| error.file), Some(failing).filter(|failing| *failing < paths.len()));
+        assert_eq!(
+            errors.first().map(|error| error.file),
+            Some(failing).filter(|failing| *failing < paths.len())
+        );
 
         let (facts, counts) = gathered(all.into_iter().map(Result::unwrap));
         let mut expected = BTreeSet::new();
         for (number, path) in paths.iter().enumerate().take(failing + 1) {
-            let taken = errors.first().filter(|_| number == failing).map_or(usize::MAX, |error| error.taken as usize);
+            let taken = errors
+                .first()
+                .filter(|_| number == failing)
+                .map_or(usize::MAX, |error| error.taken as usize);
             let own = Vec::from_iter(open(path).unwrap().take(taken).map(Result::unwrap));
-            assert_eq!(counts.get(&number).copied().unwrap_or(0), own.len() as u64, "seed {seed}, file {number}");
+            assert_eq!(
+                counts.get(&number).copied().unwrap_or(0),
+                own.len() as u64,
+                "seed {seed}, file {number}"
+            );
             expected.extend(own);
         }
         assert_eq!(facts, expected, "seed {seed}");

@@ -53,8 +53,12 @@ fn version_2_has_numbers_of_any_length_which_may_be_declared_again() {
     let second = [declare, b"\x04\x02\xc3\xa4\x05de-AT", statement].concat();
     let quads = read(&[HEADER, b"\x02\x02hi\x03\x00", IRI, &first, &second, b"\x7f"]).unwrap();
 
-    let german = Term::LangLiteral { lexical: "ä".into(), language: "de-at".into(), direction: None };
-    let quad = |object| Quad { fact: [Term::Blank(crate::label::from_foreign("a b")), iri(), object], graph: None };
+    let german =
+        Term::LangLiteral { lexical: "ä".into(), language: "de-at".into(), direction: None };
+    let quad = |object| Quad {
+        fact: [Term::Blank(crate::label::from_foreign("a b")), iri(), object],
+        graph: None,
+    };
     assert_eq!(quads, [Term::string(long), german].map(quad));
     assert_eq!(read(&[HEADER, b"\x7f"]), Ok(Vec::new()));
 }
@@ -73,7 +77,10 @@ fn an_error_names_the_offset_of_its_record() {
         (&[HEADER, b"\x02\x80\x80\x80\x80\x80\x00"], "more than 5 bytes"),
         (&[HEADER, b"\x01\x06\x05"], "the value 5 is used before it is declared"),
         (&[HEADER, b"\x01\x01\x01a"], "invalid IRI \"a\""),
-        (&[HEADER, b"\x01", IRI, IRI, b"\x01\x03a:%\x00\x7f"], "byte 14: \"a:%\" is not a valid IRI"),
+        (
+            &[HEADER, b"\x01", IRI, IRI, b"\x01\x03a:%\x00\x7f"],
+            "byte 14: \"a:%\" is not a valid IRI",
+        ),
         (&[HEADER, b"\x01\x03\x00", IRI, IRI], "a literal cannot be a subject"),
         (&[HEADER, b"\x01", IRI, IRI, b"\x00"], "only the graph of a statement may be null"),
         (&[HEADER, b"\x03\x00", &deep], "nested deeper"),
@@ -88,7 +95,9 @@ fn an_error_names_the_offset_of_its_record() {
 #[test]
 fn declarations_and_references_stay_within_the_allowance() {
     let nested = [b"\x03\x00\x07", IRI, IRI, b"\x06\x00"].concat().repeat(DEPTH_MAX + 1);
-    assert!(read(&[HEADER, b"\x03\x00", IRI, &nested]).unwrap_err().message.contains("nested deeper"));
+    assert!(
+        read(&[HEADER, b"\x03\x00", IRI, &nested]).unwrap_err().message.contains("nested deeper")
+    );
 
     let megabyte = |number: u8| [&[3, number, 3, 0x80, 0x80, 0x40][..], &[b'x'; 1 << 20]].concat();
     let again = [HEADER, &megabyte(0).repeat(9), b"\x7f"].concat();

@@ -1,4 +1,5 @@
-//! The active context: how one is made of the value of `@context` (section 4.1), and how it expands IRIs (section 5.2).
+//! The active context: how one is made of the value of `@context` (section 4.1), and how it expands
+//! IRIs (section 5.2).
 
 use super::define::{Definer, Definition};
 use super::json::{Entry, Json, Value};
@@ -56,7 +57,8 @@ pub(super) fn is_keyword(text: &str) -> bool {
 
 /// Whether a text is a keyword, or is reserved for later ones.
 pub(super) fn looks_like_keyword(text: &str) -> bool {
-    text.strip_prefix('@').is_some_and(|name| !name.is_empty() && name.bytes().all(|c| c.is_ascii_alphabetic()))
+    text.strip_prefix('@')
+        .is_some_and(|name| !name.is_empty() && name.bytes().all(|c| c.is_ascii_alphabetic()))
 }
 
 #[derive(Clone, Default)]
@@ -72,7 +74,8 @@ pub(super) struct Context {
     depends_on_base: bool,
 }
 
-/// The terms of one context over those of the contexts before it, so that applying a context copies none of them.
+/// The terms of one context over those of the contexts before it, so that applying a context copies
+/// none of them.
 #[derive(Clone, Default)]
 struct Layer {
     /// A term without a definition hides that of an outer layer.
@@ -118,7 +121,8 @@ pub(super) struct Way {
     pub depth: usize,
 }
 
-/// The results of applying contexts of terms and of other files. Most nodes of a document apply the same ones to the same context.
+/// The results of applying contexts of terms and of other files. Most nodes of a document apply the
+/// same ones to the same context.
 #[derive(Default)]
 pub(super) struct Applied {
     /// By the address of the context before.
@@ -180,8 +184,12 @@ impl Context {
             }
         }
         Some(match (&self.vocabulary, &self.base) {
-            (Some(vocabulary), _) if relative != Relative::Base => [&**vocabulary, name].concat().into(),
-            (_, Some(base)) if relative != Relative::Vocabulary => beam_iri::resolve(base, name).into(),
+            (Some(vocabulary), _) if relative != Relative::Base => {
+                [&**vocabulary, name].concat().into()
+            }
+            (_, Some(base)) if relative != Relative::Vocabulary => {
+                beam_iri::resolve(base, name).into()
+            }
             _ => name.clone(),
         })
     }
@@ -193,7 +201,8 @@ impl Context {
     }
 
     fn is_initial(&self) -> bool {
-        let has_defaults = self.vocabulary.is_some() || self.language.is_some() || self.direction.is_some();
+        let has_defaults =
+            self.vocabulary.is_some() || self.language.is_some() || self.direction.is_some();
         self.terms.depth == 0 && !has_defaults && self.previous.is_none() && !self.depends_on_base
     }
 
@@ -205,15 +214,15 @@ impl Context {
             let mut own = HashMap::default();
             for layer in std::iter::successors(Some(&*outer), |layer| layer.outer.as_deref()) {
                 work.take(TERM_BYTES * layer.own.len())?;
-                layer
-                    .own
-                    .iter()
-                    .for_each(|(term, definition)| _ = own.entry(term.clone()).or_insert(definition.clone()));
+                layer.own.iter().for_each(|(term, definition)| {
+                    _ = own.entry(term.clone()).or_insert(definition.clone())
+                });
             }
             outer = Arc::new(Layer { own, outer: None, depth: 1, protected: outer.protected });
         }
         let (depth, protected) = (outer.depth + 1, outer.protected);
-        self.terms = Arc::new(Layer { own: HashMap::default(), outer: Some(outer), depth, protected });
+        self.terms =
+            Arc::new(Layer { own: HashMap::default(), outer: Some(outer), depth, protected });
         Ok(())
     }
 }
@@ -225,7 +234,11 @@ pub(super) fn split_prefix(name: &str) -> Option<(&str, &str)> {
 }
 
 /// Applies the `@context` of a node.
-pub(super) fn apply(work: &mut Work, active: &Arc<Context>, local: &Json) -> Result<Arc<Context>, Fault> {
+pub(super) fn apply(
+    work: &mut Work,
+    active: &Arc<Context>,
+    local: &Json,
+) -> Result<Arc<Context>, Fault> {
     let way = Way { site: work.sources.site(), scope: Scope::Node, files: Vec::new(), depth: 0 };
     let process = |work: &mut Work| process(work, active, local, &way);
     match local.as_str() {
@@ -245,12 +258,15 @@ pub(super) fn apply_scoped(
     definition: Option<&Arc<Definition>>,
     scope: Scope,
 ) -> Result<Arc<Context>, Fault> {
-    let Some((definition, scoped)) = definition.and_then(|own| Some((own, own.scoped.as_ref()?))) else {
+    let Some((definition, scoped)) = definition.and_then(|own| Some((own, own.scoped.as_ref()?)))
+    else {
         return Ok(active.clone());
     };
     let way = Way { site: scoped.site.clone(), scope, files: Vec::new(), depth: 0 };
     let local = (Local::Term(Arc::as_ptr(definition).addr(), scope), Some(definition.clone()));
-    once(work, active, local, |work| within(work, &scoped.site, 0, |work| process(work, active, &scoped.context, &way)))
+    once(work, active, local, |work| {
+        within(work, &scoped.site, 0, |work| process(work, active, &scoped.context, &way))
+    })
 }
 
 /// Processes a context, unless its result for this active one is known.
@@ -267,12 +283,20 @@ fn once(
     let before = work.memory();
     let result = Arc::new(process(work)?);
     work.applied.bytes += work.memory() - before;
-    work.applied.results.insert(key, AppliedOnce { _alive: (active.clone(), definition), result: result.clone() });
+    work.applied
+        .results
+        .insert(key, AppliedOnce { _alive: (active.clone(), definition), result: result.clone() });
     Ok(result)
 }
 
-/// The context that results from the value of a `@context`. An invalid entry is reported, and the others count.
-pub(super) fn process(work: &mut Work, active: &Context, local: &Json, way: &Way) -> Result<Context, Fault> {
+/// The context that results from the value of a `@context`. An invalid entry is reported, and the
+/// others count.
+pub(super) fn process(
+    work: &mut Work,
+    active: &Context,
+    local: &Json,
+    way: &Way,
+) -> Result<Context, Fault> {
     if way.depth >= CHAIN_MAX {
         return Err(chain_too_long());
     }
@@ -298,24 +322,38 @@ pub(super) fn process(work: &mut Work, active: &Context, local: &Json, way: &Way
     Ok(result)
 }
 
-fn reset(work: &mut Work, result: &mut Context, null: &Json, way: &Way, propagates: bool) -> Result<(), Fault> {
+fn reset(
+    work: &mut Work,
+    result: &mut Context,
+    null: &Json,
+    way: &Way,
+    propagates: bool,
+) -> Result<(), Fault> {
     if result.terms.protected > 0 && matches!(way.scope, Scope::Node | Scope::Type) {
         return invalid(null.at, "a context with protected terms cannot be set to null");
     }
     let previous = result.previous.take().filter(|_| !propagates);
-    *result = Context { previous, depends_on_base: true, ..Context::initial(work.sources.base.clone()) };
+    *result =
+        Context { previous, depends_on_base: true, ..Context::initial(work.sources.base.clone()) };
     Ok(())
 }
 
 /// Applies the context in another file.
-fn include(work: &mut Work, result: &mut Context, reference: (&str, u32), way: &Way) -> Result<(), Fault> {
+fn include(
+    work: &mut Work,
+    result: &mut Context,
+    reference: (&str, u32),
+    way: &Way,
+) -> Result<(), Fault> {
     let remote = find(work, reference, way)?;
     if way.files.iter().any(|outer| outer.site == remote.site) && way.scope == Scope::Check {
         return Ok(());
     }
     if way.files.len() >= FILES_DEPTH_MAX {
-        let message =
-            format!("the context {} includes itself, or more than {FILES_DEPTH_MAX} levels", remote.site.name);
+        let message = format!(
+            "the context {} includes itself, or more than {FILES_DEPTH_MAX} levels",
+            remote.site.name
+        );
         return Err(Fault::Fatal(Some(offset(work, reference.1)), message));
     }
 
@@ -333,14 +371,21 @@ fn include(work: &mut Work, result: &mut Context, reference: (&str, u32), way: &
     let files = [way.files.as_slice(), std::slice::from_ref(&remote)].concat();
     let inner = Way { site: remote.site.clone(), scope, files, depth: way.depth + 1 };
     let (problems, memory) = (work.problem_bytes(), work.memory());
-    *result = within(work, &remote.site, reference.1, |work| process(work, result, &remote.context, &inner))?;
-    if is_first && work.problem_bytes() == problems && !result.depends_on_base && result.previous.is_none() {
+    *result = within(work, &remote.site, reference.1, |work| {
+        process(work, result, &remote.context, &inner)
+    })?;
+    if is_first
+        && work.problem_bytes() == problems
+        && !result.depends_on_base
+        && result.previous.is_none()
+    {
         work.sources.remember(&remote, result, work.memory() - memory);
     }
     Ok(())
 }
 
-/// Without its context, nothing of a document has a meaning. So one that cannot be read ends the document.
+/// Without its context, nothing of a document has a meaning. So one that cannot be read ends the
+/// document.
 fn find(work: &mut Work, (reference, at): (&str, u32), way: &Way) -> Result<Arc<Remote>, Fault> {
     let at = offset(work, at);
     super::sources::find(work, reference, &way.site).map_err(|fault| match fault {
@@ -364,9 +409,18 @@ fn within<T>(work: &mut Work, site: &Site, at: u32, process: impl FnOnce(&mut Wo
 }
 
 /// Applies a context that is an object.
-fn define_all(work: &mut Work, result: &mut Context, context: &Json, way: &Way) -> Result<(), Fault> {
-    let Some(import) = context.get("@import") else { return define_entries(work, result, context, way) };
-    let Some(reference) = import.as_str() else { return invalid(import.at, "the value of @import must be a URL") };
+fn define_all(
+    work: &mut Work,
+    result: &mut Context,
+    context: &Json,
+    way: &Way,
+) -> Result<(), Fault> {
+    let Some(import) = context.get("@import") else {
+        return define_entries(work, result, context, way);
+    };
+    let Some(reference) = import.as_str() else {
+        return invalid(import.at, "the value of @import must be a URL");
+    };
     let remote = find(work, (reference, import.at), way)?;
     if !remote.context.is_object() || remote.context.get("@import").is_some() {
         return invalid(import.at, "an imported context must be one object, without @import");
@@ -380,9 +434,16 @@ fn define_all(work: &mut Work, result: &mut Context, context: &Json, way: &Way) 
     within(work, &way.site, import.at, |work| define_entries(work, result, &merged, &way))
 }
 
-fn define_entries(work: &mut Work, result: &mut Context, context: &Json, way: &Way) -> Result<(), Fault> {
+fn define_entries(
+    work: &mut Work,
+    result: &mut Context,
+    context: &Json,
+    way: &Way,
+) -> Result<(), Fault> {
     result.add_layer(work)?;
-    for keyword in ["@version", "@base", "@vocab", "@language", "@direction", "@propagate", "@protected"] {
+    for keyword in
+        ["@version", "@base", "@vocab", "@language", "@direction", "@propagate", "@protected"]
+    {
         if let Some(json) = context.get(keyword) {
             let outcome = set_default(work, result, keyword, json, way);
             work.tolerate(outcome)?;
@@ -391,21 +452,35 @@ fn define_entries(work: &mut Work, result: &mut Context, context: &Json, way: &W
     Definer::new(work, result, context, way)?.define_all()
 }
 
-fn set_default(work: &mut Work, result: &mut Context, keyword: &str, json: &Json, way: &Way) -> Result<(), Fault> {
+fn set_default(
+    work: &mut Work,
+    result: &mut Context,
+    keyword: &str,
+    json: &Json,
+    way: &Way,
+) -> Result<(), Fault> {
     match (keyword, &json.value) {
         ("@version", Value::Number(version)) if version.parse() == Ok(1.1) => {}
         ("@version", _) => return invalid(json.at, "the only supported @version is 1.1"),
         ("@propagate" | "@protected", Value::Boolean(_)) => {}
-        ("@propagate" | "@protected", _) => return invalid(json.at, format!("{keyword} must be true or false")),
+        ("@propagate" | "@protected", _) => {
+            return invalid(json.at, format!("{keyword} must be true or false"));
+        }
         ("@direction", _) => result.direction = direction(json)?,
         ("@base", _) if !way.files.is_empty() => {}
         ("@base", Value::Null) => (result.base, result.depends_on_base) = (None, true),
         ("@base", Value::String(base)) => {
-            let base = result.base.as_ref().map_or(base.to_string(), |outer| beam_iri::resolve(outer, base));
+            let base = result
+                .base
+                .as_ref()
+                .map_or(base.to_string(), |outer| beam_iri::resolve(outer, base));
             if !beam_iri::is_absolute(&base) {
                 return invalid(
                     json.at,
-                    format!("the @base {:?} is relative: No scheme found in an absolute IRI", beginning(&base)),
+                    format!(
+                        "the @base {:?} is relative: No scheme found in an absolute IRI",
+                        beginning(&base)
+                    ),
                 );
             }
             work.take(base.len())?;
@@ -435,7 +510,9 @@ pub(super) fn direction(json: &Json) -> Result<Option<Direction>, Fault> {
 }
 
 pub(super) fn chain_too_long() -> Fault {
-    let message =
-        format!("more than {CHAIN_MAX} terms of a context are defined by one another: define them by full IRIs");
+    let message = format!(
+        "more than {CHAIN_MAX} terms of a context are defined by one another: define them by full \
+         IRIs"
+    );
     Fault::Fatal(None, message)
 }

@@ -1,11 +1,12 @@
 //! The definitions of the terms of one context (section 4.2).
 //!
-//! Two errors of the standard pass, because published contexts have them. A term that looks like an IRI may stand for another one. And
-//! an IRI that is relative or ill-formed is an error only where a fact has it.
+//! Two errors of the standard pass, because published contexts have them. A term that looks like an
+//! IRI may stand for another one. And an IRI that is relative or ill-formed is an error only where
+//! a fact has it.
 
 use super::context::{
-    self, CHAIN_MAX, Context, Relative, Scope, TERM_BYTES, Way, chain_too_long, is_keyword, looks_like_keyword,
-    split_prefix,
+    self, CHAIN_MAX, Context, Relative, Scope, TERM_BYTES, Way, chain_too_long, is_keyword,
+    looks_like_keyword, split_prefix,
 };
 use super::json::{Entry, Json, Value};
 use super::sources::Site;
@@ -16,8 +17,16 @@ use foldhash::HashMap;
 use std::sync::Arc;
 
 /// The keys of a context that define no term.
-const DEFAULTS: [&str; 8] =
-    ["@base", "@direction", "@import", "@language", "@propagate", "@protected", "@version", "@vocab"];
+const DEFAULTS: [&str; 8] = [
+    "@base",
+    "@direction",
+    "@import",
+    "@language",
+    "@propagate",
+    "@protected",
+    "@version",
+    "@vocab",
+];
 
 /// The keys of a definition.
 const KEYS: [&str; 11] = [
@@ -118,7 +127,8 @@ impl<'d> Definer<'d> {
         work.take(TERM_BYTES * context.entries().len())?;
         let terms = context.entries().iter().filter(|entry| !DEFAULTS.contains(&&*entry.key));
         let terms = terms.map(|entry| (&*entry.key, (entry, State::Waiting))).collect();
-        let protects = matches!(context.get("@protected"), Some(Json { value: Value::Boolean(true), .. }));
+        let protects =
+            matches!(context.get("@protected"), Some(Json { value: Value::Boolean(true), .. }));
         Ok(Definer { work, result, context, terms, protects, way: way.clone() })
     }
 
@@ -137,7 +147,10 @@ impl<'d> Definer<'d> {
         match std::mem::replace(state, State::InProgress) {
             State::Waiting => {}
             State::InProgress => {
-                return invalid(entry.at, format!("the term {:?} is defined by itself", beginning(term)));
+                return invalid(
+                    entry.at,
+                    format!("the term {:?} is defined by itself", beginning(term)),
+                );
             }
             State::Done => {
                 *state = State::Done;
@@ -165,30 +178,38 @@ impl<'d> Definer<'d> {
         }
 
         let previous = self.result.term(term).cloned();
-        let protected =
-            previous.clone().filter(|old| old.is_protected && matches!(self.way.scope, Scope::Node | Scope::Type));
+        let protected = previous
+            .clone()
+            .filter(|old| old.is_protected && matches!(self.way.scope, Scope::Node | Scope::Type));
         self.result.set_term(term.clone(), None);
         let new = self.definition(entry).and_then(|new| match (&protected, new) {
-            (Some(old), Some(new)) if **old == (Definition { is_protected: true, ..new.clone() }) => {
+            (Some(old), Some(new))
+                if **old == (Definition { is_protected: true, ..new.clone() }) =>
+            {
                 Ok(protected.clone())
             }
-            (Some(_), _) => {
-                invalid(entry.at, format!("the term {:?} is protected, and cannot be redefined", beginning(term)))
-            }
+            (Some(_), _) => invalid(
+                entry.at,
+                format!("the term {:?} is protected, and cannot be redefined", beginning(term)),
+            ),
             (None, new) => Ok(new.map(Arc::new)),
         });
         self.result.set_term(term.clone(), new.as_ref().ok().cloned().unwrap_or(previous));
         let Some(new) = new? else { return Ok(()) };
 
         let bytes = |text: &Option<Arc<str>>| text.as_ref().map_or(0, |text| text.len());
-        self.work.take(size_of::<Definition>() + TERM_BYTES + bytes(&new.iri) + bytes(&new.coercion))?;
-        if let Some(namespace) = new.iri.as_ref().filter(|_| new.is_prefix && self.way.site.offers_prefix(term)) {
+        self.work
+            .take(size_of::<Definition>() + TERM_BYTES + bytes(&new.iri) + bytes(&new.coercion))?;
+        if let Some(namespace) =
+            new.iri.as_ref().filter(|_| new.is_prefix && self.way.site.offers_prefix(term))
+        {
             self.work.progress.found_prefix(term, namespace);
         }
         self.check_scoped(&new)
     }
 
-    /// Returns the definition of a term, or none if the term is defined by a name that is reserved for later keywords.
+    /// Returns the definition of a term, or none if the term is defined by a name that is reserved
+    /// for later keywords.
     fn definition(&mut self, entry: &Entry) -> Result<Option<Definition>, Fault> {
         let (term, json) = (&entry.key, &entry.value);
         let id = match &json.value {
@@ -199,21 +220,28 @@ impl<'d> Definer<'d> {
         if let Some(unknown) = json.entries().iter().find(|entry| !KEYS.contains(&&*entry.key)) {
             return invalid(
                 unknown.at,
-                format!("the definition of a term cannot have the key {:?}", beginning(&unknown.key)),
+                format!(
+                    "the definition of a term cannot have the key {:?}",
+                    beginning(&unknown.key)
+                ),
             );
         }
-        let mut new =
-            Definition { is_protected: flag(json, "@protected")?.unwrap_or(self.protects), ..Definition::default() };
+        let mut new = Definition {
+            is_protected: flag(json, "@protected")?.unwrap_or(self.protects),
+            ..Definition::default()
+        };
         new.coercion = json.get("@type").map(|json| self.coercion(json)).transpose()?;
         new.container = json.get("@container").map_or(Ok(Container::default()), container)?;
 
         let reverse = json.get("@reverse");
         if let Some(reverse) = reverse {
-            let is_plain = matches!(new.container.kind, Kind::Plain | Kind::Indexes) && !new.container.has_graphs;
+            let is_plain = matches!(new.container.kind, Kind::Plain | Kind::Indexes)
+                && !new.container.has_graphs;
             if id.is_some() || json.get("@nest").is_some() || !is_plain || reverse.is_null() {
                 return invalid(
                     reverse.at,
-                    "@reverse takes an IRI, and goes with no @id, no @nest, and no list or map but @index",
+                    "@reverse takes an IRI, and goes with no @id, no @nest, and no list or map \
+                     but @index",
                 );
             }
             new.is_reverse = true;
@@ -230,7 +258,8 @@ impl<'d> Definer<'d> {
             None => Some(self.own_mapping(entry)?),
         };
 
-        let is_namespace = new.iri.as_ref().is_some_and(|iri| iri.ends_with(DELIMITERS) || iri.starts_with("_:"));
+        let is_namespace =
+            new.iri.as_ref().is_some_and(|iri| iri.ends_with(DELIMITERS) || iri.starts_with("_:"));
         new.is_prefix = !json.is_object() && !term.contains([':', '/']) && is_namespace;
         self.add_options(entry, &mut new)?;
         Ok(Some(new))
@@ -251,35 +280,51 @@ impl<'d> Definer<'d> {
                 return Ok(term.clone());
             }
             self.define(prefix)?;
-            let namespace = self.result.term(prefix).and_then(|definition| definition.iri.as_deref());
-            return Ok(namespace.map_or_else(|| term.clone(), |namespace| [namespace, suffix].concat().into()));
+            let namespace =
+                self.result.term(prefix).and_then(|definition| definition.iri.as_deref());
+            return Ok(namespace
+                .map_or_else(|| term.clone(), |namespace| [namespace, suffix].concat().into()));
         }
         match &self.result.vocabulary {
             _ if &**term == "@type" => Ok(term.clone()),
             Some(vocabulary) => Ok([&**vocabulary, term].concat().into()),
-            None => invalid(*at, format!("the term {:?} needs an @id, or the context a @vocab", beginning(term))),
+            None => invalid(
+                *at,
+                format!("the term {:?} needs an @id, or the context a @vocab", beginning(term)),
+            ),
         }
     }
 
     fn coercion(&mut self, json: &Json) -> Result<Arc<str>, Fault> {
         match self.expand(string(json, "@type")?)? {
-            Some(keyword) if matches!(&*keyword, "@id" | "@vocab" | "@json" | "@none") => Ok(keyword),
+            Some(keyword) if matches!(&*keyword, "@id" | "@vocab" | "@json" | "@none") => {
+                Ok(keyword)
+            }
             Some(datatype) if !is_keyword(&datatype) && !datatype.starts_with("_:") => Ok(datatype),
-            _ => invalid(json.at, "the @type of a term must be an IRI, @id, @vocab, @json or @none"),
+            _ => {
+                invalid(json.at, "the @type of a term must be an IRI, @id, @vocab, @json or @none")
+            }
         }
     }
 
     /// Adds the entries of a definition that need no other term.
     fn add_options(&mut self, entry: &Entry, new: &mut Definition) -> Result<(), Fault> {
         let json = &entry.value;
-        if new.container.kind == Kind::Types && !matches!(&**new.coercion.get_or_insert("@id".into()), "@id" | "@vocab")
+        if new.container.kind == Kind::Types
+            && !matches!(&**new.coercion.get_or_insert("@id".into()), "@id" | "@vocab")
         {
-            return invalid(json.at, "with a @container of types, the @type of a term must be @id or @vocab");
+            return invalid(
+                json.at,
+                "with a @container of types, the @type of a term must be @id or @vocab",
+            );
         }
         if let Some(index) = json.get("@index") {
             let property = string(index, "@index")?;
             if new.container.kind != Kind::Indexes || property.starts_with('@') {
-                return invalid(index.at, "@index names a property, and needs a @container with @index");
+                return invalid(
+                    index.at,
+                    "@index names a property, and needs a @container with @index",
+                );
             }
             new.index = Some(property.clone());
         }
@@ -291,19 +336,27 @@ impl<'d> Definer<'d> {
             new.nest = Some(name.clone());
         }
         if let Some(is_prefix) = flag(json, "@prefix")? {
-            if entry.key.contains([':', '/']) || (is_prefix && new.iri.as_deref().is_some_and(is_keyword)) {
-                return invalid(json.at, "a keyword, or a term with a colon or a slash, cannot have @prefix");
+            if entry.key.contains([':', '/'])
+                || (is_prefix && new.iri.as_deref().is_some_and(is_keyword))
+            {
+                return invalid(
+                    json.at,
+                    "a keyword, or a term with a colon or a slash, cannot have @prefix",
+                );
             }
             new.is_prefix = is_prefix;
         }
 
         if json.get("@type").is_none() {
-            let language = |json: &Json| (!json.is_null()).then(|| string(json, "@language").cloned()).transpose();
+            let language = |json: &Json| {
+                (!json.is_null()).then(|| string(json, "@language").cloned()).transpose()
+            };
             new.language = json.get("@language").map(language).transpose()?;
             new.direction = json.get("@direction").map(context::direction).transpose()?;
         }
-        new.scoped =
-            json.get("@context").map(|context| Scoped { context: context.clone(), site: self.way.site.clone() });
+        new.scoped = json
+            .get("@context")
+            .map(|context| Scoped { context: context.clone(), site: self.way.site.clone() });
         Ok(())
     }
 
@@ -321,8 +374,8 @@ impl<'d> Definer<'d> {
         if !looks_like_keyword(name) {
             self.define(name)?;
         }
-        if let Some((prefix, _)) =
-            split_prefix(name).filter(|(prefix, suffix)| *prefix != "_" && !suffix.starts_with("//"))
+        if let Some((prefix, _)) = split_prefix(name)
+            .filter(|(prefix, suffix)| *prefix != "_" && !suffix.starts_with("//"))
         {
             self.define(prefix)?;
         }
@@ -330,7 +383,8 @@ impl<'d> Definer<'d> {
     }
 }
 
-/// Whether an entry is the only definition that a keyword may have: `"@type": {"@container": "@set"}`.
+/// Whether an entry is the only definition that a keyword may have:
+/// `"@type": {"@container": "@set"}`.
 fn defines_set_of_types(Entry { key, value, .. }: &Entry) -> bool {
     let is_allowed = |entry: &Entry| match &*entry.key {
         "@container" => entry.value.as_str().is_some_and(|kind| &**kind == "@set"),
@@ -365,13 +419,16 @@ fn container(json: &Json) -> Result<Container, Fault> {
     }
     match container {
         Container { kind: Kind::List, is_set: true, .. } => wrong(),
-        Container { kind: Kind::List | Kind::Languages | Kind::Types, has_graphs: true, .. } => wrong(),
+        Container {
+            kind: Kind::List | Kind::Languages | Kind::Types, has_graphs: true, ..
+        } => wrong(),
         _ => Ok(container),
     }
 }
 
 pub(super) fn string<'j>(json: &'j Json, keyword: &str) -> Result<&'j Arc<str>, Fault> {
-    json.as_str().map_or_else(|| invalid(json.at, format!("the value of {keyword} must be a string")), Ok)
+    json.as_str()
+        .map_or_else(|| invalid(json.at, format!("the value of {keyword} must be a string")), Ok)
 }
 
 fn flag(definition: &Json, keyword: &str) -> Result<Option<bool>, Fault> {

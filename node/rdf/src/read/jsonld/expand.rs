@@ -1,4 +1,5 @@
-//! Expansion (section 5.1): replaces terms by IRIs, and gives each value its explicit form. `values.rs` does that for one property.
+//! Expansion (section 5.1): replaces terms by IRIs, and gives each value its explicit form.
+//! `values.rs` does that for one property.
 
 use super::context::{self, Context, Relative, Scope, is_keyword, looks_like_keyword};
 use super::define::{Kind, string};
@@ -12,7 +13,8 @@ use std::sync::Arc;
 /// The memory of an item or a property in a vector that grows by doubling, without its strings.
 pub(super) const ITEM_BYTES: usize = 2 * size_of::<Item>();
 
-const STAR: &str = "this is JSON-LD-star, which Beam does not read: export the RDF-star data as N-Quads or TriG-star";
+const STAR: &str = "this is JSON-LD-star, which Beam does not read: export the RDF-star data as \
+                    N-Quads or TriG-star";
 
 /// An expanded value.
 pub(super) enum Item {
@@ -48,7 +50,10 @@ pub(super) struct Property {
 impl Node {
     /// Whether it has a graph, and says nothing about it but perhaps its name.
     pub fn is_graph(&self) -> bool {
-        self.graph.is_some() && self.types.is_empty() && self.properties.is_empty() && self.included.is_empty()
+        self.graph.is_some()
+            && self.types.is_empty()
+            && self.properties.is_empty()
+            && self.included.is_empty()
     }
 
     /// The nodes of its graph, if it has nothing else.
@@ -121,13 +126,22 @@ pub(super) fn document(
 }
 
 /// Expands a node of a graph.
-pub(super) fn nodes(work: &mut Work, context: &Arc<Context>, json: &Json) -> Result<Vec<Item>, Fault> {
+pub(super) fn nodes(
+    work: &mut Work,
+    context: &Arc<Context>,
+    json: &Json,
+) -> Result<Vec<Item>, Fault> {
     Expander { work, outlined: None }.items(context, Holder::Graph, json)
 }
 
 impl Expander<'_> {
     /// What is invalid is reported and left out.
-    pub fn items(&mut self, context: &Arc<Context>, holder: Holder<'_>, json: &Json) -> Result<Vec<Item>, Fault> {
+    pub fn items(
+        &mut self,
+        context: &Arc<Context>,
+        holder: Holder<'_>,
+        json: &Json,
+    ) -> Result<Vec<Item>, Fault> {
         let mut items = Vec::new();
         self.element(context, holder, json, &mut items).map(|_| items)
     }
@@ -142,7 +156,8 @@ impl Expander<'_> {
         let definition = holder.key().and_then(|key| context.term(key));
         match (&json.value, holder.key()) {
             (Value::Array(items), _) => {
-                let is_list = definition.is_some_and(|definition| definition.container.kind == Kind::List);
+                let is_list =
+                    definition.is_some_and(|definition| definition.container.kind == Kind::List);
                 self.array(context, holder, items, is_list, out).map(|()| Shape::Array)
             }
             (Value::Object(_), _) => {
@@ -155,7 +170,8 @@ impl Expander<'_> {
             }
             (Value::Null, _) | (_, None) => Ok(Shape::Single),
             (_, Some(key)) => {
-                let context = context::apply_scoped(self.work, context, definition, Scope::Property)?;
+                let context =
+                    context::apply_scoped(self.work, context, definition, Scope::Property)?;
                 out.extend(self.scalar(&context, key, json)?);
                 Ok(Shape::Single)
             }
@@ -183,7 +199,13 @@ impl Expander<'_> {
     }
 
     /// Expands a name, and notes one that is ignored because it looks like a keyword.
-    pub fn name(&mut self, context: &Context, name: &Arc<str>, at: u32, relative: Relative) -> Result<Name, Fault> {
+    pub fn name(
+        &mut self,
+        context: &Context,
+        name: &Arc<str>,
+        at: u32,
+        relative: Relative,
+    ) -> Result<Name, Fault> {
         let text = context.expand(name, relative);
         if looks_like_keyword(name) && text.is_none() {
             self.work.progress.found_undefined_key(beginning(name));
@@ -206,14 +228,16 @@ impl Expander<'_> {
         self.entries(Around { context: &context, of_types: &of_types, holder }, json, &mut object)?;
 
         let Object { node, value, list, set, keywords } = object;
-        let has_only =
-            |allowed: &[&str]| node.properties.is_empty() && keywords.iter().all(|own| allowed.contains(&&**own));
+        let has_only = |allowed: &[&str]| {
+            node.properties.is_empty() && keywords.iter().all(|own| allowed.contains(&&**own))
+        };
         let is_in_graph = matches!(holder, Holder::Graph);
         if value.value.is_some() {
             if !has_only(&["@value", "@type", "@language", "@direction", "@index"]) {
                 return invalid(
                     json.at,
-                    "beside @value, an object may have only @type, @language, @direction and @index",
+                    "beside @value, an object may have only @type, @language, @direction and \
+                     @index",
                 );
             }
             let literal = literals::of_object(self.work, value, &node.types)?;
@@ -242,7 +266,8 @@ impl Expander<'_> {
         holder: Holder<'_>,
         json: &Json,
     ) -> Result<Arc<Context>, Fault> {
-        let has = |keyword| json.entries().iter().any(|entry| outer.keyword(&entry.key) == Some(keyword));
+        let has =
+            |keyword| json.entries().iter().any(|entry| outer.keyword(&entry.key) == Some(keyword));
         let is_reference = || json.entries().len() == 1 && has("@id");
         let is_new_node = || !has("@value") && !is_reference();
         let context = match &outer.previous {
@@ -251,30 +276,46 @@ impl Expander<'_> {
         };
         let definition = holder.key().and_then(|key| outer.term(key));
         let context = context::apply_scoped(self.work, context, definition, Scope::Property)?;
-        json.get("@context").map_or(Ok(context.clone()), |local| context::apply(self.work, &context, local))
+        json.get("@context")
+            .map_or(Ok(context.clone()), |local| context::apply(self.work, &context, local))
     }
 
-    fn context_with_types(&mut self, of_types: &Arc<Context>, json: &Json) -> Result<Arc<Context>, Fault> {
-        let mut entries =
-            Vec::from_iter(json.entries().iter().filter(|entry| of_types.keyword(&entry.key) == Some("@type")));
+    fn context_with_types(
+        &mut self,
+        of_types: &Arc<Context>,
+        json: &Json,
+    ) -> Result<Arc<Context>, Fault> {
+        let mut entries = Vec::from_iter(
+            json.entries().iter().filter(|entry| of_types.keyword(&entry.key) == Some("@type")),
+        );
         entries.sort_by_key(|entry| &entry.key);
         let mut context = of_types.clone();
         for entry in entries {
             let mut types = Vec::from_iter(entry.value.items().iter().filter_map(Json::as_str));
             types.sort_unstable();
             for name in types {
-                context = context::apply_scoped(self.work, &context, of_types.term(name), Scope::Type)?;
+                context =
+                    context::apply_scoped(self.work, &context, of_types.term(name), Scope::Type)?;
             }
         }
         Ok(context)
     }
 
-    fn entries(&mut self, around: Around<'_>, json: &Json, object: &mut Object) -> Result<(), Fault> {
+    fn entries(
+        &mut self,
+        around: Around<'_>,
+        json: &Json,
+        object: &mut Object,
+    ) -> Result<(), Fault> {
         for entry in json.entries().iter().filter(|entry| &*entry.key != "@context") {
             let name = self.name(around.context, &entry.key, entry.at, Relative::Vocabulary)?;
             let outcome = match name.text.clone() {
-                Some(keyword) if is_keyword(&keyword) => self.keyword(around, &keyword, entry, object),
-                _ => self.property(around.context, entry, name, false).map(|own| object.node.properties.extend(own)),
+                Some(keyword) if is_keyword(&keyword) => {
+                    self.keyword(around, &keyword, entry, object)
+                }
+                _ => self
+                    .property(around.context, entry, name, false)
+                    .map(|own| object.node.properties.extend(own)),
             };
             // Without its name or its language, the object would stand for another term.
             if matches!(around.context.keyword(&entry.key), Some("@id" | "@language")) {
@@ -299,7 +340,10 @@ impl Expander<'_> {
         }
         match &**keyword {
             "@id" if json.is_object() => return invalid(json.at, STAR),
-            "@id" => object.node.id = Some(self.name(context, string(json, "@id")?, json.at, Relative::Base)?),
+            "@id" => {
+                object.node.id =
+                    Some(self.name(context, string(json, "@id")?, json.at, Relative::Base)?)
+            }
             "@type" => {
                 object.value.has_array_of_types |= matches!(json.value, Value::Array(_));
                 for item in json.items() {
@@ -314,16 +358,24 @@ impl Expander<'_> {
             "@graph" => object.node.graph = Some(self.items(context, Holder::Graph, json)?),
             "@included" => object.node.included.extend(self.included(context, json)?),
             "@value" => object.value.value = Some(json.clone()),
-            "@language" => object.value.language = Some((string(json, "@language")?.clone(), json.at)),
+            "@language" => {
+                object.value.language = Some((string(json, "@language")?.clone(), json.at))
+            }
             "@direction" => object.value.direction = context::direction(json)?,
             "@index" => _ = string(json, "@index")?,
-            "@list" if matches!(around.holder, Holder::Graph) => self.work.progress.found_undefined_key(keyword),
+            "@list" if matches!(around.holder, Holder::Graph) => {
+                self.work.progress.found_undefined_key(keyword)
+            }
             "@list" => {
                 let holder = around.holder.key().map_or(Holder::Graph, Holder::Key);
                 self.array(context, holder, json.items(), true, object.list.insert(Vec::new()))?;
             }
             "@set" => {
-                object.set = Some(self.items(context, around.holder.key().map_or(Holder::Graph, Holder::Key), json)?)
+                object.set = Some(self.items(
+                    context,
+                    around.holder.key().map_or(Holder::Graph, Holder::Key),
+                    json,
+                )?)
             }
             "@reverse" => object.node.properties.extend(self.reverse(context, json)?),
             "@nest" => return self.nest(around, entry, object),
@@ -355,7 +407,9 @@ impl Expander<'_> {
         for entry in json.entries().iter().filter(|entry| &*entry.key != "@context") {
             let name = self.name(&context, &entry.key, entry.at, Relative::Vocabulary)?;
             let outcome = match context.keyword(&entry.key) {
-                Some(keyword) => invalid(entry.at, format!("the object of @reverse cannot have {keyword}")),
+                Some(keyword) => {
+                    invalid(entry.at, format!("the object of @reverse cannot have {keyword}"))
+                }
                 None => self.property(&context, entry, name, true),
             };
             properties.extend(self.work.tolerate(outcome)?.flatten());
@@ -364,11 +418,19 @@ impl Expander<'_> {
     }
 
     /// The entries below a key of `@nest` belong to the object around it.
-    fn nest(&mut self, around: Around<'_>, entry: &Entry, object: &mut Object) -> Result<(), Fault> {
+    fn nest(
+        &mut self,
+        around: Around<'_>,
+        entry: &Entry,
+        object: &mut Object,
+    ) -> Result<(), Fault> {
         let definition = around.context.term(&entry.key);
-        let context = context::apply_scoped(self.work, around.context, definition, Scope::Property)?;
+        let context =
+            context::apply_scoped(self.work, around.context, definition, Scope::Property)?;
         for nested in entry.value.items() {
-            if !nested.is_object() || nested.entries().iter().any(|own| context.keyword(&own.key) == Some("@value")) {
+            if !nested.is_object()
+                || nested.entries().iter().any(|own| context.keyword(&own.key) == Some("@value"))
+            {
                 return invalid(nested.at, "the values of @nest must be objects without @value");
             }
             self.entries(Around { context: &context, ..around }, nested, object)?;
@@ -376,8 +438,8 @@ impl Expander<'_> {
         Ok(())
     }
 
-    /// Reports a key that no context defines. That is how JSON-LD carries plain JSON, so it is only a warning. But if the key leads to
-    /// a node with an `@id`, it was meant as a fact.
+    /// Reports a key that no context defines. That is how JSON-LD carries plain JSON, so it is only
+    /// a warning. But if the key leads to a node with an `@id`, it was meant as a fact.
     pub fn undefined(&mut self, context: &Context, entry: &Entry) -> Result<(), Fault> {
         if &*entry.key == "@annotation" {
             return invalid(entry.at, STAR);
@@ -385,8 +447,8 @@ impl Expander<'_> {
         self.work.progress.found_undefined_key(beginning(&entry.key));
         let Some(id) = first_id(context, &entry.value) else { return Ok(()) };
         let message = format!(
-            "no context defines the key {:?}, so the link to <{}> below it is no fact: define the key in @context, as null if it is \
-             to be ignored",
+            "no context defines the key {:?}, so the link to <{}> below it is no fact: define the \
+             key in @context, as null if it is to be ignored",
             beginning(&entry.key),
             beginning(id)
         );

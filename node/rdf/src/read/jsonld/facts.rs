@@ -1,4 +1,5 @@
-//! Converts expanded nodes to facts (section 8.1). A term that RDF does not allow is reported, and only its own facts are left out.
+//! Converts expanded nodes to facts (section 8.1). A term that RDF does not allow is reported, and
+//! only its own facts are left out.
 
 use super::expand::{Item, Name, Node, Property};
 use super::work::{Fault, Work, invalid};
@@ -84,12 +85,21 @@ impl Facts {
         Ok(subject)
     }
 
-    fn property(&mut self, work: &mut Work, subject: &Checked, property: Property, graph: &Graph) -> Result<(), Fault> {
+    fn property(
+        &mut self,
+        work: &mut Work,
+        subject: &Checked,
+        property: Property,
+        graph: &Graph,
+    ) -> Result<(), Fault> {
         let Property { name, is_reverse, values } = property;
-        let predicate = name.text.map_or(Ok(None), |iri| self.check(work, Term::Iri(iri.to_string()), name.at))?;
+        let predicate = name
+            .text
+            .map_or(Ok(None), |iri| self.check(work, Term::Iri(iri.to_string()), name.at))?;
         for value in values {
             let object = self.object(work, value, graph)?;
-            let (from, to) = if is_reverse { (object, subject.clone()) } else { (subject.clone(), object) };
+            let (from, to) =
+                if is_reverse { (object, subject.clone()) } else { (subject.clone(), object) };
             self.state(work, [from, predicate.clone(), to], graph)?;
         }
         Ok(())
@@ -113,7 +123,8 @@ impl Facts {
 
     fn name(&mut self, work: &mut Work, name: &Name) -> Result<Checked, Fault> {
         let Some(text) = &name.text else { return Ok(None) };
-        let term = text.strip_prefix("_:").map_or_else(|| Term::Iri(text.to_string()), written_blank);
+        let term =
+            text.strip_prefix("_:").map_or_else(|| Term::Iri(text.to_string()), written_blank);
         self.check(work, term, name.at)
     }
 
@@ -125,7 +136,8 @@ impl Facts {
         work.tolerate(admitted.map(|()| term).or_else(|message| invalid(at, message)))
     }
 
-    /// The `j` keeps these nodes apart from those that release 0.2.0 has numbered in another order for the same file.
+    /// The `j` keeps these nodes apart from those that release 0.2.0 has numbered in another order
+    /// for the same file.
     fn unnamed(&mut self) -> Term {
         self.unnamed += 1;
         Term::Blank(format!("-j{}", self.unnamed))
@@ -136,7 +148,9 @@ impl Facts {
         work.budget.spend(bytes)?;
         let quad = match (fact, graph) {
             ([Some(s), Some(p), Some(o)], Graph::Default) => Quad { fact: [s, p, o], graph: None },
-            ([Some(s), Some(p), Some(o)], Graph::Named(name)) => Quad { fact: [s, p, o], graph: Some(name.clone()) },
+            ([Some(s), Some(p), Some(o)], Graph::Named(name)) => {
+                Quad { fact: [s, p, o], graph: Some(name.clone()) }
+            }
             _ => return Ok(()),
         };
 

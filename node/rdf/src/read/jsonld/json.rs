@@ -1,4 +1,5 @@
-//! JSON as it is written: the tree of a value with its offsets, and the places where a document can be divided into nodes.
+//! JSON as it is written: the tree of a value with its offsets, and the places where a document can
+//! be divided into nodes.
 
 use super::work::{Fault, Work};
 use json_event_parser::{JsonEvent, LowLevelJsonParser};
@@ -8,7 +9,8 @@ use std::sync::Arc;
 /// The nesting of objects and arrays. All that reads a tree recurses.
 const DEPTH_MAX: usize = 128;
 
-/// The memory of a value in a tree, without its string: it is copied once, from a vector that grows by doubling.
+/// The memory of a value in a tree, without its string: it is copied once, from a vector that grows
+/// by doubling.
 const VALUE_BYTES: usize = 2 * size_of::<Entry>();
 
 /// A value. A clone shares its content.
@@ -76,12 +78,14 @@ impl Json {
         matches!(self.value, Value::Object(_))
     }
 
-    /// Whether the value says that a graph is empty: `[]`, or `{"@graph": []}` with at most a context and a name.
+    /// Whether the value says that a graph is empty: `[]`, or `{"@graph": []}` with at most a
+    /// context and a name.
     pub fn is_empty_graph(&self) -> bool {
         if let Value::Array(items) = &self.value {
             return items.iter().all(|item| item.is_object() && item.is_empty_graph());
         }
-        let is_frame = self.entries().iter().all(|entry| matches!(&*entry.key, "@graph" | "@context" | "@id"));
+        let is_frame =
+            self.entries().iter().all(|entry| matches!(&*entry.key, "@graph" | "@context" | "@id"));
         is_frame && self.get("@graph").is_some_and(Json::is_empty_graph)
     }
 }
@@ -92,9 +96,12 @@ impl PartialEq for Json {
         match (&self.value, &other.value) {
             (Value::Null, Value::Null) => true,
             (Value::Boolean(own), Value::Boolean(other)) => own == other,
-            (Value::Number(own), Value::Number(other)) | (Value::String(own), Value::String(other)) => own == other,
+            (Value::Number(own), Value::Number(other))
+            | (Value::String(own), Value::String(other)) => own == other,
             (Value::Array(own), Value::Array(other)) => own == other,
-            (Value::Object(own), Value::Object(other)) => Arc::ptr_eq(own, other) || by_key(own) == by_key(other),
+            (Value::Object(own), Value::Object(other)) => {
+                Arc::ptr_eq(own, other) || by_key(own) == by_key(other)
+            }
             _ => false,
         }
     }
@@ -112,7 +119,8 @@ pub(super) struct Outline {
 }
 
 impl Outline {
-    /// Checks that the text is JSON. Also returns the document without those nodes, unless it is an array.
+    /// Checks that the text is JSON. Also returns the document without those nodes, unless it is an
+    /// array.
     pub fn of(text: &[u8], work: &mut Work) -> Result<(Option<Json>, Outline), Fault> {
         let (mut events, mut outline) = (Events::new(text, 0, work), Outline::default());
         let frame = match events.next()? {
@@ -124,7 +132,9 @@ impl Outline {
                 let mut entries = Vec::new();
                 while let (at, JsonEvent::ObjectKey(key)) = events.next()? {
                     let value = match events.next()? {
-                        (at, JsonEvent::StartArray) if key == "@graph" && outline.bounds.is_empty() => {
+                        (at, JsonEvent::StartArray)
+                            if key == "@graph" && outline.bounds.is_empty() =>
+                        {
                             outline = events.outline()?;
                             Json { at, value: Value::Outlined }
                         }
@@ -157,7 +167,8 @@ struct Events<'t, 'w> {
 
 impl<'t, 'w> Events<'t, 'w> {
     fn new(text: &'t [u8], start: usize, work: &'w mut Work) -> Events<'t, 'w> {
-        let mut events = Events { parser: LowLevelJsonParser::new(), text, at: start, depth: 0, work };
+        let mut events =
+            Events { parser: LowLevelJsonParser::new(), text, at: start, depth: 0, work };
         if start > 0 {
             events.at = events.next_offset();
         }
@@ -185,7 +196,9 @@ impl<'t, 'w> Events<'t, 'w> {
             _ => {}
         }
         if self.depth > DEPTH_MAX {
-            let message = format!("objects and arrays nest deeper than {DEPTH_MAX} levels: flatten the document");
+            let message = format!(
+                "objects and arrays nest deeper than {DEPTH_MAX} levels: flatten the document"
+            );
             return Err(Fault::Fatal(Some(at), message));
         }
         Ok((at, event))

@@ -23,8 +23,14 @@ pub(super) struct ValueObject {
 }
 
 /// Returns the item that a value object stands for, or none if the value is null.
-pub(super) fn of_object(work: &mut Work, object: ValueObject, types: &[Name]) -> Result<Option<Item>, Fault> {
-    let ValueObject { value: Some(json), language, direction, has_array_of_types } = object else { return Ok(None) };
+pub(super) fn of_object(
+    work: &mut Work,
+    object: ValueObject,
+    types: &[Name],
+) -> Result<Option<Item>, Fault> {
+    let ValueObject { value: Some(json), language, direction, has_array_of_types } = object else {
+        return Ok(None);
+    };
     let (datatype, at) = match types {
         [] => (None, language.as_ref().map_or(json.at, |(_, at)| *at)),
         _ if language.is_some() || direction.is_some() => {
@@ -39,8 +45,17 @@ pub(super) fn of_object(work: &mut Work, object: ValueObject, types: &[Name]) ->
         (Value::Array(_) | Value::Object(_), _) => {
             invalid(json.at, "@value takes an array or an object only with the @type @json")
         }
-        (Value::Boolean(_) | Value::Number(_), Some(_)) => invalid(json.at, "only a string can have a @language"),
-        _ => of_scalar(work, &json, datatype, language.as_ref().map(|(tag, _)| (&**tag, direction)), at).map(Some),
+        (Value::Boolean(_) | Value::Number(_), Some(_)) => {
+            invalid(json.at, "only a string can have a @language")
+        }
+        _ => of_scalar(
+            work,
+            &json,
+            datatype,
+            language.as_ref().map(|(tag, _)| (&**tag, direction)),
+            at,
+        )
+        .map(Some),
     }
 }
 
@@ -57,13 +72,18 @@ pub(super) fn of_scalar(
         datatype: datatype.map_or_else(|| [XSD, default].concat(), str::to_owned),
     };
     let term = match (&json.value, language) {
-        (Value::String(text), Some((tag, direction))) => {
-            Term::LangLiteral { lexical: text.to_string(), language: tag.to_ascii_lowercase(), direction }
-        }
+        (Value::String(text), Some((tag, direction))) => Term::LangLiteral {
+            lexical: text.to_string(),
+            language: tag.to_ascii_lowercase(),
+            direction,
+        },
         (Value::String(text), None) => typed(text.to_string(), "string"),
         (Value::Number(text), _) => {
             let number = Decimal::of(text);
-            match number.as_integer().filter(|_| datatype.and_then(|iri| iri.strip_prefix(XSD)) != Some("double")) {
+            match number
+                .as_integer()
+                .filter(|_| datatype.and_then(|iri| iri.strip_prefix(XSD)) != Some("double"))
+            {
                 Some(integer) => typed(integer, "integer"),
                 None => typed(number.as_double(), "double"),
             }
@@ -89,7 +109,9 @@ fn write_canonical(json: &Json, text: &mut String) -> Result<(), Fault> {
         Value::Boolean(value) => text.push_str(&value.to_string()),
         Value::String(string) => text.push_str(&quoted(string)),
         Value::Number(number) => match number.parse::<f64>() {
-            Ok(number) if number.is_finite() => text.push_str(&Decimal::of(&format!("{number:e}")).as_in_javascript()),
+            Ok(number) if number.is_finite() => {
+                text.push_str(&Decimal::of(&format!("{number:e}")).as_in_javascript())
+            }
             _ => return invalid(json.at, "this number is too large for a JSON literal"),
         },
         Value::Array(items) => {
@@ -101,8 +123,9 @@ fn write_canonical(json: &Json, text: &mut String) -> Result<(), Fault> {
             text.push(']');
         }
         Value::Object(entries) => {
-            let sorted =
-                BTreeMap::from_iter(entries.iter().map(|entry| (Vec::from_iter(entry.key.encode_utf16()), entry)));
+            let sorted = BTreeMap::from_iter(
+                entries.iter().map(|entry| (Vec::from_iter(entry.key.encode_utf16()), entry)),
+            );
             text.push('{');
             for (number, entry) in sorted.into_values().enumerate() {
                 text.extend((number > 0).then_some(','));
@@ -129,7 +152,8 @@ impl Decimal {
     fn of(text: &str) -> Decimal {
         let (sign, text) = text.strip_prefix('-').map_or(("", text), |text| ("-", text));
         let (mantissa, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
-        let exponent = exponent.parse().unwrap_or(if exponent.starts_with('-') { i32::MIN } else { i32::MAX });
+        let exponent =
+            exponent.parse().unwrap_or(if exponent.starts_with('-') { i32::MIN } else { i32::MAX });
         let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
 
         let all = [whole, fraction].concat();
@@ -157,7 +181,9 @@ impl Decimal {
     fn as_in_javascript(&self) -> String {
         let Decimal { sign, digits, point } = self;
         self.as_integer().unwrap_or_else(|| match *point {
-            1..=INTEGER_DIGITS_MAX => format!("{sign}{}.{}", &digits[..*point as usize], &digits[*point as usize..]),
+            1..=INTEGER_DIGITS_MAX => {
+                format!("{sign}{}.{}", &digits[..*point as usize], &digits[*point as usize..])
+            }
             -5..=0 => format!("{sign}0.{}{digits}", "0".repeat(-*point as usize)),
             _ if digits.len() == 1 => format!("{sign}{digits}e{:+}", point - 1),
             _ => format!("{sign}{}.{}e{:+}", &digits[..1], &digits[1..], point - 1),

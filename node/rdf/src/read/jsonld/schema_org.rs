@@ -1,6 +1,8 @@
-//! The built-in context of schema.org, made from the lists in `schema_org.txt`, which have a license of their own.
+//! The built-in context of schema.org, made from the lists in `schema_org.txt`, which have a
+//! license of their own.
 //!
-//! Release 30.0 is the last that makes the values of `url` or `sameAs` links, and gives dates their datatype.
+//! Release 30.0 is the last that makes the values of `url` or `sameAs` links, and gives dates their
+//! datatype.
 
 use super::sources::essence;
 use serde_json::{Map, Value, json};
@@ -24,7 +26,8 @@ pub(super) fn is_at(url: &str) -> bool {
 pub(super) fn context() -> String {
     let mut terms = Map::new();
     let mut list = "";
-    for word in TERMS.lines().filter(|line| !line.starts_with('#')).flat_map(str::split_whitespace) {
+    for word in TERMS.lines().filter(|line| !line.starts_with('#')).flat_map(str::split_whitespace)
+    {
         let (term, definition) = match (list, word.split_once('=')) {
             _ if word.starts_with('[') => {
                 list = word;
@@ -38,7 +41,8 @@ pub(super) fn context() -> String {
         terms.insert(term.to_owned(), definition);
     }
 
-    let others = [("@vocab", "http://schema.org/"), ("id", "@id"), ("type", "@type"), ("HTML", "rdf:HTML")];
+    let others =
+        [("@vocab", "http://schema.org/"), ("id", "@id"), ("type", "@type"), ("HTML", "rdf:HTML")];
     terms.extend(others.map(|(term, meaning)| (term.to_owned(), Value::from(meaning))));
     json!({ "@context": terms }).to_string()
 }

@@ -1,7 +1,7 @@
 //! Finds the contexts that a document refers to. Beam opens no connection for them.
 //!
-//! The first that exists counts: a file that the caller names for the URL, a file beside the document, a context that the database
-//! stores, and the built-in one of schema.org.
+//! The first that exists counts: a file that the caller names for the URL, a file beside the
+//! document, a context that the database stores, and the built-in one of schema.org.
 
 use super::context::Context;
 use super::json::Json;
@@ -19,11 +19,12 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use url::Url;
 
-/// The contexts that a load keeps for its next documents take at most this share of the memory of one document.
+/// The contexts that a load keeps for its next documents take at most this share of the memory of
+/// one document.
 const CACHE_ONE_IN: usize = 4;
 
-/// The texts of the contexts that a database stores, by their URLs. The error says why they are unknown, and matters only to a
-/// document that refers to a context.
+/// The texts of the contexts that a database stores, by their URLs. The error says why they are
+/// unknown, and matters only to a document that refers to a context.
 pub type StoredContexts = Result<BTreeMap<String, String>, String>;
 
 /// The files that come with a document: in its directory, its archive or its form.
@@ -37,7 +38,8 @@ pub trait Neighbours: Send + Sync {
 pub struct Contexts {
     /// The files that stand for contexts on the web, by URL. With a form, they are among its files.
     pub copies: BTreeMap<String, PathBuf>,
-    /// A document may refer to the files below these directories, and to those below its own. The paths are canonical.
+    /// A document may refer to the files below these directories, and to those below its own. The
+    /// paths are canonical.
     pub directories: Vec<PathBuf>,
     /// The files of the form that the documents are from.
     pub form: Option<Arc<dyn Neighbours>>,
@@ -62,7 +64,8 @@ impl fmt::Debug for Contexts {
 
 #[derive(Default)]
 struct Cache {
-    /// By the name of the archive, if the document is in one, and by what the reference resolves to.
+    /// By the name of the archive, if the document is in one, and by what the reference resolves
+    /// to.
     remotes: HashMap<(String, Site), Arc<Remote>>,
     bytes: usize,
 }
@@ -82,9 +85,12 @@ impl Site {
         self.name.is_empty()
     }
 
-    /// Whether the database should keep a prefix that is declared here. Schema.org declares over 70, for its own use.
+    /// Whether the database should keep a prefix that is declared here. Schema.org declares over
+    /// 70, for its own use.
     pub fn offers_prefix(&self, name: &str) -> bool {
-        name == "schema" || self.is_document() || !self.url.as_deref().is_some_and(schema_org::is_at)
+        name == "schema"
+            || self.is_document()
+            || !self.url.as_deref().is_some_and(schema_org::is_at)
     }
 
     /// This site under the name of another one.
@@ -93,11 +99,18 @@ impl Site {
     }
 
     fn join(&self, reference: &str) -> Site {
-        let url = self.url.as_ref().map_or_else(|| reference.to_owned(), |base| beam_iri::resolve(base, reference));
+        let url = self
+            .url
+            .as_ref()
+            .map_or_else(|| reference.to_owned(), |base| beam_iri::resolve(base, reference));
         let location = self.location.as_ref().and_then(|own| own.join(reference).ok());
         let location = location.filter(|url| url.scheme() == "file" && url.host().is_none());
         let name = if location.is_some() { reference } else { &url };
-        Site { name: beginning(name).to_owned(), url: beam_iri::is_absolute(&url).then(|| url.into()), location }
+        Site {
+            name: beginning(name).to_owned(),
+            url: beam_iri::is_absolute(&url).then(|| url.into()),
+            location,
+        }
     }
 }
 
@@ -122,7 +135,8 @@ pub(in crate::read) struct Sources {
 }
 
 impl Sources {
-    /// For a document that is no file and no member of an archive. `name` is its path in the form, if there is one.
+    /// For a document that is no file and no member of an archive. `name` is its path in the form,
+    /// if there is one.
     pub fn new(options: &Options, base: Option<&str>, name: &str, budget: &Budget) -> Sources {
         let sources = Sources {
             base: base.map(Into::into),
@@ -141,7 +155,8 @@ impl Sources {
     /// The same for the file with this canonical path.
     pub fn of_file(self, path: &Path) -> Sources {
         let own = path.parent().map(Path::to_owned);
-        let directories = Directories(self.contexts.directories.iter().cloned().chain(own).collect());
+        let directories =
+            Directories(self.contexts.directories.iter().cloned().chain(own).collect());
         self.among(String::new(), Arc::new(directories), path)
     }
 
@@ -174,20 +189,27 @@ impl Sources {
         let url = site.url.as_deref().unwrap_or_default();
         if let Some(path) = by_url(&self.contexts.copies, url) {
             let opened = match &self.contexts.form {
-                Some(form) => form.open(&Path::new("/").join(path)).unwrap_or(Err(io::ErrorKind::NotFound.into())),
+                Some(form) => form
+                    .open(&Path::new("/").join(path))
+                    .unwrap_or(Err(io::ErrorKind::NotFound.into())),
                 None if self.is_body => Err(io::Error::other("only a form has such files")),
                 None => read_neighbour(path),
             };
             return opened.map_err(|error| format!("{}: {error}", path.display()));
         }
         let path = site.location.as_ref().and_then(|location| location.to_file_path().ok());
-        if let Some(opened) = path.zip(self.neighbours.as_ref()).and_then(|(path, (_, files))| files.open(&path)) {
+        if let Some(opened) =
+            path.zip(self.neighbours.as_ref()).and_then(|(path, (_, files))| files.open(&path))
+        {
             return opened.map_err(|error| error.to_string());
         }
 
         let stored = self.contexts.stored.as_ref().as_ref();
-        let stored = stored.map_err(|why| format!("the contexts of the database are unknown: {why}"))?;
-        let text = by_url(stored, url).cloned().or_else(|| schema_org::is_at(url).then(schema_org::context));
+        let stored =
+            stored.map_err(|why| format!("the contexts of the database are unknown: {why}"))?;
+        let text = by_url(stored, url)
+            .cloned()
+            .or_else(|| schema_org::is_at(url).then(schema_org::context));
         Ok(Box::new(io::Cursor::new(text.ok_or_else(|| self.advice(site))?)))
     }
 
@@ -195,15 +217,21 @@ impl Sources {
         let Site { name, location, .. } = site;
         let store = format!("have an admin store it with `beam config set context.{name} FILE`");
         match (location, self.is_body) {
-            (Some(_), _) => "there is no such file in the directory, archive or form of the document: load a directory that has both".into(),
+            (Some(_), _) => "there is no such file in the directory, archive or form of the \
+                             document: load a directory that has both"
+                .into(),
             (None, _) if !beam_iri::is_absolute(name) => {
                 "send the document with its context, in an archive or a form".into()
             }
             (None, true) => format!(
-                "contexts are not fetched: send a copy in a form with the option context={name}=FILE, or {store}"
+                "contexts are not fetched: send a copy in a form with the option \
+                 context={name}=FILE, or {store}"
             ),
             (None, false) => {
-                format!("contexts are not fetched: save a copy and add `--context {name}=FILE`, or {store}")
+                format!(
+                    "contexts are not fetched: save a copy and add `--context {name}=FILE`, or \
+                     {store}"
+                )
             }
         }
     }
@@ -211,7 +239,8 @@ impl Sources {
 
 /// Documents spell a URL with `http` or `https`, and with or without a last slash.
 fn by_url<'m, T>(known: &'m BTreeMap<String, T>, url: &str) -> Option<&'m T> {
-    let similar = || known.iter().find(|(own, _)| essence(own) == essence(url)).map(|(_, value)| value);
+    let similar =
+        || known.iter().find(|(own, _)| essence(own) == essence(url)).map(|(_, value)| value);
     known.get(url).or_else(similar)
 }
 
@@ -231,16 +260,22 @@ pub(super) fn find(work: &mut Work, reference: &str, from: &Site) -> Result<Arc<
     }
 
     let (name, before) = (&key.1.name, work.memory());
-    let opened =
-        work.sources.open(&key.1).or_else(|why| invalid(0, format!("the context {name} cannot be read: {why}")))?;
+    let opened = work
+        .sources
+        .open(&key.1)
+        .or_else(|why| invalid(0, format!("the context {name} cannot be read: {why}")))?;
     let (context, text_bytes) = parse(work, opened).map_err(|fault| match fault {
         Fault::Invalid(_, why) | Fault::Fatal(_, why) => {
             Fault::Fatal(None, format!("the context {name} is invalid: {why}"))
         }
         excess => excess,
     })?;
-    let remote =
-        Arc::new(Remote { site: Arc::new(key.1.clone()), context, text_bytes, applied_first: OnceLock::new() });
+    let remote = Arc::new(Remote {
+        site: Arc::new(key.1.clone()),
+        context,
+        text_bytes,
+        applied_first: OnceLock::new(),
+    });
 
     let mut cache = work.sources.cache();
     if cache.bytes > work.sources.cache_bytes_max {
@@ -270,18 +305,24 @@ fn parse(work: &mut Work, file: Box<dyn Read + Send>) -> Result<(Json, usize), F
 /// Reads a file that is to be stored as a context, and returns its text in UTF-8.
 ///
 /// # Errors
-/// A message, if the file is no JSON with the key `@context`. The contexts that it refers to need not exist.
+/// A message, if the file is no JSON with the key `@context`. The contexts that it refers to need
+/// not exist.
 pub fn check_context(bytes: Vec<u8>) -> Result<String, String> {
     let mut text = String::new();
     let decoded = encoding::decoded(io::Cursor::new(bytes), None, false);
-    decoded.and_then(|mut file| file.read_to_string(&mut text)).map_err(|error| error.to_string())?;
+    decoded
+        .and_then(|mut file| file.read_to_string(&mut text))
+        .map_err(|error| error.to_string())?;
 
     let (options, file) = (Options::default(), Box::new(io::Cursor::new(text.clone())));
     let budget = Budget::new(Allowance::of_file(), &options);
-    let mut work = Work::new(Sources::new(&options, None, "", &budget), budget, Progress::default());
+    let mut work =
+        Work::new(Sources::new(&options, None, "", &budget), budget, Progress::default());
     match parse(&mut work, file) {
         Ok(_) => Ok(text),
-        Err(Fault::Invalid(_, why) | Fault::Fatal(_, why)) => Err(format!("this is no JSON-LD context: {why}")),
+        Err(Fault::Invalid(_, why) | Fault::Fatal(_, why)) => {
+            Err(format!("this is no JSON-LD context: {why}"))
+        }
         Err(Fault::Excess(excess)) => Err(work.budget.refuse(excess, "context")),
     }
 }

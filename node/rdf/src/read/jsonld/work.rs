@@ -34,7 +34,8 @@ pub(super) struct Work {
     pub progress: Progress,
     pub sources: Sources,
     pub applied: Applied,
-    /// While a context from another file is processed: the offset of the reference to it, and its name.
+    /// While a context from another file is processed: the offset of the reference to it, and its
+    /// name.
     pub included: Option<(u32, String)>,
     memory: usize,
     /// The memory of the frame, which all nodes need.
@@ -126,7 +127,9 @@ impl Work {
     pub fn take_problems(&mut self) -> Vec<(u32, Invalid)> {
         let mut problems = std::mem::take(&mut self.problems);
         problems.sort_by_key(|(at, _)| *at);
-        problems.dedup_by(|(at, problem), (other_at, other)| at == other_at && problem.message == other.message);
+        problems.dedup_by(|(at, problem), (other_at, other)| {
+            at == other_at && problem.message == other.message
+        });
         self.problem_bytes = 0;
         problems
     }

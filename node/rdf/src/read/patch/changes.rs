@@ -1,8 +1,9 @@
 //! The inserts and deletes of patches in their order, and what they amount to.
 //!
-//! The rows of a patch count in order, but a transaction applies its deletes first. So an insert must be left out if a later row
-//! deletes its fact. Rows wait in a spool, which moves from memory to a temporary file when it grows. One scan of the spool notes the
-//! last delete of each fact by its hash, and a second scan returns the rows. If these notes exceed the memory, both scans are
+//! The rows of a patch count in order, but a transaction applies its deletes first. So an insert
+//! must be left out if a later row deletes its fact. Rows wait in a spool, which moves from memory
+//! to a temporary file when it grows. One scan of the spool notes the last delete of each fact by
+//! its hash, and a second scan returns the rows. If these notes exceed the memory, both scans are
 //! repeated for one range of hashes after the other. The result is the same at any size.
 
 use beam_wire::codec;
@@ -14,14 +15,16 @@ use std::ops::RangeInclusive;
 use tempfile::SpooledTempFile;
 use xxhash_rust::xxh3::xxh3_128;
 
-/// The most bytes of rows that stay in memory. A file that is this large costs little compared with parsing it.
+/// The most bytes of rows that stay in memory. A file that is this large costs little compared with
+/// parsing it.
 const SPOOL_BYTES_MAX: usize = 16 << 20;
 const BUFFER_BYTES: usize = 64 << 10;
 
 /// The memory for the note of one fact, while its table grows.
 const NOTE_BYTES: usize = 128;
 
-/// A row in the spool has a byte that is 1 for an insert, the hash of its fact, the length of its fact, and its fact.
+/// A row in the spool has a byte that is 1 for an insert, the hash of its fact, the length of its
+/// fact, and its fact.
 const HEAD_BYTES: usize = 1 + 16 + 4;
 
 /// The note of a fact that has both kinds of rows, or was returned.
@@ -100,7 +103,12 @@ impl Changes {
             guard(change, self.totals.bytes + (HEAD_BYTES + fact.len()) as u64)?;
         }
         let length = u32::try_from(fact.len()).map_err(io::Error::other)?;
-        let parts = [&[u8::from(change.inserted)][..], &xxh3_128(&fact).to_be_bytes(), &length.to_be_bytes(), &fact];
+        let parts = [
+            &[u8::from(change.inserted)][..],
+            &xxh3_128(&fact).to_be_bytes(),
+            &length.to_be_bytes(),
+            &fact,
+        ];
         parts.into_iter().try_for_each(|part| self.spool.write_all(part)).map_err(no_room)?;
 
         let totals = &mut self.totals;
@@ -143,8 +151,8 @@ impl Changes {
         self.select(Rule::Net)
     }
 
-    /// One row for each fact that is only inserted or only deleted. If the rows delete one set of facts and insert another, these
-    /// are the differences of the sets.
+    /// One row for each fact that is only inserted or only deleted. If the rows delete one set of
+    /// facts and insert another, these are the differences of the sets.
     ///
     /// # Errors
     /// If the temporary file cannot be written.
@@ -167,7 +175,9 @@ impl Changes {
 }
 
 fn no_room(error: io::Error) -> io::Error {
-    io::Error::other(format!("cannot write a temporary file: {error}. Set TMPDIR to a directory with room for it"))
+    io::Error::other(format!(
+        "cannot write a temporary file: {error}. Set TMPDIR to a directory with room for it"
+    ))
 }
 
 /// Some of the rows of a [`Changes`]. Only the rows of one fact keep their order.
@@ -253,7 +263,10 @@ impl Selection {
             return false;
         }
         match self.rule {
-            Rule::Net => !head.inserted || self.notes.get(&head.hash).is_none_or(|deleted| *deleted < self.row),
+            Rule::Net => {
+                !head.inserted
+                    || self.notes.get(&head.hash).is_none_or(|deleted| *deleted < self.row)
+            }
             Rule::Unmatched => self.notes.insert(head.hash, SETTLED) != Some(SETTLED),
         }
     }
@@ -262,7 +275,11 @@ impl Selection {
         let mut bytes = [0; HEAD_BYTES];
         self.spool.read_exact(&mut bytes)?;
         let [inserted, hash @ .., a, b, c, d] = bytes;
-        Ok(Head { inserted: inserted == 1, hash: u128::from_be_bytes(hash), length: u32::from_be_bytes([a, b, c, d]) })
+        Ok(Head {
+            inserted: inserted == 1,
+            hash: u128::from_be_bytes(hash),
+            length: u32::from_be_bytes([a, b, c, d]),
+        })
     }
 }
 

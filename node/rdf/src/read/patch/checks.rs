@@ -1,4 +1,5 @@
-//! What a row must satisfy beyond its syntax, what happens to a row that does not, and the changes that a row stands for.
+//! What a row must satisfy beyond its syntax, what happens to a row that does not, and the changes
+//! that a row stands for.
 //!
 //! An `A` row has the rules of a load. A `D` row may name whatever the SDK can store.
 
@@ -24,7 +25,8 @@ pub struct Checks {
     pub graph: Option<GraphCheck>,
     /// If set, an invalid `A` or `D` row is skipped, unless its end cannot be found.
     pub skip: Option<Skip>,
-    /// For the terms of `A` rows. Repairs apply to `D` rows, too, so that these find what an `A` row has added.
+    /// For the terms of `A` rows. Repairs apply to `D` rows, too, so that these find what an `A`
+    /// row has added.
     pub odd_terms: OddTerms,
     /// The form of the literals of both kinds of rows.
     pub literals: Literals,
@@ -33,11 +35,18 @@ pub struct Checks {
 }
 
 impl Checks {
-    /// The changes that a row stands for, with its quoted triples converted. `repairs` gets a message for each repaired term.
-    pub(super) fn changes(&self, mut row: FactChange, repairs: &mut Vec<String>) -> Result<Vec<FactChange>, String> {
+    /// The changes that a row stands for, with its quoted triples converted. `repairs` gets a
+    /// message for each repaired term.
+    pub(super) fn changes(
+        &self,
+        mut row: FactChange,
+        repairs: &mut Vec<String>,
+    ) -> Result<Vec<FactChange>, String> {
         let FactChange { inserted, fact, graph } = &mut row;
         let places = fact[0].can_be_subject().and(fact[1].can_be_predicate());
-        places.and(graph.iter().try_for_each(Term::can_be_graph)).map_err(|error| error.to_string())?;
+        places
+            .and(graph.iter().try_for_each(Term::can_be_graph))
+            .map_err(|error| error.to_string())?;
 
         let is_checked = *inserted || self.odd_terms == OddTerms::Repair;
         let mut admit = |term: &mut Term| match is_checked {
@@ -49,13 +58,19 @@ impl Checks {
         let mut links = Vec::new();
         let mut prepare = |term: &mut Term| admit(term).map(|()| star::keep_labels(term));
         let [subject, _, object] = fact;
-        [subject, object].into_iter().try_for_each(|term| star::convert(term, &mut prepare, &mut links))?;
+        [subject, object]
+            .into_iter()
+            .try_for_each(|term| star::convert(term, &mut prepare, &mut links))?;
 
         let mut changes = Vec::new();
         if row.inserted {
             self.check_graph(row.graph.as_ref())?;
             links.retain(|link| *link != row.fact);
-            changes.extend(links.into_iter().map(|fact| FactChange { inserted: true, fact, graph: row.graph.clone() }));
+            changes.extend(links.into_iter().map(|fact| FactChange {
+                inserted: true,
+                fact,
+                graph: row.graph.clone(),
+            }));
         } else {
             changes.extend(with_triple_term(&row));
         }

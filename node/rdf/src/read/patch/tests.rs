@@ -41,15 +41,23 @@ fn every_kind_of_term_is_read_as_it_was_written() {
         Term::string(""),
         typed("007", "integer"),
         Term::LangLiteral { lexical: "x".into(), language: "a-b".into(), direction: None },
-        Term::LangLiteral { lexical: "x".into(), language: "ar".into(), direction: Some(Direction::Rtl) },
+        Term::LangLiteral {
+            lexical: "x".into(),
+            language: "ar".into(),
+            direction: Some(Direction::Rtl),
+        },
         Term::Triple(Box::new([blank("b"), iri("urn:p"), blank("c")])),
     ];
     for object in objects {
-        for (inserted, graph) in [(true, None), (false, Some(iri("urn:g"))), (true, Some(blank("g")))] {
-            let change = FactChange { inserted, fact: [blank("s"), iri("urn:p"), object.clone()], graph };
+        for (inserted, graph) in
+            [(true, None), (false, Some(iri("urn:g"))), (true, Some(blank("g")))]
+        {
+            let change =
+                FactChange { inserted, fact: [blank("s"), iri("urn:p"), object.clone()], graph };
             let mut rows = crate::write::patch::PatchWriter::default();
             rows.row(&change);
-            let patch = format!("\u{FEFF}# a comment\r\n{BEGIN}\r\n\n{}\r\n{COMMIT}", rows.text.trim_end());
+            let patch =
+                format!("\u{FEFF}# a comment\r\n{BEGIN}\r\n\n{}\r\n{COMMIT}", rows.text.trim_end());
             let utf_16 = Vec::from_iter(patch.encode_utf16().flat_map(u16::to_le_bytes));
             assert_eq!(read_keeping(utf_16), vec![change.clone()]);
             assert_eq!(read_keeping(patch.into()), vec![change]);
@@ -60,14 +68,19 @@ fn every_kind_of_term_is_read_as_it_was_written() {
 fn read_keeping(patch: Vec<u8>) -> Vec<FactChange> {
     let checks = Checks { odd_terms: crate::read::OddTerms::Keep, ..Checks::default() };
     let mut changes = Changes::new(MEMORY_BYTES);
-    PatchReader::new(Cursor::new(patch), "p").unwrap().with_checks(checks).read_all(&mut changes).unwrap();
+    PatchReader::new(Cursor::new(patch), "p")
+        .unwrap()
+        .with_checks(checks)
+        .read_all(&mut changes)
+        .unwrap();
     changes.net().unwrap().map(Result::unwrap).collect()
 }
 
 #[test]
 fn no_comment_chooses_the_checks() {
     for comment in ["transaction 1.1", "snapshot 1.1", "checked by Beam"] {
-        let error = read(format!("TX .\n# {comment}\nA <http://a/%zz> <x:p> 1 .\nTC .")).unwrap_err();
+        let error =
+            read(format!("TX .\n# {comment}\nA <http://a/%zz> <x:p> 1 .\nTC .")).unwrap_err();
         assert!(error.message.contains("is not a valid IRI"), "{error}");
     }
 }
@@ -84,17 +97,32 @@ fn the_short_forms_of_turtle_and_the_labels_of_jena_are_read() {
         (r#"'"'^^ex:t"#, Term::Literal { lexical: "\"".into(), datatype: "urn:ex:t".into() }),
         ("'''a\r\n# ''b'''", Term::string("a\r\n# ''b")),
         (r#""\uD83D\uDE00\U0001F600\b""#, Term::string("😀😀\u{8}")),
-        ("\"x\"@EN-gb", Term::LangLiteral { lexical: "x".into(), language: "en-gb".into(), direction: None }),
+        (
+            "\"x\"@EN-gb",
+            Term::LangLiteral { lexical: "x".into(), language: "en-gb".into(), direction: None },
+        ),
         ("<_:a-b>", blank("a-b")),
         ("_:a-b", blank("a-b")),
         ("<_:-7f:1>", blank("escaped_2d37663a31")),
-        ("<<( _:a ex:p 1)>>", Term::Triple(Box::new([blank("a"), iri("urn:ex:p"), typed("1", "integer")]))),
+        (
+            "<<( _:a ex:p 1)>>",
+            Term::Triple(Box::new([blank("a"), iri("urn:ex:p"), typed("1", "integer")])),
+        ),
     ];
     for (text, object) in table {
         for end in [".", " <urn:x-arq:DefaultGraphNode> . # done"] {
-            let head = "H id <uuid:1> . PA ex: <urn:ex:> .\nH prev <uuid:0>\nPA '' \"urn:empty:\" <urn:g> .\n";
-            let change = FactChange { inserted: true, fact: [iri("x:s"), iri("x:p"), object.clone()], graph: None };
-            assert_eq!(read(format!("{head}A <x:s>\n\t<x:p> {text}{end}")), Ok(vec![change]), "{text}");
+            let head = "H id <uuid:1> . PA ex: <urn:ex:> .\nH prev <uuid:0>\nPA '' \"urn:empty:\" \
+                        <urn:g> .\n";
+            let change = FactChange {
+                inserted: true,
+                fact: [iri("x:s"), iri("x:p"), object.clone()],
+                graph: None,
+            };
+            assert_eq!(
+                read(format!("{head}A <x:s>\n\t<x:p> {text}{end}")),
+                Ok(vec![change]),
+                "{text}"
+            );
         }
     }
 }
@@ -105,7 +133,10 @@ fn an_invalid_or_incomplete_patch_is_refused_with_its_line() {
     for (patch, expected) in [
         ("", "p: the patch is incomplete"),
         ("# changes\nH id <x:1> .\n", "p: the patch is incomplete"),
-        ("TX .\nA <x:s> <x:p> <x:o> .\n", "p:2: the patch is incomplete: the transaction that begins on line 1"),
+        (
+            "TX .\nA <x:s> <x:p> <x:o> .\n",
+            "p:2: the patch is incomplete: the transaction that begins on line 1",
+        ),
         ("TX .\nTC .\nTX .", "p:3: the patch is incomplete"),
         ("A <x:s> <x:p> <x:o>", "p:1: the patch is incomplete: it ends within a row"),
         ("TX .\nA <x:s> <x:", "p:2: an IRI lacks its `>`. The patch may be incomplete"),
@@ -121,10 +152,16 @@ fn an_invalid_or_incomplete_patch_is_refused_with_its_line() {
         ("TX .\nPA a <x:> .\nTA .\nA a:s a:p 1 .", "p:4: the prefix \"a\" is not declared"),
         ("PA a <x:> .\nPD a .\nA a:s a:p 1 .", "p:3: the prefix \"a\" is not declared"),
         ("A <x:s> <x:p> <http://a/%zz> .", "p:1: \"http://a/%zz\" is not a valid IRI"),
-        ("A <x:s> <x:p> <<( <x:s> <x:p> ''^^<http://a#b#c> )>> .", "p:1: \"http://a#b#c\" is not a valid IRI"),
+        (
+            "A <x:s> <x:p> <<( <x:s> <x:p> ''^^<http://a#b#c> )>> .",
+            "p:1: \"http://a#b#c\" is not a valid IRI",
+        ),
         ("A <x:s> <x:p> ''@a-b .", "p:1: \"a-b\" is not a valid language tag"),
         ("TX .\n# snapshot 1.2\nTC .\nA <x:%> <x:p> 1 .", "p:4: \"x:%\" is not a valid IRI"),
-        ("\nA <x:s> <x:p> 1 <urn:x-arq:UnionGraph> .", "p:2: <urn:x-arq:UnionGraph> can only be read"),
+        (
+            "\nA <x:s> <x:p> 1 <urn:x-arq:UnionGraph> .",
+            "p:2: <urn:x-arq:UnionGraph> can only be read",
+        ),
         (&deep, "p:1: triple terms are nested deeper"),
     ] {
         let error = read(patch).unwrap_err().to_string();
@@ -144,7 +181,9 @@ fn facts_that_only_the_sdk_can_write_are_deleted() {
 fn invalid_rows_are_skipped_only_if_their_end_is_known() {
     let read = |rows: &str| {
         let (report, reported) = std::sync::mpsc::channel();
-        let skip: Skip = std::sync::Arc::new(move |error| report.send(error.line.unwrap()).map_err(io::Error::other));
+        let skip: Skip = std::sync::Arc::new(move |error| {
+            report.send(error.line.unwrap()).map_err(io::Error::other)
+        });
         let patch = Cursor::new(format!("TX .\n{rows}\nA <x:s> <x:p> 1 .\nTC .\n"));
         let mut reader = PatchReader::new(patch, "p").unwrap().with_checks(Checks {
             graph: None,
@@ -152,13 +191,18 @@ fn invalid_rows_are_skipped_only_if_their_end_is_known() {
             ..Checks::default()
         });
         let mut changes = Changes::new(MEMORY_BYTES);
-        reader.read_all(&mut changes).ok().map(|()| (changes.totals().rows(), Vec::from_iter(reported.try_iter())))
+        reader
+            .read_all(&mut changes)
+            .ok()
+            .map(|()| (changes.totals().rows(), Vec::from_iter(reported.try_iter())))
     };
     assert_eq!(
         read("A <x:%> <x:p>\n1 .\nD <x:a>b> <x:p> 1 .\nA 1 <x:p> 1 . A <x:s> <x:p> 2 ."),
         Some((2, vec![2, 4, 5]))
     );
-    for rows in ["A <x:s> <x:p>", "A <x:s> <x:TX .", "A <x:s> <x:p> '''\\x .\nA <x:s> <x:p> 2 .\n''' ."] {
+    for rows in
+        ["A <x:s> <x:p>", "A <x:s> <x:TX .", "A <x:s> <x:p> '''\\x .\nA <x:s> <x:p> 2 .\n''' ."]
+    {
         assert_eq!(read(rows), None, "{rows}");
     }
 }
@@ -170,7 +214,11 @@ fn a_compressed_patch_is_cut_off_only_if_its_stream_is() {
     let bytes = gzip.finish().unwrap();
     for length in 2..=bytes.len() {
         let error = read(&bytes[..length]).unwrap_err();
-        assert_eq!(is_cut_off(Cursor::new(bytes[..length].to_vec()), &error), length < bytes.len(), "{length}");
+        assert_eq!(
+            is_cut_off(Cursor::new(bytes[..length].to_vec()), &error),
+            length < bytes.len(),
+            "{length}"
+        );
     }
 }
 
@@ -178,13 +226,17 @@ fn a_compressed_patch_is_cut_off_only_if_its_stream_is() {
 fn generate(random: &mut StdRng, numbers: &mut BTreeSet<u8>) -> String {
     let mut patch = String::from("TX .\nTC .\n");
     for _ in 0..random.random_range(0..8) {
-        let (begin, end) =
-            [("", ""), ("H id <x:1> .\nTX .\n", "TC .\n"), ("TX .\n", "TA .\n")][random.random_range(0..3)];
+        let (begin, end) = [("", ""), ("H id <x:1> .\nTX .\n", "TC .\n"), ("TX .\n", "TA .\n")]
+            [random.random_range(0..3)];
         let mut after = numbers.clone();
         patch += begin;
         for _ in 0..random.random_range(0..20) {
             let number = random.random_range(0..30);
-            let object = if random.random() { number.to_string() } else { format!("'{number}'^^<{XSD}integer>") };
+            let object = if random.random() {
+                number.to_string()
+            } else {
+                format!("'{number}'^^<{XSD}integer>")
+            };
             let is_insert = random.random();
             patch += &format!("{} <_:s> <x:p> {object} .\n", if is_insert { 'A' } else { 'D' });
             if is_insert {
@@ -208,7 +260,8 @@ fn number_of(change: &FactChange) -> u8 {
 
 /// Applies changes as a transaction does: the deletes first.
 fn commit(changes: Changes, numbers: &mut BTreeSet<u8>) {
-    let (inserts, deletes): (Vec<_>, Vec<_>) = changes.net().unwrap().map(Result::unwrap).partition(|row| row.inserted);
+    let (inserts, deletes): (Vec<_>, Vec<_>) =
+        changes.net().unwrap().map(Result::unwrap).partition(|row| row.inserted);
     numbers.retain(|number| !deletes.iter().any(|row| number_of(row) == *number));
     numbers.extend(inserts.iter().map(number_of));
 }
@@ -256,10 +309,16 @@ fn a_growing_file_is_read_once_wherever_its_writer_pauses() {
 
 #[test]
 fn the_unmatched_rows_are_the_differences_of_two_sets() {
-    let rows = |code, numbers: std::ops::Range<u8>| numbers.map(move |n| format!("{code} <x:s> <x:p> {n} .\n"));
+    let rows = |code, numbers: std::ops::Range<u8>| {
+        numbers.map(move |n| format!("{code} <x:s> <x:p> {n} .\n"))
+    };
     let patch = String::from_iter(rows('A', 0..40).chain(rows('D', 3..42)).chain(rows('A', 0..5)));
     for memory_bytes in [0, 600, MEMORY_BYTES] {
-        let unmatched = changes_of(patch.clone(), memory_bytes).unwrap().unmatched().unwrap().map(Result::unwrap);
+        let unmatched = changes_of(patch.clone(), memory_bytes)
+            .unwrap()
+            .unmatched()
+            .unwrap()
+            .map(Result::unwrap);
         let mut found = Vec::from_iter(unmatched.map(|row| (number_of(&row), row.inserted)));
         found.sort_unstable();
         assert_eq!(found, [(0, true), (1, true), (2, true), (40, false), (41, false)]);

@@ -1,4 +1,5 @@
-//! The words and terms of a patch. They are written as in Turtle, and a row may go on over several lines.
+//! The words and terms of a patch. They are written as in Turtle, and a row may go on over several
+//! lines.
 
 use crate::convert::beginning;
 use crate::label::from_foreign;
@@ -122,7 +123,8 @@ impl Tokens {
         Stop::Invalid(format!("expected {expected}, not {found:?}"))
     }
 
-    /// The keyword, number, label or prefixed name that comes next, without taking it. It is empty if there is none.
+    /// The keyword, number, label or prefixed name that comes next, without taking it. It is empty
+    /// if there is none.
     pub fn peek_word(&mut self) -> Result<&str, Stop> {
         Ok(word(self.peek()?))
     }
@@ -146,8 +148,8 @@ impl Tokens {
         }
     }
 
-    /// Takes the rest of a header row, and returns its name and value if it has these. Anything else on its line is skipped, and
-    /// the dot may be missing: rdflib writes none after `H prev`.
+    /// Takes the rest of a header row, and returns its name and value if it has these. Anything
+    /// else on its line is skipped, and the dot may be missing: rdflib writes none after `H prev`.
     pub fn header(&mut self) -> Option<(String, Term)> {
         self.stays_on_line = true;
         let header = self.name().and_then(|name| Ok((name, self.term(&BTreeMap::new())?))).ok();
@@ -163,7 +165,8 @@ impl Tokens {
         self.term_below(prefixes, DEPTH_MAX)
     }
 
-    /// Takes the object of `rdf:reifies`. That predicate shows RDF 1.2, so `<< … >>` is the earlier spelling of a triple term.
+    /// Takes the object of `rdf:reifies`. That predicate shows RDF 1.2, so `<< … >>` is the earlier
+    /// spelling of a triple term.
     pub fn reified(&mut self, prefixes: &BTreeMap<String, String>) -> Result<Term, Stop> {
         if !matches!(self.peek()?.as_bytes(), [b'<', b'<', next, ..] if *next != b'(') {
             return self.term(prefixes);
@@ -171,12 +174,18 @@ impl Tokens {
         Ok(Term::Triple(Box::new(self.triple(["<<", ">>"], prefixes, DEPTH_MAX)?)))
     }
 
-    fn term_below(&mut self, prefixes: &BTreeMap<String, String>, depth: usize) -> Result<Term, Stop> {
+    fn term_below(
+        &mut self,
+        prefixes: &BTreeMap<String, String>,
+        depth: usize,
+    ) -> Result<Term, Stop> {
         match self.peek()?.as_bytes() {
-            [b'<', b'<', b'(', ..] => {
-                self.triple(["<<(", ")>>"], prefixes, depth).map(|parts| Term::Triple(Box::new(parts)))
+            [b'<', b'<', b'(', ..] => self
+                .triple(["<<(", ")>>"], prefixes, depth)
+                .map(|parts| Term::Triple(Box::new(parts))),
+            [b'<', b'<', ..] => {
+                star::reifier(&self.triple(["<<", ">>"], prefixes, depth)?).map_err(Stop::Invalid)
             }
-            [b'<', b'<', ..] => star::reifier(&self.triple(["<<", ">>"], prefixes, depth)?).map_err(Stop::Invalid),
             [b'<', ..] => {
                 let iri = self.iri()?;
                 Ok(match iri.strip_prefix("_:") {
@@ -198,7 +207,8 @@ impl Tokens {
         let depth = depth.checked_sub(1).ok_or(TermError::Depth)?;
         self.at += open.len();
 
-        // Only the object can be a triple term, which keeps the size of a term in proportion to its depth.
+        // Only the object can be a triple term, which keeps the size of a term in proportion to its
+        // depth.
         let subject = self.term_below(prefixes, depth)?;
         subject.can_be_subject()?;
         let predicate = self.term_below(prefixes, depth)?;
@@ -211,7 +221,8 @@ impl Tokens {
     /// Takes a text in angle brackets.
     pub fn iri(&mut self) -> Result<String, Stop> {
         let rest = &self.rest()[1..];
-        let end = memchr(b'>', rest.as_bytes()).ok_or_else(|| Stop::Invalid("an IRI lacks its `>`".into()))?;
+        let end = memchr(b'>', rest.as_bytes())
+            .ok_or_else(|| Stop::Invalid("an IRI lacks its `>`".into()))?;
         let mut rest = &rest[..end];
         let mut iri = String::with_capacity(end);
         while let Some(at) = memchr(b'\\', rest.as_bytes()) {
@@ -229,14 +240,22 @@ impl Tokens {
     fn literal(&mut self, prefixes: &BTreeMap<String, String>) -> Result<Term, Stop> {
         let lexical = self.string()?;
         if self.take("^^")? {
-            let datatype = if self.peek()?.starts_with('<') { self.iri()? } else { self.prefixed_name(prefixes)? };
+            let datatype = if self.peek()?.starts_with('<') {
+                self.iri()?
+            } else {
+                self.prefixed_name(prefixes)?
+            };
             return Ok(Term::Literal { lexical, datatype });
         }
         if !self.take("@")? {
             return Ok(Term::string(lexical));
         }
 
-        let bytes = self.rest().bytes().take_while(|c| c.is_ascii_alphanumeric() || matches!(c, b'-' | b'_')).count();
+        let bytes = self
+            .rest()
+            .bytes()
+            .take_while(|c| c.is_ascii_alphanumeric() || matches!(c, b'-' | b'_'))
+            .count();
         let tag = &self.rest()[..bytes];
         let (language, direction) = match tag.rsplit_once("--") {
             Some((language, "ltr")) => (language, Some(Direction::Ltr)),
@@ -274,7 +293,11 @@ impl Tokens {
                     self.next_line()?;
                     continue;
                 }
-                _ => return Err(Stop::Invalid("a string lacks its closing quote: write a line end as \\n".into())),
+                _ => {
+                    return Err(Stop::Invalid(
+                        "a string lacks its closing quote: write a line end as \\n".into(),
+                    ));
+                }
             };
             text.push(character);
             self.at += bytes;
@@ -287,7 +310,9 @@ impl Tokens {
         let term = match (word.strip_prefix("_:"), datatype_of(word)) {
             (Some(""), _) => return Err(self.unexpected("the label of a blank node")),
             (Some(label), _) => Term::Blank(from_foreign(label)),
-            (None, Some(datatype)) => Term::Literal { lexical: word.into(), datatype: format!("{XSD}{datatype}") },
+            (None, Some(datatype)) => {
+                Term::Literal { lexical: word.into(), datatype: format!("{XSD}{datatype}") }
+            }
             (None, None) => return self.prefixed_name(prefixes).map(Term::Iri),
         };
         self.check_size(word)?;
@@ -297,7 +322,9 @@ impl Tokens {
 
     fn prefixed_name(&mut self, prefixes: &BTreeMap<String, String>) -> Result<String, Stop> {
         let word = word(self.rest());
-        let Some((prefix, local)) = word.split_once(':') else { return Err(self.unexpected("an RDF term")) };
+        let Some((prefix, local)) = word.split_once(':') else {
+            return Err(self.unexpected("an RDF term"));
+        };
         let Some(namespace) = prefixes.get(prefix) else {
             let prefix = beginning(prefix);
             return Err(Stop::Invalid(format!(
@@ -313,7 +340,9 @@ impl Tokens {
     fn check_size(&self, text: &str) -> Result<(), Stop> {
         if self.sizes.is_exceeded(Size::FileFactBytes, text.len()) {
             let limit = self.sizes.get(Size::FileFactBytes);
-            return Err(Stop::Invalid(format!("a term exceeds the {limit} bytes that a fact may have")));
+            return Err(Stop::Invalid(format!(
+                "a term exceeds the {limit} bytes that a fact may have"
+            )));
         }
         Ok(())
     }
@@ -327,11 +356,13 @@ impl Tokens {
         self.line.trim_end()
     }
 
-    /// Whether the current line is certain to end with the row that begins on it. A long string may go on, and a writer that has
-    /// crashed within a row may have begun its next transaction on the same line.
+    /// Whether the current line is certain to end with the row that begins on it. A long string may
+    /// go on, and a writer that has crashed within a row may have begun its next transaction on the
+    /// same line.
     pub fn has_whole_row(&self) -> bool {
         let before_dot = self.line().strip_suffix('.').map(str::trim_end);
-        let ends_row = before_dot.is_some_and(|text| !["TX", "TB", "TC", "TA"].iter().any(|code| text.ends_with(code)));
+        let ends_row = before_dot
+            .is_some_and(|text| !["TX", "TB", "TC", "TA"].iter().any(|code| text.ends_with(code)));
         ends_row && !["\"\"\"", "'''", "H id "].iter().any(|text| self.line.contains(text))
     }
 
@@ -390,7 +421,8 @@ fn text_of(line: Vec<u8>) -> Result<String, String> {
     })
 }
 
-/// The word at the beginning of a text. A dot at its end is not a part of it, unless a backslash precedes the dot.
+/// The word at the beginning of a text. A dot at its end is not a part of it, unless a backslash
+/// precedes the dot.
 fn word(text: &str) -> &str {
     let bytes = text.as_bytes();
     let mut at = 0;
@@ -402,7 +434,9 @@ fn word(text: &str) -> &str {
                 continue;
             }
             [b'\\', escaped, ..] if escaped.is_ascii_punctuation() => at += 2,
-            [c, ..] if c.is_ascii_alphanumeric() || !c.is_ascii() || b"_-+:%".contains(&c) => at += 1,
+            [c, ..] if c.is_ascii_alphanumeric() || !c.is_ascii() || b"_-+:%".contains(&c) => {
+                at += 1
+            }
             _ => return &text[..end],
         }
         end = at;
@@ -415,10 +449,12 @@ fn datatype_of(word: &str) -> Option<&'static str> {
     let is_integer = |text: &str| are_digits(text.strip_prefix(['+', '-']).unwrap_or(text));
     let is_decimal = |text: &str| {
         let is_whole = |whole| matches!(whole, "" | "+" | "-") || is_integer(whole);
-        text.split_once('.').is_some_and(|(whole, fraction)| is_whole(whole) && are_digits(fraction))
+        text.split_once('.')
+            .is_some_and(|(whole, fraction)| is_whole(whole) && are_digits(fraction))
     };
     let is_double = |(mantissa, exponent): (&str, &str)| {
-        is_integer(exponent) && (is_decimal(mantissa) || is_integer(mantissa.strip_suffix('.').unwrap_or(mantissa)))
+        is_integer(exponent)
+            && (is_decimal(mantissa) || is_integer(mantissa.strip_suffix('.').unwrap_or(mantissa)))
     };
     match word {
         "true" | "false" => Some("boolean"),
@@ -429,10 +465,13 @@ fn datatype_of(word: &str) -> Option<&'static str> {
     }
 }
 
-/// The character of the escape sequence at the beginning of a text, and the length of that sequence.
+/// The character of the escape sequence at the beginning of a text, and the length of that
+/// sequence.
 fn escape(text: &str) -> Result<(char, usize), Stop> {
     let number = |from: usize, to: usize| {
-        text.get(from..to)?.chars().try_fold(0, |number, digit| Some(number << 4 | digit.to_digit(16)?))
+        text.get(from..to)?
+            .chars()
+            .try_fold(0, |number, digit| Some(number << 4 | digit.to_digit(16)?))
     };
     // Java writes a character beyond U+FFFF as two surrogates.
     let surrogates = || {
@@ -446,12 +485,18 @@ fn escape(text: &str) -> Result<(char, usize), Stop> {
         Some(b'r') => Some(('\r', 2)),
         Some(b'f') => Some(('\u{c}', 2)),
         Some(same @ (b'"' | b'\'' | b'\\')) => Some((char::from(*same), 2)),
-        Some(b'u') => number(2, 6).and_then(char::from_u32).zip(Some(6)).or_else(|| surrogates().zip(Some(12))),
+        Some(b'u') => number(2, 6)
+            .and_then(char::from_u32)
+            .zip(Some(6))
+            .or_else(|| surrogates().zip(Some(12))),
         Some(b'U') => number(2, 10).and_then(char::from_u32).zip(Some(10)),
         _ => None,
     };
     found.ok_or_else(|| {
-        let sequence: String = text.chars().take_while(|c| c.is_ascii_alphanumeric() || *c == '\\').take(10).collect();
-        Stop::Invalid(format!("`{sequence}` is no valid escape sequence: write a backslash as \\\\"))
+        let sequence: String =
+            text.chars().take_while(|c| c.is_ascii_alphanumeric() || *c == '\\').take(10).collect();
+        Stop::Invalid(format!(
+            "`{sequence}` is no valid escape sequence: write a backslash as \\\\"
+        ))
     })
 }

@@ -7,8 +7,8 @@ use zip::write::SimpleFileOptions;
 
 const TURTLE: &str = "# About ann.\n@prefix : <x:> .\n_:b :p :o .\n";
 const LINE: &str = "_:b <x:p> <x:o> .\n";
-const XML: &str = "<r:RDF xmlns:r='http://www.w3.org/1999/02/22-rdf-syntax-ns#' xmlns:x='x:'>\n\
-                   <r:Description r:nodeID='b'><x:p>o</x:p></r:Description></r:RDF>";
+const XML: &str = "<r:RDF xmlns:r='http://www.w3.org/1999/02/22-rdf-syntax-ns#' \
+                   xmlns:x='x:'>\n<r:Description r:nodeID='b'><x:p>o</x:p></r:Description></r:RDF>";
 const JSON: &str = r#"{"@id": "_:b", "x:p": "o"}"#;
 
 pub(super) fn zipped(members: &[(&str, &[u8])]) -> Vec<u8> {
@@ -27,7 +27,13 @@ fn gzipped(content: &[u8]) -> Vec<u8> {
 }
 
 fn body(name: &str, content: &[u8]) -> Result<Quads, ReadError> {
-    Options::default().read_body(Cursor::new(content.to_vec()), name, None, 1, Allowance::new(u64::MAX, 1 << 30))
+    Options::default().read_body(
+        Cursor::new(content.to_vec()),
+        name,
+        None,
+        1,
+        Allowance::new(u64::MAX, 1 << 30),
+    )
 }
 
 fn facts(name: &str, content: &[u8]) -> Result<Vec<Quad>, String> {
@@ -54,18 +60,24 @@ fn members_are_read_in_order_with_their_own_blank_nodes() {
     std::fs::write(&path, &archive).unwrap();
     let of_file = || Options::default().open(&path, None).unwrap();
 
-    for quads in [of_file(), body("all", &archive).unwrap(), body("all.zip.gz", &gzipped(&archive)).unwrap()] {
+    for quads in
+        [of_file(), body("all", &archive).unwrap(), body("all.zip.gz", &gzipped(&archive)).unwrap()]
+    {
         let progress = quads.progress();
         let subjects = Vec::from_iter(quads.map(|quad| quad.unwrap().fact[0].clone()));
         assert!(subjects.len() == 5 && subjects.is_sorted_by(|a, b| a != b), "{subjects:?}");
         let others = progress.other_members();
-        let names = Vec::from_iter(others.names.iter().map(|name| name.rsplit('/').next().unwrap()));
+        let names =
+            Vec::from_iter(others.names.iter().map(|name| name.rsplit('/').next().unwrap()));
         assert_eq!((names, others.count), (vec!["LICENSE", "README.md", "catalog.xml"], 3));
     }
 
     // An interrupted load finds its place in any member, with the same blank nodes.
     let ends = Vec::from_iter(batches(of_file(), 1).map(|batch| batch.unwrap().end));
-    assert_eq!(Vec::from_iter(ends.iter().map(|end| end.sample.clone())), Vec::from_iter(of_file().flatten()));
+    assert_eq!(
+        Vec::from_iter(ends.iter().map(|end| end.sample.clone())),
+        Vec::from_iter(of_file().flatten())
+    );
     for (number, end) in ends.iter().enumerate() {
         let mut rest = batches(of_file(), 100);
         assert!(rest.skip_to(end.facts, &end.hash).unwrap());
@@ -76,11 +88,19 @@ fn members_are_read_in_order_with_their_own_blank_nodes() {
 #[test]
 fn errors_name_the_member_and_the_line() {
     let invalid = format!("{LINE}oops\n");
-    let archive = zipped(&[("a.nt", LINE.as_bytes()), ("d/b.nt", invalid.as_bytes()), ("e.nt", LINE.as_bytes())]);
+    let archive = zipped(&[
+        ("a.nt", LINE.as_bytes()),
+        ("d/b.nt", invalid.as_bytes()),
+        ("e.nt", LINE.as_bytes()),
+    ]);
     assert!(facts("all.zip", &archive).unwrap_err().starts_with("all.zip/d/b.nt:2:1: "));
     let error = batches(body("all.zip", &archive).unwrap(), 10).find_map(Result::err).unwrap();
     assert_eq!((error.cause.file.as_str(), error.cause.line), ("all.zip/d/b.nt", Some(2)));
-    assert_eq!(body("all.zip", &archive).unwrap().flatten().count(), 3, "reading goes on after an invalid line");
+    assert_eq!(
+        body("all.zip", &archive).unwrap().flatten().count(),
+        3,
+        "reading goes on after an invalid line"
+    );
 
     let one = zipped(&[("a.nt", LINE.as_bytes())]);
     let entry = one.windows(4).position(|four| four == b"PK\x01\x02").unwrap();
@@ -100,7 +120,10 @@ fn errors_name_the_member_and_the_line() {
         (changed(8, 1), "all.zip/a.nt: it is encrypted"),
         (changed(10, 6), "all.zip/a.nt: its method of compression"),
         (zipped(&[]), "all.zip: the archive has no RDF file"),
-        (zipped(&[("a.csv", b"a,b\n1,2\n")]), "no RDF file, but other files, such as all.zip/a.csv"),
+        (
+            zipped(&[("a.csv", b"a,b\n1,2\n")]),
+            "no RDF file, but other files, such as all.zip/a.csv",
+        ),
         (zipped(&[("a.ttl", b"<!DOCTYPE html><html>")]), "all.zip/a.ttl: this is a web page"),
     ] {
         let error = facts("all.zip", &archive).unwrap_err();
@@ -110,13 +133,22 @@ fn errors_name_the_member_and_the_line() {
 
 #[test]
 fn archives_have_limits() {
-    let nested = |layers| (0..layers).fold(LINE.as_bytes().to_vec(), |inner, _| zipped(&[("in", &inner)]));
+    let nested =
+        |layers| (0..layers).fold(LINE.as_bytes().to_vec(), |inner, _| zipped(&[("in", &inner)]));
     assert_eq!(facts("deep", &nested(4)).unwrap().len(), 1);
-    assert!(facts("deep", &nested(5)).unwrap_err().contains("deep/in/in/in/in: it is packed more than 4 times"));
+    assert!(
+        facts("deep", &nested(5))
+            .unwrap_err()
+            .contains("deep/in/in/in/in: it is packed more than 4 times")
+    );
 
-    let comments = zstd::encode_all(format!("#{}\n", " ".repeat(1 << 20)).as_bytes(), 1).unwrap().repeat(17);
+    let comments =
+        zstd::encode_all(format!("#{}\n", " ".repeat(1 << 20)).as_bytes(), 1).unwrap().repeat(17);
     let error = facts("bomb.zip", &zipped(&[("a.nt.zst", &comments)])).unwrap_err();
-    assert!(error.contains("bomb.zip/a.nt.zst") && error.contains("more than 1000 times its size"), "{error}");
+    assert!(
+        error.contains("bomb.zip/a.nt.zst") && error.contains("more than 1000 times its size"),
+        "{error}"
+    );
 
     // Each of these archives has only its directory, in which one entry is repeated.
     let one = zipped(&[(".a", b"")]);
@@ -134,13 +166,23 @@ fn archives_have_limits() {
 
 #[test]
 fn the_content_decides_where_the_name_is_unknown_or_wrong() {
-    let in_graph = [("_:b <x:p> <x:o> <x:g> .", true), ("PREFIX : <x:>\nGRAPH :g { _:b :p :o }", true)];
-    for (text, has_graph) in [TURTLE, LINE, XML, JSON].map(|text| (text, false)).into_iter().chain(in_graph) {
-        let utf_16 = Vec::from_iter(format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes));
-        for name in ["data", "data.txt", "a.owl", "a.ttl", "a.nt", "a.jsonld", "a.json.gz", "a.csv"] {
+    let in_graph =
+        [("_:b <x:p> <x:o> <x:g> .", true), ("PREFIX : <x:>\nGRAPH :g { _:b :p :o }", true)];
+    for (text, has_graph) in
+        [TURTLE, LINE, XML, JSON].map(|text| (text, false)).into_iter().chain(in_graph)
+    {
+        let utf_16 =
+            Vec::from_iter(format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes));
+        for name in ["data", "data.txt", "a.owl", "a.ttl", "a.nt", "a.jsonld", "a.json.gz", "a.csv"]
+        {
             for content in [text.as_bytes(), &gzipped(text.as_bytes()), &utf_16] {
-                let found = facts(name, content).unwrap_or_else(|error| panic!("{error} in {text}"));
-                assert_eq!((found.len(), found[0].graph.is_some()), (1, has_graph), "{name}: {text}");
+                let found =
+                    facts(name, content).unwrap_or_else(|error| panic!("{error} in {text}"));
+                assert_eq!(
+                    (found.len(), found[0].graph.is_some()),
+                    (1, has_graph),
+                    "{name}: {text}"
+                );
             }
         }
     }
@@ -164,9 +206,11 @@ fn the_content_decides_where_the_name_is_unknown_or_wrong() {
 
 #[test]
 fn no_triple_of_a_formula_is_asserted() {
-    for rule in
-        ["{ :a :p :b } => { :c :p :d } .", ":ann :says { :a :p :b . :c :p :d } .", "{ ?x :p :b } :implies { } ."]
-    {
+    for rule in [
+        "{ :a :p :b } => { :c :p :d } .",
+        ":ann :says { :a :p :b . :c :p :d } .",
+        "{ ?x :p :b } :implies { } .",
+    ] {
         let text = format!("{TURTLE}{rule}\n:s :p :o .");
         let error = facts("rules.n3", text.as_bytes()).unwrap_err();
         assert!(error.starts_with("rules.n3:4:1: ") && error.contains("rules of N3"), "{error}");
@@ -174,5 +218,9 @@ fn no_triple_of_a_formula_is_asserted() {
     }
     let unnamed = format!("{TURTLE}{{ :a :p :b }} => {{ :c :p :d }} .");
     assert!(facts("stdin", unnamed.as_bytes()).unwrap_err().contains("rules of N3"));
-    assert!(facts("a.n3", b"@forAll <x:a> .").unwrap_err().contains("only the part of N3 that is Turtle"));
+    assert!(
+        facts("a.n3", b"@forAll <x:a> .")
+            .unwrap_err()
+            .contains("only the part of N3 that is Turtle")
+    );
 }

@@ -16,7 +16,9 @@ fn predicates(quads: Result<Quads, ReadError>) -> Result<Vec<String>, String> {
 
 #[test]
 fn the_context_of_schema_org_is_built_in() {
-    for url in ["https://schema.org", "https://schema.org/", "http://schema.org", "http://schema.org/"] {
+    for url in
+        ["https://schema.org", "https://schema.org/", "http://schema.org", "http://schema.org/"]
+    {
         let text = format!(
             r#"{{"@context": ["{url}", {{"@vocab": "urn:own:"}}], "id": "urn:a", "type": "Person", "name": "Ada", "url": "urn:home",
                 "birthDate": "1815-12-10", "unknown": "x"}}"#
@@ -35,10 +37,14 @@ fn the_context_of_schema_org_is_built_in() {
 #[test]
 fn a_named_file_comes_before_a_stored_context_and_that_before_the_built_in_one() {
     let home = tempfile::tempdir().unwrap();
-    std::fs::write(home.path().join("copy.json"), format!("\u{feff}{}", context("urn:copy"))).unwrap();
+    std::fs::write(home.path().join("copy.json"), format!("\u{feff}{}", context("urn:copy")))
+        .unwrap();
     let read = |copy: bool, stored: StoredContexts| {
         let mut options = Options::default();
-        options.contexts.copies.extend(copy.then(|| ("https://schema.org/".into(), home.path().join("copy.json"))));
+        options
+            .contexts
+            .copies
+            .extend(copy.then(|| ("https://schema.org/".into(), home.path().join("copy.json"))));
         options.contexts.stored = Arc::new(stored);
         predicates(read_with(
             &options,
@@ -57,7 +63,8 @@ fn a_named_file_comes_before_a_stored_context_and_that_before_the_built_in_one()
 fn a_missing_context_ends_the_document_with_the_remedy() {
     let home = tempfile::tempdir().unwrap();
     let [data, outer] = ["data.jsonld", "outer.json"].map(|name| home.path().join(name));
-    std::fs::write(&data, format!("\n{}", DOCUMENT.replace("REFERENCE", "https://example.org"))).unwrap();
+    std::fs::write(&data, format!("\n{}", DOCUMENT.replace("REFERENCE", "https://example.org")))
+        .unwrap();
     std::fs::write(&outer, r#"{"@context": [{"e": "http://example.org/e#"}, "inner"]}"#).unwrap();
     let mut options = Options::default();
     options.contexts.copies.insert("https://example.org/".into(), outer);
@@ -75,10 +82,14 @@ fn a_context_is_found_in_the_directories_of_the_load_whatever_the_base_is() {
     let root = home.path().canonicalize().unwrap();
     std::fs::create_dir_all(root.join("data/records")).unwrap();
     std::fs::write(root.join("data/my context.jsonld"), context("urn:above")).unwrap();
-    std::fs::write(root.join("data/records/1.jsonld"), DOCUMENT.replace("REFERENCE", "../my%20context.jsonld"))
-        .unwrap();
+    std::fs::write(
+        root.join("data/records/1.jsonld"),
+        DOCUMENT.replace("REFERENCE", "../my%20context.jsonld"),
+    )
+    .unwrap();
     let read = |directory: &str| {
-        let mut options = Options { base: Some("http://example.org/".into()), ..Options::default() };
+        let mut options =
+            Options { base: Some("http://example.org/".into()), ..Options::default() };
         options.contexts.directories = vec![root.join(directory)];
         predicates(options.open(&root.join("data/records/1.jsonld"), None))
     };
@@ -90,9 +101,17 @@ fn a_context_is_found_in_the_directories_of_the_load_whatever_the_base_is() {
 fn each_archive_has_its_own_contexts() {
     let options = Options::default();
     for name in ["urn:first", "urn:second"] {
-        let (document, context) = (DOCUMENT.replace("REFERENCE", "../z/context.json"), context(name));
-        let archive = zipped(&[("a/1.jsonld", document.as_bytes()), ("z/context.json", context.as_bytes())]);
-        let quads = options.read_body(io::Cursor::new(archive), "body", None, 1, Allowance::new(u64::MAX, 8 << 20));
+        let (document, context) =
+            (DOCUMENT.replace("REFERENCE", "../z/context.json"), context(name));
+        let archive =
+            zipped(&[("a/1.jsonld", document.as_bytes()), ("z/context.json", context.as_bytes())]);
+        let quads = options.read_body(
+            io::Cursor::new(archive),
+            "body",
+            None,
+            1,
+            Allowance::new(u64::MAX, 8 << 20),
+        );
         assert_eq!(predicates(quads).unwrap(), [format!("<{name}>")]);
     }
 }

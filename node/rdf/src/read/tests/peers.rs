@@ -9,11 +9,21 @@ const IRI: &[u8] = b"\x1c\x1c\x18\x03a:b\0\0";
 
 fn read(format: PeerFormat, bytes: &[u8]) -> Result<Vec<String>, ReadError> {
     let options = Options { peer_format: Some(format), keeps_labels: true, ..Options::default() };
-    let quads = options.read_body(Cursor::new(bytes.to_vec()), "body", None, 1, Allowance::new(u64::MAX, 8 << 20))?;
+    let quads = options.read_body(
+        Cursor::new(bytes.to_vec()),
+        "body",
+        None,
+        1,
+        Allowance::new(u64::MAX, 8 << 20),
+    )?;
     let text = |quad: Quad| {
-        Vec::from_iter(quad.fact[2..].iter().chain(&quad.graph).map(|term| crate::write::text(term).unwrap()))
+        Vec::from_iter(
+            quad.fact[2..].iter().chain(&quad.graph).map(|term| crate::write::text(term).unwrap()),
+        )
     };
-    quads.map(|quad| Ok(text(quad?).join(" ").replace("http://www.w3.org/2001/XMLSchema#", ""))).collect()
+    quads
+        .map(|quad| Ok(text(quad?).join(" ").replace("http://www.w3.org/2001/XMLSchema#", "")))
+        .collect()
 }
 
 /// A row of Thrift with this object.
@@ -33,7 +43,10 @@ fn thrift_has_numbers_and_prefixed_names() {
     let objects = ["<a:x>", r#""-3"^^<integer>"#, r#""1.5"^^<double>"#, r#""-0.03"^^<decimal>"#];
     assert_eq!(read(PeerFormat::Thrift, &rows.concat()).unwrap(), objects);
     for length in 1..rows[2].len() {
-        assert!(read(PeerFormat::Thrift, &rows[2][..length]).unwrap_err().message.contains("cut off"), "{length}");
+        assert!(
+            read(PeerFormat::Thrift, &rows[2][..length]).unwrap_err().message.contains("cut off"),
+            "{length}"
+        );
     }
 }
 
@@ -49,8 +62,13 @@ fn an_error_in_thrift_names_the_offset_of_its_row() {
         (&deep, "nested"),
     ] {
         let first = triple(b"\xa6\x05");
-        let error = read(PeerFormat::Thrift, &[&first[..], &triple(object)].concat()).unwrap_err().to_string();
-        assert!(error.contains(&format!("byte {}", first.len())) && error.contains(expected), "{error}");
+        let error = read(PeerFormat::Thrift, &[&first[..], &triple(object)].concat())
+            .unwrap_err()
+            .to_string();
+        assert!(
+            error.contains(&format!("byte {}", first.len())) && error.contains(expected),
+            "{error}"
+        );
     }
 }
 

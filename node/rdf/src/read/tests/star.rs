@@ -13,10 +13,20 @@ fn encoded(triple: &str) -> String {
 }
 
 fn named(name: &str, text: &str, options: &Options) -> (Vec<Quad>, Vec<String>) {
-    let quads =
-        options.read_body(io::Cursor::new(text.to_owned()), name, None, 1, Allowance::new(u64::MAX, 1 << 30)).unwrap();
+    let quads = options
+        .read_body(
+            io::Cursor::new(text.to_owned()),
+            name,
+            None,
+            1,
+            Allowance::new(u64::MAX, 1 << 30),
+        )
+        .unwrap();
     let progress = quads.progress();
-    (quads.map(|quad| quad.unwrap_or_else(|error| panic!("{error}"))).collect(), progress.warnings())
+    (
+        quads.map(|quad| quad.unwrap_or_else(|error| panic!("{error}"))).collect(),
+        progress.warnings(),
+    )
 }
 
 fn lines(quads: &[Quad]) -> BTreeSet<String> {
@@ -25,7 +35,10 @@ fn lines(quads: &[Quad]) -> BTreeSet<String> {
 
 fn patched(text: &str) -> Vec<(bool, Quad)> {
     let mut changes = Changes::new(1 << 20);
-    PatchReader::new(io::Cursor::new(text.to_owned()), "patch").unwrap().read_all(&mut changes).unwrap();
+    PatchReader::new(io::Cursor::new(text.to_owned()), "patch")
+        .unwrap()
+        .read_all(&mut changes)
+        .unwrap();
     changes
         .net()
         .unwrap()
@@ -36,8 +49,10 @@ fn patched(text: &str) -> Vec<(bool, Quad)> {
 
 #[test]
 fn a_quoted_triple_has_one_reifier_in_every_syntax() {
-    let (inner, outer) =
-        (encoded(r#"<<_:b <urn:p> "é>>">>"#), encoded(r#"<<<<_:b <urn:p> "é>>">> <urn:by> <urn:w>>>"#));
+    let (inner, outer) = (
+        encoded(r#"<<_:b <urn:p> "é>>">>"#),
+        encoded(r#"<<<<_:b <urn:p> "é>>">> <urn:by> <urn:w>>>"#),
+    );
     let expected = BTreeSet::from([
         format!("{inner} <urn:by> <urn:w>"),
         format!("<urn:x> <urn:doubts> {outer}"),
@@ -47,14 +62,24 @@ fn a_quoted_triple_has_one_reifier_in_every_syntax() {
     let star = r#"<< _:b <urn:p> "\u00e9>>" >> <urn:by> <urn:w> .
 <urn:x> <urn:doubts> <<<<_:b <urn:p> "é>>">> <urn:by> <urn:w>>> .
 "#;
-    let other_spelling = encoded(r#"<< _:b <urn:p> "é>>"^^<http://www.w3.org/2001/XMLSchema#string> >>"#);
+    let other_spelling =
+        encoded(r#"<< _:b <urn:p> "é>>"^^<http://www.w3.org/2001/XMLSchema#string> >>"#);
     let plain = format!("{other_spelling} <urn:by> <urn:w> .\n<urn:x> <urn:doubts> {outer} .\n");
     let options = Options { keeps_labels: true, ..Options::default() };
-    for (name, text) in
-        [("a.nt", star), ("a.nq", star), ("a.ttls", star), ("a.trigs", star), ("a.nt", &plain), ("a.ttl", &plain)]
-    {
+    for (name, text) in [
+        ("a.nt", star),
+        ("a.nq", star),
+        ("a.ttls", star),
+        ("a.trigs", star),
+        ("a.nt", &plain),
+        ("a.ttl", &plain),
+    ] {
         let (quads, warnings) = named(name, text, &options);
-        assert_eq!((lines(&quads), quads.len(), warnings.len()), (expected.clone(), 4, 0), "{name}: {text}");
+        assert_eq!(
+            (lines(&quads), quads.len(), warnings.len()),
+            (expected.clone(), 4, 0),
+            "{name}: {text}"
+        );
     }
     for text in [star, &plain] {
         let rows = patched(&String::from_iter(text.lines().map(|line| format!("A {line}\n"))));
@@ -68,26 +93,38 @@ fn the_blank_nodes_of_a_quoted_triple_are_those_of_its_file() {
     let (quads, _) = named("a.ttls", text, &Options::default());
     let stated = &quads.iter().find(|quad| quad.fact[1] == Term::Iri("urn:p".into())).unwrap().fact;
     let annotated = quads.iter().filter(|quad| quad.fact[1] == Term::Iri("urn:by".into()));
-    let [first, second] = &Vec::from_iter(annotated.map(|quad| crate::star::quoted(&quad.fact[0]).unwrap()))[..] else {
+    let [first, second] =
+        &Vec::from_iter(annotated.map(|quad| crate::star::quoted(&quad.fact[0]).unwrap()))[..]
+    else {
         panic!()
     };
-    assert!(first == stated && second[2] == stated[0] && second[0] != stated[2] && quads.len() == 5, "{quads:?}");
+    assert!(
+        first == stated && second[2] == stated[0] && second[0] != stated[2] && quads.len() == 5,
+        "{quads:?}"
+    );
 
     // An export that is loaded with new labels has the same shape.
     let exported = String::from_iter(lines(&quads).iter().map(|line| format!("{line} .\n")));
     let (again, _) = named("a.nt", &exported, &Options::default());
-    assert!(lines(&again).is_disjoint(&lines(&quads)) && crate::isomorphism::tests::are_equal(&again, &quads));
+    assert!(
+        lines(&again).is_disjoint(&lines(&quads))
+            && crate::isomorphism::tests::are_equal(&again, &quads)
+    );
 }
 
 #[test]
 fn rdf_1_2_keeps_a_reifier_for_each_mention_with_a_warning() {
     let text = "<< <urn:a> <urn:p> 1 >> <urn:by> 1 .\n<< <urn:a> <urn:p> 1 >> <urn:by> 2 .\n";
     let read = |text: &str, is_rdf_star| {
-        let (quads, warnings) = named("a.ttl", text, &Options { is_rdf_star, ..Options::default() });
+        let (quads, warnings) =
+            named("a.ttl", text, &Options { is_rdf_star, ..Options::default() });
         (BTreeSet::from_iter(quads.iter().map(|quad| &quad.fact[0])).len(), warnings.len())
     };
     assert_eq!([read(text, false), read(text, true)], [(2, 1), (1, 0)]);
-    assert_eq!([false, true].map(|is_rdf_star| read(&format!("VERSION \"1.2\"\n{text}"), is_rdf_star)), [(2, 0); 2]);
+    assert_eq!(
+        [false, true].map(|is_rdf_star| read(&format!("VERSION \"1.2\"\n{text}"), is_rdf_star)),
+        [(2, 0); 2]
+    );
     let triple_term = "<urn:s> <urn:p> <<( <urn:a> <urn:p> <urn:b> )>>";
     assert_eq!(
         lines(&named("a.nt", &format!("{triple_term} .\n"), &Options::default()).0),
@@ -100,7 +137,10 @@ fn deleting_an_annotation_leaves_the_link_for_the_others() {
     let row = "<< <urn:a> <urn:p> <urn:b> >> <urn:by> <urn:w> <urn:g> .\n";
     let (added, deleted) = (patched(&format!("A {row}")), patched(&format!("D {row}")));
     assert_eq!((added.len(), &deleted), (2, &vec![(false, added[1].1.clone())]));
-    assert_eq!(named("-", row, &Options { is_for_deleting: true, ..Options::default() }).0, [deleted[0].1.clone()]);
+    assert_eq!(
+        named("-", row, &Options { is_for_deleting: true, ..Options::default() }).0,
+        [deleted[0].1.clone()]
+    );
 
     // Release 0.2.0 has stored a quoted object as a triple term.
     let deleted = patched("D <urn:s> <urn:p> << <urn:a> <urn:p> <urn:b> >> .\n");
@@ -111,7 +151,11 @@ fn deleting_an_annotation_leaves_the_link_for_the_others() {
 
 #[test]
 fn invalid_rdf_star_is_an_error_with_its_place() {
-    let deep = format!("{}<urn:a>{} <urn:p> <urn:o> .", "<< ".repeat(17), " <urn:p> <urn:o> >>".repeat(17));
+    let deep = format!(
+        "{}<urn:a>{} <urn:p> <urn:o> .",
+        "<< ".repeat(17),
+        " <urn:p> <urn:o> >>".repeat(17)
+    );
     for (line, column, reason) in [
         ("<< <urn:a> <urn:p> >> <urn:p> <urn:o> .", 20, "is expected here"),
         ("<< \"a\" <urn:p> <urn:o> >> <urn:p> <urn:o> .", 23, "subject"),
@@ -123,5 +167,9 @@ fn invalid_rdf_star_is_an_error_with_its_place() {
     }
     let odd = format!("{} <urn:p> <urn:o> .\n", encoded("<<<urn:100%> <urn:p> <urn:o>>>"));
     assert!(quads(odd, Format::NTriples).unwrap_err().message.contains("in a quoted triple"));
-    assert!(fault(r#"{"@id": {"@id": "urn:a", "urn:p": 1}, "urn:q": 2}"#, Format::JsonLd).2.contains("JSON-LD-star"));
+    assert!(
+        fault(r#"{"@id": {"@id": "urn:a", "urn:p": 1}, "urn:q": 2}"#, Format::JsonLd)
+            .2
+            .contains("JSON-LD-star")
+    );
 }

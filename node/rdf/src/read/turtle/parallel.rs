@@ -1,7 +1,8 @@
 //! Parses the next parts of a Turtle file on all cores.
 //!
-//! A part that declares nothing leaves the context as it is, so the next one need not wait for it. Results count only up to the first
-//! part that fails. That one is parsed again in the usual way, so errors do not depend on threads.
+//! A part that declares nothing leaves the context as it is, so the next one need not wait for it.
+//! Results count only up to the first part that fails. That one is parsed again in the usual way,
+//! so errors do not depend on threads.
 
 use super::{Aside, Part, Surroundings, Turtle};
 use crate::read::budget::{Budget, Facts};
@@ -72,7 +73,8 @@ impl Turtle {
 
         let (mut jobs, mut start, mut graph) = (Vec::new(), 0, self.graph.clone());
         while jobs.len() < count
-            && let Some(part) = self.find_part(start, &mut Statements::within(graph.clone()), part_bytes)
+            && let Some(part) =
+                self.find_part(start, &mut Statements::within(graph.clone()), part_bytes)
             && part.bytes >= part_bytes
             && part.statements > 1
             && !part.shape.declares()
@@ -84,7 +86,8 @@ impl Turtle {
         jobs
     }
 
-    /// Passes the parts before the first one that has failed, and returns their facts. None if there are no such parts.
+    /// Passes the parts before the first one that has failed, and returns their facts. None if
+    /// there are no such parts.
     fn accept(&mut self, jobs: Vec<Job>) -> Option<Vec<Found>> {
         let spent_before = self.budget.steps_spent();
         let facts = jobs.iter().flat_map(|job| &job.quads).map(Vec::len).sum();

@@ -13,8 +13,18 @@ const ITS: &str = "http://www.w3.org/2005/11/its";
 const UNQUALIFIED: [&str; 5] = ["ID", "about", "resource", "parseType", "type"];
 
 /// The names that only the syntax has, or had. They name no class and no property.
-const SYNTAX: [&str; 10] =
-    ["RDF", "ID", "about", "parseType", "resource", "nodeID", "datatype", "aboutEach", "aboutEachPrefix", "bagID"];
+const SYNTAX: [&str; 10] = [
+    "RDF",
+    "ID",
+    "about",
+    "parseType",
+    "resource",
+    "nodeID",
+    "datatype",
+    "aboutEach",
+    "aboutEachPrefix",
+    "bagID",
+];
 
 /// What an element passes on to its content.
 #[derive(Clone, Default)]
@@ -72,7 +82,8 @@ impl Attributes {
         let mut direction = None;
         for (mut name, value) in written {
             let (prefix, local) = name.parts();
-            let is_reserved = name.written.get(..3).is_some_and(|start| start.eq_ignore_ascii_case("xml"));
+            let is_reserved =
+                name.written.get(..3).is_some_and(|start| start.eq_ignore_ascii_case("xml"));
             match (name.namespace.as_deref(), local) {
                 (Some(XML), "base") => own.set_base(outer.resolve(value)),
                 (Some(XML), "lang") => own.set_language(&value),
@@ -119,7 +130,8 @@ impl Attributes {
             Some("annotation") => &mut self.annotation,
             Some("annotationNodeID") => &mut self.annotation_node_id,
             Some("version") => return version(&value).map(|version| self.scope.version = version),
-            // The first edition of RDF/XML has this attribute, which only names a group of statements.
+            // The first edition of RDF/XML has this attribute, which only names a group of
+            // statements.
             Some("bagID") if super::tokens::is_local_name(&value) => return Ok(()),
             Some(local) if is_syntax(local) || matches!(local, "li" | "Description") => {
                 return Err(format!("rdf:{local} cannot be an attribute"));
@@ -135,7 +147,8 @@ impl Attributes {
         }
     }
 
-    /// Fails if the element has one of the attributes of the syntax that are not `allowed`. `kind` names the element in the message.
+    /// Fails if the element has one of the attributes of the syntax that are not `allowed`. `kind`
+    /// names the element in the message.
     pub fn allow_only(&self, allowed: &[&str], kind: &str) -> Result<(), String> {
         let present = [
             ("nodeID", &self.node_id),

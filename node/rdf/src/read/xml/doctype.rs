@@ -1,7 +1,8 @@
-//! The internal subset of a DOCTYPE (XML 1.0, sections 2.8, 3.3 and 4), and the replacing of the entities that it declares.
+//! The internal subset of a DOCTYPE (XML 1.0, sections 2.8, 3.3 and 4), and the replacing of the
+//! entities that it declares.
 //!
-//! Nothing external is read. A few lines can stand for gigabytes, so all replacements together may have [`EXPANSION_MAX`] times the
-//! size of the text so far.
+//! Nothing external is read. A few lines can stand for gigabytes, so all replacements together may
+//! have [`EXPANSION_MAX`] times the size of the text so far.
 
 use super::short;
 use super::tokens::{self, Reference, Token, take_name, take_quoted, take_reference};
@@ -58,7 +59,8 @@ pub(super) struct Doctype {
     attributes: HashMap<String, BTreeMap<String, Attribute>>,
     /// The document has declarations in other files.
     has_unread: bool,
-    /// An unread file could have declared the same names first, so the declarations after it do not count (section 5.1).
+    /// An unread file could have declared the same names first, so the declarations after it do not
+    /// count (section 5.1).
     ignores_declarations: bool,
     pub is_standalone: bool,
     /// The size of the text that was read.
@@ -98,13 +100,19 @@ impl Doctype {
         take_name(&mut rest);
         self.has_unread = take_external_id(&mut rest);
         let Some(subset) = rest.trim_ascii_start().strip_prefix('[') else { return Ok(()) };
-        let subset = subset.trim_ascii_end().strip_suffix(']').map(|inner| (text.len() - subset.len(), inner));
-        let (start, subset) = subset.ok_or((0, "the declarations of this DOCTYPE must end with `]>`".to_owned()))?;
+        let subset = subset
+            .trim_ascii_end()
+            .strip_suffix(']')
+            .map(|inner| (text.len() - subset.len(), inner));
+        let (start, subset) =
+            subset.ok_or((0, "the declarations of this DOCTYPE must end with `]>`".to_owned()))?;
 
         let mut rest = subset;
-        self.declarations(&mut rest, 0).map_err(|(Unreplaced::Invalid(message) | Unreplaced::Limit(message))| {
-            (start + subset.len() - rest.len(), message)
-        })
+        self.declarations(&mut rest, 0).map_err(
+            |(Unreplaced::Invalid(message) | Unreplaced::Limit(message))| {
+                (start + subset.len() - rest.len(), message)
+            },
+        )
     }
 
     /// After an error, the text begins with its declaration.
@@ -115,7 +123,9 @@ impl Doctype {
             let length = match text.as_bytes() {
                 [] => return Ok(()),
                 [b'%', ..] => text.find(';').map(|at| at + 1),
-                [b'<', b'!', b'-', b'-', ..] | [b'<', b'?', ..] => tokens::length(text.as_bytes(), true),
+                [b'<', b'!', b'-', b'-', ..] | [b'<', b'?', ..] => {
+                    tokens::length(text.as_bytes(), true)
+                }
                 [b'<', b'!', ..] => tokens::tag_bytes(text.as_bytes()),
                 _ => None,
             };
@@ -156,7 +166,8 @@ impl Doctype {
         self.declarations(&mut &*text, depth + 1)
     }
 
-    /// Returns whether the declaration has its right form. Of several declarations of one name, the first counts.
+    /// Returns whether the declaration has its right form. Of several declarations of one name, the
+    /// first counts.
     fn entity(&mut self, declaration: &str) -> Result<bool, Unreplaced> {
         let parameter = declaration.trim_ascii_start().strip_prefix('%');
         let mut rest = parameter.unwrap_or(declaration);
@@ -171,7 +182,8 @@ impl Doctype {
         Ok(!name.is_empty())
     }
 
-    /// References to characters are replaced in the declaration, and those to entities where the entity is used.
+    /// References to characters are replaced in the declaration, and those to entities where the
+    /// entity is used.
     fn entity_text(&mut self, value: &str) -> Result<Arc<str>, Unreplaced> {
         let (mut text, mut rest) = (String::new(), value);
         while let Some(at) = rest.find("&#") {
@@ -199,7 +211,9 @@ impl Doctype {
             });
             let default = match (keyword, take_quoted(&mut rest)) {
                 (Some("REQUIRED" | "IMPLIED"), None) if !name.is_empty() => None,
-                (Some("FIXED") | None, Some(written)) if !name.is_empty() => Some(self.value(written, has_words)?),
+                (Some("FIXED") | None, Some(written)) if !name.is_empty() => {
+                    Some(self.value(written, has_words)?)
+                }
                 _ => return Ok(false),
             };
 
@@ -211,8 +225,13 @@ impl Doctype {
         Ok(true)
     }
 
-    /// The names and values of the attributes in the rest of a start tag, and the defaults of those that are missing.
-    pub fn attributes_of(&mut self, element: &str, mut rest: &str) -> Result<Vec<(String, String)>, Unreplaced> {
+    /// The names and values of the attributes in the rest of a start tag, and the defaults of those
+    /// that are missing.
+    pub fn attributes_of(
+        &mut self,
+        element: &str,
+        mut rest: &str,
+    ) -> Result<Vec<(String, String)>, Unreplaced> {
         let (mut all, mut bytes) = (Vec::new(), 0);
         while let Some((name, written)) = tokens::take_attribute(&mut rest)? {
             let declared = self.attributes.get(element).and_then(|known| known.get(name));
@@ -223,10 +242,12 @@ impl Doctype {
         }
         let Some(declared) = self.attributes.get(element) else { return Ok(all) };
 
-        let mut defaults =
-            BTreeMap::from_iter(declared.iter().filter_map(|(name, own)| Some((name, own.default.as_ref()?))));
+        let mut defaults = BTreeMap::from_iter(
+            declared.iter().filter_map(|(name, own)| Some((name, own.default.as_ref()?))),
+        );
         all.iter().for_each(|(name, _)| _ = defaults.remove(name));
-        let added_bytes: usize = defaults.iter().map(|(name, value)| name.len() + value.len()).sum();
+        let added_bytes: usize =
+            defaults.iter().map(|(name, value)| name.len() + value.len()).sum();
         all.extend(defaults.into_iter().map(|(name, value)| (name.clone(), value.clone())));
         self.count(element, added_bytes + declared.len(), 0)?;
         Ok(all)
@@ -242,7 +263,12 @@ impl Doctype {
         Ok(value)
     }
 
-    fn append(&mut self, mut rest: &str, depth: usize, value: &mut String) -> Result<(), Unreplaced> {
+    fn append(
+        &mut self,
+        mut rest: &str,
+        depth: usize,
+        value: &mut String,
+    ) -> Result<(), Unreplaced> {
         while let Some(at) = rest.bytes().position(|c| matches!(c, b'&' | b'\t' | b'\n' | b'\r')) {
             value.push_str(&rest[..at]);
             rest = &rest[at..];
@@ -262,22 +288,31 @@ impl Doctype {
     }
 
     /// `depth` is the number of entities around the reference.
-    pub fn replace(&mut self, reference: Reference<'_>, depth: usize) -> Result<Replacement, Unreplaced> {
+    pub fn replace(
+        &mut self,
+        reference: Reference<'_>,
+        depth: usize,
+    ) -> Result<Replacement, Unreplaced> {
         let character = match reference {
             Reference::Character(character) => character,
             Reference::Odd(character) if self.odd_terms == OddTerms::Repair => {
                 self.note_repair(character);
                 character
             }
-            Reference::Odd(_) => return Err(format!("this number after `&#` is no character{ADVICE}").into()),
-            Reference::Broken => return Err("this `&` begins no reference: write it as &amp;".to_owned().into()),
+            Reference::Odd(_) => {
+                return Err(format!("this number after `&#` is no character{ADVICE}").into());
+            }
+            Reference::Broken => {
+                return Err("this `&` begins no reference: write it as &amp;".to_owned().into());
+            }
             Reference::Entity("lt") => '<',
             Reference::Entity("gt") => '>',
             Reference::Entity("amp") => '&',
             Reference::Entity("apos") => '\'',
             Reference::Entity("quot") => '"',
             Reference::Entity(name) => {
-                let text = self.general.get(name).cloned().flatten().ok_or_else(|| self.unknown(name))?;
+                let text =
+                    self.general.get(name).cloned().flatten().ok_or_else(|| self.unknown(name))?;
                 self.count(name, text.len(), depth)?;
                 return Ok(Replacement::Text(text));
             }
@@ -288,14 +323,21 @@ impl Doctype {
     /// One token reports only its first repair, so that the repairs of a long value take no memory.
     fn note_repair(&mut self, character: char) {
         if self.repairs.is_empty() {
-            self.repairs.push(format!("replaced a number that is no character by U+{:04X}", u32::from(character)));
+            self.repairs.push(format!(
+                "replaced a number that is no character by U+{:04X}",
+                u32::from(character)
+            ));
         }
     }
 
     fn unknown(&self, name: &str) -> String {
         let why = match (self.general.contains_key(name), self.has_unread) {
-            (true, _) => "is in another file, which Beam does not read: put its text into the document",
-            (false, true) => "depends on another file, which Beam does not read: declare it first in the DOCTYPE",
+            (true, _) => {
+                "is in another file, which Beam does not read: put its text into the document"
+            }
+            (false, true) => {
+                "depends on another file, which Beam does not read: declare it first in the DOCTYPE"
+            }
             (false, false) => "is not declared: declare it in the DOCTYPE, or write its characters",
         };
         format!("the entity &{}; {why}", short(name))
@@ -304,14 +346,18 @@ impl Doctype {
     /// Counts a replacement.
     fn count(&mut self, name: &str, bytes: usize, depth: usize) -> Result<(), Unreplaced> {
         if depth >= DEPTH_MAX {
-            let message = format!("the entity {} refers to itself, or to more than {DEPTH_MAX} levels", short(name));
+            let message = format!(
+                "the entity {} refers to itself, or to more than {DEPTH_MAX} levels",
+                short(name)
+            );
             return Err(Unreplaced::Limit(message));
         }
         self.replaced_bytes += REPLACEMENT_BYTES + bytes;
         if self.replaced_bytes > FREE_BYTES + EXPANSION_MAX * self.text_bytes {
             self.allowance.note_exceeded();
             return Err(Unreplaced::Limit(format!(
-                "the entities stand for more than {EXPANSION_MAX} times the size of the text: convert the file to N-Quads"
+                "the entities stand for more than {EXPANSION_MAX} times the size of the text: \
+                 convert the file to N-Quads"
             )));
         }
         Ok(())
@@ -323,7 +369,9 @@ impl Doctype {
         }
         self.allowance.note_exceeded();
         let limit = self.memory_max >> 20;
-        Err(Unreplaced::Limit(format!("this tag needs more than {limit} MiB of memory: convert the file to N-Quads")))
+        Err(Unreplaced::Limit(format!(
+            "this tag needs more than {limit} MiB of memory: convert the file to N-Quads"
+        )))
     }
 }
 

@@ -1,4 +1,5 @@
-//! XML as a sequence of elements and texts: with its entities replaced, its line ends normalized, and its namespaces resolved.
+//! XML as a sequence of elements and texts: with its entities replaced, its line ends normalized,
+//! and its namespaces resolved.
 
 use super::doctype::{Doctype, Replacement, Unreplaced};
 use super::short;
@@ -36,7 +37,8 @@ pub(super) struct Tag {
     pub name: Name,
     /// The attributes that declare no namespace.
     pub attributes: Vec<(Name, String)>,
-    /// The prefixes that the tag declares, with their namespaces. The default namespace has the empty prefix.
+    /// The prefixes that the tag declares, with their namespaces. The default namespace has the
+    /// empty prefix.
     pub declared: Vec<(String, Arc<str>)>,
 }
 
@@ -86,13 +88,18 @@ impl Events {
             written: String::new(),
             waiting: Vec::new(),
             elements: Elements::default(),
-            doctype: Doctype::new(budget.allowance().clone(), budget.memory_max(0), budget.odd_terms),
+            doctype: Doctype::new(
+                budget.allowance().clone(),
+                budget.memory_max(0),
+                budget.odd_terms,
+            ),
             is_version_1_1: false,
             sizes: budget.sizes.clone(),
         }
     }
 
-    /// Where the last event begins. For the content of an entity, that is the place of its reference.
+    /// Where the last event begins. For the content of an entity, that is the place of its
+    /// reference.
     pub fn place(&self) -> LineAndColumn {
         self.text.place()
     }
@@ -111,7 +118,8 @@ impl Events {
         self.elements.held_bytes + self.doctype.held_bytes
     }
 
-    /// Passes the rest of the element that has begun last. Returns the element as it is written, or the beginning of a long one.
+    /// Passes the rest of the element that has begun last. Returns the element as it is written, or
+    /// the beginning of a long one.
     pub fn skip_element(&mut self) -> Result<String, Invalid> {
         let (depth, entities, mut text) = (self.depth(), self.entities.len(), self.written.clone());
         while self.depth() >= depth {
@@ -148,7 +156,9 @@ impl Events {
             return Err(self.fatal("the file ends before its last end tag"));
         }
         if !self.elements.has_root {
-            return Err(self.fatal("this has no element, so it is not XML. An empty graph is an empty rdf:RDF"));
+            return Err(self.fatal(
+                "this has no element, so it is not XML. An empty graph is an empty rdf:RDF",
+            ));
         }
         Ok(None)
     }
@@ -172,8 +182,12 @@ impl Events {
         self.text.pass(std::mem::take(&mut self.token_bytes));
         let Some(length) = self.token_length()? else { return Ok(false) };
         let Ok(token) = str::from_utf8(&self.text.bytes()[..length]) else {
-            let valid = self.text.bytes().utf8_chunks().next().map_or(0, |chunk| chunk.valid().len());
-            return Err(Invalid::fatal(Some(self.place().at(self.text.bytes(), valid)), "this is not UTF-8".into()));
+            let valid =
+                self.text.bytes().utf8_chunks().next().map_or(0, |chunk| chunk.valid().len());
+            return Err(Invalid::fatal(
+                Some(self.place().at(self.text.bytes(), valid)),
+                "this is not UTF-8".into(),
+            ));
         };
         self.written.push_str(token);
         self.token_bytes = length;
@@ -184,9 +198,13 @@ impl Events {
     /// Reads until the text begins with a whole token.
     fn token_length(&mut self) -> Result<Option<usize>, Invalid> {
         loop {
-            let (bytes, is_all) = (self.text.bytes(), self.text.has_ended() && !self.text.has_failed());
-            // Otherwise, all of another kind of file would be read as the text before the first tag.
-            if !self.elements.has_root && bytes.trim_ascii_start().first().is_some_and(|first| *first != b'<') {
+            let (bytes, is_all) =
+                (self.text.bytes(), self.text.has_ended() && !self.text.has_failed());
+            // Otherwise, all of another kind of file would be read as the text before the first
+            // tag.
+            if !self.elements.has_root
+                && bytes.trim_ascii_start().first().is_some_and(|first| *first != b'<')
+            {
                 return Err(self.fatal("this is no XML"));
             }
             let length = tokens::length(bytes, is_all);
@@ -204,9 +222,14 @@ impl Events {
 
     /// Adds the events of a token to those that wait.
     fn interpret(&mut self, written: &str) -> Result<(), Invalid> {
-        // The text of an entity was normalized with its declaration. A carriage return in it comes from `&#13;`, and stays.
+        // The text of an entity was normalized with its declaration. A carriage return in it comes
+        // from `&#13;`, and stays.
         let is_in_entity = !self.entities.is_empty();
-        let text = if is_in_entity { written.into() } else { with_line_feeds(written, self.is_version_1_1) };
+        let text = if is_in_entity {
+            written.into()
+        } else {
+            with_line_feeds(written, self.is_version_1_1)
+        };
         let token = tokens::token(&text).map_err(|message| self.fatal(message))?;
         if self.depth() == 0 && !matches!(token, Token::Start(_) | Token::Empty(_)) {
             return self.interpret_outside(token);
@@ -223,15 +246,17 @@ impl Events {
             Token::Comment(text) => Event::Comment(text.into()),
             Token::Instruction(text) => Event::Instruction(text.into()),
             Token::Doctype(_) => return Err(self.fatal("a DOCTYPE must precede the first element")),
-            Token::Reference(reference) => match self.doctype.replace(reference, self.entities.len()) {
-                Ok(Replacement::Character(character)) => Event::Text(character.into()),
-                Ok(Replacement::Text(text)) => {
-                    self.entities.push(Entity { text, at: 0, depth: self.depth() });
-                    return Ok(());
+            Token::Reference(reference) => {
+                match self.doctype.replace(reference, self.entities.len()) {
+                    Ok(Replacement::Character(character)) => Event::Text(character.into()),
+                    Ok(Replacement::Text(text)) => {
+                        self.entities.push(Entity { text, at: 0, depth: self.depth() });
+                        return Ok(());
+                    }
+                    Err(Unreplaced::Invalid(message)) => Event::Unreplaced(message),
+                    Err(Unreplaced::Limit(message)) => return Err(self.fatal(message)),
                 }
-                Err(Unreplaced::Invalid(message)) => Event::Unreplaced(message),
-                Err(Unreplaced::Limit(message)) => return Err(self.fatal(message)),
-            },
+            }
         };
         self.waiting.push(event);
         Ok(())
@@ -242,7 +267,8 @@ impl Events {
         match token {
             Token::Instruction(mut rest) => {
                 let is_declaration = tokens::take_name(&mut rest) == "xml";
-                while is_declaration && let Ok(Some(attribute)) = tokens::take_attribute(&mut rest) {
+                while is_declaration && let Ok(Some(attribute)) = tokens::take_attribute(&mut rest)
+                {
                     self.is_version_1_1 |= attribute == ("version", "1.1");
                     self.doctype.is_standalone |= attribute == ("standalone", "yes");
                 }
@@ -250,11 +276,15 @@ impl Events {
             }
             Token::Comment(_) => Ok(()),
             Token::Text(text) if text.trim_ascii().is_empty() => Ok(()),
-            Token::Doctype(text) if !self.elements.has_root => self.doctype.read(text).map_err(|(offset, message)| {
-                let place = self.place().after(b"<!DOCTYPE").at(text.as_bytes(), offset);
-                Invalid::fatal(Some(place), message)
-            }),
-            _ => Err(self.fatal("this stands outside of the document's root element: remove it, or split the file")),
+            Token::Doctype(text) if !self.elements.has_root => {
+                self.doctype.read(text).map_err(|(offset, message)| {
+                    let place = self.place().after(b"<!DOCTYPE").at(text.as_bytes(), offset);
+                    Invalid::fatal(Some(place), message)
+                })
+            }
+            _ => Err(self.fatal(
+                "this stands outside of the document's root element: remove it, or split the file",
+            )),
         }
     }
 
@@ -280,7 +310,11 @@ impl Events {
             return Err(self.fatal("this entity ends an element that it has not begun"));
         }
         match self.elements.open.last().filter(|element| element.name != name) {
-            Some(open) => Err(self.fatal(format!("expected `</{}>`, not `</{}>`", short(&open.name), short(name)))),
+            Some(open) => Err(self.fatal(format!(
+                "expected `</{}>`, not `</{}>`",
+                short(&open.name),
+                short(name)
+            ))),
             None => Ok(()),
         }
     }
@@ -293,9 +327,17 @@ impl Events {
 /// The text with LF for each line end (XML 1.0 and 1.1, section 2.11).
 fn with_line_feeds(text: &str, is_version_1_1: bool) -> Cow<'_, str> {
     if is_version_1_1 {
-        return text.replace("\r\n", "\n").replace("\r\u{85}", "\n").replace(['\r', '\u{85}', '\u{2028}'], "\n").into();
+        return text
+            .replace("\r\n", "\n")
+            .replace("\r\u{85}", "\n")
+            .replace(['\r', '\u{85}', '\u{2028}'], "\n")
+            .into();
     }
-    if text.contains('\r') { text.replace("\r\n", "\n").replace('\r', "\n").into() } else { text.into() }
+    if text.contains('\r') {
+        text.replace("\r\n", "\n").replace('\r', "\n").into()
+    } else {
+        text.into()
+    }
 }
 
 /// The open elements, and the namespaces that they declare.
@@ -317,7 +359,11 @@ struct Element {
 
 impl Elements {
     fn open(&mut self, name: &str) {
-        self.open.push(Element { name: name.to_owned(), prefixes: Vec::new(), outer_bytes: self.held_bytes });
+        self.open.push(Element {
+            name: name.to_owned(),
+            prefixes: Vec::new(),
+            outer_bytes: self.held_bytes,
+        });
         self.held_bytes += ENTRY_BYTES + name.len();
         self.has_root = true;
     }
@@ -337,7 +383,9 @@ impl Elements {
     /// Declares the namespaces of the element that was opened last, and resolves its names.
     fn resolve(&mut self, name: &str, attributes: Vec<(String, String)>) -> Result<Tag, String> {
         let mut seen = HashSet::default();
-        if let Some((name, _)) = attributes.iter().find(|(name, _)| attributes.len() > 1 && !seen.insert(name)) {
+        if let Some((name, _)) =
+            attributes.iter().find(|(name, _)| attributes.len() > 1 && !seen.insert(name))
+        {
             return Err(format!("this tag has the attribute {} twice", short(name)));
         }
 
@@ -354,7 +402,8 @@ impl Elements {
             self.open.last_mut().expect("the element is open").prefixes.push(prefix.clone());
         }
 
-        let attributes = others.into_iter().map(|(name, value)| Ok((self.name(name, None)?, value)));
+        let attributes =
+            others.into_iter().map(|(name, value)| Ok((self.name(name, None)?, value)));
         let attributes = attributes.collect::<Result<_, String>>()?;
         Ok(Tag { name: self.name(name.to_owned(), self.namespace(""))?, attributes, declared })
     }
@@ -366,7 +415,10 @@ impl Elements {
             Some(("xml", _)) => Some(XML.into()),
             Some((prefix, _)) => {
                 let namespace = self.namespace(prefix).filter(|_| !prefix.is_empty());
-                Some(namespace.ok_or_else(|| format!("the prefix {}: is not declared", short(prefix)))?)
+                Some(
+                    namespace
+                        .ok_or_else(|| format!("the prefix {}: is not declared", short(prefix)))?,
+                )
             }
         };
         Ok(Name { written, namespace })

@@ -1,4 +1,5 @@
-//! The grammar of RDF/XML (RDF 1.2 XML Syntax, section 6): elements for nodes and for properties alternate.
+//! The grammar of RDF/XML (RDF 1.2 XML Syntax, section 6): elements for nodes and for properties
+//! alternate.
 
 use super::attributes::{Attributes, Scope, Version, is_syntax, name_in_rdf};
 use super::events::{Event, Name, Tag};
@@ -70,7 +71,8 @@ enum Content {
     Literal(Literal),
     /// The facts of the content are in [`Grammar::quoted`].
     Triple,
-    /// A part of the value was invalid, so the property states nothing. The number counts the open elements within it.
+    /// A part of the value was invalid, so the property states nothing. The number counts the open
+    /// elements within it.
     Lost(usize),
 }
 
@@ -157,7 +159,11 @@ impl Grammar {
             }
             (Event::Text(text), _) if text.trim_ascii().is_empty() => {}
             (Event::Text(text), _) => {
-                return Err(format!("the text {:?} is not the value of a property", short(text.trim_ascii())).into());
+                return Err(format!(
+                    "the text {:?} is not the value of a property",
+                    short(text.trim_ascii())
+                )
+                .into());
             }
             (Event::Unreplaced(message), content) => {
                 content.into_iter().for_each(Content::lose_text);
@@ -168,7 +174,8 @@ impl Grammar {
     }
 
     fn start(&mut self, tag: Result<Tag, String>, place: LineAndColumn) -> Outcome {
-        let expects_property = matches!(self.frames.last(), Some(Frame { kind: Kind::Node { .. }, .. }));
+        let expects_property =
+            matches!(self.frames.last(), Some(Frame { kind: Kind::Node { .. }, .. }));
         let started = tag.map_err(Refusal::from).and_then(|Tag { name, attributes, declared }| {
             // A default namespace counts as a prefix of the file only in its root.
             for (prefix, namespace) in
@@ -195,22 +202,31 @@ impl Grammar {
             Some("RDF") if self.frames.is_empty() => return self.open(Kind::Root, &attributes, 0),
             Some("Description") => None,
             Some(local) if is_syntax(local) || local == "li" => {
-                return Err(format!("rdf:{local} cannot stand here, where a node is expected").into());
+                return Err(
+                    format!("rdf:{local} cannot stand here, where a node is expected").into()
+                );
             }
             _ => Some(self.terms.of_name(name, &attributes.scope)?),
         };
         content_of(&mut self.frames).map_or(Ok(()), |content| content.check_takes_node())?;
         attributes.allow_only(&["nodeID", "about"], "a node")?;
 
-        let mut subject = Node(match (&attributes.id, &attributes.node_id, attributes.about.take()) {
-            (None, None, None) => None,
-            (Some(id), None, None) => Some(self.terms.of_id(id, &attributes.scope)?),
-            (None, Some(label), None) => Some(self.terms.blank(label)?),
-            (None, None, Some(about)) => Some(self.terms.iri(about, &attributes.scope)?),
-            _ => return Err("a node has only one of rdf:ID, rdf:nodeID and rdf:about".to_owned().into()),
-        });
+        let mut subject =
+            Node(match (&attributes.id, &attributes.node_id, attributes.about.take()) {
+                (None, None, None) => None,
+                (Some(id), None, None) => Some(self.terms.of_id(id, &attributes.scope)?),
+                (None, Some(label), None) => Some(self.terms.blank(label)?),
+                (None, None, Some(about)) => Some(self.terms.iri(about, &attributes.scope)?),
+                _ => {
+                    return Err("a node has only one of rdf:ID, rdf:nodeID and rdf:about"
+                        .to_owned()
+                        .into());
+                }
+            });
         let described = self.properties_in(&mut attributes)?;
-        for (predicate, object) in class.map(|class| (rdf("type"), class)).into_iter().chain(described) {
+        for (predicate, object) in
+            class.map(|class| (rdf("type"), class)).into_iter().chain(described)
+        {
             let subject = self.terms.of_node(&mut subject);
             self.state([subject, predicate, object])?;
         }
@@ -227,24 +243,41 @@ impl Grammar {
                 Some("type") => self.terms.iri(value, &attributes.scope)?,
                 _ => self.terms.literal(value, None, &attributes.scope)?,
             };
-            bytes += FACT_BYTES + Builder::bytes_of_term(&predicate) + Builder::bytes_of_term(&object);
+            bytes +=
+                FACT_BYTES + Builder::bytes_of_term(&predicate) + Builder::bytes_of_term(&object);
             self.check_memory(bytes)?;
             properties.push((predicate, object));
         }
         Ok(properties)
     }
 
-    fn start_property(&mut self, name: &Name, mut attributes: Attributes, place: LineAndColumn) -> Outcome {
+    fn start_property(
+        &mut self,
+        name: &Name,
+        mut attributes: Attributes,
+        place: LineAndColumn,
+    ) -> Outcome {
         let predicate = match name_in_rdf(name).as_deref() {
             Some("li") => rdf(&format!("_{}", self.next_member())),
             Some(local) if is_syntax(local) || local == "Description" => {
-                return Err(format!("rdf:{local} cannot stand here, where a property is expected").into());
+                return Err(
+                    format!("rdf:{local} cannot stand here, where a property is expected").into()
+                );
             }
             _ => self.terms.of_name(name, &attributes.scope)?,
         };
-        let statement = attributes.id.as_ref().map(|id| self.terms.of_id(id, &attributes.scope)).transpose()?;
-        let by_iri = attributes.annotation.take().map(|iri| self.terms.iri(iri, &attributes.scope)).transpose()?;
-        let by_label = attributes.annotation_node_id.take().map(|label| self.terms.blank(&label)).transpose()?;
+        let statement =
+            attributes.id.as_ref().map(|id| self.terms.of_id(id, &attributes.scope)).transpose()?;
+        let by_iri = attributes
+            .annotation
+            .take()
+            .map(|iri| self.terms.iri(iri, &attributes.scope))
+            .transpose()?;
+        let by_label = attributes
+            .annotation_node_id
+            .take()
+            .map(|label| self.terms.blank(&label))
+            .transpose()?;
         let reifiers = Vec::from_iter(by_iri.into_iter().chain(by_label));
 
         let parse_type = attributes.parse_type.take();
@@ -252,7 +285,8 @@ impl Grammar {
             None => self.content_by_attributes(&mut attributes)?,
             Some(parse_type) => self.content_by_type(parse_type, &attributes)?,
         };
-        let object = if let Content::Node(Node(object)) = &content { object.as_ref() } else { None };
+        let object =
+            if let Content::Node(Node(object)) = &content { object.as_ref() } else { None };
         let terms = [&predicate].into_iter().chain(&statement).chain(&reifiers).chain(object);
         let bytes = terms.map(Builder::bytes_of_term).sum::<usize>() + size_of::<Property>();
         let property = Property { predicate, statement, reifiers, content, place };
@@ -275,7 +309,11 @@ impl Grammar {
             (None, None, _) => None,
             (Some(resource), None, None) => Some(self.terms.iri(resource, &attributes.scope)?),
             (None, Some(label), None) => Some(self.terms.blank(label)?),
-            _ => return Err("a property has only one of rdf:resource, rdf:nodeID and rdf:datatype".to_owned().into()),
+            _ => {
+                return Err("a property has only one of rdf:resource, rdf:nodeID and rdf:datatype"
+                    .to_owned()
+                    .into());
+            }
         });
         for (predicate, value) in self.properties_in(attributes)? {
             let subject = self.terms.of_node(&mut object);
@@ -288,22 +326,29 @@ impl Grammar {
     fn content_by_type(&mut self, parse_type: &str, attributes: &Attributes) -> Outcome<Content> {
         // Some programs name the datatype of an XML literal, too.
         let is_literal = !matches!(parse_type, "Resource" | "Collection" | "Triple");
-        attributes.allow_only(if is_literal { &["datatype"] } else { &[] }, "a property with rdf:parseType")?;
+        attributes.allow_only(
+            if is_literal { &["datatype"] } else { &[] },
+            "a property with rdf:parseType",
+        )?;
         if let Some((name, _)) = attributes.properties.first() {
-            return Err(
-                format!("a property with rdf:parseType cannot have the attribute {}", short(&name.written)).into()
-            );
+            return Err(format!(
+                "a property with rdf:parseType cannot have the attribute {}",
+                short(&name.written)
+            )
+            .into());
         }
         Ok(match parse_type {
             "Resource" => Content::Node(Node::default()),
             "Collection" => Content::Collection(Vec::new()),
             "Triple" if attributes.scope.version != Version::V12 => {
-                let warning =
-                    "properties with rdf:parseType=\"Triple\" were ignored: add rdf:version=\"1.2\" to rdf:RDF";
+                let warning = "properties with rdf:parseType=\"Triple\" were ignored: add \
+                               rdf:version=\"1.2\" to rdf:RDF";
                 self.progress.warn(warning.into());
                 Content::Lost(0)
             }
-            "Triple" if self.quoted.len() == DEPTH_MAX => return Err(Refusal::Limit(nesting::message())),
+            "Triple" if self.quoted.len() == DEPTH_MAX => {
+                return Err(Refusal::Limit(nesting::message()));
+            }
             "Triple" => {
                 // Unnamed nodes are numbered in the order in which the fact has them.
                 self.subject();
@@ -315,7 +360,11 @@ impl Grammar {
     }
 
     fn open(&mut self, kind: Kind, attributes: &Attributes, bytes: usize) -> Outcome {
-        self.frames.push(Frame { scope: attributes.scope.clone(), kind, outer_bytes: self.frames_bytes });
+        self.frames.push(Frame {
+            scope: attributes.scope.clone(),
+            kind,
+            outer_bytes: self.frames_bytes,
+        });
         self.frames_bytes += 2 * size_of::<Frame>() + attributes.scope_bytes + bytes;
         self.terms.steps += attributes.scope_bytes;
         self.check_memory(0)
@@ -326,14 +375,19 @@ impl Grammar {
         self.frames_bytes = outer_bytes;
         match (kind, content_of(&mut self.frames)) {
             (Kind::Node { subject, .. }, Some(Content::Collection(members))) => {
-                self.frames_bytes += 2 * size_of::<Node>() + subject.0.as_ref().map_or(0, Builder::bytes_of_term);
+                self.frames_bytes +=
+                    2 * size_of::<Node>() + subject.0.as_ref().map_or(0, Builder::bytes_of_term);
                 members.push(subject);
             }
-            (Kind::Node { subject, .. }, Some(content @ Content::Text { .. })) => *content = Content::Node(subject),
+            (Kind::Node { subject, .. }, Some(content @ Content::Text { .. })) => {
+                *content = Content::Node(subject)
+            }
             (Kind::Property(property), _) => {
                 let place = property.place;
                 match self.end_property(*property, &scope) {
-                    Err(Refusal::Invalid(message)) => self.report(Invalid::part(place, message, b"")),
+                    Err(Refusal::Invalid(message)) => {
+                        self.report(Invalid::part(place, message, b""))
+                    }
                     other => other?,
                 }
             }
@@ -347,13 +401,20 @@ impl Grammar {
             Content::Lost(_) => return Ok(()),
             Content::Collection(members) => return self.state_collection(property, members),
             Content::Node(node) => node,
-            Content::Text { text, datatype } => Node(Some(self.terms.literal(text, datatype, scope)?)),
-            Content::Literal(literal) => {
-                Node(Some(Term::Literal { lexical: literal.text, datatype: format!("{RDF}XMLLiteral") }))
+            Content::Text { text, datatype } => {
+                Node(Some(self.terms.literal(text, datatype, scope)?))
             }
+            Content::Literal(literal) => Node(Some(Term::Literal {
+                lexical: literal.text,
+                datatype: format!("{RDF}XMLLiteral"),
+            })),
             Content::Triple => match <[_; 1]>::try_from(self.quoted.pop().unwrap_or_default()) {
                 Ok([triple]) => Node(Some(Term::Triple(Box::new(triple)))),
-                Err(_) => return Err("rdf:parseType=\"Triple\" must hold exactly one triple".to_owned().into()),
+                Err(_) => {
+                    return Err("rdf:parseType=\"Triple\" must hold exactly one triple"
+                        .to_owned()
+                        .into());
+                }
             },
         };
         let subject = self.subject();
@@ -444,9 +505,13 @@ impl Content {
     fn check_takes_node(&self) -> Result<(), String> {
         match self {
             Content::Text { text, .. } if !text.trim_ascii().is_empty() => {
-                Err("a property has text or a node, and not both. For markup, add rdf:parseType=\"Literal\"".into())
+                Err("a property has text or a node, and not both. For markup, add \
+                     rdf:parseType=\"Literal\""
+                    .into())
             }
-            Content::Node(_) => Err("this property has its value already: repeat it for each further one".into()),
+            Content::Node(_) => {
+                Err("this property has its value already: repeat it for each further one".into())
+            }
             _ => Ok(()),
         }
     }

@@ -1,7 +1,8 @@
 //! XML literals: the content of a property with `rdf:parseType="Literal"`.
 //!
-//! The lexical form is the exclusive canonical XML of the content, with comments (RDF 1.1 XML Syntax, 7.2.17). Each element declares the
-//! namespaces that its own names use, unless an element of the literal around it does.
+//! The lexical form is the exclusive canonical XML of the content, with comments (RDF 1.1 XML
+//! Syntax, 7.2.17). Each element declares the namespaces that its own names use, unless an element
+//! of the literal around it does.
 
 use super::events::{Event, Tag, XML};
 use std::collections::BTreeMap;
@@ -14,7 +15,8 @@ const DECLARATION_BYTES: usize = 96;
 #[derive(Default)]
 pub(super) struct Literal {
     pub text: String,
-    /// The namespaces that the open elements declare in the text, by their prefixes, the innermost last.
+    /// The namespaces that the open elements declare in the text, by their prefixes, the innermost
+    /// last.
     declared: BTreeMap<String, Vec<Arc<str>>>,
     /// The name of each open element, and the prefixes that it declares.
     open: Vec<(String, Vec<String>)>,
@@ -26,12 +28,14 @@ impl Literal {
         self.open.len()
     }
 
-    /// The memory of the text, which grows by doubling, and of the declarations. The reader counts the open elements.
+    /// The memory of the text, which grows by doubling, and of the declarations. The reader counts
+    /// the open elements.
     pub fn held_bytes(&self) -> usize {
         2 * self.text.len() + DECLARATION_BYTES * self.declared.len()
     }
 
-    /// Adds a tag, a text, a comment or an instruction. The error is a message. The text stops growing beyond `bytes_max`.
+    /// Adds a tag, a text, a comment or an instruction. The error is a message. The text stops
+    /// growing beyond `bytes_max`.
     pub fn add(&mut self, event: Event, bytes_max: usize) -> Result<(), String> {
         match event {
             Event::Start(tag) => self.start(&tag?, bytes_max),
@@ -39,7 +43,8 @@ impl Literal {
             Event::Text(text) => self.escaped(&text, &['&', '<', '>', '\r']),
             Event::Comment(text) => self.text += &format!("<!--{text}-->"),
             Event::Instruction(text) => {
-                let (target, content) = text.split_once(|c: char| c.is_ascii_whitespace()).unwrap_or((&text, ""));
+                let (target, content) =
+                    text.split_once(|c: char| c.is_ascii_whitespace()).unwrap_or((&text, ""));
                 let content = content.trim_ascii_start();
                 let space = if content.is_empty() { "" } else { " " };
                 self.text += &format!("<?{target}{space}{content}?>");
@@ -51,9 +56,13 @@ impl Literal {
     }
 
     fn start(&mut self, tag: &Tag, bytes_max: usize) {
-        let with_namespace = tag.attributes.iter().map(|(name, _)| name).filter(|name| name.namespace.is_some());
-        let names = with_namespace.chain([&tag.name]).filter(|name| name.namespace.as_deref() != Some(XML));
-        let used = BTreeMap::from_iter(names.map(|name| (name.parts().0, name.namespace.clone().unwrap_or_default())));
+        let with_namespace =
+            tag.attributes.iter().map(|(name, _)| name).filter(|name| name.namespace.is_some());
+        let names =
+            with_namespace.chain([&tag.name]).filter(|name| name.namespace.as_deref() != Some(XML));
+        let used = BTreeMap::from_iter(
+            names.map(|name| (name.parts().0, name.namespace.clone().unwrap_or_default())),
+        );
 
         self.text += &format!("<{}", tag.name.written);
         let mut prefixes = Vec::new();

@@ -15,7 +15,8 @@ use xxhash_rust::xxh3::xxh3_64;
 /// The values of `rdf:ID` that are remembered, to warn of one that comes again.
 const IDS_MAX: usize = 1 << 16;
 
-/// A subject, or an object that is no value. A node without a name gets its number in its first fact.
+/// A subject, or an object that is no value. A node without a name gets its number in its first
+/// fact.
 #[derive(Clone, Default)]
 pub(super) struct Node(pub Option<Term>);
 
@@ -32,7 +33,14 @@ pub(super) struct Terms {
 
 impl Terms {
     pub fn new(odd_terms: OddTerms, progress: Progress) -> Terms {
-        Terms { odd_terms, progress, unnamed: 0, ids: HashSet::default(), repairs: Vec::new(), steps: 0 }
+        Terms {
+            odd_terms,
+            progress,
+            unnamed: 0,
+            ids: HashSet::default(),
+            repairs: Vec::new(),
+            steps: 0,
+        }
     }
 
     pub fn of_node(&mut self, node: &mut Node) -> Term {
@@ -47,8 +55,13 @@ impl Terms {
 
     /// The IRI of an element or an attribute.
     pub fn of_name(&mut self, name: &Name, scope: &Scope) -> Result<Term, String> {
-        let no_namespace = || format!("XML namespaces are required in RDF/XML, but {} has none", short(&name.written));
-        self.iri([name.namespace.as_ref().ok_or_else(no_namespace)?, name.parts().1].concat(), scope)
+        let no_namespace = || {
+            format!("XML namespaces are required in RDF/XML, but {} has none", short(&name.written))
+        };
+        self.iri(
+            [name.namespace.as_ref().ok_or_else(no_namespace)?, name.parts().1].concat(),
+            scope,
+        )
     }
 
     pub fn iri(&mut self, reference: String, scope: &Scope) -> Result<Term, String> {
@@ -61,7 +74,10 @@ impl Terms {
         self.check_name("rdf:ID", id)?;
         let iri = scope.resolve(format!("#{id}"));
         if self.ids.len() < IDS_MAX && !self.ids.insert(xxh3_64(iri.as_bytes())) {
-            self.progress.warn(format!("rdf:ID={:?} is used twice, and names one node in both places", short(id)));
+            self.progress.warn(format!(
+                "rdf:ID={:?} is used twice, and names one node in both places",
+                short(id)
+            ));
         }
         self.iri(iri, scope)
     }
@@ -83,10 +99,17 @@ impl Terms {
     }
 
     /// A literal with the datatype, or else with the language of the scope.
-    pub fn literal(&mut self, lexical: String, datatype: Option<String>, scope: &Scope) -> Result<Term, String> {
+    pub fn literal(
+        &mut self,
+        lexical: String,
+        datatype: Option<String>,
+        scope: &Scope,
+    ) -> Result<Term, String> {
         let term = match (datatype, &scope.language) {
             (Some(datatype), _) => Term::Literal { lexical, datatype: scope.resolve(datatype) },
-            (None, Some(tag)) => Term::LangLiteral { lexical, language: tag.to_string(), direction: scope.direction },
+            (None, Some(tag)) => {
+                Term::LangLiteral { lexical, language: tag.to_string(), direction: scope.direction }
+            }
             (None, None) => return Ok(Term::string(lexical)),
         };
         self.admit(term)

@@ -1,13 +1,14 @@
 //! Divides XML into tags, texts and references.
 //!
-//! Some text that is not well-formed passes, because files have it and its meaning is clear: control characters, `<` in the value
-//! of an attribute, `]]>` in a text, and `--` in a comment.
+//! Some text that is not well-formed passes, because files have it and its meaning is clear:
+//! control characters, `<` in the value of an attribute, `]]>` in a text, and `--` in a comment.
 
 use super::short;
 use crate::prefixes;
 use memchr::{memchr, memchr2, memchr3, memmem};
 
-/// The bytes that show the kind of a token. They also hold the references to both halves of a character.
+/// The bytes that show the kind of a token. They also hold the references to both halves of a
+/// character.
 const LOOKAHEAD_BYTES: usize = 24;
 
 /// A piece of text, without its delimiters.
@@ -30,16 +31,19 @@ pub(super) enum Token<'t> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reference<'t> {
     Character(char),
-    /// The number is no character. This is the one that a pair of surrogates stands for, or else U+FFFD.
+    /// The number is no character. This is the one that a pair of surrogates stands for, or else
+    /// U+FFFD.
     Odd(char),
     Entity(&'t str),
     /// No name with a semicolon follows.
     Broken,
 }
 
-/// The length of the token with which a text begins. None if the text ends before the token. `is_all`: no more text follows.
+/// The length of the token with which a text begins. None if the text ends before the token.
+/// `is_all`: no more text follows.
 pub(super) fn length(text: &[u8], is_all: bool) -> Option<usize> {
-    let through = |from: usize, end: &[u8]| Some(from + memmem::find(text.get(from..)?, end)? + end.len());
+    let through =
+        |from: usize, end: &[u8]| Some(from + memmem::find(text.get(from..)?, end)? + end.len());
     match text {
         [] => None,
         _ if text.len() < LOOKAHEAD_BYTES && !is_all => None,
@@ -60,12 +64,16 @@ pub(super) fn token(text: &str) -> Result<Token<'_>, String> {
         [b'<', b'!', b'-', b'-', ..] => within("<!--", "-->").map(Token::Comment),
         [b'<', b'!', b'[', ..] => within("<![CDATA[", "]]>").map(Token::CData),
         [b'<', b'!', ..] => match text.split_at_checked("<!DOCTYPE".len()) {
-            Some((open, rest)) if open.eq_ignore_ascii_case("<!DOCTYPE") => rest.strip_suffix('>').map(Token::Doctype),
+            Some((open, rest)) if open.eq_ignore_ascii_case("<!DOCTYPE") => {
+                rest.strip_suffix('>').map(Token::Doctype)
+            }
             _ => None,
         },
         [b'<', b'?', ..] => within("<?", "?>").map(Token::Instruction),
         [b'<', b'/', ..] => within("</", ">").map(|name| Token::End(name.trim_ascii_end())),
-        [b'<', ..] => within("<", "/>").map(Token::Empty).or_else(|| within("<", ">").map(Token::Start)),
+        [b'<', ..] => {
+            within("<", "/>").map(Token::Empty).or_else(|| within("<", ">").map(Token::Start))
+        }
         [b'&', ..] => Some(Token::Reference(reference(text))),
         _ => Some(Token::Text(text)),
     };
@@ -111,7 +119,8 @@ fn reference_bytes(text: &[u8], is_all: bool) -> Option<usize> {
     if !matches!(unit(&text[..first]), Some(0xD800..0xDC00)) {
         return Some(first);
     }
-    let second = one(&text[first..]).filter(|bytes| matches!(unit(&text[first..][..*bytes]), Some(0xDC00..0xE000)));
+    let second = one(&text[first..])
+        .filter(|bytes| matches!(unit(&text[first..][..*bytes]), Some(0xDC00..0xE000)));
     Some(first + second.unwrap_or(0))
 }
 
@@ -123,7 +132,9 @@ pub(super) fn take_reference<'t>(rest: &mut &'t str) -> Reference<'t> {
 }
 
 fn reference(text: &str) -> Reference<'_> {
-    let Some(name) = text.strip_prefix('&').and_then(|rest| rest.strip_suffix(';')) else { return Reference::Broken };
+    let Some(name) = text.strip_prefix('&').and_then(|rest| rest.strip_suffix(';')) else {
+        return Reference::Broken;
+    };
     if !name.starts_with('#') {
         return Reference::Entity(name);
     }
@@ -143,7 +154,9 @@ fn reference(text: &str) -> Reference<'_> {
 /// The number in `&#233;` or `&#xE9;`.
 fn number(reference: &str) -> Option<u32> {
     let digits = reference.strip_prefix("&#")?.strip_suffix(';')?;
-    digits.strip_prefix('x').map_or_else(|| digits.parse().ok(), |digits| u32::from_str_radix(digits, 16).ok())
+    digits
+        .strip_prefix('x')
+        .map_or_else(|| digits.parse().ok(), |digits| u32::from_str_radix(digits, 16).ok())
 }
 
 /// Takes a name, after white space. The name is empty if something else follows.
@@ -170,17 +183,21 @@ pub(super) fn take_attribute<'t>(rest: &mut &'t str) -> Result<Option<(&'t str, 
         return Ok(None);
     }
     let name = take_name(rest);
-    let value = rest.trim_ascii_start().strip_prefix('=').filter(|_| !name.is_empty()).and_then(|after| {
-        *rest = after;
-        take_quoted(rest)
-    });
-    let value = value.ok_or_else(|| format!("an attribute is written as name=\"value\", not as {}", short(written)))?;
+    let value =
+        rest.trim_ascii_start().strip_prefix('=').filter(|_| !name.is_empty()).and_then(|after| {
+            *rest = after;
+            take_quoted(rest)
+        });
+    let value = value.ok_or_else(|| {
+        format!("an attribute is written as name=\"value\", not as {}", short(written))
+    })?;
     Ok(Some((name, value)))
 }
 
 /// Whether a text is a name of XML without a colon.
 pub(super) fn is_local_name(text: &str) -> bool {
-    text.starts_with(|c| is_letter(c) || c == '_') && text.chars().all(|c| is_name_char(c) || c == '.')
+    text.starts_with(|c| is_letter(c) || c == '_')
+        && text.chars().all(|c| is_name_char(c) || c == '.')
 }
 
 /// The names of XML have the letters of Turtle, with those that [`prefixes::is_letter`] leaves out.

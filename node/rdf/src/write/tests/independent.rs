@@ -1,4 +1,5 @@
-//! Readers that share no code with Beam's writers and readers. They follow the specifications, and panic at what those do not allow.
+//! Readers that share no code with Beam's writers and readers. They follow the specifications, and
+//! panic at what those do not allow.
 
 use beam_wire::term::{Direction, Term, XSD_STRING};
 use rio_api::model as rio;
@@ -29,10 +30,13 @@ pub fn quads(format: Format, text: &str) -> Vec<Quad> {
     }
 }
 
-/// Rio predates RDF 1.2: its triple terms have no parentheses, and a direction must pass as a part of the language tag. The generated texts
-/// have none of these sequences.
+/// Rio predates RDF 1.2: its triple terms have no parentheses, and a direction must pass as a part
+/// of the language tag. The generated texts have none of these sequences.
 fn with_syntax_of_rdf_star(text: &str) -> String {
-    text.replace("<<( ", "<< ").replace(" )>>", " >>").replace("--ltr", "-x-ltr").replace("--rtl", "-x-rtl")
+    text.replace("<<( ", "<< ")
+        .replace(" )>>", " >>")
+        .replace("--ltr", "-x-ltr")
+        .replace("--rtl", "-x-rtl")
 }
 
 fn rio_triples(mut parser: impl TriplesParser<Error = TurtleError>) -> Vec<Quad> {
@@ -68,24 +72,37 @@ fn rio_term(term: rio::Term<'_>) -> Term {
         rio::Term::NamedNode(node) => Term::Iri(node.iri.into()),
         rio::Term::BlankNode(node) => Term::Blank(node.id.into()),
         rio::Term::Literal(rio::Literal::Simple { value }) => Term::string(value),
-        rio::Term::Literal(rio::Literal::Typed { value, datatype }) => literal(value, Some(datatype.iri), None, None),
+        rio::Term::Literal(rio::Literal::Typed { value, datatype }) => {
+            literal(value, Some(datatype.iri), None, None)
+        }
         rio::Term::Literal(rio::Literal::LanguageTaggedString { value, language }) => {
-            let (language, direction) = language.split_once("-x-").map_or((language, None), |(l, d)| (l, Some(d)));
+            let (language, direction) =
+                language.split_once("-x-").map_or((language, None), |(l, d)| (l, Some(d)));
             literal(value, None, Some(language), direction)
         }
         rio::Term::Triple(triple) => Term::Triple(Box::new(rio_fact(*triple))),
     }
 }
 
-fn literal(lexical: &str, datatype: Option<&str>, language: Option<&str>, direction: Option<&str>) -> Term {
+fn literal(
+    lexical: &str,
+    datatype: Option<&str>,
+    language: Option<&str>,
+    direction: Option<&str>,
+) -> Term {
     let direction = direction.map(|direction| match direction {
         "ltr" => Direction::Ltr,
         "rtl" => Direction::Rtl,
         other => panic!("{other} is no direction"),
     });
     match language {
-        Some(language) => Term::LangLiteral { lexical: lexical.into(), language: language.into(), direction },
-        None => Term::Literal { lexical: lexical.into(), datatype: datatype.unwrap_or(XSD_STRING).into() },
+        Some(language) => {
+            Term::LangLiteral { lexical: lexical.into(), language: language.into(), direction }
+        }
+        None => Term::Literal {
+            lexical: lexical.into(),
+            datatype: datatype.unwrap_or(XSD_STRING).into(),
+        },
     }
 }
 
@@ -94,14 +111,18 @@ fn elements<'a, 't>(node: Node<'a, 't>) -> impl Iterator<Item = Node<'a, 't>> {
 }
 
 fn xml_literal(element: Node<'_, '_>, datatype: Option<&str>) -> Term {
-    let (language, direction) = (element.attribute((NS_XML_URI, "lang")), element.attribute((ITS, "dir")));
+    let (language, direction) =
+        (element.attribute((NS_XML_URI, "lang")), element.attribute((ITS, "dir")));
     literal(element.text().unwrap_or_default(), datatype, language, direction)
 }
 
 fn rdf_xml(text: &str) -> Vec<Quad> {
     let document = Document::parse(text).unwrap();
     assert!(document.root_element().has_tag_name((RDF, "RDF")));
-    elements(document.root_element()).flat_map(description).map(|fact| Quad { fact, graph: None }).collect()
+    elements(document.root_element())
+        .flat_map(description)
+        .map(|fact| Quad { fact, graph: None })
+        .collect()
 }
 
 fn description(element: Node<'_, '_>) -> Vec<[Term; 3]> {
@@ -110,11 +131,17 @@ fn description(element: Node<'_, '_>) -> Vec<[Term; 3]> {
     let fact = |property: Node<'_, '_>| {
         let name = property.tag_name();
         let object = match property.attribute((RDF, "parseType")) {
-            Some("Triple") => Term::Triple(Box::new(description(elements(property).next().unwrap()).remove(0))),
+            Some("Triple") => {
+                Term::Triple(Box::new(description(elements(property).next().unwrap()).remove(0)))
+            }
             _ => xml_node(property, "resource")
                 .unwrap_or_else(|| xml_literal(property, property.attribute((RDF, "datatype")))),
         };
-        [subject.clone(), Term::Iri(format!("{}{}", name.namespace().unwrap(), name.name())), object]
+        [
+            subject.clone(),
+            Term::Iri(format!("{}{}", name.namespace().unwrap(), name.name())),
+            object,
+        ]
     };
     elements(element).map(fact).collect()
 }
@@ -129,9 +156,17 @@ fn xml_node(element: Node<'_, '_>, iri_attribute: &str) -> Option<Term> {
 
 /// Reads the expanded form.
 fn json_ld(nodes: &Value, graph: Option<&Term>) -> Vec<Quad> {
-    let node = |id: &str| id.strip_prefix("_:").map_or_else(|| Term::Iri(id.into()), |label| Term::Blank(label.into()));
+    let node = |id: &str| {
+        id.strip_prefix("_:")
+            .map_or_else(|| Term::Iri(id.into()), |label| Term::Blank(label.into()))
+    };
     let object = |value: &Value| match value["@value"].as_str() {
-        Some(text) => literal(text, value["@type"].as_str(), value["@language"].as_str(), value["@direction"].as_str()),
+        Some(text) => literal(
+            text,
+            value["@type"].as_str(),
+            value["@language"].as_str(),
+            value["@direction"].as_str(),
+        ),
         None => node(value["@id"].as_str().unwrap()),
     };
     let mut found = Vec::new();
@@ -164,13 +199,16 @@ pub fn tsv_rows(text: &str, variables: &[String]) -> Vec<Row> {
         let [_, _, object] = quads(Format::Turtle, &format!("<x:s> <x:p> {cell} .")).remove(0).fact;
         object
     };
-    lines.map(|line| line.split('\t').map(|cell| (!cell.is_empty()).then(|| term(cell))).collect()).collect()
+    lines
+        .map(|line| line.split('\t').map(|cell| (!cell.is_empty()).then(|| term(cell))).collect())
+        .collect()
 }
 
 pub fn json_rows(text: &str, variables: &[String]) -> Vec<Row> {
     let document: Value = serde_json::from_str(text).unwrap();
     assert_eq!(document["head"]["vars"], Value::from(variables));
-    let row = |bindings: &Value| variables.iter().map(|name| bindings.get(name).map(json_term)).collect();
+    let row =
+        |bindings: &Value| variables.iter().map(|name| bindings.get(name).map(json_term)).collect();
     document["results"]["bindings"].as_array().unwrap().iter().map(row).collect()
 }
 
@@ -179,10 +217,12 @@ fn json_term(term: &Value) -> Term {
     match text("type").unwrap() {
         "uri" => Term::Iri(text("value").unwrap().into()),
         "bnode" => Term::Blank(text("value").unwrap().into()),
-        "literal" => literal(text("value").unwrap(), text("datatype"), text("xml:lang"), text("its:dir")),
-        "triple" => {
-            Term::Triple(Box::new(["subject", "predicate", "object"].map(|key| json_term(&term["value"][key]))))
+        "literal" => {
+            literal(text("value").unwrap(), text("datatype"), text("xml:lang"), text("its:dir"))
         }
+        "triple" => Term::Triple(Box::new(
+            ["subject", "predicate", "object"].map(|key| json_term(&term["value"][key])),
+        )),
         other => panic!("{other} is no type of term"),
     }
 }
@@ -190,7 +230,9 @@ fn json_term(term: &Value) -> Term {
 pub fn xml_rows(text: &str, variables: &[String]) -> Vec<Row> {
     let document = Document::parse(text).unwrap();
     let row = |result: Node<'_, '_>| {
-        let binding = |name: &String| elements(result).find(|binding| binding.attribute("name") == Some(name.as_str()));
+        let binding = |name: &String| {
+            elements(result).find(|binding| binding.attribute("name") == Some(name.as_str()))
+        };
         variables.iter().map(|name| binding(name).map(xml_term)).collect()
     };
     document.descendants().filter(|node| node.has_tag_name((RESULTS, "result"))).map(row).collect()
@@ -203,7 +245,9 @@ fn xml_term(outer: Node<'_, '_>) -> Term {
         "uri" => Term::Iri(element.text().unwrap().into()),
         "bnode" => Term::Blank(element.text().unwrap().into()),
         "literal" => xml_literal(element, element.attribute("datatype")),
-        "triple" => Term::Triple(Box::new(elements(element).map(xml_term).collect::<Vec<_>>().try_into().unwrap())),
+        "triple" => Term::Triple(Box::new(
+            elements(element).map(xml_term).collect::<Vec<_>>().try_into().unwrap(),
+        )),
         other => panic!("{other} is no type of term"),
     }
 }

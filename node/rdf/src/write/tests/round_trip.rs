@@ -1,5 +1,6 @@
-//! Generated awkward terms go through each format. They come back the same from an independent reader and from Beam's own, or the writer
-//! refuses them for a reason that the format's specification gives.
+//! Generated awkward terms go through each format. They come back the same from an independent
+//! reader and from Beam's own, or the writer refuses them for a reason that the format's
+//! specification gives.
 
 use super::independent::{self, Row};
 use super::*;
@@ -23,20 +24,22 @@ const NAMESPACES: [&str; 9] = [
     "http://www.w3.org/XML/1998/namespace",
     RDF,
 ];
-const PREFIXES: [&str; 12] = ["", "ex", "a", "base", "geo", "urn", "rdf", "its", "xml", "j.0", "é", "1x"];
+const PREFIXES: [&str; 12] =
+    ["", "ex", "a", "base", "geo", "urn", "rdf", "its", "xml", "j.0", "é", "1x"];
 const IRI_PIECES: [&str; 24] = [
-    "a", "type", "li", "nil", "42", "0", "_", "-", ".", ",", ";", "'", "(", ")", "&", "=", "%2C", "/", ":", "@", "~",
-    "é", "日本", "😀",
+    "a", "type", "li", "nil", "42", "0", "_", "-", ".", ",", ";", "'", "(", ")", "&", "=", "%2C",
+    "/", ":", "@", "~", "é", "日本", "😀",
 ];
 const TEXT_PIECES: [&str; 36] = [
-    "a", " ", "  ", "\t", "\n", "\r", "\r\n", "\"", "\"\"\"", "'", "\\", "\\n", "\\u0041", ",", ";", "<", ">", "&",
-    "&amp;", "&#13;", "]]>", "<!--", "=", "@", "#", "_:b", "^^", "é", "e\u{301}", "😀", "\u{7f}", "\u{85}", "\u{a0}",
-    "\u{2028}", "\u{feff}", "\u{fffd}",
+    "a", " ", "  ", "\t", "\n", "\r", "\r\n", "\"", "\"\"\"", "'", "\\", "\\n", "\\u0041", ",",
+    ";", "<", ">", "&", "&amp;", "&#13;", "]]>", "<!--", "=", "@", "#", "_:b", "^^", "é",
+    "e\u{301}", "😀", "\u{7f}", "\u{85}", "\u{a0}", "\u{2028}", "\u{feff}", "\u{fffd}",
 ];
 /// XML 1.0 cannot have these.
 const CONTROLS: [char; 5] = ['\0', '\u{8}', '\u{c}', '\u{1b}', '\u{ffff}'];
-const VALUES: [&str; 14] =
-    ["0", "-0", "007", "+1", "-12", "1.", ".5", "1.50", "1e3", "-1.0E-3", "INF", "true", "TRUE", ""];
+const VALUES: [&str; 14] = [
+    "0", "-0", "007", "+1", "-12", "1.", ".5", "1.50", "1e3", "-1.0E-3", "INF", "true", "TRUE", "",
+];
 const DATATYPES: [&str; 5] = ["integer", "decimal", "double", "boolean", "date"];
 const LABELS: [&str; 6] = ["b", "0", "4dd7f169-1", "a.b", "_", "0123456789abcdef0123"];
 
@@ -62,7 +65,11 @@ impl Terms {
     }
 
     fn node(&mut self) -> Term {
-        if self.0.random_bool(0.3) { Term::Blank(self.one_of(&LABELS).into()) } else { Term::Iri(self.iri()) }
+        if self.0.random_bool(0.3) {
+            Term::Blank(self.one_of(&LABELS).into())
+        } else {
+            Term::Iri(self.iri())
+        }
     }
 
     fn term(&mut self) -> Term {
@@ -77,7 +84,9 @@ impl Terms {
             9 | 10 => Term::LangLiteral {
                 lexical: self.text(),
                 language: self.one_of(&["en", "zh-hant-tw"]).into(),
-                direction: *[None, None, Some(Direction::Ltr), Some(Direction::Rtl)].choose(&mut self.0).unwrap(),
+                direction: *[None, None, Some(Direction::Ltr), Some(Direction::Rtl)]
+                    .choose(&mut self.0)
+                    .unwrap(),
             },
             _ => Term::Triple(Box::new([self.node(), Term::Iri(self.iri()), self.term()])),
         }
@@ -94,7 +103,10 @@ impl Terms {
             let subject = subjects.choose(&mut self.0).unwrap();
             for _ in 0..self.0.random_range(1..5) {
                 let predicate = predicates.choose(&mut self.0).unwrap();
-                quads.push(Quad { fact: [subject.clone(), predicate.clone(), self.term()], graph: graph.clone() });
+                quads.push(Quad {
+                    fact: [subject.clone(), predicate.clone(), self.term()],
+                    graph: graph.clone(),
+                });
             }
         }
         quads
@@ -109,7 +121,9 @@ impl Terms {
 
 fn has_controls(term: &Term) -> bool {
     match term {
-        Term::Literal { lexical, .. } | Term::LangLiteral { lexical, .. } => lexical.contains(CONTROLS),
+        Term::Literal { lexical, .. } | Term::LangLiteral { lexical, .. } => {
+            lexical.contains(CONTROLS)
+        }
         Term::Triple(parts) => parts.iter().any(has_controls),
         Term::Iri(_) | Term::Blank(_) => false,
     }
@@ -120,7 +134,8 @@ fn is_expressible(format: Format, [_, predicate, object]: &[Term; 3]) -> bool {
     match (format, predicate, object) {
         (Format::JsonLd, _, Term::Triple(_)) => false,
         (Format::RdfXml, Term::Iri(iri), _) => {
-            let is_inner_expressible = !matches!(object, Term::Triple(parts) if !is_expressible(format, parts));
+            let is_inner_expressible =
+                !matches!(object, Term::Triple(parts) if !is_expressible(format, parts));
             has_xml_name(iri) && !has_controls(object) && is_inner_expressible
         }
         _ => true,
@@ -129,16 +144,26 @@ fn is_expressible(format: Format, [_, predicate, object]: &[Term; 3]) -> bool {
 
 /// Whether an IRI ends with a name that all editions of XML 1.0 allow for a property.
 fn has_xml_name(iri: &str) -> bool {
-    let is_name =
-        |name: &str| !name.contains([':', '/', '😀']) && roxmltree::Document::parse(&format!("<{name}/>")).is_ok();
+    let is_name = |name: &str| {
+        !name.contains([':', '/', '😀'])
+            && roxmltree::Document::parse(&format!("<{name}/>")).is_ok()
+    };
     let mut splits = iri.char_indices().map(|(at, _)| iri.split_at(at));
     let is_reserved = |namespace: &str| NAMESPACES[6..8].contains(&namespace);
-    iri != format!("{RDF}li") && splits.any(|(namespace, name)| !is_reserved(namespace) && is_name(name))
+    iri != format!("{RDF}li")
+        && splits.any(|(namespace, name)| !is_reserved(namespace) && is_name(name))
 }
 
-fn written(format: Format, quads: &[Quad], prefixes: BTreeMap<String, String>) -> Result<String, WriteError> {
+fn written(
+    format: Format,
+    quads: &[Quad],
+    prefixes: BTreeMap<String, String>,
+) -> Result<String, WriteError> {
     let mut document = Document::new(format, Vec::new());
-    document.set_prefixes(prefixes, if quads.len().is_multiple_of(2) { Declare::All } else { Declare::Used });
+    document.set_prefixes(
+        prefixes,
+        if quads.len().is_multiple_of(2) { Declare::All } else { Declare::Used },
+    );
     quads.iter().try_for_each(|quad| document.write(quad.fact.each_ref(), quad.graph.as_ref()))?;
     Ok(String::from_utf8(document.finish()?).unwrap())
 }
@@ -161,7 +186,9 @@ fn comparable(mut quads: Vec<Quad>, added_bytes: usize) -> Vec<Quad> {
 fn read_by_beam(format: Format, text: &str) -> Vec<Quad> {
     let options = Options { base: Some("http://example.org/base".into()), ..Options::default() };
     let allowance = crate::read::Allowance::new(u64::MAX, 64 << 20);
-    let quads = options.read_body(io::Cursor::new(text.to_owned()), "written", format, 1, allowance).unwrap();
+    let quads = options
+        .read_body(io::Cursor::new(text.to_owned()), "written", format, 1, allowance)
+        .unwrap();
     quads.map(|quad| quad.unwrap_or_else(|error| panic!("{error}\n{text}"))).collect()
 }
 
@@ -172,8 +199,12 @@ fn facts_come_back_from_every_syntax() {
         let (all, prefixes) = (terms.quads(), terms.prefixes());
         for format in Format::NAMES.map(|name| Format::from_name(name).unwrap()) {
             let has_graphs = matches!(format, Format::NQuads | Format::TriG | Format::JsonLd);
-            let quads = all.iter().cloned().map(|quad| Quad { graph: quad.graph.filter(|_| has_graphs), ..quad });
-            let (quads, others): (Vec<_>, Vec<_>) = quads.partition(|quad| is_expressible(format, &quad.fact));
+            let quads = all
+                .iter()
+                .cloned()
+                .map(|quad| Quad { graph: quad.graph.filter(|_| has_graphs), ..quad });
+            let (quads, others): (Vec<_>, Vec<_>) =
+                quads.partition(|quad| is_expressible(format, &quad.fact));
             for quad in others.chunks(1) {
                 let refused = written(format, quad, prefixes.clone());
                 assert!(matches!(refused, Err(WriteError::Row(_))), "{quad:?}: {refused:?}");
@@ -186,7 +217,11 @@ fn facts_come_back_from_every_syntax() {
     }
 }
 
-fn written_rows(format: RowFormat, variables: &[String], rows: &[Row]) -> Result<String, WriteError> {
+fn written_rows(
+    format: RowFormat,
+    variables: &[String],
+    rows: &[Row],
+) -> Result<String, WriteError> {
     let mut output = Rows::start(format, Vec::new(), variables)?;
     output.write(rows)?;
     Ok(String::from_utf8(output.finish()?).unwrap())
@@ -201,7 +236,9 @@ fn value(term: &Term, is_inner: bool) -> String {
             true => format!("\"{}\"", lexical.replace('"', "\"\"")),
             false => lexical.clone(),
         },
-        Term::Triple(parts) => format!("<<( {} )>>", parts.each_ref().map(|part| value(part, true)).join(" ")),
+        Term::Triple(parts) => {
+            format!("<<( {} )>>", parts.each_ref().map(|part| value(part, true)).join(" "))
+        }
     }
 }
 
@@ -210,14 +247,22 @@ fn rows_come_back_from_every_result_format() {
     for seed in seeds(0..200) {
         let mut terms = Terms(StdRng::seed_from_u64(seed));
         let variables = &["a", "é", "1"].map(String::from)[..terms.0.random_range(1..=3)];
-        let mut row = |_| variables.iter().map(|_| terms.0.random_bool(0.8).then(|| terms.term())).collect();
+        let mut row =
+            |_| variables.iter().map(|_| terms.0.random_bool(0.8).then(|| terms.term())).collect();
         let rows: Vec<Row> = (0..8).map(&mut row).collect();
         let written = |format, rows: &[Row]| written_rows(format, variables, rows);
 
-        assert_eq!(independent::json_rows(&written(RowFormat::Json, &rows).unwrap(), variables), rows);
-        assert_eq!(independent::tsv_rows(&written(RowFormat::Tsv, &rows).unwrap(), variables), rows);
+        assert_eq!(
+            independent::json_rows(&written(RowFormat::Json, &rows).unwrap(), variables),
+            rows
+        );
+        assert_eq!(
+            independent::tsv_rows(&written(RowFormat::Tsv, &rows).unwrap(), variables),
+            rows
+        );
 
-        let cell = |term: &Option<Term>| term.as_ref().map_or(String::new(), |term| value(term, false));
+        let cell =
+            |term: &Option<Term>| term.as_ref().map_or(String::new(), |term| value(term, false));
         let mut cells = vec![variables.to_vec()];
         cells.extend(rows.iter().map(|row| row.iter().map(cell).collect()));
         assert_eq!(independent::csv_cells(&written(RowFormat::Csv, &rows).unwrap()), cells);
@@ -225,12 +270,22 @@ fn rows_come_back_from_every_result_format() {
         assert_eq!(for_people.len(), cells.len());
         for (found, cell) in for_people.concat().iter().zip(cells.concat()) {
             assert!(found.replace('\'', "") == cell.replace('\'', ""), "{found:?} for {cell:?}");
-            assert!(!found.split([';', '\n']).any(|piece| piece.trim_start().starts_with(['=', '@'])), "{found:?}");
+            assert!(
+                !found.split([';', '\n']).any(|piece| piece.trim_start().starts_with(['=', '@'])),
+                "{found:?}"
+            );
         }
 
         let (refused, rows): (Vec<_>, Vec<_>) =
             rows.into_iter().partition(|row| row.iter().flatten().any(has_controls));
-        assert!(refused.chunks(1).all(|row| matches!(written(RowFormat::Xml, row), Err(WriteError::Row(_)))));
-        assert_eq!(independent::xml_rows(&written(RowFormat::Xml, &rows).unwrap(), variables), rows);
+        assert!(
+            refused
+                .chunks(1)
+                .all(|row| matches!(written(RowFormat::Xml, row), Err(WriteError::Row(_))))
+        );
+        assert_eq!(
+            independent::xml_rows(&written(RowFormat::Xml, &rows).unwrap(), variables),
+            rows
+        );
     }
 }

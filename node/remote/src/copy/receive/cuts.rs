@@ -1,6 +1,8 @@
-//! Copies units as files, which their sources cut. What no view can cut is left to be copied as rows.
+//! Copies units as files, which their sources cut. What no view can cut is left to be copied as
+//! rows.
 //!
-//! A cut has all databases. So the units of `default` stand for all of them, until the first rows are requested.
+//! A cut has all databases. So the units of `default` stand for all of them, until the first rows
+//! are requested.
 
 use super::{Bootstrap, UnitKey};
 use crate::copy::error::BootstrapError;
@@ -35,7 +37,11 @@ pub trait Cuts<T: CopyDestination>: Sync {
     ) -> BoxFuture<'a, Result<Fetched<Self::Files>, T::Error>>;
 
     /// Adds the files to the target, and saves the progress of the copy in the same step.
-    fn adopt(&self, files: Self::Files, progress: Unfinished) -> BoxFuture<'_, Result<(), T::Error>>;
+    fn adopt(
+        &self,
+        files: Self::Files,
+        progress: Unfinished,
+    ) -> BoxFuture<'_, Result<(), T::Error>>;
 }
 
 /// A cut, or why its source has not sent it.
@@ -56,9 +62,11 @@ struct Order {
 }
 
 impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
-    /// Copies all that views can cut. The target must have no rows yet, since a cut would repeat them.
+    /// Copies all that views can cut. The target must have no rows yet, since a cut would repeat
+    /// them.
     pub async fn copy_cuts(&self, cuts: &impl Cuts<T>) -> Result<(), BootstrapError<T::Error>> {
-        let has_begun_rows = self.state().copy.others().is_some_and(|others| others.ranges.is_some());
+        let has_begun_rows =
+            self.state().copy.others().is_some_and(|others| others.ranges.is_some());
         if has_begun_rows {
             return Ok(());
         }
@@ -72,7 +80,12 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
         }
     }
 
-    async fn carry_out(&self, orders: Vec<Order>, cuts: &impl Cuts<T>, failed: &mut Failed) -> Result<(), T::Error> {
+    async fn carry_out(
+        &self,
+        orders: Vec<Order>,
+        cuts: &impl Cuts<T>,
+        failed: &mut Failed,
+    ) -> Result<(), T::Error> {
         let fetch = |order: Order| async move {
             let copy = self.state().copy.clone();
             let wanted = order.units.iter().map(|unit| copy.units[*unit].served).collect();
@@ -80,11 +93,15 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
             (order, fetched)
         };
 
-        // Adopting may take minutes, in which the other fetches would not be polled. So it waits for all of them.
-        let all: Vec<_> = stream::iter(orders).map(fetch).buffer_unordered(CUTS_MAX).collect().await;
+        // Adopting may take minutes, in which the other fetches would not be polled. So it waits
+        // for all of them.
+        let all: Vec<_> =
+            stream::iter(orders).map(fetch).buffer_unordered(CUTS_MAX).collect().await;
         for (Order { source, units }, fetched) in all {
             match fetched? {
-                Ok(ReceivedCut { files, oldest }) => cuts.adopt(files, self.complete(&units, oldest)).await?,
+                Ok(ReceivedCut { files, oldest }) => {
+                    cuts.adopt(files, self.complete(&units, oldest)).await?
+                }
                 Err(why) => {
                     tracing::info!("copying a cut from {} failed: {why}", source.node);
                     failed.insert((source.node.clone(), source.status.serves.clone()));
@@ -94,12 +111,14 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
         Ok(())
     }
 
-    /// Chooses a source for each missing unit that can be cut. A unit that no single source holds is split first.
+    /// Chooses a source for each missing unit that can be cut. A unit that no single source holds
+    /// is split first.
     fn orders(&self, failed: &Failed) -> Vec<Order> {
         let at = self.state().copy.at;
         let mut sources = self.readable(at);
         sources.retain(|view| {
-            view.supports(Kind::ViewCut) && !failed.contains(&(view.node.clone(), view.status.serves.clone()))
+            view.supports(Kind::ViewCut)
+                && !failed.contains(&(view.node.clone(), view.status.serves.clone()))
         });
 
         let mut orders: Vec<Order> = Vec::new();
@@ -108,13 +127,15 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
             if unit.missing != Intervals::all() {
                 continue;
             }
-            let Some(source) = self.best(sources.iter().filter(|view| holds(view, unit.served))) else {
+            let Some(source) = self.best(sources.iter().filter(|view| holds(view, unit.served)))
+            else {
                 let key = UnitKey { database: DatabaseId::DEFAULT, number };
                 parts(unit.served, &sources).into_iter().for_each(|parts| self.split(key, parts));
                 continue;
             };
             let is_same = |order: &&mut Order| {
-                order.source.node == source.node && order.source.status.serves == source.status.serves
+                order.source.node == source.node
+                    && order.source.status.serves == source.status.serves
             };
             match orders.iter_mut().find(is_same) {
                 Some(order) => order.units.push(number),

@@ -1,7 +1,8 @@
 //! Finds the databases of a copy, and goes through them.
 //!
-//! Several databases are copied at once, so that many small ones do not wait for each other's round trips. The saved progress has
-//! units only for these, and just an id for each database that waits. Databases without any facts are not requested.
+//! Several databases are copied at once, so that many small ones do not wait for each other's round
+//! trips. The saved progress has units only for these, and just an id for each database that waits.
+//! Databases without any facts are not requested.
 
 use super::{Bootstrap, Refusals, UnitKey};
 use crate::copy::error::{BootstrapError, NO_REPLICAS_MAX, PAUSE, SILENCE_MAX, silent};
@@ -22,18 +23,24 @@ use std::collections::{BTreeMap, BTreeSet};
 const DATABASES_AT_ONCE: usize = 4;
 
 impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
-    /// Asks for the catalog, unless the copy knows its databases. If there are several, gives it to the target.
-    pub(super) async fn list_databases(&self, serves: &[Served]) -> Result<(), BootstrapError<T::Error>> {
+    /// Asks for the catalog, unless the copy knows its databases. If there are several, gives it to
+    /// the target.
+    pub(super) async fn list_databases(
+        &self,
+        serves: &[Served],
+    ) -> Result<(), BootstrapError<T::Error>> {
         let mut copy = self.state().copy.clone();
         if copy.scope != Scope::Unlisted {
             return Ok(());
         }
         let (source, databases) = self.find_catalog(copy.at).await?;
-        let Some(databases) = databases.filter(|databases| !databases.catalog.has_only_default()) else {
+        let Some(databases) = databases.filter(|databases| !databases.catalog.has_only_default())
+        else {
             return Ok(());
         };
 
-        // A released version may have begun this copy. Its progress says nothing about the other databases.
+        // A released version may have begun this copy. Its progress says nothing about the other
+        // databases.
         let untouched = Unfinished::new(copy.at, copy.units.iter().map(|unit| unit.served));
         if copy != untouched {
             copy.units = Unit::whole(serves.iter().copied());
@@ -51,8 +58,12 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
         self.env.blocking(save).await.map_err(BootstrapError::Storage)
     }
 
-    /// Asks one view after the other. Returns the view that has answered, and its catalog if its release has one.
-    async fn find_catalog(&self, at: Version) -> Result<(View, Option<Databases>), BootstrapError<T::Error>> {
+    /// Asks one view after the other. Returns the view that has answered, and its catalog if its
+    /// release has one.
+    async fn find_catalog(
+        &self,
+        at: Version,
+    ) -> Result<(View, Option<Databases>), BootstrapError<T::Error>> {
         let give_up = self.env.now() + NO_REPLICAS_MAX;
         let mut refusals = Refusals::default();
         let mut failed = BTreeSet::<Name>::new();
@@ -66,10 +77,16 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
             let has_applied = |view: &View| view.status.applied >= at.index;
             readable.retain(|view| view.supports(Kind::ViewDatabases) || has_applied(view));
             let rank = |view: &View| {
-                (failed.contains(&view.node), !has_applied(view), !view.home, tie_break(&self.node, &view.node))
+                (
+                    failed.contains(&view.node),
+                    !has_applied(view),
+                    !view.home,
+                    tie_break(&self.node, &view.node),
+                )
             };
             if let Some(source) = readable.into_iter().min_by_key(rank) {
-                // A release without the call stops before the first entry that could create a database.
+                // A release without the call stops before the first entry that could create a
+                // database.
                 if !source.supports(Kind::ViewDatabases) {
                     return Ok((source, None));
                 }
@@ -89,7 +106,8 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
 
     async fn catalog_of(&self, source: &View, at: Version) -> Result<Databases, CallError> {
         let request = ViewDatabases { at, name: None };
-        let mut replies = self.views.call(source, Asking::Copy, request, self.env.now() + SILENCE_MAX);
+        let mut replies =
+            self.views.call(source, Asking::Copy, request, self.env.now() + SILENCE_MAX);
         let reply = self.env.timeout(SILENCE_MAX, replies.next()).await.map_err(|_| silent())?;
         reply.ok_or_else(|| CallError::elsewhere(Code::Internal, "it sent no catalog"))?
     }
@@ -97,7 +115,9 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
     /// Copies the rows that are missing of any database.
     pub(super) async fn copy_databases(&self) -> Result<(), BootstrapError<T::Error>> {
         let begun = self.begin_rows();
-        let mut copying = FuturesUnordered::from_iter(begun.into_iter().map(|database| self.copy_database(database)));
+        let mut copying = FuturesUnordered::from_iter(
+            begun.into_iter().map(|database| self.copy_database(database)),
+        );
         loop {
             while copying.len() < DATABASES_AT_ONCE
                 && let Some(database) = self.begin_next()
@@ -109,7 +129,8 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
         }
     }
 
-    /// Notes which ranges the cuts have left for rows. Returns the databases that have units already.
+    /// Notes which ranges the cuts have left for rows. Returns the databases that have units
+    /// already.
     fn begin_rows(&self) -> Vec<DatabaseId> {
         let copy = &mut self.state().copy;
         let left = copy.units.iter().filter(|unit| !unit.missing.is_empty());
@@ -149,11 +170,17 @@ impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
     }
 }
 
-/// The databases other than `default` that may have rows at a source whose history begins at `oldest`. Also returns the last drop
-/// of those that are skipped because their past is gone: the copy cannot serve earlier versions.
-fn with_rows(Databases { catalog, written, .. }: &Databases, oldest: LogIndex) -> (Vec<DatabaseId>, LogIndex) {
+/// The databases other than `default` that may have rows at a source whose history begins at
+/// `oldest`. Also returns the last drop of those that are skipped because their past is gone: the
+/// copy cannot serve earlier versions.
+fn with_rows(
+    Databases { catalog, written, .. }: &Databases,
+    oldest: LogIndex,
+) -> (Vec<DatabaseId>, LogIndex) {
     let written = BTreeMap::from_iter(written.iter().copied());
-    let was_written = |database: &&Database| written.get(&database.id).is_none_or(|last| *last > database.created);
+    let was_written = |database: &&Database| {
+        written.get(&database.id).is_none_or(|last| *last > database.created)
+    };
     let others = catalog.all().filter(|database| !database.id.is_default()).filter(was_written);
 
     let (gone, kept): (Vec<&Database>, Vec<_>) =
@@ -176,8 +203,13 @@ mod tests {
             created: LogIndex(10),
             dropped: dropped.map(LogIndex),
         };
-        let written = all.iter().map(|(id, _, written)| (DatabaseId(*id), LogIndex(*written))).collect();
-        let databases = Databases { catalog: all.iter().map(database).collect(), written, oldest: Vec::new() };
-        assert_eq!(with_rows(&databases, LogIndex(30)), (vec![DatabaseId(2), DatabaseId(4)], LogIndex(20)));
+        let written =
+            all.iter().map(|(id, _, written)| (DatabaseId(*id), LogIndex(*written))).collect();
+        let databases =
+            Databases { catalog: all.iter().map(database).collect(), written, oldest: Vec::new() };
+        assert_eq!(
+            with_rows(&databases, LogIndex(30)),
+            (vec![DatabaseId(2), DatabaseId(4)], LogIndex(20))
+        );
     }
 }

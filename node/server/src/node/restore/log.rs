@@ -24,11 +24,14 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 /// A change of members takes several commits.
 const CHANGE_WITHIN: Duration = Duration::from_secs(15);
 
-/// Restores the log, if this is the first log node and no node has a log. It does not if views have more than the
-/// goal: `beam log recover` continues from those. The views of a standby may have all that the backup has.
+/// Restores the log, if this is the first log node and no node has a log. It does not if views have
+/// more than the goal: `beam log recover` continues from those. The views of a standby may have all
+/// that the backup has.
 pub async fn restore(start: &Start, bucket: &Bucket, request: RestoreRequest) -> Result<()> {
     let (env, members) = (&start.env, members(start));
-    let Some(disk) = start.log_disk.as_ref().filter(|_| members[0].node == start.node.name) else { return Ok(()) };
+    let Some(disk) = start.log_disk.as_ref().filter(|_| members[0].node == start.node.name) else {
+        return Ok(());
+    };
     if !on_disk(start, disk, Stage::is_vacant).await? {
         return Ok(());
     }
@@ -43,10 +46,13 @@ pub async fn restore(start: &Start, bucket: &Bucket, request: RestoreRequest) ->
         let backup = Backup::open(env, bucket, Some(&start.topology.cluster)).await?;
         let plan = request.plan(&backup).await;
         let expendable = match (&plan, request.kind) {
-            (_, RestoreKind::Promotion) => backup.highest_version().max(plan.as_ref().ok().map(Plan::version)),
+            (_, RestoreKind::Promotion) => {
+                backup.highest_version().max(plan.as_ref().ok().map(Plan::version))
+            }
             (Ok(plan), _) => Some(plan.version()),
             (Err(error), _) if error.is_transient() => return plan.map(drop),
-            // A stale goal must not keep this node from starting while views have data to recover from.
+            // A stale goal must not keep this node from starting while views have data to recover
+            // from.
             (Err(_), _) => None,
         };
         if let Some((node, version)) = view_beyond(start, expendable).await {
@@ -59,9 +65,14 @@ pub async fn restore(start: &Start, bucket: &Bucket, request: RestoreRequest) ->
         tracing::info!(target: "beam::process", "{}", plan.sentence(relation));
         on_disk(start, disk, Stage::begin).await?;
         let options = start.log_store.clone();
-        let target = NewLog { disk: disk.clone(), options, node: members[0].clone(), body: begin_body };
+        let target =
+            NewLog { disk: disk.clone(), options, node: members[0].clone(), body: begin_body };
         let restored = plan.restore_log(target, relation, &step.progress).await?;
-        tracing::warn!("the log is restored to version {}, and continues in epoch {}", plan.version(), restored.epoch);
+        tracing::warn!(
+            "the log is restored to version {}, and continues in epoch {}",
+            plan.version(),
+            restored.epoch
+        );
         on_disk(start, disk, |disk| Stage::AddingMembers.write(disk)).await
     };
     Ok(step.run(start, attempt).await?)
@@ -79,9 +90,12 @@ pub async fn add_members(start: &Start) -> Result<()> {
     if on_disk(start, disk, Stage::read).await? != Some(Stage::AddingMembers) {
         return Ok(());
     }
-    let others: Vec<LogNode> = members(start).into_iter().filter(|member| member.node != start.node.name).collect();
-    let additions = others.iter().cloned().map(|LogNode { node, datacenter }| Change::Add { node, datacenter });
-    let promotion = Change::Promote { nodes: others.iter().map(|member| member.node.clone()).collect() };
+    let others: Vec<LogNode> =
+        members(start).into_iter().filter(|member| member.node != start.node.name).collect();
+    let additions =
+        others.iter().cloned().map(|LogNode { node, datacenter }| Change::Add { node, datacenter });
+    let promotion =
+        Change::Promote { nodes: others.iter().map(|member| member.node.clone()).collect() };
     for wanted in additions.chain((!others.is_empty()).then_some(promotion)).collect::<Vec<_>>() {
         patiently(&start.env, || change(start, &wanted)).await?;
     }
@@ -99,11 +113,15 @@ fn members(start: &Start) -> Vec<LogNode> {
         .collect()
 }
 
-/// One attempt at a change. The topology asks for these members, so the change is forced, as it is in a new cluster.
+/// One attempt at a change. The topology asks for these members, so the change is forced, as it is
+/// in a new cluster.
 async fn change(start: &Start, change: &Change) -> Result<(), ContinuousError> {
-    let waits = |why: String| ContinuousError::Interrupted(format!("the other log nodes do not vote yet: {why}"));
+    let waits = |why: String| {
+        ContinuousError::Interrupted(format!("the other log nodes do not vote yet: {why}"))
+    };
     let (log, deadline) = (start.log.at(start.node.name.clone()), start.env.now() + CHANGE_WITHIN);
-    let plan = log.change(change, None, deadline).await.map_err(|error| waits(error.to_string()))?.plan;
+    let plan =
+        log.change(change, None, deadline).await.map_err(|error| waits(error.to_string()))?.plan;
     if plan.nothing_to_do {
         return Ok(());
     }
@@ -111,28 +129,37 @@ async fn change(start: &Start, change: &Change) -> Result<(), ContinuousError> {
         return Err(waits(why));
     }
     let apply = Some(Apply { seen: plan.at, force: true });
-    let reply = log.change(change, apply, deadline).await.map_err(|error| waits(error.to_string()))?;
-    reply.done.map(drop).ok_or_else(|| waits(reply.plan.waits.unwrap_or_else(|| "the change is not complete".into())))
+    let reply =
+        log.change(change, apply, deadline).await.map_err(|error| waits(error.to_string()))?;
+    reply.done.map(drop).ok_or_else(|| {
+        waits(reply.plan.waits.unwrap_or_else(|| "the change is not complete".into()))
+    })
 }
 
-/// One of some log nodes that is not empty. If all that respond are empty, the others must respond, too.
+/// One of some log nodes that is not empty. If all that respond are empty, the others must respond,
+/// too.
 async fn node_with_log(start: &Start, nodes: &[LogNode]) -> Result<Option<Name>, ContinuousError> {
     let deadline = start.env.now() + ANSWER_WITHIN;
     let answers = join_all(nodes.iter().map(|member| start.log.info(&member.node, deadline))).await;
-    if let Some(info) = answers.iter().flatten().find(|info| info.last.is_some() || !info.members.is_empty()) {
+    if let Some(info) =
+        answers.iter().flatten().find(|info| info.last.is_some() || !info.members.is_empty())
+    {
         return Ok(Some(info.node.clone()));
     }
-    match nodes.iter().zip(answers).find_map(|(member, answer)| Some((&member.node, answer.err()?))) {
-        Some((node, error)) => {
-            Err(ContinuousError::Interrupted(format!("log node {node} must be started, too: {error}")))
-        }
+    match nodes.iter().zip(answers).find_map(|(member, answer)| Some((&member.node, answer.err()?)))
+    {
+        Some((node, error)) => Err(ContinuousError::Interrupted(format!(
+            "log node {node} must be started, too: {error}"
+        ))),
         None => Ok(None),
     }
 }
 
 /// A view that responds, and has a later version than this one.
 async fn view_beyond(start: &Start, version: Option<Version>) -> Option<(Name, Version)> {
-    let answers = view::places(&start.env, &start.peers, &start.directory, start.env.now() + ANSWER_WITHIN).await;
+    let answers =
+        view::places(&start.env, &start.peers, &start.directory, start.env.now() + ANSWER_WITHIN)
+            .await;
     answers.into_iter().find_map(|(node, views)| {
         let newest = views.ok()?.iter().filter_map(|view| Some(view.place?.version)).max()?;
         (Some(newest) > version).then_some((node, newest))

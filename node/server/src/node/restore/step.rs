@@ -1,4 +1,5 @@
-//! One step of a restore, that of the log or that of the view: its attempts, and what the node reports meanwhile.
+//! One step of a restore, that of the log or that of the view: its attempts, and what the node
+//! reports meanwhile.
 
 use super::{PAUSE, may_pass};
 use crate::node::start::Start;
@@ -20,14 +21,19 @@ const REPORT_EVERY: Duration = Duration::from_secs(5);
 pub struct RestoreStep {
     role: Role,
     pub progress: Progress,
-    /// Why the last attempt has failed, and the progress at that time. The reason holds until the progress changes.
+    /// Why the last attempt has failed, and the progress at that time. The reason holds until the
+    /// progress changes.
     failure: Watched<Option<(String, (u64, u64))>>,
 }
 
 impl RestoreStep {
     /// From now on, the node reports this step in its status and its metrics.
     pub fn begin(start: &Start, role: Role) -> Arc<RestoreStep> {
-        let step = Arc::new(RestoreStep { role, progress: Progress::default(), failure: Watched::default() });
+        let step = Arc::new(RestoreStep {
+            role,
+            progress: Progress::default(),
+            failure: Watched::default(),
+        });
         start.roles.start(|running| running.restore = Some(step.clone()));
         step
     }
@@ -37,8 +43,13 @@ impl RestoreStep {
         start.roles.start(|running| running.restore = None);
     }
 
-    /// Repeats an attempt while it fails for a reason that may pass, and prints the progress meanwhile.
-    pub async fn run<F>(&self, start: &Start, attempt: impl Fn() -> F) -> Result<(), ContinuousError>
+    /// Repeats an attempt while it fails for a reason that may pass, and prints the progress
+    /// meanwhile.
+    pub async fn run<F>(
+        &self,
+        start: &Start,
+        attempt: impl Fn() -> F,
+    ) -> Result<(), ContinuousError>
     where
         F: Future<Output = Result<(), ContinuousError>>,
     {
@@ -47,7 +58,9 @@ impl RestoreStep {
             loop {
                 match Box::pin(attempt()).await {
                     Err(error) if may_pass(&error) => {
-                        self.failure.update(|failure| *failure = Some((error.to_string(), self.progress.bytes())));
+                        self.failure.update(|failure| {
+                            *failure = Some((error.to_string(), self.progress.bytes()))
+                        });
                     }
                     outcome => return outcome,
                 }
@@ -62,8 +75,16 @@ impl RestoreStep {
 
     pub fn state(&self) -> Restoring {
         let (done_bytes, total_bytes) = self.progress.bytes();
-        let failure = self.failure.read(Clone::clone).filter(|(_, bytes)| *bytes == (done_bytes, total_bytes));
-        Restoring { role: self.role, done_bytes, total_bytes, obstacle: failure.map(|(why, _)| why) }
+        let failure = self
+            .failure
+            .read(Clone::clone)
+            .filter(|(_, bytes)| *bytes == (done_bytes, total_bytes));
+        Restoring {
+            role: self.role,
+            done_bytes,
+            total_bytes,
+            obstacle: failure.map(|(why, _)| why),
+        }
     }
 
     async fn print_progress(&self, start: &Start) -> Infallible {

@@ -1,4 +1,5 @@
-//! Views that are cut from views with other ranges, against the model and against views that read the log.
+//! Views that are cut from views with other ranges, against the model and against views that read
+//! the log.
 
 use super::*;
 use crate::bootstrap::rollback::copy_checkpoint;
@@ -11,7 +12,13 @@ const LENGTH: u64 = 120;
 /// Each partitioning is cut from the one before it, at a later version.
 #[test]
 fn cuts_of_cuts_equal_views_that_read_the_log() {
-    let chains = [["4", "5", "1"], ["1", "3", "3+1"], ["4", "4+1", "2"], ["2+2", "1", "3"], ["3", "2", "2+1"]];
+    let chains = [
+        ["4", "5", "1"],
+        ["1", "3", "3+1"],
+        ["4", "4+1", "2"],
+        ["2+2", "1", "3"],
+        ["3", "2", "2+1"],
+    ];
     for (seed, chain) in (1..).zip(chains.iter().cycle().take(10)) {
         let model = Model::random_with_bulks(seed, LENGTH as usize);
         if model.genesis_at().is_none_or(|genesis| genesis >= 20) {
@@ -22,11 +29,15 @@ fn cuts_of_cuts_equal_views_that_read_the_log() {
         let mut views = Vec::from_iter(first.into_iter().map(Stored::empty));
 
         for (at, partitions) in [40, 80].into_iter().zip(later) {
-            // The first source gives its checkpoint. The others have applied more than the cut may show.
+            // The first source gives its checkpoint. The others have applied more than the cut may
+            // show.
             for (number, view) in views.iter_mut().enumerate() {
                 view.apply(&model, if number == 0 { at } else { chance.random_range(at..at + 40) });
             }
-            views = partitions.into_iter().map(|serves| Stored::cut_from(&views, serves, LogIndex(at))).collect();
+            views = partitions
+                .into_iter()
+                .map(|serves| Stored::cut_from(&views, serves, LogIndex(at)))
+                .collect();
         }
         views.iter_mut().for_each(|view| view.check(&model, &mut chance));
     }
@@ -77,9 +88,9 @@ impl Stored {
         for source in sources {
             let common = |own: &Served| {
                 let theirs = source.serves.iter().filter(|theirs| theirs.space == own.space);
-                Vec::from_iter(
-                    theirs.filter_map(|theirs| Some(Served { range: theirs.range.intersect(&own.range)?, ..*own })),
-                )
+                Vec::from_iter(theirs.filter_map(|theirs| {
+                    Some(Served { range: theirs.range.intersect(&own.range)?, ..*own })
+                }))
             };
             let wanted = HeldRanges::new(&Vec::from_iter(serves.iter().flat_map(common)));
             let order = CutOrder { at, wanted, receiver: store.held().clone() };
@@ -121,8 +132,11 @@ impl Stored {
             job.write(&|| false).unwrap().switch().unwrap();
         }
         assert_eq!(scan(&self.store, &self.applier).unwrap(), None);
-        let ids =
-            model.versions.iter().flatten().flat_map(|fact| [fact.subject, fact.predicate, fact.object, fact.graph]);
+        let ids = model
+            .versions
+            .iter()
+            .flatten()
+            .flat_map(|fact| [fact.subject, fact.predicate, fact.object, fact.graph]);
         for id in ids.filter(|id| self.store.held().contains(Space::Term, id.point())) {
             let term = |store: &Store| read_term(&store.snapshot(), &id).unwrap();
             assert_eq!(term(&self.store), term(&control.store), "{id}");

@@ -12,13 +12,15 @@ fn rows_of_all_databases_are_copied_despite_kills_and_from_old_files() {
         simulate(seed, |env| async move {
             let last = log.last();
             let half = |number| all(Range::partition(number, 2));
-            let source =
-                |number: u32| Source::new(&env, format!("v{number}"), half(number % 2), &log.entries, last.0, 9);
+            let source = |number: u32| {
+                Source::new(&env, format!("v{number}"), half(number % 2), &log.entries, last.0, 9)
+            };
             let cluster = Cluster::new(&env, (0..4).map(source).collect());
             let [of_copy, of_rollback] = [(); 2].map(|()| tempfile::tempdir().unwrap());
 
             let third = Range::partition(1, 3);
-            let (store, mut applier, kills) = copy(&cluster, of_copy.path(), &all(third), &mut chance).await;
+            let (store, mut applier, kills) =
+                copy(&cluster, of_copy.path(), &all(third), &mut chance).await;
             assert!(kills > 0);
             log.check(&store, &mut applier, third);
 

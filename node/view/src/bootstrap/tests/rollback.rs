@@ -7,7 +7,8 @@ use crate::tests::scan;
 use beam_store::PruneStep;
 use beam_wire::{Term, codec};
 
-/// After each of two recoveries, it must agree with a replica that has never applied the lost entries.
+/// After each of two recoveries, it must agree with a replica that has never applied the lost
+/// entries.
 #[test]
 fn a_view_that_goes_back_drops_the_terms_of_the_lost_entries() {
     let mut given_up = [0; 2];
@@ -16,7 +17,9 @@ fn a_view_that_goes_back_drops_the_terms_of_the_lost_entries() {
         let given_up = &mut given_up;
         simulate(seed, |env| async move {
             let serves = all(Range::ALL);
-            let view = |applied| Source::new(&env, "a".into(), serves.clone(), &model.entries, applied, u32::MAX);
+            let view = |applied| {
+                Source::new(&env, "a".into(), serves.clone(), &model.entries, applied, u32::MAX)
+            };
             let (ahead, directories) = (view(100), [(); 2].map(|()| tempfile::tempdir().unwrap()));
             let mut old = ahead.store.clone();
             for (recovery, kept) in [20, 8].into_iter().enumerate() {
@@ -52,7 +55,9 @@ fn a_view_goes_back_if_a_recovery_has_lost_the_large_transaction_that_it_was_app
         let mut applier = Applier::open(store.clone(), apply_options(7, u64::MAX)).unwrap();
         applier.apply(&run(&recovered, applier.next(), kept.next().0)).map(|_| applier)
     };
-    assert!(matches!(follow(&old), Err(ApplyError::LeftBehind { applied, .. }) if applied == kept.next()));
+    assert!(
+        matches!(follow(&old), Err(ApplyError::LeftBehind { applied, .. }) if applied == kept.next())
+    );
 
     let new = opened(directories[1].path(), serves);
     simulate(1, async |env| roll_back(&env, &old, &new, serves, kept, drop).await.unwrap());
@@ -67,11 +72,17 @@ fn a_view_that_goes_back_drops_the_checkpoint_of_an_interrupted_copy() {
     let model = Model::random_with_bulks(1, 100);
     simulate(1, |env| async move {
         let (serves, directory) = (all(Range::ALL), tempfile::tempdir().unwrap());
-        let view = |applied| Source::new(&env, "a".into(), serves.clone(), &model.entries, applied, u32::MAX);
+        let view = |applied| {
+            Source::new(&env, "a".into(), serves.clone(), &model.entries, applied, u32::MAX)
+        };
         let (old, replica, new) = (view(20), view(100), opened(directory.path(), &serves));
         new.put_checkpoint(&replica.pieces()).unwrap();
         roll_back(&env, &old.store, &new, &serves, LogIndex(8), drop).await.unwrap();
-        assert_eq!(checkpoint::version(&new.snapshot()).unwrap(), None, "both checkpoints are of later entries");
+        assert_eq!(
+            checkpoint::version(&new.snapshot()).unwrap(),
+            None,
+            "both checkpoints are of later entries"
+        );
     });
 }
 
@@ -79,13 +90,17 @@ fn a_view_that_goes_back_drops_the_checkpoint_of_an_interrupted_copy() {
 #[test]
 fn a_view_does_not_go_back_with_a_damaged_term() {
     simulate(1, |env| async move {
-        let (serves, directories) = (all(Range::ALL), [(); 2].map(|()| tempfile::tempdir().unwrap()));
+        let (serves, directories) =
+            (all(Range::ALL), [(); 2].map(|()| tempfile::tempdir().unwrap()));
         let [old, new] = directories.each_ref().map(|directory| opened(directory.path(), &serves));
         let [written, found] = ["urn:written", "urn:found"].map(|iri| Term::Iri(iri.into()));
         let mut batch = old.batch();
         batch.put_term(&TermId::of(&written), &codec::encode(&found));
         batch.commit().unwrap();
         let error = roll_back(&env, &old, &new, &serves, LogIndex(1), drop).await.unwrap_err();
-        assert!(error.is_damage() && error.to_string().contains("the id of another one"), "{error}");
+        assert!(
+            error.is_damage() && error.to_string().contains("the id of another one"),
+            "{error}"
+        );
     });
 }

@@ -12,14 +12,21 @@ const LENGTH: u64 = 150;
 /// Almost everything.
 const HELD: Range = Range { first: Point(1 << 60), last: Point(u64::MAX) };
 
-/// A random log. Then eight facts, each with its own predicate, are inserted and deleted a few times. Then many
-/// facts are inserted that stay.
+/// A random log. Then eight facts, each with its own predicate, are inserted and deleted a few
+/// times. Then many facts are inserted that stay.
 fn log(seed: u64) -> Model {
     let mut model = Model::random(seed, 60);
     let mut write = |deletes, inserts| {
         let last = model.entries.len() as u64;
         let id = TransactionId { born: LogIndex(last), random: last.into() };
-        model.attempt(&Attempt { id, read_index: last, reads: Vec::new(), epoch: 1, deletes, inserts });
+        model.attempt(&Attempt {
+            id,
+            read_index: last,
+            reads: Vec::new(),
+            epoch: 1,
+            deletes,
+            inserts,
+        });
     };
     let quad = |i| (['s', 'p', 'o'].map(|kind| model::term(kind, i)), None);
     let toggled = || (10..18).map(quad).collect::<Vec<_>>();
@@ -35,7 +42,8 @@ fn everything() -> KeyInterval {
     KeyInterval { from: Bytes::new(), to: None }
 }
 
-/// Changes the disk of a view that holds almost everything. Returns the difference that a scan reports.
+/// Changes the disk of a view that holds almost everything. Returns the difference that a scan
+/// reports.
 fn difference_after(change: impl FnOnce(&Store, &mut Batch<'_>)) -> String {
     let (model, directory) = (log(11), tempfile::tempdir().unwrap());
     let serves = all(HELD);
@@ -125,7 +133,13 @@ fn a_past_version_that_only_one_order_has_is_found() {
 #[test]
 fn a_changed_term_is_found() {
     let found = difference_after(|store, batch| {
-        let (mut id, text) = store.snapshot().terms_in(everything()).unwrap().next().expect("there are terms").unwrap();
+        let (mut id, text) = store
+            .snapshot()
+            .terms_in(everything())
+            .unwrap()
+            .next()
+            .expect("there are terms")
+            .unwrap();
         let flip = |id: &mut TermId| id.0[16] = id.0[16].wrapping_add(1);
         flip(&mut id);
         while id.point() < HELD.first {
@@ -142,13 +156,20 @@ fn a_missing_term_is_reported_to_be_compared_with_replicas() {
     let (store, mut applier) = open_with(directory.path(), &all(Range::ALL), 40, u64::MAX);
     applier.apply(&run(&log(11).entries, LogIndex(1), LENGTH)).unwrap();
     let missing = || {
-        let mut scan = Scan::new(store.snapshot(), ChecksumRanges::of(store.held()), (LogIndex(0), LogIndex(0)));
+        let mut scan = Scan::new(
+            store.snapshot(),
+            ChecksumRanges::of(store.held()),
+            (LogIndex(0), LogIndex(0)),
+        );
         while scan.slice().unwrap().is_some() {}
         scan.scanned().past.iter().map(|sum| sum.count).sum::<u64>()
     };
     assert_eq!(missing(), 0);
     let (mut batch, (fact, inserted)) = (store.batch(), live(&store, Order::Spog));
-    batch.put_version(&Order::ALL, &(Fact { subject: TermId::of(&model::term('s', 1000)), ..fact }, inserted, None));
+    batch.put_version(
+        &Order::ALL,
+        &(Fact { subject: TermId::of(&model::term('s', 1000)), ..fact }, inserted, None),
+    );
     batch.commit().unwrap();
     assert_eq!(missing(), 1);
 }
@@ -170,7 +191,10 @@ fn a_wrong_counter_of_a_predicate_without_facts_is_found() {
     // The facts of the first were deleted, and the second never had any.
     for predicate in [10, 1000].map(|i| TermId::of(&model::term('p', i))) {
         let found = difference_after(|_, batch| batch.put_count(&predicate, false, 1));
-        assert_eq!(found, format!("the counter of predicate {predicate} is 1, but there are 0 facts"));
+        assert_eq!(
+            found,
+            format!("the counter of predicate {predicate} is 1, but there are 0 facts")
+        );
     }
 }
 
@@ -187,9 +211,18 @@ fn a_wrong_total_is_found() {
 #[test]
 fn an_undamaged_view_is_never_reported() {
     let half = Range::partition(1, 2);
-    let of = |spaces: &[Space], range| spaces.iter().map(|space| Served { space: *space, range }).collect::<Vec<_>>();
-    let apart = [of(&[Space::Subject], Range::partition(0, 2)), of(&[Space::Object], half)].concat();
-    let held = [all(Range::ALL), all(half), of(&[Space::Subject], half), of(&[Space::Object], half), apart];
+    let of = |spaces: &[Space], range| {
+        spaces.iter().map(|space| Served { space: *space, range }).collect::<Vec<_>>()
+    };
+    let apart =
+        [of(&[Space::Subject], Range::partition(0, 2)), of(&[Space::Object], half)].concat();
+    let held = [
+        all(Range::ALL),
+        all(half),
+        of(&[Space::Subject], half),
+        of(&[Space::Object], half),
+        apart,
+    ];
     for (seed, serves) in (0..).zip(&held) {
         let (model, directory) = (log(seed), tempfile::tempdir().unwrap());
         let (store, mut applier) = open_with(directory.path(), serves, 40, 20);
@@ -206,11 +239,13 @@ fn an_undamaged_view_is_never_reported() {
 fn a_damaged_checkpoint_is_found_and_not_loaded() {
     let piece = |store: &Store, prefix: &[u8]| {
         let pieces = store.snapshot().checkpoint_pieces(&[]).map(Result::unwrap);
-        let found = pieces.filter(|(key, value)| key.starts_with(prefix) && value.iter().any(|byte| *byte != 0));
+        let found = pieces
+            .filter(|(key, value)| key.starts_with(prefix) && value.iter().any(|byte| *byte != 0));
         let (key, value) = found.last().expect("there is such a piece");
         (key.to_vec(), value.to_vec())
     };
-    let found = difference_after(|store, batch| batch.remove_checkpoint_piece(&piece(store, b"slots/").0));
+    let found =
+        difference_after(|store, batch| batch.remove_checkpoint_piece(&piece(store, b"slots/").0));
     assert!(found.contains("the verdict checkpoint does not match its hash"), "{found}");
     let found = difference_after(|store, batch| {
         let (key, mut chunk) = piece(store, b"slots/");
@@ -219,7 +254,8 @@ fn a_damaged_checkpoint_is_found_and_not_loaded() {
         batch.put_checkpoint_piece(&key, &chunk);
     });
     assert!(found.contains("the verdict checkpoint does not match its hash"), "{found}");
-    let found = difference_after(|store, batch| batch.remove_checkpoint_piece(&piece(store, b"log/").0));
+    let found =
+        difference_after(|store, batch| batch.remove_checkpoint_piece(&piece(store, b"log/").0));
     assert!(found.contains("the verdict checkpoint does not match its hash"), "{found}");
     let found = difference_after(|_, batch| batch.remove_checkpoint_piece(b"head"));
     assert!(found.contains("the head of the verdict checkpoint is missing"), "{found}");
@@ -247,10 +283,13 @@ fn only_the_requested_past_versions_are_returned() {
     applier.apply(&run(&model.entries, applier.next(), LENGTH)).unwrap();
     let ranges = applier.shared().checksums().ranges().clone();
     let counts = |after, until| {
-        let mut scan = Scan::new(store.snapshot(), ranges.clone(), (LogIndex(after), LogIndex(until)));
+        let mut scan =
+            Scan::new(store.snapshot(), ranges.clone(), (LogIndex(after), LogIndex(until)));
         while scan.slice().unwrap().is_some() {}
         let past = scan.scanned().past;
-        let of = |space| past.iter().filter(|sum| sum.served.space == space).map(|sum| sum.count).sum::<u64>();
+        let of = |space| {
+            past.iter().filter(|sum| sum.served.space == space).map(|sum| sum.count).sum::<u64>()
+        };
         (of(Space::Subject), of(Space::Object))
     };
     let (all, early, late) = (counts(0, LENGTH), counts(0, 70), counts(70, LENGTH));

@@ -18,11 +18,16 @@ const NO_CONSENT: Consent = Consent::Flags { discard_epoch: None, is_relative: f
 impl Site {
     async fn planned_version(&self, goal: Goal, consent: Consent) -> Result<Version> {
         let bucket = bucket(&self.store);
-        Ok(Backup::open(&self.env, &bucket, None).await?.plan(goal, consent, Views::Empty).await?.version())
+        Ok(Backup::open(&self.env, &bucket, None)
+            .await?
+            .plan(goal, consent, Views::Empty)
+            .await?
+            .version())
     }
 
     async fn plan_is_refused(&self, goal: Goal, consent: Consent, advice: &str) -> Result<()> {
-        let refusal = self.planned_version(goal, consent).await.err().context("the restore is refused")?;
+        let refusal =
+            self.planned_version(goal, consent).await.err().context("the restore is refused")?;
         ensure!(refusal.to_string().contains(advice), "{refusal}");
         Ok(())
     }
@@ -32,12 +37,21 @@ impl Site {
         let before = self.store.objects().clone();
         self.write(writes).await?;
         self.add_base().await?;
-        Ok(self.store.objects().keys().filter(|name| !before.contains_key(*name)).cloned().collect())
+        Ok(self
+            .store
+            .objects()
+            .keys()
+            .filter(|name| !before.contains_key(*name))
+            .cloned()
+            .collect())
     }
 
     fn damage_objects(&self, names: &[String], folder: &str) {
         for name in names.iter().filter(|name| name.starts_with(folder)) {
-            self.store.objects().entry(name.clone()).and_modify(|bytes| bytes.truncate(bytes.len() - 1));
+            self.store
+                .objects()
+                .entry(name.clone())
+                .and_modify(|bytes| bytes.truncate(bytes.len() - 1));
         }
     }
 
@@ -89,7 +103,8 @@ fn a_copy_cannot_write_to_its_backup_and_is_restored_from_another() {
 fn flags_of_an_earlier_restore_give_up_no_later_writes() {
     story(single, |mut site| async move {
         let relative = Consent::Flags { discard_epoch: None, is_relative: true };
-        let discarding = |epoch: Epoch| Consent::Flags { discard_epoch: Some(epoch), is_relative: false };
+        let discarding =
+            |epoch: Epoch| Consent::Flags { discard_epoch: Some(epoch), is_relative: false };
         site.extend_backup(2).await?;
         let good = site.write(1).await?;
         let time = Goal::Time(site.moment().await);
@@ -105,8 +120,12 @@ fn flags_of_an_earlier_restore_give_up_no_later_writes() {
         let lately = Goal::Time(site.moment().await);
         site.extend_backup(1).await?;
         for goal in [time, exactly(good), Goal::Index(None, good.index)] {
-            site.plan_is_refused(goal, NO_CONSENT, &format!("--discard-epoch {}", second.epoch)).await?;
-            assert_eq!(site.planned_version(goal, discarding(second.epoch)).await?.index, good.index);
+            site.plan_is_refused(goal, NO_CONSENT, &format!("--discard-epoch {}", second.epoch))
+                .await?;
+            assert_eq!(
+                site.planned_version(goal, discarding(second.epoch)).await?.index,
+                good.index
+            );
         }
         site.plan_is_refused(lately, relative, &format!("start with --to {second}.")).await?;
         assert_eq!(site.planned_version(lately, NO_CONSENT).await?, second);
@@ -115,7 +134,12 @@ fn flags_of_an_earlier_restore_give_up_no_later_writes() {
         site.restore(time, |_| {}).await?;
         let third = site.write(1).await?;
         site.add_base().await?;
-        site.plan_is_refused(time, discarding(second.epoch), &format!("--discard-epoch {}", third.epoch)).await?;
+        site.plan_is_refused(
+            time,
+            discarding(second.epoch),
+            &format!("--discard-epoch {}", third.epoch),
+        )
+        .await?;
         assert_eq!(site.planned_version(Goal::Latest, discarding(second.epoch)).await?, third);
         Ok(())
     });
@@ -155,7 +179,9 @@ fn an_older_base_replaces_one_that_cannot_be_read() {
         }
 
         site.store = intact.copy();
-        site.store.objects().retain(|name, _| !(name.starts_with("segments/") && newer.contains(name)));
+        site.store
+            .objects()
+            .retain(|name, _| !(name.starts_with("segments/") && newer.contains(name)));
         site.restore(Goal::Latest, single).await?;
         site.write(1).await?;
         site.has(51).await?;
@@ -178,12 +204,17 @@ fn a_restore_that_cannot_give_the_newest_entries_names_the_version_that_it_can()
 
         // The entries beyond a gap have bases, but those lack their parts.
         let intact = site.store.copy();
-        site.store.objects().retain(|name, _| !(name.starts_with("segments/") && later.contains(name)));
+        site.store
+            .objects()
+            .retain(|name, _| !(name.starts_with("segments/") && later.contains(name)));
         site.store.objects().retain(|name, _| !middle.contains(name) || !name.starts_with("log/"));
-        site.plan_is_refused(Goal::Latest, NO_CONSENT, &format!("start with --to {reachable}")).await?;
+        site.plan_is_refused(Goal::Latest, NO_CONSENT, &format!("start with --to {reachable}"))
+            .await?;
 
         site.store = intact;
-        site.store.objects().retain(|name, _| !(name.starts_with("bases/") && later.contains(name)));
+        site.store
+            .objects()
+            .retain(|name, _| !(name.starts_with("bases/") && later.contains(name)));
 
         site.damage_objects(&middle, "log/");
         let after_damage = site.failure_of_restore().await?;

@@ -40,7 +40,12 @@ impl Objects for SlowParts {
         pieces.map_ok(move |piece| stream::iter(piece).then(slowly)).try_flatten().boxed()
     }
 
-    fn put<'a>(&'a self, name: &'a str, bytes: Bytes, sent: Sent) -> BoxFuture<'a, Result<(), RequestError>> {
+    fn put<'a>(
+        &'a self,
+        name: &'a str,
+        bytes: Bytes,
+        sent: Sent,
+    ) -> BoxFuture<'a, Result<(), RequestError>> {
         self.store.put(name, bytes, sent)
     }
 
@@ -61,7 +66,11 @@ impl Objects for SlowParts {
 /// The state of each node that restores. Fails if there is any other finding.
 fn states(health: &Health) -> Result<Vec<&Restoring>> {
     let states = health.findings.iter().map(|finding| match finding {
-        Finding { severity: Severity::Unavailable, cause: Cause::Restoring { state, .. }, remedy: None } => Ok(state),
+        Finding {
+            severity: Severity::Unavailable,
+            cause: Cause::Restoring { state, .. },
+            remedy: None,
+        } => Ok(state),
         other => bail!("a misleading finding: {other}"),
     });
     states.collect()
@@ -99,7 +108,10 @@ fn a_cluster_that_waits_for_its_bucket_says_only_that() {
         let health = site.health_without_log().await?;
         let states = states(&health)?;
         assert_eq!(states.len(), 5, "one log node and four views: {states:?}");
-        ensure!(states[0].to_string().starts_with("restoring its log; it waits: cannot list"), "{states:?}");
+        ensure!(
+            states[0].to_string().starts_with("restoring its log; it waits: cannot list"),
+            "{states:?}"
+        );
         Ok(())
     });
 }
@@ -122,17 +134,24 @@ fn a_view_reports_the_bytes_of_its_base() {
 
         let health = site.health().await?;
         let [state] = states(&health)?[..] else { bail!("{:?}", health.findings) };
-        assert_eq!((state.role, state.total_bytes, &state.obstacle), (Role::View, total_bytes, &None));
+        assert_eq!(
+            (state.role, state.total_bytes, &state.obstacle),
+            (Role::View, total_bytes, &None)
+        );
         ensure!((total_bytes / 5..total_bytes).contains(&state.done_bytes), "{state:?}");
 
         let mut metrics = Exposition::new(&site.cluster.topology.cluster);
         of_cluster(&mut metrics, Some(&health));
         let metrics = metrics.to_string();
-        for (metric, value) in
-            [("beam_restore_done_bytes{", state.done_bytes), ("beam_restore_size_bytes{", total_bytes)]
-        {
+        for (metric, value) in [
+            ("beam_restore_done_bytes{", state.done_bytes),
+            ("beam_restore_size_bytes{", total_bytes),
+        ] {
             let end = format!("role=\"view\"}} {value}");
-            ensure!(metrics.lines().any(|line| line.starts_with(metric) && line.ends_with(&end)), "{metrics}");
+            ensure!(
+                metrics.lines().any(|line| line.starts_with(metric) && line.ends_with(&end)),
+                "{metrics}"
+            );
         }
         site.has(25).await
     });

@@ -3,7 +3,13 @@ use crate::ids::{Epoch, LogIndex, Name, TransactionId};
 use proptest::prelude::*;
 
 fn genesis() -> Genesis {
-    Genesis { cluster: Name::new("beam").unwrap(), epoch: Epoch(1), format: 1, slots_log2: 20, window: 1_000_000 }
+    Genesis {
+        cluster: Name::new("beam").unwrap(),
+        epoch: Epoch(1),
+        format: 1,
+        slots_log2: 20,
+        window: 1_000_000,
+    }
 }
 
 fn iri(text: &str) -> Term {
@@ -37,7 +43,8 @@ fn refusal(command: Command) -> String {
 
 #[test]
 fn commands_round_trip() {
-    for command in [Command::Genesis(genesis()), Command::Transact(transact()), Command::Upgrade(2)] {
+    for command in [Command::Genesis(genesis()), Command::Transact(transact()), Command::Upgrade(2)]
+    {
         let body = command.encode();
         assert_eq!(Command::format_of(&body), Ok(1));
         assert_eq!(Command::decode(&body), Ok(command));
@@ -103,11 +110,17 @@ fn the_header_is_checked_before_memory_is_allocated() {
     assert!(why(&[1, 0]).contains("compression byte"));
     assert!(why(&[1, 0, 2, 0]).contains("unknown compression 2"));
     let newer = FORMAT + 1;
-    assert_eq!(Command::decode(&[newer as u8, 0, 0]), Err(CommandError::Format { found: newer, known: FORMAT }));
+    assert_eq!(
+        Command::decode(&[newer as u8, 0, 0]),
+        Err(CommandError::Format { found: newer, known: FORMAT })
+    );
     assert!(why(&[1, 0, 1, 0, 0]).contains("length before the LZ4 block"));
     let too_long = (COMMAND_BYTES_MAX as u32 + 1).to_le_bytes();
     assert!(why(&[&[1, 0, 1][..], &too_long, &[0; 9]].concat()).contains("exceed the maximum"));
-    assert!(why(&[&[1, 0, 1][..], &9u32.to_le_bytes(), &[0x10, 7]].concat()).contains("has 1 bytes instead of 9"));
+    assert!(
+        why(&[&[1, 0, 1][..], &9u32.to_le_bytes(), &[0x10, 7]].concat())
+            .contains("has 1 bytes instead of 9")
+    );
     assert!(why(&[&[1, 0, 1][..], &0u32.to_le_bytes(), &[0x10, 7]].concat()).contains("LZ4"));
     let trailing = [&Command::Upgrade(2).encode()[..], &[0]].concat();
     assert!(why(&trailing).contains("1 trailing bytes"));
@@ -149,19 +162,29 @@ fn invalid_transactions_are_rejected() {
     assert!(bad(|t| t.deletes[0].predicate = 3).contains("blank node cannot be a predicate"));
     assert!(bad(|t| t.inserts[1].graph = Some(2)).contains("literal cannot be a graph"));
     assert!(
-        bad(|t| t.terms[3] = Term::LangLiteral { lexical: "".into(), language: "EN".into(), direction: None })
-            .contains("lower case")
+        bad(|t| t.terms[3] =
+            Term::LangLiteral { lexical: "".into(), language: "EN".into(), direction: None })
+        .contains("lower case")
     );
 }
 
 #[test]
 fn lengths_beyond_the_end_are_rejected() {
-    // The start of a transaction, then the length of a list of reads, terms or facts, and nothing else.
-    let head = codec::encode(&(1u32, Epoch(1), TransactionId { born: LogIndex(1), random: 2 }, LogIndex(1)));
+    // The start of a transaction, then the length of a list of reads, terms or facts, and nothing
+    // else.
+    let head = codec::encode(&(
+        1u32,
+        Epoch(1),
+        TransactionId { born: LogIndex(1), random: 2 },
+        LogIndex(1),
+    ));
     for zeros in 0..4 {
         for count in [1, 1000, 1 << 18, 1 << 30, u64::MAX] {
             let body = [&[1, 0, 0][..], &head, &vec![0; zeros], &codec::encode(&count)].concat();
-            assert!(matches!(Command::decode(&body), Err(CommandError::Malformed(_))), "{zeros} {count}");
+            assert!(
+                matches!(Command::decode(&body), Err(CommandError::Malformed(_))),
+                "{zeros} {count}"
+            );
         }
     }
     let whole = [&[1, 0, 0][..], &head, &[0; 4]].concat();

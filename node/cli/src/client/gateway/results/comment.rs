@@ -29,8 +29,10 @@ impl<R: Read> Read for Noting<R> {
         }
 
         if read == 0
-            && let Some(notice) =
-                String::from_utf8_lossy(&self.tail).lines().last().and_then(|line| line.strip_prefix(START))
+            && let Some(notice) = String::from_utf8_lossy(&self.tail)
+                .lines()
+                .last()
+                .and_then(|line| line.strip_prefix(START))
         {
             self.notice.get_or_init(|| notice.to_owned());
         }

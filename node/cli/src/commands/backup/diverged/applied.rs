@@ -1,7 +1,8 @@
-//! `applied.json`: the databases that `beam backup apply` has finished, each with the place in the successor's log that it had reached.
+//! `applied.json`: the databases that `beam backup apply` has finished, each with the place in the
+//! successor's log that it had reached.
 //!
-//! Repeating a step would undo what was written since. A step counts only while the successor has that place, so it is done again after
-//! a restore, and at another cluster.
+//! Repeating a step would undo what was written since. A step counts only while the successor has
+//! that place, so it is done again after a restore, and at another cluster.
 
 use anyhow::{Context, Result};
 use beam_client::{Client, ClientError, DatabaseName, Place, Position};
@@ -20,9 +21,11 @@ pub struct Applied {
 impl Applied {
     pub fn read(directory: &Path) -> Result<Applied> {
         let path = directory.join(FILE);
-        let invalid = || format!("cannot read {}: delete it to apply all databases again", path.display());
+        let invalid =
+            || format!("cannot read {}: delete it to apply all databases again", path.display());
         let places = match path.exists() {
-            true => serde_json::from_str(&beam_wire::topology::read_text(&path)?).with_context(invalid)?,
+            true => serde_json::from_str(&beam_wire::topology::read_text(&path)?)
+                .with_context(invalid)?,
             false => BTreeMap::new(),
         };
         Ok(Applied { path, places })
@@ -50,6 +53,7 @@ impl Applied {
 
     pub fn save(&self) -> Result<()> {
         let text = serde_json::to_vec_pretty(&self.places)?;
-        private::write(&self.path, &text).with_context(|| format!("cannot write {}", self.path.display()))
+        private::write(&self.path, &text)
+            .with_context(|| format!("cannot write {}", self.path.display()))
     }
 }

@@ -1,6 +1,8 @@
-//! `beam backup apply`: does at the successor what an old site has done to its databases since the fork.
+//! `beam backup apply`: does at the successor what an old site has done to its databases since the
+//! fork.
 //!
-//! The command can be run again after a failure, and then skips the databases that are [finished](super::applied).
+//! The command can be run again after a failure, and then skips the databases that are
+//! [finished](super::applied).
 
 use super::applied::{self, Applied};
 use super::saved::{self, Change, Fate};
@@ -29,11 +31,14 @@ pub struct Args {
 
 pub async fn run(args: Args) -> Result<()> {
     let changes = saved::read(&args.directory)?;
-    for (change, path) in changes.iter().filter_map(|change| Some((change, change.patch_in(&args.directory)?))) {
+    for (change, path) in
+        changes.iter().filter_map(|change| Some((change, change.patch_in(&args.directory)?)))
+    {
         ensure!(
             path.exists(),
-            "{} is missing, so nothing was changed. Write that patch as \"If the fork is older than the history\" in \
-             docs/recover/restore.md says, or remove `{}` from databases.json",
+            "{} is missing, so nothing was changed. Write that patch as \"If the fork is older \
+             than the history\" in docs/recover/restore.md says, or remove `{}` from \
+             databases.json",
             path.display(),
             change.name
         );
@@ -45,7 +50,9 @@ pub async fn run(args: Args) -> Result<()> {
         return Ok(());
     }
     if changes.iter().any(|change| matches!(change.fate, Fate::Dropped | Fate::Replaced)) {
-        args.consent.ask(&format!("{plan}\nA drop also removes what the successor has written to that database"))?;
+        args.consent.ask(&format!(
+            "{plan}\nA drop also removes what the successor has written to that database"
+        ))?;
     }
     let apply_all = async |client: &Client| {
         let mut applied = Applied::read(&args.directory)?;
@@ -53,7 +60,10 @@ pub async fn run(args: Args) -> Result<()> {
         applied.save()?;
         for change @ Change { name, .. } in &changes {
             if applied.has(client, name).await? {
-                args.report.line(format_args!("skip `{name}`: {} says that it was applied", applied::FILE));
+                args.report.line(format_args!(
+                    "skip `{name}`: {} says that it was applied",
+                    applied::FILE
+                ));
                 continue;
             }
             let context = || format!("stopped at `{name}`: fix that, and run the command again");
@@ -93,7 +103,8 @@ async fn apply(args: &Args, client: &Client, change: &Change) -> Result<()> {
     }
     ensure!(
         exists || *fate != Fate::Written,
-        "the successor has dropped `{name}`: restore that database, or remove it from databases.json"
+        "the successor has dropped `{name}`: restore that database, or remove it from \
+         databases.json"
     );
     match change.patch_in(&args.directory) {
         Some(path) => patch::apply_saved(&path, &client.database(name.as_str()), args.report).await,

@@ -1,5 +1,5 @@
-//! The directory with the changes of all databases: `NAME.rdfp` for each one that has any, and the list `databases.json`, which is
-//! written last.
+//! The directory with the changes of all databases: `NAME.rdfp` for each one that has any, and the
+//! list `databases.json`, which is written last.
 
 use super::{Counts, explain, is_before_history, write_patch};
 use anyhow::{Context, Result, ensure};
@@ -63,25 +63,42 @@ pub fn changes<'a>(
         by_name.entry(&database.name).or_default().push(database);
     }
     let change = |(name, all): (&DatabaseName, Vec<&Database>)| {
-        let was_dropped = all.iter().any(|database| database.created <= fork && database.dropped > Some(fork));
+        let was_dropped =
+            all.iter().any(|database| database.created <= fork && database.dropped > Some(fork));
         let current = all.iter().find(|database| database.dropped.is_none());
-        let was_written = |id| written.is_none_or(|written| written.iter().any(|(of, last)| *of == id && *last > fork));
+        let was_written = |id| {
+            written.is_none_or(|written| written.iter().any(|(of, last)| *of == id && *last > fork))
+        };
         let fate = match current {
             None => was_dropped.then_some(Fate::Dropped),
             Some(_) if was_dropped => Some(Fate::Replaced),
             Some(current) if current.created > fork => Some(Fate::Created),
             Some(current) => was_written(current.id).then_some(Fate::Written),
         };
-        Some(Change { name: name.clone(), fate: fate?, created: current.map_or(fork, |current| current.created) })
+        Some(Change {
+            name: name.clone(),
+            fate: fate?,
+            created: current.map_or(fork, |current| current.created),
+        })
     };
     by_name.into_iter().filter_map(change).collect()
 }
 
-/// A database whose history lacks the fork is listed without a patch, and makes the command fail after all others are saved.
-pub async fn save(client: &Client, directory: &Path, changes: &[Change], fork: Version, newest: Version) -> Result<()> {
+/// A database whose history lacks the fork is listed without a patch, and makes the command fail
+/// after all others are saved.
+pub async fn save(
+    client: &Client,
+    directory: &Path,
+    changes: &[Change],
+    fork: Version,
+    newest: Version,
+) -> Result<()> {
     let place = directory.display();
     private::create_directory(directory).with_context(|| format!("cannot create {place}"))?;
-    ensure!(fs::read_dir(directory)?.next().is_none(), "{place} is not empty: name a new directory");
+    ensure!(
+        fs::read_dir(directory)?.next().is_none(),
+        "{place} is not empty: name a new directory"
+    );
 
     let mut databases = Vec::new();
     let mut unsaved = Vec::new();
@@ -92,8 +109,17 @@ pub async fn save(client: &Client, directory: &Path, changes: &[Change], fork: V
             databases.push(change.clone());
             continue;
         };
-        let file = File::create(&path).with_context(|| format!("cannot write {}", path.display()))?;
-        match write_patch(&client.database(name.as_str()), *created, fork, newest, BufWriter::new(&file)).await {
+        let file =
+            File::create(&path).with_context(|| format!("cannot write {}", path.display()))?;
+        match write_patch(
+            &client.database(name.as_str()),
+            *created,
+            fork,
+            newest,
+            BufWriter::new(&file),
+        )
+        .await
+        {
             Ok(counts) if counts == Counts::default() && *fate == Fate::Written => {
                 fs::remove_file(&path)?;
                 continue;
@@ -106,21 +132,27 @@ pub async fn save(client: &Client, directory: &Path, changes: &[Change], fork: V
                 fs::remove_file(&path)?;
                 unsaved.push((format!("`{name}`"), error));
             }
-            Err(error) => return Err(error.context(format!("cannot save `{name}`: delete {place}, and try again"))),
+            Err(error) => {
+                return Err(
+                    error.context(format!("cannot save `{name}`: delete {place}, and try again"))
+                );
+            }
         }
         databases.push(change.clone());
     }
 
-    let list = serde_json::to_vec_pretty(&List { version: VERSION, fork: fork.to_string(), databases })?;
-    private::write(&directory.join(LIST), &list).with_context(|| format!("cannot write {place}/{LIST}"))?;
+    let list =
+        serde_json::to_vec_pretty(&List { version: VERSION, fork: fork.to_string(), databases })?;
+    private::write(&directory.join(LIST), &list)
+        .with_context(|| format!("cannot write {place}/{LIST}"))?;
     let names = Vec::from_iter(unsaved.iter().map(|(name, _)| name.as_str())).join(", ");
     match unsaved.pop() {
-        Some((_, error)) => {
-            Err(explain(error, fork).context(format!("the changes of {names} are NOT saved; {place} has all others")))
-        }
+        Some((_, error)) => Err(explain(error, fork)
+            .context(format!("the changes of {names} are NOT saved; {place} has all others"))),
         None => {
             eprintln!(
-                "saved the changes after version {fork}, up to {newest}. At the successor: beam backup apply {place}"
+                "saved the changes after version {fork}, up to {newest}. At the successor: beam \
+                 backup apply {place}"
             );
             Ok(())
         }
@@ -131,9 +163,13 @@ pub async fn save(client: &Client, directory: &Path, changes: &[Change], fork: V
 pub fn read(directory: &Path) -> Result<Vec<Change>> {
     let path = directory.join(LIST);
     let text = beam_wire::topology::read_text(&path).with_context(|| {
-        format!("cannot read {}: name a directory that `beam backup diverged --into` has completed", path.display())
+        format!(
+            "cannot read {}: name a directory that `beam backup diverged --into` has completed",
+            path.display()
+        )
     })?;
-    let list: List = serde_json::from_str(&text).with_context(|| format!("{} is invalid", path.display()))?;
+    let list: List =
+        serde_json::from_str(&text).with_context(|| format!("{} is invalid", path.display()))?;
     ensure!(
         list.version == VERSION,
         "{} has version {}: use the release of Beam that has written it",

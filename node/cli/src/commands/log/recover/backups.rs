@@ -13,7 +13,8 @@ use std::collections::BTreeSet;
 
 #[derive(clap::Args)]
 pub struct BackupChoice {
-    /// Compare the plan with this continuous backup, besides those that the log nodes know; may be repeated
+    /// Compare the plan with this continuous backup, besides those that the log nodes know; may be
+    /// repeated
     #[arg(long, value_name = "URL")]
     backup: Vec<String>,
     /// Do not read this backup, and give up the archived writes that only it has; may be repeated
@@ -30,7 +31,14 @@ impl BackupChoice {
     }
 
     /// Prints what each backup holds, and fails if the plan could lose archived writes.
-    pub async fn check(&self, env: &Env, known: Backups, survey: &Survey, plan: &Plan, report: Report) -> Result<()> {
+    pub async fn check(
+        &self,
+        env: &Env,
+        known: Backups,
+        survey: &Survey,
+        plan: &Plan,
+        report: Report,
+    ) -> Result<()> {
         let ignored = normalized(&self.without_backup)?;
         let mut urls = normalized(&self.backup)?;
         urls.extend(known.backups.into_iter().map(|backup| backup.report.url));
@@ -40,16 +48,20 @@ impl BackupChoice {
         for url in urls.difference(&ignored).cloned() {
             match self.bucket.open(&url) {
                 Ok(bucket) => buckets.push(bucket),
-                Err(why) => backups.push(BackupCopy { url, state: BackupState::Unreadable { why: why.to_string() } }),
+                Err(why) => backups.push(BackupCopy {
+                    url,
+                    state: BackupState::Unreadable { why: why.to_string() },
+                }),
             }
         }
         backups.extend(read_backups(env, survey, plan, &buckets).await);
-        backups.extend(ignored.into_iter().map(|url| BackupCopy { url, state: BackupState::Ignored }));
+        backups
+            .extend(ignored.into_iter().map(|url| BackupCopy { url, state: BackupState::Ignored }));
 
         if backups.is_empty() {
             report.line(
-                "No backup was read, because the log nodes that respond know of none. If there is a continuous backup, \
-                 it may have later writes: run this again with --backup URL.",
+                "No backup was read, because the log nodes that respond know of none. If there is \
+                 a continuous backup, it may have later writes: run this again with --backup URL.",
             );
         }
         for backup in &backups {

@@ -1,11 +1,13 @@
-//! Finds the members of a class for a rule, such as the nodes to which `owl:hasValue` gives a certain value.
+//! Finds the members of a class for a rule, such as the nodes to which `owl:hasValue` gives a
+//! certain value.
 
 use super::{FACT_BYTES, Reasoner, StatedFacts, Subscriber, Subscription};
 use crate::Result;
 use crate::schema::rules::Symbol;
 use futures::TryStreamExt;
 
-/// Where one member is enough, so many candidates are tried first, and each further attempt tries so many times more.
+/// Where one member is enough, so many candidates are tried first, and each further attempt tries
+/// so many times more.
 const ATTEMPT_GROWTH: usize = 16;
 
 pub(super) struct MemberSearch {
@@ -43,7 +45,10 @@ impl Reasoner {
             }
             self.account(stated.cx, batch.len).await?;
             if left == 0 {
-                self.searches.push(MemberSearch { candidates_max: search.candidates_max * ATTEMPT_GROWTH, ..search });
+                self.searches.push(MemberSearch {
+                    candidates_max: search.candidates_max * ATTEMPT_GROWTH,
+                    ..search
+                });
                 break;
             }
         }

@@ -1,15 +1,19 @@
-//! Tabled evaluation of [rules](super::rules): each goal is evaluated once, and all goals advance together.
+//! Tabled evaluation of [rules](super::rules): each goal is evaluated once, and all goals advance
+//! together.
 //!
-//! A *goal* is a symbol at a node, such as "all that :x is in". The node then *needs* the symbols that can lead to that
-//! goal. Its stated facts of these are read in [`rounds`], and each new fact sets off the rules whose heads are needed. A rule
-//! that goes on at another node *subscribes* to a goal there, and gets its facts as they are found. A cycle subscribes to
-//! a goal that exists already, so evaluation ends when no fact is new.
+//! A *goal* is a symbol at a node, such as "all that :x is in". The node then *needs* the symbols
+//! that can lead to that goal. Its stated facts of these are read in [`rounds`], and each new fact
+//! sets off the rules whose heads are needed. A rule that goes on at another node *subscribes* to a
+//! goal there, and gets its facts as they are found. A cycle subscribes to a goal that exists
+//! already, so evaluation ends when no fact is new.
 //!
-//! With `:in owl:propertyChainAxiom (:in :partOf)`, the goal `:in` at `:x` reads `:x :in :a`. The chain subscribes to
-//! `:partOf` at `:a`, which the next round reads. Its value `:b` gives `:x :in :b`, and that sets the chain off again.
+//! With `:in owl:propertyChainAxiom (:in :partOf)`, the goal `:in` at `:x` reads `:x :in :a`. The
+//! chain subscribes to `:partOf` at `:a`, which the next round reads. Its value `:b` gives
+//! `:x :in :b`, and that sets the chain off again.
 //!
-//! A node that is in all the classes that it was asked for *rests*: it reads nothing and asks no neighbour. The reasoner
-//! holds all nodes and facts that it has reached. They have term ids, so they outlast a release of the query's ids.
+//! A node that is in all the classes that it was asked for *rests*: it reads nothing and asks no
+//! neighbour. The reasoner holds all nodes and facts that it has reached. They have term ids, so
+//! they outlast a release of the query's ids.
 
 mod members;
 mod propagate;
@@ -149,7 +153,8 @@ impl Reasoner {
         node
     }
 
-    /// Reaches the fixed point. Each round reads the facts that all nodes need by then. An error leaves it unusable.
+    /// Reaches the fixed point. Each round reads the facts that all nodes need by then. An error
+    /// leaves it unusable.
     pub async fn solve(&mut self, stated: StatedFacts<'_>) -> Result<()> {
         loop {
             self.propagate(stated.cx).await?;

@@ -83,7 +83,8 @@ impl Reasoner {
         Ok(())
     }
 
-    /// Adds what the new goals of a node need, and applies the rules for that to the facts that the node has.
+    /// Adds what the new goals of a node need, and applies the rules for that to the facts that the
+    /// node has.
     async fn widen_needs(&mut self, rules: &Rules, node: NodeId, cx: Cx<'_>) -> Result<()> {
         let old_needs = self.work(node).needs.len();
         let mut goals = std::mem::take(&mut self.work_mut(node).goals);
@@ -125,7 +126,11 @@ impl Reasoner {
 
     /// Whether a node needs a symbol, but not by the first so many of its needs.
     fn is_newly_needed(&self, node: NodeId, symbol: Symbol, old_needs: usize) -> bool {
-        self.work(node).needs.iter().position(|needs| needs.has(symbol)).is_some_and(|first| first >= old_needs)
+        self.work(node)
+            .needs
+            .iter()
+            .position(|needs| needs.has(symbol))
+            .is_some_and(|first| first >= old_needs)
     }
 
     fn facts_of(&self, node: NodeId, symbol: Symbol) -> Vec<Fact> {
@@ -133,11 +138,21 @@ impl Reasoner {
         if self.is_settled(node, symbol) {
             return vec![fact(&node)];
         }
-        self.tables.get(&(node, symbol)).into_iter().flat_map(|table| &table.values).map(fact).collect()
+        self.tables
+            .get(&(node, symbol))
+            .into_iter()
+            .flat_map(|table| &table.values)
+            .map(fact)
+            .collect()
     }
 
     /// Applies the rules of a fact whose heads are newly needed. Returns the work.
-    fn set_off(&mut self, rules: &Rules, Fact { node, symbol, value }: Fact, old_needs: usize) -> usize {
+    fn set_off(
+        &mut self,
+        rules: &Rules,
+        Fact { node, symbol, value }: Fact,
+        old_needs: usize,
+    ) -> usize {
         let term = (!rules.is_class(symbol)).then(|| self.resource(value).term);
         let mut steps = 1;
         for rule in rules.set_off_by(symbol, term) {
@@ -153,7 +168,9 @@ impl Reasoner {
     fn apply(&mut self, &Rule { head, ref body }: &Rule, node: NodeId, found: NodeId) {
         let subscriber = |gets| Subscriber { node, head, gets };
         match *body {
-            Body::Implied(_) | Body::HasValue { .. } | Body::Reflexive(_) => self.conclude(node, head, found),
+            Body::Implied(_) | Body::HasValue { .. } | Body::Reflexive(_) => {
+                self.conclude(node, head, found)
+            }
             Body::AllOf(ref classes) => {
                 if classes.iter().all(|class| self.is_member(node, *class)) {
                     self.conclude(node, head, node);
@@ -167,12 +184,16 @@ impl Reasoner {
             Body::HasSelf(_) if found == node => self.conclude(node, head, node),
             Body::HasSelf(_) => {}
             Body::Mutual(_) if found == node => {}
-            Body::Mutual(relation) => self.postpone(found, relation, subscriber(Gets::NodeIfMutual)),
+            Body::Mutual(relation) => {
+                self.postpone(found, relation, subscriber(Gets::NodeIfMutual))
+            }
             Body::Witnessed { value, witness, class, .. } => {
                 let [value, witness] = [value, witness].map(|term| self.node_beside(node, term));
                 self.postpone(witness, class, subscriber(Gets::Value(value)));
             }
-            Body::Members { class, .. } => self.searches.push(MemberSearch::new(class, subscriber(Gets::SameValue))),
+            Body::Members { class, .. } => {
+                self.searches.push(MemberSearch::new(class, subscriber(Gets::SameValue)))
+            }
             Body::Stated(_) | Body::Includes(_) => unreachable!("no fact sets such a rule off"),
         }
     }
@@ -184,7 +205,10 @@ impl Reasoner {
     }
 
     /// Returns the number of facts that the goal has already.
-    pub(super) fn subscribe(&mut self, Subscription { node, goal, subscriber }: Subscription) -> usize {
+    pub(super) fn subscribe(
+        &mut self,
+        Subscription { node, goal, subscriber }: Subscription,
+    ) -> usize {
         if self.is_settled(subscriber.node, subscriber.head) {
             return 0;
         }

@@ -1,8 +1,9 @@
 //! Reads the stated facts that the nodes of a reasoner need, for all of them together.
 //!
-//! A node that needs many properties reads a whole *side*: all its outgoing facts, or all its incoming ones. It keeps
-//! those that it does not need yet. A *hub* has too many of these, as a country has inhabitants. A read that mostly finds
-//! such facts is given up, and the hub then asks for its properties by name.
+//! A node that needs many properties reads a whole *side*: all its outgoing facts, or all its
+//! incoming ones. It keeps those that it does not need yet. A *hub* has too many of these, as a
+//! country has inhabitants. A read that mostly finds such facts is given up, and the hub then asks
+//! for its properties by name.
 
 use super::{NodeId, Reasoner, Resource, StatedFacts};
 use crate::Result;
@@ -13,7 +14,8 @@ use beam_wire::TermId;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use std::collections::BTreeSet;
 
-/// Up to so many properties of a node are read by name. Each costs about as much as a whole side of a usual node.
+/// Up to so many properties of a node are read by name. Each costs about as much as a whole side of
+/// a usual node.
 const NAMED_PROPERTIES_MAX: usize = 3;
 /// A node is a hub if one side has more unneeded facts than this fraction of a batch.
 const HUB_FRACTION: usize = 16;
@@ -63,14 +65,19 @@ impl Reasoner {
     }
 
     fn plan_reads(&mut self, nodes: &[NodeId]) -> [Reads; 2] {
-        let [mut outgoing, mut incoming] =
-            [Kind::Forward, Kind::Inverse].map(|kind| Reads { kind, whole: Vec::new(), named: Vec::new() });
+        let [mut outgoing, mut incoming] = [Kind::Forward, Kind::Inverse].map(|kind| Reads {
+            kind,
+            whole: Vec::new(),
+            named: Vec::new(),
+        });
         for &node in nodes {
             let term = self.resource(node).term;
-            let reads_outgoing = (term.is_iri() || term.is_blank()) && self.plan_side(node, &mut outgoing);
+            let reads_outgoing =
+                (term.is_iri() || term.is_blank()) && self.plan_side(node, &mut outgoing);
 
             // A stated type often settles a node, whose incoming facts can be many.
-            let may_come_to_rest = self.work(node).goals.iter().all(|goal| self.schema.rules.is_class(*goal));
+            let may_come_to_rest =
+                self.work(node).goals.iter().all(|goal| self.schema.rules.is_class(*goal));
             if reads_outgoing && may_come_to_rest {
                 self.to_read.push(node);
             } else {
@@ -85,9 +92,11 @@ impl Reasoner {
         let kind = reads.kind;
         let work = self.work(node);
         let side = &work.sides[kind.side()];
-        let unread = work.needs[side.needs_read..].iter().flat_map(|needs| &needs.properties[kind.side()]);
+        let unread =
+            work.needs[side.needs_read..].iter().flat_map(|needs| &needs.properties[kind.side()]);
         let is_open = |term: &TermId| {
-            let role = self.schema.rules.role(Concept { term: *term, kind }).expect("a rule names it");
+            let role =
+                self.schema.rules.role(Concept { term: *term, kind }).expect("a rule names it");
             self.is_needed(node, role.step) || !self.is_member(node, role.has_some)
         };
         let open = unread.copied().filter(is_open);
@@ -110,15 +119,18 @@ impl Reasoner {
         }
     }
 
-    /// Returns false if it has given up. It has then found a hub, or a property of which one fact was enough.
+    /// Returns false if it has given up. It has then found a hub, or a property of which one fact
+    /// was enough.
     async fn read(&mut self, stated: StatedFacts<'_>, reads: &[Reads; 2]) -> Result<bool> {
         let mut streams = Vec::new();
         for Reads { kind, whole, named } in reads {
             let (nodes, properties): (Vec<_>, Vec<_>) = named.iter().copied().unzip();
-            let resources = |nodes: &[NodeId]| Vec::from_iter(nodes.iter().map(|node| self.resource(*node)));
-            for keys in
-                [stated.keys(*kind, &resources(whole))?, stated.with_properties(*kind, &resources(&nodes), properties)?]
-            {
+            let resources =
+                |nodes: &[NodeId]| Vec::from_iter(nodes.iter().map(|node| self.resource(*node)));
+            for keys in [
+                stated.keys(*kind, &resources(whole))?,
+                stated.with_properties(*kind, &resources(&nodes), properties)?,
+            ] {
                 streams.push(stated.facts(keys).map_ok(|batch| (*kind, batch)).boxed());
             }
         }

@@ -1,5 +1,5 @@
-//! The stated facts below a derived pattern. They are read by a triple pattern of the plan, which keeps the caller's
-//! rights and the read set.
+//! The stated facts below a derived pattern. They are read by a triple pattern of the plan, which
+//! keeps the caller's rights and the read set.
 
 use super::Resource;
 use crate::Result;
@@ -26,7 +26,11 @@ impl<'a> StatedFacts<'a> {
     /// The variables of a node, a predicate and the other end, for one side of the node.
     pub fn vars(self, kind: Kind) -> [Var; 3] {
         let [subject, predicate, object] = self.any.all_vars();
-        if kind == Kind::Inverse { [object, predicate, subject] } else { [subject, predicate, object] }
+        if kind == Kind::Inverse {
+            [object, predicate, subject]
+        } else {
+            [subject, predicate, object]
+        }
     }
 
     /// The variable in which candidates are returned.
@@ -41,11 +45,18 @@ impl<'a> StatedFacts<'a> {
     /// The keys for one side of some resources.
     pub fn keys(self, kind: Kind, resources: &[Resource]) -> Result<Batch> {
         let nodes = self.cx.ids.number(resources.iter().map(|resource| resource.term))?;
-        Ok(self.graph_rows(resources.iter().map(|resource| resource.graph))?.with(self.vars(kind)[0], nodes))
+        Ok(self
+            .graph_rows(resources.iter().map(|resource| resource.graph))?
+            .with(self.vars(kind)[0], nodes))
     }
 
     /// The keys for one property of each resource.
-    pub fn with_properties(self, kind: Kind, resources: &[Resource], properties: Vec<TermId>) -> Result<Batch> {
+    pub fn with_properties(
+        self,
+        kind: Kind,
+        resources: &[Resource],
+        properties: Vec<TermId>,
+    ) -> Result<Batch> {
         Ok(self.keys(kind, resources)?.with(self.vars(kind)[1], self.cx.ids.number(properties)?))
     }
 
@@ -78,17 +89,26 @@ impl<'a> StatedFacts<'a> {
         if keys.len == 0 {
             return stream::empty().boxed();
         }
-        keys.into_rows(self.cx).map_ok(move |keys| self.any.join(self.cx, keys, needed.clone())).try_flatten().boxed()
+        keys.into_rows(self.cx)
+            .map_ok(move |keys| self.any.join(self.cx, keys, needed.clone()))
+            .try_flatten()
+            .boxed()
     }
 
-    /// Each node with one of some seeds, once for each of its graphs. If `graphs` has a column, only these count.
+    /// Each node with one of some seeds, once for each of its graphs. If `graphs` has a column,
+    /// only these count.
     pub fn candidates(self, seeds: Seeds, graphs: Batch) -> Rows<'a> {
         self.distinct(Box::pin(try_fn_stream(move |out| async move {
             let mut parts = Vec::new();
             for kind in [Kind::Forward, Kind::Inverse] {
                 for keys in self.keys_of_seeds(&seeds, kind)? {
                     let in_graphs = product(keys, graphs.clone().into_rows(self.cx));
-                    parts.push(in_graphs.map_ok(move |keys| self.nodes_with_facts(kind, keys)).try_flatten().boxed());
+                    parts.push(
+                        in_graphs
+                            .map_ok(move |keys| self.nodes_with_facts(kind, keys))
+                            .try_flatten()
+                            .boxed(),
+                    );
                 }
             }
             parts.push(self.in_each_graph(seeds.nodes.into_iter().collect(), graphs)?);
@@ -106,18 +126,26 @@ impl<'a> StatedFacts<'a> {
         let [_, predicate, there] = self.vars(kind);
         let own = || seeds.facts.iter().filter(|(role, _)| role.kind == kind);
         let with_predicates = |has_value: bool| {
-            let properties = own().filter(|(_, value)| value.is_some() == has_value).map(|(role, _)| role.term);
+            let properties =
+                own().filter(|(_, value)| value.is_some() == has_value).map(|(role, _)| role.term);
             self.cx.ids.number(properties).map(|ids| Batch::of(ids.len()).with(predicate, ids))
         };
         let values = self.cx.ids.number(own().filter_map(|(_, value)| *value))?;
         Ok([with_predicates(true)?.with(there, values), with_predicates(false)?])
     }
 
-    /// Each of some nodes with each graph in which it has a fact. Those in `everywhere` count in all graphs.
+    /// Each of some nodes with each graph in which it has a fact. Those in `everywhere` count in
+    /// all graphs.
     pub fn with_their_graphs(self, nodes: &[TermId], everywhere: Vec<TermId>) -> Result<Rows<'a>> {
         let ids = self.cx.ids.number(nodes.iter().copied())?;
-        let side = |kind| self.nodes_with_facts(kind, Batch::of(ids.len()).with(self.vars(kind)[0], ids.clone()));
-        let parts = [side(Kind::Forward), side(Kind::Inverse), self.in_each_graph(everywhere, Batch::of(1))?];
+        let side = |kind| {
+            self.nodes_with_facts(kind, Batch::of(ids.len()).with(self.vars(kind)[0], ids.clone()))
+        };
+        let parts = [
+            side(Kind::Forward),
+            side(Kind::Inverse),
+            self.in_each_graph(everywhere, Batch::of(1))?,
+        ];
         Ok(self.distinct(stream::iter(parts).flatten().boxed()))
     }
 

@@ -1,4 +1,5 @@
-//! Random documents of JSON-LD, with terms of every kind, scoped contexts, and references that need resolving.
+//! Random documents of JSON-LD, with terms of every kind, scoped contexts, and references that need
+//! resolving.
 
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
@@ -19,8 +20,10 @@ const REFERENCES: [&str; 12] = [
     "http://other.example/p",
     "urn:q",
 ];
-const BASES: [&str; 5] = ["http://a.example/x/../y/", "http://a.example/x/./y/z", "sub/", "../", "//c.example/d/../e/"];
-const TYPES: [&str; 6] = ["Plain", "ex:Compact", "Scoped", "Spreading", "Indexing", "http://other.example/T"];
+const BASES: [&str; 5] =
+    ["http://a.example/x/../y/", "http://a.example/x/./y/z", "sub/", "../", "//c.example/d/../e/"];
+const TYPES: [&str; 6] =
+    ["Plain", "ex:Compact", "Scoped", "Spreading", "Indexing", "http://other.example/T"];
 const KEYS: [&str; 28] = [
     "plain",
     "ex:compact",
@@ -90,7 +93,9 @@ pub fn document(seed: u64) -> String {
     node.insert("plain".into(), json!("so that there is a fact"));
     let mut root = match writer.0.random_range(0..4) {
         0 => json!({ "@graph": [node, writer.node(2)] }),
-        1 => json!({ "@id": writer.pick(&REFERENCES), "@graph": [node, writer.node(2)], "plain": 1 }),
+        1 => {
+            json!({ "@id": writer.pick(&REFERENCES), "@graph": [node, writer.node(2)], "plain": 1 })
+        }
         _ => node.into(),
     };
     root["@context"] = context;
@@ -108,10 +113,13 @@ impl Writer {
     /// The keys of each object come in any order.
     fn text(&mut self, value: &Value) -> String {
         match value {
-            Value::Array(items) => format!("[{}]", Vec::from_iter(items.iter().map(|item| self.text(item))).join(", ")),
+            Value::Array(items) => {
+                format!("[{}]", Vec::from_iter(items.iter().map(|item| self.text(item))).join(", "))
+            }
             Value::Object(entries) => {
-                let mut entries =
-                    Vec::from_iter(entries.iter().map(|(key, value)| format!("{key:?}: {}", self.text(value))));
+                let mut entries = Vec::from_iter(
+                    entries.iter().map(|(key, value)| format!("{key:?}: {}", self.text(value))),
+                );
                 entries.shuffle(&mut self.0);
                 format!("{{{}}}", entries.join(", "))
             }
@@ -135,7 +143,10 @@ impl Writer {
             node.insert(self.pick(&["@id", "id"]).into(), self.pick(&REFERENCES).into());
         }
         if self.0.random_bool(0.4) {
-            node.insert(self.pick(&["@type", "type"]).into(), self.some(|writer| writer.pick(&TYPES).into()));
+            node.insert(
+                self.pick(&["@type", "type"]).into(),
+                self.some(|writer| writer.pick(&TYPES).into()),
+            );
         }
         if self.0.random_bool(0.15) {
             node.insert("@context".into(), self.local_context());
@@ -148,8 +159,12 @@ impl Writer {
         if node.contains_key("@reverse") {
             node.remove("reverse");
         }
-        // Jena expands `@graph` without the context of the type, against step 13.4.5 of the Expansion Algorithm.
-        if node.iter().any(|(key, value)| key.ends_with("type") && value.to_string().contains("Spreading")) {
+        // Jena expands `@graph` without the context of the type, against step 13.4.5 of the
+        // Expansion Algorithm.
+        if node
+            .iter()
+            .any(|(key, value)| key.ends_with("type") && value.to_string().contains("Spreading"))
+        {
             node.remove("@graph");
         }
         node
@@ -157,7 +172,11 @@ impl Writer {
 
     /// One value, or an array.
     fn some(&mut self, mut one: impl FnMut(&mut Writer) -> Value) -> Value {
-        if self.0.random_bool(0.6) { one(self) } else { (0..self.0.random_range(1..3)).map(|_| one(self)).collect() }
+        if self.0.random_bool(0.6) {
+            one(self)
+        } else {
+            (0..self.0.random_range(1..3)).map(|_| one(self)).collect()
+        }
     }
 
     fn map(&mut self, keys: &[&'static str], mut one: impl FnMut(&mut Writer) -> Value) -> Value {
@@ -173,19 +192,18 @@ impl Writer {
             "double" => json!([5, 2.5]),
             "list" => json!([self.item(depth), [self.item(depth), []], self.item(depth)]),
             "languages" => self.map(&["en", "fr", "none", "@none"], |_| "text".into()),
-            "indexed" => {
-                self.map(
-                    &["a", "b"],
-                    |writer| if writer.0.random_bool(0.5) { writer.scalar() } else { writer.anonymous(depth) },
-                )
-            }
+            "indexed" => self.map(&["a", "b"], |writer| {
+                if writer.0.random_bool(0.5) { writer.scalar() } else { writer.anonymous(depth) }
+            }),
             "graphs" | "keyed" => self.map(&["a", "b", "@none"], |writer| writer.anonymous(depth)),
             "ids" | "named" => self.map(&["g", "ex:o", "_:x", "none"], node),
             "types" => self.map(&TYPES, node),
             "graph" | "reverse" | "@included" | "@graph" => self.some(node),
             "@reverse" => json!({ "plain": node(self), "reverse": node(self) }),
             "json" => json!({ "b": [1.5, 1e21, 1e-6, 100, null, true], "a": "\"é\n", "": {} }),
-            "nest" => json!({ "plain": self.item(depth), "nest": { "changing": self.pick(&REFERENCES) } }),
+            "nest" => {
+                json!({ "plain": self.item(depth), "nest": { "changing": self.pick(&REFERENCES) } })
+            }
             _ => self.some(|writer| writer.item(depth)),
         }
     }

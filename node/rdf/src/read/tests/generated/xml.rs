@@ -1,4 +1,5 @@
-//! Random documents of RDF/XML. One seed gives the same facts in each way of writing them, but for XML literals.
+//! Random documents of RDF/XML. One seed gives the same facts in each way of writing them, but for
+//! XML literals.
 
 use super::BASE;
 use crate::prefixes::RDF;
@@ -7,18 +8,22 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{Rng, SeedableRng};
 use url::Url;
 
-const REFERENCES: [&str; 9] = ["", "#f", "g", "../h", "./i/../j", "/k", "?l", "http://other.example/m", "urn:n:é"];
-const BASES: [&str; 6] = ["", "sub/", "../up/file", "/root/", "http://other.example/x/y", "//third.example/z/"];
+const REFERENCES: [&str; 9] =
+    ["", "#f", "g", "../h", "./i/../j", "/k", "?l", "http://other.example/m", "urn:n:é"];
+const BASES: [&str; 6] =
+    ["", "sub/", "../up/file", "/root/", "http://other.example/x/y", "//third.example/z/"];
 const TEXTS: [&str; 7] =
     ["text", " two  words ", "a<b>&c", "\"quoted\" 'twice'", "100% é😀", "line\nand\ttab", "a]]>b"];
 const PROPERTIES: [&str; 4] = ["rdf:li", "e:p", "e:q.é", "rdf:value"];
-const LITERALS: [&str; 4] = ["", "a &amp; b", "<b>bold</b> text", "<e:i a=\"1\" b=\"2\"><e:j>x</e:j></e:i>"];
+const LITERALS: [&str; 4] =
+    ["", "a &amp; b", "<b>bold</b> text", "<e:i a=\"1\" b=\"2\"><e:j>x</e:j></e:i>"];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Writing {
     /// Without a DOCTYPE, and with absolute bases.
     Plain,
-    /// With entities, defaults of attributes, comments, CDATA sections, relative bases and old names.
+    /// With entities, defaults of attributes, comments, CDATA sections, relative bases and old
+    /// names.
     Disguised,
     /// As much of that as Jena reads, and XML literals.
     ForJena,
@@ -39,19 +44,34 @@ struct Writer {
 
 pub fn document(seed: u64, writing: Writing) -> String {
     let [tree, style] = [seed, !seed].map(StdRng::seed_from_u64);
-    let mut writer =
-        Writer { tree, style, writing, declarations: Vec::new(), repeated: String::new(), names: 0, ids: 0 };
-    let namespaces =
-        format!("{}{}", writer.attribute("xmlns:rdf", RDF), writer.attribute("xmlns:e", "http://e.example/"));
+    let mut writer = Writer {
+        tree,
+        style,
+        writing,
+        declarations: Vec::new(),
+        repeated: String::new(),
+        names: 0,
+        ids: 0,
+    };
+    let namespaces = format!(
+        "{}{}",
+        writer.attribute("xmlns:rdf", RDF),
+        writer.attribute("xmlns:e", "http://e.example/")
+    );
     // Jena applies a relative base of the root three times.
     let base = Url::parse(BASE).unwrap();
-    let (scope, base) = if writing == Writing::ForJena { (String::new(), base) } else { writer.scope(&base) };
-    let nodes = String::from_iter((0..writer.tree.random_range(1..4)).map(|_| writer.node(&base, 3)));
+    let (scope, base) =
+        if writing == Writing::ForJena { (String::new(), base) } else { writer.scope(&base) };
+    let nodes =
+        String::from_iter((0..writer.tree.random_range(1..4)).map(|_| writer.node(&base, 3)));
 
     writer.declarations.shuffle(&mut writer.style);
-    let doctype = format!("<!DOCTYPE rdf:RDF [\n{}\n{}]>", writer.declarations.join("\n"), writer.repeated);
+    let doctype =
+        format!("<!DOCTYPE rdf:RDF [\n{}\n{}]>", writer.declarations.join("\n"), writer.repeated);
     let doctype = if writing == Writing::Plain { "" } else { &doctype };
-    let text = format!("<?xml version=\"1.0\"?>\n{doctype}<rdf:RDF{namespaces}{scope}>{nodes}</rdf:RDF>\n");
+    let text = format!(
+        "<?xml version=\"1.0\"?>\n{doctype}<rdf:RDF{namespaces}{scope}>{nodes}</rdf:RDF>\n"
+    );
     if writer.disguises(0.3) { text.replace('\n', "\r\n") } else { text }
 }
 
@@ -89,9 +109,14 @@ impl Writer {
             0 => declaration += &format!("<!-- a -> b <!ENTITY {name} \"old\"> it's ] -->"),
             1 => declaration = format!("<?note <!ENTITY {name} 'old'> ?>{declaration}"),
             2 => declaration = format!("<!ENTITY % {name} 'parameter'>{declaration}"),
-            3 => declaration = format!("<!ENTITY % p{name} {}> %p{name};", self.quoted(&declaration)),
+            3 => {
+                declaration = format!("<!ENTITY % p{name} {}> %p{name};", self.quoted(&declaration))
+            }
             4 => self.repeated += &format!("<!ENTITY {name} 'second'>"),
-            5 => declaration += &format!("<!ENTITY u{name} SYSTEM 'unused>.xml'><!ELEMENT e{name} (#PCDATA)>"),
+            5 => {
+                declaration +=
+                    &format!("<!ENTITY u{name} SYSTEM 'unused>.xml'><!ELEMENT e{name} (#PCDATA)>")
+            }
             _ => {}
         }
         self.declarations.push(declaration);
@@ -116,11 +141,16 @@ impl Writer {
             && self.writing == Writing::Disguised;
         let is_old = may_be_old && self.disguises(0.1);
         let name = if is_old { &name["rdf:".len()..] } else { name };
-        let (first, rest) = value.split_at(value.char_indices().nth(4).map_or(value.len(), |(at, _)| at));
+        let (first, rest) =
+            value.split_at(value.char_indices().nth(4).map_or(value.len(), |(at, _)| at));
         let [first, rest] = [first, rest].map(|part| self.escaped(part));
         let value = self.perhaps_entity(first) + &rest;
         let value = self.perhaps_entity(value);
-        if self.disguises(0.3) { format!("\n{name} = '{value}'") } else { format!(" {name}=\"{value}\"") }
+        if self.disguises(0.3) {
+            format!("\n{name} = '{value}'")
+        } else {
+            format!(" {name}=\"{value}\"")
+        }
     }
 
     fn text(&mut self) -> String {
@@ -148,8 +178,10 @@ impl Writer {
         }
         let reference = self.pick(&BASES);
         let base = outer.join(reference).unwrap();
-        attributes +=
-            &self.attribute("xml:base", if self.writing == Writing::Plain { base.as_str() } else { reference });
+        attributes += &self.attribute(
+            "xml:base",
+            if self.writing == Writing::Plain { base.as_str() } else { reference },
+        );
         (attributes, base)
     }
 
@@ -176,7 +208,9 @@ impl Writer {
             attributes += &self.attribute("e:title", text);
         }
         // oxrdfxml overlooks a type that is the only attribute of a property.
-        if self.tree.random_bool(0.2) && (self.writing == Writing::ForJena || !attributes.is_empty()) {
+        if self.tree.random_bool(0.2)
+            && (self.writing == Writing::ForJena || !attributes.is_empty())
+        {
             attributes += &self.reference("rdf:type");
         }
         attributes
@@ -202,19 +236,26 @@ impl Writer {
                 "e:Marked"
             }
             "e:Marked" => {
-                self.declarations
-                    .push("<!ATTLIST e:Marked e:mark NMTOKENS ' by   default ' e:none (a|b) #IMPLIED>".into());
+                self.declarations.push(
+                    "<!ATTLIST e:Marked e:mark NMTOKENS ' by   default ' e:none (a|b) #IMPLIED>"
+                        .into(),
+                );
                 "e:Marked"
             }
             name => name,
         };
         // Jena overlooks the attributes after `rdf:type`.
-        let element = format!("<{name}{attributes}{described}>{}</{name}>", self.properties(&PROPERTIES, &base, depth));
+        let element = format!(
+            "<{name}{attributes}{described}>{}</{name}>",
+            self.properties(&PROPERTIES, &base, depth)
+        );
         self.perhaps_entity(element) + "\n"
     }
 
     fn properties(&mut self, names: &[&'static str], base: &Url, depth: usize) -> String {
-        (0..self.tree.random_range(0..=depth)).map(|_| self.property(names, base, depth - 1) + "\n  ").collect()
+        (0..self.tree.random_range(0..=depth))
+            .map(|_| self.property(names, base, depth - 1) + "\n  ")
+            .collect()
     }
 
     fn property(&mut self, names: &[&'static str], outer: &Url, depth: usize) -> String {
@@ -237,7 +278,9 @@ impl Writer {
             7 => {
                 // Jena reifies no statement about an empty list.
                 let fewest = usize::from(self.writing == Writing::ForJena);
-                let members = (0..self.tree.random_range(fewest..4)).map(|_| self.node(&base, depth)).collect();
+                let members = (0..self.tree.random_range(fewest..4))
+                    .map(|_| self.node(&base, depth))
+                    .collect();
                 (self.attribute("rdf:parseType", "Collection"), members)
             }
             8 if self.writing == Writing::ForJena => {
